@@ -133,6 +133,7 @@ static const struct field task_view_fields[] = {
 	FIELD_ENUM(T, 0, desired, "DesiredState", 0, task_state_names),
 	FIELD_PTR(T, 0, iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
+	FIELD_BOOL(T, 0, canary, "Canary", FIELD_OMIT),
 	FIELD_STR(T, 0, image_id, "ImageID", FIELD_OMIT),
 	FIELD_STR(T, 0, image_digest, "ImageDigest", FIELD_OMIT),
 };

@@ -113,6 +113,7 @@ struct task_view {
 	struct task_status status;
 	enum task_state desired;
 	struct job_iteration *iteration;
+	bool canary;
 	char *no_traffic;              /* why load balancers send the task no traffic */
 	char *image_id, *image_digest; /* what the tag was pinned to */
 };

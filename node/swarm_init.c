@@ -66,6 +66,9 @@ static struct cluster *cluster_create(const struct swarm_init *r)
 	c = object_new(KIND_CLUSTER, id, clock_wall_ns());
 	table_copy(&cluster_spec_table, &c->spec, &r->spec);
 	str_set(&c->spec.name, "default");
+	if (!c->spec.orchestration.progress_deadline)
+		c->spec.orchestration.progress_deadline =
+			xmemdup(&(int64_t){PROGRESS_DEADLINE_INIT_NS}, sizeof(int64_t));
 	STRS_EACH (pool, &r->default_addr_pool)
 		strs_add(&c->default_pools, pool);
 	c->subnet_size = (uint32_t)r->subnet_size;

@@ -427,6 +427,11 @@ static const char *changing_flag(const struct swarm *s, const struct swarm_init 
 	else if (want->orchestration.task_history &&
 		 *want->orchestration.task_history != *now.orchestration.task_history)
 		flag = "--task-history-limit";
+	else if (want->orchestration.progress_deadline &&
+		 *want->orchestration.progress_deadline !=
+			 (now.orchestration.progress_deadline ? *now.orchestration.progress_deadline
+							      : 0))
+		flag = "--progress-deadline";
 	else if (want->dispatcher.heartbeat_period &&
 		 want->dispatcher.heartbeat_period != now.dispatcher.heartbeat_period)
 		flag = "--dispatcher-heartbeat";

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/text/nickname.h"
 #include "model/service/schedule.h"
+#include "model/swarm/deployment.h"
 #include "model/value/one_off.h"
 
 /* A service in a response. Its members are borrowed from the store. */
@@ -38,6 +39,7 @@ static const struct field service_view_fields[] = {
 	FIELD_LIST(T, 0, previous_images.all, "PreviousImages", FIELD_OMIT, image_pin),
 	FIELD_OBJ(T, 0, s.endpoint, "Endpoint", 0, endpoint),
 	FIELD_PTR(T, 0, s.update_status, "UpdateStatus", FIELD_OMIT, update_status),
+	FIELD_PTR(T, 0, s.deployment, "Deployment", FIELD_OMIT, deployment),
 	FIELD_PTR(T, 0, s.rebalance, "RebalanceStatus", FIELD_OMIT, rebalance_status),
 	FIELD_PTR(T, 0, s.autoscale, "Autoscale", FIELD_OMIT, autoscale_status),
 	FIELD_PTR(T, 0, s.sticky, "StickyPlacement", FIELD_OMIT, sticky_status),
@@ -83,6 +85,8 @@ static void service_write(const struct store *store, const struct service *s,
 		job.schedule = &schedule;
 		view.s.job = &job;
 	}
+	if (!service_deployment(s))
+		view.s.deployment = NULL;
 	networks_place(&view.s.spec);
 	spec_show_service(&view.s.spec, &storage);
 	if (s->previous_spec) {
@@ -377,6 +381,22 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 	table_done(&one_off_request_table, &run);
 }
 
+static void promote_ready(struct api_req *r, struct manager *m)
+{
+	struct control_request request = {.op = CONTROL_SERVICE_PROMOTE,
+					  .id = (char *)(uintptr_t)r->vars[0]};
+	const struct object *o;
+
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
+	    (http_req_arg(r->http, "version") &&
+	     api_version_arg(r, &request.version, &r->err) < 0) ||
+	    control_feature_check(manager_store(m), FEATURE_DEPLOYMENTS, "promoting canaries",
+				  &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		api_control(r, &request, 200, updated_write);
+}
+
 /* Read */
 
 static void services_inspect_ready(struct api_req *r, struct manager *m)
@@ -502,6 +522,7 @@ static const struct api_route routes[] = {
 	{"POST", "/services/{id}/bind", api_swarm_read, API_BODY_NONE, bind_ready},
 	{"GET", "/services/{id}/history", api_swarm_read, API_BODY_NONE, service_history_ready},
 	{"GET", "/services/{id}/logs", api_swarm_read, API_BODY_NONE, service_logs_ready},
+	{"POST", "/services/{id}/promote", api_swarm_read, API_BODY_NONE, promote_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
 	{"POST", "/services/{id}/run", api_swarm_read, API_BODY_JSON, service_run_ready},
 	{"POST", "/services/{id}/update", service_update, API_BODY_JSON, NULL},

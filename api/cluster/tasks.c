@@ -16,6 +16,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/strset.h"
+#include "model/swarm/deployment.h"
 #include "model/wire/frontend.h"
 
 /* Networks within a task use swarmkit's format, in which drivers are objects. All is borrowed. */
@@ -92,6 +93,7 @@ struct task_view {
 	struct task t;
 	char *spec; /* JSON */
 	char *no_traffic;
+	bool canary;
 	char *image_id, *image_digest;
 	char *volumes; /* always null, because Shoal has no cluster volumes */
 	struct strmap labels;
@@ -115,6 +117,7 @@ static const struct field task_view_fields[] = {
 	FIELD_LIST(T, 0, networks, "NetworksAttachments", FIELD_OMIT, attachment_view),
 	FIELD_RAW(T, 0, volumes, "Volumes", 0),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
+	FIELD_BOOL(T, 0, canary, "Canary", FIELD_OMIT),
 	FIELD_STR(T, 0, image_id, "ImageID", FIELD_OMIT),
 	FIELD_STR(T, 0, image_digest, "ImageDigest", FIELD_OMIT),
 };
@@ -223,6 +226,7 @@ static void task_write(const struct store *store, const struct task *t,
 	const struct node *node = store_node(store, t->node);
 	struct port_status no_ports = {0};
 
+	view.canary = task_is_canary(t);
 	if (t->status.container && !t->status.ports)
 		view.t.status.ports = &no_ports;
 	if (t->node && !task_is_over(t))
@@ -275,11 +279,12 @@ static void tasks_list_done(void *state)
 	free(s);
 }
 
+/* Canaries do not count, or Docker's CLI would report an update that holds as converged. */
 static bool is_up_to_date(const struct store *store, const struct task *t)
 {
 	const struct service *s = store_service(store, t->service);
 
-	return s && service_task_is_current(store, s, t);
+	return s && !task_is_canary(t) && service_task_is_current(store, s, t);
 }
 
 static bool tasks_name_matches(const struct filters *f, const struct store *store,

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
@@ -107,6 +108,14 @@ static void info_keys(struct cli *c, const json_t *cluster)
 		      json_is_true(view_at(cluster, "RootRotationInProgress")) ? "true" : "false");
 }
 
+static void info_deadline(struct cli *c, int64_t ns)
+{
+	char text[DURATION_TEXT_MAX];
+
+	duration_format(ns, text);
+	(void)fprintf(c->out, "  Progress Deadline: %s\n", ns ? text : "none");
+}
+
 static void info_swarm(struct cli *c, const json_t *s)
 {
 	(void)fprintf(c->out, " Swarm: %s\n", view_text(s, "LocalNodeState"));
@@ -122,8 +131,10 @@ static void info_swarm(struct cli *c, const json_t *s)
 			      "  ClusterID: %s\n  Managers: %" PRId64 "\n  Nodes: %" PRId64 "\n",
 			      view_text(s, "Cluster.ID"), view_number(s, "Managers"),
 			      view_number(s, "Nodes"));
-	if (view_at(s, "Cluster.Spec"))
+	if (view_at(s, "Cluster.Spec")) {
+		info_deadline(c, view_number(s, "Cluster.Spec.Orchestration.ProgressDeadline"));
 		info_keys(c, view_at(s, "Cluster"));
+	}
 	(void)fprintf(c->out, "  Node Address: %s\n", view_text(s, "NodeAddr"));
 	if (json_array_size(view_at(s, "RemoteManagers"))) {
 		const json_t *manager;

@@ -54,6 +54,8 @@ static const struct flag task_flags[] = {
 	{"autolock", 0, FLAG_BOOL, "Require an unlock key to start a stopped manager"}, \
 	{"dispatcher-heartbeat", 0, FLAG_DURATION, "Dispatcher heartbeat period (default 5s)"}, \
 	{"max-snapshots", 0, FLAG_UINT, "Stored for compatibility with Docker; has no effect"}, \
+	{"progress-deadline", 0, FLAG_DURATION, \
+	 "Time without progress after which a deployment fails (default 10m, 0 = unlimited)"}, \
 	{"snapshot-interval", 0, FLAG_UINT, \
 	 "Number of log entries between Raft snapshots (default 10000)"}, \
 	{"task-history-limit", 0, FLAG_INT, "Task history retention limit (default 5)"}
@@ -465,6 +467,8 @@ static const struct command commands[] = {
 	 cli_service_ls, F(list_flags), 0, 0, false},
 	{"service plan", NULL, "[OPTIONS] SERVICE", "Show what an update would do, without doing it",
 	 cli_service_plan, F(service_plan_flags), 1, 1, false},
+	{"service promote", NULL, "[OPTIONS] SERVICE", "Promote a service's canaries and continue its update",
+	 cli_service_promote, F(scale_flags), 1, 1, false},
 	{"service ps", NULL, "[OPTIONS] SERVICE [SERVICE...]",
 	 "List the tasks of one or more services", cli_service_ps, F(task_flags), 1, -1, false},
 	{"service rebalance", NULL, "[OPTIONS] SERVICE",

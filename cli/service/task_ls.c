@@ -89,7 +89,7 @@ static void tasks_row_fill(json_t *row, const struct task_view *t, const char *n
 	cell_format(row, ".Name", "%s%s", again ? " \\_ " : "", name);
 	cell_take(row, "Image", xstrndup(image, whole ? strlen(image) : strcspn(image, "@")));
 	cell_text(row, "Node", node);
-	cell_state(row, "DesiredState", t->desired, "");
+	cell_state(row, "DesiredState", t->desired, t->canary ? " (canary)" : "");
 	cell_state(row, "CurrentState", t->status.state, since);
 	cell_text(row, "Error", error);
 	cell_take(row, "Ports", tasks_ports_text(t->status.ports));

@@ -120,6 +120,7 @@ int swarm_spec_apply(const struct flags *f, json_t *spec, const char *root, stru
 {
 	spec_number_set(spec, "Orchestration", "TaskHistoryRetentionLimit", f,
 			"task-history-limit");
+	spec_number_set(spec, "Orchestration", "ProgressDeadline", f, "progress-deadline");
 	spec_number_set(spec, "Dispatcher", "HeartbeatPeriod", f, "dispatcher-heartbeat");
 	spec_number_set(spec, "Raft", "SnapshotInterval", f, "snapshot-interval");
 	spec_number_set(spec, "Raft", "KeepOldSnapshots", f, "max-snapshots");

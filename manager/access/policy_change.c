@@ -11,6 +11,7 @@
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/placeholder.h"
+#include "model/swarm/deployment.h"
 
 static int change_refuse(const struct access_token *t, const struct object *o, const char *why,
 			 struct err *e)
@@ -86,6 +87,7 @@ static int labels_change_check(const struct access_token *t, const struct store 
  * An automatic rollback normally restores the specification that the token has replaced, which
  * gives it nothing new. If the token joins an update in progress, however, a failure would restore
  * an older one, from which an admin may just have removed a privilege.
+ * With canaries the previous specification also starts tasks, in a number that the token chooses.
  */
 static int fallback_check(const struct access_token *t, const struct store *s,
 			  const struct service *old, const struct service *svc, struct err *e)
@@ -93,9 +95,10 @@ static int fallback_check(const struct access_token *t, const struct store *s,
 	struct update_rules rules;
 
 	update_rules_of(svc->spec.update, &rules);
-	if (rules.action != UPDATE_ROLL_BACK || !svc->previous_spec ||
+	if ((rules.action != UPDATE_ROLL_BACK && !service_canary(svc)) || !svc->previous_spec ||
 	    service_update_is_over(svc) ||
-	    table_equal(&service_spec_table, svc->previous_spec, &old->spec) ||
+	    (!service_canary(svc) &&
+	     table_equal(&service_spec_table, svc->previous_spec, &old->spec)) ||
 	    policy_service_check(t, s, svc->previous_spec, e) == 0)
 		return 0;
 	return err_wrap(e, "the update in progress may roll back to the previous specification");

@@ -85,6 +85,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_AUDIT_APPEND] = control_audit_append,
 	[CONTROL_PLAN_CHECK] = control_plan_check,
 	[CONTROL_SERVICE_REBALANCE] = control_service_rebalance,
+	[CONTROL_SERVICE_PROMOTE] = control_service_promote,
 	[CONTROL_SERVICE_BIND] = control_service_bind,
 	[CONTROL_SERVICE_RUN] = control_service_run,
 	[CONTROL_NODE_UPDATE] = control_node_update,

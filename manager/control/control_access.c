@@ -52,6 +52,7 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	case CONTROL_SERVICE_RUN:
 	case CONTROL_SERVICE_REBALANCE:
 	case CONTROL_SERVICE_BIND:
+	case CONTROL_SERVICE_PROMOTE:
 	case CONTROL_PLAN_CHECK:
 		return KIND_SERVICE;
 	case CONTROL_NETWORK_CREATE:

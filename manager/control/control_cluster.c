@@ -133,6 +133,19 @@ static int cluster_ca_update(const struct control *c, const struct control_reque
 	return 0;
 }
 
+/* An older leader would ignore the deadline. */
+static int progress_deadline_check(const struct control *c, struct cluster *cluster, struct err *e)
+{
+	const int64_t *old = store_cluster(c->view)->spec.orchestration.progress_deadline;
+	const int64_t *now = cluster->spec.orchestration.progress_deadline;
+	struct control raising = *c;
+
+	if (!now || !*now || (old && *old == *now))
+		return 0;
+	raising.raised = cluster;
+	return control_feature_need(&raising, FEATURE_DEPLOYMENTS, "the progress deadline", e);
+}
+
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
@@ -152,6 +165,8 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 		rc = cluster_spec_update(cluster, r->cluster, e);
 	if (rc == 0 && r->cluster)
 		rc = cluster_ca_update(c, r, cluster, e);
+	if (rc == 0)
+		rc = progress_deadline_check(c, cluster, e);
 	if (rc == 0)
 		rc = control_autolock_update(c, r, cluster, e);
 	if (rc < 0) {

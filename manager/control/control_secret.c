@@ -15,6 +15,7 @@
 #include "manager/rules/label_check.h"
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/deployment.h"
 
 static bool secret_name_is_valid(const char *name)
 {
@@ -213,11 +214,9 @@ int control_secret_update(struct control *c, const struct control_request *r, st
 	return secret_change(c, (const struct secret *)o, r->secret, e);
 }
 
-static bool secret_service_uses(const struct service *s, const struct object *o)
+static bool secret_container_uses(const struct container_spec *c, const struct object *o)
 {
-	const struct container_spec *c = s->spec.task.container;
-
-	if (!c || s->pending_delete)
+	if (!c)
 		return false;
 	if (o->kind == KIND_SECRET) {
 		LIST_EACH (ref, &c->secrets)
@@ -229,6 +228,12 @@ static bool secret_service_uses(const struct service *s, const struct object *o)
 		if (strcmp(ref->id, o->id) == 0)
 			return true;
 	return false;
+}
+
+static bool secret_service_uses(const struct service *s, const struct object *o)
+{
+	return !s->pending_delete && (secret_container_uses(s->spec.task.container, o) ||
+				      secret_container_uses(service_regular_task(s)->container, o));
 }
 
 /* Starts a search for the versions that `o` has superseded, which are called NAME@ID. */

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
+#include "manager/control/control_canary.h"
 #include "manager/control/control_history.h"
 #include "manager/control/control_isolation.h"
 #include "manager/rules/ingress.h"
@@ -23,6 +24,7 @@
 #include "manager/rules/service_sticky.h"
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
+#include "model/swarm/deployment.h"
 #include "model/swarm/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/image_ref.h"
@@ -398,6 +400,7 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 	s->spec_version = s->template_version = store_version(c->view);
 	if (service_is_job(&s->spec))
 		job_create(s, c->now_ns);
+	deployment_begin(s, c->now_ns);
 	service_autoscale_fit(s, true, &s->spec, &c->answer->warnings);
 	if (s->spec.endpoint)
 		table_copy(&endpoint_spec_table, &s->endpoint.spec, s->spec.endpoint);
@@ -512,13 +515,15 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 static void control_service_spec_change(struct control *c, struct service *s,
 					const struct service_spec *spec, bool no_rerun)
 {
-	bool paused = update_is_open(s->update_status) && !update_is_in_progress(s->update_status);
+	bool paused = update_is_paused(s->update_status);
 	bool runs = s->job && !schedule_is_set(spec) && !no_rerun;
 	uint64_t template = s->template_version;
 	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* shallow copy */
 
-	if (!paused && !runs && table_equal(&service_spec_table, &s->spec, spec))
+	if (!paused && !runs && table_equal(&service_spec_table, &s->spec, spec)) {
+		service_update_forget(s);
 		return;
+	}
 	service_spec_change(s, spec, c->view, c->now_ns, c->out);
 	if (!s->job || !no_rerun || s->template_version != template || !before.last_execution)
 		return;
@@ -627,8 +632,12 @@ static int service_change(struct control *c, const struct service *old, struct s
 {
 	int rc = r->rollback ? control_service_roll_back(c, s, e) : service_spec_update(c, s, r, e);
 
+	if (rc == 0 && !r->rollback)
+		rc = control_canary_update(c, old, s, e);
 	if (rc < 0)
 		return rc;
+	if (s->deployment && s->update.number != old->update.number)
+		s->deployment->request_version = r->version;
 	control_sticky_warn(c, old, s, r->rollback);
 	control_history_record(c, r, old, s);
 	return 0;

@@ -37,6 +37,16 @@ void controller_task_desire(struct controller_step *step, const struct task *t,
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
+void controller_slot_remove(struct controller_step *step, const struct slot *slot)
+{
+	for (size_t i = 0; i < slot->n; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (t->desired != TASK_REMOVE && controller_is_current(step, &t->o))
+			controller_task_desire(step, t, TASK_REMOVE);
+	}
+}
+
 void controller_status_set(const struct controller_step *step, struct task *t,
 			   enum task_writer writer, enum task_state state, const char *message,
 			   const char *err)
@@ -66,26 +76,46 @@ enum task_state controller_task_goal(const struct service *svc)
 	return service_is_job(&svc->spec) ? TASK_COMPLETE : TASK_RUNNING;
 }
 
-struct task *controller_task_new(struct controller_step *step, const struct service *svc,
-				 uint64_t slot, enum task_state desired)
+static struct task *task_new(struct controller_step *step, const struct service *svc, uint64_t slot,
+			     enum task_state desired, bool canary)
 {
 	const struct cluster *cluster = store_cluster(step->store);
+	const struct task_spec *spec = canary ? &svc->spec.task : service_regular_task(svc);
 	char id[ID_CLUSTER_LEN + 1];
 	struct task *t;
 
 	step->new_id(step->new_id_arg, id);
 	t = object_new(KIND_TASK, id, step->now_ns);
 	t->service = xstrdup(svc->o.id);
-	t->template_version = svc->template_version;
+	t->template_version = canary ? svc->template_version : service_regular_template(svc);
 	t->slot = slot;
 	t->desired = desired == TASK_RUNNING ? controller_task_goal(svc) : desired;
 	if (svc->job)
 		t->iteration = table_dup(&job_iteration_table, &svc->job->iteration);
-	if (cluster && !svc->spec.task.log_driver)
+	if (cluster && !spec->log_driver)
 		t->log_driver = task_defaults_log_driver(cluster->spec.task_defaults);
 	t->status.state = TASK_NEW;
 	t->status.timestamp = step->now_ns;
 	t->status.message = xstrdup("created");
+	return t;
+}
+
+struct task *controller_task_new(struct controller_step *step, const struct service *svc,
+				 uint64_t slot, enum task_state desired)
+{
+	return task_new(step, svc, slot, desired, false);
+}
+
+struct task *controller_canary_new(struct controller_step *step, const struct service *svc,
+				   const struct task *beside)
+{
+	struct task *t = task_new(step, svc, beside->slot, TASK_RUNNING, true);
+	struct update_mark mark = {.run = svc->update.number, .canary = true};
+
+	t->update = xmemdup(&mark, sizeof mark);
+	t->global = beside->global;
+	if (t->global)
+		t->node = xstrdup(beside->node);
 	return t;
 }
 
@@ -150,7 +180,7 @@ int64_t controller_slot_wait(const struct controller_step *step, const struct se
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (t != except && may_run(step->store, t) &&
+		if (t != except && !task_is_canary(t) && may_run(step->store, t) &&
 		    (task_iteration(t) == service_iteration(svc) ||
 		     controller_job_wait(step, svc, t)))
 			ret = MAX_OF(ret, stop_wait(step->store, t));
@@ -208,7 +238,8 @@ bool controller_may_restart(const struct store *s, const struct slot *slot,
 
 	controller_restart_rules(s, svc, t, &rules);
 	return condition_holds(&rules, t) &&
-	       (t->template_version != svc->template_version || attempts_are_left(&rules, slot, t));
+	       (t->template_version != service_regular_template(svc) ||
+		attempts_are_left(&rules, slot, t));
 }
 
 bool controller_has_given_up(const struct store *s, const struct slot *slot,
@@ -223,7 +254,7 @@ bool controller_has_given_up(const struct store *s, const struct slot *slot,
 
 bool controller_global_fits(const struct service *svc, const struct node *n)
 {
-	return node_keeps_tasks(n) && scheduler_allows(&svc->spec.task, n);
+	return node_keeps_tasks(n) && scheduler_allows(service_regular_task(svc), n);
 }
 
 /* Returns how many past iterations are kept. */
@@ -290,7 +321,7 @@ const struct task *controller_slot_current(const struct service *svc, const stru
 	for (size_t i = slot ? slot->n : 0; i > 0; i--) {
 		const struct task *t = slot_task(slot, i - 1);
 
-		if (t->desired == TASK_REMOVE || task_iteration(t) != now)
+		if (t->desired == TASK_REMOVE || task_iteration(t) != now || task_is_canary(t))
 			continue;
 		if (task_is_wanted(t))
 			return t;

@@ -15,6 +15,7 @@
 #include "manager/store/slots.h"
 #include "manager/store/wakes.h"
 #include "manager/store/idset.h"
+#include "model/swarm/deployment.h"
 
 /* Maximum number of changes per controller and step. It limits the duration of a step. */
 #define CONTROLLER_SLICE 250
@@ -74,7 +75,7 @@ struct task *controller_task_status(struct controller_step *step, const struct t
 				    enum task_writer writer, enum task_state state,
 				    const char *message, const char *err);
 /*
- * These return a new task with the service's current template and job iteration, for passing to
+ * These return a new task with the service's regular template and job iteration, for passing to
  * changes_create(). The first puts it in a slot, the second on a node. `desired` is TASK_RUNNING or
  * TASK_READY. For a job, TASK_RUNNING becomes TASK_COMPLETE.
  */
@@ -82,6 +83,11 @@ struct task *controller_task_new(struct controller_step *step, const struct serv
 				 uint64_t slot, enum task_state desired);
 struct task *controller_task_new_on(struct controller_step *step, const struct service *svc,
 				    const char *node, enum task_state desired);
+/* Returns a new canary for the position of `beside`. */
+struct task *controller_canary_new(struct controller_step *step, const struct service *svc,
+				   const struct task *beside);
+/* Marks every task in the slot for removal, including its history. */
+void controller_slot_remove(struct controller_step *step, const struct slot *slot);
 /* Returns the desired state of a started task: TASK_COMPLETE for a job, else TASK_RUNNING. */
 enum task_state controller_task_goal(const struct service *svc);
 /*
@@ -135,7 +141,7 @@ int64_t controller_job_wait(const struct controller_step *step, const struct ser
 			    const struct task *t);
 /*
  * Returns how long (ns) a new task should wait at most for other tasks in the slot that may still
- * be running, or 0 if there are none. Ignores `except`, which may be NULL.
+ * be running, or 0 if there are none. Ignores canaries and `except`, which may be NULL.
  */
 int64_t controller_slot_wait(const struct controller_step *step, const struct service *svc,
 			     const struct slot *slot, const struct task *except);

@@ -184,6 +184,7 @@ static void global_task_event(struct controller *controller, const struct store 
 static bool service_spec_is_unchanged(const struct service *old, const struct service *cur)
 {
 	return old && cur && !cur->job && old->pending_delete == cur->pending_delete &&
+	       !service_canary(old) == !service_canary(cur) &&
 	       table_equal(&service_spec_table, &old->spec, &cur->spec);
 }
 

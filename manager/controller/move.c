@@ -93,7 +93,7 @@ void move_begin(struct controller_step *step, const struct service *svc, const s
 	made->move->run = run;
 	made->move->of = xstrdup(old->o.id);
 	str_set(&made->node, node);
-	if (old->template_version == svc->template_version)
+	if (old->template_version == made->template_version)
 		made->restarts = old->restarts;
 	changes_create(step->out, &made->o);
 	decision_log(step, &old->o, "will leave node %s once %s is running%s%s",

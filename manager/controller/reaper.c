@@ -168,7 +168,8 @@ static void template_reap(struct controller_step *step, const char *id)
 		(const struct template *)store_get(step->store, KIND_TEMPLATE, id);
 	const struct service *svc = t ? store_service(step->store, t->service) : NULL;
 
-	if (!t || (svc && svc->template_version == t->template_version))
+	if (!t || (svc && (svc->template_version == t->template_version ||
+			   service_regular_template(svc) == t->template_version)))
 		return;
 	if (!store_template_users(step->store, t->service, t->template_version))
 		changes_delete(step->out, &t->o);
@@ -383,6 +384,10 @@ static void reaper_service_event(struct controller *controller, const struct sto
 	reaper_service_uses(c, s, old, cur);
 	if (cur && cur->pending_delete)
 		(void)idset_add(&c->services, cur->o.id);
+	if (old && service_canary(old)) {
+		template_id(old->o.id, service_regular_template(old), key);
+		(void)idset_add(&c->templates, key);
+	}
 	if (old && (!cur || old->template_version != cur->template_version)) {
 		template_id(old->o.id, old->template_version, key);
 		(void)idset_add(&c->templates, key);

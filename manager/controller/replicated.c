@@ -24,22 +24,11 @@ static void shrink_drop(struct controller_replicated *c, struct idset_entry *ent
 	idset_drop(&c->shrinks, entry);
 }
 
-/* Marks every task in the slot for removal, including its history. */
-static void slot_empty(const struct slot *slot, struct controller_step *step)
-{
-	for (size_t i = 0; i < slot->n; i++) {
-		const struct task *t = slot_task(slot, i);
-
-		if (t->desired != TASK_REMOVE && controller_is_current(step, &t->o))
-			controller_task_desire(step, t, TASK_REMOVE);
-	}
-}
-
 static void empty_all(struct slot_service *tasks, struct controller_step *step, size_t start)
 {
 	for (size_t i = slots_first_used(tasks); i < tasks->n && controller_fits(step, start); i++)
 		if (tasks->v[i].kept)
-			slot_empty(&tasks->v[i], step);
+			controller_slot_remove(step, &tasks->v[i]);
 }
 
 static const struct slot *plan_slot(const struct slot_service *tasks, uint64_t number)
@@ -70,7 +59,7 @@ static void replicated_shrink(struct shrink *s, const struct slot_service *tasks
 	}
 	for (size_t i = s->removed; i < s->n && excess && controller_fits(step, start); i++) {
 		if (plan_slot(tasks, s->chosen[i])) {
-			slot_empty(plan_slot(tasks, s->chosen[i]), step);
+			controller_slot_remove(step, plan_slot(tasks, s->chosen[i]));
 			excess--;
 		}
 	}

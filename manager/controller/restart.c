@@ -67,7 +67,7 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 	struct task *made = t->global ? controller_task_new_on(step, svc, t->node, desired)
 				      : controller_task_new(step, svc, t->slot, desired);
 
-	if (t->template_version == svc->template_version)
+	if (t->template_version == made->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
 	/* It lost its node before it came up, so the update waits for the successor instead. */
 	if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
@@ -267,7 +267,7 @@ static bool drain(struct controller_restart *c, struct controller_step *step,
 	struct move_rules rules;
 	int64_t again = 0;
 
-	if (!service_task_is_current(step->store, svc, t)) {
+	if (!service_canary(svc) && !service_task_is_current(step->store, svc, t)) {
 		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
 		return update_will_replace(c, step, slot, svc, t);
 	}
@@ -372,7 +372,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 
 	wakes_clear(&c->wakes, id);
 	if (!svc || svc->pending_delete || svc->one_off || !task_is_wanted(t) ||
-	    spare_remove(step, slot, t))
+	    task_is_canary(t) || spare_remove(step, slot, t))
 		return;
 	if (task_iteration(t) != service_iteration(svc)) {
 		earlier_iteration_step(step, t);
@@ -463,7 +463,8 @@ static bool task_needs_check(const struct store *s, const struct task *old, cons
 		return false;
 	if (task_state_final(t->status.state) || t->desired == TASK_READY || is_drain_move(t))
 		return true;
-	return t->node && (!old || !old->node) && !node_keeps_tasks(store_node(s, t->node));
+	return t->node && (!old || !old->node || task_is_canary(old)) &&
+	       !node_keeps_tasks(store_node(s, t->node));
 }
 
 /* Marks the tasks of a job's slot that have not started, because another may have completed. */
@@ -511,6 +512,12 @@ static void restart_node_event(struct controller *controller, const struct store
 		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }
 
+/* The updater alone manages canaries. */
+static void restart_init(struct controller *controller)
+{
+	container_of(controller, struct controller_restart, controller)->slots.view = SLOTS_REGULAR;
+}
+
 static void restart_done(struct controller *controller)
 {
 	struct controller_restart *c =
@@ -526,6 +533,7 @@ static void restart_done(struct controller *controller)
 static const struct controller_class restart_class = {
 	.name = "restart",
 	.size = sizeof(struct controller_restart),
+	.init = restart_init,
 	.done = restart_done,
 	.derives = {KIND_TASK},
 	.task = restart_task_event,

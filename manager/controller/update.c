@@ -34,8 +34,8 @@ static void update_drop(struct controller_update *c, struct update *u)
 /* Returns true if nothing is left to replace or monitor. */
 static bool update_is_quiet(const struct update *u)
 {
-	bool ret =
-		u->searched && !u->open && !idset_count(&u->touched) && !idset_count(&u->abandoned);
+	bool ret = u->searched && !u->tracks && !u->canary && !u->open &&
+		   !idset_count(&u->touched) && !idset_count(&u->abandoned);
 
 	for (size_t i = 0; i < QUEUES; i++)
 		ret = ret && !idset_count(&u->queue[i]);
@@ -70,19 +70,35 @@ static struct update *update_get(struct controller_update *c, const struct servi
 	return u;
 }
 
+/* Starts a new scan if what the positions are evaluated for has changed. */
+static void update_phase_set(struct update_step *s)
+{
+	bool tracks = verdict_needs_tracking(s), canary = service_canary(s->svc);
+
+	if ((tracks && !s->u->tracks) || canary != s->u->canary)
+		update_clear(s->u);
+	s->u->tracks = tracks;
+	s->u->canary = canary;
+}
+
 static void update_run_step(struct update_step *s)
 {
-	if (!update_search(s) || !update_touched(s)) {
-		s->step->behind = true;
-		if (s->edit && *s->failed)
-			update_check_failures(s);
-		return;
-	}
-	if (s->edit && *s->failed)
+	bool evaluated;
+
+	s->u->due = INT64_MAX;
+	if (!s->u->since)
+		s->u->since = s->step->now_ns;
+	update_phase_set(s);
+	evaluated = update_search(s) && update_touched(s);
+	if (s->failed && (s->edit || s->u->canary))
 		update_check_failures(s);
+	s->step->behind |= !evaluated;
 	/* Replace no more tasks until the outcome of a failure is in the store. */
-	if (!s->edit)
-		update_advance(s);
+	if (!evaluated || s->edit)
+		return;
+	update_advance(s);
+	if (s->u->tracks)
+		verdict_advance(s);
 }
 
 /* Returns false if the service cannot need the updater until its spec changes. */
@@ -93,7 +109,7 @@ static bool service_needs_state(const struct controller_update *c, const struct 
 	if (!svc->spec.mode.replicated)
 		return svc->spec.mode.global != NULL;
 	return service_replicas(&svc->spec) > 0 || !service_update_is_over(svc) ||
-	       slots_find(&c->slots, svc->o.id);
+	       verdict_is_outstanding(svc) || slots_find(&c->slots, svc->o.id);
 }
 
 static void update_service_step(struct controller_update *c, const char *id,
@@ -130,7 +146,7 @@ static void update_service_step(struct controller_update *c, const char *id,
 static void wake_set(struct controller_update *c, const char *id)
 {
 	const struct update *u = update_find(c, id);
-	int64_t at = u ? wakes_next(&u->wakes) : INT64_MAX;
+	int64_t at = u ? MIN_OF(wakes_next(&u->wakes), u->due) : INT64_MAX;
 
 	if (at == INT64_MAX)
 		wakes_clear(&c->wakes, id);
@@ -178,6 +194,7 @@ static void update_task_event(struct controller *controller, const struct store 
 	char key[IDSET_ID_MAX];
 
 	slots_event(&c->slots, old, cur);
+	slots_event(&c->canaries, old, cur);
 	if (!u)
 		return;
 	tasks = old && t->slot ? slots_find(&c->slots, t->service) : NULL;
@@ -206,7 +223,7 @@ static void update_service_event(struct controller *controller, const struct sto
 	(void)idset_add(&c->dirty, id);
 }
 
-/* Reevaluates the node's slots, whose priority depends on whether the node is drained. */
+/* Reevaluates the node's slots, whose priority and readiness depend on its state. */
 static void slots_touch(struct controller_update *c, const struct store *s, const char *node)
 {
 	const struct task *t;
@@ -230,20 +247,45 @@ static void update_node_event(struct controller *controller, const struct store 
 {
 	struct controller_update *c =
 		container_of(controller, struct controller_update, controller);
+	const char *id = (cur ? cur : old)->o.id;
 
-	if (!cur || (old && old->status.state == cur->status.state &&
-		     table_equal(&node_spec_table, &old->spec, &cur->spec)))
+	if (old && cur && old->status.state == cur->status.state &&
+	    table_equal(&node_spec_table, &old->spec, &cur->spec) &&
+	    table_equal(&node_description_table, &old->description, &cur->description))
 		return;
-	if (!old || old->spec.availability != cur->spec.availability)
-		slots_touch(c, s, cur->o.id);
+	slots_touch(c, s, id);
 	IDSET_EACH (entry, &c->global) {
 		struct update *u = update_find(c, entry->id);
 
-		if (!u || !slots_find(&c->slots, u->id))
+		if (!u || (!u->tracks && !slots_find(&c->slots, u->id)))
 			continue;
-		(void)idset_add(&u->touched, cur->o.id);
+		(void)idset_add(&u->touched, id);
 		(void)idset_add(&c->dirty, u->id);
 	}
+}
+
+static void update_cluster_event(struct controller *controller, const struct store *s,
+				 const struct cluster *old, const struct cluster *cur)
+{
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
+
+	if (old && cur &&
+	    table_equal(&orchestration_settings_table, &old->spec.orchestration,
+			&cur->spec.orchestration))
+		return;
+	for (const struct update *u = c->updates; u; u = u->hh.next)
+		if (u->tracks)
+			(void)idset_add(&c->dirty, u->id);
+}
+
+static void update_init(struct controller *controller)
+{
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
+
+	c->slots.view = SLOTS_REGULAR;
+	c->canaries.view = SLOTS_CANARIES;
 }
 
 static void update_done(struct controller *controller)
@@ -258,13 +300,16 @@ static void update_done(struct controller *controller)
 	idset_done(&c->global);
 	wakes_done(&c->wakes);
 	slots_done(&c->slots);
+	slots_done(&c->canaries);
 }
 
 static const struct controller_class update_class = {
 	.name = "update",
 	.size = sizeof(struct controller_update),
+	.init = update_init,
 	.done = update_done,
 	.derives = {KIND_SERVICE, KIND_TASK},
+	.cluster = update_cluster_event,
 	.task = update_task_event,
 	.service = update_service_event,
 	.node = update_node_event,

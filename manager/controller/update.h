@@ -16,7 +16,7 @@ enum position_state {
 	POSITION_OUTDATED,  /* has an outdated task and is queued for replacement */
 	POSITION_RETRIED,   /* like OUTDATED after a failed attempt; retry at `until` */
 	POSITION_STARTING,  /* the new task is starting; it counts as failed at `until` */
-	POSITION_DELAYED,   /* came up or failed; the update delay lasts until `until` */
+	POSITION_DELAYED,   /* the update delay lasts until `until`, or the task is unready */
 	POSITION_MONITORED, /* is up; the monitor period lasts until `until` */
 	POSITION_UP,        /* the new task is running, which has not been recorded yet */
 	POSITION_FAILED,    /* the new task failed, which has not been recorded yet */
@@ -54,6 +54,12 @@ struct position_context {
 };
 void position_evaluate(const struct position_context *ctx, const struct slot *slot,
 		       struct position *ret);
+/* Returns true if the task is up to date and need not be replaced. */
+bool position_fits(const struct position_context *ctx, const struct task *t);
+/* Returns true if a new task of the global service may start on the node, which may be NULL. */
+bool position_node_is_open(const struct service *svc, const struct node *n);
+/* Returns true if the position is outdated and may have a canary. `slot` may be NULL. */
+bool position_takes_canary(const struct position_context *ctx, const struct slot *slot);
 /* Marks the new task of an UP position as up, and shuts the other tasks down. */
 void position_settle(const struct position_context *ctx, const struct slot *slot,
 		     const struct task *up, struct controller_step *step);
@@ -81,6 +87,15 @@ struct open_position {
 /* The replacement queues, by priority. Tasks on drained nodes skip the update delay. */
 enum queue { QUEUE_LEAVING, QUEUE_IDLE, QUEUE_RUNNING, QUEUE_RETRY, QUEUES };
 
+/* Positions by the readiness of their up-to-date task, or of their canary until promotion. */
+struct readiness {
+	struct idset ready; /* only canaries and nodes; slots are counted instead */
+	struct idset lagging;
+	struct idset lost; /* lagging ones on which the restart policy has given up */
+	int64_t stable_at; /* when the monitor period of the last ready task ends */
+	int64_t last_up;   /* the latest time in an update mark of a ready task */
+};
+
 /* The updater's working state for one service. It is discarded when a new run starts. */
 struct update {
 	char *id;
@@ -97,12 +112,18 @@ struct update {
 	size_t busy;     /* those STARTING or DELAYED, which count against the parallelism */
 	size_t waiting;  /* those whose task is blocked */
 	struct fits fits;
+	bool tracks; /* it keeps `readiness` current for a verdict */
+	bool canary; /* the run is in its canary phase */
+	struct readiness readiness;
+	struct idset candidates; /* positions that could have a canary, and have none */
+	int64_t since;           /* when this leader first saw the run */
+	int64_t due;             /* the next wake-up that concerns no single position */
 	UT_hash_handle hh;
 };
 
 struct controller_update {
 	struct controller controller;
-	struct slots slots;
+	struct slots slots, canaries;
 	struct idset dirty;  /* services */
 	struct wakes wakes;  /* by service */
 	struct idset global; /* global services */
@@ -120,8 +141,27 @@ struct update_step {
 	struct service *edit; /* modified copy of the service, or NULL */
 	struct update_rules rules;
 	struct position_context context;
-	char failed[ID_CLUSTER_LEN + 1]; /* ID of the last task whose failure was counted */
+	const struct task *failed; /* the last task whose failure was counted, or NULL */
+	const char *reason;        /* DEPLOYMENT_REASON_x */
 };
+
+/* Adds the key to the set or removes it. */
+static inline void update_key_set(struct idset *set, const char *key, bool member)
+{
+	(void)(member ? idset_add(set, key) : idset_remove(set, key));
+}
+
+/* Returns true if the time has come, and otherwise requests a step for then. */
+static inline bool update_is_due(struct update_step *s, int64_t at_ns)
+{
+	if (s->step->now_ns < at_ns)
+		s->u->due = MIN_OF(s->u->due, at_ns);
+	return s->step->now_ns >= at_ns;
+}
+
+/* Returns the copy of the service that this step will write, creating it on first use. */
+struct service *update_edit(struct update_step *s);
+void update_status_set(struct update_step *s, enum update_state state, const char *message);
 
 /* These scan all positions and reevaluate touched ones. They return false if work remains. */
 bool update_search(struct update_step *s);
@@ -132,5 +172,32 @@ void update_clear(struct update *u);
 
 /* Pauses or rolls back the update if the failure ratio has been exceeded. */
 void update_check_failures(struct update_step *s);
+/* Pauses or rolls back the update. `cause` follows "due to" in the message. */
+void update_fail(struct update_step *s, const char *cause);
 /* Sets the suffix of the status message that says what the update is waiting for. */
 void update_explain(struct update_step *s);
+
+/* ---- update_canary.c. `regular` has the position's other tasks, and may be NULL. ---- */
+
+/* Returns the position's wanted canary, or NULL. */
+const struct task *canary_at(const struct update_step *s, const char *key);
+/* Stops an obsolete canary, or makes a promoted one regular. Returns false if there is neither. */
+bool canary_retire(struct update_step *s, const char *key, const struct slot *regular);
+/* Records the state of the position's canary, and sets s->failed if it has failed. */
+void canary_record(struct update_step *s, const char *key, const struct slot *regular);
+/* Adjusts the number of canaries, reports on them, and promotes them when that is due. */
+void canary_advance(struct update_step *s);
+
+/* ---- update_verdict.c ---- */
+
+/* Returns true if the deployment's state may still change, or its rollback is in progress. */
+bool verdict_is_outstanding(const struct service *svc);
+bool verdict_needs_tracking(struct update_step *s);
+/* Records whether the position is ready. */
+void verdict_record(struct update_step *s, const char *key, const struct slot *slot);
+/* Returns a task that shows why one of the positions lags, or NULL. */
+const struct task *verdict_culprit(const struct update_step *s, const struct idset *positions);
+/* Marks the deployment as failed, with s->failed and s->reason. */
+void verdict_fail(struct update_step *s, const char *message);
+/* Records success or progress, and enforces the deadline. All positions must be recorded. */
+void verdict_advance(struct update_step *s);

@@ -7,6 +7,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/controller/update.h"
+#include "scheduler/scheduler.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -29,8 +30,7 @@ const struct slot *position_slot(const struct slots *slots, const struct service
 	return slots_at(slots, svc->o.id, strtoull(key, NULL, 10));
 }
 
-/* Returns true if the task is up to date and need not be replaced. */
-static bool position_fits(const struct position_context *ctx, const struct task *t)
+bool position_fits(const struct position_context *ctx, const struct task *t)
 {
 	struct fits *f = ctx->fits;
 	size_t i;
@@ -63,20 +63,22 @@ static const struct task *position_better(const struct task *a, const struct tas
 }
 
 /*
- * Returns true if the task is a move that replaces an up-to-date task. The updater ignores such
- * tasks.
+ * Returns true if the task is a move that replaces an up-to-date task, or any task while canaries
+ * are tried. The updater ignores such tasks.
  */
 static bool position_is_moving(const struct position_context *ctx, const struct slot *slot,
 			       const struct task *t)
 {
+	bool any = service_canary(ctx->svc);
+
 	if (!t->move || !t->move->of || t->move->up || t->move->failed || !task_is_wanted(t) ||
-	    !position_fits(ctx, t))
+	    !(any || position_fits(ctx, t)))
 		return false;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *other = slot_task(slot, i);
 
 		if (strcmp(other->o.id, t->move->of) == 0)
-			return task_is_wanted(other) && position_fits(ctx, other);
+			return task_is_wanted(other) && (any || position_fits(ctx, other));
 	}
 	return false;
 }
@@ -117,8 +119,8 @@ static void wanted_pair(const struct position_context *ctx, const struct slot *s
 		else
 			*ret_old = position_better(*ret_old, t);
 	}
-	/* Keep the old task only while it is live and the new one is not running yet. */
-	if (*ret_new && *ret_old && (position_runs(*ret_new) || !task_is_live(*ret_old)))
+	/* Keep the old task only while it is live and the new one is not ready yet. */
+	if (*ret_new && *ret_old && (task_is_ready(*ret_new) || !task_is_live(*ret_old)))
 		*ret_old = NULL;
 	/* A new task that exited or timed out, and that this run does not monitor, is given up. */
 	if (*ret_new && *ret_old && !run_monitors(ctx, *ret_new) &&
@@ -170,7 +172,7 @@ static bool starting_evaluate(const struct position_context *ctx, const struct t
 		ret->state = POSITION_FAILED;
 	else if (!task_is_wanted(t))
 		return false; /* it lost its node, and its successor takes over */
-	else if (position_runs(t))
+	else if (task_is_ready(t))
 		ret->state = POSITION_UP;
 	else if (ctx->now_ns >= due)
 		ret->state = POSITION_FAILED;
@@ -190,6 +192,12 @@ static bool started_evaluate(const struct position_context *ctx, const struct ta
 	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < ctx->rules->monitor &&
 	    !service_update_is_over(ctx->svc)) {
 		ret->state = POSITION_FAILED;
+		return true;
+	}
+	/* Replacing more tasks while this one takes no traffic could leave none that does. */
+	if (!m->failed && position_runs(t) && t->status.unready &&
+	    !service_update_is_over(ctx->svc)) {
+		ret->state = POSITION_DELAYED;
 		return true;
 	}
 	if (ctx->now_ns - since < ctx->rules->delay) {
@@ -222,6 +230,27 @@ static void retry_evaluate(const struct position_context *ctx, const struct slot
 		ret->until = INT64_MAX;
 }
 
+bool position_node_is_open(const struct service *svc, const struct node *n)
+{
+	return controller_global_fits(svc, n) && n->spec.availability != AVAILABILITY_PAUSE;
+}
+
+bool position_takes_canary(const struct position_context *ctx, const struct slot *slot)
+{
+	const struct task *newer, *old;
+	const struct node *n;
+
+	if (!slot || !slot->kept)
+		return false;
+	wanted_pair(ctx, slot, &newer, &old);
+	if (newer || (!old && position_fits(ctx, slot_newest(slot))))
+		return false;
+	if (!ctx->svc->spec.mode.global)
+		return true;
+	n = store_node(ctx->store, slot_newest(slot)->node);
+	return position_node_is_open(ctx->svc, n) && scheduler_allows(&ctx->svc->spec.task, n);
+}
+
 /*
  * Returns true if the updater should replace a global service's task on this node. An ineligible
  * node is left to the orchestrator. So is one without a wanted task, unless the restart policy gave
@@ -233,8 +262,7 @@ static bool node_needs_replacement(const struct position_context *ctx, const str
 	const struct task *last = old ? old : slot_newest(slot);
 	const struct node *n = store_node(ctx->store, last->node);
 
-	return node_keeps_tasks(n) && n->spec.availability != AVAILABILITY_PAUSE &&
-	       controller_global_fits(ctx->svc, n) &&
+	return position_node_is_open(ctx->svc, n) &&
 	       (old || controller_has_given_up(ctx->store, slot, ctx->svc, last));
 }
 
@@ -343,6 +371,7 @@ void position_settle(const struct position_context *ctx, const struct slot *slot
 	edit = object_clone(&up->o);
 	edit->update->run = ctx->svc->update.number;
 	edit->update->up = step->now_ns;
+	edit->update->canary = false;
 	changes_update(step->out, &up->o, &edit->o, step->now_ns);
 	decision_log(step, &up->o, "is running: its position is up to date");
 }

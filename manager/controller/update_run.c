@@ -32,63 +32,79 @@ static bool is_rollback(const struct service *svc)
 	return svc->update_status && svc->update_status->state >= UPDATE_ROLLBACK_STARTED;
 }
 
-static bool is_paused(const struct service *svc)
-{
-	return svc->update_status && (svc->update_status->state == UPDATE_PAUSED ||
-				      svc->update_status->state == UPDATE_ROLLBACK_PAUSED);
-}
-
-/* Returns the copy of the service that this step will write, creating it on first use. */
-static struct service *update_edit(struct update_step *s)
+struct service *update_edit(struct update_step *s)
 {
 	if (!s->edit)
 		s->edit = object_clone(&s->svc->o);
 	return s->edit;
 }
 
-static void status_set(struct update_step *s, enum update_state state, const char *message)
+void update_status_set(struct update_step *s, enum update_state state, const char *message)
 {
 	struct service *svc = update_edit(s);
 
 	decision_log(s->step, &s->svc->o, "%s", message);
-	if (!svc->update_status)
+	if (!svc->update_status) {
 		svc->update_status = xcalloc(1, sizeof *svc->update_status);
+		svc->update_status->started = s->step->now_ns;
+	}
 	svc->update_status->state = state;
 	str_set(&svc->update_status->message, message);
 }
 
-static void run_roll_back(struct update_step *s)
+static void run_roll_back(struct update_step *s, const char *cause)
 {
-	auto_free char *why =
-		xasprintf(ROLLED_BACK " due to failure or early termination of task %s", s->failed);
+	auto_free char *why = xasprintf(ROLLED_BACK " due to %s", cause);
 	struct service *svc = update_edit(s);
 
+	verdict_fail(s, why);
 	service_spec_roll_back(svc, false, s->step->store, s->step->now_ns, s->step->out);
-	status_set(s, UPDATE_ROLLBACK_STARTED, why);
-	svc->update_status->started = s->step->now_ns;
+	update_status_set(s, UPDATE_ROLLBACK_STARTED, why);
+}
+
+static void run_pause(struct update_step *s, const char *why)
+{
+	verdict_fail(s, why);
+	update_status_set(s, is_rollback(s->svc) ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
+}
+
+void update_fail(struct update_step *s, const char *cause)
+{
+	bool back = is_rollback(s->svc);
+	bool rolls = !back && (s->rules.action == UPDATE_ROLL_BACK || service_canary(s->svc));
+	struct err hindered = ERR_INIT;
+	auto_free char *why = NULL;
+
+	if (rolls)
+		(void)service_rollback_check(s->step->store, s->svc, &hindered);
+	if (rolls && !hindered.code) {
+		run_roll_back(s, cause);
+		return;
+	}
+	why = xasprintf("%s paused due to %s%s%s", back ? "rollback" : "update", cause,
+			rolls ? ": cannot roll back service because " : "",
+			rolls ? err_text(&hindered) : "");
+	run_pause(s, why);
 }
 
 void update_check_failures(struct update_step *s)
 {
-	const struct update_run *run = &s->edit->update;
-	bool back = is_rollback(s->svc), rolls = s->rules.action == UPDATE_ROLL_BACK && !back;
-	struct err hindered = ERR_INIT;
-	auto_free char *why = NULL;
+	const struct update_run *run = &(s->edit ? s->edit : s->svc)->update;
+	auto_free char *cause =
+		xasprintf("failure or early termination of task %s", s->failed->o.id);
 
-	if (s->rules.action == UPDATE_CONTINUE ||
-	    (double)run->failed <= s->rules.max_failure_ratio * (double)run->total)
-		return;
-	if (rolls)
-		(void)service_rollback_check(s->step->store, s->svc, &hindered);
-	if (rolls && !hindered.code) {
-		run_roll_back(s);
-		return;
-	}
-	why = xasprintf("%s paused due to failure or early termination of task %s%s%s",
-			back ? "rollback" : "update", s->failed,
-			rolls ? ": cannot roll back service because " : "",
-			rolls ? err_text(&hindered) : "");
-	status_set(s, back ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
+	if (service_canary(s->svc) ||
+	    (s->rules.action != UPDATE_CONTINUE &&
+	     (double)run->failed > s->rules.max_failure_ratio * (double)run->total))
+		update_fail(s, cause);
+}
+
+/* Notes a new task that has exited or missed its deadline. `t` may be NULL. */
+static void failure_note(struct update_step *s, const struct task *t)
+{
+	s->failed = t;
+	s->reason = t && !task_has_finished(t) ? DEPLOYMENT_REASON_START_DEADLINE
+					       : DEPLOYMENT_REASON_TASK_FAILED;
 }
 
 /* ---- Positions ---- */
@@ -163,10 +179,7 @@ static void position_record(struct update *u, const char *key, const struct posi
 		wakes_set(&u->wakes, key, p->until);
 	for (size_t i = 0; i < QUEUES; i++)
 		(void)idset_remove(&u->queue[i], key);
-	if (p->state == POSITION_ABANDONED)
-		(void)idset_add(&u->abandoned, key);
-	else
-		(void)idset_remove(&u->abandoned, key);
+	update_key_set(&u->abandoned, key, p->state == POSITION_ABANDONED);
 	if (p->state == POSITION_OUTDATED || due)
 		(void)idset_add(&u->queue[queue_of(p)], key);
 }
@@ -185,7 +198,7 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 		     task_state_name(p->task->status.state));
 	if (!update_is_in_progress(s->svc->update_status))
 		return;
-	(void)snprintf(s->failed, sizeof s->failed, "%s", p->task->o.id);
+	failure_note(s, p->task);
 	if (!p->again)
 		update_edit(s)->update.failed++;
 }
@@ -196,13 +209,22 @@ static void position_step(struct update_step *s, const char *key)
 	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
 	struct position p;
 
+	if (canary_retire(s, key, slot))
+		return;
 	position_evaluate(&s->context, slot, &p);
-	position_record(s->u, key, &p);
+	if (s->u->canary) {
+		canary_record(s, key, slot);
+	} else {
+		position_record(s->u, key, &p);
+		if (s->u->tracks)
+			verdict_record(s, key, slot);
+	}
 	if (p.state == POSITION_UP)
 		position_settle(&s->context, slot, p.task, s->step);
 	else if (p.state == POSITION_SURPLUS)
 		position_stop_surplus(&s->context, slot, s->step);
-	else if (p.state == POSITION_FAILED && !is_paused(s->svc))
+	else if (p.state == POSITION_FAILED && !s->u->canary &&
+		 !update_is_paused(s->svc->update_status))
 		run_failure_count(s, &p);
 }
 
@@ -210,19 +232,28 @@ static void position_step(struct update_step *s, const char *key)
 
 static bool slots_search(struct update_step *s, const struct slot_service *tasks)
 {
+	const struct slot_service *canaries = slots_find(&s->c->canaries, s->u->id);
+	size_t end = MAX_OF(tasks ? tasks->n : 0, canaries ? canaries->n : 0);
 	char key[IDSET_ID_MAX];
 
-	for (s->u->pos = MAX_OF(s->u->pos, 1); tasks && s->u->pos < tasks->n; s->u->pos++) {
-		const struct slot *slot = &tasks->v[s->u->pos];
+	for (s->u->pos = MAX_OF(s->u->pos, 1); s->u->pos < end; s->u->pos++) {
+		size_t at = s->u->pos;
+		const struct slot *slot = tasks && at < tasks->n ? &tasks->v[at] : NULL;
 		struct position p;
+		bool settled;
 
 		if (++*s->visits > CONTROLLER_VISITS)
 			return false;
 		position_evaluate(&s->context, slot, &p);
-		if (p.state == POSITION_SETTLED)
+		settled = p.state == POSITION_SETTLED && !s->u->canary &&
+			  !(canaries && at < canaries->n && canaries->v[at].kept);
+		if (settled && !s->u->tracks)
 			continue;
-		(void)snprintf(key, sizeof key, "%zu", s->u->pos);
-		(void)idset_add(&s->u->touched, key);
+		(void)snprintf(key, sizeof key, "%zu", at);
+		if (settled)
+			verdict_record(s, key, slot);
+		else
+			(void)idset_add(&s->u->touched, key);
 	}
 	return true;
 }
@@ -300,10 +331,8 @@ static void run_begin(struct update_step *s)
 	struct service *svc = update_edit(s);
 
 	svc->update.total = queued(s->u) + HASH_COUNT(s->u->open) + idset_count(&s->u->abandoned);
-	if (!svc->update_status) {
-		status_set(s, UPDATE_UPDATING, "update in progress");
-		svc->update_status->started = s->step->now_ns;
-	}
+	if (!svc->update_status)
+		update_status_set(s, UPDATE_UPDATING, "update in progress");
 }
 
 /* An automatic rollback keeps its cause in the final message. */
@@ -316,9 +345,9 @@ static void run_complete(struct update_step *s)
 					 caused ? (int)base_length(why) : 0, why);
 
 	if (is_rollback(svc))
-		status_set(s, UPDATE_ROLLBACK_COMPLETED, back);
+		update_status_set(s, UPDATE_ROLLBACK_COMPLETED, back);
 	else
-		status_set(s, UPDATE_COMPLETED, "update completed");
+		update_status_set(s, UPDATE_COMPLETED, "update completed");
 	svc->update_status->completed = s->step->now_ns;
 }
 
@@ -337,7 +366,8 @@ static void run_give_up(struct update_step *s)
 		back ? "rollback" : "update", n, n == 1 ? "task still runs" : "tasks still run",
 		n == 1 ? "its replacement" : "their replacements", s->svc->spec.name);
 
-	status_set(s, back ? UPDATE_ROLLBACK_PAUSED : UPDATE_PAUSED, why);
+	failure_note(s, verdict_culprit(s, &s->u->abandoned));
+	run_pause(s, why);
 }
 
 /* Replaces a queued position. It stays touched, so it is rechecked even if the batch is lost. */
@@ -395,8 +425,12 @@ static void catch_up(struct update_step *s)
 
 void update_advance(struct update_step *s)
 {
-	if (is_paused(s->svc))
+	if (update_is_paused(s->svc->update_status))
 		return;
+	if (s->u->canary) {
+		canary_advance(s);
+		return;
+	}
 	if (service_update_is_over(s->svc)) {
 		catch_up(s);
 		return;
@@ -462,11 +496,17 @@ void update_explain(struct update_step *s)
 	for (; s->u->waiting && p && !text; p = p->hh.next)
 		if (p->waits)
 			text = wait_text(s, p->key);
+	if (s->u->canary && s->u->readiness.lagging.head) {
+		const struct task *t = verdict_culprit(s, &s->u->readiness.lagging);
+
+		if (!text && str_is_set(t->status.err))
+			text = xasprintf("task %s: %s", t->o.id, t->status.err);
+	}
 	if (!text && service_is_held(s->svc) && s->svc->gate && s->svc->gate->waits)
 		text = xstrdup(s->svc->gate->waits);
 	now = xasprintf("%.*s%s%s", (int)base, message, text ? WAITS : "", str_or_empty(text));
 	if (strcmp(now, message) != 0)
-		status_set(s, had->state, now);
+		update_status_set(s, had->state, now);
 }
 
 void update_clear(struct update *u)
@@ -479,6 +519,11 @@ void update_clear(struct update *u)
 		idset_done(&u->queue[i]);
 	idset_done(&u->touched);
 	idset_done(&u->abandoned);
+	idset_done(&u->candidates);
+	idset_done(&u->readiness.ready);
+	idset_done(&u->readiness.lagging);
+	idset_done(&u->readiness.lost);
+	u->readiness = (struct readiness){0};
 	wakes_done(&u->wakes);
 	free(u->node);
 	u->node = NULL;

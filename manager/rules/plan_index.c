@@ -35,7 +35,10 @@ static uint64_t specs_latest(const struct store *s)
 
 static uint64_t service_latest(const struct store *s, const struct object *o)
 {
-	uint64_t ret = o->version.index;
+	const struct service *svc = (const struct service *)o;
+	/* The verdict is written some time after the tasks have started, and affects no plan. */
+	uint64_t ret = svc->deployment && !update_is_open(svc->update_status) ? svc->spec_version
+									      : o->version.index;
 	const struct task *t;
 	struct store_walk w;
 

@@ -16,6 +16,7 @@
 #include "manager/rules/service_check.h"
 #include "manager/rules/label_check.h"
 #include "model/allocation/port_index.h"
+#include "model/swarm/deployment.h"
 #include "model/swarm/swap.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
@@ -216,6 +217,32 @@ static int mode_check(const struct service_spec *spec, struct err *e)
 	return 0;
 }
 
+/* Refuses canaries for a service whose positions cannot run two tasks. */
+static int canary_check(const struct service_spec *spec, struct err *e)
+{
+	if (!canary_count(&spec->labels, 1))
+		return 0;
+	if (service_is_job(spec))
+		return err_set(e, -EINVAL,
+			       "label " CANARY_LABEL
+			       ": a job has no rolling updates; remove the label");
+	if (sticky_mode_of(&spec->labels) != STICKY_OFF)
+		return err_set(e, -EINVAL,
+			       "label " CANARY_LABEL ": with " STICKY_LABEL
+			       ", a canary would use the volumes of a running task; remove one of "
+			       "the labels");
+	if (spec->mode.global && spec->endpoint)
+		LIST_EACH (p, &spec->endpoint->ports)
+			if (p->mode == PUBLISH_HOST && p->published)
+				return err_set(
+					e, -EINVAL,
+					"label " CANARY_LABEL
+					": the old task on each node holds host-mode port %" PRIu32
+					"; publish it in ingress mode, or remove the label",
+					p->published);
+	return 0;
+}
+
 static int service_labels_check(const struct service_spec *spec, struct err *e)
 {
 	enum label_mode mode = spec->mode.replicated  ? LABEL_MODE_REPLICATED
@@ -226,6 +253,8 @@ static int service_labels_check(const struct service_spec *spec, struct err *e)
 
 	if (rc == 0)
 		rc = labels_validate(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, mode, e);
+	if (rc == 0)
+		rc = canary_check(spec, e);
 	return rc < 0 ? rc
 		      : sticky_replicas_check(&spec->labels, MAX_OF(service_replicas(spec), scaled),
 					      e);

@@ -11,6 +11,7 @@
 #include "manager/rules/service_spec.h"
 #include "manager/store/idset.h"
 #include "model/service/depends.h"
+#include "model/swarm/deployment.h"
 #include "model/swarm/task.h"
 #include "model/value/labels.h"
 
@@ -21,7 +22,10 @@ static bool rolls_back(const struct service *svc)
 
 bool service_holds(const struct service *svc, uint64_t template_version)
 {
-	return service_is_held(svc) && !(svc->gate && svc->gate->open == template_version);
+	return service_is_held(svc) &&
+	       !(service_canary(svc) && template_version == service_regular_template(svc) &&
+		 !depends_is_set(svc->previous_spec)) &&
+	       !(svc->gate && svc->gate->open == template_version);
 }
 
 bool service_is_held(const struct service *svc)
@@ -40,7 +44,8 @@ struct places {
 /* Returns true if the task is current. A job's current iteration may use an older template. */
 static bool depends_counts(const struct store *s, const struct service *svc, const struct task *t)
 {
-	if (t->desired == TASK_REMOVE || task_iteration(t) != service_iteration(svc))
+	if (t->desired == TASK_REMOVE || task_is_canary(t) ||
+	    task_iteration(t) != service_iteration(svc))
 		return false;
 	return service_is_job(&svc->spec) || service_task_is_current(s, svc, t);
 }
@@ -127,6 +132,8 @@ static void obstacle(const struct service *svc, const struct places *p, enum dep
 						   : task_state_name(p->lost->status.state));
 	else if (u && (u->state == UPDATE_PAUSED || u->state == UPDATE_ROLLBACK_PAUSED))
 		(void)buf_adds(why, " (its update is paused)");
+	else if (service_canary(svc))
+		(void)buf_adds(why, " (its canaries have not been promoted)");
 	else if (c == DEPEND_COMPLETED && !service_is_job(&svc->spec) &&
 		 rules.condition == RESTART_ANY)
 		(void)buf_adds(why, " (it is restarted whenever it exits: make it a job, or set "

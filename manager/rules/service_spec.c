@@ -16,6 +16,7 @@
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
 #include "model/service/schedule.h"
+#include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 #include "scheduler/constraint.h"
 
@@ -130,8 +131,7 @@ static void run_begin(struct service *s)
 	table_free(&update_status_table, TAKE_PTR(s->update_status));
 }
 
-/* Clears the status of a finished update, which is shown only until the next change. */
-static void run_leave(struct service *s)
+void service_update_forget(struct service *s)
 {
 	if (!service_update_is_over(s))
 		return;
@@ -150,25 +150,69 @@ static void previous_reset_remember(struct service *s)
 		sticky_reset_remember(s->sticky, before);
 }
 
+/* Returns true if the service has tasks beside which canaries can run. */
+static bool service_takes_canaries(const struct service *s)
+{
+	return (s->spec.mode.global || service_replicas(&s->spec)) &&
+	       sticky_mode_of(&s->spec.labels) == STICKY_OFF;
+}
+
+/* Makes an abort keep a replica count that was set while canaries were tried. */
+static void stable_scale(struct service *s, uint64_t replicas)
+{
+	struct replicated_mode *mode = s->previous_spec->mode.replicated;
+
+	if (replicas == service_replicas(&s->spec))
+		return;
+	free(mode->replicas);
+	mode->replicas = xmemdup(&replicas, sizeof replicas);
+}
+
 void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out)
 {
 	bool same_task = tasks_are_equal(&s->spec, spec), open = update_is_open(s->update_status);
-	bool paused = open && !update_is_in_progress(s->update_status);
+	bool paused = update_is_paused(s->update_status);
 	bool changed = !table_equal(&service_spec_table, &s->spec, spec);
+	/* Unpromoted canaries never become the rollback target, unless this change aborts them. */
+	bool trying = service_canary(s) && !tasks_are_equal(s->previous_spec, spec);
+	bool canaries = canary_count(&spec->labels, 1) &&
+			(service_canary(s) ? trying : !same_task && service_takes_canaries(s));
+	struct canary_status status = {.stable_template = service_regular_template(s)};
 
 	previous_reset_remember(s);
-	if (changed && !(s->previous_spec && same_task && open)) {
+	if (trying && same_task)
+		stable_scale(s, service_replicas(spec));
+	if (changed && !trying && !(s->previous_spec && same_task && open)) {
 		table_free(&service_spec_table, s->previous_spec);
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
 		table_done(&image_pins_table, &s->previous_images);
 		service_images_save(view, s, &s->previous_images);
 	}
 	spec_set(s, spec, NULL, view, now_ns, out);
-	if (same_task && !paused)
-		run_leave(s);
-	else
-		run_begin(s);
+	if (same_task && !paused) {
+		service_update_forget(s);
+		if (trying && !canaries)
+			service_canary_promote(s, now_ns);
+		return;
+	}
+	run_begin(s);
+	deployment_begin(s, now_ns);
+	if (canaries)
+		s->deployment->canary = xmemdup(&status, sizeof status);
+}
+
+/* An automatic rollback belongs to the deployment that has failed. */
+static void deployment_roll_back(struct service *s, int64_t now_ns)
+{
+	struct deployment *d = s->deployment;
+
+	if (!d || d->run + 1 != s->update.number)
+		return;
+	d->run = s->update.number;
+	d->rolled_back = true;
+	table_free(&canary_status_table, TAKE_PTR(d->canary));
+	deployment_progress(d, 0, now_ns);
 }
 
 void service_spec_roll_back(struct service *s, bool swap, const struct store *view, int64_t now_ns,
@@ -186,6 +230,10 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	service_sticky_keep(s, to);
 	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);
+	if (swap)
+		deployment_begin(s, now_ns);
+	else
+		deployment_roll_back(s, now_ns);
 	table_free(&service_spec_table, to);
 	table_done(&image_pins_table, &saved);
 }

@@ -20,9 +20,9 @@
 void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out);
 /*
- * Restores the previous spec, which must exist, and starts a new run. If `swap` is set, the
- * replaced spec becomes the previous one. Sticky slots keep their nodes (service_sticky_keep()).
- * The caller sets the update status.
+ * Restores the previous spec, which must exist, and starts a new run. `swap` is for a requested
+ * rollback: it is a new deployment, and the replaced spec becomes the previous one. Sticky slots
+ * keep their nodes (service_sticky_keep()). The caller sets the update status.
  */
 void service_spec_roll_back(struct service *s, bool swap, const struct store *view, int64_t now_ns,
 			    struct changes *out);
@@ -32,6 +32,8 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
  * an update.
  */
 bool service_update_is_over(const struct service *s);
+/* Clears the status of a finished update, which is shown only until the next request. */
+void service_update_forget(struct service *s);
 /* Returns a new template object for the service's current spec. The caller owns it. */
 struct object *service_template_make(const struct service *s, int64_t now_ns);
 

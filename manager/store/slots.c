@@ -8,6 +8,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "model/swarm/deployment.h"
+
 struct slot_service *slots_find(const struct slots *s, const char *service)
 {
 	struct slot_service *found;
@@ -173,13 +175,21 @@ size_t slots_first_used(struct slot_service *service)
 	return service->used_from;
 }
 
+static bool slots_show(const struct slots *s, const struct task *t)
+{
+	return s->view == SLOTS_ALL || task_is_canary(t) == (s->view == SLOTS_CANARIES);
+}
+
 static void slots_task_add(struct slots *s, const struct task *t)
 {
 	struct slot_service *service = slots_service_get(s, t->service);
-	struct slot *slot = slot_get(service, t);
 
-	slot_insert(slot, t);
-	slot_count(service, slot, t, 1);
+	if (slots_show(s, t)) {
+		struct slot *slot = slot_get(service, t);
+
+		slot_insert(slot, t);
+		slot_count(service, slot, t, 1);
+	}
 	service->tasks++;
 }
 
@@ -210,14 +220,16 @@ static void slots_service_free(struct slots *s, struct slot_service *service)
 static void task_remove(struct slots *s, const struct task *t)
 {
 	struct slot_service *service = slots_find(s, t->service);
-	struct slot *slot;
 
 	assert(service);
-	slot = slot_get(service, t);
-	slot_count(service, slot, t, -1);
-	slot_remove(slot, t);
-	if (t->global && !slot->n)
-		slots_node_free(service, node_find(service, t->node));
+	if (slots_show(s, t)) {
+		struct slot *slot = slot_get(service, t);
+
+		slot_count(service, slot, t, -1);
+		slot_remove(slot, t);
+		if (t->global && !slot->n)
+			slots_node_free(service, node_find(service, t->node));
+	}
 	if (!--service->tasks)
 		slots_service_free(s, service);
 }
@@ -240,12 +252,14 @@ static void task_replace(struct slots *s, const struct task *old, const struct t
 
 void slots_event(struct slots *s, const struct task *old, const struct task *cur)
 {
-	if (old && cur)
+	if (old && cur && slots_show(s, old) && slots_show(s, cur)) {
 		task_replace(s, old, cur);
-	else if (old)
-		task_remove(s, old);
-	else
+		return;
+	}
+	if (cur && (s->view != SLOTS_CANARIES || task_is_canary(cur)))
 		slots_task_add(s, cur);
+	if (old && (s->view != SLOTS_CANARIES || task_is_canary(old)))
+		task_remove(s, old);
 }
 
 void slots_done(struct slots *s)
@@ -259,7 +273,8 @@ void slots_done(struct slots *s)
 const struct task *slot_wanted(const struct slot *slot)
 {
 	for (size_t i = slot->n; i > 0; i--)
-		if (task_is_wanted(slot_task(slot, i - 1)))
+		if (task_is_wanted(slot_task(slot, i - 1)) &&
+		    !task_is_canary(slot_task(slot, i - 1)))
 			return slot_task(slot, i - 1);
 	return NULL;
 }
@@ -267,7 +282,8 @@ const struct task *slot_wanted(const struct slot *slot)
 const struct task *slot_newest(const struct slot *slot)
 {
 	for (size_t i = slot->n; i > 0; i--)
-		if (slot_task(slot, i - 1)->desired != TASK_REMOVE)
+		if (slot_task(slot, i - 1)->desired != TASK_REMOVE &&
+		    !task_is_canary(slot_task(slot, i - 1)))
 			return slot_task(slot, i - 1);
 	return NULL;
 }

@@ -31,15 +31,19 @@ struct slot_service {
 	char *id;
 	struct slot *v; /* indexed by slot number */
 	size_t n;
-	struct slot_node *nodes;     /* for a global service */
-	size_t tasks;                /* total number of tasks */
-	size_t used;                 /* number of occupied slots */
-	size_t doubled;              /* number of slots with more than one wanted task */
+	struct slot_node *nodes; /* for a global service */
+	size_t tasks;            /* number of tasks, with the canaries that SLOTS_REGULAR hides */
+	size_t used;             /* number of occupied slots */
+	size_t doubled;          /* number of slots with more than one wanted task */
 	size_t free_from, used_from; /* where the searches for the first such slot resume */
 	UT_hash_handle hh;
 };
 
+/* Which tasks an index has in its slots. */
+enum slots_view { SLOTS_ALL, SLOTS_REGULAR, SLOTS_CANARIES };
+
 struct slots {
+	enum slots_view view;
 	struct slot_service *services;
 };
 
@@ -65,8 +69,8 @@ static inline const struct task *slot_task(const struct slot *slot, size_t i)
 	return slot->n == 1 ? slot->one : slot->many[i];
 }
 
-/* Returns the newest wanted task, or NULL. */
+/* Returns the newest wanted task other than a canary, or NULL. */
 const struct task *slot_wanted(const struct slot *slot);
-/* Returns the newest task that is not marked for removal, or NULL. */
+/* Returns the newest task that is neither a canary nor marked for removal, or NULL. */
 const struct task *slot_newest(const struct slot *slot);
 bool slot_has(const struct slot *slot, const struct task *t);

@@ -37,8 +37,12 @@ static int ticks_check(const struct raft_settings *raft, struct err *e)
 
 int cluster_spec_check(const struct cluster_spec *s, struct err *e)
 {
+	const int64_t *deadline = s->orchestration.progress_deadline;
 	auto_external_cas cas = {0};
 
+	if (deadline && *deadline && (*deadline < NS_PER_SEC || *deadline > NS_SPAN_MAX))
+		return err_set(e, -EINVAL,
+			       "the progress deadline must be from 1s to 73 years, or 0 for none");
 	if (external_cas_read(s->ca.external, &cas, e) < 0)
 		return -EINVAL;
 	if (s->ca.node_cert_expiry != 0 && s->ca.node_cert_expiry < CERT_EXPIRY_MIN)

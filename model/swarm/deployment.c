@@ -143,4 +143,6 @@ void service_canary_promote(struct service *s, int64_t now_ns)
 	free(TAKE_PTR(d->message));
 	d->state = DEPLOYMENT_PROGRESSING;
 	deployment_progress(d, 0, now_ns);
+	if (s->update_status)
+		str_set(&s->update_status->message, "update in progress");
 }

@@ -36,6 +36,7 @@ TABLE = [
     (DEPLOYERS, """
         POST /services/create, POST /services/{id}/update, DELETE /services/{id}, POST /services/{id}/rebalance,
         POST /services/{id}/run,
+        POST /services/{id}/promote,
         POST /services/{id}/bind, POST /services/plan, POST /services/{id}/plan, POST /plan, POST /plan/check,
         POST /networks/create, DELETE /networks/{id},
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},

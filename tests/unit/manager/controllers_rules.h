@@ -135,7 +135,9 @@ static inline void check_unique_all(const struct store *s)
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
 				 starts_first(s, t->service) ? t->template_version : 0,
-				 move_is_open(t) ? " moving" : "");
+				 move_is_open(t)     ? " moving"
+				 : task_is_canary(t) ? " canary"
+						     : "");
 		if (task_is_over(t))
 			continue;
 		LIST_EACH (a, &t->networks)
@@ -160,7 +162,7 @@ static inline size_t tasks_in_flight(const struct store *s, const struct service
 	store_walk_service_tasks(&w, s, svc->o.id);
 	while ((t = store_walk_next(&w)))
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
-		     !t->update->failed && task_is_live(t);
+		     !t->update->failed && task_is_live(t) && !task_is_canary(t);
 	return n;
 }
 

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "manager/rules/service_spec.h"
+#include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 #include "scheduler/scheduler.h"
 

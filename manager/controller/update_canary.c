@@ -1,0 +1,193 @@
+/*
+ * The canary phase of an update (model/swarm/deployment.h).
+ *
+ * Until promotion the updater replaces nothing. It keeps a canary in the requested number of
+ * positions, and fails the update as soon as one of them fails. Canaries are in an index of their
+ * own, so the restart supervisor and the states of a position see only regular tasks.
+ */
+#include "manager/controller/update.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "manager/rules/service_depends.h"
+#include "model/value/labels.h"
+
+const struct task *canary_at(const struct update_step *s, const char *key)
+{
+	const struct slot *slot = position_slot(&s->c->canaries, s->svc, key);
+
+	for (size_t i = 0; slot && i < slot->n; i++)
+		if (task_is_wanted(slot_task(slot, i)))
+			return slot_task(slot, i);
+	return NULL;
+}
+
+static void canary_stop(struct update_step *s, const struct task *t, const char *why)
+{
+	if (!controller_is_current(s->step, &t->o))
+		return;
+	controller_task_desire(s->step, t, TASK_SHUTDOWN);
+	decision_log(s->step, &t->o, "is a canary and is shut down: %s", why);
+}
+
+/* Returns true if the canary must go through no fault of its own. */
+static bool canary_is_displaced(const struct update_step *s, const struct task *t)
+{
+	return !task_has_finished(t) &&
+	       (!task_is_live(t) ||
+		(t->node && !node_keeps_tasks(store_node(s->step->store, t->node))));
+}
+
+bool canary_retire(struct update_step *s, const char *key, const struct slot *regular)
+{
+	const struct slot *slot = position_slot(&s->c->canaries, s->svc, key);
+	const struct task *t = canary_at(s, key);
+
+	if (slot && slot->kept && !(regular && regular->kept)) {
+		controller_slot_remove(s->step, slot);
+		return true;
+	}
+	if (!t)
+		return false;
+	if (task_is_aborted_canary(s->svc, t) || update_is_paused(s->svc->update_status))
+		canary_stop(s, t, "its update has ended");
+	else if (canary_is_displaced(s, t))
+		canary_stop(s, t, "it has lost its node");
+	else if (service_canary(s->svc))
+		return false;
+	else if (!task_is_ready(t))
+		canary_stop(s, t, "it was not ready at its promotion");
+	else if (controller_is_current(s->step, &t->o))
+		position_settle(&s->context, regular, t, s->step);
+	return true;
+}
+
+/* Returns the reason why the canary has failed, or NULL. */
+static const char *canary_failure(struct update_step *s, const char *key, const struct task *t)
+{
+	int64_t due = t->o.created + s->context.deadline;
+
+	if (task_has_finished(t))
+		return DEPLOYMENT_REASON_TASK_FAILED;
+	if (t->status.unready && service_canary(s->svc)->held)
+		return DEPLOYMENT_REASON_TASK_UNREADY;
+	if (t->status.state == TASK_RUNNING || !s->context.deadline)
+		return NULL;
+	if (s->step->now_ns >= due)
+		return DEPLOYMENT_REASON_START_DEADLINE;
+	wakes_set(&s->u->wakes, key, due);
+	return NULL;
+}
+
+void canary_record(struct update_step *s, const char *key, const struct slot *regular)
+{
+	const struct task *t = canary_at(s, key);
+	struct readiness *r = &s->u->readiness;
+	const char *reason;
+
+	wakes_clear(&s->u->wakes, key);
+	reason = t ? canary_failure(s, key, t) : NULL;
+	if (reason) {
+		s->failed = t;
+		s->reason = reason;
+		s->step->behind = true; /* check it again if the batch is lost */
+	}
+	update_key_set(&s->u->candidates, key, !t && position_takes_canary(&s->context, regular));
+	update_key_set(&r->ready, key, t && task_is_ready(t));
+	update_key_set(&r->lagging, key, t && !task_is_ready(t));
+	if (t && task_is_ready(t))
+		r->stable_at = MAX_OF(r->stable_at, t->o.updated + s->rules.monitor);
+}
+
+static void canaries_start(struct update_step *s, size_t n)
+{
+	IDSET_EACH (entry, &s->u->candidates) {
+		struct task *t;
+
+		if (!n-- || !controller_fits(s->step, s->start))
+			return;
+		t = controller_canary_new(
+			s->step, s->svc,
+			slot_newest(position_slot(&s->c->slots, s->svc, entry->id)));
+		changes_create(s->step->out, &t->o);
+		decision_log(s->step, &t->o, "is created as a canary");
+	}
+}
+
+/* Shuts down up to `n` canaries, or only those that are not ready if there are any. */
+static void canaries_stop(struct update_step *s, size_t n)
+{
+	const struct readiness *r = &s->u->readiness;
+
+	IDSET_EACH (entry, r->lagging.head ? &r->lagging : &r->ready) {
+		if (!n-- || !controller_fits(s->step, s->start))
+			return;
+		canary_stop(s, canary_at(s, entry->id), "fewer are needed");
+	}
+}
+
+static char *canary_message(const struct service *svc, const struct canary_status *now)
+{
+	char delay[DURATION_TEXT_MAX];
+	auto_free char *count = xasprintf("%" PRIu64 " of %" PRIu64 " canaries are ready",
+					  now->ready, now->desired);
+
+	if (!now->held)
+		return TAKE_PTR(count);
+	if (!now->promote_at)
+		return xasprintf("%s: continue with `shoal service promote %s`, or abort with "
+				 "`shoal service rollback %s`",
+				 count, svc->spec.name, svc->spec.name);
+	duration_format(now->promote_at - now->held, delay);
+	return xasprintf("%s, and are promoted if they stay so for %s", count, delay);
+}
+
+/* Stores the status if it has changed. */
+static void canary_report(struct update_step *s, const struct canary_status *now)
+{
+	struct deployment *d;
+
+	if (s->svc->update_status && table_equal(&canary_status_table, now, service_canary(s->svc)))
+		return;
+	d = update_edit(s)->deployment;
+	if (d->canary->held != now->held)
+		deployment_progress(d, now->ready, s->step->now_ns);
+	table_free(&canary_status_table, d->canary);
+	d->canary = table_dup(&canary_status_table, now);
+	d->state = now->held ? DEPLOYMENT_HOLDING : DEPLOYMENT_PROGRESSING;
+	free(d->message);
+	d->message = canary_message(s->svc, now);
+	update_status_set(s, UPDATE_UPDATING, d->message);
+}
+
+void canary_advance(struct update_step *s)
+{
+	const struct readiness *r = &s->u->readiness;
+	const struct strmap *labels = &s->svc->spec.labels;
+	struct canary_status now = *service_canary(s->svc);
+	size_t have = idset_count(&r->ready) + idset_count(&r->lagging);
+	int64_t delay = label_number(labels, CANARY_AUTO_LABEL);
+
+	now.desired = canary_count(labels, have + idset_count(&s->u->candidates));
+	now.ready = MIN_OF(idset_count(&r->ready), now.desired);
+	if (now.ready < now.desired)
+		now.held = 0;
+	else if (!now.held && update_is_due(s, r->stable_at))
+		now.held = s->step->now_ns;
+	now.promote_at = now.held && now.desired && delay ? now.held + delay : 0;
+	/* An update that begins without an outdated task has nothing to try. */
+	if ((!now.desired && !s->svc->update_status) ||
+	    (now.promote_at && update_is_due(s, now.promote_at))) {
+		service_canary_promote(update_edit(s), s->step->now_ns);
+		decision_log(s->step, &s->svc->o, "is promoted automatically");
+		return;
+	}
+	if (have > now.desired)
+		canaries_stop(s, have - now.desired);
+	else if (!service_is_held(s->svc))
+		canaries_start(s, now.desired - have);
+	canary_report(s, &now);
+	update_explain(s);
+}

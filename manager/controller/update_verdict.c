@@ -1,0 +1,293 @@
+/*
+ * The verdict on a deployment (model/swarm/deployment.h), and the progress deadline.
+ *
+ * While a verdict is outstanding, the updater tracks which positions lag, that is, have no ready
+ * task of the current spec. Progress means that more are ready than before, or that the run has
+ * updated another position. A task that keeps restarting therefore makes none.
+ */
+#include "manager/controller/update.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "manager/rules/service_depends.h"
+#include "model/service/depends.h"
+#include "model/value/labels.h"
+
+/* Progress is stored at most this often per deadline, which can therefore expire that much late. */
+#define PROGRESS_WRITES 10
+/* The time that agents have for their reports before a new leader enforces a deadline. */
+#define LEADER_GRACE_NS (30 * NS_PER_SEC)
+/* A new service is not tracked at first, to keep its creation fast. */
+#define CREATION_NS (5 * NS_PER_SEC)
+
+/* ---- Tracking ---- */
+
+bool verdict_is_outstanding(const struct service *svc)
+{
+	const struct deployment *d = service_deployment(svc);
+
+	if (!d || d->state == DEPLOYMENT_SUCCEEDED || update_is_paused(svc->update_status))
+		return false;
+	return !d->rolled_back || update_is_in_progress(svc->update_status);
+}
+
+bool verdict_needs_tracking(struct update_step *s)
+{
+	if (s->step->planning || !verdict_is_outstanding(s->svc))
+		return false;
+	return s->svc->update.number ||
+	       update_is_due(s,
+			     s->svc->deployment->started + MIN_OF(s->rules.monitor, CREATION_NS));
+}
+
+/* Returns the position's ready task of the current spec, or else its newest one, or NULL. */
+static const struct task *verdict_task(const struct update_step *s, const struct slot *slot,
+				       bool *ret_ready)
+{
+	const struct task *ret = NULL;
+
+	*ret_ready = false;
+	for (size_t i = 0; slot && i < slot->n && !*ret_ready; i++) {
+		const struct task *t = slot_task(slot, i);
+
+		if (t->desired == TASK_REMOVE || !position_fits(&s->context, t))
+			continue;
+		ret = t;
+		*ret_ready = task_is_wanted(t) && task_is_ready(t) &&
+			     controller_task_node_up(s->step->store, t);
+	}
+	return ret;
+}
+
+static bool position_is_required(const struct update_step *s, const char *key,
+				 const struct slot *slot)
+{
+	if (s->svc->spec.mode.global)
+		return position_node_is_open(s->svc, store_node(s->step->store, key));
+	return slot && slot->kept;
+}
+
+void verdict_record(struct update_step *s, const char *key, const struct slot *slot)
+{
+	struct readiness *r = &s->u->readiness;
+	bool ready, required = position_is_required(s, key, slot);
+	const struct task *t = verdict_task(s, slot, &ready);
+	bool ended = t && !slot->wanted &&
+		     (!t->global || controller_has_given_up(s->step->store, slot, s->svc, t));
+
+	if (ready) {
+		int64_t up = t->update ? t->update->up : 0;
+
+		r->last_up = MAX_OF(r->last_up, up);
+		r->stable_at = MAX_OF(r->stable_at, (up ? up : t->o.updated) + s->rules.monitor);
+	}
+	ready |= ended && t->status.state == TASK_COMPLETE;
+	update_key_set(&r->ready, key, ready && s->svc->spec.mode.global);
+	update_key_set(&r->lagging, key, required && !ready);
+	update_key_set(&r->lost, key, required && !ready && ended);
+}
+
+/* Counts the ready positions, or the ready canaries. Returns how many there should be. */
+static uint64_t verdict_count(const struct update_step *s, uint64_t *ret_ready)
+{
+	const struct slot_service *tasks = slots_find(&s->c->slots, s->u->id);
+	const struct readiness *r = &s->u->readiness;
+
+	*ret_ready = idset_count(&r->ready);
+	if (service_canary(s->svc))
+		return service_canary(s->svc)->desired;
+	if (s->svc->spec.mode.global) /* one that runs nowhere has not succeeded */
+		return MAX_OF(*ret_ready + idset_count(&r->lagging), 1);
+	*ret_ready = tasks ? tasks->used - idset_count(&r->lagging) : 0;
+	return service_replicas(&s->svc->spec);
+}
+
+/* ---- Failure ---- */
+
+/* Returns the position's newest task of the current spec, preferring one with an error. */
+static const struct task *position_culprit(const struct update_step *s, const char *key)
+{
+	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
+	const struct task *ret = NULL;
+
+	for (size_t i = slot ? slot->n : 0; i > 0; i--) {
+		const struct task *t = slot_task(slot, i - 1);
+
+		if (t->desired == TASK_REMOVE || !position_fits(&s->context, t) ||
+		    (task_is_over(t) && ret && task_ended_ns(t) < s->svc->deployment->started))
+			continue;
+		if (task_has_finished(t) || str_is_set(t->status.err) || t->status.unready)
+			return t;
+		if (!ret && task_is_wanted(t))
+			ret = t;
+	}
+	return ret;
+}
+
+const struct task *verdict_culprit(const struct update_step *s, const struct idset *positions)
+{
+	const struct task *t = NULL;
+
+	for (const struct idset_entry *at = positions->head; at && !t && s->svc->deployment;
+	     at = at->next)
+		t = service_canary(s->svc) ? canary_at(s, at->id) : position_culprit(s, at->id);
+	return t;
+}
+
+void verdict_fail(struct update_step *s, const char *message)
+{
+	const struct task *t = s->failed;
+	struct deployment *d;
+
+	/* If an automatic rollback fails too, the record keeps the original cause. */
+	if (!service_deployment(s->svc) || s->svc->deployment->rolled_back)
+		return;
+	d = update_edit(s)->deployment;
+	str_set(&d->reason, s->reason);
+	str_set(&d->message, message);
+	if (t) {
+		str_set(&d->task, t->o.id);
+		str_set(&d->task_reason, task_reason(t));
+		str_set(&d->task_error, t->status.err);
+		d->exit_code = t->status.container ? t->status.container->exit_code : 0;
+	}
+	if (d->canary)
+		d->canary->held = d->canary->promote_at = 0;
+	deployment_finish(s->edit, DEPLOYMENT_FAILED, s->step->now_ns);
+}
+
+/* ---- The progress deadline ---- */
+
+static int64_t span_clamp(int64_t ns)
+{
+	return MIN_OF(ns, NS_SPAN_MAX);
+}
+
+/* Returns the service's progress deadline in ns, or 0 if it has none. */
+static int64_t progress_deadline(const struct update_step *s)
+{
+	const struct cluster *c = store_cluster(s->step->store);
+	const int64_t *setting = c ? c->spec.orchestration.progress_deadline : NULL;
+	int64_t own = -1;
+
+	(void)label_read(&s->svc->spec.labels, UPDATE_DEADLINE_LABEL, &own, NULL);
+	return setting && *setting > 0 && own ? span_clamp(MAX_OF(*setting, own)) : 0;
+}
+
+/* Returns how long (ns) the service's own settings may keep an update from making progress. */
+static int64_t progress_pause(const struct update_step *s, bool was_ready)
+{
+	const struct service_spec *old =
+		s->svc->previous_spec ? s->svc->previous_spec : &s->svc->spec;
+	int64_t stop = span_clamp(stop_grace_of(old->task.container)) +
+		       label_number(&s->svc->spec.labels, BALANCE_DRAIN_LABEL);
+
+	if (!update_is_in_progress(s->svc->update_status) || service_canary(s->svc))
+		return 0;
+	if (was_ready)
+		return s->rules.monitor;
+	return span_clamp(s->rules.delay +
+			  (s->rules.start_first ? 0 : MAX_OF(stop - STOP_GRACE_DEFAULT, 0)));
+}
+
+/* Returns true if the service is being deployed, or is a job with a running task. */
+static bool service_is_busy(const struct store *store, const struct service *svc)
+{
+	const struct deployment *d = service_deployment(svc);
+	const struct task *t;
+	struct store_walk w;
+
+	if (!svc->job)
+		return d && d->state < DEPLOYMENT_SUCCEEDED;
+	for (store_walk_service_tasks(&w, store, svc->o.id); (t = store_walk_next(&w));)
+		if (task_is_live(t) && t->status.state == TASK_RUNNING && !t->restarts)
+			return true;
+	return false;
+}
+
+/* Returns true if the service waits for its dependencies, and one of them is still busy. */
+static bool dependency_is_busy(const struct update_step *s)
+{
+	struct depends d = {0};
+	bool ret = false;
+
+	if (!service_is_held(s->svc) || depends_read(&s->svc->spec, &d, NULL) < 0)
+		return false;
+	for (size_t i = 0; i < d.n && !ret; i++) {
+		const struct object *o = store_named(s->step->store, KIND_SERVICE, d.v[i].service);
+
+		ret = o && service_is_busy(s->step->store, (const struct service *)o);
+	}
+	depends_done(&d);
+	return ret;
+}
+
+static char *obstacle_text(const struct update_step *s)
+{
+	const struct task *t = s->failed;
+
+	if (t)
+		return xasprintf(": task %s: %s", t->o.id,
+				 str_is_set(t->status.err) ? t->status.err
+							   : str_or_empty(t->status.message));
+	if (service_is_held(s->svc) && s->svc->gate && s->svc->gate->waits)
+		return xasprintf(": waiting %s", s->svc->gate->waits);
+	return xstrdup(s->u->readiness.lagging.head ? "" : ": no node is eligible");
+}
+
+static void progress_expire(struct update_step *s, int64_t deadline)
+{
+	auto_free char *obstacle = NULL, *cause = NULL;
+	char span[DURATION_TEXT_MAX];
+
+	s->failed = verdict_culprit(s, &s->u->readiness.lagging);
+	s->reason = DEPLOYMENT_REASON_PROGRESS_DEADLINE;
+	obstacle = obstacle_text(s);
+	duration_format(deadline, span);
+	cause = xasprintf("no progress for %s%s", span, obstacle);
+	if (update_is_in_progress(s->svc->update_status))
+		update_fail(s, cause);
+	else
+		verdict_fail(s, cause);
+}
+
+static void progress_check(struct update_step *s, uint64_t ready, uint64_t desired)
+{
+	const struct deployment *d = s->svc->deployment;
+	int64_t deadline = progress_deadline(s), due;
+
+	if (!deadline)
+		return;
+	if (ready > d->ready || s->u->readiness.last_up > d->progressed || dependency_is_busy(s)) {
+		if (update_is_due(s, d->progressed + deadline / PROGRESS_WRITES))
+			deployment_progress(update_edit(s)->deployment, MAX_OF(ready, d->ready),
+					    s->step->now_ns);
+		return;
+	}
+	due = MAX_OF(d->progressed + deadline + progress_pause(s, d->ready >= desired),
+		     s->u->since + MIN_OF(deadline, LEADER_GRACE_NS));
+	if (ready < desired && update_is_due(s, due))
+		progress_expire(s, deadline);
+}
+
+void verdict_advance(struct update_step *s)
+{
+	const struct deployment *d = s->svc->deployment;
+	const struct readiness *r = &s->u->readiness;
+	bool over = service_update_is_over(s->edit ? s->edit : s->svc);
+	uint64_t ready, desired = verdict_count(s, &ready);
+
+	if (over && !d->rolled_back && ready == desired && !r->lagging.head &&
+	    update_is_due(s, r->stable_at))
+		deployment_finish(update_edit(s), DEPLOYMENT_SUCCEEDED, s->step->now_ns);
+	if (s->edit || (d->state != DEPLOYMENT_PROGRESSING && !d->rolled_back))
+		return;
+	if (!over || !r->lost.head) {
+		progress_check(s, ready, desired);
+		return;
+	}
+	s->failed = verdict_culprit(s, &r->lost);
+	s->reason = DEPLOYMENT_REASON_TASK_FAILED;
+	verdict_fail(s, "a task has ended and will not be restarted");
+}
