@@ -14,7 +14,7 @@
 #include "manager/ca/certify.h"
 #include "manager/rules/managers.h"
 #include "manager/rules/node_cert.h"
-#include "model/swarm/autolock.h"
+#include "manager/rules/autolock.h"
 #include "model/swarm/trust.h"
 
 #define JOINS_MAX 256     /* concurrent join requests */
