@@ -165,6 +165,33 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/promote:
+    post:
+      operationId: ServicePromote
+      summary: Promote a service's canaries
+      description: |
+        Continues an update whose canaries are ready. The response does not wait for that; follow the progress in the
+        member `Deployment` of `GET /services/{id}`.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - name: version
+          in: query
+          description: Refuse if the canaries belong to a later update than this `Version.Index` of the service.
+          schema: {type: integer}
+      responses:
+        "200":
+          description: The canaries were promoted.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/bind:
     post:
       operationId: ServiceBind

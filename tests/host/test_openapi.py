@@ -78,6 +78,8 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("PlanCheck", 409, body={"Services": ["web"], "Index": 1})
     call("ServiceRebalance", 200, query="stop=false")
     call("ServiceRebalance", 404, target="missing")
+    call("ServicePromote", 409, query=f"version={version}")
+    call("ServicePromote", 404, target="missing")
     swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "db", "--replicas", "0", "--label",
                  "shoal.placement.sticky=true", IMAGE)
     node = swarm.docker("node", "ls", "-q")

@@ -173,6 +173,7 @@ def test_a_foreign_object_looks_like_a_missing_one(admin, shop):
         "services": [("GET", "/services/{}/logs?stdout=1", None), ("GET", "/services/{}/autoscale", None),
                      ("GET", "/services/{}/history", None), ("POST", "/services/{}/run", {}),
                      ("GET", filters, None), ("POST", "/services/{}/rebalance", None),
+                     ("POST", "/services/{}/promote", None),
                      ("POST", "/services/{}/update?version=1", spec("shop_x", "shop")),
                      ("POST", "/services/{}/update?version=1&rollback=previous", {}),
                      ("POST", "/services/{}/plan?version=1", spec("shop_x", "shop")),
