@@ -30,7 +30,7 @@ interface Service extends Stored {
   UpdateStatus?: { State: string; StartedAt: string; CompletedAt?: string; Message?: string };
   RebalanceStatus?: { State: string; Message?: string };
   Autoscale?: { Reason?: string };
-  JobStatus?: { JobIteration: { Index: number }; Schedule?: { Decision?: string } };
+  JobStatus?: { JobIteration: { Index: number }; LastExecution: string; Schedule?: { Decision?: string; Next?: string } };
 }
 interface Task extends Stored {
   ServiceID: string;

@@ -17,6 +17,8 @@ import { ago, badge, changeTable, empty, facts, filterInput, heading, meter, mis
 
 /** @param {Service} service */
 function statusBadge(service) {
+  const run = service.JobStatus;
+  if (run?.Schedule && !(Date.parse(run.LastExecution) > 0)) return badge("idle", "not run yet");
   const { job, has, wants } = replicas(service);
   const tone = problemsOf(service.ID)[0]?.tone ?? (has < wants || isUpdating(service) ? "busy" : wants ? "good" : "idle");
   return badge(tone, `${has}/${wants} ${job ? "completed" : isUpdating(service) ? "updating" : "running"}`);
@@ -58,6 +60,7 @@ function progress(service) {
 
 /** @param {Service} service */
 function details(service) {
+  const schedule = service.JobStatus?.Schedule;
   const { Spec, UpdateStatus: update } = service;
   const uses = (/** @type {"network" | "secret" | "config"} */ kind) => [...resourcesOf(service)]
     .flatMap(id => state[kind].get(id) ?? []).map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
@@ -67,7 +70,9 @@ function details(service) {
     Networks: uses("network"), Secrets: uses("secret"), Configs: uses("config"),
     "Latest update": update && [`${update.Message ?? update.State}, started `, ago(update.StartedAt)],
     "Latest rebalance": service.RebalanceStatus?.Message, Autoscaling: service.Autoscale?.Reason,
-    Schedule: service.JobStatus?.Schedule?.Decision, Created: ago(service.CreatedAt),
+    Schedule: schedule && `${Spec.Labels?.["shoal.cron"]} (${Spec.Labels?.["shoal.cron.timezone"] ?? "UTC"})`,
+    "Next run": schedule?.Next && h("time", { datetime: schedule.Next }, new Date(schedule.Next).toLocaleString()),
+    "Latest run": schedule?.Decision, Created: ago(service.CreatedAt),
   }));
 }
 
