@@ -64,9 +64,8 @@ bool progress_line_new(struct strs *printed, const char *line);
 
 /* Options of progress_wait(). */
 struct progress_options {
-	bool rollback; /* for progress_watch() */
-	bool detach;   /* do not wait */
-	bool quiet;    /* print nothing but errors */
+	bool detach; /* do not wait */
+	bool quiet;  /* print nothing but errors */
 	bool stall_is_set;
 	int64_t stall; /* --converge-deadline in ns; 0 for no limit */
 };
@@ -82,8 +81,6 @@ void progress_set_done(struct progress_set *set);
  * operation continues in the background.
  */
 int progress_wait(struct cli *c, struct progress_set *set, const struct progress_options *o);
-/* Like progress_wait(), for the current deployment of one service. */
-int progress_watch(struct cli *c, const char *service, const struct progress_options *o);
 /*
  * Returns true, after a pause, if a request that ended with `rc` should be repeated because the
  * manager is unavailable. `*since` is when the outage began, in monotonic ns; start with 0.
@@ -96,7 +93,7 @@ void progress_report(struct cli *c, const struct progress *p);
 /* Prints the last lines of `n` bytes of untrusted text below a title, or nothing if it is empty. */
 void progress_quote(FILE *out, const char *title, const char *text, size_t n);
 /* Returns the options set by --detach, --quiet and --converge-deadline. */
-struct progress_options progress_options_of(const struct flags *f, bool rollback);
+struct progress_options progress_options_of(const struct flags *f);
 
 /* Returns whether a task of the job's current run has failed and will not be restarted. */
 bool progress_job_has_failed(const struct service_view *job, const struct list_task_view *tasks);

@@ -262,10 +262,9 @@ static int waiter_report(struct waiter *w)
 	return status;
 }
 
-struct progress_options progress_options_of(const struct flags *f, bool rollback)
+struct progress_options progress_options_of(const struct flags *f)
 {
-	struct progress_options o = {.rollback = rollback,
-				     .detach = flag_true(f, "detach"),
+	struct progress_options o = {.detach = flag_true(f, "detach"),
 				     .quiet = flag_true(f, "quiet"),
 				     .stall_is_set = flag_is_set(f, "converge-deadline"),
 				     .stall = PROGRESS_STALL_NS};
@@ -326,15 +325,4 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
 	sigaction(SIGINT, &before, NULL);
 	strs_done(&w.screen.printed);
 	return status;
-}
-
-int progress_watch(struct cli *c, const char *service, const struct progress_options *o)
-{
-	CLEANUP(progress_set_done) struct progress_set set = {0};
-
-	*LIST_ADD(&set.all) = (struct progress){.id = xstrdup(service),
-						.name = xstrdup(service),
-						.verdict.kind = o->rollback ? VERDICT_OF_ROLLBACK
-									    : VERDICT_OF_UPDATE};
-	return progress_wait(c, &set, o);
 }

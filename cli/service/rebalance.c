@@ -97,7 +97,7 @@ static int rebalance_watch(struct watcher *w)
 
 int cli_service_rebalance(struct cli *c, const struct flags *f)
 {
-	struct progress_options options = progress_options_of(f, false);
+	struct progress_options options = progress_options_of(f);
 	struct watcher w = {.c = c,
 			    .id = f->args[0],
 			    .quiet = options.quiet,

@@ -51,7 +51,7 @@ static int service_create(struct cli *c, const struct flags *f, struct progress_
 int cli_service_create(struct cli *c, const struct flags *f)
 {
 	CLEANUP(progress_set_done) struct progress_set made = {0};
-	struct progress_options options = progress_options_of(f, false);
+	struct progress_options options = progress_options_of(f);
 	struct err e = ERR_INIT;
 
 	return service_create(c, f, &made, &e) < 0 ? cli_fail(c, &e)
@@ -182,7 +182,7 @@ static int service_scale(struct cli *c, const struct goal *g, struct progress_se
 static int scale_all(struct cli *c, const struct flags *f, struct goal *goals)
 {
 	CLEANUP(progress_set_done) struct progress_set made = {0};
-	struct progress_options options = progress_options_of(f, false);
+	struct progress_options options = progress_options_of(f);
 	struct err e = ERR_INIT;
 	int status = 0;
 

@@ -95,7 +95,7 @@ static int update(struct cli *c, const struct flags *f, struct progress_set *mad
 
 static int update_watch(struct cli *c, const struct flags *f, struct progress_set *made)
 {
-	struct progress_options options = progress_options_of(f, false);
+	struct progress_options options = progress_options_of(f);
 
 	(void)fprintf(c->out, "%s\n", f->args[0]);
 	return progress_wait(c, made, &options);

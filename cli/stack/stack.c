@@ -131,7 +131,7 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 
 int cli_stack_deploy(struct cli *c, const struct flags *f)
 {
-	struct progress_options options = progress_options_of(f, false);
+	struct progress_options options = progress_options_of(f);
 	bool build = flag_true(f, "build");
 	struct progress_set services = {0};
 	struct session s = {0};
