@@ -10,7 +10,8 @@ add_dependencies(unit-tests shoal-sim)
 # sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs.
 foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions
 		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read
-		controller_job_is_in_doubt controller_job_is_done position_evaluate service_sticky_keep)
+		controller_job_is_in_doubt controller_job_is_done position_evaluate service_sticky_keep
+		verdict_record controller_task_new service_problems)
 	# --require-defined fails the link if a function is renamed; --wrap alone would silently do
 	# nothing.
 	target_link_options(shoal-sim PRIVATE
@@ -54,6 +55,12 @@ foreach(flaw update-too-many update-order rollback-elsewhere job-too-often secre
 	add_test(NAME sim/sees-${flaw}
 		COMMAND shoal-sim --workload services --seeds 1..200 --fault ${flaw} --expect)
 	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600)
+endforeach()
+shoal_sim_seeds(sim/deployments 60 12 shoal-sim --workload deployments)
+foreach(flaw early-success no-deadline canary-spreads silent-wait)
+	add_test(NAME sim/sees-${flaw}
+		COMMAND shoal-sim --workload deployments --seeds 1..200 --fault ${flaw} --expect)
+	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
 foreach(flaw cron-twice cron-overlap)
 	add_test(NAME sim/sees-${flaw}

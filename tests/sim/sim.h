@@ -42,6 +42,10 @@ enum sim_fault {
 	SIM_FAULT_JOB_FORGETS,     /* a job's replacement starts although its slot has completed */
 	SIM_FAULT_UPDATE_ABANDONS, /* an update that gave up on a slot is completed */
 	SIM_FAULT_ROLLBACK_RELEASES, /* a rollback restores the sticky labels as they were */
+	SIM_FAULT_EARLY_SUCCESS,     /* the verdict overlooks tasks that have become unready */
+	SIM_FAULT_NO_DEADLINE,       /* the progress deadline never expires */
+	SIM_FAULT_CANARY_SPREADS,    /* an old task restarts with the template of the canaries */
+	SIM_FAULT_SILENT_WAIT,       /* an update in progress has no problems */
 	SIM_FAULT_CRON_TWICE,        /* a scheduled time fires more than once */
 	SIM_FAULT_CRON_OVERLAP,      /* ignores the overlap policy */
 };

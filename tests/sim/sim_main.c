@@ -4,7 +4,7 @@
  * It runs each seed in a separate process and prints the seeds that fail. A seed always replays
  * exactly.
  *
- *   shoal-sim --seeds A..B [--workload lists|services|schedules] [--nodes 3|5]
+ *   shoal-sim --seeds A..B [--workload lists|services|schedules|deployments] [--nodes 3|5]
  *             [--fault NAME [--expect]] [--trace] [--twice] [--inside]
  */
 #include <errno.h>
@@ -33,8 +33,8 @@ struct args {
 };
 
 static const char usage[] =
-	"usage: shoal-sim --seeds A..B [--workload lists|services|schedules] [--nodes 3|5]\n"
-	"                 [--fault NAME [--expect]] [--twice] [--trace] [--inside]\n";
+	"usage: shoal-sim --seeds A..B [--workload lists|services|schedules|deployments]\n"
+	"                 [--nodes 3|5] [--fault NAME [--expect]] [--twice] [--trace] [--inside]\n";
 
 static int parse_seeds(const char *text, struct args *a)
 {
@@ -49,7 +49,7 @@ static int parse_seeds(const char *text, struct args *a)
 	return end == text || *end || errno || a->last < a->first ? -EINVAL : 0;
 }
 
-/* All but the first two apply only to the services and schedules workloads. */
+/* All but the first two need another workload than lists. */
 static const char *const faults[] = {
 	[SIM_FAULT_ACK_BEFORE_DURABLE] = "ack-before-durable",
 	[SIM_FAULT_OLD_TERM_COMMIT] = "old-term-commit",
@@ -65,6 +65,10 @@ static const char *const faults[] = {
 	[SIM_FAULT_JOB_FORGETS] = "job-forgets",
 	[SIM_FAULT_UPDATE_ABANDONS] = "update-abandons",
 	[SIM_FAULT_ROLLBACK_RELEASES] = "rollback-releases",
+	[SIM_FAULT_EARLY_SUCCESS] = "early-success",
+	[SIM_FAULT_NO_DEADLINE] = "no-deadline",
+	[SIM_FAULT_CANARY_SPREADS] = "canary-spreads",
+	[SIM_FAULT_SILENT_WAIT] = "silent-wait",
 	[SIM_FAULT_CRON_TWICE] = "cron-twice",
 	[SIM_FAULT_CRON_OVERLAP] = "cron-overlap",
 };
@@ -83,6 +87,8 @@ static int parse_workload(const char *text, struct args *a)
 		a->workload = &services_workload;
 	else if (strcmp(text, schedules_workload.name) == 0)
 		a->workload = &schedules_workload;
+	else if (strcmp(text, deployments_workload.name) == 0)
+		a->workload = &deployments_workload;
 	else if (strcmp(text, lists_workload.name) == 0)
 		a->workload = &lists_workload;
 	else

@@ -181,6 +181,14 @@ static void *schedules_prepare(struct sim *s)
 	return v;
 }
 
+static void *deployments_prepare(struct sim *s)
+{
+	struct services *v = services_prepare(s);
+
+	v->deployments = true;
+	return v;
+}
+
 static void services_start(void *self)
 {
 	struct services *v = self;
@@ -368,6 +376,28 @@ const struct sim_workload schedules_workload = {
 	.calm_ms = 20000,
 	.heal_ms = 120000,
 	.prepare = schedules_prepare,
+	.start = services_start,
+	.trouble = services_trouble,
+	.heal = services_heal,
+	.form_step = services_form_step,
+	.stop = services_stop,
+	.at_rest = services_at_rest,
+	.why = services_why,
+	.judge = services_judge,
+	.acknowledged = services_acknowledged,
+	.free = services_free,
+};
+
+/* Runs no jobs, and leaves time between requests for canaries to hold and deadlines to expire. */
+const struct sim_workload deployments_workload = {
+	.name = "deployments",
+	.program = &services_program,
+	.options = {.snapshot_bytes = 32768, .trailing_bytes = 8192, .install_ms = 1000},
+	.wall_spread_ns = 3 * NS_PER_SEC,
+	.chaos_ms = 20000,
+	.calm_ms = 10000,
+	.heal_ms = 120000,
+	.prepare = deployments_prepare,
 	.start = services_start,
 	.trouble = services_trouble,
 	.heal = services_heal,

@@ -17,7 +17,9 @@ struct container {
 	enum task_state state, reported;
 	int64_t since_ns; /* on the agent's clock */
 	bool job;
-	bool here; /* the task is still assigned to this agent */
+	bool unready;
+	bool readiness_differs; /* from what its manager has */
+	bool here;              /* the task is still assigned to this agent */
 };
 
 struct agent {
@@ -80,6 +82,7 @@ static struct container *container_add(struct agent *a, const struct task *t)
 static void container_set(struct agent *a, struct container *c, enum task_state state)
 {
 	c->state = state;
+	c->unready = c->readiness_differs = false;
 	c->since_ns = wall_ns(a);
 }
 
@@ -140,6 +143,26 @@ static bool job_ends(const struct agent *a)
 	return sim_once_in(v->sim, v->schedules && v->trouble ? 700 : 3);
 }
 
+/* Acts out broken images and failing readiness probes. Returns true if that ends the turn. */
+static bool container_misbehaves(struct agent *a, struct container *c, const struct task *t,
+				 const char *image)
+{
+	struct services *v = a->services;
+
+	if (c->state != TASK_RUNNING)
+		return c->state == TASK_STARTING && strcmp(image, IMAGE_HANGS) == 0;
+	if (strcmp(image, IMAGE_CRASHES) == 0 && sim_once_in(v->sim, 4)) {
+		container_set(a, c, TASK_FAILED);
+		return true;
+	}
+	if (c->unready ? sim_once_in(v->sim, 20) : v->trouble && sim_once_in(v->sim, 200))
+		c->unready = !c->unready;
+	c->readiness_differs = c->unready != t->status.unready;
+	if (c->readiness_differs)
+		c->since_ns = MAX_OF(c->since_ns, t->status.timestamp) + 1;
+	return false;
+}
+
 /* Moves a container one step towards the task's desired state. */
 static void container_turn(struct agent *a, struct container *c, const struct store *view,
 			   const struct task *t)
@@ -151,10 +174,13 @@ static void container_turn(struct agent *a, struct container *c, const struct st
 	if (task_state_final(c->state))
 		return;
 	spec = &store_template(view, t->service, t->template_version)->spec;
+	if (a->services->deployments && task_is_live(t) &&
+	    container_misbehaves(a, c, t, spec->container->image))
+		return;
 	/* Without restarts, half of an update's tasks never start, so that the update gives up. */
 	if ((t->update && c->state == TASK_PREPARING && spec->restart->condition == RESTART_NONE &&
 	     sim_once_in(s, 2)) ||
-	    (a->services->trouble && sim_once_in(s, 150))) {
+	    (a->services->trouble && sim_once_in(s, a->services->deployments ? 600 : 150))) {
 		container_fail(a, c);
 	} else if (t->desired == TASK_COMPLETE && c->state == TASK_RUNNING) {
 		if (job_ends(a) && !(a->services->trouble && job_is_pinned(spec)))
@@ -332,13 +358,14 @@ static struct call *report_make(struct agent *a)
 		const struct container *c = &a->containers[i];
 		struct session_report *r;
 
-		if (c->state <= c->reported)
+		if (c->state <= c->reported && !c->readiness_differs)
 			continue;
 		if (task_state_final(c->state))
 			(void)idset_add(&a->ended, c->task);
 		r = LIST_ADD(&call->request.reports);
 		r->task = xstrdup(c->task);
 		r->status.state = c->state;
+		r->status.unready = c->unready;
 		r->status.timestamp = c->since_ns;
 		r->status.message = xstrdup(task_state_name(c->state));
 	}
@@ -351,7 +378,8 @@ static void report(struct agent *a, struct sim_node *leader)
 	bool news = false;
 
 	for (size_t i = 0; i < a->n; i++)
-		news |= a->containers[i].state > a->containers[i].reported;
+		news |= a->containers[i].state > a->containers[i].reported ||
+			a->containers[i].readiness_differs;
 	if (!news)
 		return;
 	/* Also send a delayed duplicate, whose response is ignored. */

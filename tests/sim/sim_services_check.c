@@ -41,6 +41,7 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 	if (new->o.version.index > m->services->highest) {
 		check_rule(m->services, &new->o, job_rule_broken(store, old, new));
 		check_rule(m->services, &new->o, binding_rule_broken(store, old, new));
+		check_rule(m->services, &new->o, canary_rule_broken(store, old, new));
 	}
 	if (!old) {
 		if (new->move &&new->o.version.index > m->services->highest)
@@ -136,12 +137,15 @@ void check_change(struct manager_life *m, const struct object *old, const struct
 		note_gone(m, o->id);
 	if (!new || new->version.index <= m->services->highest)
 		return;
+	m->services->latest_ns = MAX_OF(m->services->latest_ns, new->updated);
 	if (o->kind == KIND_SERVICE) {
 		const struct service *was = (const struct service *)old;
 		const struct service *svc = (const struct service *)new;
 
 		note_write(m, &svc->spec.labels, new->version.index);
 		check_rule(m->services, o, update_rule_broken(replica_store(m->replica), was, svc));
+		check_rule(m->services, o,
+			   verdict_rule_broken(replica_store(m->replica), was, svc));
 		slots_service_changed(m->services, was, svc);
 		if (svc->pending_delete && !(was && was->pending_delete))
 			note_removal(m, o->id, new->version.index);
@@ -259,8 +263,10 @@ static void check_nothing_twice(struct sim *sim, const struct store *s)
 		if (task_is_wanted(t))
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
-				 starts_first(s, t) ? t->template_version : 0,
-				 move_is_open(t) ? " moving" : "");
+				 starts_first(s, t) && !task_is_canary(t) ? t->template_version : 0,
+				 move_is_open(t)     ? " moving"
+				 : task_is_canary(t) ? " canary"
+						     : "");
 		if (task_is_over(t))
 			continue;
 		LIST_EACH (a, &t->networks)
@@ -287,7 +293,7 @@ static void check_update(struct sim *sim, const struct store *s, const struct se
 	__real_update_rules_of(back ? svc->spec.rollback : svc->spec.update, &rules);
 	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
-		     !t->update->failed && task_is_live(t);
+		     !t->update->failed && task_is_live(t) && !task_is_canary(t);
 	/* A replicated service stays current after its update, whatever happens to its tasks. */
 	if (svc->spec.mode.replicated && update_rule_broken(s, NULL, svc))
 		sim_fail(sim, "the update of %s has ended, but a task is outdated", svc->o.id);
@@ -297,14 +303,18 @@ static void check_update(struct sim *sim, const struct store *s, const struct se
 			 svc->o.id, rules.parallelism);
 }
 
-static void check_updates(struct sim *sim, const struct store *s)
+static void check_updates(struct services *v, const struct store *s)
 {
 	const struct service *svc;
 	struct store_walk w;
 
-	for (store_walk_kind(&w, s, KIND_SERVICE); (svc = store_walk_next(&w));)
-		if (!svc->pending_delete)
-			check_update(sim, s, svc);
+	for (store_walk_kind(&w, s, KIND_SERVICE); (svc = store_walk_next(&w));) {
+		if (svc->pending_delete)
+			continue;
+		check_update(v->sim, s, svc);
+		if (v->deployments)
+			check_waiting(v->sim, s, svc, v->latest_ns);
+	}
 }
 
 /* ---- Versions ---- */
@@ -374,7 +384,7 @@ void check_version(struct manager_life *m, uint64_t version)
 	check_secrets(v->sim, replica_store(m->replica));
 	check_crons(v, replica_store(m->replica));
 	check_nothing_twice(v->sim, replica_store(m->replica));
-	check_updates(v->sim, replica_store(m->replica));
+	check_updates(v, replica_store(m->replica));
 	check_moves(v->sim, replica_store(m->replica));
 }
 
@@ -517,6 +527,10 @@ static const char *service_converged(const struct store *s, const struct service
 	if (n != places_wanted(svc))
 		return because("service %s has %" PRIu64 " of %" PRIu64 " slots filled",
 			       svc->spec.name, n, places_wanted(svc));
+	if (svc->deployment && svc->deployment->state != DEPLOYMENT_SUCCEEDED &&
+	    !svc->deployment->rolled_back)
+		return because("the tasks of %s are ready, but its deployment is %s",
+			       svc->spec.name, deployment_state_name(svc->deployment->state));
 	if (svc->endpoint.vips.n != svc->spec.task.networks.n)
 		return because("service %s has no address", svc->spec.name);
 	return NULL;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "manager/controller/update.h"
+#include "manager/problems/service_problems.h"
 #include "manager/rules/secret_use.h"
 #include "manager/store/changes.h"
 #include "model/service/schedule.h"
@@ -148,4 +149,42 @@ int __wrap_schedule_read(const struct service_spec *spec, struct schedule *ret, 
 	if (rc == 0 && flaw == SIM_FAULT_CRON_OVERLAP)
 		ret->overlap = OVERLAP_ALLOW;
 	return rc;
+}
+
+void __real_verdict_record(struct update_step *s, const char *key, const struct slot *slot);
+void __wrap_verdict_record(struct update_step *s, const char *key, const struct slot *slot);
+void __wrap_verdict_record(struct update_step *s, const char *key, const struct slot *slot)
+{
+	const struct task *t = slot ? slot_wanted(slot) : NULL;
+
+	__real_verdict_record(s, key, slot);
+	if (flaw == SIM_FAULT_EARLY_SUCCESS && t && t->status.unready)
+		(void)idset_remove(&s->u->readiness.lagging, key);
+	if (flaw == SIM_FAULT_NO_DEADLINE)
+		s->u->readiness.last_up = INT64_MAX;
+}
+
+struct task *__real_controller_task_new(struct controller_step *step, const struct service *svc,
+					uint64_t slot, enum task_state desired);
+struct task *__wrap_controller_task_new(struct controller_step *step, const struct service *svc,
+					uint64_t slot, enum task_state desired);
+struct task *__wrap_controller_task_new(struct controller_step *step, const struct service *svc,
+					uint64_t slot, enum task_state desired)
+{
+	struct task *t = __real_controller_task_new(step, svc, slot, desired);
+
+	if (flaw == SIM_FAULT_CANARY_SPREADS)
+		t->template_version = svc->template_version;
+	return t;
+}
+
+void __real_service_problems(const struct store *s, const struct service *svc, int64_t now_ns,
+			     struct problem_list *ret);
+void __wrap_service_problems(const struct store *s, const struct service *svc, int64_t now_ns,
+			     struct problem_list *ret);
+void __wrap_service_problems(const struct store *s, const struct service *svc, int64_t now_ns,
+			     struct problem_list *ret)
+{
+	if (flaw != SIM_FAULT_SILENT_WAIT || !update_is_in_progress(svc->update_status))
+		__real_service_problems(s, svc, now_ns, ret);
 }

@@ -80,7 +80,9 @@ struct spec_record;
 
 struct services {
 	struct sim *sim;
-	bool schedules; /* this is the schedules workload */
+	bool schedules;    /* this is the schedules workload */
+	bool deployments;  /* this is the deployments workload */
+	int64_t latest_ns; /* the latest time in a stored object */
 	struct role roles[SIM_NODES];
 	bool roles_known; /* all managers have node objects, so membership is reconciled */
 	uint64_t last_raft_id;
@@ -184,6 +186,24 @@ void check_crons(struct services *v, const struct store *s);
 const struct service *schedule_left(const struct store *view);
 bool schedules_are_decided(const struct store *view, int64_t now_ns);
 void crons_free(struct services *v);
+
+/* ---- Deployments (sim_services_deploy.c) ---- */
+#define IMAGE_CRASHES "crashes:1"
+#define IMAGE_HANGS "hangs:1" /* it never becomes ready */
+/* Creates the cluster object, with a random progress deadline or none. */
+void deploy_cluster_create(struct services *v, struct control *c);
+void deploy_choose(struct sim *s, struct service_spec *spec);
+struct call *deploy_promote_call(struct services *v, const struct service *svc);
+/* Returns true if the service needs a working spec, and no deadline is going to end its wait. */
+bool deploy_needs_repair(const struct store *s, const struct service *svc);
+/* These return NULL, or the rule that a change breaks. `old` may be NULL. */
+const char *verdict_rule_broken(const struct store *s, const struct service *old,
+				const struct service *cur);
+const char *canary_rule_broken(const struct store *s, const struct task *old,
+			       const struct task *cur);
+/* Checks that an unfinished deployment gets a problem if the store stays as it is. */
+void check_waiting(struct sim *sim, const struct store *s, const struct service *svc,
+		   int64_t now_ns);
 
 /* ---- Manager roles ---- */
 void roles_start(struct services *v);

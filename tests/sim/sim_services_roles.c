@@ -48,6 +48,8 @@ static int build_known(struct replica_op *op, struct control *c, struct err *e)
 	n->o.kind = KIND_NODE;
 	n->o.refs = 1;
 	changes_create(c->out, &n->o);
+	if (call->services->deployments && !store_cluster(c->view))
+		deploy_cluster_create(call->services, c);
 	return 0;
 }
 
@@ -67,6 +69,8 @@ static void make_known(struct services *v, struct manager_life *leader, struct s
 	struct node *node = object_new(KIND_NODE, n->name, 0);
 
 	node->spec.role = ROLE_MANAGER;
+	if (v->deployments)
+		node->description.feature_level = FEATURE_LEVEL;
 	node->spec.availability = AVAILABILITY_DRAIN; /* it has no agent to run tasks */
 	node->manager = xcalloc(1, sizeof *node->manager);
 	node->manager->raft_id = n->raft_id;

@@ -64,8 +64,8 @@ void check_runs(struct services *v, const struct store *view, const struct task 
 	unsigned others = 0;
 
 	for (store_walk_service_tasks(&w, view, t->service); (other = store_walk_next(&w));) {
-		if (other == t || has_waited(t) || !same_slot(t, other) ||
-		    is_abandoned(v, other->o.id) || !agent_runs(v, other))
+		if (other == t || task_is_canary(t) || task_is_canary(other) || has_waited(t) ||
+		    !same_slot(t, other) || is_abandoned(v, other->o.id) || !agent_runs(v, other))
 			continue;
 		/*
 		 * An agent that has lost its records runs an ended task again if its manager still
@@ -141,6 +141,9 @@ static struct spec_record *record_of(struct services *v, const char *id)
 /* A change that replaces no task joins an open update, and is rolled back with it. */
 static bool is_aside(const struct service *old, const struct service *new)
 {
+	if (service_canary(
+		    old)) /* so does any change of the canaries, except back to the old tasks */
+		return !table_equal(&task_spec_table, &old->previous_spec->task, &new->spec.task);
 	return update_is_open(old->update_status) && old->previous_spec &&
 	       old->template_version == new->template_version;
 }
@@ -172,6 +175,9 @@ void slots_service_changed(struct services *v, const struct service *old, const 
 			 new->spec.name);
 	if (is_back(new))
 		v->rollbacks++;
+	if (service_canary(old) && old->template_version == new->template_version &&
+	    service_replicas(&old->spec) != service_replicas(&new->spec))
+		*r->before->mode.replicated->replicas = service_replicas(&new->spec);
 	if (r->before && is_aside(old, new) && !is_rollback(new))
 		return;
 	table_free(&service_spec_table, r->before);

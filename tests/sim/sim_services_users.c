@@ -26,7 +26,7 @@ static void on_turn(void *arg);
 static void next_turn(struct user *u)
 {
 	struct sim *s = u->services->sim;
-	uint64_t pause_ms = u->services->schedules ? 6000 : 150;
+	uint64_t pause_ms = u->services->schedules ? 6000 : u->services->deployments ? 2000 : 150;
 
 	if (!u->services->stopped)
 		(void)sim_after(s, 10 * SIM_MS + sim_random(s, pause_ms * SIM_MS), NULL, on_turn,
@@ -120,11 +120,14 @@ static struct update_config *update_make(struct sim *s, const char *name, const 
 }
 
 /* Global services reserve no resources, because a node might not have enough left. */
-static void mode_make(struct sim *s, struct service_spec *spec, bool scheduled)
+static void mode_make(struct services *v, struct service_spec *spec)
 {
+	struct sim *s = v->sim;
 	uint64_t n = sim_random(s, SVC_REPLICAS + 1), few = 1 + sim_random(s, 3);
 
-	switch (scheduled ? 1 + sim_random(s, 2) : sim_random(s, 6)) {
+	switch (v->schedules     ? 1 + sim_random(s, 2)
+		: v->deployments ? 3 * sim_random(s, 4)
+				 : sim_random(s, 6)) {
 	case 0:
 		spec->mode.global = xcalloc(1, sizeof *spec->mode.global);
 		return;
@@ -162,7 +165,7 @@ static struct service_spec *service_make(struct services *v, const struct store 
 	char network[8];
 
 	spec->name = xstrdup(name);
-	mode_make(s, spec, v->schedules);
+	mode_make(v, spec);
 	spec->task.container = xcalloc(1, sizeof *spec->task.container);
 	spec->task.container->image = xstrdup("busybox:latest");
 	if (v->schedules)
@@ -200,6 +203,8 @@ static struct call *service_change(struct user *u, const struct store *view,
 	struct call *call;
 	struct service_spec *spec;
 
+	if (service_canary(old) && sim_once_in(s, 3))
+		return deploy_promote_call(u->services, old);
 	if (sim_once_in(s, 6)) {
 		call = call_new(u->services, CONTROL_SERVICE_REMOVE);
 		call->request.id = xstrdup(old->o.id);
@@ -325,6 +330,8 @@ static struct call *choose_call(struct user *u, const struct store *view)
 	if (dice == 2)
 		return secret_call(u->services, view);
 	call = dice > 4 ? service_call(u, view) : NULL;
+	if (call && call->request.service && u->services->deployments)
+		deploy_choose(u->services->sim, call->request.service);
 	return call ? call : network_call(u, view);
 }
 
@@ -351,9 +358,9 @@ static void ask(struct user *u, struct call *call, struct sim_node *target)
 	struct control_request *r = &call->request;
 
 	u->number = write_ask(v, r);
-	v->writes[u->number].unmarked = r->op == CONTROL_NODE_UPDATE || r->rollback ||
-					r->op == CONTROL_SERVICE_REBALANCE ||
-					r->op == CONTROL_SERVICE_BIND;
+	v->writes[u->number].unmarked =
+		r->op == CONTROL_NODE_UPDATE || r->rollback || r->op == CONTROL_SERVICE_REBALANCE ||
+		r->op == CONTROL_SERVICE_BIND || r->op == CONTROL_SERVICE_PROMOTE;
 	if (r->service)
 		label(&r->service->labels, u->number);
 	if (r->network)
@@ -405,8 +412,13 @@ static struct call *resume_call(struct services *v, const struct store *view)
 		bool gives_up = svc->spec.task.restart->condition == RESTART_NONE &&
 				(paused || service_update_is_over(svc));
 		bool waits = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+		bool broken =
+			v->deployments && store_cluster(view) && deploy_needs_repair(view, svc);
 
-		if (svc->pending_delete || !(paused || gives_up || waits))
+		if (!svc->pending_delete && service_canary(svc) && service_canary(svc)->held &&
+		    !service_canary(svc)->promote_at)
+			return deploy_promote_call(v, svc);
+		if (svc->pending_delete || !(paused || gives_up || waits || broken))
 			continue;
 		call = call_new(v, CONTROL_SERVICE_UPDATE);
 		call->request.id = xstrdup(svc->o.id);
@@ -414,6 +426,10 @@ static struct call *resume_call(struct services *v, const struct store *view)
 		call->request.service = table_dup(&service_spec_table, &svc->spec);
 		if (gives_up)
 			call->request.service->task.restart->condition = RESTART_ANY;
+		if (v->deployments) {
+			strmap_set(&call->request.service->labels, CANARY_LABEL, "0");
+			str_set(&call->request.service->task.container->image, "good:1");
+		}
 		if (waits)
 			strmap_set(&call->request.service->labels, STICKY_LABEL, "prefer");
 		return call;

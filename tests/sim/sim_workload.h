@@ -34,4 +34,5 @@ struct sim_workload {
 	void (*free)(void *self);
 };
 
-extern const struct sim_workload lists_workload, services_workload, schedules_workload;
+extern const struct sim_workload lists_workload, services_workload, schedules_workload,
+	deployments_workload;
