@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <string.h>
 
@@ -157,6 +158,9 @@ static int socket_probe_adopt(struct socket_probe *s, struct err *e)
 	rc = uv_poll_init(s->engine->config.loop, &s->poll, s->fd);
 	if (rc < 0)
 		return err_set(e, rc, "cannot watch the probe's socket: %s", uv_strerror(rc));
+	/* On a client, this option sends the handshake's last ACK together with the request. */
+	if (*s->request)
+		(void)setsockopt(s->fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){1}, sizeof(int));
 	s->poll.data = s;
 	s->is_open = true;
 	return 0;
