@@ -270,6 +270,9 @@ static void create_done(struct job *j)
 	if (rc == 0)
 		rc = network_container_check(engine, cr->c, cr->endpoints, cr->n_endpoints,
 					     &cr->err);
+	if (rc == 0) /* only now is the network mode a name, whatever the request had */
+		rc = probe_labels_check(&cr->c->config.labels, cr->c->config.healthcheck,
+					cr->c->host.network_mode, &cr->err);
 	if (rc == 0)
 		network_container_warn(engine, cr->c, &cr->warnings);
 	if (rc == 0)

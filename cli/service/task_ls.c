@@ -15,6 +15,7 @@
 #include "cli/text.h"
 #include "cli/views.h"
 
+#define NO_TRAFFIC_WIDTH 70
 #define ERROR_WIDTH 30
 
 static const struct column columns[] = {
@@ -66,6 +67,23 @@ static void cell_state(json_t *row, const char *cell, enum task_state state, con
 	cell_format(row, cell, "%s%s", name, after);
 }
 
+/* Returns why the task gets no traffic, with the last line of its failing probe's output. */
+static char *no_traffic_text(const struct task_view *t, bool whole)
+{
+	const char *output =
+		str_or_empty(t->status.container ? t->status.container->health_output : NULL);
+	size_t end = strlen(output), start;
+	auto_free char *text = NULL;
+
+	while (end && isspace((unsigned char)output[end - 1]))
+		end--;
+	for (start = end; start && output[start - 1] != '\n';)
+		start--;
+	text = xasprintf("%s%s%.*s", t->no_traffic, end ? ": " : "", (int)(end - start),
+			 output + start);
+	return text_cut(text, whole ? SIZE_MAX : (size_t)NO_TRAFFIC_WIDTH);
+}
+
 static void tasks_row_fill(json_t *row, const struct task_view *t, const char *name, bool again,
 			   const char *node, bool whole)
 {
@@ -96,7 +114,7 @@ static void tasks_row_fill(json_t *row, const struct task_view *t, const char *n
 	if (json_object_get(row, "ImageID"))
 		cell_take(row, "ImageID", id_short(task_build(t), whole));
 	if (t->no_traffic)
-		cell_text(row, "NoTraffic", t->no_traffic);
+		cell_take(row, "NoTraffic", no_traffic_text(t, whole));
 }
 
 static char *task_title(struct names *n, const struct task_view *t)

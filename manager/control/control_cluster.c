@@ -7,10 +7,9 @@
 #include "base/crypt/secret_memory.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/rules/node_level.h"
 #include "manager/control/control_autolock.h"
 #include "model/swarm/task_defaults.h"
-
-#define OLD_NODES_NAMED 5
 
 static int control_cluster_spec_check(const struct cluster *old, const struct cluster_spec *s,
 				      struct err *e)
@@ -83,28 +82,6 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 	return 0;
 }
 
-/* A node that does not store the next root would be locked out by the rotation. */
-static int nodes_follow_check(const struct store *view, struct err *e)
-{
-	auto_buf names = BUF_INIT(ERR_MSG_MAX);
-	const struct node *n;
-	struct store_walk w;
-	size_t count = 0;
-
-	for (store_walk_kind(&w, view, KIND_NODE); (n = store_walk_next(&w));)
-		if (n->description.feature_level < FEATURE_KEY_ROTATION &&
-		    ++count <= OLD_NODES_NAMED)
-			(void)buf_addf(&names, "%s%.32s (%s)", count > 1 ? ", " : "",
-				       str_or_empty(n->description.hostname), n->o.id);
-	if (count == 0)
-		return 0;
-	return err_set(e, -EINVAL,
-		       "root rotation requires a newer version of Shoal on %zu node%s; upgrade or "
-		       "remove: %s%s",
-		       count, count > 1 ? "s" : "", buf_text(&names),
-		       count > OLD_NODES_NAMED ? ", ..." : "");
-}
-
 /* Stores the CA that the sender prepared (manager/ca/ca_update.h) in the updated copy `cluster`. */
 static int cluster_ca_update(const struct control *c, const struct control_request *r,
 			     struct cluster *cluster, struct err *e)
@@ -115,7 +92,9 @@ static int cluster_ca_update(const struct control *c, const struct control_reque
 
 	if (!ca_settings_change_ca(&old->spec.ca, &r->cluster->ca))
 		return 0;
-	if (r->ca && r->ca->rotation && !old->rotation && nodes_follow_check(c->view, e) < 0)
+	/* A node that does not store the next root would be locked out by the rotation. */
+	if (r->ca && r->ca->rotation && !old->rotation &&
+	    nodes_level_check(c->view, FEATURE_KEY_ROTATION, "root rotation", e) < 0)
 		return -EINVAL;
 	raising.raised = cluster; /* a request may change an object only once */
 	if (control_feature_need(&raising, FEATURE_KEY_ROTATION, "changing the swarm's CA", e) < 0)

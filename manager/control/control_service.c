@@ -14,6 +14,7 @@
 #include "manager/control/control_history.h"
 #include "manager/control/control_isolation.h"
 #include "manager/rules/ingress.h"
+#include "manager/rules/node_level.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_autoscale.h"
@@ -326,6 +327,8 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	if (rc < 0)
 		return rc;
 	rc = service_affinity_check(c->view, spec, &c->answer->warnings, e);
+	if (rc == 0)
+		rc = nodes_labels_check(c->view, self, spec, e);
 	if (rc < 0)
 		return rc;
 	constraints_warn(c, spec);

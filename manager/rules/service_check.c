@@ -16,6 +16,7 @@
 #include "manager/rules/service_check.h"
 #include "manager/rules/label_check.h"
 #include "model/allocation/port_index.h"
+#include "model/host/probe_labels.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/swap.h"
 #include "model/value/endpoint_options.h"
@@ -243,6 +244,16 @@ static int canary_check(const struct service_spec *spec, struct err *e)
 	return 0;
 }
 
+static int service_probes_check(const struct service_spec *spec, struct err *e)
+{
+	const struct container_spec *c = spec->task.container;
+	const char *network = spec->task.networks.n ? spec->task.networks.v[0].target
+			      : spec->networks.n    ? spec->networks.v[0].target
+						    : NULL;
+
+	return probe_labels_check(&c->labels, c->healthcheck, network, e);
+}
+
 static int service_labels_check(const struct service_spec *spec, struct err *e)
 {
 	enum label_mode mode = spec->mode.replicated  ? LABEL_MODE_REPLICATED
@@ -255,6 +266,8 @@ static int service_labels_check(const struct service_spec *spec, struct err *e)
 		rc = labels_validate(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, mode, e);
 	if (rc == 0)
 		rc = canary_check(spec, e);
+	if (rc == 0)
+		rc = service_probes_check(spec, e);
 	return rc < 0 ? rc
 		      : sticky_replicas_check(&spec->labels, MAX_OF(service_replicas(spec), scaled),
 					      e);

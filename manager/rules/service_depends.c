@@ -71,7 +71,7 @@ static void place_count(const struct store *s, struct places *p, const struct ta
 		if (tasks[i]->iteration && tasks[i]->status.state == TASK_COMPLETE)
 			last = tasks[i];
 		started |= task_is_wanted(tasks[i]) && has_started(tasks[i]);
-		running |= task_is_wanted(tasks[i]) && tasks[i]->status.state == TASK_RUNNING;
+		running |= task_is_wanted(tasks[i]) && task_is_ready(tasks[i]);
 	}
 	failed = last->status.state == TASK_FAILED || last->status.state == TASK_REJECTED;
 	p->started += started || last->status.state == TASK_COMPLETE;

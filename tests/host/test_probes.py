@@ -155,3 +155,10 @@ def test_a_label_replaces_the_images_command_and_is_not_inherited(daemon, name):
     run(daemon, name, "shoal.health.tcp=80", image=image)
     wait_result(daemon, name, "unhealthy", "nothing listens")
     assert "Readiness" not in state(daemon, name)
+
+
+@pytest.mark.slow
+def test_the_hosts_network_is_not_probed_under_its_id(daemon, name):
+    network = daemon.docker("network", "inspect", "-f", "{{.Id}}", "host")
+    result = daemon.run("create", "--name", name, "--network", network, "--label", "shoal.health.tcp=80", IMAGE)
+    assert result.returncode and "network mode host" in result.stderr

@@ -20,7 +20,6 @@
 #include "base/parse.h"
 #include "base/signal.h"
 #include "model/host/health.h"
-#include "model/host/probe_labels.h"
 #include "model/host/task_rights.h"
 #include "model/service/mount.h"
 #include "model/value/seccomp_profile.h"
@@ -482,9 +481,6 @@ int container_check(const struct container_create *c, struct err *e)
 
 	if (rc == 0 && c->config.healthcheck)
 		rc = healthcheck_check(c->config.healthcheck, e);
-	if (rc == 0)
-		rc = probe_labels_check(&c->config.labels, c->config.healthcheck,
-					c->host.network_mode, e);
 	if (rc == 0 && !str_is_set(c->config.image))
 		rc = err_set(e, -EINVAL, "Config.Image is empty: specify an image");
 	if (rc == 0 && signal_parse(c->config.stop_signal, &signal) < 0)

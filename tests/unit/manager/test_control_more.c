@@ -446,6 +446,31 @@ static void port_addresses_warn_about_an_older_worker(void **state)
 	store_free(s);
 }
 
+static void a_label_that_all_nodes_apply_is_refused_with_an_older_worker(void **state)
+{
+	static const char spec[] = "{\"Name\":\"db\",\"Labels\":{\"shoal.dns.unready\":\"true\"},"
+				   "\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"a\"}},"
+				   "\"Mode\":{\"Replicated\":{}}}";
+	struct node_description d = {.feature_level = FEATURE_PROBES};
+	struct control_request seen = {
+		.op = CONTROL_NODE_SEEN, .id = (char *)"self", .description = &d};
+	struct store *s = with_cluster();
+	auto_free char *id = NULL;
+
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	node_add(s, OTHER);
+	assert_int_equal(create(s, spec, &id), -EINVAL);
+	assert_non_null(strstr(last.msg, "shoal.dns.unready requires a newer version"));
+	assert_non_null(strstr(last.msg, OTHER));
+	seen.id = (char *)OTHER;
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_ok(create(s, spec, &id), &last);
+	d.feature_level--;
+	assert_int_equal(ask(s, &seen, NULL), 0);
+	assert_ok(update(s, id, store_service(s, id)->o.version.index, spec), &last);
+	store_free(s);
+}
+
 #define WITH_LABEL(value, image)                                              \
 	"{\"Name\":\"web\",\"Labels\":{\"x\":\"" value                        \
 	"\"},\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" image "\"}}," \
@@ -597,6 +622,7 @@ int main(void)
 		TEST(ipv6_waits_until_all_managers_know_it),
 		TEST(newer_options_wait_until_all_managers_know_them),
 		TEST(port_addresses_warn_about_an_older_worker),
+		TEST(a_label_that_all_nodes_apply_is_refused_with_an_older_worker),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),
 	};

@@ -1,0 +1,50 @@
+/*
+ * Checks the feature level of all nodes. See node_level.h.
+ */
+#include "manager/rules/node_level.h"
+
+#include <errno.h>
+
+#include "base/mem.h"
+#include "model/value/labels.h"
+
+#define OLD_NODES_NAMED 5
+
+int nodes_level_check(const struct store *view, uint32_t level, const char *what, struct err *e)
+{
+	auto_buf names = BUF_INIT(ERR_MSG_MAX);
+	const struct node *n;
+	struct store_walk w;
+	size_t count = 0;
+
+	for (store_walk_kind(&w, view, KIND_NODE); (n = store_walk_next(&w));)
+		if (n->description.feature_level < level && ++count <= OLD_NODES_NAMED)
+			(void)buf_addf(&names, "%s%.32s (%s)", count > 1 ? ", " : "",
+				       str_or_empty(n->description.hostname), n->o.id);
+	if (count == 0)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "%s requires a newer version of Shoal on %zu node%s; upgrade or "
+		       "remove: %s%s",
+		       what, count, count > 1 ? "s" : "", buf_text(&names),
+		       count > OLD_NODES_NAMED ? ", ..." : "");
+}
+
+int nodes_labels_check(const struct store *view, const char *service,
+		       const struct service_spec *spec, struct err *e)
+{
+	const struct service *old = service ? store_service(view, service) : NULL;
+
+	for (const struct label *l = label_table; l->name; l++) {
+		auto_free char *what = NULL;
+
+		if (!l->node_level || l->scope != LABEL_SCOPE_SERVICE ||
+		    !label_is_active(l, &spec->labels) ||
+		    (old && label_is_active(l, &old->spec.labels)))
+			continue;
+		what = xasprintf("the label %s", l->name);
+		if (nodes_level_check(view, l->node_level, what, e) < 0)
+			return -EINVAL;
+	}
+	return 0;
+}
