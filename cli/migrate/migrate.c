@@ -105,7 +105,7 @@ static int group_failures_check(struct migration *m, size_t group, json_t *seen,
 static int group_monitor(struct migration *m, size_t group, struct err *e)
 {
 	const struct flag_value *flag = flag_get(m->flags, "monitor");
-	int64_t period_ms = flag ? flag->number / NS_PER_MS : MONITOR_MS;
+	int64_t period_ms = flag->set ? flag->number / NS_PER_MS : MONITOR_MS;
 	uint64_t deadline = clock_mono_ms() + (uint64_t)m->shoal.manager->timeout_ms;
 	json_auto_t *seen = json_object();
 	int rc;

@@ -60,9 +60,9 @@ def describe(directory):
     return found
 
 
-def migrate(sources, targets, *argv, started=lambda process: None):
+def migrate(sources, targets, *argv, started=lambda process: None, monitor=("--monitor", "0s")):
     """Runs `shoal migrate` between these sockets. Returns its exit status and its output."""
-    words = [BIN / "shoal", "--host", f"unix://{targets[0]}", "migrate", "--timeout", "90s", "--monitor", "0s"]
+    words = [BIN / "shoal", "--host", f"unix://{targets[0]}", "migrate", "--timeout", "90s", *monitor]
     words += [f"--from={path}" for path in sources] + [f"--to={path}" for path in targets[1:]]
     with subprocess.Popen([*words, *argv], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT) as process:

@@ -6,6 +6,7 @@ import json
 import re
 import signal
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -31,8 +32,8 @@ class Swarms:
             self.old.ask(node, "POST", f"/images/{IMAGE}/tag?repo=registry.invalid/app&digest={DIGEST}")
             self.new.ask(node, "DELETE", f"/images/{IMAGE}")
 
-    def migrate(self, *argv, status=0):
-        got, output = migrate(self.sources, self.targets, *argv)
+    def migrate(self, *argv, status=0, **options):
+        got, output = migrate(self.sources, self.targets, *argv, **options)
         assert got == status, output
         return output
 
@@ -304,7 +305,9 @@ def test_a_service_that_crashes_after_each_start_has_not_moved(swarms):
     output = swarms.migrate("--timeout=12s", "--monitor=8s", f"--bind={full}={empty}", "crashing", status=1)
     assert "crashing_app" in output and "non-zero exit (3)" in output and "Moved" not in output
     (empty / "settings").touch()
-    assert "Moved crashing" in swarms.migrate("--monitor=3s", f"--bind={full}={empty}", "crashing")
+    begin = time.monotonic()
+    assert "Moved crashing" in swarms.migrate(f"--bind={full}={empty}", "crashing", monitor=())
+    assert time.monotonic() - begin >= 5, "the default monitor period was not observed"
 
 
 @pytest.mark.slow
