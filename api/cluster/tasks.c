@@ -232,7 +232,8 @@ static void task_write(const struct store *store, const struct task *t,
 	if (t->node && !task_is_over(t))
 		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
 			store_service(store, str_or_empty(t->service)), t, node);
-	task_image_fill(spec->tpl, node, &view);
+	if (t->status.container) /* a task that failed earlier may predate the pin */
+		task_image_fill(spec->tpl, node, &view);
 	LIST_EACH (a, &t->networks)
 		attachment_view_fill(store, a, LIST_ADD(&view.networks));
 	if (t->ingress && network_is_ingress(store_network(store, t->ingress->network)))
