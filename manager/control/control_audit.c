@@ -122,7 +122,7 @@ static void token_describe(const struct access_token *t, struct buf *ret)
 static void change_describe(const struct control_request *r, const void *old, const void *cur,
 			    struct buf *ret)
 {
-	item_if(ret, r->rollback, "rollback");
+	item_if(ret, r->rollback || r->to_version, "rollback");
 	item_if(ret, r->stop, "stop");
 	item_if(ret, r->force, "force");
 	if (!cur)

@@ -199,10 +199,12 @@ static void affinity_terms(const struct service_spec *spec, struct store_terms *
 	affinity_done(&a);
 }
 
+/* A version keeps no secret from being deleted, so only its configs are indexed. */
 static void version_terms(const struct service_version *v, struct store_terms *ret)
 {
-	if (v->spec)
-		file_terms(KIND_SERVICE_VERSION, v->spec->task.container, ret);
+	if (v->spec && v->spec->task.container)
+		LIST_EACH (r, &v->spec->task.container->configs)
+			text_terms(KIND_SERVICE_VERSION, INDEX_FILE, r->id, ret);
 }
 
 static void service_terms(const struct service *s, struct store_terms *ret)
