@@ -72,6 +72,8 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
         restart(swarm, node, web)
         error = run_client(swarm, "service", "bind", "db.1", home).stderr
         assert any(reason in error for reason in ("newer version", "older", "upgrade")), error
+        succeed("service", "update", "-d", "--label-add", f"upgraded={node}", "web")
+        assert "upgrade all managers" in run_client(swarm, "service", "rollback", "--to=1", "web").stderr
     restart(swarm, "m2", web)
     wait_for("all managers to report their version",
              lambda: run_client(swarm, "service", "bind", "db.1", home).returncode == 0)
@@ -83,6 +85,9 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
     assert containers <= kept_on_w1()[0] and volumes == kept_on_w1()[1]
     assert succeed("service", "logs", "--raw", "job") == "done\n"
     assert "ci" in succeed("token", "ls").split()
+    succeed("service", "update", "-d", "--label-add", "upgraded=all", "db")
+    succeed("service", "rollback", "-d", "--to=1", "db")
+    assert succeed("service", "history", "-q", "db").split() == ["3", "2", "1"]
     succeed("service", "rm", "job")
     wait_for("the removal of a container that the release created", lambda: not containers <= kept_on_w1()[0])
     for node in swarm.nodes:
@@ -93,6 +98,7 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
             str(tmp_path / "key"), str(tmp_path / "backup"), node="w2")
     wait_for("the services of the release's backup",
              lambda: sorted(s["Spec"]["Name"] for s in swarm.get("w2", "/services")) == ["db", "job", "web"])
+    assert succeed("service", "history", "-q", "web", node="w2") == "1\n"
 
 
 def test_the_previous_release_preserves_volume_reports(make_cluster, tmp_path):

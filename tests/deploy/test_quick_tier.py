@@ -37,6 +37,8 @@ FEATURES = {
     "backup": "cluster/test_backup.py::test_a_backup_under_load_is_restored_beside_the_running_swarm",
     "recovery": "cluster/test_recovery.py::test_one_manager_of_three_goes_on_and_the_lost_come_back",
     "reconciliation": "cluster/test_reconcile.py::test_tasks_are_replaced_after_their_records_and_containers_are_lost",
+    "service history": "host/test_service_history.py::test_a_service_returns_to_a_version_at_its_current_scale",
+    "affinity": "host/test_service_history.py::test_a_task_waits_for_its_affinity_rule",
     "sticky placement": "cluster/test_node_loss.py::test_a_sticky_task_waits_for_its_node_until_it_is_released",
     "virtual addresses": "cluster/test_vips.py::test_tasks_take_turns_and_see_their_client",
     "published ports": "cluster/test_mesh.py::test_every_node_answers_and_the_client_is_seen",

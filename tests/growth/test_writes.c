@@ -13,6 +13,7 @@
 #include "manager/control/control.h"
 #include "manager/netmap/netmap.h"
 #include "model/swarm/grant.h"
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #define SMALL 80
@@ -405,6 +406,30 @@ static void test_stack_service(void **state)
 	assert_life_constant(stack_service_create, service_update, service_delete);
 }
 
+static void affinity_add_and_roll_back(struct crowd *x, unsigned i)
+{
+	const struct service *s;
+	struct control_request r;
+
+	stack_service_create(x, i);
+	s = object_of(x, KIND_SERVICE, i);
+	r = request_for(CONTROL_SERVICE_UPDATE, &s->o);
+	r.service = table_dup(&service_spec_table, &s->spec);
+	strmap_set(&r.service->labels, AFFINITY_AVOID_LABEL, "/s0_1");
+	request(x, r);
+	finish(x);
+	r = request_for(CONTROL_SERVICE_UPDATE, object_of(x, KIND_SERVICE, i));
+	r.to_version = 1;
+	request(x, r);
+	service_delete(x, i);
+}
+
+static void test_affinity_and_history(void **state)
+{
+	assert_work_constant(write_among(&small, affinity_add_and_roll_back),
+			     write_among(&large, affinity_add_and_roll_back));
+}
+
 static void test_chosen_port(void **state)
 {
 	assert_life_constant(chosen_port_create, service_update, service_delete);
@@ -498,6 +523,7 @@ int main(int argc, char **argv)
 		TEST(test_network_with_subnet),
 		TEST(test_secret_and_config),
 		TEST(test_node),
+		TEST(test_affinity_and_history),
 		TEST(test_locked_memory),
 		TEST(test_range_of_fixed_ports),
 		TEST(test_range_of_chosen_ports),
