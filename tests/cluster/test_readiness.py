@@ -205,6 +205,7 @@ def with_canary(swarm, weight, ports=published(PORT), labels=None):
 @pytest.mark.parametrize("labels", [{}, {"shoal.balance": "least-used", "shoal.balance.local": "true"}], ids=str)
 def test_a_canary_gets_its_weight_and_its_promotion_loses_nothing(swarm, client, labels):
     def connect_until_done():
+        # timing: the pace of the loop
         while not done.wait(0.002):
             for path in every:
                 spread(1, *path)
