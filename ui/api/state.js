@@ -6,9 +6,10 @@
  */
 import { errorText } from "../lib/format.js";
 import { redraw } from "../lib/route.js";
-import { ApiError, filters, get, readLines, repeat, request, timeout } from "./client.js";
+import { ApiError, filters, get, readLines, repeat, request, sleep, timeout } from "./client.js";
 
 const STATUS_MS = 3000;
+const PROBLEMS_MS = 400;
 const STATUS_TIMEOUT_MS = 8000;
 export const USAGE_MS = 10000;
 const TASKS_MAX = 200000;
@@ -127,12 +128,19 @@ async function readUsage() {
   state.usage = new Map([...nodes, ...services].map(usage => [usage.ID, usage]));
 }
 
-async function readProblems() {
+/**
+ * Reads the problems, and waits until they may have changed.
+ * @param {AbortSignal} signal
+ */
+async function readProblems(signal) {
+  const { revision } = state;
   try {
     Object.assign(state, { problems: await get("/problems"), problemsError: "" });
   } catch (error) {
     Object.assign(state, { problems: null, problemsError: errorText(error) });
   }
+  redraw();
+  for (let ms = 0; ms < STATUS_MS && revision === state.revision && !signal.aborted; ms += PROBLEMS_MS) await sleep(PROBLEMS_MS);
 }
 
 /** Drops everything, because the next user may be allowed to see less or more. */
@@ -147,7 +155,7 @@ export function forget() {
 export function follow(signal) {
   state.watch = repeat(signal, watch);
   repeat(signal, readStatus, STATUS_MS);
-  repeat(signal, readProblems, STATUS_MS);
+  repeat(signal, readProblems, PROBLEMS_MS);
   repeat(signal, readUsage, USAGE_MS);
 }
 

@@ -8,7 +8,10 @@ const shown = p => ({ tone: p.Severity === "critical" ? "bad" : "warn", title: p
 /** @param {string} id Of a service or node. */
 export const problemsOf = id => (state.problems?.Problems ?? []).filter(p => p.ObjectID === id).map(shown);
 
-/** Returns all problems, the critical ones first. @returns {Problem[]} */
+/**
+ * Returns all problems, the critical ones first.
+ * @returns {Problem[]}
+ */
 export function problems() {
   if (!state.problemsError) return (state.problems?.Problems ?? []).map(shown);
   return [{ tone: "bad", title: "This manager cannot report problems", reason: state.problemsError, href: "#/nodes",
