@@ -286,7 +286,9 @@ static void findings_collect(struct swarm *s, struct node_findings *ret)
 {
 	struct swarm_status status = {0};
 
-	s->api.status(s->api.arg, &status);
+	/* A manager without a leader lists that itself; a report would outlast the election. */
+	if (!s->manager || manager_leader(s->manager))
+		s->api.status(s->api.arg, &status);
 	if (status.error)
 		strs_add(&ret->warnings, status.error);
 	if (s->api.warnings)
