@@ -201,8 +201,9 @@ static int post_perform(struct transfer *t, const struct json_post *p,
 	(void)curl_easy_setopt(t->easy, CURLOPT_TIMEOUT_MS, p->timeout_ms);
 	(void)curl_easy_setopt(t->easy, CURLOPT_HEADERFUNCTION, on_post_header);
 	(void)curl_easy_setopt(t->easy, CURLOPT_HEADERDATA, t);
+	(void)curl_easy_setopt(t->easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
 	rc = curl_easy_perform(t->easy);
-	if (status_of(t) >= 200)
+	if ((rc == CURLE_WRITE_ERROR || rc == CURLE_OK) && status_of(t) >= 200)
 		return status_of(t);
 	if (rc == CURLE_OPERATION_TIMEDOUT)
 		return err_set(t->e, -ETIMEDOUT, "the receiver did not respond within %ld ms",

@@ -4,6 +4,7 @@ import contextlib
 import hmac
 import http.server
 import json
+import ssl
 import subprocess
 import threading
 
@@ -44,11 +45,17 @@ def wait_problem(swarm, **fields):
 class Receiver:
     """Listens on the loopback address of each manager. While `fault` is set, that function responds instead."""
 
-    def __init__(self, swarm, *nodes):
+    def __init__(self, swarm, *nodes, tls=None):
         self.accepted, self.paths, self.fault, self.servers = [], [], None, []
         receiver = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
+            def do_CONNECT(self):
+                """Acts as a proxy, and then as the HTTPS server behind it."""
+                self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n")
+                with contextlib.suppress(OSError), tls.wrap_socket(self.connection.dup(), server_side=True) as inner:
+                    Handler(inner, self.client_address, self.server)
+
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["Content-Length"]))
                 receiver.paths.append(self.path)
@@ -87,6 +94,7 @@ def receiver(swarm):
         run(swarm, "webhook", "rm")
 
 
+@pytest.mark.docker_cli(20)
 def test_a_problem_reaches_the_cli_the_metrics_and_the_webhook(swarm, mended, receiver):
     key = run(swarm, "webhook", "set", stdin=URL + "\n").stdout.strip()
     create(swarm, "web", *NOWHERE)
@@ -97,7 +105,8 @@ def test_a_problem_reaches_the_cli_the_metrics_and_the_webhook(swarm, mended, re
     assert 'code="service-down",severity="critical",kind="service",name="web",reason="constraints"} 1' in swarm.inside(
         "m1", "curl", "-sf", "--noproxy", "*", "http://127.0.0.1:9323/metrics")
 
-    swarm.update("m1", "/swarm", {"Labels": {"a": "b"}})
+    subprocess.run(["docker", "-H", f"unix://{swarm.socket('m1')}", "swarm", "update", "--task-history-limit=4"],
+                   check=True)
     swarm.scale("m1", "web", 0)
     receiver.wait("Closed", Name="web")
     assert shoal(swarm, "m1", "status", "web") == "No problems."
@@ -155,10 +164,10 @@ def test_a_workers_warning_is_listed_but_hidden_from_a_scoped_token(swarm, mende
 
 
 def test_a_bad_webhook_is_refused_without_quoting_it(swarm):
-    for url, key in [("ftp://127.0.0.1/s3cret", KEY), ("http:///s3cret", KEY), (URL + "\r\nX: y", KEY), (["s3cret"], KEY),
+    for url, key in [("ftp://127.0.0.1/s3cret", KEY), ("http:///s3cret", KEY), (URL + "\r\nX: y", KEY),
                      (URL.ljust(2049, "x"), KEY),  # LIMIT_WEBHOOK_URL
                      (URL, "k" * 257),  # LIMIT_WEBHOOK_KEY
-                     (URL, KEY[1:]), (None, None)]:
+                     (URL, KEY[1:]), (["s3cret"], KEY), (None, None)]:
         with pytest.raises(Refused) as refusal:
             swarm.ask("m1", "POST", "/swarm/webhook", {"URL": url, "Key": key})
         assert refusal.value.status == 400 and "s3cret" not in str(refusal.value)
@@ -193,6 +202,22 @@ def test_a_faulty_receiver_is_a_problem_and_is_retried(swarm, mended, receiver, 
     receiver.wait("Opened", Name="web")
     wait_for("the webhook works", lambda: not problems(swarm, Code="webhook-failing"))
     assert set(receiver.paths) == {"/hooks/s3cret"}
+
+
+@pytest.mark.slow
+def test_https_uses_the_proxy_and_verifies_the_receiver(make_cluster, monkeypatch, tmp_path):
+    cert, key = tmp_path / "cert.pem", tmp_path / "key.pem"
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=hooks.test",
+                    "-addext", "subjectAltName=DNS:hooks.test", "-out", cert, "-keyout", key], check=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(cert, key)
+    monkeypatch.setenv("SSL_CERT_FILE", str(cert))
+    monkeypatch.setenv("SHOAL_TEST_TIMERS", "")
+    swarm = make_cluster(1, 0, f"--https-proxy=http://127.0.0.1:{PORT}")
+    with contextlib.closing(Receiver(swarm, "m1", tls=tls)) as receiver:
+        assert "certificate" in run(swarm, "webhook", "set", stdin="https://other.test/a").stderr
+        assert "accepted" in run(swarm, "webhook", "set", stdin="https://hooks.test/b").stderr
+        assert receiver.paths == ["/b"]
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@
 #include "base/limits/swarm/problems.h"
 #include "manager/problems/scan.h"
 #include "manager/session/usage.h"
-#include "model/swarm/deployment.h"
+#include "model/value/labels.h"
 
 #define SLOW ((LIMIT_PROBLEM_SLOW_MS + 1) * NS_PER_MS)
 #define RECENT ((LIMIT_PROBLEM_RECENT_MS + 1) * NS_PER_MS)
@@ -116,8 +116,6 @@ static void a_crash_loop_lasts_until_its_failures_are_old(void **state)
 
 static void neither_a_fix_nor_a_manual_rollback_inherits_failures(void **state)
 {
-	struct service *s;
-
 	web_start(1, "pause");
 	for (int i = 0; i < 3; i++) {
 		web_crash();
@@ -127,9 +125,6 @@ static void neither_a_fix_nor_a_manual_rollback_inherits_failures(void **state)
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_string_equal(found(), "");
 	service_roll_back(c, "web");
-	s = controllers_edit(c, KIND_SERVICE, "web");
-	s->update_status->started = c->now; /* as the real request does */
-	controllers_update(c, s);
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_string_equal(found(), "");
 }
@@ -147,6 +142,27 @@ static void a_paused_update_is_critical(void **state)
 {
 	update_fail("pause");
 	assert_string_equal(found(), "!update-paused:exited");
+}
+
+static void an_automatic_rollback_is_reported_for_a_while(void **state)
+{
+	update_fail("rollback");
+	assert_string_equal(found(), "update-rolled-back:exited");
+	controllers_pass(c, RECENT);
+	assert_string_equal(found(), "");
+}
+
+static void held_canaries_are_a_warning(void **state)
+{
+	struct service *s;
+
+	web_start(2, "pause");
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	strmap_set(&s->spec.labels, CANARY_LABEL, "1");
+	s->spec.task.force_update++;
+	service_change(c, s);
+	controllers_pass(c, RECENT);
+	assert_string_equal(found(), "canary-held:");
 }
 
 static void an_unready_task_is_found_despite_full_counts(void **state)
@@ -284,6 +300,8 @@ int main(void)
 		CASE(a_crash_loop_lasts_until_its_failures_are_old),
 		CASE(neither_a_fix_nor_a_manual_rollback_inherits_failures),
 		CASE(a_paused_update_is_critical),
+		CASE(an_automatic_rollback_is_reported_for_a_while),
+		CASE(held_canaries_are_a_warning),
 		CASE(an_unready_task_is_found_despite_full_counts),
 		CASE(a_task_on_a_lost_node_does_not_count),
 		CASE(jobs_fail_when_no_attempt_is_left),
