@@ -94,6 +94,7 @@ static void report_task(struct cli *c, const struct deployment *d, const struct 
 	names_done(&names);
 	report_field(c->err, "Reason:", reason);
 	report_field(c->err, "Task:", where);
+	report_field(c->err, "Image:", t->spec.container ? t->spec.container->image : NULL);
 	report_field(c->err, "Error:", str_is_set(d->task_error) ? d->task_error : t->status.err);
 	report_field(c->err, "Exit status:", exited || d->exit_code ? code : NULL);
 	report_field(c->err, "Advice:", reason ? reason_advice(reason) : NULL);

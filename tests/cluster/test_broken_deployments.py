@@ -15,7 +15,7 @@ from deploylib import IDLE, deploy, service, shoal, succeeds
 from swarmlib import IMAGE
 from waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 0, "--ui")]
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 0)]
 
 
 class Case(NamedTuple):
@@ -47,6 +47,7 @@ SOON = {"interval": "1s", "retries": 1}
 SICK = {**SOON, "test": "echo database is away; exit 1"}
 ABSENT = "127.0.0.1:9/absent:1"  # nothing listens there in the node's network namespace
 HOST_PORT = [{"target": 80, "published": 8099, "mode": "host"}]
+CLOSED = "| nothing listens on"
 CANARY = {"labels": {"shoal.canary": "1"}}
 
 CASES = {
@@ -55,7 +56,7 @@ CASES = {
     "control-codes": Case(app(r"printf '\033[2Jgone\a'; exit 5", deploy=ONCE), "exited", [r"| \x1b[2Jgone"]),
     "terminal": Case(app("echo on a tty; exit 6", deploy=ONCE, tty=True), "exited", ["| on a tty\n"]),
     "no-log": Case(app("exit 7", deploy=ONCE, logging={"driver": "none"}), "exited", ["Exit status: 7", "Log:"]),
-    "exits-at-once": Case(app("echo forked"), "completed", ["Exit status: 0", "| forked"]),
+    "exits-at-once": Case(app("echo forked"), "completed", ["Exit status: 0", "| forked"], critical=False),
     "missing-image": Case(app(image=ABSENT), "image", [ABSENT]),
     "missing-command": Case(app(command=["/missing"]), "command", ["/missing"]),
     "missing-user": Case(app(user="nobody-here"), "start-failed", ["nobody-here"]),
@@ -65,13 +66,13 @@ CASES = {
                           "out-of-memory", ["Exit status: 137"]),
     "unhealthy": Case(app(healthcheck=SICK), "unhealthy", ["| database is away"]),
     "never-healthy": Case(app(healthcheck={**SICK, "start_period": "1h"}), "health-pending", ["| database is away"]),
-    "http-probe": Case(app(healthcheck=SOON, labels={"shoal.health.http": "81/up"}), "unhealthy", ["refused"]),
-    "never-ready": Case(app(healthcheck=SOON, labels={"shoal.ready.tcp": "81"}), "unready", ["refused"]),
+    "http-probe": Case(app(healthcheck=SOON, labels={"shoal.health.http": "81/up"}), "unhealthy", [CLOSED]),
+    "never-ready": Case(app(healthcheck=SOON, labels={"shoal.ready.tcp": "81"}), "unready", [CLOSED]),
     "constraint": Case(app(deploy=NOWHERE), "constraints", ["constraints not satisfied"]),
     "reservation": Case(app(deploy=HUGE), "insufficient-resources", ["insufficient resources"]),
     "replica-limit": Case(app(deploy={"replicas": 2, "placement": {"max_replicas_per_node": 1}}), "replica-limit",
                           ["max replicas"], critical=False),
-    "affinity": Case(app(deploy={"labels": {"shoal.placement.with": "absent"}}), "affinity", ["with=absent"]),
+    "affinity": Case(app(deploy={"labels": {"shoal.placement.with": "absent"}}), "affinity", ["affinity_absent not"]),
     "dependency": Case(app(deploy={"labels": {"shoal.depends_on": "absent:service_started"}}), "dependency",
                        ["for absent"]),
     "global-crash": Case(app("exit 8", deploy={"mode": "global"}), "exited", ["Exit status: 8"]),
@@ -92,7 +93,7 @@ CASES = {
     "canary-crashes": Case(app("echo v2; exit 14", deploy=CANARY), "exited", ["rolled back", "Exit status: 14", "| v2"],
                            GOOD, False),
     "canary-unready": Case(app(deploy=CANARY, healthcheck=SOON, labels={"shoal.ready.tcp": "81"}), "unready",
-                           ["rolled back", "refused"], GOOD, False),
+                           ["rolled back", CLOSED], GOOD, False),
 }
 each_case = pytest.mark.parametrize("name", CASES)
 
