@@ -9,11 +9,12 @@
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_history.h"
+#include "model/swarm/deployment.h"
 #include "model/wire/spec_diff.h"
 
 /* Returns the newest wanted task of each position, in order. The caller frees the array. */
 static const struct task **report_places_of(const struct store *s, const char *service,
-					    size_t *ret_n)
+					    bool canaries, size_t *ret_n)
 {
 	const struct task **v = xcalloc(store_service_task_count(s, service) + 1, sizeof *v);
 	const struct service *svc = store_service(s, service);
@@ -23,7 +24,8 @@ static const struct task **report_places_of(const struct store *s, const char *s
 
 	store_walk_service_tasks(&w, s, service);
 	while ((t = store_walk_next(&w)))
-		if (svc && task_is_wanted(t) && task_iteration(t) == service_iteration(svc))
+		if (svc && task_is_wanted(t) && task_is_canary(t) == canaries &&
+		    task_iteration(t) == service_iteration(svc))
 			v[n++] = t;
 	qsort(v, n, sizeof *v, task_by_place);
 	for (size_t i = 0; i < n; i++) {
@@ -82,12 +84,20 @@ static void task_report(const struct plan *p, const struct task *old, const stru
 	}
 }
 
-static void tasks_report(const struct plan *p, const char *id, struct plan_service *ret,
-			 size_t *remaining, bool *ret_truncated)
+static bool is_promoted(const struct plan *p, const struct task *canary)
+{
+	const struct task *t = store_task(p->store, canary->o.id);
+
+	return t && !task_is_canary(t);
+}
+
+/* Canaries are reported apart from the regular tasks, whose positions they share. */
+static void tasks_report(const struct plan *p, bool canaries, const char *id,
+			 struct plan_service *ret, size_t *remaining, bool *ret_truncated)
 {
 	size_t n_old, n_new, i = 0, j = 0;
-	const struct task **old = report_places_of(p->before, id, &n_old);
-	const struct task **newer = report_places_of(p->store, id, &n_new);
+	const struct task **old = report_places_of(p->before, id, canaries, &n_old);
+	const struct task **newer = report_places_of(p->store, id, canaries, &n_new);
 
 	while (i < n_old || j < n_new) {
 		const struct task *a = i < n_old ? old[i] : NULL, *b = j < n_new ? newer[j] : NULL;
@@ -98,11 +108,13 @@ static void tasks_report(const struct plan *p, const char *id, struct plan_servi
 			else
 				a = NULL;
 		}
+		i += a != NULL;
+		j += b != NULL;
+		if (canaries && a && is_promoted(p, a))
+			continue;
 		*ret_truncated |= *remaining == 0;
 		task_report(p, a, b, ret, *remaining ? LIST_ADD(&ret->tasks) : NULL);
 		*remaining -= *remaining > 0;
-		i += a != NULL;
-		j += b != NULL;
 	}
 	free(old);
 	free(newer);
@@ -151,7 +163,8 @@ static void service_report(const struct plan *p, const char *id, struct plan_rep
 		str_set(&row->message, newer->update_status->message);
 	}
 	changes_report(p, old, id, row);
-	tasks_report(p, id, row, remaining, &ret->truncated);
+	tasks_report(p, false, id, row, remaining, &ret->truncated);
+	tasks_report(p, true, id, row, remaining, &ret->truncated);
 }
 
 void plan_report_make(const struct plan *p, struct plan_report *ret)

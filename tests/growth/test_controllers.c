@@ -3,6 +3,7 @@
  * services and tasks, and that for N new or removed tasks is linear.
  */
 #include "growth/work.h"
+#include "model/value/labels.h"
 #include "unit/manager/controllers_large.h"
 
 #define NODES 70 /* enough for the scheduler's shortlists */
@@ -169,10 +170,45 @@ static void among_many_tasks(void **state)
 	}
 }
 
+/* ---- Canaries ---- */
+
+static void canaries_start(struct large *l, size_t n)
+{
+	struct service *s = controllers_edit(l->c, KIND_SERVICE, "web");
+
+	strmap_set(&s->spec.labels, CANARY_LABEL, "100%");
+	s->spec.task.force_update++;
+	service_change(l->c, s);
+}
+
+static void canaries_promote(struct large *l, size_t n)
+{
+	struct service *s = controllers_edit(l->c, KIND_SERVICE, "web");
+
+	assert_int_equal(service_canary(s)->ready, n);
+	service_canary_promote(s, l->c->now);
+	controllers_update(l->c, s);
+}
+
+static void with_many_canaries(void **state)
+{
+	struct pair p = {.n = {TASKS / 2, TASKS / 2 * WORK_GROWTH}};
+
+	for (int i = 0; i < 2; i++)
+		p.l[i] = large_new(3);
+	assert_linear(&p, web_create);
+	assert_linear(&p, canaries_start);
+	assert_end_constant(&p, "web", TASK_SHUTDOWN);
+	assert_linear(&p, canaries_promote);
+	for (int i = 0; i < 2; i++)
+		large_free(p.l[i]);
+}
+
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(among_many_nodes_and_services),
+		TEST(with_many_canaries),
 		TEST(among_many_tasks),
 	};
 

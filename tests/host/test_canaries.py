@@ -44,6 +44,11 @@ def test_shoal_holds_and_promotes(swarm, web):
     assert "it has no canaries" in shoal(swarm, "promote", web).stderr
 
 
+def test_a_plan_ends_at_the_hold(swarm, web):
+    plan = command(swarm, "service", "plan", "--canary", "1", "--env-add", "A=1", web)
+    assert "1 created, 0 replaced, 2 unchanged" in plan and "1 of 1 canaries are ready" in plan, plan
+
+
 @pytest.mark.slow
 def test_a_failing_canary_is_rolled_back(swarm, web):
     old = wanted(swarm)

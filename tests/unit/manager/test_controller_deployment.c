@@ -19,7 +19,8 @@ static const struct service *web(void)
 
 static bool has_image(const struct task *t, const char *image)
 {
-	return strcmp(store_template(c->store, "web", t->template_version)->spec.container->image,
+	return strcmp(store_template(c->store, t->service, t->template_version)
+			      ->spec.container->image,
 		      image) == 0;
 }
 
@@ -277,6 +278,36 @@ static void a_missing_dependency_fails_at_the_deadline(void **state)
 	assert_non_null(strstr(web()->deployment->message, "for db"));
 }
 
+static void a_running_dependency_suspends_the_deadline(void **state)
+{
+	struct service *job = service_job_make(c, "migrate", 1, 1);
+
+	create("v1", 2, "pause");
+	job->spec.task.container = table_dup(&container_spec_table, web()->spec.task.container);
+	service_add(c, job);
+	assert_int_equal(relabel(DEPENDS_LABEL, "migrate:service_completed_successfully"), 0);
+	deploy("v2");
+	controllers_pass(c, 10 * MINUTE);
+	task_report(c, task_in(c, "migrate", 0), TASK_COMPLETE);
+	controllers_pass(c, MINUTE);
+	assert_verdict(SUCCEEDED);
+}
+
+static void an_old_manager_prevents_canaries_and_a_deadline(void **state)
+{
+	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+
+	cluster->feature_level = FEATURE_DEPLOYMENTS - 1;
+	controllers_update(c, cluster);
+	n->spec.role = ROLE_MANAGER;
+	controllers_update(c, n);
+	create("v1", 1, "pause");
+	assert_int_equal(deadline_set(2 * MINUTE), -EINVAL);
+	assert_int_equal(relabel(CANARY_LABEL, "1"), -EINVAL);
+	assert_non_null(strstr(error.msg, CANARY_LABEL " requires a newer version"));
+}
+
 static void an_update_waits_while_a_new_task_is_unready(void **state)
 {
 	struct service *s;
@@ -441,6 +472,8 @@ int main(void)
 		CASE(delays_and_a_longer_label_extend_the_deadline),
 		CASE(tolerated_failures_are_no_success),
 		CASE(a_missing_dependency_fails_at_the_deadline),
+		CASE(a_running_dependency_suspends_the_deadline),
+		CASE(an_old_manager_prevents_canaries_and_a_deadline),
 		CASE(an_update_waits_while_a_new_task_is_unready),
 		CASE(canaries_hold_until_promoted),
 		CASE(a_failing_canary_touches_no_old_task),

@@ -306,6 +306,8 @@ static void an_automatic_rollback_restores_no_older_privilege(void **state)
 	(void)state;
 	rig_up();
 	assert_done(deploy(ADMIN, SHOP_WEB(BIND_ETC)));
+	assert_fails(deploy("ci", SHOP_WEB("'Labels':{'shoal.canary':'1'}")), -EACCES,
+		     "may roll back");
 	assert_done(deploy("ci", joins)); /* a failure would restore what ran before */
 
 	assert_done(deploy(ADMIN, SHOP_WEB(BIND_ETC)));
