@@ -24,7 +24,7 @@ def test_five_nodes_are_ready_and_three_of_them_managers(swarm):
 
 def test_the_swarm_shows_its_settings_as_docker_does(swarm):
     spec = swarm.get("m2", "/swarm")["Spec"]
-    assert spec["Orchestration"] == {"TaskHistoryRetentionLimit": 5}
+    assert spec["Orchestration"] == {"TaskHistoryRetentionLimit": 5, "ProgressDeadline": 600 * 10**9}
     assert spec["Raft"] == {
         "SnapshotInterval": 10000,
         "KeepOldSnapshots": 0,

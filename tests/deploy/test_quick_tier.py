@@ -8,6 +8,7 @@ from runner.jobs import TOP
 FEATURES = {
     "replicated services": "cluster/test_swarm.py::test_a_service_spreads_over_the_hosts",
     "global services and jobs": "host/test_cli_daemon.py::test_modes_with_docker",
+    "canaries": "host/test_canaries.py::test_shoal_holds_and_promotes",
     "updates and rollbacks": "host/test_service_update.py::test_update_and_rollback_by_the_docker_cli",
     "HTTP probes": "host/test_probes.py::test_an_http_probe_sets_the_health_without_a_process",
     "readiness": "cluster/test_readiness.py::test_an_unready_task_loses_its_traffic_and_gets_it_back",

@@ -80,6 +80,11 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ServiceRebalance", 404, target="missing")
     call("ServicePromote", 409, query=f"version={version}")
     call("ServicePromote", 404, target="missing")
+    swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "next", "--label", "shoal.canary=1",
+                 "--stop-grace-period", "100ms", IMAGE, "sleep", "1000")
+    swarm.docker("service", "update", "-d", "--force", "next")
+    wait_for("the canary is ready", lambda: "1 of 1 canaries" in swarm.docker("service", "inspect", "next"))
+    call("ServicePromote", 200, target="next")
     swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "db", "--replicas", "0", "--label",
                  "shoal.placement.sticky=true", IMAGE)
     node = swarm.docker("node", "ls", "-q")
@@ -108,7 +113,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("SwarmRecover", 200, body={"DryRun": True})
     call("SwarmBackup", 400)
     backup = call("SwarmBackup", 200, headers=KEY)
-    assert call("SwarmRestore", 200, query="dryRun=true", body=backup, headers=KEY)["Kept"]["Services"] == 2
+    assert call("SwarmRestore", 200, query="dryRun=true", body=backup, headers=KEY)["Kept"]["Services"] == 3
     call("TokenCreate", 201, body={"Name": "web", "Role": "deploy", "Stacks": ["shop"], "Grants": ["exec"],
                                    "ExpiresIn": 3600 * 10**9})
     call("TokenCreate", 409, body={"Name": "web", "Role": "read"})

@@ -99,7 +99,7 @@ static void other_operations_need_an_admin(void **state)
 		else
 			assert_true(rc == -EACCES || rc == -ENOSYS);
 	}
-	assert_string_equal(buf_text(&listed), "1 2 3 6 7 18 19 20 21 22 55 70 ");
+	assert_string_equal(buf_text(&listed), "1 2 3 6 7 18 19 20 21 22 55 56 70 ");
 	r.op = CONTROL_SECRET_REMOVE;
 	r.kind = KIND_TOKEN;
 	assert_fails(ask(store, &r, NULL), -EACCES, "admin");
@@ -142,9 +142,9 @@ static void foreign_objects_are_missing(void **state)
 		enum control_op op;
 		const char *name;
 	} cases[] = {{CONTROL_SERVICE_UPDATE, "blog_db"},    {CONTROL_SERVICE_REMOVE, "shop_x_db"},
-		     {CONTROL_SERVICE_REBALANCE, "blog_db"}, {CONTROL_NETWORK_REMOVE, "proxy"},
-		     {CONTROL_NETWORK_REMOVE, "shop_x_net"}, {CONTROL_SECRET_UPDATE, "blog_key"},
-		     {CONTROL_SECRET_REMOVE, "blog_key"}};
+		     {CONTROL_SERVICE_REBALANCE, "blog_db"}, {CONTROL_SERVICE_PROMOTE, "blog_db"},
+		     {CONTROL_NETWORK_REMOVE, "proxy"},      {CONTROL_NETWORK_REMOVE, "shop_x_net"},
+		     {CONTROL_SECRET_UPDATE, "blog_key"},    {CONTROL_SECRET_REMOVE, "blog_key"}};
 
 	(void)state;
 	rig_up();
