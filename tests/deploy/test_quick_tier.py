@@ -54,6 +54,7 @@ FEATURES = {
     "metrics": "cluster/test_monitoring.py::test_metrics_describe_services_and_containers",
     "usage": "cluster/test_monitoring.py::test_every_manager_knows_the_usage_of_all_tasks",
     "web UI": "cluster/test_ui.py::test_an_admin_finds_a_problem_and_uses_a_service",
+    "problems": "cluster/test_problems.py::test_a_problem_reaches_the_cli_the_metrics_and_the_webhook",
     "tracing": "cluster/test_trace.py::test_every_hop_of_what_works",
     "nodes behind NAT": "cluster/test_nat.py::test_overlays_and_the_mesh_work_through_nat",
     "registries": "host/test_registry_policy.py::test_certificates_apply_to_token_server_and_storage",
