@@ -99,7 +99,7 @@ static void settle(struct controllers *c)
 static void finish(struct crowd *x)
 {
 	settle(x->c);
-	x->c->now += NS_PER_SEC;
+	x->c->now += 6 * NS_PER_SEC; /* beyond the monitor period, which precedes a verdict */
 	settle(x->c);
 }
 
