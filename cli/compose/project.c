@@ -291,8 +291,8 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 			  struct compose_node *service, size_t depth, struct err *e)
 {
 	struct compose_node *ext = compose_get(service, "extends");
-	struct compose_file *file;
-	struct compose_node *found, *base;
+	struct compose_file *file = NULL;
+	struct compose_node *found = NULL, *base;
 	int rc;
 
 	if (!ext)
