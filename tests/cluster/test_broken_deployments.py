@@ -53,7 +53,8 @@ CANARY = {"labels": {"shoal.canary": "1"}}
 CASES = {
     "crash-loop": Case(app("echo DB_URL is unset >&2; exit 3"), "exited", ["Exit status: 3", "| DB_URL is unset"]),
     "no-restart": Case(app("seq 99; exit 4", deploy=ONCE), "exited", ["Exit status: 4", "lines:\n    | 80\n", "| 99"]),
-    "control-codes": Case(app(r"printf '\033[2Jgone\a'; exit 5", deploy=ONCE), "exited", [r"| \x1b[2Jgone"]),
+    "control-codes": Case(app(r"printf '\033[2Jgone\a\342\200\256'; exit 5", deploy=ONCE), "exited",
+                          [r"| \x1b[2Jgone"]),
     "terminal": Case(app("echo on a tty; exit 6", deploy=ONCE, tty=True), "exited", ["| on a tty\n"]),
     "no-log": Case(app("exit 7", deploy=ONCE, logging={"driver": "none"}), "exited", ["Exit status: 7", "Log:"]),
     "exits-at-once": Case(app("echo forked"), "completed", ["Exit status: 0", "| forked"], critical=False),
@@ -95,6 +96,7 @@ CASES = {
     "canary-unready": Case(app(deploy=CANARY, healthcheck=SOON, labels={"shoal.ready.tcp": "81"}), "unready",
                            ["rolled back", CLOSED], GOOD, False),
 }
+OVERVIEW = "location.hash = '#/?more=1'"  # with all problems
 each_case = pytest.mark.parametrize("name", CASES)
 
 
@@ -118,6 +120,7 @@ def page(shared_swarm, tmp_path_factory):
         with Browser(tmp_path_factory.mktemp("browser")) as browser:
             browser.driver.get(ui.stdout.readline())
             browser.sees("Live")
+            browser.run(OVERVIEW)
             yield browser
 
 
@@ -147,7 +150,8 @@ def test_status_names_the_cause(swarm, name):
 def test_the_overview_names_the_cause(swarm, page, name):
     def shown():
         text = page.text()
-        return any(p.get("Reason") == CASES[name].reason and p["Title"] in text and p["Advice"] in text
+        return any(p.get("Reason") == CASES[name].reason and p["Title"] in text
+                   and p["Advice"].replace("`", "") in text
                    for p in problems(swarm, name))
 
     wait_for("the problem", shown, show=page.text)
@@ -158,4 +162,4 @@ def test_a_job_that_has_not_run_yet_shows_its_schedule(swarm, page):
     assert not problems(swarm, "leap")
     page.run("location.hash = '#/services/' + arguments[0]", swarm.get("m1", "/services/leap_app")["ID"])
     page.sees("not run yet", "0 0 29 2 * (UTC)", "Next run")
-    page.run("location.hash = '#/'")
+    page.run(OVERVIEW)
