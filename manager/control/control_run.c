@@ -35,7 +35,7 @@ static void run_labels_copy(struct strmap *to, const struct strmap *from)
 			strmap_set(to, kept[i], strmap_get(from, kept[i]));
 }
 
-/* The options override the node's defaults, which may rotate the log or drop lines. */
+/* The options override the node's defaults, which may rotate the log. */
 static struct driver *run_log_driver(void)
 {
 	struct driver *d = xcalloc(1, sizeof *d);

@@ -9,7 +9,7 @@ import termios
 import outside
 import pytest
 from deploylib import deploy, finish, service, shoal, start_deploy, succeeds
-from swarmlib import BIN, IMAGE
+from swarmlib import BIN, IMAGE, TOP
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1), pytest.mark.usefixtures("mended")]
@@ -28,6 +28,18 @@ def test_the_good_file_deploys_after_a_rollback(swarm):
     assert done.returncode == 1 and "again_app: service rolled back" in done.stderr
     succeeds(deploy(swarm, "again", {"app": service()}))
     succeeds(shoal(swarm, "service", "scale", "again_app=2"))
+
+
+def test_a_bad_build_under_the_same_tag_fails(swarm):
+    app = service(update={"monitor": "5s"}, image="app:latest")
+    del app["command"]
+    for script, status in ("sleep 999", 0), ("echo bad build; exit 3", 1):
+        tar = swarm.base / f"{status}.tar"
+        subprocess.run([TOP / "deploy/mkimage", "app:latest", tar, "sh", "-c", script], check=True)
+        swarm.tool("load", str(tar))
+        done = deploy(swarm, "tag", {"app": app})
+        assert done.returncode == status, done.stderr
+    assert "| bad build" in done.stderr
 
 
 def test_a_superseded_change_fails(swarm):
@@ -106,5 +118,6 @@ def test_the_verdicts_are_the_same_with_managers_of_0_2_0(make_cluster):
     old = make_cluster(1, 0, shoald=outside.release_programs("4b21d13e") / "shoald")
     test_the_good_file_deploys_after_a_rollback(old)
     test_a_superseded_change_fails(old)
+    test_a_bad_build_under_the_same_tag_fails(old)
     test_a_failure_is_reported_while_another_service_waits(old)
     assert "requires Shoal 0.3.0" in shoal(old, "service", "run", "again_app").stderr

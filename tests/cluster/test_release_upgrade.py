@@ -74,11 +74,14 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
         assert any(reason in error for reason in ("newer version", "older", "upgrade")), error
         succeed("service", "update", "-d", "--label-add", f"upgraded={node}", "web")
         assert "upgrade all managers" in run_client(swarm, "service", "rollback", "--to=1", "web").stderr
+        assert "upgrade" in run_client(swarm, "service", "run", "web", "true").stderr
     restart(swarm, "m2", web)
     wait_for("all managers to report their version",
              lambda: run_client(swarm, "service", "bind", "db.1", home).returncode == 0)
     with pytest.raises(Refused, match="version"):
         set_role(swarm, "m1", "w2", "manager")
+    swarm.service("m1", "on-old", 0, Placement={"Constraints": ["node.hostname==w2"]})
+    assert succeed("service", "run", "on-old", "echo", "ran") == "ran\n"
     restart(swarm, "w2", web)
 
     assert [t["ID"] for t in swarm.tasks("m1", "db")] == [db["ID"]]

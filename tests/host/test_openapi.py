@@ -126,6 +126,8 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("TokenInspect", 404)
     assert call("Audit", 200, query="tail=all")
     call("Audit", 400, query="tail=some")
+    call("ServiceRun", 201, body={"Args": ["true"]})
+    call("ServiceRun", 400, body={"Timeout": -1})
     assert succeeded == set(operations())
 
 
