@@ -152,6 +152,25 @@ static void an_automatic_rollback_is_reported_for_a_while(void **state)
 	assert_string_equal(found(), "");
 }
 
+static void a_failed_deployment_is_listed_unless_its_tasks_explain_it(void **state)
+{
+	struct service *s = service_make(c, "web", 2);
+
+	s->spec.update = update_make(1, "pause", "stop-first");
+	s->spec.update->monitor = 3 * SLOW;
+	(void)service_restart(s, RESTART_NONE, 0, 0, 0);
+	deployment_begin(s, c->now);
+	service_add(c, s);
+	controllers_pass(c, SLOW);
+	web_crash();
+	assert_string_equal(found(), "replicas-missing:exited");
+	service_scale(c, "web", 1);
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "!deployment-failed:exited");
+	controllers_pass(c, 2 * SLOW);
+	assert_string_equal(found(), "");
+}
+
 static void held_canaries_are_a_warning(void **state)
 {
 	struct service *s;
@@ -301,6 +320,7 @@ int main(void)
 		CASE(neither_a_fix_nor_a_manual_rollback_inherits_failures),
 		CASE(a_paused_update_is_critical),
 		CASE(an_automatic_rollback_is_reported_for_a_while),
+		CASE(a_failed_deployment_is_listed_unless_its_tasks_explain_it),
 		CASE(held_canaries_are_a_warning),
 		CASE(an_unready_task_is_found_despite_full_counts),
 		CASE(a_task_on_a_lost_node_does_not_count),
