@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "manager/manager.h"
-#include "model/swarm/deployment.h"
+#include "model/service/deployment_rules.h"
 
 struct swarm_events {
 	struct engine *engine;
@@ -97,18 +97,6 @@ static void service_attributes(const struct service *before, const struct servic
 		strmap_set(ret, "reason", after->autoscale->reason);
 }
 
-/* Docker has no event for that, and some tools reload on every event of a service. */
-static bool only_deployment_differs(const struct service *before, const struct service *after)
-{
-	struct service rest = *after; /* shallow copy */
-
-	rest.o = before->o;
-	rest.deployment = before->deployment;
-	return before->deployment && after->deployment &&
-	       !table_equal(&deployment_table, before->deployment, after->deployment) &&
-	       table_equal(&service_table, before, &rest);
-}
-
 static void network_attributes(const struct network *n, struct strmap *ret)
 {
 	strmap_set(ret, "name", str_or_empty(n->spec.name));
@@ -139,8 +127,8 @@ static void swarm_event_emit(struct swarm_events *s, const struct object *before
 		break;
 	case KIND_SERVICE:
 		if (before && after &&
-		    only_deployment_differs((const struct service *)before,
-					    (const struct service *)after))
+		    deployment_is_only_change((const struct service *)before,
+					      (const struct service *)after))
 			return;
 		service_attributes((const struct service *)before, (const struct service *)after,
 				   &attributes);

@@ -405,6 +405,8 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 		job_create(s, c->now_ns);
 	deployment_begin(s, c->now_ns);
 	service_autoscale_fit(s, true, &s->spec, &c->answer->warnings);
+	if (s->spec.mode.replicated && !service_replicas(&s->spec))
+		deployment_finish(s, DEPLOYMENT_SUCCEEDED, c->now_ns);
 	if (s->spec.endpoint)
 		table_copy(&endpoint_spec_table, &s->endpoint.spec, s->spec.endpoint);
 	service_bindings_inherit(c->view, s, c->out);

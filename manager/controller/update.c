@@ -117,15 +117,13 @@ static void update_service_step(struct controller_update *c, const char *id,
 {
 	const struct service *svc = store_service(step->store, id);
 	struct update_step s = {.c = c, .step = step, .start = start, .visits = visits, .svc = svc};
-	bool back;
 
 	if (!service_needs_state(c, svc)) {
 		update_drop(c, update_find(c, id));
 		return;
 	}
 	s.u = update_get(c, svc);
-	back = svc->update_status && svc->update_status->state >= UPDATE_ROLLBACK_STARTED;
-	update_rules_of(back ? svc->spec.rollback : svc->spec.update, &s.rules);
+	update_rules_of(deployment_config(svc), &s.rules);
 	s.context = (struct position_context){.store = step->store,
 					      .svc = svc,
 					      .rules = &s.rules,
@@ -140,7 +138,9 @@ static void update_service_step(struct controller_update *c, const char *id,
 							       .rollback = true},
 				       step->out);
 	if (s.edit)
-		changes_update(step->out, &svc->o, &s.edit->o, step->now_ns);
+		changes_update(step->out, &svc->o, &s.edit->o,
+			       deployment_is_only_change(svc, s.edit) ? svc->o.updated
+								      : step->now_ns);
 }
 
 static void wake_set(struct controller_update *c, const char *id)

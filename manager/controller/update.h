@@ -10,6 +10,7 @@
 
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_spec.h"
+#include "model/service/deployment_rules.h"
 
 enum position_state {
 	POSITION_SETTLED,   /* nothing to do */
@@ -117,6 +118,8 @@ struct update {
 	struct readiness readiness;
 	struct idset candidates; /* positions that could have a canary, and have none */
 	int64_t since;           /* when this leader first saw the run */
+	int64_t ready_at;        /* the time of the last step if all were ready in it, or 0 */
+	int64_t ready_for;       /* how long all have been ready since the last progress */
 	int64_t due;             /* the next wake-up that concerns no single position */
 	UT_hash_handle hh;
 };
@@ -185,6 +188,8 @@ const struct task *canary_at(const struct update_step *s, const char *key);
 bool canary_retire(struct update_step *s, const char *key, const struct slot *regular);
 /* Records the state of the position's canary, and sets s->failed if it has failed. */
 void canary_record(struct update_step *s, const char *key, const struct slot *regular);
+/* Returns true if all live regular tasks run the stable spec, so that a rollback replaces none. */
+bool canary_base_is_stable(const struct update_step *s);
 /* Adjusts the number of canaries, reports on them, and promotes them when that is due. */
 void canary_advance(struct update_step *s);
 

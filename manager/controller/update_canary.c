@@ -98,7 +98,23 @@ void canary_record(struct update_step *s, const char *key, const struct slot *re
 	update_key_set(&r->ready, key, t && task_is_ready(t));
 	update_key_set(&r->lagging, key, t && !task_is_ready(t));
 	if (t && task_is_ready(t))
-		r->stable_at = MAX_OF(r->stable_at, t->o.updated + s->rules.monitor);
+		r->stable_at = MAX_OF(r->stable_at, t->o.updated + deployment_monitor(s->svc));
+}
+
+bool canary_base_is_stable(const struct update_step *s)
+{
+	struct service stable = *s->svc; /* shallow copy */
+	struct position_context context = {
+		.store = s->step->store, .svc = &stable, .fits = &(struct fits){0}};
+	const struct task *t;
+	struct store_walk w;
+
+	stable.spec = *s->svc->previous_spec;
+	stable.template_version = service_regular_template(s->svc);
+	for (store_walk_service_tasks(&w, s->step->store, s->u->id); (t = store_walk_next(&w));)
+		if (task_is_live(t) && !task_is_canary(t) && !position_fits(&context, t))
+			return false;
+	return true;
 }
 
 static void canaries_start(struct update_step *s, size_t n)

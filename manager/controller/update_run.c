@@ -75,7 +75,9 @@ void update_fail(struct update_step *s, const char *cause)
 	struct err hindered = ERR_INIT;
 	auto_free char *why = NULL;
 
-	if (rolls)
+	if (rolls && service_canary(s->svc) && !canary_base_is_stable(s))
+		(void)err_set(&hindered, -EBUSY, "that would resume an earlier, unfinished update");
+	else if (rolls)
 		(void)service_rollback_check(s->step->store, s->svc, &hindered);
 	if (rolls && !hindered.code) {
 		run_roll_back(s, cause);

@@ -16,8 +16,6 @@
 
 /* Progress is stored at most this often per deadline, which can therefore expire that much late. */
 #define PROGRESS_WRITES 10
-/* The time that agents have for their reports before a new leader enforces a deadline. */
-#define LEADER_GRACE_NS (30 * NS_PER_SEC)
 /* A new service is not tracked at first, to keep its creation fast. */
 #define CREATION_NS (5 * NS_PER_SEC)
 
@@ -37,8 +35,8 @@ bool verdict_needs_tracking(struct update_step *s)
 	if (s->step->planning || !verdict_is_outstanding(s->svc))
 		return false;
 	return s->svc->update.number ||
-	       update_is_due(s,
-			     s->svc->deployment->started + MIN_OF(s->rules.monitor, CREATION_NS));
+	       update_is_due(s, s->svc->deployment->started +
+					MIN_OF(deployment_monitor(s->svc), CREATION_NS));
 }
 
 /* Returns the position's ready task of the current spec, or else its newest one, or NULL. */
@@ -80,7 +78,8 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 		int64_t up = t->update ? t->update->up : 0;
 
 		r->last_up = MAX_OF(r->last_up, up);
-		r->stable_at = MAX_OF(r->stable_at, (up ? up : t->o.updated) + s->rules.monitor);
+		r->stable_at =
+			MAX_OF(r->stable_at, (up ? up : t->o.updated) + deployment_monitor(s->svc));
 	}
 	ready |= ended && t->status.state == TASK_COMPLETE;
 	update_key_set(&r->ready, key, ready && s->svc->spec.mode.global);
@@ -176,19 +175,15 @@ static int64_t progress_deadline(const struct update_step *s)
 }
 
 /* Returns how long (ns) the service's own settings may keep an update from making progress. */
-static int64_t progress_pause(const struct update_step *s, bool was_ready)
+static int64_t progress_pause(const struct update_step *s)
 {
-	const struct service_spec *old =
-		s->svc->previous_spec ? s->svc->previous_spec : &s->svc->spec;
-	int64_t stop = span_clamp(stop_grace_of(old->task.container)) +
-		       label_number(&s->svc->spec.labels, BALANCE_DRAIN_LABEL);
+	/* With start-first, all new tasks but the first may need what a stopping task still holds.
+	 */
+	bool stops = !s->rules.start_first || s->svc->deployment->ready;
 
 	if (!update_is_in_progress(s->svc->update_status) || service_canary(s->svc))
 		return 0;
-	if (was_ready)
-		return s->rules.monitor;
-	return span_clamp(s->rules.delay +
-			  (s->rules.start_first ? 0 : MAX_OF(stop - STOP_GRACE_DEFAULT, 0)));
+	return span_clamp(s->rules.delay + (stops ? deployment_stop_time(s->svc) : 0));
 }
 
 /* Returns true if the service is being deployed, or is a job with a running task. */
@@ -199,27 +194,42 @@ static bool service_is_busy(const struct store *store, const struct service *svc
 	struct store_walk w;
 
 	if (!svc->job)
-		return d && d->state < DEPLOYMENT_SUCCEEDED;
+		return update_is_in_progress(svc->update_status) ||
+		       (d && d->state < DEPLOYMENT_SUCCEEDED);
 	for (store_walk_service_tasks(&w, store, svc->o.id); (t = store_walk_next(&w));)
 		if (task_is_live(t) && t->status.state == TASK_RUNNING && !t->restarts)
 			return true;
 	return false;
 }
 
-/* Returns true if the service waits for its dependencies, and one of them is still busy. */
-static bool dependency_is_busy(const struct update_step *s)
+/* Adds the names of the service's dependencies if it waits for them. */
+static void awaited_add(struct idset *names, const struct service *svc)
 {
 	struct depends d = {0};
+
+	if (!service_is_held(svc) || depends_read(&svc->spec, &d, NULL) < 0)
+		return;
+	LIST_EACH (dependency, &d)
+		(void)idset_add(names, dependency->service);
+	depends_done(&d);
+}
+
+/* Returns true if the service waits for a busy one, directly or through jobs that wait too. */
+static bool dependency_is_busy(const struct update_step *s)
+{
+	struct idset names = {0};
 	bool ret = false;
 
-	if (!service_is_held(s->svc) || depends_read(&s->svc->spec, &d, NULL) < 0)
-		return false;
-	for (size_t i = 0; i < d.n && !ret; i++) {
-		const struct object *o = store_named(s->step->store, KIND_SERVICE, d.v[i].service);
+	awaited_add(&names, s->svc);
+	for (const struct idset_entry *at = names.head; at && !ret; at = at->next) {
+		const struct service *svc =
+			(const struct service *)store_named(s->step->store, KIND_SERVICE, at->id);
 
-		ret = o && service_is_busy(s->step->store, (const struct service *)o);
+		ret = svc && service_is_busy(s->step->store, svc);
+		if (svc && svc->job)
+			awaited_add(&names, svc);
 	}
-	depends_done(&d);
+	idset_done(&names);
 	return ret;
 }
 
@@ -252,21 +262,30 @@ static void progress_expire(struct update_step *s, int64_t deadline)
 		verdict_fail(s, cause);
 }
 
+/*
+ * The deadline pauses while all tasks are ready, for at most a monitor period so that a crash loop
+ * still expires. A new leader restarts it, because nothing could advance without a leader.
+ */
 static void progress_check(struct update_step *s, uint64_t ready, uint64_t desired)
 {
 	const struct deployment *d = s->svc->deployment;
 	int64_t deadline = progress_deadline(s), due;
+	struct update *u = s->u;
 
+	if (u->ready_at)
+		u->ready_for += MAX_OF(s->step->now_ns - u->ready_at, 0);
+	u->ready_at = ready >= desired ? s->step->now_ns : 0;
 	if (!deadline)
 		return;
-	if (ready > d->ready || s->u->readiness.last_up > d->progressed || dependency_is_busy(s)) {
+	if (ready > d->ready || u->readiness.last_up > d->progressed || dependency_is_busy(s)) {
+		u->ready_for = 0;
 		if (update_is_due(s, d->progressed + deadline / PROGRESS_WRITES))
 			deployment_progress(update_edit(s)->deployment, MAX_OF(ready, d->ready),
 					    s->step->now_ns);
 		return;
 	}
-	due = MAX_OF(d->progressed + deadline + progress_pause(s, d->ready >= desired),
-		     s->u->since + MIN_OF(deadline, LEADER_GRACE_NS));
+	due = MAX_OF(d->progressed, u->since) + deadline +
+	      span_clamp(progress_pause(s) + MIN_OF(u->ready_for, deployment_monitor(s->svc)));
 	if (ready < desired && update_is_due(s, due))
 		progress_expire(s, deadline);
 }

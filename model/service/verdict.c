@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/service/deployment_rules.h"
 #include "model/service/schedule.h"
 #include "model/value/labels.h"
 
@@ -381,21 +382,30 @@ static enum verdict_result verdict_of_deadline(struct verdict *v, const struct v
 {
 	const struct service *s = in->service;
 	const struct canary_status *canary = service_canary(s);
+	const struct update_config *config = deployment_config(s);
 	int64_t limit = MIN_OF(v->deadline, NS_SPAN_MAX) +
-			(s->spec.update ? MIN_OF(s->spec.update->delay, NS_SPAN_MAX) : 0);
-	bool monitored =
-		v->ready_at || (canary && canary->ready && canary->ready >= canary->desired);
+			(config ? MIN_OF(config->delay, NS_SPAN_MAX) : 0);
+	int64_t monitor = MAX_OF(verdict_monitor(s), deployment_monitor(s));
+	bool monitored = canary && v->kind != VERDICT_OF_SCALING
+				 ? canary->ready && canary->ready >= canary->desired
+				 : v->ready_at != 0;
 	char text[DURATION_TEXT_MAX];
 
-	if (verdict_has_progressed(v, in) || !v->deadline)
+	if (update_is_in_progress(s->update_status) && !canary)
+		limit += deployment_stop_time(s);
+	if (verdict_has_progressed(v, in) || !v->deadline) {
 		v->progress_at = in->now_ns;
-	else if (verdict_job_runs(v)) /* a job may run for any time, but may not fail forever */
+		v->ready_for = 0;
+	} else if (verdict_job_runs(v)) { /* a job may run for any time, but may not fail forever */
 		v->progress_at += in->now_ns - v->taken_at;
+	} else if (monitored && v->ready_at != in->now_ns) {
+		v->ready_for += in->now_ns - v->taken_at;
+	}
 	v->taken_at = in->now_ns;
-	if (!v->deadline ||
-	    in->now_ns - v->progress_at -
-			    (monitored ? verdict_monitor(s) + VERDICT_MONITOR_NS : 0) <
-		    limit)
+	/* A task that is replaced late in the monitor period begins another. */
+	if (!v->deadline || in->now_ns - v->progress_at - MIN_OF(v->ready_for, monitor) -
+					    (monitored ? monitor + VERDICT_MONITOR_NS : 0) <
+				    limit)
 		return VERDICT_WAIT;
 	duration_format(limit, text);
 	return verdict_end(v, VERDICT_STALLED,

@@ -232,8 +232,8 @@ static void the_deadline_applies_only_once_it_is_set(void **state)
 	assert_verdict(PROGRESSING);
 	controllers_reset(c);
 	assert_int_equal(deadline_set(MINUTE), 0);
-	assert_verdict(PROGRESSING); /* a new leader waits for reports */
-	controllers_pass(c, MINUTE / 2);
+	assert_verdict(PROGRESSING); /* a new leader restarts it */
+	controllers_pass(c, MINUTE);
 	assert_reason(PROGRESS_DEADLINE);
 	assert_int_equal(web()->update_status->state, UPDATE_PAUSED);
 }
@@ -322,6 +322,101 @@ static void an_update_waits_while_a_new_task_is_unready(void **state)
 	assert_verdict(SUCCEEDED);
 }
 
+static void the_update_delay_does_not_postpone_a_creation(void **state)
+{
+	struct service *s = service_make(c, "web", 2);
+
+	c->fate = NULL;
+	s->spec.update = update_make(1, "pause", "stop-first");
+	s->spec.update->delay = 10 * MINUTE;
+	deployment_begin(s, c->now);
+	service_add(c, s);
+	controllers_pass(c, 10 * NS_PER_SEC);
+	assert_verdict(SUCCEEDED);
+}
+
+static void a_new_leader_restarts_the_deadline(void **state)
+{
+	create("v1", 2, "rollback");
+	deploy("hang");
+	c->now += 60 * MINUTE; /* without a leader */
+	controllers_reset(c);
+	controllers_pass(c, 50 * NS_PER_SEC);
+	c->fate = NULL;
+	controllers_pass(c, MINUTE);
+	assert_verdict(SUCCEEDED);
+}
+
+static void deploy_monitored(const char *image)
+{
+	struct service *s = edit(image);
+
+	s->spec.update->monitor = 10 * MINUTE;
+	assert_int_equal(submit(s), 0);
+	controllers_pass(c, 5 * MINUTE);
+}
+
+static void scaling_late_in_the_monitor_period_is_no_stall(void **state)
+{
+	create("v1", 2, "rollback");
+	deploy_monitored("v2");
+	service_scale(c, "web", 3);
+	controllers_pass(c, 11 * MINUTE);
+	assert_verdict(SUCCEEDED);
+}
+
+/* The third new task stands for one that needs the resources of an old task that is stopping. */
+static enum task_state two_start(struct controllers *all, const struct task *t)
+{
+	return t->status.state < TASK_RUNNING && running("v2", NULL) == 2 ? TASK_STARTING
+									  : TASK_RUNNING;
+}
+
+static void start_first_may_wait_for_a_long_stop(void **state)
+{
+	int64_t grace = 5 * MINUTE;
+	struct service *s;
+
+	create("v1", 3, "rollback");
+	s = edit(NULL);
+	s->spec.task.container->stop_grace = xmemdup(&grace, sizeof grace);
+	str_set(&s->spec.update->order, "start-first");
+	assert_int_equal(submit(s), 0);
+	c->fate = two_start;
+	deploy("v2");
+	controllers_pass(c, grace);
+	assert_verdict(PROGRESSING);
+	controllers_pass(c, 2 * MINUTE);
+	assert_reason(PROGRESS_DEADLINE);
+}
+
+/* The update of db has no deployment, like one that 0.2.0 has begun. */
+static void a_job_that_waits_for_an_update_suspends_the_deadline(void **state)
+{
+	struct service *db = service_make(c, "db", 3), *job = service_job_make(c, "migrate", 1, 1);
+
+	create("v1", 2, "pause");
+	db->spec.task.container = table_dup(&container_spec_table, web()->spec.task.container);
+	db->spec.update = update_make(1, "pause", "stop-first");
+	db->spec.update->delay = 3 * MINUTE;
+	service_add(c, db);
+	controllers_pass(c, MINUTE);
+	service_force(c, "db");
+	db = controllers_edit(c, KIND_SERVICE, "db");
+	table_free(&deployment_table, TAKE_PTR(db->deployment));
+	controllers_update(c, db);
+	job->spec.task.container = table_dup(&container_spec_table, web()->spec.task.container);
+	strmap_set(&job->spec.labels, DEPENDS_LABEL, "db:service_healthy");
+	service_add(c, job);
+	assert_int_equal(relabel(DEPENDS_LABEL, "migrate:service_completed_successfully"), 0);
+	deploy("v2");
+	controllers_pass(c, 10 * MINUTE);
+	assert_int_equal(store_service(c->store, "db")->update_status->state, UPDATE_COMPLETED);
+	task_report(c, task_in(c, "migrate", 0), TASK_COMPLETE);
+	controllers_pass(c, MINUTE);
+	assert_verdict(SUCCEEDED);
+}
+
 /* ---- Canaries ---- */
 
 static void hold(uint64_t replicas, const char *count)
@@ -366,6 +461,38 @@ static void a_failing_canary_touches_no_old_task(void **state)
 	assert_true(web()->deployment->rolled_back);
 	assert_untouched();
 	assert_int_equal(tasks_count(c, "web", task_is_wanted), 4);
+}
+
+static void a_failing_canary_does_not_resume_a_paused_update(void **state)
+{
+	struct service *s;
+
+	create("v1", 4, "pause");
+	deploy("hang");
+	controllers_pass(c, 2 * MINUTE);
+	assert_int_equal(web()->update_status->state, UPDATE_PAUSED);
+	c->fate = NULL;
+	s = edit("v3");
+	strmap_set(&s->spec.labels, CANARY_LABEL, "1");
+	assert_int_equal(submit(s), 0);
+	task_report(c, any("v3"), TASK_FAILED);
+	controllers_pass(c, MINUTE);
+	assert_reason(TASK_FAILED);
+	assert_runs("v1", 3);
+	assert_runs("v3", 0);
+	deploy("v4");
+	assert_int_equal(promote(0), 0);
+	assert_runs("v4", 4);
+}
+
+static void a_drain_late_in_the_monitor_period_only_moves_the_canary(void **state)
+{
+	create("v1", 4, "pause");
+	assert_int_equal(relabel(CANARY_LABEL, "1"), 0);
+	deploy_monitored("v2");
+	node_availability(c, any("v2")->node, AVAILABILITY_DRAIN);
+	controllers_pass(c, 11 * MINUTE);
+	assert_verdict(HOLDING);
 }
 
 static void restarts_and_scaling_use_the_old_version(void **state)
@@ -475,8 +602,15 @@ int main(void)
 		CASE(a_running_dependency_suspends_the_deadline),
 		CASE(an_old_manager_prevents_canaries_and_a_deadline),
 		CASE(an_update_waits_while_a_new_task_is_unready),
+		CASE(the_update_delay_does_not_postpone_a_creation),
+		CASE(a_new_leader_restarts_the_deadline),
+		CASE(scaling_late_in_the_monitor_period_is_no_stall),
+		CASE(start_first_may_wait_for_a_long_stop),
+		CASE(a_job_that_waits_for_an_update_suspends_the_deadline),
 		CASE(canaries_hold_until_promoted),
 		CASE(a_failing_canary_touches_no_old_task),
+		CASE(a_failing_canary_does_not_resume_a_paused_update),
+		CASE(a_drain_late_in_the_monitor_period_only_moves_the_canary),
 		CASE(restarts_and_scaling_use_the_old_version),
 		CASE(a_second_update_replaces_only_the_canaries),
 		CASE(labels_promote_canaries),

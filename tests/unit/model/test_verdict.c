@@ -155,6 +155,38 @@ static void restarts_are_neither_progress_nor_stability(void **state)
 	assert_int_equal(after(1), VERDICT_STALLED);
 }
 
+static void a_long_stop_and_the_rollback_delay_extend_the_deadline(void **state)
+{
+	static int64_t grace = 600 * NS_PER_SEC;
+	static struct container_spec container = {.stop_grace = &grace};
+	static struct update_config rollback = {.delay = 600 * NS_PER_SEC};
+
+	rig_up();
+	rig.v.kind = VERDICT_OF_ROLLBACK;
+	rig.v.deadline = 30 * NS_PER_SEC;
+	rig.s.spec.task.container = &container;
+	rig.s.spec.rollback = &rollback;
+	rig.task.status.state = TASK_READY;
+	update(UPDATE_ROLLBACK_STARTED, 2);
+	assert_int_equal(after(1), VERDICT_WAIT);
+	assert_int_equal(after(1200), VERDICT_WAIT);
+	assert_int_equal(after(30), VERDICT_STALLED);
+}
+
+static void the_monitor_period_does_not_use_up_the_deadline(void **state)
+{
+	static struct update_config config = {.monitor = 600 * NS_PER_SEC};
+
+	rig_up();
+	rig.v.deadline = 30 * NS_PER_SEC;
+	rig.s.spec.update = &config;
+	assert_int_equal(after(1), VERDICT_WAIT);
+	assert_int_equal(after(300), VERDICT_WAIT);
+	rig.replicas++;
+	assert_int_equal(after(1), VERDICT_WAIT);
+	assert_int_equal(after(30), VERDICT_STALLED);
+}
+
 static void held_canaries_end_the_wait_unless_promotion_is_automatic(void **state)
 {
 	static struct canary_status canary = {.desired = 1, .ready = 1, .promote_at = 1};
@@ -180,6 +212,8 @@ int main(void)
 		TEST(a_moved_tag_belongs_to_the_change_that_checked_it),
 		TEST(scaling_ignores_updates_but_not_other_scaling),
 		TEST(restarts_are_neither_progress_nor_stability),
+		TEST(a_long_stop_and_the_rollback_delay_extend_the_deadline),
+		TEST(the_monitor_period_does_not_use_up_the_deadline),
 		TEST(held_canaries_end_the_wait_unless_promotion_is_automatic),
 	};
 
