@@ -147,6 +147,14 @@ def test_a_task_that_does_not_listen_on_its_target_port_is_reported(swarm, mende
     wait_for("the problem closes", lambda: not problems(swarm, Name="wrong"))
 
 
+@pytest.mark.slow
+def test_a_task_that_listens_once_it_is_ready_is_not_reported(swarm, mended):
+    create(swarm, "late", "-p", "8080:80", "--ready-tcp=80", "--health-interval=20ms", IMAGE,
+           "sh", "-c", "sleep 2; exec httpd -f")
+    wait_for("the task is ready", lambda: swarm.tasks("m1", "late"), every=0.01)
+    assert_stays("no closed port", lambda: not problems(swarm, Code="port-not-listening"), 1)
+
+
 def test_a_workers_warning_is_listed_but_hidden_from_a_scoped_token(swarm, mended):
     with socket_in(host(swarm, "w1")) as taken:
         taken.bind(("0.0.0.0", 8096))

@@ -67,7 +67,8 @@ static struct target_summary targets_of(const struct net_sandbox *sandbox,
 
 	if (sandbox->netns < 0 ||
 	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0 || !c->task ||
-	    c->status != CONTAINER_RUNNING || (c->health && c->health->status == HEALTH_STARTING))
+	    c->status != CONTAINER_RUNNING || (c->health && c->health->status == HEALTH_STARTING) ||
+	    (c->readiness && c->readiness->status == HEALTH_STARTING))
 		return s;
 	s.container = c;
 	s.service = str_or_empty(strmap_get(&c->config.labels, LABEL_SERVICE_ID));
