@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
@@ -162,7 +163,7 @@ static bool tasks_builds_differ(const struct list_task_view *all)
 }
 
 /* Fills `ret` with the columns, and returns their number. */
-static size_t tasks_columns(const struct flags *f, const struct list_task_view *all,
+static size_t tasks_columns(const struct flags *f, const struct list_task_view *all, bool terminal,
 			    struct column *ret)
 {
 	const char *format = str_or_empty(flag_text(f, "format"));
@@ -174,7 +175,8 @@ static size_t tasks_columns(const struct flags *f, const struct list_task_view *
 		traffic |= t->no_traffic != NULL;
 	if (traffic)
 		ret[n++] = traffic_column;
-	if (strstr(format, ".ImageID") || tasks_builds_differ(all))
+	/* Builds differ after most deployments, and scripts expect PORTS to be the last column. */
+	if (strstr(format, ".ImageID") || (terminal && tasks_builds_differ(all)))
 		ret[n++] = build_column;
 	return n;
 }
@@ -188,7 +190,7 @@ static int tasks_print(struct cli *c, const struct flags *f, const struct list_t
 	struct listing l;
 	int status;
 
-	listing_init(&l, shown, tasks_columns(f, all, shown), "ID");
+	listing_init(&l, shown, tasks_columns(f, all, isatty(fileno(c->out)), shown), "ID");
 	for (size_t i = 0; i < all->list.n; i++)
 		titled[i] = (struct titled){task_title(&names, &all->list.v[i]), &all->list.v[i]};
 	if (all->list.n)

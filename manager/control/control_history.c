@@ -6,9 +6,11 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
 #include "manager/access/policy.h"
+#include "manager/control/control_login.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "model/swarm/grant.h"
@@ -68,6 +70,25 @@ static void history_secrets_renew(struct control *c, struct container_spec *cont
 	}
 }
 
+/* The history has no registry credentials, so they come from the current or the previous spec. */
+static void history_login_keep(struct control *c, const struct service *s,
+			       struct container_spec *to)
+{
+	const struct container_spec *from = s->spec.task.container;
+	bool has_login = from && from->registry_auth.n;
+
+	if (!control_login_applies(c, from, to) && s->previous_spec)
+		from = s->previous_spec->task.container;
+	if (from && control_login_applies(c, from, to)) {
+		to->registry_auth.n = from->registry_auth.n;
+		to->registry_auth.p = secret_copy(from->registry_auth.p, from->registry_auth.n);
+	} else if (has_login) {
+		strs_add(&c->answer->warnings,
+			 "the stored registry credentials do not apply to that version's image: if "
+			 "it is private, run `shoal service update --with-registry-auth`");
+	}
+}
+
 static bool history_pins_agree(const struct image_pins *wanted, const struct image_pins *has)
 {
 	LIST_EACH (pin, &wanted->all) {
@@ -95,6 +116,7 @@ static int history_stage(struct control *c, struct service *s, uint64_t number, 
 {
 	const struct service_version *v = service_version_find(c->view, s->o.id, number);
 	struct service_version current;
+	struct service_spec *spec;
 	struct strs missing = {0};
 	int rc = 0;
 
@@ -122,8 +144,10 @@ static int history_stage(struct control *c, struct service *s, uint64_t number, 
 	strs_done(&missing);
 	if (rc < 0)
 		return rc;
+	spec = table_dup(&service_spec_table, v->spec);
+	history_login_keep(c, s, spec->task.container);
 	table_free(&service_spec_table, s->previous_spec);
-	s->previous_spec = table_dup(&service_spec_table, v->spec);
+	s->previous_spec = spec;
 	table_done(&service_mode_table, &s->previous_spec->mode);
 	table_copy(&service_mode_table, &s->previous_spec->mode, &s->spec.mode);
 	table_done(&image_pins_table, &s->previous_images);

@@ -15,7 +15,9 @@
 #include "base/strset.h"
 #include "manager/access/policy.h"
 #include "manager/control/control.h"
+#include "manager/control/control_login.h"
 #include "manager/rules/service_sticky.h"
+#include "model/service/affinity.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
 #include "model/swarm/grant.h"
@@ -33,6 +35,24 @@ static void run_labels_copy(struct strmap *to, const struct strmap *from)
 	for (size_t i = 0; i < ARRAY_LEN(kept); i++)
 		if (strmap_get(from, kept[i]))
 			strmap_set(to, kept[i], strmap_get(from, kept[i]));
+}
+
+/* Omits a rule by which the service avoids itself, because the job is not one of its replicas. */
+static void run_affinity_copy(struct strmap *to, const struct service_spec *origin)
+{
+	struct affinity a = {0};
+
+	(void)affinity_read(origin, &a, NULL);
+	LIST_EACH (rule, &a) {
+		const char *before = strmap_get(to, affinity_label(rule));
+		auto_free char *names =
+			xasprintf("%s%s%s%s", str_or_empty(before), before ? "," : "",
+				  rule->relative ? "" : "/", rule->service);
+
+		if (!affinity_matches(rule, origin, origin))
+			strmap_set(to, affinity_label(rule), names);
+	}
+	affinity_done(&a);
 }
 
 /* The options override the node's defaults, which may rotate the log. */
@@ -59,6 +79,8 @@ static void run_spec_derive(struct service *job, const struct service_spec *orig
 	table_copy(&task_spec_table, t, &origin->task);
 	run_labels_copy(&job->spec.labels, &origin->labels);
 	run_labels_copy(&t->container->labels, &origin->task.container->labels);
+	if (!mounts_local_volume(t)) /* otherwise the volume decides the node */
+		run_affinity_copy(&job->spec.labels, origin);
 	/* Hostnames and aliases are served by DNS. */
 	free(TAKE_PTR(t->container->hostname));
 	LIST_EACH (a, &t->networks)
@@ -113,7 +135,7 @@ static void run_overrides_apply(struct control *c, const struct one_off_request 
 	if (str_is_set(r->dir))
 		str_set(&to->dir, r->dir);
 	run_env_merge(&to->env, &r->env);
-	if (!r->registry_auth.n && access_keeps_login(c->token, origin, to))
+	if (!r->registry_auth.n && control_login_applies(c, origin, to))
 		return;
 	table_done(&one_off_request_table,
 		   &(struct one_off_request){.registry_auth = to->registry_auth});

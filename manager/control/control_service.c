@@ -648,9 +648,9 @@ static int service_change(struct control *c, const struct service *old, struct s
 	return 0;
 }
 
-/* The history has no registry credentials, so the service keeps its own as in an update. */
-static int service_restore(struct control *c, struct service *s, const struct control_request *r,
-			   struct err *e)
+/* Returns `s`, which is a copy of `old`, to a version from its history. */
+static int service_restore(struct control *c, const struct service *old, struct service *s,
+			   const struct control_request *r, struct err *e)
 {
 	struct control_request rollback = *r; /* shallow copy */
 	int rc = control_history_stage(c, s, r->to_version, e);
@@ -658,11 +658,18 @@ static int service_restore(struct control *c, struct service *s, const struct co
 
 	if (rc < 0)
 		return rc;
-	auth_keep(c, s, false, s->previous_spec);
 	staged = object_clone(&s->o);
 	rollback.rollback = true;
 	rc = service_change(c, staged, s, &rollback, e);
 	object_free(&staged->o);
+	/* Undoing this must lead to the tasks that it replaces, and not to unpromoted canaries. */
+	if (rc == 0 && service_canary(old) &&
+	    s->template_version != service_regular_template(old)) {
+		table_free(&service_spec_table, s->previous_spec);
+		s->previous_spec = table_dup(&service_spec_table, old->previous_spec);
+		table_done(&image_pins_table, &s->previous_images);
+		table_copy(&image_pins_table, &s->previous_images, &old->previous_images);
+	}
 	return rc;
 }
 
@@ -681,7 +688,7 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	if (rc < 0)
 		return rc;
 	s = object_clone(o);
-	rc = r->to_version ? service_restore(c, s, r, e)
+	rc = r->to_version ? service_restore(c, (const struct service *)o, s, r, e)
 			   : service_change(c, (const struct service *)o, s, r, e);
 	if (rc < 0) {
 		object_free(&s->o);

@@ -37,6 +37,14 @@ def shoal(d, *args, status=0):
     return done.stdout + done.stderr
 
 
+def on_terminal(d, *args):
+    master, terminal = os.openpty()
+    with open(master, "rb", buffering=0) as screen, open(terminal, "wb") as out:
+        subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{d.sock}", *args], stdout=out, timeout=60, check=True)
+        os.write(terminal, b"\0")
+        return b"".join(iter(lambda: screen.read(1), b"\0")).decode()
+
+
 def create(d, name, *flags):
     return shoal(d, "service", "create", "-d", "--name", name, "--stop-grace-period=0s", "--update-monitor=1s",
                  "--rollback-monitor=1ms", *flags, IMAGE, "sleep", "1000")
@@ -91,6 +99,16 @@ def test_a_task_waits_for_its_affinity_rule(d, tmp_path):
         [("a", ["shoal.placement.with=b"]), ("b", []), ("c", ["shoal.placement.avoid=/main"])]}}))
     plan = json.loads(shoal(d, "stack", "plan", "--format=json", "-c", tmp_path / "stack.yml", "s"))
     assert {s["Name"]: s["Waiting"] for s in plan["Services"]} == {"s_a": 0, "s_b": 0, "s_c": 1}
+
+
+@pytest.mark.parametrize("name, rules, expected", [
+    ("near", "--placement-with=db,/other", {"shoal.placement.with": "jobs_db,/other"}),
+    ("far", "--placement-avoid=far,db", {"shoal.placement.avoid": "jobs_db"}),
+])
+def test_a_one_off_job_follows_the_rules_about_other_services(d, name, rules, expected):
+    create(d, f"jobs_{name}", "--replicas=0", "--constraint=node.id==none", "-l", f"{LABEL}=jobs", rules)
+    job = shoal(d, "service", "run", "-d", f"jobs_{name}").split()[0]
+    assert d.local("GET", f"/services/{job}").json["Spec"]["Labels"] == {LABEL: "jobs", **expected}
 
 
 def test_a_token_restores_only_what_it_could_deploy_and_names_only_its_stack(d):
@@ -160,7 +178,9 @@ def test_each_build_is_shown_and_kept(d, tmp_path):
         (build, "uid 0") for build in reversed(builds)]
     service = d.local("GET", "/services/built_web").json
     assert [service[key][0]["ID"] for key in ("PreviousImages", "Images")] == builds[2:]
-    assert builds[3][7:19] in shoal(d, "service", "ps", "built_web")
+    assert builds[3][7:19] in on_terminal(d, "service", "ps", "built_web")
+    assert builds[3][7:19] in shoal(d, "service", "ps", "--format={{.ImageID}}", "built_web")
+    assert shoal(d, "service", "ps", "built_web").splitlines()[0].endswith("PORTS")
     assert f"~ ImageID: {builds[3]} -> {builds[2]}" in shoal(d, "service", "plan", "--rollback", "built_web")
     d.docker("container", "prune", "-f")
     d.docker("image", "prune", "-f")

@@ -7,6 +7,7 @@
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_spec.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
 #include "unit/manager/control_rig.h"
 
 #define HEX_63 "000000000000000000000000000000000000000000000000000000000000000"
@@ -107,7 +108,7 @@ static void a_version_gets_its_build_although_a_later_one_has_the_same_spec(void
 	store_free(s);
 }
 
-static void a_restored_version_stays_sticky(void **state)
+static struct store *with_all_features(void)
 {
 	struct store *s = with_cluster();
 	struct cluster *cluster = object_clone(&store_cluster(s)->o);
@@ -117,6 +118,92 @@ static void a_restored_version_stays_sticky(void **state)
 	changes_init(&batch);
 	changes_update(&batch, &store_cluster(s)->o, &cluster->o, 1);
 	apply(s, &batch);
+	return s;
+}
+
+static void a_restore_during_canaries_is_undone_to_the_stable_version(void **state)
+{
+	struct store *s = with_all_features();
+
+	deploy(s, "", "first", 1);
+	deploy(s, "", "stable", 1);
+	pin(s, BUILD_A);
+	deploy(s, "\"" CANARY_LABEL "\":\"1\"", "canary", 1);
+	assert_ok(restore(s, 1), &last);
+	assert_string_equal(web(s)->previous_spec->task.container->env.v[0], "V=stable");
+	assert_string_equal(web(s)->previous_images.all.v[0].id, BUILD_A);
+	store_free(s);
+}
+
+static void deploy_with_login(struct store *s, const char *image, const char *login)
+{
+	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
+				    .id = (char *)"web",
+				    .version = web(s)->o.version.index};
+	struct service_spec spec = web(s)->spec; /* shallow copies */
+	struct container_spec container = *spec.task.container;
+
+	container.image = (char *)(uintptr_t)image;
+	container.registry_auth = (struct bytes){(uint8_t *)(uintptr_t)login, strlen(login)};
+	spec.task.container = &container;
+	r.service = &spec;
+	assert_ok(ask(s, &r, NULL), &last);
+}
+
+static void assert_login(const struct service *svc, const char *login)
+{
+	const struct bytes *has = &svc->spec.task.container->registry_auth;
+
+	assert_int_equal(has->n, strlen(login));
+	assert_true(!has->n || memcmp(has->p, login, has->n) == 0);
+}
+
+static void a_restored_version_gets_only_the_credentials_of_its_registry(void **state)
+{
+	struct store *s = with_all_features();
+
+	deploy(s, "", "a", 1);
+	deploy_with_login(s, "a.example/app:2", "old");
+	deploy_with_login(s, "a.example/app:3", "a");
+	assert_ok(restore(s, 2), &last);
+	assert_login(web(s), "a");
+	deploy_with_login(s, "b.example/app", "b");
+	assert_ok(restore(s, 3), &last);
+	assert_login(web(s), "a");
+	assert_ok(restore(s, 1), &last);
+	assert_login(web(s), "");
+	store_free(s);
+}
+
+static void assert_job_login(const char *image, const char *login)
+{
+	struct one_off_request run = {.image = (char *)(uintptr_t)image};
+	const struct control_request r = {
+		.op = CONTROL_SERVICE_RUN, .id = (char *)"web", .one_off = &run};
+	struct store *s = with_all_features();
+	const struct service *svc;
+	struct store_walk w;
+
+	deploy(s, "", "a", 1);
+	deploy_with_login(s, "a.example/app", "a");
+	assert_ok(ask(s, &r, NULL), &last);
+	assert_int_equal(store_count(s, KIND_SERVICE), 2);
+	for (store_walk_kind(&w, s, KIND_SERVICE); (svc = store_walk_next(&w));)
+		assert_login(svc, svc->one_off ? login : "a");
+	store_free(s);
+}
+
+static void a_one_off_job_gets_only_the_credentials_of_its_registry(void **state)
+{
+	assert_job_login(NULL, "a");
+	assert_job_login("a.example/tools", "a");
+	assert_job_login("b.example/tools", "");
+}
+
+static void a_restored_version_stays_sticky(void **state)
+{
+	struct store *s = with_all_features();
+
 	deploy(s, "", "a", 1);
 	deploy(s, "\"" STICKY_LABEL "\":\"true\"", "b", 1);
 	deploy(s, "\"" STICKY_LABEL "\":\"true\"", "c", 1);
@@ -209,6 +296,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(creating_and_scaling_write_no_version_and_the_oldest_is_dropped),
 		TEST(a_version_gets_its_build_although_a_later_one_has_the_same_spec),
+		TEST(a_restore_during_canaries_is_undone_to_the_stable_version),
+		TEST(a_restored_version_gets_only_the_credentials_of_its_registry),
+		TEST(a_one_off_job_gets_only_the_credentials_of_its_registry),
 		TEST(a_restored_version_stays_sticky),
 		TEST(a_large_spec_is_listed_but_not_kept),
 		TEST(a_prune_spares_a_limited_number_of_images),
