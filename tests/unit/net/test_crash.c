@@ -114,6 +114,7 @@ static int sweep_none(struct err *e)
 	"sed -E 's/^[0-9]+: ([^:@]+)(@[^:]*)?:/\\1/; s/^[0-9]+: //; s/link-netnsid [0-9]+//; " \
 	"s/ether ..:..:..:..:..:../ether/; /fe80/d; s/(sport|port set) [0-9]{4,}/\\1 PORT/; "  \
 	"s/(bridge_id|designated_root|designated_bridge) [0-9a-f.:]+//g; "                     \
+	"s/queries_[0-9]+_[0-9]+/queries_PORTS/; "                                             \
 	"s/NO-CARRIER,//; s/ linkdown//; s/state (UP|DOWN|UNKNOWN)//; /^multicast/d; "         \
 	"s/(_timer|designated_port|port_id|root_port|port_no) +[0-9a-fx.]+//g' | sort"
 
