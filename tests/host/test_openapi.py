@@ -128,6 +128,13 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("Audit", 400, query="tail=some")
     call("ServiceRun", 201, body={"Args": ["true"]})
     call("ServiceRun", 400, body={"Timeout": -1})
+    swarm.docker("service", "update", "-d", "--replicas", "2", "--constraint-add", "node.labels.absent==1", "db")
+    wait_for("a problem is listed", lambda: call("ProblemList", 200, query="service=db")["Problems"])
+    call("WebhookSet", 400, body={"URL": "mailto:ops", "Key": "k" * 16})
+    call("WebhookSet", 204, body={"URL": "http://127.0.0.1:9/", "Key": "k" * 16})  # in the daemon's namespace
+    wait_for("the delivery fails", lambda: call("WebhookInspect", 200).get("Error"))
+    call("WebhookDelete", 204)
+    call("WebhookInspect", 404)
     assert succeeded == set(operations())
 
 
