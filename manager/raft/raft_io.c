@@ -369,6 +369,21 @@ static void vote_log(const struct raft_message *m)
 			  result->pre_vote ? "pre-vote" : "vote", result->term);
 }
 
+/*
+ * libraft 0.22.1 answers a pre-vote with the request's term, even if it refuses because its own is
+ * higher. The candidate would never learn that term. If it has the newest log and needs our vote,
+ * nobody could be elected. So the response carries the higher term, which the candidate adopts.
+ */
+static void send_vote_result(struct raft_node *n, const struct raft_message *m)
+{
+	struct raft_message corrected = *m;
+	struct raft_request_vote_result *r = &corrected.request_vote_result;
+
+	if (r->pre_vote && !r->vote_granted)
+		r->term = MAX_OF(r->term, raft_current_term(&n->raft));
+	node_send_message(n, &corrected);
+}
+
 static int io_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *m,
 		   raft_io_send_cb cb)
 {
@@ -381,6 +396,8 @@ static int io_send(struct raft_io *io, struct raft_io_send *req, const struct ra
 		node_send_wanted(n, m->server_id);
 	else if (m->type == RAFT_APPEND_ENTRIES)
 		send_append(n, m);
+	else if (m->type == RAFT_REQUEST_VOTE_RESULT)
+		send_vote_result(n, m);
 	else
 		node_send_message(n, m);
 	req->cb = cb;
