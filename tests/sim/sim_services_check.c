@@ -25,6 +25,15 @@ static uint64_t hash_bytes(uint64_t h, const void *p, size_t n)
 
 /* ---- Changes ---- */
 
+static void task_trace(struct sim *s, const struct task *t)
+{
+	sim_trace(s, "task %s (%s.%" PRIu64 ", template %" PRIu64 ") on %s: %s, desired %s%s%s%s",
+		  t->o.id, t->service, t->slot, t->template_version, t->node ? t->node : "no node",
+		  task_state_name(t->status.state), task_state_name(t->desired),
+		  task_is_canary(t) ? ", canary" : "", t->move ? ", move" : "",
+		  t->evicted ? ", evicted" : "");
+}
+
 static void check_task(struct manager_life *m, const struct task *old, const struct task *new)
 {
 	struct sim *s = m->services->sim;
@@ -39,6 +48,7 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 		return;
 	}
 	if (new->o.version.index > m->services->highest) {
+		task_trace(s, new);
 		check_rule(m->services, &new->o, job_rule_broken(store, old, new));
 		check_rule(m->services, &new->o, binding_rule_broken(store, old, new));
 		check_rule(m->services, &new->o, canary_rule_broken(store, old, new));

@@ -30,8 +30,9 @@ void slots_node_changed(struct services *v, const struct store *s, const struct 
 
 	if (!old || (new && (new->status.state != NODE_DOWN || old->status.state == NODE_DOWN)))
 		return;
+	sim_trace(v->sim, "node %s is %s", old->o.id, new ? "marked down" : "removed");
 	for (store_walk_node_tasks(&w, s, old->o.id); (t = store_walk_next(&w));)
-		if (!task_state_final(t->status.state) && !is_abandoned(v, t->o.id))
+		if ((!task_state_final(t->status.state) || t->evicted) && !is_abandoned(v, t->o.id))
 			strs_add(&v->abandoned, t->o.id);
 }
 

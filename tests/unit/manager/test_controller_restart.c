@@ -427,6 +427,34 @@ static void constraints_are_enforced(void **state)
 	controllers_free(c);
 }
 
+static bool is_held_at_ready(const struct task *t)
+{
+	return t->desired == TASK_READY;
+}
+
+static void an_evicted_task_is_awaited_until_its_node_is_down(void **state)
+{
+	struct controllers *c = controllers_new(4);
+	struct service *s = service_make(c, "web", 2);
+	struct node *n;
+
+	node_add(c, "n1", 4 * CPU, 8 * GIB);
+	node_add(c, "n2", 4 * CPU, 8 * GIB);
+	service_constrain(s, "node.labels.zone != west");
+	service_restart(s, RESTART_ANY, 0, 0, 0);
+	service_add(c, s);
+	(void)controllers_quiet(c);
+	n = controllers_edit(c, KIND_NODE, "n1");
+	strmap_set(&n->spec.labels, "zone", "west");
+	controllers_update(c, n);
+	(void)controllers_settle(c);
+	assert_int_equal(tasks_count(c, "web", is_held_at_ready), 1);
+	node_state(c, "n1", NODE_DOWN);
+	(void)controllers_settle(c);
+	assert_int_equal(tasks_count(c, "web", is_held_at_ready), 0);
+	controllers_free(c);
+}
+
 static void reservations_are_enforced(void **state)
 {
 	struct controllers *c = controllers_new(4);
@@ -475,6 +503,7 @@ int main(void)
 		TEST(history_is_kept_to_its_limit),
 		TEST(no_history_still_ends_for_good),
 		TEST(constraints_are_enforced),
+		TEST(an_evicted_task_is_awaited_until_its_node_is_down),
 		TEST(reservations_are_enforced),
 	};
 
