@@ -17,13 +17,18 @@
 
 /* How long our Raft ID may differ from the one a manager reports before we ask the leader. */
 #define RAFT_ID_MISMATCH_MS 3000
+/* The retry interval for moving or deleting an old log on a full or read-only disk. */
+#define LOG_RETRY_MS 10000
 
 struct swarm_role {
 	struct swarm *swarm;
 	struct err
 		suspicion; /* why this manager may have been demoted, until the leader confirms */
 	struct world_timer raft_id_mismatch;
-	bool log_is_aside; /* a Raft log from a previous Raft ID has been set aside */
+	struct world_timer retire_retry;
+	struct world_timer delete_retry;
+	int retire_error, delete_error; /* the last results, so that each error is logged once */
+	bool log_is_aside;              /* a Raft log from a previous Raft ID has been set aside */
 };
 
 /* ---- Unconfirmed reports ---- */
@@ -83,13 +88,23 @@ static void aside_delete(struct swarm *s)
 {
 	struct err e = ERR_INIT;
 
+	world_timer_stop(&s->world, &s->role->delete_retry);
 	if (!s->role->log_is_aside)
 		return;
 	if (swarm_state_log_forget(s->dir, &e) < 0) {
-		log_error("cannot remove the Raft log that this node had as a manager: %s", e.msg);
-		return; /* retried with the next session */
+		if (e.code != s->role->delete_error)
+			log_error("cannot remove the Raft log that this node had as a manager: %s",
+				  e.msg);
+		world_timer_start(&s->world, &s->role->delete_retry, LOG_RETRY_MS);
+	} else {
+		s->role->log_is_aside = false;
 	}
-	s->role->log_is_aside = false;
+	s->role->delete_error = e.code;
+}
+
+static void delete_retry_fire(struct world_timer *t)
+{
+	aside_delete(container_of(t, struct swarm_role, delete_retry)->swarm);
 }
 
 bool swarm_role_certified(struct swarm *s, enum node_role role, uint64_t raft_id)
@@ -127,14 +142,35 @@ void swarm_role_log_retire(struct swarm *s)
 	struct err e = ERR_INIT;
 
 	/* Save the role first, or the next start could vote as a manager with an empty log. */
-	if (swarm_cert_save(s, &e) < 0 || swarm_role_log_reconcile(s, &e) < 0)
-		log_error("cannot set aside the Raft log that this node had as a manager: %s",
-			  e.msg);
+	if (swarm_cert_save(s, &e) < 0 || swarm_role_log_reconcile(s, &e) < 0) {
+		if (e.code != s->role->retire_error)
+			log_error(
+				"cannot set aside the Raft log that this node had as a manager: %s",
+				e.msg);
+		world_timer_start(&s->world, &s->role->retire_retry, LOG_RETRY_MS);
+	}
+	s->role->retire_error = e.code;
+}
+
+static void retire_retry_fire(struct world_timer *t)
+{
+	struct swarm *s = container_of(t, struct swarm_role, retire_retry)->swarm;
+
+	if (s->state.role != ROLE_WORKER) /* promoted, and about to restart */
+		return;
+	swarm_role_log_retire(s);
+	if (s->role->retire_error || !s->session)
+		return;
+	session_client_describe(s->session); /* a rotation waits until the certificate is saved */
+	swarm_role_connected(s);             /* asks whether the old log can be deleted */
 }
 
 struct swarm_role *swarm_role_new(struct swarm *s)
 {
-	struct swarm_role r = {.swarm = s, .raft_id_mismatch.fire = raft_id_mismatch_fire};
+	struct swarm_role r = {.swarm = s,
+			       .raft_id_mismatch.fire = raft_id_mismatch_fire,
+			       .retire_retry.fire = retire_retry_fire,
+			       .delete_retry.fire = delete_retry_fire};
 
 	return xmemdup(&r, sizeof r);
 }
@@ -147,5 +183,7 @@ const char *swarm_role_trouble(const struct swarm *s)
 void swarm_role_stop(struct swarm *s)
 {
 	s->role->suspicion = ERR_INIT;
+	world_timer_stop(&s->world, &s->role->retire_retry);
+	world_timer_stop(&s->world, &s->role->delete_retry);
 	world_timer_stop(&s->world, &s->role->raft_id_mismatch);
 }

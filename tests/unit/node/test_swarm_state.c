@@ -1,5 +1,5 @@
 /*
- * Tests of loading a node's swarm state on a read-only disk, and of who may report its removal.
+ * Tests of a node's swarm state on a read-only disk, and of who may report its removal.
  */
 #include "unit/test.h"
 
@@ -10,8 +10,10 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "node/swarm_cert.h"
 #include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_role.h"
 
 static bool read_only;
 
@@ -44,6 +46,65 @@ static void leftovers_on_a_read_only_disk_are_not_damage(void **state)
 	assert_ok(dir_remove(AT_FDCWD, top, &e), &e);
 }
 
+static struct world_timer *armed;
+
+static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
+{
+	armed = t;
+}
+
+static void timer_stop(void *arg, struct world_timer *t)
+{
+	if (armed == t)
+		armed = NULL;
+}
+
+/* Fires the retry timer while the disk is read-only, and again after it has recovered. */
+static void disk_recover(void)
+{
+	for (int i = 0; i < 2 && armed; i++) {
+		struct world_timer *t = TAKE_PTR(armed);
+
+		read_only = i == 0;
+		t->fire(t);
+	}
+	assert_false(read_only);
+	assert_null(armed);
+}
+
+static void a_demoted_manager_removes_its_log_once_the_disk_recovers(void **state)
+{
+	char dir[] = "/tmp/shoal-state-XXXXXX";
+	auto_free char *log = xasprintf("%s/raft", mkdtemp(dir));
+	auto_free char *aside = xasprintf("%s/" SWARM_LOG_ASIDE "/raft", dir);
+	auto_free struct swarm *s = xcalloc(1, sizeof *s);
+	struct err e = ERR_INIT;
+
+	s->dir = dir;
+	s->world = (struct world){.timer_start = timer_start, .timer_stop = timer_stop};
+	s->state.role = ROLE_WORKER;
+	s->cert = swarm_cert_new(s);
+	s->role = swarm_role_new(s);
+	assert_int_equal(mkdir(log, 0700), 0);
+
+	read_only = true;
+	swarm_role_log_retire(s);
+	swarm_role_stop(s);
+	assert_null(armed);
+	swarm_role_log_retire(s);
+	disk_recover();
+	assert_int_equal(access(log, F_OK), -1);
+	assert_int_equal(access(aside, F_OK), 0); /* kept until the leader responds */
+
+	read_only = true;
+	assert_false(swarm_role_certified(s, ROLE_WORKER, 0));
+	disk_recover();
+	assert_false(swarm_state_log_is_aside(dir));
+	free(s->role);
+	free(s->cert);
+	assert_ok(dir_remove(AT_FDCWD, dir, &e), &e);
+}
+
 static void after_a_recovery_only_its_managers_can_report_a_removal(void **state)
 {
 	char known[] = "known", old[] = "old";
@@ -62,6 +123,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(leftovers_on_a_read_only_disk_are_not_damage),
+		TEST(a_demoted_manager_removes_its_log_once_the_disk_recovers),
 		TEST(after_a_recovery_only_its_managers_can_report_a_removal),
 	};
 
