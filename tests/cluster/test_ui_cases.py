@@ -254,7 +254,7 @@ def test_a_terminal_survives_a_flood_and_its_shell_ends_with_the_page(swarm, pag
             write.call(this, text);
         }""")
     keys.send_keys("yes" + ENTER)
-    wait_for("output is dropped", lambda: page.run("return window.dropped"))
+    wait_for("output is dropped", lambda: page.run("return window.dropped"), 180)  # the flood needs CPU time
     assert floods()
     keys.send_keys(SHIFT + TAB)
     assert not page.run("return document.activeElement.closest('.xterm')")
