@@ -3,6 +3,7 @@
  */
 #include "cli/compose/project.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -304,7 +305,7 @@ static int service_extend(struct compose_project *p, struct compose_file *f,
 	rc = extended_find(p, f, ext, &file, &found, e);
 	if (rc < 0)
 		return rc;
-	/* NOLINTNEXTLINE(clang-analyzer-core.CallAndMessage): compose_err() is negative */
+	assert(file && found);
 	rc = service_extend(p, file, found, depth + 1, e);
 	if (rc < 0)
 		return rc;
