@@ -26,7 +26,7 @@ V = "/v1.45"  # the newest version of dockerd 26.1
 VARYING = re.compile(r"""(?x) \.( Pid | PID | Index | time | timeNano | Created | Status | Hostname | Mountpoint
     | \w+Path | SandboxKey | IPAddress | MacAddress | Worker | Manager | TrustRoot | CertIssuer\w+
     | DockerVersion | EngineVersion | execDuration )$""")
-IDS = re.compile(r"\b([0-9a-f]{64}|[0-9a-z]{25}|[0-9a-f]{12})\b")
+IDS = re.compile(r'(?<!": )' r"\b([0-9a-f]{64}|[0-9a-z]{25}|[0-9a-f]{12})\b")  # but no JSON number
 TIMES = re.compile(r"\b2\d{3}-\d\d-\d\dT[\d:.]+(Z|[+-][\d:]+)")
 
 
