@@ -55,7 +55,7 @@ static enum move_state starting_move_evaluate(const struct store *s, const struc
 		return MOVE_FAILED;
 	if (!task_is_wanted(t))
 		return t->node && !controller_task_node_up(s, t) ? MOVE_FAILED : MOVE_DROPPED;
-	if (t->status.state == TASK_RUNNING)
+	if (task_is_ready(t))
 		return MOVE_RUNS;
 	*ret_until = t->o.created + rules->deadline;
 	return now_ns >= *ret_until || move_is_blocked(t) ? MOVE_FAILED : MOVE_STARTING;

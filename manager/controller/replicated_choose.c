@@ -22,8 +22,7 @@ struct shrink_candidate {
 static bool choose_runs(const struct slot *slot)
 {
 	for (size_t i = 0; i < slot->n; i++)
-		if (task_is_wanted(slot_task(slot, i)) &&
-		    slot_task(slot, i)->status.state == TASK_RUNNING)
+		if (task_is_wanted(slot_task(slot, i)) && task_is_ready(slot_task(slot, i)))
 			return true;
 	return false;
 }

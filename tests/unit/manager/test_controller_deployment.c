@@ -322,6 +322,59 @@ static void an_update_waits_while_a_new_task_is_unready(void **state)
 	assert_verdict(SUCCEEDED);
 }
 
+static enum task_state stays_starting(struct controllers *unused, const struct task *t)
+{
+	return t->move ? MAX_OF(t->status.state, TASK_STARTING) : TASK_RUNNING;
+}
+
+/* After an outage of the managers, the first report of a running task can say it is unready. */
+static void a_drain_keeps_the_old_task_while_the_new_one_is_unready(void **state)
+{
+	const struct task *t;
+	struct store_walk w;
+	struct service *s;
+	struct task *copy;
+	auto_free char *id = NULL;
+
+	create("v1", 1, "pause");
+	s = edit(NULL);
+	str_set(&s->spec.update->order, "start-first");
+	assert_int_equal(submit(s), 0);
+	c->fate = stays_starting;
+	node_availability(c, any("v1")->node, AVAILABILITY_DRAIN);
+	controllers_pass(c, NS_PER_SEC);
+	for (store_walk_service_tasks(&w, c->store, "web"); (t = store_walk_next(&w));)
+		if (t->move)
+			str_set(&id, t->o.id);
+	assert_non_null(id);
+	copy = controllers_edit(c, KIND_TASK, id);
+	copy->status.state = TASK_RUNNING;
+	copy->status.unready = true;
+	controllers_update(c, copy);
+	controllers_pass(c, 10 * NS_PER_SEC);
+	assert_runs("v1", 2);
+	unready_set(store_task(c->store, id), false);
+	assert_runs("v1", 1);
+}
+
+static void scaling_down_removes_an_unready_task_first(void **state)
+{
+	const struct task *t, *first = NULL;
+	struct store_walk w;
+	struct service *s;
+
+	create("v1", 2, "pause");
+	for (store_walk_service_tasks(&w, c->store, "web"); (t = store_walk_next(&w));)
+		if (!first || t->slot < first->slot)
+			first = t;
+	unready_set(first, true);
+	s = edit(NULL);
+	*s->spec.mode.replicated->replicas = 1;
+	assert_int_equal(submit(s), 0);
+	assert_runs("v1", 1);
+	assert_true(task_is_ready(any("v1")));
+}
+
 static void the_update_delay_does_not_postpone_a_creation(void **state)
 {
 	struct service *s = service_make(c, "web", 2);
@@ -602,6 +655,8 @@ int main(void)
 		CASE(a_running_dependency_suspends_the_deadline),
 		CASE(an_old_manager_prevents_canaries_and_a_deadline),
 		CASE(an_update_waits_while_a_new_task_is_unready),
+		CASE(a_drain_keeps_the_old_task_while_the_new_one_is_unready),
+		CASE(scaling_down_removes_an_unready_task_first),
 		CASE(the_update_delay_does_not_postpone_a_creation),
 		CASE(a_new_leader_restarts_the_deadline),
 		CASE(scaling_late_in_the_monitor_period_is_no_stall),
