@@ -11,7 +11,7 @@ import pytest
 from swarmlib import Refused
 from waiting import wait_for
 
-pytestmark = pytest.mark.swarm(1, 1)
+pytestmark = [pytest.mark.swarm(1, 1), pytest.mark.slow]
 
 
 def docker(swarm, *argv, node="m1"):
@@ -171,7 +171,6 @@ def test_each_update_runs_a_job_again(swarm):
     assert swarm.get("m1", f"/services/{sid}")["JobStatus"]["JobIteration"]["Index"] == 2
 
 
-@pytest.mark.slow
 def test_a_task_whose_container_is_restarted_is_one(swarm):
     """By hand, as its user would do with any container."""
     sid = swarm.service("m1", "restarted", 1, Placement={"Constraints": ["node.hostname==m1"]})
@@ -232,7 +231,6 @@ NETWORKS = [
 ]
 
 
-@pytest.mark.slow
 def test_what_a_network_asks_for_is_done_or_said(swarm):
     for i, (wish, status, text) in enumerate(NETWORKS):
         body = {"Name": f"wish{i}", "Driver": "overlay", **wish}

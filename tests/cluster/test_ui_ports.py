@@ -15,7 +15,7 @@ from swarmlib import BIN, resident_mb
 from tokenlib import LISTEN, PORT, Client, token
 from waiting import assert_stays, wait_for
 
-pytestmark = pytest.mark.swarm(1, 0, LISTEN, "--tls-swarm", "--ui")
+pytestmark = [pytest.mark.swarm(1, 0, LISTEN, "--tls-swarm", "--ui"), pytest.mark.slow]
 
 CONNECTIONS = 64  # LIMIT_UI_CONNECTIONS
 IDLE_S = 30  # LIMIT_UI_IDLE_MS
@@ -53,7 +53,6 @@ def test_the_loopback_port_relays_through_ssh(swarm, tmp_path):
         assert "ssh has exited" in json.loads(subprocess.check_output(command))["message"]
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not os.path.exists("/usr/sbin/sshd"), reason="needs openssh-server")
 def test_a_browser_uses_the_ui_through_openssh(swarm, mended, tmp_path):
     for key in "host", "user":
@@ -83,7 +82,6 @@ def test_a_browser_uses_the_ui_through_openssh(swarm, mended, tmp_path):
             sshd.kill()
 
 
-@pytest.mark.slow
 def test_a_terminal_that_is_closed_while_it_starts_leaves_no_process(swarm, mended):
     """The delays cover the moments before, during and after the start of the process."""
     def ps():
@@ -103,7 +101,6 @@ def test_a_terminal_that_is_closed_while_it_starts_leaves_no_process(swarm, mend
     wait_for("all have ended", lambda: not re.search(r"(?m)^[^Z].* sleep 777$", ps()), show=ps)
 
 
-@pytest.mark.slow
 def test_a_browser_that_stops_reading_a_flood_costs_little_memory(swarm, mended):
     swarm.service("m1", "flood", 1, ["sh", "-c", "yes $(printf %01000d 0) & trap exit TERM; wait"],
                   LogDriver={"Name": "json-file", "Options": {"max-size": "20m"}})
@@ -166,7 +163,6 @@ def test_the_loopback_port_admits_only_the_holder_of_the_link(swarm):
             s.close()
 
 
-@pytest.mark.slow
 def test_the_loopback_port_closes_a_silent_connection(swarm):
     with in_hub(swarm), shoal_ui(*own_socket(swarm)) as ui:
         link = urllib.parse.urlsplit(ui.stdout.readline())
@@ -190,7 +186,6 @@ def test_the_tls_port_serves_only_files_without_a_token(swarm):
     assert status(reader, "/access/self", **{"Sec-Fetch-Site": "cross-site"}) == 403
 
 
-@pytest.mark.slow
 def test_a_stack_token_sees_only_the_usage_of_its_stack(swarm, mended):
     hidden = swarm.service("m1", "bank_db", 1)
     swarm.service("m1", "shop_web", 0)

@@ -14,7 +14,7 @@ from apilib import call, get, request
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 BLKIO = Path("/sys/fs/cgroup/blkio")
 SLEEP = ["--stop-signal", "KILL", IMAGE, "sleep", "1000"]

@@ -16,7 +16,7 @@ from enginelib import IMAGE
 from waiting import assert_stays, chosen_seed, wait_for
 
 websocket = pytest.importorskip("websocket", reason="needs python3-websocket")
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 ALL = "stream=1&stdin=1&stdout=1&stderr=1"
 CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 

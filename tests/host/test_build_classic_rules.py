@@ -9,7 +9,7 @@ from apilib import Dockerd
 from buildlib import build, inspect, write_tree
 from enginelib import IMAGE, TOP
 
-pytestmark = needs.ENGINE + needs.SHOAL
+pytestmark = needs.ENGINE + needs.SHOAL + [pytest.mark.slow]
 
 FILES = {"a.txt": "a", "b.txt": "b", "rootfs/link/sub/f": "1", "rootfs/file/f": "2", "rootfs/dangling/f": "3"}
 LINKS = "RUN mkdir -m 700 /real && ln -s real /link && ln -s nowhere /dangling && : >/file"

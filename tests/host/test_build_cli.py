@@ -25,7 +25,7 @@ from apilib import Dockerd
 from buildlib import build, build_image, cached_steps, command, inspect, output_of, write_tree
 from enginelib import BUILD, IMAGE, TOP, kill
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 LIMIT_CLIENT_DOCKERFILE = 16 << 20
 LIMIT_CLIENT_LOG_TAIL = 10
@@ -210,7 +210,6 @@ def test_outputs(engine, tmp_path):
     assert (tmp_path / "out.tar").read_bytes() == data
 
 
-@pytest.mark.slow
 def test_push_and_pull_with_credentials(daemon, tmp_path):
     registrylib.needs("docker-registry")
     neighbour = Neighbour(daemon)

@@ -25,7 +25,7 @@ from enginelib import IMAGE
 from registrylib import Host, host_in_memory, listen_in
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + needs.SHOAL
+pytestmark = needs.ENGINE + needs.SHOAL + [pytest.mark.slow]
 needs_git = pytest.mark.skipif(not shutil.which("git"), reason="needs git")
 
 BUILDKIT_CLIENTS = [client for client in CLIENTS if client != "classic"]
@@ -468,7 +468,6 @@ def test_git_is_not_installed(tmp_path, monkeypatch):
         web.shutdown()
 
 
-@pytest.mark.slow
 @needs_git
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 def test_git_context(daemon, tmp_path, web, client):
@@ -491,7 +490,6 @@ def test_classic_api_does_not_change_a_shared_checkout(daemon, tmp_path, web):
     assert {"Dockerfile", ".dockerignore", "f"} <= set(built(daemon, f"{web.url}/r.git?keep-git-dir")[0])
 
 
-@pytest.mark.slow
 @needs_git
 @pytest.mark.parametrize("repository", ["r.git", "old.git"])
 def test_git_refs(daemon, tmp_path, web, repository):
@@ -522,7 +520,6 @@ def test_git_errors(daemon, tmp_path, web):
         assert message in build(daemon, add(tmp_path, arguments), fails=True)
 
 
-@pytest.mark.slow
 @needs_git
 def test_git_submodules(daemon, tmp_path, web):
     commit(tmp_path / "library.git", {"l": "1", "tool": "#!/bin/sh"})
@@ -608,7 +605,6 @@ def test_git_stops_when_the_daemon_is_killed(tmp_path):
                     host.start()
 
 
-@pytest.mark.slow
 @needs_git
 @pytest.mark.parametrize("pushes", [2, 1000])
 def test_git_follows_a_branch_that_moves_during_the_fetch(daemon, tmp_path, web, pushes):
@@ -626,7 +622,6 @@ def test_git_follows_a_branch_that_moves_during_the_fetch(daemon, tmp_path, web,
         assert f"moved during each of {LIMIT_GIT_ATTEMPTS} attempts" in build(daemon, context, fails=True)
 
 
-@pytest.mark.slow
 @needs_git
 def test_git_leaves_the_reserve_of_the_disk(tmp_path):
     """The checkout fits on the disk, but not beside the reserve."""
@@ -667,7 +662,6 @@ def large(daemon, tmp_path):
     command(daemon, "shoal", "builder", "prune", "-af")
 
 
-@pytest.mark.slow
 def test_a_million_files(daemon, large):
     write_tree(large, {"Dockerfile": f"FROM {IMAGE}\nRUN --mount=source=d,target=/m cat /m/999/f\n"})
     for directory in range(1000):
@@ -678,7 +672,6 @@ def test_a_million_files(daemon, large):
     assert cached_steps(build_in_little_memory(daemon, large))
 
 
-@pytest.mark.slow
 def test_ten_gigabytes(daemon, large):
     write_tree(large, {"Dockerfile": f"FROM {IMAGE}\nRUN --mount=target=/m stat -c size=%s /m/f\n", "f": ""})
     os.truncate(large / "f", 10 * 10**9)

@@ -13,7 +13,7 @@ from buildlib import CLIENTS, build, cached_steps, image_files, write_tree
 from enginelib import IMAGE, TOP
 from registrylib import host_in_memory
 
-pytestmark = needs.ENGINE + needs.SHOAL
+pytestmark = needs.ENGINE + needs.SHOAL + [pytest.mark.slow]
 
 DIR, FILE = "dir 755 0:0", "644 0:0 "
 APP_DIR = "dir 755 1200:1300"
@@ -267,7 +267,6 @@ def test_a_deep_tree(daemon, tmp_path):
     assert "directories deep" in build(daemon, tmp_path, fails=True)
 
 
-@pytest.mark.slow
 def test_a_full_disk_fails_only_the_step(tmp_path):
     context = write_tree(tmp_path / "context", {
         "bomb": archive_of([("f", tarfile.REGTYPE, 0o644, "x" * (40 << 20))], "gz"), "large": "x" * (12 << 20)})

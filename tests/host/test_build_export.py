@@ -23,7 +23,7 @@ from enginelib import IMAGE
 from registrylib import PASSWORD, USER, Host, Registry, events, htpasswd, make_image
 from waiting import wait_for
 
-pytestmark = registrylib.pytestmark
+pytestmark = registrylib.pytestmark + [pytest.mark.slow]
 
 PLAIN, GUARDED = "127.0.0.1:5000", "127.0.0.1:5001"
 NATIVE = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
@@ -142,7 +142,6 @@ def test_an_unknown_attribute_is_refused_before_anything_runs(host, context):
 # Base images
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("client", buildlib.CLIENTS)
 def test_a_base_image_is_pulled_with_the_clients_credentials(host, tmp_path, repo, client):
     host.guarded.push(host.archive, repo, "--dest-creds", f"{USER}:{PASSWORD}")
@@ -216,7 +215,6 @@ def test_a_local_image_of_another_platform_is_used_only_by_a_classic_build(host,
     assert "the local image is for linux/s390x" in build(host, tmp_path, fails=True)
 
 
-@pytest.mark.slow
 def test_a_base_image_can_be_named_by_its_id(host, tmp_path):
     write_tree(tmp_path, {"Dockerfile": f"FROM {inspect(host, IMAGE)['Id']}\nRUN true\n"})
     build(host, tmp_path, "--pull")
@@ -225,7 +223,6 @@ def test_a_base_image_can_be_named_by_its_id(host, tmp_path):
 
 
 @pytest.mark.parametrize("direction", ["pull", "push"])
-@pytest.mark.slow
 def test_a_transfer_ends_when_the_client_leaves(host, context, repo, direction):
     stalled, hung_up = threading.Event(), threading.Event()
 
@@ -293,7 +290,6 @@ def test_each_platform_gets_a_directory(host, tmp_path):
     assert {path.name for path in (tmp_path / "merged/bin").iterdir()} == {NATIVE, "s390x"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 def test_oci_and_docker_archives_are_read_by_other_programs(host, context, tmp_path, repo, client):
     build(host, context, "-t", f"{repo}:1", "--metadata-file", tmp_path / "meta", "-o",
@@ -315,7 +311,6 @@ def test_oci_and_docker_archives_are_read_by_other_programs(host, context, tmp_p
     ("compression=uncompressed,force-compression=true", ["", ""]),
     ("compression=zstd,force-compression=true", ["+zstd", "+zstd"]),
     ("compression-level=0", ["+gzip", "+gzip"])])
-@pytest.mark.slow
 def test_layers_are_compressed_as_requested(host, context, tmp_path, repo, options, suffixes):
     host.fake.image(repo, layers=(4001,))
     write_tree(context, {"Dockerfile": f"FROM {host.fake.name}/x:{repo}\nCOPY data /\n"})
@@ -421,7 +416,6 @@ def staged(tmp_path, **changes):
         *(steps[name] for name in ("copy", "link", "none", "last"))])})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
 @pytest.mark.parametrize("kind", ["inline", pytest.param("min", marks=pytest.mark.slow), "max"])
 def test_another_daemon_uses_the_cache(host, second, tmp_path, repo, kind, client):
@@ -440,7 +434,6 @@ def test_another_daemon_uses_the_cache(host, second, tmp_path, repo, kind, clien
     assert (output_of(second, repo, "cat", "/other") == output_of(host, name, "cat", "/tool")) == (kind == "max")
 
 
-@pytest.mark.slow
 def test_each_platform_of_an_index_has_its_inline_cache(host, second, tmp_path, repo):
     name = f"{PLAIN}/{repo}"
     write_tree(tmp_path, {"Dockerfile": PER_PLATFORM["Dockerfile"].replace("/arch", f"/{repo}")})
@@ -502,7 +495,6 @@ def test_a_linked_layer_from_a_cache_is_unpacked_on_its_new_parent(host, tmp_pat
     assert not list((tmp_path / "out").iterdir())
 
 
-@pytest.mark.slow
 def test_a_failed_cache_export_fails_the_build_unless_that_is_ignored(host, context, repo):
     to = f"type=registry,ref={GUARDED}/{repo}"
     log_in(host, "shoal", False)
@@ -516,7 +508,6 @@ def test_a_failed_cache_export_fails_the_build_unless_that_is_ignored(host, cont
     assert "is not an image" in buildlib.command(host, "classic", "pull", f"{GUARDED}/{repo}", fails=True)
 
 
-@pytest.mark.slow
 def test_a_cache_may_have_more_layers_than_an_image(host, tmp_path, repo):
     stages = "".join(f"FROM scratch AS s{s}\n" + "".join(f"COPY <<EOF /{i}\n{repo}{s}\nEOF\n" for i in range(65))
                      for s in range(2))
@@ -562,7 +553,6 @@ def test_a_damaged_cache_is_a_miss(host, context, repo, damage):
 # Reproducible outputs
 
 
-@pytest.mark.slow
 def test_two_daemons_give_the_same_bytes_with_an_epoch(host, second, tmp_path, repo):
     def outputs(daemon, directory):
         context = write_tree(directory / "context", {"src/a": repo, "Dockerfile": f"""

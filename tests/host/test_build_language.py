@@ -15,7 +15,7 @@ from apilib import Dockerd
 from buildlib import build, build_image, image_files, inspect, output_of, write_tree
 from enginelib import IMAGE, TOP
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 # Each leaves its results in /out. They use only what Docker 26.1 has without a newer frontend.
 SAMPLES = {

@@ -11,7 +11,7 @@ import pytest
 from buildlib import CLIENTS, build, cached_steps, command, write_tree
 from enginelib import IMAGE
 
-pytestmark = needs.ENGINE + needs.SHOAL
+pytestmark = needs.ENGINE + needs.SHOAL + [pytest.mark.slow]
 
 BUILDKIT_CLIENTS = [client for client in CLIENTS if client != "classic"]
 LIMIT_CLIENT_CACHE_LOCK_MS = 10000
@@ -91,7 +91,6 @@ def test_a_failed_export_fails_the_build_unless_that_is_ignored(daemon, tmp_path
     assert "cannot write the cache to" in build(daemon, context, "--cache-to", to + ",ignore-error=true")
 
 
-@pytest.mark.slow
 def test_a_locked_index_is_not_awaited_forever(daemon, tmp_path):
     """This takes LIMIT_CLIENT_CACHE_LOCK_MS."""
     context = write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY Dockerfile /\n", "cache/index.json.lock": ""})

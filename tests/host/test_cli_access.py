@@ -15,7 +15,7 @@ from clilib import SHOAL, Shoal, Terminal
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + needs.SHOAL
+pytestmark = needs.ENGINE + needs.SHOAL + [pytest.mark.slow]
 DATA = bytes(range(251)) * 20_000
 STACK = f"""
 services:
@@ -111,7 +111,6 @@ def test_a_failure_leaves_no_token_and_no_file(shoal, tmp_path):
     assert "lost" not in shoal("token", "ls") and not os.listdir(tmp_path)
 
 
-@pytest.mark.slow
 def test_streams_work_through_tls(admin, tmp_path):
     run = ["run", "--network", "none"]
     assert admin.shoal(*run, "-i", "--rm", "--log-driver", "none", IMAGE, "cat", input=DATA, text=False) == DATA
@@ -156,7 +155,6 @@ def test_an_upload_with_a_refused_token_gets_the_reason(daemon):
     assert "authentication required" in refusal(daemon.remote(), "load", input="x" * len(DATA))
 
 
-@pytest.mark.slow
 def test_a_deploy_token_runs_a_stack_with_rotating_files(daemon, tmp_path):
     ci = daemon.remote(daemon.token("shop", "deploy", ["shop"], ["exec"]))
     (tmp_path / "stack.yml").write_text(STACK)
@@ -196,7 +194,6 @@ def test_a_deploy_token_runs_a_stack_with_rotating_files(daemon, tmp_path):
     assert [ci.shoal(kind, "ls", "-q") for kind in ("service", "secret", "config")] == [""] * 3
 
 
-@pytest.mark.slow
 def test_a_stack_migrates_through_tls(admin, tmp_path):
     with accesslib.tls_daemon(tmp_path, swarm=False) as old:
         old.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--data-path-port", "4791")
@@ -274,7 +271,6 @@ def test_the_root_is_rotated(shoal, tmp_path):
     assert "External CAs" not in shoal("info")
 
 
-@pytest.mark.slow
 def test_a_new_swarm_prints_its_unlock_key(tmp_path):
     with accesslib.tls_daemon(tmp_path, swarm=False, image=False) as d:
         shoal = Shoal(types.SimpleNamespace(socket=d.sock))

@@ -22,7 +22,7 @@ import pytest
 from accesslib import OperatorCa
 from clilib import SHOAL
 
-pytestmark = needs.SHOAL
+pytestmark = [*needs.SHOAL, pytest.mark.slow]
 TOKEN = "SHLTKN-1-" + "a" * 25 + "-" + "b" * 50
 HEADERS_MAX = 16 << 10  # LIMIT_CLIENT_HEADERS
 HANDSHAKE_S = 30  # LIMIT_CLIENT_HANDSHAKE_MS
@@ -371,7 +371,6 @@ def test_migrate_reports_autolock_and_external_cas(shoal, serve):
     assert "is locked" in shoal("-H", swarm("new", {}), "migrate", "--from", swarm("old", spec, "locked"), code=1)
 
 
-@pytest.mark.slow
 def test_a_silent_server_fails_the_handshake(shoal):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         assert "handshake in time" in shoal("-H", f"tcp://127.0.0.1:{listener.getsockname()[1]}", "--tls", "info",
@@ -417,7 +416,6 @@ def test_an_interrupt_leaves_the_rotation_running(serve, config):
         assert "continuing in background" in process.communicate(timeout=60)[1] and process.returncode == 0
 
 
-@pytest.mark.slow
 def test_a_rotation_is_not_followed_forever_without_a_leader(shoal, serve):
     server = serve(answer=rotation((False, "ready"), None))
     assert "the rotation continues" in shoal("-H", server.url, "swarm", "ca", "--rotate", code=1, timeout=OUTAGE_S + 60)

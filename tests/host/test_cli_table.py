@@ -12,7 +12,7 @@ import needs
 import pytest
 from fakedaemon import SHOAL
 
-pytestmark = needs.SHOAL + needs.DOCKER
+pytestmark = needs.SHOAL + needs.DOCKER + [pytest.mark.slow]
 # Both are taken and change nothing: there is nothing to verify and nothing more to tell.
 QUIETLY = {"disable-content-trust", "debug", "log-level", "help"}
 # One word a line, with what docker's help has there.
@@ -69,7 +69,6 @@ def test_each_of_dockers_commands_and_flags_is_answered():
     assert not missing, "\n".join(map(str, missing))
 
 
-@pytest.mark.slow
 def test_each_of_dockers_other_names_is_known():
     names = {name for text in commands().values() if "Aliases:" in text
              for name in re.search(r"Aliases:\n  (.*)", text)[1].split(", ")}
@@ -79,7 +78,6 @@ def test_each_of_dockers_other_names_is_known():
         assert text.startswith("Usage:") or " is not supported: " in text, name
 
 
-@pytest.mark.slow
 def test_help_offers_what_is_served():
     text = output(SHOAL, "--help")
     titles = re.findall(r"^(\S.*):$", text, re.M)

@@ -18,7 +18,7 @@ import pytest
 from enginelib import IMAGE, TOP, docker_sdk
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + needs.OCI
+pytestmark = needs.ENGINE + needs.OCI + [pytest.mark.slow]
 
 
 class Inside:

@@ -13,7 +13,7 @@ import pytest
 from enginelib import IMAGE, docker_sdk, kill, state
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 BLKIO = Path("/sys/fs/cgroup/blkio")
 
@@ -136,7 +136,6 @@ def layer_names(daemon, image):
         return list(names_in([tar.extractfile(top).read()]))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("field, kind", [("PidMode", "pid"), ("IpcMode", "ipc"), ("UTSMode", "uts")])
 def test_a_namespace_is_new_or_the_hosts_or_a_donors(daemon, field, kind):
     hosts = os.readlink(f"/proc/self/ns/{kind}")
@@ -183,7 +182,6 @@ def test_a_container_exits_with_its_pid_donor(daemon):
     assert namespace(daemon, ident, "pid") == namespace(daemon, donor, "pid")
 
 
-@pytest.mark.slow
 def test_shm_follows_the_ipc_mode(daemon):
     donor = start(daemon, {"IpcMode": "shareable", "ShmSize": 1 << 20})
     second = start(daemon, {"IpcMode": f"container:{donor}"})
@@ -274,7 +272,6 @@ def test_volumes_from(daemon, tmp_path):
     assert daemon.docker("start", "-a", heir) == "kept"
 
 
-@pytest.mark.slow
 def test_inherited_mounts_keep_their_options(daemon, name, data_image):
     daemon.docker("run", "--rm", "-v", f"{name}:/v", IMAGE, "sh", "-c", "mkdir /v/part; touch /v/outer /v/part/inner")
     donor = create(daemon, {"Mounts": [
@@ -318,7 +315,6 @@ def image_mount(source, target, subpath=None):
     return {"Type": "image", "Source": source, "Target": target, "ImageOptions": {"Subpath": subpath}}
 
 
-@pytest.mark.slow
 def test_an_image_mount_shows_the_image_or_a_part_read_only(daemon, name, data_image):
     ident = start(daemon, {"Mounts": [image_mount(data_image, "/all"), image_mount(data_image, "/part", "data"),
                                       image_mount(data_image, "/one", "data/file"), image_mount(IMAGE, "/base")]})
@@ -335,7 +331,6 @@ def test_an_image_mount_shows_the_image_or_a_part_read_only(daemon, name, data_i
     assert refusal(daemon, {"Mounts": [image_mount("missing:1", "/i")]}) == (404, "No such image: missing:1")
 
 
-@pytest.mark.slow
 def test_a_mounted_image_cannot_be_removed(daemon, name, data_image):
     image = daemon.docker("inspect", "-f", "{{.Id}}", data_image)
     ident = start(daemon, {"Mounts": [image_mount(data_image, "/i")]})

@@ -13,7 +13,7 @@ from enginelib import IMAGE, kill
 from pluginlib import SOCKETS, Plugin, plugin_root
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 OK = (200, "")
 
 

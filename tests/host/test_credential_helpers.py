@@ -13,7 +13,7 @@ from enginelib import TOP
 from registrylib import PASSWORD, USER, Authority, Host, Registry, Tokens, htpasswd, make_image, make_layers
 from waiting import wait_for
 
-pytestmark = registrylib.pytestmark
+pytestmark = registrylib.pytestmark + [pytest.mark.slow]
 STORE = r"""#!/bin/sh
 input=$(cat)
 server=$(echo "$input" | sed 's/.*"ServerURL":"\([^"]*\)".*/\1/')
@@ -72,7 +72,6 @@ class User:
         return [json.loads(path.read_text()) for path in self.root.glob("docker-credential-test.*")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("client, kind, setting", [
     ("shoal", "token", "credHelpers"), ("classic", "basic", "credsStore"),
     pytest.param("shoal", "basic", "credsStore", marks=pytest.mark.slow),
@@ -143,7 +142,6 @@ def test_an_agent_of_the_helper_is_not_awaited(host, tmp_path):
         os.kill(int((tmp_path / "docker-credential-test.pid").read_text()), signal.SIGKILL)
 
 
-@pytest.mark.slow
 def test_a_hanging_helper_is_ended(host, tmp_path):
     seconds = int(re.search(r"LIMIT_CREDENTIAL_HELPER_S +(\d+)", (TOP / "base/limits/pull.h").read_text()).group(1))
     user = User(host, tmp_path, "shoal", {"credsStore": "test"}, "#!/bin/sh\nexec sleep 600\n")
@@ -151,7 +149,6 @@ def test_a_hanging_helper_is_ended(host, tmp_path):
     assert f"did not finish within {seconds} seconds" in text and "denied" in text
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("source, outcome", [("open", "Mounted from open/app"), ("secret", "Pushed"),
                                              ("deleted", "Pushed")])
 def test_a_layer_is_mounted_or_else_uploaded(host, tmp_path, source, outcome):

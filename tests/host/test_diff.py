@@ -13,7 +13,7 @@ import peerlib
 import pytest
 from enginelib import BUILD
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 MANY = 5000
 # What a command does, and what is told of it, but for the order.

@@ -9,7 +9,7 @@ from dnslib import QUERY, Box, answer_to, serve_one
 from enginelib import IMAGE
 from netnslib import network_of
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 STUB = "nameserver 127.0.0.53\nsearch corp.test\noptions edns0 trust-ad\n"
 BEHIND = "nameserver 192.0.2.53\nsearch corp.test\n"

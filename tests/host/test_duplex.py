@@ -8,7 +8,7 @@ from duplex import assert_echoes, echo_command
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 TERMINAL = pytest.mark.parametrize("tty", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["pipes", "tty"])
 
@@ -22,7 +22,6 @@ def test_exec(daemon, name, tty):
         assert_echoes(sock, tty, early)
 
 
-@pytest.mark.slow
 @TERMINAL
 @pytest.mark.parametrize("log", ["json-file", "none"])
 def test_attach(daemon, name, tty, log):

@@ -7,7 +7,7 @@ import needs
 import pytest
 from enginelib import IMAGE
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -12,7 +12,7 @@ from enginelib import IMAGE
 from waiting import wait_for
 
 pytestmark = needs.ENGINE + [
-    pytest.mark.skipif(not shutil.which("iptables"), reason="needs iptables")]
+    pytest.mark.skipif(not shutil.which("iptables"), reason="needs iptables"), pytest.mark.slow]
 
 
 def on_host(daemon, *args, text=None):
@@ -130,7 +130,6 @@ def test_an_old_copy_of_the_rules_does_not_stay(daemon, outside, name):
     assert "8081" not in rules(daemon)[0]
 
 
-@pytest.mark.slow
 def test_many_flushes_while_containers_come_and_go(daemon, outside, name, echo):
     """None is lost to the one that is being mended, and none puts back what has gone."""
     storm = "i=0; while [ $i -lt 300 ]; do nft flush ruleset; nft add table ip t$i; i=$((i+1)); done"
@@ -146,7 +145,6 @@ def cpu_ticks(daemon):
     return sum(int(n) for n in Path(f"/proc/{daemon.process.pid}/stat").read_text().rpartition(")")[2].split()[11:13])
 
 
-@pytest.mark.slow
 def test_changes_by_others_cost_little(daemon):
     """A list of banned addresses that is written again and again."""
     elements = ", ".join(f"10.{i >> 8}.{i & 255}.1" for i in range(2000))
@@ -169,7 +167,6 @@ def reaches_outside(daemon):
     return daemon.run("run", "--rm", IMAGE, "ping", "-c", "1", "-W", "1", "192.0.2.2").returncode == 0
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("outside")
 def test_who_drops_what_containers_send_is_named_with_what_helps(daemon):
     before = daemon.log.read_text()

@@ -11,7 +11,7 @@ from enginelib import IMAGE, SHOALD
 from shoaldlib import CGROUP, Daemon
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 NO_MKDIR = {"defaultAction": "SCMP_ACT_ALLOW",
             "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}
@@ -90,7 +90,6 @@ def test_host_gateway_is_replaced_only_in_the_hosts_file(daemon, name):
     assert daemon.client().api.inspect_container(name)["HostConfig"]["ExtraHosts"] == ["up:host-gateway"]
 
 
-@pytest.mark.slow
 def test_a_query_may_repeat_a_large_request(daemon, name):
     """dockerode sends each option in both the body and the query string."""
     api = daemon.client().api

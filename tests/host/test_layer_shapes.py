@@ -23,7 +23,7 @@ from differentiallib import NAME, base_layer, digest, directory, hardlink, image
 from enginelib import IMAGE
 from layershapes import BIND_SERVICE, pax, raw, xattrs, zstd
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 LIMIT_TAR_HEADER = 1 << 20
 LIMIT_TAR_EXTENSIONS = 256

@@ -10,7 +10,7 @@ from enginelib import IMAGE, shims
 from loglib import Receiver, flags, private_daemon, run, tell
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + needs.OCI
+pytestmark = needs.ENGINE + needs.OCI + [pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")

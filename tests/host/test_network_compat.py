@@ -11,7 +11,7 @@ from enginelib import IMAGE, kill
 from netnslib import network_of
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 OPTION = "com.docker.network."
 
@@ -83,7 +83,6 @@ def test_the_owner_of_a_shared_network_may_be_created_later(site):
     assert "cannot join own network" in site.refusal("create", "--name=me", "--network=container:me", IMAGE)
 
 
-@pytest.mark.slow
 def test_a_link_is_bound_to_one_container(site):
     db = run(site, "db")
     site.shoal("create", "--name=sidecar", "--network=container:db", IMAGE)
@@ -107,7 +106,6 @@ def test_a_link_is_bound_to_one_container(site):
     assert not inspect(site, "web")["HostConfig"]["Links"] and not resolves(site, "web", "store")
 
 
-@pytest.mark.slow
 def test_an_alias_is_bound_to_its_network(site):
     one, two = site.network(), site.network()
     run(site, "db", "--network", one, "--network", two)
@@ -118,14 +116,12 @@ def test_an_alias_is_bound_to_its_network(site):
     assert resolves(site, "web", "second") and not resolves(site, "web", "first")
 
 
-@pytest.mark.slow
 def test_a_range_without_free_addresses_leaves_static_ones(site):
     network = site.network("--subnet=10.7.0.0/29", "--ip-range=10.7.0.1/32")
     run(site, "fixed", "--network", network, "--ip=10.7.0.2")
     assert "no available IPv4" in site.refusal("run", "--network", network, IMAGE, "true")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("flag", [f"--opt={OPTION}bridge.inhibit_ipv4=true", "--driver=macvlan",
                                   f"--opt={OPTION}bridge.gateway_mode_ipv4=isolated"])
 def test_two_containers_share_a_point_to_point_subnet(site, flag):
@@ -137,7 +133,6 @@ def test_two_containers_share_a_point_to_point_subnet(site, flag):
     assert resolves(site, "left", "right")
 
 
-@pytest.mark.slow
 def test_without_the_default_bridge_a_container_has_only_loopback(site):
     with started_with(site, "--bridge=none"):
         for flags in [], ["--network=bridge"]:
@@ -145,7 +140,6 @@ def test_without_the_default_bridge_a_container_has_only_loopback(site):
         assert "--bridge=none" in site.shoal("run", "-p", "80", IMAGE, "true").stderr
 
 
-@pytest.mark.slow
 def test_settings_of_the_daemon(site):
     site.host.sh("ip address add 10.6.0.9/24 dev wire0")
     with started_with(site, "--fixed-cidr=10.6.0.0/24", "--ipv6", "--fixed-cidr-v6=fd00:6::/64",

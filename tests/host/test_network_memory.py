@@ -10,7 +10,7 @@ from enginelib import SHOALD
 from waiting import wait_for
 
 SANITIZED = SHOALD.exists() and re.search(b"__[at]san_init", SHOALD.read_bytes()) is not None
-pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with sanitizers")]
+pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with sanitizers"), pytest.mark.slow]
 
 FIRST, COUNTED = 20, 400
 # About 8 KB at this size, of which half is in the Raft log, the watch history and the audit log.

@@ -9,7 +9,7 @@ from bridgelib import HOST, SERVER
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 ISOLATED = ("-o", "com.docker.network.bridge.enable_icc=false")
 IPV6_OFF = ("--sysctl", "net.ipv6.conf.all.disable_ipv6=1")
@@ -45,7 +45,6 @@ def test_isolated_containers_reach_only_each_others_published_ports(site, bridge
     assert not tagged_frame_arrives(other, server) and not tagged_frame_arrives(server, other)
 
 
-@pytest.mark.slow
 def test_isolation_is_restored_after_a_flush(site):
     open_network, network = site.network(), site.network(*ISOLATED)
     assert tagged_frame_arrives(site.box(open_network), site.box(open_network))
@@ -55,7 +54,6 @@ def test_isolation_is_restored_after_a_flush(site):
     wait_for("the containers are isolated", lambda: not tagged_frame_arrives(other, server))
 
 
-@pytest.mark.slow
 def test_a_sysctl_keeps_a_container_off_ipv6(site):
     box = site.box(site.network("--ipv6"), *IPV6_OFF, "-p", "8080:80")
     site.daemon.docker("network", "connect", site.network("--ipv6"), box.name)
@@ -67,7 +65,6 @@ def test_a_sysctl_keeps_a_container_off_ipv6(site):
     assert "has only IPv6" in site.refusal("run", "--network", "six", *IPV6_OFF, IMAGE, "true")
 
 
-@pytest.mark.slow
 def test_connecting_a_stopped_container_again_replaces_its_settings(site, name):
     def aliases():
         return json.loads(site.daemon.docker("inspect", name))[0]["NetworkSettings"]["Networks"][network]["Aliases"]
@@ -81,7 +78,6 @@ def test_connecting_a_stopped_container_again_replaces_its_settings(site, name):
     assert "already exists" in site.refusal("network", "connect", network, name)
 
 
-@pytest.mark.slow
 def test_ports_are_shown_only_while_they_are_forwarded(site):
     def shown():
         return site.daemon.docker("port", box.name), site.daemon.docker("ps", "--format", "{{.Ports}}")
@@ -120,7 +116,6 @@ def test_a_service_gets_a_warning_about_an_unknown_endpoint_option(site, swarm):
     assert "endpoint option c has no effect" in str(created["Warnings"])
 
 
-@pytest.mark.slow
 def test_a_network_named_docker_gwbridge_replaces_the_gateway_bridge(site, swarm):
     def router(box):
         return box.sh("ip route | awk '/^default/ { print $3 }'")
@@ -139,7 +134,6 @@ def test_a_network_named_docker_gwbridge_replaces_the_gateway_bridge(site, swarm
     assert router(site.box(overlay)).startswith("172.")
 
 
-@pytest.mark.slow
 def test_the_mesh_answers_its_own_host_in_a_swarm_on_loopback(site, swarm):
     swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "web", "-p", "8081:80", IMAGE, *SERVER)
     wait_for("the port answers", lambda: site.far.seen_as(HOST[4], 8081, 1))

@@ -11,7 +11,7 @@ from ocilib import OCI, SLEEP
 from shimlib import is_gone
 from speclib import KINDS, mounting, setter
 
-pytestmark = needs.OCI
+pytestmark = [*needs.OCI, pytest.mark.slow]
 
 
 def test_hooks_are_run_in_order_with_the_state(each, rootfs):

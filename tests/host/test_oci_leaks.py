@@ -26,7 +26,7 @@ WITH_SHIM = str(int(signal.SIGKILL))  # the engine's containers end with their s
 # or an operator sets it for all that is started (CPUs, nice, huge pages).
 SHOWN = ["/bin/sh", "-c", "exec /leak show"]
 
-pytestmark = needs.OCI + [pytest.mark.skipif(not TOOL.exists(), reason="needs a built leak-tool")]
+pytestmark = needs.OCI + [pytest.mark.skipif(not TOOL.exists(), reason="needs a built leak-tool"), pytest.mark.slow]
 
 
 @pytest.fixture(scope="session")

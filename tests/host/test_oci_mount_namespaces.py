@@ -14,7 +14,7 @@ from ocilib import OCI, SLEEP
 from speclib import namespace, without
 from waiting import wait_for
 
-pytestmark = needs.OCI
+pytestmark = [*needs.OCI, pytest.mark.slow]
 
 
 def holder(setup="true", propagation="private", begin=()):

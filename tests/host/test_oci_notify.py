@@ -17,7 +17,7 @@ from ocilib import OCI, SLEEP, write_args
 from shimlib import is_gone
 from waiting import wait_for
 
-pytestmark = needs.OCI
+pytestmark = [*needs.OCI, pytest.mark.slow]
 
 # busybox has no client for datagrams of Unix sockets.
 SPEAKER = r"""

@@ -20,7 +20,7 @@ from ocilib import OCI, SLEEP, write_args
 from speclib import both, mounting, namespace, seccomp, setter, without
 from waiting import wait_for
 
-pytestmark = needs.OCI
+pytestmark = [*needs.OCI, pytest.mark.slow]
 
 BASE = 100000
 

@@ -13,7 +13,7 @@ import pytest
 from disklib import kill_everything, own_daemon
 from enginelib import IMAGE, kill
 
-pytestmark = needs.ENGINE + [pytest.mark.timers("overlay-unmount=1h")]
+pytestmark = needs.ENGINE + [pytest.mark.timers("overlay-unmount=1h"), pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")

@@ -10,7 +10,7 @@ from enginelib import IMAGE, kill
 from netnslib import network_of
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 LIMIT_CONTAINER_PORTS = 32768
 LIMIT_PORT_FILES_PERCENT = 50
@@ -50,7 +50,6 @@ def test_a_range_is_forwarded_reserved_and_released(site):
     assert_forwarded(site, site.box("bridge", "-p", "20000:20000/udp"), 20000)
 
 
-@pytest.mark.slow
 def test_a_range_outlives_the_daemon_and_damage_to_its_rules(site):
     box = site.box(site.network("--ipv6"), "-p", RANGE)
     kill(site.daemon)
@@ -67,14 +66,12 @@ def test_a_range_outlives_the_daemon_and_damage_to_its_rules(site):
     wait_for("the rules to go", lambda: "udp . 1" not in site.host.sh("nft list ruleset"), every=1)
 
 
-@pytest.mark.slow
 def test_the_number_of_ports_is_limited(site):
     most = f"1-{LIMIT_CONTAINER_PORTS}:1-{LIMIT_CONTAINER_PORTS}/udp"
     assert_forwarded(site, site.box("bridge", "-p", most), LIMIT_CONTAINER_PORTS)
     assert "use --network host" in site.refusal("create", "-p", most, "-p", "80", IMAGE)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("swarm")
 def test_a_service_cannot_take_a_port_without_a_socket(site):
     box = site.box("bridge", "-p", RANGE)

@@ -18,7 +18,7 @@ from enginelib import IMAGE, kill
 from netnslib import assert_passes, network_of, read
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 PORT, TARGET = 8080, 90
@@ -92,7 +92,6 @@ def test_only_the_addresses_that_were_named_answer(site):
     assert f"allocated by container {box.name}" in site.refusal("run", "--rm", "-p", "[::1]:8080:80", IMAGE, "true")
 
 
-@pytest.mark.slow
 def test_either_side_ends_its_direction_first(ends):
     data = os.urandom(20 << 20)
     for order in (1, -1):
@@ -126,7 +125,6 @@ def test_datagrams_are_answered_from_the_address_that_was_asked(ends):
         assert [ends.echo(client, data) for client in clients] == senders
 
 
-@pytest.mark.slow
 def test_the_port_comes_back_with_the_daemon_and_with_the_container(site):
     """Connections that have ended are still in the kernel then."""
     box = site.box("bridge", "-p", "[::]:8080:80", "--stop-signal=KILL")
@@ -140,7 +138,6 @@ def test_the_port_comes_back_with_the_daemon_and_with_the_container(site):
     assert site.far.seen_as(HOST[6], 8080) == FAR[6]
 
 
-@pytest.mark.slow
 def test_it_follows_the_container_to_another_network(site):
     box, network = site.box("bridge", "-p", "[::]:8080:80"), site.network()
     site.daemon.docker("network", "connect", network, box.name)
@@ -148,7 +145,6 @@ def test_it_follows_the_container_to_another_network(site):
     assert site.far.seen_as(HOST[6], 8080) == site.found(box.name).endpoint["Gateway"] != box.endpoint["Gateway"]
 
 
-@pytest.mark.slow
 def test_a_client_of_udp_follows_it_too(ends):
     """The old address may be another container's soon."""
     client, network = ends.dial(UDP), ends.site.network()
@@ -159,7 +155,6 @@ def test_a_client_of_udp_follows_it_too(ends):
     assert ends.echo(client)[0] == ends.site.found(ends.box.name).endpoint["Gateway"]
 
 
-@pytest.mark.slow
 def test_a_port_that_did_not_ask_is_not_relayed_when_ipv6_is_lost(site):
     both = site.network("--ipv6")
     box = site.box(both, "-p", "8080:80", "-p", "[::]:8081:81")
@@ -171,7 +166,6 @@ def test_a_port_that_did_not_ask_is_not_relayed_when_ipv6_is_lost(site):
     assert site.far.seen_as(HOST[6], 8080) is None
 
 
-@pytest.mark.slow
 def test_nothing_is_left_after_the_container(ends):
     (silent, _), (client, program) = ends.pair(), ends.pair()
     ends.echo(ends.dial(UDP))
@@ -185,7 +179,6 @@ def test_nothing_is_left_after_the_container(ends):
     wait_for("its sockets to be closed", lambda: not ends.relayed(), show=ends.relayed)
 
 
-@pytest.mark.slow
 def test_connections_beyond_the_bound_are_reset(crowd):
     pairs = [crowd.pair() for _ in range(LIMIT_RELAY6TO4_CLIENTS)]
     with pytest.raises(ConnectionResetError):
@@ -195,7 +188,6 @@ def test_connections_beyond_the_bound_are_reset(crowd):
     assert_passes(*crowd.pair())
 
 
-@pytest.mark.slow
 def test_at_the_bound_the_longest_silent_client_is_forgotten(crowd):
     clients = [crowd.dial(UDP) for _ in range(LIMIT_RELAY6TO4_CLIENTS)]
     senders = [crowd.echo(client) for client in clients]

@@ -14,7 +14,7 @@ from shoaldlib import SHOALD
 
 DOCKER = shutil.which("docker")
 
-pytestmark = needs.SHOALD + needs.DOCKER
+pytestmark = needs.SHOALD + needs.DOCKER + [pytest.mark.slow]
 daemon = clilib.daemon
 shoal = clilib.shoal
 
@@ -52,7 +52,6 @@ def test_secrets_and_configs(swarm):
     assert "line\nline\n" in same(swarm, "config", "conf")
 
 
-@pytest.mark.slow
 @pytest.mark.docker_cli(20, 28)
 def test_services(swarm):
     swarm("network", "create", "-d", "overlay", "net")
@@ -87,7 +86,6 @@ def test_either_pretty_or_a_format(swarm):
     assert "--format is incompatible with human friendly format" in said
 
 
-@pytest.mark.slow
 def test_a_service_that_never_converges_is_given_up(swarm):
     done = subprocess.run(
         [str(SHOALD.parent / "shoal"), "-H", swarm.host, "service", "create", "--name", "never",

@@ -18,7 +18,7 @@ from enginelib import IMAGE, kill
 from netnslib import assert_passes, network_of, read
 from waiting import assert_stays, wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 LABEL = "shoal.publish.proxy"
 RELAY_PORT = 64999
@@ -172,7 +172,6 @@ def test_a_container_ends_with_its_relay(daemon, name, start):
     assert daemon.docker("wait", name) == "137"
 
 
-@pytest.mark.slow
 def test_connections_beyond_the_bound_wait(start):
     files = resource.getrlimit(resource.RLIMIT_NOFILE)
     if files[1] < 2 * LIMIT_RELAY_CONNECTIONS + 200:
@@ -189,7 +188,6 @@ def test_connections_beyond_the_bound_wait(start):
     assert_passes(late, site.accept(server, late))
 
 
-@pytest.mark.slow
 def test_what_cannot_work_is_refused(swarm):
     many = ",".join(map(str, range(1, LIMIT_PROXY_PORTS + 2)))
     service = ("service", "create", "-d", "--no-resolve-image")

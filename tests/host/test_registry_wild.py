@@ -16,7 +16,7 @@ from fakeregistry import INDEX, FakeRegistry, digest, layer_tar
 from registrylib import Host, random_bytes
 from waiting import chosen_seed, wait_for
 
-pytestmark = registrylib.pytestmark
+pytestmark = registrylib.pytestmark + [pytest.mark.slow]
 BIG = 3_000_000
 
 
@@ -113,7 +113,6 @@ def test_one_that_knows_no_ranges_begins_again(host):
     host.wild.blobs.clear()
 
 
-@pytest.mark.slow
 def test_many_breaks_do_not_end_it(host):
     """More than there may be attempts, as each brings a part."""
     host.wild.image("1", layers=[BIG])
@@ -131,7 +130,6 @@ def test_many_breaks_do_not_end_it(host):
     host.wild.blobs.clear()
 
 
-@pytest.mark.slow
 def test_a_stall_is_given_up(host):
     """After half a minute without a byte; the test is as long."""
     host.wild.image("1", layers=[BIG])
@@ -150,7 +148,6 @@ def test_a_stall_is_given_up(host):
     host.wild.blobs.clear()
 
 
-@pytest.mark.slow
 def test_it_waits_as_long_as_it_is_told(host):
     host.wild.image("1")
     host.wild.rules = [once(lambda request, kind, name: request.answer(429, b"slowly", Retry_After=2) or True)]
@@ -159,7 +156,6 @@ def test_it_waits_as_long_as_it_is_told(host):
     assert time.monotonic() - begun >= 2
 
 
-@pytest.mark.slow
 def test_a_fault_passes(host):
     host.wild.image("1")
     host.wild.rules = [once(lambda request, kind, name: kind == which and (request.answer(503) or True))
@@ -190,7 +186,6 @@ def test_a_layer_that_is_there_twice(host):
     host.wild.blobs.clear()
 
 
-@pytest.mark.slow
 def test_ten_clients_share_a_download(host):
     host.wild.image("1", layers=[BIG, BIG + 1])
     began, go = threading.Event(), threading.Event()
@@ -391,7 +386,6 @@ def test_platforms(host):
     assert host.docker("inspect", "-f", "{{.Architecture}}", f"{host.wild.name}/x:1") == "amd64"
 
 
-@pytest.mark.slow
 def test_more_layers_than_a_mount_takes(host):
     host.wild.image("1", layers=[100 + i for i in range(126)])
     bad(host, "125 layers")
@@ -410,7 +404,6 @@ def test_a_registry_that_fails(host):
 # Ends in the middle
 
 
-@pytest.mark.slow
 def test_a_full_disk(tmp_path):
     (tmp_path / "data").mkdir()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=40m,mode=710", "tmpfs", tmp_path / "data"], check=True)
@@ -430,7 +423,6 @@ def test_a_full_disk(tmp_path):
         host.close()
 
 
-@pytest.mark.slow
 def test_a_daemon_that_is_killed(host):
     """At any point: there is the whole image or none, and what was begun is swept."""
     chance = random.Random(chosen_seed())

@@ -13,7 +13,7 @@ import pytest
 from enginelib import IMAGE, kill, state
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + needs.OCI
+pytestmark = needs.ENGINE + needs.OCI + [pytest.mark.slow]
 
 # Records each call. crun refuses a hybrid host with a controller in the v2 hierarchy, so that is hidden.
 WRAPPER = """#!/bin/sh
@@ -68,7 +68,6 @@ def test_a_program_that_cannot_be_executed(daemon, run, name, program, code):
     assert result.returncode != 0 and state(daemon, name)["ExitCode"] == code, result.stderr
 
 
-@pytest.mark.slow
 def test_lifecycle(daemon, run, name):
     started = run("-d", "--name", name, "-m", "64m", IMAGE, "sh", "-c",
                   "trap 'exit 9' TERM; echo ready; while :; do sleep 0.1; done")

@@ -14,7 +14,7 @@ from enginelib import IMAGE
 from servicelib import tasks
 from waiting import wait_for
 
-pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm")]
+pytestmark = needs.ENGINE + [pytest.mark.usefixtures("swarm"), pytest.mark.slow]
 
 MIB = 1 << 20
 
@@ -239,7 +239,6 @@ def test_networks_where_old_clients_have_them(create):
     assert answer.status_code == 201 and "a.b" in answer.text
 
 
-@pytest.mark.slow
 def test_networks_of_the_node_itself(daemon, create, name):
     """`host` and `bridge` are no objects of the swarm: services name them as they are."""
     daemon.docker("service", "create", "-d", "--network", "host", "--name", name, "-p",

@@ -14,7 +14,7 @@ import needs
 import pytest
 from fakedaemon import ANSWERS, NODE, SERVICE, SHOAL, Handler, node, plain, run, service, task
 
-pytestmark = needs.SHOAL + needs.DOCKER
+pytestmark = needs.SHOAL + needs.DOCKER + [pytest.mark.slow]
 daemon = fakedaemon.daemon
 
 COMMANDS = {
@@ -178,7 +178,6 @@ def asked_for(daemon, request, *command):
 
 
 @pytest.mark.parametrize("flags", UPDATES)
-@pytest.mark.slow
 def test_updates_are_dockers(rich, flags):
     theirs, ours = asked_for(rich, f"POST /services/{SERVICE}/update", "service", "update", "-d",
                              "--no-resolve-image", *UPDATES[flags], "web2")

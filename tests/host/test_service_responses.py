@@ -6,7 +6,7 @@ import pytest
 from enginelib import IMAGE
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module", params=["swarm", pytest.param("dockerd", marks=pytest.mark.peers)])

@@ -8,7 +8,7 @@ import needs
 import pytest
 from enginelib import IMAGE, docker_sdk
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 WRITTEN = 3000000
 
@@ -25,7 +25,6 @@ def test_sizes_of_what_was_written(daemon, name):
     assert "SizeRw" not in plain and "SizeRw" not in daemon.client().api.inspect_container(name)
 
 
-@pytest.mark.slow
 def test_many_askers_wait_or_are_told(daemon, name):
     """Each gets its sizes, or is told that too many wait; none is left without an answer."""
     daemon.docker("run", "--name", name, IMAGE, "sh", "-c", "for i in $(seq 3000); do : > /$i; done")

@@ -14,7 +14,7 @@ import shoaldlib
 from enginelib import SHOALD
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 LIMIT_TLS_EXPIRY_NOTICE_DAYS = 14
 
@@ -135,7 +135,6 @@ def link(path, target):
     path.with_suffix(".new").replace(path)
 
 
-@pytest.mark.slow
 def test_a_renewal_is_noticed_and_half_of_it_changes_nothing(daemon):
     ca = daemon.operator
     remote, before = daemon.remote(cert_dir=ca.client()), served_name(daemon)
@@ -184,7 +183,6 @@ def test_sighup_loads_one_file_with_both_parts_from_windows(daemon, key, version
     assert remote.request("GET", "/_ping").status == 401
 
 
-@pytest.mark.slow
 def test_replacing_the_ca_ends_the_access_of_its_clients(daemon, tmp_path):
     successor, original = accesslib.OperatorCa(tmp_path / "next"), daemon.operator.pem.read_bytes()
     old, new = (daemon.remote(cert_dir=ca.client()) for ca in (daemon.operator, successor))

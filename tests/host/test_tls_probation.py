@@ -21,7 +21,7 @@ from enginelib import SHOALD
 from netnslib import network_of, read
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = [*needs.ENGINE, pytest.mark.slow]
 
 LIMIT_TLS_PROBATION, LIMIT_TLS_PROBATION_FILES = 256, 16
 LIMIT_TLS_ADMITTED, LIMIT_TLS_ADMITTED_FILES = 512, 10
@@ -100,7 +100,6 @@ def hold(daemon, held, count, first=b"", source="127.0.0.2"):
     return made
 
 
-@pytest.mark.slow
 def test_a_burst_of_valid_clients_waits_in_the_backlog(daemon, held):
     """It comes first, because the daemon is impatient for a while after a flood."""
     request = f"GET /_ping HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {daemon.valid.token}\r\n\r\n".encode()
@@ -127,7 +126,6 @@ def test_a_burst_of_valid_clients_waits_in_the_backlog(daemon, held):
     assert "served" in results and "lost" not in results
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("scarce", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_5000_idle_connections(daemon, held, scarce, request):
     limit = request.getfixturevalue("few_files") // LIMIT_TLS_PROBATION_FILES if scarce else LIMIT_TLS_PROBATION
@@ -139,7 +137,6 @@ def test_5000_idle_connections(daemon, held, scarce, request):
     assert SANITIZED or memory(daemon) - before < 4 << 20
 
 
-@pytest.mark.slow
 def test_a_flood_of_stalled_handshakes_does_not_evict_a_slow_client_elsewhere(daemon, held):
     slow, before, hello = held.enter_context(daemon.valid.connection().sock), memory(daemon), client_hello()
     for first in hello[:40], hello:
@@ -156,7 +153,6 @@ def test_concurrent_handshakes_wait_for_a_thread(daemon):
         assert set(pool.map(lambda _: daemon.valid.request("GET", "/_ping").status, range(100))) == {200}
 
 
-@pytest.mark.slow
 def test_slow_headers_leave_descriptors_for_everybody_else(daemon, held, few_files):
     for _ in range(3 * few_files // LIMIT_TLS_PROBATION_FILES):
         held.enter_context(daemon.anonymous.socket()).sendall(b"GET /_ping HTTP/1.1\r\nHost: x\r\nX: " + b"a" * 30000)
@@ -164,7 +160,6 @@ def test_slow_headers_leave_descriptors_for_everybody_else(daemon, held, few_fil
     assert files(daemon) <= daemon.files + 3 * few_files // LIMIT_TLS_PROBATION_FILES + SPARE_FILES
 
 
-@pytest.mark.slow
 def test_trickling_does_not_extend_the_deadline(daemon, held):
     silent, shaking = hold(daemon, held, 2)
     heading, admitted = held.enter_context(daemon.anonymous.socket()), held.enter_context(daemon.valid.socket())
