@@ -3,6 +3,7 @@ docker update, by CLI and SDK, on a real shoald: what a running container's cont
 next start has, what is refused, and that a refusal changes nothing.
 """
 
+import contextlib
 import json
 import time
 from pathlib import Path
@@ -118,8 +119,11 @@ def test_what_the_kernel_refuses_changes_nothing(daemon, running):
 def allowed(daemon, name, what="Cpus"):
     """What the kernel lets each process of a container use."""
     pids = [p[0] for p in daemon.client().containers.get(name).top(ps_args="-o pid")["Processes"]]
-    return {line.split()[1] for pid in pids for line in Path(f"/proc/{pid}/status").read_text().splitlines()
-            if line.startswith(f"{what}_allowed_list:")}
+    lines = []
+    for pid in pids:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # It has exited since it was listed.
+            lines += Path(f"/proc/{pid}/status").read_text().splitlines()
+    return {line.split()[1] for line in lines if line.startswith(f"{what}_allowed_list:")}
 
 
 def late_group(daemon, name):
