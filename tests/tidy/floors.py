@@ -118,7 +118,7 @@ ROOMS = {
         "data": ["store", "world", "rules", "access", "member"],
         "session": ["store", "world", "raft", "rules", "control", "member", "share", "netmap", "ca",
                     "liveness", "join", "data"],
-        "problems": ["store", "rules", "access", "member", "session"],
+        "problems": ["store", "raft", "rules", "access", "member", "session"],
         ".": ["store", "raft", "rules", "access", "audit", "plan", "replica", "member", "ca", "join", "data",
               "session", "problems"],
     },
