@@ -74,7 +74,7 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 	bool ended = t && !slot->wanted &&
 		     (!t->global || controller_has_given_up(s->step->store, slot, s->svc, t));
 
-	if (ready) {
+	if (t && ready) {
 		int64_t up = t->update ? t->update->up : 0;
 
 		r->last_up = MAX_OF(r->last_up, up);
