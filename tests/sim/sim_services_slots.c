@@ -176,8 +176,9 @@ void slots_service_changed(struct services *v, const struct service *old, const 
 			 new->spec.name);
 	if (is_back(new))
 		v->rollbacks++;
-	if (r->before && service_canary(old) && old->template_version == new->template_version &&
-	    service_replicas(&old->spec) != service_replicas(&new->spec))
+	if (r->before && service_canary(old) &&
+	    old->template_version == new->template_version &&service_replicas(&old->spec) !=
+		    service_replicas(&new->spec))
 		*r->before->mode.replicated->replicas = service_replicas(&new->spec);
 	if (r->before && is_aside(old, new) && !is_rollback(new))
 		return;
