@@ -37,6 +37,25 @@ static bool is_plain(unsigned char c)
 	return c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
 }
 
+/* Returns how many bytes at the start of `p` are plain. It tests eight bytes at a time. */
+static size_t plain_length(const unsigned char *p, size_t n)
+{
+	const uint64_t each = 0x0101010101010101;
+	size_t i = 0;
+
+	for (uint64_t w; i + sizeof w <= n; i += sizeof w) {
+		memcpy(&w, p + i, sizeof w);
+		/* A subtraction sets the high bit of an ASCII byte only if it underflows. */
+		if ((w | (w - each * 0x20) | ((w ^ each * '"') - each) |
+		     ((w ^ each * '\\') - each)) &
+		    each * 0x80)
+			break;
+	}
+	while (i < n && is_plain(p[i]))
+		i++;
+	return i;
+}
+
 int json_quote(struct buf *ret, const char *s, size_t n)
 {
 	const unsigned char *p = (const unsigned char *)s;
@@ -46,10 +65,9 @@ int json_quote(struct buf *ret, const char *s, size_t n)
 	while (i < n) {
 		size_t len;
 
-		if (is_plain(p[i])) {
-			i++;
-			continue;
-		}
+		i += plain_length(p + i, n - i);
+		if (i == n)
+			break;
 		len = utf8_length(p + i, n - i);
 		if (len > 1) {
 			i += len;

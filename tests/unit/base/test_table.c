@@ -375,6 +375,25 @@ static void json_of_any_size_is_read(void **state)
 	}
 }
 
+static void a_byte_is_escaped_alike_at_every_position(void **state)
+{
+	for (int c = 0; c < 256; c++) {
+		auto_buf alone = BUF_INIT(64);
+
+		json_quote(&alone, &(char){(char)c}, 1);
+		for (size_t at = 0; at < 19; at++) {
+			auto_buf out = BUF_INIT(64);
+			char text[19];
+
+			memset(text, 'a', sizeof text);
+			text[at] = (char)c;
+			json_quote(&out, text, sizeof text);
+			assert_int_equal(out.len, alone.len + sizeof text - 1);
+			assert_memory_equal(out.p + 1 + at, alone.p + 1, alone.len - 2);
+		}
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -383,6 +402,7 @@ int main(void)
 		TEST(go_is_lenient_and_so_are_we),
 		TEST(bad_json_names_the_member),
 		TEST(invalid_utf8_becomes_the_replacement_character),
+		TEST(a_byte_is_escaped_alike_at_every_position),
 		TEST(the_binary_form_keeps_all),
 		TEST(an_empty_struct_takes_no_bytes),
 		TEST(unknown_fields_are_kept),
