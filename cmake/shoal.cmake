@@ -17,6 +17,8 @@ if(SHOAL_SANITIZE)
 	string(REPLACE "-O2" "-Og" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 	if(CMAKE_C_COMPILER_ID STREQUAL GNU)
 		add_compile_options(-Wno-format-truncation -Wno-restrict -Wno-maybe-uninitialized)
+		# The same checks compile a fifth faster as calls than as inline code.
+		add_compile_options(--param=asan-instrumentation-with-call-threshold=0)
 	endif()
 	add_compile_options(-fsanitize=address,undefined -fno-omit-frame-pointer
 		-fno-sanitize-recover=undefined)

@@ -42,6 +42,7 @@ add_test(NAME sim/sees-old-term-commit
 	COMMAND shoal-sim --seeds 1..100 --nodes 3 --fault old-term-commit --expect)
 set_tests_properties(sim/replay sim/sees-ack-before-durable sim/sees-old-term-commit
 	PROPERTIES TIMEOUT 600)
+set_tests_properties(sim/sees-old-term-commit PROPERTIES LABELS slow)
 # Workloads with the real manager and its controllers, and simulated users and agents.
 shoal_sim_seeds(sim/services 200 40 shoal-sim --workload services)
 add_test(NAME sim/services-replay COMMAND shoal-sim --workload services --seeds 1..5 --twice)
@@ -54,7 +55,7 @@ foreach(flaw update-too-many update-order rollback-elsewhere job-too-often secre
 		secret-stays secret-missing slot-not-idle job-forgets update-abandons rollback-releases)
 	add_test(NAME sim/sees-${flaw}
 		COMMAND shoal-sim --workload services --seeds 1..200 --fault ${flaw} --expect)
-	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600)
+	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
 shoal_sim_seeds(sim/deployments 60 12 shoal-sim --workload deployments)
 foreach(flaw early-success no-deadline canary-spreads silent-wait)
@@ -65,7 +66,7 @@ endforeach()
 foreach(flaw cron-twice cron-overlap)
 	add_test(NAME sim/sees-${flaw}
 		COMMAND shoal-sim --workload schedules --seeds 1..40 --fault ${flaw} --expect)
-	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600)
+	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
 set_tests_properties(sim/services-replay sim/sees-forgetful-allocator sim/schedules-replay
 	PROPERTIES TIMEOUT 600)

@@ -66,5 +66,7 @@ endforeach()
 set_tests_properties(unit/net/test_crash unit/builder/cache/test_drafts PROPERTIES LABELS slow)
 if(SHOAL_SANITIZE) # Sanitizers make these more than ten times slower.
 	set_tests_properties(unit/net/test_balance unit/net/test_probe unit/net/test_tunnel_filter
-		unit/manager/test_dispatcher_usage PROPERTIES LABELS slow)
+		unit/manager/test_dispatcher_usage unit/manager/test_dispatcher_scale
+		unit/manager/test_dispatcher_turns unit/manager/test_usage unit/whole/test_measure
+		unit/runtime/image/test_file_changes PROPERTIES LABELS slow)
 endif()
