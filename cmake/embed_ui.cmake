@@ -5,7 +5,22 @@
 
 file(REMOVE_RECURSE ${WORK}/files)
 file(COPY ${SOURCE}/ DESTINATION ${WORK}/files FILES_MATCHING REGEX "[.](html|css|js|svg)$")
-file(GLOB_RECURSE modules RELATIVE ${WORK}/files ${WORK}/files/*.js)
+
+# The page preloads app.js and its static imports. The other modules are loaded on demand.
+set(modules "")
+set(pending app.js)
+while(pending)
+	list(POP_FRONT pending module)
+	list(APPEND modules ${module})
+	file(READ ${SOURCE}/${module} text)
+	string(REGEX MATCHALL " from \"[a-z./]+[.]js" imports "${text}")
+	foreach(import ${imports})
+		string(REPLACE " from \"" "${module}/../" import "${import}")
+		cmake_path(NORMAL_PATH import)
+		list(APPEND pending ${import})
+	endforeach()
+	list(REMOVE_ITEM pending ${modules})
+endwhile()
 
 # Debian 12 ships xterm.js as CommonJS modules, which a browser cannot load. Wrap each in a function.
 set(bundled 0)

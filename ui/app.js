@@ -1,22 +1,26 @@
 /** The entry point: signing in, the frame around the pages, and the choice of the page. */
 import { ApiError, credential, direct, get, redeem, setCredential } from "./api/client.js";
-import { follow, forget, staleness, state } from "./api/state.js";
+import { follow, forget, may, staleness, state } from "./api/state.js";
 import { h, render } from "./lib/dom.js";
 import { clock, errorText } from "./lib/format.js";
+import { lazy } from "./lib/lazy.js";
 import { onRedraw, parameter, redraw, route, setParameter } from "./lib/route.js";
 import { problems } from "./model/problems.js";
-import { activity } from "./pages/activity.js";
 import { brand, login } from "./pages/login.js";
 import { node, nodes } from "./pages/nodes.js";
 import { overview } from "./pages/overview.js";
-import { resources } from "./pages/resources.js";
 import { search, searchResults } from "./pages/search.js";
 import { service, services } from "./pages/services.js";
-import { task } from "./pages/task.js";
 import { problemPanel } from "./parts/problems.js";
 import { badge, button, empty, missing } from "./parts/widgets.js";
 
-/** @type {{section: string, title?: string, list?: Page, item?: Page}[]} */
+/** @template M @param {() => Promise<M>} load @param {(module: M) => Page} pick @returns {Page} */
+const onDemand = (load, pick) => (id, tab, signal) => lazy(load(), signal, module => pick(module)(id, tab, signal));
+const activity = onDemand(() => import("./pages/activity.js"), m => m.activity);
+/** @param {"network" | "secret" | "config"} kind @param {string} title */
+const resources = (kind, title) => onDemand(() => import("./pages/resources.js"), m => m.resources(kind, title));
+
+/** @type {{section: string, title?: string, admin?: boolean, list?: Page, item?: Page}[]} */
 const SECTIONS = [
   { section: "", title: "Overview", list: overview },
   { section: "services", title: "Services", list: services, item: service },
@@ -25,7 +29,7 @@ const SECTIONS = [
   { section: "secrets", title: "Secrets", list: resources("secret", "Secrets") },
   { section: "configs", title: "Configs", list: resources("config", "Configs") },
   { section: "activity", title: "Activity", list: activity, item: activity },
-  { section: "tasks", item: task },
+  { section: "tasks", item: onDemand(() => import("./pages/task.js"), m => m.task) },
   { section: "search", list: search },
 ];
 
@@ -101,7 +105,7 @@ function draw() {
   const { path, view } = currentPage();
   const found = problems();
   const stale = staleness();
-  const link = (/** @type {typeof SECTIONS[0]} */ { section, title }) => title &&
+  const link = (/** @type {typeof SECTIONS[0]} */ { section, title, admin }) => title && (!admin || may.administer()) &&
     h("a", { href: `#/${section}`, "aria-current": section === route().section && "page" }, title,
       !section && found.length > 0 && badge(found[0].tone, String(found.length)));
   const previous = root.querySelector("main");

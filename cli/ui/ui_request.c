@@ -16,8 +16,9 @@
 
 static bool header_is_passed_on(const char *name)
 {
-	static const char *const names[] = {"Accept-Encoding", "Content-Type", "Sec-WebSocket-Key",
-					    "Sec-WebSocket-Version"};
+	static const char *const names[] = {"Accept-Encoding",   "Content-Type",
+					    "If-Match",          "If-None-Match",
+					    "Sec-WebSocket-Key", "Sec-WebSocket-Version"};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (strcasecmp(name, names[i]) == 0)

@@ -19,10 +19,11 @@ const storage = direct ? sessionStorage : localStorage;
 export const timeout = Reflect.get(AbortSignal, "timeout").bind(AbortSignal); // TypeScript 4.8 does not know it
 
 export class ApiError extends Error {
-  /** @param {number} status 0 if there was no response. @param {string} message */
-  constructor(status, message) {
+  /** @param {number} status 0 if there was no response. @param {string} message @param {any} [body] */
+  constructor(status, message, body = {}) {
     super(message);
     this.status = status;
+    this.body = body;
   }
 }
 
@@ -49,17 +50,17 @@ export async function redeem(code) {
 
 /**
  * Returns a successful response, or throws an ApiError.
- * @param {string} method @param {string} path @param {{body?: unknown, signal?: AbortSignal}} options
+ * @param {string} method @param {string} path @param {{body?: unknown, signal?: AbortSignal, headers?: Labels}} options
  */
-export async function request(method, path, { body, signal = timeout(TIMEOUT_MS) } = {}) {
+export async function request(method, path, { body, headers: extra, signal = timeout(TIMEOUT_MS) } = {}) {
   /** @type {Record<string, string>} */
-  const headers = { "Content-Type": "application/json" };
+  const headers = { "Content-Type": "application/json", ...extra };
   if (credential()) headers.Authorization = `Bearer ${credential()}`;
   const response = await fetch(PREFIX + path, { method, headers, signal, cache: "no-store", body: JSON.stringify(body) })
     .catch(() => { throw new ApiError(0, "The daemon does not respond."); });
   if (response.ok) return response;
   const failure = await response.json().catch(() => ({ message: response.statusText }));
-  throw new ApiError(response.status, failure.message);
+  throw new ApiError(response.status, failure.message, failure);
 }
 
 /** @param {string} path @param {AbortSignal} [signal] @returns {Promise<any>} */

@@ -8,7 +8,8 @@ import { errorText } from "../lib/format.js";
  * @property {import("../lib/dom.js").Content} body
  * @property {string} [action] Without one, the dialog only informs.
  * @property {boolean} [danger]
- * @property {(value: string) => Promise<Question | void>} [run] Gets the field's value, and may return what to show next.
+ * @property {(value: string, form: FormData) => Promise<Question | void>} [run] Gets the field named "value" and all
+ *   fields, and may return what to show next.
  */
 
 /**
@@ -34,13 +35,13 @@ export function ask(question) {
 
   /** @param {Event} event */
   async function onsubmit(event) {
-    const value = new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value");
+    const form = new FormData(/** @type {HTMLFormElement} */ (event.target));
     error = "";
     event.preventDefault();
     busy = true;
     draw();
     try {
-      const next = await question.run?.(String(value ?? ""));
+      const next = await question.run?.(String(form.get("value") ?? ""), form);
       if (!next) return dialog.close();
       question = next;
     } catch (failure) {
@@ -61,7 +62,7 @@ export function ask(question) {
 }
 
 /**
- * A dialog's one field.
+ * A labelled field. Give each a `name` if a form has several.
  * @param {string} label @param {Record<string, any>} props
  */
 export function field(label, props, tag = "input") {
