@@ -36,6 +36,12 @@ struct deferred {
 struct kept_event {
 	struct engine_event event;
 	struct strmap attributes;
+	uint64_t number; /* orders the events of different rings */
+};
+
+struct event_ring {
+	struct kept_event *v; /* allocated at the first event */
+	size_t size, at, n;   /* capacity, index of the oldest, and count */
 };
 
 /* A container's entry in the index (container_index.c). */
@@ -74,9 +80,8 @@ struct engine {
 	uv_async_t wake;
 	struct deferred *deferred, **deferred_end;
 
-	struct kept_event events[LIMIT_EVENTS];
-	size_t events_at, n_events; /* index of the oldest, and count */
-	unsigned n_archives;        /* open archives */
+	struct event_ring local_events, swarm_events;
+	unsigned n_archives; /* open archives */
 	struct job_queue long_jobs;
 	struct mount_queues mount_jobs;
 	struct engine_counters counters;

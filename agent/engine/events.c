@@ -2,10 +2,14 @@
  * The host's events.
  *
  * Watchers receive them as they happen. The last LIMIT_EVENTS are retained for later clients.
+ * The swarm's events have a ring of their own, because health checks would soon displace them.
  */
+#include <string.h>
+
 #include "agent/engine/engine_impl.h"
 #include "base/clock.h"
 #include "base/limits/engine.h"
+#include "base/limits/swarm/activity.h"
 
 static void kept_done(struct kept_event *k)
 {
@@ -18,10 +22,35 @@ static void kept_done(struct kept_event *k)
 	*k = (struct kept_event){0};
 }
 
+static struct kept_event *event_ring_at(const struct event_ring *r, size_t i)
+{
+	return i < r->n ? &r->v[(r->at + i) % r->size] : NULL;
+}
+
+/* Returns the slot for a new event. If the ring is full, it still holds the oldest one. */
+static struct kept_event *event_ring_add(struct event_ring *r, size_t size)
+{
+	if (!r->v)
+		*r = (struct event_ring){.v = xcalloc(size, sizeof *r->v), .size = size};
+	if (r->n == size)
+		r->at = (r->at + 1) % size;
+	else
+		r->n++;
+	return &r->v[(r->at + r->n - 1) % size];
+}
+
+static void event_ring_done(struct event_ring *r)
+{
+	for (size_t i = 0; i < r->n; i++)
+		kept_done(&r->v[i]);
+	free(r->v);
+	*r = (struct event_ring){0};
+}
+
 void events_done(struct engine *engine)
 {
-	for (size_t i = 0; i < LIMIT_EVENTS; i++)
-		kept_done(&engine->events[i]);
+	event_ring_done(&engine->local_events);
+	event_ring_done(&engine->swarm_events);
 }
 
 void engine_watch_add(struct engine *engine, struct engine_watch *w)
@@ -49,16 +78,13 @@ void engine_watch_remove(struct engine *engine, struct engine_watch *w)
 
 void engine_event(struct engine *engine, const struct engine_event *ev)
 {
-	size_t at = (engine->events_at + engine->n_events) % LIMIT_EVENTS;
-	struct kept_event *k = &engine->events[at];
+	struct kept_event *k = ev->scope && strcmp(ev->scope, "swarm") == 0
+				       ? event_ring_add(&engine->swarm_events, LIMIT_SWARM_EVENTS)
+				       : event_ring_add(&engine->local_events, LIMIT_EVENTS);
 	struct engine_watch *outer = engine->watch_next;
 
-	if (engine->n_events == LIMIT_EVENTS)
-		engine->events_at = (engine->events_at + 1) % LIMIT_EVENTS;
-	else
-		engine->n_events++;
-	engine->counters.events++;
 	kept_done(k);
+	k->number = engine->counters.events++;
 	k->event = (struct engine_event){.type = xstrdup(ev->type),
 					 .action = xstrdup(ev->action),
 					 .id = xstrdup(ev->id),
@@ -85,6 +111,18 @@ void engine_notify_ready(struct engine *engine, const struct container *c)
 void engine_events_each(struct engine *engine, void (*cb)(void *arg, const struct engine_event *ev),
 			void *arg)
 {
-	for (size_t i = 0; i < engine->n_events; i++)
-		cb(arg, &engine->events[(engine->events_at + i) % LIMIT_EVENTS].event);
+	for (size_t i = 0, j = 0;;) {
+		const struct kept_event *local = event_ring_at(&engine->local_events, i);
+		const struct kept_event *swarm = event_ring_at(&engine->swarm_events, j);
+
+		if (local && (!swarm || local->number < swarm->number)) {
+			cb(arg, &local->event);
+			i++;
+		} else if (swarm) {
+			cb(arg, &swarm->event);
+			j++;
+		} else {
+			return;
+		}
+	}
 }

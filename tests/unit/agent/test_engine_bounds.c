@@ -1,6 +1,7 @@
 /*
  * Tests of the engine's limits on events, execs, stats clients, probe output and attached clients.
  */
+#include "base/limits/swarm/activity.h"
 #include "unit/agent/engine_rig.h"
 #include "base/limits/container.h"
 #include "base/limits/engine.h"
@@ -51,6 +52,17 @@ static void events(void **state)
 	assert_int_equal(s.n, LIMIT_EVENTS);
 	assert_int_equal(s.first, 2 * LIMIT_EVENTS + 7);
 	assert_int_equal(s.last, 3 * LIMIT_EVENTS + 6);
+
+	/* Local events and the swarm's do not displace each other. */
+	s.n = 0;
+	for (unsigned i = 0; i < 7 + LIMIT_SWARM_EVENTS + LIMIT_EVENTS; i++) {
+		(void)snprintf(id, sizeof id, "%u", i);
+		ev.scope = i >= 100 && i < 100 + LIMIT_EVENTS ? NULL : "swarm";
+		engine_event(rig.engine, &ev);
+	}
+	engine_events_each(rig.engine, see, &s);
+	assert_int_equal(s.n, LIMIT_SWARM_EVENTS + LIMIT_EVENTS);
+	assert_int_equal(s.first, 7);
 }
 
 static int exec_make(struct container *c, struct engine_exec **ret, struct err *e)
