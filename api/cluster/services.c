@@ -7,6 +7,7 @@
 #include "api/cluster/service_history.h"
 #include "api/cluster/service_status.h"
 #include "api/cluster/spec_compat.h"
+#include "api/cluster/log_search.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -522,6 +523,8 @@ static const struct api_route routes[] = {
 	{"POST", "/services/{id}/bind", api_swarm_read, API_BODY_NONE, bind_ready},
 	{"GET", "/services/{id}/history", api_swarm_read, API_BODY_NONE, service_history_ready},
 	{"GET", "/services/{id}/logs", api_swarm_read, API_BODY_NONE, service_logs_ready},
+	{"GET", "/services/{id}/logs/search", api_swarm_read, API_BODY_NONE,
+	 service_log_search_ready},
 	{"POST", "/services/{id}/promote", api_swarm_read, API_BODY_NONE, promote_ready},
 	{"POST", "/services/{id}/rebalance", service_rebalance, API_BODY_NONE, NULL},
 	{"POST", "/services/{id}/run", api_swarm_read, API_BODY_JSON, service_run_ready},

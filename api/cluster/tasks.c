@@ -10,6 +10,7 @@
 #include <uthash.h>
 
 #include "api/cluster/spec_compat.h"
+#include "api/cluster/log_search.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -409,6 +410,7 @@ static const struct api_route routes[] = {
 	{"GET", "/tasks", api_swarm_read, API_BODY_NONE, tasks_list_ready},
 	{"GET", "/tasks/{id}", api_swarm_read, API_BODY_NONE, tasks_inspect_ready},
 	{"GET", "/tasks/{id}/logs", api_swarm_read, API_BODY_NONE, task_logs_ready},
+	{"GET", "/tasks/{id}/logs/search", api_swarm_read, API_BODY_NONE, task_log_search_ready},
 };
 
 void api_tasks_add(struct api_router *r, struct api_swarm *swarm)

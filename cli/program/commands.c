@@ -285,6 +285,7 @@ static const struct flag service_logs_flags[] = {
 	{"no-task-ids", 0, FLAG_BOOL, "Do not include task IDs in output"},
 	{"no-trunc", 0, FLAG_BOOL, "Do not truncate output"},
 	{"raw", 0, FLAG_BOOL, "Do not neatly format logs"},
+	{"search", 0, FLAG_STRING, "Show only lines with all of these words, in any case"},
 	{"since", 0, FLAG_STRING, "Show logs since a timestamp or relative time (e.g. 42m)"},
 	{"tail", 'n', FLAG_STRING,
 	 "Number of lines to show from the end of the logs (default all)"},

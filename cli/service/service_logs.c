@@ -13,6 +13,7 @@
 #include "cli/service/names.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/wire/log_search.h"
 
 /* Maximum size of an entry: a piece of a line, plus its timestamp and details. */
 #define ENTRY_MAX (LIMIT_LOG_PIECE + 4u * LIMIT_LOG_ATTRIBUTES)
@@ -140,10 +141,85 @@ static int logs_take(const void *p, size_t n, void *data)
 	return 0;
 }
 
+/* Prints the matches, and then what was searched. Fails if that was not everything. */
+static int search_print(struct task_sink *s, const struct log_search *found, struct err *e)
+{
+	char first[TIME_TEXT_MAX], last[TIME_TEXT_MAX];
+	FILE *out = s->c->out, *notes = s->c->err;
+
+	LIST_EACH (line, &found->lines) {
+		time_format_fixed(line->time, first);
+		if (s->times)
+			(void)fprintf(out, "%s ", first);
+		if (!flag_true(s->f, "raw"))
+			(void)fprintf(
+				out, "%s    | ",
+				task_label(s, str_or_empty(line->task), str_or_empty(line->node)));
+		(void)fprintf(out, "%s\n", str_or_empty(line->text));
+	}
+	if (fflush(out) != 0)
+		return err_set(e, -EPIPE, "cannot write the tasks' output: %m");
+	time_format(found->first, first);
+	time_format(found->last, last);
+	(void)fprintf(notes, "Found %" PRIu64 " of %" PRIu64 " lines", found->matches,
+		      found->searched);
+	if (found->searched)
+		(void)fprintf(notes, " from %s to %s", first, last);
+	if (found->lines.n < found->matches)
+		(void)fprintf(notes, "; showing the last %zu", found->lines.n);
+	(void)fputs(".\n", notes);
+	LIST_EACH (gap, &found->gaps) {
+		auto_free char *message = text_plain(str_or_empty(gap->message), "");
+
+		(void)fprintf(notes, "Lines are missing from %s.\n", message);
+	}
+	return found->gaps.n ? err_set(e, -EREMOTEIO, "the search is incomplete") : 0;
+}
+
+static int search_run(struct task_sink *s, const char *kind, const char *id, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	struct log_search found = {0};
+	int rc;
+
+	if (flag_true(s->f, "follow") || flag_true(s->f, "details"))
+		return err_set(e, -EINVAL,
+			       "--search cannot be combined with --follow or --details");
+	path_add(&path, "/%/%/logs/search", kind, id);
+	path_query(&path, "q", flag_text(s->f, "search"));
+	rc = logs_query(&path, s->f, e);
+	if (rc == 0)
+		rc = call_get(s->c, buf_text(&path), &log_search_table, &found, e);
+	if (rc == -ENOENT)
+		rc = err_set(e, -ENOSYS,
+			     "cannot search the logs of %s: it was removed, or the daemon is not "
+			     "Shoal 0.3.0 or later",
+			     s->f->args[0]);
+	if (rc == 0)
+		rc = search_print(s, &found, e);
+	table_done(&log_search_table, &found);
+	return rc;
+}
+
+static int logs_stream(struct task_sink *s, const char *kind, const char *id, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	if (s->demux.raw && !flag_true(s->f, "raw"))
+		return err_set(
+			e, -EINVAL,
+			"the tasks use a terminal, so their logs can only be shown with --raw");
+	path_add(&path, "/%/%/logs?stdout=1&stderr=1", kind, id);
+	if (!s->raw || flag_true(s->f, "details"))
+		path_query(&path, "details", "1");
+	if (logs_query(&path, s->f, e) < 0)
+		return e->code;
+	return call_stream(s->c, buf_text(&path), logs_take, s, e);
+}
+
 static int logs_run(struct cli *c, const struct flags *f, const char *kind, const char *id,
 		    bool tty, struct err *e)
 {
-	auto_buf path = CALL_PATH;
 	struct task_sink s = {.c = c,
 			      .f = f,
 			      .side = {.endpoint = c->endpoint, .out = c->out, .err = c->err},
@@ -154,18 +230,9 @@ static int logs_run(struct cli *c, const struct flags *f, const char *kind, cons
 			      .e = ERR_INIT};
 	int rc;
 
-	if (tty && !flag_true(f, "raw"))
-		return err_set(
-			e, -EINVAL,
-			"the tasks use a terminal, so their logs can only be shown with --raw");
 	s.names.c = &s.side;
 	s.frame = BUF_INIT(4u << 20);
-	path_add(&path, "/%/%/logs?stdout=1&stderr=1", kind, id);
-	if (!s.raw || flag_true(f, "details"))
-		path_query(&path, "details", "1");
-	rc = logs_query(&path, f, e);
-	if (rc == 0)
-		rc = call_stream(c, buf_text(&path), logs_take, &s, e);
+	rc = flag_is_set(f, "search") ? search_run(&s, kind, id, e) : logs_stream(&s, kind, id, e);
 	if (s.e.code) {
 		*e = s.e;
 		rc = s.e.code;

@@ -224,6 +224,50 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/logs/search:
+    get:
+      operationId: ServiceLogSearch
+      summary: Search a service's logs
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/SearchWords"
+        - $ref: "#/components/parameters/SearchSince"
+        - $ref: "#/components/parameters/SearchUntil"
+        - $ref: "#/components/parameters/SearchTail"
+        - $ref: "#/components/parameters/SearchStop"
+        - $ref: "#/components/parameters/SearchTimeout"
+      responses:
+        "200":
+          description: The result, even if it is incomplete.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LogSearch"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tasks/{id}/logs/search:
+    get:
+      operationId: TaskLogSearch
+      summary: Search a task's logs
+      parameters:
+        - {name: id, in: path, required: true, description: The ID of the task., schema: {type: string}}
+        - $ref: "#/components/parameters/SearchWords"
+        - $ref: "#/components/parameters/SearchSince"
+        - $ref: "#/components/parameters/SearchUntil"
+        - $ref: "#/components/parameters/SearchTail"
+        - $ref: "#/components/parameters/SearchStop"
+        - $ref: "#/components/parameters/SearchTimeout"
+      responses:
+        "200":
+          description: The result, even if it is incomplete.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/LogSearch"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/history:
     get:
       operationId: ServiceHistory
@@ -771,6 +815,36 @@ components:
       required: true
       description: The ID or name of the service.
       schema: {type: string}
+    SearchWords:
+      name: q
+      in: query
+      description: Words that a line must all contain, ignoring the case of ASCII letters. Without any, every line matches.
+      schema: {type: string, maxLength: 256}
+    SearchSince:
+      name: since
+      in: query
+      description: The start of the range, as Unix seconds, in RFC 3339, or as a duration before now.
+      schema: {type: string}
+    SearchUntil:
+      name: until
+      in: query
+      description: The end of the range, in the same forms.
+      schema: {type: string}
+    SearchTail:
+      name: tail
+      in: query
+      description: How many of the last matches to return.
+      schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}
+    SearchStop:
+      name: stop
+      in: query
+      description: Ends the search at this match. For the previous page, pass `Matches` minus the length of `Lines`.
+      schema: {type: integer, format: int64, minimum: 1}
+    SearchTimeout:
+      name: timeout
+      in: query
+      description: Seconds after which the search returns what it has. To continue, pass `Last` as `since`.
+      schema: {type: integer, minimum: 1, maximum: 20, default: 20}
     BackupKey:
       name: X-Shoal-Backup-Key
       in: header
@@ -1007,6 +1081,37 @@ components:
                 description: If set, the entry is that node's view of the nearest preceding entry without a `NodeID`.
               Answered: {type: boolean, description: Whether the target answered on this path.}
               Hops: {type: array, items: {$ref: "#/components/schemas/TraceHop"}}
+
+    LogSearch:
+      type: object
+      required: [Matches, Searched, Tasks]
+      properties:
+        Lines:
+          type: array
+          description: The last matches, oldest first, with at most 1 MiB of text.
+          items:
+            type: object
+            properties:
+              Time: {type: string, format: date-time}
+              TaskID: {type: string}
+              NodeID: {type: string}
+              Stderr: {type: boolean}
+              Text: {type: string}
+        Matches: {type: integer, format: int64}
+        Searched: {type: integer, format: int64, description: The number of lines that were searched.}
+        Tasks: {type: integer, description: "The number of tasks, including those in `Gaps`."}
+        First: {type: string, format: date-time, description: The time of the first line that was searched.}
+        Last: {type: string, format: date-time, description: The time of the last one.}
+        Gaps:
+          type: array
+          description: The nodes with tasks that were not searched completely.
+          items:
+            type: object
+            properties:
+              NodeID: {type: string}
+              Tasks: {type: integer}
+              Reason: {type: string, enum: [unreachable, timeout, no-log]}
+              Message: {type: string}
 
     TraceHop:
       type: object

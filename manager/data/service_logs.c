@@ -8,6 +8,7 @@
 #include "manager/data/service_logs.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -19,9 +20,12 @@
 #include "manager/data/data.h"
 #include "manager/member/member.h"
 #include "manager/store/history.h"
+#include "model/value/log_driver.h"
+#include "model/wire/log_search.h"
 
 #define CHECK_MS 250 /* how often unconnected parts are checked */
 #define MISSING_MAX (16u << 10)
+#define TURN_BYTES (256u << 10) /* of queued entries, before yielding to the event loop */
 
 struct queued {
 	struct data_entry entry;
@@ -54,6 +58,8 @@ struct service_logs {
 	struct store_watch watch;
 	bool paused, failed, gone; /* `gone`: the service has been or is being removed */
 	bool denied;               /* the reader may no longer see the service */
+	bool stopped, timed_out;
+	uint64_t begun_ms;
 	struct service_logs *prev, *next;
 };
 
@@ -136,7 +142,7 @@ static bool is_hopeless(const struct service_logs *l, const struct part *p)
 
 static bool logs_is_over(const struct service_logs *l)
 {
-	if (l->failed)
+	if (l->failed || l->stopped)
 		return true;
 	if (l->options.follow && (l->service ? !l->gone : is_awaited(l)))
 		return false;
@@ -173,13 +179,14 @@ static char *missing_text(const struct service_logs *l)
 
 static void logs_pump(struct service_logs *l)
 {
+	size_t bytes = 0;
 	struct part *p;
 
 	if (l->denied) {
 		l->ops->end(l->arg, "the service has moved to another stack");
 		return;
 	}
-	while (!l->paused && (p = logs_part_next(l))) {
+	while (!l->paused && !l->stopped && (p = logs_part_next(l))) {
 		const struct data_entry *d = &p->first->entry;
 		const struct task *t = store_task(manager_store(l->manager), d->task);
 		const struct service_log_entry entry = {.node = p->node,
@@ -195,6 +202,11 @@ static void logs_pump(struct service_logs *l)
 
 		l->paused = !l->ops->entry(l->arg, &entry);
 		logs_queue_pop(p);
+		bytes += entry.n + sizeof(struct queued);
+		if (bytes >= TURN_BYTES) {
+			world_timer_start(world_of(l), &l->soon, 1);
+			return;
+		}
 	}
 	if (!l->paused && logs_is_over(l)) {
 		auto_free char *missing = missing_text(l);
@@ -518,6 +530,8 @@ static void logs_check_fire(struct world_timer *timer)
 			p->missing = true;
 	}
 	parts_prune(l);
+	if (l->options.timeout_ms && now - l->begun_ms >= l->options.timeout_ms && !l->stopped)
+		l->stopped = l->timed_out = true;
 	world_timer_start(world_of(l), &l->timer, CHECK_MS);
 	logs_pump(l);
 }
@@ -542,6 +556,7 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 	l->service = xstrdup(service);
 	l->task = xstrdup(task);
 	l->options = *options;
+	l->begun_ms = world_mono_ms(world_of(l));
 	l->ops = ops;
 	l->arg = arg;
 	l->timer.fire = logs_check_fire;
@@ -556,6 +571,66 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 	/* Check immediately, so that nodes known to be down are not waited for. */
 	world_timer_start(world_of(l), &l->timer, 0);
 	return l;
+}
+
+void service_logs_stop(struct service_logs *l)
+{
+	l->stopped = true;
+}
+
+/* Returns whether the task's log driver stores nothing. A node's own default is not known here. */
+static bool logs_are_discarded(const struct store *store, const char *task)
+{
+	const struct task *t = store_task(store, task);
+	const struct template *tpl =
+		t ? store_template(store, t->service, t->template_version) : NULL;
+	const struct log_driver *known;
+	const struct driver *d;
+
+	if (!tpl)
+		return false;
+	d = tpl->spec.log_driver ? tpl->spec.log_driver : t->log_driver;
+	known = d ? log_driver_find(d->name) : NULL;
+	if (!known || !known->forwards)
+		return known && known->kind == LOG_KIND_NONE;
+	return strspn(str_or_empty(strmap_get(&d->options, "cache-disabled")), "1tT") > 0;
+}
+
+static void logs_gap_add(const struct part *p, uint64_t tasks, const char *reason, const char *why,
+			 struct log_search *ret)
+{
+	const struct node *n = store_node(manager_store(p->logs->manager), p->node);
+	const char *name =
+		n && str_is_set(n->description.hostname) ? n->description.hostname : p->node;
+
+	*LIST_ADD(&ret->gaps) =
+		(struct log_gap){.node = xstrdup(p->node),
+				 .tasks = tasks,
+				 .reason = xstrdup(reason),
+				 .message = xasprintf("%" PRIu64 " task%s on node %s: %s", tasks,
+						      tasks == 1 ? "" : "s", name, why)};
+}
+
+int service_logs_coverage(const struct service_logs *l, struct log_search *ret, struct err *e)
+{
+	if (l->failed)
+		return err_set(e, -ESHUTDOWN, "the manager is shutting down");
+	if (l->denied)
+		return err_set(e, -ENOENT, "the service has moved to another stack");
+	ret->tasks = l->n_tasks;
+	for (const struct part *p = l->parts; p; p = p->next) {
+		uint64_t all = p->pending.request.tasks.n, discarded = 0;
+
+		LIST_EACH (t, &p->pending.request.tasks)
+			discarded += logs_are_discarded(manager_store(l->manager), t->task);
+		if (p->missing && !p->ended)
+			logs_gap_add(p, all, "unreachable", "the node is not reachable", ret);
+		else if (l->timed_out && (p->first || !p->ended))
+			logs_gap_add(p, all, "timeout", "the search reached its time limit", ret);
+		else if (discarded)
+			logs_gap_add(p, discarded, "no-log", "the log driver keeps no lines", ret);
+	}
+	return 0;
 }
 
 void service_logs_close(struct service_logs *l)

@@ -14,14 +14,16 @@
 #include "base/err.h"
 
 struct access_token;
+struct log_search;
 struct manager;
 struct service_logs;
 
 struct service_logs_options {
 	bool follow, out, err;
-	int64_t tail;     /* entries per task; negative for all */
-	int64_t since_ns; /* 0 for no lower bound */
-	int64_t until_ns; /* 0 for no upper bound */
+	int64_t tail;        /* entries per task; negative for all */
+	int64_t since_ns;    /* 0 for no lower bound */
+	int64_t until_ns;    /* 0 for no upper bound */
+	uint64_t timeout_ms; /* after which the stream ends; 0 for never */
 	/*
 	 * The reader's token, or NULL. It must outlive the stream, which ends if the service moves
 	 * to a stack that the token does not see.
@@ -57,6 +59,13 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 				  const struct service_logs_options *options,
 				  const struct service_logs_ops *ops, void *arg, struct err *e);
 void service_logs_resume(struct service_logs *l);
+/* Skips the remaining entries. Call it only from the callback `entry`; `end` follows. */
+void service_logs_stop(struct service_logs *l);
+/*
+ * Sets the tasks and the gaps of `ret`. Call it from the callback `end`. Fails if the manager is
+ * shutting down or the reader may no longer see the service.
+ */
+int service_logs_coverage(const struct service_logs *l, struct log_search *ret, struct err *e);
 /* Frees the reader. No callbacks follow. */
 void service_logs_close(struct service_logs *l);
 /* Ends `l` and all readers after it in the list, at manager shutdown. */

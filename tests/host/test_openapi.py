@@ -92,6 +92,8 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ServiceBind", 400, query=f"slot=1&node={node}")
     call("ServiceBind", 404, target="db", query="slot=1&node=missing")
     assert call("ServiceHistory", 200)["Versions"][0]["Current"]
+    assert call("ServiceLogSearch", 200, query="q=a&since=1h&until=1s&tail=5&stop=9&timeout=20")["Tasks"]
+    call("TaskLogSearch", 200, target=swarm.docker("service", "ps", "-q", "web").split()[0])
     assert call("ServiceAutoscale", 200)["Max"] == 1
     created = call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})["Id"]
     call("ExecWebsocket", 404, target="missing", query="h=24&w=80")

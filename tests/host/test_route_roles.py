@@ -23,7 +23,7 @@ TABLE = [
         GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events, GET /watch, GET /swarm, GET /access/ca,
         GET /nodes, GET /nodes/{id}, GET /networks, GET /networks/{id},
         GET /services, GET /services/{id}, GET /services/{id}/logs, GET /services/{id}/autoscale,
-        GET /services/{id}/history,
+        GET /services/{id}/history, GET /services/{id}/logs/search, GET /tasks/{id}/logs/search,
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,

@@ -142,6 +142,22 @@ static void deliver_details(struct engine_logs *l, const json_t *attrs)
 	l->ops->details(l->arg, buf_text(&text));
 }
 
+/* Checks the time, which is a record's last member, without the cost of parsing the JSON. */
+static bool line_is_before(const char *line, size_t n, int64_t since_ns)
+{
+	static const char key[] = ",\"time\":\"";
+	const char *at = since_ns ? memrchr(line, ',', n) : NULL;
+	size_t left = at ? (size_t)(line + n - at) : 0, syntax = strlen(key) + strlen("\"}");
+	char text[TIME_TEXT_MAX] = "";
+	int64_t time_ns;
+
+	if (!at || left < syntax || left - syntax >= sizeof text ||
+	    memcmp(at, key, strlen(key)) != 0)
+		return false;
+	memcpy(text, at + strlen(key), left - syntax);
+	return time_parse(text, &time_ns) == 0 && time_ns < since_ns;
+}
+
 /* Returns 0 if the line was delivered or filtered out, 1 to pause, or 2 if it is past `until`. */
 static int deliver_line(struct engine_logs *l, const char *line, size_t n)
 {
@@ -210,6 +226,8 @@ static bool logs_deliver(struct engine_logs *l)
 		}
 		l->used += (size_t)(end - from) + 1;
 		l->lines++;
+		if (line_is_before(from, (size_t)(end - from), l->options.since_ns))
+			continue;
 		rc = deliver_line(l, from, (size_t)(end - from));
 		if (!l->ops)
 			return false;
