@@ -28,6 +28,7 @@ const SECTIONS = [
   { section: "networks", title: "Networks", list: resources("network", "Networks") },
   { section: "secrets", title: "Secrets", list: resources("secret", "Secrets") },
   { section: "configs", title: "Configs", list: resources("config", "Configs") },
+  { section: "tokens", title: "Tokens", admin: true, list: onDemand(() => import("./pages/tokens.js"), m => m.tokens) },
   { section: "activity", title: "Activity", list: activity, item: activity },
   { section: "tasks", item: onDemand(() => import("./pages/task.js"), m => m.task) },
   { section: "search", list: search },

@@ -2,7 +2,9 @@
 
 import contextlib
 import ctypes
+import functools
 import os
+import re
 import subprocess
 
 import outside
@@ -19,6 +21,21 @@ TAB, ENTER, SHIFT, ESCAPE = "\ue004", "\ue007", "\ue008", "\ue00c"
 # Runs in the page: the visible element whose own text is arguments[1], in the last open dialog if there is one.
 FIND = """const scope = [...document.querySelectorAll("dialog[open]")].pop() ?? document;
           return [...scope.querySelectorAll(arguments[0])].find(e => e.textContent.trim() === arguments[1]);"""
+
+# Runs in the page: the violations in the theme arguments[0]. A theme changes only the results of the colour rules.
+AUDIT = """const [theme, done] = arguments, root = document.documentElement;
+    root.dataset.theme = theme;
+    const wide = [root, ...document.querySelectorAll("dialog")].filter(e => e.scrollWidth > e.clientWidth);
+    axe.run({preload: false, resultTypes: ["violations"],
+             ...theme === "dark" && {runOnly: ["color-contrast", "link-in-text-block"]}})
+        .then(result => done([...wide.map(e => `${e.localName} scrolls sideways`), ...result.violations.map(v =>
+            `${v.id} at ${v.nodes[0].target}: ${v.nodes[0].failureSummary}`)]), error => done([String(error)]));"""
+
+
+@functools.cache
+def axe_source():
+    """Returns axe-core, which Debian lacks. Call this before in_hub(), where it cannot be downloaded."""
+    return (outside.npm_modules("axe-core@4.10") / "axe-core/axe.min.js").read_text()
 
 
 @contextlib.contextmanager
@@ -86,16 +103,17 @@ class Browser:
         webdriver = pytest.importorskip("selenium.webdriver", reason="needs the package python3-selenium")
         self.errors = pytest.importorskip("selenium.common.exceptions")
         self.driver = (firefox if FIREFOX else chromium)(webdriver, directory)
+        self.violations = []
 
     def __enter__(self):
         return self
 
     def __exit__(self, failure, *_):
-        """Fails for any error in the page's console, except for failed requests."""
+        """Fails for what audit() has found, and for any error in the page's console, except for failed requests."""
         log = [] if FIREFOX else self.driver.get_log("browser")
         self.driver.quit()
         errors = [entry["message"] for entry in log if entry["level"] == "SEVERE" and entry["source"] != "network"]
-        assert not errors, errors
+        assert not errors + self.violations, "\n".join(errors + self.violations)
 
     def run(self, script, *args):
         return self.driver.execute_script(script, *args)
@@ -142,6 +160,17 @@ class Browser:
         wait_for("the socket has opened",
                  lambda: self.run("return performance.getEntriesByType('resource').some(r => /resize/.test(r.name))"))
         return keys
+
+    def audit(self, name):
+        """Checks the page with axe-core, in both themes and at a phone's and a desktop's width."""
+        if not self.run("return 'axe' in window"):
+            self.run(axe_source())
+        for device, width in ("phone", 390), ("desktop", 1280):
+            self.driver.set_window_size(width, 900)
+            for theme in "dark", "light":
+                label = re.sub(r"\W+", "-", f"{name} {device} {theme}".lower())
+                self.violations += [f"{label}: {text}" for text in self.driver.execute_async_script(AUDIT, theme)]
+                self.screenshot(label)
 
     def screenshot(self, name):
         """Saves one if SHOAL_SCREENSHOTS names a directory."""

@@ -5,16 +5,25 @@ const HEADER = 8;
 const LINE_MAX = 4096;
 const ENTRY = /^(\d{4}-\S+) \S*com\.docker\.swarm\.task\.id=(\w+)\S* ?/;
 const BEFORE_ENTRY = /(?=\d{4}-\d\d-\d\dT[\d:.]+Z \S{0,200}com\.docker\.swarm\.task\.id=)/;
+// ECMA-48: control strings such as OSC, control sequences, other escape sequences, and single control characters.
 // eslint-disable-next-line no-control-regex
-const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f]/g;
+const TERMINAL_CODES = /\x1b[\]PX^_][^\x07\x1b]*(\x07|\x1b\\)|\x1b\[[0-?]*[ -/]*[@-~]|\x1b[ -/]*[0-~]|[\x00-\x08\x0b-\x1f\x7f-\x9f]/g;
 
 /** @typedef {{time: string, task: string, text: string, stderr: boolean}} Entry `time` is "" for a notice. */
+
+/**
+ * Removes terminal codes, and cuts a long line.
+ * @param {string} line
+ */
+export function plainText(line) {
+  const text = line.replace(TERMINAL_CODES, "").trimEnd();
+  return text.length > LINE_MAX ? `${text.slice(0, LINE_MAX)}…` : text;
+}
 
 /** @param {string} line @param {boolean} stderr @returns {Entry} */
 function entry(line, stderr) {
   const [prefix = "", time = "", task = ""] = ENTRY.exec(line) ?? [];
-  const text = line.slice(prefix.length, prefix.length + LINE_MAX).replace(TERMINAL_CODES, "").trimEnd();
-  return { time, task, stderr, text: line.trimEnd().length > prefix.length + LINE_MAX ? `${text}…` : text };
+  return { time, task, stderr, text: plainText(line.slice(prefix.length)) };
 }
 
 /**

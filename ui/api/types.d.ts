@@ -88,7 +88,7 @@ interface Plan {
     Tasks?: { Err?: string }[]; Changes?: Change[]; NewImage?: string;
   }[];
 }
-interface EngineEvent { Type: string; Action: string; timeNano: number; Actor: { ID: string; Attributes?: Labels } }
+interface EngineEvent { Type: string; Action: string; scope: string; timeNano: number; Actor: { ID: string; Attributes?: Labels } }
 interface AuditRecord extends Stored {
   Caller: { Kind: string; Name?: string; Address?: string; Operation?: string };
   Object?: string; Detail?: string; Message?: string; Status: number;

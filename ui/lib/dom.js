@@ -8,6 +8,8 @@
  */
 
 const SVG_TAGS = new Set(["svg", "path", "rect"]);
+// These characters reorder the text that follows them, so one name could pass for another.
+const BIDI_CONTROLS = /[\u202a-\u202e\u2066-\u2069]/g;
 /** @type {WeakMap<Node, View>} */
 const views = new WeakMap();
 
@@ -26,7 +28,8 @@ export function h(selector, props, ...children) {
 /** @param {Content[]} content @returns {(View | string)[]} */
 function flatten(content) {
   // An absent child keeps its position, so that its siblings keep their elements.
-  return content.flat(2).map(child => typeof child === "number" ? String(child) : child || "");
+  return content.flat(2).map(child => typeof child === "number" ? String(child)
+    : typeof child === "string" ? child.replace(BIDI_CONTROLS, "\ufffd") : child || "");
 }
 
 /** @param {Element} element @param {string} name @param {any} value */

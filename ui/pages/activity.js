@@ -2,11 +2,12 @@
 import { readLines, repeat, request } from "../api/client.js";
 import { may } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { filter, redraw } from "../lib/route.js";
+import { filter, parameter, redraw, setParameter } from "../lib/route.js";
 import { nodeName } from "../model/swarm.js";
 import { ago, badge, empty, filterInput, heading, panel, table, tabs } from "../parts/widgets.js";
 
 const KEPT = 1000;
+const EVENTS = 1024; // of each group; at least as many as the daemon repeats on a reconnection
 const AUDIT_MS = 5000;
 
 /** @param {string} text */
@@ -17,24 +18,33 @@ const subject = e => e.Actor.Attributes?.name || nodeName(e.Actor.ID);
 const changes = e => Object.entries(e.Actor.Attributes ?? {}).filter(([key]) => /\.new$|^exitCode$/.test(key))
   .map(([key, value]) => `${key.replace(/\.new$/, "")}: ${value}`).join(", ");
 
+/** @param {EngineEvent} e */
+const groupOf = e => e.Action.startsWith("exec_") ? "exec" : e.scope === "swarm" ? "swarm" : "local";
+
 /** @param {AbortSignal} signal */
 function events(signal) {
-  /** @type {(EngineEvent & {ID: string})[]} */
-  let list = [];
+  /** @type {Record<string, (EngineEvent & {ID: string})[]>} Kept apart, so that frequent events do not displace rare ones. */
+  const groups = { swarm: [], local: [], exec: [] };
   const stream = repeat(signal, async attempt => {
     const response = await request("GET", "/events?since=1", { signal: attempt });
-    const known = new Set(list.map(event => event.ID));
+    const known = new Set(Object.values(groups).flat().map(event => event.ID));
     stream.error = "";
     await readLines(response, event => {
       const ID = [event.timeNano, event.Type, event.Action, event.Actor.ID].join();
-      if (!known.has(ID)) list = [{ ...event, ID }, ...list.slice(0, KEPT - 1)];
+      const group = groups[groupOf(event)];
+      if (!known.has(ID) && group.unshift({ ...event, ID }) > EVENTS) group.pop();
       redraw();
     });
   });
   return () => {
     const matches = filter();
-    const found = list.filter(e => matches(e.Type, e.Action, subject(e), e.Actor.ID));
-    return [notice(stream.error), table(found, "There are no such recent events.", {
+    const execs = Boolean(parameter("execs"));
+    const found = [...groups.swarm, ...groups.local, ...execs ? groups.exec : []]
+      .filter(e => matches(e.Type, e.Action, subject(e), e.Actor.ID)).sort((a, b) => b.timeNano - a.timeNano);
+    const toggle = h("header", null, h("label.check", null,
+      h("input", { type: "checkbox", checked: execs, onchange: () => setParameter("execs", execs ? "" : "1") }),
+      "Show health checks and other commands in containers"));
+    return [toggle, notice(stream.error), table(found, "There are no such recent events.", {
       Time: e => ago(new Date(e.timeNano / 1e6).toISOString()), Type: e => e.Type, Action: e => e.Action,
       Object: e => ["service", "node"].includes(e.Type) ? h("a", { href: `#/${e.Type}s/${e.Actor.ID}` }, subject(e)) : subject(e),
       Details: changes,

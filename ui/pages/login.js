@@ -13,8 +13,9 @@ export function login(error, signIn) {
     event.preventDefault();
     signIn(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value")).trim());
   }
-  return h("form.panel.login", { onsubmit }, brand(), error && h("p.error", { role: "alert" }, error), direct
+  return h("main", null, h("form.panel.login", { onsubmit }, brand(), h("h1.hidden", null, "Sign in"),
+    error && h("p.error", { role: "alert" }, error), direct
     ? [field("API token", { type: "password", required: true, autofocus: true, pattern: "\\s*[\\w\\-]+\\s*" }),
       h("button.primary", null, "Sign in"), h("p.muted", null, "An admin creates one with ", h("code", null, "shoal token create"), ".")]
-    : h("p", null, "Press Enter in the terminal that runs ", h("code", null, "shoal ui"), " to get a new login link."));
+    : h("p", null, "Press Enter in the terminal that runs ", h("code", null, "shoal ui"), " to get a new login link.")));
 }

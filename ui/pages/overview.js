@@ -43,7 +43,7 @@ function card(node) {
   const tasks = sortedBy(tasksOf(node.ID).filter(isLive), taskName);
   return h("section.panel.padded.card", { key: node.ID },
     h("div.row.heading", null,
-      h("div.row", null, h("h3", null, nodeLink(node.ID)), h("span.muted", null, nodeRole(node))), badge(tone, text)),
+      h("div.row", null, h("h2", null, nodeLink(node.ID)), h("span.muted", null, nodeRole(node))), badge(tone, text)),
     cpuMeter(node, "CPU "), memoryMeter(node, "Memory "),
     h("span.muted", null, count(tasks.length, "task")),
     h("div.dots", null, tasks.slice(0, DOTS).map(t => dot(taskTone(t), `#/tasks/${t.ID}`, `${taskName(t)}: ${t.Status.State}`))));

@@ -11,6 +11,7 @@ import { historyPanel } from "../parts/history.js";
 import { logPanel } from "../parts/logs.js";
 import { problemPanel } from "../parts/problems.js";
 import { taskPanel } from "../parts/tasks.js";
+import { traceButton } from "../parts/trace.js";
 import { usageCharts } from "../parts/usage.js";
 import { ago, badge, changeTable, empty, facts, filterInput, heading, meter, missing, panel, serviceLink,
   table, tabs } from "../parts/widgets.js";
@@ -66,7 +67,8 @@ function details(service) {
     .flatMap(id => state[kind].get(id) ?? []).map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
   return panel("Details", facts({
     ID: h("code", null, service.ID), Stack: stackLink(stackOf(service)), Image: h("code", null, Spec.TaskTemplate.ContainerSpec.Image),
-    Ports: ports(service), Constraints: Spec.TaskTemplate.Placement?.Constraints?.map(c => h("pre", null, c)),
+    Ports: ports(service) && h("div.row", null, ports(service), traceButton(Spec.Name)),
+    Constraints: Spec.TaskTemplate.Placement?.Constraints?.map(c => h("pre", null, c)),
     Networks: uses("network"), Secrets: uses("secret"), Configs: uses("config"),
     "Latest update": update && [`${update.Message ?? update.State}, started `, ago(update.StartedAt)],
     "Latest rebalance": service.RebalanceStatus?.Message, Autoscaling: service.Autoscale?.Reason,

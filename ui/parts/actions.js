@@ -147,15 +147,30 @@ export function serviceActions(service) {
 }
 
 /**
+ * Formats a label for editing. A name or value that would not survive that becomes a JSON string.
+ * @param {[string, string]} label
+ */
+const labelLine = label => label.map((part, isValue) =>
+  /^[\s"]|\s$|\p{Cc}/u.test(part) || (!isValue && /^$|=/.test(part)) ? JSON.stringify(part) : part).join("=");
+
+/** @param {string} line @returns {[string, string]} */
+function parseLabel(line) {
+  const [, key, value = ""] = /^("(?:[^"\\]|\\.)*"|[^=]+?)\s*(?:=\s*(.*))?$/s.exec(line) ?? [];
+  const unquoted = (/** @type {string} */ part) => part.startsWith('"') ? JSON.parse(part) : part;
+  if (!key) throw new Error(`The label "${line}" has no name. Write NAME=VALUE.`);
+  try {
+    return [unquoted(key), unquoted(value)];
+  } catch {
+    throw new Error(`Cannot read the label ${line}: text that begins with a quote must be a JSON string.`);
+  }
+}
+
+/**
  * Applies only the user's edits, so that concurrent ones remain.
  * @param {Labels} before @param {string} edited
  */
 function labelEdit(before, edited) {
-  const after = new Map(edited.split("\n").map(line => line.trim()).filter(Boolean).map(line => {
-    const [key, ...value] = line.split("=");
-    if (!key) throw new Error(`The label "${line}" has no name. Write NAME=VALUE.`);
-    return [key.trim(), value.join("=").trim()];
-  }));
+  const after = new Map(edited.split("\n").map(line => line.trim()).filter(Boolean).map(parseLabel));
   return (/** @type {NodeSpec} */ spec) => {
     const kept = Object.entries(spec.Labels ?? {}).filter(([key]) => after.has(key) || !Object.hasOwn(before, key));
     spec.Labels = Object.fromEntries([...kept, ...[...after].filter(([key, value]) => before[key] !== value)]);
@@ -183,7 +198,7 @@ export function nodeActions(node) {
     setAvailability("Pause", "pause", "Its tasks keep running, but it gets no new ones."),
     setAvailability("Drain", "drain", drainEffect(node.ID)),
     button("Edit labels", () => ask({ title: `Labels of node ${name}`, action: "Save",
-      body: [field("One NAME=VALUE on each line", { rows: 6, value: Object.entries(labels).map(l => l.join("=")).join("\n") }, "textarea"),
+      body: [field("One NAME=VALUE on each line", { rows: 6, value: Object.entries(labels).map(labelLine).join("\n") }, "textarea"),
         h("p.muted", null, "Tasks whose constraints no longer match will be stopped.")],
       run: async value => update(path, labelEdit(labels, value)) })),
   ];

@@ -1,31 +1,24 @@
-/** The merged and followed log of a service or task. */
+/** The merged log of a service or task: followed live, or searched over a time range. */
 import { repeat, request } from "../api/client.js";
 import { entries } from "../api/logs.js";
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { clock } from "../lib/format.js";
-import { filter, redraw } from "../lib/route.js";
-import { isLive, nodeName, taskName, tasksOf } from "../model/swarm.js";
+import { count } from "../lib/format.js";
+import { lazy } from "../lib/lazy.js";
+import { filter, parameter, redraw, route, setParameter } from "../lib/route.js";
+import { isLive, nodeName, tasksOf } from "../model/swarm.js";
+import { download, logView, nameOf } from "./loglines.js";
 import { button, filterInput } from "./widgets.js";
 
 const TAIL = 200; // lines of each task, at the start
 const QUERY = `follow=1&stdout=1&stderr=1&timestamps=1&details=1&tail=${TAIL}`;
 const KEPT = 5000;
 const SHOWN = 500;
+/** The value is the number of minutes, if it is one. */
+const RANGES = [["", "Live"], ["15", "Last 15 minutes"], ["60", "Last hour"], ["1440", "Last 24 hours"], ["10080", "Last 7 days"],
+  ["all", "Any time"], ["custom", "Custom range"]];
 
-/** @typedef {import("../api/logs.js").Entry & {name: string, key: number}} Line */
-
-/** @param {Line} line */
-const lineView = line => h("pre", { key: line.key }, line.time && h("time", { title: line.time }, clock(line.time)),
-  line.task && h("a", { href: `#/tasks/${line.task}`, tabindex: -1 }, line.name),
-  h(line.stderr ? "span.stderr" : "span", null, line.text));
-
-/** @param {Line[]} lines */
-function download(lines) {
-  const href = URL.createObjectURL(new Blob(lines.map(l => `${l.time} ${l.name} ${l.text}\n`), { type: "text/plain" }));
-  Object.assign(document.createElement("a"), { href, download: "shoal.log" }).click();
-  URL.revokeObjectURL(href);
-}
+/** @typedef {import("./loglines.js").Line} Line */
 
 /**
  * Explains why tasks are missing from the log, which the stream does not say.
@@ -43,7 +36,7 @@ function omissions(tasks) {
  * Returns the view.
  * @param {"service" | "task"} kind @param {string} id @param {AbortSignal} signal
  */
-export function logPanel(kind, id, signal) {
+function liveLog(kind, id, signal) {
   /** @type {Line[]} */
   let lines = [];
   /** @type {Line[] | null} */
@@ -60,8 +53,7 @@ export function logPanel(kind, id, signal) {
     for await (const batch of entries(response)) {
       for (const entry of batch) {
         const mark = entry.time || entry.text;
-        const task = state.task.get(entry.task);
-        const name = task ? taskName(task) : entry.task;
+        const name = nameOf(entry.task);
         const last = before.get(entry.task) ?? "";
         if (entry.task && last && mark > last && !resumed.has(entry.task)) {
           lines.push({ ...entry, key: key++, name, stderr: true, text: "[Lines are missing here: the page was hidden or disconnected.]" });
@@ -79,14 +71,74 @@ export function logPanel(kind, id, signal) {
     const matches = filter();
     const found = (paused ?? lines).filter(line => matches(line.name, line.text));
     return [
-      h("div.row", null, filterInput("Filter lines"),
+      h("p.muted", null, `The filter covers only the ${count((paused ?? lines).length, "line")} on this page, which starts with ` +
+        `each task's last ${TAIL}. Search covers the earlier ones too.`),
+      stream.error && h("p.error", { role: "alert" }, `${stream.error} Retrying.`),
+      omissions(kind === "service" ? tasksOf(id) : [state.task.get(id) ?? []].flat()),
+      logView(found.slice(-SHOWN), lines.length ? "No recent line matches. Press Search to find earlier ones." : "There are no lines."),
+      h("div.row", null,
         h("button", { onclick: () => { paused = paused ? null : [...lines]; redraw(); } }, paused ? "Follow" : "Pause"),
         button("Download", () => download(found)),
         h("span.muted", null, found.length > SHOWN ? `Showing the last ${SHOWN} of ${found.length} lines.` : "")),
-      stream.error && h("p.error", { role: "alert" }, `${stream.error} Retrying.`),
-      omissions(kind === "service" ? tasksOf(id) : [state.task.get(id) ?? []].flat()),
-      h("div.panel.log", { tabindex: 0, "aria-label": "Log" },
-        h("div", null, found.length ? found.slice(-SHOWN).map(lineView) : h("p.muted", null, "There are no lines."))),
     ];
   };
+}
+
+/** Returns the parameters of the search that the URL describes. @returns {Record<string, string>} */
+function searchQuery() {
+  const q = parameter("q").trim();
+  const minutes = Number(parameter("range"));
+  if (parameter("range") === "custom") return { q, since: parameter("since"), until: parameter("until") };
+  return { q, since: minutes ? String(Math.floor(Date.now() / 1000 - 60 * minutes)) : "" };
+}
+
+/**
+ * The field has the local time and the URL has Unix time, so that a link means the same in every time zone.
+ * @param {string} label @param {string} name
+ */
+function timeInput(label, name) {
+  const time = new Date(Number(parameter(name) || NaN) * 1000);
+  const local = new Date(time.getTime() - time.getTimezoneOffset() * 60000).toJSON();
+  return h("label.check", null, label, h("input", { type: "datetime-local", name, value: local?.slice(0, 16) ?? "" }));
+}
+
+/**
+ * Returns the view.
+ * @param {"service" | "task"} kind @param {string} id @param {AbortSignal} signal
+ */
+export function logPanel(kind, id, signal) {
+  let closer = new AbortController();
+  let view = open();
+
+  function open() {
+    closer.abort();
+    closer = new AbortController();
+    if (!parameter("range")) return liveLog(kind, id, closer.signal);
+    return lazy(import("./logsearch.js"), closer.signal, m => m.logSearch(`/${kind}s/${id}`, searchQuery(), closer.signal));
+  }
+
+  /** @param {string} range */
+  function show(range) {
+    setParameter("range", range);
+    view = open();
+  }
+
+  /** @param {Event} event */
+  function onsubmit(event) {
+    const form = new FormData(/** @type {HTMLFormElement} */ (event.target));
+    event.preventDefault();
+    for (const name of ["since", "until"]) setParameter(name, String(Date.parse(String(form.get(name))) / 1000 || ""));
+    show(parameter("range") || "all");
+  }
+
+  const { path } = route();
+  signal.addEventListener("abort", () => closer.abort());
+  addEventListener("hashchange", () => { if (route().path === path) view = open(); }, { signal });
+  return () => [
+    h("form.row", { onsubmit }, filterInput("Words to find"),
+      h("select", { "aria-label": "Time range", value: parameter("range"), onchange: (/** @type {any} */ e) => show(e.target.value) },
+        RANGES.map(([value, title]) => h("option", { value }, title))),
+      parameter("range") === "custom" && h("div.row", null, timeInput("From", "since"), timeInput("To", "until")),
+      h("button.primary", null, "Search")),
+    ...view()];
 }

@@ -38,7 +38,7 @@ export const missing = kind => [heading("Not found"), panel("", empty(`This ${ki
 /** @param {string} base @param {Record<string, string>} names The titles by the last part of the path. */
 export function tabs(base, names) {
   const current = route().path.slice(base.length + 1);
-  return h("nav.tabs", null, Object.entries(names).map(([tab, title]) =>
+  return h("nav.tabs", { "aria-label": "Views" }, Object.entries(names).map(([tab, title]) =>
     h("a", { href: `#/${base}/${tab}`, "aria-current": tab === current && "page" }, title)));
 }
 
@@ -61,6 +61,7 @@ export function firstOf(all, first = ROWS) {
 }
 
 /**
+ * On a phone, each row becomes a card.
  * @template T
  * @param {T[]} items @param {string} whenEmpty
  * @param {Record<string, (item: T) => Content>} columns The cells by the column's title.
@@ -70,9 +71,10 @@ export function table(items, whenEmpty, columns, isPast) {
   if (!items.length) return empty(whenEmpty);
   const { shown, rest } = firstOf(items);
   const row = (/** @type {T} */ item) => h(isPast?.(item) ? "tr.past" : "tr", { key: Reflect.get(Object(item), "ID") },
-    Object.values(columns).map(cell => h("td", null, cell(item))));
-  return h("div.scroll", null, h("table", null,
-    h("thead", null, h("tr", null, Object.keys(columns).map(title => h("th", { scope: "col" }, title)))),
+    Object.entries(columns).map(([title, cell]) => h("td", { "data-title": title }, cell(item))));
+  const head = (/** @type {string} */ title) => h("th", { scope: "col" }, title || h("span.hidden", null, "Actions"));
+  return h("div.scroll", { tabindex: 0 }, h("table", null,
+    h("thead", null, h("tr", null, Object.keys(columns).map(head))),
     h("tbody", null, shown.map(row))), rest);
 }
 

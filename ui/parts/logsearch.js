@@ -1,0 +1,79 @@
+/** A search in the logs that the nodes keep. The manager runs it, and reports what it has covered. */
+import { get } from "../api/client.js";
+import { plainText } from "../api/logs.js";
+import { h } from "../lib/dom.js";
+import { count, errorText } from "../lib/format.js";
+import { redraw } from "../lib/route.js";
+import { dateTime, download, logView, nameOf } from "./loglines.js";
+import { button } from "./widgets.js";
+
+/**
+ * @typedef {object} Result
+ * @property {{Time: string, TaskID: string, Stderr: boolean, Text: string}[]} [Lines]
+ * @property {number} Matches
+ * @property {number} Searched
+ * @property {number} Tasks
+ * @property {string} [First]
+ * @property {string} [Last]
+ * @property {{Reason: string, Message: string}[]} [Gaps]
+ */
+
+const GAPS = 10; // that are listed
+
+/** @param {Result} result @param {string} words */
+function coverage({ Searched, Tasks, First, Last, Matches }, words) {
+  if (!First || !Last) return `No line of ${count(Tasks, "task")} was found in this time range.`;
+  return `Searched ${count(Searched, "line")} of ${count(Tasks, "task")}, from ${dateTime(First)} to ${dateTime(Last)}.` +
+    (words ? ` Found ${count(Matches, "line")} with “${words}”.` : "");
+}
+
+/**
+ * Starts a search and returns its view.
+ * @param {string} path Of a service or task. @param {Record<string, string>} query @param {AbortSignal} signal
+ */
+export function logSearch(path, query, signal) {
+  /** @type {Result[]} The whole search, and then its earlier pages up to the one that is shown. */
+  let pages = [];
+  let busy = false;
+  let error = "";
+
+  /** @param {number} [stop] The number of the last match of an earlier page. */
+  async function load(stop) {
+    [busy, error] = [true, ""];
+    redraw();
+    try {
+      const page = await get(`${path}/logs/search?${new URLSearchParams({ ...query, stop: String(stop ?? "") })}`, signal);
+      pages = stop ? [...pages, page] : [page];
+    } catch (failure) {
+      error = errorText(failure);
+    }
+    busy = false;
+    redraw();
+  }
+
+  /** @param {Result} page */
+  function gapsView({ Gaps = [], Last }) {
+    return Gaps.length > 0 && h("div.notice.warn", { role: "alert" }, h("strong", null, "The search is incomplete."),
+      Gaps.slice(0, GAPS).map(gap => h("p", null, `Lines are missing from ${gap.Message}.`)),
+      Gaps.length > GAPS && h("p", null, `So are those of ${count(Gaps.length - GAPS, "other node")}.`),
+      Last && Gaps.some(gap => gap.Reason === "timeout") &&
+        h("p", null, button(`Continue from ${dateTime(Last)}`, () => { query = { ...query, since: Last }; load(); })));
+  }
+
+  load();
+  return () => {
+    const page = pages[pages.length - 1];
+    const failure = error && h("p.error", { role: "alert" }, error);
+    if (busy || !page) return [failure || h("p.muted", { role: "status" }, "Searching…")];
+    const lines = (page.Lines ?? []).map((line, key) =>
+      ({ key, time: line.Time, task: line.TaskID, name: nameOf(line.TaskID), stderr: line.Stderr, text: line.Text }));
+    const earlier = page.Matches - lines.length;
+    return [h("p.muted", { role: "status" }, coverage(pages[0], query.q), " Removed tasks and deleted log files are not covered."),
+      failure, gapsView(page),
+      logView(lines.map(line => ({ ...line, text: plainText(line.text) })), "No line matches.", dateTime),
+      lines.length > 0 && h("div.row", null, earlier > 0 && button("Earlier", () => load(earlier)),
+        pages.length > 1 && button("Later", () => { pages.pop(); redraw(); }),
+        button(`Download ${count(lines.length, "line")}`, () => download(lines)),
+        h("span.muted", null, `Showing ${earlier + 1} to ${page.Matches} of ${pages[0].Matches}.`))];
+  };
+}
