@@ -10,6 +10,7 @@
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
 #include "model/value/one_off.h"
+#include "model/wire/stack_request.h"
 
 #define T struct control_request
 static const struct field control_request_fields[] = {
@@ -62,6 +63,7 @@ static const struct field control_request_fields[] = {
 	FIELD_U64(T, 120, slot, NULL, 0),
 	FIELD_STR(T, 121, target, NULL, 0),
 	FIELD_U64(T, 150, to_version, NULL, 0),
+	FIELD_PTR(T, 160, stack, NULL, 0, stack_request),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -73,6 +75,7 @@ static const struct field control_answer_fields[] = {
 	FIELD_STRS(T, 3, warnings, "Warnings", FIELD_OMIT),
 	FIELD_PTR(T, 46, autoscale, NULL, 0, autoscale_view),
 	FIELD_BOOL(T, 90, recorded, NULL, 0),
+	FIELD_PTR(T, 160, stack, NULL, 0, stack_result),
 };
 #undef T
 TABLE_DEFINE(control_answer, control_answer_fields, TABLE_REST(control_answer));

@@ -59,6 +59,10 @@ enum control_op {
 	CONTROL_SERVICE_BIND = 55,
 	CONTROL_SERVICE_PROMOTE = 56,
 	CONTROL_SERVICE_RUN = 70,
+	/* These three report a refusal in control_answer.stack, and then change nothing. */
+	CONTROL_STACK_APPLY = 71,
+	CONTROL_STACK_ROLLBACK = 72,
+	CONTROL_STACK_REMOVE = 73,
 	CONTROL_OP_MAX
 };
 
@@ -120,6 +124,7 @@ struct control_request {
 	uint64_t slot;        /* SERVICE_BIND */
 	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
+	struct stack_request *stack; /* STACK_x; model/wire/stack_request.h */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -134,6 +139,7 @@ struct control_answer {
 	struct strs warnings;
 	struct autoscale_view *autoscale; /* TASKS_MEASURED */
 	bool recorded;                    /* the write's batch includes its audit record */
+	struct stack_result *stack;       /* STACK_x */
 	struct table_rest *rest;
 };
 extern const struct table control_answer_table;
@@ -149,6 +155,10 @@ struct control {
 	struct changes *out;
 	struct control_answer *answer;
 	struct cluster *raised; /* this request's change of the feature level, which `out` owns */
+	/* These are set if the request is a part of one for a whole stack. */
+	const struct stack_content *stack;
+	const struct image_pins
+		*restored; /* in a rollback, the service's pins; they may be empty */
 };
 
 /*
@@ -174,7 +184,8 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 
 /* Returns the error that control_feature_need() would return, without raising the level. */
 int control_feature_check(const struct store *s, uint32_t level, const char *what, struct err *e);
-/* The name of CONTROL_SERVICE_BIND in such an error. */
+/* The names of CONTROL_STACK_APPLY and CONTROL_SERVICE_BIND in such an error. */
+#define CONTROL_STACK_FEATURE "changing a stack in one request"
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
 
 /* The builders. Only control_build() calls them. */

@@ -12,6 +12,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/plan/plan_impl.h"
+#include "model/wire/stack_request.h"
 
 #define PIECE_MS 2 /* time budget per event-loop iteration */
 
@@ -80,6 +81,7 @@ void plan_free(struct plan *p)
 	strs_done(&p->rotated_secrets);
 	strs_done(&p->rotated_configs);
 	table_free(&caller_table, p->caller);
+	table_free(&stack_result_table, p->stack);
 	free(p);
 	open_plans--;
 }
@@ -99,12 +101,35 @@ void plan_set_caller(struct plan *p, const struct caller *caller)
 	p->caller = table_dup(&caller_table, caller);
 }
 
+/* Takes the result of a request for a whole stack, and adds its services to the plan. */
+static void plan_stack_take(struct plan *p, struct stack_result *result)
+{
+	table_free(&stack_result_table, p->stack);
+	p->stack = result;
+	LIST_EACH (o, &result->objects) {
+		if (o->kind == KIND_SERVICE)
+			strs_add(&p->services, o->id);
+		if (o->action == STACK_ROTATE)
+			strs_add(o->kind == KIND_SECRET ? &p->rotated_secrets : &p->rotated_configs,
+				 o->name);
+		if (o->action == STACK_CREATE || o->action == STACK_ROTATE)
+			str_set(&o->id, NULL); /* the real request chooses another */
+	}
+}
+
+const struct stack_result *plan_stack_result(const struct plan *p)
+{
+	return p->stack;
+}
+
 int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 {
 	struct control_request request = *r; /* shallow copy */
 	struct control_answer answer = {0};
 	struct changes changes;
-	struct control c = {.view = p->store,
+	/* The parts of a stack build on each other, so they need the version of their batch. */
+	struct store *fork = r->stack ? store_fork(p->store) : NULL;
+	struct control c = {.view = fork ? fork : p->store,
 			    .now_ns = p->now,
 			    .new_id = new_id,
 			    .new_id_arg = p,
@@ -117,6 +142,9 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 	if (p->caller)
 		request.caller = p->caller;
 	rc = control_build(&c, &request, e);
+	store_free(fork);
+	if (rc == 0 && answer.stack)
+		plan_stack_take(p, TAKE_PTR(answer.stack));
 	if (rc == 0 && (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_UPDATE ||
 			r->op == CONTROL_SERVICE_REMOVE))
 		strs_add(&p->services, answer.id);

@@ -24,6 +24,8 @@ void plan_set_caller(struct plan *p, const struct caller *caller);
 int plan_request(struct plan *p, const struct control_request *r, struct err *e);
 /* Applies a whole stack: creates missing objects, and creates, updates or removes services. */
 int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e);
+/* Returns the result of a request for a whole stack, or NULL. Run the plan only without errors. */
+const struct stack_result *plan_stack_result(const struct plan *p);
 /* Runs the plan incrementally on the event loop. Calls `done` once, after this has returned. */
 void plan_run(struct plan *p, const struct world *world, void (*done)(void *arg), void *arg);
 /* Does one unit of work. Returns false when the plan is finished. */

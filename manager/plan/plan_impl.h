@@ -26,6 +26,7 @@ struct plan {
 	struct strs rotated_secrets, rotated_configs; /* names */
 	struct caller *caller;                        /* NULL for the swarm itself */
 	struct strs warnings;
+	struct stack_result *stack;
 	size_t rounds;
 	bool complete; /* the simulation has converged */
 	const struct world *world;

@@ -648,7 +648,7 @@ int proposer_write(struct proposer *p, struct proposer_write *w, struct err *e)
 	if (rc < 0)
 		return rc;
 	w->place = PLACE_WAITING;
-	w->alone = false;
+	w->alone = w->exclusive;
 	w->queued_ms = world_mono_ms(p->world);
 	p->waits++;
 	write_push(&p->waiting, w, false);

@@ -65,7 +65,8 @@ struct proposer_ops {
 struct proposer_write {
 	int (*build)(struct proposer_write *w, struct proposal *p, struct err *e);
 	void (*done)(struct proposer_write *w, int status, uint64_t version, const struct err *e);
-	bool client; /* an API client waits for it, and may write again at once */
+	bool client;    /* an API client waits for it, and may write again at once */
+	bool exclusive; /* it needs an entry of its own */
 	struct proposer_write *prev, *next; /* private */
 	int place;                          /* private: waiting or in flight */
 	bool alone;                         /* private: must be retried in an entry of its own */

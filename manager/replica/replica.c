@@ -189,8 +189,10 @@ static void replica_op_done(struct proposer_write *w, int status, uint64_t versi
 int replica_write(struct replica *r, struct replica_op *op, struct err *e)
 {
 	op->replica = r;
-	op->write = (struct proposer_write){
-		.build = op_build, .done = replica_op_done, .client = op->client};
+	op->write = (struct proposer_write){.build = op_build,
+					    .done = replica_op_done,
+					    .client = op->client,
+					    .exclusive = op->exclusive};
 	return proposer_write(r->proposer, &op->write, e);
 }
 

@@ -70,6 +70,7 @@ struct replica_op {
 	int (*build)(struct replica_op *op, struct control *c, struct err *e);
 	void (*done)(struct replica_op *op, int status, uint64_t version, const struct err *e);
 	struct control_answer *answer; /* may be NULL */
+	bool exclusive;                /* it needs an entry of its own */
 	bool client;                   /* see struct proposer_write */
 	struct proposer_write write;   /* private */
 	struct replica *replica;       /* private */

@@ -30,8 +30,9 @@ struct changes {
 	struct change *v;
 	size_t n;
 	size_t cap;
-	size_t bytes;  /* upper estimate of the encoded size */
-	bool one_only; /* changes_fit() returns false after the first change */
+	size_t bytes;      /* upper estimate of the encoded size */
+	bool one_only;     /* changes_fit() returns false after the first change */
+	bool compressible; /* it may be compressed to fit into an entry; needs FEATURE_STACKS */
 	struct buf scratch;
 };
 

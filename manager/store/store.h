@@ -143,6 +143,9 @@ void store_apply_changes(struct store *s, const struct changes *c, struct store_
  * first. Free it with store_free().
  */
 struct store *store_fork(const struct store *s);
+/* Like store_fork(), but keeps the version, so that a builder can try changes for the same entry.
+ */
+struct store *store_branch(const struct store *fork);
 /*
  * Applies the changes from index `from` on to a fork, atomically. Staging tasks is cheapest if they
  * are only looked up by ID afterwards, and not iterated or counted.

@@ -90,6 +90,14 @@ struct store *store_fork(const struct store *s)
 	return fork;
 }
 
+struct store *store_branch(const struct store *fork)
+{
+	struct store *branch = store_fork(fork);
+
+	branch->now.version = fork->now.version;
+	return branch;
+}
+
 static void task_defer(struct store_deferred *d, const struct object *old, const struct object *cur)
 {
 	if (cur) {

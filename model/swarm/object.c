@@ -15,6 +15,7 @@
 #include "model/swarm/node.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
+#include "model/swarm/stack_record.h"
 #include "model/swarm/task.h"
 #include "model/swarm/version.h"
 
@@ -53,6 +54,8 @@ static const struct kind {
 	[KIND_NODE_VOLUMES] = {"volume report", &node_volumes_table},
 	[KIND_WEBHOOK] = {"webhook", &webhook_table},
 	[KIND_SERVICE_VERSION] = {"service version", &service_version_table},
+	[KIND_STACK] = {"stack", &stack_record_table},
+	[KIND_STACK_VERSION] = {"stack version", &stack_version_table},
 };
 
 const struct table *object_table(enum object_kind kind)

@@ -28,6 +28,8 @@ enum object_kind {
 	KIND_NODE_VOLUMES = 15,
 	KIND_SERVICE_VERSION = 16,
 	KIND_WEBHOOK = 17,
+	KIND_STACK = 18, /* these two only from FEATURE_STACKS on */
+	KIND_STACK_VERSION = 19,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

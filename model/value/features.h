@@ -26,4 +26,5 @@
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
 #define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */
+#define FEATURE_STACKS 7u         /* stored stacks, and compressed batches */
 #define FEATURE_LEVEL 7u          /* the level of this version */

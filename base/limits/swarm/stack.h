@@ -1,0 +1,13 @@
+/*
+ * Limits of the stacks that the managers apply and store.
+ */
+#pragma once
+
+#define LIMIT_STACK_NAME 63u              /* characters of a name */
+#define LIMIT_STACK_OBJECTS 2000u         /* services, networks, secrets and configs in a request */
+#define LIMIT_STACK_REQUEST (1984u << 10) /* bytes of a request; it must fit into LIMIT_FRAME */
+#define LIMIT_STACK_CHANGES (12u << 20)   /* bytes of its changes before they are compressed */
+#define LIMIT_STACK_VERSIONS 10u          /* versions of a stack, including the current one */
+#define LIMIT_STACK_VERSION (1472u << 10) /* bytes of one; no object exceeds LIMIT_ENTRY */
+#define LIMIT_STACK_NOTES 500u            /* errors of a request, and its warnings */
+#define LIMIT_STACK_TAGS_MS 3000          /* wait for the check of an unchanged stack's tags */

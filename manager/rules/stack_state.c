@@ -1,0 +1,143 @@
+/*
+ * A stack's members, versions and ETag. See stack_state.h.
+ */
+#include "manager/rules/stack_state.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/crypt/crypto.h"
+#include "base/frame.h"
+#include "base/limits/swarm/raft.h"
+#include "base/mem.h"
+#include "manager/rules/service_history.h"
+#include "model/swarm/grant.h"
+
+static const enum object_kind member_kinds[] = {KIND_SERVICE, KIND_NETWORK, KIND_SECRET,
+						KIND_CONFIG};
+
+const struct stack_version *stack_version_find(const struct store *s, const char *stack,
+					       uint64_t number)
+{
+	const struct stack_record *record = store_stack(s, stack);
+	auto_free char *id = NULL;
+
+	if (!record)
+		return NULL;
+	id = xasprintf("%s.%" PRIu64, stack, number ? number : record->current);
+	return (const struct stack_version *)store_get(s, KIND_STACK_VERSION, id);
+}
+
+const char *stack_of_member(const struct object *o)
+{
+	const struct service *service = (const struct service *)o;
+	const struct network *network = (const struct network *)o;
+
+	if (o->kind == KIND_SERVICE && !service->pending_delete && !service->one_off)
+		return strmap_get(&service->spec.labels, LABEL_STACK);
+	if (o->kind == KIND_NETWORK && !network->pending_delete)
+		return strmap_get(&network->spec.labels, LABEL_STACK);
+	if ((o->kind == KIND_SECRET || o->kind == KIND_CONFIG) && !secret_is_superseded(o))
+		return strmap_get(&((const struct secret *)o)->spec.labels, LABEL_STACK);
+	return NULL;
+}
+
+void stack_members_start(struct store_search *w, const struct store *s, enum object_kind kind,
+			 const char *stack)
+{
+	auto_free char *label = xasprintf(LABEL_STACK "=%s", stack);
+
+	store_search_start(w, s, store_range_label(kind, INDEX_LABEL, label));
+}
+
+const void *stack_members_next(struct store_search *w, const char *stack)
+{
+	const struct object *o;
+
+	while ((o = store_search_next(w))) {
+		const char *its = stack_of_member(o);
+
+		if (its && strcmp(its, stack) == 0)
+			break;
+	}
+	return o;
+}
+
+bool stack_has_members(const struct store *s, const char *stack, const struct object *except)
+{
+	const struct object *o;
+	struct store_search w;
+
+	for (size_t i = 0; i < ARRAY_LEN(member_kinds); i++) {
+		stack_members_start(&w, s, member_kinds[i], stack);
+		while ((o = stack_members_next(&w, stack)))
+			if (o != except)
+				return true;
+	}
+	return false;
+}
+
+static uint64_t requested_replicas(const struct service *s)
+{
+	return s->autoscale ? s->autoscale->requested : service_replicas(&s->spec);
+}
+
+/* Uses version numbers instead of the spec, so that an ETag cannot confirm a guessed variable. */
+static void etag_service_add(const struct store *s, const struct service *service, struct buf *ret)
+{
+	struct service_version current;
+
+	service_version_current(s, service, &current);
+	tlv_varint_write(ret, current.origin.number);
+	tlv_varint_write(ret, service->template_version);
+	tlv_varint_write(ret, requested_replicas(service));
+	tlv_varint_write(ret, job_completions(&service->spec));
+	tlv_varint_write(ret, job_concurrency(&service->spec));
+}
+
+void stack_etag(const struct store *s, const char *stack, char ret[STACK_ETAG_SIZE])
+{
+	const struct stack_record *record = store_stack(s, stack);
+	auto_buf bytes = BUF_INIT(LIMIT_SNAPSHOT);
+	uint8_t sum[SHA256_LEN];
+	const struct object *o;
+	struct store_search w;
+
+	tlv_varint_write(&bytes, record ? record->current : 0);
+	for (size_t i = 0; i < ARRAY_LEN(member_kinds); i++) {
+		stack_members_start(&w, s, member_kinds[i], stack);
+		while ((o = stack_members_next(&w, stack))) {
+			(void)buf_adds(&bytes, o->id);
+			if (o->kind == KIND_SERVICE)
+				etag_service_add(s, (const struct service *)o, &bytes);
+			else if (o->kind != KIND_NETWORK) /* clients cannot update a network */
+				tlv_varint_write(&bytes, o->version.index);
+		}
+	}
+	crypto_sha256(bytes.p, bytes.len, sum);
+	(void)snprintf(ret, STACK_ETAG_SIZE, "\"%016" PRIx64 "\"", le64_get(sum));
+}
+
+void stack_service_declared(const struct store *s, const struct service *service,
+			    struct service_spec *ret)
+{
+	struct container_spec container = *service->spec.task.container; /* shallow copies */
+	struct service_spec spec = service->spec;
+
+	container.registry_auth = (struct bytes){0};
+	spec.task.container = &container;
+	spec.task.force_update = spec.task.image_revision = 0;
+	spec.task.isolated = spec.task.was_bridged = false;
+	table_copy(&service_spec_table, ret, &spec);
+	if (ret->mode.replicated && ret->mode.replicated->replicas)
+		*ret->mode.replicated->replicas = requested_replicas(service);
+	LIST_EACH (m, &ret->task.container->mounts)
+		str_set(&m->owner, NULL);
+	LIST_EACH (a, &ret->task.networks) {
+		const struct network *n = store_network(s, a->target);
+
+		if (n)
+			str_set(&a->target, n->spec.name);
+	}
+}

@@ -1,0 +1,37 @@
+/*
+ * Reading a stack's members, versions and ETag from the store (model/swarm/stack_record.h).
+ */
+#pragma once
+
+#include "manager/store/store_index.h"
+#include "model/swarm/stack_record.h"
+
+#define STACK_ETAG_SIZE 19 /* 16 hexadecimal digits in quotes */
+
+#define store_stack(s, name) ((const struct stack_record *)store_get(s, KIND_STACK, name))
+/* Returns a stored version, or NULL. The number 0 means the current one. */
+const struct stack_version *stack_version_find(const struct store *s, const char *stack,
+					       uint64_t number);
+
+/*
+ * Returns the stack of which `o` is a member, or NULL. One-off jobs and objects that are superseded
+ * or being removed are not members.
+ */
+const char *stack_of_member(const struct object *o);
+/* Iterate over the stack's members of one kind, in ID order. */
+void stack_members_start(struct store_search *w, const struct store *s, enum object_kind kind,
+			 const char *stack);
+const void *stack_members_next(struct store_search *w, const char *stack);
+/* Returns whether the stack has a member other than `except`, which may be NULL. */
+bool stack_has_members(const struct store *s, const char *stack, const struct object *except);
+
+/* Computes the ETag. It changes with the members and their specs, but not with autoscaling. */
+void stack_etag(const struct store *s, const char *stack, char ret[STACK_ETAG_SIZE]);
+
+/*
+ * Copies the service's spec in the form that a stack's version has: with the names of networks and
+ * the requested number of replicas, and without credentials and what the managers have added. Free
+ * `ret` with table_done().
+ */
+void stack_service_declared(const struct store *s, const struct service *service,
+			    struct service_spec *ret);

@@ -1,0 +1,55 @@
+/*
+ * Stored stacks and their versions.
+ *
+ * A stack's members are the services, networks, secrets and configs with its label. A stack that
+ * was deployed in one request also has a record, which lasts until its last member is removed, and
+ * versions, each of which is written once.
+ */
+#pragma once
+
+#include "model/swarm/network.h"
+#include "model/swarm/secret.h"
+
+/* The tasks of `service` are replaced whenever those of `dependency` are. */
+struct stack_restart {
+	char *service, *dependency;
+	struct table_rest *rest;
+};
+extern const struct table stack_restart_table;
+
+/* What a stack's files describe. The objects have their full names, and refer to others by name. */
+struct stack_content {
+	LIST_OF(struct network_spec) networks;
+	LIST_OF(struct secret_spec) secrets; /* one without data keeps the data that it has */
+	LIST_OF(struct secret_spec) configs;
+	LIST_OF(struct service_spec) services; /* dependencies first */
+	LIST_OF(struct stack_restart) restarts;
+	struct strs awaited; /* services whose completion another one waits for */
+	struct bytes source; /* without secret values; the managers only store and compare it */
+	struct table_rest *rest;
+};
+extern const struct table stack_content_table;
+
+/* KIND_STACK. Its ID is the stack's name. */
+struct stack_record {
+	struct object o;
+	uint64_t oldest, current; /* the numbers of its stored versions */
+	struct table_rest *rest;
+};
+extern const struct table stack_record_table;
+
+/* KIND_STACK_VERSION. Its ID is "STACK.NUMBER", and o.created is the time of the deployment. */
+struct stack_version {
+	struct object o;
+	uint64_t number;   /* counts from 1 */
+	char *caller;      /* NULL if unknown */
+	uint64_t restores; /* the version that a rollback returned to, or 0 */
+	/* Secrets have no data, and services are as stack_service_declared() returned them. */
+	struct stack_content content;
+	struct strs unlisted; /* services that the stack had besides, because it was not pruned */
+	/* Tags are resolved after a version is written, so its successor has the pins, by service.
+	 */
+	MAP_OF(struct image_pins) previous_images;
+	struct table_rest *rest;
+};
+extern const struct table stack_version_table;

@@ -1,0 +1,65 @@
+/*
+ * The request that applies, rolls back or removes a whole stack, and its result.
+ */
+#pragma once
+
+#include "model/swarm/stack_record.h"
+
+/* What the leader knows about the tags of a stack that is otherwise unchanged. */
+enum stack_tags { STACK_TAGS_UNCHECKED, STACK_TAGS_UNKNOWN, STACK_TAGS_MOVED };
+
+struct stack_request {
+	char *name;
+	struct strs
+		if_match;    /* ETags with their quotes, or "*"; one must match, if there are any */
+	bool create_only;    /* If-None-Match: * */
+	uint64_t to_version; /* for a rollback; 0 means the previous version */
+
+	/* The other members are only for applying. */
+	struct stack_content content;
+	struct strs external_networks;          /* must exist */
+	LIST_OF(struct service_spec) one_shots; /* services that became jobs, as they were before */
+	struct strs built_images;               /* references whose earlier digest is not kept */
+	bool prune;
+	uint32_t tags; /* enum stack_tags; only the leader sets it */
+	struct table_rest *rest;
+};
+extern const struct table stack_request_table;
+
+/* An error or a warning. */
+struct stack_note {
+	uint32_t kind; /* enum object_kind; KIND_STACK if it concerns the whole request */
+	char *name;
+	char *field;  /* such as "TaskTemplate.ContainerSpec.Mounts[0].Source"; NULL if unknown */
+	int32_t code; /* -errno; 0 for a warning */
+	char *message;
+	struct table_rest *rest;
+};
+extern const struct table stack_note_table;
+
+/* These numbers are sent between managers. */
+enum stack_action { STACK_KEEP, STACK_CREATE, STACK_UPDATE, STACK_ROTATE, STACK_REMOVE };
+extern const char *const stack_action_names[STACK_REMOVE + 1];
+
+/* What a request did to one object. */
+struct stack_outcome {
+	uint32_t kind; /* enum object_kind */
+	char *name, *id;
+	enum stack_action action;
+	uint64_t version; /* the object's Version.Index before the request, or 0 */
+	struct table_rest *rest;
+};
+extern const struct table stack_outcome_table;
+
+struct stack_result {
+	LIST_OF(struct stack_note) errors; /* if there are any, nothing was changed */
+	bool precondition_failed;          /* the error is about `if_match` or `create_only` */
+	LIST_OF(struct stack_note) warnings;
+	LIST_OF(struct stack_outcome) objects;
+	uint64_t version; /* the number of the stack's current version, or 0 */
+	char *etag;       /* NULL after a removal or an error */
+	bool created, changed;
+	struct strs unchecked; /* templates whose tags the leader must check before it responds */
+	struct table_rest *rest;
+};
+extern const struct table stack_result_table;
