@@ -59,6 +59,8 @@ CLI_HANDLER(cli_rm);
 CLI_HANDLER(cli_rmi);
 CLI_HANDLER(cli_tag);
 CLI_HANDLER(cli_volume_create);
+CLI_HANDLER(cli_volume_export);
+CLI_HANDLER(cli_volume_import);
 CLI_HANDLER(cli_volume_inspect);
 CLI_HANDLER(cli_volume_ls);
 CLI_HANDLER(cli_volume_prune);

@@ -150,13 +150,37 @@ static int xattr_set(const struct create_target *t, int fd, const struct file_xa
 		     struct err *e)
 {
 	auto_free char *path = fd < 0 ? xasprintf("/proc/self/fd/%d/%s", t->dir, t->name) : NULL;
-	bool needed = t->rules->needs_capabilities && strcmp(x->name, XATTR_CAPABILITY) == 0;
+	bool needed = t->rules->exact_xattrs ||
+		      (t->rules->needs_capabilities && strcmp(x->name, XATTR_CAPABILITY) == 0);
 	int rc = path ? lsetxattr(path, x->name, x->value, x->n, 0)
 		      : fsetxattr(fd, x->name, x->value, x->n, 0);
 
 	if (rc == 0 || (!needed && (errno == ENOTSUP || errno == EPERM)))
 		return 0;
 	return err_sys(e, "cannot set extended attribute %s on %.300s", x->name, t->path);
+}
+
+static int acls_remove(const struct create_target *t, int fd, mode_t type, struct err *e)
+{
+	static const char *const names[] = {"system.posix_acl_access", "system.posix_acl_default"};
+	auto_free char *path = fd < 0 ? xasprintf("/proc/self/fd/%d/%s", t->dir, t->name) : NULL;
+
+	for (size_t i = 0; !S_ISLNK(type) && i < (S_ISDIR(type) ? 2u : 1u); i++)
+		if ((path ? lremovexattr(path, names[i]) : fremovexattr(fd, names[i])) < 0 &&
+		    errno != ENODATA && errno != ENOTSUP)
+			return target_failed(t, "remove the inherited ACL of", e);
+	return 0;
+}
+
+static int xattrs_set(const struct create_target *t, int fd, const struct file_meta *m,
+		      struct err *e)
+{
+	int rc = t->rules->exact_xattrs ? acls_remove(t, fd, m->mode, e) : 0;
+
+	for (size_t i = 0; rc == 0 && i < m->n_xattrs; i++)
+		if (!t->rules->xattr_allowed || t->rules->xattr_allowed(m->xattrs[i].name))
+			rc = xattr_set(t, fd, &m->xattrs[i], e);
+	return rc;
 }
 
 int create_set_meta(const struct create_target *t, int fd, const struct file_meta *m,
@@ -177,10 +201,8 @@ int create_set_meta(const struct create_target *t, int fd, const struct file_met
 	if (parts & META_OWNER && (fd < 0 ? fchownat(t->dir, t->name, m->uid, m->gid, nofollow)
 					  : fchown(fd, m->uid, m->gid)) < 0)
 		return target_failed(t, "set the owner of", e);
-	for (size_t i = 0; parts & META_XATTRS && i < m->n_xattrs; i++) {
-		bool allowed =
-			!t->rules->xattr_allowed || t->rules->xattr_allowed(m->xattrs[i].name);
-		int rc = allowed ? xattr_set(t, fd, &m->xattrs[i], e) : 0;
+	if (parts & META_XATTRS) {
+		int rc = xattrs_set(t, fd, m, e);
 
 		if (rc < 0)
 			return rc;

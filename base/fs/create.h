@@ -19,8 +19,10 @@ struct create_rules {
 	bool private_dir;
 	/* Selects the extended attributes that are set. NULL selects all. */
 	bool (*xattr_allowed)(const char *name);
-	/* Fail if capabilities cannot be set. Other unsupported attributes are always dropped. */
+	/* Fail if capabilities cannot be set. Other unsupported attributes are dropped. */
 	bool needs_capabilities;
+	/* Fail if any attribute cannot be set, and remove the ACLs that a file has inherited. */
+	bool exact_xattrs;
 };
 
 struct create_target {

@@ -142,6 +142,27 @@ static void put_xattr(struct buf *pax, const char *name, const void *value, size
 	pax_record(pax, buf_text(&key), encoded, strlen(encoded));
 }
 
+/* A time before 1970 is written as its distance from then, so -1 s + 0.25 s is "-0.75". */
+static void put_nanoseconds(struct buf *pax, struct timespec t)
+{
+	const bool negative = t.tv_sec < 0;
+	auto_free char *text = xasprintf("%s%lld.%09ld", negative ? "-" : "",
+					 (long long)(negative ? -(t.tv_sec + 1) : t.tv_sec),
+					 negative ? 1000000000 - t.tv_nsec : t.tv_nsec);
+
+	pax_record(pax, "mtime", text, strlen(text));
+}
+
+static void put_sparse(struct buf *pax, const struct tar_member *m)
+{
+	auto_free char *size = xasprintf("%lld", (long long)m->sparse_size);
+
+	pax_record(pax, "GNU.sparse.major", "1", 1);
+	pax_record(pax, "GNU.sparse.minor", "0", 1);
+	pax_record(pax, "GNU.sparse.name", m->name, strlen(m->name));
+	pax_record(pax, "GNU.sparse.realsize", size, strlen(size));
+}
+
 static int ustar_write(struct ustar *h, struct buf *to)
 {
 	memcpy(h->magic, "ustar", sizeof h->magic);
@@ -169,13 +190,21 @@ int tar_header_write(const struct tar_member *m, struct buf *to)
 	auto_buf pax = BUF_INIT(to->max);
 	struct ustar h = {.type = (char)m->type};
 
-	put_text(h.name, sizeof h.name, m->name, "path", &pax);
+	/* A reader that lacks the sparse format must not take the map for the file. */
+	put_text(h.name, sizeof h.name, m->sparse_size ? "GNUSparseFile.0/data" : m->name, "path",
+		 &pax);
 	put_text(h.link, sizeof h.link, str_or_empty(m->link), "linkpath", &pax);
 	put_octal(h.mode, sizeof h.mode, m->mode);
 	put_number(h.uid, sizeof h.uid, m->uid, "uid", &pax);
 	put_number(h.gid, sizeof h.gid, m->gid, "gid", &pax);
 	put_number(h.size, sizeof h.size, m->size, "size", &pax);
 	put_number(h.mtime, sizeof h.mtime, m->mtime.tv_sec, "mtime", &pax);
+	if (m->nanoseconds && m->mtime.tv_nsec)
+		put_nanoseconds(&pax, m->mtime);
+	if (m->sparse_size)
+		put_sparse(&pax, m);
+	if (m->comment)
+		pax_record(&pax, "comment", m->comment, strlen(m->comment));
 	/* Linux has 12 and 20 bits for these, and the fields have 21. */
 	put_octal(h.major, sizeof h.major, major(m->device));
 	put_octal(h.minor, sizeof h.minor, minor(m->device));

@@ -32,10 +32,15 @@ struct tar_member {
 	enum tar_type type;
 	mode_t mode; /* permissions, including setuid, setgid and sticky */
 	int64_t uid, gid, size;
-	struct timespec mtime; /* only whole seconds are written */
+	struct timespec mtime;
 	dev_t device;
 	const struct file_xattr *xattrs;
 	size_t n_xattrs;
+	const char *comment; /* the pax record of this name, or NULL */
+	/* These two are only for writing. */
+	bool nanoseconds;    /* write the fraction of `mtime` */
+	int64_t sparse_size; /* unless 0, the file's size; the content is in GNU's sparse format 1.0
+			      */
 };
 
 struct ustar {

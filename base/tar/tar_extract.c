@@ -68,6 +68,7 @@ struct tar_extract *tar_extract_new(const struct tar_extract_options *options)
 
 	x->o = *options;
 	x->rules.xattr_allowed = options->xattr_allowed;
+	x->rules.exact_xattrs = options->exact_xattrs;
 	x->draft = (struct file_draft){.keep_kinds = options->keep_kinds, .fd = -1};
 	buf_init(&x->dir_path, PATH_MAX - 1);
 	buf_init(&x->path, PATH_MAX - 1);
@@ -269,7 +270,8 @@ static int extract_other(struct tar_extract *x, const struct tar_member *m, stru
 	const struct create_target t = file_draft_name(&x->draft);
 	const struct file_meta meta = extract_meta(x, m);
 	const bool hard = m->type == TAR_HARDLINK;
-	const unsigned parts = extract_parts(x, META_MODE | META_TIME);
+	const unsigned parts = extract_parts(
+		x, META_MODE | META_TIME | (x->o.exact_xattrs && !hard ? META_XATTRS : 0));
 	int rc = hard ? extract_hardlink(x, &t, str_or_empty(m->link), e)
 		      : create_entry(&t, &meta, CREATE_EXCLUSIVE, NULL, e);
 

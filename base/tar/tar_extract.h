@@ -28,6 +28,7 @@ struct tar_extract_options {
 	bool keep_kinds; /* refuse to replace a directory with a non-directory, and vice versa */
 	/* Apply the members' owners. Without it, foreign files lose setuid and setgid. */
 	bool owners;
+	bool exact_xattrs; /* as in struct create_rules, and also for links and special files */
 };
 
 struct tar_extract *tar_extract_new(const struct tar_extract_options *options);

@@ -38,6 +38,11 @@ void tar_pack_free(struct tar_pack *p); /* accepts NULL */
  * NULL; it must outlive `p`. Call this before tar_pack_next().
  */
 void tar_pack_content_only(struct tar_pack *p, const int64_t *latest_s);
+/*
+ * Makes the archive an exact copy. It gets the extended attributes for which `wanted` returns true,
+ * times in nanoseconds, holes, and hard links of every type. Call this before tar_pack_next().
+ */
+void tar_pack_exact(struct tar_pack *p, bool (*wanted)(const char *name));
 /* Returns 1 and a piece that is valid until the next call, 0 at the end, or -errno. */
 int tar_pack_next(struct tar_pack *p, struct tar_piece *ret, struct err *e);
 

@@ -22,6 +22,7 @@ static const char *const keys[PAX_KEYS] = {
 	[PAX_UID] = "uid",
 	[PAX_GID] = "gid",
 	[PAX_MTIME] = "mtime",
+	[PAX_COMMENT] = "comment",
 	[PAX_SPARSE_MAJOR] = "GNU.sparse.major",
 	[PAX_SPARSE_MINOR] = "GNU.sparse.minor",
 	[PAX_SPARSE_NAME] = "GNU.sparse.name",
@@ -98,7 +99,7 @@ static const char *pax_record(struct tar_pax *pax, struct tar_sparse *sparse, ch
 	for (size_t i = 0; i < PAX_KEYS; i++) {
 		if (strcmp(key, keys[i]) == 0) {
 			pax->values[i] = n ? value : NULL;
-			return strlen(value) == n ? NULL : invalid_record;
+			return strlen(value) == n || i == PAX_COMMENT ? NULL : invalid_record;
 		}
 	}
 	return NULL;
@@ -160,6 +161,7 @@ const char *tar_pax_apply(const struct tar_pax *pax, struct tar_member *m)
 		m->name = pax->values[PAX_PATH];
 	if (pax->values[PAX_LINKPATH])
 		m->link = pax->values[PAX_LINKPATH];
+	m->comment = pax->values[PAX_COMMENT];
 	m->xattrs = (const struct file_xattr *)pax->xattrs.p;
 	m->n_xattrs = pax->xattrs.len / sizeof *m->xattrs;
 	if (!pax_number(pax, PAX_SIZE, &m->size) || !pax_number(pax, PAX_UID, &m->uid) ||

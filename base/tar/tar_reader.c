@@ -39,6 +39,7 @@ struct tar_reader {
 	uint64_t offset;
 
 	enum reader_state state;
+	bool has_end_marker;
 	uint64_t left; /* bytes of the content or extension that are not yet parsed */
 	struct ustar block;
 	size_t filled; /* bytes of `block` that have arrived */
@@ -276,6 +277,7 @@ static int step_header(struct tar_reader *r, struct err *e)
 					      ? header_parse(r)
 					      : "there is data inside its end marker",
 				      e);
+	r->has_end_marker = rc > 0 && r->state == READ_END_MARKER;
 	r->state = rc > 0 && r->state == READ_HEADER ? READ_END_MARKER : READ_ENDED;
 	return 0;
 }
@@ -358,6 +360,11 @@ ssize_t tar_reader_data(struct tar_reader *r, const void **ret, int64_t *ret_off
 	r->extent.size -= n;
 	r->left -= (uint64_t)n;
 	return n;
+}
+
+bool tar_reader_has_end_marker(const struct tar_reader *r)
+{
+	return r->has_end_marker;
 }
 
 bool tar_reader_is_sparse(const struct tar_reader *r)

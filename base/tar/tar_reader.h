@@ -37,6 +37,8 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret, struct 
  */
 ssize_t tar_reader_data(struct tar_reader *r, const void **ret, int64_t *ret_offset, struct err *e);
 
+/* Returns whether the archive has ended with both blocks of its end marker. */
+bool tar_reader_has_end_marker(const struct tar_reader *r);
 /* Returns whether the current member is stored as a sparse file. */
 bool tar_reader_is_sparse(const struct tar_reader *r);
 /* Returns the number of bytes parsed. After tar_reader_next(), the content starts there. */

@@ -360,6 +360,11 @@ void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg
 	b->closing = true;
 	b->done = done;
 	b->done_arg = arg;
+	for (struct data_open_request *a = b->requests, *next; a; a = next) {
+		next = a->next;
+		if (a->closing)
+			a->closing(a);
+	}
 	while (b->pending_streams) {
 		struct data_pending_stream *g = b->pending_streams;
 

@@ -18,7 +18,7 @@ struct data_broker;
 typedef void (*data_deliver)(struct manager *m, const char *node, const struct data_request *r);
 
 struct data_broker *data_broker_new(struct manager *m, data_deliver deliver);
-/* Closes the broker, then calls `done` and frees it. All requests must have ended already. */
+/* Closes the broker, then calls `done` and frees it. Only requests with `closing` may be left. */
 void data_broker_close(struct data_broker *b, void (*done)(void *arg), void *arg);
 
 /* Takes over an authorised STREAM_DATA stream. Only a `manager` may relay requests over it. */
@@ -34,6 +34,8 @@ struct data_open_request {
 	 * ticket is now spent; calling data_open_request() again issues a new one.
 	 */
 	void (*taken)(struct data_open_request *a, struct stream *s);
+	/* Called if the broker closes first. It must call data_request_done(). May be NULL. */
+	void (*closing)(struct data_open_request *a);
 	struct data_open_request *prev, *next; /* private */
 	bool open;
 };

@@ -23,6 +23,7 @@
 #define FEATURE_PORT_ADDRESSES 7u /* entries of shoal.publish.on that name ports */
 #define FEATURE_WEBHOOK 7u        /* the object of KIND_WEBHOOK */
 #define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
+#define FEATURE_TRANSFERS 7u      /* a node serves transfers (model/wire/transfer.h) */
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
 #define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */

@@ -1,5 +1,5 @@
 /*
- * Data streams: service logs and exec in tasks.
+ * Data streams: service logs, exec in tasks, and transfers (transfer.h).
  *
  * A data stream (STREAM_DATA in base/stream/stream.h) connects an agent directly to the manager
  * that serves a user's request. That manager creates a single-use ticket, which reaches the agent
@@ -46,14 +46,16 @@ enum data_frame {
 	DATA_TAKEN = 12,     /* u64: how many bytes of input were consumed */
 	DATA_STDOUT = 13,    /* bytes; also a terminal's output */
 	DATA_STDERR = 14,
-	DATA_RESIZE = 15, /* u32 rows, u32 columns */
-	DATA_EXIT = 16,   /* struct data_exit; the last frame */
+	DATA_RESIZE = 15,   /* u32 rows, u32 columns */
+	DATA_EXIT = 16,     /* struct data_exit; the last frame */
+	DATA_TRANSFER = 17, /* struct transfer_request; the manager's first frame */
 };
 
 /* The purpose of a request. These numbers are on the wire; a node ignores unknown ones. */
 enum data_kind {
 	DATA_KIND_LOGS = 0,
 	DATA_KIND_EXEC = 1,
+	DATA_KIND_TRANSFER = 2,
 };
 
 /* Where to resume a task's log: skip entries before `since`, and the first `skip` at that time. */
