@@ -180,11 +180,13 @@ static void call_on_body(struct http_req *req, struct buf *body, const struct er
 		return;
 	}
 	c->r.body = body;
-	if (body->len > 0 && (!type || !type_is_json(type)))
+	c->r.body_is_json = type && type_is_json(type);
+	if (body->len > 0 && !c->r.body_is_json && c->r.route->body == API_BODY_JSON)
 		api_reply_fail(&c->r, -EINVAL,
 			       "unsupported Content-Type header (%s): must be 'application/json'",
 			       str_or_empty(type));
-	else if (json_cost_check(body->p, body->len, values_max, "the request body", &c->r.err) < 0)
+	else if (c->r.body_is_json &&
+		 json_cost_check(body->p, body->len, values_max, "the request body", &c->r.err) < 0)
 		api_reply_error(&c->r, &c->r.err);
 	else
 		call_handle(c);
@@ -263,7 +265,7 @@ static void call_dispatch(struct call *c)
 		api_reply_empty(r, 200); /* as in Docker; it allows no other origin */
 	else if (!r->name)
 		api_reply_status(r, 404, "page not found");
-	else if (r->route->body == API_BODY_JSON)
+	else if (r->route->body == API_BODY_JSON || r->route->body == API_BODY_ANY)
 		http_req_read_body(r->http, LIMIT_JSON_BODY, call_on_body, c);
 	else
 		call_handle(c);

@@ -38,7 +38,8 @@ struct api_req {
 	struct filters filters;         /* empty before api_req_filters() */
 	int minor;                      /* the client's API version is 1.<minor> */
 	const char *vars[API_VARS_MAX]; /* the value of the pattern's {id} or {name} */
-	struct buf *body;               /* API_BODY_JSON only; empty if there was no body */
+	struct buf *body;               /* API_BODY_JSON and _ANY; empty if there was no body */
+	bool body_is_json;              /* according to its Content-Type */
 	/* The router owns its strings. For a GET, which writes nothing, `node` is NULL. */
 	struct caller caller;
 	enum access_role role;
@@ -56,6 +57,7 @@ enum api_body {
 	API_BODY_NONE,   /* any body is discarded */
 	API_BODY_JSON,   /* read (up to LIMIT_JSON_BODY) and checked before the handler runs */
 	API_BODY_STREAM, /* the handler calls http_req_stream_body(), or responds without it */
+	API_BODY_ANY,    /* like API_BODY_JSON, but other content types are accepted too */
 };
 
 struct api_route {
