@@ -82,6 +82,11 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
         set_role(swarm, "m1", "w2", "manager")
     swarm.service("m1", "on-old", 0, Placement={"Constraints": ["node.hostname==w2"]})
     assert succeed("service", "run", "on-old", "echo", "ran") == "ran\n"
+    swarm.service("m1", "old-log", 1, ["sh", "-c", "seq 20; sleep 600"],
+                  Placement={"Constraints": ["node.hostname==w2"]})
+    wait_for("a match on the old node", lambda: succeed("service", "logs", "--raw", "--search=17", "old-log") == "17\n")
+    succeed("service", "rm", "old-log")
+    wait_for("its container's removal", lambda: "old-log" not in str(swarm.containers("w2", everything=True)))
     restart(swarm, "w2", web)
 
     assert [t["ID"] for t in swarm.tasks("m1", "db")] == [db["ID"]]

@@ -4,6 +4,7 @@ followed while the leader and workers die and come back, with nothing lost and n
 """
 
 import collections
+import contextlib
 import subprocess
 import threading
 import time
@@ -50,6 +51,23 @@ def test_a_node_that_is_down(swarm):
     assert r.stdout.count("here") >= 4
     assert "incomplete log stream" in r.stderr and down["ID"] in r.stderr
     assert down["NodeID"] in r.stderr
+
+
+@pytest.mark.slow
+def test_a_search_reports_what_it_has_not_covered(swarm):
+    def search(service, query="", timeout=60):
+        found = swarm.ask("m2", "GET", f"/services/{service}/logs/search?{query}", timeout=timeout)
+        return found["Matches"], {swarm.node_name(gap["NodeID"]): gap["Reason"] for gap in found.get("Gaps", [])}
+
+    swarm.service("m1", "each", {"Global": {}}, program(swarm, "echo here"))
+    swarm.service("m1", "mute", 1, LogDriver={"Name": "none"}, Placement={"Constraints": ["node.hostname==w1"]})
+    wait_for("all lines", lambda: search("each") == (5, {}))
+    wait_for("the task without a log", lambda: search("mute") == (0, {"w1": "no-log"}))
+    swarm.tool("kill", "w2")
+    assert search("each", "timeout=1")[1]["w2"] == "timeout"
+    with contextlib.suppress(TimeoutError):  # a client that leaves during the search
+        search("each", timeout=0.2)
+    assert search("each") == (4, {"w2": "unreachable"})
 
 
 class Follow(threading.Thread):

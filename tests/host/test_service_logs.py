@@ -4,6 +4,7 @@ entries, in which order, with which details, while tasks come and go, and what i
 """
 
 import itertools
+import json
 import re
 import struct
 import subprocess
@@ -228,6 +229,36 @@ def test_refusals(daemon, service):
 
 
 @pytest.mark.slow
+def test_search_returns_the_last_matches_within_its_limits(daemon, service):
+    def search(query):
+        url = f"http://localhost/services/{box}/logs/search?{query}"
+        return subprocess.check_output(["curl", "-s", "--unix-socket", daemon.sock, url])
+
+    def texts(query):
+        return [line["Text"] for line in json.loads(search(query)).get("Lines", [])]
+
+    def shoal(*args):
+        return subprocess.run([BUILD / "bin" / "shoal", "-H", f"unix://{daemon.sock}", "service", "logs", box, *args],
+                              capture_output=True, text=True, check=False, timeout=60)
+
+    box = service(r"printf 'Disk\0 ERROR \377\n'; printf 'n%d\n' $(seq 1500); printf 'w%015999d\n' $(seq 70); " + ONCE)
+    result = wait_for("all lines", lambda: (r := json.loads(search("q=n")))["Searched"] == 1571 and r)
+    assert (result["Matches"], result["Tasks"], result.get("Gaps")) == (1500, 1, None)
+    assert texts("q=n") == [f"n{i}" for i in range(501, 1501)]  # LIMIT_LOG_SEARCH_LINES
+    assert texts("q=n&stop=500&tail=2") == ["n499", "n500"]
+    assert len(texts("q=w")) == (1 << 20) // 16000  # LIMIT_LOG_SEARCH_BYTES
+    assert texts("q=error+disk") == texts(f"q=error&since={result['First']}") == ["Disk  ERROR \ufffd"]
+    assert texts("q=error+n1") == texts(f"q=error&since={result['Last']}") == texts("until=1h") == []
+    assert b"longer than 256" in search("q=" + "x" * 257)  # LIMIT_LOG_SEARCH_QUERY
+    assert b"message" in search("timeout=21")  # LIMIT_LOG_SEARCH_S
+    assert b"ends before it begins" in search("since=1h&until=2h")
+
+    r = shoal("--search", "N149", "--tail", "1")
+    assert r.returncode == 0 and re.fullmatch(rf"{box}\.1\.\S+    \| n1499\n", r.stdout)
+    assert re.fullmatch(r"Found 11 of 1571 lines from \S+ to \S+; showing the last 1\.\n", r.stderr)
+    assert "cannot be combined" in shoal("--search", "x", "--follow").stderr
+
+
 def test_shoal(daemon, service):
     def shoal(*args):
         return subprocess.run(

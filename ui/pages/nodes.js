@@ -2,6 +2,7 @@
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, sortedBy } from "../lib/format.js";
+import { lazy } from "../lib/lazy.js";
 import { filter } from "../lib/route.js";
 import { problemsOf } from "../model/problems.js";
 import { isRunning, nodeName, nodeRole, nodeStatus, reserved, tasksOf } from "../model/swarm.js";
@@ -9,7 +10,9 @@ import { nodeActions } from "../parts/actions.js";
 import { problemPanel } from "../parts/problems.js";
 import { taskPanel } from "../parts/tasks.js";
 import { usageCharts } from "../parts/usage.js";
-import { badge, facts, filterInput, heading, meter, missing, nodeLink, panel, table } from "../parts/widgets.js";
+import { badge, facts, filterInput, heading, meter, missing, nodeLink, panel, table, tabs } from "../parts/widgets.js";
+
+const INVENTORY_TABS = { containers: "Containers", images: "Images", volumes: "Volumes" };
 
 /** @param {SwarmNode} node */
 export function cpuMeter(node, prefix = "") {
@@ -48,16 +51,14 @@ export const nodes = () => () => {
   }))];
 };
 
-/** @type {Page} */
-export function node(id, tab, signal) {
+/** @param {string} id @param {AbortSignal} signal */
+function statusView(id, signal) {
   const charts = usageCharts(`nodes/${id}`, signal);
   const tasks = taskPanel("node", id, signal);
-  return () => {
-    const n = state.node.get(id);
-    if (!n) return missing("node");
+  return (/** @type {SwarmNode} */ n) => {
     const { Resources = {}, Platform, Engine } = n.Description ?? {};
     const expires = state.usage.get(id)?.Host?.Certificate.NotAfter;
-    return [heading(nodeName(id), statusBadge(n), nodeActions(n)), problemPanel(problemsOf(n.ID)), charts(), tasks(),
+    return [problemPanel(problemsOf(n.ID)), charts(), tasks(),
       panel("Details", facts({
         ID: h("code", null, id), Role: nodeRole(n), Availability: n.Spec.Availability, Address: n.Status.Addr,
         Platform: Platform?.OS && `${Platform.OS}/${Platform.Architecture}`, Version: Engine?.EngineVersion,
@@ -66,5 +67,16 @@ export function node(id, tab, signal) {
         Disk: diskMeter(n), "Certificate expires": expires && new Date(expires).toLocaleString(),
         Labels: labelsOf(n).map(label => h("pre", null, label)),
       }))];
+  };
+}
+
+/** @type {Page} */
+export function node(id, tab, signal) {
+  const view = Object.hasOwn(INVENTORY_TABS, tab)
+    ? lazy(import("../parts/inventory.js"), signal, m => m.inventoryPanel(id, tab, signal)) : statusView(id, signal);
+  return () => {
+    const n = state.node.get(id);
+    return n ? [heading(nodeName(id), statusBadge(n), nodeActions(n)),
+      !state.identity.Stacks?.length && tabs(`nodes/${id}`, { "": "Status", ...INVENTORY_TABS }), ...view(n)] : missing("node");
   };
 }

@@ -66,6 +66,7 @@ static void a_terminal_only_shows_it(void **state)
 		{"a\nb\tc\r", "a\\nb\\tc\\r"},
 		{"\033[31m\177", "\\x1b[31m\\x7f"},
 		{"\302\233A", "\\xc2\\x9bA"}, /* C1 CSI, which some terminals treat as "\033[" */
+		{"a\342\200\256b", "a\\xe2\\x80\\xaeb"}, /* U+202E, which reverses what follows */
 		{"\377\303", "\\xff\\xc3"},
 		{"say \"\\\"", "say \\\"\\\\\\\""},
 	};
