@@ -10,7 +10,7 @@
 #include "base/frame.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
-#include "model/swarm/secret.h"
+#include "model/swarm/stack_record.h"
 
 static uint64_t digest_of(const struct buf *bytes)
 {
@@ -66,6 +66,9 @@ static const char *object_describe(const struct store *s, const struct object *o
 		return service->pending_delete ? NULL : service->spec.name;
 	case KIND_NETWORK:
 		return network->pending_delete || network->automatic ? NULL : network->spec.name;
+	case KIND_STACK:
+		tlv_varint_write(bytes, ((const struct stack_record *)o)->current);
+		return o->id;
 	case KIND_TOKEN: /* It never changes. */
 		return object_name(o);
 	case KIND_WEBHOOK: /* Setting it again replaces it. */
@@ -85,7 +88,7 @@ static const char *kind_name(uint32_t kind)
 	static const char *const names[KIND_MAX] = {
 		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",       [KIND_SERVICE] = "service",
 		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret",   [KIND_CONFIG] = "config",
-		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook",
+		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook", [KIND_STACK] = "stack",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

@@ -280,6 +280,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	m->membership = membership_new(config->world, m->replica);
 	membership_reach(m->membership, is_reached, m);
 	m->alive = alive;
+	m->tags_check = sharing_tags_check;
 	m->services = services_open(m);
 	if (config->webhook)
 		m->services->notifier = notifier_new(m, config->webhook, config->arg);

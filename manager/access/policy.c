@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
 #include "manager/rules/service_images.h"
@@ -16,9 +17,14 @@ int policy_refuse(struct policy *p, const char *member, const char *format, ...)
 	va_start(args, format);
 	(void)vsnprintf(why, sizeof why, format, args);
 	va_end(args);
-	return err_set(p->e, -EACCES, "%s %.64s is not permitted for token %.64s: %s%s %s",
-		       object_kind_name(p->kind), p->name, p->token->spec.name, p->path, member,
-		       why);
+	(void)err_set(p->e, -EACCES, "%s %.64s is not permitted for token %.64s: %s%s %s",
+		      object_kind_name(p->kind), p->name, p->token->spec.name, p->path, member,
+		      why);
+	if (p->refusals && p->refusals->n <= LIMIT_STACK_NOTES)
+		*LIST_ADD(p->refusals) = (struct policy_refusal){
+			xasprintf("%s%s", p->path, strchr(member, ' ') ? "" : member),
+			xstrdup(p->e->msg)};
+	return -EACCES;
 }
 
 int policy_admin_only(struct policy *p, const char *member)
@@ -44,9 +50,10 @@ int policy_need(struct policy *p, const char *member, enum grant g, const char *
 	/* Only a wildcard covers all that a template may expand to. */
 	grant = xasprintf("%s%s%.*s%s", grant_name(g), value ? "=" : "", (int)MIN_OF(n, 200),
 			  str_or_empty(value), template ? "*" : "");
-	return policy_refuse(
+	(void)policy_refuse(
 		p, member, "needs the grant %s%s", grant,
 		grant_gives_root(grant) ? " (warning: that grant can give root on the nodes)" : "");
+	return p->refusals ? 0 : -EACCES; /* the same field may need more grants */
 }
 
 int policy_unknown_object(struct policy *p, enum grant g, const char *ref)
@@ -119,6 +126,36 @@ int policy_secret_check(const struct access_token *t, enum object_kind kind,
 	int rc = ownership_check(&p, spec->name, &spec->labels);
 
 	return rc < 0 ? rc : policy_fields_check(&p, &secret_spec_table, spec);
+}
+
+void policy_refusals_list(const struct access_token *t, const struct store *s,
+			  enum object_kind kind, const void *spec, struct policy_refusals *ret)
+{
+	struct err e = ERR_INIT;
+	struct policy p = {.token = t, .store = s, .kind = kind, .e = &e, .refusals = ret};
+	const struct network_spec *network = spec;
+	const struct secret_spec *secret = spec;
+
+	if (kind == KIND_SERVICE) {
+		p.service = spec;
+		if (ownership_check(&p, p.service->name, &p.service->labels) == 0)
+			(void)policy_fields_check(&p, &service_spec_table, spec);
+	} else if (kind == KIND_NETWORK) {
+		if (ownership_check(&p, network->name, &network->labels) == 0)
+			(void)policy_fields_check(&p, &network_spec_table, spec);
+	} else if (ownership_check(&p, secret->name, &secret->labels) == 0) {
+		(void)policy_fields_check(&p, &secret_spec_table, spec);
+	}
+}
+
+void policy_refusals_done(struct policy_refusals *refusals)
+{
+	LIST_EACH (r, refusals) {
+		free(r->field);
+		free(r->message);
+	}
+	free(refusals->v);
+	*refusals = (struct policy_refusals){0};
 }
 
 /* Docker's CLI prints these fields as they are, also on an admin's terminal. */

@@ -21,6 +21,20 @@ int policy_network_check(const struct access_token *t, const struct network_spec
 int policy_secret_check(const struct access_token *t, enum object_kind kind,
 			const struct secret_spec *spec, struct err *e);
 
+struct policy_refusals {
+	struct policy_refusal {
+		char *field, *message;
+	} * v;
+	size_t n;
+};
+/*
+ * Lists the refusals of a spec of this kind, of which the checks above return the first. It only
+ * explains their decision, and stops after LIMIT_STACK_NOTES.
+ */
+void policy_refusals_list(const struct access_token *t, const struct store *s,
+			  enum object_kind kind, const void *spec, struct policy_refusals *ret);
+void policy_refusals_done(struct policy_refusals *refusals);
+
 /* Checks that the token may change or remove `o`, which it sees. */
 int policy_target_check(const struct access_token *t, const struct store *s, const struct object *o,
 			struct err *e);

@@ -181,7 +181,7 @@ static int field_check(struct policy *p, const struct table *t, const struct fie
 		return policy_admin_only(p, "");
 	if (f->type != FIELD_TYPE_LIST)
 		return value_check(p, r, f, f->type == FIELD_TYPE_PTR ? *(void *const *)at : at);
-	for (size_t i = 0; rc == 0 && i < list->n; i++) {
+	for (size_t i = 0; (rc == 0 || p->refusals) && i < list->n; i++) {
 		(void)snprintf(p->path + end, sizeof p->path - end, "[%zu]", i);
 		rc = value_check(p, r, f, list->v + i * f->sub->size);
 	}
@@ -199,7 +199,8 @@ int policy_fields_check(struct policy *p, const struct table *t, const void *obj
 			p, end ? "" : "the specification",
 			"has a field from a later version of Shoal, which this manager "
 			"cannot check: upgrade all managers");
-	for (const struct field *f = t->fields; rc == 0 && f < t->fields + t->n_fields; f++) {
+	for (const struct field *f = t->fields;
+	     (rc == 0 || p->refusals) && f < t->fields + t->n_fields; f++) {
 		/* An embedded struct counts as empty even if it has unknown fields. */
 		if (field_is_empty(f, obj) && f->type != FIELD_TYPE_OBJ)
 			continue;

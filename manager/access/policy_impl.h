@@ -18,6 +18,7 @@ struct policy {
 	const struct service_spec *service; /* NULL for other kinds */
 	char path[POLICY_PATH_MAX];         /* the current field, such as "Networks[0].Target" */
 	struct err *e;
+	struct policy_refusals *refusals; /* if set, the check goes on after a refusal */
 };
 
 /* Checks every field that is set in `obj`, at any depth, against the list of permitted fields. */

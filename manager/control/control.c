@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
+#include "manager/control/control_stack.h"
 #include "model/value/one_off.h"
 #include "model/wire/stack_request.h"
 
@@ -115,6 +116,9 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_WEBHOOK_SET] = control_webhook_set,
 	[CONTROL_WEBHOOK_REMOVE] = control_webhook_remove,
 	[CONTROL_WEBHOOK_RESULT] = control_webhook_result,
+	[CONTROL_STACK_APPLY] = control_stack_build,
+	[CONTROL_STACK_ROLLBACK] = control_stack_build,
+	[CONTROL_STACK_REMOVE] = control_stack_build,
 };
 
 int control_build(struct control *c, const struct control_request *r, struct err *e)
@@ -132,5 +136,7 @@ int control_build(struct control *c, const struct control_request *r, struct err
 	rc = control_build_authorised(c, r, builders[r->op], e);
 	if (rc < 0)
 		changes_truncate(c->out, before);
+	else if (!c->stack && !control_is_for_stack(r->op))
+		control_stack_collect(c, before);
 	return rc;
 }

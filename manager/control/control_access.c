@@ -12,6 +12,8 @@
 
 #include "base/mem.h"
 #include "manager/access/policy.h"
+#include "manager/control/control_stack.h"
+#include "model/wire/stack_request.h"
 
 static int token_find(const struct store *s, const struct caller *caller, int64_t now_ns,
 		      const struct access_token **ret, struct err *e)
@@ -64,6 +66,10 @@ static enum object_kind scoped_kind(const struct control_request *r)
 		return r->kind == KIND_SECRET   ? KIND_SECRET
 		       : r->kind == KIND_CONFIG ? KIND_CONFIG
 						: KIND_NONE;
+	case CONTROL_STACK_APPLY:
+	case CONTROL_STACK_ROLLBACK:
+	case CONTROL_STACK_REMOVE:
+		return r->stack ? KIND_STACK : KIND_NONE;
 	default:
 		return KIND_NONE;
 	}
@@ -80,6 +86,12 @@ static int request_authorise(const struct store *s, const struct control_request
 		return err_set(e, -EACCES,
 			       "token %.64s may not make this request: it needs the role admin",
 			       (*ret)->spec.name);
+	if (scoped_kind(r) == KIND_STACK &&
+	    !access_sees_named(*ret, KIND_STACK, NULL, r->stack->name))
+		return err_set(e, -EACCES,
+			       "token %.64s may not change stack %.80s: it is not one of the "
+			       "token's stacks",
+			       (*ret)->spec.name, str_or_empty(r->stack->name));
 	return 0;
 }
 
@@ -165,5 +177,7 @@ int control_build_authorised(struct control *c, const struct control_request *r,
 
 	if (rc < 0)
 		return rc;
+	if (control_is_for_stack(r->op)) /* each of its parts comes through here */
+		return build(c, r, e);
 	return access_is_scoped(c->token) ? scoped_build(c, r, build, e) : build(c, r, e);
 }

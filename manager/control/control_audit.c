@@ -13,6 +13,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/audit/audit_log.h"
+#include "model/wire/stack_request.h"
 
 #define RECORD_CHANGES 3 /* a record, and at most two that it displaces */
 
@@ -41,6 +42,9 @@ static const struct audited {
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
 	[CONTROL_WEBHOOK_SET] = {KIND_WEBHOOK, 204, "WebhookSet", NULL},
 	[CONTROL_WEBHOOK_REMOVE] = {KIND_WEBHOOK, 204, "WebhookDelete", NULL},
+	[CONTROL_STACK_APPLY] = {KIND_STACK, 200, "StackDeploy", NULL},
+	[CONTROL_STACK_ROLLBACK] = {KIND_STACK, 200, "StackRollback", NULL},
+	[CONTROL_STACK_REMOVE] = {KIND_STACK, 200, "StackDelete", NULL},
 };
 
 bool control_is_audited(uint32_t op)
@@ -118,6 +122,19 @@ static void token_describe(const struct access_token *t, struct buf *ret)
 		(void)buf_addf(item(ret), "grant %s", grant);
 }
 
+/* Lists the services first, because a long detail is truncated. */
+static void stack_describe(const struct stack_result *result, struct buf *ret)
+{
+	if (result->version)
+		(void)buf_addf(ret, "version %" PRIu64, result->version);
+	for (int services = 1; services >= 0; services--)
+		LIST_EACH (o, &result->objects)
+			if (o->action != STACK_KEEP && (o->kind == KIND_SERVICE) == services)
+				(void)buf_addf(item(ret), "%s %s %s", stack_action_names[o->action],
+					       object_kind_name((enum object_kind)o->kind),
+					       o->name);
+}
+
 /* `old` is NULL for an object that is created, and `cur` for one that is deleted. */
 static void change_describe(const struct control_request *r, const void *old, const void *cur,
 			    struct buf *ret)
@@ -175,16 +192,22 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 {
 	auto_buf detail = BUF_INIT(LIMIT_ENTRY);
 	struct audit_record record = {.object = r->id};
+	const struct stack_result *stack = c->answer->stack;
 	const struct change *change;
 	char id[AUDIT_ID_LEN + 1];
 
+	if (stack && !stack->errors.n && c->out->n == from)
+		return true; /* an unchanged stack needs no record */
 	/* A write that fills an entry by itself must not fail; its sender records it instead. */
 	if (!r->caller || !control_is_audited(r->op) || c->out->n == from ||
 	    c->out->n - from + RECORD_CHANGES > LIMIT_BATCH)
 		return false;
 	/* The record borrows its members, because audit_log_add() copies it. */
 	change = change_find(c, r, from);
-	if (change) {
+	if (stack) {
+		stack_describe(stack, &detail);
+		record.object = r->stack->name;
+	} else if (change) {
 		const struct object *old = store_get(c->view, change->kind, change->id);
 
 		change_describe(r, old, change->object, &detail);
@@ -199,7 +222,7 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? audited[r->op].config_operation
 								   : audited[r->op].operation);
 	record.detail = detail.p;
-	record.status = audited[r->op].status;
+	record.status = stack && stack->created ? 201 : audited[r->op].status;
 	audit_log_add(c->view, AUDIT_SWARM, &record, 1, c->now_ns, c->out);
 	return true;
 }

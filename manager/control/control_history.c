@@ -15,8 +15,7 @@
 #include "manager/rules/service_images.h"
 #include "model/swarm/grant.h"
 
-/* Returns "token ci", "uid 0" and so on, or NULL if the caller is unknown. Free the result. */
-static char *history_caller(const struct caller *caller)
+char *control_history_caller(const struct caller *caller)
 {
 	if (!caller || caller->kind == CALLER_UNKNOWN)
 		return NULL;
@@ -39,10 +38,10 @@ static bool history_tag_is_checked(const struct control *c, const struct service
 void control_history_record(struct control *c, const struct control_request *r,
 			    const struct service *old, struct service *s)
 {
-	auto_free char *caller = history_caller(r->caller);
+	auto_free char *caller = control_history_caller(r->caller);
 	const struct version_cause cause = {.caller = caller,
 					    .now_ns = c->now_ns,
-					    .rollback = r->rollback,
+					    .rollback = r->rollback || c->restored,
 					    .restores = r->to_version};
 	bool redeploys = history_tag_is_checked(c, s);
 
@@ -100,15 +99,14 @@ static bool history_pins_agree(const struct image_pins *wanted, const struct ima
 	return true;
 }
 
-void control_history_keep_build(const struct store *view, struct service *s)
+void control_history_keep_build(const struct store *view, const struct service *s,
+				const struct image_pins *pins, struct task_spec *spec)
 {
-	struct task_spec *spec = &s->previous_spec->task;
 	const struct template *t;
 	struct store_walk w;
 
 	for (store_walk_service_templates(&w, view, s->o.id); (t = store_walk_next(&w));)
-		if (task_specs_compatible(&t->spec, spec) &&
-		    !history_pins_agree(&s->previous_images, &t->images))
+		if (task_specs_compatible(&t->spec, spec) && !history_pins_agree(pins, &t->images))
 			spec->image_revision = service_image_revision_next(view, s);
 }
 

@@ -8,6 +8,8 @@
 
 #include "manager/control/control.h"
 
+/* Returns "token ci", "uid 0" and so on, or NULL if the caller is unknown. Free the result. */
+char *control_history_caller(const struct caller *caller);
 /* Records the request's change from `old` to `s`. `old` is NULL for a new service. */
 void control_history_record(struct control *c, const struct control_request *r,
 			    const struct service *old, struct service *s);
@@ -17,7 +19,8 @@ void control_history_record(struct control *c, const struct control_request *r,
  */
 int control_history_stage(struct control *c, struct service *s, uint64_t number, struct err *e);
 /*
- * Makes a rollback restore the previous spec's own build. A later version may have the same spec
+ * Makes a rollback restore `spec` with the build in `pins`. A later version may have the same spec
  * and another build, and its template would otherwise be reused.
  */
-void control_history_keep_build(const struct store *view, struct service *s);
+void control_history_keep_build(const struct store *view, const struct service *s,
+				const struct image_pins *pins, struct task_spec *spec);

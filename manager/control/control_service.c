@@ -13,6 +13,7 @@
 #include "manager/control/control_canary.h"
 #include "manager/control/control_history.h"
 #include "manager/control/control_isolation.h"
+#include "manager/control/control_login.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/node_level.h"
 #include "manager/rules/plan_index.h"
@@ -502,7 +503,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 		return rc;
 	policy_volumes_reclaim(c->token, &s->spec, s->previous_spec);
 	control_isolation_roll_back(c, &s->spec, s->previous_spec);
-	control_history_keep_build(c->view, s);
+	control_history_keep_build(c->view, s, &s->previous_images, &s->previous_spec->task);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
 		return 0; /* a job is rerun, so there is no rolling update to report */
@@ -546,7 +547,8 @@ static void auth_keep(struct control *c, const struct service *s, bool before,
 
 	if (!to || to->registry_auth.n || !from || !from->registry_auth.n)
 		return;
-	if (!access_keeps_login(c->token, from, to)) {
+	if (c->restored ? !control_login_applies(c, from, to)
+			: !access_keeps_login(c->token, from, to)) {
 		strs_add(&c->answer->warnings,
 			 "the service's stored registry credentials were dropped, because it now "
 			 "uses another repository: pass --with-registry-auth if that is private");
@@ -619,7 +621,9 @@ static int service_spec_update(struct control *c, struct service *s,
 
 		service_autoscale_fit(s, false, &spec, &c->answer->warnings);
 		service_image_revision_set(c->view, s, &spec.task);
-		redeployed = service_is_redeployed(s, &spec, r->no_rerun);
+		if (c->restored)
+			control_history_keep_build(c->view, s, c->restored, &spec.task);
+		redeployed = !c->restored && service_is_redeployed(s, &spec, r->no_rerun);
 		repeated = table_equal(&service_spec_table, &s->spec, &spec);
 		control_service_spec_change(c, s, &spec, r->no_rerun);
 		if (repeated)
@@ -637,7 +641,9 @@ static int service_change(struct control *c, const struct service *old, struct s
 {
 	int rc = r->rollback ? control_service_roll_back(c, s, e) : service_spec_update(c, s, r, e);
 
-	if (rc == 0 && !r->rollback)
+	if (rc == 0 && c->restored && service_canary(s) && s->update.number != old->update.number)
+		service_canary_promote(s, c->now_ns); /* the rollback of a stack must not hold */
+	else if (rc == 0 && !r->rollback)
 		rc = control_canary_update(c, old, s, e);
 	if (rc < 0)
 		return rc;

@@ -8,10 +8,12 @@
 #include <string.h>
 
 #include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "base/table/table_packed.h"
 #include "manager/control/control_audit.h"
 #include "manager/member/manager_impl.h"
+#include "manager/member/tag_check.h"
 #include "manager/replica/membership.h"
 
 /* How long to wait for the local store to reach the version in the leader's response. */
@@ -35,6 +37,7 @@ enum call_state {
 	CALL_READ,    /* waiting for a local barrier */
 	CALL_YIELD,   /* waiting for a new leader to execute it */
 	CALL_LEADER,  /* only waiting for a leader to be elected */
+	CALL_TAGS,    /* waiting for the check of an unchanged stack's tags */
 };
 
 struct manager_call {
@@ -47,6 +50,7 @@ struct manager_call {
 	struct control_answer answer;
 	struct replica_op op;
 	struct proposer_read read;
+	struct tag_check *tags;
 	uint64_t sent_id;
 	bool entering;   /* the function that started the call has not returned yet */
 	bool ended;      /* it completed while `entering` was set */
@@ -90,6 +94,8 @@ static void manager_call_free(struct manager_call *c)
 	world_timer_stop(m->config.world, &c->timer);
 	m->calls_waiting -= c->state == CALL_CONNECT;
 	m->calls_behind -= c->state == CALL_CATCHUP;
+	if (c->tags)
+		(void)tag_check_end(c->tags);
 	if (c->unvoting)
 		membership_unvote_end(m->membership);
 	if (m->calls_next == c)
@@ -140,6 +146,13 @@ static struct manager_call *call_entered(struct manager_call *c, int rc, const s
 	return NULL;
 }
 
+static int shutting_down(struct err *e)
+{
+	return err_set(e, -EAGAIN,
+		       "this manager is shutting down: nothing was done; use another manager, or "
+		       "try again");
+}
+
 /* Executing a request as the leader */
 
 static int call_build(struct replica_op *op, struct control *control, struct err *e)
@@ -152,10 +165,50 @@ static int call_build(struct replica_op *op, struct control *control, struct err
 	return rc;
 }
 
+static int call_write(struct manager_call *c, const struct control_request *r, struct err *e);
+
+/* Responds if no tag has moved. Otherwise runs the request again, which then records the checks. */
+static void call_tags_finish(struct world_timer *t)
+{
+	struct manager_call *c = container_of(t, struct manager_call, timer);
+	struct err e = ERR_INIT;
+
+	c->request->stack->tags = tag_check_end(TAKE_PTR(c->tags));
+	if (c->request->stack->tags == STACK_TAGS_UNCHECKED) {
+		call_end(c, 0, NULL);
+		return;
+	}
+	c->entering = true;
+	(void)call_entered(
+		c, c->manager->closing ? shutting_down(&e) : call_write(c, c->request, &e), &e);
+}
+
+static void call_tags_checked(void *arg)
+{
+	struct manager_call *c = arg;
+
+	world_timer_start(c->manager->config.world, &c->timer, 0);
+}
+
 static void call_written(struct replica_op *op, int status, uint64_t version, const struct err *e)
 {
+	struct manager_call *c = container_of(op, struct manager_call, op);
+	struct manager *m = c->manager;
+
 	(void)version;
-	call_end(container_of(op, struct manager_call, op), status, e);
+	if (status < 0 || !c->answer.stack || !c->answer.stack->unchecked.n) {
+		call_end(c, status, e);
+		return;
+	}
+	c->state = CALL_TAGS;
+	c->tags = xcalloc(1, sizeof *c->tags);
+	*c->tags = (struct tag_check){.done = call_tags_checked, .arg = c};
+	c->timer.fire = call_tags_finish;
+	world_timer_start(m->config.world, &c->timer, LIMIT_STACK_TAGS_MS);
+	if (m->closing)
+		c->tags->found = STACK_TAGS_UNKNOWN;
+	else
+		m->tags_check(m, &c->answer.stack->unchecked, c->tags);
 }
 
 /*
@@ -264,6 +317,7 @@ static int call_write(struct manager_call *c, const struct control_request *r, s
 	c->op = (struct replica_op){.build = call_build,
 				    .done = call_written,
 				    .answer = &c->answer,
+				    .exclusive = r->stack != NULL,
 				    .client = r->caller && c->done != served};
 	return replica_write(c->manager->replica, &c->op, e);
 }
@@ -346,13 +400,6 @@ static void call_catch_up(struct manager_call *c, uint64_t timeout_ms)
 	c->manager->calls_behind++;
 	c->timer.fire = catch_up_timeout;
 	world_timer_start(c->manager->config.world, &c->timer, timeout_ms);
-}
-
-static int shutting_down(struct err *e)
-{
-	return err_set(e, -EAGAIN,
-		       "this manager is shutting down: nothing was done; use another manager, or "
-		       "try again");
 }
 
 /* Completes a call at shutdown. Calls that were proposed or forwarded have already completed. */
@@ -545,7 +592,8 @@ static void call_retry(struct manager_call *c, bool last)
 		c->entering = false;
 		return;
 	}
-	world_timer_stop(m->config.world, &c->timer);
+	if (c->state != CALL_TAGS) /* which has restarted the timer */
+		world_timer_stop(m->config.world, &c->timer);
 	(void)call_entered(c, rc, &e);
 }
 
@@ -655,6 +703,7 @@ void manager_cancel(struct manager_call *c)
 	case CALL_CONNECT:
 	case CALL_CATCHUP:
 	case CALL_LEADER:
+	case CALL_TAGS:
 		manager_call_free(c);
 		break;
 	case CALL_READ:

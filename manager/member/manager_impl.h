@@ -14,6 +14,7 @@ struct history;
 struct manager_call;
 struct membership;
 struct raft_link;
+struct tag_check;
 
 struct manager {
 	struct manager_config config;
@@ -25,6 +26,9 @@ struct manager {
 	struct services *services;
 	/* Passes another manager's liveness report (CONTROL_NODES_ALIVE) to the dispatcher. */
 	void (*alive)(struct manager *m, const struct control_request *r);
+	/* Starts the jobs that check the tags of these templates; see tag_check.h. */
+	void (*tags_check)(struct manager *m, const struct strs *templates,
+			   struct tag_check *check);
 	struct history *history;
 	struct store_watch watch;
 	struct first_write *first; /* a new cluster's first write, until we are elected */

@@ -32,6 +32,7 @@ struct pin_job {
 	uint64_t check;     /* the template's image_check if this job runs that check, else 0 */
 	struct idset tasks; /* tasks whose agents are waiting for SHARE_PINNED */
 	struct manager_call *call;
+	struct tag_check *reports_to; /* if set, the result goes there and is not committed */
 	bool committing, finished;
 };
 
@@ -228,6 +229,8 @@ static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 
 static void pin_job_free(struct pin_job *j)
 {
+	if (j->reports_to)
+		tag_check_report(j->reports_to, STACK_TAGS_UNKNOWN);
 	manager_cancel(j->call);
 	DL_DELETE(j->pinning->jobs, j);
 	j->pinning->n_jobs--;
@@ -351,6 +354,12 @@ static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 		sharers_release(j);
 	if (!resolved)
 		return !t;
+	if (j->reports_to) {
+		tag_check_report(TAKE_PTR(j->reports_to), resolution_moved(&j->resolution)
+								  ? STACK_TAGS_MOVED
+								  : STACK_TAGS_UNCHECKED);
+		return true;
+	}
 	if (!j->finished && (j->check || j->resolution.result)) {
 		pin_job_commit(j);
 		return false;
@@ -437,6 +446,62 @@ static void pinning_step(struct world_timer *timer)
 		if (pin_job_step(j, now_ms))
 			pin_job_free(j);
 	}
+}
+
+/* Checks without a write */
+
+/* Returns whether a job of the check already resolves the same tag in the same way. */
+static bool tag_is_being_checked(struct pinning *p, const struct tag_check *check,
+				 const struct template *t, const struct image_pin *pin)
+{
+	const struct container_spec *c = t->spec.container;
+	const struct pin_job *j;
+
+	DL_FOREACH (p->jobs, j) {
+		const struct resolution *r = &j->resolution;
+		const struct bytes *auth;
+
+		if (j->reports_to != check || strcmp(j->image, c->image) != 0 ||
+		    strcmp(r->platform, pin->platform) != 0 || !image_pin_same(r->previous, pin) ||
+		    r->registry_first == share_is_allowed(&c->labels))
+			continue;
+		auth = &template_with_tag(p, j->template)->spec.container->registry_auth;
+		if (auth->n == c->registry_auth.n &&
+		    (!auth->n || memcmp(auth->p, c->registry_auth.p, auth->n) == 0))
+			return true;
+	}
+	return false;
+}
+
+void pinning_tags_check(struct pinning *p, const struct strs *templates, struct tag_check *check)
+{
+	const struct node *self = store_node(manager_store(p->manager), manager_self(p->manager));
+	auto_free char *own_platform = self ? node_pin_platform(self) : xstrdup("");
+	enum stack_tags found = STACK_TAGS_UNCHECKED;
+
+	check->pending++;
+	STRS_EACH (id, templates) {
+		const struct template *t = template_with_tag(p, id);
+
+		for (size_t i = 0; t && i < t->images.all.n; i++) {
+			struct image_pin pin = t->images.all.v[i]; /* shallow copy */
+			struct pin_job *j;
+
+			pin.platform = pin.platform ? pin.platform : own_platform;
+			if (tag_is_being_checked(p, check, t, &pin))
+				continue;
+			/* No other job has this number, so the job is a new one. */
+			j = pin_job_get(p, t, pin.platform, UINT64_MAX - p->last_query);
+			if (j) {
+				j->reports_to = check;
+				check->pending++;
+			} else {
+				found = STACK_TAGS_UNKNOWN;
+			}
+		}
+	}
+	pinning_wake(p);
+	tag_check_report(check, found);
 }
 
 /* Reports */

@@ -16,6 +16,7 @@
 #pragma once
 
 #include "manager/member/member.h"
+#include "manager/member/tag_check.h"
 
 struct pinning;
 
@@ -28,3 +29,6 @@ void pinning_free(struct pinning *p);
  * Handles a report whose `node` is set. Returns false if the caller or the leader must handle it.
  */
 bool pinning_report(struct pinning *p, const struct share_report *r);
+/* Resolves the tags of these templates again and commits nothing. It may report before it returns.
+ */
+void pinning_tags_check(struct pinning *p, const struct strs *templates, struct tag_check *check);

@@ -269,3 +269,8 @@ void sharing_free(struct sharing *h)
 	tracker_free(h->tracker);
 	free(h);
 }
+
+void sharing_tags_check(struct manager *m, const struct strs *templates, struct tag_check *check)
+{
+	pinning_tags_check(manager_services(m)->sharing->pinning, templates, check);
+}

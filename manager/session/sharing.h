@@ -18,3 +18,7 @@ void sharing_free(struct sharing *h);
 int sharing_reported(struct sharing *h, const struct stream_peer *peer, const struct frame_view *f);
 /* Handles a note from another manager: an order if it is from the leader, otherwise a report. */
 void sharing_noted(struct sharing *h, bool from_leader, const struct frame_view *f);
+
+struct tag_check;
+/* Calls pinning_tags_check() for this manager. */
+void sharing_tags_check(struct manager *m, const struct strs *templates, struct tag_check *check);

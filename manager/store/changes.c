@@ -3,16 +3,23 @@
  *
  * The encoding starts with a format byte. Each change follows as three varints (operation, kind,
  * expected version), the length-prefixed ID and, except for a delete, the length-prefixed object.
+ *
+ * A batch for a whole stack repeats each spec several times. If it would not fit into an entry, it
+ * is compressed: another format byte, a varint with the size of the encoding above, and an LZ4
+ * block.
  */
 #include "manager/store/changes.h"
 
 #include <assert.h>
+#include <lz4.h>
 #include <string.h>
 
 #include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 
 #define CHANGES_FORMAT 1
+#define CHANGES_FORMAT_LZ4 2
 /* The size of the next change is unknown, so a step stops this many bytes short of the limit. */
 #define CHANGES_RESERVE (256u << 10)
 #define OBJECT_BYTES_USUAL 1000 /* most encoded objects are smaller */
@@ -143,7 +150,7 @@ bool changes_overflow(const struct changes *c)
 	return c->n > LIMIT_BATCH || changes_bytes(c) >= LIMIT_ENTRY;
 }
 
-int changes_encode_from(const struct changes *c, size_t from, struct buf *ret)
+static int changes_encode_plain(const struct changes *c, size_t from, struct buf *ret)
 {
 	auto_buf scratch = BUF_INIT(LIMIT_ENTRY);
 
@@ -154,6 +161,31 @@ int changes_encode_from(const struct changes *c, size_t from, struct buf *ret)
 		if (change_encode(&c->v[i], &scratch, ret) < 0)
 			return -EMSGSIZE;
 	return buf_status(ret);
+}
+
+static int changes_compress(const struct changes *c, struct buf *ret)
+{
+	auto_buf plain = BUF_SECRET(LIMIT_STACK_CHANGES);
+	auto_buf block = BUF_SECRET(LIMIT_ENTRY);
+
+	if (changes_encode_plain(c, 0, &plain) < 0 || buf_reserve(&block, LIMIT_ENTRY) < 0)
+		return -EMSGSIZE;
+	block.len = (size_t)LZ4_compress_default(plain.p, block.p, (int)plain.len, LIMIT_ENTRY);
+	if (!block.len) {
+		block.len = LIMIT_ENTRY; /* all of it must be wiped */
+		return -EMSGSIZE;
+	}
+	buf_reset(ret);
+	(void)buf_addc(ret, CHANGES_FORMAT_LZ4);
+	tlv_varint_write(ret, plain.len);
+	return buf_join(ret, &block);
+}
+
+int changes_encode_from(const struct changes *c, size_t from, struct buf *ret)
+{
+	int rc = changes_encode_plain(c, from, ret);
+
+	return rc < 0 && c->compressible && from == 0 ? changes_compress(c, ret) : rc;
 }
 
 int changes_encode(const struct changes *c, struct buf *ret)
@@ -225,7 +257,7 @@ static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *
 	return rc;
 }
 
-int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err *e)
+static int changes_decode_plain(const void *bytes, size_t n, struct changes *ret, struct err *e)
 {
 	const uint8_t *p = bytes, *end = p + n;
 	int rc = 0;
@@ -240,6 +272,23 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 	return rc;
 }
 
+int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err *e)
+{
+	auto_buf plain = BUF_SECRET(LIMIT_STACK_CHANGES);
+	const uint8_t *p = bytes, *end = p + n;
+	uint64_t size;
+
+	if (n == 0 || *p++ != CHANGES_FORMAT_LZ4)
+		return changes_decode_plain(bytes, n, ret, e);
+	if (n > LIMIT_ENTRY || tlv_varint_read(&p, end, &size) < 0 || size == 0 ||
+	    size > LIMIT_STACK_CHANGES || buf_reserve(&plain, (size_t)size) < 0)
+		return err_set(e, -EBADMSG, "compressed batch of changes has an invalid size");
+	plain.len = (size_t)size;
+	if (LZ4_decompress_safe((const char *)p, plain.p, (int)(end - p), (int)size) != (int)size)
+		return err_set(e, -EBADMSG, "compressed batch of changes is corrupt");
+	return changes_decode_plain(plain.p, plain.len, ret, e);
+}
+
 /*
  * The cluster object and the API's CA count because they hold private keys. A batch that cannot be
  * parsed is never applied, so it does not count.
@@ -250,6 +299,8 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 	uint64_t op, kind, expect;
 	size_t len;
 
+	if (n && *p == CHANGES_FORMAT_LZ4)
+		return true; /* it may, and such batches are rare */
 	if (n == 0 || *p++ != CHANGES_FORMAT)
 		return false;
 	while (p < end) {

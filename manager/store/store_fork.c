@@ -12,6 +12,7 @@
  * them, searches an index, or updates or deletes a service or template.
  */
 #include "base/mem.h"
+#include "manager/store/store_branch.h"
 #include "manager/store/store_impl.h"
 
 #define COLLECT_BUDGET 4000 /* tree entries released per call; takes about a millisecond */
@@ -96,6 +97,13 @@ struct store *store_branch(const struct store *fork)
 
 	branch->now.version = fork->now.version;
 	return branch;
+}
+
+void store_branch_replace(struct store *branch, const struct object *old, const struct object *cur)
+{
+	(void)object_ref(old); /* the indexes may hold the only references */
+	store_fork_put(branch, old, cur);
+	object_unref(old);
 }
 
 static void task_defer(struct store_deferred *d, const struct object *old, const struct object *cur)

@@ -14,6 +14,7 @@
 #include "manager/netmap/netmap.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
+#include "model/wire/stack_request.h"
 #include "unit/manager/controllers.h"
 
 #define SMALL 80
@@ -478,6 +479,48 @@ static void test_locked_memory(void **state)
 	assert_work_constant(locked_memory_after(SMALL), locked_memory_after(LARGE));
 }
 
+/* ---- Whole stacks ---- */
+
+/* Sends a request for the stack "whole" with `n` services, whose ports begin at `port`. */
+static void whole_request(struct crowd *x, enum control_op op, unsigned n, uint32_t port)
+{
+	struct stack_request *stack = xcalloc(1, sizeof *stack);
+
+	stack->name = xstrdup("whole");
+	stack->prune = true;
+	for (unsigned i = 0; i < n; i++) {
+		auto_free struct service_spec *spec = spec_make(LARGE + i, "", "");
+
+		strmap_set(&spec->labels, LABEL_STACK, stack->name);
+		*LIST_ADD(&spec->endpoint->ports) =
+			(struct port_config){.target = 80, .published = port + i};
+		*LIST_ADD(&stack->content.services) = *spec;
+	}
+	request(x, (struct control_request){.op = op, .stack = stack});
+	finish(x);
+}
+
+static struct work whole_life(struct crowd *x, unsigned n)
+{
+	struct work work;
+
+	work_begin();
+	whole_request(x, CONTROL_STACK_APPLY, n, SPARE_PORT);
+	whole_request(x, CONTROL_STACK_APPLY, n, SPARE_PORT + 1);
+	whole_request(x, CONTROL_STACK_ROLLBACK, 0, 0);
+	whole_request(x, CONTROL_STACK_REMOVE, 0, 0);
+	work = work_end();
+	work.syscalls = 0; /* They depend only on how much free memory the heap had. */
+	return work;
+}
+
+static void test_whole_stack(void **state)
+{
+	assert_work_constant(whole_life(&small, 1), whole_life(&large, 1));
+	assert_work_within(whole_life(&small, 5), whole_life(&small, 5 * WORK_GROWTH),
+			   WORK_GROWTH * 120);
+}
+
 /* ---- Port ranges ---- */
 
 static struct work range_life(uint32_t first, uint32_t n)
@@ -524,6 +567,7 @@ int main(int argc, char **argv)
 		TEST(test_secret_and_config),
 		TEST(test_node),
 		TEST(test_affinity_and_history),
+		TEST(test_whole_stack),
 		TEST(test_locked_memory),
 		TEST(test_range_of_fixed_ports),
 		TEST(test_range_of_chosen_ports),

@@ -8,6 +8,6 @@
 #define LIMIT_STACK_REQUEST (1984u << 10) /* bytes of a request; it must fit into LIMIT_FRAME */
 #define LIMIT_STACK_CHANGES (12u << 20)   /* bytes of its changes before they are compressed */
 #define LIMIT_STACK_VERSIONS 10u          /* versions of a stack, including the current one */
-#define LIMIT_STACK_VERSION (1472u << 10) /* bytes of one; no object exceeds LIMIT_ENTRY */
+#define LIMIT_STACK_VERSION (1280u << 10) /* bytes of one, above which its source is dropped */
 #define LIMIT_STACK_NOTES 500u            /* errors of a request, and its warnings */
 #define LIMIT_STACK_TAGS_MS 3000          /* wait for the check of an unchanged stack's tags */

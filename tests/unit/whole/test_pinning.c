@@ -7,6 +7,7 @@
 
 #include "manager/member/manager_impl.h"
 #include "manager/session/pinning.h"
+#include "model/swarm/grant.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define OLD_ID "sha256:1111111111111111111111111111111111111111111111111111111111111111"
@@ -224,9 +225,84 @@ static void test_the_others_start_over_if_the_first_service_is_removed(void **st
 	RIG_UNTIL(rig, pinned_to(NEW_ID) == 4);
 }
 
+static void tags_check(struct manager *m, const struct strs *templates, struct tag_check *check)
+{
+	pinning_tags_check(pinning, templates, check);
+}
+
+static uint64_t stack_version, stack_written;
+
+static void stack_applied(void *arg, int status, const struct control_answer *answer,
+			  const struct err *e)
+{
+	assert_int_equal(status, 0);
+	stack_version = answer->stack->version;
+	stack_written = !answer->stack->unchecked.n;
+	pending--;
+}
+
+/* Deploys three services with one tag, and waits for the survey. */
+static struct manager_call *stack_deploy(void)
+{
+	struct stack_request stack = {.name = xstrdup("shop")};
+	unsigned before = surveys;
+	struct manager_call *call;
+
+	for (char name[] = "a"; *name <= 'c'; (*name)++) {
+		struct service_spec *spec = LIST_ADD(&stack.content.services);
+
+		spec_of(spec, name, 0);
+		strmap_set(&spec->labels, STACK_IMAGE_LABEL, "busybox");
+		strmap_set(&spec->labels, LABEL_STACK, "shop");
+	}
+	pending = 1;
+	host->manager->tags_check = tags_check;
+	call = manager_control(
+		host->manager,
+		&(struct control_request){.op = CONTROL_STACK_APPLY, .stack = &stack},
+		stack_applied, NULL);
+	table_done(&stack_request_table, &stack);
+	RIG_UNTIL(rig, surveys > before);
+	assert_int_equal(surveys, before + 1);
+	return call;
+}
+
+static void test_an_unchanged_stack_is_written_only_if_its_tag_has_moved(void **state)
+{
+	(void)stack_deploy();
+	survey_answer_with(0, OLD_ID);
+	RIG_UNTIL(rig, pinned_to(OLD_ID) == 3);
+	(void)stack_deploy();
+	survey_answer_with(1, OLD_ID);
+	RIG_UNTIL(rig, pending == 0);
+	assert_true(stack_version == 1 && !stack_written);
+	manager_cancel(stack_deploy());
+	survey_answer_with(2, NEW_ID);
+	(void)stack_deploy();
+	survey_answer_with(3, NEW_ID);
+	RIG_UNTIL(rig, pending == 0);
+	assert_true(stack_version == 2 && stack_written);
+}
+
+/* No node responds, so the request waits for LIMIT_STACK_TAGS_MS. */
+static void test_a_slow_check_of_a_stack_is_recorded_in_the_store(void **state)
+{
+	(void)stack_deploy();
+	survey_answer_with(0, OLD_ID);
+	RIG_UNTIL(rig, pinned_to(OLD_ID) == 3);
+	(void)stack_deploy();
+	RIG_UNTIL(rig, pending == 0);
+	assert_true(stack_version == 1 && stack_written);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+			test_an_unchanged_stack_is_written_only_if_its_tag_has_moved, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			test_a_slow_check_of_a_stack_is_recorded_in_the_store, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_services_with_one_tag_share_a_survey, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(test_a_tag_that_is_not_found_is_not_surveyed_again,

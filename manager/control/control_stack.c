@@ -1,0 +1,541 @@
+/*
+ * Applying, rolling back and removing a whole stack. See control_stack_impl.h.
+ *
+ * A part that fails does not stop the others, so that the result has all errors. If there are any,
+ * all changes are dropped at the end.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/stack.h"
+#include "base/mem.h"
+#include "manager/access/policy.h"
+#include "manager/control/control_stack_impl.h"
+#include "manager/rules/plan_index.h"
+#include "manager/rules/service_check.h"
+#include "model/swarm/grant.h"
+#include "model/value/labels.h"
+
+/* ---- Parts ---- */
+
+void stack_note_add(struct stack_change *x, enum object_kind kind, const char *name,
+		    const char *field, int code, const char *format, ...)
+{
+	size_t n = code ? x->result->errors.n : x->result->warnings.n;
+	char message[ERR_MSG_MAX];
+	struct stack_note *note;
+	va_list args;
+
+	if (n > LIMIT_STACK_NOTES)
+		return;
+	note = code ? LIST_ADD(&x->result->errors) : LIST_ADD(&x->result->warnings);
+	note->code = code;
+	if (n == LIMIT_STACK_NOTES) {
+		note->kind = KIND_STACK;
+		note->name = xstrdup(x->request->name);
+		note->message = xasprintf("only the first %zu %s are shown", n,
+					  code ? "errors" : "warnings");
+		return;
+	}
+	va_start(args, format);
+	(void)vsnprintf(message, sizeof message, format, args);
+	va_end(args);
+	note->kind = kind;
+	note->name = xasprintf("%.200s", name);
+	note->message = xstrdup(message);
+	str_set(&note->field, field);
+}
+
+const void *stack_visible(const struct stack_change *x, enum object_kind kind, const char *name)
+{
+	const struct object *o = store_named(x->view, kind, str_or_empty(name));
+
+	return o && access_sees(x->control->token, x->view, o) ? o : NULL;
+}
+
+static int part_try(struct stack_change *x, enum object_kind kind, const char *name,
+		    struct control_request *part, const struct image_pins *restored, struct err *e)
+{
+	struct control_answer answer = {0};
+	struct control c = *x->control;
+	int rc;
+
+	c.view = x->view;
+	c.answer = &answer;
+	c.stack = x->content;
+	c.restored = restored;
+	part->caller = x->caller;
+	part->kind = kind;
+	rc = control_build(&c, part, e);
+	STRS_EACH (text, &answer.warnings)
+		stack_note_add(x, kind, name, NULL, 0, "%s", text);
+	table_done(&control_answer_table, &answer);
+	return rc;
+}
+
+bool stack_part_build(struct stack_change *x, enum object_kind kind, const char *name,
+		      struct control_request *part, const struct image_pins *restored)
+{
+	const void *spec = kind == KIND_SERVICE   ? (const void *)part->service
+			   : kind == KIND_NETWORK ? (const void *)part->network
+						  : (const void *)part->secret;
+	struct policy_refusals refusals = {0};
+	struct err e = ERR_INIT, invalid = ERR_INIT;
+	int rc = part_try(x, kind, name, part, restored, &e);
+
+	if (rc == 0)
+		return true;
+	if (spec && access_is_scoped(x->control->token))
+		policy_refusals_list(x->control->token, x->view, kind, spec, &refusals);
+	if (rc != -EACCES || !refusals.n)
+		stack_note_add(x, kind, name, NULL, rc, "%s %.100s: %s", object_kind_name(kind),
+			       name, e.msg);
+	LIST_EACH (r, &refusals)
+		stack_note_add(x, kind, name, r->field, -EACCES, "%s", r->message);
+	/* The builder has not run, but the checks that read no other objects are safe to report. */
+	if (rc == -EACCES && part->service && service_spec_check(part->service, &invalid) < 0)
+		stack_note_add(x, kind, name, NULL, invalid.code, "service %.100s: %s", name,
+			       invalid.msg);
+	policy_refusals_done(&refusals);
+	return false;
+}
+
+static void stack_stage(struct stack_change *x)
+{
+	struct store_result result;
+
+	store_stage(x->view, x->control->out, x->staged, &result);
+	x->staged = x->control->out->n;
+	if (result.verdict != STORE_APPLIED)
+		stack_note_add(x, KIND_STACK, x->request->name, NULL, -ESTALE,
+			       "update out of sequence: %s has changed meanwhile; try again",
+			       result.id);
+}
+
+void stack_part_commit(struct stack_change *x, enum object_kind kind, const char *name,
+		       enum stack_action action)
+{
+	const struct object *old = store_named(x->control->view, kind, name), *cur;
+	struct stack_outcome *outcome = LIST_ADD(&x->result->objects);
+
+	stack_stage(x);
+	cur = action == STACK_REMOVE ? old : store_named(x->view, kind, name);
+	*outcome = (struct stack_outcome){.kind = kind,
+					  .name = xstrdup(name),
+					  .action = action,
+					  .version = old ? old->version.index : 0};
+	str_set(&outcome->id, cur ? cur->id : NULL);
+	x->result->changed |= action != STACK_KEEP;
+}
+
+/* ---- Networks, secrets and configs ---- */
+
+void stack_placeholder_stage(struct stack_change *x, enum object_kind kind, const char *name)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	const struct object *foreign = store_named(x->view, kind, name);
+	struct object *o;
+
+	x->control->new_id(x->control->new_id_arg, id);
+	o = object_new(kind, id, x->control->now_ns);
+	if (kind == KIND_NETWORK) {
+		struct network_spec *spec = &((struct network *)o)->spec;
+
+		spec->name = xstrdup(name);
+		spec->driver = xstrdup("overlay");
+		strmap_set(&spec->labels, LABEL_STACK, x->request->name);
+	} else {
+		struct secret_spec *spec = &((struct secret *)o)->spec;
+
+		spec->name = xstrdup(name);
+		spec->templating =
+			xcalloc(1, sizeof *spec->templating); /* its data is not checked */
+		strmap_set(&spec->labels, LABEL_STACK, x->request->name);
+	}
+	if (foreign) /* later errors must not reveal that it exists */
+		store_branch_replace(x->view, foreign, NULL);
+	store_branch_replace(x->view, NULL, o);
+	object_unref(o);
+}
+
+static void external_network_check(struct stack_change *x, const char *name)
+{
+	const struct access_token *token = x->control->token;
+	const struct object *o;
+
+	if (network_is_predefined(name) ||
+	    access_resolve(token, x->view, KIND_NETWORK, name, &o, NULL) == 0)
+		return;
+	if (access_sees_named(token, KIND_NETWORK, name, NULL))
+		stack_note_add(x, KIND_NETWORK, name, NULL, -ENOENT,
+			       "network \"%s\" is declared as external, but could not be found: "
+			       "create it as a swarm-scoped network first",
+			       name);
+	else
+		stack_note_add(x, KIND_NETWORK, name, NULL, -EACCES,
+			       "network \"%s\" is declared as external, but could not be found in "
+			       "the token's stacks; a shared one needs the grant network=%s",
+			       name, name);
+	stack_placeholder_stage(x, KIND_NETWORK, name);
+}
+
+/* A network cannot be updated, so one that exists is used as it is. */
+static void stack_network_apply(struct stack_change *x, struct network_spec *spec)
+{
+	struct control_request part = {.op = CONTROL_NETWORK_CREATE, .network = spec};
+
+	if (network_is_predefined(spec->name))
+		return;
+	if (stack_visible(x, KIND_NETWORK, spec->name))
+		stack_part_commit(x, KIND_NETWORK, spec->name, STACK_KEEP);
+	else if (stack_part_build(x, KIND_NETWORK, spec->name, &part, NULL))
+		stack_part_commit(x, KIND_NETWORK, spec->name, STACK_CREATE);
+	else
+		stack_placeholder_stage(x, KIND_NETWORK, spec->name);
+}
+
+static void stack_secret_update(struct stack_change *x, const struct secret *old,
+				const struct secret_spec *wanted)
+{
+	struct secret_spec spec;
+	struct control_request part = {.op = CONTROL_SECRET_UPDATE,
+				       .id = old->o.id,
+				       .version = old->o.version.index,
+				       .secret = &spec};
+	struct changes *out = x->control->out;
+
+	table_copy(&secret_spec_table, &spec, wanted);
+	/* The version may be older than the label that allowed the data to change. */
+	if (x->target && spec.data.n && label_is(&old->spec.labels, ROTATE_LABEL, "true"))
+		strmap_set(&spec.labels, ROTATE_LABEL, "true");
+	if (stack_part_build(x, old->o.kind, spec.name, &part, NULL)) {
+		const struct change *last = &out->v[out->n - 1];
+		const struct secret *cur = (const struct secret *)last->object;
+		enum stack_action action = last->op == CHANGE_CREATE ? STACK_ROTATE : STACK_UPDATE;
+
+		if (table_equal(&secret_spec_table, &old->spec, &cur->spec)) {
+			changes_truncate(out, x->staged);
+			action = STACK_KEEP;
+		}
+		stack_part_commit(x, old->o.kind, spec.name, action);
+	}
+	table_done(&secret_spec_table, &spec);
+}
+
+static void stack_secret_apply(struct stack_change *x, enum object_kind kind,
+			       struct secret_spec *spec)
+{
+	struct control_request part = {.op = CONTROL_SECRET_CREATE, .secret = spec};
+	const struct secret *old = stack_visible(x, kind, spec->name);
+
+	if (old) {
+		stack_secret_update(x, old, spec);
+	} else if (!spec->data.n) {
+		stack_note_add(x, kind, spec->name, NULL, -EINVAL,
+			       "%s %s has no value and does not exist: %s", object_kind_name(kind),
+			       spec->name,
+			       x->target ? "create it again, and repeat the rollback"
+					 : "send its value with the stack");
+		stack_placeholder_stage(x, kind, spec->name);
+	} else if (stack_part_build(x, kind, spec->name, &part, NULL)) {
+		stack_part_commit(x, kind, spec->name, STACK_CREATE);
+	} else {
+		stack_placeholder_stage(x, kind, spec->name);
+	}
+}
+
+/* ---- Removing ---- */
+
+/* Something outside the stack may use any member but a service. Such a member stays. */
+static void stack_member_remove(struct stack_change *x, const struct object *o)
+{
+	struct control_request part = {.op = o->kind == KIND_SERVICE   ? CONTROL_SERVICE_REMOVE
+					     : o->kind == KIND_NETWORK ? CONTROL_NETWORK_REMOVE
+								       : CONTROL_SECRET_REMOVE,
+				       .id = o->id};
+	struct err e = ERR_INIT;
+	int rc = part_try(x, o->kind, object_name(o), &part, NULL, &e);
+
+	if (rc == 0)
+		stack_part_commit(x, o->kind, object_name(o), STACK_REMOVE);
+	else
+		stack_note_add(x, o->kind, object_name(o), NULL,
+			       o->kind == KIND_SERVICE || rc == -EACCES ? rc : 0,
+			       "cannot remove %s %s: %s", object_kind_name(o->kind), object_name(o),
+			       e.msg);
+}
+
+static void stack_members_remove(struct stack_change *x)
+{
+	static const enum object_kind others[] = {KIND_SECRET, KIND_CONFIG, KIND_NETWORK};
+	const char *stack = x->request->name;
+	const struct service *s;
+	const struct object *o;
+	struct store_search w;
+
+	stack_members_start(&w, x->control->view, KIND_SERVICE, stack);
+	while ((s = store_search_next(&w))) /* with the one-off jobs */
+		if (!s->pending_delete && strcmp(str_or_empty(access_stack_of(&s->o)), stack) == 0)
+			stack_member_remove(x, &s->o);
+	for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+		stack_members_start(&w, x->control->view, others[i], stack);
+		while ((o = stack_members_next(&w, stack)))
+			stack_member_remove(x, o);
+	}
+	x->result->changed |= store_stack(x->control->view, stack) != NULL;
+	stack_record_delete(x->control, stack);
+}
+
+static void service_names_add(const struct stack_content *content, struct strset *ret)
+{
+	LIST_EACH (spec, &content->services)
+		(void)strset_add(ret, spec->name, strlen(spec->name));
+}
+
+/* Removes the services that the content lacks. A rollback removes only what later versions added.
+ */
+static void stack_prune(struct stack_change *x)
+{
+	const struct store *before = x->control->view;
+	const char *stack = x->request->name;
+	const struct stack_version *v = x->target;
+	auto_strset kept = {0};
+	auto_strset later = {0};
+	const struct service *s;
+	struct store_search w;
+
+	service_names_add(x->content, &kept);
+	if (v)
+		STRS_EACH (name, &v->unlisted)
+			(void)strset_add(&kept, name, strlen(name));
+	while (v && (v = stack_version_find(before, stack, v->number + 1)))
+		service_names_add(&v->content, &later);
+	stack_members_start(&w, before, KIND_SERVICE, stack);
+	while ((s = stack_members_next(&w, stack))) {
+		size_t n = strlen(s->spec.name);
+
+		if (!strset_has(&kept, s->spec.name, n) &&
+		    (!x->target || strset_has(&later, s->spec.name, n)))
+			stack_member_remove(x, &s->o);
+	}
+}
+
+/* ---- The whole request ---- */
+
+static void stack_content_apply(struct stack_change *x)
+{
+	const char *stack = x->request->name;
+
+	if (x->target || x->request->prune)
+		stack_prune(x);
+	STRS_EACH (name, &x->request->external_networks)
+		external_network_check(x, name);
+	LIST_EACH (spec, &x->content->networks)
+		stack_network_apply(x, spec);
+	LIST_EACH (spec, &x->content->secrets)
+		stack_secret_apply(x, KIND_SECRET, spec);
+	LIST_EACH (spec, &x->content->configs)
+		stack_secret_apply(x, KIND_CONFIG, spec);
+	stack_services_apply(x);
+	if (x->result->errors.n)
+		return;
+	if (stack_has_members(x->view, stack, NULL)) {
+		x->result->created = !stack_has_members(x->control->view, stack, NULL);
+		stack_version_record(x);
+	} else {
+		stack_record_delete(x->control, stack);
+	}
+	stack_stage(x);
+	x->result->etag = xmalloc(STACK_ETAG_SIZE);
+	stack_etag(x->view, stack, x->result->etag);
+}
+
+/* Reports a spec that is not the stack's own. `seen` has the earlier names of its kind. */
+static void membership_check(struct stack_change *x, enum object_kind kind, const char *name,
+			     const struct strmap *labels, struct strset *seen)
+{
+	const char *what = object_kind_name(kind);
+
+	if (!str_is_set(name))
+		stack_note_add(x, kind, "", "Name", -EINVAL, "a %s has no name", what);
+	else if (strcmp(str_or_empty(strmap_get(labels, LABEL_STACK)), x->request->name) != 0)
+		stack_note_add(x, kind, name, "Labels", -EINVAL,
+			       "%s %s must have the label " LABEL_STACK "=%s", what, name,
+			       x->request->name);
+	else if (seen && !strset_add(seen, name, strlen(name)))
+		stack_note_add(x, kind, name, "Name", -EINVAL, "%s %s is defined twice", what,
+			       name);
+}
+
+static void stack_content_check(struct stack_change *x)
+{
+	auto_strset services = {0};
+
+	LIST_EACH (spec, &x->content->networks)
+		membership_check(x, KIND_NETWORK, spec->name, &spec->labels, NULL);
+	LIST_EACH (spec, &x->content->secrets)
+		membership_check(x, KIND_SECRET, spec->name, &spec->labels, NULL);
+	LIST_EACH (spec, &x->content->configs)
+		membership_check(x, KIND_CONFIG, spec->name, &spec->labels, NULL);
+	LIST_EACH (spec, &x->content->services)
+		membership_check(x, KIND_SERVICE, spec->name, &spec->labels, &services);
+}
+
+static void stack_preconditions_check(struct stack_change *x)
+{
+	const struct stack_request *r = x->request;
+	bool exists = stack_has_members(x->control->view, r->name, NULL);
+	char etag[STACK_ETAG_SIZE];
+	const char *why = NULL;
+
+	if (r->create_only && exists) {
+		why = "already exists: choose another name, or update it";
+	} else if (r->if_match.n && !exists) {
+		why = "does not exist: it may have been removed since it was read";
+	} else if (r->if_match.n && !strs_has(&r->if_match, "*")) {
+		stack_etag(x->control->view, r->name, etag);
+		if (!strs_has(&r->if_match, etag))
+			why = "has changed since it was read: read it again";
+	}
+	x->result->precondition_failed = why != NULL;
+	if (why)
+		stack_note_add(x, KIND_STACK, r->name, NULL, -ESTALE, "stack %s %s", r->name, why);
+}
+
+/* The leader accepts no more than a follower could forward. */
+static int stack_request_check(const struct stack_request *r, struct err *e)
+{
+	const struct stack_content *all = &r->content;
+	size_t objects = all->services.n + all->networks.n + all->secrets.n + all->configs.n;
+	auto_buf bytes = BUF_INIT(LIMIT_STACK_REQUEST);
+
+	if (!str_is_set(r->name) || strlen(r->name) > LIMIT_STACK_NAME)
+		return err_set(e, -EINVAL,
+			       "invalid stack name \"%.80s\": it must have 1 to %u characters",
+			       str_or_empty(r->name), LIMIT_STACK_NAME);
+	if (r->rest || all->rest)
+		return err_set(e, -ENOSYS,
+			       "cannot change stack %s: the request has a field from a later "
+			       "version of Shoal; upgrade all managers",
+			       r->name);
+	if (objects > LIMIT_STACK_OBJECTS)
+		return err_set(e, -EMSGSIZE,
+			       "stack %s has %zu services, networks, secrets and configs, over the "
+			       "limit of %u: split it",
+			       r->name, objects, LIMIT_STACK_OBJECTS);
+	if (tlv_write(&stack_request_table, r, &bytes) < 0)
+		return err_set(e, -EMSGSIZE,
+			       "stack %s and its source exceed the limit of %u KiB: split it, or "
+			       "make large configs external",
+			       r->name, LIMIT_STACK_REQUEST >> 10);
+	return 0;
+}
+
+static int stack_target_find(struct stack_change *x, struct err *e)
+{
+	const struct stack_request *r = x->request;
+	const struct stack_record *record = store_stack(x->control->view, r->name);
+
+	if (!record || (!r->to_version && record->oldest == record->current))
+		return err_set(e, -ENOENT, "cannot roll back stack %s: it has no earlier version",
+			       r->name);
+	x->target = stack_version_find(x->control->view, r->name,
+				       r->to_version ? r->to_version : record->current - 1);
+	if (!x->target)
+		return err_set(e, -ENOENT,
+			       "cannot roll back stack %s to version %" PRIu64
+			       ": the swarm has versions %" PRIu64 " to %" PRIu64,
+			       r->name, r->to_version, record->oldest, record->current);
+	x->content = &x->target->content;
+	return 0;
+}
+
+/* Checks the plan's index against the same services that a dry run reports. */
+static int stack_plan_check(const struct stack_change *x, uint64_t index, struct err *e)
+{
+	struct strs ids = {0};
+	int rc;
+
+	LIST_EACH (o, &x->result->objects)
+		if (o->kind == KIND_SERVICE && o->action != STACK_CREATE)
+			strs_add(&ids, o->id);
+	rc = plan_check(x->control->view, &ids, index, e);
+	strs_done(&ids);
+	return rc;
+}
+
+/* Drops the changes from index `first` on unless they are to be committed, and checks their size.
+ */
+static int stack_finish(struct stack_change *x, size_t first, struct err *e)
+{
+	struct stack_result *result = x->result;
+	struct changes *out = x->control->out;
+	auto_buf entry = BUF_INIT(LIMIT_ENTRY);
+
+	if (result->errors.n) {
+		struct stack_result discarded = *result;
+
+		*result =
+			(struct stack_result){.errors = discarded.errors,
+					      .warnings = discarded.warnings,
+					      .precondition_failed = discarded.precondition_failed};
+		memset(&discarded.errors, 0, sizeof discarded.errors);
+		memset(&discarded.warnings, 0, sizeof discarded.warnings);
+		table_done(&stack_result_table, &discarded);
+	}
+	if (result->errors.n || (!result->changed && x->request->tags == STACK_TAGS_UNCHECKED)) {
+		changes_truncate(out, first);
+		x->control->raised = NULL;
+		return 0;
+	}
+	strs_done(&result->unchecked); /* the batch has the checks */
+	out->compressible = true;
+	if (changes_overflow(out) && (out->n > LIMIT_BATCH || changes_encode(out, &entry) < 0)) {
+		out->compressible = false;
+		return err_set(
+			e, -EMSGSIZE,
+			"the changes of stack %s exceed the limit of %u KiB, compressed, for one "
+			"write to the swarm: split it, or make large configs external",
+			x->request->name, LIMIT_ENTRY >> 10);
+	}
+	return 0;
+}
+
+int control_stack_build(struct control *c, const struct control_request *r, struct err *e)
+{
+	struct stack_change x = {
+		.control = c, .request = r->stack, .caller = r->caller, .staged = c->out->n};
+	size_t first = c->out->n;
+	int rc;
+
+	if (!r->stack)
+		return err_set(e, -EINVAL, "the stack is missing from the request");
+	x.content = &r->stack->content;
+	rc = stack_request_check(r->stack, e);
+	if (rc == 0 && r->op != CONTROL_STACK_APPLY &&
+	    !stack_has_members(c->view, r->stack->name, NULL))
+		rc = err_set(e, -ENOENT, "stack %s not found", r->stack->name);
+	if (rc == 0 && r->op == CONTROL_STACK_ROLLBACK)
+		rc = stack_target_find(&x, e);
+	if (rc == 0)
+		rc = control_feature_need(c, FEATURE_STACKS, CONTROL_STACK_FEATURE, e);
+	if (rc < 0)
+		return rc;
+	table_free(&stack_result_table, c->answer->stack);
+	x.result = c->answer->stack = xcalloc(1, sizeof *x.result);
+	str_set(&c->answer->id, r->stack->name);
+	x.view = store_branch(c->view);
+	stack_stage(&x);
+	stack_preconditions_check(&x);
+	stack_content_check(&x);
+	if (!x.result->errors.n && r->op == CONTROL_STACK_REMOVE)
+		stack_members_remove(&x);
+	else if (!x.result->errors.n)
+		stack_content_apply(&x);
+	store_free(x.view);
+	if (!x.result->errors.n && r->check)
+		rc = stack_plan_check(&x, r->check, e);
+	return rc < 0 ? rc : stack_finish(&x, first, e);
+}

@@ -1,0 +1,21 @@
+/*
+ * Requests that change a whole stack in one batch. docs/design/stacks.md describes them.
+ */
+#pragma once
+
+#include "manager/control/control.h"
+
+/* The builder of CONTROL_STACK_APPLY, CONTROL_STACK_ROLLBACK and CONTROL_STACK_REMOVE. */
+int control_stack_build(struct control *c, const struct control_request *r, struct err *e);
+
+static inline bool control_is_for_stack(uint32_t op)
+{
+	return op == CONTROL_STACK_APPLY || op == CONTROL_STACK_ROLLBACK ||
+	       op == CONTROL_STACK_REMOVE;
+}
+
+/*
+ * Deletes a stack's record and versions if the changes from index `from` on, which are those of a
+ * request for one object, remove its last member.
+ */
+void control_stack_collect(struct control *c, size_t from);

@@ -1,0 +1,61 @@
+/*
+ * Private definitions shared by the files that build a request for a whole stack.
+ *
+ * A part is an ordinary request for one of the stack's objects. It is built and authorised by
+ * control_build(), on a working view that has the changes of the parts before it.
+ */
+#pragma once
+
+#include "base/strset.h"
+#include "manager/control/control_stack.h"
+#include "manager/rules/stack_state.h"
+#include "manager/store/store_branch.h"
+#include "model/allocation/port_index.h"
+#include "model/wire/stack_request.h"
+
+struct stack_change {
+	struct control *control;
+	const struct stack_request *request;
+	struct caller *caller;
+	const struct stack_content *content;
+	const struct stack_version *target; /* of a rollback; otherwise NULL */
+	struct store *view;
+	size_t staged; /* the changes before this index are in `view` */
+	struct stack_result *result;
+	struct strset replaced;  /* the services whose tasks are being replaced */
+	struct port_index ports; /* those that `content` publishes */
+};
+
+/* Adds an error to the result, or a warning if `code` is 0. `field` may be NULL. */
+void stack_note_add(struct stack_change *x, enum object_kind kind, const char *name,
+		    const char *field, int code, const char *format, ...)
+	__attribute__((format(printf, 6, 7)));
+/* Looks up a name among the objects of the working view that the caller sees. */
+const void *stack_visible(const struct stack_change *x, enum object_kind kind, const char *name);
+
+/*
+ * Builds a part and returns true, or reports its errors. `restored` is for struct control. Until
+ * stack_part_commit(), the caller may edit or drop the changes from x->staged on.
+ */
+bool stack_part_build(struct stack_change *x, enum object_kind kind, const char *name,
+		      struct control_request *part, const struct image_pins *restored);
+/* Stages the part's changes and reports its outcome. */
+void stack_part_commit(struct stack_change *x, enum object_kind kind, const char *name,
+		       enum stack_action action);
+/*
+ * Puts a placeholder for a network, secret or config into the working view, after an error about
+ * it, so that the services that use it report their own errors instead.
+ */
+void stack_placeholder_stage(struct stack_change *x, enum object_kind kind, const char *name);
+
+/* Creates or updates all services of x->content. */
+void stack_services_apply(struct stack_change *x);
+
+/* Stores what has been applied as a new version, unless the current version is the same. */
+void stack_version_record(struct stack_change *x);
+/* Deletes the stack's record and versions, if it has any. */
+void stack_record_delete(struct control *c, const char *stack);
+/* Returns the pins with which a service of the stack's version `v` ran. They may be empty. */
+const struct image_pins *stack_version_pins(const struct store *s, const char *stack,
+					    const struct stack_version *v,
+					    const struct service_spec *spec);

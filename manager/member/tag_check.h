@@ -1,0 +1,44 @@
+/*
+ * Checking whether image tags have moved, without writing to the store.
+ *
+ * A redeployment normally records such a check in each template. For a stack that is otherwise
+ * unchanged, the leader checks first, and writes only if a tag has moved or it cannot tell in time.
+ */
+#pragma once
+
+#include <stdlib.h>
+
+#include "model/wire/stack_request.h"
+
+/* The waiting call and the jobs that resolve the tags share it. The last of them frees it. */
+struct tag_check {
+	unsigned pending;        /* jobs */
+	enum stack_tags found;   /* it stays STACK_TAGS_UNCHECKED if no tag has moved */
+	void (*done)(void *arg); /* NULL once the call has stopped waiting */
+	void *arg;
+};
+
+/* Reports the end of one job. */
+static inline void tag_check_report(struct tag_check *check, enum stack_tags found)
+{
+	if (found > check->found)
+		check->found = found;
+	if (--check->pending)
+		return;
+	if (check->done)
+		check->done(check->arg);
+	else
+		free(check);
+}
+
+/* Stops waiting, and returns what is known. */
+static inline enum stack_tags tag_check_end(struct tag_check *check)
+{
+	enum stack_tags found = check->found;
+
+	check->done = NULL;
+	if (check->pending)
+		return found == STACK_TAGS_MOVED ? found : STACK_TAGS_UNKNOWN;
+	free(check);
+	return found;
+}
