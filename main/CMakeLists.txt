@@ -28,6 +28,14 @@ endfunction()
 shoal_static_program(shoal-shim shoal_container)
 shoal_static_program(shoal-oci shoal_oci shoal_container)
 
+# The Compose reader is static because it starts for every deployment of a stack.
+shoal_static_program(shoal-compose shoal_cli shoal_model shoal_container)
+if(SHOAL_SANITIZE)
+	target_compile_definitions(shoal-compose PRIVATE SHOAL_SANITIZED)
+else()
+	target_link_libraries(shoal-compose PRIVATE -l:libyaml.a)
+endif()
+
 # Containers see this as /sbin/docker-init. It is static because it must run in any image.
 add_executable(shoal-init shoal-init.c)
 set_target_properties(shoal-init PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
@@ -52,7 +60,7 @@ set_target_properties(shoald PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINAR
 # libcurl must find the same host names as the rest of the daemon; see base/nss/nss.h.
 target_link_options(shoald PRIVATE LINKER:--defsym=getaddrinfo=nss_getaddrinfo_interposed)
 if(NOT SHOAL_RACES) # ThreadSanitizer does not support static programs
-	add_dependencies(shoald shoal-shim shoal-init shoal-log)
+	add_dependencies(shoald shoal-shim shoal-init shoal-log shoal-compose)
 endif()
 
 shoal_program(shoal shoal.c shoal_cli shoal_model shoal_base)

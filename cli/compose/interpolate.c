@@ -155,6 +155,32 @@ int compose_expand(const char *text, const struct strmap *vars, struct strs *uns
 				   : 0;
 }
 
+void compose_names(const char *text, struct strmap *ret)
+{
+	const char *end = text + strlen(text);
+
+	while ((text = strchr(text, '$'))) {
+		const char *start = text + 1 + (text[1] == '{');
+		auto_free char *name = xstrndup(start, vars_name_length(start, end));
+
+		if (*name)
+			strmap_set(ret, name, "");
+		text += text[1] == '$' ? 2 : 1;
+	}
+}
+
+bool compose_is_variable(const char *text)
+{
+	const char *end = text + strlen(text), *rest;
+
+	if (*text != '$')
+		return false;
+	if (text[1] != '{')
+		return text[1] && text + 1 + vars_name_length(text + 1, end) == end;
+	rest = text + 2 + vars_name_length(text + 2, end);
+	return brace_end(rest, end) == end - 1 && (*rest == '}' || rest[*rest == ':'] == '?');
+}
+
 /* Environment files */
 
 struct env_reader {
@@ -163,6 +189,8 @@ struct env_reader {
 	const struct strmap *environment;
 	struct strmap known; /* variables available for interpolation */
 	struct strmap *ret;
+	struct compose_assignments *split; /* if set, values are not evaluated */
+	const char *text;
 	struct err *e;
 };
 
@@ -193,10 +221,19 @@ static void vars_unescape(char *text)
 	*out = 0;
 }
 
-static int vars_env_put(struct env_reader *r, const char *key, const char *value, bool literal)
+/* Assigns a value whose source text stops at `end`. */
+static int vars_env_put(struct env_reader *r, const char *key, const char *value, bool literal,
+			const char *end)
 {
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
 
+	if (r->split) {
+		struct compose_assignment *a = &r->split->v[r->split->n - 1];
+
+		a->end = (size_t)(end - r->text);
+		compose_names(literal ? "" : value, &a->needs);
+		return 0;
+	}
 	if (!literal && compose_expand(value, &r->known, NULL, &b, r->e) < 0)
 		return err_wrap(r->e, "%s:%zu", r->name, r->line);
 	strmap_set(r->ret, key, literal ? value : buf_text(&b));
@@ -223,7 +260,7 @@ static int vars_env_value(struct env_reader *r, const char *key, char **p)
 		*p = end + strcspn(end, "\n");
 		if (quote == '"')
 			vars_unescape(start);
-		return vars_env_put(r, key, start, quote == '\'');
+		return vars_env_put(r, key, start, quote == '\'', end);
 	}
 	end = start + strcspn(start, "\n");
 	*p = *end ? end + 1 : end;
@@ -235,7 +272,7 @@ static int vars_env_value(struct env_reader *r, const char *key, char **p)
 		}
 	for (end = start + strlen(start); end > start && isspace((unsigned char)end[-1]);)
 		*--end = 0;
-	return vars_env_put(r, key, start, false);
+	return vars_env_put(r, key, start, false, end);
 }
 
 /* Parses one line. `*p` is its first non-blank character. */
@@ -254,19 +291,26 @@ static int env_line(struct env_reader *r, char **p)
 	q += strspn(q, " \t\r");
 	if (!n || (*q && *q != '=' && *q != '\n' && *q != '#'))
 		return err_set(r->e, -EINVAL, "%s:%zu: expected NAME=value", r->name, r->line);
+	if (r->split) {
+		struct compose_assignment *a = LIST_ADD(r->split);
+
+		a->name = xstrdup(key);
+		a->start = (size_t)(*p - r->text);
+		a->end = (size_t)(q - r->text);
+		if (*q != '=')
+			strmap_set(&a->needs, key, "");
+	}
 	if (*q == '=') {
 		*p = q + 1 + strspn(q + 1, " \t");
 		return vars_env_value(r, key, p);
 	}
 	*p = q + strcspn(q, "\n");
 	own = strmap_get(&r->known, key);
-	return own ? vars_env_put(r, key, own, true) : 0;
+	return own ? vars_env_put(r, key, own, true, q) : 0;
 }
 
-int compose_env_read(const char *name, char *text, const struct strmap *vars, struct strmap *ret,
-		     struct err *e)
+static int env_lines(struct env_reader *r, char *text)
 {
-	struct env_reader r = {.name = name, .line = 1, .environment = vars, .ret = ret, .e = e};
 	char *p = text;
 	int rc = 0;
 
@@ -274,8 +318,6 @@ int compose_env_read(const char *name, char *text, const struct strmap *vars, st
 	if (!strchr(text, '\n'))
 		for (char *cr = text; (cr = strchr(cr, '\r'));)
 			*cr = '\n';
-	LIST_EACH (v, vars)
-		strmap_set(&r.known, v->key, v->value);
 	while (rc == 0 && *p) {
 		char *before;
 
@@ -283,14 +325,44 @@ int compose_env_read(const char *name, char *text, const struct strmap *vars, st
 		before = p;
 		if (*p == '\n') {
 			p++;
-			r.line++;
+			r->line++;
 		} else if (*p == '#') {
 			p += strcspn(p, "\n");
 		} else if (*p) {
-			rc = env_line(&r, &p);
-			r.line += p > before && p[-1] == 0; /* the newline was overwritten */
+			rc = env_line(r, &p);
+			r->line += p > before && p[-1] == 0; /* the newline was overwritten */
 		}
 	}
+	return rc;
+}
+
+int compose_env_read(const char *name, char *text, const struct strmap *vars, struct strmap *ret,
+		     struct err *e)
+{
+	struct env_reader r = {.name = name, .line = 1, .environment = vars, .ret = ret, .e = e};
+	int rc;
+
+	LIST_EACH (v, vars)
+		strmap_set(&r.known, v->key, v->value);
+	rc = env_lines(&r, text);
 	strmap_done(&r.known);
 	return rc;
+}
+
+void compose_env_split(const char *text, struct compose_assignments *ret)
+{
+	auto_free char *copy = xstrdup(text);
+	struct env_reader r = {.name = "", .split = ret, .text = copy};
+
+	(void)env_lines(&r, copy);
+}
+
+void compose_assignments_done(struct compose_assignments *all)
+{
+	LIST_EACH (a, all) {
+		free(a->name);
+		strmap_done(&a->needs);
+	}
+	free(all->v);
+	*all = (struct compose_assignments){0};
 }

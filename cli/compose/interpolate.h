@@ -25,3 +25,23 @@ int compose_expand(const char *text, const struct strmap *vars, struct strs *uns
  */
 int compose_env_read(const char *name, char *text, const struct strmap *vars, struct strmap *ret,
 		     struct err *e);
+
+/* Adds the names of all variables that `text` refers to, as keys with empty values. */
+void compose_names(const char *text, struct strmap *ret);
+/* Returns true if `text` is one variable, with no other text that could become its value. */
+bool compose_is_variable(const char *text);
+
+/* One assignment of an env file. */
+struct compose_assignment {
+	char *name;
+	struct strmap needs; /* its keys are the variables that the value refers to */
+	size_t start, end;   /* offsets in the file, without a trailing comment */
+};
+struct compose_assignments {
+	struct compose_assignment *v;
+	size_t n;
+};
+
+/* Lists the assignments of a file that compose_env_read() accepts. */
+void compose_env_split(const char *text, struct compose_assignments *ret);
+void compose_assignments_done(struct compose_assignments *all);

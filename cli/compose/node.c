@@ -16,6 +16,9 @@ struct compose_node *compose_new(enum compose_type type, const struct compose_no
 	n->file = at ? at->file : NULL;
 	n->line = at ? at->line : 0;
 	n->column = at ? at->column : 0;
+	n->end_line = at ? at->end_line : 0;
+	n->end_column = at ? at->end_column : 0;
+	n->broken = at && at->broken;
 	return n;
 }
 

@@ -17,14 +17,21 @@ enum compose_tag { COMPOSE_MERGE, COMPOSE_RESET, COMPOSE_OVERRIDE }; /* !reset, 
 struct compose_node {
 	enum compose_type type;
 	enum compose_tag tag;
-	bool quoted;      /* quoted or block scalar: never a number or boolean */
+	bool quoted; /* quoted or block scalar: never a number or boolean */
+	bool broken; /* its interpolation failed, so further problems with it are not reported */
 	const char *file; /* borrowed from the project */
 	size_t line;      /* starts at 1 */
 	size_t column;
-	char *key;  /* set on the children of a map */
-	char *text; /* COMPOSE_TEXT */
+	size_t end_line, end_column; /* just after a scalar */
+	char *key;                   /* set on the children of a map */
+	char *text;                  /* COMPOSE_TEXT */
 	struct compose_node **v;
 	size_t n;
+};
+
+/* The extent of a scalar in its file. */
+struct compose_span {
+	size_t line, column, end_line, end_column;
 };
 
 /* These create a node with the source position of `at`, which may be NULL. */

@@ -14,19 +14,22 @@
 #include "cli/compose/merge.h"
 #include "cli/compose/yaml.h"
 
+#define STDIN_NAME "<stdin>"
+
 __attribute__((format(printf, 3, 0))) static void
 message_add(struct strs *list, const struct compose_node *at, const char *fmt, va_list args)
 {
 	char text[ERR_MSG_MAX];
 	auto_free char *whole = NULL;
 
-	if (list->n > LIMIT_COMPOSE_PROBLEMS)
+	if (list->n > LIMIT_COMPOSE_PROBLEMS || (at && at->broken))
 		return;
 	(void)vsnprintf(text, sizeof text, fmt, args);
 	whole = list->n == LIMIT_COMPOSE_PROBLEMS ? xstrdup("... and more")
 		: at && at->file ? xasprintf("%s:%zu:%zu: %s", at->file, at->line, at->column, text)
 				 : xstrdup(text);
-	strs_add(list, whole);
+	if (!strs_has(list, whole))
+		strs_add(list, whole);
 }
 
 void compose_problem(struct compose_project *p, const struct compose_node *at, const char *fmt, ...)
@@ -49,37 +52,41 @@ void compose_warn(struct compose_project *p, const struct compose_node *at, cons
 
 /* Paths */
 
-/* Joins `dir` and `text` into an absolute path without "." or ".." components. */
+/* Joins `dir` and `text`, and resolves "." and "..". A relative result may start with "..". */
 static char *path_join(const char *dir, const char *text)
 {
 	auto_free char *whole = *text == '/' ? xstrdup(text) : xasprintf("%s/%s", dir, text);
-	char *out = xcalloc(1, strlen(whole) + 2);
-	char *end = out;
-	char *save = NULL;
+	auto_free char *out = xcalloc(1, strlen(whole) + 2);
+	bool absolute = *whole == '/';
+	char *end = out, *save = NULL;
+	size_t depth = 0;
 
 	for (char *part = strtok_r(whole, "/", &save); part; part = strtok_r(NULL, "/", &save)) {
+		bool up = strcmp(part, "..") == 0;
 
-		if (strcmp(part, ".") == 0)
-			continue;
-		if (strcmp(part, "..") != 0) {
-			*end++ = '/';
-			memcpy(end, part, strlen(part) + 1);
-			end += strlen(part);
-		} else if (end > out) {
+		if (up && depth) {
 			end = strrchr(out, '/');
 			*end = 0;
+			depth--;
+		} else if (up ? !absolute : strcmp(part, ".") != 0) {
+			*end++ = '/';
+			end = stpcpy(end, part);
+			depth += !up;
 		}
 	}
 	if (!*out)
-		*out = '/';
-	return out;
+		return xstrdup(absolute ? "/" : ".");
+	return xstrdup(out + !absolute);
 }
 
 static char *dir_of(const char *path)
 {
-	const char *slash = strrchr(path, '/');
+	return path_join(path, "..");
+}
 
-	return !slash || slash == path ? xstrdup("/") : xstrndup(path, (size_t)(slash - path));
+char *compose_file_key(const char *cwd, const char *path)
+{
+	return path_join(cwd, strcmp(path, "-") == 0 ? STDIN_NAME : path);
 }
 
 static const struct compose_file *project_file_of(const struct compose_project *p,
@@ -108,37 +115,132 @@ char *compose_path(const struct compose_project *p, const struct compose_node *a
 	return path_join(f ? f->dir : p->dir, text);
 }
 
-int compose_file_read(struct compose_project *p, const char *path, struct buf *ret, struct err *e)
+static struct compose_used_file *file_use(struct compose_project *p, const char *path)
 {
+	auto_free char *key = compose_file_key(p->in->cwd, path);
+
+	return MAP_PUT(&p->used_files, key);
+}
+
+int compose_file_read(struct compose_project *p, const char *path, enum compose_use use,
+		      struct buf *ret, struct err *e)
+{
+	struct compose_used_file *used;
+	int rc;
+
 	if (p->n_read++ >= LIMIT_COMPOSE_FILES)
 		return err_set(e, -E2BIG, "%s: the stack refers to more than %u files", path,
 			       LIMIT_COMPOSE_FILES);
-	return p->in->read(path, ret, p->in->data, e);
+	rc = p->in->read(path, ret, p->in->data, e);
+	if (rc < 0 || use == COMPOSE_USE_BUILD)
+		return rc;
+	used = file_use(p, path);
+	if (!used->uses) {
+		used->content = BUF_SECRET(ret->max);
+		(void)buf_join(&used->content, ret);
+	}
+	used->uses |= use;
+	return 0;
 }
 
 /* Variables */
 
-static int texts_expand(struct compose_project *p, struct compose_node *n, struct err *e)
+const char *compose_variable(struct compose_project *p, const struct compose_node *at,
+			     const char *name, enum compose_use use)
 {
-	struct strs unset = {0};
-	int rc = 0;
+	*MAP_PUT(&p->used_variables, name) |= use;
+	return strmap_get(compose_vars(p, at), name);
+}
 
-	if (n->type == COMPOSE_TEXT && strchr(n->text, '$')) {
-		auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
-		struct err why = ERR_INIT;
+static void text_expand(struct compose_project *p, struct compose_node *n, enum compose_use use)
+{
+	CLEANUP(strmap_done) struct strmap names = {0};
+	CLEANUP(strs_done) struct strs unset = {0};
+	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
+	struct err why = ERR_INIT;
 
-		if (compose_expand(n->text, compose_vars(p, n), &unset, &b, &why) < 0)
-			rc = compose_err(e, n, "%s", err_text(&why));
-		else
-			str_set(&n->text, buf_text(&b));
-		STRS_EACH (name, &unset)
-			compose_warn(p, n, "the variable %s is not set; using an empty string",
-				     name);
-		strs_done(&unset);
+	compose_names(n->text, &names);
+	LIST_EACH (name, &names)
+		(void)compose_variable(p, n, name->key, use);
+	if (compose_expand(n->text, compose_vars(p, n), &unset, &b, &why) < 0) {
+		compose_problem(p, n, "%s", err_text(&why));
+		n->broken = true;
+		return;
 	}
-	for (size_t i = 0; rc == 0 && i < n->n; i++)
-		rc = texts_expand(p, n->v[i], e);
-	return rc;
+	str_set(&n->text, buf_text(&b));
+	STRS_EACH (name, &unset)
+		compose_warn(p, n, "the variable %s is not set; using an empty string", name);
+}
+
+static bool key_is(const struct compose_node *n, const char *key)
+{
+	return n->key && strcmp(n->key, key) == 0;
+}
+
+static void texts_expand(struct compose_project *p, struct compose_node *n, enum compose_use use,
+			 size_t depth)
+{
+	if (n->type == COMPOSE_TEXT && strchr(n->text, '$'))
+		text_expand(p, n, use);
+	if (n->type == COMPOSE_TEXT && (*n->text == '~' || strstr(n->text, "~/")))
+		(void)compose_variable(p, n, "HOME", COMPOSE_USE_SPEC);
+	for (size_t i = 0; i < n->n; i++) {
+		bool is_args = depth == 3 && key_is(n, "build") && key_is(n->v[i], "args");
+
+		texts_expand(p, n->v[i], is_args ? COMPOSE_USE_BUILD : use, depth + 1);
+	}
+}
+
+/* Returns true if the tree has the scalar `n` too, through an alias. */
+static bool has_alias(const struct compose_node *tree, const struct compose_node *n)
+{
+	for (size_t i = 0; tree && i < tree->n; i++)
+		if (has_alias(tree->v[i], n))
+			return true;
+	return tree && tree->text && tree->line == n->line && tree->column == n->column;
+}
+
+/* Records the secret values in one file, including those that another file overrides. */
+static void secrets_note(struct compose_project *p, const struct compose_file *f)
+{
+	const struct compose_node *all = compose_get(f->root, "secrets");
+
+	for (size_t i = 0; all && i < all->n; i++) {
+		const struct compose_node *n = compose_get(all->v[i], "content");
+		struct compose_used_file *used;
+
+		if (!n || n->type != COMPOSE_TEXT)
+			continue;
+		if (compose_is_variable(n->text) ||
+		    has_alias(compose_get(f->root, "services"), n) ||
+		    has_alias(compose_get(f->root, "configs"), n))
+			continue;
+		used = file_use(p, f->name);
+		*LIST_ADD(&used->secrets) =
+			(struct compose_span){n->line, n->column, n->end_line, n->end_column};
+	}
+}
+
+/* An extension field takes effect only through its aliases, which count where they are. */
+static void file_expand(struct compose_project *p, const struct compose_file *f)
+{
+	secrets_note(p, f);
+	for (size_t i = 0; i < f->root->n; i++) {
+		struct compose_node *n = f->root->v[i];
+
+		if (!key_is(n, "secrets")) {
+			bool extension = strncmp(str_or_empty(n->key), "x-", 2) == 0;
+
+			texts_expand(p, n, extension ? COMPOSE_USE_BUILD : COMPOSE_USE_SPEC, 1);
+			continue;
+		}
+		for (size_t k = 0; k < n->n; k++)
+			for (size_t m = 0; m < n->v[k]->n; m++)
+				texts_expand(p, n->v[k]->v[m],
+					     key_is(n->v[k]->v[m], "content") ? COMPOSE_USE_SECRET
+									      : COMPOSE_USE_SPEC,
+					     3);
+	}
 }
 
 /* Adds the variables that `vars` does not have yet. */
@@ -156,10 +258,11 @@ static int vars_file_read(struct compose_project *p, const char *path, const str
 	CLEANUP(strmap_done) struct strmap known = {0};
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
 	struct err why = ERR_INIT;
-	int rc = compose_file_read(p, path, &b, &why);
+	int rc = compose_file_read(p, path, COMPOSE_USE_VARIABLES, &b, &why);
 
 	if (rc < 0)
 		return err_set(e, rc, "cannot read %s: %s", path, err_text(&why));
+	file_use(p, path)->vars = ret;
 	vars_complete(&known, outer);
 	vars_complete(&known, ret);
 	rc = encoding_to_utf8(path, &b, e);
@@ -221,6 +324,12 @@ static void spaces_warn(struct compose_project *p, const char *name, const char 
 			     "as a space");
 }
 
+/* Gives the error about a missing file the position at which it is named. */
+static int missing_locate(int rc, const struct compose_node *at, struct err *e)
+{
+	return rc == -ENOENT ? compose_err(e, at, "%s", err_text(e)) : rc;
+}
+
 static int file_open(struct compose_project *p, const char *path, const char *dir,
 		     const struct strmap *vars, struct compose_file **ret, struct err *e)
 {
@@ -229,12 +338,12 @@ static int file_open(struct compose_project *p, const char *path, const char *di
 	struct err why = ERR_INIT;
 	int rc;
 
-	f->name = xstrdup(strcmp(path, "-") == 0 ? "<stdin>" : path);
+	f->name = xstrdup(strcmp(path, "-") == 0 ? STDIN_NAME : path);
 	f->dir = xstrdup(dir);
 	f->vars = vars;
 	p->files = xreallocarray(p->files, p->n_files + 1, sizeof(struct compose_file *));
 	p->files[p->n_files++] = f;
-	rc = compose_file_read(p, path, &b, &why);
+	rc = compose_file_read(p, path, COMPOSE_USE_YAML, &b, &why);
 	if (rc < 0)
 		return err_set(e, rc, "cannot read the Compose file %s: %s", f->name,
 			       err_text(&why));
@@ -243,7 +352,7 @@ static int file_open(struct compose_project *p, const char *path, const char *di
 	if (rc == 0)
 		rc = compose_yaml_read(f->name, buf_text(&b), b.len, &p->budget, &f->root, e);
 	if (rc == 0 && !p->in->raw)
-		rc = texts_expand(p, f->root, e);
+		file_expand(p, f);
 	if (rc == 0)
 		rc = services_shape(f->root, e);
 	*ret = f;
@@ -276,7 +385,7 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 			if (strcmp(p->files[i]->name, path) == 0 && p->files[i]->vars == f->vars)
 				*ret_file = p->files[i];
 		if (!*ret_file)
-			rc = file_open(p, path, dir, f->vars, ret_file, e);
+			rc = missing_locate(file_open(p, path, dir, f->vars, ret_file, e), file, e);
 	}
 	if (rc < 0)
 		return rc;
@@ -446,7 +555,7 @@ static int include_load(struct compose_project *p, struct compose_file *f,
 				 root, e);
 	for (size_t i = 0; rc == 0 && i < root->n; i++)
 		rc = section_import(p, f->root, root->v[i], e);
-	return rc;
+	return missing_locate(rc, n, e);
 }
 
 /* Without interpolation the key stays, because the files need their own variables later. */
@@ -491,9 +600,9 @@ static int files_merge(struct compose_project *p, const struct file_group *g,
 
 /* Profiles */
 
-static bool profile_on(const struct compose_project *p, const char *name)
+static bool profile_on(struct compose_project *p, const char *name)
 {
-	const char *more = strmap_get(&p->vars, "COMPOSE_PROFILES");
+	const char *more = compose_variable(p, NULL, "COMPOSE_PROFILES", COMPOSE_USE_SPEC);
 	size_t n;
 
 	if (strs_has(p->in->profiles, name) || strs_has(p->in->profiles, "*"))
@@ -506,7 +615,7 @@ static bool profile_on(const struct compose_project *p, const char *name)
 	return false;
 }
 
-static bool service_on(const struct compose_project *p, const struct compose_node *service)
+static bool service_on(struct compose_project *p, const struct compose_node *service)
 {
 	const struct compose_node *profiles = compose_get(service, "profiles");
 
@@ -566,6 +675,15 @@ void compose_project_done(struct compose_project *p)
 		strmap_done(&scope->vars);
 		free(scope);
 	}
+	LIST_EACH (f, &p->used_files) {
+		free(f->key);
+		buf_done(&f->value.content);
+		free(f->value.secrets.v);
+	}
+	LIST_EACH (v, &p->used_variables)
+		free(v->key);
+	free(p->used_files.v);
+	free(p->used_variables.v);
 	free(p->files);
 	free(p->dir);
 	strmap_done(&p->vars);

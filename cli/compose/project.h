@@ -16,14 +16,16 @@ enum compose_builds {
 	COMPOSE_BUILDS_IGNORED,
 	COMPOSE_BUILDS_NAMED, /* a service without `image` gets the name that its build would */
 	COMPOSE_BUILDS_READ,
+	COMPOSE_BUILDS_DONE, /* a client has read and run them */
 };
 
 struct compose_input {
 	const struct strs *files;    /* paths; "-" for standard input */
 	const struct strs *profiles; /* added to COMPOSE_PROFILES; "*" enables all */
 	const struct strmap *env;
-	const char *cwd; /* absolute */
-	bool raw;        /* do not interpolate variables */
+	const char *cwd;    /* absolute, or "." if it is unknown; paths then stay relative */
+	bool keeps_secrets; /* a secret whose value is missing keeps the one in the swarm */
+	bool raw;           /* do not interpolate variables */
 	enum compose_builds builds;
 	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
@@ -43,6 +45,23 @@ struct compose_file {
 	struct compose_node *root;
 };
 
+/* What a file or a variable is used for. It decides what source.h sends and stores. */
+enum compose_use {
+	COMPOSE_USE_SPEC = 1,       /* it becomes part of a service or config */
+	COMPOSE_USE_SECRET = 2,     /* it is a secret's value */
+	COMPOSE_USE_BUILD = 4,      /* the swarm does not need its value */
+	COMPOSE_USE_YAML = 8,       /* a Compose file */
+	COMPOSE_USE_PAIRS = 16,     /* a service's env_file or label_file */
+	COMPOSE_USE_VARIABLES = 32, /* .env, or the env_file of an include */
+};
+
+struct compose_used_file {
+	unsigned uses;
+	struct buf content;
+	const struct strmap *vars;            /* the scope that a file of variables fills */
+	LIST_OF(struct compose_span) secrets; /* the secret values that are written in it */
+};
+
 struct compose_project {
 	const struct compose_input *in;
 	struct compose_node *root;
@@ -55,6 +74,8 @@ struct compose_project {
 	size_t n_files;
 	size_t n_read; /* files read so far, up to LIMIT_COMPOSE_FILES */
 	size_t budget;
+	MAP_OF(struct compose_used_file) used_files; /* by compose_file_key() */
+	MAP_OF(unsigned) used_variables;
 };
 
 /* Loads a project. `in` must outlive it. Call compose_project_done() even after a failure. */
@@ -62,10 +83,16 @@ int compose_load(const struct compose_input *in, struct compose_project *p, stru
 void compose_project_done(struct compose_project *p);
 
 /* Reads a file that the project refers to into `ret`, counting it towards LIMIT_COMPOSE_FILES. */
-int compose_file_read(struct compose_project *p, const char *path, struct buf *ret, struct err *e);
+int compose_file_read(struct compose_project *p, const char *path, enum compose_use use,
+		      struct buf *ret, struct err *e);
+/* Returns the one spelling that all paths of a file share. The caller frees it. */
+char *compose_file_key(const char *cwd, const char *path);
+/* Returns a variable's value in the file of `at`, or NULL, and records the use. */
+const char *compose_variable(struct compose_project *p, const struct compose_node *at,
+			     const char *name, enum compose_use use);
 /* Returns the variables that apply in the file of `at`. */
 const struct strmap *compose_vars(const struct compose_project *p, const struct compose_node *at);
-/* Resolves `text` to an absolute path, relative to the file of `at`. The caller frees it. */
+/* Resolves `text` to a path, relative to the file of `at`. The caller frees it. */
 char *compose_path(const struct compose_project *p, const struct compose_node *at,
 		   const char *text);
 /*

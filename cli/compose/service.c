@@ -156,7 +156,7 @@ void stack_pairs_file_read(struct compose_project *p, const struct compose_node 
 	if (!name)
 		return;
 	path = compose_path(p, at, name);
-	rc = compose_file_read(p, path, &b, &e);
+	rc = compose_file_read(p, path, COMPOSE_USE_PAIRS, &b, &e);
 	if (rc == -ENOENT && !required)
 		return;
 	if (rc < 0)
@@ -193,11 +193,14 @@ static STACK_KEY(key_environment)
 		return;
 	}
 	for (size_t i = 0; i < n->n; i++) {
-		const char *own = strmap_get(compose_vars(p, n->v[i]), n->v[i]->key);
+		const char *own =
+			n->v[i]->type == COMPOSE_NULL
+				? compose_variable(p, n->v[i], n->v[i]->key, COMPOSE_USE_SPEC)
+				: NULL;
 		auto_free char *text = NULL;
 
 		compose_text(p, n->v[i], &text);
-		if (text || (own && n->v[i]->type == COMPOSE_NULL)) {
+		if (text || own) {
 			strmap_set(&m->environment, n->v[i]->key, text ? text : own);
 		} else {
 			strmap_remove(&m->environment, n->v[i]->key);

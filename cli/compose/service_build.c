@@ -29,7 +29,7 @@ static const struct field stack_build_fields[] = {
 	FIELD_STRS(T, 0, entitlements, NULL, 0),
 	FIELD_STRS(T, 0, no_cache_filter, NULL, 0),
 	FIELD_LIST(T, 0, ulimits, NULL, 0, ulimit),
-	FIELD_LIST(T, 0, secrets, NULL, 0, stack_blob),
+	FIELD_LIST(T, 0, secrets, NULL, 0, compose_blob),
 };
 #undef T
 TABLE_DEFINE(stack_build, stack_build_fields);
@@ -170,7 +170,7 @@ static void secret_read(struct compose_project *p, const struct compose_node *n,
 	};
 	const struct compose_node *declared;
 	auto_free char *source = NULL;
-	struct stack_blob *secret;
+	struct compose_blob *secret;
 
 	if (n->type == COMPOSE_MAP)
 		compose_keys(p, n, keys, ARRAY_LEN(keys), NULL);
@@ -182,7 +182,7 @@ static void secret_read(struct compose_project *p, const struct compose_node *n,
 		return;
 	}
 	secret = LIST_ADD(&b->secrets);
-	if (!stack_blob_read(p, "secrets", declared, secret))
+	if (!stack_blob_read(p, COMPOSE_USE_BUILD, declared, secret))
 		compose_problem(p, n, "a build cannot read the external secret %s", source);
 	secret->name = xstrdup(source);
 	compose_text(p, compose_get(n, "target"), &secret->name);
@@ -273,7 +273,7 @@ static bool is_built(const struct compose_project *p, const struct compose_node 
 {
 	const struct compose_node *image = compose_get(service, "image");
 
-	return p->in->builds == COMPOSE_BUILDS_READ ||
+	return p->in->builds >= COMPOSE_BUILDS_READ ||
 	       (p->in->builds == COMPOSE_BUILDS_NAMED && !(image && str_is_set(image->text)));
 }
 

@@ -82,7 +82,7 @@ static void request_add(struct compose_project *p, const struct compose_node *n,
 	free(m->depends);
 	m->depends = longer;
 	if (w.restart)
-		*LIST_ADD(&m->stack->followers) = (struct stack_follower){
+		*LIST_ADD(&m->stack->followers) = (struct compose_follower){
 			xstrdup(m->spec->name), xasprintf("%s_%s", m->stack->name, n->key)};
 }
 

@@ -204,7 +204,7 @@ static int local_profile_read(void *arg, const char *name, struct buf *ret, stru
 	const struct profile_source *s = arg;
 	auto_free char *path = compose_path(s->project, s->at, name);
 
-	return compose_file_read(s->project, path, ret, e);
+	return compose_file_read(s->project, path, COMPOSE_USE_SPEC, ret, e);
 }
 
 static void local_security(struct compose_project *p, struct service_maker *m)

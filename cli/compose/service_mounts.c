@@ -71,6 +71,24 @@ static void mount_option(struct compose_project *p, const struct compose_node *n
 	compose_problem(p, n, "volume %.60s: unknown option %.20s", n->text, option);
 }
 
+/* Returns the absolute source of a bind mount. The caller frees it. */
+static char *bind_source(struct compose_project *p, const struct compose_node *n, const char *text)
+{
+	char *path = compose_path(p, n, text);
+
+	if (*text == '~' && (!text[1] || text[1] == '/') && !strmap_get(&p->vars, "HOME"))
+		compose_problem(p, n,
+				"cannot resolve the bind source %s: the variable HOME is not set; "
+				"use an absolute path",
+				text);
+	else if (*path != '/')
+		compose_problem(p, n,
+				"cannot resolve the bind source %s: the request has no Directory; "
+				"use an absolute path, or a config for a file",
+				text);
+	return path;
+}
+
 /* Parses "[SOURCE:]TARGET[:OPTIONS]". A source that starts with '/', '.' or '~' is a host path. */
 static void mount_short(struct compose_project *p, const struct compose_node *n, struct mount *m)
 {
@@ -87,7 +105,7 @@ static void mount_short(struct compose_project *p, const struct compose_node *n,
 	m->type = xstrdup(path ? "bind" : "volume");
 	m->target = xstrdup(colon ? colon : text);
 	if (path)
-		m->source = compose_path(p, n, text);
+		m->source = bind_source(p, n, text);
 	else if (colon)
 		m->source = xstrdup(text);
 	for (char *o = options ? strtok_r(options, ",", &save) : NULL; o;
@@ -237,7 +255,7 @@ static void mount_long(struct compose_project *p, const struct compose_node *n, 
 		compose_problem(p, n, "a bind mount must have a source");
 		return;
 	}
-	path = compose_path(p, n, m->source);
+	path = bind_source(p, n, m->source);
 	free(m->source);
 	m->source = path;
 }

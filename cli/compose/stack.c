@@ -11,13 +11,8 @@
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 
-static const struct field stack_blob_fields[] = {
-	FIELD_STR(struct stack_blob, 0, name, "Name", 0),
-	FIELD_STRMAP(struct stack_blob, 0, labels, "Labels", 0),
-	FIELD_BYTES(struct stack_blob, 0, data, "Data", 0),
-	FIELD_PTR(struct stack_blob, 0, templating, "Templating", FIELD_OMIT, driver),
-};
-TABLE_DEFINE(stack_blob, stack_blob_fields);
+#define WITHHELD_PROBLEM \
+	"this needs a value that the swarm has not stored; replace " COMPOSE_WITHHELD " with it"
 
 /* Returns true if docker would accept the stack name. */
 static bool stack_name_valid(const char *name)
@@ -261,95 +256,113 @@ static void stack_volumes_check(struct compose_project *p, struct stack *s)
 
 static STACK_KEY(blob_labels)
 {
-	compose_strmap(p, n, &((struct stack_blob *)data)->labels);
+	compose_strmap(p, n, &((struct compose_blob *)data)->labels);
 }
 
 static STACK_KEY(blob_template)
 {
-	struct stack_blob *b = data;
+	struct compose_blob *b = data;
 
 	b->templating = xcalloc(1, sizeof *b->templating);
 	compose_text(p, n, &b->templating->name);
 }
 
-static void blob_set(struct stack_blob *b, const char *text, size_t n)
+static void blob_set(struct compose_blob *b, const char *text, size_t n)
 {
 	free(b->data.p);
 	b->data.p = n ? xmemdup(text, n) : NULL;
 	b->data.n = n;
 }
 
-static STACK_KEY(blob_file)
+/* Reads the value from `file`, `environment` or `content`. Returns -ENOENT if it is missing. */
+static int blob_value(struct compose_project *p, enum compose_use use, const struct compose_node *n,
+		      struct compose_blob *b, struct err *e)
 {
-	auto_buf content = BUF_INIT(LIMIT_COMPOSE_FILE);
-	auto_free char *name = NULL;
-	auto_free char *path = NULL;
-	struct err e = ERR_INIT;
-
-	compose_text(p, n, &name);
-	if (!name)
-		return;
-	path = compose_path(p, n, name);
-	if (compose_file_read(p, path, &content, &e) < 0)
-		compose_problem(p, n, "cannot read %s: %s", path, err_text(&e));
-	else
-		blob_set(data, buf_text(&content), content.len);
-}
-
-static STACK_KEY(blob_environment)
-{
-	auto_free char *name = NULL;
+	auto_buf content = BUF_SECRET(LIMIT_COMPOSE_FILE);
+	auto_free char *text = NULL, *path = NULL;
 	const char *value;
 
-	compose_text(p, n, &name);
-	value = name ? strmap_get(compose_vars(p, n), name) : NULL;
-	if (value)
-		blob_set(data, value, strlen(value));
-	else if (name)
-		compose_problem(p, n, "the variable %s is not set", name);
+	compose_text(p, n, &text);
+	if (!text)
+		return 0;
+	if (strcmp(n->key, "file") == 0) {
+		path = compose_path(p, n, text);
+		if (compose_file_read(p, path, use, &content, e) < 0)
+			return err_wrap(e, "cannot read %s", path);
+		blob_set(b, buf_text(&content), content.len);
+		return 0;
+	}
+	value = strcmp(n->key, "content") == 0 ? text : compose_variable(p, n, text, use);
+	if (!value)
+		return err_set(e, -ENOENT, "the variable %s is not set", text);
+	blob_set(b, value, strlen(value));
+	return 0;
 }
 
-static STACK_KEY(blob_content)
+static bool blob_contains(const struct compose_blob *b, const char *text)
 {
-	auto_free char *text = NULL;
+	return b->data.n && memmem(b->data.p, b->data.n, text, strlen(text));
+}
 
-	compose_text(p, n, &text);
-	if (text)
-		blob_set(data, text, strlen(text));
+static void blob_fill(struct compose_project *p, enum compose_use use, const struct compose_node *n,
+		      struct compose_blob *b)
+{
+	struct err e = ERR_INIT;
+	int rc = blob_value(p, use, n, b, &e);
+
+	if (use == COMPOSE_USE_SECRET && p->in->keeps_secrets && rc == -ENOENT) {
+		compose_warn(p, n, "%s; the secret keeps its current value", err_text(&e));
+		b->keep = true;
+	} else if (rc < 0) {
+		compose_problem(p, n, "%s", err_text(&e));
+	} else if (blob_contains(b, COMPOSE_WITHHELD)) {
+		if (use != COMPOSE_USE_SECRET)
+			compose_problem(p, n, WITHHELD_PROBLEM);
+		blob_set(b, NULL, 0);
+		b->keep = true;
+	}
 }
 
 static const struct compose_key blob_keys[] = {
 	{.name = "name", .fn = key_known},
 	{.name = "external", .fn = key_known},
-	{.name = "file", .fn = blob_file},
-	{.name = "environment", .fn = blob_environment},
-	{.name = "content", .fn = blob_content},
+	{.name = "file", .fn = key_known},
+	{.name = "environment", .fn = key_known},
+	{.name = "content", .fn = key_known},
 	{.name = "labels", .fn = blob_labels},
 	{.name = "template_driver", .fn = blob_template},
 	{.name = "driver", .why = "secret drivers are not supported"},
 	{.name = "driver_opts", .why = "secret drivers are not supported"},
 };
 
-bool stack_blob_read(struct compose_project *p, const char *section, const struct compose_node *n,
-		     struct stack_blob *ret)
+bool stack_blob_read(struct compose_project *p, enum compose_use use, const struct compose_node *n,
+		     struct compose_blob *ret)
 {
+	static const char *const keys[] = {"file", "environment", "content"};
 	bool external = stack_is_external(p, n);
-	int sources = !!compose_get(n, "file") + !!compose_get(n, "environment") +
-		      !!compose_get(n, "content");
+	int sources = 0;
 
 	compose_keys(p, n, blob_keys, ARRAY_LEN(blob_keys), ret);
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+		const struct compose_node *source = compose_get(n, keys[i]);
+
+		sources += source != NULL;
+		if (source)
+			blob_fill(p, use, source, ret);
+	}
 	if (sources != !external)
 		compose_problem(
 			p, n,
 			"%s.%s must have exactly one of file, environment, content and external",
-			section, n->key);
+			use == COMPOSE_USE_SPEC ? "configs" : "secrets", n->key);
 	return !external;
 }
 
 static bool blob_make(struct compose_project *p, struct stack *s, const char *section,
-		      const struct compose_node *n, struct stack_blob *b)
+		      const struct compose_node *n, struct compose_blob *b)
 {
-	bool own = stack_blob_read(p, section, n, b);
+	bool own = stack_blob_read(
+		p, strcmp(section, "secrets") == 0 ? COMPOSE_USE_SECRET : COMPOSE_USE_SPEC, n, b);
 
 	b->name = stack_name_of(p, s, section, n->key, n);
 	strmap_set(&b->labels, STACK_LABEL, s->name);
@@ -366,16 +379,63 @@ static void stack_blobs(struct compose_project *p, struct stack *s)
 		if (all && all->type != COMPOSE_MAP && all->type != COMPOSE_NULL)
 			compose_problem(p, all, "%s must be a map", sections[k]);
 		for (size_t i = 0; all && all->type == COMPOSE_MAP && i < all->n; i++) {
-			struct stack_blob b = {0};
+			struct compose_blob b = {0};
 
 			if (k == 0 && stack_secret_is_for_builds(p, all->v[i]->key))
 				continue;
 			if (blob_make(p, s, sections[k], all->v[i], &b))
 				*(k ? LIST_ADD(&s->configs) : LIST_ADD(&s->secrets)) = b;
 			else
-				table_done(&stack_blob_table, &b);
+				table_done(&compose_blob_table, &b);
 		}
 	}
+}
+
+/* Searches a tree, except for the key `skip` of its root. */
+static const struct compose_node *text_find(const struct compose_node *n, const char *skip,
+					    const char *text)
+{
+	const struct compose_node *found = NULL;
+
+	if ((n->text && strstr(n->text, text)) || (n->key && strstr(n->key, text)))
+		return n;
+	for (size_t i = 0; !found && i < n->n; i++)
+		if (!skip || strcmp(str_or_empty(n->v[i]->key), skip) != 0)
+			found = text_find(n->v[i], NULL, text);
+	return found;
+}
+
+const struct compose_node *stack_text_find(const struct compose_project *p, const struct stack *s,
+					   const char *text)
+{
+	static const char *const sections[][2] = {{"services", "build"},
+						  {"secrets", "content"},
+						  {"configs"},
+						  {"networks"},
+						  {"volumes"}};
+	const struct compose_node *found = NULL;
+
+	for (size_t k = 0; k < ARRAY_LEN(sections); k++) {
+		const struct compose_node *all = compose_get(p->root, sections[k][0]);
+
+		for (size_t i = 0; !found && all && i < all->n; i++)
+			found = text_find(all->v[i], sections[k][1], text);
+	}
+	LIST_EACH (spec, &s->services) {
+		bool has = false;
+
+		STRS_EACH (pair, &spec->task.container->env)
+			has = has || strstr(pair, text);
+		LIST_EACH (label, &spec->task.container->labels)
+			has = has || strstr(label->value, text);
+		if (has && !found)
+			found = compose_get(compose_get(p->root, "services"),
+					    spec->name + strlen(s->name) + 1);
+	}
+	LIST_EACH (b, &s->configs)
+		if (!found && blob_contains(b, text))
+			found = compose_get(p->root, "configs");
+	return found;
 }
 
 /* The top level */
@@ -394,6 +454,7 @@ static const struct compose_key top_keys[] = {
 void stack_make(struct compose_project *p, const char *name, struct stack *ret)
 {
 	const char *own = name ? name : stack_own_name(p);
+	const struct compose_node *withheld;
 
 	*ret = (struct stack){.name = xstrdup(own)};
 	if (!own || !stack_name_valid(own)) {
@@ -410,6 +471,9 @@ void stack_make(struct compose_project *p, const char *name, struct stack *ret)
 	stack_blobs(p, ret);
 	stack_services(p, ret);
 	stack_depends_check(p, ret);
+	withheld = stack_text_find(p, ret, COMPOSE_WITHHELD);
+	if (withheld)
+		compose_problem(p, withheld, WITHHELD_PROBLEM);
 }
 
 #define LIST_DONE(list, table)                       \
@@ -426,8 +490,8 @@ void stack_done(struct stack *s)
 	strs_done(&s->awaited);
 	LIST_DONE(&s->one_shots, service_spec_table);
 	LIST_DONE(&s->networks, network_spec_table);
-	LIST_DONE(&s->secrets, stack_blob_table);
-	LIST_DONE(&s->configs, stack_blob_table);
+	LIST_DONE(&s->secrets, compose_blob_table);
+	LIST_DONE(&s->configs, compose_blob_table);
 	LIST_DONE(&s->services, service_spec_table);
 	LIST_DONE(&s->builds, stack_build_table);
 	LIST_EACH (f, &s->followers) {

@@ -7,26 +7,10 @@
 #pragma once
 
 #include "cli/compose/project.h"
-#include "model/swarm/network.h"
-#include "model/swarm/service.h"
+#include "model/wire/compose.h"
 
 #define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
-
-/* The body of POST /secrets/create and /configs/create. */
-struct stack_blob {
-	char *name;
-	struct strmap labels;
-	struct bytes data;
-	struct driver *templating;
-};
-extern const struct table stack_blob_table;
-
-/* `service` is restarted when the tasks of `dependency` are replaced ("restart: true"). */
-struct stack_follower {
-	char *service;
-	char *dependency;
-};
 
 /* A service's `build` section. Local paths are absolute. */
 struct stack_build {
@@ -37,7 +21,7 @@ struct stack_build {
 	/* These lists have the syntax of the flags of `shoal build`. */
 	struct strs ssh, cache_from, cache_to, platforms, hosts, entitlements, no_cache_filter;
 	LIST_OF(struct ulimit) ulimits;
-	LIST_OF(struct stack_blob) secrets; /* named by their IDs in the Dockerfile */
+	LIST_OF(struct compose_blob) secrets; /* named by their IDs in the Dockerfile */
 	bool no_cache, pull, privileged;
 	int64_t shm_bytes;
 };
@@ -52,10 +36,10 @@ struct stack {
 	char *name;
 	LIST_OF(struct network_spec) networks;
 	struct strs external_networks; /* must already exist */
-	LIST_OF(struct stack_blob) secrets;
-	LIST_OF(struct stack_blob) configs;
+	LIST_OF(struct compose_blob) secrets;
+	LIST_OF(struct compose_blob) configs;
 	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
-	LIST_OF(struct stack_follower) followers;
+	LIST_OF(struct compose_follower) followers;
 	struct strs awaited; /* services whose completion another one waits for */
 	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
 	LIST_OF(struct stack_build) builds;

@@ -29,10 +29,16 @@ char *stack_name_of(struct compose_project *p, const struct stack *s, const char
 bool stack_is_external(struct compose_project *p, const struct compose_node *declared);
 
 /* Reads a top-level secret or config, apart from its name. Returns false if it is external. */
-bool stack_blob_read(struct compose_project *p, const char *section, const struct compose_node *n,
-		     struct stack_blob *ret);
+bool stack_blob_read(struct compose_project *p, enum compose_use use, const struct compose_node *n,
+		     struct compose_blob *ret);
+/* Returns a node that puts `text` into the stack other than as a secret's value, or NULL. */
+const struct compose_node *stack_text_find(const struct compose_project *p, const struct stack *s,
+					   const char *text);
 /* Returns true if only builds that will run use the secret, so that the swarm does not get it. */
 bool stack_secret_is_for_builds(const struct compose_project *p, const char *key);
+
+/* Adds the positions of the objects of a stack that has no problems. */
+void stack_positions(struct compose_project *p, const struct stack *s, struct compose_reading *ret);
 
 void stack_services(struct compose_project *p, struct stack *s);
 /* Sorts the service's unordered lists. Call it once the spec is complete. */

@@ -103,6 +103,8 @@ static int scalar_read(struct reader *r, const yaml_event_t *ev, struct compose_
 
 	if (strlen(text) != ev->data.scalar.length)
 		return compose_err(r->e, n, "a string contains a NUL byte");
+	n->end_line = ev->end_mark.line + 1;
+	n->end_column = ev->end_mark.column + 1;
 	n->quoted = ev->data.scalar.style != YAML_PLAIN_SCALAR_STYLE ||
 		    (tag && strcmp(tag, YAML_STR_TAG) == 0);
 	n->type = !n->quoted && is_null(text) ? COMPOSE_NULL : COMPOSE_TEXT;
@@ -350,6 +352,73 @@ size_t compose_yaml_no_break_space(const char *text)
 		text += *text != '\0';
 	}
 	return 0;
+}
+
+/* Returns the length of the line break at `p`, or 0 (YAML 1.1, section 4.1.4). */
+static size_t break_length(const char *p)
+{
+	static const char *const breaks[] = {"\r\n",     "\n",           "\r",
+					     "\xc2\x85", "\xe2\x80\xa8", "\xe2\x80\xa9"};
+
+	for (size_t i = 0; i < ARRAY_LEN(breaks); i++)
+		if (*p == *breaks[i] && strncmp(p, breaks[i], strlen(breaks[i])) == 0)
+			return strlen(breaks[i]);
+	return 0;
+}
+
+struct cursor {
+	const char *p;
+	size_t line, column;
+};
+
+static void cursor_advance(struct cursor *c, size_t line, size_t column)
+{
+	while (*c->p && (c->line < line || (c->line == line && c->column < column))) {
+		size_t n = break_length(c->p);
+
+		c->line += n > 0;
+		c->column = n ? 1 : c->column + 1;
+		for (c->p += n ? n : 1; ((unsigned char)*c->p & 0xc0) == 0x80;)
+			c->p++;
+	}
+}
+
+static int span_order(const void *a, const void *b)
+{
+	const struct compose_span *x = a, *y = b;
+
+	if (x->line != y->line)
+		return x->line < y->line ? -1 : 1;
+	return (x->column > y->column) - (x->column < y->column);
+}
+
+void compose_yaml_replace(const char *text, struct compose_span *spans, size_t n, const char *word,
+			  struct buf *ret)
+{
+	struct cursor c = {text + (strncmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0), 1, 1};
+
+	if (n)
+		qsort(spans, n, sizeof *spans, span_order);
+	for (size_t i = 0; i < n; i++) {
+		if (i && span_order(&spans[i - 1], &spans[i]) == 0)
+			continue;
+		cursor_advance(&c, spans[i].line, spans[i].column);
+		(void)buf_add(ret, text, (size_t)(c.p - text));
+		text = c.p;
+		cursor_advance(&c, spans[i].end_line, spans[i].end_column);
+		while (text < c.p && (*text == '&' || *text == '!')) {
+			size_t length =
+				MIN_OF(strcspn(text, " \t\r\n\xc2\xe2"), (size_t)(c.p - text));
+
+			(void)buf_addf(ret, "%.*s ", (int)length, text);
+			text += length + strspn(text + length, " \t\r\n");
+		}
+		(void)buf_adds(ret, word);
+		for (size_t line = spans[i].line; line < c.line; line++)
+			(void)buf_addc(ret, '\n');
+		text = c.p;
+	}
+	(void)buf_adds(ret, text);
 }
 
 /* Writing */

@@ -32,7 +32,7 @@ extern const struct table stack_item_table;
 VIEW_LIST(stack_item);
 
 /* Returns true if the label shoal.rotate lets the content of the secret or config change. */
-bool stack_blob_rotates(const struct stack_blob *b);
+bool stack_blob_rotates(const struct compose_blob *b);
 /* Returns the service with that name, or NULL. */
 const struct service_view *stack_service_find(const struct list_service_view *all,
 					      const char *name);

@@ -138,19 +138,19 @@ static int networks_ensure(struct cli *c, const struct stack *s, struct err *e)
  * references are resolved only after all updates.
  */
 
-bool stack_blob_rotates(const struct stack_blob *b)
+bool stack_blob_rotates(const struct compose_blob *b)
 {
 	return label_is(&b->labels, ROTATE_LABEL, "true");
 }
 
 static int blob_update(struct cli *c, const char *family, const struct stack_item *item,
-		       const struct stack_blob *b, struct err *e)
+		       const struct compose_blob *b, struct err *e)
 {
 	auto_free char *version = xasprintf("%" PRIu64, item->version.index);
 	auto_free char *pattern = xasprintf("/%s/%%/update", family);
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
-	int rc = call_body(&stack_blob_table, b, &body, e);
+	int rc = call_body(&compose_blob_table, b, &body, e);
 
 	path_add(&path, pattern, item->id);
 	path_query(&path, "version", version);
@@ -170,7 +170,7 @@ static int blob_report(struct cli *c, const char *family, const struct stack_ite
 	return rc < 0 ? rc : 0;
 }
 
-static int blob_ensure(struct cli *c, const char *family, const struct stack_blob *b, struct err *e)
+static int blob_ensure(struct cli *c, const char *family, const struct compose_blob *b, struct err *e)
 {
 	auto_free char *pattern = xasprintf("/%s/create", family);
 	struct stack_item item = {0};
@@ -179,7 +179,7 @@ static int blob_ensure(struct cli *c, const char *family, const struct stack_blo
 
 	if (rc == 1) {
 		(void)fprintf(c->out, "Creating %.*s %s\n", kind, family, b->name);
-		rc = apply_create(c, pattern, &stack_blob_table, b, NULL, e);
+		rc = apply_create(c, pattern, &compose_blob_table, b, NULL, e);
 	} else if (rc == 0) {
 		rc = blob_update(c, family, &item, b, e);
 		if (rc == 0 && stack_blob_rotates(b))

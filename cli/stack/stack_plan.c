@@ -23,7 +23,7 @@ static void removed_fill(const struct stack *s, const struct list_service_view *
 	}
 }
 
-static struct plan_content blob_borrow(const struct stack_blob *b)
+static struct plan_content blob_borrow(const struct compose_blob *b)
 {
 	return (struct plan_content){b->name, b->labels, b->data, b->templating};
 }
