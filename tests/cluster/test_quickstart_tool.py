@@ -105,7 +105,7 @@ def tree(tmp_path):
                     "c", "-o", bin_dir / "shoald", "-"], input=SHOALD, text=True, check=True)
     (bin_dir / "shoal").write_text(SHOAL)
     (bin_dir / "shoal").chmod(0o755)
-    for name in ("shoal-shim", "shoal-init", "shoal-log"):
+    for name in ("shoal-shim", "shoal-init", "shoal-log", "shoal-compose"):
         shutil.copy("/bin/sleep", bin_dir / name)
     return tmp_path
 
@@ -180,7 +180,7 @@ def test_new_build_restarts_the_daemon(tree):
     assert "restarting shoald with the new build" in out and old != new
 
 
-@pytest.mark.parametrize("program", ["shoald", "shoal", "shoal-shim", "shoal-init", "shoal-log"])
+@pytest.mark.parametrize("program", ["shoald", "shoal", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose"])
 def test_a_build_that_lacks_a_program(tree, program):
     (tree / "build/bin" / program).unlink()
     out = machine(tree, "$quickstart", fails=True)

@@ -13,7 +13,7 @@ import pytest
 
 TOP = Path(__file__).resolve().parents[2]
 BUILD = TOP / "build"
-PROGRAMS = {"shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-oci"}
+PROGRAMS = {"shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-oci"}
 
 pytestmark = pytest.mark.skipif(
     not shutil.which("dpkg-deb") or not (BUILD / "bin/shoald").exists(),

@@ -19,7 +19,7 @@ from waiting import wait_for
 RELEASE = TOP / "deploy/release"
 NOTICES = "share/doc/shoal/third-party"
 LAUNCHERS = {"bin/shoal", "bin/shoald", "libexec/nft"}
-STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-oci"}
+STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compose", "bin/shoal-oci"}
 DYNAMIC = {"lib/shoal", "lib/shoald", "lib/nft"}
 SIZE_MAX = 20_000_000
 

@@ -189,7 +189,8 @@ def part_races(plan):
     programs = plan.programs()
     daemon = plan.build("races", "build-races", None, "--cc", "gcc", "--races", load=BACKGROUND)
     # That build has only the daemon, because static programs cannot use ThreadSanitizer.
-    others = [f"../../build/bin/{name}" for name in ("shoal", "shoal-shim", "shoal-init", "shoal-log", "shoal-oci")]
+    others = [f"../../build/bin/{name}"
+              for name in ("shoal", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-oci")]
     links = plan.add("races", "link the other programs", ["ln", "-sft", "build-races/bin", *others],
                      needs=(programs, daemon), rank=RANK_BUILD)
     plan.pytest("races", "tests/chaos/test_operations.py", (links,), prefix=without_aslr(), rank=RANK_LONG,
