@@ -66,7 +66,7 @@ static int reader_run(const struct compose_call *c, struct buf *output, struct e
 		return err_set(e, -EINVAL, "it takes longer than %d seconds; split the stack",
 			       LIMIT_READER_MS / 1000);
 	if (status == -EMSGSIZE || (status > 0 && spawn_exit_code(status) == EMSGSIZE))
-		return err_set(e, -EINVAL, "they expand to more than %u MiB; split the stack",
+		return err_set(e, -EMSGSIZE, "they expand to more than %u MiB; split the stack",
 			       LIMIT_READER_OUTPUT >> 20);
 	if (status < 0)
 		return err_set(e, -EIO,
@@ -133,9 +133,9 @@ static int reading_get(struct compose_call *c, struct err *e)
 	auto_buf output = BUF_SECRET(LIMIT_READER_OUTPUT);
 	int rc = reader_run(c, &output, e);
 
-	if (rc == 0)
-		rc = json_cost_check(buf_text(&output), output.len, LIMIT_READER_VALUES,
-				     "the stack", e);
+	if (rc == 0 &&
+	    json_cost_check(buf_text(&output), output.len, LIMIT_READER_VALUES, "the stack", e) < 0)
+		rc = e->code = -EMSGSIZE;
 	if (rc == 0 &&
 	    (json_read(&compose_reading_table, buf_text(&output), output.len, &c->reading, e) < 0 ||
 	     !reading_is_valid(c->name, &c->reading)))
