@@ -114,6 +114,8 @@ static STACK_KEY(key_args)
 		auto_free char *value = xstrdup(strmap_get(compose_vars(p, n->v[i]), n->v[i]->key));
 
 		compose_text(p, n->v[i], &value);
+		if (value && strstr(value, COMPOSE_WITHHELD))
+			compose_problem(p, n->v[i], WITHHELD_PROBLEM);
 		if (value)
 			strmap_set(&((struct stack_build *)data)->args, n->v[i]->key, value);
 	}

@@ -14,6 +14,10 @@
 /* Placeholders and the conversion from UTF-16 make a file longer, but never by this factor. */
 #define SOURCE_TEXT BUF_SECRET((size_t)32 * LIMIT_COMPOSE_FILE)
 
+/* The variable is part of a secret's value, through an assignment that the source does not keep. */
+#define USE_IN_SECRET (1u << 16)
+#define USES_SECRET (COMPOSE_USE_SECRET | USE_IN_SECRET)
+
 struct source_maker {
 	struct compose_project *p;
 	const struct stack *stack;
@@ -25,6 +29,21 @@ static unsigned variable_uses(const struct source_maker *m, const char *name)
 	const unsigned *uses = MAP_GET(&m->p->used_variables, name);
 
 	return uses ? *uses : 0;
+}
+
+static bool variable_is_needed(const struct source_maker *m, const char *name)
+{
+	return variable_uses(m, name) & ~USE_IN_SECRET;
+}
+
+/* Returns the uses that an assignment to `name` passes on to the variables in its value. */
+static unsigned uses_passed(const struct source_maker *m, const char *name)
+{
+	unsigned uses = variable_uses(m, name);
+
+	if (m->secrets || (uses & COMPOSE_USE_SPEC))
+		return uses;
+	return uses & USES_SECRET ? USE_IN_SECRET : 0;
 }
 
 static bool value_is_public(const struct source_maker *m, const char *value)
@@ -44,7 +63,7 @@ static bool variable_is_withheld(const struct source_maker *m, const char *name,
 	unsigned uses = variable_uses(m, name);
 	const char *value = strmap_get(vars, name);
 
-	if (!(uses & COMPOSE_USE_SECRET))
+	if (!(uses & USES_SECRET))
 		return !(uses & COMPOSE_USE_SPEC);
 	if (m->secrets)
 		return false;
@@ -80,7 +99,7 @@ static bool uses_spread(const struct source_maker *m, const struct compose_used_
 	for (size_t i = all.n; i-- > 0;) {
 		unsigned uses =
 			least |
-			(f->uses & COMPOSE_USE_VARIABLES ? variable_uses(m, all.v[i].name) : 0);
+			(f->uses & COMPOSE_USE_VARIABLES ? uses_passed(m, all.v[i].name) : 0);
 
 		LIST_EACH (need, &all.v[i].needs) {
 			changed = changed || (uses & ~variable_uses(m, need->key));
@@ -103,10 +122,16 @@ static void variables_filter(const struct source_maker *m, const struct compose_
 	LIST_EACH (a, &all) {
 		bool withheld = variable_is_withheld(m, a->name, f->vars);
 
+		/* A value that the environment overrides may belong to another deployment. */
+		if (strmap_get(m->p->in->env, a->name) &&
+		    (m->secrets || (variable_uses(m, a->name) & USES_SECRET))) {
+			whole = false;
+			continue;
+		}
 		whole = whole && !withheld;
 		if (!withheld)
 			(void)buf_addf(ret, "%.*s\n", (int)(a->end - a->start), text + a->start);
-		else if (variable_uses(m, a->name))
+		else if (variable_is_needed(m, a->name))
 			(void)buf_addf(ret, "%s=" COMPOSE_WITHHELD "\n", a->name);
 	}
 	if (whole && !m->secrets) {
@@ -168,7 +193,7 @@ void compose_source_make(struct compose_project *p, const struct stack *s, const
 		compose_source_add(ret, path_below(directory, f->key), content.p, content.len);
 	}
 	LIST_EACH (v, p->in->env)
-		if (variable_uses(&m, v->key))
+		if (variable_is_needed(&m, v->key))
 			strmap_set(&ret->variables, v->key,
 				   variable_is_withheld(&m, v->key, p->in->env) ? COMPOSE_WITHHELD
 										: v->value);

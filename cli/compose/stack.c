@@ -11,9 +11,6 @@
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
 
-#define WITHHELD_PROBLEM \
-	"this needs a value that the swarm has not stored; replace " COMPOSE_WITHHELD " with it"
-
 /* Returns true if docker would accept the stack name. */
 static bool stack_name_valid(const char *name)
 {

@@ -6,6 +6,9 @@
 #include "cli/compose/stack.h"
 #include "cli/compose/values.h"
 
+#define WITHHELD_PROBLEM \
+	"this needs a value that the swarm has not stored; replace " COMPOSE_WITHHELD " with it"
+
 /* State while one service is being translated. */
 struct service_maker {
 	struct stack *stack;
