@@ -305,10 +305,13 @@ static void blob_fill(struct compose_project *p, enum compose_use use, const str
 		      struct compose_blob *b)
 {
 	struct err e = ERR_INIT;
+	bool may_keep = use == COMPOSE_USE_SECRET && p->in->keeps_secrets;
 	int rc = blob_value(p, use, n, b, &e);
 
-	if (use == COMPOSE_USE_SECRET && p->in->keeps_secrets && rc == -ENOENT) {
-		compose_warn(p, n, "%s; the secret keeps its current value", err_text(&e));
+	if (may_keep && rc == 0 && !b->data.n)
+		rc = err_set(&e, -ENOENT, "the value is empty");
+	if (may_keep && rc == -ENOENT) {
+		compose_warn(p, n, "%s; an existing secret keeps its value", err_text(&e));
 		b->keep = true;
 	} else if (rc < 0) {
 		compose_problem(p, n, "%s", err_text(&e));

@@ -130,8 +130,8 @@ def test_a_value_that_a_service_shows_anyway_is_stored(text):
 
 
 def test_a_secret_without_a_value_is_kept_with_a_warning():
-    reading = read(WEB + "secrets: {a: {file: a}, b: {environment: B}}")
-    assert [s["Keep"] for s in reading["Secrets"]] == [True, True] and len(reading["Warnings"]) == 2
+    reading = read(WEB + "secrets: {a: {file: a}, b: {environment: B}, c: {content: ''}}")
+    assert [s["Keep"] for s in reading["Secrets"]] == [True] * 3 and len(reading["Warnings"]) == 3
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
