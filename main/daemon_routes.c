@@ -10,6 +10,7 @@
 #include "api/build/prune.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
+#include "api/stack/stacks.h"
 #include "api/ui/ui.h"
 #include "main/daemon.h"
 
@@ -31,6 +32,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_recovery_add(d->router, swarm);
 	api_services_add(d->router, swarm);
 	api_plans_add(d->router, swarm);
+	api_stacks_add(d->router, swarm);
 	api_secrets_add(d->router, swarm);
 	api_tasks_add(d->router, swarm);
 	api_nodes_add(d->router, swarm);

@@ -102,6 +102,125 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /stacks:
+    get:
+      operationId: StackList
+      summary: List the stacks
+      responses:
+        "200":
+          description: The stacks that the caller may see, sorted by name.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/StackSummary"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /stacks/{name}:
+    get:
+      operationId: StackInspect
+      summary: Show a stack's source, objects and drift
+      parameters:
+        - $ref: "#/components/parameters/Stack"
+        - {name: generate, in: query, description: Generates the source from the services., schema: {type: boolean}}
+        - {name: format, in: query, schema: {type: string, enum: [json, yaml]}}
+      responses:
+        "200":
+          description: The stack, or with `format=yaml` its only Compose file.
+          headers:
+            ETag: {schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Stack"}
+            application/yaml:
+              schema: {type: string}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: StackDeploy
+      summary: Deploy a stack atomically
+      description: Repeating a request changes nothing. Unknown query parameters are refused.
+      parameters:
+        - $ref: "#/components/parameters/Stack"
+        - $ref: "#/components/parameters/IfMatch"
+        - $ref: "#/components/parameters/StackDryRun"
+        - $ref: "#/components/parameters/StackCheck"
+        - $ref: "#/components/parameters/StackWait"
+        - $ref: "#/components/parameters/StackProgress"
+        - $ref: "#/components/parameters/StackTimeout"
+        - {name: If-None-Match, in: header, description: The stack must be new., schema: {type: string, enum: ["*"]}}
+        - name: X-Registry-Auth
+          in: header
+          description: Credentials for the registry that their `serveraddress` names.
+          schema: {type: string}
+        - {name: prune, in: query, description: Removes the services that the source lacks., schema: {type: boolean}}
+        - {name: resolve-image, in: query, schema: {type: string, enum: [always, changed, never], default: always}}
+        - {name: var, in: query, description: Variables as NAME=VALUE., schema: {type: array, items: {type: string}}}
+        - {name: profile, in: query, schema: {type: array, items: {type: string}}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/StackSource"}
+          application/yaml:
+            schema: {type: string}
+      responses:
+        "200": {$ref: "#/components/responses/StackChanged"}
+        "201": {$ref: "#/components/responses/StackChanged"}
+        "400": {$ref: "#/components/responses/StackRefused"}
+        "403": {$ref: "#/components/responses/StackRefused"}
+        "409": {$ref: "#/components/responses/StackRefused"}
+        "412": {$ref: "#/components/responses/StackRefused"}
+        "424": {$ref: "#/components/responses/StackChanged"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: StackDelete
+      summary: Remove a stack and its versions
+      parameters:
+        - $ref: "#/components/parameters/Stack"
+        - $ref: "#/components/parameters/IfMatch"
+        - $ref: "#/components/parameters/StackDryRun"
+      responses:
+        "200": {$ref: "#/components/responses/StackChanged"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/StackRefused"}
+
+  /stacks/{name}/versions:
+    get:
+      operationId: StackVersions
+      summary: List a stack's versions
+      parameters:
+        - $ref: "#/components/parameters/Stack"
+        - name: version
+          in: query
+          description: Returns only this version, with its source unless the caller has the role `read`.
+          schema: {type: integer, format: int64}
+      responses:
+        "200":
+          description: The versions, newest first.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/StackVersion"}}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /stacks/{name}/rollback:
+    post:
+      operationId: StackRollback
+      summary: Return a stack to an earlier version
+      parameters:
+        - $ref: "#/components/parameters/Stack"
+        - $ref: "#/components/parameters/IfMatch"
+        - $ref: "#/components/parameters/StackDryRun"
+        - $ref: "#/components/parameters/StackCheck"
+        - $ref: "#/components/parameters/StackWait"
+        - $ref: "#/components/parameters/StackProgress"
+        - $ref: "#/components/parameters/StackTimeout"
+        - {name: version, in: query, description: By default the previous one., schema: {type: integer, format: int64}}
+      responses:
+        "200": {$ref: "#/components/responses/StackChanged"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "424": {$ref: "#/components/responses/StackChanged"}
+        default: {$ref: "#/components/responses/StackRefused"}
+
   /services/{id}/rebalance:
     post:
       operationId: ServiceRebalance
@@ -845,6 +964,25 @@ components:
       in: query
       description: Seconds after which the search returns what it has. To continue, pass `Last` as `since`.
       schema: {type: integer, minimum: 1, maximum: 20, default: 20}
+    Stack: {name: name, in: path, required: true, schema: {type: string}}
+    IfMatch: {name: If-Match, in: header, description: The ETag that the stack must have., schema: {type: string}}
+    StackDryRun: {name: dry-run, in: query, description: Only returns the plan., schema: {type: boolean}}
+    StackCheck:
+      name: check
+      in: query
+      description: The index of a plan that must still be current.
+      schema: {type: integer, format: int64}
+    StackWait: {name: wait, in: query, description: Waits for the verdict., schema: {type: boolean}}
+    StackProgress:
+      name: progress
+      in: query
+      description: Whether `wait` streams events. Otherwise the result has `Verdict`, and a failure the status 424.
+      schema: {type: boolean, default: true}
+    StackTimeout:
+      name: progress-timeout
+      in: query
+      description: Seconds without progress after which `wait` fails; 0 for no limit.
+      schema: {type: integer}
     BackupKey:
       name: X-Shoal-Backup-Key
       in: header
@@ -858,6 +996,27 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/PlanReport"}
+    StackChanged:
+      description: |
+        The change was applied or planned. 201 means that the stack is new, and 424 that a service has failed. A stream
+        always has the status 200, and ends with the verdict.
+      headers:
+        ETag: {schema: {type: string}}
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/StackResult"}
+        application/x-ndjson:
+          schema: {$ref: "#/components/schemas/StackEvent"}
+    StackRefused:
+      description: The request has failed. 403 means that a grant is missing, and 412 that a precondition does not hold.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              message: {type: string, description: "All errors, one on each line."}
+              Errors: {type: array, items: {$ref: "#/components/schemas/StackMessage"}}
+              Warnings: {type: array, items: {$ref: "#/components/schemas/StackMessage"}}
     Recovery:
       description: What was kept and lost, or would be in a dry run.
       content:
@@ -959,6 +1118,116 @@ components:
         Field: {type: string, description: "A path in `ServiceSpec`, or `ImageID`."}
         From: {type: string, description: Absent if the field is added.}
         To: {type: string, description: Absent if the field is removed.}
+
+    StackSource:
+      type: object
+      properties:
+        ComposeFiles: {type: array, items: {type: string}, description: In merge order., default: [compose.yaml]}
+        Files: {type: object, additionalProperties: {type: string}, description: Texts by path.}
+        BinaryFiles: {type: object, additionalProperties: {type: string, format: byte}}
+        Variables: {type: object, additionalProperties: {type: string}}
+        Profiles: {type: array, items: {type: string}}
+        Directory: {type: string, description: The absolute base of relative paths.}
+        Built: {type: boolean, description: The client has built the images of the `build` sections.}
+        RegistryAuth:
+          type: object
+          writeOnly: true
+          description: Values of `X-Registry-Auth` by registry. They are stored with the services.
+          additionalProperties: {type: string}
+        Images:
+          type: object
+          writeOnly: true
+          description: References that the client has resolved, by `service=NAME` or the image's name in the files.
+          additionalProperties: {type: string}
+        Platforms:
+          type: object
+          writeOnly: true
+          description: Docker's `Platform` objects for those images.
+          additionalProperties: {type: array, items: {type: object}}
+
+    StackMessage:
+      type: object
+      properties:
+        File: {type: string}
+        Line: {type: integer}
+        Column: {type: integer}
+        Message: {type: string}
+
+    StackObject:
+      type: object
+      properties:
+        Kind: {type: string, enum: [network, secret, config, service]}
+        Name: {type: string}
+        ID: {type: string}
+        Action: {type: string, enum: [none, create, update, rotate, remove]}
+
+    StackResult:
+      type: object
+      properties:
+        Name: {type: string}
+        Version: {type: integer, format: int64}
+        ETag: {type: string, description: "With its quotes. In a dry run, this and `Version` are the current ones."}
+        Changed: {type: boolean}
+        Objects: {type: array, items: {$ref: "#/components/schemas/StackObject"}}
+        Warnings: {type: array, items: {$ref: "#/components/schemas/StackMessage"}}
+        Plan: {$ref: "#/components/schemas/PlanReport"}
+        Verdict: {$ref: "#/components/schemas/StackEvent"}
+
+    StackEvent:
+      type: object
+      properties:
+        Type: {type: string, enum: [accepted, progress, verdict]}
+        Result: {$ref: "#/components/schemas/StackResult"}
+        Service: {type: string}
+        State:
+          type: string
+          description: A verdict is `succeeded`, `held` or `failed`.
+          enum: [waiting, succeeded, held, scheduled, failed, superseded, stalled]
+        Ready: {type: integer, format: int64}
+        Wanted: {type: integer, format: int64}
+        Message: {type: string}
+        TaskID: {type: string}
+        Services: {type: array, items: {$ref: "#/components/schemas/StackEvent"}}
+
+    StackSummary:
+      type: object
+      properties:
+        Name: {type: string}
+        Version: {type: integer, format: int64, description: 0 if no version is stored.}
+        UpdatedAt: {type: string, format: date-time}
+        Services: {type: integer, format: int64}
+        RunningTasks: {type: integer, format: int64}
+        DesiredTasks: {type: integer, format: int64}
+
+    Stack:
+      type: object
+      properties:
+        Name: {type: string}
+        Version: {type: integer, format: int64}
+        ETag: {type: string}
+        UpdatedAt: {type: string, format: date-time}
+        Author: {type: string}
+        Source: {$ref: "#/components/schemas/StackSource"}
+        Generated: {type: boolean, description: The source was generated from the services.}
+        Unexpressed: {type: array, items: {type: string}, description: The settings that a generated source lacks.}
+        Objects: {type: array, items: {$ref: "#/components/schemas/StackObject"}}
+        Drift: {type: array, items: {$ref: "#/components/schemas/StackDrift"}}
+
+    StackDrift:
+      type: object
+      properties:
+        Service: {type: string}
+        State: {type: string, enum: [changed, missing, extra]}
+        Changes: {type: array, items: {$ref: "#/components/schemas/Change"}}
+
+    StackVersion:
+      type: object
+      properties:
+        Version: {type: integer, format: int64}
+        CreatedAt: {type: string, format: date-time}
+        Author: {type: string}
+        RollbackOf: {type: integer, format: int64, description: The version that a rollback returned to.}
+        Source: {$ref: "#/components/schemas/StackSource"}
 
     ServiceVersion:
       type: object

@@ -40,13 +40,29 @@ def assert_conforms(value, schema, where):
         assert_conforms(item, schema["items"], f"{where}[]")
 
 
+def call_stack_routes(call):
+    def source(service):
+        return {"Files": {"compose.yaml": f"services: {{{service}: {{image: '{IMAGE}', deploy: {{replicas: 0}}}}}}"}}
+
+    call("StackDeploy", 201, query="wait=1&progress=0", body=source("a"))
+    call("StackDeploy", 200, query="dry-run=1", body=source("b"))
+    call("StackDeploy", 400, body=source("["))
+    call("StackDeploy", 412, body=source("b"), headers={"If-None-Match": "*"})
+    call("StackDeploy", 200, body=source("b"))
+    assert call("StackList", 200) and call("StackInspect", 200)["Drift"]
+    call("StackRollback", 200)
+    call("StackVersions", 200, query="version=3")
+    call("StackDelete", 200)
+    call("StackInspect", 404)
+
+
 def test_every_extension_responds_as_described(swarm, tmp_path):
     succeeded = set()
 
     def call(name, status, target="web", query="", body=None, headers=None, lines=1):
         method, path, operation = operations()[name]
         parameters = {resolved(parameter)["name"] for parameter in operation.get("parameters", [])}
-        assert {*re.findall(r"(\w+)=", query), *(headers or {})} <= parameters
+        assert {*re.findall(r"([\w-]+)=", query), *(headers or {})} <= parameters
         content = resolved(operation["responses"][str(status)]).get("content", {})
         with response_to(swarm, method, f"{path.format(id=target, name=target)}?{query}", body, headers) as response:
             assert response.status == status, (name, response.read())
@@ -137,6 +153,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     wait_for("the delivery fails", lambda: call("WebhookInspect", 200).get("Error"))
     call("WebhookDelete", 204)
     call("WebhookInspect", 404)
+    call_stack_routes(call)
     assert succeeded == set(operations())
 
 

@@ -24,6 +24,7 @@ TABLE = [
         GET /nodes, GET /nodes/{id}, GET /networks, GET /networks/{id},
         GET /services, GET /services/{id}, GET /services/{id}/logs, GET /services/{id}/autoscale,
         GET /services/{id}/history, GET /services/{id}/logs/search, GET /tasks/{id}/logs/search,
+        GET /stacks, GET /stacks/{name}, GET /stacks/{name}/versions,
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
@@ -38,6 +39,7 @@ TABLE = [
         POST /services/{id}/run,
         POST /services/{id}/promote,
         POST /services/{id}/bind, POST /services/plan, POST /services/{id}/plan, POST /plan, POST /plan/check,
+        PUT /stacks/{name}, DELETE /stacks/{name}, POST /stacks/{name}/rollback,
         POST /networks/create, DELETE /networks/{id},
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},
         POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id},
@@ -99,7 +101,7 @@ CALLERS = {
 def test_every_route(host, registry, kind):
     caller, wrong = CALLERS[kind](host), []
     for route, admitted in ADMITTED.items():
-        method, path = route.format(id="missing", name=f"{registry.name}/x").split()
+        method, path = route.format(id="missing", name="shop" if "/stacks" in route else f"{registry.name}/x").split()
         with caller.open(method, path, None if method in ("GET", "HEAD", "DELETE") else b"{") as response:
             got = response.status if response.status in (401, 403) else "admitted"
         want = "admitted" if kind in admitted else 401 if kind == "none" else 403

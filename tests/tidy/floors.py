@@ -167,6 +167,7 @@ ROOMS = {
         "cluster": [".", "container"],
         "build": ["."],
         "access": [".", "cluster"],
+        "stack": [".", "cluster"],
         "audit": [".", "cluster"],
         "host": [".", "cluster", "container", "build"],
         "events": [".", "cluster", "host"],

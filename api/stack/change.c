@@ -1,0 +1,388 @@
+/*
+ * Handlers that deploy, roll back and remove a stack. See change.h.
+ */
+#include "api/stack/change.h"
+
+#include <string.h>
+
+#include "agent/engine/engine.h"
+#include "api/error.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "manager/manager_stack.h"
+
+#define LIST_MOVE(to, from) ((to)->v = TAKE_PTR((from)->v), (to)->n = (from)->n, (from)->n = 0)
+
+static void change_free(void *state)
+{
+	struct stack_change *c = state;
+
+	plan_free(c->plan);
+	compose_reading_done(&c->reading);
+	LIST_EACH (login, &c->images.logins)
+		explicit_bzero(login->value, strlen(login->value));
+	table_done(&stack_images_table, &c->images);
+	strs_done(&c->resolving);
+	strs_done(&c->lookups);
+	table_done(&stack_request_table, &c->request);
+	table_done(&stack_result_table, &c->result);
+	LIST_EACH (s, &c->before)
+		object_unref(&(*s)->o);
+	free(c->before.v);
+	free(c);
+}
+
+/* Image lookups cannot be cancelled, so the last of them responds. */
+static void change_gone(struct api_req *r)
+{
+	struct stack_change *c = api_req_state(r);
+
+	if (c->waiter) {
+		stack_wait_cancel(c->waiter);
+	} else if (c->reader || c->plan) {
+		compose_reader_cancel(TAKE_PTR(c->reader));
+		plan_free(TAKE_PTR(c->plan));
+		api_reply_fail(r, -ECANCELED, "the client disconnected");
+	} else {
+		api_pending_cancel(r);
+	}
+}
+
+/* ---- Parameters ---- */
+
+/* Refuses unknown parameters, because a misspelled "dry-run" would deploy the stack. */
+static int parameters_check(struct api_req *r, const char *known)
+{
+	auto_free char *all = xasprintf(" %s,", known);
+
+	for (size_t i = 0; i < r->query->count; i++) {
+		const char *name = r->query->args[i].name;
+		auto_free char *item = xasprintf(" %s,", name);
+
+		if (*name && !strstr(all, item))
+			return err_set(&r->err, -EINVAL,
+				       "unknown query parameter \"%.40s\": use %s", name, known);
+	}
+	return 0;
+}
+
+/* Unlike in Docker's routes, a flag without a value is set. */
+static bool flag_read(const struct api_req *r, const char *name, bool missing)
+{
+	const char *value = http_query_get(r->query, name);
+
+	return (value && !*value) || query_bool(r->query, name, missing);
+}
+
+static int preconditions_read(struct api_req *r, struct stack_request *ret)
+{
+	const char *none = http_req_header(r->http, "If-None-Match");
+	const char *match = http_req_header(r->http, "If-Match");
+	auto_free char *tags = xstrdup(str_or_empty(match));
+	char *save = NULL;
+
+	if (none && strcmp(none, "*") != 0)
+		return err_set(&r->err, -EINVAL, "invalid If-None-Match: only * is supported");
+	ret->create_only = none != NULL;
+	for (char *t = strtok_r(tags, ", \t", &save); t; t = strtok_r(NULL, ", \t", &save))
+		*LIST_ADD(&ret->if_match) = strpbrk(t, "\"*") ? xstrdup(t) : xasprintf("\"%s\"", t);
+	if (match && !ret->if_match.n)
+		return err_set(&r->err, -EINVAL,
+			       "If-Match is empty: send the stack's ETag, or omit the header");
+	return 0;
+}
+
+static int options_read(struct stack_change *c)
+{
+	struct api_req *r = c->r;
+	const char *resolve = http_query_get(r->query, "resolve-image");
+	int64_t version;
+
+	c->dry_run = flag_read(r, "dry-run", false);
+	c->wait = flag_read(r, "wait", false);
+	c->streams = flag_read(r, "progress", true);
+	c->request.prune = flag_read(r, "prune", false);
+	if (query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
+	    query_int(r->query, "version", 0, 1, INT64_MAX, &version, &r->err) < 0 ||
+	    query_int(r->query, "progress-timeout", -1, 0, INT32_MAX, &c->timeout_s, &r->err) < 0)
+		return r->err.code;
+	c->request.to_version = (uint64_t)version;
+	if (resolve && strcmp(resolve, "never") == 0)
+		c->resolve = STACK_RESOLVE_NEVER;
+	else if (resolve && strcmp(resolve, "changed") == 0)
+		c->resolve = STACK_RESOLVE_CHANGED;
+	else if (resolve && strcmp(resolve, "always") != 0)
+		return err_set(
+			&r->err, -EINVAL,
+			"invalid resolve-image \"%.40s\": it must be always, changed or never",
+			resolve);
+	return preconditions_read(r, &c->request);
+}
+
+/* Returns the request's state, or responds with an error and returns NULL. */
+static struct stack_change *change_new(struct api_req *r, struct manager *m, enum control_op op,
+				       const char *parameters)
+{
+	struct stack_change *c = xcalloc(1, sizeof *c);
+
+	c->r = r;
+	c->op = op;
+	c->request.name = xstrdup(r->vars[0]);
+	api_req_own(r, c, change_gone, change_free);
+	/* The leader checks this too, but by then the source would have been read. */
+	if (!access_sees_named(r->token, KIND_STACK, NULL, r->vars[0])) {
+		api_reply_fail(
+			r, -EACCES,
+			"permission denied: stack %.100s is not one of the stacks of token %s",
+			r->vars[0], r->token->spec.name);
+		return NULL;
+	}
+	if (control_feature_check(manager_store(m), FEATURE_STACKS, CONTROL_STACK_FEATURE,
+				  &r->err) < 0) {
+		api_reply_status(r, 501, err_text(&r->err));
+		return NULL;
+	}
+	if (parameters_check(r, parameters) < 0 || options_read(c) < 0) {
+		api_reply_error(r, &r->err);
+		return NULL;
+	}
+	r->recorded = c->dry_run; /* the audit log omits plans */
+	return c;
+}
+
+/* ---- Committing or planning ---- */
+
+static void change_planned(void *arg)
+{
+	struct stack_change *c = arg;
+	struct plan_report report;
+
+	plan_report_make(c->plan, &report);
+	plan_free(TAKE_PTR(c->plan));
+	stack_result_reply(c, &report, NULL);
+	table_done(&plan_report_table, &report);
+}
+
+static void change_plan(struct stack_change *c, struct manager *m,
+			const struct control_request *request)
+{
+	const struct store *store = manager_store(m);
+	const struct stack_record *record = store_stack(store, c->request.name);
+	struct api_req *r = c->r;
+	char etag[STACK_ETAG_SIZE];
+	struct plan *plan = NULL;
+	int rc = plan_new(store, world_wall_ns(manager_world(m)), &plan, &r->err);
+
+	if (rc == 0) {
+		plan_set_caller(plan, &r->caller);
+		rc = plan_request(plan, request, &r->err);
+	}
+	if (rc < 0)
+		api_reply_error(r, &r->err);
+	if (rc < 0 || !stack_result_accept(c, plan_stack_result(plan))) {
+		plan_free(plan);
+		return;
+	}
+	stack_etag(store, c->request.name, etag);
+	str_set(&c->result.etag, stack_has_members(store, c->request.name, NULL) ? etag : NULL);
+	c->result.version = record ? record->current : 0;
+	c->result.created = false;
+	LIST_EACH (o, &c->result.objects)
+		if (o->action == STACK_CREATE || o->action == STACK_ROTATE)
+			str_set(&o->id, NULL);
+	c->plan = plan;
+	plan_run(plan, manager_world(m), change_planned, c);
+}
+
+static void change_committed(void *arg, int status, const struct control_answer *answer,
+			     const struct err *e)
+{
+	struct stack_change *c = arg;
+
+	if (!api_pending_end(c->r, status, e))
+		return;
+	c->r->recorded = answer->recorded;
+	if (!stack_result_accept(c, answer->stack))
+		return;
+	if (c->wait)
+		stack_wait_start(c);
+	else
+		stack_result_reply(c, NULL, NULL);
+}
+
+static void change_send(void *arg, int status, const struct control_answer *answer,
+			const struct err *e)
+{
+	struct stack_change *c = arg;
+	struct api_req *r = c->r;
+	const struct control_request request = {.op = c->op,
+						.stack = &c->request,
+						.check = (uint64_t)c->check,
+						.caller = &r->caller};
+	struct manager *m = api_pending_end(r, status, e) ? api_manager(r) : NULL;
+	const struct object *o;
+	struct store_search w;
+
+	if (!m)
+		return;
+	if (c->dry_run) {
+		change_plan(c, m, &request);
+		return;
+	}
+	stack_members_start(&w, manager_store(m), KIND_SERVICE, c->request.name);
+	while (c->wait && (o = stack_members_next(&w, c->request.name)))
+		*LIST_ADD(&c->before) = (const struct service *)object_ref(o);
+	api_pending_set(r, api_control_send(r, m, &request, change_committed, c));
+}
+
+void stack_change_submit(struct stack_change *c)
+{
+	struct api_req *r = c->r;
+	struct manager *m = api_own_manager(r);
+
+	if (m && manager_readable(m, NULL) == 0)
+		change_send(c, 0, NULL, NULL);
+	else if (m)
+		api_pending_set(r, manager_await(m, change_send, c));
+}
+
+/* ---- The source ---- */
+
+/* Moves the data into locked memory. */
+static void blob_convert(struct compose_blob *b, struct secret_spec *ret)
+{
+	ret->name = xstrdup(b->name);
+	ret->templating = TAKE_PTR(b->templating);
+	LIST_MOVE(&ret->labels, &b->labels);
+	if (!b->keep && b->data.n)
+		ret->data = (struct bytes){secret_copy(b->data.p, b->data.n), b->data.n};
+	mem_burn(b->data.p, b->data.n);
+	b->data = (struct bytes){0};
+}
+
+static void request_fill(struct stack_change *c)
+{
+	struct stack_content *content = &c->request.content;
+	struct compose_reading *from = &c->reading;
+	auto_buf source = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	LIST_EACH (b, &from->secrets) {
+		if (!b->keep && !b->data.n) /* the leader would keep the old value */
+			stack_message_add(
+				c, &(struct stack_note){.kind = KIND_SECRET,
+							.name = b->name,
+							.code = -EINVAL,
+							.message = (char *)"its value is empty"});
+		blob_convert(b, LIST_ADD(&content->secrets));
+	}
+	LIST_EACH (b, &from->configs)
+		blob_convert(b, LIST_ADD(&content->configs));
+	LIST_EACH (f, &from->followers)
+		*LIST_ADD(&content->restarts) = (struct stack_restart){
+			.service = xstrdup(f->service), .dependency = xstrdup(f->dependency)};
+	LIST_EACH (s, &from->services)
+		api_service_defaults(s);
+	LIST_EACH (s, &from->one_shots)
+		api_service_defaults(s);
+	LIST_MOVE(&content->networks, &from->networks);
+	LIST_MOVE(&content->services, &from->services);
+	LIST_MOVE(&content->awaited, &from->awaited);
+	LIST_MOVE(&c->request.one_shots, &from->one_shots);
+	LIST_MOVE(&c->request.external_networks, &from->external_networks);
+	if (json_write(&compose_source_table, &from->source, &source) == 0)
+		content->source = (struct bytes){xmemdup(source.p, source.len), source.len};
+}
+
+static void source_translated(void *arg, struct compose_reading *reading, const struct err *e)
+{
+	struct stack_change *c = arg;
+	struct manager *m;
+
+	c->reader = NULL;
+	if (!reading) {
+		api_reply_error(c->r, e);
+		return;
+	}
+	c->reading = *reading;
+	*reading = (struct compose_reading){0};
+	if (!c->reading.errors.n)
+		request_fill(c);
+	if (c->reading.errors.n) {
+		stack_errors_reply(c, 400);
+		return;
+	}
+	m = api_own_manager(c->r);
+	if (m)
+		stack_images_resolve(c, manager_store(m));
+}
+
+static int source_read(struct stack_change *c, struct compose_source *ret)
+{
+	struct api_req *r = c->r;
+
+	if (!r->body->len)
+		return err_set(&r->err, -EINVAL,
+			       "the request has no body: send a Compose file, or JSON with Files");
+	if (!r->body_is_json)
+		compose_source_add(ret, COMPOSE_DEFAULT_FILE, r->body->p, r->body->len);
+	else if (api_req_read(r, &compose_source_table, ret, &r->err) < 0 ||
+		 api_req_read(r, &stack_images_table, &c->images, &r->err) < 0)
+		return r->err.code;
+	if (!ret->files.n && !ret->binary_files.n)
+		return err_set(&r->err, -EINVAL,
+			       "the JSON body has no Files: send a Compose file itself as "
+			       "application/yaml");
+	query_values(r->query, "profile", &ret->profiles);
+	for (size_t i = 0; i < r->query->count; i++) {
+		const struct http_arg *a = &r->query->args[i];
+		size_t n = strcspn(a->value, "=");
+		auto_free char *name = xstrndup(a->value, n);
+
+		if (strcmp(a->name, "var") != 0)
+			continue;
+		if (!n || !a->value[n])
+			return err_set(&r->err, -EINVAL,
+				       "invalid query parameter var: it must be NAME=VALUE");
+		strmap_set(&ret->variables, name, a->value + n + 1);
+	}
+	return stack_login_header_read(c, &r->err);
+}
+
+/* ---- Handlers ---- */
+
+void stack_deploy_ready(struct api_req *r, struct manager *m)
+{
+	CLEANUP(compose_source_done) struct compose_source source = {0};
+	const struct api_swarm *swarm = r->ctx;
+	struct stack_change *c = change_new(r, m, CONTROL_STACK_APPLY,
+					    "dry-run, prune, wait, progress, progress-timeout, "
+					    "resolve-image, check, var, profile");
+
+	if (!c)
+		return;
+	if (source_read(c, &source) < 0 ||
+	    compose_reader_start(engine_loop(swarm->engine), c->request.name, &source,
+				 source_translated, c, &c->reader, &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else /* the request may last for minutes */
+		explicit_bzero(r->body->p, r->body->len);
+}
+
+void stack_rollback_ready(struct api_req *r, struct manager *m)
+{
+	struct stack_change *c =
+		change_new(r, m, CONTROL_STACK_ROLLBACK,
+			   "version, dry-run, wait, progress, progress-timeout, check");
+
+	if (c)
+		stack_change_submit(c);
+}
+
+void stack_delete_ready(struct api_req *r, struct manager *m)
+{
+	struct stack_change *c = change_new(r, m, CONTROL_STACK_REMOVE, "dry-run");
+
+	if (c)
+		stack_change_submit(c);
+}

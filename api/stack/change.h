@@ -1,0 +1,92 @@
+/*
+ * A request that deploys, rolls back or removes a stack. This header is private to the module.
+ */
+#pragma once
+
+#include "api/cluster/swarm.h"
+#include "api/compose_reader.h"
+#include "model/wire/stack_request.h"
+
+struct stack_platforms {
+	LIST_OF(struct platform) all;
+};
+
+/* The members of a JSON body besides the source. */
+struct stack_images {
+	struct strmap logins; /* values of X-Registry-Auth, by registry */
+	struct strmap pinned; /* by "service=NAME", or by the image as the files name it */
+	MAP_OF(struct stack_platforms) platforms;
+};
+extern const struct table stack_images_table;
+
+/* These three are parts of responses. They borrow their members. */
+struct stack_object_view {
+	char *kind, *name, *id, *action;
+};
+extern const struct table stack_object_view_table;
+
+struct stack_progress {
+	char *type, *service, *state, *message, *task;
+	uint64_t ready, wanted;
+};
+extern const struct table stack_progress_table;
+
+struct stack_verdict {
+	char *type, *state, *message;
+	LIST_OF(struct stack_progress) services;
+};
+extern const struct table stack_verdict_table;
+
+enum stack_resolve { STACK_RESOLVE_ALWAYS, STACK_RESOLVE_CHANGED, STACK_RESOLVE_NEVER };
+
+/* The request owns it, so it must not be used after the response. */
+struct stack_change {
+	struct api_req *r;
+	enum control_op op;
+	bool dry_run, wait, streams;
+	int64_t check;
+	int64_t timeout_s; /* without progress; 0 for no limit, -1 for the default */
+
+	struct compose_call *reader;
+	struct compose_reading reading; /* collects all errors and warnings */
+
+	enum stack_resolve resolve;
+	struct stack_images images;
+	struct strs resolving; /* the services whose images are looked up */
+	struct strs lookups;   /* those images, each once */
+	size_t lookups_started, lookups_running;
+
+	struct stack_request request;
+	struct stack_result result;
+	struct plan *plan;
+	LIST_OF(const struct service *) before; /* references, for `wait` */
+	struct stack_waiter *waiter;
+};
+
+/* change.c: the handlers, and the step after the images are resolved. */
+void stack_deploy_ready(struct api_req *r, struct manager *m);
+void stack_rollback_ready(struct api_req *r, struct manager *m);
+void stack_delete_ready(struct api_req *r, struct manager *m);
+void stack_change_submit(struct stack_change *c);
+
+/* Adds the header X-Registry-Auth to the credentials. Returns 0 or -EINVAL. */
+int stack_login_header_read(struct stack_change *c, struct err *e);
+/* Completes the request's services and calls stack_change_submit(), or responds with an error. */
+void stack_images_resolve(struct stack_change *c, const struct store *store);
+
+/* Adds an error or a warning, at the position of its object in the source. */
+void stack_message_add(struct stack_change *c, const struct stack_note *note);
+/* Responds with the collected errors and warnings. */
+void stack_errors_reply(struct stack_change *c, int status);
+/* Takes a copy of the result. If it is a refusal, responds and returns false. */
+bool stack_result_accept(struct stack_change *c, const struct stack_result *result);
+/* These append the result as JSON, or respond with it. `plan` and `verdict` may be NULL. */
+void stack_result_write(const struct stack_change *c, struct plan_report *plan,
+			struct stack_verdict *verdict, struct buf *ret);
+void stack_result_reply(struct stack_change *c, struct plan_report *plan,
+			struct stack_verdict *verdict);
+
+/* Follows the services of a committed change, and responds. */
+void stack_wait_start(struct stack_change *c);
+/* Ends the response without a verdict. */
+void stack_wait_cancel(struct stack_waiter *w);

@@ -1,0 +1,289 @@
+/*
+ * Completing a stack's services with digests, platforms and registry credentials.
+ *
+ * This does what a client does before POST /services/create, with the permissions of
+ * GET /images/{name}/json and GET /distribution/{name}/json. An image that stays a tag is resolved
+ * by the swarm later.
+ */
+#include <string.h>
+
+#include "agent/engine/engine_pull.h"
+#include "api/error.h"
+#include "api/stack/change.h"
+#include "api/stack/stacks.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/stack_api.h"
+#include "base/limits/swarm/stack.h"
+#include "base/mem.h"
+#include "model/value/image_ref.h"
+
+static const struct field stack_platforms_fields[] = {
+	FIELD_LIST(struct stack_platforms, 0, all, "all", 0, platform)};
+static TABLE_DEFINE(stack_platforms, stack_platforms_fields, .transparent = true);
+
+#define T struct stack_images
+static const struct field stack_images_fields[] = {
+	FIELD_STRMAP(T, 0, logins, "RegistryAuth", 0),
+	FIELD_STRMAP(T, 0, pinned, "Images", 0),
+	FIELD_MAP(T, 0, platforms, "Platforms", 0, stack_platforms),
+};
+#undef T
+TABLE_DEFINE(stack_images, stack_images_fields);
+
+/* ---- Credentials ---- */
+
+/* `server` may be a URL, as in Docker's config.json. */
+static bool server_is_domain(const char *server, const char *domain)
+{
+	const char *scheme = strstr(server, "://"), *start = scheme ? scheme + 3 : server;
+	auto_free char *host = xstrndup(start, strcspn(start, "/"));
+	bool hub =
+		strcmp(host, "index.docker.io") == 0 || strcmp(host, "registry-1.docker.io") == 0;
+
+	return strcmp(hub ? "docker.io" : host, domain) == 0;
+}
+
+/* Returns the credentials for the image's own registry, or NULL. */
+static const char *login_find(const struct stack_change *c, const char *image)
+{
+	auto_ref ref = {0};
+
+	if (!c->images.logins.n || image_ref_parse_any(image, &ref, NULL) < 0 || !ref.domain)
+		return NULL;
+	LIST_EACH (login, &c->images.logins)
+		if (*login->value && server_is_domain(login->key, ref.domain))
+			return login->value;
+	return NULL;
+}
+
+int stack_login_header_read(struct stack_change *c, struct err *e)
+{
+	const char *header = http_req_header(c->r->http, "X-Registry-Auth");
+	CLEANUP(registry_login_done) struct registry_login login = {0};
+
+	if (!str_is_set(header))
+		return 0;
+	if (registry_login_read(header, &login, NULL) < 0 || !str_is_set(login.server))
+		return err_set(e, -EINVAL,
+			       "invalid X-Registry-Auth: it must be JSON in base64, and name its "
+			       "registry in serveraddress");
+	strmap_set(&c->images.logins, login.server, header);
+	return 0;
+}
+
+/* ---- Applying the results ---- */
+
+/* Returns the service's key in struct stack_images. The caller frees it. */
+static char *images_key(const struct stack_change *c, const struct service_spec *spec)
+{
+	char *key = xasprintf("service=%s", spec->name);
+
+	if (!strmap_get(&c->images.pinned, key))
+		str_set(&key, spec->task.container->image);
+	return key;
+}
+
+/* Returns about how many bytes it has added. */
+static size_t service_complete(const struct stack_change *c, struct service_spec *spec)
+{
+	struct container_spec *container = spec->task.container;
+	auto_free char *key = images_key(c, spec);
+	const struct stack_platforms *platforms = MAP_GET(&c->images.platforms, key);
+	const char *pinned = strmap_get(&c->images.pinned, key), *login;
+	bool kept = strs_has(&c->lookups, key) && !strs_has(&c->resolving, spec->name);
+	size_t size = 0;
+
+	for (size_t i = 0; !kept && platforms && i < platforms->all.n; i++) {
+		const struct platform *p = &platforms->all.v[i];
+
+		if (!spec->task.placement)
+			spec->task.placement = xcalloc(1, sizeof *spec->task.placement);
+		table_copy(&platform_table, LIST_ADD(&spec->task.placement->platforms), p);
+		size += sizeof *p + strlen(str_or_empty(p->os)) +
+			strlen(str_or_empty(p->architecture));
+	}
+	if (pinned && !kept)
+		str_set(&container->image, pinned);
+	login = login_find(c, container->image);
+	if (login)
+		container->registry_auth =
+			(struct bytes){secret_copy(login, strlen(login)), strlen(login)};
+	return size + strlen(container->image) + container->registry_auth.n;
+}
+
+static void services_complete(struct stack_change *c)
+{
+	size_t size = 0;
+
+	LIST_EACH (spec, &c->request.content.services) {
+		size += service_complete(c, spec);
+		if (size > LIMIT_STACK_REQUEST) {
+			api_reply_fail(c->r, -EMSGSIZE,
+				       "the images and credentials of stack %s exceed %u KiB: "
+				       "split the stack",
+				       c->request.name, LIMIT_STACK_REQUEST >> 10);
+			return;
+		}
+	}
+	stack_change_submit(c);
+}
+
+/* ---- Lookups ---- */
+
+struct lookup {
+	struct stack_change *change;
+	struct engine *engine;
+	const char *image;
+	struct image_ref ref;
+};
+
+static void lookups_advance(struct stack_change *c);
+
+static void lookup_finish(struct lookup *l)
+{
+	struct stack_change *c = l->change;
+
+	image_ref_done(&l->ref);
+	free(l);
+	c->lookups_running--;
+	lookups_advance(c);
+}
+
+/* A scoped token gets no details, with which it could read the responses of other servers. */
+static void lookup_warn(const struct lookup *l, const struct err *e)
+{
+	struct stack_change *c = l->change;
+	auto_free char *text = xasprintf(
+		"cannot pin %s to a digest, so the swarm will resolve the tag itself: %s", l->image,
+		access_is_scoped(c->r->token) ? "check its name and the credentials, and that the "
+						"manager can reach the registry"
+					      : err_text(e));
+
+	LIST_EACH (spec, &c->request.content.services)
+		if (strcmp(spec->task.container->image, l->image) == 0) {
+			stack_message_add(c, &(struct stack_note){.kind = KIND_SERVICE,
+								  .name = spec->name,
+								  .field = (char *)"Image",
+								  .message = text});
+			return;
+		}
+}
+
+static void lookup_inspected(void *arg, int status, const struct registry_image *image,
+			     const struct err *e)
+{
+	struct lookup *l = arg;
+	struct stack_images *images = &l->change->images;
+
+	if (status < 0 && !l->ref.digest) {
+		lookup_warn(l, e);
+	} else if (!l->ref.digest) {
+		auto_free char *pinned = xasprintf("%s%s@%s", l->image, l->ref.tag ? "" : ":latest",
+						   image->descriptor.digest);
+
+		strmap_set(&images->pinned, l->image, pinned);
+	}
+	for (size_t i = 0; status >= 0 && i < image->platforms.n; i++) {
+		struct stack_platforms *list = MAP_PUT(&images->platforms, l->image);
+		const char *architecture = str_or_empty(image->platforms.v[i].architecture);
+
+		/* Like docker, omit "arm": nodes report variants such as "armv7l". */
+		*LIST_ADD(&list->all) = (struct platform){
+			.os = xstrdup(image->platforms.v[i].os),
+			.architecture =
+				strcmp(architecture, "arm") == 0 ? NULL : xstrdup(architecture)};
+	}
+	lookup_finish(l);
+}
+
+static void lookup_registry(struct lookup *l)
+{
+	struct registry_login login;
+
+	(void)registry_login_read(login_find(l->change, l->image), &login, NULL);
+	registry_login_set_client(&login, http_req_header(l->change->r->http, "User-Agent"));
+	engine_registry_inspect(l->engine, l->image, &login, false, lookup_inspected, l);
+	registry_login_done(&login);
+}
+
+/* A local image that was not pulled from its repository is unrelated to what the registry has. */
+static void lookup_found_locally(void *arg, int status, const struct image *image,
+				 const struct err *e)
+{
+	struct lookup *l = arg;
+	auto_free char *name = image_ref_familiar_name(&l->ref);
+	auto_free char *prefix = xasprintf("%s@", name);
+	bool remote = status == -ENOENT;
+
+	for (size_t i = 0; status >= 0 && i < image->repo_digests.n; i++)
+		remote |= strncmp(image->repo_digests.v[i], prefix, strlen(prefix)) == 0;
+	if (remote && !http_req_is_gone(l->change->r->http))
+		lookup_registry(l);
+	else
+		lookup_finish(l);
+}
+
+/* Skips image IDs, and references that the leader will refuse. */
+static void lookup_start(struct stack_change *c, const char *image)
+{
+	const struct api_swarm *swarm = c->r->ctx;
+	struct lookup l = {.change = c, .engine = swarm->engine, .image = image};
+	struct err e = ERR_INIT;
+
+	if (image_ref_parse_any(image, &l.ref, &e) < 0 || !l.ref.domain ||
+	    access_image_check(c->r->token, image, &e) < 0) {
+		image_ref_done(&l.ref);
+		return;
+	}
+	c->lookups_running++;
+	if (access_is_scoped(c->r->token))
+		lookup_registry(xmemdup(&l, sizeof l));
+	else
+		engine_image_get(l.engine, image, lookup_found_locally, xmemdup(&l, sizeof l));
+}
+
+static void lookups_advance(struct stack_change *c)
+{
+	bool gone = http_req_is_gone(c->r->http);
+
+	while (!gone && c->lookups_running < LIMIT_STACK_LOOKUPS &&
+	       c->lookups_started < c->lookups.n)
+		lookup_start(c, c->lookups.v[c->lookups_started++]);
+	if (c->lookups_running)
+		return;
+	if (gone)
+		api_reply_fail(c->r, -ECANCELED, "the client disconnected");
+	else
+		services_complete(c);
+}
+
+static bool image_is_unchanged(const struct stack_change *c, const struct store *store,
+			       const struct service_spec *spec)
+{
+	const struct object *o = store_named(store, KIND_SERVICE, spec->name);
+	const char *old =
+		o && access_sees(c->r->token, store, o)
+			? strmap_get(&((const struct service *)o)->spec.labels, LABEL_STACK_IMAGE)
+			: NULL;
+
+	return old && strcmp(old, spec->task.container->image) == 0;
+}
+
+void stack_images_resolve(struct stack_change *c, const struct store *store)
+{
+	LIST_EACH (spec, &c->request.content.services) {
+		const char *image = spec->task.container->image;
+		auto_free char *key = images_key(c, spec);
+		const char *given = strmap_get(&c->images.pinned, key);
+
+		if (given && strcmp(given, image) == 0)
+			strs_add(&c->request.built_images, image);
+		if (given || c->resolve == STACK_RESOLVE_NEVER ||
+		    (c->resolve == STACK_RESOLVE_CHANGED && image_is_unchanged(c, store, spec)))
+			continue;
+		strs_add(&c->resolving, spec->name);
+		if (!strs_has(&c->lookups, image))
+			strs_add(&c->lookups, image);
+	}
+	lookups_advance(c);
+}

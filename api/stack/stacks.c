@@ -1,0 +1,398 @@
+/*
+ * The routes below /stacks, and the handlers of those that read.
+ *
+ * Drift is the difference between the services of a stack's current version and those that run.
+ */
+#include "api/stack/stacks.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "api/cluster/service_status.h"
+#include "api/error.h"
+#include "api/stack/change.h"
+#include "api/stack/generate.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "manager/manager_stack.h"
+#include "model/swarm/grant.h"
+#include "model/wire/spec_diff.h"
+
+static const enum object_kind member_kinds[] = {KIND_NETWORK, KIND_SECRET, KIND_CONFIG,
+						KIND_SERVICE};
+
+/* ---- The list ---- */
+
+struct stack_summary {
+	char *name;
+	uint64_t version, services, running, desired;
+	int64_t updated;
+};
+#define T struct stack_summary
+static const struct field stack_summary_fields[] = {
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_U64(T, 0, version, "Version", 0),
+	FIELD_TIME(T, 0, updated, "UpdatedAt", 0),
+	FIELD_U64(T, 0, services, "Services", 0),
+	FIELD_U64(T, 0, running, "RunningTasks", 0),
+	FIELD_U64(T, 0, desired, "DesiredTasks", 0),
+};
+#undef T
+static TABLE_DEFINE(stack_summary, stack_summary_fields);
+
+struct stack_summaries {
+	MAP_OF(struct stack_summary) by_name;
+	struct status_counter counter;
+};
+
+static void summary_add(struct stack_summaries *all, const struct store *store,
+			const struct object *o)
+{
+	struct stack_summary *s = MAP_PUT(&all->by_name, stack_of_member(o));
+
+	s->updated = MAX_OF(s->updated, o->updated);
+	if (o->kind != KIND_SERVICE)
+		return;
+	while (!status_counter_step(&all->counter, store, (const struct service *)o))
+		continue;
+	s->services++;
+	s->running += all->counter.found.running;
+	s->desired += all->counter.found.desired;
+}
+
+static void stacks_list_ready(struct api_req *r, struct manager *m)
+{
+	const struct store *store = manager_store(m);
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct stack_summaries all = {0};
+	const struct object *o;
+	struct store_search w;
+
+	for (size_t i = 0; i < ARRAY_LEN(member_kinds); i++) {
+		store_search_start(&w, store,
+				   store_range_label(member_kinds[i], INDEX_LABEL, LABEL_STACK));
+		while ((o = store_search_next(&w)))
+			if (str_is_set(stack_of_member(o)) &&
+			    access_sees_named(r->token, KIND_STACK, NULL, stack_of_member(o)))
+				summary_add(&all, store, o);
+	}
+	(void)buf_addc(&json, '[');
+	LIST_EACH (entry, &all.by_name) {
+		const struct stack_version *v = stack_version_find(store, entry->key, 0);
+
+		entry->value.name = entry->key;
+		if (v) {
+			entry->value.version = v->number;
+			entry->value.updated = v->o.created;
+		}
+		(void)buf_adds(&json, entry == all.by_name.v ? "" : ",");
+		(void)json_write(&stack_summary_table, &entry->value, &json);
+		free(entry->key);
+	}
+	(void)buf_addc(&json, ']');
+	free(all.by_name.v);
+	status_counter_done(&all.counter);
+	api_version_header(r, m);
+	api_reply_json(r, 200, &json);
+}
+
+/* ---- One stack ---- */
+
+struct stack_drift {
+	char *service, *state;
+	struct plan_changes changes;
+};
+#define T struct stack_drift
+static const struct field stack_drift_fields[] = {
+	FIELD_STR(T, 0, service, "Service", 0),
+	FIELD_STR(T, 0, state, "State", 0),
+	FIELD_LIST(T, 0, changes, "Changes", FIELD_OMIT, plan_change),
+};
+#undef T
+static TABLE_DEFINE(stack_drift, stack_drift_fields);
+
+/* It owns all its members. */
+struct stack_view {
+	char *name, *etag, *author;
+	uint64_t version;
+	int64_t updated;
+	struct compose_source source;
+	bool generated;
+	struct strs unexpressed;
+	LIST_OF(struct stack_object_view) objects;
+	LIST_OF(struct stack_drift) drift;
+};
+#define T struct stack_view
+static const struct field stack_view_fields[] = {
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_U64(T, 0, version, "Version", 0),
+	FIELD_STR(T, 0, etag, "ETag", 0),
+	FIELD_TIME(T, 0, updated, "UpdatedAt", 0),
+	FIELD_STR(T, 0, author, "Author", FIELD_OMIT),
+	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
+	FIELD_BOOL(T, 0, generated, "Generated", 0),
+	FIELD_STRS(T, 0, unexpressed, "Unexpressed", 0),
+	FIELD_LIST(T, 0, objects, "Objects", 0, stack_object_view),
+	FIELD_LIST(T, 0, drift, "Drift", 0, stack_drift),
+};
+#undef T
+static TABLE_DEFINE(stack_view, stack_view_fields);
+
+/* Responds with 404 and returns false unless the stack exists and the caller may see it. */
+static bool stack_find(struct api_req *r, const struct store *store)
+{
+	if (access_sees_named(r->token, KIND_STACK, NULL, r->vars[0]) &&
+	    stack_has_members(store, r->vars[0], NULL))
+		return true;
+	api_reply_fail(r, -ENOENT, "stack %.100s not found", r->vars[0]);
+	return false;
+}
+
+/* Fills the zeroed `ret` and returns true if `v` has a source that the caller may read. */
+static bool source_load(const struct api_req *r, const struct stack_version *v,
+			struct compose_source *ret)
+{
+	struct err e = ERR_INIT;
+
+	return v && v->content.source.n && (r->role == ACCESS_ADMIN || r->role == ACCESS_DEPLOY) &&
+	       json_read(&compose_source_table, (const char *)v->content.source.p,
+			 v->content.source.n, ret, &e) == 0;
+}
+
+static int object_view_order(const void *a, const void *b)
+{
+	return strcmp(((const struct stack_object_view *)a)->name,
+		      ((const struct stack_object_view *)b)->name);
+}
+
+static void objects_fill(const struct api_req *r, const struct store *store,
+			 struct stack_view *view)
+{
+	const struct object *o;
+	struct store_search w;
+
+	for (size_t i = 0; i < ARRAY_LEN(member_kinds); i++) {
+		size_t first = view->objects.n;
+
+		stack_members_start(&w, store, member_kinds[i], view->name);
+		while ((o = stack_members_next(&w, view->name))) {
+			if (!access_sees(r->token, store, o))
+				continue;
+			view->updated = MAX_OF(view->updated, o->updated);
+			*LIST_ADD(&view->objects) = (struct stack_object_view){
+				.kind = xstrdup(object_kind_name(o->kind)),
+				.name = xstrdup(object_name(o)),
+				.id = xstrdup(o->id)};
+		}
+		if (view->objects.n > first)
+			qsort(view->objects.v + first, view->objects.n - first,
+			      sizeof *view->objects.v, object_view_order);
+	}
+}
+
+static void source_generate(const struct api_req *r, const struct store *store,
+			    struct stack_view *view)
+{
+	struct stack_generator g = {.store = store,
+				    .token = r->token,
+				    .stack = view->name,
+				    .unexpressed = &view->unexpressed};
+	auto_buf text = BUF_INIT(SIZE_MAX / 2); /* the stack's size bounds it */
+
+	LIST_EACH (o, &view->objects) {
+		const struct service *s = store_service(store, o->id);
+		struct service_spec declared, spec;
+
+		if (!s)
+			continue;
+		stack_service_declared(store, s, &declared);
+		spec = s->spec; /* shallow copy */
+		spec.mode = declared.mode;
+		stack_generator_add(&g, &spec);
+		table_done(&service_spec_table, &declared);
+	}
+	stack_generator_finish(&g, &text);
+	compose_source_add(&view->source, COMPOSE_DEFAULT_FILE, text.p, text.len);
+	view->generated = true;
+}
+
+/* Names a network by its ID, as inspect does, if the caller may not see it. */
+static void networks_hide(const struct api_req *r, const struct store *store,
+			  struct service_spec *spec)
+{
+	LIST_EACH (a, &spec->task.networks) {
+		const struct object *o = store_named(store, KIND_NETWORK, a->target);
+
+		if (o && !access_sees(r->token, store, o))
+			str_set(&a->target, o->id);
+	}
+}
+
+static void service_compare(const struct api_req *r, const struct store *store,
+			    const struct service_spec *deployed, const struct service *s,
+			    struct plan_changes *ret)
+{
+	struct service_spec from, to;
+
+	stack_service_declared(store, s, &to);
+	if (!table_equal(&service_spec_table, deployed, &to)) {
+		table_copy(&service_spec_table, &from, deployed);
+		networks_hide(r, store, &from);
+		networks_hide(r, store, &to);
+		spec_diff(&from, &to, ret);
+		table_done(&service_spec_table, &from);
+	}
+	table_done(&service_spec_table, &to);
+}
+
+static void drift_fill(const struct api_req *r, const struct store *store,
+		       const struct stack_version *v, struct stack_view *view)
+{
+	CLEANUP(strmap_done) struct strmap running = {0};
+
+	LIST_EACH (o, &view->objects)
+		if (store_service(store, o->id))
+			strmap_set(&running, o->name, o->id);
+	LIST_EACH (spec, &v->content.services) {
+		const char *id = strmap_get(&running, spec->name);
+		struct plan_changes changes = {0};
+
+		if (id)
+			service_compare(r, store, spec, store_service(store, id), &changes);
+		if (!id || changes.n)
+			*LIST_ADD(&view->drift) = (struct stack_drift){
+				xstrdup(spec->name), xstrdup(id ? "changed" : "missing"), changes};
+		strmap_remove(&running, spec->name);
+	}
+	LIST_EACH (extra, &running)
+		*LIST_ADD(&view->drift) = (struct stack_drift){.service = xstrdup(extra->key),
+							       .state = xstrdup("extra")};
+}
+
+/* One of several files is refused, because deploying it alone would change the stack. */
+static void yaml_reply(struct api_req *r, const struct compose_source *source)
+{
+	const char *text = source->compose_files.n == 1
+				   ? strmap_get(&source->files, source->compose_files.v[0])
+				   : NULL;
+	struct buf body = BUF_INIT(SIZE_MAX / 2);
+
+	if (!text) {
+		api_reply_fail(
+			r, -EINVAL,
+			"stack %s has several Compose files: request JSON, or add generate=1",
+			r->vars[0]);
+		return;
+	}
+	(void)buf_adds(&body, text);
+	http_reply(r->http, 200, "application/yaml", &body);
+}
+
+static void stack_inspect_ready(struct api_req *r, struct manager *m)
+{
+	const struct store *store = manager_store(m);
+	const struct stack_version *v = stack_version_find(store, r->vars[0], 0);
+	const char *format = str_or_empty(http_req_arg(r->http, "format"));
+	struct stack_view view = {0};
+	char etag[STACK_ETAG_SIZE];
+
+	if (*format && strcmp(format, "json") != 0 && strcmp(format, "yaml") != 0) {
+		api_reply_fail(r, -EINVAL, "invalid format \"%.40s\": it must be json or yaml",
+			       format);
+		return;
+	}
+	if (!stack_find(r, store))
+		return;
+	stack_etag(store, r->vars[0], etag);
+	view.name = xstrdup(r->vars[0]);
+	view.etag = xstrdup(etag);
+	objects_fill(r, store, &view);
+	if (query_bool(r->query, "generate", false) || !source_load(r, v, &view.source))
+		source_generate(r, store, &view);
+	if (!view.source.compose_files.n)
+		strs_add(&view.source.compose_files, COMPOSE_DEFAULT_FILE);
+	if (v) {
+		view.version = v->number;
+		view.updated = v->o.created;
+		view.author = xstrdup(v->caller);
+		drift_fill(r, store, v, &view);
+	}
+	http_reply_header(r->http, "ETag", etag);
+	http_reply_header(r->http, "Cache-Control", "no-store");
+	if (strcmp(format, "yaml") == 0)
+		yaml_reply(r, &view.source);
+	else
+		api_reply_table(r, 200, &stack_view_table, &view);
+	table_done(&stack_view_table, &view);
+}
+
+/* ---- Versions ---- */
+
+struct stack_version_view {
+	struct stack_version v; /* borrowed */
+	struct compose_source *source;
+};
+#define T struct stack_version_view
+static const struct field stack_version_view_fields[] = {
+	FIELD_U64(T, 0, v.number, "Version", 0),
+	FIELD_TIME(T, 0, v.o.created, "CreatedAt", 0),
+	FIELD_STR(T, 0, v.caller, "Author", FIELD_OMIT),
+	FIELD_U64(T, 0, v.restores, "RollbackOf", FIELD_OMIT),
+	FIELD_PTR(T, 0, source, "Source", FIELD_OMIT, compose_source),
+};
+#undef T
+static TABLE_DEFINE(stack_version_view, stack_version_view_fields);
+
+static void stack_versions_ready(struct api_req *r, struct manager *m)
+{
+	CLEANUP(compose_source_done) struct compose_source source = {0};
+	const struct store *store = manager_store(m);
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	const struct stack_version *v;
+	int64_t only;
+
+	if (query_int(r->query, "version", 0, 1, INT64_MAX, &only, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	if (!stack_find(r, store))
+		return;
+	v = stack_version_find(store, r->vars[0], (uint64_t)only);
+	if (only && !v) {
+		api_reply_fail(r, -ENOENT, "stack %s has no stored version %" PRId64, r->vars[0],
+			       only);
+		return;
+	}
+	(void)buf_addc(&json, '[');
+	while (v) {
+		const struct stack_version_view view = {
+			*v, only && source_load(r, v, &source) ? &source : NULL};
+
+		(void)json_write(&stack_version_view_table, &view, &json);
+		v = only || v->number == 1 ? NULL
+					   : stack_version_find(store, r->vars[0], v->number - 1);
+		(void)buf_adds(&json, v ? "," : "");
+	}
+	(void)buf_addc(&json, ']');
+	api_reply_json(r, 200, &json);
+}
+
+static void stack_deploy_handler(struct api_req *r)
+{
+	r->body->secret = true;
+	api_manager_read(r, stack_deploy_ready);
+}
+
+static const struct api_route routes[] = {
+	{"GET", "/stacks", api_swarm_read, API_BODY_NONE, stacks_list_ready},
+	{"GET", "/stacks/{name}", api_swarm_read, API_BODY_NONE, stack_inspect_ready},
+	{"PUT", "/stacks/{name}", stack_deploy_handler, API_BODY_ANY, NULL},
+	{"DELETE", "/stacks/{name}", api_swarm_read, API_BODY_NONE, stack_delete_ready},
+	{"GET", "/stacks/{name}/versions", api_swarm_read, API_BODY_NONE, stack_versions_ready},
+	{"POST", "/stacks/{name}/rollback", api_swarm_read, API_BODY_NONE, stack_rollback_ready},
+};
+
+void api_stacks_add(struct api_router *r, struct api_swarm *swarm)
+{
+	api_router_add(r, routes, ARRAY_LEN(routes), swarm);
+}

@@ -1,0 +1,286 @@
+/*
+ * Waiting for the services of a stack after a change.
+ *
+ * The waiter polls the local store and applies model/service/verdict.h to each service, as the
+ * client does. It ends when all services have converged, or when one has failed.
+ */
+#include <string.h>
+
+#include "agent/engine/engine.h"
+#include "api/error.h"
+#include "api/stack/change.h"
+#include "base/clock.h"
+#include "base/limits/progress.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+#include "manager/manager_stack.h"
+#include "model/service/verdict.h"
+#include "model/value/labels.h"
+
+#define POLL_MS 100
+#define POLL_SHARE 20               /* a waiter takes at most this part of the event loop's time */
+#define VERDICT_RESERVE (64u << 10) /* bytes of the client's queue that progress leaves free */
+
+static const char *const state_names[] = {
+	[VERDICT_WAIT] = "waiting",    [VERDICT_SUCCEEDED] = "succeeded",
+	[VERDICT_HELD] = "held",       [VERDICT_SCHEDULED] = "scheduled",
+	[VERDICT_FAILED] = "failed",   [VERDICT_SUPERSEDED] = "superseded",
+	[VERDICT_STALLED] = "stalled",
+};
+
+struct awaited_service {
+	const struct stack_outcome *outcome;
+	struct verdict verdict;
+	enum verdict_result result;
+	char *task_error; /* why one of its tasks is not ready, or NULL */
+	char *sent;       /* its last line of progress */
+};
+
+struct stack_waiter {
+	struct stack_change *change;
+	uv_timer_t timer;
+	struct http_stream *stream; /* NULL with ?progress=0 */
+	LIST_OF(struct awaited_service) services;
+	int64_t readable_at;
+};
+
+static void waiter_closed(uv_handle_t *timer)
+{
+	struct stack_waiter *w = timer->data;
+
+	LIST_EACH (a, &w->services) {
+		verdict_done(&a->verdict);
+		free(a->task_error);
+		free(a->sent);
+	}
+	free(w->services.v);
+	free(w);
+}
+
+/* The waiter is freed in a later iteration of the event loop. */
+static void waiter_close(struct stack_waiter *w)
+{
+	w->change->waiter = NULL;
+	uv_close((uv_handle_t *)&w->timer, waiter_closed);
+}
+
+void stack_wait_cancel(struct stack_waiter *w)
+{
+	waiter_close(w);
+	if (w->stream)
+		http_stream_abort(w->stream);
+	else
+		api_reply_fail(w->change->r, -EINPROGRESS,
+			       "stack %s was deployed, but this manager has lost contact with the "
+			       "swarm: repeat the request to get the verdict",
+			       w->change->request.name);
+}
+
+/* ---- One service ---- */
+
+static bool waiter_node_is_up(const char *id, void *store)
+{
+	const struct node *n = id ? store_node(store, id) : NULL;
+
+	return n && n->status.state != NODE_DOWN;
+}
+
+/* By default, the wait outlasts the managers' deadlines, so that it reports their verdict. */
+static int64_t service_deadline(const struct stack_change *c, const struct store *store,
+				const struct service *s)
+{
+	const int64_t *swarm = store_cluster(store)->spec.orchestration.progress_deadline;
+	int64_t longest = label_number(&s->spec.labels, UPDATE_DEADLINE_LABEL);
+
+	if (c->timeout_s >= 0)
+		return c->timeout_s * NS_PER_SEC;
+	if (swarm && *swarm > longest)
+		longest = *swarm;
+	longest = MAX_OF(longest, PROGRESS_DEADLINE_INIT_NS);
+	return longest + longest / 5;
+}
+
+/* Only the first service that is not done has a deadline, because the others may depend on it. */
+static void service_poll(const struct stack_change *c, const struct store *store,
+			 struct awaited_service *a, bool first)
+{
+	const struct service *s = store_service(store, a->outcome->id);
+	struct service shown; /* shallow copy */
+	struct verdict_input in = {.service = &shown,
+				   .node_is_up = waiter_node_is_up,
+				   .data = (void *)(uintptr_t)store,
+				   .now_ns = clock_mono_ns()};
+	auto_free struct task *tasks = NULL; /* shallow copies */
+	const struct template *template;
+	const struct task *t;
+	struct store_walk walk;
+
+	if (!s || s->pending_delete || !access_sees(c->r->token, store, &s->o)) {
+		a->result = VERDICT_SUPERSEDED;
+		str_set(&a->verdict.message, "the service was removed before it had converged");
+		return;
+	}
+	shown = *s;
+	if (!service_deployment(s))
+		shown.deployment = NULL;
+	template = store_template(store, s->o.id, s->template_version);
+	in.image_check = template && template->image_check && template->images.all.n;
+	in.tasks = tasks = xcalloc(store_service_task_count(store, s->o.id) + 1, sizeof *tasks);
+	for (store_walk_service_tasks(&walk, store, s->o.id); (t = store_walk_next(&walk));)
+		if (service_canary(s) ||
+		    (!task_is_canary(t) && service_task_is_current(store, s, t)))
+			tasks[in.n_tasks++] = *t;
+	a->verdict.deadline = first ? service_deadline(c, store, s) : 0;
+	a->result = verdict_take(&a->verdict, &in);
+	t = a->verdict.task ? store_task(store, a->verdict.task) : NULL;
+	str_set(&a->task_error, t ? t->status.err : NULL);
+}
+
+static struct stack_progress service_progress(const struct awaited_service *a)
+{
+	const struct verdict *v = &a->verdict;
+	char *message = a->result >= VERDICT_FAILED                         ? v->message
+			: a->result == VERDICT_WAIT && v->ready < v->wanted ? a->task_error
+									    : NULL;
+
+	return (struct stack_progress){.type = (char *)"progress",
+				       .service = a->outcome->name,
+				       .state = (char *)state_names[a->result],
+				       .message = message,
+				       .task = str_is_set(message) ? v->task : NULL,
+				       .ready = v->ready,
+				       .wanted = v->wanted};
+}
+
+/* Sends the service's state if it has changed. A slow client misses intermediate states. */
+static void service_report(struct http_stream *stream, struct awaited_service *a)
+{
+	const struct stack_progress progress = service_progress(a);
+	auto_buf line = BUF_INIT(LIMIT_HTTP_STREAM);
+
+	(void)json_write(&stack_progress_table, &progress, &line);
+	if (buf_addc(&line, '\n') == 0 && strcmp(line.p, str_or_empty(a->sent)) != 0 &&
+	    http_stream_space(stream) >= line.len + VERDICT_RESERVE &&
+	    http_stream_write(stream, line.p, line.len) == 0)
+		str_set(&a->sent, line.p);
+}
+
+/* ---- The stack ---- */
+
+static char *failure_text(const struct awaited_service *a)
+{
+	const char *message = str_or_empty(a->verdict.message);
+	bool adds = a->task_error && !strstr(message, a->task_error);
+
+	return xasprintf("%s: %.4000s%s%.4000s", a->outcome->name, message, adds ? ": " : "",
+			 adds ? a->task_error : "");
+}
+
+/* `failed` may be NULL. */
+static void waiter_finish(struct stack_waiter *w, const struct awaited_service *failed)
+{
+	auto_free char *message = failed ? failure_text(failed) : NULL;
+	struct stack_verdict verdict = {.type = (char *)"verdict", .message = message};
+	enum verdict_result result = VERDICT_SUCCEEDED;
+	auto_buf line = BUF_INIT(VERDICT_RESERVE);
+
+	LIST_EACH (a, &w->services)
+		if (a->result == VERDICT_HELD)
+			result = VERDICT_HELD;
+	verdict.state = (char *)state_names[failed ? VERDICT_FAILED : result];
+	waiter_close(w);
+	if (w->stream) {
+		(void)json_write(&stack_verdict_table, &verdict, &line);
+		(void)buf_addc(&line, '\n');
+		(void)http_stream_write(w->stream, line.p, line.len);
+		http_stream_end(w->stream);
+		return;
+	}
+	LIST_EACH (a, &w->services)
+		*LIST_ADD(&verdict.services) = service_progress(a);
+	stack_result_reply(w->change, NULL, &verdict);
+	free(verdict.services.v);
+}
+
+static void waiter_poll(uv_timer_t *timer)
+{
+	struct stack_waiter *w = timer->data;
+	const struct api_swarm *swarm = w->change->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	const struct awaited_service *failed = NULL;
+	int64_t now = clock_mono_ns();
+	bool waits = false;
+
+	if (!m || manager_readable(m, NULL) < 0) {
+		if (!m || now - w->readable_at >= LIMIT_PROGRESS_OUTAGE_S * NS_PER_SEC)
+			stack_wait_cancel(w);
+		return;
+	}
+	w->readable_at = now;
+	LIST_EACH (a, &w->services) {
+		if (a->result == VERDICT_WAIT)
+			service_poll(w->change, manager_store(m), a, !waits);
+		if (w->stream)
+			service_report(w->stream, a);
+		waits |= a->result == VERDICT_WAIT;
+		if (!failed && a->result >= VERDICT_FAILED)
+			failed = a;
+	}
+	if (failed || !waits)
+		waiter_finish(w, failed);
+	else
+		uv_timer_set_repeat(timer, POLL_MS + (uint64_t)((clock_mono_ns() - now) *
+								POLL_SHARE / NS_PER_MS));
+}
+
+static void waiter_add(struct stack_waiter *w, const struct stack_outcome *o,
+		       const struct strs *awaited)
+{
+	struct awaited_service *a = LIST_ADD(&w->services);
+	const struct service *before = NULL;
+
+	LIST_EACH (s, &w->change->before)
+		if (strcmp((*s)->o.id, o->id) == 0)
+			before = *s;
+	a->outcome = o;
+	a->verdict.completes = strs_has(awaited, o->name);
+	verdict_begin(&a->verdict, before, NULL);
+	a->verdict.before.version = o->version; /* the leader may have seen a later one */
+}
+
+static struct http_stream *stream_begin(const struct stack_change *c)
+{
+	auto_buf line = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct http_stream *stream;
+
+	(void)buf_adds(&line, "{\"Type\":\"accepted\",\"Result\":");
+	stack_result_write(c, NULL, NULL, &line);
+	(void)buf_adds(&line, "}\n");
+	if (c->result.etag)
+		http_reply_header(c->r->http, "ETag", c->result.etag);
+	stream = http_reply_stream(c->r->http, 200, "application/x-ndjson",
+				   line.len + LIMIT_HTTP_STREAM);
+	(void)http_stream_write(stream, line.p, line.len);
+	return stream;
+}
+
+void stack_wait_start(struct stack_change *c)
+{
+	const struct api_swarm *swarm = c->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	const struct stack_version *v =
+		m ? stack_version_find(manager_store(m), c->request.name, c->result.version) : NULL;
+	struct stack_waiter *w = xcalloc(1, sizeof *w);
+
+	c->waiter = w;
+	w->change = c;
+	w->readable_at = clock_mono_ns();
+	LIST_EACH (o, &c->result.objects)
+		if (o->kind == KIND_SERVICE && o->action != STACK_REMOVE && o->id)
+			waiter_add(w, o, v ? &v->content.awaited : &c->request.content.awaited);
+	if (c->streams)
+		w->stream = stream_begin(c);
+	(void)uv_timer_init(engine_loop(swarm->engine), &w->timer);
+	w->timer.data = w;
+	(void)uv_timer_start(&w->timer, waiter_poll, 0, POLL_MS);
+}

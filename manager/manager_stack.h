@@ -1,0 +1,6 @@
+/*
+ * The part of a manager's interface that reads stacks.
+ */
+#pragma once
+
+#include "manager/rules/stack_state.h"
