@@ -605,6 +605,8 @@ static int service_spec_update(struct control *c, struct service *s,
 	if (!spec.name)
 		str_set(&spec.name, s->spec.name);
 	auth_keep(c, s, r->auth_before, &spec);
+	if (c->restored)
+		service_sticky_keep(s, &spec);
 	rc = spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
 	control_isolation_update(c, &s->spec, &spec);
@@ -649,7 +651,12 @@ static int service_change(struct control *c, const struct service *old, struct s
 		return rc;
 	if (s->deployment && s->update.number != old->update.number)
 		s->deployment->request_version = r->version;
-	control_sticky_warn(c, old, s, r->rollback);
+	if (c->restored) /* a stack's version takes the place of the previous spec */
+		control_sticky_warn(
+			c, &(struct service){.spec = old->spec, .previous_spec = r->service}, s,
+			true);
+	else
+		control_sticky_warn(c, old, s, r->rollback);
 	control_history_record(c, r, old, s);
 	return 0;
 }

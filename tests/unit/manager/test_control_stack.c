@@ -235,7 +235,7 @@ static void a_token_reaches_only_its_stacks_and_its_own_privileges(void **state)
 	assert_string_equal(web()->mounts.v[0].owner, "shop");
 }
 
-#define AUTOSCALED(n)                                                                              \
+#define AUTOSCALED(n)                                                                             \
 	"'Labels':{'shoal.autoscale.max':'9','shoal.autoscale.cpu':'50'},'Mode':{'Replicated':{'" \
 	"Replicas':" #n "}}," TASK("'Resources':{'Reservations':{'NanoCPUs':100000000}}")
 
@@ -331,6 +331,42 @@ static void a_rollback_restores_configs_but_only_secrets_that_still_exist(void *
 	assert_done(restore("ci", 1));
 	assert_int_equal(first_byte(KIND_SECRET, web()->secrets.v[0].id), '3');
 	assert_non_null(strstr(result->warnings.v[0].message, "current content"));
+}
+
+static void a_rollback_keeps_tasks_sticky(void **state)
+{
+	add("web", ENV("1"));
+	assert_done(apply(ADMIN));
+	add("web", "'Labels':{'" STICKY_LABEL "':'true'}," ENV("2"));
+	assert_done(apply(ADMIN));
+	assert_done(restore(ADMIN, 1));
+	assert_non_null(strmap_get(&service_of("shop_web")->spec.labels, STICKY_LABEL));
+	assert_non_null(strstr(result->warnings.v[0].message, "never moves a task"));
+}
+
+static void one_shot_deploy(void)
+{
+	struct service_spec *spec = add(
+		"job", "'Mode':{'ReplicatedJob':{}}," TASK("'RestartPolicy':{'Condition':'none'}"));
+
+	LIST_ADD(&request.one_shots)->name = xstrdup(spec->name);
+	assert_done(apply(ADMIN));
+}
+
+static void a_one_shot_runs_again_only_if_it_has_failed(void **state)
+{
+	one_shot_deploy();
+	for (int failed = 0; failed < 2; failed++) {
+		struct task *t = object_new(KIND_TASK, "task", 1);
+
+		t->service = xstrdup(id_of("shop_job"));
+		t->template_version = service_of("shop_job")->template_version;
+		t->desired = failed ? TASK_SHUTDOWN : TASK_COMPLETE;
+		t->status.state = failed ? TASK_FAILED : TASK_COMPLETE;
+		put(store_get(store, KIND_TASK, "task"), &t->o);
+		one_shot_deploy();
+		assert_int_equal(service_iteration(service_of("shop_job")), failed);
+	}
 }
 
 static void services_may_swap_ports_but_not_share_one(void **state)
@@ -473,6 +509,8 @@ int main(void)
 		STACK_TEST(a_redeployment_keeps_digest_and_credentials_and_restarts_dependents),
 		STACK_TEST(a_rollback_restores_services_with_their_builds_and_skips_canaries),
 		STACK_TEST(a_rollback_restores_configs_but_only_secrets_that_still_exist),
+		STACK_TEST(a_rollback_keeps_tasks_sticky),
+		STACK_TEST(a_one_shot_runs_again_only_if_it_has_failed),
 		STACK_TEST(services_may_swap_ports_but_not_share_one),
 		STACK_TEST(the_record_goes_with_the_stack_or_its_last_member),
 		STACK_TEST(a_dry_run_has_the_changed_fields_and_a_valid_index),
