@@ -2,6 +2,7 @@
 import { ApiError, credential, direct, get, redeem, setCredential } from "./api/client.js";
 import { follow, forget, may, staleness, state } from "./api/state.js";
 import { h, render } from "./lib/dom.js";
+import { drafts, dropDraft } from "./lib/drafts.js";
 import { clock, errorText } from "./lib/format.js";
 import { lazy } from "./lib/lazy.js";
 import { onRedraw, parameter, redraw, route, setParameter } from "./lib/route.js";
@@ -11,6 +12,7 @@ import { node, nodes } from "./pages/nodes.js";
 import { overview } from "./pages/overview.js";
 import { search, searchResults } from "./pages/search.js";
 import { service, services } from "./pages/services.js";
+import { ask } from "./parts/dialog.js";
 import { problemPanel } from "./parts/problems.js";
 import { badge, button, empty, missing } from "./parts/widgets.js";
 
@@ -19,15 +21,20 @@ const onDemand = (load, pick) => (id, tab, signal) => lazy(load(), signal, modul
 const activity = onDemand(() => import("./pages/activity.js"), m => m.activity);
 /** @param {"network" | "secret" | "config"} kind @param {string} title */
 const resources = (kind, title) => onDemand(() => import("./pages/resources.js"), m => m.resources(kind, title));
+/** @param {"secret" | "config"} kind */
+const content = kind => onDemand(() => import("./pages/content.js"), m => m.content(kind));
+/** @param {"stacks" | "stack"} name */
+const stacks = name => onDemand(() => import("./pages/stacks.js"), m => m[name]);
 
 /** @type {{section: string, title?: string, admin?: boolean, list?: Page, item?: Page}[]} */
 const SECTIONS = [
   { section: "", title: "Overview", list: overview },
+  { section: "stacks", title: "Stacks", list: stacks("stacks"), item: stacks("stack") },
   { section: "services", title: "Services", list: services, item: service },
   { section: "nodes", title: "Nodes", list: nodes, item: node },
   { section: "networks", title: "Networks", list: resources("network", "Networks") },
-  { section: "secrets", title: "Secrets", list: resources("secret", "Secrets") },
-  { section: "configs", title: "Configs", list: resources("config", "Configs") },
+  { section: "secrets", title: "Secrets", list: resources("secret", "Secrets"), item: content("secret") },
+  { section: "configs", title: "Configs", list: resources("config", "Configs"), item: content("config") },
   { section: "tokens", title: "Tokens", admin: true, list: onDemand(() => import("./pages/tokens.js"), m => m.tokens) },
   { section: "activity", title: "Activity", list: activity, item: activity },
   { section: "tasks", item: onDemand(() => import("./pages/task.js"), m => m.task) },
@@ -46,7 +53,7 @@ function currentPage() {
   const { path, section, id, tab } = route();
   if (page?.path !== path) {
     const entry = SECTIONS.find(s => s.section === section);
-    const open = /^\w*$/.test(id) && (id ? entry?.item : entry?.list);
+    const open = /^(\w[\w.-]*)?$/.test(id) && (id ? entry?.item : entry?.list);
     const closer = new AbortController();
     page?.closer.abort();
     page = { path, closer, view: open ? open(id, tab, closer.signal) : () => missing("page") };
@@ -69,8 +76,20 @@ function endSession() {
 }
 
 function signOut() {
-  setCredential("");
-  location.reload();
+  const run = async () => {
+    for (const path of drafts.keys()) dropDraft(path);
+    setCredential("");
+    location.reload();
+  };
+  if (!drafts.size) return run();
+  ask({ title: "Sign out and discard your changes?", action: "Sign out", danger: true, run,
+    body: h("p", null, `Unsaved changes: ${[...drafts.values()].map(draft => draft.title).join(", ")}.`) });
+}
+
+function draftBanner() {
+  const elsewhere = [...drafts].filter(([path]) => path !== route().path);
+  return may.deploy() && elsewhere.length > 0 && h("p.banner.idle", null, "Unsaved changes: ",
+    elsewhere.map(([path, { title }], i) => [i > 0 && ", ", h("a", { href: `#/${path}` }, title)]));
 }
 
 function topbar() {
@@ -115,7 +134,7 @@ function draw() {
     h("aside.sidebar", null, h("nav", { "aria-label": "Sections" }, brand(), SECTIONS.map(link))),
     h("div", null, topbar(),
       h("div", { role: "status" }, state.loaded && stale &&
-        h("p.banner.warn", null, `This page shows the state of ${clock(state.confirmed || Date.now())}. ${stale}`)),
+        h("p.banner.warn", null, `This page shows the state of ${clock(state.confirmed || Date.now())}. ${stale}`), draftBanner()),
       h("main", { key: path, tabindex: -1 }, ...state.loaded ? view()
         : [state.failure && problemPanel(found), empty(state.watch.error || "Loading…")]))));
   const main = root.querySelector("main");

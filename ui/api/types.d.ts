@@ -5,7 +5,7 @@ interface Stored { ID: string; Version: { Index: number }; CreatedAt: string; Up
 interface Resources { NanoCPUs?: number; MemoryBytes?: number }
 
 interface TaskSpec {
-  ContainerSpec: { Image: string; Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] };
+  ContainerSpec: { Image: string; Env?: string[]; Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] };
   Resources?: { Limits?: Resources; Reservations?: Resources };
   Placement?: { Constraints?: string[]; Platforms?: unknown[] };
   LogDriver?: { Name?: string; Options?: Labels };
@@ -28,6 +28,7 @@ interface Service extends Stored {
     VirtualIPs?: { NetworkID: string }[];
   };
   UpdateStatus?: { State: string; StartedAt: string; CompletedAt?: string; Message?: string };
+  Deployment?: { State: string; Canary?: { Desired?: number; Ready?: number; PromoteAt?: string } };
   RebalanceStatus?: { State: string; Message?: string };
   Autoscale?: { Reason?: string };
   JobStatus?: { JobIteration: { Index: number }; LastExecution: string; Schedule?: { Decision?: string; Next?: string } };
@@ -85,7 +86,7 @@ interface Plan {
   Duration: number;
   Services: {
     Create: number; Replace: number; Stay: number; Remove: number; Waiting: number; UpdateState?: string; Message?: string;
-    Tasks?: { Err?: string }[]; Changes?: Change[]; NewImage?: string;
+    Name: string; Tasks?: { Err?: string }[]; Changes?: Change[]; NewImage?: string;
   }[];
 }
 interface EngineEvent { Type: string; Action: string; scope: string; timeNano: number; Actor: { ID: string; Attributes?: Labels } }

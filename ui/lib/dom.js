@@ -35,7 +35,8 @@ function flatten(content) {
 /** @param {Element} element @param {string} name @param {any} value */
 function setProperty(element, name, value) {
   if (name.startsWith("on") || name === "value" || name === "checked") {
-    Reflect.set(element, name, value ?? null);
+    // Assigning what the user has just typed would clear the undo history.
+    if (Reflect.get(element, name) !== value) Reflect.set(element, name, value ?? null);
   } else if (value === undefined || value === null || value === false) {
     element.removeAttribute(name);
   } else {

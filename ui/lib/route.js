@@ -1,5 +1,7 @@
 /** The URL's fragment, "#/section/id/tab?q=filter", and requests to draw the page again. */
 
+/** The ID in the URL of a page that creates an object. No name begins with an underscore. */
+export const NEW = "_new";
 const GATHER_MS = 12; // one write causes several changes within this time, which are then drawn together
 
 /** @type {() => void} */

@@ -3,7 +3,7 @@ import { request } from "../api/client.js";
 import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { count, sortedBy } from "../lib/format.js";
-import { filter, parameter } from "../lib/route.js";
+import { NEW, filter, parameter } from "../lib/route.js";
 import { resourcesOf } from "../model/swarm.js";
 import { ask } from "../parts/dialog.js";
 import { ago, button, filterInput, heading, panel, serviceLink, table } from "../parts/widgets.js";
@@ -38,8 +38,12 @@ export const resources = (kind, title) => () => () => {
       former.has(o.ID) && h("p.error", null, `${count(former.get(o.ID)?.length ?? 0, "service")} can then no longer be rolled back.`)],
     run: async () => { await request("DELETE", `/${kind}s/${o.ID}`); } });
   const found = sortedBy([...state[kind].values()].filter(o => matches(o.Name) || o.ID === parameter("q")), o => o.Name);
-  return [heading(title, null, filterInput(`Filter ${kind}s`)), panel("", table(found, `There are no such ${kind}s.`, {
+  const editable = kind !== "network" && may.deploy();
+  const create = editable && h("a.action", { href: `#/${kind}s/${NEW}` }, `New ${kind}`);
+  return [heading(title, null, filterInput(`Filter ${kind}s`), create), panel("", table(found, `There are no such ${kind}s.`, {
     Name: o => o.Name, "Used by": o => usedBy(o.ID), Created: o => ago(o.CreatedAt), ID: o => h("code", null, o.ID),
-    "": o => may.deploy() && !users.has(o.ID) && !o.Builtin && button("Remove", () => remove(o), "danger"),
+    "": o => may.deploy() && !o.Builtin && h("div.row", null,
+      editable && button("Rotate", () => { location.hash = `#/${kind}s/${o.Name}`; }),
+      !users.has(o.ID) && button("Remove", () => remove(o), "danger")),
   }))];
 };

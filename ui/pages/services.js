@@ -1,12 +1,15 @@
 /** The list of services by stack, and one service. */
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
+import { drafts } from "../lib/drafts.js";
 import { bytes, cpu, sortedBy } from "../lib/format.js";
+import { lazy } from "../lib/lazy.js";
 import { filter, parameter } from "../lib/route.js";
 import { differences } from "../model/diff.js";
 import { problemsOf } from "../model/problems.js";
 import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
 import { serviceActions } from "../parts/actions.js";
+import { canaryPanel } from "../parts/canary.js";
 import { historyPanel } from "../parts/history.js";
 import { logPanel } from "../parts/logs.js";
 import { problemPanel } from "../parts/problems.js";
@@ -17,7 +20,7 @@ import { ago, badge, changeTable, empty, facts, filterInput, heading, meter, mis
   table, tabs } from "../parts/widgets.js";
 
 /** @param {Service} service */
-function statusBadge(service) {
+export function statusBadge(service) {
   const run = service.JobStatus;
   if (run?.Schedule && !(Date.parse(run.LastExecution) > 0)) return badge("idle", "not run yet");
   const { job, has, wants } = replicas(service);
@@ -26,10 +29,10 @@ function statusBadge(service) {
 }
 
 /** @param {Service} service */
-const ports = service => (service.Endpoint?.Ports ?? [])
+export const ports = service => (service.Endpoint?.Ports ?? [])
   .map(p => `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`).join(", ");
 /** @param {string} stack */
-const stackLink = stack => stack && h("a", { href: `#/services?q=${encodeURIComponent(`stack:${stack}`)}` }, stack);
+const stackLink = stack => stack && h("a", { href: `#/stacks/${stack}` }, stack);
 
 /** @type {Page} */
 export const services = () => () => {
@@ -38,7 +41,7 @@ export const services = () => () => {
   const found = [...state.service.values()].filter(s => stack ? stackOf(s) === stack : matches(s.Spec.Name, stackOf(s), imageOf(s)));
   const sorted = sortedBy(sortedBy(found, s => s.Spec.Name), stackOf);
   return [heading("Services", null, filterInput("Filter services")), panel("", table(sorted,
-    state.service.size ? "No service matches." : "There are no services. Deploy some with shoal stack deploy.", {
+    state.service.size ? "No service matches." : "There are no services. Deploy some under Stacks.", {
       Stack: s => stackLink(stackOf(s)), Service: s => serviceLink(s.ID), Status: statusBadge,
       Image: s => h("code", null, imageOf(s)), Ports: ports,
       CPU: s => cpu(state.usage.get(s.ID)?.Current?.NanoCPUs), Memory: s => bytes(state.usage.get(s.ID)?.Current?.MemoryBytes),
@@ -91,15 +94,17 @@ function tabView(id, tab, signal) {
   }
   const charts = usageCharts(`services/${id}`, signal);
   const tasks = taskPanel("service", id, signal);
-  return s => [problemPanel(problemsOf(s.ID)), progress(s), charts(), tasks(), details(s)];
+  return s => [canaryPanel(s), problemPanel(problemsOf(s.ID)), !s.Deployment?.Canary && progress(s), charts(), tasks(), details(s)];
 }
 
 /** @type {Page} */
 export function service(id, tab, signal) {
-  const view = tabView(id, tab, signal);
+  const variables = tab === "variables" && lazy(import("../parts/variables.js"), signal, m => m.variablePanel(id));
+  const view = variables || tabView(id, tab, signal);
   return () => {
     const s = state.service.get(id);
-    return s ? [heading(s.Spec.Name, statusBadge(s), serviceActions(s)),
-      tabs(`services/${id}`, { "": "Tasks", logs: "Logs", history: "History", spec: "Specification" }), ...view(s)] : missing("service");
+    if (!s) return [...missing("service"), ...variables && drafts.has(`services/${id}/variables`) ? variables() : []];
+    return [heading(s.Spec.Name, statusBadge(s), serviceActions(s)),
+      tabs(`services/${id}`, { "": "Tasks", logs: "Logs", variables: "Variables", history: "History", spec: "Specification" }), ...view(s)];
   };
 }

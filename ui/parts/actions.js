@@ -16,7 +16,7 @@ const text = content => h("p", null, content);
 const isOutdated = error => error instanceof ApiError && /out of sequence|new plan/.test(error.message);
 
 /** @param {string} path @param {unknown} spec @returns {Promise<Question | void>} */
-async function write(path, spec) {
+export async function write(path, spec) {
   const warnings = await change(path, spec);
   if (warnings.length) return { title: "Updated, with a warning", body: warnings.map(text) };
 }
@@ -25,7 +25,7 @@ async function write(path, spec) {
  * Runs `step` again if what it has read is outdated by the time that it writes.
  * @param {() => Promise<Question | void>} step
  */
-async function retrying(step) {
+export async function retrying(step) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await step();
@@ -36,7 +36,7 @@ async function retrying(step) {
 }
 
 /** @param {string} path @param {(spec: any) => void} edit */
-const update = (path, edit) => retrying(async () => {
+export const update = (path, edit) => retrying(async () => {
   const { Spec, Version } = await getExact(path);
   edit(Spec);
   return write(`${path}/update?version=${Version.Index}`, Spec);
@@ -67,12 +67,12 @@ function planFacts({ Services: [effect], Duration, Complete }) {
  * Returns a warning unless this manager or the registry has the image. Another node may have it, so it is no error.
  * @param {string} image
  */
-const imageWarning = image => get(`/images/${encodeURIComponent(image)}/json`)
+export const imageWarning = image => get(`/images/${encodeURIComponent(image)}/json`)
   .catch(() => get(`/distribution/${encodeURIComponent(image)}/json`))
   .then(() => "", error => `Cannot find the image ${image}, so its tasks fail unless a node has it: ${errorText(error)}`);
 
 /** @param {Plan} plan */
-async function planView(plan) {
+export async function planView(plan) {
   const { Changes = [], NewImage } = plan.Services[0];
   const warnings = [NewImage && await imageWarning(NewImage), ...plan.Warnings ?? []];
   const changes = Changes.map(({ Field, From, To }) => Field === "ImageID"

@@ -1,0 +1,14 @@
+// The objects of the routes under /stacks. This file is only for the type checker.
+
+interface Source { ComposeFiles: string[]; Files: Labels; BinaryFiles: Labels; Variables: Labels; Profiles: string[]; Directory?: string }
+interface Finding { File?: string; Line?: number; Column?: number; Message: string; warning?: boolean }
+interface StackObject { Kind: string; Name: string; ID?: string; Action?: string }
+interface StackSummary { Name: string; Version?: number; UpdatedAt?: string; Services?: number; RunningTasks?: number; DesiredTasks?: number }
+interface Stack {
+  Name: string; Version?: number; ETag: string; UpdatedAt?: string; Author?: string; Source?: Partial<Source>;
+  Generated?: boolean; Unexpressed?: string[]; Objects?: StackObject[];
+  Drift?: { Service: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
+}
+interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number }
+interface StackResult { Version: number; Changed?: boolean; Objects?: StackObject[]; Warnings?: Finding[]; Plan?: Plan }
+interface StackProgress { Service: string; State: string; Ready?: number; Wanted?: number; Message?: string; TaskID?: string }

@@ -1,0 +1,149 @@
+/** The list of stacks, and one stack: its services, drift, source and versions. */
+import { ApiError, get, repeat, request, sleep } from "../api/client.js";
+import { may, state } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { errorText, sortedBy } from "../lib/format.js";
+import { lazy } from "../lib/lazy.js";
+import { NEW, filter, parameter, redraw, setParameter } from "../lib/route.js";
+import { problemsOf } from "../model/problems.js";
+import { completeSource, sourceTexts } from "../model/source.js";
+import { imageOf, stackOf } from "../model/swarm.js";
+import { canaryPanel } from "../parts/canary.js";
+import { isConflict, planDeployment, progressPanel } from "../parts/deployment.js";
+import { ask } from "../parts/dialog.js";
+import { notice, sourceDiff } from "../parts/editor.js";
+import { problemPanel } from "../parts/problems.js";
+import { ago, badge, button, empty, facts, filterInput, heading, missing, panel, serviceLink, table, tabs } from "../parts/widgets.js";
+import { ports, statusBadge } from "./services.js";
+
+/** @typedef {(stack: Stack) => import("../lib/dom.js").Content[]} Tab */
+
+const REFRESH_MS = 5000;
+const CHANGE_MS = 500;
+const DRIFT = { changed: "was changed after the deployment", missing: "is in the source, but does not exist",
+  extra: "is not in the source" };
+
+/**
+ * Runs `read` periodically, and soon after each change in the swarm.
+ * @param {AbortSignal} signal @param {() => Promise<void>} read
+ */
+function refresh(signal, read) {
+  const loop = repeat(signal, async attempt => {
+    const { revision } = state;
+    await read();
+    loop.error = "";
+    redraw();
+    for (let ms = 0; ms < REFRESH_MS && revision === state.revision && !attempt.aborted; ms += CHANGE_MS) await sleep(CHANGE_MS);
+  }, CHANGE_MS);
+  return loop;
+}
+
+/** @param {unknown} error @returns {Promise<void>} */
+async function refused(error) {
+  throw isConflict(error) ? new Error("Someone else has changed the stack meanwhile. Close this dialog and check again.") : error;
+}
+
+/** @type {Page} */
+export function stacks(id, tab, signal) {
+  /** @type {StackSummary[] | undefined} */
+  let all;
+  const loop = refresh(signal, async () => { all = await get("/stacks"); });
+  return () => [
+    heading("Stacks", null, filterInput("Filter stacks"), may.deploy() && h("a.action", { href: `#/stacks/${NEW}` }, "New stack")),
+    all && loop.error && notice("bad", loop.error),
+    panel("", table(sortedBy((all ?? []).filter(s => filter()(s.Name)), s => s.Name),
+      !all ? loop.error || "Loading…" : all.length ? "No stack matches." : "There are no stacks.", {
+        Stack: s => h("a", { href: `#/stacks/${s.Name}` }, s.Name), Services: s => s.Services ?? 0,
+        Tasks: ({ RunningTasks: has = 0, DesiredTasks: wants = 0 }) =>
+          badge(has < wants ? "busy" : wants ? "good" : "idle", `${has}/${wants} running`),
+        Version: s => s.Version || "No stored source", Updated: s => s.UpdatedAt && ago(s.UpdatedAt),
+      }))];
+}
+
+/** @param {string} name @param {AbortSignal} signal @returns {Tab} */
+function servicesTab(name, signal) {
+  const progress = progressPanel(name, signal);
+  return ({ Drift = [], Objects = [], Author, UpdatedAt }) => {
+    const services = sortedBy([...state.service.values()].filter(s => stackOf(s) === name), s => s.Spec.Name);
+    const links = (/** @type {string} */ kind) => Objects.filter(o => o.Kind === kind)
+      .map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
+    return [progress(), services.map(canaryPanel), problemPanel(services.flatMap(s => problemsOf(s.ID))),
+      panel("Services", table(services, "The stack has no services.",
+        { Service: s => serviceLink(s.ID), Status: statusBadge, Image: s => h("code", null, imageOf(s)), Ports: ports })),
+      Drift.length > 0 && panel("Drift from the source", Drift.map(d => [
+        h("p.padded", null, h("strong", null, d.Service), ` ${DRIFT[d.State]}.`),
+        d.Changes?.length ? table(d.Changes, "", { Field: c => h("code", null, c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "")),
+          Source: c => h("pre", null, c.From ?? "–"), Running: c => h("pre", null, c.To ?? "–") }) : null])),
+      panel("Details", facts({ Updated: UpdatedAt && ago(UpdatedAt), Author, Networks: links("network"), Secrets: links("secret"),
+        Configs: links("config") }))];
+  };
+}
+
+/** @type {Tab} */
+const sourceTab = ({ Source, Generated, Unexpressed = [] }) => [
+  Generated && notice("idle", "This source was generated from the running services.",
+    Unexpressed.length > 0 && h("p", null, `It lacks these settings: ${Unexpressed.join("; ")}.`)),
+  [...sourceTexts(completeSource(Source))].map(([title, text]) => panel(title, h("pre.padded", null, text))),
+  Object.keys(Source?.BinaryFiles ?? {}).map(path => panel(`File ${path}`, empty("This file is binary.")))];
+
+/** @param {Stack} stack @param {number} version */
+async function rollBack({ Name, ETag }, version) {
+  const question = await planDeployment({ stack: Name, title: `Roll back stack ${Name} to version ${version}?`, action: "Roll back",
+    method: "POST", path: `/stacks/${Name}/rollback?version=${version}`, headers: { "If-Match": ETag }, refused })
+    .catch(error => ({ title: `Cannot roll back stack ${Name}`, body: notice("bad", errorText(error)) }));
+  if (question && !document.querySelector("dialog")) ask(question);
+}
+
+/** @param {string} name @param {AbortSignal} signal @returns {Tab} */
+function versionsTab(name, signal) {
+  /** @type {StackVersion[] | undefined} */
+  let versions;
+  /** @type {{key: string, view: import("../lib/dom.js").Content}} */
+  let compared = { key: "", view: null };
+  const loop = refresh(signal, async () => { versions = await get(`/stacks/${name}/versions`); });
+
+  /** @param {StackVersion[]} all */
+  function comparison(all) {
+    const pair = [Number(parameter("from")) || all[1].Version, Number(parameter("to")) || all[0].Version];
+    if (compared.key !== pair.join()) {
+      const next = compared = /** @type {typeof compared} */ ({ key: pair.join(), view: "Loading…" });
+      Promise.all(pair.map(async n => completeSource((await get(`/stacks/${name}/versions?version=${n}`))[0].Source)))
+        .then(([from, to]) => sourceDiff(from, to), error => notice("bad", errorText(error)))
+        .then(view => { next.view = view; redraw(); });
+    }
+    return panel("Compare", h("div.padded.stacked", null, h("div.row", null, ["From", "To"].map((label, i) => h("label.row", null, label,
+      h("select", { value: String(pair[i]), onchange: (/** @type {any} */ e) => setParameter(label.toLowerCase(), e.target.value) },
+        all.map(v => h("option", { key: v.Version, value: String(v.Version) }, `Version ${v.Version}`)))))), compared.view));
+  }
+
+  return stack => [panel("Versions", table(versions ?? [], loop.error || (versions ? "The stack has no stored versions." : "Loading…"), {
+    Version: v => v.Version, Created: v => ago(v.CreatedAt), Author: v => v.Author,
+    Notes: v => v.RollbackOf ? `Rollback to ${v.RollbackOf}` : "",
+    Action: v => v === versions?.[0] ? "Current" : may.deploy() && button(`Roll back to ${v.Version}`, () => rollBack(stack, v.Version)),
+  })), may.deploy() && versions && versions.length > 1 && comparison(versions)];
+}
+
+/** @param {Stack} stack */
+const remove = ({ Name, ETag, Objects = [] }) => ask({ title: `Remove stack ${Name}?`, action: "Remove", danger: true,
+  body: [h("p", null, "This removes its stored versions and the following objects. Its volumes remain. This cannot be undone."),
+    h("ul", null, Objects.map(o => h("li", null, `${o.Kind} `, h("strong", null, o.Name))))],
+  run: () => request("DELETE", `/stacks/${Name}`, { headers: { "If-Match": ETag } }).then(() => { location.hash = "#/stacks"; }, refused),
+});
+
+/** @type {Page} */
+export function stack(name, tab, signal) {
+  if (name === NEW || tab === "edit") return lazy(import("./stackeditor.js"), signal, m => m.stackEditor(name, tab, signal));
+  /** @type {Stack | null | undefined} Null if it does not exist. */
+  let current;
+  const loop = refresh(signal, async () => {
+    current = await get(`/stacks/${name}`).catch(error => error instanceof ApiError && error.status === 404 ? null : Promise.reject(error));
+  });
+  const view = tab === "source" ? sourceTab : tab === "versions" ? versionsTab(name, signal) : servicesTab(name, signal);
+  return () => {
+    const s = current;
+    if (!s) return s === null ? missing("stack") : [heading(name), empty(loop.error || "Loading…")];
+    return [heading(name, [s.Version ? badge("idle", `version ${s.Version}`) : null, Boolean(s.Drift?.length) && badge("warn", "drift")],
+      may.deploy() && [h("a.action", { href: `#/stacks/${name}/edit` }, "Edit"), button("Remove", () => remove(s), "danger")]),
+    tabs(`stacks/${name}`, { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error), ...view(s)];
+  };
+}

@@ -1,0 +1,132 @@
+/** The plan of a stack's deployment or rollback, its confirmation, and its progress. */
+import { ApiError, readLines, request, timeout } from "../api/client.js";
+import { state } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { count, errorText } from "../lib/format.js";
+import { redraw } from "../lib/route.js";
+import { same } from "../model/merge.js";
+import { imageWarning, retrying } from "./actions.js";
+import { notice } from "./editor.js";
+import { badge, changeTable, panel, table } from "./widgets.js";
+
+/**
+ * @typedef {import("./dialog.js").Question} Question
+ * @typedef {object} Deployment
+ * @property {string} stack
+ * @property {string} title
+ * @property {string} action
+ * @property {string} method
+ * @property {string} path With a query.
+ * @property {Labels} headers
+ * @property {unknown} [body]
+ * @property {() => void} [accepted]
+ * @property {(error: unknown) => Promise<Question | void>} refused Handles an error, or throws it.
+ */
+
+const ACCEPT_MS = 120000; // includes the requests to registries
+/** @type {Record<string, Tone>} */
+const TONES = { create: "good", update: "busy", rotate: "busy", remove: "bad",
+  waiting: "busy", succeeded: "good", held: "warn", failed: "bad", stalled: "bad", unknown: "warn" };
+/** @type {Labels} */
+const VERDICTS = { waiting: "is being deployed", succeeded: "is deployed", held: "has started canaries", failed: "has failed",
+  unknown: "was accepted, but its result is unknown" };
+
+/**
+ * Only the latest deployment is followed, because a browser opens few connections.
+ * @type {{stack: string, result: StackResult, services: Map<string, StackProgress>, State: string, Message?: string,
+ *   closer: AbortController} | null}
+ */
+let followed = null;
+
+/** @param {unknown} error */
+export const isConflict = error => error instanceof ApiError && error.status === 412;
+/** @param {Finding} finding */
+export const position = ({ File, Line }) => [File, Line].filter(Boolean).join(":");
+/** @param {Change[]} changes */
+const fieldTable = changes => changeTable(changes.map(c => ({ path: c.Field, before: c.From, after: c.To })));
+
+/** @param {StackObject} object @param {Plan["Services"][0]} [effect] */
+function planItem({ Kind, Name, Action = "" }, effect) {
+  const tasks = Object.entries({ creates: effect?.Create, replaces: effect?.Replace, removes: effect?.Remove, keeps: effect?.Stay })
+    .flatMap(([verb, n]) => n ? `${verb} ${count(n, "task")}` : []).join(", ");
+  return h("li", null, h("div.row", null, badge(TONES[Action] ?? "idle", Action), h("strong", null, `${Kind} ${Name}`),
+    h("span.muted", null, tasks)),
+  effect?.Waiting ? h("p.error", null, `${count(effect.Waiting, "task")} would wait: ${effect.Tasks?.find(t => t.Err)?.Err ?? ""}`) : null,
+  effect?.UpdateState !== "completed" && effect?.Message && h("p.muted", null, effect.Message),
+  Action === "update" && effect?.Changes?.length ? fieldTable(effect.Changes) : null);
+}
+
+/** @param {StackResult} result */
+async function planView({ Objects = [], Warnings = [], Plan }) {
+  const effects = Plan?.Services ?? [];
+  const changed = Objects.filter(o => o.Action !== "none");
+  const warnings = [...new Set([...Warnings.map(w => w.File ? `${position(w)}: ${w.Message}` : w.Message), ...Plan?.Warnings ?? [],
+    ...await Promise.all([...new Set(effects.flatMap(e => e.NewImage || []))].map(imageWarning)),
+    Plan && !Plan.Complete && "The simulation took too many steps, so the numbers of tasks are incomplete."])].filter(Boolean);
+  return h("div.stacked.wide", null, warnings.length > 0 && notice("warn", warnings.map(w => h("p", null, w))),
+    changed.length ? h("ul.stacked", null, changed.map(o => planItem(o, effects.find(e => o.Kind === "service" && e.Name === o.Name))))
+      : h("p", null, "No service, network, secret or config changes."),
+    changed.length < Objects.length && h("p.muted", null, `Unchanged: ${count(Objects.length - changed.length, "object")}.`));
+}
+
+/**
+ * Returns once the managers have accepted the deployment, and keeps following it.
+ * @param {Deployment} deployment @param {number} [index] The plan's check index.
+ */
+async function start({ stack, method, path, headers, body }, index) {
+  const closer = new AbortController();
+  const timer = setTimeout(() => closer.abort(), ACCEPT_MS);
+  const response = await request(method, `${path}&wait=1${index ? `&check=${index}` : ""}`, { headers, body, signal: closer.signal })
+    .finally(() => clearTimeout(timer));
+  const run = { stack, closer, result: { Version: 0 }, services: new Map(), State: "waiting" };
+  followed?.closer.abort();
+  followed = run;
+  readLines(response, line => {
+    if (line.Type === "accepted") run.result = line.Result;
+    if (line.Type === "progress") run.services.set(line.Service, line);
+    if (line.Type === "verdict") Object.assign(run, line);
+    redraw();
+  }).then(() => "the manager closed the connection", errorText).then(reason => {
+    if (run.State === "waiting") Object.assign(run, { State: "unknown", Message: `Cannot follow it: ${reason}. See its services below.` });
+    redraw();
+  });
+}
+
+/**
+ * Computes the plan, and returns the dialog that shows it. A confirmation computes it again and deploys only if it has
+ * the same changes, so a change that someone has made to a service meanwhile is not undone unseen.
+ * @param {Deployment} deployment @param {unknown} [confirmed] @returns {Promise<Question | void>}
+ */
+export const planDeployment = (deployment, confirmed) => retrying(async () => {
+  const { stack, title, action, method, path, headers, body } = deployment;
+  /** @type {StackResult} */
+  const result = await (await request(method, `${path}&dry-run=1`, { headers, body, signal: timeout(ACCEPT_MS) })).json();
+  const effect = [result.Objects?.map(o => [o.Kind, o.Name, o.Action]), result.Plan?.Services?.map(s => s.Changes)];
+  if (!same(effect, confirmed)) {
+    return { title, action, run: () => planDeployment(deployment, effect),
+      body: [Boolean(confirmed) && notice("bad", "The swarm has changed, so nothing was deployed. This is the new plan."),
+        await planView(result)] };
+  }
+  await start(deployment, result.Plan?.Index);
+  deployment.accepted?.();
+  location.hash = `#/stacks/${stack}`;
+}).catch(deployment.refused);
+
+/**
+ * Returns the view of the deployment that this tab has started. Leaving the page stops following it.
+ * @param {string} stack @param {AbortSignal} signal
+ */
+export function progressPanel(stack, signal) {
+  signal.addEventListener("abort", () => {
+    followed?.closer.abort();
+    followed = null;
+  });
+  return () => followed?.stack === stack && followed.result.Version > 0 && panel("Deployment",
+    h("div.padded", { role: "status" }, notice(TONES[followed.State] ?? "idle",
+      h("strong", null, `Version ${followed.result.Version} ${VERDICTS[followed.State] ?? followed.State}.`),
+      followed.State !== "succeeded" && followed.Message)),
+    followed.State !== "succeeded" && table([...followed.services.values()], "No service has reported yet.", {
+      Service: p => p.Service, State: p => badge(TONES[p.State] ?? "idle", p.State), Ready: p => `${p.Ready ?? 0}/${p.Wanted ?? 0}`,
+      Details: p => h("span", null, p.Message, " ", state.task.has(p.TaskID ?? "") && h("a", { href: `#/tasks/${p.TaskID}` }, "Show task")),
+    }));
+}
