@@ -7,7 +7,6 @@
 
 #include "agent/engine/engine.h"
 #include "api/error.h"
-#include "base/crypt/secret_memory.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "manager/manager_stack.h"
@@ -249,15 +248,15 @@ void stack_change_submit(struct stack_change *c)
 
 /* ---- The source ---- */
 
-/* Moves the data into locked memory. */
+/* Moves the data, which json_read() has decoded into locked memory. */
 static void blob_convert(struct compose_blob *b, struct secret_spec *ret)
 {
 	ret->name = xstrdup(b->name);
 	ret->templating = TAKE_PTR(b->templating);
 	LIST_MOVE(&ret->labels, &b->labels);
-	if (!b->keep && b->data.n)
-		ret->data = (struct bytes){secret_copy(b->data.p, b->data.n), b->data.n};
-	mem_burn(b->data.p, b->data.n);
+	if (b->keep)
+		return;
+	ret->data = b->data;
 	b->data = (struct bytes){0};
 }
 
