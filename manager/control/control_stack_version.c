@@ -162,6 +162,8 @@ void control_stack_collect(struct control *c, size_t from)
 	const struct object *changed = NULL;
 	const char *left = NULL, *joined = "";
 
+	if (!store_count(c->view, KIND_STACK))
+		return;
 	for (size_t i = from; i < c->out->n; i++) {
 		const struct change *change = &c->out->v[i];
 		const struct object *old;

@@ -516,6 +516,7 @@ static struct work whole_life(struct crowd *x, unsigned n)
 
 static void test_whole_stack(void **state)
 {
+	(void)whole_life(&small, 1); /* the first one initialises the library for the ETag's hash */
 	assert_work_constant(whole_life(&small, 1), whole_life(&large, 1));
 	assert_work_within(whole_life(&small, 5), whole_life(&small, 5 * WORK_GROWTH),
 			   WORK_GROWTH * 120);

@@ -469,6 +469,26 @@ static void a_batch_that_exceeds_an_entry_is_compressed(void **state)
 	changes_done(&decoded);
 }
 
+static void a_batch_is_limited_before_compression(void **state)
+{
+	struct changes batch;
+
+	changes_init(&batch);
+	batch.compressible = true;
+	for (size_t size = 0; size < LIMIT_STACK_CHANGES; size += LIMIT_STACK_VERSION) {
+		struct stack_version *v = object_new(KIND_STACK_VERSION, "shop.1", 1);
+
+		v->content.source =
+			(struct bytes){xcalloc(1, LIMIT_STACK_VERSION), LIMIT_STACK_VERSION};
+		changes_create(&batch, &v->o);
+	}
+	assert_int_equal(changes_encode(&batch, &entry), -EMSGSIZE);
+	changes_truncate(&batch, batch.n - 1);
+	buf_reset(&entry);
+	assert_int_equal(changes_encode(&batch, &entry), 0);
+	changes_done(&batch);
+}
+
 static int apply_source(size_t size)
 {
 	add("web", "");
@@ -515,6 +535,7 @@ int main(void)
 		STACK_TEST(the_record_goes_with_the_stack_or_its_last_member),
 		STACK_TEST(a_dry_run_has_the_changed_fields_and_a_valid_index),
 		STACK_TEST(a_batch_that_exceeds_an_entry_is_compressed),
+		STACK_TEST(a_batch_is_limited_before_compression),
 		STACK_TEST(limits_are_enforced),
 	};
 

@@ -5,6 +5,7 @@
  */
 #include "unit/whole/rig.h"
 
+#include "base/limits/swarm/stack.h"
 #include "manager/member/manager_impl.h"
 #include "manager/session/pinning.h"
 #include "model/swarm/grant.h"
@@ -284,15 +285,18 @@ static void test_an_unchanged_stack_is_written_only_if_its_tag_has_moved(void **
 	assert_true(stack_version == 2 && stack_written);
 }
 
-/* No node responds, so the request waits for LIMIT_STACK_TAGS_MS. */
 static void test_a_slow_check_of_a_stack_is_recorded_in_the_store(void **state)
 {
+	const struct world *world = manager_world(host->manager);
+	uint64_t began = world_mono_ms(world);
+
 	(void)stack_deploy();
 	survey_answer_with(0, OLD_ID);
 	RIG_UNTIL(rig, pinned_to(OLD_ID) == 3);
 	(void)stack_deploy();
 	RIG_UNTIL(rig, pending == 0);
 	assert_true(stack_version == 1 && stack_written);
+	assert_true(world_mono_ms(world) - began >= LIMIT_STACK_TAGS_MS);
 }
 
 int main(void)
