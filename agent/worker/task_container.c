@@ -14,7 +14,7 @@
 #include "model/swarm/network.h"
 #include "model/value/volume_driver.h"
 #include "model/host/task_rights.h"
-#include "model/swarm/swap.h"
+#include "model/service/swap.h"
 
 #define NS_PER_SECOND 1000000000LL
 

@@ -16,7 +16,7 @@
 #include "model/service/placeholder.h"
 #include "model/swarm/encryption.h"
 #include "model/swarm/lease.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/labels.h"
 

@@ -27,7 +27,7 @@
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/image_ref.h"
 #include "model/value/labels.h"

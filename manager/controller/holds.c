@@ -4,7 +4,7 @@
 #include "manager/controller/holds.h"
 
 #include "model/swarm/encryption.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {

@@ -18,7 +18,7 @@
 #include "model/allocation/port_index.h"
 #include "model/host/probe_labels.h"
 #include "model/swarm/deployment.h"
-#include "model/swarm/swap.h"
+#include "model/service/swap.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/log_driver.h"
 #include "scheduler/constraint.h"

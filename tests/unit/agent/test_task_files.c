@@ -12,7 +12,7 @@
 #include "base/limits/container.h"
 #include "base/limits/swarm/secret.h"
 #include "base/mem.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 

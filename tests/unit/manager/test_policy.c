@@ -6,7 +6,7 @@
 
 #include "manager/member/forward.h"
 #include "manager/plan/plan.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 
 #define PLAIN SHOP_WEB("'Labels':{}")
 #define WITH(image, volume)                                                                \

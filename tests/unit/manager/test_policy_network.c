@@ -5,7 +5,7 @@
 #include "unit/manager/policy_rig.h"
 
 #include "model/swarm/lease.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 
 #define RUNS(image) SHOP_WEB(CONTAINER("'Image':'" image "'"))
 #define ON(network) SHOP_WEB(TASK("'Networks':[{'Target':'" network "'}]"))

@@ -9,7 +9,7 @@
 #include "base/limits/template.h"
 #include "base/mem.h"
 #include "model/service/placeholder.h"
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 #include "model/value/features.h"
 
 static void test_placeholders(void **state)

@@ -1,7 +1,7 @@
 /*
  * Validation and conversion of a service's swap settings. See swap.h.
  */
-#include "model/swarm/swap.h"
+#include "model/service/swap.h"
 
 #include <errno.h>
 #include <inttypes.h>

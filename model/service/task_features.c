@@ -1,13 +1,13 @@
 /*
  * Finds the settings that need a feature level. See task_features.h.
  */
-#include "model/swarm/task_features.h"
+#include "model/service/task_features.h"
 
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/template/template.h"
-#include "model/swarm/swap.h"
+#include "model/service/swap.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 
