@@ -84,12 +84,12 @@ function liveLog(kind, id, signal) {
   };
 }
 
-/** Returns the parameters of the search that the URL describes. @returns {Record<string, string>} */
+/** Returns the parameters of the search that the URL describes. */
 function searchQuery() {
   const q = parameter("q").trim();
   const minutes = Number(parameter("range"));
   if (parameter("range") === "custom") return { q, since: parameter("since"), until: parameter("until") };
-  return { q, since: minutes ? String(Math.floor(Date.now() / 1000 - 60 * minutes)) : "" };
+  return { q, since: minutes ? String(Math.floor(Date.now() / 1000 - 60 * minutes)) : "", until: "" };
 }
 
 /**
