@@ -20,7 +20,9 @@ TAB, ENTER, SHIFT, ESCAPE = "\ue004", "\ue007", "\ue008", "\ue00c"
 
 # Runs in the page: the visible element whose own text is arguments[1], in the last open dialog if there is one.
 FIND = """const scope = [...document.querySelectorAll("dialog[open]")].pop() ?? document;
-          return [...scope.querySelectorAll(arguments[0])].find(e => e.textContent.trim() === arguments[1]);"""
+          const found = [...scope.querySelectorAll(arguments[0])].find(e => e.textContent.trim() === arguments[1]);
+          found?.scrollIntoView({block: "center"}); // a form's buttons cover the bottom of the window
+          return found;"""
 
 # Runs in the page: the violations in the theme arguments[0]. A theme changes only the results of the colour rules.
 AUDIT = """const [theme, done] = arguments, root = document.documentElement;
