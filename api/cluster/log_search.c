@@ -124,6 +124,7 @@ static int search_read(struct api_req *r, struct search *s, struct service_logs_
 {
 	auto_free char *query = xstrdup(str_or_empty(http_req_arg(r->http, "q")));
 	int64_t now_ns = clock_wall_ns(), timeout;
+	bool all = strcmp(str_or_empty(http_req_arg(r->http, "tail")), "all") == 0;
 	struct err *e = &r->err;
 	char *rest = query;
 	const char *word;
@@ -132,10 +133,11 @@ static int search_read(struct api_req *r, struct search *s, struct service_logs_
 		return err_set(e, -EINVAL,
 			       "cannot search the logs: the query is longer than %d bytes",
 			       LIMIT_LOG_SEARCH_QUERY);
+	s->limit = LIMIT_LOG_SEARCH_LINES;
 	if (query_time(r->query, "since", now_ns, &o->since_ns, e) < 0 ||
 	    query_time(r->query, "until", now_ns, &o->until_ns, e) < 0 ||
-	    query_int(r->query, "tail", LIMIT_LOG_SEARCH_LINES, 1, LIMIT_LOG_SEARCH_LINES,
-		      &s->limit, e) < 0 ||
+	    (!all &&
+	     query_int(r->query, "tail", s->limit, 1, LIMIT_LOG_SEARCH_LINES, &s->limit, e) < 0) ||
 	    query_int(r->query, "stop", 0, 1, INT64_MAX, &s->stop_after, e) < 0 ||
 	    query_int(r->query, "timeout", LIMIT_LOG_SEARCH_S, 1, LIMIT_LOG_SEARCH_S, &timeout, e) <
 		    0)

@@ -106,6 +106,15 @@ def crawl(page, links):
     return visited
 
 
+def assert_audit_detects_low_contrast(page):
+    before = len(page.violations)
+    page.run("document.querySelector('h1').style.color = 'light-dark(#000, #222)'")
+    page.audit("probe")
+    assert [text.split(" at ")[0] for text in page.violations[before:]] == [
+        "probe-phone-dark: color-contrast", "probe-desktop-dark: color-contrast"]
+    del page.violations[before:]
+
+
 def test_no_page_or_dialog_has_a_violation(swarm, mended, tmp_path):
     axe_source()
     links = populate(swarm)
@@ -119,6 +128,7 @@ def test_no_page_or_dialog_has_a_violation(swarm, mended, tmp_path):
         page.sees("Live")
         visited = crawl(page, [*links, "#/search?q=web", "#/absent"])
         later_steps(page, links[0])
+        assert_audit_detects_low_contrast(page)
 
         sections = {kind_of(f"#/{name}") for name in re.findall(r'\{ section: "(\w*)"', (UI / "app.js").read_text())}
         assert sections and not sections - {kind.split("/")[0] for kind in visited}

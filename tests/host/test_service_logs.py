@@ -246,7 +246,7 @@ def test_search_returns_the_last_matches_within_its_limits(daemon, service):
     assert (result["Matches"], result["Tasks"], result.get("Gaps")) == (1500, 1, None)
     assert texts("q=n") == [f"n{i}" for i in range(501, 1501)]  # LIMIT_LOG_SEARCH_LINES
     assert texts("q=n&stop=500&tail=2") == ["n499", "n500"]
-    assert len(texts("q=w")) == (1 << 20) // 16000  # LIMIT_LOG_SEARCH_BYTES
+    assert len(texts("q=w&tail=all")) == (1 << 20) // 16000  # LIMIT_LOG_SEARCH_BYTES
     assert texts("q=error+disk") == texts(f"q=error&since={result['First']}") == ["Disk  ERROR \ufffd"]
     assert texts("q=error+n1") == texts(f"q=error&since={result['Last']}") == texts("until=1h") == []
     assert b"longer than 256" in search("q=" + "x" * 257)  # LIMIT_LOG_SEARCH_QUERY

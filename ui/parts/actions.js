@@ -77,7 +77,7 @@ export async function planView(plan) {
   const warnings = [NewImage && await imageWarning(NewImage), ...plan.Warnings ?? []];
   const changes = Changes.map(({ Field, From, To }) => Field === "ImageID"
     ? { path: "Image ID", before: buildName(From), after: buildName(To) } : { path: Field, before: From, after: To });
-  return [...warnings.map(w => w && h("p.error", { role: "alert" }, w)), changeTable(changes), facts(planFacts(plan))];
+  return [...warnings.map(w => w && h("p.notice.warn", { role: "alert" }, w)), changeTable(changes), facts(planFacts(plan))];
 }
 
 /**

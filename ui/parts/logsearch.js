@@ -70,10 +70,10 @@ export function logSearch(path, query, signal) {
     const earlier = page.Matches - lines.length;
     return [h("p.muted", { role: "status" }, coverage(pages[0], query.q), " Removed tasks and deleted log files are not covered."),
       failure, gapsView(page),
-      logView(lines.map(line => ({ ...line, text: plainText(line.text) })), "No line matches.", dateTime),
       lines.length > 0 && h("div.row", null, earlier > 0 && button("Earlier", () => load(earlier)),
         pages.length > 1 && button("Later", () => { pages.pop(); redraw(); }),
         button(`Download ${count(lines.length, "line")}`, () => download(lines)),
-        h("span.muted", null, `Showing ${earlier + 1} to ${page.Matches} of ${pages[0].Matches}.`))];
+        h("span.muted", null, `Showing ${earlier + 1} to ${page.Matches} of ${pages[0].Matches}.`)),
+      logView(lines.map(line => ({ ...line, text: plainText(line.text) })), "No line matches.", dateTime)];
   };
 }

@@ -7,11 +7,14 @@ import { badge, firstOf, panel } from "./widgets.js";
 
 const PROBLEMS = 8;
 
+/** @param {string} text Has commands between backticks. */
+const withCode = text => text.split(/`([^`]+)`/).map((part, i) => i % 2 ? h("code", null, part) : part);
+
 /** @param {Problem} p */
 const item = p => h("li.problem", null,
   badge(p.tone, p.tone === "bad" ? "Critical" : "Warning"), h("h3", null, h("a", { href: p.href }, p.title)),
-  h("p", null, p.reason, " ", state.task.has(p.task ?? "") && h("a", { href: `#/tasks/${p.task}` }, "Show task")),
-  h("p.muted", null, p.advice.split("`").map((text, i) => i % 2 ? h("code", null, text) : text)),
+  h("p", null, withCode(p.reason), " ", state.task.has(p.task ?? "") && h("a", { href: `#/tasks/${p.task}` }, "Show task")),
+  h("p.muted", null, withCode(p.advice)),
   p.trace && h("p", null, traceButton(p.trace)));
 
 /** @param {Problem[]} problems @param {number} [omitted] How many more the manager has counted. */
