@@ -20,6 +20,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_RECONCILE] = "reconcile",
 	[TIMER_PLUGIN_CALL] = "plugin-call",
 	[TIMER_PLUGIN_WAIT] = "plugin-wait",
+	[TIMER_TRANSFER_IDLE] = "transfer-idle",
 	[TIMER_USAGE] = "usage",
 	[TIMER_DISK_CHECK] = "disk-check",
 	[TIMER_OVERLAY_UNMOUNT] = "overlay-unmount",

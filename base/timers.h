@@ -29,6 +29,7 @@ enum timer_id {
 	TIMER_PLUGIN_WAIT,     /* time that a missing volume plugin has to appear */
 	TIMER_POOL_STALL,      /* time without progress before the thread pool is reported */
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
+	TIMER_TRANSFER_IDLE,   /* time for which an export or import waits for its client */
 	TIMER_USAGE,           /* interval of a node's usage reports */
 	TIMER_VOLUME_RELEASE,  /* time for which a container's exit waits for its volumes */
 	TIMER_WEBHOOK,         /* interval at which problems are compared for the webhook */

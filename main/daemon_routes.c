@@ -11,6 +11,7 @@
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
 #include "api/stack/stacks.h"
+#include "api/host/transfers.h"
 #include "api/ui/ui.h"
 #include "main/daemon.h"
 
@@ -26,6 +27,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_networks_add(d->router, d->engine, swarm);
 	api_trace_add(d->router, swarm);
 	api_volumes_add(d->router, d->engine);
+	api_transfers_add(d->router, swarm);
 	api_system_add(d->router, d->engine, swarm);
 	api_events_add(d->router, d->engine);
 	api_swarm_add(d->router, swarm);

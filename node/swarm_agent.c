@@ -16,10 +16,12 @@
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
+#include "agent/session/data_transfer.h"
 #include "agent/session/measure.h"
 #include "agent/session/usage_reporter.h"
 #include "agent/session/volume_reporter.h"
 #include "agent/worker/runner_engine.h"
+#include "api/host/transfers.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
@@ -44,6 +46,7 @@ struct swarm_agent {
 	struct runner_engine *runner; /* outlives restarts of the worker */
 	struct data_logs *logs;
 	struct data_execs *execs;
+	struct data_transfers transfers;
 	struct measurer *measurer;
 	struct usage_reporter *usage;
 	struct volume_reporter *volumes;
@@ -262,6 +265,8 @@ static void on_data(void *arg, const struct data_request *r)
 		data_logs_request(s->agent->logs, r);
 	else if (r->kind == DATA_KIND_EXEC)
 		data_execs_request(s->agent->execs, r);
+	else if (r->kind == DATA_KIND_TRANSFER)
+		data_transfers_request(&s->agent->transfers, r);
 }
 
 static void on_measure(void *arg, const struct session_measure *m)
@@ -512,6 +517,8 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 		return rc;
 	s->agent->logs = data_logs_new(s->config.engine, s->hub);
 	s->agent->execs = data_execs_new(s->config.engine, s->hub);
+	s->agent->transfers = (struct data_transfers){
+		.streams.hub = s->hub, .engine = s->config.engine, .serve = api_transfer_serve};
 	s->agent->measurer = measurer_new(s->config.engine, on_measured, s);
 	s->agent->usage = usage_reporter_new(s->config.engine, on_usage_reported, s);
 	s->agent->refused = ERR_INIT;
@@ -548,9 +555,10 @@ void swarm_agent_stop(struct swarm *s)
 	struct swarm_agent *a = s->agent;
 
 	s->session = NULL;
-	if (a->logs) { /* these five start together */
+	if (a->logs) { /* these start together */
 		data_logs_free(TAKE_PTR(a->logs));
 		data_execs_free(TAKE_PTR(a->execs));
+		data_transfers_done(&a->transfers);
 		usage_reporter_free(TAKE_PTR(a->usage));
 		volume_reporter_close(TAKE_PTR(a->volumes));
 		measurer_free(TAKE_PTR(a->measurer));

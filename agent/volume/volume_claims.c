@@ -6,17 +6,20 @@
 #include <string.h>
 
 #include "agent/volume/volume_claims.h"
+#include "base/limits/transfer.h"
 #include "base/mem.h"
 
 struct volume_claim {
 	struct volume_claim *next;
 	char *volume;
-	char *user; /* a container ID, or NULL for a removal */
+	char *user; /* a container ID, a description of a transfer, or NULL for a removal */
+	enum volume_access access; /* 0 unless it is a transfer */
 };
 
 struct volume_claims {
 	pthread_mutex_t lock;
 	struct volume_claim *first;
+	unsigned transfers;
 };
 
 struct volume_claims *volume_claims_new(void)
@@ -45,6 +48,13 @@ static struct volume_claim *claim_find(struct volume_claims *c, const char *volu
 	while (claim && strcmp(claim->volume, volume) != 0)
 		claim = claim->next;
 	return claim;
+}
+
+static int claim_refuse(const struct volume_claim *transfer, int code, struct err *e)
+{
+	return err_set(e, code, "volume %.255s is being %s: try again when that has finished",
+		       transfer->volume,
+		       transfer->access == VOLUME_IMPORT ? "imported" : "exported");
 }
 
 static void claim_drop(struct volume_claim **at)
@@ -77,6 +87,8 @@ int volume_claims_use(struct volume_claims *c, const char *volume, const char *i
 	if (claim && !claim->user)
 		rc = err_set(e, -EBUSY, "volume %.255s is being removed: try again when it is gone",
 			     volume);
+	else if (claim && claim->access == VOLUME_IMPORT)
+		rc = claim_refuse(claim, -EBUSY, e);
 	else
 		claim_add(c, volume, id);
 	pthread_mutex_unlock(&c->lock);
@@ -133,4 +145,74 @@ void volume_claims_removed(struct volume_claims *c, const char *volume)
 		}
 	}
 	pthread_mutex_unlock(&c->lock);
+}
+
+/* The caller holds the lock. A container that is being created may be populating the volume. */
+static int transfer_check(const struct volume_claims *c, const char *volume,
+			  enum volume_access access, struct err *e)
+{
+	for (const struct volume_claim *claim = c->first; claim; claim = claim->next) {
+		if (strcmp(claim->volume, volume) != 0)
+			continue;
+		if (!claim->user)
+			return err_set(e, -EBUSY, "it is being removed");
+		if (!claim->access && access != VOLUME_EXPORT_LIVE)
+			return err_set(e, -EBUSY,
+				       "container %.12s is being created with it; try again",
+				       claim->user);
+		if (access == VOLUME_IMPORT || claim->access == VOLUME_IMPORT)
+			return err_set(e, -EBUSY, "it has an %s; try again when that has finished",
+				       claim->user);
+	}
+	if (c->transfers >= LIMIT_VOLUME_TRANSFERS)
+		return err_set(e, -EAGAIN,
+			       "too many exports and imports are in progress (limit %d); try again "
+			       "when one has finished",
+			       LIMIT_VOLUME_TRANSFERS);
+	return 0;
+}
+
+int volume_claims_transfer(struct volume_claims *c, const char *volume, enum volume_access access,
+			   struct err *e)
+{
+	int rc;
+
+	pthread_mutex_lock(&c->lock);
+	rc = transfer_check(c, volume, access, e);
+	if (rc == 0) {
+		claim_add(c, volume,
+			  access == VOLUME_IMPORT ? "import in progress" : "export in progress");
+		c->first->access = access;
+		c->transfers++;
+	}
+	pthread_mutex_unlock(&c->lock);
+	return rc;
+}
+
+void volume_claims_transferred(struct volume_claims *c, const char *volume,
+			       enum volume_access access)
+{
+	pthread_mutex_lock(&c->lock);
+	for (struct volume_claim **at = &c->first; *at; at = &(*at)->next) {
+		if ((*at)->access == access && strcmp((*at)->volume, volume) == 0) {
+			claim_drop(at);
+			c->transfers--;
+			break;
+		}
+	}
+	pthread_mutex_unlock(&c->lock);
+}
+
+int volume_claims_check_mount(struct volume_claims *c, const char *volume, bool writable,
+			      struct err *e)
+{
+	const enum volume_access prevents = writable ? VOLUME_EXPORT : VOLUME_IMPORT;
+	int rc = 0;
+
+	pthread_mutex_lock(&c->lock);
+	for (const struct volume_claim *claim = c->first; claim && rc == 0; claim = claim->next)
+		if (claim->access >= prevents && strcmp(claim->volume, volume) == 0)
+			rc = claim_refuse(claim, -EAGAIN, e);
+	pthread_mutex_unlock(&c->lock);
+	return rc;
 }

@@ -1,7 +1,7 @@
 /*
- * Claims that keep volume removal from racing with container creation.
+ * Claims that keep the removal, export and import of a volume from racing with containers.
  *
- * Both happen on the thread pool, so each claims the volume first. engine_volume_users() covers the
+ * All happen off the event loop, so each claims the volume first. engine_volume_users() covers the
  * containers that already exist. All functions are thread-safe.
  */
 #pragma once
@@ -13,13 +13,30 @@ struct volume_claims;
 struct volume_claims *volume_claims_new(void);
 void volume_claims_free(struct volume_claims *c);
 
-/* Claims the volume for the new container `id`. Returns -EBUSY if it is being removed. */
+/* Claims the volume for the new container `id`. Returns -EBUSY during a removal or import. */
 int volume_claims_use(struct volume_claims *c, const char *volume, const char *id, struct err *e);
 /* Releases the container's claims, once its creation has succeeded or failed. */
 void volume_claims_left(struct volume_claims *c, const char *id);
-/* Returns whether new containers claim the volume. Appends their IDs to `ret` unless it is NULL. */
+/* Returns whether new containers or transfers claim it. Appends them to `ret` unless that is NULL.
+ */
 bool volume_claims_users(struct volume_claims *c, const char *volume, struct strs *ret);
 /* Claims the volume for removal. Returns false if it is already claimed for any purpose. */
 bool volume_claims_remove(struct volume_claims *c, const char *volume);
 /* Releases the removal claim, whether or not the removal succeeded. */
 void volume_claims_removed(struct volume_claims *c, const char *volume);
+
+/* The kinds of transfer. Each prevents the volume's removal, and what the one before it prevents.
+ */
+enum volume_access {
+	VOLUME_EXPORT_LIVE = 1, /* prevents an import */
+	VOLUME_EXPORT,          /* prevents writable mounts */
+	VOLUME_IMPORT,          /* prevents every other use */
+};
+/* Claims the volume for a transfer. Returns -EBUSY, or -EAGAIN at LIMIT_VOLUME_TRANSFERS. */
+int volume_claims_transfer(struct volume_claims *c, const char *volume, enum volume_access access,
+			   struct err *e);
+void volume_claims_transferred(struct volume_claims *c, const char *volume,
+			       enum volume_access access);
+/* Returns -EAGAIN if a transfer prevents the mount. */
+int volume_claims_check_mount(struct volume_claims *c, const char *volume, bool writable,
+			      struct err *e);

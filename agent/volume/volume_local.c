@@ -190,6 +190,19 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 	return rc < 0 ? rc : 1;
 }
 
+int volume_stage(const char *root, const struct volume *v, char **ret_dir, struct err *e)
+{
+	char *part = part_path(root);
+	auto_free char *data = xasprintf("%s/_data", part);
+	int rc = directory_fill(part, v, e);
+
+	*ret_dir = part;
+	if (rc < 0)
+		return rc;
+	rc = open(data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return rc < 0 ? err_sys(e, "cannot open %s", data) : rc;
+}
+
 int volume_remove(const char *root, const char *name, struct err *e)
 {
 	auto_free char *dir = xasprintf("%s/%s", root, name);

@@ -35,6 +35,11 @@ int64_t volume_release_ms(void);
 int volume_read(const char *dir, struct volume *ret);
 /* Creates the volume below `root`. Returns 1 if it was created, 0 if it existed, or -errno. */
 int volume_make(const char *root, const struct volume *v, struct err *e);
+/*
+ * Creates the volume under a temporary name, which volume_parts() finds. Returns a descriptor of
+ * its data directory, or -errno. In either case the caller removes and frees `*ret_dir`.
+ */
+int volume_stage(const char *root, const struct volume *v, char **ret_dir, struct err *e);
 /* Removes the volume and its data. It disappears atomically, and reappears if deletion fails. */
 int volume_remove(const char *root, const char *name, struct err *e);
 /* Returns the volume's disk usage in bytes, excluding anything mounted in it. */

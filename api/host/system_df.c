@@ -16,6 +16,7 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "api/query.h"
+#include "api/host/inventory.h"
 #include "api/host/system.h"
 #include "base/mem.h"
 #include "builder/cache/cache.h"
@@ -34,7 +35,9 @@ struct df_summary {
 };
 
 struct df {
-	struct api_req *r;
+	inventory_ready ready;
+	void *arg;
+	int minor;
 	struct engine *engine;
 	bool wanted[DF_PARTS];
 	struct image_usage usage;
@@ -92,13 +95,13 @@ static bool df_item(struct df *d, struct buf *out)
 	if (d->any)
 		(void)buf_addc(out, ',');
 	if (d->part == DF_IMAGES)
-		images_list_item(&d->images.images.v[at], true, false, d->r->minor, out);
+		images_list_item(&d->images.images.v[at], true, false, d->minor, out);
 	else if (d->part == DF_VOLUMES)
 		(void)json_write(&volume_table, &d->volumes.v[at], out);
 	else if (d->part == DF_CACHE)
-		cache_item(&d->cache.list.v[at], d->r->minor, out);
+		cache_item(&d->cache.list.v[at], d->minor, out);
 	else if (engine_container_find(d->engine, d->sizes.list.v[at].id, &c, NULL) == 0)
-		containers_list_item(c, &d->names, &d->sizes.list.v[at], d->r->minor, out);
+		containers_list_item(c, &d->names, &d->sizes.list.v[at], d->minor, out);
 	else
 		buf_cut(out, before);
 	d->any = d->any || out->len > before;
@@ -158,7 +161,7 @@ static bool df_section_open(struct df *d, struct buf *out)
 			df_name_write(d, "LayersSize", out);
 			(void)buf_addf(out, "%" PRId64, d->usage.layers_size);
 		}
-		if (d->part == DF_CACHE && d->r->minor < 42 && d->cache.list.n > 0) {
+		if (d->part == DF_CACHE && d->minor < 42 && d->cache.list.n > 0) {
 			df_name_write(d, "BuilderSize", out);
 			(void)buf_addf(out, "%" PRId64, df_summarize(d).size);
 		}
@@ -202,9 +205,15 @@ static int df_more(void *data, struct buf *out)
 
 static void df_reply(struct df *d)
 {
-	const struct http_pull pull = {.pull = df_more, .data = d};
+	const struct http_pull pull = {.pull = df_more, .done = df_free, .data = d};
 
-	http_reply_pull(d->r->http, 200, "application/json", &pull);
+	d->ready(d->arg, &pull, NULL);
+}
+
+static void df_fail(struct df *d, const struct err *e)
+{
+	d->ready(d->arg, NULL, e);
+	df_free(d);
 }
 
 static void cache_listed(void *arg, int status, const struct build_usages *entries,
@@ -213,7 +222,7 @@ static void cache_listed(void *arg, int status, const struct build_usages *entri
 	struct df *d = arg;
 
 	if (status < 0) {
-		api_reply_error(d->r, e);
+		df_fail(d, e);
 		return;
 	}
 	table_copy(&build_usages_table, &d->cache, entries);
@@ -223,11 +232,12 @@ static void cache_listed(void *arg, int status, const struct build_usages *entri
 static void df_cache(struct df *d)
 {
 	struct build_prune all = {0};
+	struct err e = ERR_INIT;
 
 	if (!d->wanted[DF_CACHE])
 		df_reply(d);
-	else if (engine_build_cache_usage(d->engine, &all, cache_listed, d, &d->r->err) < 0)
-		api_reply_error(d->r, &d->r->err);
+	else if (engine_build_cache_usage(d->engine, &all, cache_listed, d, &e) < 0)
+		df_fail(d, &e);
 }
 
 static void volumes_measured(void *arg, int status, const struct volumes *found,
@@ -236,7 +246,7 @@ static void volumes_measured(void *arg, int status, const struct volumes *found,
 	struct df *d = arg;
 
 	if (status < 0) {
-		api_reply_error(d->r, e);
+		df_fail(d, e);
 		return;
 	}
 	LIST_EACH (v, found)
@@ -258,7 +268,7 @@ static void containers_sized(void *arg, int status, const struct container_sizes
 	struct df *d = arg;
 
 	if (status < 0) {
-		api_reply_error(d->r, e);
+		df_fail(d, e);
 		return;
 	}
 	table_copy(&container_sizes_table, &d->sizes, sizes);
@@ -301,7 +311,7 @@ static void layers_used(void *arg, int status, const struct image_usage *usage, 
 	struct df *d = arg;
 
 	if (status < 0) {
-		api_reply_error(d->r, e);
+		df_fail(d, e);
 		return;
 	}
 	d->usage = *usage;
@@ -313,49 +323,75 @@ static void images_listed(void *arg, int status, const struct image_list *list, 
 	struct df *d = arg;
 
 	if (status < 0) {
-		api_reply_error(d->r, e);
+		df_fail(d, e);
 		return;
 	}
 	table_copy(&image_list_table, &d->images, list);
 	engine_image_usage(d->engine, layers_used, d);
 }
 
-/* Parses ?type=, which exists from API 1.42 on. The default is all types. */
-static int types_read(struct api_req *r, struct df *d, struct err *e)
+/* The default is all types. */
+static int types_read(const struct strs *types, struct df *d, struct err *e)
 {
-	bool any = false;
-
-	for (size_t i = 0; r->minor >= 42 && i < r->query->count; i++) {
-		const struct http_arg *arg = &r->query->args[i];
+	STRS_EACH (type, types) {
 		int part = 0;
 
-		if (strcmp(arg->name, "type") != 0)
-			continue;
-		while (part < DF_PARTS && strcmp(df_types[part], arg->value) != 0)
+		while (part < DF_PARTS && strcmp(df_types[part], type) != 0)
 			part++;
 		if (part == DF_PARTS)
-			return err_set(e, -EINVAL, "unknown object type: %.60s", arg->value);
-		d->wanted[part] = any = true;
+			return err_set(e, -EINVAL, "unknown object type: %.60s", type);
+		d->wanted[part] = true;
 	}
-	for (int i = 0; !any && i < DF_PARTS; i++)
+	for (int i = 0; !types->n && i < DF_PARTS; i++)
 		d->wanted[i] = true;
 	return 0;
 }
 
-void system_df_handler(struct api_req *r)
+void inventory_disk_usage(struct engine *engine, const struct strs *types, int minor, bool verbose,
+			  inventory_ready ready, void *arg)
 {
 	struct image_filters filters = {.details = true};
 	struct df *d = xcalloc(1, sizeof *d);
+	struct err e = ERR_INIT;
 
-	d->r = r;
-	d->engine = ((struct api_swarm *)r->ctx)->engine;
-	d->summaries = r->minor >= 52;
-	d->verbose = d->summaries && query_bool(r->query, "verbose", false);
-	api_req_own(r, d, NULL, df_free);
-	if (types_read(r, d, &r->err) < 0)
-		api_reply_error(r, &r->err);
+	d->ready = ready;
+	d->arg = arg;
+	d->engine = engine;
+	d->minor = minor;
+	d->summaries = minor >= 52;
+	d->verbose = d->summaries && verbose;
+	if (types_read(types, d, &e) < 0)
+		df_fail(d, &e);
 	else if (d->wanted[DF_IMAGES])
 		engine_image_list(d->engine, &filters, images_listed, d);
 	else
 		df_containers(d);
+}
+
+void inventory_types(const struct http_query *query, struct strs *ret)
+{
+	for (size_t i = 0; i < query->count; i++)
+		if (strcmp(query->args[i].name, "type") == 0)
+			strs_add(ret, query->args[i].value);
+}
+
+static void df_respond(void *arg, const struct http_pull *json, const struct err *e)
+{
+	struct api_req *r = arg;
+
+	if (json)
+		http_reply_pull(r->http, 200, "application/json", json);
+	else
+		api_reply_error(r, e);
+}
+
+void system_df_handler(struct api_req *r)
+{
+	struct strs types = {0};
+
+	if (r->minor >= 42)
+		inventory_types(r->query, &types);
+	inventory_disk_usage(((struct api_swarm *)r->ctx)->engine, &types, r->minor,
+			     query_bool(r->query, "verbose", false), df_respond, r);
+	strs_done(&types);
 }

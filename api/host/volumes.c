@@ -8,6 +8,7 @@
 #include "agent/engine/engine_plugins.h"
 #include "api/engine_api.h"
 #include "api/error.h"
+#include "api/host/inventory.h"
 #include "api/query.h"
 #include "api/prune.h"
 #include "base/limits/daemon.h"
@@ -15,7 +16,41 @@
 
 /* GET /volumes */
 
-static bool volumes_passes(struct api_req *r, const struct filters *f, const struct volume *v)
+struct volume_listing {
+	struct engine *engine;
+	struct filters filters;
+	struct buf json;
+	inventory_ready ready;
+	void *arg;
+};
+
+static void volume_listing_free(void *data)
+{
+	struct volume_listing *l = data;
+
+	filters_done(&l->filters);
+	buf_done(&l->json);
+	free(l);
+}
+
+static void volume_listing_fail(struct volume_listing *l, const struct err *e)
+{
+	l->ready(l->arg, NULL, e);
+	volume_listing_free(l);
+}
+
+/* The list is one chunk. */
+static int volume_listing_pull(void *data, struct buf *out)
+{
+	struct volume_listing *l = data;
+
+	buf_done(out);
+	*out = l->json;
+	l->json = BUF_INIT(0);
+	return buf_status(out);
+}
+
+static bool volumes_passes(struct engine *engine, const struct filters *f, const struct volume *v)
 {
 	bool dangling = false;
 
@@ -23,23 +58,23 @@ static bool volumes_passes(struct api_req *r, const struct filters *f, const str
 	return filters_match(f, "driver", v->driver) && filters_match_name(f, "name", v->name) &&
 	       filters_match_labels(f, "label", &v->labels) &&
 	       (!filters_has(f, "dangling") ||
-		dangling == !engine_volume_users(r->ctx, v->name, NULL));
+		dangling == !engine_volume_users(engine, v->name, NULL));
 }
 
 static void volumes_listed(void *arg, int status, const struct volumes *found,
 			   const struct strs *warnings, const struct err *e)
 {
-	struct api_req *r = arg;
+	struct volume_listing *l = arg;
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	bool any = false;
 
 	if (status < 0) {
-		api_reply_error(r, e);
+		volume_listing_fail(l, e);
 		return;
 	}
 	(void)buf_adds(&json, "{\"Volumes\":[");
 	LIST_EACH (v, found) {
-		if (!volumes_passes(r, &r->filters, v))
+		if (!volumes_passes(l->engine, &l->filters, v))
 			continue;
 		(void)buf_adds(&json, any ? "," : "");
 		(void)json_write(&volume_table, v, &json);
@@ -51,19 +86,41 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 		(void)json_quote(&json, warnings->v[i], strlen(warnings->v[i]));
 	}
 	(void)buf_adds(&json, warnings->n ? "]}" : "null}");
-	api_reply_json(r, 200, &json);
+	l->json = json;
+	l->ready(l->arg, &(struct http_pull){volume_listing_pull, volume_listing_free, l}, NULL);
+}
+
+void inventory_volumes(struct engine *engine, const char *filters, inventory_ready ready, void *arg)
+{
+	static const char *const keys[] = {"dangling", "driver", "label", "name", NULL};
+	struct volume_listing *l = xmalloc(sizeof *l);
+	struct err e = ERR_INIT;
+	bool dangling;
+
+	*l = (struct volume_listing){.engine = engine, .ready = ready, .arg = arg};
+	if (filters_parse(filters, keys, &l->filters, &e) < 0 ||
+	    filters_bool(&l->filters, "dangling", false, &dangling, &e) < 0)
+		volume_listing_fail(l, &e);
+	else
+		engine_volumes_all(engine, volumes_listed, l);
+}
+
+static void volume_list_respond(void *arg, const struct http_pull *json, const struct err *e)
+{
+	struct buf text = BUF_INIT(0);
+
+	if (!json) {
+		api_reply_error(arg, e);
+		return;
+	}
+	(void)json->pull(json->data, &text);
+	json->done(json->data);
+	api_reply_json(arg, 200, &text);
 }
 
 static void volume_list(struct api_req *r)
 {
-	static const char *const keys[] = {"dangling", "driver", "label", "name", NULL};
-	bool dangling;
-
-	if (api_req_filters(r, keys) < 0 ||
-	    filters_bool(&r->filters, "dangling", false, &dangling, &r->err) < 0)
-		api_reply_error(r, &r->err);
-	else
-		engine_volumes_all(r->ctx, volumes_listed, r);
+	inventory_volumes(r->ctx, http_req_arg(r->http, "filters"), volume_list_respond, r);
 }
 
 /* GET /volumes/{name}, POST /volumes/create */

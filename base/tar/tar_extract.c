@@ -219,7 +219,7 @@ int tar_extract_content(struct tar_extract *x, const struct tar_member *m,
 	ssize_t n;
 
 	while ((n = tar_reader_data(reader, &p, &at, e)) > 0) {
-		int rc = x->o.on_block(x->o.arg, p, (size_t)n, at, e);
+		int rc = x->o.on_block ? x->o.on_block(x->o.arg, p, (size_t)n, at, e) : 0;
 
 		if (rc < 0)
 			return rc;

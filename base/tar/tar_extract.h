@@ -21,7 +21,8 @@ struct tar_extract_options {
 	 * This function decides which symbolic links are followed; nothing else follows any.
 	 */
 	int (*open_dir)(void *arg, const char *path, bool create);
-	/* Called by tar_extract_content() before each block. A negative result ends the file. */
+	/* Called by tar_extract_content() before each block, unless NULL. An error ends the file.
+	 */
 	int (*on_block)(void *arg, const void *p, size_t n, int64_t offset, struct err *e);
 	void *arg;
 	bool (*xattr_allowed)(const char *name); /* NULL allows all extended attributes */

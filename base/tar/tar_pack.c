@@ -17,12 +17,14 @@
 
 #include "base/fs/below.h"
 #include "base/limits/copy.h"
-#include "base/tar/tar.h"
+#include "base/limits/tar.h"
+#include "base/tar/tar_decode.h"
 #include "base/tar/tar_walk.h"
 
 #define PIECE (128u << 10)     /* bytes of headers and small files that complete a piece */
 #define SMALL_FILE (32u << 10) /* the largest file that is copied into a piece */
 #define STEPS 4096             /* files examined for one piece */
+#define EXTENTS 16384          /* of a sparse file; further holes are archived as zeros */
 #define MQUEUE_MAGIC 0x19800202
 
 /* A directory whose entries are being archived. */
@@ -46,6 +48,12 @@ struct tar_pack {
 	bool ended;
 	bool content_only;
 	const int64_t *latest_s;
+	uint64_t content_len; /* of `file` in the archive, over all of its pieces */
+	/* The rest is only for an exact copy. */
+	bool (*xattr_wanted)(const char *name);
+	struct xattrs xattrs;
+	struct buf extents; /* struct tar_extent, if `file` has holes */
+	size_t extents_sent;
 };
 
 bool tar_is_kernel_fs(int fd)
@@ -93,6 +101,14 @@ void tar_pack_content_only(struct tar_pack *p, const int64_t *latest_s)
 	p->latest_s = latest_s;
 }
 
+void tar_pack_exact(struct tar_pack *p, bool (*wanted)(const char *name))
+{
+	p->xattr_wanted = wanted;
+	p->piece.max += 2 * (size_t)LIMIT_TAR_HEADER; /* a header and a sparse file's map */
+	buf_init(&p->xattrs.values, LIMIT_TAR_HEADER);
+	buf_init(&p->extents, (EXTENTS + 1) * sizeof(struct tar_extent));
+}
+
 static void pack_dir_leave(struct tar_pack *p)
 {
 	struct pack_dir *d = &p->dirs[--p->depth];
@@ -113,6 +129,8 @@ void tar_pack_free(struct tar_pack *p)
 	fd_close_at(&p->file);
 	buf_done(&p->path);
 	buf_done(&p->piece);
+	buf_done(&p->extents);
+	xattrs_done(&p->xattrs);
 	free(p);
 }
 
@@ -192,9 +210,118 @@ static int pack_file(struct tar_pack *p, int path_fd, const struct stat *st, str
 	if (m.size <= SMALL_FILE)
 		return pack_small_file(p, fd, (size_t)m.size, e);
 	p->file = TAKE_FD(fd);
-	p->file_len = (uint64_t)m.size;
+	p->content_len = p->file_len = (uint64_t)m.size;
 	return 0;
 }
+
+/* ---- Members of an exact copy ---- */
+
+/* Refuses a header that the parser would refuse. */
+static int exact_header(struct tar_pack *p, const struct tar_member *m, struct err *e)
+{
+	size_t before = p->piece.len;
+
+	if (tar_header_write(m, &p->piece) < 0 || p->piece.len - before > LIMIT_TAR_HEADER)
+		return err_set(e, -EMSGSIZE, "the extended attributes of %.200s are too large",
+			       m->name);
+	return 0;
+}
+
+/* Lists the data of p->file. As GNU tar expects, the last extent ends at `size`, even if empty. */
+static int exact_extents_find(struct tar_pack *p, int64_t size, struct buf *ret_map)
+{
+	for (int64_t end = 0, n = 1; end < size; n++) {
+		int64_t at = lseek(p->file, end, SEEK_DATA);
+
+		if (at < 0 && errno != ENXIO)
+			return -errno;
+		at = at < 0 ? size : MIN_OF(at, size);
+		end = n < EXTENTS ? lseek(p->file, at, SEEK_HOLE) : size;
+		end = end <= at ? size : MIN_OF(end, size);
+		(void)buf_add(&p->extents, &(struct tar_extent){at, end - at},
+			      sizeof(struct tar_extent));
+		(void)buf_addf(ret_map, "%lld\n%lld\n", (long long)at, (long long)(end - at));
+		p->content_len += (uint64_t)(end - at);
+	}
+	return 0;
+}
+
+/* Writes the header and the map of GNU's sparse format 1.0. Each extent is a piece of its own. */
+static int exact_sparse_file(struct tar_pack *p, struct tar_member m, struct err *e)
+{
+	auto_buf lines = BUF_INIT(LIMIT_TAR_HEADER);
+	auto_buf map = BUF_INIT(LIMIT_TAR_HEADER);
+	int rc = exact_extents_find(p, m.size, &lines);
+
+	if (rc < 0)
+		return err_code(e, rc, "cannot read %.200s", m.name);
+	(void)buf_addf(&map, "%zu\n%s", p->extents.len / sizeof(struct tar_extent),
+		       buf_text(&lines));
+	(void)tar_zeros_write(tar_padding(map.len), &map);
+	m.sparse_size = m.size;
+	m.size = (int64_t)(map.len + p->content_len);
+	rc = exact_header(p, &m, e);
+	return rc < 0 ? rc : buf_join(&p->piece, &map);
+}
+
+static int exact_next_extent(struct tar_pack *p, struct tar_piece *ret, struct err *e)
+{
+	const struct tar_extent *x = (const struct tar_extent *)p->extents.p + p->extents_sent++;
+
+	*ret = (struct tar_piece){"", 0, p->file, (uint64_t)x->size, buf_text(&p->path)};
+	return lseek(p->file, x->offset, SEEK_SET) < 0 ? err_sys(e, "cannot read %.200s", ret->name)
+						       : 1;
+}
+
+static int exact_file(struct tar_pack *p, int path_fd, const struct stat *st, struct tar_member m,
+		      struct err *e)
+{
+	auto_close int fd = tar_reopen(path_fd);
+	int rc;
+
+	if (fd < 0)
+		return err_code(e, fd, "cannot read %.200s", m.name);
+	m.size = st->st_size;
+	if (m.size <= SMALL_FILE) {
+		rc = exact_header(p, &m, e);
+		return rc < 0 ? rc : pack_small_file(p, fd, (size_t)m.size, e);
+	}
+	p->file = TAKE_FD(fd);
+	if (st->st_blocks < st->st_size / 512)
+		return exact_sparse_file(p, m, e);
+	p->content_len = p->file_len = (uint64_t)m.size;
+	return exact_header(p, &m, e);
+}
+
+/* An O_PATH descriptor has no calls for attributes, so they are read by the file's last name. */
+static int exact_member(struct tar_pack *p, int path_fd, const struct stat *st, struct tar_member m,
+			struct err *e)
+{
+	const struct pack_dir *d = &p->dirs[p->depth - 1];
+	auto_free char *path = xasprintf("/proc/self/fd/%d/%s", d->fd, d->names.v[d->at - 1]);
+	const char *first = S_ISDIR(st->st_mode) ? NULL : tar_links_note(&p->links, st, m.name);
+	int rc = xattrs_read(&p->xattrs, -1, path, p->xattr_wanted);
+
+	if (rc < 0 && rc != -ENOENT) /* it may have been removed in the meantime */
+		return err_code(e, rc, "cannot read the extended attributes of %.200s", m.name);
+	if (p->links.full)
+		return err_set(e, -EMSGSIZE,
+			       "there are too many hard links: their paths exceed %u MiB; copy the "
+			       "files with tar instead",
+			       LIMIT_COPY_LINKS >> 20);
+	m.mtime = st->st_mtim;
+	m.nanoseconds = true;
+	m.xattrs = p->xattrs.v;
+	m.n_xattrs = p->xattrs.n;
+	if (first) {
+		m.type = TAR_HARDLINK;
+		m.link = first;
+	}
+	rc = m.type == TAR_FILE ? exact_file(p, path_fd, st, m, e) : exact_header(p, &m, e);
+	return rc == 0 && S_ISDIR(st->st_mode) ? pack_dir_enter(p, path_fd, st, e) : rc;
+}
+
+/* ---- The walk ---- */
 
 /* Returns whether the file is the top of a mount whose content is left out. */
 static bool pack_is_hidden(const struct tar_pack *p, int path_fd, const struct stat *st)
@@ -228,10 +355,12 @@ static int pack_member(struct tar_pack *p, int path_fd, struct err *e)
 	m = tar_member_of(buf_text(&p->path), &st);
 	m.link = target;
 	hidden = pack_is_hidden(p, path_fd, &st);
-	if (S_ISREG(st.st_mode) && !hidden)
-		return pack_file(p, path_fd, &st, m, e);
 	if (S_ISLNK(st.st_mode) && readlinkat(path_fd, "", target, sizeof target - 1) < 0)
 		return err_sys(e, "cannot read symbolic link %.200s", m.name);
+	if (p->xattr_wanted && p->depth && !hidden)
+		return exact_member(p, path_fd, &st, m, e);
+	if (S_ISREG(st.st_mode) && !hidden)
+		return pack_file(p, path_fd, &st, m, e);
 	(void)tar_header_write(&m, &p->piece);
 	return S_ISDIR(st.st_mode) && !hidden ? pack_dir_enter(p, path_fd, &st, e) : 0;
 }
@@ -269,13 +398,18 @@ int tar_pack_next(struct tar_pack *p, struct tar_piece *ret, struct err *e)
 
 	if (p->ended)
 		return 0;
+	if (p->extents_sent < p->extents.len / sizeof(struct tar_extent))
+		return exact_next_extent(p, ret, e);
+	buf_reset(&p->extents);
+	p->extents_sent = 0;
 	buf_reset(&p->piece);
-	(void)tar_zeros_write(tar_padding(p->file_len), &p->piece);
+	(void)tar_zeros_write(tar_padding(p->content_len), &p->piece);
 	fd_close_at(&p->file);
-	p->file_len = 0;
+	p->content_len = p->file_len = 0;
 	for (int i = 0; i < STEPS && rc == 0 && !p->ended && p->file < 0 && p->piece.len < PIECE;
 	     i++)
 		rc = pack_step(p, e);
-	*ret = (struct tar_piece){buf_text(&p->piece), p->piece.len, p->file, p->file_len};
+	*ret = (struct tar_piece){buf_text(&p->piece), p->piece.len, p->file, p->file_len,
+				  buf_text(&p->path)};
 	return rc < 0 ? rc : 1;
 }

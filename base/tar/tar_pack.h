@@ -24,6 +24,7 @@ struct tar_piece {
 	size_t len;
 	int file; /* borrowed until the next piece */
 	uint64_t file_len;
+	const char *name; /* of that file */
 };
 
 /*
@@ -39,8 +40,9 @@ void tar_pack_free(struct tar_pack *p); /* accepts NULL */
  */
 void tar_pack_content_only(struct tar_pack *p, const int64_t *latest_s);
 /*
- * Makes the archive an exact copy. It gets the extended attributes for which `wanted` returns true,
- * times in nanoseconds, holes, and hard links of every type. Call this before tar_pack_next().
+ * Archives the content of a directory exactly, with the extended attributes for which `wanted`
+ * returns true, times in nanoseconds, holes, and hard links of every type. Call this before
+ * tar_pack_next().
  */
 void tar_pack_exact(struct tar_pack *p, bool (*wanted)(const char *name));
 /* Returns 1 and a piece that is valid until the next call, 0 at the end, or -errno. */

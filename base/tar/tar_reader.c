@@ -367,6 +367,11 @@ bool tar_reader_has_end_marker(const struct tar_reader *r)
 	return r->has_end_marker;
 }
 
+ssize_t tar_reader_rest(struct tar_reader *r, const void **ret, struct err *e)
+{
+	return reader_take(r, UINT64_MAX, ret, e);
+}
+
 bool tar_reader_is_sparse(const struct tar_reader *r)
 {
 	return r->is_sparse;

@@ -39,6 +39,8 @@ ssize_t tar_reader_data(struct tar_reader *r, const void **ret, int64_t *ret_off
 
 /* Returns whether the archive has ended with both blocks of its end marker. */
 bool tar_reader_has_end_marker(const struct tar_reader *r);
+/* After the end of the archive, returns the next block of input, as tar_input_cb does. */
+ssize_t tar_reader_rest(struct tar_reader *r, const void **ret, struct err *e);
 /* Returns whether the current member is stored as a sparse file. */
 bool tar_reader_is_sparse(const struct tar_reader *r);
 /* Returns the number of bytes parsed. After tar_reader_next(), the content starts there. */

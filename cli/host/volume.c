@@ -10,7 +10,10 @@
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
 
+#define NODE_TIMEOUT_MS 60000 /* for one node, which may have to wait for its plugins */
+
 static const struct column columns[] = {
+	{"Node", "NODE", true}, /* only with --all-nodes */
 	{"Driver", "DRIVER", true},
 	{"Name", "VOLUME NAME", true},
 	{"Availability", "AVAILABILITY", false},
@@ -55,35 +58,110 @@ static int volume_by_name(const void *a, const void *b)
 	return text_natural(str_or_empty(x), str_or_empty(y));
 }
 
-int cli_volume_ls(struct cli *c, const struct flags *f)
+/* Adds the volumes that `path` lists. `node` is the name of their node, or NULL. */
+static int volume_rows_add(struct cli *c, const struct flags *f, struct buf *path, const char *node,
+			   struct listing *l, struct err *e)
 {
-	auto_buf path = CALL_PATH;
-	struct err e = ERR_INIT;
+	int rc = path_filters(path, flag_list(f, "filter"), NULL, NULL, e);
+	const struct http_call call = {
+		.method = "GET", .path = buf_text(path), .idle_ms = node ? NODE_TIMEOUT_MS : 0};
+	LIST_OF(const json_t *) sorted = {0};
+	struct http_answer answer;
 	json_t *all = NULL, *v;
-	struct listing l;
-	int status;
 	size_t i;
 
-	path_add(&path, "/volumes");
-	if (path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e) < 0 ||
-	    call_json(c, buf_text(&path), 0, &all, &e) < 0)
-		return cli_fail(c, &e);
+	if (rc < 0 || call_perform(c, &call, &answer, e) < 0 ||
+	    call_answer_json(&answer, 0, &all, e) < 0)
+		return e->code;
 	json_array_foreach (json_object_get(all, "Warnings"), i, v)
-		(void)fprintf(c->err, "WARNING: %s\n", str_or_empty(json_string_value(v)));
-	listing_init(&l, columns, ARRAY_LEN(columns), "Name");
-	LIST_OF(const json_t *) sorted = {0};
-
+		(void)fprintf(c->err, "WARNING: %s%s%s\n", str_or_empty(node), node ? ": " : "",
+			      str_or_empty(json_string_value(v)));
 	json_array_foreach (json_object_get(all, "Volumes"), i, v)
 		*LIST_ADD(&sorted) = v;
 	if (sorted.n)
 		qsort(sorted.v, sorted.n, sizeof *sorted.v, volume_by_name);
-	LIST_EACH (volume, &sorted)
-		volume_row_fill(listing_row(&l), *volume);
+	LIST_EACH (volume, &sorted) {
+		json_t *row = listing_row(l);
+
+		volume_row_fill(row, *volume);
+		if (node)
+			cell_text(row, "Node", node);
+	}
 	free(sorted.v);
-	status = listing_print(c, &l, f);
-	listing_done(&l);
 	json_decref(all);
-	return status;
+	return 0;
+}
+
+static const char *node_name_of(const json_t *node)
+{
+	const char *name = volume_text_of(json_object_get(node, "Description"), "Hostname");
+
+	return str_is_set(name) ? name : str_or_empty(volume_text_of(node, "ID"));
+}
+
+static int node_by_name(const void *a, const void *b)
+{
+	return text_natural(node_name_of(*(const json_t *const *)a),
+			    node_name_of(*(const json_t *const *)b));
+}
+
+/* Returns the number of nodes that are left out, each with a message, or -errno. */
+static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct listing *l,
+				struct err *e)
+{
+	LIST_OF(const json_t *) sorted = {0};
+	auto_buf path = CALL_PATH;
+	json_t *nodes = NULL, *v;
+	int result = 0;
+	size_t i;
+
+	path_add(&path, "/nodes");
+	if (call_json(c, buf_text(&path), 0, &nodes, e) < 0)
+		return e->code;
+	json_array_foreach (nodes, i, v)
+		*LIST_ADD(&sorted) = v;
+	if (sorted.n)
+		qsort(sorted.v, sorted.n, sizeof *sorted.v, node_by_name);
+	for (i = 0; i < sorted.n && result >= 0; i++) {
+		const char *name = node_name_of(sorted.v[i]);
+
+		buf_reset(&path);
+		path_add(&path, "/nodes/%/volumes",
+			 str_or_empty(volume_text_of(sorted.v[i], "ID")));
+		if (volume_rows_add(c, f, &path, name, l, e) == 0)
+			continue;
+		if (strstr(e->msg, "page not found")) {
+			result = err_set(e, -ENOSYS,
+					 "this manager is too old for --all-nodes; upgrade it");
+		} else if (e->code == -EPERM || strstr(e->msg, "filter")) { /* as on every node */
+			result = e->code;
+		} else {
+			(void)err_wrap(e, "cannot list the volumes of %s", name);
+			(void)cli_fail(c, e);
+			result++;
+		}
+	}
+	free(sorted.v);
+	json_decref(nodes);
+	return result;
+}
+
+int cli_volume_ls(struct cli *c, const struct flags *f)
+{
+	const bool all_nodes = flag_true(f, "all-nodes");
+	const size_t first = all_nodes ? 0 : 1;
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	struct listing l;
+	int rc, status;
+
+	path_add(&path, "/volumes");
+	listing_init(&l, columns + first, ARRAY_LEN(columns) - first, "Name");
+	rc = all_nodes ? volume_rows_of_nodes(c, f, &l, &e)
+		       : volume_rows_add(c, f, &path, NULL, &l, &e);
+	status = rc < 0 ? cli_fail(c, &e) : listing_print(c, &l, f);
+	listing_done(&l);
+	return status ? status : rc > 0;
 }
 
 struct volume_spec {

@@ -1,11 +1,11 @@
 /*
- * Writing an archive to a file or to standard output.
+ * Writing an archive to a file or to standard output, and uploading one.
  *
  * A file is renamed into place only when it is complete.
  */
 #pragma once
 
-#include "base/err.h"
+#include "cli/cli.h"
 
 struct archive_file {
 	const char *path; /* NULL for standard output */
@@ -20,3 +20,6 @@ struct archive_file {
 int archive_file_open(struct archive_file *o, const char *path, struct err *e);
 /* Keeps the file if `rc` is 0, and removes it otherwise. Returns `rc` or its own error. */
 int archive_file_close(struct archive_file *o, int rc, struct err *e);
+
+/* Uploads the archive `input` (NULL for standard input) and prints the daemon's messages. */
+int archive_send(struct cli *c, const char *path, const char *input, bool quiet, struct err *e);

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/call.h"
+#include "cli/image/archive_file.h"
 #include "cli/image/image.h"
 #include "cli/text.h"
 
@@ -130,9 +131,7 @@ void platform_add(struct buf *path, const char *text)
 	json_decref(v);
 }
 
-/* Uploads the archive `input` (NULL for standard input) and prints the daemon's messages. */
-static int archive_send(struct cli *c, const char *path, const char *input, bool quiet,
-			struct err *e)
+int archive_send(struct cli *c, const char *path, const char *input, bool quiet, struct err *e)
 {
 	struct sending s = {.fd = -1};
 	struct http_call call = {.method = "POST", .path = path, .source = load_source, .data = &s};

@@ -241,7 +241,21 @@ static const struct flag network_create_flags[] = {
 	{"subnet", 0, FLAG_LIST, "Subnet in CIDR format"},
 };
 static const struct flag volume_list_flags[] = {
-	FILTER, FORMAT, QUIET, {"cluster", 0, FLAG_ABSENT, "volumes belong to one node"}};
+	{"all-nodes", 0, FLAG_BOOL, "List the volumes of every node (on a manager)"},
+	FILTER,
+	FORMAT,
+	QUIET,
+	{"cluster", 0, FLAG_ABSENT, "volumes belong to one node"}};
+static const struct flag volume_export_flags[] = {
+	{"live", 0, FLAG_BOOL, "Export even while containers can write to the volume"},
+	{"node", 0, FLAG_STRING, "Node that has the volume (default: the daemon's host)"},
+	{"output", 'o', FLAG_STRING, "Write to a file, instead of STDOUT"},
+};
+static const struct flag volume_import_flags[] = {
+	{"input", 'i', FLAG_STRING, "Read from a file, instead of STDIN"},
+	{"node", 0, FLAG_STRING, "Node that gets the volume (default: the daemon's host)"},
+	{"replace", 0, FLAG_BOOL, "Discard the files that the volume has"},
+};
 #define NO_CLUSTER_VOLUMES "volumes belong to one node; there are no cluster volumes"
 static const struct flag volume_create_flags[] = {
 	{"availability", 0, FLAG_ABSENT, NO_CLUSTER_VOLUMES},
@@ -560,6 +574,10 @@ static const struct command commands[] = {
 
 	{"volume create", NULL, "[OPTIONS] [VOLUME]", "Create a volume",
 	 cli_volume_create, F(volume_create_flags), 0, 1, false},
+	{"volume export", NULL, "[OPTIONS] VOLUME", "Export a volume as a tar archive",
+	 cli_volume_export, F(volume_export_flags), 1, 1, false},
+	{"volume import", NULL, "[OPTIONS] VOLUME", "Create or fill a volume from a tar archive",
+	 cli_volume_import, F(volume_import_flags), 1, 1, false},
 	{"volume inspect", NULL, "[OPTIONS] VOLUME [VOLUME...]",
 	 "Display detailed information on one or more volumes",
 	 cli_volume_inspect, F(format_flags), 1, -1, false},

@@ -478,6 +478,98 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /nodes/{id}/df:
+    get:
+      operationId: NodeDataUsage
+      summary: Measure a node's containers, images and volumes
+      description: The status is 503 if the node is down or does not respond, and 501 if its version is too old.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - name: type
+          in: query
+          description: What to measure. The default is everything.
+          schema: {type: array, items: {type: string, enum: [container, image, volume, build-cache]}}
+      responses:
+        "200":
+          description: The node's response to Docker's `GET /v1.51/system/df`.
+          content:
+            application/json:
+              schema: {type: object}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /nodes/{id}/volumes:
+    get:
+      operationId: NodeVolumeList
+      summary: List a node's volumes
+      description: The status is 503 if the node is down or does not respond, and 501 if its version is too old.
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - {name: filters, in: query, schema: {type: string}, description: As for `GET /volumes`.}
+      responses:
+        "200":
+          description: The node's response to Docker's `GET /volumes`.
+          content:
+            application/json:
+              schema: {type: object}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /volumes/{name}/export:
+    post:
+      operationId: VolumeExport
+      summary: Stream a volume as a tar archive
+      description: The status is 501 for a plugin's volume, and for one with the option `device`.
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - name: node
+          in: query
+          description: On a manager, the name or ID of any node. The default is this host.
+          schema: {type: string}
+        - name: live
+          in: query
+          description: Export even while containers can write to the volume.
+          schema: {type: boolean, default: false}
+      responses:
+        "200":
+          description: The archive. If the export fails midway, the connection closes before the last chunk.
+          content:
+            application/x-tar:
+              schema: {type: string, format: binary}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /volumes/{name}/import:
+    post:
+      operationId: VolumeImport
+      summary: Create or fill a volume from a tar archive, atomically
+      description: The status is 501 for a plugin's volume, and for one with the option `device`.
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - name: node
+          in: query
+          description: On a manager, the name or ID of any node. The default is this host.
+          schema: {type: string}
+        - name: replace
+          in: query
+          description: Discard the files that the volume has.
+          schema: {type: boolean, default: false}
+      requestBody:
+        required: true
+        content:
+          application/x-tar:
+            schema: {type: string, format: binary}
+      responses:
+        "204": {description: The files are in place and synced.}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
   /usage/nodes:
     get:
       operationId: NodeUsageList

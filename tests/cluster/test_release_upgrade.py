@@ -72,6 +72,8 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
         restart(swarm, node, web)
         error = run_client(swarm, "service", "bind", "db.1", home).stderr
         assert any(reason in error for reason in ("newer version", "older", "upgrade")), error
+        assert "node w2 runs a version of Shoal that is too old" in run_client(
+            swarm, "volume", "ls", "--all-nodes").stderr
         succeed("service", "update", "-d", "--label-add", f"upgraded={node}", "web")
         assert "upgrade all managers" in run_client(swarm, "service", "rollback", "--to=1", "web").stderr
         assert "upgrade" in run_client(swarm, "service", "run", "web", "true").stderr

@@ -122,6 +122,12 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     for kind in "Node", "Service", "Task":
         call(f"{kind}Usage", 200, target=call(f"{kind}UsageList", 200)[0]["ID"])
         call(f"{kind}Usage", 404, target="missing")
+    call("VolumeExport", 404)
+    swarm.docker("volume", "create", "web")
+    call("VolumeImport", 204, query="replace=1", body=call("VolumeExport", 200, query=f"node={node}&live=1"))
+    call("VolumeImport", 400, query=f"node={node}")
+    assert call("NodeVolumeList", 200, target=node)["Volumes"]
+    assert call("NodeDataUsage", 200, target=node, query="type=container")["Containers"]
     assert call("AccessSelf", 200)["Role"] == "admin"
     assert b"<title>Shoal" in call("UIFile", 200, target="index.html")
     call("TaskExec", 403, target="web.1", body={"Cmd": ["true"], "Privileged": True})

@@ -33,6 +33,7 @@ TABLE = [
         GET /containers/json, GET /containers/{id}/json, GET /containers/{id}/top, GET /containers/{id}/logs,
         GET /containers/{id}/changes, GET /containers/{id}/stats, POST /containers/{id}/wait,
         GET /images/json, GET /images/{name}/history, GET /images/{name}/attestations,
+        GET /nodes/{id}/df, GET /nodes/{id}/volumes,
         GET /volumes, GET /volumes/{name}, GET /plugins, GET /plugins/{name}/json, GET /system/df"""),
     (DEPLOYERS, """
         POST /services/create, POST /services/{id}/update, DELETE /services/{id}, POST /services/{id}/rebalance,
@@ -56,6 +57,7 @@ TABLE = [
         DELETE /images/{name}, GET /images/get, GET /images/{name}/get, GET /images/search, POST /commit,
         POST /build, POST /build/prune, POST /session, POST /grpc,
         POST /volumes/create, POST /volumes/prune, PUT /volumes/{name}, DELETE /volumes/{name},
+        POST /volumes/{name}/export, POST /volumes/{name}/import,
         POST /networks/prune, POST /networks/trace, POST /networks/{id}/connect, POST /networks/{id}/disconnect,
         GET /plugins/privileges, POST /plugins/pull, POST /plugins/create, DELETE /plugins/{name},
         POST /plugins/{name}/enable, POST /plugins/{name}/disable, POST /plugins/{name}/upgrade,

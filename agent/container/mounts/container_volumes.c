@@ -15,6 +15,7 @@
 #include "agent/container/spec/container_spec.h"
 #include "agent/engine/run_dir.h"
 #include "agent/volume/mount_call.h"
+#include "agent/volume/volume_claims.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"
@@ -390,11 +391,14 @@ static int mount_subpath(const char *data, const char *subpath, const char *path
 	return rc < 0 ? err_code(e, rc, "cannot mount the subpath %.255s", subpath) : 0;
 }
 
-static int local_acquire(const struct container_mount *m, struct err *e)
+static int local_acquire(const struct engine *engine, const struct container_mount *m,
+			 struct err *e)
 {
 	auto_free char *dir = container_volume_dir(m);
-	int rc = volume_mount(dir, e);
+	int rc = volume_claims_check_mount(engine->volumes, m->name, m->rw, e);
 
+	if (rc == 0)
+		rc = volume_mount(dir, e);
 	return rc < 0 || volume_data_of(dir) == VOLUME_DATA_PLAIN ? rc : mount_probe(m->source, e);
 }
 
@@ -422,7 +426,7 @@ int container_volumes_acquire(const struct engine *engine, struct container *cop
 		struct container_mount *m = &copy->mounts.v[i];
 
 		if (container_mount_is_local_volume(m))
-			rc = local_acquire(m, err);
+			rc = local_acquire(engine, m, err);
 		else if (volume_driver_is_plugin(m->driver))
 			rc = plugin_acquire(engine->plugins, m, copy->id, err);
 		else if (strcmp(m->type, "bind") == 0)

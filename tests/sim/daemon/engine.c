@@ -12,6 +12,7 @@
 #include "agent/session/data_logs.h"
 #include "agent/session/measure.h"
 #include "agent/session/usage_reporter.h"
+#include "api/host/transfers.h"
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
@@ -155,6 +156,12 @@ void data_logs_request(struct data_logs *d, const struct data_request *r)
 void data_logs_free(struct data_logs *d)
 {
 	free(d);
+}
+
+int api_transfer_serve(struct engine *engine, const struct transfer_request *request,
+		       struct transfer_end *client, struct err *e)
+{
+	return err_set(e, -ENOSYS, "a simulated host has no files");
 }
 
 struct data_execs *data_execs_new(struct engine *e, struct stream_hub *hub)

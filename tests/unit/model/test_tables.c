@@ -18,6 +18,7 @@
 #include "model/swarm/service.h"
 #include "model/wire/session.h"
 #include "model/wire/draining.h"
+#include "model/wire/transfer.h"
 
 /* Messages that nodes of different versions exchange, in addition to the object kinds. */
 static const struct table *const messages[] = {
@@ -37,6 +38,7 @@ static const struct table *const messages[] = {
 	&lease_requests_table,   &lease_list_table,
 	&trace_note_table,       &session_withdrawn_table,
 	&usage_report_table,     &kept_targets_table,
+	&transfer_request_table,
 };
 
 static void tables_are_sound(void **state)

@@ -1,0 +1,105 @@
+/*
+ * This host's servers for transfers. See transfers.h.
+ *
+ * Only a relay requests an inventory, so acknowledgements never arrive synchronously. Each one
+ * causes the next piece to be rendered.
+ */
+#include "agent/engine/engine_transfer.h"
+#include "api/host/inventory.h"
+#include "api/host/transfers.h"
+#include "base/limits/daemon.h"
+#include "base/limits/transfer.h"
+
+struct inventory_server {
+	struct transfer_end end;
+	struct http_pull json; /* zeroed until it is ready */
+	struct buf piece;
+	size_t unacknowledged;
+	bool rendered;
+};
+
+static void server_finish(struct inventory_server *s, const struct err *e)
+{
+	transfer_close(&s->end, e);
+	if (s->json.done)
+		s->json.done(s->json.data);
+	buf_done(&s->piece);
+	free(s);
+}
+
+static void server_send(struct inventory_server *s)
+{
+	while (!s->piece.len && !s->rendered) {
+		int rc = s->json.pull(s->json.data, &s->piece);
+
+		if (rc < 0) {
+			server_finish(s, &(struct err){.code = rc});
+			return;
+		}
+		s->rendered = rc == 0;
+	}
+	if (!s->piece.len) {
+		server_finish(s, NULL);
+		return;
+	}
+	s->unacknowledged = MIN_OF(s->piece.len, (size_t)LIMIT_TRANSFER_WINDOW);
+	transfer_send(&s->end, s->piece.p, s->unacknowledged);
+	buf_shift(&s->piece, s->unacknowledged);
+}
+
+static void server_on_data(struct transfer_end *end, const void *p, size_t n)
+{
+	/* An inventory has no input. */
+}
+
+static void server_on_acknowledged(struct transfer_end *end, size_t n)
+{
+	struct inventory_server *s = container_of(end, struct inventory_server, end);
+
+	s->unacknowledged -= MIN_OF(n, s->unacknowledged);
+	if (s->json.pull && !s->unacknowledged)
+		server_send(s);
+}
+
+static void server_on_closed(struct transfer_end *end, const struct err *e)
+{
+	struct inventory_server *s = container_of(end, struct inventory_server, end);
+
+	if (s->json.pull)
+		server_finish(s, e);
+}
+
+static void server_on_ready(void *arg, const struct http_pull *json, const struct err *e)
+{
+	struct inventory_server *s = arg;
+
+	if (json)
+		s->json = *json;
+	if (json && s->end.peer)
+		server_send(s);
+	else
+		server_finish(s, e);
+}
+
+int api_transfer_serve(struct engine *engine, const struct transfer_request *request,
+		       struct transfer_end *client, struct err *e)
+{
+	static const struct transfer_ops ops = {server_on_data, server_on_acknowledged,
+						server_on_closed};
+	struct inventory_server *s;
+
+	if (request->kind == TRANSFER_VOLUME_EXPORT || request->kind == TRANSFER_VOLUME_IMPORT)
+		return engine_volume_transfer(engine, request, client, e);
+	if (request->kind != TRANSFER_DISK_USAGE && request->kind != TRANSFER_VOLUME_LIST)
+		return err_set(e, -ENOSYS, "its version is too old for this request; upgrade it");
+	s = xcalloc(1, sizeof *s);
+	s->end.ops = &ops;
+	s->piece = BUF_INIT(LIMIT_HTTP_ANSWER);
+	transfer_join(&s->end, client);
+	if (request->kind == TRANSFER_DISK_USAGE)
+		inventory_disk_usage(engine, &request->types, API_MINOR_DEFAULT, false,
+				     server_on_ready, s);
+	else
+		inventory_volumes(engine, request->filters, server_on_ready, s);
+	return 0;
+}

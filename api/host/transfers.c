@@ -1,0 +1,233 @@
+/*
+ * GET /nodes/{id}/df and /volumes, and POST /volumes/{name}/export and /import.
+ *
+ * Each request is the client of a transfer. Its response begins with the first output, so a refusal
+ * is an ordinary error. A later failure aborts the connection, so that the client does not mistake
+ * a partial response for a complete one.
+ */
+#include "api/host/transfers.h"
+
+#include <string.h>
+
+#include "api/error.h"
+#include "api/host/inventory.h"
+#include "base/limits/transfer.h"
+#include "base/log.h"
+#include "manager/manager_transfer.h"
+
+enum upload_state { UPLOAD_NONE, UPLOAD_WAITING, UPLOAD_RUNNING, UPLOAD_ENDED };
+
+struct transfer_client {
+	struct transfer_end end;
+	struct api_req *r;
+	const char *type;           /* of the response */
+	struct http_stream *stream; /* NULL before the first output */
+	struct buf waiting;         /* output that did not fit into the stream's queue */
+	enum upload_state upload;
+	size_t unacknowledged; /* input */
+};
+
+static struct transfer_client *client_of(struct transfer_end *end)
+{
+	return container_of(end, struct transfer_client, end);
+}
+
+static void client_free(void *state)
+{
+	struct transfer_client *c = state;
+
+	buf_done(&c->waiting);
+	free(c);
+}
+
+static void client_on_closed(struct transfer_end *end, const struct err *e)
+{
+	struct transfer_client *c = client_of(end);
+
+	if (c->upload == UPLOAD_RUNNING) { /* client_on_body() responds */
+		c->r->err = e ? *e : (struct err){.code = -EPROTO};
+		http_req_resume_body(c->r->http);
+	} else if (c->stream && !e && !c->waiting.len) {
+		http_stream_end(c->stream);
+	} else if (c->stream) {
+		if (e && e->code != -ECANCELED)
+			log_warn("cannot finish the response to %s: %s", c->r->name->name,
+				 err_text(e));
+		http_stream_abort(c->stream);
+	} else if (e && e->code == -ENOTCONN && c->upload == UPLOAD_ENDED) {
+		api_reply_fail(c->r, -EINPROGRESS,
+			       "%s; the outcome is unknown: the volume has either its old files or "
+			       "all new ones",
+			       err_text(e));
+	} else {
+		api_done_204(c->r, e ? -EIO : 0, e);
+	}
+}
+
+static void client_cancel(struct transfer_client *c, int code, const char *why)
+{
+	struct err e;
+
+	if (!c->end.peer)
+		return;
+	(void)err_set(&e, code, "%s", why);
+	transfer_close(&c->end, &e);
+	client_on_closed(&c->end, &e);
+}
+
+static void client_on_gone(struct api_req *r)
+{
+	client_cancel(api_req_state(r), -ECANCELED, "the client disconnected");
+}
+
+/* ---- Output ---- */
+
+static void client_on_drain(struct http_stream *stream, void *data)
+{
+	struct transfer_client *c = data;
+	size_t n = c->waiting.len;
+
+	if (n == 0 || http_stream_write(stream, c->waiting.p, n) < 0)
+		return;
+	buf_reset(&c->waiting);
+	transfer_acknowledge(&c->end, n);
+}
+
+static void client_on_data(struct transfer_end *end, const void *p, size_t n)
+{
+	struct transfer_client *c = client_of(end);
+
+	if (c->upload != UPLOAD_NONE || n == 0 || n > LIMIT_TRANSFER_WINDOW - c->waiting.len) {
+		client_cancel(c, -EPROTO, "the node sent an invalid message");
+		return;
+	}
+	if (!c->stream) { /* a queue that is half empty takes a whole window */
+		c->stream = http_reply_stream(c->r->http, 200, c->type,
+					      2 * (size_t)LIMIT_TRANSFER_WINDOW);
+		http_stream_on_drain(c->stream, client_on_drain, c);
+	}
+	if (!c->waiting.len && http_stream_write(c->stream, p, n) == 0)
+		transfer_acknowledge(end, n);
+	else
+		(void)buf_add(&c->waiting, p, n);
+}
+
+/* ---- Input ---- */
+
+static ssize_t client_on_body(struct http_req *req, const void *p, size_t len, const struct err *e,
+			      void *data)
+{
+	struct transfer_client *c = data;
+	size_t n = MIN_OF(len, LIMIT_TRANSFER_WINDOW - c->unacknowledged);
+
+	if (e || !c->end.peer) {
+		transfer_close(&c->end, e);
+		api_reply_error(c->r, e ? e : &c->r->err);
+		return -EIO;
+	}
+	if (len == 0)
+		c->upload = UPLOAD_ENDED;
+	c->unacknowledged += n;
+	if (n > 0 || len == 0)
+		transfer_send(&c->end, p, n);
+	return (ssize_t)n;
+}
+
+static void client_on_acknowledged(struct transfer_end *end, size_t n)
+{
+	struct transfer_client *c = client_of(end);
+
+	c->unacknowledged -= MIN_OF(n, c->unacknowledged);
+	if (c->upload == UPLOAD_WAITING) {
+		c->upload = UPLOAD_RUNNING;
+		http_req_stream_body(c->r->http, client_on_body, c);
+	} else if (c->upload == UPLOAD_RUNNING) {
+		http_req_resume_body(c->r->http);
+	}
+}
+
+/* ---- Routes ---- */
+
+/* Starts the transfer on the node with this name or ID, or on this host if `m` is NULL. */
+static void client_start(struct api_req *r, struct manager *m, const char *node,
+			 const struct transfer_request *request)
+{
+	static const struct transfer_ops ops = {client_on_data, client_on_acknowledged,
+						client_on_closed};
+	struct transfer_client *c = xcalloc(1, sizeof *c);
+	const struct object *o = NULL;
+	int rc = m ? api_resolve(r, m, KIND_NODE, node, &o) : 0;
+
+	c->end.ops = &ops;
+	c->r = r;
+	c->type = request->volume ? "application/x-tar" : "application/json";
+	c->waiting = BUF_INIT(LIMIT_TRANSFER_WINDOW);
+	c->upload = request->kind == TRANSFER_VOLUME_IMPORT ? UPLOAD_WAITING : UPLOAD_NONE;
+	api_req_own(r, c, client_on_gone, client_free);
+	if (http_req_is_gone(r->http))
+		rc = err_set(&r->err, -ECANCELED, "the client disconnected");
+	if (rc == 0 && m)
+		rc = node_transfer_start(m, (const struct node *)o, request, &c->end, &r->err);
+	else if (rc == 0)
+		rc = api_transfer_serve(((struct api_swarm *)r->ctx)->engine, request, &c->end,
+					&r->err);
+	if (rc < 0)
+		api_reply_error(r, &r->err);
+}
+
+static void node_df_ready(struct api_req *r, struct manager *m)
+{
+	struct transfer_request request = {.kind = TRANSFER_DISK_USAGE};
+
+	inventory_types(r->query, &request.types);
+	client_start(r, m, r->vars[0], &request);
+	strs_done(&request.types);
+}
+
+static void node_volumes_ready(struct api_req *r, struct manager *m)
+{
+	auto_free char *filters = xstrdup(http_req_arg(r->http, "filters"));
+
+	client_start(r, m, r->vars[0],
+		     &(struct transfer_request){.kind = TRANSFER_VOLUME_LIST, .filters = filters});
+}
+
+static void volume_archive_ready(struct api_req *r, struct manager *m)
+{
+	auto_free char *name = xstrdup(r->vars[0]);
+	const struct transfer_request request = {.kind = r->route->body == API_BODY_STREAM
+								 ? TRANSFER_VOLUME_IMPORT
+								 : TRANSFER_VOLUME_EXPORT,
+						 .volume = name,
+						 .live = query_bool(r->query, "live", false),
+						 .replace = query_bool(r->query, "replace", false)};
+
+	client_start(r, m, http_req_arg(r->http, "node"), &request);
+}
+
+/* An empty name, as from an unset variable in a script, must not stand for this host. */
+static void volume_archive_handler(struct api_req *r)
+{
+	const char *node = http_req_arg(r->http, "node");
+
+	if (!node) {
+		volume_archive_ready(r, NULL);
+	} else if (!*node) {
+		api_reply_fail(r, -EINVAL, "the node's name is empty; omit it to use this host");
+	} else {
+		r->subject = xasprintf("%.64s:%s", node, r->vars[0]);
+		api_manager_read(r, volume_archive_ready);
+	}
+}
+
+static const struct api_route routes[] = {
+	{"GET", "/nodes/{id}/df", api_swarm_read, API_BODY_NONE, node_df_ready},
+	{"GET", "/nodes/{id}/volumes", api_swarm_read, API_BODY_NONE, node_volumes_ready},
+	{"POST", "/volumes/{name:.*}/export", volume_archive_handler, API_BODY_NONE, NULL},
+	{"POST", "/volumes/{name:.*}/import", volume_archive_handler, API_BODY_STREAM, NULL},
+};
+
+void api_transfers_add(struct api_router *r, struct api_swarm *swarm)
+{
+	api_router_add(r, routes, ARRAY_LEN(routes), swarm);
+}

@@ -1,0 +1,88 @@
+/*
+ * `volume export` and `volume import`.
+ */
+#include <string.h>
+
+#include "base/file.h"
+#include "cli/call.h"
+#include "cli/image/archive_file.h"
+
+struct download {
+	struct archive_file file;
+	bool begun;
+	int write_error;
+};
+
+/* Writes the request's path. `flag` is a Boolean flag that is also a query parameter. */
+static void archive_path(const struct flags *f, const char *verb, const char *flag, struct buf *ret)
+{
+	const char *node = flag_text(f, "node");
+
+	path_add(ret, "/volumes/%/%", f->args[0], verb);
+	if (node && strcmp(node, "self") != 0)
+		path_query(ret, "node", node);
+	if (flag_true(f, flag))
+		path_query(ret, flag, "1");
+}
+
+static int archive_fail(struct cli *c, struct err *e)
+{
+	if (e->code == -ENOENT && strstr(e->msg, "page not found"))
+		(void)err_set(e, -ENOSYS,
+			      "the daemon is too old to export or import volumes; upgrade it");
+	return cli_fail(c, e);
+}
+
+static int download_write(const void *p, size_t n, void *data)
+{
+	struct download *d = data;
+
+	d->begun = true;
+	d->write_error = file_write_fd(d->file.fd, p, n);
+	return d->write_error;
+}
+
+static int download_run(struct cli *c, const char *path, struct download *d, struct err *e)
+{
+	const struct http_call call = {
+		.method = "POST", .path = path, .sink = download_write, .data = d};
+	int rc = call_perform(c, &call, NULL, e);
+
+	/* The user may remove the volume next. Pipes and devices cannot be synced. */
+	if (rc == 0 && fsync(d->file.fd) < 0 && errno != EINVAL && errno != EROFS)
+		d->write_error = -errno;
+	if (d->write_error)
+		return err_code(e, d->write_error, "cannot write %s",
+				d->file.path ? d->file.path : "standard output");
+	return rc < 0 && d->begun ? err_wrap(e, "the archive is incomplete") : rc;
+}
+
+int cli_volume_export(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct download d = {0};
+	struct err e = ERR_INIT;
+	int rc = archive_file_open(&d.file, flag_text(f, "output"), &e);
+
+	archive_path(f, "export", "live", &path);
+	if (rc == 0)
+		rc = download_run(c, buf_text(&path), &d, &e);
+	return archive_file_close(&d.file, rc, &e) < 0 ? archive_fail(c, &e) : 0;
+}
+
+int cli_volume_import(struct cli *c, const struct flags *f)
+{
+	const char *input = flag_text(f, "input");
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	archive_path(f, "import", "replace", &path);
+	if (!input && isatty(STDIN_FILENO))
+		(void)err_set(&e, -EINVAL,
+			      "cannot read an archive from a terminal; redirect standard input, or "
+			      "name a file with --input");
+	if (e.code < 0 || archive_send(c, buf_text(&path), input, false, &e) < 0)
+		return archive_fail(c, &e);
+	(void)fprintf(c->out, "%s\n", f->args[0]);
+	return 0;
+}

@@ -1,0 +1,18 @@
+/*
+ * The manager's relay for a transfer (model/wire/transfer.h) whose server is on any node.
+ */
+#pragma once
+
+#include "model/swarm/node.h"
+#include "model/wire/transfer.h"
+
+struct manager;
+
+/*
+ * Joins `client` to a server on the node, and copies `request`. Returns -EHOSTUNREACH if the node
+ * is down, or -ENOSYS if it is too old. Later, the transfer closes with -ETIMEDOUT if the node does
+ * not connect, and with -ENOTCONN if the connection is lost.
+ */
+int node_transfer_start(struct manager *m, const struct node *node,
+			const struct transfer_request *request, struct transfer_end *client,
+			struct err *e);

@@ -1,0 +1,6 @@
+/*
+ * The part of a manager's interface that concerns transfers.
+ */
+#pragma once
+
+#include "manager/data/node_transfer.h"
