@@ -57,7 +57,7 @@ void spec_show_service(struct service_spec *copy, struct spec_shown *storage)
 
 static void text_unshow(char **text, const char *stored, const char *usual)
 {
-	if (!str_is_set(stored) && *text && strcmp(*text, usual) == 0)
+	if (!str_is_set(stored) && (!str_is_set(*text) || strcmp(*text, usual) == 0))
 		str_set(text, stored);
 }
 

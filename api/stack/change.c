@@ -266,15 +266,8 @@ static void request_fill(struct stack_change *c)
 	struct compose_reading *from = &c->reading;
 	auto_buf source = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	LIST_EACH (b, &from->secrets) {
-		if (!b->keep && !b->data.n) /* the leader would keep the old value */
-			stack_message_add(
-				c, &(struct stack_note){.kind = KIND_SECRET,
-							.name = b->name,
-							.code = -EINVAL,
-							.message = (char *)"its value is empty"});
+	LIST_EACH (b, &from->secrets)
 		blob_convert(b, LIST_ADD(&content->secrets));
-	}
 	LIST_EACH (b, &from->configs)
 		blob_convert(b, LIST_ADD(&content->configs));
 	LIST_EACH (f, &from->followers)
@@ -305,12 +298,11 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 	}
 	c->reading = *reading;
 	*reading = (struct compose_reading){0};
-	if (!c->reading.errors.n)
-		request_fill(c);
 	if (c->reading.errors.n) {
 		stack_errors_reply(c, 400);
 		return;
 	}
+	request_fill(c);
 	m = api_own_manager(c->r);
 	if (m)
 		stack_images_resolve(c, manager_store(m));
@@ -374,7 +366,11 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 		change_new(r, m, CONTROL_STACK_ROLLBACK,
 			   "version, dry-run, wait, progress, progress-timeout, check");
 
-	if (c)
+	if (c && r->body->len && strcmp(r->body->p, "{}") != 0)
+		api_reply_fail(r, -EINVAL,
+			       "a rollback takes no body: put the version and other parameters "
+			       "into the query");
+	else if (c)
 		stack_change_submit(c);
 }
 

@@ -553,7 +553,6 @@ static const struct rule service_rules[] = {
 	COPY("Mode", NULL),
 	COPY(CONTAINER "Image", NULL),
 	COPY("TaskTemplate.ForceUpdate", NULL),
-	COPY("TaskTemplate.Runtime", NULL),
 	COPY("TaskTemplate.Placement.Platforms", NULL),
 
 	COPY(CONTAINER "Command", "entrypoint"),
@@ -655,6 +654,8 @@ void stack_generator_add(struct stack_generator *g, const struct service_spec *s
 	for (size_t i = 0; i < ARRAY_LEN(service_rules); i++)
 		rule_apply(g, &service_rules[i], from, g->service);
 	mode_convert(g, spec);
+	if (spec->task.container->dns && !spec->task.container->dns->nameservers.n)
+		path_set(g->service, "dns", json_array()); /* even an empty section is kept */
 	if (!spec->task.networks.n)
 		unexpressed_add(g, "that it has no network");
 	remainder_report(g, from, "");

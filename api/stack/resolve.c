@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_pull.h"
+#include "api/cluster/spec_compat.h"
 #include "api/error.h"
 #include "api/stack/change.h"
 #include "api/stack/stacks.h"
@@ -257,16 +258,13 @@ static void lookups_advance(struct stack_change *c)
 		services_complete(c);
 }
 
-static bool image_is_unchanged(const struct stack_change *c, const struct store *store,
-			       const struct service_spec *spec)
+/* Returns the spec that the service has now, or NULL. */
+static const struct service_spec *spec_stored(const struct stack_change *c,
+					      const struct store *store, const char *name)
 {
-	const struct object *o = store_named(store, KIND_SERVICE, spec->name);
-	const char *old =
-		o && access_sees(c->r->token, store, o)
-			? strmap_get(&((const struct service *)o)->spec.labels, LABEL_STACK_IMAGE)
-			: NULL;
+	const struct object *o = store_named(store, KIND_SERVICE, name);
 
-	return old && strcmp(old, spec->task.container->image) == 0;
+	return o && access_sees(c->r->token, store, o) ? &((const struct service *)o)->spec : NULL;
 }
 
 void stack_images_resolve(struct stack_change *c, const struct store *store)
@@ -275,11 +273,15 @@ void stack_images_resolve(struct stack_change *c, const struct store *store)
 		const char *image = spec->task.container->image;
 		auto_free char *key = images_key(c, spec);
 		const char *given = strmap_get(&c->images.pinned, key);
+		const struct service_spec *stored = spec_stored(c, store, spec->name);
+		const char *old = stored ? strmap_get(&stored->labels, LABEL_STACK_IMAGE) : NULL;
 
+		if (stored)
+			spec_unshow_service(spec, stored);
 		if (given && strcmp(given, image) == 0)
 			strs_add(&c->request.built_images, image);
 		if (given || c->resolve == STACK_RESOLVE_NEVER ||
-		    (c->resolve == STACK_RESOLVE_CHANGED && image_is_unchanged(c, store, spec)))
+		    (c->resolve == STACK_RESOLVE_CHANGED && old && strcmp(old, image) == 0))
 			continue;
 		strs_add(&c->resolving, spec->name);
 		if (!strs_has(&c->lookups, image))

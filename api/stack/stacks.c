@@ -389,7 +389,7 @@ static const struct api_route routes[] = {
 	{"PUT", "/stacks/{name}", stack_deploy_handler, API_BODY_ANY, NULL},
 	{"DELETE", "/stacks/{name}", api_swarm_read, API_BODY_NONE, stack_delete_ready},
 	{"GET", "/stacks/{name}/versions", api_swarm_read, API_BODY_NONE, stack_versions_ready},
-	{"POST", "/stacks/{name}/rollback", api_swarm_read, API_BODY_NONE, stack_rollback_ready},
+	{"POST", "/stacks/{name}/rollback", api_swarm_read, API_BODY_ANY, stack_rollback_ready},
 };
 
 void api_stacks_add(struct api_router *r, struct api_swarm *swarm)

@@ -2,6 +2,7 @@
 
 import base64
 import concurrent.futures
+import http.client
 import itertools
 import json
 import threading
@@ -73,6 +74,7 @@ def test_a_stack_is_deployed_pruned_rolled_back_and_removed(stack):
     assert stack.caller.text(f"{stack.path}?format=yaml") == compose("a", "b")
     assert [(s["Version"], s["Services"]) for s in stack.caller.get("/stacks") if s["Name"] == stack.name] == [(1, 2)]
     assert actions(stack.put(compose("a"), query="prune=1")) == {"b": "remove"}
+    stack.call("POST", "/rollback", {"Version": 1}, 400)
     assert actions(stack.call("POST", "/rollback")) == {"b": "create"}
     assert [(v["Version"], v.get("RollbackOf")) for v in stack.get("/versions")] == [(3, 1), (2, None), (1, None)]
     assert stack.get("/versions?version=2")[0]["Source"]["Files"] == {"compose.yaml": compose("a")}
@@ -190,6 +192,19 @@ def test_waiting_reports_canaries_stalls_and_removals(stack):
 
 
 @pytest.mark.slow
+def test_a_stopping_daemon_cuts_the_stream_and_keeps_the_stack(host, stack):
+    source = {"Files": {"compose.yaml": running("sleep 1000", "placement: {constraints: [node.id==x]}")}}
+    with stack.caller.open("PUT", f"{stack.path}?wait=1&resolve-image=never", source) as response:
+        etag = json.loads(response.readline())["Result"]["ETag"]
+        host.daemon.stop()
+        with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+            response.read()
+    host.daemon.start()
+    host.daemon.await_swarm_certificate()
+    assert stack.get()["ETag"] == etag
+
+
+@pytest.mark.slow
 def test_images_are_pinned_with_the_credentials_of_their_own_registry(host, stack):
     def challenge(request, *_):
         if "Authorization" not in request.headers:
@@ -300,10 +315,12 @@ def test_deploying_a_generated_source_changes_nothing(host, stack, tmp_path):
     (tmp_path / "content").write_text("server {\n\troot $dir;\n\n  # remark\n}\n")
     (tmp_path / "stack.yml").write_text(RICH.replace("IMAGE", IMAGE))
     host.docker("stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), stack.name)
+    host.docker("service", "update", "-d", "--no-resolve-image", "--force", "--dns-rm", "192.0.2.1",
+                "--limit-memory", "1g", f"{stack.name}_plain")
     shown = stack.get()
     assert (shown["Generated"], shown["Version"], shown["Unexpressed"]) == (True, 0, [])
     plan = stack.put(shown["Source"], query="dry-run=1")["Plan"]
-    assert actions(stack.put(shown["Source"], query="prune=1")) == {}, plan
+    assert actions(stack.put(shown["Source"], query="prune=1")) == {}, json.dumps(plan)
 
 
 def test_a_generated_source_names_what_it_lacks(stack):

@@ -74,7 +74,7 @@ const [socketPath, image] = process.argv.slice(2);
 const customFetch = (url, { method, headers, body }) => new Promise((resolve, reject) => http.request(
   url, { socketPath, method, headers }, r => resolve(new Response(r, { status: r.statusCode }))
 ).on("error", reject).end(body));
-const { stacks } = new Api({ customFetch });
+const { stacks } = new Api({ customFetch, baseApiParams: { format: "json" } });
 const source = USER => ({
   Files: { "compose.yaml": `services: {web: {image: "${image}", user: $USER, deploy: {replicas: 0}}}` },
   Variables: { USER },
