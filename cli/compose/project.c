@@ -70,7 +70,8 @@ static char *path_join(const char *dir, const char *text)
 			depth--;
 		} else if (up ? !absolute : strcmp(part, ".") != 0) {
 			*end++ = '/';
-			end = stpcpy(end, part);
+			memcpy(end, part, strlen(part) + 1);
+			end += strlen(part);
 			depth += !up;
 		}
 	}

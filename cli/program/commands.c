@@ -394,6 +394,17 @@ static const struct flag migrate_flags[] = {
 	{"with-registry-auth", 0, FLAG_BOOL, "Give the services your registry credentials"},
 };
 static const struct flag stack_ls_flags[] = {FORMAT, QUIET};
+static const struct flag stack_export_flags[] = {
+	{"format", 0, FLAG_STRING, "Print all files and variables in this format (json)"},
+	{"generate", 0, FLAG_BOOL, "Generate the file from the running services"},
+	{"output", 'o', FLAG_STRING, "Write all files to this new directory"},
+	{"version", 0, FLAG_UINT, "Export this version of 'stack history'"},
+};
+static const struct flag stack_rollback_flags[] = {
+	CONVERGE,
+	{"to", 0, FLAG_UINT, "Return to this version of 'stack history'"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+};
 static const struct flag stack_rm_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Do not wait for stack removal"}};
 
@@ -494,6 +505,10 @@ static const struct command commands[] = {
 	 cli_stack_config, F(stack_config_flags), 0, 0, false},
 	{"stack deploy", "stack up", "[OPTIONS] [STACK]", "Deploy a new stack or update an existing stack",
 	 cli_stack_deploy, F(stack_deploy_flags), 0, 1, false},
+	{"stack export", NULL, "[OPTIONS] STACK", "Print or save the Compose files of a stack",
+	 cli_stack_export, F(stack_export_flags), 1, 1, false},
+	{"stack history", NULL, "[OPTIONS] STACK", "List the last versions of a stack",
+	 cli_stack_history, F(stack_ls_flags), 1, 1, false},
 	{"stack ls", "stack list", "[OPTIONS]", "List stacks",
 	 cli_stack_ls, F(stack_ls_flags), 0, 0, false},
 	{"stack plan", NULL, "[OPTIONS] [STACK]", "Show what a deploy would do, without doing it",
@@ -502,6 +517,8 @@ static const struct command commands[] = {
 	 cli_stack_ps, F(task_flags), 1, 1, false},
 	{"stack rm", "stack down, stack remove", "[OPTIONS] STACK [STACK...]",
 	 "Remove one or more stacks", cli_stack_rm, F(stack_rm_flags), 1, -1, false},
+	{"stack rollback", NULL, "[OPTIONS] STACK", "Return a stack to an earlier version",
+	 cli_stack_rollback, F(stack_rollback_flags), 1, 1, false},
 	{"stack services", NULL, "[OPTIONS] STACK", "List the services of a stack",
 	 cli_stack_services, F(list_flags), 1, 1, false},
 

@@ -17,6 +17,7 @@
 #include "cli/compose/present.h"
 #include "cli/compose/yaml.h"
 #include "cli/service/progress.h"
+#include "cli/stack/stack_remote.h"
 
 static int file_get(const char *path, struct buf *ret, void *data, struct err *e)
 {
@@ -129,6 +130,14 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 	return status;
 }
 
+static int deploy_in_steps(struct cli *c, const struct flags *f, struct stack *s,
+			   struct progress_set *ret, struct err *e)
+{
+	if (flag_is_set(f, "check-index") && stack_plan_check(c, f, s, e) < 0)
+		return e->code;
+	return stack_apply(c, s, flag_true(f, "prune"), flag_true(f, "with-registry-auth"), ret, e);
+}
+
 int cli_stack_deploy(struct cli *c, const struct flags *f)
 {
 	struct progress_options options = progress_options_of(f);
@@ -143,12 +152,10 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 		status = cli_fail(c, &e);
 	if (status == 0 && build)
 		status = stack_build_images(c, &s.stack, flag_true(f, "quiet"));
-	if (status == 0 && flag_is_set(f, "check-index") &&
-	    stack_plan_check(c, f, &s.stack, &e) < 0)
-		status = cli_fail(c, &e);
-	if (status == 0 && stack_apply(c, &s.stack, flag_true(f, "prune"),
-				       flag_true(f, "with-registry-auth"), &services, &e) < 0)
-		status = cli_fail(c, &e);
+	if (status == 0)
+		status = stack_remote_deploy(c, f, &s.p, &s.stack, &services);
+	if (status == STACK_REMOTE_DECLINED)
+		status = deploy_in_steps(c, f, &s.stack, &services, &e) < 0 ? cli_fail(c, &e) : 0;
 	options.detach |= !flag_is_set(f, "detach");
 	if (status == 0)
 		status = progress_wait(c, &services, &options);

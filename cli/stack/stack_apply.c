@@ -1,5 +1,5 @@
 /*
- * Deploying a stack: networks first, then secrets and configs, then services.
+ * Deploying a stack without the route /stacks: networks, then secrets and configs, then services.
  *
  * Existing services, secrets and configs are updated, conditional on their version. The daemon
  * decides whether an update needs to replace a service's tasks.
@@ -140,7 +140,7 @@ static int networks_ensure(struct cli *c, const struct stack *s, struct err *e)
 
 bool stack_blob_rotates(const struct compose_blob *b)
 {
-	return label_is(&b->labels, ROTATE_LABEL, "true");
+	return !b->keep && label_is(&b->labels, ROTATE_LABEL, "true");
 }
 
 static int blob_update(struct cli *c, const char *family, const struct stack_item *item,
@@ -170,14 +170,18 @@ static int blob_report(struct cli *c, const char *family, const struct stack_ite
 	return rc < 0 ? rc : 0;
 }
 
-static int blob_ensure(struct cli *c, const char *family, const struct compose_blob *b, struct err *e)
+static int blob_ensure(struct cli *c, const char *family, const struct compose_blob *b,
+		       struct err *e)
 {
 	auto_free char *pattern = xasprintf("/%s/create", family);
 	struct stack_item item = {0};
 	int kind = (int)strlen(family) - 1; /* length of the singular, "secret" or "config" */
 	int rc = item_find(c, family, b->name, &item, e);
 
-	if (rc == 1) {
+	if (rc == 1 && b->keep) {
+		rc = err_set(e, -ENOENT,
+			     "it does not exist; replace " COMPOSE_WITHHELD " with its value");
+	} else if (rc == 1) {
 		(void)fprintf(c->out, "Creating %.*s %s\n", kind, family, b->name);
 		rc = apply_create(c, pattern, &compose_blob_table, b, NULL, e);
 	} else if (rc == 0) {

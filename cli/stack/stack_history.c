@@ -1,0 +1,295 @@
+/*
+ * `stack history` and `stack export`, which read what the swarm has stored about a stack.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/fs/create.h"
+#include "base/limits/daemon.h"
+#include "cli/call.h"
+#include "cli/format/listing.h"
+#include "cli/stack/stack_remote.h"
+#include "cli/text.h"
+
+struct drift_view {
+	char *service, *state;
+};
+static const struct field drift_view_fields[] = {
+	FIELD_STR(struct drift_view, 0, service, "Service", 0),
+	FIELD_STR(struct drift_view, 0, state, "State", 0),
+};
+static TABLE_DEFINE(drift_view, drift_view_fields);
+
+/* A stack, or one of its versions. */
+struct stored_view {
+	uint64_t version, rollback_of;
+	int64_t created;
+	char *author;
+	struct compose_source source;
+	struct strs unexpressed;
+	bool generated;
+	LIST_OF(struct drift_view) drift;
+};
+#define T struct stored_view
+static const struct field stored_view_fields[] = {
+	FIELD_U64(T, 0, version, "Version", 0),
+	FIELD_U64(T, 0, rollback_of, "RollbackOf", 0),
+	FIELD_TIME(T, 0, created, "CreatedAt", 0),
+	FIELD_STR(T, 0, author, "Author", 0),
+	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
+	FIELD_STRS(T, 0, unexpressed, "Unexpressed", 0),
+	FIELD_BOOL(T, 0, generated, "Generated", 0),
+	FIELD_LIST(T, 0, drift, "Drift", 0, drift_view),
+};
+#undef T
+static TABLE_DEFINE(stored_view, stored_view_fields);
+
+struct stored_list {
+	LIST_OF(struct stored_view) list;
+};
+static const struct field stored_list_fields[] = {
+	FIELD_LIST(struct stored_list, 0, list, "list", 0, stored_view)};
+static TABLE_DEFINE(stored_list, stored_list_fields, .transparent = true);
+
+static const struct column history_columns[] = {
+	{"Version", "VERSION", true},       {"CreatedSince", "CREATED", true},
+	{"Caller", "CALLER", true},         {"Note", "NOTE", true},
+	{"CreatedAt", "CREATED AT", false},
+};
+
+int cli_stack_history(struct cli *c, const struct flags *f)
+{
+	struct stored_list all = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	path_add(&path, "/stacks/%/versions", f->args[0]);
+	if (call_get(c, buf_text(&path), &stored_list_table, &all, &e) < 0)
+		return stack_remote_fail(c, &e);
+	if (!all.list.n)
+		(void)fprintf(c->err,
+			      "The stack %s has no versions; `shoal stack deploy` records them.\n",
+			      f->args[0]);
+	listing_init(&l, history_columns, ARRAY_LEN(history_columns), "Version");
+	LIST_EACH (v, &all.list) {
+		json_t *row = listing_row(&l);
+		char when[TEXT_SHORT];
+
+		cell_format(row, "Version", "%" PRIu64, v->version);
+		duration_human(clock_wall_ns() - v->created, when);
+		cell_format(row, "CreatedSince", "%s ago", when);
+		time_local(v->created, when);
+		cell_text(row, "CreatedAt", when);
+		cell_text(row, "Caller", v->author);
+		if (v->rollback_of)
+			cell_format(row, "Note", "rollback to %" PRIu64, v->rollback_of);
+	}
+	status = listing_print(c, &l, f);
+	listing_done(&l);
+	table_done(&stored_list_table, &all);
+	return status;
+}
+
+/* ---- Export. Another user may have chosen every name and text of the source. ---- */
+
+static const char *first_file(const struct compose_source *s)
+{
+	return s->compose_files.n ? s->compose_files.v[0] : COMPOSE_DEFAULT_FILE;
+}
+
+static int path_check(const char *path, struct err *e)
+{
+	auto_free char *framed = xasprintf("/%s/", path);
+
+	if (strstr(framed, "//") || strstr(framed, "/../") || strstr(framed, "/./"))
+		return err_set(e, -EINVAL,
+			       "cannot export %s: it is outside the stack's directory; use "
+			       "--format json, or --generate",
+			       path);
+	return 0;
+}
+
+static int export_file(int root, const char *path, const void *p, size_t n, struct err *e)
+{
+	auto_free char *parts = xstrdup(path);
+	auto_close int parent = -1, fd = -1;
+	struct create_target t = {&(struct create_rules){0}, root, parts, path};
+	struct file_meta meta = {.mode = S_IFDIR | 0700, .uid = (uid_t)-1, .gid = (gid_t)-1};
+	int rc;
+
+	for (char *slash; (slash = strchr(t.name, '/')); t.name = slash + 1) {
+		*slash = 0;
+		rc = create_open_dir(&t, e);
+		if (rc == -ENOENT)
+			rc = create_parent(&t, &meta, e);
+		if (rc < 0)
+			return rc;
+		fd_close_at(&parent);
+		t.dir = parent = rc;
+	}
+	meta.mode = S_IFREG | 0600;
+	fd = create_entry(&t, &meta, CREATE_EXCLUSIVE, NULL, e);
+	if (fd < 0)
+		return fd;
+	rc = file_write_fd(fd, p, n);
+	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
+}
+
+/* Prints a word for a POSIX shell. */
+static void word_print(FILE *out, const char *before, const char *word)
+{
+	static const char safe[] =
+		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-./:@,";
+	auto_free char *text = text_plain_lines(word);
+	const char *quote = *text && !text[strspn(text, safe)] ? "" : "'";
+
+	(void)fprintf(out, "%s%s", before, quote);
+	for (const char *c = text; *c; c++)
+		(void)(*c == '\'' ? fputs("'\\''", out) : fputc(*c, out));
+	(void)fputs(quote, out);
+}
+
+static void command_print(FILE *out, const char *stack, const struct compose_source *s)
+{
+	word_print(out, "shoal stack deploy -c ", first_file(s));
+	for (size_t i = 1; i < s->compose_files.n; i++)
+		word_print(out, " -c ", s->compose_files.v[i]);
+	STRS_EACH (profile, &s->profiles)
+		word_print(out, " --profile ", profile);
+	word_print(out, s->built ? " --build " : " ", stack);
+	(void)fputc('\n', out);
+}
+
+static int export_directory(const char *dir, const struct compose_source *s, struct err *e)
+{
+	auto_close int root = -1;
+	int rc = 0;
+
+	LIST_EACH (file, &s->files)
+		rc = rc < 0 ? rc : path_check(file->key, e);
+	LIST_EACH (file, &s->binary_files)
+		rc = rc < 0 ? rc : path_check(file->key, e);
+	if (rc < 0)
+		return rc;
+	if (mkdir(dir, 0700) < 0)
+		return err_sys(e, "cannot create the directory %s", dir);
+	root = open(dir, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	if (root < 0)
+		return err_sys(e, "cannot open %s", dir);
+	LIST_EACH (file, &s->files)
+		rc = rc < 0 ? rc
+			    : export_file(root, file->key, file->value, strlen(file->value), e);
+	LIST_EACH (file, &s->binary_files)
+		rc = rc < 0 ? rc
+			    : export_file(root, file->key, file->value.data.p, file->value.data.n,
+					  e);
+	return rc;
+}
+
+/* Prints the variables apart from the command, since a name such as LD_PRELOAD would affect it. */
+static void export_explain(struct cli *c, const char *stack, const struct compose_source *s)
+{
+	(void)fputs(s->variables.n ? "Variables from the environment:\n" : "", c->out);
+	LIST_EACH (v, &s->variables) {
+		word_print(c->out, "  ", v->key);
+		word_print(c->out, "=", v->value);
+		(void)fputc('\n', c->out);
+	}
+	if (s->directory) {
+		word_print(c->out, "Relative bind mounts were resolved in ", s->directory);
+		(void)fputc('\n', c->out);
+	}
+	(void)fputs("Command: ", c->out);
+	command_print(c->out, stack, s);
+}
+
+static void export_warn(struct cli *c, const struct stored_view *v)
+{
+	STRS_EACH (what, &v->unexpressed) {
+		auto_free char *text = text_plain(what, "");
+
+		(void)fprintf(c->err, "warning: the file cannot express %s\n", text);
+	}
+	if (v->generated)
+		return;
+	LIST_EACH (d, &v->drift)
+		(void)fprintf(c->err,
+			      "warning: the service %s differs from the source (%s); --generate "
+			      "exports what is running\n",
+			      str_or_empty(d->service), str_or_empty(d->state));
+}
+
+static int export_write(struct cli *c, const struct flags *f, const struct compose_source *s,
+			struct err *e)
+{
+	const char *text = strmap_get(&s->files, first_file(s));
+	auto_buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_free char *plain = NULL;
+
+	if (!text)
+		return err_set(e, -ENOENT,
+			       "cannot export %s: the source of this version is not stored, or "
+			       "your role may not read it",
+			       f->args[0]);
+	if (flag_is_set(f, "output")) {
+		if (export_directory(flag_text(f, "output"), s, e) < 0)
+			return e->code;
+		export_explain(c, f->args[0], s);
+		return 0;
+	}
+	if (flag_is_set(f, "format")) {
+		if (json_write(&compose_source_table, s, &json) < 0 || buf_addc(&json, '\n') < 0)
+			return err_set(e, -EMSGSIZE, "cannot print the source: it is too large");
+		text = buf_text(&json);
+	} else if (s->files.n + s->binary_files.n + s->variables.n + s->profiles.n > 1) {
+		(void)fputs("warning: the stack has further files, variables or profiles; --output "
+			    "DIRECTORY exports them too\n",
+			    c->err);
+	}
+	plain = isatty(fileno(c->out)) ? text_plain_lines(text) : NULL;
+	(void)fputs(plain ? plain : text, c->out);
+	return 0;
+}
+
+static int export_get(struct cli *c, const struct flags *f, struct stored_list *ret, struct err *e)
+{
+	bool versioned = flag_is_set(f, "version");
+	auto_buf path = CALL_PATH;
+
+	if (versioned && flag_true(f, "generate"))
+		return err_set(e, -EINVAL, "--version and --generate cannot be combined");
+	if (flag_is_set(f, "format") &&
+	    (flag_is_set(f, "output") || strcmp(flag_text(f, "format"), "json") != 0))
+		return err_set(e, -EINVAL,
+			       "--format must be json, and cannot be combined with --output");
+	path_add(&path, versioned ? "/stacks/%/versions" : "/stacks/%", f->args[0]);
+	stack_number_query(&path, f, "version", "version");
+	if (flag_true(f, "generate"))
+		path_query(&path, "generate", "1");
+	if (!versioned)
+		return call_get(c, buf_text(&path), &stored_view_table, LIST_ADD(&ret->list), e);
+	if (call_get(c, buf_text(&path), &stored_list_table, ret, e) < 0)
+		return e->code;
+	return ret->list.n == 1
+		       ? 0
+		       : err_set(e, -ENOENT, "the stack %s has no such version", f->args[0]);
+}
+
+int cli_stack_export(struct cli *c, const struct flags *f)
+{
+	struct stored_list all = {0};
+	struct err e = ERR_INIT;
+	int rc = export_get(c, f, &all, &e);
+
+	if (rc == 0 && all.list.n) {
+		export_warn(c, &all.list.v[0]);
+		rc = export_write(c, f, &all.list.v[0].source, &e);
+	}
+	table_done(&stored_list_table, &all);
+	return rc < 0 ? stack_remote_fail(c, &e) : 0;
+}

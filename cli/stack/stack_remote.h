@@ -1,0 +1,22 @@
+/*
+ * Changing a stack with one request to the routes /stacks.
+ */
+#pragma once
+
+#include "cli/stack/stack.h"
+
+/* The result of stack_remote_deploy() if nothing has changed and stack_apply() must do the work. */
+#define STACK_REMOTE_DECLINED (-1)
+
+/*
+ * Sends the stack's source with its pinned images, and prints the result. Adds the services to
+ * `ret_services`. Returns the exit status or STACK_REMOTE_DECLINED.
+ */
+int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_project *p,
+			struct stack *s, struct progress_set *ret_services);
+/* Prints the error of a request to /stacks, or that the daemon lacks it. Returns the exit status.
+ */
+int stack_remote_fail(struct cli *c, struct err *e);
+/* Appends the flag `name`, if it is set, as the query parameter `parameter`. */
+void stack_number_query(struct buf *path, const struct flags *f, const char *name,
+			const char *parameter);

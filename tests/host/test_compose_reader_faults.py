@@ -1,0 +1,108 @@
+"""The daemon's side of the Compose reader: its limits, and a reader that crashes, hangs or returns nonsense."""
+
+import json
+import select
+import shutil
+
+import clilib
+import needs
+import pytest
+from shoaldlib import SHOALD, Connection
+from waiting import wait_for
+
+pytestmark = [*needs.SHOALD, pytest.mark.slow]
+READER = SHOALD.with_name("shoal-compose")
+WEB = "services: {web: {image: web}}\n"
+
+
+class Copied(clilib.Bridged):
+    """A copy of the daemon, so that the reader beside it can be replaced."""
+
+    def command(self, *flags):
+        return [str(self.dir / "shoald") if word == str(SHOALD) else word for word in super().command(*flags)]
+
+    def replace_reader(self, script=f'exec {READER} "$@"'):
+        (self.dir / READER.name).write_text(f"#!/bin/sh\ncd {self.dir}\n{script}\n")
+        (self.dir / READER.name).chmod(0o755)
+
+    def send(self, text=WEB):
+        connection = Connection(self.socket)
+        connection.request("PUT", "/stacks/app?dry-run=1&resolve-image=never", text,
+                           {"Content-Type": "application/yaml"})
+        return connection
+
+    def refusal(self, text=WEB):
+        response = self.send(text).getresponse()
+        return f"{response.status} {json.load(response)['message']}"
+
+
+@pytest.fixture(scope="module")
+def daemon(tmp_path_factory):
+    daemon = Copied(tmp_path_factory.mktemp("reader"))
+    for name in "shoald", "shoal-shim", "shoal-init":
+        shutil.copy(SHOALD.with_name(name), daemon.dir)
+    try:
+        daemon.start()
+        clilib.Shoal(daemon)("swarm", "init", "--advertise-addr", "127.0.0.1")
+        yield daemon
+        daemon.replace_reader("touch last; exec sleep 1")
+        pending = [daemon.send() for _ in range(4)]
+        wait_for("a reader runs while the daemon stops", (daemon.dir / "last").exists)
+        assert daemon.stop() == 0, pending
+    finally:
+        daemon.end()
+
+
+@pytest.mark.parametrize("script, message", [
+    ("kill -KILL $$", "killed by signal 9"),
+    ("exit 1", "shoal-compose failed"),
+    ("exec sleep 60", "longer than 10 seconds"),  # LIMIT_READER_MS
+    ("exec yes", "more than 16 MiB"),  # LIMIT_READER_OUTPUT
+    ("echo [; yes 1, | head -500001", "500000 JSON values"),  # LIMIT_READER_VALUES
+    ("echo nonsense", "invalid result"),
+    ("echo {}", "invalid result"),
+    ("""echo '{"Services": [null]}'""", "invalid result"),
+    ("""echo '{"Errors": [null]}'""", "invalid result"),
+    (f"exec {READER} another", "invalid result"),
+], ids=range(10))
+def test_a_faulty_reader_fails_only_its_request(daemon, script, message):
+    daemon.replace_reader(script)
+    assert message in daemon.refusal()
+    daemon.replace_reader()
+    assert daemon.send().getresponse().status == 200
+
+
+def test_a_missing_reader_is_named(daemon):
+    (daemon.dir / READER.name).unlink(missing_ok=True)
+    assert "cannot run shoal-compose" in daemon.refusal()
+
+
+def test_the_reader_gets_no_environment(daemon):
+    daemon.replace_reader("wc -c </proc/$$/environ >size")
+    daemon.refusal()
+    assert (daemon.dir / "size").read_text() == "0\n"
+
+
+def test_size_and_memory_are_limited(daemon):
+    daemon.replace_reader()
+    assert daemon.refusal(WEB + "\n" * (2 << 20)).startswith("413")  # LIMIT_READER_INPUT
+    large = f"x-a: &a {'a' * 500000}\n"
+    assert "16 MiB" in daemon.refusal(f"{large}services: {{web: {{image: web, command: [{'*a,' * 40}]}}}}")
+    if b"__asan_init" not in READER.read_bytes():
+        assert "256 MiB of memory" in daemon.refusal(f"{large}x-b: [{'*a,' * 2000}]")  # LIMIT_READER_MEMORY
+
+
+def test_two_readers_run_and_32_requests_wait(daemon):
+    """LIMIT_READERS and LIMIT_READERS_WAITING."""
+    started = daemon.dir / "started"
+    started.touch()
+    daemon.replace_reader(f'echo >>started; until [ -e go ]; do sleep 0.1; done; exec {READER} "$@"')
+    connections = {c.sock: c for c in (daemon.send() for _ in range(35))}
+    refused, = select.select(connections, [], [], 30)[0]
+    assert connections.pop(refused).getresponse().status == 503
+    wait_for("two readers run", lambda: started.read_text() == "\n\n")
+    running, *others, waiting = connections.values()
+    running.close()
+    waiting.close()
+    (daemon.dir / "go").touch()
+    assert {c.getresponse().status for c in others} == {200}
