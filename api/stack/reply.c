@@ -43,6 +43,7 @@ static const struct field stack_verdict_fields[] = {
 TABLE_DEFINE(stack_verdict, stack_verdict_fields);
 
 struct result_view {
+	char *failure; /* clients expect a message with every error status */
 	char *name;
 	struct stack_result result;
 	LIST_OF(struct stack_object_view) objects;
@@ -52,6 +53,7 @@ struct result_view {
 };
 #define T struct result_view
 static const struct field result_view_fields[] = {
+	FIELD_STR(T, 0, failure, "message", FIELD_OMIT),
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_U64(T, 0, result.version, "Version", 0),
 	FIELD_STR(T, 0, result.etag, "ETag", FIELD_OMIT),
@@ -145,7 +147,8 @@ bool stack_result_accept(struct stack_change *c, const struct stack_result *resu
 void stack_result_write(const struct stack_change *c, struct plan_report *plan,
 			struct stack_verdict *verdict, struct buf *ret)
 {
-	struct result_view view = {.name = c->request.name,
+	struct result_view view = {.failure = verdict ? verdict->message : NULL,
+				   .name = c->request.name,
 				   .result = c->result,
 				   .warnings = {c->reading.warnings.v, c->reading.warnings.n},
 				   .plan = plan,

@@ -1256,6 +1256,7 @@ components:
     StackResult:
       type: object
       properties:
+        message: {type: string, description: "With the status 424, why the deployment has failed."}
         Name: {type: string}
         Version: {type: integer, format: int64}
         ETag: {type: string, description: "With its quotes. In a dry run, this and `Version` are the current ones."}

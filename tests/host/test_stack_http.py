@@ -87,10 +87,10 @@ def test_a_stack_is_deployed_pruned_rolled_back_and_removed(stack):
 def test_an_unchanged_stack_writes_nothing(host, stack):
     def repeats_without_a_write():
         before = host.daemon.local("GET", "/stacks").headers["X-Shoal-Version"]
-        assert not stack.put(compose("a"))["Changed"]
+        assert not stack.put(running("sleep 1000"))["Changed"]
         return host.daemon.local("GET", "/stacks").headers["X-Shoal-Version"] == before
 
-    stack.put(compose("a"), 201)
+    stack.put(running("sleep 1000"), query="wait=1")
     wait_for("a repeated deploy writes nothing", repeats_without_a_write)
 
 
