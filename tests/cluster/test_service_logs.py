@@ -65,8 +65,8 @@ def test_a_search_reports_what_it_has_not_covered(swarm):
     wait_for("the task without a log", lambda: search("mute") == (0, {"w1": "no-log"}))
     swarm.tool("kill", "w2")
     assert search("each", "timeout=1")[1]["w2"] == "timeout"
-    with contextlib.suppress(TimeoutError):  # a client that leaves during the search
-        search("each", timeout=0.2)
+    with contextlib.suppress(TimeoutError):
+        search("each", timeout=0.2)  # timing: the client leaves during the search
     assert search("each") == (4, {"w2": "unreachable"})
 
 
