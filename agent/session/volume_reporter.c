@@ -84,7 +84,9 @@ static void reporter_event(void *arg, const struct engine_event *ev)
 	    !sticky_volume_is_reported(str_or_empty(ev->id)))
 		return;
 	r->again = true;
-	if (!r->listing && !uv_is_active((uv_handle_t *)&r->timer))
+	if (!r->listing && strcmp(ev->action, "import") == 0) /* a manager waits for this report */
+		(void)uv_timer_start(&r->timer, reporter_list, 0, 0);
+	else if (!r->listing && !uv_is_active((uv_handle_t *)&r->timer))
 		(void)uv_timer_start(&r->timer, reporter_list, COLLECT_MS, 0);
 }
 

@@ -6,7 +6,11 @@
 #include "base/limits/transfer.h"
 #include "manager/data/data.h"
 #include "manager/member/member.h"
+#include "manager/rules/service_sticky.h"
 #include "model/value/features.h"
+
+#define REPORT_POLL_MS 20
+#define REPORT_POLLS 100
 
 struct node_transfer {
 	struct transfer_end end;
@@ -16,7 +20,8 @@ struct node_transfer {
 	struct transfer_request request;
 	struct stream *stream; /* NULL until the node connects */
 	struct world_timer check;
-	char *name; /* of the node */
+	unsigned polls; /* see relay_await_report() */
+	char *name;     /* of the node */
 };
 
 static struct node_transfer *relay_of(struct transfer_end *end)
@@ -46,7 +51,7 @@ static void relay_lost(struct node_transfer *t, const char *why)
 	struct err e;
 
 	(void)err_set(&e, -ENOTCONN, "lost the connection to node %.64s: %s", t->name, why);
-	relay_finish(t, &e);
+	relay_finish(t, t->polls ? NULL : &e);
 }
 
 static void relay_on_data(struct transfer_end *end, const void *p, size_t n)
@@ -64,6 +69,25 @@ static void relay_on_client_closed(struct transfer_end *end, const struct err *e
 	relay_free(relay_of(end));
 }
 
+/*
+ * Delays the success of an import briefly, until the node has reported the volume. Otherwise a
+ * `service bind` that follows would warn that the node lacks it.
+ */
+static void relay_await_report(struct world_timer *timer)
+{
+	struct node_transfer *t = container_of(timer, struct node_transfer, check);
+	struct bytes digest = {0};
+
+	sticky_digest_add(&digest, t->request.volume);
+	if (t->polls++ < REPORT_POLLS && sticky_volume_is_reported(t->request.volume) &&
+	    node_volumes_state(manager_store(t->manager), t->pending.request.node, &digest) ==
+		    VOLUMES_ABSENT)
+		world_timer_start(manager_world(t->manager), timer, REPORT_POLL_MS);
+	else
+		relay_finish(t, NULL);
+	free(digest.p);
+}
+
 static void relay_on_frame(struct stream *s, const struct frame_view *f, void *data)
 {
 	struct node_transfer *t = data;
@@ -73,9 +97,15 @@ static void relay_on_frame(struct stream *s, const struct frame_view *f, void *d
 		transfer_read(&t->end, f);
 		return;
 	}
-	if (transfer_read_result(f, &e) < 0)
+	if (transfer_read_result(f, &e) < 0) {
 		(void)err_wrap(&e, "node %.64s", t->name);
-	relay_finish(t, e.code ? &e : NULL);
+		relay_finish(t, &e);
+	} else if (t->request.kind == TRANSFER_VOLUME_IMPORT) {
+		t->check.fire = relay_await_report;
+		relay_await_report(&t->check);
+	} else {
+		relay_finish(t, NULL);
+	}
 }
 
 static void relay_on_stream_closed(struct stream *s, const struct err *why, void *data)

@@ -58,7 +58,7 @@ def test_a_copy_fails_if_a_daemon_is_killed(swarm, mended, victim):
     output = sh(swarm, "shoal volume export --node w1 large | "
                 f"(head -c 8000000; kill -9 {swarm.daemon(victim)}; cat) | "
                 "shoal volume import --replace --node w2 large", status=1)
-    assert ("lost the connection to node w2" if victim == "w2" else "the archive is incomplete") in output
+    assert {"w1": "the archive is incomplete", "w2": "lost the connection to node w2", "m1": "lost"}[victim] in output
     swarm.wait_ended(victim)
     swarm.tool("start", victim)
     assert in_volume(swarm, "w2", "large", "head -c 9 file") == "old\n"
@@ -117,6 +117,8 @@ def test_the_manual_moves_backs_up_and_restores_a_database(swarm, mended):
     wait_for_database("w2")
     assert sql("select sum(id) from orders") == "500500\n"
 
+    assert "saved" in sh(swarm, "shoal service run shop_backup")
+    sql("delete from orders where id > 100")
     sh(swarm, "shoal service update -d --label-add 'shoal.cron=* * * * *' shop_backup")
     wait_for("a scheduled backup", lambda: [task for task in swarm.tasks("m1", "shop_backup", running=False)
                                             if task["Status"]["State"] == "complete"], 180, every=0.5)
@@ -124,5 +126,5 @@ def test_the_manual_moves_backs_up_and_restores_a_database(swarm, mended):
     sql("drop table orders")
     in_volume(swarm, "w1", "shop_uploads", "rm photo")
     follow(restore)
-    assert sql("select sum(id) from orders") == "500500\n"
+    assert sql("select sum(id) from orders") == "5050\n"
     assert in_volume(swarm, "w1", "shop_uploads", "cat photo") == "picture\n"

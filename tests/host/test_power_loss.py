@@ -7,6 +7,7 @@ import contextlib
 import hashlib
 import io
 import os
+import subprocess
 import tarfile
 
 import imagelib
@@ -14,7 +15,7 @@ import needs
 import powerloss
 import pytest
 from disklib import kill_everything, own_daemon
-from enginelib import IMAGE, state
+from enginelib import BUILD, IMAGE, state
 from waiting import wait_for
 
 pytestmark = needs.ENGINE + [pytest.mark.slow, powerloss.LOSSES]
@@ -51,6 +52,15 @@ def test_the_disk_really_loses_unsynced_data(host):
     file.write_text("text")
     host.lose_power()
     assert not file.exists() or file.read_text() == ""
+
+
+def test_volume_imports(host):
+    for text in "created", "replaced":
+        (host.root / "file").write_text(text)
+        subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{host.sock}", "volume", "import", "--replace", "kept"],
+                       input=subprocess.check_output(["tar", "-cC", host.root, "file"]), check=True, timeout=60)
+        host.lose_power()
+        assert (host.root / "data/volumes/kept/_data/file").read_text() == text
 
 
 def test_images(host):

@@ -13,6 +13,7 @@ import tarfile
 
 import needs
 import pytest
+import scopelib
 from disklib import own_daemon
 from enginelib import BUILD, IMAGE, kill
 from pluginlib import SOCKETS, Plugin, plugin_root
@@ -273,6 +274,18 @@ def test_an_idle_client_loses_its_claim(tmp_path_factory, monkeypatch):
         wait_for("the volume is free", lambda: daemon.run("create", "-v", "idle:/d", IMAGE).returncode == 0)
         connection.send(rest[:1])
         assert b"idle for 3 seconds" in connection.getresponse().read()
+
+
+@slow
+def test_an_admin_token_transfers_over_tls(tmp_path_factory):
+    content = os.urandom(8 * MIB)
+    with scopelib.manager(tmp_path_factory.mktemp("tls"), image=False) as host:
+        admin, query = host.caller("admin"), f"node={socket.gethostname()}"
+        with admin.open("POST", f"/volumes/data/import?{query}", archive_of(("file", content))) as response:
+            assert response.status == 204
+        with admin.open("POST", f"/volumes/data/export?{query}") as response, \
+                tarfile.open(fileobj=io.BytesIO(response.read())) as tar:
+            assert tar.getnames() == [".", "./file", "."] and tar.extractfile("./file").read() == content
 
 
 @slow
