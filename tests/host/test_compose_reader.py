@@ -90,7 +90,7 @@ def test_a_bad_source_is_refused(message, text, files):
     assert message in read(text, files)["Errors"][0]["Message"]
 
 
-@pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
+@pytest.mark.parametrize("newline", ["\r\n", *(pytest.param(end, marks=pytest.mark.slow) for end in "\n\r")])
 @pytest.mark.parametrize("secrets, files, variables", [
     ("secrets: {s: {file: ../pw}}", {"../pw": "hunter2", "pw": "hunter2"}, {}),
     ("secrets: {s: {environment: PW}}", {".env": "PW=hunter2-old"}, {"PW": "hunter2", "OTHER": "hunter2"}),

@@ -139,7 +139,8 @@ def test_a_rollback_waits_for_the_tasks(swarm, project):
     for value in "12":
         deploy(swarm.host, project, "waits", A=value)
     assert "converged" in swarm("stack", "rollback", "waits")
-    swarm("stack", "rm", "waits")
+    swarm("stack", "rm", "-d", "waits")
+    swarm("stack", "history", "waits", code=1)
 
 
 @pytest.mark.slow
@@ -152,6 +153,7 @@ def test_a_stack_that_exceeds_one_request_is_deployed_in_steps(swarm, project, c
     assert "too large" in done.stderr and "Creating service" in done.stdout
 
 
+@pytest.mark.slow
 def test_a_variable_that_json_would_alter_is_deployed_in_steps(swarm, project):
     (project / "stack.yml").write_text(WEB + "configs: {c: {environment: A}}")
     assert "not UTF-8" in deploy(swarm.host, project, "latin", A=os.fsdecode(b"\xe9")).stderr
