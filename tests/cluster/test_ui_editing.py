@@ -144,17 +144,19 @@ def update_stack_beside_another_person(page, swarm):
     source = swarm.get("m1", "/stacks/shop")["Source"]
     source["Files"]["compose.yaml"] = STACK.replace("red", "blue") + "# theirs\n"
     source["Variables"]["GREETING"] = "hi"
+    source["Files"]["password.txt"] = "their-value"
     swarm.ask("m1", "PUT", "/stacks/shop?wait=1&progress=0", source, 90)
     press(page, "Show plan")
-    page.sees("Someone else has changed stack shop", "COLOUR: blue", "+ GREETING=hi")
+    page.sees("Someone else has changed stack shop", "COLOUR: blue", "+ GREETING=hi", "shop_password has a new value")
     page.audit("stack-conflict")
     confirm(page, "Merge into my draft")
     wait_marked(page, 12)
     merged = value(page).replace("<<<<<<< yours\n", "").replace("=======\n      COLOUR: blue\n>>>>>>> theirs\n", "")
     assert merged == STACK.replace("red", "green") + "# theirs\n"
     paste(page, merged)
+    add_row(page, "variable", "SPARE", "1", 2)
     press(page, "Show plan")
-    page.sees("Deploy stack shop?", "replaces 1 task")
+    page.sees("Deploy stack shop?", "replaces 1 task", "No file mentions SPARE")
     page.audit("stack-plan")
     confirm(page, "Deploy")
     page.sees("Version 3 is deployed", seconds=90)
@@ -173,10 +175,10 @@ def test_a_stack_with_a_database_is_deployed_updated_and_rolled_back(swarm, mend
         assert 0 < sum(sizes.values()) < 100_000 and not [name for name in sizes if "editor.js" in name]
 
         create_stack(page)
-        assert web_state(swarm) == "hello red s3cret,listen\n"
+        assert web_state(swarm) == "hello red s3cret,listen"
         sql(swarm, "create table orders as select 42")
         update_stack_beside_another_person(page, swarm)
-        assert web_state(swarm) == "hi green n3w-value,listen\n"
+        assert web_state(swarm) == "hi green n3w-value,listen"
         swarm.scale("m1", "shop_web", 2)
         page.sees("Drift from the source", "shop_web was changed", "Replicas")
         page.audit("stack-drift")
@@ -197,14 +199,16 @@ def test_a_stack_with_a_database_is_deployed_updated_and_rolled_back(swarm, mend
         press(page, "Roll back to 1")
         confirm(page, "Roll back")
         page.sees("Version 4 is deployed", seconds=90)
-        assert web_state(swarm).startswith("hello red") and sql(swarm, "select * from orders") == "42\n"
+        assert web_state(swarm).startswith("hello red") and sql(swarm, "select * from orders") == "42"
 
         page.click("Edit")
         paste(page, STACK.replace("file: ./password.txt", "content: inline-value"))
         page.sees("only in memory")
         assert "inline-value" not in stored(page)
-        paste(page, STACK.replace("init: true", "command: [/absent]"))
+        paste(page, STACK.replace("init: true", "command: [/absent, $KEY]"))
+        add_row(page, "secret variable", "KEY", "exposed")
         press(page, "Show plan")
+        page.sees("The secret variable KEY is substituted")
         confirm(page, "Deploy")
         page.sees("Version 5 has failed", "/absent", seconds=90)
         page.audit("stack-failed")
@@ -252,6 +256,9 @@ def test_a_stack_without_a_source_is_edited_with_a_scoped_token(swarm, mended, t
         press(page, "Show plan")
         confirm(page, "Deploy")
         page.sees("Version 1 is deployed", "blog_web")
+        swarm.service("m1", "guest", 0, networks=["blog_default"])
+        page.act("Remove")
+        page.sees("Removed, with a warning", "blog_default")
 
 
 def test_merges_and_the_search_for_secret_values(swarm, mended, tmp_path):

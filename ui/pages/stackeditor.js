@@ -44,6 +44,7 @@ function newDraft(stack) {
   /** @type {Record<string, Row[]>} */
   const secrets = { files: takeWithheld(base.Files), variables: takeWithheld(base.Variables), logins: [] };
   return { name: stack?.Name ?? "", etag: stack?.ETag ?? "", base, ...editable(completeSource(base)), prune: true, secrets,
+    secretIDs: stack?.Objects?.filter(o => o.Kind === "secret").map(o => o.ID) ?? [],
     notes: [stack?.Generated && "This source was generated from the running services.",
       stack?.Unexpressed?.length && `It lacks these settings, which deploying it resets: ${stack.Unexpressed.join("; ")}.`,
       stack?.Drift?.length && `These services differ from the source: ${stack.Drift.map(d => d.Service).join(", ")}. ` +
@@ -90,6 +91,22 @@ function requestBody(draft) {
     Files: checkedMap("file", [...Object.entries(draft.source.Files).map(([name, value]) => ({ name, value })),
       ...files.map(row => ({ ...row, name: cleanPath(row.name) }))]),
     RegistryAuth: checkedMap("registry", filledRows(logins).map(registryLogin)) };
+}
+
+/**
+ * The managers store only what the files use, and withhold only what a secret uses.
+ * @param {Draft} draft
+ */
+function draftWarnings(draft) {
+  const { Files, BinaryFiles, Variables, ComposeFiles } = sourceOf(draft);
+  const text = Object.values(Files).join("\n");
+  const secrets = toMap([...draft.secrets.files, ...draft.secrets.variables].filter(row => row.value));
+  const unused = Object.keys({ ...Files, ...BinaryFiles, ...Variables, ...secrets })
+    .filter(name => !ComposeFiles.includes(name) && !/(^|\/)\.env$|^COMPOSE_/.test(name) && !text.includes(name.replace(/.*\//, "")));
+  const substituted = [...text.replaceAll("$$", "").matchAll(/\$\{?(\w+)/g)].map(match => match[1]);
+  return [...unused.map(name => `No file mentions ${name}. What is not used is not stored with the stack.`),
+    ...substituted.filter(name => Object.hasOwn(secrets, name)).map(name =>
+      `The secret variable ${name} is substituted into a file. Outside a secret, everyone who can see the stack can read it.`)];
 }
 
 /**
@@ -192,7 +209,7 @@ const settings = (draft, changed) => h("div.columns", null,
     h("p.muted", null, "Variables replace ", h("code", null, "${NAME}"), " in the files, and are stored with them."),
     rowEditor("variable", draft.variables, changed),
     field("Profiles", { name: "profiles", value: draft.profiles, ...onInput(value => { draft.profiles = value; changed(); }) }),
-    checkbox("Remove what the files no longer define", draft.prune, on => { draft.prune = on; changed(); }))),
+    checkbox("Remove services that the files no longer define", draft.prune, on => { draft.prune = on; changed(); }))),
   panel("Secret values", h("div.padded.stacked", null,
     h("p.muted", null, "Give the ", h("code", null, "file"), " or ", h("code", null, "environment"),
       " variable of each new or changed secret. The others keep their values. The browser does not store these, so a reload loses them."),
@@ -220,13 +237,15 @@ export function stackEditor(name, tab, signal) {
         body: h("p", null, "Nothing was deployed. Your draft can create the stack again."),
         run: async () => { draft.etag = ""; changed(); } };
     }
-    const { base, etag, notes } = newDraft(stack);
+    const { base, etag, notes, secretIDs } = newDraft(stack);
+    const rotated = stack.Objects?.filter(o => o.Kind === "secret" && !draft.secretIDs.includes(o.ID));
     return { title: `Someone else has changed stack ${name}`, action: "Merge into my draft",
       body: h("div.stacked.wide", null, h("p", null, "Your draft was not deployed. These changes were made since you began it",
         stack.Version ? `, up to version ${stack.Version}` : "", stack.Author && ` by ${stack.Author}`, ":"),
-      sourceDiff(draft.base, base), notes && notice("warn", notes)),
+      sourceDiff(draft.base, base), notes && notice("warn", notes),
+      rotated?.map(o => notice("warn", `The secret ${o.Name} has a new value. If your draft has one, it replaces theirs.`))),
       async run() {
-        Object.assign(draft, editable(mergeSources(draft.base, sourceOf(draft), base)), { base, etag, notes });
+        Object.assign(draft, editable(mergeSources(draft.base, sourceOf(draft), base)), { base, etag, notes, secretIDs });
         files.mark(unresolvedConflicts(draft.source));
         changed();
       } };
@@ -245,7 +264,7 @@ export function stackEditor(name, tab, signal) {
     if (unresolved.length) return;
     const question = await planDeployment({ stack: draft.name, title: `Deploy stack ${draft.name}?`, action: "Deploy", method: "PUT",
       path: `/stacks/${draft.name}?prune=${Number(draft.prune)}`, body: requestBody(draft), refused, accepted: () => dropDraft(path),
-      headers: draft.etag ? { "If-Match": draft.etag } : { "If-None-Match": "*" } });
+      warnings: draftWarnings(draft), headers: draft.etag ? { "If-Match": draft.etag } : { "If-None-Match": "*" } });
     if (question && !signal.aborted) ask(question);
   }
 

@@ -107,8 +107,9 @@ function versionsTab(name, signal) {
     const pair = [Number(parameter("from")) || all[1].Version, Number(parameter("to")) || all[0].Version];
     if (compared.key !== pair.join()) {
       const next = compared = /** @type {typeof compared} */ ({ key: pair.join(), view: "Loading…" });
-      Promise.all(pair.map(async n => completeSource((await get(`/stacks/${name}/versions?version=${n}`))[0].Source)))
-        .then(([from, to]) => sourceDiff(from, to), error => notice("bad", errorText(error)))
+      Promise.all(pair.map(async n => (await get(`/stacks/${name}/versions?version=${n}`))[0].Source ??
+        Promise.reject(new Error(`The source of version ${n} is not stored.`))))
+        .then(([from, to]) => sourceDiff(completeSource(from), completeSource(to)), error => notice("bad", errorText(error)))
         .then(view => { next.view = view; redraw(); });
     }
     return panel("Compare", h("div.padded.stacked", null, h("div.row", null, ["From", "To"].map((label, i) => h("label.row", null, label,
@@ -127,8 +128,12 @@ function versionsTab(name, signal) {
 const remove = ({ Name, ETag, Objects = [] }) => ask({ title: `Remove stack ${Name}?`, action: "Remove", danger: true,
   body: [h("p", null, "This removes its stored versions and the following objects. Its volumes remain. This cannot be undone."),
     h("ul", null, Objects.map(o => h("li", null, `${o.Kind} `, h("strong", null, o.Name))))],
-  run: () => request("DELETE", `/stacks/${Name}`, { headers: { "If-Match": ETag } }).then(() => { location.hash = "#/stacks"; }, refused),
-});
+  async run() {
+    /** @type {StackResult} */
+    const { Warnings = [] } = await request("DELETE", `/stacks/${Name}`, { headers: { "If-Match": ETag } }).then(r => r.json(), refused);
+    location.hash = "#/stacks";
+    if (Warnings.length) return { title: "Removed, with a warning", body: Warnings.map(w => h("p", null, w.Message)) };
+  } });
 
 /** @type {Page} */
 export function stack(name, tab, signal) {

@@ -19,6 +19,7 @@ import { badge, changeTable, panel, table } from "./widgets.js";
  * @property {string} path With a query.
  * @property {Labels} headers
  * @property {unknown} [body]
+ * @property {string[]} [warnings]
  * @property {() => void} [accepted]
  * @property {(error: unknown) => Promise<Question | void>} refused Handles an error, or throws it.
  */
@@ -43,7 +44,8 @@ export const isConflict = error => error instanceof ApiError && error.status ===
 /** @param {Finding} finding */
 export const position = ({ File, Line }) => [File, Line].filter(Boolean).join(":");
 /** @param {Change[]} changes */
-const fieldTable = changes => changeTable(changes.map(c => ({ path: c.Field, before: c.From, after: c.To })));
+const fieldTable = changes => changeTable(changes.map(({ Field, From, To }) =>
+  ({ path: Field, before: From, after: To?.replace(/^planned\d{18}$/, "(new)") })));
 
 /** @param {StackObject} object @param {Plan["Services"][0]} [effect] */
 function planItem({ Kind, Name, Action = "" }, effect) {
@@ -56,12 +58,12 @@ function planItem({ Kind, Name, Action = "" }, effect) {
   Action === "update" && effect?.Changes?.length ? fieldTable(effect.Changes) : null);
 }
 
-/** @param {StackResult} result */
-async function planView({ Objects = [], Warnings = [], Plan }) {
+/** @param {StackResult} result @param {string[]} [ownWarnings] */
+async function planView({ Objects = [], Warnings = [], Plan }, ownWarnings = []) {
   const effects = Plan?.Services ?? [];
   const changed = Objects.filter(o => o.Action !== "none");
   const warnings = [...new Set([...Warnings.map(w => w.File ? `${position(w)}: ${w.Message}` : w.Message), ...Plan?.Warnings ?? [],
-    ...await Promise.all([...new Set(effects.flatMap(e => e.NewImage || []))].map(imageWarning)),
+    ...ownWarnings, ...await Promise.all([...new Set(effects.flatMap(e => e.NewImage || []))].map(imageWarning)),
     Plan && !Plan.Complete && "The simulation took too many steps, so the numbers of tasks are incomplete."])].filter(Boolean);
   return h("div.stacked.wide", null, warnings.length > 0 && notice("warn", warnings.map(w => h("p", null, w))),
     changed.length ? h("ul.stacked", null, changed.map(o => planItem(o, effects.find(e => o.Kind === "service" && e.Name === o.Name))))
@@ -105,7 +107,7 @@ export const planDeployment = (deployment, confirmed) => retrying(async () => {
   if (!same(effect, confirmed)) {
     return { title, action, run: () => planDeployment(deployment, effect),
       body: [Boolean(confirmed) && notice("bad", "The swarm has changed, so nothing was deployed. This is the new plan."),
-        await planView(result)] };
+        await planView(result, deployment.warnings)] };
   }
   await start(deployment, result.Plan?.Index);
   deployment.accepted?.();
@@ -125,7 +127,7 @@ export function progressPanel(stack, signal) {
     h("div.padded", { role: "status" }, notice(TONES[followed.State] ?? "idle",
       h("strong", null, `Version ${followed.result.Version} ${VERDICTS[followed.State] ?? followed.State}.`),
       followed.State !== "succeeded" && followed.Message)),
-    followed.State !== "succeeded" && table([...followed.services.values()], "No service has reported yet.", {
+    followed.State === "waiting" && table([...followed.services.values()], "No service has reported yet.", {
       Service: p => p.Service, State: p => badge(TONES[p.State] ?? "idle", p.State), Ready: p => `${p.Ready ?? 0}/${p.Wanted ?? 0}`,
       Details: p => h("span", null, p.Message, " ", state.task.has(p.TaskID ?? "") && h("a", { href: `#/tasks/${p.TaskID}` }, "Show task")),
     }));

@@ -76,7 +76,7 @@ export function moveCursor(line, column) {
   area.setSelectionRange(offset, offset);
   area.focus({ preventScroll: true });
   frame.scrollTop = area.clientHeight * line / area.rows - frame.clientHeight / 2;
-  frame.scrollIntoView({ block: "nearest" });
+  frame.parentElement?.scrollIntoView(); // with the messages above it
 }
 
 /**
