@@ -196,6 +196,8 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
             page.loses("unused")
             assert swarm.get(via, path) == []
         page.click("Activity")
+        page.sees("Audit log")
+        page.type("main [type=search]", "service")  # the events of the failing tasks can fill the first page
         page.sees("shop_web")
         page.click("Audit log")
         page.sees("token ops", "SecretDelete")
