@@ -21,8 +21,8 @@ const changes = e => Object.entries(e.Actor.Attributes ?? {}).filter(([key]) => 
 /** @param {EngineEvent} e */
 const groupOf = e => e.Action.startsWith("exec_") ? "exec" : e.scope === "swarm" ? "swarm" : "local";
 
-/** @param {AbortSignal} signal */
-function events(signal) {
+/** @param {boolean} local Whether to show this manager's events instead of the swarm's. @param {AbortSignal} signal */
+function events(local, signal) {
   /** @type {Record<string, (EngineEvent & {ID: string})[]>} Kept apart, so that frequent events do not displace rare ones. */
   const groups = { swarm: [], local: [], exec: [] };
   const stream = repeat(signal, async attempt => {
@@ -39,9 +39,9 @@ function events(signal) {
   return () => {
     const matches = filter();
     const execs = Boolean(parameter("execs"));
-    const found = [...groups.swarm, ...groups.local, ...execs ? groups.exec : []]
+    const found = (local ? [...groups.local, ...execs ? groups.exec : []] : groups.swarm)
       .filter(e => matches(e.Type, e.Action, subject(e), e.Actor.ID)).sort((a, b) => b.timeNano - a.timeNano);
-    const toggle = h("header", null, h("label.check", null,
+    const toggle = local && h("header", null, h("label.check", null,
       h("input", { type: "checkbox", checked: execs, onchange: () => setParameter("execs", execs ? "" : "1") }),
       "Show health checks and other commands in containers"));
     return [toggle, notice(stream.error), table(found, "There are no such recent events.", {
@@ -77,7 +77,7 @@ function audit(signal) {
 
 /** @type {Page} */
 export function activity(id, tab, signal) {
-  const view = id === "audit" ? audit(signal) : events(signal);
+  const view = id === "audit" ? audit(signal) : events(id === "local", signal);
   return () => [heading("Activity", null, filterInput("Filter activity")),
-    may.administer() && tabs("activity", { "": "Events", audit: "Audit log" }), panel("", view())];
+    tabs("activity", { "": "Swarm", local: "This manager", ...may.administer() && { audit: "Audit log" } }), panel("", view())];
 }

@@ -15,7 +15,7 @@ const QUERY = `follow=1&stdout=1&stderr=1&timestamps=1&details=1&tail=${TAIL}`;
 const KEPT = 5000;
 const SHOWN = 500;
 /** The value is the number of minutes, if it is one. */
-const RANGES = [["", "Live"], ["15", "Last 15 minutes"], ["60", "Last hour"], ["1440", "Last 24 hours"], ["10080", "Last 7 days"],
+const RANGES = [["", "Latest lines"], ["15", "Last 15 minutes"], ["60", "Last hour"], ["1440", "Last 24 hours"], ["10080", "Last 7 days"],
   ["all", "Any time"], ["custom", "Custom range"]];
 
 /** @typedef {import("./loglines.js").Line} Line */

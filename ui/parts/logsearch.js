@@ -22,7 +22,7 @@ const GAPS = 10; // that are listed
 
 /** @param {Result} result @param {string} words */
 function coverage({ Searched, Tasks, First, Last, Matches }, words) {
-  if (!First || !Last) return `No line of ${count(Tasks, "task")} was found in this time range.`;
+  if (!First || !Last) return "The nodes sent no lines to search for this time range.";
   return `Searched ${count(Searched, "line")} of ${count(Tasks, "task")}, from ${dateTime(First)} to ${dateTime(Last)}.` +
     (words ? ` Found ${count(Matches, "line")} with “${words}”.` : "");
 }
