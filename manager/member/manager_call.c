@@ -190,12 +190,11 @@ static void call_tags_checked(void *arg)
 	world_timer_start(c->manager->config.world, &c->timer, 0);
 }
 
-static void call_written(struct replica_op *op, int status, uint64_t version, const struct err *e)
+/* Ends a call that has been executed here, unless it still has tags to check. */
+static void call_executed(struct manager_call *c, int status, const struct err *e)
 {
-	struct manager_call *c = container_of(op, struct manager_call, op);
 	struct manager *m = c->manager;
 
-	(void)version;
 	if (status < 0 || !c->answer.stack || !c->answer.stack->unchecked.n) {
 		call_end(c, status, e);
 		return;
@@ -209,6 +208,23 @@ static void call_written(struct replica_op *op, int status, uint64_t version, co
 		c->tags->found = STACK_TAGS_UNKNOWN;
 	else
 		m->tags_check(m, &c->answer.stack->unchecked, c->tags);
+}
+
+static int call_barrier(struct manager_call *c, struct err *e);
+
+/* "Unchanged" is the result of a read, so it needs a barrier if another manager could be leading.
+ */
+static void call_written(struct replica_op *op, int status, uint64_t version, const struct err *e)
+{
+	struct manager_call *c = container_of(op, struct manager_call, op);
+	const struct stack_result *stack = status == 0 ? c->answer.stack : NULL;
+	struct err why = ERR_INIT;
+
+	(void)version;
+	if (!stack || stack->changed || stack->errors.n || !manager_has_other_voter(c->manager))
+		call_executed(c, status, e);
+	else if (call_barrier(c, &why) < 0)
+		call_end(c, why.code, &why);
 }
 
 /*
@@ -513,7 +529,7 @@ static void call_read(struct proposer_read *read, int status, const struct err *
 		status = err_set(&lost, -EHOSTUNREACH,
 				 "this manager lost leadership before it could respond: try again");
 	}
-	call_end(c, status, e);
+	call_executed(c, status, e);
 }
 
 /* Also used for a read that was waiting for a leader when this manager was elected. */

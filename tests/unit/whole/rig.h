@@ -117,6 +117,7 @@ static inline void fake_describe(void *arg, struct session_open *ret)
 	ret->description.platform.architecture = xstrdup("x86_64");
 	ret->description.resources.nano_cpus = 4000000000LL;
 	ret->description.resources.memory = 8LL << 30;
+	ret->description.feature_level = h->rig->feature_level;
 }
 
 static inline void fake_connected(void *arg, bool connected)

@@ -4,6 +4,9 @@
 #include "manager/raft/raft_impl.h"
 #include "unit/whole/rig.h"
 
+#include "model/swarm/grant.h"
+#include "model/wire/stack_request.h"
+
 static struct rig *rig_three(void)
 {
 	struct rig *r = rig_new();
@@ -65,6 +68,38 @@ static void test_followers_serve(void **state)
 	assert_int_equal(host_create(follower, "b1", 0).status, -EEXIST);
 	assert_int_equal(manager_reachability(follower->manager, r->hosts[1].node),
 			 REACHABILITY_REACHABLE);
+	rig_done(r);
+}
+
+static int stack_apply(struct host *h)
+{
+	struct stack_request stack = {.name = xstrdup("shop")};
+	const struct control_request request = {.op = CONTROL_STACK_APPLY, .stack = &stack};
+	struct service_spec *spec = LIST_ADD(&stack.content.services);
+	struct asked a = {0};
+
+	spec_of(spec, "shop_web", 0);
+	strmap_set(&spec->labels, LABEL_STACK, "shop");
+	(void)manager_control(h->manager, &request, asked_done, &a);
+	table_done(&stack_request_table, &stack);
+	RIG_UNTIL(h->rig, a.done);
+	return a.status;
+}
+
+static void test_an_isolated_leader_does_not_report_a_stack_as_unchanged(void **state)
+{
+	struct rig *r = rig_three();
+	struct host *leader;
+
+	r->feature_level = FEATURE_LEVEL;
+	for (size_t i = 0; i < 3; i++)
+		host_session(&r->hosts[i]);
+	RIG_UNTIL(r, stack_apply(&r->hosts[1]) == 0);
+	RIG_RUN_MS(r, 200); /* an entry in flight would hold the next request back */
+	RIG_UNTIL(r, stack_apply(&r->hosts[1]) == 0 && rig_leader(r));
+	leader = rig_leader(r);
+	host_cut(leader);
+	assert_int_equal(stack_apply(leader), -EHOSTUNREACH);
 	rig_done(r);
 }
 
@@ -664,16 +699,27 @@ static void test_secrets_go_where_tasks_are(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(test_followers_serve), TEST(test_secrets_go_where_tasks_are),
-		TEST(test_leader_lost),     TEST(test_leader_stops),
-		TEST(test_quorum_lost),     TEST(test_restart_all),
-		TEST(test_manager_removed), TEST(test_absent_manager),
-		TEST(test_snapshot),        TEST(test_newcomer_leads),
-		TEST(test_cancel),          TEST(test_leader_removed),
-		TEST(test_managers_leave),  TEST(test_new_managers_leave),
-		TEST(test_last_one_stays),  TEST(test_majority_kept),
-		TEST(test_leave_alone),     TEST(test_a_silent_manager_counts_for_nothing),
-		TEST(test_leader_doubted),  TEST(test_reads_while_a_leader_goes),
+		TEST(test_followers_serve),
+		TEST(test_secrets_go_where_tasks_are),
+		TEST(test_an_isolated_leader_does_not_report_a_stack_as_unchanged),
+		TEST(test_leader_lost),
+		TEST(test_leader_stops),
+		TEST(test_quorum_lost),
+		TEST(test_restart_all),
+		TEST(test_manager_removed),
+		TEST(test_absent_manager),
+		TEST(test_snapshot),
+		TEST(test_newcomer_leads),
+		TEST(test_cancel),
+		TEST(test_leader_removed),
+		TEST(test_managers_leave),
+		TEST(test_new_managers_leave),
+		TEST(test_last_one_stays),
+		TEST(test_majority_kept),
+		TEST(test_leave_alone),
+		TEST(test_a_silent_manager_counts_for_nothing),
+		TEST(test_leader_doubted),
+		TEST(test_reads_while_a_leader_goes),
 	};
 	int failed;
 
