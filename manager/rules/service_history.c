@@ -145,6 +145,29 @@ static bool version_specs_equal(const struct service_spec *a, const struct servi
 	return table_equal(&service_spec_table, &x, &y);
 }
 
+struct version_origin service_version_requested(const struct store *view, const struct service *s,
+						int64_t since_ns)
+{
+	struct version_origin ret = version_origin_borrow(s, NULL);
+	struct service_spec spec = s->spec; /* shallow copy */
+
+	while (ret.at >= since_ns && !ret.restores) {
+		const struct service_version *was =
+			service_version_find(view, s->o.id, ret.number - 1);
+
+		if (!was || !was->spec ||
+		    was->spec->task.image_revision == spec.task.image_revision)
+			break;
+		spec.task.image_revision = was->spec->task.image_revision;
+		spec.task.isolated = was->spec->task.isolated;
+		spec.task.was_bridged = was->spec->task.was_bridged;
+		if (!version_specs_equal(was->spec, &spec))
+			break;
+		ret = was->origin;
+	}
+	return ret;
+}
+
 /* Returns the number of the latest replaced version with the service's spec, or 0. */
 static uint64_t version_like(const struct store *view, const struct service *s)
 {

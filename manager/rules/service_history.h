@@ -33,6 +33,12 @@ void service_history_record(const struct store *view, const struct service *old,
 /* Describes the current version. `ret` borrows from `s` and the store. */
 void service_version_current(const struct store *view, const struct service *s,
 			     struct service_version *ret);
+/*
+ * Returns the origin of the latest version, not counting those that have only followed a moved tag
+ * since `since_ns`. It borrows from `s` and the store.
+ */
+struct version_origin service_version_requested(const struct store *view, const struct service *s,
+						int64_t since_ns);
 /* Returns a replaced version, or NULL. */
 const struct service_version *service_version_find(const struct store *view, const char *service,
 						   uint64_t number);

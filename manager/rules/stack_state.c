@@ -83,14 +83,18 @@ static uint64_t requested_replicas(const struct service *s)
 	return s->autoscale ? s->autoscale->requested : service_replicas(&s->spec);
 }
 
-/* Uses version numbers instead of the spec, so that an ETag cannot confirm a guessed variable. */
-static void etag_service_add(const struct store *s, const struct service *service, struct buf *ret)
+/*
+ * Uses version numbers instead of the spec, so that an ETag cannot confirm a guessed variable. The
+ * update that follows a moved tag is part of the deployment `current`, which may be NULL.
+ */
+static void etag_service_add(const struct store *s, const struct stack_version *current,
+			     const struct service *service, struct buf *ret)
 {
-	struct service_version current;
+	const struct version_origin origin =
+		service_version_requested(s, service, current ? current->o.created : INT64_MAX);
 
-	service_version_current(s, service, &current);
-	tlv_varint_write(ret, current.origin.number);
-	tlv_varint_write(ret, service->template_version);
+	tlv_varint_write(ret, origin.number);
+	tlv_varint_write(ret, origin.template_version);
 	tlv_varint_write(ret, requested_replicas(service));
 	tlv_varint_write(ret, job_completions(&service->spec));
 	tlv_varint_write(ret, job_concurrency(&service->spec));
@@ -98,19 +102,19 @@ static void etag_service_add(const struct store *s, const struct service *servic
 
 void stack_etag(const struct store *s, const char *stack, char ret[STACK_ETAG_SIZE])
 {
-	const struct stack_record *record = store_stack(s, stack);
+	const struct stack_version *current = stack_version_find(s, stack, 0);
 	auto_buf bytes = BUF_INIT(LIMIT_SNAPSHOT);
 	uint8_t sum[SHA256_LEN];
 	const struct object *o;
 	struct store_search w;
 
-	tlv_varint_write(&bytes, record ? record->current : 0);
+	tlv_varint_write(&bytes, current ? current->number : 0);
 	for (size_t i = 0; i < ARRAY_LEN(member_kinds); i++) {
 		stack_members_start(&w, s, member_kinds[i], stack);
 		while ((o = stack_members_next(&w, stack))) {
 			(void)buf_adds(&bytes, o->id);
 			if (o->kind == KIND_SERVICE)
-				etag_service_add(s, (const struct service *)o, &bytes);
+				etag_service_add(s, current, (const struct service *)o, &bytes);
 			else if (o->kind != KIND_NETWORK) /* clients cannot update a network */
 				tlv_varint_write(&bytes, o->version.index);
 		}

@@ -117,8 +117,10 @@ def test_only_a_moved_tag_changes_an_unchanged_stack_and_a_rollback_undoes_that(
     assert not put(swarm, via, "tag", web).get("Changed")
     assert records() == before > 0
     build("two")
-    assert put(swarm, via, "tag", web)["Version"] == 2
+    moved = put(swarm, via, "tag", web)
+    assert moved["Version"] == 2
     wait_build("two")
+    assert swarm.get(via, "/stacks/tag?consistent=1")["ETag"] == moved["ETag"]
     swarm.ask(via, "POST", "/stacks/tag/rollback")
     wait_build("one")
     swarm.ask(via, "DELETE", "/stacks/tag")
