@@ -288,7 +288,7 @@ static void stack_members_remove(struct stack_change *x)
 	stack_record_delete(x->control, stack);
 }
 
-static void service_names_add(const struct stack_content *content, struct strset *ret)
+void stack_service_names_add(const struct stack_content *content, struct strset *ret)
 {
 	LIST_EACH (spec, &content->services)
 		(void)strset_add(ret, spec->name, strlen(spec->name));
@@ -306,12 +306,12 @@ static void stack_prune(struct stack_change *x)
 	const struct service *s;
 	struct store_search w;
 
-	service_names_add(x->content, &kept);
+	stack_service_names_add(x->content, &kept);
 	if (v)
 		STRS_EACH (name, &v->unlisted)
 			(void)strset_add(&kept, name, strlen(name));
 	while (v && (v = stack_version_find(before, stack, v->number + 1)))
-		service_names_add(&v->content, &later);
+		stack_service_names_add(&v->content, &later);
 	stack_members_start(&w, before, KIND_SERVICE, stack);
 	while ((s = stack_members_next(&w, stack))) {
 		size_t n = strlen(s->spec.name);

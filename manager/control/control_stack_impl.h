@@ -48,6 +48,10 @@ void stack_part_commit(struct stack_change *x, enum object_kind kind, const char
  */
 void stack_placeholder_stage(struct stack_change *x, enum object_kind kind, const char *name);
 
+/* Returns the stack's service as it was before the request, or NULL. */
+const struct service *stack_service_before(const struct stack_change *x, const char *name);
+/* Adds the names of the content's services to `ret`, which borrows them. */
+void stack_service_names_add(const struct stack_content *content, struct strset *ret);
 /* Creates or updates all services of x->content. */
 void stack_services_apply(struct stack_change *x);
 

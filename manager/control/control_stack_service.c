@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "base/crypt/secret_memory.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control_login.h"
@@ -13,8 +14,7 @@
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
-/* Returns the stack's service as it was before the request, or NULL. */
-static const struct service *stack_service_before(const struct stack_change *x, const char *name)
+const struct service *stack_service_before(const struct stack_change *x, const char *name)
 {
 	const struct object *o = store_named(x->control->view, KIND_SERVICE, name);
 
@@ -122,6 +122,23 @@ static void stack_update_prepare(const struct stack_change *x, const struct serv
 	LIST_EACH (written, &x->request->one_shots)
 		if (strcmp(str_or_empty(written->name), spec->name) == 0)
 			one_shot_keep(x, old, written, spec);
+}
+
+/* Gives a service that a rollback creates again the latest credentials that it had. */
+static void stack_login_restore(const struct stack_change *x, struct service_spec *spec)
+{
+	const struct stack_version *v = x->target;
+	const struct bytes *login = NULL;
+
+	while ((v = stack_version_find(x->control->view, x->request->name, v->number + 1))) {
+		const struct container_spec *had = MAP_GET(&v->previous_logins, spec->name);
+
+		if (had && control_login_applies(x->control, had, spec->task.container))
+			login = &had->registry_auth;
+	}
+	if (login)
+		spec->task.container->registry_auth =
+			(struct bytes){secret_copy(login->p, login->n), login->n};
 }
 
 /* ---- Secrets and configs ---- */
@@ -288,6 +305,8 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 		store_branch_replace(x->view, shown, &old->o);
 	if (old)
 		stack_update_prepare(x, old, &part);
+	else if (x->target)
+		stack_login_restore(x, spec);
 	if (!stack_part_build(x, KIND_SERVICE, spec->name, &part, pins))
 		return;
 	t = part_object(x, KIND_TEMPLATE);

@@ -72,12 +72,17 @@ static void version_content_fill(const struct stack_change *x, struct stack_vers
 			strs_add(&v->unlisted, s->spec.name);
 }
 
+static bool content_fits(const struct stack_content *content, size_t limit)
+{
+	auto_buf bytes = BUF_INIT(limit);
+
+	return tlv_write(&stack_content_table, content, &bytes) == 0;
+}
+
 /* A source is the only part that a rollback can do without. */
 static void version_content_limit(struct stack_change *x, struct stack_content *content)
 {
-	auto_buf bytes = BUF_INIT(LIMIT_STACK_VERSION);
-
-	if (tlv_write(&stack_content_table, content, &bytes) == 0)
+	if (content_fits(content, LIMIT_STACK_VERSION))
 		return;
 	free(content->source.p);
 	content->source = (struct bytes){0};
@@ -105,7 +110,7 @@ static void record_advance(struct control *c, const char *stack, uint64_t number
 
 	record->current = number;
 	if (!old) {
-		record->oldest = number;
+		record->oldest = 1;
 		changes_create(c->out, &record->o);
 		return;
 	}
@@ -114,23 +119,106 @@ static void record_advance(struct control *c, const char *stack, uint64_t number
 	changes_update(c->out, &old->o, &record->o, c->now_ns);
 }
 
+static struct stack_version *version_new(const struct stack_change *x, uint64_t number)
+{
+	auto_free char *id = xasprintf("%s.%" PRIu64, x->request->name, number);
+	struct stack_version *v = object_new(KIND_STACK_VERSION, id, x->control->now_ns);
+
+	v->number = number;
+	return v;
+}
+
+/* Adds the stack's networks and configs whose IDs are in `used`. */
+static void adopted_members_add(const struct store *view, const char *stack,
+				const struct strset *used, struct stack_content *ret)
+{
+	size_t space = LIMIT_STACK_ADOPTED_CONFIGS;
+	const struct secret *config;
+	const struct network *n;
+	struct store_search w;
+
+	stack_members_start(&w, view, KIND_NETWORK, stack);
+	while ((n = stack_members_next(&w, stack)))
+		if (strset_has(used, n->o.id, strlen(n->o.id)))
+			table_copy(&network_spec_table, LIST_ADD(&ret->networks), &n->spec);
+	stack_members_start(&w, view, KIND_CONFIG, stack);
+	while ((config = stack_members_next(&w, stack))) {
+		if (!strset_has(used, config->o.id, strlen(config->o.id)) ||
+		    config->spec.data.n > space)
+			continue;
+		space -= config->spec.data.n;
+		table_copy(&secret_spec_table, LIST_ADD(&ret->configs), &config->spec);
+	}
+}
+
+/* Stores the state of a stack that has services but no record as version 1. May return NULL. */
+static const struct stack_version *version_adopt(struct stack_change *x)
+{
+	const struct store *before = x->control->view;
+	struct stack_version *v = version_new(x, 1);
+	const char *stack = x->request->name;
+	auto_strset used = {0};
+	const struct service *s;
+	struct store_search w;
+
+	stack_members_start(&w, before, KIND_SERVICE, stack);
+	while ((s = stack_members_next(&w, stack))) {
+		stack_service_declared(before, s, LIST_ADD(&v->content.services));
+		LIST_EACH (a, &s->spec.task.networks)
+			(void)strset_add(&used, a->target, strlen(a->target));
+		LIST_EACH (ref, &s->spec.task.container->configs)
+			(void)strset_add(&used, ref->id, strlen(ref->id));
+	}
+	adopted_members_add(before, stack, &used, &v->content);
+	if (v->content.services.n && content_fits(&v->content, LIMIT_STACK_VERSION)) {
+		changes_create(x->control->out, &v->o);
+		return v;
+	}
+	if (v->content.services.n)
+		stack_note_add(x, KIND_STACK, stack, NULL, 0,
+			       "this deployment cannot be rolled back, because the previous state "
+			       "of stack %s exceeds %u KiB",
+			       stack, LIMIT_STACK_VERSION >> 10);
+	object_free(&v->o);
+	return NULL;
+}
+
+/* Saves the credentials of the services that `v` drops. They may be pruned now or later. */
+static void version_logins_save(const struct stack_change *x, const struct stack_version *current,
+				struct stack_version *v)
+{
+	auto_strset listed = {0};
+
+	stack_service_names_add(&v->content, &listed);
+	LIST_EACH (spec, &current->content.services) {
+		const struct service *s = stack_service_before(x, spec->name);
+		const struct container_spec *c = s ? s->spec.task.container : NULL;
+
+		if (c && c->registry_auth.n && !strset_has(&listed, spec->name, strlen(spec->name)))
+			table_copy(&container_spec_table, MAP_PUT(&v->previous_logins, spec->name),
+				   &(struct container_spec){.image = c->image,
+							    .mounts = c->mounts,
+							    .registry_auth = c->registry_auth});
+	}
+}
+
 void stack_version_record(struct stack_change *x)
 {
 	struct control *c = x->control;
 	const char *stack = x->request->name;
-	const struct stack_version *current = stack_version_find(c->view, stack, 0);
+	const struct stack_version *stored = stack_version_find(c->view, stack, 0);
+	const struct stack_version *current = stored ? stored : version_adopt(x);
 	uint64_t number = current ? current->number + 1 : 1;
-	auto_free char *id = xasprintf("%s.%" PRIu64, stack, number);
-	struct stack_version *v = object_new(KIND_STACK_VERSION, id, c->now_ns);
+	struct stack_version *v = version_new(x, number);
 
 	version_content_fill(x, v);
 	version_content_limit(x, &v->content);
-	if (!version_is_new(x, current, v)) {
+	if (!version_is_new(x, stored, v)) {
 		x->result->version = number - 1;
 		object_free(&v->o);
 		return;
 	}
-	v->number = x->result->version = number;
+	x->result->version = number;
 	v->caller = control_history_caller(x->caller);
 	v->restores = x->target ? x->target->number : 0;
 	for (size_t i = 0; current && i < current->content.services.n; i++) {
@@ -141,6 +229,8 @@ void stack_version_record(struct stack_change *x)
 			table_copy(&image_pins_table, MAP_PUT(&v->previous_images, spec->name),
 				   pins);
 	}
+	if (current)
+		version_logins_save(x, current, v);
 	changes_create(c->out, &v->o);
 	record_advance(c, stack, number);
 	x->result->changed = true;

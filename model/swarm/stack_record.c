@@ -42,6 +42,7 @@ static const struct field stack_version_fields[] = {
 	FIELD_OBJ(T, 13, content, NULL, 0, stack_content),
 	FIELD_STRS(T, 14, unlisted, NULL, 0),
 	FIELD_MAP(T, 15, previous_images, NULL, 0, image_pins),
+	FIELD_MAP(T, 16, previous_logins, NULL, 0, container_spec),
 };
 #undef T
 TABLE_DEFINE(stack_version, stack_version_fields, TABLE_REST(stack_version));

@@ -50,6 +50,8 @@ struct stack_version {
 	/* Tags are resolved after a version is written, so its successor has the pins, by service.
 	 */
 	MAP_OF(struct image_pins) previous_images;
+	/* The images and credentials of the predecessor's services that this version lacks. */
+	MAP_OF(struct container_spec) previous_logins;
 	struct table_rest *rest;
 };
 extern const struct table stack_version_table;

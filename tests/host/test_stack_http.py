@@ -17,6 +17,7 @@ from waiting import assert_stays, wait_for
 pytestmark = needs.ENGINE
 NAMES = (f"stack{i}" for i in itertools.count())
 LIMIT_STACK_LOOKUPS = 8
+LIMIT_STACK_ADOPTED_CONFIGS = 256 << 10
 
 
 def compose(*services, image=IMAGE, more=""):
@@ -321,6 +322,20 @@ def test_deploying_a_generated_source_changes_nothing(host, stack, tmp_path):
     assert (shown["Generated"], shown["Version"], shown["Unexpressed"]) == (True, 0, [])
     plan = stack.put(shown["Source"], query="dry-run=1")["Plan"]
     assert actions(stack.put(shown["Source"], query="prune=1")) == {}, json.dumps(plan)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size, restored", [(10, True), (LIMIT_STACK_ADOPTED_CONFIGS + 1, False)])
+def test_the_first_deployment_over_a_stack_of_docker_is_rolled_back(host, stack, tmp_path, size, restored):
+    (tmp_path / "content").write_text("x" * size)
+    (tmp_path / "stack.yml").write_text(RICH.replace("IMAGE", IMAGE))
+    host.docker("stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), stack.name)
+    before = stack.get()["Source"]
+    assert stack.put(compose("plain", "new", more="    user: '7'\n"), query="prune=1")["Version"] == 2
+    host.docker("config", "rm", f"{stack.name}_c")
+    host.docker("network", "rm", f"{stack.name}_back")
+    result = stack.call("POST", "/rollback", status=200 if restored else 400)
+    assert stack.get()["Source"] == before if restored else "config not found" in result["message"]
 
 
 def test_a_generated_source_names_what_it_lacks(stack):

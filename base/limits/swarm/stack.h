@@ -11,3 +11,6 @@
 #define LIMIT_STACK_VERSION (1280u << 10) /* bytes of one, above which its source is dropped */
 #define LIMIT_STACK_NOTES 500u            /* errors of a request, and its warnings */
 #define LIMIT_STACK_TAGS_MS 3000          /* wait for the check of an unchanged stack's tags */
+
+/* Bytes of configs in the version that records a stack's state before its first request. */
+#define LIMIT_STACK_ADOPTED_CONFIGS (256u << 10)

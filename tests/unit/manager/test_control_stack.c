@@ -287,6 +287,28 @@ static void a_redeployment_keeps_digest_and_credentials_and_restarts_dependents(
 		assert_int_equal(spec->task.container->registry_auth.n, 0);
 }
 
+static void a_pruned_service_gets_back_the_credentials_of_its_own_registry(void **state)
+{
+	add("web", CONTAINER("'Image':'other.test/web'"));
+	assert_done(apply(ADMIN));
+	add("web", "")->task.container->registry_auth =
+		(struct bytes){(uint8_t *)xstrdup("login"), 5};
+	strs_add(&request.built_images, "nginx");
+	assert_done(apply(ADMIN));
+	for (int i = 0; i < 2; i++) {
+		add("db", "");
+		request.prune = i;
+		assert_done(apply(ADMIN));
+	}
+	assert_done(restore("ci", 2));
+	assert_int_equal(web()->registry_auth.n, 5);
+	add("db", "");
+	request.prune = true;
+	assert_done(apply(ADMIN));
+	assert_done(restore(ADMIN, 1));
+	assert_int_equal(web()->registry_auth.n, 0);
+}
+
 static void a_rollback_restores_services_with_their_builds_and_skips_canaries(void **state)
 {
 	add("web", "'Labels':{'" CANARY_LABEL "':'1'}," ENV("1"));
@@ -525,6 +547,7 @@ int main(void)
 		STACK_TEST(an_older_manager_prevents_the_request),
 		STACK_TEST(all_errors_and_missing_grants_are_reported_once),
 		STACK_TEST(a_token_reaches_only_its_stacks_and_its_own_privileges),
+		STACK_TEST(a_pruned_service_gets_back_the_credentials_of_its_own_registry),
 		STACK_TEST(the_etag_follows_clients_but_not_the_autoscaler),
 		STACK_TEST(a_redeployment_keeps_digest_and_credentials_and_restarts_dependents),
 		STACK_TEST(a_rollback_restores_services_with_their_builds_and_skips_canaries),
