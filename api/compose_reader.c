@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 
 #include <utlist.h>
@@ -48,17 +49,38 @@ static char *reader_path(void)
 	return xasprintf("%.*s/" COMPOSE_PROGRAM, slash ? (int)(slash - exe) : 0, exe);
 }
 
-static int reader_run(const struct compose_call *c, struct buf *output, struct err *e)
+/* Moves the input into a file in memory, which is locked while the process runs, and then wiped. */
+static int reader_spawn(struct compose_call *c, struct buf *output)
 {
+	size_t size = c->input.len;
 	auto_free char *path = reader_path();
-	auto_close int input = spawn_input(c->input.p, c->input.len);
+	auto_close int input = spawn_input(c->input.p, size);
 	const struct spawn s = {.argv = (const char *[]){COMPOSE_PROGRAM, c->name, NULL},
 				.envp = (const char *[]){NULL},
 				.path = path,
 				.dir = "/",
 				.stdio = {input, SPAWN_NULL, SPAWN_NULL},
 				.flags = SPAWN_DIE_WITH_CALLER};
-	int status = input < 0 ? input : spawn_run(&s, LIMIT_READER_MS, output, NULL);
+	void *pages;
+	int status;
+
+	buf_done(&c->input);
+	if (input < 0)
+		return input;
+	pages = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, input, 0);
+	if (pages == MAP_FAILED)
+		return -errno;
+	(void)madvise(pages, size, MADV_DONTDUMP);
+	(void)mlock(pages, size);
+	status = spawn_run(&s, LIMIT_READER_MS, output, NULL);
+	explicit_bzero(pages, size);
+	(void)munmap(pages, size);
+	return status;
+}
+
+static int reader_run(struct compose_call *c, struct buf *output, struct err *e)
+{
+	int status = reader_spawn(c, output);
 
 	if (status == 0)
 		return 0;
@@ -207,7 +229,9 @@ int compose_reader_start(uv_loop_t *loop, const char *name, const struct compose
 
 	DL_COUNT(calls, c, count);
 	if (count >= LIMIT_READERS + LIMIT_READERS_WAITING)
-		return err_set(e, -EAGAIN, "%u stacks are already waiting to be read; try again",
+		return err_set(e, -EAGAIN,
+			       "cannot read the Compose files: %u stacks are already waiting to be "
+			       "read; try again",
 			       LIMIT_READERS_WAITING);
 	if (json_write(&compose_source_table, source, &input) < 0)
 		return err_set(e, -EMSGSIZE,

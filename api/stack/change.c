@@ -13,14 +13,19 @@
 
 #define LIST_MOVE(to, from) ((to)->v = TAKE_PTR((from)->v), (to)->n = (from)->n, (from)->n = 0)
 
+static void logins_wipe(struct stack_change *c)
+{
+	LIST_EACH (login, &c->images.logins)
+		explicit_bzero(login->value, strlen(login->value));
+}
+
 static void change_free(void *state)
 {
 	struct stack_change *c = state;
 
 	plan_free(c->plan);
 	compose_reading_done(&c->reading);
-	LIST_EACH (login, &c->images.logins)
-		explicit_bzero(login->value, strlen(login->value));
+	logins_wipe(c);
 	table_done(&stack_images_table, &c->images);
 	strs_done(&c->resolving);
 	strs_done(&c->lookups);
@@ -204,6 +209,7 @@ static void change_committed(void *arg, int status, const struct control_answer 
 	c->r->recorded = answer->recorded;
 	if (!stack_result_accept(c, answer->stack))
 		return;
+	logins_wipe(c);
 	if (c->wait)
 		stack_wait_start(c);
 	else

@@ -122,3 +122,19 @@ def test_a_node_that_becomes_a_manager_gets_it_into_locked_memory(swarm):
     swarm.update(leader, f"/nodes/{swarm.node_id('w1')}", {"Role": "manager"})
     wait_for("the secret on the new manager", lambda: held(swarm, "w1", data), 30)
     wait_tight(swarm, data)
+
+
+@pytest.mark.parametrize("size", [48, 50000])
+def test_the_secrets_of_a_stack_are_only_in_locked_memory(swarm, size):
+    node = next(m for m in swarm.managers if m != swarm.leader())
+    text, variable, inline = (secrets.token_hex(size // 2) for _ in range(3))
+    binary = secrets.token_bytes(size)
+    compose = ("services: {web: {image: 'sample:1', scale: 0, secrets: [a, b, c, d]}}\n"
+               f"secrets: {{a: {{file: a}}, b: {{file: b}}, c: {{environment: C}}, d: {{content: '{inline}'}}}}\n")
+    body = {"Files": {"compose.yaml": compose, "a": text}, "Variables": {"C": variable},
+            "BinaryFiles": {"b": base64.b64encode(binary).decode()}}
+    for dry_run in 1, 0, 0:
+        swarm.ask(node, "PUT", f"/stacks/s{size}?resolve-image=never&dry-run={dry_run}", body)
+    for data in text.encode(), variable.encode(), inline.encode(), binary:
+        assert held(swarm, node, data)
+        wait_tight(swarm, data)
