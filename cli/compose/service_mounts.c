@@ -75,8 +75,13 @@ static void mount_option(struct compose_project *p, const struct compose_node *n
 static char *bind_source(struct compose_project *p, const struct compose_node *n, const char *text)
 {
 	char *path = compose_path(p, n, text);
+	bool lacks_home =
+		*text == '~' && (!text[1] || text[1] == '/') && !strmap_get(&p->vars, "HOME");
 
-	if (*text == '~' && (!text[1] || text[1] == '/') && !strmap_get(&p->vars, "HOME"))
+	if (lacks_home && *path == '/')
+		compose_warn(p, n, "the variable HOME is not set, so the bind source %s means %s",
+			     text, path);
+	else if (lacks_home)
 		compose_problem(p, n,
 				"cannot resolve the bind source %s: the variable HOME is not set; "
 				"use an absolute path",

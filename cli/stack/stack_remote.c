@@ -20,6 +20,7 @@
 
 #define STATUS_NOT_ALLOWED 405
 #define STATUS_TOO_LARGE 413
+#define READER_FAILURE "cannot read the Compose files" /* see api/compose_reader.c */
 
 /* ---- The response ---- */
 
@@ -263,6 +264,15 @@ static int deploy_decline(struct cli *c, const char *why)
 	return STACK_REMOTE_DECLINED;
 }
 
+/* The files are valid, so the manager's reader is missing, busy or over one of its limits. */
+static int reader_failure_decline(struct cli *c, const char *message)
+{
+	auto_free char *text = text_plain(message, "");
+	auto_free char *why = xasprintf("the manager %s", text);
+
+	return deploy_decline(c, why);
+}
+
 static void deploy_waits_add(struct stack *s, const struct remote_result *r,
 			     const struct list_service_view *before, struct progress_set *ret)
 {
@@ -310,6 +320,8 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 		status = deploy_decline(c, "it is too large");
 	else if (rc == 0 || r.errors.n)
 		status = result_print(c, &r, &p->warnings);
+	else if (r.status && strstr(err_text(&e), READER_FAILURE))
+		status = reader_failure_decline(c, strstr(err_text(&e), READER_FAILURE));
 	else if (rc == -ENOSYS || r.status == STATUS_NOT_ALLOWED)
 		status = STACK_REMOTE_DECLINED;
 	else

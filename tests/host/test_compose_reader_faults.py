@@ -77,6 +77,23 @@ def test_a_missing_reader_is_named(daemon):
     assert "cannot run shoal-compose" in daemon.refusal()
 
 
+def test_the_client_deploys_in_steps_if_the_reader_fails(daemon, tmp_path):
+    daemon.replace_reader("exit 1")
+    (tmp_path / "stack.yml").write_text("services: {web: {image: web, scale: 0}}\n")
+    assert "Creating service steps_web" in clilib.Shoal(daemon)(
+        "stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), "steps")
+
+
+def test_the_readers_input_is_wiped(daemon):
+    daemon.replace_reader("echo $$ >new; mv new pid; until [ -e opened ]; do sleep 0.1; done")
+    request = daemon.send()
+    wait_for("the reader runs", (daemon.dir / "pid").exists)
+    with open(f"/proc/{int((daemon.dir / 'pid').read_text())}/fd/0", "rb") as source:
+        (daemon.dir / "opened").touch()
+        request.getresponse()
+        assert set(source.read()) == {0}
+
+
 def test_the_reader_gets_no_environment(daemon):
     daemon.replace_reader("wc -c </proc/$$/environ >size")
     daemon.refusal()

@@ -46,7 +46,8 @@ def project(tmp_path):
 
 def deploy(host, directory, name, code=0, **env):
     done = subprocess.run([SHOAL, "-H", host, "stack", "deploy", "--resolve-image=never", "-c", "stack.yml", name],
-                          cwd=directory, env={**os.environ, **ENV, **env}, capture_output=True, text=True, timeout=60)
+                          cwd=directory, env={k: v for k, v in {**os.environ, **ENV, **env}.items() if v is not None},
+                          capture_output=True, text=True, timeout=60)
     assert done.returncode == code, done.stderr
     return done
 
@@ -158,3 +159,9 @@ def test_a_variable_that_json_would_alter_is_deployed_in_steps(swarm, project):
     (project / "stack.yml").write_text(WEB + "configs: {c: {environment: A}}")
     assert "not UTF-8" in deploy(swarm.host, project, "latin", A=os.fsdecode(b"\xe9")).stderr
     assert json.loads(swarm("config", "inspect", "latin_c"))[0]["Spec"]["Data"] == "6Q=="
+
+
+def test_a_tilde_without_home_is_a_relative_path_with_a_warning(daemon, swarm, tmp_path):
+    (tmp_path / "stack.yml").write_text(WEB + "    volumes: ['~/data:/data']\n")
+    assert deploy(f"unix://{daemon.socket}", tmp_path, "tilde", HOME=None).stderr.count("HOME is not set") == 1
+    assert container(swarm, "tilde_web")["Mounts"][0]["Source"] == f"{tmp_path}/~/data"
