@@ -231,3 +231,42 @@ def test_from_0_1_tasks_survive_and_new_features_wait_for_the_last_node(make_clu
     assert {"after-m1", "after-m2", "after-w2"} <= created
     for node in swarm.nodes:
         assert not swarm.get(node, "/info")["Swarm"]["Error"]
+
+
+def test_a_stack_of_the_previous_release_is_deployed_throughout_an_upgrade_and_rolled_back(make_cluster, tmp_path):
+    old = outside.release_programs(PREVIOUS_RELEASE)
+    install(old, tmp_path)
+    swarm = make_cluster(3, 1, shoald=tmp_path / "shoald")
+
+    def deploy(client, value):
+        (tmp_path / "stack.yml").write_text(f"""
+services:
+  db: {{image: {IMAGE}, secrets: [s], configs: [c], volumes: [data:/data], deploy: {{replicas: 4}}}}
+  web: {{image: {IMAGE}, environment: [V={value}], ports: ["8080:80"], deploy: {{replicas: 0}}}}
+volumes: {{data: }}
+secrets: {{s: {{file: content}}}}
+configs: {{c: {{file: content}}}}
+""")
+        done = swarm.tool("in", "m3", str(client / "shoal"), "stack", "deploy", "--resolve-image=never",
+                          "-c", str(tmp_path / "stack.yml"), "shop")
+        assert task_spec("web")["ContainerSpec"]["Env"] == [f"V={value}"]
+        return done.stdout
+
+    def task_spec(name):
+        return swarm.get("m3", f"/services/shop_{name}")["Spec"]["TaskTemplate"]
+
+    (tmp_path / "content").write_text("text")
+    deploy(old, "first")
+    tasks = {t["ID"] for t in swarm.wait_running("m3", "shop_db", 4)}
+    output = deploy(old, "second")
+    install(BIN, tmp_path)
+    for node in "m3", "m1", "m2":
+        assert deploy(BIN, node) == output
+        assert "upgrade" in run_client(swarm, "stack", "rollback", "shop").stderr
+        restart(swarm, node, "shop_db")
+    wait_for("the route is enabled", lambda: swarm.ask("m3", "DELETE", "/stacks/shop?dry-run=1"))
+    before = task_spec("web")
+    assert deploy(BIN, "last") == output
+    assert run_client(swarm, "stack", "rollback", "shop").returncode == 0
+    assert task_spec("web") == before
+    assert {t["ID"] for t in swarm.tasks("m3", "shop_db")} == tasks

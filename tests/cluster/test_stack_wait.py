@@ -1,9 +1,15 @@
-"""Waiting for a stack's verdict on a manager that is not the leader."""
+"""Waiting for a stack's verdict on a follower, and without a quorum."""
 
+import concurrent.futures
+import contextlib
 import json
+import os
+import signal
 
 import pytest
+from managerlib import all_vote
 from swarmlib import IMAGE, Refused
+from waiting import wait_for
 
 pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow]
 WAIT = "wait=1&progress=0"
@@ -25,3 +31,40 @@ def test_a_follower_reports_success_and_an_automatic_rollback(swarm):
     assert swarm.get(follower, "/stacks/shop")["Drift"][0]["State"] == "changed"
     assert swarm.ask(follower, "POST", f"/stacks/shop/rollback?{WAIT}")["Verdict"]["State"] == "succeeded"
     assert swarm.get(follower, "/stacks/shop")["Drift"] == []
+
+
+@contextlib.contextmanager
+def alone(swarm, node):
+    """Suspends the other managers."""
+    pids = [int((swarm.dir / other / "shoald.pid").read_text()) for other in swarm.managers if other != node]
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+        wait_for("all three managers vote", lambda: all_vote(swarm))
+
+
+def put(swarm, node, name, query="", **deploy):
+    text = json.dumps({"services": {"web": {"image": IMAGE, "stop_grace_period": "0s", "deploy": deploy}}})
+    return swarm.ask(node, "PUT", f"/stacks/{name}?resolve-image=never&{query}", {"Files": {"compose.yaml": text}}, 120)
+
+
+@pytest.mark.parametrize("outage", ["short", "long"])
+def test_a_wait_survives_only_a_short_loss_of_the_quorum(swarm, outage):
+    wait_for("all three managers vote", lambda: all_vote(swarm))
+    leader = swarm.leader()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        request = pool.submit(put, swarm, leader, outage, WAIT, update_config={"monitor": "200ms"},
+                              placement={"constraints": [f"node.labels.{outage}==1"]})
+        wait_for("the stack is deployed", lambda: swarm.get(leader, f"/stacks/{outage}"))
+        with alone(swarm, leader):
+            with pytest.raises(Refused, match="503"):
+                swarm.get(leader, "/stacks?consistent=1")
+            if outage == "long":  # LIMIT_PROGRESS_OUTAGE_S
+                assert request.exception().status == 503 and "was deployed" in str(request.exception())
+                return
+        swarm.update(leader, f"/nodes/{swarm.node_id(leader)}", lambda spec: spec.update(Labels={outage: "1"}))
+        assert request.result()["Verdict"]["State"] == "succeeded"
