@@ -3,6 +3,8 @@
 #   XTERM   the directory of Debian's node-xterm, which may be missing
 #   WORK    a directory for the prepared files, and for the result, ui_files.c
 
+cmake_minimum_required(VERSION 3.25)
+
 file(REMOVE_RECURSE ${WORK}/files)
 file(COPY ${SOURCE}/ DESTINATION ${WORK}/files FILES_MATCHING REGEX "[.](html|css|js|svg)$")
 
