@@ -2,7 +2,7 @@
 import { ApiError, credential, direct, get, redeem, setCredential } from "./api/client.js";
 import { follow, forget, may, staleness, state } from "./api/state.js";
 import { h, render } from "./lib/dom.js";
-import { drafts, dropDraft } from "./lib/drafts.js";
+import { claimDrafts, draftOwner, drafts, dropDrafts } from "./lib/drafts.js";
 import { clock, errorText } from "./lib/format.js";
 import { lazy } from "./lib/lazy.js";
 import { onRedraw, parameter, redraw, route, setParameter } from "./lib/route.js";
@@ -53,7 +53,7 @@ function currentPage() {
   const { path, section, id, tab } = route();
   if (page?.path !== path) {
     const entry = SECTIONS.find(s => s.section === section);
-    const open = /^(\w[\w.-]*)?$/.test(id) && (id ? entry?.item : entry?.list);
+    const open = (section === "stacks" || /^(\w[\w.-]*)?$/.test(id)) && (id ? entry?.item : entry?.list);
     const closer = new AbortController();
     page?.closer.abort();
     page = { path, closer, view: open ? open(id, tab, closer.signal) : () => missing("page") };
@@ -77,7 +77,7 @@ function endSession() {
 
 function signOut() {
   const run = async () => {
-    for (const path of drafts.keys()) dropDraft(path);
+    dropDrafts();
     setCredential("");
     location.reload();
   };
@@ -146,6 +146,19 @@ function draw() {
   }
 }
 
+/** The tab keeps the new credential only if the user agrees. */
+function askToDiscardDrafts() {
+  const offered = credential();
+  setCredential("");
+  ask({ title: `Discard the unsaved changes of ${draftOwner()}?`, action: "Discard and sign in", danger: true,
+    body: h("p", null, "Only a login with the same name and role can see them. To keep them, cancel and use another tab."),
+    async run() {
+      dropDrafts();
+      setCredential(offered);
+      await signIn();
+    } });
+}
+
 async function signIn() {
   const code = /^#login=(\w+)$/.exec(location.hash)?.[1];
   loginError = "";
@@ -157,8 +170,12 @@ async function signIn() {
     // Over TLS, the browser may have a client certificate instead.
     state.identity = await get("/access/self");
     endSession();
-    session = new AbortController();
-    follow(session.signal);
+    if (claimDrafts(state.identity)) {
+      session = new AbortController();
+      follow(session.signal);
+    } else {
+      askToDiscardDrafts();
+    }
   } catch (error) {
     const refused = error instanceof ApiError && error.status === 401;
     loginError = loginError || (!refused ? errorText(error) : direct && credential() ? "This token is not valid." : "");

@@ -261,6 +261,74 @@ def test_a_stack_without_a_source_is_edited_with_a_scoped_token(swarm, mended, t
         page.sees("Removed, with a warning", "blog_default")
 
 
+def test_the_next_user_of_a_tab_does_not_get_the_drafts(swarm, mended, tmp_path):
+    with in_hub(swarm), Browser(tmp_path) as page:
+        sign_in(page, "m1", token(swarm, "alice"))
+        page.click("Stacks")
+        page.click("New stack")
+        paste(page, "# private")
+        add_row(page, "secret file", "key", "s3cret")
+        swarm.ask("m1", "DELETE", "/tokens/alice")
+        page.sees("The session has ended")
+        page.type("[name=value]", token(swarm, "bob") + ENTER)
+        confirm(page, "Discard and sign in")
+        assert value(page) == "" and "private" not in stored(page) and not warns_before_closing(page)
+
+
+def test_a_stack_of_any_name_is_shown_and_removed(swarm, mended, tmp_path):
+    names = ["shop?é #%2F+", "_new", "shop/versions", "shop"]
+    for i, name in enumerate(names):
+        swarm.service("m1", f"member{i}", 0)
+        swarm.update("m1", f"/services/member{i}", {"Labels": {"com.docker.stack.namespace": name}})
+    with in_hub(swarm), Browser(tmp_path) as page:
+        sign_in(page, "m1", token(swarm, "names"))
+        page.click("Stacks")
+        for i, name in enumerate(names[:2]):
+            page.click(name)
+            page.sees(f"member{i}", "cannot be edited")
+            page.act("Remove")
+            page.done()
+        page.click(names[2])
+        page.sees("A URL cannot name this stack")
+        assert {stack["Name"] for stack in swarm.get("m1", "/stacks")} & set(names) == set(names[2:])
+
+
+def test_an_edit_keeps_what_the_cli_has_built_bound_and_read(swarm, mended, tmp_path):
+    compose = """services:
+  web:
+    build: .
+    init: true
+    env_file: web.env
+    environment: {COLOUR: red, GREETING: $GREETING}
+    volumes: ["./site:/site:ro"]
+    secrets: [a, b, c]
+    deploy: {update_config: {monitor: 1s}}
+secrets: {a: {file: ../key}, b: {environment: KEY}, c: {content: three}}
+"""
+    project = tmp_path / "project"
+    project.mkdir()
+    for name, text in {"stack.yml": compose, "Dockerfile": f"FROM {IMAGE}\nLABEL built=1", "site": ",bound",
+                       "../key": "one,", ".env": "GREETING=hello\nKEY=two,", "web.env": "MODE=1"}.items():
+        (project / name).write_text(text)
+    shoal(swarm, "m1", "stack", "deploy", "--build", "--detach=false", "-c", project / "stack.yml", "shop")
+    before = container(swarm, "shop_web")
+    with in_hub(swarm), Browser(tmp_path) as page:
+        sign_in(page, "m1", token(swarm, "editor"))
+        for link in "Stacks", "shop", "Edit":
+            page.click(link)
+        press(page, "Show plan")
+        page.sees("No service, network, secret or config changes", "does not build")
+        confirm(page, "Cancel")
+        paste(page, value(page).replace("red", "green"))
+        page.sees("Your draft is kept in this tab")
+        press(page, "Show plan")
+        confirm(page, "Deploy")
+        page.sees("Version 2 is deployed", seconds=90)
+    assert {**container(swarm, "shop_web"), "Env": before["Env"]} == before
+    assert web_state(swarm) == "hello green one,two,three,bound"
+    swarm.ask("m1", "DELETE", "/stacks/shop")
+
+
 def test_merges_and_the_search_for_secret_values(swarm, mended, tmp_path):
     def call(module, function, *args):
         return page.driver.execute_async_script(
@@ -301,6 +369,9 @@ def edit_variables(page, swarm):
     swarm.ask("m1", "DELETE", "/tokens/first")
     page.sees("The session has ended", "unsaved changes")
     page.type("[name=value]", token(swarm, "second") + ENTER)
+    page.sees("Discard the unsaved changes of first (admin)?")
+    confirm(page, "Cancel")
+    page.type("[name=value]", token(swarm, "first") + ENTER)
     press(page, "Show plan")
     page.sees("Update web?")
     set_environment(swarm, "web", ["MODE=theirs", *odd, "GONE=1", "OTHER=1"])

@@ -3,6 +3,7 @@
  *
  * A draft belongs to the path of its page. It stays in memory across navigation and logins, and a copy without secret
  * values stays in the tab's session storage across reloads. Closing the tab loses both, so the browser asks first.
+ * All drafts have one owner, and nobody else can sign in without discarding them.
  */
 import { redraw } from "./route.js";
 
@@ -33,6 +34,23 @@ export function dropDraft(path) {
   drafts.delete(path);
   sessionStorage.removeItem(PREFIX + path);
   redraw();
+}
+
+export function dropDrafts() {
+  for (const path of drafts.keys()) dropDraft(path);
+}
+
+export const draftOwner = () => sessionStorage.getItem("owner") ?? "";
+
+/**
+ * Makes the user the owner of the drafts. Returns false if there are drafts of someone else.
+ * @param {Identity} identity
+ */
+export function claimDrafts({ Name, Role }) {
+  const owner = Name ? `${Name} (${Role})` : Role;
+  if (drafts.size && owner !== draftOwner()) return false;
+  sessionStorage.setItem("owner", owner);
+  return true;
 }
 
 addEventListener("beforeunload", event => { if (drafts.size) event.preventDefault(); });

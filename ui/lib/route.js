@@ -1,6 +1,6 @@
 /** The URL's fragment, "#/section/id/tab?q=filter", and requests to draw the page again. */
 
-/** The ID in the URL of a page that creates an object. No name begins with an underscore. */
+/** The ID in the URL of a page that creates an object. No other ID begins with an underscore. */
 export const NEW = "_new";
 const GATHER_MS = 12; // one write causes several changes within this time, which are then drawn together
 
@@ -25,6 +25,12 @@ export function redraw() {
     earliest = performance.now() + Math.max(40, performance.now() - begin);
   }, Math.max(GATHER_MS, earliest - performance.now()));
 }
+
+/**
+ * Returns the path of a stack in the UI and in the API. Its name is the value of a label, so it can be any text.
+ * @param {string} name
+ */
+export const stackPath = name => `stacks/${encodeURIComponent(name).replace(/^_/, "%5F")}`;
 
 export function route() {
   const [path, ...query] = location.hash.replace(/^#\/?/, "").split("?");

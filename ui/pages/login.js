@@ -1,7 +1,7 @@
 /** What a visitor without a valid credential sees. */
 import { direct } from "../api/client.js";
 import { h } from "../lib/dom.js";
-import { drafts } from "../lib/drafts.js";
+import { draftOwner, drafts } from "../lib/drafts.js";
 import { field } from "../parts/dialog.js";
 
 export const brand = () => h("div.brand", null,
@@ -12,11 +12,13 @@ export function login(error, signIn) {
   /** @param {Event} event */
   function onsubmit(event) {
     event.preventDefault();
-    signIn(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("value")).trim());
+    const form = /** @type {HTMLFormElement} */ (event.target);
+    signIn(String(new FormData(form).get("value")).trim());
+    form.reset();
   }
   return h("main", null, h("form.panel.login", { onsubmit }, brand(), h("h1.hidden", null, "Sign in"),
     error && h("p.error", { role: "alert" }, error),
-    drafts.size > 0 && h("p", null, "Sign in again in this tab to continue with your unsaved changes."), direct
+    drafts.size > 0 && h("p", null, `Sign in as ${draftOwner()} in this tab to continue with your unsaved changes.`), direct
     ? [field("API token", { type: "password", required: true, autofocus: true, pattern: "\\s*[\\w\\-]+\\s*" }),
       h("button.primary", null, "Sign in"), h("p.muted", null, "An admin creates one with ", h("code", null, "shoal token create"), ".")]
     : h("p", null, "Press Enter in the terminal that runs ", h("code", null, "shoal ui"), " to get a new login link.")));

@@ -4,7 +4,7 @@ import { h } from "../lib/dom.js";
 import { drafts } from "../lib/drafts.js";
 import { bytes, cpu, sortedBy } from "../lib/format.js";
 import { lazy } from "../lib/lazy.js";
-import { filter, parameter } from "../lib/route.js";
+import { filter, parameter, stackPath } from "../lib/route.js";
 import { differences } from "../model/diff.js";
 import { problemsOf } from "../model/problems.js";
 import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
@@ -32,7 +32,7 @@ export function statusBadge(service) {
 export const ports = service => (service.Endpoint?.Ports ?? [])
   .map(p => `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`).join(", ");
 /** @param {string} stack */
-const stackLink = stack => stack && h("a", { href: `#/stacks/${stack}` }, stack);
+const stackLink = stack => stack && h("a", { href: `#/${stackPath(stack)}` }, stack);
 
 /** @type {Page} */
 export const services = () => () => {

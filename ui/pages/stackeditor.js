@@ -46,6 +46,7 @@ function newDraft(stack) {
   return { name: stack?.Name ?? "", etag: stack?.ETag ?? "", base, ...editable(completeSource(base)), prune: true, secrets,
     secretIDs: stack?.Objects?.filter(o => o.Kind === "secret").map(o => o.ID) ?? [],
     notes: [stack?.Generated && "This source was generated from the running services.",
+      base.Built && "Deploying here does not build images. After changing a build section, use shoal stack deploy --build.",
       stack?.Unexpressed?.length && `It lacks these settings, which deploying it resets: ${stack.Unexpressed.join("; ")}.`,
       stack?.Drift?.length && `These services differ from the source: ${stack.Drift.map(d => d.Service).join(", ")}. ` +
         "The plan shows what deploying undoes."].filter(Boolean).join(" ") };

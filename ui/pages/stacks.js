@@ -4,7 +4,7 @@ import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { errorText, sortedBy } from "../lib/format.js";
 import { lazy } from "../lib/lazy.js";
-import { NEW, filter, parameter, redraw, setParameter } from "../lib/route.js";
+import { NEW, filter, parameter, redraw, setParameter, stackPath } from "../lib/route.js";
 import { problemsOf } from "../model/problems.js";
 import { completeSource, sourceTexts } from "../model/source.js";
 import { imageOf, stackOf } from "../model/swarm.js";
@@ -53,7 +53,7 @@ export function stacks(id, tab, signal) {
     all && loop.error && notice("bad", loop.error),
     panel("", table(sortedBy((all ?? []).filter(s => filter()(s.Name)), s => s.Name),
       !all ? loop.error || "Loading…" : all.length ? "No stack matches." : "There are no stacks.", {
-        Stack: s => h("a", { href: `#/stacks/${s.Name}` }, s.Name), Services: s => s.Services ?? 0,
+        Stack: s => h("a", { href: `#/${stackPath(s.Name)}` }, s.Name), Services: s => s.Services ?? 0,
         Tasks: ({ RunningTasks: has = 0, DesiredTasks: wants = 0 }) =>
           badge(has < wants ? "busy" : wants ? "good" : "idle", `${has}/${wants} running`),
         Version: s => s.Version || "No stored source", Updated: s => s.UpdatedAt && ago(s.UpdatedAt),
@@ -89,7 +89,7 @@ const sourceTab = ({ Source, Generated, Unexpressed = [] }) => [
 /** @param {Stack} stack @param {number} version */
 async function rollBack({ Name, ETag }, version) {
   const question = await planDeployment({ stack: Name, title: `Roll back stack ${Name} to version ${version}?`, action: "Roll back",
-    method: "POST", path: `/stacks/${Name}/rollback?version=${version}`, headers: { "If-Match": ETag }, refused })
+    method: "POST", path: `/${stackPath(Name)}/rollback?version=${version}`, headers: { "If-Match": ETag }, refused })
     .catch(error => ({ title: `Cannot roll back stack ${Name}`, body: notice("bad", errorText(error)) }));
   if (question && !document.querySelector("dialog")) ask(question);
 }
@@ -100,14 +100,14 @@ function versionsTab(name, signal) {
   let versions;
   /** @type {{key: string, view: import("../lib/dom.js").Content}} */
   let compared = { key: "", view: null };
-  const loop = refresh(signal, async () => { versions = await get(`/stacks/${name}/versions`); });
+  const loop = refresh(signal, async () => { versions = await get(`/${stackPath(name)}/versions`); });
 
   /** @param {StackVersion[]} all */
   function comparison(all) {
     const pair = [Number(parameter("from")) || all[1].Version, Number(parameter("to")) || all[0].Version];
     if (compared.key !== pair.join()) {
       const next = compared = /** @type {typeof compared} */ ({ key: pair.join(), view: "Loading…" });
-      Promise.all(pair.map(async n => (await get(`/stacks/${name}/versions?version=${n}`))[0].Source ??
+      Promise.all(pair.map(async n => (await get(`/${stackPath(name)}/versions?version=${n}`))[0].Source ??
         Promise.reject(new Error(`The source of version ${n} is not stored.`))))
         .then(([from, to]) => sourceDiff(completeSource(from), completeSource(to)), error => notice("bad", errorText(error)))
         .then(view => { next.view = view; redraw(); });
@@ -130,25 +130,41 @@ const remove = ({ Name, ETag, Objects = [] }) => ask({ title: `Remove stack ${Na
     h("ul", null, Objects.map(o => h("li", null, `${o.Kind} `, h("strong", null, o.Name))))],
   async run() {
     /** @type {StackResult} */
-    const { Warnings = [] } = await request("DELETE", `/stacks/${Name}`, { headers: { "If-Match": ETag } }).then(r => r.json(), refused);
+    const { Warnings = [] } = await request("DELETE", `/${stackPath(Name)}`, { headers: { "If-Match": ETag } })
+      .then(r => r.json(), refused);
     location.hash = "#/stacks";
     if (Warnings.length) return { title: "Removed, with a warning", body: Warnings.map(w => h("p", null, w.Message)) };
   } });
 
+/** @param {string} id */
+function decoded(id) {
+  try {
+    return decodeURIComponent(id);
+  } catch {
+    return id;
+  }
+}
+
 /** @type {Page} */
-export function stack(name, tab, signal) {
-  if (name === NEW || tab === "edit") return lazy(import("./stackeditor.js"), signal, m => m.stackEditor(name, tab, signal));
+export function stack(id, tab, signal) {
+  const name = decoded(id);
+  const editable = /^[a-z\d][\w.-]*$/i.test(name); // the names of its services would begin with it
+  if (/\/|^\.\.?$/.test(name)) return () => [heading(name), panel("", empty("A URL cannot name this stack. See Services, or use the CLI."))];
+  if (id === NEW || (tab === "edit" && editable)) return lazy(import("./stackeditor.js"), signal, m => m.stackEditor(name, tab, signal));
   /** @type {Stack | null | undefined} Null if it does not exist. */
   let current;
   const loop = refresh(signal, async () => {
-    current = await get(`/stacks/${name}`).catch(error => error instanceof ApiError && error.status === 404 ? null : Promise.reject(error));
+    current = await get(`/${stackPath(name)}`)
+      .catch(error => error instanceof ApiError && error.status === 404 ? null : Promise.reject(error));
   });
   const view = tab === "source" ? sourceTab : tab === "versions" ? versionsTab(name, signal) : servicesTab(name, signal);
   return () => {
     const s = current;
     if (!s) return s === null ? missing("stack") : [heading(name), empty(loop.error || "Loading…")];
     return [heading(name, [s.Version ? badge("idle", `version ${s.Version}`) : null, Boolean(s.Drift?.length) && badge("warn", "drift")],
-      may.deploy() && [h("a.action", { href: `#/stacks/${name}/edit` }, "Edit"), button("Remove", () => remove(s), "danger")]),
-    tabs(`stacks/${name}`, { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error), ...view(s)];
+      may.deploy() && [editable && h("a.action", { href: `#/${stackPath(name)}/edit` }, "Edit"),
+        button("Remove", () => remove(s), "danger")]),
+    tabs(stackPath(name), { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error),
+    !editable && may.deploy() && notice("idle", "This stack cannot be edited, because no service name can begin with its name."), ...view(s)];
   };
 }

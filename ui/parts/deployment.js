@@ -3,7 +3,7 @@ import { ApiError, readLines, request, timeout } from "../api/client.js";
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { count, errorText } from "../lib/format.js";
-import { redraw } from "../lib/route.js";
+import { redraw, stackPath } from "../lib/route.js";
 import { same } from "../model/merge.js";
 import { imageWarning, retrying } from "./actions.js";
 import { notice } from "./editor.js";
@@ -111,7 +111,7 @@ export const planDeployment = (deployment, confirmed) => retrying(async () => {
   }
   await start(deployment, result.Plan?.Index);
   deployment.accepted?.();
-  location.hash = `#/stacks/${stack}`;
+  location.hash = `#/${stackPath(stack)}`;
 }).catch(deployment.refused);
 
 /**

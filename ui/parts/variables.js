@@ -3,6 +3,7 @@ import { get, getExact, request } from "../api/client.js";
 import { may } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { drafts, dropDraft, saveDraft } from "../lib/drafts.js";
+import { stackPath } from "../lib/route.js";
 import { mergeEnvironment, same, variableName } from "../model/merge.js";
 import { stackOf } from "../model/swarm.js";
 import { planView, retrying, write } from "./actions.js";
@@ -73,7 +74,7 @@ export function variablePanel(id) {
       draft = newDraft(service);
     }
     return [service && stackOf(service) && notice("idle", h("p", null, "The stack's next deployment undoes changes made here. ",
-      h("a", { href: `#/stacks/${stackOf(service)}/edit` }, "Edit the stack"), " to keep them.")),
+      h("a", { href: `#/${stackPath(stackOf(service))}/edit` }, "Edit the stack"), " to keep them.")),
     panel("Variables", h("div.padded", null, rowEditor("variable", draft.rows, changed)))];
   })];
 }
