@@ -6,12 +6,15 @@
  * timestamp: all parts of a long line have the time of the first, so stdout and stderr entries are
  * not ordered by time. A feed waits for a container that does not exist yet. Each container that a
  * task has kept from a local restart has a feed of its own.
+ *
+ * For each task whose log is incomplete, one DATA_STDERR frame gives the reason as text.
  */
 #include "agent/session/data_logs.h"
 
 #include <errno.h>
 #include <string.h>
 
+#include "agent/engine/engine_log_gaps.h"
 #include "agent/session/data_stream.h"
 #include "base/limits/swarm/stream.h"
 #include "base/limits/swarm/worker.h"
@@ -38,6 +41,7 @@ struct feed {
 	char *details;          /* of the entry that is read next, or NULL */
 	struct data_entry head; /* the next entry to send, if any */
 	bool stopped;           /* reading is paused until `head` is sent */
+	bool incomplete;        /* this has been reported */
 };
 
 /* One stream. */
@@ -166,11 +170,27 @@ static void on_caught_up(void *arg)
 	call_pump(f->call);
 }
 
+static void feed_report_gap(struct feed *f, int rc)
+{
+	const struct data_call *c = f->call;
+	const char *why = rc == -ENOSYS    ? "the log driver keeps no lines"
+			  : rc == -EBADMSG ? "a compressed file is damaged"
+					   : strerror(-rc);
+
+	for (const struct feed *other = c->feeds; other < c->feeds + c->n; other++)
+		if (other->incomplete && strcmp(other->task, f->task) == 0)
+			return;
+	f->incomplete = true;
+	(void)stream_send_copy(c->base.stream, DATA_STDERR, why, strlen(why));
+}
+
 static void logs_on_end(void *arg, const struct err *e)
 {
 	struct feed *f = arg;
+	int rc = e ? e->code : engine_logs_skipped(f->logs);
 
-	(void)e;
+	if (rc < 0)
+		feed_report_gap(f, rc);
 	engine_logs_close(TAKE_PTR(f->logs));
 	f->state = FEED_ENDED;
 	call_pump(f->call);
@@ -193,8 +213,10 @@ static void feed_begin(struct feed *f, struct container *c)
 
 	f->state = FEED_HISTORY;
 	f->logs = engine_logs(f->call->engine, c, &options, &ops, f, &e);
-	if (!f->logs)
+	if (!f->logs) {
+		feed_report_gap(f, e.code);
 		f->state = FEED_ENDED;
+	}
 }
 
 static struct container *logs_container(struct engine *e, const char *task, unsigned kept)

@@ -43,6 +43,8 @@ struct part {
 	bool ended, missing, paused;
 	bool again; /* its stream broke and must be requested again */
 	uint64_t requested_ms;
+	uint64_t unreadable; /* tasks whose logs the node reports as incomplete */
+	char unreadable_why[128];
 	struct part *next;
 };
 
@@ -276,6 +278,13 @@ static void part_recv(struct stream *s, const struct frame_view *f, void *data)
 	case DATA_CAUGHT_UP:
 		p->caught_up = true;
 		break;
+	case DATA_STDERR:
+		p->unreadable++;
+		(void)snprintf(p->unreadable_why, sizeof p->unreadable_why,
+			       "cannot read the log: %.*s",
+			       (int)MIN_OF((size_t)f->len, (size_t)100),
+			       f->len ? (const char *)f->payload : "");
+		break;
 	case DATA_END:
 		p->ended = true;
 		stream_close(s, 0, NULL);
@@ -306,6 +315,7 @@ static void part_taken(struct data_open_request *a, struct stream *s)
 
 	p->stream = s;
 	p->missing = false;
+	p->unreadable = 0; /* the node reports them again */
 	stream_start(s, &ops, p);
 }
 
@@ -627,6 +637,9 @@ int service_logs_coverage(const struct service_logs *l, struct log_search *ret, 
 			logs_gap_add(p, all, "unreachable", "the node is not reachable", ret);
 		else if (l->timed_out && (p->first || !p->ended))
 			logs_gap_add(p, all, "timeout", "the search reached its time limit", ret);
+		else if (p->unreadable > discarded)
+			logs_gap_add(p, MIN_OF(p->unreadable, all), "unreadable", p->unreadable_why,
+				     ret);
 		else if (discarded)
 			logs_gap_add(p, discarded, "no-log", "the log driver keeps no lines", ret);
 	}

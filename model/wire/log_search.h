@@ -17,7 +17,7 @@ extern const struct table log_match_table;
 struct log_gap {
 	char *node;
 	uint64_t tasks;
-	char *reason; /* "unreachable", "timeout" or "no-log" */
+	char *reason; /* "unreachable", "timeout", "unreadable" or "no-log" */
 	char *message;
 };
 extern const struct table log_gap_table;

@@ -3,8 +3,10 @@ Logs of services and tasks, on a swarm of one node with the docker CLI, the SDK 
 entries, in which order, with which details, while tasks come and go, and what is refused.
 """
 
+import gzip
 import itertools
 import json
+import pathlib
 import re
 import struct
 import subprocess
@@ -259,6 +261,30 @@ def test_search_returns_the_last_matches_within_its_limits(daemon, service):
     assert "cannot be combined" in shoal("--search", "x", "--follow").stderr
 
 
+@pytest.mark.slow
+def test_search_reports_log_files_that_it_cannot_read(daemon, service):
+    def search():
+        done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{daemon.sock}", "service", "logs", "--search=here",
+                               box], capture_output=True, text=True, check=False, timeout=60)
+        return done.returncode, done.stderr.partition("cannot read the log: ")[2].partition(".")[0]
+
+    box = service("echo here; " + ONCE)
+    has_lines(daemon, box, 1)
+    log = pathlib.Path(daemon.docker("inspect", "-f", "{{.LogPath}}", daemon.docker("ps", "-q")))
+    rotated, packed = pathlib.Path(f"{log}.1.gz"), gzip.compress(log.read_bytes())
+    rotated.write_bytes(packed)
+    assert search() == (0, "")
+    for damaged in packed[:30], bytes(100):
+        rotated.write_bytes(damaged)
+        assert search() == (1, "a compressed file is damaged")
+    rotated.unlink()
+    rotated.symlink_to(log)
+    assert search() == (1, "Too many levels of symbolic links")
+    rotated.with_suffix("").mkdir()
+    assert search() == (1, "Is a directory")
+
+
+@pytest.mark.slow
 def test_shoal(daemon, service):
     def shoal(*args):
         return subprocess.run(

@@ -12,6 +12,7 @@
 
 #include "agent/container/logs/container_log.h"
 #include "agent/container/logs/log_cursor.h"
+#include "agent/engine/engine_log_gaps.h"
 #include "base/clock.h"
 #include "base/limits/container.h"
 
@@ -389,6 +390,11 @@ struct engine_logs *engine_logs(struct engine *engine, struct container *c,
 		watch_dir(l);
 	defer(l);
 	return l;
+}
+
+int engine_logs_skipped(const struct engine_logs *l)
+{
+	return l->engine->closing || l->working ? -ECANCELED : l->cursor.skipped;
 }
 
 void engine_logs_resume(struct engine_logs *l)

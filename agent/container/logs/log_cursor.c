@@ -21,7 +21,7 @@
 
 /* ---- Finding files ---- */
 
-static struct log_part part_open_as(const struct log_cursor *c, int number, bool compressed)
+static struct log_part part_open_as(struct log_cursor *c, int number, bool compressed)
 {
 	auto_free char *path =
 		number ? xasprintf("%s.%d%s", c->path, number, compressed ? LOG_GZIP_SUFFIX : "")
@@ -31,8 +31,11 @@ static struct log_part part_open_as(const struct log_cursor *c, int number, bool
 	struct log_gzip_header header;
 	struct stat st;
 
-	if (fd < 0 || fstat(fd, &st) < 0)
+	if (fd < 0 || fstat(fd, &st) < 0) {
+		if (errno != ENOENT)
+			c->skipped = -errno;
 		return NO_PART;
+	}
 	if (compressed && pread(fd, &header, sizeof header, 0) == sizeof header)
 		memcpy(&part.origin, header.origin.inode, sizeof part.origin);
 	part.inode = st.st_ino;
@@ -41,7 +44,7 @@ static struct log_part part_open_as(const struct log_cursor *c, int number, bool
 }
 
 /* The original is removed only after its compressed copy exists, so try it first. */
-static struct log_part part_open(const struct log_cursor *c, int number)
+static struct log_part part_open(struct log_cursor *c, int number)
 {
 	struct log_part part = part_open_as(c, number, false);
 
@@ -49,7 +52,7 @@ static struct log_part part_open(const struct log_cursor *c, int number)
 }
 
 /* Opens the first file from `*number` on, and sets that to its number. */
-static struct log_part part_open_from(const struct log_cursor *c, int *number)
+static struct log_part part_open_from(struct log_cursor *c, int *number)
 {
 	struct log_part part = part_open(c, *number);
 
@@ -64,7 +67,7 @@ static bool part_is_ours(const struct log_cursor *c, const struct log_part *othe
 }
 
 /* Returns the number that the cursor's file has now, or -ENOENT if it has been deleted. */
-static int cursor_number(const struct log_cursor *c)
+static int cursor_number(struct log_cursor *c)
 {
 	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
 		struct log_part part = part_open_from(c, &number);
@@ -78,7 +81,7 @@ static int cursor_number(const struct log_cursor *c)
 	return -ENOENT;
 }
 
-static struct log_part part_open_oldest(const struct log_cursor *c)
+static struct log_part part_open_oldest(struct log_cursor *c)
 {
 	struct log_part oldest = NO_PART;
 
@@ -118,6 +121,8 @@ static ssize_t cursor_read_part(struct log_cursor *c, char *p, size_t n)
 		if (got < 0)
 			return -errno;
 	} else {
+		int status;
+
 		if (!c->gzip)
 			c->gzip = gzdopen(c->part.fd, "r");
 		if (!c->gzip)
@@ -125,6 +130,9 @@ static ssize_t cursor_read_part(struct log_cursor *c, char *p, size_t n)
 		got = gzseek(c->gzip, c->at, SEEK_SET) < 0 ? 0
 							   : gzread(c->gzip, p, (unsigned int)n);
 		got = MAX_OF(got, 0);
+		(void)gzerror(c->gzip, &status);
+		if (status != Z_OK || gzdirect(c->gzip))
+			c->skipped = -EBADMSG;
 	}
 	c->at += got;
 	return got;

@@ -24,6 +24,7 @@ struct log_cursor {
 	struct gzFile_s *gzip; /* decompresses `part`; NULL before the first read */
 	int64_t at;            /* the offset in the uncompressed data */
 	bool drained;          /* `part` was read once more after it had been rotated */
+	int skipped;           /* -errno of a file that could not be opened or decompressed */
 };
 
 void log_cursor_init(struct log_cursor *c, const char *path);
