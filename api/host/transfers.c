@@ -3,10 +3,12 @@
  *
  * Each request is the client of a transfer. Its response begins with the first output, so a refusal
  * is an ordinary error. A later failure aborts the connection, so that the client does not mistake
- * a partial response for a complete one.
+ * a partial response for a complete one. With `multiplex=1`, an export has Docker's stream format
+ * instead, and a failure is its last frame.
  */
 #include "api/host/transfers.h"
 
+#include <endian.h>
 #include <string.h>
 
 #include "api/error.h"
@@ -15,6 +17,14 @@
 #include "base/log.h"
 #include "manager/manager_transfer.h"
 
+#define FRAME_OUTPUT 1
+#define FRAME_ERROR 3
+
+struct output_header {
+	uint8_t type, unused[3];
+	uint32_t size; /* big-endian */
+};
+
 enum upload_state { UPLOAD_NONE, UPLOAD_WAITING, UPLOAD_RUNNING, UPLOAD_ENDED };
 
 struct transfer_client {
@@ -22,7 +32,8 @@ struct transfer_client {
 	struct api_req *r;
 	const char *type;           /* of the response */
 	struct http_stream *stream; /* NULL before the first output */
-	struct buf waiting;         /* output that did not fit into the stream's queue */
+	struct buf waiting; /* `header` bytes and the output for the stream's queue, or nothing */
+	size_t header;      /* 0 unless the response is multiplexed */
 	enum upload_state upload;
 	size_t unacknowledged; /* input */
 };
@@ -40,6 +51,46 @@ static void client_free(void *state)
 	free(c);
 }
 
+static void client_queue(struct transfer_client *c, uint8_t type, const void *p, size_t n)
+{
+	struct output_header header = {.type = type};
+
+	if (!c->waiting.len)
+		(void)buf_add(&c->waiting, &header, c->header);
+	(void)buf_add(&c->waiting, p, n);
+	header.size = htobe32((uint32_t)(c->waiting.len - c->header));
+	memcpy(c->waiting.p, &header, c->header);
+}
+
+static void client_on_drain(struct http_stream *stream, void *data)
+{
+	struct transfer_client *c = data;
+	size_t n = c->waiting.len;
+
+	if (n == 0 || http_stream_write(stream, c->waiting.p, n) < 0)
+		return;
+	buf_reset(&c->waiting);
+	if (c->end.peer)
+		transfer_acknowledge(&c->end, n - c->header);
+	else /* that was the error */
+		http_stream_end(TAKE_PTR(c->stream));
+}
+
+static void client_stream_fail(struct transfer_client *c, const struct err *e)
+{
+	const char *why = e && e->code != -ECANCELED ? err_text(e) : NULL;
+
+	if (why)
+		log_warn("cannot finish the response to %s: %s", c->r->name->name, why);
+	if (!why || !c->header) {
+		http_stream_abort(TAKE_PTR(c->stream));
+		return;
+	}
+	buf_reset(&c->waiting);
+	client_queue(c, FRAME_ERROR, why, strlen(why));
+	client_on_drain(c->stream, c);
+}
+
 static void client_on_closed(struct transfer_end *end, const struct err *e)
 {
 	struct transfer_client *c = client_of(end);
@@ -48,12 +99,9 @@ static void client_on_closed(struct transfer_end *end, const struct err *e)
 		c->r->err = e ? *e : (struct err){.code = -EPROTO};
 		http_req_resume_body(c->r->http);
 	} else if (c->stream && !e && !c->waiting.len) {
-		http_stream_end(c->stream);
+		http_stream_end(TAKE_PTR(c->stream));
 	} else if (c->stream) {
-		if (e && e->code != -ECANCELED)
-			log_warn("cannot finish the response to %s: %s", c->r->name->name,
-				 err_text(e));
-		http_stream_abort(c->stream);
+		client_stream_fail(c, e);
 	} else if (e && e->code == -ENOTCONN && c->upload == UPLOAD_ENDED) {
 		api_reply_fail(c->r, -EINPROGRESS,
 			       "%s; the outcome is unknown: the volume has either its old files or "
@@ -77,39 +125,31 @@ static void client_cancel(struct transfer_client *c, int code, const char *why)
 
 static void client_on_gone(struct api_req *r)
 {
-	client_cancel(api_req_state(r), -ECANCELED, "the client disconnected");
+	struct transfer_client *c = api_req_state(r);
+
+	if (c->stream && !c->end.peer) /* the error is still waiting */
+		http_stream_abort(TAKE_PTR(c->stream));
+	else
+		client_cancel(c, -ECANCELED, "the client disconnected");
 }
 
 /* ---- Output ---- */
-
-static void client_on_drain(struct http_stream *stream, void *data)
-{
-	struct transfer_client *c = data;
-	size_t n = c->waiting.len;
-
-	if (n == 0 || http_stream_write(stream, c->waiting.p, n) < 0)
-		return;
-	buf_reset(&c->waiting);
-	transfer_acknowledge(&c->end, n);
-}
 
 static void client_on_data(struct transfer_end *end, const void *p, size_t n)
 {
 	struct transfer_client *c = client_of(end);
 
-	if (c->upload != UPLOAD_NONE || n == 0 || n > LIMIT_TRANSFER_WINDOW - c->waiting.len) {
+	if (c->upload != UPLOAD_NONE || n == 0 ||
+	    n > c->waiting.max - MAX_OF(c->waiting.len, c->header)) {
 		client_cancel(c, -EPROTO, "the node sent an invalid message");
 		return;
 	}
 	if (!c->stream) { /* a queue that is half empty takes a whole window */
-		c->stream = http_reply_stream(c->r->http, 200, c->type,
-					      2 * (size_t)LIMIT_TRANSFER_WINDOW);
+		c->stream = http_reply_stream(c->r->http, 200, c->type, 2 * c->waiting.max);
 		http_stream_on_drain(c->stream, client_on_drain, c);
 	}
-	if (!c->waiting.len && http_stream_write(c->stream, p, n) == 0)
-		transfer_acknowledge(end, n);
-	else
-		(void)buf_add(&c->waiting, p, n);
+	client_queue(c, FRAME_OUTPUT, p, n);
+	client_on_drain(c->stream, c);
 }
 
 /* ---- Input ---- */
@@ -161,7 +201,11 @@ static void client_start(struct api_req *r, struct manager *m, const char *node,
 	c->end.ops = &ops;
 	c->r = r;
 	c->type = request->volume ? "application/x-tar" : "application/json";
-	c->waiting = BUF_INIT(LIMIT_TRANSFER_WINDOW);
+	if (request->kind == TRANSFER_VOLUME_EXPORT && query_bool(r->query, "multiplex", false)) {
+		c->type = "application/vnd.docker.multiplexed-stream";
+		c->header = sizeof(struct output_header);
+	}
+	c->waiting = BUF_INIT(LIMIT_TRANSFER_WINDOW + c->header);
 	c->upload = request->kind == TRANSFER_VOLUME_IMPORT ? UPLOAD_WAITING : UPLOAD_NONE;
 	api_req_own(r, c, client_on_gone, client_free);
 	if (http_req_is_gone(r->http))

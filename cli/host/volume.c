@@ -1,6 +1,8 @@
 /*
  * `volume ls`, `volume create` and `volume rm`.
  */
+#include <pthread.h>
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -11,6 +13,7 @@
 #include "cli/text.h"
 
 #define NODE_TIMEOUT_MS 60000 /* for one node, which may have to wait for its plugins */
+#define NODE_CONNECTIONS 8    /* by default, sshd refuses more than 10 logins at a time */
 
 static const struct column columns[] = {
 	{"Node", "NODE", true}, /* only with --all-nodes */
@@ -58,21 +61,33 @@ static int volume_by_name(const void *a, const void *b)
 	return text_natural(str_or_empty(x), str_or_empty(y));
 }
 
-/* Adds the volumes that `path` lists. `node` is the name of their node, or NULL. */
-static int volume_rows_add(struct cli *c, const struct flags *f, struct buf *path, const char *node,
-			   struct listing *l, struct err *e)
+/* Requests the volumes of a node, or for NULL those of the daemon's host. */
+static int volumes_get(struct cli *c, const struct flags *f, const json_t *node, json_t **ret,
+		       struct err *e)
 {
-	int rc = path_filters(path, flag_list(f, "filter"), NULL, NULL, e);
-	const struct http_call call = {
-		.method = "GET", .path = buf_text(path), .idle_ms = node ? NODE_TIMEOUT_MS : 0};
-	LIST_OF(const json_t *) sorted = {0};
+	struct http_call call = {.method = "GET", .idle_ms = node ? NODE_TIMEOUT_MS : 0};
+	auto_buf path = CALL_PATH;
 	struct http_answer answer;
-	json_t *all = NULL, *v;
+	int rc;
+
+	if (node)
+		path_add(&path, "/nodes/%/volumes", str_or_empty(volume_text_of(node, "ID")));
+	else
+		path_add(&path, "/volumes");
+	rc = path_filters(&path, flag_list(f, "filter"), NULL, NULL, e);
+	call.path = buf_text(&path);
+	if (rc == 0)
+		rc = call_perform(c, &call, &answer, e);
+	return rc < 0 ? rc : call_answer_json(&answer, 0, ret, e);
+}
+
+/* Adds the volumes of a response. `node` is the name of their node, or NULL. */
+static void volume_rows_add(struct cli *c, const json_t *all, const char *node, struct listing *l)
+{
+	LIST_OF(const json_t *) sorted = {0};
+	json_t *v;
 	size_t i;
 
-	if (rc < 0 || call_perform(c, &call, &answer, e) < 0 ||
-	    call_answer_json(&answer, 0, &all, e) < 0)
-		return e->code;
 	json_array_foreach (json_object_get(all, "Warnings"), i, v)
 		(void)fprintf(c->err, "WARNING: %s%s%s\n", str_or_empty(node), node ? ": " : "",
 			      str_or_empty(json_string_value(v)));
@@ -88,8 +103,6 @@ static int volume_rows_add(struct cli *c, const struct flags *f, struct buf *pat
 			cell_text(row, "Node", node);
 	}
 	free(sorted.v);
-	json_decref(all);
-	return 0;
 }
 
 static const char *node_name_of(const json_t *node)
@@ -99,17 +112,72 @@ static const char *node_name_of(const json_t *node)
 	return str_is_set(name) ? name : str_or_empty(volume_text_of(node, "ID"));
 }
 
+struct node_volumes {
+	const json_t *node;
+	json_t *response; /* NULL if the request failed */
+	struct err err;
+};
+
+struct volume_survey {
+	const struct flags *f;
+	LIST_OF(struct node_volumes) nodes;
+	atomic_size_t next;
+};
+
+struct survey_worker {
+	struct volume_survey *survey;
+	struct cli c; /* with its own connection */
+	pthread_t thread;
+};
+
 static int node_by_name(const void *a, const void *b)
 {
-	return text_natural(node_name_of(*(const json_t *const *)a),
-			    node_name_of(*(const json_t *const *)b));
+	const struct node_volumes *x = a, *y = b;
+
+	return text_natural(node_name_of(x->node), node_name_of(y->node));
+}
+
+static void survey_work(struct cli *c, struct volume_survey *s)
+{
+	for (size_t i = s->next++; i < s->nodes.n; i = s->next++) {
+		struct node_volumes *n = &s->nodes.v[i];
+
+		(void)volumes_get(c, s->f, n->node, &n->response, &n->err);
+	}
+}
+
+static void *survey_thread(void *arg)
+{
+	struct survey_worker *w = arg;
+
+	survey_work(&w->c, w->survey);
+	if (w->c.http)
+		http_client_free(w->c.http);
+	return NULL;
+}
+
+/* Queries the nodes concurrently. This thread takes part, so the others need not start. */
+static void survey_run(struct cli *c, struct volume_survey *s)
+{
+	struct survey_worker workers[NODE_CONNECTIONS - 1];
+	size_t n = 0;
+
+	for (; n < ARRAY_LEN(workers) && n + 1 < s->nodes.n; n++) {
+		workers[n] = (struct survey_worker){
+			.survey = s, .c = {.endpoint = c->endpoint, .out = c->out, .err = c->err}};
+		if (pthread_create(&workers[n].thread, NULL, survey_thread, &workers[n]) != 0)
+			break;
+	}
+	survey_work(c, s);
+	while (n > 0)
+		(void)pthread_join(workers[--n].thread, NULL);
 }
 
 /* Returns the number of nodes that are left out, each with a message, or -errno. */
 static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct listing *l,
 				struct err *e)
 {
-	LIST_OF(const json_t *) sorted = {0};
+	struct volume_survey s = {.f = f};
 	auto_buf path = CALL_PATH;
 	json_t *nodes = NULL, *v;
 	int result = 0;
@@ -119,21 +187,26 @@ static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct lis
 	if (call_json(c, buf_text(&path), 0, &nodes, e) < 0)
 		return e->code;
 	json_array_foreach (nodes, i, v)
-		*LIST_ADD(&sorted) = v;
-	if (sorted.n)
-		qsort(sorted.v, sorted.n, sizeof *sorted.v, node_by_name);
-	for (i = 0; i < sorted.n && result >= 0; i++) {
-		const char *name = node_name_of(sorted.v[i]);
+		LIST_ADD(&s.nodes)->node = v;
+	if (s.nodes.n)
+		qsort(s.nodes.v, s.nodes.n, sizeof *s.nodes.v, node_by_name);
+	survey_run(c, &s);
+	LIST_EACH (n, &s.nodes) {
+		const char *name = node_name_of(n->node);
 
-		buf_reset(&path);
-		path_add(&path, "/nodes/%/volumes",
-			 str_or_empty(volume_text_of(sorted.v[i], "ID")));
-		if (volume_rows_add(c, f, &path, name, l, e) == 0)
+		if (n->response) {
+			volume_rows_add(c, n->response, name, l);
+			json_decref(n->response);
 			continue;
+		}
+		if (result < 0)
+			continue;
+		*e = n->err;
 		if (strstr(e->msg, "page not found")) {
 			result = err_set(e, -ENOSYS,
 					 "this manager is too old for --all-nodes; upgrade it");
-		} else if (e->code == -EPERM || strstr(e->msg, "filter")) { /* as on every node */
+		} else if (e->code == -EPERM || strstr(e->msg, "invalid filter") ||
+			   e->code == -EINVAL) { /* as on every node */
 			result = e->code;
 		} else {
 			(void)err_wrap(e, "cannot list the volumes of %s", name);
@@ -141,7 +214,7 @@ static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct lis
 			result++;
 		}
 	}
-	free(sorted.v);
+	free(s.nodes.v);
 	json_decref(nodes);
 	return result;
 }
@@ -150,15 +223,16 @@ int cli_volume_ls(struct cli *c, const struct flags *f)
 {
 	const bool all_nodes = flag_true(f, "all-nodes");
 	const size_t first = all_nodes ? 0 : 1;
-	auto_buf path = CALL_PATH;
+	json_t *own = NULL;
 	struct err e = ERR_INIT;
 	struct listing l;
 	int rc, status;
 
-	path_add(&path, "/volumes");
 	listing_init(&l, columns + first, ARRAY_LEN(columns) - first, "Name");
-	rc = all_nodes ? volume_rows_of_nodes(c, f, &l, &e)
-		       : volume_rows_add(c, f, &path, NULL, &l, &e);
+	rc = all_nodes ? volume_rows_of_nodes(c, f, &l, &e) : volumes_get(c, f, NULL, &own, &e);
+	if (own)
+		volume_rows_add(c, own, NULL, &l);
+	json_decref(own);
 	status = rc < 0 ? cli_fail(c, &e) : listing_print(c, &l, f);
 	listing_done(&l);
 	return status ? status : rc > 0;

@@ -5,10 +5,13 @@
 
 #include "base/file.h"
 #include "cli/call.h"
+#include "cli/container/demux.h"
 #include "cli/image/archive_file.h"
 
 struct download {
 	struct archive_file file;
+	struct demux demux;
+	struct err stream_error;
 	bool begun;
 	int write_error;
 };
@@ -33,21 +36,38 @@ static int archive_fail(struct cli *c, struct err *e)
 	return cli_fail(c, e);
 }
 
-static int download_write(const void *p, size_t n, void *data)
+static ssize_t download_write(void *data, const char *p, size_t n)
+{
+	struct download *d = data;
+
+	if (!d->write_error)
+		d->write_error = file_write_fd(d->file.fd, p, n);
+	return d->write_error ? 0 : (ssize_t)n;
+}
+
+static int download_take(const void *p, size_t n, void *data)
 {
 	struct download *d = data;
 
 	d->begun = true;
-	d->write_error = file_write_fd(d->file.fd, p, n);
-	return d->write_error;
+	return demux_take(&d->demux, p, n, &d->stream_error);
 }
 
 static int download_run(struct cli *c, const char *path, struct download *d, struct err *e)
 {
 	const struct http_call call = {
-		.method = "POST", .path = path, .sink = download_write, .data = d};
-	int rc = call_perform(c, &call, NULL, e);
+		.method = "POST", .path = path, .sink = download_take, .data = d};
+	FILE *out = fopencookie(d, "w", (cookie_io_functions_t){.write = download_write});
+	int rc;
 
+	if (!out)
+		return err_sys(e, "cannot open the output");
+	(void)setvbuf(out, NULL, _IONBF, 0);
+	d->demux = (struct demux){.out = out, .err = c->err};
+	rc = call_perform(c, &call, NULL, e);
+	(void)fclose(out);
+	if (d->stream_error.code)
+		rc = err_set(e, d->stream_error.code, "%s", err_text(&d->stream_error));
 	/* The user may remove the volume next. Pipes and devices cannot be synced. */
 	if (rc == 0 && fsync(d->file.fd) < 0 && errno != EINVAL && errno != EROFS)
 		d->write_error = -errno;
@@ -65,6 +85,7 @@ int cli_volume_export(struct cli *c, const struct flags *f)
 	int rc = archive_file_open(&d.file, flag_text(f, "output"), &e);
 
 	archive_path(f, "export", "live", &path);
+	path_query(&path, "multiplex", "1");
 	if (rc == 0)
 		rc = download_run(c, buf_text(&path), &d, &e);
 	return archive_file_close(&d.file, rc, &e) < 0 ? archive_fail(c, &e) : 0;

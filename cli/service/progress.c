@@ -78,6 +78,8 @@ static void result_line(struct progress *p, const struct service *s, bool was_re
 			(int64_t)((v->stable_in + NS_PER_SEC - 1) / NS_PER_SEC));
 	else if (was_ready && !v->ready_at)
 		progress_line_add(p, "verify: Detected task failure");
+	else if (v->ready_at && !v->wanted && v->kind == VERDICT_OF_SCALING)
+		progress_line_add(p, "verify: Tasks are still stopping");
 }
 
 enum verdict_result progress_take(struct progress *p, const struct service_view *service,

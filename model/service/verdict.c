@@ -327,6 +327,21 @@ static enum verdict_result verdict_of_gap(struct verdict *v, const struct verdic
 							       : task_state_name(t->status.state)));
 }
 
+/* A service is scaled to 0 to release its volumes and ports, so its tasks must have exited. */
+static bool verdict_is_stopping(const struct verdict *v, const struct verdict_input *in)
+{
+	if (v->wanted || v->job || service_is_global(&in->service->spec))
+		return false;
+	for (size_t i = 0; i < in->n_tasks; i++) {
+		const struct task *t = &in->tasks[i];
+
+		if (t->status.state >= TASK_STARTING && !task_state_final(t->status.state) &&
+		    in->node_is_up(t->node, in->data))
+			return true;
+	}
+	return false;
+}
+
 static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verdict_input *in)
 {
 	const struct service *s = in->service;
@@ -342,7 +357,7 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 	if (verdict_of_update(v, u) == VERDICT_FAILED ||
 	    verdict_of_gap(v, in, u && !update_is_open(u)) == VERDICT_FAILED)
 		return VERDICT_FAILED;
-	if (!v->ready_at || update_is_in_progress(u))
+	if (!v->ready_at || update_is_in_progress(u) || verdict_is_stopping(v, in))
 		return VERDICT_WAIT;
 	/* The updater has monitored the tasks, unless it was told to ignore their failures. */
 	if (u && !(s->spec.update &&
@@ -391,7 +406,7 @@ static enum verdict_result verdict_of_deadline(struct verdict *v, const struct v
 				 : v->ready_at != 0;
 	char text[DURATION_TEXT_MAX];
 
-	if (update_is_in_progress(s->update_status) && !canary)
+	if ((update_is_in_progress(s->update_status) && !canary) || verdict_is_stopping(v, in))
 		limit += deployment_stop_time(s);
 	if (verdict_has_progressed(v, in) || !v->deadline) {
 		v->progress_at = in->now_ns;

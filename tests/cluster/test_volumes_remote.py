@@ -58,7 +58,8 @@ def test_a_copy_fails_if_a_daemon_is_killed(swarm, mended, victim):
     output = sh(swarm, "shoal volume export --node w1 large | "
                 f"(head -c 8000000; kill -9 {swarm.daemon(victim)}; cat) | "
                 "shoal volume import --replace --node w2 large", status=1)
-    assert {"w1": "the archive is incomplete", "w2": "lost the connection to node w2", "m1": "lost"}[victim] in output
+    assert {"w1": "the archive is incomplete: lost the connection to node w1",
+            "w2": "lost the connection to node w2", "m1": "lost"}[victim] in output
     swarm.wait_ended(victim)
     swarm.tool("start", victim)
     assert in_volume(swarm, "w2", "large", "head -c 9 file") == "old\n"
@@ -79,6 +80,17 @@ def test_a_frozen_node_is_named_and_its_transfers_end(swarm, mended):
             assert "node w1 is down" in sh(swarm, "shoal volume ls --all-nodes", status=1)
         finally:
             os.kill(swarm.daemon("w1"), signal.SIGCONT)
+
+
+def test_a_frozen_node_does_not_delay_the_requests_to_others(swarm, mended):
+    frozen = [swarm.daemon(node) for node in ("w1", "w2")]
+    for pid in frozen:
+        os.kill(pid, signal.SIGSTOP)
+    try:  # one after the other, they take twice LIMIT_TRANSFER_CONNECT_MS
+        assert sh(swarm, "timeout 19 shoal volume ls --all-nodes", status=1).count("did not respond") == 2
+    finally:
+        for pid in frozen:
+            os.kill(pid, signal.SIGCONT)
 
 
 def test_the_manual_moves_backs_up_and_restores_a_database(swarm, mended):

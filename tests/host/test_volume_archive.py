@@ -232,8 +232,18 @@ def test_a_slow_reader_holds_back_an_export_and_its_writers(daemon, name):
         rest, error = process.communicate(timeout=60)
     assert process.returncode == 1 and b"the archive is incomplete" in error and len(rest) < 8 * LIMIT_TRANSFER_WINDOW
     assert "file was truncated while it was being read" in daemon.log.read_text()
+    assert error.endswith(b"file was truncated while it was being read\n")
     shoal(daemon, "volume", "import", "absent", data=first + rest, error="cannot import volume")
     shoal(daemon, "volume", "export", "-o", "/dev/full", name, error="cannot write /dev/full")
+
+
+@slow
+def test_a_volume_can_be_exported_once_its_service_is_scaled_to_0(swarm, name):
+    shoal(swarm, "service", "create", "--name", name, "--no-resolve-image", "--update-monitor=100ms",
+          "--stop-grace-period=3s", "--mount", f"src={name},dst=/d", IMAGE, "sh", "-c", "trap '' TERM; sleep 1000")
+    assert b"still stopping" in shoal(swarm, "service", "scale", f"{name}=0")
+    shoal(swarm, "volume", "export", name)
+    shoal(swarm, "service", "rm", name)
 
 
 @slow
