@@ -532,11 +532,19 @@ paths:
           in: query
           description: Export even while containers can write to the volume.
           schema: {type: boolean, default: false}
+        - name: multiplex
+          in: query
+          description: >-
+            Use the stream format of ContainerAttach. Stream 1 is the archive. If the export fails midway, the response
+            ends with the reason on stream 3.
+          schema: {type: boolean, default: false}
       responses:
         "200":
           description: The archive. If the export fails midway, the connection closes before the last chunk.
           content:
             application/x-tar:
+              schema: {type: string, format: binary}
+            application/vnd.docker.multiplexed-stream:
               schema: {type: string, format: binary}
         "400": {$ref: "#/components/responses/Invalid"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -1472,7 +1480,7 @@ components:
             properties:
               NodeID: {type: string}
               Tasks: {type: integer}
-              Reason: {type: string, enum: [unreachable, timeout, no-log]}
+              Reason: {type: string, enum: [unreachable, timeout, unreadable, no-log]}
               Message: {type: string}
 
     TraceHop:
