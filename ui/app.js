@@ -149,6 +149,7 @@ function draw() {
 /** The tab keeps the new credential only if the user agrees. */
 function askToDiscardDrafts() {
   const offered = credential();
+  root.querySelector("input")?.blur(); // after the dialog, Chromium would focus it without a cursor
   setCredential("");
   ask({ title: `Discard the unsaved changes of ${draftOwner()}?`, action: "Discard and sign in", danger: true,
     body: h("p", null, "Only a login with the same name and role can see them. To keep them, cancel and use another tab."),
