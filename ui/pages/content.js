@@ -144,7 +144,8 @@ export const content = kind => name => {
       name === NEW ? h("div.columns", null,
         field("Name", { name: "name", required: true, value: draft.name, ...onInput(value => edit({ name: value })) }),
         field("Stack that owns it (optional)", { name: "stack", value: draft.stack, ...onInput(stack => edit({ stack })) }))
-        : draft.stack && notice("idle", h("p", null, "It belongs to the stack ", h("a", { href: `#/${stackPath(draft.stack)}` }, draft.stack),
+        : draft.stack && notice("idle", h("p", null, "It belongs to the stack ",
+          h("a", { href: `#/${stackPath(draft.stack)}` }, draft.stack),
           ". If the stack's files have the content, change it there too.")),
       panel("Content", h("div.padded.stacked", null,
         draft.binary ? h("p", null, `Binary content of ${bytes(atob(draft.binary).length)}.`)

@@ -149,7 +149,7 @@ function decoded(id) {
 export function stack(id, tab, signal) {
   const name = decoded(id);
   const editable = /^[a-z\d][\w.-]*$/i.test(name); // the names of its services would begin with it
-  if (/\/|^\.\.?$/.test(name)) return () => [heading(name), panel("", empty("A URL cannot name this stack. See Services, or use the CLI."))];
+  if (/\/|^\.\.?$/.test(name)) return () => [heading(name), panel("", empty("A URL cannot name this stack. See Services."))];
   if (id === NEW || (tab === "edit" && editable)) return lazy(import("./stackeditor.js"), signal, m => m.stackEditor(name, tab, signal));
   /** @type {Stack | null | undefined} Null if it does not exist. */
   let current;
@@ -165,6 +165,7 @@ export function stack(id, tab, signal) {
       may.deploy() && [editable && h("a.action", { href: `#/${stackPath(name)}/edit` }, "Edit"),
         button("Remove", () => remove(s), "danger")]),
     tabs(stackPath(name), { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error),
-    !editable && may.deploy() && notice("idle", "This stack cannot be edited, because no service name can begin with its name."), ...view(s)];
+    !editable && may.deploy() && notice("idle", "This stack cannot be edited, because no service name can begin with its name."),
+    ...view(s)];
   };
 }
