@@ -14,8 +14,8 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/volume/transfer_pipe.h"
 
-#define ARCHIVE_LABELS "shoal.volume="  /* a struct volume_archive follows, as JSON */
-#define ARCHIVE_CHECKSUM "shoal.crc32=" /* eight hexadecimal digits follow */
+#define ARCHIVE_LABELS "SHOAL.volume="  /* a struct volume_archive follows, as JSON */
+#define ARCHIVE_CHECKSUM "SHOAL.crc32=" /* eight hexadecimal digits follow */
 
 struct volume_archive {
 	struct strmap labels;
