@@ -31,6 +31,8 @@ struct swarm_config {
 	 * as the event stream, can attach or detach.
 	 */
 	void (*manager_changed)(void *arg, struct manager *m);
+	/* Serves a connection from a proxy to the web UI, and takes ownership of `fd`. */
+	void (*ui_serve)(void *arg, int fd);
 	void *arg;
 };
 
@@ -47,6 +49,9 @@ struct swarm *swarm_open(const struct swarm_config *config);
 void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg);
 /* Transfers leadership, stops all components and frees `s`. Tasks keep running. */
 void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg);
+
+/* Passes a connection from this node's proxy to a manager's `ui_serve`. It takes `fd`. */
+void swarm_ui_connect(struct swarm *s, int fd);
 
 /* Returns the interface for the API routes. It is valid until swarm_close(). */
 struct api_swarm *swarm_api(struct swarm *s);

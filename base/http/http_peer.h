@@ -17,6 +17,7 @@ enum http_transport { HTTP_UNIX, HTTP_UNIX_READ_ONLY, HTTP_PLAIN_TCP, HTTP_TLS }
 
 struct http_peer {
 	enum http_transport transport;
+	bool proxied; /* HTTP_TLS: a proxy has terminated TLS and reported the address */
 	char address[HTTP_ADDRESS_MAX]; /* TCP: "IP:PORT" */
 	uid_t uid;                      /* Unix sockets */
 	pid_t pid;
@@ -35,6 +36,12 @@ int http_server_use_tls(struct http_server *s, struct err *e);
  */
 int http_server_listen_read_only(struct http_server *s, const char *path, const char *group,
 				 struct err *e);
+/*
+ * Serves a connection from a trusted proxy that has terminated TLS, and takes ownership of the
+ * non-blocking `fd`. Its first line must be that of the PROXY protocol, version 1. The client is
+ * treated as one of a TLS listener that has no certificate. Add all TCP listeners before this.
+ */
+void http_server_accept_proxied(struct http_server *s, int fd);
 /* Calls `each` with the "IP:PORT" of every TCP listener that has no TLS. */
 void http_server_plain_tcp(const struct http_server *s,
 			   void (*each)(void *arg, const char *address), void *arg);

@@ -41,6 +41,7 @@ enum stream_purpose {
 	STREAM_SNAPSHOT = 6, /* Raft snapshots, separate so they never delay heartbeats */
 	STREAM_CALL = 7,     /* between generations of a swarm (model/wire/call.h) */
 	STREAM_IMAGE = 8,    /* image download from another node */
+	STREAM_UI = 9,       /* one connection from a worker's proxy to the web UI */
 };
 
 /* Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. */
