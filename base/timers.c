@@ -26,6 +26,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_OVERLAY_UNMOUNT] = "overlay-unmount",
 	[TIMER_MOUNT_CALL] = "mount-call",
 	[TIMER_POOL_STALL] = "pool-stall",
+	[TIMER_PROXY_CHECK] = "proxy-check",
 	[TIMER_VOLUME_RELEASE] = "volume-release",
 	[TIMER_WEBHOOK] = "webhook",
 	[TIMER_NFT] = "nft",

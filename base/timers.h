@@ -28,6 +28,7 @@ enum timer_id {
 	TIMER_PLUGIN_CALL,     /* time that a volume plugin has for a call */
 	TIMER_PLUGIN_WAIT,     /* time that a missing volume plugin has to appear */
 	TIMER_POOL_STALL,      /* time without progress before the thread pool is reported */
+	TIMER_PROXY_CHECK,     /* interval at which HAProxy is queried */
 	TIMER_RECONCILE,       /* interval at which tasks are reconciled with their containers */
 	TIMER_TRANSFER_IDLE,   /* time for which an export or import waits for its client */
 	TIMER_USAGE,           /* interval of a node's usage reports */

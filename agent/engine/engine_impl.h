@@ -21,6 +21,7 @@ struct builds;         /* private to agent/build */
 struct containers;     /* private to agent/container */
 struct disk;           /* private to agent/image */
 struct networks;       /* private to agent/network */
+struct proxy;          /* private to agent/proxy */
 struct pulls;          /* private to agent/image */
 struct share;          /* private to agent/share */
 struct volume_claims;  /* private to agent/volume */
@@ -70,6 +71,8 @@ struct engine {
 	struct share *share;
 	struct disk *disk;
 	struct builds *builds;
+	struct proxy *proxy; /* NULL unless this node runs the proxy */
+	struct engine_proxy_hooks *proxy_hooks;
 
 	struct container_entry *by_id;   /* created containers */
 	struct container_entry *by_name; /* also includes those being created */

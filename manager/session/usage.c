@@ -21,11 +21,29 @@
 /* Far above any real host. They keep one node's false report from overflowing a service's sums. */
 #define NANO_CPUS_MAX (100000 * (uint64_t)NS_PER_SEC)
 #define MEMORY_MAX (1ull << 47)
+#define REQUESTS_MAX 1000000000ull
+#define LATENCY_MS_MAX 86400000ull
 
 enum usage_kind { USAGE_TASK, USAGE_SERVICE, USAGE_NODE, USAGE_KINDS };
 
+/* Counts for 1,000 seconds. As integers, they can be taken out of a sum without a remainder. */
+struct route_rates {
+	uint64_t requests, errors, latency_ms;
+};
+
+/* What one node's report has added to the sums of services. */
+struct node_traffic {
+	size_t n;
+	struct route_share {
+		char service[ID_CLUSTER_LEN + 1];
+		struct route_rates rates;
+	} v[];
+};
+
 struct usage_slot {
 	struct usage_entry entry;
+	struct route_rates *rates;    /* services only */
+	struct node_traffic *traffic; /* nodes only */
 	char id[ID_CLUSTER_LEN + 1];
 	UT_hash_handle hh;
 	struct usage_slot *prev, *next; /* in `ended`, if `prev` is set */
@@ -36,6 +54,7 @@ struct usage {
 	struct store_watch watch;
 	struct usage_slot *slots[USAGE_KINDS];
 	size_t histories[USAGE_KINDS];
+	size_t proxies; /* nodes that have `traffic` */
 	/* Tasks that have a history but no current values, oldest first. */
 	struct usage_slot *ended;
 	int64_t expired_ns; /* the time of the latest search for outdated reports */
@@ -131,6 +150,9 @@ static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage
 	free(e->history);
 	free(e->host);
 	table_free(&node_findings_table, e->findings);
+	u->proxies -= slot->traffic != NULL;
+	free(slot->traffic);
+	free(slot->rates);
 	free(slot);
 }
 
@@ -174,6 +196,78 @@ static void usage_entry_sample(const struct usage *u, struct usage_entry *e,
 	e->age_ms = s->age_ms;
 	e->cpu_ns = s->cpu_ns;
 	usage_entry_record(u, e, false);
+}
+
+/* ---- The proxy's traffic ---- */
+
+static struct route_rates *route_rates_find(const struct usage *u, const char *service)
+{
+	struct usage_entry *e = usage_entry_find(u, USAGE_SERVICE, service);
+
+	return e ? container_of(e, struct usage_slot, entry)->rates : NULL;
+}
+
+static void node_traffic_remove(struct usage *u, struct usage_entry *node)
+{
+	struct usage_slot *slot = container_of(node, struct usage_slot, entry);
+	auto_free struct node_traffic *t = TAKE_PTR(slot->traffic);
+
+	u->proxies -= t != NULL;
+	for (size_t i = 0; t && i < t->n; i++) {
+		struct route_rates *sum = route_rates_find(u, t->v[i].service);
+
+		if (!sum)
+			continue;
+		sum->requests -= t->v[i].rates.requests;
+		sum->errors -= t->v[i].rates.errors;
+		sum->latency_ms -= t->v[i].rates.latency_ms;
+	}
+}
+
+static void node_traffic_add(struct usage *u, struct usage_entry *node,
+			     const struct proxy_traffic *report)
+{
+	size_t n = MIN_OF(report->routes.n, store_count(u->store, KIND_SERVICE));
+	struct node_traffic *t = xcalloc(1, sizeof *t + n * sizeof t->v[0]);
+	uint64_t period_ms = MAX_OF(report->period_ms, (uint64_t)1);
+
+	container_of(node, struct usage_slot, entry)->traffic = t;
+	u->proxies++;
+	LIST_EACH (r, &report->routes) {
+		uint64_t requests = MIN_OF(r->requests, REQUESTS_MAX);
+		struct usage_slot *service;
+		struct route_share *share;
+
+		if (t->n == n || !r->service || !store_service(u->store, r->service))
+			continue;
+		share = &t->v[t->n++];
+		(void)snprintf(share->service, sizeof share->service, "%s", r->service);
+		share->rates.requests = requests * 1000000 / period_ms;
+		share->rates.errors = MIN_OF(r->errors, requests) * 1000000 / period_ms;
+		share->rates.latency_ms =
+			share->rates.requests * MIN_OF(r->latency_ms, LATENCY_MS_MAX);
+		service = container_of(usage_entry_get(u, USAGE_SERVICE, r->service),
+				       struct usage_slot, entry);
+		if (!service->rates)
+			service->rates = xcalloc(1, sizeof *service->rates);
+		service->rates->requests += share->rates.requests;
+		service->rates->errors += share->rates.errors;
+		service->rates->latency_ms += share->rates.latency_ms;
+	}
+}
+
+bool usage_route_traffic(const struct usage *u, const struct object *service,
+			 struct route_traffic *ret)
+{
+	const struct route_rates *sum = route_rates_find(u, service->id);
+
+	*ret = (struct route_traffic){0};
+	if (sum && sum->requests)
+		*ret = (struct route_traffic){.requests_per_s = (double)sum->requests / 1000,
+					      .errors_per_s = (double)sum->errors / 1000,
+					      .latency_ms = (double)sum->latency_ms /
+							    (double)sum->requests};
+	return u->proxies > 0;
 }
 
 /* ---- Reports ---- */
@@ -231,6 +325,9 @@ void usage_add(struct usage *u, const struct usage_report *report, int64_t now_n
 	usage_entry_sample(u, e, &report->node);
 	table_free(&node_findings_table, e->findings);
 	e->findings = findings_take(&report->findings);
+	node_traffic_remove(u, e);
+	if (report->traffic)
+		node_traffic_add(u, e, report->traffic);
 	if (!e->host)
 		e->host = xmalloc(sizeof *e->host);
 	*e->host = (struct usage_host){
@@ -273,6 +370,7 @@ static void usage_node_end(struct usage *u, const char *id)
 	if (!e || !e->time_ns)
 		return;
 	e->time_ns = 0;
+	node_traffic_remove(u, e);
 	for (store_walk_node_tasks(&w, u->store, id); (t = store_walk_next(&w));)
 		usage_task_end(u, t);
 }

@@ -48,6 +48,17 @@ void usage_expire(struct usage *u, int64_t now_ns);
 /* Returns the entry of a task, service or node, or NULL. It is valid until the next change. */
 const struct usage_entry *usage_find(const struct usage *u, const struct object *o);
 
+/* The requests for a service in the latest reports of all proxies. */
+struct route_traffic {
+	double requests_per_s;
+	double errors_per_s; /* responses with a 5xx status */
+	double latency_ms;   /* the mean; 0 without requests */
+};
+
+/* Returns false if no proxy has a current report. */
+bool usage_route_traffic(const struct usage *u, const struct object *service,
+			 struct route_traffic *ret);
+
 /* Returns a history's point, counting from the oldest. */
 static inline const struct usage_point *usage_history_at(const struct usage_history *h, unsigned i)
 {

@@ -48,6 +48,24 @@ static const struct field node_findings_fields[] = {
 #undef T
 TABLE_DEFINE(node_findings, node_findings_fields, TABLE_REST(node_findings));
 
+#define T struct route_sample
+static const struct field route_sample_fields[] = {
+	FIELD_STR(T, 1, service, NULL, 0),
+	FIELD_U64(T, 2, requests, NULL, 0),
+	FIELD_U64(T, 3, errors, NULL, 0),
+	FIELD_U64(T, 4, latency_ms, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(route_sample, route_sample_fields, TABLE_REST(route_sample));
+
+#define T struct proxy_traffic
+static const struct field proxy_traffic_fields[] = {
+	FIELD_U64(T, 1, period_ms, NULL, 0),
+	FIELD_LIST(T, 2, routes, NULL, 0, route_sample),
+};
+#undef T
+TABLE_DEFINE(proxy_traffic, proxy_traffic_fields, TABLE_REST(proxy_traffic));
+
 #define T struct usage_report
 static const struct field usage_report_fields[] = {
 	FIELD_OBJ(T, 1, node, NULL, 0, usage_sample),
@@ -55,6 +73,7 @@ static const struct field usage_report_fields[] = {
 	FIELD_LIST(T, 3, tasks, NULL, 0, usage_sample),
 	FIELD_STR(T, 4, manager, NULL, 0),
 	FIELD_OBJ(T, 5, findings, NULL, 0, node_findings),
+	FIELD_PTR(T, 6, traffic, NULL, 0, proxy_traffic),
 };
 #undef T
 TABLE_DEFINE(usage_report, usage_report_fields, TABLE_REST(usage_report));

@@ -52,12 +52,30 @@ struct node_findings {
 };
 extern const struct table node_findings_table;
 
+/* The requests that a node's proxy has completed for a service. */
+struct route_sample {
+	char *service; /* its ID */
+	uint64_t requests;
+	uint64_t errors;     /* responses with a 5xx status */
+	uint64_t latency_ms; /* the mean time until the response's header */
+	struct table_rest *rest;
+};
+extern const struct table route_sample_table;
+
+struct proxy_traffic {
+	uint64_t period_ms;                  /* the time that the samples cover */
+	LIST_OF(struct route_sample) routes; /* only those with requests */
+	struct table_rest *rest;
+};
+extern const struct table proxy_traffic_table;
+
 struct usage_report {
 	struct usage_sample node; /* the agent's manager sets its ID */
 	struct usage_host host;
 	LIST_OF(struct usage_sample) tasks; /* at most LIMIT_USAGE_TASKS */
 	char *manager;                      /* the ID of the agent's manager, which sets it */
 	struct node_findings findings;
+	struct proxy_traffic *traffic; /* NULL without a proxy */
 	struct table_rest *rest;
 };
 extern const struct table usage_report_table;
