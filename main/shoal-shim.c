@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/container/jail/jail.h"
 #include "runtime/container/shim/shim.h"
 
 int main(int argc, char **argv)
@@ -12,5 +13,7 @@ int main(int argc, char **argv)
 		printf("shoal-shim %s\n", SHOAL_VERSION);
 		return 0;
 	}
+	if (argc > 1 && strcmp(argv[1], JAIL_OPTION) == 0)
+		return jail_main(argv + 2);
 	return shim_main(argc, argv);
 }

@@ -130,6 +130,7 @@ ROOMS = {
         "process": ["spec", "root"],
         "seccomp": [".", "spec", "process"],
         "launch": [".", "spec", "cgroup", "root", "process", "seccomp"],
+        "jail": ["root", "process", "seccomp"],
         "relay": ["spec", "cgroup"],
         "shim": [".", "spec", "cgroup", "root", "process", "launch", "relay"],
     },
