@@ -10,6 +10,7 @@
 #include "base/mem.h"
 
 static const char *const names[TIMER_COUNT] = {
+	[TIMER_ACME] = "acme",
 	[TIMER_AUTOSCALE] = "autoscale",
 	[TIMER_CERT_CHECK] = "cert-check",
 	[TIMER_CLOCK_CONFIRM] = "clock-confirm",

@@ -14,6 +14,7 @@
 #define TIMERS_VARIABLE "SHOAL_TEST_TIMERS"
 
 enum timer_id {
+	TIMER_ACME,       /* delay after the first failed order of a certificate */
 	TIMER_AUTOSCALE,  /* interval of the autoscaler's measurements and decisions */
 	TIMER_BOOT_WAIT,  /* wait for a manager at startup before tasks restart without one */
 	TIMER_CERT_CHECK, /* interval of the check for certificate renewal */

@@ -24,7 +24,8 @@ struct services {
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
 	struct usage *usage;
-	struct notifier *notifier; /* manager.c opens and closes this one */
+	struct notifier *notifier; /* manager.c opens and closes these two */
+	struct issuer *issuer;
 };
 
 /*
@@ -60,6 +61,7 @@ struct manager_config {
 		*rollback_marks; /* Must outlive the manager. NULL disables rollback detection. */
 	struct ca_transport external_ca;         /* may be zero */
 	const struct webhook_transport *webhook; /* gets `arg`; NULL disables deliveries */
+	const struct http_fetcher *fetcher;      /* gets `arg`; NULL disables ACME */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns
