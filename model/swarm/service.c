@@ -231,6 +231,8 @@ TABLE_DEFINE(service_gate, service_gate_fields, TABLE_REST(service_gate));
 static const struct field kept_targets_fields[] = {
 	FIELD_U64(T, 1, template_version, NULL, 0),
 	FIELD_LIST(T, 2, ports, NULL, 0, port_config),
+	FIELD_BOOL(T, 3, route, NULL, 0),
+	FIELD_U32(T, 4, route_port, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(kept_targets, kept_targets_fields, TABLE_REST(kept_targets));

@@ -417,6 +417,8 @@ extern const struct table endpoint_table;
 struct kept_targets {
 	uint64_t template_version;
 	LIST_OF(struct port_config) ports;
+	bool route;          /* the HTTP route had a different port too */
+	uint32_t route_port; /* that port; 0 for the image's */
 	struct table_rest *rest;
 };
 extern const struct table kept_targets_table;

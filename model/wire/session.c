@@ -136,6 +136,7 @@ static const struct field session_frontend_fields[] = {
 	FIELD_BOOL(T, 6, local_first, NULL, 0),
 	FIELD_BOOL(T, 7, translate, NULL, 0),
 	FIELD_BOOL(T, 8, ipv6, NULL, 0),
+	FIELD_BOOL(T, 9, routed, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_frontend, session_frontend_fields, TABLE_REST(session_frontend));
@@ -166,6 +167,8 @@ static const struct field session_peer_fields[] = {
 	FIELD_BOOL(T, 22, in_dns, NULL, 0),
 	FIELD_BOOL(T, 23, canary, NULL, 0),
 	FIELD_U32(T, 24, canary_weight, NULL, 0),
+	FIELD_BOOL(T, 25, routed, NULL, 0),
+	FIELD_U32(T, 26, route_port, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

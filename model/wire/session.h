@@ -248,6 +248,7 @@ struct session_frontend {
 	bool local_first;
 	bool translate; /* tasks see the entry node's address instead of the client's */
 	bool ipv6;      /* the tasks have IPv6, so `ports` are served over IPv6 too */
+	bool routed;    /* in the mesh's table: the HTTP proxy serves it; `ports` may be empty */
 	struct table_rest *rest;
 };
 extern const struct table session_frontend_table;
@@ -286,6 +287,8 @@ struct session_peer {
 	bool in_dns; /* it is in DNS although it is not `running` */
 	bool canary; /* it is a canary, and the service has a weight for them */
 	uint32_t canary_weight; /* the percentage of connections for all canaries together */
+	bool routed;            /* in the mesh's table: the HTTP proxy has a path to the task */
+	uint32_t route_port;    /* where that leads; 0 for the task's only exposed TCP port */
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

@@ -33,9 +33,9 @@ TABLE_DEFINE(usage_host, usage_host_fields, TABLE_REST(usage_host));
 
 #define T struct closed_port
 static const struct field closed_port_fields[] = {
-	FIELD_STR(T, 1, task, NULL, 0),
-	FIELD_U32(T, 2, port, NULL, 0),
-	FIELD_BOOL(T, 3, all, NULL, 0),
+	FIELD_STR(T, 1, task, NULL, 0),  FIELD_U32(T, 2, port, NULL, 0),
+	FIELD_BOOL(T, 3, all, NULL, 0),  FIELD_BOOL(T, 4, route, NULL, 0),
+	FIELD_U32(T, 5, fault, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(closed_port, closed_port_fields, TABLE_REST(closed_port));

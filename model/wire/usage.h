@@ -35,11 +35,16 @@ struct usage_host {
 };
 extern const struct table usage_host_table;
 
-/* A published port's target, on which a running task has never listened. */
+/* Why the HTTP proxy cannot reach a task. These numbers are on the wire. Never change them. */
+enum path_fault { PATH_OK, PATH_NO_PORT, PATH_SEVERAL_PORTS, PATH_NO_GATEWAY, PATH_COLLISION };
+
+/* The target of a published port or of a route, on which a running task has never listened. */
 struct closed_port {
 	char *task;
 	uint32_t port;
-	bool all; /* it listens on none of its other target ports either */
+	bool all;       /* it listens on none of its other target ports either */
+	bool route;     /* it is the port of the HTTP route */
+	uint32_t fault; /* enum path_fault; if set, the route leads to no port at all */
 	struct table_rest *rest;
 };
 extern const struct table closed_port_table;

@@ -1,0 +1,48 @@
+/*
+ * The HTTP proxy's backends.
+ *
+ * This part of the engine's public interface (engine.h) lists the tasks of each routed service,
+ * with the addresses at which this host reaches them. The lists come from the routing mesh's table,
+ * which is stored, so they need no manager.
+ */
+#pragma once
+
+#include "base/addr.h"
+#include "base/limits/ids.h"
+#include "model/wire/session.h"
+
+struct engine;
+
+#define ENGINE_BACKEND_WEIGHT_MAX 256u /* HAProxy's */
+
+struct engine_backend {
+	char task[ID_CLUSTER_LEN + 1];
+	struct net_ip ip; /* IPv4; it and `port` never change */
+	uint16_t port;
+	bool serving;    /* otherwise it must get no new request, not even of a sticky session */
+	bool backup;     /* use it only if the others fail; see shoal.balance.local */
+	uint32_t weight; /* from 1 if it is serving; it includes the weight of canaries */
+};
+
+struct engine_backends {
+	struct engine_backend *v; /* sorted by task */
+	size_t n;
+	enum balance_method method;
+};
+
+/* Lists the backends of the service with this ID, which may have none. The caller frees ret->v. */
+void engine_backends_list(struct engine *engine, const char *service, struct engine_backends *ret);
+
+/*
+ * Calls `changed` with the ID of each service whose backends may have changed; NULL stops that. The
+ * callback must only note the service, and schedule a pass.
+ *
+ * Managers stop a task once every node has confirmed a table in which it does not serve. After a
+ * call of `changed`, this node confirms no table until a pass that began later has ended.
+ */
+void engine_backends_watch(struct engine *engine, void (*changed)(void *arg, const char *service),
+			   void *arg);
+/* Begins a pass, which applies all changes reported so far. It replaces one that has not ended. */
+void engine_backends_pass_begin(struct engine *engine);
+/* Reports that the proxy has applied those changes, or is not running. */
+void engine_backends_pass_end(struct engine *engine);
