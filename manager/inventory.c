@@ -10,6 +10,7 @@
 #include "base/frame.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
+#include "model/swarm/proxy.h"
 #include "model/swarm/stack_record.h"
 
 static uint64_t digest_of(const struct buf *bytes)
@@ -71,6 +72,10 @@ static const char *object_describe(const struct store *s, const struct object *o
 		return o->id;
 	case KIND_TOKEN: /* It never changes. */
 		return object_name(o);
+	case KIND_PROXY:
+		(void)tlv_write(&proxy_settings_table, &((const struct swarm_proxy *)o)->spec,
+				bytes);
+		return "settings";
 	case KIND_WEBHOOK: /* Setting it again replaces it. */
 		return "for problems";
 	default: /* A secret's or config's data never changes. */
@@ -89,6 +94,7 @@ static const char *kind_name(uint32_t kind)
 		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",       [KIND_SERVICE] = "service",
 		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret",   [KIND_CONFIG] = "config",
 		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook", [KIND_STACK] = "stack",
+		[KIND_PROXY] = "proxy",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

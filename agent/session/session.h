@@ -13,6 +13,7 @@
 #include "model/wire/session.h"
 #include "model/wire/usage.h"
 
+struct proxy_update;
 struct session_client;
 
 struct session_client_ops {
@@ -43,6 +44,11 @@ struct session_client_ops {
 	int (*peers)(void *arg, const struct session_peers *p);
 	/* Delivers the keys of encrypted overlays, which are wiped after the call. May be NULL. */
 	void (*keys)(void *arg, const struct session_keys *k);
+	/*
+	 * Delivers a whole, validated update for the HTTP proxy (model/proxy/update.h), which is
+	 * wiped after the call. May be NULL.
+	 */
+	void (*proxy)(void *arg, const struct proxy_update *u);
 	/* Delivers the response to session_client_certify(). */
 	void (*certificate)(void *arg, const struct session_cert *c);
 	/* Sets what to measure. An empty request stops measuring. May be NULL. */

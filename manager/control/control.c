@@ -10,6 +10,7 @@
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
 #include "manager/control/control_stack.h"
+#include "model/swarm/proxy.h"
 #include "model/value/one_off.h"
 #include "model/wire/stack_request.h"
 
@@ -65,6 +66,7 @@ static const struct field control_request_fields[] = {
 	FIELD_STR(T, 121, target, NULL, 0),
 	FIELD_U64(T, 150, to_version, NULL, 0),
 	FIELD_PTR(T, 160, stack, NULL, 0, stack_request),
+	FIELD_PTR(T, 170, proxy, NULL, 0, proxy_settings),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -116,6 +118,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_WEBHOOK_SET] = control_webhook_set,
 	[CONTROL_WEBHOOK_REMOVE] = control_webhook_remove,
 	[CONTROL_WEBHOOK_RESULT] = control_webhook_result,
+	[CONTROL_PROXY_SET] = control_proxy_set,
 	[CONTROL_STACK_APPLY] = control_stack_build,
 	[CONTROL_STACK_ROLLBACK] = control_stack_build,
 	[CONTROL_STACK_REMOVE] = control_stack_build,

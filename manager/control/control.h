@@ -63,6 +63,7 @@ enum control_op {
 	CONTROL_STACK_APPLY = 71,
 	CONTROL_STACK_ROLLBACK = 72,
 	CONTROL_STACK_REMOVE = 73,
+	CONTROL_PROXY_SET = 74, /* `version` is that of the stored settings, or 0 without any */
 	CONTROL_OP_MAX
 };
 
@@ -124,7 +125,8 @@ struct control_request {
 	uint64_t slot;        /* SERVICE_BIND */
 	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
-	struct stack_request *stack; /* STACK_x; model/wire/stack_request.h */
+	struct stack_request *stack;  /* STACK_x; model/wire/stack_request.h */
+	struct proxy_settings *proxy; /* PROXY_SET; model/swarm/proxy.h */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -223,6 +225,7 @@ int control_api_ca_create(struct control *c, const struct control_request *r, st
 int control_webhook_set(struct control *c, const struct control_request *r, struct err *e);
 int control_webhook_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_webhook_result(struct control *c, const struct control_request *r, struct err *e);
+int control_proxy_set(struct control *c, const struct control_request *r, struct err *e);
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e);
 
 /*

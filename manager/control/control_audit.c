@@ -42,6 +42,7 @@ static const struct audited {
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
 	[CONTROL_WEBHOOK_SET] = {KIND_WEBHOOK, 204, "WebhookSet", NULL},
 	[CONTROL_WEBHOOK_REMOVE] = {KIND_WEBHOOK, 204, "WebhookDelete", NULL},
+	[CONTROL_PROXY_SET] = {KIND_PROXY, 200, "ProxyUpdate", NULL},
 	[CONTROL_STACK_APPLY] = {KIND_STACK, 200, "StackDeploy", NULL},
 	[CONTROL_STACK_ROLLBACK] = {KIND_STACK, 200, "StackRollback", NULL},
 	[CONTROL_STACK_REMOVE] = {KIND_STACK, 200, "StackDelete", NULL},

@@ -309,7 +309,8 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 		    changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;
 		if (kind == KIND_SECRET || kind == KIND_CLUSTER || kind == KIND_API_CA ||
-		    kind == KIND_WEBHOOK)
+		    kind == KIND_WEBHOOK || kind == KIND_PROXY || kind == KIND_CERTIFICATE ||
+		    kind == KIND_ACME)
 			return true;
 		if (op != CHANGE_DELETE && changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;

@@ -34,6 +34,9 @@ enum store_index {
 	INDEX_INGRESS,      /* the ingress network */
 	INDEX_REMOVED,      /* services that are marked for deletion */
 	INDEX_AFFINITY,     /* services, by the names in their affinity rules */
+	INDEX_ROUTED,       /* services with route labels, valid or not */
+	INDEX_ROUTE,        /* services, by the hosts and path of their route */
+	INDEX_ROUTE_SECRET, /* services, by the name of their route's secret */
 };
 
 /* A plain value that refers to nothing else. */
@@ -67,6 +70,8 @@ struct store_range store_range_port_mode(enum publish_mode mode);
  * it. An object appears once for each of them.
  */
 struct store_range store_range_within(enum object_kind kind, const struct net_prefix *p);
+/* Selects the services whose route has this host and path. A NULL `path` stands for any. */
+struct store_range store_range_route(const char *host, const char *path);
 /* Selects the nodes whose number is `number` but for the lowest `ignored` bits. It is exact. */
 struct store_range store_range_number(uint32_t number, unsigned ignored);
 

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/proxy/route.h"
 #include "model/service/affinity.h"
 #include "model/swarm/encryption.h"
 #include "model/swarm/secret.h"
@@ -115,6 +116,15 @@ struct store_range store_range_port(const struct port_config *p)
 	return r;
 }
 
+struct store_range store_range_route(const char *host, const char *path)
+{
+	struct store_range r = store_range_text(KIND_SERVICE, INDEX_ROUTE, host);
+
+	if (path)
+		key_hash_add(&r, path, strlen(path), false, HASH_BYTES);
+	return r;
+}
+
 /* Selects the networks or nodes with exactly this first address or address. */
 static struct store_range address_range(enum object_kind kind, const struct net_ip *ip)
 {
@@ -199,6 +209,20 @@ static void affinity_terms(const struct service_spec *spec, struct store_terms *
 	affinity_done(&a);
 }
 
+static void route_terms(const struct service_spec *spec, struct store_terms *ret)
+{
+	struct proxy_route r = {0};
+	const char *host;
+
+	if (proxy_route_read(&spec->labels, &r, NULL) == 0)
+		return;
+	term_add(ret, store_range_all(KIND_SERVICE, INDEX_ROUTED));
+	for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
+		term_add(ret, store_range_route(host, r.path));
+	text_terms(KIND_SERVICE, INDEX_ROUTE_SECRET, r.auth, ret);
+	proxy_route_done(&r);
+}
+
 /* A version keeps no secret from being deleted, so only its configs are indexed. */
 static void version_terms(const struct service_version *v, struct store_terms *ret)
 {
@@ -218,6 +242,7 @@ static void service_terms(const struct service *s, struct store_terms *ret)
 		return;
 	}
 	affinity_terms(&s->spec, ret);
+	route_terms(&s->spec, ret);
 	if (has_upper_case(str_or_empty(s->spec.name)))
 		text_terms(KIND_SERVICE, INDEX_FOLDED_NAME, s->spec.name, ret);
 	LIST_EACH (a, &s->spec.task.networks)

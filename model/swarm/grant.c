@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "model/swarm/network.h"
+#include "model/value/http_name.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -143,6 +144,35 @@ static bool subnet_covers(const char *granted, const char *value)
 	       outer.len <= inner.len && net_prefix_contains(&outer, &inner.ip);
 }
 
+/* ---- Hosts of routes ---- */
+
+/* Splits "HOST[/PATH]". Returns the host, which the caller frees. */
+static char *claim_split(const char *text, const char **ret_path)
+{
+	size_t n = strcspn(text, "/");
+
+	*ret_path = text[n] ? text + n : "/";
+	return xstrndup(text, n);
+}
+
+static bool claim_is_valid(const char *granted)
+{
+	const char *path;
+	auto_free char *host = claim_split(granted, &path);
+
+	return http_host_is_canonical(host) && http_path_is_canonical(path);
+}
+
+/* Unlike in a route, a wildcard covers names at any depth below its domain. */
+static bool claim_covers(const char *granted, const char *value)
+{
+	const char *prefix, *path;
+	auto_free char *hosts = claim_split(granted, &prefix);
+	auto_free char *host = claim_split(value, &path);
+
+	return fnmatch(hosts, host, 0) == 0 && http_path_is_within(path, prefix);
+}
+
 /* ---- Images ---- */
 
 /* Follows github.com/distribution/reference, as runtime/image/format/reference.c does. */
@@ -232,6 +262,9 @@ static const struct syntax ports = {"a port or a range, such as 8000-8100", port
 				    ports_cover};
 static const struct syntax subnet = {"a subnet, such as 10.20.0.0/16", subnet_is_valid,
 				     subnet_covers};
+static const struct syntax claims = {
+	"a host name in lower case, such as shop.example.com, *.example.com or example.com/shop",
+	claim_is_valid, claim_covers};
 static const struct syntax images = {"a registry, a namespace with a final slash or a repository, "
 				     "without a tag or wildcards",
 				     image_prefix_is_valid, image_prefix_covers};
@@ -248,6 +281,7 @@ static const struct grant_kind {
 	[GRANT_CONFIG] = {"config", &pattern, true},
 	[GRANT_DEVICE] = {"device", &host_path, false},
 	[GRANT_EXEC] = {"exec", NULL, false},
+	[GRANT_HOST] = {"host", &claims, false},
 	[GRANT_IMAGE] = {"image", &images, false},
 	[GRANT_LOG_DRIVER] = {"log-driver", &pattern, false},
 	[GRANT_NETWORK] = {"network", &network, true},
@@ -310,6 +344,18 @@ bool grants_cover_registry(const struct access_token_spec *spec, const char *reg
 		auto_free char *prefix = tail && *tail ? image_prefix(tail + 1) : NULL;
 
 		if (prefix && has_prefix(prefix, wanted))
+			return true;
+	}
+	return false;
+}
+
+bool grants_name_host(const struct access_token_spec *spec, const char *claim)
+{
+	STRS_EACH (text, &spec->grants) {
+		const char *tail = grant_tail(text, &kinds[GRANT_HOST]);
+
+		if (tail && *tail && tail[1] != '*' && claim_is_valid(tail + 1) &&
+		    claim_covers(tail + 1, claim))
 			return true;
 	}
 	return false;

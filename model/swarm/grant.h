@@ -20,6 +20,7 @@ enum grant {
 	GRANT_CONFIG,
 	GRANT_DEVICE,
 	GRANT_EXEC,
+	GRANT_HOST,
 	GRANT_IMAGE,
 	GRANT_LOG_DRIVER,
 	GRANT_NETWORK,
@@ -45,6 +46,9 @@ const char *grant_name(enum grant g);
 bool grants_have(const struct access_token_spec *spec, enum grant g);
 /* Returns whether a grant of this kind covers `value`, which is NULL for a kind without values. */
 bool grants_cover(const struct access_token_spec *spec, enum grant g, const char *value);
+
+/* Returns whether a host= grant covers "HOST/PATH" and names that very host. */
+bool grants_name_host(const struct access_token_spec *spec, const char *claim);
 
 /* Returns whether the grant, such as "bind-ro=/", lets its holder become root on the nodes. */
 bool grant_gives_root(const char *text);

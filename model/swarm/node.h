@@ -69,6 +69,7 @@ struct node_description {
 	char *tunnel_source;       /* the local address of its tunnels, if it is behind NAT */
 	/* NULL means unchanged. Only older leaders store it here; see struct node_volumes. */
 	struct sticky_volumes *volumes;
+	struct proxy_status *proxy; /* proxy.h; NULL unless it runs the HTTP proxy */
 	struct table_rest *rest;
 };
 extern const struct table node_description_table;

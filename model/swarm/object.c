@@ -9,10 +9,12 @@
 #include "base/table/table_packed.h"
 #include "model/swarm/audit.h"
 #include "model/swarm/bindings.h"
+#include "model/swarm/certificate.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/lease.h"
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
+#include "model/swarm/proxy.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 #include "model/swarm/stack_record.h"
@@ -56,6 +58,10 @@ static const struct kind {
 	[KIND_SERVICE_VERSION] = {"service version", &service_version_table},
 	[KIND_STACK] = {"stack", &stack_record_table},
 	[KIND_STACK_VERSION] = {"stack version", &stack_version_table},
+	[KIND_PROXY] = {"proxy", &swarm_proxy_table},
+	[KIND_CERTIFICATE] = {"certificate", &certificate_table},
+	[KIND_CHALLENGE] = {"challenge", &challenge_table},
+	[KIND_ACME] = {"ACME account", &acme_table},
 };
 
 const struct table *object_table(enum object_kind kind)

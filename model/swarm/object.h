@@ -30,6 +30,10 @@ enum object_kind {
 	KIND_WEBHOOK = 17,
 	KIND_STACK = 18, /* these two only from FEATURE_STACKS on */
 	KIND_STACK_VERSION = 19,
+	KIND_PROXY = 20, /* these four only from FEATURE_PROXY on */
+	KIND_CERTIFICATE = 21,
+	KIND_CHALLENGE = 22,
+	KIND_ACME = 23,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

@@ -28,4 +28,5 @@
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
 #define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */
 #define FEATURE_STACKS 7u         /* stored stacks, and compressed batches */
+#define FEATURE_PROXY 7u          /* the HTTP proxy, its routes and its certificates */
 #define FEATURE_LEVEL 7u          /* the level of this version */

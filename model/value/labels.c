@@ -12,6 +12,7 @@
 #include "base/limits/network/balancer.h"
 #include "base/limits/network/encryption.h"
 #include "base/limits/swarm/autoscale.h"
+#include "base/limits/swarm/routes.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/parse.h"

@@ -13,6 +13,7 @@
  *                        <-  PEERS         for each network of these tasks
  *   APPLIED              ->                once the kernel has the peers
  *                        <-  KEYS          while the node has encrypted networks
+ *                        <-  PROXY         routes and certificates; complete at first
  *   BEAT                 ->                answered by BEAT
  *   STATUS n             ->
  *                        <-  STATUS_TAKEN  once the statuses of n are committed
@@ -78,6 +79,7 @@ enum session_frame {
 	SESSION_WITHDRAWN = 28, /* a session_withdrawn, to the agent */
 	/* No payload to the agent, and a usage_report from it (model/wire/usage.h). */
 	SESSION_USAGE = 37,
+	SESSION_PROXY = 38, /* a proxy_update, to the agent (model/proxy/update.h) */
 };
 
 /* The version of a network's peer table that the agent has. */

@@ -56,6 +56,7 @@ ROOMS = {
         "problem": [],
         "swarm": ["value", "problem"],
         "service": ["value", "problem", "swarm"],
+        "proxy": ["value", "swarm"],
         "allocation": ["value", "swarm"],
         "host": ["value", "swarm"],
         "wire": ["value", "swarm", "host"],

@@ -11,6 +11,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "model/proxy/update.h"
 #include "model/wire/backup.h"
 #include "model/wire/call.h"
 #include "model/wire/join.h"
@@ -38,7 +39,7 @@ static const struct table *const messages[] = {
 	&lease_requests_table,   &lease_list_table,
 	&trace_note_table,       &session_withdrawn_table,
 	&usage_report_table,     &kept_targets_table,
-	&transfer_request_table,
+	&transfer_request_table, &proxy_update_table,
 };
 
 static void tables_are_sound(void **state)

@@ -1,0 +1,160 @@
+/*
+ * Derives the proxy's nodes and routes from the store. See proxy_routes.h.
+ */
+#include "manager/rules/proxy_routes.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/limits/swarm/routes.h"
+#include "manager/store/store_index.h"
+#include "model/proxy/users.h"
+#include "model/swarm/secret.h"
+#include "model/value/labels.h"
+#include "scheduler/constraint.h"
+
+const struct proxy_settings *proxy_enabled(const struct store *s)
+{
+	const struct swarm_proxy *p = store_proxy(s);
+
+	return p && p->spec.enabled ? &p->spec : NULL;
+}
+
+bool proxy_node_matches(const struct store *s, const struct node *n)
+{
+	const struct proxy_settings *settings = proxy_enabled(s);
+	struct constraints parsed;
+	bool matches;
+
+	if (!settings || !n || constraints_parse(&settings->constraints, &parsed, NULL) < 0)
+		return false;
+	matches = constraints_match(&parsed, n);
+	constraints_done(&parsed);
+	return matches;
+}
+
+bool proxy_node_selected(const struct store *s, const struct node *n)
+{
+	return n && n->description.feature_level >= FEATURE_PROXY && proxy_node_matches(s, n);
+}
+
+static const char *ui_host(const struct store *s)
+{
+	const struct swarm_proxy *p = store_proxy(s);
+
+	return p ? p->spec.ui_host : NULL;
+}
+
+bool proxy_host_is_ui(const struct store *s, const char *host)
+{
+	return strcmp(str_or_empty(ui_host(s)), host) == 0;
+}
+
+static bool is_older(const struct object *a, const struct object *b)
+{
+	return a->created != b->created ? a->created < b->created : strcmp(a->id, b->id) < 0;
+}
+
+const struct service *proxy_claim_owner(const struct store *s, const char *host, const char *path,
+					const char *self)
+{
+	const struct service *other, *owner = NULL;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_route(host, path));
+	while ((other = store_search_next(&w))) {
+		auto_route r = {0};
+
+		if (strcmp(other->o.id, str_or_empty(self)) != 0 &&
+		    (!owner || is_older(&other->o, &owner->o)) &&
+		    proxy_route_read(&other->spec.labels, &r, NULL) > 0 &&
+		    proxy_route_has_host(&r, host) && (!path || strcmp(r.path, path) == 0))
+			owner = other;
+	}
+	return owner;
+}
+
+static int ui_route_get(const struct store *s, struct proxy_route *ret)
+{
+	if (!ui_host(s))
+		return 0;
+	ret->id = xstrdup(ROUTE_UI);
+	ret->name = xstrdup(ROUTE_UI);
+	ret->path = xstrdup("/");
+	ret->timeout_ms = ret->idle_timeout_ms = LIMIT_ROUTE_TIMEOUT_S * 1000u;
+	strs_add(&ret->hosts, ui_host(s));
+	return 1;
+}
+
+int proxy_route_get(const struct store *s, const char *id, struct proxy_route *ret, struct err *e)
+{
+	const struct service *service = store_service(s, id);
+	const char *host;
+	int rc;
+
+	if (strcmp(id, ROUTE_UI) == 0)
+		return ui_route_get(s, ret);
+	if (!service || service->pending_delete)
+		return 0;
+	rc = proxy_route_read(&service->spec.labels, ret, e);
+	if (rc <= 0)
+		return rc;
+	for (size_t i = 0; (host = proxy_route_host(ret, i)); i++) {
+		const struct service *owner = proxy_claim_owner(s, host, ret->path, id);
+
+		if (proxy_host_is_ui(s, host) || (owner && is_older(&owner->o, &service->o))) {
+			rc = err_set(e, -EEXIST, "%s%s already belongs to %s", host, ret->path,
+				     proxy_host_is_ui(s, host) ? "the web UI" : "an older service");
+			proxy_route_done(ret);
+			return rc;
+		}
+	}
+	ret->id = xstrdup(id);
+	ret->name = xstrdup(service->spec.name);
+	return 1;
+}
+
+int proxy_route_users(const struct store *s, struct proxy_route *r, struct err *e)
+{
+	struct err why = ERR_INIT;
+	const struct secret *secret;
+
+	if (!r->auth)
+		return 0;
+	secret = (const struct secret *)store_named(s, KIND_SECRET, r->auth);
+	if (!secret)
+		return err_set(e, -ENOENT, "label " HTTP_AUTH_LABEL ": secret %.80s not found",
+			       r->auth);
+	if (route_users_parse(&secret->spec.data, &r->users, &why) < 0)
+		return err_set(e, -EINVAL, "label " HTTP_AUTH_LABEL ": secret %s: %s", r->auth,
+			       why.msg);
+	return 0;
+}
+
+void proxy_route_ids(const struct store *s, struct strs *ret)
+{
+	const struct service *service;
+	struct store_search w;
+
+	if (ui_host(s))
+		strs_add(ret, ROUTE_UI);
+	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_ROUTED));
+	while ((service = store_search_next(&w)))
+		strs_add(ret, service->o.id);
+}
+
+bool proxy_host_needs_certificate(const struct store *s, const char *host)
+{
+	const struct service *service;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_route(host, NULL));
+	while ((service = store_search_next(&w))) {
+		auto_route r = {0};
+
+		if (proxy_route_get(s, service->o.id, &r, NULL) > 0 && r.https != ROUTE_HTTPS_OFF &&
+		    proxy_route_has_host(&r, host))
+			return true;
+	}
+	return proxy_host_is_ui(s, host);
+}

@@ -1,0 +1,49 @@
+/*
+ * The proxy's settings, nodes and routes, as they follow from the store.
+ *
+ * A claim is a host with a path. Requests that would give a claim two owners are refused, but
+ * earlier releases stored the labels without checking them. In such a conflict the web UI wins,
+ * and then the oldest service. Invalid labels claim nothing.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/proxy/route.h"
+#include "model/swarm/proxy.h"
+
+#define PROXY_FEATURE "the HTTP proxy" /* its name in an error about feature levels */
+
+#define store_proxy(s) ((const struct swarm_proxy *)store_get(s, KIND_PROXY, PROXY_ID))
+/* Returns the settings, or NULL unless the proxy is enabled. */
+const struct proxy_settings *proxy_enabled(const struct store *s);
+/* Returns whether the proxy is enabled and its constraints match the node, which may be NULL. */
+bool proxy_node_matches(const struct store *s, const struct node *n);
+/* Returns whether the node runs the proxy: it matches, and its version is new enough. */
+bool proxy_node_selected(const struct store *s, const struct node *n);
+
+/*
+ * Gets the route of a service ID or of ROUTE_UI into the zeroed `ret`, without `users`, whether or
+ * not the proxy is enabled. Returns 1, 0 if there is none, -EINVAL if the labels are invalid, or
+ * -EEXIST if one of its claims has another owner. The message names no other service.
+ */
+int proxy_route_get(const struct store *s, const char *id, struct proxy_route *ret, struct err *e);
+/* Fills in `users` if the route has `auth`. Returns 0, -ENOENT or -EINVAL. */
+int proxy_route_users(const struct store *s, struct proxy_route *r, struct err *e);
+/* Appends ROUTE_UI if it is set, and the IDs of all services with route labels, valid or not. */
+void proxy_route_ids(const struct store *s, struct strs *ret);
+/* Returns whether a route serves the host over HTTPS. */
+bool proxy_host_needs_certificate(const struct store *s, const char *host);
+
+/*
+ * Returns the oldest service other than `self` that claims `path` on the host, or NULL. A NULL
+ * `path` stands for any.
+ */
+const struct service *proxy_claim_owner(const struct store *s, const char *host, const char *path,
+					const char *self);
+/* Returns whether the host is the web UI's, which shares it with no service. */
+bool proxy_host_is_ui(const struct store *s, const char *host);
+/*
+ * Prepares an automatic rollback, which cannot be refused. If the previous spec's route has lost a
+ * claim or its secret, it gets the current route labels instead, and this returns true.
+ */
+bool proxy_route_keep(const struct store *s, struct service *service);

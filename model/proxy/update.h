@@ -1,0 +1,48 @@
+/*
+ * The message with which a manager configures a node's proxy (SESSION_PROXY).
+ *
+ * Every session begins with a complete state, and continues with the entries that have changed. An
+ * entry replaces the one with the same key, and a removal may name a key that the node lacks. A
+ * large update is split into frames with `more`, which take effect together.
+ */
+#pragma once
+
+#include "model/proxy/route.h"
+
+struct proxy_certificate {
+	char *host;       /* the key: the server name for which it is presented */
+	char *chain;      /* PEM, with the leaf first */
+	struct bytes key; /* PEM */
+	struct table_rest *rest;
+};
+extern const struct table proxy_certificate_table;
+
+/* The response to GET /.well-known/acme-challenge/TOKEN (RFC 8555, section 8.3). */
+struct proxy_challenge {
+	char *token;    /* the key; base64url */
+	char *response; /* base64url and dots */
+	struct table_rest *rest;
+};
+extern const struct table proxy_challenge_table;
+
+struct proxy_update {
+	bool complete; /* it replaces everything that the node has */
+	bool more;
+	uint64_t version; /* of the store */
+	/* These are in every update, and change only in a complete one. */
+	bool enabled; /* if false, the node stops its proxy and drops everything */
+	uint32_t http_port, https_port;
+	uint64_t settings_version; /* for struct proxy_status */
+	LIST_OF(struct proxy_route) routes;
+	LIST_OF(struct proxy_certificate) certificates;
+	LIST_OF(struct proxy_challenge) challenges;
+	struct strs gone_routes, gone_certificates, gone_challenges;
+	struct table_rest *rest;
+};
+extern const struct table proxy_update_table;
+
+/*
+ * Appends the entries of `frame` to `u`, and copies its other fields. An invalid entry becomes a
+ * removal. Returns the number of those.
+ */
+size_t proxy_update_append(struct proxy_update *u, const struct proxy_update *frame);

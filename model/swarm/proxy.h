@@ -1,0 +1,56 @@
+/*
+ * The settings of the swarm's HTTP proxy, and its status on a node.
+ *
+ * The settings are an object of their own and not part of the cluster's spec, because Docker's
+ * clients write that back without the fields that they do not know.
+ */
+#pragma once
+
+#include "model/swarm/object.h"
+
+#define PROXY_ID "proxy" /* of the only object of KIND_PROXY */
+#define PROXY_HTTP_PORT 80
+#define PROXY_HTTPS_PORT 443
+#define ACME_DIRECTORY_DEFAULT "https://acme-v02.api.letsencrypt.org/directory"
+
+struct acme_settings {
+	char *email;
+	char *directory;      /* a URL; always set in the store */
+	char *ca;             /* PEM roots that verify the directory; NULL for the system's */
+	char *eab_id;         /* the key ID of the external account binding */
+	struct bytes eab_key; /* its MAC key in base64url, as the CA gives it; never in JSON */
+	struct table_rest *rest;
+};
+extern const struct table acme_settings_table;
+
+struct proxy_settings {
+	bool enabled;
+	struct strs constraints;        /* select the proxy's nodes; empty for all */
+	uint32_t http_port, https_port; /* never 0 in the store */
+	struct acme_settings acme;
+	struct strs certificates; /* the names of secrets with the operator's own certificates */
+	char *ui_host;            /* the host name of the web UI, or NULL */
+	struct table_rest *rest;
+};
+extern const struct table proxy_settings_table;
+
+/* KIND_PROXY. It stays when the proxy is disabled. */
+struct swarm_proxy {
+	struct object o;
+	struct proxy_settings spec;
+	struct table_rest *rest;
+};
+extern const struct table swarm_proxy_table;
+
+/* These numbers are stored. Never change them. */
+enum proxy_phase { PROXY_STARTING, PROXY_RUNNING, PROXY_PORT_BUSY, PROXY_MISSING, PROXY_FAILING };
+extern const char *const proxy_phase_names[PROXY_FAILING + 1];
+
+/* A part of the node's description. Every change is a Raft entry, so it has no counters. */
+struct proxy_status {
+	enum proxy_phase state;
+	char *error; /* why the proxy failed, or does not have the latest configuration */
+	uint64_t settings_version; /* of the KIND_PROXY object that this status is for */
+	struct table_rest *rest;
+};
+extern const struct table proxy_status_table;
