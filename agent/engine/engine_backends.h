@@ -30,6 +30,11 @@ struct engine_backends {
 	enum balance_method method;
 };
 
+/*
+ * Returns whether the table is complete, and no older than what a previous daemon applied. When it
+ * becomes so, `changed` is called with an empty ID.
+ */
+bool engine_backends_known(struct engine *engine);
 /* Lists the backends of the service with this ID, which may have none. The caller frees ret->v. */
 void engine_backends_list(struct engine *engine, const char *service, struct engine_backends *ret);
 

@@ -10,6 +10,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
+#include "manager/rules/proxy_routes.h"
 
 #define DERIVE_TURN 500 /* objects processed per event-loop iteration */
 
@@ -232,6 +233,7 @@ void netmap_reset(struct netmap *m)
 	(void)net_get(m, SESSION_MESH);
 	m->pin = store_pin(m->store);
 	m->mesh_frontends = 0;
+	m->proxy = proxy_enabled(m->store) != NULL;
 	netmap_ingress_set(m, store_ingress(m->store));
 	netmap_uplinks_renew(m);
 	m->walked = KIND_SERVICE;

@@ -6,6 +6,7 @@
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
 #include "manager/netmap/netmap_impl.h"
+#include "manager/rules/proxy_routes.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
@@ -38,6 +39,11 @@ static bool netmap_node_lives(const struct node *n)
 static bool node_ignores_ingress(const struct node *n)
 {
 	return n && n->description.feature_level < FEATURE_INGRESS;
+}
+
+static bool node_has_paths(const struct node *n)
+{
+	return n && n->description.feature_level >= FEATURE_PROXY;
 }
 
 /* A node that would send in plain text is left out of an encrypted mesh. */
@@ -119,21 +125,25 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 static void task_entries_put(struct netmap *m, const struct task *t)
 {
 	struct placed_task x = {.task = t, .service = store_service(m->store, t->service)};
+	bool routed = m->proxy && service_is_routed(x.service);
+	bool in_mesh = routed || service_in_mesh(x.service);
 	struct session_peer peer;
 
-	if (t->networks.n || service_in_mesh(x.service)) {
+	if (t->networks.n || in_mesh) {
 		x.template = store_template(m->store, t->service, t->template_version);
 		x.node = store_node(m->store, t->node);
 	}
 	LIST_EACH (a, &t->networks)
 		task_network_put(m, &x, a);
-	if (!service_in_mesh(x.service) || (x.template && task_spec_on_host(&x.template->spec))) {
+	if (!in_mesh || (x.template && task_spec_on_host(&x.template->spec))) {
 		netmap_remove(m, SESSION_MESH, t->o.id);
 		return;
 	}
 	peer = task_peer(&x);
 	peer.node_number = netmap_node_number(m, x.node);
 	peer.leaving = !task_is_wanted(t);
+	peer.routed = routed && node_has_paths(x.node);
+	peer.route_port = peer.routed ? frontend_route_port(x.service, t->template_version) : 0;
 	LIST_EACH (p, &frontend_kept(x.service, t->template_version)->ports)
 		table_copy(&port_config_table, LIST_ADD(&peer.kept), p);
 	netmap_put(m, SESSION_MESH, &peer);
@@ -207,7 +217,7 @@ static void netmap_lease_event(struct netmap *m, const struct lease *old, const 
 	netmap_put(m, cur->network, &peer);
 }
 
-/* Nodes, which are in the mesh table only while some port is published */
+/* Nodes, which are in the mesh table only while some service is */
 
 static void node_entry_renew(struct netmap *m, const char *id, const struct node *n)
 {
@@ -296,6 +306,7 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 	       a->description.withdrawn == b->description.withdrawn &&
 	       node_mesh_number(a) == node_mesh_number(b) &&
 	       node_ignores_ingress(a) == node_ignores_ingress(b) &&
+	       node_has_paths(a) == node_has_paths(b) &&
 	       table_equal(&node_spec_table, &a->spec, &b->spec);
 }
 
@@ -356,7 +367,7 @@ static void netmap_network_event(struct netmap *m, const struct network *old,
 static void frontend_renew(struct netmap *m, const char *network, const char *id,
 			   const struct service *s)
 {
-	struct session_frontend *frontend = frontend_of(s, network);
+	struct session_frontend *frontend = frontend_of(s, network, m->proxy);
 	const char *stack = strcmp(network, SESSION_MESH) != 0 ? stack_label_of(s) : NULL;
 
 	if (frontend)
@@ -437,6 +448,14 @@ static bool targets_are_same(const struct service *old, const struct service *cu
 	       (!cur || !old->kept.n || old->template_version == cur->template_version);
 }
 
+static bool paths_are_same(const struct service *old, const struct service *cur)
+{
+	if (!service_is_routed(old) || !service_is_routed(cur))
+		return service_is_routed(old) == service_is_routed(cur);
+	return frontend_route_port(old, old->template_version) ==
+	       frontend_route_port(cur, cur->template_version);
+}
+
 /* A new run aborts the canaries of the previous one, even promoted ones that still await a step. */
 static bool canaries_are_same(const struct service *old, const struct service *cur)
 {
@@ -462,13 +481,34 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 		dnsrr_names_put(m, cur);
 	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
-		     canaries_are_same(old, cur) &&
+		     canaries_are_same(old, cur) && paths_are_same(old, cur) &&
 		     service_names_unready(old) == service_names_unready(cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0 &&
 		     text_same(stack_label_of(old), stack_label_of(cur))))
 		return;
 	store_walk_service_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);
+}
+
+static void netmap_proxy_event(struct netmap *m)
+{
+	struct strs ids = {0};
+	struct store_walk w;
+
+	if (m->proxy == (proxy_enabled(m->store) != NULL))
+		return;
+	m->proxy = !m->proxy;
+	proxy_route_ids(m->store, &ids);
+	STRS_EACH (id, &ids) {
+		const struct service *s = store_service(m->store, id);
+
+		if (!s)
+			continue;
+		mesh_frontend_renew(m, id, s);
+		store_walk_service_tasks(&w, m->store, id);
+		task_entries_renew(m, &w);
+	}
+	strs_done(&ids);
 }
 
 void netmap_event(struct netmap *m, const struct object *old, const struct object *cur)
@@ -484,6 +524,8 @@ void netmap_event(struct netmap *m, const struct object *old, const struct objec
 	else if (o->kind == KIND_SERVICE)
 		netmap_service_event(m, o->id, (const struct service *)old,
 				     (const struct service *)cur);
+	else if (o->kind == KIND_PROXY)
+		netmap_proxy_event(m);
 	else if (o->kind == KIND_NETWORK)
 		netmap_network_event(m, (const struct network *)old, (const struct network *)cur);
 }

@@ -60,6 +60,7 @@ struct netmap {
 	uint64_t changes;
 	size_t mesh_frontends;    /* number of services in the mesh table */
 	bool mesh_encrypted;      /* the ingress network is encrypted */
+	bool proxy;               /* the HTTP proxy is enabled */
 	uint32_t uplink_least;    /* the smallest uplink MTU of any node */
 	size_t uplink_nodes;      /* how many nodes have it */
 	uint64_t uplinks_version; /* the store version at which all nodes were last read */

@@ -4,6 +4,7 @@
 #include "manager/rules/ingress.h"
 
 #include "base/mem.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/store/store_index.h"
 #include "model/wire/frontend.h"
 
@@ -84,9 +85,15 @@ int ingress_create_check(const struct store *s, const struct network_spec *spec,
 
 int ingress_remove_check(const struct store *s, struct err *e)
 {
+	const struct network *ingress = store_ingress(s);
 	const struct service *svc;
 	struct store_search w;
 
+	if (ingress && network_is_encrypted(&ingress->spec) && proxy_enabled(s))
+		return err_set(e, -EBUSY,
+			       "cannot remove network %s: it encrypts the HTTP proxy's requests to "
+			       "tasks; run `shoal proxy disable` first",
+			       ingress->spec.name);
 	store_search_start(&w, s, store_range_port_mode(PUBLISH_INGRESS));
 	while ((svc = store_search_next(&w)))
 		if (ingress_is_needed(&svc->spec))

@@ -15,6 +15,22 @@ static const struct port_config *mesh_port_find(const struct port_index *x,
 	return like->mode == PUBLISH_INGRESS ? port_index_find(x, like, PUBLISH_INGRESS) : NULL;
 }
 
+static const struct endpoint_spec *endpoint_of(const struct service *s)
+{
+	static const struct endpoint_spec none;
+
+	return s->spec.endpoint ? s->spec.endpoint : &none;
+}
+
+/* Returns whether tasks of this template are routed to another port than `s` asks for. */
+static bool route_port_differs(const struct service *s, const struct service *old,
+			       uint64_t template_version)
+{
+	return service_is_routed(old) && service_is_routed(s) &&
+	       frontend_route_port(old, template_version) !=
+		       frontend_route_port(s, s->template_version);
+}
+
 static void template_keep(struct service *s, const struct service *old, const struct template *t,
 			  size_t *remaining)
 {
@@ -28,7 +44,9 @@ static void template_keep(struct service *s, const struct service *old, const st
 	before = port_index_of(old_kept->ports.v, old_kept->ports.n);
 	published = port_index_of(old->endpoint.ports.v, old->endpoint.ports.n);
 	kept.template_version = t->template_version;
-	LIST_EACH (p, &s->spec.endpoint->ports) {
+	kept.route = route_port_differs(s, old, t->template_version);
+	kept.route_port = kept.route ? frontend_route_port(old, t->template_version) : 0;
+	LIST_EACH (p, &endpoint_of(s)->ports) {
 		const struct port_config *had = mesh_port_find(&before, p);
 
 		if (!had)
@@ -39,14 +57,14 @@ static void template_keep(struct service *s, const struct service *old, const st
 								      .target = had->target};
 	}
 	*remaining -= kept.ports.n;
-	if (kept.ports.n)
+	if (kept.ports.n || kept.route)
 		*LIST_ADD(&s->kept) = kept;
 }
 
 void service_targets_change(struct service *s, const struct store *view)
 {
 	const struct service *old = store_service(view, s->o.id);
-	const struct endpoint_spec *requested = s->spec.endpoint;
+	const struct endpoint_spec *requested = endpoint_of(s);
 	size_t remaining = LIMIT_KEPT_TARGETS;
 	auto_port_index wanted = {0};
 	const struct template *t;
@@ -55,8 +73,8 @@ void service_targets_change(struct service *s, const struct store *view)
 	while (s->kept.n)
 		table_done(&kept_targets_table, &s->kept.v[--s->kept.n]);
 	free(TAKE_PTR(s->kept.v));
-	if (!old || !requested || !old->spec.endpoint ||
-	    (!old->kept.n && table_equal(&endpoint_spec_table, requested, old->spec.endpoint)))
+	if (!old || (!old->kept.n && !route_port_differs(s, old, old->template_version) &&
+		     table_equal(&endpoint_spec_table, requested, endpoint_of(old))))
 		return;
 	/*
 	 * Space is limited, so start with the latest template. Most others have only exited tasks.

@@ -306,8 +306,11 @@ static struct node_findings *findings_take(const struct node_findings *f)
 	LIST_EACH (p, &f->ports)
 		if (ret->ports.n < LIMIT_NODE_FINDINGS && p->task &&
 		    strlen(p->task) <= ID_CLUSTER_LEN)
-			*LIST_ADD(&ret->ports) = (struct closed_port){
-				.task = xstrdup(p->task), .port = p->port, .all = p->all};
+			*LIST_ADD(&ret->ports) = (struct closed_port){.task = xstrdup(p->task),
+								      .port = p->port,
+								      .all = p->all,
+								      .route = p->route,
+								      .fault = p->fault};
 	return ret;
 }
 

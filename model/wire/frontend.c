@@ -160,6 +160,20 @@ bool service_in_mesh(const struct service *s)
 	return false;
 }
 
+bool service_is_routed(const struct service *s)
+{
+	return s && !s->pending_delete && strmap_get(&s->spec.labels, HTTP_HOST_LABEL) &&
+	       !task_spec_on_host(&s->spec.task);
+}
+
+uint32_t frontend_route_port(const struct service *s, uint64_t template_version)
+{
+	const struct kept_targets *kept = frontend_kept(s, template_version);
+
+	return kept->route ? kept->route_port
+			   : (uint32_t)label_number(&s->spec.labels, HTTP_PORT_LABEL);
+}
+
 static void frontend_mesh_fill(const struct service *s, struct session_frontend *f)
 {
 	LIST_EACH (p, &s->endpoint.ports)
@@ -191,7 +205,7 @@ static void frontend_network_fill(const struct service *s, const char *network,
 	}
 }
 
-struct session_frontend *frontend_of(const struct service *s, const char *network)
+struct session_frontend *frontend_of(const struct service *s, const char *network, bool proxy)
 {
 	struct session_frontend *f;
 
@@ -205,7 +219,8 @@ struct session_frontend *frontend_of(const struct service *s, const char *networ
 		frontend_network_fill(s, network, f);
 	else if (service_in_mesh(s))
 		frontend_mesh_fill(s, f);
-	if (f->vips.n || f->ports.n)
+	f->routed = proxy && strcmp(network, SESSION_MESH) == 0 && service_is_routed(s);
+	if (f->vips.n || f->ports.n || f->routed)
 		return f;
 	table_free(&session_frontend_table, f);
 	return NULL;
@@ -243,7 +258,7 @@ bool task_has_frontend(const struct service *s, const struct task *t)
 	LIST_EACH (a, &t->networks)
 		if (a->addresses.n)
 			return true;
-	return service_in_mesh(s);
+	return service_in_mesh(s) || service_is_routed(s);
 }
 
 bool task_is_leaving(const struct task *t)

@@ -18,11 +18,15 @@ bool frontend_addresses_name_ports(const struct strmap *labels);
 
 /* Returns whether the service publishes ports in the routing mesh. `s` may be NULL. */
 bool service_in_mesh(const struct service *s);
+/* Returns whether the HTTP proxy, if it is enabled, needs paths to the tasks. `s` may be NULL. */
+bool service_is_routed(const struct service *s);
+/* Returns the route's port for tasks of this template, or 0 for the one that they expose. */
+uint32_t frontend_route_port(const struct service *s, uint64_t template_version);
 /*
  * Returns the service's frontend in a network or in SESSION_MESH, or NULL if it has none there.
- * Free it with table_free().
+ * `proxy` says whether the HTTP proxy is enabled. Free it with table_free().
  */
-struct session_frontend *frontend_of(const struct service *s, const char *network);
+struct session_frontend *frontend_of(const struct service *s, const char *network, bool proxy);
 /* Returns session_peer.weight for the service's tasks on node `n`. Either may be NULL. */
 uint32_t frontend_weight(const struct service *s, const struct node *n);
 

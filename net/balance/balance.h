@@ -10,6 +10,7 @@
 
 #include "base/table/table.h"
 #include "model/value/publish_address.h"
+#include "net/balance/path.h"
 #include "net/bridge/publish.h"
 #include "net/kernel/probe.h"
 
@@ -95,6 +96,7 @@ bool net_services_are_restricted(const struct net_services *services);
 struct net_change {
 	bool whole; /* full rewrite: `is` lists all services, and `was` is not used */
 	struct net_services was, is;
+	struct net_paths paths; /* only in the routing mesh */
 };
 
 /*

@@ -350,6 +350,8 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 		rc = links_fill(&c->is, e);
 	net_mesh_device(h, own.device);
 	balance_script(h->tag, &site, c, &script);
+	if (m->paths)
+		path_script(h->tag, m, c->whole, &c->paths, &script);
 	if (rc == 0 && c->whole)
 		rc = net_forward_on(h, AF_INET, e);
 	if (rc == 0 && c->whole && m->ipv6)
@@ -360,6 +362,8 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 		rc = balance_run(&script, e);
 	if (rc == 0)
 		rc = ports_forget(c, e);
+	if (rc == 0)
+		rc = path_flows_forget(&c->paths, c->whole, e);
 	return rc < 0 ? err_wrap(e, "cannot publish the services' ports") : 0;
 }
 
@@ -417,6 +421,8 @@ int net_mesh_nodes(const struct net_host *h, const struct net_mesh *m,
 
 	if (nodes->whole)
 		bridge_table(table, &script);
+	if (nodes->whole && m->paths)
+		path_bridge_script(table, m, &script);
 	LIST_EACH (node, &nodes->add)
 		node_write(m, *node, true, table, &script);
 	LIST_EACH (node, &nodes->del)

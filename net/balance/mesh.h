@@ -26,6 +26,8 @@ struct net_mesh {
 	uint32_t number;       /* this node's number, from 1 to LIMIT_MESH_NODES */
 	struct net_ip data_ip; /* the source address that tasks see for translated clients */
 	bool ipv6;             /* some service uses IPv6; may change only in a full rewrite */
+	bool paths;            /* it carries the HTTP proxy's paths (path.h); likewise */
+	uint32_t proxy_uid;    /* the only user who may use them */
 };
 
 /* Returns a pair address, in 240.0.0.0/4 or fd73:686f:616c::/96. It is used only in the tunnel. */

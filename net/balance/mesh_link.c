@@ -201,6 +201,7 @@ static bool is_local_rule(const struct policy_rule *rule)
  *   path filter's check of the requests.
  * - The kernel's rule for the local table comes only then, because the client may be this host.
  * - Pair addresses lead into the mesh, whatever the host's own rules say.
+ * - So do the HTTP proxy's path addresses, but never for a packet that the host forwards.
  *
  * A new rule goes behind those of equal priority. So at priority 0, the lists include the local
  * rule and the foreign rules after it, which are thereby moved behind ours in their order.
@@ -210,7 +211,7 @@ static bool is_local_rule(const struct policy_rule *rule)
  * into its tunnel, so its "lookup main suppress_prefixlength 0" is moved ahead of those rules.
  */
 static int policy_read(int nl, const struct link *device, const struct net_prefix *exits,
-		       struct policy_rules *was, struct policy_rules *is, struct err *e)
+		       bool paths, struct policy_rules *was, struct policy_rules *is, struct err *e)
 {
 	static const uint32_t tables[] = {RT_TABLE_LOCAL, RT_TABLE_MAIN, ROUTES};
 	const uint8_t family = exits->ip.family;
@@ -241,6 +242,12 @@ static int policy_read(int nl, const struct link *device, const struct net_prefi
 							     .priority = rule->priority,
 							     .table = ROUTES,
 							     .to = *exits};
+		if (local && paths && family == AF_INET)
+			*LIST_ADD(is) = (struct policy_rule){.family = family,
+							     .priority = rule->priority,
+							     .table = ROUTES,
+							     .to = NET_PATH_PREFIX,
+							     .iif = "lo"};
 		after_local |= local;
 	}
 	LIST_EACH (rule, &last)
@@ -248,14 +255,14 @@ static int policy_read(int nl, const struct link *device, const struct net_prefi
 	return rc;
 }
 
-static int routes_make(int nl, const struct link *device, uint8_t family, uint32_t number,
+static int routes_make(int nl, const struct link *device, uint8_t family, const struct net_mesh *m,
 		       struct err *e)
 {
 	static const struct net_ip gateway6 = {AF_INET6, {0xfe, 0x80, [15] = 1}};
 	const struct net_ip gateway =
-		family == AF_INET ? net_mesh_pair(family, number, MESH_NODE_MASK) : gateway6;
-	const struct net_prefix own = own_address(family, number);
-	const struct net_prefix exits = exits_prefix(family, number);
+		family == AF_INET ? net_mesh_pair(family, m->number, MESH_NODE_MASK) : gateway6;
+	const struct net_prefix own = own_address(family, m->number);
+	const struct net_prefix exits = exits_prefix(family, m->number);
 	auto_policy was = {0}, is = {0};
 	auto_batch b = NL_BATCH_INIT;
 	int rc = link_addr_only(nl, device->index, family, &own, e);
@@ -267,7 +274,7 @@ static int routes_make(int nl, const struct link *device, uint8_t family, uint32
 	route_add(&b, device->index, &(struct net_prefix){0}, &gateway, ROUTES);
 	rc = nl_send(nl, &b, e);
 	if (rc == 0)
-		rc = policy_read(nl, device, &exits, &was, &is, e);
+		rc = policy_read(nl, device, &exits, m->paths, &was, &is, e);
 	return rc < 0 || policy_equal(&was, &is) ? rc : policy_replace(nl, &was, &is, e);
 }
 
@@ -287,10 +294,10 @@ int mesh_link_make(const struct net_host *h, const struct net_mesh *m, struct er
 	if (rc == -ENODEV)
 		return err_set(e, rc, "one of the mesh's interfaces was removed");
 	if (rc == 0)
-		rc = routes_make(nl, &device, AF_INET, m->number, e);
+		rc = routes_make(nl, &device, AF_INET, m, e);
 	if (rc < 0 || !carries_ipv6(m, &device))
 		return rc;
-	rc = routes_make(nl, &device, AF_INET6, m->number, e);
+	rc = routes_make(nl, &device, AF_INET6, m, e);
 	return rc < 0 ? rc : loopback6_allow(device.name, true, e);
 }
 
@@ -363,11 +370,11 @@ static int route_check(int nl, const struct link *device, uint32_t table,
 }
 
 /* Returns 1 if the family's address, routes and rules must be set up again, 0 if not, or -errno. */
-static int routes_check(int nl, const struct link *device, uint8_t family, uint32_t number,
+static int routes_check(int nl, const struct link *device, uint8_t family, const struct net_mesh *m,
 			struct net_drift *d, struct err *e)
 {
-	const struct net_prefix own = own_address(family, number), all = {.ip.family = family};
-	const struct net_prefix exits = exits_prefix(family, number);
+	const struct net_prefix own = own_address(family, m->number), all = {.ip.family = family};
+	const struct net_prefix exits = exits_prefix(family, m->number);
 	auto_free char *policy =
 		xasprintf("the routing mesh's IPv%d policy rules", family == AF_INET ? 4 : 6);
 	auto_free char *address =
@@ -385,7 +392,7 @@ static int routes_check(int nl, const struct link *device, uint8_t family, uint3
 	    net_prefix_parse(LOOPBACK6_PLACEHOLDER "/128", &placeholder) == 0)
 		rc = route_check(nl, device, RT_TABLE_LOCAL, &placeholder, d, e);
 	if (rc == 0)
-		rc = policy_read(nl, device, &exits, &was, &is, e);
+		rc = policy_read(nl, device, &exits, m->paths, &was, &is, e);
 	if (rc == 0 && !policy_equal(&was, &is))
 		return drift_found(d, policy, "are missing or out of order");
 	return rc;
@@ -411,8 +418,8 @@ int net_mesh_check(const struct net_host *h, const struct net_mesh *m, struct ne
 		rc = drift_sysctl(d, key, 1, e);
 	}
 	if (rc == 0 && device.index)
-		rc = routes_check(nl, &device, AF_INET, m->number, d, e);
+		rc = routes_check(nl, &device, AF_INET, m, d, e);
 	if (rc == 0 && carries_ipv6(m, &device))
-		rc = routes_check(nl, &device, AF_INET6, m->number, d, e);
+		rc = routes_check(nl, &device, AF_INET6, m, d, e);
 	return rc > 0 ? mesh_link_make(h, m, e) : rc;
 }

@@ -60,6 +60,8 @@ static bool flow_read(const struct nlattr *const *a, bool v6, struct flow *ret)
 		.port = ntohs(nl_u16(inner(proto, CTA_PROTO_DST_PORT))),
 		.end = nl_ip(inner(inner(a[CTA_TUPLE_REPLY], CTA_TUPLE_IP),
 				   v6 ? CTA_IP_V6_SRC : CTA_IP_V4_SRC)),
+		.end_port = ntohs(nl_u16(
+			inner(inner(a[CTA_TUPLE_REPLY], CTA_TUPLE_PROTO), CTA_PROTO_SRC_PORT))),
 		.snat = status & IPS_SRC_NAT,
 		.dnat = status & IPS_DST_NAT,
 		.answered = status & IPS_SEEN_REPLY,

@@ -15,7 +15,8 @@ struct flow {
 	struct net_ip original_dst; /* the original destination */
 	uint16_t port;
 	struct net_ip end; /* the destination after NAT */
-	bool snat, dnat;   /* NAT has changed the source, or the destination */
+	uint16_t end_port;
+	bool snat, dnat; /* NAT has changed the source, or the destination */
 	bool answered;
 	bool ended; /* a TCP connection that is closing or closed */
 };

@@ -112,7 +112,7 @@ ROOMS = {
         "replica": ["store", "world", "raft", "control", "controller"],
         "member": ["store", "world", "raft", "rules", "control", "replica"],
         "share": ["store"],
-        "netmap": ["store", "world"],
+        "netmap": ["store", "world", "rules"],
         "ca": ["store", "world", "member"],
         "liveness": ["store", "world", "member"],
         "join": ["store", "world", "rules", "member", "ca"],

@@ -359,7 +359,8 @@ static bool flows_may_misroute(const struct net_service *was, const struct net_s
 
 static void service_renew(struct balancer *b, struct balanced *s, struct net_change *c)
 {
-	if (s->frontend && !s->numbered)
+	/* A service that only the HTTP proxy serves must not take a low number from the others. */
+	if (s->frontend && !s->numbered && (s->frontend->ports.n || !s->frontend->routed))
 		number_take(b, s);
 	if (!s->frontend || !s->running)
 		served_set(b, s, false);
@@ -377,7 +378,8 @@ static void service_renew(struct balancer *b, struct balanced *s, struct net_cha
 			balancer_survey_later(b, s, LIMIT_BALANCE_IN_FLIGHT_MS);
 		s->held[v6] = is;
 	}
-	if (s->frontend && s->frontend->method == BALANCE_LEAST_USED && !s->survey_ms)
+	if (s->numbered && s->frontend && s->frontend->method == BALANCE_LEAST_USED &&
+	    !s->survey_ms)
 		balancer_survey_later(b, s, LIMIT_BALANCE_COUNT_MS);
 }
 
@@ -404,6 +406,7 @@ static void change_done(struct net_change *c)
 		net_service_free(*s);
 	free(c->was.v);
 	free(c->is.v);
+	free(c->paths.v);
 }
 
 struct balancer_work *balancer_work_begin(struct balancer *b)

@@ -48,7 +48,7 @@ struct balancer_site {
 	bool (*describe)(struct engine_network_live *net, const struct balanced *s,
 			 struct net_service *ret);
 	/* Returns the work for a change, or NULL if there is nothing to do. */
-	struct balancer_work *(*begin)(struct engine_network_live *net, const struct net_change *c);
+	struct balancer_work *(*begin)(struct engine_network_live *net, struct net_change *c);
 	void (*end)(struct engine_network_live *net, struct balancer_work *w); /* frees `w` */
 	/* Reports that a table entry was added or is being removed. May be NULL. */
 	void (*entry_changed)(struct networks *nets, const struct session_peer *p, bool added);

@@ -60,7 +60,7 @@ static int vip_run(struct balancer_work *w, const struct net_host *h, struct err
 }
 
 /* A network's router is created only with its first virtual IP. */
-static struct balancer_work *vip_begin(struct engine_network_live *net, const struct net_change *c)
+static struct balancer_work *vip_begin(struct engine_network_live *net, struct net_change *c)
 {
 	struct vip_work *w;
 

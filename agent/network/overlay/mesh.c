@@ -13,6 +13,7 @@
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh_ports.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/endpoint_subnets.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -22,6 +23,7 @@
 #include "model/wire/frontend.h"
 #include "net/balance/mesh.h"
 #include "net/firewall/foreign_firewall.h"
+#include "runtime/container/jail/jail.h"
 
 struct mesh_node {
 	unsigned entries; /* the table entries with this number */
@@ -234,6 +236,8 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 {
 	const struct mesh *m = net->nets->mesh;
 
+	if (!s->frontend->ports.n) /* only the HTTP proxy serves it */
+		return false;
 	if (ret->family == AF_INET6 && !(s->frontend->ipv6 && m->self.ipv6))
 		return false;
 	service_ports_add(s->frontend, ret);
@@ -300,7 +304,7 @@ static void nodes_take(struct mesh *m, bool whole, struct net_mesh_nodes *ret)
 	m->nodes_changed.n = 0;
 }
 
-static struct balancer_work *mesh_begin(struct engine_network_live *net, const struct net_change *c)
+static struct balancer_work *mesh_begin(struct engine_network_live *net, struct net_change *c)
 {
 	struct mesh *m = net->nets->mesh;
 	struct mesh_work *w;
@@ -314,6 +318,7 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, const s
 				.passes = &net->nets->passes,
 				.ports = &m->ports};
 	nodes_take(m, c->whole, &w->nodes);
+	proxy_paths_take(net->nets, c->whole, mesh_task_address, &c->paths);
 	m->check = false;
 	return &w->work;
 }
@@ -394,8 +399,13 @@ static void mesh_entry_changed(struct networks *nets, const struct session_peer 
 	if (added && is_node(p) && strcmp(p->task, nets->node) == 0)
 		self.number = p->node_number;
 	self.ipv6 |= p->frontend && p->frontend->ipv6 && net_has_ipv6();
-	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6;
+	self.paths |= p->routed || (p->frontend && p->frontend->routed);
+	if (self.paths != m->self.paths)
+		self.proxy_uid = jail_uid();
+	m->net->balancer->whole |= self.number != m->self.number || self.ipv6 != m->self.ipv6 ||
+				   self.paths != m->self.paths;
 	m->self = self;
+	proxy_paths_entry(nets, p, added);
 }
 
 static const struct balancer_site mesh_site = {.in_host = true,
@@ -560,6 +570,7 @@ void mesh_free(struct networks *nets)
 	struct mesh *m = nets->mesh;
 
 	hostnet_free(m->net);
+	proxy_paths_free(nets);
 	mesh_ports_free(&m->ports);
 	mesh_refusals_done(&m->refusals);
 	strs_done(&m->refused);

@@ -2,8 +2,9 @@
  * This node's part of the routing mesh (see net/balance/mesh.h).
  *
  * The mesh is an internal overlay that is never listed and has no containers. It receives its table
- * from the managers like any other overlay, and has devices only while a service publishes a port.
- * One entry of that table is the ingress network, whose options set the mesh's MTU and encryption.
+ * from the managers like any other overlay, and has devices only while a service publishes a port
+ * or has an HTTP route. One entry of that table is the ingress network, whose options set the
+ * mesh's MTU and encryption.
  */
 #pragma once
 

@@ -8,6 +8,7 @@
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/balancer.h"
@@ -37,6 +38,7 @@ static void mesh_container_changed(struct networks *nets, const char *id)
 	if (!s)
 		return;
 	balancer_touch(nets->mesh_net->balancer, s);
+	proxy_paths_touch(nets, task);
 	overlay_sync(nets->mesh_net);
 }
 
@@ -69,6 +71,21 @@ static bool lacks_listener(const struct balanced *s, const struct net_listeners 
 	return lacks;
 }
 
+/* Whether the task has a route whose port is not among `found`, or is not known yet. */
+static bool lacks_route_listener(const struct networks *nets, const struct container *c,
+				 const struct net_listeners *found)
+{
+	const struct balanced *s = service_of(nets, c);
+	const struct session_peer *task;
+	uint16_t port;
+
+	if (!s || !s->frontend || !s->frontend->routed)
+		return false;
+	task = overlay_table_find(mesh_network(nets)->table, c->task);
+	return !task || (task->routed && proxy_path_port(nets, task, c, &port) == PATH_OK &&
+			 !(found && net_listeners_have(found, port)));
+}
+
 static void poll_later(struct net_sandbox *sandbox, uint64_t waited_ms)
 {
 	balancer_later(mesh_network(sandbox->nets)->balancer, &sandbox->poll_ms,
@@ -83,7 +100,8 @@ static void poll_evaluate(const struct listener_poll *l, struct net_sandbox *san
 	if (l->op.job.status < 0) {
 		log_debug("not waiting for task %s to listen: %s", c->task,
 			  err_text(&l->op.job.err));
-	} else if (lacks_listener(service_of(sandbox->nets, c), &l->found)) {
+	} else if (lacks_listener(service_of(sandbox->nets, c), &l->found) ||
+		   lacks_route_listener(sandbox->nets, c, &l->found)) {
 		if (waited_ms < LIMIT_MESH_LISTEN_MS) {
 			poll_later(sandbox, waited_ms);
 			return;
@@ -136,9 +154,10 @@ static void mesh_await_begin(struct networks *nets, struct container *c)
 	const struct balanced *s = service_of(nets, c);
 	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
 
-	c->awaits_listener = c->status == CONTAINER_RUNNING && !c->health && !c->readiness &&
-			     sandbox && sandbox->netns >= 0 && s && s->running &&
-			     lacks_listener(s, NULL);
+	c->awaits_listener =
+		c->status == CONTAINER_RUNNING && !c->health && !c->readiness && sandbox &&
+		sandbox->netns >= 0 && s &&
+		((s->running && lacks_listener(s, NULL)) || lacks_route_listener(nets, c, NULL));
 	if (!c->awaits_listener)
 		return;
 	sandbox->awaited_ms = uv_now(nets->loop);

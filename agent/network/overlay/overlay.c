@@ -12,6 +12,7 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_store.h"
 #include "base/log.h"
@@ -146,14 +147,16 @@ uint64_t engine_overlay_version(struct engine *engine, const char *id)
 	const struct engine_network_live *local =
 		network_swarm_find(engine_networks_of(engine), id);
 	const struct engine_network_live *net = overlay_find(engine_networks_of(engine), id);
+	uint64_t version;
 
 	if (!net)
 		return local ? local->received_version : 0;
 	/*
 	 * Without devices, having the table is enough, because it is applied when they are created.
 	 */
-	return net->up || net->raising ? overlay_table_applied_version(net->table)
-				       : overlay_table_version(net->table);
+	version = net->up || net->raising ? overlay_table_applied_version(net->table)
+					  : overlay_table_version(net->table);
+	return net == mesh_network(net->nets) ? proxy_watch_version(net->nets, version) : version;
 }
 
 void engine_overlay_watch(struct engine *engine, void (*applied)(void *arg, const char *id),

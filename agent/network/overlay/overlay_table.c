@@ -12,6 +12,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
 #include "base/crypt/crypto.h"
@@ -409,6 +410,8 @@ void overlay_table_applied(struct overlay_table *t, uint64_t version, bool ok)
 		(void)mark_stale(t, "the kernel rejected a change");
 	else if (t->version)
 		t->applied = version;
+	if (t->net == mesh_network(t->net->nets))
+		proxy_watch_flush(t->net->nets, t->applied);
 	if (t->net->nets->applied)
 		t->net->nets->applied(t->net->nets->applied_arg, t->net->pub.id);
 }

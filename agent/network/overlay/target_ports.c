@@ -8,6 +8,8 @@
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
+#include "agent/network/overlay/proxy_paths.h"
+#include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/swarm/problems.h"
@@ -32,6 +34,8 @@ struct target_summary {
 	uint64_t key;
 	size_t ports, open;
 	uint16_t closed;
+	uint16_t route; /* the port of its HTTP route, or 0 */
+	enum path_fault fault;
 };
 
 static void target_count(struct target_summary *s, enum net_port_protocol protocol, uint16_t port)
@@ -57,6 +61,25 @@ static struct net_service_port port_of_task(const struct session_peer *task,
 	return mesh_port_of(p);
 }
 
+static void route_count(struct target_summary *s, const struct net_sandbox *sandbox)
+{
+	const struct session_peer *task =
+		overlay_table_find(mesh_network(sandbox->nets)->table, s->container->task);
+	bool has_gateway = false;
+
+	if (!task || !task->routed)
+		return;
+	LIST_EACH (ep, &sandbox->eps)
+		has_gateway |= (*ep)->gateway && hostnet_is((*ep)->net, "bridge") &&
+			       (*ep)->ip[0].ip.family;
+	s->fault = proxy_path_port(sandbox->nets, task, s->container, &s->route);
+	if (s->fault)
+		return;
+	target_count(s, NET_PORT_TCP, s->route);
+	if (!has_gateway && sandbox->targets.reports) /* it may still be getting one at first */
+		s->fault = PATH_NO_GATEWAY;
+}
+
 /* The summary has no ports unless the sandbox belongs to a running task. */
 static struct target_summary targets_of(const struct net_sandbox *sandbox,
 					const struct net_listeners *found)
@@ -73,6 +96,7 @@ static struct target_summary targets_of(const struct net_sandbox *sandbox,
 	s.container = c;
 	s.service = str_or_empty(strmap_get(&c->config.labels, LABEL_SERVICE_ID));
 	s.key = (uint64_t)c->started_ns;
+	route_count(&s, sandbox);
 	b = balancer_find(mesh_network(sandbox->nets)->balancer, s.service);
 	for (size_t i = 0; b && b->frontend && i < b->frontend->ports.n; i++) {
 		struct net_service_port p = port_of_task(
@@ -137,18 +161,21 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 
 		if (check->key != s.key)
 			*check = (struct target_check){.key = s.key};
-		if (!s.ports || check->passed || ++check->reports < GRACE_REPORTS)
+		if (!s.fault && (!s.ports || check->passed || ++check->reports < GRACE_REPORTS))
 			continue;
-		if (!check->polling &&
+		if (!s.fault && !check->polling &&
 		    (check->closed ? repeated_polls++ : first_polls++) < POLLS_MAX)
 			target_poll_start(sandbox);
-		if (!check->closed || services.n == LIMIT_NODE_FINDINGS ||
+		if (!(check->closed || s.fault) || services.n == LIMIT_NODE_FINDINGS ||
 		    strs_has(&services, s.service))
 			continue;
 		strs_add(&services, s.service);
-		*LIST_ADD(&ret->ports) = (struct closed_port){.task = xstrdup(s.container->task),
-							      .port = check->closed,
-							      .all = check->all};
+		*LIST_ADD(&ret->ports) =
+			(struct closed_port){.task = xstrdup(s.container->task),
+					     .port = check->closed,
+					     .all = check->all,
+					     .route = s.fault || check->closed == s.route,
+					     .fault = s.fault};
 	}
 	strs_done(&services);
 }

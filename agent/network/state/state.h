@@ -276,9 +276,11 @@ struct networks {
 	struct tunnel_filter tunnel_filter;
 	char node[ID_CLUSTER_LEN + 1]; /* this node's swarm ID */
 	struct mesh *mesh;
-	struct engine_network_live *mesh_net; /* the routing mesh, which is not in `nets` */
-	struct engine_watch mesh_watch;       /* see mesh_tasks_watch() */
-	uv_timer_t tick;                      /* see balancers_wake_at() */
+	struct engine_network_live *mesh_net;   /* the routing mesh, which is not in `nets` */
+	struct engine_watch mesh_watch;         /* see mesh_tasks_watch() */
+	uv_timer_t tick;                        /* see balancers_wake_at() */
+	struct proxy_path *paths, *paths_dirty; /* private to overlay/proxy_paths.c */
+	struct proxy_watch *proxy_watch;        /* private to overlay/proxy_watch.c */
 	struct dns_server *dns;
 	struct net_relay6to4_set *relay6to4_set;
 	uv_poll_t relay6to4; /* polls relay6to4_set */
