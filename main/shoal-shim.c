@@ -13,7 +13,7 @@ int main(int argc, char **argv)
 		printf("shoal-shim %s\n", SHOAL_VERSION);
 		return 0;
 	}
-	if (argc > 1 && strcmp(argv[1], JAIL_OPTION) == 0)
+	if (argc > 2 && strcmp(argv[1], JAIL_OPTION) == 0)
 		return jail_main(argv + 2);
 	return shim_main(argc, argv);
 }

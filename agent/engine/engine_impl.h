@@ -54,6 +54,13 @@ struct container_entry {
 	struct container_entry *prev, *next; /* in the list of running containers, or NULL */
 };
 
+/* The callbacks of engine_proxy.h, which outlive a proxy. */
+struct proxy_hooks {
+	void (*changed)(void *arg);
+	void (*ui_accepted)(void *arg, int fd);
+	void *changed_arg, *ui_arg;
+};
+
 struct engine {
 	struct engine_config config; /* owns copies of its strings */
 	struct strs labels;
@@ -72,7 +79,7 @@ struct engine {
 	struct disk *disk;
 	struct builds *builds;
 	struct proxy *proxy; /* NULL unless this node runs the proxy */
-	struct engine_proxy_hooks *proxy_hooks;
+	struct proxy_hooks proxy_hooks;
 
 	struct container_entry *by_id;   /* created containers */
 	struct container_entry *by_name; /* also includes those being created */

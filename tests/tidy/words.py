@@ -28,9 +28,9 @@ SHELL = {"system", "popen"}  # in a test the words are our own
 CALL = re.compile(r"(?<![\w.>])(" + "|".join(BANNED) + r")[ \t]*\(")
 EXECUTES = re.compile(
     r"(?<![\w.>])(?:(?:posix_spawnp?|uv_spawn|vfork|fexecve|execveat|exec[lv]p?e?)(?=[ \t]*\()|(?:SYS|__NR)_execve\w*)")
-# Besides the spawn helper, these execute a container's program, or the runtime's own binary again.
+# Besides the spawn helper, these execute a container's or a jail's program, or the runtime's own binary again.
 EXECUTORS = {"base/spawn.c", "runtime/container/process/process.c", "main/shoal-init.c",
-             "runtime/container/launch/self.c", "main/entry_oci.c"}
+             "runtime/container/launch/self.c", "main/entry_oci.c", "runtime/container/jail/jail.c"}
 # This code handles untrusted file names, so it leaves these calls to base/fs.
 UNTRUSTED_NAMES = ("base/tar", "base/filesync", "runtime/image/layer", "runtime/container/root/rootfs_copy",
                    "builder/files", "builder/source/archive")

@@ -116,6 +116,7 @@ static int jail_user(uid_t uid, struct err *e)
 	if (setrlimit(RLIMIT_CORE, &(struct rlimit){1, 1}) < 0)
 		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 	(void)setrlimit(RLIMIT_NPROC, &(struct rlimit){JAIL_TASKS, JAIL_TASKS});
+	(void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
 	if (cap_sets_limit(&none, e) < 0)
 		return e->code;
 	if (setgroups(0, NULL) < 0 || setresgid(uid, uid, uid) < 0 || setresuid(uid, uid, uid) < 0)
@@ -142,7 +143,7 @@ static int jail_calls(struct err *e)
 	return 0;
 }
 
-static void jail_proc_set(const char *path, const char *value)
+static void jail_file_set(const char *path, const char *value)
 {
 	auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
 
@@ -154,11 +155,13 @@ int jail_main(char **arguments)
 {
 	struct err e = ERR_INIT;
 	uid_t uid = jail_uid();
+	auto_free char *pid = xasprintf("%d\n", getpid());
 
+	jail_file_set(*arguments++, pid);
 	(void)setsid();
 	(void)umask(022);
-	jail_proc_set("/proc/self/oom_score_adj", "0"); /* not the daemon's protection */
-	jail_proc_set("/proc/self/coredump_filter", "0");
+	jail_file_set("/proc/self/oom_score_adj", "0"); /* not the daemon's protection */
+	jail_file_set("/proc/self/coredump_filter", "0");
 	if (jail_root(&arguments, &e) == 0 && jail_user(uid, &e) == 0 && jail_calls(&e) == 0) {
 		execv(arguments[0], arguments);
 		(void)err_sys(&e, "cannot execute %s", arguments[0]);
