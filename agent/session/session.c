@@ -11,6 +11,7 @@
 #include "base/id.h"
 #include "base/limits/network/balancer.h"
 #include "base/limits/swarm/stream.h"
+#include "base/log.h"
 #include "base/mem.h"
 
 #define REDIAL_MIN_MS 100
@@ -175,6 +176,29 @@ static void keys_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_keys_table, &k);
 }
 
+static void proxy_update_read(struct session_client *c, const struct frame_view *f)
+{
+	struct proxy_update frame = {0};
+	size_t invalid;
+
+	if (!c->config.ops->proxy || !session_frame_read(c, f, &proxy_update_table, &frame))
+		return;
+	if (frame.complete)
+		table_done(&proxy_update_table, &c->proxy);
+	invalid = proxy_update_append(&c->proxy, &frame);
+	table_done(&proxy_update_table, &frame);
+	if (invalid)
+		log_warn("the proxy leaves out %zu routes, certificates or challenges that this "
+			 "version cannot read; upgrade this node",
+			 invalid);
+	if (c->proxy.more)
+		return;
+	/* A manager with older routes then refuses the next session, as with older assignments. */
+	c->assigned_version = MAX_OF(c->assigned_version, c->proxy.version);
+	c->config.ops->proxy(c->config.arg, &c->proxy);
+	table_done(&proxy_update_table, &c->proxy);
+}
+
 static void cert_response_read(struct session_client *c, const struct frame_view *f)
 {
 	struct session_cert cert = {0};
@@ -326,6 +350,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 	case SESSION_KEYS:
 		keys_read(c, f);
 		break;
+	case SESSION_PROXY:
+		proxy_update_read(c, f);
+		break;
 	case SESSION_CERT:
 		cert_response_read(c, f);
 		break;
@@ -438,6 +465,7 @@ static void session_lost(const struct err *why, bool was_open, uint32_t wait_ms,
 
 	(void)was_open;
 	(void)wait_ms;
+	table_done(&proxy_update_table, &c->proxy);
 	if (c->state == CLIENT_OPEN) {
 		client_state_set(c, CLIENT_CONNECTING);
 		c->config.ops->connected(c->config.arg, false);
@@ -616,6 +644,7 @@ static void handle_closed(struct session_client *c)
 	if (--c->handles > 0)
 		return;
 	session_statuses_free(c);
+	table_done(&proxy_update_table, &c->proxy);
 	LIST_EACH (m, &c->managers)
 		table_done(&session_manager_table, m);
 	free(c->managers.v);

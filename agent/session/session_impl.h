@@ -6,6 +6,7 @@
 #include "agent/session/manager_probe.h"
 #include "agent/session/session.h"
 #include "base/stream/dialer.h"
+#include "model/proxy/update.h"
 
 #define BEATS_LOST 3
 
@@ -43,7 +44,8 @@ struct session_client {
 	uint64_t beat_ms;    /* when the oldest unanswered heartbeat was sent; 0: there is none */
 	unsigned unanswered; /* heartbeats sent since the manager's last message */
 	uint64_t sequence;
-	uint64_t assigned_version; /* the store version of the latest assignments */
+	uint64_t assigned_version; /* the store version of the latest assignments or routes */
+	struct proxy_update proxy; /* the frames of an unfinished update */
 	struct pending *pending;
 	uint64_t reported_ms; /* when statuses were last sent */
 	unsigned handles;

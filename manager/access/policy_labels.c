@@ -8,6 +8,8 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
+#include "manager/rules/proxy_routes.h"
+#include "manager/store/store_index.h"
 #include "model/host/task_rights.h"
 #include "model/service/affinity.h"
 #include "model/service/depends.h"
@@ -68,6 +70,69 @@ static int rights_check(struct policy *p, const struct strmap *labels)
 	return rc;
 }
 
+/* Returns whether a service that the token owns, or does not own, claims `path` on the host. */
+static bool claim_exists(const struct policy *p, const char *host, const char *path, bool own)
+{
+	const struct service *s;
+	struct store_search w;
+
+	store_search_start(&w, p->store, store_range_route(host, path));
+	while ((s = store_search_next(&w)))
+		if (access_owns(p->token, p->store, &s->o) == own &&
+		    route_labels_claim(&s->spec.labels, host, path))
+			return true;
+	return false;
+}
+
+/*
+ * A longer path or an exact name takes requests, with their cookies, from another route. A grant
+ * with a wildcard therefore covers no new claim on a host that another stack serves.
+ */
+static int host_grant_check(struct policy *p, const char *member, const char *host,
+			    const char *path)
+{
+	auto_free char *claim = xasprintf("%s%s", host, path[1] ? path : "");
+	auto_free char *wildcard = xasprintf("*%s", host + strcspn(host, "."));
+
+	if (!grants_cover(&p->token->spec, GRANT_HOST, claim))
+		return policy_need(p, member, GRANT_HOST, claim);
+	if (grants_name_host(&p->token->spec, claim) || claim_exists(p, host, path, true) ||
+	    (!claim_exists(p, host, NULL, false) && !claim_exists(p, wildcard, NULL, false)))
+		return 0;
+	return policy_refuse(p, member,
+			     "names %s, which is in use outside the token's stacks; sharing a host "
+			     "needs a host= grant without a wildcard",
+			     host);
+}
+
+static int route_hosts_check(struct policy *p, const struct strmap *labels)
+{
+	auto_route r = {0};
+	int rc = proxy_route_read(labels, &r, p->e);
+	const char *host;
+
+	for (size_t i = 0; rc >= 0 && (host = proxy_route_host(&r, i)); i++)
+		rc = host_grant_check(
+			p, i < r.hosts.n ? "[" HTTP_HOST_LABEL "]" : "[" HTTP_REDIRECT_LABEL "]",
+			host, r.path);
+	return rc;
+}
+
+/* A route tells its clients whether a password is in the secret. */
+static int route_secret_check(struct policy *p, const struct strmap *labels)
+{
+	const struct secret *secret;
+
+	if (route_labels_check(labels, p->e) < 0)
+		return -EINVAL;
+	secret = proxy_route_secret(p->store, labels);
+	if (secret && access_sees(p->token, p->store, &secret->o))
+		return 0;
+	return policy_refuse(p, "[" HTTP_AUTH_LABEL "]",
+			     "names a secret that was not found in the token's stacks; a shared "
+			     "one needs the grant secret=NAME");
+}
+
 /* The checks of the labels with LABEL_TOKEN_CHECKED. Such a label is denied if it has none. */
 static const struct {
 	const char *name;
@@ -77,6 +142,8 @@ static const struct {
 	{AFFINITY_WITH_LABEL, affinity_scope_check},
 	{DEPENDS_LABEL, dependencies_check},
 	{DEVICES_LABEL, rights_check},
+	{HTTP_AUTH_LABEL, route_secret_check},
+	{HTTP_HOST_LABEL, route_hosts_check}, /* with the path and the redirects */
 	{PRIVILEGED_LABEL, rights_check},
 };
 
@@ -85,6 +152,8 @@ static int policy_label(struct policy *p, const struct strmap *labels, const cha
 	const struct label *l = label_find(name);
 	enum label_access access = l && (int)l->scope == scope ? l->access : LABEL_ADMIN;
 
+	if (l && scope == LABEL_SCOPE_CONTAINER && label_is_below(name, HTTP_LABEL))
+		return 0; /* It has no effect there, and the warning says where it belongs. */
 	for (size_t i = 0; access == LABEL_TOKEN_CHECKED && i < ARRAY_LEN(value_checks); i++)
 		if (strcmp(name, value_checks[i].name) == 0)
 			return value_checks[i].check(p, labels);

@@ -12,6 +12,7 @@
 #include "manager/control/control.h"
 #include "manager/rules/node_cert.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/proxy.h"
 
 /*
  * Returns true if the report is newer than the stored status. States only advance, and reports of
@@ -78,6 +79,8 @@ static void description_take(struct node_description *to, const struct node_desc
 	/* A node that starts before its data path interface must not change the swarm's MTU. */
 	if (reported->uplink_mtu == UPLINK_MTU_UNKNOWN && uplink_mtu)
 		to->uplink_mtu = uplink_mtu;
+	if (to->proxy && to->proxy->error && strlen(to->proxy->error) > ERR_MSG_MAX)
+		to->proxy->error[ERR_MSG_MAX] = '\0';
 	generics_add_valid(&reported->resources.generic, &offered);
 	generics_done(&to->resources.generic);
 	to->resources.generic = offered;

@@ -12,7 +12,9 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control.h"
+#include "manager/control/control_route.h"
 #include "manager/rules/label_check.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/deployment.h"
@@ -130,6 +132,8 @@ static int secret_rotate(struct control *c, const struct secret *old,
 	if (!spec.data.n)
 		spec.data = old->spec.data;
 	rc = secret_spec_check(&spec, old->o.kind, e);
+	if (rc == 0 && old->o.kind == KIND_SECRET)
+		rc = control_route_rotation_check(c, spec.name, &spec.data, e);
 	if (rc == 0 && old->spec.data.n + spec.data.n > LIMIT_ROTATION_DATA)
 		rc = err_set(e, -EMSGSIZE,
 			     "cannot rotate %s %s: its old and new content together exceed %u KiB; "
@@ -232,6 +236,9 @@ static bool secret_container_uses(const struct container_spec *c, const struct o
 
 static bool secret_service_uses(const struct service *s, const struct object *o)
 {
+	if (o->kind == KIND_SECRET && !s->pending_delete &&
+	    label_is(&s->spec.labels, HTTP_AUTH_LABEL, object_name(o)))
+		return true;
 	return !s->pending_delete && (secret_container_uses(s->spec.task.container, o) ||
 				      secret_container_uses(service_regular_task(s)->container, o));
 }
@@ -249,25 +256,36 @@ static void predecessors_search(struct store_search *w, const struct store *view
 static void secret_users_add(const struct control *c, const struct object *o, struct idset *seen,
 			     struct buf *names)
 {
+	const struct store_range ranges[] = {
+		store_range_text(KIND_SERVICE, INDEX_FILE, o->id),
+		store_range_text(KIND_SERVICE, INDEX_ROUTE_SECRET, object_name(o))};
 	const struct service *s;
 	struct store_search w;
 
-	store_search_start(&w, c->view, store_range_text(KIND_SERVICE, INDEX_FILE, o->id));
-	while (buf_status(names) == 0 && (s = store_search_next(&w)))
-		if (secret_service_uses(s, o) && idset_add(seen, s->o.id))
-			(void)buf_addf(names, "%s%s", names->len ? ", " : "",
-				       access_name(c->token, c->view, &s->o));
+	for (size_t i = 0; i < ARRAY_LEN(ranges); i++) {
+		store_search_start(&w, c->view, ranges[i]);
+		while (buf_status(names) == 0 && (s = store_search_next(&w)))
+			if (secret_service_uses(s, o) && idset_add(seen, s->o.id))
+				(void)buf_addf(names, "%s%s", names->len ? ", " : "",
+					       access_name(c->token, c->view, &s->o));
+	}
 }
 
 /* Refuses if a service uses the object or one of its predecessors. */
 static int secret_unused_check(const struct control *c, const struct object *o, struct err *e)
 {
+	const struct swarm_proxy *proxy = store_proxy(c->view);
 	auto_buf names = BUF_INIT(400);
 	const struct object *other;
 	struct idset users = {0};
 	struct store_search w;
 	size_t n;
 
+	if (o->kind == KIND_SECRET && proxy && strs_has(&proxy->spec.certificates, object_name(o)))
+		return err_set(e, -EINVAL,
+			       "secret '%s' is in use as a certificate of the proxy; remove it "
+			       "from the proxy's settings first",
+			       object_name(o));
 	secret_users_add(c, o, &users, &names);
 	for (predecessors_search(&w, c->view, o); (other = store_search_next(&w));)
 		if (secret_has_name(other, object_name(o)))

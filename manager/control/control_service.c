@@ -14,6 +14,7 @@
 #include "manager/control/control_history.h"
 #include "manager/control/control_isolation.h"
 #include "manager/control/control_login.h"
+#include "manager/control/control_route.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/node_level.h"
 #include "manager/rules/plan_index.h"
@@ -301,7 +302,7 @@ static int image_check(const struct store *view, const char *image, const char *
 static int spec_prepare(struct control *c, struct service_spec *spec, const char *self,
 			struct err *e)
 {
-	int rc = service_spec_check(spec, e);
+	int rc = control_routed_spec_check(c, spec, self, e);
 
 	spec_drop_empty(spec);
 	if (rc < 0)

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
 
 #define ROLLED_BACK "update rolled back"
@@ -54,8 +55,12 @@ void update_status_set(struct update_step *s, enum update_state state, const cha
 
 static void run_roll_back(struct update_step *s, const char *cause)
 {
-	auto_free char *why = xasprintf(ROLLED_BACK " due to %s", cause);
 	struct service *svc = update_edit(s);
+	const char *note = proxy_route_keep(s->step->store, svc)
+				   ? "; the HTTP route stays, because the previous one's host is "
+				     "taken or its secret is gone"
+				   : "";
+	auto_free char *why = xasprintf(ROLLED_BACK " due to %s%s", cause, note);
 
 	verdict_fail(s, why);
 	service_spec_roll_back(svc, false, s->step->store, s->step->now_ns, s->step->out);

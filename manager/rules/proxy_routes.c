@@ -9,7 +9,7 @@
 #include "base/limits/swarm/routes.h"
 #include "manager/store/store_index.h"
 #include "model/proxy/users.h"
-#include "model/swarm/secret.h"
+#include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "scheduler/constraint.h"
 
@@ -62,15 +62,11 @@ const struct service *proxy_claim_owner(const struct store *s, const char *host,
 	struct store_search w;
 
 	store_search_start(&w, s, store_range_route(host, path));
-	while ((other = store_search_next(&w))) {
-		auto_route r = {0};
-
+	while ((other = store_search_next(&w)))
 		if (strcmp(other->o.id, str_or_empty(self)) != 0 &&
 		    (!owner || is_older(&other->o, &owner->o)) &&
-		    proxy_route_read(&other->spec.labels, &r, NULL) > 0 &&
-		    proxy_route_has_host(&r, host) && (!path || strcmp(r.path, path) == 0))
+		    route_labels_claim(&other->spec.labels, host, path))
 			owner = other;
-	}
 	return owner;
 }
 
@@ -112,6 +108,24 @@ int proxy_route_get(const struct store *s, const char *id, struct proxy_route *r
 	ret->id = xstrdup(id);
 	ret->name = xstrdup(service->spec.name);
 	return 1;
+}
+
+static bool share_stack(const struct strmap *a, const struct strmap *b)
+{
+	return strcmp(str_or_empty(strmap_get(a, LABEL_STACK)),
+		      str_or_empty(strmap_get(b, LABEL_STACK))) == 0;
+}
+
+const struct secret *proxy_route_secret(const struct store *s, const struct strmap *labels)
+{
+	const char *name = str_or_empty(strmap_get(labels, HTTP_AUTH_LABEL));
+	auto_free char *scoped =
+		xasprintf("%s_%s", str_or_empty(strmap_get(labels, LABEL_STACK)), name);
+	const struct secret *own = (const struct secret *)store_named(s, KIND_SECRET, scoped);
+
+	if (own && share_stack(labels, &own->spec.labels))
+		return own;
+	return (const struct secret *)store_named(s, KIND_SECRET, name);
 }
 
 int proxy_route_users(const struct store *s, struct proxy_route *r, struct err *e)
@@ -157,4 +171,76 @@ bool proxy_host_needs_certificate(const struct store *s, const char *host)
 			return true;
 	}
 	return proxy_host_is_ui(s, host);
+}
+
+int proxy_published_check(const struct store *s, const struct service_spec *spec, struct err *e)
+{
+	const struct proxy_settings *settings = spec->endpoint ? proxy_enabled(s) : NULL;
+
+	if (!settings)
+		return 0;
+	/* With constraints, a port in host mode may be on other nodes than the proxy. */
+	LIST_EACH (p, &spec->endpoint->ports)
+		if (p->protocol == PORT_TCP &&
+		    (p->published == settings->http_port || p->published == settings->https_port) &&
+		    (p->mode != PUBLISH_HOST || !settings->constraints.n))
+			return err_set(e, -EINVAL,
+				       "port '%u' is already in use by the proxy; use the "
+				       "label " HTTP_HOST_LABEL " instead, or publish another port",
+				       p->published);
+	return 0;
+}
+
+/* Returns whether another stack may have begun to use the host since the service's update. */
+static bool host_has_moved(const struct store *s, const struct service *service, const char *host)
+{
+	const struct service *other;
+	struct store_search w;
+
+	if (route_labels_claim(&service->spec.labels, host, NULL))
+		return false;
+	for (store_search_start(&w, s, store_range_route(host, NULL));
+	     (other = store_search_next(&w));)
+		if (other->spec_version >= service->spec_version &&
+		    !share_stack(&other->spec.labels, &service->spec.labels) &&
+		    route_labels_claim(&other->spec.labels, host, NULL))
+			return true;
+	return false;
+}
+
+static bool previous_route_is_lost(const struct store *s, const struct service *service)
+{
+	const struct strmap *labels = &service->previous_spec->labels;
+	auto_route r = {0};
+	const char *host;
+
+	if (route_labels_equal(labels, &service->spec.labels) ||
+	    proxy_route_read(labels, &r, NULL) <= 0)
+		return false;
+	for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
+		if (proxy_host_is_ui(s, host) ||
+		    proxy_claim_owner(s, host, r.path, service->o.id) ||
+		    host_has_moved(s, service, host))
+			return true;
+	return proxy_route_users(s, &r, NULL) < 0;
+}
+
+bool proxy_route_keep(const struct store *s, struct service *service)
+{
+	static const char *const of_tasks[] = {HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL};
+	struct strmap *previous = &service->previous_spec->labels;
+	struct strmap kept = {0};
+
+	if (!previous_route_is_lost(s, service))
+		return false;
+	route_labels_copy(&kept, &service->spec.labels);
+	for (size_t i = 0; kept.n && i < ARRAY_LEN(of_tasks); i++) {
+		if (strmap_get(previous, of_tasks[i]))
+			strmap_set(&kept, of_tasks[i], strmap_get(previous, of_tasks[i]));
+		else
+			strmap_remove(&kept, of_tasks[i]);
+	}
+	route_labels_copy(previous, &kept);
+	strmap_done(&kept);
+	return true;
 }

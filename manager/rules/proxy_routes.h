@@ -10,6 +10,7 @@
 #include "manager/store/store.h"
 #include "model/proxy/route.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/secret.h"
 
 #define PROXY_FEATURE "the HTTP proxy" /* its name in an error about feature levels */
 
@@ -27,6 +28,8 @@ bool proxy_node_selected(const struct store *s, const struct node *n);
  * -EEXIST if one of its claims has another owner. The message names no other service.
  */
 int proxy_route_get(const struct store *s, const char *id, struct proxy_route *ret, struct err *e);
+/* Returns the secret that a request's labels name, or NULL. That of their stack comes first. */
+const struct secret *proxy_route_secret(const struct store *s, const struct strmap *labels);
 /* Fills in `users` if the route has `auth`. Returns 0, -ENOENT or -EINVAL. */
 int proxy_route_users(const struct store *s, struct proxy_route *r, struct err *e);
 /* Appends ROUTE_UI if it is set, and the IDs of all services with route labels, valid or not. */
@@ -42,8 +45,10 @@ const struct service *proxy_claim_owner(const struct store *s, const char *host,
 					const char *self);
 /* Returns whether the host is the web UI's, which shares it with no service. */
 bool proxy_host_is_ui(const struct store *s, const char *host);
+/* Returns -EINVAL if the spec publishes a port on which the proxy listens. */
+int proxy_published_check(const struct store *s, const struct service_spec *spec, struct err *e);
 /*
- * Prepares an automatic rollback, which cannot be refused. If the previous spec's route has lost a
- * claim or its secret, it gets the current route labels instead, and this returns true.
+ * Prepares an automatic rollback. If the previous spec's route has lost a claim or its secret, the
+ * spec gets the current route, with its own port and protocol, and this returns true.
  */
 bool proxy_route_keep(const struct store *s, struct service *service);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_sticky.h"
@@ -317,6 +318,8 @@ int service_rollback_check(const struct store *view, const struct service *s, st
 	if (tasks_are_equal(&s->spec, s->previous_spec))
 		return err_set(e, -ENOENT, "the previous spec has the same tasks");
 	rc = names_check(view, s->previous_spec, e);
+	if (rc == 0)
+		rc = proxy_published_check(view, s->previous_spec, e);
 	if (rc < 0 || !service_port_holder(view, s->previous_spec, s->o.id, &port))
 		return rc;
 	/* The message is shown to all who see this service, so it does not name the other one. */

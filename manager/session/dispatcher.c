@@ -185,7 +185,7 @@ static unsigned session_pace_ms(const struct session *s)
 uint64_t session_due_ms(const struct session *s)
 {
 	if ((s->due & (DUE_COMPLETE | DUE_LEASES | DUE_WELCOME)) || s->assign == ASSIGN_DUE ||
-	    !s->last_tables_ms)
+	    !s->last_tables_ms || session_proxy_is_sending(s))
 		return 0;
 	return s->last_tables_ms + session_pace_ms(s);
 }
@@ -250,6 +250,7 @@ static void session_detach(struct session *s)
 	names_clear(&s->dirty);
 	names_clear(&s->secrets);
 	names_clear(&s->keys_dirty);
+	session_proxy_clear(s);
 	session_nets_clear(s);
 	session_seen_drop(s);
 	session_confirm_clear(s);
@@ -312,7 +313,8 @@ void session_described(struct session *s, const struct session_open *open)
 	s->balances = open->description.feature_level >= FEATURE_NETWORKING;
 	if (!session_is_open(s)) {
 		session_state_set(s, SESSION_STATE_OPEN);
-		s->due |= DUE_COMPLETE;
+		s->knows_proxy = open->description.feature_level >= FEATURE_PROXY;
+		s->due |= DUE_COMPLETE | DUE_PROXY;
 		/*
 		 * Verify the agent's tables: a manager of another version may have derived them
 		 * differently.
@@ -558,6 +560,7 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 
 	netmap_event(d->netmap, old, cur);
 	keys_object_changed(d, old, cur);
+	proxy_object_changed(d, old, cur);
 	if (kind == KIND_TASK)
 		session_task_changed(d, (const struct task *)old, (const struct task *)cur);
 	else if (kind == KIND_LEASE)
@@ -600,7 +603,7 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 	d->netmap_seen = netmap_changes(d->netmap);
 	HASH_ITER (hh, d->sessions, s, next) {
 		if (swapped) /* A snapshot may change anything, even a node's role. */
-			session_schedule(s, DUE_COMPLETE | DUE_KEYS | DUE_WELCOME);
+			session_schedule(s, DUE_COMPLETE | DUE_KEYS | DUE_WELCOME | DUE_PROXY);
 		else if (tables_behind(s))
 			session_queue(s);
 	}

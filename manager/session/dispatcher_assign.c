@@ -442,6 +442,7 @@ void session_flush(struct session *s)
 	secrets_send(s);
 	tables_send(s);
 	session_leases_send(s);
+	session_proxy_send(s);
 	digests_send(s);
 }
 

@@ -122,6 +122,7 @@ enum session_due {
 	DUE_KEYS = 1 << 5,      /* all encryption keys */
 	DUE_LEASES = 1 << 6,
 	DUE_DIGESTS = 1 << 7, /* the digests of its tables */
+	DUE_PROXY = 1 << 8,   /* the complete state of the HTTP proxy */
 };
 
 struct session {
@@ -141,13 +142,15 @@ struct session {
 	struct name *dirty;      /* tasks that have changed */
 	enum assign_state assign;
 	struct session *pace_prev, *pace_next;
-	bool measures;           /* it is currently asked to measure at least one task */
-	uint64_t usage_due_ms;   /* when to request its next usage report */
-	bool usage_requested;    /* that report is outstanding */
-	struct name *secrets;    /* secrets and configs waiting to be sent */
-	uint64_t keys_epoch;     /* epoch of the keys that it was sent; 0 if none */
-	uint64_t keys_confirmed; /* the epoch in its last description */
-	struct name *keys_dirty; /* nodes whose encrypted tunnel endpoints have changed */
+	bool measures;            /* it is currently asked to measure at least one task */
+	uint64_t usage_due_ms;    /* when to request its next usage report */
+	bool usage_requested;     /* that report is outstanding */
+	struct name *secrets;     /* secrets and configs waiting to be sent */
+	uint64_t keys_epoch;      /* epoch of the keys that it was sent; 0 if none */
+	uint64_t keys_confirmed;  /* the epoch in its last description */
+	struct name *keys_dirty;  /* nodes whose encrypted tunnel endpoints have changed */
+	bool knows_proxy;         /* its agent has FEATURE_PROXY */
+	struct proxy_feed *proxy; /* NULL unless its node runs the HTTP proxy */
 	struct session_net *nets;
 	struct control_request *seen; /* its description, until the leader has committed it */
 	struct manager_call *seen_call;
@@ -288,6 +291,12 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
 void session_keys_described(struct session *s, const struct tunnel_end *end);
 void session_keys_send(struct session *s);
+/* The state of the HTTP proxy (dispatcher_proxy.c). */
+void proxy_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
+void session_proxy_send(struct session *s);
+/* Returns whether an update has further frames, which are not paced. */
+bool session_proxy_is_sending(const struct session *s);
+void session_proxy_clear(struct session *s);
 /* Load measurements for autoscaling (dispatcher_measure.c). */
 void measure_service_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur);

@@ -215,6 +215,14 @@ bool proxy_route_is_valid(const struct proxy_route *r)
 	       (!r->users.n || users_are_canonical(&r->users));
 }
 
+bool route_labels_claim(const struct strmap *labels, const char *host, const char *path)
+{
+	auto_route r = {0};
+
+	return proxy_route_read(labels, &r, NULL) > 0 && proxy_route_has_host(&r, host) &&
+	       (!path || strcmp(r.path, path) == 0);
+}
+
 bool route_labels_equal(const struct strmap *a, const struct strmap *b)
 {
 	const struct strmap x = route_labels(a), y = route_labels(b);

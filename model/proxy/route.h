@@ -51,6 +51,8 @@ const char *proxy_route_host(const struct proxy_route *r, size_t i);
 /* Returns whether the host is in `hosts` or `redirects`. */
 bool proxy_route_has_host(const struct proxy_route *r, const char *host);
 
+/* Returns whether the labels are valid and claim `path` on the host. NULL stands for any path. */
+bool route_labels_claim(const struct strmap *labels, const char *host, const char *path);
 /* Returns whether both have the same shoal.http.* labels. */
 bool route_labels_equal(const struct strmap *a, const struct strmap *b);
 /* Replaces the shoal.http.* labels of `to` with those of `from`. */

@@ -60,7 +60,7 @@ size_t proxy_update_append(struct proxy_update *u, const struct proxy_update *fr
 {
 	size_t before = u->gone_routes.n + u->gone_certificates.n + u->gone_challenges.n, invalid;
 
-	u->complete = frame->complete;
+	u->complete |= frame->complete;
 	u->more = frame->more;
 	u->version = frame->version;
 	u->enabled = frame->enabled;

@@ -2,7 +2,7 @@
  * The message with which a manager configures a node's proxy (SESSION_PROXY).
  *
  * Every session begins with a complete state, and continues with the entries that have changed. An
- * entry replaces the one with the same key, and a removal may name a key that the node lacks. A
+ * entry replaces the one with the same key, and removals come first and may name unknown keys. A
  * large update is split into frames with `more`, which take effect together.
  */
 #pragma once
@@ -26,7 +26,7 @@ struct proxy_challenge {
 extern const struct table proxy_challenge_table;
 
 struct proxy_update {
-	bool complete; /* it replaces everything that the node has */
+	bool complete; /* in the first frame: it replaces everything, also an unfinished update */
 	bool more;
 	uint64_t version; /* of the store */
 	/* These are in every update, and change only in a complete one. */

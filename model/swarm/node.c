@@ -69,7 +69,7 @@ static const struct field node_description_fields[] = {
 	FIELD_U32(T, 30, uplink_mtu, "UplinkMTU", FIELD_OMIT),
 	FIELD_STR(T, 31, tunnel_source, "TunnelSource", FIELD_OMIT),
 	FIELD_PTR(T, 40, volumes, NULL, 0, sticky_volumes),
-	FIELD_PTR(T, 50, proxy, "Proxy", FIELD_OMIT, proxy_status),
+	FIELD_PTR(T, 50, proxy, NULL, 0, proxy_status), /* its error may name any stack */
 };
 #undef T
 TABLE_DEFINE(node_description, node_description_fields, TABLE_REST(node_description));

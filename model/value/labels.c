@@ -268,6 +268,10 @@ static char *label_warning(const char *name, enum label_scope scope)
 	const struct label *nearest = label_find(name);
 	size_t skip = strlen(LABEL_PREFIX), best = TYPO_FAR;
 
+	if (nearest && scope == LABEL_SCOPE_CONTAINER && nearest->scope == LABEL_SCOPE_SERVICE)
+		return xasprintf("the container label %s has no effect: it is a service label, "
+				 "which a stack file sets under deploy.labels",
+				 name);
 	if (nearest)
 		return xasprintf("the %s %s has no effect: it is a %s", scope_names[scope], name,
 				 scope_names[nearest->scope]);

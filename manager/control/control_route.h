@@ -1,0 +1,19 @@
+/*
+ * The checks that HTTP routes add to requests for services and secrets.
+ *
+ * Earlier releases stored any shoal.http.* label. An update that leaves those labels as they are
+ * therefore gets a warning in place of each error about them.
+ */
+#pragma once
+
+#include "manager/control/control.h"
+
+/*
+ * Calls service_spec_check(), validates the route against the store, and gives its secret's full
+ * name to the label. `self` is the service's ID, for an update.
+ */
+int control_routed_spec_check(struct control *c, struct service_spec *spec, const char *self,
+			      struct err *e);
+/* Refuses new content for the secret `name` that a route which uses it could not read. */
+int control_route_rotation_check(const struct control *c, const char *name,
+				 const struct bytes *data, struct err *e);
