@@ -10,6 +10,8 @@
 #include "agent/engine/engine_share.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/manager_proxy.h"
+#include "node/relay/relay.h"
 #include "node/swarm_address.h"
 #include "node/swarm_call.h"
 #include "node/swarm_clone.h"
@@ -27,6 +29,51 @@ struct swarm_listener {
 	unsigned expected_peers;        /* mask of enum swarm_expected_peer */
 };
 
+/* A proxy reports its clients' addresses, so no other node may pass on connections. */
+static int ui_accept(struct swarm *s, struct stream *stream, const struct stream_peer *peer,
+		     struct err *e)
+{
+	const struct store *store = swarm_store(s);
+	const struct proxy_settings *proxy = store ? proxy_enabled(store) : NULL;
+	int fd;
+
+	if (!proxy || !proxy->ui_host || !s->config.ui_serve || peer->untimely ||
+	    !proxy_node_selected(store, store_node(store, peer->node_id)))
+		return err_set(e, -EACCES, "node %s does not serve the web UI", peer->node_id);
+	fd = relay_accept(s->hub, stream, e);
+	if (fd < 0)
+		return fd;
+	s->config.ui_serve(s->config.arg, fd);
+	return 0;
+}
+
+static bool session_address_find(struct stream *stream, void *data)
+{
+	struct stream_target *to = data;
+
+	if (stream_peer(stream)->purpose == STREAM_SESSION)
+		to->address = stream_peer(stream)->address;
+	return !to->address;
+}
+
+/* A worker keeps to the manager of its session, because an exec exists on only one manager. */
+void swarm_ui_connect(struct swarm *s, int fd)
+{
+	struct stream_target to = {.purpose = STREAM_UI};
+	struct err e = ERR_INIT;
+
+	if (s->manager) {
+		s->config.ui_serve(s->config.arg, fd);
+		return;
+	}
+	if (s->hub && swarm_is_steady(s))
+		stream_hub_each(s->hub, NULL, session_address_find, &to);
+	if (!to.address)
+		fd_close_at(&fd);
+	else if (relay_connect(s->hub, &to, fd, &e) < 0)
+		log_debug("cannot pass a request for the web UI to %s: %s", to.address, e.msg);
+}
+
 static int swarm_accept(struct stream *stream, const struct stream_peer *peer, void *data,
 			struct err *e)
 {
@@ -36,6 +83,8 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 		return swarm_call_accept(s, stream, e);
 	if (peer->purpose == STREAM_IMAGE)
 		return engine_share_accept(s->config.engine, stream, e);
+	if (peer->purpose == STREAM_UI)
+		return ui_accept(s, stream, peer, e);
 	if (s->manager) {
 		int rc = manager_accept(s->manager, stream, peer, e);
 

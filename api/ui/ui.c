@@ -120,3 +120,11 @@ void api_ui_request(struct http_req *req, void *router)
 		api_router_request(req, router);
 	}
 }
+
+void api_ui_request_proxied(struct http_req *req, void *router)
+{
+	if (http_req_peer(req)->proxied)
+		api_ui_request(req, router);
+	else
+		api_router_request(req, router);
+}

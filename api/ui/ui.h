@@ -12,3 +12,5 @@
 void api_ui_add(struct api_router *r);
 /* Replaces api_router_request() for --ui, and serves the files over TLS without credentials. */
 void api_ui_request(struct http_req *req, void *router);
+/* Likewise without --ui: only the clients of the proxy's UI host get the files that way. */
+void api_ui_request_proxied(struct http_req *req, void *router);

@@ -226,7 +226,7 @@ static int accept_one(struct http_listener *l)
 	if (addr.ss_family == AF_INET || addr.ss_family == AF_INET6)
 		tune_tcp(fd);
 	if (l->transport == HTTP_TLS) {
-		http_tls_accept(s->tls, fd, &addr);
+		http_tls_accept(s->tls, fd, &addr, false);
 		return 1;
 	}
 	if (l->transport == HTTP_UNIX_READ_ONLY && read_only_is_full(s)) {

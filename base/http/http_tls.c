@@ -60,7 +60,8 @@ static void probation_enter(struct http_tunnel *t)
 	t->tls->probation_count++;
 }
 
-void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr)
+void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr,
+		     bool proxied)
 {
 	struct http_tunnel *t = xcalloc(1, sizeof *t);
 
@@ -68,10 +69,11 @@ void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage
 	t->tls = tls;
 	t->origin = http_origin_new(HTTP_TLS, fd, addr);
 	t->origin->tunnel = t;
+	t->origin->peer.proxied = proxied;
 	t->client = (struct tunnel_socket){.tunnel = t, .fd = fd};
 	t->inner = (struct tunnel_socket){.tunnel = t, .fd = -1};
 	t->in = BUF_SECRET(PENDING_MAX);
-	t->out = BUF_INIT(PENDING_MAX);
+	t->out = proxied ? BUF_SECRET(PENDING_MAX) : BUF_INIT(PENDING_MAX);
 	t->source = source_of(addr);
 	t->since_ms = http_now_ms();
 	probation_enter(t);
@@ -89,6 +91,15 @@ static void probation_leave(struct http_tunnel *t)
 	DL_FOREACH (tls->probation, other)
 		other->siblings -= other->source == t->source;
 	tls->long_targets -= t->charged;
+}
+
+void http_tunnel_set_client(struct http_tunnel *t, const struct sockaddr_storage *addr)
+{
+	probation_leave(t);
+	http_address_format(addr, t->origin->peer.address);
+	t->source = source_of(addr);
+	t->siblings = 0;
+	probation_enter(t);
 }
 
 void http_tunnel_admit(struct http_tunnel *t)
@@ -204,7 +215,7 @@ bool http_tls_may_accept(struct http_tls *tls, int listener)
 	    tls->probation_count < limit_of(LIMIT_TLS_PROBATION, tls->server->opts.clients_max / 4,
 					    LIMIT_TLS_PROBATION_FILES))
 		return true;
-	if (!is_readable(listener))
+	if (listener >= 0 && !is_readable(listener))
 		return false;
 	DL_FOREACH (tls->probation, t)
 		if (t->siblings > victim->siblings ||

@@ -41,7 +41,7 @@ struct http_tunnel {
 	struct http_tunnel *queue_prev, *queue_next;
 	enum tunnel_stage stage;
 	struct tunnel_socket client, inner;
-	struct tls_accepted *session;
+	struct tls_accepted *session; /* NULL if the peer is proxied */
 	/* Input that waits: ciphertext during the handshake, and later plaintext for `inner`. */
 	struct buf in;
 	struct buf out; /* ciphertext that the client's socket has not taken yet */
@@ -83,10 +83,16 @@ struct http_tls {
 };
 
 /* http_tls.c */
-/* Returns whether a connection may be accepted, after evicting one if necessary. */
+/*
+ * Returns whether a connection may be accepted, after evicting one if necessary. `listener` is -1
+ * if the connection has arrived already.
+ */
 bool http_tls_may_accept(struct http_tls *tls, int listener);
 /* Starts a tunnel, which owns `fd`. */
-void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr);
+void http_tls_accept(struct http_tls *tls, int fd, const struct sockaddr_storage *addr,
+		     bool proxied);
+/* Sets the address of a tunnel on probation to the one that its proxy has reported. */
+void http_tunnel_set_client(struct http_tunnel *t, const struct sockaddr_storage *addr);
 /* Returns whether a tunnel with `credential` may be admitted, after evicting one if necessary. */
 bool http_tls_may_admit(struct http_tls *tls, const char *credential);
 /* Starts the periodic check of deadlines, which stops by itself. */
@@ -106,6 +112,10 @@ int http_handshake_read(struct http_tunnel *t);
 void http_handshake_failed(const struct http_tunnel *t, const char *why);
 /* Logs how many failures were left out, once their minute is over. */
 void http_handshake_failures_flush(struct http_tls *tls);
+
+/* http_proxied.c */
+/* Like http_handshake_read(), for the first line of a proxied connection. */
+int http_proxied_read(struct http_tunnel *t);
 
 /* http_tunnel.c */
 void http_tunnel_event(struct tunnel_socket *s, uint32_t events);

@@ -59,13 +59,28 @@ static int socket_flush(const struct tunnel_socket *s, struct buf *b)
 	return 0;
 }
 
+static int client_write(struct http_tunnel *t, const char *p, size_t n)
+{
+	return t->origin->peer.proxied ? buf_add(&t->out, p, n)
+				       : tls_accepted_write(t->session, p, n);
+}
+
+/* Without TLS, linger_begin() marks the end if output is still pending. */
+static void client_end(struct http_tunnel *t)
+{
+	if (!t->origin->peer.proxied)
+		tls_accepted_end(t->session);
+	else if (t->out.len == 0)
+		(void)shutdown(t->client.fd, SHUT_WR);
+}
+
 /* ---- From the client to the server ---- */
 
 static int tunnel_refuse(struct http_tunnel *t)
 {
-	int rc = tls_accepted_write(t->session, HTTP_FULL_RESPONSE, strlen(HTTP_FULL_RESPONSE));
+	int rc = client_write(t, HTTP_FULL_RESPONSE, strlen(HTTP_FULL_RESPONSE));
 
-	tls_accepted_end(t->session);
+	client_end(t);
 	t->stage = TUNNEL_ENDING;
 	return rc;
 }
@@ -163,6 +178,11 @@ static int client_read(struct http_tunnel *t)
 			t->client.eof = true;
 			break;
 		}
+		if (t->origin->peer.proxied) {
+			rc = inner_send(t, t->tls->cipher, (size_t)n);
+			explicit_bzero(t->tls->cipher, (size_t)n);
+			continue;
+		}
 		tls_accepted_feed(t->session, t->tls->cipher, (size_t)n);
 		rc = http_tunnel_decrypt(t);
 	}
@@ -200,10 +220,10 @@ static int inner_read(struct http_tunnel *t)
 			return -ECONNABORTED;
 		if (n <= 0) { /* an error means only that the server has left input unread */
 			t->inner.eof = true;
-			tls_accepted_end(t->session);
+			client_end(t);
 			break;
 		}
-		rc = tls_accepted_write(t->session, plain, (size_t)n);
+		rc = client_write(t, plain, (size_t)n);
 		explicit_bzero(plain, (size_t)n);
 		if (rc == 0)
 			rc = socket_flush(&t->client, &t->out);
@@ -219,7 +239,7 @@ static void open_settle(struct http_tunnel *t)
 	if (t->inner_hup)
 		buf_done(&t->in);
 	if (t->client.eof && t->inner.fd < 0) {
-		tls_accepted_end(t->session);
+		client_end(t);
 		t->stage = TUNNEL_ENDING;
 		return;
 	}
@@ -289,7 +309,7 @@ static int client_event(struct http_tunnel *t, uint32_t events)
 
 	/* A client that rejects our certificate sends an alert worth logging, and then a reset. */
 	if (readable && t->stage == TUNNEL_HANDSHAKE)
-		return http_handshake_read(t);
+		return t->origin->peer.proxied ? http_proxied_read(t) : http_handshake_read(t);
 	if (readable && t->stage == TUNNEL_LINGERING)
 		return client_discard(t);
 	if (events & (EPOLLERR | EPOLLHUP))

@@ -178,7 +178,8 @@ ROOMS = {
     },
     "node": {
         "state": [],
-        ".": ["state"],
+        "relay": [],
+        ".": ["state", "relay"],
     },
     "cli": {
         ".": [],
