@@ -67,6 +67,36 @@ static const struct {
 	[PROBLEM_WEBHOOK_FAILING] =
 		{"webhook-failing",
 		 "Check the receiver, or correct its URL with `shoal webhook set`.", false},
+	[PROBLEM_PROXY_DISABLED] =
+		{"proxy-disabled",
+		 "Run `shoal proxy enable`, or remove the service's shoal.http labels.", false},
+	[PROBLEM_PROXY_NO_NODE] =
+		{"proxy-no-node",
+		 "Label a node, or change the constraints with `shoal proxy enable --constraint`.",
+		 false},
+	[PROBLEM_PROXY_UNSUPPORTED] =
+		{"proxy-unsupported",
+		 "Run `shoal node upgrade`, and keep the node's address out of DNS until then.",
+		 false},
+	[PROBLEM_PROXY_PORT_BUSY] = {"proxy-port-busy",
+				     "`ss -ltnp` on the node shows which program has the port. The "
+				     "proxy starts once it is free.",
+				     false},
+	[PROBLEM_PROXY_FAILING] = {"proxy-failing",
+				   "The daemon's log on the node has HAProxy's messages.", false},
+	[PROBLEM_ROUTE_INVALID] =
+		{"route-invalid",
+		 "Correct the service's shoal.http labels, or the secret that they name.", false},
+	[PROBLEM_CERTIFICATE_MISSING] = {"certificate-missing",
+					 "Shoal keeps trying, and uses its local CA meanwhile.",
+					 false},
+	[PROBLEM_RENEWAL_FAILING] =
+		{"renewal-failing",
+		 "Shoal keeps trying, and uses the current certificate meanwhile.", false},
+	[PROBLEM_OWN_CERTIFICATE_EXPIRING] = {"own-certificate-expiring",
+					      "Store a new one in a secret, and name it with "
+					      "`shoal proxy enable --certificate`.",
+					      false},
 };
 
 bool problem_needs_usage(const char *code)
@@ -119,7 +149,8 @@ void problem_report(const struct problem_sink *sink, const struct problem_draft 
 		.kind = xstrdup(o ? object_kind_name(o->kind) : "swarm"),
 		.reason = text_bounded(d->reason, NAME_MAX_BYTES),
 		.message = text_bounded(str_or_empty(d->message), LIMIT_PROBLEM_TEXT),
-		.advice = advice_join(reason_advice(d->reason), codes[d->code].advice),
+		.advice = advice_join(d->advice ? d->advice : reason_advice(d->reason),
+				      codes[d->code].advice),
 		.task = xstrdup(d->task),
 	};
 	va_list ap;

@@ -29,6 +29,15 @@ enum problem_code {
 	PROBLEM_MANAGERS_UNREACHABLE,
 	PROBLEM_ROOT_EXPIRING,
 	PROBLEM_WEBHOOK_FAILING,
+	PROBLEM_PROXY_DISABLED,
+	PROBLEM_PROXY_NO_NODE,
+	PROBLEM_PROXY_UNSUPPORTED,
+	PROBLEM_PROXY_PORT_BUSY,
+	PROBLEM_PROXY_FAILING,
+	PROBLEM_ROUTE_INVALID,
+	PROBLEM_CERTIFICATE_MISSING,
+	PROBLEM_RENEWAL_FAILING,
+	PROBLEM_OWN_CERTIFICATE_EXPIRING,
 	PROBLEM_CODES,
 };
 
@@ -47,6 +56,7 @@ struct problem_draft {
 	const struct object *object; /* a service or node; NULL for the swarm */
 	const char *key;             /* distinguishes an object's problems of one code */
 	const char *reason, *message, *task;
+	const char *advice; /* replaces that of the reason */
 };
 /* Completes the problem with its ID, advice and title, and passes it to the sink. */
 void problem_report(const struct problem_sink *sink, const struct problem_draft *d,

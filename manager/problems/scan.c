@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/problems/node_problems.h"
+#include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
 #include "manager/store/idset.h"
 #include "model/problem/reason.h"
@@ -26,6 +27,7 @@ struct problem_scan {
 	struct service_survey survey; /* in progress while its service is set */
 	struct idset closed;          /* the services for which a closed port has been reported */
 	bool nodes_lost;
+	bool has_proxy_node;
 	unsigned visits;
 };
 
@@ -77,6 +79,9 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 		s->nodes_lost = true;
 	if (!s->query.service)
 		node_problems(n, e ? e->host : NULL, s->now_ns, &s->sink);
+	if (!s->query.service &&
+	    proxy_node_problems(s->view, n, access_is_scoped(s->query.token), &s->sink))
+		s->has_proxy_node = true;
 	if (!e || !e->time_ns || !e->findings)
 		return;
 	if (!s->query.service && !access_is_scoped(s->query.token))
@@ -87,11 +92,11 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 
 static void scan_service(struct problem_scan *s, const struct service *svc)
 {
-	if (scan_selects(s, svc))
-		s->survey = (struct service_survey){.store = s->view,
-						    .service = svc,
-						    .now_ns = s->now_ns,
-						    .nodes_lost = s->nodes_lost};
+	if (!scan_selects(s, svc))
+		return;
+	route_problems(s->view, svc, s->now_ns, &s->sink);
+	s->survey = (struct service_survey){
+		.store = s->view, .service = svc, .now_ns = s->now_ns, .nodes_lost = s->nodes_lost};
 }
 
 static void scan_advance(struct problem_scan *s, const struct usage *usage)
@@ -103,6 +108,10 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 	} else if (o) {
 		scan_service(s, o);
 	} else if (s->kind == KIND_NODE && !s->query.service) {
+		if (!s->has_proxy_node)
+			proxy_no_node_report(s->view, &s->sink);
+		if (!access_is_scoped(s->query.token))
+			route_problems(s->view, NULL, s->now_ns, &s->sink);
 		s->kind = KIND_SERVICE;
 		store_walk_kind(&s->walk, s->view, s->kind);
 	} else {

@@ -1,0 +1,142 @@
+/*
+ * The rules that find the proxy's problems. See proxy_problems.h.
+ */
+#include "manager/problems/proxy_problems.h"
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "manager/rules/proxy_routes.h"
+#include "model/swarm/certificate.h"
+
+#define CRITICAL_LIFE_SHARE \
+	10 /* a certificate's problem is critical in the last tenth of its life */
+#define CRITICAL_LEFT_NS (NS_PER_SEC * 86400 * 7) /* but not before its last week */
+
+static const char *const failure_advice[] = {
+	[CERTIFICATE_DNS] = "Create an A or AAAA record that points the name at the proxy's nodes.",
+	[CERTIFICATE_CONNECTION] = "Open port 80 of the proxy's nodes in all firewalls, and check "
+				   "that the name's A and AAAA records point at those nodes.",
+	[CERTIFICATE_WRONG_SERVER] =
+		"Point all A and AAAA records of the name at the proxy's nodes, or have the server "
+		"in front of them forward /.well-known/acme-challenge/.",
+	[CERTIFICATE_RATE_LIMITED] = "Wait until the CA allows more orders, or supply a "
+				     "certificate with `shoal proxy enable --certificate`.",
+	[CERTIFICATE_CA_FAILED] = "Check that the managers can reach the CA, and that `shoal proxy "
+				  "inspect` shows the right directory.",
+	[CERTIFICATE_REFUSED] = "Check the name and its CAA records, or supply a certificate with "
+				"`shoal proxy enable --certificate`.",
+	[CERTIFICATE_ACCOUNT] =
+		"Correct the email address or the external account with `shoal proxy enable`.",
+	[CERTIFICATE_BAD_SECRET] =
+		"Store the certificate, its chain and its key in a secret in PEM format, and name "
+		"it with `shoal proxy enable --certificate`.",
+};
+
+static void certificate_problems(const struct certificate *c, const struct object *service,
+				 int64_t now_ns, const struct problem_sink *sink)
+{
+	enum certificate_failure failure = c->attempts.failure;
+	int64_t margin_ns =
+		MIN_OF((c->not_after - c->not_before) / CRITICAL_LIFE_SHARE, CRITICAL_LEFT_NS);
+	struct problem_draft d = {.code = PROBLEM_RENEWAL_FAILING,
+				  .critical = c->not_after - now_ns < margin_ns,
+				  .object = service,
+				  .key = c->host,
+				  .message = c->attempts.error};
+	const char *title = "cannot be renewed";
+	auto_free char *text = NULL;
+	char expiry[TIME_TEXT_MAX];
+
+	if (failure != CERTIFICATE_OK) {
+		d.reason = certificate_failure_name(failure);
+		d.advice = failure < ARRAY_LEN(failure_advice) ? failure_advice[failure] : NULL;
+	} else if (c->source == CERTIFICATE_SECRET && now_ns >= c->renew_at) {
+		d.code = PROBLEM_OWN_CERTIFICATE_EXPIRING;
+		title = "needs replacing";
+	} else if (d.critical) {
+		d.advice = "See the leader's log, and check the managers' clocks.";
+	} else {
+		return;
+	}
+	if (d.reason && c->source == CERTIFICATE_LOCAL && c->wanted != c->source) {
+		d.code = PROBLEM_CERTIFICATE_MISSING;
+		d.critical = true;
+		problem_report(sink, &d, "%s has no trusted certificate", c->host);
+		return;
+	}
+	time_format(c->not_after, expiry);
+	text = xasprintf("It %s at %s.%s%s", c->not_after > now_ns ? "expires" : "expired", expiry,
+			 d.message ? " The last attempt failed: " : "", str_or_empty(d.message));
+	d.message = text;
+	problem_report(sink, &d, "The certificate of %s %s", c->host, title);
+}
+
+void route_problems(const struct store *s, const struct service *service, int64_t now_ns,
+		    const struct problem_sink *sink)
+{
+	struct problem_draft d = {.code = PROBLEM_PROXY_DISABLED,
+				  .object = service ? &service->o : NULL};
+	const char *name = service ? service->spec.name : "the web UI", *host;
+	char id[CERTIFICATE_ID_MAX];
+	struct err e = ERR_INIT;
+	auto_route route = {0};
+	int rc = proxy_route_get(s, service ? service->o.id : ROUTE_UI, &route, &e);
+
+	if (rc != 0 && service && !proxy_enabled(s))
+		problem_report(sink, &d, "%s has a route, but the proxy is disabled", name);
+	if (rc == 0 || !proxy_enabled(s))
+		return;
+	if (rc < 0 || proxy_route_users(s, &route, &e) < 0) {
+		d.code = PROBLEM_ROUTE_INVALID;
+		d.critical = true;
+		d.message = err_text(&e);
+		problem_report(sink, &d, "The route of %s is not served", name);
+	}
+	if (rc < 0 || route.https == ROUTE_HTTPS_OFF)
+		return;
+	for (size_t i = 0; (host = proxy_route_host(&route, i)); i++) {
+		const struct object *c;
+
+		certificate_id(host, id);
+		c = store_get(s, KIND_CERTIFICATE, id);
+		if (c)
+			certificate_problems((const struct certificate *)c, d.object, now_ns, sink);
+	}
+}
+
+bool proxy_node_problems(const struct store *s, const struct node *n, bool scoped,
+			 const struct problem_sink *sink)
+{
+	const struct proxy_status *status = n->description.proxy;
+	struct problem_draft d = {.code = PROBLEM_PROXY_FAILING, .object = &n->o};
+
+	if (n->status.state == NODE_DOWN || !proxy_node_matches(s, n))
+		return false;
+	if (!proxy_node_selected(s, n)) {
+		d.code = PROBLEM_PROXY_UNSUPPORTED;
+		if (n->status.state == NODE_READY) /* a joining node has not reported its version */
+			problem_report(sink, &d, "Node %s is too old for the proxy",
+				       problem_node_name(n));
+		return false;
+	}
+	if (!status || !str_is_set(status->error))
+		return true;
+	if (status->state == PROXY_PORT_BUSY)
+		d.code = PROBLEM_PROXY_PORT_BUSY;
+	d.critical = status->state != PROXY_RUNNING;
+	d.message = scoped ? NULL : status->error;
+	problem_report(sink, &d, "The proxy on %s %s", problem_node_name(n),
+		       d.critical ? "is not running" : "has an error");
+	return true;
+}
+
+void proxy_no_node_report(const struct store *s, const struct problem_sink *sink)
+{
+	const struct problem_draft d = {
+		.code = PROBLEM_PROXY_NO_NODE,
+		.critical = true,
+		.message = "Its constraints match no node that is up and can run it."};
+
+	if (proxy_enabled(s))
+		problem_report(sink, &d, "The proxy runs on no node");
+}

@@ -1,0 +1,18 @@
+/*
+ * The problems of the HTTP proxy, its routes and their certificates.
+ */
+#pragma once
+
+#include "manager/problems/report.h"
+
+/* Reports the route of a service, or that of the web UI if `service` is NULL. */
+void route_problems(const struct store *s, const struct service *service, int64_t now_ns,
+		    const struct problem_sink *sink);
+/*
+ * Reports the proxy on a node, and returns whether the node should be running one. Its error may
+ * name the services of any stack, so it is left out if `scoped` is set.
+ */
+bool proxy_node_problems(const struct store *s, const struct node *n, bool scoped,
+			 const struct problem_sink *sink);
+/* Reports that no node should be running the proxy, unless it is disabled. */
+void proxy_no_node_report(const struct store *s, const struct problem_sink *sink);
