@@ -1,0 +1,31 @@
+# A web application with PostgreSQL, served over HTTPS. README.md is the tutorial.
+services:
+  web:
+    build: ./app
+    secrets: [db_password]
+    depends_on:
+      db: {condition: service_healthy}
+    deploy:
+      replicas: 2
+      update_config: {order: start-first, failure_action: rollback}
+      labels:
+        shoal.http.host: ${DOMAIN:?set DOMAIN to the name of the site}
+        shoal.ready.http: 8000/
+        shoal.canary: ${CANARIES:-0}
+        shoal.canary.weight: 20
+
+  db:
+    image: postgres:17
+    environment: {POSTGRES_PASSWORD_FILE: /run/secrets/db_password}
+    secrets: [db_password]
+    volumes: ["data:/var/lib/postgresql/data"]
+    healthcheck: {test: pg_isready -h 127.0.0.1 -U postgres, interval: 2s, start_period: 2m}
+    deploy:
+      labels:
+        shoal.placement.sticky: "true"  # it stays on the node that has its volume
+
+secrets:
+  db_password: {external: true}
+
+volumes:
+  data:
