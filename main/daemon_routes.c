@@ -8,6 +8,7 @@
 #include "api/build/buildkit.h"
 #include "api/build/classic.h"
 #include "api/build/prune.h"
+#include "api/cluster/proxy.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
 #include "api/stack/stacks.h"
@@ -40,6 +41,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_nodes_add(d->router, swarm);
 	api_usage_add(d->router, swarm);
 	api_problems_add(d->router, swarm);
+	api_proxy_add(d->router, swarm);
 	api_watch_add(d->router, swarm);
 	api_audit_add(d->router, d->audit);
 	api_tokens_add(d->router, swarm);

@@ -298,6 +298,22 @@ static const struct flag ui_flags[] = {
 };
 static const struct flag usage_flags[] = {FORMAT};
 static const struct flag status_flags[] = {TABLE_OR_JSON};
+static const struct flag proxy_enable_flags[] = {
+	{"acme-ca", 0, FLAG_STRING, "File with the roots that verify the ACME directory"},
+	{"acme-directory", 0, FLAG_STRING,
+	 "URL of the CA's ACME directory (default Let's Encrypt)"},
+	{"acme-eab-key-file", 0, FLAG_STRING, "File with the MAC key of the external account"},
+	{"acme-eab-kid", 0, FLAG_STRING, "Key ID of the external account, if the CA requires one"},
+	{"acme-email", 0, FLAG_STRING, "Contact address for the CA"},
+	{"certificate", 0, FLAG_LIST, "Secret with your own certificate, its chain and its key"},
+	{"constraint", 0, FLAG_LIST, "Run the proxy only on the nodes that match"},
+	{"detach", 'd', FLAG_BOOL, "Exit without waiting for the proxy to start"},
+	{"http-port", 0, FLAG_UINT, "Port for HTTP (default 80)"},
+	{"https-port", 0, FLAG_UINT, "Port for HTTPS (default 443)"},
+	{"ui-host", 0, FLAG_STRING, "Serve the web UI and the API under this name, for API tokens"},
+};
+static const struct flag proxy_ls_flags[] = {FORMAT,
+					     {"quiet", 'q', FLAG_BOOL, "Only display URLs"}};
 static const struct flag webhook_set_flags[] = {
 	{"key-file", 0, FLAG_STRING, "Read the signing key from a file instead of generating it"},
 };
@@ -452,6 +468,18 @@ static const struct command commands[] = {
 	{"node upgrade", NULL, "[OPTIONS] [NODE...]",
 	 "Upgrade Shoal on all nodes or the given ones over SSH, one at a time",
 	 cli_node_upgrade, F(node_upgrade_flags), 0, -1, false},
+
+	{"proxy ca", NULL, "", "Print the root certificate of the proxy's local CA",
+	 cli_proxy_ca, NO_FLAGS, 0, 0, false},
+	{"proxy disable", NULL, "", "Stop the proxy on all nodes, and keep its settings",
+	 cli_proxy_disable, NO_FLAGS, 0, 0, false},
+	{"proxy enable", NULL, "[OPTIONS]",
+	 "Start the proxy or change the given settings, and accept the CA's terms",
+	 cli_proxy_enable, F(proxy_enable_flags), 0, 0, false},
+	{"proxy inspect", NULL, "", "Show the proxy's settings and its state on each node",
+	 cli_proxy_inspect, NO_FLAGS, 0, 0, false},
+	{"proxy ls", "proxy list", "[OPTIONS]", "List routes with their certificates and traffic",
+	 cli_proxy_ls, F(proxy_ls_flags), 0, 0, false},
 
 	{"secret create", NULL, "[OPTIONS] SECRET [file|-]", "Create a secret from a file or STDIN as content",
 	 cli_secret_create, F(secret_create_flags), 1, 2, false},

@@ -682,6 +682,76 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /proxy:
+    get:
+      operationId: ProxyInspect
+      summary: Show the HTTP proxy's settings
+      responses:
+        "200":
+          description: The settings. Only admins get `Certificates` and the members of `ACME`.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ProxySettings"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: ProxyUpdate
+      summary: Enable the HTTP proxy, or change its settings
+      description: >-
+        An absent member keeps its value, except that `Enabled` defaults to true. An empty one resets it.
+        Enabling the proxy accepts the CA's terms of service.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ProxySettings"}
+      responses:
+        "204": {description: The settings are stored. `/proxy/nodes` shows when they are in effect.}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: ProxyDisable
+      summary: Disable the HTTP proxy
+      responses:
+        "204": {description: The proxy is disabled. Its settings are kept.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /proxy/nodes:
+    get:
+      operationId: ProxyNodeList
+      summary: List the proxy's state on its nodes
+      responses:
+        "200":
+          description: The nodes that match the constraints; none while the proxy is disabled.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/ProxyNode"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /proxy/routes:
+    get:
+      operationId: ProxyRouteList
+      summary: List routes with their certificates and traffic
+      responses:
+        "200":
+          description: The routes that the caller may see, whether or not the proxy is enabled.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/ProxyRoute"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /proxy/ca:
+    get:
+      operationId: ProxyCA
+      summary: Get the root of the proxy's local CA
+      responses:
+        "200":
+          description: The certificate in PEM format.
+          content:
+            application/json:
+              schema: {type: object, properties: {Certificate: {type: string}}}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /swarm/webhook:
     get:
       operationId: WebhookInspect
@@ -1492,6 +1562,70 @@ components:
         Advice: {type: string, description: What to do about the finding.}
         Unchecked: {type: boolean, description: The note names something that was not checked.}
 
+    ProxySettings:
+      type: object
+      properties:
+        Enabled: {type: boolean}
+        Constraints: {type: array, items: {type: string}, description: Select the proxy's nodes.}
+        HTTPPort: {type: integer}
+        HTTPSPort: {type: integer}
+        Certificates: {type: array, items: {type: string}, description: The names of secrets with own certificates.}
+        UIHost: {type: string}
+        ACME:
+          type: object
+          properties:
+            Email: {type: string}
+            Directory: {type: string}
+            CA: {type: string, description: The PEM roots that verify the directory.}
+            EABKeyID: {type: string}
+            EABKey: {type: string, description: The external account's key in base64url. It is never returned.}
+    ProxyNode:
+      type: object
+      required: [ID, Hostname, State]
+      properties:
+        ID: {type: string}
+        Hostname: {type: string}
+        State: {type: string, enum: [starting, running, port-busy, missing, failing, down, unsupported]}
+        Error: {type: string, description: Hidden from tokens that are limited to stacks.}
+    ProxyRoute:
+      type: object
+      required: [ID, Name, Tasks, ReadyTasks, Hosts]
+      properties:
+        ID: {type: string, description: The ID of the service; `ui` for the web UI.}
+        Name: {type: string}
+        Path: {type: string}
+        Port: {type: integer, description: Absent if the image decides.}
+        Error: {type: string, description: Why the route is not served.}
+        Tasks: {type: integer}
+        ReadyTasks: {type: integer}
+        Traffic:
+          type: object
+          description: From the latest usage reports of all proxies.
+          properties:
+            RequestsPerSecond: {type: number}
+            ErrorsPerSecond: {type: number, description: Responses with a 5xx status.}
+            LatencyMs: {type: number, description: The mean time until the response's header.}
+        Hosts:
+          type: array
+          items:
+            type: object
+            properties:
+              Name: {type: string}
+              URL: {type: string}
+              Redirect: {type: boolean, description: It redirects to the first host.}
+              Certificate: {$ref: "#/components/schemas/ProxyCertificate"}
+    ProxyCertificate:
+      type: object
+      properties:
+        Source: {type: string, enum: [acme, local, secret]}
+        Wanted: {type: string, enum: [acme, local, secret], description: The source that should supply it.}
+        Issuer: {type: string}
+        NotBefore: {type: string, format: date-time}
+        NotAfter: {type: string, format: date-time}
+        RenewAt: {type: string, format: date-time}
+        Failure: {type: string, description: The reason why the latest attempt failed; see problems.md.}
+        Error: {type: string}
+        RetryAt: {type: string, format: date-time}
     Problem:
       type: object
       description: problems.md describes the fields and lists the codes.

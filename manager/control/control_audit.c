@@ -13,6 +13,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/audit/audit_log.h"
+#include "model/swarm/proxy.h"
 #include "model/wire/stack_request.h"
 
 #define RECORD_CHANGES 3 /* a record, and at most two that it displaces */
@@ -42,7 +43,7 @@ static const struct audited {
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
 	[CONTROL_WEBHOOK_SET] = {KIND_WEBHOOK, 204, "WebhookSet", NULL},
 	[CONTROL_WEBHOOK_REMOVE] = {KIND_WEBHOOK, 204, "WebhookDelete", NULL},
-	[CONTROL_PROXY_SET] = {KIND_PROXY, 200, "ProxyUpdate", NULL},
+	[CONTROL_PROXY_SET] = {KIND_PROXY, 204, "ProxyUpdate", NULL},
 	[CONTROL_STACK_APPLY] = {KIND_STACK, 200, "StackDeploy", NULL},
 	[CONTROL_STACK_ROLLBACK] = {KIND_STACK, 200, "StackRollback", NULL},
 	[CONTROL_STACK_REMOVE] = {KIND_STACK, 200, "StackDelete", NULL},
@@ -123,6 +124,15 @@ static void token_describe(const struct access_token *t, struct buf *ret)
 		(void)buf_addf(item(ret), "grant %s", grant);
 }
 
+static void proxy_describe(const struct proxy_settings *p, struct buf *ret)
+{
+	(void)buf_adds(item(ret), p->enabled ? "enabled" : "disabled");
+	if (p->ui_host)
+		(void)buf_addf(item(ret), "web UI at %s", p->ui_host);
+	STRS_EACH (constraint, &p->constraints)
+		(void)buf_addf(item(ret), "constraint %s", constraint);
+}
+
 /* Lists the services first, because a long detail is truncated. */
 static void stack_describe(const struct stack_result *result, struct buf *ret)
 {
@@ -148,6 +158,8 @@ static void change_describe(const struct control_request *r, const void *old, co
 	if (r->op == CONTROL_SERVICE_CREATE || r->op == CONTROL_SERVICE_RUN ||
 	    r->op == CONTROL_SERVICE_UPDATE)
 		service_describe(old, cur, ret);
+	else if (r->op == CONTROL_PROXY_SET)
+		proxy_describe(&((const struct swarm_proxy *)cur)->spec, ret);
 	else if (r->op == CONTROL_SERVICE_BIND)
 		(void)buf_addf(
 			item(ret), "slot %" PRIu64 " to node %s", r->slot,

@@ -159,6 +159,13 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     wait_for("the delivery fails", lambda: call("WebhookInspect", 200).get("Error"))
     call("WebhookDelete", 204)
     call("WebhookInspect", 404)
+    call("ProxyCA", 404)
+    call("ProxyUpdate", 400, body={"HTTPPort": 70000})
+    call("ProxyUpdate", 204, body={"UIHost": "ui.localhost", "ACME": {"Directory": "https://127.0.0.1:9/"}})
+    assert call("ProxyInspect", 200)["Enabled"] and call("ProxyNodeList", 200)
+    wait_for("a certificate is listed", lambda: call("ProxyRouteList", 200)[0]["Hosts"][0].get("Certificate"))
+    call("ProxyCA", 200)
+    call("ProxyDisable", 204)
     call_stack_routes(call)
     assert succeeded == set(operations())
 

@@ -27,6 +27,7 @@ TABLE = [
         GET /stacks, GET /stacks/{name}, GET /stacks/{name}/versions,
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
+        GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/ca,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json"""),
     (HOST_READERS, """
@@ -65,7 +66,7 @@ TABLE = [
         POST /nodes/{id}/update, DELETE /nodes/{id},
         POST /swarm/init, POST /swarm/join, POST /swarm/leave, POST /swarm/update, GET /swarm/unlockkey,
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
-        GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook,
+        GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook, POST /proxy, DELETE /proxy,
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
         POST /access/ca/rotate, GET /audit"""),
 ]

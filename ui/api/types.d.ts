@@ -98,7 +98,7 @@ interface AuditRecord extends Stored {
 type Tone = "good" | "warn" | "bad" | "busy" | "idle";
 interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string; task?: string; trace?: string }
 interface ReportedProblem {
-  Severity: string; Kind: string; ObjectID?: string; Name?: string; TaskID?: string;
+  Code: string; Severity: string; Kind: string; ObjectID?: string; Name?: string; TaskID?: string;
   Title: string; Reason?: string; Message: string; Advice: string;
 }
 

@@ -1,0 +1,12 @@
+/*
+ * The routes under /proxy: the HTTP proxy's settings, nodes, routes and local CA.
+ */
+#pragma once
+
+#include "api/cluster/swarm.h"
+
+void api_proxy_add(struct api_router *r, struct api_swarm *swarm);
+
+/* The handlers in proxy_lists.c. */
+void proxy_nodes_ready(struct api_req *r, struct manager *m);
+void proxy_routes_ready(struct api_req *r, struct manager *m);

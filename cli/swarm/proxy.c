@@ -1,0 +1,227 @@
+/*
+ * `proxy enable`, `disable`, `inspect` and `ca`.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/limits/crypt.h"
+#include "base/mem.h"
+#include "cli/swarm/proxy.h"
+#include "cli/text.h"
+#include "cli/views.h"
+
+#define POLL_MS 100
+#define START_WAIT_MS 30000
+
+int proxy_fetch(struct cli *c, const char *route, json_t **ret, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, route);
+	path_query(&path, "consistent", "1");
+	return call_json(c, buf_text(&path), 0, ret, e);
+}
+
+/* ---- The request ---- */
+
+enum setting_type { SETTING_TEXT, SETTING_FILE, SETTING_LIST, SETTING_NUMBER };
+
+static const struct setting {
+	const char *flag, *member;
+	enum setting_type type;
+} settings[] = {
+	{"acme-ca", "CA", SETTING_FILE},
+	{"acme-directory", "Directory", SETTING_TEXT},
+	{"acme-eab-key-file", "EABKey", SETTING_FILE},
+	{"acme-eab-kid", "EABKeyID", SETTING_TEXT},
+	{"acme-email", "Email", SETTING_TEXT},
+	{"certificate", "Certificates", SETTING_LIST},
+	{"constraint", "Constraints", SETTING_LIST},
+	{"http-port", "HTTPPort", SETTING_NUMBER},
+	{"https-port", "HTTPSPort", SETTING_NUMBER},
+	{"ui-host", "UIHost", SETTING_TEXT},
+};
+
+/* Returns the items that are not empty, or NULL if one is not UTF-8. */
+static json_t *list_value(const struct strs *items)
+{
+	json_auto_t *list = json_array();
+
+	STRS_EACH (item, items)
+		if (*item && json_array_append_new(list, json_string(item)) < 0)
+			return NULL;
+	return json_incref(list);
+}
+
+static int setting_add(const struct setting *s, const struct flags *f, json_t *to, struct err *e)
+{
+	auto_buf text = BUF_SECRET(LIMIT_PEM);
+	json_t *value;
+
+	if (s->type == SETTING_LIST) {
+		value = list_value(flag_list(f, s->flag));
+	} else if (s->type == SETTING_NUMBER) {
+		value = json_integer(flag_get(f, s->flag)->number);
+	} else if (s->type == SETTING_TEXT || !*flag_text(f, s->flag)) {
+		value = json_string(flag_text(f, s->flag));
+	} else {
+		int rc = file_read_at(AT_FDCWD, flag_text(f, s->flag), &text);
+
+		if (rc < 0)
+			return err_code(e, rc, "cannot read --%s %s", s->flag,
+					flag_text(f, s->flag));
+		while (text.len && strchr("\r\n", text.p[text.len - 1]))
+			buf_cut(&text, text.len - 1);
+		if (!text.len)
+			return err_set(e, -EINVAL, "--%s %s is empty", s->flag,
+				       flag_text(f, s->flag));
+		value = json_string(buf_text(&text));
+	}
+	if (json_object_set_new(to, s->member, value) < 0)
+		return err_set(e, -EINVAL, "invalid --%s: it must be text in UTF-8", s->flag);
+	return 0;
+}
+
+static int settings_send(struct cli *c, const struct flags *f, struct err *e)
+{
+	json_t *acme = json_object();
+	json_auto_t *body = json_pack("{s:o}", "ACME", acme);
+	auto_buf path = CALL_PATH;
+
+	for (const struct setting *s = settings; s < settings + ARRAY_LEN(settings); s++) {
+		json_t *to = strncmp(s->flag, "acme-", strlen("acme-")) == 0 ? acme : body;
+
+		if (flag_is_set(f, s->flag) && setting_add(s, f, to, e) < 0)
+			return e->code;
+	}
+	path_add(&path, "/proxy");
+	return call_post_json(c, buf_text(&path), body, NULL, e);
+}
+
+/* ---- The result ---- */
+
+size_t proxy_nodes_count(const json_t *nodes, const char *state)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		n += strcmp(view_text(json_array_get(nodes, i), "State"), state) == 0;
+	return n;
+}
+
+static int nodes_await(struct cli *c, json_t **ret, struct err *e)
+{
+	uint64_t end_ms = clock_mono_ms() + START_WAIT_MS;
+
+	while (proxy_fetch(c, "/proxy/nodes", ret, e) == 0) {
+		if (proxy_nodes_count(*ret, "starting") == 0 || clock_mono_ms() >= end_ms)
+			return 0;
+		json_decref(TAKE_PTR(*ret));
+		(void)usleep(POLL_MS * 1000);
+	}
+	return err_wrap(e, "the proxy is enabled, but its state is unknown");
+}
+
+static void node_report(FILE *out, const json_t *node)
+{
+	const char *state = view_text(node, "State"), *why = view_text(node, "Error");
+	auto_free char *line = NULL, *plain = NULL;
+
+	if (strcmp(state, "down") == 0)
+		why = "the node is down; the proxy starts when it returns";
+	else if (strcmp(state, "unsupported") == 0)
+		why = "this version of Shoal has no proxy; run `shoal node upgrade`";
+	else if (strcmp(state, "starting") == 0)
+		why = "the proxy has not started yet; see the daemon's log";
+	if (!*why)
+		return;
+	line = xasprintf("%s: %s", view_text(node, "Hostname"), why);
+	plain = text_plain(line, "");
+	(void)fprintf(out, "%s\n", plain);
+}
+
+static int nodes_report(struct cli *c, const json_t *spec, const json_t *nodes, struct err *e)
+{
+	size_t all = json_array_size(nodes), running = proxy_nodes_count(nodes, "running");
+
+	for (size_t i = 0; i < all; i++)
+		node_report(c->err, json_array_get(nodes, i));
+	if (all == 0)
+		return err_set(e, -ENOENT,
+			       "the proxy is enabled, but its constraints match no node: label a "
+			       "node, or change them with --constraint");
+	if (running == 0 || running + proxy_nodes_count(nodes, "down") < all)
+		return err_set(e, -EIO,
+			       "the proxy is enabled, but runs on %zu of %zu nodes: it starts on "
+			       "the others once the cause is fixed",
+			       running, all);
+	(void)fprintf(c->out, "The proxy runs on %zu node%s, on ports %d and %d.\n", running,
+		      running == 1 ? "" : "s", (int)view_number(spec, "HTTPPort"),
+		      (int)view_number(spec, "HTTPSPort"));
+	return 0;
+}
+
+int cli_proxy_enable(struct cli *c, const struct flags *f)
+{
+	json_auto_t *spec = NULL;
+	json_auto_t *nodes = NULL;
+	auto_free char *directory = NULL;
+	struct err e = ERR_INIT;
+
+	if (settings_send(c, f, &e) < 0 || proxy_fetch(c, "/proxy", &spec, &e) < 0)
+		return cli_fail(c, &e);
+	directory = text_plain(view_text(spec, "ACME.Directory"), "");
+	(void)fprintf(c->out,
+		      "Certificates come from %s; enabling the proxy accepts that CA's terms.\n",
+		      directory);
+	(void)fflush(c->out);
+	if (flag_true(f, "detach"))
+		return 0;
+	if (nodes_await(c, &nodes, &e) < 0 || nodes_report(c, spec, nodes, &e) < 0)
+		return cli_fail(c, &e);
+	return 0;
+}
+
+int cli_proxy_disable(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/proxy");
+	if (call_do(c, "DELETE", buf_text(&path), NULL, &e) < 0)
+		return cli_fail(c, &e);
+	(void)fputs(
+		"The proxy is disabled. `shoal proxy enable` starts it with the same settings.\n",
+		c->out);
+	return 0;
+}
+
+int cli_proxy_inspect(struct cli *c, const struct flags *f)
+{
+	json_auto_t *spec = NULL;
+	struct err e = ERR_INIT;
+	json_t *nodes = NULL;
+
+	if (proxy_fetch(c, "/proxy", &spec, &e) < 0 ||
+	    proxy_fetch(c, "/proxy/nodes", &nodes, &e) < 0)
+		return cli_fail(c, &e);
+	(void)json_object_set_new(spec, "Nodes", nodes);
+	(void)json_dumpf(spec, c->out, JSON_INDENT(4));
+	(void)fputc('\n', c->out);
+	return 0;
+}
+
+int cli_proxy_ca(struct cli *c, const struct flags *f)
+{
+	json_auto_t *ca = NULL;
+	auto_free char *pem = NULL;
+	struct err e = ERR_INIT;
+
+	if (proxy_fetch(c, "/proxy/ca", &ca, &e) < 0)
+		return cli_fail(c, &e);
+	pem = text_plain_lines(view_text(ca, "Certificate"));
+	(void)fputs(pem, c->out);
+	return 0;
+}

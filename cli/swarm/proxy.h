@@ -1,0 +1,11 @@
+/*
+ * What the `proxy` commands share.
+ */
+#pragma once
+
+#include "cli/call.h"
+
+/* GETs a route under /proxy, with all earlier writes. Release `*ret` with json_decref(). */
+int proxy_fetch(struct cli *c, const char *route, json_t **ret, struct err *e);
+/* Counts the items of GET /proxy/nodes that are in `state`. */
+size_t proxy_nodes_count(const json_t *nodes, const char *state);

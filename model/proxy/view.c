@@ -1,0 +1,63 @@
+/*
+ * Field tables for the lists of the proxy's nodes and routes. See view.h.
+ */
+#include "model/proxy/view.h"
+
+#define T struct proxy_node_view
+static const struct field proxy_node_view_fields[] = {
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, hostname, "Hostname", 0),
+	FIELD_STR(T, 0, state, "State", 0),
+	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(proxy_node_view, proxy_node_view_fields);
+
+#define T struct certificate_view
+static const struct field certificate_view_fields[] = {
+	FIELD_STR(T, 0, source, "Source", 0),
+	FIELD_STR(T, 0, wanted, "Wanted", 0),
+	FIELD_STR(T, 0, issuer, "Issuer", 0),
+	FIELD_TIME(T, 0, not_before, "NotBefore", 0),
+	FIELD_TIME(T, 0, not_after, "NotAfter", 0),
+	FIELD_TIME(T, 0, renew_at, "RenewAt", FIELD_OMIT),
+	FIELD_STR(T, 0, failure, "Failure", FIELD_OMIT),
+	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),
+	FIELD_TIME(T, 0, retry_at, "RetryAt", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(certificate_view, certificate_view_fields);
+
+#define T struct route_host_view
+static const struct field route_host_view_fields[] = {
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, url, "URL", 0),
+	FIELD_BOOL(T, 0, redirect, "Redirect", FIELD_OMIT),
+	FIELD_PTR(T, 0, certificate, "Certificate", FIELD_OMIT, certificate_view),
+};
+#undef T
+TABLE_DEFINE(route_host_view, route_host_view_fields);
+
+#define T struct traffic_view
+static const struct field traffic_view_fields[] = {
+	FIELD_DOUBLE(T, 0, requests_per_s, "RequestsPerSecond", 0),
+	FIELD_DOUBLE(T, 0, errors_per_s, "ErrorsPerSecond", 0),
+	FIELD_DOUBLE(T, 0, latency_ms, "LatencyMs", 0),
+};
+#undef T
+TABLE_DEFINE(traffic_view, traffic_view_fields);
+
+#define T struct route_view
+static const struct field route_view_fields[] = {
+	FIELD_STR(T, 0, id, "ID", 0),
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, path, "Path", FIELD_OMIT),
+	FIELD_U32(T, 0, port, "Port", FIELD_OMIT),
+	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),
+	FIELD_U64(T, 0, tasks, "Tasks", 0),
+	FIELD_U64(T, 0, ready_tasks, "ReadyTasks", 0),
+	FIELD_PTR(T, 0, traffic, "Traffic", FIELD_OMIT, traffic_view),
+	FIELD_LIST(T, 0, hosts, "Hosts", 0, route_host_view),
+};
+#undef T
+TABLE_DEFINE(route_view, route_view_fields);

@@ -1,0 +1,42 @@
+/*
+ * The items of GET /proxy/nodes and GET /proxy/routes. docs/reference/openapi.yaml describes them.
+ */
+#pragma once
+
+#include "base/table/table.h"
+
+struct proxy_node_view {
+	char *id, *hostname, *state, *error;
+};
+extern const struct table proxy_node_view_table;
+
+struct certificate_view {
+	char *source, *wanted, *issuer;
+	int64_t not_before, not_after, renew_at;
+	char *failure, *error; /* of the latest attempt, or NULL */
+	int64_t retry_at;
+};
+extern const struct table certificate_view_table;
+
+struct route_host_view {
+	char *name, *url;
+	bool redirect;                        /* to the route's first host */
+	struct certificate_view *certificate; /* NULL without HTTPS */
+};
+extern const struct table route_host_view_table;
+
+struct traffic_view {
+	double requests_per_s, errors_per_s, latency_ms;
+};
+extern const struct table traffic_view_table;
+
+struct route_view {
+	char *id, *name; /* of the service; ROUTE_UI for the web UI */
+	char *path;
+	uint32_t port;
+	char *error; /* why it is not served, or NULL */
+	uint64_t tasks, ready_tasks;
+	struct traffic_view *traffic; /* NULL without a report */
+	LIST_OF(struct route_host_view) hosts;
+};
+extern const struct table route_view_table;
