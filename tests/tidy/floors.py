@@ -159,6 +159,7 @@ ROOMS = {
         "container/files": ["engine", "volume", "container/spec", "container/state", "container/mounts", "container"],
         "build": ["engine", "image", "volume", "network", "network/endpoint", "container/spec", "container/mounts",
                   "container"],
+        "proxy/config": ["engine"],
         "worker": ["engine"],
         "session": ["engine"],
         ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build"],

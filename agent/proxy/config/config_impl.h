@@ -1,0 +1,116 @@
+/*
+ * The state behind config.h.
+ *
+ * An entry is one thing that the runtime API can add or remove: a line of a map, a server or a
+ * certificate. It has a desired and an applied value, and waits in a queue while they differ.
+ */
+#pragma once
+
+#include "agent/proxy/config/config.h"
+#include "base/hash.h"
+
+#define CERTIFICATE_LIST "certificates.list"
+#define DIGEST_TEXT 33 /* bytes of 128 bits in hex, with the NUL */
+
+enum entry_kind {
+	ENTRY_HTTP,      /* "HOST/PATH/" -> see route_value() */
+	ENTRY_HTTPS,     /* the same for TLS */
+	ENTRY_ALLOW,     /* "LIST/DIGITS/PREFIX" -> "1"; see allowed_put() */
+	ENTRY_CHALLENGE, /* token -> response */
+	ENTRY_MAPS,
+	ENTRY_SERVER = ENTRY_MAPS, /* "BACKEND/NAME" -> weight */
+	ENTRY_CERTIFICATE,         /* host -> digest */
+	ENTRY_KINDS,
+};
+
+/* A queue is served only while all earlier ones are empty. */
+enum queue {
+	QUEUE_PREPARE, /* what routes rely on, including a backend's first servers */
+	QUEUE_ROUTES,
+	QUEUE_OLD_ROUTES,
+	QUEUE_SERVERS, /* after the routes, so that old access rules never lead to a new server */
+	QUEUE_OLD_SERVERS,
+	QUEUE_DELETE,
+	QUEUES_SERVED,
+	/* Requests may still refer to these. proxy_config_collect() advances them. */
+	QUEUE_UNUSED = QUEUES_SERVED,
+	QUEUE_EXPIRING,
+	QUEUES,
+};
+
+struct entry {
+	enum entry_kind kind;
+	char *key;
+	char *desired, *applied; /* NULL if absent; a disabled server is absent */
+	unsigned stage;          /* of a server or certificate, which take several commands */
+	uint64_t mark;           /* the pass that last desired it */
+	struct entry **queue, *prev, *next;
+	struct entry **owner, *owner_prev, *owner_next;
+	UT_hash_handle hh;
+
+	char *options;    /* of a server: its address and the settings that cannot change */
+	uint32_t id;      /* of a server: its position for hashing by source */
+	struct bytes pem; /* of a certificate, in locked memory */
+	char *error;      /* why the latest certificate was refused */
+};
+
+struct proxy_service {
+	char *id;
+	struct proxy_route *route; /* NULL while only tasks or entries remain */
+	struct engine_backends tasks;
+	size_t backend;  /* from 1; 0 if it has none */
+	bool customized; /* HAProxy's backend has users or a balancing method, unlike a spare one */
+	uint64_t mark;
+	struct entry *lines, *servers;
+	UT_hash_handle hh;
+};
+
+struct proxy_config {
+	struct proxy_service *services;
+	struct entry *entries[ENTRY_KINDS];
+	struct entry *queues[QUEUES];
+	struct entry *shared; /* owns the certificates and challenges */
+	size_t refused;       /* entries with an error */
+	uint64_t mark;
+	uint32_t timeout_ms, idle_timeout_ms; /* the labels' defaults */
+
+	LIST_OF(struct proxy_service *) backends; /* v[N - 1] has backend N, or is NULL */
+	LIST_OF(size_t) free_backends;
+	size_t loaded_backends;
+	bool reload;
+
+	struct buf command;   /* in locked memory */
+	const char *expected; /* a part of its reply, "" for an empty one, or NULL if none is due */
+	struct entry *deleting; /* the server that it deletes */
+};
+
+/* entries.c */
+
+extern const char *const proxy_map_files[ENTRY_MAPS];
+
+/* Returns `ret`. */
+char *proxy_digest(const void *data, size_t len, char ret[DIGEST_TEXT]);
+struct entry *proxy_entry_find(const struct proxy_config *c, enum entry_kind kind, const char *key);
+/* Finds or creates an entry, marks it, and moves it to the list `owner`. */
+struct entry *proxy_entry_claim(struct proxy_config *c, struct entry **owner, enum entry_kind kind,
+				const char *key);
+void proxy_entry_set(struct proxy_config *c, struct entry *x, const char *value, enum queue queue);
+void proxy_entry_set_error(struct proxy_config *c, struct entry *x, const char *error);
+/* Queues the removal of `x`, which may be NULL. */
+void proxy_entry_remove(struct proxy_config *c, struct entry *x);
+/* Removes the owner's entries that were not claimed since c->mark changed. */
+void proxy_entries_sweep(struct proxy_config *c, struct entry *owner);
+/* Records that HAProxy has loaded the desired entries, and frees the others. */
+void proxy_entries_loaded(struct proxy_config *c);
+void proxy_entries_collect(struct proxy_config *c);
+void proxy_entries_free(struct proxy_config *c);
+
+/* render.c */
+
+/* Returns the number of backends that a rendered configuration has. */
+size_t proxy_backend_count(const struct proxy_config *c);
+
+/* pem.c */
+
+/* Checks that a TLS server can load the certificate, and encodes it anew in locked memory. */
+int proxy_pem_encode(const struct proxy_certificate *certificate, struct bytes *ret, struct err *e);
