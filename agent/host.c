@@ -21,6 +21,7 @@
 #include "agent/network/network.h"
 #include "agent/network/overlay/target_ports.h"
 #include "agent/probe/probe.h"
+#include "agent/proxy/proxy.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/plugins.h"
 #include "agent/volume/volume_claims.h"
@@ -104,6 +105,7 @@ void engine_close(struct engine *engine, void (*done)(void *arg), void *arg)
 	engine_hold(engine);
 	engine->closing = true;
 	mount_calls_hurry(true);
+	proxy_detach(engine);
 	builds_close(engine);
 	containers_close(engine);
 	disk_close(engine->disk);
@@ -314,6 +316,7 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 	builds_start(engine);
 	sweep_start(engine);
 	containers_restore(engine);
+	proxy_adopt(engine);
 	*ret = engine;
 	return 0;
 }

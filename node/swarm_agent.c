@@ -12,6 +12,7 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_plugins.h"
+#include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_share.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
@@ -25,6 +26,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
+#include "model/swarm/proxy.h"
 #include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
 #include "node/swarm_agent.h"
@@ -154,6 +156,8 @@ static void on_describe(void *arg, struct session_open *ret)
 	ret->assigned_version = worker_assigned_version(s->worker);
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
+	ret->description.proxy =
+		table_dup(&proxy_status_table, engine_proxy_status(s->config.engine));
 	if (volume_reporter_get(s->agent->volumes))
 		ret->description.volumes =
 			table_dup(&sticky_volumes_table, volume_reporter_get(s->agent->volumes));
@@ -252,6 +256,11 @@ static void on_keys(void *arg, const struct session_keys *k)
 	engine_encryption_keys(((struct swarm *)arg)->config.engine, k);
 }
 
+static void on_proxy(void *arg, const struct proxy_update *u)
+{
+	engine_proxy_update(((struct swarm *)arg)->config.engine, u);
+}
+
 static void on_host_changed(void *arg)
 {
 	session_client_describe(((struct swarm *)arg)->session);
@@ -311,6 +320,7 @@ static void on_usage_reported(void *arg, struct usage_report *report)
 	if (!s->session)
 		return;
 	findings_collect(s, &report->findings);
+	report->traffic = engine_proxy_traffic(s->config.engine);
 	session_client_usage(s->session, report);
 	table_done(&node_findings_table, &report->findings);
 }
@@ -377,6 +387,12 @@ static bool refusal_needs_log(struct swarm *s, const struct err *why)
 	return true;
 }
 
+void swarm_agent_drop_work(struct swarm *s)
+{
+	worker_drop_tasks(s->worker);
+	engine_proxy_stop(s->config.engine);
+}
+
 static void on_refused(void *arg, const struct err *why)
 {
 	struct swarm *s = arg;
@@ -396,7 +412,7 @@ static void on_refused(void *arg, const struct err *why)
 	else
 		log_debug("%s", s->agent->refused.msg);
 	if (why->code == SESSION_DUPLICATE) /* the tasks belong to the other host */
-		worker_drop_tasks(s->worker);
+		swarm_agent_drop_work(s);
 	else if (!s->state.removed && swarm_refusal_is_removal(s->state.node, why))
 		swarm_consult(s, NULL);
 }
@@ -411,6 +427,7 @@ static const struct session_client_ops session_ops = {
 	.secret = on_secret,
 	.peers = on_peers,
 	.keys = on_keys,
+	.proxy = on_proxy,
 	.certificate = on_certificate,
 	.data = on_data,
 	.measure = on_measure,
@@ -452,6 +469,7 @@ void swarm_agent_forget(struct swarm *s)
 	/* The worker has no tasks left, so its runner can be freed safely. */
 	if (s->agent->runner)
 		runner_engine_free(TAKE_PTR(s->agent->runner));
+	engine_proxy_stop(s->config.engine);
 	engine_leases_end(s->config.engine);
 	for (size_t i = 0; i < n; i++)
 		engine_overlay_gone(s->config.engine, all[i]->id);
@@ -490,7 +508,7 @@ int swarm_worker_start(struct swarm *s, struct err *e)
 	if (rc < 0)
 		runner_engine_free(TAKE_PTR(s->agent->runner));
 	else if (s->state.removed)
-		worker_drop_tasks(s->worker);
+		swarm_agent_drop_work(s);
 	return rc;
 }
 
@@ -528,6 +546,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_encryption_attach(s->config.engine, on_host_changed, s);
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
+	engine_proxy_watch(s->config.engine, on_host_changed, s);
 	engine_disk_watch(s->config.engine, on_host_changed, s);
 	s->agent->volumes =
 		volume_reporter_new(s->config.loop, s->config.engine, on_host_changed, s);
@@ -544,6 +563,7 @@ void swarm_agent_detach(struct swarm *s)
 	engine_leases_attach(engine, NULL, NULL);
 	engine_encryption_detach(engine);
 	engine_volume_drivers_watch(engine, NULL, NULL);
+	engine_proxy_watch(engine, NULL, NULL);
 	engine_disk_watch(engine, NULL, NULL);
 	engine_share_detach(engine);
 	engine_trace_attach(engine, NULL, NULL);

@@ -15,6 +15,8 @@ int swarm_worker_start(struct swarm *s, struct err *e);
 void swarm_agent_detach(struct swarm *s);
 /* Stops the rest of the agent. Call it once the session has closed. */
 void swarm_agent_stop(struct swarm *s);
+/* Stops the tasks and the proxy of a node that the swarm no longer accepts. */
+void swarm_agent_drop_work(struct swarm *s);
 /* Removes the leases and overlay networks of a swarm that this node has left, freeing their names.
  */
 void swarm_agent_forget(struct swarm *s);

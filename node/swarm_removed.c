@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "node/swarm_agent.h"
 #include "node/swarm_generation.h"
 #include "node/swarm_impl.h"
 
@@ -53,7 +54,7 @@ void swarm_removed(struct swarm *s)
 	s->state.raft_id = 0;
 	if (swarm_state_update(s->dir, &s->state, &e) < 0)
 		log_error("cannot record that this node was removed: %s", e.msg);
-	worker_drop_tasks(s->worker);
+	swarm_agent_drop_work(s);
 	if (was_manager)
 		swarm_restart(s);
 }

@@ -25,7 +25,7 @@ struct scrape_request {
 
 struct scrape_response {
 	struct buf daemon; /* the metrics whose number does not depend on objects */
-	struct metric_table containers, interfaces;
+	struct metric_table containers, interfaces, routes;
 	struct swarm_metrics *swarm;
 	struct problem_metrics *problems;
 	size_t omitted;
@@ -50,6 +50,7 @@ static int response_pull(void *data, struct buf *out)
 	buf_done(&r->daemon);
 	r->ended = metric_table_write(&r->containers, out, METRICS_PIECE) &&
 		   metric_table_write(&r->interfaces, out, METRICS_PIECE) &&
+		   metric_table_write(&r->routes, out, METRICS_PIECE) &&
 		   (!r->swarm || swarm_metrics_write(r->swarm, out, METRICS_PIECE)) &&
 		   (!r->problems || problem_metrics_write(r->problems, out));
 	if (r->ended)
@@ -67,6 +68,7 @@ static void response_free(void *data)
 	buf_done(&r->daemon);
 	metric_table_done(&r->containers);
 	metric_table_done(&r->interfaces);
+	metric_table_done(&r->routes);
 	swarm_metrics_free(r->swarm);
 	problem_metrics_free(r->problems);
 	free(r);
@@ -93,6 +95,7 @@ static void scrape_on_usage(void *arg, const struct engine_usage *usage)
 	daemon_metrics_write(m, &usage->host, &r->daemon);
 	request_metrics_write(m, &r->daemon);
 	container_metrics_collect(m->config.engine, usage, &r->containers, &r->interfaces);
+	proxy_metrics_collect(m->config.engine, &r->daemon, &r->routes);
 	r->swarm = swarm_metrics_new(m);
 	r->problems = problem_metrics_new(m);
 	r->omitted = usage->omitted;

@@ -36,6 +36,11 @@ void daemon_metrics_write(const struct api_metrics *m, const struct host_use *ho
 void container_metrics_collect(struct engine *engine, const struct engine_usage *usage,
 			       struct metric_table *ret, struct metric_table *ret_interfaces);
 
+/* ---- proxy.c ---- */
+
+/* Writes the proxy's own metrics, and initialises a table with a row for each route. */
+void proxy_metrics_collect(struct engine *engine, struct buf *out, struct metric_table *ret);
+
 /* ---- task_events.c: counted while this manager leads ---- */
 
 uint64_t service_failures(const struct api_metrics *m, const char *service);

@@ -160,9 +160,10 @@ ROOMS = {
         "build": ["engine", "image", "volume", "network", "network/endpoint", "container/spec", "container/mounts",
                   "container"],
         "proxy/config": ["engine"],
+        "proxy": ["engine", "proxy/config"],
         "worker": ["engine"],
         "session": ["engine"],
-        ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build"],
+        ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build", "proxy"],
     },
     "api": {
         ".": [],

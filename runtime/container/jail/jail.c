@@ -93,9 +93,9 @@ static int jail_root(char ***arguments, struct err *e)
 		else if (fd != -ENOENT)
 			return fd;
 	}
-	if (!at[0] || strcmp(at[0], "--") != 0 || !at[1])
+	if (!at[0] || strcmp(at[0], "--") != 0 || !at[1] || !at[2])
 		return err_set(e, -EINVAL, "invalid arguments; only shoald uses " JAIL_OPTION);
-	*arguments = at + 1;
+	*arguments = at + 2;
 	/* Any directory that every host has can take the new root. */
 	if (mount("tmpfs", "/proc", "tmpfs", flags, "mode=0755") < 0 || chdir("/proc") < 0 ||
 	    syscall(SYS_pivot_root, ".", ".") < 0 || umount2(".", MNT_DETACH) < 0 || chdir("/") < 0)
@@ -105,7 +105,7 @@ static int jail_root(char ***arguments, struct err *e)
 			return e->code;
 	if (mount(NULL, "/", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | flags, NULL) < 0)
 		return err_sys(e, "cannot make the root directory read-only");
-	return 0;
+	return chdir(at[1]) < 0 ? err_sys(e, "cannot enter %s", at[1]) : 0;
 }
 
 static int jail_user(uid_t uid, struct err *e)

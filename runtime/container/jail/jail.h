@@ -17,8 +17,9 @@
 uid_t jail_uid(void);
 
 /*
- * Implements `shoal-shim --jail PID-FILE [ro|rw SOURCE TARGET]... -- PROGRAM ARGUMENT...`. The PID
- * file must exist. The program's root has only the listed mounts; sources that do not exist are
- * skipped. It keeps all descriptors. Returns an exit status if the program cannot be run.
+ * Implements `shoal-shim --jail PID-FILE [ro|rw SOURCE TARGET]... -- DIRECTORY PROGRAM
+ * ARGUMENT...`. The PID file must exist. The program's root has only the listed mounts; sources
+ * that do not exist are skipped. It keeps all descriptors. Returns an exit status if the program
+ * cannot be run.
  */
 int jail_main(char **arguments);

@@ -7,6 +7,7 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_nat.h"
 #include "agent/engine/engine_plugins.h"
+#include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
@@ -104,6 +105,28 @@ uint64_t engine_overlay_version(struct engine *e, const char *id)
 
 void engine_overlay_watch(struct engine *e, void (*applied)(void *arg, const char *id), void *arg)
 {
+}
+
+void engine_proxy_update(struct engine *e, const struct proxy_update *u)
+{
+}
+
+void engine_proxy_stop(struct engine *e)
+{
+}
+
+const struct proxy_status *engine_proxy_status(struct engine *e)
+{
+	return NULL;
+}
+
+void engine_proxy_watch(struct engine *e, void (*changed)(void *arg), void *arg)
+{
+}
+
+struct proxy_traffic *engine_proxy_traffic(struct engine *e)
+{
+	return NULL;
 }
 
 void engine_trace_attach(struct engine *e, engine_trace_send send, void *arg)

@@ -1,0 +1,107 @@
+/*
+ * Copying HAProxy's output to the daemon's log.
+ *
+ * All processes write to one FIFO without blocking, and drop their lines while it is full. A line
+ * of HAProxy's log begins with "<SEVERITY>", and one of its standard error with "[ALERT] (PID) : "
+ * or similar. Any other line is from the jail, the loader or a crash.
+ */
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agent/proxy/proxy_impl.h"
+#include "base/log.h"
+
+#define FIFO_BYTES (64u << 10)
+#define PERIOD_BYTES (1u << 20) /* after which the FIFO is left unread until the next check */
+#define REQUEST_PREFIX "<6>request "
+
+/* The path is left out, since it may hold secrets and would be copied for every request. */
+const char proxy_log_defaults[] =
+	"\tlog global\n"
+	"\toption dontlog-normal\n"
+	"\toption dontlognull\n"
+	"\tlog-format \"request %b %ST for client %ci after %Ta ms, termination state %ts\"\n";
+
+static bool line_begins(const char *line, const char *prefix)
+{
+	return strncmp(line, prefix, strlen(prefix)) == 0;
+}
+
+static bool proxy_log_admits(struct proxy *p, enum log_level level)
+{
+	return level >= log_get_level() && ++p->log_lines <= LIMIT_PROXY_LOG_LINES;
+}
+
+/* Clients cause the failures below status 500, so those are only of interest for debugging. */
+static void proxy_log_request(struct proxy *p, char *text)
+{
+	const struct served_route *r = proxy_backend_route(p, strsep(&text, " "));
+	enum log_level level = r && text && *text == '5' ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG;
+
+	if (text && proxy_log_admits(p, level))
+		log_line(level, "proxy: service %s: status %s", r ? r->usage.service : "unknown",
+			 text);
+}
+
+static void proxy_log_line(struct proxy *p, char *line)
+{
+	const char *text = line[0] == '[' ? strstr(line, ") : ") : NULL;
+	bool error = line[0] != '<' && (!text || line_begins(line, "[ALERT]"));
+	enum log_level level = error ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG;
+
+	if (line_begins(line, REQUEST_PREFIX)) {
+		proxy_log_request(p, line + strlen(REQUEST_PREFIX));
+		return;
+	}
+	text = text ? text + strlen(") : ") : line;
+	if (strstr(text, "has no server available")) /* normal while a service has no ready task */
+		level = LOG_LEVEL_DEBUG;
+	else if (error && p->starting && !p->alert)
+		p->alert = xstrdup(text);
+	else if (line_begins(line, "<0>") || line_begins(line, "<1>"))
+		level = strstr(text, "maintenance") ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN;
+	if (line[0] == '<' && line[1] && line[2] == '>')
+		text += strlen("<0>");
+	if (proxy_log_admits(p, level))
+		log_line(level, "proxy: %s", text);
+}
+
+void proxy_log_read(void *arg)
+{
+	struct proxy *p = arg;
+	auto_free char *bytes = xmalloc(FIFO_BYTES);
+	ssize_t n = p->log ? read(p->log->fd, bytes, FIFO_BYTES) : 0;
+
+	for (ssize_t i = 0; i < n; i++) {
+		if (bytes[i] == '\n') {
+			p->line[p->line_len] = '\0';
+			if (p->line_len)
+				proxy_log_line(p, p->line);
+			p->line_len = 0;
+		} else if (p->line_len < sizeof p->line - 1) {
+			p->line[p->line_len++] = (char)(bytes[i] & 0x80 ? '?' : bytes[i]);
+		}
+	}
+	p->log_bytes += n > 0 ? (size_t)n : 0;
+	if (p->log_bytes > PERIOD_BYTES)
+		fd_watch_enable(p->log, false);
+}
+
+void proxy_log_period(struct proxy *p)
+{
+	if (p->log_lines > LIMIT_PROXY_LOG_LINES)
+		log_warn("proxy: at least %zu more messages were suppressed",
+			 p->log_lines - LIMIT_PROXY_LOG_LINES);
+	p->log_lines = p->log_bytes = 0;
+	fd_watch_enable(p->log, true);
+}
+
+int proxy_log_open(struct proxy *p, struct err *e)
+{
+	if (!p->log && (mkfifoat(p->dir, PROXY_LOG, 0600) == 0 || errno == EEXIST))
+		p->log = fd_watch_new(p->engine->config.loop,
+				      openat(p->dir, PROXY_LOG, O_RDWR | O_NONBLOCK | O_CLOEXEC),
+				      proxy_log_read, p);
+	return p->log ? 0 : err_sys(e, "cannot open %s/" PROXY_LOG, p->path);
+}

@@ -1,0 +1,11 @@
+/*
+ * Opening and closing the proxy with the engine. The rest is in agent/engine/engine_proxy.h.
+ */
+#pragma once
+
+struct engine;
+
+/* Takes over the state and the processes that the previous daemon left, if there are any. */
+void proxy_adopt(struct engine *engine);
+/* Frees the proxy, if there is one, and leaves HAProxy running. */
+void proxy_detach(struct engine *engine);

@@ -1,0 +1,182 @@
+/*
+ * Internals shared by the files of agent/proxy. README.md describes the design.
+ */
+#pragma once
+
+#include "agent/engine/engine_impl.h"
+#include "agent/engine/engine_proxy.h"
+#include "agent/proxy/config/config.h"
+#include "base/limits/network/proxy_process.h"
+#include "model/proxy/update.h"
+#include "model/swarm/proxy.h"
+#include "model/wire/usage.h"
+
+#define PROXY_ADMIN_SOCKET "admin.sock"
+#define PROXY_STARTING_SOCKET "starting.sock" /* renamed once its process responds */
+#define PROXY_UI_SOCKET "daemon/ui.sock"
+#define PROXY_LOG "log"
+#define PROXY_LINE_BYTES 1024
+
+enum { LISTENER_HTTP, LISTENER_HTTPS, LISTENERS };
+
+struct proxy_listener {
+	int fd;
+	uint16_t port; /* 0 if there is no socket */
+};
+
+/* An HAProxy process. */
+struct haproxy {
+	struct engine *engine;
+	struct proxy *proxy;   /* NULL once the proxy has been stopped */
+	struct fd_watch *exit; /* of its pidfd */
+	char *pid_file;
+	bool retired; /* it has been told to finish its connections, or killed */
+	bool killed, hung;
+	unsigned checks; /* since it was started or retired */
+	struct haproxy *prev, *next;
+};
+
+struct served_route {
+	char *id;
+	struct route_usage usage;
+	uint64_t requests, errors; /* since the last report */
+	bool listed;               /* in the complete update that is being applied */
+	UT_hash_handle hh;
+	struct served_route *prev, *next; /* in `outdated`, if `prev` is set */
+};
+
+/* `reply` is NULL if HAProxy gave none. The callee may modify it. */
+typedef void proxy_replied(struct proxy *p, char *reply);
+
+struct proxy {
+	struct engine *engine;
+	char *path; /* of the tmpfs */
+	int dir;
+	uv_timer_t wake, check;
+	unsigned checks;
+
+	/* The desired state. */
+	struct proxy_config *config;
+	uint16_t ports[LISTENERS]; /* 0 until the state is known */
+	uint64_t settings_version;
+	bool serves_ui;
+	struct served_route *routes;
+	struct served_route *outdated; /* routes whose backends must be read again */
+	bool pass_due, in_pass;        /* see engine_backends.h */
+
+	struct proxy_listener listeners[LISTENERS];
+	uint64_t bind_after_ms;
+	struct port_search *port_search;
+	uint16_t busy_port;
+	struct fd_watch *ui;
+
+	struct haproxy *processes; /* oldest first */
+	struct haproxy *current;   /* the one that takes commands; never an adopted one */
+	struct haproxy *starting;
+	bool reload_due;
+	uint64_t start_after_ms;
+	unsigned failed_starts, recent_crashes;
+
+	/* The command in flight. */
+	struct fd_watch *admin;
+	proxy_replied *replied;
+	struct buf reply;
+	unsigned silent_checks;
+
+	struct fd_watch *log;
+	char line[PROXY_LINE_BYTES];
+	size_t line_len, log_bytes, log_lines; /* the last two count in one check period */
+	char *alert;                           /* the first error of the starting process */
+
+	bool sample_due;
+	uint64_t sampled_ms, reported_ms;
+	LIST_OF(struct route_usage) backends; /* the last sample of `current`, row by row */
+	struct proxy_traffic traffic;
+	struct proxy_usage usage;
+
+	struct err dir_error, port_error, start_error, crash_error;
+	struct proxy_status status;
+};
+
+/* ---- proxy.c ---- */
+
+/* Schedules the next step towards the desired state. */
+void proxy_wake(struct proxy *p);
+/* Returns whether a process accepts connections. */
+bool proxy_is_up(const struct proxy *p);
+/* Handles the exit of a process that is no longer listed. `how` is like "exited with status 1". */
+void proxy_on_exit(struct proxy *p, const struct haproxy *h, const char *how);
+
+/* ---- state.c: the desired state and its copy on the tmpfs ---- */
+
+/* Mounts an empty tmpfs. */
+int proxy_dir_create(struct proxy *p, struct err *e);
+/* Replaces a subdirectory with an empty one. */
+int proxy_dir_reset(const struct proxy *p, const char *name, struct err *e);
+/* Appends the sorted paths of a subdirectory's files. */
+int proxy_dir_list(const struct proxy *p, const char *name, struct strs *ret);
+int proxy_file_write(const struct proxy *p, const char *path, const void *data, size_t len,
+		     struct err *e);
+void proxy_state_apply(struct proxy *p, const struct proxy_update *u);
+void proxy_state_save(struct proxy *p, const struct proxy_update *u);
+int proxy_state_load(struct proxy *p);
+void proxy_state_free(struct proxy *p);
+void proxy_on_backends(void *arg, const char *service);
+/* Passes the backends of the outdated routes to the configuration. */
+void proxy_backends_read(struct proxy *p);
+/* Returns the route that has HAProxy's backend of this name, or NULL. */
+struct served_route *proxy_backend_route(const struct proxy *p, const char *backend);
+
+/* ---- sockets.c ---- */
+
+struct fd_watch {
+	uv_poll_t poll;
+	int fd;
+	void (*readable)(void *arg);
+	void *arg;
+};
+
+/* Takes ownership of `fd`. Returns NULL if it is negative or cannot be polled. */
+struct fd_watch *fd_watch_new(uv_loop_t *loop, int fd, void (*readable)(void *arg), void *arg);
+/* These accept NULL. */
+void fd_watch_enable(struct fd_watch *w, bool on);
+void fd_watch_free(struct fd_watch *w);
+
+/* Moves the listeners to the desired ports. On failure it keeps them, and sets `port_error`. */
+bool proxy_listeners_bind(struct proxy *p);
+/* Copies the listeners of a process. Returns false if it has none, or the kernel refuses. */
+bool proxy_listeners_adopt(struct proxy *p, int pidfd);
+void proxy_listeners_close(struct proxy *p);
+/* Replaces a Unix socket on the tmpfs. Returns its descriptor or -errno. */
+int proxy_unix_listen(const struct proxy *p, const char *name);
+int proxy_ui_listen(struct proxy *p, struct err *e);
+/* Sends a command of the runtime API. Returns 0, or -errno without calling `replied`. */
+int proxy_command_send(struct proxy *p, const char *socket_name, const char *command,
+		       proxy_replied *replied);
+void proxy_command_cancel(struct proxy *p);
+
+/* ---- haproxy.c: the processes ---- */
+
+/* Renders the configuration and sets `starting`. Returns -ENOPKG if HAProxy is not installed. */
+int haproxy_start(struct proxy *p, struct err *e);
+/* Lists the previous daemon's processes. Returns whether it had any, even if they have exited. */
+bool haproxy_adopt_all(struct proxy *p);
+/* Tells the process to stop accepting, and to exit after its last connection. */
+void haproxy_retire(struct haproxy *h);
+void haproxy_kill(struct haproxy *h);
+/* Removes the process from its proxy. If it has been killed, it is still reaped. */
+void haproxy_release(struct haproxy *h);
+
+/* ---- log.c ---- */
+
+extern const char proxy_log_defaults[]; /* lines of HAProxy's configuration */
+int proxy_log_open(struct proxy *p, struct err *e);
+/* Logs what HAProxy has written so far. */
+void proxy_log_read(void *arg);
+/* Begins the next period of the rate limit. */
+void proxy_log_period(struct proxy *p);
+
+/* ---- traffic.c ---- */
+
+#define PROXY_SAMPLE_COMMAND "show stat -1 3 -1\n" /* frontends and backends, without servers */
+void proxy_on_sample(struct proxy *p, char *reply);
