@@ -1,11 +1,10 @@
 /*
- * Listing and pruning the build cache. See engine_build_cache.h.
+ * Listing and pruning the build cache. See engine_build.h.
  *
  * The work runs on a thread of the builder and not as a job, because the builder waits only for its
  * own threads before it closes the cache.
  */
 #include "agent/engine/engine_build.h"
-#include "agent/engine/engine_build_cache.h"
 #include "agent/engine/engine_impl.h"
 #include "builder/builder.h"
 

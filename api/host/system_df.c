@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "agent/engine/engine_build_cache.h"
+#include "agent/engine/engine_build.h"
 #include "api/container/containers.h"
 #include "api/error.h"
 #include "api/images.h"

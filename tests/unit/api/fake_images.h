@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "agent/engine/engine_build_cache.h"
+#include "agent/engine/engine_build.h"
 #include "builder/cache/cache.h"
 #include "unit/api/fake_engine.h"
 
