@@ -32,6 +32,10 @@ static int claim_check(const struct control *c, const char *host, const char *pa
 
 	if (proxy_host_is_ui(c->view, host))
 		return err_set(e, -EINVAL, "%s belongs to the web UI; choose another host", host);
+	/* The winner of a conflict from an earlier release keeps its claim. */
+	other = proxy_claim_owner(c->view, host, path, NULL);
+	if (other && strcmp(other->o.id, str_or_empty(self)) == 0)
+		return 0;
 	store_search_start(&w, c->view, store_range_route(host, path));
 	while ((other = store_search_next(&w))) {
 		if (strcmp(other->o.id, str_or_empty(self)) == 0 ||

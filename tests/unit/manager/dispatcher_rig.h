@@ -51,6 +51,7 @@ static struct agent {
 	struct session_assign header;       /* of its last assignments, without the lists */
 	struct frame *trace_note;           /* the test must take it before the next arrives */
 	struct session_withdrawn withdrawn; /* as last received */
+	void (*proxy)(struct agent *a, const struct frame *f); /* if set, gets SESSION_PROXY */
 } * agents;
 static unsigned n_agents;
 static uint64_t beat_ms;
@@ -324,6 +325,8 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 		a->table_bytes += f->len;
 		agent_peers(a, peers_of(f));
 	}
+	if (f->type == SESSION_PROXY && a->proxy)
+		a->proxy(a, f);
 	a->welcomes += f->type == SESSION_MANAGERS;
 	a->key_frames += f->type == SESSION_KEYS;
 	a->usage_requests += f->type == SESSION_USAGE;

@@ -1,0 +1,48 @@
+/*
+ * Fuzzes the parsers of route labels and of a route's users.
+ *
+ * Whatever a manager accepts, an agent must accept too, and no value may contain syntax.
+ */
+#include <assert.h>
+#include <string.h>
+
+#include "model/proxy/route.h"
+#include "model/proxy/users.h"
+#include "model/value/labels.h"
+
+#define SYNTAX " \t\r\n\"'\\#$%;,(){}[]"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void label_try(const char *name, const char *text, const struct bytes *users)
+{
+	struct strmap labels = {0};
+	auto_route r = {0};
+	const char *host;
+
+	strmap_set(&labels, HTTP_HOST_LABEL, "example.com");
+	strmap_set(&labels, name, text);
+	if (proxy_route_read(&labels, &r, NULL) > 0) {
+		r.id = xstrdup("id");
+		r.name = xstrdup("web");
+		(void)route_users_parse(users, &r.users, NULL);
+		assert(proxy_route_is_valid(&r) && !strpbrk(r.path, SYNTAX));
+		for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
+			assert(!strpbrk(host, SYNTAX));
+		STRS_EACH (subnet, &r.allow)
+			assert(!strpbrk(subnet, SYNTAX));
+	}
+	strmap_done(&labels);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	auto_free char *text = xstrndup((const char *)data, size);
+	const struct bytes users = {(uint8_t *)(uintptr_t)data, size};
+
+	for (const struct label *l = label_table; l->name; l++)
+		if (label_is_below(l->name, HTTP_LABEL))
+			label_try(l->name, text, &users);
+	label_try(HTTP_AUTH_LABEL, "users", &users);
+	return 0;
+}
