@@ -1,4 +1,5 @@
 # Traefik in front of two applications, set up so that rolling updates lose no request.
+# For Shoal's own proxy, which needs none of this, see ../guestbook.
 #
 #   shoal stack deploy --compose-file stack.yml edge
 #   curl --header 'Host: web.example' http://127.0.0.1

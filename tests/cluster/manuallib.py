@@ -129,9 +129,9 @@ class Reader:
         else:
             assert as_shown(), f"$ {command}\nThe page shows:\n{expected}but it printed, with {outputs[-1]}"
 
-    def follow(self, page):
+    def follow(self, page, skip=()):
         for command, expected in steps(page):
-            if command not in HOST_COMMANDS:
+            if command not in HOST_COMMANDS and command not in skip:
                 self.check(command, expected)
 
 

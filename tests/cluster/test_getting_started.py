@@ -11,6 +11,7 @@ from waiting import wait_for
 
 PAGES = TOP / "docs/getting-started"
 README = TOP / "README.md"
+TUTORIAL = [command for command, _ in steps(TOP / "examples/guestbook/README.md")]  # test_tutorial.py runs these
 reader = manuallib.reader
 
 
@@ -44,6 +45,10 @@ def test_every_command_is_covered():
         assert text in (TOP / file).read_text(), f"{file} no longer runs `{command}`"
 
 
+def test_the_readme_opens_with_the_tutorial_s_five_commands():
+    assert [command for command, _ in steps(README)][:5] == TUTORIAL[:5] and "stack deploy" in TUTORIAL[4]
+
+
 def test_output_is_compared_loosely():
     assert matches("e2vzwab5delg  web  3/3\n...\n", "d1lzreo53h5c web 3/3\nmore\nlines\n")
     assert not matches("e2vzwab5delg  web  3/3\n", "d1lzreo53h5c web 2/3\n")
@@ -59,7 +64,7 @@ def test_quick_start(host):
     script.write_text(text)
     host.prepare(f"{TOOL} stop m1")
     host.enter += ["env", "-u", "SHOAL_HOST", "-u", "DOCKER_HOST"]
-    host.follow(README)
+    host.follow(README, skip=TUTORIAL)
     host.follow(PAGES / "install.md")
 
 
