@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_build.h"
+#include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
 #include "agent/probe/probe.h"
@@ -106,7 +107,7 @@ static int listen_metrics(struct daemon *d, struct err *e)
 static int listen_all(struct daemon *d, struct err *e)
 {
 	struct http_server_opts opts = {.request = d->options.ui ? api_ui_request
-								 : api_router_request};
+								 : api_ui_request_proxied};
 	int rc;
 
 	d->router = api_router_new();
@@ -221,6 +222,44 @@ static void open_audit(struct daemon *d)
 							    .arg = d});
 }
 
+static void open_auth(struct daemon *d)
+{
+	const struct api_auth_config config = {.loop = &d->loop,
+					       .router = d->router,
+					       .server = d->server,
+					       .swarm = swarm_api(d->swarm),
+					       .swarm_certificate = d->options.tls.swarm,
+					       .names = &d->options.tls.names};
+
+	d->auth = api_auth_new(&config);
+	if (d->tls)
+		daemon_tls_attach(d->tls, d->auth);
+}
+
+/* A daemon without TLS gets its authenticator with the first connection from a proxy. */
+static void ui_serve(void *arg, int fd)
+{
+	struct daemon *d = arg;
+
+	if (d->stopping) {
+		(void)close(fd);
+		return;
+	}
+	if (!d->auth)
+		open_auth(d);
+	http_server_accept_proxied(d->server, fd);
+}
+
+static void ui_accepted(void *arg, int fd)
+{
+	struct daemon *d = arg;
+
+	if (d->stopping)
+		(void)close(fd);
+	else
+		swarm_ui_connect(d->swarm, fd);
+}
+
 static void open_swarm(struct daemon *d)
 {
 	const struct daemon_options *o = &d->options;
@@ -235,26 +274,12 @@ static void open_swarm(struct daemon *d)
 		.election_ms = (unsigned)o->election_ms,
 		.heartbeat_ms = (unsigned)o->heartbeat_ms,
 		.manager_changed = on_manager,
+		.ui_serve = ui_serve,
 		.arg = d};
 
 	d->permit =
 		(struct task_permit){.privileged = o->privileged_tasks, .devices = o->task_devices};
 	d->swarm = swarm_open(&config);
-}
-
-static void open_auth(struct daemon *d)
-{
-	const struct api_auth_config config = {.loop = &d->loop,
-					       .router = d->router,
-					       .server = d->server,
-					       .swarm = swarm_api(d->swarm),
-					       .swarm_certificate = d->options.tls.swarm,
-					       .names = &d->options.tls.names};
-
-	if (!d->tls)
-		return;
-	d->auth = api_auth_new(&config);
-	daemon_tls_attach(d->tls, d->auth);
 }
 
 static void own_certificates(void *arg, struct usage_host *ret)
@@ -394,7 +419,9 @@ int daemon_start(struct daemon *d, struct err *e)
 	daemon_routes_add(d, swarm_api(d->swarm));
 	swarm_api(d->swarm)->warnings = info_warnings;
 	swarm_api(d->swarm)->warnings_arg = d;
-	open_auth(d);
+	if (d->tls)
+		open_auth(d);
+	engine_proxy_ui_handler(d->engine, ui_accepted, d);
 	open_metrics(d);
 	daemon_notify("READY=1");
 	STRS_EACH (host, &d->options.hosts)

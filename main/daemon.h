@@ -34,8 +34,8 @@ struct daemon {
 	struct api_router *router;
 	struct api_audit *audit;
 	struct http_server *server;
-	struct daemon_tls *tls; /* both are NULL unless TCP listeners speak TLS */
-	struct api_auth *auth;
+	struct daemon_tls *tls;      /* NULL unless TCP listeners speak TLS */
+	struct api_auth *auth;       /* likewise, until a proxy passes on a connection */
 	struct api_metrics *metrics; /* NULL without --metrics-addr */
 	struct turns turns;
 	struct api_ping ping;

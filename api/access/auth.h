@@ -1,9 +1,9 @@
 /*
  * Authentication of TLS clients, and the API server's certificate from the swarm.
  *
- * The daemon creates one struct api_auth if it serves TLS. It is the router's authenticator: it
- * checks bearer tokens, the certificates of tokens, and certificates from the operator's CA. It
- * also closes connections whose credentials are no longer valid.
+ * The daemon creates one struct api_auth if it has remote clients. It is the router's
+ * authenticator: it checks bearer tokens, the certificates of tokens, and certificates from the
+ * operator's CA. It also closes connections whose credentials are no longer valid.
  */
 #pragma once
 
