@@ -89,7 +89,7 @@ static const char route_rules[] =
 	" unless plain_path || { var(req.other),strcmp(txn.route) eq 0 }\n"
 	" http-request allow if { var(txn.route) -m beg b }\n"
 	" http-request set-var(txn.flags) " FIELD(2) "\n"
-	" http-request set-var(req.host) " FIELD(3) " if " FLAG("R r") " !{ " FIELD(3) " -m str - }\n";
+	" http-request set-var(req.host) " FIELD(3) " if " FLAG("R r") " !{ " FIELD(3) " -m str -- - }\n";
 
 static const char option_rules[] =
 	" http-request auth realm Restricted if " FLAG("U") "\n"
