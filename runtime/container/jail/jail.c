@@ -116,7 +116,6 @@ static int jail_user(uid_t uid, struct err *e)
 	if (setrlimit(RLIMIT_CORE, &(struct rlimit){1, 1}) < 0)
 		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 	(void)setrlimit(RLIMIT_NPROC, &(struct rlimit){JAIL_TASKS, JAIL_TASKS});
-	(void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
 	if (cap_sets_limit(&none, e) < 0)
 		return e->code;
 	if (setgroups(0, NULL) < 0 || setresgid(uid, uid, uid) < 0 || setresuid(uid, uid, uid) < 0)
@@ -163,6 +162,8 @@ int jail_main(char **arguments)
 	jail_file_set("/proc/self/oom_score_adj", "0"); /* not the daemon's protection */
 	jail_file_set("/proc/self/coredump_filter", "0");
 	if (jail_root(&arguments, &e) == 0 && jail_user(uid, &e) == 0 && jail_calls(&e) == 0) {
+		/* This comes last, because compiling the filter writes to a file. */
+		(void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
 		execv(arguments[0], arguments);
 		(void)err_sys(&e, "cannot execute %s", arguments[0]);
 	}
