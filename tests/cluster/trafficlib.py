@@ -17,6 +17,7 @@ TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM
 HUB = "10.200.255.254"
 Answer = collections.namedtuple("Answer", "task client port size")
 _setns = ctypes.CDLL(None).setns
+_setfsuid = ctypes.CDLL(None).setfsuid
 
 
 def host(swarm, name):
@@ -51,12 +52,14 @@ def ids(tasks):
     return {t["ID"] for t in tasks}
 
 
-def socket_in(network, kind=TCP, family=socket.AF_INET):
+def socket_in(network, kind=TCP, family=socket.AF_INET, uid=0):
     with open("/proc/thread-self/ns/net", "rb") as home, open(network, "rb") as there:
         assert _setns(there.fileno(), 0) == 0
         try:
+            _setfsuid(ctypes.c_uint(uid))
             return socket.socket(family, kind)
         finally:
+            _setfsuid(0)
             assert _setns(home.fileno(), 0) == 0
 
 

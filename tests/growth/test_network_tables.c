@@ -85,6 +85,7 @@ static void task_add(struct session_peers *m, unsigned i, unsigned service, unsi
 	p->running = true;
 	if (is_mesh(m)) {
 		p->node_number = node + 1;
+		p->routed = true;
 		return;
 	}
 	p->tunnel = address_of("198.18", node, "");
