@@ -12,10 +12,12 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import outside
 import pytest
 from proxylib import SERVE, connect, enable, fetch, haproxy_pids, request, web_service
 from swarmimages import shoal
-from swarmlib import IMAGE, Refused
+from swarmlib import BIN, IMAGE, Refused
+from test_release_upgrade import install
 from trafficlib import answering, host, ids, inside, node_address, published, run, socket_in, talk, wait_reached
 from waiting import assert_stays, wait_for
 
@@ -263,11 +265,51 @@ def test_a_task_stops_only_after_the_proxies_and_its_drain_time(swarm):
     wait_for("the task to exit", lambda: not root.exists())
 
 
-def test_paths_work_without_an_ingress_network_and_follow_the_proxy(swarm):
+def test_paths_follow_the_proxy_and_the_ingress_network(swarm):
     task, = answering(swarm, "web", 1, labels=ROUTE, on=["==w1"])
     shoal(swarm, "m1", "proxy", "disable")
     wait_for("the mesh's removal", lambda: "mesh-" not in run(host(swarm, "w1"), "ip", "link"))
     swarm.ask("m1", "DELETE", "/networks/ingress")
     enable(swarm)
     wait_path(swarm, task)
-    swarm.ask("m1", "POST", "/networks/create", {"Name": "ingress", "Driver": "overlay", "Ingress": True})
+    ingress = {"Name": "ingress", "Driver": "overlay", "Ingress": True}
+    swarm.ask("m1", "POST", "/networks/create", {**ingress, "Options": {"encrypted": ""}})
+    wait_for("the plain tunnel to close", lambda: not run(host(swarm, "w1"), "ss", "-Hlun", "sport = 4789"))
+    with pytest.raises(Refused, match="proxy disable"):
+        swarm.ask("m1", "DELETE", "/networks/ingress")
+    wait_for("an encrypted path, if the kernel has one",
+             lambda: path_answer(host(swarm, "m1"), path_address(swarm, task))
+             or "neither WireGuard nor ESP" in str(swarm.get("m1", "/info")["Warnings"]))
+    shoal(swarm, "m1", "proxy", "disable")
+    swarm.ask("m1", "DELETE", "/networks/ingress")
+    swarm.ask("m1", "POST", "/networks/create", ingress)
+    enable(swarm)
+
+
+def test_a_task_whose_default_route_bypasses_its_node_is_listed(swarm):
+    shoal(swarm, "m1", "network", "create", "--config-only", "--subnet=192.0.2.0/24", "-o", "parent=eth0", "wire")
+    shoal(swarm, "m1", "network", "create", "--driver=macvlan", "--scope=swarm", "--config-from=wire", "lan")
+    answering(swarm, "web", 1, ["lan"], labels=ROUTE, on=["==m1"])
+    wait_problem(swarm, "web", "no IPv4 default route through its node")
+
+
+@pytest.mark.peers
+def test_a_task_on_a_node_of_release_0_2_is_listed_until_the_upgrade(make_cluster, tmp_path):
+    def upgrade(node):
+        mixed.tool("kill", node)
+        mixed.tool("start", node)
+        mixed.leader()
+
+    install(outside.release_programs("4b21d13e"), tmp_path)
+    mixed = make_cluster(1, 1, shoald=tmp_path / "shoald")
+    tasks = web_service(mixed, "web", SITE, 2, PLAIN)
+    others = answering(mixed, "other", 2, ports=published(8080))
+    install(BIN, tmp_path)
+    upgrade("m1")
+    wait_for("the manager's new feature level", lambda: [enable(mixed)], passing=(AssertionError, RuntimeError))
+    wait_problem(mixed, "web", "A task on w1 gets no requests")
+    local = [t for t in tasks if t["NodeID"] == mixed.node_id("m1")]
+    wait_for("m1 to serve its own task", lambda: set(shares(mixed, "m1", 8)) == ids(local))
+    wait_reached(others, host(mixed, "hub"), node_address("w1"), 8080)
+    upgrade("w1")
+    wait_backends(mixed, tasks)
