@@ -87,6 +87,7 @@ static const struct {
 	[PROBLEM_ROUTE_INVALID] =
 		{"route-invalid",
 		 "Correct the service's shoal.http labels, or the secret that they name.", false},
+	[PROBLEM_ROUTE_UNREACHABLE] = {"route-unreachable", NULL, true},
 	[PROBLEM_CERTIFICATE_MISSING] = {"certificate-missing",
 					 "Shoal keeps trying, and uses its local CA meanwhile.",
 					 false},

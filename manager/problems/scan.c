@@ -12,8 +12,11 @@
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/store/idset.h"
 #include "model/problem/reason.h"
+#include "model/value/features.h"
+#include "model/wire/frontend.h"
 
 #define REPORT_VISITS 10 /* reporting a problem costs as much as this many visits */
 
@@ -45,16 +48,68 @@ static bool scan_selects(const struct problem_scan *s, const struct service *svc
 	       access_sees(s->query.token, s->view, &svc->o);
 }
 
+#define ADVICE_HTTP_PORT                                                                \
+	"Set the port on which the application serves HTTP with `shoal service update " \
+	"--http-port`, or with the label shoal.http.port."
+
+static const struct path_problem {
+	const char *cause, *advice;
+} path_problems[] = {
+	[PATH_NO_PORT] = {"exposes no TCP port, and the route names none", ADVICE_HTTP_PORT},
+	[PATH_SEVERAL_PORTS] = {"exposes several TCP ports, and the route names none",
+				ADVICE_HTTP_PORT},
+	[PATH_NO_GATEWAY] = {"has no IPv4 default route through its node",
+			     "Attach the service only to overlay or bridge networks."},
+	[PATH_COLLISION] = {"has by chance the same internal address as another task",
+			    "Replace it with `shoal service update --force`."},
+};
+
+static void path_report(struct problem_scan *s, const struct node *n, const struct service *svc,
+			const struct task *t, const struct path_problem *p)
+{
+	auto_free char *text = xasprintf("A task on %s %s.", problem_node_name(n), p->cause);
+	const struct problem_draft d = {.code = PROBLEM_ROUTE_UNREACHABLE,
+					.critical = true,
+					.object = &svc->o,
+					.message = text,
+					.advice = p->advice,
+					.task = t->o.id};
+
+	problem_report(&s->sink, &d, "The proxy cannot reach a task of %s", svc->spec.name);
+}
+
+/* Reports the routed tasks of a node that has no paths for the proxy. */
+static void old_node_report(struct problem_scan *s, const struct node *n)
+{
+	static const struct path_problem too_old = {
+		"gets no requests, because that node's version of Shoal is too old",
+		"Upgrade or drain that node."};
+	const struct task *t;
+	struct store_walk w;
+
+	if (n->description.feature_level >= FEATURE_PROXY || !proxy_enabled(s->view))
+		return;
+	for (store_walk_node_tasks(&w, s->view, n->o.id); (t = store_walk_next(&w)); s->visits++) {
+		const struct service *svc = store_service(s->view, t->service);
+
+		if (task_is_live(t) && service_is_routed(svc) && scan_selects(s, svc) &&
+		    idset_add(&s->closed, svc->o.id))
+			path_report(s, n, svc, t, &too_old);
+	}
+}
+
 /* A node is believed only about its own tasks. */
 static void closed_port_report(struct problem_scan *s, const struct node *n,
 			       const struct closed_port *p)
 {
 	const struct task *t = store_task(s->view, p->task);
 	const struct service *svc = t ? store_service(s->view, t->service) : NULL;
-	struct problem_draft d = {.code = PROBLEM_PORT_NOT_LISTENING,
-				  .critical = p->all,
-				  .reason = REASON_NOT_LISTENING,
-				  .task = p->task};
+	struct problem_draft d = {
+		.code = PROBLEM_PORT_NOT_LISTENING,
+		.critical = p->all || p->route,
+		.advice = p->route ? ADVICE_HTTP_PORT " It must listen on all addresses." : NULL,
+		.reason = REASON_NOT_LISTENING,
+		.task = p->task};
 	auto_free char *text = NULL;
 
 	s->visits++;
@@ -62,6 +117,10 @@ static void closed_port_report(struct problem_scan *s, const struct node *n,
 	    !task_is_wanted(t) || !task_is_ready(t) || !scan_selects(s, svc) ||
 	    !idset_add(&s->closed, svc->o.id))
 		return;
+	if (p->fault && p->fault < ARRAY_LEN(path_problems)) {
+		path_report(s, n, svc, t, &path_problems[p->fault]);
+		return;
+	}
 	text = xasprintf("A task on %s has never listened on this target port, or only on its "
 			 "loopback address, so it refuses connections.",
 			 problem_node_name(n));
@@ -82,6 +141,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	if (!s->query.service &&
 	    proxy_node_problems(s->view, n, access_is_scoped(s->query.token), &s->sink))
 		s->has_proxy_node = true;
+	old_node_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
 		return;
 	if (!s->query.service && !access_is_scoped(s->query.token))

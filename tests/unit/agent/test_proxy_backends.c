@@ -38,8 +38,12 @@ static struct session_peer *task_add(const char *id, const char *service)
 {
 	struct session_peer *p = LIST_ADD(&update.peers);
 
-	*p = (struct session_peer){.task = xstrdup(id), .service_id = xstrdup(service), .node = xstrdup("other"),
-				   .node_number = 2, .running = true, .routed = true};
+	*p = (struct session_peer){.task = xstrdup(id),
+				   .service_id = xstrdup(service),
+				   .node = xstrdup("other"),
+				   .node_number = 2,
+				   .running = true,
+				   .routed = true};
 	return p;
 }
 
@@ -137,7 +141,8 @@ static void weights_give_canaries_their_part(void **state)
 			uint32_t sum[2] = {0};
 
 			for (unsigned i = 0; i < TASKS; i++) {
-				struct session_peer *p = task_add((char[]){(char)('a' + i), 0}, "web");
+				struct session_peer *p =
+					task_add((char[]){(char)('a' + i), 0}, "web");
 
 				p->canary = i < canaries;
 				p->canary_weight = p->canary ? percent : 0;
@@ -145,13 +150,14 @@ static void weights_give_canaries_their_part(void **state)
 			update_send();
 			assert_int_equal(backends_read("web"), TASKS);
 			for (unsigned i = 0; i < TASKS; i++) {
-				assert_int_equal(backends.v[i].serving, i < canaries || percent < 100);
+				assert_int_equal(backends.v[i].serving,
+						 i < canaries || percent < 100);
 				assert_true(backends.v[i].weight <= ENGINE_BACKEND_WEIGHT_MAX);
 				sum[i < canaries] += backends.v[i].weight;
 			}
 			/* No weight is below 1, which is too much for many canaries with 1%. */
-			assert_in_range(1000 * sum[true] / (sum[false] + sum[true]), 10 * percent - 2,
-					10 * percent + (percent == 1 ? 17 : 2));
+			assert_in_range(1000 * sum[true] / (sum[false] + sum[true]),
+					10 * percent - 2, 10 * percent + (percent == 1 ? 17 : 2));
 		}
 }
 
