@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "manager/acme/issuer.h"
 #include "manager/member/manager_impl.h"
 #include "manager/problems/notifier.h"
 #include "manager/raft/raft_link.h"
@@ -143,6 +144,7 @@ static void on_leading(void *arg, bool leading)
 		first_try(m);
 	dispatcher_leading(m->services->dispatcher, leading);
 	manager_absent_watch(m, leading);
+	issuer_restart(m->services->issuer);
 	if (leading)
 		manager_calls_retry(m);
 	membership_wake(m->membership);
@@ -284,6 +286,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	m->services = services_open(m);
 	if (config->webhook)
 		m->services->notifier = notifier_new(m, config->webhook, config->arg);
+	m->services->issuer = issuer_new(m->replica, &m->config);
 	m->watch = (struct store_watch){
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};
 	store_watch_add(replica_store(m->replica), &m->watch);
@@ -396,6 +399,7 @@ static void parts_close(struct manager *m)
 	membership_stop(m->membership);
 	store_watch_remove(replica_store(m->replica), &m->watch);
 	notifier_free(TAKE_PTR(m->services->notifier));
+	issuer_free(TAKE_PTR(m->services->issuer));
 	services_close(m->services, manager_part_closed, m);
 	history_free(m->history);
 	if (m->first) {

@@ -208,6 +208,16 @@ static void *webhook_post(void *arg, const struct bytes *url, const char *header
 
 static const struct webhook_transport webhook_transport = {webhook_post, engine_post_cancel};
 
+static void *fetcher_start(void *arg, const struct http_fetch *f, http_fetch_done done,
+			   void *done_arg)
+{
+	const struct swarm *s = arg;
+
+	return engine_fetch(s->config.engine, f, done, done_arg);
+}
+
+static const struct http_fetcher fetcher = {fetcher_start, engine_post_cancel};
+
 void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 {
 	*ret = (struct manager_config){.world = &s->world,
@@ -221,6 +231,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .rollback_marks = s->rollback_marks,
 				       .external_ca = external_ca_transport(s),
 				       .webhook = &webhook_transport,
+				       .fetcher = &fetcher,
 				       .outdated = on_outdated,
 				       .arg = s,
 				       .address = known_address,

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "base/http/http_fetch.h"
 #include "runtime/registry/pull/inspect.h"
 #include "runtime/registry/pull/pull.h"
 
@@ -56,5 +57,8 @@ void engine_registry_inspect(struct engine *engine, const char *ref,
  */
 void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
 		  const char *json, long timeout_ms, engine_done done, void *arg);
-/* Aborts the request and suppresses its `done`. */
+/* Implements `start` of struct http_fetcher. */
+void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
+		   void *arg);
+/* Aborts a post or a fetch, and suppresses its `done`. */
 void engine_post_cancel(void *handle);

@@ -1,5 +1,5 @@
 /*
- * Short remote requests: checking credentials, inspecting a remote image, and posting to a webhook.
+ * Short remote requests: checking credentials, inspecting a remote image, the webhook and ACME.
  *
  * Each runs on its own thread. See agent/engine/engine_pull.h.
  */
@@ -28,6 +28,10 @@ struct registry_query {
 	/* For a post. */
 	engine_done posted;
 	struct json_post post;
+	/* For a fetch. */
+	http_fetch_done fetched;
+	struct http_fetch fetch;
+	struct http_fetched response;
 };
 
 void registry_queries_cancel(struct pulls *p)
@@ -46,6 +50,18 @@ static void query_run(struct job *j)
 			   : registry_check_login(r, &q->login, &q->cancel, &q->identity, &j->err);
 }
 
+static void query_fetch_done(struct registry_query *q)
+{
+	free(q->fetch.url);
+	free(q->fetch.body);
+	free(q->fetch.type);
+	free(q->fetch.roots);
+	free(q->response.location);
+	free(q->response.nonce);
+	free(q->response.address);
+	buf_done(&q->response.body);
+}
+
 static void query_done(struct job *j)
 {
 	struct registry_query *q = container_of(j, struct registry_query, job),
@@ -62,6 +78,9 @@ static void query_done(struct job *j)
 		q->logged_in(q->arg, j->status, q->identity, why);
 	else if (q->posted)
 		q->posted(q->arg, j->status, why);
+	else if (q->fetched)
+		q->fetched(q->arg, j->status, &q->response, why);
+	query_fetch_done(q);
 	if (q->post.url)
 		secret_free(q->post.url, strlen(q->post.url) + 1);
 	free(q->post.header);
@@ -137,10 +156,35 @@ void *engine_post(struct engine *engine, const struct bytes *url, const char *he
 	return q;
 }
 
+static void query_fetch_run(struct job *j)
+{
+	struct registry_query *q = container_of(j, struct registry_query, job);
+
+	j->status =
+		registry_fetch(q->pulls->registry, &q->fetch, &q->cancel, &q->response, &j->err);
+}
+
+void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
+		   void *arg)
+{
+	struct registry_query *q = query_new(engine, NULL, arg);
+
+	q->fetched = done;
+	q->fetch = *f;
+	q->fetch.url = xstrdup(f->url);
+	q->fetch.body = xstrdup(f->body);
+	q->fetch.type = xstrdup(f->type);
+	q->fetch.roots = xstrdup(f->roots);
+	q->job.run = query_fetch_run;
+	engine_job_start(engine, &q->job, JOB_THREAD);
+	return q;
+}
+
 void engine_post_cancel(void *handle)
 {
 	struct registry_query *q = handle;
 
 	q->posted = NULL;
+	q->fetched = NULL;
 	cancel_signal(&q->cancel);
 }

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/crypt/x509_impl.h"
+#include "base/crypt/cert_profile.h"
 #include "base/id.h"
 #include "base/limits/crypt.h"
 
@@ -20,15 +20,6 @@
 #define DNS_LABEL_MAX 63
 #define DNS_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define SECURITY_LEVEL 1 /* no MD5 or SHA-1 signatures, and no RSA keys below 1,024 bits */
-
-/* The contents of a certificate. Optional members may be NULL. */
-struct profile {
-	const char *organization, *unit, *common_name;
-	EVP_PKEY *key;
-	time_t from, to;
-	const char *purpose; /* the extended key usage; NULL for the CA */
-	const char *names;   /* the SANs, in the syntax of x509v3_config(5) */
-};
 
 static bool subject_add(X509 *x, const char *field, const char *text)
 {
@@ -60,9 +51,8 @@ static bool profile_fill(X509 *x, X509 *issuer, const struct profile *p)
 	       x509_extension_add(x, issuer, NID_subject_alt_name, p->names);
 }
 
-/* The certificate is self-signed if `ca` has none yet. */
-static int profile_sign(const struct api_signer *ca, const struct profile *p, struct cert **ret,
-			struct err *e)
+int profile_sign(const struct api_signer *ca, const struct profile *p, struct cert **ret,
+		 struct err *e)
 {
 	X509 *x = X509_new();
 
@@ -75,12 +65,11 @@ static int profile_sign(const struct api_signer *ca, const struct profile *p, st
 	return cert_wrap(x, ret, e);
 }
 
-int api_signer_new(const char *cluster_id, struct api_signer *ret, struct err *e)
+int signer_new_named(const char *cluster_id, const char *name, struct api_signer *ret,
+		     struct err *e)
 {
-	struct profile p = {.organization = cluster_id,
-			    .common_name = "Shoal API CA",
-			    .from = LONG_AGO,
-			    .to = NO_EXPIRY};
+	struct profile p = {
+		.organization = cluster_id, .common_name = name, .from = LONG_AGO, .to = NO_EXPIRY};
 	struct api_signer s = {0};
 	int rc = pkey_new(&s.key, e);
 
@@ -93,6 +82,11 @@ int api_signer_new(const char *cluster_id, struct api_signer *ret, struct err *e
 	else
 		*ret = s;
 	return rc;
+}
+
+int api_signer_new(const char *cluster_id, struct api_signer *ret, struct err *e)
+{
+	return signer_new_named(cluster_id, "Shoal API CA", ret, e);
 }
 
 int api_signer_read(const char *cert, const void *key, size_t key_len, struct api_signer *ret,
@@ -116,7 +110,7 @@ void api_signer_done(struct api_signer *s)
 	pkey_unref(TAKE_PTR(s->key));
 }
 
-static bool name_is_address(const char *name)
+bool name_is_address(const char *name)
 {
 	struct in6_addr any;
 

@@ -7,8 +7,10 @@
 #include <openssl/pem.h>
 
 #include "base/crypt/secret_memory.h"
+#include "base/crypt/site_cert.h"
+#include "base/limits/swarm/acme.h"
 #include "base/limits/swarm/routes.h"
-#include "manager/control/control.h"
+#include "manager/control/control_route.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_spec.h"
 #include "model/value/http_name.h"
@@ -180,6 +182,43 @@ static int ui_host_prepare(const struct store *view, struct proxy_settings *p, s
 	return 0;
 }
 
+int control_certificate_check(const struct control *c, const struct secret_spec *s, struct err *e)
+{
+	auto_site_cert cert = {0};
+
+	if (site_cert_read(s->data.p, s->data.n, s->data.p, s->data.n, &cert, e) == 0 &&
+	    site_cert_timely(&cert, c->now_ns, e) == 0)
+		return 0;
+	e->code = -EINVAL;
+	return err_wrap(
+		e, "secret %s must hold a valid certificate, its chain and its key in PEM format",
+		s->name);
+}
+
+/* Checks only new entries, so that one that has expired blocks no other change. */
+static int own_certificates_check(const struct control *c, const struct proxy_settings *p,
+				  struct err *e)
+{
+	const struct swarm_proxy *old = store_proxy(c->view);
+
+	if (p->certificates.n > LIMIT_OWN_CERTIFICATES)
+		return err_set(e, -EINVAL, "it can have at most %d secrets with certificates",
+			       LIMIT_OWN_CERTIFICATES);
+	STRS_EACH (name, &p->certificates) {
+		const struct secret *s = (const void *)store_named(c->view, KIND_SECRET, name);
+
+		if (!s || secret_is_superseded(&s->o))
+			return err_set(e, -EINVAL,
+				       "secret %.80s not found; create it from the certificate "
+				       "chain and its key",
+				       name);
+		if (!(old && strs_has(&old->spec.certificates, name)) &&
+		    control_certificate_check(c, &s->spec, e) < 0)
+			return -EINVAL;
+	}
+	return 0;
+}
+
 static int settings_prepare(struct control *c, struct proxy_settings *p, struct err *e)
 {
 	auto_buf encoded = BUF_INIT(LIMIT_PROXY_SETTINGS);
@@ -195,13 +234,7 @@ static int settings_prepare(struct control *c, struct proxy_settings *p, struct 
 	    listen_port_check(c->view, p, p->https_port, e) < 0 ||
 	    ui_host_prepare(c->view, p, e) < 0)
 		return e->code;
-	STRS_EACH (name, &p->certificates)
-		if (strchr(name, '@') || !store_named(c->view, KIND_SECRET, name))
-			return err_set(e, -EINVAL,
-				       "secret %.80s not found; create it from the certificate "
-				       "chain and its key",
-				       name);
-	return 0;
+	return own_certificates_check(c, p, e);
 }
 
 int control_proxy_set(struct control *c, const struct control_request *r, struct err *e)

@@ -120,6 +120,14 @@ static bool content_differs(const struct secret_spec *old, const struct secret_s
 	return !old->templating || !table_equal(&driver_table, cur->templating, old->templating);
 }
 
+static bool secret_is_certificate(const struct control *c, const struct object *o)
+{
+	const struct swarm_proxy *proxy = store_proxy(c->view);
+
+	return o->kind == KIND_SECRET && proxy &&
+	       strs_has(&proxy->spec.certificates, object_name(o));
+}
+
 /* Renames `old`, and creates its successor with the content of `request`. */
 static int secret_rotate(struct control *c, const struct secret *old,
 			 const struct secret_spec *request, struct err *e)
@@ -134,6 +142,13 @@ static int secret_rotate(struct control *c, const struct secret *old,
 	rc = secret_spec_check(&spec, old->o.kind, e);
 	if (rc == 0 && old->o.kind == KIND_SECRET)
 		rc = control_route_rotation_check(c, spec.name, &spec.data, e);
+	if (rc == 0 && secret_is_certificate(c, &old->o)) /* It could name any stack's hosts. */
+		rc = access_is_scoped(c->token)
+			     ? err_set(e, -EACCES,
+				       "secret %s is a certificate of the proxy, which a token "
+				       "that is limited to stacks cannot replace",
+				       spec.name)
+			     : control_certificate_check(c, &spec, e);
 	if (rc == 0 && old->spec.data.n + spec.data.n > LIMIT_ROTATION_DATA)
 		rc = err_set(e, -EMSGSIZE,
 			     "cannot rotate %s %s: its old and new content together exceed %u KiB; "
@@ -274,14 +289,13 @@ static void secret_users_add(const struct control *c, const struct object *o, st
 /* Refuses if a service uses the object or one of its predecessors. */
 static int secret_unused_check(const struct control *c, const struct object *o, struct err *e)
 {
-	const struct swarm_proxy *proxy = store_proxy(c->view);
 	auto_buf names = BUF_INIT(400);
 	const struct object *other;
 	struct idset users = {0};
 	struct store_search w;
 	size_t n;
 
-	if (o->kind == KIND_SECRET && proxy && strs_has(&proxy->spec.certificates, object_name(o)))
+	if (secret_is_certificate(c, o))
 		return err_set(e, -EINVAL,
 			       "secret '%s' is in use as a certificate of the proxy; remove it "
 			       "from the proxy's settings first",

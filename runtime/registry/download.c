@@ -5,7 +5,9 @@
  */
 #include "runtime/registry/download.h"
 
+#include <netdb.h>
 #include <string.h>
+#include <time.h>
 
 #include <curl/curl.h>
 
@@ -237,4 +239,123 @@ int registry_post(struct registry *r, const struct json_post *p, struct cancel *
 	curl_easy_cleanup(t.easy);
 	table_done(&registry_settings_table, &settings);
 	return rc;
+}
+
+static size_t on_fetch_body(char *p, size_t size, size_t n, void *arg)
+{
+	return buf_add(arg, p, size * n) == 0 ? size * n : 0;
+}
+
+/* libcurl keeps all headers in memory, and before 8.3 without a limit. */
+static size_t on_fetch_header(char *p, size_t size, size_t n, void *arg)
+{
+	struct transfer *t = arg;
+
+	t->discarded += size * n;
+	return t->discarded > DISCARD_MAX ? 0 : size * n;
+}
+
+/* Records the address, which libcurl reports only after it has connected. */
+static curl_socket_t on_fetch_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *to)
+{
+	struct http_fetched *ret = arg;
+	char text[NI_MAXHOST];
+
+	if (getnameinfo(&to->addr, to->addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0 &&
+	    (!ret->address || strcmp(text, ret->address) < 0))
+		str_set(&ret->address, text);
+	return socket(to->family, to->socktype | SOCK_CLOEXEC, to->protocol);
+}
+
+static void fetch_options_set(struct transfer *t, const struct http_fetch *f,
+			      struct http_fetched *ret)
+{
+	CURL *c = t->easy;
+
+	options_set(t);
+	(void)curl_easy_setopt(c, CURLOPT_URL, f->url);
+	(void)curl_easy_setopt(c, CURLOPT_NOBODY, (long)f->head);
+	(void)curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, f->timeout_ms);
+	(void)curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_fetch_body);
+	(void)curl_easy_setopt(c, CURLOPT_WRITEDATA, &ret->body);
+	(void)curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_fetch_header);
+	(void)curl_easy_setopt(c, CURLOPT_HEADERDATA, t);
+	(void)curl_easy_setopt(c, CURLOPT_OPENSOCKETFUNCTION, on_fetch_socket);
+	(void)curl_easy_setopt(c, CURLOPT_OPENSOCKETDATA, ret);
+	if (f->body)
+		(void)curl_easy_setopt(c, CURLOPT_POSTFIELDS, f->body);
+	if (f->roots) {
+		struct curl_blob blob = {f->roots, strlen(f->roots), CURL_BLOB_COPY};
+
+		(void)curl_easy_setopt(c, CURLOPT_CAINFO, NULL);
+		(void)curl_easy_setopt(c, CURLOPT_CAPATH, NULL);
+		(void)curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &blob);
+	}
+}
+
+static const char *fetch_header(const struct transfer *t, const char *name)
+{
+	struct curl_header *h;
+
+	return curl_easy_header(t->easy, name, 0, CURLH_HEADER, -1, &h) == CURLHE_OK ? h->value
+										     : NULL;
+}
+
+/* A date is compared with the server's clock if the response has that. */
+static int64_t fetch_retry_after_s(const struct transfer *t)
+{
+	time_t now = curl_getdate(str_or_empty(fetch_header(t, "Date")), NULL);
+	const char *text = str_or_empty(fetch_header(t, "Retry-After"));
+	int64_t s = *text >= '0' && *text <= '9'
+			    ? strtoll(text, NULL, 10)
+			    : curl_getdate(text, NULL) - (now < 0 ? time(NULL) : now);
+
+	return MAX_OF(s, 0);
+}
+
+static int fetch_error(const struct transfer *t, const struct http_fetch *f, CURLcode rc)
+{
+	int code = rc == CURLE_OPERATION_TIMEDOUT ? -ETIMEDOUT : -ECONNRESET;
+
+	if (rc == CURLE_WRITE_ERROR)
+		return err_set(t->e, -EMSGSIZE, "the response is larger than %zu bytes", f->max);
+	code = err_set(t->e, rc == CURLE_COULDNT_RESOLVE_HOST ? -EHOSTUNREACH : code, "%s",
+		       proxy_safe_message(t->why, curl_easy_strerror(rc)));
+	return rc == CURLE_PEER_FAILED_VERIFICATION && !f->roots
+		       ? ca_store_explain(&t->store, code, t->e)
+		       : code;
+}
+
+int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel *cancel,
+		   struct http_fetched *ret, struct err *e)
+{
+	auto_free char *type = xasprintf("Content-Type: %s", str_or_empty(f->type)), *proxy = NULL;
+	struct curl_slist expect = {.data = (char *)"Expect:"}, headers = {type, &expect};
+	const struct download d = {0};
+	struct transfer t = {.d = &d, .cancel = cancel, .e = e};
+	struct registry_settings settings = {0};
+	struct origin origin;
+	CURLcode result;
+	int rc = libcurl_load(e);
+
+	if (rc < 0)
+		return rc;
+	t.easy = curl_easy_init();
+	if (!t.easy)
+		abort();
+	registry_settings_get(r, &settings);
+	if (!f->direct && origin_parse(f->url, &origin) == 0)
+		proxy = proxy_for(&settings.proxies, &origin);
+	table_done(&registry_settings_table, &settings);
+	ret->body = BUF_INIT(f->max);
+	fetch_options_set(&t, f, ret);
+	(void)curl_easy_setopt(t.easy, CURLOPT_PROXY, str_or_empty(proxy));
+	(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, f->body ? &headers : NULL);
+	result = curl_easy_perform(t.easy);
+	ret->status = status_of(&t);
+	ret->location = xstrdup(fetch_header(&t, "Location"));
+	ret->nonce = xstrdup(fetch_header(&t, "Replay-Nonce"));
+	ret->retry_after_s = fetch_retry_after_s(&t);
+	curl_easy_cleanup(t.easy);
+	return result == CURLE_OK ? 0 : fetch_error(&t, f, result);
 }

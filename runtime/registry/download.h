@@ -1,10 +1,11 @@
 /*
- * Requests to URLs that are not a registry's: downloads for builds, and the webhook's messages.
+ * Requests to URLs that are not a registry's: downloads for builds, the webhook and ACME.
  *
  * It uses the registry client's proxy settings and the system's CA certificates, and blocks.
  */
 #pragma once
 
+#include "base/http/http_fetch.h"
 #include "runtime/registry/registry.h"
 
 struct download {
@@ -42,3 +43,7 @@ struct json_post {
  */
 int registry_post(struct registry *r, const struct json_post *p, struct cancel *cancel,
 		  struct err *e);
+
+/* Fills the zeroed `ret` even if it fails, with an error of http_fetch_done. */
+int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel *cancel,
+		   struct http_fetched *ret, struct err *e);

@@ -119,9 +119,10 @@ ROOMS = {
         "data": ["store", "world", "rules", "access", "member"],
         "session": ["store", "world", "raft", "rules", "control", "member", "share", "netmap", "ca",
                     "liveness", "join", "data"],
+        "acme": ["store", "world", "rules", "replica", "member"],
         "problems": ["store", "raft", "rules", "access", "member", "session"],
         ".": ["store", "raft", "rules", "access", "audit", "plan", "replica", "member", "ca", "join", "data",
-              "session", "problems"],
+              "session", "problems", "acme"],
     },
     "runtime/container": {
         "spec": [],

@@ -100,9 +100,15 @@ void engine_findings(struct engine *engine, struct node_findings *ret)
 {
 }
 
-/* No simulated swarm has a webhook. */
+/* No simulated swarm has a webhook or uses ACME. */
 void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
 		  const char *json, long timeout_ms, engine_done done, void *arg)
+{
+	abort();
+}
+
+void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
+		   void *arg)
 {
 	abort();
 }

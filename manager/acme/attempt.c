@@ -1,0 +1,332 @@
+/*
+ * Attempts: the self-check, and the I/O of the ACME client. See reconcile_impl.h.
+ *
+ * The self-check fetches a permanent challenge through the name. Its failure never prevents an
+ * order, because the leader may be unable to reach its own public address. Instead, a change of its
+ * result shows that the operator has fixed something, and brings the next order forward.
+ */
+#include <stdio.h>
+
+#include "base/log.h"
+#include "manager/acme/reconcile_impl.h"
+
+#define PROBE_TIMEOUT_MS 5000
+#define PROBE_BODY_MAX 1024
+#define SPREAD_TIMEOUT_MS 2000
+#define SPREAD_RETRY_NS (200 * NS_PER_MS)
+#define ORDER_RESUMES 4 /* failed attempts after which an order is given up */
+
+struct attempt {
+	struct reconciler *reconciler;
+	struct attempt_lane *lane;
+	char id[CERTIFICATE_ID_MAX];
+	void *fetch;
+	int64_t resume_at;
+	char *probe;                /* the self-check's result */
+	const struct acme *account; /* as the client got it; NULL before that */
+	struct acme_client client;
+	char *account_saved; /* the client's account URL when that was last stored */
+	/* The wait for the nodes to serve the challenge. */
+	int64_t spread_until;
+	char *spread_after, *spread_node;
+};
+
+static int64_t attempt_now(const struct attempt *a)
+{
+	return a->reconciler->config.now_ns(a->reconciler->config.arg);
+}
+
+static void attempt_fetch(struct attempt *a, const struct http_fetch *f, http_fetch_done done)
+{
+	const struct reconciler_config *c = &a->reconciler->config;
+
+	a->fetch = c->fetcher->start(c->fetcher_arg, f, done, a);
+}
+
+static void attempt_resume(struct attempt *a, int64_t delay_ns)
+{
+	a->fetch = NULL;
+	a->resume_at = attempt_now(a) + delay_ns;
+	a->reconciler->config.wake(a->reconciler->config.arg);
+}
+
+/* Fetching challenges */
+
+static void challenge_fetch(struct attempt *a, const char *host, uint32_t port, const char *token,
+			    long timeout_ms, http_fetch_done done)
+{
+	bool v6 = strchr(host, ':') != NULL;
+	auto_free char *url = xasprintf("http://%s%s%s:%u" CHALLENGE_PATH "%s", v6 ? "[" : "", host,
+					v6 ? "]" : "", port, token);
+
+	attempt_fetch(a,
+		      &(struct http_fetch){.url = url,
+					   .direct = true,
+					   .timeout_ms = timeout_ms,
+					   .max = PROBE_BODY_MAX},
+		      done);
+}
+
+static bool challenge_is_served(const struct attempt *a, const char *id,
+				const struct http_fetched *got)
+{
+	const struct challenge *c = reconciler_challenge(a->reconciler, id);
+
+	return c && got->status == 200 && strcmp(buf_text(&got->body), c->response) == 0;
+}
+
+static void attempt_probed(void *arg, int rc, const struct http_fetched *got, const struct err *e)
+{
+	struct attempt *a = arg;
+
+	if (challenge_is_served(a, PROBE_CHALLENGE_ID, got))
+		a->probe = xstrdup(PROBE_PASSED);
+	else if (!got->address)
+		a->probe = xstrdup(PROBE_NO_ADDRESS);
+	else if (got->status)
+		a->probe = xasprintf("another server responds at %s", got->address);
+	else
+		a->probe = xasprintf("port 80 of %s does not respond", got->address);
+	attempt_resume(a, 0);
+}
+
+/* A timeout means that a firewall separates the nodes, so that waiting would reveal nothing. */
+static void attempt_node_checked(void *arg, int rc, const struct http_fetched *got,
+				 const struct err *e)
+{
+	struct attempt *a = arg;
+	bool passed = rc == -ETIMEDOUT || challenge_is_served(a, a->id, got);
+
+	if (passed)
+		str_set(&a->spread_after, a->spread_node);
+	attempt_resume(a, passed ? 0 : SPREAD_RETRY_NS);
+}
+
+/* Checks the next node for the challenge. Returns false once the CA may be notified. */
+static bool attempt_spread(struct attempt *a)
+{
+	const struct reconciler *r = a->reconciler;
+	const struct node *n = serving_node_next(r->store, str_or_empty(a->spread_after));
+
+	if (!a->spread_until)
+		a->spread_until = r->now + LIMIT_ACME_SPREAD_MS * NS_PER_MS;
+	if (!n)
+		return false;
+	if (r->now >= a->spread_until) { /* the name need not lead to that node */
+		log_warn("cannot confirm that node %s serves the ACME challenge for %s; continuing",
+			 n->o.id, a->client.host);
+		return false;
+	}
+	str_set(&a->spread_node, n->o.id);
+	challenge_fetch(a, n->status.addr, r->proxy->spec.http_port, a->client.token,
+			SPREAD_TIMEOUT_MS, attempt_node_checked);
+	return true;
+}
+
+/* Storing the client's progress */
+
+static void attempt_failure_record(const struct attempt *a, struct certificate_attempts *to,
+				   int64_t not_after)
+{
+	const struct acme_client *c = &a->client;
+	bool validation = a->probe && c->failure <= CERTIFICATE_WRONG_SERVER;
+
+	to->failure = c->failure;
+	/* Not every CA has a separate error for a name without an address. */
+	if (c->failure == CERTIFICATE_CONNECTION && acme_text_equal(a->probe, PROBE_NO_ADDRESS))
+		to->failure = CERTIFICATE_DNS;
+	free(to->error);
+	to->error = validation ? xasprintf("%s (from the leader, %s)", c->error.msg, a->probe)
+			       : xstrdup(c->error.msg);
+	str_set(&to->probe, a->probe);
+	acme_back_off(to, a->reconciler->now, c->retry_after_s, not_after);
+}
+
+static void attempt_account_save(struct attempt *a, bool ordered)
+{
+	struct reconciler *r = a->reconciler;
+	const struct acme_client *c = &a->client;
+	struct acme *account = object_clone(&reconciler_account(r)->o);
+	const struct bytes *key = &a->account->key;
+	int64_t pause = account->attempts.retry_after;
+
+	if (ordered)
+		acme_budget_spend(account, r->now);
+	/* Another attempt may have replaced the key. */
+	if (key->n == account->key.n && secret_equal(key->p, account->key.p, key->n)) {
+		if (!acme_text_equal(a->account_saved, c->account))
+			str_set(&account->url, c->account);
+		if (c->contact_sent)
+			str_set(&account->email, r->acme->email);
+		if (c->key_refused)
+			(void)key_bytes_write(&account->key, NULL, NULL);
+	}
+	str_set(&a->account_saved, c->account);
+	if (c->state == ACME_FAILED && (!c->host || (c->retry_after_all && c->retry_after_s))) {
+		attempt_failure_record(a, &account->attempts, 0);
+		account->attempts.retry_after = MAX_OF(account->attempts.retry_after, pause);
+	} else if (c->state == ACME_DONE && pause <= r->now &&
+		   acme_text_equal(account->email, r->acme->email)) {
+		table_done(&certificate_attempts_table, &account->attempts);
+	}
+	reconciler_put(r, &account->o);
+}
+
+static void attempt_certificate_save(const struct attempt *a, const struct certificate *old)
+{
+	struct reconciler *r = a->reconciler;
+	struct certificate *c = object_clone(&old->o);
+
+	certificate_order_set(c, &a->client);
+	if (a->client.state == ACME_DONE) {
+		certificate_install(r, c, &a->client.issued, CERTIFICATE_ACME, r->acme->directory);
+		log_info("got a certificate for %s from %s", c->host, c->issuer);
+	} else if (a->client.state == ACME_FAILED) {
+		attempt_failure_record(a, &c->attempts, c->not_after);
+		if (c->attempts.orders % ORDER_RESUMES == 0 && !a->client.retry_after_s)
+			certificate_order_set(c, NULL);
+		log_warn("the order of a certificate for %s failed: %s", c->host,
+			 c->attempts.error);
+	}
+	reconciler_put(r, &c->o);
+}
+
+/* A challenge never changes, so replacing one takes two steps. */
+static void attempt_challenge_save(struct attempt *a)
+{
+	struct reconciler *r = a->reconciler;
+	const struct challenge *old = reconciler_challenge(r, a->id);
+	struct challenge *c;
+
+	if (old) {
+		if (strcmp(old->response, a->client.key_authorization) != 0)
+			changes_delete(r->out, &old->o);
+		return;
+	}
+	c = object_new(KIND_CHALLENGE, a->id, r->now);
+	c->token = xstrdup(a->client.token);
+	c->response = xstrdup(a->client.key_authorization);
+	reconciler_put(r, &c->o);
+	a->spread_until = 0;
+	str_set(&a->spread_after, NULL);
+}
+
+/* Steps */
+
+static void attempt_responded(void *arg, int rc, const struct http_fetched *got,
+			      const struct err *e)
+{
+	struct attempt *a = arg;
+
+	acme_client_respond(&a->client, got, rc < 0 ? e : NULL, attempt_now(a));
+	attempt_resume(a, 0);
+}
+
+/* Ends the attempt. The next one for the same certificate begins at `pause` or later. */
+static void attempt_end(struct attempt *a, int64_t pause)
+{
+	idset_put(&a->reconciler->pauses, a->id)->number = (size_t)pause;
+	(void)idset_add(&a->reconciler->dirty, a->id);
+	attempt_free(a);
+}
+
+/* Starts the client if an order is due after the self-check, and otherwise ends the attempt. */
+static void attempt_decide(struct attempt *a, const struct certificate *c)
+{
+	struct reconciler *r = a->reconciler;
+	const struct acme *account = reconciler_account(r);
+	int64_t at = account->attempts.retry_after, again = INT64_MAX;
+
+	if (c) {
+		bool doubtful = c->attempts.orders && !acme_text_equal(a->probe, PROBE_PASSED);
+		int64_t due = acme_order_at(&c->attempts, a->probe, r->proxy->o.updated);
+		int64_t budget = c->order ? 0 : acme_budget_at(r->acme, account, doubtful);
+
+		at = MAX_OF(at, MAX_OF(due, budget));
+		again = acme_probe_at(&c->attempts, r->now);
+	}
+	if (at > r->now) {
+		attempt_end(a, MIN_OF(at, again));
+		return;
+	}
+	a->account = (const struct acme *)object_ref(&account->o);
+	a->account_saved = xstrdup(account->url);
+	acme_client_init(&a->client, r->acme, account, c, r->now);
+}
+
+/* Stores what the client has learned, or else sends its next request. */
+static void attempt_continue(struct attempt *a, const struct certificate *c)
+{
+	const struct reconciler *r = a->reconciler;
+	struct acme_client *client = &a->client;
+	struct http_fetch f;
+
+	attempt_account_save(a, c && client->order && !acme_text_equal(client->order, c->order));
+	if (c)
+		attempt_certificate_save(a, c);
+	else if (client->state == ACME_FAILED)
+		log_warn("ACME: %s", client->error.msg);
+	if (client->state >= ACME_DONE) {
+		attempt_end(a, 0);
+		return;
+	}
+	if (client->token)
+		attempt_challenge_save(a);
+	if (client->delay_ms) {
+		a->resume_at = r->now + (int64_t)client->delay_ms * NS_PER_MS;
+		client->delay_ms = 0;
+		return;
+	}
+	if (r->out->n || (client->state == ACME_CHALLENGE && attempt_spread(a)))
+		return;
+	if (acme_client_request(client, &f)) {
+		attempt_fetch(a, &f, attempt_responded);
+		free(f.body);
+	}
+}
+
+int64_t attempt_step(struct attempt *a)
+{
+	const struct reconciler *r = a->reconciler;
+	const struct certificate *c = reconciler_certificate(r, a->id);
+
+	if (a->fetch)
+		return INT64_MAX;
+	if (a->resume_at > r->now)
+		return a->resume_at;
+	if (c && !a->probe)
+		challenge_fetch(a, c->host, PROXY_HTTP_PORT,
+				reconciler_challenge(r, PROBE_CHALLENGE_ID)->token,
+				PROBE_TIMEOUT_MS, attempt_probed);
+	else if (!a->account)
+		attempt_decide(a, c);
+	else
+		attempt_continue(a, c);
+	return r->now;
+}
+
+void attempt_start(struct reconciler *r, struct attempt_lane *lane, const char *id)
+{
+	struct attempt *a = xcalloc(1, sizeof *a);
+
+	a->reconciler = r;
+	a->lane = lane;
+	(void)snprintf(a->id, sizeof a->id, "%s", id);
+	idset_put(&r->attempts, id)->pointer = a;
+	lane->running++;
+}
+
+void attempt_free(struct attempt *a)
+{
+	if (a->fetch)
+		a->reconciler->config.fetcher->cancel(a->fetch);
+	(void)idset_remove(&a->reconciler->attempts, a->id);
+	a->lane->running--;
+	acme_client_done(&a->client);
+	object_unref((const struct object *)a->account);
+	free(a->account_saved);
+	free(a->probe);
+	free(a->spread_after);
+	free(a->spread_node);
+	free(a);
+}

@@ -1,0 +1,102 @@
+/*
+ * JSON Web Signatures in the flattened serialization. See jws.h.
+ */
+#include "manager/acme/jws.h"
+
+#include <string.h>
+
+#include "base/crypt/secret_buf.h"
+#include "base/limits/swarm/acme.h"
+#include "base/text/base64.h"
+
+char *jws_base64(const void *p, size_t n)
+{
+	char *text = base64_url_encode(p, n);
+
+	text[strcspn(text, "=")] = '\0';
+	return text;
+}
+
+char *jws_quote(const char *text)
+{
+	struct buf b = BUF_INIT(LIMIT_ACME_RESPONSE);
+
+	(void)json_quote(&b, text, strlen(text));
+	return buf_take(&b);
+}
+
+char *jws_jwk(const struct pkey *k, struct err *e)
+{
+	auto_free char *x = NULL, *y = NULL;
+	uint8_t point[P256_PAIR_LEN];
+
+	if (pkey_coordinates(k, point, e) < 0)
+		return NULL;
+	x = jws_base64(point, P256_PAIR_LEN / 2);
+	y = jws_base64(point + P256_PAIR_LEN / 2, P256_PAIR_LEN / 2);
+	return xasprintf("{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}", x, y);
+}
+
+char *jws_key_authorization(const char *jwk, const char *token)
+{
+	auto_free char *thumbprint = NULL;
+	uint8_t sum[SHA256_LEN];
+
+	crypto_sha256(jwk, strlen(jwk), sum);
+	thumbprint = jws_base64(sum, sizeof sum);
+	return xasprintf("%s.%s", token, thumbprint);
+}
+
+/* Returns the text that is signed. */
+static char *jws_input(const char *header, const char *payload)
+{
+	auto_free char *a = jws_base64(header, strlen(header));
+	auto_free char *b = jws_base64(payload, strlen(payload));
+
+	return xasprintf("%s.%s", a, b);
+}
+
+static char *jws_flatten(const char *input, const uint8_t *signature, size_t n)
+{
+	auto_free char *text = jws_base64(signature, n);
+	size_t dot = strcspn(input, ".");
+
+	return xasprintf("{\"protected\":\"%.*s\",\"payload\":\"%s\",\"signature\":\"%s\"}",
+			 (int)dot, input, input + dot + 1, text);
+}
+
+char *jws_sign(const struct pkey *k, const struct jws_header *h, const char *payload, struct err *e)
+{
+	auto_free char *url = jws_quote(h->url), *nonce = jws_quote(h->nonce);
+	auto_free char *kid = h->kid ? jws_quote(h->kid) : NULL;
+	auto_free char *header = xasprintf("{\"alg\":\"ES256\",\"%s\":%s,\"nonce\":%s,\"url\":%s}",
+					   kid ? "kid" : "jwk", kid ? kid : h->jwk, nonce, url);
+	auto_free char *input = jws_input(header, payload);
+	uint8_t signature[P256_PAIR_LEN];
+
+	if (pkey_sign_es256(k, input, signature, e) < 0)
+		return NULL;
+	return jws_flatten(input, signature, sizeof signature);
+}
+
+char *jws_binding(const struct acme_settings *s, const char *url, const char *jwk, struct err *e)
+{
+	auto_free char *kid = jws_quote(s->eab_id), *quoted = jws_quote(url);
+	auto_free char *header =
+		xasprintf("{\"alg\":\"HS256\",\"kid\":%s,\"url\":%s}", kid, quoted);
+	auto_free char *input = jws_input(header, jwk);
+	CLEANUP(secret_buf_done) struct buf text = secret_buf_make(s->eab_key.n);
+	uint8_t mac[SHA256_LEN];
+	size_t n = 0;
+	char *key;
+
+	(void)buf_add(&text, s->eab_key.p, s->eab_key.n);
+	key = base64_decode(buf_text(&text), &n);
+	if (!key) {
+		(void)err_set(e, -EINVAL, "the key of the external account is not in base64url");
+		return NULL;
+	}
+	crypto_derive(key, n, input, mac);
+	mem_burn(key, n);
+	return jws_flatten(input, mac, sizeof mac);
+}

@@ -1,0 +1,125 @@
+/*
+ * The schedule of orders. See policy.h.
+ *
+ * The numbers follow Let's Encrypt's rate limits and integration guide. It allows five failed
+ * validations of a name at once and then one every 12 minutes, and eventually blocks a name that
+ * keeps failing more than once a day.
+ */
+#include "manager/acme/policy.h"
+
+#include <string.h>
+
+#include "base/limits/swarm/acme.h"
+
+#define ACME_SHORT_LIVED_NS (10 * ACME_DAY_NS)
+#define ACME_REFILL_NS (LIMIT_ACME_BUDGET_REFILL_S * NS_PER_SEC)
+#define ACME_STEADY_MINUTES 15 /* between failures that never reach the limit of five */
+/* Numbers of failed orders up to which a rule applies. */
+#define ACME_ORDERS_PROMPT 2
+#define ACME_ORDERS_DOUBLING 4
+#define ACME_ORDERS_STEADY 12
+#define ACME_ORDERS_HOURLY 36
+
+bool acme_is_configured(const struct acme_settings *s)
+{
+	return str_is_set(s->email) || strcmp(s->directory, ACME_DIRECTORY_DEFAULT) != 0;
+}
+
+bool acme_covers(const struct acme_settings *s, const char *host)
+{
+	static const char *const private_domains[] = {
+		".alt",      ".arpa",     ".corp",    ".example", ".home",
+		".internal", ".intranet", ".invalid", ".lan",     ".localdomain",
+		".onion",    ".private",  ".test"};
+	const char *top = strrchr(host, '.');
+
+	if (!acme_is_configured(s) || !top || *host == '*' || !top[strspn(top, ".0123456789")] ||
+	    strcmp(top, ".localhost") == 0 || strcmp(top, ".local") == 0)
+		return false;
+	for (size_t i = 0; i < ARRAY_LEN(private_domains); i++)
+		if (strcmp(top, private_domains[i]) == 0)
+			return str_is_set(s->ca); /* a CA with a root of its own is a private one */
+	return true;
+}
+
+/* The lifetime counts from now, because CAs backdate certificates. */
+int64_t acme_renew_at(int64_t now, int64_t not_after, uint64_t jitter)
+{
+	int64_t life = not_after - now;
+	int64_t wait = life < ACME_SHORT_LIVED_NS ? life / 2 : life / 3 * 2;
+
+	wait -= (int64_t)(jitter % (uint64_t)(life / 50 + 1));
+	return now + MAX_OF(wait, ACME_MINUTE_NS);
+}
+
+static int64_t acme_backoff_minutes(const struct certificate_attempts *a)
+{
+	if (a->orders <= ACME_ORDERS_DOUBLING)
+		return (1LL << a->orders) / 2;
+	if (a->orders <= ACME_ORDERS_STEADY)
+		return ACME_STEADY_MINUTES;
+	return a->orders <= ACME_ORDERS_HOURLY ? 60 : 24 * 60;
+}
+
+void acme_back_off(struct certificate_attempts *a, int64_t now, int64_t retry_after_s,
+		   int64_t not_after)
+{
+	int64_t delay;
+
+	a->orders++;
+	delay = acme_backoff_minutes(a) * ACME_MINUTE_NS;
+	if (not_after > now) {
+		int64_t most = MAX_OF((not_after - now) / 4, ACME_STEADY_MINUTES * ACME_MINUTE_NS);
+
+		delay = MIN_OF(delay, most);
+	}
+	a->first = a->first ? a->first : now;
+	a->last = now;
+	a->retry_after = retry_after_s ? now + retry_after_s * NS_PER_SEC : 0;
+	a->retry_at = MAX_OF(now + delay, a->retry_after);
+}
+
+/* Returns whether the last order failed for a reason that the self-check saw too. */
+static bool acme_probe_explains(const struct certificate_attempts *a)
+{
+	return a->failure >= CERTIFICATE_DNS && a->failure <= CERTIFICATE_WRONG_SERVER &&
+	       a->probe && strcmp(a->probe, PROBE_PASSED) != 0;
+}
+
+int64_t acme_order_at(const struct certificate_attempts *a, const char *probe, int64_t configured)
+{
+	int64_t gap = MAX_OF((a->retry_at - a->last) / 4, ACME_STEADY_MINUTES * ACME_MINUTE_NS);
+	int64_t at = a->retry_at;
+
+	if (at - a->last > LIMIT_ACME_RETRY_AFTER_S * NS_PER_SEC)
+		return 0; /* cluster time was set back, and `last` with it */
+	/* Behind NAT, a corrected name only changes how the self-check fails. */
+	if (configured > a->last)
+		at = 0;
+	else if (probe && acme_probe_explains(a) && strcmp(probe, a->probe) != 0)
+		at = strcmp(probe, PROBE_PASSED) == 0 || a->orders <= ACME_ORDERS_PROMPT
+			     ? 0
+			     : MIN_OF(at, a->last + gap);
+	return MAX_OF(at, a->retry_after);
+}
+
+int64_t acme_probe_at(const struct certificate_attempts *a, int64_t now)
+{
+	int64_t period = MAX_OF((now - a->first) / 60, ACME_MINUTE_NS / 12);
+
+	return acme_probe_explains(a) ? now + MIN_OF(period, ACME_MINUTE_NS) : INT64_MAX;
+}
+
+int64_t acme_budget_at(const struct acme_settings *s, const struct acme *account, bool doubtful)
+{
+	int64_t burst = doubtful ? LIMIT_ACME_BUDGET / 2 : LIMIT_ACME_BUDGET;
+
+	if (strcmp(s->directory, ACME_DIRECTORY_DEFAULT) != 0)
+		return 0; /* the limits of other CAs are not known */
+	return account->budget_at - (burst - 1) * ACME_REFILL_NS;
+}
+
+void acme_budget_spend(struct acme *account, int64_t now)
+{
+	account->budget_at = MAX_OF(account->budget_at, now) + ACME_REFILL_NS;
+}

@@ -1,0 +1,43 @@
+/*
+ * Which names get certificates by ACME, and when they are ordered.
+ *
+ * These are pure functions of stored state, so a new leader reaches the same decisions. Times are
+ * in nanoseconds since the epoch.
+ */
+#pragma once
+
+#include "base/clock.h"
+#include "base/timers.h"
+#include "model/swarm/certificate.h"
+#include "model/swarm/proxy.h"
+
+#define ACME_MINUTE_NS (timer_ms(TIMER_ACME, 60000) * NS_PER_MS)
+#define ACME_DAY_NS (86400 * NS_PER_SEC)
+
+/* Two results of the self-check. The others name an address or a status. */
+#define PROBE_PASSED "the name leads to the proxy"
+#define PROBE_NO_ADDRESS "the name does not resolve"
+
+bool acme_is_configured(const struct acme_settings *s);
+/* Returns whether ACME is configured and its CA may be able to validate the host. */
+bool acme_covers(const struct acme_settings *s, const char *host);
+/* Returns when to renew a certificate that has just been issued. `jitter` is any random number. */
+int64_t acme_renew_at(int64_t now, int64_t not_after, uint64_t jitter);
+
+/*
+ * Counts a failed order, and sets the time of the next one.
+ * `not_after` is the expiry of the certificate in use.
+ */
+void acme_back_off(struct certificate_attempts *a, int64_t now, int64_t retry_after_s,
+		   int64_t not_after);
+/*
+ * Returns when the next order is due. `probe` is the self-check's latest result, or NULL.
+ * `configured` is when the settings were last written.
+ */
+int64_t acme_order_at(const struct certificate_attempts *a, const char *probe, int64_t configured);
+/* Returns when to repeat the self-check that has just run, or INT64_MAX if that is of no use. */
+int64_t acme_probe_at(const struct certificate_attempts *a, int64_t now);
+
+/* Returns when the budget allows an order. `doubtful` names may use only half of it. */
+int64_t acme_budget_at(const struct acme_settings *s, const struct acme *account, bool doubtful);
+void acme_budget_spend(struct acme *account, int64_t now);
