@@ -31,6 +31,7 @@ const SECTIONS = [
   { section: "", title: "Overview", list: overview },
   { section: "stacks", title: "Stacks", list: stacks("stacks"), item: stacks("stack") },
   { section: "services", title: "Services", list: services, item: service },
+  { section: "routes", title: "Routes", list: onDemand(() => import("./pages/routes.js"), m => m.routes) },
   { section: "nodes", title: "Nodes", list: nodes, item: node },
   { section: "networks", title: "Networks", list: resources("network", "Networks") },
   { section: "secrets", title: "Secrets", list: resources("secret", "Secrets"), item: content("secret") },

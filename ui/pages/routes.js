@@ -1,0 +1,86 @@
+/** The HTTP proxy: its routes with their certificates and traffic, and its nodes. */
+import { get, repeat } from "../api/client.js";
+import { h } from "../lib/dom.js";
+import { age, duration, sortedBy } from "../lib/format.js";
+import { filter } from "../lib/route.js";
+import { proxyProblems } from "../model/problems.js";
+import { problemPanel } from "../parts/problems.js";
+import { badge, empty, filterInput, heading, nodeLink, panel, serviceLink, table } from "../parts/widgets.js";
+
+/** @typedef {{Source: "acme" | "local" | "secret", Wanted: string, Issuer: string, NotAfter: string, Failure?: string}} Certificate */
+/** @typedef {{Name: string, URL: string, Redirect?: boolean, Certificate?: Certificate}} Host */
+/** @typedef {{RequestsPerSecond: number, ErrorsPerSecond: number, LatencyMs: number}} Traffic */
+/** @typedef {{ID: string, Name: string, Error?: string, Tasks: number, ReadyTasks: number, Traffic?: Traffic, Hosts: Host[]}} Route */
+/** @typedef {{ID: string, Hostname: string, State: string, Error?: string}} ProxyNode */
+/** @typedef {{route: Route, host?: Host, traffic?: Traffic}} Row */
+
+const ROUTES_MS = 3000;
+const UI_ROUTE = "ui";
+const SOURCES = { acme: "ACME", local: "Local CA", secret: "Own" };
+
+/**
+ * Traffic is counted for a whole route, so only the row of its first host has it.
+ * @param {Route} route @returns {Row[]}
+ */
+const rowsOf = route => !route.Hosts.length ? [{ route }]
+  : route.Hosts.map((host, i) => ({ route, host, traffic: i ? undefined : route.Traffic }));
+
+/** @param {Row} row */
+function address({ host }) {
+  if (!host) return badge("bad", "not served");
+  return host.Name.startsWith("*") ? host.URL : h("a", { href: host.URL, target: "_blank", rel: "noreferrer" }, host.URL);
+}
+
+/** @param {Row} row */
+function tasks({ route: { ID, Tasks, ReadyTasks }, host }) {
+  if (host?.Redirect) return h("span.muted", null, "Redirect");
+  return ID !== UI_ROUTE && badge(!ReadyTasks ? "bad" : ReadyTasks < Tasks ? "warn" : "good", `${ReadyTasks}/${Tasks}`);
+}
+
+/** @param {Row} row */
+function certificate({ host }) {
+  if (!host?.Certificate) return h("span.muted", null, "None");
+  const { Source, Wanted, Issuer, NotAfter, Failure } = host.Certificate;
+  const left = -age(NotAfter);
+  if (Source === "local" && Wanted !== Source) return Failure ? badge("bad", `failed: ${Failure}`) : badge("busy", "pending");
+  if (left <= 0) return badge("bad", "expired");
+  return h("span", null, Failure ? badge("warn", "renewal fails") : badge(Source === "local" ? "idle" : "good", SOURCES[Source]), " ",
+    h("time", { datetime: NotAfter, title: `${Issuer}, until ${new Date(NotAfter).toLocaleString()}` }, `${duration(left)} left`));
+}
+
+/** @param {(traffic: Traffic) => string} text @returns {(row: Row) => string} */
+const ifBusy = text => ({ traffic }) => traffic?.RequestsPerSecond ? text(traffic) : "";
+
+/** @type {Record<string, (row: Row) => import("../lib/dom.js").Content>} */
+const COLUMNS = {
+  Address: address, Service: ({ route }) => route.ID === UI_ROUTE ? "Web UI" : serviceLink(route.ID), Tasks: tasks,
+  Certificate: certificate, "Requests/s": ({ traffic }) => traffic?.RequestsPerSecond.toFixed(1),
+  "Errors (5xx)": ifBusy(t => `${(100 * t.ErrorsPerSecond / t.RequestsPerSecond).toFixed(1)}%`),
+  Latency: ifBusy(t => t.LatencyMs < 1 ? "<1 ms" : `${t.LatencyMs.toFixed(0)} ms`),
+};
+
+/** @param {ProxyNode[]} nodes */
+const nodePanel = nodes => panel("Proxy nodes", table(sortedBy(nodes, n => n.Hostname), "The proxy's constraints match no node.", {
+  Node: n => nodeLink(n.ID), State: n => badge(n.State === "running" ? "good" : n.State === "starting" ? "busy" : "bad", n.State),
+}));
+
+/** @type {Page} */
+export function routes(id, tab, signal) {
+  /** @type {[{Enabled: boolean}, Route[], ProxyNode[]] | null} */
+  let loaded = null;
+  const loop = repeat(signal, async attempt => {
+    loaded = await Promise.all([get("/proxy", attempt), get("/proxy/routes", attempt), get("/proxy/nodes", attempt)]);
+  }, ROUTES_MS);
+  return () => {
+    const top = [heading("Routes", null, filterInput("Filter routes")), loop.error && h("p.error", { role: "alert" }, loop.error)];
+    if (!loaded) return [...top, panel("", empty("Loading…"))];
+    const [{ Enabled }, list, nodes] = loaded;
+    const matches = filter();
+    const rows = sortedBy(list, r => r.Name).flatMap(rowsOf).filter(({ route, host }) => matches(route.Name, host?.URL ?? ""));
+    return [...top,
+      Enabled ? problemPanel(proxyProblems())
+        : h("p.notice.idle", null, "The proxy is disabled. An admin starts it with ", h("code", null, "shoal proxy enable"), "."),
+      panel("", table(rows, list.length ? "No route matches." : "No service has the label shoal.http.host.", COLUMNS)),
+      Enabled && nodePanel(nodes)];
+  };
+}
