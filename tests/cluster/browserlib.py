@@ -72,11 +72,13 @@ def shoal_ui(*options, env=None, opens=False):
             process.kill()
 
 
-def chromium(webdriver, directory):
+def chromium(webdriver, directory, names):
+    rules = "".join(f"MAP {name} {address}, " for name, address in names.items())
     options = webdriver.ChromeOptions()
     options.binary_location = str(outside.debian_program("chromium", "chromium"))
     for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--no-proxy-server", "--window-size=1280,900",
-                 "--disable-background-networking", "--host-resolver-rules=MAP *.* ~NOTFOUND, EXCLUDE 1*.*.*.*",
+                 "--disable-background-networking",
+                 f"--host-resolver-rules={rules}MAP *.* ~NOTFOUND, EXCLUDE 1*.*.*.*",
                  f"--user-data-dir={directory}/profile"):
         options.add_argument(flag)
     options.accept_insecure_certs = True
@@ -86,7 +88,9 @@ def chromium(webdriver, directory):
     return webdriver.Chrome(service=service, options=options)
 
 
-def firefox(webdriver, directory):
+def firefox(webdriver, directory, names):
+    if names:
+        pytest.skip("needs Chromium to give names addresses")
     options = webdriver.FirefoxOptions()
     options.binary_location = str(outside.debian_program("firefox-esr", "firefox-esr"))
     for flag in "--headless", "--width=1280", "--height=900":
@@ -99,12 +103,12 @@ def firefox(webdriver, directory):
 
 
 class Browser:
-    """Chromium, or Firefox with SHOAL_BROWSER=firefox."""
+    """Chromium, or Firefox with SHOAL_BROWSER=firefox. `names` maps host names to their addresses."""
 
-    def __init__(self, directory):
+    def __init__(self, directory, names=None):
         webdriver = pytest.importorskip("selenium.webdriver", reason="needs the package python3-selenium")
         self.errors = pytest.importorskip("selenium.common.exceptions")
-        self.driver = (firefox if FIREFOX else chromium)(webdriver, directory)
+        self.driver = (firefox if FIREFOX else chromium)(webdriver, directory, names or {})
         self.violations = []
 
     def __enter__(self):

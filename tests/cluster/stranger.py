@@ -12,7 +12,7 @@ import sys
 
 HELLO, BYE = 0xFF00, 0xFF01
 MAGIC = 0x4C414F53
-PURPOSES = {"raft": 1, "session": 2, "control": 3, "data": 4, "join": 5, "snapshot": 6, "image": 8}
+PURPOSES = {"raft": 1, "session": 2, "control": 3, "data": 4, "join": 5, "snapshot": 6, "image": 8, "ui": 9}
 WAIT_S = 30
 
 
