@@ -441,6 +441,61 @@ static void the_server_stops_in_the_middle_of_handshakes(void **state)
 		tls_drop(all[i]);
 }
 
+static int proxied_open(const char *text)
+{
+	int pair[2];
+
+	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair),
+			 0);
+	assert_int_equal(write(pair[0], text, strlen(text)), strlen(text));
+	http_server_accept_proxied(F.server, pair[1]);
+	(void)uv_run(&F.loop, UV_RUN_NOWAIT);
+	return pair[0];
+}
+
+static bool proxied_is_closed(int fd)
+{
+	char block[4096];
+	ssize_t n = read(fd, block, sizeof block);
+
+	return n == 0 || (n < 0 && errno != EAGAIN);
+}
+
+static void a_proxied_client_has_its_own_address_and_a_probation(void **state)
+{
+	static const char rest[] = "8::1 ::1 4711 443\r\n" GET GET;
+	int fd;
+
+	fix_start(keep, 0, 0, 0);
+	fd = proxied_open("PROXY TCP6 2001:db");
+	assert_int_equal(write(fd, rest, strlen(rest)), strlen(rest));
+	fix_wait(F.req);
+	assert_int_equal(http_req_peer(F.req)->transport, HTTP_TLS);
+	assert_string_equal(http_req_peer(F.req)->address, "[2001:db8::1]:4711");
+	rep(TAKE_PTR(F.req), 401, "no");
+	fix_wait(proxied_is_closed(fd));
+	assert_int_equal(F.calls, 1);
+	close(fd);
+	fix_stop();
+}
+
+static void a_proxied_connection_needs_a_valid_first_line(void **state)
+{
+	auto_free char *endless = xasprintf("PROXY %200s", "");
+	const char *const inputs[] = {GET, "PROXY UNKNOWN\r\n" GET,
+				      "PROXY TCP4 ::1 ::1 1 2\r\n" GET,
+				      "PROXY TCP4 192.0.2.1 192.0.2.2 65536 2\r\n" GET, endless};
+
+	fix_start(keep, 0, 0, 0);
+	for (size_t i = 0; i < ARRAY_LEN(inputs); i++) {
+		auto_close int fd = proxied_open(inputs[i]);
+
+		fix_wait(proxied_is_closed(fd));
+	}
+	assert_int_equal(F.calls, 0);
+	fix_stop();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -455,6 +510,8 @@ int main(void)
 		TEST(one_credential_leaves_room_for_another),
 		TEST(an_account_cannot_exceed_its_share),
 		TEST(probation_has_a_deadline),
+		TEST(a_proxied_client_has_its_own_address_and_a_probation),
+		TEST(a_proxied_connection_needs_a_valid_first_line),
 		TEST(the_server_stops_in_the_middle_of_handshakes),
 	};
 	int failed = RUN_TESTS(tests);

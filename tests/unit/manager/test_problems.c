@@ -6,6 +6,9 @@
 #include "base/limits/swarm/problems.h"
 #include "manager/problems/scan.h"
 #include "manager/session/usage.h"
+#include "model/swarm/certificate.h"
+#include "model/swarm/proxy.h"
+#include "model/value/features.h"
 #include "model/value/labels.h"
 
 #define SLOW ((LIMIT_PROBLEM_SLOW_MS + 1) * NS_PER_MS)
@@ -309,6 +312,88 @@ static void a_large_service_takes_several_steps(void **state)
 	assert_int_equal(steps, 2);
 }
 
+#define DAY (86400 * NS_PER_SEC)
+
+static void object_add(struct object *o)
+{
+	struct changes batch = {0};
+
+	changes_create(&batch, o);
+	controllers_apply(c, &batch);
+}
+
+static void route_add(const char *name, const char *host)
+{
+	struct service *s = service_make(c, name, 0);
+
+	strmap_set(&s->spec.labels, HTTP_HOST_LABEL, host);
+	service_add(c, s);
+}
+
+static void proxy_start(void)
+{
+	struct swarm_proxy *p = object_new(KIND_PROXY, PROXY_ID, c->now);
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+
+	n->description.feature_level = FEATURE_PROXY;
+	controllers_update(c, n);
+	p->spec.enabled = true;
+	object_add(&p->o);
+}
+
+static void a_route_needs_the_proxy_valid_labels_and_a_node(void **state)
+{
+	struct node *n;
+
+	route_add("web", "not a name");
+	assert_string_equal(found(), "proxy-disabled:");
+	proxy_start();
+	assert_string_equal(found(), "!route-invalid:");
+	n = controllers_edit(c, KIND_NODE, "n1");
+	n->description.feature_level = FEATURE_PROXY - 1;
+	controllers_update(c, n);
+	assert_string_equal(found(), "!proxy-no-node: !route-invalid: proxy-unsupported:");
+}
+
+static void a_failed_certificate_is_listed_long_before_it_expires(void **state)
+{
+	static const struct {
+		enum certificate_source source;
+		enum certificate_failure failure;
+		int days_left;
+		const char *expected;
+	} cases[] = {
+		{CERTIFICATE_LOCAL, CERTIFICATE_OK, 90, ""},
+		{CERTIFICATE_LOCAL, CERTIFICATE_DNS, 90, "!certificate-missing:dns"},
+		{CERTIFICATE_ACME, CERTIFICATE_OK, 29, ""},
+		{CERTIFICATE_ACME, CERTIFICATE_CONNECTION, 29, "renewal-failing:connection"},
+		{CERTIFICATE_ACME, CERTIFICATE_CA_FAILED, 6, "!renewal-failing:ca-failed"},
+		{CERTIFICATE_ACME, CERTIFICATE_OK, -1, "!renewal-failing:"},
+		{CERTIFICATE_SECRET, CERTIFICATE_OK, 31, ""},
+		{CERTIFICATE_SECRET, CERTIFICATE_OK, 29, "own-certificate-expiring:"},
+		{CERTIFICATE_SECRET, CERTIFICATE_OK, 6, "!own-certificate-expiring:"},
+	};
+	char id[CERTIFICATE_ID_MAX];
+
+	proxy_start();
+	route_add("web", "example.com");
+	certificate_id("example.com", id);
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct certificate *cert = object_new(KIND_CERTIFICATE, id, c->now);
+
+		cert->host = xstrdup("example.com");
+		cert->source = cases[i].source;
+		cert->wanted = cert->source == CERTIFICATE_LOCAL ? CERTIFICATE_ACME : cert->source;
+		cert->attempts.failure = cases[i].failure;
+		cert->not_after = c->now + cases[i].days_left * DAY;
+		cert->not_before = cert->not_after - 90 * DAY;
+		cert->renew_at = cert->not_after - 30 * DAY;
+		object_add(&cert->o);
+		assert_string_equal(found(), cases[i].expected);
+		controllers_delete(c, KIND_CERTIFICATE, id);
+	}
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, swarm_start, swarm_stop)
 
 int main(void)
@@ -330,6 +415,8 @@ int main(void)
 		CASE(a_node_reports_only_its_own_closed_ports),
 		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
 		CASE(a_large_service_takes_several_steps),
+		CASE(a_route_needs_the_proxy_valid_labels_and_a_node),
+		CASE(a_failed_certificate_is_listed_long_before_it_expires),
 	};
 
 	return RUN_TESTS(tests);
