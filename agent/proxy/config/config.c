@@ -371,7 +371,7 @@ void proxy_config_collect(struct proxy_config *c)
 int proxy_config_render(struct proxy_config *c, const struct proxy_layout *layout,
 			proxy_file_fn *write_file, void *arg, struct err *e)
 {
-	int r = proxy_config_snapshot(c, layout, write_file, arg, e);
+	int r = proxy_files_render(c, layout, write_file, arg, e);
 
 	c->reload = r < 0;
 	c->loaded_backends = proxy_backend_count(c);

@@ -56,9 +56,6 @@ typedef int proxy_file_fn(void *arg, const char *name, const void *data, size_t 
  */
 int proxy_config_render(struct proxy_config *c, const struct proxy_layout *layout,
 			proxy_file_fn *write_file, void *arg, struct err *e);
-/* Produces the same files, but leaves the pending commands as they are. */
-int proxy_config_snapshot(const struct proxy_config *c, const struct proxy_layout *layout,
-			  proxy_file_fn *write_file, void *arg, struct err *e);
 
 enum proxy_step {
 	PROXY_STEP_IDLE,    /* HAProxy has the desired state */

@@ -109,6 +109,8 @@ void proxy_entries_free(struct proxy_config *c);
 
 /* Returns the number of backends that a rendered configuration has. */
 size_t proxy_backend_count(const struct proxy_config *c);
+int proxy_files_render(const struct proxy_config *c, const struct proxy_layout *layout,
+		       proxy_file_fn *write_file, void *arg, struct err *e);
 
 /* pem.c */
 

@@ -44,9 +44,9 @@ static const char task_settings[] =
 	" http-request set-timeout server " FIELD(6) " if " FLAG("T") "\n"
 	" http-request set-timeout tunnel " FIELD(7) " if " FLAG("T") "\n";
 
-/* ipmask() turns the IPv4-mapped addresses of a dual-stack socket into IPv4 addresses. */
+/* IPv4-mapped addresses are converted as text, because ipmask() also converts 6to4 addresses. */
 static const char connection_rules[] =
-	" tcp-request session set-var(sess.ip) src,ipmask(32,128),concat()\n"
+	" tcp-request session set-var(sess.ip) 'src,regsub(\"^::ffff:(?=.*[.])\",)'\n"
 	" tcp-request session set-var(sess.for) var(sess.ip)\n"
 	" tcp-request session set-var-fmt(sess.for) '\"[%[var(sess.ip)]]\"'"
 	" if { var(sess.ip) -m sub : }\n";
@@ -93,7 +93,8 @@ static const char route_rules[] =
 
 static const char option_rules[] =
 	" http-request auth realm Restricted if " FLAG("U") "\n"
-	" http-request set-var(req.digits) src,ipmask(32,128),hex,set-var(req.ip),length if " FLAG("A") "\n"
+	" http-request set-var(req.digits) src,hex,regsub(^0{20}FFFF,),set-var(req.ip),length"
+	" if " FLAG("A") "\n"
 	REPLY(403, "Your address is not allowed.") " if " FLAG("A")
 	" !{ " FIELD(5) ",concat(/,req.digits),concat(/,req.ip),map_beg(allow.map) -m found }\n"
 	" http-request add-header x-forwarded-prefix %[" FIELD(4) "] if " FLAG("P") "\n"
@@ -198,11 +199,8 @@ static void frontend_render(struct buf *b, const struct proxy_layout *l, bool tl
 		       scheme, scheme, l->socket_dir, scheme);
 }
 
-/* Ends a backend's section with the rules for basic authentication, and adds its users. */
-static void users_render(struct buf *b, size_t backend, const struct bytes *users)
+static void login_rules_render(struct buf *b, size_t backend)
 {
-	bool first = true;
-
 	(void)buf_adds(b, login_lookup_rules);
 	(void)buf_addf(
 		b,
@@ -215,7 +213,14 @@ static void users_render(struct buf *b, size_t backend, const struct bytes *user
 								  "Restricted unless known || { "
 								  "http_auth(b%zu) }\n",
 		LIMIT_PROXY_ROUTE_LOGINS, LIMIT_PROXY_CLIENT_LOGINS, backend);
-	(void)buf_addf(b, "%suserlist b%zu\n", login_success_rules, backend);
+	(void)buf_adds(b, login_success_rules);
+}
+
+static void users_render(struct buf *b, size_t backend, const struct bytes *users)
+{
+	bool first = true;
+
+	(void)buf_addf(b, "userlist b%zu\n", backend);
 	for (size_t i = 0; i < users->n; i++) {
 		if (first)
 			(void)buf_adds(b, " user ");
@@ -230,6 +235,8 @@ static void users_render(struct buf *b, size_t backend, const struct bytes *user
 static void backend_render(struct buf *b, size_t backend, const struct proxy_service *s)
 {
 	(void)buf_addf(b, "backend b%zu from tasks\n", backend);
+	if (s && s->route && s->route->users.n)
+		login_rules_render(b, backend);
 	(void)buf_adds(b, " use-server %[var(txn.task)] if { var(txn.task) -m found }\n");
 	if (!s || !s->route)
 		return;
@@ -278,8 +285,8 @@ static int file_flush(struct buf *b, const char *name, proxy_file_fn *write_file
 	return r;
 }
 
-int proxy_config_snapshot(const struct proxy_config *c, const struct proxy_layout *layout,
-			  proxy_file_fn *write_file, void *arg, struct err *e)
+int proxy_files_render(const struct proxy_config *c, const struct proxy_layout *layout,
+		       proxy_file_fn *write_file, void *arg, struct err *e)
 {
 	auto_buf b = BUF_SECRET(FILE_BYTES);
 	int r;
