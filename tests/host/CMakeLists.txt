@@ -15,6 +15,13 @@ if(TARGET shoal_api)
 	set_target_properties(api-tool PROPERTIES
 		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 endif()
+if(TARGET shoal_agent)
+	add_executable(proxy-config-tool proxy_config_tool.c)
+	target_link_libraries(proxy-config-tool PRIVATE shoal_agent)
+	add_dependencies(test-programs proxy-config-tool)
+	set_target_properties(proxy-config-tool PROPERTIES
+		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+endif()
 # leak-tool must run in any container, so it is linked statically, which rules out sanitizers.
 if(NOT SHOAL_SANITIZE)
 	add_executable(leak-tool leak_tool.c)
