@@ -146,7 +146,7 @@ def test_a_path_needs_no_daemon_and_returns_after_a_flush(swarm):
             swarm.tool("kill", node)
         swarm.tool("start", "w1")
         assert_stays("the path", lambda: path_answer(host(swarm, "m1"), address), 1)
-        assert talk(established).task == task["ID"]
+        assert talk(established, 500_000).task == task["ID"]
     run(host(swarm, "m1"), "nft", "flush ruleset ip")
     assert not path_answer(inside(other), address)
     swarm.tool("start", "m1")
@@ -172,6 +172,17 @@ def test_a_label_routes_running_tasks(swarm, flags):
     tasks = swarm.wait_running("m1", "web", 2)
     swarm.update("m1", "/services/web", {"Labels": ROUTE})
     wait_backends(swarm, tasks)
+
+
+def test_restarts_of_the_daemons_lose_no_request(swarm):
+    tasks = web_service(swarm, "web", SITE, 2, PLAIN)
+    wait_backends(swarm, tasks)
+    with steady_requests(swarm):
+        for action, node in ("kill", "m1"), ("stop", "w1"), ("start", "w1"), ("start", "m1"):
+            swarm.tool(action, node)
+        swarm.leader()
+        swarm.scale("m1", "web", 4)
+        wait_backends(swarm, swarm.wait_running("m1", "web", 4))
 
 
 def test_the_host_network_is_refused(swarm):

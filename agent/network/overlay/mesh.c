@@ -360,6 +360,8 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 	struct mesh *m = net->nets->mesh;
 	struct strs reported = m->warnings;
 
+	if (w->self.paths && net->up && net->state == NETWORK_READY && work->status == 0)
+		proxy_paths_routed(net->nets, true);
 	m->warnings = (struct strs){0};
 	strs_done(&m->refused);
 	LIST_EACH (r, &w->refusals) {
@@ -477,6 +479,7 @@ void mesh_settle(struct networks *nets)
 		op = xcalloc(1, sizeof *op);
 		*op = (struct net_op){.alone = true, .run = mesh_lower_run, .end = mesh_lower_end};
 		m->net->state = NETWORK_REMOVING;
+		proxy_paths_routed(nets, false);
 		net_op_start(nets, m->net, op);
 	}
 }
@@ -487,6 +490,7 @@ bool mesh_inherit(struct networks *nets)
 
 	mesh_configure(nets);
 	m->made = mesh_is_wanted(m) || m->net->behind;
+	proxy_paths_routed(nets, m->self.paths || m->net->behind);
 	return m->made;
 }
 

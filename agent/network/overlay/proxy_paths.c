@@ -99,6 +99,16 @@ void proxy_paths_entry(struct networks *nets, const struct session_peer *p, bool
 		path_touch(nets, path);
 }
 
+void proxy_paths_routed(struct networks *nets, bool routed)
+{
+	if (nets->paths_routed == routed)
+		return;
+	nets->paths_routed = routed;
+	for (const struct proxy_path *path = nets->paths; path; path = path->hh.next)
+		LIST_EACH (task, &path->tasks)
+			proxy_watch_touch(nets, (*task)->service_id);
+}
+
 void proxy_paths_free(struct networks *nets)
 {
 	while (nets->paths)
@@ -249,7 +259,7 @@ void engine_backends_list(struct engine *engine, const char *service, struct eng
 	bool local_first;
 
 	*ret = (struct engine_backends){0};
-	if (!s || !s->frontend)
+	if (!s || !s->frontend || !nets->paths_routed)
 		return;
 	if (s->frontend->method <= BALANCE_LEAST_USED)
 		ret->method = (enum balance_method)s->frontend->method;

@@ -14,6 +14,11 @@
 
 /* Reports that an entry of the mesh's table was added or is being removed. */
 void proxy_paths_entry(struct networks *nets, const struct session_peer *p, bool added);
+/*
+ * Reports whether the kernel routes path addresses into the mesh. Until it does, the proxy has no
+ * backends, because its connections would take the host's default route.
+ */
+void proxy_paths_routed(struct networks *nets, bool routed);
 /* Reports that the container of a local task has changed. */
 void proxy_paths_touch(struct networks *nets, const struct session_peer *task);
 /* Lists the local paths that have changed, or all. `address` is mesh_task_address(). */

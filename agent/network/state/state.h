@@ -280,6 +280,7 @@ struct networks {
 	struct engine_watch mesh_watch;         /* see mesh_tasks_watch() */
 	uv_timer_t tick;                        /* see balancers_wake_at() */
 	struct proxy_path *paths, *paths_dirty; /* private to overlay/proxy_paths.c */
+	bool paths_routed;                      /* likewise */
 	struct proxy_watch *proxy_watch;        /* private to overlay/proxy_watch.c */
 	struct dns_server *dns;
 	struct net_relay6to4_set *relay6to4_set;

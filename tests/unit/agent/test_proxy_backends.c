@@ -4,6 +4,7 @@
 #include "unit/agent/networks_rig.h"
 
 #include "agent/engine/engine_backends.h"
+#include "agent/network/overlay/proxy_paths.h"
 
 /* These task IDs have the same path address. */
 #define TWIN_A "t5902"
@@ -76,6 +77,7 @@ static int agent_start(void **state)
 	engine_overlay_watch(agent, on_applied, NULL);
 	engine_backends_watch(agent, on_changed, NULL);
 	assert_false(engine_backends_known(agent));
+	proxy_paths_routed(agent->networks, true);
 	sent = 0;
 	(void)service_add("web");
 	(void)service_add("api");
@@ -114,6 +116,17 @@ static void a_table_is_confirmed_only_after_the_proxy_has_it(void **state)
 	update_send();
 	engine_backends_watch(agent, NULL, NULL);
 	assert_int_equal(confirmed, 5);
+}
+
+static void backends_wait_for_the_route_into_the_mesh(void **state)
+{
+	proxy_paths_routed(agent->networks, false);
+	(void)task_add("a", "web");
+	update_send();
+	assert_int_equal(backends_read("web"), 0);
+	proxy_paths_routed(agent->networks, true);
+	update_send();
+	assert_true(strs_has(&reported, "web") && backends_read("web") == 1);
 }
 
 static void tasks_with_the_same_address_are_both_withheld(void **state)
@@ -178,6 +191,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(a_table_is_confirmed_only_after_the_proxy_has_it),
+		CASE(backends_wait_for_the_route_into_the_mesh),
 		CASE(tasks_with_the_same_address_are_both_withheld),
 		CASE(weights_give_canaries_their_part),
 		CASE(remote_tasks_are_backups_only_beside_a_local_one),
