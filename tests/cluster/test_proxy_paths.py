@@ -99,10 +99,11 @@ def wait_backends(swarm, tasks):
 def steady_requests(swarm):
     """Sends requests on a kept-alive connection to each node, all of which must succeed."""
     def client(node):
-        with contextlib.closing(connect(swarm, node, SITE, tls=False)) as connection:
-            # timing: the pace of the loop
-            while not done.wait(0.003):
-                assert request(connection).status == 200
+        while not done.is_set():  # after a reload, a response announces the end of its connection
+            with contextlib.closing(connect(swarm, node, SITE, tls=False)) as connection:
+                # timing: the pace of the loop
+                while connection.sock and not done.wait(0.003):
+                    assert request(connection).status == 200
 
     done = threading.Event()
     with ThreadPoolExecutor(len(NODES)) as pool:
@@ -317,7 +318,7 @@ def test_a_task_on_a_node_of_release_0_2_is_listed_until_the_upgrade(make_cluste
     others = answering(mixed, "other", 2, ports=published(8080))
     install(BIN, tmp_path)
     upgrade("m1")
-    wait_for("the manager's new feature level", lambda: [enable(mixed)], passing=(AssertionError, RuntimeError))
+    wait_for("the manager's new feature level", lambda: [enable(mixed, "-d")], passing=(AssertionError,))
     wait_problem(mixed, "web", "A task on w1 gets no requests")
     local = [t for t in tasks if t["NodeID"] == mixed.node_id("m1")]
     wait_for("m1 to serve its own task", lambda: set(shares(mixed, "m1", 8)) == ids(local))
