@@ -23,6 +23,7 @@ sys.dont_write_bytecode = True
 
 import catalog  # noqa: E402
 import engines  # noqa: E402
+import proxying  # noqa: E402
 import reaching  # noqa: E402
 from measures import FIGURES, MEASURES, p99  # noqa: E402
 
@@ -59,10 +60,12 @@ def test_every_figure_is_printed():
     clients = {"_buildx": "docker-buildx", "compose_": "docker-compose"}
     left_out = {name for name in FIGURES for mark, client in clients.items()
                 if mark in name and not shutil.which(client)}
+    left_out |= {name for name in FIGURES if name.endswith("_traefik") and not proxying.traefik_program()}
     assert figures.keys() == FIGURES.keys() - UNDER_WRK - left_out
     for name, (value, unit) in figures.items():
         # No task restarts, and at these sizes a difference of two memory readings may have any sign.
         may_be_0 = name.startswith(("network_memory", "rotation_tasks_restarted", "build_memory_growth"))
+        may_be_0 |= name.startswith("proxy_") and name.endswith("_failed")
         assert (value > 0 or may_be_0) and unit == FIGURES[name][0], name
     assert figures["service_create"] < figures["service_running"]
     assert figures["failover_write"] < figures["failover_running"]
