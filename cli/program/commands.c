@@ -304,7 +304,7 @@ static const struct flag proxy_enable_flags[] = {
 	 "URL of the CA's ACME directory (default Let's Encrypt)"},
 	{"acme-eab-key-file", 0, FLAG_STRING, "File with the MAC key of the external account"},
 	{"acme-eab-kid", 0, FLAG_STRING, "Key ID of the external account, if the CA requires one"},
-	{"acme-email", 0, FLAG_STRING, "Contact address for the CA"},
+	{"acme-email", 0, FLAG_STRING, "Contact address for the CA; turns on Let's Encrypt"},
 	{"certificate", 0, FLAG_LIST, "Secret with your own certificate, its chain and its key"},
 	{"constraint", 0, FLAG_LIST, "Run the proxy only on the nodes that match"},
 	{"detach", 'd', FLAG_BOOL, "Exit without waiting for the proxy to start"},

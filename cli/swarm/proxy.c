@@ -11,6 +11,7 @@
 #include "cli/swarm/proxy.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/swarm/proxy.h"
 
 #define POLL_MS 100
 #define START_WAIT_MS 30000
@@ -163,20 +164,31 @@ static int nodes_report(struct cli *c, const json_t *spec, const json_t *nodes, 
 	return 0;
 }
 
+static void issuer_report(FILE *out, const json_t *spec)
+{
+	auto_free char *directory = text_plain(view_text(spec, "ACME.Directory"), "");
+
+	if (!*view_text(spec, "ACME.Email") && strcmp(directory, ACME_DIRECTORY_DEFAULT) == 0)
+		(void)fputs("Certificates come from the local CA, which browsers do not trust; add "
+			    "--acme-email to use Let's Encrypt.\n",
+			    out);
+	else
+		(void)fprintf(
+			out,
+			"Certificates come from %s; enabling the proxy accepts that CA's terms.\n",
+			directory);
+	(void)fflush(out);
+}
+
 int cli_proxy_enable(struct cli *c, const struct flags *f)
 {
 	json_auto_t *spec = NULL;
 	json_auto_t *nodes = NULL;
-	auto_free char *directory = NULL;
 	struct err e = ERR_INIT;
 
 	if (settings_send(c, f, &e) < 0 || proxy_fetch(c, "/proxy", &spec, &e) < 0)
 		return cli_fail(c, &e);
-	directory = text_plain(view_text(spec, "ACME.Directory"), "");
-	(void)fprintf(c->out,
-		      "Certificates come from %s; enabling the proxy accepts that CA's terms.\n",
-		      directory);
-	(void)fflush(c->out);
+	issuer_report(c->out, spec);
 	if (flag_true(f, "detach"))
 		return 0;
 	if (nodes_await(c, &nodes, &e) < 0 || nodes_report(c, spec, nodes, &e) < 0)

@@ -67,9 +67,10 @@ static const struct {
 	[PROBLEM_WEBHOOK_FAILING] =
 		{"webhook-failing",
 		 "Check the receiver, or correct its URL with `shoal webhook set`.", false},
-	[PROBLEM_PROXY_DISABLED] =
-		{"proxy-disabled",
-		 "Run `shoal proxy enable`, or remove the service's shoal.http labels.", false},
+	[PROBLEM_PROXY_DISABLED] = {"proxy-disabled",
+				    "Run `shoal proxy enable --acme-email ADDRESS`, or remove the "
+				    "service's shoal.http labels.",
+				    false},
 	[PROBLEM_PROXY_NO_NODE] =
 		{"proxy-no-node",
 		 "Label a node, or change the constraints with `shoal proxy enable --constraint`.",
@@ -88,12 +89,12 @@ static const struct {
 		{"route-invalid",
 		 "Correct the service's shoal.http labels, or the secret that they name.", false},
 	[PROBLEM_ROUTE_UNREACHABLE] = {"route-unreachable", NULL, true},
-	[PROBLEM_CERTIFICATE_MISSING] = {"certificate-missing",
-					 "Shoal keeps trying, and uses its local CA meanwhile.",
-					 false},
-	[PROBLEM_RENEWAL_FAILING] =
-		{"renewal-failing",
-		 "Shoal keeps trying, and uses the current certificate meanwhile.", false},
+	[PROBLEM_CERTIFICATE_MISSING] =
+		{"certificate-missing",
+		 "Shoal keeps trying, and `shoal proxy enable` retries sooner.", false},
+	[PROBLEM_RENEWAL_FAILING] = {"renewal-failing",
+				     "Shoal keeps trying, and `shoal proxy enable` retries sooner.",
+				     false},
 	[PROBLEM_OWN_CERTIFICATE_EXPIRING] = {"own-certificate-expiring",
 					      "Store a new one in a secret, and name it with "
 					      "`shoal proxy enable --certificate`.",
