@@ -148,7 +148,7 @@ static void attempt_account_save(struct attempt *a, bool ordered)
 	const struct acme_client *c = &a->client;
 	struct acme *account = object_clone(&reconciler_account(r)->o);
 	const struct bytes *key = &a->account->key;
-	int64_t pause = account->attempts.retry_after;
+	int64_t pause = acme_paused_until(account);
 
 	if (ordered)
 		acme_budget_spend(account, r->now);
@@ -235,7 +235,7 @@ static void attempt_decide(struct attempt *a, const struct certificate *c)
 {
 	struct reconciler *r = a->reconciler;
 	const struct acme *account = reconciler_account(r);
-	int64_t at = account->attempts.retry_after, again = INT64_MAX;
+	int64_t at = acme_paused_until(account), again = INT64_MAX;
 
 	if (c) {
 		bool doubtful = c->attempts.orders && !acme_text_equal(a->probe, PROBE_PASSED);

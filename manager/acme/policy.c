@@ -86,13 +86,24 @@ static bool acme_probe_explains(const struct certificate_attempts *a)
 	       a->probe && strcmp(a->probe, PROBE_PASSED) != 0;
 }
 
+/* When cluster time is set back, `last` moves with it and the deadlines do not. */
+static bool acme_was_rewound(const struct certificate_attempts *a)
+{
+	return a->retry_at - a->last > LIMIT_ACME_RETRY_AFTER_S * NS_PER_SEC;
+}
+
+int64_t acme_paused_until(const struct acme *account)
+{
+	return acme_was_rewound(&account->attempts) ? 0 : account->attempts.retry_after;
+}
+
 int64_t acme_order_at(const struct certificate_attempts *a, const char *probe, int64_t configured)
 {
 	int64_t gap = MAX_OF((a->retry_at - a->last) / 4, ACME_STEADY_MINUTES * ACME_MINUTE_NS);
 	int64_t at = a->retry_at;
 
-	if (at - a->last > LIMIT_ACME_RETRY_AFTER_S * NS_PER_SEC)
-		return 0; /* cluster time was set back, and `last` with it */
+	if (acme_was_rewound(a))
+		return 0;
 	/* Behind NAT, a corrected name only changes how the self-check fails. */
 	if (configured > a->last)
 		at = 0;
@@ -116,6 +127,8 @@ int64_t acme_budget_at(const struct acme_settings *s, const struct acme *account
 
 	if (strcmp(s->directory, ACME_DIRECTORY_DEFAULT) != 0)
 		return 0; /* the limits of other CAs are not known */
+	if (account->budget_at - account->o.updated > ACME_DAY_NS)
+		return 0; /* cluster time was set back */
 	return account->budget_at - (burst - 1) * ACME_REFILL_NS;
 }
 

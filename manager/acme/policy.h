@@ -38,6 +38,8 @@ int64_t acme_order_at(const struct certificate_attempts *a, const char *probe, i
 /* Returns when to repeat the self-check that has just run, or INT64_MAX if that is of no use. */
 int64_t acme_probe_at(const struct certificate_attempts *a, int64_t now);
 
+/* Returns the end of a Retry-After that applies to all names. */
+int64_t acme_paused_until(const struct acme *account);
 /* Returns when the budget allows an order. `doubtful` names may use only half of it. */
 int64_t acme_budget_at(const struct acme_settings *s, const struct acme *account, bool doubtful);
 void acme_budget_spend(struct acme *account, int64_t now);

@@ -191,8 +191,8 @@ static int64_t certificate_schedule(struct reconciler *r, struct certificate *c)
 		return next;
 	}
 	at = c->order ? 0 : acme_budget_at(r->acme, account, false);
-	if (account->attempts.retry_after > r->now) {
-		at = account->attempts.retry_after;
+	if (acme_paused_until(account) > r->now) {
+		at = acme_paused_until(account);
 		certificate_blocked(r, c, account->attempts.failure, account->attempts.error);
 	} else if (at > r->now) {
 		certificate_blocked(
