@@ -161,6 +161,7 @@ static void acme_on_error(struct acme_client *c, int status, const json_t *probl
 {
 	auto_free char *fallback = xasprintf("HTTP status %d", status);
 	bool unauthorized = acme_problem_is(problem, "unauthorized");
+	bool lost = acme_problem_is(problem, "accountDoesNotExist");
 	bool limited = status == 429 || acme_problem_is(problem, "rateLimited");
 	bool refused = status / 100 == 4 && !limited;
 	enum certificate_failure failure =
@@ -179,10 +180,11 @@ static void acme_on_error(struct acme_client *c, int status, const json_t *probl
 		 * CAs differ in how they report a lost or deactivated account. Registering the key
 		 * again finds out, and returns the same account if it is intact (section 7.3.1).
 		 */
-		if (unauthorized || acme_problem_is(problem, "accountDoesNotExist") ||
-		    acme_problem_is(problem, "malformed"))
+		if (unauthorized || lost || acme_problem_is(problem, "malformed"))
 			str_set(&c->account, NULL);
-		c->key_refused = unauthorized && c->state == ACME_NEW_ACCOUNT;
+		/* Each account has a new key (section 11.1), but a binding may work only once. */
+		c->key_refused =
+			c->state == ACME_NEW_ACCOUNT ? unauthorized : lost && !c->settings->eab_id;
 	}
 	c->retry_after_all = status == 503 || c->state <= ACME_NEW_ACCOUNT;
 	acme_problem_fail(c, problem, failure, fallback);
@@ -307,14 +309,27 @@ static void acme_on_authorization(struct acme_client *c, const json_t *authoriza
 	}
 }
 
+/* Section 11.4 forbids any other block, such as a key. */
+static bool acme_has_only_certificates(const char *pem)
+{
+	static const char begin[] = "-----BEGIN CERTIFICATE-----";
+
+	for (const char *p = pem; (p = strstr(p, "-----BEGIN")); p++)
+		if (strncmp(p, begin, sizeof begin - 1) != 0)
+			return false;
+	return true;
+}
+
+/* A failure keeps the order, because CAs issue only a few certificates for one name in a week. */
 static void acme_on_certificate(struct acme_client *c, const struct buf *pem)
 {
 	struct err e = ERR_INIT;
 
-	str_set(&c->order, NULL);
-	if (site_cert_read(buf_text(pem), pem->len, c->order_key.p, c->order_key.n, &c->issued,
-			   &e) < 0 ||
-	    site_cert_timely(&c->issued, c->now_ns, &e) < 0)
+	if (!acme_has_only_certificates(buf_text(pem)))
+		acme_fail(c, CERTIFICATE_CA_FAILED, "the response contains more than certificates");
+	else if (site_cert_read(buf_text(pem), pem->len, c->order_key.p, c->order_key.n, &c->issued,
+				&e) < 0 ||
+		 site_cert_timely(&c->issued, c->now_ns, &e) < 0)
 		acme_fail(c, CERTIFICATE_CA_FAILED, e.msg);
 	else if (site_cert_match(&c->issued, c->host) == SITE_NO_MATCH)
 		acme_fail(c, CERTIFICATE_CA_FAILED, "the certificate is for another name");

@@ -15,7 +15,8 @@
 static const char *const failure_advice[] = {
 	[CERTIFICATE_DNS] = "Create an A or AAAA record that points the name at the proxy's nodes.",
 	[CERTIFICATE_CONNECTION] = "Open port 80 of the proxy's nodes in all firewalls, and check "
-				   "that the name's A and AAAA records point at those nodes.",
+				   "that the name's A and AAAA records point at those nodes. "
+				   "Then run `shoal proxy enable` to retry at once.",
 	[CERTIFICATE_WRONG_SERVER] =
 		"Point all A and AAAA records of the name at the proxy's nodes, or have the server "
 		"in front of them forward /.well-known/acme-challenge/.",

@@ -137,6 +137,13 @@ static void slow_order_fails_in_time_and_is_resumed(void **state)
 	assert_true(WWW->source == CERTIFICATE_ACME && rig.orders == 1);
 }
 
+static void invalid_download_is_repeated_before_a_new_order(void **state)
+{
+	rig.fault = (struct rig_fault){"chain", 200, "garbage", 0};
+	rig_run(10 * MINUTE);
+	assert_true(WWW->attempts.orders == 4 && rig.orders == 1 && !WWW->order);
+}
+
 static void rejected_nonces_end_the_attempt(void **state)
 {
 	rig.fault = (struct rig_fault){"new-order", 400, PROBLEM("badNonce"), 0};
@@ -159,6 +166,7 @@ static void invalid_responses_are_failures(void **state)
 		 "HTTPS URL"},
 		{"finalize", "{\"status\":\"invalid\",\"error\":{\"detail\":\"a\\u001bb\"}}",
 		 "a b"},
+		{"chain", "-----BEGIN PRIVATE KEY-----", "more than certificates"},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -305,6 +313,7 @@ int main(void)
 		RIG_TEST(overloaded_ca_pauses_all_names),
 		TEST(budget_reserves_half_for_names_that_work),
 		RIG_TEST(slow_order_fails_in_time_and_is_resumed),
+		RIG_TEST(invalid_download_is_repeated_before_a_new_order),
 		RIG_TEST(rejected_nonces_end_the_attempt),
 		RIG_TEST(invalid_responses_are_failures),
 		RIG_TEST(deactivated_account_is_replaced),

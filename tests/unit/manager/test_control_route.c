@@ -262,6 +262,21 @@ static void settings_keep_their_key_and_do_not_show_it(void **state)
 		     -ESTALE, "try again");
 }
 
+static void a_scoped_token_cannot_replace_a_certificate(void **state)
+{
+	struct swarm_proxy *p;
+
+	assert_done(secret_put("ci", KIND_SECRET, SHOP_USERS, "one"));
+	assert_fails(configure("{'Certificates':['shop_users']}"), -EINVAL, "valid certificate");
+	assert_done(configure("{}"));
+	p = object_clone(&store_proxy(store)->o);
+	strs_add(&p->spec.certificates, "shop_users");
+	put(&store_proxy(store)->o, &p->o);
+	assert_done(configure("{'Certificates':['shop_users']}"));
+	assert_fails(secret_put("ci", KIND_SECRET, SHOP_USERS, "two"), -EACCES, "cannot replace");
+	assert_fails(secret_put(ADMIN, KIND_SECRET, SHOP_USERS, "two"), -EINVAL, "PEM");
+}
+
 static void the_proxy_shares_no_port_or_host_with_a_service(void **state)
 {
 	assert_done(deploy(ADMIN, PORT_443));
@@ -292,6 +307,7 @@ int main(void)
 		RIG_TEST(labels_without_effect_are_reported),
 		RIG_TEST(invalid_settings_are_refused),
 		RIG_TEST(settings_keep_their_key_and_do_not_show_it),
+		RIG_TEST(a_scoped_token_cannot_replace_a_certificate),
 		RIG_TEST(the_proxy_shares_no_port_or_host_with_a_service),
 	};
 
