@@ -216,6 +216,15 @@ shims() {
 	done
 }
 
+# Kills the HAProxy processes of the stopped daemon with the exec root $1. Each holds a lock on its PID file.
+proxy_stop() {
+	for file in "$1"/proxy/processes/*; do
+		if [ -e "$file" ] && ! flock --nonblock "$file" true; then
+			kill -KILL "$(cat "$file")" || true
+		fi
+	done
+}
+
 # Stops the daemon, so that it restarts nothing, and then the containers, as a shutdown of the host would. After a new
 # installation they start again according to their restart policies.
 containers_stop() {
@@ -226,6 +235,7 @@ containers_stop() {
 		systemctl stop shoald.socket shoald.service || [ $? = 5 ] # the units are not installed
 	fi
 	! daemon_holds_data || die "shoald is still running and would restart its containers: stop it, then try again"
+	proxy_stop /run/shoal
 	for pid in $(shims "$cgroup" | sort -u); do
 		kill -TERM "$pid" 2>/dev/null || true
 	done

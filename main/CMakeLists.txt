@@ -99,7 +99,11 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 	endforeach()
 	add_library(nft-preload MODULE nft_preload.c)
 	target_compile_definitions(launcher-nft PRIVATE PRELOAD="libnft-preload.so")
-	add_dependencies(launcher launcher-nft nft-preload)
+	add_library(haproxy-unused MODULE haproxy_unused.c)
+	file(CONFIGURE OUTPUT haproxy_unused.map CONTENT "LIBSYSTEMD_209 { sd_*; };")
+	target_link_options(haproxy-unused PRIVATE
+		LINKER:--version-script=${CMAKE_CURRENT_BINARY_DIR}/haproxy_unused.map)
+	add_dependencies(launcher launcher-nft nft-preload haproxy-unused)
 
 	# A shim keeps shoal-log open, and may start it after an upgrade has removed its libraries.
 	add_executable(shoal-log-static shoal-log.c bundle.c)
@@ -111,7 +115,7 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 	target_link_libraries(shoal-log-static PRIVATE jansson ${OPENSSL_STATIC_LIBRARIES} z m)
 	target_link_options(shoal-log-static PRIVATE -static-pie)
 
-	set_target_properties(launcher launcher-nft nft-preload shoal-log-static PROPERTIES
+	set_target_properties(launcher launcher-nft nft-preload haproxy-unused shoal-log-static PROPERTIES
 		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/release
 		LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/release)
 endif()

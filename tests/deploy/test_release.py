@@ -18,9 +18,10 @@ from waiting import wait_for
 
 RELEASE = TOP / "deploy/release"
 NOTICES = "share/doc/shoal/third-party"
-LAUNCHERS = {"bin/shoal", "bin/shoald", "libexec/nft"}
+LAUNCHERS = {"bin/shoal", "bin/shoald", "libexec/nft", "libexec/haproxy"}
 STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compose", "bin/shoal-oci"}
-DYNAMIC = {"lib/shoal", "lib/shoald", "lib/nft"}
+DYNAMIC = {"lib/shoal", "lib/shoald", "lib/nft", "lib/haproxy"}
+OWN_LIBRARIES = {"lib/libnft-preload.so", "lib/libsystemd.so.0", "lib/libopentracing-c-wrapper.so.0"}
 SIZE_MAX = 20_000_000
 
 pytestmark = pytest.mark.skipif(not (BUILD / "release/launcher").exists() or not shutil.which("dpkg-query"),
@@ -98,7 +99,8 @@ def test_the_programs_run_through_a_symbolic_link(tree, tmp_path):
 @needs_privileges
 def test_the_programs_run_on_a_host_without_any_library_or_proc(tree):
     for name in LAUNCHERS | {"bin/shoal-oci"}:
-        assert re.search(r"\d+\.\d+\.\d+", run("chroot", tree.parent, f"/{tree.name}/{name}", "--version")), name
+        option = "-v" if name == "libexec/haproxy" else "--version"
+        assert re.search(r"\d+\.\d+\.\d+", run("chroot", tree.parent, f"/{tree.name}/{name}", option)), name
 
 
 @needs_privileges
@@ -157,7 +159,7 @@ def test_libraft_is_linked_statically(elf):
 
 def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf, packages):
     listed = {name for p in packages for name in re.findall(r"lib/\S+", p["FILES"])}
-    assert set(elf) - listed == LAUNCHERS | STATIC | {"lib/shoal", "lib/shoald", "lib/libnft-preload.so"}
+    assert set(elf) - listed == LAUNCHERS | STATIC | OWN_LIBRARIES | {"lib/shoal", "lib/shoald"}
     assert {"glibc", "raft", "libseccomp", "node-xterm"} <= {p["SOURCE"] for p in packages if p["FILES"] == "built in"}
     for package in packages:
         assert all(package.values()), package
@@ -169,7 +171,7 @@ def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf,
 def test_no_gpl2_only_library_is_linked_together_with_openssl(elf, packages):
     restricted = gpl2_only_files(packages)
     assert {"lib/nft", "lib/libnftables.so.1"} <= restricted and "built" not in restricted
-    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4")
+    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", "lib/haproxy")
     assert "lib/libcrypto.so.3" in with_openssl and not with_openssl & restricted
     assert not [name for name in loaded_with(elf, "lib/nft", "lib/libnft-preload.so") if re.search("ssl|crypto", name)]
 
@@ -245,6 +247,18 @@ def test_a_container_runs_with_the_releases_shim_init_and_log_helper(tree, daemo
         return {path.name for pid in children for path in code_of(pid)}
 
     wait_for("the shim's children run", lambda: programs() == {"shoal-log", "docker-init"}, show=programs)
+
+
+@needing(needs.ENGINE)
+def test_the_proxy_runs_the_releases_haproxy(tree, daemon):
+    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1")
+    try:
+        run(tree / "bin/shoal", "-H", f"unix://{daemon.sock}", "proxy", "enable", "--acme-email", "admin@example.com",
+            "--acme-directory", "https://127.0.0.1:9/directory")
+        root = Path("/proc", max((daemon.root / "exec/proxy/processes").iterdir()).read_text().strip(), "root")
+        assert (root / "lib").samefile(tree / "lib") and not (root / "usr").exists()
+    finally:
+        daemon.docker("swarm", "leave", "--force")
 
 
 def test_a_program_that_the_client_runs_gets_an_unchanged_environment(tree, tmp_path):

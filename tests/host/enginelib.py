@@ -69,6 +69,9 @@ class Daemon:
 
     def close(self):
         self.stop()
+        if (self.root / "exec/proxy").is_mount():
+            subprocess.run(["sh", "-ec", '. "$0"; proxy_stop "$1"; umount --lazy "$1/proxy"', TOP / "deploy/setup.sh",
+                            self.root / "exec"], check=True)
         self.host.stdin.close()
         self.host.wait(30)
         cgrouplib.remove(self.cgroup)  # empty, or something was left behind
