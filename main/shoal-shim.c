@@ -15,5 +15,7 @@ int main(int argc, char **argv)
 	}
 	if (argc > 2 && strcmp(argv[1], JAIL_OPTION) == 0)
 		return jail_main(argv + 2);
+	if (argc == 3 && strcmp(argv[1], JAIL_UNPOLL_OPTION) == 0)
+		return jail_unpoll_main(argv[2]);
 	return shim_main(argc, argv);
 }

@@ -21,6 +21,7 @@
 #include "base/spawn.h"
 #include "runtime/container/jail/jail.h"
 
+#define UNPOLL_MS 1000       /* it takes about one */
 #define FDS_PER_CONNECTION 3 /* the client's, the server's, and a reserve for idle ones */
 #define JAILED_PROGRAM "/libexec/haproxy" /* a release's launcher looks for ../lib/haproxy */
 
@@ -59,7 +60,7 @@ static void haproxy_on_exit(void *arg)
 }
 
 /* Takes ownership of `pidfd`. Returns NULL if it cannot be polled. */
-static struct haproxy *haproxy_add(struct proxy *p, int pidfd, const char *pid_file)
+static struct haproxy *haproxy_add(struct proxy *p, pid_t pid, int pidfd, const char *pid_file)
 {
 	struct haproxy *h = xcalloc(1, sizeof *h);
 
@@ -70,10 +71,30 @@ static struct haproxy *haproxy_add(struct proxy *p, int pidfd, const char *pid_f
 	}
 	h->engine = p->engine;
 	h->proxy = p;
+	h->pid = pid;
 	h->pid_file = xstrdup(pid_file);
 	engine_hold(p->engine);
 	DL_APPEND(p->processes, h);
 	return h;
+}
+
+/*
+ * Without a master process, HAProxy closes its listeners and expects that to end their polling. But
+ * the sockets live on, so every new connection would wake it, and a waiting one would make it spin.
+ */
+static void haproxy_unpoll(const struct haproxy *h)
+{
+	const struct proxy_listener *listeners = h->proxy->listeners;
+	auto_free char *pid = xasprintf("%d", h->pid);
+	const struct spawn s = {
+		.argv = (const char *[]){"shoal-shim", JAIL_UNPOLL_OPTION, pid, NULL},
+		.program_fd = &h->engine->shim_binary,
+		.stdio = {SPAWN_NULL, SPAWN_NULL, SPAWN_NULL},
+		.extra = {listeners[LISTENER_HTTP].fd, listeners[LISTENER_HTTPS].fd},
+		.n_extra = LISTENERS};
+
+	if (listeners[LISTENER_HTTP].port)
+		(void)spawn_run(&s, UNPOLL_MS, NULL, NULL);
 }
 
 void haproxy_retire(struct haproxy *h)
@@ -81,6 +102,7 @@ void haproxy_retire(struct haproxy *h)
 	if (h->retired)
 		return;
 	(void)syscall(SYS_pidfd_send_signal, h->exit->fd, SIGUSR1, NULL, 0);
+	haproxy_unpoll(h);
 	h->retired = true;
 	h->checks = 0;
 }
@@ -104,14 +126,16 @@ static void haproxy_adopt(struct proxy *p, const char *path)
 	auto_close int fd = openat(p->dir, path, O_RDONLY | O_CLOEXEC), pidfd = -1;
 	auto_buf text = BUF_INIT(32);
 	struct haproxy *h;
+	pid_t pid = 0;
 
 	if (fd >= 0 && file_read_fd(fd, &text) == 0)
-		pidfd = (int)syscall(SYS_pidfd_open, strtol(buf_text(&text), NULL, 10), 0);
+		pid = (pid_t)strtol(buf_text(&text), NULL, 10);
+	pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) == 0) {
 		(void)unlinkat(p->dir, path, 0);
 		return;
 	}
-	h = haproxy_add(p, TAKE_FD(pidfd), path);
+	h = haproxy_add(p, pid, TAKE_FD(pidfd), path);
 	/* If it has listeners that we cannot copy, it must release their ports. */
 	if (h && !proxy_listeners_adopt(p, h->exit->fd))
 		haproxy_retire(h);
@@ -253,7 +277,7 @@ static int haproxy_spawn(struct proxy *p, const struct strs *argv, const char *p
 
 	if (pid < 0)
 		return pid;
-	p->starting = haproxy_add(p, pidfd, pid_file);
+	p->starting = haproxy_add(p, pid, pidfd, pid_file);
 	if (!p->starting)
 		(void)spawn_wait(pid, 0);
 	return p->starting ? 0 : -ENOMEM;

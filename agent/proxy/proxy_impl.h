@@ -29,6 +29,7 @@ struct haproxy {
 	struct engine *engine;
 	struct proxy *proxy;   /* NULL once the proxy has been stopped */
 	struct fd_watch *exit; /* of its pidfd */
+	pid_t pid;
 	char *pid_file;
 	bool retired; /* it has been told to finish its connections, or killed */
 	bool killed, hung;

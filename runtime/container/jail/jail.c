@@ -10,6 +10,7 @@
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -24,6 +25,7 @@
 #define JAIL_UID_SMALL 65533u
 #define JAIL_TASKS 4096 /* threads of all jailed programs */
 #define JAIL_MOUNTS 16
+#define JAIL_EARLY_FDS 128 /* among which a server has the epoll instances of its threads */
 #define UID_MAP_BYTES (16u << 10)
 #define EXIT_NOT_RUN 127
 
@@ -169,4 +171,23 @@ int jail_main(char **arguments)
 	}
 	(void)fprintf(stderr, "%s\n", err_text(&e));
 	return EXIT_NOT_RUN;
+}
+
+int jail_unpoll_main(const char *pid)
+{
+	auto_close int pidfd = (int)syscall(SYS_pidfd_open, strtol(pid, NULL, 10), 0);
+
+	for (int fd = 0; pidfd >= 0 && fd < JAIL_EARLY_FDS; fd++) {
+		auto_free char *path = xasprintf("/proc/%s/fd/%d", pid, fd);
+		auto_close int epoll = -1;
+		char kind[32] = "";
+
+		if (readlink(path, kind, sizeof kind - 1) < 0 ||
+		    strcmp(kind, "anon_inode:[eventpoll]") != 0)
+			continue;
+		epoll = (int)syscall(SYS_pidfd_getfd, pidfd, fd, 0);
+		(void)epoll_ctl(epoll, EPOLL_CTL_DEL, 3, NULL);
+		(void)epoll_ctl(epoll, EPOLL_CTL_DEL, 4, NULL);
+	}
+	return pidfd < 0;
 }

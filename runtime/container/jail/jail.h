@@ -9,6 +9,7 @@
 #include <sys/types.h>
 
 #define JAIL_OPTION "--jail"
+#define JAIL_UNPOLL_OPTION "--unpoll"
 
 /*
  * Returns the user and group ID of jailed programs. It is above those that containers may ask for
@@ -23,3 +24,10 @@ uid_t jail_uid(void);
  * cannot be run.
  */
 int jail_main(char **arguments);
+
+/*
+ * Implements `shoal-shim --unpoll PID`, which removes descriptors 3 and 4 from that process's epoll
+ * instances. epoll knows an entry by its file and its number, so this takes a process that has the
+ * same files under the same numbers. Returns an exit status.
+ */
+int jail_unpoll_main(const char *pid);
