@@ -44,11 +44,21 @@ static void proxy_log_request(struct proxy *p, char *text)
 			 text);
 }
 
+/* Returns the route of a message that begins with "Server BACKEND/NAME", or NULL. */
+static const struct served_route *line_route(const struct proxy *p, const char *text)
+{
+	const char *name = line_begins(text, "Server ") ? text + strlen("Server ") : NULL;
+	auto_free char *backend = name ? xstrndup(name, strcspn(name, "/")) : NULL;
+
+	return backend ? proxy_backend_route(p, backend) : NULL;
+}
+
 static void proxy_log_line(struct proxy *p, char *line)
 {
 	const char *text = line[0] == '[' ? strstr(line, ") : ") : NULL;
 	bool error = line[0] != '<' && (!text || line_begins(line, "[ALERT]"));
 	enum log_level level = error ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG;
+	const struct served_route *r;
 
 	if (line_begins(line, REQUEST_PREFIX)) {
 		proxy_log_request(p, line + strlen(REQUEST_PREFIX));
@@ -63,7 +73,12 @@ static void proxy_log_line(struct proxy *p, char *line)
 		level = strstr(text, "maintenance") ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN;
 	if (line[0] == '<' && line[1] && line[2] == '>')
 		text += strlen("<0>");
-	if (proxy_log_admits(p, level))
+	if (!proxy_log_admits(p, level))
+		return;
+	r = line_route(p, text);
+	if (r)
+		log_line(level, "proxy: service %s: %s", r->usage.service, text);
+	else
 		log_line(level, "proxy: %s", text);
 }
 

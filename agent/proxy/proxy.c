@@ -245,7 +245,7 @@ static bool proxy_step(struct proxy *p, uint64_t now_ms)
 		proxy_call(p, PROXY_SAMPLE_COMMAND, proxy_on_last_sample);
 	else
 		proxy_start(p);
-	return false;
+	return !p->admin && !p->starting;
 }
 
 static void proxy_on_wake(uv_timer_t *timer)

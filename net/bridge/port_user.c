@@ -105,6 +105,12 @@ void net_port_name_user(const struct net_host *h, const struct net_port *p, stru
 	    !socket_find(&s, AF_INET6))
 		return;
 	pid = process_find(&s);
+	if (pid == getpid()) {
+		(void)err_set(e, before.code,
+			      "%s by shoald or its HTTP proxy (pid %ld): publish another port",
+			      before.msg, pid);
+		return;
+	}
 	path = xasprintf("/proc/%ld/comm", pid);
 	if (!pid || file_read_at(AT_FDCWD, path, &name) < 0 || !name.len)
 		return;

@@ -100,6 +100,41 @@ static void ended_tasks_and_lost_nodes_leave_the_sum(void **state)
 	swarm_end();
 }
 
+static void traffic_report(const char *node, uint64_t requests, uint64_t latency_ms)
+{
+	char known[] = "web", unknown[] = "unknown";
+	struct route_sample samples[] = {
+		{.service = unknown, .requests = 1},
+		{.service = known, .requests = requests, .errors = 2, .latency_ms = latency_ms}};
+	struct proxy_traffic traffic = {.period_ms = 2000, .routes = {samples, 2}};
+	struct usage_report r = {.node.id = (char *)(uintptr_t)node, .traffic = &traffic};
+
+	usage_add(usage, &r, report_ns);
+}
+
+static void a_routes_traffic_is_the_sum_of_the_latest_reports(void **state)
+{
+	const struct object *service;
+	struct route_traffic t;
+
+	swarm_start(0);
+	node_add(c, "n2", 0, 0);
+	service = &store_service(c->store, "web")->o;
+	traffic_report("n1", UINT64_MAX, UINT64_MAX);
+	traffic_report("n1", 60, 10);
+	traffic_report("n2", 20, 50);
+	assert_true(usage_route_traffic(usage, service, &t));
+	assert_int_equal(t.requests_per_s, 40);
+	assert_int_equal(t.errors_per_s, 2);
+	assert_int_equal(t.latency_ms, 20);
+	node_state(c, "n1", NODE_DOWN);
+	assert_true(usage_route_traffic(usage, service, &t));
+	assert_int_equal(t.requests_per_s, 10);
+	report("n2", 0, 1000, 0, 0);
+	assert_false(usage_route_traffic(usage, service, &t));
+	swarm_end();
+}
+
 static void a_history_keeps_the_latest_points(void **state)
 {
 	const struct usage_history *h;
@@ -184,6 +219,7 @@ int main(void)
 		TEST(cpu_usage_is_the_rate_between_two_samples),
 		TEST(a_node_can_report_only_its_own_tasks),
 		TEST(ended_tasks_and_lost_nodes_leave_the_sum),
+		TEST(a_routes_traffic_is_the_sum_of_the_latest_reports),
 		TEST(a_history_keeps_the_latest_points),
 		TEST(reports_histories_and_the_sample_rate_are_limited),
 		TEST(a_running_task_takes_the_history_of_an_ended_one),
