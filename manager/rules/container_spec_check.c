@@ -1,7 +1,7 @@
 /*
  * Validating a service's ContainerSpec.
  */
-#include "manager/rules/container_spec_check.h"
+#include "manager/rules/service_check.h"
 
 #include <errno.h>
 #include <string.h>

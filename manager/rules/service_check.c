@@ -12,7 +12,6 @@
 #include "base/limits/swarm/resources.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
-#include "manager/rules/container_spec_check.h"
 #include "manager/rules/service_check.h"
 #include "manager/rules/label_check.h"
 #include "model/allocation/port_index.h"

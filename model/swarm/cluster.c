@@ -9,7 +9,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "model/problem/problem.h"
-#include "model/swarm/external_ca.h"
+#include "model/value/external_ca.h"
 
 #define T struct raft_settings
 static const struct field raft_settings_fields[] = {

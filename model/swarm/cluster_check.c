@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/external_ca.h"
+#include "model/value/external_ca.h"
 #include "model/swarm/task_defaults.h"
 
 #define CERT_EXPIRY_MIN (3600LL * 1000000000LL)

@@ -9,7 +9,7 @@
 
 #include "base/crypt/crypto.h"
 #include "model/swarm/cluster.h"
-#include "model/swarm/external_ca.h"
+#include "model/value/external_ca.h"
 #include "model/swarm/node.h"
 
 /* Return the issuer's PEM certificate, and its PEM key, which is empty if an external CA has it. */

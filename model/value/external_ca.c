@@ -1,7 +1,7 @@
 /*
  * Field tables and validation for external certificate authorities. See external_ca.h.
  */
-#include "model/swarm/external_ca.h"
+#include "model/value/external_ca.h"
 
 #include <string.h>
 #include <strings.h>
