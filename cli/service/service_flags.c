@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "cli/spec/spec_flags.h"
+#include "model/proxy/route.h"
 #include "model/service/service_security.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
@@ -220,6 +221,12 @@ static int label_flag_apply(struct service_spec *s, const struct label_flag *row
 		return 0;
 	if (row->is_bool)
 		text = flag_true(f, row->flag) ? "true" : "false";
+	if (!*text && label_is_below(l->name, HTTP_LABEL)) {
+		strmap_remove(labels, l->name);
+		if (strcmp(l->name, HTTP_HOST_LABEL) == 0) /* the others are refused without it */
+			route_labels_copy(labels, &(struct strmap){0});
+		return 0;
+	}
 	strmap_set(labels, l->name, text);
 	if (label_read(labels, l->name, &(int64_t){0}, e) < 0)
 		return err_wrap(e, "invalid value for --%s", row->flag);

@@ -57,6 +57,8 @@ def test_flags_change_a_route_without_replacing_its_task(swarm):
     assert "copy" in run(swarm, "service", "run", "--entrypoint=echo", "web", "copy")
     run(swarm, "service", "rollback", "web")
     wait_page(swarm, "old.localhost", task)
+    run(swarm, "service", "update", "--http-host=", "web")
+    wait_served(swarm, "w1", "old.localhost", status=404, tls=False)
 
 
 def test_a_swarm_update_keeps_the_settings(swarm):
