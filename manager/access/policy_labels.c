@@ -84,6 +84,27 @@ static bool claim_exists(const struct policy *p, const char *host, const char *p
 	return false;
 }
 
+/* Returns whether the wildcard matches a host of another stack. This visits every route. */
+static bool wildcard_matches_others(const struct policy *p, const char *wildcard)
+{
+	const struct service *s;
+	struct store_search w;
+	const char *host;
+
+	store_search_start(&w, p->store, store_range_all(KIND_SERVICE, INDEX_ROUTED));
+	while ((s = store_search_next(&w))) {
+		auto_route r = {0};
+
+		if (access_owns(p->token, p->store, &s->o) ||
+		    proxy_route_read(&s->spec.labels, &r, NULL) <= 0)
+			continue;
+		for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
+			if (strcmp(host + strcspn(host, "."), wildcard + 1) == 0)
+				return true;
+	}
+	return false;
+}
+
 /*
  * A longer path or an exact name takes requests, with their cookies, from another route. A grant
  * with a wildcard therefore covers no new claim on a host that another stack serves.
@@ -96,8 +117,15 @@ static int host_grant_check(struct policy *p, const char *member, const char *ho
 
 	if (!grants_cover(&p->token->spec, GRANT_HOST, claim))
 		return policy_need(p, member, GRANT_HOST, claim);
-	if (grants_name_host(&p->token->spec, claim) || claim_exists(p, host, path, true) ||
-	    (!claim_exists(p, host, NULL, false) && !claim_exists(p, wildcard, NULL, false)))
+	if (grants_name_host(&p->token->spec, claim) || claim_exists(p, host, path, true))
+		return 0;
+	if (host[0] == '*' &&
+	    wildcard_matches_others(p, host)) /* it would get their unclaimed paths */
+		return policy_refuse(p, member,
+				     "names %s, which matches a host that is in use outside the "
+				     "token's stacks; use exact names",
+				     host);
+	if (!claim_exists(p, host, NULL, false) && !claim_exists(p, wildcard, NULL, false))
 		return 0;
 	return policy_refuse(p, member,
 			     "names %s, which is in use outside the token's stacks; sharing a host "

@@ -151,6 +151,8 @@ static void a_wildcard_grant_does_not_cover_the_hosts_of_others(void **state)
 	assert_done(deploy("ci", API_AT(HOST("a.com") AND("path", "/api") AND("port", "81"))));
 	assert_fails(deploy("ci", WEB_AT(HOST("a.com") AND("path", "/login"))), -EACCES,
 		     "in use outside");
+	assert_fails(deploy("ci", WEB_AT(HOST("*.com"))), -EACCES, "use exact names");
+	assert_done(deploy("ci", WEB_AT(HOST("*.a.com"))));
 	assert_fails(deploy("ci", WEB_AT(HOST("x.b.com"))), -EACCES, "in use outside");
 	(void)token_put("ci", ACCESS_DEPLOY, "host=a.com");
 	assert_done(deploy("ci", WEB_AT(HOST("a.com") AND("path", "/login"))));
