@@ -7,6 +7,7 @@ import ipaddress
 import json
 import os
 import re
+import shutil
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -17,7 +18,6 @@ import pytest
 from proxylib import SERVE, connect, enable, fetch, haproxy_pids, request, web_service
 from swarmimages import shoal
 from swarmlib import BIN, IMAGE, Refused
-from test_release_upgrade import install
 from trafficlib import answering, host, ids, inside, node_address, published, run, socket_in, talk, wait_reached
 from waiting import assert_stays, wait_for
 
@@ -153,6 +153,18 @@ def test_a_path_needs_no_daemon_and_returns_after_a_flush(swarm):
     swarm.tool("start", "m1")
     swarm.leader()
     wait_path(swarm, task)
+
+
+def test_a_path_needs_no_open_port_in_a_host_firewall(swarm):
+    task, = answering(swarm, "web", 1, labels=ROUTE, on=["==w1"])
+    for node in NODES:
+        run(host(swarm, node), "nft", """table inet wall { chain input { type filter hook input priority 0; policy drop;
+            ct state established,related accept; iif lo accept; tcp dport 2377 accept; udp dport 4789 accept; }; }""")
+    try:
+        wait_path(swarm, task)
+    finally:
+        for node in NODES:
+            run(host(swarm, node), "nft", "delete table inet wall")
 
 
 def test_a_path_follows_the_port_and_ends_connections_to_the_old_one(swarm):
@@ -312,11 +324,13 @@ def test_a_task_on_a_node_of_release_0_2_is_listed_until_the_upgrade(make_cluste
         mixed.tool("start", node)
         mixed.leader()
 
-    install(outside.release_programs("4b21d13e"), tmp_path)
-    mixed = make_cluster(1, 1, shoald=tmp_path / "shoald")
+    programs = tmp_path / "bin"
+    shutil.copytree(outside.release_programs("4b21d13e"), programs)
+    mixed = make_cluster(1, 1, shoald=programs / "shoald")
     tasks = web_service(mixed, "web", SITE, 2, PLAIN)
     others = answering(mixed, "other", 2, ports=published(8080))
-    install(BIN, tmp_path)
+    shutil.rmtree(programs)
+    shutil.copytree(BIN, programs)
     upgrade("m1")
     wait_for("the manager's new feature level", lambda: [enable(mixed, "-d")], passing=(AssertionError,))
     wait_problem(mixed, "web", "A task on w1 gets no requests")
