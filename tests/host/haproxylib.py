@@ -51,10 +51,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
+    requests = 0  # on this connection; /once responds only to the first
 
     def do_GET(self):
         self.server.methods.append(self.command)
-        if self.server.drops:
+        self.requests += 1
+        if self.server.drops or self.path.startswith("/once") and self.requests > 1:
             self.close_connection = True
             return
         if self.path == "/silent":

@@ -183,6 +183,15 @@ def test_only_safe_requests_are_sent_twice(proxy):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("version", ["--http1.1", "--http2"])
+def test_curl_gets_its_response_when_a_task_closes_a_reused_connection(proxy, version):
+    proxy.serve("closing", "a.test", [version], path="/once")
+    statuses = subprocess.check_output(["curl", "-sSk", version, "--noproxy", "*", "--resolve", "a.test:443:127.0.0.1",
+                                        "-o", "/dev/null", "-w", "%{http_code} ", "https://a.test/once?[1-3]"])
+    assert statuses.split() == [b"200"] * 3 and len(proxy.app(version).methods) > 3
+
+
+@pytest.mark.slow
 def test_a_task_that_refuses_connections_is_excluded_until_it_listens(proxy):
     proxy.serve("local", "f.test", [{"port": 81, "weight": 1}, {**proxy.app("remote").task, "backup": True}])
     wait_for("the backup task", lambda: outcome("f.test") == "remote")

@@ -15,6 +15,8 @@
 
 #define COMMAND_BYTES (LIMIT_PROXY_PEM + 256)
 #define SERVER_ID_MASK 0x7ffffu /* HAProxy multiplies an ID by 4096 in 32 bits */
+/* These are the defaults, which HAProxy 2.6 does not give to a server that is added at runtime. */
+#define SERVER_POOL "pool-max-conn -1 pool-purge-delay 5s"
 /* A task is probed only after a connection has failed, and excluded after four failed probes. */
 #define SERVER_CHECK                                                                               \
 	"check inter 24h fastinter 1s downinter 500ms rise 1 fall 4 observe layer4 error-limit 1 " \
@@ -118,7 +120,7 @@ static struct entry *server_claim(struct proxy_config *c, struct proxy_service *
 
 	if (!x->options) {
 		x->id = server_id(s, name);
-		x->options = xasprintf("%s id %u " SERVER_CHECK, fixed, x->id);
+		x->options = xasprintf("%s id %u " SERVER_POOL " " SERVER_CHECK, fixed, x->id);
 	}
 	return x;
 }

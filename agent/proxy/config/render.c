@@ -40,7 +40,7 @@ static const char task_settings[] =
 	" retries 3\n"
 	" option redispatch 1\n"
 	" retry-on conn-failure empty-response\n"
-	" http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n"
+	" http-request disable-l7-retry unless { http_first_req } { method GET HEAD OPTIONS }\n"
 	" http-request set-timeout server " FIELD(6) " if " FLAG("T") "\n"
 	" http-request set-timeout tunnel " FIELD(7) " if " FLAG("T") "\n";
 
