@@ -1,10 +1,10 @@
 /*
- * Sets a task's exited container aside. See agent/engine/engine_task.h.
+ * Sets a task's exited container aside. See agent/engine/engine_update.h.
  */
 #include <string.h>
 
 #include "agent/container/state/container_op.h"
-#include "agent/engine/engine_task.h"
+#include "agent/engine/engine_update.h"
 
 struct aside {
 	struct op op;

@@ -11,7 +11,7 @@
 
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
-#include "agent/engine/engine_task.h"
+#include "agent/engine/engine_update.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
 #include "base/id.h"
