@@ -89,7 +89,7 @@ def steady_requests(swarm):
 
     def client():
         kept = connect(swarm, "w1", NAME, tls=False)
-        while not done.wait(0.005):
+        while not done.wait(0.005):  # timing: the pause between requests
             assert fetch(swarm, "w1", NAME, tls=False).status == 200
             assert request(kept).status == 200
             if not kept.sock:
