@@ -3,6 +3,8 @@ services:
   web:
     build: ./app
     secrets: [db_password]
+    labels:
+      shoal.ready.http: 8000/  # a task gets requests only while this page loads
     depends_on:
       db: {condition: service_healthy}
     deploy:
@@ -10,7 +12,6 @@ services:
       update_config: {order: start-first, failure_action: rollback}
       labels:
         shoal.http.host: ${DOMAIN:?set DOMAIN to the name of the site}
-        shoal.ready.http: 8000/
         shoal.canary: ${CANARIES:-0}
         shoal.canary.weight: 20
 

@@ -97,7 +97,7 @@ class Reader:
             shutil.copy(BIN / program, self.checkout / "build/bin")
         self.script("deploy/deps", "")
         self.script("deploy/build", "")
-        self.script("build/bin/sudo", 'exec "$@"')  # the test is root already
+        self.script("build/bin/sudo", 'exec env "$@"')  # the test is root already
         self.env = {"PATH": f"{self.checkout}/build/bin:{os.environ['PATH']}", "HOME": str(base),
                     "SHOAL_CLUSTER_DIR": str(base / "c"),
                     **{name: os.environ[name] for name in ("HTTP_PROXY", "HTTPS_PROXY")}}

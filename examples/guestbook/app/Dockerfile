@@ -2,7 +2,7 @@ FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends gunicorn python3-flask python3-psycopg2 \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /app
-COPY guestbook.py index.html ./
+COPY --chmod=644 guestbook.py index.html ./
 USER nobody
 EXPOSE 8000
 CMD ["gunicorn", "--bind", ":8000", "--threads", "4", "--keep-alive", "75", "guestbook:app"]
