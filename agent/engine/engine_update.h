@@ -1,5 +1,8 @@
 /*
  * Changing an existing container's settings or task. Call these on the event loop.
+ *
+ * In the `changes` of engine_container_update(), a list of devices replaces the container's list
+ * if its `v` is not NULL. An empty list can thus remove all entries.
  */
 #pragma once
 
