@@ -213,6 +213,21 @@ static void proxy_ports_step(struct proxy *p, uint64_t now_ms)
 	}
 }
 
+static void proxy_on_wake(uv_timer_t *timer);
+
+/* Checks one new certificate in this turn of the event loop. Returns false if there is none. */
+static bool proxy_certificate_step(struct proxy *p)
+{
+	struct err e = ERR_INIT;
+	int rc = proxy_config_check_certificate(p->config, &e);
+
+	if (rc < 0)
+		log_warn("proxy: %s", err_text(&e));
+	if (rc != 0) /* Without a delay, libuv before 1.45 runs the timer again in the same turn. */
+		(void)uv_timer_start(&p->wake, proxy_on_wake, 1, 0);
+	return rc != 0;
+}
+
 /* Returns true if HAProxy has all changes, or cannot get them until a failure has ended. */
 static bool proxy_step(struct proxy *p, uint64_t now_ms)
 {
@@ -236,6 +251,8 @@ static bool proxy_step(struct proxy *p, uint64_t now_ms)
 		step = proxy_config_next(p->config, &command);
 	if (step == PROXY_STEP_COMMAND)
 		proxy_call(p, command, proxy_on_reply);
+	else if (proxy_certificate_step(p))
+		return step == PROXY_STEP_IDLE;
 	if (step != PROXY_STEP_RELOAD)
 		return step == PROXY_STEP_IDLE;
 	p->reload_due = true;

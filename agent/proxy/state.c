@@ -157,13 +157,11 @@ void proxy_backends_read(struct proxy *p)
 void proxy_state_apply(struct proxy *p, const struct proxy_update *u)
 {
 	struct served_route *r, *next;
-	struct err e = ERR_INIT;
 
 	p->ports[LISTENER_HTTP] = (uint16_t)u->http_port;
 	p->ports[LISTENER_HTTPS] = (uint16_t)u->https_port;
 	p->settings_version = u->settings_version;
-	if (proxy_config_update(p->config, u, &e) < 0)
-		log_warn("proxy: %s", err_text(&e));
+	proxy_config_update(p->config, u);
 	for (r = u->complete ? p->routes : NULL; r; r = r->hh.next)
 		r->listed = false;
 	STRS_EACH (id, &u->gone_routes)

@@ -19,8 +19,7 @@ static void service_set(struct proxy_config *c, size_t number, uint16_t version)
 
 	strs_add(&route.hosts, host);
 	strs_add(&route.allow, "10.0.0.0/8");
-	assert_int_equal(
-		proxy_config_update(c, &(struct proxy_update){.routes = {&route, 1}}, NULL), 0);
+	proxy_config_update(c, &(struct proxy_update){.routes = {&route, 1}});
 	proxy_config_servers(c, route.id, &(struct engine_backends){.v = &task, .n = 1});
 }
 

@@ -138,11 +138,11 @@ class Proxy:
         return False
 
     def steps(self):
-        """Applies the pending changes, and yields each command, or "reload", after it."""
-        while step := self.call("next"):
+        """Applies the pending changes, and yields each command, "reload" or result of a check after it."""
+        while step := self.call("next") or self.call("check"):
             if step == "reload":
                 self.reload()
-            else:
+            elif step.endswith("\n"):
                 assert not self.call("reply", self.command(step))
             yield step
 

@@ -64,7 +64,7 @@ static void update(struct proxy_config *c, const json_t *from, struct err *e)
 			.response = xstrdup(json_string_value(value)),
 		};
 	(void)proxy_update_append(&u, &frame);
-	(void)proxy_config_update(c, &u, e);
+	proxy_config_update(c, &u);
 	table_done(&proxy_update_table, &frame);
 	table_done(&proxy_update_table, &u);
 }
@@ -118,6 +118,8 @@ static const char *run(struct proxy_config *c, const char *op, const json_t *arg
 
 	if (strcmp(op, "next") == 0)
 		return proxy_config_next(c, &command) == PROXY_STEP_RELOAD ? "reload" : command;
+	if (strcmp(op, "check") == 0)
+		return proxy_config_check_certificate(c, e) > 0 ? "checked" : e->msg;
 	if (strcmp(op, "error") == 0)
 		return str_or_empty(proxy_config_error(c));
 	if (strcmp(op, "update") == 0)

@@ -45,7 +45,8 @@ def test_a_bad_certificate_leaves_all_others_in_use(proxy):
     for bad in ({**other, "key": good["key"]}, {**other, "key": "x"}, {**other, "chain": "x"},
                 {**other, "chain": other["chain"] + good["chain"][:200]}, certificate("weak", "rsa:1024"),
                 {**other, "chain": other["chain"] * (copies + 1)}):
-        assert "cannot load" in proxy.call("update", {"certificates": {"a.test": bad, "b.test": bad, "c.test": good}})
+        steps = proxy.update(certificates={"a.test": bad, "b.test": bad, "c.test": good})
+        assert "cannot load the certificate of a.test" in steps[0] and "b.test" in steps[1]
         proxy.reload()
         assert [presented(f"{name}.test") for name in "abc"] == [good["chain"], None, good["chain"]]
         assert "a.test" in proxy.call("error")

@@ -2,6 +2,7 @@
 
 import base64
 import collections
+import contextlib
 import ipaddress
 import json
 import socket
@@ -9,6 +10,7 @@ import subprocess
 
 import pytest
 from haproxylib import NEEDS, certificate, connect, get, outcome, running_proxy, user
+from netnslib import read
 from waiting import wait_for
 
 pytestmark = NEEDS
@@ -204,6 +206,22 @@ def test_a_silent_task_times_out(proxy):
     proxy.serve("silent", "q.test", timeout="1s")
     assert outcome("q.test", "/silent") == 504
     assert proxy.app("silent").methods == ["GET"]
+
+
+@pytest.mark.slow
+def test_a_silent_upgraded_connection_times_out(proxy):
+    upgrade = b"Connection: upgrade\r\nUpgrade: test\r\n\r\n"
+    proxy.serve("tunnel", "u.test", [{"port": 82, "weight": 1}], idle_timeout="1s")
+    with socket.create_server(("127.0.0.1", 82)) as server, connect() as client, contextlib.ExitStack() as stack:
+        server.settimeout(30)
+        client.sendall(b"GET / HTTP/1.1\r\nHost: u.test\r\n" + upgrade)
+
+        def request():  # A probe may connect first.
+            task = stack.enter_context(server.accept()[0])
+            return task.recv(4096) and task
+
+        wait_for("the request", request).sendall(b"HTTP/1.1 101 Switching Protocols\r\n" + upgrade)
+        assert read(client).startswith(b"HTTP/1.1 101")
 
 
 def test_the_web_ui_gets_the_address_of_the_client(proxy, monkeypatch):

@@ -279,32 +279,44 @@ static void route_set(struct proxy_config *c, struct proxy_service *s,
 	servers_put(c, s);
 }
 
-static int certificate_set(struct proxy_config *c, const struct proxy_certificate *certificate,
-			   struct err *e)
+static void certificate_set(struct proxy_config *c, const struct proxy_certificate *certificate)
 {
 	struct entry *x = proxy_entry_claim(c, &c->shared, ENTRY_CERTIFICATE, certificate->host);
 	char digest[DIGEST_TEXT];
-	struct err why = ERR_INIT;
-	struct bytes pem = {0};
+	bool current;
 
-	proxy_entry_set_error(c, x, NULL);
 	proxy_digest(certificate->chain, strlen(certificate->chain), digest);
-	if (x->desired && strcmp(x->desired, digest) == 0)
-		return 0;
-	if (proxy_pem_encode(certificate, &pem, &why) < 0) {
-		proxy_entry_set_error(c, x, why.msg);
-		return err_set(e, -EINVAL, "%s", why.msg);
-	}
-	secret_free(x->pem.p, x->pem.n);
-	x->pem = pem;
-	proxy_entry_set(c, x, digest, QUEUE_PREPARE);
-	return 0;
+	current = x->desired && strcmp(x->desired, digest) == 0;
+	proxy_entry_set_unchecked(c, x, current ? NULL : certificate);
+	if (current)
+		proxy_entry_set_error(c, x, NULL);
 }
 
-int proxy_config_update(struct proxy_config *c, const struct proxy_update *u, struct err *e)
+int proxy_config_check_certificate(struct proxy_config *c, struct err *e)
+{
+	struct entry *x = c->unchecked;
+	char digest[DIGEST_TEXT];
+	struct err why = ERR_INIT;
+	struct bytes pem = {0};
+	int r;
+
+	if (!x)
+		return 0;
+	r = proxy_pem_encode(x->unchecked, &pem, &why);
+	proxy_digest(x->unchecked->chain, strlen(x->unchecked->chain), digest);
+	proxy_entry_set_unchecked(c, x, NULL);
+	proxy_entry_set_error(c, x, r < 0 ? why.msg : NULL);
+	if (r < 0)
+		return err_set(e, -EINVAL, "%s", why.msg);
+	secret_free(x->pem.p, x->pem.n);
+	x->pem = pem;
+	proxy_entry_set(c, x, digest, QUEUE_CERTIFICATES);
+	return 1;
+}
+
+void proxy_config_update(struct proxy_config *c, const struct proxy_update *u)
 {
 	uint64_t mark = ++c->mark;
-	int r = 0;
 
 	STRS_EACH (host, &u->gone_certificates)
 		proxy_entry_remove(c, proxy_entry_find(c, ENTRY_CERTIFICATE, host));
@@ -315,8 +327,7 @@ int proxy_config_update(struct proxy_config *c, const struct proxy_update *u, st
 				proxy_entry_claim(c, &c->shared, ENTRY_CHALLENGE, challenge->token),
 				challenge->response, QUEUE_PREPARE);
 	LIST_EACH (certificate, &u->certificates)
-		if (certificate_set(c, certificate, e) < 0)
-			r = -EINVAL;
+		certificate_set(c, certificate);
 	if (u->complete)
 		proxy_entries_sweep(c, c->shared);
 
@@ -331,7 +342,6 @@ int proxy_config_update(struct proxy_config *c, const struct proxy_update *u, st
 	for (struct proxy_service *s = c->services; u->complete && s; s = s->hh.next)
 		if (s->mark != mark)
 			route_set(c, s, NULL);
-	return r;
 }
 
 const char *proxy_config_error(const struct proxy_config *c)

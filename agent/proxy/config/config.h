@@ -22,11 +22,13 @@ void proxy_config_free(struct proxy_config *c);
  * while a command is in flight. A call that changes nothing causes no command.
  */
 
+/* Applies an update that proxy_update_append() has validated. */
+void proxy_config_update(struct proxy_config *c, const struct proxy_update *u);
 /*
- * Applies an update that proxy_update_append() has validated. A host whose new certificate HAProxy
- * would refuse keeps its previous one; the result is then -EINVAL, and the rest is still applied.
+ * Checks one new certificate, which takes milliseconds; none is used before that. Returns 1, 0 if
+ * none is waiting, or -EINVAL if HAProxy would refuse it. Its host then keeps the previous one.
  */
-int proxy_config_update(struct proxy_config *c, const struct proxy_update *u, struct err *e);
+int proxy_config_check_certificate(struct proxy_config *c, struct err *e);
 /* Returns why a certificate of the current state was refused, or NULL if none was. */
 const char *proxy_config_error(const struct proxy_config *c);
 

@@ -30,6 +30,7 @@ enum queue {
 	QUEUE_OLD_ROUTES,
 	QUEUE_SERVERS, /* after the routes, so that old access rules never lead to a new server */
 	QUEUE_OLD_SERVERS,
+	QUEUE_CERTIFICATES, /* slow, so they must not delay the draining of tasks */
 	QUEUE_DELETE,
 	QUEUES_SERVED,
 	/* Requests may still refer to these. proxy_config_collect() advances them. */
@@ -52,6 +53,9 @@ struct entry {
 	uint32_t id;      /* of a server: its position for hashing by source */
 	struct bytes pem; /* of a certificate, in locked memory */
 	char *error;      /* why the latest certificate was refused */
+
+	struct proxy_certificate *unchecked;
+	struct entry *unchecked_prev, *unchecked_next;
 };
 
 struct proxy_service {
@@ -69,8 +73,9 @@ struct proxy_config {
 	struct proxy_service *services;
 	struct entry *entries[ENTRY_KINDS];
 	struct entry *queues[QUEUES];
-	struct entry *shared; /* owns the certificates and challenges */
-	size_t refused;       /* entries with an error */
+	struct entry *shared;    /* owns the certificates and challenges */
+	struct entry *unchecked; /* those with a certificate that waits for its check */
+	size_t refused;          /* entries with an error */
 	uint64_t mark;
 	uint32_t timeout_ms, idle_timeout_ms; /* the labels' defaults */
 
@@ -96,6 +101,9 @@ struct entry *proxy_entry_claim(struct proxy_config *c, struct entry **owner, en
 				const char *key);
 void proxy_entry_set(struct proxy_config *c, struct entry *x, const char *value, enum queue queue);
 void proxy_entry_set_error(struct proxy_config *c, struct entry *x, const char *error);
+/* Replaces the certificate that waits for its check with a copy of `certificate`, or with none. */
+void proxy_entry_set_unchecked(struct proxy_config *c, struct entry *x,
+			       const struct proxy_certificate *certificate);
 /* Queues the removal of `x`, which may be NULL. */
 void proxy_entry_remove(struct proxy_config *c, struct entry *x);
 /* Removes the owner's entries that were not claimed since c->mark changed. */

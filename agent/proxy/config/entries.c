@@ -60,6 +60,7 @@ static void entry_free(struct proxy_config *c, struct entry *x)
 	owner_set(x, NULL);
 	HASH_DEL(c->entries[x->kind], x);
 	proxy_entry_set_error(c, x, NULL);
+	proxy_entry_set_unchecked(c, x, NULL);
 	secret_free(x->pem.p, x->pem.n);
 	free(x->options);
 	free(x->applied);
@@ -107,18 +108,35 @@ void proxy_entry_set_error(struct proxy_config *c, struct entry *x, const char *
 	str_set(&x->error, error);
 }
 
+void proxy_entry_set_unchecked(struct proxy_config *c, struct entry *x,
+			       const struct proxy_certificate *certificate)
+{
+	if (x->unchecked)
+		DL_DELETE2(c->unchecked, x, unchecked_prev, unchecked_next);
+	table_free(&proxy_certificate_table, x->unchecked);
+	x->unchecked = certificate ? table_dup(&proxy_certificate_table, certificate) : NULL;
+	if (certificate)
+		DL_APPEND2(c->unchecked, x, unchecked_prev, unchecked_next);
+}
+
+static bool entry_is_wanted(const struct entry *x)
+{
+	return x->desired || x->error || x->unchecked;
+}
+
 void proxy_entry_remove(struct proxy_config *c, struct entry *x)
 {
 	/* A certificate stays in one queue, since HAProxy allows only one open transaction. */
 	static const enum queue queues[ENTRY_KINDS] = {
 		[ENTRY_HTTP] = QUEUE_OLD_ROUTES,    [ENTRY_HTTPS] = QUEUE_OLD_ROUTES,
 		[ENTRY_ALLOW] = QUEUE_UNUSED,       [ENTRY_CHALLENGE] = QUEUE_DELETE,
-		[ENTRY_SERVER] = QUEUE_OLD_SERVERS, [ENTRY_CERTIFICATE] = QUEUE_PREPARE,
+		[ENTRY_SERVER] = QUEUE_OLD_SERVERS, [ENTRY_CERTIFICATE] = QUEUE_CERTIFICATES,
 	};
 
-	if (!x || (!x->desired && !x->error))
+	if (!x || !entry_is_wanted(x))
 		return;
 	proxy_entry_set_error(c, x, NULL);
+	proxy_entry_set_unchecked(c, x, NULL);
 	str_set(&x->desired, NULL);
 	queue_set(x, &c->queues[queues[x->kind]]);
 }
@@ -133,7 +151,7 @@ void proxy_entries_sweep(struct proxy_config *c, struct entry *owner)
 /* Takes an entry that needs no more commands out of its queue, and frees it if it is absent. */
 static void entry_settle(struct proxy_config *c, struct entry *x)
 {
-	if (x->desired || x->error)
+	if (entry_is_wanted(x))
 		queue_set(x, NULL);
 	else if (x->stage)
 		queue_set(x, &c->queues[QUEUE_UNUSED]);
