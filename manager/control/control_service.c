@@ -211,6 +211,23 @@ static void preferences_warn(struct control *c, const struct service_spec *spec)
 	}
 }
 
+/* The proxy reaches a task through the gateway bridge, which also gives it a default route. */
+static void internal_route_warn(struct control *c, const struct service_spec *spec)
+{
+	if (!spec->task.networks.n || !strmap_get(&spec->labels, HTTP_HOST_LABEL))
+		return;
+	LIST_EACH (a, &spec->task.networks) {
+		const struct network *network = store_network(c->view, a->target);
+
+		if (!network || !network->spec.internal)
+			return;
+	}
+	strs_add(&c->answer->warnings,
+		 "the label " HTTP_HOST_LABEL " gives the tasks outbound access although all their "
+		 "networks are internal; to prevent that, route another service that forwards to "
+		 "them");
+}
+
 /* A task on the host network needs no published ports. Any that are listed are only reserved. */
 static void ports_warn(struct control *c, const struct service_spec *spec)
 {
@@ -334,6 +351,7 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	if (rc < 0)
 		return rc;
 	constraints_warn(c, spec);
+	internal_route_warn(c, spec);
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
 	port_addresses_warn(c, spec);

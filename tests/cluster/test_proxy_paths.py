@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import hashlib
+import http.client
 import ipaddress
 import json
 import os
@@ -18,7 +19,7 @@ import pytest
 from proxylib import SERVE, connect, enable, fetch, haproxy_pids, request, web_service
 from swarmimages import shoal
 from swarmlib import BIN, IMAGE, Refused
-from trafficlib import answering, host, ids, inside, node_address, published, run, socket_in, talk, wait_reached
+from trafficlib import answering, dial, host, ids, inside, node_address, published, run, socket_in, talk, wait_reached
 from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("mended"), pytest.mark.timers("usage=250ms")]
@@ -203,6 +204,16 @@ def test_the_host_network_is_refused(swarm):
         answering(swarm, "web", 0, ["host"], labels=ROUTE)
 
 
+@pytest.mark.parametrize("networks, labels, warned", [
+    (["closed"], ROUTE, True), (["closed", "net"], ROUTE, False), ([], ROUTE, False), (["closed"], {}, False),
+])
+def test_a_route_that_opens_internal_networks_causes_a_warning(swarm, networks, labels, warned):
+    response = swarm.ask("m1", "POST", "/services/create", {
+        "Name": "web", "Labels": labels, "Mode": {"Replicated": {"Replicas": 0}},
+        "TaskTemplate": {"ContainerSpec": {"Image": IMAGE}, "Networks": [{"Target": name} for name in networks]}})
+    assert ("outbound access" in str(response["Warnings"])) == warned
+
+
 def wait_problem(swarm, name, text):
     def listed():
         return [p for p in swarm.get("m1", "/problems")["Problems"] if p["Name"] == name]
@@ -315,6 +326,27 @@ def test_a_task_whose_default_route_bypasses_its_node_is_listed(swarm):
     shoal(swarm, "m1", "network", "create", "--driver=macvlan", "--scope=swarm", "--config-from=wire", "lan")
     answering(swarm, "web", 1, ["lan"], labels=ROUTE, on=["==m1"])
     wait_problem(swarm, "web", "no IPv4 default route through its node")
+
+
+@pytest.mark.parametrize("family, address", [("ipv6", "fd00:200::1:0:1"), ("ipv4", node_address("m1"))])
+def test_hosts_with_one_address_family_and_a_strict_firewall_serve_a_remote_task(make_cluster, family, address):
+    cluster = make_cluster(1, 1, family=family)
+    for node in NODES:
+        network = host(cluster, node)
+        run(network, "sysctl", "-w", f"net.ipv6.conf.all.disable_ipv6={int(family == 'ipv4')}")
+        run(network, "iptables", "-P", "FORWARD", "DROP")
+        run(network, "nft", """table inet wall { chain reverse { type filter hook prerouting priority 10;
+            meta l4proto tcp fib saddr . mark . iif oif missing drop; }; }""")
+    enable(cluster)
+    web_service(cluster, "web", SITE, 1, PLAIN, on=["==w1"],
+                command=("sh", "-c", f"mkdir /www; head -c 500000 /dev/zero >/www/large; {SERVE}"))
+
+    def size():
+        with contextlib.closing(http.client.HTTPConnection(SITE)) as connection:
+            connection.sock = dial(host(cluster, "hub"), address, 80)
+            return len(request(connection, "/large").text)
+
+    wait_for("the whole response", lambda: size() == 500_000)
 
 
 @pytest.mark.peers
