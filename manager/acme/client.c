@@ -153,8 +153,28 @@ static void acme_problem_fail(struct acme_client *c, const json_t *problem,
 					*page ? "; see " : "", page);
 
 	acme_fail(c, acme_problem_class(problem, acme_problem_class(first, otherwise)), why);
-	if (c->failure == CERTIFICATE_RATE_LIMITED && !c->retry_after_s)
-		c->retry_after_s = ACME_RATE_LIMIT_S;
+}
+
+/*
+ * Returns whether the error may end within seconds. Let's Encrypt sheds load with status 503 or
+ * 429, and reads from database replicas that may not have a new account, order or certificate yet.
+ */
+static bool acme_error_is_transient(const struct acme_client *c, int status, const json_t *problem)
+{
+	return status == 503 || (status == 429 && c->retry_after_s) ||
+	       (status == 404 && c->state > ACME_RESUME) ||
+	       (c->state == ACME_NEW_ORDER && acme_problem_is(problem, "accountDoesNotExist")) ||
+	       (c->state == ACME_FINALIZE && acme_problem_is(problem, "orderNotReady"));
+}
+
+static void acme_retry(struct acme_client *c)
+{
+	c->retries++;
+	c->delay_ms = MAX_OF((uint64_t)c->retry_after_s, (uint64_t)c->retries) * 1000;
+	if (c->state == ACME_FINALIZE) { /* The previous leader may have finalized it. */
+		c->finalized = false;
+		acme_advance(c, ACME_ORDER, c->order);
+	}
 }
 
 static void acme_on_error(struct acme_client *c, int status, const json_t *problem)
@@ -163,10 +183,17 @@ static void acme_on_error(struct acme_client *c, int status, const json_t *probl
 	bool unauthorized = acme_problem_is(problem, "unauthorized");
 	bool lost = acme_problem_is(problem, "accountDoesNotExist");
 	bool limited = status == 429 || acme_problem_is(problem, "rateLimited");
-	bool refused = status / 100 == 4 && !limited;
+	bool transient = acme_error_is_transient(c, status, problem);
+	bool refused = status / 100 == 4 && !limited && (lost || !transient);
 	enum certificate_failure failure =
 		limited ? CERTIFICATE_RATE_LIMITED : CERTIFICATE_CA_FAILED;
 
+	if (transient && c->retries < LIMIT_ACME_RETRIES && c->retry_after_s <= LIMIT_ACME_BUSY_S) {
+		acme_retry(c);
+		return;
+	}
+	if (limited && status != 503 && !c->retry_after_s)
+		c->retry_after_s = ACME_RATE_LIMIT_S;
 	if (refused)
 		str_set(&c->order, NULL);
 	if (refused && c->state == ACME_RESUME) {

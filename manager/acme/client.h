@@ -51,7 +51,7 @@ struct acme_client {
 	struct pkey *key;
 	char *jwk, *nonce;
 	char *urls[ACME_DONE], *nonce_url;
-	unsigned requests, polls, authorized;
+	unsigned requests, retries, polls, authorized;
 	bool finalized;
 	int64_t now_ns, deadline_ns;
 };

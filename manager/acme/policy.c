@@ -134,5 +134,7 @@ int64_t acme_budget_at(const struct acme_settings *s, const struct acme *account
 
 void acme_budget_spend(struct acme *account, int64_t now)
 {
+	if (account->budget_at - now > ACME_DAY_NS) /* cluster time was set back */
+		account->budget_at = now;
 	account->budget_at = MAX_OF(account->budget_at, now) + ACME_REFILL_NS;
 }

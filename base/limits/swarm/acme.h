@@ -3,18 +3,21 @@
  */
 #pragma once
 
-#define LIMIT_SITE_PEM 14000 /* bytes of a chain with its key, which must fit one HAProxy command \
-			      */
+#define LIMIT_SITE_PEM                                                             \
+	14000 /* bytes of a chain with its key, which must fit one HAProxy command \
+	       */
 #define LIMIT_OWN_CERTIFICATES 64     /* secrets in the proxy's settings */
 #define LIMIT_CERTIFICATES_KEPT 10000 /* stored certificates above which no unused one is kept */
 
 #define LIMIT_ACME_ATTEMPTS \
 	4 /* in progress at once, and as many again for names that have failed */
-#define LIMIT_ACME_RESPONSE (64u << 10)        /* bytes of a response */
-#define LIMIT_ACME_URL 2048                    /* bytes of a URL or a nonce from the CA */
-#define LIMIT_ACME_REQUEST_MS 60000            /* for one request to the CA */
-#define LIMIT_ACME_REQUESTS 100                /* in one attempt */
-#define LIMIT_ACME_ATTEMPT_MS 300000           /* after which an attempt begins no request */
+#define LIMIT_ACME_RESPONSE (64u << 10) /* bytes of a response */
+#define LIMIT_ACME_URL 2048             /* bytes of a URL or a nonce from the CA */
+#define LIMIT_ACME_REQUEST_MS 60000     /* for one request to the CA */
+#define LIMIT_ACME_REQUESTS 100         /* in one attempt */
+#define LIMIT_ACME_RETRIES 3            /* of requests with a transient error, in one attempt */
+#define LIMIT_ACME_BUSY_S 10            /* a longer Retry-After with an error ends the attempt */
+#define LIMIT_ACME_ATTEMPT_MS 300000    /* after which an attempt begins no request */
 #define LIMIT_ACME_RETRY_AFTER_S (8 * 86400LL) /* a longer Retry-After is shortened to this */
 #define LIMIT_ACME_SPREAD_MS 30000 /* that the proxy's nodes have to serve a challenge */
 /* Let's Encrypt allows 300 orders at once, and then one every 36 seconds. */

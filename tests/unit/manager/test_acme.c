@@ -144,6 +144,58 @@ static void invalid_download_is_repeated_before_a_new_order(void **state)
 	assert_true(WWW->attempts.orders == 4 && rig.orders == 1 && !WWW->order);
 }
 
+static void transient_errors_cost_no_order_or_account(void **state)
+{
+	static const struct rig_fault faults[] = {
+		{"new-order", 400, PROBLEM("accountDoesNotExist"), 0},
+		{"new-order", 429, PROBLEM("rateLimited"), LIMIT_ACME_BUSY_S},
+		{"authz", 404, PROBLEM("malformed"), 0},
+		{"challenge", 503, PROBLEM("rateLimited"), 0},
+		{"finalize", 403, PROBLEM("orderNotReady"), 0},
+		{"chain", 404, PROBLEM("malformed"), 0},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
+		rig.fault = faults[i];
+		rig_run(2 * NS_PER_SEC);
+		assert_true(WWW->source == CERTIFICATE_LOCAL && !WWW->attempts.failure);
+		rig.fault.path = NULL;
+		rig_run(MINUTE / 4);
+		assert_true(WWW->source == CERTIFICATE_ACME && rig.orders == 1 &&
+			    rig.accounts == 1);
+		(void)rig_stop(state);
+		(void)setup(state);
+	}
+}
+
+static void missing_download_keeps_the_order_and_its_key(void **state)
+{
+	rig.fault = (struct rig_fault){"chain", 404, PROBLEM("malformed"), 0};
+	rig_run(MINUTE);
+	assert_int_equal(WWW->attempts.failure, CERTIFICATE_CA_FAILED);
+	rig.fault.path = NULL;
+	rig_run(MINUTE);
+	assert_true(WWW->source == CERTIFICATE_ACME && rig.orders == 1);
+}
+
+static void busy_ca_without_retry_after_pauses_for_a_minute(void **state)
+{
+	rig.fault = (struct rig_fault){"directory", 503, PROBLEM("rateLimited"), 0};
+	rig_run(MINUTE);
+	assert_int_equal(rig.requests, 1 + LIMIT_ACME_RETRIES);
+	rig.fault.path = NULL;
+	rig_run(MINUTE);
+	assert_int_equal(WWW->source, CERTIFICATE_ACME);
+}
+
+static void budget_applies_again_after_time_is_set_back(void **state)
+{
+	struct acme account = {.budget_at = 365 * ACME_DAY_NS};
+
+	acme_budget_spend(&account, 0);
+	assert_int_equal(account.budget_at, LIMIT_ACME_BUDGET_REFILL_S * NS_PER_SEC);
+}
+
 static void rejected_nonces_end_the_attempt(void **state)
 {
 	rig.fault = (struct rig_fault){"new-order", 400, PROBLEM("badNonce"), 0};
@@ -314,6 +366,10 @@ int main(void)
 		TEST(budget_reserves_half_for_names_that_work),
 		RIG_TEST(slow_order_fails_in_time_and_is_resumed),
 		RIG_TEST(invalid_download_is_repeated_before_a_new_order),
+		RIG_TEST(transient_errors_cost_no_order_or_account),
+		RIG_TEST(missing_download_keeps_the_order_and_its_key),
+		RIG_TEST(busy_ca_without_retry_after_pauses_for_a_minute),
+		TEST(budget_applies_again_after_time_is_set_back),
 		RIG_TEST(rejected_nonces_end_the_attempt),
 		RIG_TEST(invalid_responses_are_failures),
 		RIG_TEST(deactivated_account_is_replaced),
