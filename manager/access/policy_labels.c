@@ -117,10 +117,18 @@ static int host_grant_check(struct policy *p, const char *member, const char *ho
 
 	if (!grants_cover(&p->token->spec, GRANT_HOST, claim))
 		return policy_need(p, member, GRANT_HOST, claim);
+	if (!grants_cover(&p->token->spec, GRANT_HOST, host) &&
+	    claim_exists(p, wildcard, NULL, false) &&
+	    !proxy_claim_owner(p->store, host, NULL, NULL))
+		return policy_refuse(
+			p, member,
+			"would take all of %s from a wildcard route outside the token's "
+			"stacks; that needs a host= grant without a path",
+			host);
 	if (grants_name_host(&p->token->spec, claim) || claim_exists(p, host, path, true))
 		return 0;
-	if (host[0] == '*' &&
-	    wildcard_matches_others(p, host)) /* it would get their unclaimed paths */
+	/* It would get their requests while their service is being recreated. */
+	if (host[0] == '*' && wildcard_matches_others(p, host))
 		return policy_refuse(p, member,
 				     "names %s, which matches a host that is in use outside the "
 				     "token's stacks; use exact names",

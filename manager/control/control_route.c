@@ -72,6 +72,21 @@ static int route_auth_prepare(const struct control *c, struct service_spec *spec
 	return secret->spec.data.n ? proxy_route_users(c->view, r, e) : 0;
 }
 
+/* Warns if the first route of a host leaves paths unserved that a wildcard route has served. */
+static void hidden_wildcard_warn(struct control *c, const char *host)
+{
+	auto_free char *wildcard = xasprintf("*%s", host + strcspn(host, "."));
+	auto_free char *text = NULL;
+
+	if (!proxy_claim_owner(c->view, wildcard, NULL, NULL) ||
+	    proxy_claim_owner(c->view, host, NULL, NULL))
+		return;
+	text = xasprintf("the route for %s no longer serves any path of %s; to keep the other "
+			 "paths, add that name to its label " HTTP_HOST_LABEL,
+			 wildcard, host);
+	strs_add(&c->answer->warnings, text);
+}
+
 static int route_prepare(struct control *c, struct service_spec *spec, const char *self,
 			 struct err *e)
 {
@@ -87,6 +102,8 @@ static int route_prepare(struct control *c, struct service_spec *spec, const cha
 					i < r.hosts.n ? HTTP_HOST_LABEL : HTTP_REDIRECT_LABEL);
 	if (r.auth && route_auth_prepare(c, spec, &r, e) < 0)
 		return -EINVAL;
+	for (size_t i = 0; r.path[1] && (host = proxy_route_host(&r, i)); i++)
+		hidden_wildcard_warn(c, host);
 	if (r.auth && r.https != ROUTE_HTTPS_REDIRECT)
 		strs_add(&c->answer->warnings,
 			 "clients can send the passwords of " HTTP_AUTH_LABEL

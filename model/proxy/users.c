@@ -4,6 +4,7 @@
 #include "model/proxy/users.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/crypt/secret_memory.h"
@@ -13,6 +14,7 @@
 #define ALNUM DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define CRYPT64 ALNUM "./"
 #define USER_NAME_BYTES 64
+#define BCRYPT_UNIT_COST 8u /* about as slow as LIMIT_ROUTE_SHA_ROUNDS */
 
 static bool is_digest(const char *text, size_t n)
 {
@@ -72,11 +74,11 @@ static int user_check(const char *line, const char *earlier, struct err *e)
 			       "the password is not a bcrypt or SHA-2 hash; create one with "
 			       "`htpasswd -nB NAME` or `openssl passwd -6`");
 	if (cost > LIMIT_ROUTE_BCRYPT_COST || rounds > LIMIT_ROUTE_SHA_ROUNDS)
-		return err_set(
-			e, -EINVAL,
-			"the hash is too slow to check on every request; use a bcrypt cost of "
-			"at most %u, or at most %u rounds of SHA-2",
-			LIMIT_ROUTE_BCRYPT_COST, LIMIT_ROUTE_SHA_ROUNDS);
+		return err_set(e, -EINVAL,
+			       "the hash is so slow that it would delay other routes; use a bcrypt "
+			       "cost of "
+			       "at most %u, or at most %u rounds of SHA-2",
+			       LIMIT_ROUTE_BCRYPT_COST, LIMIT_ROUTE_SHA_ROUNDS);
 	for (; *earlier; earlier += strcspn(earlier, "\n") + 1, count++)
 		if (strncmp(earlier, line, n + 1) == 0)
 			return err_set(e, -EINVAL, "an earlier line has the same user");
@@ -114,4 +116,18 @@ int route_users_parse(const struct bytes *file, struct bytes *ret, struct err *e
 	if (ret)
 		*ret = (struct bytes){secret_copy(users.p, users.len), users.len};
 	return 0;
+}
+
+unsigned route_users_weight(const struct bytes *users)
+{
+	for (unsigned cost = LIMIT_ROUTE_BCRYPT_COST; cost > BCRYPT_UNIT_COST; cost--) {
+		for (const char *variant = "aby"; *variant; variant++) {
+			char prefix[32];
+
+			(void)snprintf(prefix, sizeof prefix, ":$2%c$%02u$", *variant, cost);
+			if (memmem(users->p, users->n, prefix, strlen(prefix)))
+				return 1u << (cost - BCRYPT_UNIT_COST);
+		}
+	}
+	return 1;
 }

@@ -14,3 +14,5 @@
  * message that quotes nothing from the file.
  */
 int route_users_parse(const struct bytes *file, struct bytes *ret, struct err *e);
+/* Returns the time of the parsed users' slowest hash as a multiple of bcrypt cost 8, at least 1. */
+unsigned route_users_weight(const struct bytes *users);

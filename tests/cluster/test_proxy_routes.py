@@ -1,12 +1,14 @@
 """Routes from the command line and from stack files, through the managers to a worker's proxy."""
 
 import base64
+import contextlib
 import json
 import subprocess
 
 import pytest
-from proxylib import SERVE, enable, fetch, haproxy_pids, wait_served, web_service
+from proxylib import SERVE, connect, enable, fetch, haproxy_pids, wait_served, web_service
 from swarmlib import BIN, IMAGE
+from tokenlib import token
 from waiting import wait_for
 
 pytestmark = [pytest.mark.swarm(1, 1), pytest.mark.slow]
@@ -105,6 +107,43 @@ def test_an_automatic_rollback_leaves_a_host_with_its_new_owner(swarm, tmp_path)
     wait_page(swarm, "kept.localhost", "auto_a")
     wait_page(swarm, "moved.localhost", "auto_b")
     assert "the HTTP route stays" in json.dumps(swarm.get("m1", "/services/auto_a"))
+
+
+def test_a_token_gets_only_the_requests_of_its_grants(swarm):
+    enable(swarm, "--ui-host=ui.apps.localhost")
+    wait_served(swarm, "w1", "ui.apps.localhost", "/ui/")
+    grants = {"shop": "host=*.apps.localhost", "blog": "host=blog.localhost/posts"}
+    tokens = {stack: token(swarm, stack, "deploy", Stacks=[stack], Grants=[grant]) for stack, grant in grants.items()}
+
+    def submit(stack, **labels):
+        """Creates or updates the stack's service with its token, and returns the status and the body."""
+        old = swarm.get("m1", "/services", name=f"{stack}_web")
+        path = f"{old[0]['ID']}/update?version={old[0]['Version']['Index']}" if old else "create"
+        spec = {"Name": f"{stack}_web",
+                "Labels": {"com.docker.stack.namespace": stack, **service(**labels)["deploy"]["labels"]},
+                "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "Command": ["sh", "-c", SERVE], "Hostname": stack,
+                                                   "Init": True}}}
+        with contextlib.closing(connect(swarm, "w1", "ui.apps.localhost")) as client:
+            client.request("POST", f"/services/{path}", json.dumps(spec),
+                           {"Authorization": f"Bearer {tokens[stack]}", "Content-Type": "application/json"})
+            response = client.getresponse()
+            return f"{response.status} {response.read().decode()}"
+
+    posts = {"host": "blog.localhost", "path": "/posts", "strip-path": "true"}
+    assert submit("blog", **posts).startswith("201")
+    assert wait_served(swarm, "w1", "blog.localhost", "/posts/").text == "blog"
+    for change in {"path": "/"}, {"path": "/posts2"}, {"host": "b.localhost"}, {"redirect-from": "b.localhost"}:
+        refusal = submit("blog", **{**posts, **change})
+        assert refusal.startswith("403") and "host=" in refusal
+    assert submit("shop", host="blog.localhost").startswith("403")
+    assert "belongs to the web UI" in submit("shop", host="ui.apps.localhost", path="/ui")
+    assert submit("shop", host="*.apps.localhost").startswith("201")
+    wait_page(swarm, "bank.apps.localhost", "shop")
+
+    web_service(swarm, "bank", "bank.apps.localhost", 0, {"shoal.http.path": "/api"})
+    assert "No route" in wait_served(swarm, "w1", "bank.apps.localhost", status=404).text
+    assert "in use outside" in submit("shop", host="bank.apps.localhost")
+    wait_page(swarm, "other.apps.localhost", "shop")
 
 
 @pytest.mark.destructive

@@ -49,6 +49,17 @@ def test_hosts_match_exactly_or_by_one_wildcard_label(proxy):
     assert {host: outcome(host) for host in expected} == expected
 
 
+def test_a_wildcard_gets_no_path_of_a_host_with_its_own_routes(proxy):
+    proxy.serve("first", "own.w.test", path="/first")
+    proxy.serve("second", "own.w.test", path="/second")
+    for name in "first", "second":
+        assert outcome("own.w.test", f"/{name}") == name
+        assert outcome("own.w.test") == outcome("Own.w.test.:443", "/%41", sni="a.test") == 404
+        assert outcome("owner.w.test") == "any"
+        proxy.update(routes={name: None})
+    assert outcome("own.w.test") == "any"
+
+
 def test_no_spelling_of_a_restricted_path_reaches_an_application(proxy):
     for path in ("//admin", "/./admin", "/x/../admin", "/api/%2e%2E/admin", "/%61dmin", "/admin%2fx", "/admin;x",
                  "/api/..;/admin", "/api/..%5cadmin", "/\\admin", "/admin%00", "/admin#", "/%zz/../admin", "/api/..",
@@ -146,6 +157,14 @@ def test_wrong_passwords_are_limited_without_locking_out_known_users(proxy):
     many = [outcome("l.test", "/", wrong, source=f"127.0.1.{n}") for n in range(2 * LIMIT_PROXY_ROUTE_LOGINS)]
     assert many[0] == 401 and 429 in many
     assert outcome("l.test", "/", right, source="127.0.0.2") == "limited"
+
+
+@pytest.mark.slow
+def test_a_slower_hash_allows_fewer_attempts(proxy):
+    users = user("bob", "other") + "ann:$2y$10$abcdefghijklmnopqrstuuqflPDzB6gcMhKa1rZqKiun2YGL5sa2u\n"
+    proxy.serve("costly", "h.test", auth="users", users=users)
+    assert outcome("h.test", "/", login("ann", "secret")) == "costly"
+    assert 429 in [outcome("h.test", "/", login("ann", "wrong")) for _ in range(LIMIT_PROXY_CLIENT_LOGINS // 2)]
 
 
 def test_a_sticky_session_moves_only_when_its_task_leaves(proxy):

@@ -256,6 +256,25 @@ static void lines_put(struct proxy_config *c, struct proxy_service *s)
 	proxy_entries_sweep(c, s->lines);
 }
 
+/*
+ * Adds or removes a route's references to its hosts in hosts.map, which keeps their other paths
+ * from a wildcard route of possibly another stack. A route for "/" leaves no other path.
+ */
+static void hosts_count(struct proxy_config *c, const struct proxy_route *r, bool add)
+{
+	const char *host;
+
+	for (size_t i = 0; r && r->path[1] && (host = proxy_route_host(r, i)); i++) {
+		struct entry *x = proxy_entry_claim(c, NULL, ENTRY_HOST, host);
+
+		x->routes = add ? x->routes + 1 : x->routes - 1;
+		if (x->routes)
+			proxy_entry_set(c, x, "1", QUEUE_ROUTES);
+		else
+			proxy_entry_remove(c, x);
+	}
+}
+
 static bool users_equal(const struct bytes *a, const struct bytes *b)
 {
 	return a->n == b->n && (!a->n || memcmp(a->p, b->p, a->n) == 0);
@@ -274,8 +293,10 @@ static void route_set(struct proxy_config *c, struct proxy_service *s,
 	if (route)
 		c->reload |= old ? !users_equal(&old->users, &route->users)
 				 : s->customized || needs_custom_backend(s);
+	hosts_count(c, old, false);
 	table_free(&proxy_route_table, old);
 	lines_put(c, s);
+	hosts_count(c, route, true);
 	servers_put(c, s);
 }
 

@@ -17,6 +17,7 @@ enum entry_kind {
 	ENTRY_HTTPS,     /* the same for TLS */
 	ENTRY_ALLOW,     /* "LIST/DIGITS/PREFIX" -> "1"; see allowed_put() */
 	ENTRY_CHALLENGE, /* token -> response */
+	ENTRY_HOST,      /* host -> "1"; see hosts_count() */
 	ENTRY_MAPS,
 	ENTRY_SERVER = ENTRY_MAPS, /* "BACKEND/NAME" -> weight */
 	ENTRY_CERTIFICATE,         /* host -> digest */
@@ -49,6 +50,7 @@ struct entry {
 	struct entry **owner, *owner_prev, *owner_next;
 	UT_hash_handle hh;
 
+	size_t routes;    /* of a host: how many need the entry */
 	char *options;    /* of a server: its address and the settings that cannot change */
 	uint32_t id;      /* of a server: its position for hashing by source */
 	struct bytes pem; /* of a certificate, in locked memory */

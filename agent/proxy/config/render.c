@@ -8,6 +8,7 @@
 
 #include "agent/proxy/config/config_impl.h"
 #include "base/limits/network/proxy_config.h"
+#include "model/proxy/users.h"
 
 #define FILE_BYTES (1u << 30)
 #define COOKIE "shoal_task"
@@ -65,6 +66,7 @@ static const char request_acls[] =
 	" acl plain_path path -m reg '^(?!.*([%;#\\\\]|/[/.]))/'\n"
 	" acl plain_host req.fhdr(host) -m reg '^[^/,]+$'\n"
 	" acl valid_host req.fhdr(host) -m reg '^([\\w.-]+|\\[[\\w:.]+\\])(:\\d*)?$'\n"
+	" acl exact_host var(req.host),map_str(hosts.map) -m found\n"
 	" acl routed var(txn.route) -m found\n";
 
 static const char challenge_rules[] =
@@ -146,8 +148,8 @@ static void lookup_render(struct buf *b, const char *map, const char *path, cons
 	for (size_t i = 0; i < ARRAY_LEN(hosts); i++)
 		(void)buf_addf(b,
 			       " http-request set-var(%s) %s,concat(,%s,/),map_beg(%s)"
-			       " if { var(%s) -m found } !{ var(%s) -m found }\n",
-			       result, hosts[i], path, map, path, result);
+			       " if { var(%s) -m found } !{ var(%s) -m found }%s\n",
+			       result, hosts[i], path, map, path, result, i ? " !exact_host" : "");
 }
 
 static void redirect_render(struct buf *b, bool tls, unsigned port)
@@ -199,8 +201,10 @@ static void frontend_render(struct buf *b, const struct proxy_layout *l, bool tl
 		       scheme, scheme, l->socket_dir, scheme);
 }
 
-static void login_rules_render(struct buf *b, size_t backend)
+static void login_rules_render(struct buf *b, size_t backend, const struct bytes *users)
 {
+	unsigned weight = route_users_weight(users);
+
 	(void)buf_adds(b, login_lookup_rules);
 	(void)buf_addf(
 		b,
@@ -212,7 +216,7 @@ static void login_rules_render(struct buf *b, size_t backend)
 								  " http-request auth realm "
 								  "Restricted unless known || { "
 								  "http_auth(b%zu) }\n",
-		LIMIT_PROXY_ROUTE_LOGINS, LIMIT_PROXY_CLIENT_LOGINS, backend);
+		LIMIT_PROXY_ROUTE_LOGINS / weight, LIMIT_PROXY_CLIENT_LOGINS / weight, backend);
 	(void)buf_adds(b, login_success_rules);
 }
 
@@ -236,7 +240,7 @@ static void backend_render(struct buf *b, size_t backend, const struct proxy_ser
 {
 	(void)buf_addf(b, "backend b%zu from tasks\n", backend);
 	if (s && s->route && s->route->users.n)
-		login_rules_render(b, backend);
+		login_rules_render(b, backend, &s->route->users);
 	(void)buf_adds(b, " use-server %[var(txn.task)] if { var(txn.task) -m found }\n");
 	if (!s || !s->route)
 		return;

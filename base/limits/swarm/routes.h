@@ -8,8 +8,8 @@
 #define LIMIT_ROUTE_ALLOWED 64u     /* subnets of allowed clients */
 #define LIMIT_ROUTE_TIMEOUT_S 86400 /* of either timeout */
 #define LIMIT_ROUTE_USERS 100u      /* in a secret for basic authentication */
-/* The proxy hashes the password of every request, and other routes wait meanwhile. */
-#define LIMIT_ROUTE_BCRYPT_COST 8u
+/* The proxy hashes the password of every login attempt, and other routes wait meanwhile. */
+#define LIMIT_ROUTE_BCRYPT_COST 10u
 #define LIMIT_ROUTE_SHA_ROUNDS 20000u
 
 #define LIMIT_PROXY_SETTINGS (128u << 10) /* bytes, encoded */

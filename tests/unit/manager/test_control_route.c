@@ -160,6 +160,21 @@ static void a_wildcard_grant_does_not_cover_the_hosts_of_others(void **state)
 	assert_null(strstr(last.msg, "blog"));
 }
 
+static void taking_a_host_from_a_wildcard_needs_a_grant_for_all_paths(void **state)
+{
+	assert_done(configure("{'Enabled':true}"));
+	assert_done(deploy(ADMIN, BLOG_AT(HOST("*.b.com"))));
+	(void)token_put("ci", ACCESS_DEPLOY, "host=x.b.com/api");
+	assert_fails(deploy("ci", API_AT(HOST("x.b.com") AND("path", "/api"))), -EACCES,
+		     "without a path");
+	assert_done(deploy(ADMIN, BLOG_AT(HOST("*.b.com,x.b.com"))));
+	assert_done(deploy("ci", API_AT(HOST("x.b.com") AND("path", "/api"))));
+	assert_string_equal(last_warning, "");
+	(void)token_put("ci", ACCESS_DEPLOY, "host=y.b.com");
+	assert_done(deploy("ci", API_AT(HOST("y.b.com") AND("path", "/api"))));
+	assert_non_null(strstr(last_warning, "*.b.com no longer"));
+}
+
 static void a_route_holds_a_valid_secret_of_its_stack(void **state)
 {
 	(void)token_put("ci", ACCESS_DEPLOY, "host=a.com");
@@ -304,6 +319,7 @@ int main(void)
 		RIG_TEST(a_stack_swaps_hosts_but_cannot_repeat_one),
 		RIG_TEST(a_token_needs_a_grant_for_each_claim),
 		RIG_TEST(a_wildcard_grant_does_not_cover_the_hosts_of_others),
+		RIG_TEST(taking_a_host_from_a_wildcard_needs_a_grant_for_all_paths),
 		RIG_TEST(a_route_holds_a_valid_secret_of_its_stack),
 		RIG_TEST(labels_of_earlier_releases_affect_only_their_service),
 		RIG_TEST(labels_without_effect_are_reported),
