@@ -67,7 +67,7 @@ FIGURES.update({"route_new_max": ("ms", max), "route_change_growth": ("ratio", s
 
 def traefik_program() -> str | None:
     """Returns the Traefik in PATH, or the one that tests/outside.py has installed."""
-    return shutil.which("traefik") or shutil.which(Path.home() / ".cache/shoal/programs/conda-traefik/bin/traefik")
+    return shutil.which("traefik") or shutil.which(f"{Path.home()}/.cache/shoal/programs/conda-traefik/bin/traefik")
 
 
 class Swarm(contextlib.ExitStack):
@@ -81,7 +81,7 @@ class Swarm(contextlib.ExitStack):
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
 
-    def enable(self, **settings: object) -> None:
+    def enable(self, **settings: Any) -> None:
         self.api.ask("POST", "/proxy", {"ACME": {"Directory": "https://127.0.0.1:1/"}, **settings})
 
     def service(self, replicas: int, labels: dict[str, str]) -> str:
@@ -165,16 +165,17 @@ def start_peers(swarm: Swarm) -> list[str]:
         "tls": {"certificates": [{"certFile": str(pem), "keyFile": str(pem)}]},
         "http": {"routers": {"http": router, "https": {**router, "tls": {}}},
                  "services": {"site": {"loadBalancer": {"servers": [{"url": f"http://{a}"} for a in addresses]}}}}}))
-    commands = {"haproxy": [shutil.which("haproxy") or "haproxy", "-db", "-f", str(haproxy)]}
+    commands = {"haproxy": ["haproxy", "-db", "-f", str(haproxy)]}
     if program := traefik_program():
-        commands["traefik"] = [program, "--global.checknewversion=false", "--global.sendanonymoususage=false",
+        commands["traefik"] = ["env", "-i", program, "--global.checknewversion=false",  # without HTTP_PROXY
+                               "--global.sendanonymoususage=false",
                                "--entrypoints.http.address=:8080", "--entrypoints.https.address=:8443",
                                f"--providers.file.filename={traefik}"]
     else:
         print("bench: Traefik is left out; tests/cluster/test_traefik.py installs it", file=sys.stderr)
     for name, argv in commands.items():
         with within(f"/proc/{swarm.hosts.processes(swarm.node, 'shoald')[0]}/ns/net"):
-            swarm.callback(swarm.enter_context(subprocess.Popen(argv, env={}, stdout=subprocess.DEVNULL)).kill)
+            swarm.callback(swarm.enter_context(subprocess.Popen(argv, stdout=subprocess.DEVNULL)).kill)
         swarm.wait_served(SITE, PORTS["https"] + OFFSETS[name])
     return list(commands)
 
@@ -232,7 +233,7 @@ def proxy_losses(target: Any) -> Figures:
             swarm.update(f"/services/{service}", Labels=labels)
             swarm.wait_served(name)
 
-        actions: list[Callable[[], None]] = [
+        actions: list[Callable[[], object]] = [
             lambda: replace_all(swarm.api, service, next(orders), target.sizes.slowness), lambda: renew(swarm),
             change_route]
         yield {}  # no warming up, in which failures would not count
