@@ -259,6 +259,9 @@ static void backend_render(struct buf *b, size_t backend, const struct proxy_ser
 static void main_render(struct buf *b, const struct proxy_config *c, const struct proxy_layout *l)
 {
 	(void)buf_addf(b, "global\n%s%s", l->global, tls_settings);
+	(void)buf_addf(b,
+		       " tune.bufsize %u\n tune.http.maxhdr %u\n tune.h2.initial-window-size %u\n",
+		       LIMIT_PROXY_HEADER_BYTES, LIMIT_PROXY_HEADERS, LIMIT_PROXY_H2_WINDOW);
 	(void)buf_addf(b, "defaults common\n mode http\n%s", str_or_empty(l->defaults));
 	(void)buf_addf(b, "defaults clients from common\n%s", client_settings);
 	(void)buf_addf(b, "defaults tasks from common\n timeout server %u\n timeout tunnel %u\n%s",

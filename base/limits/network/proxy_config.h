@@ -4,7 +4,11 @@
 #pragma once
 
 #define LIMIT_PROXY_SPARE_BACKENDS 64u /* routes that can be added without a reload, at least */
-/* Bytes of a chain and its key in PEM. A runtime command must fit in HAProxy's 16 KiB buffer. */
+/* HAProxy's buffer, which must hold all headers of a message. Single sign-on sets large cookies. */
+#define LIMIT_PROXY_HEADER_BYTES (32u << 10)
+#define LIMIT_PROXY_HEADERS 256u           /* HAProxy's slots for the headers of a message */
+#define LIMIT_PROXY_H2_WINDOW (512u << 10) /* bytes of an HTTP/2 upload for each round trip */
+/* Bytes of a chain and its key in PEM. A runtime command must fit in HAProxy's buffer. */
 #define LIMIT_PROXY_PEM (14u << 10)
 /* Passwords that a node hashes in ten seconds. Other requests wait while it does. */
 #define LIMIT_PROXY_ROUTE_LOGINS 50u  /* for one route */
