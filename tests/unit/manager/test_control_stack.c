@@ -478,8 +478,8 @@ static void a_batch_that_exceeds_an_entry_is_compressed(void **state)
 {
 	struct changes decoded;
 
-	for (char fill = 'a'; fill <= 'b'; fill++) {
-		add_many(500, "", 2000, fill);
+	for (int fill = 'a'; fill <= 'b'; fill++) {
+		add_many(500, "", 2000, (char)fill);
 		assert_done(apply(ADMIN));
 	}
 	assert_int_equal(store_count(store, KIND_SERVICE_VERSION), 500);
