@@ -136,6 +136,18 @@ def test_the_port_answers_after_the_host_reloads(site, command):
     assert_the_port_answers(site, wait=True)
 
 
+def test_the_proxy_reaches_the_tasks_of_both_nodes(site):
+    homes = {task["id"]: node for node, some in running(site).items() for task in some}
+    on_both(site, lambda node: node.sh("firewall-cmd --add-service http --add-service https"))
+    site.a.sh("shoal proxy enable -d; shoal service update -d --http-host web.test --http-port 80 web")
+    for node in site.both:
+        for address in node.address(4), f"[{node.address(6)}]":
+            command = (f"curl -sk -m 30 --noproxy '*' --resolve 'web.test:443:{address}' "
+                       f"'https://web.test/?[1-{TASKS}]' || true")
+            site.wait("both nodes answer", lambda command=command: set(site.both) == {
+                homes.get(page) for page in site.router.sh(command).split()})
+
+
 def test_a_node_reboots(site):
     a, b = site.both
     survivors = {task["id"] for task in running(site)[a]}

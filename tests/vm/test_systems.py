@@ -186,3 +186,23 @@ def test_stack_with_two_secrets_and_a_memory_limit(system):
     wait_for("the published port answers", lambda: system.router.fetch(ROUTER, ADDRESS, 8080) == "one", SLOW_S, 1,
              lambda: system.sh("shoal service ps --no-trunc site_web") + system.last_words())
     assert system.sh("shoal exec $(shoal ps -q) wget -q -O - http://web/second") == "two"
+    assert len(system.sh("shoal stack history site").splitlines()) == 2, "the daemon has read the file itself"
+
+
+def test_the_bundled_proxy_serves_https(system):
+    """Uses the stack of the test before."""
+    def page():
+        return system.router.sh(f"curl -s -m 30 --noproxy '*' --cacert {system.work}/root.pem "
+                                f"--resolve web.test:443:{ADDRESS} https://web.test/ || true").strip()
+
+    system.sh("shoal proxy enable --detach; shoal service update --detach --http-host web.test --http-port 80 site_web")
+    wait(system, "the local CA exists", lambda: system.attempt("shoal proxy ca")[0] == 0)
+    (system.work / "root.pem").write_text(system.sh("shoal proxy ca"))
+    wait_for("the route answers", lambda: page() == "one", SLOW_S / 4, 1,
+             lambda: system.sh("shoal proxy inspect") + system.last_words())
+    if system.attempt("command -v systemctl")[0] == 0:
+        for action in "stop", "start":
+            system.sh(f"systemctl {action} shoald")
+            assert page() == "one", action
+    wait(system, "the manager accepts writes", lambda: system.attempt("shoal proxy disable")[0] == 0)
+    wait(system, "the proxy has stopped", lambda: not page())
