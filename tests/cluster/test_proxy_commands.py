@@ -134,6 +134,22 @@ def test_a_slow_client_of_a_worker_gets_all_of_a_large_response(swarm):
 
 
 @pytest.mark.slow
+def test_a_relay_ends_when_its_client_leaves(swarm):
+    def streams():
+        return len(swarm.inside("w1", "ss", "-Htn", "dport = 2377").splitlines())
+
+    enable(swarm, "--ui-host", UI)
+    wait_served(swarm, "w1", UI, "/ui/")
+    argv = ["stdbuf", "-oL", "curl", "-skN", "--http2", "--noproxy", "*", "-D", "-", "--oauth2-bearer",
+            token(swarm, "leaver"), "--resolve", f"{UI}:443:{node_address('w1')}", f"https://{UI}/events"]
+    with in_hub(swarm), subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as curl:
+        status, during = curl.stdout.readline(), streams()
+        curl.kill()
+    assert status.startswith("HTTP/2 200") and during > 1
+    wait_for("only the session is left", lambda: streams() == 1, show=streams)
+
+
+@pytest.mark.slow
 def test_a_manager_accepts_ui_connections_only_from_the_proxy_s_nodes(swarm):
     def is_accepted():
         with stranger.greet(dial(host(swarm, "w1"), node_address("m1"), 2377), "ui", swarm.dir / "w1/data/swarm") as s:

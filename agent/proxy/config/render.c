@@ -274,7 +274,12 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 	frontend_render(b, l, false);
 	frontend_render(b, l, true);
 	(void)buf_adds(b, login_tables);
-	(void)buf_adds(b, "backend ui from internal\n retries 0\n");
+	/*
+	 * A silent stream must not keep its slot after its client has left. HAProxy 2.6 notices
+	 * that only for HTTP/2, so the timeout covers HTTP/1.1.
+	 */
+	(void)buf_adds(b, "backend ui from internal\n retries 0\n option abortonclose\n"
+			  " timeout server 15m\n");
 	if (l->ui_socket)
 		(void)buf_addf(b, " server ui unix@%s send-proxy maxconn 128\n", l->ui_socket);
 	for (size_t i = 0; i < proxy_backend_count(c); i++)
