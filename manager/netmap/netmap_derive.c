@@ -450,7 +450,7 @@ static bool targets_are_same(const struct service *old, const struct service *cu
 
 static bool paths_are_same(const struct service *old, const struct service *cur)
 {
-	if (!service_is_routed(old) || !service_is_routed(cur))
+	if (!cur || !service_is_routed(old) || !service_is_routed(cur))
 		return service_is_routed(old) == service_is_routed(cur);
 	return frontend_route_port(old, old->template_version) ==
 	       frontend_route_port(cur, cur->template_version);

@@ -301,6 +301,7 @@ enum proxy_step proxy_config_next(struct proxy_config *c, const char **ret_comma
 			queue++;
 			continue;
 		}
+		/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed entry has left its queue */
 		if (x->kind == ENTRY_SERVER)
 			server_step(c, x);
 		else if (x->kind == ENTRY_CERTIFICATE)
