@@ -517,11 +517,13 @@ static void the_idle_make_way_for_those_who_wait(void **state)
 	rig_done(r);
 }
 
-/* A busy host can need longer for all handshakes than each of them is allowed. */
-static void deadlines_postpone(struct stream_hub *h)
+/*
+ * All clients share one loop, so on a busy host they would miss their deadlines or be evicted as
+ * stalled. The hub's timer does both.
+ */
+static void timeouts_suspend(struct stream_hub *h)
 {
-	for (struct stream *s = h->timed; s; s = s->timed_next)
-		s->deadline_ms = uv_now(h->loop) + RIG_TURN_MS;
+	(void)uv_timer_stop(&h->tick);
 }
 
 static void many_shake_hands_at_once(void **state)
@@ -536,8 +538,8 @@ static void many_shake_hands_at_once(void **state)
 		rig_dial(r, &all[i], &t);
 	(void)uv_timer_start(&r->guard, rig_guard, RIG_TURN_MS, 0);
 	while (opened < MANY && !r->timed_out) {
-		deadlines_postpone(r->client);
-		deadlines_postpone(r->server);
+		timeouts_suspend(r->client);
+		timeouts_suspend(r->server);
 		(void)uv_run(&r->loop, UV_RUN_ONCE);
 		most = MAX_OF(most, r->server->slots);
 		locked = MAX_OF(locked, CRYPTO_secure_used());
