@@ -40,6 +40,27 @@ endif()
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(-Wl,--as-needed -Wl,--gc-sections -Wl,-z,relro -Wl,-z,now)
 
+# Precompiled system headers shorten a build for tests by a fifth, but keep ccache from caching. They
+# can hide a missing #include, so the sanitized build, which CI also makes, compiles the product
+# without them.
+if(NOT SHOAL_TESTS OR NOT CMAKE_C_COMPILER_ID STREQUAL GNU OR CMAKE_C_COMPILER_LAUNCHER)
+	set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
+endif()
+
+function(shoal_precompile target)
+	target_precompile_headers(${target} PRIVATE <errno.h> <fcntl.h> <jansson.h> <signal.h>
+		<stdbool.h> <stdint.h> <stdio.h> <stdlib.h> <string.h> <sys/socket.h> <sys/stat.h>
+		<unistd.h>)
+	if(NOT target MATCHES "^shoal_(container|oci|cli)$") # These have names that clash with it.
+		target_precompile_headers(${target} PRIVATE <uv.h>)
+	endif()
+endfunction()
+
+# Optimizing the tests' own code would take longer than running it. Without the optimizer gcc knows
+# no value ranges, so its checks of snprintf() give false alarms.
+set(SHOAL_TEST_OPTIONS -O0 -U_FORTIFY_SOURCE
+	"$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-restrict>")
+
 # shoal_library(NAME DEPS lib...) builds a static library from all .c files below this directory.
 # tests/tidy/floors.py defines which layers it may depend on.
 function(shoal_library name)
@@ -50,6 +71,9 @@ function(shoal_library name)
 	endif()
 	add_library(shoal_${name} STATIC ${sources})
 	target_include_directories(shoal_${name} PUBLIC ${PROJECT_SOURCE_DIR})
+	if(NOT SHOAL_SANITIZE)
+		shoal_precompile(shoal_${name})
+	endif()
 	foreach(dep ${ARG_DEPS})
 		if(TARGET shoal_${dep} OR TARGET PkgConfig::${dep} OR TARGET ${dep})
 			if(TARGET shoal_${dep})
@@ -76,10 +100,8 @@ function(shoal_tests folder)
 			${PROJECT_SOURCE_DIR}/tests)
 		target_compile_definitions(${target} PRIVATE
 			TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}/${folder}")
-		# Optimizing the tests' own code would take longer than running it. Without the
-		# optimizer gcc knows no value ranges, so its checks of snprintf() give false alarms.
-		target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE
-			"$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-restrict>")
+		target_compile_options(${target} PRIVATE ${SHOAL_TEST_OPTIONS})
+		target_precompile_headers(${target} REUSE_FROM test-headers)
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)
 		add_dependencies(unit-tests ${target})
 		# This lets a test override a function of libc.

@@ -8,6 +8,12 @@ foreach(target reference-files launcher shoal-log-static)
 	endif()
 endforeach()
 
+# An empty program, whose precompiled headers all unit tests use.
+file(CONFIGURE OUTPUT empty.c CONTENT "int main(void) { return 0; }\n")
+add_executable(test-headers ${CMAKE_CURRENT_BINARY_DIR}/empty.c)
+target_compile_options(test-headers PRIVATE ${SHOAL_TEST_OPTIONS})
+shoal_precompile(test-headers)
+
 add_subdirectory(unit)
 add_subdirectory(host)
 

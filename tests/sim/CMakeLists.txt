@@ -6,6 +6,7 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(shoal-sim ${sources})
 target_include_directories(shoal-sim PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(shoal-sim PRIVATE shoal_manager)
+shoal_precompile(shoal-sim)
 add_dependencies(unit-tests shoal-sim)
 # sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs.
 foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions

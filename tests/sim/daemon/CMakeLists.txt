@@ -11,6 +11,7 @@ target_include_directories(shoal-sim-daemon PRIVATE ${PROJECT_SOURCE_DIR}
 	${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(shoal-sim-daemon PRIVATE shoal_node shoal_api shoal_manager shoal_agent shoal_scheduler
 	shoal_net shoal_image shoal_container shoal_model shoal_base)
+shoal_precompile(shoal-sim-daemon)
 add_dependencies(unit-tests shoal-sim-daemon)
 foreach(call clock_gettime getrandom gethostname sysinfo get_nprocs uname setsockopt getsockopt
 		renameat unlinkat mkdir fsync pthread_mutex_lock)
