@@ -100,6 +100,7 @@ enum api_access {
 	API_READ_HOST, /* callers with the role read that are not limited to stacks */
 	API_READ,      /* every caller; the handler hides what a scoped token may not see */
 	API_DEPLOY,    /* deploy tokens; the handler or the leader checks the object */
+	API_IDENTITY,  /* only callers with an identity token, and not even admins */
 };
 
 /* All routes of API_VERSION and Shoal's extensions. The list ends with a NULL method. */

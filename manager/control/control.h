@@ -64,6 +64,10 @@ enum control_op {
 	CONTROL_STACK_ROLLBACK = 72,
 	CONTROL_STACK_REMOVE = 73,
 	CONTROL_PROXY_SET = 74, /* `version` is that of the stored settings, or 0 without any */
+	CONTROL_OIDC_SET = 90,
+	CONTROL_OIDC_REMOVE = 91,
+	CONTROL_OIDC_EXCHANGE = 92, /* creates a token of rule `id`, with the hash in `token` */
+	CONTROL_OIDC_COLLECT = 93,  /* deletes the exchanged tokens that have expired */
 	CONTROL_OP_MAX
 };
 
@@ -127,6 +131,7 @@ struct control_request {
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	struct stack_request *stack;  /* STACK_x; model/wire/stack_request.h */
 	struct proxy_settings *proxy; /* PROXY_SET; model/swarm/proxy.h */
+	struct oidc_rule_spec *oidc;  /* OIDC_SET */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;

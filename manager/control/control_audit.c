@@ -41,6 +41,9 @@ static const struct audited {
 	[CONTROL_SECRET_REMOVE] = {KIND_SECRET, 204, "SecretDelete", "ConfigDelete"},
 	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate", NULL},
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
+	[CONTROL_OIDC_SET] = {KIND_OIDC_RULE, 200, "OIDCRuleSet", NULL},
+	[CONTROL_OIDC_REMOVE] = {KIND_OIDC_RULE, 204, "OIDCRuleDelete", NULL},
+	[CONTROL_OIDC_EXCHANGE] = {KIND_TOKEN, 201, "OIDCExchange", NULL},
 	[CONTROL_WEBHOOK_SET] = {KIND_WEBHOOK, 204, "WebhookSet", NULL},
 	[CONTROL_WEBHOOK_REMOVE] = {KIND_WEBHOOK, 204, "WebhookDelete", NULL},
 	[CONTROL_PROXY_SET] = {KIND_PROXY, 204, "ProxyUpdate", NULL},
@@ -124,6 +127,14 @@ static void token_describe(const struct access_token *t, struct buf *ret)
 		(void)buf_addf(item(ret), "grant %s", grant);
 }
 
+static void oidc_rule_describe(const struct oidc_rule *rule, struct buf *ret)
+{
+	token_describe(&(struct access_token){.spec = rule->spec.token}, ret);
+	(void)buf_addf(item(ret), "issuer %s, audience %s", rule->spec.issuer, rule->spec.audience);
+	STRS_EACH (claim, &rule->spec.claims)
+		(void)buf_addf(item(ret), "claim %s", claim);
+}
+
 static void proxy_describe(const struct proxy_settings *p, struct buf *ret)
 {
 	(void)buf_adds(item(ret), p->enabled ? "enabled" : "disabled");
@@ -168,7 +179,9 @@ static void change_describe(const struct control_request *r, const void *old, co
 		node_describe(old, cur, ret);
 	else if (r->op == CONTROL_CLUSTER_UPDATE && old)
 		cluster_describe(r, old, cur, ret);
-	else if (r->op == CONTROL_TOKEN_CREATE)
+	else if (r->op == CONTROL_OIDC_SET)
+		oidc_rule_describe(cur, ret);
+	else if (r->op == CONTROL_OIDC_EXCHANGE || r->op == CONTROL_TOKEN_CREATE)
 		token_describe(cur, ret);
 	else if (r->op == CONTROL_SECRET_UPDATE)
 		item_if(ret, !old, "new data");

@@ -12,8 +12,9 @@
 #define SECRET_BYTES 32
 
 static const char *const access_role_names[] = {"", "read", "deploy", "admin"};
-static const char *const caller_kind_names[] = {"anonymous",   "socket", "read-only-socket", "tcp",
-						"certificate", "token",  "unknown"};
+static const char *const caller_kind_names[] = {"anonymous", "socket",      "read-only-socket",
+						"tcp",       "certificate", "token",
+						"unknown",   "oidc"};
 
 #define T struct access_token_spec
 static const struct field access_token_spec_fields[] = {
@@ -31,9 +32,34 @@ static const struct field access_token_fields[] = {
 	FIELD_OBJ(T, 10, spec, "Spec", 0, access_token_spec),
 	FIELD_TIME(T, 11, expires, "ExpiresAt", FIELD_OMIT),
 	FIELD_BYTES(T, 12, hash, NULL, 0),
+	FIELD_STR(T, 20, rule, "RuleID", FIELD_OMIT),
+	FIELD_STR(T, 21, identity, "Identity", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(access_token, access_token_fields, TABLE_REST(access_token));
+
+#define T struct oidc_rule_spec
+static const struct field oidc_rule_spec_fields[] = {
+	FIELD_STR(T, 1, token.name, "Name", 0),
+	FIELD_STR(T, 2, issuer, "Issuer", 0),
+	FIELD_STR(T, 3, issuer_ca, "IssuerCA", FIELD_OMIT),
+	FIELD_STR(T, 4, audience, "Audience", 0),
+	FIELD_STRS(T, 5, claims, "Claims", 0),
+	FIELD_ENUM(T, 6, token.role, "Role", 0, access_role_names),
+	FIELD_STRS(T, 7, token.stacks, "Stacks", FIELD_OMIT),
+	FIELD_STRS(T, 8, token.grants, "Grants", FIELD_OMIT),
+	FIELD_I64(T, 9, lifetime, "ExpiresIn", 0),
+};
+#undef T
+TABLE_DEFINE(oidc_rule_spec, oidc_rule_spec_fields, TABLE_REST(oidc_rule_spec));
+
+#define T struct oidc_rule
+static const struct field oidc_rule_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_OBJ(T, 10, spec, "Spec", 0, oidc_rule_spec),
+};
+#undef T
+TABLE_DEFINE(oidc_rule, oidc_rule_fields, TABLE_REST(oidc_rule));
 
 #define T struct api_ca
 static const struct field api_ca_fields[] = {
@@ -52,6 +78,7 @@ static const struct field caller_fields[] = {
 	FIELD_STR(T, 4, address, "Address", FIELD_OMIT),
 	FIELD_STR(T, 5, node, "NodeID", FIELD_OMIT),
 	FIELD_STR(T, 6, operation, "Operation", FIELD_OMIT),
+	FIELD_STR(T, 20, identity, "Identity", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(caller, caller_fields, TABLE_REST(caller));
@@ -63,7 +90,7 @@ const char *access_role_text(enum access_role role)
 
 const char *caller_kind_text(enum caller_kind kind)
 {
-	return (unsigned)kind <= CALLER_UNKNOWN ? caller_kind_names[kind] : "";
+	return (unsigned)kind <= CALLER_OIDC ? caller_kind_names[kind] : "";
 }
 
 bool access_is_scoped(const struct access_token *t)

@@ -35,9 +35,31 @@ struct access_token {
 	struct access_token_spec spec;
 	int64_t expires;   /* in ns since the epoch; 0 means never */
 	struct bytes hash; /* SHA-256 of the secret; never in an API response */
+	char *rule;        /* the ID of the OIDC rule that issued it, or NULL */
+	char *identity;    /* the job that got it from that rule */
 	struct table_rest *rest;
 };
 extern const struct table access_token_table;
+
+/* Which identity tokens may be exchanged, and for what. See model/oidc/rule.h. */
+struct oidc_rule_spec {
+	struct access_token_spec token; /* its name is the rule's */
+	int64_t lifetime;               /* of the API tokens, in ns */
+	char *issuer;
+	char *issuer_ca; /* PEM certificates to trust instead of the host's, or NULL */
+	char *audience;
+	struct strs claims; /* "NAME=PATTERN" */
+	struct table_rest *rest;
+};
+extern const struct table oidc_rule_spec_table;
+
+/* KIND_OIDC_RULE. It never changes; a new specification gets a new ID. */
+struct oidc_rule {
+	struct object o;
+	struct oidc_rule_spec spec;
+	struct table_rest *rest;
+};
+extern const struct table oidc_rule_table;
 
 /*
  * KIND_API_CA, of which a swarm has at most one. It signs the certificates of API servers and of
@@ -60,6 +82,7 @@ enum caller_kind {
 	CALLER_CERTIFICATE, /* a client certificate from the operator's CA (--tlsverify): admin */
 	CALLER_TOKEN,       /* a bearer token, or a token's certificate */
 	CALLER_UNKNOWN,     /* a client of an older manager, which has only admins and names none */
+	CALLER_OIDC, /* an identity token, which can only be exchanged; the name is its rule's */
 };
 
 /* Who sent a request. It travels with a write to the leader, which authorises and records it. */
@@ -70,6 +93,7 @@ struct caller {
 	char *address;   /* "IP:PORT", or "pid 123" on a Unix socket */
 	char *node;      /* the node that received the request, or NULL outside a swarm */
 	char *operation; /* the route's name, such as "ServiceCreate" */
+	char *identity;  /* the job behind an identity token or an exchanged token, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table caller_table;

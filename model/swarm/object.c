@@ -62,6 +62,7 @@ static const struct kind {
 	[KIND_CERTIFICATE] = {"certificate", &certificate_table},
 	[KIND_CHALLENGE] = {"challenge", &challenge_table},
 	[KIND_ACME] = {"ACME account", &acme_table},
+	[KIND_OIDC_RULE] = {"OIDC rule", &oidc_rule_table},
 };
 
 const struct table *object_table(enum object_kind kind)
@@ -87,6 +88,8 @@ const char *object_name(const struct object *o)
 	case KIND_SECRET:
 	case KIND_CONFIG:
 		return ((const struct secret *)o)->spec.name;
+	case KIND_OIDC_RULE:
+		return ((const struct oidc_rule *)o)->spec.token.name;
 	case KIND_TOKEN:
 		return ((const struct access_token *)o)->spec.name;
 	default:

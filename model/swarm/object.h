@@ -34,6 +34,7 @@ enum object_kind {
 	KIND_CERTIFICATE = 21,
 	KIND_CHALLENGE = 22,
 	KIND_ACME = 23,
+	KIND_OIDC_RULE = 24,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

@@ -29,4 +29,5 @@
 #define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */
 #define FEATURE_STACKS 7u         /* stored stacks, and compressed batches */
 #define FEATURE_PROXY 7u          /* the HTTP proxy, its routes and its certificates */
+#define FEATURE_OIDC 7u           /* objects of KIND_OIDC_RULE */
 #define FEATURE_LEVEL 7u          /* the level of this version */
