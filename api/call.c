@@ -56,6 +56,8 @@ static void call_done(void *state)
 		object_unref(&c->r.token->o);
 	filters_done(&c->r.filters);
 	free(c->r.subject);
+	free(c->r.detail);
+	strs_done(&c->r.changes);
 	free(c);
 }
 

@@ -48,6 +48,8 @@ struct api_req {
 	 * str_set(). */
 	char *subject;
 	char subject_id[65]; /* the subject's ID if it is a container, and otherwise empty */
+	char *detail;        /* these two are recorded if the request succeeds */
+	struct strs changes; /* see model/audit/changes.h */
 	bool recorded;       /* the leader has recorded the request in the audit log */
 	struct manager_call *pending; /* see api_pending_set() */
 	struct err err;               /* for the handler's use: api_reply_error(r, &r->err) */

@@ -32,8 +32,10 @@ struct daemon_options {
 	bool docker_socket; /* also listen at DAEMON_DOCKER_SOCKET */
 	char *read_only_socket, *read_only_group;
 	struct tls_options tls;
-	bool ui;            /* TLS listeners serve the web UI to browsers */
-	char *metrics_addr; /* "HOST:PORT"; NULL or "" serves no metrics */
+	bool ui;                   /* TLS listeners serve the web UI to browsers */
+	char *metrics_addr;        /* "HOST:PORT"; NULL or "" serves no metrics */
+	char *audit_driver;        /* where the audit log is streamed to; NULL or "" for nowhere */
+	struct strs audit_options; /* as "KEY=VALUE" */
 	char *log_level;
 	bool debug;
 	struct strs labels;

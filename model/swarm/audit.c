@@ -26,6 +26,8 @@ static const struct field audit_record_fields[] = {
 	FIELD_I32(T, 12, status, "Status", 0),
 	FIELD_STR(T, 13, message, "Message", FIELD_OMIT),
 	FIELD_U32(T, 14, count, "Count", FIELD_OMIT),
+	FIELD_STRS(T, 17, changes, "Changes", FIELD_OMIT),
+	FIELD_U32(T, 18, part, "Part", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(audit_record, audit_record_fields, TABLE_REST(audit_record));

@@ -33,6 +33,9 @@ struct audit_record {
 	int32_t status;  /* the HTTP status */
 	char *message;   /* why it failed, or NULL */
 	uint32_t count;  /* how many similar requests it stands for; 0 means one */
+	/* The sensitive fields that the request changed; see model/audit/changes.h. */
+	struct strs changes;
+	uint32_t part; /* counts from 1 if the changes need several records, and is otherwise 0 */
 	struct table_rest *rest;
 };
 extern const struct table audit_record_table;
