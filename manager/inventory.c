@@ -10,6 +10,7 @@
 #include "base/frame.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
+#include "model/swarm/access.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/stack_record.h"
 
@@ -70,7 +71,9 @@ static const char *object_describe(const struct store *s, const struct object *o
 	case KIND_STACK:
 		tlv_varint_write(bytes, ((const struct stack_record *)o)->current);
 		return o->id;
-	case KIND_TOKEN: /* It never changes. */
+	case KIND_TOKEN: /* Without an update, its digest is the same as in 0.2.0. */
+		if (((const struct access_token *)o)->revision)
+			tlv_varint_write(bytes, ((const struct access_token *)o)->revision);
 		return object_name(o);
 	case KIND_PROXY:
 		(void)tlv_write(&proxy_settings_table, &((const struct swarm_proxy *)o)->spec,

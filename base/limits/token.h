@@ -7,6 +7,7 @@
 #define LIMIT_TOKEN_NAME 63         /* characters of a token's name */
 #define LIMIT_TOKEN_LIFE_DAYS 36500 /* the longest time until a token expires */
 #define LIMIT_TOKEN_EXPIRED_DAYS 30 /* how long an expired token is kept at least */
+#define LIMIT_TOKEN_USE_MS 60000    /* a manager records each token's use once in this period */
 #define LIMIT_TOKEN_WAITERS 128     /* requests with unknown tokens that wait for the leader */
 #define LIMIT_TOKEN_BARRIER_MS 200  /* the least time between two such confirmations */
 #define LIMIT_TOKEN_STALE_MS 10000  /* how long tokens keep their streams without a leader */

@@ -4,6 +4,8 @@
  * The daemon reveals a token only once. If `token create` cannot hand over all that was asked for,
  * it therefore revokes the token again.
  */
+#include "cli/swarm/token.h"
+
 #include <ctype.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -46,8 +48,7 @@ static const struct field token_list_fields[] = {
 	FIELD_LIST(struct token_list, 0, list, "list", 0, access_token)};
 static TABLE_DEFINE(token_list, token_list_fields, .transparent = true);
 
-/* Parses "never", a number of days such as "90d", or a Go duration. The result 0 means never. */
-static int token_lifetime_parse(const char *text, int64_t *ret, struct err *e)
+int token_lifetime_parse(const char *text, int64_t *ret, struct err *e)
 {
 	const char *unit = "";
 	double days = 0;

@@ -61,9 +61,7 @@ const char *access_owner(const struct store *s, const struct object *o)
 
 bool access_owns(const struct access_token *t, const struct store *s, const struct object *o)
 {
-	const char *stack = access_owner(s, o);
-
-	return stack && strs_has(&t->spec.stacks, stack);
+	return stack_patterns_match(&t->spec.stacks, access_owner(s, o));
 }
 
 bool access_name_in_stack(const char *name, const char *stack)
@@ -73,14 +71,21 @@ bool access_name_in_stack(const char *name, const char *stack)
 	return name && strncmp(name, stack, n) == 0 && name[n] == '_';
 }
 
-const char *access_stack_for_name(const struct access_token *t, const char *name)
+char *access_stack_for_name(const struct access_token *t, const char *name)
 {
-	const char *ret = NULL;
+	size_t longest = 0;
 
-	STRS_EACH (stack, &t->spec.stacks)
-		if (access_name_in_stack(name, stack) && (!ret || strlen(stack) > strlen(ret)))
-			ret = stack;
-	return ret;
+	STRS_EACH (pattern, &t->spec.stacks) {
+		size_t n = strcspn(pattern, "*");
+
+		if (!name || strncmp(name, pattern, n) != 0)
+			continue;
+		if (pattern[n])
+			n += strcspn(name + n, "_");
+		if (name[n] == '_')
+			longest = MAX_OF(longest, n);
+	}
+	return longest ? xstrndup(name, longest) : NULL;
 }
 
 /* A secret that was rotated is called NAME@ID, and is shared under its former name. */
@@ -95,7 +100,7 @@ bool access_sees_named(const struct access_token *t, enum object_kind kind, cons
 		       const char *stack)
 {
 	if (!access_is_scoped(t) || kind == KIND_NODE ||
-	    (stack && strs_has(&t->spec.stacks, stack)))
+	    stack_patterns_match(&t->spec.stacks, stack))
 		return true;
 	if (!name)
 		return false;

@@ -46,6 +46,17 @@ bool access_keeps_login(const struct access_token *t, const struct container_spe
 int access_exec_check(const struct access_token *t, const struct store *s, const struct task *task,
 		      struct err *e);
 
+struct grant_report;
+struct plan_request;
+/*
+ * Fills the zeroed `ret` with the grants that `t`, a scoped token, lacks to deploy `request`. Set
+ * `for_admin` only if the report's reader may see everything: it then also has the refusals that
+ * depend on the objects which those grants would reveal.
+ */
+void access_grants_report(const struct access_token *t, const struct store *s,
+			  const struct plan_request *request, bool for_admin,
+			  struct grant_report *ret);
+
 /* Returns the stack that the label of a service, network, secret or config names, or NULL. */
 const char *access_stack_of(const struct object *o);
 /* Returns the stack that any object belongs to, or NULL. */
@@ -54,5 +65,8 @@ const char *access_owner(const struct store *s, const struct object *o);
 bool access_owns(const struct access_token *t, const struct store *s, const struct object *o);
 /* Returns whether `name` has the form STACK_NAME. */
 bool access_name_in_stack(const char *name, const char *stack);
-/* Returns the longest of the token's stacks for which access_name_in_stack() holds, or NULL. */
-const char *access_stack_for_name(const struct access_token *t, const char *name);
+/*
+ * Returns the longest of the token's stacks for which access_name_in_stack() holds, or NULL. The
+ * "*" of a pattern extends to the next "_". The caller frees the result.
+ */
+char *access_stack_for_name(const struct access_token *t, const char *name);

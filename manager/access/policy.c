@@ -77,8 +77,8 @@ static int ownership_check(struct policy *p, const char *name, const struct strm
 {
 	p->name = str_or_empty(name);
 	p->stack = strmap_get(labels, LABEL_STACK);
-	if (!p->stack || !strs_has(&p->token->spec.stacks, p->stack)) {
-		const char *likely = access_stack_for_name(p->token, name);
+	if (!p->stack || !stack_patterns_match(&p->token->spec.stacks, p->stack)) {
+		auto_free char *likely = access_stack_for_name(p->token, name);
 
 		return policy_refuse(p, "Labels[" LABEL_STACK "]",
 				     "must name one of the token's stacks, such as %s",

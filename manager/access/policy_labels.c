@@ -26,9 +26,9 @@ static int dependencies_check(struct policy *p, const struct strmap *labels)
 
 	for (size_t i = 0; rc == 0 && i < d.n; i++) {
 		const struct object *o = store_named(p->store, KIND_SERVICE, d.v[i].service);
+		auto_free char *stack = access_stack_for_name(p->token, d.v[i].service);
 
-		if (o ? !access_owns(p->token, p->store, o)
-		      : !access_stack_for_name(p->token, d.v[i].service))
+		if (o ? !access_owns(p->token, p->store, o) : !stack)
 			rc = policy_refuse(p, "[" DEPENDS_LABEL "]",
 					   "names a service outside the token's stacks, which only "
 					   "an admin may do");

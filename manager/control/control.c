@@ -12,6 +12,7 @@
 #include "manager/control/control_stack.h"
 #include "model/swarm/proxy.h"
 #include "model/value/one_off.h"
+#include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
 #define T struct control_request
@@ -60,6 +61,7 @@ static const struct field control_request_fields[] = {
 	FIELD_LIST(T, 93, records, NULL, 0, audit_record),
 	FIELD_BYTES(T, 94, unlock_key, NULL, FIELD_SECRET),
 	FIELD_BOOL(T, 95, rotate_unlock_key, NULL, 0),
+	FIELD_PTR(T, 96, token_edit, NULL, 0, token_edit),
 	FIELD_PTR(T, 100, webhook, NULL, 0, webhook),
 	FIELD_PTR(T, 110, ca, NULL, 0, ca_change),
 	FIELD_U64(T, 120, slot, NULL, 0),
@@ -114,6 +116,8 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_SECRET_UPDATE] = control_secret_update,
 	[CONTROL_SECRET_REMOVE] = control_secret_remove,
 	[CONTROL_TOKEN_CREATE] = control_token_create,
+	[CONTROL_TOKEN_UPDATE] = control_token_update,
+	[CONTROL_TOKENS_USED] = control_tokens_used,
 	[CONTROL_TOKEN_REMOVE] = control_token_remove,
 	[CONTROL_API_CA_CREATE] = control_api_ca_create,
 	[CONTROL_WEBHOOK_SET] = control_webhook_set,

@@ -58,6 +58,8 @@ enum control_op {
 	CONTROL_AUDIT_APPEND = 54,  /* records of requests that were not writes to the store */
 	CONTROL_SERVICE_BIND = 55,
 	CONTROL_SERVICE_PROMOTE = 56,
+	CONTROL_TOKEN_UPDATE = 57,
+	CONTROL_TOKENS_USED = 58, /* the tokens in `ids` have just been used */
 	CONTROL_SERVICE_RUN = 70,
 	/* These three report a refusal in control_answer.stack, and then change nothing. */
 	CONTROL_STACK_APPLY = 71,
@@ -129,9 +131,10 @@ struct control_request {
 	uint64_t slot;        /* SERVICE_BIND */
 	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
-	struct stack_request *stack;  /* STACK_x; model/wire/stack_request.h */
-	struct proxy_settings *proxy; /* PROXY_SET; model/swarm/proxy.h */
-	struct oidc_rule_spec *oidc;  /* OIDC_SET */
+	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
+	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */
+	struct proxy_settings *proxy;  /* PROXY_SET; model/swarm/proxy.h */
+	struct oidc_rule_spec *oidc;   /* OIDC_SET */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -225,6 +228,8 @@ int control_secret_create(struct control *c, const struct control_request *r, st
 int control_secret_update(struct control *c, const struct control_request *r, struct err *e);
 int control_secret_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_token_create(struct control *c, const struct control_request *r, struct err *e);
+int control_token_update(struct control *c, const struct control_request *r, struct err *e);
+int control_tokens_used(struct control *c, const struct control_request *r, struct err *e);
 int control_token_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_api_ca_create(struct control *c, const struct control_request *r, struct err *e);
 int control_webhook_set(struct control *c, const struct control_request *r, struct err *e);

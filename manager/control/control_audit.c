@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "manager/audit/audit_log.h"
 #include "model/swarm/proxy.h"
+#include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
 #define RECORD_CHANGES 3 /* a record, and at most two that it displaces */
@@ -40,6 +41,7 @@ static const struct audited {
 	[CONTROL_SECRET_UPDATE] = {KIND_SECRET, 200, "SecretUpdate", "ConfigUpdate"},
 	[CONTROL_SECRET_REMOVE] = {KIND_SECRET, 204, "SecretDelete", "ConfigDelete"},
 	[CONTROL_TOKEN_CREATE] = {KIND_TOKEN, 201, "TokenCreate", NULL},
+	[CONTROL_TOKEN_UPDATE] = {KIND_TOKEN, 200, "TokenUpdate", NULL},
 	[CONTROL_TOKEN_REMOVE] = {KIND_TOKEN, 204, "TokenDelete", NULL},
 	[CONTROL_OIDC_SET] = {KIND_OIDC_RULE, 200, "OIDCRuleSet", NULL},
 	[CONTROL_OIDC_REMOVE] = {KIND_OIDC_RULE, 204, "OIDCRuleDelete", NULL},
@@ -135,6 +137,19 @@ static void oidc_rule_describe(const struct oidc_rule *rule, struct buf *ret)
 		(void)buf_addf(item(ret), "claim %s", claim);
 }
 
+static void token_edit_describe(const struct token_edit *edit, struct buf *ret)
+{
+	item_if(ret, edit->expires_in != NULL, "new expiry");
+	STRS_EACH (stack, &edit->add_stacks)
+		(void)buf_addf(item(ret), "add stack %s", stack);
+	STRS_EACH (grant, &edit->add_grants)
+		(void)buf_addf(item(ret), "add grant %s", grant);
+	STRS_EACH (stack, &edit->remove_stacks)
+		(void)buf_addf(item(ret), "remove stack %s", stack);
+	STRS_EACH (grant, &edit->remove_grants)
+		(void)buf_addf(item(ret), "remove grant %s", grant);
+}
+
 static void proxy_describe(const struct proxy_settings *p, struct buf *ret)
 {
 	(void)buf_adds(item(ret), p->enabled ? "enabled" : "disabled");
@@ -183,6 +198,8 @@ static void change_describe(const struct control_request *r, const void *old, co
 		oidc_rule_describe(cur, ret);
 	else if (r->op == CONTROL_OIDC_EXCHANGE || r->op == CONTROL_TOKEN_CREATE)
 		token_describe(cur, ret);
+	else if (r->op == CONTROL_TOKEN_UPDATE)
+		token_edit_describe(r->token_edit, ret);
 	else if (r->op == CONTROL_SECRET_UPDATE)
 		item_if(ret, !old, "new data");
 }

@@ -1,5 +1,5 @@
 /*
- * Requests that create and revoke API tokens, and that create or replace the API CA.
+ * Requests that create, update and revoke API tokens, and that create or replace the API CA.
  *
  * The manager that serves the client generates the secret and sends only its hash.
  */
@@ -8,10 +8,12 @@
 
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
+#include "base/limits/swarm/grant.h"
 #include "base/limits/token.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "model/swarm/grant.h"
+#include "model/wire/grants.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 #define PRUNE_MAX 64 /* expired tokens that one request deletes */
@@ -26,6 +28,16 @@ static bool token_name_is_valid(const char *name)
 	return n > 0 && n <= LIMIT_TOKEN_NAME;
 }
 
+static int lifetime_check(const char *name, int64_t life_ns, struct err *e)
+{
+	if (life_ns >= 0 && life_ns <= LIMIT_TOKEN_LIFE_DAYS * DAY_NS)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "invalid lifetime of token %s: it must be positive and at most %d "
+		       "days, or 0 for a token that never expires",
+		       name, LIMIT_TOKEN_LIFE_DAYS);
+}
+
 static int token_check(const struct access_token *t, struct err *e)
 {
 	const char *name = str_or_empty(t->spec.name);
@@ -37,11 +49,8 @@ static int token_check(const struct access_token *t, struct err *e)
 			       name, LIMIT_TOKEN_NAME);
 	if (t->spec.role < ACCESS_READ || t->spec.role > ACCESS_ADMIN)
 		return err_set(e, -EINVAL, "token %s needs a role: read, deploy or admin", name);
-	if (t->expires < 0 || t->expires > LIMIT_TOKEN_LIFE_DAYS * DAY_NS)
-		return err_set(e, -EINVAL,
-			       "invalid lifetime of token %s: it must be positive and at most %d "
-			       "days, or 0 for a token that never expires",
-			       name, LIMIT_TOKEN_LIFE_DAYS);
+	if (lifetime_check(name, t->expires, e) < 0)
+		return -EINVAL;
 	if (t->hash.n != SHA256_LEN)
 		return err_set(e, -EINVAL, "token %s has no hash", name);
 	return grants_check(&t->spec, e);
@@ -80,6 +89,15 @@ static void grants_warn(const struct access_token_spec *spec, struct strs *warni
 	}
 }
 
+static int token_feature_need(struct control *c, const struct access_token_spec *spec,
+			      struct err *e)
+{
+	STRS_EACH (stack, &spec->stacks)
+		if (strchr(stack, '*'))
+			return control_feature_need(c, FEATURE_TOKEN_UPDATES, "a stack pattern", e);
+	return control_feature_need(c, FEATURE_ACCESS, "an API token", e);
+}
+
 int control_token_create(struct control *c, const struct control_request *r, struct err *e)
 {
 	char id[ID_CLUSTER_LEN + 1];
@@ -100,7 +118,7 @@ int control_token_create(struct control *c, const struct control_request *r, str
 			       "cannot create token %s: a swarm can have at most %d tokens; remove "
 			       "expired or unused ones",
 			       r->token->spec.name, LIMIT_TOKENS);
-	rc = control_feature_need(c, FEATURE_ACCESS, "an API token", e);
+	rc = token_feature_need(c, &r->token->spec, e);
 	if (rc < 0)
 		return rc;
 	c->new_id(c->new_id_arg, id);
@@ -111,6 +129,122 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	changes_create(c->out, &t->o);
 	grants_warn(&t->spec, &c->answer->warnings);
 	str_set(&c->answer->id, id);
+	return 0;
+}
+
+/* Removing an absent item fails, because a misspelling would otherwise leave a permission in place.
+ */
+static int items_edit(struct strs *items, const struct strs *add, const struct strs *remove,
+		      const char *what, struct err *e)
+{
+	struct strs edited = {0};
+
+	STRS_EACH (item, remove) {
+		if (!strs_has(items, item))
+			return err_set(e, -EINVAL,
+				       "it has no %s \"%.100s\"; spell it as `shoal token ls` does",
+				       what, item);
+		if (strs_has(add, item))
+			return err_set(e, -EINVAL, "the %s %.100s is both added and removed", what,
+				       item);
+	}
+	STRS_EACH (item, items)
+		if (!strs_has(remove, item))
+			strs_add(&edited, item);
+	STRS_EACH (item, add)
+		if (!strs_has(&edited, item))
+			strs_add(&edited, item);
+	strs_done(items);
+	*items = edited;
+	return 0;
+}
+
+static int token_edit_apply(struct access_token *t, const struct token_edit *edit, int64_t now_ns,
+			    struct err *e)
+{
+	if (edit->rest)
+		return err_set(e, -ENOSYS,
+			       "the request has a field from a later version of Shoal; upgrade all "
+			       "managers");
+	if (access_token_expired(t, now_ns))
+		return err_set(e, -EINVAL, "it has expired; create a new one");
+	if (MAX_OF(edit->add_stacks.n, edit->remove_stacks.n) > LIMIT_SCOPE_STACKS ||
+	    MAX_OF(edit->add_grants.n, edit->remove_grants.n) > LIMIT_SCOPE_GRANTS)
+		return err_set(e, -EINVAL, "a token can have at most %u stacks and %u grants",
+			       LIMIT_SCOPE_STACKS, LIMIT_SCOPE_GRANTS);
+	if (items_edit(&t->spec.stacks, &edit->add_stacks, &edit->remove_stacks, "stack", e) < 0 ||
+	    items_edit(&t->spec.grants, &edit->add_grants, &edit->remove_grants, "grant", e) < 0)
+		return -EINVAL;
+	if (edit->remove_stacks.n && !t->spec.stacks.n) /* a reader would then see all stacks */
+		return err_set(e, -EINVAL,
+			       "it must keep at least one stack; to end its access, revoke it");
+	if (edit->expires_in) {
+		if (lifetime_check(t->spec.name, *edit->expires_in, e) < 0)
+			return -EINVAL;
+		t->expires = *edit->expires_in ? now_ns + *edit->expires_in : 0;
+		t->renewed = now_ns;
+	}
+	return grants_check(&t->spec, e);
+}
+
+/* The first stack and the first image= grant also restrict a token. */
+static bool edit_narrows(const struct token_edit *edit, const struct access_token *old,
+			 const struct access_token *t)
+{
+	return edit->remove_stacks.n || edit->remove_grants.n ||
+	       access_is_scoped(old) != access_is_scoped(t) ||
+	       grants_have(&old->spec, GRANT_IMAGE) != grants_have(&t->spec, GRANT_IMAGE);
+}
+
+int control_token_update(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct token_edit *edit = r->token_edit;
+	const struct access_token *old;
+	struct access_token_spec added;
+	const struct object *o;
+	struct access_token *t;
+	int rc = store_resolve(c->view, KIND_TOKEN, str_or_empty(r->id), &o, e);
+
+	if (rc < 0)
+		return rc;
+	if (!edit)
+		return err_set(e, -EINVAL, "the token's changes are missing");
+	old = (const struct access_token *)o;
+	t = object_clone(o);
+	if (token_edit_apply(t, edit, c->now_ns, e) < 0 ||
+	    control_feature_need(c, FEATURE_TOKEN_UPDATES, "updating a token", e) < 0) {
+		object_unref(&t->o);
+		return err_wrap(e, "cannot update token %s", old->spec.name);
+	}
+	t->revision++;
+	if (edit_narrows(edit, old, t))
+		t->narrowed = t->revision;
+	changes_update(c->out, o, &t->o, c->now_ns);
+	added = (struct access_token_spec){.name = t->spec.name,
+					   .role = t->spec.role,
+					   .stacks = edit->add_stacks,
+					   .grants = edit->add_grants};
+	grants_warn(&added, &c->answer->warnings);
+	if (grants_have(&old->spec, GRANT_IMAGE) && !grants_have(&t->spec, GRANT_IMAGE))
+		strs_add(&c->answer->warnings,
+			 "without an image= grant, the token may use every image");
+	str_set(&c->answer->id, o->id);
+	return 0;
+}
+
+/* Older managers keep the field without reading it, so this does not raise the feature level. */
+int control_tokens_used(struct control *c, const struct control_request *r, struct err *e)
+{
+	STRS_EACH (id, &r->ids) {
+		const struct object *old = store_get(c->view, KIND_TOKEN, id);
+		struct access_token *t;
+
+		if (!old)
+			continue;
+		t = object_clone(old);
+		t->last_used = c->now_ns;
+		changes_update(c->out, old, &t->o, old->updated);
+	}
 	return 0;
 }
 

@@ -41,7 +41,7 @@ static int secret_request(struct plan *p, enum object_kind kind, const char *nam
 	struct secret_spec spec = {.name = xstrdup(name)};
 	struct control_request r = {.op = CONTROL_SECRET_CREATE, .kind = kind, .secret = &spec};
 	const struct access_token *token = plan_token(p);
-	const char *stack = token ? access_stack_for_name(token, name) : NULL;
+	auto_free char *stack = token ? access_stack_for_name(token, name) : NULL;
 	int rc = 0;
 
 	if (stack)

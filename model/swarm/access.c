@@ -32,6 +32,10 @@ static const struct field access_token_fields[] = {
 	FIELD_OBJ(T, 10, spec, "Spec", 0, access_token_spec),
 	FIELD_TIME(T, 11, expires, "ExpiresAt", FIELD_OMIT),
 	FIELD_BYTES(T, 12, hash, NULL, 0),
+	FIELD_TIME(T, 13, last_used, "LastUsedAt", FIELD_OMIT),
+	FIELD_U64(T, 14, revision, NULL, 0),
+	FIELD_U64(T, 15, narrowed, NULL, 0),
+	FIELD_TIME(T, 16, renewed, NULL, 0),
 	FIELD_STR(T, 20, rule, "RuleID", FIELD_OMIT),
 	FIELD_STR(T, 21, identity, "Identity", FIELD_OMIT),
 };

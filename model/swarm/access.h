@@ -3,8 +3,8 @@
  *
  * A token is a credential for the API with a role. It is scoped if it names stacks: it then sees
  * and changes only their objects. A grant is a named exception to that rule, such as "publish=80".
- * The store holds only a hash of the token's secret. A token never changes; it is revoked by
- * deleting it.
+ * The store holds only a hash of the token's secret. Its name, role and secret never change. It is
+ * revoked by deleting it.
  */
 #pragma once
 
@@ -35,6 +35,10 @@ struct access_token {
 	struct access_token_spec spec;
 	int64_t expires;   /* in ns since the epoch; 0 means never */
 	struct bytes hash; /* SHA-256 of the secret; never in an API response */
+	int64_t last_used; /* 0 if no use was recorded */
+	uint64_t revision; /* counts the updates by admins */
+	uint64_t narrowed; /* the last revision that took a permission away */
+	int64_t renewed;   /* when an update last set `expires`, or 0 */
 	char *rule;        /* the ID of the OIDC rule that issued it, or NULL */
 	char *identity;    /* the job that got it from that rule */
 	struct table_rest *rest;

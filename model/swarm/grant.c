@@ -252,7 +252,7 @@ static bool image_prefix_covers(const char *granted, const char *value)
 /* ---- The vocabulary ---- */
 
 #define PATTERN_FORM "a name, or the start of names followed by *"
-static const struct syntax pattern = {PATTERN_FORM, pattern_is_valid, pattern_covers};
+static const struct syntax name_pattern = {PATTERN_FORM, pattern_is_valid, pattern_covers};
 static const struct syntax network = {PATTERN_FORM, pattern_is_valid, network_covers};
 static const struct syntax capability = {"a capability, such as NET_ADMIN", capability_is_valid,
 					 capability_covers};
@@ -274,27 +274,27 @@ static const struct grant_kind {
 	const struct syntax *syntax; /* NULL if it takes no value */
 	bool shares;                 /* it makes objects visible, so it also suits the role read */
 } kinds[GRANT_MAX] = {
-	[GRANT_ALIAS] = {"alias", &pattern, false},
+	[GRANT_ALIAS] = {"alias", &name_pattern, false},
 	[GRANT_BIND] = {"bind", &host_path, false},
 	[GRANT_BIND_RO] = {"bind-ro", &host_path, false},
 	[GRANT_CAPABILITY] = {"capability", &capability, false},
-	[GRANT_CONFIG] = {"config", &pattern, true},
+	[GRANT_CONFIG] = {"config", &name_pattern, true},
 	[GRANT_DEVICE] = {"device", &host_path, false},
 	[GRANT_EXEC] = {"exec", NULL, false},
 	[GRANT_HOST] = {"host", &claims, false},
 	[GRANT_IMAGE] = {"image", &images, false},
-	[GRANT_LOG_DRIVER] = {"log-driver", &pattern, false},
+	[GRANT_LOG_DRIVER] = {"log-driver", &name_pattern, false},
 	[GRANT_NETWORK] = {"network", &network, true},
 	[GRANT_PRIVILEGED] = {"privileged", NULL, false},
 	[GRANT_PUBLISH] = {"publish", &ports, false},
-	[GRANT_RESOURCE] = {"resource", &pattern, false},
-	[GRANT_SECRET] = {"secret", &pattern, true},
+	[GRANT_RESOURCE] = {"resource", &name_pattern, false},
+	[GRANT_SECRET] = {"secret", &name_pattern, true},
 	[GRANT_SUBNET] = {"subnet", &subnet, false},
-	[GRANT_SYSCTL] = {"sysctl", &pattern, false},
-	[GRANT_ULIMIT] = {"ulimit", &pattern, false},
+	[GRANT_SYSCTL] = {"sysctl", &name_pattern, false},
+	[GRANT_ULIMIT] = {"ulimit", &name_pattern, false},
 	[GRANT_UNCONFINED] = {"unconfined", NULL, false},
-	[GRANT_VOLUME] = {"volume", &pattern, false},
-	[GRANT_VOLUME_DRIVER] = {"volume-driver", &pattern, false},
+	[GRANT_VOLUME] = {"volume", &name_pattern, false},
+	[GRANT_VOLUME_DRIVER] = {"volume-driver", &name_pattern, false},
 };
 
 const char *grant_name(enum grant g)
@@ -463,7 +463,7 @@ static int grant_unknown(const char *text, struct err *e)
 		       buf_text(&names));
 }
 
-static int grant_check(const char *text, enum access_role role, struct err *e)
+int grant_check(const char *text, enum access_role role, struct err *e)
 {
 	if (strlen(text) > LIMIT_GRANT_TEXT)
 		return err_set(e, -EINVAL, "invalid grant \"%.80s...\": it is longer than %u bytes",
@@ -488,15 +488,37 @@ static int grant_check(const char *text, enum access_role role, struct err *e)
 }
 
 /* The name must leave room for "_" and one more character in the names of its objects. */
-static int stack_check(const char *name, struct err *e)
+static bool stack_name_is_valid(const char *name, size_t n)
 {
-	if (consists_of(name, ALNUM "_.-") && strchr(ALNUM, name[0]) &&
-	    strlen(name) <= NAME_MAX_LEN - 2)
+	return n > 0 && n <= NAME_MAX_LEN - 2 && strspn(name, ALNUM "_.-") == n &&
+	       strchr(ALNUM, name[0]);
+}
+
+int stack_pattern_check(const char *pattern, struct err *e)
+{
+	size_t n = strcspn(pattern, "*");
+
+	if (stack_name_is_valid(pattern, n) && strlen(pattern) <= n + 1)
 		return 0;
 	return err_set(e, -EINVAL,
 		       "invalid stack name \"%.80s\": use at most %d letters, digits, '_', '.' and "
-		       "'-', starting with a letter or digit",
-		       name, NAME_MAX_LEN - 2);
+		       "'-', starting with a letter or digit, and optionally a final '*'",
+		       pattern, NAME_MAX_LEN - 2);
+}
+
+/* A client chooses the rest of the name, which must not hold a template or another pattern. */
+bool stack_pattern_matches(const char *pattern, const char *stack)
+{
+	return stack && pattern_covers(pattern, stack) &&
+	       (!strchr(pattern, '*') || stack_name_is_valid(stack, strlen(stack)));
+}
+
+bool stack_patterns_match(const struct strs *patterns, const char *stack)
+{
+	STRS_EACH (pattern, patterns)
+		if (stack_pattern_matches(pattern, stack))
+			return true;
+	return false;
 }
 
 int grants_check(const struct access_token_spec *spec, struct err *e)
@@ -515,7 +537,7 @@ int grants_check(const struct access_token_spec *spec, struct err *e)
 		return err_set(e, -EINVAL, "a token can have at most %u stacks and %u grants",
 			       LIMIT_SCOPE_STACKS, LIMIT_SCOPE_GRANTS);
 	STRS_EACH (name, &spec->stacks)
-		if (stack_check(name, e) < 0)
+		if (stack_pattern_check(name, e) < 0)
 			return -EINVAL;
 	STRS_EACH (text, &spec->grants)
 		if (grant_check(text, spec->role, e) < 0)

@@ -40,6 +40,16 @@ enum grant {
 /* Validates a token's stacks and grants against its role. Returns 0 or -EINVAL. */
 int grants_check(const struct access_token_spec *spec, struct err *e);
 
+/* Validates one grant for a token with this role. Returns 0 or -EINVAL. */
+int grant_check(const char *text, enum access_role role, struct err *e);
+
+/* Validates a stack pattern: a stack's name, or the start of names followed by "*". */
+int stack_pattern_check(const char *pattern, struct err *e);
+/* Returns whether the pattern matches `stack`, which may be NULL. "*" matches only valid names. */
+bool stack_pattern_matches(const char *pattern, const char *stack);
+/* Returns whether any of the patterns matches. */
+bool stack_patterns_match(const struct strs *patterns, const char *stack);
+
 /* Returns the grant's name, such as "bind-ro". */
 const char *grant_name(enum grant g);
 /* Returns whether the token has any grant of this kind. */
