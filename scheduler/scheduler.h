@@ -47,6 +47,7 @@ struct sched_group {
 	const struct endpoint_spec *endpoint; /* for host-mode ports; may be NULL */
 	uint32_t feature_level;               /* minimum feature level of a node for new tasks */
 	struct sched_rules rules;             /* needed only during a call that chooses nodes */
+	const struct quota_spec *quota;       /* likewise; NULL if its stack has none */
 	/* For hold and release only: the generic resources assigned to the task, or NULL. */
 	const struct generics *given;
 };

@@ -60,6 +60,8 @@ enum control_op {
 	CONTROL_SERVICE_PROMOTE = 56,
 	CONTROL_TOKEN_UPDATE = 57,
 	CONTROL_TOKENS_USED = 58, /* the tokens in `ids` have just been used */
+	CONTROL_QUOTA_SET = 66,   /* `version` is that of the stored quota, or 0 for any */
+	CONTROL_QUOTA_REMOVE = 67,
 	CONTROL_SERVICE_RUN = 70,
 	/* These three report a refusal in control_answer.stack, and then change nothing. */
 	CONTROL_STACK_APPLY = 71,
@@ -134,6 +136,7 @@ struct control_request {
 	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
 	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */
 	struct proxy_settings *proxy;  /* PROXY_SET; model/swarm/proxy.h */
+	struct quota_spec *quota;      /* QUOTA_SET; model/swarm/stack_record.h */
 	struct oidc_rule_spec *oidc;   /* OIDC_SET */
 	struct table_rest *rest;
 };

@@ -94,6 +94,7 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 		NOTIFY(KIND_BINDINGS, bindings);
 		NOTIFY(KIND_NODE_VOLUMES, node_volumes);
 		NOTIFY(KIND_SERVICE_VERSION, service_version);
+		NOTIFY(KIND_QUOTA, quota);
 #undef NOTIFY
 	default:
 		break;

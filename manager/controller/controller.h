@@ -21,6 +21,7 @@
 #define CONTROLLER_IDLE INT64_MAX
 
 struct measures;
+struct quota;
 struct service_version;
 
 /* The inputs and output of one step. */
@@ -86,6 +87,8 @@ struct controller_class {
 	void (*service_version)(struct controller *c, const struct store *s,
 				const struct service_version *old,
 				const struct service_version *cur);
+	void (*quota)(struct controller *c, const struct store *s, const struct quota *old,
+		      const struct quota *cur);
 	/*
 	 * Appends changes to step->out. Returns the wall time (ns) at which to step again even
 	 * without events, or CONTROLLER_IDLE. Must be O(1) when nothing is dirty.

@@ -78,6 +78,8 @@ struct task_counts {
 	size_t wanted;   /* see task_is_wanted() */
 	size_t running;  /* wanted and in state RUNNING, even if the node is down */
 	size_t impaired; /* those of the running tasks that are not ready */
+	size_t charged;  /* see task_is_charged() */
+	size_t live;     /* see task_is_live() */
 };
 /* These count tasks without visiting them. The first visits each template that has tasks. */
 struct task_counts store_service_counts(const struct store *s, const char *service);

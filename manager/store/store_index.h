@@ -58,6 +58,8 @@ struct store_range store_range_prefix(enum object_kind kind, enum store_index in
 /* Selects by a label in the form "KEY" or "KEY=VALUE". */
 struct store_range store_range_label(enum object_kind kind, enum store_index index,
 				     const char *label);
+/* Selects by a stack's name, or by its beginning if `pattern` ends with "*". */
+struct store_range store_range_stacks(enum object_kind kind, const char *pattern);
 /*
  * Selects the services that request or hold a port with the mode, protocol and published number of
  * `p`. Services that are marked for deletion have none. This range is exact.

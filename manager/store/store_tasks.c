@@ -15,7 +15,7 @@
 struct task_group {
 	struct tree_nest nest; /* its ID is `owner` */
 	uint64_t version;      /* the template version; 0 for a node */
-	size_t wanted, running, impaired;
+	uint32_t wanted, running, impaired, charged, live;
 	char owner[]; /* the ID of the service or node */
 };
 
@@ -95,6 +95,8 @@ static void group_put(struct tree **index, const struct store_key *key, const st
 	g->wanted = g->wanted + counts_as_wanted(cur) - counts_as_wanted(old);
 	g->running = g->running + counts_as_running(cur) - counts_as_running(old);
 	g->impaired = g->impaired + counts_as_impaired(cur) - counts_as_impaired(old);
+	g->charged = g->charged + (cur && task_is_charged(cur)) - (old && task_is_charged(old));
+	g->live = g->live + (cur && task_is_live(cur)) - (old && task_is_live(old));
 	if (cur)
 		g->nest.tree = tree_put(g->nest.tree, &store_order_id, &cur->o);
 	else if (old)
@@ -177,6 +179,8 @@ static struct task_counts groups_count(struct store_walk *w)
 		sum.wanted += g->wanted;
 		sum.running += g->running;
 		sum.impaired += g->impaired;
+		sum.charged += g->charged;
+		sum.live += g->live;
 	}
 	return sum;
 }

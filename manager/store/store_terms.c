@@ -15,6 +15,7 @@
 #include "model/proxy/route.h"
 #include "model/service/affinity.h"
 #include "model/swarm/encryption.h"
+#include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/version.h"
 
@@ -79,14 +80,16 @@ struct store_range store_range_text(enum object_kind kind, enum store_index inde
 	return r;
 }
 
-/* `value` may be NULL. */
+/* `value` may be NULL. A stack's name is not hashed, so that it can be found by its beginning. */
 static struct store_range label_range(enum object_kind kind, enum store_index index,
 				      const char *key, size_t n, const char *value)
 {
 	struct store_range r = store_range_all(kind, index);
 
 	key_hash_add(&r, key, n, false, HASH_BYTES / 2);
-	if (value)
+	if (value && n == strlen(LABEL_STACK) && memcmp(key, LABEL_STACK, n) == 0)
+		key_add(&r, value, strlen(value) + 1);
+	else if (value)
 		key_hash_add(&r, value, strlen(value), false, HASH_BYTES / 2);
 	return r;
 }
@@ -97,6 +100,15 @@ struct store_range store_range_label(enum object_kind kind, enum store_index ind
 	size_t n = strcspn(label, "=");
 
 	return label_range(kind, index, label, n, label[n] ? label + n + 1 : NULL);
+}
+
+struct store_range store_range_stacks(enum object_kind kind, const char *pattern)
+{
+	struct store_range r = store_range_label(kind, INDEX_LABEL, LABEL_STACK);
+	size_t n = strcspn(pattern, "*");
+
+	key_add(&r, pattern, pattern[n] ? n : n + 1);
+	return r;
 }
 
 struct store_range store_range_port_mode(enum publish_mode mode)

@@ -17,6 +17,7 @@
 #define REASON_STICKY_NODE "sticky-node"
 #define REASON_DEPENDENCY "dependency"
 #define REASON_NETWORK "network"
+#define REASON_QUOTA "quota"
 
 /* A task's node sets these. */
 #define REASON_IMAGE "image"

@@ -58,6 +58,7 @@ static const struct kind {
 	[KIND_SERVICE_VERSION] = {"service version", &service_version_table},
 	[KIND_STACK] = {"stack", &stack_record_table},
 	[KIND_STACK_VERSION] = {"stack version", &stack_version_table},
+	[KIND_QUOTA] = {"quota", &quota_table},
 	[KIND_PROXY] = {"proxy", &swarm_proxy_table},
 	[KIND_CERTIFICATE] = {"certificate", &certificate_table},
 	[KIND_CHALLENGE] = {"challenge", &challenge_table},

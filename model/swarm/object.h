@@ -35,6 +35,7 @@ enum object_kind {
 	KIND_CHALLENGE = 22,
 	KIND_ACME = 23,
 	KIND_OIDC_RULE = 24,
+	KIND_QUOTA = 25, /* only from FEATURE_QUOTAS on */
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

@@ -46,3 +46,25 @@ static const struct field stack_version_fields[] = {
 };
 #undef T
 TABLE_DEFINE(stack_version, stack_version_fields, TABLE_REST(stack_version));
+
+#define T struct quota_spec
+static const struct field quota_spec_fields[] = {
+	FIELD_OPT_I64(T, 1, tasks, "Tasks", FIELD_OMIT),
+	FIELD_OPT_I64(T, 2, nano_cpus, "NanoCPUs", FIELD_OMIT),
+	FIELD_OPT_I64(T, 3, memory, "MemoryBytes", FIELD_OMIT),
+	FIELD_I64(T, 4, default_nano_cpus, "DefaultNanoCPUs", FIELD_OMIT),
+	FIELD_I64(T, 5, default_memory, "DefaultMemoryBytes", FIELD_OMIT),
+	FIELD_I64(T, 6, default_pids, "DefaultPids", FIELD_OMIT),
+	FIELD_STRS(T, 7, constraints, "Constraints", FIELD_OMIT),
+	FIELD_BOOL(T, 8, userns, "UserNamespace", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(quota_spec, quota_spec_fields, TABLE_REST(quota_spec));
+
+#define T struct quota
+static const struct field quota_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_OBJ(T, 10, spec, "Spec", 0, quota_spec),
+};
+#undef T
+TABLE_DEFINE(quota, quota_fields, TABLE_REST(quota));

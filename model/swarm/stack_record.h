@@ -1,5 +1,5 @@
 /*
- * Stored stacks and their versions.
+ * Stored stacks, their versions and their quotas.
  *
  * A stack's members are the services, networks, secrets and configs with its label. A stack that
  * was deployed in one request also has a record, which lasts until its last member is removed, and
@@ -55,3 +55,22 @@ struct stack_version {
 	struct table_rest *rest;
 };
 extern const struct table stack_version_table;
+
+/* What the tasks of a stack may use. See manager/quota/README.md. */
+struct quota_spec {
+	int64_t *tasks, *nano_cpus, *memory; /* totals; NULL means unlimited */
+	/* Limits for a task whose service sets none; 0 means no default. */
+	int64_t default_nano_cpus, default_memory, default_pids;
+	struct strs constraints; /* that a node must satisfy to get a task */
+	bool userns;             /* every task gets a user namespace */
+	struct table_rest *rest;
+};
+extern const struct table quota_spec_table;
+
+/* KIND_QUOTA. Its ID is a stack's name, or a pattern whose stacks share the totals. */
+struct quota {
+	struct object o;
+	struct quota_spec spec;
+	struct table_rest *rest;
+};
+extern const struct table quota_table;

@@ -80,6 +80,18 @@ static const struct field attachment_fields[] = {
 #undef T
 TABLE_DEFINE(attachment, attachment_fields, TABLE_REST(attachment));
 
+#define T struct task_quota
+static const struct field task_quota_fields[] = {
+	FIELD_I64(T, 1, nano_cpus, "NanoCPUs", FIELD_OMIT),
+	FIELD_I64(T, 2, memory, "MemoryBytes", FIELD_OMIT),
+	FIELD_I64(T, 3, pids, "Pids", FIELD_OMIT),
+	FIELD_BOOL(T, 4, userns, "UserNamespace", FIELD_OMIT),
+	FIELD_I64(T, 5, inherited_nano_cpus, NULL, 0),
+	FIELD_I64(T, 6, inherited_memory, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(task_quota, task_quota_fields, TABLE_REST(task_quota));
+
 #define T struct task
 static const struct field task_fields[] = {
 	OBJECT_FIELDS(T),
@@ -102,6 +114,7 @@ static const struct field task_fields[] = {
 	FIELD_BOOL(T, 29, displaced, NULL, 0),
 	FIELD_PTR(T, 35, ingress, NULL, 0, attachment),
 	FIELD_PTR(T, 36, log_driver, NULL, 0, driver),
+	FIELD_PTR(T, 37, quota, "Quota", FIELD_OMIT, task_quota),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));

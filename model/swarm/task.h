@@ -108,6 +108,17 @@ struct attachment {
 };
 extern const struct table attachment_table;
 
+/* What a stack's quota means for one task. See manager/quota/README.md. */
+struct task_quota {
+	/* From its assignment on: the limits that its template lacks, or 0. */
+	int64_t nano_cpus, memory, pids;
+	bool userns;
+	/* Before that: the share of the quota that it takes over from the task that it replaces. */
+	int64_t inherited_nano_cpus, inherited_memory;
+	struct table_rest *rest;
+};
+extern const struct table task_quota_table;
+
 struct task {
 	struct object o;
 	char *service;
@@ -140,6 +151,7 @@ struct task {
 	struct job_iteration *iteration; /* jobs only */
 	struct generics generic;         /* the generic resources assigned to it */
 	struct driver *log_driver; /* the swarm's default, if its template has no log driver */
+	struct task_quota *quota;  /* NULL if it has none of that */
 	struct table_rest *rest;
 };
 extern const struct table task_table;
@@ -232,6 +244,17 @@ static inline bool task_is_over(const struct task *t)
 	if (task_state_final(t->status.state))
 		return !t->evicted;
 	return t->status.state < TASK_ASSIGNED && !task_is_wanted(t);
+}
+
+/*
+ * Returns whether the task counts against a quota: it is on a node, it replaces one that was, or it
+ * has exited and is about to be replaced.
+ */
+static inline bool task_is_charged(const struct task *t)
+{
+	if (t->status.state < TASK_ASSIGNED)
+		return t->quota && task_is_wanted(t);
+	return !task_is_over(t) || t->desired <= TASK_RUNNING;
 }
 
 /*

@@ -31,4 +31,5 @@
 #define FEATURE_PROXY 7u          /* the HTTP proxy, its routes and its certificates */
 #define FEATURE_OIDC 7u           /* objects of KIND_OIDC_RULE */
 #define FEATURE_TOKEN_UPDATES 7u  /* updates of tokens, their last use, and stack patterns */
+#define FEATURE_QUOTAS 7u         /* objects of KIND_QUOTA, and task.quota */
 #define FEATURE_LEVEL 7u          /* the level of this version */
