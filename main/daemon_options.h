@@ -60,6 +60,7 @@ struct daemon_options {
 	bool no_new_privileges;
 	char *seccomp_profile; /* a path, "builtin" or "unconfined" */
 	char *ipc_mode, *cgroupns_mode;
+	char *userns_remap, *userns_pool;
 	struct strs host_gateways;
 	struct strs runtimes; /* as "NAME=PATH", or "NAME=" and the JSON object from the file */
 	char *default_runtime;

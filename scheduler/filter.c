@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "model/host/userns.h"
 #include "model/problem/reason.h"
 #include "model/value/log_driver.h"
 #include "model/value/volume_driver.h"
@@ -42,7 +43,7 @@ void sched_needs_init(struct sched_needs *ret, const struct scheduler *s,
 	const struct resource_needs *r = g->spec->resources;
 	const struct placement *p = g->spec->placement;
 
-	*ret = (struct sched_needs){.g = g};
+	*ret = (struct sched_needs){.g = g, .userns = task_wants_userns(g->spec)};
 	if (g->rules.n)
 		affinity_init(ret, s);
 	if (r && r->reservations) {
@@ -234,6 +235,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_PLATFORM;
 	if (node->n->description.feature_level < needs->g->feature_level)
 		return FILTER_VERSION;
+	if (needs->userns && !node->n->description.userns)
+		return FILTER_USERNS;
 	if (!ports_fit(needs, node))
 		return FILTER_PORT;
 	if (needs->max_replicas && same >= needs->max_replicas)
@@ -289,6 +292,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_CONSTRAINT] = {"scheduling constraints not satisfied on ", ""},
 		[FILTER_PLATFORM] = {"unsupported platform on ", ""},
 		[FILTER_VERSION] = {"a newer version of Shoal is needed on ", ""},
+		[FILTER_USERNS] = {"user namespaces not supported on ", ""},
 		[FILTER_PORT] = {"host-mode port already in use on ", ""},
 		[FILTER_AFFINITY] = {" not satisfied on ", ""},
 	};
@@ -309,6 +313,7 @@ static const char *refusal_code(const uint32_t refused[FILTER_MAX])
 		[FILTER_DEVICE] = REASON_NODE_UNSUPPORTED,
 		[FILTER_PLATFORM] = REASON_NODE_UNSUPPORTED,
 		[FILTER_VERSION] = REASON_NODE_UNSUPPORTED,
+		[FILTER_USERNS] = REASON_NODE_UNSUPPORTED,
 		[FILTER_PORT] = REASON_PORT_IN_USE,
 		[FILTER_REPLICAS] = REASON_REPLICA_LIMIT,
 		[FILTER_AFFINITY] = REASON_AFFINITY,

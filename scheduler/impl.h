@@ -105,6 +105,7 @@ struct sched_needs {
 	int64_t memory;
 	uint32_t max_replicas; /* per node; 0 means no limit */
 	bool has_ports;
+	bool userns;
 	bool nothing_fits;              /* the constraints or task rights cannot be parsed */
 	const struct generics *generic; /* may be NULL */
 	struct task_rights rights;
@@ -129,6 +130,7 @@ enum sched_filter {
 	FILTER_CONSTRAINT,
 	FILTER_PLATFORM,
 	FILTER_VERSION,
+	FILTER_USERNS,
 	FILTER_PORT,
 	FILTER_REPLICAS,
 	FILTER_AFFINITY,

@@ -6,6 +6,7 @@
 
 #include "agent/engine/engine_impl.h"
 #include "base/signal.h"
+#include "model/host/userns.h"
 #include "runtime/container/shim/shim_config.h"
 
 const char *const container_status_names[CONTAINER_DEAD + 1] = {
@@ -47,6 +48,7 @@ static const struct field container_fields[] = {
 	FIELD_STR(T, 0, resolv_path, "ResolvConfPath", 0),
 	FIELD_STR(T, 0, platform, "Platform", 0),
 	FIELD_STR(T, 0, apparmor_profile, "AppArmorProfile", FIELD_OMIT),
+	FIELD_PTR(T, 0, userns, "UserNamespace", FIELD_OMIT, id_maps),
 	FIELD_STR(T, 0, task, "Task", FIELD_OMIT),
 	FIELD_BOOL(T, 0, files, "SwarmFiles", FIELD_OMIT),
 	FIELD_ENUM(T, 0, status, "Status", 0, container_status_names),

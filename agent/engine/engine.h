@@ -104,6 +104,7 @@ struct container {
 	char *hosts_path;
 	char *resolv_path;
 	char *platform;
+	struct id_maps *userns; /* model/host/userns.h; NULL in the host's user namespace */
 	char *apparmor_profile; /* of its latest start; NULL without AppArmor */
 	char *task;             /* ID of its swarm task; NULL for a standalone container */
 	bool files;             /* it has secrets or configs, so only the swarm can start it */
@@ -711,3 +712,5 @@ struct engine_info {
 	const struct strs *volume_drivers; /* "local" and the plugins; may be NULL */
 };
 void engine_info(struct engine *engine, struct engine_info *ret);
+/* Returns whether tasks can have user namespaces here. The first call probes the host. */
+bool engine_has_userns(struct engine *engine);

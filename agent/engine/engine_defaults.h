@@ -8,6 +8,7 @@
 #pragma once
 
 #include "model/host/container.h"
+#include "model/host/userns.h"
 
 struct engine;
 
@@ -27,7 +28,9 @@ struct host_defaults {
 	bool no_new_privileges;
 	char *seccomp; /* "unconfined", or a profile as JSON */
 	char *ipc_mode, *cgroupns_mode;
-	struct strs host_gateways; /* the addresses for "host-gateway" in ExtraHosts */
+	struct id_maps *userns_remap;
+	struct id_range userns_pool; /* the host IDs for shoal.userns=auto */
+	struct strs host_gateways;   /* the addresses for "host-gateway" in ExtraHosts */
 	LIST_OF(struct oci_runtime) runtimes;
 	char *default_runtime;         /* the name of one of `runtimes` */
 	struct strs cdi_spec_dirs;     /* the daemon fills in the default; empty disables CDI */

@@ -67,6 +67,8 @@ struct engine {
 	struct strs warnings;
 	char *id;
 
+	struct err *userns_probe; /* the result of the last probe, or NULL */
+
 	int lock;        /* descriptor that locks the data root */
 	int shim_binary; /* see shim_binary_open() */
 	struct image_store *images;

@@ -70,6 +70,14 @@ static int rights_check(struct policy *p, const struct strmap *labels)
 	return rc;
 }
 
+/* Leaving a node's userns-remap makes the task's root the host's root. */
+static int userns_opt_out_check(struct policy *p, const struct strmap *labels)
+{
+	return label_is(labels, USERNS_LABEL, "host")
+		       ? policy_need(p, "[" USERNS_LABEL "]", GRANT_PRIVILEGED, NULL)
+		       : 0;
+}
+
 /* Returns whether a service that the token owns, or does not own, claims `path` on the host. */
 static bool claim_exists(const struct policy *p, const char *host, const char *path, bool own)
 {
@@ -181,6 +189,7 @@ static const struct {
 	{HTTP_AUTH_LABEL, route_secret_check},
 	{HTTP_HOST_LABEL, route_hosts_check}, /* with the path and the redirects */
 	{PRIVILEGED_LABEL, rights_check},
+	{USERNS_LABEL, userns_opt_out_check},
 };
 
 static int policy_label(struct policy *p, const struct strmap *labels, const char *name, int scope)

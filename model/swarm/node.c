@@ -62,6 +62,7 @@ static const struct field node_description_fields[] = {
 	FIELD_STRS(T, 8, task_devices, "TaskDevices", FIELD_OMIT),
 	FIELD_U32(T, 9, feature_level, NULL, 0),
 	FIELD_BYTES(T, 10, trust, NULL, 0),
+	FIELD_BOOL(T, 15, userns, "UserNamespaces", FIELD_OMIT),
 	FIELD_PTR(T, 20, tunnel, "Encryption", FIELD_OMIT, tunnel_end),
 	FIELD_BOOL(T, 21, withdrawn, NULL, 0),
 	FIELD_STR(T, 22, disk_pressure, "DiskPressure", FIELD_OMIT),

@@ -58,6 +58,7 @@ struct node_description {
 	struct bytes trust;       /* the trust digest of what it has stored on disk (trust.h) */
 	uint32_t session_version; /* the agent's protocol version */
 	bool privileged_tasks;    /* the operator allows privileged tasks */
+	bool userns;              /* it can run tasks in user namespaces */
 	struct strs task_devices; /* paths of the devices that tasks may use */
 	uint32_t feature_level;   /* what its version supports; 0 means the first level */
 	/* it is about to leave or shut down, and gets no new connections or tasks */

@@ -24,6 +24,7 @@
 #define FEATURE_WEBHOOK 7u        /* the object of KIND_WEBHOOK */
 #define FEATURE_HISTORY 7u        /* rolling back to a numbered version */
 #define FEATURE_TRANSFERS 7u      /* a node serves transfers (model/wire/transfer.h) */
+#define FEATURE_USERNS 7u         /* shoal.userns */
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
 #define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */

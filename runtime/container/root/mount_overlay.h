@@ -15,6 +15,8 @@ struct mount_layers {
 	char *upper;            /* NULL: read-only overlay */
 	char *work;
 	char *options; /* extra overlayfs options, such as "index=off,metacopy=off", or NULL */
+	/* Shifts the owners of all layers (mount_idmap.h), or is NULL. It is borrowed. */
+	const struct mount_idmap *idmap;
 };
 
 /*
