@@ -146,9 +146,9 @@ static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 /* Returns whether the request may revoke its own credentials, or stop this node's manager. */
 static bool request_may_end_access(const struct api_req *r)
 {
-	static const char *const names[] = {"TokenDelete",   "SwarmLeave", "SwarmInit",
-					    "SwarmRecover",  "NodeUpdate", "NodeDelete",
-					    "AccessCARotate"};
+	static const char *const names[] = {"TokenDelete", "TokenUpdate",   "SwarmLeave",
+					    "SwarmInit",   "SwarmRecover",  "NodeUpdate",
+					    "NodeDelete",  "AccessCARotate"};
 
 	if (!r->token || r->name->access != API_ADMIN)
 		return false;
@@ -169,6 +169,8 @@ static int auth_confirm(void *arg, struct api_req *r, struct err *e)
 
 		if (rc == 0 && a->manager)
 			rc = credentials_prove(a, &c, &token, e);
+		if (r->token) /* the handler uses the token as it was before the body arrived */
+			c.pass.revision = r->token->revision;
 		if (rc == 0)
 			rc = pass_check(a, &c.pass, e);
 		if (rc < 0)
@@ -195,6 +197,8 @@ static void auth_tick(uv_timer_t *t)
 	    clock_mono_ms() - a->current_ms >= LIMIT_TOKEN_STALE_MS / 2)
 		auth_barrier_request(a);
 	http_server_disconnect(a->config.server, pass_is_revoked, a);
+	if (a->manager)
+		last_use_report(&a->last_use, a->manager);
 }
 
 /* Defers the check, because closing a connection runs its handler, which may use the store. */
@@ -207,6 +211,13 @@ static void auth_store_changed(void *arg, const struct object *old, const struct
 {
 	struct api_auth *a = arg;
 
+	if (old && cur && cur->kind == KIND_TOKEN) {
+		if (((const struct access_token *)cur)->narrowed !=
+		    ((const struct access_token *)old)->narrowed)
+			auth_tick_now(a);
+		if (cur->updated == old->updated) /* only its last use has changed */
+			return;
+	}
 	if (cur && (cur->kind == KIND_TOKEN || cur->kind == KIND_TASK || cur->kind == KIND_NODE)) {
 		a->written_ns = cur->updated;
 		a->written_ms = clock_mono_ms();
@@ -235,6 +246,7 @@ void api_auth_manager(struct api_auth *a, struct manager *m)
 	if (a->manager)
 		store_watch_remove(manager_store(a->manager), &a->watch);
 	auth_barrier_stop(a);
+	last_use_done(&a->last_use);
 	credentials_forget(a);
 	a->manager = m;
 	a->current_ms = 0;

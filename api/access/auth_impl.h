@@ -18,7 +18,8 @@ struct pass {
 	char holder[ID_CLUSTER_LEN + 1]; /* the ID of the certificate's token */
 	/* The certificate's issuer: the API CA's ID, or the operator's CA's digest in hex. */
 	char root[2 * SHA256_LEN + 1];
-	int64_t until_ns; /* by this host's clock; 0 means no end */
+	int64_t until_ns;  /* by this host's clock; 0 means no end */
+	uint64_t revision; /* of the token that decides the role */
 };
 
 /* A client's chain that has been verified. */
@@ -33,6 +34,15 @@ struct auth_waiter {
 	struct api_req *r;
 	bool covered; /* it arrived before the barrier in progress was sent */
 	struct auth_waiter *prev, *next;
+};
+
+/* The tokens that clients of this manager use. The maps are sets of IDs. */
+struct last_use {
+	uint64_t period_ms;    /* when the current period began */
+	struct strmap seen;    /* used in this period */
+	struct strmap pending; /* not reported yet */
+	struct strs sent;      /* in `call` */
+	struct manager_call *call;
 };
 
 struct api_auth {
@@ -57,6 +67,7 @@ struct api_auth {
 	bool barrier_running;
 	uint64_t barrier_ms; /* when the last one started */
 
+	struct last_use last_use;
 	struct server_cert *server_cert; /* NULL without --tls-swarm */
 };
 
@@ -80,6 +91,15 @@ int auth_barrier_wait(struct api_auth *a, struct api_req *r, bool known, struct 
 void auth_barrier_request(struct api_auth *a);
 /* Cancels the barrier, and refuses the waiting requests. */
 void auth_barrier_stop(struct api_auth *a);
+
+/* last_use.c */
+
+/* Notes a use of the token with this ID, which may be "". */
+void last_use_note(struct last_use *u, const char *token);
+/* Sends the pending uses to the leader. Call it periodically. */
+void last_use_report(struct last_use *u, struct manager *m);
+/* Cancels the report in progress, and empties `u`. */
+void last_use_done(struct last_use *u);
 
 /* credentials.c */
 
@@ -106,5 +126,6 @@ int pass_check(struct api_auth *a, const struct pass *p, struct err *e);
  * without credentials can only replace an earlier one.
  */
 int pass_attach(const struct pass *p, struct api_req *r);
-/* The callback for http_server_disconnect(). `arg` is the struct api_auth. */
+/* The callback for http_server_disconnect(). `arg` is the struct api_auth. A connection that stays
+ * open counts as a use of its tokens. */
 bool pass_is_revoked(void *arg, const char *label);

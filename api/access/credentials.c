@@ -181,6 +181,9 @@ int credentials_prove(struct api_auth *a, struct credentials *c, const struct ac
 		if (t->hash.n != SHA256_LEN || !secret_equal(t->hash.p, c->hash, SHA256_LEN))
 			return err_set(e, -EKEYREJECTED, "wrong secret for token %s", t->spec.name);
 	}
+	c->pass.revision = t ? t->revision : 0;
+	last_use_note(&a->last_use, c->pass.bearer);
+	last_use_note(&a->last_use, c->pass.holder);
 	*ret = t;
 	return 0;
 }
@@ -206,6 +209,8 @@ static bool root_is_trusted(const struct api_auth *a, const char *hex)
 
 int pass_check(struct api_auth *a, const struct pass *p, struct err *e)
 {
+	const struct access_token *t;
+
 	if (p->until_ns && clock_wall_ns() >= p->until_ns)
 		return err_set(e, -EKEYREJECTED, "the client certificate has expired");
 	if (p->root[0] && !p->holder[0] && !root_is_trusted(a, p->root))
@@ -217,9 +222,12 @@ int pass_check(struct api_auth *a, const struct pass *p, struct err *e)
 		return err_set(e, -EAGAIN, "this node has lost contact with the swarm's leader");
 	if (p->holder[0] && !store_get(manager_store(a->manager), KIND_API_CA, p->root))
 		return err_set(e, -EKEYREJECTED, "the API CA was replaced");
-	if ((p->bearer[0] && !token_live(a, p->bearer, e)) ||
-	    (p->holder[0] && !token_live(a, p->holder, e)))
+	t = token_live(a, p->bearer[0] ? p->bearer : p->holder, e);
+	if (!t || (p->bearer[0] && p->holder[0] && !token_live(a, p->holder, e)))
 		return -EKEYREJECTED;
+	if (t->narrowed > p->revision)
+		return err_set(e, -EAGAIN, "token %s has lost a permission during the request",
+			       t->spec.name);
 	return 0;
 }
 
@@ -233,10 +241,10 @@ static const char *pass_account(const struct pass *p, const char *label)
 
 int pass_attach(const struct pass *p, struct api_req *r)
 {
-	char label[sizeof *p + sizeof "-9223372036854775808"];
+	char label[sizeof *p + 2 * sizeof "-9223372036854775808"];
 
-	(void)snprintf(label, sizeof label, "%s/%s/%s/%" PRId64, p->bearer, p->holder, p->root,
-		       p->until_ns);
+	(void)snprintf(label, sizeof label, "%s/%s/%s/%" PRId64 "/%" PRIu64, p->bearer, p->holder,
+		       p->root, p->until_ns, p->revision);
 	return http_req_admit(r->http, label, pass_account(p, label));
 }
 
@@ -251,11 +259,18 @@ static const char *label_next(const char *label, char *ret, size_t size)
 
 bool pass_is_revoked(void *arg, const char *label)
 {
+	struct api_auth *a = arg;
 	struct pass p = {0};
+	char *end;
 
 	label = label_next(label, p.bearer, sizeof p.bearer);
 	label = label_next(label, p.holder, sizeof p.holder);
 	label = label_next(label, p.root, sizeof p.root);
-	p.until_ns = strtoll(label, NULL, 10);
-	return pass_check(arg, &p, NULL) < 0;
+	p.until_ns = strtoll(label, &end, 10);
+	p.revision = strtoull(end + (*end == '/'), NULL, 10);
+	if (pass_check(a, &p, NULL) < 0)
+		return true;
+	last_use_note(&a->last_use, p.bearer);
+	last_use_note(&a->last_use, p.holder);
+	return false;
 }

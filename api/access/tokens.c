@@ -1,5 +1,5 @@
 /*
- * Handlers for /tokens: create, list, inspect and remove.
+ * Handlers for /tokens: create, update, list, inspect and remove.
  *
  * A token's secret is generated here and appears only in the response that creates it.
  */
@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/daemon.h"
+#include "model/wire/grants.h"
 
 /* The body of POST /tokens/create. */
 struct token_body {
@@ -83,7 +84,8 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m)
 /* Creating */
 
 /* Rejects unknown members, because a misspelled "Stacks" or "ExpiresIn" would widen the token. */
-static int body_members_check(const struct buf *body, struct err *e)
+static int body_members_check(const struct buf *body, const struct table *t, const char *hint,
+			      struct err *e)
 {
 	json_auto_t *root = json_loadb(buf_text(body), body->len, 0, NULL);
 
@@ -91,13 +93,10 @@ static int body_members_check(const struct buf *body, struct err *e)
 		const char *key = json_object_iter_key(at);
 		bool known = false;
 
-		for (size_t i = 0; i < ARRAY_LEN(token_body_fields); i++)
-			known = known || strcasecmp(key, token_body_fields[i].json) == 0;
+		for (size_t i = 0; i < t->n_fields; i++)
+			known = known || strcasecmp(key, t->fields[i].json) == 0;
 		if (!known)
-			return err_set(e, -EINVAL,
-				       "unknown field \"%.80s\": a token has Name, Role, Stacks, "
-				       "Grants and ExpiresIn",
-				       key);
+			return err_set(e, -EINVAL, "unknown field \"%.80s\": %s", key, hint);
 	}
 	return 0;
 }
@@ -151,11 +150,39 @@ static void token_create_ready(struct api_req *r, struct manager *m)
 	int rc = api_req_read(r, &token_body_table, &body, &r->err);
 
 	str_set(&r->subject, body.spec.name);
-	if (rc < 0 || body_members_check(r->body, &r->err) < 0)
+	if (rc < 0 ||
+	    body_members_check(r->body, &token_body_table,
+			       "a token has Name, Role, Stacks, Grants and ExpiresIn", &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		creation_start(r, m, &body);
 	table_done(&token_body_table, &body);
+}
+
+/* Updating */
+
+static void token_updated_write(const struct control_answer *answer, struct buf *ret)
+{
+	(void)json_write(&control_answer_table, answer, ret);
+}
+
+static void token_update(struct api_req *r)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct token_edit edit = {0};
+	const struct control_request request = {.op = CONTROL_TOKEN_UPDATE,
+						.id = (char *)(uintptr_t)token_ref(r, id),
+						.token_edit = &edit};
+
+	if (api_req_read(r, &token_edit_table, &edit, &r->err) < 0 ||
+	    body_members_check(
+		    r->body, &token_edit_table,
+		    "an update has AddStacks, RemoveStacks, AddGrants, RemoveGrants and ExpiresIn",
+		    &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		api_control(r, &request, 200, token_updated_write);
+	table_done(&token_edit_table, &edit);
 }
 
 /* Reading and removing */
@@ -232,6 +259,7 @@ void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 		{"GET", "/tokens", api_swarm_read, API_BODY_NONE, token_list_ready},
 		{"POST", "/tokens/create", api_swarm_read, API_BODY_JSON, token_create_ready},
 		{"GET", "/tokens/{id}", api_swarm_read, API_BODY_NONE, token_inspect_ready},
+		{"POST", "/tokens/{id}/update", token_update, API_BODY_JSON, NULL},
 		{"DELETE", "/tokens/{id}", token_remove, API_BODY_NONE, NULL},
 		{"POST", "/tokens/{id}/certificate", token_certificate_handler, API_BODY_JSON,
 		 NULL},

@@ -13,9 +13,17 @@
 /* Which requests are recorded */
 
 /* These use POST, but change nothing that lasts. */
-static const char *const harmless_posts[] = {
-	"ContainerWait",     "ContainerResize",   "ExecResize", "NetworkTrace", "Session",
-	"ServiceCreatePlan", "ServiceUpdatePlan", "Plan",       "PlanCheck",    NULL};
+static const char *const harmless_posts[] = {"ContainerWait",
+					     "ContainerResize",
+					     "ExecResize",
+					     "NetworkTrace",
+					     "Session",
+					     "ServiceCreatePlan",
+					     "ServiceUpdatePlan",
+					     "Plan",
+					     "PlanCheck",
+					     "PlanGrants",
+					     NULL};
 
 /* These use GET, but reveal a credential or a container's files, or write to its input. */
 static const char *const sensitive_gets[] = {"SwarmUnlockkey",  "ContainerArchive",

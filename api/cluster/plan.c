@@ -11,6 +11,8 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/swarm/grant.h"
+#include "model/wire/grants.h"
 
 /* A plan that is being computed for a request. */
 struct planning {
@@ -132,10 +134,57 @@ static void plan_check_handler(struct api_req *r)
 	table_done(&plan_check_request_table, &body);
 }
 
+/* Sets `ret` to the token of ?token=, or else to the caller's if that is scoped. */
+static int grants_token_find(struct api_req *r, struct manager *m, const struct access_token **ret)
+{
+	const char *ref = http_query_get(r->query, "token");
+	const struct object *o;
+
+	if (access_is_scoped(r->token)) {
+		*ret = r->token;
+		return ref ? err_set(&r->err, -EACCES,
+				     "permission denied: naming a token needs the role admin")
+			   : 0;
+	}
+	if (!ref)
+		return 0;
+	if (api_resolve(r, m, KIND_TOKEN, ref, &o) < 0)
+		return r->err.code;
+	*ret = (const struct access_token *)o;
+	if ((*ret)->spec.role != ACCESS_DEPLOY)
+		return err_set(&r->err, -EINVAL,
+			       "token %s has the role %s: name one with the role deploy",
+			       (*ret)->spec.name, access_role_text((*ret)->spec.role));
+	return 0;
+}
+
+static void plan_grants_ready(struct api_req *r, struct manager *m)
+{
+	char *stack = (char *)(uintptr_t)str_or_empty(http_query_get(r->query, "stack"));
+	const struct access_token blank = {.spec = {.role = ACCESS_DEPLOY, .stacks = {&stack, 1}}};
+	const struct access_token *t = &blank;
+	struct plan_request request = {0};
+	struct grant_report report = {0};
+
+	if (grants_token_find(r, m, &t) < 0 || stack_pattern_check(stack, &r->err) < 0 ||
+	    api_req_read(r, &plan_request_table, &request, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+	} else {
+		LIST_EACH (s, &request.services)
+			api_service_defaults(s);
+		access_grants_report(t, manager_store(m), &request, r->role == ACCESS_ADMIN,
+				     &report);
+		api_reply_table(r, 200, &grant_report_table, &report);
+	}
+	table_done(&grant_report_table, &report);
+	table_done(&plan_request_table, &request);
+}
+
 static const struct api_route routes[] = {
 	{"POST", "/services/{id}/plan", service_plan, API_BODY_JSON, NULL},
 	{"POST", "/services/plan", service_plan, API_BODY_JSON, NULL},
 	{"POST", "/plan", stack_plan, API_BODY_JSON, NULL},
+	{"POST", "/plan/grants", api_swarm_read, API_BODY_JSON, plan_grants_ready},
 	{"POST", "/plan/check", plan_check_handler, API_BODY_JSON, NULL},
 };
 

@@ -161,7 +161,14 @@ static const struct flag token_create_flags[] = {
 	{"expires", 0, FLAG_STRING, "Lifetime of the token, such as 90d or 12h (default never)"},
 	{"grant", 0, FLAG_LIST, "Allow an exception, such as exec or publish=8000-8100"},
 	{"role", 0, FLAG_STRING, "Role of the token (read, deploy, admin)"},
-	{"stack", 0, FLAG_LIST, "Limit the token to this stack"},
+	{"stack", 0, FLAG_LIST, "Limit the token to this stack, or to a pattern such as pr-*"},
+};
+static const struct flag token_update_flags[] = {
+	{"expires", 0, FLAG_STRING, "New lifetime from now, such as 90d, 12h or never"},
+	{"grant-add", 0, FLAG_LIST, "Add a grant"},
+	{"grant-rm", 0, FLAG_LIST, "Remove a grant"},
+	{"stack-add", 0, FLAG_LIST, "Add a stack or a pattern"},
+	{"stack-rm", 0, FLAG_LIST, "Remove a stack or a pattern"},
 };
 static const struct flag token_inspect_flags[] = {FORMAT_F};
 static const struct flag token_ls_flags[] = {FORMAT, QUIET};
@@ -388,6 +395,13 @@ static const struct flag stack_deploy_flags[] = {
 	{"check-index", 0, FLAG_UINT,
 	 "Fail if the swarm has changed since the plan with this check index"},
 };
+static const struct flag stack_grants_flags[] = {
+	COMPOSE_FILE,
+	PROFILE,
+	FORMAT,
+	{"for", 0, FLAG_STRING, "List only the grants that the token of this name lacks"},
+	{"quiet", 'q', FLAG_BOOL, "Only display grants"},
+};
 static const struct flag stack_plan_flags[] = {
 	RESOLVE_IMAGE, COMPOSE_FILE,
 	PROFILE,       {"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
@@ -535,6 +549,8 @@ static const struct command commands[] = {
 	 cli_stack_deploy, F(stack_deploy_flags), 0, 1, false},
 	{"stack export", NULL, "[OPTIONS] STACK", "Print or save the Compose files of a stack",
 	 cli_stack_export, F(stack_export_flags), 1, 1, false},
+	{"stack grants", NULL, "[OPTIONS] [STACK]", "List the grants that a token needs to deploy a stack",
+	 cli_stack_grants, F(stack_grants_flags), 0, 1, false},
 	{"stack history", NULL, "[OPTIONS] STACK", "List the last versions of a stack",
 	 cli_stack_history, F(stack_ls_flags), 1, 1, false},
 	{"stack ls", "stack list", "[OPTIONS]", "List stacks",
@@ -595,6 +611,8 @@ static const struct command commands[] = {
 	 cli_token_ls, F(token_ls_flags), 0, 0, false},
 	{"token rm", "token remove", "TOKEN [TOKEN...]", "Revoke one or more API tokens",
 	 cli_token_rm, NO_FLAGS, 1, -1, false},
+	{"token update", NULL, "[OPTIONS] TOKEN", "Change the stacks, grants or expiry of an API token",
+	 cli_token_update, F(token_update_flags), 1, 1, false},
 
 	{"ui", NULL, "[OPTIONS]", "Open the web UI through this connection to a manager", cli_ui,
 	 F(ui_flags), 0, 0, false},

@@ -1,5 +1,5 @@
 /*
- * `stack deploy`, `stack plan` and `stack config`.
+ * `stack deploy`, `stack plan`, `stack grants` and `stack config`.
  *
  * Each loads the Compose files and the environment into a stack and reports all problems first.
  */
@@ -125,7 +125,21 @@ int cli_stack_plan(struct cli *c, const struct flags *f)
 	if (status == 0 && stack_images_pin(c, &s.stack, flag_text(f, "resolve-image"), &e) < 0)
 		status = cli_fail(c, &e);
 	if (status == 0 && stack_plan(c, f, &s.stack, &e) < 0)
-		status = cli_fail(c, &e);
+		status = (e.code == -EPERM || e.code == -ENOENT) && stack_grants_refuse(c, &s.stack)
+				 ? 1
+				 : cli_fail(c, &e);
+	session_close(&s);
+	return status;
+}
+
+int cli_stack_grants(struct cli *c, const struct flags *f)
+{
+	struct session s = {0};
+	int status = stack_session_open(c, f, f->n_args ? f->args[0] : NULL, false,
+					COMPOSE_BUILDS_NAMED, &s);
+
+	if (status == 0)
+		status = stack_grants_print(c, f, &s.stack);
 	session_close(&s);
 	return status;
 }
@@ -154,6 +168,8 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 		status = stack_build_images(c, &s.stack, flag_true(f, "quiet"));
 	if (status == 0)
 		status = stack_remote_deploy(c, f, &s.p, &s.stack, &services);
+	if (status == STACK_REMOTE_DECLINED && stack_grants_refuse(c, &s.stack))
+		status = 1;
 	if (status == STACK_REMOTE_DECLINED)
 		status = deploy_in_steps(c, f, &s.stack, &services, &e) < 0 ? cli_fail(c, &e) : 0;
 	options.detach |= !flag_is_set(f, "detach");

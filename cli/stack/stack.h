@@ -52,6 +52,10 @@ int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct er
 int stack_external_check(struct cli *c, const char *name, struct err *e);
 /* Prints what deploying the stack would do. */
 int stack_plan(struct cli *c, const struct flags *f, struct stack *s, struct err *e);
+/* Prints the grants that the stack needs. Returns the exit status. */
+int stack_grants_print(struct cli *c, const struct flags *f, const struct stack *s);
+/* If the caller's token may not deploy the stack, prints all reasons and returns true. */
+bool stack_grants_refuse(struct cli *c, const struct stack *s);
 /* Checks --check-index. Returns -EEXIST if the state has changed since that plan. */
 int stack_plan_check(struct cli *c, const struct flags *f, const struct stack *s, struct err *e);
 

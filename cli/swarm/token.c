@@ -1,5 +1,5 @@
 /*
- * `token create`, `token ls` and `token rm`.
+ * `token create`, `token update`, `token ls` and `token rm`.
  *
  * The daemon reveals a token only once. If `token create` cannot hand over all that was asked for,
  * it therefore revokes the token again.
@@ -20,6 +20,7 @@
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/access.h"
+#include "model/wire/grants.h"
 
 #define NS_PER_DAY (24 * 3600 * NS_PER_SEC)
 
@@ -83,11 +84,19 @@ static int token_request_write(const struct flags *f, struct buf *ret, struct er
 	return call_body(&token_request_table, &r, ret, e);
 }
 
+static void token_warnings_print(struct cli *c, const json_t *response)
+{
+	const json_t *warnings = view_at(response, "Warnings");
+
+	for (size_t i = 0; i < json_array_size(warnings); i++)
+		(void)fprintf(c->err, "WARNING: %s\n",
+			      str_or_empty(json_string_value(json_array_get(warnings, i))));
+}
+
 static int token_hand_over(struct cli *c, const struct http_answer *a, struct cert_dir *dir,
 			   struct err *e)
 {
 	json_auto_t *token = json_loadb(buf_text(&a->body), a->body.len, 0, NULL);
-	const json_t *warnings = view_at(token, "Warnings");
 
 	if (!*view_text(token, "Token"))
 		return err_set(e, -EBADMSG, "the daemon's response has no token");
@@ -97,9 +106,7 @@ static int token_hand_over(struct cli *c, const struct http_answer *a, struct ce
 	if (fprintf(c->out, "%s\n", view_text(token, "Token")) < 0 || fflush(c->out) != 0)
 		return err_sys(e, "cannot print the token");
 	dir->keep = true;
-	for (size_t i = 0; i < json_array_size(warnings); i++)
-		(void)fprintf(c->err, "WARNING: %s\n",
-			      str_or_empty(json_string_value(json_array_get(warnings, i))));
+	token_warnings_print(c, token);
 	return 0;
 }
 
@@ -146,11 +153,48 @@ int cli_token_create(struct cli *c, const struct flags *f)
 	return rc < 0 ? token_withdraw(c, f->args[0], &e) : 0;
 }
 
+int cli_token_update(struct cli *c, const struct flags *f)
+{
+	int64_t life_ns = 0;
+	const struct token_edit edit = {.add_stacks = *flag_list(f, "stack-add"),
+					.remove_stacks = *flag_list(f, "stack-rm"),
+					.add_grants = *flag_list(f, "grant-add"),
+					.remove_grants = *flag_list(f, "grant-rm"),
+					.expires_in = flag_is_set(f, "expires") ? &life_ns : NULL};
+	auto_buf path = CALL_PATH, body = BUF_INIT(0);
+	json_auto_t *response = NULL;
+	struct http_answer answer;
+	struct err e = ERR_INIT;
+
+	if (table_equal(&token_edit_table, &edit, &(struct token_edit){0})) {
+		(void)err_set(&e, -EINVAL,
+			      "nothing to update: use --grant-add, --grant-rm, --stack-add, "
+			      "--stack-rm or --expires");
+		return cli_fail(c, &e);
+	}
+	path_add(&path, "/tokens/%/update", f->args[0]);
+	if (token_lifetime_parse(flag_text(f, "expires"), &life_ns, &e) < 0 ||
+	    call_body(&token_edit_table, &edit, &body, &e) < 0 ||
+	    call_send(c, "POST", buf_text(&path), &body, &answer, &e) < 0 ||
+	    call_answer_json(&answer, 0, &response, &e) < 0)
+		return cli_fail(c, &e);
+	access_token_redact(f->args[0]);
+	(void)fprintf(c->out, "%s\n", f->args[0]);
+	token_warnings_print(c, response);
+	return 0;
+}
+
 static const struct column token_columns[] = {
-	{"ID", "ID", true},           {"Name", "NAME", true},
-	{"Role", "ROLE", true},       {"Stacks", "STACKS", true},
-	{"Grants", "GRANTS", true},   {"CreatedAt", "CREATED", true},
-	{"Expires", "EXPIRES", true}, {"ExpiresAt", "EXPIRES AT", false},
+	{"ID", "ID", true},
+	{"Name", "NAME", true},
+	{"Role", "ROLE", true},
+	{"Stacks", "STACKS", true},
+	{"Grants", "GRANTS", true},
+	{"CreatedAt", "CREATED", true},
+	{"Expires", "EXPIRES", true},
+	{"ExpiresAt", "EXPIRES AT", false},
+	{"LastUsed", "LAST USED", true},
+	{"LastUsedAt", "LAST USED AT", false},
 };
 
 static void cell_list(json_t *row, const char *name, const struct strs *items)
@@ -173,6 +217,13 @@ static void token_row_fill(json_t *row, const struct access_token *t, int64_t no
 	cell_list(row, "Grants", &t->spec.grants);
 	duration_human(now_ns - t->o.created, span);
 	cell_format(row, "CreatedAt", "%s ago", span);
+	cell_text(row, "LastUsed", "-");
+	if (t->last_used) {
+		duration_human(now_ns - t->last_used, span);
+		cell_format(row, "LastUsed", "%s ago", span);
+		time_format(t->last_used, at);
+		cell_text(row, "LastUsedAt", at);
+	}
 	cell_text(row, "Expires", t->expires ? "expired" : "never");
 	if (!t->expires)
 		return;

@@ -102,6 +102,42 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /plan/grants:
+    post:
+      operationId: PlanGrants
+      summary: List the grants that a stack needs
+      description: A `deploy` token gets only the grants that it lacks. Secrets and configs need no data.
+      parameters:
+        - {name: stack, in: query, required: true, description: The name of the stack., schema: {type: string}}
+        - {name: token, in: query, description: "For admins: list only what this token lacks.", schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PlanRequest"}
+      responses:
+        "200":
+          description: Each grant once, with the first field that needs it.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  Token: {type: string, description: The token whose grants were left out.}
+                  Grants:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        Grant: {type: string}
+                        Object: {type: string}
+                        Field: {type: string}
+                        GivesRoot: {type: boolean}
+                  Errors: {type: array, items: {type: string}, description: The refusals that these grants do not lift.}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /stacks:
     get:
       operationId: StackList
@@ -1006,6 +1042,39 @@ paths:
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
+  /tokens/{id}/update:
+    post:
+      operationId: TokenUpdate
+      summary: Change the stacks, grants or expiry of an API token
+      description: An update that takes a permission away closes the token's connections.
+      parameters:
+        - $ref: "#/components/parameters/Token"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                AddStacks: {type: array, items: {type: string}}
+                RemoveStacks: {type: array, items: {type: string}}
+                AddGrants: {type: array, items: {type: string}}
+                RemoveGrants: {type: array, items: {type: string}}
+                ExpiresIn: {type: integer, format: int64, description: "Nanoseconds from now, or 0 for never."}
+      responses:
+        "200":
+          description: The token was updated.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Warnings: {type: array, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /tokens/{id}/certificate:
     post:
       operationId: TokenCertificate
@@ -1782,6 +1851,7 @@ components:
         UpdatedAt: {type: string, format: date-time}
         Spec: {$ref: "#/components/schemas/TokenSpec"}
         ExpiresAt: {type: string, format: date-time, description: Absent if it never expires.}
+        LastUsedAt: {type: string, format: date-time, description: Accurate to a minute. Absent if no use was recorded.}
         Expired: {type: boolean}
 
     AuditRecord:

@@ -4,10 +4,22 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits/swarm/stack.h"
+#include "base/limits/swarm/grant.h"
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
 #include "manager/rules/service_images.h"
+
+int policy_refuse_for(struct policy *p, const char *member, const char *grant, const char *why)
+{
+	const char *token = p->token->spec.name;
+
+	(void)err_set(p->e, -EACCES, "%s %.64s is not permitted for %s%.64s: %s%s %s",
+		      object_kind_name(p->kind), p->name, token ? "token " : "a deploy token",
+		      str_or_empty(token), p->path, member, why);
+	if (p->refusals)
+		policy_refusal_record(p, member, grant);
+	return -EACCES;
+}
 
 int policy_refuse(struct policy *p, const char *member, const char *format, ...)
 {
@@ -17,14 +29,7 @@ int policy_refuse(struct policy *p, const char *member, const char *format, ...)
 	va_start(args, format);
 	(void)vsnprintf(why, sizeof why, format, args);
 	va_end(args);
-	(void)err_set(p->e, -EACCES, "%s %.64s is not permitted for token %.64s: %s%s %s",
-		      object_kind_name(p->kind), p->name, p->token->spec.name, p->path, member,
-		      why);
-	if (p->refusals && p->refusals->n <= LIMIT_STACK_NOTES)
-		*LIST_ADD(p->refusals) = (struct policy_refusal){
-			xasprintf("%s%s", p->path, strchr(member, ' ') ? "" : member),
-			xstrdup(p->e->msg)};
-	return -EACCES;
+	return policy_refuse_for(p, member, NULL, why);
 }
 
 int policy_admin_only(struct policy *p, const char *member)
@@ -44,24 +49,30 @@ int policy_need(struct policy *p, const char *member, enum grant g, const char *
 	const char *template = value ? strstr(value, "{{") : NULL;
 	size_t n = template ? (size_t)(template - value) : strlen(str_or_empty(value));
 	auto_free char *grant = NULL;
+	auto_free char *why = NULL;
 
 	if (grants_cover(&p->token->spec, g, value))
 		return 0;
 	/* Only a wildcard covers all that a template may expand to. */
-	grant = xasprintf("%s%s%.*s%s", grant_name(g), value ? "=" : "", (int)MIN_OF(n, 200),
-			  str_or_empty(value), template ? "*" : "");
-	(void)policy_refuse(
-		p, member, "needs the grant %s%s", grant,
+	grant = xasprintf("%s%s%.*s%s", grant_name(g), value ? "=" : "",
+			  (int)MIN_OF(n, LIMIT_GRANT_TEXT), str_or_empty(value),
+			  template ? "*" : "");
+	why = xasprintf(
+		"needs the grant %.220s%s", grant,
 		grant_gives_root(grant) ? " (warning: that grant can give root on the nodes)" : "");
+	(void)policy_refuse_for(p, member, grant, why);
 	return p->refusals ? 0 : -EACCES; /* the same field may need more grants */
 }
 
 int policy_unknown_object(struct policy *p, enum grant g, const char *ref)
 {
-	return policy_refuse(p, "",
-			     "refers to %s %.64s, which was not found in the token's stacks; a "
-			     "shared one needs the grant %s=NAME",
-			     grant_name(g), str_or_empty(ref), grant_name(g));
+	auto_free char *grant = xasprintf("%s=%s", grant_name(g), str_or_empty(ref));
+	auto_free char *why =
+		xasprintf("refers to %s %.64s, which was not found in the token's stacks; a "
+			  "shared one needs the grant %s=NAME",
+			  grant_name(g), str_or_empty(ref), grant_name(g));
+
+	return policy_refuse_for(p, "", grants_cover(&p->token->spec, g, ref) ? NULL : grant, why);
 }
 
 bool policy_is_one_of(const char *word, const char *const *list)
@@ -91,15 +102,6 @@ static int ownership_check(struct policy *p, const char *name, const struct strm
 	return 0;
 }
 
-int policy_service_check(const struct access_token *t, const struct store *s,
-			 const struct service_spec *spec, struct err *e)
-{
-	struct policy p = {.token = t, .store = s, .kind = KIND_SERVICE, .service = spec, .e = e};
-	int rc = ownership_check(&p, spec->name, &spec->labels);
-
-	return rc < 0 ? rc : policy_fields_check(&p, &service_spec_table, spec);
-}
-
 bool policy_tasks_stay(const struct service_spec *old, const struct service_spec *spec)
 {
 	struct task_spec task = spec->task; /* shallow copy */
@@ -110,52 +112,58 @@ bool policy_tasks_stay(const struct service_spec *old, const struct service_spec
 	return task_specs_compatible(&old->task, &task);
 }
 
+int policy_spec_check(struct policy *p, const void *spec)
+{
+	const struct table *table = &secret_spec_table;
+	const struct network_spec *network = spec;
+	const struct secret_spec *secret = spec;
+	int rc;
+
+	if (p->kind == KIND_SERVICE) {
+		table = &service_spec_table;
+		p->service = spec;
+		rc = ownership_check(p, p->service->name, &p->service->labels);
+	} else if (p->kind == KIND_NETWORK) {
+		table = &network_spec_table;
+		rc = ownership_check(p, network->name, &network->labels);
+	} else {
+		rc = ownership_check(p, secret->name, &secret->labels);
+	}
+	return rc < 0 ? rc : policy_fields_check(p, table, spec);
+}
+
+/* The first pass decides. A second one only completes the message. */
+static int policy_decide(const struct access_token *t, const struct store *s, enum object_kind kind,
+			 const void *spec, struct err *e)
+{
+	struct policy p = {.token = t, .store = s, .kind = kind, .e = e};
+	struct policy_refusals all = {0};
+	int rc = policy_spec_check(&p, spec);
+
+	if (rc != -EACCES || !e)
+		return rc;
+	policy_refusals_list(t, s, kind, spec, &all);
+	policy_grants_append(&all.report, e);
+	policy_refusals_done(&all);
+	return rc;
+}
+
+int policy_service_check(const struct access_token *t, const struct store *s,
+			 const struct service_spec *spec, struct err *e)
+{
+	return policy_decide(t, s, KIND_SERVICE, spec, e);
+}
+
 int policy_network_check(const struct access_token *t, const struct network_spec *spec,
 			 struct err *e)
 {
-	struct policy p = {.token = t, .kind = KIND_NETWORK, .e = e};
-	int rc = ownership_check(&p, spec->name, &spec->labels);
-
-	return rc < 0 ? rc : policy_fields_check(&p, &network_spec_table, spec);
+	return policy_decide(t, NULL, KIND_NETWORK, spec, e);
 }
 
 int policy_secret_check(const struct access_token *t, enum object_kind kind,
 			const struct secret_spec *spec, struct err *e)
 {
-	struct policy p = {.token = t, .kind = kind, .e = e};
-	int rc = ownership_check(&p, spec->name, &spec->labels);
-
-	return rc < 0 ? rc : policy_fields_check(&p, &secret_spec_table, spec);
-}
-
-void policy_refusals_list(const struct access_token *t, const struct store *s,
-			  enum object_kind kind, const void *spec, struct policy_refusals *ret)
-{
-	struct err e = ERR_INIT;
-	struct policy p = {.token = t, .store = s, .kind = kind, .e = &e, .refusals = ret};
-	const struct network_spec *network = spec;
-	const struct secret_spec *secret = spec;
-
-	if (kind == KIND_SERVICE) {
-		p.service = spec;
-		if (ownership_check(&p, p.service->name, &p.service->labels) == 0)
-			(void)policy_fields_check(&p, &service_spec_table, spec);
-	} else if (kind == KIND_NETWORK) {
-		if (ownership_check(&p, network->name, &network->labels) == 0)
-			(void)policy_fields_check(&p, &network_spec_table, spec);
-	} else if (ownership_check(&p, secret->name, &secret->labels) == 0) {
-		(void)policy_fields_check(&p, &secret_spec_table, spec);
-	}
-}
-
-void policy_refusals_done(struct policy_refusals *refusals)
-{
-	LIST_EACH (r, refusals) {
-		free(r->field);
-		free(r->message);
-	}
-	free(refusals->v);
-	*refusals = (struct policy_refusals){0};
+	return policy_decide(t, NULL, kind, spec, e);
 }
 
 /* Docker's CLI prints these fields as they are, also on an admin's terminal. */

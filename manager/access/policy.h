@@ -6,12 +6,13 @@
  * change a service's image gets everything else that the service has.
  *
  * `t` must be a scoped token unless a function says otherwise. The specifications need not be
- * valid. A refusal is -EACCES, with a message that names the field and the grant.
+ * valid. A refusal is -EACCES, with a message that names the first field and all missing grants.
  */
 #pragma once
 
 #include "manager/access/access.h"
 #include "model/swarm/secret.h"
+#include "model/wire/grants.h"
 
 int policy_service_check(const struct access_token *t, const struct store *s,
 			 const struct service_spec *spec, struct err *e);
@@ -26,6 +27,7 @@ struct policy_refusals {
 		char *field, *message;
 	} * v;
 	size_t n;
+	struct grant_report report; /* the same refusals, with each missing grant once */
 };
 /*
  * Lists the refusals of a spec of this kind, of which the checks above return the first. It only
@@ -34,6 +36,8 @@ struct policy_refusals {
 void policy_refusals_list(const struct access_token *t, const struct store *s,
 			  enum object_kind kind, const void *spec, struct policy_refusals *ret);
 void policy_refusals_done(struct policy_refusals *refusals);
+/* Appends the missing grants to the message of a refusal, in place of any earlier such list. */
+void policy_grants_append(const struct grant_report *report, struct err *e);
 
 /* Checks that the token may change or remove `o`, which it sees. */
 int policy_target_check(const struct access_token *t, const struct store *s, const struct object *o,

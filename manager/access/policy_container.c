@@ -17,6 +17,8 @@ int policy_image(struct policy *p, const void *value)
 int policy_image_check(struct policy *p, const char *member, const char *image)
 {
 	auto_free char *repository = NULL;
+	auto_free char *grant = NULL;
+	auto_free char *why = NULL;
 
 	if (access_image_check(p->token, image, NULL) == 0)
 		return 0;
@@ -26,7 +28,9 @@ int policy_image_check(struct policy *p, const char *member, const char *image)
 			p, member,
 			"must name a repository, not an image ID or a template, because "
 			"the token has image= grants");
-	return policy_refuse(p, member, "needs the grant image=%.200s", repository);
+	grant = xasprintf("image=%s", repository);
+	why = xasprintf("needs the grant %.220s", grant);
+	return policy_refuse_for(p, member, grant, why);
 }
 
 int policy_runtime(struct policy *p, const void *value)
@@ -76,7 +80,7 @@ int policy_sysctls(struct policy *p, const void *value)
 	return 0;
 }
 
-/* Databases commonly set the free limits. Those affect only capacity, which has no quotas. */
+/* Databases commonly set the free limits. Those affect only capacity. */
 int policy_ulimit(struct policy *p, const void *value)
 {
 	static const char *const free_limits[] = {"nofile", "nproc", "stack", NULL};
@@ -208,7 +212,8 @@ int policy_secret_ref(struct policy *p, const void *value)
 {
 	const struct secret_ref *ref = value;
 
-	if (reference_is_visible(p, KIND_SECRET, ref->id))
+	if (reference_is_visible(p, KIND_SECRET, ref->id) ||
+	    policy_is_planned(p, KIND_SECRET, ref->name))
 		return 0;
 	return policy_unknown_object(p, GRANT_SECRET, ref->name);
 }
@@ -217,7 +222,8 @@ int policy_config_ref(struct policy *p, const void *value)
 {
 	const struct config_ref *ref = value;
 
-	if (reference_is_visible(p, KIND_CONFIG, ref->id))
+	if (reference_is_visible(p, KIND_CONFIG, ref->id) ||
+	    policy_is_planned(p, KIND_CONFIG, ref->name))
 		return 0;
 	return policy_unknown_object(p, GRANT_CONFIG, ref->name);
 }

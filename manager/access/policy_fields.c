@@ -165,7 +165,7 @@ static int value_check(struct policy *p, const struct rule *r, const struct fiel
 {
 	int rc = r->check ? r->check(p, value) : 0;
 
-	return rc == 0 && f->sub ? policy_fields_check(p, f->sub, value) : rc;
+	return (rc == 0 || p->refusals) && f->sub ? policy_fields_check(p, f->sub, value) : rc;
 }
 
 static int field_check(struct policy *p, const struct table *t, const struct field *f,

@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "base/strset.h"
 #include "manager/access/policy.h"
 #include "model/swarm/grant.h"
 
@@ -19,8 +20,12 @@ struct policy {
 	char path[POLICY_PATH_MAX];         /* the current field, such as "Networks[0].Target" */
 	struct err *e;
 	struct policy_refusals *refusals; /* if set, the check goes on after a refusal */
+	/* Only for reports on whole stacks: by kind, the names of the objects that it creates. */
+	const struct strset *planned;
 };
 
+/* Checks a specification of the kind p->kind. */
+int policy_spec_check(struct policy *p, const void *spec);
 /* Checks every field that is set in `obj`, at any depth, against the list of permitted fields. */
 int policy_fields_check(struct policy *p, const struct table *t, const void *obj);
 /* Returns whether the field of `t` is on that list. */
@@ -35,6 +40,12 @@ int policy_refuse(struct policy *p, const char *member, const char *format, ...)
 int policy_admin_only(struct policy *p, const char *member);
 /* Returns 0 if a grant covers `value`, and refuses otherwise. */
 int policy_need(struct policy *p, const char *member, enum grant g, const char *value);
+/* Like policy_refuse(), for a refusal that `grant` would lift. It may be NULL. */
+int policy_refuse_for(struct policy *p, const char *member, const char *grant, const char *why);
+/* Adds the refusal in p->e to p->refusals. */
+void policy_refusal_record(struct policy *p, const char *member, const char *grant);
+/* Returns whether a report on a whole stack may assume that the token can use this object. */
+bool policy_is_planned(const struct policy *p, enum object_kind kind, const char *name);
 /* Like policy_admin_only(), for an entry of a map. */
 int policy_key_admin_only(struct policy *p, const char *member, const char *key);
 /* Checks an image reference against the image= grants, if the token has any. */

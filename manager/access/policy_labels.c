@@ -165,16 +165,22 @@ static int route_hosts_check(struct policy *p, const struct strmap *labels)
 /* A route tells its clients whether a password is in the secret. */
 static int route_secret_check(struct policy *p, const struct strmap *labels)
 {
+	const char *name = strmap_get(labels, HTTP_AUTH_LABEL);
+	auto_free char *own = xasprintf("%s_%s", p->stack, name);
+	auto_free char *grant = xasprintf("secret=%s", name);
 	const struct secret *secret;
 
 	if (route_labels_check(labels, p->e) < 0)
 		return -EINVAL;
 	secret = proxy_route_secret(p->store, labels);
-	if (secret && access_sees(p->token, p->store, &secret->o))
+	if ((secret && access_sees(p->token, p->store, &secret->o)) ||
+	    policy_is_planned(p, KIND_SECRET, own) || policy_is_planned(p, KIND_SECRET, name))
 		return 0;
-	return policy_refuse(p, "[" HTTP_AUTH_LABEL "]",
-			     "names a secret that was not found in the token's stacks; a shared "
-			     "one needs the grant secret=NAME");
+	return policy_refuse_for(
+		p, "[" HTTP_AUTH_LABEL "]",
+		grants_cover(&p->token->spec, GRANT_SECRET, name) ? NULL : grant,
+		"names a secret that was not found in the token's stacks; a shared "
+		"one needs the grant secret=NAME");
 }
 
 /* The checks of the labels with LABEL_TOKEN_CHECKED. Such a label is denied if it has none. */
@@ -209,7 +215,7 @@ static int policy_labels(struct policy *p, const struct strmap *labels, int scop
 {
 	int rc = 0;
 
-	for (size_t i = 0; rc == 0 && i < labels->n; i++) {
+	for (size_t i = 0; (rc == 0 || p->refusals) && i < labels->n; i++) {
 		const char *name = labels->v[i].key;
 
 		if (strcmp(name, LABEL_STACK) == 0 && strcmp(labels->v[i].value, p->stack) != 0)

@@ -42,6 +42,8 @@ static bool name_is_taken(const struct policy *p, const char *name)
 	const struct lease *lease;
 	struct store_search w;
 
+	if (!p->store) /* see unknown_network_check() */
+		return false;
 	for (char *at = lower; *at; at++)
 		*at = (char)tolower((unsigned char)*at);
 	svc = (const struct service *)store_named(p->store, KIND_SERVICE, lower);
@@ -100,6 +102,26 @@ static int dns_names_check(struct policy *p, const struct network_attachment *a)
 
 /* ---- Attachments and ports ---- */
 
+/*
+ * A list of refusals also has the aliases that will need a grant once the network is shared. They
+ * are checked without the store, because the token may not yet learn which names are taken.
+ */
+static int unknown_network_check(struct policy *p, const struct network_attachment *a)
+{
+	const char *name = str_or_empty(a->target);
+	struct policy by_name = *p;
+	int rc = 0;
+
+	if (p->planned && strset_has(&p->planned[KIND_NETWORK], name, strlen(name)))
+		return 0;
+	if (!policy_is_planned(p, KIND_NETWORK, name))
+		rc = policy_unknown_object(p, GRANT_NETWORK, name);
+	by_name.store = NULL;
+	if (p->refusals)
+		(void)dns_names_check(&by_name, a);
+	return rc;
+}
+
 int policy_attachment(struct policy *p, const void *value)
 {
 	const struct network_attachment *a = value;
@@ -109,7 +131,7 @@ int policy_attachment(struct policy *p, const void *value)
 	if (network_is_predefined(a->target))
 		return policy_need(p, ".Target", GRANT_NETWORK, a->target);
 	if (access_resolve(p->token, p->store, KIND_NETWORK, a->target, &o, NULL) < 0)
-		return policy_unknown_object(p, GRANT_NETWORK, a->target);
+		return unknown_network_check(p, a);
 	n = (const struct network *)o;
 	/* Any other driver reaches the host's own network, also if an admin put it in the stack. */
 	if (strcmp(str_or_empty(n->spec.driver), "overlay") != 0 &&

@@ -17,6 +17,7 @@
 #include "manager/rules/service_check.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
+#include "model/wire/plan.h"
 
 /* ---- Parts ---- */
 
@@ -324,6 +325,29 @@ static void stack_prune(struct stack_change *x)
 
 /* ---- The whole request ---- */
 
+/* The placeholder of a shared network belongs to the stack, so no part has checked its aliases. */
+static void missing_aliases_report(struct stack_change *x)
+{
+	const struct plan_request all = {
+		.services = {x->content->services.v, x->content->services.n},
+		.networks = {x->content->networks.v, x->content->networks.n}};
+	struct grant_report report = {0};
+
+	access_grants_report(x->control->token, x->control->view, &all, false, &report);
+	LIST_EACH (need, &report.grants) {
+		bool known = strncmp(need->text, "alias=", strlen("alias=")) != 0;
+
+		LIST_EACH (note, &x->result->errors)
+			known = known || strcmp(str_or_empty(strstr(note->message, "alias=")),
+						need->text) == 0;
+		if (!known)
+			stack_note_add(x, KIND_SERVICE, need->object + strlen("service "),
+				       need->field, -EACCES, "%s: %s needs the grant %s",
+				       need->object, need->field, need->text);
+	}
+	table_done(&grant_report_table, &report);
+}
+
 static void stack_content_apply(struct stack_change *x)
 {
 	const char *stack = x->request->name;
@@ -339,6 +363,8 @@ static void stack_content_apply(struct stack_change *x)
 	LIST_EACH (spec, &x->content->configs)
 		stack_secret_apply(x, KIND_CONFIG, spec);
 	stack_services_apply(x);
+	if (x->result->errors.n && access_is_scoped(x->control->token))
+		missing_aliases_report(x);
 	if (x->result->errors.n)
 		return;
 	if (stack_has_members(x->view, stack, NULL)) {

@@ -62,16 +62,18 @@ static size_t tokens_prune(struct control *c)
 	int64_t before_ns = c->now_ns - LIMIT_TOKEN_EXPIRED_DAYS * DAY_NS;
 	const struct access_token *t;
 	struct store_walk w;
-	size_t pruned = 0;
+	size_t pruned = 0, kept = 0;
 
 	store_walk_kind(&w, c->view, KIND_TOKEN);
-	while (pruned < PRUNE_MAX && (t = store_walk_next(&w))) {
-		if (!access_token_expired(t, before_ns))
+	while ((t = store_walk_next(&w))) {
+		if (t->rule) /* those of OIDC rules have their own limit */
 			continue;
-		changes_delete(c->out, &t->o);
-		pruned++;
+		if (access_token_expired(t, before_ns) && pruned++ < PRUNE_MAX)
+			changes_delete(c->out, &t->o);
+		else
+			kept++;
 	}
-	return store_count(c->view, KIND_TOKEN) - pruned;
+	return kept;
 }
 
 static void grants_warn(const struct access_token_spec *spec, struct strs *warnings)
@@ -166,6 +168,9 @@ static int token_edit_apply(struct access_token *t, const struct token_edit *edi
 		return err_set(e, -ENOSYS,
 			       "the request has a field from a later version of Shoal; upgrade all "
 			       "managers");
+	if (t->rule)
+		return err_set(e, -EINVAL,
+			       "an OIDC rule issued it; change the rule with `shoal oidc set`");
 	if (access_token_expired(t, now_ns))
 		return err_set(e, -EINVAL, "it has expired; create a new one");
 	if (MAX_OF(edit->add_stacks.n, edit->remove_stacks.n) > LIMIT_SCOPE_STACKS ||

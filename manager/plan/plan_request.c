@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "manager/access/access.h"
+#include "manager/access/policy.h"
 #include "manager/plan/plan_impl.h"
 #include "model/swarm/grant.h"
 
@@ -135,5 +135,12 @@ int plan_request_all(struct plan *p, const struct plan_request *request, struct 
 		rc = rc < 0 ? rc : secret_request(p, KIND_CONFIG, name, e);
 	LIST_EACH (s, &request->services)
 		rc = rc < 0 ? rc : service_request(p, s, e);
+	if (rc == -EACCES && access_is_scoped(plan_token(p))) {
+		struct grant_report report = {0};
+
+		access_grants_report(plan_token(p), p->store, request, false, &report);
+		policy_grants_append(&report, e);
+		table_done(&grant_report_table, &report);
+	}
 	return rc;
 }

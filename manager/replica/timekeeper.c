@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/swarm/access.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -112,15 +113,18 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 			const struct object *old)
 {
 	const struct table *table = object_table(old->kind);
+	const struct access_token *token = old->kind == KIND_TOKEN ? (const void *)old : NULL;
 	size_t before = step->out->n;
 	struct object *edit;
 
-	/* A token's expiry is meant to be in the future. It is wrong only if its creation is. */
-	if (old->kind == KIND_TOKEN ? old->created <= step->now_ns
-				    : table_last_time(table, old) <= step->now_ns)
+	if ((token ? MAX_OF(old->updated, token->last_used) : table_last_time(table, old)) <=
+	    step->now_ns)
 		return true;
 	edit = object_clone(old);
 	table_times_rewind(table, edit, step->now_ns, t->back_ns);
+	/* A token's expiry is meant to be in the future. It is wrong only if it was set there. */
+	if (token && MAX_OF(old->created, token->renewed) <= step->now_ns)
+		((struct access_token *)edit)->expires = token->expires;
 	changes_update(step->out, old, edit, step->now_ns);
 	if (!changes_overflow(step->out))
 		return true;

@@ -141,6 +141,9 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("TokenCreate", 201, body={"Name": "web", "Role": "deploy", "Stacks": ["shop"], "Grants": ["exec"],
                                    "ExpiresIn": 3600 * 10**9})
     call("TokenCreate", 409, body={"Name": "web", "Role": "read"})
+    assert call("TokenUpdate", 200, body={"AddGrants": ["privileged"], "ExpiresIn": 0})["Warnings"]
+    call("TokenUpdate", 400, body={"Role": "admin"})
+    assert call("PlanGrants", 200, query="stack=shop&token=web", body={"Services": [SPEC]})["Errors"]
     assert call("TokenList", 200) == [call("TokenInspect", 200)]
     csr = subprocess.check_output(["openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                                    "-subj", "/CN=web", "-keyout", tmp_path / "key.pem"], text=True)

@@ -39,7 +39,7 @@ TABLE = [
     (DEPLOYERS, """
         POST /services/create, POST /services/{id}/update, DELETE /services/{id}, POST /services/{id}/rebalance,
         POST /services/{id}/run,
-        POST /services/{id}/promote,
+        POST /services/{id}/promote, POST /plan/grants,
         POST /services/{id}/bind, POST /services/plan, POST /services/{id}/plan, POST /plan, POST /plan/check,
         PUT /stacks/{name}, DELETE /stacks/{name}, POST /stacks/{name}/rollback,
         POST /networks/create, DELETE /networks/{id},
@@ -68,6 +68,7 @@ TABLE = [
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
         GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook, POST /proxy, DELETE /proxy,
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
+        POST /tokens/{id}/update,
         POST /access/ca/rotate, GET /audit"""),
 ]
 ADMITTED = {route.strip(): callers for callers, routes in TABLE for route in routes.split(",")}

@@ -8,7 +8,7 @@ import { ask, field } from "../parts/dialog.js";
 import { ago, badge, button, empty, filterInput, heading, panel, table } from "../parts/widgets.js";
 
 /** @typedef {Stored & {Spec: {Name: string, Role: string, Stacks?: string[], Grants?: string[]}}} StoredToken */
-/** @typedef {StoredToken & {ExpiresAt?: string, Expired?: boolean}} Token */
+/** @typedef {StoredToken & {ExpiresAt?: string, LastUsedAt?: string, Expired?: boolean}} Token */
 
 const TOKENS_MS = 5000;
 const DAY_NS = 86400e9;
@@ -47,6 +47,26 @@ function askCreate(changed) {
 }
 
 /** @param {Token} token @param {() => void} changed */
+function askUpdate({ ID, Spec: { Name, Stacks = [], Grants = [] } }, changed) {
+  /** @param {string[]} all @param {string[]} others */
+  const without = (all, others) => all.filter(item => !others.includes(item));
+  /** @param {string} text @param {FormData} form */
+  async function run(text, form) {
+    const stacks = items(text, /[\s,]/), grants = items(form.get("grants"), /\n/);
+    const body = { AddStacks: without(stacks, Stacks), RemoveStacks: without(Stacks, stacks),
+      AddGrants: without(grants, Grants), RemoveGrants: without(Grants, grants) };
+    /** @type {{Warnings?: string[]}} */
+    const { Warnings } = await (await request("POST", `/tokens/${ID}/update`, { body })).json();
+    changed();
+    return Warnings && { title: `Updated token ${Name}`, body: Warnings.map(warning => h("p.notice.warn", null, warning)) };
+  }
+  ask({ title: `Edit token ${Name}`, action: "Save", run, body: [
+    field("Stacks, separated by commas", { value: Stacks.join(", ") }),
+    h("label.field", null, "Grants, one on each line", h("textarea", { name: "grants", rows: 5 }, Grants.join("\n"))),
+    h("p", null, "Removing a stack or a grant closes the token's connections. Its services keep running.")] });
+}
+
+/** @param {Token} token @param {() => void} changed */
 const askRevoke = ({ ID, Spec: { Name } }, changed) => ask({ title: `Revoke token ${Name}?`, action: "Revoke", danger: true,
   body: [h("p", null, "The token and its certificates stop working, and its connections are closed. This cannot be undone."),
     Name === state.identity.Name && h("p.notice.warn", null, "You are signed in with this token, so your session will end.")],
@@ -75,7 +95,10 @@ export function tokens(id, tab, signal) {
         Name: t => t.Spec.Name, Role: t => badge(t.Spec.Role === "admin" ? "warn" : "idle", t.Spec.Role),
         Stacks: t => t.Spec.Stacks?.join(", ") || h("span.muted", null, "All stacks"),
         Grants: t => t.Spec.Grants?.map(grant => h("pre", null, grant)), Created: t => ago(t.CreatedAt), Expires: expiry,
-        "": t => button("Revoke", () => askRevoke(t, changed), "danger"),
+        "Last used": t => t.LastUsedAt ? ago(t.LastUsedAt) : h("span.muted", null, "Not recorded"),
+        "": t => h("div.row", null,
+          t.Spec.Role !== "admin" && !t.Expired && !t.Spec.Name.includes(":") && button("Edit", () => askUpdate(t, changed)),
+          button("Revoke", () => askRevoke(t, changed), "danger")),
       }, t => Boolean(t.Expired)))];
   };
 }
