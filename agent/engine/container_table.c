@@ -7,6 +7,7 @@
 #include "agent/engine/engine_impl.h"
 #include "base/signal.h"
 #include "model/host/userns.h"
+#include "model/netpolicy/netpolicy.h"
 #include "runtime/container/shim/shim_config.h"
 
 const char *const container_status_names[CONTAINER_DEAD + 1] = {
@@ -59,6 +60,7 @@ static const struct field container_fields[] = {
 	FIELD_TIME(T, 0, started_ns, "StartedAt", 0),
 	FIELD_TIME(T, 0, finished_ns, "FinishedAt", 0),
 	FIELD_I64(T, 0, restart_count, "RestartCount", 0),
+	FIELD_PTR(T, 0, policy, "NetworkPolicy", FIELD_OMIT, netpolicy),
 	FIELD_PTR(T, 0, health, "Health", FIELD_OMIT, health),
 	FIELD_PTR(T, 0, readiness, "Readiness", FIELD_OMIT, health),
 	FIELD_BOOL(T, 0, stopped_by_user, "StoppedByUser", 0),

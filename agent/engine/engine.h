@@ -108,6 +108,8 @@ struct container {
 	char *apparmor_profile; /* of its latest start; NULL without AppArmor */
 	char *task;             /* ID of its swarm task; NULL for a standalone container */
 	bool files;             /* it has secrets or configs, so only the swarm can start it */
+	/* Its task's network policy. It is empty, and not NULL, once a policy was removed. */
+	struct netpolicy *policy;
 
 	enum container_status_kind status;
 	bool oom_killed;
@@ -133,6 +135,9 @@ struct container {
 	struct container_live *live; /* runtime state, private to agent/container */
 };
 extern const struct table container_table;
+/* Stores a task's network policy, which may be NULL, and applies it in the background. */
+void engine_container_policy_set(struct engine *engine, struct container *c,
+				 const struct netpolicy *policy);
 /* Returns "paused" or the name of the container's status. */
 const char *container_state_name(const struct container *c);
 /* Returns "healthy", "unhealthy", "starting" or "none". */

@@ -12,6 +12,7 @@
 struct engine_trace {
 	struct trace_target target;
 	const char *service; /* ID of the target service; NULL looks it up in the tables */
+	const char *from;    /* the client's service or container name, or NULL; not kept */
 	/* Returns the allocated name of a node or task, or NULL. Only called synchronously. */
 	char *(*name_of)(void *arg, const char *id);
 	/* The report is borrowed and may be extended. It has no paths if the target is unknown. */

@@ -21,6 +21,8 @@ struct container_use {
 	int64_t mono_ns;    /* time of the reading, on the monotonic clock */
 	uint64_t oom_kills; /* since this daemon started */
 	struct cgroup_usage cgroup;
+	bool filtered;            /* it has a network policy; only with `details` */
+	uint64_t policy_drops[2]; /* packets, by enum netpolicy_direction */
 	LIST_OF(struct engine_net_use)
 	nets; /* empty unless it has a network namespace of its own */
 };

@@ -64,6 +64,8 @@ struct runner_ops {
 	 */
 	void (*start)(void *arg, const struct task *t, const struct template *tpl,
 		      const struct vault *vault, runner_done done, void *done_arg);
+	/* Applies the task's network policy to its container, if it has one. Optional. */
+	void (*set_policy)(void *arg, const struct task *t);
 	/* Sends the stop signal, then SIGKILL after the grace period. It is idempotent. */
 	void (*stop)(void *arg, const char *task, int64_t grace_ns, runner_done done,
 		     void *done_arg);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/netpolicy/netpolicy.h"
 #include "model/problem/reason.h"
 
 const char *const task_state_names[TASK_ORPHANED + 1] = {
@@ -114,6 +115,7 @@ static const struct field task_fields[] = {
 	FIELD_BOOL(T, 29, displaced, NULL, 0),
 	FIELD_PTR(T, 35, ingress, NULL, 0, attachment),
 	FIELD_PTR(T, 36, log_driver, NULL, 0, driver),
+	FIELD_PTR(T, 40, policy, NULL, 0, netpolicy),
 	FIELD_PTR(T, 37, quota, "Quota", FIELD_OMIT, task_quota),
 };
 #undef T

@@ -151,6 +151,7 @@ struct task {
 	struct job_iteration *iteration; /* jobs only */
 	struct generics generic;         /* the generic resources assigned to it */
 	struct driver *log_driver; /* the swarm's default, if its template has no log driver */
+	struct netpolicy *policy;  /* its service's; set only in assignments */
 	struct task_quota *quota;  /* NULL if it has none of that */
 	struct table_rest *rest;
 };

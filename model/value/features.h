@@ -27,6 +27,7 @@
 #define FEATURE_USERNS 7u         /* shoal.userns */
 #define FEATURE_AFFINITY 7u       /* shoal.placement.with and shoal.placement.avoid */
 #define FEATURE_PROBES 7u         /* probe labels, readiness and shoal.dns.unready */
+#define FEATURE_NETPOLICY 7u      /* shoal.allow-from and shoal.allow-to */
 #define FEATURE_DEPLOYMENTS 7u    /* canaries and the progress deadline */
 #define FEATURE_STACKS 7u         /* stored stacks, and compressed batches */
 #define FEATURE_PROXY 7u          /* the HTTP proxy, its routes and its certificates */

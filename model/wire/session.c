@@ -1,6 +1,7 @@
 /*
  * Field tables for the session protocol. See session.h.
  */
+#include "model/netpolicy/netpolicy.h"
 #include "model/wire/session.h"
 
 #define T struct session_known
@@ -169,6 +170,8 @@ static const struct field session_peer_fields[] = {
 	FIELD_U32(T, 24, canary_weight, NULL, 0),
 	FIELD_BOOL(T, 25, routed, NULL, 0),
 	FIELD_U32(T, 26, route_port, NULL, 0),
+	FIELD_PTR(T, 27, policy, NULL, 0, netpolicy),
+	FIELD_STR(T, 28, origin, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_peer, session_peer_fields, TABLE_REST(session_peer));

@@ -291,6 +291,9 @@ struct session_peer {
 	uint32_t canary_weight; /* the percentage of connections for all canaries together */
 	bool routed;            /* in the mesh's table: the HTTP proxy has a path to the task */
 	uint32_t route_port;    /* where that leads; 0 for the task's only exposed TCP port */
+	/* in a network's table: the service's network policy, or NULL */
+	struct netpolicy *policy;
+	char *origin; /* for a one-off job: the service whose name it has in policies */
 	struct table_rest *rest;
 };
 extern const struct table session_peer_table;

@@ -103,9 +103,10 @@ struct engine_network_live {
 	size_t journal_len;          /* bytes; see overlay/overlay_store.c */
 	struct overlay_updates deferred; /* see overlay/overlay_receive.c */
 	uint64_t deferred_until_ms;
-	bool changed;              /* the table has changed since the last write began */
-	bool assigned;             /* the managers have assigned it since startup */
-	uint64_t received_version; /* last table version received for a non-overlay network */
+	bool changed;               /* the table has changed since the last write began */
+	bool assigned;              /* the managers have assigned it since startup */
+	uint64_t received_version;  /* last table version received for a non-overlay network */
+	struct source_guard *guard; /* see overlay/policy.h; NULL until a policy is used in it */
 	struct drift_state drift;
 	struct net_op *first, *last;
 	unsigned running, aside;
@@ -155,7 +156,8 @@ struct net_sandbox {
 	} targets;
 	struct strmap
 		links; /* maps "NETWORK-ID/alias" to the name that DNS looks up there instead */
-	struct strs unlinked; /* aliases of removed links that are still in its hosts file */
+	struct strs unlinked;       /* aliases of removed links that are still in its hosts file */
+	struct task_filter *filter; /* see overlay/policy.h; NULL without a policy */
 	struct dns_sandbox *dns;
 	char *stack;   /* a task's stack, whose networks its DNS searches first; or NULL */
 	bool isolated; /* see container_is_isolated() */
