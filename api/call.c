@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
+#include "base/limits/swarm/oidc.h"
 #include "base/limits/token.h"
 #include "base/mem.h"
 #include "base/table/json_cost.h"
@@ -56,6 +57,7 @@ static void call_done(void *state)
 		object_unref(&c->r.token->o);
 	filters_done(&c->r.filters);
 	free(c->r.subject);
+	free(c->r.caller.identity);
 	free(c->r.detail);
 	strs_done(&c->r.changes);
 	free(c);
@@ -109,13 +111,19 @@ static void call_replied(void *arg, int status)
 
 /* Refusals before authentication */
 
+static bool call_is_exchange(const struct call *c)
+{
+	return c->r.name && c->r.name->access == API_IDENTITY;
+}
+
 /* Responds with `message` and without version headers. Only the observer learns `reason`. */
 static void call_refuse(struct call *c, int status, const char *message, const char *reason)
 {
 	http_reply_anonymous(c->r.http);
 	http_reply_header(c->r.http, "Connection", "close");
 	if (status == 401)
-		http_reply_header(c->r.http, "WWW-Authenticate", "Bearer");
+		http_reply_header(c->r.http, "WWW-Authenticate",
+				  call_is_exchange(c) ? "Bearer realm=\"oidc\"" : "Bearer");
 	c->message = reason;
 	http_reply_error(c->r.http, status, message);
 }
@@ -123,7 +131,14 @@ static void call_refuse(struct call *c, int status, const char *message, const c
 /* Responds to an error of the authenticator. */
 static void call_reject(struct call *c, int rc, const struct err *e)
 {
-	if (rc == -EKEYREJECTED)
+	if (rc == -EKEYREJECTED && call_is_exchange(c))
+		call_refuse(c, 401,
+			    "the identity token was not accepted: check the rule's name, audience "
+			    "and claims; an admin finds the reason with `shoal audit`",
+			    err_text(e));
+	else if (rc == -EUSERS)
+		call_refuse(c, 429, "too many requests: try again in a few seconds", err_text(e));
+	else if (rc == -EKEYREJECTED)
 		call_refuse(c, 401,
 			    "authentication required: send a valid API token or client certificate",
 			    err_text(e));
@@ -240,6 +255,13 @@ static int role_check(const struct api_req *r, struct err *e)
 {
 	const char *needed = role_needed(r);
 
+	if (r->name->access == API_IDENTITY)
+		return r->caller.kind == CALLER_OIDC
+			       ? 0
+			       : err_set(e, -EACCES,
+					 "permission denied: %s needs an identity token, which "
+					 "only a port with TLS accepts",
+					 r->name->name);
 	if (!needed)
 		return 0;
 	if (!r->token)
@@ -268,7 +290,8 @@ static void call_dispatch(struct call *c)
 	else if (!r->name)
 		api_reply_status(r, 404, "page not found");
 	else if (r->route->body == API_BODY_JSON || r->route->body == API_BODY_ANY)
-		http_req_read_body(r->http, LIMIT_JSON_BODY, call_on_body, c);
+		http_req_read_body(r->http, call_is_exchange(c) ? LIMIT_OIDC_BODY : LIMIT_JSON_BODY,
+				   call_on_body, c);
 	else
 		call_handle(c);
 }
@@ -292,6 +315,7 @@ void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name
 	if (token) {
 		r->token = (const struct access_token *)object_ref(&token->o);
 		r->caller.token = token->o.id;
+		r->caller.identity = xstrdup(token->identity);
 		r->role = token->spec.role;
 	} else if (kind == CALLER_READ_SOCKET) {
 		r->role = ACCESS_READ;
@@ -299,6 +323,13 @@ void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name
 		   kind == CALLER_CERTIFICATE) {
 		r->role = ACCESS_ADMIN;
 	}
+}
+
+void api_req_identify_job(struct api_req *r, const struct oidc_rule *rule, char *identity)
+{
+	api_req_identify(r, CALLER_OIDC, rule->spec.token.name, NULL);
+	r->caller.identity = identity;
+	(void)snprintf(r->subject_id, sizeof r->subject_id, "%s", rule->o.id);
 }
 
 void api_req_authenticated(struct api_req *r, int rc, const struct err *e)

@@ -37,6 +37,7 @@ static const struct {
 	{ENOTEMPTY, 409},
 	{EOVERFLOW, 410}, /* no longer in the history */
 	{EMSGSIZE, 413},
+	{EUSERS, 429},
 	{ENOSYS, 501},
 	{EOPNOTSUPP, 501},
 	{EAGAIN, 503},

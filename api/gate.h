@@ -12,9 +12,9 @@
 struct api_authenticator {
 	/*
 	 * Identifies the client of a TLS request, and calls api_req_identify() on success. Returns
-	 * 0, -EKEYREJECTED for a 401, -EXDEV for the 403 to a cross-site request, or another error
-	 * for a 503. The client never sees the message in `e`. If it returns 1, it calls
-	 * api_req_authenticated() later, and may use api_req_own() until then.
+	 * 0, -EKEYREJECTED for a 401, -EXDEV for the 403 to a cross-site request, -EUSERS for a
+	 * 429, or another error for a 503. The client never sees the message in `e`. If it returns
+	 * 1, it calls api_req_authenticated() later, and may use api_req_own() until then.
 	 */
 	int (*authenticate)(void *arg, struct api_req *r, struct err *e);
 	/*
@@ -32,6 +32,8 @@ void *api_req_authenticator(const struct api_req *r);
 /* Sets the request's caller. It copies `name` and references `token`, which may be NULL. */
 void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name,
 		      const struct access_token *token);
+/* Sets a caller with an identity token, and r->subject_id to the rule's ID. Takes `identity`. */
+void api_req_identify_job(struct api_req *r, const struct oidc_rule *rule, char *identity);
 /* Continues a request whose `authenticate` returned 1. `r` may be freed when this returns. */
 void api_req_authenticated(struct api_req *r, int rc, const struct err *e);
 

@@ -31,6 +31,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_VOLUME_RELEASE] = "volume-release",
 	[TIMER_WEBHOOK] = "webhook",
 	[TIMER_NFT] = "nft",
+	[TIMER_OIDC] = "oidc",
 };
 
 static int64_t configured_ms[TIMER_COUNT]; /* 0 means the default. */

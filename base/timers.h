@@ -25,6 +25,7 @@ enum timer_id {
 	TIMER_MOUNT_CALL,      /* time that a user's file system has for an operation */
 	TIMER_NFT,             /* time that the nft program has for a script */
 	TIMER_NO_SESSION_LOG,  /* time without a session before the node logs why */
+	TIMER_OIDC,            /* least time between two fetches of an issuer's keys */
 	TIMER_OVERLAY_UNMOUNT, /* time for which the overlays of exited containers are collected */
 	TIMER_PLUGIN_CALL,     /* time that a volume plugin has for a call */
 	TIMER_PLUGIN_WAIT,     /* time that a missing volume plugin has to appear */

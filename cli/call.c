@@ -124,7 +124,7 @@ static const char *error_advice(const struct http_answer *a)
 	auto_free char *challenge = http_answer_header(a, "WWW-Authenticate");
 
 	/* A registry's or an unlock key's 401 has no challenge. */
-	if (a->status == 401 && challenge)
+	if (a->status == 401 && challenge && !strstr(challenge, "realm=\"oidc\""))
 		return "\nSet SHOAL_TOKEN to a valid token, or DOCKER_CERT_PATH to a directory "
 		       "with a valid client certificate.";
 	if (a->status == 400 && strstr(buf_text(&a->body), "HTTP request to an HTTPS server"))

@@ -72,8 +72,12 @@ static const char *object_describe(const struct store *s, const struct object *o
 		tlv_varint_write(bytes, ((const struct stack_record *)o)->current);
 		return o->id;
 	case KIND_TOKEN: /* Without an update, its digest is the same as in 0.2.0. */
+		if (((const struct access_token *)o)->rule) /* A job can get another. */
+			return NULL;
 		if (((const struct access_token *)o)->revision)
 			tlv_varint_write(bytes, ((const struct access_token *)o)->revision);
+		return object_name(o);
+	case KIND_OIDC_RULE: /* Setting it again replaces it. */
 		return object_name(o);
 	case KIND_PROXY:
 		(void)tlv_write(&proxy_settings_table, &((const struct swarm_proxy *)o)->spec,
@@ -94,10 +98,12 @@ static const char *object_describe(const struct store *s, const struct object *o
 static const char *kind_name(uint32_t kind)
 {
 	static const char *const names[KIND_MAX] = {
-		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",       [KIND_SERVICE] = "service",
-		[KIND_NETWORK] = "network", [KIND_SECRET] = "secret",   [KIND_CONFIG] = "config",
-		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook", [KIND_STACK] = "stack",
-		[KIND_PROXY] = "proxy",
+		[KIND_CLUSTER] = "swarm",       [KIND_NODE] = "node",
+		[KIND_SERVICE] = "service",     [KIND_NETWORK] = "network",
+		[KIND_SECRET] = "secret",       [KIND_CONFIG] = "config",
+		[KIND_TOKEN] = "token",         [KIND_WEBHOOK] = "webhook",
+		[KIND_STACK] = "stack",         [KIND_PROXY] = "proxy",
+		[KIND_OIDC_RULE] = "OIDC rule",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

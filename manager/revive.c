@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/swarm/access.h"
 #include "manager/ca/rotate.h"
 #include "manager/inventory.h"
 #include "manager/raft/raft_genesis.h"
@@ -114,7 +115,13 @@ void revive_describe(const struct store *s, const char *node, struct recovery_re
 					    .configs = store_count(s, KIND_CONFIG)};
 	ret->last_change = last_change(s);
 	for (store_walk_kind(&w, s, KIND_TOKEN); (token = store_walk_next(&w));)
-		strs_add(&ret->tokens, object_name(token));
+		if (!((const struct access_token *)token)->rule)
+			strs_add(&ret->tokens, object_name(token));
+	for (store_walk_kind(&w, s, KIND_OIDC_RULE); (token = store_walk_next(&w));) {
+		auto_free char *all = xasprintf("%s:*", object_name(token));
+
+		strs_add(&ret->tokens, all);
+	}
 	store_walk_kind(&w, s, KIND_NODE);
 	while ((n = store_walk_next(&w))) {
 		struct recovery_manager *m;

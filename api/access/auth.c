@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/access/auth_impl.h"
+#include "api/access/oidc.h"
 #include "api/access/server_cert.h"
 #include "base/clock.h"
 #include "base/http/http_peer.h"
@@ -71,12 +72,20 @@ static int no_manager(const struct api_auth *a, struct err *e)
 	return err_set(e, -EKEYREJECTED, "only a swarm manager accepts tokens");
 }
 
+static bool request_is_exchange(const struct api_req *r)
+{
+	return r->name && r->name->access == API_IDENTITY;
+}
+
 int auth_decide(struct api_auth *a, struct api_req *r, struct err *e)
 {
 	const struct access_token *token;
 	struct credentials c;
-	int rc = credentials_read(a, r, &c, e);
+	int rc;
 
+	if (request_is_exchange(r))
+		return oidc_decide(a, r, e);
+	rc = credentials_read(a, r, &c, e);
 	if (rc == 0)
 		rc = credentials_prove(a, &c, &token, e);
 	if (rc == 0)
@@ -135,6 +144,8 @@ static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 
 	if (request_is_cross_site(r->http))
 		return err_set(e, -EXDEV, "a browser sent the request for another site");
+	if (request_is_exchange(r))
+		return a->manager ? oidc_authenticate(a, r, e) : no_manager(a, e);
 	rc = credentials_read(a, r, &c, e);
 	if (rc == 0 && pass_has_token(&c.pass))
 		rc = tokens_check(a, r, &c, &token, e);
@@ -162,6 +173,8 @@ static int auth_confirm(void *arg, struct api_req *r, struct err *e)
 {
 	struct api_auth *a = arg;
 
+	if (request_is_exchange(r)) /* the leader confirms its rule */
+		return 0;
 	if (r->body) { /* otherwise no time has passed since authentication */
 		const struct access_token *token;
 		struct credentials c;
@@ -197,6 +210,7 @@ static void auth_tick(uv_timer_t *t)
 	    clock_mono_ms() - a->current_ms >= LIMIT_TOKEN_STALE_MS / 2)
 		auth_barrier_request(a);
 	http_server_disconnect(a->config.server, pass_is_revoked, a);
+	oidc_tick(a);
 	if (a->manager)
 		last_use_report(&a->last_use, a->manager);
 }
@@ -246,6 +260,7 @@ void api_auth_manager(struct api_auth *a, struct manager *m)
 	if (a->manager)
 		store_watch_remove(manager_store(a->manager), &a->watch);
 	auth_barrier_stop(a);
+	oidc_stop(a);
 	last_use_done(&a->last_use);
 	credentials_forget(a);
 	a->manager = m;

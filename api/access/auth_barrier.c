@@ -53,11 +53,10 @@ static void barrier_ended(void *arg, int status, const struct control_answer *an
 	/* Each request leaves the list as it continues. Its handler may stop the manager. */
 	while (a->waiters && a->waiters->covered) {
 		struct api_req *r = a->waiters->r;
+		int rc = status < 0 ? -EAGAIN : auth_decide(a, r, &r->err);
 
-		if (status < 0)
-			api_req_authenticated(r, -EAGAIN, e);
-		else
-			api_req_authenticated(r, auth_decide(a, r, &r->err), &r->err);
+		if (rc <= 0) /* otherwise it has moved to another queue */
+			api_req_authenticated(r, rc, status < 0 ? e : &r->err);
 	}
 	a->barrier_running = false;
 	if (a->waiters)

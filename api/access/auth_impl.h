@@ -18,8 +18,9 @@ struct pass {
 	char holder[ID_CLUSTER_LEN + 1]; /* the ID of the certificate's token */
 	/* The certificate's issuer: the API CA's ID, or the operator's CA's digest in hex. */
 	char root[2 * SHA256_LEN + 1];
-	int64_t until_ns;  /* by this host's clock; 0 means no end */
-	uint64_t revision; /* of the token that decides the role */
+	int64_t until_ns;              /* by this host's clock; 0 means no end */
+	uint64_t revision;             /* of the token that decides the role */
+	char rule[ID_CLUSTER_LEN + 1]; /* the ID of the client's OIDC rule; not in the label */
 };
 
 /* A client's chain that has been verified. */
@@ -68,6 +69,7 @@ struct api_auth {
 	uint64_t barrier_ms; /* when the last one started */
 
 	struct last_use last_use;
+	struct oidc *oidc;               /* NULL until there is a rule or an exchange; see oidc.h */
 	struct server_cert *server_cert; /* NULL without --tls-swarm */
 };
 
@@ -77,7 +79,7 @@ struct api_auth {
 bool auth_store_is_recent(struct api_auth *a);
 /* Returns the time at which tokens expire, in ns since the epoch. It needs a manager. */
 int64_t auth_now_ns(struct api_auth *a);
-/* Authenticates a waiting request after its barrier. Returns 0 or an error, as `authenticate`. */
+/* Authenticates a waiting request after its barrier. Returns what `authenticate` does. */
 int auth_decide(struct api_auth *a, struct api_req *r, struct err *e);
 
 /* auth_barrier.c */

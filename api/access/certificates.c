@@ -63,15 +63,14 @@ static void ca_create(struct api_req *r, struct manager *m, bool replace,
 	api_pending_set(r, api_ca_create(m, replace ? &r->caller : NULL, ca_wait_ended, w));
 }
 
-/* Returns the API CA. If there is none, it returns NULL, creates one and then calls `again`. */
-static const struct api_ca *ca_need(struct api_req *r, struct manager *m,
+const struct api_ca *access_ca_need(struct api_req *r, struct manager *m,
 				    void (*again)(struct api_req *r, struct manager *m))
 {
 	const struct api_ca *ca = api_ca_get(manager_store(m));
 
 	if (ca)
 		return ca;
-	if (r->role != ACCESS_ADMIN) {
+	if (r->role != ACCESS_ADMIN && r->caller.kind != CALLER_OIDC) {
 		api_reply_fail(
 			r, -ENOENT,
 			"this swarm has no API CA yet: an admin creates it with `shoal token "
@@ -93,30 +92,33 @@ static int body_csr_read(struct api_req *r, struct csr **ret)
 	return rc;
 }
 
-static int certificate_issue(const struct api_ca *ca, const struct csr *csr,
-			     const struct api_cert_token *token, struct buf *ret, struct err *e)
+int token_certificate_issue(struct manager *m, const struct access_token *t, const struct csr *csr,
+			    struct buf *ret, struct err *e)
 {
+	const struct api_cert_token token = {.id = t->o.id,
+					     .name = t->spec.name,
+					     .expires_ns = t->expires,
+					     .now_ns = tokens_now_ns(m)};
+	const struct api_ca *ca = api_ca_get(manager_store(m));
 	CLEANUP(api_signer_done) struct api_signer signer = {0};
 	auto_cert *cert = NULL;
 	int rc = api_signer_read(ca->cert, ca->key.p, ca->key.n, &signer, e);
 
 	if (rc == 0)
-		rc = api_cert_client(&signer, csr, token, &cert, e);
+		rc = api_cert_client(&signer, csr, &token, &cert, e);
 	return rc < 0 ? rc : cert_write(cert, ret, e);
 }
 
 static void token_certificate_ready(struct api_req *r, struct manager *m)
 {
 	const struct access_token *t = tokens_resolve(r, m);
-	struct api_cert_token what = {.now_ns = tokens_now_ns(m)};
 	auto_buf pem = BUF_INIT(LIMIT_PEM);
 	auto_csr *csr = NULL;
-	const struct api_ca *ca;
 
 	if (!t)
 		return;
 	str_set(&r->subject, t->spec.name);
-	if (access_token_expired(t, what.now_ns)) {
+	if (access_token_expired(t, tokens_now_ns(m))) {
 		api_reply_fail(r, -EINVAL, "token %s has expired: create a new one", t->spec.name);
 		return;
 	}
@@ -124,13 +126,9 @@ static void token_certificate_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	ca = ca_need(r, m, token_certificate_ready);
-	if (!ca)
+	if (!access_ca_need(r, m, token_certificate_ready))
 		return;
-	what.id = t->o.id;
-	what.name = t->spec.name;
-	what.expires_ns = t->expires;
-	if (certificate_issue(ca, csr, &what, &pem, &r->err) < 0)
+	if (token_certificate_issue(m, t, csr, &pem, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else
 		pem_reply(r, "Certificate", buf_text(&pem));
@@ -150,12 +148,15 @@ static const char *operator_roots(const struct api_req *r)
 	return auth ? auth->server_roots : NULL;
 }
 
+const char *access_server_roots(const struct api_req *r, struct manager *m)
+{
+	return operator_roots(r) ? operator_roots(r) : api_ca_get(manager_store(m))->cert;
+}
+
 static void access_ca_ready(struct api_req *r, struct manager *m)
 {
-	const struct api_ca *ca = ca_need(r, m, access_ca_ready);
-
-	if (ca)
-		pem_reply(r, "Certificates", operator_roots(r) ? operator_roots(r) : ca->cert);
+	if (access_ca_need(r, m, access_ca_ready))
+		pem_reply(r, "Certificates", access_server_roots(r, m));
 }
 
 void access_ca_handler(struct api_req *r)

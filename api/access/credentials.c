@@ -182,6 +182,8 @@ int credentials_prove(struct api_auth *a, struct credentials *c, const struct ac
 			return err_set(e, -EKEYREJECTED, "wrong secret for token %s", t->spec.name);
 	}
 	c->pass.revision = t ? t->revision : 0;
+	if (t && t->rule)
+		(void)snprintf(c->pass.rule, sizeof c->pass.rule, "%s", t->rule);
 	last_use_note(&a->last_use, c->pass.bearer);
 	last_use_note(&a->last_use, c->pass.holder);
 	*ret = t;
@@ -231,9 +233,11 @@ int pass_check(struct api_auth *a, const struct pass *p, struct err *e)
 	return 0;
 }
 
-/* A token has one share of the connections, in whichever form it is presented. */
+/* A token has one share of the connections, in any form. The tokens of a rule have one together. */
 static const char *pass_account(const struct pass *p, const char *label)
 {
+	if (p->rule[0])
+		return p->rule;
 	if (pass_has_token(p))
 		return p->bearer[0] ? p->bearer : p->holder;
 	return p->root[0] ? label : NULL;

@@ -83,22 +83,27 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m)
 
 /* Creating */
 
-/* Rejects unknown members, because a misspelled "Stacks" or "ExpiresIn" would widen the token. */
-static int body_members_check(const struct buf *body, const struct table *t, const char *hint,
-			      struct err *e)
+int tokens_body_read(struct api_req *r, const struct table *t, void *ret)
 {
-	json_auto_t *root = json_loadb(buf_text(body), body->len, 0, NULL);
+	json_auto_t *root = json_loadb(buf_text(r->body), r->body->len, 0, NULL);
+	int rc = api_req_read(r, t, ret, &r->err);
 
-	for (void *at = json_object_iter(root); at; at = json_object_iter_next(root, at)) {
+	for (void *at = json_object_iter(root); rc == 0 && at;
+	     at = json_object_iter_next(root, at)) {
 		const char *key = json_object_iter_key(at);
+		auto_buf names = BUF_INIT(ERR_MSG_MAX);
 		bool known = false;
 
-		for (size_t i = 0; i < t->n_fields; i++)
+		for (size_t i = 0; i < t->n_fields; i++) {
 			known = known || strcasecmp(key, t->fields[i].json) == 0;
+			(void)buf_addf(&names, "%s%s", i ? ", " : "", t->fields[i].json);
+		}
 		if (!known)
-			return err_set(e, -EINVAL, "unknown field \"%.80s\": %s", key, hint);
+			rc = err_set(&r->err, -EINVAL,
+				     "unknown field \"%.80s\": the request accepts %s", key,
+				     buf_text(&names));
 	}
-	return 0;
+	return rc;
 }
 
 static void creation_free(void *state)
@@ -147,12 +152,10 @@ static void creation_start(struct api_req *r, struct manager *m, const struct to
 static void token_create_ready(struct api_req *r, struct manager *m)
 {
 	struct token_body body = {0};
-	int rc = api_req_read(r, &token_body_table, &body, &r->err);
+	int rc = tokens_body_read(r, &token_body_table, &body);
 
 	str_set(&r->subject, body.spec.name);
-	if (rc < 0 ||
-	    body_members_check(r->body, &token_body_table,
-			       "a token has Name, Role, Stacks, Grants and ExpiresIn", &r->err) < 0)
+	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else
 		creation_start(r, m, &body);
@@ -174,11 +177,7 @@ static void token_update(struct api_req *r)
 						.id = (char *)(uintptr_t)token_ref(r, id),
 						.token_edit = &edit};
 
-	if (api_req_read(r, &token_edit_table, &edit, &r->err) < 0 ||
-	    body_members_check(
-		    r->body, &token_edit_table,
-		    "an update has AddStacks, RemoveStacks, AddGrants, RemoveGrants and ExpiresIn",
-		    &r->err) < 0)
+	if (tokens_body_read(r, &token_edit_table, &edit) < 0)
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 200, token_updated_write);
@@ -268,5 +267,6 @@ void api_tokens_add(struct api_router *r, struct api_swarm *swarm)
 	};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), swarm);
+	oidc_routes_add(r, swarm);
 	api_router_node(r, own_node, swarm);
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "api/cluster/swarm.h"
+#include "base/crypt/x509.h"
 
 /* Returns the cluster time on the leader, and this host's time on a follower. */
 int64_t tokens_now_ns(struct manager *m);
@@ -14,3 +15,22 @@ const struct access_token *tokens_resolve(struct api_req *r, struct manager *m);
 void token_certificate_handler(struct api_req *r);
 void access_ca_handler(struct api_req *r);
 void access_ca_rotate_handler(struct api_req *r);
+
+/*
+ * Reads the body as api_req_read() does, but rejects unknown members, because a misspelled "Stacks"
+ * or "ExpiresIn" would widen a token. It sets r->err.
+ */
+int tokens_body_read(struct api_req *r, const struct table *t, void *ret);
+/* Returns the API CA. If there is none, it returns NULL, creates one and then calls `again`. */
+const struct api_ca *access_ca_need(struct api_req *r, struct manager *m,
+				    void (*again)(struct api_req *r, struct manager *m));
+
+/* The next two need the API CA. */
+
+/* Appends the token's certificate in PEM. */
+int token_certificate_issue(struct manager *m, const struct access_token *t, const struct csr *csr,
+			    struct buf *ret, struct err *e);
+/* Returns the PEM certificates that verify this server. */
+const char *access_server_roots(const struct api_req *r, struct manager *m);
+
+void oidc_routes_add(struct api_router *r, struct api_swarm *swarm);

@@ -30,6 +30,7 @@ static const struct kind kinds[] = {
 	{"secret", "/secrets/%"},
 	{"config", "/configs/%"},
 	{"token", "/tokens/%"},
+	{"oidc", "/oidc/rules/%"},
 };
 
 /* Fetches an object. `more` adds a container's sizes or a network's services. */
@@ -286,6 +287,11 @@ int cli_node_inspect(struct cli *c, const struct flags *f)
 int cli_secret_inspect(struct cli *c, const struct flags *f)
 {
 	return inspect_or_show(c, f, "secret", secret_show);
+}
+
+int cli_oidc_inspect(struct cli *c, const struct flags *f)
+{
+	return inspect(c, f, "oidc");
 }
 
 int cli_token_inspect(struct cli *c, const struct flags *f)

@@ -151,6 +151,22 @@ static const struct flag ca_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 	{"rotate", 0, FLAG_BOOL, "Rotate the root CA, to a new one unless --ca-cert is given"},
 };
+static const struct flag oidc_login_flags[] = {
+	{"cert-dir", 0, FLAG_STRING,
+	 "Write a client certificate to this directory, and print only the token's name"},
+};
+static const struct flag oidc_set_flags[] = {
+	{"audience", 0, FLAG_STRING,
+	 "Required value of the claim aud, such as this swarm's DNS name"},
+	{"claim", 0, FLAG_LIST, "Require a claim (NAME=VALUE); * matches any text"},
+	{"expires", 0, FLAG_STRING, "Lifetime of the API tokens (default 15m)"},
+	{"grant", 0, FLAG_LIST, "Allow an exception, such as exec or publish=8000-8100"},
+	{"issuer", 0, FLAG_STRING, "URL of the issuer, exactly as in the claim iss"},
+	{"issuer-ca", 0, FLAG_STRING, "Verify the issuer's server with the CAs in this file"},
+	{"keys-url", 0, FLAG_STRING, "URL of the issuer's keys (default from discovery)"},
+	{"role", 0, FLAG_STRING, "Role of the API tokens (read, deploy)"},
+	{"stack", 0, FLAG_LIST, "Limit the API tokens to this stack"},
+};
 static const struct flag token_ca_flags[] = {
 	{"rotate", 0, FLAG_BOOL,
 	 "Replace the API CA first, which invalidates all its certificates"},
@@ -482,6 +498,19 @@ static const struct command commands[] = {
 	{"node upgrade", NULL, "[OPTIONS] [NODE...]",
 	 "Upgrade Shoal on all nodes or the given ones over SSH, one at a time",
 	 cli_node_upgrade, F(node_upgrade_flags), 0, -1, false},
+
+	{"oidc inspect", NULL, "[OPTIONS] RULE [RULE...]",
+	 "Display detailed information on one or more OIDC rules",
+	 cli_oidc_inspect, F(token_inspect_flags), 1, -1, false},
+	{"oidc login", NULL, "[OPTIONS] RULE",
+	 "Exchange the identity token on STDIN for an API token, and print that",
+	 cli_oidc_login, F(oidc_login_flags), 1, 1, false},
+	{"oidc ls", "oidc list", "[OPTIONS]", "List OIDC rules",
+	 cli_oidc_ls, F(token_ls_flags), 0, 0, false},
+	{"oidc rm", "oidc remove", "RULE [RULE...]", "Remove OIDC rules, and revoke their tokens",
+	 cli_oidc_rm, NO_FLAGS, 1, -1, false},
+	{"oidc set", NULL, "[OPTIONS] RULE", "Create or replace a rule that trusts an issuer's jobs",
+	 cli_oidc_set, F(oidc_set_flags), 1, 1, false},
 
 	{"proxy ca", NULL, "", "Print the root certificate of the proxy's local CA",
 	 cli_proxy_ca, NO_FLAGS, 0, 0, false},

@@ -25,6 +25,7 @@ const struct command_group cli_groups[] = {
 	{"volume", "Manage volumes", false},
 	{"config", "Manage Swarm configs", true},
 	{"node", "Manage Swarm nodes", true},
+	{"oidc", "Let CI jobs log in with identity tokens", true},
 	{"proxy", "Manage the HTTP proxy and its certificates", true},
 	{"secret", "Manage Swarm secrets", true},
 	{"service", "Manage Swarm services", true},

@@ -89,22 +89,37 @@ static int cert_dir_write_key(struct cert_dir *d, struct err *e)
 	return cert_dir_write(d, "key.pem", buf_text(&pem), 0600, e);
 }
 
-int cert_dir_prepare(struct cli *c, const char *path, struct cert_dir *d, struct err *e)
+int cert_dir_open(const char *path, struct cert_dir *d, struct err *e)
 {
-	auto_free char *ca = NULL;
 	struct stat st;
 
 	d->path = path;
 	if (!*path)
 		return err_set(e, -EINVAL, "the name of the certificate directory is empty");
-	if (api_ca_get(c, &ca, e) < 0 || dir_make(path, 0700, e) < 0)
+	if (dir_make(path, 0700, e) < 0)
 		return e->code;
 	d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (d->fd < 0)
 		return err_sys(e, "cannot open the directory %s", path);
 	if (fstatat(d->fd, "cert.pem", &st, AT_SYMLINK_NOFOLLOW) == 0)
 		return cert_dir_taken(d, "cert.pem", e);
-	return cert_dir_write_ca(d, ca, e) < 0 ? e->code : cert_dir_write_key(d, e);
+	return cert_dir_write_key(d, e);
+}
+
+int cert_dir_store(struct cert_dir *d, const char *cert, const char *ca, struct err *e)
+{
+	if (faccessat(d->fd, "ca.pem", F_OK, 0) < 0 && cert_dir_write_ca(d, ca, e) < 0)
+		return e->code;
+	return cert_dir_write(d, "cert.pem", cert, 0644, e);
+}
+
+int cert_dir_prepare(struct cli *c, const char *path, struct cert_dir *d, struct err *e)
+{
+	auto_free char *ca = NULL;
+
+	if (api_ca_get(c, &ca, e) < 0 || cert_dir_open(path, d, e) < 0)
+		return e->code;
+	return cert_dir_write_ca(d, ca, e);
 }
 
 int cert_dir_finish(struct cli *c, struct cert_dir *d, const char *token, struct err *e)

@@ -21,4 +21,8 @@ struct cert_dir {
 int cert_dir_prepare(struct cli *c, const char *path, struct cert_dir *d, struct err *e);
 /* Requests a certificate for the token with this name or ID, and writes cert.pem. */
 int cert_dir_finish(struct cli *c, struct cert_dir *d, const char *token, struct err *e);
+/* Like cert_dir_prepare(), but without a request, and so without ca.pem. */
+int cert_dir_open(const char *path, struct cert_dir *d, struct err *e);
+/* Writes cert.pem, and ca.pem unless the directory has one. */
+int cert_dir_store(struct cert_dir *d, const char *cert, const char *ca, struct err *e);
 void cert_dir_done(struct cert_dir *d);

@@ -407,6 +407,11 @@ static void tokens_warn(struct cli *c, const struct recovery_report *r)
 			      "WARNING: a restore makes the backup's API tokens valid again, even "
 			      "if they were revoked since.\n"
 			      "Check them with `token ls`, and revoke them with `token rm`.\n");
+	STRS_EACH (name, &r->tokens)
+		if (strchr(name, ':'))
+			(void)fprintf(c->out,
+				      "The OIDC rule %.*s applies again; `oidc rm` removes it.\n",
+				      (int)strcspn(name, ":"), name);
 }
 
 static void restore_print(struct cli *c, const struct flags *f, const struct recovery_report *r)

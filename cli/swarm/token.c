@@ -49,7 +49,8 @@ static const struct field token_list_fields[] = {
 	FIELD_LIST(struct token_list, 0, list, "list", 0, access_token)};
 static TABLE_DEFINE(token_list, token_list_fields, .transparent = true);
 
-int token_lifetime_parse(const char *text, int64_t *ret, struct err *e)
+/* Parses "never", a number of days such as "90d", or a Go duration. The result 0 means never. */
+static int token_lifetime_parse(const char *text, int64_t *ret, struct err *e)
 {
 	const char *unit = "";
 	double days = 0;
@@ -84,7 +85,7 @@ static int token_request_write(const struct flags *f, struct buf *ret, struct er
 	return call_body(&token_request_table, &r, ret, e);
 }
 
-static void token_warnings_print(struct cli *c, const json_t *response)
+void token_warnings_print(struct cli *c, const json_t *response)
 {
 	const json_t *warnings = view_at(response, "Warnings");
 
@@ -197,7 +198,7 @@ static const struct column token_columns[] = {
 	{"LastUsedAt", "LAST USED AT", false},
 };
 
-static void cell_list(json_t *row, const char *name, const struct strs *items)
+void token_cell_list(json_t *row, const char *name, const struct strs *items)
 {
 	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
 
@@ -213,8 +214,8 @@ static void token_row_fill(json_t *row, const struct access_token *t, int64_t no
 	cell_text(row, "ID", t->o.id);
 	cell_text(row, "Name", t->spec.name);
 	cell_text(row, "Role", access_role_text(t->spec.role));
-	cell_list(row, "Stacks", &t->spec.stacks);
-	cell_list(row, "Grants", &t->spec.grants);
+	token_cell_list(row, "Stacks", &t->spec.stacks);
+	token_cell_list(row, "Grants", &t->spec.grants);
 	duration_human(now_ns - t->o.created, span);
 	cell_format(row, "CreatedAt", "%s ago", span);
 	cell_text(row, "LastUsed", "-");

@@ -3,9 +3,9 @@
  */
 #pragma once
 
-#include <stdint.h>
+#include "cli/call.h"
 
-#include "base/err.h"
-
-/* Parses "never", a number of days such as "90d", or a Go duration. The result 0 means never. */
-int token_lifetime_parse(const char *text, int64_t *ret, struct err *e);
+/* Prints the response's Warnings to standard error. */
+void token_warnings_print(struct cli *c, const json_t *response);
+/* Sets a cell of a listing to the items, separated by commas. */
+void token_cell_list(json_t *row, const char *name, const struct strs *items);

@@ -975,6 +975,95 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         default: {$ref: "#/components/responses/Error"}
 
+  /oidc/rules:
+    get:
+      operationId: OIDCRuleList
+      summary: List OIDC rules
+      responses:
+        "200":
+          description: The rules.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/OIDCRule"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /oidc/rules/{id}:
+    get:
+      operationId: OIDCRuleInspect
+      summary: Show an OIDC rule
+      parameters:
+        - $ref: "#/components/parameters/OIDCRule"
+      responses:
+        "200":
+          description: The rule.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OIDCRule"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: OIDCRuleSet
+      summary: Create or replace an OIDC rule
+      description: A change gives the rule a new ID and revokes its tokens. Unknown members of the body get 400.
+      parameters:
+        - $ref: "#/components/parameters/OIDCRule"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OIDCRuleSpec"}
+      responses:
+        "200":
+          description: The rule is in force.
+          content:
+            application/json:
+              schema: {type: object, properties: {ID: {type: string}, Warnings: {type: array, items: {type: string}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: OIDCRuleDelete
+      summary: Remove an OIDC rule, and revoke its tokens
+      parameters:
+        - $ref: "#/components/parameters/OIDCRule"
+      responses:
+        "204": {description: The rule was removed.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /oidc/rules/{id}/token:
+    post:
+      operationId: OIDCExchange
+      summary: Exchange an identity token for an API token
+      security: [{Identity: []}]
+      parameters:
+        - $ref: "#/components/parameters/OIDCRule"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                CSR: {type: string, description: A PEM signing request for an ECDSA P-256 key. Its subject is ignored.}
+      responses:
+        "201":
+          description: The token. No other response contains it.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string}
+                  Name: {type: string}
+                  Token: {type: string}
+                  ExpiresAt: {type: string, format: date-time}
+                  Certificate: {type: string, description: "With a CSR, the token's client certificate."}
+                  CA: {type: string, description: "With a CSR, the certificates that verify the server."}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {description: "The identity token was not accepted, or the rule does not exist."}
+        "403": {description: The connection has no TLS.}
+        "429": {description: "There are too many requests, or too many valid tokens."}
+        default: {$ref: "#/components/responses/Error"}
+
   /tokens:
     get:
       operationId: TokenList
@@ -1158,9 +1247,16 @@ paths:
 
 components:
   securitySchemes:
+    Identity: {type: http, scheme: bearer, bearerFormat: JWT, description: An OIDC identity token over TLS.}
     Token: {type: http, scheme: bearer, description: "Over TLS. A token's client certificate works as well."}
 
   parameters:
+    OIDCRule:
+      name: id
+      in: path
+      required: true
+      description: The name of the rule. Except in a PUT, its full ID works too.
+      schema: {type: string}
     Token:
       name: id
       in: path
@@ -1853,6 +1949,32 @@ components:
         ExpiresAt: {type: string, format: date-time, description: Absent if it never expires.}
         LastUsedAt: {type: string, format: date-time, description: Accurate to a minute. Absent if no use was recorded.}
         Expired: {type: boolean}
+        RuleID: {type: string, description: The OIDC rule that issued it.}
+        Identity: {type: string, description: The job that got it from that rule.}
+
+    OIDCRuleSpec:
+      type: object
+      required: [Issuer, Audience, Claims, Role]
+      properties:
+        Name: {type: string}
+        Issuer: {type: string}
+        IssuerCA: {type: string, description: PEM certificates to trust instead of the host's.}
+        KeysURL: {type: string, description: Replaces discovery.}
+        Audience: {type: string}
+        Claims: {type: array, items: {type: string, example: repository=acme/shop}}
+        Role: {type: string, enum: [read, deploy]}
+        Stacks: {type: array, items: {type: string}}
+        Grants: {type: array, items: {type: string}}
+        ExpiresIn: {type: integer, format: int64, description: The lifetime of its tokens in nanoseconds; 0 is 15 minutes.}
+
+    OIDCRule:
+      type: object
+      properties:
+        ID: {type: string}
+        Version: {type: object, properties: {Index: {type: integer, format: int64}}}
+        CreatedAt: {type: string, format: date-time}
+        UpdatedAt: {type: string, format: date-time}
+        Spec: {$ref: "#/components/schemas/OIDCRuleSpec"}
 
     AuditRecord:
       type: object
@@ -1864,9 +1986,10 @@ components:
         Caller:
           type: object
           properties:
-            Kind: {type: string, enum: [anonymous, socket, read-only-socket, tcp, certificate, token, unknown]}
+            Kind: {type: string, enum: [anonymous, socket, read-only-socket, tcp, certificate, token, unknown, oidc]}
             Name: {type: string, description: "The token's name, the certificate's common name, or `uid N`"}
             TokenID: {type: string}
+            Identity: {type: string, description: The job that has logged in with an identity token}
             Address: {type: string, description: "`IP:PORT`, or `pid N` on a Unix socket"}
             NodeID: {type: string, description: The node that answered}
             Operation: {type: string, description: The route's operation ID}

@@ -10,3 +10,9 @@ typedef int control_builder(struct control *c, const struct control_request *r, 
 /* Sets c->token and runs the builder. After a failure, the caller must drop the new changes. */
 int control_build_authorised(struct control *c, const struct control_request *r,
 			     control_builder *build, struct err *e);
+
+/* Adds the warnings about what a token with this specification could do. */
+void control_token_warn(struct control *c, const struct access_token_spec *spec);
+
+/* The builders in control_oidc.c. */
+control_builder control_oidc_set, control_oidc_remove, control_oidc_exchange, control_oidc_collect;

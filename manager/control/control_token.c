@@ -11,7 +11,7 @@
 #include "base/limits/swarm/grant.h"
 #include "base/limits/token.h"
 #include "base/mem.h"
-#include "manager/control/control.h"
+#include "manager/control/control_access.h"
 #include "model/swarm/grant.h"
 #include "model/wire/grants.h"
 
@@ -76,7 +76,7 @@ static size_t tokens_prune(struct control *c)
 	return kept;
 }
 
-static void grants_warn(const struct access_token_spec *spec, struct strs *warnings)
+void control_token_warn(struct control *c, const struct access_token_spec *spec)
 {
 	STRS_EACH (grant, &spec->grants) {
 		auto_free char *text = NULL;
@@ -87,7 +87,7 @@ static void grants_warn(const struct access_token_spec *spec, struct strs *warni
 			"the grant %s can give root on the nodes, so protect token %s like "
 			"an admin token",
 			grant, spec->name);
-		strs_add(warnings, text);
+		strs_add(&c->answer->warnings, text);
 	}
 }
 
@@ -129,7 +129,7 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	t->hash = (struct bytes){xmemdup(r->token->hash.p, SHA256_LEN), SHA256_LEN};
 	t->expires = r->token->expires ? c->now_ns + r->token->expires : 0;
 	changes_create(c->out, &t->o);
-	grants_warn(&t->spec, &c->answer->warnings);
+	control_token_warn(c, &t->spec);
 	str_set(&c->answer->id, id);
 	return 0;
 }
@@ -229,7 +229,7 @@ int control_token_update(struct control *c, const struct control_request *r, str
 					   .role = t->spec.role,
 					   .stacks = edit->add_stacks,
 					   .grants = edit->add_grants};
-	grants_warn(&added, &c->answer->warnings);
+	control_token_warn(c, &added);
 	if (grants_have(&old->spec, GRANT_IMAGE) && !grants_have(&t->spec, GRANT_IMAGE))
 		strs_add(&c->answer->warnings,
 			 "without an image= grant, the token may use every image");

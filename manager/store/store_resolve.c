@@ -54,7 +54,7 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 	if (!*ret && kind == KIND_NODE)
 		*ret = node_by_hostname(view, ref, &n);
 	/* The name of a removed token, such as "ci", must not revoke or certify another one. */
-	if (!*ret && kind != KIND_TOKEN)
+	if (!*ret && kind != KIND_TOKEN && kind != KIND_OIDC_RULE)
 		n = resolve_find_prefix(view, kind, ref, ret);
 	if (n > 1)
 		return err_set(e, -EINVAL, "%s %s is ambiguous: use a longer ID prefix",

@@ -53,6 +53,7 @@ static const struct field oidc_rule_spec_fields[] = {
 	FIELD_STRS(T, 7, token.stacks, "Stacks", FIELD_OMIT),
 	FIELD_STRS(T, 8, token.grants, "Grants", FIELD_OMIT),
 	FIELD_I64(T, 9, lifetime, "ExpiresIn", 0),
+	FIELD_STR(T, 10, keys_url, "KeysURL", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(oidc_rule_spec, oidc_rule_spec_fields, TABLE_REST(oidc_rule_spec));

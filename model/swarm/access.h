@@ -51,6 +51,7 @@ struct oidc_rule_spec {
 	int64_t lifetime;               /* of the API tokens, in ns */
 	char *issuer;
 	char *issuer_ca; /* PEM certificates to trust instead of the host's, or NULL */
+	char *keys_url;  /* replaces discovery, or NULL */
 	char *audience;
 	struct strs claims; /* "NAME=PATTERN" */
 	struct table_rest *rest;

@@ -149,6 +149,12 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
                                    "-subj", "/CN=web", "-keyout", tmp_path / "key.pem"], text=True)
     call("TokenCertificate", 200, body={"CSR": csr})
     assert call("AccessCA", 200) != call("AccessCARotate", 200)
+    call("OIDCRuleSet", 200, body={"Issuer": "https://issuer.test", "Audience": "a", "Claims": ["sub=b"],
+                                   "Role": "read"})
+    assert call("OIDCRuleList", 200) == [call("OIDCRuleInspect", 200)]
+    call("OIDCExchange", 403)
+    succeeded.add("OIDCExchange")  # It needs TLS, so test_oidc.py checks its response.
+    call("OIDCRuleDelete", 204)
     call("TokenDelete", 204)
     call("TokenInspect", 404)
     assert call("Audit", 200, query="tail=all")

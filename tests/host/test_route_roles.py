@@ -67,9 +67,11 @@ TABLE = [
         POST /swarm/init, POST /swarm/join, POST /swarm/leave, POST /swarm/update, GET /swarm/unlockkey,
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
         GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook, POST /proxy, DELETE /proxy,
+        GET /oidc/rules, GET /oidc/rules/{id}, PUT /oidc/rules/{id}, DELETE /oidc/rules/{id},
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
         POST /tokens/{id}/update,
         POST /access/ca/rotate, GET /audit"""),
+    (set(), "POST /oidc/rules/{id}/token"),  # only for identity tokens
 ]
 ADMITTED = {route.strip(): callers for callers, routes in TABLE for route in routes.split(",")}
 
@@ -108,7 +110,8 @@ def test_every_route(host, registry, kind):
         method, path = route.format(id="missing", name="shop" if "/stacks" in route else f"{registry.name}/x").split()
         with caller.open(method, path, None if method in ("GET", "HEAD", "DELETE") else b"{") as response:
             got = response.status if response.status in (401, 403) else "admitted"
-        want = "admitted" if kind in admitted else 401 if kind == "none" else 403
+        unknown = kind == "none" or (not admitted and kind != "read-only socket")
+        want = "admitted" if kind in admitted else 401 if unknown else 403
         if got != want:
             wrong.append(f"{route}: {response.status}, not {want}")
     assert not wrong, "\n".join(wrong)

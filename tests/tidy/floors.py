@@ -58,6 +58,7 @@ ROOMS = {
         "swarm": ["netpolicy", "value", "problem"],
         "service": ["value", "problem", "swarm"],
         "proxy": ["value", "swarm"],
+        "oidc": ["value", "swarm"],
         "allocation": ["value", "swarm"],
         "host": ["value", "swarm"],
         "audit": ["value", "swarm", "host"],

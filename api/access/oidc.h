@@ -1,0 +1,21 @@
+/*
+ * Authentication with OIDC identity tokens.
+ *
+ * An identity token is valid only on a route with API_IDENTITY, whose variable names a rule. It is
+ * in the Authorization header, so that no body is read before it has been verified.
+ */
+#pragma once
+
+#include "api/access/auth_impl.h"
+
+/* These two return what `authenticate` in gate.h does. They need a manager. */
+
+/* Starts the authentication of a request. */
+int oidc_authenticate(struct api_auth *a, struct api_req *r, struct err *e);
+/* Continues it after a read barrier. */
+int oidc_decide(struct api_auth *a, struct api_req *r, struct err *e);
+
+/* Collects expired tokens and unused keys when that is due. Call it about once a second. */
+void oidc_tick(struct api_auth *a);
+/* Refuses the waiting requests and frees all state. Call it before the manager stops. */
+void oidc_stop(struct api_auth *a);

@@ -1,0 +1,215 @@
+/*
+ * `oidc set`, `oidc ls` and `oidc rm` for admins, and `oidc login` for CI jobs.
+ */
+#include <ctype.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/limits/client.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
+#include "cli/call.h"
+#include "cli/each.h"
+#include "cli/endpoint.h"
+#include "cli/format/listing.h"
+#include "cli/swarm/cert_dir.h"
+#include "cli/swarm/token.h"
+#include "cli/text.h"
+#include "cli/views.h"
+#include "model/swarm/access.h"
+
+#define BLANKS " \t\r\n"
+
+/* Rules */
+
+static int oidc_spec_of_flags(const struct flags *f, struct oidc_rule_spec *ret, struct err *e)
+{
+	const char *role = str_or_empty(flag_text(f, "role")), *ca = flag_text(f, "issuer-ca");
+	const char *lifetime = flag_text(f, "expires");
+	auto_buf pem = BUF_INIT(LIMIT_PEM);
+	int rc = ca ? file_read_at(AT_FDCWD, ca, &pem) : 0;
+
+	if (rc < 0 || (ca && !pem.len))
+		return err_code(e, rc < 0 ? rc : -ENODATA, "cannot read the issuer's CA from %s",
+				ca);
+	if (strcmp(role, "read") != 0 && strcmp(role, "deploy") != 0)
+		return err_set(e, -EINVAL, "an OIDC rule needs --role read or --role deploy");
+	if (lifetime && (duration_parse(lifetime, &ret->lifetime) < 0 || ret->lifetime <= 0))
+		return err_set(e, -EINVAL,
+			       "invalid argument \"%s\" for \"--expires\" flag: it must be a "
+			       "positive duration, like 10m or 1h",
+			       lifetime);
+	ret->token.role = strcmp(role, "read") == 0 ? ACCESS_READ : ACCESS_DEPLOY;
+	ret->issuer = xstrdup(flag_text(f, "issuer"));
+	ret->issuer_ca = xstrdup(pem.p);
+	ret->keys_url = xstrdup(flag_text(f, "keys-url"));
+	ret->audience = xstrdup(flag_text(f, "audience"));
+	STRS_EACH (claim, flag_list(f, "claim"))
+		strs_add(&ret->claims, claim);
+	STRS_EACH (stack, flag_list(f, "stack"))
+		strs_add(&ret->token.stacks, stack);
+	STRS_EACH (grant, flag_list(f, "grant"))
+		strs_add(&ret->token.grants, grant);
+	return 0;
+}
+
+int cli_oidc_set(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH, body = BUF_INIT(0);
+	struct oidc_rule_spec spec = {0};
+	json_auto_t *result = NULL;
+	struct http_answer answer;
+	struct err e = ERR_INIT;
+	int rc = oidc_spec_of_flags(f, &spec, &e);
+
+	if (rc == 0)
+		rc = call_body(&oidc_rule_spec_table, &spec, &body, &e);
+	table_done(&oidc_rule_spec_table, &spec);
+	path_add(&path, "/oidc/rules/%", f->args[0]);
+	if (rc < 0 || call_send(c, "PUT", buf_text(&path), &body, &answer, &e) < 0 ||
+	    call_answer_json(&answer, 0, &result, &e) < 0)
+		return cli_fail(c, &e);
+	token_warnings_print(c, result);
+	(void)fprintf(c->out, "%s\n", f->args[0]);
+	return 0;
+}
+
+struct oidc_rule_list {
+	LIST_OF(struct oidc_rule) list;
+};
+static const struct field oidc_rule_list_fields[] = {
+	FIELD_LIST(struct oidc_rule_list, 0, list, "list", 0, oidc_rule)};
+static TABLE_DEFINE(oidc_rule_list, oidc_rule_list_fields, .transparent = true);
+
+static int oidc_rule_by_name(const void *a, const void *b)
+{
+	const struct oidc_rule *x = a, *y = b;
+
+	return strverscmp(str_or_empty(x->spec.token.name), str_or_empty(y->spec.token.name));
+}
+
+int cli_oidc_ls(struct cli *c, const struct flags *f)
+{
+	static const struct column columns[] = {
+		{"Name", "NAME", true},          {"Issuer", "ISSUER", true},
+		{"Claims", "CLAIMS", true},      {"Role", "ROLE", true},
+		{"Stacks", "STACKS", true},      {"Grants", "GRANTS", false},
+		{"Audience", "AUDIENCE", false}, {"ID", "ID", false},
+	};
+	struct oidc_rule_list all = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	path_add(&path, "/oidc/rules");
+	if (call_get(c, buf_text(&path), &oidc_rule_list_table, &all, &e) < 0)
+		return cli_fail(c, &e);
+	if (all.list.n)
+		qsort(all.list.v, all.list.n, sizeof *all.list.v, oidc_rule_by_name);
+	listing_init(&l, columns, ARRAY_LEN(columns), "ID");
+	LIST_EACH (rule, &all.list) {
+		json_t *row = listing_row(&l);
+
+		cell_text(row, "ID", rule->o.id);
+		cell_text(row, "Name", rule->spec.token.name);
+		cell_text(row, "Issuer", rule->spec.issuer);
+		cell_text(row, "Audience", rule->spec.audience);
+		cell_text(row, "Role", access_role_text(rule->spec.token.role));
+		token_cell_list(row, "Claims", &rule->spec.claims);
+		token_cell_list(row, "Stacks", &rule->spec.token.stacks);
+		token_cell_list(row, "Grants", &rule->spec.token.grants);
+	}
+	status = listing_print(c, &l, f);
+	listing_done(&l);
+	table_done(&oidc_rule_list_table, &all);
+	return status;
+}
+
+int cli_oidc_rm(struct cli *c, const struct flags *f)
+{
+	return each_argument(c, f, "DELETE", "/oidc/rules/%", NULL);
+}
+
+/* Logging in */
+
+/* Appends the header for the identity token on stdin, which GitHub wraps in {"value": ...}. */
+static int identity_header_add(struct buf *ret, struct err *e)
+{
+	auto_buf input = BUF_SECRET(LIMIT_CLIENT_HEADERS);
+	int rc = file_read_fd(STDIN_FILENO, &input);
+	json_auto_t *wrapper = json_loadb(buf_text(&input), input.len, 0, NULL);
+	const char *text = wrapper ? view_text(wrapper, "value") : buf_text(&input);
+	size_t n = 0;
+
+	if (rc < 0)
+		return err_code(e, rc, "cannot read the identity token from standard input");
+	text += strspn(text, BLANKS);
+	while (isgraph((unsigned char)text[n]))
+		n++;
+	if (n == 0 || text[n + strspn(text + n, BLANKS)])
+		return err_set(e, -EINVAL,
+			       "standard input has no identity token; a job needs the permission "
+			       "\"id-token: write\" on GitHub, or \"id_tokens\" on GitLab");
+	(void)buf_addf(ret, "Authorization: Bearer %.*s\r\n", (int)n, text);
+	return 0;
+}
+
+/* Creates the client, and makes it send the identity token in place of any other bearer token. */
+static int oidc_client_prepare(struct cli *c, struct err *e)
+{
+	auto_buf headers = BUF_SECRET(3 * (size_t)LIMIT_CLIENT_HEADERS);
+	const struct cli_endpoint *to;
+	struct http_client *http;
+	const char *line, *end;
+
+	if (cli_endpoint_get(c, &to, e) < 0)
+		return e->code;
+	if (!cli_endpoint_is_tcp(to) || !to->tls || !to->files.verify)
+		return err_set(e, -EPERM,
+			       "refusing to send an identity token to %s without verified TLS; set "
+			       "DOCKER_HOST=tcp://MANAGER:2376, DOCKER_TLS_VERIFY=1, and "
+			       "DOCKER_CERT_PATH to the directory of ca.pem",
+			       to->url);
+	for (line = str_or_empty(to->headers); (end = strchr(line, '\n')); line = end + 1)
+		if (strncasecmp(line, "Authorization:", strlen("Authorization:")) != 0)
+			(void)buf_add(&headers, line, (size_t)(end - line) + 1);
+	if (identity_header_add(&headers, e) < 0 || call_client(c, &http, e) < 0)
+		return e->code;
+	http_client_set_headers(http, buf_text(&headers));
+	return 0;
+}
+
+static int oidc_login(struct cli *c, const char *rule, const char *dir_path, struct err *e)
+{
+	CLEANUP(cert_dir_done) struct cert_dir dir = CERT_DIR_INIT;
+	json_auto_t *body = NULL, *token = NULL;
+	auto_buf path = CALL_PATH;
+
+	/* The client comes first, because it may load its files from the same directory. */
+	if (oidc_client_prepare(c, e) < 0 || (dir_path && cert_dir_open(dir_path, &dir, e) < 0))
+		return e->code;
+	body = json_pack("{s:s*}", "CSR", dir.csr.p);
+	path_add(&path, "/oidc/rules/%/token", rule);
+	if (call_post_json(c, buf_text(&path), body, &token, e) < 0)
+		return e->code;
+	if (!*view_text(token, dir_path ? "Certificate" : "Token"))
+		return err_set(e, -EBADMSG, "the daemon's response has no token");
+	if (dir_path &&
+	    cert_dir_store(&dir, view_text(token, "Certificate"), view_text(token, "CA"), e) < 0)
+		return e->code;
+	/* The secret stays out of the job's log if the certificate is all that it needs. */
+	if (fprintf(c->out, "%s\n", view_text(token, dir_path ? "Name" : "Token")) < 0 ||
+	    fflush(c->out) != 0)
+		return err_sys(e, "cannot print the token");
+	dir.keep = true;
+	return 0;
+}
+
+int cli_oidc_login(struct cli *c, const struct flags *f)
+{
+	struct err e = ERR_INIT;
+
+	return oidc_login(c, f->args[0], flag_text(f, "cert-dir"), &e) < 0 ? cli_fail(c, &e) : 0;
+}

@@ -1,0 +1,337 @@
+/*
+ * Validation of OIDC rules, and their comparison with claims. See rule.h.
+ */
+#include "model/oidc/rule.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/crypt/x509.h"
+#include "base/limits/swarm/oidc.h"
+#include "base/mem.h"
+#include "model/swarm/grant.h"
+
+#define HTTPS "https://"
+#define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+#define IDENTITY_MAX 255
+
+static bool oidc_has_prefix(const char *text, const char *prefix)
+{
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Returns the condition's pattern if it is for this claim, and otherwise NULL. */
+static const char *condition_pattern(const char *condition, const char *claim)
+{
+	size_t n = strlen(claim);
+
+	return oidc_has_prefix(condition, claim) && condition[n] == '=' ? condition + n + 1 : NULL;
+}
+
+/* URLs */
+
+/* Returns the length of "https://HOST[:PORT]", or 0 if the URL is malformed or has credentials. */
+static size_t oidc_origin_len(const char *url)
+{
+	size_t n = strlen(HTTPS);
+
+	if (!oidc_has_prefix(url, HTTPS) || strlen(url) > LIMIT_OIDC_TEXT ||
+	    url[strspn(url, ALNUM "-._~:/?[]@!$&'()+,;=%")])
+		return 0;
+	n += strspn(url + n, ALNUM "-._:[]");
+	return n > strlen(HTTPS) && (!url[n] || url[n] == '/') ? n : 0;
+}
+
+char *oidc_discovery_url(const char *issuer)
+{
+	return xasprintf("%s%s.well-known/openid-configuration", issuer,
+			 issuer[strlen(issuer) - 1] == '/' ? "" : "/");
+}
+
+int oidc_discovery_read(const char *issuer, const json_t *document, const char **ret, struct err *e)
+{
+	const char *url = jwt_text(document, "jwks_uri");
+	size_t n = oidc_origin_len(url);
+
+	if (strcmp(jwt_text(document, "issuer"), issuer) != 0)
+		return err_set(e, -EBADMSG, "the discovery document is for another issuer");
+	if (n == 0)
+		return err_set(e, -EBADMSG, "the discovery document has no HTTPS URL in jwks_uri");
+	if (n != oidc_origin_len(issuer) || strncmp(url, issuer, n) != 0)
+		return err_set(e, -EBADMSG,
+			       "they are on another host or port; to allow that, set the rule with "
+			       "--keys-url %.200s",
+			       url);
+	*ret = url;
+	return 0;
+}
+
+/* Validation */
+
+/* Returns whether a whole name precedes the first "*", as in "acme/" or "organization:acme:". */
+static bool pattern_names_owner(const char *pattern)
+{
+	/* Every GitHub repository can configure subjects that start like this. */
+	static const char *const common[] = {"environment:", "job_workflow_ref:",      "ref:",
+					     "ref_type:",    "repository_visibility:", "workflow:"};
+	unsigned colons = 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(common); i++)
+		if (oidc_has_prefix(pattern, common[i]))
+			return false;
+	for (size_t i = 0; pattern[i] != '*'; i++) {
+		bool ends_name = i > 0 && !strchr(":/", pattern[i - 1]);
+
+		colons += ends_name && pattern[i] == ':';
+		if (!pattern[i] || (ends_name && pattern[i] == '/') || colons == 2)
+			return true;
+	}
+	return false;
+}
+
+static bool conditions_name_owner(const struct strs *conditions)
+{
+	static const char *const claims[] = {"sub",
+					     "repository",
+					     "repository_id",
+					     "repository_owner",
+					     "repository_owner_id",
+					     "workflow_ref",
+					     "project_path",
+					     "project_id",
+					     "namespace_path",
+					     "namespace_id"};
+
+	for (size_t i = 0; i < ARRAY_LEN(claims); i++) {
+		size_t patterns = 0, narrow = 0;
+
+		STRS_EACH (condition, conditions) {
+			const char *pattern = condition_pattern(condition, claims[i]);
+
+			patterns += pattern != NULL;
+			narrow += pattern && pattern_names_owner(pattern);
+		}
+		if (patterns > 0 && narrow == patterns)
+			return true;
+	}
+	return false;
+}
+
+static bool oidc_text_is_valid(const char *text)
+{
+	for (const char *p = text; *p; p++)
+		if (iscntrl((unsigned char)*p))
+			return false;
+	return *text && strlen(text) <= LIMIT_OIDC_TEXT;
+}
+
+static int conditions_validate(const struct strs *conditions, struct err *e)
+{
+	if (conditions->n > LIMIT_OIDC_CLAIMS)
+		return err_set(e, -EINVAL, "it has more than %d claims", LIMIT_OIDC_CLAIMS);
+	STRS_EACH (condition, conditions) {
+		const char *sign = strchr(condition, '=');
+
+		if (!oidc_text_is_valid(condition) || !sign || sign == condition || !sign[1])
+			return err_set(e, -EINVAL,
+				       "the claim \"%.80s\" is not NAME=VALUE in at most %d bytes",
+				       condition, LIMIT_OIDC_TEXT);
+	}
+	if (!conditions_name_owner(conditions))
+		return err_set(e, -EINVAL,
+			       "it would admit other users of the issuer, who can choose any "
+			       "audience and branch; "
+			       "add a claim that only your jobs have, such as repository_id, "
+			       "repository, project_id, project_path or sub, with no * before the "
+			       "end of the owner's name");
+	return 0;
+}
+
+static int oidc_issuer_validate(const struct oidc_rule_spec *spec, struct err *e)
+{
+	CLEANUP(certs_done) struct certs roots = {0};
+
+	if (!spec->issuer || !oidc_origin_len(spec->issuer) || strchr(spec->issuer, '?'))
+		return err_set(e, -EINVAL,
+			       "the issuer must be an https:// URL without credentials or a query, "
+			       "exactly as in the claim iss");
+	if (str_is_set(spec->keys_url) && !oidc_origin_len(spec->keys_url))
+		return err_set(e, -EINVAL,
+			       "the keys' URL must be an https:// URL without credentials");
+	if (str_is_set(spec->issuer_ca) &&
+	    (strstr(spec->issuer_ca, "PRIVATE KEY") ||
+	     certs_read(spec->issuer_ca, strlen(spec->issuer_ca), &roots, NULL) < 0))
+		return err_set(e, -EINVAL,
+			       "the issuer's CA must be PEM certificates without a key");
+	if (!oidc_text_is_valid(str_or_empty(spec->audience)))
+		return err_set(e, -EINVAL,
+			       "it needs an audience of at most %d bytes that no other service "
+			       "uses, such as this swarm's DNS name",
+			       LIMIT_OIDC_TEXT);
+	return 0;
+}
+
+static int oidc_access_validate(const struct oidc_rule_spec *spec, struct err *e)
+{
+	if (spec->token.role != ACCESS_READ && spec->token.role != ACCESS_DEPLOY)
+		return err_set(e, -EINVAL, "the role must be read or deploy");
+	if (spec->lifetime < NS_PER_SEC ||
+	    spec->lifetime > NS_PER_SEC * 3600 * LIMIT_OIDC_LIFE_HOURS)
+		return err_set(e, -EINVAL,
+			       "the lifetime of its tokens must be from 1 second to %d hours",
+			       LIMIT_OIDC_LIFE_HOURS);
+	return grants_check(&spec->token, e);
+}
+
+int oidc_rule_check(const struct oidc_rule_spec *spec, struct err *e)
+{
+	const char *name = str_or_empty(spec->token.name);
+
+	if (!isalnum((unsigned char)*name) || name[strspn(name, ALNUM "-_.")] ||
+	    strlen(name) > LIMIT_OIDC_NAME)
+		return err_set(e, -EINVAL,
+			       "invalid OIDC rule name \"%.80s\": use 1 to %d characters of "
+			       "[a-zA-Z0-9-_.], starting with a letter or digit",
+			       name, LIMIT_OIDC_NAME);
+	if (oidc_issuer_validate(spec, e) < 0 || conditions_validate(&spec->claims, e) < 0 ||
+	    oidc_access_validate(spec, e) < 0)
+		return err_wrap(e, "invalid OIDC rule %s", name);
+	return 0;
+}
+
+/* Claims */
+
+/* Returns a string, an integer or a boolean as text, and otherwise NULL. The caller frees it. */
+static char *claim_text(const json_t *value)
+{
+	if (json_is_integer(value))
+		return xasprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value));
+	if (json_is_boolean(value))
+		return xstrdup(json_is_true(value) ? "true" : "false");
+	return xstrdup(json_string_value(value));
+}
+
+static char *claim_sanitise(char *text)
+{
+	for (char *p = text; *p; p++)
+		if (*p < ' ' || *p > '~')
+			*p = '?';
+	return text;
+}
+
+/* Each part between two "*" takes its first occurrence, so there is no backtracking. */
+static bool claim_pattern_matches(const char *pattern, const char *text)
+{
+	size_t n = strcspn(pattern, "*");
+
+	if (strncmp(text, pattern, n) != 0)
+		return false;
+	while (text && pattern[n]) {
+		text += n;
+		pattern += n + 1;
+		n = strcspn(pattern, "*");
+		if (!pattern[n])
+			return strlen(text) >= n && strcmp(text + strlen(text) - n, pattern) == 0;
+		text = memmem(text, strlen(text), pattern, n);
+	}
+	return text && !text[n];
+}
+
+/* Returns an item of a list, or NULL after the last. Any other value counts as a list of one. */
+static const json_t *claim_item(const json_t *value, size_t i)
+{
+	if (json_is_array(value))
+		return json_array_get(value, i);
+	return i == 0 ? value : NULL;
+}
+
+static bool claim_matches(const struct strs *conditions, const char *name, const json_t *value)
+{
+	for (size_t i = 0; claim_item(value, i); i++) {
+		auto_free char *text = claim_text(claim_item(value, i));
+
+		STRS_EACH (condition, conditions) {
+			const char *pattern = condition_pattern(condition, name);
+
+			if (pattern && text && claim_pattern_matches(pattern, text))
+				return true;
+		}
+	}
+	return false;
+}
+
+int oidc_conditions_check(const struct oidc_rule_spec *spec, const json_t *claims, struct err *e)
+{
+	STRS_EACH (condition, &spec->claims) {
+		auto_free char *name = xstrndup(condition, strcspn(condition, "="));
+		const json_t *value = json_object_get(claims, name);
+		auto_free char *text = NULL;
+
+		if (!value)
+			return err_set(e, -EKEYREJECTED, "the identity token has no claim %s",
+				       name);
+		if (claim_matches(&spec->claims, name, value))
+			continue;
+		text = claim_text(value);
+		return err_set(e, -EKEYREJECTED, "the claim %s does not match: it is %.120s", name,
+			       text ? claim_sanitise(text) : "not a single value");
+	}
+	return 0;
+}
+
+static bool audience_includes(const json_t *value, const char *audience)
+{
+	for (size_t i = 0; claim_item(value, i); i++)
+		if (strcmp(str_or_empty(json_string_value(claim_item(value, i))), audience) == 0)
+			return true;
+	return false;
+}
+
+static bool claim_time_has_come(const json_t *value, double now_s)
+{
+	return !value ||
+	       (json_is_number(value) && json_number_value(value) <= now_s + LIMIT_OIDC_SKEW_S);
+}
+
+int oidc_standard_claims_check(const struct oidc_rule_spec *spec, const json_t *claims,
+			       int64_t now_ns, struct err *e)
+{
+	const json_t *expiry = json_object_get(claims, "exp");
+	double now_s = (double)now_ns / NS_PER_SEC;
+
+	if (strcmp(jwt_text(claims, "iss"), spec->issuer) != 0)
+		return err_set(e, -EKEYREJECTED, "the identity token's issuer is not %s",
+			       spec->issuer);
+	if (!audience_includes(json_object_get(claims, "aud"), spec->audience))
+		return err_set(e, -EKEYREJECTED, "the identity token's audience is not %s",
+			       spec->audience);
+	if (!*jwt_text(claims, "sub") || !json_is_number(expiry))
+		return err_set(e, -EKEYREJECTED, "the identity token lacks a subject or an expiry");
+	if (json_number_value(expiry) <= now_s)
+		return err_set(e, -EKEYREJECTED, "the identity token has expired");
+	if (!claim_time_has_come(json_object_get(claims, "nbf"), now_s) ||
+	    !claim_time_has_come(json_object_get(claims, "iat"), now_s))
+		return err_set(e, -EKEYREJECTED,
+			       "the identity token is not valid yet; check this manager's clock");
+	return 0;
+}
+
+char *oidc_identity(const json_t *claims)
+{
+	static const char *const names[] = {"run_id", "job_id", "actor", "user_login"};
+	auto_buf text = BUF_INIT(2 * IDENTITY_MAX);
+
+	(void)buf_addf(&text, "%.160s", jwt_text(claims, "sub"));
+	/* A job chooses parts of its subject, which must not pass for the claims that follow. */
+	for (size_t i = 0; i < text.len; i++)
+		if (text.p[i] == ' ')
+			text.p[i] = '+';
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		auto_free char *value = claim_text(json_object_get(claims, names[i]));
+
+		if (value)
+			(void)buf_addf(&text, " %s=%.40s", names[i], value);
+	}
+	return claim_sanitise(xstrndup(buf_text(&text), IDENTITY_MAX));
+}
