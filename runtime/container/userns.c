@@ -8,10 +8,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/capability.h>
 #include <linux/sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -101,7 +103,8 @@ int userns_write_maps(pid_t pid, const struct spec_id_maps *uids, const struct s
 
 int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e)
 {
-	struct clone_args args = {.flags = CLONE_NEWUSER, .exit_signal = SIGCHLD};
+	/* With a copy of the descriptor table, the child would keep other threads' files open. */
+	struct clone_args args = {.flags = CLONE_NEWUSER | CLONE_FILES, .exit_signal = SIGCHLD};
 	pid_t pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 	char path[64];
 	int rc, fd = -1;
@@ -124,6 +127,40 @@ int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gi
 	return rc < 0 ? rc : fd;
 }
 
+int64_t userns_host_id(const struct spec_id_maps *maps, int64_t id)
+{
+	for (size_t i = 0; i < maps->n; i++) {
+		const struct spec_id_map *m = &maps->v[i];
+
+		if (id >= m->container_id && id - m->container_id < m->size)
+			return m->host_id + id - m->container_id;
+	}
+	return -1;
+}
+
+/* The change clears some effective capabilities and the dumpable flag, so both are restored. */
+int userns_set_fs_ids(uid_t uid, gid_t gid, struct err *e)
+{
+	struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+	struct __user_cap_data_struct caps[_LINUX_CAPABILITY_U32S_3];
+	int dumpable = prctl(PR_GET_DUMPABLE, 0, 0, 0, 0);
+
+	if (syscall(SYS_capget, &header, caps) < 0)
+		return err_sys(e, "cannot read the capabilities");
+	(void)setfsgid(gid);
+	(void)setfsuid(uid);
+	(void)prctl(PR_SET_DUMPABLE, dumpable == 1, 0, 0, 0);
+	if ((uid_t)setfsuid((uid_t)-1) != uid || (gid_t)setfsgid((gid_t)-1) != gid ||
+	    syscall(SYS_capset, &header, caps) < 0)
+		return err_set(e, -EPERM, "cannot access files as user %u and group %u", uid, gid);
+	return 0;
+}
+
+void userns_reset_fs_ids(void)
+{
+	(void)userns_set_fs_ids(geteuid(), getegid(), NULL);
+}
+
 int userns_become_root(struct err *e)
 {
 	/* EPERM means that an unprivileged user wrote the map, which disables setgroups(). */
@@ -132,6 +169,7 @@ int userns_become_root(struct err *e)
 	if (syscall(SYS_setresgid, 0, 0, 0) < 0 || syscall(SYS_setresuid, 0, 0, 0) < 0)
 		return err_sys(e, "cannot become root in the user namespace: linux.uidMappings and "
 				  "gidMappings must map container ID 0");
+	(void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* the change has cleared it */
 	return 0;
 }
 

@@ -22,6 +22,14 @@ int userns_write_maps(pid_t pid, const struct spec_id_maps *uids, const struct s
 		      struct err *e);
 /* Creates a user namespace with these maps and no processes. Returns a descriptor or -errno. */
 int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gids, struct err *e);
+/* Returns the host's ID for `id`, or -1 if it is not mapped. */
+int64_t userns_host_id(const struct spec_id_maps *maps, int64_t id);
+/*
+ * Sets the IDs with which the calling thread creates files, and keeps its capabilities. Even root
+ * can create files on an ID-mapped mount only with IDs that are in the map.
+ */
+int userns_set_fs_ids(uid_t uid, gid_t gid, struct err *e);
+void userns_reset_fs_ids(void);
 /* Switches to UID and GID 0 of the current user namespace and drops supplementary groups. */
 int userns_become_root(struct err *e);
 /*

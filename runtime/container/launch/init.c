@@ -333,16 +333,16 @@ static int setup_process(struct init *i, struct err *e)
 
 static int setup_namespaces(struct init *i, struct err *e)
 {
-	int rc = i->a->unshared & CLONE_NEWUSER ? userns_become_root(e) : 0;
+	/* The keyring comes first, because users other than the host's root may own only 200. */
+	int rc = make_keyring(i, e);
 
+	if (rc == 0 && (i->a->unshared & CLONE_NEWUSER))
+		rc = userns_become_root(e);
 	if (rc == 0 && i->a->join)
 		rc = namespaces_join(i->a->join, e);
 	if (rc < 0)
 		return rc;
 	rc = make_timens(i, e);
-	if (rc < 0)
-		return rc;
-	rc = make_keyring(i, e);
 	if (rc < 0)
 		return rc;
 	return init_net(i->a->launch, i->a->unshared & CLONE_NEWNET, &i->dns_udp, &i->dns_tcp, e);
@@ -586,6 +586,8 @@ static int setup_exec(struct init *i, struct err *e)
 	auto_close int shared = -1;
 	int rc = join_cgroup(i->a, e);
 
+	if (i->a->unshared & CLONE_NEWUSER)
+		process_raise_hard_limits(&i->spec->process);
 	if (rc == 0)
 		rc = process_set_affinity(i->spec->process.exec_affinity.final, e);
 	if (rc == 0)

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/spawn.h"
 #include "runtime/container/launch/launch_internal.h"
+#include "runtime/container/process/process.h"
 #include "runtime/container/root/rootfs.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 #include "runtime/container/userns.h"
@@ -281,6 +282,20 @@ int launch_set_oom_score(pid_t pid, const struct spec_process *p, struct err *e)
 	return 0;
 }
 
+/* Runs before a PID namespace is joined, in which the helper of an ID map would be visible. */
+static int launch_open_sources(struct creation *m, struct err *e)
+{
+	const struct launch *l = m->l;
+
+	if (!rootfs_needs_parent(l->spec))
+		return 0;
+	m->root.spec = l->spec;
+	m->root.layers = l->layers;
+	m->root.own_userns = spec_has_namespace(l->spec, "user") || userns_is_unprivileged();
+	m->has_root = true;
+	return rootfs_sources(&m->root, e);
+}
+
 static int launch_prepare(struct creation *m, struct launched_container *c, struct err *e)
 {
 	const struct launch *l = m->l;
@@ -288,14 +303,9 @@ static int launch_prepare(struct creation *m, struct launched_container *c, stru
 
 	if (l->dns && !m->ns.network)
 		return err_set(e, -EINVAL, "shim.json: dns needs a network namespace");
+	if (m->ns.user || m->ns.joins_user)
+		process_raise_hard_limits(&l->spec->process);
 	rc = launch_filter(l, &m->filter, &m->filter_flags, e);
-	if (rc == 0 && rootfs_needs_parent(l->spec)) {
-		m->root.spec = l->spec;
-		m->root.layers = l->layers;
-		m->root.own_userns = m->ns.user || m->ns.joins_user || userns_is_unprivileged();
-		m->has_root = true;
-		rc = rootfs_sources(&m->root, e);
-	}
 	return rc == 0 && l->spec->linux_.cgroups_path ? launch_create_cgroup(l, &m->ns, c, e) : rc;
 }
 
@@ -320,12 +330,14 @@ int launch_begin(const struct launch *l, struct launched_container *ret, struct 
 {
 	struct creation m = {.l = l, .root = ROOTFS_INIT, .filter = BUF_INIT(SECCOMP_BPF_MAX)};
 	struct launched_container c = CONTAINER_INIT;
-	int rc = namespaces_open(l->spec, &m.ns, e);
+	int rc = launch_open_sources(&m, e);
 
-	if (rc < 0)
-		return rc;
-	rc = launch_spawn_init(&m, &c, e);
-	namespaces_done(&m.ns);
+	if (rc == 0)
+		rc = namespaces_open(l->spec, &m.ns, e);
+	if (rc == 0) {
+		rc = launch_spawn_init(&m, &c, e);
+		namespaces_done(&m.ns);
+	}
 	if (m.has_root)
 		rootfs_done(&m.root);
 	buf_done(&m.filter);

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "runtime/container/launch/launch_internal.h"
+#include "runtime/container/userns.h"
 
 static bool has_option(const struct spec_mount *m, const char *option)
 {
@@ -36,15 +37,7 @@ static int64_t host_uid(const struct spec *s, const struct namespaces *ns)
 {
 	int64_t uid = s->process.user.uid == SPEC_UNSET ? 0 : s->process.user.uid;
 
-	if (!ns->user)
-		return ns->joins_user ? -1 : uid;
-	for (size_t i = 0; i < s->linux_.uid_maps.n; i++) {
-		const struct spec_id_map *m = &s->linux_.uid_maps.v[i];
-
-		if (uid >= m->container_id && uid - m->container_id < m->size)
-			return m->host_id + uid - m->container_id;
-	}
-	return -1;
+	return ns->user || ns->joins_user ? userns_host_id(&s->linux_.uid_maps, uid) : uid;
 }
 
 /* Implements "cgroup ownership" of the runtime-spec. For a non-root caller it is best effort. */

@@ -52,6 +52,27 @@ int process_set_limits(const struct process *p, struct err *e)
 	return 0;
 }
 
+/* process_set_limits() reports a limit that could not be raised. */
+void process_raise_hard_limits(const struct spec_process *p)
+{
+	for (size_t i = 0; i < p->rlimits.n; i++) {
+		int resource = spec_rlimit_number(p->rlimits.v[i].type);
+		struct rlimit64 limit;
+
+		if (prlimit64(0, resource, NULL, &limit) < 0 ||
+		    limit.rlim_max >= p->rlimits.v[i].hard)
+			continue;
+		limit.rlim_max = p->rlimits.v[i].hard;
+		(void)prlimit64(0, resource, &limit, NULL);
+	}
+}
+
+/* Explains the errno of a call that sets IDs. */
+static const char *unmapped_hint(void)
+{
+	return errno == EINVAL ? " (the user namespace has no such ID; choose a lower one)" : "";
+}
+
 int process_set_user(const struct process *p, struct err *e)
 {
 	if (p->spec->has_capabilities) {
@@ -66,11 +87,11 @@ int process_set_user(const struct process *p, struct err *e)
 	 * An unprivileged user namespace denies setgroups(), which is fine if there are no groups.
 	 */
 	if (syscall(SYS_setgroups, p->n_gids, p->gids) < 0 && (errno != EPERM || p->n_gids))
-		return err_sys(e, "cannot set the additional groups");
+		return err_sys(e, "cannot set the additional groups%s", unmapped_hint());
 	if (syscall(SYS_setresgid, p->gid, p->gid, p->gid) < 0)
-		return err_sys(e, "cannot switch to group %u", p->gid);
+		return err_sys(e, "cannot switch to group %u%s", p->gid, unmapped_hint());
 	if (syscall(SYS_setresuid, p->uid, p->uid, p->uid) < 0)
-		return err_sys(e, "cannot switch to user %u", p->uid);
+		return err_sys(e, "cannot switch to user %u%s", p->uid, unmapped_hint());
 	/* Changing the user clears the parent-death signal, so set it afterwards. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0) < 0)
 		return err_sys(e, "cannot set the parent-death signal");

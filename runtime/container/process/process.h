@@ -60,3 +60,5 @@ char **process_env(const struct spec_strs *env, const char *home);
 const char *process_getenv(const struct spec_strs *env, const char *name);
 /* Sets the caller's CPU affinity from a validated list. Does nothing if `text` is NULL. */
 int process_set_affinity(const char *text, struct err *e);
+/* Raises the caller's hard limits to those of `p`, which it cannot do inside a user namespace. */
+void process_raise_hard_limits(const struct spec_process *p);

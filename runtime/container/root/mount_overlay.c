@@ -20,6 +20,7 @@
 #include "base/buf.h"
 #include "base/mem.h"
 #include "runtime/container/root/mount.h"
+#include "runtime/container/root/mount_idmap.h"
 
 #define FSCONFIG_TEXT_MAX 255 /* bytes */
 #define OVERLAY_TEXT_MAX 4095 /* mount(2) takes one page of options; this fits on every host */
@@ -202,7 +203,8 @@ static int isolated_run(const struct isolated *a)
 		return err_sys(a->e, "cannot create a mount namespace");
 	if (chdir(a->dir) < 0)
 		return err_sys(a->e, "cannot enter %s", a->dir);
-	root = mount_overlay(a->overlay, a->e);
+	root = a->overlay->idmap ? mount_idmap_overlay(a->overlay, a->e)
+				 : mount_overlay(a->overlay, a->e);
 	return root < 0 ? root : a->use(root, a->arg, a->e);
 }
 

@@ -15,7 +15,7 @@ struct mount_layers {
 	char *upper;            /* NULL: read-only overlay */
 	char *work;
 	char *options; /* extra overlayfs options, such as "index=off,metacopy=off", or NULL */
-	/* Shifts the owners of all layers (mount_idmap.h), or is NULL. It is borrowed. */
+	/* For mount_idmap_overlay() and mount_overlay_isolated(); borrowed, and may be NULL. */
 	const struct mount_idmap *idmap;
 };
 

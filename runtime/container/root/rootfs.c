@@ -114,7 +114,8 @@ int rootfs_open(struct rootfs *r, struct err *e)
 	rc = r->sources ? 0 : rootfs_sources(r, e);
 	if (rc < 0)
 		return rc;
-	at = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	/* Opening "." needs search permission, which a user namespace's root may lack. */
+	at = open_tree(AT_FDCWD, "", AT_EMPTY_PATH | OPEN_TREE_CLOEXEC);
 	if (space != SPACE_HOSTS && mount("", "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
 		return err_sys(e, "cannot make the mount namespace private");
 	if (r->root < 0)

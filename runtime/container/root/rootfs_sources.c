@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_foreign.h"
+#include "runtime/container/root/mount_idmap.h"
 #include "runtime/container/root/rootfs.h"
 #include "runtime/container/userns.h"
 
@@ -38,8 +39,15 @@ bool rootfs_needs_parent(const struct spec *s)
 	return false;
 }
 
+/* Returns true for the engine's containers that have a user namespace. */
+static bool has_mapped_layers(const struct rootfs *r)
+{
+	return r->layers && r->layers->lower.n && r->spec->linux_.uid_maps.n;
+}
+
 /* ID-maps mount `i`. *shared caches a user namespace with the container's own maps. */
-static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, struct err *e)
+static int set_idmap(struct rootfs *r, size_t i, bool recursive, struct mount_idmap *shared,
+		     struct err *e)
 {
 	const struct spec_mount *m = &r->spec->mounts.v[i];
 	const struct spec_linux *l = &r->spec->linux_;
@@ -55,12 +63,16 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 			       "config.json: mounts: idmap on %.128s needs mappings on the mount "
 			       "or in linux.uidMappings",
 			       m->destination);
-	} else if (*shared < 0) {
-		*shared = userns_create(&l->uid_maps, &l->gid_maps, e);
-		if (*shared < 0)
-			return *shared;
+	} else if (mount_idmap_open(shared, l, e) < 0) {
+		return shared->userns;
 	}
-	rc = mount_set_idmap(r->sources[i], own >= 0 ? own : *shared, recursive);
+	rc = mount_set_idmap(r->sources[i], own >= 0 ? own : shared->userns, recursive);
+	if (rc == -EINVAL && has_mapped_layers(r))
+		return err_set(
+			e, rc,
+			"cannot mount %.200s on %.100s in a user namespace: its file system does "
+			"not support ID-mapped mounts; use other storage, or --userns=host",
+			m->source, m->destination);
 	return rc < 0 ? err_code(e, rc,
 				 "cannot create an ID-mapped mount of %s (its file system may not "
 				 "support it)",
@@ -68,7 +80,7 @@ static int set_idmap(struct rootfs *r, size_t i, bool recursive, int *shared, st
 		      : 0;
 }
 
-static int open_source(struct rootfs *r, size_t i, int *shared, struct err *e)
+static int open_source(struct rootfs *r, size_t i, struct mount_idmap *shared, struct err *e)
 {
 	const struct spec_mount *m = &r->spec->mounts.v[i];
 	const char *foreign = mount_foreign_namespace(m);
@@ -123,6 +135,8 @@ static int open_devices(struct rootfs *r, struct err *e)
 		if (r->devices[i] < 0)
 			return r->devices[i];
 	}
+	if (has_mapped_layers(r))
+		return mount_idmap_devices(l, r->devices + n, e);
 	for (size_t i = 0; i < l->devices.n; i++) {
 		const struct spec_device *d = &l->devices.v[i];
 
@@ -138,6 +152,16 @@ static int open_devices(struct rootfs *r, struct err *e)
 	return 0;
 }
 
+static int open_mapped_root(struct rootfs *r, struct mount_idmap *idmap, struct err *e)
+{
+	struct mount_layers layers = *r->layers;
+	int rc = mount_idmap_open(idmap, &r->spec->linux_, e);
+
+	layers.idmap = idmap;
+	r->root = rc < 0 ? rc : mount_idmap_overlay(&layers, e);
+	return MIN_OF(r->root, 0);
+}
+
 /*
  * This must run before the mount namespace becomes private, so that the clone of a shared mount
  * stays in its peer group.
@@ -145,7 +169,7 @@ static int open_devices(struct rootfs *r, struct err *e)
 int rootfs_sources(struct rootfs *r, struct err *e)
 {
 	size_t n = r->spec->mounts.n;
-	auto_close int shared = -1;
+	CLEANUP(mount_idmap_done) struct mount_idmap shared = MOUNT_IDMAP_INIT;
 	int rc = 0;
 
 	r->sources = xcalloc(n + 1, sizeof(*r->sources));
@@ -157,6 +181,8 @@ int rootfs_sources(struct rootfs *r, struct err *e)
 		rc = open_source(r, i, &shared, e);
 	if (rc == 0 && r->own_userns)
 		rc = open_devices(r, e);
+	if (rc == 0 && has_mapped_layers(r))
+		return open_mapped_root(r, &shared, e);
 	if (rc < 0 || (r->layers && r->layers->lower.n))
 		return rc;
 	if (!r->spec->root.path)

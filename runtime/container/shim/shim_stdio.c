@@ -12,6 +12,7 @@
 #include "base/limits/container.h"
 #include "base/mem.h"
 #include "runtime/container/shim/shim.h"
+#include "runtime/container/userns.h"
 
 static int make_pipe(int *ret_ours, int *ret_theirs, bool we_write, struct err *e)
 {
@@ -45,6 +46,11 @@ int stdio_open(struct shim *s, const struct spec *spec, bool open_stdin, int ret
 	}
 	for (int i = 0; rc == 0 && i < 2; i++)
 		rc = make_pipe(&s->out[i].fd, &ret_container[i + 1], false, e);
+	/* The process gives the pipes to its user, which needs an owner in its user namespace. */
+	for (int i = open_stdin ? 0 : 1; rc == 0 && spec->linux_.uid_maps.n && i < 3; i++)
+		if (fchown(ret_container[i], (uid_t)userns_host_id(&spec->linux_.uid_maps, 0),
+			   (gid_t)userns_host_id(&spec->linux_.gid_maps, 0)) < 0)
+			rc = err_sys(e, "cannot set the owner of a pipe");
 	return rc;
 }
 
