@@ -11,8 +11,10 @@
 #include <sys/stat.h>
 
 #include "agent/build/builds.h"
+#include "agent/container/container_userns.h"
 #include "agent/container/containers.h"
 #include "agent/engine/engine_connect.h"
+#include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_usage.h"
@@ -60,6 +62,7 @@ static void engine_free(struct engine *engine)
 	free((char *)engine->config.cgroup_parent);
 	free((char *)engine->config.bridge);
 	free(engine->id);
+	free(engine->userns_probe);
 	free(engine);
 }
 
@@ -264,6 +267,8 @@ static int open_parts(struct engine *engine, struct err *err)
 			"%s/layers/%s has no record in images.db and is kept: restore a newer "
 			"images.db to use it, or delete it once all containers have been restarted",
 			engine->config.data_root, name);
+	if (engine_defaults(engine)->userns_remap && container_userns_probe(engine, err) < 0)
+		return err_wrap(err, "userns-remap");
 	engine->pulls = pulls_new(engine);
 	engine->disk = disk_new(engine);
 	rc = containers_open(engine, err);

@@ -11,9 +11,11 @@
 
 #include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_runtime.h"
+#include "agent/container/spec/subordinate_ids.h"
 #include "base/addr.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
+#include "base/limits/userns.h"
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/text/encoding.h"
@@ -276,6 +278,26 @@ static int default_build_deny_read(const struct strs *given, struct host_default
 	return 0;
 }
 
+static int default_userns_read(const struct daemon_options *o, struct host_defaults *d,
+			       struct err *e)
+{
+	struct id_range *pool = &d->userns_pool;
+
+	if (str_is_set(o->userns_pool) &&
+	    (id_range_parse(o->userns_pool, pool) < 0 || pool->start < LIMIT_USERNS_IDS ||
+	     pool->count < LIMIT_USERNS_IDS))
+		return err_set(e, -EINVAL,
+			       "userns-pool takes START:COUNT, both at least %u and together below "
+			       "2^32, not \"%.64s\"",
+			       LIMIT_USERNS_IDS, o->userns_pool);
+	if (!str_is_set(o->userns_remap))
+		return 0;
+	d->userns_remap = xcalloc(1, sizeof *d->userns_remap);
+	if (subordinate_ids_remap("/etc", o->userns_remap, d->userns_remap, e) < 0)
+		return err_wrap(e, "userns-remap");
+	return 0;
+}
+
 int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *ret, struct err *e)
 {
 	int rc;
@@ -301,6 +323,8 @@ int daemon_defaults_read(const struct daemon_options *o, struct host_defaults *r
 		rc = daemon_build_cache_max(o, &ret->build_cache_max, e);
 	if (rc == 0)
 		rc = default_build_deny_read(&o->build_deny, ret, e);
+	if (rc == 0)
+		rc = default_userns_read(o, ret, e);
 	return rc == 0 ? default_runtimes_read(o, ret, e) : rc;
 }
 
@@ -315,6 +339,7 @@ void daemon_defaults_done(struct host_defaults *d)
 	free(d->runtimes.v);
 	free(d->stop_timeout);
 	free(d->seccomp);
+	table_free(&id_maps_table, d->userns_remap);
 	free(d->ipc_mode);
 	free(d->cgroupns_mode);
 	free(d->default_runtime);

@@ -100,7 +100,6 @@ const struct docker_setting daemon_docker_settings[] = {
 	{"swarm-raft-heartbeat-tick", {"0"}, "write heartbeat-ms instead", WARN},
 	{"userland-proxy", {""}, "only ports that need a relay use one", REFUSE},
 	{"userland-proxy-path", {NULL}, "the relay is built in", WARN},
-	{"userns-remap", {NULL}, "Shoal does not remap users; run containers with --user", REFUSE},
 	{0},
 };
 

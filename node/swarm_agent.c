@@ -109,6 +109,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	d->privileged_tasks = s->config.permit && s->config.permit->privileged;
 	for (size_t i = 0; s->config.permit && i < s->config.permit->devices.n; i++)
 		strs_add(&d->task_devices, s->config.permit->devices.v[i]);
+	d->userns = engine_has_userns(s->config.engine);
 	d->engine.version = xstrdup(SHOAL_VERSION);
 	for (size_t i = 0; s->config.labels && i < s->config.labels->n; i++) {
 		const char *label = s->config.labels->v[i], *equals = strchr(label, '=');

@@ -2,6 +2,7 @@
  * The runtime directory of a step: the shim's input, and the sources of its mounts.
  */
 #include <inttypes.h>
+#include <sys/stat.h>
 
 #include "agent/build/step.h"
 #include "agent/container/container_confine.h"
@@ -43,6 +44,33 @@ static void step_tmpfs_add(const struct build_mount *m, struct spec *spec)
 	spec_add_mount(spec, m->target, "tmpfs", "tmpfs", options);
 }
 
+/*
+ * Adds a file of the host. In a user namespace, the step's SSH socket gets another owner, because
+ * it is on a tmpfs, which Linux cannot map before 6.3.
+ */
+static int step_host_mount_add(const struct step *s, const struct build_mount *m, struct spec *spec,
+			       struct err *e)
+{
+	struct spec_mount *added =
+		spec_add_mount(spec, m->target, "bind", m->path, m->read_only ? "bind,ro" : "bind");
+	int64_t uid, gid;
+	struct stat st;
+
+	if (!s->c->userns)
+		return 0;
+	if (lstat(m->path, &st) < 0 || !S_ISSOCK(st.st_mode)) {
+		spec_strs_add(&added->options, "idmap");
+		return 0;
+	}
+	uid = st.st_uid;
+	gid = st.st_gid;
+	if (id_maps_shift(s->c->userns, m->target, &uid, &gid, e) < 0)
+		return -EINVAL;
+	return lchown(m->path, (uid_t)uid, (gid_t)gid) < 0
+		       ? err_sys(e, "cannot set the owner of %.200s", m->target)
+		       : 0;
+}
+
 static int step_mount_add(const struct step *s, const struct build_mount *m,
 			  struct step_mounts *all, struct err *e)
 {
@@ -54,14 +82,14 @@ static int step_mount_add(const struct step *s, const struct build_mount *m,
 		step_tmpfs_add(m, &all->spec);
 		return 0;
 	case BUILD_MOUNT_HOST:
-		source = xstrdup(m->path);
-		break;
+		return step_host_mount_add(s, m, &all->spec, e);
 	case BUILD_MOUNT_FILE:
 		source = step_file_add(s, m, all);
 		options = m->mode & 0111 ? "bind,ro,exec" : "bind,ro";
 		break;
 	case BUILD_MOUNT_LAYERS:
-		if (layers_mount(&m->layers, m->path, 0, s->dir, all->n_volumes, e) < 0)
+		if (layers_mount(&m->layers, s->c->userns, m->path, 0, s->dir, all->n_volumes, e) <
+		    0)
 			return err_wrap(e, "cannot mount on %.200s", m->target);
 		source = run_dir_volume(s->dir, all->n_volumes++);
 		break;
@@ -76,9 +104,10 @@ static int step_mounts_add(const struct step *s, struct step_mounts *all, struct
 	int rc = 0;
 
 	if (!p->classic) {
-		spec_add_mount(&all->spec, "/etc/hosts", "bind", s->c->hosts_path, "bind,ro");
-		spec_add_mount(&all->spec, "/etc/resolv.conf", "bind", s->c->resolv_path,
-			       "bind,ro");
+		const char *options = s->c->userns ? "bind,ro,idmap" : "bind,ro";
+
+		spec_add_mount(&all->spec, "/etc/hosts", "bind", s->c->hosts_path, options);
+		spec_add_mount(&all->spec, "/etc/resolv.conf", "bind", s->c->resolv_path, options);
 	}
 	for (size_t i = 0; rc == 0 && i < p->n_mounts; i++)
 		rc = step_mount_add(s, &p->mounts[i], all, e);
@@ -133,7 +162,7 @@ int step_dir_fill(const struct step *s, struct err *e)
 	if (rc == 0)
 		rc = step_write_input(s, &all, e);
 	if (rc == 0 && all.files.list.n)
-		rc = run_dir_files(s->dir, &all.files, e);
+		rc = run_dir_files(s->dir, &all.files, s->c->userns, e);
 	return rc;
 }
 

@@ -11,6 +11,7 @@
 
 #include "agent/container/container_donors.h"
 #include "agent/container/container_make.h"
+#include "agent/container/container_userns.h"
 #include "agent/container/mounts/container_images.h"
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/container_check.h"
@@ -274,6 +275,9 @@ static void create_done(struct job *j)
 		rc = probe_labels_check(&cr->c->config.labels, cr->c->config.healthcheck,
 					cr->c->host.network_mode, &cr->err);
 	if (rc == 0)
+		rc = container_userns_check(cr->c, &cr->err);
+	container_userns_warn(cr->c, &cr->warnings);
+	if (rc == 0)
 		network_container_warn(engine, cr->c, &cr->warnings);
 	if (rc == 0)
 		rc = container_store(cr->live, &cr->err);
@@ -433,6 +437,8 @@ int container_new_internal(const struct engine *engine, struct container_create 
 		return rc;
 	*ret = take_spec(spec);
 	set_defaults(engine, *ret);
+	if (engine_defaults(engine)->userns_remap && !(*ret)->host.privileged)
+		(*ret)->userns = table_dup(&id_maps_table, engine_defaults(engine)->userns_remap);
 	return 0;
 }
 
@@ -460,6 +466,8 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 		rc = container_name_check(engine, name, &cr->err);
 	if (rc == 0)
 		rc = container_donors_resolve(engine, cr->c, &cr->err);
+	if (rc == 0)
+		rc = container_userns_assign(engine, cr->c, &cr->err);
 	if (rc < 0) {
 		cr->err.code = rc;
 		cr->deferred.run = failed_later;

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/state/container_live.h"
@@ -102,9 +103,26 @@ int donor_open(const struct container *donor, enum namespace_kind kind, struct d
 	return donor_namespace_open(donor, namespace_name(kind), &fds->namespaces[kind], err);
 }
 
+int donor_user_open(const struct container *donor, struct donor_fds *fds, struct err *err)
+{
+	auto_close int earlier = TAKE_FD(fds->user);
+	struct stat a, b;
+	int rc = donor_namespace_open(donor, "user", &fds->user, err);
+
+	if (rc < 0 || earlier < 0)
+		return rc;
+	if (fstat(earlier, &a) < 0 || fstat(fds->user, &b) < 0 || a.st_ino != b.st_ino)
+		return err_set(err, -EINVAL,
+			       "cannot join the namespaces of both %s and a container in another "
+			       "user namespace; join only one, or use --userns=host",
+			       donor->name);
+	return 0;
+}
+
 void donor_fds_done(struct donor_fds *fds)
 {
 	for (size_t i = 0; i < ARRAY_LEN(fds->namespaces); i++)
 		fd_close_at(&fds->namespaces[i]);
 	fd_close_at(&fds->shm);
+	fd_close_at(&fds->user);
 }

@@ -17,4 +17,6 @@ int container_donors_resolve(struct engine *engine, struct container *c, struct 
 /* Opens one namespace of a running donor into `fds`. */
 int donor_open(const struct container *donor, enum namespace_kind kind, struct donor_fds *fds,
 	       struct err *err);
+/* Opens the user namespace of a running donor. Returns -EINVAL if another donor's differs. */
+int donor_user_open(const struct container *donor, struct donor_fds *fds, struct err *err);
 void donor_fds_done(struct donor_fds *fds);

@@ -11,6 +11,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "agent/container/spec/userns_spec.h"
 #include "agent/container/state/container_op.h"
 #include "agent/engine/engine_running.h"
 #include "agent/engine/engine_sockets.h"
@@ -31,6 +32,7 @@ struct remount {
 	struct strs paths;
 	LIST_OF(struct socket_mount) mounts;
 	int pidfd;
+	struct id_maps *userns; /* set if the container's bind mounts are ID-mapped */
 };
 
 static bool is_api_socket(int fd, const struct strs *paths)
@@ -46,20 +48,30 @@ static bool is_api_socket(int fd, const struct strs *paths)
 	return false;
 }
 
+static int socket_map(int fd, const struct id_maps *userns)
+{
+	CLEANUP(mount_idmap_done) struct mount_idmap idmap = MOUNT_IDMAP_INIT;
+	int rc = userns_idmap_open(userns, &idmap, NULL);
+
+	return rc < 0 ? rc : mount_set_idmap(fd, idmap.userns, false);
+}
+
 /* Sets m->fd if the source is an API socket. Returns 1 if it is, 0 if not, or -errno. */
-static int socket_clone(struct socket_mount *m, const struct strs *paths)
+static int socket_clone(struct socket_mount *m, const struct remount *r)
 {
 	auto_close int source =
 		mount_probe(m->source, NULL) < 0 ? -1 : open(m->source, O_PATH | O_CLOEXEC);
 	int rc;
 
-	if (source < 0 || !is_api_socket(source, paths))
+	if (source < 0 || !is_api_socket(source, &r->paths))
 		return 0;
 	rc = mount_clone_fd(source, false);
 	if (rc < 0)
 		return rc;
 	m->fd = rc;
 	rc = mount_set(m->fd, m->rw ? 0 : MOUNT_ATTR_RDONLY, 0, MS_PRIVATE, false);
+	if (rc == 0 && r->userns)
+		rc = socket_map(m->fd, r->userns);
 	return rc < 0 ? rc : 1;
 }
 
@@ -129,7 +141,7 @@ static void remount_run(struct job *j)
 	bool any = false;
 
 	LIST_EACH (m, &r->mounts) {
-		int rc = socket_clone(m, &r->paths);
+		int rc = socket_clone(m, r);
 
 		if (rc < 0) {
 			j->status = err_code(&j->err, rc, "cannot mount %s", m->source);
@@ -175,6 +187,7 @@ static void remount_free(struct op *op)
 		fd_close_at(&m->fd);
 	}
 	free(r->mounts.v);
+	table_free(&id_maps_table, r->userns);
 	strs_done(&r->paths);
 	fd_close_at(&r->pidfd);
 }
@@ -198,6 +211,8 @@ static void remount_queue(struct container *c, const struct strs *paths)
 		return;
 	STRS_EACH (path, paths)
 		strs_add(&r.paths, path);
+	if (userns_maps_binds(c))
+		r.userns = table_dup(&id_maps_table, c->userns);
 	op_queue(c->live, xmemdup(&r, sizeof r), NULL, NULL);
 }
 

@@ -14,6 +14,7 @@
 #include "agent/container/container_confine.h"
 #include "agent/container/container_donors.h"
 #include "agent/container/container_run.h"
+#include "agent/container/container_userns.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_cleanup.h"
@@ -312,7 +313,7 @@ static int start_prepare_files(struct start *s, struct err *e)
 	if (rc == 0)
 		rc = container_images_mount(engine, s->copy, s->dir, e);
 	if (rc == 0 && s->files)
-		rc = run_dir_files(s->dir, s->files, e);
+		rc = run_dir_files(s->dir, s->files, s->copy->userns, e);
 	spec_done(&spec);
 	shim_config_done(&shim);
 	return rc;
@@ -418,6 +419,8 @@ static int others_check(struct start *s, struct err *err)
 		if (rc == 0)
 			rc = other_find(l->engine, network_container_owner(l->c), "join network of",
 					&other, err);
+		if (rc == 0)
+			rc = container_userns_join(l->c, other, &s->donors, err);
 		if (rc < 0)
 			return rc;
 		rc = network_container_namespace(l->engine, other, err);
@@ -447,6 +450,8 @@ static int donors_open(struct start *s, struct err *err)
 		rc = other_find(l->engine, ref, action, &donor, err);
 		if (rc == 0)
 			rc = donor_open(donor, kind, &s->donors, err);
+		if (rc == 0)
+			rc = container_userns_join(l->c, donor, &s->donors, err);
 		if (rc == -ESRCH && kind == NAMESPACE_PID) /* Docker's status and words */
 			rc = err_set(err, -EIO,
 				     "failed to join PID namespace: container %s is not running; "

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/container.h"
+#include "model/host/userns.h"
 #include "runtime/container/root/memory_mount.h"
 
 static int write_file(const char *dir, const char *name, const struct buf *b, struct err *e)
@@ -89,18 +90,23 @@ char *run_dir_file(const char *dir, size_t index)
 	return xasprintf("%s/" FILES_DIR "/%zu", dir, index);
 }
 
-static int run_dir_place(const char *dir, size_t index, const struct engine_file *f, struct err *e)
+static int run_dir_place(const char *dir, size_t index, const struct engine_file *f,
+			 const struct id_maps *userns, struct err *e)
 {
 	auto_free char *path = run_dir_file(dir, index);
 	auto_close int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	int rc = fd < 0 ? -errno : file_write_fd(fd, f->data, f->n);
+	int64_t uid = f->uid, gid = f->gid;
 
-	if (rc == 0 && (fchown(fd, f->uid, f->gid) < 0 || fchmod(fd, f->mode) < 0))
+	if (rc == 0 && id_maps_shift(userns, f->target, &uid, &gid, e) < 0)
+		return -EINVAL;
+	if (rc == 0 && (fchown(fd, (uid_t)uid, (gid_t)gid) < 0 || fchmod(fd, f->mode) < 0))
 		rc = -errno;
 	return rc < 0 ? err_code(e, rc, "cannot write %s", f->target) : 0;
 }
 
-int run_dir_files(const char *dir, const struct engine_files *files, struct err *e)
+int run_dir_files(const char *dir, const struct engine_files *files, const struct id_maps *userns,
+		  struct err *e)
 {
 	auto_free char *memory = xasprintf("%s/" FILES_DIR, dir);
 	bool executable = false;
@@ -121,8 +127,8 @@ int run_dir_files(const char *dir, const struct engine_files *files, struct err 
 	    mount(NULL, memory, NULL, MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV, NULL) < 0)
 		rc = err_sys(e, "cannot allow execution in %s", memory);
 	for (size_t i = 0; rc == 0 && i < files->list.n; i++)
-		rc = run_dir_place(dir, i, &files->list.v[i], e);
-	return rc == 0 && env.n ? run_dir_place(dir, files->list.n, &env, e) : rc;
+		rc = run_dir_place(dir, i, &files->list.v[i], userns, e);
+	return rc == 0 && env.n ? run_dir_place(dir, files->list.n, &env, NULL, e) : rc;
 }
 
 int run_dir_volumes_unmount(const char *dir, struct err *e)

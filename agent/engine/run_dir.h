@@ -17,8 +17,10 @@ int run_dir_write(const char *dir, const struct spec *spec, const struct shim_co
 		  struct err *e);
 /* Reads both files. The caller frees `spec` and `shim` only on success. */
 int run_dir_read(const char *dir, struct spec *spec, struct shim_config *shim, struct err *e);
-/* Mounts a tmpfs below `dir` and writes the files to it. The secret variables come last. */
-int run_dir_files(const char *dir, const struct engine_files *files, struct err *e);
+/* Mounts a tmpfs below `dir` and writes the files to it. The secret variables come last. `userns`
+ * maps their owners, unless it is NULL. */
+int run_dir_files(const char *dir, const struct engine_files *files, const struct id_maps *userns,
+		  struct err *e);
 /* Returns the path of file number `index`. The caller frees it. */
 char *run_dir_file(const char *dir, size_t index);
 /* Returns the mount point for the volume subpath of mount `index`. The caller frees it. */

@@ -346,6 +346,8 @@ static void defaults_fill(struct info_view *v, const struct host_defaults *d)
 	if (engine_host_features()->apparmor_parser)
 		strs_add(&v->security, "name=apparmor");
 	seccomp_fill(v, d->seccomp);
+	if (d->userns_remap)
+		strs_add(&v->security, "name=userns");
 	strs_add(&v->security, "name=cgroupns");
 	if (d->no_new_privileges)
 		strs_add(&v->security, "name=no-new-privileges");

@@ -6,8 +6,10 @@
  */
 #include "base/tar/tar_pack.h"
 
+#include <endian.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/capability.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,6 +50,8 @@ struct tar_pack {
 	bool ended;
 	bool content_only;
 	const int64_t *latest_s;
+	int64_t (*map)(const void *arg, int64_t id, bool group);
+	const void *map_arg;
 	uint64_t content_len; /* of `file` in the archive, over all of its pieces */
 	/* The rest is only for an exact copy. */
 	bool (*xattr_wanted)(const char *name);
@@ -107,6 +111,13 @@ void tar_pack_exact(struct tar_pack *p, bool (*wanted)(const char *name))
 	p->piece.max += 2 * (size_t)LIMIT_TAR_HEADER; /* a header and a sparse file's map */
 	buf_init(&p->xattrs.values, LIMIT_TAR_HEADER);
 	buf_init(&p->extents, (EXTENTS + 1) * sizeof(struct tar_extent));
+}
+
+void tar_pack_map_ids(struct tar_pack *p, int64_t (*map)(const void *arg, int64_t id, bool group),
+		      const void *arg)
+{
+	p->map = map;
+	p->map_arg = arg;
 }
 
 static void pack_dir_leave(struct tar_pack *p)
@@ -183,6 +194,20 @@ static int pack_small_file(struct tar_pack *p, int fd, size_t size, struct err *
 	return 0;
 }
 
+/* Maps the root user of version 3 capabilities, and returns their new size. Version 2 implies 0. */
+static size_t pack_capability_map(const struct tar_pack *p, char *value)
+{
+	struct vfs_ns_cap_data caps;
+
+	memcpy(&caps, value, sizeof caps);
+	caps.rootid = htole32((uint32_t)p->map(p->map_arg, le32toh(caps.rootid), false));
+	if (!caps.rootid)
+		caps.magic_etc = htole32(VFS_CAP_REVISION_2 |
+					 (le32toh(caps.magic_etc) & VFS_CAP_FLAGS_MASK));
+	memcpy(value, &caps, sizeof caps);
+	return caps.rootid ? XATTR_CAPS_SZ_3 : XATTR_CAPS_SZ_2;
+}
+
 /* Like Docker, archives only the extended attribute that holds the file's capabilities. */
 static int pack_file(struct tar_pack *p, int path_fd, const struct stat *st, struct tar_member m,
 		     struct err *e)
@@ -197,6 +222,8 @@ static int pack_file(struct tar_pack *p, int path_fd, const struct stat *st, str
 		return err_code(e, fd, "cannot read %.200s", m.name);
 	n = fgetxattr(fd, XATTR_CAPABILITY, value, sizeof value);
 	capability.n = n > 0 ? (size_t)n : 0;
+	if (p->map && capability.n == XATTR_CAPS_SZ_3)
+		capability.n = pack_capability_map(p, value);
 	m.xattrs = &capability;
 	m.n_xattrs = n > 0;
 	/* A hard link repeats them, because Docker's chown of the link clears them. */
@@ -354,6 +381,10 @@ static int pack_member(struct tar_pack *p, int path_fd, struct err *e)
 		st.st_mtim.tv_sec = *p->latest_s;
 	m = tar_member_of(buf_text(&p->path), &st);
 	m.link = target;
+	if (p->map) {
+		m.uid = p->map(p->map_arg, m.uid, false);
+		m.gid = p->map(p->map_arg, m.gid, true);
+	}
 	hidden = pack_is_hidden(p, path_fd, &st);
 	if (S_ISLNK(st.st_mode) && readlinkat(path_fd, "", target, sizeof target - 1) < 0)
 		return err_sys(e, "cannot read symbolic link %.200s", m.name);

@@ -45,6 +45,9 @@ void tar_pack_content_only(struct tar_pack *p, const int64_t *latest_s);
  * tar_pack_next().
  */
 void tar_pack_exact(struct tar_pack *p, bool (*wanted)(const char *name));
+/* Archives what `map` returns for each user or group ID. Call this before tar_pack_next(). */
+void tar_pack_map_ids(struct tar_pack *p, int64_t (*map)(const void *arg, int64_t id, bool group),
+		      const void *arg);
 /* Returns 1 and a piece that is valid until the next call, 0 at the end, or -errno. */
 int tar_pack_next(struct tar_pack *p, struct tar_piece *ret, struct err *e);
 

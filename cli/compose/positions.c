@@ -38,6 +38,7 @@ static const struct position_key {
 	{"placement", "Placement", false, NULL},
 	{"ports", "Ports", true, NULL},
 	{"privileged", "Labels", false, PRIVILEGED_LABEL},
+	{"userns_mode", "Labels", false, USERNS_LABEL},
 	{"replicas", "Replicas", false, NULL},
 	{"resources", "Resources", false, NULL},
 	{"restart_policy", "RestartPolicy", false, NULL},

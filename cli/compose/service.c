@@ -262,6 +262,7 @@ static const struct compose_key service_keys[] = {
 	{.name = "mem_reservation", .fn = key_known},
 	{.name = "pids_limit", .fn = key_known},
 	{.name = "privileged", .fn = key_known},
+	{.name = "userns_mode", .fn = key_known},
 	{.name = "scale", .fn = key_known},
 	{.name = "security_opt", .fn = key_known},
 	{.name = "shm_size", .fn = key_known},
@@ -306,7 +307,6 @@ static const struct compose_key service_keys[] = {
 	NO_BUT("runtime", "runc", "tasks use the default runtime of their node"),
 	NO("storage_opt", "services do not have this limit"),
 	NO("use_api_socket", "mount the daemon's socket under the volumes key"),
-	NO_BUT("userns_mode", "host", HOST_OWN),
 	NO("uts", HOST_OWN),
 	NO("volumes_from", "list the volumes under the volumes key"),
 };

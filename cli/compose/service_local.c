@@ -139,6 +139,23 @@ static void local_privileged(struct compose_project *p, struct service_maker *m)
 		local_label_set(p, m, n, PRIVILEGED_LABEL, "true");
 }
 
+/* As in Docker's stacks, "host" sets nothing: the label would need a grant, and replace the tasks.
+ */
+static void local_userns(struct compose_project *p, struct service_maker *m)
+{
+	const struct compose_node *n = local_get(m, "userns_mode", "host");
+	auto_free char *mode = NULL;
+
+	if (!n)
+		return;
+	compose_text(p, n, &mode);
+	if (mode && strcmp(mode, "auto") == 0)
+		local_label_set(p, m, n, USERNS_LABEL, mode);
+	else if (mode)
+		compose_problem(p, n, "userns_mode is not supported with \"%.64s\": use auto",
+				mode);
+}
+
 static STACK_KEY(device_part)
 {
 	struct device_mapping *d = data;
@@ -251,6 +268,7 @@ void stack_service_local(struct compose_project *p, struct service_maker *m)
 	local_shm(p, m);
 	local_label_files(p, m);
 	local_privileged(p, m);
+	local_userns(p, m);
 	local_devices(p, m);
 	local_security(p, m);
 }

@@ -47,6 +47,25 @@ static void node_labels_check(struct migration *m, const struct host *h)
 				       h->name, key);
 }
 
+static bool daemon_is_remapped(const struct daemon *d)
+{
+	DOC_EACH (option, doc_at(d->info, "SecurityOptions"))
+		if (strcmp(str_or_empty(json_string_value(option)), "name=userns") == 0)
+			return true;
+	return false;
+}
+
+static void node_userns_check(struct migration *m, const struct host *h)
+{
+	if (!h->daemon || !h->peer->daemon ||
+	    daemon_is_remapped(h->daemon) == daemon_is_remapped(h->peer->daemon))
+		return;
+	report_differs(m,
+		       "node %s: only %s has userns-remap, so tasks run as other host users, and "
+		       "the owners in bind mounts change; give both daemons the same setting",
+		       h->name, daemon_is_remapped(h->daemon) ? "Docker" : "Shoal");
+}
+
 static void node_check(struct migration *m, const struct host *h)
 {
 	static const char *const settings[][2] = {{"Spec.Role", "role"},
@@ -65,6 +84,7 @@ static void node_check(struct migration *m, const struct host *h)
 				       h->name, settings[i][1], doc_text(h->node, settings[i][0]),
 				       doc_text(h->peer->node, settings[i][0]));
 	node_labels_check(m, h);
+	node_userns_check(m, h);
 	if (h->daemon && h->peer->daemon &&
 	    !doc_is(h->daemon->info, "LoggingDriver",
 		    doc_text(h->peer->daemon->info, "LoggingDriver")))

@@ -208,6 +208,9 @@ int helper_start(const struct helper_script *script, struct helper_stream *ret, 
 			   "/bin/sh", "-c", script->text, "OpenStdin", writes, "StdinOnce", writes);
 	doc_put(config, "HostConfig.NetworkMode", json_string("none"));
 	doc_put(config, "HostConfig.LogConfig.Type", json_string("none"));
+	/* A remapped dockerd stores shifted owners. Shoal stores the container's, of any size. */
+	if (strcmp(d->kind, "Shoal") == 0)
+		doc_put(config, "HostConfig.UsernsMode", json_string("host"));
 	if (!probe) /* tar needs it for the attributes named trusted.* */
 		doc_put(config, "HostConfig.CapAdd", json_pack("[s]", "SYS_ADMIN"));
 	doc_put(config, "HostConfig.SecurityOpt", json_pack("[s]", "label=disable"));

@@ -404,7 +404,7 @@ static const struct flag run_flags[] = {
 	{"use-api-socket", 0, FLAG_ABSENT,
 	 "mount the socket: -v /run/shoal/shoal.sock:/var/run/docker.sock"},
 	{"user", 'u', FLAG_STRING, "Username or UID"},
-	{"userns", 0, FLAG_STRING, "User namespace to use (only host is supported)"},
+	{"userns", 0, FLAG_STRING, "User namespace to use (auto or host)"},
 	{"uts", 0, FLAG_STRING, "UTS namespace to use (host, container:NAME)"},
 	{"volume", 'v', FLAG_LIST, "Bind mount a volume"},
 	{"volume-driver", 0, FLAG_STRING, "Driver for the volumes of --volume and of the image"},

@@ -16,6 +16,7 @@
 #include "manager/rules/label_check.h"
 #include "model/allocation/port_index.h"
 #include "model/host/probe_labels.h"
+#include "model/host/userns.h"
 #include "model/swarm/deployment.h"
 #include "model/service/swap.h"
 #include "model/value/endpoint_options.h"
@@ -253,6 +254,18 @@ static int service_probes_check(const struct service_spec *spec, struct err *e)
 	return probe_labels_check(&c->labels, c->healthcheck, network, e);
 }
 
+static int service_userns_check(const struct task_spec *task, struct err *e)
+{
+	const char *conflict = task_wants_userns(task) ? task_userns_conflict(task) : NULL;
+
+	if (!conflict)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "label " USERNS_LABEL
+		       ": a task in a user namespace cannot use %s; remove one of the two",
+		       conflict);
+}
+
 static int service_labels_check(const struct service_spec *spec, struct err *e)
 {
 	enum label_mode mode = spec->mode.replicated  ? LABEL_MODE_REPLICATED
@@ -267,6 +280,8 @@ static int service_labels_check(const struct service_spec *spec, struct err *e)
 		rc = canary_check(spec, e);
 	if (rc == 0)
 		rc = service_probes_check(spec, e);
+	if (rc == 0)
+		rc = service_userns_check(&spec->task, e);
 	return rc < 0 ? rc
 		      : sticky_replicas_check(&spec->labels, MAX_OF(service_replicas(spec), scaled),
 					      e);

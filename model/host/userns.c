@@ -80,6 +80,23 @@ int64_t id_map_to_container(const struct id_map *m, int64_t id)
 	return ID_NOBODY;
 }
 
+int id_maps_shift(const struct id_maps *m, const char *name, int64_t *uid, int64_t *gid,
+		  struct err *e)
+{
+	if (!m)
+		return 0;
+	if (id_map_to_host(&m->uids, *uid) < 0 || id_map_to_host(&m->gids, *gid) < 0)
+		return err_set(e, -EINVAL,
+			       "the owner %lld:%lld of %.200s is outside the container's user "
+			       "namespace; choose IDs up to %lld:%lld",
+			       (long long)*uid, (long long)*gid, name,
+			       (long long)id_map_size(&m->uids) - 1,
+			       (long long)id_map_size(&m->gids) - 1);
+	*uid = id_map_to_host(&m->uids, *uid);
+	*gid = id_map_to_host(&m->gids, *gid);
+	return 0;
+}
+
 bool task_wants_userns(const struct task_spec *spec)
 {
 	return spec->container &&

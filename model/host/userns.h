@@ -34,6 +34,10 @@ int64_t id_map_size(const struct id_map *m);
 int64_t id_map_to_host(const struct id_map *m, int64_t id);
 /* Returns the container's ID for one of the host, or ID_NOBODY. */
 int64_t id_map_to_container(const struct id_map *m, int64_t id);
+/* Replaces the owner of the file `name` with the host's IDs, unless `m` is NULL. Returns -EINVAL.
+ */
+int id_maps_shift(const struct id_maps *m, const char *name, int64_t *uid, int64_t *gid,
+		  struct err *e);
 
 /* Returns whether the labels of the task's container ask for a user namespace. */
 bool task_wants_userns(const struct task_spec *spec);

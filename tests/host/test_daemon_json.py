@@ -69,7 +69,7 @@ def test_ignored_with_a_warning(tmp_path, settings, warning):
 
 @pytest.mark.parametrize("settings, advice", [
     ({"iptables": False}, "add your rules in a separate table"),
-    ({"userns-remap": "default"}, "--user"),
+    ({"userns-remap": "no-such-user"}, "/etc/subuid"),
     ({"graph": "/srv"}, "write data-root instead"),
     ({"log-driver": "awslogs"}, "awslogs"),
     ({"log-opts": {"max-size": "much"}}, "max-size"),

@@ -22,6 +22,8 @@ struct engine_copy {
 	char *path;
 	char *user; /* the owner of uploaded files, or NULL */
 	bool upload;
+	struct id_maps
+		*userns; /* the view shows the host's IDs, and archives have the container's */
 	struct strs around,
 		below; /* the sources of the mounts that contain the path, or are in it */
 	struct copy_upload into;
@@ -55,6 +57,7 @@ void engine_copy_close(struct engine_copy *copy)
 	free(copy->stat.link_target);
 	free(copy->path);
 	free(copy->user);
+	table_free(&id_maps_table, copy->userns);
 	strs_done(&copy->around);
 	strs_done(&copy->below);
 	free(copy);
@@ -107,6 +110,13 @@ static int copy_sources_probe(const struct strs *sources, struct err *e)
 
 /* ---- The transfer ---- */
 
+static int64_t copy_id_map(const void *arg, int64_t id, bool group)
+{
+	const struct id_maps *maps = arg;
+
+	return id_map_to_container(group ? &maps->gids : &maps->uids, id);
+}
+
 static int copy_download(struct engine_copy *copy, struct err *e)
 {
 	dev_t dev = copy_dev_device(container_view_root(copy->view));
@@ -114,6 +124,8 @@ static int copy_download(struct engine_copy *copy, struct err *e)
 	struct tar_piece piece;
 	int rc = copy_sources_probe(&copy->below, e);
 
+	if (copy->userns)
+		tar_pack_map_ids(pack, copy_id_map, copy->userns);
 	while (rc == 0 && (rc = tar_pack_next(pack, &piece, e)) == 1)
 		rc = copy->peer->write(copy->arg, piece.p, piece.len, piece.file, piece.file_len,
 				       e);
@@ -217,6 +229,8 @@ static void copy_on_view(void *arg, struct container_view *v, const struct err *
 		copy_fail(copy, &own);
 		return;
 	}
+	if (c->userns)
+		copy->into.userns = copy->userns = table_dup(&id_maps_table, c->userns);
 	copy_sources_find(copy, c);
 	copy_job(copy, copy_find_run, copy_find_done);
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "agent/engine/engine_copy.h"
+#include "model/host/userns.h"
 
 /* ---- container_copy_path.c ---- */
 
@@ -30,7 +31,8 @@ struct copy_upload {
 	int root;
 	const char *path;
 	bool keep_kinds;
-	int64_t uid, gid; /* the owner of all files; -1 for the owners in the archive */
+	int64_t uid, gid;             /* the owner of all files; -1 for the owners in the archive */
+	const struct id_maps *userns; /* the container's, or NULL */
 	const struct container_view *view;
 	const struct engine_copy_peer *peer;
 	void *peer_arg;

@@ -4,7 +4,12 @@
  * The upload is parsed in place, so the content of an uncompressed archive goes from the
  * receive buffer straight to its file.
  */
+#include <endian.h>
 #include <fcntl.h>
+#include <linux/capability.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
+#include <string.h>
 
 #include "agent/container/files/container_copy.h"
 #include "agent/container/mounts/container_view.h"
@@ -12,6 +17,7 @@
 #include "base/tar/tar_pack.h"
 #include "base/tar/tar_reader.h"
 #include "runtime/container/root/path.h"
+#include "runtime/container/userns.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/image/layer/tree_impl.h"
 
@@ -57,14 +63,59 @@ static int extraction_on_block(void *arg, const void *p, size_t n, int64_t offse
 	return container_view_check(t->u->view, e);
 }
 
+/* ---- IDs in extended attributes. One without a mapping becomes -1, which the kernel refuses. ----
+ */
+
+static uint32_t xattr_id_shift(const struct id_map *map, uint32_t little_endian)
+{
+	return htole32((uint32_t)id_map_to_host(map, le32toh(little_endian)));
+}
+
+/* Makes `x` refer to a copy of its value with the host's IDs. The caller frees the result. */
+static char *xattr_shift(const struct id_maps *maps, struct file_xattr *x)
+{
+	void *value = xcalloc(1, x->n + sizeof(struct vfs_ns_cap_data));
+
+	x->value = x->n ? memcpy(value, x->value, x->n) : value;
+	if (strcmp(x->name, XATTR_CAPABILITY) == 0 &&
+	    (x->n == XATTR_CAPS_SZ_2 || x->n == XATTR_CAPS_SZ_3)) {
+		struct vfs_ns_cap_data *caps = value;
+
+		caps->magic_etc = htole32(VFS_CAP_REVISION_3 |
+					  (le32toh(caps->magic_etc) & VFS_CAP_FLAGS_MASK));
+		caps->rootid = xattr_id_shift(&maps->uids, caps->rootid);
+		x->n = XATTR_CAPS_SZ_3;
+	} else if (strncmp(x->name, "system.posix_acl_", strlen("system.posix_acl_")) == 0) {
+		struct posix_acl_xattr_entry *v =
+			(void *)((struct posix_acl_xattr_header *)value + 1);
+
+		for (size_t i = 0; i < x->n / sizeof *v; i++)
+			v[i].e_id = xattr_id_shift(le16toh(v[i].e_tag) == ACL_GROUP ? &maps->gids
+										    : &maps->uids,
+						   v[i].e_id);
+	}
+	return value;
+}
+
+/* ---- Members ---- */
+
 static int extraction_member(struct extraction *t, struct tar_member m)
 {
+	CLEANUP(strs_done) struct strs values = {0};
+	auto_free struct file_xattr *xattrs = NULL;
 	int fd = -1, rc = container_view_check(t->u->view, t->e);
 
 	if (t->u->uid >= 0) {
 		m.uid = t->u->uid;
 		m.gid = t->u->gid;
 	}
+	if (t->u->userns && m.n_xattrs) {
+		m.xattrs = xattrs = xmemdup(m.xattrs, m.n_xattrs * sizeof *xattrs);
+		for (size_t i = 0; i < m.n_xattrs; i++)
+			*LIST_ADD(&values) = xattr_shift(t->u->userns, &xattrs[i]);
+	}
+	if (rc == 0)
+		rc = id_maps_shift(t->u->userns, m.name, &m.uid, &m.gid, t->e);
 	if (rc == 0)
 		rc = tar_extract_member(t->x, &m, &fd, t->e);
 	if (rc == 0 && fd >= 0)
@@ -108,8 +159,14 @@ int copy_upload_run(const struct copy_upload *u, struct err *e)
 	int rc;
 
 	t.x = tar_extract_new(&options);
-	rc = extraction_run(&t);
+	rc = u->userns
+		     ? userns_set_fs_ids(u->userns->uids.v[0].start, u->userns->gids.v[0].start, e)
+		     : 0;
+	if (rc == 0)
+		rc = extraction_run(&t);
 	tar_extract_free(t.x);
+	if (u->userns)
+		userns_reset_fs_ids();
 	tar_reader_free(t.tar);
 	blob_close(t.blob);
 	/* Keep -ENOENT for a missing container or destination, as clients expect. */

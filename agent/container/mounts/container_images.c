@@ -60,7 +60,7 @@ static int image_mount(const struct engine *engine, const struct container *c, s
 	int rc = snapshot_add_image(engine->images, c->id, m->source, &layers, err);
 
 	if (rc == 0)
-		rc = layers_mount(&(struct mount_layers){.lower = {layers.v, layers.n}},
+		rc = layers_mount(&(struct mount_layers){.lower = {layers.v, layers.n}}, c->userns,
 				  subpath ? subpath : ".", PATH_BENEATH, dir, i, err);
 	strs_done(&layers);
 	return rc < 0 ? err_wrap(err, "cannot mount an image on %.255s", m->destination) : 0;

@@ -18,12 +18,14 @@
 #include "agent/container/mounts/container_init_layer.h"
 #include "agent/container/mounts/container_view.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/spec/userns_spec.h"
 #include "agent/engine/overlay_holds.h"
 #include "base/file.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/root/path.h"
 #include "runtime/container/root/rootfs.h"
+#include "runtime/container/userns.h"
 
 #define EXIT_MS 10000 /* how long a process without namespaces may take to finish exiting */
 
@@ -83,6 +85,7 @@ int container_root_join(int pidfd, int *ret_namespace, struct err *e)
 struct assembly {
 	const struct container *c;
 	const struct spec *spec;
+	const struct mount_idmap *idmap;
 };
 
 /* Returns whether the source is a file that the daemon writes only when the container starts. */
@@ -96,7 +99,7 @@ static bool is_unwritten(const struct container *c, const char *source)
 	return false;
 }
 
-static int assemble_bind(int root, const struct spec_mount *m, struct err *e)
+static int assemble_bind(int root, const struct spec_mount *m, int userns, struct err *e)
 {
 	CLEANUP(mount_options_done) struct mount_options o = {0};
 	auto_close int source = -1, target = -1;
@@ -110,6 +113,9 @@ static int assemble_bind(int root, const struct spec_mount *m, struct err *e)
 		return source;
 	if (fstat(source, &st) < 0)
 		return err_sys(e, "cannot stat %s", m->source);
+	rc = o.idmap ? mount_set_idmap(source, userns, o.idmap_rec) : 0;
+	if (rc < 0)
+		return err_code(e, rc, "cannot create an ID-mapped mount of %s", m->source);
 	o.propagation = MS_PRIVATE;
 	o.propagation_rec = true;
 	rc = mount_set_options(source, &o, e);
@@ -134,6 +140,8 @@ static int assemble(int root, void *arg, struct err *e)
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot attach the container's root");
+	if (a->c->userns && userns_set_fs_ids(a->idmap->uid, a->idmap->gid, e) < 0)
+		return -EPERM;
 	/*
 	 * Clients expect the working directory from the creation on, but creating it then
 	 * would cost every container a mount. If it cannot be created, the start reports that.
@@ -142,7 +150,7 @@ static int assemble(int root, void *arg, struct err *e)
 		cwd = path_make_dir(root, a->spec->process.cwd, 0);
 	LIST_EACH (m, &a->spec->mounts)
 		if (rc == 0 && rootfs_is_bind(m) && !is_unwritten(a->c, m->source))
-			rc = assemble_bind(root, m, e);
+			rc = assemble_bind(root, m, a->idmap->userns, e);
 	if (rc < 0)
 		return rc;
 	if (a->spec->root.readonly)
@@ -163,6 +171,7 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 						.snapshot = &snapshot,
 						.files_dir = dir,
 						.cgroup_parent = engine->config.cgroup_parent};
+	CLEANUP(mount_idmap_done) struct mount_idmap idmap = MOUNT_IDMAP_INIT;
 	struct shim_config shim;
 	struct spec spec;
 	int rc = snapshot_prepare(engine->images, c->id, c->image_id, &snapshot, e);
@@ -186,8 +195,10 @@ int container_root_mount(const struct engine *engine, const struct container *c,
 	overlay_holds_release(engine->containers->overlays, c->id);
 	rc = dir_make(mount_point, 0700, e);
 	if (rc == 0)
+		rc = userns_map_layers(c->userns, &shim.overlay, &idmap, e);
+	if (rc == 0)
 		rc = mount_overlay_isolated(&shim.overlay, mount_point, assemble,
-					    &(struct assembly){c, &spec}, e);
+					    &(struct assembly){c, &spec, &idmap}, e);
 	spec_done(&spec);
 	shim_config_done(&shim);
 	return rc;

@@ -13,6 +13,7 @@
 
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/container_spec.h"
+#include "agent/container/spec/userns_spec.h"
 #include "agent/engine/run_dir.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_claims.h"
@@ -106,24 +107,43 @@ static int bind_source_check(char *const *args, struct err *e)
 		       args[0]);
 }
 
+/* The second argument is the new directory's owner as "UID:GID", or NULL. */
 static int bind_source_create(char *const *args, struct err *e)
 {
-	return bind_source_check(args, NULL) == 0 ? 0 : dir_make(args[0], 0755, e);
+	char *end;
+	uid_t uid;
+	int rc;
+
+	if (bind_source_check(args, NULL) == 0)
+		return 0;
+	rc = dir_make(args[0], 0755, e);
+	if (rc < 0 || !args[1])
+		return rc;
+	uid = (uid_t)strtoul(args[1], &end, 10);
+	if (lchown(args[0], uid, (gid_t)strtoul(end + 1, NULL, 10)) < 0)
+		return err_sys(e, "cannot set the owner of %.255s", args[0]);
+	return 0;
 }
 
 /*
  * -v (`older`) creates a missing directory. --mount requires it to exist unless told to create it.
  */
-static int make_bind_source(const struct container *c, const struct container_mount *m, bool older,
-			    struct err *e)
+static int make_bind_source(const struct engine *engine, const struct container *c,
+			    const struct container_mount *m, bool older, struct err *e)
 {
 	const struct mount *requested = container_mount_request(c, m);
 	bool create = older || (requested && requested->bind && requested->bind->create_mountpoint);
+	const struct id_maps *remap = engine_defaults(engine)->userns_remap;
+	auto_free char *owner = NULL;
 
+	/* As in dockerd, the remapped root owns it. A range from the pool would pass to others. */
+	if (remap && c->userns && c->userns->uids.v[0].start == remap->uids.v[0].start &&
+	    !userns_maps_mount(c, m))
+		owner = xasprintf("%u:%u", remap->uids.v[0].start, remap->gids.v[0].start);
 	return mount_call(
 		&(struct mount_request){.path = m->source,
 					.run = create ? bind_source_create : bind_source_check,
-					.args = {m->source}},
+					.args = {m->source, owner}},
 		e);
 }
 
@@ -138,7 +158,7 @@ int container_volumes_make(const struct engine *engine, struct container *c, str
 		if (strcmp(m->type, "volume") == 0)
 			rc = make_volume(engine, c, m, ret_made, err);
 		else if (strcmp(m->type, "bind") == 0)
-			rc = make_bind_source(c, m, i < c->host.binds.n, err);
+			rc = make_bind_source(engine, c, m, i < c->host.binds.n, err);
 	}
 	return rc;
 }

@@ -7,6 +7,7 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 
+#include "agent/container/spec/userns_spec.h"
 #include "agent/engine/run_dir.h"
 #include "base/file.h"
 #include "runtime/container/root/mount.h"
@@ -43,12 +44,17 @@ static int layers_part_open(const struct mount_layers *layers, const char *dir,
 			    struct layers_part *part, struct err *e)
 {
 	auto_close int only = -1;
+	int rc;
 
 	if (layers->lower.n > 1 || layers->upper)
 		return mount_overlay_isolated(layers, dir, layers_part_of_overlay, part, e);
 	only = open(layers->lower.v[0], O_PATH | O_DIRECTORY | O_CLOEXEC);
-	return only < 0 ? err_sys(e, "cannot open %s", layers->lower.v[0])
-			: layers_part_clone(only, part, e);
+	rc = only < 0 ? err_sys(e, "cannot open %s", layers->lower.v[0])
+		      : layers_part_clone(only, part, e);
+	if (rc < 0 || !layers->idmap)
+		return rc;
+	rc = mount_set_idmap(part->mount, layers->idmap->userns, false);
+	return rc < 0 ? err_code(e, rc, "cannot map the owners of %s", layers->lower.v[0]) : 0;
 }
 
 static int layers_part_attach(int mount, uint64_t attrs, const char *path, struct err *e)
@@ -67,17 +73,22 @@ static int layers_part_attach(int mount, uint64_t attrs, const char *path, struc
 	return rc < 0 ? err_code(e, rc, "cannot mount on %s", path) : 0;
 }
 
-int layers_mount(const struct mount_layers *layers, const char *subpath, unsigned int path_flags,
-		 const char *dir, size_t index, struct err *e)
+int layers_mount(const struct mount_layers *layers, const struct id_maps *userns,
+		 const char *subpath, unsigned int path_flags, const char *dir, size_t index,
+		 struct err *e)
 {
 	struct layers_part part = {.subpath = subpath, .path_flags = path_flags, .mount = -1};
 	uint64_t attrs = MOUNT_ATTR_NODEV | (layers->upper ? 0 : MOUNT_ATTR_RDONLY);
 	auto_free char *parent = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
 	auto_free char *path = run_dir_volume(dir, index);
+	CLEANUP(mount_idmap_done) struct mount_idmap idmap = MOUNT_IDMAP_INIT;
+	struct mount_layers mapped = *layers;
 	int rc = dir_make(parent, 0700, e);
 
 	if (rc == 0)
-		rc = layers_part_open(layers, parent, &part, e);
+		rc = userns_map_layers(userns, &mapped, &idmap, e);
+	if (rc == 0)
+		rc = layers_part_open(&mapped, parent, &part, e);
 	if (rc == 0)
 		rc = layers_part_attach(part.mount, attrs, path, e);
 	fd_close_at(&part.mount);

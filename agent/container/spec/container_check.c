@@ -52,9 +52,9 @@ static int check_absent(const struct host_config *h, struct err *e)
 		bool requested;
 		const char *name;
 	} all[] = {
-		/* Every container uses the host's user namespace. */
-		{str_is_set(h->userns_mode) && strcmp(h->userns_mode, "host") != 0,
-		 "HostConfig.UsernsMode other than host"},
+		{str_is_set(h->userns_mode) && strcmp(h->userns_mode, "host") != 0 &&
+			 strcmp(h->userns_mode, "auto") != 0,
+		 "HostConfig.UsernsMode other than host or auto"},
 		{str_is_set(h->cgroup), "HostConfig.Cgroup"},
 		{h->cpu_realtime_period, "HostConfig.CpuRealtimePeriod"},
 		{h->cpu_realtime_runtime, "HostConfig.CpuRealtimeRuntime"},

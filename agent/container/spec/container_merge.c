@@ -10,6 +10,7 @@
 #include "base/path/path_pattern.h"
 #include "base/strset.h"
 #include "model/host/probe_labels.h"
+#include "model/value/labels.h"
 
 static void take_text(char **user, const char *image)
 {
@@ -133,7 +134,7 @@ void container_config_inherit(struct container_config *c, const struct image_run
 	}
 	used.labels = (struct strmap){0};
 	LIST_EACH (label, &image->labels) {
-		if (!label_is_probe(label->key))
+		if (!label_is_probe(label->key) && !label_is_below(label->key, USERNS_LABEL))
 			*LIST_ADD(&used.labels) = *label;
 		else if (!strmap_get(&c->labels, label->key))
 			*LIST_ADD(warnings) = xasprintf(

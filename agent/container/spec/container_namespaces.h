@@ -16,9 +16,10 @@ enum namespace_kind { NAMESPACE_PID, NAMESPACE_IPC, NAMESPACE_UTS, NAMESPACE_KIN
 /* Open namespaces of a container's donors. Unused entries are -1. */
 struct donor_fds {
 	int namespaces[NAMESPACE_KINDS];
-	int shm; /* the mount namespace that holds the IPC donor's /dev/shm */
+	int shm;  /* the mount namespace that holds the IPC donor's /dev/shm */
+	int user; /* the user namespace of all donors */
 };
-#define DONOR_FDS_INIT ((struct donor_fds){{-1, -1, -1}, -1})
+#define DONOR_FDS_INIT ((struct donor_fds){{-1, -1, -1}, -1, -1})
 
 /* Returns the kind's name in the OCI spec and in /proc/PID/ns. */
 const char *namespace_name(enum namespace_kind kind);

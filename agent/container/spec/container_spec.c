@@ -18,6 +18,7 @@
 #include "agent/container/spec/container_runtime.h"
 #include "agent/container/spec/device_requests.h"
 #include "agent/container/spec/seccomp_spec.h"
+#include "agent/container/spec/userns_spec.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/run_dir.h"
 #include "base/path/path_pattern.h"
@@ -378,6 +379,8 @@ static int add_user_mount(const struct container_spec_input *in, size_t i, struc
 		(void)buf_adds(&options, tmpfs_mode(in->c, buf_text(&options)));
 	} else {
 		bind_options(m, requested ? requested->bind : NULL, &options);
+		if (userns_maps_mount(in->c, m))
+			(void)buf_adds(&options, ",ridmap");
 	}
 	if (rc == 0)
 		spec_add_mount(s, m->destination, tmpfs ? "tmpfs" : "bind",
@@ -452,13 +455,15 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 	} files[] = {{c->resolv_path, "/etc/resolv.conf"},
 		     {c->hostname_path, "/etc/hostname"},
 		     {c->hosts_path, "/etc/hosts"}};
+	auto_free char *file_options =
+		xasprintf("rbind%s,rprivate%s", c->host.readonly_rootfs ? ",ro" : "",
+			  c->userns ? ",idmap" : "");
 	int rc = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(files); i++)
 		if (files[i].source)
 			spec_add_mount(s, files[i].destination, "bind", files[i].source,
-				       c->host.readonly_rootfs ? "rbind,ro,rprivate"
-							       : "rbind,rprivate");
+				       file_options);
 	for (size_t i = 0; i < c->host.tmpfs.n; i++) {
 		const char *requested = c->host.tmpfs.v[i].value;
 		auto_free char *options =
@@ -599,6 +604,8 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 	if (rc == 0)
 		rc = container_runtime_set(host, in->c->host.runtime, in->files_dir, ret, ret_shim,
 					   e);
+	if (rc == 0)
+		rc = userns_spec_apply(in, ret, ret_shim, e);
 	drop_replaced_mounts(ret);
 	sort_mounts(ret);
 	if (rc == 0)

@@ -38,7 +38,10 @@ static void take_parts(struct spec *from, struct spec *to)
 	to->linux_.seccomp = from->linux_.seccomp;
 	to->linux_.namespaces = from->linux_.namespaces;
 	to->linux_.personality = from->linux_.personality;
+	to->linux_.uid_maps = from->linux_.uid_maps;
+	to->linux_.gid_maps = from->linux_.gid_maps;
 	spec_init(&empty);
+	from->linux_.uid_maps = from->linux_.gid_maps = empty.linux_.uid_maps;
 	from->process = empty.process;
 	from->linux_.seccomp = empty.linux_.seccomp;
 	from->linux_.namespaces = empty.linux_.namespaces;

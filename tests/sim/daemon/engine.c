@@ -19,6 +19,11 @@
 
 /* ---- Volumes ---- */
 
+bool engine_has_userns(struct engine *e)
+{
+	return true;
+}
+
 const struct strs *engine_volume_drivers(struct engine *e)
 {
 	static char local[] = "local", *names[] = {local};

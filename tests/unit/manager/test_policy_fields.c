@@ -75,6 +75,7 @@ static const struct row {
 	{CONTAINER("'Ulimits':[{'Name':'memlock','Soft':-1,'Hard':-1}]"), "Ulimits[0]", "ulimit=memlock", "ulimit=nofile", NULL},
 	{CONTAINER("'OomScoreAdj':-1"), "OomScoreAdj", "privileged", "", NULL},
 	{CONTAINER("'Isolation':'process'"), "Isolation", NULL, "", NULL},
+	{CONTAINER("'Labels':{'shoal.userns':'host'}"), "Labels[shoal.userns]", "privileged", "unconfined", NULL},
 	{CONTAINER("'Labels':{'shoal.privileged':'true'}"), "Labels[shoal.privileged]", "privileged", "unconfined", NULL},
 	{CONTAINER("'Labels':{'shoal.devices':'/dev/fuse,/dev/sda:/dev/fuse2'}"), "Labels[shoal.devices]",
 	 "device=/dev/sda", "device=/dev/fuse device=/dev", NULL},
@@ -141,7 +142,7 @@ static const char *const harmless[] = {
 		  "'StopGracePeriod':1,'Hosts':['192.0.2.1 a'],'DNSConfig':{'Nameservers':['192.0.2.1'],'Search':['a']},"
 		  "'Healthcheck':{'Test':['CMD','true'],'Retries':2},'OomScoreAdj':500,'Isolation':'default',"
 		  "'CapabilityDrop':['ALL'],'CapabilityAdd':['CAP_NET_BIND_SERVICE','chown'],'Sysctls':{},'Ulimits':[{'Name':'nofile','Soft':9,'Hard':9}],"
-		  "'Labels':{'" LABEL_STACK "':'shop','shoal.privileged':'false','shoal.publish.proxy':'true'}"),
+		  "'Labels':{'" LABEL_STACK "':'shop','shoal.privileged':'false','shoal.userns':'auto','shoal.publish.proxy':'true'}"),
 	PRIVILEGES("'CredentialSpec':null,'SELinuxContext':{},'NoNewPrivileges':true,'Seccomp':{'Mode':'default'},'AppArmor':{}"),
 	TASK("'Runtime':'container','LogDriver':{},'RestartPolicy':{'Condition':'on-failure','MaxAttempts':3},"
 	     "'Resources':{'Limits':{'MemoryBytes':99999999,'Pids':9},'Reservations':{'NanoCPUs':9999999}},"

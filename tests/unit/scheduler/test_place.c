@@ -146,6 +146,22 @@ static void generic_resources_are_given_and_come_back(void **state)
 	generics_done(&w->reservations.generic);
 }
 
+static void a_user_namespace_needs_a_node_that_reports_support(void **state)
+{
+	struct world *w = *state;
+	struct container_spec c = {0};
+
+	w->spec.container = &c;
+	strmap_set(&c.labels, "shoal.userns", "auto");
+	expect_refusal(w, "no suitable node (user namespaces not supported on 4 nodes)");
+	w->nodes[2]->description.userns = true;
+	scheduler_node_set(w->s, w->nodes[2]);
+	assert_string_equal(place(w), "n2");
+	scheduler_rollback(w->s);
+	strmap_done(&c.labels);
+	w->spec.container = NULL;
+}
+
 static void rights_need_permission(void **state)
 {
 	struct world *w = *state;
@@ -657,6 +673,7 @@ int main(void)
 		WTEST(an_unwritable_disk_gets_no_tasks),
 		WTEST(generic_resources_are_given_and_come_back),
 		WTEST(rights_need_permission),
+		WTEST(a_user_namespace_needs_a_node_that_reports_support),
 		WTEST(missing_plugin),
 		WTEST(ports_of_the_host),
 		WTEST(replicas_a_node),
