@@ -20,6 +20,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/mesh_tasks.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -238,8 +239,11 @@ static void overlays_settle(struct networks *nets)
 		network_store_delete(net);
 		hostnet_drop(net);
 	}
-	for (net = NULL; (net = overlay_next(nets, net));)
+	for (net = NULL; (net = overlay_next(nets, net));) {
 		overlay_store_load(net);
+		if (net->endpoints)
+			policy_guard_invalidate(net);
+	}
 }
 
 /*
@@ -313,6 +317,7 @@ static void running_restore(struct networks *nets)
 		    c->status != CONTAINER_RUNNING)
 			continue;
 		sandbox_names_add(sandbox, c);
+		policy_sandbox_update(sandbox, c);
 		if (sandbox_ports_hold(sandbox, c, &e) < 0)
 			log_warn("networks: %s", err_text(&e));
 	}
@@ -321,6 +326,7 @@ static void running_restore(struct networks *nets)
 static void on_period(uv_timer_t *timer)
 {
 	network_rules_retry(timer->data);
+	policy_retry(timer->data);
 	network_reconcile_period(timer->data);
 }
 

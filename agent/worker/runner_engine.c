@@ -332,6 +332,16 @@ static void op_started(void *arg, int status, const struct err *e)
 	run_op_end(arg, status == -EALREADY ? 0 : status, status == -EALREADY ? NULL : e);
 }
 
+/* A task that is being stopped keeps its policy, even if its service is gone. */
+static void run_set_policy(void *arg, const struct task *t)
+{
+	const struct runner_engine *r = arg;
+	struct container *c = engine_container_of_task(r->engine, t->o.id);
+
+	if (c && (t->policy || task_is_wanted(t)))
+		engine_container_policy_set(r->engine, c, t->policy);
+}
+
 static void runner_op_start(struct run_op *op)
 {
 	const struct runner_engine *r = op->runner;
@@ -339,6 +349,7 @@ static void runner_op_start(struct run_op *op)
 	struct engine_files *files = NULL;
 	int rc;
 
+	run_set_policy(op->runner, op->task);
 	if (!c)
 		op_later(op, err_set(&op->err, -ENOENT, "the task's container is gone"));
 	else if (c->status == CONTAINER_RUNNING)
@@ -448,6 +459,7 @@ static void run_list(void *arg, struct strs *ret)
 static const struct runner_ops ops = {
 	.prepare = run_prepare,
 	.give_up = run_give_up,
+	.set_policy = run_set_policy,
 	.start = run_start,
 	.stop = run_stop,
 	.keep = run_keep,

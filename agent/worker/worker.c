@@ -355,6 +355,8 @@ static void assign_record(struct worker *w, const struct session_assign *a)
 			task_update(work, &index, t);
 		else
 			worker_task_add(w, &index, t);
+		if (w->config.runner.ops->set_policy)
+			w->config.runner.ops->set_policy(w->config.runner.arg, t);
 	}
 	multimap_remove(&index.links);
 	STRS_EACH (id, &a->gone_tasks) {

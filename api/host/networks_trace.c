@@ -153,6 +153,7 @@ static void network_trace(struct api_req *r)
 	struct engine_trace request = {.name_of = trace_name_of, .done = network_traced, .arg = r};
 	int rc = trace_target_parse(target_text(r), &request.target, &r->err);
 
+	request.from = http_query_get(r->query, "from");
 	if (rc == 0 && store)
 		request.service = target_service_find(store, &request.target);
 	if (rc < 0 || engine_network_trace(swarm->engine, &request, &r->err) < 0)

@@ -4,13 +4,14 @@
 #include "api/metrics/metrics_impl.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/netpolicy/netpolicy.h"
 #include "model/swarm/grant.h"
 
 /* clang-format off */
 enum {
 	CPU_USAGE, CPU_PERIODS, CPU_THROTTLED, MEMORY_USAGE, MEMORY_WORKING_SET, MEMORY_RSS,
 	MEMORY_CACHE, MEMORY_LIMIT, OOM_EVENTS, FS_READS, FS_WRITES, FS_READ_BYTES, FS_WRITE_BYTES,
-	THREADS_RUNNING, THREADS_STOPPED, START_TIME, LAST_SEEN,
+	THREADS_RUNNING, THREADS_STOPPED, START_TIME, LAST_SEEN, DROPS_IN, DROPS_OUT,
 };
 static const struct metric container_metrics[] = {
 	[CPU_USAGE] = {"container_cpu_usage_seconds_total", METRIC_COUNTER,
@@ -43,6 +44,9 @@ static const struct metric container_metrics[] = {
 		"When the container started, as a Unix time.", NULL},
 	[LAST_SEEN] = {"container_last_seen", METRIC_GAUGE,
 		"When the container was last read, as a Unix time.", NULL},
+	[DROPS_IN] = {"shoal_network_policy_drops_total", METRIC_COUNTER,
+		"Packets that the task's network policy dropped.", "direction=\"in\""},
+	[DROPS_OUT] = {"shoal_network_policy_drops_total", METRIC_COUNTER, NULL, "direction=\"out\""},
 };
 
 enum { NET_RECEIVED, NET_SENT };
@@ -93,6 +97,10 @@ static void container_values_set(double *v, const struct container *c,
 		v[MEMORY_CACHE] = (double)u->cache;
 		v[MEMORY_LIMIT] = (double)MAX_OF(c->host.memory, (int64_t)0);
 		v[OOM_EVENTS] = (double)use->oom_kills;
+	}
+	if (use->filtered) {
+		v[DROPS_IN] = (double)use->policy_drops[NETPOLICY_FROM];
+		v[DROPS_OUT] = (double)use->policy_drops[NETPOLICY_TO];
 	}
 	v[FS_READS] = (double)u->reads;
 	v[FS_WRITES] = (double)u->writes;

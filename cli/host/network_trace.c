@@ -53,6 +53,8 @@ int cli_network_trace(struct cli *c, const struct flags *f)
 	}
 	path_add(&path, "/networks/trace");
 	path_query(&path, "target", f->args[0]);
+	if (flag_is_set(f, "from"))
+		path_query(&path, "from", flag_text(f, "from"));
 	if (call_read(c, "POST", buf_text(&path), NULL, &trace_report_table, &report, &e) < 0)
 		return cli_fail(c, &e);
 	if (json) {

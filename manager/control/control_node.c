@@ -10,6 +10,7 @@
 #include "manager/control/control.h"
 #include "manager/rules/label_check.h"
 #include "manager/rules/node_cert.h"
+#include "manager/rules/node_level.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/trust.h"
 
@@ -251,6 +252,8 @@ int control_node_join(struct control *c, const struct control_request *r, struct
 						    : 0;
 	if (rc == 0 && r->new_node->spec.role == ROLE_MANAGER)
 		rc = manager_limit_check(c->view, e);
+	if (rc == 0)
+		rc = node_policy_level_check(c->view, r->new_node->description.feature_level, e);
 	if (rc == 0)
 		rc = join_trust_check(store_cluster(c->view), r->new_node, e);
 	if (rc < 0)

@@ -28,9 +28,9 @@
 /* Copies only the labels that the task needs. Proxies find their backends by the others. */
 static void run_labels_copy(struct strmap *to, const struct strmap *from)
 {
-	static const char *const kept[] = {LABEL_STACK,       DEVICES_LABEL, PRIVILEGED_LABEL,
-					   SECRET_ENV_LABEL,  SHARE_LABEL,   USERNS_LABEL,
-					   USERNS_BINDS_LABEL};
+	static const char *const kept[] = {ALLOW_FROM_LABEL, ALLOW_TO_LABEL,   LABEL_STACK,
+					   DEVICES_LABEL,    PRIVILEGED_LABEL, SECRET_ENV_LABEL,
+					   SHARE_LABEL,      USERNS_LABEL,     USERNS_BINDS_LABEL};
 
 	strmap_done(to);
 	for (size_t i = 0; i < ARRAY_LEN(kept); i++)

@@ -14,6 +14,7 @@
 #include "manager/control/control_history.h"
 #include "manager/control/control_isolation.h"
 #include "manager/control/control_login.h"
+#include "manager/control/control_netpolicy.h"
 #include "manager/control/control_route.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/node_level.h"
@@ -415,6 +416,8 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 	if (rc == 0)
 		rc = size_check(&s->spec, NULL, e);
 	if (rc == 0)
+		rc = control_netpolicy_check(c, NULL, &s->spec, e);
+	if (rc == 0)
 		rc = features_check(c, &s->spec, e);
 	if (rc < 0) {
 		object_free(&s->o);
@@ -522,6 +525,8 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 		return rc;
 	policy_volumes_reclaim(c->token, &s->spec, s->previous_spec);
 	control_isolation_roll_back(c, &s->spec, s->previous_spec);
+	if (control_netpolicy_check(c, &s->spec, s->previous_spec, e) < 0)
+		return -EINVAL;
 	control_history_keep_build(c->view, s, &s->previous_images, &s->previous_spec->task);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
@@ -631,6 +636,8 @@ static int service_spec_update(struct control *c, struct service *s,
 	control_isolation_update(c, &s->spec, &spec);
 	if (rc == 0)
 		rc = size_check(&spec, &s->spec, e);
+	if (rc == 0)
+		rc = control_netpolicy_check(c, &s->spec, &spec, e);
 	if (rc == 0)
 		rc = features_check(c, &spec, e);
 	if (rc == 0 && strcmp(service_mode_name(&s->spec.mode), service_mode_name(&spec.mode)) != 0)

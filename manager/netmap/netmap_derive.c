@@ -10,8 +10,10 @@
 #include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
 #include "model/value/sysctls.h"
 #include "model/wire/frontend.h"
+#include "model/wire/service_policy.h"
 #include "model/wire/tunnel_sources.h"
 
 /* Tasks */
@@ -104,6 +106,7 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 {
 	const struct container_spec *spec = x->template ? x->template->spec.container : NULL;
 	struct session_peer peer = task_peer(x);
+	struct netpolicy policy;
 
 	peer.tunnel = xstrdup(x->node ? x->node->data_addr : NULL);
 	tunnel_sources_of(x->node, &peer.sources);
@@ -112,6 +115,10 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 	peer.in_dns = task_is_only_in_dns(x->service, x->task, x->node);
 	netmap_names(x->task, x->template, x->node, a, &peer);
 	peer.stack = xstrdup(stack_label_of(x->service));
+	if (service_policy(x->service, x->task->template_version, &policy))
+		peer.policy = table_dup(&netpolicy_table, &policy);
+	if (x->service && x->service->one_off)
+		peer.origin = xstrdup(x->service->one_off->origin);
 	if (x->template) {
 		peer.service = xstrdup(x->template->service_name);
 		peer.name = task_container_name(x->template->service_name, x->task);
@@ -482,6 +489,7 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
 		     canaries_are_same(old, cur) && paths_are_same(old, cur) &&
+		     !service_policy_changed(old, cur) &&
 		     service_names_unready(old) == service_names_unready(cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0 &&
 		     text_same(stack_label_of(old), stack_label_of(cur))))

@@ -6,7 +6,9 @@
 #include <errno.h>
 
 #include "base/mem.h"
+#include "model/value/features.h"
 #include "model/value/labels.h"
+#include "model/wire/service_policy.h"
 
 #define OLD_NODES_NAMED 5
 
@@ -28,6 +30,24 @@ int nodes_level_check(const struct store *view, uint32_t level, const char *what
 		       "remove: %s%s",
 		       what, count, count > 1 ? "s" : "", buf_text(&names),
 		       count > OLD_NODES_NAMED ? ", ..." : "");
+}
+
+int node_policy_level_check(const struct store *view, uint32_t level, struct err *e)
+{
+	const struct cluster *cluster = level < FEATURE_NETPOLICY ? store_cluster(view) : NULL;
+	const struct service *s;
+	struct netpolicy policy;
+	struct store_walk w;
+
+	if (!cluster || cluster->feature_level < FEATURE_NETPOLICY)
+		return 0;
+	for (store_walk_kind(&w, view, KIND_SERVICE); (s = store_walk_next(&w));)
+		if (service_policy(s, s->template_version, &policy))
+			return err_set(e, -EINVAL,
+				       "this node's version of Shoal cannot enforce the label %s, "
+				       "which the swarm uses: upgrade the node",
+				       policy.from ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL);
+	return 0;
 }
 
 int nodes_labels_check(const struct store *view, const char *service,

@@ -305,6 +305,9 @@ static bool lag_refuse(struct session *s, uint64_t assigned_version)
 
 void session_described(struct session *s, const struct session_open *open)
 {
+	s->feature_level = open->description.feature_level;
+	if (session_policy_refuse(s, s->feature_level))
+		return;
 	session_keys_described(s, open->description.tunnel);
 	session_trust_described(s, &open->description.trust);
 	session_seen(s, open);
@@ -340,7 +343,8 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 
 	if (!session_decode(s, f, &session_open_table, &open))
 		return;
-	if (!generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version)) {
+	if (!generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version) &&
+	    !session_policy_refuse(s, open.description.feature_level)) {
 		session_touch(s);
 		if (!session_confirm_defers(s, &open, dispatcher_now_ms(s->dispatcher)))
 			session_described(s, &open);
@@ -561,6 +565,9 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 	netmap_event(d->netmap, old, cur);
 	keys_object_changed(d, old, cur);
 	proxy_object_changed(d, old, cur);
+	if (kind == KIND_SERVICE)
+		sessions_policy_changed(d, (const struct service *)old,
+					(const struct service *)cur);
 	if (kind == KIND_TASK)
 		session_task_changed(d, (const struct task *)old, (const struct task *)cur);
 	else if (kind == KIND_LEASE)

@@ -6,10 +6,12 @@
 
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
+#include "manager/rules/node_level.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
 #include "manager/session/dispatcher_impl.h"
 #include "model/swarm/secret.h"
+#include "model/wire/service_policy.h"
 
 #define ASSIGN_BYTES (1u << 20) /* approximate size of one assignment frame */
 
@@ -103,6 +105,38 @@ void sessions_template_changed(struct dispatcher *d, const struct template *old,
 		names_add(&s->dirty, t->o.id);
 		session_pace(s);
 	}
+}
+
+void sessions_policy_changed(struct dispatcher *d, const struct service *old,
+			     const struct service *cur)
+{
+	struct session *s, *next;
+	const struct task *t;
+	struct store_walk w;
+
+	if (!cur || !service_policy_changed(old, cur))
+		return;
+	HASH_ITER (hh, d->sessions, s, next)
+		if (session_is_open(s))
+			(void)session_policy_refuse(s, s->feature_level);
+	store_walk_service_tasks(&w, manager_store(d->manager), cur->o.id);
+	while ((t = store_walk_next(&w))) {
+		s = task_is_over(t) ? NULL : session_find_open(d, t->node);
+		if (!s || !task_is_for(t, s->node))
+			continue;
+		names_add(&s->dirty, t->o.id);
+		session_pace(s);
+	}
+}
+
+bool session_policy_refuse(struct session *s, uint32_t feature_level)
+{
+	struct err e = ERR_INIT;
+
+	if (node_policy_level_check(manager_store(s->dispatcher->manager), feature_level, &e) == 0)
+		return false;
+	stream_close(s->stream, -EAGAIN, err_text(&e));
+	return true;
 }
 
 /*
@@ -238,7 +272,10 @@ static struct task task_for_agent(struct session *s, const struct task *t)
 static void assign_task(struct assign *a, const struct task *t)
 {
 	struct task copy = task_for_agent(a->session, t);
+	struct netpolicy policy;
 
+	copy.policy =
+		service_policy(store_service(a->store, t->service), t->template_version, &policy);
 	if (a->bytes.len > ASSIGN_BYTES)
 		assign_send(a, true);
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {

@@ -135,6 +135,7 @@ struct session {
 	uint64_t version; /* store version of the last assignments sent */
 	uint64_t last_beat_ms;
 	uint64_t silent_from_ms; /* when its host was first found silent; 0 if it responds */
+	uint32_t feature_level;  /* of its agent */
 	bool seeks;              /* see struct session_open */
 	bool balances;           /* its agent has FEATURE_NETWORKING */
 	uint64_t last_tables_ms; /* when network tables were last sent; 0 if never */
@@ -287,6 +288,11 @@ void session_flush(struct session *s);
 void session_task_changed(struct dispatcher *d, const struct task *old, const struct task *cur);
 void sessions_template_changed(struct dispatcher *d, const struct template *old,
 			       const struct template *cur);
+/* Sends the service's tasks again if their network policy has changed. */
+void sessions_policy_changed(struct dispatcher *d, const struct service *old,
+			     const struct service *cur);
+/* Closes the session and returns true if its node would ignore the swarm's network policies. */
+bool session_policy_refuse(struct session *s, uint32_t feature_level);
 /* Keys for encrypted overlay networks (dispatcher_keys.c). */
 void keys_object_changed(struct dispatcher *d, const struct object *old, const struct object *cur);
 void session_keys_described(struct session *s, const struct tunnel_end *end);

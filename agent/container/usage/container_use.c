@@ -7,6 +7,7 @@
 #include "agent/container/state/container_live.h"
 #include "agent/container/usage/host_use.h"
 #include "base/clock.h"
+#include "net/policy/filter.h"
 
 /* Where the job finds one container's usage. */
 struct use_source {
@@ -35,6 +36,8 @@ static void use_read(const struct cgroup_reader *reader, const struct use_source
 	use->mono_ns = clock_mono_ns();
 	if (use->known && source->pid)
 		use->nets.n = net_use_read(source->pid, nets);
+	if (use->filtered)
+		use->filtered = net_filter_drops(source->pid, use->policy_drops) == 0;
 	if (use->nets.n)
 		use->nets.v = xmemdup(nets, use->nets.n * sizeof *nets);
 }
@@ -118,6 +121,7 @@ static void use_add(struct usage_job *u, const struct usage_request *request,
 	if (c->host.nano_cpus > 0 || c->host.cpu_quota > 0)
 		source->parts |= CGROUP_USAGE_THROTTLING;
 	source->pid = has_own_network(c) ? c->pid : 0;
+	use->filtered = source->pid && netpolicy_restricts(c->policy);
 }
 
 struct usage_job *engine_usage_read(struct engine *engine, const struct usage_request *request,

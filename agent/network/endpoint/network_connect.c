@@ -12,6 +12,7 @@
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"
 #include "agent/network/endpoint/network_ports.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
@@ -49,8 +50,10 @@ struct connect {
 struct connect_part {
 	struct net_op op;
 	struct connect *connect;
+	struct policy_work *policy; /* precedes the devices */
 	struct segment_copy network;
 	struct net_endpoint endpoint;
+	struct net_binding binding;
 	struct proxy_ports proxy;
 	char id[ID_HOST_LEN + 1];
 	char ifname[NET_IFNAME_MAX];
@@ -161,8 +164,10 @@ static void dns_end(struct net_op *op)
 /* A bridge that an earlier daemon left would accept the container, but might not isolate it. */
 static void part_fill(struct net_op *op)
 {
+	struct connect_part *p = container_of(op, struct connect_part, op);
 	const struct engine_network_live *net = op->net;
 
+	p->policy = policy_work_begin(op->net, p->connect->sandbox);
 	if (hostnet_is(net, "bridge") && nft_is_fault(net->up_err.code))
 		op->job.status = net->up_err.code;
 }
@@ -171,10 +176,14 @@ static void part_run(struct net_op *op)
 {
 	struct connect_part *p = container_of(op, struct connect_part, op);
 
+	if (op->job.status == 0)
+		op->job.status = policy_work_run(p->policy, &op->host, &op->job.err);
 	if (op->job.status < 0)
 		return;
 	op->job.status = net_endpoint_create(&op->host, &p->network.segment, &p->endpoint, NULL,
 					     &op->job.err);
+	if (op->job.status == 0)
+		op->job.status = net_binding_add(&op->host, &p->binding, &op->job.err);
 	if (op->job.status == 0 && p->proxy.wanted)
 		op->job.status = net_proxy_redirect(p->endpoint.netns_fd, p->ifname, &p->proxy,
 						    &op->job.err);
@@ -191,6 +200,7 @@ static void container_part_end(struct net_op *op)
 
 	if (status < 0 && e->code < 0)
 		status = e->code;
+	policy_work_end(p->policy);
 	part_done(p->connect, status, e);
 	strmap_done(&p->sysctls);
 	free(p);
@@ -242,6 +252,7 @@ static struct connect_part *part_new(const struct container *c, int netns, const
 		p->endpoint.gateway4 = ep_router(ep, 0);
 	if (ep == sandbox_default_route(ep->sandbox, 1))
 		p->endpoint.gateway6 = ep_router(ep, 1);
+	p->binding = policy_binding(ep);
 	p->op.run = part_run;
 	return p;
 }
@@ -382,5 +393,16 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 		connect_free(n);
 		return;
 	}
+	policy_sandbox_update(sandbox, c);
 	connect_start(n);
+}
+
+void network_container_policy_changed(struct engine *engine, const struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
+
+	if (!sandbox)
+		return;
+	policy_sandbox_update(sandbox, c);
+	policy_sandbox_sync(sandbox);
 }

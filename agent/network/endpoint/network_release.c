@@ -15,6 +15,7 @@
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -37,6 +38,7 @@ struct release_part {
 	struct net_ep *ep;
 	struct flow_cleanup_request flows;
 	struct segment_copy network;
+	struct net_binding binding;
 	char id[ID_HOST_LEN + 1];
 };
 
@@ -45,6 +47,9 @@ static void container_release_run(struct net_op *op)
 	struct release_part *p = container_of(op, struct release_part, op);
 
 	op->job.status = net_endpoint_remove(&op->host, &p->network.segment, p->id, &op->job.err);
+	if (op->job.status == 0)
+		op->job.status = net_binding_remove(&op->host, p->network.segment.bridge,
+						    &p->binding, &op->job.err);
 }
 
 static void container_release_done(struct release *r)
@@ -119,6 +124,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 
 	p->release = r;
 	p->ep = ep;
+	p->binding = policy_binding(ep);
 	memcpy(p->flows.ips, ep->ip, sizeof p->flows.ips);
 	p->flows.done = release_finish;
 	memcpy(p->id, ep->id, sizeof p->id);
@@ -207,8 +213,10 @@ void network_container_idle(struct engine *engine, struct container *c)
 {
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
-	if (sandbox && !sandbox->leaving)
+	if (sandbox && !sandbox->leaving) {
+		policy_sandbox_update(sandbox, c); /* a previous daemon may have added a binding */
 		sandbox_abandon(sandbox);
+	}
 	(void)leases_return(engine_networks_of(engine), c, true);
 	sandbox_show(NULL, c);
 }

@@ -13,6 +13,7 @@
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_store.h"
 #include "agent/network/state/sandbox.h"
@@ -62,6 +63,7 @@ void sandbox_free(struct net_sandbox *sandbox)
 	strmap_done(&sandbox->links);
 	strs_done(&sandbox->unlinked);
 	free(sandbox->stack);
+	policy_sandbox_free(sandbox);
 	HASH_DEL(sandbox->nets->sandboxes, sandbox);
 	free(sandbox->eps.v);
 	free(sandbox);
@@ -519,16 +521,9 @@ int sandbox_reserve(struct networks *nets, const struct container *c, struct net
 
 /* Settings shown by inspect */
 
-static struct net_mac sandbox_mac_of(const struct net_ep *ep)
-{
-	if (!net_mac_is_zero(&ep->mac))
-		return ep->mac;
-	return net_mac_from_ip(ep->ip[0].ip.family ? &ep->ip[0].ip : &ep->ip[1].ip);
-}
-
 static void sandbox_show_endpoint(const struct net_ep *ep, struct endpoint_settings *s)
 {
-	struct net_mac mac = sandbox_mac_of(ep);
+	struct net_mac mac = ep_mac(ep);
 	char text[NET_IP_TEXT], mac_text[NET_MAC_TEXT];
 	const struct net_ip router4 = ep_router(ep, 0), router6 = ep_router(ep, 1);
 	bool routed = !ep->net->pub.spec.internal;

@@ -6,8 +6,10 @@
 #include <stdio.h>
 
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
+#include "net/policy/table.h"
 
 struct overlay_check {
 	struct net_check check;
@@ -16,8 +18,16 @@ struct overlay_check {
 	struct net_overlay overlay;
 	struct net_peers peers;
 	struct tunnel_filter_work filter;
-	bool raise;
+	bool guarded, raise;
 };
+
+static int source_guard_check(const struct net_host *h, const char *id, struct err *e)
+{
+	auto_close int netns = net_overlay_open(h, id, e);
+	int rc = netns < 0 ? netns : net_policy_table_exists(netns, e);
+
+	return rc == 0 ? err_set(e, -ESTALE, "its source guard is missing") : MIN_OF(rc, 0);
+}
 
 static int overlay_check_run(struct net_check *check, const struct net_host *h, struct net_drift *d,
 			     struct err *e)
@@ -28,6 +38,8 @@ static int overlay_check_run(struct net_check *check, const struct net_host *h, 
 
 	if (rc == 0 && d->thorough && c->peers.n)
 		rc = net_overlay_peers_check(h, c->id, c->peers.v, c->peers.n, &why);
+	if (rc == 0 && c->guarded)
+		rc = source_guard_check(h, c->id, &why);
 	tunnel_filter_check(&c->filter, h, d);
 	if (rc == -ESTALE)
 		c->raise = drift_found(d, c->object, "has changed: %s", err_text(&why));
@@ -60,6 +72,7 @@ struct net_check *overlay_check_new(struct engine_network_live *net)
 	(void)snprintf(c->id, sizeof c->id, "%s", net->pub.id);
 	c->object = xasprintf("the tunnel of network %s", net->pub.name);
 	c->overlay = overlay_settings(net, c->id);
+	c->guarded = policy_guard_is_written(net);
 	/* Peers that are still on their way to the kernel are no drift. */
 	if (version && version == overlay_table_applied_version(net->table))
 		(void)overlay_table_peers(net->table, &c->peers);

@@ -12,6 +12,7 @@
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/overlay_mtu.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -61,6 +62,7 @@ struct raise_overlay {
 	struct net_peers peers;
 	uint64_t version;
 	struct balancer_work *balance;
+	struct policy_work *policy;
 	struct tunnel_filter_work filter;
 	LIST_OF(struct net_overlay_member)
 	members; /* local containers, each with its own descriptor */
@@ -89,6 +91,9 @@ static void raise_fill(struct net_op *op)
 		LIST_EACH (ep, &s->eps)
 			if ((*ep)->net == op->net && !s->leaving)
 				member_add(*ep, r);
+	if (op->net->guard)
+		policy_guard_invalidate(op->net);
+	r->policy = policy_work_begin(op->net, NULL);
 	op->net->balancer->whole = true;
 	if (op->net->table_complete)
 		r->balance = balancer_work_begin(op->net->balancer);
@@ -113,6 +118,8 @@ static void raise_run(struct net_op *op)
 	if (rc == 0)
 		rc = net_overlay_endpoints_fit(&op->host, r->id, r->members.v, r->members.n, mtu,
 					       e);
+	if (rc == 0)
+		rc = policy_work_run(r->policy, &op->host, e);
 	if (rc == 0 && r->known)
 		rc = net_overlay_peers_apply(&op->host, r->id, r->peers.v, r->peers.n, NULL, e);
 	op->job.status = rc;
@@ -142,6 +149,7 @@ static void raise_end(struct net_op *op)
 	else if (r->known)
 		overlay_table_applied(net->table, r->version, true);
 	tunnel_filter_end(&r->filter);
+	policy_work_end(r->policy);
 	LIST_EACH (member, &r->members)
 		fd_close_at(&member->netns_fd);
 	free(r->members.v);
@@ -170,6 +178,7 @@ static struct net_op *raise_op(struct engine_network_live *net)
 static void overlay_free(struct engine_network_live *net)
 {
 	overlay_table_free(net->table);
+	policy_guard_free(net);
 	if (net->dropped)
 		tunnel_filter_sync(net->nets);
 	overlay_updates_done(&net->deferred);

@@ -1,9 +1,9 @@
 /*
  * Applies an overlay's table to the kernel.
  *
- * The tunnel filter is programmed first, then the peers, and then the backends of services. Changes
- * that arrive while an operation is queued are merged into it, so a slow kernel gets fewer and
- * larger updates. See overlay.h.
+ * The tunnel filter and network policies are programmed first, then the peers, and then the
+ * backends of services. Changes that arrive while an operation is queued are merged into it, so a
+ * slow kernel gets fewer and larger updates. See overlay.h.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,6 +11,7 @@
 
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/network_op.h"
 #include "base/log.h"
@@ -21,6 +22,7 @@ struct sync_op {
 	LIST_OF(struct overlay_delta) deltas;
 	uint64_t version;
 	struct balancer_work *balance;
+	struct policy_work *policy;
 	struct tunnel_filter_work filter;
 	struct net_ips gone;     /* of all deltas */
 	LIST_OF(int) containers; /* descriptors of their network namespaces */
@@ -49,6 +51,7 @@ static void sync_fill(struct net_op *op)
 			*LIST_ADD(&t->gone) = *ip;
 	}
 	tunnel_filter_begin(op->nets, &t->filter);
+	t->policy = policy_work_begin(net, NULL);
 	if (t->gone.n)
 		containers_note(net, t);
 	if (net->up && net->table_complete)
@@ -87,6 +90,7 @@ static void sync_run(struct net_op *op)
 	struct sync_op *t = container_of(op, struct sync_op, op);
 
 	tunnel_filter_run(&t->filter, &op->host);
+	op->job.status = policy_work_run(t->policy, &op->host, &op->job.err);
 	for (size_t i = 0; i < t->deltas.n && op->job.status == 0; i++)
 		op->job.status = delta_run(t, &t->deltas.v[i], &op->job.err);
 	balancer_work_run(t->balance, &op->host);
@@ -109,6 +113,7 @@ static void sync_end(struct net_op *op)
 	LIST_EACH (d, &t->deltas)
 		overlay_delta_done(d);
 	tunnel_filter_end(&t->filter);
+	policy_work_end(t->policy);
 	free(t->deltas.v);
 	free(t->gone.v);
 	LIST_EACH (netns, &t->containers)

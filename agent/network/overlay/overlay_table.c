@@ -12,6 +12,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/policy.h"
 #include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/hostnet.h"
@@ -53,6 +54,7 @@ static void table_peer_free(struct overlay_table *t, struct peer *p)
 	if (t->net->balancer->site->entry_changed)
 		t->net->balancer->site->entry_changed(t->net->nets, &p->s, false);
 	tunnel_filter_entry(t->net->nets, &p->s, false);
+	policy_entry_changed(t->net, &p->s, false);
 	HASH_DEL(t->peers, p);
 	name_holder_done(&p->holder);
 	table_done(&session_peer_table, &p->s);
@@ -214,6 +216,7 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	p->holder.frontend = balancer_add(t->net->balancer, &p->s);
 	if (t->net->balancer->site->entry_changed)
 		t->net->balancer->site->entry_changed(t->net->nets, &p->s, true);
+	policy_entry_changed(t->net, &p->s, true);
 	peer_name(t, p);
 	peers_subtract(&before, &after);
 	LIST_EACH (old, &before)

@@ -117,7 +117,7 @@ void proxy_paths_free(struct networks *nets)
 
 /* ---- This node's tasks ---- */
 
-static enum path_fault exposed_port_find(const struct container *c, uint16_t *ret)
+enum path_fault proxy_exposed_port(const struct container *c, uint16_t *ret)
 {
 	uint16_t found = 0, first, last;
 	const char *protocol;
@@ -144,7 +144,7 @@ enum path_fault proxy_path_port(const struct networks *nets, const struct sessio
 	if (path && path->tasks.n > 1)
 		return PATH_COLLISION;
 	if (!task->route_port)
-		return exposed_port_find(c, ret);
+		return proxy_exposed_port(c, ret);
 	*ret = (uint16_t)task->route_port;
 	return PATH_OK;
 }

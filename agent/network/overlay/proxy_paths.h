@@ -26,6 +26,8 @@ void proxy_paths_take(struct networks *nets, bool whole,
 		      bool (*address)(struct networks *nets, const char *task, uint8_t family,
 				      struct net_ip *ret),
 		      struct net_paths *ret);
+/* Finds the container's only exposed TCP port, which is a route's default. */
+enum path_fault proxy_exposed_port(const struct container *c, uint16_t *ret);
 /* Finds the port of a routed local task, or returns why it has no path. */
 enum path_fault proxy_path_port(const struct networks *nets, const struct session_peer *task,
 				const struct container *c, uint16_t *ret);

@@ -53,6 +53,13 @@ bool ep_is_attached(const struct net_ep *ep)
 	return false;
 }
 
+struct net_mac ep_mac(const struct net_ep *ep)
+{
+	if (!net_mac_is_zero(&ep->mac))
+		return ep->mac;
+	return net_mac_from_ip(ep->ip[0].ip.family ? &ep->ip[0].ip : &ep->ip[1].ip);
+}
+
 void ep_ifname_set(struct net_ep *ep, const char *chosen)
 {
 	if (str_is_set(chosen))

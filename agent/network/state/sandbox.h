@@ -19,6 +19,8 @@ struct net_ep *sandbox_add(struct net_sandbox *sandbox, struct engine_network_li
 			   const char *id);
 /* Whether the endpoint is still one of its sandbox's, and is not being removed. */
 bool ep_is_attached(const struct net_ep *ep);
+/* Returns the chosen or derived MAC address. */
+struct net_mac ep_mac(const struct net_ep *ep);
 /* Sets the interface name to `chosen`, or to "ethN" by the endpoint's index if that is not set. */
 void ep_ifname_set(struct net_ep *ep, const char *chosen);
 /* Returns the entry of c->networks for the network with this ID, or NULL. */

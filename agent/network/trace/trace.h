@@ -113,6 +113,14 @@ void path_add_task(struct path *p, struct engine_network_live *net,
 void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const struct net_ip *ip);
 /* In an encrypted overlay, reports whether there are a cipher and keys for that node. */
 void path_cipher_report(struct path *p, const char *node, const char *name);
+/* Reports the policies between an overlay's client and a task. Returns false if they drop the path.
+ */
+bool path_policy_allows(struct path *p, const struct engine_network_live *net,
+			const struct session_peer *task);
+/* Reports whether the client may connect to a target outside its overlays. Sends no probe. */
+void trace_policy_outside(struct trace *t, const struct container *client);
+/* Reports which clients a local container's policy admits to `port` from outside its overlays. */
+void path_policy_report(struct path *p, const struct container *c, uint16_t port);
 /* Returns the sandbox's container, or NULL if it is not running. */
 const struct container *trace_container(const struct net_sandbox *sandbox);
 

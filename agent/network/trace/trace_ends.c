@@ -58,6 +58,7 @@ void path_add_sandbox(struct path *p, const struct net_sandbox *sandbox, const s
 						.ip = *ip,
 						.port = target_at(p, ip),
 						.netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0)};
+	path_policy_report(p, trace_container(sandbox), target_at(p, ip));
 	if (out)
 		memcpy(p->ends.v[p->ends.n - 1].device, out->net->settings.device, NET_IFNAME_MAX);
 }
@@ -158,6 +159,8 @@ void path_add_task(struct path *p, struct engine_network_live *net, const struct
 		placed && here ? sandbox_with(net->nets, &ip, p->kind == PATH_MESH ? NULL : net)
 			       : NULL;
 
+	if (!path_policy_allows(p, net, task)) /* lost probes would suggest a broken tunnel */
+		return;
 	if (sandbox) {
 		path_add_sandbox(p, sandbox, &ip);
 	} else if (placed && !here) {

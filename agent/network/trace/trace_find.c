@@ -119,6 +119,12 @@ static const struct session_peer *owner_in(const struct trace *t,
 
 /* ---- Overlays ---- */
 
+static bool is_requested_client(const char *from, const struct container *c)
+{
+	return c && (!from || is_same(c->name, from) ||
+		     is_same(strmap_get(&c->config.labels, LABEL_SERVICE_NAME), from));
+}
+
 /* Returns a local endpoint in the network to probe from, preferably of another service, or NULL. */
 static struct net_ep *client_in(const struct trace *t, const struct engine_network_live *net)
 {
@@ -129,9 +135,11 @@ static struct net_ep *client_in(const struct trace *t, const struct engine_netwo
 			const struct container *c =
 				(*ep)->net == net ? trace_container(sandbox) : NULL;
 
-			if (c && !is_of_service(t, c))
+			if (!is_requested_client(t->request.from, c))
+				continue;
+			if (!is_of_service(t, c))
 				return *ep;
-			own = c ? *ep : own;
+			own = *ep;
 		}
 	return own;
 }
@@ -210,7 +218,8 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 			trace_finding_add(&p->findings, "encryption", TRACE_FAILED, "%s",
 					  err_text(&e));
 		trace_finding_add(&p->findings, "probe", TRACE_UNCHECKED,
-				  "this network, in which this node runs no container");
+				  "this network, in which this node runs no container%s%s",
+				  t->request.from ? " of " : "", str_or_empty(t->request.from));
 		trace_advise(&p->findings, "trace on the client's node");
 		return;
 	}
@@ -350,16 +359,30 @@ static void bridges_find(struct trace *t)
 		}
 }
 
+static const struct container *client_find(const struct networks *nets, const char *from)
+{
+	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
+	     sandbox = sandbox->hh.next)
+		if (is_requested_client(from, trace_container(sandbox)))
+			return trace_container(sandbox);
+	return NULL;
+}
+
 /* Adds the paths that lead to the target. */
 static void trace_find(struct trace *t)
 {
 	const struct trace_target *target = &t->request.target;
 
-	if (target->ip.family)
+	if (target->ip.family && !t->request.from)
 		bridges_find(t);
-	else if (!t->report.service)
+	else if (!target->ip.family && !t->report.service)
 		service_note(t, service_called(t->nets, target->name));
 	overlays_find(t);
+	if (t->request.from) {
+		if (!t->paths.n && target->ip.family)
+			trace_policy_outside(t, client_find(t->nets, t->request.from));
+		return;
+	}
 	if (target->ip.family && (t->paths.n || t->report.service)) /* not a host address */
 		return;
 	mesh_find(t);
@@ -382,6 +405,11 @@ int engine_network_trace(struct engine *engine, const struct engine_trace *reque
 			err, -EAGAIN,
 			"%d traces are already running on this node: try again in a few seconds",
 			LIMIT_TRACES);
+	if (request->from && !client_find(nets, request->from))
+		return err_set(err, -ENOENT,
+			       "no container or task of %.100s runs on this node: trace on the "
+			       "client's node",
+			       request->from);
 	nets->tracing.own++;
 	t = xcalloc(1, sizeof *t);
 	*t = (struct trace){

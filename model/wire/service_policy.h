@@ -1,0 +1,20 @@
+/*
+ * Derives the network policy that nodes receive from a service's labels.
+ *
+ * The labels are read from the current service, so changing them restarts no tasks.
+ */
+#pragma once
+
+#include "model/netpolicy/netpolicy.h"
+#include "model/swarm/service.h"
+
+/* Returns the policy in the labels, without the proxy's part. It borrows from `spec`. */
+struct netpolicy service_spec_policy(const struct service_spec *spec);
+/*
+ * Fills in `ret` for the tasks of one template and returns it, or returns NULL if there is no
+ * policy. It borrows from `s`, which may be NULL.
+ */
+struct netpolicy *service_policy(const struct service *s, uint64_t template_version,
+				 struct netpolicy *ret);
+/* Returns whether the policy of the current tasks differs. Either service may be NULL. */
+bool service_policy_changed(const struct service *old, const struct service *cur);

@@ -1,0 +1,75 @@
+/*
+ * Writes and removes the table of network policies. See table.h.
+ */
+#include "net/policy/table.h"
+
+#include <errno.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <string.h>
+
+#include "net/firewall/nft.h"
+#include "net/kernel/netns.h"
+
+static int policy_table_note(void *arg, const struct nlmsghdr *m)
+{
+	const struct nlattr *a[NFTA_TABLE_MAX + 1];
+	const struct nfgenmsg *head = nl_message(m, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_NEWTABLE,
+						 sizeof *head, a, NFTA_TABLE_MAX);
+	char name[NFT_NAME_MAXLEN];
+
+	if (!head)
+		return 0;
+	nl_str(a[NFTA_TABLE_NAME], name, sizeof name);
+	if (strcmp(name, POLICY_TABLE) == 0)
+		*(int *)arg = head->nfgen_family;
+	return 0;
+}
+
+/* Returns the table's family in this thread's namespace, 0 if there is none, or -errno. */
+static int policy_table_family(struct err *e)
+{
+	int family = 0;
+	int rc = nft_dump(NFT_MSG_GETTABLE, "list the nftables tables", policy_table_note, &family,
+			  e);
+
+	return rc < 0 ? rc : family;
+}
+
+/* netns_enter() would take -1 for the host's namespace. */
+static int policy_netns_enter(struct netns_visit *visit, int netns_fd, struct err *e)
+{
+	if (netns_fd < 0)
+		return err_set(e, -EBADF, "cannot open the network namespace");
+	return netns_enter(visit, netns_fd, e);
+}
+
+int net_policy_table_exists(int netns_fd, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = policy_netns_enter(&visit, netns_fd, e);
+
+	if (rc == 0)
+		rc = policy_table_family(e);
+	return MIN_OF(rc, 1);
+}
+
+int net_policy_table_write(int netns_fd, const struct buf *script, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	int rc = policy_netns_enter(&visit, netns_fd, e);
+
+	if (rc < 0)
+		return rc;
+	if (buf_status(script) < 0)
+		return err_set(e, -EMSGSIZE, "too many addresses for one nftables transaction");
+	if (script->len)
+		return nft_run(buf_text(script), e);
+	rc = policy_table_family(e);
+	if (rc <= 0)
+		return rc;
+	return nft_run(rc == NFPROTO_BRIDGE ? "delete table bridge " POLICY_TABLE "\n"
+					    : "delete table inet " POLICY_TABLE "\n",
+		       e);
+}
