@@ -32,6 +32,7 @@ static const struct flag network_connect_flags[] = {
 };
 static const struct flag network_trace_flags[] = {
 	TABLE_OR_JSON,
+	{"from", 0, FLAG_STRING, "Service or container on this node to trace from"},
 };
 static const struct flag network_disconnect_flags[] = {
 	{"force", 'f', FLAG_BOOL, "Force the container to disconnect from a network"},

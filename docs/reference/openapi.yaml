@@ -504,6 +504,10 @@ paths:
           description: "`SERVICE` or `ADDRESS`, optionally followed by `:PORT` or `:PORT/PROTOCOL`."
           schema: {type: string}
           example: "web:80"
+        - name: from
+          in: query
+          description: The name of a service or container on this node, whose paths and network policy are traced.
+          schema: {type: string}
       responses:
         "200":
           description: The findings, whether or not the target is reachable.

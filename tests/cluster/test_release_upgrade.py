@@ -174,6 +174,28 @@ def test_the_previous_release_preserves_volume_reports(make_cluster, tmp_path):
         assert ("reported no volume" in done.stderr) == (service != f"db-{worker}"), (service, worker, done.stderr)
 
 
+def test_a_policy_and_an_older_node_exclude_each_other(make_cluster, tmp_path):
+    def restart_worker(programs):
+        swarm.kill_now("w1")
+        swarm.wait_ended("w1")
+        install(programs, tmp_path)
+        swarm.tool("start", "w1")
+
+    def set_policy(value):
+        return run_client(swarm, "service", "update", "-d", f"--allow-from={value}", "db", node="m1")
+
+    install(BIN, tmp_path)
+    swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    swarm.service("m1", "db", 0, networks=["net"])
+    assert set_policy("none").returncode == 0
+    restart_worker(outside.release_programs(PREVIOUS_RELEASE))
+    wait_for("the refusal", lambda: "cannot enforce the label shoal.allow-from" in swarm.log("w1"))
+    assert set_policy("").returncode == 0
+    swarm.wait_running("m1", swarm.service("m1", "web", 1, Placement={"Constraints": ["node.hostname==w1"]}), 1)
+    assert "shoal.allow-from requires a newer version" in set_policy("none").stderr
+
+
 def secret(text):
     return {"Name": "key", "Labels": {"shoal.rotate": "true"}, "Data": base64.b64encode(text).decode()}
 
