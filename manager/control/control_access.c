@@ -78,9 +78,9 @@ static enum object_kind scoped_kind(const struct control_request *r)
 static int request_authorise(const struct store *s, const struct control_request *r, int64_t now_ns,
 			     const struct access_token **ret, struct err *e)
 {
-	/* The builder of an exchange checks its caller, who may do nothing else. */
-	const struct caller *caller = r->op == CONTROL_OIDC_EXCHANGE ? NULL : r->caller;
-	int rc = caller_find(s, caller, now_ns, ret, e);
+	/* An identity token permits only its exchange, whose builder checks the rule. */
+	bool job = r->op == CONTROL_OIDC_EXCHANGE && r->caller && r->caller->kind == CALLER_OIDC;
+	int rc = caller_find(s, job ? NULL : r->caller, now_ns, ret, e);
 
 	if (rc < 0 || !*ret || !access_is_scoped(*ret))
 		return rc;
