@@ -60,7 +60,7 @@ static struct oidc *oidc_state(struct api_auth *a)
 
 static bool bucket_admits(uint64_t *empty_ms, unsigned per_second)
 {
-	uint64_t now_ms = clock_mono_ms(), cost_ms = 1000 / per_second;
+	uint64_t now_ms = clock_mono_ms(), cost_ms = oidc_duration_ms(1000 / per_second);
 	uint64_t next_ms = MAX_OF(*empty_ms, now_ms) + cost_ms;
 
 	if (next_ms > now_ms + LIMIT_OIDC_BURST * cost_ms)

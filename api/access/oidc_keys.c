@@ -14,7 +14,7 @@
 
 uint64_t oidc_duration_ms(int64_t ms)
 {
-	return (uint64_t)(ms / LIMIT_OIDC_REFETCH_MS * timer_ms(TIMER_OIDC, LIMIT_OIDC_REFETCH_MS));
+	return (uint64_t)(ms * timer_ms(TIMER_OIDC, LIMIT_OIDC_REFETCH_MS) / LIMIT_OIDC_REFETCH_MS);
 }
 
 bool oidc_keys_serve(const struct oidc_keys *k, const struct oidc_rule *rule)

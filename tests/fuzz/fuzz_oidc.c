@@ -1,0 +1,69 @@
+/*
+ * Fuzzes identity tokens and an issuer's documents.
+ *
+ * The input's lines are a header, claims, a signature, and a document that serves for discovery and
+ * as the key set. The first two are encoded here, so that mutations reach their JSON.
+ */
+#include <assert.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/text/base64.h"
+#include "model/oidc/rule.h"
+
+#define ISSUER "https://issuer.test"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static char *line_encode(char **rest)
+{
+	const char *line = str_or_empty(strsep(rest, "\n"));
+	char *text = base64_url_encode(line, strlen(line));
+
+	text[strcspn(text, "=")] = '\0';
+	return text;
+}
+
+static void assert_printable(const char *text)
+{
+	for (; *text; text++)
+		assert(*text >= ' ' && *text <= '~');
+}
+
+static void token_try(const char *text, const json_t *keys)
+{
+	char *conditions[] = {(char *)"sub=repo:acme/*:ref:*main", (char *)"groups=7"};
+	const struct oidc_rule_spec rule = {.issuer = (char *)ISSUER,
+					    .audience = (char *)"swarm",
+					    .claims = {.v = conditions, .n = 2}};
+	CLEANUP(jwt_done) struct jwt t = {0};
+	auto_free char *identity = NULL;
+	struct err e = ERR_INIT;
+
+	if (jwt_parse(text, &t, NULL) < 0)
+		return;
+	(void)jwt_verify(&t, keys, NULL);
+	(void)oidc_standard_claims_check(&rule, t.claims, 0, NULL);
+	(void)oidc_conditions_check(&rule, t.claims, &e);
+	assert_printable(e.msg);
+	identity = oidc_identity(t.claims);
+	assert_printable(identity);
+	assert(strlen(identity) <= 255);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	auto_free char *input = xstrndup((const char *)data, size);
+	char *rest = input;
+	auto_free char *header = line_encode(&rest), *claims = line_encode(&rest);
+	auto_free char *token =
+		xasprintf("%s.%s.%s", header, claims, str_or_empty(strsep(&rest, "\n")));
+	json_auto_t *document = rest ? jwt_object_parse(rest, strlen(rest)) : NULL;
+	const char *url;
+
+	token_try(token, document);
+	token_try(input, document); /* the first line as it is */
+	if (oidc_discovery_read(ISSUER, document, &url, NULL) == 0)
+		assert(strcmp(url, ISSUER) == 0 || strncmp(url, ISSUER "/", sizeof ISSUER) == 0);
+	return 0;
+}
