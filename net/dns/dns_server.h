@@ -100,6 +100,7 @@ int dns_sockets_open(int netns_fd, int *ret_udp_fd, int *ret_tcp_fd, struct err 
  * is stateless, so it does not enable connection tracking in the container. Sockets on port 53,
  * which older shims hold, need no rules. Otherwise it may be called again with other sockets.
  * `docker_rules` adds Docker's iptables chain DOCKER_OUTPUT, which does enable connection tracking.
+ * So does the redirect in a user namespace, which uses NAT.
  * Blocks, so call it on the thread pool.
  */
 int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, bool docker_rules, struct err *e);

@@ -7,12 +7,15 @@
 #include <netinet/ip.h>
 #include <netinet/udp.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 
 /* These must follow libc's definitions of the address types. */
 #include <linux/netfilter/nf_nat.h>
 #include <linux/netfilter/xt_tcpudp.h>
 #include <linux/netfilter_ipv4.h>
+#include <linux/nsfs.h>
 
 #include "base/log.h"
 #include "net/dns/dns_server.h"
@@ -100,12 +103,37 @@ static void rewrite_add(struct nl_batch *b, const char *chain, const struct dire
 	nft_rule_end(b);
 }
 
+static void translation_add(struct nl_batch *b, const char *chain, uint8_t protocol, uint16_t to)
+{
+	const uint16_t port = htons(DNS_PORT);
+
+	nft_rule_begin(b, REDIRECT_TABLE, chain);
+	server_match(b, &to_server, protocol);
+	nft_expr_equal(b, NFT_PAYLOAD_TRANSPORT_HEADER, to_server.port, &port, sizeof port);
+	nft_expr_dnat_port(b, to);
+	nft_rule_end(b);
+}
+
+/*
+ * Returns whether a container's user namespace owns the network namespace. Recent kernels allow no
+ * rule there that writes to packets, so the redirect uses NAT, as Docker's does.
+ */
+static bool needs_nat(int netns_fd)
+{
+	auto_close int owner = ioctl(netns_fd, NS_GET_USERNS);
+	struct stat theirs, ours;
+
+	return owner >= 0 && fstat(owner, &theirs) == 0 && stat("/proc/self/ns/user", &ours) == 0 &&
+	       theirs.st_ino != ours.st_ino;
+}
+
 /*
  * Queries are rewritten after all other rules and responses before them, so the container's own
  * firewall, NAT and connection tracking see a server on port 53. One chain has the ports in its
  * name, by which a restarted daemon recognises a table that it can keep.
  */
-static int redirect_install(int fd, bool exists, uint16_t udp, uint16_t tcp, struct err *e)
+static int redirect_install(int fd, bool exists, bool nat, uint16_t udp, uint16_t tcp,
+			    struct err *e)
 {
 	auto_free char *queries = xasprintf("queries_%u_%u", udp, tcp);
 	auto_batch b = NL_BATCH_INIT;
@@ -116,6 +144,13 @@ static int redirect_install(int fd, bool exists, uint16_t udp, uint16_t tcp, str
 	if (exists)
 		nft_table_delete(&b, REDIRECT_TABLE);
 	nft_table_add(&b, REDIRECT_TABLE);
+	if (nat) { /* the container's own NAT rules come first */
+		nft_chain_add(&b, REDIRECT_TABLE, queries,
+			      &(struct nft_hook){"nat", NF_INET_LOCAL_OUT, NF_IP_PRI_NAT_DST + 1});
+		translation_add(&b, queries, IPPROTO_UDP, udp);
+		translation_add(&b, queries, IPPROTO_TCP, tcp);
+		return nft_batch_commit(fd, &b, e);
+	}
 	nft_chain_add(&b, REDIRECT_TABLE, queries,
 		      &(struct nft_hook){"filter", NF_INET_LOCAL_IN, NF_IP_PRI_CONNTRACK_HELPER});
 	nft_chain_add(&b, REDIRECT_TABLE, "responses",
@@ -127,13 +162,13 @@ static int redirect_install(int fd, bool exists, uint16_t udp, uint16_t tcp, str
 	return nft_batch_commit(fd, &b, e);
 }
 
-static void dnat_add(struct nl_batch *b, uint8_t protocol, const char *match, const void *info,
-		     size_t n)
+static void dnat_add(struct nl_batch *b, uint8_t protocol, uint16_t port, const char *match,
+		     const void *info, size_t n)
 {
 	struct nf_nat_range2 to = {.flags = NF_NAT_RANGE_MAP_IPS | NF_NAT_RANGE_PROTO_SPECIFIED};
 
 	to.min_addr.ip = to.max_addr.ip = htonl(DNS_ADDRESS);
-	to.min_proto.all = to.max_proto.all = htons(DNS_PORT);
+	to.min_proto.all = to.max_proto.all = htons(port);
 	nft_rule_begin(b, "nat", DOCKER_CHAIN);
 	server_match(b, &to_server, protocol);
 	nft_expr_xtables(b, "match", match, 0, info, n);
@@ -142,11 +177,11 @@ static void dnat_add(struct nl_batch *b, uint8_t protocol, const char *match, co
 }
 
 /*
- * Adds Docker's NAT rules for 127.0.0.11 in the form that iptables reads. They change no packet,
- * but the nodes of kind, k3d and k0s edit them to serve DNS on an address that their pods can
- * reach.
+ * Adds Docker's NAT rules for 127.0.0.11 in the form that iptables reads. With port 53 they change
+ * no packet, but the nodes of kind, k3d and k0s edit them to serve DNS on an address that their
+ * pods can reach.
  */
-static int docker_rules_install(int fd, struct err *e)
+static int docker_rules_install(int fd, uint16_t udp_port, uint16_t tcp_port, struct err *e)
 {
 	static const struct xt_tcp tcp = {.spts = {0, UINT16_MAX}, .dpts = {DNS_PORT, DNS_PORT}};
 	static const struct xt_udp udp = {.spts = {0, UINT16_MAX}, .dpts = {DNS_PORT, DNS_PORT}};
@@ -161,8 +196,8 @@ static int docker_rules_install(int fd, struct err *e)
 	server_match(&b, &to_server, 0);
 	nft_expr_jump(&b, DOCKER_CHAIN);
 	nft_rule_end(&b);
-	dnat_add(&b, IPPROTO_TCP, "tcp", &tcp, sizeof tcp);
-	dnat_add(&b, IPPROTO_UDP, "udp", &udp, sizeof udp);
+	dnat_add(&b, IPPROTO_TCP, tcp_port, "tcp", &tcp, sizeof tcp);
+	dnat_add(&b, IPPROTO_UDP, udp_port, "udp", &udp, sizeof udp);
 	return nft_batch_commit(fd, &b, e);
 }
 
@@ -171,7 +206,7 @@ int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, bool docker_rules, struct
 	struct err optional = ERR_INIT;
 	auto_close int fd = -1;
 	uint16_t udp, tcp;
-	bool exists;
+	bool exists, nat = needs_nat(netns_fd);
 	int rc = port_of(udp_fd, &udp, e);
 
 	if (rc == 0)
@@ -182,9 +217,10 @@ int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, bool docker_rules, struct
 	if (rc < 0)
 		return rc;
 	exists = nft_table_exists(fd, REDIRECT_TABLE);
-	if (redirect_install(fd, exists, udp, tcp, e) < 0)
+	if (redirect_install(fd, exists, nat, udp, tcp, e) < 0)
 		return err_wrap(e, "cannot redirect 127.0.0.11:53 to the container's DNS server");
-	if (docker_rules && !exists && docker_rules_install(fd, &optional) < 0)
+	if (docker_rules && !exists &&
+	    docker_rules_install(fd, nat ? udp : DNS_PORT, nat ? tcp : DNS_PORT, &optional) < 0)
 		log_warn("a container lacks the iptables chain " DOCKER_CHAIN
 			 ", which the nodes of kind and k3d need for DNS: %s; load the kernel "
 			 "modules nft_compat, xt_nat and xt_tcpudp",

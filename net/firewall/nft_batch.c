@@ -153,7 +153,7 @@ void nft_expr_equal(struct nl_batch *b, enum nft_payload_bases header, uint32_t 
 	expr_end(b);
 }
 
-void nft_expr_set_port(struct nl_batch *b, uint32_t offset, uint16_t port)
+static void port_load(struct nl_batch *b, uint16_t port)
 {
 	const uint16_t value = htons(port);
 
@@ -161,7 +161,22 @@ void nft_expr_set_port(struct nl_batch *b, uint32_t offset, uint16_t port)
 	attr_be32(b, NFTA_IMMEDIATE_DREG, NFT_REG_1);
 	attr_value(b, NFTA_IMMEDIATE_DATA, &value, sizeof value);
 	expr_end(b);
-	payload_begin(b, NFT_PAYLOAD_TRANSPORT_HEADER, offset, sizeof value);
+}
+
+void nft_expr_dnat_port(struct nl_batch *b, uint16_t port)
+{
+	port_load(b, port);
+	expr_begin(b, "nat");
+	attr_be32(b, NFTA_NAT_TYPE, NFT_NAT_DNAT);
+	attr_be32(b, NFTA_NAT_FAMILY, AF_INET);
+	attr_be32(b, NFTA_NAT_REG_PROTO_MIN, NFT_REG_1);
+	expr_end(b);
+}
+
+void nft_expr_set_port(struct nl_batch *b, uint32_t offset, uint16_t port)
+{
+	port_load(b, port);
+	payload_begin(b, NFT_PAYLOAD_TRANSPORT_HEADER, offset, sizeof port);
 	attr_be32(b, NFTA_PAYLOAD_SREG, NFT_REG_1);
 	attr_be32(b, NFTA_PAYLOAD_CSUM_FLAGS, NFT_PAYLOAD_L4CSUM_PSEUDOHDR);
 	expr_end(b);

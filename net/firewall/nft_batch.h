@@ -39,6 +39,8 @@ void nft_expr_equal(struct nl_batch *b, enum nft_payload_bases header, uint32_t 
 		    const void *value, uint32_t n);
 /* Writes a port at `offset` in a TCP or UDP header, and updates the checksum. */
 void nft_expr_set_port(struct nl_batch *b, uint32_t offset, uint16_t port);
+/* Translates the destination port of an IPv4 connection. The chain must be of type nat. */
+void nft_expr_dnat_port(struct nl_batch *b, uint16_t port);
 void nft_expr_jump(struct nl_batch *b, const char *chain);
 /* Calls an iptables extension. `kind` is "match" or "target", and `info` the extension's struct. */
 void nft_expr_xtables(struct nl_batch *b, const char *kind, const char *name, uint32_t revision,
