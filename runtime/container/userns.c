@@ -105,14 +105,16 @@ int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gi
 {
 	/* With a copy of the descriptor table, the child would keep other threads' files open. */
 	struct clone_args args = {.flags = CLONE_NEWUSER | CLONE_FILES, .exit_signal = SIGCHLD};
+	pid_t parent = getpid();
 	pid_t pid = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 	char path[64];
 	int rc, fd = -1;
 
 	if (pid == 0) {
 		(void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-		for (;;)
+		while (getppid() == parent) /* it may have died before the prctl() */
 			pause();
+		_exit(0);
 	}
 	if (pid < 0)
 		return err_sys(e, "cannot create a user namespace");
