@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from pathlib import Path
 
 import outside
 import pytest
@@ -49,7 +50,7 @@ SUM = "SELECT count(*), md5(string_agg(note, '' ORDER BY id)) FROM orders"
 class Hosts:
     """Runs dockerd on the hosts of a Shoal cluster, which removes its processes and cgroups."""
 
-    def __init__(self, cluster, path):
+    def __init__(self, cluster, path, settings=None):
         self.cluster = cluster
         for node in cluster.nodes:
             cluster.tool("stop", node)
@@ -64,7 +65,7 @@ class Hosts:
             (base / "daemon.json").write_text(json.dumps({
                 "data-root": f"{base}/data", "hosts": [f"unix://{self.socket(node)}"], "pidfile": f"{base}/pid",
                 "cgroup-parent": f"{cgroup}/docker", "exec-opts": ["native.cgroupdriver=cgroupfs"],
-                "insecure-registries": [self.registry], "proxies": {"no-proxy": self.address}}))
+                "insecure-registries": [self.registry], "proxies": {"no-proxy": self.address}, **(settings or {})}))
             self.spawn(node, f"PATH={path} dockerd --config-file {base}/daemon.json", base / "log")
         for node in cluster.nodes:
             wait_for("dockerd", lambda: self.docker(node, "version", check=False), 120, every=0.5,
@@ -186,3 +187,25 @@ def test_a_database_moves_and_returns(make_cluster):
     swarm.inside("m1", SHOAL, "stack", "rm", "--detach=false", "shop")
     hosts.docker("m1", "service", "update", "--detach", "--constraint-rm", "node.id==moved-to-shoal", "shop_db")
     wait_for("the rows on Docker", lambda: hosts.sql(SUM) == rows, 120, every=0.5)
+
+
+def test_a_volume_of_a_remapped_dockerd_keeps_the_owners_that_its_task_sees(make_cluster):
+    swarm = make_cluster(1, 0, formed=False)
+    etc = swarm.base / "remap-etc"
+    etc.mkdir()
+    for name in ("subuid", "subgid"):
+        (etc / name).write_text("daemon:300000:65536\n")
+    swarm.inside("m1", "mount", "-t", "overlay", "-o", f"lowerdir={etc}:/etc", "etc", "/etc")
+    hosts = Hosts(swarm, outside.docker_26(), {"userns-remap": "daemon", "data-root": "/run/remapped"})
+    hosts.docker("m1", "swarm", "init", "--advertise-addr", hosts.address)
+    swarm.inside("m1", SHOAL, "swarm", "init", "--advertise-addr", "eth0:2378", "--listen-addr", "0.0.0.0:2378",
+                 "--data-path-port", "4791")
+    image = f"{hosts.registry}/app:1"
+    subprocess.run([Path(TOOL).with_name("mkimage"), image, swarm.base / "app.tar"], check=True)
+    hosts.docker("m1", "load", "-i", swarm.base / "app.tar")
+    hosts.docker("m1", "run", "--rm", "-v", "data:/v", image, "sh", "-c", "touch /v/f; chown 7:8 /v/f")
+    hosts.docker("m1", "service", "create", "--name=app", "--no-resolve-image", "--stop-signal=KILL",
+                 "--mount=src=data,dst=/v", image, "sleep", "1000")
+    assert "only Docker has userns-remap" in hosts.migrate()
+    volume = Path(swarm.get("m1", "/volumes/data")["Mountpoint"])
+    assert [(path.stat().st_uid, path.stat().st_gid) for path in (volume, volume / "f")] == [(0, 0), (7, 8)]

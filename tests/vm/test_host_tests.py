@@ -44,6 +44,10 @@ SELECTED = {
     "test_daemon_killed.py": ["an_oom_kill_is_remembered"],
     "test_build_run.py": ["running_out_of_memory_is_reported", "a_step_has_a_share_of_the_pids",
                           "a_fork_loop_is_killed", "mount_points_stay_out_of_the_layer", "bind_mounts"],
+    "test_userns.py": ["two_ranges_share_an_image_and_a_volume", "cgroups_limit_and_show_it",
+                       "execs_and_health_checks_join_it", "devices_and_sysctls_apply", "cp_translates_owners",
+                       "layers_keep_the_owners_of_the_container", "a_container_joins_the_user_namespace_of_its_donor"],
+    "test_userns_daemon.py": ["a_ulimit_may_exceed_that_of_the_daemon"],
     "vm_build_binfmt.py": [],
 }
 if os.environ.get("SHOAL_VM_LONG"):
