@@ -181,7 +181,7 @@ def test_the_proxy_protocol_relay_is_behind_the_filter(swarm):
     def relayed():
         # timing: one attempt of a poll
         with dial(host(swarm, "hub"), node_address("w1"), 8080, seconds=1) as connection:
-            return connection.recv(1)  # the response to the line ends in the header
+            return talk(connection).size > 1  # the line includes the header
 
     wait_for("a relayed connection", relayed)
     # timing: it is expected to be dropped

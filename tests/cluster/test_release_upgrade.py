@@ -175,25 +175,29 @@ def test_the_previous_release_preserves_volume_reports(make_cluster, tmp_path):
 
 
 def test_a_policy_and_an_older_node_exclude_each_other(make_cluster, tmp_path):
-    def restart_worker(programs):
-        swarm.kill_now("w1")
-        swarm.wait_ended("w1")
-        install(programs, tmp_path)
-        swarm.tool("start", "w1")
+    def succeed(*args):
+        done = run_client(swarm, *args, node="m1")
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
 
-    def set_policy(value):
-        return run_client(swarm, "service", "update", "-d", f"--allow-from={value}", "db", node="m1")
-
-    install(BIN, tmp_path)
+    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
     swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
-    swarm.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    swarm.kill_now("m1")
+    swarm.wait_ended("m1")
+    install(BIN, tmp_path)
+    swarm.tool("start", "m1")
+    swarm.leader()
+    succeed("network", "create", "--driver=overlay", "net")
     swarm.service("m1", "db", 0, networks=["net"])
-    assert set_policy("none").returncode == 0
-    restart_worker(outside.release_programs(PREVIOUS_RELEASE))
-    wait_for("the refusal", lambda: "cannot enforce the label shoal.allow-from" in swarm.log("w1"))
-    assert set_policy("").returncode == 0
-    swarm.wait_running("m1", swarm.service("m1", "web", 1, Placement={"Constraints": ["node.hostname==w1"]}), 1)
-    assert "shoal.allow-from requires a newer version" in set_policy("none").stderr
+    protect = "service", "update", "-d", "--allow-from=none", "db"
+    assert "shoal.allow-from requires a newer version" in run_client(swarm, *protect, node="m1").stderr
+    swarm.ask("w1", "POST", "/swarm/leave")
+    succeed("node", "rm", "--force", "w1")
+    wait_for("the policy", lambda: run_client(swarm, *protect, node="m1").returncode == 0)
+    join = "swarm", "join", "--token", succeed("swarm", "join-token", "-q", "worker"), "10.200.0.1:2377"
+    assert "cannot enforce the label shoal.allow-from" in run_client(swarm, *join, node="w1").stderr
+    succeed("service", "update", "-d", "--allow-from=", "db")
+    assert run_client(swarm, *join, node="w1").returncode == 0
 
 
 def secret(text):
