@@ -13,6 +13,7 @@
 #include "api/engine_api.h"
 #include "api/stack/stacks.h"
 #include "api/host/transfers.h"
+#include "api/stack/quotas.h"
 #include "api/ui/ui.h"
 #include "main/daemon.h"
 
@@ -42,6 +43,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_usage_add(d->router, swarm);
 	api_problems_add(d->router, swarm);
 	api_proxy_add(d->router, swarm);
+	api_quotas_add(d->router, swarm);
 	api_watch_add(d->router, swarm);
 	api_audit_add(d->router, d->audit);
 	api_tokens_add(d->router, swarm);

@@ -79,6 +79,9 @@ static const char *object_describe(const struct store *s, const struct object *o
 		return object_name(o);
 	case KIND_OIDC_RULE: /* Setting it again replaces it. */
 		return object_name(o);
+	case KIND_QUOTA:
+		(void)tlv_write(&quota_spec_table, &((const struct quota *)o)->spec, bytes);
+		return o->id;
 	case KIND_PROXY:
 		(void)tlv_write(&proxy_settings_table, &((const struct swarm_proxy *)o)->spec,
 				bytes);
@@ -98,12 +101,12 @@ static const char *object_describe(const struct store *s, const struct object *o
 static const char *kind_name(uint32_t kind)
 {
 	static const char *const names[KIND_MAX] = {
-		[KIND_CLUSTER] = "swarm",       [KIND_NODE] = "node",
-		[KIND_SERVICE] = "service",     [KIND_NETWORK] = "network",
-		[KIND_SECRET] = "secret",       [KIND_CONFIG] = "config",
-		[KIND_TOKEN] = "token",         [KIND_WEBHOOK] = "webhook",
-		[KIND_STACK] = "stack",         [KIND_PROXY] = "proxy",
-		[KIND_OIDC_RULE] = "OIDC rule",
+		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",
+		[KIND_SERVICE] = "service", [KIND_NETWORK] = "network",
+		[KIND_SECRET] = "secret",   [KIND_CONFIG] = "config",
+		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook",
+		[KIND_STACK] = "stack",     [KIND_PROXY] = "proxy",
+		[KIND_QUOTA] = "quota",     [KIND_OIDC_RULE] = "OIDC rule",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

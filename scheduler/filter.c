@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "model/host/userns.h"
 #include "model/problem/reason.h"
+#include "model/swarm/stack_record.h"
 #include "model/value/log_driver.h"
 #include "model/value/volume_driver.h"
 
@@ -56,6 +57,11 @@ void sched_needs_init(struct sched_needs *ret, const struct scheduler *s,
 		ret->max_replicas = (uint32_t)MIN_OF(p->max_replicas, UINT32_MAX);
 		ret->nothing_fits = constraints_parse(&p->constraints, &ret->constraints, NULL) < 0;
 	}
+	if (g->quota) {
+		ret->userns |= g->quota->userns && !task_userns_conflict(g->spec);
+		ret->nothing_fits |= constraints_parse(&g->quota->constraints,
+						       &ret->quota_constraints, NULL) < 0;
+	}
 	if (g->spec->container &&
 	    task_rights_read(&g->spec->container->labels, &ret->rights, NULL) < 0)
 		ret->nothing_fits = true;
@@ -68,6 +74,7 @@ void sched_needs_done(struct sched_needs *n)
 {
 	free(n->affinity);
 	constraints_done(&n->constraints);
+	constraints_done(&n->quota_constraints);
 	task_rights_done(&n->rights);
 }
 
@@ -231,6 +238,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 		return FILTER_DEVICE;
 	if (needs->nothing_fits || !constraints_match(&needs->constraints, node->n))
 		return FILTER_CONSTRAINT;
+	if (needs->quota_constraints.n && !constraints_match(&needs->quota_constraints, node->n))
+		return FILTER_QUOTA;
 	if (!platform_fits(spec->placement, node->n))
 		return FILTER_PLATFORM;
 	if (node->n->description.feature_level < needs->g->feature_level)
@@ -290,6 +299,7 @@ static void reason_write(const struct reason *r, struct buf *why)
 		[FILTER_PRIVILEGED] = {"privileged tasks not permitted on ", ""},
 		[FILTER_DEVICE] = {"devices for tasks not permitted on ", ""},
 		[FILTER_CONSTRAINT] = {"scheduling constraints not satisfied on ", ""},
+		[FILTER_QUOTA] = {"", " not permitted by the stack's quota"},
 		[FILTER_PLATFORM] = {"unsupported platform on ", ""},
 		[FILTER_VERSION] = {"a newer version of Shoal is needed on ", ""},
 		[FILTER_USERNS] = {"user namespaces not supported on ", ""},
@@ -323,6 +333,8 @@ static const char *refusal_code(const uint32_t refused[FILTER_MAX])
 		if (refused[f] && codes[f])
 			return codes[f];
 	/* Constraints are meant to exclude nodes, so any other obstacle matters more. */
+	if (refused[FILTER_QUOTA])
+		return REASON_QUOTA;
 	return refused[FILTER_CONSTRAINT] ? REASON_CONSTRAINTS : REASON_NO_NODE;
 }
 

@@ -111,6 +111,7 @@ struct sched_needs {
 	struct task_rights rights;
 	const struct sched_group *g;
 	struct constraints constraints;
+	struct constraints quota_constraints;
 	bool avoids_itself;
 	struct sched_affinity {
 		const struct sched_service *service; /* NULL if it has no tasks */
@@ -128,6 +129,7 @@ enum sched_filter {
 	FILTER_PRIVILEGED,
 	FILTER_DEVICE,
 	FILTER_CONSTRAINT,
+	FILTER_QUOTA,
 	FILTER_PLATFORM,
 	FILTER_VERSION,
 	FILTER_USERNS,

@@ -15,6 +15,7 @@
 #include "model/value/volume_driver.h"
 #include "model/host/task_rights.h"
 #include "model/service/swap.h"
+#include "model/value/labels.h"
 
 #define NS_PER_SECOND 1000000000LL
 
@@ -324,6 +325,19 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 	return mounts_fill(x, h, e) < 0 ? e->code : rights_fill(x, h, e);
 }
 
+/* Applies what the quota of the task's stack adds to its template. */
+static void task_quota_fill(const struct task_quota *q, struct container_create *ret)
+{
+	if (q->nano_cpus)
+		ret->host.nano_cpus = q->nano_cpus;
+	if (q->memory)
+		ret->host.memory = q->memory;
+	if (q->pids && !ret->host.pids_limit)
+		ret->host.pids_limit = xmemdup(&q->pids, sizeof q->pids);
+	if (q->userns)
+		strmap_set(&ret->config.labels, USERNS_LABEL, "auto");
+}
+
 int task_container_make(const struct task *t, const struct template *tpl,
 			const struct task_node *node, struct container_create *ret, struct err *e)
 {
@@ -344,5 +358,7 @@ int task_container_make(const struct task *t, const struct template *tpl,
 	}
 	task_ports_fill(tpl->endpoint, ret);
 	task_labels_fill(&x, &ret->config.labels);
+	if (t->quota)
+		task_quota_fill(t->quota, ret);
 	return 0;
 }

@@ -115,6 +115,7 @@ static const struct field task_view_fields[] = {
 	FIELD_ENUM(T, 0, t.desired, "DesiredState", 0, task_state_names),
 	FIELD_PTR(T, 0, t.iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_LIST(T, 0, t.generic, "AssignedGenericResources", FIELD_OMIT, generic_resource),
+	FIELD_PTR(T, 0, t.quota, "Quota", FIELD_OMIT, task_quota),
 	FIELD_LIST(T, 0, networks, "NetworksAttachments", FIELD_OMIT, attachment_view),
 	FIELD_RAW(T, 0, volumes, "Volumes", 0),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),

@@ -30,6 +30,10 @@ static void usage_task_describe(const struct store *s, const struct task *t, str
 		v->max_nano_cpus = (uint64_t)needs->limits->nano_cpus;
 		v->max_memory = (uint64_t)needs->limits->memory;
 	}
+	if (t->quota) { /* it has only the limits that the template lacks */
+		v->max_nano_cpus += (uint64_t)t->quota->nano_cpus;
+		v->max_memory += (uint64_t)t->quota->memory;
+	}
 }
 
 static void usage_object_describe(const struct store *s, const struct object *o,

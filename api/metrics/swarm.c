@@ -14,6 +14,7 @@
 #include "base/hash.h"
 #include "base/limits/monitoring.h"
 #include "base/mem.h"
+#include "manager/manager_quota.h"
 #include "model/swarm/grant.h"
 
 #define VISITS_AT_ONCE 1000 /* steps in one event-loop iteration */
@@ -208,7 +209,8 @@ static void task_count_for_service(struct swarm_metrics *s, const struct object_
 
 	v[SERVICE_READY] += runs && task_is_ready(t);
 	v[SERVICE_PENDING] += task_is_wanted(t) && t->status.state < TASK_ASSIGNED;
-	if (t->global && !service_is_job(&service->spec))
+	if (t->global && !task_is_wanted(t) && !service_is_job(&service->spec) &&
+	    quota_permits_node(quota_of_service(s->view, service), store_node(s->view, t->node)))
 		v[SERVICE_DESIRED] += global_task_is_unreplaced(s->view, service, t, &s->visits);
 	if (!service_is_job(&service->spec) || !task_has_finished(t))
 		return;

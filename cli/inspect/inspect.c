@@ -30,6 +30,7 @@ static const struct kind kinds[] = {
 	{"secret", "/secrets/%"},
 	{"config", "/configs/%"},
 	{"token", "/tokens/%"},
+	{"quota", "/quotas/%"},
 	{"oidc", "/oidc/rules/%"},
 };
 
@@ -292,6 +293,11 @@ int cli_secret_inspect(struct cli *c, const struct flags *f)
 int cli_oidc_inspect(struct cli *c, const struct flags *f)
 {
 	return inspect(c, f, "oidc");
+}
+
+int cli_quota_inspect(struct cli *c, const struct flags *f)
+{
+	return inspect(c, f, "quota");
 }
 
 int cli_token_inspect(struct cli *c, const struct flags *f)

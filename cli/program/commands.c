@@ -321,6 +321,18 @@ static const struct flag ui_flags[] = {
 };
 static const struct flag usage_flags[] = {FORMAT};
 static const struct flag status_flags[] = {TABLE_OR_JSON};
+static const struct flag quota_set_flags[] = {
+	{"constraint", 0, FLAG_LIST, "Permit only the nodes that match (\"\" permits all)"},
+	{"cpus", 0, FLAG_STRING, "Total of the tasks' CPU limits, or \"unlimited\""},
+	{"default-cpus", 0, FLAG_CPUS, "CPU limit of a task whose service sets none"},
+	{"default-memory", 0, FLAG_BYTES, "Memory limit of a task whose service sets none"},
+	{"default-pids", 0, FLAG_UINT, "Process limit of a task whose service sets none"},
+	{"memory", 0, FLAG_STRING, "Total of the tasks' memory limits, or \"unlimited\""},
+	{"tasks", 0, FLAG_STRING, "Number of tasks, or \"unlimited\""},
+	{"userns", 0, FLAG_BOOL, "Give every task a user namespace"},
+};
+static const struct flag quota_inspect_flags[] = {FORMAT_F};
+static const struct flag quota_ls_flags[] = {FORMAT, QUIET};
 static const struct flag proxy_enable_flags[] = {
 	{"acme-ca", 0, FLAG_STRING, "File with the roots that verify the ACME directory"},
 	{"acme-directory", 0, FLAG_STRING,
@@ -523,6 +535,16 @@ static const struct command commands[] = {
 	 cli_proxy_inspect, NO_FLAGS, 0, 0, false},
 	{"proxy ls", "proxy list", "[OPTIONS]", "List routes with their certificates and traffic",
 	 cli_proxy_ls, F(proxy_ls_flags), 0, 0, false},
+
+	{"quota inspect", NULL, "[OPTIONS] STACK [STACK...]", "Display quotas and their usage in detail",
+	 cli_quota_inspect, F(quota_inspect_flags), 1, -1, false},
+	{"quota ls", "quota list", "[OPTIONS]", "List quotas with their usage",
+	 cli_quota_ls, F(quota_ls_flags), 0, 0, false},
+	{"quota rm", "quota remove", "STACK [STACK...]", "Remove one or more quotas",
+	 cli_quota_rm, NO_FLAGS, 1, -1, false},
+	{"quota set", NULL, "[OPTIONS] STACK",
+	 "Limit a stack, or all stacks of a pattern such as 'pr-*' together",
+	 cli_quota_set, F(quota_set_flags), 1, 1, false},
 
 	{"secret create", NULL, "[OPTIONS] SECRET [file|-]", "Create a secret from a file or STDIN as content",
 	 cli_secret_create, F(secret_create_flags), 1, 2, false},

@@ -27,6 +27,7 @@ const struct command_group cli_groups[] = {
 	{"node", "Manage Swarm nodes", true},
 	{"oidc", "Let CI jobs log in with identity tokens", true},
 	{"proxy", "Manage the HTTP proxy and its certificates", true},
+	{"quota", "Manage the quotas of stacks", true},
 	{"secret", "Manage Swarm secrets", true},
 	{"service", "Manage Swarm services", true},
 	{"stack", "Manage Swarm stacks", true},

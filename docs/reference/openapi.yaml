@@ -257,6 +257,58 @@ paths:
         "424": {$ref: "#/components/responses/StackChanged"}
         default: {$ref: "#/components/responses/StackRefused"}
 
+  /quotas:
+    get:
+      operationId: QuotaList
+      summary: List the quotas of stacks with their usage
+      parameters:
+        - {name: stack, in: query, description: Selects the quota that covers this stack or pattern., schema: {type: string}}
+      responses:
+        "200":
+          description: The quotas that concern the caller's stacks, by name.
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Quota"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /quotas/{name}:
+    get:
+      operationId: QuotaInspect
+      summary: Show a quota and its usage
+      parameters:
+        - {name: name, in: path, required: true, description: A stack or a pattern., schema: {type: string}}
+      responses:
+        "200":
+          description: The quota.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Quota"}}}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: QuotaSet
+      summary: Create or replace a quota
+      parameters:
+        - {name: name, in: path, required: true, description: A stack or a pattern., schema: {type: string}}
+        - {name: version, in: query, description: The version that the quota must have., schema: {type: integer, format: int64}}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/QuotaSpec"}}}
+      responses:
+        "200":
+          description: The quota is set. The warnings name what does not satisfy it yet.
+          content:
+            application/json:
+              schema: {type: object, properties: {ID: {type: string}, Warnings: {type: array, items: {type: string}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "409": {$ref: "#/components/responses/Error"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: QuotaDelete
+      summary: Remove a quota
+      parameters:
+        - {name: name, in: path, required: true, description: A stack or a pattern., schema: {type: string}}
+      responses:
+        "204": {description: The quota was removed.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/rebalance:
     post:
       operationId: ServiceRebalance
@@ -1383,6 +1435,34 @@ components:
           schema: {$ref: "#/components/schemas/Error"}
 
   schemas:
+    QuotaSpec:
+      type: object
+      description: An omitted total is unlimited. Unknown members are refused.
+      properties:
+        Tasks: {type: integer, format: int64, minimum: 0}
+        NanoCPUs: {type: integer, format: int64, minimum: 0}
+        MemoryBytes: {type: integer, format: int64, minimum: 0}
+        DefaultNanoCPUs: {type: integer, format: int64, minimum: 0}
+        DefaultMemoryBytes: {type: integer, format: int64, minimum: 0}
+        DefaultPids: {type: integer, format: int64, minimum: 0}
+        Constraints: {type: array, items: {type: string}}
+        UserNamespace: {type: boolean}
+    QuotaAmount:
+      type: object
+      properties:
+        Tasks: {type: integer, format: int64, minimum: 0}
+        NanoCPUs: {type: integer, format: int64, minimum: 0}
+        MemoryBytes: {type: integer, format: int64, minimum: 0}
+    Quota:
+      type: object
+      properties:
+        Name: {type: string}
+        Version: {type: object, properties: {Index: {type: integer}}}
+        CreatedAt: {type: string, format: date-time}
+        UpdatedAt: {type: string, format: date-time}
+        Spec: {$ref: "#/components/schemas/QuotaSpec"}
+        Requested: {$ref: "#/components/schemas/QuotaAmount"}
+        Used: {$ref: "#/components/schemas/QuotaAmount"}
     Error:
       type: object
       properties:

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/quota/quota.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
 
@@ -113,6 +114,8 @@ bool access_sees_named(const struct access_token *t, enum object_kind kind, cons
 
 bool access_sees(const struct access_token *t, const struct store *s, const struct object *o)
 {
+	if (access_is_scoped(t) && o->kind == KIND_QUOTA)
+		return quota_concerns(s, (const struct quota *)o, &t->spec.stacks);
 	return !access_is_scoped(t) ||
 	       access_sees_named(t, o->kind, object_name(o), access_owner(s, o));
 }

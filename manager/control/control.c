@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
+#include "manager/control/control_quota.h"
 #include "manager/control/control_stack.h"
 #include "model/swarm/proxy.h"
 #include "model/value/one_off.h"
@@ -128,6 +129,8 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_WEBHOOK_SET] = control_webhook_set,
 	[CONTROL_WEBHOOK_REMOVE] = control_webhook_remove,
 	[CONTROL_WEBHOOK_RESULT] = control_webhook_result,
+	[CONTROL_QUOTA_SET] = control_quota_set,
+	[CONTROL_QUOTA_REMOVE] = control_quota_remove,
 	[CONTROL_PROXY_SET] = control_proxy_set,
 	[CONTROL_STACK_APPLY] = control_stack_build,
 	[CONTROL_STACK_ROLLBACK] = control_stack_build,
@@ -147,6 +150,8 @@ int control_build(struct control *c, const struct control_request *r, struct err
 	strs_done(&c->answer->warnings); /* the builder may have run before */
 	c->raised = NULL;
 	rc = control_build_authorised(c, r, builders[r->op], e);
+	if (rc == 0)
+		rc = control_quota_admit(c, r, before, e);
 	if (rc < 0)
 		changes_truncate(c->out, before);
 	else if (!c->stack && !control_is_for_stack(r->op))

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_stack_impl.h"
+#include "manager/quota/admission.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_check.h"
 #include "model/swarm/grant.h"
@@ -351,6 +352,8 @@ static void missing_aliases_report(struct stack_change *x)
 static void stack_content_apply(struct stack_change *x)
 {
 	const char *stack = x->request->name;
+	const size_t first = x->control->out->n;
+	struct err e = ERR_INIT;
 
 	if (x->target || x->request->prune)
 		stack_prune(x);
@@ -363,6 +366,9 @@ static void stack_content_apply(struct stack_change *x)
 	LIST_EACH (spec, &x->content->configs)
 		stack_secret_apply(x, KIND_CONFIG, spec);
 	stack_services_apply(x);
+	if (!x->result->errors.n &&
+	    quota_totals_check(x->control->view, x->control->out, first, &e) < 0)
+		stack_note_add(x, KIND_STACK, stack, NULL, e.code, "%s", e.msg);
 	if (x->result->errors.n && access_is_scoped(x->control->token))
 		missing_aliases_report(x);
 	if (x->result->errors.n)

@@ -10,6 +10,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "manager/quota/quota.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
@@ -194,6 +195,12 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 			       "cannot bind %s.%" PRIu64
 			       " to node %s: the service's constraints or "
 			       "platforms exclude that node; update the service first",
+			       old->spec.name, r->slot, r->target);
+	if (!quota_permits_node(quota_of_service(c->view, old), n))
+		return err_set(e, -EPERM,
+			       "cannot bind %s.%" PRIu64
+			       " to node %s: the stack's quota does not permit "
+			       "that node; see `shoal quota ls`",
 			       old->spec.name, r->slot, r->target);
 	rc = control_feature_need(c, FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE, e);
 	if (rc < 0)

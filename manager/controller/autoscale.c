@@ -19,6 +19,7 @@
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/controller/measures.h"
+#include "manager/quota/admission.h"
 #include "manager/rules/autoscale.h"
 #include "manager/store/store.h"
 #include "model/value/labels.h"
@@ -43,6 +44,7 @@ struct scaler {
 	struct autoscale_verdict verdict;
 	uint64_t replicas;     /* the count after the last evaluation */
 	bool held;             /* suspended during an update */
+	bool capped;           /* the stack's quota has lowered the last decision */
 	char *trouble;         /* why one of the tasks has no measurement */
 	struct census *census; /* NULL between evaluations */
 	UT_hash_handle hh;
@@ -263,7 +265,7 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 	struct autoscale a;
 	struct scaler *s;
 	bool anew;
-	uint64_t to;
+	uint64_t to, spare;
 
 	if (!autoscale_is_scaled(svc, &a)) {
 		wakes_clear(&c->wakes, id);
@@ -275,6 +277,10 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 	       step->now_ns - s->checked_ns > STALE_NS;
 	if (!anew && step->now_ns - s->checked_ns < PERIOD_NS)
 		return; /* a wake-up is already scheduled */
+	if (step->out->n && quota_of_service(step->store, svc)) {
+		step->behind = true; /* an earlier decision of this step may use the same quota */
+		return;
+	}
 	if (!s->census)
 		census_begin(s, step->store, svc);
 	if (!service_measure(s, step, &a, visits)) {
@@ -294,6 +300,10 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 		return;
 	to = stabilised(s, &a, step->now_ns);
 	to = autoscale_clamp(&a, to);
+	spare = to > s->replicas ? quota_spare_replicas(step->store, svc) : 0;
+	s->capped = to > s->replicas && to - s->replicas > spare;
+	if (s->capped)
+		to = s->replicas + spare;
 	if (to != s->replicas && controller_is_current(step, &svc->o))
 		autoscale_decide(step, svc, s, &a, to);
 }
@@ -394,7 +404,8 @@ static char *state_text(const struct scaler *s)
 				 " would be enough: waiting for the stabilisation window",
 				 wanted);
 	if (wanted > n)
-		return xasprintf("%" PRIu64 " recommended", wanted);
+		return xasprintf("%" PRIu64 " recommended%s", wanted,
+				 s->capped ? ", but the stack's quota allows no more" : "");
 	return xstrdup("on target");
 }
 

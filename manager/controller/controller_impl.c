@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
+#include "manager/quota/quota.h"
 #include "model/service/schedule.h"
 #include "model/swarm/task_defaults.h"
 #include "model/wire/frontend.h"
@@ -252,9 +253,10 @@ bool controller_has_given_up(const struct store *s, const struct slot *slot,
 	       !(condition_holds(&rules, t) && attempts_are_left(&rules, slot, t));
 }
 
-bool controller_global_fits(const struct service *svc, const struct node *n)
+bool controller_global_fits(const struct store *s, const struct service *svc, const struct node *n)
 {
-	return node_keeps_tasks(n) && scheduler_allows(service_regular_task(svc), n);
+	return node_keeps_tasks(n) && scheduler_allows(service_regular_task(svc), n) &&
+	       quota_permits_node(quota_of_service(s, svc), n);
 }
 
 /* Returns how many past iterations are kept. */

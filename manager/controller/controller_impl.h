@@ -107,7 +107,7 @@ bool controller_has_given_up(const struct store *s, const struct slot *slot,
 void controller_restart_rules(const struct store *s, const struct service *svc,
 			      const struct task *t, struct restart_rules *ret);
 /* Returns true if a global service should have a task on the node, ignoring free resources. */
-bool controller_global_fits(const struct service *svc, const struct node *n);
+bool controller_global_fits(const struct store *s, const struct service *svc, const struct node *n);
 /*
  * Retires a slot's tasks from earlier iterations of a job. Unfinished ones are removed, unless the
  * schedule allows overlap and they are not held at READY. Finished ones are kept for the number of

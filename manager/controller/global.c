@@ -13,6 +13,8 @@
 #include <string.h>
 
 #include "manager/controller/controller_impl.h"
+#include "manager/rules/service_spec.h"
+#include "scheduler/scheduler.h"
 
 struct controller_global {
 	struct controller controller;
@@ -58,6 +60,15 @@ static void task_make(struct controller_step *step, const struct service *svc,
 		&controller_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING)->o);
 }
 
+/* A quota stops no task, so one on a node that it excludes stays until it exits or is outdated. */
+static bool task_outlasts_quota(const struct store *s, const struct service *svc,
+				const struct task *t, const struct node *n)
+{
+	return t && t->status.state >= TASK_ASSIGNED &&
+	       scheduler_allows(service_regular_task(svc), n) &&
+	       (svc->job || service_canary(svc) || service_task_is_current(s, svc, t));
+}
+
 /* Reconciles one service on one node. */
 static void pair_reconcile(struct controller_global *c, struct controller_step *step,
 			   const struct service *svc, const struct node *n)
@@ -72,8 +83,9 @@ static void pair_reconcile(struct controller_global *c, struct controller_step *
 		return;
 	if (svc->job && !svc->job->last_execution)
 		return; /* a scheduled job that has not started yet */
-	if (!controller_global_fits(svc, n)) {
-		if (slot && step->out->n == before)
+	if (!controller_global_fits(step->store, svc, n)) {
+		if (slot && step->out->n == before &&
+		    !task_outlasts_quota(step->store, svc, newest, n))
 			slot_desire(step, slot, TASK_SHUTDOWN);
 		return;
 	}
@@ -214,6 +226,16 @@ static void global_node_event(struct controller *controller, const struct store 
 		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
 }
 
+static void global_quota_event(struct controller *controller, const struct store *s,
+			       const struct quota *old, const struct quota *cur)
+{
+	struct controller_global *c =
+		container_of(controller, struct controller_global, controller);
+
+	IDSET_EACH (service, &c->all)
+		(void)idset_add(&c->services, service->id);
+}
+
 static void global_done(struct controller *controller)
 {
 	struct controller_global *c =
@@ -235,6 +257,7 @@ static const struct controller_class global_class = {
 	.task = global_task_event,
 	.service = global_service_event,
 	.node = global_node_event,
+	.quota = global_quota_event,
 	.step = global_step,
 };
 

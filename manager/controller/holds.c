@@ -3,6 +3,7 @@
  */
 #include "manager/controller/holds.h"
 
+#include "manager/quota/quota.h"
 #include "model/swarm/encryption.h"
 #include "model/service/task_features.h"
 
@@ -79,10 +80,16 @@ static bool spec_needs_networking(const struct store *s, const struct task_spec 
 void controller_template_group(const struct store *s, const struct template *template,
 			       struct sched_group *ret)
 {
+	const struct quota *q = quota_of_service(s, store_service(s, template->service));
+	struct task_quota settings;
+
 	holds_group_of(template, ret);
 	ret->feature_level = task_spec_feature_level(&template->spec);
 	if (!ret->feature_level && spec_needs_networking(s, &template->spec))
 		ret->feature_level = FEATURE_NETWORKING;
+	ret->quota = q ? &q->spec : NULL;
+	if (q && quota_task_settings(q, &template->spec, &settings)) /* older nodes ignore them */
+		ret->feature_level = MAX_OF(ret->feature_level, FEATURE_QUOTAS);
 }
 
 bool controller_service_group(const struct store *s, const struct service *svc,

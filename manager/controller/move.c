@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/quota/gate.h"
 #include "model/value/labels.h"
 
 /* Moves follow the update settings, except that unlimited parallelism becomes the default of 1. */
@@ -95,6 +96,8 @@ void move_begin(struct controller_step *step, const struct service *svc, const s
 	str_set(&made->node, node);
 	if (old->template_version == made->template_version)
 		made->restarts = old->restarts;
+	if (!run) /* a full quota must not hold up a drain */
+		quota_inherit(step->store, old, made);
 	changes_create(step->out, &made->o);
 	decision_log(step, &old->o, "will leave node %s once %s is running%s%s",
 		     str_or_empty(old->node), made->o.id, node ? " on " : "", str_or_empty(node));

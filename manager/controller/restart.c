@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
+#include "manager/quota/gate.h"
 #include "model/service/mount.h"
 
 /* Polling interval for a task on a drained node that an update is about to replace. */
@@ -74,6 +75,7 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 		made->update = table_dup(&update_mark_table, t->update);
 	if (held)
 		made->not_before = step->now_ns + delay_ns;
+	quota_inherit(step->store, t, made);
 	changes_create(step->out, &made->o);
 	shutdown_log(step, t,
 		     held ? "its replacement starts after the restart delay, once the slot's other "
@@ -110,7 +112,7 @@ static void restart(struct controller_step *step, const struct slot *slot,
 			return;
 	controller_restart_rules(step->store, svc, t, &rules);
 	controller_task_desire(step, t, TASK_SHUTDOWN);
-	if (t->global && !controller_global_fits(svc, node)) {
+	if (t->global && !controller_global_fits(step->store, svc, node)) {
 		/* The global orchestrator creates a task when the node qualifies again. */
 		shutdown_log(step, t, "not replaced while the node is ineligible");
 		return;

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "manager/controller/holds.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/quota/gate.h"
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_depends.h"
 #include "manager/store/store_index.h"
@@ -32,6 +33,7 @@ struct pending_group {
 	char *explanation; /* the explanation that the tasks before `unexplained` have, or NULL */
 	struct idset_entry *unexplained; /* NULL if all have it */
 	bool has_rules;                  /* affinity rules applied to the latest attempt */
+	bool has_held;                   /* the latest attempt left tasks waiting for a quota */
 	UT_hash_handle hh;
 };
 
@@ -39,11 +41,12 @@ struct controller_scheduler {
 	struct controller controller;
 	struct scheduler *s;
 	struct pending_group *groups;
-	struct idset fresh; /* groups to be placed */
-	bool freed;         /* something changed that may make a waiting group schedulable */
-	int64_t retry_ns;   /* earliest time for the next retry */
-	bool any_rules;     /* some service has affinity rules */
-	bool rules_changed; /* like `freed`, for the groups with rules */
+	struct idset fresh;     /* groups to be placed */
+	bool freed;             /* something changed that may make a waiting group schedulable */
+	int64_t retry_ns;       /* earliest time for the next retry */
+	bool any_rules;         /* some service has affinity rules */
+	bool rules_changed;     /* like `freed`, for the groups with rules */
+	struct quota_gate gate; /* empty between steps */
 };
 
 /* ---- Pending tasks ---- */
@@ -117,6 +120,8 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 		container_of(controller, struct controller_scheduler, controller);
 
 	c->freed |= controller_holds_event(c->s, s, old, cur);
+	c->freed |= c->groups && old && task_is_charged(old) && !(cur && task_is_charged(cur)) &&
+		    store_count(s, KIND_QUOTA);
 	c->rules_changed |= c->any_rules && cur && cur->status.state >= TASK_ASSIGNED &&
 			    (!old || old->status.state < TASK_ASSIGNED);
 	if (task_is_pending(old) && !task_is_pending(cur))
@@ -127,22 +132,23 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 
 /* ---- Placement ---- */
 
-static void task_node_set(const struct controller_step *step, struct task *t, const char *node,
-			  const struct generics *given)
+static void task_node_set(struct controller_scheduler *c, const struct controller_step *step,
+			  struct task *t, const char *node, const struct generics *given)
 {
 	controller_status_set(step, t, WRITER_SCHEDULER, TASK_ASSIGNED,
 			      "scheduler assigned task to node", NULL);
 	str_set(&t->node, node);
 	generics_done(&t->generic);
 	generics_add(&t->generic, given);
+	quota_gate_pass(&c->gate, t);
 }
 
-static void task_assign(struct controller_step *step, const struct task *t, const char *node,
-			const struct generics *given)
+static void task_assign(struct controller_scheduler *c, struct controller_step *step,
+			const struct task *t, const char *node, const struct generics *given)
 {
 	struct task *edit = object_clone(&t->o);
 
-	task_node_set(step, edit, node, given);
+	task_node_set(c, step, edit, node, given);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
@@ -170,7 +176,7 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 		task_explain(step, t, scheduler_refusal(c->s), buf_text(&why));
 		return;
 	}
-	task_assign(step, t, t->node, scheduler_given(c->s, 0));
+	task_assign(c, step, t, t->node, scheduler_given(c->s, 0));
 	decision_log(step, &t->o, "is assigned to node %s, for which it was created", t->node);
 }
 
@@ -225,7 +231,7 @@ static bool task_place_sticky(struct controller_scheduler *c, struct controller_
 	if (!id)
 		return false;
 	if (n && scheduler_place_on(c->s, g, id, &why)) {
-		task_assign(step, t, id, scheduler_given(c->s, 0));
+		task_assign(c, step, t, id, scheduler_given(c->s, 0));
 		decision_log(step, &t->o, "is assigned to node %s, to which its slot is bound", id);
 		return true;
 	}
@@ -300,13 +306,13 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 	size_t placed = nodes_choose(c, step, g, tasks[0], n, nodes, &why);
 
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
-		task_assign(step, tasks[i], nodes[i], scheduler_given(c->s, i));
+		task_assign(c, step, tasks[i], nodes[i], scheduler_given(c->s, i));
 		choice_log(c, step, tasks[i], nodes[i], i);
 	}
 	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
-		if (slot_node(step, tasks[i]))
+		if (p->has_held || slot_node(step, tasks[i]))
 			task_explain(step, tasks[i], scheduler_refusal(c->s), buf_text(&why));
-	if (placed == 0) /* otherwise the rest are explained in a later step */
+	if (placed == 0 && !p->has_held) /* otherwise the rest are explained in a later step */
 		group_explain(p, step, scheduler_refusal(c->s), buf_text(&why), false, start);
 }
 
@@ -326,6 +332,25 @@ static bool group_is_held(struct controller_step *step, struct pending_group *p,
 	return true;
 }
 
+/*
+ * Returns true if the task does not fit into its quota after `ahead` others. Those may yet find no
+ * node, so the task's status blames the quota only if there are none.
+ */
+static bool task_is_held(const struct controller_scheduler *c, struct controller_step *step,
+			 struct pending_group *p, const struct task *t, size_t ahead)
+{
+	struct err why = ERR_INIT;
+
+	if (quota_gate_check(&c->gate, t, ahead, &why) == 0)
+		return false;
+	if (!ahead) {
+		task_explain(step, t, REASON_QUOTA, why.msg);
+		p->has_held = true;
+		str_set(&p->explanation, NULL);
+	}
+	return true;
+}
+
 /* Places a group. Tasks that are tied to a node go first, since they have no alternative. */
 static void group_place(struct controller_scheduler *c, struct controller_step *step,
 			struct pending_group *p, size_t start)
@@ -337,7 +362,7 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	const struct service *svc = template ? store_service(step->store, template->service) : NULL;
 	bool sticky = svc && service_is_sticky(svc);
 	struct sched_group g;
-	size_t n = 0;
+	size_t n = 0, uncharged = 0;
 
 	if (!template || group_is_held(step, p, template, start) ||
 	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
@@ -346,17 +371,21 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	if (c->any_rules && svc)
 		service_affinity_rules(step->store, svc, &g.rules);
 	p->has_rules = g.rules.n > 0;
+	p->has_held = false;
+	quota_gate_select(&c->gate, step->store, svc, template);
 	IDSET_EACH (entry, &p->tasks) {
 		const struct task *t = store_task(step->store, entry->id);
 
 		if (n == some || !controller_fits(step, start))
 			break;
-		if (!task_is_pending(t))
+		if (!task_is_pending(t) || (g.quota && task_is_held(c, step, p, t, uncharged)))
 			continue;
-		if (t->node)
+		if (t->node) {
 			task_place_on(c, step, &g, t);
-		else if (!sticky || !task_place_sticky(c, step, &g, svc, t))
+		} else if (!sticky || !task_place_sticky(c, step, &g, svc, t)) {
 			tasks[n++] = t;
+			uncharged += !task_is_charged(t);
+		}
 	}
 	if (n)
 		tasks_place(c, step, &g, p, tasks, n, start);
@@ -398,6 +427,7 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 			(void)idset_remove(&c->fresh, entry->id);
 	}
 	scheduler_rollback(c->s);
+	quota_gate_done(&c->gate);
 	if (idset_count(&c->fresh))
 		return step->now_ns;
 	return c->groups && (c->freed || c->rules_changed) ? c->retry_ns : CONTROLLER_IDLE;
@@ -419,7 +449,7 @@ static size_t created_alike(const struct controller_step *step, size_t from)
 	for (; end < step->out->n; end++) {
 		const struct task *t = task_created(step, end);
 
-		if (!task_is_pending(t) || t->node ||
+		if (!task_is_pending(t) || t->node || t->quota ||
 		    t->template_version != first->template_version ||
 		    strcmp(t->service, first->service) != 0)
 			break;
@@ -443,13 +473,16 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	if (!svc || !template || service_holds(svc, first->template_version) ||
 	    service_is_sticky(svc))
 		return;
+	quota_gate_select(&c->gate, step->store, svc, template);
+	if (quota_gate_check(&c->gate, first, n - 1, NULL) < 0)
+		return;
 	controller_template_group(step->store, template, &g);
 	if (c->any_rules)
 		service_affinity_rules(step->store, svc, &g.rules);
 	placed = nodes_choose(c, step, &g, first, n, nodes, &why);
 	service_affinity_done(&g.rules);
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
-		task_node_set(step, task_created(step, from + i), nodes[i],
+		task_node_set(c, step, task_created(step, from + i), nodes[i],
 			      scheduler_given(c->s, i));
 		changes_edited(step->out, from + i);
 		choice_log(c, step, task_created(step, from + i), nodes[i], i);
@@ -472,6 +505,7 @@ static void scheduler_advance(struct controller *controller, struct controller_s
 		from += MAX_OF(n, (size_t)1);
 	}
 	scheduler_rollback(c->s);
+	quota_gate_done(&c->gate);
 }
 
 /* ---- Events ---- */
@@ -492,6 +526,7 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	size_t len;
 
 	c->rules_changed |= c->any_rules;
+	c->freed |= old && quota_of_service(s, old) != quota_of_service(s, cur);
 	if ((old && affinity_is_set(&old->spec)) || (cur && affinity_is_set(&cur->spec)))
 		c->any_rules = store_has_affinity(s);
 	if (!old || !cur ||
@@ -516,6 +551,12 @@ static void scheduler_node_event(struct controller *controller, const struct sto
 	else
 		scheduler_node_remove(c->s, old->o.id);
 	c->freed = true;
+}
+
+static void scheduler_quota_event(struct controller *controller, const struct store *s,
+				  const struct quota *old, const struct quota *cur)
+{
+	container_of(controller, struct controller_scheduler, controller)->freed = true;
 }
 
 static void scheduler_begin(struct controller *controller)
@@ -555,6 +596,7 @@ static const struct controller_class scheduler_class = {
 	.task = scheduler_task_event,
 	.node = scheduler_node_event,
 	.service = scheduler_service_event,
+	.quota = scheduler_quota_event,
 	.step = scheduler_step,
 	.advance = scheduler_advance,
 };

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "manager/controller/move.h"
+#include "manager/quota/gate.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 
@@ -102,6 +103,7 @@ static void slot_follow(struct controller_step *step, const struct service *svc,
 	size_t before = step->out->n;
 	struct store_walk w;
 	struct task *made;
+	const struct task *charged = NULL;
 	bool stays = false;
 
 	for (store_walk_service_tasks(&w, step->store, svc->o.id); (t = store_walk_next(&w));) {
@@ -116,6 +118,8 @@ static void slot_follow(struct controller_step *step, const struct service *svc,
 			continue;
 		}
 		controller_task_desire(step, t, TASK_SHUTDOWN);
+		if (task_is_charged(t))
+			charged = t;
 		if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
 			mark = t->update; /* the update waits for the successor instead */
 	}
@@ -126,6 +130,7 @@ static void slot_follow(struct controller_step *step, const struct service *svc,
 		changes_update(step->out, &any->o, object_clone(&any->o), step->now_ns);
 	made = controller_task_new(step, svc, slot->slot, TASK_READY);
 	made->update = mark ? table_dup(&update_mark_table, mark) : NULL;
+	quota_inherit(step->store, charged, made);
 	changes_create(step->out, &made->o);
 	decision_log(step, &made->o, "is created because its slot was bound to node %s",
 		     slot->node);

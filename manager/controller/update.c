@@ -10,6 +10,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "manager/quota/quota.h"
 #include "manager/rules/service_history.h"
 #include "model/value/labels.h"
 
@@ -214,7 +215,8 @@ static void update_service_event(struct controller *controller, const struct sto
 		container_of(controller, struct controller_update, controller);
 	const char *id = (cur ? cur : old)->o.id;
 
-	if (!old || !cur || old->update.number != cur->update.number)
+	if (!old || !cur || old->update.number != cur->update.number ||
+	    quota_of_service(s, old) != quota_of_service(s, cur))
 		update_drop(c, update_find(c, id));
 	if (cur && cur->spec.mode.global)
 		(void)idset_add(&c->global, id);
@@ -261,6 +263,24 @@ static void update_node_event(struct controller *controller, const struct store 
 			continue;
 		(void)idset_add(&u->touched, id);
 		(void)idset_add(&c->dirty, u->id);
+	}
+}
+
+/* The permitted nodes decide the positions of global services, so those are evaluated anew. */
+static void update_quota_event(struct controller *controller, const struct store *s,
+			       const struct quota *old, const struct quota *cur)
+{
+	struct controller_update *c =
+		container_of(controller, struct controller_update, controller);
+	const struct service *svc;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_stacks(KIND_SERVICE, (cur ? cur : old)->o.id));
+	while ((svc = store_search_next(&w))) {
+		if (!svc->spec.mode.global)
+			continue;
+		update_drop(c, update_find(c, svc->o.id));
+		(void)idset_add(&c->dirty, svc->o.id);
 	}
 }
 
@@ -313,6 +333,7 @@ static const struct controller_class update_class = {
 	.task = update_task_event,
 	.service = update_service_event,
 	.node = update_node_event,
+	.quota = update_quota_event,
 	.step = update_controller_step,
 };
 

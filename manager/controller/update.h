@@ -58,7 +58,7 @@ void position_evaluate(const struct position_context *ctx, const struct slot *sl
 /* Returns true if the task is up to date and need not be replaced. */
 bool position_fits(const struct position_context *ctx, const struct task *t);
 /* Returns true if a new task of the global service may start on the node, which may be NULL. */
-bool position_node_is_open(const struct service *svc, const struct node *n);
+bool position_node_is_open(const struct store *s, const struct service *svc, const struct node *n);
 /* Returns true if the position is outdated and may have a canary. `slot` may be NULL. */
 bool position_takes_canary(const struct position_context *ctx, const struct slot *slot);
 /* Marks the new task of an UP position as up, and shuts the other tasks down. */

@@ -7,6 +7,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "manager/controller/update.h"
+#include "manager/quota/gate.h"
 #include "scheduler/scheduler.h"
 
 #include <inttypes.h>
@@ -230,9 +231,9 @@ static void retry_evaluate(const struct position_context *ctx, const struct slot
 		ret->until = INT64_MAX;
 }
 
-bool position_node_is_open(const struct service *svc, const struct node *n)
+bool position_node_is_open(const struct store *s, const struct service *svc, const struct node *n)
 {
-	return controller_global_fits(svc, n) && n->spec.availability != AVAILABILITY_PAUSE;
+	return controller_global_fits(s, svc, n) && n->spec.availability != AVAILABILITY_PAUSE;
 }
 
 bool position_takes_canary(const struct position_context *ctx, const struct slot *slot)
@@ -248,7 +249,8 @@ bool position_takes_canary(const struct position_context *ctx, const struct slot
 	if (!ctx->svc->spec.mode.global)
 		return true;
 	n = store_node(ctx->store, slot_newest(slot)->node);
-	return position_node_is_open(ctx->svc, n) && scheduler_allows(&ctx->svc->spec.task, n);
+	return position_node_is_open(ctx->store, ctx->svc, n) &&
+	       scheduler_allows(&ctx->svc->spec.task, n);
 }
 
 /*
@@ -262,7 +264,7 @@ static bool node_needs_replacement(const struct position_context *ctx, const str
 	const struct task *last = old ? old : slot_newest(slot);
 	const struct node *n = store_node(ctx->store, last->node);
 
-	return position_node_is_open(ctx->svc, n) &&
+	return position_node_is_open(ctx->store, ctx->svc, n) &&
 	       (old || controller_has_given_up(ctx->store, slot, ctx->svc, last));
 }
 
@@ -379,7 +381,7 @@ void position_settle(const struct position_context *ctx, const struct slot *slot
 void position_stop_surplus(const struct position_context *ctx, const struct slot *slot,
 			   struct controller_step *step)
 {
-	const struct task *newer, *old;
+	const struct task *newer, *old, *exited = NULL;
 
 	if (!slot_is_current(slot, step))
 		return;
@@ -387,8 +389,19 @@ void position_stop_surplus(const struct position_context *ctx, const struct slot
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *t = slot_task(slot, i);
 
-		if (t != newer && t != old && task_is_wanted(t))
-			controller_task_desire(step, t, TASK_SHUTDOWN);
+		if (t == newer || t == old || !task_is_wanted(t))
+			continue;
+		controller_task_desire(step, t, TASK_SHUTDOWN);
+		if (task_is_over(t))
+			exited = t;
+	}
+	/* A task that was to start first has become the replacement of one that has exited. */
+	if (exited && newer && !old && !task_is_charged(newer) &&
+	    quota_of_service(ctx->store, ctx->svc)) {
+		struct task *edit = object_clone(&newer->o);
+
+		quota_inherit(ctx->store, exited, edit);
+		changes_update(step->out, &newer->o, &edit->o, step->now_ns);
 	}
 }
 
@@ -414,6 +427,8 @@ void position_replace(const struct position_context *ctx, const struct slot *slo
 	t->update->run = ctx->svc->update.number;
 	if (monitored && monitored->template_version == t->template_version)
 		t->restarts = monitored->restarts + (monitored->update->failed != 0);
+	if (!beside)
+		quota_inherit(ctx->store, old, t);
 	changes_create(step->out, &t->o);
 	decision_log(step, &t->o, "is created by the update%s%s%s", old ? " to replace " : "",
 		     old ? old->o.id : "",

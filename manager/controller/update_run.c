@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "manager/quota/admission.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
 
@@ -82,8 +83,8 @@ void update_fail(struct update_step *s, const char *cause)
 
 	if (rolls && service_canary(s->svc) && !canary_base_is_stable(s))
 		(void)err_set(&hindered, -EBUSY, "that would resume an earlier, unfinished update");
-	else if (rolls)
-		(void)service_rollback_check(s->step->store, s->svc, &hindered);
+	else if (rolls && service_rollback_check(s->step->store, s->svc, &hindered) == 0)
+		(void)quota_rollback_check(s->step->store, s->svc, &hindered);
 	if (rolls && !hindered.code) {
 		run_roll_back(s, cause);
 		return;

@@ -62,7 +62,8 @@ static bool position_is_required(const struct update_step *s, const char *key,
 				 const struct slot *slot)
 {
 	if (s->svc->spec.mode.global)
-		return position_node_is_open(s->svc, store_node(s->step->store, key));
+		return position_node_is_open(s->step->store, s->svc,
+					     store_node(s->step->store, key));
 	return slot && slot->kept;
 }
 

@@ -42,6 +42,8 @@ static const struct {
 	[PROBLEM_JOB_BLOCKED] = {"job-blocked", NULL, false},
 	[PROBLEM_JOB_FAILED] = {"job-failed", "`shoal service update --force` runs the job again.",
 				false},
+	[PROBLEM_QUOTA_FULL] = {"quota-full", NULL, false},
+	[PROBLEM_QUOTA_NOT_APPLIED] = {"quota-not-applied", NULL, false},
 	[PROBLEM_NODE_DOWN] = {"node-down",
 			       "Check the host and its daemon. If it is gone for good, remove it "
 			       "with `shoal node rm`.",

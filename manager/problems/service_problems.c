@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
+#include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
 #include "model/problem/reason.h"
 #include "model/swarm/deployment.h"
@@ -62,7 +63,7 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 		v->completed++;
 		return;
 	}
-	if (t->global)
+	if (t->global && quota_permits_node(v->quota, store_node(v->store, t->node)))
 		v->abandoned += global_task_is_unreplaced(v->store, s, t, visits);
 	if (t->template_version != s->template_version &&
 	    t->template_version != service_regular_template(s))
@@ -93,6 +94,8 @@ static void live_count(struct service_survey *v, const struct task *t)
 	const struct node *n = v->nodes_lost && t->node ? store_node(v->store, t->node) : NULL;
 
 	v->changed_ns = MAX_OF(v->changed_ns, t->o.updated);
+	if (v->quota && !v->shortfall)
+		v->shortfall = quota_task_shortfall(v->store, v->quota, t);
 	if (t->status.state != TASK_RUNNING) {
 		waiting_count(v, t);
 	} else if (n && n->status.state == NODE_DOWN) {
@@ -116,7 +119,7 @@ static bool counts_suffice(struct service_survey *v)
 	const struct service *s = v->service;
 	struct task_counts all, current;
 
-	if (v->nodes_lost || service_is_job(&s->spec) || service_is_deploying(s))
+	if (v->nodes_lost || v->quota || service_is_job(&s->spec) || service_is_deploying(s))
 		return false;
 	all = store_service_counts(v->store, s->o.id);
 	if (all.impaired || all.running != all.wanted || all.running < service_replicas(&s->spec))
@@ -340,6 +343,44 @@ static void deployment_check(const struct service_survey *v, bool explained,
 	}
 }
 
+static bool autoscaling_is_capped(const struct service_survey *v, unsigned *visits)
+{
+	const struct store_range peers = store_range_stacks(KIND_SERVICE, v->quota->o.id);
+	const struct service_spec *spec = &v->service->spec;
+	struct autoscale a;
+
+	if (!service_replicas(spec) || !autoscale_is_set(&spec->labels) ||
+	    autoscale_read(&spec->labels, &a, NULL) < 0 || service_replicas(spec) >= a.max)
+		return false;
+	*visits += (unsigned)store_range_count(v->store, &peers);
+	return quota_spare_replicas(v->store, v->service) == 0;
+}
+
+/* Tasks that wait for the quota need no rule here, because they have a reason like any other. */
+static void quota_check(const struct service_survey *v, unsigned *visits,
+			const struct problem_sink *sink)
+{
+	const struct service *s = v->service;
+	struct problem_draft d = {
+		.code = PROBLEM_QUOTA_NOT_APPLIED, .object = &s->o, .reason = REASON_QUOTA};
+	struct err why = ERR_INIT;
+
+	if (quota_task_spec_check(v->quota, &s->spec.task, &why) < 0) {
+		d.message = why.msg;
+		problem_report(sink, &d, "%s does not satisfy its quota", s->spec.name);
+	} else if (v->shortfall) {
+		d.message = "It started before the quota required otherwise.";
+		d.advice = "Replace the tasks with `shoal service update --force`.";
+		problem_report(sink, &d, "A task of %s %s", s->spec.name, v->shortfall);
+	} else if (autoscaling_is_capped(v, visits)) {
+		d.code = PROBLEM_QUOTA_FULL;
+		d.message = "Another replica would exceed the quota of its stack.";
+		problem_report(sink, &d, "%s cannot scale beyond %" PRIu64 " replica%s",
+			       s->spec.name, service_replicas(&s->spec),
+			       service_replicas(&s->spec) == 1 ? "" : "s");
+	}
+}
+
 bool service_survey_step(struct service_survey *v, unsigned *visits,
 			 const struct problem_sink *sink)
 {
@@ -348,6 +389,7 @@ bool service_survey_step(struct service_survey *v, unsigned *visits,
 
 	if (s->pending_delete || s->one_off)
 		return true;
+	v->quota = quota_of_service(v->store, s);
 	if (!v->visiting && !counts_suffice(v)) {
 		v->visiting = true;
 		store_walk_service_tasks(&v->walk, v->store, s->o.id);
@@ -366,6 +408,8 @@ bool service_survey_step(struct service_survey *v, unsigned *visits,
 		job_check(v, sink);
 	else
 		deployment_check(v, replicas_check(v, sink), sink);
+	if (v->quota)
+		quota_check(v, visits, sink);
 	return true;
 }
 

@@ -26,6 +26,9 @@ static const struct {
 	{REASON_DEPENDENCY, "Deploy or fix the service that this one depends on."},
 	{REASON_NETWORK,
 	 "Check that the service's networks have free addresses, and that the node supports them."},
+	{REASON_QUOTA,
+	 "Compare the stack with `shoal quota ls`. Change its services, or have an admin "
+	 "change its quota."},
 	{REASON_IMAGE, "Check the image's name, and the credentials for its registry."},
 	{REASON_MOUNT,
 	 "Create the mount's source on every node that may run the task, or correct the mount."},

@@ -52,6 +52,12 @@ def call_stack_routes(call):
     assert call("StackList", 200) and call("StackInspect", 200)["Drift"]
     call("StackRollback", 200)
     call("StackVersions", 200, query="version=3")
+    call("QuotaSet", 400, body={"Task": 1})
+    call("QuotaSet", 409, query="version=1", body={})
+    assert call("QuotaSet", 200, body={"Tasks": 0, "NanoCPUs": 1, "Constraints": ["node.role==worker"]})["Warnings"]
+    assert call("QuotaList", 200, query="stack=web") == [call("QuotaInspect", 200)]
+    call("QuotaDelete", 204)
+    call("QuotaInspect", 404)
     call("StackDelete", 200)
     call("StackInspect", 404)
 

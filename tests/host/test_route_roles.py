@@ -24,7 +24,7 @@ TABLE = [
         GET /nodes, GET /nodes/{id}, GET /networks, GET /networks/{id},
         GET /services, GET /services/{id}, GET /services/{id}/logs, GET /services/{id}/autoscale,
         GET /services/{id}/history, GET /services/{id}/logs/search, GET /tasks/{id}/logs/search,
-        GET /stacks, GET /stacks/{name}, GET /stacks/{name}/versions,
+        GET /stacks, GET /stacks/{name}, GET /stacks/{name}/versions, GET /quotas, GET /quotas/{name},
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
         GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/ca,
@@ -66,6 +66,7 @@ TABLE = [
         POST /nodes/{id}/update, DELETE /nodes/{id},
         POST /swarm/init, POST /swarm/join, POST /swarm/leave, POST /swarm/update, GET /swarm/unlockkey,
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
+        PUT /quotas/{name}, DELETE /quotas/{name},
         GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook, POST /proxy, DELETE /proxy,
         GET /oidc/rules, GET /oidc/rules/{id}, PUT /oidc/rules/{id}, DELETE /oidc/rules/{id},
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
@@ -107,7 +108,8 @@ CALLERS = {
 def test_every_route(host, registry, kind):
     caller, wrong = CALLERS[kind](host), []
     for route, admitted in ADMITTED.items():
-        method, path = route.format(id="missing", name="shop" if "/stacks" in route else f"{registry.name}/x").split()
+        name = "shop" if "/stacks" in route or "/quotas" in route else f"{registry.name}/x"
+        method, path = route.format(id="missing", name=name).split()
         with caller.open(method, path, None if method in ("GET", "HEAD", "DELETE") else b"{") as response:
             got = response.status if response.status in (401, 403) else "admitted"
         unknown = kind == "none" or (not admitted and kind != "read-only socket")

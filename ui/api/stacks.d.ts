@@ -13,3 +13,6 @@ interface Stack {
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number }
 interface StackResult { Version: number; Changed?: boolean; Objects?: StackObject[]; Warnings?: Finding[]; Plan?: Plan }
 interface StackProgress { Service: string; State: string; Ready?: number; Wanted?: number; Message?: string; TaskID?: string }
+interface QuotaAmount { Tasks: number; NanoCPUs: number; MemoryBytes: number }
+interface Quota { Name: string; Spec: Partial<QuotaAmount> & { Constraints?: string[]; UserNamespace?: boolean };
+  Requested: QuotaAmount; Used: QuotaAmount }

@@ -13,6 +13,7 @@ import { isConflict, planDeployment, progressPanel } from "../parts/deployment.j
 import { ask } from "../parts/dialog.js";
 import { notice, sourceDiff } from "../parts/editor.js";
 import { problemPanel } from "../parts/problems.js";
+import { quotaPanel, readQuotas } from "../parts/quotas.js";
 import { ago, badge, button, empty, facts, filterInput, heading, missing, panel, serviceLink, table, tabs } from "../parts/widgets.js";
 import { ports, statusBadge } from "./services.js";
 
@@ -47,7 +48,9 @@ async function refused(error) {
 export function stacks(id, tab, signal) {
   /** @type {StackSummary[] | undefined} */
   let all;
-  const loop = refresh(signal, async () => { all = await get("/stacks"); });
+  /** @type {Quota[]} */
+  let quotas = [];
+  const loop = refresh(signal, async () => { [all, quotas] = await Promise.all([get("/stacks"), readQuotas()]); });
   return () => [
     heading("Stacks", null, filterInput("Filter stacks"), may.deploy() && h("a.action", { href: `#/stacks/${NEW}` }, "New stack")),
     all && loop.error && notice("bad", loop.error),
@@ -57,12 +60,15 @@ export function stacks(id, tab, signal) {
         Tasks: ({ RunningTasks: has = 0, DesiredTasks: wants = 0 }) =>
           badge(has < wants ? "busy" : wants ? "good" : "idle", `${has}/${wants} running`),
         Version: s => s.Version || "No stored source", Updated: s => s.UpdatedAt && ago(s.UpdatedAt),
-      }))];
+      })), quotaPanel("Quotas", quotas.filter(q => filter()(q.Name)))];
 }
 
 /** @param {string} name @param {AbortSignal} signal @returns {Tab} */
 function servicesTab(name, signal) {
   const progress = progressPanel(name, signal);
+  /** @type {Quota[]} */
+  let quotas = [];
+  refresh(signal, async () => { quotas = await readQuotas(name); });
   return ({ Drift = [], Objects = [], Author, UpdatedAt }) => {
     const services = sortedBy([...state.service.values()].filter(s => stackOf(s) === name), s => s.Spec.Name);
     const links = (/** @type {string} */ kind) => Objects.filter(o => o.Kind === kind)
@@ -70,6 +76,7 @@ function servicesTab(name, signal) {
     return [progress(), services.map(canaryPanel), problemPanel(services.flatMap(s => problemsOf(s.ID))),
       panel("Services", table(services, "The stack has no services.",
         { Service: s => serviceLink(s.ID), Status: statusBadge, Image: s => h("code", null, imageOf(s)), Ports: ports })),
+      quotaPanel("Quota", quotas),
       Drift.length > 0 && panel("Drift from the source", Drift.map(d => [
         h("p.padded", null, h("strong", null, d.Service), ` ${DRIFT[d.State]}.`),
         d.Changes?.length ? table(d.Changes, "", { Field: c => h("code", null, c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "")),
