@@ -151,9 +151,9 @@ static struct oidc_issuer *issuer_of_rule(struct api_auth *a, const struct oidc_
 
 static int identity_read(const struct api_req *r, struct jwt *ret, struct err *e)
 {
-	const char *header = str_or_empty(http_req_header(r->http, "Authorization"));
+	const char *header = http_req_header(r->http, "Authorization");
 
-	if (strncasecmp(header, BEARER, strlen(BEARER)) != 0)
+	if (!header || strncasecmp(header, BEARER, strlen(BEARER)) != 0)
 		return err_set(e, -EKEYREJECTED, "no identity token was sent");
 	header += strlen(BEARER);
 	return jwt_parse(header + strspn(header, " "), ret, e);
@@ -207,7 +207,7 @@ static int identity_decide(struct api_auth *a, struct api_req *r, bool may_wait,
 
 	if (rc < 0)
 		return rc;
-	if (store_resolve(manager_store(a->manager), KIND_OIDC_RULE, r->vars[0], &found, NULL) < 0)
+	if (api_resolve(r, a->manager, KIND_OIDC_RULE, r->vars[0], &found) < 0)
 		return err_set(e, -EKEYREJECTED, "the OIDC rule does not exist");
 	rule = (const struct oidc_rule *)found;
 	rc = oidc_standard_claims_check(&rule->spec, t.claims, auth_now_ns(a), e);
