@@ -87,6 +87,11 @@ int api_req_filters(struct api_req *r, const char *const *allowed)
 
 /* The observer */
 
+void *api_req_observer(const struct api_req *r)
+{
+	return container_of(r, const struct call, r)->hooks->responded_arg;
+}
+
 void call_explain(struct api_req *r, const char *message)
 {
 	container_of(r, struct call, r)->message = message;
@@ -308,6 +313,7 @@ void api_req_identify(struct api_req *r, enum caller_kind kind, const char *name
 {
 	struct call *c = container_of(r, struct call, r);
 
+	*r->subject_id = '\0';
 	r->caller.kind = kind;
 	r->caller.name = name ? c->name : NULL;
 	if (name)

@@ -56,6 +56,8 @@ struct api_outcome {
 /* Calls `responded` once for each request, when its response starts. NULL removes the observer. */
 void api_router_observe(struct api_router *r,
 			void (*responded)(void *arg, const struct api_outcome *o), void *arg);
+/* Returns the observer's `arg`, or NULL if the request's router has none. */
+void *api_req_observer(const struct api_req *r);
 
 /*
  * Calls `measured` once for each request, with the time until its response starts. `route` is NULL

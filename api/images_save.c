@@ -7,6 +7,7 @@
 #include "api/error.h"
 #include "api/images.h"
 #include "base/mem.h"
+#include "model/audit/changes.h"
 
 static void save(struct api_req *r, const struct strs *names)
 {
@@ -32,6 +33,8 @@ void images_save_handler(struct api_req *r)
 	struct strs names = {0};
 
 	query_values(r->query, "names", &names);
+	for (size_t i = 0; names.n > 1 && i < names.n; i++)
+		audit_change_add(&r->changes, "image", names.v[i]);
 	if (names.n == 0)
 		api_reply_fail(r, -EINVAL, "the query parameter \"names\" is missing");
 	else

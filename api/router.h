@@ -47,10 +47,10 @@ struct api_req {
 	/* For the audit log: what the request is about, if vars[0] does not say. Set with
 	 * str_set(). */
 	char *subject;
-	char subject_id[65]; /* the subject's ID if it is a container, and otherwise empty */
-	char *detail;        /* these two are recorded if the request succeeds */
-	struct strs changes; /* see model/audit/changes.h */
-	bool recorded;       /* the leader has recorded the request in the audit log */
+	char subject_id[65];          /* the ID of a container or of a rejected token, or empty */
+	char *detail;                 /* these two are recorded if the request succeeds */
+	struct strs changes;          /* see model/audit/changes.h */
+	bool recorded;                /* the leader has recorded the request in the audit log */
 	struct manager_call *pending; /* see api_pending_set() */
 	struct err err;               /* for the handler's use: api_reply_error(r, &r->err) */
 };

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "agent/audit/forwarder.h"
 #include "agent/engine/engine_build.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_pull.h"
@@ -81,6 +82,7 @@ static void info_warnings(void *arg, struct strs *ret)
 	if (d->server)
 		http_server_plain_tcp(d->server, plain_tcp_warn, ret);
 	daemon_tls_warnings(d->tls, ret);
+	api_audit_warnings(d->audit, ret);
 }
 
 static int listen_read_only(struct daemon *d, struct err *e)
@@ -215,9 +217,17 @@ static const char *own_node(void *arg)
 
 static void open_audit(struct daemon *d)
 {
+	const struct daemon_options *o = &d->options;
+	struct audit_sink sink = {audit_forwarder_send, audit_forwarder_poll, audit_forwarder_close,
+				  NULL};
+
+	if (str_is_set(o->audit_driver))
+		sink.arg = audit_forwarder_new(o->audit_driver, &o->audit_options, d->shim,
+					       o->exec_root);
 	d->audit = api_audit_new(&(struct api_audit_config){.loop = &d->loop,
 							    .router = d->router,
-							    .data_root = d->options.data_root,
+							    .data_root = o->data_root,
+							    .sink = sink,
 							    .node = own_node,
 							    .arg = d});
 }
@@ -294,6 +304,7 @@ static void open_metrics(struct daemon *d)
 	api_metrics_start(d->metrics, &(struct api_metrics_config){.router = d->router,
 								   .engine = d->engine,
 								   .swarm = swarm_api(d->swarm),
+								   .audit = d->audit,
 								   .iterations = &d->turns.all,
 								   .certificates = own_certificates,
 								   .arg = d->swarm});

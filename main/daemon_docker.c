@@ -336,6 +336,7 @@ void daemon_docker_as_flags(json_t *root)
 	} objects[] = {{"default-network-opts", options_as_flags},
 		       {"default-ulimits", ulimits_as_flags},
 		       {"log-opts", log_options_as_flags},
+		       {"audit-log-opts", log_options_as_flags},
 		       {"runtimes", runtimes_as_flags}};
 	static const char *const numbers[] = {"default-shm-size", "default-stop-timeout"};
 	json_t *cdi = json_object_get(root, "cdi-spec-dirs");

@@ -55,6 +55,10 @@
 	  .help = "Serve the web UI on the TLS sockets; its users log in with an API token") \
 	X(STR, metrics_addr, "metrics-addr", "metrics-addr", .arg = "HOST:PORT", \
 	  .help = "Address on which to serve Prometheus metrics, without authentication") \
+	X(STR, audit_driver, "audit-log-driver", "audit-log-driver", .arg = "DRIVER", \
+	  .help = "Stream the audit log to syslog or to a file: syslog or file") \
+	X(STRS, audit_options, "audit-log-opts", "audit-log-opt", .arg = "KEY=VALUE", \
+	  .help = "Option of the audit log's driver, such as syslog-address or path") \
 	X(STR, log_level, "log-level", "log-level", .letter = 'l', .arg = "LEVEL", \
 	  .by_default = "info", .reloads = true, \
 	  .help = "Logging level: debug, info, warn, error or fatal") \

@@ -12,6 +12,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "agent/audit/forwarder.h"
 #include "base/file.h"
 #include "base/limits/daemon.h"
 #include "base/limits/network/network.h"
@@ -472,6 +473,8 @@ static int options_check(const struct daemon_options *o, struct err *e)
 	if (options_dns_check(&o->dns, e) < 0 || options_defaults_check(o, e) < 0)
 		return -EINVAL;
 	if (daemon_disk_read(o, &(struct disk_settings){0}, e) < 0)
+		return -EINVAL;
+	if (audit_forwarder_check(o->audit_driver, &o->audit_options, e) < 0)
 		return -EINVAL;
 	if (network_config_check(&o->network, e) < 0)
 		return -EINVAL;

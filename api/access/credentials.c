@@ -146,8 +146,14 @@ int credentials_read(struct api_auth *a, struct api_req *r, struct credentials *
 	if (rc < 0)
 		return rc;
 	if (ret->chain->n > 0)
-		return certificate_read(a, ret->chain, &ret->pass, e);
-	return ret->pass.bearer[0] ? 0 : err_set(e, -EKEYREJECTED, "no credentials were sent");
+		rc = certificate_read(a, ret->chain, &ret->pass, e);
+	else if (!ret->pass.bearer[0])
+		rc = err_set(e, -EKEYREJECTED, "no credentials were sent");
+	/* A rejection is filed under the token. api_req_identify() clears this. */
+	if (r->caller.kind == CALLER_ANONYMOUS)
+		memcpy(r->subject_id, ret->pass.bearer[0] ? ret->pass.bearer : ret->pass.holder,
+		       ID_CLUSTER_LEN);
+	return rc;
 }
 
 /* Returns the token, or NULL with the reason in `e` if it is unknown or has expired. */

@@ -1,14 +1,17 @@
 /*
  * Decides which answered requests are recorded, and what their records say. See audit.h.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "api/audit/audit_impl.h"
+#include "api/audit/stream.h"
 #include "api/gate.h"
 #include "base/clock.h"
 #include "base/id.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "model/audit/changes.h"
 
 /* Which requests are recorded */
 
@@ -25,10 +28,10 @@ static const char *const harmless_posts[] = {"ContainerWait",
 					     "PlanGrants",
 					     NULL};
 
-/* These use GET, but reveal a credential or a container's files, or write to its input. */
-static const char *const sensitive_gets[] = {"SwarmUnlockkey",  "ContainerArchive",
-					     "ContainerExport", "ContainerAttachWebsocket",
-					     "ExecWebsocket",   NULL};
+/* These use GET, but reveal a credential or files, or write to a container's input. */
+static const char *const sensitive_gets[] = {
+	"SwarmUnlockkey", "ContainerArchive", "ContainerExport", "ContainerAttachWebsocket",
+	"ExecWebsocket",  "ImageGet",         "ImageGetAll",     NULL};
 
 static bool is_listed(const char *const *list, const char *name)
 {
@@ -68,7 +71,7 @@ static bool is_recorded(const struct api_outcome *o)
 
 static const char *outcome_object(const struct api_outcome *o)
 {
-	static const char *const parameters[] = {"name", "fromImage", "t", "container"};
+	static const char *const parameters[] = {"name", "fromImage", "t", "container", "names"};
 	const char *object = o->subject;
 
 	for (size_t i = 0; i < ARRAY_LEN(parameters) && !str_is_set(object); i++)
@@ -82,9 +85,10 @@ static enum object_kind route_kind(const struct api_route_name *route)
 	static const struct {
 		const char *prefix;
 		enum object_kind kind;
-	} kinds[] = {{"/services/{", KIND_SERVICE}, {"/networks/{", KIND_NETWORK},
-		     {"/secrets/{", KIND_SECRET},   {"/configs/{", KIND_CONFIG},
-		     {"/nodes/{", KIND_NODE},       {"/tokens/{", KIND_TOKEN}};
+	} kinds[] = {{"/services/{", KIND_SERVICE},    {"/networks/{", KIND_NETWORK},
+		     {"/secrets/{", KIND_SECRET},      {"/configs/{", KIND_CONFIG},
+		     {"/nodes/{", KIND_NODE},          {"/tokens/{", KIND_TOKEN},
+		     {"/oidc/rules/{", KIND_OIDC_RULE}};
 
 	for (size_t i = 0; route && i < ARRAY_LEN(kinds); i++)
 		if (strncmp(route->pattern, kinds[i].prefix, strlen(kinds[i].prefix)) == 0)
@@ -140,19 +144,34 @@ static enum audit_class outcome_class(const struct api_outcome *o)
 
 /* Recording */
 
-/* Appends the record with a new ID and the current time. */
-static void record_write(void *arg, enum audit_class cls, const struct audit_record *r)
+/* Returns the name that a token has, or had when it was last recorded, or NULL. */
+static const char *token_name(const struct api_audit *a, const char *id)
+{
+	const struct store *store = a->manager ? manager_store(a->manager) : NULL;
+	const struct object *token = store ? store_get(store, KIND_TOKEN, id) : NULL;
+	const struct audit_record *r;
+	struct store_walk w;
+
+	if (!store || token)
+		return token ? object_name(token) : NULL;
+	for (audit_log_walk(&w, store, AUDIT_SWARM); (r = store_walk_next(&w));) {
+		const char *operation = str_or_empty(r->caller.operation);
+
+		if (r->object_id && strcmp(r->object_id, id) == 0 &&
+		    (strncmp(operation, "Token", 5) == 0 || r->caller.kind == CALLER_OIDC))
+			return r->object;
+	}
+	return NULL;
+}
+
+static void part_write(struct api_audit *a, enum audit_class cls, const struct audit_record *r)
 {
 	auto_buf line = BUF_INIT(LIMIT_AUDIT_LINE);
-	struct audit_record dated = *r; /* shallow copy */
-	int64_t now_ns = clock_wall_ns();
-	struct api_audit *a = arg;
-	char id[AUDIT_ID_LEN + 1];
 	int rc;
 
-	audit_id(cls, now_ns, random_u64(), id);
-	dated.o = (struct object){.id = id, .created = now_ns, .updated = now_ns};
-	(void)json_write(&audit_record_table, &dated, &line);
+	if (a->stream)
+		audit_stream_add(a->stream, r);
+	(void)json_write(&audit_record_table, r, &line);
 	rc = buf_addc(&line, '\n');
 	if (rc == 0)
 		rc = journal_append(&a->journals[cls], &line);
@@ -162,6 +181,25 @@ static void record_write(void *arg, enum audit_class cls, const struct audit_rec
 			  buf_text(&line));
 	else
 		audit_replicate(a);
+}
+
+/* Appends the record with a new ID and the current time, in as many parts as it needs. */
+static void record_write(void *arg, enum audit_class cls, const struct audit_record *r)
+{
+	struct audit_record part = *r; /* shallow copy */
+	uint64_t serial = random_u64() / 2;
+	int64_t now_ns = clock_wall_ns();
+	char id[AUDIT_ID_LEN + 1];
+
+	/* This search comes after the coalescer, which limits its rate. */
+	if (cls == AUDIT_ANONYMOUS && r->object_id)
+		part.object = (char *)(uintptr_t)token_name(arg, r->object_id);
+	part.o = (struct object){.id = id, .created = now_ns, .updated = now_ns};
+	for (bool more = true; more; serial++) {
+		more = audit_part_next(&r->changes, &part);
+		audit_id(cls, now_ns, serial, id);
+		part_write(arg, cls, &part);
+	}
 }
 
 void audit_counts_record(struct api_audit *a)
@@ -198,15 +236,92 @@ static void on_response(void *arg, const struct api_outcome *o)
 		r.caller.node = xstrdup(a->config.node(a->config.arg));
 	if (cls != AUDIT_ANONYMOUS) /* strangers get no text into the log */
 		r.object = xstrdup(outcome_object(o));
-	if (*o->req->subject_id)
+	if (*o->req->subject_id) /* of an anonymous request, the token that was rejected */
 		r.object_id = xstrdup(o->req->subject_id);
 	else if (cls == AUDIT_ERROR)
 		record_identify(a, o->req, &r);
 	r.message = xstrdup(outcome_message(o));
+	if (cls == AUDIT_HOST) {
+		r.detail = xstrdup(o->req->detail);
+		r.changes = o->req->changes; /* borrowed */
+	}
 	audit_record_clean(&r);
 	if ((cls == AUDIT_HOST && !reads_join_tokens(o)) || window_admit(a, cls, &r))
 		record_write(a, cls, &r);
+	r.changes = (struct strs){0};
 	table_done(&audit_record_table, &r);
+}
+
+/* Work after the response */
+
+void audit_work_init(struct audit_work *w, const struct api_req *r)
+{
+	w->log = api_req_observer(r);
+	table_copy(&caller_table, &w->caller, &r->caller);
+}
+
+void audit_work_done(struct audit_work *w)
+{
+	table_done(&caller_table, &w->caller);
+}
+
+void audit_work_report(const struct audit_work *w, const char *operation, const char *object,
+		       int status, const struct strs *changes)
+{
+	struct audit_record r = {.caller = w->caller,
+				 .object = (char *)(uintptr_t)object,
+				 .status = status,
+				 .changes = *changes};
+
+	if (!w->log)
+		return;
+	r.caller.operation = (char *)(uintptr_t)operation;
+	(void)pthread_mutex_lock(&w->log->lock);
+	table_copy(&audit_record_table, LIST_ADD(&w->log->reports), &r);
+	(void)pthread_mutex_unlock(&w->log->lock);
+	(void)uv_async_send(&w->log->reported);
+}
+
+static void reports_record(uv_async_t *reported)
+{
+	struct api_audit *a = reported->data;
+
+	(void)pthread_mutex_lock(&a->lock);
+	LIST_EACH (r, &a->reports) {
+		audit_record_clean(r);
+		record_write(a, r->status < 400 ? AUDIT_HOST : AUDIT_ERROR, r);
+		table_done(&audit_record_table, r);
+	}
+	free(TAKE_PTR(a->reports.v));
+	a->reports.n = 0;
+	(void)pthread_mutex_unlock(&a->lock);
+}
+
+/* The stream's status */
+
+bool api_audit_status(struct api_audit *a, struct audit_stream_status *ret)
+{
+	if (!a || !a->stream)
+		return false;
+	audit_stream_status(a->stream, ret);
+	return true;
+}
+
+void api_audit_warnings(struct api_audit *a, struct strs *ret)
+{
+	struct audit_stream_status s;
+
+	if (!api_audit_status(a, &s))
+		return;
+	if (s.problem)
+		*LIST_ADD(ret) = xasprintf("WARNING: the audit stream is interrupted, and %" PRIu64
+					   " records are waiting: %s",
+					   s.waiting, s.problem);
+	if (s.lost)
+		*LIST_ADD(ret) = xasprintf(
+			"WARNING: the audit stream has lost %" PRIu64
+			" records since the daemon started; `shoal audit` may still have them",
+			s.lost);
 }
 
 /* Life cycle */
@@ -222,8 +337,13 @@ struct api_audit *api_audit_new(const struct api_audit_config *config)
 	journal_init(&a->journals[AUDIT_ANONYMOUS], dir, "anonymous", LIMIT_AUDIT_ANONYMOUS_FILE);
 	(void)uv_timer_init(config->loop, &a->window);
 	(void)uv_timer_init(config->loop, &a->replicator.timer);
-	a->window.data = a->replicator.timer.data = a;
-	a->handles = 2;
+	if (uv_async_init(config->loop, &a->reported, reports_record) < 0)
+		abort(); /* the loop already has the descriptor that this needs */
+	(void)pthread_mutex_init(&a->lock, NULL);
+	a->window.data = a->replicator.timer.data = a->reported.data = a;
+	a->handles = 3;
+	if (config->sink.arg)
+		a->stream = audit_stream_new(config->loop, dir, &config->sink);
 	api_router_observe(config->router, on_response, a);
 	return a;
 }
@@ -232,10 +352,12 @@ void api_audit_manager(struct api_audit *a, struct manager *m)
 {
 	audit_replicate_reset(a);
 	a->manager = m;
+	if (a->stream)
+		audit_stream_follow(a->stream, m ? manager_store(m) : NULL);
 	audit_replicate(a);
 }
 
-static void audit_timer_closed(uv_handle_t *h)
+static void audit_handle_closed(uv_handle_t *h)
 {
 	struct api_audit *a = h->data;
 
@@ -243,6 +365,7 @@ static void audit_timer_closed(uv_handle_t *h)
 		return;
 	for (size_t i = 0; i < ARRAY_LEN(a->journals); i++)
 		journal_done(&a->journals[i]);
+	(void)pthread_mutex_destroy(&a->lock);
 	free(a);
 }
 
@@ -253,6 +376,10 @@ void api_audit_close(struct api_audit *a)
 	api_router_observe(a->config.router, NULL, NULL);
 	api_audit_manager(a, NULL);
 	window_end(&a->window);
-	uv_close((uv_handle_t *)&a->window, audit_timer_closed);
-	uv_close((uv_handle_t *)&a->replicator.timer, audit_timer_closed);
+	reports_record(&a->reported);
+	if (a->stream)
+		audit_stream_close(TAKE_PTR(a->stream));
+	uv_close((uv_handle_t *)&a->reported, audit_handle_closed);
+	uv_close((uv_handle_t *)&a->window, audit_handle_closed);
+	uv_close((uv_handle_t *)&a->replicator.timer, audit_handle_closed);
 }

@@ -29,7 +29,11 @@ struct api_audit {
 	struct coalescer coalescer;
 	uv_timer_t window; /* ends the coalescer's window */
 	struct replicator replicator;
-	unsigned handles; /* timers that are not closed yet */
+	struct audit_stream *stream; /* NULL without a sink */
+	uv_async_t reported;         /* see audit_work_report() */
+	pthread_mutex_t lock;        /* protects `reports` */
+	LIST_OF(struct audit_record) reports;
+	unsigned handles; /* those that are not closed yet */
 };
 
 /* Records the requests that have only been counted so far. */

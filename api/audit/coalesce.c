@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/audit.h"
 #include "base/mem.h"
+#include "model/audit/shares.h"
 
 #define OTHER_REQUESTS "other requests of this caller"
 #define OTHER_CALLERS "requests of other callers"
@@ -37,21 +38,19 @@ static bool host_equal(const char *a, const char *b)
 	return n == host_length(b) && (n == 0 || memcmp(a, b, n) == 0);
 }
 
-/* A caller with credentials has one budget, however many addresses it uses. */
+/* A caller with credentials has one budget, however many addresses or exchanged tokens it uses. */
 static bool tally_matches(const struct tally *t, const struct audit_record *r)
 {
-	const struct caller *a = &t->rest.caller, *b = &r->caller;
-
-	return a->kind == b->kind && text_equal(a->name, b->name) &&
-	       text_equal(a->token, b->token) && (a->name || host_equal(a->address, b->address)) &&
+	return audit_caller_key(&t->rest.caller) == audit_caller_key(&r->caller) &&
 	       text_equal(audit_result(t->rest.status), audit_result(r->status));
 }
 
 static bool request_equal(const struct audit_record *a, const struct audit_record *b)
 {
 	return a->status == b->status && text_equal(a->object, b->object) &&
+	       text_equal(a->object_id, b->object_id) &&
 	       text_equal(a->caller.operation, b->caller.operation) &&
-	       text_equal(a->message, b->message) &&
+	       text_equal(a->message, b->message) && text_equal(a->caller.token, b->caller.token) &&
 	       host_equal(a->caller.address, b->caller.address);
 }
 
@@ -96,6 +95,12 @@ static struct tally *tally_get(struct coalescer *c, enum audit_class cls,
 	}
 	t = LIST_ADD(&c->callers[cls]);
 	table_copy(&audit_record_table, &t->rest, &rest);
+	if (t->rest.caller.identity && t->rest.caller.name) { /* it counts all jobs of the rule */
+		t->rest.caller.kind = CALLER_OIDC;
+		*strchrnul(t->rest.caller.name, ':') = '\0';
+		free(TAKE_PTR(t->rest.caller.token));
+		free(TAKE_PTR(t->rest.caller.identity));
+	}
 	t->rest.detail = xstrdup(named < LIMIT_AUDIT_CALLERS ? OTHER_REQUESTS : OTHER_CALLERS);
 	return t;
 }

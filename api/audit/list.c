@@ -60,8 +60,8 @@ static int results_check(const struct filters *f, struct err *e)
 
 static int listing_parse(struct listing *l, const struct http_query *q, struct err *e)
 {
-	static const char *const allowed[] = {"caller", "operation", "object",
-					      "node",   "result",    NULL};
+	static const char *const allowed[] = {"caller", "operation", "object", "node",
+					      "result", "change",    NULL};
 	int64_t now_ns = clock_wall_ns(), since_ns = 0, until_ns = INT64_MAX;
 	int rc = query_time(q, "since", now_ns, &since_ns, e);
 
@@ -85,13 +85,32 @@ static bool names_match(const struct filters *f, const char *key, const char *na
 	       filters_match_prefix(f, key, str_or_empty(id));
 }
 
+/* Returns whether the key is absent, or a change begins with a value, with or without its sign. */
+static bool changes_match(const struct filters *f, const struct strs *changes)
+{
+	STRS_EACH (change, changes)
+		if (filters_match_prefix(f, "change", change) ||
+		    (*change && filters_match_prefix(f, "change", change + 1)))
+			return true;
+	return !filters_has(f, "change");
+}
+
+static bool caller_matches(const struct filters *f, const struct caller *c)
+{
+	auto_free char *rule =
+		c->identity && c->name ? xstrndup(c->name, strcspn(c->name, ":")) : NULL;
+
+	return names_match(f, "caller", c->name, c->token) ||
+	       filters_match(f, "caller", caller_kind_text(c->kind)) ||
+	       (rule && filters_match(f, "caller", rule));
+}
+
 static bool record_matches(const struct listing *l, const struct audit_record *r)
 {
 	const struct filters *f = &l->filters;
 	const struct caller *c = &r->caller;
 
-	return (names_match(f, "caller", c->name, c->token) ||
-		filters_match(f, "caller", caller_kind_text(c->kind))) &&
+	return caller_matches(f, c) && changes_match(f, &r->changes) &&
 	       filters_match(f, "operation", str_or_empty(c->operation)) &&
 	       names_match(f, "object", r->object, r->object_id) &&
 	       (filters_match_prefix(f, "node", str_or_empty(c->node)) ||

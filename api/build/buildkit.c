@@ -6,6 +6,7 @@
 #include "api/build/buildkit.h"
 
 #include "agent/engine/engine_build.h"
+#include "api/build/build_audit.h"
 #include "api/error.h"
 #include "base/http/http_upgrade.h"
 #include "base/log.h"
@@ -16,6 +17,7 @@
 struct handover {
 	struct engine *engine;
 	struct builder *builder;
+	struct audit_work audit;
 	int fd;
 	struct buf early;
 	char *session, *shared_key; /* NULL for POST /grpc */
@@ -25,19 +27,32 @@ static void handover_free(struct handover *h)
 {
 	fd_close_at(&h->fd);
 	buf_done(&h->early);
+	audit_work_done(&h->audit);
 	free(h->session);
 	free(h->shared_key);
 	free(h);
 }
 
+static void on_built(void *audit, const struct build_exports *exports,
+		     const struct strs *entitlements, bool failed)
+{
+	build_audit_report(audit, exports, entitlements, failed);
+}
+
+static void on_pruned(void *audit, bool failed)
+{
+	audit_work_report(audit, "BuildPrune", NULL, failed ? 500 : 200, &(struct strs){0});
+}
+
 static void handover_run(void *arg, struct cancel *stopping)
 {
 	struct handover *h = arg;
+	const struct buildkit_observer observer = {on_built, on_pruned, &h->audit};
 	struct err e = ERR_INIT;
 	int fd = TAKE_FD(h->fd);
 	int rc = h->session ? buildkit_serve_session(h->session, h->shared_key, fd, &h->early,
 						     stopping, &e)
-			    : buildkit_serve(h->builder, fd, &h->early, stopping, &e);
+			    : buildkit_serve(h->builder, &observer, fd, &h->early, stopping, &e);
 
 	if (rc < 0)
 		log_warn("closing the connection of a build client: %s", err_text(&e));
@@ -72,6 +87,7 @@ static void upgrade(struct api_req *r, const char *session, const char *shared_k
 			       .fd = -1,
 			       .session = xstrdup(session),
 			       .shared_key = xstrdup(shared_key)};
+	audit_work_init(&h->audit, r);
 	if (http_reply_upgrade(r->http, "h2c", on_upgraded, h, &r->err) < 0) {
 		handover_free(h);
 		api_reply_error(r, &r->err);

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_build.h"
+#include "api/build/build_audit.h"
 #include "api/build/classic_options.h"
 #include "api/build/classic_output.h"
 #include "api/build/classic_upload.h"
@@ -20,11 +21,13 @@
 #include "base/limits/daemon.h"
 #include "builder/buildkit/session.h"
 #include "builder/buildkit/status.h"
+#include "model/audit/changes.h"
 
 struct classic_build {
 	struct engine *engine;
 	struct builder *builder;
 	struct classic_options options;
+	struct audit_work audit;
 	struct http_direct *connection;
 	struct cancel cancel; /* the client is gone */
 	struct err refusal;   /* set if the response is an HTTP error */
@@ -141,6 +144,7 @@ static void classic_serve(struct classic_build *b, const struct session *session
 	if (b->build)
 		failure = build_failure(b->build);
 	e.code = rc;
+	build_audit_report(&b->audit, &b->options.exports, NULL, rc < 0);
 	if (rc == 0)
 		classic_output_success(&b->out, &b->response);
 	else if (!classic_output_failure(&b->out, &failure, &e))
@@ -176,6 +180,7 @@ static int classic_check(void *arg, struct err *e)
 static void classic_free(struct classic_build *b)
 {
 	classic_options_done(&b->options);
+	audit_work_done(&b->audit);
 	classic_output_done(&b->out);
 	strmap_done(&b->response);
 	status_done(&b->status);
@@ -267,6 +272,9 @@ static void post_build(struct api_req *r)
 	b->out = (struct classic_output){.cancel = &b->cancel,
 					 .classic = b->options.request.classic,
 					 .quiet = b->options.quiet};
+	audit_work_init(&b->audit, r);
+	free(build_audit_exports(&b->options.exports, &r->changes));
+	audit_change_add(&r->changes, "network", b->options.request.run.network);
 	http_reply_direct(r->http, &direct);
 }
 

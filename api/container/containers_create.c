@@ -11,6 +11,7 @@
 #include "agent/engine/engine_update.h"
 #include "api/container/containers.h"
 #include "base/mem.h"
+#include "model/audit/changes.h"
 #include "model/value/endpoint_options.h"
 
 #define ETH0 ".eth0." /* in the name of a sysctl */
@@ -317,10 +318,12 @@ void container_create_handler(struct api_req *r)
 	if (create.platform && !*create.platform)
 		create.platform = NULL;
 	str_set(&r->subject, create.name);
-	if (create_read(r, &spec) < 0)
+	if (create_read(r, &spec) < 0) {
 		api_reply_error(r, &r->err);
-	else
+	} else {
+		audit_container_changes(&spec, &r->changes);
 		engine_container_create(r->ctx, &create, containers_created, r);
+	}
 	container_create_done(&spec); /* frees whatever the engine did not take */
 }
 

@@ -8,6 +8,7 @@
 #include "api/container/detach_keys.h"
 #include "api/container/exec.h"
 #include "base/mem.h"
+#include "model/audit/changes.h"
 
 static struct engine_exec *exec_find(struct api_req *r)
 {
@@ -31,6 +32,7 @@ int exec_config_read(struct api_req *r, struct exec_config *ret)
 
 	if (api_req_read(r, &exec_config_table, ret, &r->err) < 0)
 		return r->err.code;
+	audit_exec_changes(ret, &r->changes);
 	return detach_keys_read(ret->detach_keys, &keys, &r->err);
 }
 

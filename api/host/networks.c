@@ -16,6 +16,7 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/audit/changes.h"
 
 const struct store *networks_store(struct api_swarm *swarm)
 {
@@ -377,6 +378,7 @@ static void network_create(struct api_req *r)
 	int rc = api_req_read(r, &network_spec_table, spec, &r->err);
 
 	str_set(&r->subject, spec->name);
+	audit_network_changes(spec, &r->changes);
 	if (rc < 0 || nodes_check(spec, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else if (!spec->name || !*spec->name)
@@ -439,6 +441,8 @@ static void network_change(struct api_req *r, bool connects)
 		rc = err_set(&r->err, -EINVAL, "the field Container is missing");
 	if (rc == 0)
 		rc = engine_container_find(swarm->engine, body.container, &c, &r->err);
+	if (c)
+		r->detail = xasprintf("container %s", c->name);
 	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else if (connects)

@@ -13,6 +13,7 @@
 #include "api/prune.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/audit/changes.h"
 
 /* GET /volumes */
 
@@ -170,6 +171,7 @@ static void volume_create(struct api_req *r)
 	int rc = r->body->len ? api_req_read(r, &volume_request_table, &q, &r->err) : 0;
 
 	str_set(&r->subject, q.name);
+	audit_volume_changes(q.driver, &q.options, &r->changes);
 	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else

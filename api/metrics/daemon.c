@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/engine/engine_build.h"
+#include "api/audit/audit.h"
 #include "api/host/system.h"
 #include "api/metrics/metrics_impl.h"
 #include "base/clock.h"
@@ -254,6 +255,18 @@ static void raft_metrics_write(struct manager *manager, struct buf *out)
 		raft_members_write(manager, s.last_index, out);
 }
 
+static void audit_metrics_write(struct api_audit *audit, struct buf *out)
+{
+	struct audit_stream_status s;
+
+	if (!api_audit_status(audit, &s))
+		return;
+	metric_gauge(out, "shoal_audit_stream_waiting_records",
+		     "Audit records that the receiver has not accepted yet.", (double)s.waiting);
+	metric_counter(out, "shoal_audit_stream_lost_records_total",
+		       "Audit records that the stream has lost.", (double)s.lost);
+}
+
 void daemon_metrics_write(const struct api_metrics *m, const struct host_use *host, struct buf *out)
 {
 	process_metrics_write(m, host->daemon_fds, out);
@@ -262,6 +275,7 @@ void daemon_metrics_write(const struct api_metrics *m, const struct host_use *ho
 	host_metrics_write(host, out);
 	certificate_metrics_write(m, out);
 	membership_write(m, out);
+	audit_metrics_write(m->config.audit, out);
 	if (!m->manager)
 		return;
 	raft_metrics_write(m->manager, out);

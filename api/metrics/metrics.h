@@ -14,6 +14,7 @@ struct api_metrics_config {
 	struct api_router *router; /* whose requests are measured */
 	struct engine *engine;
 	struct api_swarm *swarm;
+	struct api_audit *audit;
 	const struct histogram *iterations; /* of the event loop */
 	/* Fills in the validity of this node's certificates, if it has any. */
 	void (*certificates)(void *arg, struct usage_host *ret);

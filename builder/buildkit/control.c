@@ -118,6 +118,8 @@ static int control_prune(struct grpc_call *call, void *table, struct err *e)
 
 	if (rc == 0)
 		rc = build_cache_prune(builder_cache(t->builder), &which, &removed, e);
+	if (t->observer)
+		t->observer->pruned(t->observer->arg, rc < 0);
 	usages_convert(&removed, &response);
 	for (size_t i = 0; rc == 0 && i < response.list.n; i++)
 		rc = grpc_send(call, &bk_usage_table, &response.list.v[i], e);
@@ -141,14 +143,15 @@ static const struct grpc_method methods[] = {
 	{NULL, NULL},
 };
 
-int buildkit_serve(struct builder *builder, int fd, const struct buf *early,
-		   struct cancel *stopping, struct err *e)
+int buildkit_serve(struct builder *builder, const struct buildkit_observer *observer, int fd,
+		   const struct buf *early, struct cancel *stopping, struct err *e)
 {
 	struct solve_table table;
 	struct grpc_conn *conn;
 	int rc;
 
 	solve_table_init(&table, builder, stopping);
+	table.observer = observer;
 	rc = grpc_serve(fd, early, methods, &table, &conn, e);
 	if (rc == 0) {
 		/* Stopping fails the builds, after which a client normally disconnects. */

@@ -271,6 +271,9 @@ int control_solve(struct grpc_call *call, void *table, struct err *e)
 	cancel_signal(&s->started);
 	if (solve_run(s, &exports, &response.exporter_response, e) < 0)
 		(void)solve_fail(s, e);
+	if (s->table->observer && (s->built || exports.outputs.list.n > 0))
+		s->table->observer->built(s->table->observer->arg, &exports,
+					  &s->request.entitlements, s->error.message != NULL);
 	solve_end(s);
 	rc = s->error.message ? solve_report(s, call, e) : 0;
 	(void)pthread_mutex_unlock(&s->lock);

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "builder/builder.h"
+#include "builder/buildkit/buildkit.h"
 #include "builder/buildkit/status.h"
 #include "model/buildkit/control.h"
 #include "model/buildkit/gateway.h"
@@ -40,6 +41,7 @@ struct solve {
 /* The argument of all handlers on a connection. */
 struct solve_table {
 	struct builder *builder;
+	const struct buildkit_observer *observer; /* may be NULL */
 	struct cancel *stopping;
 	pthread_mutex_t lock;
 	struct solve *solves; /* oldest first */

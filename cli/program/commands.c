@@ -190,7 +190,7 @@ static const struct flag token_inspect_flags[] = {FORMAT_F};
 static const struct flag token_ls_flags[] = {FORMAT, QUIET};
 static const struct flag audit_flags[] = {
 	{"filter", 'f', FLAG_FILTER,
-	 "Filter by caller, operation, object, node or result (NAME=VALUE)"},
+	 "Filter by caller, operation, object, change, node or result (NAME=VALUE)"},
 	FORMAT,
 	NO_TRUNC,
 	{"since", 0, FLAG_STRING, "Show records since a timestamp or relative time (e.g. 42m)"},

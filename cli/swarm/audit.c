@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/limits/swarm/audit.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/text.h"
@@ -25,6 +26,8 @@ static const struct column audit_columns[] = {
 	{"ObjectID", "OBJECT ID", false}, {"Detail", "DETAIL", false},
 	{"Message", "MESSAGE", false},    {"Result", "RESULT", false},
 	{"Status", "STATUS", false},      {"Count", "COUNT", false},
+	{"Changes", "CHANGES", false},    {"Part", "PART", false},
+	{"Identity", "IDENTITY", false},
 };
 
 /* Sets a cell to escaped text, cut to `width` characters unless that is 0. */
@@ -37,7 +40,8 @@ static void cell_escaped(json_t *row, const char *name, const char *text, size_t
 
 static void audit_caller_fill(json_t *row, const json_t *caller)
 {
-	static const char *const same[] = {"Kind", "TokenID", "Address", "NodeID", "Operation"};
+	static const char *const same[] = {"Kind",   "TokenID",   "Address",
+					   "NodeID", "Operation", "Identity"};
 	const char *name = view_text(caller, "Name");
 
 	cell_format(row, ".Caller", "%s%s%s", view_text(caller, "Kind"), *name ? " " : "", name);
@@ -63,11 +67,38 @@ static void audit_result_fill(json_t *row, const json_t *record)
 	json_object_set_new(row, "Count", json_integer(count));
 }
 
+/* Sets the list of changes, and returns them as text for the table, without what `detail` says. */
+static char *audit_changes_fill(json_t *row, const json_t *record, const char *detail)
+{
+	const json_t *changes = view_at(record, "Changes");
+	struct buf text = BUF_INIT(LIMIT_AUDIT_LINE);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < json_array_size(changes); i++) {
+		auto_free char *plain =
+			text_plain(str_or_empty(json_string_value(json_array_get(changes, i))), "");
+		auto_free char *words = xasprintf(", %s,", plain + (*plain == '+'));
+		auto_free char *items = xasprintf(", %s,", detail);
+		char *equals = strchr(words, '=');
+
+		if (equals)
+			*equals = ' ';
+		if (!strstr(items, words))
+			(void)buf_addf(&text, "%s%s", text.len || *detail ? ", " : "", plain);
+		(void)json_array_append_new(list, json_string(plain));
+	}
+	json_object_set_new(row, "Changes", list);
+	json_object_set_new(row, "Part", json_integer(view_number(record, "Part")));
+	return buf_take(&text);
+}
+
 static void audit_row_fill(json_t *row, const json_t *record, bool whole)
 {
 	const char *detail = view_text(record, "Detail"), *message = view_text(record, "Message");
 	auto_free char *both =
 		xasprintf("%s%s%s", detail, *detail && *message ? ": " : "", message);
+	auto_free char *changes = audit_changes_fill(
+		row, record, whole || strlen(both) <= MESSAGE_WIDTH ? both : "...");
 	char at[TIME_TEXT_MAX];
 	int64_t ns = 0;
 
@@ -80,6 +111,9 @@ static void audit_row_fill(json_t *row, const json_t *record, bool whole)
 	cell_escaped(row, "Detail", detail, 0);
 	cell_escaped(row, "Message", message, whole ? 0 : MESSAGE_WIDTH);
 	cell_escaped(row, ".Detail", both, whole ? 0 : MESSAGE_WIDTH);
+	/* Changes are never cut, because the important one may be the last. */
+	cell_format(row, ".Detail", "%s%s", json_string_value(json_object_get(row, ".Detail")),
+		    changes);
 	audit_caller_fill(row, view_at(record, "Caller"));
 	audit_result_fill(row, record);
 }

@@ -68,6 +68,15 @@ groups:
           description: >-
             A node renews its certificate by itself, and `shoal info` there says why it cannot. Replace the root with
             `shoal swarm ca --rotate`.
+      - alert: ShoalAuditStreamFailing
+        expr: >-
+          min_over_time(shoal_audit_stream_waiting_records[10m]) > 0
+          or increase(shoal_audit_stream_lost_records_total[1h]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Audit records of {{ $labels.instance }} do not reach their receiver.
+          description: The warnings of `shoal info` on that node have the reason.
       - alert: ShoalConntrackTableNearlyFull
         expr: shoal_conntrack_entries > 0.9 * shoal_conntrack_entries_limit
         for: 2m

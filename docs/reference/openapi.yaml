@@ -1288,7 +1288,7 @@ paths:
         - name: filters
           in: query
           schema: {type: string}
-          description: "JSON filters: `caller`, `operation`, `object`, `node`, `result` (`ok`, `refused` or `failed`)"
+          description: "JSON filters: `caller`, `operation`, `object`, `change`, `node`, `result` (`ok`, `refused` or `failed`)"
         - {name: consistent, in: query, schema: {type: boolean}, description: "On a manager, wait for a read barrier"}
       responses:
         "200":
@@ -2078,8 +2078,13 @@ components:
             NodeID: {type: string, description: The node that answered}
             Operation: {type: string, description: The route's operation ID}
         Object: {type: string, description: The name or ID of what the request was about}
-        ObjectID: {type: string, description: For a container or a write to the swarm}
+        ObjectID: {type: string, description: "For a container, a rejected token or an object of the swarm"}
         Detail: {type: string, example: scale 1 to 3}
+        Changes:
+          type: array
+          items: {type: string, example: +cap-add=CAP_NET_ADMIN}
+          description: "Sensitive fields that were added (`+`), removed (`-`) or given another hidden value (`~`)"
+        Part: {type: integer, description: Counts from 1 if the changes need several records}
         Status: {type: integer, description: The HTTP status}
         Message: {type: string, description: Why the request was refused}
         Count: {type: integer, description: How many requests the record stands for, if they were only counted}

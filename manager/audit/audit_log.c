@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/limits/swarm/audit.h"
 #include "base/mem.h"
 #include "manager/store/store_owned.h"
+#include "model/audit/shares.h"
 
 static const size_t quotas[AUDIT_CLASSES] = {
 	[AUDIT_HOST] = LIMIT_AUDIT_HOST_RECORDS,
@@ -27,27 +27,28 @@ static size_t class_count(const struct store *view, enum audit_class cls)
 	return store_owned_count(view, KIND_AUDIT, audit_class_prefix(cls));
 }
 
-/* Writes the ID after which the records of a class are dated in the future. */
-static void horizon_id(enum audit_class cls, int64_t now_ns, char ret[AUDIT_ID_LEN + 1])
+/* Returns how many records a full class retains when `added` new ones arrive. */
+static size_t class_retained(enum audit_class cls, size_t added)
 {
-	audit_id(cls, now_ns + LIMIT_AUDIT_AHEAD_S * NS_PER_SEC, 0, ret);
+	return quotas[cls] - quotas[cls] / LIMIT_AUDIT_TRIM_PART -
+	       MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH);
 }
 
 static bool class_wants(const struct store *view, enum audit_class cls, const char *id,
 			int64_t now_ns)
 {
-	char horizon[AUDIT_ID_LEN + 1];
 	const struct object *oldest;
+	struct audit_period period;
 	struct store_walk w;
 
 	if (store_get(view, KIND_AUDIT, id))
 		return false;
-	if (cls == AUDIT_SWARM || class_count(view, cls) < quotas[cls])
+	if (class_count(view, cls) < class_retained(cls, 0))
 		return true;
 	audit_log_walk(&w, view, cls);
 	oldest = store_walk_next(&w);
-	horizon_id(cls, now_ns, horizon);
-	return strcmp(id, oldest->id) > 0 || strcmp(oldest->id, horizon) > 0;
+	period = audit_period_at(now_ns);
+	return strcmp(id, oldest->id) > 0 || audit_id_compare(oldest->id, period.last) > 0;
 }
 
 bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
@@ -58,23 +59,37 @@ bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
 }
 
 /*
- * Deletes `n` records of a class, oldest first. Records from a clock that was far ahead go before
- * all others, because they would otherwise never become the oldest.
+ * Makes space in a class of `count` records. That visits all of them, so it frees enough for many
+ * writes. A write that fills its entry leaves this to the next, unless the class is far too large.
  */
-static void class_trim(const struct store *view, enum audit_class cls, size_t n, int64_t now_ns,
-		       struct changes *out)
+static void class_trim(const struct store *view, enum audit_class cls, size_t count, size_t added,
+		       int64_t now_ns, struct changes *out)
 {
-	char horizon[AUDIT_ID_LEN + 1];
-	const struct object *o;
+	auto_free struct audit_charge *charges = xcalloc(count, sizeof *charges);
+	size_t excess = count - class_retained(cls, added);
+	size_t required = count > quotas[cls] + quotas[cls] / 2 ? added : 0;
+	const struct audit_period period = audit_period_at(now_ns);
+	const struct audit_record *r;
 	struct store_walk w;
 
-	horizon_id(cls, now_ns, horizon);
-	store_walk_kind_after(&w, view, KIND_AUDIT, horizon);
-	for (; n > 0 && (o = store_walk_next(&w)) && audit_id_class(o->id) == cls; n--)
-		changes_delete(out, o);
 	audit_log_walk(&w, view, cls);
-	for (; n > 0 && (o = store_walk_next(&w)) && strcmp(o->id, horizon) <= 0; n--)
-		changes_delete(out, o);
+	for (size_t i = 0; i < count && (r = store_walk_next(&w)); i++)
+		charges[i] = (struct audit_charge){
+			.account = audit_account(&r->caller, r->changes.n > 0),
+			.size = 1,
+			.expired = !audit_period_has(&period, r->o.id)};
+	/* A later version may have a larger quota. Its surplus is not deleted all at once. */
+	excess = MIN_OF(excess, quotas[cls] / LIMIT_AUDIT_TRIM_PART + 2 * added);
+	audit_shares_trim(charges, count, excess);
+	audit_log_walk(&w, view, cls);
+	for (size_t i = 0, deleted = 0; i < count && deleted < excess; i++) {
+		r = store_walk_next(&w);
+		if (!charges[i].dropped)
+			continue;
+		if (deleted++ >= required && !changes_fit(out))
+			break;
+		changes_delete(out, &r->o);
+	}
 }
 
 static bool is_repeated(const struct audit_record *v, size_t at)
@@ -85,26 +100,33 @@ static bool is_repeated(const struct audit_record *v, size_t at)
 	return false;
 }
 
+void audit_log_create(const struct audit_record *record, struct changes *out)
+{
+	struct audit_record *r = table_dup(&audit_record_table, record);
+
+	r->o.kind = KIND_AUDIT;
+	r->o.refs = 1;
+	audit_record_clean(r);
+	changes_create(out, &r->o);
+}
+
+void audit_log_trim(const struct store *view, enum audit_class cls, size_t added, int64_t now_ns,
+		    struct changes *out)
+{
+	size_t count = class_count(view, cls);
+
+	if (added > 0 && count + MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH) > quotas[cls])
+		class_trim(view, cls, count, added, now_ns, out);
+}
+
 void audit_log_add(const struct store *view, enum audit_class cls, const struct audit_record *v,
 		   size_t n, int64_t now_ns, struct changes *out)
 {
-	size_t added = 0, total;
+	size_t before = out->n;
 
-	for (size_t i = 0; i < n; i++) {
-		struct audit_record *r;
-
-		if (audit_id_class(v[i].o.id) != cls ||
-		    !class_wants(view, cls, v[i].o.id, now_ns) || is_repeated(v, i))
-			continue;
-		r = table_dup(&audit_record_table, &v[i]);
-		r->o.kind = KIND_AUDIT;
-		r->o.refs = 1;
-		audit_record_clean(r);
-		changes_create(out, &r->o);
-		added++;
-	}
-	total = class_count(view, cls) + added;
-	/* A later version may have a larger quota. Its surplus is not deleted all at once. */
-	if (total > quotas[cls])
-		class_trim(view, cls, MIN_OF(total - quotas[cls], 2 * added), now_ns, out);
+	for (size_t i = 0; i < n; i++)
+		if (audit_id_class(v[i].o.id) == cls && class_wants(view, cls, v[i].o.id, now_ns) &&
+		    !is_repeated(v, i))
+			audit_log_create(&v[i], out);
+	audit_log_trim(view, cls, out->n - before, now_ns, out);
 }

@@ -17,6 +17,10 @@
  */
 void audit_log_add(const struct store *view, enum audit_class cls, const struct audit_record *v,
 		   size_t n, int64_t now_ns, struct changes *out);
+/* The two steps of audit_log_add(), for records that are known to be new. */
+void audit_log_create(const struct audit_record *record, struct changes *out);
+void audit_log_trim(const struct store *view, enum audit_class cls, size_t added, int64_t now_ns,
+		    struct changes *out);
 /* Returns false if the log has the record already, or if its class is full of newer ones. */
 bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns);
 /* Iterates over the records of a class, oldest first, like the iterators of store.h. */

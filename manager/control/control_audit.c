@@ -1,8 +1,8 @@
 /*
  * Audit records of clients' writes, and the request that replicates other records.
  *
- * A record names the object and the kind of change. Of a specification's values it holds only the
- * image, the number of replicas, and a node's role and availability.
+ * A record names the object, the kind of change, and the sensitive fields in which the object's new
+ * version differs from the old one. A request for a stack also gets a record for each such object.
  */
 #include "manager/control/control_audit.h"
 
@@ -13,11 +13,12 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/audit/audit_log.h"
+#include "model/audit/changes.h"
 #include "model/swarm/proxy.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
-#define RECORD_CHANGES 3 /* a record, and at most two that it displaces */
+#define RECORD_CHANGES 3 /* space in an entry for the record of a removal */
 
 /* For each audited request: what it changes, the HTTP status of its success, and its route. */
 static const struct audited {
@@ -233,42 +234,145 @@ static const char *subject_name(const struct object *o)
 	return o->kind == KIND_CLUSTER ? NULL : object_name(o);
 }
 
+/* Records */
+
+struct recorder {
+	struct control *c;
+	size_t from;                /* the request's first change */
+	struct audit_record common; /* what all its records share; borrowed */
+	size_t added;
+	struct strmap networks; /* the names of those that the request creates, by ID */
+};
+
+static const char *recorder_network(const void *arg, const char *id)
+{
+	const struct recorder *x = arg;
+	const struct network *n = store_network(x->c->view, id);
+
+	return n ? n->spec.name : strmap_get(&x->networks, str_or_empty(id));
+}
+
+/* A secret or an OIDC rule is updated by creating another object with the same name. */
+static void recorder_compare(const struct recorder *x, const struct change *change,
+			     struct strs *ret)
+{
+	const struct object *old = NULL, *cur = change->object;
+
+	if (!cur)
+		return;
+	if (change->op == CHANGE_UPDATE)
+		old = store_get(x->c->view, change->kind, change->id);
+	else if (cur->kind == KIND_SECRET || cur->kind == KIND_CONFIG ||
+		 cur->kind == KIND_OIDC_RULE)
+		old = store_named(x->c->view, cur->kind, object_name(cur));
+	audit_object_changes(old, cur, &(struct audit_names){recorder_network, x}, ret);
+}
+
+static void recorder_add(struct recorder *x, const char *object, const char *object_id,
+			 const char *detail, const struct strs *changes)
+{
+	struct audit_record r = x->common;
+	char id[AUDIT_ID_LEN + 1];
+
+	r.o.id = id;
+	r.object = (char *)(uintptr_t)object;
+	r.object_id = (char *)(uintptr_t)object_id;
+	r.detail = (char *)(uintptr_t)detail;
+	for (bool more = true; more; x->added++) {
+		more = audit_part_next(changes, &r);
+		audit_id(AUDIT_SWARM, r.o.created,
+			 store_version(x->c->view) * LIMIT_BATCH + x->from + x->added, id);
+		audit_log_create(&r, x->c->out);
+	}
+}
+
+static void object_record(struct recorder *x, const struct control_request *r)
+{
+	const struct change *change = change_find(x->c, r, x->from);
+	auto_buf detail = BUF_INIT(LIMIT_ENTRY);
+	const char *object = r->id;
+	struct strs changes = {0};
+
+	if (change) {
+		const struct object *old = store_get(x->c->view, change->kind, change->id);
+
+		change_describe(r, old, change->object, &detail);
+		recorder_compare(x, change, &changes);
+		object = subject_name(old ? old : change->object);
+	}
+	recorder_add(x, object, change ? change->id : NULL, detail.p, &changes);
+	strs_done(&changes);
+}
+
+/* A batch may change one object several times, so only the last change counts. */
+static void members_record(struct recorder *x, const char *stack)
+{
+	auto_free char *detail = xasprintf("stack %s", stack);
+	const struct changes *out = x->c->out;
+	MAP_OF(struct change) last = {0};
+
+	for (const struct change *at = out->v + x->from; at < out->v + out->n; at++) {
+		if (at->kind == KIND_NETWORK && at->op == CHANGE_CREATE)
+			strmap_set(&x->networks, at->id, object_name(at->object));
+		if (at->kind == KIND_NETWORK || at->kind == KIND_SERVICE ||
+		    at->kind == KIND_SECRET || at->kind == KIND_CONFIG)
+			*MAP_PUT(&last, at->id) = *at;
+	}
+	LIST_EACH (entry, &last) {
+		const struct change *change = &entry->value;
+		const struct object *old = store_get(x->c->view, change->kind, change->id);
+		const struct object *cur = change->object;
+		struct strs changes = {0};
+
+		/* An object that is being removed gives up its name. */
+		if (old && (!cur || strcmp(str_or_empty(object_name(old)),
+					   str_or_empty(object_name(cur))) != 0))
+			*LIST_ADD(&changes) = xasprintf("-%s", object_kind_name(old->kind));
+		else
+			recorder_compare(x, change, &changes);
+		if (changes.n > 0)
+			recorder_add(x, object_name(old ? old : cur), change->id, detail, &changes);
+		strs_done(&changes);
+		free(entry->key);
+	}
+	free(last.v);
+	strmap_done(&x->networks);
+}
+
 bool control_audit(struct control *c, const struct control_request *r, size_t from)
 {
-	auto_buf detail = BUF_INIT(LIMIT_ENTRY);
-	struct audit_record record = {.object = r->id};
 	const struct stack_result *stack = c->answer->stack;
-	const struct change *change;
-	char id[AUDIT_ID_LEN + 1];
+	struct recorder x = {.c = c, .from = from};
 
 	if (stack && !stack->errors.n && c->out->n == from)
 		return true; /* an unchanged stack needs no record */
-	/* A write that fills an entry by itself must not fail; its sender records it instead. */
+	/*
+	 * A removal that fills an entry by itself must not fail; its sender records it instead. A
+	 * stack whose records do not fit is refused, because the sender does not know its changes.
+	 */
 	if (!r->caller || !control_is_audited(r->op) || c->out->n == from ||
-	    c->out->n - from + RECORD_CHANGES > LIMIT_BATCH)
+	    (c->out->n - from + RECORD_CHANGES > LIMIT_BATCH &&
+	     (!stack || r->op == CONTROL_STACK_REMOVE)))
 		return false;
-	/* The record borrows its members, because audit_log_add() copies it. */
-	change = change_find(c, r, from);
-	if (stack) {
-		stack_describe(stack, &detail);
-		record.object = r->stack->name;
-	} else if (change) {
-		const struct object *old = store_get(c->view, change->kind, change->id);
-
-		change_describe(r, old, change->object, &detail);
-		record.object = (char *)(uintptr_t)subject_name(old ? old : change->object);
-		record.object_id = change->id;
-	}
-	audit_id(AUDIT_SWARM, c->now_ns, store_version(c->view) * LIMIT_BATCH + from, id);
-	record.o = (struct object){.id = id, .created = c->now_ns, .updated = c->now_ns};
-	record.caller = *r->caller;
-	if (!record.caller.operation)
-		record.caller.operation =
+	x.common = (struct audit_record){.o = {.created = c->now_ns, .updated = c->now_ns},
+					 .caller = *r->caller,
+					 .status = stack && stack->created ? 201
+									   : audited[r->op].status};
+	if (!r->caller->operation)
+		x.common.caller.operation =
 			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? audited[r->op].config_operation
 								   : audited[r->op].operation);
-	record.detail = detail.p;
-	record.status = stack && stack->created ? 201 : audited[r->op].status;
-	audit_log_add(c->view, AUDIT_SWARM, &record, 1, c->now_ns, c->out);
+	if (stack) {
+		auto_buf detail = BUF_INIT(LIMIT_ENTRY);
+
+		if (r->op != CONTROL_STACK_REMOVE)
+			members_record(&x, r->stack->name);
+		stack_describe(stack, &detail);
+		recorder_add(&x, r->stack->name, NULL, detail.p, &(struct strs){0});
+	} else {
+		object_record(&x, r);
+	}
+	audit_log_trim(c->view, AUDIT_SWARM, x.added, c->now_ns, c->out);
 	return true;
 }
 

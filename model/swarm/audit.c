@@ -97,9 +97,9 @@ static bool is_credential_mark(const char *text)
  * Recognises a credential that a client has put where a name belongs: a token, an unlock key, or
  * the USER:PASSWORD@ of a URL, which differs from NAME:TAG@DIGEST only in what follows.
  */
-static bool word_is_credential(const char *word, size_t n)
+static bool word_is_credential(const char *word, size_t n, bool logins)
 {
-	const char *at = memchr(word, '@', n);
+	const char *at = logins ? memchr(word, '@', n) : NULL;
 
 	for (size_t i = 0; i < n; i++)
 		if (is_credential_mark(word + i))
@@ -139,7 +139,7 @@ static bool text_is_plain(const char *text, size_t max)
 	return n > 0 && n <= max && !text[n];
 }
 
-static void text_clean(char **text, size_t max)
+static void text_clean(char **text, size_t max, bool logins)
 {
 	auto_buf out = BUF_INIT(max);
 	size_t n;
@@ -148,7 +148,7 @@ static void text_clean(char **text, size_t max)
 		return;
 	for (const char *at = *text; *at && !out.failed; at += n) {
 		n = MAX_OF(strcspn(at, WORD_ENDS), (size_t)1);
-		if (word_is_credential(at, n))
+		if (word_is_credential(at, n, logins))
 			(void)buf_adds(&out, "[redacted]");
 		else
 			characters_add(&out, at, n);
@@ -171,7 +171,9 @@ void audit_record_clean(struct audit_record *r)
 				&r->caller.operation};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
-		text_clean(names[i], LIMIT_AUDIT_NAME);
-	text_clean(&r->detail, LIMIT_AUDIT_TEXT);
-	text_clean(&r->message, LIMIT_AUDIT_TEXT);
+		text_clean(names[i], LIMIT_AUDIT_NAME, true);
+	/* An issuer has signed this text, and a job's subject can look like USER:PASSWORD@. */
+	text_clean(&r->caller.identity, LIMIT_AUDIT_TEXT, false);
+	text_clean(&r->detail, LIMIT_AUDIT_TEXT, true);
+	text_clean(&r->message, LIMIT_AUDIT_TEXT, true);
 }

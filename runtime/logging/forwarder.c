@@ -129,8 +129,8 @@ static void forwarder_run(struct forwarder *f)
 
 static int forwarder_configure(struct forwarder *f, struct err *e)
 {
-	static const struct log_sink *const sinks[] = {&sink_fluentd, &sink_gelf, &sink_journald,
-						       &sink_syslog};
+	static const struct log_sink *const sinks[] = {&sink_file, &sink_fluentd, &sink_gelf,
+						       &sink_journald, &sink_syslog};
 	const struct shim_forward_config *c = &f->config.log.forward;
 	auto_buf text = BUF_INIT(LIMIT_SPEC_JSON);
 	int rc = file_read_at(AT_FDCWD, "shim.json", &text);
@@ -151,8 +151,9 @@ static int forwarder_configure(struct forwarder *f, struct err *e)
 	if (f->counters == MAP_FAILED)
 		return err_sys(e, "cannot share memory with the shim");
 	rc = receiver_init(&f->receiver, c, f->sink->local, e);
-	/* A unix socket may admit only root, and must be opened again after its server restarts. */
-	if (rc == 0 && c->transport && strncmp(c->transport, "unix", 4) != 0)
+	/* A file or unix socket may admit only root, and must be opened again later. */
+	if (rc == 0 && c->transport && strncmp(c->transport, "unix", 4) != 0 &&
+	    f->sink != &sink_file)
 		rc = log_privileges_drop(e);
 	if (rc == 0)
 		f->sink->init(&f->receiver);

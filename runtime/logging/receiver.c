@@ -3,6 +3,8 @@
  */
 #include "runtime/logging/receiver.h"
 
+#include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <netdb.h>
 #include <openssl/err.h>
@@ -12,9 +14,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/limits/logging.h"
 #include "base/mem.h"
 #include "base/nss/nss.h"
@@ -209,6 +213,28 @@ static int connect_host(struct receiver *r, struct err *e)
 	return rc;
 }
 
+/* It follows no link, because log directories are often writable for other users. */
+static int connect_file(struct receiver *r, struct err *e)
+{
+	const int flags =
+		O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+	auto_free char *dir = xstrdup(r->name);
+	auto_close int fd = open(r->name, flags, 0600);
+	struct stat st;
+
+	if (fd < 0 && errno == ENOENT) {
+		if (dir_make(dirname(dir), 0700, e) < 0)
+			return e->code;
+		fd = open(r->name, flags, 0600);
+	}
+	if (fd < 0 && errno != ELOOP)
+		return receiver_error(e, -errno);
+	if (fd < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+		return err_set(e, -EINVAL, "it is not a regular file");
+	r->fd = TAKE_FD(fd);
+	return 0;
+}
+
 int receiver_connect(struct receiver *r, struct err *e)
 {
 	const char *transport = r->config->transport;
@@ -218,6 +244,8 @@ int receiver_connect(struct receiver *r, struct err *e)
 	r->connected_ms = clock_mono_ms();
 	if (!transport)
 		return connect_local(r, e);
+	if (strcmp(transport, "file") == 0)
+		return connect_file(r, e);
 	if (strcmp(transport, "unix") == 0)
 		return connect_path(r, SOCK_STREAM, r->config->host, e);
 	if (strcmp(transport, "unixgram") == 0)

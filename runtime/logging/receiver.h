@@ -1,5 +1,5 @@
 /*
- * The connection to a log receiver, over a unix socket, UDP, TCP or TLS.
+ * The connection to a log receiver, over a unix socket, UDP, TCP or TLS, or to a file.
  *
  * All calls block. That is safe, because the shim never waits for this process and kills it when it
  * is no longer needed. Error messages give only the cause; the caller adds the address.

@@ -29,7 +29,7 @@ struct log_sink {
 	int (*send)(struct receiver *r, const void *p, size_t n, struct err *e);
 };
 
-extern const struct log_sink sink_fluentd, sink_gelf, sink_journald, sink_syslog;
+extern const struct log_sink sink_file, sink_fluentd, sink_gelf, sink_journald, sink_syslog;
 
 /* Sets a string member of a JSON object. Sinks use one to let attributes replace their fields. */
 void sink_field_set(json_t *fields, const char *key, const char *value);

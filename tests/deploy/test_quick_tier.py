@@ -40,6 +40,7 @@ FEATURES = {
     "roles": "host/test_route_roles.py::test_every_route",
     "stacks and grants": "cluster/test_ci_page.py::test_a_job_deploys_its_stack_in_five_commands",
     "the audit log": "cluster/test_audit.py::test_records_of_writes_survive_the_leader",
+    "the audit stream": "host/test_audit_stream.py::test_records_wait_for_the_syslog_receiver",
     "changing secrets": "host/test_secret_rotation.py::test_deploying_again_rolls_and_a_rollback_restores",
     "backup": "cluster/test_backup.py::test_a_backup_under_load_is_restored_beside_the_running_swarm",
     "recovery": "cluster/test_recovery.py::test_one_manager_of_three_goes_on_and_the_lost_come_back",

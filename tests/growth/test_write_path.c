@@ -74,7 +74,7 @@ static void record_add(struct store *s, enum audit_class cls, int64_t time_ns)
 	changes_done(&changes);
 }
 
-/* Adds records to a class that has received `n`. */
+/* Adds records to a class that has received `n`, enough to use the space that one trim frees. */
 static struct work records_after(enum audit_class cls, size_t n)
 {
 	struct store *s = store_new();
@@ -84,7 +84,7 @@ static struct work records_after(enum audit_class cls, size_t n)
 	while (n-- > 0)
 		record_add(s, cls, time_ns++);
 	work_begin();
-	for (size_t i = 0; i < SMALL; i++)
+	for (size_t i = 0; i < LIMIT_AUDIT_ERROR_RECORDS / LIMIT_AUDIT_TRIM_PART; i++)
 		record_add(s, cls, time_ns++);
 	work = work_end();
 	store_free(s);

@@ -16,6 +16,7 @@ import needs
 import pytest
 import shoaldlib
 from accesslib import exchange
+from auditlib import audit, send, service
 from enginelib import IMAGE
 from waiting import wait_for
 
@@ -42,23 +43,6 @@ def standalone(tmp_path):
         yield d
     finally:
         d.end()
-
-
-def send(path, *request):
-    with contextlib.closing(shoaldlib.Connection(path)) as c:
-        return exchange(c, *request)
-
-
-def audit(path, query="", **filters):
-    text = urllib.parse.quote(json.dumps({key: [value] for key, value in filters.items()}))
-    r = send(path, "GET", f"/audit?filters={text}&{query}")
-    assert r.status == 200, r.body
-    return r.json
-
-
-def service(name, **container):
-    return {"Name": name, "Labels": {"com.docker.stack.namespace": "shop"}, "Mode": {"Replicated": {"Replicas": 0}},
-            "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, **container}}}
 
 
 def test_every_kind_of_caller(manager):
@@ -247,7 +231,7 @@ def test_local_files_are_bounded(standalone, name, limit, status):
     assert send(d.socket, *request, {"Name": "second" if status == 201 else "-22"}).status == status
     assert len(current.read_bytes().splitlines()) == 1 and previous.stat().st_size <= limit
     found = audit(d.socket)
-    assert len(found) == limit // len(line) + 1 and audit(d.socket, "tail=1") == found[-1:]
+    assert len(found) == limit // len(line) + 2 and audit(d.socket, "tail=1") == found[-1:]
 
 
 def test_a_record_that_cannot_be_stored_goes_to_the_daemons_log(manager):

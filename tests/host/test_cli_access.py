@@ -218,7 +218,8 @@ def test_audit(daemon, shoal):
     wait_for("both records", lambda: len(shoal.lines(*mine)) == 3)
     head, created, refused = (re.split(r"  +", line.strip()) for line in shoal.lines(*mine))
     assert head == ["TIME", "CALLER", "FROM", "OPERATION", "OBJECT", "RESULT", "DETAIL"]
-    assert [created[1], *created[3:]] == ["token audited", "ConfigCreate", "x_1", "ok"]
+    assert [created[1], *created[3:]] == ["token audited", "ConfigCreate", "x_1", "ok",
+                                          "+label=com.docker.stack.namespace=x"]
     assert refused[5] == "refused (403)" and refused[4].endswith("…")
     for flags in ["--no-trunc"], ["--format", "{{.Object}}"], ["--format", "json"]:
         assert "b" * 50 in (text := shoal(*mine, *flags)) and "\x1b" not in text

@@ -182,7 +182,7 @@ ROOMS = {
         "audit": [".", "cluster"],
         "host": [".", "cluster", "container", "build"],
         "events": [".", "cluster", "host"],
-        "metrics": [".", "cluster", "host"],
+        "metrics": [".", "cluster", "host", "audit"],
         "ui": ["."],
     },
     "node": {

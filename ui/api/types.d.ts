@@ -91,8 +91,8 @@ interface Plan {
 }
 interface EngineEvent { Type: string; Action: string; scope: string; timeNano: number; Actor: { ID: string; Attributes?: Labels } }
 interface AuditRecord extends Stored {
-  Caller: { Kind: string; Name?: string; Address?: string; Operation?: string };
-  Object?: string; Detail?: string; Message?: string; Status: number;
+  Caller: { Kind: string; Name?: string; Address?: string; Operation?: string; Identity?: string };
+  Object?: string; Detail?: string; Changes?: string[]; Message?: string; Status: number;
 }
 
 type Tone = "good" | "warn" | "bad" | "busy" | "idle";

@@ -65,12 +65,12 @@ function audit(signal) {
   }, AUDIT_MS);
   return () => {
     const matches = filter();
-    const found = list.filter(r => matches(r.Caller.Name, r.Caller.Operation, r.Object, r.Detail));
+    const found = list.filter(r => matches(r.Caller.Name, r.Caller.Operation, r.Caller.Identity, r.Object, r.Detail, ...r.Changes ?? []));
     return [notice(loop.error || warning), table(found, "There are no such records.", {
       Time: r => ago(r.CreatedAt), Caller: r => h("span", { title: r.Caller.Address }, `${r.Caller.Kind} ${r.Caller.Name ?? ""}`),
       Operation: r => r.Caller.Operation, Object: r => r.Object,
       Result: r => r.Status < 400 ? badge("good", "ok") : badge("bad", [401, 403].includes(r.Status) ? "refused" : "failed"),
-      Details: r => r.Message ?? r.Detail,
+      Details: r => r.Message ?? [r.Detail, ...r.Changes ?? [], r.Caller.Identity].filter(Boolean).join(", "),
     }), list.length === KEPT && empty(`This page has only the last ${KEPT} records. The command shoal audit has all.`)];
   };
 }

@@ -33,7 +33,7 @@ char *container_log_path(const struct engine *engine, const struct container *c)
 	return xasprintf("%s/%s", dir, driver->forwards ? "log-cache" : "log-local");
 }
 
-static void forward_set_options(const struct log_options *o, struct shim_forward_config *f)
+void log_forward_configure(const struct log_options *o, struct shim_forward_config *f)
 {
 	int64_t usual = o->async ? LIMIT_LOG_BUFFER_ASYNC : LIMIT_LOG_BUFFER_DEFAULT;
 
@@ -117,7 +117,7 @@ int container_log_configure(const struct engine *engine, const struct container 
 	}
 	if (driver->forwards) {
 		ret->forward.driver = xstrdup(driver->name);
-		forward_set_options(&o, &ret->forward);
+		log_forward_configure(&o, &ret->forward);
 		forward_set_container(c, attributes, &ret->forward);
 	}
 	if (driver->forwards || ret->compress) {

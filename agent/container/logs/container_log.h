@@ -10,6 +10,10 @@
 #include "runtime/container/shim/shim_client.h"
 #include "runtime/container/shim/shim_config.h"
 
+struct log_options;
+
+/* Copies a forwarding driver's options into the settings of shoal-log. */
+void log_forward_configure(const struct log_options *o, struct shim_forward_config *f);
 /* Returns the path of the file that `logs` reads, or NULL if there is none. The caller frees it. */
 char *container_log_path(const struct engine *engine, const struct container *c);
 /*

@@ -9,6 +9,7 @@
 
 #include "api/audit/coalesce.h"
 #include "api/audit/journal.h"
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 
@@ -35,16 +36,21 @@ static int journal_teardown(void **state)
 }
 
 /* Appends a record whose status is `number`. */
-static int add(int number)
+static int add_from(struct caller caller, int number)
 {
 	auto_buf line = BUF_INIT(LIMIT_AUDIT_LINE);
 	char id[AUDIT_ID_LEN + 1];
-	struct audit_record r = {.o.id = id, .status = number};
+	struct audit_record r = {.o.id = id, .caller = caller, .status = number};
 
-	audit_id(AUDIT_HOST, number, 0, id);
+	audit_id(AUDIT_HOST, clock_wall_ns(), 0, id);
 	(void)json_write(&audit_record_table, &r, &line);
 	(void)buf_addc(&line, '\n');
 	return journal_append(&journal, &line);
+}
+
+static int add(int number)
+{
+	return add_from((struct caller){0}, number);
 }
 
 /* Reads to the end, checks that the numbers are consecutive up to `last`, and returns the first. */
@@ -97,15 +103,41 @@ static void positions_and_readers_survive_rotations(void **state)
 		assert_int_equal(read_from(&at, n), first);
 	}
 	assert_int_equal(read_up_to(&snapshot, 1), 1);
-	assert_true(read_from(&early, n) > n / 2);
-	assert_int_equal(stat(journal.paths[0], &st), 0);
+	assert_true(read_from(&early, n) > n / 3);
+	assert_int_equal(stat(journal.paths[JOURNAL_PREVIOUS], &st), 0);
 	assert_in_range(st.st_size, LIMIT_AUDIT_ANONYMOUS_FILE - 500, LIMIT_AUDIT_ANONYMOUS_FILE);
 	assert_int_equal(st.st_mode & 0777, 0600);
 }
 
+/* The flood comes from the tokens of one OIDC rule, and then from the addresses of one site. */
+static void a_flood_rotates_out_no_other_caller(void **state)
+{
+	struct journal_reader reader;
+	int quiet = 0;
+
+	for (int i = 0; i < 20; i++) {
+		assert_int_equal(
+			add_from((struct caller){.kind = CALLER_TOKEN, .name = TEXT("ci")}, 7), 0);
+		assert_int_equal(add_from((struct caller){.address = TEXT("192.0.2.1:1")}, 7), 0);
+	}
+	for (unsigned i = 0; journal.rotations < 6; i++) {
+		auto_free char *name = xasprintf("ci:%u", i);
+		auto_free char *address = xasprintf("[2001:db8:0:%x::1]:1", i);
+		const struct caller job = {.kind = CALLER_TOKEN, .name = name},
+				    host = {.address = address};
+
+		assert_int_equal(add_from(journal.rotations < 3 ? job : host, 1), 0);
+	}
+	for (journal_reader_open(&reader, &journal); journal_next(&reader);)
+		quiet += memmem(reader.line, reader.line_len, "\"Status\":7", 10) != NULL;
+	assert_int_equal(quiet, 40);
+	assert_true(reader.sizes[JOURNAL_RETAINED] <= LIMIT_AUDIT_ANONYMOUS_FILE / 2);
+	journal_reader_close(&reader);
+}
+
 static void damage(const void *p, size_t n)
 {
-	auto_close int fd = open(journal.paths[1], O_WRONLY | O_APPEND | O_CLOEXEC);
+	auto_close int fd = open(journal.paths[JOURNAL_CURRENT], O_WRONLY | O_APPEND | O_CLOEXEC);
 
 	assert_int_equal(file_write_fd(fd, p, n), 0);
 	journal.intact = false; /* as after a restart */
@@ -137,13 +169,14 @@ static void an_unreadable_file_hides_no_other(void **state)
 	while (journal.rotations == 0)
 		assert_int_equal(add(++n), 0);
 	journal_reader_open(&reader, &journal);
-	(void)close(reader.fds[0]); /* reading it fails, although it could be opened */
-	reader.fds[0] = open(top, O_RDONLY | O_CLOEXEC);
+	(void)close(
+		reader.fds[JOURNAL_PREVIOUS]); /* reading it fails, although it could be opened */
+	reader.fds[JOURNAL_PREVIOUS] = open(top, O_RDONLY | O_CLOEXEC);
 	assert_int_equal(read_up_to(&reader, n), n);
 	assert_non_null(strstr(reader.failure.msg, "test.log.1"));
 
-	assert_int_equal(unlink(journal.paths[0]), 0);
-	assert_int_equal(mkfifo(journal.paths[0], 0600), 0);
+	assert_int_equal(unlink(journal.paths[JOURNAL_PREVIOUS]), 0);
+	assert_int_equal(mkfifo(journal.paths[JOURNAL_PREVIOUS], 0600), 0);
 	journal_reader_open(&reader, &journal);
 	assert_int_equal(read_up_to(&reader, n), n);
 	assert_int_equal(reader.failure.code, -EINVAL);
@@ -169,12 +202,15 @@ static size_t flood(enum audit_class cls, unsigned callers, unsigned operations)
 
 	for (unsigned i = 0; i < 3000; i++) {
 		auto_free char *address = xasprintf("192.0.2.%u:%u", i % callers, i);
+		auto_free char *name = xasprintf("ci:%u", i);
 		auto_free char *operation = xasprintf("%u", i % operations);
 		struct audit_record r = {.caller = {.address = address, .operation = operation},
 					 .status = 403};
 
-		if (cls == AUDIT_ERROR)
-			r.caller.name = TEXT("ci");
+		if (cls == AUDIT_ERROR) { /* each request has another token of one OIDC rule */
+			r.caller.kind = CALLER_TOKEN;
+			r.caller.name = r.caller.identity = name;
+		}
 		if (coalescer_admit(&c, cls, &r))
 			sum_add(&sum, cls, &r);
 	}
@@ -201,6 +237,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(damage_spoils_no_other_record, journal_setup,
 						journal_teardown),
 		cmocka_unit_test_setup_teardown(an_unreadable_file_hides_no_other, journal_setup,
+						journal_teardown),
+		cmocka_unit_test_setup_teardown(a_flood_rotates_out_no_other_caller, journal_setup,
 						journal_teardown),
 		TEST(floods_are_counted),
 	};

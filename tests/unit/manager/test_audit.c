@@ -8,6 +8,7 @@
 #include "manager/audit/audit_log.h"
 #include "manager/control/control_audit.h"
 #include "manager/inventory.h"
+#include "model/audit/changes.h"
 
 #define TEXT(s) ((char *)(uintptr_t)(s))
 #define NOW_NS 1000 /* the time of ask() */
@@ -136,11 +137,12 @@ static void each_class_keeps_its_newest_records(void **state)
 	for (enum audit_class cls = 0; cls < AUDIT_LOCAL_CLASSES; cls++) {
 		append(s, cls, 1, quotas[cls] + 10);
 		assert_false(has(s, cls, 10));
-		assert_true(has(s, cls, 11));
+		assert_true(has(s, cls, 11 + (int64_t)quotas[cls] / LIMIT_AUDIT_TRIM_PART));
 	}
 	for (enum audit_class cls = 0; cls < AUDIT_CLASSES; cls++) {
 		(void)newest(s, cls, &count);
-		assert_int_equal(count, quotas[cls]);
+		assert_in_range(count, quotas[cls] - quotas[cls] / LIMIT_AUDIT_TRIM_PART,
+				quotas[cls]);
 	}
 	assert_int_equal(newest(s, AUDIT_SWARM, &count)->o.created, LIMIT_AUDIT_SWARM_RECORDS + 10);
 	assert_int_equal(inventory_digest(s), digest); /* records never block a recovery */
@@ -161,14 +163,51 @@ static void appending_is_idempotent(void **state)
 
 static void records_from_the_future_go_first(void **state)
 {
+	const size_t n = LIMIT_AUDIT_ANONYMOUS_RECORDS -
+			 LIMIT_AUDIT_ANONYMOUS_RECORDS / LIMIT_AUDIT_TRIM_PART;
 	const int64_t future_ns = NOW_NS + (LIMIT_AUDIT_AHEAD_S + 1) * NS_PER_SEC;
 	struct store *s = with_cluster();
 
 	append(s, AUDIT_ANONYMOUS, future_ns, LIMIT_AUDIT_ANONYMOUS_RECORDS);
-	append(s, AUDIT_ANONYMOUS, 1, LIMIT_AUDIT_ANONYMOUS_RECORDS - 1);
+	append(s, AUDIT_ANONYMOUS, 1, n);
 	assert_true(has(s, AUDIT_ANONYMOUS, 1));
-	assert_true(has(s, AUDIT_ANONYMOUS, LIMIT_AUDIT_ANONYMOUS_RECORDS - 1));
-	assert_int_equal(store_count(s, KIND_AUDIT), LIMIT_AUDIT_ANONYMOUS_RECORDS);
+	assert_true(has(s, AUDIT_ANONYMOUS, (int64_t)n));
+	assert_true(store_count(s, KIND_AUDIT) <= LIMIT_AUDIT_ANONYMOUS_RECORDS);
+	store_free(s);
+}
+
+/* Adds `n` records, one at a time. With `rule`, each has another token of that OIDC rule. */
+static void add_by(struct store *s, const char *caller, bool rule, int64_t from_ns, int64_t n)
+{
+	for (int64_t ns = from_ns; ns < from_ns + n; ns++) {
+		struct control_request r = {.op = CONTROL_AUDIT_APPEND};
+		char id[AUDIT_ID_LEN + 1];
+
+		audit_id(AUDIT_ERROR, ns, 0, id);
+		*LIST_ADD(&r.records) = (struct audit_record){
+			.o.id = xstrdup(id),
+			.caller.kind = CALLER_TOKEN,
+			.caller.name = rule ? xasprintf("%s:%s", caller, id) : xstrdup(caller)};
+		(void)execute(s, &r, ns);
+		table_done(&control_request_table, &r);
+	}
+}
+
+static void a_full_class_is_shared_between_callers(void **state)
+{
+	const int64_t quota = LIMIT_AUDIT_ERROR_RECORDS;
+	struct store *s = with_cluster();
+
+	add_by(s, "quiet", false, 1, 10);
+	add_by(s, "busy", false, 11, quota - 10);
+	add_by(s, "jobs", true, quota + 1, quota);
+	assert_true(has(s, AUDIT_ERROR, 1));
+	assert_false(has(s, AUDIT_ERROR, quota * 45 / 100));
+	assert_true(has(s, AUDIT_ERROR, quota * 55 / 100));
+	assert_false(has(s, AUDIT_ERROR, quota * 145 / 100));
+	assert_true(has(s, AUDIT_ERROR, quota * 155 / 100));
+	add_by(s, "jobs", true, LIMIT_AUDIT_SHARE_S * NS_PER_SEC + 11, quota / 10);
+	assert_false(has(s, AUDIT_ERROR, 1));
 	store_free(s);
 }
 
@@ -213,6 +252,25 @@ static void texts_are_cleaned(void **state)
 	}
 }
 
+static void changes_lose_only_their_credentials(void **state)
+{
+	static const char *const cases[][2] = {
+		{"/SWMTKN-1-abc/../etc", "+f=/[redacted]/../etc"},
+		{"SWMKEY-1-a/B+c:/x", "+f=[redacted]:/x"},
+		{"tcp://me:p@ss@logs/a@b", "+f=tcp://[redacted]@logs/a@b"},
+		{"/:/host@x", "+f=/:/host@x"},
+		{"a\033\n\xc2\x9b\xff\xc3\xa9", "+f=a????\xc3\xa9"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct strs changes = {0};
+
+		audit_change_add(&changes, "f", cases[i][0]);
+		assert_string_equal(changes.v[0], cases[i][1]);
+		strs_done(&changes);
+	}
+}
+
 static char *repeated(const char *piece)
 {
 	struct buf b = BUF_INIT(1000);
@@ -226,13 +284,18 @@ static void the_largest_record_fits_in_a_line(void **state)
 {
 	auto_buf line = BUF_INIT(LIMIT_AUDIT_LINE);
 	struct audit_record r = {.count = UINT32_MAX, .o = {.created = 1, .updated = 1}};
-	char **const texts[] = {&r.caller.name, &r.caller.token,     &r.caller.address,
-				&r.caller.node, &r.caller.operation, &r.object,
-				&r.object_id,   &r.detail,           &r.message};
+	char **const texts[] = {&r.caller.name,    &r.caller.token,     &r.caller.address,
+				&r.caller.node,    &r.caller.operation, &r.object,
+				&r.object_id,      &r.detail,           &r.message,
+				&r.caller.identity};
+	auto_free char *value = repeated("\\");
 
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
 		*texts[i] = repeated("\\");
 	audit_record_clean(&r);
+	audit_change_add(&r.changes, value, value);
+	free(r.changes.v[--r.changes.n]); /* belongs to the next part */
+	assert_in_range(strlen(r.changes.v[0]), LIMIT_AUDIT_CHANGES - 20, LIMIT_AUDIT_CHANGES);
 	assert_int_equal(strlen(r.object), LIMIT_AUDIT_NAME);
 	assert_int_equal(strlen(r.message), LIMIT_AUDIT_TEXT);
 	assert_int_equal(json_write(&audit_record_table, &r, &line), 0);
@@ -251,6 +314,8 @@ int main(void)
 		TEST(appending_is_idempotent),
 		TEST(records_from_the_future_go_first),
 		TEST(invalid_records_are_not_appended),
+		TEST(a_full_class_is_shared_between_callers),
+		TEST(changes_lose_only_their_credentials),
 		TEST(texts_are_cleaned),
 		TEST(the_largest_record_fits_in_a_line),
 	};

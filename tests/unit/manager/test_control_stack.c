@@ -163,7 +163,7 @@ static void a_stack_is_one_batch_and_repeating_it_writes_nothing(void **state)
 	assert_true(result->created && result->changed && result->objects.n == 4);
 	assert_string_equal(web()->secrets.v[0].id, id_of("shop_key"));
 	assert_int_equal(store_cluster(store)->feature_level, FEATURE_STACKS);
-	assert_int_equal(store_count(store, KIND_AUDIT), 1);
+	assert_int_equal(store_count(store, KIND_AUDIT), 1 + result->objects.n);
 	v = stack_version_find(store, "shop", 1);
 	assert_string_equal(v->caller, "token ci");
 	assert_int_equal(v->content.secrets.v[0].data.n, 0);

@@ -130,7 +130,7 @@ static struct err e;
 
 static void *control_main(void *fd)
 {
-	(void)buildkit_serve(NULL, (int)(intptr_t)fd, NULL, &stopping, NULL);
+	(void)buildkit_serve(NULL, NULL, (int)(intptr_t)fd, NULL, &stopping, NULL);
 	return NULL;
 }
 
