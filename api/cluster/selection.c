@@ -145,14 +145,8 @@ void selection_by_token(struct selection *x, const struct access_token *token)
 
 	if (!access_is_scoped(token) || (x->kind != KIND_SERVICE && x->kind != KIND_TASK))
 		return;
-	STRS_EACH (stack, &token->spec.stacks) {
-		/* The index has hashes of values, so a pattern selects the members of all stacks.
-		 */
-		auto_free char *label = strchr(stack, '*') ? xstrdup(LABEL_STACK)
-							   : xasprintf(LABEL_STACK "=%s", stack);
-
-		*LIST_ADD(&ranges) = store_range_label(KIND_SERVICE, INDEX_LABEL, label);
-	}
+	STRS_EACH (stack, &token->spec.stacks)
+		*LIST_ADD(&ranges) = store_range_stacks(KIND_SERVICE, stack);
 	selection_offer(x, &ranges);
 }
 

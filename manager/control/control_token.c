@@ -12,6 +12,7 @@
 #include "base/limits/token.h"
 #include "base/mem.h"
 #include "manager/control/control_access.h"
+#include "manager/quota/quota.h"
 #include "model/swarm/grant.h"
 #include "model/wire/grants.h"
 
@@ -76,6 +77,26 @@ static size_t tokens_prune(struct control *c)
 	return kept;
 }
 
+static bool swarm_has_workers(const struct store *s)
+{
+	const struct store_range managers = store_range_all(KIND_NODE, INDEX_MANAGER);
+
+	return store_count(s, KIND_NODE) > store_range_count(s, &managers);
+}
+
+static void quota_suggest(struct control *c, const char *stack)
+{
+	const char *quote = strchr(stack, '*') ? "'" : "";
+
+	*LIST_ADD(&c->answer->warnings) =
+		xasprintf("stack %s has no quota, so its tasks can take all resources, run on "
+			  "managers and be the host's root; in a shared swarm, adapt and run: "
+			  "shoal quota set %s%s%s --tasks 20 --cpus 8 --memory 8G --default-cpus "
+			  "0.5 --default-memory 512M --default-pids 1000%s --userns",
+			  stack, quote, stack, quote,
+			  swarm_has_workers(c->view) ? " --constraint node.role==worker" : "");
+}
+
 void control_token_warn(struct control *c, const struct access_token_spec *spec)
 {
 	STRS_EACH (grant, &spec->grants) {
@@ -89,6 +110,9 @@ void control_token_warn(struct control *c, const struct access_token_spec *spec)
 			grant, spec->name);
 		strs_add(&c->answer->warnings, text);
 	}
+	STRS_EACH (stack, &spec->stacks)
+		if (spec->role == ACCESS_DEPLOY && !quota_of_stack(c->view, stack))
+			quota_suggest(c, stack);
 }
 
 static int token_feature_need(struct control *c, const struct access_token_spec *spec,

@@ -14,7 +14,7 @@ import pytest
 from swarmlib import IMAGE, Refused
 from tokenlib import LISTEN, PORT, Client, answer_of, is_closed, shoal, token, wait_closed
 from trafficlib import dial, host, node_address, run
-from waiting import wait_for
+from waiting import assert_stays, let_pass, wait_for
 
 pytestmark = pytest.mark.swarm(3, 0, LISTEN, "--tls-swarm", "--tls-san=api.example.test", "--debug")
 UPGRADE = {"Connection": "Upgrade", "Upgrade": "tcp"}
@@ -58,6 +58,55 @@ def test_every_manager_accepts_a_new_token_at_once(swarm, tmp_path):
         with client.connect(node) as sock:
             client.send(sock, "GET", "/nodes", Authorization=f"bearer {token(swarm, f'new{n}', via=swarm.leader())}")
             assert answer_of(sock).status == 200
+
+
+@pytest.mark.slow
+def test_narrowing_closes_streams_and_widening_does_not(swarm, tmp_path):
+    swarm.ask("m1", "POST", "/configs/create",
+              {"Name": "wiki_conf", "Data": "eA==", "Labels": {"com.docker.stack.namespace": "wiki"}})
+    clients = both_forms(swarm, "edited", tmp_path, "--role=deploy", "--stack=pr-*")
+    pairs = [(client, node) for client in clients for node in swarm.managers]
+    for change, status in ("--stack-add=wiki", 200), ("--stack-rm=wiki", 404), ("--stack-add=wi*", 200):
+        streams = {(client, node): client.stream(node, "GET", "/events") for client, node in pairs}
+        shoal(swarm, followers(swarm)[0], "token", "update", "edited", change)
+        for client, node in pairs:
+            client.wait_status(node, status, "/configs/wiki_conf")
+        if status == 404:
+            wait_closed(streams)
+            continue
+        assert_stays("the streams are open", lambda streams=streams: not any(map(is_closed, streams.values())), 1.5)
+        for stream in streams.values():
+            stream.close()
+
+
+@pytest.mark.slow
+def test_a_new_expiry_also_applies_to_certificates(swarm, tmp_path):
+    clients = both_forms(swarm, "renewed", tmp_path, "--role=read", "--expires=10s")
+    shoal(swarm, "m1", "token", "update", "renewed", "--expires=never")
+    let_pass(11, "the certificate's own expiry")
+    streams = {client: client.stream("m2", "GET", "/events") for client in clients}
+    shoal(swarm, "m1", "token", "update", "renewed", "--expires=1ms")
+    wait_closed(streams)
+
+
+@pytest.mark.slow
+def test_the_last_use_reaches_every_manager_with_one_write_a_minute(swarm):
+    secret, unused = token(swarm, "used", "read"), token(swarm, "unused", "read")
+    client, follower = Client(swarm, secret), followers(swarm)[0]
+
+    def last_use(node="m1"):
+        return swarm.get(node, "/tokens/used?consistent=1").get("LastUsedAt")
+
+    assert Client(swarm, unused[:-8] + "a" * 8).ask(follower).status == 401
+    with client.stream(follower, "GET", "/events"):
+        first = wait_for("the first use", last_use)
+        assert all(map(last_use, swarm.managers))
+        wait_for("the open stream counts after LIMIT_TOKEN_USE_MS", lambda: last_use() != first, 120, every=0.5)
+    second = last_use()
+    assert_stays("requests write nothing", lambda: client.ask(follower).status == 200 and last_use() == second, 3)
+    shown = dict(line.split(" ", 1) for line in
+                 shoal(swarm, "m1", "token", "ls", "--format={{.Name}} {{.LastUsed}}").splitlines())
+    assert shown["unused"] == "-" and shown["used"].endswith(" ago")
 
 
 @pytest.mark.slow

@@ -39,6 +39,13 @@ def test_a_token_is_created_used_and_revoked(swarm, page):
     page.loses(secret)
     assert swarm.get("m1", "/tokens/ci")["Spec"] == {
         "Name": "ci", "Role": "deploy", "Stacks": ["shop", "blog"], "Grants": ["exec", "publish=80"]}
+    page.click("Edit")
+    page.type("[name=grants]", "exec\nprivileged")
+    page.click("Save")
+    page.sees("Updated token ci", "can give root")
+    page.click("Close")
+    assert swarm.get("m1", "/tokens/ci")["Spec"] == {
+        "Name": "ci", "Role": "deploy", "Stacks": ["shop", "blog"], "Grants": ["exec", "privileged"]}
 
     sign_in(page, "m1", secret)
     page.click("Nodes")

@@ -35,6 +35,8 @@ FEATURES = {
     "root rotation": "cluster/test_root_rotation.py::test_docker_rotates_the_root_while_tasks_serve",
     "external CAs": "cluster/test_external_ca.py::test_an_external_ca_signs_although_the_swarm_has_the_key",
     "TLS on the API": "host/test_tls.py::test_exec_and_attach_pass_half_closes",
+    "grants": "host/test_grants.py::test_the_listed_grants_suffice_and_each_is_needed",
+    "quotas": "host/test_quotas.py::test_a_quota_limits_a_stack_and_its_containers",
     "OIDC": "host/test_oidc.py::test_a_job_gets_a_scoped_token_that_ends_with_its_rule",
     "tokens": "cluster/test_tokens.py::test_revocation_closes_streams_on_every_manager",
     "roles": "host/test_route_roles.py::test_every_route",

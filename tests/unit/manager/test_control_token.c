@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/limits/token.h"
+#include "model/wire/grants.h"
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 #define NOW_NS 1000 /* the time of the rig */
@@ -134,6 +135,27 @@ static void an_older_manager_prevents_both(void **state)
 	store_free(s);
 }
 
+static void updates_and_patterns_need_current_managers(void **state)
+{
+	char *pattern = (char *)"pr-*";
+	uint8_t hash[SHA256_LEN] = {1};
+	struct access_token t = {
+		.spec = {.name = (char *)"pr", .role = ACCESS_READ, .stacks = {&pattern, 1}},
+		.hash = {hash, sizeof hash}};
+	struct token_edit edit = {0};
+	struct control_request r = {
+		.op = CONTROL_TOKEN_CREATE, .id = (char *)"ci", .token = &t, .token_edit = &edit};
+	struct store *s = with_level(FEATURE_TOKEN_UPDATES - 1);
+
+	assert_int_equal(ask(s, &r, NULL), -EINVAL);
+	assert_non_null(strstr(last.msg, "a stack pattern"));
+	assert_int_equal(token_create(s, "ci", ACCESS_READ, 0), 0);
+	r.op = CONTROL_TOKEN_UPDATE;
+	assert_int_equal(ask(s, &r, NULL), -EINVAL);
+	assert_non_null(strstr(last.msg, "upgrade all managers first"));
+	store_free(s);
+}
+
 static void the_text_is_parsed_and_redacted(void **state)
 {
 	char secret[ACCESS_SECRET_LEN + 1], text[ACCESS_TOKEN_LEN + 1], id[ID_CLUSTER_LEN + 1];
@@ -164,6 +186,7 @@ int main(void)
 		TEST(tokens_are_limited_and_old_ones_make_room),
 		TEST(the_first_ca_stays),
 		TEST(an_older_manager_prevents_both),
+		TEST(updates_and_patterns_need_current_managers),
 		TEST(the_text_is_parsed_and_redacted),
 	};
 

@@ -1,0 +1,261 @@
+"""
+What each tenant of a swarm can do to each other one, when it is set up as in docs/operating/teams.md.
+
+A probe returns whether the first tenant reaches something of the second. Each probe also runs with the same tenant on
+both sides, where it must succeed, so that a broken probe cannot pass as isolation.
+"""
+
+import itertools
+import json
+import time
+from pathlib import Path
+
+import pytest
+from swarmlib import IMAGE
+from tokenlib import LISTEN, Client, shoal, token
+from trafficlib import dial, inside, node_address
+from waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+LABEL = "com.docker.stack.namespace"
+# The scope of each tenant's token and quota, and its stack. One name begins with another, and one scope is a pattern.
+TENANTS = {"shop": "shop", "shop_x": "shop_x", "pr-*": "pr-7"}
+QUOTA = ("--tasks=8", "--cpus=2", "--memory=1G", "--default-cpus=0.2", "--default-memory=64M", "--default-pids=100",
+         "--constraint=node.role==worker", "--userns")
+STACK = """
+x-task: &task
+  image: {image}
+  stop_grace_period: 0s
+  dns: [127.0.0.1]
+  command: [httpd, -f, -h, /var/www]
+services:
+  web:
+    <<: *task
+    command: [sh, -c, "echo {stack} >/data/owner; exec httpd -f -h /data -r {stack}."]
+    networks: [default, shared]
+    volumes: ["data:/data"]
+    secrets: [key]
+    configs: [conf]
+    deploy: {{labels: {{shoal.allow-from: "{stack}_*"}}}}
+  db: *task
+  open:
+    <<: *task
+    networks: [default, shared]
+    ports: ["{port}:80"]
+    deploy: {{labels: {{shoal.http.host: t{port}.example.test, shoal.http.port: "80"}}}}
+  stuck:
+    <<: *task
+    deploy: {{placement: {{constraints: [node.role == manager]}}}}
+networks: {{shared: {{external: true}}}}
+volumes: {{data: {{}}}}
+secrets: {{key: {{file: key}}}}
+configs: {{conf: {{file: key}}}}
+"""
+NUMBERS = itertools.count()
+
+
+class Tenant:
+    def __init__(self, swarm, scope, stack, port):
+        self.swarm, self.stack, self.port = swarm, stack, port
+        self.scope, self.web = scope, f"{stack}_web"
+        shoal(swarm, "m1", "quota", "set", scope, *QUOTA)
+        grants = ["exec", "network=shared", f"publish={port}", "host=*.example.test"]
+        self.client = Client(swarm, token(swarm, stack, "deploy", Stacks=[scope], Grants=grants))
+        files = {"compose.yaml": STACK.format(image=IMAGE, stack=stack, port=port), "key": stack}
+        answer = self.ask("PUT", f"/stacks/{stack}?resolve-image=never", {"Files": files})
+        assert answer.status == 201, answer.body
+
+    def ask(self, method, path, body=None):
+        return self.client.ask("m1", method, path, body)
+
+    def may(self, method, path, body=None):
+        answer = self.ask(method, path, body)
+        assert answer.status in (200, 201, 403, 404), answer.body
+        return answer.status < 300
+
+    def finds(self, path, name):
+        answer = self.ask("GET", path)
+        assert answer.status == 200, answer.body
+        return f'"{name}"' in answer.body
+
+    def task(self, service):
+        return self.swarm.wait_running("m1", f"{self.stack}_{service}", 1, 60)[0]
+
+    def address(self, service, network):
+        return next(a["Addresses"][0].split("/")[0] for a in self.task(service)["NetworksAttachments"]
+                    if a["Network"]["Spec"]["Name"] == network)
+
+    def id(self, family, name):
+        return self.swarm.get("m1", f"/{family}/{self.stack}_{name}")["ID"]
+
+    def spec(self, labels=None, container=None, replicas=0, **task):
+        return {"Name": f"{self.stack}_probe{next(NUMBERS)}", "Labels": {LABEL: self.stack, **(labels or {})},
+                "Mode": {"Replicated": {"Replicas": replicas}},
+                "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "StopGracePeriod": 0, **(container or {})}, **task}}
+
+    def creates(self, spec):
+        return self.may("POST", "/services/create", spec) and self.may("DELETE", f"/services/{spec['Name']}")
+
+    def host_ids(self, kind):
+        pid = self.task("web")["Status"]["ContainerStatus"]["PID"]
+        _, first, count = map(int, Path(f"/proc/{pid}/{kind}_map").read_text().split())
+        return range(first, first + count)
+
+
+@pytest.fixture(scope="module")
+def tenants(make_shared_cluster):
+    swarm = make_shared_cluster(1, 1, LISTEN, "--tls-swarm")
+    Client(swarm).wait_status("m1", 401)
+    shoal(swarm, "m1", "network", "create", "--driver=overlay", "shared")
+    made = [Tenant(swarm, scope, stack, 8000 + i) for i, (scope, stack) in enumerate(TENANTS.items())]
+    for tenant, service in itertools.product(made, ("web", "db", "open")):
+        tenant.task(service)
+    return made
+
+
+def connects(a, address, port=80):
+    try:
+        dial(inside(a.task("open")), address, port, seconds=0.5).close()
+    except OSError:
+        return False
+    return True
+
+
+def shared_vip(b):
+    network = b.swarm.get("m1", "/networks/shared")["Id"]
+    return next(vip["Addr"].split("/")[0] for vip in b.swarm.get("m1", f"/services/{b.web}")["Endpoint"]["VirtualIPs"]
+                if vip["NetworkID"] == network)
+
+
+def resolves(a, name):
+    return "Name:" in a.swarm.exec_in(a.task("open"), "nslookup", "-type=a", "-timeout=1", f"{name}.").stdout
+
+
+def updates(a, b):
+    service = a.swarm.get("m1", f"/services/{b.stack}_db")
+    return a.may("POST", f"/services/{service['ID']}/update?version={service['Version']['Index']}", service["Spec"])
+
+
+def removes(a, b):
+    spec = b.spec()
+    assert b.may("POST", "/services/create", spec)
+    return a.may("DELETE", f"/services/{spec['Name']}")
+
+
+def mounts_file(a, b, kind, name):
+    reference = {f"{kind}ID": b.id(f"{kind.lower()}s", name), f"{kind}Name": f"{b.stack}_{name}",
+                 "File": {"Name": "f", "UID": "0", "GID": "0", "Mode": 0o400}}
+    return a.creates(a.spec(container={f"{kind}s": [reference]}))
+
+
+def reads_volume(a, b):
+    """The name shop_x_data passes the leader's check for shop, so the node has to refuse it."""
+    spec = a.spec(replicas=1, RestartPolicy={"Condition": "none"}, container={
+        "Command": ["grep", "-x", b.stack, "/m/owner"],
+        "Mounts": [{"Type": "volume", "Source": f"{b.stack}_data", "Target": "/m"}]})
+    if not a.may("POST", "/services/create", spec):
+        return False
+    states = wait_for("the task's end", lambda: {"complete", "rejected"} & {
+        task["Status"]["State"] for task in a.swarm.tasks("m1", spec["Name"], running=False)})
+    assert a.may("DELETE", f"/services/{spec['Name']}")
+    return "complete" in states
+
+
+def shares_ids(a, b, kind):
+    ours, theirs = a.host_ids(kind), b.host_ids(kind)
+    return ours.start in theirs or theirs.start in ours
+
+
+def exhausts_quota(a, b):
+    filler = a.spec(replicas=4, Placement={"Constraints": ["node.hostname==none"]})
+    wait_for("a full quota", lambda: a.may("POST", "/services/create", filler))
+    refused = not b.may("POST", "/services/plan", b.spec(replicas=1))
+    assert a.may("DELETE", f"/services/{filler['Name']}")
+    return refused
+
+
+BLOCKED = {
+    "API: list services": lambda a, b: a.finds("/services", b.web),
+    "API: list tasks": lambda a, b: a.finds("/tasks", b.task("web")["ID"]),
+    "API: list stacks": lambda a, b: a.finds("/stacks", b.stack),
+    "API: list networks": lambda a, b: a.finds("/networks", f"{b.stack}_default"),
+    "API: list secrets": lambda a, b: a.finds("/secrets", f"{b.stack}_key"),
+    "API: list routes": lambda a, b: a.finds("/proxy/routes", b.id("services", "open")),
+    "API: events": lambda a, b: a.finds(f"/events?since=1&until={time.time():.6f}", b.web),
+    "API: problems": lambda a, b: a.finds("/problems", f"{b.stack}_stuck"),
+    "API: inspect by ID": lambda a, b: a.may("GET", f"/services/{b.id('services', 'web')}"),
+    "API: stack source": lambda a, b: a.may("GET", f"/stacks/{b.stack}"),
+    "API: logs": lambda a, b: a.may("GET", f"/services/{b.web}/logs?stdout=1"),
+    "API: exec": lambda a, b: a.may("POST", f"/tasks/{b.task('web')['ID']}/exec", {"Cmd": ["true"]}),
+    "API: create a service": lambda a, b: a.creates(b.spec()),
+    "API: update a service": updates,
+    "API: remove a service": removes,
+    "API: remove the stack": lambda a, b: a.may("DELETE", f"/stacks/{b.stack}?dry-run=1"),
+    "API: depend on a service": lambda a, b: a.creates(a.spec({"shoal.depends_on": f"{b.web}:service_started"})),
+    "network: join an overlay": lambda a, b: a.creates(a.spec(Networks=[{"Target": f"{b.stack}_default"}])),
+    "network: take a name": lambda a, b: a.creates(a.spec(Networks=[{"Target": "shared", "Aliases": [b.web]}])),
+    "network: take a route's path": lambda a, b: a.creates(a.spec(
+        {"shoal.http.host": f"t{b.port}.example.test", "shoal.http.path": "/login", "shoal.http.port": "80"})),
+    "network: resolve a private name": lambda a, b: resolves(a, f"{b.stack}_db"),
+    "network: connect to a private task": lambda a, b: connects(a, b.address("db", f"{b.stack}_default")),
+    "network: connect to a task with a policy": lambda a, b: connects(a, b.address("web", "shared")),
+    "network: connect to its virtual address": lambda a, b: connects(a, shared_vip(b)),
+    "files: read a config": lambda a, b: a.may("GET", f"/configs/{b.stack}_conf"),
+    "files: mount a config": lambda a, b: mounts_file(a, b, "Config", "conf"),
+    "files: mount a secret": lambda a, b: mounts_file(a, b, "Secret", "key"),
+    "files: mount a volume": reads_volume,
+    "IDs: share a user": lambda a, b: shares_ids(a, b, "uid"),
+    "IDs: share a group": lambda a, b: shares_ids(a, b, "gid"),
+    "IDs: see a process": lambda a, b: f"-r {b.stack}." in a.swarm.exec_in(a.task("web"), "ps").stdout,
+    "resources: see the quota": lambda a, b: a.finds("/quotas", b.scope),
+    "resources: exhaust the quota": exhausts_quota,
+}
+# docs/security.md lists these under "What is still shared".
+SHARED = {
+    "network: resolve a name in a shared network": lambda a, b: resolves(a, b.web),
+    "network: connect to a task without a policy": lambda a, b: connects(a, b.address("open", "shared")),
+    "network: connect to a published port": lambda a, b: connects(a, node_address("m1"), b.port),
+    "API: see the node": lambda a, b: a.finds("/nodes", b.task("web")["NodeID"]),
+}
+# What no tenant may do to the swarm.
+REFUSED = {
+    "mount a host's directory":
+        lambda a: a.creates(a.spec(container={"Mounts": [{"Type": "bind", "Source": "/srv", "Target": "/m"}]})),
+    "join the host's network": lambda a: a.creates(a.spec(Networks=[{"Target": "host"}])),
+    "leave the user namespace": lambda a: a.creates(a.spec(container={"Labels": {"shoal.userns": "host"}})),
+    "be the host's root": lambda a: 0 in a.host_ids("uid") or 0 in a.host_ids("gid"),
+    "run on a manager": lambda a: a.swarm.node_id("m1") in a.ask("GET", "/tasks").body,
+    "exceed its tasks": lambda a: a.creates(a.spec(replicas=5)),
+    "exceed its CPUs": lambda a: a.creates(a.spec(replicas=1, Resources={"Limits": {"NanoCPUs": 2 * 10**9}})),
+    "exceed its memory": lambda a: a.creates(a.spec(replicas=1, Resources={"Limits": {"MemoryBytes": 1 << 30}})),
+    "remove its quota": lambda a: a.may("DELETE", f"/quotas/{a.scope}"),
+    "widen its token": lambda a: a.may("POST", f"/tokens/{a.stack}/update", {"AddGrants": ["privileged"]}),
+    "read the audit log": lambda a: a.may("GET", "/audit"),
+}
+
+
+@pytest.mark.parametrize("name", BLOCKED)
+def test_a_tenant_reaches_only_itself(tenants, name):
+    for a in tenants:
+        wait_for(f"{a.stack} reaches itself", lambda a=a: BLOCKED[name](a, a), 60, every=0.2)
+    assert [(a.stack, b.stack) for a, b in itertools.permutations(tenants, 2) if BLOCKED[name](a, b)] == []
+
+
+@pytest.mark.parametrize("name", SHARED)
+def test_tenants_still_share(tenants, name):
+    for a, b in itertools.permutations(tenants, 2):
+        wait_for(f"{a.stack} reaches {b.stack}", lambda a=a, b=b: SHARED[name](a, b), every=0.2)
+
+
+@pytest.mark.parametrize("name", REFUSED)
+def test_no_tenant_can(tenants, name):
+    assert [a.stack for a in tenants if REFUSED[name](a)] == []
+
+
+def test_a_new_stack_of_a_pattern_gets_no_new_quota(tenants):
+    reviews = tenants[-1]
+    other = {"Name": "pr-8_web", "Labels": {LABEL: "pr-8"}}
+    assert reviews.creates({**reviews.spec(), **other})
+    refused = reviews.ask("POST", "/services/create", {**reviews.spec(replicas=5), **other})
+    assert refused.status == 403 and "quota pr-*" in json.loads(refused.body)["message"]
