@@ -153,6 +153,11 @@ static void call_reject(struct call *c, int rc, const struct err *e)
 		call_refuse(c, 503,
 			    "too many API connections are open: close some, or try again later",
 			    err_text(e));
+	else if (call_is_exchange(c))
+		call_refuse(c, 503,
+			    "cannot verify the identity token without the swarm's leader and the "
+			    "issuer's keys: try again, or see the manager's log",
+			    err_text(e));
 	else
 		call_refuse(c, 503,
 			    "cannot verify credentials at the moment: try again, or use another "

@@ -92,6 +92,7 @@ def test_a_job_gets_a_scoped_token_that_ends_with_its_rule(manager, trusted):
     records = manager.local("GET", "/audit?tail=all").json
     assert {(r["Caller"]["Operation"], r["Status"]) for r in records if r["Caller"].get("Identity") == IDENTITY} >= {
         ("OIDCExchange", 201), ("ConfigCreate", 201), ("ConfigCreate", 403)}
+    assert IDENTITY in admin(manager, "audit", "--filter", "caller=ci", "--format", "{{.Identity}}")
     assert issuer.url in admin(manager, "oidc", "ls")
     assert admin(manager, "oidc", "inspect", "-f", "{{.Spec.ExpiresIn}}", "ci") == str(900 * 10**9)
     with job.stream("/events") as events:
