@@ -11,7 +11,7 @@ from typing import Any
 
 from measures import FIGURES, MEASURES, NAMES, Measure, since_ms
 
-PAIRS, LAYERS, FILES, FILE_BYTES = 30, 20, 2500, 6000
+PAIRS, LAYERS, FILES, FILE_BYTES = 30, 20, 500, 30_000
 
 for size in ("small", "large"):
     FIGURES[f"userns_{size}"] = ("ms", statistics.median)

@@ -25,6 +25,7 @@ FEATURES = {
     "GPUs": "host/test_service_node.py::test_named_and_numbered_are_given_once_and_come_back",
     "devices": "host/test_service_node.py::test_a_permitted_device",
     "volume export and import": "host/test_volume_archive.py::test_a_copy_is_exact",
+    "user namespaces": "host/test_userns.py::test_two_ranges_share_an_image_and_a_volume",
     "volume plugins": "host/test_volume_plugins.py::test_tasks_wait_for_a_node_with_the_plugin",
     "stacks": "host/test_stack.py::test_deploy_again_prune_and_rm",
     "stacks over HTTP": "host/test_stack_http.py::test_a_stack_is_deployed_pruned_rolled_back_and_removed",
