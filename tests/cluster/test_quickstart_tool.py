@@ -97,6 +97,7 @@ def tree(tmp_path):
     deploy.mkdir()
     bin_dir.mkdir(parents=True)
     shutil.copy(ROOT / "deploy/quickstart", deploy)
+    shutil.copy(ROOT / "deploy/setup.sh", deploy)
     for name, text in (("deps", "exit 0"), ("build", "exit 0"),
                        ("mkimage", 'echo "$@" >>/var/lib/calls; echo image >"$2"')):
         (deploy / name).write_text(f"#!/bin/bash\n{text}\n")
