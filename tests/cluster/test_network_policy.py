@@ -4,7 +4,9 @@ import contextlib
 import http.client
 import ipaddress
 import json
+import os
 import re
+import shutil
 import socket
 import struct
 from pathlib import Path
@@ -12,6 +14,7 @@ from pathlib import Path
 import pytest
 from proxylib import enable, wait_served, web_service
 from swarmlib import BIN, IMAGE, Refused
+from tokenlib import LISTEN, Client, token
 from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, inside, node_address, published, run,
                         socket_in, talk, task_address, vip, wait_reached)
 from waiting import NotYet, wait_for
@@ -26,7 +29,7 @@ NODES = "m1", "w1"
 
 @pytest.fixture(scope="module", name="swarm")
 def fixture_swarm(make_shared_cluster):
-    cluster = make_shared_cluster(1, 1, f"--metrics-addr=:{METRICS_PORT}")
+    cluster = make_shared_cluster(1, 1, LISTEN, "--tls-swarm", f"--metrics-addr=:{METRICS_PORT}")
     cluster.ask("m1", "POST", "/networks/create",
                 {"Name": "net", "Driver": "overlay", "EnableIPv6": True, "Attachable": True})
     return cluster
@@ -73,7 +76,8 @@ def drops(swarm, node, direction):
     with dial(host(swarm, "hub"), node_address(node), METRICS_PORT) as connection.sock:
         connection.request("GET", "/metrics")
         text = connection.getresponse().read().decode()
-    return sum(map(int, re.findall(rf'^shoal_network_policy_drops_total.*direction="{direction}".* (\d+)$', text, re.M)))
+    counts = re.findall(rf'^shoal_network_policy_drops_total.*direction="{direction}".* (\d+)$', text, re.M)
+    return sum(map(int, counts))
 
 
 def overlay_namespace(swarm, node):
@@ -229,6 +233,42 @@ def test_a_stack_file_names_its_own_services_and_no_other_stack_captures_them(sw
         assert not reaches(intruder, address, port)
 
 
+@slow
+def test_a_scoped_token_restricts_a_service_without_networks(swarm):
+    one(swarm, "other", "m1", ports=published(8080) + published(8081))
+    team = Client(swarm, token(swarm, "team", "deploy", Stacks=["shop"],
+                               Grants=[f"image={IMAGE.rpartition(':')[0] or IMAGE}"]))
+    team.wait_status("m1", 200)
+    response = team.ask("m1", "POST", "/services/create", {
+        "Name": "shop_job", "Labels": {STACK: "shop", FROM: "none", TO: f"{node_address('m1')}:8080"},
+        "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "Command": ["sleep", "600"], "StopGracePeriod": 0}}})
+    assert response.status == 201, response.body
+    job, = swarm.wait_running("m1", "shop_job", 1)
+    wait_open(job, node_address("m1"), 8080)
+    assert not reaches(job, node_address("m1"), 8081)
+
+
+@slow
+@pytest.mark.destructive
+def test_without_nft_no_task_starts_and_a_change_is_retried(swarm, tmp_path):
+    broken, wrapper = tmp_path / "broken", tmp_path / "nft"
+    wrapper.write_text(f'#!/bin/sh\n[ -e {broken} ] && exit 9\nexec {shutil.which("nft")} "$@"\n')
+    wrapper.chmod(0o755)
+    swarm.environment("w1", PATH=f"{tmp_path}:{os.environ['PATH']}")
+    swarm.tool("kill", "w1")
+    swarm.tool("start", "w1")
+    web, db = one(swarm, "web", "m1"), one(swarm, "db", "w1", {FROM: "web"})
+    wait_open(web, task_address(db))
+    broken.touch()
+    relabel(swarm, "db", {FROM: "none"})
+    shoal(swarm, "service", "create", "-d", "--no-resolve-image", "--name=late", "--network=net", "--allow-from=none",
+          "--restart-condition=none", "--constraint=node.hostname==w1", IMAGE)
+    wait_for("the failure", lambda: [t for t in swarm.tasks("m1", "late", False)
+                                     if t["Status"]["State"] == "failed" and "nft" in t["Status"]["Err"]])
+    broken.unlink()
+    wait_closed(web, task_address(db))
+
+
 def mac_of(task, name="eth0"):
     return bytes.fromhex(link(task, name)["address"].replace(":", ""))
 
@@ -266,7 +306,8 @@ def test_forged_source_addresses_are_dropped(swarm, node):
         listener.settimeout(30)
         for source, target in zip(addresses(web), addresses(db)):
             wait_open(web, target)
-            forged, real = (packet(source, target, 17, struct.pack("!HHH", 90, 90, 10), text) for text in (b"no", b"ok"))
+            forged, real = (packet(source, target, 17, struct.pack("!HHH", 90, 90, 10), text)
+                            for text in (b"no", b"ok"))
             for sender in mac_of(other), mac_of(web):
                 for vlan in b"", b"\x81\0\0\0", b"\x81\0\0\0" * 2:
                     send_frame(other, mac_of(db) + sender + vlan + forged)
@@ -283,7 +324,8 @@ def test_forged_announcements_take_no_traffic(swarm):
         wait_open(*path)
     advertisement = b"\x20\0\0\0" + ipaddress.ip_address(six).packed + b"\2\1" + thief
     send_frame(other, mac_of(web) + thief + arp_announcement(thief, four))
-    send_frame(other, mac_of(web) + thief + packet(addresses(other)[1], addresses(web)[1], 58, b"\x88\0", advertisement))
+    send_frame(other,
+               mac_of(web) + thief + packet(addresses(other)[1], addresses(web)[1], 58, b"\x88\0", advertisement))
     send_frame(other, b"\xff" * 6 + mac_of(db, "eth1") + arp_announcement(thief, outside[1]), "eth1")
     for network in inside(web), outside[0]:
         assert thief.hex(":") not in run(network, "ip", "neighbour")

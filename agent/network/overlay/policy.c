@@ -119,7 +119,7 @@ bool policy_guard_is_written(const struct engine_network_live *net)
 static bool guard_is_needed(const struct engine_network_live *net)
 {
 	for (const struct net_ep *ep = net->eps; ep; ep = ep->next)
-		if (ep->sandbox->filter && ep->sandbox->filter->restricts)
+		if (ep->sandbox->filter && ep->sandbox->filter->restricts && !ep->sandbox->leaving)
 			return true;
 	return net->guard->policies > 0;
 }
