@@ -399,7 +399,8 @@ static void scheduler_waiting_wake(struct controller_scheduler *c,
 
 	if (!c->freed && !c->rules_changed)
 		return;
-	if (step->now_ns < c->retry_ns && !(step->planning && c->any_rules))
+	if (step->now_ns < c->retry_ns &&
+	    !(step->planning && (c->any_rules || store_count(step->store, KIND_QUOTA))))
 		return;
 	c->retry_ns = step->now_ns + RETRY_NS;
 	HASH_ITER (hh, c->groups, g, next)

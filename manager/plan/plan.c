@@ -134,6 +134,7 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 			    .new_id = new_id,
 			    .new_id_arg = p,
 			    .self = "",
+			    .stack = p->whole,
 			    .out = &changes,
 			    .answer = &answer};
 	int rc;

@@ -27,6 +27,7 @@ struct plan {
 	struct caller *caller;                        /* NULL for the swarm itself */
 	struct strs warnings;
 	struct stack_result *stack;
+	const struct stack_content *whole; /* set while the requests are parts of one change */
 	size_t rounds;
 	bool complete; /* the simulation has converged */
 	const struct world *world;

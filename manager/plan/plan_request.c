@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/plan/plan_impl.h"
+#include "manager/quota/admission.h"
 #include "model/swarm/grant.h"
 
 /* Returns the caller's token, or NULL. If it has been revoked, plan_request() refuses. */
@@ -117,8 +118,25 @@ static int removal_request(struct plan *p, char *service, struct err *e)
 	return plan_request(p, &r, e);
 }
 
+/* Checks the totals once, as a deployment does, so that one service can grow as another shrinks. */
+static int plan_quotas_check(const struct plan *p, struct err *e)
+{
+	struct changes batch;
+	int rc;
+
+	if (!store_count(p->store, KIND_QUOTA))
+		return 0;
+	changes_init(&batch);
+	STRS_EACH (id, &p->services)
+		changes_create(&batch, object_clone(store_get(p->store, KIND_SERVICE, id)));
+	rc = quota_totals_check(p->before, &batch, 0, e);
+	changes_done(&batch);
+	return rc;
+}
+
 int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e)
 {
+	static const struct stack_content whole;
 	int rc = 0;
 
 	STRS_EACH (id, &request->remove)
@@ -133,8 +151,11 @@ int plan_request_all(struct plan *p, const struct plan_request *request, struct 
 		rc = rc < 0 ? rc : secret_request(p, KIND_SECRET, name, e);
 	STRS_EACH (name, &request->configs)
 		rc = rc < 0 ? rc : secret_request(p, KIND_CONFIG, name, e);
+	p->whole = &whole;
 	LIST_EACH (s, &request->services)
 		rc = rc < 0 ? rc : service_request(p, s, e);
+	p->whole = NULL;
+	rc = rc < 0 ? rc : plan_quotas_check(p, e);
 	if (rc == -EACCES && access_is_scoped(plan_token(p))) {
 		struct grant_report report = {0};
 

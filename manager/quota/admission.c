@@ -3,7 +3,10 @@
  */
 #include "manager/quota/admission.h"
 
+#include <string.h>
+
 #include "base/mem.h"
+#include "base/strset.h"
 #include "manager/rules/service_spec.h"
 #include "manager/store/store_branch.h"
 #include "model/service/schedule.h"
@@ -220,31 +223,48 @@ static int totals_compare(const struct quota_change *x, struct err *e)
 	return 0;
 }
 
+/* `after` has the services of the batch. */
+static int quota_change_check(const struct store *s, const struct store *after,
+			      const struct quota *q, struct err *e)
+{
+	struct quota_change x = {.quota = q, .before = quota_requested(s, q)};
+	const struct service *svc;
+	struct store_search w;
+
+	for (quota_services_start(&w, after, q); (svc = quota_services_next(&w, q));) {
+		const struct service *old = store_service(s, svc->o.id);
+
+		quota_amount_add(&x.after, service_requested(s, q, svc), 1);
+		if (old == svc)
+			continue;
+		x.surge = amount_max(x.surge, change_surge(s, q, old, svc));
+		x.canaries |= service_canary(svc) != NULL;
+	}
+	return totals_compare(&x, e);
+}
+
 int quota_totals_check(const struct store *s, const struct changes *batch, size_t from,
 		       struct err *e)
 {
-	struct quota_change x = {0};
+	auto_strset checked = {0};
 	struct store *after;
+	int rc = 0;
 
-	for (size_t i = from; !x.quota && i < batch->n; i++)
-		x.quota = quota_of_service(s, changed_service(batch, i));
-	if (!quota_has_totals(x.quota))
+	if (!store_count(s, KIND_QUOTA))
 		return 0;
 	after = store_branch(s);
-	for (size_t i = from; i < batch->n; i++) {
-		const struct service *svc = changed_service(batch, i);
+	for (size_t i = from; i < batch->n; i++)
+		if (changed_service(batch, i))
+			store_branch_replace(after, store_get(after, KIND_SERVICE, batch->v[i].id),
+					     batch->v[i].object);
+	for (size_t i = from; rc == 0 && i < batch->n; i++) {
+		const struct quota *q = quota_of_service(s, changed_service(batch, i));
 
-		if (!svc)
-			continue;
-		store_branch_replace(after, store_get(after, KIND_SERVICE, svc->o.id), &svc->o);
-		x.surge = amount_max(x.surge,
-				     change_surge(s, x.quota, store_service(s, svc->o.id), svc));
-		x.canaries |= service_canary(svc) != NULL;
+		if (quota_has_totals(q) && strset_add(&checked, q->o.id, strlen(q->o.id)))
+			rc = quota_change_check(s, after, q, e);
 	}
-	x.before = quota_requested(s, x.quota);
-	x.after = quota_requested(after, x.quota);
 	store_free(after);
-	return totals_compare(&x, e);
+	return rc;
 }
 
 int quota_rollback_check(const struct store *s, const struct service *svc, struct err *e)

@@ -16,7 +16,7 @@ uint64_t quota_spare_replicas(const struct store *s, const struct service *svc);
 /* Checks the specs of the services that get new tasks. `warnings` may be NULL. */
 int quota_specs_check(const struct store *s, const struct changes *batch, size_t from,
 		      struct strs *warnings, struct err *e);
-/* Checks the totals that the batch increases. Its services must all end up in one stack. */
+/* Checks the totals that the batch increases. */
 int quota_totals_check(const struct store *s, const struct changes *batch, size_t from,
 		       struct err *e);
 /* Makes both checks for an automatic rollback. The service must have a previous spec. */

@@ -77,7 +77,10 @@ def test_a_stack_is_checked_as_a_whole(host, tmp_path):
     assert host.admin.ask("GET", "/stacks/blog")[0] == 404
     assert put(host.admin, "blog", "wait=1&progress=0", a=0, b=2)[0] == 201
     (tmp_path / "f").write_text(compose(a=2, b=0))
-    assert "allows" not in run(host.admin, f"shoal stack plan --resolve-image never -c {tmp_path}/f blog")
+    plan = f"shoal stack plan --resolve-image never -c {tmp_path}/f blog"
+    assert "allows" not in run(host.admin, plan)
+    (tmp_path / "f").write_text(compose(a=2, b=1))
+    assert "request 2, and this change needs 3" in run(host.admin, plan, ok=False)
     assert put(host.admin, "blog", "wait=1&progress=0", a=2, b=0)[0] == 200
     assert "needs 3" in run(host.admin, "shoal service run blog_a true", ok=False)
     assert put(host.admin, "blog", a=1, b=0)[0] == 200

@@ -113,7 +113,7 @@ ROOMS = {
         "audit": ["store"],
         "control": ["store", "rules", "quota", "access", "audit"],
         "controller": ["store", "rules", "quota"],
-        "plan": ["store", "world", "rules", "access", "control", "controller"],
+        "plan": ["store", "world", "rules", "quota", "access", "control", "controller"],
         "replica": ["store", "world", "raft", "control", "controller"],
         "member": ["store", "world", "raft", "rules", "control", "replica"],
         "share": ["store"],
