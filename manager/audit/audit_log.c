@@ -58,6 +58,21 @@ bool audit_log_wants(const struct store *view, const char *id, int64_t now_ns)
 	return cls != AUDIT_CLASSES && class_wants(view, cls, id, now_ns);
 }
 
+static bool class_has_expired(const struct store *view, enum audit_class cls,
+			      const struct audit_period *period)
+{
+	struct audit_period own = *period;
+	const struct object *oldest, *ahead;
+	struct store_walk w;
+
+	audit_log_walk(&w, view, cls);
+	oldest = store_walk_next(&w);
+	*own.last = *audit_class_prefix(cls);
+	store_walk_kind_after(&w, view, KIND_AUDIT, own.last);
+	ahead = store_walk_next(&w);
+	return !audit_period_has(period, oldest->id) || (ahead && audit_id_class(ahead->id) == cls);
+}
+
 /*
  * Makes space in a class of `count` records. That visits all of them, so it frees enough for many
  * writes. A write that fills its entry leaves this to the next, unless the class is far too large.
@@ -70,14 +85,16 @@ static void class_trim(const struct store *view, enum audit_class cls, size_t co
 	size_t required = count > quotas[cls] + quotas[cls] / 2 ? added : 0;
 	const struct audit_period period = audit_period_at(now_ns);
 	const struct audit_record *r;
+	bool any_expired = class_has_expired(view, cls, &period);
 	struct store_walk w;
 
-	audit_log_walk(&w, view, cls);
+	/* `count` ends this walk, which saves comparing each ID with the class. */
+	store_walk_kind_after(&w, view, KIND_AUDIT, audit_class_prefix(cls));
 	for (size_t i = 0; i < count && (r = store_walk_next(&w)); i++)
 		charges[i] = (struct audit_charge){
 			.account = audit_account(&r->caller, r->changes.n > 0),
 			.size = 1,
-			.expired = !audit_period_has(&period, r->o.id)};
+			.expired = any_expired && !audit_period_has(&period, r->o.id)};
 	/* A later version may have a larger quota. Its surplus is not deleted all at once. */
 	excess = MIN_OF(excess, quotas[cls] / LIMIT_AUDIT_TRIM_PART + 2 * added);
 	audit_shares_trim(charges, count, excess);
@@ -113,9 +130,12 @@ void audit_log_create(const struct audit_record *record, struct changes *out)
 void audit_log_trim(const struct store *view, enum audit_class cls, size_t added, int64_t now_ns,
 		    struct changes *out)
 {
-	size_t count = class_count(view, cls);
+	size_t most = quotas[cls] - MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH), count;
 
-	if (added > 0 && count + MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH) > quotas[cls])
+	if (added == 0 || store_count(view, KIND_AUDIT) <= most) /* that count needs no search */
+		return;
+	count = class_count(view, cls);
+	if (count > most)
 		class_trim(view, cls, count, added, now_ns, out);
 }
 
