@@ -2,6 +2,8 @@
 The audit log of a swarm: every manager shows every record, and no failure or recovery loses those of writes.
 """
 
+import json
+
 import pytest
 from managerlib import all_vote
 from recoverylib import form, shoal, succeed
@@ -89,3 +91,23 @@ def test_the_log_survives_recovery_and_restore(make_cluster, tmp_path):
     for node, last in (("m1", "SwarmRecover"), ("m3", "SwarmRestore")):
         assert objects(swarm, node, "ConfigCreate") == objects(swarm, node, "VolumeCreate") == ["kept"]
         assert records(swarm, node, last)[-1]["Status"] == 200
+
+
+@pytest.mark.slow
+def test_every_manager_streams_the_writes_even_those_that_it_missed(make_cluster, tmp_path):
+    path = tmp_path / "audit.log"
+    swarm = make_cluster(3, 1, "--audit-log-driver=file", f"--audit-log-opt=path={path}")
+    wait_for("all managers vote", lambda: all_vote(swarm))
+    leader = swarm.leader()
+    absent = next(node for node in swarm.managers if node != leader)
+
+    def ids(name):
+        return [json.loads(line)["ID"] for line in path.read_text().split("\n")[:-1] if f'"{name}"' in line]
+
+    swarm.kill_now(absent)
+    config(swarm, leader, "missed")
+    volume(swarm, "w1", "on-worker")
+    swarm.wait_ended(absent)
+    swarm.tool("start", absent)
+    wait_for("the records", lambda: (len(ids("missed")), len(ids("on-worker"))) == (3, 1))
+    assert len(set(ids("missed"))) == 1

@@ -220,6 +220,17 @@ def test_a_standalone_daemon_keeps_its_records(standalone):
         ("one", 201, None), ("€" * 41 + "...", 404, None), ("€" * 41 + "...", 404, 2), ("one", 204, None)]
 
 
+@pytest.mark.slow
+def test_files_in_the_format_of_0_2_0_are_read(standalone):
+    records = [{"ID": f"h.{i:032x}", "Version": {}, "CreatedAt": "2026-01-01T00:00:00Z",
+                "UpdatedAt": "2026-01-01T00:00:00Z", "Caller": {"Kind": "socket", "Name": "uid 0"}, "Object": name,
+                "Status": 201} for i, name in enumerate(["host.log.1", "host.log"])]
+    (standalone.dir / "data/audit").mkdir()
+    for r in records:
+        (standalone.dir / "data/audit" / r["Object"]).write_text(json.dumps(r, separators=(",", ":")) + "\n")
+    assert audit(standalone.socket) == records
+
+
 @pytest.mark.parametrize("name, limit, status", [("host", HOST_FILE, 201), ("errors", ERROR_FILE, 400)])
 def test_local_files_are_bounded(standalone, name, limit, status):
     d, request = standalone, ("POST", "/volumes/create")

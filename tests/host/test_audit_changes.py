@@ -2,7 +2,9 @@
 The sensitive fields that audit records list, and the shares that protect one caller's records from another.
 """
 
+import contextlib
 import json
+import socket
 import subprocess
 
 import accesslib
@@ -10,10 +12,13 @@ import needs
 import pytest
 from auditlib import audit, changes, service
 from enginelib import IMAGE, SHOALD
+from netnslib import network_of
+from oidclib import Issuer
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
 
+DISTINCT = 60  # LIMIT_AUDIT_DISTINCT
 SWARM_RECORDS = 10000  # LIMIT_AUDIT_SWARM_RECORDS
 
 
@@ -108,6 +113,27 @@ def test_permissions_list_their_changes(d):
     d.token("team", "deploy", stacks=["shop"], grants=["exec"])
     shoal(d, "token", "update", "--grant-rm", "exec", "--stack-add", "pr-*", "team")
     assert changes(d.sock, object="team") == ["-grant=exec", "+stack=pr-*"]
+    for quota in {"Tasks": 5, "UserNamespace": True}, {"Tasks": 6}:
+        assert d.local("PUT", "/quotas/bank", quota).status == 200
+    assert changes(d.sock, object="bank") == ["-Tasks=5", "+Tasks=6", "-UserNamespace"]
+
+
+@pytest.mark.slow
+def test_an_oidc_rule_is_one_caller(d, tmp_path):
+    with network_of(d.host.pid):
+        listener = socket.create_server(("127.0.0.1", 0))
+    with Issuer(listener, accesslib.OperatorCa(tmp_path / "issuer")) as issuer:
+        for grants in [], ["exec"]:
+            assert d.local("PUT", "/oidc/rules/noisy", issuer.rule(Grants=grants)).status == 200
+        assert changes(d.sock, object="noisy") == ["+grant=exec"]
+        tokens = [d.remote(issuer.token()).request("POST", "/oidc/rules/noisy/token").json["Token"] for _ in range(4)]
+    for job in map(d.remote, tokens):
+        with contextlib.closing(job.connection()) as c:
+            for i in range(50):
+                assert accesslib.exchange(c, "DELETE", f"/volumes/v{i}", None, job.headers).status == 403
+    found = audit(d.sock, caller="noisy", result="refused")
+    assert sum(r.get("Count", 1) for r in found) == 200
+    assert len(found) <= 2 * (DISTINCT + 1)  # a window may have ended meanwhile
 
 
 @pytest.mark.slow
