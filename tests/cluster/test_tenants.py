@@ -116,6 +116,7 @@ def tenants(make_shared_cluster):
 
 def connects(a, address, port=80):
     try:
+        # timing: a policy drops packets silently, and callers repeat the connections that must succeed
         dial(inside(a.task("open")), address, port, seconds=0.5).close()
     except OSError:
         return False
