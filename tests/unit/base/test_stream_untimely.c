@@ -9,14 +9,14 @@
 
 #define DAY_NS (24 * 3600 * NS_PER_SEC)
 
-static int64_t clock_ahead_ns;
+static int64_t clock_ahead_ns, clock_stopped_ns;
 static int verdict;
 static unsigned asked;
 static const char *expected = "node2";
 
 static int64_t clock_moved(void)
 {
-	return clock_wall_ns() + clock_ahead_ns;
+	return (clock_stopped_ns ? clock_stopped_ns : clock_wall_ns()) + clock_ahead_ns;
 }
 
 static int excuse(const struct stream_peer *peer, void *data, struct err *e)
@@ -35,6 +35,7 @@ static struct rig *rig_ahead(int64_t ahead_ns)
 	const struct stream_hub_conf conf = {.wall_ns = clock_moved, .excuse = excuse};
 
 	clock_ahead_ns = ahead_ns;
+	clock_stopped_ns = 0;
 	asked = 0;
 	return rig_make(CERT_ROLE_WORKER, &conf);
 }
@@ -73,6 +74,7 @@ static void it_does_not_last(void **state)
 	struct end a = {0}, b = {0}, *at_a;
 
 	verdict = 0;
+	clock_stopped_ns = clock_wall_ns(); /* so that nothing expires during a slow handshake */
 	client_identity(r, clock_wall_ns() + DAY_NS, 0); /* issued by a clock that ran ahead */
 	at_a = rig_pair(r, &a, STREAM_SESSION);
 	assert_int_equal(at_a->peer.untimely, -EKEYREJECTED);
@@ -84,6 +86,7 @@ static void it_does_not_last(void **state)
 	client_identity(r, clock_moved() + NS_PER_SEC - CERT_NODE_MIN_NS, CERT_NODE_MIN_NS);
 	(void)rig_pair(r, &b, STREAM_SESSION);
 	assert_int_equal(a.closed, 0);
+	clock_stopped_ns = 0;
 	RIG_UNTIL(r, a.closed && at_a->closed);
 	assert_int_equal(a.why.code, -EKEYEXPIRED);
 	rig_done(r);
