@@ -121,7 +121,7 @@
 	  .help = "Run containers in user namespaces with this user's subordinate IDs, or default") \
 	X(STR, userns_pool, "userns-pool", "userns-pool", .arg = "START:COUNT", \
 	  .by_default = "1073807360:1048576000", \
-	  .help = "Host IDs for containers with shoal.userns=auto, of which each takes 65536") \
+	  .help = "Host IDs for containers with --userns auto, of which each takes 65536") \
 	X(STR, stop_timeout, "default-stop-timeout", "default-stop-timeout", .arg = "SECONDS", \
 	  .by_default = "10", .help = "Default time between a container's stop signal and SIGKILL") \
 	X(STRS, host_gateways, "host-gateway-ips", "host-gateway-ip", .arg = "ADDRESS", \

@@ -11,6 +11,7 @@
 #include "base/text/utf8.h"
 #include "manager/access/access.h"
 #include "model/problem/reason.h"
+#include "model/value/labels.h"
 
 #define NAME_MAX_BYTES 128
 #define TITLE_MAX_BYTES 256
@@ -71,7 +72,7 @@ static const struct {
 		 "Check the receiver, or correct its URL with `shoal webhook set`.", false},
 	[PROBLEM_PROXY_DISABLED] = {"proxy-disabled",
 				    "Run `shoal proxy enable --acme-email ADDRESS`, or remove the "
-				    "service's shoal.http labels.",
+				    "service's " HTTP_LABEL " labels.",
 				    false},
 	[PROBLEM_PROXY_NO_NODE] =
 		{"proxy-no-node",
@@ -87,9 +88,10 @@ static const struct {
 				     false},
 	[PROBLEM_PROXY_FAILING] = {"proxy-failing",
 				   "The daemon's log on the node has HAProxy's messages.", false},
-	[PROBLEM_ROUTE_INVALID] =
-		{"route-invalid",
-		 "Correct the service's shoal.http labels, or the secret that they name.", false},
+	[PROBLEM_ROUTE_INVALID] = {"route-invalid",
+				   "Correct the service's " HTTP_LABEL
+				   " labels, or the secret that they name.",
+				   false},
 	[PROBLEM_ROUTE_UNREACHABLE] = {"route-unreachable", NULL, true},
 	[PROBLEM_CERTIFICATE_MISSING] =
 		{"certificate-missing",

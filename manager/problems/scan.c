@@ -17,6 +17,7 @@
 #include "model/problem/reason.h"
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
+#include "model/value/labels.h"
 
 #define REPORT_VISITS 10 /* reporting a problem costs as much as this many visits */
 
@@ -50,7 +51,7 @@ static bool scan_selects(const struct problem_scan *s, const struct service *svc
 
 #define ADVICE_HTTP_PORT                                                                \
 	"Set the port on which the application serves HTTP with `shoal service update " \
-	"--http-port`, or with the label shoal.http.port."
+	"--http-port`, or with the label " HTTP_PORT_LABEL "."
 
 static const struct path_problem {
 	const char *cause, *advice;

@@ -58,8 +58,7 @@ static void map_facts(struct facts *f, const char *field, const struct strmap *m
 static bool label_is_public(const char *key)
 {
 	return strcmp(key, LABEL_STACK) == 0 ||
-	       (text_begins(key, "shoal.") && !text_begins(key, "shoal.health.") &&
-		!text_begins(key, "shoal.ready."));
+	       (text_begins(key, "shoal.") && !strstr(key, ".health.") && !strstr(key, ".ready."));
 }
 
 /* Accepts the options of volume, log and network drivers that hold no password. */
