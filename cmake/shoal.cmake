@@ -87,9 +87,10 @@ function(shoal_library name)
 	endforeach()
 endfunction()
 
-# shoal_tests(FOLDER LIBS lib...): every tests/unit/FOLDER/test_*.c is one cmocka program.
+# shoal_tests(FOLDER [SLOW] LIBS lib...): every FOLDER/test_*.c is one cmocka program. The quick tier
+# neither builds nor runs SLOW ones.
 function(shoal_tests folder)
-	cmake_parse_arguments(ARG "" "" "LIBS" ${ARGN})
+	cmake_parse_arguments(ARG "SLOW" "" "LIBS" ${ARGN})
 	file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
 	string(REPLACE "/" "_" prefix ${folder})
 	foreach(source ${sources})
@@ -103,7 +104,6 @@ function(shoal_tests folder)
 		target_compile_options(${target} PRIVATE ${SHOAL_TEST_OPTIONS})
 		target_precompile_headers(${target} REUSE_FROM test-headers)
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)
-		add_dependencies(unit-tests ${target})
 		# This lets a test override a function of libc.
 		set_target_properties(${target} PROPERTIES ENABLE_EXPORTS ON)
 		add_test(NAME unit/${folder}/${name} COMMAND ${target})
@@ -111,5 +111,11 @@ function(shoal_tests folder)
 		set_tests_properties(unit/${folder}/${name} PROPERTIES TIMEOUT 600
 			SKIP_RETURN_CODE 77
 			ENVIRONMENT "HTTP_PROXY=http://127.0.0.1:9;HTTPS_PROXY=http://127.0.0.1:9")
+		if(ARG_SLOW)
+			set_tests_properties(unit/${folder}/${name} PROPERTIES LABELS slow)
+			add_dependencies(all-unit-tests ${target})
+		else()
+			add_dependencies(unit-tests ${target})
+		endif()
 	endforeach()
 endfunction()

@@ -1,5 +1,7 @@
-# Two targets let the test runner start some tests while the others are still being built.
-add_custom_target(unit-tests) # everything that ctest runs
+# Separate targets let the test runner start some tests while the others are still being built.
+add_custom_target(unit-tests) # everything that ctest runs in the quick tier
+add_custom_target(all-unit-tests) # and in the full tier
+add_dependencies(all-unit-tests unit-tests)
 add_custom_target(test-programs) # everything that the pytest files run
 add_dependencies(test-programs shoald shoal shoal-oci)
 foreach(target reference-files launcher shoal-log-static)
@@ -14,22 +16,28 @@ add_executable(test-headers ${CMAKE_CURRENT_BINARY_DIR}/empty.c)
 target_compile_options(test-headers PRIVATE ${SHOAL_TEST_OPTIONS})
 shoal_precompile(test-headers)
 
-add_subdirectory(unit)
 add_subdirectory(host)
+add_subdirectory(sim)
+
+# gold links the other 400 programs in a third of the time. Debian 13 no longer installs it.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold SHOAL_HAS_GOLD)
+if(SHOAL_HAS_GOLD)
+	add_link_options(-fuse-ld=gold)
+endif()
+
+add_subdirectory(unit)
 
 # Each tests/growth/test_NAME.c is a unit test that counts the work of operations at two sizes.
 add_library(growth_work STATIC growth/work.c)
 target_include_directories(growth_work PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-shoal_tests(growth LIBS growth_work shoal_api shoal_agent shoal_manager shoal_net shoal_image
+shoal_tests(growth SLOW LIBS growth_work shoal_api shoal_agent shoal_manager shoal_net shoal_image
 	shoal_container shoal_scheduler shoal_model shoal_base)
 if(TARGET unit_growth_test_containers)
 	target_compile_definitions(unit_growth_test_containers PRIVATE SHIM_PATH="/dev/null"
 		MKIMAGE_PATH="${CMAKE_CURRENT_SOURCE_DIR}/growth/empty-image")
 	target_link_options(unit_growth_test_containers PRIVATE -Wl,--wrap=shim_binary_open)
 endif()
-foreach(name certificates containers controllers dispatcher images local_networks network_tables quotas routes worker writes)
-	set_tests_properties(unit/growth/test_${name} PROPERTIES LABELS slow)
-endforeach()
 if(TARGET unit_growth_test_network_tables)
 	target_link_options(unit_growth_test_network_tables PRIVATE
 		-Wl,--wrap=nft_run,--wrap=nft_request)
@@ -54,7 +62,8 @@ function(shoal_fuzz source)
 		set_target_properties(${target} PROPERTIES
 			RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 	else()
-		target_sources(${target} PRIVATE fuzz/driver.c)
+		target_link_libraries(${target} PRIVATE fuzz-driver)
+		target_compile_options(${target} PRIVATE ${SHOAL_TEST_OPTIONS})
 		add_test(NAME fuzz/${name}
 			COMMAND ${target} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})
 		set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 600)
@@ -62,11 +71,9 @@ function(shoal_fuzz source)
 	endif()
 endfunction()
 
+add_library(fuzz-driver OBJECT fuzz/driver.c)
+target_include_directories(fuzz-driver PRIVATE ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
 file(GLOB fuzzers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/fuzz_*.c)
 foreach(source ${fuzzers})
 	shoal_fuzz(${source})
 endforeach()
-
-if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/sim/CMakeLists.txt)
-	add_subdirectory(sim)
-endif()

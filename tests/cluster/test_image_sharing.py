@@ -80,7 +80,7 @@ def halfway(swarm, registry, image, nodes):
         go_on.set()
 
 
-@pytest.mark.parametrize("holder", ["m2", "w1"])
+@pytest.mark.parametrize("holder", [pytest.param("m2", marks=pytest.mark.slow), "w1"])
 def test_what_one_node_has_runs_on_all(swarm, registry, holder):
     image = Image()
     image.load(swarm, holder)

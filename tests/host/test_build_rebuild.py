@@ -144,7 +144,7 @@ class Generated:
         return output_of(daemon, self.name, "sh", "-c", "grep . /sum /*.out")
 
 
-@pytest.mark.parametrize("number", [pytest.param(n, marks=[pytest.mark.slow] * (n >= 3)) for n in range(40)])
+@pytest.mark.parametrize("number", [pytest.param(n, marks=[pytest.mark.slow] * (n >= 1)) for n in range(40)])
 def test_a_rebuild_gives_the_same_files_as_no_cache(daemon, tmp_path, number):
     generated = Generated(tmp_path, f"{chosen_seed()} {number}")
     generated.build(daemon)

@@ -53,6 +53,7 @@ class Plan:
 
     def __init__(self, full, scratch):
         self.full, self.scratch = full, scratch
+        self.unit_target = "all-unit-tests" if full else "unit-tests"
         self.jobs, self.builds, self.files = [], {}, 0
 
     def add(self, *args, **options):
@@ -123,7 +124,7 @@ def pytest_files(output):
 def part_gcc(plan):
     """unit tests, simulations and fuzz corpora, built by gcc with -Werror"""
     plan.programs()
-    plan.ctest("gcc", "build", plan.build("build", "build", "unit-tests"))
+    plan.ctest("gcc", "build", plan.build("build", "build", plan.unit_target))
 
 
 def part_rules(plan):
@@ -150,7 +151,7 @@ def part_cluster(plan):
 
 def part_asan(plan):
     """the tests of `gcc` under AddressSanitizer and UndefinedBehaviorSanitizer"""
-    build = plan.build("asan", "build-asan", "unit-tests", "--cc", "gcc", "--sanitize", load=BACKGROUND)
+    build = plan.build("asan", "build-asan", plan.unit_target, "--cc", "gcc", "--sanitize", load=BACKGROUND)
     plan.ctest("asan", "build-asan", build, without_aslr(), {
         "ASAN_OPTIONS": f"detect_leaks={int(leak_check_works(plan))}:detect_stack_use_after_return=1",
         "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1"})

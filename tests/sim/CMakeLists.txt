@@ -19,16 +19,16 @@ foreach(function controller_allocator_new update_rules_of service_spec_roll_back
 		-Wl,--wrap=${function} -Wl,--require-defined=${function})
 endforeach()
 
-# shoal_sim_seeds(NAME COUNT SANITIZED_COUNT command...) runs seeds 1 to COUNT. The first quarter is
+# shoal_sim_seeds(NAME COUNT SANITIZED_COUNT command...) runs seeds 1 to COUNT. The first sixth is
 # the test NAME, and the rest is NAME-more, which the quick tier skips. Sanitized builds use
 # SANITIZED_COUNT: they run ten times slower, and fewer seeds suffice to find memory errors.
 function(shoal_sim_seeds name count sanitized_count)
 	if(SHOAL_SANITIZE)
 		set(count ${sanitized_count})
 	endif()
-	math(EXPR quarter "${count} / 4")
-	math(EXPR next "${quarter} + 1")
-	add_test(NAME ${name} COMMAND ${ARGN} --seeds 1..${quarter})
+	math(EXPR sixth "${count} / 6")
+	math(EXPR next "${sixth} + 1")
+	add_test(NAME ${name} COMMAND ${ARGN} --seeds 1..${sixth})
 	add_test(NAME ${name}-more COMMAND ${ARGN} --seeds ${next}..${count})
 	set_tests_properties(${name} ${name}-more PROPERTIES TIMEOUT 600)
 	set_tests_properties(${name}-more PROPERTIES LABELS slow COST 50)
@@ -69,6 +69,10 @@ foreach(flaw cron-twice cron-overlap)
 		COMMAND shoal-sim --workload schedules --seeds 1..40 --fault ${flaw} --expect)
 	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
+if(SHOAL_SANITIZE) # These run no code that the seeds above do not.
+	set_tests_properties(sim/replay sim/services-replay sim/schedules-replay
+		sim/sees-ack-before-durable sim/sees-forgetful-allocator PROPERTIES LABELS slow)
+endif()
 set_tests_properties(sim/services-replay sim/sees-forgetful-allocator sim/schedules-replay
 	PROPERTIES TIMEOUT 600)
 

@@ -1,12 +1,5 @@
 # tests/unit mirrors the source tree, with one directory per library.
 
-# gold links these 300 programs in a third of the time. Debian 13 no longer installs it with binutils.
-include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=gold SHOAL_HAS_GOLD)
-if(SHOAL_HAS_GOLD)
-	add_link_options(-fuse-ld=gold)
-endif()
-
 function(shoal_unit folder lib)
 	if(NOT TARGET shoal_${lib})
 		return()
@@ -63,10 +56,11 @@ foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net
 		set_tests_properties(unit/${test} PROPERTIES COST 100)
 	endif()
 endforeach()
-set_tests_properties(unit/net/test_crash unit/builder/cache/test_drafts PROPERTIES LABELS slow)
+set_tests_properties(unit/net/test_crash unit/builder/cache/test_drafts
+	unit/manager/test_dispatcher_scale PROPERTIES LABELS slow)
 if(SHOAL_SANITIZE) # Sanitizers make these more than ten times slower.
 	set_tests_properties(unit/net/test_balance unit/net/test_probe unit/net/test_tunnel_filter
-		unit/manager/test_dispatcher_usage unit/manager/test_dispatcher_scale
+		unit/manager/test_dispatcher_usage unit/base/test_grpc
 		unit/manager/test_dispatcher_turns unit/manager/test_usage unit/whole/test_measure
 		unit/runtime/image/test_file_changes PROPERTIES LABELS slow)
 endif()
