@@ -8,10 +8,14 @@
  * Tasks are checked against the service's current constraints, except that a task awaiting an
  * update is checked against its own template. Changing a service's constraints therefore causes a
  * rolling update instead of rejections.
+ *
+ * A quota's constraints reject a task only if its node has changed, because a change of the quota
+ * stops nothing. A new leader cannot tell the two apart, and leaves such a task to `shoal status`.
  */
 #include <string.h>
 
 #include "manager/controller/controller_impl.h"
+#include "manager/quota/quota.h"
 #include "manager/rules/service_spec.h"
 #include "model/host/task_rights.h"
 #include "model/problem/reason.h"
@@ -19,7 +23,8 @@
 
 struct controller_enforcer {
 	struct controller controller;
-	struct idset nodes; /* dirty */
+	struct idset nodes;    /* dirty */
+	struct idset excluded; /* tasks whose node has stopped satisfying their quota */
 };
 
 static bool awaits_update(const struct service *svc, const struct task *t)
@@ -41,6 +46,11 @@ static bool constraints_hold(const struct store *s, const struct node *n, const 
 	ret = constraints_match(&c, n);
 	constraints_done(&c);
 	return ret;
+}
+
+static bool task_quota_holds(const struct store *s, const struct node *n, const struct task *t)
+{
+	return quota_permits_node(quota_of_service(s, store_service(s, t->service)), n);
 }
 
 /* Returns true if the node still permits the privileges and devices that the task needs. */
@@ -124,7 +134,8 @@ static void task_reject(struct controller_step *step, const struct task *t)
 }
 
 /* Checks the tasks on one node. Returns their number, for the step's budget. */
-static size_t node_enforce(struct controller_step *step, const char *id, size_t start)
+static size_t node_enforce(const struct controller_enforcer *c, struct controller_step *step,
+			   const char *id, size_t start)
 {
 	const struct node *n = store_node(step->store, id);
 	auto_free const struct task **tasks = NULL;
@@ -138,9 +149,11 @@ static size_t node_enforce(struct controller_step *step, const char *id, size_t 
 	for (size_t i = 0; i < count && controller_fits(step, start); i++) {
 		const struct template *template =
 			store_template(step->store, tasks[i]->service, tasks[i]->template_version);
+		bool excluded = idset_has(&c->excluded, tasks[i]->o.id) &&
+				!task_quota_holds(step->store, n, tasks[i]);
 
 		if (template &&
-		    (!constraints_hold(step->store, n, tasks[i], template) ||
+		    (excluded || !constraints_hold(step->store, n, tasks[i], template) ||
 		     !rights_hold(n, template) || !resources_take(&left, tasks[i], template)))
 			task_reject(step, tasks[i]);
 	}
@@ -159,7 +172,7 @@ static int64_t enforcer_step(struct controller *controller, struct controller_st
 
 		if (!controller_fits(step, start) || visits > CONTROLLER_VISITS / 5)
 			return step->now_ns;
-		visits += 1 + node_enforce(step, entry->id, start);
+		visits += 1 + node_enforce(c, step, entry->id, start);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->nodes, entry->id);
 	}
@@ -179,9 +192,30 @@ static void enforcer_node_event(struct controller *controller, const struct stor
 {
 	struct controller_enforcer *c =
 		container_of(controller, struct controller_enforcer, controller);
+	const struct task *t;
+	struct store_walk w;
 
-	if (cur && (!old || node_differs(old, cur)))
-		(void)idset_add(&c->nodes, cur->o.id);
+	if (!cur || (old && !node_differs(old, cur)))
+		return;
+	(void)idset_add(&c->nodes, cur->o.id);
+	if (!old || !store_count(s, KIND_QUOTA))
+		return;
+	for (store_walk_node_tasks(&w, s, cur->o.id); (t = store_walk_next(&w));) {
+		if (!task_is_enforceable(t) || task_quota_holds(s, cur, t))
+			(void)idset_remove(&c->excluded, t->o.id);
+		else if (task_quota_holds(s, old, t))
+			(void)idset_add(&c->excluded, t->o.id);
+	}
+}
+
+static void enforcer_task_event(struct controller *controller, const struct store *s,
+				const struct task *old, const struct task *cur)
+{
+	struct controller_enforcer *c =
+		container_of(controller, struct controller_enforcer, controller);
+
+	if (!cur)
+		(void)idset_remove(&c->excluded, old->o.id);
 }
 
 static void enforcer_done(struct controller *controller)
@@ -190,6 +224,7 @@ static void enforcer_done(struct controller *controller)
 		container_of(controller, struct controller_enforcer, controller);
 
 	idset_done(&c->nodes);
+	idset_done(&c->excluded);
 }
 
 static const struct controller_class enforcer_class = {
@@ -197,6 +232,7 @@ static const struct controller_class enforcer_class = {
 	.size = sizeof(struct controller_enforcer),
 	.done = enforcer_done,
 	.derives = {KIND_NODE},
+	.task = enforcer_task_event,
 	.node = enforcer_node_event,
 	.step = enforcer_step,
 };

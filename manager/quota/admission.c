@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/strset.h"
+#include "manager/quota/gate.h"
 #include "manager/rules/service_spec.h"
 #include "manager/store/store_branch.h"
 #include "model/service/schedule.h"
@@ -98,18 +99,97 @@ struct quota_amount quota_requested(const struct store *s, const struct quota *q
 	return sum;
 }
 
+/* ---- Start-first updates ---- */
+
+/* What they need beyond their services' requests to replace one task at a time. */
+struct quota_surge {
+	struct quota_amount
+		excess; /* by which all outdated tasks are larger than their successors */
+	struct quota_amount spare; /* the largest additional task, because updates can take turns */
+};
+
+/* Counts the running tasks of an older template that an update has to replace. */
+static uint64_t outdated_tasks(const struct store *s, const struct service *svc,
+			       const struct template *old)
+{
+	enum template_fit fit = service_template_fit(svc, old);
+	const struct task *t;
+	struct store_walk w;
+	uint64_t count = 0;
+
+	if (fit == TEMPLATE_SAME)
+		return 0;
+	if (fit == TEMPLATE_DIFFERS)
+		return store_template_counts(s, svc->o.id, old->template_version).running;
+	if (service_is_global(&svc->spec))
+		return 0; /* a task on an excluded node gets no successor */
+	store_walk_template_tasks(&w, s, svc->o.id, old->template_version);
+	while ((t = store_walk_next(&w)))
+		count += task_is_wanted(t) && t->status.state == TASK_RUNNING &&
+			 !service_task_fits(s, svc, t, fit);
+	return count;
+}
+
+/* Adds the service's start-first update. Returns false if it has none that needs a spare task. */
+static bool surge_add(struct quota_surge *surge, const struct store *s, const struct quota *q,
+		      const struct service *svc)
+{
+	bool back = svc->update_status && svc->update_status->state == UPDATE_ROLLBACK_STARTED;
+	uint64_t positions, counted = 0;
+	const struct template *t;
+	struct quota_amount size;
+	struct store_walk w;
+
+	if (svc->job || service_canary(svc) || service_update_is_over(svc) ||
+	    update_is_paused(svc->update_status) ||
+	    !update_starts_first(back ? svc->spec.rollback : svc->spec.update))
+		return false;
+	positions = service_positions(s, q, svc, &svc->spec.task);
+	size = quota_task_size(&q->spec, &svc->spec.task);
+	for (store_walk_service_templates(&w, s, svc->o.id); (t = store_walk_next(&w));) {
+		struct quota_amount excess = quota_task_size(&q->spec, &t->spec);
+		uint64_t n = t->template_version == svc->template_version
+				     ? 0
+				     : outdated_tasks(s, svc, t);
+
+		n = MIN_OF(n, positions - counted);
+		for (int r = 0; n && r < QUOTA_RESOURCES; r++) {
+			int64_t common = MIN_OF(excess.of[r], size.of[r]);
+
+			surge->spare.of[r] = MAX_OF(surge->spare.of[r], common);
+			excess.of[r] -= common;
+		}
+		quota_amount_add(&surge->excess, excess, n);
+		counted += n;
+	}
+	return counted > 0;
+}
+
+static struct quota_amount surge_peak(const struct quota_surge *surge,
+				      struct quota_amount requested)
+{
+	quota_amount_add(&requested, surge->excess, 1);
+	quota_amount_add(&requested, surge->spare, 1);
+	return requested;
+}
+
 uint64_t quota_spare_replicas(const struct store *s, const struct service *svc)
 {
 	const struct quota *q = quota_of_service(s, svc);
 	struct quota_amount total, requested, size;
+	struct quota_surge surge = {0};
+	const struct service *other;
 	int64_t spare = INT64_MAX;
+	struct store_search w;
 
 	if (q && quota_task_spec_check(q, &svc->spec.task, NULL) < 0)
 		return 0;
 	if (!quota_has_totals(q))
 		return UINT64_MAX;
 	total = quota_totals(&q->spec);
-	requested = quota_requested(s, q);
+	for (quota_services_start(&w, s, q); (other = quota_services_next(&w, q));)
+		(void)surge_add(&surge, s, q, other);
+	requested = surge_peak(&surge, quota_requested(s, q));
 	size = quota_task_size(&q->spec, &svc->spec.task);
 	for (int r = 0; r < QUOTA_RESOURCES; r++)
 		if (size.of[r] && total.of[r] != INT64_MAX)
@@ -163,63 +243,68 @@ int quota_specs_check(const struct store *s, const struct changes *batch, size_t
 	return 0;
 }
 
-/*
- * Returns what a start-first update needs beyond the service's request to replace one task at a
- * time. That is most at the last task if tasks grow, and at the first if they shrink.
- */
-static struct quota_amount change_surge(const struct store *s, const struct quota *q,
-					const struct service *old, const struct service *svc)
+/* Returns whether the change begins an update, which may only move tasks to other nodes. */
+static bool change_begins_update(const struct service *old, const struct service *svc)
 {
-	bool back = svc->update_status && svc->update_status->state == UPDATE_ROLLBACK_STARTED;
-	struct quota_amount surge = {0}, was, size;
-	uint64_t outdated;
-
-	if (!old || svc->job || service_canary(svc) || !change_replaces_tasks(s, old, svc) ||
-	    !update_starts_first(back ? svc->spec.rollback : svc->spec.update))
-		return surge;
-	outdated = store_service_counts(s, svc->o.id).running -
-		   store_template_counts(s, svc->o.id, svc->template_version).running;
-	outdated = MIN_OF(outdated, service_positions(s, q, svc, &svc->spec.task));
-	if (!outdated)
-		return surge;
-	surge = was = quota_task_size(&q->spec, service_regular_task(old));
-	size = quota_task_size(&q->spec, &svc->spec.task);
-	for (int r = 0; r < QUOTA_RESOURCES; r++)
-		was.of[r] = MAX_OF(was.of[r] - size.of[r], (int64_t)0);
-	quota_amount_add(&surge, was, outdated - 1);
-	return surge;
+	return old && svc->template_version != old->template_version &&
+	       svc->template_version != service_regular_template(old);
 }
 
 /* What a batch does to one quota. */
 struct quota_change {
 	const struct quota *quota;
 	struct quota_amount before, after;
-	struct quota_amount surge; /* the largest, because updates can take turns */
+	struct quota_surge surge;
+	bool starts_first; /* the batch begins one of the updates in `surge` */
 	bool canaries;
 };
 
+static const char *change_advice(const struct quota_change *x, bool exceeds)
+{
+	if (exceeds)
+		return x->canaries ? " with its canaries: use fewer of them" : ": request less";
+	return x->starts_first ? " to start a new task first: use the order stop-first"
+			       : " while a start-first update runs: wait for its end";
+}
+
 static int totals_compare(const struct quota_change *x, struct err *e)
 {
-	struct quota_amount total = quota_totals(&x->quota->spec), peak = x->after;
+	struct quota_amount total = quota_totals(&x->quota->spec);
+	struct quota_amount peak = surge_peak(&x->surge, x->after);
 
-	quota_amount_add(&peak, x->surge, 1);
 	for (int r = 0; r < QUOTA_RESOURCES; r++) {
-		bool exceeds = x->after.of[r] > MAX_OF(total.of[r], x->before.of[r]);
-		const char *advice =
-			x->canaries ? " with its canaries: use fewer of them" : ": request less";
+		bool grows = x->after.of[r] > x->before.of[r];
+		bool surges = x->starts_first && peak.of[r] > x->after.of[r];
+		bool exceeds = grows && x->after.of[r] > total.of[r];
 
-		if (!exceeds && (!x->surge.of[r] || peak.of[r] <= total.of[r]))
+		if (peak.of[r] <= total.of[r] || !(grows || surges))
 			continue;
 		return err_set(e, -EPERM,
 			       "quota %s allows %s %s; its services request %s, and this change "
-			       "needs %s%s, "
-			       "or have an admin raise it with `shoal quota set`",
+			       "needs %s%s, or have an admin raise it with `shoal quota set`",
 			       x->quota->o.id, quota_format(r, total.of[r]).text,
 			       quota_unit(r, total.of[r]), quota_format(r, x->before.of[r]).text,
 			       quota_format(r, exceeds ? x->after.of[r] : peak.of[r]).text,
-			       exceeds ? advice
-				       : " to start a new task first: use the order stop-first");
+			       change_advice(x, exceeds));
 	}
+	return 0;
+}
+
+/* A service from another stack brings tasks that are past the gate, whatever it requests now. */
+static int adopted_tasks_check(const struct store *s, const struct store *after,
+			       const struct quota *q, struct err *e)
+{
+	struct quota_amount total = quota_totals(&q->spec);
+	struct quota_amount before = quota_used(s, q), used = quota_used(after, q);
+
+	for (int r = 0; r < QUOTA_RESOURCES; r++)
+		if (used.of[r] > MAX_OF(total.of[r], before.of[r]))
+			return err_set(
+				e, -EPERM,
+				"quota %s allows %s %s, and with the service's present tasks "
+				"it would use %s: scale the service down, and let them stop first",
+				q->o.id, quota_format(r, total.of[r]).text,
+				quota_unit(r, total.of[r]), quota_format(r, used.of[r]).text);
 	return 0;
 }
 
@@ -230,17 +315,22 @@ static int quota_change_check(const struct store *s, const struct store *after,
 	struct quota_change x = {.quota = q, .before = quota_requested(s, q)};
 	const struct service *svc;
 	struct store_search w;
+	bool adopts = false;
 
 	for (quota_services_start(&w, after, q); (svc = quota_services_next(&w, q));) {
 		const struct service *old = store_service(s, svc->o.id);
+		bool surges = surge_add(&x.surge, s, q, svc);
 
 		quota_amount_add(&x.after, service_requested(s, q, svc), 1);
 		if (old == svc)
 			continue;
-		x.surge = amount_max(x.surge, change_surge(s, q, old, svc));
+		x.starts_first |= surges && change_begins_update(old, svc);
 		x.canaries |= service_canary(svc) != NULL;
+		adopts |= old && quota_of_service(s, old) != q;
 	}
-	return totals_compare(&x, e);
+	if (totals_compare(&x, e) < 0)
+		return -EPERM;
+	return adopts ? adopted_tasks_check(s, after, q, e) : 0;
 }
 
 int quota_totals_check(const struct store *s, const struct changes *batch, size_t from,

@@ -90,6 +90,7 @@ static int limit_missing(const struct quota *q, const char *what, const char *fl
 int quota_task_spec_check(const struct quota *q, const struct task_spec *spec, struct err *e)
 {
 	const struct resources *limits = spec->resources ? spec->resources->limits : NULL;
+	const int64_t *swap = spec->resources ? spec->resources->swap : NULL;
 	const char *conflict = q->spec.userns ? task_userns_conflict(spec) : NULL;
 
 	if (conflict)
@@ -101,6 +102,11 @@ int quota_task_spec_check(const struct quota *q, const struct task_spec *spec, s
 		return limit_missing(q, "CPU", "cpu", "cpus", e);
 	if (q->spec.memory && !q->spec.default_memory && !(limits && limits->memory > 0))
 		return limit_missing(q, "memory", "memory", "memory", e);
+	if (q->spec.memory && limits && swap && (*swap < 0 || *swap > limits->memory))
+		return err_set(e, -EPERM,
+			       "quota %s allows a task at most as much swap as memory: lower "
+			       "--memory-swap, or raise the memory limit",
+			       q->o.id);
 	return 0;
 }
 

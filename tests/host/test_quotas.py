@@ -1,5 +1,6 @@
 """Quotas with a real daemon, its containers and both clients."""
 
+import itertools
 import json
 
 import needs
@@ -132,3 +133,27 @@ def test_a_required_user_namespace_reaches_every_task(host):
         assert int(run(host.admin, f"shoal {command} cat /proc/self/uid_map").split()[1]) > 0
     assert "requires a user namespace" in run(host.admin, "shoal service update --userns host team_web", ok=False)
     assert not host.admin.get("/problems?service=team_web")["Problems"]
+
+
+@pytest.mark.slow
+def test_a_token_cannot_lift_the_limits_with_unusual_numbers(host):
+    def create(replicas=1, **resources):
+        return ci.ask("POST", "/services/create", {
+            "Name": "odd_web", "Labels": {"com.docker.stack.namespace": "odd"},
+            "Mode": {"Replicated": {"Replicas": replicas}},
+            "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "Command": ["sleep", "1000"], "StopSignal": "SIGKILL"},
+                             "Resources": resources}})[0]
+
+    run(host.admin, "shoal quota set odd --cpus 1 --memory 1g --default-cpus 0.1 --default-memory 64m --default-pids 9")
+    ci = host.caller("deploy", "odd", grants=[f"image={IMAGE.split(':')[0]}"])
+    for kind, key in itertools.product(("Limits", "Reservations"), ("NanoCPUs", "MemoryBytes")):
+        for value in -1, 1, 1 << 62, (1 << 63) - 1, 1 << 63, 1 << 64:
+            assert create(4, **{kind: {key: value}}) in (400, 403), (kind, key, value)
+    for replicas in -1, 1 << 38, 1 << 63, (1 << 64) - 1:
+        assert create(replicas) in (400, 403)
+    assert create(Limits={"MemoryBytes": 64 << 20}, SwapBytes=-1) == 403
+    assert create(Limits={"Pids": -1, "MemoryBytes": 0}, Reservations={"MemoryBytes": 128 << 20}) == 201
+    container = running(host, "odd_web")["Status"]["ContainerStatus"]["ContainerID"]
+    config = host.admin.get(f"/containers/{container}/json")["HostConfig"]
+    assert [config[key] for key in ("NanoCpus", "Memory", "PidsLimit")] == [10 ** 8, 128 << 20, 9]
+    assert ci.ask("POST", f"/containers/{container}/update", {"PidsLimit": -1})[0] == 403

@@ -239,6 +239,150 @@ static void start_first_uses_only_the_spare_tasks(void **state)
 	assert_int_equal(running("shop_web"), 4);
 }
 
+static void a_running_update_keeps_its_spare_task(void **state)
+{
+	quota_set(c, "shop", .tasks = TOTAL(4));
+	admitted(create(c, service_make(c, "shop_web", 3)));
+	admitted(create(c, service_make(c, "shop_db", 0)));
+	assert_int_equal(running("shop_web"), 3);
+	admitted(update(c, forced("shop_web", "start-first")));
+	refused(scale(c, "shop_db", 1), "needs 5 while a start-first update runs");
+	refused(scale(c, "shop_web", 4), "needs 5 while a start-first update runs");
+	assert_int_equal(quota_spare_replicas(c->store, stored("shop_db")), 0);
+	assert_int_equal(running("shop_web"), 3);
+	admitted(scale(c, "shop_db", 1));
+}
+
+static void a_shrinking_update_frees_nothing_before_its_tasks_stop(void **state)
+{
+	quota_set(c, "shop", .memory = TOTAL(9 * GIB));
+	admitted(create(c, limited(service_make(c, "shop_a", 1), 4 * GIB)));
+	admitted(create(c, limited(service_make(c, "shop_b", 1), 4 * GIB)));
+	assert_int_equal(running("shop_a"), 1);
+	admitted(update(c, limited(forced("shop_a", "start-first"), GIB)));
+	quota_set(c, "shop", .memory = TOTAL(8 * GIB));
+	refused(update(c, limited(forced("shop_b", "start-first"), GIB)), "needs 9GiB");
+	admitted(update(c, limited(forced("shop_b", "stop-first"), GIB)));
+	assert_int_equal(running("shop_a"), 1);
+	assert_int_equal(stored("shop_a")->update_status->state, UPDATE_COMPLETED);
+}
+
+static struct service *constrained(struct service *s, const char *constraint)
+{
+	service_constrain(s, constraint);
+	return s;
+}
+
+static void a_constraint_needs_a_spare_task_only_if_it_moves_one(void **state)
+{
+	struct service *s = service_make(c, "shop_web", 2);
+
+	s->spec.update = update_make(1, "pause", "start-first");
+	quota_set(c, "shop", .tasks = TOTAL(2));
+	admitted(create(c, s));
+	assert_int_equal(running("shop_web"), 2);
+	admitted(update(c, constrained(edit(c, "shop_web"), "node.id!=n3")));
+	refused(update(c, constrained(edit(c, "shop_web"), "node.id!=n2")), "needs 3");
+}
+
+static void a_relabelled_service_needs_a_share_for_its_stopping_tasks(void **state)
+{
+	quota_set(c, "shop", .tasks = TOTAL(1));
+	admitted(create(c, service_make(c, "blog_web", 2)));
+	assert_int_equal(running("blog_web"), 2);
+	admitted(scale(c, "blog_web", 0));
+	refused(update(c, labelled(edit(c, "blog_web"), LABEL_STACK, "shop")), "would use 2");
+	assert_int_equal(running("blog_web"), 0);
+	admitted(update(c, labelled(edit(c, "blog_web"), LABEL_STACK, "shop")));
+}
+
+static int create_with_swap(int64_t swap)
+{
+	struct service *s = limited(service_make(c, "shop_web", 1), GIB);
+
+	s->spec.task.resources->swap = xmemdup(&swap, sizeof swap);
+	return create(c, s);
+}
+
+static void a_memory_total_bounds_swap(void **state)
+{
+	quota_set(c, "shop", .memory = TOTAL(GIB));
+	refused(create_with_swap(-1), "swap");
+	refused(create_with_swap(GIB + 1), "swap");
+	admitted(create_with_swap(GIB));
+}
+
+static void node_label(const char *id, const char *key)
+{
+	struct node *n = controllers_edit(c, KIND_NODE, id);
+
+	strmap_set(&n->spec.labels, key, "true");
+	controllers_update(c, n);
+}
+
+static void tasks_leave_a_node_that_stops_being_permitted(void **state)
+{
+	char *only = (char *)"node.labels.private!=true", *neither = (char *)"node.id==n3";
+
+	c->many_leaders = false;
+	admitted(create(c, service_make(c, "shop_web", 2)));
+	admitted(create(c, service_global_make(c, "shop_agent")));
+	admitted(create(c, service_global_make(c, "blog_agent")));
+	assert_int_equal(running("shop_web"), 2);
+	quota_set(c, "shop", .tasks = TOTAL(4), .constraints = {&only, 1});
+	quota_set(c, "blog", .constraints = {&neither, 1});
+	node_label("n2", "private");
+	assert_int_equal(running("shop_web"), 2);
+	assert_int_equal(running("blog_agent"), 2); /* its quota has changed, not the node */
+	assert_int_equal(store_node_counts(c->store, "n2").running, 1);
+}
+
+/* Acts as agents whose containers ignore the stop signal. */
+static void tasks_start_only(void)
+{
+	struct store *before = store_fork(c->store);
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, before, KIND_TASK); (t = store_walk_next(&w));)
+		if (t->desired == TASK_RUNNING && t->status.state == TASK_ASSIGNED)
+			task_report(c, t, TASK_RUNNING);
+	store_free(before);
+}
+
+static void a_long_grace_period_gains_no_tasks(void **state)
+{
+	const int64_t grace = 100000 * MINUTE;
+	struct service *s;
+
+	c->random += test_seed() * 7919;
+	quota_set(c, "shop", .tasks = TOTAL(3));
+	admitted(create(c, service_make(c, "shop_web", 0)));
+	s = edit(c, "shop_web");
+	free(s->spec.task.container->stop_grace);
+	s->spec.task.container->stop_grace = xmemdup(&grace, sizeof grace);
+	admitted(update(c, s));
+	admitted(scale(c, "shop_web", 2));
+	for (int i = 0; i < 40; i++) {
+		uint64_t what = controllers_random(c, 5);
+
+		(void)controllers_settle(c);
+		tasks_start_only();
+		(void)controllers_settle(c);
+		c->now += 100 * MINUTE;
+		if (what == 0)
+			(void)update(
+				c, labelled(forced("shop_web", "stop-first"), "shoal.canary", "1"));
+		else if (what == 1)
+			(void)ask(CONTROL_SERVICE_PROMOTE, "shop_web");
+		else if (what == 2)
+			(void)roll_back("shop_web");
+		else if (what == 3)
+			(void)update(c, forced("shop_web", i % 2 ? "stop-first" : "start-first"));
+	}
+	assert_in_range(peak_tasks, 2, 3);
+}
+
 static void canaries_count_and_can_always_be_aborted(void **state)
 {
 	quota_set(c, "shop", .tasks = TOTAL(4));
@@ -487,6 +631,13 @@ int main(void)
 		CASE(a_lowered_quota_keeps_and_replaces_tasks),
 		CASE(a_stopping_task_keeps_its_share),
 		CASE(start_first_uses_only_the_spare_tasks),
+		CASE(a_running_update_keeps_its_spare_task),
+		CASE(a_shrinking_update_frees_nothing_before_its_tasks_stop),
+		CASE(a_constraint_needs_a_spare_task_only_if_it_moves_one),
+		CASE(a_relabelled_service_needs_a_share_for_its_stopping_tasks),
+		CASE(a_memory_total_bounds_swap),
+		CASE(tasks_leave_a_node_that_stops_being_permitted),
+		CASE(a_long_grace_period_gains_no_tasks),
 		CASE(canaries_count_and_can_always_be_aborted),
 		CASE(a_rollback_that_does_not_fit_pauses_the_update),
 		CASE(a_new_node_of_a_global_service_waits),
