@@ -143,7 +143,7 @@ static void local_privileged(struct compose_project *p, struct service_maker *m)
  */
 static void local_userns(struct compose_project *p, struct service_maker *m)
 {
-	const struct compose_node *n = local_get(m, "userns_mode", "host");
+	const struct compose_node *n = local_get(m, "userns_mode", "");
 	auto_free char *mode = NULL;
 
 	if (!n)
@@ -151,9 +151,13 @@ static void local_userns(struct compose_project *p, struct service_maker *m)
 	compose_text(p, n, &mode);
 	if (mode && strcmp(mode, "auto") == 0)
 		local_label_set(p, m, n, USERNS_LABEL, mode);
-	else if (mode)
+	else if (mode && strcmp(mode, "host") != 0)
 		compose_problem(p, n, "userns_mode is not supported with \"%.64s\": use auto",
 				mode);
+	else if (mode && !label_is(&m->spec->task.container->labels, USERNS_LABEL, mode))
+		compose_warn(p, n,
+			     "userns_mode: host is ignored; to exempt the service from a node's "
+			     "userns-remap, add " USERNS_LABEL ": host to its labels");
 }
 
 static STACK_KEY(device_part)

@@ -483,7 +483,7 @@ static void what_was_read_is_written_and_read_again(void **state)
 static void what_asks_for_nothing_is_taken(void **state)
 {
 	static const char *const lines[] = {
-		"userns_mode: host",
+		"userns_mode: host\n    labels: {shoal.userns: host}",
 		"userns_mode: ''",
 		"privileged: false",
 		"devices: []",
