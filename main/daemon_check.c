@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/container/spec/subordinate_ids.h"
 #include "agent/probe/check.h"
 #include "base/mem.h"
 
@@ -33,6 +34,20 @@ static struct finding configuration_finding(const struct err *failure)
 	return (struct finding){FINDING_ERROR, "configuration", err_text(failure), NULL};
 }
 
+/* Returns the first host ID for user namespaces. An invalid setting has its own finding. */
+static uint32_t first_mapped_uid(const struct daemon_options *o)
+{
+	struct id_range range = USERNS_POOL_DEFAULT;
+	struct id_maps remap = {0};
+
+	(void)id_range_parse(str_or_empty(o->userns_pool), &range);
+	if (str_is_set(o->userns_remap) &&
+	    subordinate_ids_remap("/etc", o->userns_remap, &remap, NULL) == 0)
+		range = remap.uids.v[0];
+	table_done(&id_maps_table, &remap);
+	return range.start;
+}
+
 int daemon_check(const struct daemon_options *o, const struct err *failure)
 {
 	const struct finding configuration = configuration_finding(failure);
@@ -40,6 +55,8 @@ int daemon_check(const struct daemon_options *o, const struct err *failure)
 	const struct host_check check = {
 		.data_root = o->data_root,
 		.unconfined = strcmp(str_or_empty(o->seccomp_profile), "unconfined") == 0,
+		.remapped = str_is_set(o->userns_remap),
+		.mapped_uid = first_mapped_uid(o),
 		.found = finding_print,
 		.arg = counts};
 

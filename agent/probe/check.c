@@ -193,6 +193,21 @@ static void data_root_check(const struct host_check *c)
 			    c->data_root);
 }
 
+static void user_namespaces_check(const struct host_check *c)
+{
+	struct err e = ERR_INIT;
+
+	if (probe_mapped_layers(c->data_root, c->mapped_uid, &e) == 0)
+		finding_add(c, FINDING_OK, "user namespaces", NULL, "available");
+	else
+		finding_add(
+			c, c->remapped ? FINDING_ERROR : FINDING_WARNING, "user namespaces",
+			"use Linux 5.19 or later and a data root on ext4, XFS or Btrfs; check the "
+			"sysctl user.max_user_namespaces and the daemon's ID ranges",
+			"not available, so userns-remap and --userns=auto do not work: %s",
+			err_text(&e));
+}
+
 static void storage_check(const struct host_check *c)
 {
 	if (!skipped_without_root(c, "overlayfs"))
@@ -202,6 +217,8 @@ static void storage_check(const struct host_check *c)
 			    "cannot be checked without the configuration");
 	else if (!skipped_without_root(c, "data root"))
 		data_root_check(c);
+	if (c->data_root && !skipped_without_root(c, "user namespaces"))
+		user_namespaces_check(c);
 }
 
 /* ---- Networking ---- */

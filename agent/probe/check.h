@@ -3,6 +3,8 @@
  */
 #pragma once
 
+#include <stdint.h>
+
 #include "agent/engine/engine_probe.h"
 
 enum finding_level {
@@ -23,6 +25,8 @@ struct finding {
 struct host_check {
 	const char *data_root; /* NULL if it is not known */
 	bool unconfined;       /* containers get no seccomp filter by default */
+	bool remapped;         /* containers get a user namespace by default */
+	uint32_t mapped_uid;   /* one of the host's IDs for user namespaces */
 	void (*found)(void *arg, const struct finding *f);
 	void *arg;
 };

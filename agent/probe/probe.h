@@ -30,3 +30,8 @@ void probe_cgroups_warn(const struct host_cgroups *c, struct strs *ret);
  * to work, or -errno. It needs root.
  */
 int probe_overlay_upper(const char *path, struct err *e);
+/*
+ * Checks that a user namespace can have the host's user `uid`, and that the same file system can
+ * hold ID-mapped layers. Returns 0 or -errno. It needs root.
+ */
+int probe_mapped_layers(const char *path, uint32_t uid, struct err *e);

@@ -8,13 +8,18 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <linux/magic.h>
+#include <pthread.h>
+#include <sched.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
 #include "agent/probe/probe.h"
 #include "base/mem.h"
+#include "runtime/container/root/mount.h"
+#include "runtime/container/userns.h"
 
 #define ZFS_MAGIC 0x2fc12fc1
 
@@ -69,15 +74,21 @@ static bool lacks_entry_types(const char *path)
 	return lacks;
 }
 
+/* Returns `path` if it exists, or else its nearest ancestor that does. It may modify `path`. */
+static const char *existing_ancestor(char *path)
+{
+	while (access(path, F_OK) < 0 && errno == ENOENT && strlen(path) > 1)
+		path = dirname(path);
+	return path;
+}
+
 int probe_overlay_upper(const char *path, struct err *e)
 {
 	auto_free char *copy = xstrdup(path);
 	auto_close int file = -1;
 	const struct file_system *fs;
-	char *dir = copy;
+	const char *dir = existing_ancestor(copy);
 
-	while (access(dir, F_OK) < 0 && errno == ENOENT && strlen(dir) > 1)
-		dir = dirname(dir);
 	fs = file_system_of(dir);
 	if (fs->upper == UPPER_FAILS)
 		return err_set(e, -EINVAL, "%.255s is on %s, which overlayfs cannot write to", dir,
@@ -92,4 +103,50 @@ int probe_overlay_upper(const char *path, struct err *e)
 			e, -EINVAL,
 			"the file system of %.255s does not support d_type (on XFS: ftype=1)", dir);
 	return fs->upper == UPPER_UNKNOWN;
+}
+
+/* ---- ID-mapped layers ---- */
+
+struct layer_trial {
+	int layer, tmpfs; /* detached mounts */
+	int error;
+};
+
+/* Mounts a read-only overlay in a mount namespace that ends with the thread. */
+static void *layer_trial_run(void *arg)
+{
+	struct layer_trial *t = arg;
+
+	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0 ||
+	    move_mount(t->tmpfs, "", AT_FDCWD, "/proc", MOVE_MOUNT_F_EMPTY_PATH) < 0 ||
+	    fchdir(t->tmpfs) < 0 || mkdir("mapped", 0700) < 0 || mkdir("empty", 0700) < 0 ||
+	    move_mount(t->layer, "", AT_FDCWD, "mapped", MOVE_MOUNT_F_EMPTY_PATH) < 0 ||
+	    mount("overlay", ".", "overlay", MS_RDONLY, "lowerdir=empty:mapped") < 0)
+		t->error = errno;
+	return NULL;
+}
+
+int probe_mapped_layers(const char *path, uint32_t uid, struct err *e)
+{
+	const struct spec_id_maps uids = {&(struct spec_id_map){0, uid, 1}, 1};
+	const struct spec_id_maps gids = {&(struct spec_id_map){0, 0, 1}, 1};
+	auto_free char *copy = xstrdup(path);
+	const char *dir = existing_ancestor(copy);
+	auto_close int userns = userns_create(&uids, &gids, e);
+	auto_close int layer = userns < 0 ? userns : mount_clone_path(dir, false, e);
+	auto_close int tmpfs = layer < 0 ? layer : mount_new("tmpfs", "tmpfs", NULL, 0, e);
+	struct layer_trial trial = {.layer = layer, .tmpfs = tmpfs};
+	pthread_t thread;
+	int rc;
+
+	if (tmpfs < 0)
+		return tmpfs;
+	rc = mount_set_idmap(layer, userns, false);
+	if (rc < 0)
+		return err_code(e, rc, "cannot create an ID-mapped mount of %.255s", dir);
+	rc = pthread_create(&thread, NULL, layer_trial_run, &trial);
+	if (rc)
+		return err_code(e, -rc, "cannot start a thread");
+	(void)pthread_join(thread, NULL);
+	return trial.error ? err_code(e, -trial.error, "cannot mount an ID-mapped layer") : 0;
 }

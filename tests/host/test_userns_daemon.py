@@ -1,13 +1,15 @@
 """The daemon's settings userns-remap and userns-pool, and hosts without user namespaces."""
 
 import json
+import re
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import needs
 import pytest
 from buildlib import client_environment, write_tree
-from enginelib import BUILD, IMAGE, SHOALD, kill
+from enginelib import BUILD, IMAGE, SHOALD, docker_sdk, kill
 from usernslib import AUTO, IDS, SUPPORTED, host_root, inside, refusal, running, sh, sleeper, with_etc
 from waiting import wait_for
 
@@ -130,3 +132,41 @@ def test_a_host_without_support_refuses_containers_and_gets_no_tasks(tmp_path):
         wait_for("the reasons", lambda: daemon.docker("service", "ps", "--no-trunc", "replicated", "global").count(
             "user namespaces not supported on 1 node") == 2)
         daemon.docker("swarm", "leave", "--force")
+
+
+def test_the_host_check_reports_support(daemon, tmp_path):
+    def level(root, *flags, wrapper=()):
+        done = subprocess.run([*wrapper, SHOALD, "--check", "--config-file", tmp_path / "daemon.json", "--data-root",
+                               root, *flags], capture_output=True, text=True, check=False, timeout=60)
+        return re.search(r"^(\w+) +user namespaces", done.stdout, re.M)[1]
+
+    (tmp_path / "daemon.json").write_text("{}")
+    sleeper(daemon)
+    assert level(daemon.root / "data") == level(daemon.root / "data/not/yet") == "ok"
+    ramfs = mounting("-t ramfs", tmp_path / "data")
+    assert level(tmp_path / "data", wrapper=ramfs) == "warning"
+    assert level(tmp_path / "data", "--userns-remap=default", wrapper=ramfs) == "error"
+
+
+def test_external_runtimes_and_hooks_are_refused(tmp_path):
+    (tmp_path / "cdi").mkdir()
+    (tmp_path / "cdi/thing.json").write_text(json.dumps({"cdiVersion": "0.7.0", "kind": "test.org/thing", "devices": [
+        {"name": "one", "containerEdits": {"hooks": [{"hookName": "createRuntime", "path": "/bin/true"}]}}]}))
+    config = {"cdi-spec-dirs": [str(tmp_path / "cdi")], "runtimes": {"other": {"path": "/bin/true"}}}
+    with running(tmp_path, json.dumps(config)) as daemon:
+        assert "cannot use an external runtime" in refusal(daemon, "run", AUTO, "--runtime=other", IMAGE, "true")
+        api = daemon.client().api
+        with pytest.raises(docker_sdk.errors.APIError, match="cannot use devices that need hooks"):
+            api.start(api.create_container(IMAGE, "true", host_config={
+                "UsernsMode": "auto", "DeviceRequests": [{"Driver": "cdi", "DeviceIDs": ["test.org/thing=one"]}]}))
+
+
+def test_concurrent_containers_get_different_ranges(tmp_path):
+    def run(_):
+        return daemon.run("run", AUTO, "--network=none", IMAGE, "cat", "/proc/self/uid_map").stdout
+
+    config = json.dumps({"userns-pool": f"{1 << 30}:{4 * IDS}"})
+    with running(tmp_path, config) as daemon, ThreadPoolExecutor(8) as pool:
+        refusal(daemon, "create", AUTO, "--privileged", IMAGE)  # it must release its range
+        maps = list(filter(None, pool.map(run, range(8))))
+        assert len(maps) == len(set(maps)) == 4
