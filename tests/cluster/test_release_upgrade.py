@@ -200,6 +200,43 @@ def test_a_policy_and_an_older_node_exclude_each_other(make_cluster, tmp_path):
     assert run_client(swarm, *join, node="w1").returncode == 0
 
 
+def test_an_older_worker_gets_no_task_that_it_would_run_unmapped_or_unlimited(make_cluster, tmp_path):
+    def shoal(*args):
+        return run_client(swarm, *args, node="m1")
+
+    def upgrade(node):
+        swarm.kill_now(node)
+        swarm.wait_ended(node)
+        install(BIN, tmp_path)
+        swarm.tool("start", node)
+        swarm.leader()
+
+    def create(name, *flags):
+        return shoal("service", "create", "-d", "--no-resolve-image", "--constraint=node.role==worker", *flags,
+                     f"--name={name}", f"--label=com.docker.stack.namespace={name}", "--stop-signal=KILL", IMAGE)
+
+    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
+    upgrade("m1")
+    wait_for("quotas", lambda: shoal("quota", "set", "counted", "--tasks=1").returncode == 0)
+    assert shoal("quota", "set", "mapped", "--userns").returncode == 0
+    assert shoal("quota", "set", "limited", "--default-pids=50").returncode == 0
+    for done in (create("counted"), create("mapped", "--mode=global"), create("limited"),
+                 create("labelled", "--userns=auto")):
+        assert done.returncode == 0, done.stderr
+    assert "requires a newer version" in create("filtered", "--allow-to=none").stderr
+    swarm.wait_running("m1", "counted", 1)
+    assert shoal("service", "update", "--force", "--update-monitor=1ms", "counted").returncode == 0
+    wait_for("the reasons", lambda: shoal("service", "ps", "--no-trunc", "mapped", "limited", "labelled").stdout.count(
+        "a newer version of Shoal is needed") == 3)
+    assert len(swarm.containers("w1")) == 1
+    upgrade("w1")
+    assert swarm.wait_running("m1", "limited", 1)[0]["Quota"] == {"Pids": 50}
+    for name in "mapped", "labelled":
+        task, = swarm.wait_running("m1", name, 1)
+        assert shoal("task", "exec", task["ID"], "cat", "/proc/self/uid_map").stdout.split()[2] == "65536"
+
+
 def secret(text):
     return {"Name": "key", "Labels": {"shoal.rotate": "true"}, "Data": base64.b64encode(text).decode()}
 
