@@ -8,6 +8,7 @@
 #include "net/overlay/overlay.h"
 
 #include <linux/if_bridge.h>
+#include <linux/if_bridge.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 #include <string.h>
@@ -106,6 +107,23 @@ static int plain_bridging(struct err *e)
 	return 0;
 }
 
+/*
+ * Frames to 01:80:c2:00:00:0x skip the prerouting hook, and with it the source guard. If the bridge
+ * learned from them, a container could take over another's MAC address.
+ */
+static void link_local_learning_disable(struct nl_batch *b)
+{
+	const struct br_boolopt_multi option = {.optval = 1u << BR_BOOLOPT_NO_LL_LEARN,
+						.optmask = 1u << BR_BOOLOPT_NO_LL_LEARN};
+
+	nl_nest(b, IFLA_LINKINFO);
+	nl_attr_str(b, IFLA_INFO_KIND, "bridge");
+	nl_nest(b, IFLA_INFO_DATA);
+	nl_attr(b, IFLA_BR_MULTI_BOOLOPT, &option, sizeof option);
+	nl_unnest(b);
+	nl_unnest(b);
+}
+
 static int make_bridge(struct overlay_setup *w, struct link *bridge, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
@@ -128,6 +146,7 @@ static int make_bridge(struct overlay_setup *w, struct link *bridge, struct err 
 	}
 	link_carrier_set(&b, OVERLAY_BRIDGE, w->mtu);
 	link_set_begin(&b, "set up a bridge", 0, OVERLAY_BRIDGE, IFF_UP);
+	link_local_learning_disable(&b);
 	nl_end(&b);
 	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
 	nl_end(&b);
