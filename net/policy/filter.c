@@ -19,6 +19,9 @@
 #include "net/kernel/netns.h"
 #include "net/policy/table.h"
 
+/* Its connections stay tracked, because in a user namespace they are redirected with NAT. */
+#define DNS_SERVER "127.0.0.11"
+
 /* The name is that of both the chain and its counter. */
 static const struct filter_side {
 	const char *name, *hook, *interface, *peer;
@@ -108,6 +111,8 @@ void net_filter_script(const struct net_filter *f, struct buf *ret)
 		buf_adds(ret, "chain untracked_in { type filter hook prerouting priority raw;\n"
 			      "  meta l4proto tcp notrack; }\n"
 			      "chain untracked_out { type filter hook output priority raw;\n"
+			      "  oif lo ip daddr " DNS_SERVER " accept\n"
+			      "  oif lo ip saddr " DNS_SERVER " accept\n"
 			      "  meta l4proto tcp notrack; }\n");
 	for (enum netpolicy_direction d = 0; d < NETPOLICY_DIRECTIONS; d++)
 		if (f->restricts[d])
