@@ -40,6 +40,25 @@ static void add_family_sets(struct buf *s, const char *tag, int v)
 #define DIRECT6 " ip6 daddr . meta l4proto . th dport @direct6 accept"
 
 /*
+ * Stops containers on isolating bridges, such as the gateway bridge, from posing as outside clients
+ * that a network policy admits. A NAT chain sees only the first packet of a flow. The route lookup
+ * exempts subnets that the operator routes through a container.
+ */
+static void add_source_check(struct buf *s, const char *tag)
+{
+	auto_free char *chain = xasprintf("inet shoal_%s source_check", tag);
+
+	buf_addf(s, "add chain %s { type nat hook prerouting priority -110; }\nflush chain %s\n",
+		 chain, chain);
+	for (int v = 4; v <= 6; v += 2)
+		buf_addf(s,
+			 "add rule %s iifgroup %u %s saddr != @subnets%d iifname @bridges "
+			 "iifname != @borrowed iifname . iifname != @same "
+			 "fib saddr . iif oif missing drop\n",
+			 chain, LINK_GROUP, v == 4 ? "ip" : "ip6", v);
+}
+
+/*
  * Stops containers from forging VXLAN packets. Their traffic is masqueraded to the node's address,
  * so other nodes would accept it as tunnel traffic from this one.
  */
@@ -59,6 +78,7 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 
 	if (!h->tunnels)
 		return;
+	add_source_check(s, h->tag);
 	buf_addf(s, "add chain %s\nflush chain %s\n", antispoof, antispoof);
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
 		buf_addf(s, "add rule %s %s\n", antispoof, rules[i]);
