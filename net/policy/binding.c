@@ -46,6 +46,8 @@ static int binding_change(const struct net_host *h, const char *name, const stru
 	rc = link_get(nl, name, &link, e);
 	if (rc < 0)
 		return rc == -ENODEV ? 0 : rc;
+	if (add && !link.master)
+		return 0;
 	if (add) {
 		nd.ndm_ifindex = link.index;
 		nl_begin(&batch, "add an endpoint's forwarding entry", 0, RTM_NEWNEIGH,
@@ -66,4 +68,64 @@ int net_binding_remove(const struct net_host *h, const char *bridge, const struc
 		       struct err *e)
 {
 	return *b->port ? binding_change(h, bridge, b, false, e) : 0;
+}
+
+static int permanent_neighbour_check(void *arg, const struct nlmsghdr *m)
+{
+	const struct nlattr *a[NDA_MAX + 1];
+	const struct ndmsg *nd = nl_message(m, RTM_NEWNEIGH, sizeof *nd, a, NDA_MAX);
+
+	(void)arg;
+	return nd && (nd->ndm_state & NUD_PERMANENT) ? 0 : -ENOENT;
+}
+
+/* Returns -ENOENT if a neighbour entry is missing or dynamic. */
+static int binding_neighbours_find(int nl, int bridge, const struct net_binding *b, struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(b->ip); i++) {
+		const struct ndmsg nd = {.ndm_family = b->ip[i].family, .ndm_ifindex = bridge};
+		auto_batch batch = NL_BATCH_INIT;
+
+		if (!nd.ndm_family)
+			continue;
+		nl_begin(&batch, "read an endpoint's neighbour entry", 0, RTM_GETNEIGH, 0, &nd,
+			 sizeof nd);
+		nl_attr_ip(&batch, NDA_DST, &b->ip[i]);
+		nl_end(&batch);
+		rc = nl_get(nl, &batch, permanent_neighbour_check, NULL, e);
+	}
+	return rc;
+}
+
+static int bindings_compare(const struct net_host *h, const char *bridge,
+			    const struct net_binding *v, size_t n, struct net_drift *d,
+			    struct err *e)
+{
+	auto_free char *object = xasprintf("a static neighbour entry on %s", bridge);
+	auto_close int nl = -1;
+	struct link link = {0};
+	int rc = nl_open(h->netns_fd, NETLINK_ROUTE, &nl, e);
+
+	if (rc == 0)
+		rc = link_get(nl, bridge, &link, e);
+	for (size_t i = 0; rc == 0 && i < n; i++)
+		rc = binding_neighbours_find(nl, link.index, &v[i], e);
+	if (rc == -ENOENT)
+		(void)drift_found(d, object, "is missing");
+	return rc == -ENOENT ? 0 : rc;
+}
+
+int net_bindings_check(const struct net_host *h, const char *bridge, const struct net_binding *v,
+		       size_t n, struct net_drift *d, struct err *e)
+{
+	int rc = d->thorough && !d->found.n ? bindings_compare(h, bridge, v, n, d, e) : 0;
+	bool repaired = false;
+
+	LIST_EACH (finding, &d->found)
+		repaired |= finding->repaired;
+	for (size_t i = 0; rc == 0 && repaired && i < n; i++)
+		rc = net_binding_add(h, &v[i], e);
+	return rc;
 }

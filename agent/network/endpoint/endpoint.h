@@ -6,6 +6,7 @@
 #pragma once
 
 #include "agent/network/state/state.h"
+#include "net/policy/binding.h"
 
 struct net_eps {
 	struct net_ep **v;
@@ -73,6 +74,11 @@ void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, 
 		     engine_done done, void *arg);
 /* Queues the creation of an endpoint's devices again, after another program has deleted them. */
 void ep_recreate(struct net_ep *ep);
+/*
+ * Returns the binding of an endpoint on the gateway bridge. It is empty for other endpoints, and if
+ * the container may change its MAC address. `c` is NULL to remove the binding.
+ */
+struct net_binding ep_binding(const struct net_ep *ep, const struct container *c);
 
 /* network_release.c */
 

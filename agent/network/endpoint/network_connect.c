@@ -252,7 +252,7 @@ static struct connect_part *part_new(const struct container *c, int netns, const
 		p->endpoint.gateway4 = ep_router(ep, 0);
 	if (ep == sandbox_default_route(ep->sandbox, 1))
 		p->endpoint.gateway6 = ep_router(ep, 1);
-	p->binding = policy_binding(ep);
+	p->binding = ep_binding(ep, c);
 	p->op.run = part_run;
 	return p;
 }
@@ -361,6 +361,16 @@ static bool has_net_admin(const struct host_config *h)
 		if (strcasestr(name, "NET_ADMIN") || strcasecmp(name, "ALL") == 0)
 			return true;
 	return h->privileged;
+}
+
+struct net_binding ep_binding(const struct net_ep *ep, const struct container *c)
+{
+	struct net_binding b = {.mac = ep_mac(ep), .ip = {ep->ip[0].ip, ep->ip[1].ip}};
+
+	if (hostnet_name_is_gateway(ep->net->pub.name) && hostnet_is(ep->net, "bridge") &&
+	    !(c && has_net_admin(&c->host)))
+		net_endpoint_name(ep->id, b.port);
+	return b;
 }
 
 void sandbox_connect(struct net_sandbox *sandbox, struct container *c, int udp, int tcp,

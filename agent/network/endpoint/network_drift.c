@@ -69,6 +69,7 @@ struct network_check {
 	struct net_bridge_use use;
 	struct segment_copy network;
 	LIST_OF(struct net_endpoint_state) endpoints;
+	LIST_OF(struct net_binding) bindings;
 };
 
 static int network_check_run(struct net_check *check, const struct net_host *h, struct net_drift *d,
@@ -83,8 +84,10 @@ static int network_check_run(struct net_check *check, const struct net_host *h, 
 			rc = c->parts[i]->run(c->parts[i], h, d, e);
 	if (rc < 0)
 		return rc;
-	return net_endpoints_check(h, &c->network.segment, mtu, c->endpoints.v, c->endpoints.n, d,
-				   e);
+	rc = net_endpoints_check(h, &c->network.segment, mtu, c->endpoints.v, c->endpoints.n, d, e);
+	if (rc < 0 || !c->bindings.n)
+		return rc;
+	return net_bindings_check(h, c->network.segment.bridge, c->bindings.v, c->bindings.n, d, e);
 }
 
 static void endpoint_recreate(struct networks *nets, const struct net_endpoint_state *state)
@@ -109,6 +112,7 @@ static void network_check_end(struct net_check *check, struct engine_network_liv
 		fd_close_at(&state->netns_fd);
 	}
 	free(c->endpoints.v);
+	free(c->bindings.v);
 	free(c);
 }
 
@@ -122,6 +126,18 @@ static void ports_note(const struct net_sandbox *sandbox, struct net_bridge_use 
 	free(ports.v);
 }
 
+static void binding_note(struct network_check *c, const struct net_ep *ep)
+{
+	struct container *owner;
+	struct net_binding b;
+
+	if (engine_container_find(ep->sandbox->nets->engine, ep->sandbox->id, &owner, NULL) < 0)
+		return;
+	b = ep_binding(ep, owner);
+	if (*b.port)
+		*LIST_ADD(&c->bindings) = b;
+}
+
 static void endpoint_note(struct network_check *c, const struct net_ep *ep)
 {
 	struct net_endpoint_state state = {.netns_fd = -1};
@@ -133,6 +149,7 @@ static void endpoint_note(struct network_check *c, const struct net_ep *ep)
 	} else if (c->network.segment.bridge) {
 		state.isolated = !ep->net->settings.icc;
 		state.hairpin = ep->gateway && ep->sandbox->ports.n;
+		binding_note(c, ep);
 	}
 	if (state.hairpin)
 		ports_note(ep->sandbox, &c->use);

@@ -15,7 +15,6 @@
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
-#include "agent/network/overlay/policy.h"
 #include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -124,7 +123,7 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 
 	p->release = r;
 	p->ep = ep;
-	p->binding = policy_binding(ep);
+	p->binding = ep_binding(ep, NULL);
 	memcpy(p->flows.ips, ep->ip, sizeof p->flows.ips);
 	p->flows.done = release_finish;
 	memcpy(p->id, ep->id, sizeof p->id);
@@ -213,10 +212,8 @@ void network_container_idle(struct engine *engine, struct container *c)
 {
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
-	if (sandbox && !sandbox->leaving) {
-		policy_sandbox_update(sandbox, c); /* a previous daemon may have added a binding */
+	if (sandbox && !sandbox->leaving)
 		sandbox_abandon(sandbox);
-	}
 	(void)leases_return(engine_networks_of(engine), c, true);
 	sandbox_show(NULL, c);
 }

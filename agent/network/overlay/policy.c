@@ -199,15 +199,6 @@ void policy_sandbox_free(struct net_sandbox *sandbox)
 	free(f);
 }
 
-struct net_binding policy_binding(const struct net_ep *ep)
-{
-	struct net_binding b = {.mac = ep_mac(ep), .ip = {ep->ip[0].ip, ep->ip[1].ip}};
-
-	if (ep->sandbox->filter && hostnet_is(ep->net, "bridge"))
-		net_endpoint_name(ep->id, b.port);
-	return b;
-}
-
 void policy_entry_changed(struct engine_network_live *net, const struct session_peer *p, bool added)
 {
 	if (p->policy && added)
@@ -340,7 +331,6 @@ struct policy_op {
 	struct net_op op;
 	char sandbox[ID_HOST_LEN + 1];
 	struct policy_work *work;
-	struct net_binding binding;
 };
 
 static void policy_op_fill(struct net_op *op)
@@ -355,8 +345,6 @@ static void policy_op_run(struct net_op *op)
 	struct policy_op *p = container_of(op, struct policy_op, op);
 
 	op->job.status = policy_work_run(p->work, &op->host, &op->job.err);
-	if (op->job.status == 0)
-		op->job.status = net_binding_add(&op->host, &p->binding, &op->job.err);
 }
 
 static void policy_op_end(struct net_op *op)
@@ -377,7 +365,6 @@ void policy_sandbox_sync(struct net_sandbox *sandbox)
 		struct policy_op *p = xcalloc(1, sizeof *p);
 
 		memcpy(p->sandbox, sandbox->id, sizeof p->sandbox);
-		p->binding = policy_binding(*ep);
 		p->op = (struct net_op){.alone = true,
 					.fill = policy_op_fill,
 					.run = policy_op_run,

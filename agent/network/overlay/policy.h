@@ -8,15 +8,12 @@
 #pragma once
 
 #include "agent/network/state/state.h"
-#include "net/policy/binding.h"
 
 /* Takes the container's policy, and notes that its endpoints may have changed. */
 void policy_sandbox_update(struct net_sandbox *sandbox, const struct container *c);
 void policy_sandbox_free(struct net_sandbox *sandbox);
 /* Queues a write of the sandbox's filter and of the guards of its overlays. */
 void policy_sandbox_sync(struct net_sandbox *sandbox);
-/* Returns the endpoint's binding, which is empty unless it is a filtered task's on a bridge. */
-struct net_binding policy_binding(const struct net_ep *ep);
 /* Queues the writes that have failed again. */
 void policy_retry(struct networks *nets);
 
