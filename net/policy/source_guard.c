@@ -19,7 +19,9 @@
 
 /*
  * The sources are looked up twice, because a packet that races with a commit may find nothing.
- * Frames without an identity come from a node that has not yet learned of the first policy.
+ *
+ * Frames without an identity come from a node that has not yet learned of the first policy, so they
+ * must not pass for a named peer at a filter. Neighbour discovery never has an identity.
  */
 static const char guard_chains[] =
 	"table " GUARD " {\n"
@@ -31,7 +33,11 @@ static const char guard_chains[] =
 	"  accept; }\n"
 	"chain from_tunnel { " OPENS_NOTHING " accept\n"
 	"  " HAS_IDENTITY " ip saddr @trusted4 ip saddr . ether saddr != @owners4 drop\n"
-	"  " HAS_IDENTITY " ip6 saddr @trusted6 ip6 saddr . ether saddr != @owners6 drop; }\n"
+	"  " HAS_IDENTITY " ip6 saddr @trusted6 ip6 saddr . ether saddr != @owners6 drop\n"
+	"  " HAS_IDENTITY " accept\n"
+	"  icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept\n"
+	"  ip saddr @trusted4 ip daddr @filtered4 drop\n"
+	"  ip6 saddr @trusted6 ip6 daddr @filtered6 drop; }\n"
 	"chain prerouting { type filter hook prerouting priority -300;\n"
 	"  iifname " OVERLAY_TUNNEL " goto from_tunnel\n"
 	"  " OWN_SOURCE4 " accept\n"
@@ -66,6 +72,7 @@ static void guard_sets_reset(int version, struct buf *ret)
 		{"set", "sources", "ifname . ether_addr . ", ""},
 		{"map", "identities", "", " : ether_addr"},
 		{"set", "trusted", "", ""},
+		{"set", "filtered", "", ""},
 		{"set", "owners", "", " . ether_addr"},
 	};
 
@@ -140,6 +147,9 @@ static void guard_port_add(const struct net_source_guard *g, const struct net_gu
 	for (size_t at = 0; at < ARRAY_LEN(p->ip); at++) {
 		const struct net_ip *ip = &p->ip[at];
 
+		if (ip->family && p->names_peers)
+			buf_addf(ret, "add element " GUARD " filtered%d { %s }\n", ip_version(ip),
+				 net_ip_format(ip, text));
 		if (!ip->family || address_is_contested(g, p, at))
 			continue;
 		guard_source_add(p, ip, ret);

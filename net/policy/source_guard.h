@@ -16,6 +16,7 @@ struct net_guarded_port {
 	char name[NET_IFNAME_MAX];
 	struct net_mac mac, identity;
 	struct net_ip ip[2]; /* IPv4 and IPv6; family 0 if none */
+	bool names_peers;    /* its filter allows a trusted peer */
 };
 
 /* An address that a local filter allows, and the identity that must be behind it. */

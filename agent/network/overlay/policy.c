@@ -137,10 +137,14 @@ static void guard_endpoint_add(const struct net_ep *ep, struct net_source_guard 
 					  .identity = net_source_identity(service),
 					  .ip = {ep->ip[0].ip, ep->ip[1].ip}};
 	net_endpoint_name(ep->id, port->name);
-	if (sandbox->filter)
-		LIST_EACH (named, &sandbox->filter->peers)
-			if (named->net == ep->net)
-				*LIST_ADD(&g->trusted) = named->peer;
+	if (!sandbox->filter)
+		return;
+	LIST_EACH (named, &sandbox->filter->peers) {
+		if (named->net != ep->net)
+			continue;
+		*LIST_ADD(&g->trusted) = named->peer;
+		port->names_peers = true;
+	}
 }
 
 static void guard_render(const struct engine_network_live *net)
