@@ -37,7 +37,15 @@ struct host_use {
 	uint64_t daemon_fds; /* open descriptors; only with `details` */
 };
 
+/* An overlay in which network policies have source addresses checked. */
+struct guard_use {
+	char *network, *netns_path;
+	bool known;
+	uint64_t drops; /* packets */
+};
+
 struct engine_usage {
+	LIST_OF(struct guard_use) guards; /* only with `details` */
 	struct host_use host;
 	LIST_OF(struct container_use) containers;
 	size_t omitted; /* running containers beyond the request's `max` */
@@ -56,6 +64,8 @@ struct usage_job *engine_usage_read(struct engine *engine, const struct usage_re
 				    engine_used done, void *arg);
 /* Suppresses the callback. `job` may be NULL. */
 void engine_usage_cancel(struct usage_job *job);
+/* Lists usage->guards for engine_usage_read(), which reads their counters and frees them. */
+void engine_guards_list(struct engine *engine, struct engine_usage *usage);
 
 /* ---- Counters ---- */
 

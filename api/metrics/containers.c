@@ -11,7 +11,7 @@
 enum {
 	CPU_USAGE, CPU_PERIODS, CPU_THROTTLED, MEMORY_USAGE, MEMORY_WORKING_SET, MEMORY_RSS,
 	MEMORY_CACHE, MEMORY_LIMIT, OOM_EVENTS, FS_READS, FS_WRITES, FS_READ_BYTES, FS_WRITE_BYTES,
-	THREADS_RUNNING, THREADS_STOPPED, START_TIME, LAST_SEEN, DROPS_IN, DROPS_OUT,
+	THREADS_RUNNING, THREADS_STOPPED, START_TIME, LAST_SEEN, DROPS_IN, DROPS_OUT, DROPS_FORGED,
 };
 static const struct metric container_metrics[] = {
 	[CPU_USAGE] = {"container_cpu_usage_seconds_total", METRIC_COUNTER,
@@ -45,8 +45,10 @@ static const struct metric container_metrics[] = {
 	[LAST_SEEN] = {"container_last_seen", METRIC_GAUGE,
 		"When the container was last read, as a Unix time.", NULL},
 	[DROPS_IN] = {"shoal_network_policy_drops_total", METRIC_COUNTER,
-		"Packets that the task's network policy dropped.", "direction=\"in\""},
+		"Packets that network policies dropped.", "direction=\"in\""},
 	[DROPS_OUT] = {"shoal_network_policy_drops_total", METRIC_COUNTER, NULL, "direction=\"out\""},
+	[DROPS_FORGED] = {"shoal_network_policy_drops_total", METRIC_COUNTER, NULL,
+		"direction=\"forged\""},
 };
 
 enum { NET_RECEIVED, NET_SENT };
@@ -137,5 +139,11 @@ void container_metrics_collect(struct engine *engine, const struct engine_usage 
 			v[NET_RECEIVED] = (double)net->rx_bytes;
 			v[NET_SENT] = (double)net->tx_bytes;
 		}
+	}
+	LIST_EACH (guard, &usage->guards) {
+		buf_reset(&labels);
+		metric_label_add(&labels, "network", guard->network);
+		if (guard->known)
+			metric_table_add(ret, &labels)[DROPS_FORGED] = (double)guard->drops;
 	}
 }

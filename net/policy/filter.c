@@ -7,16 +7,7 @@
  */
 #include "net/policy/filter.h"
 
-#include <endian.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <linux/netfilter/nf_tables.h>
-#include <linux/netfilter/nfnetlink.h>
-#include <string.h>
-
-#include "net/firewall/nft.h"
 #include "net/kernel/link.h"
-#include "net/kernel/netns.h"
 #include "net/policy/table.h"
 
 /* Its connections stay tracked, because in a user namespace they are redirected with NAT. */
@@ -120,34 +111,10 @@ void net_filter_script(const struct net_filter *f, struct buf *ret)
 	buf_adds(ret, "}\n");
 }
 
-static int drop_counter_note(void *arg, const struct nlmsghdr *m)
-{
-	const struct nlattr *a[NFTA_OBJ_MAX + 1], *values[NFTA_COUNTER_MAX + 1];
-	char name[NFT_NAME_MAXLEN];
-	uint64_t *drops = arg, packets;
-
-	if (!nl_message(m, NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_NEWOBJ, sizeof(struct nfgenmsg), a,
-			NFTA_OBJ_MAX) ||
-	    !a[NFTA_OBJ_DATA])
-		return 0;
-	nl_str(a[NFTA_OBJ_NAME], name, sizeof name);
-	nl_nested(a[NFTA_OBJ_DATA], values, NFTA_COUNTER_MAX);
-	if (!values[NFTA_COUNTER_PACKETS] || nl_len(values[NFTA_COUNTER_PACKETS]) != sizeof packets)
-		return 0;
-	memcpy(&packets, nl_data(values[NFTA_COUNTER_PACKETS]), sizeof packets);
-	for (size_t d = 0; d < ARRAY_LEN(sides); d++)
-		if (strcmp(name, sides[d].name) == 0)
-			drops[d] = be64toh(packets);
-	return 0;
-}
-
 int net_filter_drops(int64_t pid, uint64_t ret[NETPOLICY_DIRECTIONS])
 {
 	auto_free char *path = xasprintf("/proc/%d/ns/net", (int)pid);
-	auto_close int netns = open(path, O_RDONLY | O_CLOEXEC);
-	auto_visit visit = NETNS_VISIT_INIT;
-	int rc = netns < 0 ? -errno : netns_enter(&visit, netns, NULL);
+	const char *const names[] = {sides[0].name, sides[1].name, NULL};
 
-	return rc < 0 ? rc
-		      : nft_dump(NFT_MSG_GETOBJ, "list the counters", drop_counter_note, ret, NULL);
+	return net_policy_counters_read(path, names, ret);
 }

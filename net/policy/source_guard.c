@@ -25,19 +25,21 @@
  */
 static const char guard_chains[] =
 	"table " GUARD " {\n"
+	"counter forged { }\n"
+	"chain forged { counter name forged drop; }\n"
 	"chain advertisements { }\n"
 	"chain from_port6 { meta l4proto != icmpv6 accept\n"
 	"  icmpv6 type nd-neighbor-advert jump advertisements\n"
 	"  icmpv6 type { nd-neighbor-advert, nd-router-advert, nd-redirect, mld-listener-query } "
-	"drop\n"
+	"goto forged\n"
 	"  accept; }\n"
 	"chain from_tunnel { " OPENS_NOTHING " accept\n"
-	"  " HAS_IDENTITY " ip saddr @trusted4 ip saddr . ether saddr != @owners4 drop\n"
-	"  " HAS_IDENTITY " ip6 saddr @trusted6 ip6 saddr . ether saddr != @owners6 drop\n"
+	"  " HAS_IDENTITY " ip saddr @trusted4 ip saddr . ether saddr != @owners4 goto forged\n"
+	"  " HAS_IDENTITY " ip6 saddr @trusted6 ip6 saddr . ether saddr != @owners6 goto forged\n"
 	"  " HAS_IDENTITY " accept\n"
 	"  icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept\n"
-	"  ip saddr @trusted4 ip daddr @filtered4 drop\n"
-	"  ip6 saddr @trusted6 ip6 daddr @filtered6 drop; }\n"
+	"  ip saddr @trusted4 ip daddr @filtered4 goto forged\n"
+	"  ip6 saddr @trusted6 ip6 daddr @filtered6 goto forged; }\n"
 	"chain prerouting { type filter hook prerouting priority -300;\n"
 	"  iifname " OVERLAY_TUNNEL " goto from_tunnel\n"
 	"  " OWN_SOURCE4 " accept\n"
@@ -46,7 +48,8 @@ static const char guard_chains[] =
 	"  " OWN_SOURCE6 " goto from_port6\n"
 	"  ether type arp iifname . ether saddr . arp saddr ip @sources4 "
 	"iifname . arp saddr ether . arp saddr ip @sources4 accept\n"
-	"  drop; }\n"
+	"  ip6 saddr :: drop\n" /* the kernel sends these while an interface comes up */
+	"  goto forged; }\n"
 	"chain to_tunnel { " OPENS_NOTHING " accept\n"
 	"  ether type arp accept; icmpv6 type nd-neighbor-solicit accept\n"
 	"  ether saddr set ip saddr map @identities4 accept\n"
@@ -180,4 +183,11 @@ void net_source_guard_script(struct net_source_guard *g, struct buf *ret)
 		buf_addf(ret, "add element " GUARD " owners%d { %s . %s }\n", ip_version(&t->ip),
 			 text, net_mac_format(&t->identity, identity));
 	}
+}
+
+int net_source_guard_drops(const char *netns_path, uint64_t *ret)
+{
+	static const char *const names[] = {"forged", NULL};
+
+	return net_policy_counters_read(netns_path, names, ret);
 }

@@ -35,3 +35,5 @@ struct net_source_guard {
 struct net_mac net_source_identity(const char *service_id);
 /* Appends the script for net_policy_table_write(), and sorts g->trusted. Does not block. */
 void net_source_guard_script(struct net_source_guard *g, struct buf *ret);
+/* Reads the number of dropped packets in an overlay's namespace. Returns 0 or -errno. */
+int net_source_guard_drops(const char *netns_path, uint64_t *ret);

@@ -14,3 +14,5 @@
 int net_policy_table_exists(int netns_fd, struct err *e);
 /* Runs a script that replaces the table's rules. An empty script removes the table. */
 int net_policy_table_write(int netns_fd, const struct buf *script, struct err *e);
+/* Reads the packets of the counters in the NULL-terminated list `names`. Returns 0 or -errno. */
+int net_policy_counters_read(const char *netns_path, const char *const *names, uint64_t *ret);

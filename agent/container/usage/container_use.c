@@ -8,6 +8,7 @@
 #include "agent/container/usage/host_use.h"
 #include "base/clock.h"
 #include "net/policy/filter.h"
+#include "net/policy/source_guard.h"
 
 /* Where the job finds one container's usage. */
 struct use_source {
@@ -54,6 +55,8 @@ static void usage_job_run(struct job *j)
 	for (size_t i = 0; i < u->sources.n; i++)
 		use_read(&reader, &u->sources.v[i], &u->usage.containers.v[i]);
 	cgroup_reader_close(&reader);
+	LIST_EACH (guard, &u->usage.guards)
+		guard->known = net_source_guard_drops(guard->netns_path, &guard->drops) == 0;
 }
 
 static void usage_job_done(struct job *j)
@@ -67,6 +70,11 @@ static void usage_job_done(struct job *j)
 		free(use->nets.v);
 	LIST_EACH (source, &u->sources)
 		free(source->group);
+	LIST_EACH (guard, &u->usage.guards) {
+		free(guard->network);
+		free(guard->netns_path);
+	}
+	free(u->usage.guards.v);
 	free(u->usage.containers.v);
 	free(u->sources.v);
 	free(u);
@@ -142,6 +150,8 @@ struct usage_job *engine_usage_read(struct engine *engine, const struct usage_re
 		     entry = entry->next)
 			use_add(u, request, entry->c);
 	}
+	if (request->details)
+		engine_guards_list(engine, &u->usage);
 	u->job.run = usage_job_run;
 	u->job.done = usage_job_done;
 	engine_hold(engine);

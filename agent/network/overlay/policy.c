@@ -11,12 +11,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_usage.h"
 #include "agent/network/overlay/policy_resolve.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/balancer.h"
 #include "base/log.h"
+#include "net/overlay/segment.h"
 #include "net/policy/table.h"
 
 /* The table of one namespace. Operations hold references, because its owner may be freed first. */
@@ -114,6 +116,19 @@ bool policy_guard_is_written(const struct engine_network_live *net)
 {
 	return net->guard && net->guard->table->script.len &&
 	       !policy_table_is_behind(net->guard->table);
+}
+
+void engine_guards_list(struct engine *engine, struct engine_usage *usage)
+{
+	const struct networks *nets = engine_networks_of(engine);
+	char path[OVERLAY_PATH_MAX];
+
+	for (const struct engine_network_live *net = nets ? nets->nets : NULL; net;
+	     net = net->hh.next)
+		if (net->guard && net->guard->table->script.len &&
+		    overlay_path(&nets->host, net->pub.id, path, NULL) == 0)
+			*LIST_ADD(&usage->guards) = (struct guard_use){
+				.network = xstrdup(net->pub.name), .netns_path = xstrdup(path)};
 }
 
 static bool guard_is_needed(const struct engine_network_live *net)
