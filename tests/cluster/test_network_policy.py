@@ -1,6 +1,7 @@
 """Network policy: what shoal.allow-from and shoal.allow-to let through, also with forged addresses and under faults."""
 
 import contextlib
+import hashlib
 import http.client
 import ipaddress
 import json
@@ -12,6 +13,7 @@ import struct
 from pathlib import Path
 
 import pytest
+from calib import docker_ok
 from proxylib import enable, wait_served, web_service
 from swarmlib import BIN, IMAGE, Refused
 from tokenlib import LISTEN, Client, token
@@ -301,6 +303,8 @@ def send_frame(task, frame, device="eth0"):
 @pytest.mark.parametrize("node", NODES)
 def test_forged_source_addresses_are_dropped(swarm, node):
     web, other, db = one(swarm, "web", node), one(swarm, "other", node), one(swarm, "db", "w1", {FROM: "web"})
+    wait_open(web, task_address(db))
+    before = drops(swarm, node, "forged")
     with socket_in(inside(db), UDP, socket.AF_INET6) as listener:
         listener.bind(("::", 90))
         listener.settimeout(30)
@@ -313,6 +317,7 @@ def test_forged_source_addresses_are_dropped(swarm, node):
                     send_frame(other, mac_of(db) + sender + vlan + forged)
             send_frame(web, mac_of(db) + mac_of(web) + real)
             assert listener.recv(10) == b"ok"
+    assert drops(swarm, node, "forged") == before + 12
 
 
 @slow
@@ -332,6 +337,138 @@ def test_forged_announcements_take_no_traffic(swarm):
     assert re.search(mac_of(db, "eth1").hex(":") + ".*sticky", run(outside[0], "bridge", "fdb"))
     swarm.ask("m1", "DELETE", "/services/db")
     wait_for("no binding", lambda: "PERMANENT" not in run(outside[0], "ip", "neighbour", "show", outside[1]))
+
+
+def bridge_port(network, mac):
+    return [entry["ifname"] for entry in json.loads(run(network, "bridge", "-json", "fdb"))
+            if entry["mac"] == mac.hex(":")]
+
+
+@slow
+def test_link_local_frames_move_no_mac_address(swarm):
+    web, other, db = one(swarm, "web", "w1"), one(swarm, "other", "w1"), one(swarm, "db", "w1", {FROM: "web"})
+    wait_open(web, task_address(db))
+    overlay, mac = overlay_namespace(swarm, "w1"), mac_of(db)
+    port = bridge_port(overlay, mac)
+    for group in range(16):
+        send_frame(other, b"\1\x80\xc2\0\0" + bytes([group]) + mac + b"\x88\xcc" + bytes(46))
+    assert bridge_port(overlay, mac) == port
+
+
+@slow
+def test_a_task_without_a_policy_keeps_its_gateway_address(swarm):
+    def is_kept():
+        wait_open(node, address)
+        port = bridge_port(node, mac)
+        send_frame(other, b"\xff" * 6 + mac + arp_announcement(thief, address), "eth1")
+        return mac.hex(":") in run(node, "ip", "neighbour", "show", address) and bridge_port(node, mac) == port
+
+    web, other, node = one(swarm, "web", "w1"), one(swarm, "other", "w1"), host(swarm, "w1")
+    address, mac, thief = link(web, "eth1")["addr_info"][0]["local"], mac_of(web, "eth1"), mac_of(other, "eth1")
+    assert is_kept()
+    for damage in (f"link set {bridge_port(node, mac)[0]} nomaster", "link set shoal_gwbridge down",
+                   "neighbour flush dev shoal_gwbridge nud permanent"):
+        run(node, "ip", *damage.split())
+        wait_for(f"the repair after {damage}", is_kept)
+    swarm.ask("m1", "DELETE", "/services/web")
+    wait_for("no binding", lambda: "PERMANENT" not in run(node, "ip", "neighbour", "show", address))
+
+
+@slow
+def test_a_task_with_net_admin_may_change_its_gateway_mac_address(swarm):
+    router = one(swarm, "router", "w1", CapabilityAdd=["CAP_NET_ADMIN"])
+    run(inside(router), "ip", "link", "set", "eth1", "address", "02:00:00:00:00:07")
+    one(swarm, "web", "w1", ports=published(8080))
+    wait_open(router, node_address("w1"), 8080)
+
+
+@slow
+@pytest.mark.parametrize("node", NODES)
+def test_a_task_cannot_pose_as_an_outside_client(swarm, node):
+    ports = [{"PublishedPort": port, "TargetPort": 90, "Protocol": "udp", "PublishMode": mode}
+             for port, mode in ((8090, "ingress"), (8091, "host"))]
+    db, other = one(swarm, "db", "w1", {FROM: f"{HUB}:90/udp"}, ports=ports), one(swarm, "other", node)
+    bridge = json.loads(run(host(swarm, node), "ip", "-json", "link", "show", "shoal_gwbridge"))[0]["address"]
+    head = bytes.fromhex(bridge.replace(":", "")) + mac_of(other, "eth1")
+
+    def arrives(port):
+        send_frame(other, head + packet(HUB, node_address("w1"), 17, struct.pack("!HHH", 9, port, 10), b"no"), "eth1")
+        with dial(host(swarm, "hub"), node_address("w1"), port, UDP) as client:
+            client.send(b"ok")
+        return listener.recv(10)
+
+    with socket_in(inside(db), UDP, socket.AF_INET) as listener:
+        listener.bind(("", 90))
+        listener.settimeout(1)  # timing: one attempt of a poll
+        assert [wait_for("a datagram", lambda at=port: arrives(at)) for port in (8090, 8091)] == [b"ok"] * 2
+
+
+@slow
+def test_a_node_that_has_missed_the_first_policy_is_not_trusted(swarm):
+    web, other, db = one(swarm, "web", "w1"), one(swarm, "other", "m1"), one(swarm, "db", "m1")
+    for task in db, other:
+        wait_open(web, task_address(task))
+    wait_for("no guard", lambda: "shoal_policy" not in run(overlay_namespace(swarm, "w1"), "nft", "list", "tables"))
+    with dial(inside(web), task_address(db), 80) as stream:
+        swarm.tool("kill", "w1")
+        relabel(swarm, "db", {FROM: "web"})
+        wait_for("the guard", lambda: "shoal_policy" in run(overlay_namespace(swarm, "m1"), "nft", "list", "tables"))
+        assert not any(reaches(web, address, 80, kind) for address in addresses(db) for kind in (TCP, UDP))
+        assert talk(stream)
+    wait_open(web, task_address(other))
+    swarm.tool("start", "w1")
+    wait_open(web, task_address(db))
+
+
+@slow
+def test_a_policy_works_in_a_user_namespace(swarm):
+    web, other = one(swarm, "web", "m1"), one(swarm, "other", "m1")
+    db = one(swarm, "db", "w1", {FROM: "web:80,web:80/udp", TO: "other"}, Labels={"shoal.userns": "auto"})
+    for kind in TCP, UDP:
+        for at in 0, 1:
+            wait_open(web, addresses(db)[at], 80, kind)
+            wait_open(db, vip(swarm, "other", at), 80, kind)
+            assert not reaches(other, addresses(db)[at], 80, kind) and not reaches(db, addresses(web)[at], 80, kind)
+    assert drops(swarm, "w1", "in") >= 4
+    query = struct.pack("!6H", 1, 0x100, 1, 0, 0, 0) + b"\3web\0\0\1\0\1"
+    for kind, length in (UDP, b""), (TCP, struct.pack("!H", len(query))):
+        with dial(inside(db), "127.0.0.11", 53, kind) as resolver:
+            resolver.send(length + query)
+            assert socket.inet_aton(vip(swarm, "web")) in resolver.recv(512)
+
+
+@slow
+def test_allow_to_lets_a_task_reach_its_own_virtual_ip_only_by_name(swarm):
+    web = one(swarm, "web", "w1", {TO: "web:80,web:80/sctp,[::/0]:1-65535,::ffff:1.2.3.4,web,web", FROM: "none"})
+    wait_open(web, vip(swarm, "web"))
+    relabel(swarm, "web", {TO: "none"})
+    wait_closed(web, vip(swarm, "web"))
+    wait_open(web, task_address(web))
+
+
+@slow
+@pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI")
+def test_docker_deploys_changes_and_rolls_back_a_policy(swarm, tmp_path):
+    def deploy(allowed):
+        labels = {"web": {FROM: "none", TO: "db:80, 0.0.0.0/0:443"}, "db": {FROM: allowed, TO: "none"}, "other": {}}
+        (tmp_path / "stack.yml").write_text(json.dumps({"version": "3.8", "services": {name: {
+            "image": IMAGE, "entrypoint": "/answer", "volumes": [f"{swarm.base}/answer:/answer"],
+            "deploy": {"labels": labels[name]}} for name in labels}}))
+        docker_ok(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", tmp_path / "stack.yml", "blog")
+
+    answering(swarm, "unused", 0)  # builds /answer
+    deploy("web:80")
+    web, other, db = (swarm.wait_running("m1", f"blog_{name}", 1)[0] for name in ("web", "other", "db"))
+    address = vip(swarm, "blog_db")
+    wait_open(web, address)
+    assert not reaches(other, address) and not reaches(db, task_address(other))
+    deploy("other")
+    wait_open(other, address)
+    assert not reaches(web, address)
+    docker_ok(swarm, "m1", "service", "rollback", "-d", "blog_db")
+    wait_open(web, task_address(db))
+    assert not reaches(other, address)
+    docker_ok(swarm, "m1", "stack", "rm", "blog")
 
 
 @slow
@@ -373,7 +510,9 @@ def test_a_reassigned_address_is_not_admitted(swarm, outdated):
     heir = Path(f"/proc/{swarm.get('m1', '/containers/heir/json')['State']['Pid']}/ns/net")
     assert not any(reaches(heir, task_address(db), 80, kind) for kind in (TCP, UDP, TCP))
     if outdated:  # Only the identity stands in its way.
-        run(overlay_namespace(swarm, "m1"), "nft", "flush chain bridge shoal_policy postrouting")
+        identity = (b"\6" + hashlib.sha256(web["ServiceID"].encode()).digest()[:5]).hex(":")
+        run(overlay_namespace(swarm, "m1"), "nft",
+            f"insert rule bridge shoal_policy to_tunnel ip protocol tcp ether saddr set {identity} accept")
         wait_open(heir, task_address(db))
     shoal(swarm, "rm", "-f", "heir")
 
