@@ -18,8 +18,6 @@
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
-#define RECORD_CHANGES 3 /* space in an entry for the record of a removal */
-
 /* For each audited request: what it changes, the HTTP status of its success, and its route. */
 static const struct audited {
 	enum object_kind kind;
@@ -346,13 +344,7 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 
 	if (stack && !stack->errors.n && c->out->n == from)
 		return true; /* an unchanged stack needs no record */
-	/*
-	 * A removal that fills an entry by itself must not fail; its sender records it instead. A
-	 * stack whose records do not fit is refused, because the sender does not know its changes.
-	 */
-	if (!r->caller || !control_is_audited(r->op) || c->out->n == from ||
-	    (c->out->n - from + RECORD_CHANGES > LIMIT_BATCH &&
-	     (!stack || r->op == CONTROL_STACK_REMOVE)))
+	if (!r->caller || !control_is_audited(r->op) || c->out->n == from)
 		return false;
 	x.common = (struct audit_record){.o = {.created = c->now_ns, .updated = c->now_ns},
 					 .caller = *r->caller,
@@ -374,6 +366,48 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 	}
 	audit_log_trim(c->view, AUDIT_SWARM, x.added, c->now_ns, c->out);
 	return true;
+}
+
+void control_audit_defer(struct control *c, size_t first, bool keep_one, struct changes *ret)
+{
+	struct audit_record *kept = NULL;
+	size_t end = first;
+
+	while (end < c->out->n && c->out->v[end].op == CHANGE_CREATE) /* trimming follows */
+		end++;
+	for (size_t i = first; i < end; i++) {
+		struct audit_record *r = object_clone(c->out->v[i].object);
+
+		if (keep_one && i == (c->answer->stack ? end - 1 : first))
+			kept = r;
+		else
+			changes_create(ret, &r->o);
+	}
+	changes_truncate(c->out, first);
+	if (!kept)
+		return;
+	if (ret->n > 0) /* lets a reader notice their loss */
+		kept->message = xasprintf("%zu more records follow", ret->n);
+	audit_id(AUDIT_SWARM, kept->o.created, store_version(c->view) * LIMIT_BATCH + first,
+		 kept->o.id);
+	changes_create(c->out, &kept->o);
+}
+
+void control_audit_resume(struct control *c, const struct changes *deferred, size_t from)
+{
+	size_t n = MIN_OF(deferred->n - from, (size_t)LIMIT_AUDIT_BATCH);
+
+	for (size_t i = from; i < from + n; i++) {
+		struct audit_record r = *(const struct audit_record *)deferred->v[i].object;
+		char id[AUDIT_ID_LEN + 1];
+
+		/* Its position in this entry makes the ID unique. */
+		audit_id(AUDIT_SWARM, r.o.created, store_version(c->view) * LIMIT_BATCH + c->out->n,
+			 id);
+		r.o.id = id;
+		audit_log_create(&r, c->out);
+	}
+	audit_log_trim(c->view, AUDIT_SWARM, n, c->now_ns, c->out);
 }
 
 int control_audit_append(struct control *c, const struct control_request *r, struct err *e)

@@ -94,6 +94,7 @@ static void view_rewind(void *arg, struct proposal *p)
 
 	(void)arg;
 	changes_truncate(&v->changes, p->changes);
+	v->changes.compressible = false; /* the next write may have to share its entry */
 	store_rewind(v->fork);
 }
 

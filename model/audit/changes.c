@@ -264,6 +264,7 @@ static void oidc_rule_facts(struct facts *f, const struct oidc_rule_spec *r)
 	fact_text(f, "expires", lifetime);
 	fact_text(f, "issuer", r->issuer);
 	fact_digest(f, "issuer-ca", r->issuer_ca, strlen(str_or_empty(r->issuer_ca)));
+	fact_text(f, "keys-url", r->keys_url);
 	fact_text(f, "audience", r->audience);
 	fact_texts(f, "claim", &r->claims);
 	permission_facts(f, &r->token);

@@ -4,12 +4,14 @@ The sensitive fields that audit records list, and the shares that protect one ca
 
 import contextlib
 import json
+import os
 import socket
 import subprocess
 
 import accesslib
 import needs
 import pytest
+import shoaldlib
 from auditlib import audit, changes, service
 from enginelib import IMAGE, SHOALD
 from netnslib import network_of
@@ -25,6 +27,12 @@ SWARM_RECORDS = 10000  # LIMIT_AUDIT_SWARM_RECORDS
 @pytest.fixture(scope="module")
 def d(tmp_path_factory):
     with accesslib.tls_daemon(tmp_path_factory.mktemp("changes")) as daemon:
+        yield daemon
+
+
+@pytest.fixture
+def own(tmp_path):
+    with accesslib.tls_daemon(tmp_path, image=False) as daemon:
         yield daemon
 
 
@@ -83,6 +91,52 @@ def test_padding_hides_no_change(d, kind):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("waits", [True, False])
+def test_changes_that_exceed_a_raft_entry_follow_in_later_ones(own, waits):
+    d = own
+    name, groups = f"large-{waits}", [f"{i}" + "g" * 520 for i in range(900)]  # a record for each
+    assert d.local("POST", "/services/create", service(name, Groups=[g.upper() for g in groups])).status == 201
+    version = d.local("GET", f"/services/{name}").json["Version"]["Index"]
+    with contextlib.closing(shoaldlib.Connection(d.sock)) as c:
+        c.request("POST", f"/services/{name}/update?version={version}", json.dumps(service(name, Groups=groups)),
+                  {"Content-Type": "application/json"})
+        if waits:
+            assert c.getresponse().status == 200
+        wait_for("the update", lambda: "PreviousSpec" in d.local("GET", f"/services/{name}").json)
+
+    def parts():
+        return [r for r in audit(d.sock, object=name, operation="ServiceUpdate") if "Part" in r]
+
+    wait_for("all parts", lambda: [r["Part"] for r in parts()] == list(range(1, 1801)))
+    assert parts()[0]["Message"] == "1799 more records follow"
+    assert {f"+group={g}" for g in groups} <= {c for r in parts() for c in r["Changes"]}
+    assert d.local("DELETE", f"/services/{name}").status == 200
+
+
+@pytest.mark.slow
+def test_a_stack_that_fills_its_entry_is_deployed_and_removed(own):
+    """Bisects towards the largest stack, which leaves no space for a single record."""
+    text = os.urandom(1 << 19).hex()  # random, so that compression does not help
+    low, high, messages = 0, len(text), []
+    while high - low > 16:
+        size = (low + high) // 2
+        services = {f"s{i}": {"image": IMAGE, "deploy": {"replicas": 0}, "user": text[i:size:8]} for i in range(8)}
+        name, files = f"full{size}", {"compose.yaml": json.dumps({"services": services})}
+        r = own.local("PUT", f"/stacks/{name}?resolve-image=never", {"Files": files})
+        if r.status != 201:
+            assert b"split it" in r.body  # too large without any record
+            high = size
+            continue
+        low = size
+        assert f"+user={services['s7']['user']}" in changes(own.sock, object=f"{name}_s7")
+        assert own.local("DELETE", f"/stacks/{name}").status == 200
+        records = audit(own.sock, object=name)
+        assert [r["Caller"]["Operation"] for r in records] == ["StackDeploy", "StackDelete"]
+        messages.append(records[0].get("Message", ""))
+    assert any(message.endswith("more records follow") for message in messages)
+
+
+@pytest.mark.slow
 def test_requests_to_the_host_list_their_changes(d, tmp_path):
     d.docker("create", "--name", "root", "--privileged", "--pid", "host", "-v", "/etc:/host:ro", "-e", "KEY=hunter2",
              IMAGE, "echo", "hunter2")
@@ -126,6 +180,8 @@ def test_an_oidc_rule_is_one_caller(d, tmp_path):
         for grants in [], ["exec"]:
             assert d.local("PUT", "/oidc/rules/noisy", issuer.rule(Grants=grants)).status == 200
         assert changes(d.sock, object="noisy") == ["+grant=exec"]
+        assert d.local("PUT", "/oidc/rules/noisy", issuer.rule(KeysURL=f"{issuer.url}/keys")).status == 200
+        assert changes(d.sock, object="noisy") == ["-grant=exec", f"+keys-url={issuer.url}/keys"]
         tokens = [d.remote(issuer.token()).request("POST", "/oidc/rules/noisy/token").json["Token"] for _ in range(4)]
     for job in map(d.remote, tokens):
         with contextlib.closing(job.connection()) as c:
