@@ -19,7 +19,6 @@
 #include "base/limits/token.h"
 
 #define BEARER "Bearer "
-#define SOURCE_SLOTS 1024
 #define COLLECT_MS 60000
 
 struct key_waiter {
@@ -36,23 +35,26 @@ struct oidc_issuer {
 	struct oidc_issuer *next;
 };
 
+/* An IPv4 address or an IPv6 /64 prefix. A leaky bucket is the time at which it is empty. */
+struct oidc_source {
+	uint64_t key;
+	uint64_t bucket_ms;
+	bool failed; /* the last of its tokens that was verified has not been accepted */
+};
+
 struct oidc {
 	struct oidc_issuer *issuers;
 	unsigned waiters_count;
-	/* Leaky buckets, as the times at which they are empty. Addresses with one hash share one.
-	 */
-	uint64_t verify_ms, source_ms[SOURCE_SLOTS];
-	uint64_t seed;
-	uint64_t collect_ms; /* when the next collection is due */
+	struct oidc_source sources[LIMIT_OIDC_SOURCES];
+	uint64_t verify_ms, verify_failed_ms; /* buckets */
+	uint64_t collect_ms;                  /* when the next collection is due */
 	struct manager_call *collection;
 };
 
 static struct oidc *oidc_state(struct api_auth *a)
 {
-	if (!a->oidc) {
+	if (!a->oidc)
 		a->oidc = xcalloc(1, sizeof *a->oidc);
-		a->oidc->seed = random_u64();
-	}
 	return a->oidc;
 }
 
@@ -69,18 +71,37 @@ static bool bucket_admits(uint64_t *empty_ms, unsigned per_second)
 	return true;
 }
 
-/* Returns the bucket for "IP:PORT". An IPv6 client counts as its /64 prefix. */
-static uint64_t *source_bucket(struct oidc *o, const char *address)
+/* Returns the client's entry. A new one replaces the entry with the emptiest bucket. */
+static struct oidc_source *source_get(struct oidc *o, const struct api_req *r)
 {
+	const char *address = http_req_peer(r->http)->address;
 	bool v6 = *address == '[';
 	auto_free char *ip = xstrndup(address + v6, strcspn(address + v6, v6 ? "]" : ":"));
-	uint8_t digest[SHA256_LEN];
+	struct oidc_source *emptiest = o->sources;
 	uint64_t key[2] = {0};
 
-	(void)inet_pton(v6 ? AF_INET6 : AF_INET, ip, key);
-	key[1] = o->seed;
-	crypto_sha256(key, sizeof key, digest);
-	return &o->source_ms[(digest[0] << 8 | digest[1]) % SOURCE_SLOTS];
+	/* An IPv4 address follows 32 zero bits, with which no routed prefix begins. */
+	(void)inet_pton(v6 ? AF_INET6 : AF_INET, ip, (uint8_t *)key + (v6 ? 0 : 4));
+	for (struct oidc_source *s = o->sources; s < o->sources + LIMIT_OIDC_SOURCES; s++) {
+		if (s->key == key[0])
+			return s;
+		if (s->bucket_ms < emptiest->bucket_ms)
+			emptiest = s;
+	}
+	*emptiest = (struct oidc_source){.key = key[0]};
+	return emptiest;
+}
+
+/* Addresses that have failed share a rate of their own, so that they cannot lock out the others. */
+static bool source_may_verify(struct oidc *o, const struct api_req *r)
+{
+	struct oidc_source *s = source_get(o, r);
+
+	if (!bucket_admits(s->failed ? &o->verify_failed_ms : &o->verify_ms,
+			   LIMIT_OIDC_VERIFY_RATE))
+		return false;
+	s->failed = true; /* until the token is accepted */
+	return true;
 }
 
 /* Waiting for keys */
@@ -211,14 +232,16 @@ static int identity_decide(struct api_auth *a, struct api_req *r, bool may_wait,
 		return err_set(e, -EKEYREJECTED, "the OIDC rule does not exist");
 	rule = (const struct oidc_rule *)found;
 	rc = oidc_standard_claims_check(&rule->spec, t.claims, auth_now_ns(a), e);
-	if (rc == 0 && may_wait && !bucket_admits(&a->oidc->verify_ms, LIMIT_OIDC_VERIFY_RATE))
+	if (rc == 0 && may_wait && !source_may_verify(a->oidc, r))
 		rc = err_set(e, -EUSERS, "too many exchanges on this manager");
 	if (rc == 0)
 		rc = identity_verify(issuer_of_rule(a, rule), &t, may_wait ? r : NULL, e);
 	if (rc == 0)
 		rc = oidc_conditions_check(&rule->spec, t.claims, e);
-	if (rc == 0)
+	if (rc == 0) {
+		source_get(a->oidc, r)->failed = false;
 		rc = identity_admit(r, rule, &t, e);
+	}
 	return rc < 0 ? err_wrap(e, "OIDC rule %s", rule->spec.token.name) : rc;
 }
 
@@ -229,11 +252,11 @@ int oidc_decide(struct api_auth *a, struct api_req *r, struct err *e)
 
 int oidc_authenticate(struct api_auth *a, struct api_req *r, struct err *e)
 {
-	uint64_t *bucket = source_bucket(oidc_state(a), http_req_peer(r->http)->address);
-
-	if (!bucket_admits(bucket, LIMIT_OIDC_SOURCE_RATE))
+	if (!bucket_admits(&source_get(oidc_state(a), r)->bucket_ms, LIMIT_OIDC_SOURCE_RATE))
 		return err_set(e, -EUSERS, "too many exchanges from this address");
-	if (manager_is_leading(a->manager) && manager_readable(a->manager, NULL) == 0)
+	/* In a flood, a follower's own store must do. The leader confirms the rule in any case. */
+	if (manager_readable(a->manager, NULL) == 0 &&
+	    (manager_is_leading(a->manager) || a->waiters_count >= LIMIT_TOKEN_WAITERS / 2))
 		return oidc_decide(a, r, e);
 	/* The rule may just have been set on another manager. */
 	return auth_barrier_wait(a, r, false, e);

@@ -66,6 +66,7 @@ def connect(d, source=None):
     c = http.client.HTTPConnection(remote.address)
     c.sock = remote.context.wrap_socket(remote.tcp(source or f"127.1.{n // 250}.{n % 250 + 1}"),
                                         server_hostname=remote.address)
+    c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return c
 
 
@@ -286,8 +287,20 @@ def test_a_burst_gets_429(own, trusted):
     wrong = issuer.token(ref="x")
     assert {exchange(own, wrong, source="127.2.0.1").status for _ in range(99)} == {401}
     assert [exchange(own, "x", source="127.2.0.1").status for _ in range(2)] == [401, 429]
-    assert sorted(exchange(own, issuer.token()).status for _ in range(3)) == [201, 429, 429]
+    assert [exchange(own, wrong).status for _ in range(100)] == [401] * 99 + [429]
     assert ping(own, own.token("plain", "read")) == 200
+
+
+@slow
+@pytest.mark.parametrize("own", ["oidc=1000h"], indirect=True)
+def test_addresses_that_fail_do_not_lock_out_others(own, trusted):
+    issuer = trusted(own)
+    valid, wrong = issuer.token(), issuer.token(ref="x")
+    assert [exchange(own, wrong, source=f"127.2.0.{1 + i % 25}").status for i in range(150)][-25:] == [429] * 25
+    assert [exchange(own, valid, source="127.3.0.1").status for _ in range(3)] == [201] * 3
+    for _ in range(1024):  # LIMIT_OIDC_SOURCES
+        assert exchange(own, "x").status == 401
+    assert exchange(own, valid).status == 201
 
 
 @slow

@@ -15,7 +15,8 @@
 #define LIMIT_OIDC_BODY (8u << 10) /* bytes of an exchange's body */
 #define LIMIT_OIDC_SKEW_S 60       /* how far an issuer's clock may be ahead */
 #define LIMIT_OIDC_SOURCE_RATE 20  /* exchanges a second from one address */
-#define LIMIT_OIDC_VERIFY_RATE 500 /* exchanges a second that reach the check of the signature */
+#define LIMIT_OIDC_SOURCES 1024    /* addresses that are remembered */
+#define LIMIT_OIDC_VERIFY_RATE 250 /* signatures a second for failed addresses, and for others */
 #define LIMIT_OIDC_BURST 100       /* exchanges at once, for both rates */
 
 #define LIMIT_OIDC_DOCUMENT (128u << 10) /* bytes of a discovery document or a key set */
