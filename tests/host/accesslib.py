@@ -118,6 +118,7 @@ class Remote:
         c = http.client.HTTPConnection(self.address, self.port, timeout=30)
         c.auto_open = False
         c.sock = self.socket()
+        c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # as c.connect() would
         return c
 
     def request(self, method, path, body=None, headers=None):
