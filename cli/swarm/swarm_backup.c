@@ -405,7 +405,7 @@ static void tokens_warn(struct cli *c, const struct recovery_report *r)
 		(void)fprintf(c->out,
 			      "\n"
 			      "WARNING: a restore makes the backup's API tokens valid again, even "
-			      "if they were revoked since.\n"
+			      "if they were revoked or narrowed since.\n"
 			      "Check them with `token ls`, and revoke them with `token rm`.\n");
 	STRS_EACH (name, &r->tokens)
 		if (strchr(name, ':'))

@@ -44,10 +44,12 @@ def test_tokens_survive_restart_unlock_recovery_and_restore(make_cluster, tmp_pa
             client.wait_status(node, 200, "/services")
 
     accepted("m2")
+    swarm.ask("m1", "PUT", "/oidc/rules/jobs",
+              {"Issuer": "https://127.0.0.1:9", "Audience": "swarm", "Claims": ["sub=job"], "Role": "read"})
     shoal(swarm, "m1", "swarm", "backup", "--key-file", tmp_path / "key", tmp_path / "backup")
     swarm.tool("kill", "m1", "m2")
     swarm.tool("start", "m1")
-    assert "has revoked them: ci" in shoal(swarm, "m1", "swarm", "recover", "--force")
+    assert "has revoked them: ci, jobs:*" in shoal(swarm, "m1", "swarm", "recover", "--force")
     accepted("m1")
     shoal(swarm, "m1", "swarm", "update", "--autolock=true")
     key = swarm.get("m1", "/swarm/unlockkey")
@@ -56,7 +58,8 @@ def test_tokens_survive_restart_unlock_recovery_and_restore(make_cluster, tmp_pa
     swarm.ask("m1", "POST", "/swarm/unlock", key)
     accepted("m1")
     restored = shoal(swarm, "m3", "swarm", "restore", "--key-file", tmp_path / "key", tmp_path / "backup")
-    assert "API tokens:   ci\n" in restored and "even if they were revoked" in restored
+    assert "API tokens:   ci, jobs:*\n" in restored and "even if they were revoked or narrowed" in restored
+    assert "The OIDC rule jobs applies again" in restored and len(swarm.get("m3", "/oidc/rules")) == 1
     accepted("m3")
 
 
