@@ -7,13 +7,12 @@
  */
 #include <string.h>
 
-#include "base/limits/swarm/audit.h"
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/stack.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/table/table_packed.h"
 #include "manager/control/control_audit.h"
+#include "manager/member/deferred_audit.h"
 #include "manager/member/manager_impl.h"
 #include "manager/member/tag_check.h"
 #include "manager/replica/membership.h"
@@ -43,13 +42,6 @@ enum call_state {
 	CALL_RECORDS, /* committed, and writing the audit records that did not fit */
 };
 
-/* The audit records of a write that was too large with them. They follow in later entries. */
-struct deferral {
-	struct changes records;
-	size_t written;
-	bool keep_one; /* the request's main record stays in the write's entry */
-};
-
 struct manager_call {
 	struct manager *manager;
 	enum call_state state;
@@ -61,7 +53,7 @@ struct manager_call {
 	struct replica_op op;
 	struct proposer_read read;
 	struct tag_check *tags;
-	struct deferral *deferral;
+	struct deferred_audit *deferred;
 	uint64_t sent_id;
 	bool entering;   /* the function that started the call has not returned yet */
 	bool ended;      /* it completed while `entering` was set */
@@ -107,9 +99,7 @@ static void manager_call_free(struct manager_call *c)
 	m->calls_behind -= c->state == CALL_CATCHUP;
 	if (c->tags)
 		(void)tag_check_end(c->tags);
-	if (c->deferral)
-		changes_done(&c->deferral->records);
-	free(c->deferral);
+	deferred_audit_free(c->deferred);
 	if (c->unvoting)
 		membership_unvote_end(m->membership);
 	if (m->calls_next == c)
@@ -177,11 +167,8 @@ static int call_build(struct replica_op *op, struct control *control, struct err
 	size_t first_record = control->out->n;
 
 	c->answer.recorded = rc == 0 && control_audit(control, c->request, from);
-	if (c->deferral) {
-		changes_truncate(&c->deferral->records, 0); /* those of an earlier attempt */
-		control_audit_defer(control, first_record, c->deferral->keep_one,
-				    &c->deferral->records);
-	}
+	if (c->deferred)
+		deferred_audit_take(c->deferred, control, first_record);
 	return rc;
 }
 
@@ -232,59 +219,6 @@ static void call_executed(struct manager_call *c, int status, const struct err *
 
 static int call_barrier(struct manager_call *c, struct err *e);
 
-static int call_records_build(struct replica_op *op, struct control *control, struct err *e)
-{
-	const struct deferral *d = container_of(op, struct manager_call, op)->deferral;
-
-	(void)e;
-	control_audit_resume(control, &d->records, d->written);
-	return 0;
-}
-
-/* Follows the write's entry, and each entry of its deferred records. The write has succeeded. */
-static void call_records_continue(struct replica_op *op, int status, uint64_t version,
-				  const struct err *e)
-{
-	struct manager_call *c = container_of(op, struct manager_call, op);
-	struct deferral *d = c->deferral;
-	struct err why = ERR_INIT;
-
-	(void)version;
-	if (status == 0 && c->state == CALL_RECORDS)
-		d->written += LIMIT_AUDIT_BATCH;
-	if (status == 0 && d->written < d->records.n) {
-		c->state = CALL_RECORDS;
-		c->op = (struct replica_op){.build = call_records_build,
-					    .done = call_records_continue};
-		status = c->manager->closing ? shutting_down(&why)
-					     : replica_write(c->manager->replica, &c->op, &why);
-		if (status == 0)
-			return;
-		e = &why;
-	}
-	if (status < 0) {
-		log_error("cannot add the last %zu audit records of the write to %s: %s",
-			  d->records.n - d->written, str_or_empty(c->answer.id), err_text(e));
-		c->answer.recorded = d->keep_one; /* otherwise the sender records it */
-	}
-	call_end(c, 0, NULL);
-}
-
-/* Repeats a write that was too large, first with one of its audit records and then with none. */
-static void call_records_defer(struct manager_call *c)
-{
-	struct err e = ERR_INIT;
-	bool first = !c->deferral;
-
-	if (first) {
-		c->deferral = xcalloc(1, sizeof *c->deferral);
-		changes_init(&c->deferral->records);
-	}
-	c->deferral->keep_one = first;
-	if (call_write(c, c->request, &e) < 0)
-		call_end(c, e.code, &e);
-}
-
 /* "Unchanged" is the result of a read, so it needs a barrier if another manager could be leading.
  */
 static void call_written(struct replica_op *op, int status, uint64_t version, const struct err *e)
@@ -293,15 +227,19 @@ static void call_written(struct replica_op *op, int status, uint64_t version, co
 	const struct stack_result *stack = status == 0 ? c->answer.stack : NULL;
 	struct err why = ERR_INIT;
 
-	if (status == -EMSGSIZE && c->answer.recorded && (!c->deferral || c->deferral->keep_one))
-		call_records_defer(c);
-	else if (status == 0 && c->deferral && c->deferral->records.n)
-		call_records_continue(op, status, version, e);
-	else if (!stack || stack->changed || stack->errors.n ||
-		 !manager_has_other_voter(c->manager))
+	(void)version;
+	if (status == -EMSGSIZE && c->answer.recorded && deferred_audit_retry(&c->deferred)) {
+		if (call_write(c, c->request, &why) < 0)
+			call_end(c, why.code, &why);
+	} else if (status == 0 && c->deferred && c->state != CALL_RECORDS) {
+		c->state = CALL_RECORDS;
+		deferred_audit_write(c->deferred, op);
+	} else if (!stack || stack->changed || stack->errors.n ||
+		   !manager_has_other_voter(c->manager)) {
 		call_executed(c, status, e);
-	else if (call_barrier(c, &why) < 0)
+	} else if (call_barrier(c, &why) < 0) {
 		call_end(c, why.code, &why);
+	}
 }
 
 /*
