@@ -167,7 +167,8 @@ def test_a_restarted_daemon_adopts_and_restarts_haproxy_without_managers(swarm, 
 
 @pytest.mark.slow
 def test_the_saved_state_follows_each_change(swarm, served):
-    for name in ("kept", "gone"):
+    """The daemon is killed before it has stored the table with the newest task."""
+    for name in ("gone", "kept"):
         web_service(swarm, name, f"{name}.localhost", on=["==w1"])
         wait_served(swarm, "w1", f"{name}.localhost")
     shoal(swarm, "m1", "service", "rm", "gone")

@@ -6,8 +6,9 @@
  *
  * Until then, updates are appended to a journal in the runtime directory. It only has to survive a
  * daemon crash, so it is not synced. Each record is a 32-bit length and a session_peers. The next
- * daemon replays the journal to resolve names. The journal's existence also marks the table as
- * unconfirmed, so that daemon leaves the kernel alone until the managers have sent the table.
+ * daemon replays the journal for DNS and for the proxy's backends. The journal's existence also
+ * marks the table as unconfirmed, so that daemon leaves the kernel alone until the managers have
+ * sent the table.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -200,7 +201,7 @@ static void save_later(struct engine_network_live *net)
 void overlay_store_update(struct engine_network_live *net, const struct session_peers *m)
 {
 	save_later(net);
-	if (net->dns && !net->nets->saved_last)
+	if ((net->dns || net->nets->proxy_watch) && !net->nets->saved_last)
 		journal_append(net, m);
 }
 
@@ -221,10 +222,11 @@ void overlay_store_load(struct engine_network_live *net)
 	struct session_peers m = {0};
 	struct overlay_delta d = {0};
 	struct err e = ERR_INIT;
+	struct stat journal;
 	int rc = file_read_at(AT_FDCWD, path, &bytes);
 
-	net->behind = access(mark, F_OK) == 0;
-	if (rc == -ENOENT && !(net->behind && net->dns))
+	net->behind = stat(mark, &journal) == 0;
+	if (rc == -ENOENT && !(net->behind && (net->dns || journal.st_size)))
 		return;
 	if (rc == 0)
 		rc = tlv_read(&session_peers_table, bytes.p, bytes.len, &m, &e);
