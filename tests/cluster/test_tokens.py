@@ -342,7 +342,8 @@ def status_in_a_flooded_election(swarm, known, unknown):
     others = [other for other in swarm.managers if other != node]
     known.wait_status(node, 200)
     with contextlib.ExitStack() as stack:
-        valid, *flood = (stack.enter_context(client.connect(node)) for client in [known] + [unknown] * 160)
+        # The valid client connects last, because a connection must send its request within LIMIT_TLS_PROBATION_MS.
+        *flood, valid = (stack.enter_context(client.connect(node)) for client in [unknown] * 160 + [known])
         swarm.tool("pause", *others)
         try:
             wait_for("a manager without a leader", lambda: swarm.get(node, "/info")["Swarm"]["Error"])

@@ -100,7 +100,8 @@ def test_busy_tasks_become_more_and_idle_ones_fewer(swarm, web):
     web.wait_replicas(1)
     web.wait("one runs", lambda: web.running() == 1)
     seen = reasons(swarm, since)
-    assert seen[0][0] == 1 and seen[-1][1] == 1 and {3} == {max(s[:2]) for s in seen}, seen
+    # A sample that covers the end of the work can ask for two tasks on the way down.
+    assert [s[:2] for s in seen] in ([(1, 3), (3, 1)], [(1, 3), (3, 2), (2, 1)]), seen
     assert "sustained for 6s" in seen[-1][2], seen
     # Scaling replaces no task and is no update.
     assert "UpdateStatus" not in web.inspect()
