@@ -236,9 +236,11 @@ static void auth_store_changed(void *arg, const struct object *old, const struct
 		a->written_ns = cur->updated;
 		a->written_ms = clock_mono_ms();
 	}
-	if (!cur && old->kind == KIND_API_CA)
+	if (cur || !old)
+		return;
+	if (old->kind == KIND_API_CA)
 		credentials_forget(a);
-	if (!cur && (old->kind == KIND_TOKEN || old->kind == KIND_API_CA))
+	if (old->kind == KIND_TOKEN || old->kind == KIND_API_CA)
 		auth_tick_now(a);
 }
 

@@ -283,7 +283,7 @@ struct policy_work *policy_work_begin(struct engine_network_live *net, struct ne
 	/* An incomplete table may lack the policy for which the kernel has a guard. */
 	if (net->guard && (net->table_complete || guard_is_needed(net))) {
 		for (const struct net_ep *ep = net->eps; ep; ep = ep->next)
-			if (ep->sandbox != sandbox)
+			if (!sandbox || ep->sandbox != sandbox)
 				filter_collect(&w, ep->sandbox);
 		guard_render(net);
 		(void)snprintf(w.overlay, sizeof w.overlay, "%s", net->pub.id);
