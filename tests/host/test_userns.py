@@ -74,8 +74,8 @@ def test_execs_and_health_checks_join_it(daemon):
 
 @slow
 def test_devices_and_sysctls_apply(daemon):
-    script = "stat -c %u /dev/other; head -c 3 /dev/other | wc -c; cd /proc/sys/net; cat core/somaxconn ipv4/ping_gr*"
-    assert sh(daemon, script, AUTO, "--device=/dev/zero:/dev/other", "--sysctl=net.core.somaxconn=99") == [
+    script = "stat -c %u /dev/other; head -c 3 /dev/other | wc -c; cd /proc/sys/net; cat ipv4/*_ttl ipv4/ping_gr*"
+    assert sh(daemon, script, AUTO, "--device=/dev/zero:/dev/other", "--sysctl=net.ipv4.ip_default_ttl=99") == [
         "0", "3", "99", "0", "65535"]
 
 
