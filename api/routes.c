@@ -258,8 +258,7 @@ const struct api_route_note api_route_notes[] = {
 	{"ExecWebsocket", API_ROUTE_EXTENSION, "Starts an exec in a task over WebSocket"},
 	{"Audit", API_ROUTE_EXTENSION, "Reads the audit log"},
 
-	{"ContainerCreate", API_ROUTE_PARTIAL,
-	 "No real-time CPU limits or storage options"},
+	{"ContainerCreate", API_ROUTE_PARTIAL, "No real-time CPU limits or storage options"},
 	{"NetworkCreate", API_ROUTE_PARTIAL, "No third-party network or IPAM drivers"},
 	{"VolumeCreate", API_ROUTE_PARTIAL, "No cluster volumes"},
 	{"ImageCreate", API_ROUTE_PARTIAL, "No import from a URL"},

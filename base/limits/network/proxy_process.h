@@ -3,8 +3,10 @@
  */
 #pragma once
 
-#define LIMIT_PROXY_CHECK_MS 5000  /* between two queries of HAProxy, and at most between retries */
-#define LIMIT_PROXY_SILENT_CHECKS 4 /* such periods without a response, after which it is killed */
+#define LIMIT_PROXY_CHECK_MS 5000   /* between two queries of HAProxy, and at most between retries \
+				     */
+#define LIMIT_PROXY_SILENT_CHECKS 4 /* such periods without a response, after which it is killed \
+				     */
 #define LIMIT_PROXY_OLD_CHECKS 720  /* such periods for which a replaced process may run */
 #define LIMIT_PROXY_OLD 8           /* replaced processes; one more kills the oldest */
 #define LIMIT_PROXY_LOG_LINES 50    /* lines that are logged in one such period */
