@@ -74,6 +74,8 @@ static void assert_next(struct store_walk *w, const struct task *t, struct task_
 	counts->tasks++;
 	counts->wanted += task_is_wanted(t);
 	counts->running += task_is_wanted(t) && t->status.state == TASK_RUNNING;
+	counts->charged += task_is_charged(t);
+	counts->live += task_is_live(t);
 }
 
 static void assert_end(struct store_walk *w, struct task_counts got, struct task_counts expected)

@@ -34,7 +34,9 @@ static void stacks_and_grants_must_suit_the_role(void **state)
 	assert_int_equal(check(ACCESS_READ, NULL, "network=proxy"), -EINVAL);
 	assert_int_equal(check(ACCESS_READ, "shop", "exec"), -EINVAL);
 	assert_int_equal(check(ACCESS_DEPLOY, "", NULL), -EINVAL);
-	assert_int_equal(check(ACCESS_DEPLOY, "shop*", NULL), -EINVAL);
+	assert_ok(check(ACCESS_DEPLOY, "shop*", NULL), &last);
+	assert_int_equal(check(ACCESS_DEPLOY, "*", NULL), -EINVAL);
+	assert_int_equal(check(ACCESS_DEPLOY, "sh*p", NULL), -EINVAL);
 	assert_int_equal(check(ACCESS_DEPLOY, "_shop", NULL), -EINVAL);
 }
 
