@@ -564,8 +564,8 @@ def test_exec_with_a_terminal(oci, rootfs):
              "tty; echo end")
     fd = console_of(listener)
     assert b"/dev/pts/0" in read_until(fd, b"end\r\n")
+    assert oci.call("exec", "-t", ident, "tty").out == "/dev/pts/1\r\n"
     os.close(fd)
-    assert oci.call("exec", "-t", ident, "tty").out == "/dev/pts/0\r\n"
 
 
 def test_a_terminal_of_exec_is_no_file_of_the_container(oci, rootfs):
