@@ -11,6 +11,8 @@ import pytest
 from swarmlib import BIN, IMAGE
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 SERVE = ["sh", "-c", "mkdir -p /w; echo well >/w/index.html; exec httpd -f -p 80 -h /w"]
 LIMIT_NODE_LEASES = 512
 
@@ -86,7 +88,6 @@ def test_a_container_on_a_worker(swarm, net):
     assert "Address already in use" in refusal(swarm, "w1", "start", "two")
 
 
-@pytest.mark.slow
 def test_a_build_step_forgets_a_removed_neighbour(swarm, net, tmp_path):
     """The kernel would keep the entry as STALE, with its link-layer address."""
     run(swarm, "w1", "peer", "--network", net, "--ip", "10.77.0.9")
@@ -102,7 +103,6 @@ RUN for _ in $(seq 20); do timeout 3 wget -qO- http://10.77.0.9/ && break; sleep
         assert "Successfully built" in build.communicate(timeout=120)[0]
 
 
-@pytest.mark.slow
 def test_connecting_brings_and_takes_the_gateway_bridge(swarm, net):
     run(swarm, "w1", "one", "-p", "7851:80")
     docker(swarm, "w1", "network", "connect", swarm.get("m1", f"/networks/{net}")["Id"], "one")
@@ -134,7 +134,6 @@ def test_refusals(swarm, net):
     assert "in use by container anchor on node m1" in refusal(swarm, "m1", "network", "rm", net)
 
 
-@pytest.mark.slow
 def test_verbose_inspect_and_options_of_a_service(swarm, net):
     attachment = {"Target": net, "DriverOpts": {"com.docker.network.endpoint.ifname": "back0"}}
     made = swarm.ask("m1", "POST", "/services/create", {
@@ -154,7 +153,6 @@ def test_verbose_inspect_and_options_of_a_service(swarm, net):
     assert web["VIP"] + "/24" == vip["Addr"] and web["Ports"] == ["Target: 80, Publish: 7852"]
 
 
-@pytest.mark.slow
 def test_daemons_and_hosts_die(swarm, net):
     run(swarm, "w1", "back", "--network", net, "--restart", "always", "--ip", "10.77.0.9")
     run(swarm, "w1", "lost", "--network", net)
@@ -170,7 +168,6 @@ def test_daemons_and_hosts_die(swarm, net):
 
 
 @pytest.mark.destructive
-@pytest.mark.slow
 def test_nodes_leave_and_are_removed(swarm, net):
     run(swarm, "w1", "leaves", "--network", net, "--ip", "10.77.0.9")
     run(swarm, "w2", "removed", "--network", net, "--ip", "10.77.0.10")

@@ -17,7 +17,7 @@ import privileges
 import pytest
 from waiting import wait_for
 
-pytestmark = privileges.needs_privileges
+pytestmark = [privileges.needs_privileges, pytest.mark.slow]
 
 ROOT = Path(__file__).resolve().parents[2]
 STANDIN = Path(__file__).with_name("standin.py")
@@ -104,7 +104,6 @@ def test_hosts(cluster):
             os.listdir("/sys/fs/cgroup"))
 
 
-@pytest.mark.slow
 def test_mounts_stay_in_their_host(cluster):
     tool(cluster, "in", "m1", "mount", "-t", "tmpfs", "only-m1", "/mnt")
     assert "only-m1" in tool(cluster, "in", "m1", "cat", "/proc/mounts")
@@ -131,7 +130,6 @@ def test_daemons_have_their_own_places(cluster):
     assert given["--cgroup-parent"].endswith("/w1")
 
 
-@pytest.mark.slow
 def test_partition_and_heal(cluster):
     assert reaches(cluster, "m1", "10.200.1.1") and reaches(cluster, "w1", "10.200.1.2")
     tool(cluster, "partition", "m1", "w1")
@@ -146,7 +144,6 @@ def test_partition_and_heal(cluster):
     assert reaches(cluster, "m1", "10.200.1.1")
 
 
-@pytest.mark.slow
 def test_pause_and_resume(cluster):
     tool(cluster, "pause", "w1", "w2")
     assert states(cluster) == {"m1": "running", "m2": "running", "w1": "paused", "w2": "paused"}
@@ -166,7 +163,6 @@ def container_like(folder, node, word):
     wait_for("both processes", lambda: len(commands_with(word)) == 2, show=lambda: commands_with(word))
 
 
-@pytest.mark.slow
 def test_kill_and_start(cluster):
     container_like(cluster, "w1", mark(71771))
     tool(cluster, "kill", "w1")
@@ -180,7 +176,6 @@ def test_kill_and_start(cluster):
     assert states(cluster)["w1"] == "running", "one that cannot does not keep the next from it"
 
 
-@pytest.mark.slow
 def test_crash(cluster):
     container_like(cluster, "w2", mark(81881))
     container_like(cluster, "m2", mark(91991))
@@ -191,7 +186,6 @@ def test_crash(cluster):
     tool(cluster, "start", "w2")
 
 
-@pytest.mark.slow
 def test_a_container_that_is_frozen_while_it_dies(folder):
     """Killed and frozen after the tool has thawed all, as by a daemon that dies."""
     up(folder, 1, 0)
@@ -241,7 +235,6 @@ def test_exit_status_of_in(cluster):
     assert done.returncode == 7
 
 
-@pytest.mark.slow
 def test_down_leaves_nothing(folder):
     before = links(), mounts(folder)
     up(folder, 1, 1)
@@ -264,7 +257,6 @@ def test_down_leaves_nothing(folder):
     assert "no cluster in" in tool(folder, "down", fails=True)
 
 
-@pytest.mark.slow
 def test_two_clusters(cluster, folder):
     up(folder, 1, 0)
     assert states(cluster)["m1"] == states(folder)["m1"] == "running"
@@ -272,7 +264,6 @@ def test_two_clusters(cluster, folder):
     assert states(cluster)["m1"] == "running" and reaches(cluster, "m1", "10.200.0.2")
 
 
-@pytest.mark.slow
 def test_a_daemon_that_dies(folder):
     text = up(folder, 1, 0, "--flag=--die", fails=True)
     assert "m1: shoald exited with status 1" in text and "was told to die" in text
@@ -281,7 +272,6 @@ def test_a_daemon_that_dies(folder):
     assert not folder.exists()
 
 
-@pytest.mark.slow
 def test_bad_wishes(folder, tmp_path):
     assert "managers" in up(folder, 0, 1, fails=True)
     assert "cannot find" in tool(folder, "up", "--shoald", "/nowhere", fails=True)

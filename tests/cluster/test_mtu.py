@@ -5,6 +5,8 @@ from trafficlib import host, inside, run
 from tunnellib import (assert_connected, carries, found, join, mtu_of, overlay, restart, route_through_hub, server, sh)
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 MTU = "com.docker.network.driver.mtu"
 SIZES = (1300, 1422, 2000, 8000)
 
@@ -38,7 +40,6 @@ def test_running_tasks_follow_the_smallest_uplink(make_cluster):
     wait_mtu(tasks, 8950)
 
 
-@pytest.mark.slow
 def test_a_node_that_starts_before_its_data_path_keeps_its_mtu(make_cluster):
     swarm = make_cluster(1, 1, formed=False)
     address = route_through_hub(swarm, "m1", "10.201.0")
@@ -57,7 +58,6 @@ def test_a_node_that_starts_before_its_data_path_keeps_its_mtu(make_cluster):
     assert swarm.get("m1", path)["Description"]["UplinkMTU"] == 1420
 
 
-@pytest.mark.slow
 def test_small_uplinks_restarts_and_a_configured_mtu(make_cluster):
     swarm = make_cluster(1, 2, formed=False)
     addresses = {n: route_through_hub(swarm, n, f"10.{201 + i}.0") for i, n in enumerate(swarm.nodes)}

@@ -15,6 +15,8 @@ from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, insid
                         run, socket_in, talk)
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 MESH, HOST_MODE, CONTAINER = 8080, 8081, 8082
 WAYS = [("m1", MESH), ("w1", MESH), ("w1", HOST_MODE), ("w1", CONTAINER)]
 NODES6 = {"m1": "fd00:200::1:0:1", "w1": "fd00:200::1:1:1"}
@@ -199,7 +201,6 @@ def second_interface(swarm, node):
         shell(swarm, "hub", "ip link del second")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("node", ["m1", "w1"])
 def test_source_routing_on_a_second_interface(swarm, node):
     hub = host(swarm, "hub")
@@ -225,7 +226,6 @@ def test_source_routing_on_a_second_interface(swarm, node):
     wait_for("the client is seen", lambda: wait_answered(swarm, 4) == {HUB})
 
 
-@pytest.mark.slow
 def test_more_source_rules_than_the_limit(swarm):
     def followed():
         return shell(swarm, "m1", "nft list ruleset").count("ct mark set 0x7369")
@@ -241,7 +241,6 @@ def test_more_source_rules_than_the_limit(swarm):
     wait_for("no rules", lambda: not followed())
 
 
-@pytest.mark.slow
 def test_a_listed_address_is_served_only_on_its_interface(swarm):
     hub = host(swarm, "hub")
     change(swarm, "/services/web", Labels={"shoal.publish.on": "198.51.100.0/24,2001:db8:1::/64,203.0.113.7"})
@@ -281,7 +280,6 @@ def test_the_rules_of_wg_quick_get_their_usual_order(swarm):
     "ip route flush table 29544; ip -6 route flush table 29544", "ip -6 route del local 100::1 dev $mesh",
     "ip rule del table 29544; ip -6 rule del iif $mesh", "echo 0 >/proc/sys/net/ipv4/conf/$mesh/src_valid_mark",
 ])
-@pytest.mark.slow
 def test_the_mesh_is_repaired(swarm, damage):
     def policy():
         return shell(swarm, "w1", "ip rule; ip -6 rule")
@@ -299,7 +297,6 @@ def test_the_mesh_is_repaired(swarm, damage):
 
 @families
 @pytest.mark.parametrize("kind", ["ingress", "host", "container"])
-@pytest.mark.slow
 def test_a_flow_that_the_old_server_began_moves_on(swarm, kind, family):
     """The old server's datagram leaves through the published port, so its entry captures the client's datagrams."""
     port, client = 8090, HUB6 if family == 6 else HUB
@@ -332,7 +329,6 @@ def test_a_flow_that_the_old_server_began_moves_on(swarm, kind, family):
             stop()
 
 
-@pytest.mark.slow
 def test_one_node_that_advertises_the_loopback(make_cluster):
     swarm = make_cluster(1, 0, formed=False, family="both")
     swarm.inside("m1", "docker", "swarm", "init", "--advertise-addr", "127.0.0.1")

@@ -11,7 +11,7 @@ from pathlib import Path
 import privileges
 import pytest
 
-pytestmark = privileges.needs_privileges
+pytestmark = [privileges.needs_privileges, pytest.mark.slow]
 
 ROOT = Path(__file__).resolve().parents[2]
 STANDIN = Path(__file__).with_name("standin.py")
@@ -134,7 +134,6 @@ def test_data_on_a_disk_of_its_own(tree):
     assert "all removed" in out
 
 
-@pytest.mark.slow
 def test_up_again_and_down(tree):
     out = machine(tree, """
         before=$(state)
@@ -166,7 +165,6 @@ def test_other_shoal_is_left_alone(tree):
     assert "nothing to remove" in out and "x" in out
 
 
-@pytest.mark.slow
 def test_new_build_restarts_the_daemon(tree):
     out = machine(tree, """
         $quickstart >/dev/null

@@ -15,7 +15,7 @@ import pytest
 from swarmlib import BIN, Connection, Refused
 from waiting import chosen_seed, wait_for
 
-pytestmark = pytest.mark.swarm(3, 1)
+pytestmark = [pytest.mark.swarm(3, 1), pytest.mark.slow]
 
 KINDS = {"service": "/services", "task": "/tasks", "node": "/nodes", "network": "/networks",
          "secret": "/secrets", "config": "/configs"}
@@ -159,7 +159,6 @@ def change(swarm, made, n):
             tried(swarm.ask, m, "DELETE", f"/networks/{r['Id']}")
 
 
-@pytest.mark.slow
 def test_list_and_watch_is_the_state_while_leaders_die(swarm):
     random.seed(chosen_seed())
     followers = [Follower(swarm) for _ in range(3)]
@@ -231,7 +230,6 @@ def test_the_command(swarm):
         p.wait()
 
 
-@pytest.mark.slow
 def test_a_slow_reader_is_told_from_where_to_go_on(swarm):
     """It reads nothing while more happens than is remembered."""
     c = Connection(swarm.socket("m1"), 60)

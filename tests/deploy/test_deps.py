@@ -11,7 +11,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 
-pytestmark = privileges.needs_privileges
+pytestmark = [privileges.needs_privileges, pytest.mark.slow]
 
 APT_GET = r"""#!/bin/bash
 echo "apt-get $*" >>"$ROOT/calls"

@@ -15,9 +15,9 @@ TOP = Path(__file__).resolve().parents[2]
 BUILD = TOP / "build"
 PROGRAMS = {"shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-oci"}
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("dpkg-deb") or not (BUILD / "bin/shoald").exists(),
-    reason="needs dpkg and a build")
+pytestmark = [pytest.mark.skipif(
+     not shutil.which("dpkg-deb") or not (BUILD / "bin/shoald").exists(),
+     reason="needs dpkg and a build"), pytest.mark.slow]
 
 
 def run(*argv, **kw):
@@ -63,7 +63,6 @@ def test_documentation_and_completion_are_where_debian_looks(package):
         assert (root / "usr/share" / name).read_text() == run(root / "usr/bin/shoal", "completion", shell)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("lexgrog"), reason="needs man-db")
 @pytest.mark.parametrize("name", ["shoal", "shoald", "shoal-oci"])
 def test_man_finds_and_indexes_the_page(package, name):
@@ -76,7 +75,6 @@ def test_the_package_needs_the_host_s_data_and_no_library(package):
     assert run("dpkg-deb", "-f", package[0], "Depends") == "ca-certificates, tzdata, iproute2, procps\n"
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("rpmbuild"), reason="needs rpm")
 @pytest.mark.parametrize("arch, machine", [("amd64", "x86_64"), ("arm64", "aarch64")])
 def test_packages_are_reproducible_and_hold_the_tree_unchanged(package, tmp_path, arch, machine):
@@ -96,7 +94,6 @@ def test_packages_are_reproducible_and_hold_the_tree_unchanged(package, tmp_path
         run("diff", "-r", first, tmp_path / kind / "usr/lib/shoal")
 
 
-@pytest.mark.slow
 def test_a_later_build_is_an_upgrade(package, tmp_path):
     file, _, _ = package
     built = time.gmtime((BUILD / "bin/shoald").stat().st_mtime)

@@ -14,6 +14,8 @@ from runner import jobs, parts, results
 from runner.jobs import Job, Queue
 from waiting import wait_for
 
+pytestmark = pytest.mark.slow
+
 CMOCKA = """[==========] Running 3 test(s).
 [ RUN      ] good
 [       OK ] good

@@ -22,7 +22,7 @@ from enginelib import IMAGE, Daemon, docker_sdk
 from registrylib import PASSWORD, USER, Host, Registry, htpasswd, make_image
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 LIMIT_CLASSIC_QUIET_OUTPUT = 1 << 20
 LIMIT_CLASSIC_UPLOAD_MS = 10000
@@ -231,14 +231,12 @@ def test_a_context_in_a_second_request(daemon):
         assert b"moby.image.id" in b"".join(response.read() for response in responses)
 
 
-@pytest.mark.slow
 def test_a_build_and_its_context_do_not_wait_forever(daemon):
     for connection in [request(daemon, None, version=2, remote="upload-request", buildid="one"),
                        request(daemon, tar_of(APP), version=2, buildid="upload-request:two")]:
         assert f"did not arrive within {LIMIT_CLASSIC_UPLOAD_MS // 1000} s" in connection.getresponse().read().decode()
 
 
-@pytest.mark.slow
 def test_cache_from_an_image_of_another_daemon(daemon, tmp_path):
     body = steps("RUN cat /proc/sys/kernel/random/uuid >/id")
     post(daemon, body, t="earlier")
@@ -254,7 +252,6 @@ def test_cache_from_an_image_of_another_daemon(daemon, tmp_path):
         other.close()
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("docker-registry") or not shutil.which("skopeo"),
                     reason="needs docker-registry and skopeo")
 def test_credentials_pull_and_remote_contexts(tmp_path):

@@ -23,7 +23,7 @@ from enginelib import IMAGE, TOP, kill
 from registrylib import host_in_memory
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 FROM = f"FROM {IMAGE}\n"
 LIMIT_BUILD_MOUNTS = 256
 LIMIT_BUILD_PIDS = 16384
@@ -194,7 +194,6 @@ def test_an_insecure_step_is_privileged(daemon, tmp_path):
     run(daemon, tmp_path, "RUN --security=insecure mount -t tmpfs none /tmp\n", "--allow", "security.insecure")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("settings, denied", [
     ({"build-deny": ["network.host"]}, {"network.host"}),
     ({"builder": {"entitlements": {"network-host": True, "security-insecure": False}}}, {"security.insecure"}),
@@ -339,7 +338,6 @@ def test_some_secrets_cannot_be_variables(daemon, tmp_path, value, message):
                           f"id=s,src={tmp_path}/value", fails=True)
 
 
-@pytest.mark.slow
 def test_the_ssh_agent_is_forwarded(daemon, tmp_path):
     if not (ssh_add := shutil.which("ssh-add")):
         pytest.skip("needs openssh-client")
@@ -367,7 +365,6 @@ def test_network_modes(daemon, tmp_path):
     assert "10.9.8.7\textra" in output
 
 
-@pytest.mark.slow
 def test_a_named_network_and_that_of_a_container(daemon, tmp_path, name):
     daemon.docker("network", "create", name)
     daemon.docker("run", "-d", "--name", name, "--network", name, IMAGE, "httpd", "-f", "-h", "/etc")
@@ -380,7 +377,6 @@ def test_a_named_network_and_that_of_a_container(daemon, tmp_path, name):
                                               client="classic", fails=True)
 
 
-@pytest.mark.slow
 @pytest.mark.destructive
 def test_an_attachable_overlay(daemon, swarm, tmp_path, name):
     daemon.docker("network", "create", "-d", "overlay", "--attachable", name)
@@ -431,7 +427,6 @@ def test_a_fork_loop_is_killed(daemon, tmp_path):
     assert_clean(daemon)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("client, script", [
     ("shoal", "cat /dev/zero >/big"),
     ("shoal", f"mkdir /many && cd /many && seq $(($(stat -fc %d /) - {LIMIT_BUILD_SPARE_INODES // 2})) | xargs touch"),
@@ -455,7 +450,6 @@ def test_a_step_fails_if_its_shim_dies(daemon, tmp_path):
     assert_clean(daemon)
 
 
-@pytest.mark.slow
 def test_a_step_ends_even_if_its_shim_hangs(daemon, tmp_path):
     """It takes LIMIT_BUILD_SHIM_MS."""
     with running_step(daemon, tmp_path):

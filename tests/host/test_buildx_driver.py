@@ -18,7 +18,7 @@ import pytest
 from buildlib import command, output_of, write_tree
 from enginelib import IMAGE, docker_sdk
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 BUILDKIT = "127.0.0.1:1/buildkit:1"  # the driver falls back to the local image if the pull fails
 NAME = "buildx_buildkit_ci0"
@@ -58,7 +58,6 @@ def test_the_calls_of_the_driver(daemon):
 
 
 @pytest.mark.peers
-@pytest.mark.slow
 @pytest.mark.skipif("SHOAL_BUILDKIT" not in os.environ, reason="by hand: SHOAL_BUILDKIT")
 @pytest.mark.parametrize("client", ["buildx", "buildx-newest"])
 def test_a_real_buildkitd(daemon, tmp_path, client):

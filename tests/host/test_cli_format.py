@@ -8,7 +8,7 @@ import needs
 import pytest
 from fakedaemon import needs_docker, run, shoal
 
-pytestmark = needs.SHOAL
+pytestmark = needs.SHOAL + [pytest.mark.slow]
 daemon = fakedaemon.daemon
 
 ROWS = [
@@ -61,7 +61,6 @@ def both(daemon, *args):
 
 @needs_docker
 @pytest.mark.parametrize("template", ROWS)
-@pytest.mark.slow
 def test_rows_are_dockers(daemon, template):
     ours, theirs = both(daemon, "ps", "-a", "--format", template)
     assert theirs.returncode == 0, theirs.stderr
@@ -79,7 +78,6 @@ def test_objects_are_dockers(daemon, template):
 
 @needs_docker
 @pytest.mark.parametrize("template", WRONG)
-@pytest.mark.slow
 def test_what_is_wrong_is_refused_by_both(daemon, template):
     ours, theirs = both(daemon, "container", "inspect", "-f", template, "web")
     assert theirs.returncode != 0

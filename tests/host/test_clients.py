@@ -16,7 +16,7 @@ import pytest
 from enginelib import IMAGE, SHOALD, TOP
 from waiting import check_latency, wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 STUBBORN = ("sh", "-c", "trap 'echo asked' TERM; echo ready; while :; do sleep 0.1; done")
 
@@ -61,7 +61,6 @@ def test_a_restart_keeps_what_goes_at_its_end(daemon, name):
     wait_for("its removal", lambda: daemon.run("inspect", name).returncode != 0)
 
 
-@pytest.mark.slow
 def test_a_restart_outlives_the_daemon(daemon, name):
     """Killed between the end and the start: whoever comes next does what was asked for."""
     daemon.docker("run", "-d", "--rm", "--name", name, IMAGE, *STUBBORN)
@@ -80,7 +79,6 @@ def test_a_restart_outlives_the_daemon(daemon, name):
              inspect(daemon, name, ".State.StartedAt") != started)
 
 
-@pytest.mark.slow
 def test_a_stop_that_waits_for_ever(daemon, name):
     daemon.docker("run", "-d", "--stop-timeout", "-1", "--name", name, IMAGE, *STUBBORN)
     wait_for("it", lambda: "ready" in daemon.docker("logs", name))
@@ -206,7 +204,6 @@ def test_a_network_that_is_not_there(daemon, name):
         daemon.docker("network", "rm", "typo-" + name)
 
 
-@pytest.mark.slow
 def test_a_tag_that_has_moved(daemon, name):
     tar = daemon.root / "moved.tar"
     subprocess.run([TOP / "deploy" / "mkimage", "moved:1", tar, "true"], check=True, timeout=60)
@@ -221,7 +218,6 @@ def test_a_tag_that_has_moved(daemon, name):
     daemon.docker("rmi", name + ":1", "moved:1")
 
 
-@pytest.mark.slow
 def test_an_image_in_use_loses_its_name(daemon, name):
     tar = daemon.root / "used.tar"
     subprocess.run([TOP / "deploy" / "mkimage", "used:1", tar, "sleep", "100"], check=True, timeout=60)
@@ -254,7 +250,6 @@ def test_a_port_has_one_name(daemon, name):
 # Streams
 
 
-@pytest.mark.slow
 def test_input_that_is_left(daemon, name):
     daemon.docker("run", "-d", "--name", name, IMAGE, "sleep", "1000")
     for command in (("exec", "-i", name), ("run", "--rm", "-i", IMAGE)):
@@ -326,7 +321,6 @@ def test_hosts(daemon):
     assert "::1" not in off
 
 
-@pytest.mark.slow
 def test_killed_for_memory_while_it_runs(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-m", "20m", "--memory-swap", "20m", IMAGE, "sleep", "1000")
     assert not inspect(daemon, name, ".State.OOMKilled")
@@ -398,7 +392,6 @@ def keep_connecting(daemon):
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
 
-@pytest.mark.slow
 def test_published_ports_stay_open(daemon, name):
     daemon.docker("run", "-d", "--name", name, "-p", "8080:80", IMAGE, "httpd", "-f", "-p", "80")
     assert "8080" in daemon.docker("port", name)
@@ -419,7 +412,6 @@ def test_published_ports_stay_open(daemon, name):
     assert "refused" in said
 
 
-@pytest.mark.slow
 def test_names_without_a_daemon(daemon, name):
     """A look-up ends at once, instead of after the patience of its resolver."""
     daemon.docker("network", "create", "--internal", name)

@@ -13,7 +13,7 @@ from imagelib import shoal
 from shoaldlib import Connection
 from waiting import wait_for
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 
 def create(daemon, name, script="exec sleep 1000", config=None, version="", **host):
@@ -172,7 +172,6 @@ def test_a_wait_ends_if_a_restart_fails(daemon, name):
         post(daemon, name, "wait")
 
 
-@pytest.mark.slow
 def test_a_wait_ends_if_a_restart_is_cancelled(daemon, name):
     create(daemon, name, "exit 3", RestartPolicy={"Name": "always"})
     post(daemon, name, "start")

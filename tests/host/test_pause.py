@@ -16,7 +16,7 @@ from waiting import wait_for
 
 ARGS = 1024  # LIMIT_PS_ARGS
 
-pytestmark = needs.ENGINE
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 
 def state(daemon, name):
@@ -71,7 +71,6 @@ def test_what_makes_no_sense_is_refused(daemon, paused):
     assert e.value.status_code == 409
 
 
-@pytest.mark.slow
 def test_events_rename_wait_and_logs(daemon, paused):
     since = str(int(time.time()) - 60)
     daemon.docker("rename", paused, paused + "x")
@@ -114,7 +113,6 @@ def test_restart_of_a_paused_one(daemon, paused):
     assert state(daemon, paused)["Status"] == "running" and not freezer(daemon, paused)
 
 
-@pytest.mark.slow
 def test_a_new_daemon_asks_the_freezer(daemon, paused):
     daemon.stop()
     daemon.start()
@@ -127,7 +125,6 @@ def test_a_new_daemon_asks_the_freezer(daemon, paused):
     assert state(daemon, paused)["ExitCode"] == 3
 
 
-@pytest.mark.slow
 def test_a_new_daemon_with_another_parent_finds_the_group(daemon, paused):
     """What runs stays in the group that it was started in; what starts anew is in the new one."""
     old, new = daemon.cgroup, daemon.cgroup + "-new"
@@ -154,7 +151,6 @@ def test_a_new_daemon_with_another_parent_finds_the_group(daemon, paused):
         daemon.start()
 
 
-@pytest.mark.slow
 def test_top(daemon, paused):
     """Also of a paused one, by the CLI's words and the SDK's."""
     rows = daemon.docker("top", paused).splitlines()
@@ -180,7 +176,6 @@ def test_top(daemon, paused):
     assert "is not running" in result.stderr
 
 
-@pytest.mark.slow
 def test_pausing_and_killing_at_once(daemon, name):
     """Whichever comes first, the container ends: a freezing under way is undone by the signal."""
     api = daemon.client().api

@@ -16,7 +16,7 @@ from enginelib import TOP
 from fakeregistry import INDEX, FakeRegistry
 from waiting import assert_stays, wait_for
 
-pytestmark = registrylib.pytestmark
+pytestmark = registrylib.pytestmark + [pytest.mark.slow]
 X = "127.0.0.1:5000/x"
 
 
@@ -219,7 +219,6 @@ def test_a_tag_list_cannot_name_other_paths(host):
     assert "invalid tag" in refusal(host, "-a", X)
 
 
-@pytest.mark.slow
 def test_an_endless_tag_list(host):
     host.fake.rules = [pages(lambda _: ([], True))]
     assert f"more than {limit('LIMIT_TAG_PAGES')} pages" in refusal(host, "-a", X)
@@ -271,7 +270,6 @@ def sockets(host):
     return len(os.listdir(f"/proc/{host.process.pid}/fd"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("step", ["pull", "push"])
 def test_transfers_wait_for_a_thread_and_can_leave(host, step):
     with contextlib.ExitStack() as ends, saturated(host, step, ends) as (clients, release):
@@ -285,7 +283,6 @@ def test_transfers_wait_for_a_thread_and_can_leave(host, step):
     assert "leaves" not in [asked[2] for asked in host.fake.asked]
 
 
-@pytest.mark.slow
 def test_a_full_queue_refuses_and_does_not_delay_a_shutdown(host):
     with contextlib.ExitStack() as ends, saturated(host, "pull", ends):
         clients = [send(host, ends, "pull", i) for i in range(limit("LIMIT_TRANSFERS_WAITING") + 1)]

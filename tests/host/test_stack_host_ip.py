@@ -11,7 +11,7 @@ from enginelib import IMAGE
 from netnslib import network_of
 from waiting import wait_for
 
-pytestmark = [*needs.ENGINE, pytest.mark.usefixtures("swarm")]
+pytestmark = [*needs.ENGINE, pytest.mark.usefixtures("swarm"), pytest.mark.slow]
 
 LABEL = "shoal.publish.on"
 
@@ -52,7 +52,6 @@ def test_an_address_that_cannot_be_applied_is_refused(deploy):
         assert text in refused.value.stderr
 
 
-@pytest.mark.slow
 def test_each_port_is_open_only_on_its_address(site, deploy):
     def answering():
         return [[port for port in (8080, 8081, 8082) if place.seen_as(address, port)]

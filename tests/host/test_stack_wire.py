@@ -23,7 +23,8 @@ DOCKER = shutil.which("docker")
 KINDS = ("services", "networks", "secrets", "configs")
 
 pytestmark = [pytest.mark.skipif(not DOCKER or not SHOAL.exists(),
-                                reason="needs the docker CLI and a built shoal"), pytest.mark.docker_cli(28)]
+                                reason="needs the docker CLI and a built shoal"), pytest.mark.docker_cli(28),
+              pytest.mark.slow]
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -355,7 +356,6 @@ def test_the_same_is_sent(standin, folder, case):
 
 
 @pytest.mark.parametrize("case", CASES)
-@pytest.mark.slow
 def test_each_reads_what_the_other_writes(standin, folder, case):
     plainly = sent(standin, SHOAL, CASES[case], folder)
     names = [word for name in CASES[case] for word in ("-c", name)]
