@@ -266,7 +266,7 @@ static void update_node_event(struct controller *controller, const struct store 
 	}
 }
 
-/* The permitted nodes decide the positions of global services, so those are evaluated anew. */
+/* The permitted nodes decide the positions of global services, so evaluate those again. */
 static void update_quota_event(struct controller *controller, const struct store *s,
 			       const struct quota *old, const struct quota *cur)
 {

@@ -69,7 +69,7 @@ foreach(flaw cron-twice cron-overlap)
 		COMMAND shoal-sim --workload schedules --seeds 1..40 --fault ${flaw} --expect)
 	set_tests_properties(sim/sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()
-if(SHOAL_SANITIZE) # These run no code that the seeds above do not.
+if(SHOAL_SANITIZE) # The seeds above already run these workloads.
 	set_tests_properties(sim/replay sim/services-replay sim/schedules-replay
 		sim/sees-ack-before-durable sim/sees-forgetful-allocator PROPERTIES LABELS slow)
 endif()
