@@ -17,6 +17,7 @@
  *                             once all agents have their assignments: the tasks that run and that
  *                             ever ran, a digest of the former's IDs, and the sessions lost so far
  * empty      empty TIME       once no agent has a task
+ * load N     (none)           the agents report once that each task uses N billionths of a CPU
  * upgrade    (none)           the agents report this version's feature level from now on
  *
  * TIME is the wall clock in nanoseconds.
@@ -225,6 +226,9 @@ static void command(struct crowd *c, const char *line)
 	} else if (strcmp(line, "empty") == 0) {
 		c->empty_due = true;
 		on_moved(&c->fleet);
+	} else if (strncmp(line, "load ", 5) == 0) {
+		for (size_t i = 0; i < c->n; i++)
+			sim_agent_load(&c->agents[i], strtoll(line + 5, NULL, 10));
 	} else if (strcmp(line, "cut") == 0) {
 		cut_one(c);
 	} else if (strcmp(line, "upgrade") == 0) {

@@ -356,6 +356,19 @@ void sim_agent_start(struct sim_agent *a, const struct join_answer *joined)
 	a->session = session_client_new(&session, joined->managers.v, joined->managers.n);
 }
 
+void sim_agent_load(struct sim_agent *a, int64_t nano_cpus)
+{
+	struct session_measured m = {0};
+
+	for (struct sim_task *t = a->tasks; t; t = t->hh.next)
+		if (is_running(t))
+			*LIST_ADD(&m.loads) = (struct task_load){
+				.task = t->id, .value = {[AUTOSCALE_CPU] = &nano_cpus}};
+	if (m.loads.n)
+		session_client_measured(a->session, &m);
+	free(m.loads.v);
+}
+
 static void session_closed(void *arg)
 {
 	struct sim_agent *a = arg;

@@ -55,5 +55,7 @@ struct sim_agent {
 /* Opens a session to one of the managers in the answer to its join. `a` must not move afterwards.
  */
 void sim_agent_start(struct sim_agent *a, const struct join_answer *joined);
+/* Reports to the autoscaler that each running task uses `nano_cpus`. */
+void sim_agent_load(struct sim_agent *a, int64_t nano_cpus);
 /* Simulates a power failure: the agent goes silent and its tasks are no longer counted. */
 void sim_agent_cut(struct sim_agent *a);

@@ -3,6 +3,9 @@
  *
  * A round reads all cgroups in one job, and scrapes up to LIMIT_SCRAPES metrics concurrently. If it
  * is unfinished when the next round is due, it ends and reports what it could not read.
+ *
+ * Rounds begin at multiples of the period on the wall clock. All nodes then measure the same
+ * interval, and the leader can decide as soon as it has ended.
  */
 #include "agent/session/measure.h"
 
@@ -305,7 +308,10 @@ static void round_begin(struct measurer *m)
 static void measurer_on_tick(uv_timer_t *t)
 {
 	struct measurer *m = t->data;
+	uint64_t period = uv_timer_get_repeat(t);
+	uint64_t next = period - (uint64_t)(clock_wall_ns() / NS_PER_MS) % period;
 
+	(void)uv_timer_start(t, measurer_on_tick, next < period / 2 ? next + period : next, period);
 	if (m->running)
 		round_report(m);
 	if (!m->wanted.groups.n) {

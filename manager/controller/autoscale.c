@@ -1,7 +1,11 @@
 /*
  * The autoscaler, which scales services by the load on their tasks.
  *
- * Every LIMIT_AUTOSCALE_MS it evaluates each autoscaled service with manager/rules/autoscale.h.
+ * It evaluates each autoscaled service with manager/rules/autoscale.h as soon as a round of
+ * measurements is complete. If rounds stay incomplete, because a node is silent or its clock is
+ * wrong, it does so every LIMIT_AUTOSCALE_MS. It does not react to single reports: load that has
+ * moved between tasks would be counted twice.
+ *
  * Only decisions and their reasons are stored; the stabilisation windows live in memory. A new
  * leader seeds the windows with the current replica count, so it never scales down before it has
  * observed a full window. The windows are also reset when someone else changes the count, or after
@@ -36,10 +40,18 @@ struct census {
 	char *trouble;   /* as in struct scaler */
 };
 
+/* The measurements of a service that arrive within half a period of the first. */
+struct measure_round {
+	int64_t began_ns;
+	size_t tasks;
+	bool complete; /* all running tasks have reported, and the evaluation is still to come */
+};
+
 /* The state of one autoscaled service. */
 struct scaler {
 	struct autoscale_window down, up;
-	int64_t checked_ns;
+	int64_t checked_ns, due_ns; /* of the last evaluation, and of the next at the latest */
+	struct measure_round round;
 	struct autoscale_evaluate look;
 	struct autoscale_verdict verdict;
 	uint64_t replicas;     /* the count after the last evaluation */
@@ -101,6 +113,28 @@ static void scaler_drop(struct controller_autoscale *c, struct scaler *s)
 }
 
 /* ---- Collecting measurements ---- */
+
+bool controller_autoscale_measured(struct controller *controller, const struct store *store,
+				   const struct task *t, int64_t now_ns)
+{
+	struct controller_autoscale *c =
+		container_of(controller, struct controller_autoscale, controller);
+	struct scaler *s = scaler_find(c, t->service);
+
+	if (!s || t->status.state != TASK_RUNNING || !task_is_wanted(t))
+		return false;
+	if (now_ns - s->round.began_ns > PERIOD_NS / 2) {
+		s->round.began_ns = now_ns;
+		s->round.tasks = 0;
+	}
+	if (++s->round.tasks != store_service_counts(store, s->id).running)
+		return false;
+	if (!s->round.complete) /* a tally that the timer began has missed some of the round */
+		census_drop(s);
+	s->round.complete = true;
+	(void)idset_add(&c->dirty, s->id);
+	return true;
+}
 
 static void autoscale_task_count(struct census *s, const struct autoscale *a, const struct task *t,
 				 const struct measure *m, int64_t now_ns)
@@ -275,7 +309,7 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 	s = scaler_get(c, id);
 	anew = !s->checked_ns || s->replicas != service_replicas(&svc->spec) ||
 	       step->now_ns - s->checked_ns > STALE_NS;
-	if (!anew && step->now_ns - s->checked_ns < PERIOD_NS)
+	if (!anew && !s->round.complete && step->now_ns < s->due_ns)
 		return; /* a wake-up is already scheduled */
 	if (step->out->n && quota_of_service(step->store, svc)) {
 		step->behind = true; /* an earlier decision of this step may use the same quota */
@@ -287,7 +321,10 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 		step->behind = true;
 		return;
 	}
-	wakes_set(&c->wakes, id, step->now_ns + PERIOD_NS);
+	/* After a complete round, the timer must not fire in the middle of the next one. */
+	s->due_ns = step->now_ns + PERIOD_NS + (s->round.complete ? PERIOD_NS / 4 : 0);
+	s->round.complete = false;
+	wakes_set(&c->wakes, id, s->due_ns);
 	s->checked_ns = step->now_ns;
 	s->replicas = s->look.replicas;
 	s->held = update_is_in_progress(svc->update_status);

@@ -1,9 +1,13 @@
 /*
- * Status reporting of the autoscaler, which only the leader can provide.
+ * The autoscaler's input and status, which exist only on the leader.
  */
 #pragma once
 
 #include "manager/controller/controller.h"
+
+/* Call after measures_put() for the task. Returns true if the controller now needs a step. */
+bool controller_autoscale_measured(struct controller *controller, const struct store *store,
+				   const struct task *t, int64_t now_ns);
 
 /*
  * Fills `ret` with the result of the service's last evaluation; free it with table_done(). Returns

@@ -209,14 +209,23 @@ int replica_barrier(struct replica *r, struct proposer_read *read, struct err *e
 
 void replica_measured(struct replica *r, const struct task_load *loads, size_t n)
 {
+	bool due = false;
 	int64_t now;
 
 	if (!r->leading)
 		return;
 	now = replica_now_ns(r);
-	for (size_t i = 0; i < n; i++)
-		if (loads[i].task && store_task(r->store, loads[i].task))
-			measures_put(&r->measures, &loads[i], now);
+	for (size_t i = 0; i < n; i++) {
+		const struct task *t = loads[i].task ? store_task(r->store, loads[i].task) : NULL;
+
+		if (!t)
+			continue;
+		measures_put(&r->measures, &loads[i], now);
+		due |= controller_autoscale_measured(r->controllers[CONTROLLER_AUTOSCALE], r->store,
+						     t, now);
+	}
+	if (due)
+		proposer_wake(r->proposer);
 }
 
 int replica_autoscale(const struct replica *r, const char *service, struct autoscale_view *ret,

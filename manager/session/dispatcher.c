@@ -667,7 +667,6 @@ static void dispatcher_check_fire(struct world_timer *t)
 	if (rc == 0)
 		dispatcher_trust_check(d, now);
 	dispatcher_hosts_poll(d);
-	loads_send(d);
 	usage_expire(manager_services(d->manager)->usage, world_wall_ns(manager_world(d->manager)));
 	world_timer_start(manager_world(d->manager), t, CHECK_MS);
 }

@@ -195,6 +195,7 @@ struct dispatcher {
 	bool alert;          /* a session's host is silent, so check all of them every time */
 	size_t turn_bytes;   /* table bytes queued in this event-loop iteration */
 	struct load *loads;  /* measurements waiting to go to the leader, by task */
+	struct world_timer loads_timer; /* armed while there are any */
 	struct report_window window;
 };
 
@@ -310,7 +311,6 @@ void session_measure_task_changed(struct session *s, const struct task *t);
 void session_measure_send(struct session *s);
 void session_measured(struct session *s, const struct session_measured *m);
 /* Forwards the measurements collected since the last call to the leader. */
-void loads_send(struct dispatcher *d);
 void loads_clear(struct dispatcher *d);
 /* Sends the current list of managers, the node's spec and the heartbeat period. */
 void session_welcome(struct session *s, enum session_frame type);

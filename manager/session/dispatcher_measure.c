@@ -12,6 +12,8 @@
 #include "base/timers.h"
 #include "manager/session/dispatcher_impl.h"
 
+#define LOADS_BATCH_MS 20 /* how long reports are collected before they go to the leader */
+
 struct load {
 	struct task_load load;
 	UT_hash_handle hh; /* by load.task */
@@ -115,10 +117,37 @@ static bool may_report(const struct session *s, const char *task)
 	return t && is_measured(t, s->node) && measure_is_scaled(store_service(store, t->service));
 }
 
+/* Without a leader, measurements are dropped. They go stale quickly, and new ones follow soon. */
+static void loads_send(struct world_timer *t)
+{
+	struct dispatcher *d = container_of(t, struct dispatcher, loads_timer);
+
+	while (d->loads) {
+		struct control_request r = {.op = CONTROL_TASKS_MEASURED};
+		struct load *one, *next;
+
+		HASH_ITER (hh, d->loads, one, next) {
+			if (r.loads.n == LIMIT_AUTOSCALE_LOADS)
+				break;
+			HASH_DEL(d->loads, one);
+			*LIST_ADD(&r.loads) = one->load; /* ownership moves to the request */
+			free(one);
+		}
+		(void)manager_control(d->manager, &r, NULL, NULL);
+		LIST_EACH (l, &r.loads)
+			table_done(&task_load_table, l);
+		free(r.loads.v);
+	}
+}
+
 void session_measured(struct session *s, const struct session_measured *m)
 {
 	struct dispatcher *d = s->dispatcher;
 
+	if (!d->loads) {
+		d->loads_timer.fire = loads_send;
+		world_timer_start(manager_world(d->manager), &d->loads_timer, LOADS_BATCH_MS);
+	}
 	LIST_EACH (l, &m->loads) {
 		struct load *one;
 
@@ -138,31 +167,11 @@ void session_measured(struct session *s, const struct session_measured *m)
 	}
 }
 
-/* Without a leader, measurements are dropped. They go stale quickly, and new ones follow soon. */
-void loads_send(struct dispatcher *d)
-{
-	while (d->loads) {
-		struct control_request r = {.op = CONTROL_TASKS_MEASURED};
-		struct load *one, *next;
-
-		HASH_ITER (hh, d->loads, one, next) {
-			if (r.loads.n == LIMIT_AUTOSCALE_LOADS)
-				break;
-			HASH_DEL(d->loads, one);
-			*LIST_ADD(&r.loads) = one->load; /* ownership moves to the request */
-			free(one);
-		}
-		(void)manager_control(d->manager, &r, NULL, NULL);
-		LIST_EACH (l, &r.loads)
-			table_done(&task_load_table, l);
-		free(r.loads.v);
-	}
-}
-
 void loads_clear(struct dispatcher *d)
 {
 	struct load *one, *next;
 
+	world_timer_stop(manager_world(d->manager), &d->loads_timer);
 	HASH_ITER (hh, d->loads, one, next) {
 		HASH_DEL(d->loads, one);
 		table_done(&task_load_table, &one->load);

@@ -50,8 +50,10 @@ static void report(struct controllers *c, int64_t percent, uint64_t unknown)
 		struct task_load load = {.task = (char *)(uintptr_t)t->o.id,
 					 .value = {&cpu, NULL, NULL}};
 
-		if (is_running(t) && t->slot < unknown)
-			measures_put(&c->measures, &load, c->now);
+		if (!is_running(t) || t->slot >= unknown)
+			continue;
+		measures_put(&c->measures, &load, c->now);
+		(void)controller_autoscale_measured(c->controller[AUTOSCALE], c->store, t, c->now);
 	}
 }
 
@@ -92,6 +94,30 @@ static void up_at_once_and_down_after_the_window(void **state)
 	assert_string_equal(a->reason, "cpu is 25% per task (target 50%), sustained for 1m0s");
 	/* Changing only the replica count does not start an update. */
 	assert_null(store_service(c->store, "web")->update_status);
+	controllers_free(c);
+}
+
+static void a_complete_round_is_evaluated_at_once(void **state)
+{
+	struct controllers *c = scaled(2, "60s");
+
+	controllers_pass(c, PERIOD / 5);
+	report(c, 200, ALL);
+	(void)controllers_quiet(c);
+	assert_int_equal(replicas(c), 4);
+	controllers_free(c);
+}
+
+static void an_incomplete_round_waits_for_the_timer(void **state)
+{
+	struct controllers *c = scaled(2, "60s");
+
+	pass(c, PERIOD, 100, ALL);
+	report(c, 300, 2);
+	controllers_pass(c, PERIOD / 5);
+	assert_int_equal(replicas(c), 2);
+	controllers_pass(c, PERIOD / 5);
+	assert_int_equal(replicas(c), 4);
 	controllers_free(c);
 }
 
@@ -344,6 +370,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(up_at_once_and_down_after_the_window),
+		TEST(a_complete_round_is_evaluated_at_once),
+		TEST(an_incomplete_round_waits_for_the_timer),
 		TEST(bounds_hold),
 		TEST(it_does_not_flap),
 		TEST(the_window_upwards),

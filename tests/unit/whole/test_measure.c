@@ -183,10 +183,7 @@ static void reports_are_bounded(void **state)
 	for (const struct fake_task *f = w->tasks; f; f = f->hh.next)
 		strs_add(&all, f->id);
 	assert_int_equal(all.n, LIMIT_AUTOSCALE_LOADS + 1);
-	/* Sanitized builds take more than a minute to reach the decision. */
-	if (!SANITIZED)
-		RIG_UNTIL(r, (report_again(w, &all), replicas(m, "many")) ==
-				     LIMIT_AUTOSCALE_LOADS + 2);
+	RIG_UNTIL(r, (report_again(w, &all), replicas(m, "many")) == LIMIT_AUTOSCALE_LOADS + 2);
 	strs_done(&all);
 	rig_done(r);
 }
