@@ -1,0 +1,37 @@
+"""Idle nodes write nothing to their disks, even while tasks are checked, measured and routed."""
+
+import time
+
+import pytest
+from swarmlib import IMAGE
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(3, 1)]
+
+SETTLE_S = 120  # Managers record their progress up to 90 s after the last change.
+QUIET_S = 75  # longer than the timers that fire every minute
+
+
+def recently_written(swarm):
+    """The run directory is left out, because it is a tmpfs on a real host."""
+    paths = [*swarm.dir.glob("*/data/**/*"), *swarm.dir.glob("*/shoald.log")]
+    assert any(path.name == "standing.json" for path in paths)
+    try:
+        return [path for path in paths if path.lstat().st_ctime > time.time() - QUIET_S]
+    except FileNotFoundError as error:
+        return [error.filename]
+
+
+def test_idle_nodes_write_nothing(swarm):
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "back", "Driver": "overlay"})
+    container = {"Image": IMAGE, "StopSignal": "SIGKILL", "Healthcheck": {"Test": ["CMD", "true"], "Interval": 2 * 10**9}}
+    swarm.ask("m1", "POST", "/services/create", {
+        "Name": "web", "Mode": {"Replicated": {"Replicas": 4}},
+        "Labels": {"shoal.autoscale.min": "4", "shoal.autoscale.max": "8", "shoal.autoscale.cpu": "90"},
+        "TaskTemplate": {"ContainerSpec": container, "Networks": [{"Target": "back"}]},
+        "EndpointSpec": {"Ports": [{"PublishedPort": 8080, "TargetPort": 80}]}})
+    swarm.wait_running("m1", "web", 4)
+    assert recently_written(swarm)
+    end = time.monotonic() + SETTLE_S + QUIET_S
+    while (written := recently_written(swarm)) and time.monotonic() < end:
+        time.sleep(5)
+    assert not written
