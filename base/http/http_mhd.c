@@ -49,6 +49,16 @@ static struct http_origin *adopting_take(struct http_server *s, int fd)
 	return o;
 }
 
+/* Forgets a socket that the library has closed instead of adopting it. */
+static void adopting_fail(struct http_server *s, int fd)
+{
+	struct http_origin *o = adopting_take(s, fd);
+
+	if (o->conn)
+		http_conn_free(o->conn);
+	http_origin_unref(o);
+}
+
 void http_conn_add(struct http_server *s, int fd, struct http_origin *origin)
 {
 	/* The library needs only the family, to choose its socket options. */
@@ -62,13 +72,13 @@ void http_conn_add(struct http_server *s, int fd, struct http_origin *origin)
 	if (MHD_add_connection(s->mhd, fd, (const struct sockaddr *)&addr,
 			       sizeof(struct sockaddr_in)) != MHD_YES &&
 	    s->adopting == origin)
-		http_origin_unref(adopting_take(s, fd));
+		adopting_fail(s, fd);
 }
 
 void http_conns_adopted(struct http_server *s)
 {
 	while (s->adopting)
-		http_origin_unref(adopting_take(s, s->adopting->fd));
+		adopting_fail(s, s->adopting->fd);
 }
 
 /*
@@ -94,8 +104,10 @@ void http_conn_suspend(struct http_conn *c, uint32_t events)
 
 void http_conn_resume(struct http_conn *c)
 {
-	if (c->parked)
+	if (c->parked || c->fast == HTTP_FAST_WAITING)
 		http_server_kick(c->server);
+	if (c->fast == HTTP_FAST_WAITING)
+		c->fast = HTTP_FAST_ACTIVE;
 	if (!c->suspended)
 		return;
 	c->suspended = false;
@@ -164,7 +176,7 @@ void http_parked_respond(struct http_server *s)
 /* Returns whether the library may have work for the connection that no event will announce. */
 static bool conn_is_active(const struct http_conn *c)
 {
-	if (c->parked || c->suspended)
+	if (c->parked || c->suspended || c->fast != HTTP_FAST_OFF)
 		return false;
 	return c->req || c->handed_over || c->target.state != HTTP_TARGET_NONE;
 }
@@ -627,9 +639,13 @@ static void on_connection(void *cls, struct MHD_Connection *mhd, void **context,
 	if (code == MHD_CONNECTION_NOTIFY_STARTED) {
 		int fd =
 			MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+		struct http_origin *o = adopting_take(cls, fd);
+		struct http_conn *c = o->conn ? o->conn : http_conn_new(cls, o);
 
-		*context = http_conn_new(cls, mhd, adopting_take(cls, fd));
-		target_open(*context);
+		http_origin_unref(o);
+		c->mhd = mhd;
+		target_open(c);
+		*context = c;
 	} else if (*context) {
 		struct http_conn *c = *context;
 
@@ -664,6 +680,12 @@ static enum MHD_Result on_access(void *cls, struct MHD_Connection *mhd, const ch
 
 	if (!req)
 		return MHD_NO;
+	if (req->reread || (req->simple && req->phase == HTTP_REQ_COMPLETE && *size > 0)) {
+		/* The handler has had this head and body from the fast path. */
+		req->reread = false;
+		*size = 0;
+		return MHD_YES;
+	}
 	if (req->phase <= HTTP_REQ_DISPATCHED)
 		return http_req_headers(req, method, version);
 	if (req->phase == HTTP_REQ_DRAINING)

@@ -12,6 +12,7 @@
 #include <strings.h>
 #include <sys/epoll.h>
 
+#include "base/http/http_simple.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
@@ -95,6 +96,7 @@ static void req_unref(struct http_req *req)
 	buf_done(&req->body);
 	buf_done(&req->rest);
 	http_origin_unref(req->origin);
+	http_simple_free(req->simple);
 	free(req->target);
 	free(req);
 }
@@ -162,12 +164,12 @@ static void reply_text(struct http_req *req, int status, const char *text)
 	http_reply(req, status, "application/json", &body);
 }
 
-static void req_begin(struct http_req *req, const char *method, const char *version)
+void http_req_begin(struct http_req *req, const char *method, const char *version)
 {
 	struct http_server *s = req->server;
 	struct err e = ERR_INIT;
 	const char *refusal;
-	int status;
+	int status = 0;
 
 	http_req_set_phase(req, HTTP_REQ_DISPATCHED);
 	handler_set(req, HTTP_HANDLER_ACTIVE);
@@ -180,7 +182,7 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade") ||
 		       http_req_header(req, "Upgrade");
 	req->is_1_0 = strcmp(version, "HTTP/1.0") == 0;
-	refusal = http_head_check(req, &status);
+	refusal = req->simple ? NULL : http_head_check(req, &status);
 	if (refusal)
 		reply_text(req, status, refusal);
 	else if (http_target_parse(req->target, &req->path, &req->query, &e) < 0)
@@ -192,7 +194,7 @@ static void req_begin(struct http_req *req, const char *method, const char *vers
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version)
 {
 	if (req->phase == HTTP_REQ_HEAD)
-		req_begin(req, method, version);
+		http_req_begin(req, method, version);
 	if (req->cut)
 		return MHD_NO;
 	if (req->content_length == 0) {
@@ -270,8 +272,10 @@ const char *http_req_arg(const struct http_req *req, const char *name)
 
 const char *http_req_header(const struct http_req *req, const char *name)
 {
-	return req->conn ? MHD_lookup_connection_value(req->conn->mhd, MHD_HEADER_KIND, name)
-			 : NULL;
+	if (!req->conn)
+		return NULL;
+	return req->simple ? http_simple_header(req->simple, name)
+			   : MHD_lookup_connection_value(req->conn->mhd, MHD_HEADER_KIND, name);
 }
 
 void http_req_own(struct http_req *req, void *state,
