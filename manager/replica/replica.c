@@ -20,13 +20,15 @@
 #include "base/mem.h"
 #include "manager/controller/autoscale.h"
 #include "manager/controller/measures.h"
+#include "manager/replica/catchup.h"
 #include "manager/replica/timekeeper.h"
 
 #define COLLECT_MS 5                   /* interval between rounds of incremental freeing */
 #define TOO_LARGE_NS (60 * NS_PER_SEC) /* rate limit for the "too large" error */
 #define CLOCK_MS 5000                  /* how often the leader checks the cluster time */
-#define PREPARE_MS 12     /* time per event-loop iteration in which a new leader reads the store */
-#define PREPARE_SLICES 32 /* the most slices in that time, which matters if it is simulated */
+#define PREPARE_MS 12      /* time per event-loop iteration in which a new leader reads the store */
+#define PREPARE_SLICES 32  /* the most slices in that time, which matters if it is simulated */
+#define CATCHUP_PAUSE_MS 1 /* between two such periods, for the iterations that a write needs */
 #define ID_RANDOM_BYTES 16
 #define IDS_AT_ONCE 64 /* IDs whose random bytes are fetched with one system call */
 #define ID_POOL_BYTES ((size_t)IDS_AT_ONCE * ID_RANDOM_BYTES)
@@ -39,10 +41,12 @@ struct replica {
 	struct raft_node *raft;
 	struct proposer *proposer;
 	struct controller *controllers[CONTROLLER_COUNT];
-	struct controller_derive derive;
+	struct catchup *catchup; /* while the controllers are starting */
+	struct world_timer catchup_timer;
+	bool controlling; /* the controllers match the store, get its events and may step */
 	struct measures measures;
 	size_t controller_next; /* round-robin, so that no controller is starved */
-	bool leading, closing;  /* `leading` is set once the controllers are initialised */
+	bool leading, closing;  /* `leading` is set once writes are accepted */
 	struct timekeeper time;
 	struct world_timer clock; /* checks the cluster time even when idle */
 	int64_t too_large_ns;     /* when the "too large" error was last logged */
@@ -231,7 +235,7 @@ void replica_measured(struct replica *r, const struct task_load *loads, size_t n
 int replica_autoscale(const struct replica *r, const char *service, struct autoscale_view *ret,
 		      struct err *e)
 {
-	if (!r->leading)
+	if (!r->controlling)
 		return err_set(e, -EAGAIN,
 			       "this manager is still taking over as the leader: try again");
 	return controller_autoscale_view(r->controllers[CONTROLLER_AUTOSCALE], r->store, service,
@@ -240,29 +244,70 @@ int replica_autoscale(const struct replica *r, const char *service, struct autos
 
 /* Controllers */
 
-/* Reads the next slice of the store. Returns true while there is more. */
-static bool lead_read(struct replica *r)
+/*
+ * Calls `slice` until it returns false, or for PREPARE_MS, so that heartbeats keep going out.
+ * Returns true if there is more to do.
+ */
+static bool slices_run(struct replica *r, bool (*slice)(struct replica *r))
 {
-	return timekeeper_read(&r->time, r->store) ||
-	       controller_derive(r->controllers, CONTROLLER_COUNT, r->store, &r->derive);
+	uint64_t end_ms = world_mono_ms(r->world) + PREPARE_MS;
+
+	for (unsigned slices = 1; slice(r); slices++)
+		if (slices == PREPARE_SLICES || world_mono_ms(r->world) >= end_ms)
+			return true;
+	return false;
+}
+
+static bool time_slice(struct replica *r)
+{
+	return timekeeper_read(&r->time, r->store);
+}
+
+static bool catchup_slice(struct replica *r)
+{
+	return catchup_advance(r->catchup);
+}
+
+static void controllers_stop(struct replica *r)
+{
+	r->controlling = false;
+	world_timer_stop(r->world, &r->catchup_timer);
+	catchup_free(TAKE_PTR(r->catchup));
+}
+
+static void catchup_fire(struct world_timer *t)
+{
+	struct replica *r = container_of(t, struct replica, catchup_timer);
+
+	if (slices_run(r, catchup_slice)) {
+		world_timer_start(r->world, t, CATCHUP_PAUSE_MS);
+		if (catchup_is_full(r->catchup))
+			proposer_prepare(r->proposer); /* lead_prepare() holds the writes back */
+		return;
+	}
+	catchup_free(TAKE_PTR(r->catchup));
+	r->controlling = true;
+	log_info("the controllers have started");
+	proposer_wake(r->proposer);
 }
 
 /*
- * Initialises a new leader's time and controllers from the store, over several calls. With 100,000
- * tasks, doing it all at once would block heartbeats long enough to trigger another election. All
- * writes wait for it, so each call takes about as long as the rest of a busy event-loop iteration.
+ * Returns whether the leader can write. Writes are validated against the store alone, so they need
+ * the cluster time but not the controllers, which start in the background.
  */
 static bool lead_prepare(void *arg)
 {
 	struct replica *r = arg;
-	uint64_t end_ms = world_mono_ms(r->world) + PREPARE_MS;
 
 	if (r->closing)
 		return true;
-	for (unsigned slices = 1; lead_read(r); slices++)
-		if (slices == PREPARE_SLICES || world_mono_ms(r->world) >= end_ms)
-			return false;
-	if (r->leading) /* reinitialised after the cluster time was set back */
+	if (slices_run(r, time_slice) || (r->catchup && catchup_is_full(r->catchup)))
+		return false;
+	if (!r->controlling && !r->catchup) {
+		r->catchup = catchup_new(r->controllers, CONTROLLER_COUNT, r->store);
+		world_timer_start(r->world, &r->catchup_timer, 0);
+	}
+	if (r->leading) /* the backlog was full, or the cluster time was set back */
 		return true;
 	r->leading = true;
 	world_timer_start(r->world, &r->clock, CLOCK_MS);
@@ -289,7 +334,7 @@ static bool time_is_right(struct replica *r, struct controller_step *step)
 	enum timekeeper_verdict verdict = timekeeper_check(&r->time, step);
 
 	if (verdict == TIMEKEEPER_CORRECTED) {
-		r->derive = (struct controller_derive){0};
+		controllers_stop(r);
 		proposer_prepare(r->proposer);
 	}
 	return verdict == TIMEKEEPER_RIGHT;
@@ -349,11 +394,13 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 	bool right;
 
 	(void)term;
+	if (!r->controlling)
+		return 0; /* catchup_fire() wakes the proposer */
 	/*
 	 * A controller must see exactly the state that its events described, so the entry must be
 	 * empty.
 	 */
-	if (!r->leading || from > 0)
+	if (from > 0)
 		return 1;
 	store_mark(v->fork);
 	right = time_is_right(r, &step);
@@ -389,10 +436,9 @@ static void replica_store_changed(void *arg, const struct object *old, const str
 {
 	struct replica *r = arg;
 
-	assert(!r->derive.walking);
 	if (cur && cur->kind == KIND_CLUSTER)
 		snapshots_set(r);
-	if (!r->leading)
+	if (!r->controlling)
 		return;
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		controller_event(r->controllers[i], r->store, old, cur);
@@ -510,7 +556,7 @@ static void on_leadership(void *arg, bool leader, uint64_t term)
 
 	timekeeper_reset(&r->time);
 	measures_clear(&r->measures);
-	r->derive = (struct controller_derive){0};
+	controllers_stop(r);
 	if (r->leading) {
 		r->leading = false;
 		/* An unfinished tally holds a fork, which would keep all deleted objects alive. */
@@ -585,6 +631,7 @@ int replica_new(struct replica **ret, const struct replica_config *config, struc
 	memcpy(r->node, config->node, strlen(config->node) + 1);
 	r->world = r->time.world = config->world;
 	r->clock.fire = clock_fire;
+	r->catchup_timer.fire = catchup_fire;
 	r->events = config->events;
 	r->store = store_new();
 	r->collect.fire = collect_fire;
@@ -646,6 +693,7 @@ void replica_close(struct replica *r, void (*done)(void *arg), void *arg)
 	r->closed_arg = arg;
 	r->leading = false;
 	r->closing = true;
+	controllers_stop(r);
 	raft_node_close(r->raft, raft_closed, r);
 }
 

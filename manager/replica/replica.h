@@ -58,7 +58,7 @@ const struct histogram *replica_write_latency(const struct replica *r);
 int64_t replica_now_ns(struct replica *r);
 /* Records another manager's wall clock. */
 void replica_clock(struct replica *r, uint64_t member, int64_t wall_ns);
-/* Returns whether this is the leader, with its barrier applied and its controllers initialised. */
+/* Returns whether this is the leader, and accepts writes. The controllers may start later. */
 bool replica_is_leading(const struct replica *r);
 
 /*

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/store/store_time.h"
 
 #define OBJECTS_PER_STEP 2000 /* objects examined per step */
 
@@ -30,6 +31,13 @@ void timekeeper_reset(struct timekeeper *t)
 	t->back_ns = 0;
 }
 
+/* Returns whether the clocks have passed every update in the store, so that none can matter. */
+static bool store_is_past(struct timekeeper *t, const struct store *s)
+{
+	return store_updated_bound(s) <=
+	       clocks_time(&t->clocks, world_wall_ns(t->world), 0, world_mono_ms(t->world));
+}
+
 /* The time starts at the latest update among the kinds of object that have deadlines. */
 bool timekeeper_read(struct timekeeper *t, const struct store *s)
 {
@@ -41,6 +49,10 @@ bool timekeeper_read(struct timekeeper *t, const struct store *s)
 
 	if (t->timed)
 		return false;
+	if (store_is_past(t, s)) {
+		t->now_ns = store_updated_bound(s);
+		return false;
+	}
 	for (; t->read_kinds < ARRAY_LEN(kinds); t->read_kinds++, t->read_after[0] = '\0') {
 		memcpy(after, t->read_after, sizeof after);
 		store_walk_kind_after(&w, s, kinds[t->read_kinds], after);

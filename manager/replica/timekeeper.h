@@ -44,7 +44,7 @@ void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall
 void timekeeper_reset(struct timekeeper *t);
 /*
  * Reads the next slice of those timestamps, so that timekeeper_now() need not read them all at
- * once. Returns true while there are more.
+ * once. Returns true while there are more. None is read if the clocks have passed them all.
  */
 bool timekeeper_read(struct timekeeper *t, const struct store *s);
 /* Returns the cluster time in nanoseconds since the epoch. */

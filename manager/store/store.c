@@ -10,6 +10,7 @@
 #include "manager/store/store_impl.h"
 #include "manager/store/store_owned.h"
 #include "manager/store/store_terms.h"
+#include "manager/store/store_time.h"
 
 struct name_key {
 	enum object_kind kind;
@@ -102,6 +103,7 @@ void store_roots_put(struct store_roots *r, const struct object *old, const stru
 	if (kind == &r->kinds[KIND_TASK])
 		store_tasks_put(r, (const struct task *)old, (const struct task *)cur);
 	store_terms_put(&r->terms, old, cur);
+	r->updated_bound = MAX_OF(r->updated_bound, cur ? cur->updated : 0);
 	if (cur)
 		*kind = tree_put(*kind, &store_order_id, cur);
 	else
@@ -142,6 +144,11 @@ void store_roots_discard(struct store_roots *r, struct tree **garbage)
 uint64_t store_version(const struct store *s)
 {
 	return s->now.version;
+}
+
+int64_t store_updated_bound(const struct store *s)
+{
+	return s->now.updated_bound;
 }
 
 const struct object *store_find_id(const struct tree *t, const char *id)

@@ -13,6 +13,7 @@ struct store_roots {
 	struct tree *node_tasks;        /* see store_tasks.c */
 	struct tree *terms;             /* see store_index.h */
 	uint64_t version;
+	int64_t updated_bound; /* see store_time.h */
 };
 
 /* A list of changes that have been made, for undoing them or telling watchers. */

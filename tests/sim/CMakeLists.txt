@@ -8,11 +8,12 @@ target_include_directories(shoal-sim PRIVATE ${PROJECT_SOURCE_DIR} ${PROJECT_SOU
 target_link_libraries(shoal-sim PRIVATE shoal_manager)
 shoal_precompile(shoal-sim)
 add_dependencies(unit-tests shoal-sim)
-# sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs.
+# sim_services_fault.c and sim_services_flaws.c wrap these functions to inject bugs, and
+# sim_services.c to add delays.
 foreach(function controller_allocator_new update_rules_of service_spec_roll_back job_completions
 		secret_is_for secrets_check changes_delete controller_slot_wait cron_next schedule_read
 		controller_job_is_in_doubt controller_job_is_done position_evaluate service_sticky_keep
-		verdict_record controller_task_new service_problems)
+		verdict_record controller_task_new service_problems catchup_advance)
 	# --require-defined fails the link if a function is renamed; --wrap alone would silently do
 	# nothing.
 	target_link_options(shoal-sim PRIVATE

@@ -1,6 +1,7 @@
 /*
  * The managers of the services workload, and the phases of its run.
  */
+#include "manager/replica/catchup.h"
 #include "sim/sim_services_impl.h"
 
 #include <inttypes.h>
@@ -82,6 +83,17 @@ static void on_liveness(void *arg)
 }
 
 /* ---- The manager program ---- */
+
+#define CATCHUP_STALL_US (700 * SIM_MS)
+
+bool __real_catchup_advance(struct catchup *c);
+bool __wrap_catchup_advance(struct catchup *c);
+
+/* Stalls a new leader's controllers in every second period, as a large store would. */
+bool __wrap_catchup_advance(struct catchup *c)
+{
+	return current->sim->now / CATCHUP_STALL_US % 2 || __real_catchup_advance(c);
+}
 
 static void on_changed(void *arg, const struct object *old, const struct object *new)
 {

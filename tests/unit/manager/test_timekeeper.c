@@ -245,6 +245,15 @@ static void the_latest_timestamp_is_found_in_slices(void **state)
 	timekeeper_reset(&t);
 	assert_true(timekeeper_read(&t, c->store));
 	assert_true(off(&t, c->store, START_NS) == HOUR_NS);
+	/* The timestamp of a deleted object does not count. */
+	controllers_delete(c, KIND_NODE, id);
+	timekeeper_reset(&t);
+	assert_true(off(&t, c->store, START_NS) == 0);
+	/* Nothing is read once the clock has passed all timestamps. */
+	pass(2 * HOUR_NS);
+	timekeeper_reset(&t);
+	assert_false(timekeeper_read(&t, c->store));
+	assert_true(off(&t, c->store, START_NS) == 2 * HOUR_NS);
 	controllers_free(c);
 }
 
