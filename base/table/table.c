@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/table/table_impl.h"
 
-static size_t field_size(const struct field *f)
+size_t field_size(const struct field *f)
 {
 	switch (f->type) {
 	case FIELD_TYPE_BOOL:
@@ -282,7 +282,7 @@ static bool bytes_equal(const struct bytes *a, const struct bytes *b)
 	return a->n == b->n && (a->n == 0 || memcmp(a->p, b->p, a->n) == 0);
 }
 
-static bool field_equal(const struct field *f, const void *a_obj, const void *b_obj)
+bool field_equal(const struct field *f, const void *a_obj, const void *b_obj)
 {
 	const void *a = field_at(f, a_obj), *b = field_at(f, b_obj);
 	const void *a_ptr = f->type == FIELD_TYPE_PTR ? *(void *const *)a : NULL;

@@ -18,6 +18,21 @@ void *tlv_read_packed(const struct table *t, const void *p, size_t n);
 
 /*
  * Like table_dup(), but returns a packed struct, of any size. Members that the table does not list
- * keep their values. Returns NULL if the struct holds a secret or a map of structs.
+ * keep their values. Returns NULL if the struct holds a secret.
  */
 void *table_dup_packed(const struct table *t, const void *src);
+
+/* The fields in which a struct differs from another, its base, in a single allocation. */
+struct table_delta;
+
+/*
+ * Compares the fields of the struct and of its embedded structs, and copies those that differ.
+ * Release the result with free(). Returns NULL if one of them holds a secret, or if such a struct
+ * has unknown fields.
+ */
+struct table_delta *table_delta_new(const struct table *t, const void *base, const void *obj);
+/*
+ * Makes `obj`, a shallow copy of the base, equal to the original struct. It then borrows from the
+ * base and from the delta.
+ */
+void table_delta_apply(const struct table_delta *delta, void *obj);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "base/table/json_scan.h"
 #include "base/table/table_packed.h"
 
 enum color { COLOR_NONE, COLOR_RED, COLOR_BLUE };
@@ -340,12 +341,6 @@ static void a_packed_copy_shares_nothing(void **state)
 	struct tree t = {0}, want = {0}, *packed;
 
 	read_full(&t);
-	assert_null(table_dup_packed(&tree_table, &t)); /* it has maps */
-	memcpy(&want.named, &t.named, sizeof t.named);
-	memcpy(&want.bindings, &t.bindings, sizeof t.bindings);
-	memset(&t.named, 0, sizeof t.named);
-	memset(&t.bindings, 0, sizeof t.bindings);
-	table_done(&tree_table, &want);
 	assert_int_equal(tlv_read(&leaf_table, "\x78\x01", 2, t.far, NULL),
 			 0); /* an unknown field */
 
@@ -394,6 +389,62 @@ static void a_byte_is_escaped_alike_at_every_position(void **state)
 	}
 }
 
+static void assert_delta_restores(const struct tree *base, const struct tree *want)
+{
+	struct tree *original = table_dup(&tree_table, want), got = *base;
+	auto_free struct table_delta *delta = table_delta_new(&tree_table, base, original);
+
+	table_free(&tree_table, original);
+	table_delta_apply(delta, &got);
+	assert_true(table_equal(&tree_table, &got, want));
+}
+
+static void a_delta_restores_every_field(void **state)
+{
+	struct tree t = {0}, empty = {0};
+
+	read_full(&t);
+	assert_delta_restores(&empty, &t);
+	assert_delta_restores(&t, &empty);
+	assert_delta_restores(&t, &t);
+	t.hidden = xstrdup("secret");
+	assert_null(table_delta_new(&tree_table, &empty, &t));
+	table_done(&tree_table, &t);
+	assert_int_equal(tlv_read(&leaf_table, "\x78\x01", 2, &t.inner, NULL), 0);
+	assert_null(table_delta_new(&tree_table, &empty, &t));
+	table_done(&tree_table, &t);
+}
+
+static void assert_scan_agrees(const char *text, size_t n)
+{
+	struct tree got = {0}, want = {0};
+
+	if (json_scan(&tree_table, text, n, &got, NULL) !=
+		    json_read(&tree_table, text, n, &want, NULL) ||
+	    !table_equal(&tree_table, &got, &want))
+		fail_msg("the readers disagree about %.*s", (int)n, text);
+	table_done(&tree_table, &got);
+	table_done(&tree_table, &want);
+}
+
+static void scanning_agrees_with_reading_on_damaged_texts(void **state)
+{
+	const size_t n = strlen(full);
+	char text[sizeof full];
+
+	assert_scan_agrees(full, n);
+	for (size_t at = 0; at < n; at++) {
+		assert_scan_agrees(full, at);
+		memcpy(text, full, n);
+		for (const char *c = "019 .,\"\\}\xff"; *c; c++) {
+			text[at] = *c;
+			assert_scan_agrees(text, n);
+		}
+		memcpy(text + at, full + at + 1, n - at);
+		assert_scan_agrees(text, n - 1);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -410,6 +461,8 @@ int main(void)
 		TEST(the_table_itself_is_sound),
 		TEST(maps_keep_their_order),
 		TEST(a_packed_copy_shares_nothing),
+		TEST(a_delta_restores_every_field),
+		TEST(scanning_agrees_with_reading_on_damaged_texts),
 		TEST(json_of_any_size_is_read),
 	};
 
