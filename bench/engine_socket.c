@@ -49,7 +49,7 @@ static const char *field_of(const char *text, const char *end, const char *field
 {
 	size_t n = strlen(field);
 
-	for (const char *at = text; at < end; at++)
+	for (const char *at = text; at && at < end; at = strchr(at + 1, '\r'))
 		if (strncasecmp(at, field, n) == 0)
 			return at + n + strspn(at + n, " ");
 	return NULL;
