@@ -17,6 +17,7 @@
 #include <strings.h>
 #include <sys/epoll.h>
 #include <time.h>
+#include <utlist.h>
 
 #include "base/http/http_simple.h"
 #include "base/mem.h"
@@ -46,9 +47,19 @@ bool http_fast_add(struct http_server *s, int fd, struct http_origin *origin)
 	return true;
 }
 
+/* Changes the state, and with it the membership of the server's queue. */
+static void fast_set(struct http_conn *c, enum http_fast_state state)
+{
+	if (c->fast == HTTP_FAST_QUEUED)
+		DL_DELETE2(c->server->fast_queue, c, fast_prev, fast_next);
+	c->fast = state;
+	if (state == HTTP_FAST_QUEUED)
+		DL_APPEND2(c->server->fast_queue, c, fast_prev, fast_next);
+}
+
 static void fast_leave(struct http_conn *c)
 {
-	c->fast = HTTP_FAST_OFF;
+	fast_set(c, HTTP_FAST_OFF);
 	(void)epoll_ctl(c->server->fast_fd, EPOLL_CTL_DEL, c->fd, NULL);
 	http_server_kick(c->server);
 }
@@ -151,7 +162,7 @@ static void response_send(struct http_conn *c)
 	if (sent < 0) {
 		fast_fall_back(c);
 	} else if ((size_t)sent == out.len && request_consume(c)) {
-		c->fast = HTTP_FAST_IDLE;
+		fast_set(c, HTTP_FAST_IDLE);
 		http_conn_drop_req(c);
 	} else {
 		fast_close(c);
@@ -163,9 +174,10 @@ static void response_send(struct http_conn *c)
 /* Continues a complete request after its handler has acted. */
 static void request_advance(struct http_conn *c)
 {
+	fast_set(c, HTTP_FAST_ACTIVE);
 	http_body_finish(c->req, 0);
 	if (c->req->kind == HTTP_RESPONSE_NONE)
-		c->fast = HTTP_FAST_WAITING;
+		fast_set(c, HTTP_FAST_WAITING);
 	else
 		response_send(c);
 }
@@ -175,7 +187,7 @@ static void request_start(struct http_conn *c, struct http_simple *simple)
 	size_t len = simple->body_len;
 	struct http_req *req;
 
-	c->fast = HTTP_FAST_ACTIVE;
+	fast_set(c, HTTP_FAST_ACTIVE);
 	http_req_new(c, xstrdup(simple->target), 0);
 	req = c->req;
 	req->simple = simple;
@@ -226,11 +238,16 @@ void http_fast_poll(struct http_server *s)
 	}
 }
 
+void http_fast_wake(struct http_conn *c)
+{
+	if (c->fast != HTTP_FAST_WAITING)
+		return;
+	fast_set(c, HTTP_FAST_QUEUED);
+	http_server_kick(c->server);
+}
+
 void http_fast_respond(struct http_server *s)
 {
-	for (struct http_conn *c = s->conns, *next; c; c = next) {
-		next = c->next;
-		if (c->fast == HTTP_FAST_ACTIVE)
-			request_advance(c);
-	}
+	while (s->fast_queue)
+		request_advance(s->fast_queue);
 }

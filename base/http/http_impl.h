@@ -89,8 +89,9 @@ struct http_server {
 	unsigned port;
 	struct http_header headers[HTTP_HEADERS_MAX];
 	size_t headers_count;
-	struct http_conn *conns;     /* doubly linked */
-	struct http_hijack *hijacks; /* doubly linked */
+	struct http_conn *conns;      /* doubly linked */
+	struct http_hijack *hijacks;  /* doubly linked */
+	struct http_conn *fast_queue; /* those to continue in the next run */
 	unsigned conns_count, hijacks_count;
 	unsigned queued; /* connections that the library (1.0) will adopt in its next run */
 	struct http_origin *adopting; /* their clients */
@@ -124,7 +125,8 @@ enum http_fast_state {
 	HTTP_FAST_OFF,     /* the library has it, or is about to adopt it */
 	HTTP_FAST_IDLE,    /* between requests */
 	HTTP_FAST_WAITING, /* for the handler */
-	HTTP_FAST_ACTIVE,  /* the handler is running, or has acted since the last run */
+	HTTP_FAST_ACTIVE,  /* the handler is running, or the response is being sent */
+	HTTP_FAST_QUEUED,  /* the handler has acted, and it is in the server's fast_queue */
 };
 
 /* A connection that has not been hijacked. */
@@ -132,6 +134,7 @@ struct http_conn {
 	struct http_server *server;
 	struct MHD_Connection *mhd; /* NULL until the library adopts it */
 	enum http_fast_state fast;
+	struct http_conn *fast_prev, *fast_next;
 	struct http_origin *origin;
 	struct http_conn *prev, *next;
 	struct http_req *req; /* the current request */
@@ -286,6 +289,8 @@ void http_conn_cut(struct http_conn *c);
 bool http_fast_add(struct http_server *s, int fd, struct http_origin *origin);
 /* Handles the events of fast_fd. */
 void http_fast_poll(struct http_server *s);
+/* Schedules a connection that was waiting for its handler. Ignores any other. */
+void http_fast_wake(struct http_conn *c);
 /* Sends the responses that handlers have given meanwhile. Call it before each run. */
 void http_fast_respond(struct http_server *s);
 

@@ -104,10 +104,9 @@ void http_conn_suspend(struct http_conn *c, uint32_t events)
 
 void http_conn_resume(struct http_conn *c)
 {
-	if (c->parked || c->fast == HTTP_FAST_WAITING)
+	http_fast_wake(c);
+	if (c->parked)
 		http_server_kick(c->server);
-	if (c->fast == HTTP_FAST_WAITING)
-		c->fast = HTTP_FAST_ACTIVE;
 	if (!c->suspended)
 		return;
 	c->suspended = false;
