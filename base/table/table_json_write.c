@@ -9,6 +9,44 @@
 #include "base/table/table_impl.h"
 #include "base/text/utf8.h"
 
+/*
+ * Appends `n` bytes for the caller to fill, or returns NULL if the buffer is full. A list consists
+ * of millions of short pieces, so the common case makes no call.
+ */
+static inline char *space_take(struct buf *b, size_t n)
+{
+	size_t end = b->len + n;
+	char *p;
+
+	if ((b->failed || end >= b->cap || end > b->max) && buf_reserve(b, n) < 0)
+		return NULL;
+	p = b->p + b->len;
+	b->len = end;
+	p[n] = '\0';
+	return p;
+}
+
+static inline void char_write(struct buf *ret, char c)
+{
+	char *p = space_take(ret, 1);
+
+	if (p)
+		*p = c;
+}
+
+/* Writes a string that needs no escapes. */
+static void plain_write(struct buf *ret, const char *s, size_t n)
+{
+	char *p = space_take(ret, n + 2);
+
+	if (!p)
+		return;
+	p[0] = p[n + 1] = '"';
+	memcpy(p + 1, s, n);
+}
+
+static void object_write(const struct table *t, const void *obj, struct buf *ret);
+
 static void escape_write(struct buf *ret, unsigned char c)
 {
 	switch (c) {
@@ -61,7 +99,7 @@ int json_quote(struct buf *ret, const char *s, size_t n)
 	const unsigned char *p = (const unsigned char *)s;
 	size_t from = 0, i = 0;
 
-	(void)buf_addc(ret, '"');
+	char_write(ret, '"');
 	while (i < n) {
 		size_t len;
 
@@ -86,7 +124,13 @@ int json_quote(struct buf *ret, const char *s, size_t n)
 
 static void text_write(struct buf *ret, const char *s)
 {
-	(void)json_quote(ret, str_or_empty(s), s ? strlen(s) : 0);
+	const char *text = str_or_empty(s);
+	size_t n = strlen(text);
+
+	if (json_plain_length((const unsigned char *)text, n) == n)
+		plain_write(ret, text, n);
+	else
+		(void)json_quote(ret, text, n);
 }
 
 static void base64_write(struct buf *ret, const struct bytes *b)
@@ -94,7 +138,7 @@ static void base64_write(struct buf *ret, const struct bytes *b)
 	static const char digits[] =
 		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-	(void)buf_addc(ret, '"');
+	char_write(ret, '"');
 	for (size_t i = 0; i < b->n; i += 3) {
 		size_t left = b->n - i;
 		uint32_t v = (uint32_t)b->p[i] << 16 | (left > 1 ? (uint32_t)b->p[i + 1] << 8 : 0) |
@@ -105,33 +149,33 @@ static void base64_write(struct buf *ret, const struct bytes *b)
 
 		(void)buf_add(ret, out, sizeof out);
 	}
-	(void)buf_addc(ret, '"');
+	char_write(ret, '"');
 }
 
 static void strings_write(struct buf *ret, const struct strs *s, bool set)
 {
-	(void)buf_addc(ret, set ? '{' : '[');
+	char_write(ret, set ? '{' : '[');
 	for (size_t i = 0; i < s->n; i++) {
 		if (i)
-			(void)buf_addc(ret, ',');
+			char_write(ret, ',');
 		text_write(ret, s->v[i]);
 		if (set)
 			(void)buf_adds(ret, ":{}");
 	}
-	(void)buf_addc(ret, set ? '}' : ']');
+	char_write(ret, set ? '}' : ']');
 }
 
 static void strmap_write(struct buf *ret, const struct strmap *m)
 {
-	(void)buf_addc(ret, '{');
+	char_write(ret, '{');
 	for (size_t i = 0; i < m->n; i++) {
 		if (i)
-			(void)buf_addc(ret, ',');
+			char_write(ret, ',');
 		text_write(ret, m->v[i].key);
-		(void)buf_addc(ret, ':');
+		char_write(ret, ':');
 		text_write(ret, m->v[i].value);
 	}
-	(void)buf_addc(ret, '}');
+	char_write(ret, '}');
 }
 
 static void list_write(struct buf *ret, const struct field *f, const struct table_list *list)
@@ -139,20 +183,20 @@ static void list_write(struct buf *ret, const struct field *f, const struct tabl
 	bool map = f->type == FIELD_TYPE_MAP;
 	size_t size = map ? map_entry_size(f->sub) : f->sub->size;
 
-	(void)buf_addc(ret, map ? '{' : '[');
+	char_write(ret, map ? '{' : '[');
 	for (size_t i = 0; i < list->n; i++) {
 		const char *item = list->v + i * size;
 
 		if (i)
-			(void)buf_addc(ret, ',');
+			char_write(ret, ',');
 		if (map) {
 			text_write(ret, *(char *const *)item);
-			(void)buf_addc(ret, ':');
+			char_write(ret, ':');
 			item += sizeof(char *);
 		}
-		(void)json_write(f->sub, item, ret);
+		object_write(f->sub, item, ret);
 	}
-	(void)buf_addc(ret, map ? '}' : ']');
+	char_write(ret, map ? '}' : ']');
 }
 
 static void double_write(struct buf *ret, double v)
@@ -181,7 +225,7 @@ static void u64_write(struct buf *ret, uint64_t v)
 static void i64_write(struct buf *ret, int64_t v)
 {
 	if (v < 0)
-		(void)buf_addc(ret, '-');
+		char_write(ret, '-');
 	u64_write(ret, v < 0 ? -(uint64_t)v : (uint64_t)v);
 }
 
@@ -234,7 +278,7 @@ static void field_write(const struct field *f, const void *obj, struct buf *ret)
 	switch (f->type) {
 	case FIELD_TYPE_TIME:
 		time_format(*(const int64_t *)at, text);
-		text_write(ret, text);
+		plain_write(ret, text, strlen(text));
 		break;
 	case FIELD_TYPE_ENUM:
 		memcpy(&value, at, sizeof value);
@@ -257,11 +301,11 @@ static void field_write(const struct field *f, const void *obj, struct buf *ret)
 		strmap_write(ret, at);
 		break;
 	case FIELD_TYPE_OBJ:
-		(void)json_write(f->sub, at, ret);
+		object_write(f->sub, at, ret);
 		break;
 	case FIELD_TYPE_PTR:
 		if (*(void *const *)at)
-			(void)json_write(f->sub, *(void *const *)at, ret);
+			object_write(f->sub, *(void *const *)at, ret);
 		else
 			(void)buf_adds(ret, "null");
 		break;
@@ -274,43 +318,44 @@ static void field_write(const struct field *f, const void *obj, struct buf *ret)
 	}
 }
 
-/* Writes a member's quoted name with its comma and colon. */
-static void name_write(struct buf *ret, const char *name, bool first)
+/* Writes a member's quoted name between `separator` and a colon. */
+static void name_write(struct buf *ret, char separator, const char *name)
 {
 	size_t n = strlen(name);
-	char *p;
+	char *p = space_take(ret, n + 4);
 
-	if (buf_reserve(ret, n + 4) < 0)
+	if (!p)
 		return;
-	p = ret->p + ret->len;
-	if (!first)
-		*p++ = ',';
-	*p++ = '"';
-	memcpy(p, name, n);
-	p += n;
-	*p++ = '"';
-	*p++ = ':';
-	*p = '\0';
-	ret->len = (size_t)(p - ret->p);
+	p[0] = separator;
+	p[1] = p[n + 2] = '"';
+	p[n + 3] = ':';
+	memcpy(p + 2, name, n);
+}
+
+static void object_write(const struct table *t, const void *obj, struct buf *ret)
+{
+	char separator = '{';
+
+	if (t->transparent) {
+		field_write(&t->fields[0], obj, ret);
+		return;
+	}
+	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++) {
+		/* Most omitted fields are zero, which is the cheaper test. */
+		if (!f->json ||
+		    ((f->flags & FIELD_OMIT) && (field_is_zero(f, obj) || field_is_empty(f, obj))))
+			continue;
+		name_write(ret, separator, f->json);
+		separator = ',';
+		field_write(f, obj, ret);
+	}
+	if (separator == '{')
+		char_write(ret, '{');
+	char_write(ret, '}');
 }
 
 int json_write(const struct table *t, const void *obj, struct buf *ret)
 {
-	bool first = true;
-
-	if (t->transparent) {
-		field_write(&t->fields[0], obj, ret);
-		return buf_status(ret);
-	}
-	(void)buf_addc(ret, '{');
-	for (size_t i = 0; i < t->n_fields; i++) {
-		const struct field *f = &t->fields[i];
-
-		if (!f->json || ((f->flags & FIELD_OMIT) && field_is_empty(f, obj)))
-			continue;
-		name_write(ret, f->json, first);
-		first = false;
-		field_write(f, obj, ret);
-	}
-	return buf_addc(ret, '}');
+	object_write(t, obj, ret);
+	return buf_status(ret);
 }
