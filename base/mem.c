@@ -104,8 +104,11 @@ void str_set(char **dst, const char *s)
 
 void mem_free_at(void *pp)
 {
-	int saved = errno;
+	int saved;
 
+	if (!*(void **)pp)
+		return;
+	saved = errno;
 	free(*(void **)pp);
 	errno = saved;
 }

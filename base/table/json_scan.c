@@ -1,8 +1,8 @@
 /*
- * Fast decoding of the JSON that json_write() has produced. See json_scan.h.
+ * Fast decoding of compact JSON. See json_scan.h.
  *
  * Building jansson's tree is most of json_read()'s cost. This scanner fills the struct directly,
- * but knows only the common forms: members in table order, no white space, and ASCII strings
+ * but knows only the common forms: known members, each once, no indentation, and ASCII strings
  * without escapes. Its functions return false for anything else. The enclosing field then goes to
  * the general reader, which alone decides what is an error.
  */
@@ -13,6 +13,7 @@
 #include "base/table/table_impl.h"
 
 #define SCAN_DIGITS_MAX 18 /* so many cannot overflow an int64_t */
+#define SCAN_FIELDS_MAX 128
 
 struct scanner {
 	const char *at, *end;
@@ -25,6 +26,15 @@ static inline bool scan_literal(struct scanner *s, const char *text)
 	if ((size_t)(s->end - s->at) < n || memcmp(s->at, text, n) != 0)
 		return false;
 	s->at += n;
+	return true;
+}
+
+/* Python writes a space after each comma and colon. */
+static inline bool scan_separator(struct scanner *s, const char *text)
+{
+	if (!scan_literal(s, text))
+		return false;
+	(void)scan_literal(s, " ");
 	return true;
 }
 
@@ -82,7 +92,7 @@ static bool scan_list(struct scanner *s, const struct field *f, struct table_lis
 		if (f->sub ? !scan_struct(s, f->sub, scan_item_add(list, f->sub->size))
 			   : !scan_string(s, scan_item_add(list, sizeof(char *))))
 			return false;
-	} while (scan_literal(s, ","));
+	} while (scan_separator(s, ","));
 	return scan_literal(s, "]");
 }
 
@@ -99,12 +109,12 @@ static bool scan_map(struct scanner *s, const struct field *f, struct table_list
 	do {
 		char **key = scan_item_add(map, size);
 
-		if (!scan_string(s, key) || strcmp(previous, *key) >= 0 || !scan_literal(s, ":"))
+		if (!scan_string(s, key) || strcmp(previous, *key) >= 0 || !scan_separator(s, ":"))
 			return false;
 		if (f->sub ? !scan_struct(s, f->sub, key + 1) : !scan_string(s, key + 1))
 			return false;
 		previous = *key;
-	} while (scan_literal(s, ","));
+	} while (scan_separator(s, ","));
 	return scan_literal(s, "}");
 }
 
@@ -125,6 +135,10 @@ static bool scan_value(struct scanner *s, const struct field *f, void *at)
 	case FIELD_TYPE_I64:
 	case FIELD_TYPE_U64:
 		return scan_number(s, INT64_MAX, at);
+	case FIELD_TYPE_OPT_I64:
+	case FIELD_TYPE_OPT_U64:
+		*(int64_t **)at = xmalloc(sizeof(int64_t));
+		return scan_number(s, INT64_MAX, *(int64_t **)at);
 	case FIELD_TYPE_TIME:
 		return scan_time(s, at);
 	case FIELD_TYPE_STR:
@@ -165,44 +179,55 @@ static bool scan_field(struct scanner *s, const struct field *f, void *obj)
 	return ok;
 }
 
-/* Advances past a member's name, with its comma and colon, if that member is next. */
-static bool scan_name(struct scanner *s, const char *name, bool first)
+/* Reads a member's name and colon. Returns its row, which is searched from `from` on, or -1. */
+static int scan_name(struct scanner *s, const struct table *t, size_t from)
 {
-	struct scanner next = *s;
+	if (!scan_literal(s, "\"") || s->at == s->end)
+		return -1;
+	for (size_t i = from; i < from + t->n_fields; i++) {
+		size_t row = i < t->n_fields ? i : i - t->n_fields;
+		const char *name = t->fields[row].json;
+		struct scanner next = *s;
 
-	if (!name || !(first || scan_literal(&next, ",")) || !scan_literal(&next, "\"") ||
-	    !scan_literal(&next, name) || !scan_literal(&next, "\":"))
-		return false;
-	*s = next;
-	return true;
+		if (name && *name == *s->at && scan_literal(&next, name) &&
+		    scan_separator(&next, "\":")) {
+			*s = next;
+			return (int)row;
+		}
+	}
+	return -1;
 }
 
 static bool scan_struct(struct scanner *s, const struct table *t, void *obj)
 {
-	bool first = true;
+	bool seen[SCAN_FIELDS_MAX] = {0};
 
 	if (t->transparent)
 		return scan_field(s, &t->fields[0], obj);
-	if (!scan_literal(s, "{"))
+	if (t->n_fields > SCAN_FIELDS_MAX || !scan_literal(s, "{"))
 		return false;
-	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++) {
-		bool present = scan_name(s, f->json, first);
-
-		first = first && !present;
-		if (present && !scan_literal(s, "null")) {
-			if (!scan_field(s, f, obj))
-				return false;
-		} else if (f->flags & FIELD_REQUIRED) {
+	for (int row = -1; !scan_literal(s, "}");) {
+		if (row >= 0 && !scan_separator(s, ","))
 			return false;
-		}
+		row = scan_name(s, t, (size_t)row + 1);
+		if (row < 0 || seen[row])
+			return false;
+		seen[row] = !scan_literal(s, "null");
+		if (seen[row] && !scan_field(s, &t->fields[row], obj))
+			return false;
 	}
-	return scan_literal(s, "}");
+	for (size_t i = 0; i < t->n_fields; i++)
+		if ((t->fields[i].flags & FIELD_REQUIRED) && !seen[i])
+			return false;
+	return true;
 }
 
 int json_scan(const struct table *t, const char *text, size_t n, void *ret, struct err *e)
 {
 	struct scanner s = {text, text + n};
 
+	if (n > 0 && text[n - 1] == '\n') /* as Go's encoder writes it */
+		s.end--;
 	if (scan_struct(&s, t, ret) && s.at == s.end)
 		return 0;
 	table_done(t, ret);

@@ -445,6 +445,48 @@ static void scanning_agrees_with_reading_on_damaged_texts(void **state)
 	}
 }
 
+static void scanning_agrees_with_reading_in_any_order(void **state)
+{
+	static const char *const members[] = {"\"Text\":\"a\"",
+					      "\"text\": \"b\"",
+					      "\"Text\":null",
+					      "\"Replicas\": 3",
+					      "\"Replicas\":-1",
+					      "\"Maybe\":true",
+					      "\"MaybeNumber\":2",
+					      "\"Args\": [\"a\", \"b\"]",
+					      "\"Labels\":{\"b\": \"\", \"a\": \"\"}",
+					      "\"Inner\":{\"Weight\":1,\"Name\":\"n\"}",
+					      "\"Inner\":{\"Name\":\"m\"}",
+					      "\"Far\":{\"Name\":null}",
+					      "\"Unknown\":1",
+					      ""};
+
+	for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+		for (size_t k = 0; k < ARRAY_LEN(members); k++) {
+			auto_free char *text = xasprintf("{%s, %s}\n", members[i], members[k]);
+
+			assert_scan_agrees(text, strlen(text));
+		}
+	}
+}
+
+static void json_is_written_up_to_the_buffers_limit(void **state)
+{
+	struct tree t = {0};
+
+	read_full(&t);
+	for (size_t max = 0; max <= strlen(full); max++) {
+		auto_buf out = BUF_INIT(max);
+
+		assert_int_equal(json_write(&tree_table, &t, &out),
+				 max < strlen(full) ? -EMSGSIZE : 0);
+		assert_true(out.len <= max);
+		assert_int_equal(strlen(buf_text(&out)), out.len);
+	}
+	table_done(&tree_table, &t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -463,6 +505,8 @@ int main(void)
 		TEST(a_packed_copy_shares_nothing),
 		TEST(a_delta_restores_every_field),
 		TEST(scanning_agrees_with_reading_on_damaged_texts),
+		TEST(scanning_agrees_with_reading_in_any_order),
+		TEST(json_is_written_up_to_the_buffers_limit),
 		TEST(json_of_any_size_is_read),
 	};
 
