@@ -16,11 +16,11 @@ static void aside_task_swap(struct container_live *l, char **task)
 {
 	char *old = l->c->task;
 
-	container_index_remove(l->engine, &l->entry);
+	container_index_remove(l->engine, l->entry);
 	l->c->task = *task;
 	*task = old;
-	container_index_add(l->engine, &l->entry);
-	container_index_show(l->engine, &l->entry);
+	container_index_add(l->engine, l->entry);
+	container_index_show(l->engine, l->entry);
 }
 
 static void aside_run(struct op *op)

@@ -177,9 +177,9 @@ void engine_container_links(const struct container *c, struct strs *ret)
 	network_links_show(c->live->engine, c, ret);
 }
 
-void engine_container_link_names(const struct container *c, struct strs *ret)
+void engine_container_link_names(struct engine *engine, const struct container *c, struct strs *ret)
 {
-	network_links_incoming(c->live->engine, c, ret);
+	network_links_incoming(engine, c, ret);
 }
 
 bool engine_container_publishes(const struct container *c)

@@ -287,7 +287,7 @@ static void create_done(struct job *j)
 		job_start(engine->config.loop, &cr->job);
 		return;
 	}
-	container_index_show(engine, &cr->live->entry);
+	container_index_show(engine, cr->live->entry);
 	volume_claims_left(engine->volumes, cr->c->id);
 	volume_events(cr, false);
 	container_event(cr->live, "create", NULL, NULL);

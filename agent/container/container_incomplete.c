@@ -102,17 +102,17 @@ int incomplete_remove(const struct engine *engine, const char *id, struct err *e
 	return rc == 0 ? dir_remove(AT_FDCWD, hidden, err) : rc;
 }
 
-static void incomplete_check(struct engine *engine, const char *parent, const char *name,
-			     struct strs *ret)
+static void incomplete_check(struct engine *engine, const char *parent, int parent_fd,
+			     const char *name, struct strs *ret)
 {
 	auto_free char *dir = xasprintf("%s/%s", parent, name);
-	auto_free char *mark = xasprintf("%s/" MARKER, dir);
+	auto_free char *mark = xasprintf("%s/" MARKER, name);
 	bool hidden = name[0] == '.' && strlen(name) == 1 + ID_HOST_LEN;
 
 	if (!hidden && name[0] == '.')
 		return;
-	if (!hidden && access(mark, F_OK) < 0) {
-		if (!container_by_id(engine, name))
+	if (!hidden && faccessat(parent_fd, mark, F_OK, 0) < 0) {
+		if (!container_exists(engine, name))
 			log_warn("%s has no record in containers.db and is kept: restore a newer "
 				 "containers.db to use it, or delete it and restart the daemon",
 				 dir);
@@ -131,7 +131,7 @@ void incomplete_find(struct engine *engine, struct strs *ret)
 	const struct dirent *entry;
 
 	while (d && (entry = readdir(d)))
-		incomplete_check(engine, path, entry->d_name, ret);
+		incomplete_check(engine, path, dirfd(d), entry->d_name, ret);
 	if (d)
 		closedir(d);
 }

@@ -12,7 +12,7 @@
 
 static bool container_name_is_taken(const char *name, void *arg)
 {
-	return container_by_name(arg, name) != NULL;
+	return container_id_by_name(arg, name) != NULL;
 }
 
 char *container_name_choose(struct engine *engine)
@@ -22,7 +22,7 @@ char *container_name_choose(struct engine *engine)
 
 int container_name_check(struct engine *engine, const char *name, struct err *err)
 {
-	const struct container *other;
+	const char *other;
 	size_t n = strlen(name);
 	bool ok = n >= 2 && n <= CONTAINER_NAME_MAX && isalnum((unsigned char)name[0]);
 
@@ -34,14 +34,14 @@ int container_name_check(struct engine *engine, const char *name, struct err *er
 			"Invalid container name (%.255s), only [a-zA-Z0-9][a-zA-Z0-9_.-] are "
 			"allowed",
 			name);
-	other = container_by_name(engine, name);
+	other = container_id_by_name(engine, name);
 	if (other)
 		return err_set(
 			err, -EEXIST,
 			"Conflict. The container name \"/%s\" is already in use by container "
 			"\"%s\". You have to remove (or rename) that container to be able to "
 			"reuse that name.",
-			name, other->id);
+			name, other);
 	return 0;
 }
 
@@ -60,10 +60,10 @@ int engine_container_rename(struct engine *engine, struct container *c, const ch
 	rc = container_name_check(engine, name, err);
 	if (rc < 0)
 		return rc;
-	container_index_rename(engine, &l->entry, name);
+	container_index_rename(engine, l->entry, name);
 	rc = container_store(l, err);
 	if (rc < 0) {
-		container_index_rename(engine, &l->entry, old);
+		container_index_rename(engine, l->entry, old);
 		return rc;
 	}
 	network_container_renamed(engine, c);

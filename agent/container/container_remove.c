@@ -92,7 +92,7 @@ static void removal_done(struct job *j)
 static bool is_used_by_another(struct engine *engine, const struct container *c, const char *volume)
 {
 	MULTIMAP_EACH (user, &engine->by_volume, volume)
-		if (user->object != c)
+		if (user->object != c->live->entry)
 			return true;
 	return false;
 }

@@ -148,7 +148,8 @@ static void restore_settle(struct container_live *l, const struct container_end 
 		container_ended(l, end);
 		return;
 	}
-	container_queue_cleanup(l);
+	if (l->dirty)
+		container_queue_cleanup(l);
 	if (c->status == CONTAINER_REMOVING)
 		container_queue_remove(l, c->remove_volumes);
 	else if (c->status == CONTAINER_RESTARTING)
@@ -168,7 +169,7 @@ static void note_start(struct container *c, int64_t started_ns)
 	c->restart_count = c->status == CONTAINER_RESTARTING ? c->restart_count + 1 : 0;
 	c->status = CONTAINER_RUNNING;
 	c->started_ns = started_ns;
-	container_index_update(c->live->engine, &c->live->entry);
+	container_index_update(c->live->engine, c->live->entry);
 }
 
 static void note_late_start(struct container_live *l, const struct shim_exit *exit)

@@ -101,6 +101,7 @@ static int userns_allocate(const struct engine *engine, struct id_maps **ret, st
 	uint32_t slots = pool.count / LIMIT_USERNS_IDS, first = (uint32_t)(random_u64() % slots);
 	auto_free bool *used = xcalloc(slots + 1, sizeof *used);
 	struct id_map taken = {0};
+	struct container scratch;
 	int rc = subordinate_ids_taken("/etc", &taken, err);
 
 	slots_mark(pool, &taken, used);
@@ -109,7 +110,7 @@ static int userns_allocate(const struct engine *engine, struct id_maps **ret, st
 		return rc;
 	slots_mark_both(pool, engine_defaults(engine)->userns_remap, used);
 	for (const struct container_entry *at = engine->by_name; at; at = at->hh_name.next)
-		slots_mark_both(pool, at->c->userns, used);
+		slots_mark_both(pool, container_entry_peek(at, &scratch)->userns, used);
 	for (uint32_t i = 0; i < slots; i++) {
 		uint32_t slot = (first + i) % slots;
 		struct id_range range = {pool.start + slot * LIMIT_USERNS_IDS, LIMIT_USERNS_IDS};

@@ -12,14 +12,16 @@
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_images.h"
-#include "agent/container/state/container_live.h"
+#include "agent/container/state/container_compact.h"
 #include "agent/container/state/container_op.h"
 #include "agent/container/usage/container_usage.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
+#include "agent/network/endpoint/network_stopped.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/strset.h"
 #include "runtime/image/snapshot/snapshot.h"
 
 #define END_MS 5000 /* how long to wait for the processes of unknown containers to exit */
@@ -38,7 +40,8 @@ static const char damage_advice[] =
  * Pins the container's layers again if images.db lost the pin, by power loss or because it is an
  * older copy. Otherwise removing the image would delete them under the container.
  */
-static void container_pin_layers(struct engine *engine, const struct container *c)
+static void container_pin_layers(struct engine *engine, const struct container *c,
+				 const struct strset *pinned)
 {
 	struct snapshot snapshot;
 	struct err err = ERR_INIT;
@@ -47,6 +50,8 @@ static void container_pin_layers(struct engine *engine, const struct container *
 	if (c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD)
 		return;
 	container_images_pin(engine, c);
+	if (strset_has(pinned, c->id, strlen(c->id)))
+		return;
 	rc = snapshot_get(engine->images, c->id, &snapshot, NULL);
 	if (rc == -ENOENT)
 		rc = snapshot_prepare(engine->images, c->id, str_or_empty(c->image_id), &snapshot,
@@ -59,6 +64,39 @@ static void container_pin_layers(struct engine *engine, const struct container *
 			 c->name, c->config.image, err_text(&err));
 }
 
+/* Returns whether container_restore() has nothing to do, apart from the container's networks. */
+static bool container_is_settled(const struct container_live *l)
+{
+	const struct container *c = l->c;
+
+	return !l->dirty && (c->status == CONTAINER_CREATED ||
+			     (c->status == CONTAINER_EXITED && !c->host.auto_remove &&
+			      !restart_wanted_at_boot(c)));
+}
+
+/* Compacts stopped containers at once, so that the heap never holds all of them in full. */
+static void container_loaded(void *pinned, struct container_live *l)
+{
+	container_pin_layers(l->engine, l->c, pinned);
+	container_restore_prepare(l);
+	if (!container_is_settled(l))
+		return;
+	network_stopped_clear(l->c);
+	container_compact(l);
+}
+
+static int containers_load_pinned(struct engine *engine, struct err *err)
+{
+	CLEANUP(strs_done) struct strs ids = {0};
+	auto_strset pinned = {0};
+
+	/* After a failure, the remaining containers are checked one by one. */
+	(void)snapshot_containers(engine->images, &ids, NULL);
+	STRS_EACH (id, &ids)
+		(void)strset_add(&pinned, id, strlen(id));
+	return containers_load(engine, container_loaded, &pinned, err);
+}
+
 int containers_open(struct engine *engine, struct err *err)
 {
 	const struct db_options options = {.migrations = migrations,
@@ -69,47 +107,61 @@ int containers_open(struct engine *engine, struct err *err)
 	int rc;
 
 	engine->containers = xcalloc(1, sizeof *engine->containers);
+	engine->expand = container_expand;
 	engine->containers->on_exit = container_ended;
 	engine->containers->leaving.engine = engine;
 	engine->containers->overlays = overlay_holds_new(engine);
 	rc = db_open(path, &options, &engine->containers->db, err);
-	if (rc == 0)
-		rc = containers_load(engine, err);
-	if (rc < 0)
-		return rc;
-	CONTAINERS_EACH (entry, engine) {
-		container_pin_layers(engine, entry->c);
-	}
-	return 0;
+	return rc < 0 ? rc : containers_load_pinned(engine, err);
 }
 
-/* The predefined networks get new IDs if networks.db is lost. Their names identify them. */
-static void container_rebind_networks(struct engine *engine, struct container *c)
+/*
+ * The predefined networks get new IDs if networks.db is lost. Their names identify them. Returns
+ * the new ID for a container's endpoint, or NULL if `id` is still right.
+ */
+static const char *network_new_id(struct engine *engine, const char *name, const char *id)
 {
+	bool predefined = strcmp(name, "bridge") == 0 || strcmp(name, "host") == 0 ||
+			  strcmp(name, "none") == 0;
 	const struct engine_network *net;
 
-	LIST_EACH (s, &c->networks.endpoints) {
-		bool predefined = strcmp(s->key, "bridge") == 0 || strcmp(s->key, "host") == 0 ||
-				  strcmp(s->key, "none") == 0;
+	if (!predefined || !id || engine_network_find(engine, name, &net, NULL) < 0 ||
+	    strcmp(net->name, name) != 0 || strcmp(net->id, id) == 0)
+		return NULL;
+	return net->id;
+}
 
-		if (!predefined || !s->value.network ||
-		    engine_network_find(engine, s->key, &net, NULL) < 0 ||
-		    strcmp(net->name, s->key) != 0 || strcmp(net->id, s->value.network) == 0)
+static void container_rebind_networks(struct engine *engine, struct container_entry *entry)
+{
+	struct container scratch;
+	const struct container *stored = container_entry_peek(entry, &scratch);
+
+	LIST_EACH (s, &stored->networks.endpoints) {
+		const char *id = network_new_id(engine, s->key, s->value.network);
+		struct container *c;
+
+		if (!id)
 			continue;
+		c = container_expand(engine, entry);
 		strmap_remove(&c->addresses, s->value.network);
-		str_set(&s->value.network, net->id);
+		str_set(&MAP_GET(&c->networks.endpoints, s->key)->network, id);
 	}
 }
 
 void containers_restore(struct engine *engine)
 {
+	struct container scratch;
+
 	CONTAINERS_EACH (entry, engine) {
-		container_rebind_networks(engine, entry->c);
-		container_restore_prepare(entry->c->live);
+		container_rebind_networks(engine, entry);
+		if (entry->c) {
+			container_restore(entry->c->live);
+			container_compact(entry->c->live);
+		} else {
+			network_stopped_release(engine, container_entry_peek(entry, &scratch));
+		}
 	}
-	CONTAINERS_EACH (entry, engine) {
-		container_restore(entry->c->live);
-	}
+	engine->containers->compaction_ready = true;
 	execs_restore(engine);
 }
 
@@ -136,7 +188,7 @@ static void run_dirs_unknown(const struct engine *engine, struct strs *ret)
 	while (d && (entry = readdir(d))) {
 		auto_free char *dir = xasprintf("%s/%s", path, entry->d_name);
 
-		if (entry->d_name[0] != '.' && !container_by_id(engine, entry->d_name))
+		if (entry->d_name[0] != '.' && !container_exists(engine, entry->d_name))
 			strs_add(ret, dir);
 	}
 	if (d)
@@ -194,7 +246,8 @@ static void container_close(struct container_live *l)
 void containers_close(struct engine *engine)
 {
 	CONTAINERS_EACH (entry, engine) {
-		container_close(entry->c->live);
+		if (entry->c)
+			container_close(entry->c->live);
 	}
 }
 
@@ -222,13 +275,13 @@ void containers_detach(struct engine *engine)
 	attaches_end(&engine->containers->leaving);
 	overlay_holds_close(engine->containers->overlays);
 	CONTAINERS_EACH (entry, engine) {
-		container_detach(entry->c->live);
+		if (entry->c)
+			container_detach(entry->c->live);
 	}
 }
 
 static void container_free(struct container_live *l)
 {
-	container_index_remove(l->engine, &l->entry);
 	execs_free(l);
 	fd_close_at(&l->pidfd);
 	table_free(&container_table, l->c);
@@ -241,7 +294,10 @@ void containers_free(struct engine *engine)
 	if (!engine->containers)
 		return;
 	CONTAINERS_EACH (entry, engine) {
-		container_free(entry->c->live);
+		container_index_remove(engine, entry);
+		if (entry->c)
+			container_free(entry->c->live);
+		container_entry_free(entry);
 	}
 	overlay_holds_free(engine->containers->overlays);
 	db_close(engine->containers->db);

@@ -261,14 +261,28 @@ void engine_container_top(struct engine *engine, struct container *c, const char
 			  engine_top_done done, void *arg);
 /*
  * Finds a container by ID, name (with or without "/") or ID prefix. Returns -ENOENT, or -EINVAL if
- * the prefix is ambiguous.
+ * the prefix is ambiguous. The pointer is valid until control returns to the event loop, which may
+ * remove or compact the container, or for as long as one of its operations is pending.
  */
 int engine_container_find(struct engine *engine, const char *ref, struct container **ret,
 			  struct err *err);
 /* Returns the task's container, or NULL. */
 struct container *engine_container_of_task(struct engine *engine, const char *task);
-/* Returns all containers, newest first. The caller frees only the array. */
-struct container **engine_containers(struct engine *engine, size_t *ret_n);
+/*
+ * Returns the container with this full ID, or NULL, without expanding a compact one. The result may
+ * then be `scratch`, in which `live` and the *_path members are NULL. Its strings and lists are
+ * valid until control returns to the event loop.
+ */
+const struct container *engine_container_peek(const struct engine *engine, const char *id,
+					      struct container *scratch);
+/* Receives a container as from engine_container_peek(). Returns false to skip the others. */
+typedef bool (*engine_visit)(void *arg, const struct container *c);
+/*
+ * Visits the containers that exist now, in descending order of creation time and ID, and then calls
+ * `done`. That takes several event-loop iterations, and omits those that are removed meanwhile.
+ */
+void engine_containers_visit(struct engine *engine, engine_visit visit, void (*done)(void *arg),
+			     void *arg);
 
 enum engine_wait_for { WAIT_NOT_RUNNING, WAIT_NEXT_EXIT, WAIT_REMOVED };
 /* Implements POST /containers/{id}/wait. `done` is called once, with the exit code and error. */

@@ -24,10 +24,11 @@ void engine_container_unlink(struct engine *engine, struct container *c, const c
 /* Appends the legacy links of `c` as inspect shows them: "/db:/web/alias". */
 void engine_container_links(const struct container *c, struct strs *ret);
 /* Appends the names that other containers' links give to `c`: "/web/alias". */
-void engine_container_link_names(const struct container *c, struct strs *ret);
+void engine_container_link_names(struct engine *engine, const struct container *c,
+				 struct strs *ret);
 /* Returns the container with such a name, or NULL. */
 struct container *engine_container_by_link(struct engine *engine, const char *name);
-/* Returns the containers by the stored targets of their links, including removed links. */
+/* Returns container IDs by the stored targets of their links, including removed links. */
 const struct multimap *engine_containers_by_link(const struct engine *engine);
 /*
  * Whether c->ports are in effect. They stay reserved, but lead nowhere, while the container has no

@@ -15,6 +15,7 @@
 #include "agent/engine/job.h"
 #include "base/hash.h"
 #include "base/limits/engine.h"
+#include "base/limits/ids.h"
 #include "base/multimap.h"
 
 struct builds;         /* private to agent/build */
@@ -47,8 +48,20 @@ struct event_ring {
 
 /* A container's entry in the index (container_index.c). */
 struct container_entry {
-	struct container *c;
+	struct container *c; /* NULL while it is compact; see agent/container/state/README.md */
+	char *name;
+	int64_t created_ns;
+	char id[ID_HOST_LEN + 1];
 	bool created; /* it is visible; until then only its name is reserved */
+
+	/* The compact form. It outlasts an expansion, because an earlier peek may borrow from it.
+	 */
+	uint8_t omitted_paths;
+	bool unsynced;
+	uint64_t oom_kills;
+	struct container_base *base;
+	struct table_delta *delta;
+
 	UT_hash_handle hh_id, hh_name;
 	struct multimap_links links;
 	struct container_entry *prev, *next; /* in the list of running containers, or NULL */
@@ -86,8 +99,11 @@ struct engine {
 	struct container_entry *by_id;   /* created containers */
 	struct container_entry *by_name; /* also includes those being created */
 	struct container_entry *running; /* created containers that are running or restarting */
-	/* These lead to the struct container of created containers. */
-	struct multimap by_id_prefix, by_task, by_volume, by_link;
+	/* These lead to the struct container_entry of created containers. */
+	struct multimap by_id_prefix, by_task, by_volume;
+	struct multimap by_link; /* leads to their IDs */
+	struct multimap bases;   /* the current struct container_base of each image ID */
+	struct container *(*expand)(struct engine *engine, struct container_entry *entry);
 
 	uv_async_t wake;
 	struct deferred *deferred, **deferred_end;
@@ -130,6 +146,17 @@ void events_done(struct engine *engine); /* frees the retained events */
 				    *entry##_next = entry ? entry->hh_id.next : NULL; \
 	     entry; entry = entry##_next, entry##_next = entry ? entry->hh_id.next : NULL)
 
+/* Returns an entry for `c`, which it does not own. */
+struct container_entry *container_entry_new(struct container *c);
+/* Frees an entry that is not in the index. Accepts NULL. */
+void container_entry_free(struct container_entry *entry);
+/* Makes a copy of `c` the entry's compact form, and clears entry->c. */
+void container_entry_compact(struct engine *engine, struct container_entry *entry,
+			     const struct container *c);
+/* Like engine_container_peek(). Returns NULL for a NULL entry. */
+const struct container *container_entry_peek(const struct container_entry *entry,
+					     struct container *scratch);
+
 /* Reserves the container's name. */
 void container_index_add(struct engine *engine, struct container_entry *entry);
 /* Marks the container as created, so that lookups and listings include it. */
@@ -139,9 +166,10 @@ void container_index_update(struct engine *engine, struct container_entry *entry
 void container_index_rename(struct engine *engine, struct container_entry *entry, const char *name);
 void container_index_remove(struct engine *engine, struct container_entry *entry);
 /* Returns the container with this full ID, or NULL. */
-struct container *container_by_id(const struct engine *engine, const char *id);
-/* Returns the container with this name, even while it is being created, or NULL. */
-struct container *container_by_name(const struct engine *engine, const char *name);
+struct container *container_by_id(struct engine *engine, const char *id);
+bool container_exists(const struct engine *engine, const char *id);
+/* Returns the ID of the container with this name, even while it is being created, or NULL. */
+const char *container_id_by_name(const struct engine *engine, const char *name);
 
 /* ---- container_table.c ---- */
 

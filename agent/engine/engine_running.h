@@ -5,5 +5,5 @@
 
 #include "agent/engine/engine.h"
 
-/* Like engine_containers(), but returns only those that are running or restarting. */
+/* Returns those that are running or restarting, newest first. The caller frees only the array. */
 struct container **engine_running_containers(struct engine *engine, size_t *ret_n);

@@ -168,18 +168,29 @@ static void prune_keep_known(void *arg, const struct share_order *response)
 	usage_job_start(u, prune_run, prune_done);
 }
 
+static bool prune_note_image(void *arg, const struct container *c)
+{
+	struct usage_job *u = arg;
+
+	strmap_set(&u->options.in_use, str_or_empty(c->config.image), "");
+	return true;
+}
+
+static void prune_images_noted(void *arg)
+{
+	struct usage_job *u = arg;
+
+	if (!share_request_keep(u->engine->share, prune_keep_known, u))
+		usage_job_start(u, prune_run, prune_done);
+}
+
 void engine_image_prune(struct engine *engine, struct image_prune_options *options,
 			engine_images_pruned done, void *arg)
 {
 	struct usage_job *u = usage_job_new(engine, arg);
-	size_t n;
-	auto_free struct container **all = engine_containers(engine, &n);
 
 	u->options = *options;
-	for (size_t i = 0; i < n; i++)
-		strmap_set(&u->options.in_use, str_or_empty(all[i]->config.image), "");
 	*options = (struct image_prune_options){0};
 	u->cb.pruned = done;
-	if (!share_request_keep(engine->share, prune_keep_known, u))
-		usage_job_start(u, prune_run, prune_done);
+	engine_containers_visit(engine, prune_note_image, prune_images_noted, u);
 }

@@ -146,7 +146,7 @@ static bool plugins_holder_lives(void *arg, const char *holder)
 	const struct engine *engine = arg;
 	auto_free char *dir = xasprintf("%s/containers/%s", engine->config.exec_root, holder);
 
-	return container_by_id(engine, holder) && access(dir, F_OK) == 0;
+	return container_exists(engine, holder) && access(dir, F_OK) == 0;
 }
 
 int volume_plugins_open(struct engine *engine, struct err *err)

@@ -331,7 +331,7 @@ bool engine_volume_users(struct engine *engine, const char *name, struct strs *r
 	const struct multimap_link *first = multimap_find(&engine->by_volume, name);
 
 	for (const struct multimap_link *user = first; ret && user; user = user->next)
-		strs_add(ret, ((const struct container *)user->object)->id);
+		strs_add(ret, ((const struct container_entry *)user->object)->id);
 	return claimed || first;
 }
 

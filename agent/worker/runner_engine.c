@@ -436,8 +436,10 @@ static void run_remove(void *arg, const char *task, runner_done done, void *done
 static void run_inspect(void *arg, const char *task, struct runner_state *ret)
 {
 	struct runner_engine *r = arg;
+	const struct container_entry *entry = multimap_first(&r->engine->by_task, task);
+	struct container scratch;
 
-	*ret = state_of(r, engine_container_of_task(r->engine, task));
+	*ret = state_of(r, container_entry_peek(entry, &scratch));
 }
 
 static void run_watch(void *arg, runner_changed changed, void *changed_arg)

@@ -23,8 +23,9 @@ char *containers_status_text(const struct container *c, int64_t now_ns);
  * Appends a container's JSON for a list of API 1.`minor`. `images` maps image names to their
  * current IDs. `size` may be NULL.
  */
-void containers_list_item(const struct container *c, const struct strmap *images,
-			  const struct container_size *size, int minor, struct buf *ret);
+void containers_list_item(struct engine *engine, const struct container *c,
+			  const struct strmap *images, const struct container_size *size, int minor,
+			  struct buf *ret);
 
 /*
  * Docker's stream framing: an 8-byte header, then `n` bytes. The stream is ENGINE_STDOUT,

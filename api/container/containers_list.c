@@ -127,8 +127,9 @@ static char *command_text(const struct container *c)
 	return buf_take(&b);
 }
 
-void containers_list_item(const struct container *c, const struct strmap *images,
-			  const struct container_size *size, int minor, struct buf *ret)
+void containers_list_item(struct engine *engine, const struct container *c,
+			  const struct strmap *images, const struct container_size *size, int minor,
+			  struct buf *ret)
 {
 	const char *image = strmap_get(images, str_or_empty(c->config.image));
 	struct list_view v = {.c = *c,
@@ -145,7 +146,7 @@ void containers_list_item(const struct container *c, const struct strmap *images
 	if (c->image_id && (!image || strcmp(image, c->image_id) != 0))
 		v.c.config.image = c->image_id;
 	strs_add(&v.names, name);
-	engine_container_link_names(c, &v.names);
+	engine_container_link_names(engine, c, &v.names);
 	v.command = command;
 	v.status = status;
 	v.state = (char *)container_state_name(c);
@@ -163,14 +164,20 @@ void containers_list_item(const struct container *c, const struct strmap *images
 
 /* Filters */
 
+/* The container that a "before" or "since" filter names. It may be removed during the list. */
+struct list_bound {
+	char *id; /* NULL without that filter */
+	int64_t created_ns;
+};
+
 struct list_state {
 	struct api_req *r;
 	struct strs ancestors; /* the ancestor filter's values, resolved to image IDs */
 	struct strmap parents; /* by image ID; only with that filter */
 	size_t ancestor_at;
 	bool all, is_task, by_task;
-	int64_t limit;        /* 0 means no limit */
-	char *before, *since; /* full IDs */
+	int64_t limit; /* 0 means no limit */
+	struct list_bound before, since;
 
 	bool size;
 	struct strs ids;              /* the selected containers, in order */
@@ -189,8 +196,8 @@ static void containers_list_free(void *data)
 	strs_done(&l->ids);
 	strmap_done(&l->images);
 	table_done(&container_sizes_table, &l->sizes);
-	free(l->before);
-	free(l->since);
+	free(l->before.id);
+	free(l->since.id);
 	free(l);
 }
 
@@ -252,8 +259,6 @@ static bool containers_passes(const struct list_state *l, const struct container
 {
 	const struct filters *f = &l->r->filters;
 
-	if (!containers_is_running(c) && !l->all && l->limit <= 0)
-		return false;
 	if (l->by_task && l->is_task != (c->task != NULL))
 		return false;
 	return containers_name_matches(f, c) && filters_match_prefix(f, "id", c->id) &&
@@ -287,14 +292,17 @@ static int containers_list_more(void *data, struct buf *out)
 		(void)buf_addc(out, '[');
 	l->opened = true;
 	while (out->len < LIST_PIECE && l->at < l->ids.n) {
-		struct container *c;
+		struct container scratch;
+		const struct container *c =
+			engine_container_peek(l->r->ctx, l->ids.v[l->at++], &scratch);
 
-		if (engine_container_find(l->r->ctx, l->ids.v[l->at++], &c, NULL) < 0)
+		if (!c)
 			continue;
 		if (l->any)
 			(void)buf_addc(out, ',');
 		l->any = true;
-		containers_list_item(c, &l->images, containers_size_of(l, c->id), l->r->minor, out);
+		containers_list_item(l->r->ctx, c, &l->images, containers_size_of(l, c->id),
+				     l->r->minor, out);
 	}
 	if (l->at == l->ids.n) {
 		l->at++;
@@ -340,30 +348,51 @@ static void containers_named(void *arg, int status, const struct strmap *images,
 		containers_list_reply(l);
 }
 
-static void list_choose(struct list_state *l)
+/* Returns a positive number if `c` is newer than the bound, and a negative one if it is older. */
+static int list_bound_compare(const struct container *c, const struct list_bound *bound)
 {
-	struct strmap names = {0};
-	bool open = !l->before;
-	bool running_only = !l->all && l->limit <= 0 && !l->before && !l->since;
-	size_t n;
-	auto_free struct container **all = running_only ? engine_running_containers(l->r->ctx, &n)
-							: engine_containers(l->r->ctx, &n);
+	if (c->created_ns != bound->created_ns)
+		return c->created_ns > bound->created_ns ? 1 : -1;
+	return strcmp(c->id, bound->id);
+}
 
-	for (size_t i = 0; i < n; i++) {
-		if (l->since && strcmp(all[i]->id, l->since) == 0)
-			break;
-		if (open && containers_passes(l, all[i])) {
-			if (l->limit > 0 && l->ids.n == (size_t)l->limit)
-				break;
-			strs_add(&l->ids, all[i]->id);
-			if (all[i]->config.image)
-				strmap_set(&names, all[i]->config.image, "");
-		}
-		if (l->before && strcmp(all[i]->id, l->before) == 0)
-			open = true;
-	}
+static bool list_visit(void *arg, const struct container *c)
+{
+	struct list_state *l = arg;
+
+	if (l->since.id && list_bound_compare(c, &l->since) <= 0)
+		return false;
+	if ((l->before.id && list_bound_compare(c, &l->before) >= 0) || !containers_passes(l, c))
+		return true;
+	strs_add(&l->ids, c->id);
+	if (c->config.image)
+		strmap_set(&l->images, c->config.image, "");
+	return l->limit <= 0 || l->ids.n < (size_t)l->limit;
+}
+
+static void list_chosen(void *arg)
+{
+	struct list_state *l = arg;
+	struct strmap names = l->images;
+
+	l->images = (struct strmap){0};
 	engine_image_ids(l->r->ctx, &names, containers_named, l);
 	strmap_done(&names);
+}
+
+static void list_choose(struct list_state *l)
+{
+	auto_free struct container **running = NULL;
+	size_t n;
+
+	if (l->all || l->limit > 0) {
+		engine_containers_visit(l->r->ctx, list_visit, list_chosen, l);
+		return;
+	}
+	running = engine_running_containers(l->r->ctx, &n);
+	for (size_t i = 0; i < n; i++)
+		(void)list_visit(l, running[i]);
+	list_chosen(l);
 }
 
 static void ancestors_resolve(struct list_state *l);
@@ -435,7 +464,7 @@ static int statuses_check(struct list_state *l, struct err *e)
 	return 0;
 }
 
-static int neighbour_find(struct api_req *r, const char *ref, char **ret)
+static int neighbour_find(struct api_req *r, const char *ref, struct list_bound *ret)
 {
 	struct container *c;
 
@@ -443,7 +472,7 @@ static int neighbour_find(struct api_req *r, const char *ref, char **ret)
 		return 0;
 	if (engine_container_find(r->ctx, ref, &c, &r->err) < 0)
 		return r->err.code;
-	str_set(ret, c->id);
+	*ret = (struct list_bound){xstrdup(c->id), c->created_ns};
 	return 0;
 }
 

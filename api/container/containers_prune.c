@@ -13,6 +13,7 @@
 
 struct container_prune {
 	struct api_req *r;
+	int64_t until_ns;
 	struct strs ids; /* the candidates */
 	int64_t *bytes;  /* the size of each one's writable layer */
 	size_t at;
@@ -89,21 +90,23 @@ static void pruning_sized(void *arg, int status, const struct container_sizes *s
 	pruning_advance(p);
 }
 
-static void pruning_choose(struct container_prune *p, const struct filters *f, int64_t until_ns)
+static bool pruning_visit(void *arg, const struct container *c)
 {
-	size_t n;
-	auto_free struct container **all = engine_containers(p->r->ctx, &n);
+	struct container_prune *p = arg;
 
-	for (size_t i = 0; i < n; i++) {
-		const struct container *c = all[i];
+	/* A task's container that has not run yet is about to be started. */
+	if (containers_is_running(c) || c->starting || (c->task && c->status == CONTAINER_CREATED))
+		return true;
+	if (c->created_ns <= p->until_ns && prune_labels_allow(&p->r->filters, &c->config.labels))
+		strs_add(&p->ids, c->id);
+	return true;
+}
 
-		/* A task's container that has not run yet is about to be started. */
-		if (containers_is_running(c) || c->starting ||
-		    (c->task && c->status == CONTAINER_CREATED))
-			continue;
-		if (c->created_ns <= until_ns && prune_labels_allow(f, &c->config.labels))
-			strs_add(&p->ids, c->id);
-	}
+static void pruning_chosen(void *arg)
+{
+	struct container_prune *p = arg;
+
+	engine_container_sizes(p->r->ctx, &p->ids, pruning_sized, p);
 }
 
 static void pruning_abandon(struct api_req *r)
@@ -127,14 +130,12 @@ void container_prune_handler(struct api_req *r)
 {
 	static const char *const keys[] = {"label", "label!", "until", NULL};
 	struct container_prune *p = xcalloc(1, sizeof *p);
-	int64_t until_ns = INT64_MAX;
 
+	p->until_ns = INT64_MAX;
 	p->r = r;
 	api_req_own(r, p, pruning_abandon, pruning_free);
-	if (api_req_filters(r, keys) < 0 || filters_until(&r->filters, &until_ns, &r->err) < 0) {
+	if (api_req_filters(r, keys) < 0 || filters_until(&r->filters, &p->until_ns, &r->err) < 0)
 		api_reply_error(r, &r->err);
-	} else {
-		pruning_choose(p, &r->filters, until_ns);
-		engine_container_sizes(r->ctx, &p->ids, pruning_sized, p);
-	}
+	else
+		engine_containers_visit(r->ctx, pruning_visit, pruning_chosen, p);
 }

@@ -42,6 +42,7 @@ struct df {
 	bool wanted[DF_PARTS];
 	struct image_usage usage;
 	struct image_list images;
+	struct strs ids;     /* of the containers */
 	struct strmap names; /* maps the containers' image names to the current image IDs */
 	struct container_sizes sizes;
 	struct volumes volumes;
@@ -58,6 +59,7 @@ static void df_free(void *state)
 	struct df *d = state;
 
 	table_done(&image_list_table, &d->images);
+	strs_done(&d->ids);
 	strmap_done(&d->names);
 	table_done(&container_sizes_table, &d->sizes);
 	LIST_EACH (v, &d->volumes)
@@ -83,7 +85,8 @@ static void cache_item(const struct build_usage *entry, int minor, struct buf *o
 /* Appends the next item of the current part. Returns false if there is none. */
 static bool df_item(struct df *d, struct buf *out)
 {
-	struct container *c;
+	const struct container *c;
+	struct container scratch;
 	size_t at = d->at++;
 	size_t before = out->len;
 
@@ -100,8 +103,8 @@ static bool df_item(struct df *d, struct buf *out)
 		(void)json_write(&volume_table, &d->volumes.v[at], out);
 	else if (d->part == DF_CACHE)
 		cache_item(&d->cache.list.v[at], d->minor, out);
-	else if (engine_container_find(d->engine, d->sizes.list.v[at].id, &c, NULL) == 0)
-		containers_list_item(c, &d->names, &d->sizes.list.v[at], d->minor, out);
+	else if ((c = engine_container_peek(d->engine, d->sizes.list.v[at].id, &scratch)))
+		containers_list_item(d->engine, c, &d->names, &d->sizes.list.v[at], d->minor, out);
 	else
 		buf_cut(out, before);
 	d->any = d->any || out->len > before;
@@ -119,7 +122,8 @@ static void summary_add(struct df_summary *s, bool active, int64_t size)
 static struct df_summary df_summarize(const struct df *d)
 {
 	struct df_summary s = {0};
-	struct container *c;
+	const struct container *c;
+	struct container scratch;
 
 	if (d->part == DF_IMAGES) {
 		LIST_EACH (image, &d->images.images)
@@ -128,7 +132,7 @@ static struct df_summary df_summarize(const struct df *d)
 		s.size = d->usage.layers_size;
 	} else if (d->part == DF_CONTAINERS) {
 		LIST_EACH (size, &d->sizes.list)
-			if (engine_container_find(d->engine, size->id, &c, NULL) == 0)
+			if ((c = engine_container_peek(d->engine, size->id, &scratch)))
 				summary_add(&s, containers_is_running(c), size->rw);
 	} else if (d->part == DF_VOLUMES) {
 		LIST_EACH (v, &d->volumes)
@@ -278,31 +282,29 @@ static void containers_sized(void *arg, int status, const struct container_sizes
 static void names_found(void *arg, int status, const struct strmap *names, const struct err *e)
 {
 	struct df *d = arg;
-	struct strs ids = {0};
-	size_t n;
-	auto_free struct container **all = engine_containers(d->engine, &n);
 
 	for (size_t i = 0; i < names->n; i++)
 		strmap_set(&d->names, names->v[i].key, names->v[i].value);
-	for (size_t i = 0; i < n; i++)
-		strs_add(&ids, all[i]->id);
-	engine_container_sizes(d->engine, &ids, containers_sized, d);
-	strs_done(&ids);
+	engine_container_sizes(d->engine, &d->ids, containers_sized, d);
 }
 
-static void df_containers(struct df *d)
+static bool df_container_visit(void *arg, const struct container *c)
 {
-	struct strmap names = {0};
-	size_t n;
-	auto_free struct container **all = engine_containers(d->engine, &n);
+	struct df *d = arg;
 
-	for (size_t i = 0; i < n && d->wanted[DF_CONTAINERS]; i++)
-		if (all[i]->config.image)
-			strmap_set(&names, all[i]->config.image, "");
-	if (d->wanted[DF_CONTAINERS])
-		engine_image_ids(d->engine, &names, names_found, d);
-	else
-		df_volumes(d);
+	strs_add(&d->ids, c->id);
+	if (c->config.image)
+		strmap_set(&d->names, c->config.image, "");
+	return true;
+}
+
+static void df_containers_visited(void *arg)
+{
+	struct df *d = arg;
+	struct strmap names = d->names;
+
+	d->names = (struct strmap){0};
+	engine_image_ids(d->engine, &names, names_found, d);
 	strmap_done(&names);
 }
 
@@ -315,7 +317,10 @@ static void layers_used(void *arg, int status, const struct image_usage *usage, 
 		return;
 	}
 	d->usage = *usage;
-	df_containers(d);
+	if (d->wanted[DF_CONTAINERS])
+		engine_containers_visit(d->engine, df_container_visit, df_containers_visited, d);
+	else
+		df_volumes(d);
 }
 
 static void images_listed(void *arg, int status, const struct image_list *list, const struct err *e)
@@ -364,8 +369,10 @@ void inventory_disk_usage(struct engine *engine, const struct strs *types, int m
 		df_fail(d, &e);
 	else if (d->wanted[DF_IMAGES])
 		engine_image_list(d->engine, &filters, images_listed, d);
+	else if (d->wanted[DF_CONTAINERS])
+		engine_containers_visit(d->engine, df_container_visit, df_containers_visited, d);
 	else
-		df_containers(d);
+		df_volumes(d);
 }
 
 void inventory_types(const struct http_query *query, struct strs *ret)

@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "agent/container/state/container_live.h"
+#include "agent/container/state/container_compact.h"
 #include "agent/network/state/hostnet.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
@@ -105,7 +105,8 @@ static void stock_containers(size_t n)
 		id_host(id);
 		*c = (struct container){.id = xstrdup(id), .name = xstrdup(id)};
 		LIST_ADD(&c->mounts)->name = xstrdup("shared");
-		container_index_show(e, &live_new(e, c)->entry);
+		container_index_show(e, live_new(e, c)->entry);
+		container_compact(c->live);
 	}
 	assert_ok(db_exec(e->images->db, pins, &err), &err);
 }

@@ -40,7 +40,7 @@ if(TARGET unit_api_test_router)
 	target_compile_definitions(unit_api_test_router PRIVATE
 		ROUTES_FILE="${CMAKE_CURRENT_SOURCE_DIR}/api/routes.txt")
 endif()
-foreach(program engine engine_bounds runner scrape)
+foreach(program engine engine_bounds engine_compact runner scrape)
 	if(TARGET unit_agent_test_${program})
 		target_compile_definitions(unit_agent_test_${program} PRIVATE
 			SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim"

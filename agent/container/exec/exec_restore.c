@@ -86,7 +86,7 @@ static void exec_restore_start(struct exec_live *x)
 }
 
 /* Reads the exec's record. Returns false if it is unusable or its container is gone. */
-static bool exec_read_record(const struct engine *engine, const char *id, struct engine_exec *ret)
+static bool exec_read_record(struct engine *engine, const char *id, struct engine_exec *ret)
 {
 	auto_free char *dir = exec_run_dir(engine, id);
 	auto_free char *path = xasprintf("%s/exec.json", dir);

@@ -76,10 +76,11 @@ static void measure_done(struct job *j)
 static void sizing_step(struct sizing *s)
 {
 	struct engine *engine = s->walk.engine;
-	struct container *c = NULL;
+	const struct container *c = NULL;
+	struct container scratch;
 	struct err err;
 
-	while (s->at < s->ids.n && engine_container_find(engine, s->ids.v[s->at], &c, NULL) < 0)
+	while (s->at < s->ids.n && !(c = engine_container_peek(engine, s->ids.v[s->at], &scratch)))
 		s->at++;
 	if (engine->closing) {
 		(void)err_set(&err, -ESHUTDOWN, "the daemon is shutting down");

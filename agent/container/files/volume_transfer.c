@@ -44,9 +44,9 @@ static int users_check(struct engine *engine, const char *name, enum volume_acce
 		       struct err *e)
 {
 	MULTIMAP_EACH (user, &engine->by_volume, name) {
-		const struct container *c = user->object;
+		const struct container *c = ((const struct container_entry *)user->object)->c;
 
-		if (!container_is_active(c))
+		if (!c || !container_is_active(c))
 			continue;
 		if (access == VOLUME_IMPORT)
 			return err_set(e, -EBUSY,

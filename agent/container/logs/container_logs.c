@@ -12,6 +12,7 @@
 
 #include "agent/container/logs/container_log.h"
 #include "agent/container/logs/log_cursor.h"
+#include "agent/container/state/container_compact.h"
 #include "agent/engine/engine_log_gaps.h"
 #include "base/clock.h"
 #include "base/limits/container.h"
@@ -103,7 +104,7 @@ static void unlink_logs(struct engine_logs *l)
 		l->live->logs = l->next;
 	if (l->next)
 		l->next->prev = l->prev;
-	l->live = NULL;
+	container_touch(TAKE_PTR(l->live));
 }
 
 static void logs_finish(struct engine_logs *l, const struct err *err)

@@ -64,9 +64,9 @@ static void release_unref(struct release *r)
 static bool volume_is_in_use(struct engine *engine, const char *name)
 {
 	MULTIMAP_EACH (user, &engine->by_volume, name) {
-		const struct container *c = user->object;
+		const struct container *c = ((const struct container_entry *)user->object)->c;
 
-		if (c->live->uses_volumes)
+		if (c && c->live->uses_volumes)
 			return true;
 	}
 	return false;

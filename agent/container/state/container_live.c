@@ -1,6 +1,8 @@
 /*
  * Allocates and frees a container's runtime state, and provides its timer and events.
  */
+#include <utlist.h>
+
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/state/container_live.h"
 #include "base/clock.h"
@@ -21,7 +23,7 @@ static void live_on_detach(struct attaches *attaches)
 			NULL);
 }
 
-struct container_live *live_new(struct engine *engine, struct container *c)
+void live_attach(struct engine *engine, struct container_entry *entry, struct container *c)
 {
 	struct container_live *l = xcalloc(1, sizeof *l);
 
@@ -34,14 +36,29 @@ struct container_live *live_new(struct engine *engine, struct container *c)
 					.on_detach = live_on_detach,
 					.id = c->id};
 	l->pidfd = -1;
-	l->entry.c = c;
-	container_index_add(engine, &l->entry);
-	return l;
+	l->entry = entry;
+	entry->c = c;
+}
+
+struct container_live *live_new(struct engine *engine, struct container *c)
+{
+	live_attach(engine, container_entry_new(c), c);
+	container_index_add(engine, c->live->entry);
+	return c->live;
+}
+
+void live_recent_remove(struct container_live *l)
+{
+	if (!l->prev)
+		return;
+	DL_DELETE(l->engine->containers->recent, l);
+	l->engine->containers->n_recent--;
+	l->prev = l->next = NULL;
 }
 
 void live_hide(struct container_live *l)
 {
-	container_index_remove(l->engine, &l->entry);
+	container_index_remove(l->engine, l->entry);
 	l->removed = true;
 }
 
@@ -51,11 +68,8 @@ static void live_on_timer_closed(uv_handle_t *h)
 	struct engine *engine = l->engine;
 
 	l->timer_open = false;
-	if (l->removed) {
-		table_free(&container_table, l->c);
-		free(l->group);
-		free(l);
-	}
+	if (l->removed)
+		live_free(l);
 	engine_release(engine);
 }
 
@@ -86,10 +100,12 @@ void live_timer_stop(struct container_live *l)
 
 void live_free(struct container_live *l)
 {
+	live_recent_remove(l);
 	if (l->timer_open) {
 		live_timer_close(l);
 		return;
 	}
+	container_entry_free(l->entry);
 	table_free(&container_table, l->c);
 	free(l->group);
 	free(l);

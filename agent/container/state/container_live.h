@@ -43,13 +43,22 @@ struct containers {
 	struct walk *walks;      /* a queue; the first is running */
 	unsigned n_copies;       /* copies in progress */
 	struct overlay_holds *overlays;
+	struct spares *spares;
 	_Atomic uint64_t starts; /* counts container starts */
+
+	struct container_live
+		*recent; /* stopped containers to compact, least recently used first */
+	size_t n_recent;
+	struct deferred compaction;
+	bool compaction_ready; /* startup is complete, and `compaction` is not queued */
 };
 
+/* Most members keep a stopped container from being compacted unless they are zero. */
 struct container_live {
 	struct engine *engine;
 	struct container *c;
-	struct container_entry entry;
+	struct container_entry *entry;      /* owned */
+	struct container_live *prev, *next; /* in the list `recent`, or NULL */
 	bool unsynced; /* it is durable, and its record has changed since a sync was requested */
 	bool removed;
 	bool removing;            /* a forced removal is waiting for it to exit */
@@ -100,6 +109,10 @@ struct container_live {
 
 /* Takes ownership of `c` and reserves its name. */
 struct container_live *live_new(struct engine *engine, struct container *c);
+/* Creates the runtime state of an existing entry. Takes ownership of `entry` and `c`. */
+void live_attach(struct engine *engine, struct container_entry *entry, struct container *c);
+/* Takes the container out of the list `recent`, if it is there. */
+void live_recent_remove(struct container_live *l);
 /* Frees the container, after closing its timer if it has one. */
 void live_free(struct container_live *l);
 /* Removes the container from the index. */
@@ -123,7 +136,9 @@ void container_event_with(struct container_live *l, const char *action, const st
 
 /* ---- container_store.c ---- */
 
-int containers_load(struct engine *engine, struct err *err);
+/* Adds all stored containers to the index, and calls `loaded` for each. */
+int containers_load(struct engine *engine, void (*loaded)(void *arg, struct container_live *l),
+		    void *arg, struct err *err);
 /* Stores the record and updates the index. Call it after every change of the status. */
 int container_store(struct container_live *l, struct err *err);
 /* Like container_store(), but only logs a failure. */

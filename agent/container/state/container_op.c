@@ -5,6 +5,7 @@
  */
 #include "agent/container/state/container_op.h"
 
+#include "agent/container/state/container_compact.h"
 #include "base/log.h"
 
 static void op_finish(struct op *op, int status, const struct err *err);
@@ -96,6 +97,8 @@ static void op_finish(struct op *op, int status, const struct err *err)
 	free(op);
 	if (l->removed && !l->ops && !l->view)
 		live_free(l);
+	else
+		container_touch(l);
 	engine_release(engine);
 }
 

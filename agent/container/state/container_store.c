@@ -3,8 +3,9 @@
  */
 #include <string.h>
 
-#include "agent/container/state/container_live.h"
+#include "agent/container/state/container_compact.h"
 #include "base/log.h"
+#include "base/table/json_scan.h"
 
 #define DOC_MAX (8u << 20)
 
@@ -54,10 +55,11 @@ int container_store(struct container_live *l, struct err *err)
 	auto_buf doc = BUF_INIT(DOC_MAX);
 	int rc = json_write(&container_table, l->c, &doc);
 
-	container_index_update(l->engine, &l->entry);
+	container_index_update(l->engine, l->entry);
+	container_touch(l);
 	if (rc < 0)
 		return err_set(err, rc, "the container's configuration is too large to store");
-	rc = !l->entry.created ? db_check_space(l->engine->containers->db, doc.len, err) : 0;
+	rc = !l->entry->created ? db_check_space(l->engine->containers->db, doc.len, err) : 0;
 	if (rc < 0)
 		return rc;
 	rc = db_doc_put(l->engine->containers->db, "containers", l->c->id, buf_text(&doc), err);
@@ -93,25 +95,44 @@ bool container_is_stored(const struct engine *engine, const char *id)
 	return db_doc_get(engine->containers->db, "containers", id, &doc, &err) != -ENOENT;
 }
 
-static int load_one(void *arg, const char *id, const char *doc, size_t n, struct err *err)
+/* Returns NULL for an unreadable record, which must not keep the other containers from running. */
+static struct container_live *load_one(struct engine *engine, const char *id, const char *doc,
+				       size_t n)
 {
-	struct engine *engine = arg;
 	struct container *c = xcalloc(1, sizeof *c);
+	struct err err = ERR_INIT;
+	const char *older;
 
-	/* An unreadable record must not keep the other containers from running. */
-	if (json_read(&container_table, doc, n, c, err) < 0 || strcmp(c->id, id) != 0) {
-		log_error("skipping container %s: cannot read its record: %s", id, err_text(err));
+	if (json_scan(&container_table, doc, n, c, &err) < 0 || strcmp(c->id, id) != 0 ||
+	    strlen(id) > ID_HOST_LEN) {
+		log_error("skipping container %s: cannot read its record: %s", id,
+			  err.code ? err_text(&err) : "its ID is invalid");
 		table_free(&container_table, c);
-		*err = ERR_INIT;
-		return 0;
+		return NULL;
 	}
-	if (container_by_name(engine, c->name))
-		str_set(&c->name, c->id);
-	container_index_show(engine, &live_new(engine, c)->entry);
-	return 0;
+	/* The record of a removed container remains if deleting it has failed. */
+	older = container_id_by_name(engine, c->name);
+	if (older)
+		container_index_rename(engine, container_by_id(engine, older)->live->entry, older);
+	container_index_show(engine, live_new(engine, c)->entry);
+	return c->live;
 }
 
-int containers_load(struct engine *engine, struct err *err)
+int containers_load(struct engine *engine, void (*loaded)(void *arg, struct container_live *l),
+		    void *arg, struct err *err)
 {
-	return db_doc_each(engine->containers->db, "containers", load_one, engine, err);
+	auto_stmt *st = NULL;
+	/* This is the order of creation, and mostly that of the file. */
+	int rc = db_prepare(engine->containers->db, "SELECT id, doc FROM containers ORDER BY rowid",
+			    &st, err);
+
+	while (rc >= 0 && (rc = db_step(st, err)) == DB_ROW) {
+		size_t n;
+		const char *doc = db_blob(st, 1, &n);
+		struct container_live *l = load_one(engine, db_text(st, 0), str_or_empty(doc), n);
+
+		if (l)
+			loaded(arg, l);
+	}
+	return rc;
 }

@@ -41,6 +41,12 @@ static bool link_parse(const char *text, struct container_link *ret)
 	return link_word(name, n, ret->name) && link_word(alias, strlen(alias), ret->alias);
 }
 
+static bool link_leads_to(const char *text, const struct container_link *link,
+			  const struct container *to)
+{
+	return strcmp(link->name, *text == '/' ? to->name : to->id) == 0;
+}
+
 /* Parses a stored link in the network "bridge". Returns its target, or NULL if that is gone. */
 static struct container *link_target(struct engine *engine, const char *text,
 				     struct container_link *ret)
@@ -49,7 +55,7 @@ static struct container *link_target(struct engine *engine, const char *text,
 
 	if (!link_parse(text, ret) || engine_container_find(engine, ret->name, &to, NULL) < 0)
 		return NULL;
-	return strcmp(ret->name, *text == '/' ? to->name : to->id) == 0 ? to : NULL;
+	return link_leads_to(text, ret, to) ? to : NULL;
 }
 
 int links_check(const struct strs *links, struct err *e)
@@ -144,10 +150,12 @@ void network_links_incoming(struct engine *engine, const struct container *c, st
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
 		MULTIMAP_EACH (each, engine_containers_by_link(engine), keys[i]) {
-			const struct container *from = each->object;
+			struct container scratch;
+			const struct container *from =
+				engine_container_peek(engine, each->object, &scratch);
 
 			STRS_EACH (text, &from->host.links)
-				if (link_target(engine, text, &link) == c)
+				if (link_parse(text, &link) && link_leads_to(text, &link, c))
 					*LIST_ADD(ret) =
 						xasprintf("/%s/%s", from->name, link.alias);
 		}
@@ -239,10 +247,11 @@ void links_refresh(struct networks *nets, const struct container *c)
 
 	for (size_t i = 0; i < ARRAY_LEN(keys); i++)
 		MULTIMAP_EACH (each, engine_containers_by_link(nets->engine), keys[i]) {
-			struct container *from = each->object;
-			const struct net_sandbox *sandbox = sandbox_find(nets, from->id);
+			const struct net_sandbox *sandbox = sandbox_find(nets, each->object);
+			struct container *from;
 
-			if (sandbox && sandbox->netns >= 0)
+			if (sandbox && sandbox->netns >= 0 &&
+			    engine_container_find(nets->engine, each->object, &from, NULL) == 0)
 				nets->outdated(nets->engine, from);
 		}
 }

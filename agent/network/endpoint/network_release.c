@@ -12,6 +12,7 @@
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_leases.h"
+#include "agent/network/endpoint/network_stopped.h"
 #include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/local/local.h"
@@ -208,14 +209,24 @@ void network_container_release(struct engine *engine, struct container *c, engin
 		network_reply(nets, done, arg, 0, NULL);
 }
 
-void network_container_idle(struct engine *engine, struct container *c)
+void network_stopped_release(struct engine *engine, const struct container *c)
 {
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
 	if (sandbox && !sandbox->leaving)
 		sandbox_abandon(sandbox);
 	(void)leases_return(engine_networks_of(engine), c, true);
+}
+
+void network_stopped_clear(struct container *c)
+{
 	sandbox_show(NULL, c);
+}
+
+void network_container_idle(struct engine *engine, struct container *c)
+{
+	network_stopped_release(engine, c);
+	network_stopped_clear(c);
 }
 
 void network_container_withdraw_names(struct engine *engine, const struct container *c)

@@ -174,6 +174,19 @@ int snapshot_prepare(struct image_store *store, const char *container_id, const 
 	return rc;
 }
 
+int snapshot_containers(struct image_store *store, struct strs *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	auto_stmt *st = NULL;
+	int rc = db_query(held->db, &st, e,
+			  "SELECT container FROM snapshots WHERE length(container) = ?1",
+			  DB_INT(ID_HOST_LEN));
+
+	for (; rc == DB_ROW; rc = db_step(st, e))
+		strs_add(ret, db_text(st, 0));
+	return rc;
+}
+
 int snapshot_get(struct image_store *store, const char *container_id, struct snapshot *ret,
 		 struct err *e)
 {

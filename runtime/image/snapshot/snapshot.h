@@ -29,6 +29,8 @@ extern const struct table snapshot_table;
  */
 int snapshot_prepare(struct image_store *store, const char *container_id, const char *image_id,
 		     struct snapshot *ret, struct err *e);
+/* Appends the IDs of all containers that have a snapshot. */
+int snapshot_containers(struct image_store *store, struct strs *ret, struct err *e);
 /* Finds an existing snapshot, or returns -ENOENT. Free `ret` with table_done(). */
 int snapshot_get(struct image_store *store, const char *container_id, struct snapshot *ret,
 		 struct err *e);

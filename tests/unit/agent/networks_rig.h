@@ -91,6 +91,14 @@ void engine_container_follow(struct engine *e, struct container *c)
 	network_container_follow(e, c, rig_followed, NULL);
 }
 
+const struct container *engine_container_peek(const struct engine *e, const char *id,
+					      struct container *scratch)
+{
+	struct container *c;
+
+	return engine_container_find((struct engine *)e, id, &c, NULL) == 0 ? c : NULL;
+}
+
 struct container *engine_container_of_task(struct engine *e, const char *task)
 {
 	for (size_t i = 0; i < e->n_containers; i++)

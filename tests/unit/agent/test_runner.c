@@ -72,12 +72,11 @@ static void until(enum task_state what)
 
 static void assert_one_runs(void)
 {
-	size_t n;
-	auto_free struct container **all = engine_containers(rig.engine, &n);
+	struct engine_info info;
 
-	assert_int_equal(n, 1);
-	assert_string_equal(all[0]->task, TASK);
-	assert_int_equal(all[0]->status, CONTAINER_RUNNING);
+	engine_info(rig.engine, &info);
+	assert_int_equal(info.total, 1);
+	assert_int_equal(engine_container_of_task(rig.engine, TASK)->status, CONTAINER_RUNNING);
 }
 
 static void on_left(void *arg)

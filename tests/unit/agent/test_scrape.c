@@ -280,7 +280,7 @@ static void tasks_make(struct container **v, struct session_measure_group *g, si
 		v[i]->pid = getpid();
 		HASH_FIND(hh_id, rig.engine->by_id, v[i]->id, strlen(v[i]->id), entry);
 		assert_non_null(entry);
-		multimap_add(&rig.engine->by_task, v[i]->task, v[i], &entry->links);
+		multimap_add(&rig.engine->by_task, v[i]->task, entry, &entry->links);
 		strs_add(&g->tasks, v[i]->task);
 	}
 }

@@ -82,6 +82,7 @@ static void fake_start(void)
 	E.archive = BUF_INIT(64u << 20);
 	E.web = (struct container){.id = (char *)FAKE_ID,
 				   .name = (char *)"web",
+				   .created_ns = 1,
 				   .path = (char *)"sh",
 				   .image_id = (char *)"sha256:aa",
 				   .status = CONTAINER_RUNNING,
@@ -158,20 +159,26 @@ int engine_container_find(struct engine *e, const char *ref, struct container **
 	return err_set(err, -ENOENT, "No such container: %s", ref);
 }
 
-struct container **engine_containers(struct engine *e, size_t *ret_n)
+const struct container *engine_container_peek(const struct engine *e, const char *id,
+					      struct container *scratch)
 {
-	struct container **all = xcalloc(2, sizeof *all);
+	struct container *c;
 
-	all[0] = &E.web;
-	all[1] = &E.old;
-	*ret_n = 2;
-	return all;
+	return engine_container_find((struct engine *)e, id, &c, NULL) == 0 ? c : NULL;
+}
+
+void engine_containers_visit(struct engine *e, engine_visit visit, void (*done)(void *arg),
+			     void *arg)
+{
+	if (visit(arg, &E.web))
+		(void)visit(arg, &E.old);
+	done(arg);
 }
 
 struct container **engine_running_containers(struct engine *e, size_t *ret_n)
 {
-	size_t n;
-	struct container **all = engine_containers(e, &n);
+	struct container *both[] = {&E.web, &E.old}, **all = xmemdup(both, sizeof both);
+	size_t n = ARRAY_LEN(both);
 
 	*ret_n = 0;
 	for (size_t i = 0; i < n; i++)
@@ -546,7 +553,7 @@ void engine_container_links(const struct container *c, struct strs *ret)
 {
 }
 
-void engine_container_link_names(const struct container *c, struct strs *ret)
+void engine_container_link_names(struct engine *e, const struct container *c, struct strs *ret)
 {
 }
 
