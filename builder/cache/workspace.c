@@ -220,8 +220,8 @@ static int workspace_unpack(struct build_workspace *w, int from, const char *dif
 	auto_close int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	auto_close int fd = dir < 0 ? -1 : open(tar, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	struct ingest_blob blob = {.fd = fd, .digest = diff_id};
-	const struct layer_job job = {
-		.blob = &blob, .diff_id = diff_id, .layer_dir = dir, .lowers = &w->lowers};
+	const struct layer_job job = {.blob = &blob, .diff_id = diff_id, .layer_dir = dir};
+	struct layer_unpacked unpacked;
 	int rc;
 
 	if (fd < 0 || unlink(tar) < 0 || rmdir(w->upper) < 0)
@@ -230,7 +230,11 @@ static int workspace_unpack(struct build_workspace *w, int from, const char *dif
 	if (rc < 0)
 		return rc;
 	blob.size = (uint64_t)lseek(fd, 0, SEEK_CUR);
-	return layer_unpack(&job, ret_size, e);
+	rc = layer_unpack(&job, &unpacked, e);
+	if (rc < 0)
+		return rc;
+	*ret_size = unpacked.size;
+	return unpacked.whiteouts ? layer_prune_whiteouts(dir, &w->lowers, e) : 0;
 }
 
 /*

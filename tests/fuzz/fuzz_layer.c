@@ -43,14 +43,15 @@ static void try_layer(int dirfd, int layer, const char *digest)
 	char diff_id[DIGEST_TEXT_LEN + 1];
 	struct strs lowers = {0};
 	const struct ingest_blob from = {.dir = dirfd, .file = "blob", .digest = digest};
-	struct layer_job job = {
-		.blob = &from, .diff_id = diff_id, .layer_dir = layer, .lowers = &lowers};
+	struct layer_job job = {.blob = &from, .diff_id = diff_id, .layer_dir = layer};
 	auto_close int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-	int64_t bytes;
+	struct layer_unpacked unpacked;
 
 	tar_digest(dirfd, diff_id);
-	if (layer_unpack(&job, &bytes, NULL) == 0)
-		assert(layer_write(layer, diff_id, null, NULL) == 0);
+	if (layer_unpack(&job, &unpacked, NULL) < 0)
+		return;
+	assert(!unpacked.whiteouts || layer_prune_whiteouts(layer, &lowers, NULL) == 0);
+	assert(layer_write(layer, diff_id, null, NULL) == 0);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

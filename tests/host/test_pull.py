@@ -63,6 +63,38 @@ def assert_has(host, descriptor):
     assert apilib.get(host, f"/images/{X}:1/json")["Id"] == manifest["config"]["digest"]
 
 
+# Layers
+
+
+def test_a_failed_layer_ends_the_pull_while_a_higher_one_stalls(host):
+    image = host.fake.image("1", layers=[100_000, 200_000, 300])
+    low, stalled, _ = (layer["digest"] for layer in json.loads(host.fake.documents[image["digest"]][1])["layers"])
+    ingest, ended = host.root / "data/ingest", threading.Event()
+
+    def rule(request, _, name):
+        if name not in (low, stalled):
+            return False
+        data = host.fake.blobs[name]
+        request.answer(200, data[:50_000], Content_Length=len(data))
+        if name == low:
+            wait_for("the top layer is unpacked", lambda: list(ingest.glob("*/layer-2/blob")))
+            request.give(bytes(len(data) - 50_000))
+        else:
+            ended.wait()
+        return True
+
+    host.fake.rules = [rule]
+    try:
+        assert low in refusal(host, f"{X}:1")
+    finally:
+        ended.set()
+    assert sorted(name for name in host.fake.asked_for("blobs") if name in (low, stalled)) == sorted([low, stalled])
+    assert not list(ingest.glob("*/layer-*"))
+    host.fake.rules = []
+    host.docker("pull", f"{X}:1")
+    assert_has(host, image)
+
+
 # Manifests
 
 

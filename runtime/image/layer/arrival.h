@@ -18,6 +18,8 @@ struct blob_arrival {
 	int64_t (*wait)(void *arg, uint64_t at, struct err *e);
 	/* Returns whether the pull was cancelled. Waiters check again after image_store_wake(). */
 	bool (*is_over)(void *arg);
+	/* Cancels all waits for this blob, present and future. Any thread may call it. */
+	void (*abandon)(void *arg);
 	void *arg;
 	uint64_t size; /* the declared size of the complete file */
 };

@@ -76,8 +76,10 @@ static void unpack_record(struct unpack *u, uint64_t until)
 static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
 {
 	struct unpack *u = arg;
-	ssize_t n;
+	ssize_t n = cancel_check(u->job->cancel, e);
 
+	if (n < 0)
+		return n;
 	unpack_record(u, u->tar_bytes);
 	n = blob_next(u->blob, ret, e);
 	if (n <= 0)
@@ -346,13 +348,13 @@ static int unpack_open(struct unpack *u, int file, int *ret_root)
 	*ret_root = openat(u->job->layer_dir, LAYER_DIFF, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (*ret_root < 0)
 		return err_sys(u->e, "cannot open the layer's directory");
-	rc = tree_init(&u->tree, *ret_root, u->job->lowers, u->e);
+	rc = tree_init(&u->tree, *ret_root, NULL, u->e);
 	if (rc < 0 || compression == TAR_GZIP || compression == TAR_ZSTD)
 		return rc;
 	return recipe_writer_open(u->job->layer_dir, &u->recipe, u->e);
 }
 
-int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
+int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct err *e)
 {
 	auto_close int file = job->blob->file ? openat(job->blob->dir, job->blob->file,
 						       O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
@@ -372,7 +374,7 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 	if (rc == 0)
 		rc = unpack_run(&u);
 	if (rc == 0) {
-		*ret_size = (int64_t)u.file_bytes;
+		*ret = (struct layer_unpacked){(int64_t)u.file_bytes, u.tree.whiteouts};
 		unpack_report_progress(&u, true);
 	}
 	tar_reader_free(u.tar);
@@ -383,4 +385,13 @@ int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e)
 	buf_done(&u.path);
 	buf_done(&u.target);
 	return rc;
+}
+
+int layer_prune_whiteouts(int layer_dir, const struct strs *lowers, struct err *e)
+{
+	auto_close int root = open_below(layer_dir, LAYER_DIFF, O_RDONLY | O_DIRECTORY);
+
+	if (root < 0)
+		return err_code(e, root, "cannot open the layer's directory");
+	return tree_prune_whiteouts(root, lowers, e);
 }

@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/cancel.h"
 #include "base/table/table.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/source.h"
@@ -22,18 +23,28 @@ struct layer_job {
 	const struct ingest_blob *blob;
 	const char *diff_id; /* the expected digest of the uncompressed tar */
 	int layer_dir; /* an empty directory, which receives diff/ and either blob or recipe */
-	const struct strs *lowers; /* directories of the lower layers, topmost first */
-	uint64_t max_members;      /* 0 for LIMIT_LAYER_ENTRIES */
+	uint64_t max_members;  /* 0 for LIMIT_LAYER_ENTRIES */
+	struct cancel *cancel; /* or NULL */
+};
+
+struct layer_unpacked {
+	int64_t size;   /* the total size of the layer's files */
+	bool whiteouts; /* the layer needs layer_prune_whiteouts() */
 };
 
 /*
- * Unpacks the layer and sets `*ret_size` to the total size of its files. After an error the caller
- * must remove `layer_dir`.
+ * Unpacks the layer. This uses only the job's descriptors, and does not depend on the lower layers.
+ * After an error the caller must remove `layer_dir`.
  *
  * Errors: -EBADMSG (corrupt tar, or digest mismatch), -EINVAL (a member was rejected), -EMSGSIZE (a
- * limit was exceeded), -ENOSPC.
+ * limit was exceeded), -ENOSPC, -ECANCELED.
  */
-int layer_unpack(const struct layer_job *job, int64_t *ret_size, struct err *e);
+int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct err *e);
+/*
+ * Completes an unpacked layer by removing the whiteouts that hide nothing. `lowers` has the
+ * directories of the lower layers, topmost first.
+ */
+int layer_prune_whiteouts(int layer_dir, const struct strs *lowers, struct err *e);
 
 /* A reader that reproduces a layer's tar byte for byte. */
 struct layer_reader;

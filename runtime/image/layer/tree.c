@@ -27,7 +27,6 @@ int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e
 {
 	*t = (struct tree){.lowers = lowers, .parent = {root, open_below, O_RDONLY, -1, NULL}};
 	buf_init(&t->dir_times, LIMIT_LAYER_HEADERS);
-	buf_init(&t->whiteout_dirs, LIMIT_LAYER_HEADERS);
 	return tree_set_meta(root, "the layer's root directory", &implied_dir,
 			     META_OWNER | META_MODE, e);
 }
@@ -36,7 +35,6 @@ void tree_done(struct tree *t)
 {
 	parent_dir_close(&t->parent);
 	buf_done(&t->dir_times);
-	buf_done(&t->whiteout_dirs);
 }
 
 int tree_path(const char *name, struct buf *ret, struct err *e)

@@ -16,7 +16,7 @@ struct tree {
 	const struct strs *lowers; /* directories of the lower layers, topmost first; borrowed */
 	struct parent_dir parent;  /* the root, and the most recently opened directory */
 	struct buf dir_times;      /* directory mtimes, applied by tree_finish() */
-	struct buf whiteout_dirs;  /* directories with whiteouts, checked by tree_finish() */
+	bool whiteouts;            /* a whiteout has been created */
 	bool replaced;             /* a member has overwritten an earlier one */
 };
 
@@ -26,7 +26,10 @@ extern const struct create_rules tree_rules;
 /* Returns the time that a member gets on disk. As in Docker, one that Go cannot set is 1970. */
 struct timespec tree_mtime(struct timespec mtime, bool symlink);
 
-/* Initialises `t`, and gives the root directory the owner root:root and the mode 0755. */
+/*
+ * Initialises `t`, and gives the root directory the owner root:root and the mode 0755. `lowers` may
+ * be NULL, because only tree_lookup_lower() uses it.
+ */
 int tree_init(struct tree *t, int root, const struct strs *lowers, struct err *e);
 void tree_done(struct tree *t);
 
@@ -62,5 +65,7 @@ int tree_whiteout(struct tree *t, const char *path, struct err *e);
 /* Hides everything that the lower layers have in the directory `path`. */
 int tree_opaque(struct tree *t, const char *path, struct err *e);
 
-/* Finalises the whiteouts, and then sets the directory mtimes. Call this last. */
+/* Sets the directory mtimes. Call this after the last member. */
 int tree_finish(struct tree *t, struct err *e);
+/* Removes a finished tree's whiteouts that hide nothing in `lowers`, and preserves all times. */
+int tree_prune_whiteouts(int root, const struct strs *lowers, struct err *e);

@@ -152,7 +152,7 @@ int tree_copy_content(int in, int out, const struct stat *st, bool share, struct
 
 int tree_finish(struct tree *t, struct err *e)
 {
-	int rc = tree_whiteouts_prune(t, e);
+	int rc = 0;
 
 	for (size_t at = 0; rc == 0 && at < t->dir_times.len;) {
 		struct file_meta meta = {0};

@@ -34,5 +34,3 @@ int tree_target(struct tree *t, const char *path, struct create_target *ret, str
 #define TREE_OPAQUE_XATTR "trusted.overlay.opaque"
 int tree_set_opaque(int fd, const char *path, struct err *e);
 bool tree_is_opaque(int fd);
-/* Removes the whiteouts that hide nothing, once all members exist. */
-int tree_whiteouts_prune(struct tree *t, struct err *e);

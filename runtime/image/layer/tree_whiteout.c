@@ -27,21 +27,6 @@ bool tree_is_opaque(int fd)
 	return fgetxattr(fd, TREE_OPAQUE_XATTR, &c, 1) == 1 && c == 'y';
 }
 
-/* Records that t->parent contains a whiteout. Consecutive duplicates are common and are skipped. */
-static int whiteout_remember(struct tree *t, struct err *e)
-{
-	const struct buf *b = &t->whiteout_dirs;
-	const char *path = t->parent.path;
-	size_t n = strlen(path) + 1;
-
-	if (b->len >= n && memcmp(b->p + b->len - n, path, n) == 0 &&
-	    (b->len == n || b->p[b->len - n - 1] == '\0'))
-		return 0;
-	if (buf_add(&t->whiteout_dirs, path, n) < 0)
-		return err_set(e, -EMSGSIZE, "the layer has whiteouts in too many directories");
-	return 0;
-}
-
 int tree_whiteout(struct tree *t, const char *path, struct err *e)
 {
 	struct create_target target;
@@ -53,8 +38,8 @@ int tree_whiteout(struct tree *t, const char *path, struct err *e)
 	rc = create_entry(&target, TREE_WHITEOUT, CREATE_EXCLUSIVE, &old, NULL);
 	if (rc == -EEXIST)
 		return S_ISDIR(old.st_mode) ? tree_opaque(t, path, e) : 0;
-	return rc < 0 ? err_code(e, rc, "cannot create a whiteout for %s", path)
-		      : whiteout_remember(t, e);
+	t->whiteouts = true;
+	return rc < 0 ? err_code(e, rc, "cannot create a whiteout for %s", path) : 0;
 }
 
 int tree_opaque(struct tree *t, const char *path, struct err *e)
@@ -64,61 +49,53 @@ int tree_opaque(struct tree *t, const char *path, struct err *e)
 	return rc < 0 ? rc : tree_set_opaque(t->parent.fd, path, e);
 }
 
-/* Removes `name` if it is a whiteout that hides nothing. A failed lookup keeps it. */
-static int whiteout_prune(struct tree *t, int dirfd, const char *dir, const char *name,
-			  struct err *e)
+/* Removes the whiteout at `path` in `dir` if it hides nothing. A failed lookup keeps it. */
+static int whiteout_prune(const struct tree *t, int dir, const char *path, struct err *e)
 {
-	auto_free char *path = xasprintf("%s%s%s", dir, *dir ? "/" : "", name);
-	auto_close int below = -1;
+	auto_close int below = tree_lookup_lower(t, path);
 	struct stat st;
 
-	if (fstatat(dirfd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return err_sys(e, "cannot stat %s", path);
-	if (!tree_is_whiteout(&st))
+	if (below != -ENOENT)
 		return 0;
-	below = tree_lookup_lower(t, path);
-	if (below == -ENOENT && unlinkat(dirfd, name, 0) < 0)
+	if (fstat(dir, &st) < 0 || unlinkat(dir, path_last_name(path), 0) < 0)
 		return err_sys(e, "cannot remove %s", path);
-	return 0;
+	return tree_set_meta(dir, path, &(struct file_meta){.mtime = st.st_mtim}, META_TIME, e);
 }
 
-static int whiteouts_prune_dir(struct tree *t, const char *path, struct err *e)
+/* Prunes the directory `path` in `parent`. LIMIT_LAYER_DEPTH bounds the recursion. */
+static int whiteouts_prune_dir(const struct tree *t, int parent, const char *path, struct err *e)
 {
-	int fd = open_below(t->parent.root, path, O_RDONLY | O_DIRECTORY), rc = 0;
+	int fd = open_below(parent, path_last_name(path), O_RDONLY | O_DIRECTORY | O_NOATIME);
+	int rc = 0;
 	DIR *dir;
 
-	if (fd < 0) /* a later member has replaced it */
-		return 0;
+	if (fd < 0)
+		return err_code(e, fd, "cannot open directory /%s", path);
 	dir = fdopendir(fd);
 	if (!dir)
 		abort(); /* out of memory */
-	for (const struct dirent *d; rc == 0 && (d = readdir(dir));)
-		if (d->d_type == DT_CHR || d->d_type == DT_UNKNOWN)
-			rc = whiteout_prune(t, fd, path, d->d_name, e);
+	for (const struct dirent *d; rc == 0 && (d = readdir(dir));) {
+		auto_free char *child = NULL;
+		struct stat st = {.st_mode = S_IFDIR};
+
+		if ((d->d_type != DT_DIR && d->d_type != DT_CHR && d->d_type != DT_UNKNOWN) ||
+		    strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0)
+			continue;
+		child = xasprintf("%s%s%s", path, *path ? "/" : "", d->d_name);
+		if (d->d_type != DT_DIR && fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+			rc = err_sys(e, "cannot stat %s", child);
+		else if (S_ISDIR(st.st_mode))
+			rc = whiteouts_prune_dir(t, fd, child, e);
+		else if (tree_is_whiteout(&st))
+			rc = whiteout_prune(t, fd, child, e);
+	}
 	closedir(dir);
 	return rc;
 }
 
-static int path_compare(const void *a, const void *b)
+int tree_prune_whiteouts(int root, const struct strs *lowers, struct err *e)
 {
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
+	const struct tree t = {.lowers = lowers, .parent.root = root};
 
-int tree_whiteouts_prune(struct tree *t, struct err *e)
-{
-	auto_free const char **paths = NULL;
-	size_t n = 0;
-	int rc = 0;
-
-	for (size_t at = 0; at < t->whiteout_dirs.len; at++)
-		n += t->whiteout_dirs.p[at] == '\0';
-	paths = xcalloc(n + 1, sizeof *paths);
-	for (size_t i = 0, at = 0; i < n; at += strlen(paths[i++]) + 1)
-		paths[i] = t->whiteout_dirs.p + at;
-	/* A directory is listed each time that the tar returns to it, but is checked only once. */
-	qsort(paths, n, sizeof *paths, path_compare);
-	for (size_t i = 0; rc == 0 && i < n; i++)
-		if (i == 0 || strcmp(paths[i], paths[i - 1]) != 0)
-			rc = whiteouts_prune_dir(t, paths[i], e);
-	return rc;
+	return whiteouts_prune_dir(&t, root, "", e);
 }

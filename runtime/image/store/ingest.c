@@ -13,15 +13,6 @@
 #include "runtime/image/format/digest.h"
 #include "runtime/image/store/store_impl.h"
 
-struct ingest {
-	struct image_store *store;
-	char name[64]; /* relative to the data root */
-	int dir;
-	unsigned n_works;
-	bool published;
-	LIST_OF(int64_t) pins;
-};
-
 int ingest_open(struct image_store *store, struct ingest **ret, struct err *e)
 {
 	struct ingest *in = xcalloc(1, sizeof *in);
@@ -76,22 +67,9 @@ int ingest_has(struct ingest *in, const char *chain, int64_t *ret_layer, struct 
 int ingest_layer(struct ingest *in, const char *chain, const char *diff_id, int64_t parent,
 		 const struct ingest_blob *blob, int64_t *ret_layer, struct err *e)
 {
-	char work[24];
-	struct layer_needed needed = {
-		.chain_id = chain,
-		.diff_id = diff_id,
-		.parent = parent,
-		.blob = blob,
-		.work_dir = in->dir,
-		.work = work,
-	};
-	int rc;
+	const struct ingest_layer layer = {.chain = chain, .diff_id = diff_id, .blob = *blob};
 
-	(void)snprintf(work, sizeof work, "layer-%u", in->n_works++);
-	rc = layer_need(in->store, &needed, ret_layer, e);
-	if (rc == 0)
-		*LIST_ADD(&in->pins) = *ret_layer;
-	return rc;
+	return ingest_layers(in, parent, &layer, 1, ret_layer, e);
 }
 
 /* ---- Publishing ---- */

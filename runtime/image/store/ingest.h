@@ -30,6 +30,20 @@ int ingest_has(struct ingest *in, const char *chain, int64_t *ret_layer, struct 
 int ingest_layer(struct ingest *in, const char *chain, const char *diff_id, int64_t parent,
 		 const struct ingest_blob *blob, int64_t *ret_layer, struct err *e);
 
+struct ingest_layer {
+	const char *chain;
+	const char *diff_id;
+	struct ingest_blob blob;
+	void (*added)(void *progress_arg); /* called when the store has the layer; may be NULL */
+};
+/*
+ * Like ingest_layer() for each of `n` layers, from the lowest to the top, but unpacks several at
+ * once. The error is that of the lowest layer that fails. The callbacks of different layers may run
+ * at the same time, on any thread.
+ */
+int ingest_layers(struct ingest *in, int64_t parent, const struct ingest_layer *layers, size_t n,
+		  int64_t *ret_top, struct err *e);
+
 /* An image whose layers are in the store. */
 struct ingest_image {
 	const char *id; /* the digest of its configuration */

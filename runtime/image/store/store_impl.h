@@ -51,6 +51,7 @@ struct image_store {
 	pthread_cond_t unpacked;    /* broadcast when an entry leaves `busy` */
 	struct strs busy;           /* chain IDs of the layers being unpacked */
 	struct strs arriving;       /* those of `busy` that are still downloading */
+	unsigned unpack_threads;    /* the additional threads of all ingests */
 	LIST_OF(int64_t) pins;      /* layers that must not be deleted, one entry per pin */
 	int64_t last_layer;         /* the highest layer number ever used */
 	struct strs unrecorded;     /* see image_store_unrecorded() */
@@ -59,6 +60,15 @@ struct image_store {
 	pthread_mutex_t watch_lock; /* protects the next two, and is never taken under `lock` */
 	void (*on_removal)(void *arg);
 	void *on_removal_arg;
+};
+
+struct ingest {
+	struct image_store *store;
+	char name[64]; /* relative to the data root */
+	int dir;
+	unsigned n_works; /* layer directories that were named in `dir` */
+	bool published;
+	LIST_OF(int64_t) pins;
 };
 
 struct image_store *store_lock(struct image_store *store);
@@ -122,12 +132,17 @@ struct layer_needed {
 	const char *work; /* the name of a new directory in `work_dir` to unpack into */
 };
 /*
- * Finds and pins a layer, unpacking it first if the store lacks it. Takes the lock itself. The
- * caller must call layer_unpin().
+ * Waits for other threads that unpack this layer. If it then exists, pins it and returns 0.
+ * Otherwise marks it as busy and returns 1; the caller unpacks it and calls layer_release(). Both
+ * take the lock themselves, and ignore `needed->parent`.
  */
-int layer_need(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
-	       struct err *e);
-/* Like layer_need(), for a layer whose directory `needed->work` is complete. It needs no blob. */
+int layer_reserve(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
+		  struct err *e);
+void layer_release(struct image_store *store, const struct layer_needed *needed);
+/*
+ * Adds the complete directory `needed->work` as a layer, unless the store has that layer, and pins
+ * it. It needs no blob. Takes the lock itself. The caller must call layer_unpin().
+ */
 int layer_add(struct image_store *store, const struct layer_needed *needed, int64_t size,
 	      int64_t *ret, struct err *e);
 /* Finds and pins a layer. Returns 1 if it exists, 0 if not, or -errno. Takes the lock itself. */

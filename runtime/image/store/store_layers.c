@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "runtime/image/layer/layer.h"
 #include "runtime/image/store/store_impl.h"
 
 void store_layer_name(int64_t layer, char ret[LAYER_NAME_MAX])
@@ -62,12 +61,14 @@ static void busy_add(struct image_store *store, const struct layer_needed *neede
 		strs_add(&store->arriving, needed->chain_id);
 }
 
-static void busy_remove(struct image_store *store, const struct layer_needed *needed)
+void layer_release(struct image_store *store, const struct layer_needed *needed)
 {
-	strs_take(&store->busy, needed->chain_id);
+	auto_store_lock *held = store_lock(store);
+
+	strs_take(&held->busy, needed->chain_id);
 	if (needed->blob->arrival)
-		strs_take(&store->arriving, needed->chain_id);
-	(void)pthread_cond_broadcast(&store->unpacked);
+		strs_take(&held->arriving, needed->chain_id);
+	(void)pthread_cond_broadcast(&held->unpacked);
 }
 
 /* Does not take the lock, which may be held during a slow commit. See WAKE_MISSED_S. */
@@ -210,36 +211,8 @@ static int layer_settle(struct image_store *store, const struct layer_needed *ne
 	return rc;
 }
 
-static int layer_make(struct image_store *store, const struct layer_needed *needed,
-		      const struct strs *lowers, int64_t *ret_size, struct err *e)
-{
-	auto_close int dir = -1;
-	struct layer_job job = {
-		.blob = needed->blob,
-		.diff_id = needed->diff_id,
-		.lowers = lowers,
-	};
-	int rc;
-
-	if (mkdirat(needed->work_dir, needed->work, 0700) < 0)
-		return err_sys(e, "cannot create a directory for the layer");
-	dir = openat(needed->work_dir, needed->work, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dir < 0)
-		return err_sys(e, "cannot open the layer's directory");
-	rc = layer_dir_mark_disposable(dir);
-	if (rc < 0)
-		return err_code(e, rc, "cannot create a file in the layer's directory");
-	job.layer_dir = dir;
-	rc = layer_unpack(&job, ret_size, e);
-	return rc < 0 ? err_wrap(e, "layer %s", needed->diff_id) : 0;
-}
-
-/*
- * Waits for other threads that unpack this layer. Then pins it if it exists, or else marks it as
- * busy and sets `*ret_ours`, which tells the caller to unpack it.
- */
-static int layer_reserve(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
-			 bool *ret_ours, struct strs *ret_lowers, struct err *e)
+int layer_reserve(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
+		  struct err *e)
 {
 	auto_store_lock *held = store_lock(store);
 	bool missing = false;
@@ -249,15 +222,12 @@ static int layer_reserve(struct image_store *store, const struct layer_needed *n
 		rc = layer_known(held, needed->chain_id, ret, &missing, e);
 	if (rc < 0)
 		return rc;
-	*ret_ours = *ret == 0 || missing;
-	if (!*ret_ours) {
-		layer_pin(held, *ret);
-		return 0;
-	}
-	rc = store_lowers(held, needed->parent, ret_lowers, e);
-	if (rc == 0)
+	if (*ret == 0 || missing) {
 		busy_add(held, needed);
-	return rc;
+		return 1;
+	}
+	layer_pin(held, *ret);
+	return 0;
 }
 
 int layer_find(struct image_store *store, const char *chain_id, int64_t *ret, struct err *e)
@@ -274,31 +244,6 @@ int layer_find(struct image_store *store, const char *chain_id, int64_t *ret, st
 	return 1;
 }
 
-int layer_need(struct image_store *store, const struct layer_needed *needed, int64_t *ret,
-	       struct err *e)
-{
-	struct strs lowers = {0};
-	bool ours = false;
-	int64_t size = 0;
-	int rc = layer_reserve(store, needed, ret, &ours, &lowers, e);
-
-	if (rc == 0 && ours) {
-		rc = layer_make(store, needed, &lowers, &size, e);
-		/*
-		 * This replaces lost files that existing images will use at once, so sync it first.
-		 */
-		if (rc == 0 && *ret != 0 && syncfs(store->layers_fd) < 0)
-			rc = err_sys(e, "cannot sync layer %s to disk", needed->diff_id);
-		auto_store_lock *held = store_lock(store);
-
-		if (rc == 0)
-			rc = layer_settle(held, needed, size, ret, e);
-		busy_remove(held, needed);
-	}
-	strs_done(&lowers);
-	return rc;
-}
-
 int layer_add(struct image_store *store, const struct layer_needed *needed, int64_t size,
 	      int64_t *ret, struct err *e)
 {
@@ -306,7 +251,8 @@ int layer_add(struct image_store *store, const struct layer_needed *needed, int6
 	bool missing = false;
 	int rc = layer_known(held, needed->chain_id, ret, &missing, e);
 
-	if (rc == 0 && missing) { /* as in layer_need() */
+	/* This replaces lost files that existing images will use at once, so sync it first. */
+	if (rc == 0 && missing) {
 		store_unlock_at(&held);
 		if (syncfs(store->layers_fd) < 0)
 			rc = err_sys(e, "cannot sync layer %s to disk", needed->diff_id);

@@ -21,13 +21,17 @@ TABLE_DEFINE(image_loaded, image_loaded_fields);
 static int load_layers(struct ingest *in, int fd, const struct image_load_options *options,
 		       const struct archive_image *image, int64_t *ret_layer, struct err *e)
 {
+	const struct strs *diff_ids = &image->config.rootfs.diff_ids;
+	auto_free struct ingest_layer *layers = xcalloc(diff_ids->n + 1, sizeof *layers);
+	CLEANUP(strs_done) struct strs chains = {0};
 	char chain[DIGEST_TEXT_LEN + 1] = "";
-	int rc = 0;
 
-	*ret_layer = LAYER_EMPTY;
-	for (size_t i = 0; rc == 0 && i < image->config.rootfs.diff_ids.n; i++) {
-		const char *diff_id = image->config.rootfs.diff_ids.v[i];
-		const struct ingest_blob blob = {
+	for (size_t i = 0; i < diff_ids->n; i++) {
+		ingest_chain(chain, diff_ids->v[i]);
+		strs_add(&chains, chain);
+		layers[i].chain = chains.v[i];
+		layers[i].diff_id = diff_ids->v[i];
+		layers[i].blob = (struct ingest_blob){
 			.dir = ingest_dir(in),
 			.file = *image->layers[i]->file ? image->layers[i]->file : NULL,
 			.fd = fd,
@@ -37,11 +41,8 @@ static int load_layers(struct ingest *in, int fd, const struct image_load_option
 			.progress = options ? options->progress : NULL,
 			.progress_arg = options ? options->progress_arg : NULL,
 		};
-
-		ingest_chain(chain, diff_id);
-		rc = ingest_layer(in, chain, diff_id, *ret_layer, &blob, ret_layer, e);
 	}
-	return rc;
+	return ingest_layers(in, LAYER_EMPTY, layers, diff_ids->n, ret_layer, e);
 }
 
 /* Reports the image. Call it before the image is published, while its names have not moved. */

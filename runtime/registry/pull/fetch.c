@@ -8,6 +8,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -53,6 +54,7 @@ struct blob_fetch {
 struct fetch {
 	struct blob_fetch *blob;
 	struct cancel *cancel; /* the caller's */
+	atomic_bool abandoned;
 };
 
 struct fetcher {
@@ -482,6 +484,21 @@ const char *fetch_file(const struct fetch *x)
 	return x->blob->file;
 }
 
+static bool arrival_is_over(void *arg)
+{
+	const struct fetch *x = arg;
+
+	return x->abandoned || cancel_is_signaled(x->cancel);
+}
+
+static void arrival_abandon(void *arg)
+{
+	struct fetch *x = arg;
+
+	x->abandoned = true;
+	fetcher_wake(x->blob->fetcher);
+}
+
 /* Reports end of file only after the digest has been verified. */
 static int64_t arrival_wait(void *arg, uint64_t at, struct err *e)
 {
@@ -491,9 +508,9 @@ static int64_t arrival_wait(void *arg, uint64_t at, struct err *e)
 
 	(void)pthread_mutex_lock(&b->fetcher->lock);
 	while (b->have <= at && b->state != FETCH_DONE && b->state != FETCH_FAILED &&
-	       !cancel_is_signaled(x->cancel))
+	       !arrival_is_over(x))
 		(void)pthread_cond_wait(&b->fetcher->changed, &b->fetcher->lock);
-	if (cancel_is_signaled(x->cancel))
+	if (arrival_is_over(x))
 		ret = err_set(e, -ECANCELED, "the operation was cancelled");
 	else if (b->state == FETCH_FAILED)
 		ret = err_set(e, b->err.code, "%s", err_text(&b->err));
@@ -503,17 +520,13 @@ static int64_t arrival_wait(void *arg, uint64_t at, struct err *e)
 	return ret;
 }
 
-static bool arrival_is_over(void *arg)
-{
-	const struct fetch *x = arg;
-
-	return cancel_is_signaled(x->cancel);
-}
-
 struct blob_arrival fetch_arrival(struct fetch *x)
 {
-	return (struct blob_arrival){
-		.wait = arrival_wait, .is_over = arrival_is_over, .arg = x, .size = x->blob->size};
+	return (struct blob_arrival){.wait = arrival_wait,
+				     .is_over = arrival_is_over,
+				     .abandon = arrival_abandon,
+				     .arg = x,
+				     .size = x->blob->size};
 }
 
 struct fetch_view fetch_poll(const struct fetch *x)

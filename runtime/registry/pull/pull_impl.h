@@ -14,7 +14,7 @@ struct layer {
 	const char *diff_id;
 	const struct offer_blob *blob;
 	struct fetch *fetch; /* NULL if the store already has the layer */
-	int64_t layer;       /* its number in the store, once it has one */
+	int64_t layer;       /* its number in the store, in that case */
 	/* Progress, for pull_poll(). */
 	enum pull_phase phase;
 	uint64_t done, total;

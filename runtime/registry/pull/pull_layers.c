@@ -73,17 +73,26 @@ static void layer_set_progress(struct pull *p, struct layer *l, enum pull_phase 
 	(void)pthread_mutex_unlock(&p->lock);
 }
 
-struct progress_ctx {
+/* What the store's callbacks need for one layer. */
+struct unpacking {
 	struct pull *pull;
 	struct layer *layer;
+	struct blob_arrival arrival;
 };
 
-static void extracted(void *arg, const char *diff_id, uint64_t done, uint64_t total)
+static void layer_extracted(void *arg, const char *diff_id, uint64_t done, uint64_t total)
 {
-	struct progress_ctx *t = arg;
+	struct unpacking *u = arg;
 
 	(void)diff_id;
-	layer_set_progress(t->pull, t->layer, PULL_EXTRACTING, done, total);
+	layer_set_progress(u->pull, u->layer, PULL_EXTRACTING, done, total);
+}
+
+static void layer_added(void *arg)
+{
+	struct unpacking *u = arg;
+
+	layer_set_progress(u->pull, u->layer, PULL_DONE, 0, 0);
 }
 
 /* ---- Layers ---- */
@@ -116,48 +125,57 @@ int pull_layers_begin(struct pull *p, struct ingest *in, struct supply *supply, 
 	return 0;
 }
 
-static int layer_unpack_as_it_comes(struct pull *p, struct ingest *in, struct layer *l,
-				    int64_t parent, struct err *e)
+static struct ingest_layer layer_describe(struct unpacking *u)
 {
-	struct blob_arrival arrival = fetch_arrival(l->fetch);
-	struct progress_ctx progress_ctx = {p, l};
-	const struct ingest_blob blob = {.dir = fetch_dir(l->fetch),
-					 .file = fetch_file(l->fetch),
-					 .digest = l->blob->digest,
-					 .arrival = &arrival,
-					 .progress = extracted,
-					 .progress_arg = &progress_ctx};
-	int64_t there = arrival.wait(arrival.arg, 0, e); /* wait for the file to exist */
+	const struct layer *l = u->layer;
 
-	if (there < 0)
-		return (int)there;
-	return ingest_layer(in, l->chain, l->diff_id, parent, &blob, &l->layer, e);
+	return (struct ingest_layer){.chain = l->chain,
+				     .diff_id = l->diff_id,
+				     .blob = {.dir = fetch_dir(l->fetch),
+					      .file = fetch_file(l->fetch),
+					      .digest = l->blob->digest,
+					      .arrival = &u->arrival,
+					      .progress = layer_extracted,
+					      .progress_arg = u},
+				     .added = layer_added};
+}
+
+/* Attributes the error `rc` to the lowest layer that was not added. */
+static void layers_failed(struct pull *p, int rc, struct err *e)
+{
+	const struct layer *l = p->layers;
+
+	while (!l->fetch || l->phase == PULL_DONE)
+		l++;
+	memcpy(p->failed, l->blob->digest, sizeof p->failed);
+	if (rc == -EBADMSG)
+		fetch_mark_corrupt(l->fetch);
+	if (rc != -ECANCELED && e && !strstr(e->msg, p->failed))
+		(void)err_wrap(e, "cannot pull layer %s", p->failed);
 }
 
 int pull_layers_unpack(struct pull *p, struct ingest *in, int64_t *ret_top, struct err *e)
 {
+	auto_free struct ingest_layer *missing = xcalloc(p->n + 1, sizeof *missing);
+	auto_free struct unpacking *contexts = xcalloc(p->n + 1, sizeof *contexts);
 	int64_t parent = 0;
+	size_t n = 0;
+	int rc;
 
 	for (size_t i = 0; i < p->n; i++) {
 		struct layer *l = &p->layers[i];
 
 		if (l->fetch) {
-			int rc = layer_unpack_as_it_comes(p, in, l, parent, e);
-
-			if (rc < 0) {
-				memcpy(p->failed, l->blob->digest, sizeof p->failed);
-				if (rc == -EBADMSG)
-					fetch_mark_corrupt(l->fetch);
-				if (rc != -ECANCELED && e && !strstr(e->msg, p->failed))
-					(void)err_wrap(e, "cannot pull layer %s", p->failed);
-				return rc;
-			}
-			layer_set_progress(p, l, PULL_DONE, 0, 0);
+			contexts[i] = (struct unpacking){p, l, fetch_arrival(l->fetch)};
+			missing[n++] = layer_describe(&contexts[i]);
+		} else {
+			parent = l->layer;
 		}
-		parent = l->layer;
 	}
-	*ret_top = parent;
-	return 0;
+	rc = ingest_layers(in, parent, missing, n, ret_top, e);
+	if (rc < 0)
+		layers_failed(p, rc, e);
+	return rc;
 }
 
 void pull_layers_set(struct pull *p, const struct offer_blob *blobs, const struct strs *diff_ids)

@@ -52,7 +52,7 @@ static void assert_round_trip(const struct build_state *draft)
 	auto_buf adopted = BUF_INIT(1u << 20), unpacked = BUF_INIT(1u << 20);
 	struct strs ids = {0}, layers = {0}, lowers;
 	struct ingest_blob blob = {.fd = tar};
-	int64_t size;
+	struct layer_unpacked result;
 
 	ok(lease_diff_ids(rig.lease, state, &ids, &e));
 	ok(lease_mount(rig.lease, state, &root, &layers, &e));
@@ -62,7 +62,8 @@ static void assert_round_trip(const struct build_state *draft)
 	blob.size = (uint64_t)lseek(tar, 0, SEEK_CUR);
 	assert_int_equal(mkdirat(rig.place.fd, "copy", 0700), 0);
 	copy = openat(rig.place.fd, "copy", O_RDONLY | O_CLOEXEC);
-	ok(layer_unpack(&(struct layer_job){&blob, blob.digest, copy, &lowers, 0}, &size, &e));
+	ok(layer_unpack(&(struct layer_job){&blob, blob.digest, copy, 0, NULL}, &result, &e));
+	ok(layer_prune_whiteouts(copy, &lowers, &e));
 	tree_describe(diff, &adopted);
 	tree_describe(copy_diff, &unpacked);
 	assert_string_equal(buf_text(&adopted), buf_text(&unpacked));

@@ -19,8 +19,9 @@ static inline int unpack_bytes(struct place *p, const char *name, const struct b
 	char digest[DIGEST_TEXT_LEN + 1];
 	auto_close int dir = -1;
 	const struct ingest_blob from = {.dir = p->fd, .file = "blob", .digest = digest};
-	struct layer_job job = {
-		.blob = &from, .diff_id = diff_id, .lowers = lowers ? lowers : &none};
+	struct layer_job job = {.blob = &from, .diff_id = diff_id};
+	struct layer_unpacked unpacked = {0};
+	int rc;
 
 	(void)unlinkat(p->fd, "blob", 0);
 	assert_int_equal(file_write_atomic(p->fd, "blob", buf_text(blob), blob->len, 0600), 0);
@@ -28,7 +29,9 @@ static inline int unpack_bytes(struct place *p, const char *name, const struct b
 	assert_int_equal(mkdirat(p->fd, name, 0700), 0);
 	dir = openat(p->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	job.layer_dir = dir;
-	return layer_unpack(&job, ret_size, e);
+	rc = layer_unpack(&job, &unpacked, e);
+	*ret_size = unpacked.size;
+	return unpacked.whiteouts ? layer_prune_whiteouts(dir, lowers ? lowers : &none, e) : rc;
 }
 
 static inline int unpack_over(struct place *p, const char *name, struct tar *t,

@@ -513,9 +513,8 @@ static void a_layer_is_unpacked_while_it_arrives(void **state)
 		struct slow slow = {.from = &t.bytes, .step = 1, .stop = UINT64_MAX};
 		struct blob_arrival arrival = {.wait = slow_wait, .arg = &slow};
 		struct ingest_blob from = {.file = "b", .digest = digest, .arrival = &arrival};
-		struct strs none = {0};
-		struct layer_job job = {.blob = &from, .diff_id = diff_id, .lowers = &none};
-		int64_t size;
+		struct layer_job job = {.blob = &from, .diff_id = diff_id};
+		struct layer_unpacked unpacked;
 
 		place_init(&p);
 		tar_init_filter(&t, filters[i / 2]);
@@ -536,7 +535,7 @@ static void a_layer_is_unpacked_while_it_arrives(void **state)
 		slow.fd = fd;
 		from.dir = p.fd;
 		job.layer_dir = dir;
-		assert_int_equal(layer_unpack(&job, &size, &e), i % 2 ? -ECONNRESET : 0);
+		assert_int_equal(layer_unpack(&job, &unpacked, &e), i % 2 ? -ECONNRESET : 0);
 		if (i % 2)
 			assert_string_equal(e.msg, "the line is cut");
 		else
@@ -693,11 +692,9 @@ static void bounds_of_a_layer_hold(void **state)
 		auto_place p;
 		auto_tar t;
 		char diff_id[DIGEST_TEXT_LEN + 1];
-		struct strs none = {0};
 		struct ingest_blob from = {.file = "blob", .digest = diff_id};
-		struct layer_job job = {
-			.blob = &from, .diff_id = diff_id, .max_members = max, .lowers = &none};
-		int64_t size;
+		struct layer_job job = {.blob = &from, .diff_id = diff_id, .max_members = max};
+		struct layer_unpacked unpacked;
 
 		place_init(&p);
 		tar_init(&t);
@@ -711,7 +708,7 @@ static void bounds_of_a_layer_hold(void **state)
 		auto_close int dir = openat(p.fd, "l", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 		from.dir = p.fd;
 		job.layer_dir = dir;
-		assert_int_equal(layer_unpack(&job, &size, &e), max == 3 ? 0 : -EMSGSIZE);
+		assert_int_equal(layer_unpack(&job, &unpacked, &e), max == 3 ? 0 : -EMSGSIZE);
 	}
 	for (int over = 0; over <= 1; over++) { /* a header can declare any size */
 		auto_place p;

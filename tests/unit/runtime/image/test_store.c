@@ -108,10 +108,13 @@ static void loads_shows_and_finds_an_image(void **state)
 
 static void note_progress(void *arg, const char *diff_id, uint64_t done, uint64_t total)
 {
-	struct buf *told = arg;
+	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+	struct strs *told = arg;
 
+	(void)pthread_mutex_lock(&lock);
 	if (done == total)
-		(void)buf_addf(told, "%.15s ", diff_id);
+		strs_add(told, diff_id);
+	(void)pthread_mutex_unlock(&lock);
 }
 
 static void each_layer_tells_when_it_is_there(void **state)
@@ -119,7 +122,7 @@ static void each_layer_tells_when_it_is_there(void **state)
 	auto_place p;
 	auto_sample *s = sample_new();
 	auto_tar t;
-	auto_buf told = BUF_INIT(1000), want = BUF_INIT(1000);
+	CLEANUP(strs_done) struct strs told = {0};
 	struct image_load_options options = {.progress = note_progress, .progress_arg = &told};
 	struct err e = ERR_INIT;
 	struct image_store *store;
@@ -137,8 +140,8 @@ static void each_layer_tells_when_it_is_there(void **state)
 	assert_ok(image_load(store, fd, &options, &loaded, &e), &e);
 	assert_string_equal(loaded.ids.v[0], s->id);
 	table_done(&image_loaded_table, &loaded);
-	buf_addf(&want, "%.15s %.15s ", s->diff_ids[0], s->diff_ids[1]);
-	assert_string_equal(buf_text(&told), buf_text(&want));
+	assert_int_equal(told.n, 2);
+	assert_true(strs_has(&told, s->diff_ids[0]) && strs_has(&told, s->diff_ids[1]));
 	image_store_close(store);
 }
 
