@@ -182,8 +182,9 @@
 	  .by_default = NUMBER_TEXT(DAEMON_SHUTDOWN_TIMEOUT_S), \
 	  .help = "Time limit for the daemon's shutdown; containers keep running") \
 	X(I64, election_ms, "election-ms", "election-ms", .arg = "MS", .by_default = "300", \
-	  .help = "Raft election timeout in milliseconds") \
-	X(I64, heartbeat_ms, "heartbeat-ms", "heartbeat-ms", .arg = "MS", .by_default = "50", \
+	  .help = "Minimum Raft election timeout in milliseconds") \
+	X(I64, heartbeat_ms, "heartbeat-ms", "heartbeat-ms", .arg = "MS", \
+	  .by_default = "50, or 100 while idle", \
 	  .help = "Raft heartbeat interval in milliseconds") \
 	X(I64, data_path_port, "data-path-port", "data-path-port", .arg = "PORT", \
 	  .by_default = "4789", \

@@ -241,6 +241,9 @@ static void raft_metrics_write(struct manager *manager, struct buf *out)
 	metric_counter(out, "shoal_raft_leader_changes_total", "How often a leader became known.",
 		       (double)c->leader_changes);
 	metric_gauge(out, "shoal_raft_term", "The current Raft term.", (double)s.term);
+	metric_gauge(out, "shoal_raft_election_timeout_seconds",
+		     "The election timeout, as adapted to recent delays.",
+		     raft_node_election_ms(manager_raft(manager)) / 1e3);
 	metric_gauge(out, "shoal_raft_commit_index", "The last entry known to be committed.",
 		     (double)s.commit_index);
 	metric_gauge(out, "shoal_raft_applied_index", "The last entry applied to the store.",

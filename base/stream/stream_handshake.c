@@ -18,8 +18,11 @@
 
 void stream_tune(struct stream *s, int purpose)
 {
-	bool fast = purpose == STREAM_RAFT || purpose == STREAM_CONTROL;
-	int dead_ms = fast ? LIMIT_RAFT_DEAD_MS : LIMIT_STREAM_DEAD_MS;
+	/*
+	 * A control stream gets the longer limit, because a stalled leader stops reading forwarded
+	 * writes. The follower closes that stream itself when Raft gives up on the leader.
+	 */
+	int dead_ms = purpose == STREAM_RAFT ? LIMIT_RAFT_DEAD_MS : LIMIT_STREAM_DEAD_MS;
 	/* Probe a session's host every second, so that stream_silence_ms() is meaningful. */
 	int probe_s = purpose == STREAM_SESSION ? 1 : MAX_OF(dead_ms / 3000, 1);
 	int probes = dead_ms / 1000 / probe_s, fd;

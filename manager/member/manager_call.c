@@ -19,15 +19,10 @@
 
 /* How long to wait for the local store to reach the version in the leader's response. */
 #define CATCH_UP_MS 10000
-/*
- * How long a request waits for a connection to the leader. Raft learns of a new leader at once, but
- * connecting to it takes a handshake, which is slow on a busy host. Nothing has been sent yet, so a
- * timeout has a known outcome.
- */
-#define CONNECT_MS 3000
-#define LEADER_MS 3000    /* how long to wait for an election; longer than one takes */
-#define LEADER_POLL_MS 20 /* polling interval during that wait */
-#define YIELD_MS 50       /* delay between responding and transferring leadership */
+#define LEADER_MS 3000     /* the least wait for a leader; see leader_wait_ms() */
+#define LEADER_ELECTIONS 3 /* the same in election timeouts */
+#define LEADER_POLL_MS 20  /* polling interval during that wait */
+#define YIELD_MS 50        /* delay between responding and transferring leadership */
 
 enum call_state {
 	CALL_WRITE,   /* in the local write queue */
@@ -444,6 +439,17 @@ static void manager_call_stop(struct manager_call *c)
 	call_end(c, rc, &e);
 }
 
+/*
+ * Returns how long a request waits for an election, or for a connection to the new leader. Both
+ * take longer on starved hosts.
+ */
+static uint64_t leader_wait_ms(struct manager *m)
+{
+	uint64_t election_ms = raft_node_election_ms(replica_raft(m->replica));
+
+	return MAX_OF((uint64_t)LEADER_MS, LEADER_ELECTIONS * election_ms);
+}
+
 static bool call_wait_again(struct manager_call *c);
 
 static void call_responded(void *arg, int status, const struct control_answer *answer,
@@ -462,7 +468,7 @@ static void call_responded(void *arg, int status, const struct control_answer *a
 	/* A leader that is demoted hands over first, which closes the connection to it. */
 	if (status == -EINPROGRESS && request_demotes(c->request) && !c->manager->closing) {
 		c->confirming = true;
-		call_catch_up(c, demotion_is_applied(c) ? 0 : LEADER_MS);
+		call_catch_up(c, demotion_is_applied(c) ? 0 : leader_wait_ms(c->manager));
 		return;
 	}
 	if (status < 0 || answer->version <= store_version(manager_store(c->manager))) {
@@ -529,7 +535,7 @@ static int call_wait(struct manager_call *c, const struct control_request *r, in
 	request_keep(c, r);
 	c->timer.fire = connect_timeout;
 	m->calls_waiting++;
-	world_timer_start(m->config.world, &c->timer, CONNECT_MS);
+	world_timer_start(m->config.world, &c->timer, leader_wait_ms(m));
 	return 0;
 }
 
@@ -685,7 +691,7 @@ static bool call_leader_await(struct manager_call *c, int *ret, struct err *e)
 	*ret = m->closing ? shutting_down(e) : manager_readable(m, e);
 	/* The deadline is needed because catching up can take long even when there is a leader. */
 	if (*ret != -EHOSTUNREACH || world_mono_ms(m->config.world) >= c->deadline_ms ||
-	    raft_node_silence_ms(replica_raft(m->replica)) >= LEADER_MS)
+	    raft_node_silence_ms(replica_raft(m->replica)) >= leader_wait_ms(m))
 		return false;
 	world_timer_start(m->config.world, &c->timer, LEADER_POLL_MS);
 	return true;
@@ -708,7 +714,7 @@ struct manager_call *manager_await(struct manager *m, control_done done, void *a
 	int rc;
 
 	c->state = CALL_LEADER;
-	c->deadline_ms = world_mono_ms(m->config.world) + LEADER_MS;
+	c->deadline_ms = world_mono_ms(m->config.world) + (m->closing ? 0 : leader_wait_ms(m));
 	c->timer.fire = leader_poll;
 	if (!call_leader_await(c, &rc, &e)) {
 		call_complete(c, rc, &e);

@@ -6,6 +6,7 @@
  */
 #include "manager/raft/raft_disk.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -61,7 +62,7 @@ static void maybe_closed(struct raft_disk *d)
 {
 	raft_io_close_cb cb = d->closed;
 
-	if (!d->uv_closed || d->jobs > 0 || !cb)
+	if (!d->uv_closed || d->refresh.data || d->jobs > 0 || !cb)
 		return;
 	d->closed = NULL;
 	cb(&d->io);
@@ -75,12 +76,19 @@ static void on_uv_closed(struct raft_io *uv)
 	maybe_closed(d);
 }
 
+static void on_refresh_closed(uv_handle_t *handle)
+{
+	maybe_closed(TAKE_PTR(handle->data));
+}
+
 static void disk_close(struct raft_io *io, raft_io_close_cb cb)
 {
 	struct raft_disk *d = disk_of(io);
 
 	d->closing = true;
 	d->closed = cb;
+	if (d->refresh.data)
+		uv_close((uv_handle_t *)&d->refresh, on_refresh_closed);
 	d->uv.close(&d->uv, on_uv_closed);
 }
 
@@ -175,29 +183,28 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	return rv;
 }
 
-static void disk_on_tick(struct raft_io *uv)
+/* raft_uv updates its capacity in each event-loop iteration, without a notification. */
+static void capacity_refresh(uv_prepare_t *handle)
 {
-	struct raft_disk *d = disk_of_uv(uv);
+	struct raft_disk *d = handle->data;
 
 	d->io.capacity = disk_capacity(d);
-	d->tick(&d->io);
 }
 
-static void disk_on_recv(struct raft_io *uv, struct raft_message *message)
-{
-	(void)uv;
-	(void)message;
-}
-
+/* Delivers no ticks and no messages. raft_uv's timer cannot be turned off, only made slow. */
 static int disk_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick,
 		      raft_io_recv_cb recv)
 {
 	struct raft_disk *d = disk_of(io);
 	int rv;
 
+	(void)msecs;
+	(void)tick;
 	(void)recv;
-	d->tick = tick;
-	rv = d->uv.start(&d->uv, msecs, disk_on_tick, disk_on_recv);
+	(void)uv_prepare_init(d->loop, &d->refresh);
+	d->refresh.data = d;
+	(void)uv_prepare_start(&d->refresh, capacity_refresh);
+	rv = d->uv.start(&d->uv, UINT_MAX, NULL, NULL);
 	d->io.capacity = disk_capacity(d);
 	return disk_failed(d, rv);
 }

@@ -23,7 +23,7 @@ struct raft_disk {
 	bool old_records;      /* a predecessor of `key` may still be needed */
 	raft_index old_last;   /* the last entry that may be encrypted with one */
 	raft_term term;        /* the last stored term */
-	raft_io_tick_cb tick;
+	uv_prepare_t refresh;  /* updates io.capacity; `data` is set while it is open */
 	raft_io_close_cb closed;
 	bool closing;
 	bool uv_closed;

@@ -13,8 +13,6 @@
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_impl.h"
 
-#define TICK_MS 1000 /* unused, but raft_io.start() requires an interval */
-
 struct genesis {
 	struct raft_io *io;
 	char node[ID_CLUSTER_LEN + 1];
@@ -68,17 +66,6 @@ static void genesis_put(struct raft_io_snapshot_put *put, int status)
 	s->io->close(s->io, genesis_closed);
 }
 
-static void genesis_on_tick(struct raft_io *io)
-{
-	(void)io;
-}
-
-static void genesis_on_recv(struct raft_io *io, struct raft_message *message)
-{
-	(void)io;
-	(void)message;
-}
-
 static int io_begin(struct genesis *s, const struct raft_genesis_config *config)
 {
 	struct raft_snapshot *snapshot = NULL;
@@ -94,7 +81,7 @@ static int io_begin(struct genesis *s, const struct raft_genesis_config *config)
 	if (rv == 0 && (snapshot || n > 0 || term != 0))
 		return err_set(&s->err, -EEXIST, "a raft log already exists");
 	if (rv == 0)
-		rv = s->io->start(s->io, TICK_MS, genesis_on_tick, genesis_on_recv);
+		rv = s->io->start(s->io, 0, NULL, NULL);
 	if (rv == 0)
 		rv = s->io->set_term(s->io, config->term);
 	if (rv != 0)

@@ -131,6 +131,19 @@ struct node_backlog {
 	struct world_timer timer;
 };
 
+/* See raft_timer.c. */
+struct node_timer {
+	struct world_timer tick;
+	uint64_t due_ms;            /* of the next tick; 0 if none is scheduled */
+	uint64_t active_ms;         /* when the leader last had work */
+	unsigned idle_heartbeat_ms; /* the heartbeat interval while it has none */
+	struct raft_timeout timeout;
+	unsigned applied_ms; /* the election timeout that libraft has */
+	uint64_t grace_begin_ms, grace_end_ms;
+	uint64_t leader_term; /* of the last AppendEntries received */
+	bool leader_resigned; /* its sender has asked for votes since */
+};
+
 struct raft_node {
 	struct raft raft;  /* its members are private; see libraft.h */
 	uint64_t id;       /* this member's Raft ID */
@@ -171,11 +184,8 @@ struct raft_node {
 	uint64_t contact_ms;  /* when the leader was last heard from; 0 if never */
 	uint64_t led_ms;      /* when this node was last the leader; 0 if never */
 	uint64_t begun_ms;    /* when this node started */
-	uint64_t ticked_ms;   /* time of the last tick; 0 before the first */
-	bool tick_skipped;    /* the last tick was late and was skipped; see should_skip_tick() */
-	unsigned tick_ms;     /* the interval between ticks */
-	unsigned election_ms; /* the election timeout in effect */
-	struct raft_timeout timeout; /* determines `election_ms` */
+	unsigned election_ms; /* the adapted election timeout */
+	struct node_timer timer;
 	/* The last term in which this node was the leader, and when that began. */
 	uint64_t led_term, led_since_ms;
 	/*
@@ -230,6 +240,18 @@ void node_leave(struct raft_node *n);
  */
 void node_fatal(const struct raft_node *n, const char *what, const char *why)
 	__attribute__((noreturn));
+
+/* Returns when a member last responded, or when this node became the leader if that is later. */
+uint64_t node_response_ms(const struct raft_node *n, uint64_t id);
+
+/* raft_timer.c */
+void node_timer_init(struct raft_node *n);
+/* Schedules the next tick. Call it after each call into libraft. */
+void node_timer_schedule(struct raft_node *n);
+/* Makes an idle leader tick. libraft takes a snapshot that is due only on its next event. */
+void node_timer_wake(struct raft_node *n);
+/* Measures how late a message is. Call it before the message changes any state. */
+void node_timer_observe(struct raft_node *n, const char *peer, const struct raft_msg *msg);
 
 /* raft_io.c */
 void node_io_init(struct raft_node *n);

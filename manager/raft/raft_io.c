@@ -159,87 +159,16 @@ static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	return 0;
 }
 
-/* Makes the leader give up on a follower only after a full election timeout of silence. */
-static void tolerate_quiet_followers(struct raft_node *n)
-{
-	uint64_t now = world_mono_ms(n->world);
-
-	if (node_state(n) != RAFT_LEADER)
-		return;
-	if (n->led_term != raft_node_term(n)) {
-		n->led_term = raft_node_term(n);
-		n->led_since_ms = libraft_elected_at(&n->raft);
-	}
-	libraft_count_responses_since(&n->raft, now > n->led_since_ms + n->election_ms
-							? now - n->election_ms
-							: n->led_since_ms);
-}
-
-/*
- * Returns whether a non-leader should skip this tick. A very late tick means that the whole process
- * was stalled, so the leader's messages may be waiting in the sockets. They must be read before the
- * election timeout is checked. Two ticks in a row are never skipped.
- */
-static bool should_skip_tick(struct raft_node *n)
-{
-	uint64_t now = world_mono_ms(n->world), last = n->ticked_ms;
-	bool starved = last && now - last >= n->options.election_ms / 2;
-
-	n->ticked_ms = now;
-	n->tick_skipped = starved && !n->tick_skipped && node_state(n) != RAFT_LEADER;
-	return n->tick_skipped;
-}
-
-static void election_timeout_adapt(struct raft_node *n)
-{
-	uint64_t now = world_mono_ms(n->world), due = n->ticked_ms + n->tick_ms;
-	unsigned ms = raft_timeout_update(&n->timeout, n->options.election_ms,
-					  n->ticked_ms && now > due ? now - due : 0, now);
-
-	if (ms == n->election_ms)
-		return;
-	if (n->election_ms == n->options.election_ms)
-		log_info("raft: the daemon was repeatedly stalled for %u ms or more; raising the "
-			 "election timeout from %u ms while that lasts",
-			 n->timeout.second_ms, n->options.election_ms);
-	n->election_ms = ms;
-	raft_set_election_timeout(&n->raft, ms);
-}
-
-static void io_on_tick(struct raft_io *disk)
-{
-	struct raft_node *n = disk->data;
-
-	if (n->closing)
-		return;
-	election_timeout_adapt(n);
-	if (should_skip_tick(n))
-		return;
-	tolerate_quiet_followers(n);
-	node_enter(n);
-	n->tick(&n->io);
-	node_leave(n);
-	if (!n->closing)
-		node_send_tick(n);
-}
-
-/* Messages arrive through raft_node_receive(), never from the storage. */
-static void io_on_recv(struct raft_io *disk, struct raft_message *message)
-{
-	(void)disk;
-	(void)message;
-}
-
-/* Ticks twice per heartbeat interval, so that a slightly early tick cannot double the interval. */
+/* The storage delivers neither ticks (raft_timer.c) nor messages (raft_node_receive()). */
 static int io_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick, raft_io_recv_cb recv)
 {
 	struct raft_node *n = node_of(io);
 
+	(void)msecs;
 	n->tick = tick;
 	n->recv = recv;
 	n->begun_ms = world_mono_ms(n->world);
-	n->tick_ms = MAX_OF(msecs / 2, 1u);
-	return n->disk->start(n->disk, n->tick_ms, io_on_tick, io_on_recv);
+	return n->disk->start(n->disk, 0, NULL, NULL);
 }
 
 static int io_bootstrap(struct raft_io *io, const struct raft_configuration *conf)

@@ -245,6 +245,11 @@ static bool link_is_busy(void *arg, const char *node, bool repeat)
 	return s && (!stream_writable(s) || (repeat && stream_queued(s) > 0));
 }
 
+static bool link_is_connected(void *arg, const char *node)
+{
+	return raft_link_is_up(arg, node);
+}
+
 /* Snapshots */
 
 static void snapshot_pump(struct snapshot_send *s)
@@ -347,6 +352,7 @@ struct raft_transport raft_link_transport(struct raft_link *l)
 	return (struct raft_transport){.arg = l,
 				       .send = link_send,
 				       .is_busy = link_is_busy,
+				       .is_connected = link_is_connected,
 				       .send_snapshot = link_send_snapshot,
 				       .end_snapshot = link_end_snapshot};
 }

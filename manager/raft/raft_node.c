@@ -164,6 +164,7 @@ static bool poll_applied(struct raft_node *n)
 	if (applied == n->applied)
 		return false;
 	n->applied = applied;
+	node_timer_wake(n);
 	if (n->events.applied)
 		n->events.applied(n->events.arg, applied);
 	return true;
@@ -194,6 +195,7 @@ static void node_poll(struct raft_node *n)
 		n->led_ms = world_mono_ms(n->world);
 	node_notify_commit(n);
 	node_snapshot_maybe_take(n);
+	node_timer_schedule(n);
 }
 
 void node_enter(struct raft_node *n)
@@ -209,6 +211,14 @@ void node_leave(struct raft_node *n)
 }
 
 /* Lifecycle */
+
+/* Returns the heartbeat interval of an idle leader. An explicit interval always applies. */
+static unsigned idle_heartbeat_ms(const struct raft_node_options *o, bool is_explicit)
+{
+	unsigned ms = MIN_OF(2 * o->heartbeat_ms, o->election_ms / 3);
+
+	return is_explicit ? o->heartbeat_ms : MAX_OF(ms, o->heartbeat_ms);
+}
 
 static void defaults(struct raft_node_options *o)
 {
@@ -241,8 +251,7 @@ static void node_set_options(struct raft_node *n)
 	n->tracer = (struct raft_tracer){.impl = n, .version = 2, .emit = trace_log};
 	/* libraft formats every trace message if a tracer is set, even if it is then discarded. */
 	libraft_set_tracer(&n->raft, log_get_level() <= LOG_LEVEL_DEBUG ? &n->tracer : NULL);
-	n->election_ms = n->options.election_ms;
-	raft_set_election_timeout(&n->raft, n->options.election_ms);
+	node_timer_init(n);
 	raft_set_heartbeat_timeout(&n->raft, n->options.heartbeat_ms);
 	/*
 	 * This only sets how often libraft reports that a member needs a snapshot; see raft_send.c.
@@ -278,6 +287,8 @@ int raft_node_new(struct raft_node **ret, const struct raft_node_config *config,
 	n->transport = config->transport;
 	n->options = config->options;
 	defaults(&n->options);
+	n->timer.idle_heartbeat_ms =
+		idle_heartbeat_ms(&n->options, config->options.heartbeat_ms != 0);
 	n->size.step = MIN_OF((size_t)RAFT_SIZE_STEP, n->options.trailing_bytes / 16);
 	(void)snprintf(n->node, sizeof(n->node), "%s", config->node);
 	node_io_init(n);
@@ -359,6 +370,7 @@ void raft_node_close(struct raft_node *n, void (*done)(void *arg), void *arg)
 	node_change_fail(n, -EINPROGRESS);
 	node_send_stop(n);
 	node_backlog_stop(n);
+	world_timer_stop(n->world, &n->timer.tick);
 	raft_close(&n->raft, node_on_closed);
 }
 
@@ -410,7 +422,12 @@ uint64_t raft_node_silence_ms(const struct raft_node *n)
 {
 	uint64_t heard = MAX_OF(n->contact_ms, n->led_ms);
 
-	return world_mono_ms(n->world) - MAX_OF(heard, n->begun_ms);
+	return raft_node_is_leader(n) ? 0 : world_mono_ms(n->world) - MAX_OF(heard, n->begun_ms);
+}
+
+unsigned raft_node_election_ms(const struct raft_node *n)
+{
+	return n->election_ms;
 }
 
 bool raft_node_is_current(const struct raft_node *n)
@@ -420,16 +437,20 @@ bool raft_node_is_current(const struct raft_node *n)
 	return raft_node_available(n, NULL) == 0 && n->applied >= n->leader_commit;
 }
 
-bool raft_node_is_responsive(const struct raft_node *n, uint64_t id)
+uint64_t node_response_ms(const struct raft_node *n, uint64_t id)
 {
-	uint64_t last = n->led_since_ms;
-
-	if (n->led_term != raft_node_term(n))
-		return true; /* became leader after the last tick */
 	for (size_t i = 0; i < LIMIT_MANAGERS; i++)
 		if (n->capacity[i].id == id)
-			last = MAX_OF(last, n->capacity[i].response_ms);
-	return world_mono_ms(n->world) < last + SILENT_ELECTIONS * (uint64_t)n->election_ms;
+			return MAX_OF(n->led_since_ms, n->capacity[i].response_ms);
+	return n->led_since_ms;
+}
+
+bool raft_node_is_responsive(const struct raft_node *n, uint64_t id)
+{
+	if (n->led_term != raft_node_term(n))
+		return true; /* became leader after the last tick */
+	return world_mono_ms(n->world) <
+	       node_response_ms(n, id) + SILENT_ELECTIONS * (uint64_t)n->election_ms;
 }
 
 uint64_t raft_node_acknowledged(const struct raft_node *n, uint64_t id)
@@ -458,6 +479,7 @@ void raft_node_stats(const struct raft_node *n, struct raft_node_stats *ret)
 
 	memset(ret, 0, sizeof(*ret));
 	ret->term = raft_node_term(n);
+	ret->voted_for = raft_voted_for(&n->raft);
 	ret->last_index = n->closing ? 0 : raft_last_index(raft);
 	ret->commit_index = raft_commit_index(&n->raft);
 	ret->applied_index = raft_last_applied(raft);

@@ -76,6 +76,8 @@ struct raft_transport {
 	 * or, for a `repeat` of the last entries, not empty. May be NULL.
 	 */
 	bool (*is_busy)(void *arg, const char *peer, bool repeat);
+	/* Returns whether a connection to or from `peer` is open. NULL means that one always is. */
+	bool (*is_connected)(void *arg, const char *peer);
 	/*
 	 * Takes ownership of `out` and sends its frames on a separate connection as that drains.
 	 * The connection must stay open until end_snapshot(); if it closes earlier, the snapshot is
@@ -100,7 +102,7 @@ void raft_snapshot_out_free(struct raft_snapshot_out *out);
 /* A zero field selects the default. */
 struct raft_node_options {
 	unsigned election_ms;  /* the minimum, see raft_timeout.h; default 300 */
-	unsigned heartbeat_ms; /* default 50 */
+	unsigned heartbeat_ms; /* default 50, and 100 while the leader is idle */
 	/*
 	 * How long a member may take to install a snapshot, plus an allowance for its size, before
 	 * it is resent. The default is 10000.
@@ -165,6 +167,8 @@ const char *raft_node_leader(const struct raft_node *n);
 int raft_node_available(const struct raft_node *n, struct err *e);
 /* Returns the milliseconds since this member last had a leader, or since it started. */
 uint64_t raft_node_silence_ms(const struct raft_node *n);
+/* Returns the election timeout, as adapted to recent stalls. */
+unsigned raft_node_election_ms(const struct raft_node *n);
 
 /*
  * Returns whether this manager has applied everything that it knows to be committed. A leader must
@@ -232,6 +236,7 @@ size_t raft_node_members(const struct raft_node *n, const struct raft_member **r
 
 struct raft_node_stats {
 	uint64_t term;
+	uint64_t voted_for; /* a Raft ID; 0 without a vote in this term */
 	uint64_t last_index;
 	uint64_t commit_index;
 	uint64_t applied_index;

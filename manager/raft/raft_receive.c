@@ -214,6 +214,7 @@ int raft_node_receive(struct raft_node *n, const char *peer, const void *p, size
 		raft_msg_done(&msg);
 		return rc;
 	}
+	node_timer_observe(n, peer, &msg);
 	if (msg.kind == RAFT_MSG_SNAPSHOT_BEGIN || msg.kind == RAFT_MSG_APPEND)
 		note_contact(n, &msg);
 	if (msg.kind == RAFT_MSG_SNAPSHOT_BEGIN || msg.kind == RAFT_MSG_SNAPSHOT_CHUNK)

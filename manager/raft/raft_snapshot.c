@@ -53,6 +53,7 @@ void raft_node_set_snapshots(struct raft_node *n, uint64_t interval, uint64_t tr
 	n->interval = interval;
 	n->trailing = trailing;
 	node_snapshot_set_interval(n);
+	node_timer_wake(n);
 }
 
 /* A snapshot being sent is held in memory, so defer the next unless the log has grown a lot. */
@@ -237,6 +238,7 @@ void raft_node_request_snapshot(struct raft_node *n)
 {
 	if (!n->take.busy)
 		raft_set_snapshot_threshold(&n->raft, 1);
+	node_timer_wake(n);
 }
 
 void node_snapshot_maybe_take(struct raft_node *n)

@@ -18,8 +18,11 @@ unsigned raft_timeout_update(struct raft_timeout *t, unsigned configured_ms, uin
 		t->second_ms /= 2;
 		t->halved_ms = now_ms;
 	}
-	recurring = MIN_OF(stall, t->longest_ms);
+	recurring = stall_ms > now_ms - t->longest_end_ms ? 0 : MIN_OF(stall, t->longest_ms);
 	t->second_ms = MAX_OF(t->second_ms, recurring);
-	t->longest_ms = MAX_OF(t->longest_ms, stall);
+	if (stall > t->longest_ms) {
+		t->longest_ms = stall;
+		t->longest_end_ms = now_ms;
+	}
 	return MAX_OF(configured_ms, RAFT_STALL_FACTOR * t->second_ms);
 }

@@ -68,10 +68,8 @@ struct sim_disk {
 	size_t change_count, change_cap;
 	struct disk_op *ops, **last_op;
 	bool busy; /* an operation is in progress */
-	struct sim_event *op_event, *tick_event;
+	struct sim_event *op_event;
 	struct disk_read *reads;
-	unsigned tick_ms;
-	raft_io_tick_cb tick;
 };
 
 static struct sim_disk *disk_of(struct raft_io *io)
@@ -314,7 +312,6 @@ static void disk_close(struct raft_io *io, raft_io_close_cb cb)
 	struct sim_disk *d = disk_of(io);
 
 	event_end(d, &d->op_event);
-	event_end(d, &d->tick_event);
 	while (d->ops) {
 		struct disk_op *op = d->ops;
 
@@ -391,25 +388,13 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 	return 0;
 }
 
-static void on_tick(void *arg)
-{
-	struct sim_disk *d = arg;
-
-	d->tick_event = sim_after(d->sim, d->tick_ms * SIM_MS + sim_random(d->sim, 2 * SIM_MS),
-				  d->node, on_tick, NULL, d);
-	d->tick(&d->io);
-}
-
 static int disk_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick,
 		      raft_io_recv_cb recv)
 {
-	struct sim_disk *d = disk_of(io);
-
+	(void)io;
+	(void)msecs;
+	(void)tick;
 	(void)recv;
-	d->tick_ms = msecs;
-	d->tick = tick;
-	d->tick_event =
-		sim_after(d->sim, sim_random(d->sim, msecs * SIM_MS), d->node, on_tick, NULL, d);
 	return 0;
 }
 
@@ -685,7 +670,7 @@ void sim_disk_leave(struct sim_disk *d)
 	}
 	d->last_op = &d->ops;
 	d->reads = NULL; /* their events are dropped when the life ends */
-	d->op_event = d->tick_event = NULL;
+	d->op_event = NULL;
 	d->busy = false;
 	d->open = false;
 }
