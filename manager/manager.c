@@ -223,6 +223,7 @@ static void manager_on_applied(void *arg)
 
 	if (m->closing)
 		return;
+	manager_rollback_advance(m);
 	manager_role_applied(m);
 	manager_calls_applied(m, store_version(replica_store(m->replica)));
 }

@@ -43,6 +43,7 @@ struct manager {
 	struct world_timer periodic;        /* sends rollback marks periodically */
 	unsigned leaderless_checks;         /* consecutive checks that found no leader */
 	uint64_t counted_ms;                /* when the rollback counter was last incremented */
+	struct raft_node_stats counted;     /* the Raft state at that time */
 	uint64_t outdated;                  /* nonce of the last old copy that was logged */
 	char skew_node[ID_CLUSTER_LEN + 1]; /* a manager whose clock differs from ours, or empty */
 	uint64_t skew_seen_ms;              /* when that was last observed */
@@ -111,6 +112,8 @@ int manager_rollback_check(void *arg, const char *node, const struct rollback_ma
 			   struct err *e);
 void manager_outdated(void *arg, const struct err *why);
 void manager_periodic_start(struct manager *m);
+/* Increments the rollback counter if that is due. */
+void manager_rollback_advance(struct manager *m);
 /* Logs why there is no leader, if that persists (manager_leaderless.c). Called every 10 s. */
 void manager_leaderless_log(struct manager *m);
 /* Returns whether there is another voter that could become the leader. */

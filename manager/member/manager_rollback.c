@@ -15,6 +15,7 @@
 #include "manager/raft/raft_link.h"
 
 #define PERIOD_MS 10000 /* send interval; clocks can be changed at any time */
+#define STORE_MS 250    /* the time allowed for storing a new mark before it is sent */
 #define SKEW_MAX_NS (60 * NS_PER_SEC)
 #define SKEW_EXPIRY_MS (3 * PERIOD_MS) /* a skew warning expires after this long */
 
@@ -116,10 +117,35 @@ void manager_outdated(void *arg, const struct err *why)
 		m->config.outdated(m->config.arg, why);
 }
 
+static bool raft_state_differs(const struct raft_node_stats *a, const struct raft_node_stats *b)
+{
+	return a->term != b->term || a->voted_for != b->voted_for ||
+	       a->last_index != b->last_index || a->commit_index != b->commit_index;
+}
+
+void manager_rollback_advance(struct manager *m)
+{
+	struct rollback_marks *marks = m->config.rollback_marks;
+	uint64_t now = world_mono_ms(m->config.world);
+	const struct raft_member *members;
+	struct raft_node_stats stats;
+
+	if (!marks || !m->periodic.fire || now - m->counted_ms < ROLLBACK_MARK_EVERY_MS ||
+	    raft_node_members(replica_raft(m->replica), &members) == 1)
+		return;
+	raft_node_stats(replica_raft(m->replica), &stats);
+	if (!raft_state_differs(&stats, &m->counted) && !rollback_marks_count_is_owed(marks))
+		return;
+	m->counted_ms = now;
+	m->counted = stats;
+	rollback_marks_count(marks);
+	/* Until the others have the new mark, they accept any copy from the idle period. */
+	world_timer_start(m->config.world, &m->periodic, STORE_MS);
+}
+
 static void periodic_fire(struct world_timer *t)
 {
 	struct manager *m = container_of(t, struct manager, periodic);
-	uint64_t now = world_mono_ms(m->config.world);
 
 	if (m->closing)
 		return;
@@ -127,11 +153,9 @@ static void periodic_fire(struct world_timer *t)
 	world_timer_start(m->config.world, t, PERIOD_MS);
 	if (!m->config.rollback_marks)
 		return;
-	if (now - m->counted_ms >= ROLLBACK_MARK_EVERY_MS) {
-		m->counted_ms = now;
-		rollback_marks_count(m->config.rollback_marks);
-	}
 	raft_link_notify(m->link);
+	manager_rollback_advance(m);
+	rollback_marks_save(m->config.rollback_marks);
 }
 
 void manager_periodic_start(struct manager *m)

@@ -69,7 +69,8 @@ struct rollback_marks {
 	char *dir;
 	struct kept kept;
 	struct counting *counting; /* the write running on the thread pool */
-	bool unsaved;              /* there are changes that the next increment must store */
+	bool unsaved;              /* there are changes that the next write must store */
+	bool owed;                 /* see rollback_marks_count_is_owed() */
 };
 
 struct counting {
@@ -138,6 +139,7 @@ static int start_count(struct rollback_marks *s, struct err *e)
 	rc = kept_store(s, e);
 	if (rc < 0) /* never send a mark that is not on disk */
 		s->kept.own = before;
+	s->owed = rc < 0;
 	return rc;
 }
 
@@ -171,8 +173,9 @@ static void counting_done(struct world_work *w)
 	if (s) {
 		s->counting = NULL;
 		s->unsaved |= c->status < 0;
+		s->owed |= c->status < 0;
 	}
-	if (s && c->status == 0) {
+	if (s && c->status == 0 && c->own.count != s->kept.own.count) {
 		s->kept.own = c->own;
 		others_mark_sent(&s->kept, &c->own);
 	}
@@ -203,22 +206,38 @@ static int counted_write(struct rollback_marks *s, struct counting *c)
 	return rc;
 }
 
-void rollback_marks_count(struct rollback_marks *s)
+static void counting_start(struct rollback_marks *s, bool increment)
 {
-	struct counting *c;
+	struct counting *c = xcalloc(1, sizeof *c);
 
-	if (s->counting) /* the previous write is still running */
-		return;
-	c = xcalloc(1, sizeof *c);
 	c->work = (struct world_work){.run = counting_run, .done = counting_done};
 	c->rollback_marks = s;
 	c->dir = xstrdup(s->dir);
 	buf_init(&c->json, LIMIT_FILE_SMALL);
-	c->own = next_count(s); /* takes effect once it is on disk */
-	c->status = counted_write(s, c);
+	c->own = increment ? next_count(s) : s->kept.own; /* takes effect once it is on disk */
+	c->status = increment ? counted_write(s, c) : json_write(&kept_table, &s->kept, &c->json);
 	s->counting = c;
 	s->unsaved = false;
 	world_work(s->world, &c->work);
+}
+
+void rollback_marks_count(struct rollback_marks *s)
+{
+	s->owed = s->counting != NULL;
+	if (!s->counting)
+		counting_start(s, true);
+}
+
+bool rollback_marks_count_is_owed(const struct rollback_marks *s)
+{
+	return s->owed;
+}
+
+void rollback_marks_save(struct rollback_marks *s)
+{
+	/* An owed increment stores them too, and retries a failing disk less often. */
+	if (s->unsaved && !s->counting && !s->owed)
+		counting_start(s, false);
 }
 
 /* Cancels the pending write. */
@@ -354,7 +373,7 @@ int rollback_marks_check(struct rollback_marks *s, const char *node,
 	known->count = other->count;
 	known->nonce = other->nonce;
 	known->in_contact = true;
-	s->unsaved = true; /* stored with the next increment */
+	s->unsaved = true;
 	return 0;
 }
 

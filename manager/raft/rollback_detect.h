@@ -4,11 +4,13 @@
  * A manager that is restored from a file backup or a virtual machine snapshot has lost votes and
  * entries that it had acknowledged. It must not vote, but Raft cannot detect this.
  *
- * Each manager therefore keeps a counter on disk, which it increments at every start and once a
- * minute, and pairs each value with a random nonce (`nonce`). This is its rollback mark. At the
- * start of each stream (manager/raft/raft_link.h) it sends its current mark and the previous one
- * that it sent to that peer. Both sides store the marks, so a manager that has forgotten a mark
- * that its peer has received is an old copy.
+ * Each manager therefore keeps a counter on disk, and pairs each value with a random nonce
+ * (`nonce`). This is its rollback mark. At the start of each stream (manager/raft/raft_link.h) it
+ * sends its current mark and the previous one that it sent to that peer. Both sides store the
+ * marks, so a manager that has forgotten a mark that its peer has received is an old copy.
+ *
+ * The counter is incremented at every start, and at most once a minute if the Raft state has
+ * changed. A copy of an idle manager lacks nothing, so an idle manager writes nothing.
  *
  * The node layer owns the object and the manager uses it, both on the event loop.
  */
@@ -22,7 +24,7 @@
 
 struct world;
 
-#define ROLLBACK_MARK_EVERY_MS 60000 /* copies older than this are detected */
+#define ROLLBACK_MARK_EVERY_MS 60000 /* the least time between two increments */
 
 /* The message that managers exchange. Field numbers are on the wire and must never be reused. */
 struct rollback_mark {
@@ -53,6 +55,10 @@ void rollback_marks_free(struct rollback_marks *s);
  * The new value is used only once it is on disk. A failure is logged and keeps the old value.
  */
 void rollback_marks_count(struct rollback_marks *s);
+/* Returns whether the last increment failed, or was skipped because a write was running. */
+bool rollback_marks_count_is_owed(const struct rollback_marks *s);
+/* Stores newly received marks on the thread pool. It does not increment the counter. */
+void rollback_marks_save(struct rollback_marks *s);
 /*
  * Fills in the mark for `node`, after recording on disk that it was sent. Returns false if that
  * cannot be recorded now. The caller adds the log position and the clock.

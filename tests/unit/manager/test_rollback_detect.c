@@ -260,6 +260,37 @@ static void many_members(void **state)
 	rollback_marks_free(s);
 }
 
+static void received_marks_are_saved_once_and_without_an_increment(void **state)
+{
+	static const struct world slow = {.random = get_random, .work = work_later};
+	struct rollback_mark other = {.raft_id = 5, .count = 8, .nonce = 1}, before, after;
+	struct rollback_marks *s = NULL, *restarted;
+	struct err e = ERR_INIT;
+
+	assert_ok(rollback_marks_open(&s, dir, &slow, SELF, &e), &e);
+	assert_true(rollback_marks_send(s, "idle", &before));
+	assert_ok(rollback_marks_check(s, "idle", &other, &e), &e);
+	rollback_marks_save(s);
+	work_off();
+	assert_ok(rollback_marks_check(s, "idle", &other, &e), &e);
+	rollback_marks_save(s);
+	assert_null(waiting);
+	assert_true(rollback_marks_send(s, "idle", &after));
+	assert_int_equal(after.count, before.count);
+
+	restarted = start(); /* as after a crash, since `s` is still open */
+	other.count--;
+	assert_int_equal(rollback_marks_check(restarted, "idle", &other, NULL), -ESTALE);
+	rollback_marks_free(restarted);
+
+	rollback_marks_count(s);
+	assert_false(rollback_marks_count_is_owed(s));
+	rollback_marks_count(s);
+	work_off();
+	assert_true(rollback_marks_count_is_owed(s));
+	rollback_marks_free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -269,6 +300,7 @@ int main(void)
 		cmocka_unit_test(a_first_start),
 		cmocka_unit_test(it_is_known_until_it_is_another_member),
 		cmocka_unit_test(many_members),
+		cmocka_unit_test(received_marks_are_saved_once_and_without_an_increment),
 	};
 	int failed;
 
