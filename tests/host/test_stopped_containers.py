@@ -2,7 +2,9 @@
 Stopped containers look and behave the same once the daemon has compacted them, at startup or because others were used.
 """
 
+import contextlib
 import json
+import sqlite3
 
 import needs
 import pytest
@@ -70,3 +72,13 @@ def test_a_restart_policy_set_on_a_compact_container_applies_at_startup(daemon, 
     daemon.docker("update", "--restart", "always", name)
     restart(daemon)
     wait_for("the container runs", lambda: inspect(daemon, name)["State"]["Running"])
+
+
+def test_the_newer_of_two_records_keeps_their_name(daemon, name):
+    older, newer = (daemon.docker("create", "--name", one, IMAGE, "true") for one in (f"{name}-old", name))
+    daemon.stop()
+    with contextlib.closing(sqlite3.connect(daemon.root / "data/containers.db")) as db, db:
+        db.execute("UPDATE containers SET doc = replace(doc, ?, ?)", (f"{name}-old", name))
+    daemon.start()
+    assert inspect(daemon, name)["Id"] == newer
+    assert inspect(daemon, older)["Name"] == f"/{older}"
