@@ -7,7 +7,7 @@
  */
 #include "net/overlay/overlay.h"
 
-#include <linux/if_bridge.h>
+#include <arpa/inet.h>
 #include <linux/if_bridge.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
@@ -24,6 +24,14 @@
 #define OVERHEAD_IP4 50 /* bytes: outer Ethernet, IPv4, UDP, VXLAN headers */
 #define OVERHEAD_IP6 70
 #define MTU_MIN 68 /* bytes: RFC 791 */
+
+/*
+ * A tunnel hashes each inner flow to a UDP source port, and both hosts track each port as a flow.
+ * With the kernel's wide range, a new connection would cost each host two more conntrack entries.
+ * This many still spread the traffic between two nodes over receive queues and links.
+ */
+#define SOURCE_PORTS 64
+#define SOURCE_PORT_FIRST 49152 /* RFC 7348, section 5 */
 
 struct overlay_setup {
 	const struct net_host *h;
@@ -162,6 +170,8 @@ static const struct net_ip *tunnel_local(const struct net_overlay *o)
 
 static void add_tunnel(struct nl_batch *b, const struct overlay_setup *w)
 {
+	const struct ifla_vxlan_port_range sources = {htons(SOURCE_PORT_FIRST),
+						      htons(SOURCE_PORT_FIRST + SOURCE_PORTS)};
 	bool ip6 = w->o->data_ip.family == AF_INET6;
 
 	link_add_begin(b, "create a VXLAN device", 0, OVERLAY_TUNNEL);
@@ -171,7 +181,8 @@ static void add_tunnel(struct nl_batch *b, const struct overlay_setup *w)
 	nl_attr_str(b, IFLA_INFO_KIND, "vxlan");
 	nl_nest(b, IFLA_INFO_DATA);
 	nl_attr_u32(b, IFLA_VXLAN_ID, w->o->vni);
-	nl_attr_u16(b, IFLA_VXLAN_PORT, (uint16_t)(w->port >> 8 | w->port << 8));
+	nl_attr_u16(b, IFLA_VXLAN_PORT, htons(w->port));
+	nl_attr(b, IFLA_VXLAN_PORT_RANGE, &sources, sizeof sources);
 	nl_attr_ip(b, ip6 ? IFLA_VXLAN_LOCAL6 : IFLA_VXLAN_LOCAL, tunnel_local(w->o));
 	nl_attr_u8(b, IFLA_VXLAN_LEARNING, 0);
 	/* Answer ARP and neighbour solicitations from the table, so that they need no broadcast. */
