@@ -12,12 +12,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/log.h"
+#include "net/balance/mesh_bypass.h"
 #include "net/firewall/loopback6.h"
 #include "net/kernel/netns.h"
 #include "net/kernel/policy.h"
 #include "net/overlay/segment.h"
 
-#define NODE_BITS 14
 #define ROUTES 29544u /* the mesh's routing table; scripts in deploy/ also use it */
 
 /*
@@ -29,7 +30,7 @@ static const char *const switches[] = {"src_valid_mark", "accept_local", "route_
 struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit)
 {
 	struct net_ip ip = {.family = family};
-	uint32_t low = 0xf0000000u | entry << NODE_BITS | exit;
+	uint32_t low = MESH_PAIR_BASE | entry << MESH_NODE_BITS | exit;
 
 	if (family == AF_INET6)
 		ip = (struct net_ip){AF_INET6, {0xfd, 0x73, 0x68, 0x6f, 0x61, 0x6c}};
@@ -41,7 +42,7 @@ struct net_ip net_mesh_pair(uint8_t family, uint32_t entry, uint32_t exit)
 bool net_mesh_is_pair(const struct net_ip *ip)
 {
 	const struct net_prefix all = {net_mesh_pair(ip->family, 0, 0),
-				       (uint8_t)(net_ip_size(ip->family) * 8 - 2 * NODE_BITS)};
+				       (uint8_t)(net_ip_size(ip->family) * 8 - 2 * MESH_NODE_BITS)};
 
 	return net_prefix_contains(&all, ip);
 }
@@ -49,7 +50,7 @@ bool net_mesh_is_pair(const struct net_ip *ip)
 bool net_mesh_is_route(const struct net_prefix *p)
 {
 	const unsigned bits = net_ip_size(p->ip.family) * 8;
-	const struct net_prefix exits = {p->ip, (uint8_t)(bits - NODE_BITS)};
+	const struct net_prefix exits = {p->ip, (uint8_t)(bits - MESH_NODE_BITS)};
 	const struct net_ip first = net_prefix_subnet(&exits).ip;
 
 	return net_mesh_is_pair(&p->ip) && net_ip_equal(&p->ip, &first) &&
@@ -111,6 +112,18 @@ static int device_tune(const char *device, bool ipv6, struct err *e)
 	return rc;
 }
 
+/* A missing device is for the drift check to report. */
+static void bypass_try(const struct segment *seg, uint32_t number)
+{
+	struct err e = ERR_INIT;
+	int rc = mesh_bypass_install(seg, number, &e);
+
+	if (rc < 0 && rc != -ENODEV)
+		log_info("the routing mesh runs without its fast path, which needs BPF and the "
+			 "kernel modules sch_ingress and cls_bpf: %s",
+			 err_text(&e));
+}
+
 static int device_make(const struct net_host *h, const struct net_mesh *m, int nl, struct link *ret,
 		       struct err *e)
 {
@@ -142,6 +155,7 @@ static int device_make(const struct net_host *h, const struct net_mesh *m, int n
 	rc = nl_send(nl, &b, e);
 	if (rc < 0)
 		return rc;
+	bypass_try(&seg, m->number);
 	link_await_up(seg.netns, seg.nl, port.index);
 	return link_get(nl, device, ret, e);
 }
@@ -179,7 +193,7 @@ static struct net_prefix exits_prefix(uint8_t family, uint32_t number)
 {
 	struct net_prefix exits = own_address(family, number);
 
-	exits.len -= NODE_BITS;
+	exits.len -= MESH_NODE_BITS;
 	return exits;
 }
 

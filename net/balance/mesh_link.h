@@ -7,7 +7,9 @@
 
 #include "net/balance/mesh.h"
 
-#define MESH_PORT "host0"      /* the interface's peer, on the overlay's bridge */
+#define MESH_PORT "host0"          /* the interface's peer, on the overlay's bridge */
+#define MESH_PAIR_BASE 0xf0000000u /* the first IPv4 pair address */
+#define MESH_NODE_BITS 14
 #define MESH_NODE_MASK 0x3fffu /* the bits of a node number; all ones is the gateway */
 #define MARK_MESH 0x73680002u  /* on an exit node, marks packets from and to an entry node */
 
