@@ -15,6 +15,7 @@
 #include "net/bridge/bridge.h"
 #include "net/bridge/conntrack.h"
 #include "net/bridge/detour.h"
+#include "net/bridge/ruleset.h"
 #include "net/firewall/loopback6.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -47,6 +48,20 @@ static void translated_rules(const char *statement, struct buf *ret)
 		 LINK_GROUP, statement, statement);
 }
 
+/* Returns a match for the pair addresses whose exit node is this one. The caller frees it. */
+static char *exit_match(const struct mesh_site *site, uint8_t family)
+{
+	const struct net_ip entries = net_mesh_pair(family, MESH_NODE_MASK, 0);
+	const struct net_ip base = net_mesh_pair(family, 0, 0);
+	struct net_ip mask = {.family = family};
+	char mask_text[NET_IP_TEXT], here[NET_IP_TEXT];
+
+	for (unsigned i = 0; i < net_ip_size(family); i++)
+		mask.b[i] = (uint8_t) ~(entries.b[i] ^ base.b[i]);
+	return xasprintf("$ip daddr & %s == %s", net_ip_format(&mask, mask_text),
+			 pair_text(family, 0, site->mesh->number, here));
+}
+
 /*
  * An exit node without a task drops the packet. The entry node picks another once its table is
  * updated.
@@ -62,6 +77,7 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 {
 	const struct net_mesh *m = site->mesh;
 	const char *loopback = family == AF_INET ? "127.0.0.0/8" : "::1";
+	auto_free char *exits = exit_match(site, family);
 	char self[NET_IP_TEXT], seen[NET_IP_TEXT];
 	auto_free char *dnat =
 		xasprintf("dnat to %s", pair_text(family, m->number, m->number, self));
@@ -91,8 +107,9 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		"  goto select_node; }\n",
 		LINK_GROUP);
 	buf_addf(ret,
+		 "chain mesh_request { %s goto exit_node; drop; }\n"
 		 "chain nat_prerouting { type nat hook prerouting priority -101;\n"
-		 "  iifname \"%s\" goto exit_node\n"
+		 "  iifname \"%s\" goto mesh_request\n"
 		 "  $ip daddr != %s fib daddr type local goto published_ports; }\n"
 		 "chain nat_output { type nat hook output priority -101;\n"
 		 "  fib daddr type local goto published_ports; }\n"
@@ -100,56 +117,32 @@ static void nat_chains(const struct mesh_site *site, uint8_t family, struct buf 
 		 "  oifname \"%s\" goto translate_client\n"
 		 "  ct status dnat $ip daddr . $ip saddr @attached masquerade\n"
 		 "  ct mark " DETOUR_MARK " masquerade; }\n"
-		 "chain translate_client {\n"
+		 "chain translate_client { meta iif 0 " MESH_CLAMP_MSS "\n"
 		 "  ct mark != 0 meta mark set meta l4proto . th dport map @ports\n"
 		 "  ct mark != 0 meta mark set ct original $ip daddr . ct protocol . th dport "
 		 "map @ports_on\n",
-		 site->device, loopback, site->device);
+		 exits, site->device, loopback, site->device);
 	translated_rules(snat, ret);
 	buf_adds(ret, "  ct mark " DETOUR_MARK " masquerade; }\n");
 }
 
-/* Returns a match for the pair addresses whose exit node is this one. The caller frees it. */
-static char *exit_match(const struct mesh_site *site, uint8_t family)
-{
-	const struct net_ip entries = net_mesh_pair(family, MESH_NODE_MASK, 0);
-	const struct net_ip base = net_mesh_pair(family, 0, 0);
-	struct net_ip mask = {.family = family};
-	char mask_text[NET_IP_TEXT], here[NET_IP_TEXT];
-
-	for (unsigned i = 0; i < net_ip_size(family); i++)
-		mask.b[i] = (uint8_t) ~(entries.b[i] ^ base.b[i]);
-	return xasprintf("$ip daddr & %s == %s", net_ip_format(&mask, mask_text),
-			 pair_text(family, 0, site->mesh->number, here));
-}
-
 /*
- * Marks the mesh's packets for policy routing, and drops all other traffic on its interface. A
- * firewall's reverse path filter must see the mark on requests and must not see it on replies, so
- * the former are marked before its chains and the latter after them.
+ * Marks replies for policy routing. A firewall's reverse path filter must not see that mark, so
+ * this follows its chains. net/bridge/mesh_filter.h marks the requests.
  */
-static void filter_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
+static void reply_chains(const struct mesh_site *site, uint8_t family, struct buf *ret)
 {
 	auto_free char *exits = exit_match(site, family);
 
 	buf_addf(ret,
-		 "chain mark_reply { ct direction reply ct original %s meta mark set 0x%x; }\n"
-		 "chain mesh_in { ct direction reply accept\n"
-		 "  ct original %s meta mark set 0x%x accept; drop; }\n",
-		 exits, MARK_MESH, exits, MARK_MESH);
-	buf_addf(ret,
-		 "chain mangle_prerouting { type filter hook prerouting priority -90;\n"
-		 "  iifname \"%s\" goto mesh_in; }\n"
+		 "chain mark_reply { ct original %s meta mark set 0x%x; }\n"
 		 "chain mangle_replies { type filter hook prerouting priority 100;\n"
-		 "  ct status dnat iifname != \"%s\" goto mark_reply; }\n"
+		 "  ct direction reply ct status dnat iifname != \"%s\" goto mark_reply; }\n"
 		 "chain mangle_output { type route hook output priority -140;\n"
+		 "  ct direction original accept\n"
 		 "  ct state related goto mark_reply\n"
-		 "  meta l4proto { icmp, icmpv6 } goto mark_reply; }\n"
-		 "chain mesh_out { tcp flags & syn == syn tcp option maxseg size set rt mtu\n"
-		 "  ct status dnat accept; meta iif 0 accept; drop; }\n"
-		 "chain filter_postrouting { type filter hook postrouting priority 0;\n"
-		 "  oifname \"%s\" goto mesh_out; }\n",
-		 site->device, site->device, site->device);
+		 "  meta l4proto { icmp, icmpv6 } goto mark_reply; }\n",
+		 exits, MARK_MESH, site->device);
 }
 
 /* The first chain also marks requests for the filter of ip6tables and of firewalld before 1.0. */
@@ -207,7 +200,7 @@ static void mesh_base(const void *arg, uint8_t family, struct buf *ret)
 		 "set translated { type mark; }\n");
 	nat_chains(arg, family, ret);
 	kept_rules(ret);
-	filter_chains(arg, family, ret);
+	reply_chains(arg, family, ret);
 	ping_rules(arg, family, ret);
 	if (family == AF_INET6)
 		loopback6_chains(arg, ret);
@@ -349,6 +342,8 @@ int net_mesh_change(const struct net_host *h, const struct net_mesh *m, const st
 	if (rc == 0)
 		rc = links_fill(&c->is, e);
 	net_mesh_device(h, own.device);
+	if (c->whole) /* a node without bridges has no `inet` table yet */
+		nft_base_with_tunnels(&script, h);
 	balance_script(h->tag, &site, c, &script);
 	if (m->paths)
 		path_script(h->tag, m, c->whole, &c->paths, &script);

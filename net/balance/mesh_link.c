@@ -64,7 +64,7 @@ struct net_mac net_mesh_mac(uint32_t node)
 
 void net_mesh_device(const struct net_host *h, char ret[NET_IFNAME_MAX])
 {
-	(void)snprintf(ret, NET_IFNAME_MAX, "mesh-%s", h->tag);
+	(void)snprintf(ret, NET_IFNAME_MAX, MESH_DEVICE, h->tag);
 }
 
 /* ---- The interface ---- */

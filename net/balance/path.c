@@ -67,17 +67,13 @@ static void path_rules(const char *table, const struct net_mesh *m, struct buf *
 		 "  " RESET "; drop; }\n}\n",
 		 table, m->proxy_uid, node.number, m->proxy_uid);
 	buf_addf(ret, "insert rule %s nat_output " TO_PATH " goto path_entry\n", table);
-	buf_addf(ret, "insert rule %s exit_node " TO_PATH " goto path_exit\n", table);
+	buf_addf(ret, "insert rule %s mesh_request " TO_PATH " goto path_exit\n", table);
 	buf_addf(ret, "insert rule %s translate_client " TO_PATH " accept\n", table);
 	buf_addf(ret,
 		 "add rule %s nat_postrouting ct status dnat ct original " TO_PATH " masquerade\n",
 		 table);
 	buf_addf(ret,
-		 "insert rule %s mesh_in ct direction original ct status dnat ct original " TO_PATH
-		 " meta mark set 0x%x accept\n",
-		 table, MARK_MESH);
-	buf_addf(ret,
-		 "add rule %s mark_reply ct direction reply ct original " TO_PATH
+		 "add rule %s mark_reply ct original " TO_PATH
 		 " ct original ip saddr != %s meta mark set 0x%x\n",
 		 table, node.own, MARK_MESH);
 }

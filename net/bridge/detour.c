@@ -10,39 +10,31 @@
 #define PLACEHOLDER6 "100::2"    /* in the discard-only prefix (RFC 6666) */
 
 /* A connection that is delivered locally would never get its address back. */
-#define BEGIN "fib saddr . iif oif missing fib daddr type unicast ct mark set " DETOUR_MARK
+#define BEGIN                                                                         \
+	"fib saddr . iif oif missing fib daddr type unicast ct mark set " DETOUR_MARK \
+	" goto detour_hide"
 
-void detour_rules(struct buf *s, const char *tag, bool flush)
+void detour_rules(struct buf *s, const char *tag)
 {
-	static const char *const chains[][2] = {
-		{"detour_hide", "{ type filter hook prerouting priority -85; }"},
-		{"detour_restore", "{ type filter hook forward priority -310; }"},
-		{"detour_begin", ""},
-	};
 	static const char *const rules[] = {
+		("prerouting ct mark " DETOUR_MARK " jump detour_hide"),
+		("forward ct mark " DETOUR_MARK " jump detour_restore"),
 		("detour_begin ip saddr @subnets4 " BEGIN),
 		("detour_begin ip6 saddr @subnets6 " BEGIN),
-		("detour_hide ct mark != " DETOUR_MARK " accept"),
 		("detour_hide ct direction original ip saddr set " PLACEHOLDER4),
 		("detour_hide ct direction original ip6 saddr set " PLACEHOLDER6),
 		("detour_hide ct direction reply ip daddr set " PLACEHOLDER4),
 		("detour_hide ct direction reply ip6 daddr set " PLACEHOLDER6),
-		("detour_restore ct mark != " DETOUR_MARK " accept"),
 		"detour_restore ct direction original ip saddr set ct original ip saddr",
 		"detour_restore ct direction original ip6 saddr set ct original ip6 saddr",
 		"detour_restore ct direction reply ip daddr set ct original ip saddr",
 		"detour_restore ct direction reply ip6 daddr set ct original ip6 saddr",
 	};
 
-	for (size_t i = 0; i < ARRAY_LEN(chains); i++) {
-		buf_addf(s, "add chain inet shoal_%s %s %s\n", tag, chains[i][0], chains[i][1]);
-		if (flush)
-			buf_addf(s, "flush chain inet shoal_%s %s\n", tag, chains[i][0]);
-	}
-	buf_addf(s,
-		 "add rule inet shoal_%s detour_hide ct state new ct status dnat iifgroup != %u "
-		 "ct mark 0 jump detour_begin\n",
-		 tag, LINK_GROUP);
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
 		buf_addf(s, "add rule inet shoal_%s %s\n", tag, rules[i]);
+	buf_addf(s,
+		 "add rule inet shoal_%s prerouting ct state new ct status dnat iifgroup != %u "
+		 "ct mark 0 jump detour_begin\n",
+		 tag, LINK_GROUP);
 }

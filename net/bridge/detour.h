@@ -13,5 +13,5 @@
 
 #define DETOUR_MARK "0x73680004" /* the connection mark */
 
-/* Appends the chains to a script for the `inet` table. `flush` first removes existing rules. */
-void detour_rules(struct buf *s, const char *tag, bool flush);
+/* Appends the rules to a script for the `inet` table. They must come first in its chains. */
+void detour_rules(struct buf *s, const char *tag);

@@ -5,6 +5,7 @@
 
 #include "base/limits/network/network.h"
 #include "net/bridge/detour.h"
+#include "net/bridge/mesh_filter.h"
 #include "net/firewall/guard.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/link.h"
@@ -64,10 +65,13 @@ static void add_source_check(struct buf *s, const char *tag)
  */
 static void add_forgery(struct buf *s, const struct net_host *h)
 {
-	static const char *const hooks[] = {"input", "forward"};
+	static const char *const callers[][2] = {
+		{"input", "{ type filter hook input priority filter; }"},
+		{"forward", ""},
+	};
 	/* A borrowed bridge may also carry the real tunnel traffic between nodes. */
 	static const char *const rules[] = {
-		"oifname @bridges oifname != @borrowed accept",
+		"oifname @bridges oifname != @borrowed return",
 		"iifname != @borrowed drop",
 		"ip saddr . iifname @guests4 drop",
 		"ip6 saddr . iifname @guests6 drop",
@@ -82,12 +86,10 @@ static void add_forgery(struct buf *s, const struct net_host *h)
 	buf_addf(s, "add chain %s\nflush chain %s\n", antispoof, antispoof);
 	for (size_t i = 0; i < ARRAY_LEN(rules); i++)
 		buf_addf(s, "add rule %s %s\n", antispoof, rules[i]);
-	for (size_t i = 0; i < ARRAY_LEN(hooks); i++) {
-		auto_free char *chain = xasprintf("%s_%s", antispoof, hooks[i]);
+	for (size_t i = 0; i < ARRAY_LEN(callers); i++) {
+		auto_free char *chain = xasprintf("%s_%s", antispoof, callers[i][0]);
 
-		buf_addf(s,
-			 "add chain %s { type filter hook %s priority filter; }\nflush chain %s\n",
-			 chain, hooks[i], chain);
+		buf_addf(s, "add chain %s %s\nflush chain %s\n", chain, callers[i][1], chain);
 		buf_addf(s,
 			 "add rule %s udp dport %u iifname @bridges ct direction original "
 			 "@th,96,24 >= %u goto vxlan_antispoof\n",
@@ -143,10 +145,19 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 		"trusted { type ifname . ifname; }",
 		NULL,
 	};
-	static const char *const chains[] = {
-		"forward { type filter hook forward priority filter; policy accept; }",
-		"postrouting { type nat hook postrouting priority srcnat; policy accept; }",
-		NULL,
+	/*
+	 * A base chain costs each packet as much as several rules, so each hook has only one. That
+	 * of `forward` precedes other firewalls, which must not see a detour's placeholder.
+	 */
+	static const char *const chains[][2] = {
+		{"prerouting", "{ type filter hook prerouting priority -85; policy accept; }"},
+		{"forward", "{ type filter hook forward priority -310; policy accept; }"},
+		{"postrouting", "{ type nat hook postrouting priority srcnat; policy accept; }"},
+		{"detour_begin", ""},
+		{"detour_hide", ""},
+		{"detour_restore", ""},
+		{"from_mesh", ""},
+		{"to_mesh", ""},
 	};
 
 	buf_addf(s, "add table inet shoal_%s\n", tag);
@@ -154,21 +165,30 @@ static void add_base(struct buf *s, const char *tag, bool flush)
 		buf_addf(s, "add set inet shoal_%s %s\n", tag, sets[i]);
 	add_family_sets(s, tag, 4);
 	add_family_sets(s, tag, 6);
-	for (int i = 0; chains[i] != NULL; i++)
-		buf_addf(s, "add chain inet shoal_%s %s\n", tag, chains[i]);
-	if (flush)
-		buf_addf(s,
-			 "flush chain inet shoal_%s forward\n"
-			 "flush chain inet shoal_%s postrouting\n",
-			 tag, tag);
+	for (size_t i = 0; i < ARRAY_LEN(chains); i++) {
+		buf_addf(s, "add chain inet shoal_%s %s %s\n", tag, chains[i][0], chains[i][1]);
+		if (flush)
+			buf_addf(s, "flush chain inet shoal_%s %s\n", tag, chains[i][0]);
+	}
+	detour_rules(s, tag);
+	buf_addf(s,
+		 "add chain inet shoal_%s vxlan_antispoof_forward\n" /* filled by add_forgery() */
+		 "add rule inet shoal_%s forward meta l4proto udp jump vxlan_antispoof_forward\n",
+		 tag, tag);
+	mesh_filter_rules(s, tag);
 	for (int i = 0; base_rules[i] != NULL; i++)
 		buf_addf(s, "add rule inet shoal_%s %s\n", tag, base_rules[i]);
-	detour_rules(s, tag, flush);
 }
 
 void nft_base(struct buf *s, const char *tag)
 {
 	add_base(s, tag, true);
+}
+
+void nft_base_with_tunnels(struct buf *s, const struct net_host *h)
+{
+	add_base(s, h->tag, true);
+	add_forgery(s, h);
 }
 
 /* `at` is 0 for IPv4 and 1 for IPv6. `head` is the start of the command, up to the set name. */
@@ -245,8 +265,7 @@ int nft_bridge_add(const struct net_host *h, const struct net_bridge *b, bool fr
 
 	if (fresh)
 		return add_fresh(h, b, e);
-	add_base(&s, h->tag, true);
-	add_forgery(&s, h);
+	nft_base_with_tunnels(&s, h);
 	/* Remove elements left from earlier options in the same transaction. */
 	add_elements(&s, "add", h->tag, b, true);
 	add_elements(&s, "delete", h->tag, b, true);
@@ -303,8 +322,7 @@ int nft_guard_add(const struct net_host *h, struct err *e)
 {
 	auto_buf s = BUF_INIT(LIMIT_NFT_SCRIPT);
 
-	add_base(&s, h->tag, true);
-	add_forgery(&s, h);
+	nft_base_with_tunnels(&s, h);
 	add_guard(&s, h);
 	return run(&s, e);
 }
@@ -384,10 +402,8 @@ int nft_reset(const struct net_host *h, const struct net_rules *r, struct err *e
 	if (guard < 0)
 		return guard;
 	buf_addf(&s, "add table inet shoal_%s\ndelete table inet shoal_%s\n", h->tag, h->tag);
-	if (forwards) {
-		add_base(&s, h->tag, true);
-		add_forgery(&s, h);
-	}
+	if (forwards)
+		nft_base_with_tunnels(&s, h);
 	for (size_t i = 0; i < r->bridge_count; i++)
 		add_elements(&s, "add", h->tag, &r->bridges[i], false);
 	add_members(&s, h->tag, &r->members);
