@@ -23,12 +23,14 @@ from waiting import assert_stays, wait_for
 
 # The names that 0.1.0 used, by the current name.
 OLD_ON_HOST = {
-    "dnat_task_port": "aim", "exit_node": "exit", "exit_ping": "pinged", "filter_postrouting": "departs",
+    "dnat_task_port": "aim", "exit_node": "exit", "exit_ping": "pinged",
     "loopback6_filter": "local_guard", "loopback6_restore": "local_show", "loopback6_rewrite": "local_hide",
-    "mangle_output": "steer_errors", "mangle_prerouting": "steer", "mark_reply": "answer", "mesh_in": "arrive",
-    "mesh_out": "depart", "nat_output": "from_host", "nat_postrouting": "leave", "nat_prerouting": "from_others",
+    "mangle_output": "steer_errors", "mark_reply": "answer",
+    "nat_output": "from_host", "nat_postrouting": "leave", "nat_prerouting": "from_others",
     "no_backends": "refuse", "published_ports": "enter", "select_backend": "draw", "select_node": "spread",
 }
+# Chains that the daemon no longer writes. It renames them, and they stay until it has the services.
+RETIRED = {"filter_postrouting": "departs", "mangle_prerouting": "steer", "mesh_in": "arrive", "mesh_out": "depart"}
 OLD_IN_OVERLAY = {
     "drop_redirects": "quiet", "no_backends": "refuse", "postrouting": "leave", "prerouting": "enter",
     "select_backend": "spread", "set_dest_mac": "address", "to_router": "divert",
@@ -57,6 +59,9 @@ def downgrade(where, namespace):
     for family, table, name in chains(namespace):
         if (old := old_name(where, family, name)) != name:
             run(namespace, "nft", "rename", "chain", family, table, name, old)
+        if name == "exit_node":
+            for retired in RETIRED.values():
+                run(namespace, "nft", "add", "chain", family, table, retired)
 
 
 def open_namespaces(swarm, stack):
@@ -116,7 +121,7 @@ def traffic(tasks, endpoints):
 
 def fixed_names(namespace):
     """Numbered chains come and go with the tasks, so their current names are left out; their old names are not."""
-    return {chain for chain in chains(namespace) if not NUMBERED.fullmatch(chain[2])}
+    return {chain for chain in chains(namespace) if not NUMBERED.fullmatch(chain[2]) and chain[2] not in RETIRED}
 
 
 @pytest.mark.slow

@@ -1,0 +1,96 @@
+"""The routing mesh's packets bypass its bridge, and are treated as the bridge would treat them."""
+
+import re
+import socket
+import struct
+
+import pytest
+from trafficlib import HUB, answering, ask, dial, host, node_address, published, run, socket_in, talk, wait_reached
+from waiting import wait_for
+
+pytestmark = pytest.mark.slow
+PORT = 8080
+SOURCE_PORTS = 64
+ETH_P_IP = 0x0800
+EXPERIMENTAL = 253  # an IP protocol number (RFC 3692)
+
+
+@pytest.fixture(scope="module", name="swarm")
+def fixture_swarm(make_shared_cluster):
+    swarm = make_shared_cluster(1, 1)
+    wait_reached(answering(swarm, "web", 1, ports=published(PORT), on=["==w1"]), *entry(swarm))
+    return swarm
+
+
+def entry(swarm):
+    return host(swarm, "hub"), node_address("m1"), PORT
+
+
+def overlay(swarm, node):
+    return f"/proc/{swarm.daemon(node)}/root{swarm.dir / node}/run/netns/mesh"
+
+
+def bridged_packets(swarm):
+    """Makes one request, and returns how many packets the nodes' bridges saw."""
+    overlays = [overlay(swarm, node) for node in swarm.nodes]
+    for each in overlays:
+        run(each, "nft", "table bridge seen; delete table bridge seen; table bridge seen {"
+            " chain c { type filter hook prerouting priority -300; ip protocol tcp counter; }; }")
+    assert ask(*entry(swarm), size=100000).client == HUB
+    return sum(int(re.search(r"packets (\d+)", run(each, "nft", "list table bridge seen"))[1]) for each in overlays)
+
+
+def test_the_bridge_carries_connections_only_without_the_programs(swarm):
+    assert bridged_packets(swarm) == 0
+    with dial(*entry(swarm)) as kept:
+        for device in ("host0", "vxlan0"):
+            run(overlay(swarm, "w1"), "tc", "qdisc", "del", "dev", device, "ingress")
+        assert bridged_packets(swarm) > 0 and talk(kept)
+        swarm.tool("kill", "w1")
+        swarm.tool("start", "w1")
+        wait_for("the programs", lambda: bridged_packets(swarm) == 0)
+        assert talk(kept)
+
+
+@pytest.mark.parametrize("device", ["host0", "vxlan0"])
+def test_the_programs_follow_a_replaced_device(swarm, device):
+    run(overlay(swarm, "w1"), "ip", "link", "del", device)
+    wait_reached(swarm.tasks("m1", "web"), *entry(swarm))
+    wait_for("the programs", lambda: bridged_packets(swarm) == 0)
+
+
+def test_only_pair_addresses_without_a_loopback_address_reach_the_host(swarm):
+    device, mac = re.search(r"(mesh-\w+)\S* +\S+ +(\S+)", run(host(swarm, "w1"), "ip", "-br", "link")).groups()
+    pair = "240.0.64.2"
+    refused = [("127.0.0.1", pair), (pair, "127.0.0.1"), (HUB, node_address("w1"))]
+    admitted = [(HUB, pair), (pair, HUB)]
+    with (socket_in(overlay(swarm, "m1"), socket.SOCK_DGRAM, socket.AF_PACKET) as sender,
+          socket_in(host(swarm, "w1"), socket.SOCK_DGRAM, socket.AF_PACKET) as receiver):
+        receiver.bind((device, ETH_P_IP))
+        receiver.settimeout(30)
+        for addresses in refused + admitted:
+            header = struct.pack("!BxH4xBB2x4s4s", 0x45, 20, 1, EXPERIMENTAL, *map(socket.inet_aton, addresses))
+            sender.sendto(header, ("vxlan0", ETH_P_IP, 0, 0, bytes.fromhex(mac.replace(":", ""))))
+        seen = set()
+        while not seen >= set(admitted):
+            if (header := receiver.recv(20))[9] == EXPERIMENTAL:
+                seen.add((socket.inet_ntoa(header[12:16]), socket.inet_ntoa(header[16:])))
+    assert seen == set(admitted)
+
+
+@pytest.mark.parametrize("client", ["hub", "m1"])
+def test_the_segment_size_fits_the_tunnel(swarm, client):
+    run(host(swarm, "w1"), "nft", "table ip seen; delete table ip seen; table ip seen { chain c {"
+        " type filter hook forward priority 0; tcp flags == syn tcp option maxseg size 1410 counter; }; }")
+    with dial(host(swarm, client), node_address("m1"), PORT) as connection:
+        assert connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) <= 1410
+    assert "packets 0" not in run(host(swarm, "w1"), "nft", "list table ip seen")
+
+
+def test_connections_share_the_tunnels_tracked_flows(swarm):
+    run(host(swarm, "w1"), "nft", "table ip flows { set ports { type inet_service; flags dynamic; }; chain c {"
+        " type filter hook input priority 0; udp dport 4789 add @ports { udp sport }; }; }")
+    for _ in range(4 * SOURCE_PORTS):
+        ask(*entry(swarm))
+    ports = re.findall(r"\d+", run(host(swarm, "w1"), "nft", "list set ip flows ports").partition("elements")[2])
+    assert SOURCE_PORTS / 2 < len(ports) <= SOURCE_PORTS
