@@ -352,7 +352,7 @@ static void firewalld_lets_containers_pass(void **state)
 		assert_ok(net_foreign_firewalld(&p.h, devices, 2, &e), &e);
 	assert_true(world_tcp(c, p.outside, "192.0.2.2", NULL));
 	assert_int_equal(found(&p, &a, false, &says), 0);
-	world_run(p.host, "test $(nft list ruleset | grep -c 'iifname.*goto') = 2");
+	world_run(p.host, "test $(nft list table inet firewalld | grep -c 'iifname.*goto') = 2");
 	world_run(p.host, "umount -l /usr/bin && rm -r %s/up %s/work", world_dir, world_dir);
 	close(c);
 	place_done(&p);
