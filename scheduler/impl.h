@@ -92,7 +92,8 @@ struct scheduler {
 	const char *refusal; /* see scheduler_refusal() */
 	uint64_t serial;
 	struct sched_service *services;
-	struct sched_placed *placed; /* tentative placements, undone by scheduler_rollback() */
+	struct sched_service *recent; /* the last to get a task, and probably the next; or NULL */
+	struct sched_placed *placed;  /* tentative placements, undone by scheduler_rollback() */
 	size_t n_placed, cap_placed;
 	size_t last_placed; /* index in `placed` of the latest call's first placement */
 	void *scratch;      /* reused by each placement */

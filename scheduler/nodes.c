@@ -28,6 +28,8 @@ struct sched_service *sched_service_find(const struct scheduler *s, const char *
 {
 	struct sched_service *service;
 
+	if (s->recent && strcmp(s->recent->id, id) == 0)
+		return s->recent;
 	HASH_FIND(hh, s->services, id, strlen(id), service);
 	return service;
 }
@@ -76,6 +78,7 @@ static struct sched_service *service_get(struct scheduler *s, const char *id)
 static void service_free(struct scheduler *s, struct sched_service *service)
 {
 	HASH_DEL(s->services, service);
+	s->recent = NULL;
 	free(service->id);
 	free(service->counts);
 	free(service->failures);
@@ -261,7 +264,8 @@ void sched_hold_on(struct scheduler *s, const struct sched_group *g, struct sche
 	if (active) {
 		node->active++;
 		sched_loads_touch(&s->loads, node);
-		sched_count_add(service_get(s, g->service), node);
+		s->recent = service_get(s, g->service);
+		sched_count_add(s->recent, node);
 	}
 }
 

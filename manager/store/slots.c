@@ -14,6 +14,8 @@ struct slot_service *slots_find(const struct slots *s, const char *service)
 {
 	struct slot_service *found;
 
+	if (s->recent && strcmp(s->recent->id, service) == 0)
+		return s->recent;
 	HASH_FIND(hh, s->services, service, strlen(service), found);
 	return found;
 }
@@ -191,6 +193,7 @@ static void slots_task_add(struct slots *s, const struct task *t)
 		slot_count(service, slot, t, 1);
 	}
 	service->tasks++;
+	s->recent = service;
 }
 
 static void slots_node_free(struct slot_service *service, struct slot_node *node)
@@ -212,6 +215,7 @@ static void slots_service_free(struct slots *s, struct slot_service *service)
 	HASH_ITER (hh, service->nodes, node, next)
 		slots_node_free(service, node);
 	HASH_DEL(s->services, service);
+	s->recent = NULL;
 	free(service->v);
 	free(service->id);
 	free(service);

@@ -45,6 +45,7 @@ enum slots_view { SLOTS_ALL, SLOTS_REGULAR, SLOTS_CANARIES };
 struct slots {
 	enum slots_view view;
 	struct slot_service *services;
+	struct slot_service *recent; /* the last to get a task, and probably the next; or NULL */
 };
 
 /* Updates the index for one task event. */
