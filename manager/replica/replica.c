@@ -228,8 +228,9 @@ void replica_measured(struct replica *r, const struct task_load *loads, size_t n
 		if (!t)
 			continue;
 		measures_put(&r->measures, &loads[i], now);
-		due |= controller_autoscale_measured(r->controllers[CONTROLLER_AUTOSCALE], r->store,
-						     t, now);
+		if (r->controlling)
+			due |= controller_autoscale_measured(r->controllers[CONTROLLER_AUTOSCALE],
+							     r->store, t, now);
 	}
 	if (due)
 		proposer_wake(r->proposer);

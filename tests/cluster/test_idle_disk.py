@@ -4,6 +4,7 @@ import time
 
 import pytest
 from swarmlib import IMAGE
+from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(3, 1)]
 
@@ -31,7 +32,5 @@ def test_idle_nodes_write_nothing(swarm):
         "EndpointSpec": {"Ports": [{"PublishedPort": 8080, "TargetPort": 80}]}})
     swarm.wait_running("m1", "web", 4)
     assert recently_written(swarm)
-    end = time.monotonic() + SETTLE_S + QUIET_S
-    while (written := recently_written(swarm)) and time.monotonic() < end:
-        time.sleep(5)
-    assert not written
+    wait_for("the disks are quiet", lambda: not recently_written(swarm), SETTLE_S + QUIET_S, every=5,
+             show=lambda: recently_written(swarm))
