@@ -207,7 +207,7 @@ static int write_record(const struct exec_start *s, struct err *e)
 	int rc = json_write(&engine_exec_table, s->record, &text);
 
 	if (rc == 0)
-		rc = file_write_atomic(AT_FDCWD, path, text.p, text.len, 0600);
+		rc = file_write_unsynced(AT_FDCWD, path, text.p, text.len, 0600);
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }
 
