@@ -19,6 +19,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_WORKER_LISTEN] = "worker-listen",
 	[TIMER_BOOT_WAIT] = "boot-wait",
 	[TIMER_RECONCILE] = "reconcile",
+	[TIMER_SPARES] = "spares",
 	[TIMER_PLUGIN_CALL] = "plugin-call",
 	[TIMER_PLUGIN_WAIT] = "plugin-wait",
 	[TIMER_TRANSFER_IDLE] = "transfer-idle",

@@ -2,7 +2,8 @@
  * Starting a container.
  *
  * The steps are: prepare its addresses and files, spawn its shim, connect its endpoints, connect
- * the clients that are already attached, and execute its command.
+ * the clients that are already attached, and execute its command. With a spare network namespace
+ * (container_spares.h), the endpoints' devices are created while the shim sets up the container.
  */
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -14,6 +15,7 @@
 #include "agent/container/container_confine.h"
 #include "agent/container/container_donors.h"
 #include "agent/container/container_run.h"
+#include "agent/container/container_spares.h"
 #include "agent/container/container_userns.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
@@ -24,6 +26,7 @@
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/apparmor.h"
 #include "agent/container/spec/container_limits.h"
+#include "agent/container/spec/container_runtime.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/spec/log_attributes.h"
 #include "agent/container/state/container_paths.h"
@@ -34,6 +37,7 @@
 #include "agent/network/network.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "runtime/container/shim/shim_spare.h"
 
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
 #define WATCH_MS 1000  /* interval of start_watch() */
@@ -50,7 +54,9 @@ struct start {
 	char *log_attributes;
 	struct engine_files *files; /* may be NULL */
 	bool dns;
-	int netns; /* network namespace of the container that it joins, or -1 */
+	int netns;                   /* network namespace of the container that it joins, or -1 */
+	int spare_shim, spare_netns; /* or -1 */
+	unsigned pending;            /* unfinished parts: the job, and the devices in spare_netns */
 	struct donor_fds donors;
 	struct shim_client client;
 	struct shim_fds fds;
@@ -73,6 +79,8 @@ static void container_start_free(struct op *op)
 	table_free(&container_table, s->copy);
 	engine_files_free(s->files);
 	fd_close_at(&s->netns);
+	fd_close_at(&s->spare_shim);
+	fd_close_at(&s->spare_netns);
 	donor_fds_done(&s->donors);
 	free(s->dir);
 	free(s->log_attributes);
@@ -220,9 +228,9 @@ static void start_connected(void *arg, int status, const struct err *err)
 		attaches_connect(&s->op.live->attaches, start_all_attached, s);
 }
 
-static void start_spawned(struct job *j)
+static void start_spawned(struct start *s)
 {
-	struct start *s = container_of(j, struct start, job);
+	struct job *j = &s->job;
 	struct container_live *l = s->op.live;
 	int netns = TAKE_FD(s->fds.netns), udp = TAKE_FD(s->fds.dns_udp);
 	int tcp = TAKE_FD(s->fds.dns_tcp);
@@ -251,6 +259,23 @@ static void start_spawned(struct job *j)
 	network_container_connect(l->engine, l->c, netns, udp, tcp, start_connected, s);
 }
 
+static void start_job_done(struct job *j)
+{
+	struct start *s = container_of(j, struct start, job);
+
+	if (--s->pending == 0)
+		start_spawned(s);
+}
+
+static void start_connected_early(void *arg, int status, const struct err *err)
+{
+	struct start *s = arg;
+
+	spares_refill(s->op.live->engine->containers->spares);
+	if (--s->pending == 0)
+		start_spawned(s);
+}
+
 /* ---- The job: files, seccomp filter and shim ---- */
 
 /* An external runtime gets the environment in a file, and may copy that to its state directory. */
@@ -269,11 +294,15 @@ static int start_secret_env_set(const struct start *s, struct shim_config *shim,
 	return 0;
 }
 
+static char *start_fd_path(int fd)
+{
+	return fd < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), fd);
+}
+
 static int start_prepare_files(struct start *s, struct err *e)
 {
 	const struct engine *engine = s->op.live->engine;
-	auto_free char *netns =
-		s->netns < 0 ? NULL : xasprintf("/proc/%d/fd/%d", getpid(), s->netns);
+	auto_free char *netns = start_fd_path(s->netns);
 	struct container_spec_input in = {.c = s->copy,
 					  .host = engine_defaults(engine),
 					  .netns = netns,
@@ -300,6 +329,9 @@ static int start_prepare_files(struct start *s, struct err *e)
 	table_done(&snapshot_table, &snapshot);
 	if (rc < 0)
 		return rc;
+	LIST_EACH (ns, &spec.linux_.namespaces)
+		if (!ns->path && strcmp(ns->type, "network") == 0)
+			ns->path = start_fd_path(s->spare_netns);
 	shim.keep = container_data_dir(engine, s->copy->id);
 	rc = container_log_configure(engine, s->copy, s->log_attributes, &shim.log, e);
 	if (rc == 0 && s->files && s->files->env)
@@ -333,8 +365,8 @@ static void start_spawn_run(struct job *j)
 		j->status = start_prepare_files(s, &j->err);
 	if (j->status < 0)
 		return;
-	j->status = shim_spawn(engine->shim_binary, s->dir, SPAWN_MS, &s->client, &s->state,
-			       &s->fds, &j->err);
+	j->status = shim_spawn_with_spare(engine->shim_binary, TAKE_FD(s->spare_shim), s->dir,
+					  SPAWN_MS, &s->client, &s->state, &s->fds, &j->err);
 	if (j->status == -ENOENT) /* such as its user; 404 would mean that the container is gone */
 		j->status = -EIO;
 	if (j->status < 0)
@@ -353,6 +385,35 @@ static void start_limits_discard(struct container *copy)
 	STRS_EACH (text, &warnings)
 		log_warn("container %s: %s", copy->name, text);
 	strs_done(&warnings);
+}
+
+/* A user namespace must own its network namespace, and an external runtime creates its own. */
+static bool start_can_use_spare_netns(const struct start *s)
+{
+	const struct container *c = s->copy;
+
+	return s->netns < 0 && strcmp(str_or_empty(c->host.network_mode), "host") != 0 &&
+	       !c->userns && runtime_is_builtin(c->host.runtime);
+}
+
+/* Starts the job, and beside it the work that another CPU can do meanwhile. */
+static void start_spawn(struct start *s)
+{
+	struct container_live *l = s->op.live;
+	struct spares *spares = l->engine->containers->spares;
+
+	s->spare_shim = spares_take_shim(spares);
+	if (start_can_use_spare_netns(s))
+		s->spare_netns = spares_take_netns(spares);
+	s->pending = 1 + (s->spare_netns >= 0);
+	s->job.run = start_spawn_run;
+	s->job.done = start_job_done;
+	container_job_start(l->engine, l->c, &s->job);
+	if (s->spare_netns >= 0)
+		network_container_connect_early(l->engine, l->c, s->spare_netns,
+						start_connected_early, s);
+	else
+		spares_refill(spares);
 }
 
 static void start_prepared(void *arg, int status, const struct err *err)
@@ -378,11 +439,9 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	l->group = container_cgroup_path(l->c, engine->config.cgroup_parent);
 	s->dns = network_container_has_dns(engine, l->c);
 	s->dir = container_run_dir(engine, l->c->id);
-	s->job.run = start_spawn_run;
-	s->job.done = start_spawned;
 	engine_hold(engine);
 	l->c->starting = true;
-	container_job_start(engine, l->c, &s->job);
+	start_spawn(s);
 	if (s->job.mode == JOB_MOUNT)
 		live_timer_start(l, start_watch, WATCH_MS);
 }
@@ -578,7 +637,7 @@ static struct start *start_new(void)
 
 	s->op.run = start_run;
 	s->op.free = container_start_free;
-	s->netns = -1;
+	s->netns = s->spare_shim = s->spare_netns = -1;
 	s->donors = DONOR_FDS_INIT;
 	s->fds = SHIM_FDS_INIT;
 	s->oom = CGROUP_OOM_INIT;

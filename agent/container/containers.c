@@ -8,6 +8,7 @@
 
 #include "agent/container/container_make.h"
 #include "agent/container/container_run.h"
+#include "agent/container/container_spares.h"
 #include "agent/container/exec/exec_live.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
@@ -111,6 +112,7 @@ int containers_open(struct engine *engine, struct err *err)
 	engine->containers->on_exit = container_ended;
 	engine->containers->leaving.engine = engine;
 	engine->containers->overlays = overlay_holds_new(engine);
+	engine->containers->spares = spares_new(engine);
 	rc = db_open(path, &options, &engine->containers->db, err);
 	return rc < 0 ? rc : containers_load_pinned(engine, err);
 }
@@ -273,6 +275,7 @@ static void container_detach(struct container_live *l)
 void containers_detach(struct engine *engine)
 {
 	attaches_end(&engine->containers->leaving);
+	spares_close(engine->containers->spares);
 	overlay_holds_close(engine->containers->overlays);
 	CONTAINERS_EACH (entry, engine) {
 		if (entry->c)
@@ -299,6 +302,7 @@ void containers_free(struct engine *engine)
 			container_free(entry->c->live);
 		container_entry_free(entry);
 	}
+	free(engine->containers->spares);
 	overlay_holds_free(engine->containers->overlays);
 	db_close(engine->containers->db);
 	free(engine->containers);

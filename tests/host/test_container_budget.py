@@ -18,6 +18,7 @@ from enginelib import IMAGE
 from waiting import wait_for
 
 pytestmark = needs.ENGINE + [
+    pytest.mark.timers("spares=1ms"),  # so that each container starts its own shim
     pytest.mark.skipif(not shutil.which("strace"), reason="needs strace"),
     pytest.mark.skipif(shimlib.SHIM.exists() and b"__asan_init" in shimlib.SHIM.read_bytes(),
                        reason="a sanitizer's memory is not the shim's")]

@@ -34,6 +34,14 @@ bool network_container_publishes(struct engine *engine, const struct container *
 bool network_container_has_dns(struct engine *engine, const struct container *c);
 
 /*
+ * Creates the devices of a prepared container's bridge endpoints while its init is being set up.
+ * This is optional and reports no failure: network_container_connect() creates what is missing.
+ * Until `done`, the caller must keep `netns_fd` open, and neither connect nor release the
+ * container.
+ */
+void network_container_connect_early(struct engine *engine, struct container *c, int netns_fd,
+				     engine_done done, void *arg);
+/*
  * Creates the endpoints in the container's network namespace, starts serving its DNS, and records
  * its addresses in c->networks. Takes ownership of the descriptors; the DNS ones may be -1. After a
  * daemon restart, this adopts the endpoints that already exist.

@@ -11,6 +11,7 @@
 #include "agent/network/endpoint/container.h"
 #include "agent/network/endpoint/endpoint.h"
 #include "agent/network/endpoint/network_files.h"
+#include "agent/network/endpoint/network_members.h"
 #include "agent/network/endpoint/network_ports.h"
 #include "agent/network/overlay/policy.h"
 #include "agent/network/state/hostnet.h"
@@ -50,6 +51,7 @@ struct connect {
 struct connect_part {
 	struct net_op op;
 	struct connect *connect;
+	struct net_ep *ep;
 	struct policy_work *policy; /* precedes the devices */
 	struct segment_copy network;
 	struct net_endpoint endpoint;
@@ -114,6 +116,7 @@ static int connect_finish(struct connect *n, struct err *e)
 			if (!(*ep)->made)
 				n->nets->hooks->check((*ep)->net);
 			(*ep)->made = (*ep)->announced = true;
+			(*ep)->made_early = false;
 		}
 	}
 	connect_free(n);
@@ -257,15 +260,57 @@ static struct connect_part *part_new(const struct container *c, int netns, const
 	return p;
 }
 
-static void part_start(struct connect *n, struct net_ep *ep)
+static void part_start(struct connect *n, struct net_ep *ep, void (*end)(struct net_op *op))
 {
 	struct connect_part *p = part_new(n->c, n->netns, ep);
 
 	p->connect = n;
+	p->ep = ep;
 	p->op.fill = part_fill;
-	p->op.end = container_part_end;
+	p->op.end = end;
 	hostnet_raise(ep->net);
 	net_op_start(n->nets, ep->net, &p->op);
+}
+
+static void early_part_end(struct net_op *op)
+{
+	auto_free struct connect_part *p = container_of(op, struct connect_part, op);
+	struct connect *n = p->connect;
+
+	p->ep->made_early = op->job.status == 0;
+	policy_work_end(p->policy);
+	strmap_done(&p->sysctls);
+	if (--n->pending)
+		return;
+	n->done(n->arg, 0, NULL);
+	free(n);
+}
+
+void network_container_connect_early(struct engine *engine, struct container *c, int netns_fd,
+				     engine_done done, void *arg)
+{
+	struct networks *nets = engine_networks_of(engine);
+	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
+	struct connect *n = xcalloc(1, sizeof *n);
+	/* Filters must precede the devices, and so must the sysctls that new devices inherit. */
+	bool permitted = sandbox && !c->policy && !sandbox_is_member(sandbox) && !c->host.sysctls.n;
+
+	*n = (struct connect){.nets = nets,
+			      .sandbox = sandbox,
+			      .c = c,
+			      .done = done,
+			      .arg = arg,
+			      .netns = netns_fd};
+	for (size_t i = 0; permitted && i < sandbox->eps.n; i++) {
+		if (!hostnet_is(sandbox->eps.v[i]->net, "bridge"))
+			continue;
+		n->pending++;
+		part_start(n, sandbox->eps.v[i], early_part_end);
+	}
+	if (n->pending)
+		return;
+	network_reply(nets, done, arg, 0, NULL);
+	free(n);
 }
 
 static void recreate_end(struct net_op *op)
@@ -321,7 +366,12 @@ static void ports_start(struct connect *n, struct engine_network_live *net)
 	net_op_start(n->nets, net, &n->ports_op);
 }
 
-/* The container's init has already brought up the loopback device. */
+static bool ep_needs_devices(const struct net_ep *ep)
+{
+	return !ep->made && !ep->made_early;
+}
+
+/* The loopback device is already up. */
 static void connect_start(struct connect *n)
 {
 	struct networks *nets = n->nets;
@@ -337,7 +387,7 @@ static void connect_start(struct connect *n)
 		sandbox_ports_attached(n->sandbox, n->sandbox->eps.v, n->sandbox->eps.n, &n->ports);
 	n->pending = (unsigned)n->dns + (n->ports.n ? 1 : 0);
 	LIST_EACH (ep, &n->sandbox->eps)
-		n->pending += !(*ep)->made;
+		n->pending += ep_needs_devices(*ep);
 	if (n->pending == 0) {
 		rc = connect_finish(n, &err);
 		network_reply(nets, done, arg, rc, &err);
@@ -349,8 +399,8 @@ static void connect_start(struct connect *n)
 		net_op_start(n->nets, NULL, &n->op);
 	}
 	LIST_EACH (ep, &n->sandbox->eps)
-		if (!(*ep)->made)
-			part_start(n, *ep);
+		if (ep_needs_devices(*ep))
+			part_start(n, *ep, container_part_end);
 	if (gateway && n->ports.n)
 		ports_start(n, gateway->net);
 }

@@ -362,6 +362,7 @@ static void ep_gateway_set(struct net_ep *ep, bool gateway)
 		return;
 	ep->gateway = gateway;
 	ep->made = ep->made && !gateway;
+	ep->made_early = false;
 	if (network_store_put_endpoint(ep, &e) < 0) /* a restarted daemon chooses again */
 		log_error("network database: %s", err_text(&e));
 }
@@ -442,7 +443,7 @@ static int hidden_follow(struct net_ep *ep, const struct container *c,
 	if (ep->ip[1].ip.family || sysctls_disable_ipv6(&c->host.sysctls) ||
 	    !network_gateway_offer_ip6(ep))
 		return 0;
-	ep->made = false;
+	ep->made = ep->made_early = false;
 	rc = pool_take(ep, 1, c, none, e);
 	return rc < 0 ? rc : network_store_put_endpoint(ep, e);
 }

@@ -122,6 +122,7 @@ struct net_ep {
 	int64_t index;               /* position among the container's endpoints */
 	char ifname[NET_IFNAME_MAX]; /* in the container: ethN, unless the user chose one */
 	bool made;                   /* this daemon has set up its devices and routes */
+	bool made_early;             /* it has them, but its container is not connected yet */
 	bool announced;              /* its connect event was emitted */
 	bool hidden;                 /* it is on the gateway bridge, and inspect omits it */
 	bool gateway;                /* it has the default route */

@@ -29,9 +29,11 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/relay/relay.h"
 #include "runtime/container/shim/shim_launch.h"
+#include "runtime/container/shim/shim_spare.h"
 
 #define BACKLOG 64
 
@@ -85,7 +87,6 @@ static int become_daemon(const struct passed *p, struct err *e)
 			return err_sys(e, "cannot redirect stdio to /dev/null");
 	TAKE_FD(null);
 	close_others(p);
-	(void)prctl(PR_SET_NAME, "shoal-shim", 0, 0, 0);
 	umask(077);
 	if (prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) < 0)
 		return err_sys(e, "cannot become a child subreaper");
@@ -349,12 +350,41 @@ static void send_ready(struct shim *s, int channel)
 	peer_flush(s->spawner);
 }
 
+static bool args_name_spare(int argc, char **argv)
+{
+	return argc == 3 && strncmp(argv[1], SHIM_SPARE_OPTION, strlen(SHIM_SPARE_OPTION)) == 0;
+}
+
+/*
+ * Waits for a spare's assignment, and returns false if none comes. The directory replaces the
+ * argument `dir`, so that `ps` shows it.
+ */
+static bool spare_await(struct shim *s, char *dir)
+{
+	size_t size = strlen(dir) + 1, n_fds = 0;
+	sigset_t term;
+	ssize_t n;
+
+	(void)prctl(PR_SET_NAME, "shoal-spare", 0, 0, 0);
+	/* If SIGTERM stayed pending, it would stop the container that is assigned later. */
+	sigemptyset(&term);
+	sigaddset(&term, SIGTERM);
+	(void)sigprocmask(SIG_UNBLOCK, &term, NULL);
+	n = fd_pass_recv(s->channel, dir, size, &s->lock, 1, &n_fds, 0);
+	(void)sigprocmask(SIG_BLOCK, &term, NULL);
+	if (n <= 0 || n_fds != 1 || dir[n - 1])
+		return false;
+	memset(dir + n, 0, size - (size_t)n);
+	return true;
+}
+
 static int read_args(int argc, char **argv, struct passed *p)
 {
 	int *to[] = {&p->channel, &p->lock, &p->target};
 
 	*p = (struct passed){-1, -1, -1};
-	if (argc < 2 || argc > 2 + (int)ARRAY_LEN(to) || argv[1][0] != '/')
+	if (argc < 2 || argc > 2 + (int)ARRAY_LEN(to) ||
+	    (argv[1][0] != '/' && !args_name_spare(argc, argv)))
 		return -EINVAL;
 	for (int i = 2; i < argc; i++) {
 		*to[i - 2] = (int)strtol(argv[i], NULL, 10);
@@ -381,8 +411,12 @@ int shim_main(int argc, char **argv)
 	s.target = passed.target;
 	s.lock = passed.lock;
 	s.channel = passed.channel;
-	if (self_protect(argv, &e) < 0 || become_daemon(&passed, &e) < 0 ||
-	    shim_setup(&s, argv[1], &exit_code, &e) < 0)
+	if (self_protect(argv, &e) < 0 || become_daemon(&passed, &e) < 0)
+		return report_failure(passed.channel, 0, &e);
+	if (args_name_spare(argc, argv) && !spare_await(&s, argv[1]))
+		return 0;
+	(void)prctl(PR_SET_NAME, "shoal-shim", 0, 0, 0);
+	if (shim_setup(&s, argv[1], &exit_code, &e) < 0)
 		return report_failure(passed.channel, exit_code, &e);
 	if (s.target >= 0)
 		close(TAKE_FD(s.target));

@@ -97,7 +97,7 @@ struct shim {
 
 /*
  * Runs the shim and returns its exit status. The arguments are DIR [FD [LOCK [PIDFD]]]:
- * - DIR is the runtime directory.
+ * - DIR is the runtime directory, or a placeholder in a spare (shim_spare.h).
  * - FD is the socket to shim_spawn().
  * - LOCK is a descriptor that holds a lock on DIR. The lock, not shim.sock or shim.pid, is what
  *   proves that a shim is alive.

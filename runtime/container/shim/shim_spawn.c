@@ -24,9 +24,11 @@
 #include "base/mem.h"
 #include "base/spawn.h"
 #include "runtime/container/cgroup/cgroup.h"
+#include "runtime/container/fd_pass.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/shim/shim_client.h"
+#include "runtime/container/shim/shim_spare.h"
 #include "runtime/container/spec/spec.h"
 
 #define KILL_ROUNDS 8
@@ -134,7 +136,8 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 static int shim_execute(int binary_fd, const char *dir, int channel, int lock, int target,
 			int timeout_ms, struct err *e)
 {
-	const char *const argv[] = {"shoal-shim", dir, "3", "4", target < 0 ? NULL : "5", NULL};
+	const char *const argv[] = {
+		"shoal-shim", dir, "3", lock < 0 ? NULL : "4", target < 0 ? NULL : "5", NULL};
 	char files[SELF_FILES_TEXT];
 	const char *const envp[] = {self_files_env(files), NULL};
 	const struct spawn s = {.argv = argv,
@@ -142,7 +145,7 @@ static int shim_execute(int binary_fd, const char *dir, int channel, int lock, i
 				.program_fd = &binary_fd,
 				.stdio = {SPAWN_KEEP, SPAWN_KEEP, SPAWN_KEEP},
 				.extra = {channel, lock, target},
-				.n_extra = target < 0 ? 2 : 3,
+				.n_extra = 1 + (lock >= 0) + (target >= 0),
 				.flags = SPAWN_BLOCK_SIGNALS};
 	int status = spawn_run(&s, timeout_ms, NULL, NULL);
 
@@ -152,25 +155,57 @@ static int shim_execute(int binary_fd, const char *dir, int channel, int lock, i
 	return status < 0 ? err_code(e, status, "cannot execute the shim") : 0;
 }
 
-/* Spawns a shim and connects `c` to it, without waiting for it to become ready. */
-static int spawn_connected(int binary_fd, const char *dir, int target, int timeout_ms,
+/* Executes a shim. Returns our end of its channel, or -errno. */
+static int channel_open(int binary_fd, const char *dir, int lock, int target, int timeout_ms,
+			struct err *e)
+{
+	auto_close int ours = -1;
+	int pair[2];
+	int rc;
+
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
+		return err_sys(e, "cannot create a socket pair");
+	ours = pair[0];
+	(void)fcntl(ours, F_SETFL, O_NONBLOCK);
+	rc = shim_execute(binary_fd, dir, pair[1], lock, target, timeout_ms, e);
+	close(pair[1]);
+	return rc < 0 ? rc : TAKE_FD(ours);
+}
+
+int shim_spare_start(int binary_fd, int timeout_ms, struct err *e)
+{
+	auto_free char *padded = xasprintf("%-*s", SHIM_SPARE_DIR_MAX - 1, SHIM_SPARE_OPTION);
+
+	return channel_open(binary_fd, padded, -1, -1, timeout_ms, e);
+}
+
+static bool spare_assign(int spare, const char *dir, int lock)
+{
+	size_t n = strlen(dir) + 1;
+
+	return spare >= 0 && n <= SHIM_SPARE_DIR_MAX &&
+	       fd_pass_send(spare, dir, n, &lock, 1, 0) == (ssize_t)n;
+}
+
+/* Connects `c` to the spare, which it takes over, or to a new shim. Does not wait for the shim. */
+static int spawn_connected(int binary_fd, int spare, const char *dir, int target, int timeout_ms,
 			   struct shim_client *c, struct err *e)
 {
 	auto_close int lock = take_lock(dir);
-	int pair[2];
-	int rc;
+	auto_close int channel = spare;
+	int fd;
 
 	shim_client_init(c);
 	if (lock < 0)
 		return err_code(e, lock, "cannot lock %s: a previous shim may still be running",
 				dir);
-	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0)
-		return err_sys(e, "cannot create a socket pair");
-	c->fd = pair[0];
-	(void)fcntl(c->fd, F_SETFL, O_NONBLOCK);
-	rc = shim_execute(binary_fd, dir, pair[1], lock, target, timeout_ms, e);
-	close(pair[1]);
-	return rc;
+	fd = spare_assign(channel, dir, lock)
+		     ? TAKE_FD(channel)
+		     : channel_open(binary_fd, dir, lock, target, timeout_ms, e);
+	if (fd < 0)
+		return fd;
+	c->fd = fd;
+	return 0;
 }
 
 /* Returns true if the shim sent no valid message, in which case it must be killed. */
@@ -182,7 +217,14 @@ static bool is_stuck(int rc)
 int shim_spawn(int binary_fd, const char *dir, int timeout_ms, struct shim_client *c,
 	       struct shim_state *ret_state, struct shim_fds *ret_fds, struct err *e)
 {
-	int rc = spawn_connected(binary_fd, dir, -1, timeout_ms, c, e);
+	return shim_spawn_with_spare(binary_fd, -1, dir, timeout_ms, c, ret_state, ret_fds, e);
+}
+
+int shim_spawn_with_spare(int binary_fd, int spare, const char *dir, int timeout_ms,
+			  struct shim_client *c, struct shim_state *ret_state,
+			  struct shim_fds *ret_fds, struct err *e)
+{
+	int rc = spawn_connected(binary_fd, spare, dir, -1, timeout_ms, c, e);
 	int exit_code = 0;
 
 	if (rc == 0)
@@ -203,7 +245,7 @@ int shim_spawn_exec(int binary_fd, const char *dir, int target, int timeout_ms,
 		    struct err *e)
 {
 	struct shim_fds fds = SHIM_FDS_INIT;
-	int rc = spawn_connected(binary_fd, dir, target, timeout_ms, c, e);
+	int rc = spawn_connected(binary_fd, -1, dir, target, timeout_ms, c, e);
 
 	*ret_exit_code = 0;
 	if (rc == 0)

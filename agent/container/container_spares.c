@@ -1,0 +1,149 @@
+/*
+ * A shim and a network namespace that are prepared for the next container. See container_spares.h.
+ */
+#include "agent/container/container_spares.h"
+
+#include <linux/netlink.h>
+
+#include "agent/engine/engine_impl.h"
+#include "base/log.h"
+#include "base/timers.h"
+#include "net/kernel/link.h"
+#include "net/kernel/netns.h"
+#include "runtime/container/shim/shim_spare.h"
+
+#define EXPIRY_MS 1000       /* after the last start */
+#define SPARE_START_MS 10000 /* how long the execution of a shim may take */
+
+struct spare {
+	struct spares *all;
+	int (*create)(const struct engine *engine, struct err *e); /* returns a descriptor */
+	int fd;                                                    /* or -1 */
+	struct job job;
+	bool creating;
+};
+
+struct spares {
+	struct engine *engine;
+	struct spare shim, netns;
+	uv_timer_t expiry;
+	bool timer_open;
+	bool wanted; /* `expiry` is running */
+};
+
+static int spare_shim_create(const struct engine *engine, struct err *e)
+{
+	return shim_spare_start(engine->shim_binary, SPARE_START_MS, e);
+}
+
+static int spare_netns_create(const struct engine *engine, struct err *e)
+{
+	auto_visit visit = NETNS_VISIT_INIT;
+	auto_batch b = NL_BATCH_INIT;
+	auto_close int nl = -1;
+	int rc = netns_enter_new(&visit, e);
+
+	if (rc == 0)
+		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
+	if (rc < 0)
+		return rc;
+	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
+	nl_end(&b);
+	rc = nl_send(nl, &b, e);
+	return rc < 0 ? rc : netns_self(e);
+}
+
+struct spares *spares_new(struct engine *engine)
+{
+	struct spares *s = xcalloc(1, sizeof *s);
+
+	s->engine = engine;
+	s->shim = (struct spare){.all = s, .create = spare_shim_create, .fd = -1};
+	s->netns = (struct spare){.all = s, .create = spare_netns_create, .fd = -1};
+	return s;
+}
+
+int spares_take_shim(struct spares *s)
+{
+	return TAKE_FD(s->shim.fd);
+}
+
+int spares_take_netns(struct spares *s)
+{
+	return TAKE_FD(s->netns.fd);
+}
+
+static void spare_create_run(struct job *j)
+{
+	const struct spare *spare = container_of(j, struct spare, job);
+
+	j->status = spare->create(spare->all->engine, &j->err);
+}
+
+static void spare_create_done(struct job *j)
+{
+	struct spare *spare = container_of(j, struct spare, job);
+
+	spare->creating = false;
+	if (j->status < 0) /* if the cause persists, the next start reports it */
+		log_debug("cannot prepare for the next container: %s", err_text(&j->err));
+	else if (spare->all->wanted)
+		spare->fd = j->status;
+	else
+		close(j->status);
+	engine_release(spare->all->engine);
+}
+
+static void spare_refill(struct spare *spare)
+{
+	struct engine *engine = spare->all->engine;
+
+	if (spare->fd >= 0 || spare->creating)
+		return;
+	spare->creating = true;
+	spare->job = (struct job){.run = spare_create_run, .done = spare_create_done};
+	engine_hold(engine);
+	job_start(engine->config.loop, &spare->job);
+}
+
+static void spares_expire(uv_timer_t *timer)
+{
+	struct spares *s = timer->data;
+
+	s->wanted = false;
+	fd_close_at(&s->shim.fd);
+	fd_close_at(&s->netns.fd);
+}
+
+void spares_refill(struct spares *s)
+{
+	if (s->engine->closing)
+		return;
+	if (s->wanted) {
+		spare_refill(&s->shim);
+		spare_refill(&s->netns);
+	}
+	if (!s->timer_open)
+		(void)uv_timer_init(s->engine->config.loop, &s->expiry);
+	s->expiry.data = s;
+	s->timer_open = s->wanted = true;
+	(void)uv_timer_start(&s->expiry, spares_expire, (uint64_t)timer_ms(TIMER_SPARES, EXPIRY_MS),
+			     0);
+}
+
+static void spares_timer_closed(uv_handle_t *timer)
+{
+	const struct spares *s = timer->data;
+
+	engine_release(s->engine);
+}
+
+void spares_close(struct spares *s)
+{
+	if (!s->timer_open)
+		return;
+	s->timer_open = false;
+	spares_expire(&s->expiry);
+	engine_hold(s->engine);
+	uv_close((uv_handle_t *)&s->expiry, spares_timer_closed);
+}
