@@ -3,13 +3,10 @@
  */
 #include "agent/container/container_spares.h"
 
-#include <linux/netlink.h>
-
 #include "agent/engine/engine_impl.h"
 #include "base/log.h"
 #include "base/timers.h"
-#include "net/kernel/link.h"
-#include "net/kernel/netns.h"
+#include "net/kernel/netns_create.h"
 #include "runtime/container/shim/shim_spare.h"
 
 #define EXPIRY_MS 1000       /* after the last start */
@@ -38,19 +35,7 @@ static int spare_shim_create(const struct engine *engine, struct err *e)
 
 static int spare_netns_create(const struct engine *engine, struct err *e)
 {
-	auto_visit visit = NETNS_VISIT_INIT;
-	auto_batch b = NL_BATCH_INIT;
-	auto_close int nl = -1;
-	int rc = netns_enter_new(&visit, e);
-
-	if (rc == 0)
-		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
-	if (rc < 0)
-		return rc;
-	link_set_begin(&b, "bring up the loopback interface", 0, "lo", IFF_UP);
-	nl_end(&b);
-	rc = nl_send(nl, &b, e);
-	return rc < 0 ? rc : netns_self(e);
+	return netns_create(e);
 }
 
 struct spares *spares_new(struct engine *engine)
