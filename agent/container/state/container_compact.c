@@ -68,11 +68,7 @@ static char **usual_path_member(struct container *c, size_t i)
 
 static char *usual_path(const char *dir, const char *id, size_t i)
 {
-	char *path = xmalloc(strlen(dir) + strlen(id) + strlen(usual_paths[i].name) + 2);
-	char *file = stpcpy(stpcpy(path, dir), "/");
-
-	(void)stpcpy(stpcpy(file, usual_paths[i].repeats_id ? id : ""), usual_paths[i].name);
-	return path;
+	return xasprintf("%s/%s%s", dir, usual_paths[i].repeats_id ? id : "", usual_paths[i].name);
 }
 
 /* Clears the paths that have their usual values in a shallow copy. Returns a bit for each. */
