@@ -14,13 +14,10 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "base/table/json_scan.h"
 #include "base/text/nickname.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 #include "model/value/one_off.h"
-
-#define SPEC_SCAN_MAX (16u << 10) /* bytes of a body for which json_scan() is tried */
 
 /* A service in a response. Its members are borrowed from the store. */
 struct service_view {
@@ -183,10 +180,7 @@ static void registry_auth_read(struct api_req *r, struct service_spec *ret)
 
 static int spec_read(struct api_req *r, struct service_spec *ret)
 {
-	const char *text = buf_text(r->body);
-	size_t n = r->body->len;
-	int rc = n <= SPEC_SCAN_MAX ? json_scan(&service_spec_table, text, n, ret, &r->err)
-				    : json_read(&service_spec_table, text, n, ret, &r->err);
+	int rc = json_read(&service_spec_table, buf_text(r->body), r->body->len, ret, &r->err);
 
 	if (rc < 0)
 		return rc;

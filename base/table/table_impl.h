@@ -57,9 +57,6 @@ static inline void *bytes_copy(const struct field *f, const void *p, size_t n)
 	return f->flags & FIELD_SECRET ? secret_copy(p, n) : xmemdup(p, n);
 }
 
-/* Returns how many bytes at the start of `p` are ASCII and need no escape in a JSON string. */
-size_t json_plain_length(const unsigned char *p, size_t n);
-
 /* Returns the size of the field's member. */
 size_t field_size(const struct field *f);
 /* Compares one field of two objects deeply. */

@@ -75,8 +75,8 @@ static bool is_plain(unsigned char c)
 	return c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
 }
 
-/* Tests eight bytes at a time. */
-size_t json_plain_length(const unsigned char *p, size_t n)
+/* Returns how many bytes at the start of `p` are plain. It tests eight bytes at a time. */
+static size_t plain_length(const unsigned char *p, size_t n)
 {
 	const uint64_t each = 0x0101010101010101;
 	size_t i = 0;
@@ -103,7 +103,7 @@ int json_quote(struct buf *ret, const char *s, size_t n)
 	while (i < n) {
 		size_t len;
 
-		i += json_plain_length(p + i, n - i);
+		i += plain_length(p + i, n - i);
 		if (i == n)
 			break;
 		len = utf8_length(p + i, n - i);
@@ -127,7 +127,7 @@ static void text_write(struct buf *ret, const char *s)
 	const char *text = str_or_empty(s);
 	size_t n = strlen(text);
 
-	if (json_plain_length((const unsigned char *)text, n) == n)
+	if (plain_length((const unsigned char *)text, n) == n)
 		plain_write(ret, text, n);
 	else
 		(void)json_quote(ret, text, n);

@@ -5,7 +5,7 @@
 
 #include "agent/container/state/container_compact.h"
 #include "base/log.h"
-#include "base/table/json_scan.h"
+#include "base/table/json_series.h"
 
 #define DOC_MAX (8u << 20)
 
@@ -96,14 +96,14 @@ bool container_is_stored(const struct engine *engine, const char *id)
 }
 
 /* Returns NULL for an unreadable record, which must not keep the other containers from running. */
-static struct container_live *load_one(struct engine *engine, const char *id, const char *doc,
-				       size_t n)
+static struct container_live *load_one(struct engine *engine, struct json_series *series,
+				       const char *id, const char *doc, size_t n)
 {
 	struct container *c = xcalloc(1, sizeof *c);
 	struct err err = ERR_INIT;
 	const char *older;
 
-	if (json_scan(&container_table, doc, n, c, &err) < 0 || strcmp(c->id, id) != 0 ||
+	if (json_series_read(series, doc, n, c, &err) < 0 || strcmp(c->id, id) != 0 ||
 	    strlen(id) > ID_HOST_LEN) {
 		log_error("skipping container %s: cannot read its record: %s", id,
 			  err.code ? err_text(&err) : "its ID is invalid");
@@ -121,6 +121,7 @@ static struct container_live *load_one(struct engine *engine, const char *id, co
 int containers_load(struct engine *engine, void (*loaded)(void *arg, struct container_live *l),
 		    void *arg, struct err *err)
 {
+	struct json_series *series = json_series_new(&container_table);
 	auto_stmt *st = NULL;
 	/* This is the order of creation, and mostly that of the file. */
 	int rc = db_prepare(engine->containers->db, "SELECT id, doc FROM containers ORDER BY rowid",
@@ -129,10 +130,12 @@ int containers_load(struct engine *engine, void (*loaded)(void *arg, struct cont
 	while (rc >= 0 && (rc = db_step(st, err)) == DB_ROW) {
 		size_t n;
 		const char *doc = db_blob(st, 1, &n);
-		struct container_live *l = load_one(engine, db_text(st, 0), str_or_empty(doc), n);
+		struct container_live *l =
+			load_one(engine, series, db_text(st, 0), str_or_empty(doc), n);
 
 		if (l)
 			loaded(arg, l);
 	}
+	json_series_free(series);
 	return rc;
 }

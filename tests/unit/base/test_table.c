@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
-#include "base/table/json_scan.h"
+#include "base/table/json_series.h"
 #include "base/table/table_packed.h"
 
 enum color { COLOR_NONE, COLOR_RED, COLOR_BLUE };
@@ -415,11 +415,11 @@ static void a_delta_restores_every_field(void **state)
 	table_done(&tree_table, &t);
 }
 
-static void assert_scan_agrees(const char *text, size_t n)
+static void assert_series_agrees(struct json_series *s, const char *text, size_t n)
 {
 	struct tree got = {0}, want = {0};
 
-	if (json_scan(&tree_table, text, n, &got, NULL) !=
+	if (json_series_read(s, text, n, &got, NULL) !=
 		    json_read(&tree_table, text, n, &want, NULL) ||
 	    !table_equal(&tree_table, &got, &want))
 		fail_msg("the readers disagree about %.*s", (int)n, text);
@@ -427,26 +427,29 @@ static void assert_scan_agrees(const char *text, size_t n)
 	table_done(&tree_table, &want);
 }
 
-static void scanning_agrees_with_reading_on_damaged_texts(void **state)
+static void a_series_agrees_with_json_read_on_damaged_texts(void **state)
 {
 	const size_t n = strlen(full);
+	struct json_series *s = json_series_new(&tree_table);
 	char text[sizeof full];
 
-	assert_scan_agrees(full, n);
+	assert_series_agrees(s, full, n);
 	for (size_t at = 0; at < n; at++) {
-		assert_scan_agrees(full, at);
+		assert_series_agrees(s, full, at);
 		memcpy(text, full, n);
 		for (const char *c = "019 .,\"\\}\xff"; *c; c++) {
 			text[at] = *c;
-			assert_scan_agrees(text, n);
+			assert_series_agrees(s, text, n);
 		}
 		memcpy(text + at, full + at + 1, n - at);
-		assert_scan_agrees(text, n - 1);
+		assert_series_agrees(s, text, n - 1);
 	}
+	json_series_free(s);
 }
 
-static void scanning_agrees_with_reading_in_any_order(void **state)
+static void a_series_agrees_with_json_read_in_any_order(void **state)
 {
+	struct json_series *s = json_series_new(&tree_table);
 	static const char *const members[] = {"\"Text\":\"a\"",
 					      "\"text\": \"b\"",
 					      "\"Text\":null",
@@ -466,9 +469,10 @@ static void scanning_agrees_with_reading_in_any_order(void **state)
 		for (size_t k = 0; k < ARRAY_LEN(members); k++) {
 			auto_free char *text = xasprintf("{%s, %s}\n", members[i], members[k]);
 
-			assert_scan_agrees(text, strlen(text));
+			assert_series_agrees(s, text, strlen(text));
 		}
 	}
+	json_series_free(s);
 }
 
 static void json_is_written_up_to_the_buffers_limit(void **state)
@@ -504,8 +508,8 @@ int main(void)
 		TEST(maps_keep_their_order),
 		TEST(a_packed_copy_shares_nothing),
 		TEST(a_delta_restores_every_field),
-		TEST(scanning_agrees_with_reading_on_damaged_texts),
-		TEST(scanning_agrees_with_reading_in_any_order),
+		TEST(a_series_agrees_with_json_read_on_damaged_texts),
+		TEST(a_series_agrees_with_json_read_in_any_order),
 		TEST(json_is_written_up_to_the_buffers_limit),
 		TEST(json_of_any_size_is_read),
 	};
