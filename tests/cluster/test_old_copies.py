@@ -4,12 +4,13 @@ has forgotten what it had acknowledged, so it must not vote by it; it says so, a
 from the others once most of them are there.
 """
 
+import json
 import re
 import shutil
 
 import pytest
 from swarmlib import Refused
-from waiting import assert_stays, wait_for
+from waiting import assert_stays, let_pass, wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -94,3 +95,22 @@ def test_an_old_copy_and_one_that_was_away_are_no_majority(swarm):
     swarm.tool("start", "m1")
     for name in swarm.managers:
         wait_for(f"{name} has all", lambda n=name: services(swarm, n) == kept)
+
+
+@pytest.mark.parametrize("swarm", [(3, 0)], indirect=True)
+def test_the_mark_rests_while_idle_and_reaches_the_others_after_a_write(swarm):
+    def stored(node):
+        return json.loads((swarm.dir / node / "data/swarm/standing.json").read_text())
+
+    def known_to_m2():
+        return next(other["Count"] for other in stored("m2")["Others"] if other["NodeID"] == m3)
+
+    def rests():
+        count = stored("m3")["Own"]["Count"]
+        let_pass(75, "a mark can advance once a minute")
+        return stored("m3")["Own"]["Count"] == count and count
+
+    m3 = swarm.node_id("m3")
+    idle = wait_for("a minute without a new mark", rests, 300)
+    write(swarm, "m1", 0, 1)
+    wait_for("m2 to store the next mark", lambda: known_to_m2() > idle)

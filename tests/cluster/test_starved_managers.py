@@ -50,7 +50,7 @@ def starved(swarm, nodes):
 
     def starve(node):
         pid, lengths = swarm.daemon(node), random.Random(f"{chosen_seed()}{node}")
-        while not done.wait(0.1):
+        while not done.wait(0.1):  # timing: the time for which the daemon runs
             with paused(pid):
                 done.wait(lengths.uniform(0.6, 1.0))
 
