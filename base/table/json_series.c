@@ -6,6 +6,8 @@
  */
 #include "base/table/json_series.h"
 
+#include <assert.h>
+
 #include "base/mem.h"
 #include "base/table/table_impl.h"
 
@@ -44,6 +46,21 @@ void json_series_free(struct json_series *s)
 	}
 	table_free(s->table, s->values);
 	free(s);
+}
+
+void json_series_predict(struct json_series *s, size_t offset, char *value)
+{
+	const struct field *fields = s->table->fields;
+	size_t i = 0, n = strlen(value);
+	/* Only a value that quoting leaves unchanged fits, and is sure to be read back as it is. */
+	auto_buf text = BUF_INIT(n + 2);
+
+	while (i < s->table->n_fields && fields[i].offset != offset)
+		i++;
+	assert(i < s->table->n_fields && fields[i].type == FIELD_TYPE_STR);
+	field_done(&fields[i], s->values);
+	*(char **)field_at(&fields[i], s->values) = value;
+	str_set(&s->fields[i].text, json_quote(&text, value, n) == 0 ? buf_text(&text) : NULL);
 }
 
 static inline bool series_skip(struct series_input *in, const char *text)

@@ -68,7 +68,14 @@ static char **usual_path_member(struct container *c, size_t i)
 
 static char *usual_path(const char *dir, const char *id, size_t i)
 {
-	return xasprintf("%s/%s%s", dir, usual_paths[i].repeats_id ? id : "", usual_paths[i].name);
+	struct buf path = BUF_INIT(SIZE_MAX / 2);
+
+	/* Startup builds eight of these for each container, and printf() is slow. */
+	(void)buf_adds(&path, dir);
+	(void)buf_addc(&path, '/');
+	(void)buf_adds(&path, usual_paths[i].repeats_id ? id : "");
+	(void)buf_adds(&path, usual_paths[i].name);
+	return buf_take(&path);
 }
 
 /* Clears the paths that have their usual values in a shallow copy. Returns a bit for each. */
@@ -96,6 +103,16 @@ static void usual_paths_restore(const struct engine *engine, struct container *c
 	for (size_t i = 0; i < ARRAY_LEN(usual_paths); i++)
 		if (omitted & 1u << i)
 			*usual_path_member(c, i) = usual_path(dir, c->id, i);
+}
+
+void container_record_predict(const struct engine *engine, const char *id,
+			      struct json_series *series)
+{
+	auto_free char *dir = container_data_dir(engine, id);
+
+	json_series_predict(series, offsetof(struct container, id), xstrdup(id));
+	for (size_t i = 0; i < ARRAY_LEN(usual_paths); i++)
+		json_series_predict(series, usual_paths[i].offset, usual_path(dir, id, i));
 }
 
 /* ---- Compacting and expanding ---- */
