@@ -310,7 +310,7 @@ void measure_service_changed(struct dispatcher *d, const struct service *old,
 void session_measure_task_changed(struct session *s, const struct task *t);
 void session_measure_send(struct session *s);
 void session_measured(struct session *s, const struct session_measured *m);
-/* Forwards the measurements collected since the last call to the leader. */
+/* Discards the measurements that have not been sent to the leader. */
 void loads_clear(struct dispatcher *d);
 /* Sends the current list of managers, the node's spec and the heartbeat period. */
 void session_welcome(struct session *s, enum session_frame type);
