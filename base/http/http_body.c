@@ -106,7 +106,7 @@ static bool budget_reserve(struct http_req *req, size_t len)
 	return true;
 }
 
-void http_body_collect(struct http_req *req, const char *p, size_t len)
+static void collect(struct http_req *req, const char *p, size_t len)
 {
 	if (!budget_reserve(req, len))
 		http_body_finish(req, -EAGAIN);
@@ -222,7 +222,7 @@ enum MHD_Result http_req_body(struct http_req *req, const char *p, size_t *len)
 	}
 	req->last_input_ms = http_now_ms();
 	if (req->mode == HTTP_BODY_COLLECT)
-		http_body_collect(req, p, *len);
+		collect(req, p, *len);
 	else if (req->mode == HTTP_BODY_STREAM)
 		stream_piece(req, p, *len);
 	else

@@ -19,14 +19,15 @@ static void on_conn_event(struct http_watch *w)
 		http_conn_cut(c);
 }
 
-struct http_conn *http_conn_new(struct http_server *s, struct http_origin *origin)
+struct http_conn *http_conn_new(struct http_server *s, struct MHD_Connection *mhd,
+				struct http_origin *origin)
 {
 	struct http_conn *c = xcalloc(1, sizeof(*c));
 
 	c->server = s;
+	c->mhd = mhd;
 	c->fd = origin->fd;
-	c->origin = http_origin_ref(origin);
-	origin->conn = c;
+	c->origin = origin;
 	c->saved_fd = -1;
 	c->sink_fd = -1;
 	c->watch = (struct http_watch){.fire = on_conn_event, .fd = c->fd};
@@ -41,8 +42,6 @@ void http_conn_free(struct http_conn *c)
 {
 	struct http_server *s = c->server;
 
-	http_conn_drop_req(c);
-	c->origin->conn = NULL;
 	DL_DELETE(s->conns, c);
 	s->conns_count--;
 	http_origin_unref(c->origin);

@@ -46,7 +46,6 @@ struct http_origin {
 	char *credential;           /* TLS: NULL while it is on probation */
 	char *account;              /* likewise; see http_req_admit() */
 	int fd;                     /* while it waits for the library to adopt it */
-	struct http_conn *conn;     /* NULL before it is registered and after it has gone */
 	struct http_origin *next;
 };
 
@@ -74,14 +73,10 @@ struct http_server {
 	uv_timer_t mhd_timer; /* the library's next deadline */
 	uv_idle_t mhd_soon;   /* runs it in the next loop iteration */
 	uv_poll_t gone_poll;  /* polls gone_fd */
-	uv_poll_t fast_poll;  /* polls fast_fd */
 	uv_timer_t sweep;
 	uv_timer_t grace;
-	int gone_fd;   /* our epoll set of suspended connections */
-	int idle_fd;   /* our epoll set of connections on which a request line may be arriving */
-	int fast_fd;   /* our epoll set of connections on the fast path */
-	char date[48]; /* the Date header for `date_time` */
-	time_t date_time;
+	int gone_fd; /* our epoll set of suspended connections */
+	int idle_fd; /* our epoll set of connections on which a request line may be arriving */
 	struct http_listener *listeners[LIMIT_HTTP_SOCKETS];
 	size_t listeners_count;
 	int given_end; /* the descriptor after the last one that systemd has passed, or 0 */
@@ -89,9 +84,8 @@ struct http_server {
 	unsigned port;
 	struct http_header headers[HTTP_HEADERS_MAX];
 	size_t headers_count;
-	struct http_conn *conns;      /* doubly linked */
-	struct http_hijack *hijacks;  /* doubly linked */
-	struct http_conn *fast_queue; /* those to continue in the next run */
+	struct http_conn *conns;     /* doubly linked */
+	struct http_hijack *hijacks; /* doubly linked */
 	unsigned conns_count, hijacks_count;
 	unsigned queued; /* connections that the library (1.0) will adopt in its next run */
 	struct http_origin *adopting; /* their clients */
@@ -120,21 +114,10 @@ struct http_target {
 	bool muted; /* the connection is disabled in idle_fd */
 };
 
-/* A connection's state on the fast path; see http_fast.c. */
-enum http_fast_state {
-	HTTP_FAST_OFF,     /* the library has it, or is about to adopt it */
-	HTTP_FAST_IDLE,    /* between requests */
-	HTTP_FAST_WAITING, /* for the handler */
-	HTTP_FAST_ACTIVE,  /* the handler is running, or the response is being sent */
-	HTTP_FAST_QUEUED,  /* the handler has acted, and it is in the server's fast_queue */
-};
-
-/* A connection that has not been hijacked. */
+/* A connection that the library manages. */
 struct http_conn {
 	struct http_server *server;
-	struct MHD_Connection *mhd; /* NULL until the library adopts it */
-	enum http_fast_state fast;
-	struct http_conn *fast_prev, *fast_next;
+	struct MHD_Connection *mhd;
 	struct http_origin *origin;
 	struct http_conn *prev, *next;
 	struct http_req *req; /* the current request */
@@ -198,9 +181,6 @@ struct http_req {
 	bool upgrade; /* the client has requested one */
 	bool is_1_0;  /* it uses HTTP/1.0 */
 	bool expects; /* the client waits for "100 Continue" */
-
-	struct http_simple *simple; /* set if the request began on the fast path */
-	bool reread; /* it was complete there, and the library has yet to read its head */
 
 	enum http_req_phase phase;
 	enum http_handler_state handler;
@@ -277,22 +257,12 @@ void http_origin_unref(struct http_origin *o);
 bool http_origin_on_probation(const struct http_origin *o);
 
 /* http_conn.c */
-/* Registers a connection. It takes a reference to `origin`. */
-struct http_conn *http_conn_new(struct http_server *s, struct http_origin *origin);
-/* Drops its request, but does not close its socket. */
+/* Registers a connection that the library has adopted. It takes over a reference to `origin`. */
+struct http_conn *http_conn_new(struct http_server *s, struct MHD_Connection *mhd,
+				struct http_origin *origin);
 void http_conn_free(struct http_conn *c);
 /* Closes the connection as soon as possible and aborts its request. */
 void http_conn_cut(struct http_conn *c);
-
-/* http_fast.c */
-/* Takes over an accepted socket, or returns false if the fast path cannot serve it. */
-bool http_fast_add(struct http_server *s, int fd, struct http_origin *origin);
-/* Handles the events of fast_fd. */
-void http_fast_poll(struct http_server *s);
-/* Schedules a connection that was waiting for its handler. Ignores any other. */
-void http_fast_wake(struct http_conn *c);
-/* Sends the responses that handlers have given meanwhile. Call it before each run. */
-void http_fast_respond(struct http_server *s);
 
 /* http_mhd.c */
 int http_mhd_start(struct http_server *s, struct err *e);
@@ -329,8 +299,6 @@ enum MHD_Result http_hijack_queue(struct http_req *req);
 /* http_req.c */
 /* Starts a request whose request line has arrived. It takes ownership of the undecoded `target`. */
 void http_req_new(struct http_conn *c, char *target, size_t target_start);
-/* Checks the head, and calls the handler or rejects the request. */
-void http_req_begin(struct http_req *req, const char *method, const char *version);
 void http_conn_drop_req(struct http_conn *c);
 void http_req_set_phase(struct http_req *req, enum http_req_phase phase);
 void http_req_set_mode(struct http_req *req, enum http_body_mode mode);
@@ -348,8 +316,6 @@ void http_req_notify_gone(struct http_req *req);
 /* http_body.c */
 /* Returns whether the handler has asked for the body and still waits for its end. */
 bool http_body_is_wanted(const struct http_req *req);
-/* Appends to a buffered body, or notifies the handler that it is too large. */
-void http_body_collect(struct http_req *req, const char *p, size_t len);
 /* Removes the request's body from the server's budget. */
 void http_body_forget(struct http_req *req);
 /* Tells a handler that wants the body that it is complete, or that it failed with `code`. */
@@ -368,8 +334,6 @@ void http_response_begin(struct http_req *req, enum http_response_kind kind, int
 void http_response_headers(struct http_req *req, struct MHD_Response *response);
 enum MHD_Result http_response_queue(struct http_req *req);
 void http_headers_write(const struct http_header *headers, size_t count, struct buf *ret);
-/* Appends the server's and the handler's headers, and the Content-Type. */
-void http_response_headers_write(const struct http_req *req, struct buf *ret);
 /* Appends a whole response with its head, for a connection that is closed afterwards. */
 void http_response_write(const struct http_req *req, struct buf *ret);
 void http_response_drop(struct http_req *req);

@@ -236,8 +236,7 @@ static int accept_one(struct http_listener *l)
 		return 1;
 	}
 	origin = http_origin_new(l->transport, fd, &addr);
-	if (!http_fast_add(s, fd, origin))
-		http_conn_add(s, fd, origin);
+	http_conn_add(s, fd, origin);
 	http_origin_unref(origin);
 	return 1;
 }

@@ -49,16 +49,6 @@ static struct http_origin *adopting_take(struct http_server *s, int fd)
 	return o;
 }
 
-/* Forgets a socket that the library has closed instead of adopting it. */
-static void adopting_fail(struct http_server *s, int fd)
-{
-	struct http_origin *o = adopting_take(s, fd);
-
-	if (o->conn)
-		http_conn_free(o->conn);
-	http_origin_unref(o);
-}
-
 void http_conn_add(struct http_server *s, int fd, struct http_origin *origin)
 {
 	/* The library needs only the family, to choose its socket options. */
@@ -72,13 +62,13 @@ void http_conn_add(struct http_server *s, int fd, struct http_origin *origin)
 	if (MHD_add_connection(s->mhd, fd, (const struct sockaddr *)&addr,
 			       sizeof(struct sockaddr_in)) != MHD_YES &&
 	    s->adopting == origin)
-		adopting_fail(s, fd);
+		http_origin_unref(adopting_take(s, fd));
 }
 
 void http_conns_adopted(struct http_server *s)
 {
 	while (s->adopting)
-		adopting_fail(s, s->adopting->fd);
+		http_origin_unref(adopting_take(s, s->adopting->fd));
 }
 
 /*
@@ -104,7 +94,6 @@ void http_conn_suspend(struct http_conn *c, uint32_t events)
 
 void http_conn_resume(struct http_conn *c)
 {
-	http_fast_wake(c);
 	if (c->parked)
 		http_server_kick(c->server);
 	if (!c->suspended)
@@ -175,7 +164,7 @@ void http_parked_respond(struct http_server *s)
 /* Returns whether the library may have work for the connection that no event will announce. */
 static bool conn_is_active(const struct http_conn *c)
 {
-	if (c->parked || c->suspended || c->fast != HTTP_FAST_OFF)
+	if (c->parked || c->suspended)
 		return false;
 	return c->req || c->handed_over || c->target.state != HTTP_TARGET_NONE;
 }
@@ -638,13 +627,9 @@ static void on_connection(void *cls, struct MHD_Connection *mhd, void **context,
 	if (code == MHD_CONNECTION_NOTIFY_STARTED) {
 		int fd =
 			MHD_get_connection_info(mhd, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-		struct http_origin *o = adopting_take(cls, fd);
-		struct http_conn *c = o->conn ? o->conn : http_conn_new(cls, o);
 
-		http_origin_unref(o);
-		c->mhd = mhd;
-		target_open(c);
-		*context = c;
+		*context = http_conn_new(cls, mhd, adopting_take(cls, fd));
+		target_open(*context);
 	} else if (*context) {
 		struct http_conn *c = *context;
 
@@ -679,12 +664,6 @@ static enum MHD_Result on_access(void *cls, struct MHD_Connection *mhd, const ch
 
 	if (!req)
 		return MHD_NO;
-	if (req->reread || (req->simple && req->phase == HTTP_REQ_COMPLETE && *size > 0)) {
-		/* The handler has had this head and body from the fast path. */
-		req->reread = false;
-		*size = 0;
-		return MHD_YES;
-	}
 	if (req->phase <= HTTP_REQ_DISPATCHED)
 		return http_req_headers(req, method, version);
 	if (req->phase == HTTP_REQ_DRAINING)

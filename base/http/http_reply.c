@@ -115,34 +115,21 @@ static struct MHD_Response *whole_response(struct http_req *req)
 	return MHD_create_response_from_buffer(len, p, MHD_RESPMEM_MUST_FREE);
 }
 
-static void header_write(const char *name, const char *value, struct buf *ret)
-{
-	(void)buf_adds(ret, name);
-	(void)buf_add(ret, ": ", 2);
-	(void)buf_adds(ret, value);
-	(void)buf_add(ret, "\r\n", 2);
-}
-
 void http_headers_write(const struct http_header *headers, size_t count, struct buf *ret)
 {
 	for (size_t i = 0; i < count; i++)
-		header_write(headers[i].name, headers[i].value, ret);
-}
-
-void http_response_headers_write(const struct http_req *req, struct buf *ret)
-{
-	if (!req->anonymous)
-		http_headers_write(req->server->headers, req->server->headers_count, ret);
-	http_headers_write(req->headers, req->headers_count, ret);
-	if (req->type)
-		header_write("Content-Type", req->type, ret);
+		(void)buf_addf(ret, "%s: %s\r\n", headers[i].name, headers[i].value);
 }
 
 void http_response_write(const struct http_req *req, struct buf *ret)
 {
 	buf_addf(ret, "HTTP/1.1 %d %s\r\nConnection: close\r\nContent-Length: %zu\r\n", req->status,
 		 MHD_get_reason_phrase_for((unsigned)req->status), req->response.len);
-	http_response_headers_write(req, ret);
+	if (!req->anonymous)
+		http_headers_write(req->server->headers, req->server->headers_count, ret);
+	http_headers_write(req->headers, req->headers_count, ret);
+	if (req->type)
+		buf_addf(ret, "Content-Type: %s\r\n", req->type);
 	buf_adds(ret, "\r\n");
 	buf_add(ret, req->response.p, req->response.len);
 }

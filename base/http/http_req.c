@@ -12,7 +12,6 @@
 #include <strings.h>
 #include <sys/epoll.h>
 
-#include "base/http/http_simple.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
@@ -96,7 +95,6 @@ static void req_unref(struct http_req *req)
 	buf_done(&req->body);
 	buf_done(&req->rest);
 	http_origin_unref(req->origin);
-	http_simple_free(req->simple);
 	free(req->target);
 	free(req);
 }
@@ -164,12 +162,12 @@ static void reply_text(struct http_req *req, int status, const char *text)
 	http_reply(req, status, "application/json", &body);
 }
 
-void http_req_begin(struct http_req *req, const char *method, const char *version)
+static void req_begin(struct http_req *req, const char *method, const char *version)
 {
 	struct http_server *s = req->server;
 	struct err e = ERR_INIT;
 	const char *refusal;
-	int status = 0;
+	int status;
 
 	http_req_set_phase(req, HTTP_REQ_DISPATCHED);
 	handler_set(req, HTTP_HANDLER_ACTIVE);
@@ -182,7 +180,7 @@ void http_req_begin(struct http_req *req, const char *method, const char *versio
 	req->upgrade = has_token(http_req_header(req, "Connection"), "upgrade") ||
 		       http_req_header(req, "Upgrade");
 	req->is_1_0 = strcmp(version, "HTTP/1.0") == 0;
-	refusal = req->simple ? NULL : http_head_check(req, &status);
+	refusal = http_head_check(req, &status);
 	if (refusal)
 		reply_text(req, status, refusal);
 	else if (http_target_parse(req->target, &req->path, &req->query, &e) < 0)
@@ -194,7 +192,7 @@ void http_req_begin(struct http_req *req, const char *method, const char *versio
 enum MHD_Result http_req_headers(struct http_req *req, const char *method, const char *version)
 {
 	if (req->phase == HTTP_REQ_HEAD)
-		http_req_begin(req, method, version);
+		req_begin(req, method, version);
 	if (req->cut)
 		return MHD_NO;
 	if (req->content_length == 0) {
@@ -272,10 +270,8 @@ const char *http_req_arg(const struct http_req *req, const char *name)
 
 const char *http_req_header(const struct http_req *req, const char *name)
 {
-	if (!req->conn)
-		return NULL;
-	return req->simple ? http_simple_header(req->simple, name)
-			   : MHD_lookup_connection_value(req->conn->mhd, MHD_HEADER_KIND, name);
+	return req->conn ? MHD_lookup_connection_value(req->conn->mhd, MHD_HEADER_KIND, name)
+			 : NULL;
 }
 
 void http_req_own(struct http_req *req, void *state,

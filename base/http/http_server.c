@@ -49,7 +49,6 @@ void http_server_run(struct http_server *s)
 	s->running = true;
 	s->again = s->completed = false;
 	s->run_ms = http_now_ms();
-	http_fast_respond(s);
 	if (s->uploads)
 		http_uploads_poll(s);
 	http_targets_poll(s);
@@ -81,11 +80,6 @@ static void on_mhd_soon(uv_idle_t *idle)
 static void on_mhd_ready(uv_poll_t *poll, int status, int events)
 {
 	http_server_run(container_of(poll, struct http_server, mhd_poll));
-}
-
-static void on_fast_ready(uv_poll_t *poll, int status, int events)
-{
-	http_fast_poll(container_of(poll, struct http_server, fast_poll));
 }
 
 void http_server_kick(struct http_server *s)
@@ -222,13 +216,12 @@ static int start_watches(struct http_server *s, struct err *e)
 
 	s->gone_fd = epoll_create1(EPOLL_CLOEXEC);
 	s->idle_fd = epoll_create1(EPOLL_CLOEXEC);
-	s->fast_fd = epoll_create1(EPOLL_CLOEXEC);
-	if (s->gone_fd < 0 || s->idle_fd < 0 || s->fast_fd < 0)
+	if (s->gone_fd < 0 || s->idle_fd < 0)
 		return err_sys(e, "cannot start the HTTP server");
 	rc = uv_poll_init(s->loop, &s->gone_poll, s->gone_fd);
 	if (rc == 0) {
 		rc = uv_poll_init(s->loop, &s->mhd_poll, info->epoll_fd);
-		if (rc < 0 || uv_poll_init(s->loop, &s->fast_poll, s->fast_fd) < 0)
+		if (rc < 0)
 			abort(); /* cannot fail: the same call on the same loop just worked */
 	}
 	if (rc < 0)
@@ -237,8 +230,7 @@ static int start_watches(struct http_server *s, struct err *e)
 	(void)uv_idle_init(s->loop, &s->mhd_soon);
 	uv_timer_init(s->loop, &s->sweep);
 	uv_timer_init(s->loop, &s->grace);
-	s->handles = 7;
-	uv_poll_start(&s->fast_poll, UV_READABLE, on_fast_ready);
+	s->handles = 6;
 	uv_poll_start(&s->gone_poll, UV_READABLE, on_gone);
 	uv_poll_start(&s->mhd_poll, UV_READABLE, on_mhd_ready);
 	return 0;
@@ -252,7 +244,7 @@ int http_server_new(uv_loop_t *loop, const struct http_server_opts *opts, struct
 
 	s->loop = loop;
 	s->opts = *opts;
-	s->gone_fd = s->idle_fd = s->fast_fd = -1;
+	s->gone_fd = s->idle_fd = -1;
 	s->opts.clients_max = opts->clients_max ? opts->clients_max : LIMIT_HTTP_CLIENTS;
 	s->opts.idle_ms = opts->idle_ms ? opts->idle_ms : LIMIT_HTTP_IDLE_MS;
 	s->opts.header_ms = opts->header_ms ? opts->header_ms : LIMIT_HTTP_HEADER_MS;
@@ -264,7 +256,6 @@ int http_server_new(uv_loop_t *loop, const struct http_server_opts *opts, struct
 			MHD_stop_daemon(s->mhd);
 		fd_close_at(&s->gone_fd);
 		fd_close_at(&s->idle_fd);
-		fd_close_at(&s->fast_fd);
 		free(s);
 		return rc;
 	}
@@ -308,7 +299,6 @@ static void server_free(struct http_server *s)
 	http_tls_free(s->tls);
 	close(s->gone_fd);
 	close(s->idle_fd);
-	close(s->fast_fd);
 	s->closed(s->closed_data);
 	free(s);
 }
@@ -341,7 +331,6 @@ static void server_settle(struct http_server *s)
 	MHD_stop_daemon(s->mhd);
 	close_handle(s, (uv_handle_t *)&s->mhd_poll);
 	close_handle(s, (uv_handle_t *)&s->gone_poll);
-	close_handle(s, (uv_handle_t *)&s->fast_poll);
 	close_handle(s, (uv_handle_t *)&s->mhd_timer);
 	close_handle(s, (uv_handle_t *)&s->mhd_soon);
 	close_handle(s, (uv_handle_t *)&s->sweep);

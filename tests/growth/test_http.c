@@ -10,16 +10,13 @@
 #include "unit/base/http_fixture.h"
 
 #define CLIENTS 16
-#define SIMPLE_REQUEST "POST /x HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}"
-/* The missing space leaves this one to libmicrohttpd. */
-#define REQUEST "POST /x HTTP/1.1\r\nHost:x\r\nContent-Length: 2\r\n\r\n{}"
+#define REQUEST "POST /x HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}"
 
 /*
  * The client writes and reads. The server peeks, reads and writes; libmicrohttpd 0.9 adds two
  * setsockopt() calls. The event loop's share is less than two.
  */
 #define SYSCALLS_PER_REQUEST 9
-#define SYSCALLS_PER_SIMPLE_REQUEST 7 /* the same without setsockopt() */
 /* The usual margin would hide a walk, because clearing the library's buffer dominates the count. */
 #define IDLE_PERCENT 102
 
@@ -60,13 +57,13 @@ static void loop_run(void)
 }
 
 /* Each client sends a request, and all are answered from outside the server's callbacks. */
-static void round_run(const int *clients, const char *request)
+static void round_run(const int *clients)
 {
 	char response[512];
 
 	F.done = 0;
 	for (size_t i = 0; i < CLIENTS; i++)
-		cl_send(clients[i], request);
+		cl_send(clients[i], REQUEST);
 	while (F.done < CLIENTS)
 		loop_run();
 	for (size_t i = 0; i < CLIENTS; i++)
@@ -76,7 +73,7 @@ static void round_run(const int *clients, const char *request)
 		assert_true(recv(clients[i], response, sizeof response, 0) > 0);
 }
 
-static struct work round_beside(size_t idle, const char *request)
+static struct work round_beside(size_t idle)
 {
 	auto_free int *clients = xcalloc(CLIENTS + idle, sizeof *clients);
 	struct work work;
@@ -85,10 +82,10 @@ static struct work round_beside(size_t idle, const char *request)
 	for (size_t i = 0; i < CLIENTS + idle; i++)
 		clients[i] = cl_open();
 	fix_wait(http_server_clients(F.server) == CLIENTS + idle);
-	round_run(clients, request);
+	round_run(clients);
 	clocks_stopped = true;
 	work_begin();
-	round_run(clients, request);
+	round_run(clients);
 	work = work_end();
 	clocks_stopped = false;
 	for (size_t i = 0; i < CLIENTS + idle; i++)
@@ -99,17 +96,12 @@ static struct work round_beside(size_t idle, const char *request)
 
 static void test_a_deferred_response_needs_few_system_calls(void **state)
 {
-	assert_in_range(round_beside(0, REQUEST).syscalls, 0, CLIENTS * SYSCALLS_PER_REQUEST);
-	assert_in_range(round_beside(0, SIMPLE_REQUEST).syscalls, 0,
-			CLIENTS * SYSCALLS_PER_SIMPLE_REQUEST);
+	assert_in_range(round_beside(0).syscalls, 0, CLIENTS * SYSCALLS_PER_REQUEST);
 }
 
 static void test_idle_connections_cost_a_request_little(void **state)
 {
-	assert_work_within(round_beside(20, REQUEST), round_beside(20 * WORK_GROWTH, REQUEST),
-			   IDLE_PERCENT);
-	assert_work_within(round_beside(20, SIMPLE_REQUEST),
-			   round_beside(20 * WORK_GROWTH, SIMPLE_REQUEST), IDLE_PERCENT);
+	assert_work_within(round_beside(20), round_beside(20 * WORK_GROWTH), IDLE_PERCENT);
 }
 
 int main(int argc, char **argv)
