@@ -184,7 +184,7 @@ void engine_container_link_names(struct engine *engine, const struct container *
 
 bool engine_container_publishes(const struct container *c)
 {
-	return c->ports.n && network_container_publishes(c->live->engine, c);
+	return c->live && c->ports.n && network_container_publishes(c->live->engine, c);
 }
 
 void engine_container_follow(struct engine *e, struct container *c)

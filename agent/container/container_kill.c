@@ -98,7 +98,6 @@ void container_shorten_grace(struct container_live *l, int signal, int64_t grace
 struct request {
 	struct deferred deferred;
 	struct engine *engine;
-	struct container_live *live;
 	char *id;
 	int signal;
 	int rows, cols;  /* for a resize */
@@ -144,7 +143,6 @@ static struct request *request_new(struct container *c, int signal, engine_done 
 {
 	struct request *r = xcalloc(1, sizeof *r);
 
-	r->live = c->live;
 	r->engine = c->live->engine;
 	r->id = xstrdup(c->id);
 	r->signal = signal;

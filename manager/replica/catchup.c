@@ -3,6 +3,7 @@
  */
 #include "manager/replica/catchup.h"
 
+#include <assert.h>
 #include <utlist.h>
 
 #include "base/limits/swarm/catchup.h"
@@ -43,6 +44,7 @@ static void backlog_pop(struct catchup *c)
 {
 	struct catchup_change *change = c->backlog;
 
+	assert(change->next || change->prev == change);
 	DL_DELETE(c->backlog, change);
 	c->n_backlog--;
 	object_unref(change->old);
