@@ -267,12 +267,23 @@ static void settle_after_boot(struct container_live *l)
 	restore_settle(l, &end);
 }
 
+/* Up to release 0.2.0, an exec left its own exit status where settle_after_boot() looks. */
+static void exec_status_remove(const struct container_live *l)
+{
+	auto_free char *kept = container_data_dir(l->engine, l->c->id);
+	auto_free char *path = xasprintf("%s/exit.json", kept);
+
+	(void)unlink(path);
+}
+
 void container_restore_prepare(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
 
 	l->dirty = l->uses_volumes = access(dir, F_OK) == 0;
 	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
+	if (l->mounted) /* if it has exited, the runtime directory has its status too */
+		exec_status_remove(l);
 }
 
 void container_restore(struct container_live *l)

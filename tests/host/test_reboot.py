@@ -98,6 +98,22 @@ def test_policies_hold_and_an_old_status_is_not_taken_for_the_last(daemon, name)
     assert (seen["Status"], seen["ExitCode"]) == ("exited", 255)
 
 
+@pytest.mark.parametrize("upgraded", [False, True])
+def test_the_status_of_an_exec_is_not_taken_for_the_containers(daemon, name, upgraded):
+    run(daemon, name, WAITS)
+    daemon.docker("exec", name, "true")
+    if upgraded:  # Up to 0.2.0, an exec left its status in the container's directory.
+        daemon.docker("run", "--name", f"{name}-later", IMAGE, "true")
+        later, own = (Path(path).with_name("exit.json") for path in
+                      daemon.docker("inspect", "-f", "{{.HostsPath}}", f"{name}-later", name).split())
+        daemon.stop()
+        shutil.copy(later, own)
+        daemon.start()
+    shut_down(daemon, signal.SIGKILL)
+    boot(daemon)
+    assert state(daemon, name)["ExitCode"] == 255
+
+
 def test_secrets_stay_until_the_end_and_a_task_that_ended_well_has_not_failed(daemon, name, tmp_path):
     daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
     daemon.docker("secret", "create", name, "-", text="hidden")

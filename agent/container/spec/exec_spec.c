@@ -76,5 +76,6 @@ void exec_spec_make(const struct exec_spec_input *in, struct spec *container, st
 	shim->stop_signal = SPEC_UNSET;
 	shim->dns.port = SPEC_UNSET;
 	shim->relay_port = SPEC_UNSET;
+	str_set(&shim->keep, NULL); /* the exit status there is the container's */
 	shim_config_clear_log(shim);
 }
