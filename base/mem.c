@@ -104,11 +104,8 @@ void str_set(char **dst, const char *s)
 
 void mem_free_at(void *pp)
 {
-	int saved;
+	int saved = errno;
 
-	if (!*(void **)pp)
-		return;
-	saved = errno;
 	free(*(void **)pp);
 	errno = saved;
 }

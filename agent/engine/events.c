@@ -11,51 +11,14 @@
 #include "base/limits/engine.h"
 #include "base/limits/swarm/activity.h"
 
-static size_t text_size(const char *text)
-{
-	return text ? strlen(text) + 1 : 0;
-}
-
-/* Copies a string, which may be NULL, to `*at` and advances that. */
-static char *text_append(char **at, const char *text)
-{
-	char *copy = text ? *at : NULL;
-
-	if (text)
-		*at = mempcpy(copy, text, text_size(text));
-	return copy;
-}
-
-/* Copies the event into one allocation, which begins with the array of its attributes. */
-static void kept_init(struct kept_event *k, const struct engine_event *ev)
-{
-	const struct strmap attributes = ev->attributes ? *ev->attributes : (struct strmap){0};
-	const char **const texts[] = {&k->event.type, &k->event.action, &k->event.id,
-				      &k->event.scope, &k->event.stack};
-	size_t size = attributes.n * sizeof *attributes.v;
-	char *at;
-
-	k->event = *ev;
-	k->event.scope = ev->scope ? ev->scope : "local";
-	k->event.time_ns = ev->time_ns ? ev->time_ns : clock_wall_ns();
-	k->event.attributes = &k->attributes;
-	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-		size += text_size(*texts[i]);
-	LIST_EACH (a, &attributes)
-		size += text_size(a->key) + text_size(a->value);
-	k->attributes = (struct strmap){.v = xmalloc(size), .n = attributes.n};
-	at = (char *)(k->attributes.v + attributes.n);
-	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-		*texts[i] = text_append(&at, *texts[i]);
-	for (size_t i = 0; i < attributes.n; i++) {
-		k->attributes.v[i].key = text_append(&at, attributes.v[i].key);
-		k->attributes.v[i].value = text_append(&at, attributes.v[i].value);
-	}
-}
-
 static void kept_done(struct kept_event *k)
 {
-	free(k->attributes.v);
+	free((char *)k->event.type);
+	free((char *)k->event.action);
+	free((char *)k->event.id);
+	free((char *)k->event.scope);
+	free((char *)k->event.stack);
+	strmap_done(&k->attributes);
 	*k = (struct kept_event){0};
 }
 
@@ -122,7 +85,15 @@ void engine_event(struct engine *engine, const struct engine_event *ev)
 
 	kept_done(k);
 	k->number = engine->counters.events++;
-	kept_init(k, ev);
+	k->event = (struct engine_event){.type = xstrdup(ev->type),
+					 .action = xstrdup(ev->action),
+					 .id = xstrdup(ev->id),
+					 .scope = xstrdup(ev->scope ? ev->scope : "local"),
+					 .time_ns = ev->time_ns ? ev->time_ns : clock_wall_ns(),
+					 .attributes = &k->attributes,
+					 .stack = xstrdup(ev->stack)};
+	for (size_t i = 0; ev->attributes && i < ev->attributes->n; i++)
+		strmap_set(&k->attributes, ev->attributes->v[i].key, ev->attributes->v[i].value);
 	for (struct engine_watch *w = engine->watches; w; w = engine->watch_next) {
 		engine->watch_next = w->next;
 		w->event(w->arg, &k->event);

@@ -74,34 +74,7 @@ static bool class_has_expired(const struct store *view, enum audit_class cls,
 }
 
 /*
- * Fills in the charges of a class of `count` records, oldest first, and returns their number. It
- * stops once one account is known to remain the largest after losing `excess` records, as it does
- * in a burst of writes, because the newer records then cannot change which ones are dropped.
- */
-static size_t class_charge(const struct store *view, enum audit_class cls, size_t count,
-			   size_t excess, int64_t now_ns, struct audit_charge *ret)
-{
-	const struct audit_period period = audit_period_at(now_ns);
-	bool any_expired = class_has_expired(view, cls, &period);
-	size_t n = 0, run = 0; /* consecutive records of one account */
-	struct store_walk w;
-
-	/* `count` ends this walk, which saves comparing each ID with the class. */
-	store_walk_kind_after(&w, view, KIND_AUDIT, audit_class_prefix(cls));
-	for (; n < count && (any_expired || run < count - run + excess); n++) {
-		const struct audit_record *r = store_walk_next(&w);
-
-		ret[n] = (struct audit_charge){
-			.account = audit_account(&r->caller, r->changes.n > 0),
-			.size = 1,
-			.expired = any_expired && !audit_period_has(&period, r->o.id)};
-		run = n > 0 && ret[n].account == ret[n - 1].account ? run + 1 : 1;
-	}
-	return n;
-}
-
-/*
- * Makes space in a class of `count` records. That visits most of them, so it frees enough for many
+ * Makes space in a class of `count` records. That visits all of them, so it frees enough for many
  * writes. A write that fills its entry leaves this to the next, unless the class is far too large.
  */
 static void class_trim(const struct store *view, enum audit_class cls, size_t count, size_t added,
@@ -110,12 +83,20 @@ static void class_trim(const struct store *view, enum audit_class cls, size_t co
 	auto_free struct audit_charge *charges = xcalloc(count, sizeof *charges);
 	size_t excess = count - class_retained(cls, added);
 	size_t required = count > quotas[cls] + quotas[cls] / 2 ? added : 0;
+	const struct audit_period period = audit_period_at(now_ns);
 	const struct audit_record *r;
+	bool any_expired = class_has_expired(view, cls, &period);
 	struct store_walk w;
 
+	/* `count` ends this walk, which saves comparing each ID with the class. */
+	store_walk_kind_after(&w, view, KIND_AUDIT, audit_class_prefix(cls));
+	for (size_t i = 0; i < count && (r = store_walk_next(&w)); i++)
+		charges[i] = (struct audit_charge){
+			.account = audit_account(&r->caller, r->changes.n > 0),
+			.size = 1,
+			.expired = any_expired && !audit_period_has(&period, r->o.id)};
 	/* A later version may have a larger quota. Its surplus is not deleted all at once. */
 	excess = MIN_OF(excess, quotas[cls] / LIMIT_AUDIT_TRIM_PART + 2 * added);
-	count = class_charge(view, cls, count, excess, now_ns, charges);
 	audit_shares_trim(charges, count, excess);
 	audit_log_walk(&w, view, cls);
 	for (size_t i = 0, deleted = 0; i < count && deleted < excess; i++) {

@@ -22,7 +22,6 @@
 #include "manager/controller/measures.h"
 #include "manager/replica/catchup.h"
 #include "manager/replica/timekeeper.h"
-#include "manager/store/changes_settle.h"
 
 #define COLLECT_MS 5                   /* interval between rounds of incremental freeing */
 #define TOO_LARGE_NS (60 * NS_PER_SEC) /* rate limit for the "too large" error */
@@ -41,7 +40,6 @@ struct replica {
 	struct store *store;
 	struct raft_node *raft;
 	struct proposer *proposer;
-	struct changes proposed; /* the last entry that was built, decoded; may be empty */
 	struct controller *controllers[CONTROLLER_COUNT];
 	struct catchup *catchup; /* while the controllers are starting */
 	struct world_timer catchup_timer;
@@ -106,15 +104,11 @@ static void view_rewind(void *arg, struct proposal *p)
 
 static void view_close(void *arg, struct proposal *p)
 {
-	struct replica *r = arg;
 	struct view *v = p->view;
 
+	(void)arg;
 	store_free(v->fork);
-	changes_done(&r->proposed);
-	if (p->last)
-		changes_done(&v->changes); /* view_take() has not decoded them */
-	else
-		r->proposed = v->changes;
+	changes_done(&v->changes);
 	free(v);
 }
 
@@ -142,19 +136,22 @@ static int verdict_error(const struct store_result *result, struct err *e)
 static int view_take(struct proposal *p, size_t from, struct err *e)
 {
 	struct view *v = p->view;
-	struct store_result result;
+	struct store_result result = {.verdict = STORE_APPLIED};
 	int rc;
 
 	if (v->changes.n == from)
 		return 0;
-	p->changes = (unsigned)v->changes.n;
-	if (p->last)
-		return changes_encode_from(&v->changes, from, &p->bytes);
-	rc = changes_settle(&v->changes, from, &p->bytes, e);
+	if (!p->last)
+		store_stage(v->fork, &v->changes, from, &result);
+	rc = verdict_error(&result, e);
 	if (rc < 0)
 		return rc;
-	store_stage(v->fork, &v->changes, from, &result);
-	return verdict_error(&result, e);
+	p->changes = (unsigned)v->changes.n;
+	rc = changes_encode_from(&v->changes, from, &p->bytes);
+	return rc < 0 ? err_set(e, rc,
+				"the change exceeds the limit of %u KiB for one write to the swarm",
+				LIMIT_ENTRY >> 10)
+		      : 0;
 }
 
 int64_t replica_now_ns(struct replica *r)
@@ -483,15 +480,10 @@ static int state_apply(void *arg, uint64_t index, const void *p, size_t n, bool 
 	struct replica *r = arg;
 	struct store_result result;
 	struct err e = ERR_INIT;
-	int rc = 0;
+	int rc = store_apply(r->store, p, n, &result, &e);
 
 	(void)index;
-	/* No entry is built while one is in flight, so our own is the last that was built. */
-	if (own && r->proposed.n > 0)
-		store_apply_changes(r->store, &r->proposed, &result);
-	else
-		rc = store_apply(r->store, p, n, &result, &e);
-	changes_done(&r->proposed);
+	(void)own;
 	/*
 	 * Entries are validated when proposed and authenticated on disk, so a bad one is our bug.
 	 */
@@ -687,7 +679,6 @@ static void raft_closed(void *arg)
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		controller_free(r->controllers[i]);
 	measures_clear(&r->measures);
-	changes_done(&r->proposed);
 	store_free(r->store);
 	/* Stop it last, because freeing a controller's fork of the store can start it. */
 	world_timer_stop(r->world, &r->collect);

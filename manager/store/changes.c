@@ -17,7 +17,6 @@
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
-#include "manager/store/changes_settle.h"
 
 #define CHANGES_FORMAT 1
 #define CHANGES_FORMAT_LZ4 2
@@ -288,25 +287,6 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 	if (LZ4_decompress_safe((const char *)p, plain.p, (int)(end - p), (int)size) != (int)size)
 		return err_set(e, -EBADMSG, "compressed batch of changes is corrupt");
 	return changes_decode_plain(plain.p, plain.len, ret, e);
-}
-
-int changes_settle(struct changes *c, size_t from, struct buf *ret, struct err *e)
-{
-	size_t offset = ret->len;
-	int rc = changes_encode_from(c, from, ret);
-	const uint8_t *p, *end;
-
-	if (rc < 0)
-		return err_set(e, rc,
-			       "the change exceeds the limit of %u KiB for one write to the swarm",
-			       LIMIT_ENTRY >> 10);
-	changes_truncate(c, from);
-	if (from == 0) /* these bytes begin with the format, and may be compressed */
-		return changes_decode(ret->p, ret->len, c, e);
-	end = (const uint8_t *)ret->p + ret->len;
-	for (p = (const uint8_t *)ret->p + offset; rc == 0 && p < end;)
-		rc = change_decode(&p, end, c, e);
-	return rc;
 }
 
 /*

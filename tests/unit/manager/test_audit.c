@@ -211,18 +211,6 @@ static void a_full_class_is_shared_between_callers(void **state)
 	store_free(s);
 }
 
-static void a_slim_majority_does_not_pay_for_a_whole_trim(void **state)
-{
-	const int64_t quota = LIMIT_AUDIT_ERROR_RECORDS, older = quota / 2 + 10;
-	struct store *s = with_cluster();
-
-	add_by(s, "older", false, 1, older);
-	add_by(s, "newer", false, older + 1, quota - older + 1);
-	assert_false(has(s, AUDIT_ERROR, 1));
-	assert_false(has(s, AUDIT_ERROR, older + 1));
-	store_free(s);
-}
-
 static void invalid_records_are_not_appended(void **state)
 {
 	struct control_request r = {.op = CONTROL_AUDIT_APPEND};
@@ -327,7 +315,6 @@ int main(void)
 		TEST(records_from_the_future_go_first),
 		TEST(invalid_records_are_not_appended),
 		TEST(a_full_class_is_shared_between_callers),
-		TEST(a_slim_majority_does_not_pay_for_a_whole_trim),
 		TEST(changes_lose_only_their_credentials),
 		TEST(texts_are_cleaned),
 		TEST(the_largest_record_fits_in_a_line),
