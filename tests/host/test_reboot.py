@@ -109,6 +109,7 @@ def test_the_status_of_an_exec_is_not_taken_for_the_containers(daemon, name, upg
         daemon.stop()
         shutil.copy(later, own)
         daemon.start()
+        daemon.docker("rm", f"{name}-later")
     shut_down(daemon, signal.SIGKILL)
     boot(daemon)
     assert state(daemon, name)["ExitCode"] == 255
