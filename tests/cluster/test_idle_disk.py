@@ -24,7 +24,8 @@ def recently_written(swarm):
 
 def test_idle_nodes_write_nothing(swarm):
     swarm.ask("m1", "POST", "/networks/create", {"Name": "back", "Driver": "overlay"})
-    container = {"Image": IMAGE, "StopSignal": "SIGKILL", "Healthcheck": {"Test": ["CMD", "true"], "Interval": 2 * 10**9}}
+    container = {"Image": IMAGE, "StopSignal": "SIGKILL",
+                 "Healthcheck": {"Test": ["CMD", "true"], "Interval": 2 * 10**9}}
     swarm.ask("m1", "POST", "/services/create", {
         "Name": "web", "Mode": {"Replicated": {"Replicas": 4}},
         "Labels": {"shoal.autoscale.min": "4", "shoal.autoscale.max": "8", "shoal.autoscale.cpu": "90"},
