@@ -1,14 +1,25 @@
 /*
  * Lists and sorted maps. See table.h.
  */
+#include <malloc.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "base/table/table_impl.h"
 
+#define EXACT_ITEMS 256 /* shorter lists have no spare capacity */
+
+/* Makes room for one more item. Long lists grow by an eighth, since realloc() may copy them. */
+static void *items_grow(void *v, size_t n, size_t size)
+{
+	if (n < EXACT_ITEMS)
+		return xreallocarray(v, n + 1, size);
+	return malloc_usable_size(v) / size > n ? v : xreallocarray(v, n + n / 8, size);
+}
+
 void strs_add(struct strs *s, const char *value)
 {
-	s->v = xreallocarray(s->v, s->n + 1, sizeof *s->v);
+	s->v = items_grow(s->v, s->n, sizeof *s->v);
 	s->v[s->n++] = xstrdup(value);
 }
 
@@ -82,7 +93,7 @@ void *list_add_(void **v, size_t *n, size_t size)
 {
 	char *item;
 
-	*v = xreallocarray(*v, *n + 1, size);
+	*v = items_grow(*v, *n, size);
 	item = (char *)*v + *n * size;
 	memset(item, 0, size);
 	(*n)++;
