@@ -43,37 +43,4 @@ if(TARGET unit_growth_test_network_tables)
 		-Wl,--wrap=nft_run,--wrap=nft_request)
 endif()
 
-# Each tests/fuzz/fuzz_NAME.c exercises one parser of untrusted input. A normal build runs it over
-# the files in tests/fuzz/corpus/NAME as the test fuzz/NAME. With clang, -DSHOAL_FUZZ=ON builds a
-# libFuzzer program to run manually: build-fuzz/bin/fuzz_NAME tests/fuzz/corpus/NAME.
-function(shoal_fuzz source)
-	get_filename_component(target ${source} NAME_WE)
-	string(REGEX REPLACE "^fuzz_" "" name ${target})
-	add_executable(${target} ${source})
-	target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}
-		${PROJECT_SOURCE_DIR}/tests)
-	foreach(lib api cli manager agent builder net image oci container scheduler model base)
-		if(TARGET shoal_${lib})
-			target_link_libraries(${target} PRIVATE shoal_${lib})
-		endif()
-	endforeach()
-	if(SHOAL_FUZZ)
-		target_link_options(${target} PRIVATE -fsanitize=fuzzer,address,undefined)
-		set_target_properties(${target} PROPERTIES
-			RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-	else()
-		target_link_libraries(${target} PRIVATE fuzz-driver)
-		target_compile_options(${target} PRIVATE ${SHOAL_TEST_OPTIONS})
-		add_test(NAME fuzz/${name}
-			COMMAND ${target} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name})
-		set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT 600)
-		add_dependencies(unit-tests ${target})
-	endif()
-endfunction()
-
-add_library(fuzz-driver OBJECT fuzz/driver.c)
-target_include_directories(fuzz-driver PRIVATE ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR})
-file(GLOB fuzzers CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/fuzz_*.c)
-foreach(source ${fuzzers})
-	shoal_fuzz(${source})
-endforeach()
+add_subdirectory(fuzz)

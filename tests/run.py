@@ -4,7 +4,9 @@ tests/README.md describes the tiers.
 """
 
 import argparse
+import math
 import os
+import re
 import secrets
 import shutil
 import signal
@@ -19,31 +21,42 @@ from runner.report import Report
 from runner.results import SKIPPED, Case
 
 BUDGET_MINUTES = {"quick": 12, "full": 80}
+TIME_LIMIT_MINUTES = 180
 EXPECTED_SKIPS = TOP / "tests/expected-skips.txt"
 USAGE = """\
 Runs Shoal's tests. Tests that cannot run on this machine, for example without root, are reported as skipped.
 
   deploy/test                  the quick tier: 12 minutes on two CPUs
-  deploy/test full             all tests of all parts: 80 minutes
+  deploy/test full             all tests of all parts, except those marked +: 80 minutes
   deploy/test PART...          all tests of these parts
   deploy/test quick PART...    only the quick tests of these parts"""
 
 
+def pattern(text):
+    try:
+        return re.compile(text)
+    except re.error as error:
+        raise argparse.ArgumentTypeError(f"{text} is not a regular expression: {error}")
+
+
 def arguments(argv):
-    listed = [f"{'*' if name in parts.QUICK_PARTS else ' '} {name:8} {part.__doc__}"
-              for name, part in parts.PARTS.items()]
+    marks = dict.fromkeys(parts.QUICK_PARTS, "*") | dict.fromkeys(parts.ON_REQUEST_PARTS, "+")
+    listed = [f"{marks.get(name, ' ')} {name:8} {part.__doc__}" for name, part in parts.PARTS.items()]
     listed += [f"  {name:8} the same as: {' '.join(others)}" for name, others in parts.ALIASES.items()]
     parser = argparse.ArgumentParser(
         prog="deploy/test", formatter_class=argparse.RawDescriptionHelpFormatter, description=USAGE,
-        epilog="parts (* is in the quick tier):\n" + "\n".join(listed))
+        epilog="parts (* is in the quick tier, + runs only when it is named):\n" + "\n".join(listed))
     parser.add_argument("words", nargs="*", metavar="[quick|full] PART", help=argparse.SUPPRESS)
     parser.add_argument("--strict", action="store_true",
                         help="count a skip as a failure unless tests/expected-skips.txt lists its reason")
     parser.add_argument("--reverse", action="store_true", help="run the tests of each file in reverse order")
     parser.add_argument("--jobs", type=int, default=default_capacity(), metavar="N",
                         help="run up to N test files at once (default: %(default)s)")
-    parser.add_argument("--minutes", type=float, default=180, metavar="N",
-                        help="stop the run after N minutes (default: %(default)s)")
+    parser.add_argument("--minutes", type=float, metavar="N",
+                        help="fuzz: run each fuzzer for at least N minutes; soak: run for N minutes; "
+                             f"otherwise: stop the run after N minutes (default: {TIME_LIMIT_MINUTES})")
+    parser.add_argument("--only", type=pattern, default="", metavar="REGEX",
+                        help="run only the test files, test programs and fuzzers whose name contains a match")
     args = parser.parse_intermixed_args(argv)
     words = list(args.words) or ["quick"]
     args.tier = words.pop(0) if words[0] in BUDGET_MINUTES else "full"
@@ -51,8 +64,12 @@ def arguments(argv):
     if unknown := names - set(parts.PARTS):
         parser.error(f"unknown part: {', '.join(sorted(unknown))}; the parts are: {' '.join(parts.PARTS)}")
     args.budget = None if names else BUDGET_MINUTES[args.tier]
-    names = names or (parts.PARTS if args.tier == "full" else parts.QUICK_PARTS)
+    names = names or (set(parts.PARTS) - set(parts.ON_REQUEST_PARTS) if args.tier == "full" else parts.QUICK_PARTS)
     args.parts = [name for name in parts.PARTS if name in names]
+    if set(names) & set(parts.TIMED_PARTS):
+        args.time_limit = math.inf  # Each job still has its own timeout.
+    else:
+        args.time_limit = 60 * (TIME_LIMIT_MINUTES if args.minutes is None else args.minutes)
     return args
 
 
@@ -89,7 +106,7 @@ def set_environment(args):
 
 
 def plan_jobs(args, scratch, report):
-    plan = parts.Plan(args.tier == "full", scratch)
+    plan = parts.Plan(args.tier == "full", scratch, args)
     for name in args.parts:
         try:
             parts.PARTS[name](plan)
@@ -106,7 +123,7 @@ def main(argv=None):
     set_environment(args)
     scratch = Path(tempfile.mkdtemp(prefix="shoal-test-"))
     (scratch / "logs").mkdir()
-    queue = Queue(scratch / "logs", report.add, args.jobs, args.minutes * 60)
+    queue = Queue(scratch / "logs", report.add, args.jobs, args.time_limit)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, queue.interrupt)
     jobs = plan_jobs(args, scratch, report)

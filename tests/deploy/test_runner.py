@@ -104,6 +104,16 @@ def test_a_tier_selects_pytest_tests_by_their_marks(main, tmp_path, monkeypatch,
     assert "FAILED tests/test_sample.py::test_bad" in lines and "skipped 1: needs docker" in lines
 
 
+def test_only_selects_files_by_name(main, tmp_path, monkeypatch):
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/pytest.ini").touch()
+    (tmp_path / "tests/test_good.py").write_text("def test_it(): pass")
+    (tmp_path / "tests/test_bad.py").write_text("def test_it(): assert False")
+    monkeypatch.setattr(parts, "Job", lambda *args, **options: Job(*args, **options, cwd=tmp_path))
+    status, lines = main(words=["--only", "go+d"], part=lambda plan: plan.pytest("part", "tests"))
+    assert (status, lines[-1]) == (0, "1 passed, 0 failed, 0 skipped")
+
+
 @pytest.mark.parametrize("status", [0, 3])
 def test_pytest_without_a_report_has_failed(execute, status):
     (job,) = execute(shell("file", f"exit {status}", read=results.of_pytest))
@@ -139,7 +149,8 @@ def test_a_run_in_which_nothing_ran_does_not_succeed(main):
 
 
 @pytest.mark.parametrize("words, tier, chosen", [
-    ("", "quick", "gcc rules deploy host cluster"), ("full", "full", " ".join(parts.PARTS)),
+    ("", "quick", "gcc rules deploy host cluster"),
+    ("full", "full", " ".join(name for name in parts.PARTS if name not in parts.ON_REQUEST_PARTS)),
     ("tidy host", "full", "rules host lint"), ("quick --strict asan", "quick", "asan"),
     *((name, "full", name) for name in "gcc clang asan deploy host cluster chaos races vm flaws".split())])
 def test_tiers_and_part_names(words, tier, chosen):

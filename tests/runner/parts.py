@@ -49,12 +49,23 @@ def without_aslr():
 
 
 class Plan:
-    """Collects the jobs of the chosen parts. `scratch` is a directory for the tests' temporary files."""
+    """
+    Collects the jobs of the chosen parts. `scratch` is a directory for the tests' temporary files, and `args` is the
+    parsed command line.
+    """
 
-    def __init__(self, full, scratch):
-        self.full, self.scratch = full, scratch
+    def __init__(self, full, scratch, args):
+        self.full, self.scratch, self.args = full, scratch, args
         self.unit_target = "all-unit-tests" if full else "unit-tests"
         self.jobs, self.builds, self.files = [], {}, 0
+
+    def selects(self, name):
+        """Returns whether --only selects the test job of this name."""
+        return bool(self.args.only.search(name))
+
+    def minutes(self, default):
+        """Returns the duration for one of TIMED_PARTS."""
+        return default if self.args.minutes is None else self.args.minutes
 
     def add(self, *args, **options):
         self.jobs.append(Job(*args, **options))
@@ -91,7 +102,7 @@ class Plan:
         self.add(part, f"list the tests of {directory}",
                  ["ctest", "--test-dir", directory, "--show-only=json-v1", *([] if self.full else ["-LE", "slow"])],
                  needs=(build,), rank=RANK_BUILD,
-                 then=lambda job: [job_of(test) for test in ctest_tests(job.output())])
+                 then=lambda job: [job_of(test) for test in ctest_tests(job.output()) if self.selects(test["name"])])
 
     def pytest(self, part, path, needs=(), marks=None, prefix=(), rank=0, **options):
         """Adds one job for every file under `path` that has a test of this depth."""
@@ -108,7 +119,8 @@ class Plan:
                        results.of_pytest, needs=needs, rank=rank + min(count, 999), **options)
 
         self.add(part, f"list the tests of {path}", [*PYTEST, *select, "--collect-only", path], rank=RANK_BUILD,
-                 then=lambda job: [job_of(*item) for item in pytest_files(job.output()).items()])
+                 then=lambda job: [job_of(file, count) for file, count in pytest_files(job.output()).items()
+                                   if self.selects(file)])
 
 
 def ctest_tests(output):
@@ -211,6 +223,8 @@ def part_flaws(plan):
 PARTS = {name.removeprefix("part_"): part for name, part in list(globals().items()) if name.startswith("part_")}
 ALIASES = {"tidy": ("rules", "lint")}
 QUICK_PARTS = ("gcc", "rules", "deploy", "host", "cluster")
+ON_REQUEST_PARTS = ("fuzz", "soak")  # They are in no tier, and run only when they are named.
+TIMED_PARTS = ("fuzz", "soak")  # For these, --minutes is a duration instead of the run's time limit.
 
 
 def package_groups(names, full):
