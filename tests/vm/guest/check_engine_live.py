@@ -113,8 +113,11 @@ def check_update():
 def check_a_refused_update_changes_nothing():
     with engine() as d, running(d, ["sleep", "1000"], Memory=64 * MB) as ident:
         here, before = d.group(ident), host(d, ident)
-        refused(d, "POST", "/containers/%s/update" % ident, 400, "cpuset.mems: Invalid argument",
+        refused(d, "POST", "/containers/%s/update" % ident, 400, "memory nodes are not available",
                 {"Memory": 32 * MB, "CpusetCpus": "0", "CpusetMems": "60"})
+        # Only the kernel refuses this value, after the other two have been written.
+        refused(d, "POST", "/containers/%s/update" % ident, 400, "pids.max: Invalid argument",
+                {"Memory": 32 * MB, "CpusetCpus": "0", "PidsLimit": 1 << 30})
         assert host(d, ident) == before
         has = (read(here / "memory.max"), read(here / "cpuset.cpus.effective"),
                read(here / "cpuset.mems.effective"))
