@@ -42,6 +42,8 @@ class Job:
     load: int = WAITS
     rank: float = 0  # The highest starts first.
     timeout: float = TIMEOUT_S
+    stage: int = 0  # It starts when its part's jobs of lower stages have ended, even if they failed.
+    show: bool = False  # whether its output is also printed after success
     # Set by the queue:
     log: Path = None
     status: int = None
@@ -101,7 +103,8 @@ class Queue:
         while doomed := [(job, why) for job in self.waiting if (why := self.obstacle(job))]:
             for job, why in doomed:
                 self.abandon(job, why)
-        ready = [job for job in self.waiting if all(need.ended for need in job.needs)]
+        stages = {job.part: job.stage for job in sorted([*self.waiting, *self.running], key=lambda job: -job.stage)}
+        ready = [job for job in self.waiting if job.stage == stages[job.part] and all(need.ended for need in job.needs)]
         ready.sort(key=lambda job: -job.rank)
         background = [job for job in ready if job.load == BACKGROUND]
         if background and not any(job.load == BACKGROUND for job in self.running):

@@ -16,7 +16,7 @@ from collections import Counter
 from functools import cache
 from pathlib import Path
 
-from . import results
+from . import measuring, results
 from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, TOP, WAITS, Job
 
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
@@ -220,16 +220,31 @@ def part_flaws(plan):
     plan.pytest("flaws", "tests/flaws", (plan.programs(),), rank=RANK_LONG, load=COMPUTES)
 
 
+def part_coverage(plan):
+    """the line and branch coverage of `gcc`, `host` and `cluster`, by module"""
+    measuring.add_coverage(plan)
+
+
+def part_mutants(plan):
+    """200 random mutations of Raft, recovery, access control and the runtime; the tests must catch 90%"""
+    if os.geteuid() != 0:
+        raise Unavailable("needs root")
+    measuring.add_mutants(plan)
+
+
 PARTS = {name.removeprefix("part_"): part for name, part in list(globals().items()) if name.startswith("part_")}
 ALIASES = {"tidy": ("rules", "lint")}
 QUICK_PARTS = ("gcc", "rules", "deploy", "host", "cluster")
-ON_REQUEST_PARTS = ("fuzz", "soak")  # They are in no tier, and run only when they are named.
+# These are in no tier, and run only when they are named.
+ON_REQUEST_PARTS = ("fuzz", "soak", "coverage", "mutants")
 TIMED_PARTS = ("fuzz", "soak")  # For these, --minutes is a duration instead of the run's time limit.
 
 
 def package_groups(names, full):
     """Returns the groups of `deploy/deps --for` that the parts need."""
     groups = {"unit"} | {"lint", "clang", "vm"} & set(names)
-    if {"deploy", "host", "cluster", "chaos", "races", "vm", "flaws"} & set(names):
+    if {"deploy", "host", "cluster", "chaos", "races", "vm", "flaws", "coverage", "mutants"} & set(names):
         groups |= {"daemon", "slow"} if full else {"daemon"}
+    if "coverage" in names:
+        groups.add("clang")
     return sorted(groups)

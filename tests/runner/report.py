@@ -48,6 +48,8 @@ class Report:
             print(f"{word:7} {job.part:7} {times(job.ended - job.started, job.cpu)}  {job.name}", flush=True)
         if failed and job.log:
             print(f"{job.output()[-OUTPUT_MAX:]}\nThe whole output is in {job.log}.\n", flush=True)
+        elif job.show:
+            print(job.output(), flush=True)
 
     def cases(self, outcome=None):
         return [case for job in self.jobs for case in job.cases if outcome in (None, case.outcome)]
