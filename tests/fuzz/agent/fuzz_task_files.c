@@ -4,6 +4,12 @@
  * Anyone who can create a config controls this input, and every agent that runs its tasks expands
  * it. The result must stay within the size limit, and an error message must not leak the task's
  * secret.
+ *
+ * Input: Templated configs and secrets
+ * Runs in: `shoald`, as root
+ * Covers: agent/worker/task_files.c:names_file,file_id,files_env_value,call_*,files_field
+ * Covers: agent/worker/task_files.c:content_expand
+ * Dictionary: base/template/
  */
 #include <assert.h>
 #include <errno.h>

@@ -2,6 +2,10 @@
  * Fuzzes the WebSocket frame parser.
  *
  * The payload, the pongs and the close status must be the same however the input is split.
+ *
+ * Input: WebSocket frames of an API client
+ * Runs in: `shoald`, as root
+ * Covers: api/container/websocket.c:head_*,payload_take,close_status,frame_end,websocket_read
  */
 #include <assert.h>
 #include <string.h>

@@ -2,6 +2,10 @@
  * Fuzzes the parsers of times and durations.
  *
  * A time that was parsed must survive a round trip through its text form.
+ *
+ * Input: Times and durations in requests and images
+ * Runs in: `shoald`, as root
+ * Covers: base/clock.c:*_parse*,time_read,unit_ns
  */
 #include <assert.h>
 #include <stdint.h>

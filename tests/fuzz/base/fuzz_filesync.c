@@ -4,6 +4,11 @@
  * The input is a series of packets, each after a byte with its length. The length 255 starts
  * another transfer into the same directory. Nothing may appear outside that directory, and after a
  * complete transfer the index must agree with the disk.
+ *
+ * Input: A build context that a BuildKit client sends
+ * Runs in: `shoald`, as root
+ * Covers: base/filesync/listing.c base/filesync/receive.c
+ * Covers: base/filesync/packet.c:sync_mode_from_wire,sync_packet_receive
  */
 #include <fcntl.h>
 #include <string.h>

@@ -3,6 +3,10 @@
  *
  * The frames or the error must be the same however the input is split, and whether or not
  * frame_reader_keep() is called. The first byte sets the chunk size.
+ *
+ * Input: Frames from another node
+ * Runs in: `shoald`, as root
+ * Covers: base/frame.c:frame_reader_*,part_*,header_read base/stream/stream_hello.c:*_read
  */
 #include <assert.h>
 #include <stdint.h>

@@ -3,6 +3,14 @@
  *
  * The first byte selects the server or the client. The rest follows a valid HTTP/2 preface, and
  * then the peer disconnects. Every call must end, and the connection must close.
+ *
+ * Input: gRPC calls and responses of a BuildKit client
+ * Runs in: `shoald`, as root
+ * Covers: base/grpc/grpc_session.c:on_begin_headers,on_header,on_data,on_frame_received
+ * Covers: base/grpc/grpc_session.c:on_stream_closed
+ * Covers: base/grpc/grpc_call.c:message_next,input_*,receive_locked,grpc_call_header,grpc_metadata
+ * Covers: base/grpc/grpc_client.c:message_decode,code_to_errno,grpc_client_status
+ * Covers: base/grpc/grpc_server.c:grpc_server_dispatch
  */
 #include <assert.h>
 #include <string.h>

@@ -2,6 +2,10 @@
  * Fuzzes the parsers of HTTP request targets and query filters.
  *
  * Every accessor is called on input that was accepted.
+ *
+ * Input: The paths, queries and filters of API requests
+ * Runs in: `shoald`, as root
+ * Covers: base/http/http_url.c api/query.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -2,6 +2,10 @@
  * Fuzzes ignore files. The first line of the input is a path, and the rest is the file.
  *
  * A directory whose result cannot vary must have the same result as the path below it.
+ *
+ * Input: `.dockerignore` and the patterns of `COPY`
+ * Runs in: `shoald`, as root
+ * Covers: base/path/path_pattern.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -3,6 +3,11 @@
  *
  * The members or the error must be the same however the input is split and interrupted, and a
  * member's blocks must be in order and lie within its size.
+ *
+ * Input: The tar headers of layers, build contexts and copied files
+ * Runs in: `shoald`, as root
+ * Covers: base/tar/tar_reader.c base/tar/tar_decode.c base/tar/tar_pax.c base/tar/tar_sparse.c
+ * Options: -max_len=16384
  */
 #include <assert.h>
 #include <string.h>

@@ -7,6 +7,12 @@
  *
  * Run libFuzzer with -detect_leaks=0, which leaves only the check at exit. Each thread's random
  * generator is in OpenSSL's locked heap, which LeakSanitizer does not scan.
+ *
+ * Input: What an API client sends before it is authenticated
+ * Runs in: `shoald`, as root
+ * Covers: base/http/http_mhd.c:target_span,tail_read,target_take,is_token,is_host,head_line
+ * Covers: base/http/http_mhd.c:ends_chunked,*_check
+ * Options: -detect_leaks=0
  */
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -3,6 +3,10 @@
  *
  * The input is decoded as each kind of message. What can be decoded must survive encoding, and
  * options must either be accepted or refused with a message.
+ *
+ * Input: The messages and options of a BuildKit client
+ * Runs in: `shoald`, as root
+ * Covers: builder/buildkit/options.c builder/export/options.c
  */
 #include <assert.h>
 

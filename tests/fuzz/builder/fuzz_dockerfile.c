@@ -2,6 +2,10 @@
  * Fuzzes the Dockerfile parser and the planner, and the changes of commit and import.
  *
  * In an accepted plan, every input must exist and every stage must come after those that it needs.
+ *
+ * Input: Dockerfiles
+ * Runs in: `shoald`, as root
+ * Covers: builder/dockerfile/ builder/plan/
  */
 #include <assert.h>
 #include <stdint.h>

@@ -2,6 +2,10 @@
  * Fuzzes the parser of a remote cache's index.
  *
  * Each record of an accepted index must lead to a chain that an image could have.
+ *
+ * Input: The index of a build cache in a registry
+ * Runs in: `shoald`, as root
+ * Covers: builder/export/cache_index.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -4,6 +4,15 @@
  * A loaded project must survive a round trip through YAML, and its services one through JSON. The
  * input is up to four texts separated by form feeds: two Compose files, .env, and the content of
  * any other path.
+ *
+ * Input: Compose files
+ * Runs in: `shoal-compose`, without privileges, files or network; `shoal`
+ * Covers: cli/compose/yaml.c cli/compose/interpolate.c cli/compose/merge.c cli/compose/project.c
+ * Covers: cli/compose/values.c cli/compose/stack.c cli/compose/service.c
+ * Covers: cli/compose/service_build.c cli/compose/service_caps.c cli/compose/service_depends.c
+ * Covers: cli/compose/service_deploy.c cli/compose/service_local.c cli/compose/service_mounts.c
+ * Covers: cli/compose/service_ports.c
+ * Dictionary: model/service/service_settings.h
  */
 #include <assert.h>
 #include <errno.h>

@@ -2,6 +2,10 @@
  * Fuzzes the ACME client with a CA's responses, one "STATUS BODY" on each line.
  *
  * It must request only HTTPS URLs, publish only base64url tokens, and report printable errors.
+ *
+ * Input: The responses of an ACME certificate authority
+ * Runs in: `shoald`, as root
+ * Covers: manager/acme/client.c
  */
 #include <assert.h>
 #include <string.h>

@@ -2,6 +2,10 @@
  * Fuzzes the decoder of Raft messages.
  *
  * A decoded append or snapshot chunk must encode to the same bytes, apart from the version.
+ *
+ * Input: Raft messages from another manager
+ * Runs in: `shoald`, as root
+ * Covers: manager/raft/raft_msg.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -1,5 +1,10 @@
 /*
  * Fuzzes what reads a client's text before a real parser does: tokens, and the cost of JSON.
+ *
+ * Input: API tokens, and JSON before its size is known to be acceptable
+ * Runs in: `shoald`, as root
+ * Covers: base/table/json_cost.c
+ * Covers: model/swarm/access.c:secret_offset,access_token_parse,access_token_redact
  */
 #include <assert.h>
 #include <string.h>

@@ -3,6 +3,10 @@
  *
  * The first line of the input is the metric selector. The result must not depend on how the input
  * is split, and every error must have a message.
+ *
+ * Input: The metrics that a task offers for autoscaling
+ * Runs in: `shoald`, as root
+ * Covers: model/value/exposition.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -3,6 +3,10 @@
  *
  * The input's lines are a header, claims, a signature, and a document that serves for discovery and
  * as the key set. The first two are encoded here, so that mutations reach their JSON.
+ *
+ * Input: Identity tokens, and an issuer's documents and keys
+ * Runs in: `shoald`, as root
+ * Covers: model/oidc/
  */
 #include <assert.h>
 #include <string.h>

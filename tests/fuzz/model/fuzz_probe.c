@@ -3,6 +3,10 @@
  *
  * No label may add a line to the request. The output of a response must be printable, and a
  * complete result must not change when more bytes arrive.
+ *
+ * Input: Probe labels, and a container's responses to probes
+ * Runs in: `shoald`, as root
+ * Covers: model/host/probe_labels.c model/host/probe_response.c
  */
 #include <assert.h>
 #include <string.h>

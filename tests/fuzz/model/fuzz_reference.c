@@ -2,6 +2,10 @@
  * Fuzzes the parser of image references.
  *
  * The full and the familiar form of an accepted reference must both parse to the same reference.
+ *
+ * Input: Image references
+ * Runs in: `shoald`, as root
+ * Covers: model/value/image_ref.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -2,6 +2,11 @@
  * Fuzzes the parsers of route labels and of a route's users.
  *
  * Whatever a manager accepts, an agent must accept too, and no value may contain syntax.
+ *
+ * Input: The labels and password files of HTTP routes
+ * Runs in: `shoald`, as root
+ * Covers: model/proxy/route.c:is_object_name,*_parse,*_read,route_labels,*_is_valid
+ * Covers: model/proxy/route.c:users_are_canonical model/proxy/users.c model/value/http_name.c
  */
 #include <assert.h>
 #include <string.h>

@@ -3,6 +3,10 @@
  *
  * The input is parsed as a query and as a response, and a response is built for it.
  * tests/unit/net/test_dns_msg.c includes this file and calls it with seeded random input.
+ *
+ * Input: Containers' DNS queries, and the responses of upstream servers
+ * Runs in: `shoald`, as root
+ * Covers: net/dns/dns_msg.c
  */
 #include <assert.h>
 #include <stddef.h>

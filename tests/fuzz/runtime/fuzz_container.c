@@ -4,6 +4,14 @@
  * The first byte selects the input: an image's passwd and group files, JSON documents (config.json
  * with its seccomp policy, shim.json, process.json), shim protocol frames, or container output for
  * the log.
+ *
+ * Input: An image's users and groups, a container's output, and the shim's messages
+ * Runs in: `shoal-shim` and `shoald`, as root
+ * Covers: runtime/container/process/user.c:piece_*,next_line,user_find*,gids_add,list_has,add_*
+ * Covers: runtime/container/process/user.c:resolve_*,user_resolve_*
+ * Covers: runtime/container/shim/shim_config.c:*_check,*_parse
+ * Covers: runtime/container/shim/shim_proto.c:get_*,shim_get_*,shim_parse*
+ * Covers: runtime/container/shim/json_log.c:*_is_plain,*escape*
  */
 #include <assert.h>
 #include <stdint.h>

@@ -2,6 +2,11 @@
  * Fuzzes the reader of image archives.
  *
  * Every image that is found must be complete: one layer per diff ID, each a file in the archive.
+ *
+ * Input: The archives of `docker load`
+ * Runs in: `shoald`, as root
+ * Covers: runtime/image/archive/
+ * Options: -max_len=16384
  */
 #include <assert.h>
 #include <fcntl.h>

@@ -1,5 +1,10 @@
 /*
  * Fuzzes the lenient JSON parser, and the image configurations and indexes that are read with it.
+ *
+ * Input: The manifests, indexes and configurations of images
+ * Runs in: `shoald`, as root
+ * Covers: runtime/image/format/config.c runtime/image/format/image_json.c
+ * Covers: runtime/image/format/oci_document.c runtime/image/format/platform.c
  */
 #include <stdint.h>
 

@@ -3,6 +3,14 @@
  *
  * Nothing may be created outside the layer directory, and an unpacked layer must be written back as
  * the original archive.
+ *
+ * Input: The files of image layers
+ * Runs in: `shoald`, as root
+ * Covers: runtime/image/layer/layer.c:member_*,unpack_member* runtime/image/layer/tree.c
+ * Covers: runtime/image/layer/tree_file.c runtime/image/layer/tree_lookup.c
+ * Covers: runtime/image/layer/tree_whiteout.c
+ * Dictionary: base/tar/tar_pax.c
+ * Options: -max_len=16384
  */
 #include <assert.h>
 #include <fcntl.h>

@@ -4,6 +4,15 @@
  * It also covers everything derived from the spec before a container is created: mount options,
  * capabilities, the seccomp filter, the cgroup path, the environment and the hook state. A parsed
  * spec must satisfy the invariants that later code relies on, and must survive a round trip.
+ *
+ * Input: A container's `config.json`
+ * Runs in: `shoal-shim` and `shoal-oci`, as root
+ * Covers: runtime/container/spec/jtable.c runtime/container/spec/spec.c:clean_*,*_parse
+ * Covers: runtime/container/spec/spec_check.c runtime/container/spec/spec_attrs.c
+ * Covers: runtime/container/spec/spec_affinity.c runtime/container/spec/cgroup_path.c
+ * Covers: runtime/container/process/caps.c:cap_number,*_parse
+ * Covers: runtime/container/root/mount.c:mount_apply,mount_options_parse
+ * Covers: runtime/container/seccomp/seccomp_filter.c:*_parse
  */
 #include <assert.h>
 #include <stdint.h>

@@ -2,6 +2,10 @@
  * Fuzzes the state.json parser and the container ID check of shoal-oci.
  *
  * A parsed record must survive a round trip.
+ *
+ * Input: The state files and container IDs of `shoal-oci`
+ * Runs in: `shoal-oci`, as root
+ * Covers: runtime/oci/state.c:record_check,oci_record_parse,oci_check_id
  */
 #include <assert.h>
 #include <stdint.h>

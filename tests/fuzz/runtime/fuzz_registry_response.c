@@ -1,5 +1,10 @@
 /*
  * Fuzzes the parsers of what a registry sends besides documents: headers, URLs and error bodies.
+ *
+ * Input: A registry's challenges, URLs and errors
+ * Runs in: `shoald`, as root
+ * Covers: runtime/registry/http/challenge.c runtime/registry/http/refusal.c
+ * Covers: runtime/registry/policy/origin.c
  */
 #include <assert.h>
 #include <stdint.h>

@@ -4,6 +4,12 @@
  * The input selects a policy, and a small BPF interpreter runs the compiled filter. A syscall that
  * no rule names must get the default action, or ENOSYS if it is newer than all named ones. A
  * syscall that one unconditional rule names must get that rule's action.
+ *
+ * Input: Seccomp policies
+ * Runs in: `shoal-shim` and `shoal-oci`, as root
+ * Covers: runtime/container/seccomp/seccomp_filter.c:add_name,check_notify,add_spec_*
+ * Covers: runtime/container/seccomp/seccomp_filter.c:policy_compile*,may_loop_forever
+ * Covers: runtime/container/seccomp/seccomp_filter.c:seccomp_spec_compile
  */
 #include <assert.h>
 #include <errno.h>
