@@ -1,68 +1,83 @@
 /*
- * Runs a fuzz target on every file of a corpus directory.
+ * Runs a fuzzer on every file of a directory or of a .tar.gz archive.
  *
  * This turns seeds and past crashes into regression tests for every build, including sanitized
- * ones. Each fuzz target is linked with this file unless libFuzzer provides main().
+ * ones. CMake renames each fuzzer's entry point and lists them in fuzzers.def, so that one program
+ * can contain many.
  */
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdint.h>
+#include <archive.h>
+#include <archive_entry.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-#define SEED_MAX (16 << 20) /* maximum size of a seed in bytes */
+#include "base/mem.h"
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+typedef int fuzzer_fn(const uint8_t *data, size_t size);
 
-static int seed_run(int dir, const char *name)
+#define FUZZER(name) fuzzer_fn fuzzer_##name;
+#include "fuzzers.def"
+#undef FUZZER
+
+static const struct {
+	const char *name;
+	fuzzer_fn *run;
+} fuzzers[] = {
+#define FUZZER(name) {#name, fuzzer_##name},
+#include "fuzzers.def"
+#undef FUZZER
+};
+
+static int input_run(fuzzer_fn *run, struct archive *corpus, struct archive_entry *entry)
 {
-	int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-	struct stat st;
-	uint8_t *data;
-	ssize_t n;
-
-	if (fd < 0 || fstat(fd, &st) < 0)
-		return -errno;
-	if (!S_ISREG(st.st_mode) || st.st_size > SEED_MAX) {
-		(void)close(fd);
-		return -EINVAL;
-	}
+	size_t size = (size_t)archive_entry_size(entry);
 	/* Allocate the exact size, so that a sanitizer detects a read past the end. */
-	data = malloc((size_t)st.st_size);
-	n = read(fd, data, (size_t)st.st_size);
-	(void)close(fd);
-	if (n == st.st_size)
-		(void)LLVMFuzzerTestOneInput(data, (size_t)n);
-	free(data);
-	return n == st.st_size ? 0 : -EIO;
+	auto_free uint8_t *data = xmalloc(size);
+
+	(void)puts(archive_entry_pathname(entry));
+	(void)fflush(stdout);
+	if (archive_read_data(corpus, data, size) != (ssize_t)size)
+		return ARCHIVE_FATAL;
+	(void)run(data, size);
+	return ARCHIVE_OK;
+}
+
+/* Returns the exit status. */
+static int corpus_run(fuzzer_fn *run, const char *path)
+{
+	struct stat st;
+	bool packed = stat(path, &st) == 0 && S_ISREG(st.st_mode);
+	struct archive *corpus = packed ? archive_read_new() : archive_read_disk_new();
+	struct archive_entry *entry;
+	int count = 0, rc;
+
+	if (packed) {
+		(void)archive_read_support_filter_gzip(corpus);
+		(void)archive_read_support_format_tar(corpus);
+		rc = archive_read_open_filename(corpus, path, BUFSIZ);
+	} else {
+		rc = archive_read_disk_open(corpus, path);
+	}
+	while (rc == ARCHIVE_OK && (rc = archive_read_next_header(corpus, &entry)) == ARCHIVE_OK) {
+		if (!packed && archive_read_disk_can_descend(corpus)) {
+			rc = archive_read_disk_descend(corpus);
+		} else {
+			rc = input_run(run, corpus, entry);
+			count++;
+		}
+	}
+	if (rc != ARCHIVE_EOF || count == 0)
+		(void)fprintf(stderr, "cannot replay %s: %s\n", path,
+			      rc == ARCHIVE_EOF ? "it has no input" : archive_error_string(corpus));
+	(void)archive_read_free(corpus);
+	return rc != ARCHIVE_EOF || count == 0;
 }
 
 int main(int argc, char **argv)
 {
-	struct dirent *entry;
-	int count = 0, rc = 0;
-	DIR *dir;
-
-	if (argc != 2 || !(dir = opendir(argv[1]))) {
-		(void)fprintf(stderr, "usage: %s CORPUS-DIRECTORY (it must exist)\n", argv[0]);
-		return 2;
-	}
-	while (!rc && (entry = readdir(dir))) {
-		if (entry->d_name[0] == '.')
-			continue;
-		(void)printf("%s\n", entry->d_name);
-		(void)fflush(stdout);
-		rc = seed_run(dirfd(dir), entry->d_name);
-		if (rc < 0)
-			(void)fprintf(stderr, "%s: %s\n", entry->d_name, strerror(-rc));
-		count++;
-	}
-	(void)closedir(dir);
-	if (!count)
-		(void)fprintf(stderr, "%s holds no seed\n", argv[1]);
-	return rc < 0 || !count;
+	for (size_t i = 0; argc == 3 && i < ARRAY_LEN(fuzzers); i++)
+		if (strcmp(argv[1], fuzzers[i].name) == 0)
+			return corpus_run(fuzzers[i].run, argv[2]);
+	(void)fprintf(stderr, "usage: %s FUZZER DIRECTORY|ARCHIVE\n", argv[0]);
+	return 2;
 }

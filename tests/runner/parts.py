@@ -16,12 +16,13 @@ from collections import Counter
 from functools import cache
 from pathlib import Path
 
-from . import measuring, results
-from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, TOP, WAITS, Job
+from . import fuzz, measuring, results
+from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, LOAD_PER_CPU, TIMEOUT_S, TOP, WAITS, Job
 
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
 QUICK_MARKS = "not slow and not peers and not exclusive"
 QUICK_FILE_S = 900  # timeout of a pytest file in the quick tier
+FUZZ_MINUTES = 10  # for each fuzzer, unless --minutes is given
 MMAP_RANDOM_BITS = 28  # With more, programs built with gcc's sanitizers fail at random.
 # The order in which jobs start. Builds unblock other jobs, and long jobs must not be left for the end.
 RANK_BUILD, RANK_VM, RANK_LONG, RANK_CLUSTER, RANK_HOST, RANK_LAST = 6000, 5000, 4000, 3000, 2000, -1000
@@ -220,6 +221,20 @@ def part_flaws(plan):
     plan.pytest("flaws", "tests/flaws", (plan.programs(),), rank=RANK_LONG, load=COMPUTES)
 
 
+def part_fuzz(plan):
+    """each fuzzer under libFuzzer, ASan and UBSan for 10 minutes, and longer while its coverage grows"""
+    if why := fuzz.obstacle():
+        raise Unavailable(why)
+    names = [fuzzer.name for fuzzer in fuzz.fuzzers.all_fuzzers(TOP) if plan.selects(f"fuzz/{fuzzer.name}")]
+    seconds = 60 * plan.minutes(FUZZ_MINUTES)
+    options = [f"--{option}" for option in ("uncovered", "merge") if getattr(plan.args, option)]
+    target = f"fuzz_{names[0]}" if len(names) == 1 else "fuzzers"
+    for name in names:
+        plan.add("fuzz", f"fuzz/{name}", [fuzz.__file__, name, "--seconds", seconds, "--extend", *options],
+                 results.of_program, needs=(plan.build("fuzz", "build-fuzz", target, "--cc", "clang", "--fuzz"),),
+                 load=LOAD_PER_CPU, timeout=seconds * fuzz.EXTENSION_FACTOR_MAX + TIMEOUT_S, show=True)
+
+
 def part_coverage(plan):
     """the line and branch coverage of `gcc`, `host` and `cluster`, by module"""
     measuring.add_coverage(plan)
@@ -245,6 +260,6 @@ def package_groups(names, full):
     groups = {"unit"} | {"lint", "clang", "vm"} & set(names)
     if {"deploy", "host", "cluster", "chaos", "races", "vm", "flaws", "coverage", "mutants"} & set(names):
         groups |= {"daemon", "slow"} if full else {"daemon"}
-    if "coverage" in names:
+    if {"coverage", "fuzz"} & set(names):
         groups.add("clang")
     return sorted(groups)
