@@ -588,7 +588,7 @@ void swarm_unref(struct swarm *s)
 	if (--s->refs > 0)
 		return;
 	swarm_state_done(&s->state);
-	free(s->agent); /* but not its runner, which the worker's last operations may still call */
+	swarm_agent_free(s->agent);
 	free(s->cert);
 	free(s->role);
 	free(s->lock);

@@ -62,6 +62,13 @@ struct swarm_agent *swarm_agent_new(void)
 	return xcalloc(1, sizeof(struct swarm_agent));
 }
 
+void swarm_agent_free(struct swarm_agent *a)
+{
+	if (a->runner)
+		runner_engine_free(a->runner);
+	free(a);
+}
+
 bool swarm_agent_is_connected(const struct swarm *s)
 {
 	return s->agent->connected;
@@ -467,7 +474,6 @@ void swarm_agent_forget(struct swarm *s)
 	size_t n;
 	auto_free const struct engine_network **all = engine_networks(s->config.engine, &n);
 
-	/* The worker has no tasks left, so its runner can be freed safely. */
 	if (s->agent->runner)
 		runner_engine_free(TAKE_PTR(s->agent->runner));
 	engine_proxy_stop(s->config.engine);

@@ -8,6 +8,7 @@
 struct swarm;
 
 struct swarm_agent *swarm_agent_new(void);
+void swarm_agent_free(struct swarm_agent *a);
 int swarm_agent_start(struct swarm *s, struct err *e);
 /* Starts only the worker, for a node that has to remove its tasks without a session. */
 int swarm_worker_start(struct swarm *s, struct err *e);

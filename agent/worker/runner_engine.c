@@ -27,6 +27,7 @@ struct runner_engine {
 	struct multimap ops;      /* by task, in request order; each task's first one is running */
 	runner_changed changed;
 	void *changed_arg;
+	size_t refs; /* one for the owner, and one for each operation */
 };
 
 /* A queued operation. Its borrowed pointers are valid until `done`. */
@@ -162,7 +163,19 @@ static const char *failure_reason(const struct run_op *op, int status, const str
 	return e && strncmp(e->msg, mount, sizeof mount - 1) == 0 ? REASON_MOUNT : op->reason;
 }
 
-/* Starts the next operation first, because `done` may free an idle runner. */
+static void runner_unref(struct runner_engine *r)
+{
+	if (--r->refs > 0)
+		return;
+	table_done(&port_status_table, &r->ports);
+	free((char *)r->node.id);
+	free((char *)r->node.hostname);
+	free((char *)r->node.os);
+	free((char *)r->node.architecture);
+	free(r);
+}
+
+/* Starts the next operation first, because `done` may queue another one. */
 static void run_op_end(struct run_op *op, int status, const struct err *e)
 {
 	struct runner_state state = state_of(op->runner, runner_container_of_task(op));
@@ -175,6 +188,7 @@ static void run_op_end(struct run_op *op, int status, const struct err *e)
 	if (next)
 		next->run(next);
 	op->done(op->done_arg, status, &state, e);
+	runner_unref(op->runner);
 	free(op);
 }
 
@@ -207,6 +221,7 @@ static void run_op_queue(struct runner_engine *r, const char *task, const struct
 	bool waits = op_of_task(r, task);
 
 	op->runner = r;
+	r->refs++;
 	memcpy(op->id, task, strnlen(task, sizeof op->id - 1));
 	multimap_add(&r->ops, op->id, op, &op->links);
 	if (!waits)
@@ -513,6 +528,7 @@ struct runner_engine *runner_engine_new(struct engine *engine, const struct task
 	struct runner_engine *r = xcalloc(1, sizeof *r);
 
 	r->engine = engine;
+	r->refs = 1;
 	r->node = (struct task_node){.id = xstrdup(node->id),
 				     .hostname = xstrdup(node->hostname),
 				     .os = xstrdup(node->os),
@@ -527,12 +543,7 @@ struct runner_engine *runner_engine_new(struct engine *engine, const struct task
 void runner_engine_free(struct runner_engine *r)
 {
 	engine_watch_remove(r->engine, &r->watch);
-	table_done(&port_status_table, &r->ports);
-	free((char *)r->node.id);
-	free((char *)r->node.hostname);
-	free((char *)r->node.os);
-	free((char *)r->node.architecture);
-	free(r);
+	runner_unref(r);
 }
 
 struct runner runner_engine_runner(struct runner_engine *r)

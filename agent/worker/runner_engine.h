@@ -11,6 +11,6 @@ struct runner_engine;
 
 /* Copies the strings of `node`, and borrows its permit. */
 struct runner_engine *runner_engine_new(struct engine *engine, const struct task_node *node);
-/* Call this after worker_close(), once all operations have completed. */
+/* Call this after worker_close(). Operations in progress keep the runner until they complete. */
 void runner_engine_free(struct runner_engine *r);
 struct runner runner_engine_runner(struct runner_engine *r);
