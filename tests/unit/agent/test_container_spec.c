@@ -523,8 +523,7 @@ static void long_lists_take_linear_time(void **state)
 {
 	double few = long_lists_cost(1000);
 
-	if (!SANITIZED) /* a sanitizer's realloc() copies the list on every append */
-		assert_true(long_lists_cost(16000) < 80 * few);
+	assert_true(long_lists_cost(16000) < 80 * few);
 }
 
 int main(void)

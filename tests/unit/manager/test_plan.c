@@ -265,9 +265,6 @@ static void bounds(void **state)
 	struct controllers *c;
 	struct plan_report r;
 
-	/* a sanitizer copies the list for each of 20,000 rows, which takes minutes */
-	if (SANITIZED)
-		return;
 	c = three_nodes();
 	service_add(c, with_image(service_make(c, "web", LIMIT_PLAN_TASKS / 10), "one"));
 	(void)controllers_settle(c);

@@ -185,6 +185,7 @@ static const struct {
 	 false},
 	/* No sample address stands for the other host. */
 	{FORWARD("accept") RULE("ip daddr 203.0.113.0/24 drop"), false},
+	{FORWARD("drop") "add table inet f { flags dormant; }\n", false},
 	{"add table inet f\nadd chain inet f fw { type filter hook prerouting priority 0; }\n" RULE(
 		 "iifname shoal0 drop"),
 	 true},

@@ -97,10 +97,6 @@ static void files_have_limits(void **state)
 	large("FROM a\nRUN ", "abcdefg \\\n", LIMIT_DOCKERFILE_LINE / 8, "line 2: the instruction");
 	large("FROM a\nRUN <<E\n", "a line of a script, of 32 bytes\n", TEN_MB / 32,
 	      "unterminated");
-	/* The sanitizer's realloc() always copies, so appending to long lists would take minutes.
-	 */
-	if (SANITIZED)
-		return;
 	large("FROM a\n", "USER a\n", LIMIT_DOCKERFILE_INSTRUCTIONS - 1, NULL);
 	large("FROM a\n", "USER a\n", LIMIT_DOCKERFILE_INSTRUCTIONS, "instructions; combine");
 	large("FROM a\n", "COPY a b c d e f g h i j\n", LIMIT_DOCKERFILE_WORDS / 10,
