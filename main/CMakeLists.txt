@@ -39,9 +39,8 @@ endif()
 # Containers see this as /sbin/docker-init. It is static because it must run in any image.
 add_executable(shoal-init shoal-init.c)
 set_target_properties(shoal-init PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
-if(NOT SHOAL_SANITIZE)
-	target_link_options(shoal-init PRIVATE -static-pie)
-endif()
+target_compile_options(shoal-init PRIVATE -fno-sanitize=all)
+target_link_options(shoal-init PRIVATE -static-pie -fno-sanitize=all)
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" AND NOT SHOAL_SANITIZE)
 	target_sources(shoal-oci PRIVATE entry_oci.c)
 	set_source_files_properties(entry_oci.c PROPERTIES COMPILE_OPTIONS

@@ -18,6 +18,9 @@ shoal_precompile(test-headers)
 
 add_subdirectory(host)
 add_subdirectory(sim)
+if(SHOAL_SANITIZE OR SHOAL_RACES)
+	add_subdirectory(sanitized)
+endif()
 
 # gold links the other 400 programs in a third of the time. Debian 13 no longer installs it.
 include(CheckLinkerFlag)

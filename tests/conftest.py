@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import sanitizers
 
 # A failed assertion in a library shows its values, as one in a test does.
 pytest.register_assert_rewrite(*(path.stem for path in Path(__file__).parent.glob("*/*lib.py")))
@@ -19,6 +20,11 @@ os.environ.update(HTTP_PROXY=NOBODY, HTTPS_PROXY=NOBODY, NO_PROXY="")
 os.environ["SHOAL_TEST_PLUGIN_ROOT"] = "root"
 # A nearly full disk on this host causes neither warnings nor image garbage collection.
 os.environ["SHOAL_TEST_DISK_FULL_OK"] = "1"
+
+
+def pytest_configure(config):
+    if sanitizers.SANITIZER:
+        config.pluginmanager.register(sanitizers.Reports())
 
 
 @pytest.hookimpl(trylast=True)

@@ -3,14 +3,12 @@ Operations on one host, many at once, while its daemon dies just before one of t
 the kernel: what was acknowledged holds, nothing runs twice, and once all is removed nothing is left of it.
 """
 
-import re
-import subprocess
 import threading
 
 import pytest
 from faultlib import preload
 from operations import Operator
-from swarmlib import BIN, IMAGE
+from swarmlib import IMAGE
 from waiting import wait_for
 
 OPERATORS = 4
@@ -21,13 +19,6 @@ LIFE_S = 3  # so long one lives that does not make as many
 @pytest.fixture(name="host")
 def host_fixture(make_cluster):
     return make_cluster(1, 0, formed=False)
-
-
-def with_sanitizer(library):
-    """A program that is built with a sanitizer wants its library before all others."""
-    needs = subprocess.run(["ldd", BIN / "shoald"], capture_output=True, text=True, check=True)
-    found = re.search(r"=> (\S*lib[at]san\S*)", needs.stdout)
-    return f"{found[1]} {library}" if found else str(library)
 
 
 def devices(host):
@@ -84,17 +75,8 @@ def assert_nothing_left(host, before):
     assert "/containers/" not in mounts, mounts
 
 
-def reports(log):
-    """
-    Of a daemon that is built with a sanitizer. libuv closes descriptors by a system call that ThreadSanitizer does not
-    see: whoever is given the number next seems to race with the loop.
-    """
-    found = [part for part in log.split("=" * 18) if "Sanitizer:" in part]
-    return [part[:5000] for part in found if "Location is file descriptor" not in part]
-
-
 def test_operations_under_a_daemon_that_dies(host, chance, seconds, tmp_path):
-    library = with_sanitizer(preload(tmp_path, "death_shim.c"))
+    library = preload(tmp_path, "death_shim.c")
     wait_for("the default bridge, which is made after the daemon answers", lambda: "shoal0" in devices(host))
     before = devices(host)
     stopping = threading.Event()
@@ -127,4 +109,3 @@ def test_operations_under_a_daemon_that_dies(host, chance, seconds, tmp_path):
                 assert starts_of(host, thing) <= thing.starts, "started more often than asked"
             host.ask("m1", "DELETE", f"/{kind}s/{thing.name}?force=1")
     assert_nothing_left(host, before)
-    assert not reports((host.dir / "m1/shoald.log").read_text(errors="replace"))

@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+import sanitizers
 from breaking import wait_between, wait_mended
 from swarmlib import Refused
 from waiting import wait_for
@@ -93,5 +94,5 @@ def test_a_slow_snapshot_disturbs_nobody(swarm, chance, seconds):
     assert not refused, refused
     assert swarm.leader() == leader
     for node, mib in most.items():
-        assert mib < GROWN * before[node], (before, most)
+        assert sanitizers.skips(sanitizers.MEMORY) or mib < GROWN * before[node], (before, most)
     wait_mended(swarm)

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import agents
 import engines
 import pytest
+import sanitizers
 from measures import wait_leader
 from waiting import NotYet, wait_for
 
@@ -52,4 +53,4 @@ def test_no_turn_of_a_managers_loop_is_long(target, seconds, request):
         turns = {node.name: long_turns(node, since[node]) for node in target.hosts.nodes}
     finally:
         crowd.close()
-    assert not any(turns.values()), turns
+    assert sanitizers.skips(sanitizers.TIME) or not any(turns.values()), turns

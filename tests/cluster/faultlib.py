@@ -13,6 +13,7 @@ from pathlib import Path
 
 import privileges
 import pytest
+import sanitizers
 from swarmlib import BIN, Cluster
 from waiting import wait_for
 
@@ -66,7 +67,16 @@ class FaultCluster(Cluster):
         wrapper.chmod(0o755)
         super().__init__(managers, workers, *flags, shoald=wrapper, **options)
 
+    def tool(self, *argv, check=True):
+        if argv[0] in ("kill", "crash"):
+            sanitizers.check_leaks(*self.daemons(argv[1:]))
+        return super().tool(*argv, check=check)
+
     def down(self):
+        if sanitizers.SANITIZER:
+            self.tool("resume", *self.nodes, check=False)
+            sanitizers.check_leaks(*self.daemons(self.nodes))
+            self.tool("stop", *self.nodes, check=False)  # so that the shutdown is checked too
         super().down()
         subprocess.run(["rm", "-rf", str(self.preloads)], check=False)
 
@@ -82,8 +92,13 @@ class FaultCluster(Cluster):
         pid, start = map(int, (self.dir / node / "process").read_text().split())
         return pid if start_time(pid) == start else None
 
+    def daemons(self, nodes):
+        """Returns the process IDs of the daemons that run on these nodes."""
+        return [pid for node in nodes if (self.dir / node / "process").exists() and (pid := self.daemon(node))]
+
     def kill_now(self, node):
         """SIGKILL, without the time that starting a command takes."""
+        sanitizers.check_leaks(self.daemon(node))
         handle = os.pidfd_open(self.daemon(node))
         try:
             signal.pidfd_send_signal(handle, signal.SIGKILL)

@@ -8,6 +8,7 @@ import re
 
 MAP = re.compile(r"^([0-9a-f]+)-([0-9a-f]+) (\S+) \S+ \S+ \S+\s*(.*)$")
 PAGE = 4096
+SHADOW_BYTES = 1 << 36  # A larger mapping is a sanitizer's shadow memory, which holds no data.
 HELD = 3 << 62  # of an entry of pagemap: the page is in memory or in swap
 
 
@@ -23,7 +24,7 @@ def maps(pid):
                 found.append(None)
             elif line.startswith("VmFlags:") and found[-1]:
                 found[-1][3] = "lo" in line.split()
-    return [one for one in found if one]
+    return [one for one in found if one and one[1] - one[0] < SHADOW_BYTES]
 
 
 def pieces(mem, pagemap, first, last):

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import outside
 import pytest
+import sanitizers
 from swarmlib import BIN, Refused, resident_mb
 from trafficlib import dial, host, node_address
 from waiting import wait_for
@@ -231,7 +232,7 @@ def test_series_and_stalled_scrapers_are_limited(make_cluster):
             slow = stack.enter_context(dial(host(swarm, "hub"), node_address("m1"), PORT))
             slow.sendall(b"GET /metrics HTTP/1.1\r\nHost: m1\r\n\r\n")
             assert b"shoal_service_desired_tasks" in slow.makefile("rb").read(MB // 4)
-        assert resident_mb(swarm.daemon("m1")) - before < CLIENTS * STALLED_MB
+        assert sanitizers.skips(sanitizers.MEMORY) or resident_mb(swarm.daemon("m1")) - before < CLIENTS * STALLED_MB
     with dial(host(swarm, "hub"), node_address("m1"), PORT) as stalled:
         stalled.sendall(b"GET /metr")
         stalled.settimeout(IDLE_S + 30)

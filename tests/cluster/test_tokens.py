@@ -11,6 +11,7 @@ from pathlib import Path
 
 import outside
 import pytest
+import sanitizers
 from swarmlib import IMAGE, Refused
 from tokenlib import LISTEN, PORT, Client, answer_of, is_closed, shoal, token, wait_closed
 from trafficlib import dial, host, node_address, run
@@ -264,7 +265,7 @@ def test_json_cannot_exhaust_memory(swarm):
         with pytest.raises(Refused, match=message):
             swarm.ask("m3", "POST", path, body)
     print(f"the peak grew by {peak_mb() - before:.0f} MB")
-    assert peak_mb() - before < 150
+    assert sanitizers.skips(sanitizers.MEMORY) or peak_mb() - before < 150
     deployer = Client(swarm, token(swarm, "bulky", "deploy", Stacks=["shop"]))
     # LIMIT_JSON_DEPLOY_VALUES, and the part of it that may be objects in arrays.
     for body, message in [({"Labels": [0] * 65535}, "more than 65536 JSON values"),

@@ -10,6 +10,7 @@ import subprocess
 import urllib.parse
 
 import pytest
+import sanitizers
 from browserlib import ENTER, Browser, in_hub, own_socket, shoal_ui
 from swarmlib import BIN, resident_mb
 from tokenlib import LISTEN, PORT, Client, token
@@ -113,7 +114,8 @@ def test_a_browser_that_stops_reading_a_flood_costs_little_memory(swarm, mended)
             browser.sendall(f"GET /services/flood/logs?follow=1&stdout=1 HTTP/1.1\r\nHost: {url.netloc}\r\n"
                             f"Authorization: Bearer {key}\r\n\r\n".encode())
             assert b"0" * 1000 in browser.makefile("rb").read(10000)
-            assert_stays("the memory stays", lambda: all(resident_mb(pid) < mb + 16 for pid, mb in before.items()), 10)
+            assert_stays("the memory stays", lambda: sanitizers.skips(sanitizers.MEMORY)
+                         or all(resident_mb(pid) < mb + 16 for pid, mb in before.items()), 10)
 
 
 def test_the_loopback_port_admits_only_the_holder_of_the_link(swarm):

@@ -244,8 +244,7 @@ def daemon(tmp_path):
 
 
 def run(program, daemon, *args, data=None):
-    env = {"PATH": os.environ["PATH"], "HOME": str(daemon.path.parent), "TZ": "UTC",
-           "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "")}
+    env = {"PATH": os.environ["PATH"], "HOME": str(daemon.path.parent), "TZ": "UTC"}
     return subprocess.run([program, "-H", f"unix://{daemon.path}", *args], input=data, env=env,
                           capture_output=True, text=True, timeout=30, check=False)
 

@@ -33,7 +33,7 @@ class Site(Host):
         (root / "hosts").write_text(f"127.0.0.1 localhost local.test\n{ADDRESS} {' '.join(NAMES)}\n")
         (root / "nsswitch.conf").write_text("passwd: files\ngroup: files\nhosts: files\n")
         (root / "shoald").write_text(f"""#!/bin/sh
-exec env -i PATH="$PATH" ASAN_OPTIONS="$ASAN_OPTIONS" unshare --mount sh -ec '
+exec env -i PATH="$PATH" unshare --mount sh -ec '
     mount --bind {root}/hosts /etc/hosts
     mount --bind {root}/nsswitch.conf /etc/nsswitch.conf
     exec "$0" "$@"' {enginelib.SHOALD} "$@"

@@ -19,6 +19,7 @@ import enginelib
 import needs
 import outside
 import pytest
+import sanitizers
 from apilib import Dockerd
 from buildlib import CLIENTS, build, cached_steps, command, image_files, inspect, start, write_tree
 from enginelib import IMAGE
@@ -649,7 +650,7 @@ def build_in_little_memory(daemon, context):
         output.seek(0)
         text = output.read()
     assert client.returncode == 0, text
-    assert max(samples) - samples[0] < 64
+    assert sanitizers.skips(sanitizers.MEMORY) or max(samples) - samples[0] < 64
     return text
 
 

@@ -13,15 +13,13 @@ import subprocess
 
 import needs
 import pytest
-import shimlib
+import sanitizers
 from enginelib import IMAGE
 from waiting import wait_for
 
 pytestmark = needs.ENGINE + [
     pytest.mark.timers("spares=1ms"),  # so that each container starts its own shim
-    pytest.mark.skipif(not shutil.which("strace"), reason="needs strace"),
-    pytest.mark.skipif(shimlib.SHIM.exists() and b"__asan_init" in shimlib.SHIM.read_bytes(),
-                       reason="a sanitizer's memory is not the shim's")]
+    pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")]
 
 PROCESSES = 3  # the shim, the process that detaches it, and the init
 MEMORY_COPIES = 2  # processes that get a copy of their parent's memory: the shim, while it is small, and the init
@@ -73,4 +71,4 @@ def test_the_cost_of_one_container(daemon, tmp_path):
     calls = collections.Counter(line.split("(")[0] for line in (shim + init).splitlines()
                                 if not re.search(r"/sys/fs/cgroup|bpf", line))
     print(calls.total(), "system calls")
-    assert calls.total() <= SYSTEM_CALLS, calls
+    assert sanitizers.skips(sanitizers.TIME) or calls.total() <= SYSTEM_CALLS, calls

@@ -261,7 +261,7 @@ def test_info_reports_whether_the_host_forwards(host):
 def test_each_secret_gets_a_whole_page_of_the_host(host, tmp_path):
     subprocess.run(["gcc", "-shared", "-fPIC", "-o", tmp_path / "shim.so",
                     Path(__file__).with_name("page_size_shim.c")], check=True)
-    host.boot("env", f"LD_PRELOAD={tmp_path}/shim.so", "ASAN_OPTIONS=verify_asan_link_order=0")
+    host.boot("env", f"LD_PRELOAD={tmp_path}/shim.so")
     host.docker("swarm", "init", "--advertise-addr", "127.0.0.1")
     for name in "abc":
         host.docker("secret", "create", name, "-", text="password")

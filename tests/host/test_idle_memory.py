@@ -6,11 +6,11 @@ from pathlib import Path
 
 import needs
 import pytest
-from enginelib import BUILD, IMAGE, SHOALD
+import sanitizers
+from enginelib import BUILD, IMAGE
 from waiting import wait_for
 
-SANITIZED = SHOALD.exists() and re.search(b"__[at]san_init", SHOALD.read_bytes()) is not None
-pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with sanitizers")]
+pytestmark = needs.ENGINE
 
 # Each library costs memory and startup time, and so do those that it links. Load a rarely used one on first use
 # instead of adding it here, as base/libcurl.h does.
@@ -36,6 +36,8 @@ def own_kb(daemon):
 
 
 def wait_for_at_most(daemon, kb):
+    if sanitizers.skips(sanitizers.MEMORY):
+        return
     wait_for(f"the daemon uses at most {kb} KB", lambda: own_kb(daemon) <= kb, show=lambda: f"{own_kb(daemon)} KB")
 
 
@@ -46,7 +48,7 @@ def has_libcurl(daemon):
 @pytest.mark.parametrize("program", LIBRARIES)
 def test_no_further_library_is_linked(program):
     dynamic = subprocess.check_output(["readelf", "--dynamic", BUILD / "bin" / program], text=True)
-    linked = set(re.findall(r"\(NEEDED\).*\[lib(.+)\.so", dynamic))
+    linked = set(re.findall(r"\(NEEDED\).*\[lib(.+)\.so", dynamic)) - {"asan", "ubsan", "tsan"}
     assert "c" in linked and linked - set(LIBRARIES[program].split()) == set()
 
 

@@ -6,11 +6,10 @@ from pathlib import Path
 import apilib
 import needs
 import pytest
-from enginelib import SHOALD
+import sanitizers
 from waiting import wait_for
 
-SANITIZED = SHOALD.exists() and re.search(b"__[at]san_init", SHOALD.read_bytes()) is not None
-pytestmark = needs.ENGINE + [pytest.mark.skipif(SANITIZED, reason="a build with sanitizers"), pytest.mark.slow]
+pytestmark = needs.ENGINE + [pytest.mark.slow]
 
 FIRST, COUNTED = 20, 400
 # About 8 KB at this size, of which half is in the Raft log, the watch history and the audit log.
@@ -37,7 +36,8 @@ def test_a_network_without_tasks_is_small(swarm):
     create(swarm, range(FIRST))
     before = anonymous_kb(swarm)
     create(swarm, range(FIRST, FIRST + COUNTED))
-    wait_for(f"each network takes at most {EACH_KB} KB", lambda: anonymous_kb(swarm) - before <= EACH_KB * COUNTED,
+    wait_for(f"each network takes at most {EACH_KB} KB",
+             lambda: sanitizers.skips(sanitizers.MEMORY) or anonymous_kb(swarm) - before <= EACH_KB * COUNTED,
              show=lambda: f"{(anonymous_kb(swarm) - before) / COUNTED:.1f} KB")
     overlays = [n["Name"] for n in apilib.get(swarm, "/networks") if n["Driver"] == "overlay" and not n["Ingress"]]
     assert sorted(overlays) == sorted(f"n{i}" for i in range(FIRST + COUNTED))

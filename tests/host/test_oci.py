@@ -14,6 +14,7 @@ import cgrouplib
 import needs
 import ocilib
 import pytest
+import sanitizers
 import shimlib
 from ocilib import OCI, SLEEP, Runtime, console_of, groups, read_until, receive_console, runtime_at, terminal
 from shimlib import is_gone
@@ -703,6 +704,7 @@ def test_the_program_cannot_be_written_through_proc(oci, rootfs, tmp_path):
     def powerful(spec):
         caps = ["CAP_" + c for c in "SYS_ADMIN SYS_PTRACE DAC_OVERRIDE DAC_READ_SEARCH".split()]
         spec["process"]["capabilities"] = {s: caps for s in ("bounding", "effective", "permitted")}
+    sanitizers.copy_libraries(OCI, root)
     # The attack is the container's own program: a running command could not be written to.
     ident = oci.start("""
         while :; do for p in $(ls /proc | grep '^[0-9]'); do
@@ -727,10 +729,9 @@ def spawn_time(*argv):
     return time.monotonic() - t
 
 
+@sanitizers.skip_test(sanitizers.TIME)
 def test_it_starts_as_fast_as_a_program_without_libraries():
     """Beside a static busybox in turns: the machine may be busy."""
-    if b"__asan_init" in OCI.read_bytes():
-        pytest.skip("a build with sanitizers")
     if "SHOAL_EMULATED" in os.environ:
         pytest.skip("an emulated processor, to which code that it has not run before is dear")
     own, other = [], []

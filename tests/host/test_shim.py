@@ -13,6 +13,7 @@ import time
 import cgrouplib
 import needs
 import pytest
+import sanitizers
 import shimlib
 from shimlib import (ATTACH, EOF, EXITED, GET_FDS, KILL, RESIZE, START, STDIN, STDOUT, SUBSCRIBE, Container,
                      ShimError, wait_until_full)
@@ -703,8 +704,7 @@ def test_many_at_once(make):
     assert [c.output() for c in cs] == ["%d\n" % i for i in range(50)]
 
 
-@pytest.mark.skipif(b"__asan_init" in (shimlib.SHIM.read_bytes() if shimlib.SHIM.exists() else b""),
-                    reason="a sanitizer's memory is not the shim's")
+@sanitizers.skip_test(sanitizers.MEMORY)
 def test_private_memory(make):
     cs = [make(["/bin/sleep", "100"]).create().start() for _ in range(2)]
     for c in cs:

@@ -16,8 +16,8 @@ from pathlib import Path
 import accesslib
 import needs
 import pytest
+import sanitizers
 import shoaldlib
-from enginelib import SHOALD
 from netnslib import network_of, read
 from waiting import wait_for
 
@@ -32,7 +32,6 @@ LIMIT_TLS_HANDSHAKE_BYTES = 64 << 10
 LIMIT_TLS_HANDSHAKE_JOBS = 2
 LIMIT_TLS_LONG_TARGETS = 8 << 20
 LIMIT_TLS_FAILURES_LOGGED = 10
-SANITIZED = SHOALD.exists() and b"__asan_init" in SHOALD.read_bytes()
 SPARE_FILES = 20  # that the daemon may open for other reasons
 
 
@@ -134,7 +133,7 @@ def test_5000_idle_connections(daemon, held, scarce, request):
         hold(daemon, held, 250, source="127.0.0.1")
         assert_serves(daemon)
         assert files(daemon) <= daemon.files + limit + SPARE_FILES
-    assert SANITIZED or memory(daemon) - before < 4 << 20
+    assert sanitizers.skips(sanitizers.MEMORY) or memory(daemon) - before < 4 << 20
 
 
 def test_a_flood_of_stalled_handshakes_does_not_evict_a_slow_client_elsewhere(daemon, held):
@@ -143,7 +142,7 @@ def test_a_flood_of_stalled_handshakes_does_not_evict_a_slow_client_elsewhere(da
         for _ in range(LIMIT_TLS_PROBATION // 50 + 1):
             hold(daemon, held, 50, first)
         assert_serves(daemon)
-    assert SANITIZED or memory(daemon) - before < 32 << 20
+    assert sanitizers.skips(sanitizers.MEMORY) or memory(daemon) - before < 32 << 20
     slow.sendall(f"GET /_ping HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {daemon.valid.token}\r\n\r\n".encode())
     assert slow.recv(100).startswith(b"HTTP/1.1 200")
 

@@ -14,6 +14,7 @@ import floors
 import libraft
 import pytests
 import sizes
+import suppressions
 import words
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -384,3 +385,14 @@ def test_clang_tidy(tmp_path):
     one(analysers.clang_tidy(tmp_path, build, memory), "base/a.c:7", "Division by zero")
     write(tmp_path, "base/a.c", LEAK)
     one(analysers.clang_tidy(tmp_path, build, memory), "base/a.c:10", "leak")
+
+
+@pytest.mark.parametrize("name, text, finding", [
+    (suppressions.FILE, "# libuv: it is harmless\nrace:job_run\n", "names no shared library"),
+    (suppressions.FILE, "# libuv: it is harmless\nrace:libssl.so\n", "has no reason"),
+    (suppressions.FILE, "# libuv:\nrace:libuv.so\n", "has no reason"),
+    ("base/a.c", "__lsan_ignore_object(p);\n", "base/a.c: suppresses")])
+def test_a_suppression_needs_a_library_and_a_reason(tmp_path, name, text, finding):
+    write(tmp_path, suppressions.FILE, "# libuv: it uses atomics\nrace:libuv.so.1\n")
+    assert not suppressions.unexplained(tmp_path)
+    one(suppressions.unexplained(write(tmp_path, name, text)), finding)

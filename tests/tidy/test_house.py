@@ -12,13 +12,14 @@ import floors
 import libraft
 import pytests
 import sizes
+import suppressions
 import timing
 import words
 
 ROOT = Path(__file__).resolve().parents[2]
 
 CHECKERS = [
-    floors.upward, floors.cycles, libraft.private_state,
+    floors.upward, floors.cycles, libraft.private_state, suppressions.unexplained,
     sizes.long_files, sizes.long_functions, sizes.crowded_directories, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
     documents.astray, documents.same_names,

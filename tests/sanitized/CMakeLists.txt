@@ -1,0 +1,26 @@
+# Links the hooks of the sanitizers into the programs that the pytest files run. See README.md.
+foreach(name reports leaks descriptors)
+	add_library(sanitized-${name} OBJECT ${name}.c)
+	target_include_directories(sanitized-${name} PRIVATE ${PROJECT_SOURCE_DIR})
+	# The sanitizers call this code while they start and while they report.
+	target_compile_options(sanitized-${name} PRIVATE -fno-sanitize=all)
+endforeach()
+
+add_library(planted-faults MODULE planted_faults.c)
+add_dependencies(shoald planted-faults)
+
+if(SHOAL_RACES)
+	target_link_libraries(shoald PRIVATE sanitized-reports sanitized-descriptors)
+	return()
+endif()
+
+foreach(directory main tests/host)
+	get_directory_property(targets DIRECTORY ${PROJECT_SOURCE_DIR}/${directory} BUILDSYSTEM_TARGETS)
+	foreach(target ${targets})
+		get_target_property(options ${target} LINK_OPTIONS)
+		if(NOT "-fno-sanitize=all" IN_LIST options)
+			target_link_libraries(${target} PRIVATE sanitized-reports)
+		endif()
+	endforeach()
+endforeach()
+target_link_libraries(shoald PRIVATE sanitized-leaks)
