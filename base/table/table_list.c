@@ -79,7 +79,7 @@ void *map_put_(void **v, size_t *n, size_t size, const char *key)
 	char *entry;
 
 	if (!found) {
-		*v = xreallocarray(*v, *n + 1, size);
+		*v = items_grow(*v, *n, size);
 		entry = (char *)*v + at * size;
 		memmove(entry + size, entry, (*n - at) * size);
 		memset(entry, 0, size);

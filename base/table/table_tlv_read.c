@@ -95,9 +95,7 @@ static int field_read(const struct field *f, const struct tlv_item *item, void *
 		return 0;
 	case FIELD_TYPE_STRS:
 	case FIELD_TYPE_SET:
-		strings->v = xreallocarray(strings->v, strings->n + 1, sizeof *strings->v);
-		strings->v[strings->n++] = NULL;
-		return text_read(item, &strings->v[strings->n - 1]);
+		return text_read(item, LIST_ADD(strings));
 	case FIELD_TYPE_OBJ:
 		return struct_read(f->sub, item->p, item->n, at, depth + 1);
 	case FIELD_TYPE_PTR:

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/table/table.h"
 
 struct compose_node *compose_new(enum compose_type type, const struct compose_node *at)
 {
@@ -49,8 +50,7 @@ void compose_free_at(struct compose_node **n)
 
 void compose_add(struct compose_node *list, struct compose_node *child)
 {
-	list->v = xreallocarray(list->v, list->n + 1, sizeof(struct compose_node *));
-	list->v[list->n++] = child;
+	*LIST_ADD(list) = child;
 }
 
 struct compose_node *compose_copy(const struct compose_node *n, size_t *budget)
