@@ -180,6 +180,24 @@ def leak_check_works(plan):
     return works
 
 
+def sanitized_options(directory):
+    """Returns the options of pytest jobs that run the programs of a build with sanitizers."""
+    if subprocess.run(["unshare", "--ipc", "true"], capture_output=True).returncode:
+        raise Unavailable("needs root with the right to create namespaces")
+    return {"prefix": without_aslr(),
+            "env": {"SHOAL_BUILD": str(TOP / directory), "SHOAL_BIN": str(TOP / directory / "bin")}}
+
+
+def part_memory(plan):
+    """the tests of `host` and `cluster` with programs under ASan, UBSan and LeakSanitizer"""
+    options = sanitized_options("build-asan")
+    needs = (plan.build("memory", "build-asan", "test-programs", "--cc", "gcc", "--sanitize"),)
+    for path, rank in (("tests/sanitized", RANK_LONG), ("tests/cluster", RANK_CLUSTER), ("tests/host", RANK_HOST)):
+        plan.pytest("memory", path, needs, "not exclusive", rank=rank, load=COMPUTES, **options)
+    if plan.full:
+        plan.pytest("memory", "tests/cluster", needs, "exclusive", rank=RANK_LAST, load=EXCLUSIVE, **options)
+
+
 def part_lint(plan):
     """clang-format, clang-tidy, cppcheck, flake8, mypy and shellcheck; `quick` checks changed C files only"""
     plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=3 * 3600,
@@ -199,16 +217,16 @@ def part_chaos(plan):
 
 
 def part_races(plan):
-    """the daemon under ThreadSanitizer while it is killed and restarted"""
+    """the tests of `chaos` with the daemon under ThreadSanitizer"""
+    options = sanitized_options("build-races")
     programs = plan.programs()
     daemon = plan.build("races", "build-races", None, "--cc", "gcc", "--races", load=BACKGROUND)
     # That build has only the daemon, because static programs cannot use ThreadSanitizer.
-    others = [f"../../build/bin/{name}"
-              for name in ("shoal", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-oci")]
-    links = plan.add("races", "link the other programs", ["ln", "-sft", "build-races/bin", *others],
-                     needs=(programs, daemon), rank=RANK_BUILD)
-    plan.pytest("races", "tests/chaos/test_operations.py", (links,), prefix=without_aslr(), rank=RANK_LONG,
-                load=COMPUTES, env={"SHOAL_BIN": str(TOP / "build-races/bin")})
+    script = 'cp -sn "$PWD"/build/bin/* build-races/bin && ln -sfrt build-races/bench build/bench/bench_agents'
+    links = plan.add("races", "link the other programs", ["sh", "-c", script], needs=(programs, daemon),
+                     rank=RANK_BUILD)
+    for path in ("tests/sanitized", "tests/chaos"):
+        plan.pytest("races", path, (links,), rank=RANK_LONG, load=COMPUTES, **options)
 
 
 def part_vm(plan):
@@ -251,14 +269,14 @@ PARTS = {name.removeprefix("part_"): part for name, part in list(globals().items
 ALIASES = {"tidy": ("rules", "lint")}
 QUICK_PARTS = ("gcc", "rules", "deploy", "host", "cluster")
 # These are in no tier, and run only when they are named.
-ON_REQUEST_PARTS = ("fuzz", "soak", "coverage", "mutants")
+ON_REQUEST_PARTS = ("memory", "fuzz", "soak", "coverage", "mutants")
 TIMED_PARTS = ("fuzz", "soak")  # For these, --minutes is a duration instead of the run's time limit.
 
 
 def package_groups(names, full):
     """Returns the groups of `deploy/deps --for` that the parts need."""
     groups = {"unit"} | {"lint", "clang", "vm"} & set(names)
-    if {"deploy", "host", "cluster", "chaos", "races", "vm", "flaws", "coverage", "mutants"} & set(names):
+    if {"deploy", "host", "cluster", "chaos", "races", "memory", "vm", "flaws", "coverage", "mutants"} & set(names):
         groups |= {"daemon", "slow"} if full else {"daemon"}
     if {"coverage", "fuzz"} & set(names):
         groups.add("clang")
