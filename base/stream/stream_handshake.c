@@ -128,6 +128,7 @@ static void on_handshake_worked(uv_work_t *work, int status)
 		stream_settle(s);
 		return;
 	}
+	s->handshake_bytes += s->handshake_in.len - s->tls.io.in_left;
 	buf_shift(&s->handshake_in, s->handshake_in.len - s->tls.io.in_left);
 	handshake_send(s);
 	if (s->state >= STREAM_CLOSED)
@@ -136,6 +137,8 @@ static void on_handshake_worked(uv_work_t *work, int status)
 		handshake_failed(s);
 	else if (s->work_rc == 1)
 		handshake_done(s);
+	else if (s->handshake_bytes > LIMIT_HANDSHAKE_BYTES)
+		stream_fail(s, false, -EPROTO, "the handshake of %s is too long", s->peer.address);
 	else if (stream_read_start(s) < 0)
 		stream_fail(s, false, -EIO, "cannot read from %s", s->peer.address);
 }
@@ -151,10 +154,6 @@ static void handshake_queue(struct stream *s)
 
 void stream_handshake_feed(struct stream *s, const uint8_t *p, size_t n)
 {
-	if (s->handshake_in.len > LIMIT_HANDSHAKE_BYTES) {
-		stream_fail(s, false, -EPROTO, "the handshake of %s is too long", s->peer.address);
-		return;
-	}
 	(void)buf_add(&s->handshake_in, p, n);
 	handshake_queue(s);
 }

@@ -75,6 +75,7 @@ struct stream {
 	int work_rc;
 	int ended; /* the peer's closing error, held until buffered frames are delivered; or 0 */
 	struct buf handshake_in, handshake_out; /* ciphertext of the handshake */
+	size_t handshake_bytes;                 /* of input that the handshake has consumed */
 
 	struct frame_queue queue;
 	size_t head_done; /* bytes of the first frame, header included, that have been encrypted */
