@@ -117,10 +117,15 @@ static int read_addrs(int nl, struct local *l, struct err *e)
 {
 	struct ifaddrmsg ifa = {0};
 	auto_batch b = NL_BATCH_INIT;
+	int rc;
 
 	nl_begin(&b, "list the host's addresses", 0, RTM_GETADDR, 0, &ifa, sizeof(ifa));
 	nl_end(&b);
-	return nl_dump(nl, &b, take_addr, l, e);
+	rc = nl_dump(nl, &b, take_addr, l, e);
+	if (rc == -E2BIG)
+		return err_set(e, rc, "this host has more than %d IP addresses: remove some",
+			       LIMIT_HOST_DEVICES);
+	return rc;
 }
 
 static int read_routes(const struct net_host *h, struct route_reader reader, struct err *e)
@@ -149,13 +154,11 @@ static int local_read(const struct net_host *h, struct local *l, struct err *e)
 
 	if (rc == 0)
 		rc = link_each(nl, take_link, l, e);
+	if (rc == -E2BIG)
+		return err_set(e, rc, "this host has more than %d network interfaces: remove some",
+			       LIMIT_HOST_DEVICES);
 	if (rc == 0)
 		rc = read_addrs(nl, l, e);
-	if (rc == -E2BIG)
-		return err_set(e, rc,
-			       "this host has more than %d network interfaces or addresses: remove "
-			       "some",
-			       LIMIT_HOST_DEVICES);
 	if (l->links.n)
 		qsort(l->links.v, l->links.n, sizeof *l->links.v, link_order);
 	return rc;

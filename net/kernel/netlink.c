@@ -86,7 +86,7 @@ void nl_end(struct nl_batch *b)
 		struct nlmsghdr *m = (struct nlmsghdr *)(b->buf.p + b->message);
 
 		m->nlmsg_len = (uint32_t)(b->buf.len - b->message);
-		assert(m->nlmsg_len <= LIMIT_NETLINK_MESSAGE);
+		b->buf.failed = m->nlmsg_len > LIMIT_NETLINK_MESSAGE;
 	}
 }
 
