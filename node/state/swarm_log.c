@@ -44,15 +44,20 @@ static int is_old_log(const struct dirent *entry)
 	return strncmp(entry->d_name, SWARM_OLD_LOG, strlen(SWARM_OLD_LOG)) == 0;
 }
 
-/* Deletes all but the newest LIMIT_OLD_LOGS archived logs. Their names sort by date. */
-static void old_logs_trim(int dirfd, const char *dir)
+/*
+ * Deletes all but the newest LIMIT_OLD_LOGS archived logs. Their names sort by date, but `latest`
+ * is always kept, because the clock may have been set back.
+ */
+static void old_logs_trim(int dirfd, const char *dir, const char *latest)
 {
 	struct dirent **v;
-	int n = scandir(dir, &v, is_old_log, alphasort);
+	int n = scandir(dir, &v, is_old_log, alphasort), left = n;
 
 	for (int i = 0; i < n; i++) {
-		if (n - i > LIMIT_OLD_LOGS)
+		if (left > LIMIT_OLD_LOGS && strcmp(v[i]->d_name, latest) != 0) {
 			(void)dir_remove(dirfd, v[i]->d_name, NULL);
+			left--;
+		}
 		free(v[i]);
 	}
 	if (n >= 0)
@@ -100,7 +105,7 @@ int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e)
 	}
 	if (rc < 0)
 		return rc;
-	old_logs_trim(fd, dir);
+	old_logs_trim(fd, dir, s->old_log);
 	free(TAKE_PTR(s->old_log));
 	s->log_id = s->role == ROLE_MANAGER ? s->raft_id : 0;
 	return swarm_state_update(dir, s, e);
