@@ -37,6 +37,8 @@ struct overlay_table {
 	uint64_t applied;         /* the version that the kernel has */
 	uint64_t wholes;          /* counts the whole tables that have started to arrive */
 	uint64_t partial_version; /* the version of a partly received whole table; 0 if none */
+	size_t whole_peers;       /* in the parts of the latest whole table */
+	bool oversized;           /* the refusal of that table has been logged */
 };
 
 struct overlay_table *overlay_table_new(struct engine_network_live *net)
@@ -349,29 +351,47 @@ static int mark_stale(struct overlay_table *t, const char *why)
 	return -ESTALE;
 }
 
+static int snapshot_refuse(struct overlay_table *t)
+{
+	if (!t->oversized)
+		log_error("overlay network %s has more than %u tasks and services, so this node no "
+			  "longer follows its changes; move some services to another network",
+			  t->net->pub.name, LIMIT_NET_PEERS);
+	t->oversized = true;
+	return mark_stale(t, "it has too many tasks");
+}
+
 /* Applies one part of a whole table. The last part removes the peers that were in none of them. */
 static int snapshot_apply(struct overlay_table *t, const struct session_peers *m,
 			  struct overlay_delta *d)
 {
 	struct peer *p, *next;
 
-	/* The old peers are kept until the last part arrives, hence twice the limit. */
-	if (HASH_COUNT(t->peers) + m->peers.n > 2 * LIMIT_NET_PEERS)
-		return mark_stale(t, "it has too many tasks");
-	t->wholes += !t->partial_version || t->partial_version != m->version;
+	if (!t->partial_version || t->partial_version != m->version) {
+		t->wholes++;
+		t->whole_peers = 0;
+	}
 	t->partial_version = m->more ? m->version : 0;
+	LIST_EACH (s, &m->peers) {
+		p = table_peer_find(t, s->task);
+		t->whole_peers += !p || p->whole != t->wholes; /* a new session may repeat parts */
+	}
+	if (t->whole_peers > LIMIT_NET_PEERS)
+		return snapshot_refuse(t);
 	t->net->table_complete = !m->more;
 	LIST_EACH (s, &m->peers)
 		peer_put(t, s, d)->whole = t->wholes;
-	if (m->more)
+	/* Old peers stay until the last part, unless unfinished tables have left too many. */
+	if (m->more && HASH_COUNT(t->peers) <= 2 * LIMIT_NET_PEERS)
 		return 0;
 	HASH_ITER (hh, t->peers, p, next)
 		if (p->whole != t->wholes) {
 			peer_note_removed(p, d);
 			table_peer_free(t, p);
 		}
-	if (HASH_COUNT(t->peers) > LIMIT_NET_PEERS)
-		return mark_stale(t, "it has too many tasks");
+	if (m->more)
+		return 0;
+	t->oversized = false;
 	t->version = t->last = m->version;
 	d->whole = true;
 	return 0;
