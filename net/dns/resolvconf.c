@@ -103,6 +103,9 @@ static int read_one(const char *path, struct resolv_conf *ret, struct err *e)
 	auto_buf b = BUF_INIT(LIMIT_RESOLV_CONF);
 	int rc = file_read_at(AT_FDCWD, path, &b);
 
+	if (rc == -EMSGSIZE)
+		return err_set(e, rc, "the host's %s is larger than %u KiB: shorten it", path,
+			       LIMIT_RESOLV_CONF >> 10);
 	if (rc < 0 && rc != -ENOENT)
 		return err_code(e, rc, "cannot read %s", path);
 	resolv_parse(buf_text(&b), ret);

@@ -13,6 +13,7 @@
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/state/hostnet.h"
 #include "base/file.h"
+#include "base/limits/network/dns.h"
 #include "base/limits/network/network.h"
 #include "net/dns/resolvconf.h"
 
@@ -262,6 +263,11 @@ static int files_text_write(const char *path, const struct buf *text, struct err
 static int files_built(const char *path, const char *name, int rc, const struct buf *text,
 		       struct err *e)
 {
+	if (rc == -EMSGSIZE)
+		return err_set(
+			e, rc,
+			"the container's %s would be larger than %zu KiB: remove some entries",
+			name, text->max >> 10);
 	if (rc < 0)
 		return err_code(e, rc, "cannot generate the container's %s", name);
 	return files_text_write(path, text, e);
@@ -293,9 +299,14 @@ static int extra_entries(const struct network_files *f, struct buf *text, struct
 	return buf_status(text);
 }
 
+static size_t hosts_limit(const struct network_files *f)
+{
+	return f->of_host ? LIMIT_HOSTS_FILE : LIMIT_RESOLV_CONF;
+}
+
 static int hosts_write(const struct network_files *f, struct err *e)
 {
-	auto_buf text = BUF_INIT(LIMIT_RESOLV_CONF);
+	auto_buf text = BUF_INIT(hosts_limit(f));
 	int rc;
 
 	if (f->of_host) {
@@ -385,13 +396,15 @@ static bool hosts_line_is_ours(const struct network_files *f, const char *line, 
 /* Replaces the generated lines, and keeps those that the container added itself. */
 static int hosts_update(const struct network_files *f, struct err *e)
 {
-	auto_buf old = BUF_INIT(LIMIT_RESOLV_CONF);
+	auto_buf old = BUF_INIT(hosts_limit(f));
 	auto_buf extra = BUF_INIT(LIMIT_RESOLV_CONF);
-	auto_buf text = BUF_INIT(LIMIT_RESOLV_CONF);
+	auto_buf text = BUF_INIT(hosts_limit(f));
 	auto_free char *lines = NULL;
 	char address[NET_IP_TEXT];
 	int rc = file_read_at(AT_FDCWD, f->hosts_path, &old);
 
+	if (rc == -EMSGSIZE)
+		return files_built(f->hosts_path, "/etc/hosts", rc, &old, e);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read the container's /etc/hosts");
 	(void)extra_entries(f, &extra, NULL);
@@ -404,7 +417,7 @@ static int hosts_update(const struct network_files *f, struct err *e)
 	}
 	LIST_EACH (entry, &f->entries)
 		(void)buf_addf(&text, "%s\t%s\n", net_ip_format(&entry->ip, address), entry->names);
-	if (strcmp(buf_text(&old), buf_text(&text)) == 0)
+	if (buf_status(&text) == 0 && strcmp(buf_text(&old), buf_text(&text)) == 0)
 		return 0;
 	return files_built(f->hosts_path, "/etc/hosts", buf_status(&text), &text, e);
 }

@@ -1,11 +1,14 @@
 /*
- * Limits of the embedded DNS server.
+ * Limits of the embedded DNS server and of hosts files.
  *
  * A container's share is what it can always use, whatever the others do.
  */
 #pragma once
 
 #define LIMIT_DNS_QUERY 4096 /* bytes in a query over TCP */
+
+#define LIMIT_HOSTS_FILE (16u << 20) /* bytes of the host's /etc/hosts, which may be a blocklist \
+				      */
 
 #define LIMIT_DNS_INFLIGHT 1024        /* forwarded queries in flight for all containers */
 #define LIMIT_DNS_SANDBOX_INFLIGHT 256 /* those of one container over UDP */
