@@ -60,6 +60,17 @@ def test_blobs_at_once_whatever_is_set(host):
     assert waiting == layers
 
 
+def test_further_layers_of_a_push_wait_for_a_thread(host):
+    most = limit("LIMIT_PUSHERS")
+    host.wild.image("1", layers=[layer_tar(str(i), b"x") for i in range(most + 1)])
+    host.docker("pull", f"{X}:1")
+    host.wild.blobs.clear()
+    with held(host, "push", ["1"], lambda kind, name: re.match(r"uploads/\d", name or "")) as waiting:
+        wait_for("all threads upload", lambda: len(waiting) >= most, 60)
+        assert_stays("the last layer waits", lambda: len(waiting) == most, 0.3)
+    assert len(host.wild.blobs) == most + 2  # the layers and the configuration
+
+
 def lists(tags, page):
     """The rule of a registry that gives at most `page` tags at a time."""
     def rule(request, kind, name):

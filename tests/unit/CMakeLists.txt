@@ -49,6 +49,25 @@ foreach(program engine engine_bounds engine_compact runner scrape)
 	endif()
 endforeach()
 
+# These tests reach limits at their real values. A line "WRAP(NAME);" intercepts a function.
+shoal_tests(limits SLOW LIBS shoal_node shoal_api shoal_agent shoal_manager shoal_net shoal_registry
+	shoal_image shoal_container shoal_scheduler shoal_model shoal_base PkgConfig::ARCHIVE)
+file(GLOB sources limits/test_*.c)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources})
+foreach(source ${sources})
+	get_filename_component(name ${source} NAME_WE)
+	file(READ ${source} text)
+	string(REGEX MATCHALL "\nWRAP\\([a-z0-9_]+" wraps "${text}")
+	list(TRANSFORM wraps REPLACE "\nWRAP\\(" "-Wl,--wrap=")
+	target_link_options(unit_limits_${name} PRIVATE ${wraps})
+endforeach()
+if(TARGET unit_limits_test_engine)
+	target_compile_definitions(unit_limits_test_engine PRIVATE
+		SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim"
+		MKIMAGE_PATH="${PROJECT_SOURCE_DIR}/deploy/mkimage")
+	add_dependencies(unit_limits_test_engine shoal-shim)
+endif()
+
 # Start the slowest tests first. They mostly wait, so other tests can use the CPUs meanwhile.
 foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net/test_overlay
 		manager/test_raft_faults base/test_http_limits whole/test_measure agent/test_overlays

@@ -18,6 +18,7 @@
 
 #include "base/db/db.h"
 #include "base/file.h"
+#include "base/limits/daemon.h"
 
 static const char *const schema[] = {
 	"CREATE TABLE pairs (a INTEGER NOT NULL, b INTEGER NOT NULL) STRICT;"
@@ -482,6 +483,36 @@ static void all_can_be_removed_from_a_full_disk(void **state)
 	assert_int_equal(umount(p.dir), 0);
 }
 
+static int blob_insert(struct db *db, int bytes, struct err *e)
+{
+	auto_free char *sql = xasprintf("INSERT INTO blobs VALUES (zeroblob(%d))", bytes);
+
+	return db_exec(db, sql, e);
+}
+
+static void a_full_disk_takes_commits_up_to_the_reserve(void **state)
+{
+	enum { OVERHEAD = 32 << 10 }; /* of pages and of the log's frames */
+	auto_place p;
+	struct err e = ERR_INIT;
+	struct db *db;
+
+	place_init(&p);
+	if (unshare(CLONE_NEWNS) < 0)
+		skip_because(NEEDS_PRIVILEGES);
+	assert_int_equal(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL), 0);
+	assert_int_equal(mount("tmpfs", p.dir, "tmpfs", 0, "size=4m"), 0);
+	db = open_ok(&p);
+	assert_ok(db_exec(db, "CREATE TABLE blobs (b)", &e), &e);
+	take_the_rest(&p);
+	assert_int_equal(db_check_space(db, LIMIT_DB_RESERVE - OVERHEAD, &e), -ENOSPC);
+	assert_ok(blob_insert(db, LIMIT_DB_RESERVE - OVERHEAD, &e), &e);
+	assert_int_equal(blob_insert(db, LIMIT_DB_RESERVE / 2, &e), -ENOSPC);
+	assert_int_equal(number(db, "SELECT count(*) FROM blobs"), 1);
+	db_close(db);
+	assert_int_equal(umount(p.dir), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -497,6 +528,7 @@ int main(void)
 		TEST(checkpoints_empty_the_log),
 		TEST(a_full_disk_is_said_and_harms_nothing),
 		TEST(all_can_be_removed_from_a_full_disk),
+		TEST(a_full_disk_takes_commits_up_to_the_reserve),
 	};
 
 	return RUN_TESTS(tests);

@@ -193,6 +193,24 @@ static void a_long_list_becomes_objects(void **state)
 	controllers_free(c);
 }
 
+static void a_list_becomes_objects_only_above_the_limit(void **state)
+{
+	for (int over = 0; over <= 1; over++) {
+		struct controllers *c = controllers_new(1);
+		const int n = LIMIT_REMOVED_IN_ONE + over;
+		struct changes batch;
+
+		changes_init(&batch);
+		changes_create(&batch, &cluster_with(c, n)->o);
+		controllers_apply(c, &batch);
+		manager_set(c, "manager", FEATURE_REMOVED_NODES);
+		controllers_pass(c, NS_PER_SEC);
+		assert_int_equal(cluster_of(c)->blocked.n, over ? 0 : n);
+		assert_int_equal(store_count(c->store, KIND_REMOVED_NODE), over ? n : 0);
+		controllers_free(c);
+	}
+}
+
 /* While an old manager prevents the migration, a list that is too large to write is left alone. */
 static void a_list_that_cannot_be_written_stops_nobody(void **state)
 {
@@ -214,6 +232,7 @@ int main(void)
 		cmocka_unit_test(ids_of_removed_nodes),
 		cmocka_unit_test(a_wrong_clock_forgets_nobody),
 		cmocka_unit_test(a_long_list_becomes_objects),
+		cmocka_unit_test(a_list_becomes_objects_only_above_the_limit),
 		cmocka_unit_test(a_list_that_cannot_be_written_stops_nobody),
 	};
 

@@ -13,11 +13,13 @@
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <pthread.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/limits/container.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 #include "runtime/container/seccomp/seccomp_prefilter.h"
@@ -302,6 +304,15 @@ static void the_form_of_the_specification(void **state)
 #define LT (char *)"SCMP_CMP_LT"
 #define EQ (char *)"SCMP_CMP_EQ"
 
+static long children_cpu_ms(void)
+{
+	struct rusage u;
+
+	assert_int_equal(getrusage(RUSAGE_CHILDREN, &u), 0);
+	return (u.ru_utime.tv_sec + u.ru_stime.tv_sec) * 1000 +
+	       (u.ru_utime.tv_usec + u.ru_stime.tv_usec) / 1000;
+}
+
 /*
  * libseccomp 2.5.4 loops forever on these conditions. Versions that finish must compile them
  * correctly.
@@ -318,6 +329,7 @@ static void policies_without_an_end_are_refused(void **state)
 	struct spec_seccomp s = {.default_action = (char *)"SCMP_ACT_ERRNO",
 				 .default_errno_ret = SPEC_UNSET,
 				 .syscalls = {rules, 3}};
+	const long before_ms = children_cpu_ms();
 	auto_buf p = BUF_INIT(SECCOMP_BPF_MAX);
 	struct err e = ERR_INIT;
 	unsigned int flags = 0;
@@ -332,6 +344,9 @@ static void policies_without_an_end_are_refused(void **state)
 	if (rc < 0) {
 		assert_int_equal(rc, -EINVAL);
 		assert_non_null(strstr(e.msg, "did not compile the filter within"));
+		/* The kernel enforces the limit by sampling, which is imprecise. */
+		assert_in_range(children_cpu_ms() - before_ms, LIMIT_SECCOMP_SECONDS * 500,
+				LIMIT_SECCOMP_SECONDS * 2000);
 	} else {
 		assert_int_equal(judge(&p, SYS_close, 0, 1), ALLOW);
 		assert_int_equal(judge(&p, SYS_close, 0, 5), REFUSE(EPERM));
