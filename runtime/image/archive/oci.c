@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/limits/image.h"
+#include "base/limits/oci_layout.h"
 #include "runtime/image/archive/manifest_impl.h"
 #include "runtime/image/format/image_json.h"
 #include "runtime/image/format/oci_document.h"
@@ -21,6 +22,7 @@ struct oci_reading {
 	struct image_platform wants;
 	struct archive_images *ret;
 	struct buf aside; /* the media types that were skipped, for an error message */
+	size_t documents; /* how many descriptors were followed */
 	struct err *e;
 };
 
@@ -132,6 +134,12 @@ static int oci_follow(struct oci_reading *r, const struct oci_descriptor *d, con
 	const struct archive_member *m;
 	int rc = oci_blob(r, d, "manifest", &m);
 
+	/* Indexes can list the same index many times, so their depth does not bound the work. */
+	if (rc == 0 && ++r->documents > LIMIT_LAYOUT_DOCUMENTS)
+		return err_set(r->e, -EMSGSIZE,
+			       "the archive's indexes lead to more than %d manifests; save its "
+			       "images to separate archives",
+			       LIMIT_LAYOUT_DOCUMENTS);
 	if (rc == 0)
 		rc = oci_document_read(r, m, &text, &document);
 	if (rc < 0)

@@ -7,6 +7,7 @@
 #include "unit/runtime/image/images.h"
 
 #include "base/limits/image.h"
+#include "base/limits/oci_layout.h"
 #include "runtime/image/archive/manifest.h"
 #include "runtime/image/format/platform.h"
 
@@ -316,6 +317,29 @@ static void foreign_artifacts_are_left_aside(void **state)
 		       "contains no image, only: application/vnd.cncf.helm.config");
 }
 
+/* Each index lists the next one ten times, so the number of paths grows exponentially. */
+static void repeated_indexes_are_bounded(void **state)
+{
+	auto_buf d = BUF_INIT(10000), index = BUF_INIT(10000);
+	char digest[DIGEST_TEXT_LEN + 1];
+	auto_tar t;
+
+	tar_init(&t);
+	foreign(&t, "application/vnd.cncf.helm.config.v1+json", OCI_TAR, &d);
+	buf_adds(&d, "}");
+	for (int paths = 1; paths <= LIMIT_LAYOUT_DOCUMENTS; paths *= 10) {
+		buf_reset(&index);
+		buf_adds(&index, "{\"schemaVersion\":2,\"manifests\":[");
+		for (int i = 1; i <= 10; i++)
+			buf_addf(&index, "%s%s", buf_text(&d), i < 10 ? "," : "]}");
+		put_blob(&t, index.p, index.len, digest);
+		buf_reset(&d);
+		buf_addf(&d, "{\"digest\":\"%s\"}", digest);
+	}
+	oci_index(&t, buf_text(&d));
+	assert_refused(&t, -EMSGSIZE, "indexes lead to more than");
+}
+
 static void platforms_are_chosen(void **state)
 {
 	static const struct {
@@ -599,6 +623,7 @@ int main(void)
 		TEST(what_is_no_archive_is_refused),
 		TEST(oci_layouts_are_read),
 		TEST(foreign_artifacts_are_left_aside),
+		TEST(repeated_indexes_are_bounded),
 		TEST(platforms_are_chosen),
 		TEST(wrong_digests_and_sizes_are_noticed),
 		TEST(documents_that_are_no_images_are_refused),
