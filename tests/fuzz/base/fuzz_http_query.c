@@ -23,6 +23,7 @@ static void ask(const char *text)
 	struct strmap labels = {0};
 	struct filters f;
 	struct err e = ERR_INIT;
+	int64_t until;
 	bool on;
 
 	if (filters_parse(text, keys, &f, &e) < 0) {
@@ -31,12 +32,17 @@ static void ask(const char *text)
 	}
 	strmap_set(&labels, "a", "b");
 	for (size_t i = 0; keys[i]; i++) {
+		CLEANUP(strs_done) struct strs values = {0};
+
+		filters_values(&f, keys[i], &values);
+		assert(filters_has(&f, keys[i]) == (values.n > 0));
 		(void)filters_match(&f, keys[i], "web");
 		(void)filters_match_prefix(&f, keys[i], "web");
 		(void)filters_match_name(&f, keys[i], "web-1");
 		(void)filters_match_labels(&f, keys[i], &labels);
 		(void)filters_bool(&f, keys[i], false, &on, &e);
 	}
+	(void)filters_until(&f, &until, &e);
 	strmap_done(&labels);
 	filters_done(&f);
 }
@@ -44,14 +50,28 @@ static void ask(const char *text)
 static void look(const struct http_query *q)
 {
 	struct err e = ERR_INIT;
+	struct filters f;
 	int64_t n;
 
+	if (filters_read(q, keys, &f, &e) == 0)
+		filters_done(&f);
 	for (size_t i = 0; i < q->count; i++) {
+		CLEANUP(strs_done) struct strs values = {0};
+
+		query_values(q, q->args[i].name, &values);
 		(void)query_bool(q, q->args[i].name, false);
 		(void)query_int(q, q->args[i].name, 0, -10, 10, &n, &e);
 		(void)query_time(q, q->args[i].name, 0, &n, &e);
 		ask(q->args[i].value);
 	}
+}
+
+static void encoding_check(const char *text)
+{
+	auto_buf encoded = BUF_INIT(3 * strlen(text) + 1);
+
+	assert(http_url_encode(&encoded, text) == 0);
+	assert(!*text || (http_url_decode(encoded.p, 1) >= 0 && strcmp(encoded.p, text) == 0));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -66,6 +86,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	memcpy(text, data, size);
 	text[size] = '\0';
 	ask(text);
+	encoding_check(text);
 	if (http_target_parse(text, &path, &q, &e) == 0) {
 		assert(path >= text && path <= text + size && *path == '/');
 		look(&q);

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/tar/tar_reader.h"
+#include "fuzz/tar_input.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -87,8 +88,13 @@ static uint64_t read_in_steps(const uint8_t *p, size_t n, size_t step)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	uint64_t whole = read_in_steps(data, size, size);
+	auto_buf tar = BUF_INIT(TAR_INPUT_MAX);
+	uint64_t whole;
 
-	assert(whole == read_in_steps(data, size, 1) && whole == read_in_steps(data, size, 509));
+	tar_input_repair(data, size, &tar);
+	data = (const uint8_t *)buf_text(&tar);
+	whole = read_in_steps(data, size, size);
+	assert(whole == read_in_steps(data, size, 1 + size % 64) &&
+	       whole == read_in_steps(data, size, 509));
 	return 0;
 }

@@ -5,7 +5,7 @@
  * the size of the pieces in which it arrives. No request is admitted, so at most one may reach the
  * handler, and the connection must end.
  *
- * Run libFuzzer with -detect_leaks=0, which leaves only the check at exit. Each thread's random
+ * The option -detect_leaks=0 leaves only the check at exit. Each thread's random
  * generator is in OpenSSL's locked heap, which LeakSanitizer does not scan.
  *
  * Input: What an API client sends before it is authenticated

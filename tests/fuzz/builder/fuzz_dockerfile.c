@@ -2,6 +2,7 @@
  * Fuzzes the Dockerfile parser and the planner, and the changes of commit and import.
  *
  * In an accepted plan, every input must exist and every stage must come after those that it needs.
+ * The input's size selects the options of the build.
  *
  * Input: Dockerfiles
  * Runs in: `shoald`, as root
@@ -64,6 +65,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	strmap_set(&request.args, "VERSION", "1.2.3");
 	strmap_set(&request.contexts, "files", "local:files");
 	strmap_set(&request.contexts, "prior", "input:prior");
+	strmap_set(&request.contexts, "image", "docker-image://alpine");
+	strmap_set(&request.contexts, "git", "https://git.test/a.git#main:dir");
+	strmap_set(&request.contexts, "tar", "https://files.test/a.tar");
+	if (size % 5 == 0) {
+		strmap_set(&request.args, "SOURCE_DATE_EPOCH", "1700000000");
+		strmap_set(&request.args, "HTTP_PROXY", "http://proxy.test");
+		strmap_set(&request.labels, "a", "b");
+		strs_add(&request.no_cache_stages, "build");
+		request.run.allow_host_network = request.run.allow_insecure = true;
+	}
+	if (size % 7 == 0)
+		request.target = xstrdup("build");
 	if (size % 3 == 0) {
 		strs_add(&request.platforms, "linux/amd64");
 		strs_add(&request.platforms, "linux/arm/v7");

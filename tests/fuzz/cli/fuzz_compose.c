@@ -3,7 +3,7 @@
  *
  * A loaded project must survive a round trip through YAML, and its services one through JSON. The
  * input is up to four texts separated by form feeds: two Compose files, .env, and the content of
- * any other path.
+ * any other path. Its size selects the loader's options.
  *
  * Input: Compose files
  * Runs in: `shoal-compose`, without privileges, files or network; `shoal`
@@ -112,6 +112,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				   .profiles = &on,
 				   .env = &env,
 				   .cwd = "/d",
+				   .builds =
+					   (enum compose_builds)(size % (COMPOSE_BUILDS_DONE + 1)),
+				   .keeps_secrets = size % 3 == 0,
 				   .read = input_read,
 				   .data = &in};
 	struct compose_project p;

@@ -2,6 +2,7 @@
  * Fuzzes the ACME client with a CA's responses, one "STATUS BODY" on each line.
  *
  * It must request only HTTPS URLs, publish only base64url tokens, and report printable errors.
+ * The input's size selects whether an earlier order is resumed.
  *
  * Input: The responses of an ACME certificate authority
  * Runs in: `shoald`, as root
@@ -18,14 +19,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct acme_settings settings = {.directory = (char *)"https://ca.test"};
-	static const struct certificate certificate = {.host = (char *)"example.com"};
 	static struct acme account;
+	struct certificate certificate = {.host = (char *)"example.com"};
 	auto_free char *text = xstrndup((const char *)data, size);
 	struct acme_client c = {0};
 	struct http_fetch f;
 
 	if (!account.key.n && key_bytes_write(&account.key, NULL, NULL) < 0)
 		abort();
+	account.url = certificate.order = size % 4 == 1 ? settings.directory : NULL;
+	certificate.order_key = account.key;
 	acme_client_init(&c, &settings, &account, &certificate, 0);
 	for (char *rest = text; rest && acme_client_request(&c, &f);) {
 		struct http_fetched r = {.location = settings.directory, .nonce = (char *)"n"};

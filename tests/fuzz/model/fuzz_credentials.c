@@ -23,6 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint8_t hash[SHA256_LEN];
 
 	(void)json_field_check((const char *)data, size, "the input", NULL);
+	(void)json_cost_check((const char *)data, size, 8, "the input", NULL);
 	if (access_token_parse(text, id, hash) == 0)
 		assert(len == ACCESS_TOKEN_LEN);
 	access_token_redact(text);

@@ -2,7 +2,8 @@
  * Fuzzes identity tokens and an issuer's documents.
  *
  * The input's lines are a header, claims, a signature, and a document that serves for discovery and
- * as the key set. The first two are encoded here, so that mutations reach their JSON.
+ * as the key set. The first two are encoded here, so that mutations reach their JSON. The lines are
+ * also checked as a rule: its name, issuer, audience, URL of the keys, and conditions.
  *
  * Input: Identity tokens, and an issuer's documents and keys
  * Runs in: `shoald`, as root
@@ -11,6 +12,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/text/base64.h"
 #include "model/oidc/rule.h"
@@ -55,6 +57,30 @@ static void token_try(const char *text, const json_t *keys)
 	assert(strlen(identity) <= 255);
 }
 
+static void rule_try(const uint8_t *data, size_t size)
+{
+	auto_free char *text = xstrndup((const char *)data, size);
+	struct oidc_rule_spec rule = {.token.role = ACCESS_READ, .lifetime = NS_PER_SEC};
+	struct err e = ERR_INIT;
+	char *rest = text;
+
+	rule.token.name = strsep(&rest, "\n");
+	rule.issuer = strsep(&rest, "\n");
+	rule.audience = strsep(&rest, "\n");
+	rule.keys_url = strsep(&rest, "\n");
+	while (rest)
+		strs_add(&rule.claims, strsep(&rest, "\n"));
+	if (oidc_rule_check(&rule, &e) == 0) {
+		auto_free char *url = oidc_discovery_url(rule.issuer);
+
+		assert(strncmp(url, "https://", strlen("https://")) == 0 && rule.claims.n > 0);
+		assert_printable(url);
+	} else {
+		assert(e.msg[0]);
+	}
+	strs_done(&rule.claims);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	auto_free char *input = xstrndup((const char *)data, size);
@@ -65,6 +91,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	json_auto_t *document = rest ? jwt_object_parse(rest, strlen(rest)) : NULL;
 	const char *url;
 
+	rule_try(data, size);
 	token_try(token, document);
 	token_try(input, document); /* the first line as it is */
 	if (oidc_discovery_read(ISSUER, document, &url, NULL) == 0)

@@ -26,6 +26,11 @@ static void label_try(const char *name, const char *text)
 	strmap_set(&c.labels, name, text);
 	if (probe_target_read(&c, NULL, PROBE_READINESS, &t, NULL) == 0 && t.kind == PROBE_HTTP)
 		assert(t.port && *t.path == '/' && !strpbrk(t.path, " \r\n"));
+	assert(label_is_probe(name));
+	(void)probe_is_labelled(&c.labels, PROBE_HEALTH);
+	(void)probe_labels_check(&c.labels, NULL, text, NULL);
+	strmap_set(&c.labels, READY_TCP_LABEL, "80");
+	(void)probe_labels_check(&c.labels, NULL, NULL, NULL);
 	strmap_done(&c.labels);
 }
 
@@ -35,6 +40,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct probe_response whole, half;
 
 	label_try(READY_HTTP_LABEL, text);
+	label_try(READY_TCP_LABEL, text);
+	label_try(HEALTH_HTTP_LABEL, text);
 	label_try(READY_CMD_LABEL, text);
 	probe_response_parse((const char *)data, size, &whole);
 	probe_response_parse((const char *)data, size / 2, &half);

@@ -24,10 +24,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (image_ref_parse(text, &ref, NULL) < 0) {
 		auto_ref other = {0};
 
+		assert(image_ref_parse_any(text, &ref, NULL) < 0 || digest_valid(ref.digest));
 		assert(image_ref_parse("busybox:1.36", &other, NULL) == 0);
 		(void)image_ref_match(&other, text, NULL);
 		return 0;
 	}
+	image_ref_default_tag(&ref);
 	auto_free char *whole = image_ref_text(&ref), *shown = image_ref_familiar(&ref);
 	assert(image_ref_parse(whole, &again, NULL) == 0);
 	assert(image_ref_parse_any(shown, &familiar, NULL) == 0);

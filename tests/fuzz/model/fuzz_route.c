@@ -30,7 +30,8 @@ static void label_try(const char *name, const char *text, const struct bytes *us
 	if (proxy_route_read(&labels, &r, NULL) > 0) {
 		r.id = xstrdup("id");
 		r.name = xstrdup("web");
-		(void)route_users_parse(users, &r.users, NULL);
+		if (route_users_parse(users, &r.users, NULL) == 0)
+			(void)route_users_weight(&r.users);
 		assert(proxy_route_is_valid(&r) && !strpbrk(r.path, SYNTAX));
 		for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
 			assert(!strpbrk(host, SYNTAX));

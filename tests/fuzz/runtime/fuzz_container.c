@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/limits/container.h"
+#include "base/mem.h"
 #include "runtime/container/shim/json_log.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 #include "runtime/container/shim/shim_config.h"
@@ -30,6 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void try_users(const char *text, size_t n)
 {
+	auto_free char *name = xstrndup(text, n);
 	size_t half = n / 2;
 	struct user_info u;
 
@@ -39,6 +41,12 @@ static void try_users(const char *text, size_t n)
 		user_info_done(&u);
 	}
 	if (user_resolve_text(text, half, text + half, n - half, "web", NULL, &u, NULL) == 0)
+		user_info_done(&u);
+	/* The first line also serves as the requested user, and as an additional group. */
+	name[strcspn(name, "\n")] = '\0';
+	if (user_resolve_text(text, n, text, n, name, NULL, &u, NULL) == 0)
+		user_info_done(&u);
+	if (user_resolve_text(text, n, text, n, "", (const char *[]){name, NULL}, &u, NULL) == 0)
 		user_info_done(&u);
 }
 
@@ -97,6 +105,7 @@ static void try_frames(const uint8_t *data, size_t n)
 
 			(void)shim_get_state(&f, &st, v);
 			(void)shim_get_error(&f, &se);
+			(void)shim_get_log_report(&f, &(struct shim_log_report){0});
 			(void)shim_get_u32s(&f, v, 4);
 		}
 		data += step;

@@ -4,6 +4,10 @@
  * Nothing may be created outside the layer directory, and an unpacked layer must be written back as
  * the original archive.
  *
+ * An input that starts with "#" describes up to three layers, lowest first, each after a "#". A
+ * line has tar's digit for a member's type, its name, its content or target, and the name of an
+ * extended attribute, such as "0a/b text user.c".
+ *
  * Input: The files of image layers
  * Runs in: `shoald`, as root
  * Covers: runtime/image/layer/layer.c:member_*,unpack_member* runtime/image/layer/tree.c
@@ -22,9 +26,13 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/fs/below.h"
+#include "fuzz/tar_input.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/layer.h"
+
+#define LAYERS_MAX 3
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -46,10 +54,10 @@ static void tar_digest(int dirfd, char ret[DIGEST_TEXT_LEN + 1])
 		digest_end(digest, ret);
 }
 
-static void try_layer(int dirfd, int layer, const char *digest)
+/* Returns whether the layer is valid. */
+static bool try_layer(int dirfd, int layer, const char *digest, const struct strs *lowers)
 {
 	char diff_id[DIGEST_TEXT_LEN + 1];
-	struct strs lowers = {0};
 	const struct ingest_blob from = {.dir = dirfd, .file = "blob", .digest = digest};
 	struct layer_job job = {.blob = &from, .diff_id = diff_id, .layer_dir = layer};
 	auto_close int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
@@ -57,28 +65,71 @@ static void try_layer(int dirfd, int layer, const char *digest)
 
 	tar_digest(dirfd, diff_id);
 	if (layer_unpack(&job, &unpacked, NULL) < 0)
-		return;
-	assert(!unpacked.whiteouts || layer_prune_whiteouts(layer, &lowers, NULL) == 0);
+		return false;
+	assert(!unpacked.whiteouts || layer_prune_whiteouts(layer, lowers, NULL) == 0);
 	assert(layer_write(layer, diff_id, null, NULL) == 0);
+	return true;
+}
+
+/* Unpacks a layer in a new directory below `top`. A valid one becomes the first of `lowers`. */
+static void layer_add(const char *top, const struct buf *tar, struct strs *lowers)
+{
+	auto_free char *dir = xasprintf("%s/XXXXXX", top);
+	auto_close int dirfd = mkdtemp(dir) ? open(dir, O_RDONLY | O_CLOEXEC) : -1;
+	auto_close int blob = openat(dirfd, "blob", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	auto_close int layer = -1;
+	char digest[DIGEST_TEXT_LEN + 1];
+	auto_dir_names names = {0};
+
+	if (file_write_fd(blob, buf_text(tar), tar->len) < 0 || mkdirat(dirfd, "layer", 0700) < 0)
+		abort();
+	layer = openat(dirfd, "layer", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	digest_of(buf_text(tar), tar->len, digest);
+	if (try_layer(dirfd, layer, digest, lowers)) {
+		(void)LIST_ADD(lowers);
+		memmove(lowers->v + 1, lowers->v, (lowers->n - 1) * sizeof *lowers->v);
+		lowers->v[0] = xasprintf("%s/layer/diff", dir);
+	}
+	assert(dir_names_read(dirfd, TAR_INPUT_MAX, &names) == 0);
+	for (size_t i = 0; i < names.n; i++)
+		assert(strcmp(names.v[i], "blob") == 0 || strcmp(names.v[i], "layer") == 0);
+}
+
+static void layer_describe(char *text, struct buf *ret)
+{
+	for (char *line; (line = strsep(&text, "\n"));) {
+		const char *head = strsep(&line, " "), *content = str_or_empty(strsep(&line, " "));
+		const struct file_xattr xattr = {line, "y", 1};
+		const struct tar_member m = {.name = head + 1,
+					     .type = (enum tar_type)head[0],
+					     .mode = 0755,
+					     .xattrs = &xattr,
+					     .n_xattrs = line != NULL};
+
+		if (*head >= TAR_FILE && *head <= TAR_FIFO)
+			tar_input_add(ret, m, content);
+	}
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	char dir[] = "/tmp/shoal-fuzz-layer-XXXXXX", digest[DIGEST_TEXT_LEN + 1];
-	auto_close int dirfd = -1, layer = -1;
-	struct stat st;
+	auto_free char *text = xstrndup((const char *)data, size);
+	char top[] = "/tmp/shoal-fuzz-layer-XXXXXX", *rest = *text == '#' ? text + 1 : NULL;
+	CLEANUP(strs_done) struct strs lowers = {0};
+	auto_buf tar = BUF_INIT(TAR_INPUT_MAX);
 
-	if (!mkdtemp(dir))
+	if (!mkdtemp(top))
 		abort();
-	dirfd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (dirfd < 0 || file_write_atomic(dirfd, "blob", data, size, 0600) < 0 ||
-	    mkdirat(dirfd, "layer", 0700) < 0)
-		abort();
-	layer = openat(dirfd, "layer", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	digest_of(data, size, digest);
-	try_layer(dirfd, layer, digest);
-	assert(fstat(dirfd, &st) == 0 && st.st_nlink == 3); /* "layer" is the only subdirectory */
-	if (dir_remove(AT_FDCWD, dir, NULL) < 0)
+	if (!rest) {
+		tar_input_repair(data, size, &tar);
+		layer_add(top, &tar, &lowers);
+	}
+	for (int i = 0; rest && i < LAYERS_MAX; i++) {
+		buf_reset(&tar);
+		layer_describe(strsep(&rest, "#"), &tar);
+		layer_add(top, &tar, &lowers);
+	}
+	if (dir_remove(AT_FDCWD, top, NULL) < 0)
 		abort();
 	return 0;
 }

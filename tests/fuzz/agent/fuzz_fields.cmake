@@ -1,0 +1,2 @@
+# It compiles six files of the product again.
+set(slow ON)
