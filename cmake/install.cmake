@@ -1,7 +1,8 @@
 # `cmake --install BUILD --prefix PREFIX` installs the programs, which must share one directory, the
 # systemd units with the daemon's path filled in, and the documentation.
 include(GNUInstallDirs)
-install(TARGETS shoald shoal shoal-shim shoal-init shoal-log shoal-compose shoal-oci RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+install(TARGETS shoald shoal shoal-shim shoal-init shoal-log shoal-compose shoal-unpack shoal-oci
+	RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES deploy/shoal.slice deploy/shoald.socket DESTINATION lib/systemd/system)
 install(DIRECTORY deploy/monitoring DESTINATION share/shoal)
 install(FILES deploy/host/90-shoal.conf DESTINATION lib/sysctl.d)

@@ -50,6 +50,22 @@ endif()
 
 shoal_program(shoal-log shoal-log.c shoal_logging)
 
+# The unpacker starts for every archive, so it loads only the libraries that it calls. The layers are
+# named as files, because their targets would add all of the daemon's libraries.
+add_executable(shoal-unpack shoal-unpack.c unpack_main.c)
+target_include_directories(shoal-unpack PRIVATE ${PROJECT_SOURCE_DIR})
+set_target_properties(shoal-unpack PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+if(SHOAL_SANITIZE OR SHOAL_FUZZ) # instrumentation keeps unused code alive
+	target_link_libraries(shoal-unpack PRIVATE shoal_agent)
+else()
+	foreach(lib shoal_agent shoal_builder shoal_image shoal_container shoal_model shoal_base)
+		target_link_libraries(shoal-unpack PRIVATE $<TARGET_FILE:${lib}>)
+		add_dependencies(shoal-unpack ${lib})
+	endforeach()
+	target_link_libraries(shoal-unpack PRIVATE PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::LZMA
+		BZip2::BZip2 PkgConfig::ZLIB PkgConfig::SECCOMP)
+endif()
+
 file(GLOB shoald_sources CONFIGURE_DEPENDS shoald.c daemon*.c)
 add_executable(shoald ${shoald_sources})
 target_include_directories(shoald PRIVATE ${PROJECT_SOURCE_DIR})
@@ -61,6 +77,7 @@ target_link_options(shoald PRIVATE LINKER:--defsym=getaddrinfo=nss_getaddrinfo_i
 if(NOT SHOAL_RACES) # ThreadSanitizer does not support static programs
 	add_dependencies(shoald shoal-shim shoal-init shoal-log shoal-compose)
 endif()
+add_dependencies(shoald shoal-unpack)
 
 shoal_program(shoal shoal.c shoal_cli shoal_model shoal_base)
 

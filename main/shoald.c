@@ -21,6 +21,7 @@
 #include "main/daemon_check.h"
 #include "main/daemon_flags.h"
 #include "main/daemon_turns.h"
+#include "main/daemon_unpack.h"
 #include "runtime/container/launch/self.h"
 
 #define HELP_MAX 16384
@@ -47,6 +48,7 @@ static void process_configure(const struct daemon_options *o)
 	self_files_raise();
 	secret_unlocked_report(on_lock_failed);
 	crypto_init();
+	daemon_unpack_open();
 }
 
 /* Ensures that descriptors 0 to 2 are open, so that no file is mistaken for a standard stream. */

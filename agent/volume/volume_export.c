@@ -31,12 +31,6 @@ struct exporting {
 	char *block;
 };
 
-/* An SELinux label belongs to the policy of one host. */
-bool volume_archive_has_xattr(const char *name)
-{
-	return strcmp(name, "security.selinux") != 0;
-}
-
 int volume_archive_open(const struct engine *engine, const char *name, struct volume *ret,
 			struct err *e)
 {

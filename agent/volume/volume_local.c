@@ -141,22 +141,27 @@ static int size_apply(const char *data, const struct strmap *options, struct err
 	return volume_quota_set(data, (uint64_t)bytes, e);
 }
 
-static int directory_fill(const char *dir, const struct volume *v, struct err *e)
+int volume_write(const char *dir, const struct volume *v, struct err *e)
 {
-	auto_free char *data = xasprintf("%s/_data", dir);
 	auto_free char *about = xasprintf("%s/" VOLUME_ABOUT, dir);
 	auto_buf text = BUF_INIT(LIMIT_JSON_BODY);
-	int rc = dir_make(data, 0755, e);
+	int rc;
 
-	if (rc == 0)
-		rc = size_apply(data, &v->options, e);
-	if (rc < 0)
-		return rc;
 	(void)json_write(&volume_table, v, &text);
 	rc = buf_status(&text);
 	if (rc == 0)
 		rc = file_write_atomic(AT_FDCWD, about, text.p, text.len, 0600);
 	return rc < 0 ? err_set(e, rc, "cannot write %s: %s", about, strerror(-rc)) : 0;
+}
+
+static int directory_fill(const char *dir, const struct volume *v, struct err *e)
+{
+	auto_free char *data = xasprintf("%s/_data", dir);
+	int rc = dir_make(data, 0755, e);
+
+	if (rc == 0)
+		rc = size_apply(data, &v->options, e);
+	return rc < 0 ? rc : volume_write(dir, v, e);
 }
 
 /* Makes the creation or removal of a volume's directory durable. */

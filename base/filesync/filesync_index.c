@@ -38,7 +38,6 @@ void filesync_index_free(struct filesync_index *x)
 	if (!x)
 		return;
 	sync_list_done(&x->list);
-	buf_done(&x->entry);
 	free(x);
 }
 
@@ -110,30 +109,6 @@ int sync_index_complete(struct filesync_index *x, struct err *e)
 		   offsetof(struct sync_list_header, version)) != sizeof version)
 		return err_sys(e, "cannot update the list of files");
 	return 0;
-}
-
-int filesync_index_add(struct filesync_index *x, const char *path, const uint8_t *digest,
-		       struct err *e)
-{
-	struct sync_entry fixed = {.mode = S_IFREG, .state = digest ? SYNC_PRESENT : SYNC_MISSING};
-	int rc = x->list.fd < 0 ? sync_index_draft(x, &x->list, e) : 0;
-
-	if (rc < 0)
-		return rc;
-	if (!*path || strlen(path) >= PATH_MAX)
-		return err_set(e, -EINVAL, "invalid path \"%.300s\"", path);
-	if (digest)
-		memcpy(fixed.digest, digest, sizeof fixed.digest);
-	return sync_list_add(&x->list, sync_entry_make(&fixed, path, "", NULL, &x->entry), e);
-}
-
-int filesync_index_sort(struct filesync_index *x, struct err *e)
-{
-	int rc = x->list.fd < 0 ? 0 : sync_list_map(&x->list, e);
-
-	if (rc == 0)
-		sync_list_sort(&x->list);
-	return rc;
 }
 
 bool filesync_xattr_allowed(const char *name)

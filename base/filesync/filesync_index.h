@@ -29,14 +29,5 @@ const uint8_t *filesync_index_version(const struct filesync_index *x);
 /* Returns an estimate of the disk space that the files and the index use, in bytes. */
 uint64_t filesync_index_size(const struct filesync_index *x);
 
-/*
- * Records a file that arrived by other means, in any order. `digest` is NULL if it is unknown, and
- * a later record of a path replaces an earlier one. Such an index only serves
- * filesync_index_digest(), after filesync_index_sort().
- */
-int filesync_index_add(struct filesync_index *x, const char *path, const uint8_t *digest,
-		       struct err *e);
-int filesync_index_sort(struct filesync_index *x, struct err *e);
-
 /* Returns whether a context's files may have this extended attribute. */
 bool filesync_xattr_allowed(const char *name);

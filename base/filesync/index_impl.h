@@ -10,7 +10,6 @@ struct filesync_index {
 	int dir;
 	bool trusted;          /* `list` describes the received directory */
 	struct sync_list list; /* empty if not trusted */
-	struct buf entry;      /* for filesync_index_add() */
 };
 
 /* Starts the list that will replace the index. Without an index, it is kept in memory. */

@@ -147,21 +147,6 @@ int sync_list_map(struct sync_list *l, struct err *e)
 	return list_scan(l) ? 0 : err_set(e, -EUCLEAN, "the list of files is damaged");
 }
 
-static int offset_compare(const void *pa, const void *pb, void *map)
-{
-	uint32_t a = *(const uint32_t *)pa, b = *(const uint32_t *)pb;
-	int order = sync_path_compare(((const struct sync_entry *)((char *)map + a))->path,
-				      ((const struct sync_entry *)((char *)map + b))->path);
-
-	return order ? order : (a > b) - (a < b);
-}
-
-void sync_list_sort(struct sync_list *l)
-{
-	if (l->n)
-		qsort_r(l->offsets, l->n, sizeof *l->offsets, offset_compare, (void *)l->map);
-}
-
 const struct sync_entry *sync_list_find(const struct sync_list *l, const char *path)
 {
 	size_t low = 0, high = l->n;

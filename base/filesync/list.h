@@ -77,8 +77,6 @@ static inline const struct sync_entry *sync_list_at(const struct sync_list *l, s
 	return (const struct sync_entry *)((const char *)l->map + l->offsets[i]);
 }
 
-/* Sorts a list that was not written in order. Entries with the same path keep their order. */
-void sync_list_sort(struct sync_list *l);
 /* Returns the last entry with this path, or NULL. */
 const struct sync_entry *sync_list_find(const struct sync_list *l, const char *path);
 /* Sets an entry's state, and its digest unless that is NULL. */

@@ -6,9 +6,9 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <string.h>
-#include <sys/syscall.h>
+
+#include "base/fs/resolve.h"
 
 #define DIRENT_BYTES (32u << 10)
 
@@ -18,12 +18,12 @@ static int open_confined(int root, const char *path, int flags, uint64_t resolve
 		.flags = (unsigned)(flags | O_CLOEXEC),
 		.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | resolve,
 	};
-	long fd;
+	int fd;
 
 	do /* EAGAIN: a rename elsewhere in the file system raced with ".." checks */
-		fd = syscall(SYS_openat2, root, *path ? path : ".", &how, sizeof how);
+		fd = resolve_open(root, *path ? path : ".", &how);
 	while (fd < 0 && (errno == EINTR || (errno == EAGAIN && !(flags & O_NONBLOCK))));
-	return fd < 0 ? -errno : (int)fd;
+	return fd < 0 ? -errno : fd;
 }
 
 int open_below(int root, const char *path, int flags)

@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 
 #include "base/file.h"
+#include "base/fs/resolve.h"
 
 #define SLICE (16 << 20) /* bytes copied between two checks */
 
@@ -149,7 +150,8 @@ int create_parent(const struct create_target *t, const struct file_meta *m, stru
 static int xattr_set(const struct create_target *t, int fd, const struct file_xattr *x,
 		     struct err *e)
 {
-	auto_free char *path = fd < 0 ? xasprintf("/proc/self/fd/%d/%s", t->dir, t->name) : NULL;
+	auto_free char *path =
+		fd < 0 ? xasprintf("%s/%d/%s", resolve_fd_dir, t->dir, t->name) : NULL;
 	bool needed = t->rules->exact_xattrs ||
 		      (t->rules->needs_capabilities && strcmp(x->name, XATTR_CAPABILITY) == 0);
 	int rc = path ? lsetxattr(path, x->name, x->value, x->n, 0)
@@ -163,7 +165,8 @@ static int xattr_set(const struct create_target *t, int fd, const struct file_xa
 static int acls_remove(const struct create_target *t, int fd, mode_t type, struct err *e)
 {
 	static const char *const names[] = {"system.posix_acl_access", "system.posix_acl_default"};
-	auto_free char *path = fd < 0 ? xasprintf("/proc/self/fd/%d/%s", t->dir, t->name) : NULL;
+	auto_free char *path =
+		fd < 0 ? xasprintf("%s/%d/%s", resolve_fd_dir, t->dir, t->name) : NULL;
 
 	for (size_t i = 0; !S_ISLNK(type) && i < (S_ISDIR(type) ? 2u : 1u); i++)
 		if ((path ? lremovexattr(path, names[i]) : fremovexattr(fd, names[i])) < 0 &&
@@ -183,12 +186,31 @@ static int xattrs_set(const struct create_target *t, int fd, const struct file_m
 	return rc;
 }
 
+/* Returns as chmod() does. glibc's AT_SYMLINK_NOFOLLOW does the same, but only through /proc. */
+static int name_chmod(const struct create_target *t, mode_t mode)
+{
+	auto_free char *path = NULL;
+	auto_close int fd = -1;
+	struct stat st;
+
+	if (t->rules->private_dir)
+		return fchmodat(t->dir, t->name, mode, 0);
+	fd = openat(t->dir, t->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	if (fd < 0 || fstat(fd, &st) < 0)
+		return -1;
+	if (S_ISLNK(st.st_mode)) {
+		errno = EOPNOTSUPP;
+		return -1;
+	}
+	path = xasprintf("%s/%d", resolve_fd_dir, fd);
+	return fchmodat(AT_FDCWD, path, mode, 0);
+}
+
 int create_set_meta(const struct create_target *t, int fd, const struct file_meta *m,
 		    unsigned parts, struct err *e)
 {
 	const struct timespec times[] = {m->mtime, m->mtime};
-	const int nofollow = AT_SYMLINK_NOFOLLOW,
-		  chmod_flags = t->rules->private_dir ? 0 : nofollow;
+	const int nofollow = AT_SYMLINK_NOFOLLOW;
 	const mode_t mode = m->mode & 07777;
 	struct stat st = {.st_mode = m->mode};
 
@@ -208,7 +230,7 @@ int create_set_meta(const struct create_target *t, int fd, const struct file_met
 			return rc;
 	}
 	if (parts & META_MODE && !S_ISLNK(st.st_mode) &&
-	    (fd < 0 ? fchmodat(t->dir, t->name, mode, chmod_flags) : fchmod(fd, mode)) < 0)
+	    (fd < 0 ? name_chmod(t, mode) : fchmod(fd, mode)) < 0)
 		return target_failed(t, "set the mode of", e);
 	if (parts & META_TIME &&
 	    (fd < 0 ? utimensat(t->dir, t->name, times, nofollow) : futimens(fd, times)) < 0)

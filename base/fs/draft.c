@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fs/resolve.h"
 #include "base/id.h"
 #include "base/limits/copy.h"
 
@@ -97,7 +98,7 @@ static int file_draft_link(const struct file_draft *d, const char *name)
 {
 	char path[40];
 
-	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", d->fd);
+	(void)snprintf(path, sizeof path, "%s/%d", resolve_fd_dir, d->fd);
 	return linkat(AT_FDCWD, path, d->target.dir, name, AT_SYMLINK_FOLLOW);
 }
 

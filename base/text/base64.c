@@ -1,5 +1,7 @@
 /*
- * Base64 on top of OpenSSL. See base64.h.
+ * Base64. See base64.h.
+ *
+ * Decoding does not use OpenSSL: shoal-unpack needs it, and OpenSSL is slow to load.
  */
 #include "base/text/base64.h"
 
@@ -26,23 +28,35 @@ char *base64_url_encode(const void *p, size_t n)
 	return ret;
 }
 
+/* Returns the value of a digit of either alphabet, or -1. */
+static int digit_value(char c)
+{
+	if (c >= 'A' && c <= 'Z')
+		return c - 'A';
+	if (c >= 'a' && c <= 'z')
+		return c - 'a' + 26;
+	if (c >= '0' && c <= '9')
+		return c - '0' + 52;
+	return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
+}
+
 char *base64_decode(const char *text, size_t *ret_n)
 {
-	size_t n = strcspn(text, "="), padded = (n + 3) / 4 * 4;
-	char *ret = xcalloc(1, padded + 1);
-	int len;
+	size_t n = strcspn(text, "="), len = 0;
+	char *ret = xcalloc(1, n + 1);
+	unsigned bits = 0;
 
-	for (size_t i = 0; i < padded; i++)
-		ret[i] = i >= n ? '=' : text[i] == '-' ? '+' : text[i] == '_' ? '/' : text[i];
-	/* Reject whitespace: OpenSSL skips it at either end, which would shift the output. */
-	len = n % 4 == 1 || strpbrk(ret, " \t\r\n")
-		      ? -1
-		      : EVP_DecodeBlock((unsigned char *)ret, (unsigned char *)ret, (int)padded);
-	if (len < 0) {
-		mem_burn(ret, padded);
-		return NULL;
+	for (size_t i = 0; i < n; i++) {
+		int value = digit_value(text[i]);
+
+		if (value < 0 || n % 4 == 1) {
+			mem_burn(ret, len);
+			return NULL;
+		}
+		bits = bits << 6 | (unsigned)value;
+		if (i % 4) /* each digit but the first of a group completes a byte */
+			ret[len++] = (char)(bits >> (6 - 2 * (i % 4)));
 	}
-	*ret_n = (size_t)len - (padded - n); /* the padding was decoded as zeros */
-	ret[*ret_n] = '\0';
+	*ret_n = len;
 	return ret;
 }

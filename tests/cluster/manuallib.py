@@ -93,7 +93,7 @@ class Reader:
         self.enter = []
         shutil.copytree(TOP / "deploy", self.checkout / "deploy")
         (self.checkout / "build/bin").mkdir(parents=True)
-        for program in ("shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose"):
+        for program in ("shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-unpack"):
             shutil.copy(BIN / program, self.checkout / "build/bin")
         self.script("deploy/deps", "")
         self.script("deploy/build", "")

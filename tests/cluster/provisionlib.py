@@ -87,7 +87,7 @@ class Hosts(FaultCluster):
         directory = BIN if version == self.version else self.base / f"bin-{version}"
         if not directory.exists():
             directory.mkdir()
-            for name in "shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose":
+            for name in "shoal", "shoald", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-unpack":
                 (directory / name).write_bytes((BIN / name).read_bytes().replace(
                     self.version.encode() + b"\0", version.encode() + b"\0"))
                 (directory / name).chmod(0o755)

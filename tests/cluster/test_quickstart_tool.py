@@ -106,7 +106,7 @@ def tree(tmp_path):
                     "c", "-o", bin_dir / "shoald", "-"], input=SHOALD, text=True, check=True)
     (bin_dir / "shoal").write_text(SHOAL)
     (bin_dir / "shoal").chmod(0o755)
-    for name in ("shoal-shim", "shoal-init", "shoal-log", "shoal-compose"):
+    for name in ("shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-unpack"):
         shutil.copy("/bin/sleep", bin_dir / name)
     return tmp_path
 
@@ -179,7 +179,8 @@ def test_new_build_restarts_the_daemon(tree):
     assert "restarting shoald with the new build" in out and old != new
 
 
-@pytest.mark.parametrize("program", ["shoald", "shoal", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose"])
+@pytest.mark.parametrize("program",
+                         ["shoald", "shoal", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-unpack"])
 def test_a_build_that_lacks_a_program(tree, program):
     (tree / "build/bin" / program).unlink()
     out = machine(tree, "$quickstart", fails=True)

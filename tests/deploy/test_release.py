@@ -20,7 +20,7 @@ RELEASE = TOP / "deploy/release"
 NOTICES = "share/doc/shoal/third-party"
 LAUNCHERS = {"bin/shoal", "bin/shoald", "libexec/nft", "libexec/haproxy"}
 STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compose", "bin/shoal-oci"}
-DYNAMIC = {"lib/shoal", "lib/shoald", "lib/nft", "lib/haproxy"}
+DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", "lib/haproxy"}
 OWN_LIBRARIES = {"lib/libnft-preload.so", "lib/libsystemd.so.0", "lib/libopentracing-c-wrapper.so.0"}
 SIZE_MAX = 20_000_000
 
@@ -159,7 +159,7 @@ def test_libraft_is_linked_statically(elf):
 
 def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf, packages):
     listed = {name for p in packages for name in re.findall(r"lib/\S+", p["FILES"])}
-    assert set(elf) - listed == LAUNCHERS | STATIC | OWN_LIBRARIES | {"lib/shoal", "lib/shoald"}
+    assert set(elf) - listed == LAUNCHERS | STATIC | OWN_LIBRARIES | {"lib/shoal", "lib/shoald", "lib/shoal-unpack"}
     assert {"glibc", "raft", "libseccomp", "node-xterm"} <= {p["SOURCE"] for p in packages if p["FILES"] == "built in"}
     for package in packages:
         assert all(package.values()), package

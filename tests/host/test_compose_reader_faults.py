@@ -39,7 +39,7 @@ class Copied(clilib.Bridged):
 @pytest.fixture(scope="module")
 def daemon(tmp_path_factory):
     daemon = Copied(tmp_path_factory.mktemp("reader"))
-    for name in "shoald", "shoal-shim", "shoal-init":
+    for name in "shoald", "shoal-shim", "shoal-init", "shoal-unpack":
         shutil.copy(SHOALD.with_name(name), daemon.dir)
     try:
         daemon.start()

@@ -16,7 +16,7 @@ import vmimage
 
 HERE = pathlib.Path(__file__).resolve().parent
 BUILD = pathlib.Path(os.environ.get("SHOAL_BUILD", vmimage.TOP / "build"))
-PROGRAMS = ["shoal", "shoald", "shoal-oci", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose"]
+PROGRAMS = ["shoal", "shoald", "shoal-oci", "shoal-shim", "shoal-init", "shoal-log", "shoal-compose", "shoal-unpack"]
 # Of tests/host: what drives shoal-oci and shoald there does here.
 HOST_LIBS = ["../waiting.py", "cgrouplib.py", "ocilib.py", "shimlib.py", "shoaldlib.py"]
 BOOT_S = 1800  # bound of what a machine does from one boot to the next

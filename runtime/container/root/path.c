@@ -8,13 +8,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/fs/resolve.h"
 #include "base/mem.h"
 
 #define TRIES 64 /* retries after EAGAIN, which a concurrent rename causes */
@@ -32,7 +31,7 @@ int path_open(int root_fd, const char *path, int flags, unsigned int path_flags)
 	if (path_flags & PATH_NO_LINKS)
 		how.resolve |= RESOLVE_NO_SYMLINKS;
 	for (int i = 0; i < TRIES; i++) {
-		int fd = (int)syscall(SYS_openat2, root_fd, *path ? path : "/", &how, sizeof(how));
+		int fd = resolve_open(root_fd, *path ? path : "/", &how);
 
 		if (fd >= 0)
 			return fd;

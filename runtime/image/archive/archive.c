@@ -17,7 +17,7 @@
 #include "base/limits/image.h"
 #include "base/mem.h"
 #include "base/tar/tar_extract.h"
-#include "base/tar/tar_reader.h"
+#include "runtime/image/archive/archive_list.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/image/format/digest.h"
 
@@ -30,7 +30,10 @@ struct reading {
 	int fd;
 	int dir;
 	struct blob *blob;
-	struct tar_reader *tar;
+	const char *rest; /* the unconsumed part of the latest block */
+	size_t rest_n;
+	uint64_t offset; /* of `rest` in the tar */
+	bool rest_sent;  /* the task has it */
 	struct digest *digest;
 	struct image_archive *ret;
 	struct err *e;
@@ -50,6 +53,43 @@ static ssize_t reading_stream(void *arg, void *p, size_t max, struct err *e)
 	return n < 0 ? err_sys(e, "cannot read the archive") : n;
 }
 
+static void reading_consume(struct reading *r, size_t n)
+{
+	r->rest += n;
+	r->rest_n -= n;
+	r->offset += n;
+}
+
+/* Reads a block if the latest is used up. Returns the number of unconsumed bytes, or -errno. */
+static ssize_t reading_fill(struct reading *r)
+{
+	const void *p;
+	ssize_t n;
+
+	if (r->rest_n > 0)
+		return (ssize_t)r->rest_n;
+	n = blob_next(r->blob, &p, r->e);
+	if (n > 0) {
+		r->rest = p;
+		r->rest_n = (size_t)n;
+		r->rest_sent = false;
+	}
+	return n;
+}
+
+static ssize_t reading_input(void *arg, const void **ret, struct err *e)
+{
+	struct reading *r = arg;
+	ssize_t n;
+
+	if (r->rest_sent)
+		reading_consume(r, r->rest_n);
+	n = reading_fill(r);
+	r->rest_sent = true;
+	*ret = r->rest;
+	return n;
+}
+
 /*
  * Normalises `name`, relative to the directory of the member `base` or, if that is NULL, to the
  * top. The result is only a lookup key and is never used as a path.
@@ -65,39 +105,47 @@ static char *member_name(const char *base, const char *name)
 	return xstrdup(buf_text(&clean));
 }
 
+static int member_truncated(const struct archive_member *m, struct err *e)
+{
+	return err_set(e, -EBADMSG, "the archive is corrupt: it ends within %.200s", m->name);
+}
+
 /* Records the position of a member that stays in the archive. members_hash() hashes it later. */
 static int member_note(struct reading *r, struct archive_member *m)
 {
-	uint64_t beyond;
+	size_t here = (size_t)MIN_OF(m->size, (uint64_t)r->rest_n);
 
 	*m->file = '\0';
-	m->start = (uint64_t)r->begin + tar_reader_offset(r->tar);
-	beyond = tar_reader_skip(r->tar);
-	if (beyond > 0 && !blob_skip(r->blob, beyond))
-		return err_set(r->e, -EBADMSG, "the archive is corrupt: it ends within %.200s",
-			       m->name);
-	return 0;
+	m->start = (uint64_t)r->begin + r->offset;
+	reading_consume(r, here);
+	r->offset += m->size - here;
+	return here < m->size && !blob_skip(r->blob, m->size - here) ? member_truncated(m, r->e)
+								     : 0;
 }
 
 /* Copies a member to a file and hashes it. */
 static int member_store(struct reading *r, struct archive_member *m)
 {
 	auto_close int fd = openat(r->dir, m->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	const void *p;
-	int64_t at;
-	ssize_t n;
 
 	if (fd < 0)
 		return err_sys(r->e, "cannot store a member of the archive");
-	while ((n = tar_reader_data(r->tar, &p, &at, r->e)) > 0) {
-		int rc = file_write_bulk(fd, p, (size_t)n);
+	for (uint64_t left = m->size; left > 0;) {
+		ssize_t available = reading_fill(r);
+		size_t n = (size_t)MIN_OF(left, (uint64_t)r->rest_n);
+		int rc;
 
+		if (available <= 0)
+			return available < 0 ? (int)available : member_truncated(m, r->e);
+		rc = file_write_bulk(fd, r->rest, n);
 		if (rc < 0)
 			return err_code(r->e, rc, "cannot store archive member %.200s", m->name);
-		digest_add(r->digest, p, (size_t)n);
+		digest_add(r->digest, r->rest, n);
+		reading_consume(r, n);
+		left -= n;
 	}
 	digest_end(r->digest, m->digest);
-	return (int)n;
+	return 0;
 }
 
 /* Verifies a member that is named after its digest. */
@@ -187,30 +235,26 @@ static struct archive_member *member_add(struct reading *r)
 	return m;
 }
 
-static int reading_member(struct reading *r, const struct tar_member *from)
+static int reading_member(void *arg, const struct unpack_report *from, struct err *e)
 {
+	struct reading *r = arg;
 	struct archive_member *m;
 	int rc;
 
-	if (strlen(from->name) >= PATH_MAX)
-		return err_set(r->e, -EINVAL, "the name of an archive member is too long");
-	if (from->type != TAR_FILE && from->type != TAR_HARDLINK && from->type != TAR_SYMLINK)
-		return 0;
-	if (tar_reader_is_sparse(r->tar))
-		return err_set(r->e, -EINVAL,
-			       "archive member %.200s is a sparse file, which is not supported",
-			       from->name);
+	if (strlen(from->name) >= PATH_MAX || strlen(from->link) >= PATH_MAX ||
+	    from->offset < r->offset || from->offset - r->offset > r->rest_n)
+		return unpack_invalid(e);
+	reading_consume(r, (size_t)(from->offset - r->offset));
 	if (r->ret->members.n >= LIMIT_ARCHIVE_MEMBERS)
 		return err_set(r->e, -EMSGSIZE, "the archive has more than %d members",
 			       LIMIT_ARCHIVE_MEMBERS);
 	m = member_add(r);
 	m->name = member_name(NULL, from->name);
 	m->number = r->ret->members.n;
-	m->size = (uint64_t)from->size;
+	m->size = from->size;
 	snprintf(m->file, sizeof m->file, "%zu", m->number);
 	if (from->type != TAR_FILE) {
-		m->link = member_name(from->type == TAR_SYMLINK ? m->name : NULL,
-				      strlen(from->link) < PATH_MAX ? from->link : "");
+		m->link = member_name(from->type == TAR_SYMLINK ? m->name : NULL, from->link);
 		return 0;
 	}
 	if (r->stays)
@@ -258,18 +302,20 @@ static int reading_open(struct reading *r)
 	rc = blob_open(&from, &r->blob, r->e);
 	if (rc < 0)
 		return rc;
-	r->tar = tar_reader_new(blob_tar_input, r->blob);
 	r->stays = r->begin >= 0 && blob_compression(r->blob) == TAR_PLAIN;
 	return 0;
 }
 
 static int reading_run(struct reading *r)
 {
-	const struct tar_member *m;
+	const struct unpack_job job = {.task = &archive_list_task,
+				       .input = reading_input,
+				       .report = reading_member,
+				       .arg = r};
 	int rc = reading_open(r);
 
-	while (rc == 0 && (rc = tar_reader_next(r->tar, &m, r->e)) > 0)
-		rc = reading_member(r, m);
+	if (rc == 0)
+		rc = unpack_run(&job, r->e);
 	if (rc < 0)
 		return rc;
 	if (r->begin < 0)
@@ -283,12 +329,12 @@ static int reading_run(struct reading *r)
 int image_archive_read(int fd, int dirfd, struct image_archive *ret, struct err *e)
 {
 	auto_digest *digest = digest_new();
-	struct reading r = {.fd = fd, .dir = dirfd, .digest = digest, .ret = ret, .e = e};
+	struct reading r = {
+		.fd = fd, .dir = dirfd, .rest = "", .digest = digest, .ret = ret, .e = e};
 	int rc;
 
 	*ret = (struct image_archive){.dir = dirfd, .fd = fd};
 	rc = reading_run(&r);
-	tar_reader_free(r.tar);
 	blob_close(r.blob);
 	if (rc < 0)
 		image_archive_done(ret);

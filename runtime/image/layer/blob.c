@@ -7,16 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "runtime/image/layer/decoder.h"
-
-#define BLOB_BLOCK (256u << 10)
-
-static const struct decoder *const decoders[] = {
-	[TAR_GZIP] = &decoder_gzip,
-	[TAR_ZSTD] = &decoder_zstd,
-	[TAR_BZIP2] = &decoder_bzip2,
-	[TAR_XZ] = &decoder_xz,
-};
+#include "runtime/image/layer/decoder_remote.h"
 
 struct blob {
 	struct blob_source from;
@@ -24,7 +15,9 @@ struct blob {
 	bool ended;        /* the source has no more */
 	uint8_t *block;    /* the latest of them, which `d.in` points into */
 	enum tar_compression compression;
-	void *decoder; /* its state; NULL for an uncompressed blob */
+	void *decoder; /* its state, if it runs in this process */
+	struct decoder_remote remote;
+	struct unpack_process process; /* unless the source has one */
 	struct decoding d;
 	bool broken; /* the decoder has failed, and the rest of the source is discarded */
 };
@@ -52,7 +45,7 @@ static int blob_fill(struct blob *blob, size_t enough, struct err *e)
 		blob->d.in = blob->block;
 	while (blob->d.in_n < enough && !blob->ended) {
 		uint8_t *to = blob->d.in + blob->d.in_n;
-		size_t max = BLOB_BLOCK - (size_t)(to - blob->block);
+		size_t max = LIMIT_UNPACK_BLOCK - (size_t)(to - blob->block);
 		ssize_t n = blob->from.read ? blob->from.read(blob->from.arg, to, max, e)
 					    : blob_read_file(blob, to, max, e);
 
@@ -71,15 +64,20 @@ int blob_open(const struct blob_source *from, struct blob **ret, struct err *e)
 	int rc;
 
 	blob->from = *from;
-	blob->block = xmalloc(BLOB_BLOCK);
+	blob->block = xmalloc(LIMIT_UNPACK_BLOCK);
 	rc = blob_fill(blob, TAR_MAGIC_MAX, e);
 	if (rc < 0)
 		return rc;
 	blob->compression = tar_compression_of(blob->d.in, blob->d.in_n);
 	if (blob->compression != TAR_PLAIN) {
-		blob->decoder = decoders[blob->compression]->create();
-		blob->d.out = xmalloc(BLOB_BLOCK);
-		blob->d.out_max = BLOB_BLOCK;
+		if (!unpack_is_confined())
+			blob->decoder = decoder_of(blob->compression)->create();
+		blob->remote = (struct decoder_remote){.process = from->process ? from->process
+										: &blob->process,
+						       .check = from->check,
+						       .compression = blob->compression};
+		blob->d.out = xmalloc(LIMIT_UNPACK_BLOCK);
+		blob->d.out_max = LIMIT_UNPACK_BLOCK;
 	}
 	*ret = TAKE_PTR(blob);
 	return 0;
@@ -101,7 +99,8 @@ void blob_close(struct blob *blob)
 	if (!blob)
 		return;
 	if (blob->decoder)
-		decoders[blob->compression]->destroy(blob->decoder);
+		decoder_of(blob->compression)->destroy(blob->decoder);
+	unpack_process_stop(&blob->process);
 	free(blob->block);
 	free(blob->d.out);
 	free(blob);
@@ -127,7 +126,10 @@ static ssize_t blob_decode(struct blob *blob, struct err *e)
 	int rc;
 
 	d->out_n = 0;
-	rc = decoders[blob->compression]->run(blob->decoder, d, &why);
+	rc = blob->decoder ? decoder_of(blob->compression)->run(blob->decoder, d, &why)
+			   : decoder_remote_run(&blob->remote, d, &why);
+	if (rc < 0)
+		unpack_process_stop(blob->remote.process);
 	if (rc == 0 && at_end && d->out_n == 0 && d->within)
 		rc = decoder_corrupt("unexpected end of file", &why);
 	blob->broken = rc == -EBADMSG && blob->from.verified;
@@ -143,8 +145,8 @@ ssize_t blob_next(struct blob *blob, const void **ret, struct err *e)
 		n = blob_fill(blob, 1, e);
 		if (n < 0 || (d->in_n == 0 && (!d->within || blob->broken)))
 			return n;
-		*ret = blob->decoder ? d->out : d->in;
-		if (blob->decoder && !blob->broken) {
+		*ret = blob->compression == TAR_PLAIN ? d->in : d->out;
+		if (blob->compression != TAR_PLAIN && !blob->broken) {
 			n = blob_decode(blob, e);
 		} else {
 			n = blob->broken ? 0 : (ssize_t)d->in_n;
@@ -166,7 +168,8 @@ uint64_t blob_position(const struct blob *blob)
 
 bool blob_skip(struct blob *blob, uint64_t n)
 {
-	assert(!blob->decoder && !blob->from.read && !blob->from.arrival && blob->d.in_n == 0);
+	assert(blob->compression == TAR_PLAIN && !blob->from.read && !blob->from.arrival &&
+	       blob->d.in_n == 0);
 	if (n > blob->from.size - blob->position)
 		return false;
 	blob->position += n;

@@ -3,7 +3,8 @@
  *
  * A blob is a tar as it is stored or sent: uncompressed, or compressed with gzip, zstd, bzip2 or
  * xz. It is read from a stream, or from a file that may still be downloading. The format is
- * detected from its first bytes; file names and media types are not trusted.
+ * detected from its first bytes; file names and media types are not trusted. In the daemon, the
+ * decoder runs in a confined process, so the output is as untrusted as the input.
  */
 #pragma once
 
@@ -16,6 +17,7 @@
 #include "base/mem.h"
 #include "base/tar/tar_detect.h"
 #include "runtime/image/layer/arrival.h"
+#include "runtime/image/unpack/process.h"
 
 struct blob;
 
@@ -38,6 +40,10 @@ struct blob_source {
 	 * harm.
 	 */
 	bool verified;
+	struct unpack_check check;
+	/* Unless NULL, the decoder's process. It is kept for the next blob, and the caller stops
+	 * it. */
+	struct unpack_process *process;
 };
 int blob_open(const struct blob_source *from, struct blob **ret, struct err *e);
 /* Like blob_open(), for a whole file. */

@@ -17,6 +17,18 @@
 #define WINDOW_MAX (1u << LIMIT_TAR_WINDOW_LOG)
 #define XZ_STATE_MAX (1u << 20) /* bytes that liblzma needs in addition to the history */
 
+const struct decoder *decoder_of(enum tar_compression compression)
+{
+	static const struct decoder *const decoders[] = {
+		[TAR_GZIP] = &decoder_gzip,
+		[TAR_ZSTD] = &decoder_zstd,
+		[TAR_BZIP2] = &decoder_bzip2,
+		[TAR_XZ] = &decoder_xz,
+	};
+
+	return decoders[compression];
+}
+
 int decoder_corrupt(const char *why, struct err *e)
 {
 	return err_set(e, -EBADMSG, "the compressed data is corrupt: %s", why);

@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/tar/tar_detect.h"
 
 struct decoding {
 	uint8_t *in; /* the unconsumed input; empty only at its end */
@@ -31,6 +32,8 @@ struct decoder {
 };
 
 extern const struct decoder decoder_gzip, decoder_zstd, decoder_bzip2, decoder_xz;
+/* Returns NULL for TAR_PLAIN. */
+const struct decoder *decoder_of(enum tar_compression compression);
 
 /* Sets and returns -EBADMSG. */
 int decoder_corrupt(const char *why, struct err *e);

@@ -1,9 +1,8 @@
 /*
  * Unpacking a layer. See layer.h.
  *
- * The tar is read in one pass. Each block is decompressed, hashed, passed to the recipe writer and
- * parsed. The members are created through tree.h. What a member means is defined by dockerd's
- * overlay2 driver; the README lists the exceptions.
+ * The tar is read in one pass. One confined process decompresses each block, and another creates
+ * the files (layer_extract.c). Between the two, the daemon hashes the block and writes the recipe.
  */
 #include "runtime/image/layer/layer.h"
 
@@ -16,35 +15,28 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/image.h"
-#include "base/tar/tar_reader.h"
 #include "runtime/image/layer/blob.h"
 #include "runtime/image/format/digest.h"
+#include "runtime/image/layer/layer_extract.h"
 #include "runtime/image/layer/recipe.h"
-#include "runtime/image/layer/tree.h"
+#include "runtime/image/layer/tree_impl.h"
 
 #define LAYER_BLOB "blob"
 #define LAYER_DIFF "diff"
 #define PROGRESS_MS 200
-/* Writeback is started early for files of at least this size. */
-#define EARLY_BYTES (256 << 10)
-#define WHITEOUT ".wh."
-#define WHITEOUT_OPAQUE ".wh..wh..opq"
 
 struct unpack {
 	const struct layer_job *job;
 	struct blob_source source;
 	struct blob *blob;
-	struct tar_reader *tar;
+	int root;
 	struct digest *digest; /* NULL if the blob is uncompressed, so its digest is the diff ID */
 	struct recipe_writer *recipe; /* NULL if the blob will be kept */
 	uint64_t recorded;            /* the offset in the tar that the recipe has reached */
-	struct tree tree;
-	struct buf path;
-	struct buf target;
-	const char *block_end; /* of the latest block, whose offset is `tar_bytes` */
+	const char *block_end;        /* of the latest block, whose offset is `tar_bytes` */
 	uint64_t tar_bytes;
-	uint64_t file_bytes;
-	uint64_t n_members;
+	struct layer_unpacked result;
+	bool replaced; /* a member has overwritten an earlier one */
 	uint64_t reported_ms;
 	struct err *e;
 };
@@ -72,7 +64,7 @@ static void unpack_record(struct unpack *u, uint64_t until)
 	u->recorded = until;
 }
 
-/* Reads and hashes the next block of the tar. Returns its length, or 0 at the end. */
+/* Reads the next block of the tar. Returns its length, or 0 at the end. */
 static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
 {
 	struct unpack *u = arg;
@@ -89,145 +81,87 @@ static ssize_t unpack_block(void *arg, const void **ret, struct err *e)
 	if (u->tar_bytes > (uint64_t)LIMIT_LAYER_BYTES)
 		return err_set(e, -EMSGSIZE, "the layer is larger than %lld bytes",
 			       LIMIT_LAYER_BYTES);
-	if (u->digest)
-		digest_add(u->digest, *ret, (size_t)n);
 	unpack_report_progress(u, false);
 	return n;
 }
 
-static int member_content(struct unpack *u, int fd, int64_t size)
+static void unpack_hash(void *arg, const void *p, size_t n)
 {
-	bool sparse = tar_reader_is_sparse(u->tar);
-	const char *path = buf_text(&u->path);
-	const void *p;
-	int64_t at;
-	ssize_t n;
+	struct unpack *u = arg;
 
-	/* The file cannot stand in for a sparse member's bytes, so those go into the recipe. */
-	if (u->recipe && !sparse) {
-		unpack_record(u, tar_reader_offset(u->tar));
-		recipe_write_file(u->recipe, (uint64_t)size, path);
-		u->recorded += (uint64_t)size;
+	if (u->digest)
+		digest_add(u->digest, p, n);
+}
+
+static int unpack_record_file(struct unpack *u, const struct unpack_report *r, struct err *e)
+{
+	if (!u->recipe || r->offset < u->recorded || r->offset > u->tar_bytes)
+		return unpack_invalid(e);
+	unpack_record(u, r->offset);
+	recipe_write_file(u->recipe, r->size, r->name);
+	u->recorded += r->size;
+	return 0;
+}
+
+static int unpack_set_opaque(const struct unpack *u, const char *path, struct err *e)
+{
+	auto_close int fd = open_below(u->root, path, O_RDONLY | O_DIRECTORY);
+
+	return fd < 0 ? err_code(e, fd, "cannot open directory %s", path)
+		      : tree_set_opaque(fd, path, e);
+}
+
+static int unpack_on_report(void *arg, const struct unpack_report *r, struct err *e)
+{
+	struct unpack *u = arg;
+
+	if (r->size > (uint64_t)LIMIT_LAYER_BYTES || strlen(r->name) >= PATH_MAX)
+		return unpack_invalid(e);
+	switch (r->type) {
+	case LAYER_REPORT_FILE:
+		return unpack_record_file(u, r, e);
+	case LAYER_REPORT_OPAQUE:
+		return unpack_set_opaque(u, r->name, e);
+	case LAYER_REPORT_WHITEOUTS:
+		u->result.whiteouts = true;
+		return 0;
+	case LAYER_REPORT_REPLACED:
+		u->replaced = true;
+		return 0;
+	case LAYER_REPORT_SIZE:
+		u->result.size = (int64_t)r->size;
+		return 0;
+	default:
+		return unpack_invalid(e);
 	}
-	while ((n = tar_reader_data(u->tar, &p, &at, u->e)) > 0) {
-		int rc;
-
-		if (sparse && lseek(fd, at, SEEK_SET) < 0)
-			return err_sys(u->e, "cannot write %s", path);
-		rc = !sparse && u->job->blob->holes ? file_write_sparse(fd, p, (size_t)n)
-						    : file_write_bulk(fd, p, (size_t)n);
-		if (rc < 0)
-			return err_code(u->e, rc, "cannot write %s", path);
-	}
-	if (n == 0 && sparse && ftruncate(fd, size) < 0)
-		return err_sys(u->e, "cannot write %s", path);
-	return (int)n;
-}
-
-static int member_file(struct unpack *u, int64_t size, const struct file_meta *meta)
-{
-	const char *path = buf_text(&u->path);
-	auto_close int fd = -1;
-	int rc;
-
-	u->file_bytes += (uint64_t)size;
-	if (u->file_bytes > (uint64_t)LIMIT_LAYER_BYTES)
-		return err_set(u->e, -EMSGSIZE, "the layer's files are larger than %lld bytes",
-			       LIMIT_LAYER_BYTES);
-	fd = tree_create(&u->tree, path, meta, u->e);
-	rc = fd < 0 ? fd : member_content(u, fd, size);
-	if (rc == 0)
-		rc = tree_set_meta(fd, path, meta, META_ALL, u->e);
-	if (rc < 0)
-		return rc;
-	/* Start writeback now, so that the sync before the image is published is short. */
-	if (size >= EARLY_BYTES)
-		(void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-	return close(TAKE_FD(fd)) < 0 ? err_sys(u->e, "cannot write file %s", path) : 0;
-}
-
-static int member_put(struct unpack *u, const struct tar_member *m)
-{
-	struct file_meta meta = tar_member_meta(m);
-	const char *path = buf_text(&u->path);
-	int rc;
-
-	meta.mtime = tree_mtime(m->mtime, m->type == TAR_SYMLINK);
-	if (m->type == TAR_FILE)
-		return member_file(u, m->size, &meta);
-	if (m->type == TAR_SYMLINK && *m->link == '\0')
-		return err_set(u->e, -EINVAL, "symbolic link %s has an empty target", path);
-	if (m->type != TAR_HARDLINK)
-		return tree_create(&u->tree, path, &meta, u->e);
-	rc = tree_path(m->link, &u->target, u->e);
-	if (rc == 0)
-		rc = tree_resolve(&u->tree, &u->target, u->e);
-	return rc < 0 ? rc : tree_hardlink(&u->tree, path, buf_text(&u->target), &meta, u->e);
-}
-
-/*
- * Handles a whiteout, which deletes a file of a lower layer. See layer.md in the OCI image
- * specification.
- */
-static int member_whiteout(struct unpack *u, char *base)
-{
-	const char *hidden = base + strlen(WHITEOUT);
-	char *path = u->path.p;
-
-	if (strcmp(base, WHITEOUT_OPAQUE) == 0) {
-		if (base == path) /* overlayfs has no opaque root */
-			return 0;
-		base[-1] = '\0';
-		return tree_opaque(&u->tree, path, u->e);
-	}
-	if (*hidden == '\0' || strcmp(hidden, ".") == 0 || strcmp(hidden, "..") == 0)
-		return err_set(u->e, -EINVAL, "invalid whiteout \"%.200s\": it names no file",
-			       path);
-	memmove(base, hidden, strlen(hidden) + 1);
-	return tree_whiteout(&u->tree, path, u->e);
-}
-
-static int unpack_member(struct unpack *u, const struct tar_member *m)
-{
-	uint64_t max = u->job->max_members ? u->job->max_members : LIMIT_LAYER_ENTRIES;
-	char *base;
-	int rc;
-
-	if (++u->n_members > max)
-		return err_set(u->e, -EMSGSIZE, "the layer has more than %llu members",
-			       (unsigned long long)max);
-	rc = tree_path(m->name, &u->path, u->e);
-	/* Ignore the member "./": its mode, owner and ACL do not apply to "/". */
-	if (rc < 0 || u->path.len == 0)
-		return rc;
-	rc = tree_resolve(&u->tree, &u->path, u->e);
-	if (rc < 0)
-		return rc;
-	base = strrchr(u->path.p, '/');
-	base = base ? base + 1 : u->path.p;
-	if (strncmp(base, WHITEOUT, strlen(WHITEOUT)) == 0)
-		return member_whiteout(u, base);
-	return member_put(u, m);
 }
 
 static int unpack_members(struct unpack *u)
 {
-	const struct tar_member *m;
-	const void *ignored;
+	struct layer_extract_params params;
+	const struct unpack_job job = {.task = &layer_extract_task,
+				       .root = u->root,
+				       .params = &params,
+				       .params_size = sizeof params,
+				       .input = unpack_block,
+				       .sent = unpack_hash,
+				       .report = unpack_on_report,
+				       .arg = u,
+				       .check = u->source.check,
+				       .process = u->job->processes ? &u->job->processes->extractor
+								    : NULL};
+	const void *p = NULL;
 	ssize_t n;
 
-	while ((n = tar_reader_next(u->tar, &m, u->e)) > 0) {
-		int rc = unpack_member(u, m);
-
-		if (rc < 0)
-			return rc;
-	}
-	if (n < 0)
-		return (int)n;
+	memset(&params, 0, sizeof params); /* the padding is sent too */
+	params.max_members = u->job->max_members ? u->job->max_members : LIMIT_LAYER_ENTRIES;
+	params.holes = u->job->blob->holes;
+	params.report_files = u->recipe != NULL;
+	n = unpack_run(&job, u->e);
 	/* The bytes after the end-of-archive marker are part of the digest. */
-	while ((n = unpack_block(u, &ignored, u->e)) > 0)
-		;
-	return n < 0 ? (int)n : tree_finish(&u->tree, u->e);
+	while (n >= 0 && (n = unpack_block(u, &p, u->e)) > 0)
+		unpack_hash(u, p, (size_t)n);
+	return n == 0 && u->recorded > u->tar_bytes ? unpack_invalid(u->e) : (int)n;
 }
 
 static int unpack_verify(struct unpack *u)
@@ -261,7 +195,7 @@ static int blob_copy(const struct ingest_blob *blob, int layer_dir, struct err *
 	return rc < 0 ? err_code(e, rc, "cannot store the layer's blob") : 0;
 }
 
-/* Stores the decompressed tar as the layer's blob. */
+/* Stores the decompressed tar as the layer's blob. The decoder could give other bytes this time. */
 static int blob_store_plain(struct unpack *u)
 {
 	auto_close int fd = openat(u->job->layer_dir, LAYER_BLOB,
@@ -276,10 +210,11 @@ static int blob_store_plain(struct unpack *u)
 	while (n >= 0 && (n = blob_next(u->blob, &p, u->e)) > 0) {
 		int rc = file_write_bulk(fd, p, (size_t)n);
 
+		unpack_hash(u, p, (size_t)n);
 		if (rc < 0)
 			return err_code(u->e, rc, "cannot store the layer's blob");
 	}
-	return (int)n;
+	return n < 0 ? (int)n : unpack_verify(u);
 }
 
 /*
@@ -289,7 +224,7 @@ static int blob_store_plain(struct unpack *u)
  */
 static int unpack_keep(struct unpack *u)
 {
-	if (u->recipe && !u->tree.replaced)
+	if (u->recipe && !u->replaced)
 		return recipe_end(u->recipe, u->e);
 	(void)unlinkat(u->job->layer_dir, RECIPE_NAME, 0);
 	if (u->recipe && blob_compression(u->blob) != TAR_PLAIN)
@@ -301,15 +236,6 @@ static int unpack_keep(struct unpack *u)
 	if (linkat(u->job->blob->dir, u->job->blob->file, u->job->layer_dir, LAYER_BLOB, 0) < 0)
 		return err_sys(u->e, "cannot store the layer's blob");
 	return 0;
-}
-
-static int unpack_run(struct unpack *u)
-{
-	int rc = unpack_members(u);
-
-	if (rc == 0)
-		rc = unpack_verify(u);
-	return rc < 0 ? rc : unpack_keep(u);
 }
 
 /* Opens the blob. `file` is its descriptor if it has a file of its own. */
@@ -329,11 +255,13 @@ static int unpack_source(struct unpack *u, int file)
 		from.size = (uint64_t)st.st_size;
 	}
 	from.verified = true;
+	from.check = (struct unpack_check){unpack_check_cancel, u->job->cancel};
+	from.process = u->job->processes ? &u->job->processes->decoder : NULL;
 	u->source = from;
 	return blob_open(&from, &u->blob, u->e);
 }
 
-static int unpack_open(struct unpack *u, int file, int *ret_root)
+static int unpack_open(struct unpack *u, int file)
 {
 	int rc = unpack_source(u, file);
 	enum tar_compression compression;
@@ -345,13 +273,18 @@ static int unpack_open(struct unpack *u, int file, int *ret_root)
 		u->digest = digest_new();
 	if (mkdirat(u->job->layer_dir, LAYER_DIFF, 0700) < 0)
 		return err_sys(u->e, "cannot create the layer's directory");
-	*ret_root = openat(u->job->layer_dir, LAYER_DIFF, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (*ret_root < 0)
+	u->root = openat(u->job->layer_dir, LAYER_DIFF, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (u->root < 0)
 		return err_sys(u->e, "cannot open the layer's directory");
-	rc = tree_init(&u->tree, *ret_root, NULL, u->e);
-	if (rc < 0 || compression == TAR_GZIP || compression == TAR_ZSTD)
-		return rc;
+	if (compression == TAR_GZIP || compression == TAR_ZSTD)
+		return 0;
 	return recipe_writer_open(u->job->layer_dir, &u->recipe, u->e);
+}
+
+void layer_processes_stop(struct layer_processes *p)
+{
+	unpack_process_stop(&p->decoder);
+	unpack_process_stop(&p->extractor);
 }
 
 int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct err *e)
@@ -359,31 +292,28 @@ int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct
 	auto_close int file = job->blob->file ? openat(job->blob->dir, job->blob->file,
 						       O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
 					      : -1;
-	auto_close int root = -1;
-	struct unpack u = {.job = job,
-			   .path = BUF_INIT(PATH_MAX),
-			   .target = BUF_INIT(PATH_MAX),
-			   .reported_ms = clock_mono_ms(),
-			   .e = e};
+	struct unpack u = {.job = job, .root = -1, .reported_ms = clock_mono_ms(), .e = e};
 	int rc;
 
 	if (job->blob->file && file < 0)
 		return err_sys(e, "cannot open the layer's blob");
-	u.tar = tar_reader_new(unpack_block, &u);
-	rc = unpack_open(&u, file, &root);
+	rc = unpack_open(&u, file);
 	if (rc == 0)
-		rc = unpack_run(&u);
+		rc = unpack_members(&u);
+	if (rc == 0)
+		rc = unpack_verify(&u);
+	if (rc == 0)
+		rc = unpack_keep(&u);
 	if (rc == 0) {
-		*ret = (struct layer_unpacked){(int64_t)u.file_bytes, u.tree.whiteouts};
+		*ret = u.result;
 		unpack_report_progress(&u, true);
+	} else if (job->processes) {
+		layer_processes_stop(job->processes);
 	}
-	tar_reader_free(u.tar);
 	recipe_writer_close(u.recipe);
-	tree_done(&u.tree);
 	digest_free(u.digest);
 	blob_close(u.blob);
-	buf_done(&u.path);
-	buf_done(&u.target);
+	fd_close_at(&u.root);
 	return rc;
 }
 

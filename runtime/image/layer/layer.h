@@ -13,18 +13,29 @@
 #include "base/table/table.h"
 #include "runtime/image/format/digest.h"
 #include "runtime/image/layer/source.h"
+#include "runtime/image/unpack/process.h"
 
 /* The remedy for a damaged layer. Loading alone would skip the layer, because it exists. */
 #define LAYER_DAMAGE_ADVICE                                                                   \
 	"remove the images and containers that use this layer, then load or pull the images " \
 	"again; copy out first what those containers have written outside volumes"
 
+/*
+ * The processes that unpack a layer. They may be used again only for higher layers of the same
+ * image, whose chain IDs cover every tar that the extractor has parsed.
+ */
+struct layer_processes {
+	struct unpack_process decoder, extractor;
+};
+void layer_processes_stop(struct layer_processes *p);
+
 struct layer_job {
 	const struct ingest_blob *blob;
 	const char *diff_id; /* the expected digest of the uncompressed tar */
 	int layer_dir; /* an empty directory, which receives diff/ and either blob or recipe */
-	uint64_t max_members;  /* 0 for LIMIT_LAYER_ENTRIES */
-	struct cancel *cancel; /* or NULL */
+	uint64_t max_members;              /* 0 for LIMIT_LAYER_ENTRIES */
+	struct cancel *cancel;             /* or NULL */
+	struct layer_processes *processes; /* or NULL; initially zeroed */
 };
 
 struct layer_unpacked {
@@ -37,7 +48,7 @@ struct layer_unpacked {
  * After an error the caller must remove `layer_dir`.
  *
  * Errors: -EBADMSG (corrupt tar, or digest mismatch), -EINVAL (a member was rejected), -EMSGSIZE (a
- * limit was exceeded), -ENOSPC, -ECANCELED.
+ * limit was exceeded), -ENOSPC, -ECANCELED, -EIO (shoal-unpack has failed).
  */
 int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct err *e);
 /*

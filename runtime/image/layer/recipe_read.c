@@ -130,6 +130,19 @@ static ssize_t recipe_next_content(struct recipe_reader *r, const void **ret, st
 	return recipe_give(r, (size_t)n, e);
 }
 
+/* The path was reported by shoal-unpack, so it could name a device or a FIFO. */
+static int regular_file_open(int root, const char *path)
+{
+	auto_close int fd = open_below(root, path, O_PATH);
+	struct stat st;
+
+	if (fd < 0)
+		return fd;
+	if (fstat(fd, &st) < 0)
+		return -errno;
+	return S_ISREG(st.st_mode) ? open_below(root, path, O_RDONLY) : -EINVAL;
+}
+
 static int recipe_begin_file(struct recipe_reader *r, struct err *e)
 {
 	uint64_t n;
@@ -153,7 +166,7 @@ static int recipe_begin_file(struct recipe_reader *r, struct err *e)
 	}
 	if (r->content == 0)
 		return 0;
-	r->file = open_below(r->diff, r->path, O_RDONLY);
+	r->file = regular_file_open(r->diff, r->path);
 	return r->file < 0
 		       ? err_set(e, -EUCLEAN,
 				 "cannot open the layer's file %.200s (%s): " LAYER_DAMAGE_ADVICE,

@@ -53,7 +53,8 @@ int tree_path(const char *name, struct buf *ret, struct err *e)
 }
 
 /* Opens one path component, creating it if needed. A whiteout becomes an opaque directory. */
-static int tree_step(int dirfd, const char *name, const char *path, struct err *e)
+static int tree_step(const struct tree *t, int dirfd, const char *name, const char *path,
+		     struct err *e)
 {
 	const struct create_target target = {&tree_rules, dirfd, name, path};
 	auto_close int fd = create_open_dir(&target, NULL);
@@ -73,7 +74,7 @@ static int tree_step(int dirfd, const char *name, const char *path, struct err *
 			       "cannot create a member inside %s: it is not a directory", path);
 	rc = create_clear(&target, CREATE_REPLACE_FILE, &st, e);
 	fd = rc < 0 ? rc : create_parent(&target, &implied_dir, e);
-	rc = fd < 0 ? fd : tree_set_opaque(fd, path, e);
+	rc = fd < 0 ? fd : t->set_opaque(t->arg, path, e);
 	return rc < 0 ? rc : TAKE_FD(fd);
 }
 
@@ -91,7 +92,7 @@ static int tree_walk(struct tree *t, const char *path, size_t n, struct err *e)
 		end = strchr(name, '/');
 		if (end)
 			*end = '\0';
-		next = tree_step(at, name, part, e);
+		next = tree_step(t, at, name, part, e);
 		if (end)
 			*end = '/';
 		if (next < 0)

@@ -18,6 +18,9 @@ struct tree {
 	struct buf dir_times;      /* directory mtimes, applied by tree_finish() */
 	bool whiteouts;            /* a whiteout has been created */
 	bool replaced;             /* a member has overwritten an earlier one */
+	/* Marks a directory as opaque. Set this after tree_init() in order to create members. */
+	int (*set_opaque)(void *arg, const char *path, struct err *e);
+	void *arg;
 };
 
 /* The rules for the files of an image, which nothing else uses while they are created. */

@@ -45,7 +45,7 @@ static int tree_dir(struct tree *t, const char *path, const struct file_meta *me
 	int rc = tree_enter(t, path, strlen(path), e);
 
 	if (rc == 0 && meta_is_opaque(meta))
-		rc = tree_set_opaque(t->parent.fd, path, e);
+		rc = t->set_opaque(t->arg, path, e);
 	if (rc == 0)
 		rc = tree_set_meta(t->parent.fd, path, meta, META_OWNER | META_XATTRS | META_MODE,
 				   e);

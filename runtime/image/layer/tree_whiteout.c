@@ -11,6 +11,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/limits/image.h"
 #include "runtime/image/layer/tree_impl.h"
 
 int tree_set_opaque(int fd, const char *path, struct err *e)
@@ -46,7 +47,7 @@ int tree_opaque(struct tree *t, const char *path, struct err *e)
 {
 	int rc = tree_enter(t, path, strlen(path), e);
 
-	return rc < 0 ? rc : tree_set_opaque(t->parent.fd, path, e);
+	return rc < 0 ? rc : t->set_opaque(t->arg, path, e);
 }
 
 /* Removes the whiteout at `path` in `dir` if it hides nothing. A failed lookup keeps it. */
@@ -62,13 +63,17 @@ static int whiteout_prune(const struct tree *t, int dir, const char *path, struc
 	return tree_set_meta(dir, path, &(struct file_meta){.mtime = st.st_mtim}, META_TIME, e);
 }
 
-/* Prunes the directory `path` in `parent`. LIMIT_LAYER_DEPTH bounds the recursion. */
-static int whiteouts_prune_dir(const struct tree *t, int parent, const char *path, struct err *e)
+/* Prunes the directory `path` in `parent`. The depth is checked, as shoal-unpack is untrusted. */
+static int whiteouts_prune_dir(const struct tree *t, int parent, const char *path, int depth,
+			       struct err *e)
 {
-	int fd = open_below(parent, path_last_name(path), O_RDONLY | O_DIRECTORY | O_NOATIME);
-	int rc = 0;
+	int fd, rc = 0;
 	DIR *dir;
 
+	if (depth > LIMIT_LAYER_DEPTH)
+		return err_set(e, -EINVAL, "/%.200s is more than %d directories deep", path,
+			       LIMIT_LAYER_DEPTH);
+	fd = open_below(parent, path_last_name(path), O_RDONLY | O_DIRECTORY | O_NOATIME);
 	if (fd < 0)
 		return err_code(e, fd, "cannot open directory /%s", path);
 	dir = fdopendir(fd);
@@ -85,7 +90,7 @@ static int whiteouts_prune_dir(const struct tree *t, int parent, const char *pat
 		if (d->d_type != DT_DIR && fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 			rc = err_sys(e, "cannot stat %s", child);
 		else if (S_ISDIR(st.st_mode))
-			rc = whiteouts_prune_dir(t, fd, child, e);
+			rc = whiteouts_prune_dir(t, fd, child, depth + 1, e);
 		else if (tree_is_whiteout(&st))
 			rc = whiteout_prune(t, fd, child, e);
 	}
@@ -97,5 +102,5 @@ int tree_prune_whiteouts(int root, const struct strs *lowers, struct err *e)
 {
 	const struct tree t = {.lowers = lowers, .parent.root = root};
 
-	return whiteouts_prune_dir(&t, root, "", e);
+	return whiteouts_prune_dir(&t, root, "", 0, e);
 }

@@ -71,10 +71,12 @@ static int item_open(struct item *item)
 	return dir < 0 ? err_sys(&item->err, "cannot open the layer's directory") : dir;
 }
 
-static int item_unpack(struct pipeline *p, struct item *item)
+static int item_unpack(struct pipeline *p, struct item *item, struct layer_processes *processes)
 {
-	struct layer_job job = {
-		.blob = item->needed.blob, .diff_id = item->needed.diff_id, .cancel = &p->cancel};
+	struct layer_job job = {.blob = item->needed.blob,
+				.diff_id = item->needed.diff_id,
+				.cancel = &p->cancel,
+				.processes = processes};
 	struct err *e = &item->err;
 	auto_close int dir = -1;
 	int rc;
@@ -198,9 +200,11 @@ static void pipeline_advance(struct pipeline *p)
 
 static void pipeline_run(struct pipeline *p)
 {
+	CLEANUP(layer_processes_stop) struct layer_processes processes = {0};
+
 	for (struct item *item; (item = pipeline_take(p));) {
 		if (item->reserved)
-			item->rc = item_unpack(p, item);
+			item->rc = item_unpack(p, item, &processes);
 		if (item->rc < 0)
 			p->failed = true;
 		(void)pthread_mutex_lock(&p->add_lock);

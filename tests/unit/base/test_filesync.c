@@ -409,21 +409,6 @@ static void requests_a_changing_file_again(void **state)
 	assert_string_equal(shell("cat to/a to/b"), "okok");
 }
 
-static void indexes_files_in_any_order(void **state)
-{
-	uint8_t one[SHA256_LEN];
-
-	crypto_sha256("1", 1, one);
-	the_index = filesync_index_open(AT_FDCWD);
-	assert_ok(filesync_index_add(the_index, "z", one, &e), &e);
-	assert_ok(filesync_index_add(the_index, "a", NULL, &e), &e);
-	assert_ok(filesync_index_add(the_index, "z", NULL, &e), &e);
-	assert_ok(filesync_index_add(the_index, "a", one, &e), &e);
-	assert_ok(filesync_index_sort(the_index, &e), &e);
-	assert_digest("a", "1");
-	assert_null(filesync_index_digest(the_index, "z"));
-}
-
 #define CASE(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
 int main(void)
@@ -444,7 +429,6 @@ int main(void)
 		CASE(limits_the_list),
 		CASE(resumes_an_interrupted_transfer),
 		CASE(requests_a_changing_file_again),
-		CASE(indexes_files_in_any_order),
 	};
 
 	return RUN_TESTS(tests);
