@@ -280,7 +280,7 @@ def test_garbage_on_the_socket_ends_that_client_alone(make):
 
 def test_clients_are_bounded(make):
     c = make(["/bin/sleep", "100"]).create().start()
-    held = [c.connect() for _ in range(63)]
+    held = [c.connect() for _ in range(63)]  # with the channel, LIMIT_SHIM_CLIENTS
     for h in held:
         h.call(shimlib.GET_STATE)
     late = c.connect()

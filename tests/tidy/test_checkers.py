@@ -312,11 +312,6 @@ def test_untested_bounds(tmp_path):
     write(tmp_path, "tests/unit/test_a.c", "int a = LIMIT_A; /* LIMIT_C */\n")
     write(tmp_path, "tests/host/test_b.py", "B = 2  # LIMIT_B\n")
     one(words.untested_limits(tmp_path), "LIMIT_C is named in no test")
-    write(tmp_path, words.UNTESTED_LIMITS, "# LIMIT_A\nLIMIT_C\n")
-    assert not words.untested_limits(tmp_path)
-    for stale in ("LIMIT_A", "LIMIT_REMOVED"):
-        write(tmp_path, words.UNTESTED_LIMITS, f"LIMIT_C\n{stale}\n")
-        one(words.untested_limits(tmp_path), stale, "remove the entry")
 
 
 def commands(root, *names):

@@ -56,7 +56,6 @@ SH_SLEEP = re.compile(r"(?:^|[;&|]|\bdo\b|\bthen\b)[ \t]*sleep[ \t]+[\d.$]", re.
 POLLS = re.compile(r"^(?:wait|poll)(?:_|$)")
 LIMIT = re.compile(r"\bLIMIT_\w+")
 LIMIT_DEFINITION = re.compile(r"^#define (LIMIT_\w+)", re.M)
-UNTESTED_LIMITS = "tests/tidy/untested_limits.txt"
 
 
 def banned_calls(root):
@@ -172,8 +171,4 @@ def untested_limits(root):
     """A test in C names a limit in its code. One in Python cannot include the header, so a comment counts."""
     texts = [code_of(root / path) for path in c_files(root, "tests")]
     texts += [text_of(root / path) or "" for path in files(root, ".py", under=("tests",)) if path.parts[1] != "tidy"]
-    untested = limits_not_in(root, texts)
-    listed = re.findall(r"^LIMIT_\w+", text_of(root / UNTESTED_LIMITS) or "", re.M)
-    return ([f"{name} is named in no test: test what happens at the limit" for name in untested if name not in listed]
-            + [f"{UNTESTED_LIMITS}: {name} is tested or no longer defined: remove the entry"
-               for name in listed if name not in untested])
+    return [f"{name} is named in no test: test what happens at the limit" for name in limits_not_in(root, texts)]
