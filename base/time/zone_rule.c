@@ -151,6 +151,8 @@ static void span_narrow(struct zone_span *s, int64_t at, int64_t when, int32_t f
 		s->since = when;
 		s->before = from;
 		s->offset = to;
+	} else if (when == s->since) {
+		s->offset = to; /* daylight saving time all year: it begins again as it ends */
 	} else if (when > at && when < s->until) {
 		s->until = when;
 	}

@@ -15,8 +15,8 @@
 #define MINUTE 60
 #define HOUR 3600
 #define DAY 86400
-/* How far to search, in seconds. Every date recurs within this; leap days can be 8 years apart. */
-#define HORIZON (9LL * 366 * DAY)
+/* How far to search, in seconds. A leap day on a given weekday can take 40 years to recur. */
+#define HORIZON (41LL * 366 * DAY)
 
 struct part {
 	const char *what;

@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/limits/swarm/service.h"
+#include "base/time/zone_rule.h"
 #include "unit/test.h"
 
 static const struct zone *zone(const char *name)
@@ -128,10 +129,23 @@ static void damaged_files(void **state)
 	}
 }
 
+static void daylight_saving_time_can_last_all_year(void **state)
+{
+	static const char text[] = "EST5EDT,0/0,J365/25";
+	struct zone_rule rule;
+	struct zone_span s;
+
+	assert_int_equal(zone_rule_parse(text, strlen(text), &rule), 0);
+	zone_rule_lookup(&rule, 1700000000, &s);
+	assert_int_equal(s.offset, -4 * 3600);
+	assert_int_equal(s.before, s.offset);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {TEST(offsets_are_libcs), TEST(names_that_are_none),
-					   TEST(tzdir_replaces_the_database), TEST(damaged_files)};
+					   TEST(tzdir_replaces_the_database), TEST(damaged_files),
+					   TEST(daylight_saving_time_can_last_all_year)};
 
 	return RUN_TESTS(tests);
 }
