@@ -27,6 +27,29 @@ static void split_put_piece(struct log_stream *s, bool ends_line, int64_t now_ns
 		s->parts = 0;
 }
 
+/* Returns the length of an incomplete UTF-8 character just before `end`, or 0. Reads three bytes.
+ */
+static size_t split_incomplete_length(const unsigned char *end)
+{
+	size_t n = 1;
+
+	while (n < 3 && (*(end - n) & 0xc0) == 0x80)
+		n++;
+	return *(end - n) >= (n == 1 ? 0xc0 : n == 2 ? 0xe0 : 0xf0) ? n : 0;
+}
+
+/* Keeps an incomplete character for the next part, because JSON cannot hold either half of it. */
+static void split_put_full(struct log_stream *s, int64_t now_ns, log_consumer put, void *arg)
+{
+	const char *end = s->piece + sizeof(s->piece);
+	size_t kept = split_incomplete_length((const unsigned char *)end);
+
+	s->n -= kept;
+	split_put_piece(s, false, now_ns, put, arg);
+	memcpy(s->piece, end - kept, kept);
+	s->n = kept;
+}
+
 void log_split(struct log_stream *s, const char *p, size_t n, int64_t now_ns, log_consumer put,
 	       void *arg)
 {
@@ -51,7 +74,7 @@ void log_split(struct log_stream *s, const char *p, size_t n, int64_t now_ns, lo
 		p += take;
 		n -= take;
 		if (s->n == sizeof(s->piece)) {
-			split_put_piece(s, false, now_ns, put, arg);
+			split_put_full(s, now_ns, put, arg);
 		} else if (newline) {
 			split_put_piece(s, true, now_ns, put, arg);
 			p++;
