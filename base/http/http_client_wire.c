@@ -5,6 +5,7 @@
  */
 #include "base/http/http_client_impl.h"
 
+#include <ctype.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -225,6 +226,18 @@ static int body_part(struct reader *r, struct http_answer *ret, uint64_t left)
 	return 0;
 }
 
+/* Parses a Content-Length or the size of a chunk. Returns 0 or -EBADMSG. */
+static int length_parse(const char *text, int base, uint64_t *ret)
+{
+	char *end;
+	uint64_t n = strtoull(text, &end, base);
+
+	if (!isxdigit((unsigned char)*text) || n > INT64_MAX || !strchr("; \t\r\n", *end))
+		return -EBADMSG;
+	*ret = n;
+	return 0;
+}
+
 static int body_chunks(struct reader *r, struct http_answer *ret)
 {
 	uint64_t size = 1;
@@ -232,18 +245,16 @@ static int body_chunks(struct reader *r, struct http_answer *ret)
 
 	while (rc == 0 && size > 0) {
 		auto_buf line = BUF_INIT(LINE_MAX_BYTES), end = BUF_INIT(LINE_MAX_BYTES);
-		char *after = NULL;
 
 		rc = line_read(r, &line);
-		errno = 0;
-		size = rc == 0 ? strtoull(buf_text(&line), &after, 16) : 0;
-		if (rc == 0 && (after == buf_text(&line) || errno || *line.p == '-' ||
-				!strchr("; \t\r\n", *after)))
-			return -EBADMSG;
+		if (rc == 0)
+			rc = length_parse(buf_text(&line), 16, &size);
 		if (rc == 0)
 			rc = body_part(r, ret, size);
 		if (rc == 0)
 			rc = line_read(r, &end); /* shoald sends no trailers */
+		if (rc == 0 && size > 0 && !ends_head(&end, 0))
+			return -EBADMSG;
 	}
 	return rc;
 }
@@ -258,6 +269,7 @@ static bool header_is(const struct http_answer *a, const char *name, const char 
 static int body_read(struct reader *r, struct http_answer *ret)
 {
 	auto_free char *length = http_answer_header(ret, "Content-Length");
+	uint64_t size;
 
 	r->w->keep = !header_is(ret, "Connection", "close");
 	if (strcmp(r->w->call->method, "HEAD") == 0 || ret->status == 204 || ret->status == 304)
@@ -265,7 +277,7 @@ static int body_read(struct reader *r, struct http_answer *ret)
 	if (header_is(ret, "Transfer-Encoding", "chunked"))
 		return body_chunks(r, ret);
 	if (length)
-		return body_part(r, ret, strtoull(length, NULL, 10));
+		return length_parse(length, 10, &size) < 0 ? -EBADMSG : body_part(r, ret, size);
 	r->w->keep = false;
 	return body_part(r, ret, UINT64_MAX);
 }
