@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/http/http_peer.h"
 #include "base/log.h"
+#include "base/time/retention.h"
 #include "builder/builder.h"
 #include "main/daemon_flags.h"
 #include "main/daemon_disk.h"
@@ -409,6 +410,11 @@ int daemon_start(struct daemon *d, struct err *e)
 	if (geteuid() != 0)
 		return err_set(e, -EPERM,
 			       "creating containers requires root: run shoald as root (sudo)");
+	if (getenv(RETENTION_VARIABLE)) {
+		log_warn("%s discards most of the audit log, for tests; unset it in production",
+			 RETENTION_VARIABLE);
+		retention_shorten();
+	}
 	watch_signals(d);
 	rc = probe_kernel(e);
 	if (rc == 0)

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/limits/engine.h"
 #include "base/limits/swarm/activity.h"
+#include "base/time/retention.h"
 
 static void kept_done(struct kept_event *k)
 {
@@ -79,7 +80,8 @@ void engine_watch_remove(struct engine *engine, struct engine_watch *w)
 void engine_event(struct engine *engine, const struct engine_event *ev)
 {
 	struct kept_event *k = ev->scope && strcmp(ev->scope, "swarm") == 0
-				       ? event_ring_add(&engine->swarm_events, LIMIT_SWARM_EVENTS)
+				       ? event_ring_add(&engine->swarm_events,
+							retention_records(LIMIT_SWARM_EVENTS))
 				       : event_ring_add(&engine->local_events, LIMIT_EVENTS);
 	struct engine_watch *outer = engine->watch_next;
 

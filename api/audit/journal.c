@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/time/retention.h"
 #include "model/audit/shares.h"
 
 #define LINE_START "{\"ID\":\"" /* so that a record can be skipped without parsing it */
@@ -21,7 +22,7 @@ void journal_init(struct journal *j, const char *dir, const char *name, size_t f
 			      .paths = {[JOURNAL_RETAINED] = xasprintf("%s/%s.log.2", dir, name),
 					[JOURNAL_PREVIOUS] = xasprintf("%s/%s.log.1", dir, name),
 					[JOURNAL_CURRENT] = xasprintf("%s/%s.log", dir, name)},
-			      .file_max = file_max};
+			      .file_max = retention_bytes(file_max)};
 }
 
 void journal_done(struct journal *j)

@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/audit.h"
 #include "base/mem.h"
+#include "base/time/retention.h"
 #include "manager/store/store_owned.h"
 #include "model/audit/shares.h"
 
@@ -16,6 +17,11 @@ static const size_t quotas[AUDIT_CLASSES] = {
 	[AUDIT_ANONYMOUS] = LIMIT_AUDIT_ANONYMOUS_RECORDS,
 	[AUDIT_SWARM] = LIMIT_AUDIT_SWARM_RECORDS,
 };
+
+static size_t class_quota(enum audit_class cls)
+{
+	return retention_records(quotas[cls]);
+}
 
 void audit_log_walk(struct store_walk *w, const struct store *view, enum audit_class cls)
 {
@@ -30,7 +36,7 @@ static size_t class_count(const struct store *view, enum audit_class cls)
 /* Returns how many records a full class retains when `added` new ones arrive. */
 static size_t class_retained(enum audit_class cls, size_t added)
 {
-	return quotas[cls] - quotas[cls] / LIMIT_AUDIT_TRIM_PART -
+	return class_quota(cls) - class_quota(cls) / LIMIT_AUDIT_TRIM_PART -
 	       MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH);
 }
 
@@ -82,7 +88,7 @@ static void class_trim(const struct store *view, enum audit_class cls, size_t co
 {
 	auto_free struct audit_charge *charges = xcalloc(count, sizeof *charges);
 	size_t excess = count - class_retained(cls, added);
-	size_t required = count > quotas[cls] + quotas[cls] / 2 ? added : 0;
+	size_t required = count > class_quota(cls) + class_quota(cls) / 2 ? added : 0;
 	const struct audit_period period = audit_period_at(now_ns);
 	const struct audit_record *r;
 	bool any_expired = class_has_expired(view, cls, &period);
@@ -96,7 +102,7 @@ static void class_trim(const struct store *view, enum audit_class cls, size_t co
 			.size = 1,
 			.expired = any_expired && !audit_period_has(&period, r->o.id)};
 	/* A later version may have a larger quota. Its surplus is not deleted all at once. */
-	excess = MIN_OF(excess, quotas[cls] / LIMIT_AUDIT_TRIM_PART + 2 * added);
+	excess = MIN_OF(excess, class_quota(cls) / LIMIT_AUDIT_TRIM_PART + 2 * added);
 	audit_shares_trim(charges, count, excess);
 	audit_log_walk(&w, view, cls);
 	for (size_t i = 0, deleted = 0; i < count && deleted < excess; i++) {
@@ -130,7 +136,7 @@ void audit_log_create(const struct audit_record *record, struct changes *out)
 void audit_log_trim(const struct store *view, enum audit_class cls, size_t added, int64_t now_ns,
 		    struct changes *out)
 {
-	size_t most = quotas[cls] - MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH), count;
+	size_t most = class_quota(cls) - MIN_OF(added, (size_t)LIMIT_AUDIT_BATCH), count;
 
 	if (added == 0 || store_count(view, KIND_AUDIT) <= most) /* that count needs no search */
 		return;

@@ -35,7 +35,8 @@ void decision_log_line(const struct controller_step *step, const struct object *
 	if (o->kind == KIND_TASK)
 		task_name_write(step->store, (const struct task *)o, &line);
 	else
-		(void)buf_addf(&line, "%s %s", object_kind_name(o->kind), object_name(o));
+		(void)buf_addf(&line, "%s %s", object_kind_name(o->kind),
+			       object_name(o) ? object_name(o) : o->id);
 	(void)buf_addf(&line, " %s", text);
 	step->log_line(buf_text(&line));
 }

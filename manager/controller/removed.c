@@ -53,10 +53,12 @@ static void objects_reap(struct controller_removed *c, struct controller_step *s
 
 		if (!controller_fits(step, start))
 			return;
-		if (o)
-			changes_delete(step->out, o);
-		else
+		if (!o) {
 			(void)idset_remove(&c->due, entry->id);
+			continue;
+		}
+		decision_log(step, o, "is forgotten, because its certificates have expired");
+		changes_delete(step->out, o);
 	}
 }
 

@@ -17,6 +17,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
+#include "base/time/retention.h"
 #include "model/swarm/secret.h"
 
 #define SMALL_BYTES 1024 /* approximate size of a task or another packed object */
@@ -182,8 +183,8 @@ static void history_add(struct history *h, enum history_action action, const str
 {
 	struct history_entry *e;
 
-	while (h->first < h->end &&
-	       (h->end - h->first >= LIMIT_WATCH_CHANGES || h->bytes >= LIMIT_WATCH_BYTES)) {
+	while (h->first < h->end && (h->end - h->first >= retention_records(LIMIT_WATCH_CHANGES) ||
+				     h->bytes >= LIMIT_WATCH_BYTES)) {
 		h->full = true;
 		forget_first(h);
 	}

@@ -2,11 +2,12 @@
  * An LD_PRELOAD library that shifts the wall clock of one daemon.
  *
  * The offset in seconds is read on every call from the file that CLOCK_OFFSET names. The monotonic
- * clock is unaffected. Used by tests/cluster/test_clock_jumps.py.
+ * clock is shifted too if CLOCK_UPTIME is set, so that the time has really passed for the daemon.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -27,12 +28,19 @@ static long offset_s(void)
 	return strtol(text, NULL, 10);
 }
 
+static long uptime_offset_s(void)
+{
+	return getenv("CLOCK_UPTIME") ? offset_s() : 0;
+}
+
 int clock_gettime(clockid_t clock, struct timespec *ret)
 {
 	int rc = (int)syscall(SYS_clock_gettime, clock, ret);
 
 	if (rc == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
 		ret->tv_sec += offset_s();
+	if (rc == 0 && (clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE))
+		ret->tv_sec += uptime_offset_s();
 	return rc;
 }
 
@@ -54,4 +62,23 @@ time_t time(time_t *ret)
 	if (ret)
 		*ret = now.tv_sec;
 	return now.tv_sec;
+}
+
+/* The kernel compares these deadlines with its own clocks. */
+int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *lock,
+			   const struct timespec *until)
+{
+	__typeof__(pthread_cond_timedwait) *real = dlsym(RTLD_NEXT, __func__);
+	struct timespec unshifted = {until->tv_sec - uptime_offset_s(), until->tv_nsec};
+
+	return real(cond, lock, &unshifted);
+}
+
+int pthread_cond_clockwait(pthread_cond_t *cond, pthread_mutex_t *lock, clockid_t clock,
+			   const struct timespec *until)
+{
+	__typeof__(pthread_cond_clockwait) *real = dlsym(RTLD_NEXT, __func__);
+	struct timespec unshifted = {until->tv_sec - uptime_offset_s(), until->tv_nsec};
+
+	return real(cond, lock, clock, &unshifted);
 }

@@ -1,0 +1,14 @@
+"""All steps of the soak, and the features of README.md that none of them uses."""
+
+import steps_host, steps_swarm, steps_faults  # noqa: E401, F401; importing them registers their steps
+from soaklib import STEPS  # noqa: F401
+
+UNUSED = {
+    "it restarts every daemon, which would hide leaks": ("node upgrade",),
+    "it changes the profiles of the whole host": ("AppArmor",),
+    "only clients implement it": ("SSH", "contexts", "alerting rules", "a Grafana dashboard"),
+    "only HAProxy implements it": ("WebSocket and gRPC",),
+    "these are other clients of the same interfaces": (
+        "buildx, bake, Compose", "Tested with Compose, Testcontainers, Ansible, Prometheus and Traefik",
+        "podman and containerd"),
+}

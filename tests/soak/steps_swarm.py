@@ -1,0 +1,167 @@
+"""The soak's steps for services, stacks, overlay networks, the proxy, access control and monitoring."""
+
+import base64
+import json
+
+from fakeregistry import layer_tar
+from proxylib import fetch, wait_served
+from soaklib import LONG_LIVED, SECOND, SITE, WAIT_S, eventually, step
+from swarmimages import REPOSITORY
+from swarmlib import IMAGE
+from tokenlib import Client, token, wait_closed
+from trafficlib import host, node_address, run
+
+STACK = """
+services:
+  db:
+    image: %(image)s
+    init: true
+    secrets: [key]
+    configs: [settings]
+    healthcheck: {test: [CMD, cat, /run/secrets/key], interval: 1s, timeout: 2m}
+    deploy: {update_config: {monitor: 1s}}
+  web:
+    image: %(image)s
+    init: true
+    depends_on: {db: {condition: service_healthy}}
+secrets: {key: {file: key, labels: {shoal.rotate: "true"}}}
+configs: {settings: {file: settings}}
+""" % {"image": IMAGE}
+
+
+def wait_deployment(swarm, service, state):
+    eventually(f"the deployment of {service} is {state}",
+               lambda: swarm.get("m1", f"/services/{service}")["Deployment"]["State"] == state,
+               show=lambda: swarm.get("m1", f"/services/{service}")["Deployment"])
+
+
+@step("Replicated and global services", "updates and rollbacks", "Plans", "canaries", "readiness", "version history")
+def update(swarm):
+    def change(spec):
+        spec["TaskTemplate"]["ContainerSpec"].update(Env=[f"VERSION={swarm.name()}"], Labels={"shoal.ready.tcp": "80"},
+                                                     Healthcheck={"Interval": SECOND})
+        spec.update(Labels={"shoal.canary": "1"}, RollbackConfig=spec["UpdateConfig"])
+
+    swarm.update("m2", "/services/app", change)
+    wait_deployment(swarm, "app", "holding")
+    service = swarm.get("m1", "/services/app")
+    swarm.post("m1", "/plan", {"Services": [service["Spec"]]})
+    if swarm.alternate("update", True, True, False):
+        swarm.post("m2", "/services/app/promote")
+    else:
+        swarm.shoal("m1", "service", "rollback", "--detach", "app")
+    wait_deployment(swarm, "app", "succeeded")
+    swarm.read("m2", "/services/app/history")
+
+
+@step("Compose files", "depends_on", "health checks", "secrets and configs", "quotas", every=2)
+def stack(swarm):
+    name, via = swarm.name(), swarm.alternate("stack", "m1", "m1", "m2")
+    swarm.raw(via, "PUT", f"/quotas/{name}", {"Tasks": 8})
+    for key in "first", "second":
+        swarm.raw(via, "PUT", f"/stacks/{name}?resolve-image=never",
+                  {"ComposeFiles": ["stack.yml"], "Files": {"stack.yml": STACK, "key": key, "settings": name}})
+        wait_deployment(swarm, f"{name}_db", "succeeded")
+    swarm.wait_tasks(f"{name}_web", 1)
+    swarm.read(via, f"/stacks/{name}", f"/stacks/{name}/versions", f"/quotas/{name}")
+
+
+@step("built and deployed without a registry", "transfer between nodes", "garbage collection")
+def image_distribution(swarm):
+    """Only garbage collection removes the copies on w1, and it keeps a copy that has lost its original."""
+    copies = {found["Id"] for found in swarm.get("w1", "/images/json?all=1")}
+    for original in swarm.get("m1", "/images/json", reference="built/*"):
+        if original["Id"] not in copies:
+            swarm.raw("m1", "DELETE", f"/images/{original['Id']}")
+    image = f"built/{swarm.name()}:1"
+    dockerfile = f"FROM {IMAGE}\nRUN echo {image}; head -c 200000 /dev/urandom >/data\n"
+    swarm.raw("m1", "POST", f"/build?t={image}", layer_tar("Dockerfile", dockerfile.encode()))
+    swarm.wait_tasks(swarm.create_service(on="w1", Image=image), 1)
+    swarm.wait_state(swarm.create_service(on="m1", Image=f"{REPOSITORY}:{swarm.name()}",
+                                          task={"RestartPolicy": {"Condition": "none"}}), "rejected")
+
+
+@step("jobs", "scheduled jobs", every=2)
+def jobs(swarm):
+    swarm.wait_state(swarm.create_service(mode={"GlobalJob": {}}, command="true", on="m2"), "complete")
+    assert "once" in swarm.shoal("m1", "service", "run", "--entrypoint", "echo", "app", "once")
+    swarm.wait_state("cron", "complete")
+
+
+@step("autoscaling", "rebalancing, sticky placement, GPUs and devices", every=3)
+def placement(swarm):
+    scaled = swarm.create_service(labels={"shoal.autoscale.max": "2", "shoal.autoscale.memory": "1k"})
+    reserved = {"Reservations": {"GenericResources": [{"DiscreteResourceSpec": {"Kind": "SSD", "Value": 1}}]}}
+    sticky = swarm.create_service(on="w1", labels={"shoal.placement.sticky": "true"}, task={"Resources": reserved},
+                                  Labels={"shoal.devices": "/dev/zero:/dev/disk"},
+                                  Mounts=[{"Type": "volume", "Source": swarm.name(), "Target": "/data"}])
+    swarm.wait_tasks(sticky, 1)
+    swarm.wait_tasks(scaled, 2)
+    swarm.post("m1", f"/services/{scaled}/rebalance")
+    swarm.read("m2", f"/services/{scaled}/autoscale")
+
+
+@step("Overlays and virtual IPs", "published ports", "the ingress network", "network policy", "encryption", "DNS",
+      "tracing", "exec in any task", every=2)
+def overlay(swarm):
+    network, client = swarm.name(), swarm.name()
+    options = {"encrypted": "", "shoal.key-period": "3s"} if swarm.encrypts else {}
+    swarm.post("m1", "/networks/create", {"Name": network, "Driver": "overlay", "EnableIPv6": True, "Options": options})
+    server = swarm.create_service(on="m1", networks=[network], labels={"shoal.allow-from": client}, Hostname="server")
+    swarm.create_service(client, on="w1", networks=[network, "back"], port=0)
+    swarm.wait_tasks(server, 1)
+    task = f"/tasks/{swarm.wait_tasks(client, 1)[0]['ID']}"
+    eventually("a response over the overlay",
+               lambda: b"server" in swarm.execute("m2", task, f"timeout 5 wget -qO- http://{server}"))
+    port = swarm.get("m1", f"/services/{client}")["Endpoint"]["Ports"][0]["PublishedPort"]
+    for node in LONG_LIVED:
+        eventually(f"a response through {node}", lambda: swarm.http_get("hub", node_address(node), port))
+    swarm.run_container("w1", f"nslookup {swarm.name()}.example.com; nslookup -type=a tasks.site.", NetworkMode="back")
+    swarm.post("m1", "/networks/trace?target=site:80")
+
+
+@step("Routes from labels on every node", "certificates from Let's Encrypt, a local CA or a secret", "HTTP/2", every=3)
+def proxy(swarm):
+    secret = swarm.name()
+    own, local = f"{secret}.example.com", "app.localhost"  # An unused local certificate is kept for a day.
+    pem = b"".join(file.read_bytes() for file in swarm.issuer.ca.sign("site", f"subjectAltName=DNS:{own}"))
+    swarm.post("m1", "/secrets/create", {"Name": secret, "Data": base64.b64encode(pem).decode()})
+    settings = swarm.get("m1", "/proxy")
+    swarm.post("m1", "/proxy", {**settings, "Certificates": [secret]})
+    try:
+        swarm.wait_tasks(swarm.create_service(labels={"shoal.http.host": f"{own},{local}", "shoal.http.port": "80"}), 1)
+        wait_served(swarm, "w1", own, ca=swarm.issuer.ca.pem.read_text())
+        wait_served(swarm, "w1", local)
+    finally:
+        swarm.post("m1", "/proxy", {**settings, "Certificates": []})
+    # This certificate is valid for only minutes, so it must be renewed throughout the run.
+    eventually("a valid certificate", lambda: fetch(swarm, "w1", SITE, ca=swarm.acme.root.read_text()), passing=OSError)
+    run(host(swarm, "hub"), "curl", "-sk", "--http2", "--noproxy", "*", "--max-time", str(WAIT_S),
+        "--resolve", f"{SITE}:443:{node_address('w1')}", f"https://{SITE}/")
+
+
+@step("TLS", "tokens", "roles, stacks and grants", "OIDC for CI", "an audit log", "A web UI")
+def access(swarm):
+    name, via = swarm.name(), swarm.alternate("access", "m1", "m2")
+    client = Client(swarm, token(swarm, name, "deploy", via, Stacks=[name], Grants=["exec"]))
+    for path, status in ("/services", 200), ("/swarm/unlockkey", 403), ("/services/site", 404), ("/ui/", 200):
+        assert client.ask(via, path=path).status == status, path
+    assert Client(swarm, "wrong").ask(via).status == 401
+    swarm.post(via, f"/tokens/{name}/certificate", {"CSR": (swarm.issuer.ca.root / "issuer.csr").read_text()})
+    swarm.raw(via, "PUT", f"/oidc/rules/{name}", swarm.issuer.rule())
+    exchanged = Client(swarm, swarm.issuer.token()).ask(via, "POST", f"/oidc/rules/{name}/token")
+    assert exchanged.status == 201, exchanged
+    events = Client(swarm, json.loads(exchanged.body)["Token"]).stream(via, "GET", "/events")
+    swarm.raw(via, "DELETE", f"/oidc/rules/{name}")
+    wait_closed({"events": events})
+    assert name.encode() in swarm.raw(via, "GET", "/audit?tail=100")
+
+
+@step("Prometheus metrics with the names of dockerd and cAdvisor", "service stats and node stats")
+def monitoring(swarm):
+    for via in "m1", "m2":
+        assert any(name.startswith("container_") for name in swarm.metrics(via))
+        with swarm.stream(via, "GET", "/watch"), swarm.stream(via, "GET", "/services/site/logs?follow=1&stdout=1"):
+            swarm.read(via, "/info", "/problems", "/usage/nodes", "/usage/services/site", "/usage/tasks", "/tasks",
+                       "/proxy/routes", "/nodes/w1/df", "/services/crashing/logs?stdout=1&tail=5",
+                       "/services/crashing/logs/search?q=2999")

@@ -1,0 +1,59 @@
+"""
+Decides whether a resource keeps growing.
+
+A sample maps names like "m1 descriptors" to numbers. The samples are divided into three windows, and the baseline of a
+window is its minimum, which ignores spikes and sawtooth patterns. A resource keeps growing if its baseline rises by
+more than its tolerance from each window to the next. A single step, such as a cache that is filled late, does not count.
+"""
+
+from fnmatch import fnmatchcase
+
+WINDOWS = 3
+KIB, MIB = 1 << 10, 1 << 20
+
+# The first matching pattern applies. Other resources have no tolerance.
+TOLERANCES = {
+    "* heap bytes": 64 * KIB,
+    "* resident bytes": 2 * MIB,
+    "* bytes": 64 * KIB,
+    "* mappings": 16,
+    "* conntrack entries": 100,  # They expire by time, so their number follows the speed of the rounds.
+}
+# These fill or cycle more slowly than a window, so they are checked against their limits instead.
+CEILINGS = {
+    "* Raft log bytes": 24 * MIB,
+    "* Raft directory bytes": 80 * MIB,  # up to three open segments of 8 MiB, the closed ones and two snapshots
+    "* Raft directory files": 64,
+    "* largest WAL bytes": 8 * MIB,  # SQLite reuses a write-ahead log after 1,000 pages
+    "* data/audit bytes": 512 * KIB,  # four journals of three files
+    "* data/audit files": 16,
+}
+
+
+def lookup(table, name, default=None):
+    return next((value for pattern, value in table.items() if fnmatchcase(name, pattern)), default)
+
+
+def baselines(values):
+    """Returns the minimum of each window."""
+    return [min(values[len(values) * i // WINDOWS:len(values) * (i + 1) // WINDOWS]) for i in range(WINDOWS)]
+
+
+def series(samples):
+    """Returns each resource's values. A resource that a sample lacks counts as 0."""
+    return {name: [sample.get(name, 0) for sample in samples] for name in sorted(set().union(*samples))}
+
+
+def growing(samples):
+    """Returns a description of each resource that keeps growing or exceeds its ceiling, by its name."""
+    if len(samples) < WINDOWS:
+        raise ValueError(f"a trend needs at least {WINDOWS} samples, not {len(samples)}")
+    found = {}
+    for name, values in series(samples).items():
+        lows = baselines(values)
+        if ceiling := lookup(CEILINGS, name):
+            if max(values) > ceiling:
+                found[name] = f"reached {max(values)}, above its ceiling of {ceiling}"
+        elif all(after - before > lookup(TOLERANCES, name, 0) for before, after in zip(lows, lows[1:])):
+            found[name] = f"rose from {' to '.join(map(str, lows))} in {len(values)} rounds"
+    return found
