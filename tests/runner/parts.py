@@ -22,6 +22,7 @@ from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, LOAD_PER_CPU, TIMEOUT_S, TOP,
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
 QUICK_MARKS = "not slow and not peers and not exclusive"
 QUICK_FILE_S = 900  # timeout of a pytest file in the quick tier
+SOAK_MINUTES = 120
 FUZZ_MINUTES = 10  # for each fuzzer, unless --minutes is given
 MMAP_RANDOM_BITS = 28  # With more, programs built with gcc's sanitizers fail at random.
 # The order in which jobs start. Builds unblock other jobs, and long jobs must not be left for the end.
@@ -239,6 +240,18 @@ def part_flaws(plan):
     plan.pytest("flaws", "tests/flaws", (plan.programs(),), rank=RANK_LONG, load=COMPUTES)
 
 
+def part_year(plan):
+    """real daemons whose clocks advance through a year"""
+    plan.pytest("year", "tests/soak/test_year.py", (plan.programs(),), rank=RANK_LONG)
+
+
+def part_soak(plan):
+    """a cluster uses every feature, with faults, for two hours; no resource may keep growing"""
+    minutes = plan.minutes(SOAK_MINUTES)
+    plan.pytest("soak", "tests/soak/test_soak.py", (plan.programs(),), rank=RANK_VM,
+                env={"SHOAL_SOAK_MINUTES": str(minutes)}, timeout=60 * minutes + 2 * TIMEOUT_S)
+
+
 def part_fuzz(plan):
     """each fuzzer under libFuzzer, ASan and UBSan for 10 minutes, and longer while its coverage grows"""
     if why := fuzz.obstacle():
@@ -276,7 +289,8 @@ TIMED_PARTS = ("fuzz", "soak")  # For these, --minutes is a duration instead of 
 def package_groups(names, full):
     """Returns the groups of `deploy/deps --for` that the parts need."""
     groups = {"unit"} | {"lint", "clang", "vm"} & set(names)
-    if {"deploy", "host", "cluster", "chaos", "races", "memory", "vm", "flaws", "coverage", "mutants"} & set(names):
+    if {"deploy", "host", "cluster", "chaos", "races", "memory", "vm", "flaws", "coverage", "mutants",
+            "year", "soak"} & set(names):
         groups |= {"daemon", "slow"} if full else {"daemon"}
     if {"coverage", "fuzz"} & set(names):
         groups.add("clang")

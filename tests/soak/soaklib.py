@@ -221,7 +221,8 @@ class SoakCluster(Hosts):
         """Returns the container's path in the API."""
         name = self.name()
         self.post(node, f"/containers/create?name={name}", {
-            "Image": IMAGE, "Cmd": ["sh", "-c", command], "HostConfig": {"Init": True, **host_config}, **(config or {})})
+            "Image": IMAGE, "Cmd": ["sh", "-c", command], "HostConfig": {"Init": True, **host_config},
+            **(config or {})})
         self.post(node, f"/containers/{name}/start")
         return f"/containers/{name}"
 

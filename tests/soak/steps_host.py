@@ -48,7 +48,8 @@ def container_options(swarm):
     first = swarm.start_container(node, "seq 100; exec sleep 1000", IpcMode="shareable",
                                   LogConfig={"Type": "syslog", "Config": {"syslog-address": SYSLOG}})
     shared = first.replace("/containers/", "container:")
-    swarm.run_container(node, "seq 100", NetworkMode=shared, PidMode=shared, IpcMode=shared, LogConfig={"Type": "local"})
+    swarm.run_container(node, "seq 100", NetworkMode=shared, PidMode=shared, IpcMode=shared,
+                        LogConfig={"Type": "local"})
     swarm.run_container(node, "grep 65536 /proc/self/uid_map", UsernsMode="auto")
     swarm.run_container(node, "test -c /dev/nvidia0", DeviceRequests=[{"Count": -1, "Capabilities": [["gpu"]]}])
     swarm.run_container(node, "true", Runtime="oci")
@@ -60,7 +61,8 @@ def container_options(swarm):
 def local_networks(swarm):
     node, bridge = swarm.alternate("networks", "m1", "w1"), swarm.name()
     swarm.post(node, "/networks/create", {"Name": bridge, "EnableIPv6": True})
-    path = swarm.start_container(node, config={"ExposedPorts": {"80/tcp": {}}}, NetworkMode=bridge, PublishAllPorts=True)
+    path = swarm.start_container(node, config={"ExposedPorts": {"80/tcp": {}}}, NetworkMode=bridge,
+                                 PublishAllPorts=True)
     container = swarm.get(node, f"{path}/json")
     port = int(container["NetworkSettings"]["Ports"]["80/tcp"][0]["HostPort"])
     eventually("a response from the published port", lambda: swarm.http_get("hub", node_address(node), port))

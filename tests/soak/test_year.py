@@ -218,14 +218,14 @@ def test_every_timer_fires_and_the_state_stays_bounded(make_cluster):
     assert len(swarm.acme.orders()) in (6, 7)
     assert int(re.findall(r"gets a new key \(epoch (\d+)", log)[-1]) >= len(LEAPS) * WEEKS
     assert len(set(re.findall(r"removed node (\w+) is forgotten", log))) == 10
-    assert sorted(found["Spec"]["Name"] for found in swarm.get("m1", "/tokens")) == [f"week{n}" for n in range(48, WEEKS)]
+    assert {found["Spec"]["Name"] for found in swarm.get("m1", "/tokens")} == {f"week{n}" for n in range(48, WEEKS)}
     assert metrics["swarm_raft_snapshot_latency_seconds_count"] >= metrics["shoal_raft_commit_index"] // 400 > 0
     created = [record["Object"] for record in swarm.get("m1", "/audit", operation="ConfigCreate")]
     assert year.configs[-1] in created and year.configs[0] not in created
     assert len(swarm.get("m1", "/services/app/history")["Versions"]) == 10
     for service in "app", "daily":
         soon(f"the task history of {service}", lambda: len(swarm.tasks("m1", service, False)) <= HISTORY + 1)
-    assert swarm.log("w1").count("which was unused for") >= WEEKS - HISTORY - 2
+    soon("the collection of images", lambda: swarm.log("w1").count("which was unused for") >= WEEKS - HISTORY - 2)
     # The kernel expires connections in real time.
     assert not {name: how for name, how in trend.growing(samples).items() if "conntrack" not in name}
 

@@ -3,7 +3,7 @@ Decides whether a resource keeps growing.
 
 A sample maps names like "m1 descriptors" to numbers. The samples are divided into three windows, and the baseline of a
 window is its minimum, which ignores spikes and sawtooth patterns. A resource keeps growing if its baseline rises by
-more than its tolerance from each window to the next. A single step, such as a cache that is filled late, does not count.
+more than its tolerance from each window to the next. A single step, such as a cache that fills late, does not count.
 """
 
 from fnmatch import fnmatchcase
