@@ -4,7 +4,7 @@
  * If a blob can be decompressed, the result must be the same however the input is split.
  *
  * Input: Compressed layers and archives
- * Runs in: `shoald`, as root
+ * Runs in: `shoal-unpack`, without privileges or files
  * Covers: runtime/image/layer/decoder.c runtime/image/layer/decoder_gzip.c
  * Covers: runtime/image/layer/blob.c:blob_fill,blob_open,blob_decode,blob_next
  */

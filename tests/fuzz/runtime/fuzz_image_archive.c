@@ -9,7 +9,7 @@
  * "@0" to "@9" in later contents stand for the digests of the first ten blobs.
  *
  * Input: The archives of `docker load`
- * Runs in: `shoald`, as root
+ * Runs in: `shoal-unpack`, without privileges or files; the manifests in `shoald`, as root
  * Covers: runtime/image/archive/
  * Options: -max_len=16384
  */

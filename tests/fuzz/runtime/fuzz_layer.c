@@ -9,8 +9,8 @@
  * extended attribute, such as "0a/b text user.c".
  *
  * Input: The files of image layers
- * Runs in: `shoald`, as root
- * Covers: runtime/image/layer/layer.c:member_*,unpack_member* runtime/image/layer/tree.c
+ * Runs in: `shoal-unpack`, confined to its destination
+ * Covers: runtime/image/layer/layer_extract.c runtime/image/layer/tree.c
  * Covers: runtime/image/layer/tree_file.c runtime/image/layer/tree_lookup.c
  * Covers: runtime/image/layer/tree_whiteout.c
  * Dictionary: base/tar/tar_pax.c
