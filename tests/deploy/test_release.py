@@ -250,6 +250,19 @@ def test_a_container_runs_with_the_releases_shim_init_and_log_helper(tree, daemo
 
 
 @needing(needs.ENGINE)
+def test_the_daemon_unpacks_while_an_upgrade_has_replaced_the_unpacker(tree, daemon, tmp_path):
+    program = tree / "lib/shoal-unpack"
+    run(TOP / "deploy/mkimage", "replaced:1", tmp_path / "image.tar")
+    run("gzip", "-1", tmp_path / "image.tar")
+    shutil.copy2(program, tmp_path)
+    program.unlink()
+    try:
+        daemon.docker("load", "-i", str(tmp_path / "image.tar.gz"))
+    finally:
+        shutil.copy2(tmp_path / program.name, program)
+
+
+@needing(needs.ENGINE)
 def test_the_proxy_runs_the_releases_haproxy(tree, daemon):
     daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1")
     try:
