@@ -35,13 +35,14 @@ def is_reported(name, value_of):
 @pytest.mark.parametrize("value_of", [
     pytest.param(lambda n: 0, id="constant"),
     pytest.param(lambda n: n % 25, id="sawtooth"),
-    pytest.param(lambda n: min(n, 30), id="filled buffer"),
+    pytest.param(lambda n: min(n, 29), id="filled buffer"),
     pytest.param(lambda n: 50 * (n > 40), id="one step"),
     pytest.param(lambda n: n * (n % 7 == 0), id="spikes"),
+    pytest.param(lambda n: n if n % 30 == 5 else 100, id="dips"),
 ])
 def test_a_bounded_pattern_passes_and_hides_no_leak(value_of):
-    assert not is_reported("descriptors", value_of)
-    assert is_reported("descriptors", lambda n: value_of(n) + n // 6)
+    assert not is_reported("mounts", value_of)
+    assert is_reported("mounts", lambda n: value_of(n) + n // 6)
 
 
 def test_a_small_leak_of_memory_is_found_in_noise():

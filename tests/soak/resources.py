@@ -95,10 +95,16 @@ def network_usage(name, path):
         return {**usage, "nftables words": len(run(pinned, "nft", "--stateless", "list", "ruleset").split())}
 
 
+def own_mounts(swarm, node, process):
+    """Returns the fields of a process's mounts, without those that its node has inherited from the host."""
+    mounts = map(str.split, (process / "mountinfo").read_text(errors="replace").splitlines())
+    return [fields for fields in mounts if fields[4].removesuffix("//deleted") not in swarm.inherited_mounts[node]]
+
+
 def kernel_usage(swarm, node, pids):
     """Counts the kernel objects that a node's processes, descriptors and mounts keep alive."""
     daemon, uplink = Path(f"/proc/{swarm.daemon(node)}"), host(swarm, node)
-    mounts = [line.split() for line in (daemon / "mountinfo").read_text().splitlines()]
+    mounts = own_mounts(swarm, node, daemon)
     held = {fields[3]: f"{daemon}/root{fields[4]}" for fields in mounts if "nsfs" in fields}
     usage = collections.Counter()
     for link in (f"/proc/{pid}/{kind}" for kind in ("ns", "fd") for pid in pids):
@@ -115,7 +121,7 @@ def kernel_usage(swarm, node, pids):
             if name.startswith("net:"):
                 usage.update(network_usage(name, path))
             elif path.endswith("/ns/mnt"):
-                usage["mounts"] += Path(path.replace("ns/mnt", "mountinfo")).read_bytes().count(b"\n")
+                usage["mounts"] += len(own_mounts(swarm, node, Path(path).parents[1]))
     usage["BPF objects"] += run(uplink, "tc", "filter", "show", "dev", "eth0", "ingress").count(" tag ")
     if swarm.encrypts:
         usage["IPsec lines"] = run(uplink, "sh", "-c", "ip xfrm state; ip xfrm policy; true").count("\n")

@@ -82,7 +82,7 @@ class Webhook(http.server.BaseHTTPRequestHandler):
 
 class SoakCluster(Hosts):
     def __init__(self, managers, workers, *flags):
-        self.ends, self.turns = contextlib.ExitStack(), {}
+        self.ends, self.turns, self.inherited_mounts = contextlib.ExitStack(), {}, {}
         self.encrypts = kernel_supports("type wireguard") or kernel_supports("type xfrm dev lo if_id 1")
         self.vlan_drivers = [kind for kind in ("macvlan", "ipvlan") if kernel_supports(f"link veth0 type {kind}")]
         super().__init__(managers, workers, *FLAGS, *flags)
@@ -99,6 +99,8 @@ class SoakCluster(Hosts):
         self.ends.enter_context(socket_in(host(self, "hub"), UDP)).bind((HUB, 514))
         probe = preload(self.base, Path(__file__).with_name("heap_probe.c"))
         for node in self.nodes:
+            points = self.sh(node, "cut -d ' ' -f 5 /proc/self/mountinfo").split()
+            self.inherited_mounts[node] = {point for point in points if not point.startswith(f"{self.dir}/{node}/")}
             (self.dir / node / "daemon.json").write_text(json.dumps({"docker-socket": True}))
             self.sh(node, f"mkdir /run/cdi; echo '{json.dumps(GPU)}' >/run/cdi/gpu.json")
             # malloc counts the free blocks in a thread's cache as allocated.

@@ -1,9 +1,9 @@
 """
 Decides whether a resource keeps growing.
 
-A sample maps names like "m1 descriptors" to numbers. The samples are divided into three windows, and the baseline of a
-window is its minimum, which ignores spikes and sawtooth patterns. A resource keeps growing if its baseline rises by
-more than its tolerance from each window to the next. A single step, such as a cache that fills late, does not count.
+A sample maps names like "m1 descriptors" to numbers. The samples are divided into three windows. A resource keeps
+growing if its lower and upper quartiles both rise by more than its tolerance from each window to the next. Quartiles
+ignore spikes and dips, and a single step, such as a cache that fills late, does not count.
 """
 
 from fnmatch import fnmatchcase
@@ -16,6 +16,7 @@ TOLERANCES = {
     "* heap bytes": 64 * KIB,
     "* resident bytes": 2 * MIB,
     "* bytes": 64 * KIB,
+    "* descriptors": 1,  # Probes and scheduled jobs run while a sample is taken.
     "* mappings": 16,
     "* conntrack entries": 100,  # They expire by time, so their number follows the speed of the rounds.
 }
@@ -34,9 +35,10 @@ def lookup(table, name, default=None):
     return next((value for pattern, value in table.items() if fnmatchcase(name, pattern)), default)
 
 
-def baselines(values):
-    """Returns the minimum of each window."""
-    return [min(values[len(values) * i // WINDOWS:len(values) * (i + 1) // WINDOWS]) for i in range(WINDOWS)]
+def quartiles(values, which):
+    """Returns the first or the third quartile of each window."""
+    windows = (values[len(values) * i // WINDOWS:len(values) * (i + 1) // WINDOWS] for i in range(WINDOWS))
+    return [sorted(window)[len(window) * which // 4] for window in windows]
 
 
 def series(samples):
@@ -50,10 +52,11 @@ def growing(samples):
         raise ValueError(f"a trend needs at least {WINDOWS} samples, not {len(samples)}")
     found = {}
     for name, values in series(samples).items():
-        lows = baselines(values)
+        lows, highs = quartiles(values, 1), quartiles(values, 3)
         if ceiling := lookup(CEILINGS, name):
             if max(values) > ceiling:
                 found[name] = f"reached {max(values)}, above its ceiling of {ceiling}"
-        elif all(after - before > lookup(TOLERANCES, name, 0) for before, after in zip(lows, lows[1:])):
+        elif all(after - before > lookup(TOLERANCES, name, 0)
+                 for levels in (lows, highs) for before, after in zip(levels, levels[1:])):
             found[name] = f"rose from {' to '.join(map(str, lows))} in {len(values)} rounds"
     return found
