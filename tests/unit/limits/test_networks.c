@@ -117,6 +117,7 @@ static int setup(void **state)
 	auto_free char *name = xasprintf("engine%u", count++);
 
 	seen = (struct observed){0};
+	clock_stop();
 	engine = rig_new(name, "shoal0");
 	world_run(engine->host, "ip addr add 192.0.2.1/24 dev lo");
 	rig_open(engine);
@@ -130,6 +131,7 @@ static int setup(void **state)
 
 static int teardown(void **state)
 {
+	clock_resume();
 	rig_close(engine);
 	rig_free(engine);
 	return 0;
@@ -220,7 +222,7 @@ static void a_failure_to_restore_the_rules_is_retried(void **state)
 	seen.log_text = "retrying";
 	seen.nft_fails = true;
 	rules_flush();
-	loop_advance(&rig_loop, LIMIT_RULES_AGAIN_MS);
+	loop_advance(&rig_loop, QUIET_MS); /* the first retry fails too */
 	seen.nft_fails = false;
 	assert_after(&rig_loop, LIMIT_RULES_AGAIN_MS, 0, has_rules());
 	assert_int_equal(seen.logged, 1);
@@ -487,7 +489,6 @@ int main(void)
 
 	if (!world_begin())
 		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
-	clock_stop();
 	if (uv_loop_init(&rig_loop) < 0 || uv_async_init(&rig_loop, &reference, NULL) < 0)
 		return EXIT_FAILURE;
 	rc = RUN_TESTS(tests);
