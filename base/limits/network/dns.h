@@ -7,8 +7,7 @@
 
 #define LIMIT_DNS_QUERY 4096 /* bytes in a query over TCP */
 
-#define LIMIT_HOSTS_FILE (16u << 20) /* bytes of the host's /etc/hosts, which may be a blocklist \
-				      */
+#define LIMIT_HOSTS_FILE (16u << 20) /* bytes of the host's /etc/hosts */
 
 #define LIMIT_DNS_INFLIGHT 1024        /* forwarded queries in flight for all containers */
 #define LIMIT_DNS_SANDBOX_INFLIGHT 256 /* those of one container over UDP */
