@@ -131,7 +131,8 @@ void http_response_write(const struct http_req *req, struct buf *ret)
 	if (req->type)
 		buf_addf(ret, "Content-Type: %s\r\n", req->type);
 	buf_adds(ret, "\r\n");
-	buf_add(ret, req->response.p, req->response.len);
+	if (strcmp(req->method, "HEAD") != 0)
+		buf_add(ret, req->response.p, req->response.len);
 }
 
 /* Pulled responses */

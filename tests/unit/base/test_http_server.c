@@ -55,6 +55,20 @@ static void get_head_keepalive_pipeline(void **state)
 	fix_stop();
 }
 
+static void an_early_response_to_head_has_no_body(void **state)
+{
+	auto_buf b = BUF_INIT(1 << 20);
+	int fd;
+
+	fix_start(answer_path, 0, 0, 0);
+	fd = cl_open();
+	cl_send(fd, "HEAD /abc HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}");
+	cl_expect(fd, &b, "Content-Length: 4\r\n");
+	assert_null(strstr(b.p, "/abc"));
+	close(fd);
+	fix_stop();
+}
+
 static void bad_targets_are_refused(void **state)
 {
 	static const char *const bad[] = {"/a%00b", "/a%zz", "/a%4", "/?x=%", "*", "/?a=%00"};
@@ -577,6 +591,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(get_head_keepalive_pipeline),
+		TEST(an_early_response_to_head_has_no_body),
 		TEST(bad_targets_are_refused),
 		TEST(later_and_gone),
 		TEST(pulled_as_the_client_takes_it),
