@@ -53,7 +53,7 @@ uint64_t certify_raft_id(const struct world *world)
 
 char *certify_address(const char *wanted, const struct stream_peer *peer)
 {
-	const char *text = str_or_empty(wanted);
+	const char *text = wanted && strlen(wanted) < STREAM_ADDRESS_MAX ? wanted : "";
 	const char *port = strrchr(text, ':');
 	const char *end = strrchr(peer->address, ':');
 

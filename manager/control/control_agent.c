@@ -7,6 +7,7 @@
 #include "base/limits/network/balancer.h"
 #include "base/limits/network/tunnel.h"
 #include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/report.h"
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
@@ -32,6 +33,34 @@ static bool report_is_news(const struct task *t, const struct task_status *s)
 	       !table_equal(&task_status_table, s, &t->status);
 }
 
+/* Copies a status. Of one that is too large, it keeps only what controllers act on. */
+static void status_take(struct task_status *to, const struct task_status *reported)
+{
+	auto_buf bytes = BUF_INIT(LIMIT_TASK_STATUS);
+
+	table_done(&task_status_table, to);
+	if (tlv_write(&task_status_table, reported, &bytes) == 0) {
+		table_copy(&task_status_table, to, reported);
+		return;
+	}
+	*to = (struct task_status){
+		.timestamp = reported->timestamp,
+		.state = reported->state,
+		.message = xstrdup("the node's report was too large to store whole"),
+		.unhealthy = reported->unhealthy,
+		.paused = reported->paused,
+		.unready = reported->unready};
+	if (reported->err)
+		to->err = xasprintf("%.*s", ERR_MSG_MAX, reported->err);
+	if (!reported->container)
+		return;
+	to->container = xcalloc(1, sizeof *to->container);
+	to->container->container =
+		xasprintf("%.*s", ID_HOST_LEN, str_or_empty(reported->container->container));
+	to->container->pid = reported->container->pid;
+	to->container->exit_code = reported->container->exit_code;
+}
+
 int control_task_status(struct control *c, const struct control_request *r, struct err *e)
 {
 	if (!r->id || !store_node(c->view, r->id))
@@ -53,8 +82,7 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 		if (old->evicted) {
 			t->evicted = false; /* keep the enforcer's REJECTED status */
 		} else {
-			table_done(&task_status_table, &t->status);
-			table_copy(&task_status_table, &t->status, &report->status);
+			status_take(&t->status, &report->status);
 			if (task_state_final(t->status.state))
 				t->ended = c->now_ns;
 		}

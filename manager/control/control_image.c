@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "base/limits/swarm/report.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/control/control_isolation.h"
@@ -22,6 +23,7 @@ static void pin_record(struct control *c, const struct template *target,
 		struct template *t;
 
 		if (image_pins_find(&old->images, str_or_empty(pin->platform)) ||
+		    old->images.all.n >= LIMIT_IMAGE_PINS ||
 		    !task_specs_compatible(&old->spec, &target->spec) ||
 		    (old != target && !changes_fit(c->out)))
 			continue;

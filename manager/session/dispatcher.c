@@ -7,6 +7,7 @@
 
 #include "base/hash_sparse.h"
 #include "base/id.h"
+#include "base/limits/swarm/report.h"
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -303,6 +304,25 @@ static bool lag_refuse(struct session *s, uint64_t assigned_version)
 	return true;
 }
 
+/* The address is repeated in other nodes' tables, and the platform in services' templates. */
+static bool size_refuse(struct session *s, const struct session_open *open)
+{
+	const struct platform *platform = &open->description.platform;
+	auto_buf bytes = BUF_INIT(LIMIT_NODE_DESCRIPTION);
+
+	if (strlen(str_or_empty(open->data_addr)) >= STREAM_ADDRESS_MAX ||
+	    strlen(str_or_empty(platform->os)) > LIMIT_PLATFORM_NAME ||
+	    strlen(str_or_empty(platform->architecture)) > LIMIT_PLATFORM_NAME)
+		stream_close(s->stream, -EPROTO,
+			     "the node's data path address or platform is too long");
+	else if (tlv_write(&node_description_table, &open->description, &bytes) < 0)
+		stream_close(s->stream, -EMSGSIZE,
+			     "the node's description is too large: give its daemon fewer labels");
+	else
+		return false;
+	return true;
+}
+
 void session_described(struct session *s, const struct session_open *open)
 {
 	s->feature_level = open->description.feature_level;
@@ -343,7 +363,8 @@ static void dispatcher_open_read(struct session *s, const struct frame_view *f)
 
 	if (!session_decode(s, f, &session_open_table, &open))
 		return;
-	if (!generation_refuse(s, open.generation) && !lag_refuse(s, open.assigned_version) &&
+	if (!size_refuse(s, &open) && !generation_refuse(s, open.generation) &&
+	    !lag_refuse(s, open.assigned_version) &&
 	    !session_policy_refuse(s, open.description.feature_level)) {
 		session_touch(s);
 		if (!session_confirm_defers(s, &open, dispatcher_now_ms(s->dispatcher)))

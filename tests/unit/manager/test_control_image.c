@@ -3,6 +3,7 @@
  */
 #include "unit/manager/control_rig.h"
 
+#include "base/limits/swarm/report.h"
 #include "manager/rules/service_images.h"
 
 #define HEX_63 "000000000000000000000000000000000000000000000000000000000000000"
@@ -89,6 +90,20 @@ static void the_first_pin_of_each_platform_stays(void **state)
 	store_free(s);
 }
 
+/* A node can claim another platform in each session. */
+static void a_template_has_a_bounded_number_of_pins(void **state)
+{
+	struct store *s = with_pinned_service();
+
+	for (unsigned i = 0; i < LIMIT_IMAGE_PINS; i++) {
+		auto_free char *platform = xasprintf("linux/cpu%u", i);
+
+		assert_int_equal(record(s, current(s), platform, B, 0), 0);
+	}
+	assert_int_equal(current(s)->images.all.n, LIMIT_IMAGE_PINS);
+	store_free(s);
+}
+
 static void templates_whose_tasks_run_side_by_side_share_their_pins(void **state)
 {
 	struct store *s = with_pinned_service();
@@ -156,6 +171,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(the_first_pin_of_each_platform_stays),
+		TEST(a_template_has_a_bounded_number_of_pins),
 		TEST(templates_whose_tasks_run_side_by_side_share_their_pins),
 		TEST(a_rollback_restores_the_pins_of_a_deleted_template),
 		TEST(a_redeployment_checks_the_tag_and_scaling_does_not),

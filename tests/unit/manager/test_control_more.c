@@ -8,6 +8,7 @@
 
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/report.h"
 #include "base/limits/swarm/resources.h"
 #include "base/limits/swarm/secret.h"
 
@@ -606,6 +607,43 @@ static void credentials_stay_with_a_service(void **state)
 	store_free(s);
 }
 
+/* Reports a failure with an error of `n` bytes, and returns how many of them are stored. */
+static size_t stored_error_length(int n)
+{
+	auto_free char *text = xasprintf("%*s", n, "");
+	struct container_status container = {.exit_code = 3};
+	struct session_report report = {
+		.task = (char *)"t",
+		.status = {.state = TASK_FAILED, .err = text, .container = &container}};
+	const struct control_request r = {
+		.op = CONTROL_TASK_STATUS, .id = (char *)"self", .reports = {&report, 1}};
+	struct task *t = object_new(KIND_TASK, "t", 1);
+	struct store *s = with_cluster();
+	struct store_result result;
+	struct changes changes;
+	size_t length;
+
+	t->node = xstrdup("self");
+	t->service = xstrdup("web");
+	t->desired = t->status.state = TASK_RUNNING;
+	changes_init(&changes);
+	changes_create(&changes, &t->o);
+	store_apply_changes(s, &changes, &result);
+	changes_done(&changes);
+	assert_int_equal(ask(s, &r, NULL), 0);
+	assert_int_equal(store_task(s, "t")->status.state, TASK_FAILED);
+	assert_int_equal(store_task(s, "t")->status.container->exit_code, 3);
+	length = strlen(store_task(s, "t")->status.err);
+	store_free(s);
+	return length;
+}
+
+static void an_oversized_status_keeps_its_state_and_exit_code(void **state)
+{
+	assert_int_equal(stored_error_length(LIMIT_TASK_STATUS - 100), LIMIT_TASK_STATUS - 100);
+	assert_int_equal(stored_error_length(LIMIT_TASK_STATUS), ERR_MSG_MAX);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -625,6 +663,7 @@ int main(void)
 		TEST(a_label_that_all_nodes_apply_is_refused_with_an_older_worker),
 		TEST(agents_get_the_labels_that_a_service_has_now),
 		TEST(labels_leave_an_update_as_it_is),
+		TEST(an_oversized_status_keeps_its_state_and_exit_code),
 	};
 
 	return RUN_TESTS(tests);

@@ -1,9 +1,11 @@
 /*
- * Tests of sessions with a manager whose store is older than the agent's latest assignments.
+ * Tests of refused sessions: the manager's store is older than the agent's latest assignments, or
+ * the node's description is too large.
  */
 #include "unit/manager/dispatcher_rig.h"
 
 #include "base/limits/swarm/dispatcher.h"
+#include "base/limits/swarm/report.h"
 
 #define FOLLOWER 0
 #define LEADER (RIG_MANAGERS - 1)
@@ -111,12 +113,39 @@ static void the_only_manager_reports_the_version_that_it_started_with(void **sta
 	assert_int_equal(agents[0].header.alone_from, 0);
 }
 
+/* Describes agent 0 with texts of these lengths. Returns the code that closed its session, or 0. */
+static int describe(int hostname, int os, int address)
+{
+	struct session_open open = {.description = {.hostname = xasprintf("%*s", hostname, ""),
+						    .platform.os = xasprintf("%*s", os, "")},
+				    .data_addr = xasprintf("%*s", address, "")};
+	int code = 0;
+
+	assert_int_equal(reconnect(LEADER, 0), 0);
+	agents[0].stream.close_code = &code;
+	agent_say(&agents[0], SESSION_DESCRIBE, &session_open_table, &open);
+	agents[0].stream.close_code = NULL;
+	table_done(&session_open_table, &open);
+	return code;
+}
+
+static void an_oversized_description_closes_the_session(void **state)
+{
+	assert_int_equal(describe(LIMIT_NODE_DESCRIPTION, 1, 1), -EMSGSIZE);
+	assert_int_equal(describe(1, LIMIT_PLATFORM_NAME + 1, 1), -EPROTO);
+	assert_int_equal(describe(1, 1, STREAM_ADDRESS_MAX), -EPROTO);
+	assert_int_equal(
+		describe(LIMIT_NODE_DESCRIPTION - 200, LIMIT_PLATFORM_NAME, STREAM_ADDRESS_MAX - 1),
+		0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_follower_refuses_only_while_it_lags),
 		SWARM_TEST(a_leader_with_an_older_store_must_still_lead),
 		SWARM_TEST(only_a_restarted_agent_needs_a_barrier),
+		SWARM_TEST(an_oversized_description_closes_the_session),
 		SWARM_TEST(a_failed_barrier_is_retried),
 		SWARM_TEST(a_node_that_leaves_during_the_barrier_gets_no_session),
 		SWARM_TEST(with_full_disks_only_the_leader_accepts_a_restarted_agent),
