@@ -299,15 +299,28 @@ void socket_close(uv_tcp_t *t, bool reset)
 	s->tcp = NULL;
 	s->read = NULL;
 	s->connection = NULL;
-	for (struct waiting *w = s->backlog; w; w = w->next)
+	while (s->backlog) {
+		auto_free struct waiting *w = s->backlog;
+
+		s->backlog = w->next;
 		wire_close(w->end, true);
-	s->backlog = NULL;
+	}
 	if (s->writes)
 		(void)socket_after(s, 0, cancel_fire, s);
 	if (!s->end)
 		return;
 	s->end->readable = s->end->writable = end_unheard;
 	wire_close(s->end, reset);
+}
+
+void sockets_free(void)
+{
+	while (sockets) {
+		auto_free struct socket *s = sockets;
+
+		sockets = s->next;
+	}
+	sockets_n = 0;
 }
 
 /* ---- Listening ---- */

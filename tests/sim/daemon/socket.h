@@ -1,7 +1,7 @@
 /*
  * Replacements for libuv's TCP handles, on the simulated network.
  *
- * uv.h declares most of the interface. loop.c calls this function from uv_close().
+ * uv.h declares most of the interface. loop.c calls socket_close() from uv_close().
  */
 #pragma once
 
@@ -9,3 +9,5 @@
 #include <uv.h>
 
 void socket_close(uv_tcp_t *t, bool reset);
+/* Frees all sockets, so that the process can simulate another run. */
+void sockets_free(void);

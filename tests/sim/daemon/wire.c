@@ -315,3 +315,14 @@ void wire_host_back(struct wire *w, struct host *h)
 		if (e->peer->host == h && e->peer->closed)
 			reset_later(e, sim_random(w->sim, e->dead_ms * SIM_MS / 3 + 1));
 }
+
+void wire_done(struct wire *w)
+{
+	while (w->ends) {
+		auto_free struct wire_end *e = w->ends;
+
+		w->ends = e->next;
+		queue_drop(&e->coming);
+		queue_drop(&e->unread);
+	}
+}

@@ -90,3 +90,5 @@ void wire_cut(struct wire *w, struct host *from, struct host *to, bool cut);
 void wire_host_gone(struct wire *w, struct host *h, bool silent);
 /* Resets the connections that peers still have to a host that has been powered on again. */
 void wire_host_back(struct wire *w, struct host *h);
+/* Frees all connections. */
+void wire_done(struct wire *w);
