@@ -280,11 +280,17 @@ static void depends_warn(struct control *c, const struct service_spec *spec)
 	depends_done(&d);
 }
 
+/* Counts the names of ports three times, because the allocator copies them twice. */
 static size_t spec_size(const struct service_spec *spec)
 {
 	auto_buf bytes = BUF_INIT(LIMIT_ENTRY);
+	size_t copies = 0;
 
-	return tlv_write(&service_spec_table, spec, &bytes) < 0 ? LIMIT_ENTRY : bytes.len;
+	if (spec->endpoint)
+		LIST_EACH (p, &spec->endpoint->ports)
+			copies += 2 * strlen(str_or_empty(p->name));
+	return copies +
+	       (tlv_write(&service_spec_table, spec, &bytes) < 0 ? LIMIT_ENTRY : bytes.len);
 }
 
 /*
