@@ -62,7 +62,7 @@ static void an_early_response_to_head_has_no_body(void **state)
 
 	fix_start(answer_path, 0, 0, 0);
 	fd = cl_open();
-	cl_send(fd, "HEAD /abc HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}");
+	cl_send(fd, "HEAD /abc HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999\r\n\r\n{}");
 	cl_expect(fd, &b, "Content-Length: 4\r\n");
 	assert_null(strstr(b.p, "/abc"));
 	close(fd);
