@@ -9,6 +9,7 @@ import pytest
 
 import documents
 import floors
+import fuzz_rules
 import libraft
 import pytests
 import sizes
@@ -22,6 +23,7 @@ CHECKERS = [
     floors.upward, floors.cycles, libraft.private_state, suppressions.unexplained,
     sizes.long_files, sizes.long_functions, sizes.crowded_directories, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
+    fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
     documents.astray, documents.same_names,
     pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
 ]

@@ -5,7 +5,7 @@
  * member's blocks must be in order and lie within its size.
  *
  * Input: The tar headers of layers, build contexts and copied files
- * Runs in: `shoal-unpack`, confined to its destination
+ * Runs in: `shoal-unpack`, confined to its destination; `shoal` for downloads
  * Covers: base/tar/tar_reader.c base/tar/tar_decode.c base/tar/tar_pax.c base/tar/tar_sparse.c
  * Options: -max_len=16384
  */
