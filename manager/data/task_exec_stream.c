@@ -207,6 +207,18 @@ int task_exec_resize(struct task_exec *v, uint32_t rows, uint32_t cols, struct e
 
 /* Messages from the node */
 
+static void live_open_read(struct live *x)
+{
+	if (x->v.state != TASK_EXEC_STARTING)
+		return;
+	world_timer_stop(world_of(x->all), &x->limit);
+	live_state_set(x, TASK_EXEC_RUNNING);
+	if (x->ops)
+		x->ops->opened(x->arg, 0, NULL);
+	if (x->detach)
+		x->ops = NULL;
+}
+
 static void exit_read(struct live *x, const struct frame_view *f)
 {
 	struct data_exit end = {0};
@@ -219,24 +231,13 @@ static void exit_read(struct live *x, const struct frame_view *f)
 		live_broken(x, end.code > 0 && end.code <= ERRNO_MAX ? -end.code : -EIO,
 			    str_is_set(end.error) ? end.error : "the process did not start");
 	} else {
+		live_open_read(x); /* the client needs a response even if DATA_OPEN is missing */
 		x->v.has_code = true;
 		x->v.exit_code = end.exit_code;
 		live_stream_drop(x, 0, NULL);
 		live_ended(x);
 	}
 	table_done(&data_exit_table, &end);
-}
-
-static void live_open_read(struct live *x)
-{
-	if (x->v.state != TASK_EXEC_STARTING)
-		return;
-	world_timer_stop(world_of(x->all), &x->limit);
-	live_state_set(x, TASK_EXEC_RUNNING);
-	if (x->ops)
-		x->ops->opened(x->arg, 0, NULL);
-	if (x->detach)
-		x->ops = NULL;
 }
 
 static void live_on_recv(struct stream *s, const struct frame_view *f, void *data)
