@@ -272,7 +272,7 @@ int client_request(const char *who, char *line)
 	client_connect(c, admin);
 	request_write(c, method, target, line, admin ? NULL : strmap_get(&tokens, who));
 	client_poll(c);
-	(void)simulation_run(STEP_MS, client_is_closed, c);
+	(void)simulation_run(script_pace(STEP_MS), client_is_closed, c);
 	c->may_be_revoked = !admin;
 	return c->status;
 }

@@ -211,8 +211,8 @@ static char *line_generate(bool peers)
 {
 	static const char *const steps[] = {"wait 200ms", "wait 1s",  "wait 6s",    "wait 20s",
 					    "jump 2m",    "jump 25h", "jump 2000h", "restart",
-					    "disconnect", "w1 obey",  "w2 obey",    "w1 mute",
-					    "w1 close"};
+					    "overlap",    "overlap",  "disconnect", "w1 obey",
+					    "w2 obey",    "w1 mute",  "w1 close"};
 	size_t n = 0;
 
 	if (mutate_random(3) == 0)
@@ -242,8 +242,6 @@ static char *line_mutate(const char *line)
 	char *changed;
 
 	if (choice == 0)
-		return xstrdup("");
-	if (choice == 1)
 		return xasprintf("%s%s", sender_pick(line_is_peers(line)), strchrnul(line, ' '));
 	changed = choice > 2 ? body_mutate(line) : NULL;
 	return changed ? changed : part_mutate(line);
@@ -251,7 +249,7 @@ static char *line_mutate(const char *line)
 
 static void lines_mutate(bool peers)
 {
-	size_t at = mutate_random(lines.n), choice = mutate_random(10);
+	size_t at = mutate_random(lines.n), choice = mutate_random(12);
 	char *old;
 
 	for (int i = 0;
@@ -262,7 +260,9 @@ static void lines_mutate(bool peers)
 		line_insert(mutate_random(lines.n + 1), line_generate(peers));
 	} else if (choice == 1) {
 		line_insert(mutate_random(lines.n + 1), xstrdup(lines.v[mutate_random(lines.n)]));
-	} else if (choice < 5) { /* If the copy is refused, later steps still find their objects. */
+	} else if (choice == 2) {
+		*lines.v[mutate_random(lines.n)] = '\0';
+	} else if (choice < 6) { /* If the copy is refused, later steps still find their objects. */
 		line_insert(at, line_mutate(old));
 	} else {
 		lines.v[at] = line_mutate(old);

@@ -22,11 +22,11 @@ struct peer {
 	char node[ID_CLUSTER_LEN + 1];
 	struct stream *streams[STREAM_UI + 1]; /* the latest of each purpose */
 	struct sim_event *beat;
+	uint64_t active_until; /* when its last message has surely arrived */
 	bool mute;
 };
 
 static struct peer peers[PEERS_MAX];
-static const struct peer *acting;
 
 static struct peer *peer_find(const char *who)
 {
@@ -43,7 +43,7 @@ const char *peer_node(const char *who)
 bool peer_is_bystander(const char *node)
 {
 	for (const struct peer *p = peers; p < peers + PEERS_MAX; p++)
-		if (p != acting && strcmp(p->node, node) == 0)
+		if (rig->sim.now > p->active_until && strcmp(p->node, node) == 0)
 			return true;
 	return false;
 }
@@ -236,7 +236,7 @@ bool peer_step(const char *who, char *line)
 	if (!p || !c)
 		return p;
 	verb = script_word(&line);
-	acting = p;
+	p->active_until = rig->sim.now + STEP_MS * SIM_MS;
 	if (!p->hub)
 		peer_open(p);
 	rig->sim.running = &p->host->node;
@@ -248,7 +248,7 @@ bool peer_step(const char *who, char *line)
 	else if (message_type_find(verb))
 		message_send(p, message_type_find(verb), c, line);
 	rig->sim.running = &daemon_host()->node;
-	(void)simulation_run(STEP_MS, NULL, NULL);
+	(void)simulation_run(script_pace(STEP_MS), NULL, NULL);
 	return true;
 }
 

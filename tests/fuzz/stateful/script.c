@@ -7,6 +7,7 @@
 
 #define WAITS_MAX_MS 180000 /* of all waits in a script */
 #define JUMP_MAX_NS (NS_PER_SEC * 3600 * 24 * 400)
+#define DELIVERY_MS 50 /* for the last messages to arrive */
 #define FILL_MAX (2u << 20)
 /* The swarm has settled after a second without a change and with few events. */
 #define QUIET_MS 1000
@@ -15,6 +16,7 @@
 
 static struct strmap variables;
 static uint64_t waited_ms;
+static bool overlapping;
 
 void script_trace(const char *fmt, ...)
 {
@@ -62,6 +64,11 @@ char *script_word(char **line)
 	*line = *end ? end + 1 : end;
 	*end = '\0';
 	return word;
+}
+
+uint64_t script_pace(uint64_t ms)
+{
+	return overlapping ? 1 : ms;
 }
 
 void script_set(const char *name, const char *value)
@@ -200,6 +207,8 @@ static int step_run(const char *line)
 		step_wait(rest);
 	else if (strcmp(who, "jump") == 0)
 		step_jump(rest);
+	else if (strcmp(who, "overlap") == 0)
+		overlapping = !overlapping;
 	else if (strcmp(who, "restart") == 0)
 		daemon_restart();
 	else if (strcmp(who, "disconnect") == 0)
@@ -239,6 +248,7 @@ void script_run(const char *const *setup, const uint8_t *script, size_t size)
 	char *rest = text;
 
 	waited_ms = 0;
+	overlapping = false;
 	simulation_open();
 	for (; *setup; setup++)
 		if (step_run(*setup) >= 300)
@@ -249,6 +259,7 @@ void script_run(const char *const *setup, const uint8_t *script, size_t size)
 			check_store(daemon_store());
 		checked = version_now();
 	}
+	(void)simulation_run(DELIVERY_MS, NULL, NULL);
 	peers_end_data();
 	clients_await();
 	clients_disconnect();

@@ -26,6 +26,8 @@
 void script_run(const char *const *setup, const uint8_t *script, size_t size);
 /* Returns the next word of `*line`, or "" at its end. Modifies the text and advances `*line`. */
 char *script_word(char **line);
+/* Returns how long to wait after a step that usually takes `ms`. */
+uint64_t script_pace(uint64_t ms);
 /* Sets the value of ${NAME}. */
 void script_set(const char *name, const char *value);
 /* Prints a line if SHOAL_FUZZ_TRACE is set. */
@@ -87,7 +89,7 @@ void message_encode(const struct table *t, const json_t *object, struct buf *ret
 bool peer_step(const char *who, char *line);
 /* Returns the node ID of the peer, or NULL. */
 const char *peer_node(const char *who);
-/* Returns whether `node` is a peer other than the one that acted last. */
+/* Returns whether `node` is a peer that has sent nothing lately. */
 bool peer_is_bystander(const char *node);
 /* Resets all data streams, because a request waits for as long as its node keeps one open. */
 void peers_end_data(void);
