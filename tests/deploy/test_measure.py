@@ -50,6 +50,7 @@ def test_the_sandbox_hides_processes_and_protects_files(tmp_path):
               "touch /tmp/file && exit 3")
     assert sandbox.run(["sh", "-c", script], tmp_path) == 3
     assert (tmp_path / "file").exists()
+    # timing: the timeout is expected to expire
     assert sandbox.run(["sh", "-c", "setsid sleep 600 & sleep 600"], tmp_path, timeout=0.5) is None
 
 
