@@ -161,7 +161,7 @@ def test_tiers_and_part_names(words, tier, chosen):
 def test_the_quick_tier_installs_no_linter_emulator_or_peer():
     assert parts.package_groups(parts.QUICK_PARTS, False) == ["daemon", "unit"]
     assert parts.package_groups(["gcc"], True) == ["unit"]
-    assert parts.package_groups(parts.PARTS, True) == ["clang", "daemon", "lint", "slow", "unit", "vm"]
+    assert parts.package_groups(parts.PARTS, True) == ["clang", "daemon", "faults", "lint", "slow", "unit", "vm"]
 
 
 @pytest.mark.skipif(not shutil.which("dpkg-query"), reason="needs dpkg")

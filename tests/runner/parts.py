@@ -252,6 +252,28 @@ def part_soak(plan):
                 env={"SHOAL_SOAK_MINUTES": str(minutes)}, timeout=60 * minutes + 2 * TIMEOUT_S)
 
 
+def fault_programs(plan):
+    return plan.programs(), plan.build("faults", "build", "fault-tool")
+
+
+def part_faults(plan):
+    """a sample of `sweep`, and the faults that once exposed a bug"""
+    plan.pytest("faults", "tests/faults", fault_programs(plan), rank=RANK_LONG, load=COMPUTES)
+
+
+def part_sweep(plan):
+    """each system call of the main operations fails in turn, and the daemon is killed at each write"""
+    def job_of(test, operation):
+        return Job("sweep", f"sweep/{operation}", [*PYTEST, "-s", "--junitxml={report}", f"tests/{test}"],
+                   results.of_pytest, {"SHOAL_FAULTS": os.environ.get("SHOAL_FAULTS", ".")}, load=COMPUTES,
+                   timeout=2 * 3600, show=True)
+
+    plan.add("sweep", "list the operations", [*PYTEST, "--collect-only", "tests/faults/test_faults.py"],
+             needs=fault_programs(plan), rank=RANK_BUILD,
+             then=lambda job: [job_of(*found) for found in re.findall(r"^(\S+\[(\S+)\])$", job.output(), re.M)
+                               if plan.selects(f"sweep/{found[1]}")])
+
+
 def part_fuzz(plan):
     """each fuzzer under libFuzzer, ASan and UBSan for 10 minutes, and longer while its coverage grows"""
     if why := fuzz.obstacle():
@@ -282,7 +304,7 @@ PARTS = {name.removeprefix("part_"): part for name, part in list(globals().items
 ALIASES = {"tidy": ("rules", "lint")}
 QUICK_PARTS = ("gcc", "rules", "deploy", "host", "cluster")
 # These are in no tier, and run only when they are named.
-ON_REQUEST_PARTS = ("memory", "fuzz", "soak", "coverage", "mutants")
+ON_REQUEST_PARTS = ("sweep", "memory", "fuzz", "soak", "coverage", "mutants")
 TIMED_PARTS = ("fuzz", "soak")  # For these, --minutes is a duration instead of the run's time limit.
 
 
@@ -294,4 +316,6 @@ def package_groups(names, full):
         groups |= {"daemon", "slow"} if full else {"daemon"}
     if {"coverage", "fuzz"} & set(names):
         groups.add("clang")
+    if {"faults", "sweep"} & set(names):
+        groups |= {"daemon", "faults"}
     return sorted(groups)
