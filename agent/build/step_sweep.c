@@ -4,8 +4,10 @@
  * agent/network removes their endpoints, because no stored container accounts for them.
  */
 #include <dirent.h>
+#include <fcntl.h>
 
 #include "agent/build/step.h"
+#include "base/fs/lookup.h"
 #include "base/limits/build/run.h"
 #include "base/log.h"
 
@@ -20,7 +22,7 @@ static int steps_remove_leftover(const char *path, struct err *e)
 {
 	auto_free char *config = xasprintf("%s/config.json", path);
 
-	if (access(config, F_OK) == 0) {
+	if (file_exists(AT_FDCWD, config) != 0) {
 		(void)shim_await_exit(path, LIMIT_BUILD_SHIM_MS);
 		(void)shim_lost_cleanup(path, LIMIT_BUILD_SHIM_MS, NULL);
 	}

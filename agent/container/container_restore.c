@@ -5,6 +5,7 @@
  * whose shim was lost is killed.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/syscall.h>
@@ -18,6 +19,7 @@
 #include "agent/engine/overlay_holds.h"
 #include "agent/network/network.h"
 #include "base/clock.h"
+#include "base/fs/lookup.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
 
@@ -280,7 +282,7 @@ void container_restore_prepare(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
 
-	l->dirty = l->uses_volumes = access(dir, F_OK) == 0;
+	l->dirty = l->uses_volumes = file_exists(AT_FDCWD, dir) != 0;
 	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
 	if (l->mounted) /* if it has exited, the runtime directory has its status too */
 		exec_status_remove(l);

@@ -204,12 +204,16 @@ static void start_started(void *arg, int status, int exit_code, const struct err
 	op_end(&s->op, 0, NULL);
 }
 
-static void start_all_attached(void *arg)
+static void start_all_attached(void *arg, const struct err *failure)
 {
 	struct start *s = arg;
 	struct container_live *l = s->op.live;
 	struct err err;
 
+	if (failure) {
+		start_failed(s, failure->code, failure, 0);
+		return;
+	}
 	if (!l->link) {
 		(void)err_set(&err, -ECONNRESET, "the container exited while it was being created");
 		start_failed(s, err.code, &err, 0);

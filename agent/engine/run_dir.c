@@ -12,6 +12,7 @@
 #include "agent/engine/run_dir.h"
 #include "base/file.h"
 #include "base/crypt/secret_memory.h"
+#include "base/fs/lookup.h"
 #include "base/limits/container.h"
 #include "model/host/userns.h"
 #include "runtime/container/root/memory_mount.h"
@@ -136,22 +137,20 @@ int run_dir_volumes_unmount(const char *dir, struct err *e)
 	auto_free char *parent = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
 	DIR *entries = opendir(parent);
 	const struct dirent *d;
-	int rc = 0;
+	int rc = 0, error = 0;
 
 	if (!entries)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot read %s", parent);
-	while (rc == 0 && (d = readdir(entries))) {
+	while (rc == 0 && (d = dir_next(entries, &error))) {
 		auto_free char *path = xasprintf("%s/%s", parent, d->d_name);
 
-		if (d->d_name[0] == '.')
-			continue;
 		while (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
 			;
 		if (errno != EINVAL && errno != ENOENT)
 			rc = err_sys(e, "cannot unmount %s", path);
 	}
 	closedir(entries);
-	return rc;
+	return error ? err_code(e, error, "cannot read %s", parent) : rc;
 }
 
 int run_dir_remove(const char *dir, struct err *e)

@@ -3,10 +3,12 @@
  */
 #include "agent/volume/plugins.h"
 
+#include <fcntl.h>
 #include <string.h>
 
 #include "agent/engine/engine_plugins.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/log.h"
 #include "model/value/volume_driver.h"
 
@@ -146,7 +148,7 @@ static bool plugins_holder_lives(void *arg, const char *holder)
 	const struct engine *engine = arg;
 	auto_free char *dir = xasprintf("%s/containers/%s", engine->config.exec_root, holder);
 
-	return container_exists(engine, holder) && access(dir, F_OK) == 0;
+	return container_exists(engine, holder) && file_exists(AT_FDCWD, dir) != 0;
 }
 
 int volume_plugins_open(struct engine *engine, struct err *err)

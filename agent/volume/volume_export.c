@@ -9,6 +9,7 @@
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
+#include "base/fs/lookup.h"
 #include "base/limits/tar.h"
 #include "base/tar/tar.h"
 #include "base/tar/tar_pack.h"
@@ -38,7 +39,7 @@ int volume_archive_open(const struct engine *engine, const char *name, struct vo
 	auto_free char *data = xasprintf("%s/_data", dir);
 	int rc;
 
-	if (volume_name_check(name, NULL) < 0 || access(dir, F_OK) < 0) {
+	if (volume_name_check(name, NULL) < 0 || file_exists(AT_FDCWD, dir) == 0) {
 		rc = plugin_volume_get(engine->plugins, name, ret, e);
 		if (rc == -ENOENT)
 			return err_set(e, rc, "no such volume");
@@ -47,11 +48,11 @@ int volume_archive_open(const struct engine *engine, const char *name, struct vo
 					ret->driver);
 	}
 	rc = volume_read(dir, ret);
-	if (rc < 0 && rc != -ENOENT)
+	if (rc < 0 && rc != -ENOENT && rc != -EUCLEAN)
+		return err_code(e, rc, "cannot read %s/" VOLUME_ABOUT, dir);
+	if (rc == -EUCLEAN)
 		return err_set(e, -EUCLEAN,
-			       "%s/" VOLUME_ABOUT
-			       " is damaged or unreadable: restore or delete that file",
-			       dir);
+			       "%s/" VOLUME_ABOUT " is damaged: restore or delete that file", dir);
 	if (strmap_get(&ret->options, "device"))
 		return err_set(e, -EOPNOTSUPP,
 			       "its option \"device\" mounts another file system; " USE_CP);

@@ -92,8 +92,9 @@ int volume_read(const char *dir, struct volume *ret)
 	int rc = file_read_at(AT_FDCWD, about, &text);
 
 	*ret = (struct volume){0};
-	if (rc == 0)
-		rc = json_read(&volume_table, (const char *)text.p, text.len, ret, NULL);
+	if (rc == -EMSGSIZE || rc == -EISDIR ||
+	    (rc == 0 && json_read(&volume_table, (const char *)text.p, text.len, ret, NULL) < 0))
+		rc = -EUCLEAN;
 	if (rc < 0) {
 		table_done(&volume_table, ret);
 		*ret = (struct volume){0};
@@ -319,10 +320,11 @@ int volume_mount(const char *dir, struct err *e)
 	int rc = volume_read(dir, &v);
 
 	/* Without its options, a container would write to the local disk instead of the device. */
-	if (rc < 0 && rc != -ENOENT)
+	if (rc < 0 && rc != -ENOENT && rc != -EUCLEAN)
+		return err_code(e, rc, "cannot read %s/" VOLUME_ABOUT, dir);
+	if (rc == -EUCLEAN)
 		return err_set(e, -EUCLEAN,
-			       "%s/" VOLUME_ABOUT
-			       " is damaged or unreadable: restore it from a backup, or "
+			       "%s/" VOLUME_ABOUT " is damaged: restore it from a backup, or "
 			       "delete that file. The volume then keeps its local data but loses "
 			       "its labels and "
 			       "options, so a device or NFS share is no longer mounted",

@@ -31,7 +31,7 @@ void volume_unlock(int *fd);
 /* Returns the time that unmounting a container's volumes may take, in milliseconds. */
 int64_t volume_release_ms(void);
 
-/* Reads volume.json. On failure, including -ENOENT, `ret` is zeroed. */
+/* Reads volume.json. Returns -EUCLEAN if it is damaged. On any failure, `ret` is zeroed. */
 int volume_read(const char *dir, struct volume *ret);
 /* Replaces volume.json durably. */
 int volume_write(const char *dir, const struct volume *v, struct err *e);

@@ -53,11 +53,13 @@ static int record_read_file(const char *path, struct volume *ret, struct err *e)
 
 	if (rc == -ENOENT)
 		return 0;
+	if (rc < 0 && rc != -EMSGSIZE)
+		return err_code(e, rc, "cannot read %s", path);
 	if (rc == 0 && json_read(&volume_table, buf_text(&text), text.len, ret, NULL) == 0 &&
 	    ret->name && volume_driver_is_plugin(ret->driver))
 		return 1;
 	return err_set(e, -EUCLEAN,
-		       "%s is damaged or unreadable: restore it from a backup, or delete it. The "
+		       "%s is damaged: restore it from a backup, or delete it. The "
 		       "plugin keeps the volume's data, and only its labels are lost",
 		       path);
 }

@@ -21,6 +21,7 @@
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/id.h"
 #include "model/service/mount.h"
 #include "model/value/volume_driver.h"
@@ -151,20 +152,25 @@ static bool is_anonymous(const struct volume *v)
 		strspn(v->name, "0123456789abcdef") == ID_HOST_LEN);
 }
 
-/* Adds the volume to the results, or returns -ENOENT. volume.json may be missing. */
+/* Adds the volume to the results, or returns -errno. volume.json may be missing or damaged. */
 static int volume_add(struct volume_job *v, const char *name)
 {
 	auto_free char *dir = xasprintf("%s/%s", v->root, name);
 	struct volume one = {0};
 	struct stat st;
+	int rc;
 
 	if (lstat(dir, &st) < 0)
 		return -errno;
 	if (!S_ISDIR(st.st_mode))
 		return -ENOENT;
-	if (volume_read(dir, &one) < 0) {
+	rc = volume_read(dir, &one);
+	/* Without its labels, the volume would match a filter of a prune that is meant to spare it.
+	 */
+	if (rc < 0 && rc != -ENOENT && rc != -EUCLEAN)
+		return rc;
+	if (rc < 0)
 		one.created_ns = (int64_t)st.st_mtim.tv_sec * NS_PER_SEC + st.st_mtim.tv_nsec;
-	}
 	str_set(&one.name, name);
 	str_set(&one.driver, "local");
 	str_set(&one.scope, "local");
@@ -188,10 +194,10 @@ static bool volume_is_local(const char *root, const char *name)
 static int volume_find(struct volume_job *v, const char *name, struct err *e)
 {
 	struct volume one = {0};
-	int rc;
+	int rc = volume_name_check(name, NULL) < 0 ? -ENOENT : volume_add(v, name);
 
-	if (volume_name_check(name, NULL) == 0 && volume_add(v, name) == 0)
-		return 0;
+	if (rc != -ENOENT)
+		return rc < 0 ? err_code(e, rc, "cannot read volume %s", name) : 0;
 	rc = plugin_volume_get(v->engine->plugins, name, &one, e);
 	if (rc == 0)
 		*LIST_ADD(&v->found) = one;
@@ -225,15 +231,24 @@ static void volume_list_run(struct job *j)
 	struct volume_job *v = job_of(j);
 	DIR *dir = opendir(v->root);
 	const struct dirent *d;
+	int error;
 
 	if (!dir) {
 		j->status = err_sys(&j->err, "cannot read %s", v->root);
 		return;
 	}
-	while ((d = readdir(dir)))
-		if (volume_name_check(d->d_name, NULL) == 0)
-			(void)volume_add(v, d->d_name);
+	while ((d = dir_next(dir, &error))) {
+		int rc = volume_name_check(d->d_name, NULL) < 0 ? 0 : volume_add(v, d->d_name);
+
+		if (rc < 0 && rc != -ENOENT)
+			*LIST_ADD(&v->warnings) =
+				xasprintf("cannot read volume %s: %s", d->d_name, strerror(-rc));
+	}
 	closedir(dir);
+	if (error) {
+		j->status = err_code(&j->err, error, "cannot read %s", v->root);
+		return;
+	}
 	if (v->listed)
 		plugin_volumes_list(v->engine->plugins, &v->found, &v->warnings);
 	if (v->found.n)

@@ -43,7 +43,8 @@ static int db_errno(struct db *db, int rc)
 	case SQLITE_IOERR:
 		return system == ENOSPC ? -ENOSPC : -EIO;
 	case SQLITE_CANTOPEN:
-		return system ? -system : -EIO;
+		/* If SQLite cannot create a file, it tries to read it, which hides the cause. */
+		return system && system != ENOENT ? -system : -EIO;
 	case SQLITE_READONLY:
 		return -EROFS;
 	case SQLITE_TOOBIG:

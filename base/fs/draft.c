@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fs/lookup.h"
 #include "base/fs/resolve.h"
 #include "base/id.h"
 #include "base/limits/copy.h"
@@ -41,11 +42,13 @@ static int tree_remove(int parent, const char *name, int depth)
 	if (fd < 0)
 		return -errno;
 	dir = fdopendir(fd);
-	if (!dir)
-		abort(); /* out of memory */
-	while (rc == 0 && (entry = readdir(dir)))
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-			rc = tree_remove(fd, entry->d_name, depth + 1);
+	if (!dir) {
+		rc = -errno;
+		close(fd);
+		return rc;
+	}
+	while (rc == 0 && (entry = dir_next(dir, &rc)))
+		rc = tree_remove(fd, entry->d_name, depth + 1);
 	closedir(dir);
 	return rc == 0 && unlinkat(parent, name, AT_REMOVEDIR) < 0 ? -errno : rc;
 }

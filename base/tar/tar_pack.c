@@ -221,6 +221,8 @@ static int pack_file(struct tar_pack *p, int path_fd, const struct stat *st, str
 	if (fd < 0)
 		return err_code(e, fd, "cannot read %.200s", m.name);
 	n = fgetxattr(fd, XATTR_CAPABILITY, value, sizeof value);
+	if (n < 0 && errno != ENODATA && errno != ENOTSUP && errno != EOVERFLOW)
+		return err_sys(e, "cannot read the capabilities of %.200s", m.name);
 	capability.n = n > 0 ? (size_t)n : 0;
 	if (p->map && capability.n == XATTR_CAPS_SZ_3)
 		capability.n = pack_capability_map(p, value);

@@ -67,7 +67,9 @@ int draft_load(struct build_cache *cache, struct cache_layer *draft, struct err 
 		return errno == ENOENT ? 0 : err_sys(e, "cannot stat %s", times);
 	draft->family = st.st_ino;
 	draft->has_times = st.st_size > 0;
-	return access(moved, F_OK) == 0 ? draft_attach(cache, draft, e) : 1;
+	if (access(moved, F_OK) < 0)
+		return errno == ENOENT ? 1 : err_sys(e, "cannot access %s", moved);
+	return draft_attach(cache, draft, e);
 }
 
 int draft_mark_moved(const struct build_workspace *w, struct err *e)

@@ -244,6 +244,8 @@ static int copier_prepare(struct copier *c, const char *source, bool directory, 
 	if (rc < 0)
 		return rc;
 	existing = root_open(o->root, dest, O_PATH | O_DIRECTORY);
+	if (existing < 0 && existing != -ENOENT && existing != -ENOTDIR)
+		return err_code(e, existing, "cannot open %.300s", o->dest);
 	parent = root_split(dest, &name);
 	into = into || existing >= 0 || (directory && existing == -ENOENT);
 	c->top = root_join(dest, into && !directory ? path_last_name(source) : "");

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/fs/lookup.h"
 #include "builder/run/run_impl.h"
 #include "runtime/container/process/user.h"
 #include "runtime/container/root/path.h"
@@ -115,9 +116,8 @@ static int stubs_settle_children(struct stubs *s, const char *path, const struct
 		fd_close_at(&fd);
 		return rc == -ENOTDIR ? 0 : rc;
 	}
-	while ((entry = readdir(dir)))
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-			strs_add(&children, entry->d_name);
+	while ((entry = dir_next(dir, &rc)))
+		strs_add(&children, entry->d_name);
 	closedir(dir);
 	for (size_t i = 0; rc == 0 && i < children.n; i++) {
 		auto_free char *child = xasprintf("%s/%s", path, children.v[i]);

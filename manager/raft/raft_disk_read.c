@@ -16,6 +16,7 @@
 
 #include "base/file.h"
 #include "base/frame.h"
+#include "base/fs/lookup.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "base/table/table.h"
@@ -89,13 +90,16 @@ static int file_compare(const void *pa, const void *pb)
 static int files_list(struct scan *s, struct err *e)
 {
 	DIR *d = opendir(s->dir);
-	struct dirent *entry;
+	const struct dirent *entry;
+	int rc;
 
 	if (!d)
 		return err_sys(e, "cannot read the raft log in %s", s->dir);
-	while ((entry = readdir(d)))
+	while ((entry = dir_next(d, &rc)))
 		name_take(s, entry->d_name);
 	(void)closedir(d);
+	if (rc < 0)
+		return err_code(e, rc, "cannot read the raft log in %s", s->dir);
 	if (s->segments.n)
 		qsort(s->segments.v, s->segments.n, sizeof *s->segments.v, file_compare);
 	if (s->snapshots.n)

@@ -137,9 +137,10 @@ static int redirect_install(int fd, bool exists, bool nat, uint16_t udp, uint16_
 {
 	auto_free char *queries = xasprintf("queries_%u_%u", udp, tcp);
 	auto_batch b = NL_BATCH_INIT;
+	int rc = exists ? nft_chain_exists(fd, REDIRECT_TABLE, queries) : 0;
 
-	if (exists && nft_chain_exists(fd, REDIRECT_TABLE, queries))
-		return 0;
+	if (rc != 0)
+		return rc < 0 ? err_code(e, rc, "cannot read the nftables rules") : 0;
 	nft_batch_begin(&b);
 	if (exists)
 		nft_table_delete(&b, REDIRECT_TABLE);
@@ -216,7 +217,10 @@ int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, bool docker_rules, struct
 	rc = nl_open(netns_fd, NETLINK_NETFILTER, &fd, e);
 	if (rc < 0)
 		return rc;
-	exists = nft_table_exists(fd, REDIRECT_TABLE);
+	rc = nft_table_exists(fd, REDIRECT_TABLE);
+	if (rc < 0)
+		return err_code(e, rc, "cannot read the container's nftables rules");
+	exists = rc > 0;
 	if (redirect_install(fd, exists, nat, udp, tcp, e) < 0)
 		return err_wrap(e, "cannot redirect 127.0.0.11:53 to the container's DNS server");
 	if (docker_rules && !exists &&

@@ -30,23 +30,30 @@ static void message_begin(struct nl_batch *b, const char *what, unsigned type, u
 	nl_attr_str(b, NFTA_TABLE_NAME, table);
 }
 
-bool nft_table_exists(int fd, const char *table)
+static int object_query(int fd, struct nl_batch *b)
+{
+	int rc = nl_send(fd, b, NULL);
+
+	return rc == 0 ? 1 : rc == -ENOENT ? 0 : rc;
+}
+
+int nft_table_exists(int fd, const char *table)
 {
 	auto_batch b = NL_BATCH_INIT;
 
 	message_begin(&b, "find an nftables table", NFT_MSG_GETTABLE, 0, table);
 	nl_end(&b);
-	return nl_send(fd, &b, NULL) == 0;
+	return object_query(fd, &b);
 }
 
-bool nft_chain_exists(int fd, const char *table, const char *chain)
+int nft_chain_exists(int fd, const char *table, const char *chain)
 {
 	auto_batch b = NL_BATCH_INIT;
 
 	message_begin(&b, "find an nftables chain", NFT_MSG_GETCHAIN, 0, table);
 	nl_attr_str(&b, NFTA_CHAIN_NAME, chain);
 	nl_end(&b);
-	return nl_send(fd, &b, NULL) == 0;
+	return object_query(fd, &b);
 }
 
 static void delimiter_add(struct nl_batch *b, uint16_t type)

@@ -10,9 +10,10 @@
 
 #include "net/kernel/netlink.h"
 
-/* Return whether the object exists. A transaction that fails would wait for an RCU grace period. */
-bool nft_table_exists(int fd, const char *table);
-bool nft_chain_exists(int fd, const char *table, const char *chain);
+/* Return 1 if the object exists, 0 if not, or -errno. A transaction that fails would wait for an
+ * RCU grace period. */
+int nft_table_exists(int fd, const char *table);
+int nft_chain_exists(int fd, const char *table, const char *chain);
 
 void nft_batch_begin(struct nl_batch *b);
 /* Applies the transaction through the NETLINK_NETFILTER socket `fd`, and empties the batch. */

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "node/state/swarm_state.h"
@@ -79,8 +80,10 @@ char *swarm_log_archive_name(int64_t now_ns, const struct generation *g)
 /* Archives the log with a link to its encryption key, because a worker deletes the original. */
 static int old_log_archive(int fd, const char *dir, const char *old, struct err *e)
 {
-	if (faccessat(fd, old, F_OK, 0) == 0)
-		return 0;
+	int rc = file_exists(fd, old);
+
+	if (rc != 0)
+		return rc < 0 ? err_code(e, rc, "cannot access %s/%s", dir, old) : 0;
 	if (linkat(fd, "raft.key", fd, "raft/raft.key", 0) < 0 && errno != EEXIST &&
 	    errno != ENOENT)
 		return err_sys(e, "cannot archive the encryption key of %s/raft", dir);
@@ -98,7 +101,9 @@ int swarm_log_switch(const char *dir, struct swarm_state *s, struct err *e)
 		rc = old_log_archive(fd, dir, s->old_log, e);
 		if (rc == 0)
 			(void)unlinkat(fd, "raft.key", 0);
-	} else if (faccessat(fd, NEW_LOG, F_OK, 0) == 0) { /* otherwise it is already in place */
+	} else if ((rc = file_exists(fd, NEW_LOG)) < 0) {
+		return err_code(e, rc, "cannot access %s/" NEW_LOG, dir);
+	} else if (rc > 0) { /* otherwise it is already in place */
 		rc = old_log_archive(fd, dir, s->old_log, e);
 		if (rc == 0)
 			rc = log_move(fd, dir, NEW_LOG, "raft", e);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/log.h"
@@ -178,7 +179,7 @@ static int state_read(const char *dir, const struct swarm_wrap *wrap, struct swa
 static void leftovers_remove(const char *dir, bool no_state)
 {
 	auto_free char *log = xasprintf("%s/raft", dir);
-	bool all = no_state && access(dir, F_OK) == 0 && access(log, F_OK) < 0;
+	bool all = no_state && access(dir, F_OK) == 0 && file_exists(AT_FDCWD, log) == 0;
 	struct err e = ERR_INIT;
 
 	if ((all ? swarm_state_remove(dir, &e) : gone_remove(dir, &e)) < 0)
@@ -290,7 +291,7 @@ int swarm_state_log_aside(const char *dir, struct err *e)
 
 	if (fd < 0)
 		return fd;
-	if (faccessat(fd, "raft", F_OK, 0) < 0 && faccessat(fd, "raft.key", F_OK, 0) < 0)
+	if (file_exists(fd, "raft") == 0 && file_exists(fd, "raft.key") == 0)
 		return 0;
 	if (mkdirat(fd, SWARM_LOG_ASIDE, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot create %s/%s", dir, SWARM_LOG_ASIDE);

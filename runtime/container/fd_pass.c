@@ -11,6 +11,11 @@
 
 #define CONTROL_BYTES CMSG_SPACE(sizeof(int) * FD_PASS_MAX)
 
+bool send_lacks_memory(int error)
+{
+	return error == ENOBUFS || error == ENOMEM;
+}
+
 ssize_t fd_pass_send(int socket, const void *p, size_t n, const int *fds, size_t n_fds, int flags)
 {
 	_Alignas(struct cmsghdr) char control[CONTROL_BYTES] = {0};

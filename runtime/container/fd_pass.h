@@ -1,14 +1,18 @@
 /*
  * Passing descriptors over Unix sockets, with SCM_RIGHTS (unix(7)).
  *
- * Both functions return the number of bytes, or -1 with errno set, like sendmsg() and recvmsg().
+ * Sends and receives return the number of bytes, or -1 with errno set, like sendmsg() and
+ * recvmsg().
  */
 #pragma once
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #define FD_PASS_MAX 8 /* descriptors in one message */
 
+/* Returns whether a send failed for lack of kernel memory, which leaves the connection intact. */
+bool send_lacks_memory(int error);
 /* Sends data with `n_fds` descriptors, which the caller keeps. It raises no SIGPIPE. */
 ssize_t fd_pass_send(int socket, const void *p, size_t n, const int *fds, size_t n_fds, int flags);
 /*

@@ -151,7 +151,12 @@ static void exec_has_started(void *arg, int status, int exit_code, const struct 
 	start_end(s, status, err);
 }
 
-static void exec_attached(void *arg)
+/* Ignores the response to a resize or an abort, which fails only if the process has exited. */
+static void exec_response_ignore(void *arg, int status, int exit_code, const struct err *err)
+{
+}
+
+static void exec_attached(void *arg, const struct err *failure)
 {
 	struct exec_start *s = arg;
 	struct exec_live *x = s->x;
@@ -162,16 +167,16 @@ static void exec_attached(void *arg)
 		start_end(s, err.code, &err);
 		return;
 	}
+	if (failure) {
+		link_request(x->link, SHIM_ABORT, NULL, 0, exec_response_ignore, NULL);
+		start_end(s, failure->code, failure);
+		return;
+	}
 	/* Emit the event before it runs, so that "exec_die" cannot come first. */
 	x->x.status = EXEC_RUNNING;
 	x->x.pid = s->state.pid;
 	link_request(x->link, SHIM_START, NULL, 0, exec_has_started, s);
 	exec_command_event(x, "exec_start");
-}
-
-/* Errors are ignored: the client has its response, and an exited process needs no size. */
-static void late_resize_done(void *arg, int status, int exit_code, const struct err *err)
-{
 }
 
 static void exec_spawned(struct job *j)
@@ -195,7 +200,8 @@ static void exec_spawned(struct job *j)
 	if (x->rows != s->rows || x->cols != s->cols) {
 		const uint32_t size[] = {x->rows, x->cols};
 
-		link_request(x->link, SHIM_RESIZE, size, ARRAY_LEN(size), late_resize_done, NULL);
+		link_request(x->link, SHIM_RESIZE, size, ARRAY_LEN(size), exec_response_ignore,
+			     NULL);
 	}
 	attaches_connect(&x->attaches, exec_attached, s);
 }
@@ -235,6 +241,10 @@ static void exec_spawn_run(struct job *j)
 {
 	struct exec_start *s = container_of(j, struct exec_start, job);
 
+	if (s->target < 0) {
+		j->status = err_code(&j->err, s->target, "cannot duplicate the container's pidfd");
+		return;
+	}
 	j->status = exec_prepare_files(s, &j->err);
 	if (j->status == 0)
 		j->status = shim_spawn_exec(s->x->engine->shim_binary, s->dir, s->target, SPAWN_MS,
@@ -313,20 +323,13 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 	struct exec_live *x = container_of(exec, struct exec_live, x);
 	struct exec_start *s;
 	struct err err = ERR_INIT;
-	int target = -1;
 
 	exec->starting = x->attaches.starting = true;
 	if (x->live->restoring) {
 		start_later(x, done, arg);
 		return;
 	}
-	if (engine_exec_check(engine, exec, &err) == 0) {
-		target = fcntl(x->live->pidfd, F_DUPFD_CLOEXEC, 3);
-		if (target < 0)
-			(void)err_sys(&err, "cannot duplicate the pidfd of container %s",
-				      exec->container);
-	}
-	if (err.code) {
+	if (engine_exec_check(engine, exec, &err) < 0) {
 		/* An earlier start may be in progress. */
 		exec->starting = x->attaches.starting = x->busy && exec->status == EXEC_CREATED;
 		exec_complete_later(engine, &err, done, arg);
@@ -336,7 +339,9 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 	s->x = x;
 	s->done = done;
 	s->arg = arg;
-	s->target = target;
+	s->target = fcntl(x->live->pidfd, F_DUPFD_CLOEXEC, 3);
+	if (s->target < 0) /* the job reports it, so that the exec gets an exit code */
+		s->target = -errno;
 	s->container_dir = container_run_dir(engine, exec->container);
 	s->dir = exec_run_dir(engine, exec->id);
 	s->container = table_dup(&container_config_table, &x->live->c->config);

@@ -12,6 +12,7 @@
 
 #include "agent/container/mounts/container_init_layer.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "runtime/image/snapshot/snapshot.h"
 
 static pthread_mutex_t init_layer_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -68,7 +69,11 @@ char *container_init_layer_ensure(const struct engine *engine, struct err *err)
 	int rc;
 
 	pthread_mutex_lock(&init_layer_lock);
-	rc = access(path, F_OK) == 0 ? 0 : init_layer_create(path, err);
+	rc = file_exists(AT_FDCWD, path);
+	if (rc < 0)
+		(void)err_code(err, rc, "cannot access %s", path);
+	else if (rc == 0)
+		rc = init_layer_create(path, err);
 	pthread_mutex_unlock(&init_layer_lock);
 	return rc < 0 ? NULL : TAKE_PTR(path);
 }

@@ -21,6 +21,7 @@
 #include "agent/container/spec/userns_spec.h"
 #include "agent/engine/overlay_holds.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/root/path.h"
@@ -72,7 +73,9 @@ int container_root_join(int pidfd, int *ret_namespace, struct err *e)
 			       "thread has exited; stop the container first");
 	if (root < 0)
 		return err_code(e, -j.error, "cannot enter the container's mount namespace");
-	if (fstatfs(root, &fs) < 0 || fs.f_type != OVERLAYFS_SUPER_MAGIC)
+	if (fstatfs(root, &fs) < 0)
+		return err_sys(e, "cannot stat the container's root");
+	if (fs.f_type != OVERLAYFS_SUPER_MAGIC)
 		return err_set(e, -EOPNOTSUPP,
 			       "cannot reach the files of the running container, because its "
 			       "runtime hides them from the host; stop the container first");
@@ -95,7 +98,7 @@ static bool is_unwritten(const struct container *c, const char *source)
 
 	for (size_t i = 0; i < ARRAY_LEN(generated); i++)
 		if (strcmp(str_or_empty(generated[i]), source) == 0)
-			return access(source, F_OK) < 0;
+			return file_exists(AT_FDCWD, source) == 0;
 	return false;
 }
 

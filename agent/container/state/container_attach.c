@@ -27,6 +27,7 @@ struct engine_attach {
 	struct buf early; /* input received before the connection exists */
 	bool early_eof, early_full;
 	bool output_over; /* all output was delivered; waiting for the process to exit */
+	bool unreachable; /* the host lacked the resources for a connection */
 	bool leaving;     /* the client has gone, but its input is still being forwarded */
 	struct engine_attach *prev, *next;
 };
@@ -47,7 +48,8 @@ struct round {
 	struct deferred deferred;
 	struct engine *engine;
 	unsigned left;
-	void (*done)(void *arg);
+	struct err err; /* of a connection that has failed */
+	void (*done)(void *arg, const struct err *err);
 	void *arg;
 };
 
@@ -89,7 +91,7 @@ static void attach_drop_link(struct engine_attach *a)
 
 static void attach_ended(struct engine_attach *a)
 {
-	bool cut = a->link && !a->output_over;
+	bool cut = a->unreachable || (a->link && !a->output_over);
 
 	attach_drop_link(a);
 	unlink_attach(a);
@@ -173,6 +175,21 @@ static void attach_connected(struct engine_attach *a)
 		a->ops->connected(a->arg);
 }
 
+/* A client must not take a failed connection for a process without output. */
+static void connect_failed(struct connect *c, int rc)
+{
+	/* Other errors mean that the shim has just exited. */
+	bool unreachable = rc == -EMFILE || rc == -ENFILE || rc == -ENOMEM || rc == -ENOBUFS ||
+			   rc == -ENOSPC || rc == -ETIMEDOUT;
+
+	if (unreachable && c->round) {
+		(void)err_code(&c->round->err, rc, "cannot attach the client to the process");
+		return;
+	}
+	c->attach->unreachable = unreachable;
+	attach_ended(c->attach);
+}
+
 static void connect_done(struct job *j)
 {
 	static const struct link_ops ops = {
@@ -182,19 +199,21 @@ static void connect_done(struct job *j)
 	struct round *round = c->round;
 	struct engine *engine = c->engine;
 
-	if (a) {
+	if (a)
 		a->connecting = NULL;
-		if (j->status == 0 && a->list &&
-		    link_new(&a->link, engine->config.loop, &c->client, &ops, a) == 0)
+	if (a && a->list) {
+		if (j->status == 0)
+			j->status = link_new(&a->link, engine->config.loop, &c->client, &ops, a);
+		if (j->status == 0)
 			attach_connected(a);
-		else if (a->list)
-			attach_ended(a);
+		else
+			connect_failed(c, j->status);
 	}
 	shim_client_done(&c->client);
 	free(c->dir);
 	free(c);
 	if (round && --round->left == 0) {
-		round->done(round->arg);
+		round->done(round->arg, round->err.code ? &round->err : NULL);
 		free(round);
 	}
 	engine_release(engine);
@@ -222,12 +241,12 @@ static void round_empty(struct deferred *d)
 	struct round *r = container_of(d, struct round, deferred);
 	struct engine *engine = r->engine;
 
-	r->done(r->arg);
+	r->done(r->arg, NULL);
 	free(r);
 	engine_release(engine);
 }
 
-void attaches_connect(struct attaches *l, void (*done)(void *arg), void *arg)
+void attaches_connect(struct attaches *l, void (*done)(void *arg, const struct err *err), void *arg)
 {
 	struct round *r = xcalloc(1, sizeof *r);
 

@@ -22,9 +22,10 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
 				   const struct engine_attach_ops *ops, void *arg, struct err *err);
 /*
  * Connects the clients that attached before the start. Calls `done` once each has connected or
- * failed.
+ * failed. `err` is NULL unless one has failed; the caller must then fail the start.
  */
-void attaches_connect(struct attaches *l, void (*done)(void *arg), void *arg);
+void attaches_connect(struct attaches *l, void (*done)(void *arg, const struct err *err),
+		      void *arg);
 /* Reports that the process has exited. Each stream ends after its remaining output. */
 void attaches_exited(struct attaches *l);
 /* Empties the list on removal. Clients that are still reading output may finish. */

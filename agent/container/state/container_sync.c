@@ -26,6 +26,8 @@ static void sync_start(struct engine *engine);
 static void containers_sync_run(struct job *j)
 {
 	j->status = db_sync(container_of(j, struct sync_job, job)->path, &j->err);
+	if (j->status < 0)
+		(void)err_wrap(&j->err, "the change was made, but a power loss may undo it");
 }
 
 static void containers_sync_done(struct job *j)

@@ -13,6 +13,7 @@
 #include "agent/network/endpoint/network_links.h"
 #include "agent/network/state/hostnet.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/limits/network/dns.h"
 #include "base/limits/network/network.h"
 #include "net/dns/resolvconf.h"
@@ -316,8 +317,9 @@ static int hosts_write(const struct network_files *f, struct err *e)
 		if (rc == 0 && text.len && text.p[text.len - 1] != '\n')
 			rc = buf_addc(&text, '\n');
 	} else {
-		rc = hosts_build(f->entries.v, f->entries.n,
-				 f->loopback6 && access("/proc/net/if_inet6", F_OK) == 0, &text);
+		rc = f->loopback6 ? file_exists(AT_FDCWD, "/proc/net/if_inet6") : 0;
+		if (rc >= 0)
+			rc = hosts_build(f->entries.v, f->entries.n, rc > 0, &text);
 	}
 	if (rc == 0) {
 		rc = extra_entries(f, &text, e);

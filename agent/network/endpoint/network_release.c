@@ -83,10 +83,13 @@ static void ports_remove_end(struct net_op *op)
 {
 	struct release *r = container_of(op, struct release, op);
 
-	if (op->job.status < 0)
-		log_warn("networks: %s", err_text(&op->job.err));
 	if (r->sandbox->leaving)
 		sandbox_ports_drop(r->sandbox);
+	if (op->job.status < 0) {
+		log_warn("networks: %s; rebuilding the firewall rules", err_text(&op->job.err));
+		/* The port would otherwise lead to the next container that gets the address. */
+		op->nets->hooks->rules_renew(op->nets);
+	}
 	free(r->ports.v);
 	release_part_done(r);
 }

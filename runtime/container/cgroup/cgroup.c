@@ -188,7 +188,7 @@ int cgroup_root_open(const char *root, int h, bool v2)
 		return -errno;
 	/* The mount point remains when a hierarchy is not mounted. */
 	if (!v2 && faccessat(fd, "cgroup.procs", F_OK, 0) < 0)
-		return -ENOENT;
+		return -errno;
 	return TAKE_FD(fd);
 }
 

@@ -33,7 +33,7 @@ static int v1_set(const struct cgroup *c, int h, const char *file, int64_t value
 
 /*
  * The memory+swap limit may never be below the memory limit, so the write order depends on whether
- * they rise or fall. Try the memory limit first, and if that fails, write swap first.
+ * they rise or fall. Try the memory limit first, and if it is refused, write swap first.
  */
 static int v1_set_memory(const struct cgroup *c, const struct spec_memory *m, struct err *e)
 {
@@ -45,7 +45,7 @@ static int v1_set_memory(const struct cgroup *c, const struct spec_memory *m, st
 		return err_set(e, -EINVAL,
 			       "the memory+swap limit must not be lower than the memory limit");
 	if (m->swap != SPEC_UNSET && m->limit != SPEC_UNSET && c->dir[CGROUP_MEMORY] >= 0 &&
-	    cgroup_write_num(c->dir[CGROUP_MEMORY], limit, m->limit, NULL) < 0)
+	    cgroup_write_num(c->dir[CGROUP_MEMORY], limit, m->limit, NULL) == -EINVAL)
 		rc = v1_set(c, CGROUP_MEMORY, swap, m->swap, "swap limit", e);
 	if (rc == 0)
 		rc = v1_set(c, CGROUP_MEMORY, limit, m->limit, "memory limit", e);

@@ -30,24 +30,33 @@ static const struct {
 	{"cgroup", CLONE_NEWCGROUP}, {"time", CLONE_NEWTIME},
 };
 
-/* Returns the CLONE_NEW* flags of the namespaces that `pid` does not share with us. */
-static unsigned int unshared_namespaces(pid_t pid)
+/*
+ * Adds the CLONE_NEW* flags of the namespaces that `pid` does not share with us. A namespace that
+ * cannot be compared is an error, because the new process would stay in the host's.
+ */
+static int unshared_namespaces(pid_t pid, unsigned int *flags, struct err *e)
 {
-	unsigned int flags = 0;
 	char path[64];
 
 	for (size_t i = 0; i < ARRAY_LEN(namespaces); i++) {
 		struct stat own, other;
 
 		snprintf(path, sizeof(path), "/proc/self/ns/%s", namespaces[i].file);
-		if (stat(path, &own) < 0)
-			continue;
+		if (stat(path, &own) < 0) {
+			if (errno == ENOENT) /* the kernel lacks this kind */
+				continue;
+			return err_sys(e, "cannot stat %s", path);
+		}
 		snprintf(path, sizeof(path), "/proc/%d/ns/%s", (int)pid, namespaces[i].file);
-		if (stat(path, &other) == 0 &&
-		    (own.st_ino != other.st_ino || own.st_dev != other.st_dev))
-			flags |= namespaces[i].flag;
+		if (stat(path, &other) < 0)
+			return errno == ENOENT ? err_set(e, -ESRCH,
+							 "the container has stopped, or its main "
+							 "thread has exited")
+					       : err_sys(e, "cannot stat %s", path);
+		if (own.st_ino != other.st_ino || own.st_dev != other.st_dev)
+			*flags |= namespaces[i].flag;
 	}
-	return flags;
+	return 0;
 }
 
 /*
@@ -128,11 +137,12 @@ static int exec_start(const struct exec *x, const struct buf *filter, unsigned i
 			      .cgroup = x->cgroup,
 			      .filter = filter,
 			      .filter_flags = flags,
-			      .unshared = unshared_namespaces(x->pid),
 			      .exec = x};
 	int pair[2];
-	int rc;
+	int rc = unshared_namespaces(x->pid, &a.unshared, e);
 
+	if (rc < 0)
+		return rc;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return err_sys(e, "cannot create a socket pair");
 	c->sync = pair[0];

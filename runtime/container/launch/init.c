@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <linux/keyctl.h>
 #include <linux/sched.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -43,9 +44,17 @@ struct init {
 	int sync; /* the socket to the parent, or to the caller of launch_start() */
 };
 
+/* It waits for memory, because the parent would take a lost SYNC_FAILED for a successful start. */
 int sync_send(int fd, const struct sync_message *m, const int *fds, size_t n_fds)
 {
-	return fd_pass_send(fd, m, sizeof(*m), fds, n_fds, 0) == (ssize_t)sizeof(*m) ? 0 : -errno;
+	const int retry_ms = 10;
+
+	while (fd_pass_send(fd, m, sizeof(*m), fds, n_fds, 0) < 0) {
+		if (!send_lacks_memory(errno))
+			return -errno;
+		(void)poll(NULL, 0, retry_ms);
+	}
+	return 0;
 }
 
 int sync_recv(int fd, struct sync_message *ret, int *ret_fds, size_t max, size_t *ret_n)

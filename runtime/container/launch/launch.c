@@ -111,11 +111,11 @@ pid_t launch_pid_of(int pidfd)
 	snprintf(path, sizeof(path), "/proc/self/fdinfo/%d", pidfd);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
-	if (n <= 0)
-		return -1;
+	if (n < 0)
+		return -errno;
 	text[n] = 0;
 	p = strstr(text, "Pid:");
-	return p ? (pid_t)strtol(p + 4, NULL, 10) : -1;
+	return p ? (pid_t)MAX_OF(strtol(p + 4, NULL, 10), 0L) : 0;
 }
 
 /*
@@ -188,7 +188,9 @@ int bridge_await(struct launched_container *c, struct err *e)
 	rc = launch_await(c, SYNC_BRIDGE, NULL, e);
 	(void)spawn_wait(bridge, SPAWN_NO_TIMEOUT);
 	c->pid = rc < 0 ? 0 : launch_pid_of(c->pidfd);
-	if (rc == 0 && c->pid <= 0)
+	if (c->pid < 0)
+		return err_code(e, c->pid, "cannot read the PID of the container's init");
+	if (rc == 0 && c->pid == 0)
 		return err_set(e, -ESRCH, "the container's init died during setup");
 	return rc;
 }

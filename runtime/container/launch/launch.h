@@ -106,7 +106,7 @@ void launch_abort(struct launched_container *c);
 /* Closes all descriptors. The container keeps running. */
 void container_close(struct launched_container *c);
 
-/* Returns the PID of a pidfd as our procfs sees it, or -1 if the process has been reaped. */
+/* Returns the PID of a pidfd as our procfs sees it, 0 if the process has been reaped, or -errno. */
 pid_t launch_pid_of(int pidfd);
 
 struct exec {

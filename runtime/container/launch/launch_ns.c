@@ -54,8 +54,9 @@ static int check_own(const struct spec *s, size_t kind, int fd, struct err *e)
 	struct stat own, other;
 
 	snprintf(path, sizeof(path), "/proc/self/ns/%s", kinds[kind].file);
-	if (stat(path, &own) < 0 || fstat(fd, &other) < 0 || own.st_ino != other.st_ino ||
-	    own.st_dev != other.st_dev)
+	if (stat(path, &own) < 0 || fstat(fd, &other) < 0)
+		return err_sys(e, "cannot compare the joined namespace with %s", path);
+	if (own.st_ino != other.st_ino || own.st_dev != other.st_dev)
 		return 0;
 	for (size_t i = 0; i < s->linux_.sysctl.n; i++) {
 		const char *key = s->linux_.sysctl.v[i].key;

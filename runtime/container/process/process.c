@@ -205,8 +205,9 @@ static int exec_path(const struct process *p, const char *path, const char **arg
 		       code == ENOEXEC ? "exec format error" : strerror(code));
 }
 
-/* Looks up `name` in $PATH. `ret` holds CANDIDATE_MAX bytes. Returns false if it is not found. */
-static bool search_path(const struct process *p, const char *name, char *ret)
+/* Looks up `name` in $PATH. `ret` holds CANDIDATE_MAX bytes. */
+static int search_path(const struct process *p, const char *name, char *ret, int *ret_exit_code,
+		       struct err *e)
 {
 	const char *path = process_getenv(&p->spec->env, "PATH");
 
@@ -219,14 +220,14 @@ static bool search_path(const struct process *p, const char *name, char *ret)
 		/* Skip relative and empty entries, as Go's os/exec does. */
 		if (ret[0] != '/' || n == 0 || len >= CANDIDATE_MAX)
 			continue;
-		if (stat(ret, &st) == 0 && S_ISREG(st.st_mode) && (st.st_mode & 0111))
-			return true;
+		if (stat(ret, &st) == 0) {
+			if (S_ISREG(st.st_mode) && (st.st_mode & 0111))
+				return 0;
+		} else if (errno == EIO || errno == ENOMEM) { /* a later match is another program */
+			*ret_exit_code = 126;
+			return err_sys(e, "exec: \"%.200s\": stat %.200s", name, ret);
+		}
 	}
-	return false;
-}
-
-static int not_found(const char *name, int *ret_exit_code, struct err *e)
-{
 	*ret_exit_code = 127;
 	return err_set(e, -ENOENT, "exec: \"%.200s\": executable file not found in $PATH", name);
 }
@@ -238,7 +239,7 @@ int process_find(const struct process *p, int *ret_exit_code, struct err *e)
 	struct stat st;
 
 	if (!strchr(name, '/'))
-		return search_path(p, name, candidate) ? 0 : not_found(name, ret_exit_code, e);
+		return search_path(p, name, candidate, ret_exit_code, e);
 	*ret_exit_code = 127;
 	if (stat(name, &st) < 0)
 		return err_set(e, -errno, "exec: \"%.200s\": stat %.200s: %s", name, name,
@@ -259,10 +260,10 @@ int process_exec(const struct process *p, int *ret_exit_code, struct err *e)
 	auto_free const char **argv = spec_strs_vector(&p->spec->args);
 	char candidate[CANDIDATE_MAX];
 	const char *name = argv[0];
+	int rc;
 
 	if (strchr(name, '/'))
 		return exec_path(p, name, argv, ret_exit_code, e);
-	if (search_path(p, name, candidate))
-		return exec_path(p, candidate, argv, ret_exit_code, e);
-	return not_found(name, ret_exit_code, e);
+	rc = search_path(p, name, candidate, ret_exit_code, e);
+	return rc < 0 ? rc : exec_path(p, candidate, argv, ret_exit_code, e);
 }

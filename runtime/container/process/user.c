@@ -268,7 +268,9 @@ static int user_read_file(int root_fd, const char *path, struct buf *ret, struct
 		return 0;
 	if (fd < 0)
 		return err_code(e, fd, "cannot open the image's %s", path);
-	if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+	if (fstat(fd, &st) < 0)
+		return err_sys(e, "cannot stat the image's %s", path);
+	if (!S_ISREG(st.st_mode))
 		return err_set(e, -EINVAL, "the image's %s is not a regular file", path);
 	rc = file_read_fd(fd, ret);
 	return rc < 0 ? err_code(e, rc, "cannot read the image's %s", path) : 0;

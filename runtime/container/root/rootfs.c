@@ -116,6 +116,8 @@ int rootfs_open(struct rootfs *r, struct err *e)
 		return rc;
 	/* Opening "." needs search permission, which a user namespace's root may lack. */
 	at = open_tree(AT_FDCWD, "", AT_EMPTY_PATH | OPEN_TREE_CLOEXEC);
+	if (at < 0)
+		return err_sys(e, "cannot open the mount point of the root");
 	if (space != SPACE_HOSTS && mount("", "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
 		return err_sys(e, "cannot make the mount namespace private");
 	if (r->root < 0)
@@ -331,8 +333,9 @@ static int open_null(struct rootfs *r, struct err *e)
 	r->null_of_host = r->dev < 0;
 	r->null = r->null_of_host ? open("/dev/null", O_PATH | O_NOFOLLOW | O_CLOEXEC)
 				  : openat(r->dev, "null", O_PATH | O_NOFOLLOW | O_CLOEXEC);
-	if (r->null < 0 || fstat(r->null, &st) < 0 || !S_ISCHR(st.st_mode) ||
-	    st.st_rdev != makedev(1, 3))
+	if (r->null < 0 || fstat(r->null, &st) < 0)
+		return err_sys(e, "cannot open /dev/null");
+	if (!S_ISCHR(st.st_mode) || st.st_rdev != makedev(1, 3))
 		return err_set(e, -EINVAL, "/dev/null is not the null device");
 	return 0;
 }

@@ -14,6 +14,7 @@
 
 #include "base/buf.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/mem.h"
 #include "runtime/container/cgroup/cgroup.h"
 #include "runtime/container/root/mount.h"
@@ -170,11 +171,13 @@ static int mount_v2(struct rootfs *r, const struct spec_mount *m, uint64_t attrs
 int rootfs_cgroup_mount(struct rootfs *r, const struct spec_mount *m, uint64_t attrs, int target,
 			struct err *e)
 {
-	bool v2 = access(CGROUP_ROOT "/cgroup.controllers", F_OK) == 0;
+	int v2 = file_exists(AT_FDCWD, CGROUP_ROOT "/cgroup.controllers");
 	struct spec_strs params = {0};
 	auto_close int fd = -1;
 	int rc;
 
+	if (v2 < 0)
+		return err_code(e, v2, "cannot access " CGROUP_ROOT);
 	if (v2 || strcmp(m->type, "cgroup2") == 0)
 		return mount_v2(r, m, attrs, target, e);
 	spec_strs_add(&params, "mode=755");
@@ -187,7 +190,8 @@ int rootfs_cgroup_mount(struct rootfs *r, const struct spec_mount *m, uint64_t a
 	if (rc < 0)
 		return err_code(e, rc, "cannot mount %s", m->destination);
 	rc = r->own_cgroupns ? mount_all_v1(r, fd, attrs, e) : bind_all_v1(r, fd, attrs, e);
-	if (rc == 0 && (attrs & MOUNT_ATTR_RDONLY))
-		rc = mount_set(fd, MOUNT_ATTR_RDONLY, 0, 0, false);
-	return rc;
+	if (rc < 0 || !(attrs & MOUNT_ATTR_RDONLY))
+		return rc;
+	rc = mount_set(fd, MOUNT_ATTR_RDONLY, 0, 0, false);
+	return rc < 0 ? err_code(e, rc, "cannot make %s read-only", m->destination) : 0;
 }

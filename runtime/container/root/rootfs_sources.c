@@ -112,7 +112,9 @@ static int open_device(const char *path, mode_t type, dev_t dev, struct err *e)
 
 	if (fd < 0)
 		return fd;
-	if (fstat(fd, &st) < 0 || (st.st_mode & S_IFMT) != type || st.st_rdev != dev)
+	if (fstat(fd, &st) < 0)
+		return err_sys(e, "cannot stat a device of the host");
+	if ((st.st_mode & S_IFMT) != type || st.st_rdev != dev)
 		return err_set(e, -EINVAL,
 			       "%s on the host does not have the expected device type and number",
 			       path);

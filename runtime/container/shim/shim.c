@@ -206,7 +206,9 @@ static int create_exec(struct shim *s, const struct launch *l, int *ret_exit_cod
 	struct cgroup group;
 	int rc = 0;
 
-	if (x.pid <= 0)
+	if (x.pid < 0)
+		return err_code(e, x.pid, "cannot read the PID of the container's init");
+	if (x.pid == 0)
 		return err_set(e, -ESRCH, "the container has stopped");
 	if (path)
 		rc = cgroup_open(CGROUP_ROOT, path, &group, e);
@@ -340,14 +342,23 @@ static int report_failure(int channel, int exit_code, const struct err *e)
 	return 1;
 }
 
-static void send_ready(struct shim *s, int channel)
+/* Passes the container's descriptors to the spawner. Destroys the container if it cannot. */
+static int send_ready(struct shim *s, int channel, struct err *e)
 {
+	int rc;
+
 	(void)fcntl(channel, F_SETFL, O_NONBLOCK);
 	s->spawner = peer_add(s, channel);
 	s->spawner->subscribed = true;
-	if (peer_put_fds(s, s->spawner, SHIM_READY, 0) < 0)
-		s->spawner->gone = true;
+	rc = peer_put_fds(s, s->spawner, SHIM_READY, 0);
+	if (rc < 0) {
+		launch_abort(&s->container);
+		shim_launch_ended(s);
+		(void)unlinkat(s->dir, "shim.pid", 0);
+		return err_code(e, rc, "cannot pass the container's descriptors to the daemon");
+	}
 	peer_flush(s->spawner);
+	return 0;
 }
 
 static bool args_name_spare(int argc, char **argv)
@@ -420,8 +431,8 @@ int shim_main(int argc, char **argv)
 		return report_failure(passed.channel, exit_code, &e);
 	if (s.target >= 0)
 		close(TAKE_FD(s.target));
-	if (passed.channel >= 0)
-		send_ready(&s, passed.channel);
+	if (passed.channel >= 0 && send_ready(&s, passed.channel, &e) < 0)
+		return report_failure(passed.channel, 0, &e);
 	(void)malloc_trim(0);
 	return shim_loop(&s);
 }

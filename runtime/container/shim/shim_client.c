@@ -92,7 +92,7 @@ int shim_client_flush(struct shim_client *c)
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0)
-			return errno == EAGAIN ? 1 : -errno;
+			return errno == EAGAIN || send_lacks_memory(errno) ? 1 : -errno;
 		buf_shift(&c->out, (size_t)n);
 	}
 	return 0;

@@ -140,7 +140,7 @@ void peer_flush(struct peer *p)
 
 		if (n < 0 && errno == EINTR)
 			continue;
-		if (n < 0 && errno == EAGAIN)
+		if (n < 0 && (errno == EAGAIN || send_lacks_memory(errno)))
 			break;
 		if (n <= 0) {
 			p->gone = true;
@@ -172,8 +172,10 @@ int peer_put_fds(struct shim *s, struct peer *p, uint16_t type, uint32_t id)
 	for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
 		int copy = fds[i] < 0 ? -1 : fcntl(fds[i], F_DUPFD_CLOEXEC, 3);
 
-		if (copy < 0)
+		if (fds[i] < 0)
 			continue;
+		if (copy < 0)
+			return -errno;
 		mask |= 1u << i;
 		p->fds[p->n_fds++] = copy;
 	}

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
 #include "base/spawn.h"
@@ -337,7 +338,8 @@ int shim_lost_cleanup(const char *dir, int timeout_ms, struct err *e)
 
 	if (d < 0)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot open %s", dir);
-	rc = shim_group_read(dir, &group, e);
+	/* No shim has started without this file, and it is removed only after the shim's exit. */
+	rc = file_exists(d, "config.json") == 0 ? 0 : shim_group_read(dir, &group, e);
 	if (rc < 0)
 		return rc;
 	if (group)

@@ -217,6 +217,8 @@ static int adopt_link_member(struct adoption *a, int dir, const char *name, cons
 	const struct file_xattr capability = {XATTR_CAPABILITY, value, n > 0 ? (size_t)n : 0};
 	struct tar_member m = member_of(a, st);
 
+	if (n < 0 && errno != ENODATA && errno != ENOTSUP)
+		return err_sys(a->e, "cannot read the capabilities of /%s", path_of(a));
 	m.type = TAR_HARDLINK;
 	m.link = target;
 	m.xattrs = &capability;
@@ -292,8 +294,7 @@ static int adopt_dir(struct adoption *a, int dir, const char *name, const struct
 	auto_close int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	auto_free char *member_name = xasprintf("%s/", path_of(a));
 	struct tar_member m;
-	bool opaque;
-	int rc;
+	int opaque, rc;
 
 	if (fd < 0)
 		return err_sys(a->e, "cannot open directory /%s", path_of(a));
@@ -301,6 +302,8 @@ static int adopt_dir(struct adoption *a, int dir, const char *name, const struct
 	if (a->dir_bytes > LIMIT_LAYER_HEADERS)
 		return err_set(a->e, -EMSGSIZE, "the layer has too many directories");
 	opaque = tree_is_opaque(fd);
+	if (opaque < 0)
+		return err_code(a->e, opaque, "cannot read directory /%s", path_of(a));
 	rc = xattrs_adopt(a, fd, NULL, true);
 	m = member_of(a, st);
 	m.name = member_name;

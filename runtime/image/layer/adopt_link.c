@@ -28,17 +28,18 @@ struct linking {
 	struct err *e;
 };
 
-/* Returns whether any layer in `view` hides what lies below it at the current path. */
-static bool link_is_opaque(const struct linking *l, const struct merged_view *view)
+/* Returns 1 if a layer in `view` hides what lies below it at the current path, 0, or -errno. */
+static int link_is_opaque(const struct linking *l, const struct merged_view *view)
 {
 	for (size_t i = 0; i < view->n; i++) {
 		auto_close int fd = open_below(l->roots[view->root[i]], buf_text(&l->path),
 					       O_RDONLY | O_DIRECTORY);
+		int rc = fd < 0 ? fd : tree_is_opaque(fd);
 
-		if (fd == -ENOTDIR || fd == -ELOOP || (fd >= 0 && tree_is_opaque(fd)))
-			return true;
+		if (rc != 0 && rc != -ENOENT)
+			return rc == -ENOTDIR || rc == -ELOOP ? 1 : rc;
 	}
-	return false;
+	return 0;
 }
 
 /* Returns the target for the current path, which may move when a name is added to it. */
@@ -133,13 +134,15 @@ static int copy_listed_time(struct linking *l, int to)
 
 static int link_content(struct linking *l, const struct merged_view *view, int to);
 
-/* Returns whether the lower layers have a directory at the current path. */
-static bool link_has_dir_below(const struct linking *l)
+/* Returns 1 if the lower layers have no directory at the current path, 0, or -errno. */
+static int link_lacks_dir_below(const struct linking *l)
 {
 	auto_close int below = tree_lookup_lower(&l->tree, buf_text(&l->path));
 	struct stat st;
 
-	return below >= 0 && fstat(below, &st) == 0 && S_ISDIR(st.st_mode);
+	if (below < 0)
+		return below == -ENOENT ? 1 : below;
+	return fstat(below, &st) < 0 ? -errno : !S_ISDIR(st.st_mode);
 }
 
 /*
@@ -151,10 +154,13 @@ static int link_dir_content(struct linking *l, const struct merged_view *view,
 			    const struct merged_name *name, int to)
 {
 	const enum layer_copy kind = l->kind;
-	bool opaque =
-		link_is_opaque(l, view) || (kind == LAYER_COPY_LISTED && !link_has_dir_below(l));
-	int rc = opaque ? tree_set_opaque(to, buf_text(&l->path), l->e) : 0;
+	int opaque = link_is_opaque(l, view), rc;
 
+	if (opaque == 0 && kind == LAYER_COPY_LISTED)
+		opaque = link_lacks_dir_below(l);
+	if (opaque < 0)
+		return err_code(l->e, opaque, "cannot read directory /%s", buf_text(&l->path));
+	rc = opaque ? tree_set_opaque(to, buf_text(&l->path), l->e) : 0;
 	if (opaque && kind == LAYER_COPY_LISTED)
 		l->kind = LAYER_COPY_EXACT;
 	if (rc == 0)

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/fs/lookup.h"
 #include "runtime/image/layer/tree_impl.h"
 
 /* A directory entry in one root. */
@@ -32,21 +33,21 @@ static void entries_add(struct layer_entries *all, const struct layer_entry *s)
 	all->list.v[all->list.n++] = *s;
 }
 
-/* Determines the entry's type. Returns false if it no longer exists. */
-static bool entry_classify(int dir, const struct dirent *d, struct layer_entry *ret)
+/* Determines the entry's type. Returns 1, 0 if it no longer exists, or -errno. */
+static int entry_classify(int dir, const struct dirent *d, struct layer_entry *ret)
 {
 	struct stat st;
 
 	if (d->d_type == DT_UNKNOWN || d->d_type == DT_CHR) {
 		if (fstatat(dir, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-			return false;
+			return errno == ENOENT ? 0 : -errno;
 		ret->type = tree_is_whiteout(&st) ? ENTRY_WHITEOUT
 			    : S_ISDIR(st.st_mode) ? ENTRY_DIR
 						  : ENTRY_FILE;
 	} else {
 		ret->type = d->d_type == DT_DIR ? ENTRY_DIR : ENTRY_FILE;
 	}
-	return true;
+	return 1;
 }
 
 /* Adds the entries of one directory, and closes `fd`. */
@@ -54,24 +55,24 @@ static int entries_read(int fd, const char *path, size_t order, struct layer_ent
 			struct err *e)
 {
 	DIR *dir = fdopendir(fd);
+	int rc = 0;
 
 	if (!dir) {
-		int rc = err_sys(e, "cannot read directory /%s", path);
-
+		rc = err_sys(e, "cannot read directory /%s", path);
 		close(fd);
 		return rc;
 	}
-	for (struct dirent *d; (d = readdir(dir));) {
+	for (const struct dirent *d; rc >= 0 && (d = dir_next(dir, &rc));) {
 		struct layer_entry s = {.order = order};
 
-		if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0 ||
-		    !entry_classify(fd, d, &s))
+		rc = entry_classify(fd, d, &s);
+		if (rc <= 0)
 			continue;
 		s.name = xstrdup(d->d_name);
 		entries_add(all, &s);
 	}
 	closedir(dir);
-	return 0;
+	return rc < 0 ? err_code(e, rc, "cannot read directory /%s", path) : 0;
 }
 
 static int by_name(const void *a, const void *b)
@@ -119,8 +120,7 @@ int merged_read(const int *roots, const struct merged_view *view, const char *pa
 		struct merged_names *ret, bool *ret_opaque, struct err *e)
 {
 	struct layer_entries all = {0};
-	bool opaque = false;
-	int rc = 0;
+	int opaque = 0, rc = 0;
 
 	*ret = (struct merged_names){0};
 	for (size_t i = 0; rc == 0 && i < view->n && !opaque; i++) {
@@ -128,11 +128,12 @@ int merged_read(const int *roots, const struct merged_view *view, const char *pa
 
 		if (fd == -ENOENT || fd == -ENOTDIR || fd == -ELOOP)
 			continue; /* removed or replaced since its parent was read */
-		if (fd < 0) {
-			rc = err_code(e, fd, "cannot open directory /%s", path);
+		opaque = fd < 0 ? fd : tree_is_opaque(fd);
+		if (opaque < 0) {
+			rc = err_code(e, opaque, "cannot open directory /%s", path);
+			fd_close_at(&fd);
 			break;
 		}
-		opaque = tree_is_opaque(fd);
 		if (i == 0 && ret_opaque)
 			*ret_opaque = opaque;
 		rc = entries_read(fd, path, i, &all, e);

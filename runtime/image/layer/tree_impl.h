@@ -33,4 +33,5 @@ int tree_target(struct tree *t, const char *path, struct create_target *ret, str
 #define TREE_WHITEOUT (&(const struct file_meta){.mode = S_IFCHR})
 #define TREE_OPAQUE_XATTR "trusted.overlay.opaque"
 int tree_set_opaque(int fd, const char *path, struct err *e);
-bool tree_is_opaque(int fd);
+/* Returns 1 if the directory is opaque, 0 if not, or -errno. */
+int tree_is_opaque(int fd);

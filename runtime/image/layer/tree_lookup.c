@@ -14,25 +14,25 @@
 #include "base/limits/image.h"
 #include "runtime/image/layer/tree_impl.h"
 
-/* Returns whether any ancestor of `path` in this layer is opaque. */
-static bool has_opaque_ancestor(int root, const char *path)
+/* Returns 1 if any ancestor of `path` in this layer is opaque, 0 if none is, or -errno. */
+static int has_opaque_ancestor(int root, const char *path)
 {
 	auto_free char *dir = xstrdup(path);
 	auto_close int at = fcntl(root, F_DUPFD_CLOEXEC, 0);
+	int rc = at < 0 ? -errno : 0;
 
-	for (char *name = dir, *slash; (slash = strchr(name, '/')); name = slash + 1) {
+	for (char *name = dir, *slash; rc == 0 && (slash = strchr(name, '/')); name = slash + 1) {
 		int next;
 
 		*slash = '\0';
 		next = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 		if (next < 0)
-			break;
+			return errno == ENOENT || errno == ENOTDIR || errno == ELOOP ? 0 : -errno;
 		close(at);
 		at = next;
-		if (tree_is_opaque(at))
-			return true;
+		rc = tree_is_opaque(at);
 	}
-	return false;
+	return rc;
 }
 
 /*
@@ -42,16 +42,18 @@ static bool has_opaque_ancestor(int root, const char *path)
 static int lookup_in_layer(int root, const char *path)
 {
 	struct stat st;
-	int fd = open_below(root, path, O_PATH);
+	auto_close int fd = open_below(root, path, O_PATH);
 
-	if (fd == -ENOENT)
-		return has_opaque_ancestor(root, path) ? -ENOTDIR : -ENOENT;
+	if (fd == -ENOENT) {
+		int opaque = has_opaque_ancestor(root, path);
+
+		return opaque < 0 ? opaque : opaque ? -ENOTDIR : -ENOENT;
+	}
 	if (fd < 0)
 		return fd == -ELOOP ? -ENOTDIR : fd;
-	if (fstat(fd, &st) == 0 && !tree_is_whiteout(&st))
-		return fd;
-	close(fd);
-	return -ENOTDIR;
+	if (fstat(fd, &st) < 0)
+		return -errno;
+	return tree_is_whiteout(&st) ? -ENOTDIR : TAKE_FD(fd);
 }
 
 static int lookup_in_lowers(const struct tree *t, const char *path)
@@ -73,7 +75,9 @@ static int lookup_in_lowers(const struct tree *t, const char *path)
 
 int tree_lookup_lower(const struct tree *t, const char *path)
 {
-	return has_opaque_ancestor(t->parent.root, path) ? -ENOENT : lookup_in_lowers(t, path);
+	int opaque = has_opaque_ancestor(t->parent.root, path);
+
+	return opaque < 0 ? opaque : opaque ? -ENOENT : lookup_in_lowers(t, path);
 }
 
 /* Reads the target of this layer's link at `path`, or gives "" if there is no link. */
@@ -89,7 +93,9 @@ static int link_target_read(const struct tree *t, const char *path, char ret[PAT
 		return 0;
 	if (fd < 0)
 		return err_code(e, fd, "cannot look up /%s in the layer", path);
-	if (fstat(fd, &st) == 0 && S_ISLNK(st.st_mode))
+	if (fstat(fd, &st) < 0)
+		return err_sys(e, "cannot stat /%s in the layer", path);
+	if (S_ISLNK(st.st_mode))
 		n = readlinkat(fd, "", ret, PATH_MAX - 1);
 	if (n < 0)
 		return err_sys(e, "cannot read symbolic link /%s in the layer", path);

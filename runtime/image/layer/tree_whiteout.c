@@ -11,6 +11,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/fs/lookup.h"
 #include "base/limits/image.h"
 #include "runtime/image/layer/tree_impl.h"
 
@@ -21,11 +22,13 @@ int tree_set_opaque(int fd, const char *path, struct err *e)
 	return 0;
 }
 
-bool tree_is_opaque(int fd)
+int tree_is_opaque(int fd)
 {
-	char c;
+	char c = 0;
 
-	return fgetxattr(fd, TREE_OPAQUE_XATTR, &c, 1) == 1 && c == 'y';
+	if (fgetxattr(fd, TREE_OPAQUE_XATTR, &c, 1) < 0)
+		return errno == ENODATA || errno == ENOTSUP || errno == ERANGE ? 0 : -errno;
+	return c == 'y';
 }
 
 int tree_whiteout(struct tree *t, const char *path, struct err *e)
@@ -68,6 +71,7 @@ static int whiteouts_prune_dir(const struct tree *t, int parent, const char *pat
 			       struct err *e)
 {
 	int fd, rc = 0;
+	int error = 0;
 	DIR *dir;
 
 	if (depth > LIMIT_LAYER_DEPTH)
@@ -77,14 +81,16 @@ static int whiteouts_prune_dir(const struct tree *t, int parent, const char *pat
 	if (fd < 0)
 		return err_code(e, fd, "cannot open directory /%s", path);
 	dir = fdopendir(fd);
-	if (!dir)
-		abort(); /* out of memory */
-	for (const struct dirent *d; rc == 0 && (d = readdir(dir));) {
+	if (!dir) {
+		rc = err_sys(e, "cannot read directory /%s", path);
+		close(fd);
+		return rc;
+	}
+	for (const struct dirent *d; rc == 0 && (d = dir_next(dir, &error));) {
 		auto_free char *child = NULL;
 		struct stat st = {.st_mode = S_IFDIR};
 
-		if ((d->d_type != DT_DIR && d->d_type != DT_CHR && d->d_type != DT_UNKNOWN) ||
-		    strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0)
+		if (d->d_type != DT_DIR && d->d_type != DT_CHR && d->d_type != DT_UNKNOWN)
 			continue;
 		child = xasprintf("%s%s%s", path, *path ? "/" : "", d->d_name);
 		if (d->d_type != DT_DIR && fstatat(fd, d->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
@@ -95,7 +101,7 @@ static int whiteouts_prune_dir(const struct tree *t, int parent, const char *pat
 			rc = whiteout_prune(t, fd, child, e);
 	}
 	closedir(dir);
-	return rc;
+	return error ? err_code(e, error, "cannot read directory /%s", path) : rc;
 }
 
 int tree_prune_whiteouts(int root, const struct strs *lowers, struct err *e)

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/limits/engine.h"
 #include "base/limits/image.h"
 #include "runtime/image/snapshot/snapshot.h"
@@ -64,11 +65,11 @@ static bool is_missing(int rc)
 	return rc == -ENOENT || rc == -ENOTDIR || rc == -ELOOP;
 }
 
-static bool is_opaque_at(int dir, const char *name)
+static int is_opaque_at(int dir, const char *name)
 {
 	auto_close int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-	return fd >= 0 && tree_is_opaque(fd);
+	return fd < 0 ? -errno : tree_is_opaque(fd);
 }
 
 static int record(struct changes *c, enum file_change_kind kind, struct err *e)
@@ -95,7 +96,7 @@ static int read_names(struct changes *c, int fd, struct strs *names, struct err 
 {
 	int own = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	DIR *dir = own < 0 ? NULL : fdopendir(own);
-	int rc = 0;
+	int rc = 0, error = 0;
 
 	if (!dir) {
 		rc = err_sys(e, "cannot read directory /%s", buf_text(&c->path));
@@ -103,9 +104,7 @@ static int read_names(struct changes *c, int fd, struct strs *names, struct err 
 			close(own);
 		return rc;
 	}
-	for (struct dirent *d; rc == 0 && (d = readdir(dir));) {
-		if (strcmp(d->d_name, ".") == 0 || strcmp(d->d_name, "..") == 0)
-			continue;
+	for (const struct dirent *d; rc == 0 && (d = dir_next(dir, &error));) {
 		if (++c->n_seen > c->files_max)
 			rc = err_set(e, -E2BIG, "the container has changed more than %zu files",
 				     c->files_max);
@@ -113,7 +112,7 @@ static int read_names(struct changes *c, int fd, struct strs *names, struct err 
 			strs_add(names, d->d_name);
 	}
 	closedir(dir);
-	return rc;
+	return error ? err_code(e, error, "cannot read directory /%s", buf_text(&c->path)) : rc;
 }
 
 static int by_name(const void *a, const void *b)
@@ -136,7 +135,8 @@ static int open_lowers(const struct changes *c, const struct view *v, struct lay
 	return 0;
 }
 
-/* Looks up `name` in the image. Returns 1 and fills in `ret` and `below`, or 0 if it is absent. */
+/* Looks up `name` in the image. Returns 1 and fills in `ret` and `below`, 0 if it is absent, or
+ * -errno. */
 static int lookup_lower(const struct view *v, const struct layers *l, const char *name,
 			struct stat *ret, struct view *below)
 {
@@ -144,9 +144,12 @@ static int lookup_lower(const struct view *v, const struct layers *l, const char
 
 	for (size_t i = 0; i < l->n; i++) {
 		struct stat st;
+		int rc = fstatat(l->fd[i], name, &st, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
 
-		if (fstatat(l->fd[i], name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		if (rc == -ENOENT)
 			continue;
+		if (rc < 0)
+			return rc;
 		if (tree_is_whiteout(&st))
 			break;
 		if (!found)
@@ -155,8 +158,9 @@ static int lookup_lower(const struct view *v, const struct layers *l, const char
 		if (!S_ISDIR(st.st_mode))
 			break;
 		below->layer[below->n++] = v->layer[i];
-		if (is_opaque_at(l->fd[i], name))
-			break;
+		rc = is_opaque_at(l->fd[i], name);
+		if (rc != 0)
+			return rc;
 	}
 	return found;
 }
@@ -218,16 +222,21 @@ static int entries_classify(struct changes *c, const struct view *v, int upper,
 	for (size_t i = 0; i < names->n; i++) {
 		struct view below = {.n = 0};
 		struct stat now, was;
-		bool is, had;
-		int rc;
+		bool is;
+		int had, rc;
 
 		ret[i].name = names->v[i];
 		if (i && strcmp(names->v[i], names->v[i - 1]) == 0)
 			continue;
 		is = fstatat(upper, names->v[i], &now, AT_SYMLINK_NOFOLLOW) == 0;
+		if (!is && errno != ENOENT)
+			return err_sys(e, "cannot read directory /%s", buf_text(&c->path));
 		if (!is && !hidden)
 			continue; /* the running container has just removed it */
 		had = lookup_lower(v, l, names->v[i], &was, &below);
+		if (had < 0)
+			return err_code(e, had, "cannot read the image's directory /%s",
+					buf_text(&c->path));
 		rc = path_push(c, names->v[i], e);
 		if (rc < 0)
 			return rc;
@@ -287,9 +296,10 @@ static int dir_classify(struct changes *c, const struct view *v, bool *hidden, s
 
 	if (is_missing(fd))
 		return 0;
-	if (fd < 0)
-		return err_code(e, fd, "cannot open directory /%s", buf_text(&c->path));
-	*hidden = *hidden || tree_is_opaque(fd);
+	rc = fd < 0 ? fd : tree_is_opaque(fd);
+	if (rc < 0)
+		return err_code(e, rc, "cannot open directory /%s", buf_text(&c->path));
+	*hidden = *hidden || rc > 0;
 	rc = read_names(c, fd, names, e);
 	if (rc == 0)
 		rc = open_lowers(c, v, &l, e);

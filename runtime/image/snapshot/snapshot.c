@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/limits/ids.h"
 #include "runtime/image/layer/usage.h"
 #include "runtime/image/store/store_impl.h"
@@ -132,13 +133,18 @@ static int snapshot_dirs(struct image_store *store, const char *container,
 		return err_sys(e, "cannot open the container's directory %s/%s", store->root, path);
 	if (mkdirat(dir, "work", 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "cannot create the container's work directory");
-	STRS_EACH (lower, &snapshot->lowers)
-		if (access(lower, F_OK) < 0)
-			return err_set(e, -errno,
+	STRS_EACH (lower, &snapshot->lowers) {
+		int rc = file_exists(AT_FDCWD, lower);
+
+		if (rc < 0)
+			return err_code(e, rc, "cannot access the image's layer %s", lower);
+		if (rc == 0)
+			return err_set(e, -ENOENT,
 				       "cannot find the image's layer %s: load the image again, or "
 				       "remove it with `rmi --force` and pull it again; the "
 				       "container keeps its files",
 				       lower);
+	}
 	return snapshot_upper(dir, snapshot->lowers.v[0], e);
 }
 

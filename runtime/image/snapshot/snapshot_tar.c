@@ -175,6 +175,9 @@ static int take_xattrs(struct snapshot_tar *t, int fd, struct tar_member *m, str
 	ssize_t n = flistxattr(fd, t->xattr_names, sizeof t->xattr_names);
 	size_t at = 0;
 
+	if (n < 0 && errno != ENOTSUP)
+		return err_sys(e, "cannot list the extended attributes of /%.200s",
+			       buf_text(&t->path));
 	t->xattrs.n = 0;
 	buf_reset(&t->xattr_values);
 	for (const char *name = t->xattr_names; name - t->xattr_names < n;
@@ -182,6 +185,9 @@ static int take_xattrs(struct snapshot_tar *t, int fd, struct tar_member *m, str
 		ssize_t size =
 			tree_xattr_allowed(name) ? fgetxattr(fd, name, t->block, XATTR_NAMES) : -1;
 
+		if (size < 0 && tree_xattr_allowed(name) && errno != ENODATA)
+			return err_sys(e, "cannot read the attribute %s of /%.200s", name,
+				       buf_text(&t->path));
 		if (size < 0)
 			continue;
 		if (buf_add(&t->xattr_values, t->block, (size_t)size) < 0)

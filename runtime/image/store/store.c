@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/fs/lookup.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "runtime/image/store/store_impl.h"
@@ -147,6 +148,7 @@ int store_each_entry(struct image_store *store, const char *dir,
 {
 	int fd = openat(store->root_fd, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
 	DIR *stream = fd < 0 ? NULL : fdopendir(fd);
+	int error = 0;
 
 	if (!stream) {
 		rc = err_sys(e, "cannot read directory %s/%s", store->root, dir);
@@ -154,11 +156,10 @@ int store_each_entry(struct image_store *store, const char *dir,
 			close(fd);
 		return rc;
 	}
-	for (struct dirent *d; rc == 0 && (d = readdir(stream));)
-		if (strcmp(d->d_name, ".") != 0 && strcmp(d->d_name, "..") != 0)
-			rc = cb(store, fd, d->d_name, e);
+	for (const struct dirent *d; rc == 0 && (d = dir_next(stream, &error));)
+		rc = cb(store, fd, d->d_name, e);
 	closedir(stream);
-	return rc;
+	return error ? err_code(e, error, "cannot read directory %s/%s", store->root, dir) : rc;
 }
 
 static int sweep_trash(struct image_store *store, int dirfd, const char *name, struct err *e)

@@ -133,6 +133,8 @@ static int layer_known(struct image_store *store, const char *chain_id, int64_t 
 	*ret = db_int(st, 0);
 	snprintf(path, sizeof path, "%lld/diff", (long long)*ret);
 	*ret_missing = fstatat(store->layers_fd, path, &stat, AT_SYMLINK_NOFOLLOW) < 0;
+	if (*ret_missing && errno != ENOENT && errno != ENOTDIR)
+		return err_sys(e, "cannot stat layer %s", chain_id);
 	return 0;
 }
 

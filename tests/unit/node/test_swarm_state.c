@@ -46,6 +46,24 @@ static void leftovers_on_a_read_only_disk_are_not_damage(void **state)
 	assert_ok(dir_remove(AT_FDCWD, top, &e), &e);
 }
 
+/* A link to itself makes a lookup fail with another error than ENOENT, as a failing disk does. */
+static void a_log_that_cannot_be_looked_up_is_not_taken_for_absent(void **state)
+{
+	char dir[] = "/tmp/shoal-state-XXXXXX";
+	auto_close int fd = open(mkdtemp(dir), O_PATH | O_CLOEXEC);
+	struct swarm_state loaded = {0},
+			   recovered = {.role = ROLE_MANAGER, .old_log = xstrdup("old")};
+	struct err e = ERR_INIT;
+
+	assert_int_equal(symlinkat("raft", fd, "raft"), 0);
+	assert_true(swarm_state_load(dir, &(struct swarm_wrap){0}, &loaded, &e) < 0);
+	assert_int_equal(faccessat(fd, "raft", F_OK, AT_SYMLINK_NOFOLLOW), 0);
+	assert_int_equal(symlinkat("raft.new", fd, "raft.new"), 0);
+	assert_int_equal(swarm_log_switch(dir, &recovered, &e), -ELOOP);
+	free(recovered.old_log);
+	assert_ok(dir_remove(AT_FDCWD, dir, &e), &e);
+}
+
 static struct world_timer *armed;
 
 static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
@@ -123,6 +141,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(leftovers_on_a_read_only_disk_are_not_damage),
+		TEST(a_log_that_cannot_be_looked_up_is_not_taken_for_absent),
 		TEST(a_demoted_manager_removes_its_log_once_the_disk_recovers),
 		TEST(after_a_recovery_only_its_managers_can_report_a_removal),
 	};
