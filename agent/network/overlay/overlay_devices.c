@@ -142,7 +142,7 @@ static void raise_end(struct net_op *op)
 	net->up = status == 0 && same;
 	if (status < 0 && status != net->up_err.code)
 		log_error("overlay network %s: %s", net->pub.name, err_text(&op->job.err));
-	net->up_err = op->job.err;
+	net->up_err = status < 0 ? op->job.err : ERR_INIT;
 	(void)balancer_work_end(net->balancer, r->balance);
 	if (status < 0)
 		balancer_later(net->balancer, &net->balancer->retry_ms, LIMIT_BALANCE_AGAIN_MS);

@@ -132,7 +132,7 @@ static void raise_local_end(struct net_op *op)
 
 	net->raising = false;
 	net->up = op->job.status == 0;
-	net->up_err = op->job.err;
+	net->up_err = net->up ? ERR_INIT : op->job.err; /* a success may follow a handled error */
 	if (!net->up && net->state == NETWORK_READY)
 		log_error("network %s: %s", net->pub.name, err_text(&net->up_err));
 	op->nets->hooks->rules_changed(op->nets);
