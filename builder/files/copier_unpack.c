@@ -63,7 +63,7 @@ static int archive_extract(const struct copy_options *o, const struct blob_sourc
 
 int copier_unpack(const struct copy_options *o, const struct files_match *m, struct err *e)
 {
-	CLEANUP(unpack_process_stop) struct unpack_process decoder = {0};
+	CLEANUP(unpack_process_done) struct unpack_process decoder = {0};
 	struct blob_source from = {.size = (uint64_t)m->st.st_size,
 				   .check = {unpack_check_cancel, o->cancel},
 				   .process = &decoder};

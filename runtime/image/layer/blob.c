@@ -11,9 +11,10 @@
 
 struct blob {
 	struct blob_source from;
-	uint64_t position; /* bytes read from the source */
-	bool ended;        /* the source has no more */
-	uint8_t *block;    /* the latest of them, which `d.in` points into */
+	uint64_t position;            /* bytes read from the source */
+	bool ended;                   /* the source has no more */
+	uint8_t *block;               /* the latest of them, which `d.in` points into */
+	uint8_t *own_block, *own_out; /* the buffers that do not belong to a process */
 	enum tar_compression compression;
 	void *decoder; /* its state, if it runs in this process */
 	struct decoder_remote remote;
@@ -58,14 +59,27 @@ static int blob_fill(struct blob *blob, size_t enough, struct err *e)
 	return 0;
 }
 
+/* Provides a block: the memory of `reader` if that is not NULL, and otherwise a new `*own`. */
+static int block_provide(struct unpack_process *reader, uint8_t **own, uint8_t **ret, struct err *e)
+{
+	int rc = 0;
+
+	if (!reader || !unpack_is_confined())
+		*ret = *own = xmalloc(LIMIT_UNPACK_BLOCK);
+	else if ((rc = unpack_process_map(reader, e)) == 0)
+		*ret = reader->memory->request;
+	return rc;
+}
+
 int blob_open(const struct blob_source *from, struct blob **ret, struct err *e)
 {
 	auto_blob *blob = xcalloc(1, sizeof *blob);
 	int rc;
 
 	blob->from = *from;
-	blob->block = xmalloc(LIMIT_UNPACK_BLOCK);
-	rc = blob_fill(blob, TAR_MAGIC_MAX, e);
+	rc = block_provide(from->process, &blob->own_block, &blob->block, e);
+	if (rc == 0)
+		rc = blob_fill(blob, TAR_MAGIC_MAX, e);
 	if (rc < 0)
 		return rc;
 	blob->compression = tar_compression_of(blob->d.in, blob->d.in_n);
@@ -76,11 +90,12 @@ int blob_open(const struct blob_source *from, struct blob **ret, struct err *e)
 										: &blob->process,
 						       .check = from->check,
 						       .compression = blob->compression};
-		blob->d.out = xmalloc(LIMIT_UNPACK_BLOCK);
+		rc = block_provide(from->consumer, &blob->own_out, &blob->d.out, e);
 		blob->d.out_max = LIMIT_UNPACK_BLOCK;
 	}
-	*ret = TAKE_PTR(blob);
-	return 0;
+	if (rc == 0)
+		*ret = TAKE_PTR(blob);
+	return rc;
 }
 
 int blob_open_file(int fd, bool verified, struct blob **ret, struct err *e)
@@ -100,9 +115,9 @@ void blob_close(struct blob *blob)
 		return;
 	if (blob->decoder)
 		decoder_of(blob->compression)->destroy(blob->decoder);
-	unpack_process_stop(&blob->process);
-	free(blob->block);
-	free(blob->d.out);
+	unpack_process_done(&blob->process);
+	free(blob->own_block);
+	free(blob->own_out);
 	free(blob);
 }
 

@@ -41,9 +41,10 @@ struct blob_source {
 	 */
 	bool verified;
 	struct unpack_check check;
-	/* Unless NULL, the decoder's process. It is kept for the next blob, and the caller stops
-	 * it. */
+	/* Unless NULL, the decoder's process. It keeps running for the caller's next blob. */
 	struct unpack_process *process;
+	/* Unless NULL, the process that gets the output, which is then decoded into its memory. */
+	struct unpack_process *consumer;
 };
 int blob_open(const struct blob_source *from, struct blob **ret, struct err *e);
 /* Like blob_open(), for a whole file. */

@@ -41,9 +41,7 @@ int decoder_remote_run(struct decoder_remote *r, struct decoding *d, struct err 
 	if (h.type > DECODER_FAILED || h.size > d->out_max || h.value > d->in_n ||
 	    (h.type != DECODER_FAILED && h.size == 0 && h.value > 0))
 		return unpack_invalid(e);
-	rc = unpack_process_read(r->process, d->out, h.size, e);
-	if (rc < 0)
-		return rc;
+	unpack_process_read(r->process, d->out, h.size);
 	d->out_n = h.size;
 	if (h.type == DECODER_FAILED) {
 		rc = remote_call(r, &(struct unpack_header){0}, NULL, e);

@@ -27,6 +27,7 @@
 
 struct unpack {
 	const struct layer_job *job;
+	struct layer_processes *processes;
 	struct blob_source source;
 	struct blob *blob;
 	int root;
@@ -148,8 +149,7 @@ static int unpack_members(struct unpack *u)
 				       .report = unpack_on_report,
 				       .arg = u,
 				       .check = u->source.check,
-				       .process = u->job->processes ? &u->job->processes->extractor
-								    : NULL};
+				       .process = &u->processes->extractor};
 	const void *p = NULL;
 	ssize_t n;
 
@@ -256,7 +256,8 @@ static int unpack_source(struct unpack *u, int file)
 	}
 	from.verified = true;
 	from.check = (struct unpack_check){unpack_check_cancel, u->job->cancel};
-	from.process = u->job->processes ? &u->job->processes->decoder : NULL;
+	from.process = &u->processes->decoder;
+	from.consumer = &u->processes->extractor;
 	u->source = from;
 	return blob_open(&from, &u->blob, u->e);
 }
@@ -281,10 +282,10 @@ static int unpack_open(struct unpack *u, int file)
 	return recipe_writer_open(u->job->layer_dir, &u->recipe, u->e);
 }
 
-void layer_processes_stop(struct layer_processes *p)
+void layer_processes_done(struct layer_processes *p)
 {
-	unpack_process_stop(&p->decoder);
-	unpack_process_stop(&p->extractor);
+	unpack_process_done(&p->decoder);
+	unpack_process_done(&p->extractor);
 }
 
 int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct err *e)
@@ -292,7 +293,12 @@ int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct
 	auto_close int file = job->blob->file ? openat(job->blob->dir, job->blob->file,
 						       O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
 					      : -1;
-	struct unpack u = {.job = job, .root = -1, .reported_ms = clock_mono_ms(), .e = e};
+	struct layer_processes own = {0};
+	struct unpack u = {.job = job,
+			   .processes = job->processes ? job->processes : &own,
+			   .root = -1,
+			   .reported_ms = clock_mono_ms(),
+			   .e = e};
 	int rc;
 
 	if (job->blob->file && file < 0)
@@ -307,13 +313,13 @@ int layer_unpack(const struct layer_job *job, struct layer_unpacked *ret, struct
 	if (rc == 0) {
 		*ret = u.result;
 		unpack_report_progress(&u, true);
-	} else if (job->processes) {
-		layer_processes_stop(job->processes);
 	}
 	recipe_writer_close(u.recipe);
 	digest_free(u.digest);
 	blob_close(u.blob);
 	fd_close_at(&u.root);
+	if (rc < 0 || !job->processes)
+		layer_processes_done(u.processes);
 	return rc;
 }
 

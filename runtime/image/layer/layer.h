@@ -27,7 +27,7 @@
 struct layer_processes {
 	struct unpack_process decoder, extractor;
 };
-void layer_processes_stop(struct layer_processes *p);
+void layer_processes_done(struct layer_processes *p);
 
 struct layer_job {
 	const struct ingest_blob *blob;

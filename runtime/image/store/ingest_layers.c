@@ -200,7 +200,7 @@ static void pipeline_advance(struct pipeline *p)
 
 static void pipeline_run(struct pipeline *p)
 {
-	CLEANUP(layer_processes_stop) struct layer_processes processes = {0};
+	CLEANUP(layer_processes_done) struct layer_processes processes = {0};
 
 	for (struct item *item; (item = pipeline_take(p));) {
 		if (item->reserved)

@@ -2,9 +2,9 @@
  * The protocol between the daemon and shoal-unpack.
  *
  * They take turns: the daemon sends a request, and the process sends one response. A message is a
- * header on a socket, and a body in a memory file that only the process maps. The daemon copies
- * each body before it uses it, so the process cannot change what has been validated or hashed. Both
- * sides come from one build, so the protocol has no versions.
+ * header on a socket, and a body in shared memory. The process can only read a request, and the
+ * daemon copies a response before it uses it, so nothing changes after it was validated or hashed.
+ * Both sides come from one build, so the protocol has no versions.
  */
 #pragma once
 

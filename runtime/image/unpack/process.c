@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -14,7 +15,6 @@
 
 #include "base/cancel.h"
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/fs/below.h"
 #include "base/spawn.h"
 
@@ -101,33 +101,57 @@ static void pair_close(int (*pair)[2])
 	fd_close_at(&(*pair)[1]);
 }
 
+/* The code is fixed, because callers take -ENOENT and others for faults of the request. */
+static int start_failed(int number, struct err *e)
+{
+	return err_set(e, -EIO, "cannot start %s: %s", program.path, strerror(number));
+}
+
+int unpack_process_map(struct unpack_process *p, struct err *e)
+{
+	auto_close int fd = -1;
+	void *memory;
+
+	if (p->memory)
+		return 0;
+	fd = memfd_create(UNPACK_PROGRAM, MFD_CLOEXEC);
+	if (fd < 0 || ftruncate(fd, sizeof *p->memory) < 0)
+		return start_failed(errno, e);
+	memory = mmap(NULL, sizeof *p->memory, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+	if (memory == MAP_FAILED)
+		return start_failed(errno, e);
+	p->memory = memory;
+	p->memory_fd = TAKE_FD(fd);
+	return 0;
+}
+
 int unpack_process_start(struct unpack_process *p, const char *name, int root, uid_t uid, gid_t gid,
 			 struct err *e)
 {
+	const struct timeval timeout = {.tv_usec = CHECK_MS * 1000L};
 	CLEANUP(pair_close) int sockets[2] = {-1, -1};
 	CLEANUP(pair_close) int parent[2] = {-1, -1};
-	auto_close int memory = -1;
 	pid_t pid;
 
-	if (program_check(e) < 0)
+	if (program_check(e) < 0 || unpack_process_map(p, e) < 0)
 		return -EIO;
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0)
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) < 0) {
 		sockets[0] = sockets[1] = -1; /* the kernel may have stored unused numbers */
-	else if (pipe2(parent, O_CLOEXEC) == 0)
-		memory = memfd_create(UNPACK_PROGRAM, MFD_CLOEXEC);
-	if (memory < 0 || ftruncate(memory, sizeof(struct unpack_memory)) < 0)
-		pid = -errno;
-	else
-		pid = program_spawn((struct spawn){.stdio = {sockets[0], parent[0], SPAWN_KEEP},
-						   .extra = {memory, root, program.fd},
-						   .n_extra = 3,
-						   .flags = SPAWN_BLOCK_SIGNALS},
-				    name, uid, gid);
-	/* The code is fixed, because callers take -ENOENT and others for faults of the request. */
+		return start_failed(errno, e);
+	}
+	if (setsockopt(sockets[1], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout) < 0 ||
+	    pipe2(parent, O_CLOEXEC) < 0)
+		return start_failed(errno, e);
+	pid = program_spawn((struct spawn){.stdio = {sockets[0], parent[0], SPAWN_KEEP},
+					   .extra = {p->memory_fd, root, program.fd},
+					   .n_extra = 3,
+					   .flags = SPAWN_BLOCK_SIGNALS},
+			    name, uid, gid);
 	if (pid < 0)
-		return err_set(e, -EIO, "cannot start %s: %s", program.path, strerror(-pid));
-	*p = (struct unpack_process){pid, TAKE_FD(sockets[1]), TAKE_FD(parent[1]), TAKE_FD(memory),
-				     0};
+		return start_failed(-pid, e);
+	p->pid = pid;
+	p->socket = TAKE_FD(sockets[1]);
+	p->parent_pipe = TAKE_FD(parent[1]);
 	return 0;
 }
 
@@ -139,9 +163,8 @@ static int process_reap(struct unpack_process *p)
 	(void)kill(p->pid, SIGKILL);
 	close(p->socket);
 	close(p->parent_pipe);
-	close(p->memory);
 	status = spawn_wait(p->pid, SPAWN_NO_TIMEOUT);
-	*p = (struct unpack_process){0};
+	p->pid = 0;
 	return status;
 }
 
@@ -149,6 +172,16 @@ void unpack_process_stop(struct unpack_process *p)
 {
 	if (p->pid)
 		(void)process_reap(p);
+}
+
+void unpack_process_done(struct unpack_process *p)
+{
+	unpack_process_stop(p);
+	if (p->memory) {
+		(void)munmap(p->memory, sizeof *p->memory);
+		close(p->memory_fd);
+	}
+	*p = (struct unpack_process){0};
 }
 
 void unpack_process_interrupt(struct unpack_process *p)
@@ -194,38 +227,42 @@ int unpack_process_send(struct unpack_process *p, struct unpack_header h, const 
 		message.msg_control = &control;
 		message.msg_controllen = sizeof control;
 	}
-	errno = ENOMEM; /* the reason for a short write */
-	if (h.size && pwrite(p->memory, body, h.size, 0) != h.size)
-		return channel_failed(e);
+	if (h.size && body != p->memory->request)
+		memmove(p->memory->request, body, h.size);
 	/* The socket is full only if the process responds without reading. */
 	if (sendmsg(p->socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT) >= 0)
 		return 0;
 	return errno == EPIPE || errno == ECONNRESET ? process_died(p, e) : channel_failed(e);
 }
 
-int unpack_process_read(const struct unpack_process *p, void *to, size_t n, struct err *e)
+void unpack_process_read(const struct unpack_process *p, void *to, size_t n)
 {
-	errno = ENOMEM;
-	if (n && pread(p->memory, to, n, offsetof(struct unpack_memory, response)) != (ssize_t)n)
-		return channel_failed(e);
-	return 0;
+	memcpy(to, p->memory->response, n);
+	atomic_signal_fence(
+		memory_order_seq_cst); /* the compiler must not read the original again */
 }
 
-static int process_wait(struct unpack_process *p, struct unpack_check check, struct err *e)
+/* Receives a header of the right length. */
+static int process_wait(struct unpack_process *p, struct unpack_check check,
+			struct unpack_header *ret, struct err *e)
 {
 	while (p->waited_ms < program.stall_ms) {
-		uint64_t start = clock_mono_ms();
-		int ready = poll(&(struct pollfd){p->socket, POLLIN, 0}, 1, CHECK_MS), rc;
-		uint64_t waited;
+		uint64_t start = clock_mono_ms(), waited;
+		ssize_t n = recv(p->socket, ret, sizeof *ret, MSG_TRUNC);
+		int rc;
 
-		if (ready < 0 && errno != EINTR)
+		if (n == 0 || (n < 0 && errno == ECONNRESET))
+			return process_died(p, e);
+		if (n < 0 && errno != EAGAIN && errno != EINTR)
 			return channel_failed(e);
 		/* The time for which the daemon itself was suspended does not count. */
 		waited = clock_mono_ms() - start;
 		p->waited_ms += MIN_OF(waited, (uint64_t)CHECK_MS);
 		rc = check.run ? check.run(check.arg, e) : 0;
-		if (rc < 0 || ready > 0)
+		if (rc < 0)
 			return rc;
+		if (n > 0)
+			return n == sizeof *ret ? 0 : unpack_invalid(e);
 	}
 	unpack_process_stop(p);
 	return err_set(e, -EIO,
@@ -239,25 +276,21 @@ static int process_error(const struct unpack_process *p, const struct unpack_hea
 			 struct err *e)
 {
 	char text[ERR_MSG_MAX] = "";
-	int rc;
 
 	if (h->type < -EHWPOISON || h->size >= sizeof text)
 		return unpack_invalid(e);
-	rc = unpack_process_read(p, text, h->size, e);
-	return rc < 0 ? rc : err_set(e, h->type == -ECANCELED ? -EIO : h->type, "%s", text);
+	unpack_process_read(p, text, h->size);
+	return err_set(e, h->type == -ECANCELED ? -EIO : h->type, "%s", text);
 }
 
 int unpack_process_receive(struct unpack_process *p, struct unpack_check check,
 			   struct unpack_header *ret, struct err *e)
 {
-	ssize_t n = process_wait(p, check, e);
+	int rc = process_wait(p, check, ret, e);
 
-	if (n < 0)
-		return (int)n;
-	n = recv(p->socket, ret, sizeof *ret, MSG_TRUNC | MSG_DONTWAIT);
-	if (n <= 0)
-		return n == 0 || errno == ECONNRESET ? process_died(p, e) : channel_failed(e);
-	if (n != sizeof *ret || ret->size > LIMIT_UNPACK_RESPONSE)
+	if (rc < 0)
+		return rc;
+	if (ret->size > LIMIT_UNPACK_RESPONSE)
 		return unpack_invalid(e);
 	return ret->type < 0 ? process_error(p, ret, e) : 0;
 }

@@ -7,8 +7,8 @@
 
 #include <sys/types.h>
 
-#include "base/buf.h"
 #include "base/err.h"
+#include "base/mem.h"
 #include "runtime/image/unpack/channel.h"
 
 struct unpack_config {
@@ -37,10 +37,13 @@ int unpack_check_cancel(void *cancel, struct err *e);
 /* A zeroed process is not running. */
 struct unpack_process {
 	pid_t pid;
-	int socket, parent_pipe, memory;
-	uint64_t waited_ms; /* since the caller last reset it, to record progress */
+	int socket, parent_pipe, memory_fd;
+	struct unpack_memory *memory; /* stays until unpack_process_done() */
+	uint64_t waited_ms;           /* since the caller last reset it, to record progress */
 };
 
+/* Creates `p->memory` early. A body that is written to its `request` need not be copied. */
+int unpack_process_map(struct unpack_process *p, struct err *e);
 /* Starts the process for the task `name`. `root` may be -1. It creates files with the given IDs. */
 int unpack_process_start(struct unpack_process *p, const char *name, int root, uid_t uid, gid_t gid,
 			 struct err *e);
@@ -54,11 +57,13 @@ int unpack_process_send(struct unpack_process *p, struct unpack_header h, const 
 int unpack_process_receive(struct unpack_process *p, struct unpack_check check,
 			   struct unpack_header *ret, struct err *e);
 /* Copies the first `n` bytes of the response's body. */
-int unpack_process_read(const struct unpack_process *p, void *to, size_t n, struct err *e);
+void unpack_process_read(const struct unpack_process *p, void *to, size_t n);
 /* Asks the process to clean up and exit, and kills it after LIMIT_UNPACK_STOP_MS. */
 void unpack_process_interrupt(struct unpack_process *p);
 /* Kills and reaps the process, if it is running. */
 void unpack_process_stop(struct unpack_process *p);
+/* Also releases its memory, and zeroes it. */
+void unpack_process_done(struct unpack_process *p);
 
 /* Sets and returns the error for a response that a correct process would not send. */
 int unpack_invalid(struct err *e);

@@ -17,7 +17,7 @@ struct unpack_memory *unpack_serve_map(void)
 	void *p = mmap(NULL, sizeof(struct unpack_memory), PROT_READ | PROT_WRITE, MAP_SHARED,
 		       UNPACK_FD_MEMORY, 0);
 
-	return p == MAP_FAILED ? NULL : p;
+	return p == MAP_FAILED || mprotect(p, LIMIT_UNPACK_BLOCK, PROT_READ) < 0 ? NULL : p;
 }
 
 bool unpack_serve_receive(struct unpack_header *ret, int *ret_fd)

@@ -85,9 +85,8 @@ static int job_receive(const struct unpack_job *job, struct unpack_process *p, s
 	if (h.type > UNPACK_DONE)
 		return unpack_invalid(e);
 	batch = xmalloc(h.size + 1);
-	rc = unpack_process_read(p, batch, h.size, e);
-	if (rc == 0)
-		rc = unpack_reports_parse(batch, h.size, job->report, job->arg, e);
+	unpack_process_read(p, batch, h.size);
+	rc = unpack_reports_parse(batch, h.size, job->report, job->arg, e);
 	return rc < 0 ? rc : h.type;
 }
 
@@ -131,7 +130,7 @@ static int job_exchange_mounted(const struct unpack_job *job, struct unpack_proc
 
 int unpack_run(const struct unpack_job *job, struct err *e)
 {
-	CLEANUP(unpack_process_stop) struct unpack_process own = {0};
+	CLEANUP(unpack_process_done) struct unpack_process own = {0};
 	const bool mounts = job->task->access == UNPACK_MOUNT;
 	const bool chroots = !mounts && job->task->access != UNPACK_NO_FILES;
 	struct unpack_process *p = mounts && job->process ? job->process : &own;

@@ -220,7 +220,7 @@ static void trusted_attributes_need_their_own_access(void **state)
 
 static void a_kept_process_cannot_change_a_finished_directory(void **state)
 {
-	struct unpack_process process = {0};
+	CLEANUP(unpack_process_done) struct unpack_process process = {0};
 
 	assert_ok(run(&mounted, probe_kept_dir, &process), &e);
 	assert_int_equal(run(&mounted, probe_kept_dir, &process), -EROFS);
@@ -231,13 +231,13 @@ static void a_kept_process_cannot_change_a_finished_directory(void **state)
 
 static void a_busy_process_dies_when_the_daemons_descriptors_close(void **state)
 {
-	struct unpack_process process = {0};
+	CLEANUP(unpack_process_done) struct unpack_process process = {0};
 
 	assert_ok(run(&mounted, probe_survival, &process), &e);
 	close(process.socket);
-	close(process.memory);
 	close(process.parent_pipe);
 	assert_int_equal(spawn_wait(process.pid, 30000), SIGKILL);
+	process.pid = 0;
 }
 
 int main(int argc, char **argv)

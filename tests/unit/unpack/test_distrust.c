@@ -3,6 +3,8 @@
  */
 #include "unit/unpack/fixture.h"
 
+#include <sys/syscall.h>
+
 #include "base/clock.h"
 #include "base/limits/image.h"
 #include "base/spawn.h"
@@ -10,7 +12,19 @@
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/layer/layer_extract.h"
 
-enum action { FINISH, CRASH, EXIT, SPIN, READ_FOREVER, SEND, REPORT, REPORT_LONG, CLEAN_UP, DEEP };
+enum action {
+	FINISH,
+	CRASH,
+	EXIT,
+	SPIN,
+	READ_FOREVER,
+	SEND,
+	REPORT,
+	REPORT_LONG,
+	CLEAN_UP,
+	DEEP,
+	CHANGE_INPUT
+};
 
 /* The input of the task and of the decoder, which tells them what to do. */
 struct script {
@@ -71,6 +85,8 @@ static int script_run(const struct unpack_io *io, struct err *why)
 		     i <= LIMIT_LAYER_DEPTH && mkdirat(dir, "d", 0700) == 0; i++)
 			dir = openat(dir, "d", O_DIRECTORY);
 		return 0;
+	case CHANGE_INPUT:
+		return syscall(SYS_getrandom, p, 1, 0) < 0 ? -errno : 0;
 	default:
 		return 0;
 	}
@@ -154,6 +170,11 @@ static void wrong_output_of_the_decoder_fails_the_digest(void **state)
 {
 	assert_fails(unpack(SCRIPT(.magic = GZIP, .header.size = LIMIT_UNPACK_BLOCK)), -EBADMSG,
 		     "digest mismatch");
+}
+
+static void the_extractor_cannot_change_the_bytes_that_are_hashed(void **state)
+{
+	assert_int_equal(unpack(SCRIPT(.action = CHANGE_INPUT)), -EFAULT);
 }
 
 static void reported_paths_and_created_files_are_checked(void **state)
@@ -253,6 +274,7 @@ int main(int argc, char **argv)
 		CASE(a_process_without_progress_is_killed),
 		CASE(invalid_responses_are_refused),
 		CASE(wrong_output_of_the_decoder_fails_the_digest),
+		CASE(the_extractor_cannot_change_the_bytes_that_are_hashed),
 		CASE(reported_paths_and_created_files_are_checked),
 		CASE(a_member_outside_of_its_archive_is_refused),
 		CASE(reports_that_fill_a_response_arrive_completely),
