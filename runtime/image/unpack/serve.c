@@ -40,8 +40,10 @@ bool unpack_serve_receive(struct unpack_header *ret, int *ret_fd)
 
 void unpack_serve_send(struct unpack_header h)
 {
-	if (write(UNPACK_FD_SOCKET, &h, sizeof h) < 0)
-		_exit(EXIT_FAILURE);
+	/* The daemon's time limit ends the retries. */
+	while (write(UNPACK_FD_SOCKET, &h, sizeof h) < 0)
+		if (errno != ENOBUFS && errno != ENOMEM)
+			_exit(EXIT_FAILURE);
 }
 
 void unpack_serve_error(struct unpack_memory *memory, int code, const struct err *why)
