@@ -9,6 +9,7 @@
 
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
+#include "base/time/retention.h"
 #include "manager/netmap/netmap_impl.h"
 #include "manager/rules/proxy_routes.h"
 
@@ -69,7 +70,7 @@ size_t ring_since(const struct net *n, uint64_t version)
 	size_t found = 0;
 
 	while (found < n->count && found < RING_NEAR &&
-	       n->ring[(n->first + n->count - 1 - found) % RING].version > version)
+	       n->ring[(n->first + n->count - 1 - found) % n->capacity].version > version)
 		found++;
 	return found;
 }
@@ -78,21 +79,22 @@ size_t ring_since(const struct net *n, uint64_t version)
 static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 {
 	struct ring_item *item = e->changed ? &n->ring[e->at] : NULL;
+	size_t full = retention_records(RING);
 
 	m->changes++;
 	if (item && item->version == e->changed && strcmp(item->task, e->peer.task) == 0)
 		item->outdated = true;
-	if (n->count == n->capacity && n->capacity < RING) { /* It wraps only at its full size. */
-		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), (size_t)RING);
+	if (n->count == n->capacity && n->capacity < full) { /* It wraps only at its full size. */
+		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), full);
 		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
 	}
 	assert(n->ring);
-	if (n->count == RING) {
+	if (n->count == full) {
 		n->ring_start = n->ring[n->first].version;
-		n->first = (n->first + 1) % RING;
+		n->first = (n->first + 1) % n->capacity;
 		n->count--;
 	}
-	e->at = (n->first + n->count++) % RING;
+	e->at = (n->first + n->count++) % n->capacity;
 	e->changed = n->version = store_version(m->store);
 	item = &n->ring[e->at];
 	*item = (struct ring_item){.version = n->version};
@@ -306,7 +308,7 @@ static struct frame *delta_make(struct net *n, uint64_t from)
 	size_t said = 0;
 
 	for (size_t i = n->count; i-- > 0 && said < RING_NEAR;) {
-		const struct ring_item *item = &n->ring[(n->first + i) % RING];
+		const struct ring_item *item = &n->ring[(n->first + i) % n->capacity];
 		struct entry *e;
 
 		if (item->version <= from)

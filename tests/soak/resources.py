@@ -16,6 +16,7 @@ from pathlib import Path
 from trafficlib import host, run, socket_in
 
 CGROUPS = Path("/sys/fs/cgroup")
+CLUSTER_PORT = 2377
 NLM_DUMP_REQUEST, NLMSG_ERROR, NLMSG_DONE = 0x301, 2, 3
 RTM_GETNEIGH, NUD_PERMANENT = 30, 0x80
 # The type and the address family of each rtnetlink dump.
@@ -156,6 +157,12 @@ def heap_usage(swarm, node):
         return {"heap bytes": int(probe.recv(32)) - log, "Raft log bytes": log}
 
 
+def peer_connections(pid):
+    """Counts a daemon's open connections on the cluster port."""
+    rows = map(str.split, Path(f"/proc/{pid}/net/tcp").read_text().splitlines()[1:])
+    return sum(f":{CLUSTER_PORT:04X}" in row[1] + " " + row[2] and row[9] != "0" for row in rows)
+
+
 def sample(swarm):
     """Returns a sample for trend.py. A node's helpers are all of its processes other than the daemon."""
     result = {}
@@ -166,6 +173,8 @@ def sample(swarm):
             with unless_gone():
                 usage.update({f"helpers' {name}": value for name, value in process_usage(pid).items()})
         usage.update({**process_usage(swarm.daemon(node)), **heap_usage(swarm, node)})
+        usage["peer connections"] = peer_connections(swarm.daemon(node))
+        usage["descriptors"] -= usage["peer connections"]
         result.update({f"{node} {name}": value for name, value in usage.items()})
     return result
 

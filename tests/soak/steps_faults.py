@@ -103,6 +103,8 @@ def node_replacement(swarm):
         targets = [swarm.socket(node) for node in swarm.nodes if node != "w2"]
         status, output = migrate([swarm.socket("w2")], targets, "--node=w2=w1", stack)
         assert status == 0, output
+        for journal in swarm.get("m1", "/configs", name="shoal-migrate"):  # It is kept for a rollback.
+            swarm.raw("m1", "DELETE", f"/configs/{journal['ID']}")
     finally:
         if swarm.get("w2", "/info")["Swarm"]["LocalNodeState"] != "inactive":
             swarm.post("w2", "/swarm/leave?force=1")

@@ -22,7 +22,8 @@ TOLERANCES = {
 }
 # These fill or cycle more slowly than a window, so they are checked against their limits instead.
 CEILINGS = {
-    "* Raft log bytes": 24 * MIB,
+    "* peer connections": 24,  # Sessions gradually collect on the managers that fail least.
+    "* Raft log bytes": 4 * MIB,
     "* Raft directory bytes": 80 * MIB,  # up to three open segments of 8 MiB, the closed ones and two snapshots
     "* Raft directory files": 64,
     "* largest WAL bytes": 8 * MIB,  # SQLite reuses a write-ahead log after 1,000 pages
