@@ -24,11 +24,13 @@
 /* Taking a snapshot */
 
 /*
- * Returns the log size that suits the size of the state. It
- * lowers the options' sizes for a small swarm, because libraft keeps the whole log in memory.
+ * Returns the log size that suits the size of the state. It lowers the default sizes for a small
+ * swarm, because libraft keeps the whole log in memory.
  */
 static uint64_t proportional_log_bytes(const struct raft_node *n)
 {
+	if (n->fixed_log_size)
+		return UINT64_MAX;
 	return MAX_OF(LOG_BYTES_MIN, LOG_PER_SNAPSHOT * n->size.snapshot_bytes);
 }
 
