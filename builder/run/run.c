@@ -109,7 +109,7 @@ static int run_process(struct run_mounts *m, const struct strs *lowers, int *ret
 		.secret_env = m->secret_env,
 		.user = run->user,
 		.cwd = run->cwd,
-		.root = {{lowers->v, lowers->n}, w->upper, w->work, w->options},
+		.root = {{lowers->v, lowers->n}, w->upper, w->work, w->options, NULL},
 		.scratch_dir = w->dir,
 		.mounts = m->list.v,
 		.n_mounts = m->list.n,
