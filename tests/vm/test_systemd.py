@@ -7,7 +7,7 @@ import pytest
 
 import vmlib
 
-FILES = ["check_systemd"]
+FILES = ["check_systemd", "check_unit"]
 CHECKS = vmlib.checks(*FILES)
 KERNELS = {"v2": "", "v1": "systemd.unified_cgroup_hierarchy=0"}
 pytestmark = pytest.mark.skipif(vmlib.missing() is not None, reason=vmlib.missing() or "")

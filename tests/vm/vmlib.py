@@ -63,7 +63,7 @@ def copy_libraries(program, into):
 
 def fill(tree, image, wanted, init):
     """What the kernel unpacks at its start: busybox, modules, our programs and the checks."""
-    for folder in "bin dev proc sys low root modules shoal/bin shoal/lib shoal/checks".split():
+    for folder in "bin dev proc sys low root modules shoal/bin shoal/lib shoal/checks shoal/units".split():
         (tree / folder).mkdir(parents=True)
     shutil.copy(shutil.which("busybox"), tree / "bin/busybox")
     shutil.copy(HERE / "guest" / init, tree / "init")
@@ -75,6 +75,8 @@ def fill(tree, image, wanted, init):
         if name in ("shoal", "shoald"):
             copy_libraries(BUILD / "bin" / name, tree / "shoal/lib")
     vmimage.call(vmimage.TOP / "deploy/mkimage", IMAGE, tree / "shoal/image.tar")
+    for name in "shoald.service", "shoald.socket", "shoal.slice":
+        shutil.copy(vmimage.TOP / "deploy" / name, tree / "shoal/units")
     for name in HOST_LIBS:
         shutil.copy(vmimage.TOP / "tests/host" / name, tree / "shoal/checks")
     for path in (HERE / "guest").glob("*.*"):
