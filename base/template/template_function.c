@@ -126,6 +126,12 @@ static int call_truncate(json_t **args, size_t n, json_t **ret, struct err *e)
 	return 0;
 }
 
+/* printf() would take a negative width as a positive one, of any size. */
+static int pad_width(const json_t *v)
+{
+	return (int)MIN_OF(MAX_OF(json_integer_value(v), 0), PRINTF_WIDTH);
+}
+
 static int call_pad(json_t **args, size_t n, struct buf *b, struct err *e)
 {
 	if (!json_is_string(args[0]) || !json_is_integer(args[1]) || !json_is_integer(args[2]))
@@ -133,9 +139,8 @@ static int call_pad(json_t **args, size_t n, struct buf *b, struct err *e)
 			e, "pad takes a string and the numbers of spaces before and after it");
 	if (!json_string_length(args[0]))
 		return 0;
-	(void)buf_addf(b, "%*s%s%*s", (int)MIN_OF(json_integer_value(args[1]), 1000), "",
-		       json_string_value(args[0]), (int)MIN_OF(json_integer_value(args[2]), 1000),
-		       "");
+	(void)buf_addf(b, "%*s%s%*s", pad_width(args[1]), "", json_string_value(args[0]),
+		       pad_width(args[2]), "");
 	return 0;
 }
 

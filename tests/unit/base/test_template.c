@@ -130,6 +130,8 @@ static void execution_is_limited(void **state)
 
 	for (size_t i = 0; i * i <= LIMIT_TEMPLATE_STEPS; i++)
 		json_array_append_new(v, json_true());
+	assert_ok(template_execute("{{pad \"a\" -2000000000 -1}}", v, &options, &b, &e), &e);
+	assert_string_equal(buf_text(&b), "a");
 	assert_ok(template_execute("{{range $}}{{end}}", v, &options, &b, &e), &e);
 	assert_int_equal(
 		template_execute("{{range $}}{{range $}}{{end}}{{end}}", v, &options, &b, &e),
