@@ -189,6 +189,21 @@ static int load_damaged(struct err *e, const char *why)
 	return err_set(e, -EBADMSG, "the snapshot of the cluster state is corrupt: %s", why);
 }
 
+static int load_insert(struct store_load *l, const struct object *o, struct err *e)
+{
+	size_t names = tree_size(l->roots.names);
+
+	if (!o->id)
+		return load_damaged(e, "an object has no ID");
+	if (store_find_id(l->roots.kinds[o->kind], o->id))
+		return load_damaged(e, "two objects have the same ID");
+	store_roots_put(&l->roots, NULL, o);
+	l->count++;
+	if (object_name(o) && tree_size(l->roots.names) == names)
+		return load_damaged(e, "two objects have the same name");
+	return 0;
+}
+
 static int object_load(struct store_load *l, uint64_t kind, uint64_t version, const uint8_t *p,
 		       size_t n, struct err *e)
 {
@@ -201,12 +216,7 @@ static int object_load(struct store_load *l, uint64_t kind, uint64_t version, co
 	if (rc < 0)
 		return rc;
 	o->version.index = version;
-	if (o->id) {
-		store_roots_put(&l->roots, NULL, o);
-		l->count++;
-	} else {
-		rc = load_damaged(e, "an object has no ID");
-	}
+	rc = load_insert(l, o, e);
 	object_unref(o);
 	return rc;
 }

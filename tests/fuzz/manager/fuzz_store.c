@@ -11,7 +11,7 @@
  * Covers: model/wire/backup.c
  */
 #include "fuzz/input.h"
-#include "manager/store/store.h"
+#include "manager/store/store_impl.h"
 #include "model/wire/backup.h"
 
 #define SEPARATOR "\n--\n"
@@ -79,6 +79,7 @@ static void store_check(struct store *s)
 	for (enum object_kind kind = KIND_CLUSTER; kind < KIND_LIMIT; kind++)
 		if (store_count(s, kind))
 			kind_delete(s, kind);
+	assert(!s->now.names && !s->now.terms && !s->now.service_tasks && !s->now.node_tasks);
 	store_free(copy);
 	store_free(s);
 }
