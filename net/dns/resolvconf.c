@@ -5,6 +5,7 @@
  */
 #include "net/dns/resolvconf.h"
 
+#include <ctype.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,10 +22,10 @@ static const char *word(const char **at, const char *end, size_t *ret_len)
 {
 	const char *p = *at;
 
-	while (p < end && (*p == ' ' || *p == '\t' || *p == '\r'))
+	while (p < end && (*p == ' ' || iscntrl((unsigned char)*p)))
 		p++;
 	*at = p;
-	while (*at < end && **at != ' ' && **at != '\t' && **at != '\r')
+	while (*at < end && **at != ' ' && !iscntrl((unsigned char)**at))
 		(*at)++;
 	*ret_len = (size_t)(*at - p);
 	return *ret_len > 0 ? p : NULL;
