@@ -146,7 +146,7 @@ def test_the_programs_have_stack_protection_and_fortification(tree):
     # A static program has these symbols from glibc in any case, so check how each source file was compiled.
     commands = [(os.path.relpath(c["file"], TOP), set(c["command"].split()))
                 for c in json.loads((BUILD / "compile_commands.json").read_text())
-                if not c["file"].startswith((f"{TOP}/tests/", f"{TOP}/bench/", f"{BUILD}/tests/"))]
+                if not re.search(r" -o (tests|bench)/", c["command"])]
     weak = {file for file, flags in commands
             if not {"-fstack-protector-strong", "-D_FORTIFY_SOURCE=2", "-O2"} <= flags
             or {"-fno-stack-protector", "-U_FORTIFY_SOURCE"} & flags}
