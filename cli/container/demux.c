@@ -31,7 +31,10 @@ static int system_take(struct demux *d, const uint8_t *p, size_t n, struct err *
 
 	memcpy(d->system + d->system_len, p, MIN_OF(n, space));
 	d->system_len += MIN_OF(n, space);
-	return d->left > n ? 0 : err_set(e, -ECONNABORTED, "%s", d->system);
+	if (d->left > n)
+		return 0;
+	return err_set(e, -ECONNABORTED, "%s",
+		       *d->system ? d->system : "the daemon aborted the stream; check its log");
 }
 
 static int body_take(struct demux *d, const uint8_t *p, size_t n, struct err *e)

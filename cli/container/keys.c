@@ -58,11 +58,15 @@ void keys_done(struct keys *k)
 bool keys_take(struct keys *k, const char *typed, size_t n, struct buf *ret)
 {
 	for (size_t i = 0; i < n; i++) {
-		/* On a mismatch, the keys held back so far were ordinary input. */
-		if ((uint8_t)typed[i] != k->v[k->typed]) {
-			(void)buf_add(ret, k->v, k->typed);
-			k->typed = 0;
-		}
+		size_t held = k->typed;
+
+		/* The held keys were ordinary input, except for those that can still begin a match.
+		 */
+		while (k->typed && ((uint8_t)typed[i] != k->v[k->typed] ||
+				    memcmp(k->v, k->v + held - k->typed, k->typed) != 0))
+			k->typed--;
+		if (held > k->typed)
+			(void)buf_add(ret, k->v, held - k->typed);
 		if ((uint8_t)typed[i] != k->v[k->typed])
 			(void)buf_addc(ret, typed[i]);
 		else if (++k->typed == k->n)

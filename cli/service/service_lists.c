@@ -417,7 +417,7 @@ static int network_find(struct cli *c, const struct task_spec *t, const char *na
 	for (*ret = 0; rc == 0 && *ret < t->networks.n; ++*ret) {
 		const char *target = t->networks.v[*ret].target;
 
-		if (target && (strcmp(target, n.id) == 0 || strcmp(target, n.name) == 0))
+		if (text_is(target, n.id) || text_is(target, n.name))
 			break;
 	}
 	table_done(&network_view_table, &n);
