@@ -109,6 +109,8 @@ static void description_take(struct node_description *to, const struct node_desc
 		to->uplink_mtu = uplink_mtu;
 	if (to->proxy && to->proxy->error && strlen(to->proxy->error) > ERR_MSG_MAX)
 		to->proxy->error[ERR_MSG_MAX] = '\0';
+	to->resources.nano_cpus = MAX_OF(to->resources.nano_cpus, (int64_t)0);
+	to->resources.memory = MAX_OF(to->resources.memory, (int64_t)0);
 	generics_add_valid(&reported->resources.generic, &offered);
 	generics_done(&to->resources.generic);
 	to->resources.generic = offered;
