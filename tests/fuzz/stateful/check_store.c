@@ -58,9 +58,11 @@ static void task_verify(const struct store *s, const struct task *t, struct strm
 			resource_claim(owners, &t->o, a->network, address);
 }
 
-/* Each session's welcome lists the managers' addresses, and each table the data paths. */
 static void node_verify(const struct node *n)
 {
+	if (n->description.resources.nano_cpus < 0 || n->description.resources.memory < 0)
+		script_fail("node %s has negative resources", n->o.id);
+	/* Each session's welcome lists the managers' addresses, and each table the data paths. */
 	if (strlen(str_or_empty(n->data_addr)) >= 2 * (size_t)STREAM_ADDRESS_MAX ||
 	    (n->manager &&
 	     strlen(str_or_empty(n->manager->addr)) >= 2 * (size_t)STREAM_ADDRESS_MAX))

@@ -15,10 +15,11 @@
 #include "api/stack/stacks.h"
 #include "base/file.h"
 #include "fuzz/stateful/stateful.h"
-#include "manager/controller/controller.h"
+#include "manager/controller/controller_impl.h"
 #include "sim/daemon/socket.h"
 
 #define TASKS_MAX 100
+#define STALL_MS 2000
 #define RESTART_MS 500
 #define STOP_MAX_MS 60000
 
@@ -29,6 +30,7 @@ static struct {
 	struct api_auth *auth;
 	struct swarm_events *events;
 } parts;
+static bool overloaded;
 
 struct host *daemon_host(void)
 {
@@ -47,17 +49,37 @@ struct store *daemon_store(void)
 
 bool simulation_is_overloaded(void)
 {
-	return daemon_store() && store_count(daemon_store(), KIND_TASK) > TASKS_MAX;
+	return overloaded;
 }
 
-/* Stops the controllers of an overloaded swarm or plan, which would create many more tasks. */
-WRAPS(controller_run);
-int64_t __wrap_controller_run(struct controller *c, struct controller *const *all, size_t n,
-			      struct controller_step *step)
+/* Slows down a swarm or a plan with too many tasks, so that it creates few more before its end. */
+WRAPS(controller_task_new);
+struct task *__wrap_controller_task_new(struct controller_step *step, const struct service *svc,
+					uint64_t slot, enum task_state desired)
 {
-	if (store_count(step->store, KIND_TASK) > TASKS_MAX)
-		return CONTROLLER_IDLE;
-	return __real_controller_run(c, all, n, step);
+	if (store_count(step->store, KIND_TASK) + step->out->n > TASKS_MAX) {
+		overloaded = true;
+		daemon_host()->node.stalled_until = rig->sim.now + STALL_MS * SIM_MS;
+	}
+	return __real_controller_task_new(step, svc, slot, desired);
+}
+
+static uint64_t plan_clock_ms(void *unused)
+{
+	static uint64_t ms;
+
+	return ms += STALL_MS;
+}
+
+/* A plan computes until its time slice ends, but computing takes no simulated time. */
+WRAPS(plan_run);
+void __wrap_plan_run(struct plan *p, const struct world *world, void (*done)(void *arg), void *arg)
+{
+	static struct world hurried;
+
+	hurried = *world;
+	hurried.mono_ms = plan_clock_ms;
+	__real_plan_run(p, &hurried, done, arg);
 }
 
 /* Real descriptors are polled ever more rarely, because that costs more than simulated events. */
@@ -164,6 +186,7 @@ void simulation_open(void)
 {
 	struct host *h;
 
+	overloaded = false;
 	rig = xcalloc(1, sizeof *rig);
 	sim_init(&rig->sim, &(struct sim_options){.seed = 1, .trace = getenv("SHOAL_FUZZ_TRACE")});
 	rig->wire.sim = &rig->sim;

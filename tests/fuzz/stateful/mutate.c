@@ -188,6 +188,25 @@ static char *part_mutate(const char *line)
 	return xasprintf("%.*s%s%s", (int)(at + 1 - line), line, text, at + 1 + strlen(old));
 }
 
+/* Gives about half of the line's numbers the same value, because an overflow often needs two. */
+static char *numbers_mutate(const char *line)
+{
+	auto_buf out = BUF_INIT(TEXT_MAX);
+	int64_t value = mutate_number();
+
+	for (const char *at; (at = strstr(line, "\":"));) {
+		size_t digits = strspn(at + 2, "-0123456789");
+
+		(void)buf_add(&out, line, (size_t)(at + 2 - line));
+		line = at + 2;
+		if (digits && mutate_random(2)) {
+			(void)buf_addf(&out, "%" PRId64, value);
+			line += digits;
+		}
+	}
+	return xasprintf("%s%s", buf_text(&out), line);
+}
+
 static char *request_generate(void)
 {
 	const struct api_route_name *r = api_all_routes;
@@ -243,7 +262,9 @@ static char *line_mutate(const char *line)
 
 	if (choice == 0)
 		return xasprintf("%s%s", sender_pick(line_is_peers(line)), strchrnul(line, ' '));
-	changed = choice > 2 ? body_mutate(line) : NULL;
+	if (choice == 1)
+		return numbers_mutate(line);
+	changed = choice > 3 ? body_mutate(line) : NULL;
 	return changed ? changed : part_mutate(line);
 }
 

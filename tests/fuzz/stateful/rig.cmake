@@ -21,6 +21,7 @@ else()
 endif()
 
 # Wrap each function for which the rig defines a wrapper.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${own})
 foreach(path ${own} ${simulated})
 	file(READ ${path} text)
 	string(REGEX MATCHALL "__wrap_[a-z_]+" options "${text}")
