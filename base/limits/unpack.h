@@ -9,3 +9,5 @@
 #define LIMIT_UNPACK_FILES 1024          /* descriptors of a process */
 #define LIMIT_UNPACK_STALL_MS 300000     /* time for one block of input */
 #define LIMIT_UNPACK_STOP_MS 2000        /* time to remove an unfinished file after an error */
+/* Bytes that a decoder may produce without consuming input. A block of bzip2 has up to 47 MB. */
+#define LIMIT_UNPACK_EXPANSION (64u << 20)

@@ -17,7 +17,7 @@ from disklib import own_daemon
 from enginelib import IMAGE, SHOALD
 from shimlib import is_gone
 from shoaldlib import Connection
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = [*needs.ENGINE, pytest.mark.slow]
 DATA = random.Random(0).randbytes(1 << 20)
@@ -95,6 +95,21 @@ def test_a_killed_process_fails_one_operation(daemon, name, task, victim):
     wait_for("nothing is left", lambda: not unpackers(daemon) and files_of(daemon) <= before)
     response = send(daemon, task, name).getresponse()
     assert response.status < 300 and b"error" not in response.read()
+
+
+def test_a_cancelled_copy_gets_time_to_clean_up(daemon, name):
+    connection, pids = begin(daemon, "copy", name)
+    os.kill(pids["copy"], signal.SIGSTOP)  # as if it waited for a slow file system
+    connection.close()
+    assert_stays("it outlives LIMIT_UNPACK_STOP_MS", Path(f"/proc/{pids['copy']}").exists, 3)
+    os.kill(pids["copy"], signal.SIGCONT)
+    wait_for("the processes have exited", lambda: not unpackers(daemon))
+
+
+def test_the_largest_block_of_bzip2_is_accepted(daemon, name):
+    zeros = copylib.file("zeros", bytes(70 << 20))  # more than LIMIT_UNPACK_EXPANSION
+    daemon.docker("create", "--name", name, IMAGE, "true")
+    assert copylib.put(daemon, name, "/", copylib.archive(zeros, compression="bz2")) == (200, "")
 
 
 def test_even_stopped_processes_die_with_the_daemon(daemon, name):

@@ -94,7 +94,8 @@ int copy_upload_run(const struct copy_upload *u, struct err *e)
 				       .input = upload_input,
 				       .report = upload_on_report,
 				       .arg = &t,
-				       .check = from.check};
+				       .check = from.check,
+				       .keeps_directory = true};
 
 	if (rc == 0)
 		rc = blob_open(&from, &t.blob, e);

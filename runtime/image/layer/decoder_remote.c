@@ -38,7 +38,9 @@ int decoder_remote_run(struct decoder_remote *r, struct decoding *d, struct err 
 		rc = remote_call(r, &h, d->in, e);
 	if (rc < 0)
 		return rc;
-	if (h.type > DECODER_FAILED || h.size > d->out_max || h.value > d->in_n ||
+	r->expansion = h.value < d->in_n ? 0 : r->expansion + h.size;
+	if (h.type > DECODER_FAILED || r->expansion > LIMIT_UNPACK_EXPANSION ||
+	    h.size > d->out_max || h.value > d->in_n ||
 	    (h.type != DECODER_FAILED && h.size == 0 && h.value > 0))
 		return unpack_invalid(e);
 	unpack_process_read(r->process, d->out, h.size);

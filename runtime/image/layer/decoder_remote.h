@@ -15,8 +15,9 @@ struct decoder_remote {
 	struct unpack_process *process; /* started if necessary; the caller stops it */
 	struct unpack_check check;
 	enum tar_compression compression;
-	bool begun;     /* the process has a decoder for this blob */
-	bool has_input; /* the process has the unconsumed input */
+	bool begun;       /* the process has a decoder for this blob */
+	bool has_input;   /* the process has the unconsumed input */
+	size_t expansion; /* bytes of output since it last consumed input */
 };
 
 /* Like the function `run` of a decoder. `d->out_max` must be LIMIT_UNPACK_BLOCK. */

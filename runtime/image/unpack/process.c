@@ -184,10 +184,10 @@ void unpack_process_done(struct unpack_process *p)
 	*p = (struct unpack_process){0};
 }
 
-void unpack_process_interrupt(struct unpack_process *p)
+void unpack_process_interrupt(struct unpack_process *p, int timeout_ms)
 {
 	if (p->pid && shutdown(p->socket, SHUT_WR) == 0)
-		(void)poll(&(struct pollfd){p->socket, POLLRDHUP, 0}, 1, LIMIT_UNPACK_STOP_MS);
+		(void)poll(&(struct pollfd){p->socket, POLLRDHUP, 0}, 1, timeout_ms);
 	unpack_process_stop(p);
 }
 

@@ -58,8 +58,8 @@ int unpack_process_receive(struct unpack_process *p, struct unpack_check check,
 			   struct unpack_header *ret, struct err *e);
 /* Copies the first `n` bytes of the response's body. */
 void unpack_process_read(const struct unpack_process *p, void *to, size_t n);
-/* Asks the process to clean up and exit, and kills it after LIMIT_UNPACK_STOP_MS. */
-void unpack_process_interrupt(struct unpack_process *p);
+/* Asks the process to clean up and exit, and kills it after the timeout. */
+void unpack_process_interrupt(struct unpack_process *p, int timeout_ms);
 /* Kills and reaps the process, if it is running. */
 void unpack_process_stop(struct unpack_process *p);
 /* Also releases its memory, and zeroes it. */

@@ -144,6 +144,7 @@ int unpack_run(const struct unpack_job *job, struct err *e)
 	if (rc == 0)
 		rc = mounts ? job_exchange_mounted(job, p, e) : job_exchange(job, p, -1, e);
 	if (rc < 0)
-		unpack_process_interrupt(p);
+		unpack_process_interrupt(p, job->keeps_directory ? LIMIT_UNPACK_STALL_MS
+								 : LIMIT_UNPACK_STOP_MS);
 	return rc;
 }

@@ -61,6 +61,9 @@ struct unpack_job {
 	unpack_report_cb *report; /* NULL if the task has no reports */
 	void *arg;
 	struct unpack_check check;
+	/* The directory stays after an error, so the task gets LIMIT_UNPACK_STALL_MS to clean up.
+	 */
+	bool keeps_directory;
 	/* Only with UNPACK_MOUNT, and optional: a process that keeps running after a success. */
 	struct unpack_process *process;
 };

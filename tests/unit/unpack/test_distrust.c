@@ -9,6 +9,7 @@
 #include "base/limits/image.h"
 #include "base/spawn.h"
 #include "runtime/image/archive/archive.h"
+#include "runtime/image/layer/blob.h"
 #include "runtime/image/layer/layer.h"
 #include "runtime/image/layer/layer_extract.h"
 
@@ -172,6 +173,20 @@ static void wrong_output_of_the_decoder_fails_the_digest(void **state)
 		     "digest mismatch");
 }
 
+static void output_without_consumed_input_is_limited(void **state)
+{
+	auto_close int fd = spawn_input(
+		SCRIPT(.magic = GZIP, .header = {0, LIMIT_UNPACK_BLOCK, sizeof(struct script)}),
+		sizeof(struct script));
+	auto_blob *blob = NULL;
+	const void *p;
+
+	assert_ok(blob_open_file(fd, true, &blob, &e), &e);
+	for (size_t i = 0; i < LIMIT_UNPACK_EXPANSION / LIMIT_UNPACK_BLOCK; i++)
+		assert_int_equal(blob_next(blob, &p, &e), LIMIT_UNPACK_BLOCK);
+	assert_fails((int)blob_next(blob, &p, &e), -EIO, "invalid response");
+}
+
 static void the_extractor_cannot_change_the_bytes_that_are_hashed(void **state)
 {
 	assert_int_equal(unpack(SCRIPT(.action = CHANGE_INPUT)), -EFAULT);
@@ -274,6 +289,7 @@ int main(int argc, char **argv)
 		CASE(a_process_without_progress_is_killed),
 		CASE(invalid_responses_are_refused),
 		CASE(wrong_output_of_the_decoder_fails_the_digest),
+		CASE(output_without_consumed_input_is_limited),
 		CASE(the_extractor_cannot_change_the_bytes_that_are_hashed),
 		CASE(reported_paths_and_created_files_are_checked),
 		CASE(a_member_outside_of_its_archive_is_refused),
