@@ -224,8 +224,7 @@ static int unpacker_calls(bool files, int parent_pipe)
 		rc = unpacker_allow_files(filter, parent_pipe);
 	if (rc == 0 && sanitizer_present)
 		rc = rules_allow(filter, sanitizer, ARRAY_LEN(sanitizer));
-	/* Before Linux 5.16 a filter turns on a slow mitigation, but this process has no secrets.
-	 */
+	/* Before Linux 5.16 a filter turns on a slow mitigation, which is not needed here. */
 	if (rc == 0)
 		rc = seccomp_attr_set(filter, SCMP_FLTATR_CTL_SSB, 1);
 	if (rc == 0)

@@ -109,8 +109,7 @@ void unpack_serve(struct unpack_memory *memory, const struct unpack_task *task, 
 		if (mount >= 0)
 			close(TAKE_FD(mount));
 		if (rc < 0) {
-			/* An earlier report may give the daemon an error, which then comes first.
-			 */
+			/* An error that an earlier report causes comes first. */
 			(void)server_exchange(&s, UNPACK_FLUSHED, NULL);
 			unpack_serve_error(memory, rc, &e);
 			return;

@@ -61,8 +61,7 @@ struct unpack_job {
 	unpack_report_cb *report; /* NULL if the task has no reports */
 	void *arg;
 	struct unpack_check check;
-	/* The directory stays after an error, so the task gets LIMIT_UNPACK_STALL_MS to clean up.
-	 */
+	/* The directory stays after an error, so cleaning up may take LIMIT_UNPACK_STALL_MS. */
 	bool keeps_directory;
 	/* Only with UNPACK_MOUNT, and optional: a process that keeps running after a success. */
 	struct unpack_process *process;
