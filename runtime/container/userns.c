@@ -152,9 +152,10 @@ int userns_set_fs_ids(uid_t uid, gid_t gid, struct err *e)
 	(void)setfsgid(gid);
 	(void)setfsuid(uid);
 	(void)prctl(PR_SET_DUMPABLE, dumpable == 1, 0, 0, 0);
-	if ((uid_t)setfsuid((uid_t)-1) != uid || (gid_t)setfsgid((gid_t)-1) != gid ||
-	    syscall(SYS_capset, &header, caps) < 0)
+	if ((uid_t)setfsuid((uid_t)-1) != uid || (gid_t)setfsgid((gid_t)-1) != gid)
 		return err_set(e, -EPERM, "cannot access files as user %u and group %u", uid, gid);
+	if (syscall(SYS_capset, &header, caps) < 0)
+		return err_sys(e, "cannot restore the capabilities");
 	return 0;
 }
 

@@ -64,7 +64,9 @@ def faults_of(sites):
         offsets[site.split()[1]].update(site.split(",")[1:])
     functions = {program: functions_at(program, sorted(some)) for program, some in offsets.items()}
     faults, namesakes = [], Counter()
-    for site, count in sites.items():
+    # The order of the code is the same in each run, unlike that of calls in several threads.
+    for site in sorted(sites, key=lambda site: ([int(at, 16) for at in site.split(",")[1:]], site)):
+        count = sites[site]
         call, program, error, writes, stack = site.split()
         if (program == "nft" and call not in NFT_CALLS) or stack.startswith("ld-linux"):
             continue

@@ -43,6 +43,7 @@ exec env --ignore-signal=CHLD cat
 VARYING = re.compile(r"\b[0-9a-z]{25}\b|[0-9a-f]{7,}|\d+")
 # The daemon creates these when it first needs them, and keeps them.
 PERMANENT = re.compile(r"/data/(audit/|overlays/mesh$|swarm/raft/(open|snapshot|\d+)-)")
+PERMANENT_RULES = re.compile(r"table bridge \w+|chain hairpin {[^}]*}")
 HIERARCHIES = cgrouplib.hierarchies()
 
 
@@ -58,7 +59,7 @@ DISCONNECTED = (ConnectionError, http.client.HTTPException)
 
 
 def until(what, condition, **options):
-    return wait_for(what, condition, DEADLINE_S, every=0.03, **options)
+    return wait_for(what, condition, DEADLINE_S, every=0.05, **options)
 
 
 def read(path):
@@ -171,8 +172,8 @@ class Sandbox:
 
     def rules(self):
         """Returns the lines of the firewall's rule set, with each element of a set on its own."""
-        return [part.strip() for part in re.split(r"[\n,{}]", self.run("nft", "--stateless", "list", "ruleset"))
-                if part.strip()]
+        text = PERMANENT_RULES.sub("", self.run("nft", "--stateless", "list", "ruleset"))
+        return [part.strip() for part in re.split(r"[\n,{}]", text) if part.strip()]
 
     def inventory(self, with_rules):
         """Counts the sandbox's objects by kind and name. The numbers and IDs in a name are replaced by N."""

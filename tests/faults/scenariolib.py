@@ -15,7 +15,7 @@ from fakeregistry import FakeRegistry
 from netnslib import network_of
 from netnslib import read as receive
 from sandboxlib import DEADLINE_S, VARYING, ApiError, Sandbox, read, until
-from waiting import PASSING, NotYet
+from waiting import NotYet
 
 IMAGE = "127.0.0.1:5000/base:1"
 SERVER = ["/bin/busybox", "httpd", "-f"]
@@ -53,7 +53,8 @@ def tar_of(members):
 
 def members_of(archive):
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
-        return {m.name: (m.type, m.mode, m.uid, m.gid, m.linkname, m.isfile() and (m.mtime, hash(tar.extractfile(m).read())),
+        return {m.name: (m.type, m.mode, m.uid, m.gid, m.linkname,
+                         m.isfile() and (m.mtime, hash(tar.extractfile(m).read())),
                          {key: value for key, value in m.pax_headers.items() if "xattr" in key}) for m in tar}
 
 
@@ -307,7 +308,8 @@ class Pull(Scenario):
     def observe(self):
         self.box.post("/containers/create?name=subject", {"Image": self.image, "Cmd": ["none"]})
         try:
-            return {**self.tree_in("subject"), "saved": len(members_of(self.box.request("GET", f"/images/{self.image}/get")))}
+            saved = members_of(self.box.request("GET", f"/images/{self.image}/get"))
+            return {**self.tree_in("subject"), "saved": len(saved)}
         finally:
             self.remove()
 
@@ -446,7 +448,8 @@ class Deploy(OnManager):
         return tasks[0]["ContainerStatus"]["PID"]
 
     def settle(self):
-        until("the task runs", lambda: not self.box.is_alive() or self.task_pid(), passing=(*PASSING, ApiError))
+        """It sends no requests, because their calls would count as the operation's."""
+        until("the task runs", lambda: not self.box.is_alive() or self.box.programs().count("busybox") == 2)
 
     def observe(self):
         pid = self.task_pid()
@@ -469,7 +472,8 @@ class Backup(OnManager):
 
     def observe(self):
         """A restore verifies the whole file."""
-        return {"report": sorted(self.box.post("/swarm/restore?dryRun=1&listenAddr=192.0.2.1", self.backup, headers=self.KEY))}
+        report = self.box.post("/swarm/restore?dryRun=1&listenAddr=192.0.2.1", self.backup, headers=self.KEY)
+        return {"report": sorted(report)}
 
 
 SCENARIOS = {"start": Start, "start-spares": StartWithSpares, "start-userns": StartInUserNamespace, "stop": Stop,

@@ -9,8 +9,8 @@ from sandboxlib import DEADLINE_S, DISCONNECTED, ApiError, read, until
 from waiting import NotYet, wait_for
 
 # The exceptions to the checks, as patterns for a fault's stack.
-# libuv aborts if the kernel has no memory for a watch. So does a thread that cannot return from a container's network
-# namespace. A manager exits if it cannot write its Raft log.
+# libuv aborts if the kernel has no memory for a watch. So does a thread that cannot return from another
+# network namespace. A manager exits if it cannot write its Raft log.
 MAY_EXIT = r":epoll_ctl:libuv|^shoald:setns:netns_leave|:io_submit:"
 # The call is on the client's own connection, so no message can reach the client.
 MAY_DISCONNECT = r":(accept4?|send\w+|writev?|epoll_ctl):(libmicrohttpd|.*(http|hijack|listen))|http_hijack_queue|on_upgrade"
@@ -133,8 +133,9 @@ class Sweep:
     def wait_result(self, wanted, keys=None):
         def matching_result():
             found = self.scenario.observe()
+            compared = {**wanted, **found} if keys is None else keys
             if wrong := [f"{key} is {found.get(key)!r} instead of {wanted.get(key)!r}"
-                         for key in ({**wanted, **found} if keys is None else keys) if found.get(key) != wanted.get(key)]:
+                         for key in compared if found.get(key) != wanted.get(key)]:
                 raise NotYet("; ".join(wrong))
             return found
 
