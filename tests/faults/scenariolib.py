@@ -443,7 +443,7 @@ class Deploy(OnManager):
 
     def task_pid(self):
         tasks = [task["Status"] for task in self.box.get("/tasks") if task["DesiredState"] == "running"]
-        if [task["State"] for task in tasks] != ["running"]:
+        if [task["State"] for task in tasks] != ["running"] or not tasks[0]["ContainerStatus"]["PID"]:
             raise NotYet(tasks)
         return tasks[0]["ContainerStatus"]["PID"]
 

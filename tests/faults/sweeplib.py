@@ -16,8 +16,8 @@ MAY_EXIT = r":epoll_ctl:libuv|^shoald:setns:netns_leave|:io_submit:"
 MAY_DISCONNECT = r":(accept4?|send\w+|writev?|epoll_ctl):(libmicrohttpd|.*(http|hijack|listen))|http_hijack_queue|on_upgrade"
 # The removal itself has failed. The next daemon removes what is left.
 MAY_LEAVE_FILES = r":(unlink|unlinkat|rmdir):|dir_remove"
-# These libraries and programs report a failure in their own words.
-OWN_WORDS = r":(libsqlite3|libcurl|libseccomp)|^nft:"
+# These libraries and programs report a failure in their own words. confine_calls() has a static libseccomp.
+OWN_WORDS = r":(libsqlite3|libcurl|libseccomp)|^nft:|:confine_calls"
 # A command that cannot be executed gives status 400 and exit code 126, whatever the reason.
 MAY_BLAME_REQUEST = r"<init_finish"
 # After these failures, a success is checked again with a new daemon.

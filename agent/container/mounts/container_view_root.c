@@ -91,15 +91,15 @@ struct assembly {
 	const struct mount_idmap *idmap;
 };
 
-/* Returns whether the source is a file that the daemon writes only when the container starts. */
-static bool is_unwritten(const struct container *c, const char *source)
+/* Returns 0 for a file that the daemon will write only at the first start, else 1 or -errno. */
+static int source_is_ready(const struct container *c, const char *source)
 {
 	const char *const generated[] = {c->hosts_path, c->resolv_path, c->hostname_path};
 
 	for (size_t i = 0; i < ARRAY_LEN(generated); i++)
 		if (strcmp(str_or_empty(generated[i]), source) == 0)
-			return file_exists(AT_FDCWD, source) == 0;
-	return false;
+			return file_exists(AT_FDCWD, source);
+	return 1;
 }
 
 static int assemble_bind(int root, const struct spec_mount *m, int userns, struct err *e)
@@ -151,9 +151,14 @@ static int assemble(int root, void *arg, struct err *e)
 	 */
 	if (!a->c->started_ns)
 		cwd = path_make_dir(root, a->spec->process.cwd, 0);
-	LIST_EACH (m, &a->spec->mounts)
-		if (rc == 0 && rootfs_is_bind(m) && !is_unwritten(a->c, m->source))
+	LIST_EACH (m, &a->spec->mounts) {
+		int ready = rc == 0 && rootfs_is_bind(m) ? source_is_ready(a->c, m->source) : 0;
+
+		if (ready < 0)
+			return err_code(e, ready, "cannot access %s", m->source);
+		if (ready)
 			rc = assemble_bind(root, m, a->idmap->userns, e);
+	}
 	if (rc < 0)
 		return rc;
 	if (a->spec->root.readonly)
