@@ -203,7 +203,7 @@ static void double_write(struct buf *ret, double v)
 {
 	char text[40];
 
-	if (!isfinite(v))
+	if (!isfinite(v) || v == 0) /* "-0" would be read back as 0 */
 		v = 0;
 	(void)snprintf(text, sizeof text, "%.15g", v);
 	if (strtod(text, NULL) != v)

@@ -16,6 +16,7 @@
 #include "base/time/zone_rule.h"
 
 #define DATABASE "/usr/share/zoneinfo"
+#define TIME_MIN (INT64_MIN / 2) /* adding an offset to a later time cannot overflow */
 #define HEADER 44
 
 struct change {
@@ -84,7 +85,7 @@ static int block_read(const uint8_t *p, const struct counts *c, struct zone *z)
 			return -EBADMSG;
 		z->v[i].at = (int64_t)big_endian(times + i * 8, 8);
 		z->v[i].offset = (int32_t)big_endian(types + indexes[i] * 6, 4);
-		if (i && z->v[i].at <= z->v[i - 1].at)
+		if (z->v[i].at <= (i ? z->v[i - 1].at : TIME_MIN))
 			return -EBADMSG;
 		z->n++;
 	}

@@ -254,7 +254,7 @@ static bool segment_read(struct scan *s, const struct file *f)
 {
 	auto_buf bytes = BUF_SECRET(SEGMENT_BYTES);
 	int rc = file_read_at(s->fd, f->name, &bytes);
-	uint8_t *p = (uint8_t *)bytes.p, *end = p + bytes.len;
+	uint8_t *p = (uint8_t *)bytes.p, *end = p ? p + bytes.len : NULL;
 
 	if (rc < 0) {
 		damage(s, "cannot read %s/%s: %s", s->dir, f->name, strerror(-rc));

@@ -12,6 +12,7 @@
 #include "net/kernel/netns.h"
 
 #define NL_RECEIVE (256u << 10) /* receive buffer size in bytes */
+#define ERRNO_MAX 4095          /* the kernel's MAX_ERRNO */
 
 struct nl_step {
 	const char *what;
@@ -212,6 +213,8 @@ static int ack_check(const struct nl_batch *b, const struct nlmsghdr *m, struct 
 	if (ne->error == 0 || m->nlmsg_seq >= b->count)
 		return 0;
 	step = &b->steps[m->nlmsg_seq];
+	if (ne->error < -ERRNO_MAX)
+		return err_set(e, -EBADMSG, "netlink response has an invalid error code");
 	if (-ne->error == step->tolerate)
 		return 0;
 	more = ack_message(m);
@@ -296,7 +299,7 @@ static int done_error(const struct nlmsghdr *m)
 
 	if (m->nlmsg_len >= NLMSG_LENGTH(sizeof(error)))
 		memcpy(&error, NLMSG_DATA(m), sizeof(error));
-	return error;
+	return error < -ERRNO_MAX ? -EBADMSG : error;
 }
 
 /*

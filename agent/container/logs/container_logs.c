@@ -208,7 +208,7 @@ static void defer(struct engine_logs *l)
 static bool logs_deliver(struct engine_logs *l)
 {
 	for (int i = 0; i < TURN_ENTRIES; i++) {
-		const char *from = l->text.p + l->used;
+		const char *from = buf_text(&l->text) + l->used;
 		size_t left = l->text.len - l->used;
 		const char *end = left ? memchr(from, '\n', left) : NULL;
 		int rc;

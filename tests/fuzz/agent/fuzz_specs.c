@@ -132,6 +132,9 @@ static void valid_service_check(const struct service_spec *spec)
 	(void)fuzz_accepted(secret_env_read(spec->task.container, &variables, &e), &e);
 	LIST_EACH (v, &variables.list)
 		assert(v->secret < spec->task.container->secrets.n && !strchr(v->name, '='));
+	LIST_EACH (network, &spec->task.networks)
+		if (!network->target)
+			return; /* the managers refuse it when they look the network up */
 	if (fuzz_accepted(task_container_make(&task, &tpl, &node, &request, &e), &e))
 		request_try(&request);
 }

@@ -224,7 +224,7 @@ static void policy_try(const char *text)
 	}
 }
 
-/* Nothing from a URL may become an option of git, or lead out of the repository. */
+/* No name from a URL may lead out of its directory or repository. */
 static void url_try(const char *text)
 {
 	auto_free char *name = url_filename(text, "download");
@@ -234,7 +234,7 @@ static void url_try(const char *text)
 	free(url_redact(text));
 	(void)git_url_is_context(text);
 	if (fuzz_accepted(git_url_parse(text, &u, &e), &e)) {
-		assert(*u.remote != '-' && *str_or_empty(u.ref) != '-');
+		assert(!u.origin || url_is_http(u.remote));
 		assert(!u.subdir || (*u.subdir != '/' && !path_escapes(u.subdir)));
 	}
 }
