@@ -204,6 +204,8 @@ static void restore_now(struct container_live *l, struct restore *r)
 	container_restore_run(&r->job);
 	if (r->found == FOUND_ENDED)
 		note_late_start(l, &r->exit);
+	if (r->found == FOUND_RUNNING) /* the worker reports the task before take_over() runs */
+		l->c->pid = r->state.pid;
 	if (r->found == FOUND_RUNNING && l->c->status != CONTAINER_REMOVING &&
 	    l->c->status != CONTAINER_RUNNING)
 		note_start(l->c, r->state.started_ns);

@@ -32,6 +32,7 @@ REGRESSIONS = {
     "pull": ["write:unpack_serve_send.*ENOBUFS"],
     "stop": ["peer_flush<peer_read.*ENOBUFS", "setns:netns_enter<net_ports_remove",
              "unlinkat:dir_remove_all<dir_remove<run_dir_remove.*EIO"],
+    "deploy": ["pwrite64:.*<doc_write:2#1:kill"],
     "cp-in": ["source_is_ready"],
     "cp-out": ["fgetxattr:pack_file", "fstatfs:container_root_join"],
     "volume-prune": ["openat:.*volume_read<volume_add.*#1:", "openat:.*volume_read<volume_add"],
