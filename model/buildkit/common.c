@@ -103,7 +103,8 @@ static const struct field definition_fields[] = {
 #undef T
 TABLE_DEFINE(bk_definition, definition_fields);
 
-const struct table bk_empty_table = {.name = "bk_empty", .size = sizeof(struct bk_empty)};
+const struct table bk_empty_table = {
+	.name = "bk_empty", .fields = &(const struct field){0}, .size = sizeof(struct bk_empty)};
 
 struct bk_time bk_time_from_ns(int64_t ns)
 {

@@ -17,7 +17,10 @@ static const char *const publish_names[] = {"ingress", "host"};
 static const char *const endpoint_mode_names[] = {"vip", "dnsrr"};
 static const char *const condition_names[] = {"any", "none", "on-failure"};
 
-const struct table empty_table = {.name = "empty", .size = sizeof(struct empty), TABLE_REST(empty)};
+const struct table empty_table = {.name = "empty",
+				  .fields = &(const struct field){0},
+				  .size = sizeof(struct empty),
+				  TABLE_REST(empty)};
 #include "model/value/one_off.h"
 
 #define T struct driver
