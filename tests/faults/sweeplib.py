@@ -13,7 +13,8 @@ from waiting import NotYet, wait_for
 # network namespace. A manager exits if it cannot write its Raft log.
 MAY_EXIT = r":epoll_ctl:libuv|^shoald:setns:netns_leave|:io_submit:"
 # The call is on the client's own connection, so no message can reach the client.
-MAY_DISCONNECT = r":(accept4?|send\w+|writev?|epoll_ctl):(libmicrohttpd|.*(http|hijack|listen))|http_hijack_queue|on_upgrade"
+MAY_DISCONNECT = (r":(accept4?|send\w+|writev?|epoll_ctl):(libmicrohttpd|.*(http|hijack|listen))"
+                  r"|http_hijack_queue|on_upgrade")
 # The removal itself has failed. The next daemon removes what is left.
 MAY_LEAVE_FILES = r":(unlink|unlinkat|rmdir):|dir_remove"
 # These libraries and programs report a failure in their own words. confine_calls() has a static libseccomp.
