@@ -23,6 +23,7 @@
 
 #define DEADLINE_MS 60000
 #define BODY_MAX 256
+#define TURNS_MAX 100 /* of the loop, until the client gives up */
 
 static uv_loop_t loop;
 static struct http_server *server;
@@ -116,6 +117,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	uint64_t deadline_ms = clock_mono_ms() + DEADLINE_MS;
 	auto_close int fd = -1;
 	char response[4096];
+	unsigned turns = 0;
 	ssize_t n;
 
 	if (!server)
@@ -125,6 +127,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fd = client_connect(in);
 	do {
 		assert(clock_mono_ms() < deadline_ms);
+		/* After an incomplete request, a half-closed connection can last until its timeout.
+		 */
+		if (++turns == TURNS_MAX)
+			(void)shutdown(fd, SHUT_RDWR);
 		(void)uv_run(&loop, UV_RUN_NOWAIT);
 		n = recv(fd, response, sizeof response, MSG_DONTWAIT);
 	} while (n > 0 || (n < 0 && errno == EAGAIN) || http_server_clients(server) > 0);
