@@ -1,5 +1,6 @@
 """`shoal node add`, on the hosts of provisionlib.py."""
 
+import re
 import shutil
 
 import pytest
@@ -19,7 +20,8 @@ def test_a_host_is_added_without_exposing_the_token_and_then_upgraded(make_clust
                        tree / "bin/shoal", "node", "add", "root@w1")
     assert "    the installer prints a line\n" in output and "is ready as a worker" in output
     assert hosts.listed()["w1"]["Spec"]["Labels"] == {"shoal.ssh": "root@w1"}
-    with_token = [line for line in trace.read_text().splitlines() if "SWMTKN" in line]
+    # The program that is sent to the host contains the prefix alone.
+    with_token = [line for line in trace.read_text().splitlines() if re.search(r"SWMTKN-1-\w", line)]
     assert with_token and all("write(1<pipe:" in line for line in with_token), with_token
 
     output = hosts.node_command("upgrade", "--release", hosts.dist(hosts.newer))
