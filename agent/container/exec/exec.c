@@ -245,15 +245,21 @@ void exec_ended(struct exec_live *x, int exit_code, int64_t finished_ns)
 
 static void exec_held_closed(void *arg)
 {
-	engine_release(arg);
+	struct exec_live *x = arg;
+	struct engine *engine = x->engine;
+
+	exec_unbusy(x);
+	engine_release(engine);
 }
 
+/* Closing fails a pending start at once. The exec stays busy, so that this cannot free it. */
 void exec_drop_link(struct exec_live *x)
 {
 	if (!x->link)
 		return;
+	x->busy++;
 	engine_hold(x->engine);
-	link_close(TAKE_PTR(x->link), exec_held_closed, x->engine);
+	link_close(TAKE_PTR(x->link), exec_held_closed, x);
 }
 
 void execs_detach(struct container_live *l)

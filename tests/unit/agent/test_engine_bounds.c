@@ -3,6 +3,7 @@
  */
 #include "base/limits/swarm/activity.h"
 #include "unit/agent/engine_rig.h"
+#include "agent/container/exec/exec_live.h"
 #include "base/limits/container.h"
 #include "base/limits/engine.h"
 #include "base/limits/stats.h"
@@ -65,7 +66,7 @@ static void events(void **state)
 	assert_int_equal(s.first, 7);
 }
 
-static int exec_make(struct container *c, struct engine_exec **ret, struct err *e)
+static int exec_create(struct container *c, struct engine_exec **ret, struct err *e)
 {
 	struct exec_config config = {0};
 	int rc;
@@ -87,19 +88,19 @@ static void execs(void **state)
 
 	(void)state;
 	for (unsigned i = 0; i < LIMIT_EXECS; i++)
-		assert_ok(exec_make(c, &x, &e), &e);
+		assert_ok(exec_create(c, &x, &e), &e);
 	engine_exec_ids(c, &ids);
 	assert_int_equal(ids.n, LIMIT_EXECS);
-	assert_ok(exec_make(c, &x, &e), &e);
+	assert_ok(exec_create(c, &x, &e), &e);
 	assert_int_equal(engine_exec_find(rig.engine, ids.v[0], &x, &e), -ENOENT);
 	for (unsigned i = 1; i < LIMIT_EXECS; i++) {
 		assert_ok(engine_exec_find(rig.engine, ids.v[i], &x, &e), &e);
 		x->status = EXEC_RUNNING;
 	}
 	strs_done(&ids);
-	assert_ok(exec_make(c, &x, &e), &e); /* evicts the only one that is not running */
+	assert_ok(exec_create(c, &x, &e), &e); /* evicts the only one that is not running */
 	x->status = EXEC_RUNNING;
-	assert_int_equal(exec_make(c, &x, &e), -EBUSY);
+	assert_int_equal(exec_create(c, &x, &e), -EBUSY);
 	assert_non_null(strstr(e.msg, "too many execs (limit 1024)"));
 	engine_exec_ids(c, &ids);
 	assert_int_equal(ids.n, LIMIT_EXECS);
@@ -229,11 +230,64 @@ static void clients_of_a_container(void **state)
 	assert_ok(rig_remove(c, false), &rig.err);
 }
 
+/* Blocks the event loop until the shim has reported the exit, which it does before this unlink. */
+static void kill_at_start(void *arg, const struct engine_event *ev)
+{
+	const struct engine_exec *x = arg;
+	auto_free char *command = NULL;
+
+	if (!strstr(ev->action, "exec_start"))
+		return;
+	command = xasprintf("kill -9 %d && timeout 60 sh -c "
+			    "'while [ -e %s/execs/%s/shim.sock ]; do sleep 0.01; done'",
+			    (int)x->pid, rig.exec, x->id);
+	assert_int_equal(system(command), 0);
+}
+
+static void discard_at_start(void *arg, const struct engine_event *ev)
+{
+	if (strstr(ev->action, "exec_start"))
+		exec_forget(container_of((struct engine_exec *)arg, struct exec_live, x));
+}
+
+/* "exec_start" is emitted while the request to the shim is queued. ASan detects a use after free.
+ */
+static void assert_start_fails(void (*interrupt)(void *arg, const struct engine_event *ev))
+{
+	struct engine_watch watch = {.event = interrupt};
+	struct container *c = running("");
+	struct engine_exec *x;
+	struct err e;
+
+	assert_ok(exec_create(c, &x, &e), &e);
+	x->probe = true;
+	watch.arg = x;
+	engine_watch_add(rig.engine, &watch);
+	engine_exec_start(rig.engine, x, rig_done, NULL);
+	(void)rig_answer();
+	engine_watch_remove(rig.engine, &watch);
+	assert_int_equal(rig.status, -ECONNRESET);
+	assert_int_equal(c->live->n_execs, 0);
+	assert_ok(rig_remove(c, true), &rig.err);
+}
+
+static void a_cancelled_probe_may_exit_during_its_start(void **state)
+{
+	assert_start_fails(kill_at_start);
+}
+
+static void an_exec_may_be_discarded_during_its_start(void **state)
+{
+	assert_start_fails(discard_at_start);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(events),
 		TEST(execs),
+		TEST(a_cancelled_probe_may_exit_during_its_start),
+		TEST(an_exec_may_be_discarded_during_its_start),
 		TEST(followers_of_figures),
 		TEST(what_a_probe_said),
 		TEST(clients_of_a_container),
