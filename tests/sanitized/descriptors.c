@@ -6,7 +6,6 @@
  * real uses of a closed descriptor.
  */
 #include <dlfcn.h>
-#include <sanitizer/linux_syscall_hooks.h>
 #include <stdarg.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #define SYSCALL_ARGUMENTS 6
 
 extern const char __executable_start[], etext[];
+void __sanitizer_syscall_pre_impl_close(long fd); /* gcc installs no header for it */
 
 long syscall(long number, ...)
 {
@@ -31,6 +31,6 @@ long syscall(long number, ...)
 	/* Shoal's own raw calls come from threads and children with another table of descriptors.
 	 */
 	if (number == SYS_close && (caller < __executable_start || caller >= etext))
-		__sanitizer_syscall_pre_close(a[0]);
+		__sanitizer_syscall_pre_impl_close(a[0]);
 	return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
 }

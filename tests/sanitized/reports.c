@@ -6,8 +6,10 @@
  * V shared memory segment, which tests/sanitizers.py creates and reads.
  */
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -68,18 +70,41 @@ const char *__ubsan_default_options(void)
 	return "print_stacktrace=1";
 }
 
-/* LeakSanitizer needs /proc and ptrace(), so it cannot check a process that strace is tracing. */
-int __lsan_is_turned_off(void)
+/* Returns whether the beginning of a file contains `word`. */
+static bool file_contains(const char *path, const char *word)
 {
-	char status[512] = "";
-	int fd = open("/proc/self/status", O_RDONLY | O_CLOEXEC);
+	char text[512] = "";
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
 	ssize_t n;
 
 	if (fd < 0)
-		return 1;
-	n = read(fd, status, sizeof status - 1);
+		return false;
+	n = read(fd, text, sizeof text - 1);
 	close(fd);
-	return n <= 0 || !strstr(status, "TracerPid:\t0\n");
+	return n > 0 && strstr(text, word);
+}
+
+static bool thread_waits_for_fuse(void)
+{
+	bool waits = false;
+	glob_t threads;
+
+	if (glob("/proc/self/task/*/wchan", 0, NULL, &threads) != 0)
+		return false;
+	for (char **path = threads.gl_pathv; *path && !waits; path++)
+		waits = file_contains(*path, "request_wait_answer") ||
+			file_contains(*path, "fuse_");
+	globfree(&threads);
+	return waits;
+}
+
+/*
+ * LeakSanitizer stops all threads with ptrace(). That fails under strace, and never finishes while
+ * a thread waits for one of the tests' dead file systems.
+ */
+int __lsan_is_turned_off(void)
+{
+	return !file_contains("/proc/self/status", "TracerPid:\t0\n") || thread_waits_for_fuse();
 }
 
 /*
