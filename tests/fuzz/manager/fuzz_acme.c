@@ -35,6 +35,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 		assert(strncmp(f.url, "https://", 8) == 0 && !strpbrk(f.url, " \r\n"));
 		free(f.body);
+		if (c.state == ACME_DIRECTORY) /* The second line is the response to newNonce. */
+			r.nonce = NULL;
 		r.status = (int)(strtol(strsep(&rest, "\n"), &r.body.p, 10) % 1000);
 		r.body.len = strlen(r.body.p);
 		acme_client_respond(&c, &r, NULL, 0);

@@ -99,6 +99,10 @@ static void draw(struct bytes *b, struct spec_seccomp *s)
 	s->syscalls.v = xcalloc(RULES, sizeof(*s->syscalls.v));
 	for (size_t i = 0; i < s->syscalls.n; i++)
 		rule_draw(b, &s->syscalls.v[i]);
+	if (take(b) % 2 == 0)
+		s->listener_path = xstrdup("/listener");
+	if (take(b) % 8 == 1)
+		spec_strs_add(&s->architectures, "SCMP_ARCH_NO-SUCH");
 }
 
 /* Interprets the filter. An unexpected instruction or a jump out of range is a failure. */
