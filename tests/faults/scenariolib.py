@@ -276,6 +276,17 @@ class CopyIn(Scenario):
         self.remove()
 
 
+class CopyInAsUser(CopyIn):
+    """For a numeric user, an unreadable /etc/passwd would give the wrong group instead of an error."""
+
+    def prepare(self):
+        self.box.post("/containers/create?name=subject", {"Image": IMAGE, "Cmd": SERVER, "User": "1000"})
+        self.killed = False
+
+    def run(self):
+        self.box.request("PUT", "/containers/subject/archive?path=/&copyUIDGID=1", tar_of({"tree": DIRECTORY}), TAR)
+
+
 class CopyOut(Scenario):
     changes_rules = False
 
@@ -362,6 +373,36 @@ class NetworkCreate(Scenario):
 
     def undo(self):
         self.box.request("DELETE", "/networks/subject")
+
+
+class VolumeFill(Scenario):
+    """Creating a container copies the image's files into its empty volume."""
+
+    changes_rules = False
+    image = "127.0.0.1:5000/tree:1"
+    expected = {"tree": (tarfile.DIRTYPE, 0o750, 5, 0, False), "tree/sub": (tarfile.DIRTYPE, 0o755, 0, 0, False)}
+
+    def setup(self):
+        super().setup()
+        self.box.post(f"/images/create?fromSrc=-&repo={self.image}", tar_of(TREE), headers=TAR)
+
+    def prepare(self):
+        self.box.post("/volumes/create", {"Name": "empty"})
+
+    def run(self):
+        self.box.post("/containers/create?name=subject",
+                      {"Image": self.image, "Cmd": SERVER, "HostConfig": {"Binds": ["empty:/tree"]}})
+
+    def repeat(self, refused):
+        if refused or "/subject" not in str(self.box.get("/containers/json?all=1")):
+            self.run()
+
+    def observe(self):
+        return {name: (*member[:4], member[5] and member[5][1]) for name, member in self.tree_in("subject").items()}
+
+    def undo(self):
+        self.remove()
+        self.box.request("DELETE", "/volumes/empty")
 
 
 class VolumePrune(Scenario):
@@ -478,4 +519,5 @@ class Backup(OnManager):
 
 SCENARIOS = {"start": Start, "start-spares": StartWithSpares, "start-userns": StartInUserNamespace, "stop": Stop,
              "exec": Exec, "cp-in": CopyIn, "cp-out": CopyOut, "pull": Pull, "build": Build, "network": NetworkCreate,
-             "volume-prune": VolumePrune, "join": Join, "deploy": Deploy, "backup": Backup}
+             "volume-prune": VolumePrune, "join": Join, "deploy": Deploy, "backup": Backup,
+             "cp-as-user": CopyInAsUser, "volume-fill": VolumeFill}

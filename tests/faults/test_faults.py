@@ -34,6 +34,9 @@ REGRESSIONS = {
              "unlinkat:dir_remove_all<dir_remove<run_dir_remove.*EIO"],
     "deploy": ["pwrite64:.*<doc_write:2#1:kill"],
     "cp-in": ["source_is_ready"],
+    "cp-as-user": ["openat2:.*copy_file_read:1#1:"],
+    "volume-fill": ["openat2:.*fill_sources_open", "symlinkat:.*copy_one.*ENOSPC", "symlinkat:.*copy_one.*kill",
+                    "renameat2:.*stage_publish.*kill"],
     "cp-out": ["fgetxattr:pack_file", "fstatfs:container_root_join"],
     "volume-prune": ["openat:.*volume_read<volume_add.*#1:", "openat:.*volume_read<volume_add"],
 }

@@ -150,7 +150,12 @@ static int copy_file_read(int root, const char *path, struct buf *ret, struct er
 	struct stat st;
 	int rc;
 
-	if (examined < 0 || fstat(examined, &st) < 0 || !S_ISREG(st.st_mode))
+	if (examined == -ENOENT || examined == -EINVAL)
+		return 0;
+	if (examined < 0 || fstat(examined, &st) < 0)
+		return err_code(e, examined < 0 ? examined : -errno,
+				"cannot open the container's /%s", path);
+	if (!S_ISREG(st.st_mode))
 		return 0;
 	fd = tar_reopen(examined);
 	rc = fd < 0 ? fd : file_read_fd(fd, ret);

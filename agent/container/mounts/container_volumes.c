@@ -9,9 +9,9 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include "agent/container/mounts/container_volumes.h"
+#include "agent/container/mounts/volume_fill.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/spec/userns_spec.h"
 #include "agent/engine/run_dir.h"
@@ -27,7 +27,6 @@
 #include "runtime/container/root/mount.h"
 #include "runtime/container/root/mount_overlay.h"
 #include "runtime/container/root/path.h"
-#include "runtime/container/root/rootfs.h"
 
 char *container_volume_dir(const struct container_mount *m)
 {
@@ -165,11 +164,11 @@ int container_volumes_make(const struct engine *engine, struct container *c, str
 
 /* ---- Populating ---- */
 
-static bool volumes_is_empty(int dir)
+/* Returns whether an error of open() means that there is no usable directory at the path. */
+static bool is_no_directory(int rc)
 {
-	CLEANUP(dir_names_done) struct dir_names names = {0};
-
-	return dir_names_read(dir, 0, &names) == 0; /* any name exceeds this limit */
+	return rc == -ENOENT || rc == -ENOTDIR || rc == -ELOOP || rc == -EXDEV || rc == -EACCES ||
+	       rc == -EPERM || rc == -ENAMETOOLONG;
 }
 
 /*
@@ -199,7 +198,7 @@ static bool allows_copy(const struct container *c, const struct container_mount 
 	       !(m->mode && strstr(m->mode, "nocopy"));
 }
 
-/* Returns 1 if the image's files belong into the local volume, 0 if not, or -EAGAIN. */
+/* Returns 1 if the image's files may belong into the local volume, 0 if not, or -EAGAIN. */
 static int local_wants_copy(const struct container *c, const struct container_mount *m,
 			    struct err *e)
 {
@@ -214,24 +213,22 @@ static int local_wants_copy(const struct container *c, const struct container_mo
 	if (volume_data_of(dir) != VOLUME_DATA_PLAIN && mount_probe(m->source, e) < 0)
 		return -EAGAIN;
 	to = fill_target_open(m->source, c, m);
-	return to >= 0 && volumes_is_empty(to);
+	/* After an error, fill_one() tries again and reports it. */
+	return to < 0 ? !is_no_directory(to) : volume_fill_is_needed(to) != 0;
 }
 
 /* Copies the image's directory `from` to the volume at `path`, if that is empty. */
 static int fill_one(int from, const char *path, const struct container *c,
-		    const struct container_mount *m, struct err *e)
+		    const struct container_mount *m, unsigned flags, struct err *e)
 {
 	auto_close int to = fill_target_open(path, c, m);
-	struct statvfs fs;
 	int rc;
 
-	if (to < 0 || !volumes_is_empty(to) || (fstatvfs(to, &fs) == 0 && (fs.f_flag & ST_RDONLY)))
+	if (is_no_directory(to))
 		return 0;
-	rc = rootfs_copy_up(from, to, true, e);
-	/* Only empty volumes are filled, so files that power loss truncates would stay that way. */
-	if (rc == 0 && (container_is_durable(c) || !container_mount_is_anonymous(c, m)) &&
-	    !volumes_is_empty(to) && syncfs(to) < 0)
-		rc = err_sys(e, "cannot sync %s", path);
+	if (container_is_durable(c) || !container_mount_is_anonymous(c, m))
+		flags |= VOLUME_FILL_DURABLE;
+	rc = to < 0 ? err_code(e, to, "cannot open %s", path) : volume_fill(from, to, flags, e);
 	return rc < 0 ? err_wrap(e, "cannot populate volume %s from %s in the image", m->name,
 				 m->destination)
 		      : 0;
@@ -243,8 +240,9 @@ static int fill_local(int from, const struct container *c, const struct containe
 {
 	auto_free char *dir = container_volume_dir(m);
 	CLEANUP(volume_unlock) int lock = volume_lock(dir, e);
+	unsigned flags = volume_data_of(dir) == VOLUME_DATA_PLAIN ? VOLUME_FILL_STAGED : 0;
 
-	return lock < 0 ? lock : fill_one(from, m->source, c, m, e);
+	return lock < 0 ? lock : fill_one(from, m->source, c, m, flags, e);
 }
 
 /* Fills a plugin's volume that is mounted at `path`. */
@@ -255,7 +253,7 @@ static int fill_mounted(const struct volume_plugins *p, int from, const char *pa
 
 	if (lock < 0)
 		return err_wrap(e, "error while mounting volume '%s'", m->name);
-	return fill_one(from, path, c, m, e);
+	return fill_one(from, path, c, m, 0, e);
 }
 
 static int fill_from_plugin(struct volume_plugins *p, int from, const struct container *c,
@@ -275,7 +273,7 @@ static int fill_from_plugin(struct volume_plugins *p, int from, const struct con
 struct filling {
 	const struct container *c;
 	bool *wanted; /* for each mount */
-	int *from;    /* for each mount, the image's directory to copy, or -1 */
+	int *from;    /* for each mount, the image's directory to copy, or -errno */
 };
 
 /*
@@ -302,7 +300,7 @@ static int fill_wanted(const struct engine *engine, struct filling *f, const str
 	int rc;
 
 	for (size_t i = 0; i < c->mounts.n; i++)
-		f->from[i] = -1;
+		f->from[i] = -ENOENT;
 	shim_config_init(&shim);
 	STRS_EACH (lower, &s->lowers)
 		spec_strs_add(&shim.overlay.lower, lower);
@@ -315,9 +313,11 @@ static int fill_wanted(const struct engine *engine, struct filling *f, const str
 		const struct container_mount *m = &c->mounts.v[i];
 		auto_close int from = f->from[i];
 
-		if (rc < 0 || from < 0)
+		if (rc < 0 || is_no_directory(from))
 			continue;
-		if (container_mount_is_local_volume(m))
+		if (from < 0)
+			rc = err_code(err, from, "cannot open %.200s in the image", m->destination);
+		else if (container_mount_is_local_volume(m))
 			rc = fill_local(from, c, m, err);
 		else if (when == FILL_AT_START)
 			rc = fill_mounted(engine->plugins, from, m->source, c, m, err);

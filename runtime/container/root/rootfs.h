@@ -70,6 +70,8 @@ extern const struct rootfs_device {
  * mode and owner of `from`.
  */
 int rootfs_copy_up(int from, int to, bool take_mode, struct err *e);
+/* Gives the directory `to` the owner and mode of `from`. */
+int rootfs_copy_mode(int from, int to, struct err *e);
 bool rootfs_is_bind(const struct spec_mount *m);
 /*
  * linux.mountLabel: check that SELinux is available, add the label to the options of a new file

@@ -72,16 +72,21 @@ static int copy_dir(int from, int to, int depth, struct err *e)
 	return rc;
 }
 
-int rootfs_copy_up(int from, int to, bool take_mode, struct err *e)
+int rootfs_copy_mode(int from, int to, struct err *e)
 {
-	const struct create_target top = {&copy_rules, to, ".", "the tmpfs"};
+	const struct create_target top = {&copy_rules, to, ".", "the directory"};
 	struct file_meta meta;
 	struct stat st;
-	int rc;
 
 	if (fstat(from, &st) < 0)
 		return err_sys(e, "cannot stat the directory");
 	meta = file_meta_of(&st);
-	rc = take_mode ? create_set_meta(&top, -1, &meta, META_OWNER | META_MODE, e) : 0;
+	return create_set_meta(&top, -1, &meta, META_OWNER | META_MODE, e);
+}
+
+int rootfs_copy_up(int from, int to, bool take_mode, struct err *e)
+{
+	int rc = take_mode ? rootfs_copy_mode(from, to, e) : 0;
+
 	return rc < 0 ? rc : copy_dir(from, to, 0, e);
 }
