@@ -158,11 +158,8 @@ int text_natural(const char *a, const char *b)
 /* Returns the byte length of the character at `p`, or 0 for invalid UTF-8 or a control code. */
 static size_t character_length(const unsigned char *p)
 {
-	size_t n = *p < 0x80 ? 1 : *p >= 0xf0 ? 4 : *p >= 0xe0 ? 3 : *p >= 0xc2 ? 2 : 0;
+	size_t n = utf8_length(p, strnlen((const char *)p, 4));
 
-	for (size_t i = 1; i < n; i++)
-		if ((p[i] & 0xc0) != 0x80)
-			return 0;
 	/* U+202A to U+202E and U+2066 to U+2069 reorder the text that follows them. */
 	if (p[0] == 0xe2 && ((p[1] == 0x80 && p[2] >= 0xaa && p[2] <= 0xae) ||
 			     (p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9)))

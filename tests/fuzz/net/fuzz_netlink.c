@@ -56,6 +56,13 @@ __typeof__(setns) __wrap_setns;
 __typeof__(netns_open) __wrap_netns_open;
 __typeof__(nft_run) __wrap_nft_run;
 __typeof__(nft_request) __wrap_nft_request;
+__typeof__(sysctl_read) __wrap_sysctl_read;
+
+/* Flows are listed only if the kernel counts some. */
+int __wrap_sysctl_read(const char *path)
+{
+	return 1;
+}
 
 int __wrap_socket(int domain, int type, int protocol)
 {
