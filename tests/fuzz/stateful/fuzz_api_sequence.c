@@ -5,7 +5,7 @@
  * Runs in: `shoald`, as root
  * Covers: api/router.c api/call.c api/cluster/ api/stack/ api/events/ manager/control/
  * Covers: manager/access/ manager/quota/ manager/rules/ manager/plan/ manager/controller/
- * Options: -max_len=16384
+ * Options: -max_len=16384 -entropic=0
  * Goal: 60
  */
 #include "fuzz/stateful/stateful.h"

@@ -5,7 +5,7 @@
  * Runs in: `shoald`, as root
  * Covers: manager/session/ manager/join/ manager/data/ manager/share/ manager/netmap/
  * Covers: manager/control/control_agent.c manager/control/control_lease.c
- * Options: -max_len=16384
+ * Options: -max_len=16384 -entropic=0
  * Goal: 60
  */
 #include "fuzz/stateful/stateful.h"
