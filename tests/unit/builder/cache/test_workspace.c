@@ -62,7 +62,7 @@ static void assert_round_trip(const struct build_state *draft)
 	blob.size = (uint64_t)lseek(tar, 0, SEEK_CUR);
 	assert_int_equal(mkdirat(rig.place.fd, "copy", 0700), 0);
 	copy = openat(rig.place.fd, "copy", O_RDONLY | O_CLOEXEC);
-	ok(layer_unpack(&(struct layer_job){&blob, blob.digest, copy, 0, NULL}, &result, &e));
+	ok(layer_unpack(&(struct layer_job){&blob, blob.digest, copy, 0, NULL, NULL}, &result, &e));
 	ok(layer_prune_whiteouts(copy, &lowers, &e));
 	tree_describe(diff, &adopted);
 	tree_describe(copy_diff, &unpacked);
