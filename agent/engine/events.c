@@ -4,6 +4,7 @@
  * Watchers receive them as they happen. The last LIMIT_EVENTS are retained for later clients.
  * The swarm's events have a ring of their own, because health checks would soon displace them.
  */
+#include <assert.h>
 #include <string.h>
 
 #include "agent/engine/engine_impl.h"
@@ -31,6 +32,7 @@ static struct kept_event *event_ring_at(const struct event_ring *r, size_t i)
 /* Returns the slot for a new event. If the ring is full, it still holds the oldest one. */
 static struct kept_event *event_ring_add(struct event_ring *r, size_t size)
 {
+	assert(size > 0);
 	if (!r->v)
 		*r = (struct event_ring){.v = xcalloc(size, sizeof *r->v), .size = size};
 	if (r->n == size)

@@ -88,7 +88,7 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), full);
 		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
 	}
-	assert(n->ring);
+	assert(n->ring && n->capacity > 0);
 	if (n->count == full) {
 		n->ring_start = n->ring[n->first].version;
 		n->first = (n->first + 1) % n->capacity;

@@ -105,10 +105,14 @@ static int probe_no_files(const struct unpack_io *io, const struct params *p, st
 
 static int probe_limits(const struct unpack_io *io, const struct params *p, struct err *why)
 {
-	auto_free void *half = malloc(LIMIT_UNPACK_MEMORY / 2);
-	auto_free void *whole = SANITIZED ? NULL : malloc(LIMIT_UNPACK_MEMORY);
+	/* Without volatile, the compiler may remove the allocations. */
+	void *volatile half = malloc(LIMIT_UNPACK_MEMORY / 2);
+	void *volatile whole = SANITIZED ? NULL : malloc(LIMIT_UNPACK_MEMORY);
+	bool limited = half && !whole;
 
-	EXPECT(half && !whole);
+	free(half);
+	free(whole);
+	EXPECT(limited);
 	for (int i = 0; i < LIMIT_UNPACK_FILES; i++)
 		(void)openat(io->root, ".", O_PATH);
 	FAILS(openat(io->root, ".", O_PATH), EMFILE);
