@@ -4,8 +4,10 @@ import os
 import subprocess
 
 import privileges
+import pytest
 from measure import areas, coverage, mutants, mutations, sandbox
 
+pytestmark = pytest.mark.slow
 PROGRAM = """\
 #include <stdio.h>
 #define UNTOUCHED(a) if (a < 1)

@@ -8,6 +8,7 @@ This protects against accidents, not against hostile code: the test still runs a
 import contextlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 import uuid
@@ -18,6 +19,7 @@ from waiting import wait_for
 from .areas import TOP
 
 MEMORY_MAX, PIDS_MAX = 6 << 30, 8192
+MOUNT = os.path.realpath(shutil.which("mount") or "/bin/mount")  # PATH may lead through /tmp, which gets covered.
 
 
 def mounts():
@@ -75,12 +77,13 @@ def run(argv, tmp, timeout=None, **options):
 
 
 def mount(*args):
-    subprocess.run(["mount", "--no-mtab", "--no-canonicalize", *args], check=True)
+    subprocess.run([MOUNT, "--no-mtab", "--no-canonicalize", *args], check=True)
 
 
 def isolate(cgroup, tmp):
     """Sets up the new namespaces."""
-    cwd, tree, original = os.getcwd(), os.open(TOP, os.O_PATH), mounts()
+    cwd, original = os.getcwd(), mounts()
+    needed = {path: os.open(path, os.O_PATH) for path in (TOP, *map(Path, os.get_exec_path())) if path.is_dir()}
     for point in hierarchies():
         mount("--bind", point / cgroup, point)
         if original[point] == "cgroup2":  # A cgroup with processes cannot pass on its controllers.
@@ -89,8 +92,10 @@ def isolate(cgroup, tmp):
     mount("--bind", tmp, "/tmp")
     mount("--bind", "/tmp", "/var/tmp")
     mount("--types", "tmpfs", "tmpfs", "/run")
-    TOP.mkdir(parents=True, exist_ok=True)  # It may have been below /tmp.
-    mount("--bind", "--read-only", f"/proc/1/fd/{tree}", TOP)
+    for path, fd in needed.items():
+        if not path.exists():  # It was below /tmp.
+            path.mkdir(parents=True)
+            mount("--bind", "--read-only", f"/proc/1/fd/{fd}", path)
     for point in original:
         if not any(map(point.is_relative_to, ("/proc", "/sys", "/dev/pts", "/dev/shm", "/run", "/tmp", "/var/tmp"))):
             mount("--options", "remount,bind,ro", point)
