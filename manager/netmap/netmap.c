@@ -91,7 +91,7 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 	assert(n->ring && n->capacity > 0);
 	if (n->count == full) {
 		n->ring_start = n->ring[n->first].version;
-		n->first = (n->first + 1) % n->capacity;
+		n->first = n->first + 1 < full ? n->first + 1 : 0;
 		n->count--;
 	}
 	e->at = (n->first + n->count++) % n->capacity;

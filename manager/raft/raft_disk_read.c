@@ -262,7 +262,7 @@ static bool segment_read(struct scan *s, const struct file *f)
 	}
 	if (f->open && read_is_zero(p, end))
 		return true;
-	if (bytes.len < 8 || le64_get(p) != SEGMENT_FORMAT) {
+	if (!p || bytes.len < 8 || le64_get(p) != SEGMENT_FORMAT) {
 		damage(s, "%s/%s does not start with a valid segment header", s->dir, f->name);
 		return false;
 	}

@@ -31,9 +31,9 @@ static void hosts_file_try(const uint8_t *data, size_t size)
 {
 	char path[] = "/tmp/shoal-fuzz-hosts-XXXXXX", *name = (char *)"web";
 	auto_close int fd = mkostemp(path, O_CLOEXEC);
-	struct hosts_entry entry = {.ip.family = AF_INET, .names = name};
+	struct hosts_entry entries[] = {{.ip.family = AF_INET, .names = name}};
 	const struct network_files f = {
-		.hosts_path = path, .entries = {&entry, 1}, .names = {&name, 1}};
+		.hosts_path = path, .entries = {entries, 1}, .names = {&name, 1}};
 	auto_buf first = BUF_INIT(FUZZ_OUTPUT_MAX), second = BUF_INIT(FUZZ_OUTPUT_MAX);
 
 	assert(file_write_fd(fd, data, size) == 0);
