@@ -87,13 +87,13 @@ static void net_touch(struct netmap *m, struct net *n, struct entry *e)
 	if (n->count == n->capacity && n->capacity < full) { /* It wraps only at its full size. */
 		n->capacity = MIN_OF(MAX_OF(2 * n->capacity, (size_t)RING_MIN), full);
 		n->ring = xreallocarray(n->ring, n->capacity, sizeof *n->ring);
-	}
-	assert(n->ring && n->capacity > 0);
-	if (n->count == full) {
+	} else if (n->count == full) {
+		assert(n->ring && n->capacity > 0);
 		n->ring_start = n->ring[n->first].version;
-		n->first = n->first + 1 < full ? n->first + 1 : 0;
+		n->first = (n->first + 1) % n->capacity;
 		n->count--;
 	}
+	assert(n->ring && n->capacity > 0);
 	e->at = (n->first + n->count++) % n->capacity;
 	e->changed = n->version = store_version(m->store);
 	item = &n->ring[e->at];
