@@ -93,8 +93,8 @@ def isolate(cgroup, tmp):
     mount("--bind", "/tmp", "/var/tmp")
     mount("--types", "tmpfs", "tmpfs", "/run")
     for path, fd in needed.items():
-        if not path.exists():  # It was below /tmp.
-            path.mkdir(parents=True)
+        if path.is_relative_to("/tmp") or path.is_relative_to("/var/tmp"):
+            path.mkdir(parents=True, exist_ok=True)
             mount("--bind", "--read-only", f"/proc/1/fd/{fd}", path)
     for point in original:
         if not any(map(point.is_relative_to, ("/proc", "/sys", "/dev/pts", "/dev/shm", "/run", "/tmp", "/var/tmp"))):
