@@ -213,7 +213,6 @@ struct raft_node {
 	struct node_change change;
 	struct raft_size size;
 	uint64_t interval, trailing; /* see raft_node_set_snapshots() */
-	bool fixed_log_size;         /* the caller has set options.snapshot_bytes */
 	struct node_take take;
 	struct node_install install;
 	struct node_send send;

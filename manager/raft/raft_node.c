@@ -286,7 +286,6 @@ int raft_node_new(struct raft_node **ret, const struct raft_node_config *config,
 	n->events = config->events;
 	n->transport = config->transport;
 	n->options = config->options;
-	n->fixed_log_size = n->options.snapshot_bytes != 0;
 	defaults(&n->options);
 	n->timer.idle_heartbeat_ms =
 		idle_heartbeat_ms(&n->options, config->options.heartbeat_ms != 0);

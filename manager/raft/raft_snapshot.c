@@ -18,28 +18,12 @@
 #include "manager/raft/raft_heap.h"
 #include "manager/raft/raft_genesis.h"
 
-#define LOG_BYTES_MIN ((uint64_t)8 << 20) /* one of libraft's segments */
-#define LOG_PER_SNAPSHOT 4
-
 /* Taking a snapshot */
-
-/*
- * Returns the log size that suits the size of the state. It lowers the default sizes for a small
- * swarm, because libraft keeps the whole log in memory.
- */
-static uint64_t proportional_log_bytes(const struct raft_node *n)
-{
-	if (n->fixed_log_size)
-		return UINT64_MAX;
-	return MAX_OF(LOG_BYTES_MIN, LOG_PER_SNAPSHOT * n->size.snapshot_bytes);
-}
 
 /* Returns how many bytes of log trigger the next snapshot. */
 static uint64_t snapshot_bound(const struct raft_node *n)
 {
-	uint64_t bytes = MIN_OF((uint64_t)n->options.snapshot_bytes, proportional_log_bytes(n));
-
-	return MAX_OF(bytes, n->size.snapshot_bytes);
+	return MAX_OF((uint64_t)n->options.snapshot_bytes, n->size.snapshot_bytes);
 }
 
 /*
@@ -95,9 +79,8 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
 		return RAFT_BUSY;
 	/* Convert the byte limit on the trailing log to the entry count that libraft needs. */
 	node_snapshot_set_interval(n);
-	trailing = raft_size_trailing(
-		&n->size, raft_last_applied(&n->raft),
-		MIN_OF((uint64_t)n->options.trailing_bytes, proportional_log_bytes(n) / 2));
+	trailing = raft_size_trailing(&n->size, raft_last_applied(&n->raft),
+				      n->options.trailing_bytes);
 	if (n->trailing > 0)
 		trailing = (unsigned)MIN_OF(n->trailing, (uint64_t)trailing);
 	raft_set_snapshot_trailing(&n->raft, trailing);

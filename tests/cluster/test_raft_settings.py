@@ -5,7 +5,7 @@ effect on every manager at once, also on those that start or join later; ticks a
 
 import pytest
 from managerlib import all_vote, promote, set_raft, snapshot, wait_snapshots
-from swarmlib import Refused, resident_mb
+from swarmlib import Refused
 from waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -94,17 +94,6 @@ def test_what_cannot_be_is_refused_and_ticks_are_kept(swarm):
     set_raft(swarm, "m1", ElectionTick=20, HeartbeatTick=2)
     raft = swarm.get("m2", "/swarm?consistent=1")["Spec"]["Raft"]
     assert (raft["ElectionTick"], raft["HeartbeatTick"]) == (20, 2)
-
-
-def test_a_small_swarm_keeps_a_small_log_in_memory(make_cluster):
-    cluster = make_cluster(1, 0)
-    before = resident_mb(cluster.daemon("m1"))
-    for _ in range(200):  # 60 MB
-        cluster.ask("m1", "POST", "/configs/create", {"Name": "large", "Data": "eHh4" * 100_000})
-        cluster.ask("m1", "DELETE", "/configs/large")
-    # The log may have 12 MiB.
-    wait_for("the log is freed", lambda: resident_mb(cluster.daemon("m1")) - before < 30, 60,
-             show=lambda: resident_mb(cluster.daemon("m1")) - before)
 
 
 def test_init_refuses_what_an_update_would(make_cluster):

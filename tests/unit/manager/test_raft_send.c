@@ -16,7 +16,6 @@
 
 #define SLOW_MS 40 /* per chunk, of about 24 */
 #define TURN_MS 5
-#define LOG_BYTES (64u << 20) /* more than any test writes, so that size causes no snapshot */
 
 static char dir[64];
 static struct rig group;
@@ -181,7 +180,6 @@ static int setup_large(void **state)
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-send-XXXXXX");
 	assert_non_null(mkdtemp(dir));
 	rig_init(&group, dir);
-	group.options.snapshot_bytes = LOG_BYTES;
 	start(0);
 	raft_node_set_snapshots(group.nodes[0].raft, 60, 5);
 	assert_true(rig_until(&group, rig_has_leader, TEST_DEADLINE_MS));
@@ -291,7 +289,6 @@ static int setup_link(void **state)
 	(void)snprintf(dir, sizeof(dir), "/tmp/shoal-send-XXXXXX");
 	assert_non_null(mkdtemp(dir));
 	rig_init(&group, dir);
-	group.options.snapshot_bytes = LOG_BYTES;
 	group.send = link_send;
 	group.is_busy = link_is_busy;
 	memset(&link_1, 0, sizeof(link_1));
