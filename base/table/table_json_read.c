@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/table/json_memory.h"
 #include "base/table/table_impl.h"
+#include "base/text/base64.h"
 #include "base/text/json_error.h"
 
 /* The path from the root to the current value, as a list on the stack. */
@@ -108,19 +109,6 @@ static int enum_read(const struct field *f, const json_t *v, int *ret, const str
 	return json_bad_value(path, json_string_value(v), buf_text(&allowed), e);
 }
 
-static int base64_value(char c)
-{
-	if (c >= 'A' && c <= 'Z')
-		return c - 'A';
-	if (c >= 'a' && c <= 'z')
-		return c - 'a' + 26;
-	if (c >= '0' && c <= '9')
-		return c - '0' + 52;
-	if (c == '+' || c == '-')
-		return 62;
-	return c == '/' || c == '_' ? 63 : -1;
-}
-
 /* Does not quote the value: it may be a secret, and the message goes to clients and logs. */
 static int base64_bad(const struct json_path *path, size_t at, struct err *e)
 {
@@ -169,7 +157,7 @@ static int bytes_read(const json_t *v, struct bytes *ret, const struct json_path
 	while (len && strchr("=\r\n", s[len - 1]))
 		len--;
 	for (size_t i = 0; i < len; i++) {
-		int d = base64_value(s[i]);
+		int d = base64_digit(s[i]);
 
 		if (s[i] == '\r' || s[i] == '\n') /* Go accepts the lines that base64(1) writes */
 			continue;

@@ -28,8 +28,7 @@ char *base64_url_encode(const void *p, size_t n)
 	return ret;
 }
 
-/* Returns the value of a digit of either alphabet, or -1. */
-static int digit_value(char c)
+int base64_digit(char c)
 {
 	if (c >= 'A' && c <= 'Z')
 		return c - 'A';
@@ -47,7 +46,7 @@ char *base64_decode(const char *text, size_t *ret_n)
 	unsigned bits = 0;
 
 	for (size_t i = 0; i < n; i++) {
-		int value = digit_value(text[i]);
+		int value = base64_digit(text[i]);
 
 		if (value < 0 || n % 4 == 1) {
 			mem_burn(ret, len);

@@ -16,3 +16,5 @@ char *base64_url_encode(const void *p, size_t n);
  * `text` is invalid. Release the result as above.
  */
 char *base64_decode(const char *text, size_t *ret_n);
+/* Returns the value of a digit of either alphabet, or -1. */
+int base64_digit(char c);
