@@ -3,8 +3,8 @@
  *
  * While a case runs, every file that it opens and every program that it runs yields the input.
  *
- * Input: Files in /proc, /sys/fs/cgroup and /etc, CDI specifications, and the output of ps and
- * Input: getent
+ * Input: Files in /proc, /sys/fs/cgroup and /etc, CDI specifications, plugins' addresses, and the
+ * Input: output of ps and getent
  * Runs in: `shoald` and `shoal-oci`, as root
  * Covers: runtime/container/cgroup/cgroup_stats.c
  * Covers: runtime/container/cgroup/cgroup_usage.c:*_read,source_*
@@ -12,7 +12,7 @@
  * Covers: agent/container/usage/host_use.c:*_read net/bridge/sockets.c:socket_read,column
  * Covers: net/dns/resolvconf.c base/nss/nss.c agent/container/spec/subordinate_ids.c
  * Covers: agent/container/spec/cdi.c agent/container/spec/cdi_yaml.c
- * Covers: agent/container/spec/cdi_edits.c
+ * Covers: agent/container/spec/cdi_edits.c agent/volume/plugin_files.c:*_read,*_connect
  * Options: -max_len=10000
  */
 #include <stdio.h>
@@ -21,6 +21,7 @@
 #include "agent/container/spec/cdi.h"
 #include "agent/container/spec/subordinate_ids.h"
 #include "agent/container/usage/host_use.h"
+#include "agent/volume/plugin_files.h"
 #include "base/nss/nss.h"
 #include "base/spawn.h"
 #include "fuzz/input.h"
@@ -40,6 +41,8 @@ int __wrap___nss_configure_lookup(const char *database, const char *sources);
 __typeof__(__real_openat) __wrap_openat;
 __typeof__(fopen) __real_fopen, __wrap_fopen;
 __typeof__(spawn_run) __wrap_spawn_run;
+__typeof__(getaddrinfo) __real_getaddrinfo, __wrap_getaddrinfo;
+int __wrap_connect(int fd, const struct sockaddr *to, socklen_t n);
 
 int __wrap_openat(int dirfd, const char *path, int flags, mode_t mode)
 {
@@ -66,6 +69,22 @@ FILE *__wrap_fopen(const char *path, const char *mode)
 int __wrap_spawn_run(const struct spawn *s, int timeout_ms, struct buf *output, struct buf *errors)
 {
 	return buf_add(output, content.p, content.n);
+}
+
+/* No name is looked up, and no connection is made. */
+int __wrap_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
+		       struct addrinfo **ret)
+{
+	struct addrinfo numeric = hints ? *hints : (struct addrinfo){0};
+
+	numeric.ai_flags |= AI_NUMERICHOST | AI_NUMERICSERV;
+	return __real_getaddrinfo(host, port, &numeric, ret);
+}
+
+int __wrap_connect(int fd, const struct sockaddr *to, socklen_t n)
+{
+	errno = to->sa_family == AF_UNIX ? ECONNREFUSED : EINPROGRESS;
+	return -1;
 }
 
 /* No configuration may make libc load a module. */
@@ -223,12 +242,25 @@ static void cdi_try(struct fuzz_input in)
 	spec_done(&spec);
 }
 
+/* The first line is the file's name. */
+static void plugin_try(struct fuzz_input in)
+{
+	auto_free char *path = fuzz_line(&in);
+	auto_close int fd = -1;
+
+	content = in;
+	fd = plugin_file_connect(&(struct plugin_file){.name = path, .path = path}, &e);
+	if (fuzz_accepted(fd, &e))
+		assert(getsockopt(fd, SOL_SOCKET, SO_TYPE, &(int){0}, &(socklen_t){sizeof(int)}) ==
+		       0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct fuzz_case cases[] = {
-		{"cgroup", cgroup_try}, {"proc", proc_try}, {"ps", ps_try},
-		{"resolv", resolv_try}, {"nss", nss_try},   {"subuid", subuid_try},
-		{"cdi", cdi_try},
+		{"cgroup", cgroup_try}, {"proc", proc_try},     {"ps", ps_try},
+		{"resolv", resolv_try}, {"nss", nss_try},       {"subuid", subuid_try},
+		{"cdi", cdi_try},       {"plugin", plugin_try},
 	};
 
 	(void)fuzz_dispatch(cases, ARRAY_LEN(cases), data, size);

@@ -3,7 +3,8 @@
  *
  * The input is what the peer sends before it closes the connection, which is a socket pair.
  *
- * Input: Responses of tasks, plugins, HAProxy, systemd and the daemon; requests to `shoal ui`
+ * Input: Responses of tasks, plugins, external CAs, HAProxy, systemd and the daemon; requests to
+ * Input: `shoal ui`
  * Runs in: `shoald` and `shoal-oci`, as root; `shoal`
  * Covers: base/http/http_client_wire.c:*_read,*_parse,body_*,fill
  * Covers: base/http/http_client.c:http_answer_* base/http/http_client_hijack.c:read_*
@@ -12,6 +13,7 @@
  * Covers: agent/proxy/traffic.c:*_sample agent/proxy/log.c:*_line,*_request,*_read
  * Covers: runtime/oci/bus.c:parse,get_field,keep_job,failure,bus_call,bus_await_job
  * Covers: runtime/oci/bus_values.c:bus_get_* agent/engine/scrape.c:*_read,header_value
+ * Covers: manager/ca/cfssl.c:response_read,refusal_error,call_posted
  */
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/scrape.h"
@@ -24,6 +26,7 @@
 #include "cli/container/demux.h"
 #include "cli/ui/ui_request.h"
 #include "fuzz/input.h"
+#include "manager/ca/cfssl.h"
 #include "net/kernel/dial.h"
 #include "runtime/oci/bus.h"
 
@@ -227,12 +230,72 @@ static void dbus_try(struct fuzz_input in)
 		assert(memmem(in.p, in.n, "done", sizeof "done"));
 }
 
+struct ca_post {
+	ca_posted done; /* NULL if no request is pending */
+	void *arg;
+};
+
+static void *ca_post(void *arg, const char *url, const char *root, const char *json, ca_posted done,
+		     void *done_arg, struct err *err)
+{
+	*(struct ca_post *)arg = (struct ca_post){done, done_arg};
+	return arg;
+}
+
+static int ca_check(void *arg, struct cert *cert, struct err *err)
+{
+	return cert_info(cert)->sha256[0] % 2 ? err_set(err, -EINVAL, "wrong subject") : 0;
+}
+
+static void on_signed(void *arg, const char *pem, const struct err *err)
+{
+	auto_cert *cert = NULL;
+
+	if (pem)
+		assert(cert_read(pem, strlen(pem), &cert, &e) == 0);
+	else
+		assert(err->code == -EAGAIN && !strpbrk(err->msg, "\x1b\r\n"));
+	++*(int *)arg;
+}
+
+/* Each line is the status and the body from one of two CAs. Signing has exactly one result. */
+static void cfssl_try(struct fuzz_input in)
+{
+	static char root[] = "root";
+	static char cas[] = "[{\"Protocol\":\"cfssl\",\"URL\":\"https://a\"},"
+			    "{\"Protocol\":\"cfssl\",\"URL\":\"https://b\"}]";
+	const struct cluster cluster = {.root_cert = root, .spec.ca.external = cas};
+	struct ca_post post = {0};
+	const struct ca_transport transport = {.arg = &post, .post = ca_post};
+	int results = 0;
+	const struct cfssl_request request = {.transport = &transport,
+					      .cluster = &cluster,
+					      .root = root,
+					      .csr = "",
+					      .arg = &results,
+					      .check = ca_check,
+					      .done = on_signed};
+
+	assert(cfssl_sign(&request, &e));
+	while (post.done) {
+		auto_free char *status = fuzz_text(fuzz_until(&in, " "));
+		const struct fuzz_input line = fuzz_until(&in, "\n");
+		auto_buf body = BUF_INIT(FUZZ_OUTPUT_MAX);
+		const ca_posted done = post.done;
+
+		post.done = NULL;
+		(void)buf_add(&body, line.p, line.n);
+		done(post.arg, (int)(strtoul(status, NULL, 10) % 1000), &body, &e);
+	}
+	assert(results == 1);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct fuzz_case cases[] = {
 		{"http", http_try},       {"frames", frames_try},   {"ui", ui_try},
 		{"plugin", plugin_try},   {"haproxy", haproxy_try}, {"dbus", dbus_try},
-		{"metrics", metrics_try},
+		{"metrics", metrics_try}, {"cfssl", cfssl_try},
 	};
 
 	return fuzz_dispatch(cases, ARRAY_LEN(cases), data, size);
