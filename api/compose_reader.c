@@ -40,20 +40,11 @@ static struct compose_call *calls;
 
 /* ---- The thread ---- */
 
-static char *reader_path(void)
-{
-	char exe[PATH_MAX] = "";
-	const char *slash =
-		readlink("/proc/self/exe", exe, sizeof exe - 1) > 0 ? strrchr(exe, '/') : NULL;
-
-	return xasprintf("%.*s/" COMPOSE_PROGRAM, slash ? (int)(slash - exe) : 0, exe);
-}
-
 /* Moves the input into a file in memory, which is locked while the process runs, and then wiped. */
 static int reader_spawn(struct compose_call *c, struct buf *output)
 {
 	size_t size = c->input.len;
-	auto_free char *path = reader_path();
+	auto_free char *path = spawn_sibling(COMPOSE_PROGRAM);
 	auto_close int input = spawn_input(c->input.p, size);
 	const struct spawn s = {.argv = (const char *[]){COMPOSE_PROGRAM, c->name, NULL},
 				.envp = (const char *[]){NULL},

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/capability.h>
 #include <poll.h>
 #include <pthread.h>
@@ -59,6 +60,17 @@ char *spawn_find(const char *name)
 			return TAKE_PTR(path);
 	}
 	return NULL;
+}
+
+char *spawn_sibling(const char *name)
+{
+	char exe[PATH_MAX];
+	ssize_t n = readlink("/proc/self/exe", exe, sizeof exe);
+	const char *slash = n > 0 ? memrchr(exe, '/', (size_t)n) : NULL;
+
+	/* After a failure, the path leads to no other program and shows the cause in errors. */
+	return slash ? xasprintf("%.*s/%s", (int)(slash - exe), exe, name)
+		     : xasprintf("/proc/self/exe/../%s", name);
 }
 
 int spawn_input(const void *p, size_t n)

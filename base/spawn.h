@@ -53,6 +53,8 @@ struct spawn {
  * absolute entries of $PATH, and then in the standard directories. The caller frees the result.
  */
 char *spawn_find(const char *name);
+/* Returns the path of `name` in the directory of this executable. The caller frees it. */
+char *spawn_sibling(const char *name);
 /* Returns a memory file with these contents, for use as standard input, or -errno. */
 int spawn_input(const void *p, size_t n);
 

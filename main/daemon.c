@@ -23,8 +23,9 @@
 #include "base/log.h"
 #include "base/time/retention.h"
 #include "builder/builder.h"
-#include "main/daemon_flags.h"
 #include "main/daemon_disk.h"
+#include "main/daemon_flags.h"
+#include "main/daemon_programs.h"
 
 #define SERVER_GRACE_MS 1000 /* time for requests in progress to finish at shutdown */
 
@@ -149,23 +150,6 @@ static void sockets_remount(struct daemon *d)
 	strs_done(&paths);
 }
 
-/* Returns a copy of `given`, or else the path of `name` in the directory of this executable. */
-static char *program_path(const char *given, const char *name)
-{
-	char exe[4096];
-	ssize_t n;
-	char *slash;
-
-	if (given)
-		return xstrdup(given);
-	n = readlink("/proc/self/exe", exe, sizeof exe - 1);
-	exe[MAX_OF(n, (ssize_t)0)] = '\0';
-	slash = strrchr(exe, '/');
-	if (slash)
-		*slash = '\0';
-	return xasprintf("%s/%s", exe, name);
-}
-
 /* Applies the engine's settings that can be reloaded. They have been validated. */
 static void engine_configure(struct engine *engine, const struct daemon_options *o)
 {
@@ -193,8 +177,8 @@ static int open_engine(struct daemon *d, struct err *e)
 				       .generic = &d->generic};
 	int rc = generics_parse(&o->generic, &d->generic, e);
 
-	d->shim = program_path(o->shim, "shoal-shim");
-	d->init = program_path(o->init_path, "shoal-init");
+	d->shim = daemon_shim_path(o);
+	d->init = daemon_init_path(o);
 	config.shim_path = d->shim;
 	config.init_path = d->init;
 	if (rc == 0)

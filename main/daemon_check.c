@@ -10,6 +10,7 @@
 #include "agent/container/spec/subordinate_ids.h"
 #include "agent/probe/check.h"
 #include "base/mem.h"
+#include "main/daemon_programs.h"
 
 #define COLUMNS "%-8s %-17s"
 
@@ -61,6 +62,7 @@ int daemon_check(const struct daemon_options *o, const struct err *failure)
 		.arg = counts};
 
 	finding_print(counts, &configuration);
+	daemon_programs_check(o, &check);
 	host_check_run(&check);
 	printf("\n%s (errors: %u, warnings: %u, skipped: %u).\n",
 	       counts[FINDING_ERROR]     ? "Shoal cannot run on this host"

@@ -20,8 +20,8 @@
 #include "main/daemon.h"
 #include "main/daemon_check.h"
 #include "main/daemon_flags.h"
+#include "main/daemon_programs.h"
 #include "main/daemon_turns.h"
-#include "main/daemon_unpack.h"
 #include "runtime/container/launch/self.h"
 
 #define HELP_MAX 16384

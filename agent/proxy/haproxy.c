@@ -6,7 +6,6 @@
  */
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/file.h>
@@ -212,12 +211,9 @@ static int haproxy_program_add(struct strs *argv, struct err *e)
 {
 	static const char *const libraries[] = {"/lib",       "/lib64",         "/usr/lib",
 						"/usr/lib64", "/usr/local/lib", "/etc/ld.so.cache"};
-	char self[PATH_MAX];
-	ssize_t n = readlink("/proc/self/exe", self, sizeof self);
-	const char *slash = n > 0 ? memrchr(self, '/', (size_t)n) : NULL;
-	auto_free char *tree = slash ? xasprintf("%.*s/..", (int)(slash - self), self) : NULL;
-	auto_free char *bundled = xasprintf("%s" JAILED_PROGRAM, str_or_empty(tree));
-	auto_free char *program = tree ? spawn_find(bundled) : NULL;
+	auto_free char *tree = spawn_sibling("..");
+	auto_free char *bundled = xasprintf("%s" JAILED_PROGRAM, tree);
+	auto_free char *program = spawn_find(bundled);
 
 	if (program) {
 		jail_mount_add(argv, "ro", tree, "/lib");

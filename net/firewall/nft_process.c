@@ -3,7 +3,6 @@
  */
 #include "net/firewall/nft_process.h"
 
-#include <limits.h>
 #include <linux/capability.h>
 #include <pthread.h>
 #include <signal.h>
@@ -18,13 +17,9 @@
 
 static char *bundled_program(void)
 {
-	char dir[PATH_MAX];
-	ssize_t n = readlink("/proc/self/exe", dir, sizeof dir);
-	char *slash = n > 0 ? memrchr(dir, '/', (size_t)n) : NULL;
-	auto_free char *path =
-		slash ? xasprintf("%.*s/../libexec/nft", (int)(slash - dir), dir) : NULL;
+	auto_free char *path = spawn_sibling("../libexec/nft");
 
-	return path ? spawn_find(path) : NULL;
+	return spawn_find(path);
 }
 
 char *nft_program(void)

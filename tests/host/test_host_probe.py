@@ -7,6 +7,7 @@ Each host is imitated in a mount namespace, or by making a system call fail.
 import json
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -99,12 +100,22 @@ def test_check_passes_on_this_host_and_changes_nothing(tmp_path):
 
 def test_check_without_root_says_what_it_skips(tmp_path):
     (tmp_path / "check.json").touch(0o600)
-    setup = f"mount -t tmpfs -o mode=755 none /mnt; cp {SHOALD} /mnt"
+    setup = f"mount -t tmpfs -o mode=755 none /mnt; cp {SHOALD} {SHOALD.parent}/shoal-* /mnt"
     status, found = check(tmp_path, *after(setup), "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups",
                           program="/mnt/shoald")
     assert (status, found["kernel"][0]) == (0, "ok")
     for subject in ("configuration", "overlayfs", "networking"):
         assert found[subject][0] == "skipped" and "as root" in found[subject][1]
+
+
+def test_check_names_each_missing_program(tmp_path):
+    settings = {"data-root": str(tmp_path / "data"), "init-path": str(SHOALD.with_name("shoal-init"))}
+    (tmp_path / "shoal-shim").touch(0o644)
+    status, found = check(tmp_path, program=shutil.copy(SHOALD, tmp_path), settings=settings)
+    assert status == 1
+    assert {name: level for name, (level, _) in found.items() if name.startswith("shoal-")} == {
+        "shoal-shim": "error", "shoal-unpack": "error", "shoal-log": "warning", "shoal-compose": "warning"}
+    assert f"{tmp_path}/shoal-shim (Permission denied)" in found["shoal-shim"][1]
 
 
 def test_check_fails_for_an_invalid_configuration_and_checks_the_rest(tmp_path):
