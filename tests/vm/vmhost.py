@@ -48,11 +48,10 @@ def collect(selection, directory=TESTS, env=None):
 class Machine(vmlib.Machine):
     """Has the test sources at /shoal/src, the test tools and this host's docker CLI."""
 
-    cpu = "qemu64,+rdrand"  # emulated vector instructions are slow
     limit_s = 3600
 
     def __init__(self, work, tests):
-        super().__init__(work, systemd=True, words="mitigations=off cryptomgr.notests")
+        super().__init__(work, systemd=True)
         self.tests = tests
 
     def add(self, into):

@@ -26,6 +26,8 @@ MEMORY_MB = 1024
 EMULATOR = "tcg,thread=single"
 # On a busy host, the emulated timer misses the kernel's check at boot, which then panics.
 KERNEL_WORDS = "panic=-1 quiet loglevel=4 random.trust_cpu=on no_timer_check"
+# These halve the CPU time. With fixed addresses, the emulator need not translate a program again for each process.
+KERNEL_WORDS += " mitigations=off cryptomgr.notests init_on_alloc=0 norandmaps"
 AGAIN = "boot: "  # begins a line, among the wanted checks, with a command that boots the machine again
 IMAGE = "vm:1"  # a small one that lies at /shoal/image.tar
 # The machine's root has the C library of its own, which is this Debian's as well.
@@ -97,7 +99,7 @@ class Machine:
     """One run: its files lie in `work`, console.log with what the kernel said among them."""
 
     init = "init.sh"
-    cpu = "max"
+    cpu = "qemu64,+rdrand"  # emulated vector instructions are slow
     limit_s = BOOT_S
 
     def __init__(self, work, processors=2, systemd=False, words=""):

@@ -24,10 +24,8 @@ Packet = collections.namedtuple("Packet", "protocol fragment payload")
 class Host(vmlib.Machine):
     """The functions of guest/check_remote.py are its methods."""
 
-    cpu = "qemu64,+rdrand"  # ciphers are slower with emulated vector instructions than without
-
     def __init__(self, work, number):
-        super().__init__(work, processors=1, words="mitigations=off cryptomgr.notests")
+        super().__init__(work, processors=1)
         self.name, self.number = work.name, number
         self.line = self.process = None
 

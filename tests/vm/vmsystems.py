@@ -93,12 +93,12 @@ class System(vmlib.Machine):
     """A running system on the LAN of a vmsite.Router. Its second disk, /dev/vdb, is the release's tar archive."""
 
     arch = "amd64"
-    cpu = "qemu64,+rdrand"  # emulated vector instructions are slow
     init = "init-disk.sh"
     tools = ("docker-registry", "openssl")
 
     def __init__(self, work, words=""):
-        super().__init__(work, processors=1, words="mitigations=off cryptomgr.notests " + words)
+        # The release's launcher maps programs itself, so it must be tested with random addresses.
+        super().__init__(work, processors=1, words="sysctl.kernel.randomize_va_space=2 " + words)
         self.line = None
 
     @classmethod
