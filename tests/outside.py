@@ -17,6 +17,7 @@ import pytest
 
 CACHE = Path.home() / ".cache/shoal/programs"
 DOWNLOAD_S = 900
+BUILD_S = 3600
 # Captured on import, because tests/conftest.py points the proxy variables at a closed port.
 ENVIRONMENT = {key: value for key, value in os.environ.items() if value != "http://127.0.0.1:9"}
 
@@ -71,10 +72,13 @@ def npm_modules(package):
 
 def release_programs(commit):
     """Returns the directory with the programs of an earlier release of Shoal, built from the repository's history."""
-    try:
-        return Path(_run(Path(__file__).parent.parent / "deploy/build-commit", commit).strip()) / "bin"
-    except subprocess.SubprocessError as error:
-        pytest.skip(f"cannot build {commit}: {error.stderr or error}")
+    top = Path(__file__).resolve().parents[1]
+    done = subprocess.run([top / "deploy/build-commit", commit], env=ENVIRONMENT, timeout=BUILD_S, text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True)
+    if "is not a commit of this repository" in done.stderr:
+        pytest.skip(done.stderr.strip())
+    assert done.returncode == 0, f"cannot build {commit}: {done.stderr}"
+    return Path(done.stdout.strip()) / "bin"
 
 
 def _debian_mirror():

@@ -1,6 +1,6 @@
 """
 Each known flaw is put back into a copy of the sources, and the test that is there for it has to fail.
-Takes a build of the copy and a few seconds a flaw: run by `deploy/test flaws`.
+Each takes a few seconds. `deploy/test flaws` runs them.
 """
 
 import os
@@ -19,7 +19,7 @@ pytestmark = privileges.needs_privileges
 
 
 class Tree:
-    """A copy of the sources with a build of its own."""
+    """A copy of the sources and the build. Commands see it at the original's path, so only changes are compiled."""
 
     def __init__(self, path):
         self.path = path
@@ -29,11 +29,15 @@ class Tree:
             if (TOP / name).is_file():
                 (path / name).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(TOP / name, path / name)
-        self.env = {**os.environ, "CCACHE_BASEDIR": str(path), "SHOAL_BUILD": str(path / "build")}
+        if (TOP / "build").is_dir():
+            shutil.copytree(TOP / "build", path / "build", symlinks=True, ignore=shutil.ignore_patterns("unit_*"))
+        self.inside = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" "$1"; cd "$1"; shift; exec "$@"',
+                       path, TOP]
+        self.env = {**os.environ, "SHOAL_BUILD": str(TOP / "build")}
         self.call("deploy/build", "--tests", "--cc", "gcc", "--target", "test-programs")
 
     def call(self, *argv):
-        done = subprocess.run(argv, cwd=self.path, env=self.env, capture_output=True, text=True,
+        done = subprocess.run([*self.inside, *argv], env=self.env, capture_output=True, text=True,
                               stdin=subprocess.DEVNULL, timeout=1800, check=False)
         assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
 
@@ -51,7 +55,7 @@ class Tree:
         if "::" in test:
             argv = ["/usr/bin/python3", "-m", "pytest", "-q", "-x", "-p", "no:cacheprovider",
                     f"tests/{test}"]
-        done = subprocess.run(argv, cwd=self.path, env=self.env, capture_output=True, text=True,
+        done = subprocess.run([*self.inside, *argv], env=self.env, capture_output=True, text=True,
                               stdin=subprocess.DEVNULL, timeout=600, check=False)
         assert "::" not in test or done.returncode in (0, 1), done.stdout + done.stderr
         assert "skipped" not in done.stdout, done.stdout
@@ -78,4 +82,3 @@ def test_a_flaw_is_noticed(tree, flaw):
     finally:
         for name, text in before.items():
             (tree.path / name).write_text(text)
-        tree.build(flaw.test)

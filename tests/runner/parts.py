@@ -73,12 +73,15 @@ class Plan:
         self.jobs.append(Job(*args, **options))
         return self.jobs[-1]
 
+    def builds_in(self, directory):
+        return tuple(job for (other, _), job in self.builds.items() if other == directory)
+
     def build(self, part, directory, target=None, *options, load=COMPUTES, rank=RANK_BUILD):
         """Returns the job that builds a target. Builds in one directory run one after the other."""
         if why := build_obstacle():
             raise Unavailable(why)
         if (directory, target) not in self.builds:
-            earlier = tuple(job for (other, _), job in self.builds.items() if other == directory)
+            earlier = self.builds_in(directory)
             argv = ["deploy/build", "--tests", "--werror", "--dir", directory, *(options or ("--cc", "gcc"))]
             self.builds[directory, target] = self.add(
                 part, f"{directory}: {target or 'all'}", argv + (["--target", target] if target else []),
@@ -235,11 +238,6 @@ def part_vm(plan):
     plan.pytest("vm", "tests/vm", (plan.programs(),), rank=RANK_VM, load=COMPUTES + WAITS)
 
 
-def part_flaws(plan):
-    """known vulnerabilities put back into a copy of the sources; a test must detect each"""
-    plan.pytest("flaws", "tests/flaws", (plan.programs(),), rank=RANK_LONG, load=COMPUTES)
-
-
 def part_year(plan):
     """real daemons whose clocks advance through a year"""
     plan.pytest("year", "tests/soak/test_year.py", (plan.programs(),), rank=RANK_LONG)
@@ -272,6 +270,13 @@ def part_sweep(plan):
              needs=fault_programs(plan), rank=RANK_BUILD,
              then=lambda job: [job_of(*found) for found in re.findall(r"^(\S+\[(\S+)\])$", job.output(), re.M)
                                if plan.selects(f"sweep/{found[1]}")])
+
+
+def part_flaws(plan):
+    """known vulnerabilities put back into a copy of the sources; a test must detect each"""
+    plan.programs()
+    # It copies the build, so this part follows all others that build there.
+    plan.pytest("flaws", "tests/flaws", plan.builds_in("build"), rank=RANK_LONG, load=COMPUTES)
 
 
 def part_fuzz(plan):
