@@ -18,6 +18,8 @@ struct jt_list {
 	size_t n;
 };
 
+#define LOAD_FLAGS (JSON_REJECT_DUPLICATES | JSON_DECODE_ANY)
+
 struct jt_reader {
 	bool strict;
 	struct err *e;
@@ -223,22 +225,62 @@ static int read_map(struct jt_reader *r, const struct jt_field *f, json_t *v, st
 	return 0;
 }
 
-/* Go programs write 2^64-1 for "no limit", which jansson can parse only as a real. */
+/* Returns whether the text starts with an integer that jansson cannot represent. */
+static bool is_large_integer(const char *text)
+{
+	char *end;
+
+	errno = 0;
+	(void)strtoll(text, &end, 10);
+	return errno == ERANGE && *end != '.' && *end != 'e' && *end != 'E';
+}
+
+/*
+ * Parses JSON whose large integers become strings. As reals they would be rounded, which would
+ * change the masks of seccomp rules, for example. Go programs write 2^64-1 for "no limit".
+ */
+static json_t *load_with_large_integers(const char *json, size_t n, json_error_t *error)
+{
+	auto_buf quoted = BUF_INIT(2 * n + 1);
+	auto_free char *text = xcalloc(1, n + 2);
+	bool in_string = false;
+
+	memcpy(text, json, n);
+	for (size_t at = 0, len; at < n; at += len) {
+		size_t number = in_string ? 0 : strspn(text + at, "0123456789+-.eE");
+
+		len = number ? number : text[at] == '\\' ? 2 : 1;
+		in_string ^= text[at] == '"';
+		if (number && is_large_integer(text + at))
+			(void)buf_addf(&quoted, "\"%.*s\"", (int)len, text + at);
+		else
+			(void)buf_add(&quoted, text + at, len);
+	}
+	return json_loadb(buf_text(&quoted), quoted.len, LOAD_FLAGS, error);
+}
+
+/* Tools such as jq round 2^64-1 up, so an unsigned field accepts that too, and also -1. */
 static int read_number(struct jt_reader *r, const struct jt_field *f, json_t *v, char *at)
 {
-	double d = json_number_value(v);
+	const char *large = json_string_value(v);
+	char *end = NULL;
+	double d = large ? strtod(large, &end) : json_number_value(v);
 
-	if (!json_is_number(v) || d != __builtin_trunc(d))
+	if (large ? *end || !is_large_integer(large)
+		  : !json_is_number(v) || d != __builtin_trunc(d))
 		return bad(r, f->name, "must be an integer");
-	if (d < (f->kind == JT_U64 ? -1.0 : -9223372036854774784.0) ||
-	    d > (f->kind == JT_U64 ? 18446744073709551616.0 : 9223372036854774784.0))
+	if (f->kind == JT_U64    ? d < -1 || d > 0x1p64
+	    : json_is_integer(v) ? json_integer_value(v) == SPEC_UNSET
+				 : d <= -0x1p63 || d >= 0x1p63)
 		return bad(r, f->name, "is out of range");
-	if (f->kind == JT_U64)
-		*(uint64_t *)at = json_is_integer(v)            ? (uint64_t)json_integer_value(v)
-				  : d >= 18446744073709549568.0 ? UINT64_MAX
-								: (uint64_t)d;
+	if (json_is_integer(v))
+		*(int64_t *)at = json_integer_value(v);
+	else if (large)
+		*(uint64_t *)at = strtoull(large, NULL, 10);
+	else if (d < 0x1p63)
+		*(int64_t *)at = (int64_t)d;
 	else
-		*(int64_t *)at = json_is_integer(v) ? json_integer_value(v) : (int64_t)d;
+		*(uint64_t *)at = d < 0x1p64 ? (uint64_t)d : UINT64_MAX;
 	return 0;
 }
 
@@ -353,11 +395,9 @@ int jt_parse(const struct jt_type *t, const char *json, size_t n, bool strict, c
 	jt_init(t, p);
 	if (n > LIMIT_SPEC_JSON)
 		return err_set(e, -EINVAL, "%s is larger than %u bytes", what, LIMIT_SPEC_JSON);
-	root = json_loadb(json, n, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &je);
-	if (!root)
-		root = json_loadb(
-			json, n, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL,
-			&je);
+	root = json_loadb(json, n, LOAD_FLAGS, &je);
+	if (!root && json_error_code(&je) == json_error_numeric_overflow)
+		root = load_with_large_integers(json, n, &je);
 	if (!root)
 		return err_set(e, -EINVAL, "%s, line %d: %s", what, je.line, je.text);
 	r.len = (size_t)snprintf(r.path, sizeof(r.path), "%s: ", what);

@@ -291,6 +291,31 @@ static void numbers_beyond_64_bits_are_no_crash(void **state)
 	assert_int_equal(s.process.rlimits.v[0].hard, UINT64_MAX);
 }
 
+static void all_64_bit_integers_are_read_exactly(void **state)
+{
+	struct err e = ERR_INIT;
+	auto_spec s;
+
+	assert_ok(
+		parse(HEAD
+		      ",\"env\":[\"A=\\\"18446744073709551615\\\\\"],\"rlimits\":[{\"type\":"
+		      "\"RLIMIT_AS\",\"soft\":9007199254740993,\"hard\":18446744073709552000}]}," NS
+		      ",\"resources\":{\"memory\":{\"limit\":9223372036854775807}},\"seccomp\":{"
+		      "\"defaultAction\":\"SCMP_ACT_ALLOW\",\"syscalls\":[{\"names\":[\"openat\"],"
+		      "\"action\":\"SCMP_ACT_KILL\",\"args\":[{\"index\":0,\"op\":\"SCMP_CMP_EQ\","
+		      "\"value\":18446744073709551516}]}]}}}",
+		      &s, &e),
+		&e);
+	assert_string_equal(s.process.env.v[0], "A=\"18446744073709551615\\");
+	assert_int_equal(s.process.rlimits.v[0].soft, 9007199254740993);
+	assert_int_equal(s.process.rlimits.v[0].hard, UINT64_MAX);
+	assert_int_equal(s.linux_.resources.memory.limit, INT64_MAX);
+	assert_int_equal(s.linux_.seccomp.syscalls.v[0].args.v[0].value, (uint64_t)-100);
+	refused(HEAD ",\"oomScoreAdj\":9223372036854775808}," NS "}}", -EINVAL, "out of range");
+	refused(HEAD ",\"oomScoreAdj\":-9223372036854775809}," NS "}}", -EINVAL, "out of range");
+	refused(HEAD ",\"oomScoreAdj\":\"1\"}," NS "}}", -EINVAL, "must be an integer");
+}
+
 /* Truncated or corrupted documents are rejected or parsed, but never crash (run under ASan). */
 static void broken_documents_are_refused(void **state)
 {
@@ -377,6 +402,7 @@ int main(void)
 		TEST(bundles_may_say_less),
 		TEST(a_mount_has_one_name),
 		TEST(numbers_beyond_64_bits_are_no_crash),
+		TEST(all_64_bit_integers_are_read_exactly),
 		TEST(broken_documents_are_refused),
 		TEST(documents_are_bounded),
 		TEST(shim_json),
