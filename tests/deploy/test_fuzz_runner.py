@@ -113,7 +113,7 @@ def test_a_run_is_extended_while_its_coverage_grows(edges, extend, seconds, grow
 
 def test_the_dictionary_has_words_but_no_messages_or_includes(tmp_path):
     text = '#include "a/b.h"\n/* "no" */ f(\'"\', "key", "key", "a\\"b", "x", "not found", "%s:", "a\\n");'
-    assert fuzz.dictionary([write(tmp_path / "a.c", text)]) == '"a\\"b"\n"key"\n'
+    assert fuzz.dictionary([write(tmp_path / "a.c", text)]) == '"key"\n"a\\"b"\n'
 
 
 def test_minutes_is_the_time_of_each_selected_fuzzer(tools, tmp_path):

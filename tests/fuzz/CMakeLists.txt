@@ -5,6 +5,11 @@ include_directories(${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/tests)
 set(layers node api cli manager agent builder net image oci container scheduler model base)
 list(TRANSFORM layers PREPEND shoal_)
 
+add_library(fuzz-mutator OBJECT mutate_text.c)
+if(SHOAL_FUZZ)
+	target_compile_options(fuzz-mutator PRIVATE -fno-sanitize=all)
+endif()
+
 # Adds the tests in which the program `target` replays the corpora of the fuzzers `names`.
 function(shoal_replay target names slow)
 	foreach(name ${names})
@@ -38,7 +43,7 @@ function(shoal_fuzz_program name source extras)
 	# This file can add sources, libraries and options to ${target}, and set `slow`.
 	include(${extras} OPTIONAL)
 	if(SHOAL_FUZZ)
-		target_link_libraries(${target} PRIVATE ${layers})
+		target_link_libraries(${target} PRIVATE fuzz-mutator ${layers})
 		target_link_options(${target} PRIVATE -fsanitize=fuzzer)
 		set_target_properties(${target} PROPERTIES
 			RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -104,6 +105,15 @@ static inline bool fuzz_accepted(int rc, struct err *e)
 	e->code = 0;
 	e->msg[0] = '\0';
 	return rc >= 0;
+}
+
+/* Aborts with the message of a call that must not fail. */
+static inline void fuzz_require(int rc, const struct err *e)
+{
+	if (rc >= 0)
+		return;
+	(void)fprintf(stderr, "unexpected error: %s\n", err_text(e));
+	abort();
 }
 
 /* Returns a socket that receives the input and then ends. The caller closes it and `*ret_peer`. */

@@ -65,10 +65,10 @@ def obstacle():
 
 
 def dictionary(paths):
-    """Returns the words among the string literals of C files, in libFuzzer's format."""
-    literals = {literal for path in paths
-                for literal in source.LITERALS.findall(source.INCLUDE.sub("", path.read_text()))}
-    return "".join(f"{literal}\n" for literal in sorted(literals) if WORD.fullmatch(literal))
+    """Returns the words among the string literals of C files, in their order and in libFuzzer's format."""
+    literals = dict.fromkeys(literal for path in paths
+                             for literal in source.LITERALS.findall(source.INCLUDE.sub("", path.read_text())))
+    return "".join(f"{literal}\n" for literal in literals if WORD.fullmatch(literal))
 
 
 def pack(paths):

@@ -17,7 +17,7 @@
  * Covers: model/swarm/deployment.c:*_parse model/wire/frontend.c:on_read
  * Covers: agent/container/spec/container_devices.c:container_device_rule
  * Dictionary: model/value/labels.def model/swarm/service.c model/swarm/service_container.c
- * Dictionary: model/host/container.c
+ * Dictionary: model/host/container.c model/host/health.c
  */
 #include "agent/container/spec/container_check.h"
 #include "agent/container/spec/container_merge.h"
@@ -61,12 +61,27 @@ static void shim_input_check(const struct container *whole)
 		return;
 	assert(spec_write(&spec, &text) == 0);
 	spec_done(&spec);
-	assert(spec_parse(text.p, text.len, 0, &spec, &e) == 0);
+	fuzz_require(spec_parse(text.p, text.len, 0, &spec, &e), &e);
 	spec_done(&spec);
 	shim_config_done(&shim);
 }
 
-static void request_try(const struct container_create *request)
+/* A container that takes the mounts of another never gets more access to them. */
+static void inherit_try(const struct container *donor, const char *options)
+{
+	struct container c = {.id = xstrdup(ID)};
+	bool rw;
+
+	if (fuzz_accepted(container_inherit_mode_read(options, &rw, &e), &e)) {
+		container_mounts_inherit(&c, donor, rw);
+		fuzz_require(container_mounts_make(&c, "/volumes", &e), &e);
+		LIST_EACH (m, &c.mounts)
+			assert(container_mount_is_inherited(&c, m) && (rw || !m->rw));
+	}
+	table_done(&container_table, &c);
+}
+
+static void request_try(const struct container_create *request, const struct host_config *update)
 {
 	CLEANUP(strs_done) struct strs notes = {0};
 	auto_free char *attributes = NULL;
@@ -93,17 +108,23 @@ static void request_try(const struct container_create *request)
 			assert(!path_escapes(str_or_empty(container_mount_subpath(&c, m))));
 		}
 		shim_input_check(&c);
+		STRS_EACH (from, &c.host.volumes_from)
+			if (strchr(from, ':'))
+				inherit_try(&c, strchr(from, ':') + 1);
 	}
-	(void)fuzz_accepted(host_config_update(&c.host, &request->host, &e), &e);
+	(void)fuzz_accepted(host_config_update(&c.host, update, &e), &e);
 	table_done(&container_table, &c);
 }
 
+/* The first line creates the container, and the second updates it. */
 static void container_try(struct fuzz_input in)
 {
-	CLEANUP(container_create_done) struct container_create request = {0};
+	CLEANUP(container_create_done) struct container_create request = {0}, update = {0};
+	const struct fuzz_input first = fuzz_until(&in, "\n");
 
-	if (fuzz_accepted(container_create_read(in.p, in.n, &request, &e), &e))
-		request_try(&request);
+	(void)fuzz_accepted(json_read(&host_config_table, in.p, in.n, &update.host, &e), &e);
+	if (fuzz_accepted(container_create_read(first.p, first.n, &request, &e), &e))
+		request_try(&request, &update.host);
 }
 
 static void valid_service_check(const struct service_spec *spec)
@@ -136,7 +157,7 @@ static void valid_service_check(const struct service_spec *spec)
 		if (!network->target)
 			return; /* the managers refuse it when they look the network up */
 	if (fuzz_accepted(task_container_make(&task, &tpl, &node, &request, &e), &e))
-		request_try(&request);
+		request_try(&request, &request.host);
 }
 
 /* The first line is the JSON. Each further line is "LABEL=VALUE", which is easier to mutate. */

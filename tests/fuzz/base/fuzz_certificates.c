@@ -36,6 +36,20 @@ static void pem_write(struct fuzz_input in, struct buf *ret)
 	}
 }
 
+/* The names and the key, which the API shows, are never empty. */
+static void parts_check(const struct cert *cert)
+{
+	__typeof__(cert_issuer_der) *const parts[] = {cert_issuer_der, cert_subject_der,
+						      cert_public_key_der};
+	const uint8_t *der;
+	size_t n;
+
+	for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+		parts[i](cert, &der, &n);
+		assert(n >= 2);
+	}
+}
+
 static void chain_try(const char *pem, size_t n)
 {
 	auto_buf text = BUF_INIT(FUZZ_OUTPUT_MAX);
@@ -52,6 +66,7 @@ static void chain_try(const char *pem, size_t n)
 	assert(cert_write(chain.v[0], &text, &e) == 0 &&
 	       cert_read(text.p, text.len, &again, &e) == 0);
 	assert(memcmp(info->sha256, cert_info(again)->sha256, SHA256_LEN) == 0);
+	parts_check(again);
 	root = (struct certs){&chain.v[chain.n - 1], 1};
 	(void)fuzz_accepted(cert_timely(info, NOW_NS, &e), &e);
 	(void)fuzz_accepted(certs_verify(&chain, &root, NOW_NS, &e), &e);
