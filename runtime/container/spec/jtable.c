@@ -271,7 +271,7 @@ static int read_number(struct jt_reader *r, const struct jt_field *f, json_t *v,
 		return bad(r, f->name, "must be an integer");
 	if (f->kind == JT_U64    ? d < -1 || d > 0x1p64
 	    : json_is_integer(v) ? json_integer_value(v) == SPEC_UNSET
-				 : d <= -0x1p63 || d >= 0x1p63)
+				 : __builtin_fabs(d) >= 0x1p63)
 		return bad(r, f->name, "is out of range");
 	if (json_is_integer(v))
 		*(int64_t *)at = json_integer_value(v);
