@@ -26,7 +26,7 @@ MEMORY_MB = 1024
 EMULATOR = "tcg,thread=single"
 # On a busy host, the emulated timer misses the kernel's check at boot, which then panics.
 KERNEL_WORDS = "panic=-1 quiet loglevel=4 random.trust_cpu=on no_timer_check"
-# These halve the CPU time. With fixed addresses, the emulator need not translate a program again for each process.
+# These save CPU time. With fixed addresses, the emulator need not translate a program again for each process.
 KERNEL_WORDS += " mitigations=off cryptomgr.notests init_on_alloc=0 norandmaps"
 AGAIN = "boot: "  # begins a line, among the wanted checks, with a command that boots the machine again
 IMAGE = "vm:1"  # a small one that lies at /shoal/image.tar
