@@ -26,8 +26,8 @@ static const char *const schema[] = {
 	"INSERT INTO sums VALUES (1, 0);",
 	DB_DOCS("things") "ALTER TABLE things ADD COLUMN name ANY AS (doc ->> '$.Name');"
 			  "CREATE UNIQUE INDEX things_name ON things (name);",
-	"ALTER TABLE things ADD COLUMN kind ANY AS (doc ->> '$.Spec.Kind');"
-	"CREATE INDEX things_kind ON things (kind);",
+	("ALTER TABLE things ADD COLUMN kind ANY AS (doc ->> '$.Spec.Kind');"
+	 "CREATE INDEX things_kind ON things (kind);"),
 };
 static const struct db_options options = {.migrations = schema, .n_migrations = ARRAY_LEN(schema)};
 
