@@ -79,8 +79,9 @@ def test_every_manager_knows_the_usage_of_all_tasks(swarm, mended):
 
     assert re.search(r"NAME +TASKS +CPU % +MEM USAGE\nbusy +1 +[\d.]+% +\S+B\nheld +3 +[\d.]+% +\S+MiB\n",
                      shoal(swarm, "m2", "service", "stats").stdout)
-    assert re.search(r"\nheld\.1\.\w+ +[mw]\d +[\d.]+% +2\S+MiB / 64MiB\n",
-                     shoal(swarm, "m2", "service", "stats", "held").stdout)
+    # The sum can be in range while this task is still allocating.
+    wait_for("the task's row", lambda: re.search(r"\nheld\.1\.\w+ +[mw]\d +[\d.]+% +2\S+MiB / 64MiB\n",
+                                                 shoal(swarm, "m2", "service", "stats", "held").stdout))
     nodes = shoal(swarm, "m3", "node", "stats", "--format", "{{.Name}} {{.MemUsage}} {{.DiskUsage}}").stdout
     assert re.fullmatch(r"([mw]\d \S+B / \S+B \S+B / \S+B\n){4}", nodes)
     assert shoal(swarm, "m3", "node", "stats", "--format={{.Name}}", "self", "w1").stdout == "m3\nw1\n"
