@@ -91,7 +91,8 @@ def isolate(cgroup, tmp):
             (point / "init/cgroup.procs").write_text("0")
     mount("--bind", tmp, "/tmp")
     mount("--bind", "/tmp", "/var/tmp")
-    mount("--types", "tmpfs", "tmpfs", "/run")
+    for path in ("/run", "/dev/shm"):
+        mount("--types", "tmpfs", "tmpfs", path)
     for path, fd in needed.items():
         if path.is_relative_to("/tmp") or path.is_relative_to("/var/tmp"):
             path.mkdir(parents=True, exist_ok=True)
