@@ -36,18 +36,19 @@ def sanitizer_of_build():
 
 
 SANITIZER = sanitizer_of_build()
+INSTRUMENTED = bool(SANITIZER) or "SHOAL_COVERAGE" in os.environ  # Counters distort measurements too.
 
 
 def skips(reason):
     """Returns whether a test must leave out one measurement, and logs why. `reason` is MEMORY or TIME."""
-    if SANITIZER:
+    if INSTRUMENTED:
         warnings.warn(f"measurement skipped: {reason}", stacklevel=2)
-    return bool(SANITIZER)
+    return INSTRUMENTED
 
 
 def skip_test(reason):
     """Returns the mark for a test that consists only of a measurement."""
-    return pytest.mark.skipif(bool(SANITIZER), reason=reason)
+    return pytest.mark.skipif(INSTRUMENTED, reason=reason)
 
 
 def copy_libraries(program, root):

@@ -24,7 +24,7 @@ hybrid = pytest.mark.skipif(not (cgrouplib.ROOT / "unified" / "cgroup.controller
                             reason="needs a host with hybrid cgroups")
 
 # On a hybrid host the v2 hierarchy has none of the controllers, so it serves as a v2 host without them.
-V1_WITHOUT_MEMORY = "umount --all-targets /sys/fs/cgroup/memory"
+V1_WITHOUT_MEMORY = "umount /sys/fs/cgroup/memory"
 V2_WITHOUT_CONTROLLERS = "mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup"
 MEMORY_DISCARDED = "does not support memory limit capabilities or the cgroup is not mounted. Limitation discarded."
 

@@ -6,6 +6,7 @@ This protects against accidents, not against hostile code: the test still runs a
 """
 
 import contextlib
+import ctypes
 import os
 import re
 import shutil
@@ -19,6 +20,7 @@ from waiting import wait_for
 from .areas import TOP
 
 MEMORY_MAX, PIDS_MAX = 6 << 30, 8192
+CLONE_NEWCGROUP = 0x2000000
 MOUNT = os.path.realpath(shutil.which("mount") or "/bin/mount")  # PATH may lead through /tmp, which gets covered.
 
 
@@ -62,11 +64,16 @@ def run(argv, tmp, timeout=None, **options):
     def join():
         for group in groups:
             (group / "cgroup.procs").write_text("0")
+        assert ctypes.CDLL(None).unshare(CLONE_NEWCGROUP) == 0
+        for group in groups:
+            if (group / "cgroup.controllers").exists():  # On v2, a cgroup with processes cannot pass these on.
+                (group / "init").mkdir()
+                (group / "init/cgroup.procs").write_text("0")
 
     try:
         for group in groups:
             create_cgroup(group)
-        return subprocess.run(["unshare", "--mount", "--net", "--ipc", "--uts", "--cgroup", "--pid", "--kill-child",
+        return subprocess.run(["unshare", "--mount", "--net", "--ipc", "--uts", "--pid", "--kill-child",
                                "--mount-proc", "env", f"PYTHONPATH={TOP / 'tests'}", sys.executable, "-Sm", __name__,
                                name, tmp, *argv],
                               preexec_fn=join, start_new_session=True, timeout=timeout, **options).returncode
@@ -85,10 +92,9 @@ def isolate(cgroup, tmp):
     cwd, original = os.getcwd(), mounts()
     needed = {path: os.open(path, os.O_PATH) for path in (TOP, *map(Path, os.get_exec_path())) if path.is_dir()}
     for point in hierarchies():
-        mount("--bind", point / cgroup, point)
-        if original[point] == "cgroup2":  # A cgroup with processes cannot pass on its controllers.
-            (point / "init").mkdir()
-            (point / "init/cgroup.procs").write_text("0")
+        mount("--bind", point / cgroup, "/run")
+        subprocess.run(["umount", "--no-mtab", "--lazy", point], check=True)  # Some tests unmount a hierarchy.
+        mount("--move", "/run", point)
     mount("--bind", tmp, "/tmp")
     mount("--bind", "/tmp", "/var/tmp")
     for path in ("/run", "/dev/shm"):

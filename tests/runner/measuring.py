@@ -21,9 +21,10 @@ def clear(plan, part, directory):
         plan.add(part, "remove the previous results", ["rm", "-rf", directory], stage=-1)
 
 
-def add_tests(plan, part, directory, build):
+def add_tests(plan, part, directory, build, **env):
     """Returns the jobs that list the unit, simulation, host and cluster tests."""
-    first, env = len(plan.jobs), {"SHOAL_BUILD": str(directory), "SHOAL_BIN": str(directory / "bin")}
+    first = len(plan.jobs)
+    env |= {"SHOAL_BUILD": str(directory), "SHOAL_BIN": str(directory / "bin")}
     plan.ctest(part, str(directory.relative_to(TOP)), build)
     for path in ("tests/host", "tests/cluster"):
         plan.pytest(part, path, (build,), "not exclusive", env=env)
@@ -34,7 +35,7 @@ def add_coverage(plan):
     clear(plan, "coverage", coverage.PROFILES)
     for target in ("test-programs", plan.unit_target):
         build = plan.build("coverage", coverage.BUILD.name, target, "--cc", "clang", "--coverage")
-    add_tests(plan, "coverage", coverage.BUILD, build)
+    add_tests(plan, "coverage", coverage.BUILD, build, SHOAL_COVERAGE="1")
     plan.add("coverage", "report", step("coverage"), results.of_program, PYTHON_PATH, needs=(build,), stage=1,
              show=True)
 
