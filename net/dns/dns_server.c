@@ -298,8 +298,7 @@ int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 	rc = start(d, &udp, &tcp);
 	if (rc < 0) {
 		dns_sandbox_close(d);
-		return err_set(e, rc, "cannot start the container's DNS server: %s",
-			       uv_strerror(rc));
+		return err_code(e, rc, "cannot start the container's DNS server");
 	}
 	*ret = d;
 	return 0;

@@ -116,15 +116,18 @@ static void translation_add(struct nl_batch *b, const char *chain, uint8_t proto
 
 /*
  * Returns whether a container's user namespace owns the network namespace. Recent kernels allow no
- * rule there that writes to packets, so the redirect uses NAT, as Docker's does.
+ * rule there that writes to packets, so the redirect uses NAT, as Docker's does. Returns -errno if
+ * it cannot tell.
  */
-static bool needs_nat(int netns_fd)
+static int needs_nat(int netns_fd)
 {
 	auto_close int owner = ioctl(netns_fd, NS_GET_USERNS);
 	struct stat theirs, ours;
 
-	return owner >= 0 && fstat(owner, &theirs) == 0 && stat("/proc/self/ns/user", &ours) == 0 &&
-	       theirs.st_ino != ours.st_ino;
+	/* EPERM and ENOENT mean an owner above ours, or a kernel without user namespaces. */
+	if (owner < 0 || fstat(owner, &theirs) < 0 || stat("/proc/self/ns/user", &ours) < 0)
+		return errno == EPERM || errno == ENOENT ? 0 : -errno;
+	return theirs.st_ino != ours.st_ino;
 }
 
 /*
@@ -207,13 +210,18 @@ int dns_redirect(int netns_fd, int udp_fd, int tcp_fd, bool docker_rules, struct
 	struct err optional = ERR_INIT;
 	auto_close int fd = -1;
 	uint16_t udp, tcp;
-	bool exists, nat = needs_nat(netns_fd);
+	bool exists, nat;
 	int rc = port_of(udp_fd, &udp, e);
 
 	if (rc == 0)
 		rc = port_of(tcp_fd, &tcp, e);
 	if (rc < 0 || (udp == DNS_PORT && tcp == DNS_PORT))
 		return rc;
+	rc = needs_nat(netns_fd);
+	if (rc < 0)
+		return err_code(e, rc,
+				"cannot find the owner of the container's network namespace");
+	nat = rc > 0;
 	rc = nl_open(netns_fd, NETLINK_NETFILTER, &fd, e);
 	if (rc < 0)
 		return rc;
