@@ -12,20 +12,20 @@
 #include "base/mem.h"
 #include "manager/raft/raft_impl.h"
 
-/* Returns the record of what was last sent to a member, or NULL if the table is full. */
+/* Returns the record of what was last sent to a member. */
 static struct node_sent *mark_of(struct raft_node *n, uint64_t id)
 {
-	if (n->sent_term != raft_node_term(n)) {
-		n->sent_term = raft_node_term(n);
-		memset(n->sent, 0, sizeof(n->sent));
-	}
-	for (size_t i = 0; i < LIMIT_MANAGERS; i++) {
+	for (size_t i = 0; n->sent_term == raft_node_term(n) && i < LIMIT_MANAGERS; i++) {
 		if (n->sent[i].id == 0)
 			n->sent[i].id = id;
 		if (n->sent[i].id == id)
 			return &n->sent[i];
 	}
-	return NULL;
+	/* The term has changed, or the table has filled up with former members. */
+	n->sent_term = raft_node_term(n);
+	memset(n->sent, 0, sizeof(n->sent));
+	n->sent[0].id = id;
+	return &n->sent[0];
 }
 
 /* Records an outgoing AppendEntries, of which `entries` entries were sent. */
@@ -34,8 +34,6 @@ void node_append_sent(struct raft_node *n, const struct raft_message *m, unsigne
 	const struct raft_append_entries *ae = &m->append_entries;
 	struct node_sent *mark = mark_of(n, m->server_id);
 
-	if (!mark)
-		return;
 	mark->commit = MIN_OF(ae->leader_commit, ae->prev_log_index + entries);
 	if (entries > 0)
 		mark->first = ae->prev_log_index + 1;
@@ -43,9 +41,7 @@ void node_append_sent(struct raft_node *n, const struct raft_message *m, unsigne
 
 bool node_append_is_repeat(struct raft_node *n, const struct raft_message *m)
 {
-	const struct node_sent *mark = mark_of(n, m->server_id);
-
-	return mark && mark->first == m->append_entries.prev_log_index + 1;
+	return mark_of(n, m->server_id)->first == m->append_entries.prev_log_index + 1;
 }
 
 void node_send_empty_append(struct raft_node *n, const struct raft_server *to, uint64_t index,
@@ -77,13 +73,11 @@ void node_notify_commit(struct raft_node *n)
 		return;
 	for (unsigned i = 0; i < c->n; i++) {
 		const struct raft_server *to = &c->servers[i];
-		const struct node_sent *mark;
 
 		if (to->id == n->id || raft_match_index(&n->raft, to->id, &match) != 0 ||
 		    match != last)
 			continue;
-		mark = mark_of(n, to->id);
-		if (mark && mark->commit < last)
+		if (mark_of(n, to->id)->commit < last)
 			node_send_empty_append(n, to, last, raft_node_term(n));
 	}
 }
