@@ -14,6 +14,7 @@
 #include "agent/engine/engine_pull.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timers.h"
 #include "manager/problems/notifier.h"
 #include "manager/rules/managers.h"
 #include "manager/world/world_uv.h"
@@ -31,7 +32,7 @@
 #include "node/swarm_role.h"
 
 #define START_RETRY_MS 5000
-#define DISK_RETRY_MS 10000 /* retry interval for starting a manager on a full disk */
+#define DISK_RETRY_MS timer_ms(TIMER_MANAGER_RETRY, 10000)
 
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
@@ -239,6 +240,12 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .suspected = on_suspected};
 }
 
+static bool error_may_pass(int code)
+{
+	return code == -ENOSPC || code == -EROFS || code == -EIO || code == -EMFILE ||
+	       code == -ENFILE || code == -ENOMEM;
+}
+
 /*
  * Starts the manager. If that fails, the agent carries on with the other managers, and the reason
  * is reported in the log and in `info`.
@@ -261,17 +268,16 @@ static void manager_start(struct swarm *s)
 	}
 	if (rc == 0) {
 		s->error = ERR_INIT;
+		s->disk_reopened = false;
 		swarm_manager_set(s, m);
 		return;
 	}
 	if (s->error.code != e.code) /* log each error once */
 		log_error("cannot start this node's manager: %s", e.msg);
 	s->error = e;
-	/* A full or read-only disk may recover. Retry unless the Raft log is already open. */
-	if ((e.code == -ENOSPC || e.code == -EROFS) && !s->disk) {
-		seal_key_unref(TAKE_PTR(s->seal_key));
+	/* Once the log is open, a retry also restarts the agent's session, so there is only one. */
+	if (error_may_pass(e.code) && !(s->disk && s->disk_reopened))
 		world_timer_start(&s->world, &s->disk_retry, DISK_RETRY_MS);
-	}
 }
 
 static void disk_retry_fire(struct world_timer *t)
@@ -280,6 +286,12 @@ static void disk_retry_fire(struct world_timer *t)
 
 	if (s->phase != SWARM_ACTIVE || s->state.role != ROLE_MANAGER || s->manager)
 		return;
+	if (s->disk) {
+		s->disk_reopened = true;
+		swarm_restart(s);
+		return;
+	}
+	seal_key_unref(TAKE_PTR(s->seal_key));
 	manager_start(s);
 	swarm_lock_start(s);
 	if (s->session) /* a root rotation waits until the certificate has been saved */
@@ -288,8 +300,12 @@ static void disk_retry_fire(struct world_timer *t)
 
 int swarm_start(struct swarm *s, struct err *e)
 {
-	int rc = s->state.old_log ? swarm_log_switch(s->dir, &s->state, e) : 0;
+	/* Or the next daemon would complete the failed recovery, and lose all later writes. */
+	int rc = s->files_differ ? swarm_state_store(s->dir, &s->state, e) : 0;
 
+	s->files_differ = rc < 0;
+	if (rc == 0 && s->state.old_log)
+		rc = swarm_log_switch(s->dir, &s->state, e);
 	if (rc == 0)
 		rc = swarm_hub_start(s, e);
 	if (rc < 0)

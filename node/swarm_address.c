@@ -160,7 +160,7 @@ bool swarm_address_is_ip(const char *text)
 }
 
 /* Tests with bind(), which succeeds only for a local address. */
-bool swarm_address_is_here(const char *text)
+int swarm_address_probe(const char *text)
 {
 	struct sockaddr_storage sa;
 	auto_close int fd = -1;
@@ -168,10 +168,17 @@ bool swarm_address_is_here(const char *text)
 	socklen_t n;
 
 	if (!text || net_ip_parse(text, &ip) < 0)
-		return false;
+		return 0;
 	n = net_ip_sockaddr(&ip, 0, &sa);
 	fd = socket(ip.family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	return fd >= 0 && bind(fd, (struct sockaddr *)&sa, n) == 0;
+	if (fd >= 0 && bind(fd, (struct sockaddr *)&sa, n) == 0)
+		return 1;
+	return errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT || errno == EINVAL ? 0 : -errno;
+}
+
+bool swarm_address_is_here(const char *ip)
+{
+	return swarm_address_probe(ip) > 0;
 }
 
 static bool is_wildcard(const char *text)

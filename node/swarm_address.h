@@ -36,6 +36,8 @@ bool swarm_address_is_any(const char *address);
 bool swarm_address_is_ip(const char *text);
 /* Returns true if this host currently has the address. */
 bool swarm_address_is_here(const char *ip);
+/* The same, but returns 1, 0, or -errno if it cannot tell. */
+int swarm_address_probe(const char *text);
 /* Records which addresses the user gave, so that the others can follow the host's address. */
 void swarm_given_record(struct swarm_state *state, const char *listen, const char *advertise,
 			const char *data);

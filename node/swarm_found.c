@@ -145,6 +145,7 @@ static int state_switch(struct founding *f, struct err *e)
 	f->what.state.unlock_version = 0;
 	swarm_wrap_copy(&f->what.state.wrap, &s->state.wrap);
 	rc = swarm_state_store(s->dir, &f->what.state, e);
+	s->files_differ = rc < 0 && s->phase == SWARM_RECOVERING && !s->damage.code;
 	if (rc < 0)
 		return rc;
 	s->damage = ERR_INIT;

@@ -23,13 +23,15 @@ struct swarm {
 	struct world world;
 	struct api_swarm api;
 	struct swarm_state state;
+	bool files_differ; /* a failed recovery may have replaced the files of `state` */
 
 	/* The life cycle */
 	enum swarm_phase phase;
 	struct err error;  /* why this node or its manager failed to start */
 	struct err damage; /* why the node's files are unreadable */
 	struct world_timer restart;
-	struct world_timer disk_retry; /* retries the manager's start after ENOSPC */
+	struct world_timer disk_retry; /* retries the manager's start */
+	bool disk_reopened;            /* such a retry has restarted all components */
 	unsigned refs;
 	swarm_done done; /* completes the pending init, join, leave or recovery */
 	void *done_arg;

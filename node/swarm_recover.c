@@ -145,6 +145,18 @@ static void recover_founded(void *arg, bool started, const struct err *e)
 	recovering_end(r);
 }
 
+/* Entries are given up only if both reads have failed on them. */
+static void damage_compare(struct recovering *r)
+{
+	if (!r->found.damage.code)
+		free(TAKE_PTR(r->report.damage));
+	else if (!r->report.damage || r->found.last < r->report.last_index)
+		(void)err_set(&r->err, -EIO,
+			      "%.300s. It was readable a moment ago, so nothing was changed; check "
+			      "the disk and try again",
+			      r->found.damage.msg);
+}
+
 /*
  * Continues after the second read, which is needed because the log may have grown before the
  * manager stopped.
@@ -158,6 +170,8 @@ static void recover_final_read(struct world_work *work)
 				   .base = r->base,
 				   .preflight = &r->preflight};
 
+	if (r->err.code == 0)
+		damage_compare(r);
 	if (swarm_found_cancel_check(r->swarm, &r->err) < 0) {
 		recover_undone(r);
 		return;
@@ -277,9 +291,11 @@ static int advertise_set(struct swarm_state *state, const char *wanted, struct e
 	int rc;
 
 	if (!wanted || !*wanted) {
-		if (swarm_address_is_here(old_ip) ||
-		    (state->data_kind == DATA_ADDR_TRANSLATED &&
-		     strcmp(old_ip, str_or_empty(state->data_addr)) == 0))
+		rc = swarm_address_probe(old_ip);
+		if (rc < 0)
+			return err_code(e, rc, "cannot check whether this host has %s", old_ip);
+		if (rc > 0 || (state->data_kind == DATA_ADDR_TRANSLATED &&
+			       strcmp(old_ip, str_or_empty(state->data_addr)) == 0))
 			return 0;
 		return err_set(e, -EADDRNOTAVAIL,
 			       "this manager's advertise address %s is no longer on this host; "

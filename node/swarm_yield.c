@@ -22,7 +22,8 @@ struct yielding {
 	struct generation own;
 	char *log;
 	struct seal_key *key;
-	bool newer; /* the log has client writes that the recovery lacks */
+	bool newer;  /* the log has client writes that the recovery lacks */
+	bool failed; /* it could not be read this time; the next call repeats the attempt */
 	struct world_work work;
 };
 
@@ -56,7 +57,7 @@ static void yielding_end(struct yielding *y)
 	free(y);
 }
 
-/* An empty or unreadable log counts as having no newer writes. It is archived in any case. */
+/* An empty or damaged log counts as having no newer writes. It is archived in any case. */
 static void log_read(struct world_work *work)
 {
 	struct yielding *y = container_of(work, struct yielding, work);
@@ -66,6 +67,9 @@ static void log_read(struct world_work *work)
 	struct store *store;
 	int rc = revive_read(y->log, y->key, &store, &found, &own, &e);
 
+	y->failed = rc < 0 && !raft_disk_error_is_damage(rc);
+	if (y->failed)
+		log_warn("cannot compare this manager's log with the recovered swarm's: %s", e.msg);
 	y->newer = rc == 0 &&
 		   revive_has_newer_writes(&own, generation_ancestor(&y->card.generation, &y->own));
 	if (rc == 0)
@@ -85,7 +89,7 @@ static void second_read_done(struct world_work *work)
 {
 	struct yielding *y = container_of(work, struct yielding, work);
 
-	if (!y->newer)
+	if (!y->newer && !y->failed)
 		swarm_generation_follow(y->swarm, &y->card);
 	yielding_restart(y);
 }
@@ -109,7 +113,7 @@ static void first_read_done(struct world_work *work)
 	struct yielding *y = container_of(work, struct yielding, work);
 	struct swarm *s = y->swarm;
 
-	if (y->newer || !swarm_is_steady(s) || s->state.role != ROLE_MANAGER ||
+	if (y->newer || y->failed || !swarm_is_steady(s) || s->state.role != ROLE_MANAGER ||
 	    generation_compare(swarm_generation(s), &y->own) != GENERATION_SAME)
 		yielding_end(y);
 	else

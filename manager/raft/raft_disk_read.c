@@ -44,7 +44,9 @@ struct scan {
 	struct raft_disk_found *found;
 	LIST_OF(struct file) segments;
 	LIST_OF(struct file) snapshots;
-	uint64_t next; /* index of the next entry in the files */
+	uint64_t next;      /* index of the next entry in the files */
+	struct err skipped; /* why the newest snapshot is unreadable */
+	struct err failure; /* an error that says nothing about the log */
 };
 
 /* Listing the files */
@@ -123,6 +125,21 @@ __attribute__((format(printf, 2, 3))) static void damage(struct scan *s, const c
 	va_end(args);
 }
 
+bool raft_disk_error_is_damage(int code)
+{
+	return code != -EMFILE && code != -ENFILE && code != -ENOMEM && code != -EAGAIN &&
+	       code != -EACCES && code != -EPERM;
+}
+
+static int log_file_read(struct scan *s, const struct file *f, struct buf *ret)
+{
+	int rc = file_read_at(s->fd, f->name, ret);
+
+	if (rc < 0 && !raft_disk_error_is_damage(rc))
+		(void)err_code(&s->failure, rc, "cannot read %s/%s", s->dir, f->name);
+	return rc;
+}
+
 /* Snapshots */
 
 static int snapshot_give(struct scan *s, const struct raft_buffer *plain, struct err *e)
@@ -145,7 +162,7 @@ static int snapshot_read(struct scan *s, const struct file *f, struct err *e)
 	struct raft_buffer b;
 	struct raft_snapshot snapshot = {
 		.term = f->first, .index = f->last, .bufs = &b, .n_bufs = 1};
-	int rc = file_read_at(s->fd, f->name, &bytes);
+	int rc = log_file_read(s, f, &bytes);
 
 	if (rc < 0)
 		return err_code(e, rc, "it cannot be read");
@@ -161,11 +178,9 @@ static int snapshot_read(struct scan *s, const struct file *f, struct err *e)
 	return rc;
 }
 
-/* Reads the newest readable snapshot. segments_read() detects a gap after an older one. */
+/* Reads the newest readable snapshot. */
 static void snapshots_read(struct scan *s)
 {
-	struct err first = ERR_INIT;
-
 	for (size_t i = s->snapshots.n; i-- > 0;) {
 		const struct file *f = &s->snapshots.v[i];
 		struct err e = ERR_INIT;
@@ -175,11 +190,9 @@ static void snapshots_read(struct scan *s)
 			s->found->last_term = f->first;
 			return;
 		}
-		if (!first.code)
-			(void)err_set(&first, e.code, "%s/%s: %s", s->dir, f->name, e.msg);
+		if (!s->skipped.code)
+			(void)err_set(&s->skipped, e.code, "%s/%s: %s", s->dir, f->name, e.msg);
 	}
-	if (first.code && s->segments.n == 0)
-		damage(s, "%s", first.msg);
 }
 
 /* Entries */
@@ -253,7 +266,7 @@ static size_t batch_take(struct scan *s, const char *name, uint8_t *p, size_t le
 static bool segment_read(struct scan *s, const struct file *f)
 {
 	auto_buf bytes = BUF_SECRET(SEGMENT_BYTES);
-	int rc = file_read_at(s->fd, f->name, &bytes);
+	int rc = log_file_read(s, f, &bytes);
 	uint8_t *p = (uint8_t *)bytes.p, *end = p ? p + bytes.len : NULL;
 
 	if (rc < 0) {
@@ -301,15 +314,33 @@ static void segments_read(struct scan *s)
 		return;
 	s->next = s->segments.v[at].open ? s->found->snapshot + 1 : s->segments.v[at].first;
 	if (s->next > s->found->snapshot + 1) {
-		damage(s,
-		       "log entries %llu to %llu are missing from %s, or the snapshot that "
-		       "contained them is unreadable",
+		damage(s, "log entries %llu to %llu are missing from %s",
 		       (unsigned long long)s->found->snapshot + 1, (unsigned long long)s->next - 1,
 		       s->dir);
 		return;
 	}
 	while (at < s->segments.n && segment_read(s, &s->segments.v[at]))
 		at++;
+}
+
+static int log_read(struct scan *s, struct err *e)
+{
+	struct raft_disk_found *found = s->found;
+
+	snapshots_read(s);
+	segments_read(s);
+	if (s->failure.code)
+		return err_set(e, s->failure.code, "%s", s->failure.msg);
+	/* The entries can make up for an unreadable snapshot. */
+	if (s->skipped.code && found->last < s->snapshots.v[s->snapshots.n - 1].last)
+		(void)err_set(&found->damage, s->skipped.code == -EIO ? -EIO : -EBADMSG,
+			      "the log entries after %llu are missing: %s",
+			      (unsigned long long)found->last, s->skipped.msg);
+	if (found->last > 0)
+		return 0;
+	return err_set(e, found->damage.code ? found->damage.code : -EBADMSG,
+		       "cannot read any of the raft log: %s",
+		       found->damage.code ? found->damage.msg : "it is empty");
 }
 
 int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk_reader *reader,
@@ -326,13 +357,8 @@ int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk
 	rc = sealer_new(key, &s.sealer, e);
 	if (rc == 0)
 		rc = files_list(&s, e);
-	if (rc == 0) {
-		snapshots_read(&s);
-		segments_read(&s);
-		if (ret->last == 0)
-			rc = err_set(e, -EBADMSG, "cannot read any of the raft log: %s",
-				     ret->damage.code ? ret->damage.msg : "it is empty");
-	}
+	if (rc == 0)
+		rc = log_read(&s, e);
 	sealer_free(s.sealer);
 	free(s.segments.v);
 	free(s.snapshots.v);

@@ -28,7 +28,10 @@ struct raft_disk_found {
 
 /*
  * Reads the log in `dir`. Returns 0 if anything was read, even if damage follows it; -ENOENT if
- * there is no log; -EBADMSG if nothing is readable. An error from a callback is treated as damage.
+ * there is no log; -EBADMSG or -EIO if nothing is readable; or an error that is not damage. An
+ * error from a callback is treated as damage.
  */
 int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk_reader *reader,
 		   struct raft_disk_found *ret, struct err *e);
+/* Returns false for a lack of resources or permissions, which can also affect an intact log. */
+bool raft_disk_error_is_damage(int code);

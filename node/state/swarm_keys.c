@@ -302,8 +302,7 @@ static int raft_key_rewrap(int dirfd, const char *name, const struct swarm_wrap 
 	return rc < 0 ? err_set(e, rc, "%s", why.msg) : 0;
 }
 
-/* Deletes what interrupted writes have left in a directory, since it may be a key. */
-static int temporaries_remove(const char *dir, struct err *e)
+int swarm_temporaries_remove(const char *dir, struct err *e)
 {
 	DIR *d = opendir(dir);
 	const struct dirent *entry;
@@ -340,7 +339,7 @@ static int archives_rewrap(int dirfd, const char *dir, const struct swarm_wrap *
 		if (rc == 0)
 			rc = raft_key_rewrap(dirfd, key, w, false, e);
 		if (rc == 0)
-			rc = temporaries_remove(archive, e);
+			rc = swarm_temporaries_remove(archive, e);
 		free(v[i]);
 	}
 	free(v);
@@ -378,7 +377,7 @@ int swarm_keys_rewrap(const char *dir, const struct swarm_wrap *w, struct err *e
 	if (rc == 0)
 		rc = archives_rewrap(fd, dir, w, e);
 	if (rc == 0)
-		rc = temporaries_remove(dir, e);
+		rc = swarm_temporaries_remove(dir, e);
 	if (rc == 0 && !w->key.n)
 		rc = raft_key_rewrap(fd, RAFT_KEY_FILE, w, false, e);
 	if (rc == 0 && ((unlinkat(fd, BEFORE_FILE, 0) < 0 && errno != ENOENT) || fsync(fd) < 0))

@@ -49,3 +49,5 @@ int swarm_keys_unlock(const char *dir, bool uses_log, const uint8_t *key, struct
  * unlock key still opens all files.
  */
 int swarm_keys_rewrap(const char *dir, const struct swarm_wrap *w, struct err *e);
+/* Deletes what interrupted writes have left in a directory, since it may be a key. */
+int swarm_temporaries_remove(const char *dir, struct err *e);

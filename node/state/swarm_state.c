@@ -173,8 +173,8 @@ static int state_read(const char *dir, const struct swarm_wrap *wrap, struct swa
 }
 
 /*
- * Removes what an interrupted leave has left. Without node.json, also removes the files of an
- * interrupted init or join, unless there is a Raft log. The next start retries after a failure.
+ * Removes what an interrupted write or leave has left. Without node.json, also removes the files of
+ * an interrupted init or join, unless there is a Raft log. The next start retries after a failure.
  */
 static void leftovers_remove(const char *dir, bool no_state)
 {
@@ -182,7 +182,8 @@ static void leftovers_remove(const char *dir, bool no_state)
 	bool all = no_state && access(dir, F_OK) == 0 && file_exists(AT_FDCWD, log) == 0;
 	struct err e = ERR_INIT;
 
-	if ((all ? swarm_state_remove(dir, &e) : gone_remove(dir, &e)) < 0)
+	if ((all ? swarm_state_remove(dir, &e) : gone_remove(dir, &e)) < 0 ||
+	    (!no_state && swarm_temporaries_remove(dir, &e) < 0))
 		log_warn("cannot clean up after an interrupted swarm command: %s", e.msg);
 }
 

@@ -517,7 +517,42 @@ class Backup(OnManager):
         return {"report": sorted(report)}
 
 
+class Recover(OnManager):
+    """Each run has a write that is only in the end of the log, and a write that follows a failed attempt."""
+
+    programs = ("shoald",)
+    timers = Scenario.timers + ",manager-retry=200ms"
+    changes_rules = False
+    expected = {"has the write": True, "leader": True}
+    runs = 0
+
+    def write(self, name):
+        until("the swarm accepts a write", passing=ApiError,
+              condition=lambda: self.box.post("/configs/create", {"Name": name, "Data": "eA=="}, allow=(409,)))
+
+    def prepare(self):
+        self.runs += 1
+        self.write(f"run{self.runs}")
+
+    def run(self):
+        self.box.post("/swarm/recover")
+
+    def repeat(self, refused):
+        self.write("after")
+        self.box.restart()
+        self.check_bystander()
+        self.box.request("DELETE", "/configs/after")
+        self.run()
+
+    def observe(self):
+        return {"has the write": [config["Spec"]["Name"] for config in self.box.get("/configs")] == [f"run{self.runs}"],
+                "leader": self.box.get("/nodes")[0]["ManagerStatus"]["Leader"]}
+
+    def undo(self):
+        self.box.request("DELETE", f"/configs/run{self.runs}")
+
+
 SCENARIOS = {"start": Start, "start-spares": StartWithSpares, "start-userns": StartInUserNamespace, "stop": Stop,
              "exec": Exec, "cp-in": CopyIn, "cp-out": CopyOut, "pull": Pull, "build": Build, "network": NetworkCreate,
              "volume-prune": VolumePrune, "join": Join, "deploy": Deploy, "backup": Backup,
-             "cp-as-user": CopyInAsUser, "volume-fill": VolumeFill}
+             "cp-as-user": CopyInAsUser, "volume-fill": VolumeFill, "recover": Recover}

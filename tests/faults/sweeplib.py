@@ -10,15 +10,19 @@ from waiting import NotYet, wait_for
 
 # The exceptions to the checks, as patterns for a fault's stack.
 # libuv aborts if the kernel has no memory for a watch. So does a thread that cannot return from another
-# network namespace. A manager exits if it cannot write its Raft log.
-MAY_EXIT = r":epoll_ctl:libuv|^shoald:setns:netns_leave|:io_submit:"
+# network namespace. libraft 0.22.1 crashes if it cannot list its directory after a snapshot.
+MAY_EXIT = r":epoll_ctl:libuv|^shoald:setns:netns_leave|:(openat|newfstatat|getdents64):libuv$"
+# A manager exits with EX_IOERR if it cannot write its Raft log. libraft's own functions have no names.
+IN_LIBRAFT = r":io_submit:|:(libuv)?$|:(libuv<)?disk_"
+# libraft ignores a snapshot that it cannot look up. The manager then refuses to start without it.
+MAY_NEED_RESTART = r":statx:libuv$"
 # The call is on the client's own connection, so no message can reach the client.
 MAY_DISCONNECT = (r":(accept4?|send\w+|writev?|epoll_ctl):(libmicrohttpd|.*(http|hijack|listen))"
                   r"|http_hijack_queue|on_upgrade")
 # The removal itself has failed. The next daemon removes what is left.
 MAY_LEAVE_FILES = r":(unlink|unlinkat|rmdir):|dir_remove"
 # These libraries and programs report a failure in their own words. confine_calls() has a static libseccomp.
-OWN_WORDS = r":(libsqlite3|libcurl|libseccomp)|^nft:|:confine_calls"
+OWN_WORDS = r":(libsqlite3|libcurl|libseccomp)|^nft:|:confine_calls|:fallocate:disk_init"
 # A command that cannot be executed gives status 400 and exit code 126, whatever the reason.
 MAY_BLAME_REQUEST = r"<init_finish"
 # After these failures, a success is checked again with a new daemon.
@@ -45,6 +49,7 @@ class Sweep:
         self.baseline = until("the inventory is stable", self.stable_inventory)
         # SQLite keeps the descriptor of a closed second connection for the next one.
         self.baseline.update([name for name in self.baseline if name.startswith("descriptor") and name.endswith(".db")])
+        self.baseline["descriptor /"] += 1  # libuv's spare descriptor, once it has been used after EMFILE
 
     def close(self):
         if self.scenario:
@@ -97,8 +102,12 @@ class Sweep:
         assert injected or not (error or died), f"the operation failed without a fault: {error!r}"
         if died:
             status = box.daemon.wait()
-            assert not fault.error or fault.matches(MAY_EXIT), f"the daemon exited with status {status}"
+            assert not fault.error or fault.matches(IN_LIBRAFT if status == os.EX_IOERR else MAY_EXIT), \
+                f"the daemon exited with status {status}"
             box.start()
+        elif error and fault.matches(MAY_NEED_RESTART):
+            box.restart()
+            died = True
         scenario.check_bystander()
         if error:
             scenario.repeat(refused=isinstance(error, ApiError) and "the change was made" not in str(error))
@@ -128,7 +137,8 @@ class Sweep:
         if error.status and fault.error != errno.EPERM and not fault.matches(MAY_BLAME_REQUEST):
             assert error.status >= 500, f"unclear error: it blames the request: {error}"
         text = str(error) + (self.log() if "see the daemon's log" in str(error) else "")
-        assert fault.matches(OWN_WORDS) or os.strerror(fault.error).lower() in text.lower(), \
+        text = text.lower().replace("i/o error", "input/output error")  # libraft uses libuv's messages
+        assert fault.matches(OWN_WORDS) or os.strerror(fault.error).lower() in text, \
             f"unclear error: it lacks the cause: {error}"
 
     def wait_result(self, wanted, keys=None):

@@ -218,6 +218,14 @@ static void snapshots_count_and_a_damaged_one_is_said(void **state)
 	assert_true(f.changes > 0 && f.changes < 300);
 	assert_memory_equal(f.state.p, want.p, f.state.len);
 	assert_non_null(strstr(f.log.damage.msg, "are missing"));
+	assert_contains(f.log.damage.msg, path);
+	buf_done(&f.state);
+
+	/* That is also so without segments, as just after a snapshot from the leader. */
+	last_file(r.nodes[0].dir, "0", path);
+	assert_int_equal(unlink(path), 0);
+	f = read_log(r.nodes[0].dir, r.key);
+	assert_contains(f.log.damage.msg, "are missing");
 	buf_done(&f.state);
 	buf_done(&want);
 	rig_done(&r);
