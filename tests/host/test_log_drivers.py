@@ -419,6 +419,9 @@ def test_non_blocking_mode_drops_and_counts(daemon, name, listen):
         FLOOD + "; echo >&2; cat")
     wait_for("the end", lambda: daemon.run("logs", "--tail", "200", name).stderr == "\n")  # the two pipes race
     assert drops(daemon, name)[0]["reason"] == "the receiver is too slow"
+    kill(daemon)
+    daemon.start()
+    wait_for("the new daemon reports them too", lambda: drops(daemon, name))
     receiver.reading.set()
     receiver.expect(1000)
     daemon.docker("kill", name)

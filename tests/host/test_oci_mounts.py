@@ -1,7 +1,9 @@
 """linux.mounts and what goes with them: binds, file systems, their options, propagation, the root."""
 
+import ctypes
 import os
 import pathlib
+import select
 import shutil
 import subprocess
 
@@ -176,6 +178,21 @@ def test_readonly_root_and_paths(each, rootfs):
                       "echo 1 > /proc/sys/kernel/panic 2>/dev/null || echo ro", rootfs,
                       both(setter("root.readonly", True)))
     assert out.split() == ["ro", "0", "0", "ro"]
+
+
+def test_a_container_does_not_keep_the_hosts_file_systems_mounted(oci, rootfs, tmp_path):
+    """Every inotify watch gets an event when the last mount of its file system is gone."""
+    libc, in_delete_self, point = ctypes.CDLL(None), 0x400, tmp_path / "mounted"
+    point.mkdir()
+    ident, path = oci.bundle(SLEEP, rootfs)
+    script = 'mount -t tmpfs none "$0" && echo && cat && "$@" </dev/null >/dev/null 2>&1'
+    argv = ["unshare", "--mount", "sh", "-c", script, point, OCI, "--root", oci.root, "run", "-d", "-b", path, ident]
+    with open(libc.inotify_init(), "rb") as events:
+        with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as host:
+            assert host.stdout.readline()
+            assert libc.inotify_add_watch(events.fileno(), f"/proc/{host.pid}/root{point}".encode(), in_delete_self) > 0
+        assert select.select([events], [], [], 30)[0]
+    assert oci.state(ident)["status"] == "running"
 
 
 def test_no_pivot(oci, rootfs):

@@ -47,6 +47,10 @@ def mapped_root(tmp_path_factory):
 # Processes
 
 
+def test_a_umask_may_be_zero(oci, rootfs):
+    assert oci.output("umask", rootfs, setter("process.user.umask", 0)) == "0000\n"
+
+
 def test_user_groups_umask_and_environment(each, rootfs):
     user = {"uid": 33, "gid": 44, "additionalGids": [5, 6], "umask": 0o27}
     out = each.output("id -u; id -g; id -G; umask; pwd; echo $A", rootfs, both(
@@ -472,7 +476,8 @@ def test_seccomp_answers_32_bit_programs_alike(oci, rootfs, tmp_path):
     assert (pid, -mount, -unknown) == (1, errno.EPERM, errno.ENOSYS)
 
 
-def test_seccomp_listener(oci, rootfs):
+@pytest.mark.parametrize("flags", [[], ["SECCOMP_FILTER_FLAG_TSYNC"]])
+def test_seccomp_listener(oci, rootfs, flags):
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(str(oci.base / "l.sock"))
     listener.listen(1)
@@ -490,7 +495,7 @@ def test_seccomp_listener(oci, rootfs):
     t.start()
     ident, path = oci.bundle(["/bin/true"], rootfs, both(
         seccomp({"names": ["getpriority"], "action": "SCMP_ACT_NOTIFY"},
-                listenerPath=str(oci.base / "l.sock"), listenerMetadata="some data")))
+                listenerPath=str(oci.base / "l.sock"), listenerMetadata="some data", flags=flags)))
     oci.call("run", "-b", path, ident)
     t.join()
     listener.close()
@@ -545,7 +550,8 @@ def realtime(runtime, period=100000):
     return setter("linux.resources.cpu", {"realtimeRuntime": runtime, "realtimePeriod": period})
 
 
-needs_realtime = pytest.mark.skipif(not (CPU / "cpu.rt_runtime_us").exists(),
+needs_realtime = pytest.mark.skipif(not (CPU / "cpu.rt_runtime_us").exists()
+                                    or (CPU / "cpu.rt_runtime_us").read_text() == "0\n",
                                     reason="needs a kernel with real-time groups")
 
 

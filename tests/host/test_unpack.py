@@ -72,7 +72,9 @@ def files_of(daemon):
 @pytest.mark.parametrize("task", REQUESTS)
 def test_the_processes_are_confined_and_end_when_the_client_leaves(daemon, name, task):
     before = files_of(daemon)
+    Path(f"/proc/{daemon.process.pid}/oom_score_adj").write_text("1")
     connection, pids = begin(daemon, task, name)
+    assert {Path(f"/proc/{pid}/oom_score_adj").read_text() for pid in pids.values()} == {"0\n"}
     decoder, extractor = status(pids["decompress"]), status(pids[task])
     assert decoder["Uid"].split() == ["65534"] * 4 and int(decoder["CapPrm"], 16) == 0
     assert int(extractor["CapPrm"], 16) == FILE_CAPABILITIES | (CAP_SYS_ADMIN if task == "volume" else 0)

@@ -53,17 +53,28 @@ foreach(program engine engine_bounds engine_compact runner scrape)
 	endif()
 endforeach()
 
-# These tests reach limits at their real values. A line "WRAP(NAME);" intercepts a function.
-shoal_tests(limits SLOW LIBS shoal_node shoal_api shoal_agent shoal_manager shoal_net shoal_registry
-	shoal_image shoal_container shoal_scheduler shoal_model shoal_base PkgConfig::ARCHIVE)
-file(GLOB sources limits/test_*.c)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${sources})
-foreach(source ${sources})
-	get_filename_component(name ${source} NAME_WE)
-	file(READ ${source} text)
-	string(REGEX MATCHALL "\nWRAP\\([a-z0-9_]+" wraps "${text}")
-	list(TRANSFORM wraps REPLACE "\nWRAP\\(" "-Wl,--wrap=")
-	target_link_options(unit_limits_${name} PRIVATE ${wraps})
+# Adds the functions that a file intercepts (wrap.h), and those of its headers in mocked/.
+function(shoal_wrap target file)
+	set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
+	file(READ ${file} text)
+	string(REGEX MATCHALL "\n(WRAP|STUB)\\([a-z0-9_]+" wraps "${text}")
+	list(TRANSFORM wraps REPLACE ".*\\(" "-Wl,--wrap=")
+	target_link_options(${target} PRIVATE ${wraps})
+	string(REGEX MATCHALL "mocked/[a-z_]+\\.h" headers "${text}")
+	foreach(header ${headers})
+		shoal_wrap(${target} ${CMAKE_CURRENT_SOURCE_DIR}/${header})
+	endforeach()
+endfunction()
+
+foreach(folder limits mocked)
+	shoal_tests(${folder} SLOW LIBS shoal_node shoal_api shoal_agent shoal_manager shoal_net
+		shoal_registry shoal_image shoal_container shoal_scheduler shoal_model shoal_base
+		PkgConfig::ARCHIVE)
+	file(GLOB sources ${folder}/test_*.c)
+	foreach(source ${sources})
+		get_filename_component(name ${source} NAME_WE)
+		shoal_wrap(unit_${folder}_${name} ${source})
+	endforeach()
 endforeach()
 if(TARGET unit_limits_test_engine)
 	target_compile_definitions(unit_limits_test_engine PRIVATE

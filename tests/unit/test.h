@@ -40,6 +40,13 @@
 			fail_msg("%s: %d: %s", #rc, rc_, (e)->msg); \
 	} while (0)
 
+#define assert_contains(text, part)                                                     \
+	do {                                                                            \
+		const char *text_ = (text);                                             \
+		if (!text_ || !strstr(text_, part))                                     \
+			fail_msg("\"%s\" is not in: %s", part, text_ ? text_ : "NULL"); \
+	} while (0)
+
 /* SHOAL_TEST_NAME=NAME runs a single test. SHOAL_TEST_REVERSE=1 reverses the order. */
 __attribute__((unused)) static int tests_run(const struct CMUnitTest *tests, size_t count,
 					     CMFixtureFunction setup, CMFixtureFunction teardown)

@@ -17,22 +17,9 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "unit/timing.h"
+#include "unit/wrap.h"
 
 #define SETTLE_TURNS 16 /* more iterations than the longest chain of callbacks needs */
-
-/*
- * Declares wrap_NAME(), which receives the calls of NAME() from other files, and real_NAME(). It
- * must start a line, where tests/unit/CMakeLists.txt finds it.
- */
-#define WRAP(name)                                                                      \
-	__typeof__(name) wrap_##name __asm__("__wrap_" #name), real_##name __asm__("__" \
-										   "real_" #name)
-
-#define assert_contains(text, part)                                   \
-	do {                                                          \
-		if (!strstr(text, part))                              \
-			fail_msg("\"%s\" is not in: %s", part, text); \
-	} while (0)
 
 static _Atomic int64_t stopped_mono_ns, stopped_wall_ns; /* 0 while the clock runs */
 static _Atomic int64_t advanced_ns;

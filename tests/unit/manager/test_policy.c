@@ -505,9 +505,51 @@ static void plans_have_the_same_limits(void **state)
 	assert_fails(plan_as_ci("{'Networks':[{'Name':'proxy'}]}"), -EACCES, LABEL_STACK);
 }
 
+static void image_grants_restrict_repositories_and_registries(void **state)
+{
+	const struct access_token *t;
+
+	rig_up();
+	assert_done(access_registry_check(token_put("any", ACCESS_DEPLOY, ""), "b.test", &last));
+	t = token_put("ci", ACCESS_DEPLOY, "image=a.test/shop");
+	assert_done(access_registry_check(t, "a.test", &last));
+	assert_fails(access_registry_check(t, "b.test", &last), -EACCES, "image=b.test");
+	assert_done(access_image_check(t, "a.test/shop:1", &last));
+	assert_fails(access_image_check(t, "a.test/blog:1", &last), -EACCES, "image=a.test/blog");
+	assert_fails(access_image_check(t, "Not A Name", &last), -EACCES, "not name a repository");
+}
+
+static void a_scoped_token_finds_a_node_by_its_hostname(void **state)
+{
+	const struct object *o;
+
+	rig_up();
+	assert_done(access_resolve(token_put("ci", ACCESS_DEPLOY, ""), store, KIND_NODE, "alpha",
+				   &o, &last));
+	assert_string_equal(o->id, "self");
+}
+
+static void a_stacks_report_names_its_foreign_secrets_and_configs(void **state)
+{
+	struct plan_content content = {.name = unconst("blog_new")};
+	const struct plan_request request = {.secret_contents = {&content, 1},
+					     .config_contents = {&content, 1}};
+	struct grant_report report = {0};
+
+	rig_up();
+	access_grants_report(token_put("ci", ACCESS_DEPLOY, ""), store, &request, false, &report);
+	assert_true(report.errors.n >= 2);
+	assert_contains(report.errors.v[0], "secret blog_new");
+	assert_contains(report.errors.v[report.errors.n - 1], "config blog_new");
+	table_done(&grant_report_table, &report);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
+		TEST(image_grants_restrict_repositories_and_registries),
+		TEST(a_scoped_token_finds_a_node_by_its_hostname),
+		TEST(a_stacks_report_names_its_foreign_secrets_and_configs),
 		TEST(the_leader_looks_the_token_up_again),
 		TEST(an_old_leader_refuses_a_tokens_request),
 		TEST(other_operations_need_an_admin),

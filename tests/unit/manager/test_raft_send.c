@@ -156,6 +156,24 @@ static void a_lost_connection_is_replaced_at_once(void **state)
 	assert_int_equal(group.nodes[0].sent, 2);
 }
 
+static void a_transfer_keeps_its_entries_and_ends_with_the_node(void **state)
+{
+	struct rig_node *leader = &group.nodes[0];
+	struct raft_node *n = leader->raft;
+	uint64_t applied;
+
+	add(1);
+	assert_true(rig_until(&group, half_is_there, TEST_DEADLINE_MS));
+	rig_slow_down(&group, TEST_DEADLINE_MS);
+	put_many(10, 100);
+	applied = raft_last_applied(&n->raft);
+	assert_int_equal(node_send_trailing(n, applied), applied - n->send.to[0].index + 1);
+	node_send_stop(n);
+	assert_null(leader->outs[1]);
+	/* Without the transfer, the log cannot bring that member up to date. */
+	assert_int_equal(node_send_trailing(n, applied), 1);
+}
+
 static bool is_preparing(struct rig *rig)
 {
 	(void)all_vote(rig);
@@ -346,6 +364,8 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(a_lost_connection_is_replaced_at_once, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(a_transfer_keeps_its_entries_and_ends_with_the_node,
+						setup, teardown),
 		cmocka_unit_test_setup_teardown(a_member_that_is_started_anew_gets_another, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(what_was_sent_is_let_go_beside_the_loop,

@@ -64,6 +64,21 @@ static void a_log_that_cannot_be_looked_up_is_not_taken_for_absent(void **state)
 	assert_ok(dir_remove(AT_FDCWD, dir, &e), &e);
 }
 
+static void setting_a_log_aside_resumes_with_its_key(void **state)
+{
+	char dir[] = "/tmp/shoal-state-XXXXXX";
+	auto_close int fd = open(mkdtemp(dir), O_PATH | O_CLOEXEC);
+	struct err e = ERR_INIT;
+
+	assert_int_equal(mkdirat(fd, SWARM_LOG_ASIDE, 0700), 0);
+	assert_int_equal(mkdirat(fd, SWARM_LOG_ASIDE "/raft", 0700), 0);
+	assert_int_equal(file_write_unsynced(fd, "raft.key", "k", 1, 0600), 0);
+	assert_ok(swarm_state_log_aside(dir, &e), &e);
+	assert_int_equal(faccessat(fd, SWARM_LOG_ASIDE "/raft", F_OK, 0), 0);
+	assert_int_equal(faccessat(fd, SWARM_LOG_ASIDE "/raft.key", F_OK, 0), 0);
+	assert_ok(dir_remove(AT_FDCWD, dir, &e), &e);
+}
+
 static struct world_timer *armed;
 
 static void timer_start(void *arg, struct world_timer *t, uint64_t delay_ms)
@@ -142,6 +157,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(leftovers_on_a_read_only_disk_are_not_damage),
 		TEST(a_log_that_cannot_be_looked_up_is_not_taken_for_absent),
+		TEST(setting_a_log_aside_resumes_with_its_key),
 		TEST(a_demoted_manager_removes_its_log_once_the_disk_recovers),
 		TEST(after_a_recovery_only_its_managers_can_report_a_removal),
 	};

@@ -49,6 +49,9 @@ static void v2_files_are_read_by_whole_keys(void **state)
 	assert_int_equal(u.read_bytes, 40);
 	assert_int_equal(u.written_bytes, 60);
 	assert_int_equal(u.threads, 6);
+	put(root, "c/io.stat", "8:0 rbytes=10 wbytes=0 rios=1 wios=0 dbytes=0 dios=0\n");
+	assert_int_equal(cgroup_usage_read(&reader, "/c", all, &u), 0);
+	assert_int_equal(u.read_bytes, 10);
 	assert_int_equal(cgroup_usage_read(&reader, "/gone", all, &u), -ENOENT);
 	assert_int_equal(dir_remove(AT_FDCWD, path, NULL), 0);
 }
