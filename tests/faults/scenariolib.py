@@ -517,6 +517,34 @@ class Backup(OnManager):
         return {"report": sorted(report)}
 
 
+class Restore(OnManager):
+    programs = ("shoald",)
+    timers = Scenario.timers + ",manager-retry=200ms"
+    changes_rules = False
+    expected = {"secrets": ["password"]}
+    check_bystander = Scenario.check_bystander
+
+    def setup(self):
+        super().setup()
+        self.backup = self.box.request("POST", "/swarm/backup", headers=Backup.KEY)
+        self.undo()
+
+    def run(self):
+        self.box.post("/swarm/restore?listenAddr=192.0.2.1", self.backup, headers=Backup.KEY)
+
+    def repeat(self, refused):
+        """If only the start of the manager has failed, the state is already in place."""
+        if self.box.get("/info")["Swarm"]["LocalNodeState"] == "inactive":
+            self.run()
+
+    def observe(self):
+        secrets = until("the manager runs", lambda: self.box.get("/secrets"), passing=ApiError)
+        return {"secrets": [secret["Spec"]["Name"] for secret in secrets]}
+
+    def undo(self):
+        self.box.post("/swarm/leave?force=1")
+
+
 class Recover(OnManager):
     """Each run has a write that is only in the end of the log, and a write that follows a failed attempt."""
 
@@ -555,4 +583,4 @@ class Recover(OnManager):
 SCENARIOS = {"start": Start, "start-spares": StartWithSpares, "start-userns": StartInUserNamespace, "stop": Stop,
              "exec": Exec, "cp-in": CopyIn, "cp-out": CopyOut, "pull": Pull, "build": Build, "network": NetworkCreate,
              "volume-prune": VolumePrune, "join": Join, "deploy": Deploy, "backup": Backup,
-             "cp-as-user": CopyInAsUser, "volume-fill": VolumeFill, "recover": Recover}
+             "cp-as-user": CopyInAsUser, "volume-fill": VolumeFill, "restore": Restore, "recover": Recover}
