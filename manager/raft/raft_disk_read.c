@@ -125,12 +125,6 @@ __attribute__((format(printf, 2, 3))) static void damage(struct scan *s, const c
 	va_end(args);
 }
 
-bool raft_disk_error_is_damage(int code)
-{
-	return code != -EMFILE && code != -ENFILE && code != -ENOMEM && code != -EAGAIN &&
-	       code != -EACCES && code != -EPERM;
-}
-
 static int log_file_read(struct scan *s, const struct file *f, struct buf *ret)
 {
 	int rc = file_read_at(s->fd, f->name, ret);

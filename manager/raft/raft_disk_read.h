@@ -8,6 +8,8 @@
  */
 #pragma once
 
+#include <errno.h>
+
 #include "base/crypt/seal.h"
 #include "base/err.h"
 
@@ -33,5 +35,10 @@ struct raft_disk_found {
  */
 int raft_disk_read(const char *dir, struct seal_key *key, const struct raft_disk_reader *reader,
 		   struct raft_disk_found *ret, struct err *e);
+
 /* Returns false for a lack of resources or permissions, which can also affect an intact log. */
-bool raft_disk_error_is_damage(int code);
+static inline bool raft_disk_error_is_damage(int code)
+{
+	return code != -EMFILE && code != -ENFILE && code != -ENOMEM && code != -EAGAIN &&
+	       code != -EACCES && code != -EPERM;
+}

@@ -519,7 +519,7 @@ static void image_grants_restrict_repositories_and_registries(void **state)
 	assert_fails(access_image_check(t, "Not A Name", &last), -EACCES, "not name a repository");
 }
 
-static void a_scoped_token_finds_a_node_by_its_hostname(void **state)
+static void nodes_resolve_by_hostname_and_tokens_not_by_prefix(void **state)
 {
 	const struct object *o;
 
@@ -527,6 +527,7 @@ static void a_scoped_token_finds_a_node_by_its_hostname(void **state)
 	assert_done(access_resolve(token_put("ci", ACCESS_DEPLOY, ""), store, KIND_NODE, "alpha",
 				   &o, &last));
 	assert_string_equal(o->id, "self");
+	assert_int_equal(access_resolve(ADMIN, store, KIND_TOKEN, "c", &o, &last), -ENOENT);
 }
 
 static void a_stacks_report_names_its_foreign_secrets_and_configs(void **state)
@@ -548,7 +549,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		TEST(image_grants_restrict_repositories_and_registries),
-		TEST(a_scoped_token_finds_a_node_by_its_hostname),
+		TEST(nodes_resolve_by_hostname_and_tokens_not_by_prefix),
 		TEST(a_stacks_report_names_its_foreign_secrets_and_configs),
 		TEST(the_leader_looks_the_token_up_again),
 		TEST(an_old_leader_refuses_a_tokens_request),

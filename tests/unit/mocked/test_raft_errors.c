@@ -52,7 +52,11 @@ static enum fault {
 } fault;
 static const char *expected_message;
 
-STUB(_exit, void, (int status), real__exit(strstr(logged, expected_message) ? status : 1));
+WRAP(_exit);
+void wrap__exit(int status)
+{
+	_Exit(strstr(logged, expected_message) ? status : 1);
+}
 
 WRAP(raft_apply);
 int wrap_raft_apply(struct raft *r, struct raft_apply *req, const struct raft_buffer bufs[],
@@ -124,7 +128,7 @@ static void the_daemon_exits_if_its_log_cannot_be_trusted(void **state)
 			(void)setenv("CMOCKA_TEST_ABORT", "1", 1);
 			expected_message = messages[f];
 			fault_provoke(f);
-			real__exit(0);
+			_Exit(0);
 		}
 		assert_int_equal(waitpid(pid, &status, 0), pid);
 		if (!WIFEXITED(status) || WEXITSTATUS(status) != EX_IOERR)

@@ -184,6 +184,9 @@ static void bad_values_of_the_rest_are_named(void **state)
 {
 	refused(HEAD "},\"linux\":{\"namespaces\":[{\"type\":\"mount\"},{\"type\":\"user\"}]}}",
 		-EINVAL, "linux.uidMappings");
+	refused(HEAD "},\"linux\":{\"namespaces\":[{\"type\":\"mount\"},{\"type\":\"user\"},"
+		     "{\"type\":\"network\",\"path\":\"/x\"}]}}",
+		-EINVAL, "linux.uidMappings");
 	refused(HEAD "}," NS ",\"uidMappings\":[{\"containerID\":0,\"hostID\":4294967295,"
 		     "\"size\":2}]}}",
 		-EINVAL, "user namespace");
