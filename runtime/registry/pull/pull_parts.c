@@ -60,7 +60,7 @@ int pull_layers(struct pull *p, const struct pull_chain *chain, struct err *e)
 {
 	auto_free char *name = image_ref_name(&p->ref);
 	struct ingest *in;
-	int64_t top;
+	int64_t top, layer;
 	int rc = ingest_open(p->store, &in, e);
 
 	if (rc < 0)
@@ -70,8 +70,8 @@ int pull_layers(struct pull *p, const struct pull_chain *chain, struct err *e)
 	if (rc == 0)
 		rc = pull_layers_unpack(p, in, &top, e);
 	for (size_t i = 0; rc == 0 && i < p->n; i++)
-		if (p->layers[i].fetch)
-			outgoing_source_note(p->store, p->layers[i].layer, name);
+		if (p->layers[i].fetch && ingest_has(in, p->layers[i].chain, &layer, NULL) > 0)
+			outgoing_source_note(p->store, layer, name);
 	if (rc == 0)
 		rc = chain->keep(chain->arg, p->n ? p->layers[p->n - 1].chain : "", e);
 	ingest_close(in);
