@@ -41,10 +41,9 @@ static struct compose_call *calls;
 /* ---- The thread ---- */
 
 /* Moves the input into a file in memory, which is locked while the process runs, and then wiped. */
-static int reader_spawn(struct compose_call *c, struct buf *output)
+static int reader_spawn(struct compose_call *c, const char *path, struct buf *output)
 {
 	size_t size = c->input.len;
-	auto_free char *path = spawn_sibling(COMPOSE_PROGRAM);
 	auto_close int input = spawn_input(c->input.p, size);
 	const struct spawn s = {.argv = (const char *[]){COMPOSE_PROGRAM, c->name, NULL},
 				.envp = (const char *[]){NULL},
@@ -71,7 +70,8 @@ static int reader_spawn(struct compose_call *c, struct buf *output)
 
 static int reader_run(struct compose_call *c, struct buf *output, struct err *e)
 {
-	int status = reader_spawn(c, output);
+	auto_free char *path = spawn_sibling(COMPOSE_PROGRAM);
+	int status = reader_spawn(c, path, output);
 
 	if (status == 0)
 		return 0;
@@ -82,9 +82,8 @@ static int reader_run(struct compose_call *c, struct buf *output, struct err *e)
 		return err_set(e, -EMSGSIZE, "they expand to more than %u MiB; split the stack",
 			       LIMIT_READER_OUTPUT >> 20);
 	if (status < 0)
-		return err_set(e, -EIO,
-			       "cannot run " COMPOSE_PROGRAM ", which must be beside shoald: %s",
-			       strerror(-status));
+		return err_set(e, -EIO, "cannot run " COMPOSE_PROGRAM ", which must be at %s: %s",
+			       path, strerror(-status));
 	if (WIFEXITED(status))
 		return err_set(e, -EIO, COMPOSE_PROGRAM " failed: %s",
 			       strerror(WEXITSTATUS(status)));
@@ -175,13 +174,18 @@ static void readers_start(void)
 	struct compose_call *c = calls;
 
 	for (unsigned i = 0; c && i < LIMIT_READERS; i++, c = c->next) {
+		int error;
+
 		if (c->started)
 			continue;
 		c->started = true;
-		c->has_thread = pthread_create(&c->thread, NULL, reader_thread, c) == 0;
+		error = pthread_create(&c->thread, NULL, reader_thread, c);
+		c->has_thread = error == 0;
 		if (!c->has_thread) {
-			(void)err_set(&c->e, -EAGAIN,
-				      "cannot start a thread to read the Compose files; try again");
+			(void)err_set(
+				&c->e, -EAGAIN,
+				"cannot start a thread to read the Compose files: %s; try again",
+				strerror(error));
 			(void)uv_async_send(&c->finished);
 		}
 	}

@@ -70,7 +70,7 @@ char *spawn_sibling(const char *name)
 
 	/* After a failure, the path leads to no other program and shows the cause in errors. */
 	return slash ? xasprintf("%.*s/%s", (int)(slash - exe), exe, name)
-		     : xasprintf("/proc/self/exe/../%s", name);
+		     : xasprintf("/proc/self/exe/(%s)/%s", strerror(errno), name);
 }
 
 int spawn_input(const void *p, size_t n)
