@@ -116,6 +116,8 @@ bool swarm_role_certified(struct swarm *s, enum node_role role, uint64_t raft_id
 	if (s->role->suspicion.code && !changed)
 		log_info("the leader confirmed that this node is still a manager");
 	s->role->suspicion = ERR_INIT;
+	if (s->manager && role == ROLE_WORKER)
+		manager_role_lost(s->manager);
 	return changed;
 }
 

@@ -57,7 +57,7 @@ struct manager {
 	struct manager_call *absent_call;
 	struct err duplicate;  /* the latest refusal of a second machine with a node's identity */
 	uint64_t duplicate_ms; /* when that happened */
-	bool gone;             /* the committed log says that this member was demoted or removed */
+	bool gone;             /* the demotion or removal of this member is committed */
 	bool cut_off; /* the leader refuses it; for a leaving manager this implies `gone` */
 	bool closing;
 	unsigned closing_parts;

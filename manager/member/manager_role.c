@@ -114,6 +114,11 @@ void manager_role_refused(struct manager *m, const char *node)
 		suspicion(m, "another manager refuses it");
 }
 
+void manager_role_lost(struct manager *m)
+{
+	m->gone = true;
+}
+
 static bool role_is_member(const struct node *n, uint64_t raft_id)
 {
 	return n && n->spec.role == ROLE_MANAGER && n->manager && n->manager->raft_id == raft_id;

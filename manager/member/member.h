@@ -93,6 +93,8 @@ void manager_leave_prepare(struct manager *m);
  * - -EBUSY: it must stay; see manager_leave_prepare().
  */
 void manager_leave(struct manager *m, control_done done, void *arg);
+/* Reports that the leader has certified this node as a worker, which confirms its own demotion. */
+void manager_role_lost(struct manager *m);
 /*
  * Decides whether to accept a peer whose certificate is outside its validity period. On entry, `e`
  * holds the certificate error. Returns 0 if the peer is a known member; otherwise that error, or

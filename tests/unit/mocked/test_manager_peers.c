@@ -1,5 +1,5 @@
 /*
- * Tests of a manager's checks of its peers: cloned identities, reverted logs and wrong clocks.
+ * Tests of what a manager learns from its peers: clones, its demotion, reverted logs, wrong clocks.
  */
 #include "unit/mocked/nodes.h"
 #include "unit/mocked/streams.h"
@@ -10,6 +10,8 @@
 #include "manager/member/manager_impl.h"
 #include "manager/raft/rollback_detect.h"
 #include "manager/replica/clocks.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_role.h"
 
 #define TERM 7
 #define LAST_INDEX 50
@@ -104,6 +106,27 @@ static void a_clone_is_refused_while_a_current_store_has_the_original_elsewhere(
 	assert_false(is_refused("w1", "192.0.2.2:1", 3, 3));
 }
 
+static void demoted(void *arg, int status, const struct control_answer *answer, const struct err *e)
+{
+	(void)event("done %s", strerrorname_np(-status));
+}
+
+/* The certificate stops the manager, and can arrive before the response and the log entry. */
+static void a_workers_certificate_confirms_the_managers_own_demotion(void **state)
+{
+	struct swarm swarm = {.world = world, .manager = &manager, .state.role = ROLE_MANAGER};
+	auto_free struct swarm_role *role = swarm_role_new(&swarm);
+
+	swarm.role = role;
+	for (int worker = 0; worker < 2; worker++) {
+		manager_give_up(&manager, &(struct control_request){.op = CONTROL_NODE_UPDATE},
+				demoted, NULL);
+		(void)swarm_role_certified(&swarm, worker ? ROLE_WORKER : ROLE_MANAGER, 0);
+		manager_leaving_end(&manager);
+	}
+	assert_events("done EAGAIN; done 0");
+}
+
 static int mark_check(uint64_t term, uint64_t last_index, int64_t ahead_s)
 {
 	const struct rollback_mark mark = {.raft_id = 2,
@@ -181,6 +204,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST_WITH_RIG(a_clone_is_refused_while_the_original_responds),
 		TEST_WITH_RIG(a_clone_is_refused_while_a_current_store_has_the_original_elsewhere),
+		TEST_WITH_RIG(a_workers_certificate_confirms_the_managers_own_demotion),
 		TEST_WITH_RIG(a_log_that_lacks_acknowledged_entries_is_an_old_copy),
 		TEST_WITH_RIG(only_a_damaged_file_of_marks_is_reported),
 		TEST_WITH_RIG(clock_skew_of_a_minute_is_reported_until_it_ends),
