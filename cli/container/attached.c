@@ -47,39 +47,35 @@ static int attached_hijack(struct attached *a, const char *path, const struct bu
 static int attached_prepare(struct attached *a, struct err *e)
 {
 	a->fd = a->wait_fd = -1;
+	a->early = BUF_INIT(LIMIT_HTTP_ANSWER);
 	a->answer = BUF_INIT(LIMIT_HTTP_ANSWER);
 	a->input_left = BUF_INIT(CHUNK);
 	a->demux = (struct demux){.out = a->c->out, .err = a->c->err, .raw = a->tty};
 	return keys_parse(a->detach, &a->keys, e);
 }
 
-/* Prints the output that arrived with the response headers and makes the socket non-blocking. */
-static int streams_begin(struct attached *a, const struct buf *early, struct err *e)
+static int streams_begin(struct attached *a, struct err *e)
 {
-	int rc = demux_take(&a->demux, buf_text(early), early->len, e);
-
-	if (rc == 0 && fcntl(a->fd, F_SETFL, O_NONBLOCK) < 0)
-		rc = err_sys(e, "cannot make the connection non-blocking");
-	return rc;
+	if (fcntl(a->fd, F_SETFL, O_NONBLOCK) < 0)
+		return err_sys(e, "cannot make the connection non-blocking");
+	return 0;
 }
 
 int attached_open_exec(struct attached *a, const struct buf *body, struct err *e)
 {
 	auto_buf path = CALL_PATH;
-	auto_buf early = BUF_INIT(LIMIT_HTTP_ANSWER);
 	int rc = attached_prepare(a, e);
 
 	path_add(&path, "/exec/%/start", a->id);
 	if (rc == 0)
-		rc = attached_hijack(a, buf_text(&path), body, &a->fd, &early, e);
-	return rc == 0 ? streams_begin(a, &early, e) : rc;
+		rc = attached_hijack(a, buf_text(&path), body, &a->fd, &a->early, e);
+	return rc == 0 ? streams_begin(a, e) : rc;
 }
 
 int attached_open(struct attached *a, const char *condition, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	auto_buf wait_path = CALL_PATH;
-	auto_buf early = BUF_INIT(LIMIT_HTTP_ANSWER);
 	int rc = attached_prepare(a, e);
 
 	path_add(&path, "/containers/%/attach?stream=1", a->id);
@@ -94,10 +90,10 @@ int attached_open(struct attached *a, const char *condition, struct err *e)
 	path_add(&wait_path, "/containers/%/wait", a->id);
 	path_query(&wait_path, "condition", condition);
 	if (rc == 0)
-		rc = attached_hijack(a, buf_text(&path), NULL, &a->fd, &early, e);
+		rc = attached_hijack(a, buf_text(&path), NULL, &a->fd, &a->early, e);
 	if (rc == 0)
 		rc = attached_hijack(a, buf_text(&wait_path), NULL, &a->wait_fd, &a->answer, e);
-	return rc == 0 ? streams_begin(a, &early, e) : rc;
+	return rc == 0 ? streams_begin(a, e) : rc;
 }
 
 void attached_close(struct attached *a)
@@ -106,6 +102,7 @@ void attached_close(struct attached *a)
 		close(TAKE_FD(a->fd));
 	if (a->wait_fd >= 0)
 		close(TAKE_FD(a->wait_fd));
+	buf_done(&a->early);
 	buf_done(&a->answer);
 	buf_done(&a->input_left);
 	keys_done(&a->keys);
@@ -279,6 +276,8 @@ int attached_run(struct attached *a, enum attached_end *ret, struct err *e)
 	int signals = -1;
 	int rc = signals_open(&request, &signals, e);
 
+	if (rc == 0) /* not earlier, because a reader may respond to the output with a signal */
+		rc = demux_take(&a->demux, buf_text(&a->early), a->early.len, e);
 	if (rc == 0)
 		attached_resize(a);
 	while (rc == 0 && !detached && (a->fd >= 0 || a->wait_fd >= 0))

@@ -24,6 +24,7 @@ struct attached {
 	int fd;              /* the hijacked connection; -1 after EOF */
 	int wait_fd;         /* connection of the wait request; -1 once it has been answered */
 	int64_t code;        /* the container's exit status */
+	struct buf early;    /* output that arrived with the response headers */
 	struct buf answer;   /* the wait response received so far */
 	struct buf input_left;
 	struct demux demux;
