@@ -368,6 +368,8 @@ int main(void)
 		TEST_WITH_RIG(
 			the_certificate_is_renewed_only_for_new_addresses_and_at_half_its_life),
 	};
+	int status = RUN_TESTS(tests);
 
-	return RUN_TESTS(tests);
+	uv_library_shutdown(); /* OpenSSL frees a thread's state only if that ends before exit() */
+	return status;
 }
