@@ -240,7 +240,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .suspected = on_suspected};
 }
 
-static bool error_may_pass(int code)
+static bool error_may_be_transient(int code)
 {
 	return code == -ENOSPC || code == -EROFS || code == -EIO || code == -EMFILE ||
 	       code == -ENFILE || code == -ENOMEM;
@@ -276,7 +276,7 @@ static void manager_start(struct swarm *s)
 		log_error("cannot start this node's manager: %s", e.msg);
 	s->error = e;
 	/* Once the log is open, a retry also restarts the agent's session, so there is only one. */
-	if (error_may_pass(e.code) && !(s->disk && s->disk_reopened))
+	if (error_may_be_transient(e.code) && !(s->disk && s->disk_reopened))
 		world_timer_start(&s->world, &s->disk_retry, DISK_RETRY_MS);
 }
 
@@ -300,7 +300,7 @@ static void disk_retry_fire(struct world_timer *t)
 
 int swarm_start(struct swarm *s, struct err *e)
 {
-	/* Or the next daemon would complete the failed recovery, and lose all later writes. */
+	/* Undo a failed recovery on disk. Completing it later would lose all writes since. */
 	int rc = s->files_differ ? swarm_state_store(s->dir, &s->state, e) : 0;
 
 	s->files_differ = rc < 0;
