@@ -98,15 +98,15 @@ def test_the_sandbox_has_its_own_network_and_only_the_given_files(tools, tmp_pat
     assert (seen, readable.read_text(), writable.read_text()) == ("readable", "readable", "new\n")
 
 
-@pytest.mark.parametrize("edges, extend, seconds, growing", [
-    ([5, 5], True, 60, False), ([5, 6, 6], True, 90, False), (range(9), False, 60, False),
-    (range(9), True, 60 * fuzz.EXTENSION_FACTOR_MAX, True)])
-def test_a_run_is_extended_while_its_coverage_grows(edges, extend, seconds, growing):
+@pytest.mark.parametrize("lines, extend, seconds, growing", [
+    ([5, 5], True, 60, False), ([5, 6, 6], True, 72, False), (range(9), False, 60, False),
+    (range(99), True, 60 * fuzz.EXTENSION_FACTOR_MAX, True)])
+def test_a_run_is_extended_while_its_coverage_grows(lines, extend, seconds, growing):
     rounds = []
 
     def run_round(length):
         rounds.append(length)
-        return edges[len(rounds) - 1]
+        return lines[len(rounds) - 1]
 
     assert (fuzz.run_rounds(run_round, 60, extend), sum(rounds)) == (growing, seconds)
 

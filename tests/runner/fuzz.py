@@ -24,7 +24,9 @@ import fuzzers  # noqa: E402
 import source  # noqa: E402
 
 EXTENSION_FACTOR_MAX = 3  # A fuzzer whose coverage keeps growing runs for this many times the requested time.
+ROUNDS = 5  # in the requested time; a round without a new line ends the run
 INPUT_TIMEOUT_S = 60  # An input that takes longer counts as a hang.
+INPUT_SLOW_S = 2  # An input that takes longer is kept for a review.
 TMP_BYTES_MAX = 1 << 30  # of the sandbox's /tmp
 OUTPUT_MAX = 8000  # characters that are shown of a failed fuzzer's output
 WORD = re.compile(r'"((?:[!#$&-\[\]-~]|\\["\\]){2,64})"')  # a C string without spaces, formats or control characters
@@ -95,15 +97,15 @@ def unpack(path, directory):
 
 def run_rounds(run_round, seconds, extend):
     """
-    Calls run_round(seconds), which returns the number of edges reached so far, until the time is over. With `extend`
-    it adds rounds of half that time while the last one reached a new edge. Returns whether the limit ended that.
+    Calls run_round(seconds), which returns the number of the parser's lines reached so far, until the time is over.
+    With `extend` it adds rounds while the last one reached a new line. Returns whether the limit ended that.
     """
     if not extend or not seconds:
         run_round(seconds)
         return False
-    reached = -1
-    for _ in range(2 * EXTENSION_FACTOR_MAX):
-        before, reached = reached, run_round(seconds / 2)
+    reached = run_round(seconds - seconds / ROUNDS)
+    for _ in range(1 + ROUNDS * (EXTENSION_FACTOR_MAX - 1)):
+        before, reached = reached, run_round(seconds / ROUNDS)
         if reached <= before:
             return False
     return True
@@ -129,7 +131,8 @@ class Campaign:
         """Runs the program and returns its output."""
         log = self.work / "log"
         argv = [*sandbox([self.fuzzer.root], [self.work, self.scratch]), self.program, f"-timeout={INPUT_TIMEOUT_S}",
-                f"-artifact_prefix={self.work}/findings/", "-print_funcs=0", *self.fuzzer.field("Options").split()]
+                f"-artifact_prefix={self.work}/findings/", f"-report_slow_units={INPUT_SLOW_S}", "-print_funcs=0",
+                *self.fuzzer.field("Options").split()]
         env = {"UBSAN_OPTIONS": "print_stacktrace=1", **os.environ, "LLVM_PROFILE_FILE": f"{self.scratch}/%m.profraw"}
         with open(log, "wb") as file:
             status = subprocess.run([*argv, *arguments], env=env, stdin=subprocess.DEVNULL, stdout=file,
@@ -144,11 +147,11 @@ class Campaign:
     def run_round(self, seconds):
         output = self.execute(f"-max_total_time={max(1, round(seconds))}" if seconds else "-runs=0", "-reload=0",
                               f"-dict={self.scratch}/dictionary", *self.corpus, self.fuzzer.seeds)
-        done = re.search(r"#(\d+)\tDONE +cov: (\d+)", output)
+        done = re.search(r"#(\d+)\tDONE ", output)
         if not done:
             raise Failure(f"the fuzzer exited before its time was over; see {self.work}/log")
         self.executions += int(done[1])
-        return int(done[2])
+        return sum(sum(lines.values()) for lines in self.coverage().values())
 
     def coverage(self):
         """Returns {path: {line: whether it ran}} for the functions that the fuzzer covers."""

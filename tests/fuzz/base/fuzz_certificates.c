@@ -69,6 +69,7 @@ static void chain_try(const char *pem, size_t n)
 	parts_check(again);
 	root = (struct certs){&chain.v[chain.n - 1], 1};
 	(void)fuzz_accepted(cert_timely(info, NOW_NS, &e), &e);
+	(void)fuzz_accepted(cert_timely(info, 0, &e), &e);
 	(void)fuzz_accepted(certs_verify(&chain, &root, NOW_NS, &e), &e);
 	if (fuzz_accepted(api_cert_verify(&chain, &root, NOW_NS, &(struct api_cert_trust){0}, &e),
 			  &e))
@@ -84,8 +85,14 @@ static void site_try(const char *pem, size_t n)
 	auto_site_cert site = {0};
 	struct bytes file = {0};
 
-	if (!fuzz_accepted(site_cert_read(pem, n, pem, n, &site, &e), &e))
+	if (!fuzz_accepted(site_cert_read(pem, n, pem, n, &site, &e), &e)) {
+		/* The proxy does not rely on the manager's check. */
+		sent.chain = (char *)pem;
+		sent.key = (struct bytes){(uint8_t *)pem, n};
+		if (fuzz_accepted(proxy_pem_encode(&sent, &file, &e), &e))
+			secret_free(file.p, file.n);
 		return;
+	}
 	(void)fuzz_accepted(site_cert_timely(&site, NOW_NS, &e), &e);
 	(void)site_cert_match(&site, sent.host);
 	(void)site_cert_match(&site, "*.example.com");

@@ -28,6 +28,7 @@
 
 #define INPUT_MAX 32768 /* the sockets take this much even if the server reads nothing */
 #define DEADLINE_MS 60000
+#define TURNS_MAX 1000 /* of the loop, until the client resets the connection */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -114,8 +115,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		server_run(deadline_ms);
 	}
 	(void)shutdown(fd, SHUT_WR);
-	while (poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) == 0 ||
-	       http_server_clients(server) > 0)
+	/* After an incomplete request, a half-closed connection can last until its timeout. */
+	for (int i = 0;
+	     i < TURNS_MAX && poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) == 0; i++)
+		server_run(deadline_ms);
+	(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
+	fd_close_at(&fd);
+	while (http_server_clients(server) > 0)
 		server_run(deadline_ms);
 	SSL_free(ssl);
 	ERR_clear_error();
