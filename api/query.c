@@ -1,7 +1,7 @@
 /*
  * Parsing of query parameters and matching of filters. See query.h.
  *
- * Regular expressions come from clients, so pattern_matches() limits their time and memory.
+ * Regular expressions come from clients, so their time and memory are limited.
  */
 #include "api/query.h"
 
@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/limits/daemon.h"
+#include "base/limits/pattern.h"
 #include "base/mem.h"
 #include "base/table/json_cost.h"
 #include "base/text/json_error.h"
@@ -232,22 +233,13 @@ static bool value_prefix(const char *wanted, const char *value)
 	return strncmp(wanted, value, strlen(wanted)) == 0;
 }
 
-static bool value_name(const char *wanted, const char *value)
-{
-	return value_equal(wanted, value) || pattern_matches(wanted, value);
-}
-
 static bool match_any(const struct filters *f, const char *key, const char *value,
 		      bool (*fits)(const char *wanted, const char *value))
 {
-	const char *wanted;
-
-	if (!filters_has(f, key))
-		return true;
-	for (size_t i = 0; (wanted = filters_value(f, key, i)); i++)
-		if (fits(wanted, str_or_empty(value)))
+	for (size_t i = 0; i < f->count; i++)
+		if (strcmp(f->v[i].key, key) == 0 && fits(f->v[i].value, str_or_empty(value)))
 			return true;
-	return false;
+	return !filters_has(f, key);
 }
 
 bool filters_match(const struct filters *f, const char *key, const char *value)
@@ -262,7 +254,15 @@ bool filters_match_prefix(const struct filters *f, const char *key, const char *
 
 bool filters_match_name(const struct filters *f, const char *key, const char *value)
 {
-	return match_any(f, key, value, value_name);
+	size_t steps = LIMIT_PATTERN_STEPS;
+
+	if (filters_match(f, key, value))
+		return true;
+	for (size_t i = 0; i < f->count; i++)
+		if (strcmp(f->v[i].key, key) == 0 &&
+		    pattern_matches_within(f->v[i].value, str_or_empty(value), &steps))
+			return true;
+	return false;
 }
 
 static bool label_fits(const char *wanted, const struct strmap *labels)
@@ -279,10 +279,8 @@ static bool label_fits(const char *wanted, const struct strmap *labels)
 
 bool filters_match_labels(const struct filters *f, const char *key, const struct strmap *labels)
 {
-	const char *wanted;
-
-	for (size_t i = 0; (wanted = filters_value(f, key, i)); i++)
-		if (!label_fits(wanted, labels))
+	for (size_t i = 0; i < f->count; i++)
+		if (strcmp(f->v[i].key, key) == 0 && !label_fits(f->v[i].value, labels))
 			return false;
 	return true;
 }

@@ -18,3 +18,4 @@
 #define LIMIT_PLACEHOLDER_STEPS 100000u      /* shared by a task's settings, or by its files */
 #define LIMIT_PLACEHOLDER_NAME_STEPS 2000u   /* of a hostname, or a mount's source or target */
 #define LIMIT_PLACEHOLDER_GROWTH (64u << 10) /* bytes by which expansion may lengthen a setting */
+#define LIMIT_LOG_TAG_STEPS 20000u           /* of a log tag, whatever its length */

@@ -12,7 +12,7 @@
 #include "base/template/template_tree.h"
 #include "base/text/utf8.h"
 
-#define STEP_BYTES 128 /* bytes of a value that count as one step in Swarm's dialect */
+#define STEP_BYTES 128 /* bytes of a value that count as one step, if sizes count */
 
 struct variable {
 	const char *name; /* points into the tree */
@@ -76,7 +76,7 @@ static int steps_take(struct run *r, size_t n)
 	return 0;
 }
 
-/* Returns the steps that it takes to copy, compare or print a value in Swarm's dialect. */
+/* Returns the steps that it takes to copy, compare or print a value. */
 static size_t value_steps(json_t *v)
 {
 	size_t steps = json_string_length(v) / STEP_BYTES;
@@ -85,7 +85,14 @@ static size_t value_steps(json_t *v)
 
 	json_object_foreach (v, key, item)
 		steps += 1 + strlen(key) / STEP_BYTES + value_steps(item);
+	for (size_t i = 0; i < json_array_size(v); i++)
+		steps += 1 + value_steps(json_array_get(v, i));
 	return steps;
+}
+
+static bool run_counts_sizes(const struct run *r)
+{
+	return r->scope || r->options.steps;
 }
 
 static bool run_is_secret(const struct run *r)
@@ -158,12 +165,15 @@ static int scope_field_follow(const struct run *r, struct tpl_value *v, const ch
 	return 0;
 }
 
-static int fields_follow(const struct run *r, struct tpl_value *v, const struct strs *fields,
-			 size_t n)
+static int fields_follow(struct run *r, struct tpl_value *v, const struct strs *fields, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {
 		if (value_require(v, r->e) < 0)
 			return -EINVAL;
+		/* Looking for a field in another case compares it with each key. */
+		if (r->options.steps && !json_object_get(v->v, fields->v[i]) &&
+		    steps_take(r, value_steps(v->v)) < 0)
+			return r->e->code;
 		if (!r->scope)
 			field_follow(r, v, fields->v[i]);
 		else if (scope_field_follow(r, v, fields->v[i]) < 0)
@@ -272,7 +282,7 @@ static int term_run(struct run *r, const struct tpl_term *t, const json_t *dot,
 
 	if (rc == 0)
 		rc = fields_follow(r, ret, &t->fields, t->fields.n);
-	if (rc < 0 || !r->scope)
+	if (rc < 0 || !run_counts_sizes(r))
 		return rc;
 	return steps_take(r, 1 + t->length / STEP_BYTES + value_steps(ret->v));
 }
@@ -447,7 +457,8 @@ static int command_run(struct run *r, const struct tpl_command *c, const json_t 
 	if (c->terms.v[0].kind == TERM_FUNCTION) {
 		int rc = function_run(r, c, dot, last, ret);
 
-		return rc < 0 ? rc : steps_take(r, 1 + (r->scope ? value_steps(ret->v) : 0));
+		return rc < 0 ? rc
+			      : steps_take(r, 1 + (run_counts_sizes(r) ? value_steps(ret->v) : 0));
 	}
 	if (!r->scope && is_label(c))
 		return label_run(r, c, dot, ret);
@@ -653,6 +664,10 @@ int template_execute(const char *text, const json_t *value, const struct templat
 			.ret = ret,
 			.e = e};
 
+	if (options->steps) {
+		r.steps = options->steps;
+		r.scratch.max = options->steps * STEP_BYTES;
+	}
 	return text_run(&r, text, strlen(text), value);
 }
 

@@ -33,6 +33,8 @@ struct template_options {
 	 * and the text to print if that is null. Returns false for an unknown name. May be NULL.
 	 */
 	bool (*omitted)(const char *name, json_t **ret, const char **ret_null_text);
+	/* If not 0, replaces LIMIT_TEMPLATE_STEPS, and large values count as several steps. */
+	size_t steps;
 };
 
 /*

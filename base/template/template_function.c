@@ -68,7 +68,7 @@ static int call_join(json_t **args, size_t n, struct buf *b, struct err *e)
 		return argument_error(e, "join takes a list and a separator");
 	json_array_foreach (args[0], i, item) {
 		if (i)
-			(void)buf_adds(b, json_string_value(args[1]));
+			tpl_value_print(args[1], b);
 		tpl_value_print(item, b);
 	}
 	return 0;

@@ -12,10 +12,12 @@
 #include <string.h>
 
 #include "base/limits/daemon.h"
+#include "base/limits/pattern.h"
 #include "base/mem.h"
 
 #define NEST_MAX 32      /* nesting depth of groups */
-#define STEPS_MAX 100000 /* steps of one match, which take a few milliseconds */
+#define STEPS_MAX 100000 /* from one position in the text; PCRE2 counts anew at each */
+#define STEP_BYTES 16    /* bytes that one step scans or compiles */
 #define HEAP_MAX_KIB 1024
 
 /* The most recently used pattern. */
@@ -58,15 +60,38 @@ static pcre2_code *compile(const char *pattern)
 	if (context && !is_unsupported(pattern)) {
 		(void)pcre2_set_parens_nest_limit(context, NEST_MAX);
 		code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
-				     PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY, &why, &at,
-				     context);
+				     PCRE2_NEVER_BACKSLASH_C | PCRE2_DOLLAR_ENDONLY |
+					     PCRE2_AUTO_CALLOUT,
+				     &why, &at, context);
 	}
 	pcre2_compile_context_free(context);
 	return code;
 }
 
-static void cache_fill(const char *pattern)
+struct match_work {
+	size_t steps;    /* that remain */
+	size_t position; /* in the text, at the last item */
+};
+
+static void work_add(struct match_work *w, size_t bytes)
 {
+	w->steps -= MIN_OF(w->steps, 1 + bytes / STEP_BYTES);
+}
+
+/* PCRE2 calls this before each item of the pattern. */
+static int on_pattern_item(pcre2_callout_block *item, void *arg)
+{
+	struct match_work *w = arg;
+
+	work_add(w, item->current_position - MIN_OF(item->current_position, w->position));
+	w->position = item->current_position;
+	return w->steps ? 0 : PCRE2_ERROR_CALLOUT;
+}
+
+static void cache_fill(const char *pattern, struct match_work *w)
+{
+	size_t size = 0;
+
 	if (last.context && strcmp(last.text, pattern) == 0)
 		return;
 	if (!last.context) {
@@ -81,18 +106,29 @@ static void cache_fill(const char *pattern)
 	pcre2_code_free(last.code);
 	last.code = compile(pattern);
 	memcpy(last.text, pattern, strlen(pattern) + 1);
+	if (last.code)
+		(void)pcre2_pattern_info(last.code, PCRE2_INFO_SIZE, &size);
+	work_add(w, size);
+}
+
+bool pattern_matches_within(const char *pattern, const char *text, size_t *steps)
+{
+	struct match_work work = {.steps = *steps};
+	bool fits;
+
+	if (work.steps == 0 || strlen(pattern) > LIMIT_FILTER_PATTERN)
+		return false;
+	pthread_mutex_lock(&last.lock);
+	cache_fill(pattern, &work);
+	(void)pcre2_set_callout(last.context, on_pattern_item, &work);
+	fits = last.code && pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
+					last.data, last.context) >= 0;
+	pthread_mutex_unlock(&last.lock);
+	*steps = work.steps;
+	return fits;
 }
 
 bool pattern_matches(const char *pattern, const char *text)
 {
-	bool fits;
-
-	if (strlen(pattern) > LIMIT_FILTER_PATTERN)
-		return false;
-	pthread_mutex_lock(&last.lock);
-	cache_fill(pattern);
-	fits = last.code && pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
-					last.data, last.context) >= 0;
-	pthread_mutex_unlock(&last.lock);
-	return fits;
+	return pattern_matches_within(pattern, text, &(size_t){LIMIT_PATTERN_STEPS});
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 
 /*
  * Returns true if `pattern` matches anywhere in `text`. Returns false if the pattern is invalid, is
@@ -14,3 +15,8 @@
  * call this.
  */
 bool pattern_matches(const char *pattern, const char *text);
+/*
+ * The same, for many matches that share one limit. It subtracts its work from `*steps`, and returns
+ * false when that reaches 0.
+ */
+bool pattern_matches_within(const char *pattern, const char *text, size_t *steps);

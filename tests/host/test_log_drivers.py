@@ -506,7 +506,12 @@ def test_a_forwarder_on_the_network_has_no_privileges_and_dies_with_its_shim(dae
     (flags("journald", "max-size=1m"), "unknown log opt 'max-size' for journald log driver"),
     (flags("local", "tag={{range .ContainerEnv}}x{{end}}"), "range is not supported"),
     (flags("local", "env-regex=("), "env-regex"),
-], ids=["driver", "address", "option", "tag", "pattern"])
+    # The rest would block the event loop: LIMIT_LOG_TAG_STEPS and LIMIT_PATTERN_STEPS.
+    (flags("local", "tag={{$x := `a`}}" + "{{$x = print $x $x}}" * 25 + "{{$x = html $x}}" * 20), "too many steps"),
+    (flags("local", "tag={{$x := split (pad `a` 999 0) ` `}}" + "{{$y := $x}}" * 99), "too many steps"),
+    ((*flags("local", "env-regex=(a|a){12}[bc]"), *(f"-e{'a' * 20}{n}=" for n in range(999))), "too long to match"),
+    ((*flags("local", "env=" + "a," * 2000), *(f"-eb{n}=" for n in range(999))), "too long to match"),
+], ids=["driver", "address", "option", "tag", "pattern", "large string", "large list", "slow pattern", "many names"])
 def test_refused_at_creation(daemon, log, words):
     assert words in daemon.run("create", *log, IMAGE).stderr
 

@@ -7,40 +7,56 @@
 
 #include "agent/container/spec/log_tag.h"
 #include "base/limits/container.h"
+#include "base/limits/pattern.h"
 #include "base/mem.h"
 #include "base/text/pattern.h"
 
-/* Returns whether `key` matches the comma-separated option `names` or the option `regex`. */
-static bool is_selected(const struct strmap *options, const char *names, const char *regex,
-			const char *key)
+/* More than these cannot fit, because each takes at least `,"":""`. */
+#define ATTRIBUTES_MAX (LIMIT_LOG_ATTRIBUTES / 6)
+
+struct attribute_selector {
+	const char *list; /* of names, separated by commas */
+	const char *pattern;
+	size_t steps; /* that remain */
+};
+
+static bool is_selected(struct attribute_selector *s, const char *key)
 {
-	const char *list = strmap_get(options, names), *pattern = strmap_get(options, regex);
 	size_t n = strlen(key);
 
-	for (const char *p = list; str_is_set(p); p += strcspn(p, ","), p += *p == ',')
-		if (strcspn(p, ",") == n && strncmp(p, key, n) == 0)
+	for (const char *p = s->list; str_is_set(p) && s->steps; p += *p == ',') {
+		size_t len = strcspn(p, ",");
+
+		if (len == n && strncmp(p, key, n) == 0)
 			return true;
-	return str_is_set(pattern) && pattern_matches(pattern, key);
-}
-
-static void add_labels(const struct container *c, struct strmap *ret)
-{
-	for (size_t i = 0; i < c->config.labels.n; i++) {
-		const struct strmap_entry *l = &c->config.labels.v[i];
-
-		if (is_selected(&c->host.log.config, "labels", "labels-regex", l->key))
-			strmap_set(ret, l->key, l->value);
+		s->steps -= MIN_OF(s->steps, 1 + len / 128);
+		p += len;
 	}
+	return str_is_set(s->pattern) && pattern_matches_within(s->pattern, key, &s->steps);
 }
 
-static void add_env(const struct container *c, struct strmap *ret)
+static int add_selected(const struct container *c, struct strmap *ret, struct err *e)
 {
+	const struct strmap *options = &c->host.log.config;
+	struct attribute_selector s = {strmap_get(options, "labels"),
+				       strmap_get(options, "labels-regex"), LIMIT_PATTERN_STEPS};
+
+	LIST_EACH (l, &c->config.labels)
+		if (ret->n <= ATTRIBUTES_MAX && is_selected(&s, l->key))
+			strmap_set(ret, l->key, l->value);
+	s.list = strmap_get(options, "env");
+	s.pattern = strmap_get(options, "env-regex");
 	STRS_EACH (env, &c->config.env) {
 		auto_free char *key = xstrndup(env, strcspn(env, "="));
 
-		if (strchr(env, '=') && is_selected(&c->host.log.config, "env", "env-regex", key))
+		if (ret->n <= ATTRIBUTES_MAX && strchr(env, '=') && is_selected(&s, key))
 			strmap_set(ret, key, env + strlen(key) + 1);
 	}
+	if (s.steps == 0)
+		return err_set(e, -EINVAL,
+			       "the log options labels, env, labels-regex and env-regex take too "
+			       "long to match: use fewer names or simpler expressions");
+	return 0;
 }
 
 static int add_tag(const struct container *c, struct strmap *ret, struct err *e)
@@ -60,9 +76,9 @@ int log_attributes_make(const struct container *c, char **ret, struct err *e)
 	int rc;
 
 	*ret = NULL;
-	add_labels(c, &all);
-	add_env(c, &all);
-	rc = add_tag(c, &all, e);
+	rc = add_selected(c, &all, e);
+	if (rc == 0)
+		rc = add_tag(c, &all, e);
 	for (size_t i = 0; rc == 0 && i < all.n; i++) {
 		(void)buf_addc(&text, i ? ',' : '{');
 		(void)json_quote(&text, all.v[i].key, strlen(all.v[i].key));

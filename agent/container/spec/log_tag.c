@@ -9,6 +9,7 @@
 
 #include "base/limits/container.h"
 #include "base/limits/ids.h"
+#include "base/limits/template.h"
 #include "base/mem.h"
 #include "base/template/template.h"
 
@@ -87,6 +88,8 @@ static json_t *tag_fields(const struct container *c)
 
 int log_tag_make(const struct container *c, char **ret, struct err *e)
 {
+	static const struct template_options options = {.no_range = true,
+							.steps = LIMIT_LOG_TAG_STEPS};
 	const char *text = strmap_get(&c->host.log.config, "tag");
 	auto_buf tag = BUF_INIT(LIMIT_LOG_ATTRIBUTES);
 	struct err why = ERR_INIT;
@@ -97,8 +100,7 @@ int log_tag_make(const struct container *c, char **ret, struct err *e)
 	if (!str_is_set(text))
 		return 0;
 	fields = tag_fields(c);
-	rc = template_execute(text, fields, &(struct template_options){.no_range = true}, &tag,
-			      &why);
+	rc = template_execute(text, fields, &options, &tag, &why);
 	json_decref(fields);
 	if (rc < 0)
 		return err_set(

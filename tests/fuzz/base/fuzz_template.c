@@ -15,7 +15,7 @@
 #include "model/swarm/task.h"
 
 #define OUTPUT_MAX 4096
-#define STEPS 20000
+#define STEPS 1000
 #define SECRET "hunter2-0f3a9c"
 
 static const char sample[] = "{\".\":true,\".labels\":{\"a\":\"b\"},\"ID\":\"0123456789abcdef\","
@@ -36,7 +36,7 @@ static bool omitted(const char *name, json_t **ret, const char **ret_null_text)
 static void cli_dialect_try(const char *text, bool header)
 {
 	static json_t *value;
-	const struct template_options options = {header, header, omitted};
+	const struct template_options options = {header, header, omitted, STEPS};
 	auto_buf out = BUF_INIT(OUTPUT_MAX);
 	struct err e = ERR_INIT;
 

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/limits/pattern.h"
 #include "base/mem.h"
 #include "unit/test.h"
 #include "unit/timing.h"
@@ -62,11 +63,29 @@ static void test_nothing_takes_long(void **state)
 	assert_true(thread_cpu_ms() - begin < 2000);
 }
 
+/* Each of these stays below PCRE2's own limit, which applies to one starting position. */
+static void test_steps_cover_the_whole_text(void **state)
+{
+	static const char *const slow[] = {"(a|a){12}[bc]", "a*[bc]"};
+	static char text[100000];
+	size_t steps = LIMIT_PATTERN_STEPS;
+
+	memset(text, 'a', sizeof text - 1);
+	assert_true(pattern_matches_within("a$", text, &steps));
+	assert_in_range(steps, 1, LIMIT_PATTERN_STEPS - 1);
+	for (size_t i = 0; i < ARRAY_LEN(slow); i++) {
+		steps = LIMIT_PATTERN_STEPS;
+		assert_false(pattern_matches_within(slow[i], text, &steps));
+		assert_int_equal(steps, 0);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_expressions),
 		TEST(test_nothing_takes_long),
+		TEST(test_steps_cover_the_whole_text),
 	};
 
 	return RUN_TESTS(tests);
