@@ -73,6 +73,12 @@ def test_a_failing_input_is_found_kept_and_replayed(main):
     assert main("--replay", kept)[0] == 1
 
 
+def test_a_run_ends_when_its_time_is_over(main, tmp_path):
+    write(tmp_path / "tree/tests/fuzz/base/fuzz_word.c", FUZZER.replace(" */", " * Options: -max_len=4\n */"))
+    status, output = main("--seconds", "2", "--extend")
+    assert status == 0 and int(re.search(r"executions in (\d+) s", output)[1]) >= 2 and "growing" not in output
+
+
 def test_a_merge_keeps_one_input_for_each_new_path(main, tmp_path):
     inputs = [write(tmp_path / f"work/word/corpus/{n}", "b" * n) for n in (2, 11, 12)]
     assert main("--merge")[0] == 0
@@ -98,15 +104,15 @@ def test_the_sandbox_has_its_own_network_and_only_the_given_files(tools, tmp_pat
     assert (seen, readable.read_text(), writable.read_text()) == ("readable", "readable", "new\n")
 
 
-@pytest.mark.parametrize("lines, extend, seconds, growing", [
-    ([5, 5], True, 60, False), ([5, 6, 6], True, 72, False), (range(9), False, 60, False),
+@pytest.mark.parametrize("edges, extend, seconds, growing", [
+    ([1000, 1004], True, 60, False), ([5, 6, 6], True, 72, False), (range(9), False, 60, False),
     (range(99), True, 60 * fuzz.EXTENSION_FACTOR_MAX, True)])
-def test_a_run_is_extended_while_its_coverage_grows(lines, extend, seconds, growing):
+def test_a_run_is_extended_while_its_coverage_grows(edges, extend, seconds, growing):
     rounds = []
 
     def run_round(length):
         rounds.append(length)
-        return lines[len(rounds) - 1]
+        return edges[len(rounds) - 1]
 
     assert (fuzz.run_rounds(run_round, 60, extend), sum(rounds)) == (growing, seconds)
 

@@ -5,6 +5,7 @@ Runs one fuzzer of build-fuzz in a sandbox, and reports which lines of its parse
 """
 
 import argparse
+import contextlib
 import gzip
 import io
 import os
@@ -24,7 +25,8 @@ import fuzzers  # noqa: E402
 import source  # noqa: E402
 
 EXTENSION_FACTOR_MAX = 3  # A fuzzer whose coverage keeps growing runs for this many times the requested time.
-ROUNDS = 5  # in the requested time; a round without a new line ends the run
+ROUNDS = 5  # in the requested time
+GROWTH_MIN = 0.005  # The coverage still grows if a round adds more than this share of edges.
 INPUT_TIMEOUT_S = 60  # An input that takes longer counts as a hang.
 INPUT_SLOW_S = 2  # An input that takes longer is kept for a review.
 TMP_BYTES_MAX = 1 << 30  # of the sandbox's /tmp
@@ -97,16 +99,16 @@ def unpack(path, directory):
 
 def run_rounds(run_round, seconds, extend):
     """
-    Calls run_round(seconds), which returns the number of the parser's lines reached so far, until the time is over.
-    With `extend` it adds rounds while the last one reached a new line. Returns whether the limit ended that.
+    Calls run_round(seconds), which returns the number of edges reached so far, until the time is over.
+    With `extend` it adds rounds while the coverage grows. Returns whether the limit ended that.
     """
-    if not extend or not seconds:
+    if not extend:
         run_round(seconds)
         return False
     reached = run_round(seconds - seconds / ROUNDS)
     for _ in range(1 + ROUNDS * (EXTENSION_FACTOR_MAX - 1)):
         before, reached = reached, run_round(seconds / ROUNDS)
-        if reached <= before:
+        if reached <= before * (1 + GROWTH_MIN):
             return False
     return True
 
@@ -115,7 +117,8 @@ class Campaign:
     """One run of a fuzzer. `work` holds what later runs need, and `scratch` everything else."""
 
     def __init__(self, fuzzer, work, scratch):
-        self.fuzzer, self.work, self.scratch, self.executions = fuzzer, work, scratch, 0
+        self.fuzzer, self.work, self.scratch, self.log = fuzzer, work, scratch, work / "log"
+        self.executions, self.growing = 0, False
         self.program = fuzzer.root / "build-fuzz/bin" / fuzzer.source.stem
         if not self.program.exists():
             raise Failure(f"{self.program} does not exist; build it with deploy/test fuzz --only {fuzzer.name}")
@@ -127,16 +130,17 @@ class Campaign:
         # libFuzzer refuses an empty file.
         (scratch / "dictionary").write_text("# words\n" + dictionary(fuzzer.dictionary_sources()))
 
-    def execute(self, *arguments):
-        """Runs the program and returns its output."""
-        log = self.work / "log"
+    def execute(self, *arguments, watch=subprocess.Popen.wait):
+        """Runs the program, calls watch(process) meanwhile, and returns its output."""
+        log = self.log
         argv = [*sandbox([self.fuzzer.root], [self.work, self.scratch]), self.program, f"-timeout={INPUT_TIMEOUT_S}",
                 f"-artifact_prefix={self.work}/findings/", f"-report_slow_units={INPUT_SLOW_S}", "-print_funcs=0",
                 *self.fuzzer.field("Options").split()]
         env = {"UBSAN_OPTIONS": "print_stacktrace=1", **os.environ, "LLVM_PROFILE_FILE": f"{self.scratch}/%m.profraw"}
         with open(log, "wb") as file:
-            status = subprocess.run([*argv, *arguments], env=env, stdin=subprocess.DEVNULL, stdout=file,
-                                    stderr=file).returncode
+            process = subprocess.Popen([*argv, *arguments], env=env, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+        watch(process)
+        status = process.wait()
         output = log.read_text(errors="replace")
         if status:
             print(re.sub(r"^(#\d+\t|INFO: |stat::).*\n", "", output, flags=re.M)[-OUTPUT_MAX:])
@@ -144,14 +148,28 @@ class Campaign:
             raise Failure(f"the input {kept[-1]} fails" if kept else f"exit status {status}; see {log}")
         return output
 
-    def run_round(self, seconds):
-        output = self.execute(f"-max_total_time={max(1, round(seconds))}" if seconds else "-runs=0", "-reload=0",
-                              f"-dict={self.scratch}/dictionary", *self.corpus, self.fuzzer.seeds)
+    def edges_after(self, process, seconds):
+        """Waits while the process runs, and returns the number of edges that it last reported."""
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(seconds)
+        return max(map(int, re.findall(rb"^#\d+\t\w+ +cov: (\d+)", self.log.read_bytes(), re.M)), default=0)
+
+    def fuzz(self, seconds, extend):
+        """All rounds share one process and begin after the corpus, which takes a stateful fuzzer minutes to run."""
+        stop = self.scratch / "stop"
+
+        def watch(process):
+            while process.poll() is None and b"\tINITED " not in self.log.read_bytes():
+                self.edges_after(process, 0.2)
+            self.growing = run_rounds(lambda length: self.edges_after(process, length), seconds, extend and seconds)
+            stop.write_text("stop")
+
+        output = self.execute(f"-stop_file={stop}" if seconds else "-runs=0", "-reload=0",
+                              f"-dict={self.scratch}/dictionary", *self.corpus, self.fuzzer.seeds, watch=watch)
         done = re.search(r"#(\d+)\tDONE ", output)
         if not done:
-            raise Failure(f"the fuzzer exited before its time was over; see {self.work}/log")
-        self.executions += int(done[1])
-        return sum(sum(lines.values()) for lines in self.coverage().values())
+            raise Failure(f"the fuzzer exited before its time was over; see {self.log}")
+        self.executions = int(done[1])
 
     def coverage(self):
         """Returns {path: {line: whether it ran}} for the functions that the fuzzer covers."""
@@ -202,7 +220,7 @@ def run(campaign, args):
         campaign.execute(shutil.copy(args.replay, campaign.scratch / "input"))
         return f"the input {args.replay} passes"
     started, fuzzer = time.monotonic(), campaign.fuzzer
-    growing = run_rounds(campaign.run_round, args.seconds, args.extend)
+    campaign.fuzz(args.seconds, args.extend)
     seconds, coverage = time.monotonic() - started, campaign.coverage()
     print_coverage(fuzzer.root, coverage, args.uncovered)
     if args.merge:
@@ -210,7 +228,7 @@ def run(campaign, args):
     lines = [ran for file in coverage.values() for ran in file.values()]
     return (f"{campaign.executions:,} executions in {seconds:.0f} s, {percent(lines)} % of {len(lines):,} lines"
             + (f", BELOW the goal of {fuzzer.goal} %" if percent(lines) < fuzzer.goal else "")
-            + (", still growing" if growing else ""))
+            + (", still growing" if campaign.growing else ""))
 
 
 def main(argv=None, root=TOP):
