@@ -175,7 +175,7 @@ int time_parse(const char *text, int64_t *ret_wall_ns)
 
 int time_parse_query(const char *text, int64_t now_ns, int64_t *ret_wall_ns)
 {
-	int64_t sec, frac, span;
+	int64_t sec, frac, span, then;
 	const char *s;
 	char *end;
 
@@ -192,9 +192,9 @@ int time_parse_query(const char *text, int64_t now_ns, int64_t *ret_wall_ns)
 	}
 	if (time_read(text, true, ret_wall_ns) == 0)
 		return 0;
-	if (duration_parse(text, &span) < 0)
+	if (duration_parse(text, &span) < 0 || __builtin_sub_overflow(now_ns, span, &then))
 		return -EINVAL;
-	*ret_wall_ns = now_ns - span;
+	*ret_wall_ns = then;
 	return 0;
 }
 

@@ -89,6 +89,7 @@ static void query_times(void **state)
 	assert_int_equal(t, now);
 	assert_int_equal(time_parse_query("2023-11-14", now, &t), 0);
 	assert_int_equal(time_parse_query("99999999999999999999", now, &t), -EINVAL);
+	assert_int_equal(time_parse_query("-147483648m", now, &t), -EINVAL);
 	assert_int_equal(time_parse_query("yesterday", now, &t), -EINVAL);
 }
 
