@@ -17,6 +17,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
+#include "base/table/table_secret.h"
 
 #define CHANGES_FORMAT 1
 #define CHANGES_FORMAT_LZ4 2
@@ -290,8 +291,9 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 }
 
 /*
- * The cluster object and the API's CA count because they hold private keys. A batch that cannot be
- * parsed is never applied, so it does not count.
+ * The cluster object and the API's CA count because they hold private keys. Other objects count if
+ * they have a secret field, such as a service's registry login. A batch that cannot be parsed is
+ * never applied, so it does not count.
  */
 bool changes_hold_secrets(const void *bytes, size_t n)
 {
@@ -312,8 +314,16 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 		    kind == KIND_WEBHOOK || kind == KIND_PROXY || kind == KIND_CERTIFICATE ||
 		    kind == KIND_ACME)
 			return true;
-		if (op != CHANGE_DELETE && changes_bytes_read(&p, end, &at, &len) < 0)
+		if (op == CHANGE_DELETE)
+			continue;
+		if (kind == KIND_NONE || kind >= KIND_LIMIT ||
+		    changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;
+		/* Tasks are numerous and have no such field. Configs only share the secrets' table.
+		 */
+		if (kind != KIND_TASK && kind != KIND_CONFIG &&
+		    tlv_holds_secret(object_table((enum object_kind)kind), at, len))
+			return true;
 	}
 	return false;
 }

@@ -8,8 +8,9 @@
  * Runs in: `shoald`, as root; `shoal`
  * Covers: manager/store/changes.c:*decode*,*_read,changes_hold_secrets
  * Covers: manager/store/store_snapshot.c:*load* model/swarm/object.c:object_decode
- * Covers: model/wire/backup.c
+ * Covers: model/wire/backup.c base/table/table_secret.c
  */
+#include "base/table/table_impl.h"
 #include "fuzz/input.h"
 #include "manager/store/store_impl.h"
 #include "model/wire/backup.h"
@@ -84,6 +85,25 @@ static void store_check(struct store *s)
 	store_free(s);
 }
 
+static bool has_secret(const struct table *t, void *object)
+{
+	bool found = false;
+
+	for (const struct field *f = t->fields; object && f < t->fields + t->n_fields; f++) {
+		void *at = field_at(f, object);
+		const struct table_list *list = at;
+
+		if (f->flags & FIELD_SECRET)
+			found |= f->type == FIELD_TYPE_STR ? str_is_set(*(char **)at)
+							   : ((struct bytes *)at)->n > 0;
+		if (f->type == FIELD_TYPE_OBJ || f->type == FIELD_TYPE_PTR)
+			found |= has_secret(f->sub, f->type == FIELD_TYPE_OBJ ? at : *(void **)at);
+		for (size_t i = 0; f->type == FIELD_TYPE_LIST && i < list->n; i++)
+			found |= has_secret(f->sub, (char *)list->v + i * f->sub->size);
+	}
+	return found;
+}
+
 static void batches_try(struct fuzz_input in)
 {
 	struct store *s = store_new();
@@ -98,7 +118,10 @@ static void batches_try(struct fuzz_input in)
 		changes_init(&batch);
 		if (!fuzz_accepted(changes_decode(part.p, part.n, &batch, &e), &e))
 			continue;
-		assert(changes_encode(&batch, &encoded) == 0 && (has_secrets || !encoded.secret));
+		LIST_EACH (c, &batch)
+			assert(has_secrets || c->kind == KIND_CONFIG ||
+			       !has_secret(object_table(c->kind), c->object));
+		assert(changes_encode(&batch, &encoded) == 0);
 		assert(store_apply(s, encoded.p, encoded.len, &result, &e) == 0);
 	}
 	store_check(s);

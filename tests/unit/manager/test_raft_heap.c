@@ -16,7 +16,7 @@
 #include "manager/raft/raft_impl.h"
 #include "manager/raft/raft_msg.h"
 #include "manager/store/changes.h"
-#include "model/swarm/object.h"
+#include "model/swarm/service.h"
 
 #define SEGMENT_MAX 8
 
@@ -70,6 +70,27 @@ static void entries_with_secrets_are_known(void **state)
 	}
 	b.p[1] = ENVELOPE_BARRIER;
 	assert_false(raft_entry_is_secret(b.p, b.len));
+}
+
+static void a_registry_login_makes_an_entry_secret(void **state)
+{
+	for (int i = 0; i < 4; i++) {
+		const bool is_service = i & 1, has_login = i & 2;
+		void *o = object_new(is_service ? KIND_SERVICE : KIND_TEMPLATE, id, 1);
+		struct task_spec *spec = is_service ? &((struct service *)o)->spec.task
+						    : &((struct template *)o)->spec;
+		auto_buf batch = BUF_INIT(LIMIT_ENTRY);
+		CLEANUP(changes_done) struct changes c;
+
+		spec->container = xcalloc(1, sizeof *spec->container);
+		spec->container->image = xstrdup("web");
+		if (has_login)
+			spec->container->registry_auth = (struct bytes){secret_copy("login", 5), 5};
+		changes_init(&c);
+		changes_create(&c, o);
+		assert_int_equal(changes_encode(&c, &batch), 0);
+		assert_int_equal(changes_hold_secrets(batch.p, batch.len), has_login);
+	}
 }
 
 static void what_libraft_takes_for_a_copy_is_locked(void **state)
@@ -165,6 +186,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(entries_with_secrets_are_known),
+		TEST(a_registry_login_makes_an_entry_secret),
 		TEST(what_libraft_takes_for_a_copy_is_locked),
 		TEST(a_loaded_segment_with_secrets_is_taken_apart),
 		TEST(received_entries_with_secrets_are_locked),
