@@ -55,7 +55,8 @@ static void look(const struct http_query *q)
 
 	if (filters_read(q, keys, &f, &e) == 0)
 		filters_done(&f);
-	for (size_t i = 0; i < q->count; i++) {
+	/* Each call reads all arguments. */
+	for (size_t i = 0; i < MIN_OF(q->count, (size_t)8); i++) {
 		CLEANUP(strs_done) struct strs values = {0};
 
 		query_values(q, q->args[i].name, &values);

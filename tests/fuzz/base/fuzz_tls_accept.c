@@ -115,10 +115,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		server_run(deadline_ms);
 	}
 	(void)shutdown(fd, SHUT_WR);
-	/* After an incomplete request, a half-closed connection can last until its timeout. */
-	for (int i = 0;
-	     i < TURNS_MAX && poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) == 0; i++)
+	/*
+	 * After an incomplete request, a half-closed connection can last until its timeout. Turns
+	 * during the handshake do not count, or the request could arrive during the next input.
+	 */
+	for (unsigned turns = 0; turns < TURNS_MAX; turns += http_server_clients(server)) {
+		if (poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, 0) != 0)
+			break;
 		server_run(deadline_ms);
+	}
 	(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
 	fd_close_at(&fd);
 	while (http_server_clients(server) > 0)
