@@ -84,6 +84,9 @@ static int on_pattern_item(pcre2_callout_block *item, void *arg)
 	struct match_work *w = arg;
 
 	work_add(w, item->current_position - MIN_OF(item->current_position, w->position));
+	/* A repeat such as a{9999} can scan far and then fail, which no position shows. */
+	if (memchr(last.text + item->pattern_position, '{', item->next_item_length))
+		work_add(w, item->subject_length - item->current_position);
 	w->position = item->current_position;
 	return w->steps ? 0 : PCRE2_ERROR_CALLOUT;
 }

@@ -319,8 +319,7 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 		if (kind == KIND_NONE || kind >= KIND_LIMIT ||
 		    changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;
-		/* Tasks are numerous and have no such field. Configs only share the secrets' table.
-		 */
+		/* The many tasks have no such field. Configs only share the secrets' table. */
 		if (kind != KIND_TASK && kind != KIND_CONFIG &&
 		    tlv_holds_secret(object_table((enum object_kind)kind), at, len))
 			return true;

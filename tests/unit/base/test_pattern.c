@@ -66,11 +66,12 @@ static void test_nothing_takes_long(void **state)
 /* Each of these stays below PCRE2's own limit, which applies to one starting position. */
 static void test_steps_cover_the_whole_text(void **state)
 {
-	static const char *const slow[] = {"(a|a){12}[bc]", "a*[bc]"};
+	static const char *const slow[] = {"(a|a){12}[bc]", "a*[bc]", "a{60000}|c"};
 	static char text[100000];
 	size_t steps = LIMIT_PATTERN_STEPS;
 
 	memset(text, 'a', sizeof text - 1);
+	text[sizeof text / 2] = '-';
 	assert_true(pattern_matches_within("a$", text, &steps));
 	assert_in_range(steps, 1, LIMIT_PATTERN_STEPS - 1);
 	for (size_t i = 0; i < ARRAY_LEN(slow); i++) {
