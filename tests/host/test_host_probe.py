@@ -262,10 +262,16 @@ def test_tasks_and_builds_run_without_the_memory_controller(host, setup, tmp_pat
 
 
 def test_info_reports_whether_the_host_forwards(host):
+    sysctl = ["nsenter", f"--net=/proc/{host.host.pid}/ns/net", "sysctl", "-n"]
+
+    def info_with(value):
+        """Returns None if the daemon turned forwarding back on meanwhile."""
+        subprocess.run([*sysctl, "-qw", f"net.ipv4.ip_forward={value}"], check=True)
+        info = host.info()
+        return info if int(subprocess.check_output([*sysctl, "net.ipv4.ip_forward"])) == value else None
+
     for value in (0, 1):
-        subprocess.run(["nsenter", f"--net=/proc/{host.host.pid}/ns/net", "sysctl", "-qw",
-                        f"net.ipv4.ip_forward={value}"], check=True)
-        assert host.info()["IPv4Forwarding"] == bool(value)
+        assert wait_for("a response before the repair", lambda: info_with(value))["IPv4Forwarding"] == bool(value)
 
 
 @pytest.mark.slow
