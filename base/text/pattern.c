@@ -16,7 +16,7 @@
 #include "base/mem.h"
 
 #define NEST_MAX 32      /* nesting depth of groups */
-#define STEPS_MAX 100000 /* from one position in the text; PCRE2 counts anew at each */
+#define STEPS_MAX 100000 /* for each starting position in the text */
 #define STEP_BYTES 16    /* bytes that one step scans or compiles */
 #define HEAP_MAX_KIB 1024
 

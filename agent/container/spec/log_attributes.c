@@ -13,6 +13,7 @@
 
 /* More than these cannot fit, because each takes at least `,"":""`. */
 #define ATTRIBUTES_MAX (LIMIT_LOG_ATTRIBUTES / 6)
+#define NAME_STEP_BYTES 128 /* bytes of a listed name that count as one step */
 
 struct attribute_selector {
 	const char *list; /* of names, separated by commas */
@@ -29,7 +30,7 @@ static bool is_selected(struct attribute_selector *s, const char *key)
 
 		if (len == n && strncmp(p, key, n) == 0)
 			return true;
-		s->steps -= MIN_OF(s->steps, 1 + len / 128);
+		s->steps -= MIN_OF(s->steps, 1 + len / NAME_STEP_BYTES);
 		p += len;
 	}
 	return str_is_set(s->pattern) && pattern_matches_within(s->pattern, key, &s->steps);

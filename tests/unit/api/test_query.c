@@ -165,6 +165,22 @@ static void names_are_expressions(void **state)
 	}
 }
 
+/* Each slow pattern alone stays below LIMIT_PATTERN_STEPS. */
+static void name_filters_share_one_limit(void **state)
+{
+	static const char name[] = "aaaaaaaaaaaaaaaaaaaa";
+	struct filter_value v[64];
+	struct filter_value *last = &v[ARRAY_LEN(v) - 1];
+
+	for (size_t i = 0; i < ARRAY_LEN(v); i++)
+		v[i] = (struct filter_value){(char *)"name", (char *)"(a|a){12}[bc]"};
+	last->value = (char *)"^a";
+	assert_true(filters_match_name(&(struct filters){last - 1, 2}, "name", name));
+	assert_false(filters_match_name(&(struct filters){v, ARRAY_LEN(v)}, "name", name));
+	last->value = (char *)name;
+	assert_true(filters_match_name(&(struct filters){v, ARRAY_LEN(v)}, "name", name));
+}
+
 static void labels_and_booleans(void **state)
 {
 	struct strmap labels = {0};
@@ -199,8 +215,13 @@ static void labels_and_booleans(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(booleans),    TEST(numbers_and_times),     TEST(both_forms_of_filters),
-		TEST(bad_filters), TEST(names_are_expressions), TEST(labels_and_booleans),
+		TEST(booleans),
+		TEST(numbers_and_times),
+		TEST(both_forms_of_filters),
+		TEST(bad_filters),
+		TEST(names_are_expressions),
+		TEST(name_filters_share_one_limit),
+		TEST(labels_and_booleans),
 	};
 
 	return RUN_TESTS(tests);
