@@ -65,7 +65,7 @@ def arguments(argv):
     names = {name for word in words for name in parts.ALIASES.get(word, (word,))}
     if unknown := names - set(parts.PARTS):
         parser.error(f"unknown part: {', '.join(sorted(unknown))}; the parts are: {' '.join(parts.PARTS)}")
-    args.budget = None if names else BUDGET_MINUTES[args.tier]
+    args.parts_named = bool(names)
     names = names or (set(parts.PARTS) - set(parts.ON_REQUEST_PARTS) if args.tier == "full" else parts.QUICK_PARTS)
     args.parts = [name for name in parts.PARTS if name in names]
     if set(names) & set(parts.TIMED_PARTS):
@@ -137,7 +137,7 @@ def main(argv=None):
         shutil.rmtree(scratch, ignore_errors=True)
     else:
         print(f"\nThe logs and the tests' files are kept in {scratch}.")
-    report.print_summary(args.budget)
+    report.print_summary(None if args.parts_named else BUDGET_MINUTES[args.tier])
     return 0 if report.succeeded() else 1
 
 

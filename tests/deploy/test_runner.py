@@ -161,6 +161,7 @@ def test_tiers_and_part_names(words, tier, chosen):
 def test_the_quick_tier_installs_no_linter_emulator_or_peer():
     assert parts.package_groups(parts.QUICK_PARTS, False) == ["daemon", "unit"]
     assert parts.package_groups(["gcc"], True) == ["unit"]
+    assert parts.package_groups(["systems"], True) == parts.package_groups(["vm"], True)
     assert parts.package_groups(parts.PARTS, True) == ["clang", "daemon", "faults", "lint", "slow", "unit", "vm"]
 
 

@@ -203,9 +203,9 @@ def part_memory(plan):
 
 
 def part_lint(plan):
-    """clang-format, clang-tidy, cppcheck, flake8, mypy and shellcheck; `quick` checks changed C files only"""
+    """clang-format, clang-tidy, cppcheck, flake8, mypy and shellcheck; the tiers check changed C files only"""
     plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=3 * 3600,
-                env={"SHOAL_LINT": "all" if plan.full else "changed"})
+                env={"SHOAL_LINT": "all" if plan.full and plan.args.parts_named else "changed"})
 
 
 def part_clang(plan):
@@ -234,8 +234,13 @@ def part_races(plan):
 
 
 def part_vm(plan):
-    """cgroup v2, systemd, encryption and the Debian package, in virtual machines"""
-    plan.pytest("vm", "tests/vm", (plan.programs(),), rank=RANK_VM, load=COMPUTES + WAITS)
+    """cgroup v2, systemd and encryption, in virtual machines"""
+    plan.pytest("vm", "tests/vm", (plan.programs(),), "not systems", rank=RANK_VM, load=COMPUTES + WAITS)
+
+
+def part_systems(plan):
+    """the package and the tarball, installed on stock systems in virtual machines"""
+    plan.pytest("systems", "tests/vm", (plan.programs(),), "systems", rank=RANK_VM, load=COMPUTES + WAITS)
 
 
 def part_year(plan):
@@ -309,7 +314,7 @@ PARTS = {name.removeprefix("part_"): part for name, part in list(globals().items
 ALIASES = {"tidy": ("rules", "lint")}
 QUICK_PARTS = ("gcc", "rules", "deploy", "host", "cluster")
 # These are in no tier, and run only when they are named.
-ON_REQUEST_PARTS = ("sweep", "memory", "fuzz", "soak", "coverage", "mutants")
+ON_REQUEST_PARTS = ("systems", "sweep", "memory", "races", "fuzz", "soak", "coverage", "mutants")
 TIMED_PARTS = ("fuzz", "soak")  # For these, --minutes is a duration instead of the run's time limit.
 
 
@@ -317,8 +322,10 @@ def package_groups(names, full):
     """Returns the groups of `deploy/deps --for` that the parts need."""
     groups = {"unit"} | {"lint", "clang", "vm"} & set(names)
     if {"deploy", "host", "cluster", "chaos", "races", "memory", "vm", "flaws", "coverage", "mutants",
-            "year", "soak"} & set(names):
+            "year", "soak", "systems"} & set(names):
         groups |= {"daemon", "slow"} if full else {"daemon"}
+    if "systems" in names:
+        groups.add("vm")
     if {"coverage", "fuzz"} & set(names):
         groups.add("clang")
     if {"faults", "sweep"} & set(names):

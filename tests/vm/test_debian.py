@@ -29,7 +29,7 @@ STORY += TARBALL if HAS_OLD else TARBALL[: TARBALL.index("check_tarball:the_remo
 CHECKS = [line for line in STORY if line != REBOOT]
 SHUTDOWN_S = 4, 45  # a container takes its whole stop time-out of 4 s; systemd's patience ends after 90
 WHY_NOT = vmlib.missing(vmdisk.recipe(ASKED or vmimage.codename()))
-pytestmark = pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT or "")
+pytestmark = [pytest.mark.systems, pytest.mark.skipif(bool(WHY_NOT), reason=WHY_NOT or "")]
 
 
 class Machine(vmdisk.Machine):

@@ -24,7 +24,7 @@ import vmsite
 PACKAGES = ("openssh-server", "sudo")
 MISSING = (vmlib.missing(vmdisk.recipe(vmimage.codename(), PACKAGES)) if os.path.exists("/dev/net/tun")
            else "needs /dev/net/tun")
-pytestmark = pytest.mark.skipif(MISSING is not None, reason=MISSING or "")
+pytestmark = [pytest.mark.systems, pytest.mark.skipif(MISSING is not None, reason=MISSING or "")]
 
 NEWER_MAJOR = "9"
 PORT = 8080

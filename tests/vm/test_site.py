@@ -13,7 +13,7 @@ import pytest
 import vmlib
 import vmsite
 
-pytestmark = pytest.mark.skipif(vmsite.missing() is not None, reason=vmsite.missing() or "")
+pytestmark = [pytest.mark.systems, pytest.mark.skipif(vmsite.missing() is not None, reason=vmsite.missing() or "")]
 
 TASKS = 60
 PORT = 8080

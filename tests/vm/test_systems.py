@@ -17,6 +17,8 @@ import vmsystems
 from registrylib import Authority
 from vmsystems import ADDRESS, ROUTER
 
+pytestmark = pytest.mark.systems
+
 REGISTRY = "registry.test"
 BASE = f"{REGISTRY}/base:1"
 SLOW_S = 600
