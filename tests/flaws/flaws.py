@@ -41,7 +41,7 @@ FLAWS = [
              "\tif (makes_processes(*stack, argv) || is_protected() || 1)")],
          "host/test_oci.py::test_the_program_cannot_be_written_through_proc"),
     Flaw("CVE-2019-16884 CVE-2023-27561 CVE-2023-28642", [Edit(
-        RUNTIME + "root/rootfs.c", "kernel || dev ? PATH_NO_LINKS : 0", "0")],
+        RUNTIME + "root/rootfs.c", "kernel || dev ? PATH_NO_LINKS : 0", "kernel || dev ? 0 : 0")],
          "host/test_shim.py::test_a_link_in_place_of_proc_sys_or_dev_is_refused"),
     Flaw("CVE-2015-3630 CVE-2019-16884", [Edit(
         RUNTIME + "root/rootfs.c", "if (on_proc(source))\n\t\t\treturn 0;", "return 0;")],
@@ -84,7 +84,7 @@ FLAWS = [
         Edit(RUNTIME + "root/rootfs.c", "\tif (!on_proc(fd))\n", "\tif (0)\n")],
          "host/test_cve.py::test_what_is_written_to_proc_goes_to_proc"),
     Flaw("CVE-2026-30892", [Edit(
-        "runtime/oci/exec.c", "if (!n || n > 10 ||", "if (n > 99 && (!n || n > 10) ||"),
+        "runtime/oci/exec.c", "if (!n || n > 10 ||", "if (n > 99 ||"),
         Edit("runtime/oci/exec.c", "(text[n] && (text[n] != ':' || !m || text[n + 1 + m])) ||\n",
              "0 ||\n")],
          "host/test_oci.py::test_exec_takes_whole_numbers_for_users"),

@@ -29,12 +29,15 @@ class Tree:
             if (TOP / name).is_file():
                 (path / name).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copy2(TOP / name, path / name)
-        if (TOP / "build").is_dir():
-            shutil.copytree(TOP / "build", path / "build", symlinks=True, ignore=shutil.ignore_patterns("unit_*"))
         self.inside = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" "$1"; cd "$1"; shift; exec "$@"',
                        path, TOP]
         self.env = {**os.environ, "SHOAL_BUILD": str(TOP / "build")}
-        self.call("deploy/build", "--tests", "--cc", "gcc", "--target", "test-programs")
+        if (TOP / "build").is_dir():
+            shutil.copytree(TOP / "build", path / "build", symlinks=True, ignore=shutil.ignore_patterns("unit_*"))
+            # Configuring it again would find the compiler in the tests' PATH, and compile everything.
+            self.call("cmake", "--build", "build", "--target", "test-programs")
+        else:
+            self.call("deploy/build", "--tests", "--cc", "gcc", "--target", "test-programs")
 
     def call(self, *argv):
         done = subprocess.run([*self.inside, *argv], env=self.env, capture_output=True, text=True,

@@ -145,6 +145,7 @@ def test_harmless_options(daemon, options):
     (("--log-opt", "tag={{.Nothing}}"), "{{.Name}}"),
     (("--log-opt", "compress=true"), "max-file"),
     (("--log-opt", "labels=a", "-l", "a=" + 16384 * "x"), "more than 16 KiB"),  # LIMIT_LOG_ATTRIBUTES
+    (("--log-opt", "env-regex=^v", *(f"--env=v{number}=" for number in range(3000))), "more than 16 KiB"),
 ])
 def test_refused(daemon, options, words):
     r = daemon.run("create", *options, IMAGE)

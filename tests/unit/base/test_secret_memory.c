@@ -20,7 +20,7 @@
 #include "base/frame.h"
 #include "base/limits/crypt.h"
 #include "base/crypt/secret_memory.h"
-#include "base/table/table.h"
+#include "base/table/table_secret.h"
 #include "unit/memory_scan.h"
 
 #define PIECES 200
@@ -281,6 +281,30 @@ static void a_buffer_is_secret_once_a_secret_is_written_into_it(void **state)
 	assert_int_equal(memory_has(text), 0);
 }
 
+struct holders {
+	MAP_OF(struct holder) by_name;
+};
+
+static const struct field holders_fields[] = {
+	FIELD_MAP(struct holders, 1, by_name, NULL, 0, holder),
+};
+static TABLE_DEFINE(holders, holders_fields);
+
+static void a_secret_is_found_in_an_encoded_map(void **state)
+{
+	auto_buf without = BUF_INIT(1000);
+	auto_buf with = BUF_INIT(1000);
+	struct holders all = {0};
+
+	MAP_PUT(&all.by_name, "first")->name = xstrdup("x");
+	assert_int_equal(tlv_write(&holders_table, &all, &without), 0);
+	*MAP_PUT(&all.by_name, "second") = holder_make();
+	assert_int_equal(tlv_write(&holders_table, &all, &with), 0);
+	assert_false(tlv_holds_secret(&holders_table, without.p, without.len));
+	assert_true(tlv_holds_secret(&holders_table, with.p, with.len));
+	table_done(&holders_table, &all);
+}
+
 static void json_leaves_nothing(void **state)
 {
 	struct buf b = BUF_SECRET(1000);
@@ -332,6 +356,7 @@ int main(void)
 		TEST(what_cannot_be_locked_is_given_and_told_of_once),
 		TEST(a_secret_buffer_leaves_nothing),
 		TEST(a_buffer_is_secret_once_a_secret_is_written_into_it),
+		TEST(a_secret_is_found_in_an_encoded_map),
 		TEST(json_leaves_nothing),
 		TEST(frames_leave_nothing),
 	};
