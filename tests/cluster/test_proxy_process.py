@@ -181,6 +181,19 @@ def test_the_saved_state_follows_each_change(swarm, served):
 
 
 @pytest.mark.slow
+def test_the_saved_state_has_the_changes_from_just_before_the_proxy_was_enabled(swarm, served):
+    disable(swarm)
+    wait_for("the tables are stored", lambda: not list((swarm.dir / "w1/run").glob("behind-*")))
+    web_service(swarm, "early", "early.localhost", on=["==w1"], EndpointSpec={"Ports": [{"TargetPort": 80}]})
+    enable(swarm)
+    wait_served(swarm, "w1", "early.localhost")
+    swarm.tool("kill", "w1", "m1")
+    os.kill(only_pid(swarm), signal.SIGKILL)
+    swarm.tool("start", "w1")
+    wait_served(swarm, "w1", "early.localhost")
+
+
+@pytest.mark.slow
 def test_an_incomplete_saved_state_leaves_haproxy_alone_until_a_manager_responds(swarm, served):
     pid = only_pid(swarm)
     with steady_requests(swarm):

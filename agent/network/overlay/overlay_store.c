@@ -201,7 +201,7 @@ static void save_later(struct engine_network_live *net)
 void overlay_store_update(struct engine_network_live *net, const struct session_peers *m)
 {
 	save_later(net);
-	if ((net->dns || net->nets->proxy_watch) && !net->nets->saved_last)
+	if (!net->nets->saved_last)
 		journal_append(net, m);
 }
 
