@@ -262,6 +262,16 @@ static void no_status(void *arg, struct swarm_status *ret)
 	ret->local_state = "inactive";
 }
 
+/*
+ * Valgrind turns vfork() into fork(), so the engine does not learn the process ID of its own nft.
+ * It would take each of its changes for another program's, and restore its rules during the counts.
+ */
+static void rules_watch_stop(struct networks *nets)
+{
+	assert_int_equal(uv_poll_stop(&nets->rules.poll), 0);
+	assert_int_equal(uv_timer_stop(&nets->rules.pause), 0);
+}
+
 static int setup(void **state)
 {
 	static struct api_swarm swarm = {
@@ -280,6 +290,7 @@ static int setup(void **state)
 	url = xasprintf("unix://%s", address.sun_path);
 	assert_ok(http_server_new(&rig.loop, &options, &server, &e), &e);
 	assert_ok(http_server_listen(server, url, NULL, &e), &e);
+	rules_watch_stop(rig.engine->networks);
 	count_all();
 	return 0;
 }

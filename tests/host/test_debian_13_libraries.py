@@ -29,6 +29,10 @@ def build(tmp_path_factory):
         shutil.copy(program, programs)
     # shoald looks for the other programs beside the executable of its process, which is the loader.
     loader = [shutil.copy(next(libraries.glob("ld-linux*")), programs), "--library-path", str(libraries)]
+    # As in a release, it then runs ../lib/shoal-unpack with the loader and the libraries of that directory.
+    (programs.parent / "lib").mkdir()
+    for file in (*libraries.iterdir(), BUILD / "bin/shoal-unpack"):
+        (programs.parent / "lib" / file.name).symlink_to(file)
     (programs / "shoald").write_text(f'#!/bin/sh\nexec {shlex.join([*loader, str(SHOALD)])} "$@"\n')
     (programs / "shoald").chmod(0o755)
     loaded = subprocess.check_output([*loader, "--preload", "libcurl.so.4", "--list", SHOALD], text=True)

@@ -22,6 +22,7 @@ from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, LOAD_PER_CPU, TIMEOUT_S, TOP,
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
 QUICK_MARKS = "not slow and not peers and not exclusive"
 QUICK_FILE_S = 900  # timeout of a pytest file in the quick tier
+BACKGROUND_S = 3 * 3600  # timeout of a job that may get little CPU time until the others have ended
 SOAK_MINUTES = 120
 FUZZ_MINUTES = 10  # for each fuzzer, unless --minutes is given
 MMAP_RANDOM_BITS = 28  # With more, programs built with gcc's sanitizers fail at random.
@@ -86,7 +87,8 @@ class Plan:
             self.builds[directory, target] = self.add(
                 part, f"{directory}: {target or 'all'}", argv + (["--target", target] if target else []),
                 # CMake stores the paths of its tools, and the tests' PATH lasts for only one run.
-                env={"PATH": os.environ["PATH"]}, needs=earlier, load=load, rank=rank)
+                env={"PATH": os.environ["PATH"]}, needs=earlier, load=load, rank=rank,
+                timeout=BACKGROUND_S if load == BACKGROUND else TIMEOUT_S)
         return self.builds[directory, target]
 
     def programs(self):
@@ -204,7 +206,7 @@ def part_memory(plan):
 
 def part_lint(plan):
     """clang-format, clang-tidy, cppcheck, flake8, mypy and shellcheck; the tiers check changed C files only"""
-    plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=3 * 3600,
+    plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=BACKGROUND_S,
                 env={"SHOAL_LINT": "all" if plan.full and plan.args.parts_named else "changed"})
 
 
