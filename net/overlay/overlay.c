@@ -30,8 +30,8 @@
  * With the kernel's wide range, a new connection would cost each host two more conntrack entries.
  * This many still spread the traffic between two nodes over receive queues and links.
  */
-#define SOURCE_PORTS 64
 #define SOURCE_PORT_FIRST 49152 /* RFC 7348, section 5 */
+#define SOURCE_PORT_LAST 49215  /* only newer kernels use this one too */
 
 struct overlay_setup {
 	const struct net_host *h;
@@ -171,7 +171,7 @@ static const struct net_ip *tunnel_local(const struct net_overlay *o)
 static void add_tunnel(struct nl_batch *b, const struct overlay_setup *w)
 {
 	const struct ifla_vxlan_port_range sources = {htons(SOURCE_PORT_FIRST),
-						      htons(SOURCE_PORT_FIRST + SOURCE_PORTS)};
+						      htons(SOURCE_PORT_LAST)};
 	bool ip6 = w->o->data_ip.family == AF_INET6;
 
 	link_add_begin(b, "create a VXLAN device", 0, OVERLAY_TUNNEL);

@@ -10,7 +10,7 @@ from waiting import wait_for
 
 pytestmark = pytest.mark.slow
 PORT = 8080
-SOURCE_PORTS = 64
+SOURCE_PORTS = range(49152, 49216)  # as in docs/networking/firewalls.md
 ETH_P_IP = 0x0800
 EXPERIMENTAL = 253  # an IP protocol number (RFC 3692)
 
@@ -90,7 +90,7 @@ def test_the_segment_size_fits_the_tunnel(swarm, client):
 def test_connections_share_the_tunnels_tracked_flows(swarm):
     run(host(swarm, "w1"), "nft", "table ip flows { set ports { type inet_service; flags dynamic; }; chain c {"
         " type filter hook input priority 0; udp dport 4789 add @ports { udp sport }; }; }")
-    for _ in range(4 * SOURCE_PORTS):
+    for _ in range(10 * len(SOURCE_PORTS)):
         ask(*entry(swarm))
     ports = re.findall(r"\d+", run(host(swarm, "w1"), "nft", "list set ip flows ports").partition("elements")[2])
-    assert SOURCE_PORTS / 2 < len(ports) <= SOURCE_PORTS
+    assert len(ports) > len(SOURCE_PORTS) / 2 and set(map(int, ports)) <= set(SOURCE_PORTS)
