@@ -12,6 +12,7 @@ import os
 import random
 import signal
 import time
+from pathlib import Path
 
 import pytest
 from fuselib import NetworkMount
@@ -27,6 +28,21 @@ SETTLE_S = 120  # a start that a mount's death interrupts ends after about 70 s
 
 def pid_of(task):
     return task["Status"]["ContainerStatus"]["PID"]
+
+
+def kill_daemon(pid):
+    """
+    SIGKILL does not end a thread that waits for another process's lookup of the same name in a dead mount. The next
+    daemon must start although such threads remain.
+    """
+    def is_exiting(thread):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            return "(zombie)" not in (thread / "status").read_text() and \
+                (thread / "wchan").read_text() != "d_alloc_parallel"
+
+    threads = list(Path(f"/proc/{pid}/task").iterdir())
+    os.kill(pid, signal.SIGKILL)
+    wait_for("the daemon's exit", lambda: not any(map(is_exiting, threads)))
 
 
 class Disk(Plugin):
@@ -99,7 +115,7 @@ class Site:
             node, seen = self.swarm.node_name(task["NodeID"]), len(self.history)
             os.kill(pid_of(task), signal.SIGKILL)
             wait_for("the Unmount", lambda: len(self.history) > seen, every=0.01)
-            self.swarm.tool("kill", node)
+            kill_daemon(self.swarm.daemon(node))
             self.swarm.tool("start", node)
 
     def change_mount(self):
