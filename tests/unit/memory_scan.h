@@ -30,7 +30,7 @@ static unsigned scan_range(int mem, char *room, unsigned long from, unsigned lon
 {
 	unsigned found = 0;
 
-	while (from < to) {
+	while (n > 0 && from < to) {
 		size_t want = to - from < SCAN_PIECE ? to - from : SCAN_PIECE;
 		ssize_t got = pread(mem, room, want, (off_t)from);
 
