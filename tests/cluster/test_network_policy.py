@@ -460,8 +460,10 @@ def test_docker_deploys_changes_and_rolls_back_a_policy(swarm, tmp_path):
     deploy("web:80")
     web, other, db = (swarm.wait_running("m1", f"blog_{name}", 1)[0] for name in ("web", "other", "db"))
     address = vip(swarm, "blog_db")
+    assert not reaches(other, task_address(db)) and not reaches(db, task_address(other))
     wait_open(web, address)
-    assert not reaches(other, address) and not reaches(db, task_address(other))
+    # A node refuses connections to a virtual IP until it has learned of a running task.
+    assert wait_for("a backend on the other client's node", lambda: [reaches(other, address)]) == [None]
     deploy("other")
     wait_open(other, address)
     assert not reaches(web, address)
