@@ -10,7 +10,8 @@ from swarmlib import IMAGE, Refused
 from tokenlib import LISTEN, Client, shoal, token
 from waiting import wait_for
 
-pytestmark = [pytest.mark.swarm(3, 0, LISTEN, "--tls-swarm"), pytest.mark.slow]
+# The largest stack blocks the leader for 80 ms, and beyond the default timeout under a sanitizer on a busy host.
+pytestmark = [pytest.mark.swarm(3, 0, LISTEN, "--tls-swarm", "--election-ms=2000"), pytest.mark.slow]
 
 
 def service(replicas=0, **keys):
