@@ -391,6 +391,7 @@ int daemon_start(struct daemon *d, struct err *e)
 {
 	int rc;
 
+	watch_signals(d); /* first, because daemon_stop() uses its handles after any failure */
 	if (geteuid() != 0)
 		return err_set(e, -EPERM,
 			       "creating containers requires root: run shoald as root (sudo)");
@@ -399,7 +400,6 @@ int daemon_start(struct daemon *d, struct err *e)
 			 RETENTION_VARIABLE);
 		retention_shorten();
 	}
-	watch_signals(d);
 	rc = probe_kernel(e);
 	if (rc == 0)
 		rc = dir_make(d->options.exec_root, 0711, e);

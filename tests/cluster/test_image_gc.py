@@ -347,4 +347,4 @@ def test_an_invalid_setting_is_refused_by_name(flag, monkeypatch):
     monkeypatch.delenv("SHOAL_TEST_DISK_FULL_OK")
     done = subprocess.run([BIN / "shoald", "--validate", "--config-file=/dev/null", f"--{flag}"], capture_output=True,
                           text=True, timeout=LONG_S, check=False)
-    assert done.returncode and f"--{flag.partition('=')[0]} " in done.stderr
+    assert done.returncode == 1 and f"--{flag.partition('=')[0]} " in done.stderr

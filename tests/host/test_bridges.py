@@ -354,7 +354,7 @@ def test_pools_and_default_options(site):
 def test_settings_that_cannot_work(flags, text):
     done = subprocess.run([SHOALD, "--validate", "--config-file=/dev/null", *flags.split()], capture_output=True,
                           text=True, timeout=30, check=False)
-    assert done.returncode != 0 and text in done.stderr
+    assert done.returncode == 1 and text in done.stderr
 
 
 @pytest.mark.slow

@@ -365,7 +365,7 @@ def test_an_ordinary_user_is_told_to_be_root(tmp_path):
         r = subprocess.run([f"/proc/self/fd/{program.fileno()}", "--data-root", tmp_path / "d", "--exec-root",
                             tmp_path / "e"], user=65534, group=65534, pass_fds=[program.fileno()],
                            capture_output=True, text=True, timeout=30, check=False)
-    assert r.returncode != 0 and "as root" in r.stderr
+    assert r.returncode == 1 and "as root" in r.stderr
 
 
 # While the daemon is away

@@ -87,4 +87,4 @@ def test_bad_defaults_are_refused(tmp_path, flag, value):
     (tmp_path / "daemon.json").write_text("{}")
     done = subprocess.run([SHOALD, "--validate", "--config-file", tmp_path / "daemon.json", flag, value],
                           capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode != 0 and flag in done.stderr
+    assert done.returncode == 1 and flag in done.stderr
