@@ -21,6 +21,8 @@ LOG_KEY, LOG_BYTES = 0x53686f61, 4 << 20  # as in tests/sanitized/reports.c
 CLONE_NEWIPC, IPC_CREAT = 0x8000000, 0o1000
 SHOWN_BYTES = 20000  # of the reports during one test
 HEADER_BYTES = 1 << 18  # A program names its libraries within these.
+# LeakSanitizer prints this if a process is killed during its check, as a log compressor can be by its shim.
+INTERRUPTED_CHECKS = re.compile(rb"(==\d+==Unable to get registers from thread \d+\.\n)+")
 MEMORY = "a sanitizer distorts the use of memory"
 TIME = "a sanitizer distorts CPU time and system calls"
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -115,7 +117,8 @@ class Reports:
         start, self.collected = self.collected, self.log.length
         if self.collected > start:
             text = bytes(self.log.text[start:min(self.collected, start + SHOWN_BYTES)])
-            self.failures.append(f"A sanitizer reported {when}:\n{text.decode(errors='replace')}")
+            if not INTERRUPTED_CHECKS.fullmatch(text):
+                self.failures.append(f"A sanitizer reported {when}:\n{text.decode(errors='replace')}")
 
     def pytest_runtest_logfinish(self, nodeid):
         self.collect(f"during {nodeid}")

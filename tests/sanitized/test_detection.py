@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import privileges
 import pytest
@@ -38,3 +39,11 @@ def test_a_planted_fault_fails_the_file(test, fault, report):
 def test_the_file_passes_without_a_fault(test):
     result = run_planted(test, "none")
     assert result.returncode == 0, result.stdout
+
+
+@pytest.mark.parametrize("rest, fails", [("", False), (LEAK, True)])
+def test_an_interrupted_leak_check_hides_no_report(rest, fails):
+    text = f"==12==Unable to get registers from thread 11.\n{rest}".encode()
+    reports = SimpleNamespace(log=SimpleNamespace(text=text, length=len(text)), collected=0, failures=[])
+    sanitizers.Reports.collect(reports, "now")
+    assert bool(reports.failures) == fails
