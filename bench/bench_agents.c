@@ -65,7 +65,7 @@ static struct crowd crowd;
 static _Noreturn void die(const char *what, const struct err *e)
 {
 	(void)fprintf(stderr, "bench_agents: %s: %s\n", what, err_text(e));
-	exit(1);
+	_exit(1); /* exit() would free the state of OpenSSL while other threads use it */
 }
 
 static void say_time(const char *word)
@@ -235,7 +235,7 @@ static void command(struct crowd *c, const char *line)
 		upgrade_all(c);
 	} else {
 		(void)fprintf(stderr, "bench_agents: unknown command: %s\n", line);
-		exit(2);
+		_exit(2);
 	}
 }
 
@@ -254,7 +254,7 @@ static void on_input(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 
 	(void)b;
 	if (n < 0)
-		exit(0);
+		_exit(0);
 	c->line_len += (size_t)n;
 	c->line[c->line_len] = '\0';
 	while ((end = strchr(c->line, '\n'))) {
