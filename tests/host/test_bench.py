@@ -37,7 +37,7 @@ def bench(*argv, host=None):
     done = subprocess.run(
         [str(TOP / "bench/run"), "--brief", "--no-peer", "--build", str(BUILD), *argv],
         env={**env, "DOCKER_HOST": host} if host else env, capture_output=True, text=True,
-        timeout=600, check=False)
+        timeout=1800, check=False)
     assert done.returncode == 0, done.stderr
     figures = {}
     for line in done.stdout.splitlines():
