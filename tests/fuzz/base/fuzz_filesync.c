@@ -22,6 +22,7 @@
 #include "unit/base/filesync_rig.h"
 
 #define NEXT_TRANSFER 255
+#define TRANSFERS_MAX 8 /* Each takes milliseconds to connect. */
 #define BYTES_MAX (1u << 20)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -91,7 +92,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		mkdirat(top, "files", 0700) == 0 ? open_below_mounts(top, "files", O_RDONLY) : -1;
 
 	assert(files >= 0);
-	for (size_t start = 0, end = 0; start < size; start = ++end) {
+	for (size_t start = 0, end = 0, n = 0; start < size && n < TRANSFERS_MAX;
+	     start = ++end, n++) {
 		while (end < size && data[end] != NEXT_TRANSFER)
 			end = MIN_OF(size, end + 1 + data[end]);
 		transfer(top, files, (struct bytes){(uint8_t *)data + start, end - start});
