@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/shm.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -98,13 +99,24 @@ static bool thread_waits_for_fuse(void)
 	return waits;
 }
 
+/* A rootless runtime cannot undo its setns() into a container's PID namespace. */
+static bool forks_into_other_namespace(void)
+{
+	struct stat own, children;
+
+	return stat("/proc/self/ns/pid", &own) == 0 &&
+	       stat("/proc/self/ns/pid_for_children", &children) == 0 &&
+	       own.st_ino != children.st_ino;
+}
+
 /*
  * LeakSanitizer stops all threads with ptrace(). That fails under strace, and never finishes while
- * a thread waits for one of the tests' dead file systems.
+ * a thread waits for one of the tests' dead file systems, or if the tracer cannot see its parent.
  */
 int __lsan_is_turned_off(void)
 {
-	return !file_contains("/proc/self/status", "TracerPid:\t0\n") || thread_waits_for_fuse();
+	return !file_contains("/proc/self/status", "TracerPid:\t0\n") || thread_waits_for_fuse() ||
+	       forks_into_other_namespace();
 }
 
 /*
