@@ -1,6 +1,7 @@
 """podman of an ordinary user over shoal-oci: with the ids that newuidmap gives, and without a control group,
 as on a host that has given the user none. The user exists in a mount namespace of the test's own alone."""
 
+import json
 import os
 import pathlib
 import shutil
@@ -80,3 +81,16 @@ def test_podman_of_an_ordinary_user(podman):
     assert podman("run", "--rm", "--network=none", "local/sample:1", "sh", "-c", "exit 7", check=False).returncode == 7
     assert podman("run", "--rm", "--network=none", "local/sample:1", "no-such", check=False).returncode == 127
     assert [p.name for p in (podman.base / "run/shoal-oci").iterdir()] == []
+
+
+def test_a_host_hook_does_not_run_in_a_shared_pid_namespace(podman):
+    hooks, seen = podman.base / "hooks", podman.base / "work/seen"
+    hooks.mkdir()
+    (hooks / "hook.json").write_text(json.dumps({
+        "version": "1.0.0", "when": {"always": True}, "stages": ["createRuntime"],
+        "hook": {"path": "/bin/sh", "args": ["sh", "-c", f"readlink /proc/self/ns/pid >{seen}"]}}))
+    podman("run", "-d", "--name=a", "--network=none", "--stop-timeout=0", "local/sample:1", "sleep", "1000")
+    joined = podman(f"--hooks-dir={hooks}", "run", "--rm", "--network=none", "--pid=container:a", "local/sample:1",
+                    "cat", "/proc/1/comm")
+    assert joined.stdout == "sleep\n"
+    assert seen.read_text().strip() == os.readlink("/proc/self/ns/pid")

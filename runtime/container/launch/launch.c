@@ -13,6 +13,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -153,7 +154,8 @@ _Noreturn void bridge_exit(int sync, int pidfd, const struct err *e)
 /*
  * Runs the bridge process. A new namespace is owned by its creator's user namespace, and root in a
  * new user namespace cannot join the host's namespaces. So the bridge joins the existing namespaces
- * first, and then clones the init as its own sibling.
+ * first, and then clones the init as its own sibling. It also joins a PID namespace, because a
+ * rootless runtime could not leave that again, and would run its hooks there.
  */
 _Noreturn static void launch_run_bridge(const struct creation *m, struct init_args *a)
 {
@@ -169,6 +171,9 @@ _Noreturn static void launch_run_bridge(const struct creation *m, struct init_ar
 		rc = namespaces_join(m->ns.join, &e);
 	if (rc == 0 && m->ns.joins_user)
 		rc = userns_become_root(&e);
+	/* The other container sees the init from its first moment. See init_run(). */
+	if (m->ns.joins_pid && !m->ns.user)
+		(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 	if (rc == 0) {
 		pid = bridge_clone(m->ns.flags, &pidfd);
 		if (pid == 0)
@@ -231,7 +236,7 @@ static int clone_at_root(const struct launch *l, unsigned int flags, int into, i
 static int start_init(const struct creation *m, struct launched_container *c, struct err *e)
 {
 	const struct namespaces *ns = &m->ns;
-	bool bridge = ns->n && (ns->user || ns->joins_user);
+	bool bridge = ns->n && (ns->user || ns->joins_user || ns->joins_pid);
 	int into =
 		c->has_cgroup && c->cgroup.v2 && !m->l->place ? c->cgroup.dir[CGROUP_UNIFIED] : -1;
 	struct init_args a = {
@@ -284,7 +289,6 @@ int launch_set_oom_score(pid_t pid, const struct spec_process *p, struct err *e)
 	return 0;
 }
 
-/* Runs before a PID namespace is joined, in which the helper of an ID map would be visible. */
 static int launch_open_sources(struct creation *m, struct err *e)
 {
 	const struct launch *l = m->l;

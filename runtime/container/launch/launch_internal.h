@@ -15,15 +15,13 @@ struct namespaces {
 	bool cgroup, time;  /* created later, by the init */
 	bool network;       /* created or joined */
 	bool user;          /* created */
-	bool joins_user;
+	bool joins_user, joins_pid;
 	struct joined join[JOIN_MAX]; /* terminated by fd -1 */
 	size_t n;
-	int pid_back; /* the caller's original PID namespace if it joined another, else -1 */
 };
 
-/* Opens the namespaces to join. The caller enters a joined PID namespace for its children. */
+/* Opens the namespaces to join. */
 int namespaces_open(const struct spec *s, struct namespaces *ret, struct err *e);
-/* Closes the descriptors and restores the caller's PID namespace. */
 void namespaces_done(struct namespaces *ns);
 
 /* Calls clone3() and stores a pidfd. The child starts in `cgroup_fd` unless that is -1. */

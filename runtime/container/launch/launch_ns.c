@@ -32,10 +32,6 @@ void namespaces_done(struct namespaces *ns)
 {
 	for (size_t i = 0; i < ns->n; i++)
 		close(ns->join[i].fd);
-	if (ns->pid_back >= 0) {
-		(void)setns(ns->pid_back, CLONE_NEWPID);
-		close(TAKE_FD(ns->pid_back));
-	}
 }
 
 static size_t namespaces_kind_of(const char *type)
@@ -92,17 +88,6 @@ static int namespaces_check_mounts(int fd, const char *path, struct err *e)
 	return 0;
 }
 
-/* The parent joins the PID namespace, as that affects only children. The init joins the others. */
-static int join_pid(struct namespaces *out, int fd, const char *path, struct err *e)
-{
-	out->pid_back = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
-	if (out->pid_back < 0)
-		return err_sys(e, "cannot open the pid namespace");
-	if (setns(fd, CLONE_NEWPID) < 0)
-		return err_sys(e, "cannot join the pid namespace %s", path);
-	return 0;
-}
-
 static int namespaces_open_one(const struct spec *s, struct namespaces *out,
 			       const struct spec_namespace *ns, struct err *e)
 {
@@ -118,7 +103,7 @@ static int namespaces_open_one(const struct spec *s, struct namespaces *out,
 	if (rc < 0)
 		return rc;
 	if (kinds[kind].flag == CLONE_NEWPID)
-		return join_pid(out, fd, ns->path, e);
+		out->joins_pid = true;
 	if (kinds[kind].flag == CLONE_NEWUSER)
 		out->joins_user = true;
 	if (out->n + 1 < JOIN_MAX) {
@@ -132,7 +117,7 @@ static int namespaces_open_one(const struct spec *s, struct namespaces *out,
 
 int namespaces_open(const struct spec *s, struct namespaces *ret, struct err *e)
 {
-	struct namespaces ns = {.join = {{.fd = -1}}, .pid_back = -1};
+	struct namespaces ns = {.join = {{.fd = -1}}};
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < s->linux_.namespaces.n; i++) {
