@@ -463,7 +463,8 @@ def test_docker_deploys_changes_and_rolls_back_a_policy(swarm, tmp_path):
     assert not reaches(other, task_address(db)) and not reaches(db, task_address(other))
     wait_open(web, address)
     # A node refuses connections to a virtual IP until it has learned of a running task.
-    assert wait_for("a backend on the other client's node", lambda: [reaches(other, address)]) == [None]
+    outcome = wait_for("an attempt that is not refused", lambda: reaches(other, address) or "dropped")
+    assert outcome == "dropped"
     deploy("other")
     wait_open(other, address)
     assert not reaches(web, address)

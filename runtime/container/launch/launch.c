@@ -171,7 +171,7 @@ _Noreturn static void launch_run_bridge(const struct creation *m, struct init_ar
 		rc = namespaces_join(m->ns.join, &e);
 	if (rc == 0 && m->ns.joins_user)
 		rc = userns_become_root(&e);
-	/* The other container sees the init from its first moment. See init_run(). */
+	/* The other container could inspect the init before init_run() prevents that. */
 	if (m->ns.joins_pid && !m->ns.user)
 		(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 	if (rc == 0) {
