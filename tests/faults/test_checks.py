@@ -38,7 +38,8 @@ def test_faults_reach_the_daemons_threads_and_the_static_shim(sweep):
 
 
 def test_an_exit_of_the_daemon_is_detected(sweep):
-    fault = first(sweep.list_faults(), "shoald:setns:netns_leave", errno.ENOMEM)
+    # Other callers run on timers, so they may not be reached during the start.
+    fault = first(sweep.list_faults(), "shoald:setns:netns_leave<net_ports_add", errno.ENOMEM)
     with pytest.raises(AssertionError, match="the daemon exited"):
         sweep.inject(fault._replace(stack="without an exception"))
 
