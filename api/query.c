@@ -252,17 +252,30 @@ bool filters_match_prefix(const struct filters *f, const char *key, const char *
 	return match_any(f, key, value, value_prefix);
 }
 
-bool filters_match_name(const struct filters *f, const char *key, const char *value)
+bool filters_match_name(struct filters *f, const char *key, const char *value)
 {
-	size_t steps = LIMIT_PATTERN_STEPS;
+	size_t allowed = MIN_OF((size_t)LIMIT_PATTERN_STEPS, LIMIT_PATTERN_LIST_STEPS - f->steps);
+	size_t steps = allowed;
+	bool found;
 
-	if (filters_match(f, key, value))
-		return true;
-	for (size_t i = 0; i < f->count; i++)
-		if (strcmp(f->v[i].key, key) == 0 &&
-		    pattern_matches_within(f->v[i].value, str_or_empty(value), &steps))
-			return true;
-	return false;
+	if (f->gave_up)
+		return false;
+	found = filters_match(f, key, value);
+	for (size_t i = 0; !found && i < f->count; i++)
+		found = strcmp(f->v[i].key, key) == 0 &&
+			pattern_matches_within(f->v[i].value, str_or_empty(value), &steps);
+	f->steps += allowed - steps;
+	f->gave_up = !found && steps == 0;
+	return found;
+}
+
+int filters_status(const struct filters *f, struct err *e)
+{
+	if (f->gave_up)
+		return err_set(e, -EINVAL,
+			       "the name filters take too long to match: use fewer or simpler "
+			       "regular expressions");
+	return 0;
 }
 
 static bool label_fits(const char *wanted, const struct strmap *labels)

@@ -38,6 +38,8 @@ struct filter_value {
 struct filters {
 	struct filter_value *v;
 	size_t count;
+	size_t steps; /* of name filters; a list resets it when it has yielded to the event loop */
+	bool gave_up; /* a name filter reached a limit, so its result is unknown */
 };
 
 /*
@@ -61,8 +63,10 @@ void filters_values(const struct filters *f, const char *key, struct strs *ret);
  */
 bool filters_match(const struct filters *f, const char *key, const char *value);
 bool filters_match_prefix(const struct filters *f, const char *key, const char *value);
-/* Matches by equality or as an unanchored regular expression. */
-bool filters_match_name(const struct filters *f, const char *key, const char *value);
+/* Matches by equality or as an unanchored regular expression. Check filters_status() afterwards. */
+bool filters_match_name(struct filters *f, const char *key, const char *value);
+/* Returns -EINVAL if filters_match_name() gave up on any name, so the list may be incomplete. */
+int filters_status(const struct filters *f, struct err *e);
 /* Requires every value of the key, "k" or "k=v", to match the labels. */
 bool filters_match_labels(const struct filters *f, const char *key, const struct strmap *labels);
 /* Parses a boolean filter, such as "dangling". Returns 0 or -EINVAL. */

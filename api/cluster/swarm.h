@@ -233,6 +233,7 @@ int api_version_arg(struct api_req *r, uint64_t *ret, struct err *e);
  * - `prepare` is optional, and does slow work in small steps. It is called before `write` until it
  *   returns true, possibly across event-loop iterations.
  * - `write` appends one object, without a comma, or returns false to filter it out.
+ * - `filters` is optional. If filters_status() fails, the response is aborted.
  * - `done` is optional, and frees `state` at the end.
  */
 struct api_list {
@@ -240,6 +241,7 @@ struct api_list {
 	const char *first;
 	bool (*prepare)(void *state, const struct store *s, const struct object *o);
 	bool (*write)(void *state, const struct store *s, const struct object *o, struct buf *ret);
+	const struct filters *filters;
 	void (*done)(void *state);
 	void *state;
 };

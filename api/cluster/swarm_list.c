@@ -96,6 +96,8 @@ static int list_pull_more(void *data, struct buf *out)
 		if (list_turn_is_over(begin_ms))
 			break;
 	}
+	if (p->list.filters && filters_status(p->list.filters, NULL) < 0)
+		return -EINVAL;
 	if (p->ended)
 		(void)buf_adds(out, "]\n");
 	return buf_status(out) < 0 ? -EMSGSIZE : 1;

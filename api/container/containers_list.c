@@ -12,6 +12,7 @@
 #include "api/container/containers_ports.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
+#include "base/limits/stopped.h"
 #include "base/mem.h"
 
 /* How many bytes of the list are rendered in one event-loop iteration. */
@@ -180,6 +181,7 @@ struct list_state {
 	struct list_bound before, since;
 
 	bool size;
+	size_t visited;
 	struct strs ids;              /* the selected containers, in order */
 	struct strmap images;         /* maps their image names to the current image IDs */
 	struct container_sizes sizes; /* for those that still existed when measured */
@@ -234,7 +236,7 @@ static bool volume_matches(const struct filters *f, const struct container *c)
 	return false;
 }
 
-static bool containers_name_matches(const struct filters *f, const struct container *c)
+static bool containers_name_matches(struct filters *f, const struct container *c)
 {
 	auto_free char *full = NULL;
 
@@ -257,7 +259,7 @@ static bool ancestor_matches(const struct list_state *l, const struct container 
 
 static bool containers_passes(const struct list_state *l, const struct container *c)
 {
-	const struct filters *f = &l->r->filters;
+	struct filters *f = &l->r->filters;
 
 	if (l->by_task && l->is_task != (c->task != NULL))
 		return false;
@@ -370,11 +372,24 @@ static bool list_visit(void *arg, const struct container *c)
 	return l->limit <= 0 || l->ids.n < (size_t)l->limit;
 }
 
+static bool list_visit_batched(void *arg, const struct container *c)
+{
+	struct list_state *l = arg;
+
+	if (l->visited++ % LIMIT_CONTAINER_VISITS == 0)
+		l->r->filters.steps = 0;
+	return list_visit(l, c);
+}
+
 static void list_chosen(void *arg)
 {
 	struct list_state *l = arg;
 	struct strmap names = l->images;
 
+	if (filters_status(&l->r->filters, &l->r->err) < 0) {
+		api_reply_error(l->r, &l->r->err);
+		return;
+	}
 	l->images = (struct strmap){0};
 	engine_image_ids(l->r->ctx, &names, containers_named, l);
 	strmap_done(&names);
@@ -386,7 +401,7 @@ static void list_choose(struct list_state *l)
 	size_t n;
 
 	if (l->all || l->limit > 0) {
-		engine_containers_visit(l->r->ctx, list_visit, list_chosen, l);
+		engine_containers_visit(l->r->ctx, list_visit_batched, list_chosen, l);
 		return;
 	}
 	running = engine_running_containers(l->r->ctx, &n);

@@ -126,7 +126,7 @@ static bool is_builtin(const struct network_ref *n)
 		strcmp(n->name, "none") == 0);
 }
 
-static bool networks_passes(const struct filters *f, const struct network_ref *n)
+static bool networks_passes(struct filters *f, const struct network_ref *n)
 {
 	return filters_match(f, "driver", n->driver) && filters_match_name(f, "name", n->name) &&
 	       filters_match_prefix(f, "id", n->id) &&
@@ -151,7 +151,7 @@ static int networks_list_parse(struct api_req *r, const struct filters *f, bool 
 }
 
 struct networks_list {
-	const struct filters *filters;
+	struct filters *filters;
 	bool dangling;
 	int minor;
 	struct engine *engine;
@@ -188,6 +188,7 @@ static bool networks_list_write(void *state, const struct store *store, const st
 	const struct network *network = (const struct network *)o;
 	struct network_ref n;
 
+	l->filters->steps = 0; /* api_list_reply() yields after a slow object */
 	network_ref_of(l->members, network, &n);
 	if (network->pending_delete || !networks_list_wants(l, &n))
 		return false;
@@ -225,6 +226,7 @@ static void networks_list_send(struct networks_list *l, struct api_req *r, bool 
 			       &(struct api_list){.kind = KIND_NETWORK,
 						  .first = buf_text(&l->local),
 						  .write = networks_list_write,
+						  .filters = l->filters,
 						  .done = networks_list_free,
 						  .state = l});
 		return;
@@ -249,8 +251,10 @@ static void networks_list_reply(struct api_req *r, struct manager *unused)
 				    .members = members_engine(r),
 				    .local = BUF_INIT(LIMIT_HTTP_ANSWER)};
 	rc = networks_list_parse(r, l->filters, &l->dangling);
-	if (rc == 0)
+	if (rc == 0) {
 		streams = networks_list_local(l, r);
+		rc = filters_status(l->filters, &r->err);
+	}
 	if (rc == 0 && buf_status(&l->local) < 0)
 		rc = err_set(&r->err, -EMSGSIZE,
 			     "the list of this host's networks is too large: use a filter");

@@ -51,7 +51,7 @@ static int volume_listing_pull(void *data, struct buf *out)
 	return buf_status(out);
 }
 
-static bool volumes_passes(struct engine *engine, const struct filters *f, const struct volume *v)
+static bool volumes_passes(struct engine *engine, struct filters *f, const struct volume *v)
 {
 	bool dangling = false;
 
@@ -67,6 +67,7 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 {
 	struct volume_listing *l = arg;
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct err why = ERR_INIT;
 	bool any = false;
 
 	if (status < 0) {
@@ -88,7 +89,11 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 	}
 	(void)buf_adds(&json, warnings->n ? "]}" : "null}");
 	l->json = json;
-	l->ready(l->arg, &(struct http_pull){volume_listing_pull, volume_listing_free, l}, NULL);
+	if (filters_status(&l->filters, &why) < 0)
+		volume_listing_fail(l, &why);
+	else
+		l->ready(l->arg, &(struct http_pull){volume_listing_pull, volume_listing_free, l},
+			 NULL);
 }
 
 void inventory_volumes(struct engine *engine, const char *filters, inventory_ready ready, void *arg)

@@ -5,3 +5,5 @@
 
 /* steps of all name filters on one object, or of a container's log options; about 20 ms */
 #define LIMIT_PATTERN_STEPS 1000000u
+/* steps of all name filters of a list in one event-loop iteration; about a second */
+#define LIMIT_PATTERN_LIST_STEPS 50000000u

@@ -15,9 +15,10 @@
 #include "base/limits/pattern.h"
 #include "base/mem.h"
 
-#define NEST_MAX 32      /* nesting depth of groups */
-#define STEPS_MAX 100000 /* for each starting position in the text */
-#define STEP_BYTES 16    /* bytes that one step scans or compiles */
+#define NEST_MAX 32       /* nesting depth of groups */
+#define STEPS_MAX 100000  /* for each starting position in the text */
+#define STEP_BYTES 16     /* bytes that one step scans or compiles */
+#define COMPILE_BYTES 512 /* the fixed cost of a compilation, even of one that fails */
 #define HEAP_MAX_KIB 1024
 
 /* The most recently used pattern. */
@@ -111,24 +112,28 @@ static void cache_fill(const char *pattern, struct match_work *w)
 	memcpy(last.text, pattern, strlen(pattern) + 1);
 	if (last.code)
 		(void)pcre2_pattern_info(last.code, PCRE2_INFO_SIZE, &size);
-	work_add(w, size);
+	work_add(w, COMPILE_BYTES + size);
 }
 
 bool pattern_matches_within(const char *pattern, const char *text, size_t *steps)
 {
 	struct match_work work = {.steps = *steps};
-	bool fits;
+	int rc = PCRE2_ERROR_NOMATCH;
 
 	if (work.steps == 0 || strlen(pattern) > LIMIT_FILTER_PATTERN)
 		return false;
 	pthread_mutex_lock(&last.lock);
 	cache_fill(pattern, &work);
 	(void)pcre2_set_callout(last.context, on_pattern_item, &work);
-	fits = last.code && pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
-					last.data, last.context) >= 0;
+	if (last.code)
+		rc = pcre2_match(last.code, (PCRE2_SPTR)text, PCRE2_ZERO_TERMINATED, 0, 0,
+				 last.data, last.context);
 	pthread_mutex_unlock(&last.lock);
+	if (rc == PCRE2_ERROR_MATCHLIMIT || rc == PCRE2_ERROR_DEPTHLIMIT ||
+	    rc == PCRE2_ERROR_HEAPLIMIT)
+		work.steps = 0;
 	*steps = work.steps;
-	return fits;
+	return rc >= 0;
 }
 
 bool pattern_matches(const char *pattern, const char *text)

@@ -16,7 +16,7 @@
  */
 bool pattern_matches(const char *pattern, const char *text);
 /*
- * The same, for many matches that share one limit. It subtracts its work from `*steps`, and returns
- * false when that reaches 0.
+ * The same, for many matches that share one limit. It subtracts its work from `*steps`. If it gives
+ * up, it returns false and leaves 0 there.
  */
 bool pattern_matches_within(const char *pattern, const char *text, size_t *steps);

@@ -9,6 +9,7 @@
 #include "api/query.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
+#include "base/limits/pattern.h"
 #include "base/mem.h"
 
 static struct http_query parse(char *target)
@@ -129,7 +130,7 @@ static void bad_filters(void **state)
 static bool name_fits(const char *pattern, const char *name)
 {
 	struct filter_value v = {(char *)"name", (char *)pattern};
-	struct filters f = {&v, 1};
+	struct filters f = {.v = &v, .count = 1};
 
 	return filters_match_name(&f, "name", name);
 }
@@ -170,15 +171,30 @@ static void name_filters_share_one_limit(void **state)
 {
 	static const char name[] = "aaaaaaaaaaaaaaaaaaaa";
 	struct filter_value v[64];
+	struct filters all = {.v = v, .count = ARRAY_LEN(v)};
 	struct filter_value *last = &v[ARRAY_LEN(v) - 1];
 
 	for (size_t i = 0; i < ARRAY_LEN(v); i++)
 		v[i] = (struct filter_value){(char *)"name", (char *)"(a|a){12}[bc]"};
 	last->value = (char *)"^a";
-	assert_true(filters_match_name(&(struct filters){last - 1, 2}, "name", name));
-	assert_false(filters_match_name(&(struct filters){v, ARRAY_LEN(v)}, "name", name));
+	assert_true(filters_match_name(&(struct filters){.v = last - 1, .count = 2}, "name", name));
+	assert_false(filters_match_name(&all, "name", name));
+	assert_int_equal(filters_status(&all, NULL), -EINVAL);
 	last->value = (char *)name;
-	assert_true(filters_match_name(&(struct filters){v, ARRAY_LEN(v)}, "name", name));
+	assert_true(
+		filters_match_name(&(struct filters){.v = v, .count = ARRAY_LEN(v)}, "name", name));
+}
+
+static void the_names_of_a_list_share_one_limit(void **state)
+{
+	struct filter_value v = {(char *)"name", (char *)"a.*[bc]"};
+	struct filters f = {.v = &v, .count = 1, .steps = LIMIT_PATTERN_LIST_STEPS - 1000};
+
+	assert_false(filters_match_name(&f, "name", "aaaa"));
+	assert_int_equal(filters_status(&f, NULL), 0);
+	for (int i = 0; i < 1000; i++)
+		assert_false(filters_match_name(&f, "name", "aaaa"));
+	assert_int_equal(filters_status(&f, NULL), -EINVAL);
 }
 
 static void labels_and_booleans(void **state)
@@ -221,6 +237,7 @@ int main(void)
 		TEST(bad_filters),
 		TEST(names_are_expressions),
 		TEST(name_filters_share_one_limit),
+		TEST(the_names_of_a_list_share_one_limit),
 		TEST(labels_and_booleans),
 	};
 
