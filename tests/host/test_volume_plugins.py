@@ -110,7 +110,8 @@ def shoal(daemon, *args):
 
 def test_a_volume_from_creation_to_removal(daemon, api, plugin):
     shoal(daemon, "volume", "create", "-d", "fake:latest", "-o", "size=25", "--label", "a=b", "data")
-    assert [method for method, _ in plugin.calls][:2] == ["Activate", "Capabilities"]
+    # The periodic scan may activate the plugin at the same time as the request.
+    assert list(dict.fromkeys(method for method, _ in plugin.calls))[:2] == ["Activate", "Capabilities"]
     assert plugin.volumes == {"data": {"size": "25"}}
     assert api.inspect_volume("data") == {
         "CreatedAt": "2020-01-02T03:04:05Z", "Driver": "fake:latest", "Labels": {"a": "b"}, "Name": "data",
