@@ -1,6 +1,5 @@
 """What a TLS client can cost the daemon before it is authenticated, while valid clients are served."""
 
-import asyncio
 import contextlib
 import math
 import os
@@ -18,7 +17,7 @@ import needs
 import pytest
 import sanitizers
 import shoaldlib
-from netnslib import network_of, read
+from netnslib import read
 from waiting import wait_for
 
 pytestmark = [*needs.ENGINE, pytest.mark.slow]
@@ -102,26 +101,30 @@ def hold(daemon, held, count, first=b"", source="127.0.0.2"):
 def test_a_burst_of_valid_clients_waits_in_the_backlog(daemon, held):
     """It comes first, because the daemon is impatient for a while after a flood."""
     request = f"GET /_ping HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer {daemon.valid.token}\r\n\r\n".encode()
-    begin, writers = time.monotonic(), []
+    begin = time.monotonic()
 
-    async def ping():
+    def send_hello():
+        s = held.enter_context(daemon.valid.context.wrap_socket(
+            daemon.valid.tcp(), server_hostname=daemon.valid.address, do_handshake_on_connect=False))
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        s.setblocking(False)
+        with contextlib.suppress(ssl.SSLWantReadError):
+            s.do_handshake()
+        s.settimeout(30)
+        return s
+
+    def ping(s):
         with contextlib.suppress(OSError):
-            reader, writer = await asyncio.open_connection("127.0.0.1", accesslib.PORT, ssl=daemon.valid.context)
-            writers.append(writer)
-            writer.write(request)
-            if await reader.readline() == b"HTTP/1.1 200 OK\r\n":
+            s.do_handshake()
+            s.sendall(request)
+            if s.recv(4096).startswith(b"HTTP/1.1 200 OK\r\n"):
                 return "served"
         # One thread computes all of these handshakes. On a busy host, it really is a slow client.
         return "slow" if time.monotonic() - begin >= LIMIT_TLS_PATIENCE_MS / 1000 else "lost"
 
-    async def burst():
-        results = await asyncio.gather(*(ping() for _ in range(800)))
-        for writer in writers:
-            writer.transport.abort()
-        return results
-
-    with network_of(daemon.host.pid):
-        results = asyncio.run(burst())
+    # They finish one by one. If they took turns, all of them would be slow on a busy host.
+    clients = [send_hello() for _ in range(800)]
+    results = [ping(s) for s in clients]
     assert "served" in results and "lost" not in results
 
 
