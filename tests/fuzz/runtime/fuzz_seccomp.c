@@ -6,7 +6,7 @@
  * syscall that one unconditional rule names must get that rule's action.
  *
  * Input: Seccomp policies
- * Runs in: `shoal-shim` and `shoal-oci`, as root
+ * Runs in: `shoald`, `shoal-shim` and `shoal-oci`, as root
  * Covers: runtime/container/seccomp/seccomp_filter.c:add_name,check_notify,add_spec_*
  * Covers: runtime/container/seccomp/seccomp_filter.c:policy_compile*,may_loop_forever
  * Covers: runtime/container/seccomp/seccomp_filter.c:seccomp_spec_compile
