@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/limits/daemon.h"
+#include "base/limits/pattern.h"
 #include "base/text/pattern.h"
 #include "builder/cache/cache_impl.h"
 
@@ -16,6 +17,7 @@ struct selector {
 	char *field;
 	char op; /* the operator's first character, or 0 if there is none */
 	struct buf value;
+	size_t *steps; /* that remain for the patterns of all filters on one entry */
 };
 
 static void selector_done(struct selector *s)
@@ -70,7 +72,7 @@ static bool text_matches(const struct selector *s, const char *text)
 	const char *value = buf_text(&s->value);
 
 	if (s->op == '~')
-		return pattern_matches(value, str_or_empty(text));
+		return pattern_matches_within(value, str_or_empty(text), s->steps);
 	return s->op ? (strcmp(value, str_or_empty(text)) == 0) == (s->op == '=')
 		     : str_is_set(text);
 }
@@ -112,13 +114,14 @@ static int selector_match(const struct selector *s, const struct build_usage *u)
 	return -EINVAL;
 }
 
-static int filter_match(const char *filter, const struct build_usage *usage, struct err *e)
+static int filter_match(const char *filter, const struct build_usage *usage, size_t *steps,
+			struct err *e)
 {
 	bool all = true;
 
 	for (const char *at = skip_spaces(filter); *at; at = skip_spaces(at + (*at == ','))) {
 		CLEANUP(selector_done)
-		struct selector s = {.value = BUF_INIT(LIMIT_FILTER_PATTERN)};
+		struct selector s = {.value = BUF_INIT(LIMIT_FILTER_PATTERN), .steps = steps};
 		int rc;
 
 		at = selector_parse(at, &s);
@@ -130,6 +133,12 @@ static int filter_match(const char *filter, const struct build_usage *usage, str
 				"inuse, mutable, immutable, shared or private, optionally "
 				"with ==, != or ~= and a value",
 				filter);
+		if (*steps == 0)
+			return err_set(
+				e, -EINVAL,
+				"the filter \"%.200s\" takes too long to match: use fewer or "
+				"simpler regular expressions",
+				filter);
 		all = all && rc;
 	}
 	return all;
@@ -137,10 +146,11 @@ static int filter_match(const char *filter, const struct build_usage *usage, str
 
 int cache_filters_match(const struct strs *filters, const struct build_usage *usage, struct err *e)
 {
+	size_t steps = LIMIT_PATTERN_STEPS;
 	bool any = filters->n == 0;
 
 	STRS_EACH (filter, filters) {
-		int rc = filter_match(filter, usage, e);
+		int rc = filter_match(filter, usage, &steps, e);
 
 		if (rc < 0)
 			return rc;

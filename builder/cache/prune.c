@@ -38,6 +38,7 @@ struct cache_item {
 	struct cache_layer *layer; /* or else `dir` */
 	struct dir_entry *dir;
 	bool hidden; /* an exported layer that its drafts stand for */
+	bool selected;
 };
 
 /* All entries, least recently used first. It is valid while the lock is held. */
@@ -212,11 +213,20 @@ static void item_report(struct cache_item *item, struct build_usages *ret)
 	item->usage = (struct build_usage){0};
 }
 
-static bool item_matches(const struct cache_item *item, const struct build_prune *which)
+/* Marks the entries that a request selects. This fails before a prune has removed anything. */
+static int listing_select(struct listing *all, const struct build_prune *which, struct err *e)
 {
-	return (!which->unused_ns ||
-		clock_wall_ns() - item->usage.last_used_ns >= which->unused_ns) &&
-	       cache_filters_match(&which->filters, &item->usage, NULL) > 0;
+	int64_t now = clock_wall_ns();
+
+	LIST_EACH (item, &all->items) {
+		bool old = !which->unused_ns || now - item->usage.last_used_ns >= which->unused_ns;
+		int rc = old ? cache_filters_match(&which->filters, &item->usage, e) : 0;
+
+		if (rc < 0)
+			return rc;
+		item->selected = rc > 0;
+	}
+	return 0;
 }
 
 /* Validates the filters, and loads the cache. Returns 1, or 0 if there has never been a build. */
@@ -247,8 +257,10 @@ int build_cache_usage(struct build_cache *cache, const struct build_prune *which
 		return rc;
 	rc = listing_init(cache_lock(cache), &all, e);
 	cache_unlock_at(&cache);
+	if (rc == 0)
+		rc = listing_select(&all, which, e);
 	for (size_t i = 0; rc == 0 && i < all.items.n; i++)
-		if (item_matches(&all.items.v[i], which))
+		if (all.items.v[i].selected)
 			item_report(&all.items.v[i], ret);
 	return rc;
 }
@@ -282,6 +294,8 @@ static int prune_run(struct build_cache *cache, const struct build_prune *which,
 	int rc = listing_init(cache, &all, e);
 	int64_t target = prune_target(cache, which, all.bytes);
 
+	if (rc == 0)
+		rc = listing_select(&all, which, e);
 	if (rc < 0)
 		return rc;
 	(void)db_begin(cache->db, &tx, NULL); /* see index_delete_record() */
@@ -292,7 +306,7 @@ static int prune_run(struct build_cache *cache, const struct build_prune *which,
 
 		if (item->usage.in_use || (item->layer && cache_layer_is_needed(item->layer)))
 			continue;
-		if (!useless && !(eligible && all.bytes > target && item_matches(item, which)))
+		if (!useless && !(eligible && all.bytes > target && item->selected))
 			continue;
 		if (item->layer)
 			cache_layer_remove(cache, item->layer);

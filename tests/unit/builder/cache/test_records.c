@@ -266,6 +266,20 @@ static void filters_select_entries(void **state)
 			    "b"); /* a1 needs a */
 }
 
+static void a_slow_filter_fails_and_removes_nothing(void **state)
+{
+	/* The second matches the last entry, but only after 2^n attempts for an ID of n bytes. */
+	char *filters[] = {(char *)"description==b", (char *)"description==c,id~=(.|.)*[!?]|.$"};
+	const struct build_prune which = {.filters = {filters, ARRAY_LEN(filters)}};
+	struct build_usages entries;
+
+	four_entries();
+	assert_int_equal(build_cache_usage(rig.cache, &which, &entries, &e), -EINVAL);
+	assert_int_equal(build_cache_prune(rig.cache, &which, &entries, &e), -EINVAL);
+	assert_non_null(strstr(e.msg, "too long to match"));
+	assert_string_equal(listed(NULL), "b a1 a c");
+}
+
 static void the_least_recently_used_entries_are_evicted(void **state)
 {
 	struct build_lease *running;
@@ -324,6 +338,7 @@ int main(void)
 		RIG_TEST(a_damaged_database_empties_the_cache),
 		RIG_TEST(a_prune_stops_at_its_target),
 		RIG_TEST(filters_select_entries),
+		RIG_TEST(a_slow_filter_fails_and_removes_nothing),
 		RIG_TEST(the_least_recently_used_entries_are_evicted),
 		RIG_TEST(records_and_descriptions_are_limited),
 	};
