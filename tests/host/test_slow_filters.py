@@ -40,3 +40,13 @@ def test_the_limit_covers_the_whole_list(swarm):
         api.create_volume(name)
     assert MESSAGE in swarm.run("volume", "ls", "--filter", slow).stderr
     assert len(swarm.docker("volume", "ls", "-q", *(f"--filter=name=^{name}$" for name in names)).split()) == len(names)
+
+
+def test_the_limit_is_renewed_for_each_batch_of_containers(swarm):
+    slow = "name=(z|z){8}[xy]|z0$"  # LIMIT_PATTERN_LIST_STEPS suffice for one batch, but not for two
+    names = [f"{'z' * 30}{number}" for number in range(2 * 500)]  # LIMIT_CONTAINER_VISITS
+    api = swarm.client().api
+    for name in names:
+        api.create_container(IMAGE, "true", name=name)
+    assert swarm.docker("ps", "--all", "--format={{.Names}}", "--filter", slow) == names[0]
+    api.prune_containers()
