@@ -128,6 +128,8 @@ def check_stats():
         ident = oci.start("i=0; while [ $i -lt 20000 ]; do i=$((i + 1)); done; sleep 1000",
                           rootfs(), change)
         wait_for(lambda: int(keys(here(ident) / "cpu.stat")["nr_throttled"]) > 1)
+        # The kernel samples user time, and the first periods can be spent on starting the shell.
+        wait_for(lambda: int(keys(here(ident) / "cpu.stat")["user_usec"]) > 0)
         data = oci.call("events", "--stats", ident).json()["data"]
         assert data["cpu"]["usage"]["total"] > 0
         assert data["cpu"]["usage"]["user"] > 0 and data["cpu"]["usage"]["kernel"] >= 0
