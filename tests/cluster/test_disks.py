@@ -137,6 +137,18 @@ def write_again(swarm, node, name):
     wait_for(f"{node} accepts writes again", lambda: swarm.service(node, name, 0), 30)
 
 
+def restart_on_full_disk(swarm, node, fill):
+    """Returns whether the daemon could still create a segment of the log."""
+    swarm.kill_now(node)
+    swarm.wait_ended(node)
+    said = len(swarm.log(node))
+    fill(swarm, node)
+    swarm.tool("start", node)
+    directory = f"{swarm.disk(node)}/raft"
+    wait_for("the log says so", lambda: f"{directory} is full" in swarm.log(node)[said:], 30)
+    return bool(swarm.inside(node, "find", directory, "-name", "open-*", "-size", "8M"))
+
+
 FILLS = pytest.mark.parametrize("fill", [DiskCluster.fill, DiskCluster.fill_inodes], ids=["bytes", "inodes"])
 
 
@@ -170,13 +182,10 @@ def test_a_manager_that_starts_on_a_full_disk_goes_on_when_there_is_room(lone, f
     before = lone.running("m1", service)
     fill(lone, "m1")
     accepted, _ = write_until_refused(lone, "m1", "before")
-    lone.kill_now("m1")
-    lone.wait_ended("m1")
-    said = len(lone.log("m1"))
-    fill(lone, "m1")
-    lone.tool("start", "m1")
-    full = f"{lone.disk('m1')}/raft is full"
-    wait_for("the log says so", lambda: full in lone.log("m1")[said:], 30)
+    if restart_on_full_disk(lone, "m1", fill):
+        # The start removed an unused file, which made room for one segment. The first entry uses that up.
+        wait_for("all that was answered", lambda: lone.names("m1") == accepted | {"steady"})
+        assert not restart_on_full_disk(lone, "m1", fill)
     with pytest.raises(Refused) as refusal:
         lone.names("m1")
     assert refusal.value.status == 503
