@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/stream/turn.h"
 
 #define TICK_MS 50
 #define TURN_MS 5             /* after this much of an iteration, frames wait for the next one */
@@ -26,9 +27,17 @@ int64_t hub_wall_ns(const struct stream_hub *h)
 	return h->conf.wall_ns ? h->conf.wall_ns() : clock_wall_ns();
 }
 
+/*
+ * Deferred frames and new ones get TURN_MS each. The loop's time alone cannot measure that, because
+ * a handler that starts a timer may advance it.
+ */
 bool hub_turn_is_long(const struct stream_hub *h)
 {
-	return uv_hrtime() / NS_PER_MS >= uv_now(h->loop) + TURN_MS;
+	uint64_t now_ms = uv_hrtime() / NS_PER_MS;
+
+	if (h->flush_began_ms)
+		return now_ms >= h->flush_began_ms + TURN_MS;
+	return now_ms >= uv_now(h->loop) + TURN_MS || turn_has_spent(TURN_MS * NS_PER_MS);
 }
 
 /*
@@ -56,8 +65,10 @@ static void hub_flush(uv_idle_t *idle)
 {
 	struct stream_hub *h = idle->data;
 
+	h->flush_began_ms = uv_now(h->loop);
 	streams_flush(&h->dirty, SIZE_MAX);
 	streams_flush(&h->dirty_sessions, LIMIT_SESSION_FLUSHES);
+	h->flush_began_ms = 0;
 	if (!h->dirty && !h->dirty_sessions)
 		(void)uv_idle_stop(idle);
 }

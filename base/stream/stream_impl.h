@@ -102,12 +102,13 @@ struct stream_hub {
 	struct stream *links; /* the Raft and control streams that have been opened */
 	struct stream_listener *listeners;
 	size_t accepted, open, handshakes, slots, joins;
-	uv_idle_t idle;    /* runs while any stream is dirty */
-	uv_timer_t tick;   /* runs while `timed` holds streams */
-	uv_timer_t expiry; /* fires at the next certificate expiry */
-	int64_t expiry_ns; /* wall time of that expiry, or INT64_MAX */
-	struct buf out;    /* scratch buffer for outgoing ciphertext */
-	uint8_t *in;       /* scratch buffer for incoming ciphertext */
+	uv_idle_t idle;          /* runs while any stream is dirty */
+	uint64_t flush_began_ms; /* the loop's time when the running flush began, or 0 */
+	uv_timer_t tick;         /* runs while `timed` holds streams */
+	uv_timer_t expiry;       /* fires at the next certificate expiry */
+	int64_t expiry_ns;       /* wall time of that expiry, or INT64_MAX */
+	struct buf out;          /* scratch buffer for outgoing ciphertext */
+	uint8_t *in;             /* scratch buffer for incoming ciphertext */
 	uint8_t *plain;
 	bool closing;
 	int handles; /* open handles of the hub itself */

@@ -161,6 +161,37 @@ static void a_session_is_read_later_in_a_long_iteration_but_is_not_starved(void 
 	rig_done(r);
 }
 
+static uv_loop_t *busy_loop;
+
+/* Starting one of a manager's timers updates the loop's time. */
+static void work_and_update_time(struct end *e, const struct frame_view *f)
+{
+	clock_t until = clock() + BUSY_US * (CLOCKS_PER_SEC / 1000000);
+
+	while (clock() < until)
+		;
+	uv_update_time(busy_loop);
+}
+
+static void updating_the_loop_time_does_not_extend_an_iteration(void **state)
+{
+	struct rig *r = rig_make(CERT_ROLE_MANAGER, NULL);
+	struct end leader = {0}, *follower = rig_pair(r, &leader, STREAM_RAFT);
+
+	busy_loop = &r->loop;
+	follower->on_recv = work_and_update_time;
+	send_and_close(&leader);
+	while (!follower->closed) {
+		size_t before = follower->frames;
+
+		(void)turn_begin();
+		(void)uv_run(&r->loop, UV_RUN_ONCE);
+		assert_in_range(follower->frames - before, 0, 2); /* one deferred and one new */
+	}
+	assert_int_equal(follower->frames, FRAMES);
+	rig_done(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -169,8 +200,9 @@ int main(void)
 		TEST(a_frame_that_waited_may_end_another_stream),
 		TEST(sessions_are_flushed_in_slices_and_hold_up_no_other_stream),
 		TEST(only_open_raft_and_control_streams_are_links),
-		/* This must be last, because turn_begin() cannot be undone. */
+		/* These must be last, because turn_begin() cannot be undone. */
 		TEST(a_session_is_read_later_in_a_long_iteration_but_is_not_starved),
+		TEST(updating_the_loop_time_does_not_extend_an_iteration),
 	};
 
 	return RIG_RUN(tests);
