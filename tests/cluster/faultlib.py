@@ -40,6 +40,16 @@ def parent(pid):
     return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
 
 
+@contextlib.contextmanager
+def paused(*pids):
+    """Suspends processes without the delay of `deploy/cluster`, which can take seconds to start on a busy host."""
+    with contextlib.ExitStack() as stack:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+            stack.callback(os.kill, pid, signal.SIGCONT)
+        yield
+
+
 def preload(folder, source):
     """Compiles a C file of this folder into a library for LD_PRELOAD."""
     library = Path(folder) / f"{Path(source).stem}.so"

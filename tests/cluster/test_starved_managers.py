@@ -3,17 +3,16 @@
 import base64
 import contextlib
 import itertools
-import os
 import random
 import re
 import shutil
-import signal
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import outside
 import pytest
+from faultlib import paused
 from swarmlib import BIN
 from waiting import check_latency, chosen_seed, let_pass, wait_for
 
@@ -32,15 +31,6 @@ def metric(swarm, node, name):
 
 def write(swarm, node):
     return swarm.ask(node, "POST", "/configs/create", {"Name": next(NAMES), "Data": LARGE}, timeout=120)
-
-
-@contextlib.contextmanager
-def paused(pid):
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 @contextlib.contextmanager

@@ -12,6 +12,7 @@ from pathlib import Path
 import outside
 import pytest
 import sanitizers
+from faultlib import paused
 from swarmlib import IMAGE, Refused
 from tokenlib import LISTEN, PORT, Client, answer_of, is_closed, shoal, token, wait_closed
 from trafficlib import dial, host, node_address, run
@@ -343,26 +344,22 @@ def status_in_a_flooded_election(swarm, known, unknown):
     others = [other for other in swarm.managers if other != node]
     known.wait_status(node, 200)
     with contextlib.ExitStack() as stack:
-        # The valid client connects last, because a connection must send its request within LIMIT_TLS_PROBATION_MS.
         *flood, valid = (stack.enter_context(client.connect(node)) for client in [unknown] * 160 + [known])
-        swarm.tool("pause", *others)
-        try:
+        with paused(*map(swarm.daemon, others)):
             wait_for("a manager without a leader", lambda: swarm.get(node, "/info")["Swarm"]["Error"])
             for sock in flood:
                 unknown.send(sock, "GET", "/_ping")
             assert answer_of(flood[-1]).status == 503
             known.send(valid, "GET", "/_ping")
-        finally:
-            swarm.tool("resume", *others)
         return answer_of(valid).status
 
 
-@pytest.mark.slow
+@pytest.mark.exclusive
 def test_unknown_tokens_do_not_displace_known_ones(swarm, mended):
-    """It tries again, because an election on a busy host can take longer than a request waits."""
+    """It runs alone, because the queue fills only if all clients connect within LIMIT_TLS_PROBATION_MS."""
     text = token(swarm, "known")
     clients = Client(swarm, text), Client(swarm, text[:-4] + "abcd")
-    assert any(status_in_a_flooded_election(swarm, *clients) == 200 for _ in range(4))
+    assert status_in_a_flooded_election(swarm, *clients) == 200
 
 
 @pytest.mark.slow
