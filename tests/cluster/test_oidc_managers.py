@@ -39,7 +39,9 @@ def test_every_manager_exchanges_at_once_and_revokes_with_the_rule(swarm, issuer
         wait_closed(streams)
 
 
+@pytest.mark.exclusive
 def test_invalid_exchanges_do_not_fill_a_followers_queue(swarm, issuer):
+    """It runs alone, because all clients must connect within LIMIT_TLS_PROBATION_MS."""
     follower = next(node for node in swarm.managers if node != swarm.leader())
     swarm.ask(follower, "PUT", "/oidc/rules/ci", issuer.rule())
     token = issuer.token()
