@@ -56,9 +56,16 @@ def test_a_disk_without_free_inodes(make_cluster):
                  f"mount -t tmpfs -o nr_inodes=3000 tmpfs {data}; cp -a {data}.old/. {data}")
     swarm.tool("start", "w1")
     disk = Path(f"/proc/{swarm.daemon('w1')}/root{data}")
-    files = [disk / f"filler-{i}" for i in range(os.statvfs(disk).f_ffree - (LIMIT_TASK_FREE_INODES - 1))]
-    for file in files:
-        file.touch()
+    files = []
+
+    def fill():
+        """This is repeated, because the daemon may free the inode of a temporary file after the count."""
+        while os.statvfs(disk).f_ffree >= LIMIT_TASK_FREE_INODES:
+            files.append(disk / f"filler-{len(files)}")
+            files[-1].touch()
+        return "has no free inodes" in succeed(swarm, "w1", "info")
+
+    wait_for("the node notices", fill)
     assert_reported_and_avoided(swarm, "low disk space: no free inodes", "has no free inodes")
     for file in files:
         file.unlink()
