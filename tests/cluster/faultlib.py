@@ -42,7 +42,7 @@ def parent(pid):
 
 @contextlib.contextmanager
 def paused(*pids):
-    """Suspends processes without the delay of `deploy/cluster`, which can take seconds to start on a busy host."""
+    """Suspends processes at once, without the time that starting `deploy/cluster` takes."""
     with contextlib.ExitStack() as stack:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)

@@ -163,13 +163,17 @@ static void a_session_is_read_later_in_a_long_iteration_but_is_not_starved(void 
 
 static uv_loop_t *busy_loop;
 
-/* Starting one of a manager's timers updates the loop's time. */
+/*
+ * Starting one of a manager's timers updates the loop's time. The first frame uses CPU time. The
+ * others are deferred, and for those, time without the CPU must count too.
+ */
 static void work_and_update_time(struct end *e, const struct frame_view *f)
 {
 	clock_t until = clock() + BUSY_US * (CLOCKS_PER_SEC / 1000000);
 
-	while (clock() < until)
+	while (e->frames == 1 && clock() < until)
 		;
+	wait_a_turn(e, f);
 	uv_update_time(busy_loop);
 }
 
