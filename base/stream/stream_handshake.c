@@ -124,6 +124,7 @@ static void on_handshake_worked(uv_work_t *work, int status)
 	struct stream *s = work->data;
 
 	s->input = INPUT_STOPPED;
+	s->idle_since_ms = uv_now(s->hub->loop);
 	if (s->state >= STREAM_CLOSED) {
 		stream_settle(s);
 		return;

@@ -103,7 +103,7 @@ static void stream_overdue(struct stream *s, bool slow)
 static bool stream_slow(const struct stream *s, uint64_t now)
 {
 	return s->accepted && (s->state == STREAM_HANDSHAKE || s->state == STREAM_HELLO) &&
-	       s->input != INPUT_IN_POOL && now - s->last_input_ms >= LIMIT_HANDSHAKE_SLOW_MS;
+	       s->input != INPUT_IN_POOL && now - s->idle_since_ms >= LIMIT_HANDSHAKE_SLOW_MS;
 }
 
 static void hub_tick(uv_timer_t *timer)
@@ -192,7 +192,7 @@ struct stream *stream_new(struct stream_hub *h, bool accepted)
 
 	s->hub = h;
 	s->accepted = accepted;
-	s->last_input_ms = uv_now(h->loop);
+	s->idle_since_ms = uv_now(h->loop);
 	s->peer.not_after_ns = s->until_ns = INT64_MAX;
 	(void)uv_tcp_init(h->loop, &s->tcp);
 	s->tcp.data = s;

@@ -85,7 +85,7 @@ struct stream {
 
 	uint64_t deadline_ms;   /* loop time; valid while in hub->timed */
 	int64_t until_ns;       /* wall time at which an open stream expires */
-	uint64_t last_input_ms; /* loop time of the last input, to detect stalled handshakes */
+	uint64_t idle_since_ms; /* loop time of the last input or handshake job, to detect stalls */
 	bool accepted;          /* an incoming connection */
 	bool was_open;      /* until then, an incoming connection counts against LIMIT_HANDSHAKES */
 	bool joining;       /* counts against LIMIT_JOINS */

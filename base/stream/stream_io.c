@@ -257,7 +257,7 @@ static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *b)
 		stream_lost(s, (int)n);
 		return;
 	}
-	s->last_input_ms = uv_now(s->hub->loop);
+	s->idle_since_ms = uv_now(s->hub->loop);
 	if (s->state == STREAM_HANDSHAKE)
 		stream_handshake_feed(s, (const uint8_t *)b->base, (size_t)n);
 	else if (s->state < STREAM_CLOSING)

@@ -108,6 +108,37 @@ static void stalled_handshakes_end_early_while_another_waits(void **state)
 		close(fds[i]);
 }
 
+/* Runs between reading a message and the pool's job for it. */
+static void pool_delay(uv_check_t *check)
+{
+	if (r->server->timed->input != INPUT_IN_POOL)
+		return;
+	clock_advance(LIMIT_HANDSHAKE_SLOW_MS);
+	uv_update_time(check->loop);
+	uv_close((uv_handle_t *)check, NULL);
+}
+
+static void time_in_the_thread_pool_does_not_count_as_a_stall(void **state)
+{
+	int fds[LIMIT_HANDSHAKES + 1];
+	static uv_check_t check;
+
+	for (size_t i = 0; i < ARRAY_LEN(fds); i++) {
+		fds[i] = handshake_begin();
+		LOOP_UNTIL(&r->loop, r->server->slots > i || listeners_waiting(r->server));
+	}
+	loop_advance(&r->loop, 0);
+	assert_int_equal(uv_check_init(&r->loop, &check), 0);
+	assert_int_equal(uv_check_start(&check, pool_delay), 0);
+	record_send(fds[0]);
+	LOOP_UNTIL(&r->loop, r->refused);
+	loop_advance(&r->loop, 0);
+	assert_int_equal(r->refused, LIMIT_HANDSHAKES - 1);
+	assert_false(is_readable(fds[0]));
+	for (size_t i = 0; i < ARRAY_LEN(fds); i++)
+		close(fds[i]);
+}
+
 static int socket_of(const uv_tcp_t *tcp)
 {
 	int fd = -1;
@@ -185,6 +216,7 @@ int main(void)
 		FIXTURE_TEST(a_handshake_above_the_size_limit_is_refused),
 		FIXTURE_TEST(a_handshake_times_out_although_bytes_arrive),
 		FIXTURE_TEST(stalled_handshakes_end_early_while_another_waits),
+		FIXTURE_TEST(time_in_the_thread_pool_does_not_count_as_a_stall),
 		FIXTURE_TEST(a_connection_beyond_the_backlog_waits),
 		FIXTURE_TEST(a_stream_to_a_silent_peer_times_out),
 	};
