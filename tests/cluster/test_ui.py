@@ -3,6 +3,7 @@
 import base64
 import subprocess
 import time
+from contextlib import ExitStack
 
 import pytest
 from browserlib import ENTER, FIREFOX, Browser, in_hub, own_socket, shoal_ui, sign_in
@@ -94,8 +95,10 @@ def test_the_overview_of_a_large_swarm(make_cluster, tmp_path):
             (observer.disconnect(), requestAnimationFrame(() => setTimeout(() => { window.shown = Date.now(); }))))
         .observe(document, {childList: true, subtree: true, characterData: true});"""
     with in_hub(swarm), subprocess.Popen(agents, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as crowd, \
-            shoal_ui(*own_socket(swarm)) as ui, Browser(tmp_path) as page:
+            shoal_ui(*own_socket(swarm)) as ui, ExitStack() as stack:
         assert [crowd.stdout.readline().split()[0] for _ in range(2)] == [b"joined", b"open"]
+        # On a busy host, a browser that starts earlier takes so much CPU time that the joins' handshakes time out.
+        page = stack.enter_context(Browser(tmp_path))
         for i in range(100):
             swarm.service("m1", f"s{i}", 100)
         page.driver.get(ui.stdout.readline())
