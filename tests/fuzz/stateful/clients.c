@@ -20,6 +20,8 @@ struct client {
 	char *name; /* "WHO METHOD TARGET" */
 	bool head, scoped, wrote;
 	bool may_be_revoked; /* a later step may end its token, which closes the connection */
+	char token[64];      /* its name, if it existed when the request was sent */
+	uint64_t token_revision;
 	struct buf out, in;
 	size_t sent;
 	int status; /* 0 until the headers have arrived */
@@ -149,6 +151,21 @@ static void status_read(struct client *c)
 	refusal_check(c);
 }
 
+static const struct access_token *token_find(const char *name)
+{
+	const struct store *store = daemon_store();
+
+	return store ? (const struct access_token *)store_named(store, KIND_TOKEN, name) : NULL;
+}
+
+/* An earlier request that is still in progress can revoke the token during this step. */
+static bool token_has_changed(const struct client *c)
+{
+	const struct access_token *token = token_find(c->token);
+
+	return *c->token && (!token || token->revision != c->token_revision);
+}
+
 static void client_poll(struct client *c)
 {
 	static char block[1 << 16];
@@ -166,7 +183,7 @@ static void client_poll(struct client *c)
 	status_read(c);
 	if (c->status && buf_status(&c->in) == 0)
 		response_check(c);
-	else if (!c->status && !c->may_be_revoked)
+	else if (!c->status && !c->may_be_revoked && !token_has_changed(c))
 		script_fail("%s was disconnected without a response", c->name);
 	client_close(c);
 }
@@ -241,14 +258,6 @@ static void client_connect(struct client *c, bool admin)
 	}
 }
 
-static bool token_is_admin(const char *name)
-{
-	const struct object *o =
-		daemon_store() ? store_named(daemon_store(), KIND_TOKEN, name) : NULL;
-
-	return o && ((const struct access_token *)o)->spec.role == ACCESS_ADMIN;
-}
-
 static bool client_is_closed(void *arg)
 {
 	return ((const struct client *)arg)->fd < 0 || simulation_is_overloaded();
@@ -258,6 +267,7 @@ int client_request(const char *who, char *line)
 {
 	const char *method = script_word(&line), *target = script_word(&line);
 	bool admin = strcmp(who, "admin") == 0;
+	const struct access_token *token = admin ? NULL : token_find(who);
 	struct client *c = &clients[n_clients];
 
 	if (!*method || method[strspn(method, "ADEGHLOPSTU")] || *target != '/' ||
@@ -266,9 +276,13 @@ int client_request(const char *who, char *line)
 	n_clients++;
 	*c = (struct client){.name = xasprintf("%.20s %s %s", who, method, target),
 			     .head = strcmp(method, "HEAD") == 0,
-			     .scoped = !admin && !token_is_admin(who),
+			     .scoped = !admin && !(token && token->spec.role == ACCESS_ADMIN),
 			     .out = BUF_INIT(2 * (size_t)TEXT_MAX),
 			     .in = BUF_INIT(TEXT_MAX)};
+	if (token) {
+		(void)snprintf(c->token, sizeof c->token, "%s", who);
+		c->token_revision = token->revision;
+	}
 	client_connect(c, admin);
 	request_write(c, method, target, line, admin ? NULL : strmap_get(&tokens, who));
 	client_poll(c);
