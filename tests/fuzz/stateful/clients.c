@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "base/http/http_impl.h"
+#include "base/limits/token.h"
 #include "fuzz/stateful/stateful.h"
 
 #define CLIENTS_MAX (2 * STEPS_MAX)
@@ -20,7 +21,7 @@ struct client {
 	char *name; /* "WHO METHOD TARGET" */
 	bool head, scoped, wrote;
 	bool may_be_revoked; /* a later step may end its token, which closes the connection */
-	char token[64];      /* its name, if it existed when the request was sent */
+	char token[LIMIT_TOKEN_NAME + 1]; /* its name, if it existed when the request was sent */
 	uint64_t token_revision;
 	struct buf out, in;
 	size_t sent;
