@@ -58,7 +58,7 @@ CONFIG = {
     "Env": field(["A=b", "EMPTY="], ["=x"], invalid_empty=[""], repeated=["A=1", "A=2"], unset=["HOSTNAME", "B"],
                  defaults=["HOME=/tmp", "PATH=/bin", "HOSTNAME=other"]),
     "Cmd": field(["sh", "/probe", "argument"], ["absent"], empty=[""], text="true", invalid_directory=["/tmp"],
-                 invalid_mode=["/etc/passwd"]),
+                 invalid_mode=["/etc/passwd"], environment=["env"]),
     "Healthcheck": field({"Test": ["CMD", "true"], "Interval": 10 ** 12}, {"Interval": 1}, none={"Test": ["NONE"]},
                          invalid_retries={"Retries": -1}, invalid_test={"Test": ["OTHER"]}),
     "ArgsEscaped": field(True),

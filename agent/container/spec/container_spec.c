@@ -70,6 +70,21 @@ static void env_add(const struct strs *list, const struct strset *skip, struct s
 			spec_strs_add(ret, list->v[i]);
 }
 
+/* Moves the variable that has the name of `env` to index `to`. Returns false if there is none. */
+static bool env_move_up(struct spec_strs *list, const char *env, size_t to)
+{
+	for (size_t i = to; i < list->n; i++) {
+		char *item = list->v[i];
+
+		if (!spec_same_name(env, item))
+			continue;
+		memmove(list->v + to + 1, list->v + to, (i - to) * sizeof *list->v);
+		list->v[to] = item;
+		return true;
+	}
+	return false;
+}
+
 void container_env(const struct container_config *c, bool tty, const struct strs *over,
 		   struct spec_strs *ret)
 {
@@ -78,6 +93,7 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 	const char *const first[] = {container_defaults.path_env, hostname,
 				     tty ? "TERM=xterm" : NULL};
 	auto_strset overridden = {0};
+	size_t next = ret->n;
 
 	if (!over)
 		over = &nothing;
@@ -88,6 +104,10 @@ void container_env(const struct container_config *c, bool tty, const struct strs
 			spec_strs_add(ret, first[i]);
 	env_add(&c->env, &overridden, ret);
 	env_add(over, &(struct strset){0}, ret);
+	/* As in Docker, a variable that overrides a default takes its position. */
+	for (size_t i = 0; i < ARRAY_LEN(first); i++)
+		if (first[i] && env_move_up(ret, first[i], next))
+			next++;
 }
 
 static int cap_of(const char *name, struct err *e)

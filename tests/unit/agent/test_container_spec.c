@@ -123,6 +123,18 @@ static void test_defaults(void **state)
 	done();
 }
 
+static void test_overridden_defaults_keep_their_position(void **state)
+{
+	const char *const expected[] = {"PATH=/bin", "HOSTNAME=host", "TERM=vt100", "A=1", "B=2"};
+
+	assert_ok(make("{\"Tty\":true,\"Env\":[\"A=1\",\"TERM=vt100\",\"B=2\",\"PATH=/bin\"]}"),
+		  &e);
+	assert_int_equal(spec.process.env.n, ARRAY_LEN(expected));
+	for (size_t i = 0; i < ARRAY_LEN(expected); i++)
+		assert_string_equal(spec.process.env.v[i], expected[i]);
+	done();
+}
+
 static void test_limits(void **state)
 {
 	(void)state;
@@ -530,6 +542,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(test_defaults),
+		TEST(test_overridden_defaults_keep_their_position),
 		TEST(test_limits),
 		TEST(test_caps),
 		TEST(test_env),
