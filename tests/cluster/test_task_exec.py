@@ -299,6 +299,14 @@ def test_a_terminal(swarm, box):
     assert t.end() == 5
 
 
+def wait_recovered(swarm, manager, box):
+    """Also updates `box`, because a node's task is replaced if the node was marked as down."""
+    wait_for("an exec on w1", lambda: shoal(swarm, manager, "exec", slot(box["w1"]), "echo", "back").stdout ==
+             "back\n", 60)
+    tasks = swarm.wait_running(manager, box["w1"]["ServiceID"], 4, 60)
+    box.update({swarm.node_name(t["NodeID"]): t for t in tasks})
+
+
 @pytest.mark.slow
 def test_a_node_that_goes(swarm, box):
     task = box["w1"]
@@ -315,8 +323,7 @@ def test_a_node_that_goes(swarm, box):
     r = shoal(swarm, "m2", "exec", slot(task), "true")
     assert r.returncode == 1 and re.search("is not responding|is down", r.stderr), r
     swarm.tool("start", "w1")
-    wait_for("all is well", lambda: shoal(swarm, "m2", "exec", slot(task), "echo", "back").stdout ==
-             "back\n", 60)
+    wait_recovered(swarm, "m2", box)
 
 
 def frames(stream):
@@ -343,8 +350,7 @@ def test_a_daemon_that_stops_says_that_the_output_is_cut_off(swarm, box):
         said = frames(stream)
         assert words in said.get(2 if stops == "w1" else 3, b""), said
         swarm.tool("start", stops)
-        wait_for("all is well", lambda: shoal(swarm, other, "exec", slot(box["w1"]), "echo", "back").stdout ==
-                 "back\n", 60)
+        wait_recovered(swarm, other, box)
 
 
 @pytest.mark.slow

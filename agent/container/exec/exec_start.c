@@ -254,6 +254,7 @@ static void exec_spawn_run(struct job *j)
 struct refusal {
 	struct deferred deferred;
 	struct engine *engine;
+	struct exec_live *unstarted; /* the exec to end afterwards, or NULL */
 	engine_done done;
 	void *arg;
 	struct err err;
@@ -265,13 +266,17 @@ static void refusal_run(struct deferred *d)
 
 	if (r->done)
 		r->done(r->arg, r->err.code, r->err.code < 0 ? &r->err : NULL);
+	if (r->unstarted) {
+		exec_ended(r->unstarted, CODE_NOT_STARTED, 0);
+		exec_unbusy(r->unstarted);
+	}
 	engine_release(r->engine);
 	free(r);
 }
 
 /* Defers a result that is already known, so that `done` is never called synchronously. */
-static void exec_complete_later(struct engine *engine, const struct err *err, engine_done done,
-				void *arg)
+static void exec_complete_later(struct engine *engine, struct exec_live *unstarted,
+				const struct err *err, engine_done done, void *arg)
 {
 	struct refusal *r = xcalloc(1, sizeof *r);
 
@@ -280,6 +285,9 @@ static void exec_complete_later(struct engine *engine, const struct err *err, en
 	r->done = done;
 	r->arg = arg;
 	r->err = *err;
+	r->unstarted = unstarted;
+	if (unstarted)
+		unstarted->busy++;
 	engine_hold(engine);
 	engine_defer(engine, &r->deferred);
 }
@@ -330,9 +338,11 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 		return;
 	}
 	if (engine_exec_check(engine, exec, &err) < 0) {
-		/* An earlier start may be in progress. */
+		/* Its clients wait for an exit code, unless an earlier start provides one. */
+		bool first = exec->status == EXEC_CREATED && !x->busy;
+
 		exec->starting = x->attaches.starting = x->busy && exec->status == EXEC_CREATED;
-		exec_complete_later(engine, &err, done, arg);
+		exec_complete_later(engine, first ? x : NULL, &err, done, arg);
 		return;
 	}
 	s = xcalloc(1, sizeof *s);
@@ -391,7 +401,7 @@ void engine_exec_resize(struct engine *engine, struct engine_exec *exec, int row
 	if (!x->link) {
 		if (exec->status == EXEC_ENDED)
 			(void)err_set(&err, -ESRCH, "exec %s is not running", exec->id);
-		exec_complete_later(engine, &err, done, arg);
+		exec_complete_later(engine, NULL, &err, done, arg);
 		return;
 	}
 	r = xcalloc(1, sizeof *r);

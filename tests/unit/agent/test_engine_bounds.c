@@ -281,6 +281,73 @@ static void an_exec_may_be_discarded_during_its_start(void **state)
 	assert_start_fails(discard_at_start);
 }
 
+static void set_ended(void *arg, bool cut)
+{
+	*(bool *)arg = true;
+}
+
+/* Calls `interrupt` between the attach and the start, and checks how the exec ends. */
+static void assert_exec_ends(struct container *c,
+			     void (*interrupt)(struct container *c, struct engine_exec *x),
+			     int start_status, int exit_code)
+{
+	static const struct engine_attach_ops ops = {.output = take_output, .end = set_ended};
+	struct engine_attach *client;
+	struct engine_exec *x;
+	bool ended = false;
+	struct err e;
+
+	assert_ok(exec_create(c, &x, &e), &e);
+	client = engine_exec_attach(rig.engine, x, ENGINE_STDOUT, &ops, &ended, &e);
+	assert_non_null(client);
+	interrupt(c, x);
+	engine_exec_start(rig.engine, x, rig_done, NULL);
+	assert_int_equal(rig_answer(), start_status);
+	rig_until(&ended);
+	engine_attach_close(client);
+	assert_int_equal(x->status, EXEC_ENDED);
+	assert_int_equal(x->exit_code, exit_code);
+	assert_ok(rig_remove(c, true), &rig.err);
+}
+
+static void queue_stop(struct container *c, struct engine_exec *x)
+{
+	engine_container_stop(rig.engine, c, 0, 0, NULL, NULL);
+}
+
+static void an_exec_ends_if_its_container_stops_after_the_restore(void **state)
+{
+	auto_free char *id = xstrdup(running("")->id);
+	struct container *c;
+
+	rig_close();
+	rig_open();
+	assert_ok(engine_container_find(rig.engine, id, &c, &rig.err), &rig.err);
+	assert_true(c->live->restoring);
+	assert_exec_ends(c, queue_stop, -ESRCH, 126);
+}
+
+static void pause_container(struct container *c, struct engine_exec *x)
+{
+	engine_container_pause(rig.engine, c, true, rig_done, NULL);
+	assert_ok(rig_answer(), &rig.err);
+}
+
+static void an_exec_ends_if_its_container_is_paused_before_the_start(void **state)
+{
+	assert_exec_ends(running(""), pause_container, -EBUSY, 126);
+}
+
+static void start_exec(struct container *c, struct engine_exec *x)
+{
+	engine_exec_start(rig.engine, x, NULL, NULL);
+}
+
+static void a_second_start_does_not_affect_the_first(void **state)
+{
+	assert_exec_ends(running(""), start_exec, -EBUSY, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -288,6 +355,9 @@ int main(void)
 		TEST(execs),
 		TEST(a_cancelled_probe_may_exit_during_its_start),
 		TEST(an_exec_may_be_discarded_during_its_start),
+		TEST(an_exec_ends_if_its_container_stops_after_the_restore),
+		TEST(an_exec_ends_if_its_container_is_paused_before_the_start),
+		TEST(a_second_start_does_not_affect_the_first),
 		TEST(followers_of_figures),
 		TEST(what_a_probe_said),
 		TEST(clients_of_a_container),
