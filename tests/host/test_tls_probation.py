@@ -32,6 +32,8 @@ LIMIT_TLS_HANDSHAKE_JOBS = 2
 LIMIT_TLS_LONG_TARGETS = 8 << 20
 LIMIT_TLS_FAILURES_LOGGED = 10
 SPARE_FILES = 20  # that the daemon may open for other reasons
+# The host's openssl.cnf may prefer P-384, whose handshakes are so slow that floods outlast the daemon's deadlines.
+CURVE = "prime256v1"
 
 
 @pytest.fixture(scope="module")
@@ -43,6 +45,8 @@ def daemon(tmp_path_factory):
     root = tmp_path_factory.mktemp("probation")
     with accesslib.tls_daemon(root, "--bridge=none", f"--read-only-socket={root}/ro.sock", image=False) as d:
         d.valid, d.anonymous = d.remote(d.token("valid", "admin")), d.remote()
+        for remote in d.valid, d.anonymous:
+            remote.context.set_ecdh_curve(CURVE)
         d.files = files(d)
         yield d
 
@@ -84,9 +88,10 @@ def is_closed(s):
 
 
 def client_hello():
-    out = ssl.MemoryBIO()
+    out, context = ssl.MemoryBIO(), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.set_ecdh_curve(CURVE)
     with contextlib.suppress(ssl.SSLWantReadError):
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(ssl.MemoryBIO(), out, server_hostname="a").do_handshake()
+        context.wrap_bio(ssl.MemoryBIO(), out, server_hostname="a").do_handshake()
     return out.read()
 
 
