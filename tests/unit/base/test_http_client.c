@@ -290,8 +290,9 @@ static void *teller(void *data)
 		char asked[4096];
 
 		assert_true(read(fd, asked, sizeof asked) > 0);
+		/* The client hangs up as soon as it finds that a response is malformed. */
 		for (const char *p = told[i].answer; *p; p++)
-			assert_int_equal(send(fd, p, 1, MSG_NOSIGNAL), 1);
+			assert_true(send(fd, p, 1, MSG_NOSIGNAL) == 1 || told[i].rc == -EIO);
 		close(fd);
 	}
 	return NULL;
