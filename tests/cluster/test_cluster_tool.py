@@ -21,7 +21,7 @@ pytestmark = [privileges.needs_privileges, pytest.mark.slow]
 
 ROOT = Path(__file__).resolve().parents[2]
 STANDIN = Path(__file__).with_name("standin.py")
-OTHERS = re.compile(r" (/tmp/pytest-of-|/var/tmp/shoal-)")
+OTHERS = re.compile(r" (/tmp/pytest-of-|/tmp/shoal-|/var/tmp/shoal-)")
 
 
 def tool(folder, *argv, fails=False):

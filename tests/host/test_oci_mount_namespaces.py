@@ -35,11 +35,14 @@ def own_directory(tmp_path_factory):
     mounts.own = str(tmp_path_factory.getbasetemp()) + "/"
 
 
-def mounts(p):
+def mount_rows(pid):
     """Leaves out the mounts of other tests and services, which vanish here when their mount points are removed."""
-    places = [line.split()[4] for line in pathlib.Path("/proc/%d/mountinfo" % p.pid).read_text().splitlines()]
-    return sorted(place for place in places
-                  if place.startswith(mounts.own) or not place.startswith(("/tmp/", "/var/", "/run/")))
+    rows = map(str.split, pathlib.Path("/proc/%d/mountinfo" % pid).read_text().splitlines())
+    return [row for row in rows if row[4].startswith(mounts.own) or not row[4].startswith(("/tmp/", "/var/", "/run/"))]
+
+
+def mounts(p):
+    return sorted(row[4] for row in mount_rows(p.pid))
 
 
 @pytest.fixture(params=["private", "shared"])
@@ -164,7 +167,7 @@ def test_nor_is_that_of_the_first_process(tmp_path, rootfs):
     """From a service with mounts of its own the host's namespace is that of pid 1."""
     host = holder(begin=["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"])
     first = int(pathlib.Path("/proc/%d/task/%d/children" % (host.pid, host.pid)).read_text())
-    before = pathlib.Path("/proc/%d/mountinfo" % first).read_text()
+    before = mount_rows(first)
     script = tmp_path / "oci"
     script.write_text("#!/bin/sh\nexec nsenter --mount=/proc/%d/ns/mnt --pid=/proc/%d/ns/pid "
                       "unshare --mount %s \"$@\"\n" % (first, first, OCI))
@@ -172,6 +175,6 @@ def test_nor_is_that_of_the_first_process(tmp_path, rootfs):
     try:
         r = ocilib.Runtime(tmp_path, script).run("true", rootfs, namespace("mount", "/proc/1/ns/mnt"))
         assert r.code == 1 and "is the host's" in r.err
-        assert pathlib.Path("/proc/%d/mountinfo" % first).read_text() == before
+        assert mount_rows(first) == before
     finally:
         end(host)
