@@ -4,8 +4,8 @@
  * Whatever the cause, this records the new state, wakes the waiters, applies the restart policy and
  * releases the container's resources.
  *
- * Volumes that must be unmounted are released before all that, because a client or manager that
- * sees the exit may mount them elsewhere. Until then the stored state is "running", so after a
+ * Published ports and volumes that must be unmounted are released before all that, because whoever
+ * sees the exit may use them elsewhere. Until then the stored state is "running", so after a
  * crash the next daemon finds the exit again and repeats the wait.
  */
 #include <stdio.h>
@@ -81,7 +81,7 @@ static void exit_record(struct container_live *l, const struct container_end *en
 		l->exit_then(op);
 }
 
-/* An exit that waits for the release of the container's volumes. */
+/* An exit that waits for the release of the container's ports and volumes. */
 struct pending_exit {
 	struct container_live *live;
 	struct container_end end;
@@ -101,8 +101,40 @@ static void exit_released(void *arg, bool released)
 		exit_record(l, &p->end);
 }
 
+static void exit_release_volumes(struct pending_exit *p)
+{
+	struct container_live *l = p->live;
+
+	if (!container_volumes_need_release(l)) {
+		exit_released(p, true);
+		return;
+	}
+	if (l->view)
+		container_view_set_deadline(l->view);
+	container_volumes_release(l, exit_released, p);
+}
+
+static void exit_ports_freed(void *arg, int status, const struct err *err)
+{
+	struct pending_exit *p = arg;
+	struct engine *engine = p->live->engine;
+
+	exit_release_volumes(p);
+	engine_release(engine);
+}
+
+/*
+ * The cleanup frees the ports instead if another operation may be changing them. It does so for
+ * tasks too, whose successors wait for it.
+ */
+static bool exit_waits_for_ports(const struct container_live *l)
+{
+	return l->c->ports.n && !l->c->task && !l->restoring && l->ops == l->exit_op;
+}
+
 void container_ended(struct container_live *l, const struct container_end *end)
 {
+	bool ports = exit_waits_for_ports(l);
 	struct pending_exit *p;
 
 	live_timer_stop(l); /* cancels the grace period */
@@ -111,7 +143,7 @@ void container_ended(struct container_live *l, const struct container_end *end)
 	container_oom_end(l);
 	if (l->pidfd >= 0)
 		close(TAKE_FD(l->pidfd));
-	if (l->c->status != CONTAINER_RUNNING || !container_volumes_need_release(l)) {
+	if (l->c->status != CONTAINER_RUNNING || !(ports || container_volumes_need_release(l))) {
 		exit_record(l, end);
 		return;
 	}
@@ -120,7 +152,10 @@ void container_ended(struct container_live *l, const struct container_end *end)
 	l->c->releasing = true;
 	network_container_withdraw_names(l->engine, l->c);
 	engine_notify_ready(l->engine, l->c);
-	if (l->view)
-		container_view_set_deadline(l->view);
-	container_volumes_release(l, exit_released, p);
+	if (ports) {
+		engine_hold(l->engine);
+		network_container_free_ports(l->engine, l->c, exit_ports_freed, p);
+	} else {
+		exit_release_volumes(p);
+	}
 }

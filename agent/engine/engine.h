@@ -129,7 +129,7 @@ struct container {
 	bool tmpfs_as_image;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
 	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_tasks.h */
-	bool releasing; /* not stored; it has exited, but is "running" until its volumes are free */
+	bool releasing; /* not stored; exited, but "running" until its ports and volumes are free */
 	bool starting;  /* not stored; a start is mounting its volumes or spawning its shim */
 
 	struct container_live *live; /* runtime state, private to agent/container */

@@ -4,6 +4,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import enginelib
@@ -75,6 +76,34 @@ def test_the_dns_server_of_a_container_needs_no_nft(daemon, nft, name):
     nft.set_fault("grep -q shoal_dns /dev/stdin && exit 9")
     daemon.docker("run", "--rm", "--name", name, "--network", name, IMAGE, "ping", "-c", "1", name)
     daemon.docker("network", "rm", name)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("commands", [["stop"], ["kill"], ["rm -f"], ["kill -s TERM", "wait"]], ids=lambda c: c[-1])
+def test_the_ports_of_a_container_are_free_when_it_has_ended(daemon, nft, name, commands):
+    daemon.docker("run", "-d", "--init", "--name", name, "-p", "8087:80", IMAGE, "sleep", "1000")
+    nft.set_fault("sleep 1")
+    for command in commands:
+        daemon.docker(*command.split(), name)
+    subprocess.run(["nsenter", f"--net=/proc/{daemon.host.pid}/ns/net", sys.executable, "-c",
+                    "import socket; socket.create_server(('', 8087))"], check=True)
+    assert "8087" not in ruleset(daemon)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", [enginelib.kill, enginelib.Daemon.stop], ids=["killed", "stopped"])
+def test_the_daemon_ends_while_it_frees_the_ports_of_a_container(daemon, nft, name, end):
+    daemon.docker("run", "-d", "--init", "--name", name, "-p", "8088:80", IMAGE, "sleep", "1000")
+    nft.set_fault(f"if grep -q 'delete.*8088' /dev/stdin; then : >fault; : >{name}; exec sleep 1000; fi")
+    daemon.docker("kill", "-s", "TERM", name)
+    wait_for("nft runs", (nft.root / name).exists)
+    end(daemon)
+    daemon.start()
+    assert daemon.docker("wait", name) == "143"
+    wait_for("the port's rule is removed", lambda: "8088" not in ruleset(daemon), show=daemon.log.read_text)
+    daemon.docker("start", name)
+    assert "8088" in ruleset(daemon)
+    daemon.docker("rm", "-f", name)
 
 
 @pytest.mark.slow

@@ -88,6 +88,12 @@ int network_links_without(const struct container *c, const char *alias, struct s
 /* Marks the alias for removal from the hosts file by the next network_container_follow(). */
 void network_link_removed(struct engine *engine, const struct container *c, const char *alias);
 
+/*
+ * Stops forwarding the ports of a container that has exited, and frees them on the host. Its
+ * endpoints must not change meanwhile. A failure is logged and repaired, so the status is 0.
+ */
+void network_container_free_ports(struct engine *engine, const struct container *c,
+				  engine_done done, void *arg);
 /* Releases the endpoints, addresses and DNS of a container that exited or failed to start. */
 void network_container_release(struct engine *engine, struct container *c, engine_done done,
 			       void *arg);

@@ -205,7 +205,7 @@ static bool ports_target(void *arg, struct net_relay6to4_target *ret)
 	return true;
 }
 
-static void port_release(struct net_published *p)
+void published_port_release(struct net_published *p)
 {
 	net_relay6to4_end(TAKE_PTR(p->relay6to4));
 	port_claim_free(TAKE_PTR(p->claim));
@@ -247,7 +247,7 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_rel
 		rc = net_relay6to4_begin(sandbox->nets->relay6to4_set, taken.fd, p, ports_target,
 					 sandbox, &taken.relay6to4, e);
 	if (rc < 0) {
-		port_release(&taken);
+		published_port_release(&taken);
 		return rc;
 	}
 	/* A new descriptor has the lowest free number, so at least that many are open. */
@@ -272,7 +272,7 @@ static int hold_number(struct net_sandbox *sandbox, struct net_port p, bool both
 	p.host_ip = NET_PORT_ANY6;
 	rc = hold_at(sandbox, &p, true, e);
 	if (rc < 0)
-		port_release(&sandbox->ports.v[--sandbox->ports.n]);
+		published_port_release(&sandbox->ports.v[--sandbox->ports.n]);
 	return rc;
 }
 
@@ -371,7 +371,7 @@ int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, s
 void sandbox_ports_drop(struct net_sandbox *sandbox)
 {
 	LIST_EACH (p, &sandbox->ports)
-		port_release(p);
+		published_port_release(p);
 	free(sandbox->ports.v);
 	sandbox->ports.v = NULL;
 	sandbox->ports.n = 0;

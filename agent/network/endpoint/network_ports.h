@@ -26,6 +26,8 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 			  const struct err *e);
 /* Releases the ports. Their forwarding rules must already be gone. */
 void sandbox_ports_drop(struct net_sandbox *sandbox);
+/* Releases one port that was taken out of its sandbox, on the same condition. */
+void published_port_release(struct net_published *p);
 /* Records the ports in c->ports, or clears that if `sandbox` is NULL. */
 void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c);
 

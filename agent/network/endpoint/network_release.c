@@ -25,6 +25,7 @@
 struct release {
 	struct net_op op; /* stops forwarding `ports` */
 	struct net_ports ports;
+	LIST_OF(struct net_published) held; /* freed once `ports` are no longer forwarded */
 	struct net_sandbox *sandbox;
 	engine_done done; /* NULL if the container has exited; the sandbox is then freed */
 	void *arg;
@@ -85,6 +86,9 @@ static void ports_remove_end(struct net_op *op)
 
 	if (r->sandbox->leaving)
 		sandbox_ports_drop(r->sandbox);
+	LIST_EACH (p, &r->held)
+		published_port_release(p);
+	free(r->held.v);
 	if (op->job.status < 0) {
 		log_warn("networks: %s; rebuilding the firewall rules", err_text(&op->job.err));
 		/* The port would otherwise lead to the next container that gets the address. */
@@ -141,8 +145,8 @@ static void release_part_start(struct release *r, struct net_ep *ep)
 }
 
 /* Takes over `ports`. Either that or `eps` may be empty, but not both. */
-static void release_start(struct net_sandbox *sandbox, struct net_ports ports,
-			  const struct net_eps *eps, engine_done done, void *arg)
+static struct release *release_start(struct net_sandbox *sandbox, struct net_ports ports,
+				     const struct net_eps *eps, engine_done done, void *arg)
 {
 	struct release *r = xcalloc(1, sizeof *r);
 
@@ -157,6 +161,7 @@ static void release_start(struct net_sandbox *sandbox, struct net_ports ports,
 		net_op_start(sandbox->nets, NULL, &r->op);
 	LIST_EACH (ep, eps)
 		release_part_start(r, *ep);
+	return r;
 }
 
 void sandbox_unpublish(struct net_sandbox *sandbox, engine_done done, void *arg)
@@ -196,6 +201,29 @@ void sandbox_abandon(struct net_sandbox *sandbox)
 	release_start(sandbox, ports, &(struct net_eps){sandbox->eps.v, sandbox->eps.n}, NULL,
 		      NULL);
 	sandbox->eps.n = 0; /* each is now owned by its release_part */
+}
+
+void network_container_free_ports(struct engine *engine, const struct container *c,
+				  engine_done done, void *arg)
+{
+	struct networks *nets = engine_networks_of(engine);
+	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
+	struct net_ports ports = {0};
+	struct release *r;
+
+	if (sandbox)
+		sandbox_ports_list(sandbox, false, &ports);
+	if (!ports.n) {
+		if (sandbox && !sandbox->leaving)
+			sandbox_ports_drop(sandbox);
+		network_reply(nets, done, arg, 0, NULL);
+		return;
+	}
+	r = release_start(sandbox, ports, &(struct net_eps){0}, done, arg);
+	/* Take them from the sandbox now, so that no repair restores their rules. */
+	r->held.v = TAKE_PTR(sandbox->ports.v);
+	r->held.n = sandbox->ports.n;
+	sandbox->ports.n = 0;
 }
 
 void network_container_release(struct engine *engine, struct container *c, engine_done done,
