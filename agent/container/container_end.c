@@ -59,6 +59,7 @@ static void ended_running(struct container_live *l, const struct container_end *
 	c->status = removing ? CONTAINER_REMOVING : again ? CONTAINER_RESTARTING : CONTAINER_EXITED;
 	container_save(l);
 	die_event(l, ran_ns);
+	attaches_exited(&l->attaches);
 	logs_ended(l);
 	waits_wake(l, WAIT_NOT_RUNNING);
 	container_queue_cleanup(l);

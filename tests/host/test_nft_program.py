@@ -91,6 +91,20 @@ def test_the_ports_of_a_container_are_free_when_it_has_ended(daemon, nft, name, 
 
 
 @pytest.mark.slow
+def test_the_exit_code_is_known_when_an_attached_stream_ends(daemon, nft, name):
+    daemon.docker("create", "-i", "--name", name, "-p", "8089:80", IMAGE, "sh", "-c", "read code; exit $code")
+    for code in (7, 8):
+        nft.set_fault("")
+        stream, _ = daemon.hijack(f"/containers/{name}/attach?stream=1&stdin=1&stdout=1")
+        with stream:
+            daemon.docker("start", name)
+            nft.set_fault("sleep 1")
+            stream.sendall(b"%d\n" % code)
+            assert stream.recv(1) == b""
+        assert daemon.docker("inspect", "-f", "{{.State.Status}} {{.State.ExitCode}}", name) == f"exited {code}"
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("end", [enginelib.kill, enginelib.Daemon.stop], ids=["killed", "stopped"])
 def test_the_daemon_ends_while_it_frees_the_ports_of_a_container(daemon, nft, name, end):
     daemon.docker("run", "-d", "--init", "--name", name, "-p", "8088:80", IMAGE, "sleep", "1000")

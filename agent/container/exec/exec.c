@@ -55,8 +55,7 @@ struct exec_live *exec_new(struct container_live *l, struct engine_exec *config)
 	x->attaches = (struct attaches){.engine = l->engine,
 					.dir = exec_run_dir,
 					.on_detach = exec_on_detach,
-					.id = x->x.id,
-					.until_exit = x->x.status != EXEC_ENDED};
+					.id = x->x.id};
 	while (*at)
 		at = &(*at)->next;
 	*at = x;

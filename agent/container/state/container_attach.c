@@ -27,6 +27,7 @@ struct engine_attach {
 	struct buf early; /* input received before the connection exists */
 	bool early_eof, early_full;
 	bool output_over; /* all output was delivered; waiting for the process to exit */
+	bool exited;      /* the process has exited, so the stream ends with its output */
 	bool unreachable; /* the host lacked the resources for a connection */
 	bool leaving;     /* the client has gone, but its input is still being forwarded */
 	struct engine_attach *prev, *next;
@@ -105,7 +106,7 @@ static bool attach_on_frame(void *arg, const struct shim_frame *f)
 
 	if (f->type == SHIM_EOF) {
 		a->output_over = true;
-		if (!a->list->until_exit)
+		if (a->exited)
 			attach_ended(a);
 		return true;
 	}
@@ -118,7 +119,7 @@ static void attach_on_lost(void *arg)
 {
 	struct engine_attach *a = arg;
 
-	if (a->output_over && a->list->until_exit)
+	if (a->output_over && !a->exited)
 		attach_drop_link(a);
 	else
 		attach_ended(a);
@@ -298,6 +299,7 @@ void attaches_leave(struct attaches *l)
 		} else {
 			unlink_attach(a);
 			link_attach(a, leaving);
+			a->exited = true;
 		}
 	}
 }
@@ -306,7 +308,8 @@ void attaches_exited(struct attaches *l)
 {
 	struct engine_attach *a;
 
-	l->until_exit = false;
+	for (a = l->first; a; a = a->next)
+		a->exited = true;
 	while ((a = next_to_end(l)))
 		attach_ended(a);
 }

@@ -13,8 +13,7 @@ struct attaches {
 		     const char *id);          /* returns the shim's directory */
 	void (*on_detach)(struct attaches *l); /* a client has typed the detach keys; may be NULL */
 	const char *id;
-	bool until_exit; /* end the streams at attaches_exited() rather than at EOF */
-	bool starting;   /* the process is about to start, and attaches_connect() will be called */
+	bool starting; /* the process is about to start, and attaches_connect() will be called */
 };
 
 /* Adds a client without connecting it. Returns NULL and sets `err` on failure. */
@@ -26,7 +25,10 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
  */
 void attaches_connect(struct attaches *l, void (*done)(void *arg, const struct err *err),
 		      void *arg);
-/* Reports that the process has exited. Each stream ends after its remaining output. */
+/*
+ * Reports that the process has exited. Each stream ends after its remaining output. None ends
+ * normally before this call, because clients ask for the exit code when their stream has ended.
+ */
 void attaches_exited(struct attaches *l);
 /* Empties the list on removal. Clients that are still reading output may finish. */
 void attaches_leave(struct attaches *l);
