@@ -193,6 +193,7 @@ static void start_started(void *arg, int status, int exit_code, const struct err
 	c->starts_again = false;
 	str_set(&c->error, "");
 	str_set(&c->unreleased, NULL);
+	attaches_started(&l->attaches);
 	health_start(l, true);
 	container_save(l);
 	container_oom_begin(l, &s->oom);

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import cgrouplib
@@ -18,6 +19,7 @@ pytestmark = needs.ENGINE + needs.OCI + [pytest.mark.slow]
 # Records each call. crun refuses a hybrid host with a controller in the v2 hierarchy, so that is hidden.
 WRAPPER = """#!/bin/sh
 echo "$@" >>{root}/calls
+case "$*" in *" start "*) while [ -e {root}/hold-start ]; do sleep 0.1; done ;; esac
 program=$1
 shift
 case $program in *crun) [ ! -d /sys/fs/cgroup/unified ] ||
@@ -92,6 +94,23 @@ def test_lifecycle(daemon, run, name):
     calls = [line.split(" json ")[1].split()[0] for line in lines if ident in line]
     assert calls == ["create", "start", "exec", "exec", "exec", "delete"]
     daemon.docker("start", name)
+
+
+def test_a_client_that_attaches_during_the_start_is_connected(daemon, name):
+    ident = daemon.docker("create", "-i", "--runtime", "own", "--name", name, IMAGE, "head", "-n", "1")
+    hold, calls = daemon.root / "hold-start", daemon.root / "calls"
+    hold.touch()
+    with ThreadPoolExecutor() as pool:
+        started = pool.submit(daemon.docker, "start", name)
+        try:
+            wait_for("the runtime is called", lambda: calls.exists() and f" start {ident}" in calls.read_text())
+            stream, _ = daemon.hijack(f"/containers/{name}/attach?stream=1&stdin=1&stdout=1")
+        finally:
+            hold.unlink()
+        started.result()
+    with stream, stream.makefile("rb") as output:
+        stream.sendall(b"typed\n")
+        assert output.read()[8:] == b"typed\n"
 
 
 def test_a_lost_shim_takes_the_container_along(daemon, run, name):

@@ -268,6 +268,13 @@ void attaches_connect(struct attaches *l, void (*done)(void *arg, const struct e
 	engine_defer(l->engine, &r->deferred);
 }
 
+void attaches_started(struct attaches *l)
+{
+	for (struct engine_attach *a = l->first; a; a = a->next)
+		if (!a->link && !a->connecting && !a->output_over)
+			connect_start(a, NULL);
+}
+
 void attaches_end(struct attaches *l)
 {
 	struct engine_attach *a = l->first;

@@ -25,6 +25,8 @@ struct engine_attach *attaches_add(struct attaches *l, unsigned streams,
  */
 void attaches_connect(struct attaches *l, void (*done)(void *arg, const struct err *err),
 		      void *arg);
+/* Connects the clients that have attached since attaches_connect(). */
+void attaches_started(struct attaches *l);
 /*
  * Reports that the process has exited. Each stream ends after its remaining output. None ends
  * normally before this call, because clients ask for the exit code when their stream has ended.
