@@ -317,6 +317,8 @@ def progress(output):
     steps = {}
     for number, line in re.findall(r"^#(\d+) (.*)$", output, re.M):
         line = re.sub(r"@?sha256:\w+|:latest| ?\b[\d.]+(s|B|kB)\b|^\d+\.\d+ ", "", line)
+        if line == "DONE":  # BuildKit may also show it before a transfer, once it has the step's cache key.
+            steps[number].pop(line, None)
         if line.endswith(" done") or not line.startswith(("...", "transferring", "exporting l", "writing", "naming")):
             steps.setdefault(number, {})[line] = None
     return {next(iter(lines)): list(lines)[1:] for lines in steps.values()}
