@@ -4,7 +4,7 @@
  * Whatever the cause, this records the new state, wakes the waiters, applies the restart policy and
  * releases the container's resources.
  *
- * Published ports and volumes that must be unmounted are released before all that, because whoever
+ * It first frees the published ports and unmounts the volumes, because a client or manager that
  * sees the exit may use them elsewhere. Until then the stored state is "running", so after a
  * crash the next daemon finds the exit again and repeats the wait.
  */

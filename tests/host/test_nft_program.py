@@ -5,6 +5,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import enginelib
@@ -88,6 +89,16 @@ def test_the_ports_of_a_container_are_free_when_it_has_ended(daemon, nft, name, 
     subprocess.run(["nsenter", f"--net=/proc/{daemon.host.pid}/ns/net", sys.executable, "-c",
                     "import socket; socket.create_server(('', 8087))"], check=True)
     assert "8087" not in ruleset(daemon)
+
+
+@pytest.mark.slow
+def test_an_exit_that_waits_for_ports_also_waits_for_volumes(daemon, name):
+    daemon.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", name)
+    since = str(time.time())
+    daemon.docker("run", "-d", "--name", name, "-p", "8090:80", "-v", f"{name}:/v", IMAGE, "sleep", "1000")
+    daemon.docker("rm", "-f", name)
+    events = daemon.docker("events", "--since", since, "--until", str(time.time()), "--format", "{{.Action}}")
+    assert [event for event in events.split() if event in ("unmount", "die")] == ["unmount", "die"]
 
 
 @pytest.mark.slow
