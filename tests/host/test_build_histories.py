@@ -40,7 +40,7 @@ STEPS = [
     "WORKDIR /t/shared/{n}",
 ]
 # Files that are stacked have more links, so the listing has the name of each file's first link instead.
-LISTING = ("find /t -type f | sort | xargs stat -c '%i %n %a %u %s %y' | "
+LISTING = ("find /t -type f -print0 | sort -z | xargs -0 stat -c '%i %n %a %u %s %y' | "
            "awk '{ if (!($1 in first)) first[$1] = $2; $1 = first[$1]; print }'; find /t | sort")
 
 
@@ -119,6 +119,7 @@ def test_no_history_changes_the_files_of_a_build(tmp_path, number):
         print(*history.lines, history.flags, sep="\n")
         seen, exported, name = history.observe()
         layers = inspect(host, name)["RootFS"]["Layers"]
+        # BusyBox's cp drops fractions of a second, but no step removes or replaces "/t/shared/z z" with such a copy.
         assert ".250000000" in seen and ".250000000" not in exported
         for _ in range(6):
             for _ in range(3):
