@@ -366,14 +366,17 @@ def test_steps_do_not_sync(host, tmp_path):
                 wait_idle(host)
                 prune(host, until="1h")  # waits for the cache's thread
             finally:
-                strace.terminate()
+                strace.kill()  # On SIGTERM it can wait for ever for a thread that is in vfork().
                 strace.communicate()
         return [line for line in trace.read_text().splitlines() if "sync" in line and "resumed" not in line]
 
     context = tmp_path / "context"
     build(host, project(context, "COPY file /", file="1"))
     project(context, *(f"COPY file /{i}" for i in range(20)))
-    assert len(syncs(context)) < 10
+    # A new daemon syncs this table two seconds after its start, and then removes the journal.
+    wait_for("the routing mesh's table is stored",
+             lambda: (host.root / "data/overlays/mesh").exists() and not (host.root / "exec/behind-mesh").exists())
+    assert 0 < len(syncs(context)) < 10
     assert syncs(context) == []
 
 
