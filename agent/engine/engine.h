@@ -332,6 +332,8 @@ void engine_attach_resume(struct engine_attach *a);
 void engine_attach_close(struct engine_attach *a);
 /* Like engine_attach_close(), but also emits the event for a client that typed its detach keys. */
 void engine_attach_detach(struct engine_attach *a);
+/* Returns whether any client is attached to the container. */
+bool engine_container_is_attached(const struct container *c);
 
 /* ---- Exec ---- */
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_connect.h"
+#include "api/compose_wait.h"
 #include "api/container/containers.h"
 #include "api/container/containers_archive.h"
 #include "api/engine_api.h"
@@ -57,6 +58,14 @@ static bool start_has_body(const struct api_req *r)
 	return length && strtoull(length, NULL, 10) > EMPTY_BODY_MAX;
 }
 
+static void container_start_resume(struct api_req *r)
+{
+	struct container *c = containers_find(r);
+
+	if (c)
+		engine_container_start(r->ctx, c, done_empty, r);
+}
+
 static void container_start(struct api_req *r)
 {
 	struct container *c = containers_find(r);
@@ -70,7 +79,7 @@ static void container_start(struct api_req *r)
 			"API v1.22 and removed in v1.24: send HostConfig when you create it");
 	else if (str_is_set(http_req_arg(r->http, "checkpoint")))
 		api_reply_fail(r, -ENOSYS, "starting from a checkpoint is not implemented");
-	else
+	else if (!compose_wait(r, c, container_start_resume))
 		engine_container_start(r->ctx, c, done_empty, r);
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_usage.h"
+#include "api/compose_wait.h"
 #include "api/engine_api.h"
 #include "api/error.h"
 #include "api/events/event_view.h"
@@ -20,6 +21,7 @@ struct listening {
 	struct engine *engine;
 	const struct access_token *token; /* the caller's, or NULL */
 	struct engine_watch watch;
+	struct compose_subscriber subscriber;
 	struct http_stream *stream;
 	struct filters filters;
 	uv_timer_t *until; /* NULL if there is no end time */
@@ -36,8 +38,10 @@ static void events_timer_closed(uv_handle_t *h)
 /* Stops receiving events, but leaves the stream open. */
 static void listen_stop(struct listening *l)
 {
-	if (l->watching)
+	if (l->watching) {
 		engine_watch_remove(l->engine, &l->watch);
+		compose_subscriber_remove(&l->subscriber);
+	}
 	engine_counters(l->engine)->subscribers -= l->watching;
 	l->watching = false;
 	if (l->until)
@@ -151,6 +155,7 @@ static void events_handler(struct api_req *r)
 	}
 	l->watch = (struct engine_watch){.event = events_on_event, .arg = l};
 	engine_watch_add(l->engine, &l->watch);
+	compose_subscriber_add(&l->subscriber, &l->filters);
 	l->watching = true;
 	engine_counters(l->engine)->subscribers++;
 	if (l->until_ns)

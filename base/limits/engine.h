@@ -18,6 +18,7 @@
 #define LIMIT_PS_MS 10000               /* timeout of ps */
 #define LIMIT_PS_ARGS 1024              /* characters of the arguments of ps */
 #define LIMIT_DETACH_KEYS 32            /* keys in a detach sequence */
+#define LIMIT_COMPOSE_SUBSCRIBE_MS 5000 /* how long a start waits for Compose to request events */
 
 #define LIMIT_POOL_JOBS 28        /* jobs on the thread pool at once */
 #define LIMIT_POOL_RESERVE 8      /* further pool threads, for Raft and TLS handshakes */

@@ -422,6 +422,11 @@ struct engine_attach *engine_attach(struct engine *engine, struct container *c, 
 	return a;
 }
 
+bool engine_container_is_attached(const struct container *c)
+{
+	return c->live->attaches.first != NULL;
+}
+
 int engine_attach_write(struct engine_attach *a, const void *p, size_t n)
 {
 	int rc = 0;

@@ -413,6 +413,11 @@ struct engine_attach *engine_attach(struct engine *e, struct container *c, unsig
 	return (struct engine_attach *)&E;
 }
 
+bool engine_container_is_attached(const struct container *c)
+{
+	return E.attach_ops != NULL;
+}
+
 int engine_attach_write(struct engine_attach *a, const void *p, size_t n)
 {
 	buf_add(&E.input, p, n);
