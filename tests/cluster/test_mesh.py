@@ -132,12 +132,19 @@ def test_a_port_of_another_program_is_left_to_it(swarm):
 @pytest.mark.parametrize("protocol", ["tcp", "udp"])
 @pytest.mark.slow
 def test_containers_and_services_name_each_other_at_a_port(swarm, protocol):
+    def is_free():
+        with socket_in(host(swarm, "w1"), TCP if protocol == "tcp" else UDP) as probe:
+            probe.bind(("", 8098))
+        return True
+
     def start(name):
         swarm.ask("w1", "POST", f"/containers/create?name={name}", {
             "Image": IMAGE, "Cmd": ["sleep", "600"],
             "HostConfig": {"PortBindings": {f"80/{protocol}": [{"HostPort": "8098"}]}}})
         swarm.ask("w1", "POST", f"/containers/{name}/start")
 
+    # The other protocol's test has removed its service, but the node may not have applied that yet.
+    wait_for("a free port", is_free, passing=(OSError,))
     start("early")
     tasks = answering(swarm, "web", 1, ports=published(8098))
     text = f"8098/{protocol} is unavailable on this node: it is in use by container early"
