@@ -11,6 +11,7 @@
 #include "agent/network/networks.h"
 
 #define SANDBOXES 200
+#define STARTS 8
 #define PORTS 80
 #define PORTS_PERCENT (WORK_GROWTH * 110)
 #define NETWORKS 50
@@ -64,11 +65,19 @@ static struct work start_once(struct container *c)
 	return work;
 }
 
+/* Returns the cheapest start, because libuv's spinning adds to some; see growth/inline_pool.h. */
 static struct work start_among(struct container *c, size_t n)
 {
+	struct work least = {.instructions = UINT64_MAX};
+
 	stock_sandboxes(n);
-	(void)start_once(c);
-	return start_once(c);
+	for (int i = 0; i < STARTS; i++) {
+		struct work work = start_once(c);
+
+		if (work.instructions < least.instructions)
+			least = work;
+	}
+	return least;
 }
 
 static void a_start_does_not_visit_other_sandboxes(void **state)
@@ -164,12 +173,15 @@ static int setup(void **state)
 	(void)uv_poll_stop(&nets->reconciler.poll);
 	(void)uv_timer_stop(&nets->period);
 	hostnet_check_cancel(hostnet_by_name(nets, "host"));
+	/*
+	 * While this timer is active, nothing schedules another check of the firewall. Under
+	 * Valgrind, our own changes look like another program's, so each would cause the next.
+	 */
+	(void)uv_timer_start(&nets->rules.pause, on_never, UINT32_MAX, 0);
+	(void)uv_poll_stop(&nets->rules.poll);
 	assert_ok(rig_create(engine, &spec, &a), &a.err);
 	while (nets->busy)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
-	/* While this timer is active, nothing schedules another check of the firewall. */
-	(void)uv_timer_start(&nets->rules.pause, on_never, UINT32_MAX, 0);
-	(void)uv_poll_stop(&nets->rules.poll);
 	return 0;
 }
 
