@@ -116,12 +116,14 @@ static int read_head(int fd, struct http_answer *a)
 	char *end;
 
 	while (!(end = strstr(buf_text(&a->headers), "\r\n\r\n"))) {
-		ssize_t n = read(fd, block, sizeof(block));
+		ssize_t n;
 
+		/* Only the stream after the headers may contain a NUL. */
+		if (strlen(buf_text(&a->headers)) < a->headers.len)
+			return -EBADMSG;
+		n = read(fd, block, sizeof(block));
 		if (n <= 0)
 			return n == 0 ? -ECONNRESET : -errno;
-		if (memchr(block, 0, (size_t)n) && !memmem(block, (size_t)n, "\r\n\r\n", 4))
-			return -EBADMSG;
 		if (buf_add(&a->headers, block, (size_t)n) < 0)
 			return -EMSGSIZE;
 	}

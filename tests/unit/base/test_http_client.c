@@ -6,7 +6,10 @@
  */
 #include "unit/base/http_fixture.h"
 
+#include <linux/sockios.h>
 #include <pthread.h>
+#include <sched.h>
+#include <sys/ioctl.h>
 
 #include "base/http/http_client.h"
 
@@ -298,23 +301,39 @@ static void *teller(void *data)
 	return NULL;
 }
 
-static void others_are_understood_or_refused(void **state)
+/* Returns a listening socket, and a client for it. */
+static int listener_open(struct http_client **ret)
 {
 	struct sockaddr_un addr = {.sun_family = AF_UNIX};
-	struct http_call get = {.method = "GET", .path = "/x"};
 	int listener = socket(AF_UNIX, SOCK_STREAM, 0);
-	struct http_client *c;
-	struct http_answer a;
 	struct err e = ERR_INIT;
-	pthread_t other;
 	char url[160];
 
 	snprintf(addr.sun_path, sizeof addr.sun_path, "/tmp/shoal-http-teller.%d.sock", getpid());
 	snprintf(url, sizeof url, "unix://%s", addr.sun_path);
 	assert_int_equal(bind(listener, (struct sockaddr *)&addr, sizeof addr), 0);
 	assert_int_equal(listen(listener, 1), 0);
+	assert_ok(http_client_new(url, ret, &e), &e);
+	return listener;
+}
+
+static void listener_close(int listener, struct http_client *c)
+{
+	unlink(http_client_url(c) + strlen("unix://"));
+	http_client_free(c);
+	close(listener);
+}
+
+static void others_are_understood_or_refused(void **state)
+{
+	struct http_call get = {.method = "GET", .path = "/x"};
+	struct http_client *c;
+	int listener = listener_open(&c);
+	struct http_answer a;
+	struct err e = ERR_INIT;
+	pthread_t other;
+
 	pthread_create(&other, NULL, teller, &listener);
-	assert_ok(http_client_new(url, &c, &e), &e);
 	for (size_t i = 0; i < ARRAY_LEN(told); i++) {
 		/* The server closes after each response, so every call reconnects. */
 		assert_int_equal(http_client_call(c, &get, &a, &e), told[i].rc);
@@ -324,9 +343,67 @@ static void others_are_understood_or_refused(void **state)
 		}
 	}
 	pthread_join(other, NULL);
-	http_client_free(c);
-	close(listener);
-	unlink(addr.sun_path);
+	listener_close(listener, c);
+}
+
+struct split_response {
+	int listener;
+	const char *bytes;
+	size_t len, first;
+};
+
+/* Sends the first part of a response, and the rest when the client has read that. */
+static void *split_response_send(void *data)
+{
+	const struct split_response *r = data;
+	int fd = accept(r->listener, NULL, NULL), unread;
+	char request[4096];
+
+	assert_true(read(fd, request, sizeof request) > 0);
+	assert_int_equal(send(fd, r->bytes, r->first, MSG_NOSIGNAL), r->first);
+	while (ioctl(fd, SIOCOUTQ, &unread) == 0 && unread > 0)
+		sched_yield();
+	(void)send(fd, r->bytes + r->first, r->len - r->first, MSG_NOSIGNAL);
+	close(fd);
+	return NULL;
+}
+
+static void check_every_split(const char *bytes, size_t len, int expected)
+{
+	struct http_call call = {.method = "POST", .path = "/grpc", .upgrade = "h2c"};
+	struct http_client *c;
+	struct split_response r = {.listener = listener_open(&c), .bytes = bytes, .len = len};
+
+	for (r.first = 1; r.first < len; r.first++) {
+		struct err e = ERR_INIT;
+		struct http_answer a;
+		pthread_t sender;
+		char byte;
+		int fd, rc;
+
+		pthread_create(&sender, NULL, split_response_send, &r);
+		rc = http_client_hijack(c, &call, &a, &fd, &e);
+		pthread_join(sender, NULL);
+		assert_int_equal(rc, expected);
+		if (rc < 0)
+			continue;
+		while (read(fd, &byte, 1) == 1)
+			buf_add(&a.body, &byte, 1);
+		assert_int_equal(a.headers.len + a.body.len, len);
+		assert_memory_equal(a.body.p, strstr(bytes, "\r\n\r\n") + 4, a.body.len);
+		http_answer_done(&a);
+		close(fd);
+	}
+	listener_close(r.listener, c);
+}
+
+static void an_upgrade_may_be_split_anywhere(void **state)
+{
+	static const char good[] = "HTTP/1.1 101 UPGRADED\r\n\r\n\0\0\6";
+	static const char bad[] = "HTTP/1.1 101 \0\r\n\r\n";
+
+	check_every_split(good, sizeof good - 1, 0);
+	check_every_split(bad, sizeof bad - 1, -EIO);
 }
 
 static void no_daemon(void **state)
@@ -357,9 +434,13 @@ static void no_daemon(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(calls_and_answers), TEST(streams_both_ways),
-		TEST(time_and_cancel),   TEST(hijacks),
-		TEST(no_daemon),         TEST(others_are_understood_or_refused),
+		TEST(calls_and_answers),
+		TEST(streams_both_ways),
+		TEST(time_and_cancel),
+		TEST(hijacks),
+		TEST(no_daemon),
+		TEST(others_are_understood_or_refused),
+		TEST(an_upgrade_may_be_split_anywhere),
 	};
 
 	return RUN_TESTS(tests);
