@@ -10,7 +10,7 @@ import socket
 
 import needs
 import pytest
-from apilib import call, get, request
+from apilib import Dockerd, call, get, request
 from enginelib import IMAGE
 from waiting import wait_for
 
@@ -110,6 +110,8 @@ def test_an_exec_runs_from_its_upgrade_until_it_has_an_exit_code(engine, name, c
         stream.sendall(f"POST {V}/exec/{made}/start HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
                        f"Content-Length: 2\r\n{connection}Upgrade: tcp\r\n\r\n{{}}".encode())
         assert stream.recv(4096).startswith(b"HTTP/1.1 101")
+        if isinstance(engine, Dockerd):  # It upgrades the connection before it marks the exec as running.
+            wait_for("the start", lambda: get(engine, f"{V}/exec/{made}/json")["Running"])
         assert get(engine, f"{V}/exec/{made}/json")["Running"]
         assert inspect(engine, name)["ExecIDs"] == [made]
         stream.shutdown(socket.SHUT_WR)
