@@ -18,6 +18,7 @@ static const struct field canary_status_fields[] = {
 	FIELD_U64(T, 3, ready, "Ready", 0),
 	FIELD_TIME(T, 4, held, "HeldAt", FIELD_OMIT),
 	FIELD_TIME(T, 5, promote_at, "PromoteAt", FIELD_OMIT),
+	FIELD_TIME(T, 6, checked, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(canary_status, canary_status_fields, TABLE_REST(canary_status));
@@ -40,6 +41,8 @@ static const struct field deployment_fields[] = {
 	FIELD_TIME(T, 14, completed, "CompletedAt", FIELD_OMIT),
 	FIELD_U64(T, 15, ready, NULL, 0),
 	FIELD_PTR(T, 16, canary, "Canary", FIELD_OMIT, canary_status),
+	FIELD_U64(T, 17, good_version, "GoodVersion", FIELD_OMIT),
+	FIELD_U64(T, 18, good_template, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(deployment, deployment_fields, TABLE_REST(deployment));

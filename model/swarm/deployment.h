@@ -30,6 +30,7 @@ struct canary_status {
 	uint64_t desired, ready;
 	int64_t held;       /* since when the deployment is holding, or 0 */
 	int64_t promote_at; /* the time of the automatic promotion, or 0 */
+	int64_t checked;    /* until when a leader has watched the hold, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table canary_status_table;
@@ -49,6 +50,8 @@ struct deployment {
 	int64_t progressed;           /* the progress deadline counts from this time */
 	uint64_t ready;               /* progress means more ready tasks than this */
 	struct canary_status *canary; /* NULL once promoted or aborted */
+	/* The number and the template of the last good version when it began, or 0. */
+	uint64_t good_version, good_template;
 	struct table_rest *rest;
 };
 extern const struct table deployment_table;

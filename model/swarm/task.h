@@ -80,9 +80,11 @@ struct task_status {
 	struct container_status *container;
 	struct port_status *ports;       /* NULL if it publishes no host-mode ports */
 	struct local_restarts *restarts; /* NULL if there were none */
-	bool unhealthy; /* its node is stopping it as unhealthy, or see TASK_RELEASING */
-	bool paused;    /* it is running, but its container is frozen */
-	bool unready;   /* it is running and was ready, but its readiness probe fails */
+	bool unhealthy;   /* its node is stopping it as unhealthy, or see TASK_RELEASING */
+	bool paused;      /* it is running, but its container is frozen */
+	bool unready;     /* it is running and was ready, but its readiness probe fails */
+	bool downloading; /* it is PREPARING, and each report means that its image's download has
+			     grown */
 	struct table_rest *rest;
 };
 extern const struct table task_status_table;

@@ -57,6 +57,7 @@ static const struct field update_mark_fields[] = {
 	FIELD_TIME(T, 2, up, NULL, 0),
 	FIELD_TIME(T, 3, failed, NULL, 0),
 	FIELD_BOOL(T, 4, canary, NULL, 0),
+	FIELD_STR(T, 5, of, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(update_mark, update_mark_fields, TABLE_REST(update_mark));

@@ -62,6 +62,7 @@ struct update_mark {
 	int64_t up;     /* when the task was first seen running, or 0 */
 	int64_t failed; /* when its failure was counted, or 0 */
 	bool canary;    /* see model/swarm/deployment.h */
+	char *of; /* the ID of the task that keeps running until this one is prepared, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table update_mark_table;
