@@ -90,6 +90,12 @@ void service_sticky_keep(struct service *s, struct service_spec *to)
 
 /* ---- Volumes ---- */
 
+bool service_overlap_is_unsafe(const struct service_spec *spec)
+{
+	return sticky_mode_of(&spec->labels) != STICKY_OFF && mounts_storing_data(&spec->task) &&
+	       !label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true");
+}
+
 enum volumes_state node_volumes_state(const struct store *s, const char *node,
 				      const struct bytes *volumes)
 {

@@ -16,6 +16,12 @@ struct sticky_status *service_sticky_derive(const struct store *s, const struct 
  */
 void service_sticky_keep(struct service *s, struct service_spec *to);
 
+/*
+ * Returns whether two tasks of one slot must not run at the same time: the service is sticky and
+ * stores data on its nodes, and its labels do not allow the overlap.
+ */
+bool service_overlap_is_unsafe(const struct service_spec *spec);
+
 /* Returns whether the constraints and platforms leave at most one node, available or not. */
 bool service_has_one_node(const struct store *s, const struct task_spec *spec);
 /* Returns whether removing the service would leave data behind on the nodes of its slots. */

@@ -236,3 +236,37 @@ const char *mounts_local_volume(const struct task_spec *spec)
 			return m->source;
 	return NULL;
 }
+
+static bool path_is_system(const char *path)
+{
+	static const char *const roots[] = {"/dev", "/proc",          "/run",         "/var/run",
+					    "/sys", "/etc/localtime", "/etc/timezone"};
+	const char *suffix = str_or_empty(strrchr(path, '.'));
+
+	for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
+		size_t len = strlen(roots[i]);
+
+		if (strncmp(path, roots[i], len) == 0 && (!path[len] || path[len] == '/'))
+			return true;
+	}
+	return strcmp(suffix, ".sock") == 0 || strcmp(suffix, ".socket") == 0;
+}
+
+bool mount_stores_data(const struct mount *m)
+{
+	if (m->read_only)
+		return false;
+	if (strcmp(str_or_empty(m->type), "bind") == 0)
+		return !path_is_system(str_or_empty(m->source));
+	return mount_is_local_volume(m);
+}
+
+const struct mount *mounts_storing_data(const struct task_spec *spec)
+{
+	if (!spec->container)
+		return NULL;
+	LIST_EACH (m, &spec->container->mounts)
+		if (mount_stores_data(m))
+			return m;
+	return NULL;
+}

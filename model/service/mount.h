@@ -27,3 +27,10 @@ int mount_tmpfs_options(const struct mount_tmpfs *t, struct strs *ret, struct er
 const char *mounts_local_volume(const struct task_spec *spec);
 /* Returns whether the mount is such a volume. */
 bool mount_is_local_volume(const struct mount *m);
+/*
+ * Returns whether a task can store data on its node through the mount: it is writable, and a local
+ * volume or a bind mount of anything but a socket or a system path such as /proc.
+ */
+bool mount_stores_data(const struct mount *m);
+/* Returns the first such mount, or NULL. */
+const struct mount *mounts_storing_data(const struct task_spec *spec);
