@@ -12,14 +12,12 @@
 
 #include "base/clock.h"
 #include "manager/controller/holds.h"
-#include "manager/controller/controller_impl.h"
-#include "manager/quota/gate.h"
+#include "manager/controller/scheduler_impl.h"
 #include "manager/rules/service_affinity.h"
 #include "manager/rules/service_depends.h"
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/service/affinity.h"
-#include "model/value/labels.h"
 
 /* Minimum interval between retries of unschedulable groups. */
 #define RETRY_NS (100 * NS_PER_MS)
@@ -35,18 +33,6 @@ struct pending_group {
 	bool has_rules;                  /* affinity rules applied to the latest attempt */
 	bool has_held;                   /* the latest attempt left tasks waiting for a quota */
 	UT_hash_handle hh;
-};
-
-struct controller_scheduler {
-	struct controller controller;
-	struct scheduler *s;
-	struct pending_group *groups;
-	struct idset fresh;     /* groups to be placed */
-	bool freed;             /* something changed that may make a waiting group schedulable */
-	int64_t retry_ns;       /* earliest time for the next retry */
-	bool any_rules;         /* some service has affinity rules */
-	bool rules_changed;     /* like `freed`, for the groups with rules */
-	struct quota_gate gate; /* empty between steps */
 };
 
 /* ---- Pending tasks ---- */
@@ -143,8 +129,8 @@ static void task_node_set(struct controller_scheduler *c, const struct controlle
 	quota_gate_pass(&c->gate, t);
 }
 
-static void task_assign(struct controller_scheduler *c, struct controller_step *step,
-			const struct task *t, const char *node, const struct generics *given)
+void task_assign(struct controller_scheduler *c, struct controller_step *step, const struct task *t,
+		 const char *node, const struct generics *given)
 {
 	struct task *edit = object_clone(&t->o);
 
@@ -152,8 +138,8 @@ static void task_assign(struct controller_scheduler *c, struct controller_step *
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
-static void task_explain(struct controller_step *step, const struct task *t, const char *reason,
-			 const char *why)
+void task_explain(struct controller_step *step, const struct task *t, const char *reason,
+		  const char *why)
 {
 	struct task *edit;
 
@@ -180,72 +166,7 @@ static void task_place_on(struct controller_scheduler *c, struct controller_step
 	decision_log(step, &t->o, "is assigned to node %s, for which it was created", t->node);
 }
 
-/* ---- Sticky placement ---- */
-
-/* Bindings outlast the label while the update that removes it is open, as if it were `prefer`. */
-static bool service_is_sticky(const struct service *svc)
-{
-	return svc->sticky || sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
-}
-
-/* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
-static const char *slot_node(const struct controller_step *step, const struct task *t)
-{
-	const struct service *svc = store_service(step->store, t->service);
-
-	return svc ? sticky_node(svc->sticky, t->slot) : NULL;
-}
-
-/* Returns whether an earlier task of the slot still holds ports or resources on the node. */
-static bool slot_is_stopping_on(const struct store *s, const struct task *t, const char *node)
-{
-	const struct task *other;
-	struct store_walk w;
-
-	for (store_walk_node_tasks(&w, s, node); (other = store_walk_next(&w));)
-		if (other->slot == t->slot && strcmp(other->service, t->service) == 0 &&
-		    !task_is_wanted(other) && !task_is_over(other))
-			return true;
-	return false;
-}
-
-static const char *node_obstacle(const struct node *n, const char *why)
-{
-	if (!n)
-		return "it was removed";
-	if (n->status.state == NODE_DOWN)
-		return "it is down";
-	return n->spec.availability == AVAILABILITY_DRAIN ? "it is drained" : why;
-}
-
-/* Places the task on its slot's node or makes it wait. Returns false if it may go anywhere. */
-static bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
-			      const struct sched_group *g, const struct service *svc,
-			      const struct task *t)
-{
-	const char *id = sticky_node(svc->sticky, t->slot);
-	const struct node *n = id ? store_node(step->store, id) : NULL;
-	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
-	auto_free char *text = NULL;
-
-	if (!id)
-		return false;
-	if (n && scheduler_place_on(c->s, g, id, &why)) {
-		task_assign(c, step, t, id, scheduler_given(c->s, 0));
-		decision_log(step, &t->o, "is assigned to node %s, to which its slot is bound", id);
-		return true;
-	}
-	if (sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS &&
-	    (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))
-		return false;
-	text = xasprintf("waiting for node %s, which has the volumes of this slot: %s. To use "
-			 "another node, run `shoal service bind %s.%" PRIu64
-			 " NODE`, or give the label " STICKY_RESET_LABEL " a new value",
-			 n && n->description.hostname ? n->description.hostname : id,
-			 node_obstacle(n, buf_text(&why)), svc->spec.name, t->slot);
-	task_explain(step, t, REASON_STICKY_NODE, text);
-	return true;
-}
+/* ---- Groups ---- */
 
 /*
  * Writes `why` to the status of all waiting tasks, over several steps if necessary. Skips tasks

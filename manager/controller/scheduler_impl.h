@@ -1,0 +1,39 @@
+/*
+ * What the files of the scheduler controller share.
+ */
+#pragma once
+
+#include "manager/controller/controller_impl.h"
+#include "manager/controller/holds.h"
+#include "manager/quota/gate.h"
+
+struct controller_scheduler {
+	struct controller controller;
+	struct scheduler *s;
+	struct pending_group *groups;
+	struct idset fresh;     /* groups to be placed */
+	bool freed;             /* something changed that may make a waiting group schedulable */
+	int64_t retry_ns;       /* earliest time for the next retry */
+	bool any_rules;         /* some service has affinity rules */
+	bool rules_changed;     /* like `freed`, for the groups with rules */
+	struct quota_gate gate; /* empty between steps */
+};
+
+/* ---- scheduler.c ---- */
+
+/* Adds a change that assigns the task to a node, on which the scheduler has just placed it. */
+void task_assign(struct controller_scheduler *c, struct controller_step *step, const struct task *t,
+		 const char *node, const struct generics *given);
+/* Adds a change that records why the task is pending, unless its status already says so. */
+void task_explain(struct controller_step *step, const struct task *t, const char *reason,
+		  const char *why);
+
+/* ---- scheduler_sticky.c ---- */
+
+bool service_is_sticky(const struct service *svc);
+/* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
+const char *slot_node(const struct controller_step *step, const struct task *t);
+/* Places the task on its slot's node or makes it wait. Returns false if it may go anywhere. */
+bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
+		       const struct sched_group *g, const struct service *svc,
+		       const struct task *t);
