@@ -4,4 +4,4 @@
 #pragma once
 
 #include "manager/problems/scan.h"
-#include "manager/rules/webhook.h"
+#include "manager/rules/cluster/webhook.h"

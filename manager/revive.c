@@ -10,7 +10,7 @@
 #include "manager/ca/rotate.h"
 #include "manager/inventory.h"
 #include "manager/raft/raft_genesis.h"
-#include "manager/rules/node_cert.h"
+#include "manager/rules/cluster/node_cert.h"
 #include "model/swarm/trust.h"
 
 /* Reading the log */

@@ -16,7 +16,7 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/problems/notifier.h"
-#include "manager/rules/managers.h"
+#include "manager/rules/cluster/managers.h"
 #include "manager/world/world_uv.h"
 #include "node/external_ca.h"
 #include "node/swarm_agent.h"

@@ -19,7 +19,7 @@
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/inventory.h"
-#include "manager/rules/managers.h"
+#include "manager/rules/cluster/managers.h"
 #include "node/swarm_address.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_call.h"

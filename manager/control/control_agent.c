@@ -11,7 +11,7 @@
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "manager/rules/node_cert.h"
+#include "manager/rules/cluster/node_cert.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/proxy.h"
 

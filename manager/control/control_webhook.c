@@ -7,7 +7,7 @@
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
-#include "manager/rules/webhook.h"
+#include "manager/rules/cluster/webhook.h"
 #include "model/problem/problem.h"
 
 static bool url_has_host(const struct bytes *url, const char *scheme)

@@ -16,7 +16,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
-#include "manager/rules/managers.h"
+#include "manager/rules/cluster/managers.h"
 #include "manager/member/member.h"
 
 #define TICKET_BYTES 16

@@ -12,9 +12,9 @@
 #include "base/mem.h"
 #include "manager/ca/ca.h"
 #include "manager/ca/certify.h"
-#include "manager/rules/managers.h"
-#include "manager/rules/node_cert.h"
-#include "manager/rules/autolock.h"
+#include "manager/rules/cluster/managers.h"
+#include "manager/rules/cluster/node_cert.h"
+#include "manager/rules/cluster/autolock.h"
 #include "model/swarm/trust.h"
 
 #define JOINS_MAX 256     /* concurrent join requests */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "manager/member/manager_impl.h"
-#include "manager/rules/node_cert.h"
+#include "manager/rules/cluster/node_cert.h"
 #include "model/wire/session.h"
 
 static bool purpose_is_raft(enum stream_purpose purpose)

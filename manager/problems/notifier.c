@@ -16,7 +16,7 @@
 #include "manager/member/member.h"
 #include "manager/problems/digest.h"
 #include "manager/problems/scan.h"
-#include "manager/rules/webhook.h"
+#include "manager/rules/cluster/webhook.h"
 #include "manager/session/usage.h"
 
 #define PERIOD_MS ((uint64_t)timer_ms(TIMER_WEBHOOK, LIMIT_WEBHOOK_PERIOD_MS))

@@ -6,7 +6,7 @@
 #include "manager/member/member.h"
 #include "manager/problems/node_problems.h"
 #include "manager/problems/scan.h"
-#include "manager/rules/webhook.h"
+#include "manager/rules/cluster/webhook.h"
 
 /* Appends the unreachable voters' names. Returns how many more may fail without losing the quorum.
  */

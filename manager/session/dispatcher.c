@@ -13,7 +13,7 @@
 #include "base/mem.h"
 #include "manager/data/data.h"
 #include "manager/session/dispatcher_impl.h"
-#include "manager/rules/managers.h"
+#include "manager/rules/cluster/managers.h"
 #include "manager/session/sharing.h"
 #include "manager/session/usage.h"
 

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "manager/ca/certify.h"
 #include "manager/session/dispatcher_impl.h"
-#include "manager/rules/autolock.h"
+#include "manager/rules/cluster/autolock.h"
 #include "model/swarm/trust.h"
 
 static const struct cluster *session_cluster(const struct session *s)

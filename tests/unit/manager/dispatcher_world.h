@@ -16,7 +16,7 @@
 #include "manager/ca/certify.h"
 #include "manager/data/data.h"
 #include "manager/session/dispatcher.h"
-#include "manager/rules/managers.h"
+#include "manager/rules/cluster/managers.h"
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
 

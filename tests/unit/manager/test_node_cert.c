@@ -8,7 +8,7 @@
 
 #include "base/limits/crypt.h"
 #include "base/mem.h"
-#include "manager/rules/node_cert.h"
+#include "manager/rules/cluster/node_cert.h"
 #include "manager/ca/ca.h"
 
 /* A node's key, as a certificate request and as the digest that the node presents. */

@@ -4,7 +4,7 @@
  * Each step allocates networks, then leases and services, then tasks. allocator.h describes the
  * design.
  */
-#include "manager/controller/allocator.h"
+#include "manager/controller/allocator/allocator.h"
 
 #include <string.h>
 

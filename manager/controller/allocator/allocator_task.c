@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "manager/controller/allocator.h"
+#include "manager/controller/allocator/allocator.h"
 #include "model/problem/reason.h"
 
 #define PENDING_MESSAGE "pending task scheduling"

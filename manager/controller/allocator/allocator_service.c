@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "manager/controller/allocator.h"
+#include "manager/controller/allocator/allocator.h"
 #include "model/allocation/port_index.h"
 #include "model/swarm/grant.h"
 

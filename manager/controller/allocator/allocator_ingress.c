@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "base/limits/swarm/raft.h"
-#include "manager/controller/allocator.h"
+#include "manager/controller/allocator/allocator.h"
 #include "manager/rules/ingress.h"
 
 /* The name in a swarm that already has an ordinary network called INGRESS_NAME. */

@@ -1,7 +1,7 @@
 /*
  * Tracking a node's latest certificate key.
  */
-#include "manager/rules/node_cert.h"
+#include "manager/rules/cluster/node_cert.h"
 
 #include <string.h>
 

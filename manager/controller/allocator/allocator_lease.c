@@ -7,7 +7,7 @@
  */
 #include <sys/socket.h>
 
-#include "manager/controller/allocator.h"
+#include "manager/controller/allocator/allocator.h"
 
 static bool lease_waits(const struct lease *l)
 {

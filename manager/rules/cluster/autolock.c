@@ -1,7 +1,7 @@
 /*
  * Copying the swarm's unlock key. See autolock.h.
  */
-#include "manager/rules/autolock.h"
+#include "manager/rules/cluster/autolock.h"
 
 #include "base/crypt/secret_memory.h"
 

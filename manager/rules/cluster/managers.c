@@ -1,7 +1,7 @@
 /*
  * The list of managers that other nodes are given; see managers.h.
  */
-#include "manager/rules/managers.h"
+#include "manager/rules/cluster/managers.h"
 
 #include "base/mem.h"
 #include "manager/store/store_index.h"

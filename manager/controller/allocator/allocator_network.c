@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "base/mem.h"
-#include "manager/controller/allocator.h"
+#include "manager/controller/allocator/allocator.h"
 #include "model/allocation/default_pools.h"
 
 struct alloc_network *alloc_network_find(const struct controller_allocator *c, const char *id)
