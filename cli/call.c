@@ -11,6 +11,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/endpoint.h"
+#include "cli/text.h"
 #include "cli/views.h"
 
 #define API_PREFIX "/v1.51"
@@ -313,4 +314,30 @@ int node_path(struct cli *c, const char *name, struct buf *ret, struct err *e)
 	if (rc == 0)
 		path_add(ret, "/nodes/%", self ? self : name);
 	return rc;
+}
+
+void call_warnings_print(struct cli *c, const struct strs *warnings)
+{
+	STRS_EACH (text, warnings) {
+		auto_free char *plain = text_plain(text, "");
+
+		(void)fprintf(c->err, "warning: %s\n", plain);
+	}
+}
+
+int call_warned(struct cli *c, const char *method, const char *path, const struct buf *body,
+		struct err *e)
+{
+	struct id_view view = {0};
+	struct http_answer a;
+	int rc = call_send(c, method, path, body, &a, e);
+
+	if (rc < 0)
+		return rc;
+	if (a.body.len &&
+	    json_read(&id_view_table, buf_text(&a.body), a.body.len, &view, NULL) == 0)
+		call_warnings_print(c, &view.warnings);
+	table_done(&id_view_table, &view);
+	http_answer_done(&a);
+	return 0;
 }

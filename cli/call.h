@@ -40,6 +40,11 @@ int call_send(struct cli *c, const char *method, const char *path, const struct 
 /* Like call_send(), but discards the response. */
 int call_do(struct cli *c, const char *method, const char *path, const struct buf *body,
 	    struct err *e);
+/* Like call_do(), but prints the warnings of a response that has a body. */
+int call_warned(struct cli *c, const char *method, const char *path, const struct buf *body,
+		struct err *e);
+/* Prints the daemon's warnings to stderr. */
+void call_warnings_print(struct cli *c, const struct strs *warnings);
 /* Like call_send(), but decodes the response into `ret`, which must be zeroed. */
 int call_read(struct cli *c, const char *method, const char *path, const struct buf *body,
 	      const struct table *t, void *ret, struct err *e);

@@ -11,6 +11,7 @@
 #include "manager/inventory.h"
 #include "manager/raft/raft_genesis.h"
 #include "manager/rules/cluster/node_cert.h"
+#include "model/swarm/bindings.h"
 #include "model/swarm/trust.h"
 
 /* Reading the log */
@@ -190,6 +191,23 @@ static void node_renew(const struct node *old, const struct revive_self *self, b
 	changes_update(out, &old->o, &n->o, self->now_ns);
 }
 
+/* Sticky slots may have moved since this state was current, which only new reports can show. */
+static void volumes_outdate(const struct store *s, const struct node *n, int64_t now_ns,
+			    struct changes *out)
+{
+	const struct object *old = store_get(s, KIND_NODE_VOLUMES, n->o.id);
+	struct node_volumes *cur;
+
+	if (n->description.feature_level < FEATURE_STICKY_BINDINGS || n->status.state == NODE_DOWN)
+		return;
+	cur = old ? object_clone(old) : object_new(KIND_NODE_VOLUMES, n->o.id, now_ns);
+	cur->restored = true;
+	if (old)
+		changes_update(out, old, &cur->o, now_ns);
+	else
+		changes_create(out, &cur->o);
+}
+
 static void nodes_renew(const struct store *s, const struct revive_self *self, struct changes *out)
 {
 	bool takes_over = self->takeover != store_cluster(s)->generation.takeover;
@@ -208,7 +226,14 @@ static void nodes_renew(const struct store *s, const struct revive_self *self, s
 	}
 	store_walk_kind(&w, s, KIND_NODE);
 	while ((old = store_walk_next(&w))) {
-		if (strcmp(old->o.id, self->node) == 0)
+		bool is_self = strcmp(old->o.id, self->node) == 0;
+
+		/* The other managers count as lost, unless they have just responded. */
+		if (takes_over && !self->cluster &&
+		    (is_self || old->spec.role != ROLE_MANAGER ||
+		     strs_has(self->running, old->o.id)))
+			volumes_outdate(s, old, self->now_ns, out);
+		if (is_self)
 			continue;
 		if (self->cluster)
 			changes_delete(out, &old->o);

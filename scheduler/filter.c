@@ -194,6 +194,17 @@ static bool devices_fit(const struct task_rights *r, const struct node_descripti
 	return !task_rights_device_missing(r, d->privileged_tasks, &d->task_devices);
 }
 
+static bool rule_reserves(const struct sched_rule *rule, const struct sched_node *node)
+{
+	if (!rule->bindings || !node->n)
+		return false;
+	LIST_EACH (slot, &rule->bindings->slots)
+		if (slot->node && slot->slot <= rule->last_slot &&
+		    strcmp(slot->node, node->n->o.id) == 0)
+			return true;
+	return false;
+}
+
 /* Marks the first rule that rejects the node, for the explanation. */
 static bool affinity_fits(const struct sched_needs *needs, const struct sched_node *node,
 			  uint32_t same)
@@ -202,7 +213,8 @@ static bool affinity_fits(const struct sched_needs *needs, const struct sched_no
 		struct sched_affinity *a = &needs->affinity[i];
 		uint32_t tasks = a->itself ? same : sched_count_of(a->service, node);
 
-		if (needs->g->rules.v[i].kind == (tasks ? SCHED_AVOID : SCHED_WITH)) {
+		if (needs->g->rules.v[i].kind == (tasks ? SCHED_AVOID : SCHED_WITH) ||
+		    rule_reserves(&needs->g->rules.v[i], node)) {
 			a->blocks = true;
 			return false;
 		}

@@ -33,6 +33,9 @@ struct sched_rule {
 	} kind;
 	const char *service; /* NULL if there is no such service */
 	char *text;          /* names the rule in an explanation */
+	/* With SCHED_AVOID, the nodes of these slots, up to `last_slot`, count as having a task. */
+	const struct sticky_status *bindings;
+	uint64_t last_slot;
 };
 struct sched_rules {
 	struct sched_rule *v;

@@ -97,8 +97,11 @@ bool work_is_held(struct work *work)
 
 static void orphan_add(struct worker *w, const char *id)
 {
+	const struct runner *runner = &w->config.runner;
 	struct work *work = work_add(w, id);
 
+	if (runner->ops->describe)
+		runner->ops->describe(runner->arg, id, &work->record.task, &work->record.template);
 	work->record.task.o.id = xstrdup(id);
 	work->record.task.service = xstrdup("");
 	work->record.task.status.state = TASK_RUNNING;

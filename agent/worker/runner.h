@@ -34,8 +34,9 @@ struct runner_state {
 	const char *health_output; /* of a failing probe, or its last failed check; or NULL */
 	const char *unreleased;    /* says which volume was not released in time; or NULL */
 	int64_t finished_ns;       /* wall clock */
-	const struct port_status *ports; /* ports published on this node, or NULL */
-	const char *doing;               /* a progress message, during a slow preparation */
+	const struct port_status *ports;  /* ports published on this node, or NULL */
+	const struct strs *image_volumes; /* see struct container_status; or NULL */
+	const char *doing;                /* a progress message, during a slow preparation */
 };
 
 /*
@@ -82,6 +83,11 @@ struct runner_ops {
 	void (*remove)(void *arg, const char *task, runner_done done, void *done_arg);
 	/* Gets the container's current state, synchronously. */
 	void (*inspect)(void *arg, const char *task, struct runner_state *ret);
+	/*
+	 * Recovers the slot, the service's name and the mounts of a task without a record from its
+	 * container, into the otherwise empty `t` and `tpl`. Optional.
+	 */
+	void (*describe)(void *arg, const char *task, struct task *t, struct template *tpl);
 	/* Sets the callback for state changes. */
 	void (*watch)(void *arg, runner_changed changed, void *changed_arg);
 	/* Appends the task ID or kept ID of each task container, even if the worker lacks it. */

@@ -15,6 +15,7 @@
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
 #include "base/id.h"
+#include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "model/problem/reason.h"
@@ -23,8 +24,9 @@ struct runner_engine {
 	struct engine *engine;
 	struct task_node node; /* owns its strings */
 	struct engine_watch watch;
-	struct port_status ports; /* storage for the most recently reported state */
-	struct multimap ops;      /* by task, in request order; each task's first one is running */
+	struct port_status ports;  /* storage for the most recently reported state */
+	struct strs image_volumes; /* likewise */
+	struct multimap ops;       /* by task, in request order; each task's first one is running */
 	runner_changed changed;
 	void *changed_arg;
 	size_t refs; /* one for the owner, and one for each operation */
@@ -75,6 +77,17 @@ static const struct port_status *ports_of(struct runner_engine *r, const struct 
 		LIST_EACH (b, &c->ports.v[i].value.list)
 			port_put(&r->ports, c->ports.v[i].key, b);
 	return r->ports.ports.n ? &r->ports : NULL;
+}
+
+/* The mounts for the image's VOLUMEs follow those that were requested. */
+static const struct strs *image_volumes_of(struct runner_engine *r, const struct container *c)
+{
+	strs_done(&r->image_volumes);
+	for (size_t i = c->host.binds.n + c->host.mounts.n;
+	     i < c->mounts.n && r->image_volumes.n < LIMIT_TASK_IMAGE_VOLUMES; i++)
+		if (c->mounts.v[i].name)
+			strs_add(&r->image_volumes, c->mounts.v[i].destination);
+	return &r->image_volumes;
 }
 
 static bool is_unready(const struct container *c)
@@ -137,6 +150,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.unreleased = c->unreleased,
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,
+		.image_volumes = image_volumes_of(r, c),
 	};
 }
 
@@ -168,6 +182,7 @@ static void runner_unref(struct runner_engine *r)
 	if (--r->refs > 0)
 		return;
 	table_done(&port_status_table, &r->ports);
+	strs_done(&r->image_volumes);
 	free((char *)r->node.id);
 	free((char *)r->node.hostname);
 	free((char *)r->node.os);
@@ -457,6 +472,30 @@ static void run_inspect(void *arg, const char *task, struct runner_state *ret)
 	*ret = state_of(r, container_entry_peek(entry, &scratch));
 }
 
+static void run_describe(void *arg, const char *task, struct task *t, struct template *tpl)
+{
+	const struct runner_engine *r = arg;
+	struct container scratch;
+	const struct container *c =
+		container_entry_peek(multimap_first(&r->engine->by_task, task), &scratch);
+	const char *name = c ? strmap_get(&c->config.labels, LABEL_TASK_NAME) : NULL;
+	const char *place = name ? strchr(name, '.') : NULL; /* see task_container_name() */
+	char *end;
+
+	if (!place)
+		return;
+	t->slot = strtoull(place + 1, &end, 10);
+	if (*end != '.') /* a node's ID */
+		t->slot = 0;
+	tpl->service_name = xstrndup(name, (size_t)(place - name));
+	tpl->spec.container = xcalloc(1, sizeof *tpl->spec.container);
+	LIST_EACH (m, &c->host.mounts)
+		table_copy(&mount_table, LIST_ADD(&tpl->spec.container->mounts), m);
+	if (c->config.stop_timeout) /* a database needs its whole grace period */
+		tpl->spec.container->stop_grace =
+			xmemdup(&(int64_t){*c->config.stop_timeout * 1000000000}, sizeof(int64_t));
+}
+
 static void run_watch(void *arg, runner_changed changed, void *changed_arg)
 {
 	struct runner_engine *r = arg;
@@ -482,6 +521,7 @@ static const struct runner_ops ops = {
 	.keep = run_keep,
 	.remove = run_remove,
 	.inspect = run_inspect,
+	.describe = run_describe,
 	.watch = run_watch,
 	.list = run_list,
 };

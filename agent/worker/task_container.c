@@ -86,7 +86,7 @@ static void task_labels_fill(const struct expansion *x, struct strmap *labels)
 		strmap_set(labels, s->labels.v[i].key, s->labels.v[i].value);
 	strmap_set(labels, "com.docker.swarm.task", "");
 	strmap_set(labels, "com.docker.swarm.task.id", x->task->o.id);
-	strmap_set(labels, "com.docker.swarm.task.name", name);
+	strmap_set(labels, LABEL_TASK_NAME, name);
 	strmap_set(labels, "com.docker.swarm.node.id", x->node->id);
 	strmap_set(labels, LABEL_SERVICE_ID, x->task->service);
 	strmap_set(labels, "com.docker.swarm.service.name", x->template->service_name);

@@ -8,6 +8,8 @@
 #include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
+#define LABEL_TASK_NAME "com.docker.swarm.task.name"
+
 /* What this node's operator allows tasks to do, regardless of what the managers assign. */
 struct task_permit {
 	bool privileged;

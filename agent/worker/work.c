@@ -17,7 +17,8 @@
 #include "model/problem/reason.h"
 
 #define UNHEALTHY "unhealthy container"
-#define RETRY_MS 1000 /* delay before a transient failure is retried */
+#define RETRY_MS 1000      /* delay before a transient failure is retried */
+#define WRITER_POLL_MS 100 /* between two checks whether another writer has exited */
 
 static struct task_status *status_of(struct work *work)
 {
@@ -71,6 +72,18 @@ static void work_waits(struct work *work, const char *message, const char *reaso
 		status_report(work, status_of(work)->state, message, reason, err_text(e));
 }
 
+/* Returns whether the status has changed. A container's mounts never do. */
+static bool image_volumes_note(struct work *work, const struct runner_state *state)
+{
+	struct container_status *c = status_of(work)->container;
+
+	if (!c || c->image_volumes.n || !state->image_volumes)
+		return false;
+	STRS_EACH (path, state->image_volumes)
+		strs_add(&c->image_volumes, path);
+	return c->image_volumes.n > 0;
+}
+
 static void container_note(struct work *work, const struct runner_state *state)
 {
 	struct task_status *s = status_of(work);
@@ -88,6 +101,7 @@ static void container_note(struct work *work, const struct runner_state *state)
 	str_set(&s->container->container, state->container);
 	s->container->pid = state->running ? state->pid : 0;
 	s->container->exit_code = state->exit_code;
+	(void)image_volumes_note(work, state);
 	if (!state->ports && !s->ports)
 		return;
 	table_free(&port_status_table, s->ports);
@@ -303,6 +317,8 @@ void work_health(struct work *work, const struct runner_state *state)
 	    !status_of(work)->unhealthy)
 		work_status(work, TASK_RUNNING, "unhealthy", NULL);
 	changed = probes_note(work, state);
+	if (!work->stopping && !work->unhealthy) /* an earlier release may have started it */
+		changed |= image_volumes_note(work, state);
 	if (s->state == TASK_RUNNING && (changed || s->paused != work->paused))
 		work_status(work, TASK_RUNNING,
 			    work->paused ? "paused"
@@ -473,8 +489,18 @@ static void op_prepare(struct work *work)
 				      &work->record.template, work_op_done, work);
 }
 
+/* Starts the container, or waits if another task of its slot still writes to its data. */
 static void op_start(struct work *work)
 {
+	struct err why = ERR_INIT;
+
+	if (work_writers_check(work, &why) < 0) {
+		work_waits(work, "waiting for its volumes", REASON_VOLUME_IN_USE, &why);
+		work_later(work, WRITER_POLL_MS);
+		return;
+	}
+	if (status_of(work)->state == TASK_READY)
+		work_status(work, TASK_STARTING, "starting", NULL);
 	work->op = OP_START;
 	runner_of(work)->ops->start(runner_of(work)->arg, &work->record.task,
 				    &work->record.template, work->worker->vault, work_op_done,
@@ -562,7 +588,6 @@ static void step_up(struct work *work)
 			op_prepare(work);
 		} else if (t->desired >= TASK_RUNNING) {
 			/* The managers raise the desired state when the task may start. */
-			work_status(work, TASK_STARTING, "starting", NULL);
 			op_start(work);
 		}
 		break;

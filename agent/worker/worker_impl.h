@@ -74,10 +74,10 @@ struct worker {
 	bool checkpointing;
 	uv_timer_t timer;
 	struct work *works;
-	struct multimap by_template, by_network, by_secret; /* see worker_index.c */
-	struct session_assign pending;                      /* buffered messages with `more` set */
-	struct strs networks; /* IDs of the networks passed to network_set() */
-	struct vault *vault;  /* the tasks' secrets and configs */
+	struct multimap by_template, by_network, by_secret, by_slot; /* see worker_index.c */
+	struct session_assign pending; /* buffered messages with `more` set */
+	struct strs networks;          /* IDs of the networks passed to network_set() */
+	struct vault *vault;           /* the tasks' secrets and configs */
 	bool connected, closing, leaving;
 	bool assigned;    /* a manager has sent a complete set of assignments */
 	bool confirmed;   /* and has confirmed that it was up to date */
@@ -150,6 +150,13 @@ bool work_history_commit(struct work *work);
 bool work_history_recover(struct work *work);
 /* Returns `err` followed by the failures in `s`, or NULL for neither. The caller frees it. */
 char *work_history_error(const struct task_status *s, const char *err);
+
+/* ---- work_writers.c ---- */
+
+/* Returns the task's key in `by_slot`, or NULL if it stores no data. The caller frees it. */
+char *work_slot_key(const struct work *work);
+/* Returns -EBUSY if the task must not start yet, because another one writes to its data. */
+int work_writers_check(const struct work *work, struct err *e);
 
 /* ---- reconcile.c ---- */
 

@@ -1,8 +1,8 @@
 /*
  * The worker's indexes, with which one assignment costs the same among any number of tasks.
  *
- * A task is found by its template for as long as it is known, by its networks until it has ended,
- * and by its secrets and configs until it has ended or is marked for removal.
+ * A task is found by its template and its slot for as long as it is known, by its networks until it
+ * has ended, and by its secrets and configs until it has ended or is marked for removal.
  */
 #include <inttypes.h>
 
@@ -20,9 +20,12 @@ void work_index(struct work *work)
 	const struct task *t = &work->record.task;
 	const struct container_spec *c = work->record.template.spec.container;
 	auto_free char *template = worker_template_key(t->service, t->template_version);
+	auto_free char *slot = work_slot_key(work);
 
 	multimap_remove(&work->links);
 	multimap_add(&w->by_template, template, work, &work->links);
+	if (slot)
+		multimap_add(&w->by_slot, slot, work, &work->links);
 	if (task_state_final(t->status.state))
 		return;
 	LIST_EACH (a, &t->networks)

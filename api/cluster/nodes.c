@@ -127,19 +127,61 @@ static void nodes_list_ready(struct api_req *r, struct manager *m)
 	api_list_reply(r, m, &list);
 }
 
-static void node_update(struct api_req *r)
+struct node_answer {
+	struct strs warnings;
+};
+static const struct field node_answer_fields[] = {
+	FIELD_STRS(struct node_answer, 0, warnings, "Warnings", 0),
+};
+static TABLE_DEFINE(node_answer, node_answer_fields);
+
+/* Without warnings, the response has no body, as in Docker. */
+static void warnings_write(const struct control_answer *answer, struct buf *ret)
+{
+	if (answer->warnings.n)
+		(void)json_write(&node_answer_table, &(struct node_answer){answer->warnings}, ret);
+}
+
+static void node_update_send(struct api_req *r, enum drain_order order)
 {
 	struct node_spec spec = {0};
-	struct control_request request = {
-		.op = CONTROL_NODE_UPDATE, .id = (char *)(uintptr_t)r->vars[0], .node = &spec};
+	struct control_request request = {.op = CONTROL_NODE_UPDATE,
+					  .id = (char *)(uintptr_t)r->vars[0],
+					  .node = &spec,
+					  .drain_order = order};
 
 	if (api_version_arg(r, &request.version, &r->err) < 0 ||
 	    json_read(&node_spec_table, buf_text(r->body), r->body->len, &spec, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
-	api_control(r, &request, 200, NULL);
+	api_control(r, &request, 200, warnings_write);
 	table_done(&node_spec_table, &spec);
+}
+
+/* The feature level is checked here too, because an older leader would ignore the order. */
+static void node_drain_ready(struct api_req *r, struct manager *m)
+{
+	if (control_feature_check(manager_store(m), FEATURE_SAFE_UPDATES, CONTROL_DRAIN_FEATURE,
+				  &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		node_update_send(r, DRAIN_ORDER_START_FIRST);
+}
+
+static void node_update(struct api_req *r)
+{
+	const char *order = http_req_arg(r->http, "drainOrder");
+
+	if (!order || strcmp(order, "service") == 0) {
+		node_update_send(r, order ? DRAIN_ORDER_SERVICE : DRAIN_ORDER_UNCHANGED);
+	} else if (strcmp(order, "start-first") == 0) {
+		api_manager_read(r, node_drain_ready);
+	} else {
+		(void)err_set(&r->err, -EINVAL,
+			      "invalid drainOrder \"%.50s\": use start-first or service", order);
+		api_reply_error(r, &r->err);
+	}
 }
 
 static void node_remove(struct api_req *r)
@@ -148,7 +190,7 @@ static void node_remove(struct api_req *r)
 					  .id = (char *)(uintptr_t)r->vars[0],
 					  .force = query_bool(r->query, "force", false)};
 
-	api_control(r, &request, 200, NULL);
+	api_control(r, &request, 200, warnings_write);
 }
 
 static const struct api_route routes[] = {

@@ -109,12 +109,12 @@ static void control_finished(void *arg, int status, const struct control_answer 
 	if (!api_pending_end(w->r, status, e))
 		return;
 	w->r->recorded = answer->recorded;
-	if (!w->write) {
+	if (w->write)
+		w->write(answer, &json);
+	if (json.len || json.failed)
+		api_reply_json(w->r, w->status, &json);
+	else
 		api_reply_empty(w->r, w->status);
-		return;
-	}
-	w->write(answer, &json);
-	api_reply_json(w->r, w->status, &json);
 }
 
 struct manager_call *api_control_send(struct api_req *r, struct manager *m,

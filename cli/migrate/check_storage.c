@@ -261,7 +261,7 @@ static void down_nodes_check(struct migration *m, const struct move *v)
 	DOC_EACH (node, m->docker.nodes)
 		DOC_EACH (mount, doc_at(v->spec, SPEC_MOUNTS))
 			if (!side_host(&m->docker, doc_text(node, "ID")) &&
-			    mount_is_local_volume(mount) &&
+			    docker_mount_is_local(mount) &&
 			    !volume_is_kept(m, doc_text(mount, "Source")))
 				report_refused(
 					m,

@@ -107,7 +107,7 @@ bool host_is_shared(const struct host *h);
 bool container_is_standalone(const json_t *container);
 const char *container_name(const json_t *container);
 /* Returns whether a mount creates a plain local volume on a node that has none of its name. */
-bool mount_is_local_volume(const json_t *mount);
+bool docker_mount_is_local(const json_t *mount);
 bool task_has_ended(const json_t *task);
 /* Returns whether the run copies an object that no service needs, given its spec. */
 bool survey_covers(const struct migration *m, const json_t *spec);

@@ -279,7 +279,7 @@ static char *volume_pattern(const struct move *v, const struct host *h, const ch
 		       : buf_take(&pattern);
 }
 
-bool mount_is_local_volume(const json_t *mount)
+bool docker_mount_is_local(const json_t *mount)
 {
 	const json_t *driver = doc_at(mount, "VolumeOptions.DriverConfig");
 
@@ -336,7 +336,7 @@ int survey_hosts(struct migration *m, struct err *e)
 			v->has_data |= doc_is(mount, "Type", "bind") &&
 				       !json_is_true(doc_at(mount, "ReadOnly"));
 			/* Even if it is on NFS, a node that lacks it would create an empty one. */
-			v->has_data |= mount_is_local_volume(mount);
+			v->has_data |= docker_mount_is_local(mount);
 			v->has_data |= !!strstr(doc_text(mount, "Source"), ".Task.Slot");
 			LIST_EACH (h, &m->docker.hosts)
 				if (doc_is(mount, "Type", "volume"))

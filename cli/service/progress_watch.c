@@ -16,6 +16,7 @@
 #include "cli/call.h"
 #include "cli/service/progress.h"
 #include "cli/text.h"
+#include "model/service/mount.h"
 #include "model/value/labels.h"
 
 #define POLLED_BEHIND 4 /* services that each round polls besides the one that is shown */
@@ -129,6 +130,7 @@ struct waiter {
 	struct screen screen;
 	struct list_node nodes;
 	int64_t swarm_deadline;
+	struct strs warnings; /* printed at the end, below the progress */
 };
 
 /* Returns the swarm's progress deadline in ns, or 0 if it is off or unknown. */
@@ -155,6 +157,21 @@ static int64_t waiter_deadline(const struct waiter *w, const struct service *s)
 
 	longest = MAX_OF(longest, w->o->stall);
 	return w->o->stall_is_set ? w->o->stall : longest + longest / 5;
+}
+
+/* Nodes report an image's VOLUMEs only after the managers have responded to the request. */
+static void image_volumes_check(struct waiter *w, const struct service *s,
+				const struct list_task_view *tasks)
+{
+	LIST_EACH (t, &tasks->list) {
+		const struct container_status *c = t->status.container;
+		char *text = c ? image_volumes_warning(&s->spec, &c->image_volumes) : NULL;
+
+		if (text) {
+			*LIST_ADD(&w->warnings) = text;
+			return;
+		}
+	}
 }
 
 /* Only the service that is shown has a deadline, because the others may depend on it. */
@@ -186,6 +203,8 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 	if (rc == 0) {
 		p->verdict.deadline = index == w->shown ? waiter_deadline(w, &service.s) : 0;
 		(void)progress_take(p, &service, &tasks, node_active, &w->nodes, clock_mono_ns());
+		if (p->result == VERDICT_SUCCEEDED && !p->verdict.before.version)
+			image_volumes_check(w, &service.s, &tasks);
 	} else if (progress_is_not_found(e)) {
 		p->result = VERDICT_SUPERSEDED;
 		str_set(&p->verdict.message, "the service was removed before it had converged");
@@ -237,6 +256,8 @@ static int waiter_report(struct waiter *w)
 {
 	int status = 0;
 
+	call_warnings_print(w->c, &w->warnings);
+	strs_done(&w->warnings);
 	LIST_EACH (p, &w->set->all) {
 		auto_free char *name = text_plain(p->name, "");
 

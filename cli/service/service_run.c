@@ -91,6 +91,8 @@ static int run_create(struct cli *c, const struct flags *f, struct id_view *ret,
 	(void)buf_adds(&path, "/run");
 	if (rc == 0)
 		rc = call_read(c, "POST", buf_text(&path), &body, &id_view_table, ret, e);
+	if (rc == 0)
+		call_warnings_print(c, &ret->warnings);
 	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
 		rc = err_set(e, -ENOSYS,
 			     ONE_OFF_FEATURE " requires Shoal 0.3.0 or later, which this daemon "

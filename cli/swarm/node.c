@@ -8,7 +8,6 @@
 
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/each.h"
 #include "cli/format/listing.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/views.h"
@@ -138,7 +137,7 @@ static int node_spec_change(const struct flags *f, struct node_spec *s, struct e
 	return 0;
 }
 
-static int spec_send(struct cli *c, const struct node *n, struct err *e)
+static int spec_send(struct cli *c, const struct node *n, const char *drain_order, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
@@ -149,7 +148,9 @@ static int spec_send(struct cli *c, const struct node *n, struct err *e)
 		return rc;
 	path_add(&path, "/nodes/%/update", n->o.id);
 	path_query(&path, "version", version);
-	return call_do(c, "POST", buf_text(&path), &body, e);
+	if (drain_order)
+		path_query(&path, "drainOrder", drain_order);
+	return call_warned(c, "POST", buf_text(&path), &body, e);
 }
 
 static int update_once(struct cli *c, const struct flags *f, struct err *e)
@@ -164,7 +165,7 @@ static int update_once(struct cli *c, const struct flags *f, struct err *e)
 	if (rc == 0)
 		rc = node_spec_change(f, &n.spec, e);
 	if (rc == 0)
-		rc = spec_send(c, &n, e);
+		rc = spec_send(c, &n, NULL, e);
 	table_done(&node_table, &n);
 	return rc;
 }
@@ -203,7 +204,7 @@ static int label_set_once(struct cli *c, const char *node, const char *key, cons
 		rc = call_get(c, buf_text(&path), &node_table, &n, e);
 	if (rc == 0) {
 		strmap_set(&n.spec.labels, key, value);
-		rc = spec_send(c, &n, e);
+		rc = spec_send(c, &n, NULL, e);
 	}
 	table_done(&node_table, &n);
 	return rc;
@@ -221,6 +222,23 @@ int node_label_set(struct cli *c, const char *node, const char *key, const char 
 	return rc;
 }
 
+int node_drain_start(struct cli *c, const char *path, const char *order, struct err *e)
+{
+	unsigned tries = 0;
+	int rc;
+
+	do {
+		struct node n = {0};
+
+		rc = call_get(c, path, &node_table, &n, e);
+		n.spec.availability = AVAILABILITY_DRAIN;
+		if (rc == 0)
+			rc = spec_send(c, &n, order, e);
+		table_done(&node_table, &n);
+	} while (is_worth_again(rc, &tries, e));
+	return rc;
+}
+
 /* Sets the node's role. `*ret_had` reports that it already had that role. */
 static int role_set_once(struct cli *c, const char *node, enum node_role role, bool *ret_had,
 			 struct err *e)
@@ -235,7 +253,7 @@ static int role_set_once(struct cli *c, const char *node, enum node_role role, b
 	*ret_had = rc == 0 && n.spec.role == role;
 	if (rc == 0 && !*ret_had) {
 		n.spec.role = role;
-		rc = spec_send(c, &n, e);
+		rc = spec_send(c, &n, NULL, e);
 	}
 	table_done(&node_table, &n);
 	return rc;
@@ -298,8 +316,19 @@ int cli_node_update(struct cli *c, const struct flags *f)
 
 int cli_node_rm(struct cli *c, const struct flags *f)
 {
-	auto_buf q = CALL_PATH;
+	int status = 0;
 
-	each_flag(&q, f, "force", "force");
-	return each_argument(c, f, "DELETE", "/nodes/%", each_query(&q));
+	for (size_t i = 0; i < f->n_args; i++) {
+		auto_buf path = CALL_PATH;
+		struct err e = ERR_INIT;
+
+		path_add(&path, "/nodes/%", f->args[i]);
+		if (flag_is_set(f, "force"))
+			path_query(&path, "force", flag_true(f, "force") ? "1" : "0");
+		if (call_warned(c, "DELETE", buf_text(&path), NULL, &e) < 0)
+			status = cli_fail(c, &e);
+		else
+			(void)fprintf(c->out, "%s\n", f->args[i]);
+	}
+	return status;
 }

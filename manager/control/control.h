@@ -75,6 +75,9 @@ enum control_op {
 	CONTROL_OP_MAX
 };
 
+/* The order in which a drain replaces tasks. See node.drain_starts_first. */
+enum drain_order { DRAIN_ORDER_UNCHANGED, DRAIN_ORDER_SERVICE, DRAIN_ORDER_START_FIRST };
+
 struct control_request {
 	uint32_t op;
 	char *id;         /* the object's full ID, unique ID prefix or name */
@@ -131,6 +134,7 @@ struct control_request {
 	bool rotate_unlock_key;
 	struct ca_change *ca; /* CLUSTER_UPDATE: set if the spec changes the swarm's CA */
 	uint64_t slot;        /* SERVICE_BIND */
+	uint32_t drain_order; /* NODE_UPDATE: enum drain_order */
 	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
@@ -200,6 +204,7 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 /* The names of CONTROL_STACK_APPLY and CONTROL_SERVICE_BIND in such an error. */
 #define CONTROL_STACK_FEATURE "changing a stack in one request"
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
+#define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
 
 /* The builders. Only control_build() calls them. */
 int control_service_create(struct control *c, const struct control_request *r, struct err *e);
@@ -247,11 +252,13 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
  */
 int control_service_add(struct control *c, struct service *s, const struct service_spec *like,
 			struct err *e);
-/* Warns if the service has a local volume and nothing keeps its tasks on their nodes. */
+/* Warns about each place whose data a replacement of a task would lose or could corrupt. */
 void control_volume_warn(struct control *c, const struct service_spec *spec);
 /* Warns if `s`, as changed by an update or rollback of `old`, has sticky labels without effect. */
 void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
 			 bool rollback);
+/* Warns about the data that stays behind on a node that is being drained or removed. */
+void control_node_data_warn(struct control *c, const struct node *n, bool removed);
 /* Keeps the bindings of a service that is being removed, if all managers support that. */
 void control_sticky_keep(struct control *c, const struct service *s);
 /* Stores the volumes in a node's description as an object of their own. */

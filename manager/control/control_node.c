@@ -83,6 +83,15 @@ static int node_update_check(struct control *c, const struct node *old,
 	return 0;
 }
 
+static int drain_order_check(struct control *c, const struct control_request *r, struct err *e)
+{
+	if (r->drain_order && r->node->availability != AVAILABILITY_DRAIN)
+		return err_set(e, -EINVAL, "drainOrder applies only to the availability drain");
+	if (r->drain_order != DRAIN_ORDER_START_FIRST)
+		return 0;
+	return control_feature_need(c, FEATURE_SAFE_UPDATES, CONTROL_DRAIN_FEATURE, e);
+}
+
 int control_node_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct object *o;
@@ -91,9 +100,16 @@ int control_node_update(struct control *c, const struct control_request *r, stru
 
 	if (rc == 0)
 		rc = node_update_check(c, (const struct node *)o, r, e);
+	if (rc == 0)
+		rc = drain_order_check(c, r, e);
 	if (rc < 0)
 		return rc;
 	n = object_clone(o);
+	if (r->drain_order || r->node->availability != n->spec.availability) {
+		n->drain_starts_first = r->drain_order == DRAIN_ORDER_START_FIRST;
+		if (r->node->availability == AVAILABILITY_DRAIN)
+			control_node_data_warn(c, n, false);
+	}
 	table_done(&node_spec_table, &n->spec);
 	table_copy(&node_spec_table, &n->spec, r->node);
 	/*
@@ -184,6 +200,7 @@ int control_node_remove(struct control *c, const struct control_request *r, stru
 			"rpc error: code = FailedPrecondition desc = node %s is not down and "
 			"can't be removed: stop it first, or use --force",
 			o->id);
+	control_node_data_warn(c, n, true);
 	changes_delete(c->out, o);
 	certificate_block(c, o->id);
 	control_node_orphan(c, o->id, "the node was removed from the swarm");

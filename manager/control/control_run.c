@@ -224,6 +224,50 @@ static int run_slot_follow(struct control *c, const struct service *origin, stru
 	return 0;
 }
 
+static bool run_has_own_command(const struct one_off_request *r,
+				const struct container_spec *origin,
+				const struct container_spec *job)
+{
+	const struct container_spec a = {.command = origin->command, .args = origin->args},
+				    b = {.command = job->command, .args = job->args};
+
+	return (r->command.n || r->args.n) && !table_equal(&container_spec_table, &a, &b);
+}
+
+/*
+ * Refuses to start a sticky service's own program a second time on its data. Another command, such
+ * as a client or a backup, is the user's choice.
+ */
+static int run_writers_check(struct control *c, const struct one_off_request *r,
+			     const struct service *origin, const struct task_spec *job,
+			     struct err *e)
+{
+	const struct mount *m = mounts_storing_data(job);
+	bool runs = service_replicas(&origin->spec) > 0;
+	const struct task *t;
+	struct store_walk w;
+
+	if (!m || !service_overlap_is_unsafe(&origin->spec))
+		return 0;
+	for (store_walk_service_tasks(&w, c->view, origin->o.id);
+	     !runs && (t = store_walk_next(&w));)
+		runs = !task_is_over(t);
+	if (!runs)
+		return 0;
+	if (!run_has_own_command(r, origin->spec.task.container, job->container))
+		return err_set(
+			e, -EINVAL,
+			"cannot run the command of service %s a second time: both tasks would "
+			"write to %.100s; give another command, scale the service to 0 first, or "
+			"add the label " STICKY_OVERLAP_LABEL "=true to it",
+			origin->spec.name, m->source);
+	*LIST_ADD(&c->answer->warnings) =
+		xasprintf("the command shares %.100s with a task of service %s: it must not change "
+			  "files that this task uses",
+			  m->source, origin->spec.name);
+	return 0;
+}
+
 /* Copies the origin's image pins into the job's template, which is the last change. */
 static void run_pins_copy(struct control *c, const struct service *origin)
 {
@@ -275,6 +319,8 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	run_spec_derive(job, &origin->spec);
 	run_overrides_apply(c, run, origin->spec.task.container, job->spec.task.container);
 	rc = run_slot_follow(c, origin, &job->spec.task, e);
+	if (rc == 0)
+		rc = run_writers_check(c, run, origin, &job->spec.task, e);
 	if (rc == 0 && access_is_scoped(c->token))
 		rc = policy_service_check(c->token, c->view, &job->spec, e);
 	if (rc == 0)

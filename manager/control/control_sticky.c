@@ -17,21 +17,81 @@
 #include "model/value/labels.h"
 #include "scheduler/scheduler.h"
 
+static const char *hostname_of(const struct node *n)
+{
+	return n->description.hostname ? n->description.hostname : n->o.id;
+}
+
+/* Warns about the mounts whose data stays behind if a task moves or is replaced. */
+static void mounts_warn(struct control *c, const struct service_spec *spec)
+{
+	const struct placement *placement = spec->task.placement;
+	bool moves = spec->mode.replicated && !strmap_get(&spec->labels, STICKY_LABEL) &&
+		     (mounts_local_volume(&spec->task) || mounts_storing_data(&spec->task)) &&
+		     !(placement && placement->constraints.n &&
+		       service_has_one_node(c->view, &spec->task));
+
+	LIST_EACH (m, &spec->task.container->mounts) {
+		bool volume = mount_is_local_volume(m);
+
+		if (mount_is_anonymous(m))
+			*LIST_ADD(&c->answer->warnings) = xasprintf(
+				"service %s has an anonymous volume at %.200s: each update or "
+				"restart loses its data. Give the volume a name; if the data is "
+				"disposable, mount a tmpfs or set the label " STICKY_LABEL "=false",
+				spec->name, str_or_empty(m->target));
+		else if (moves && (volume || mount_stores_data(m)))
+			*LIST_ADD(&c->answer->warnings) = xasprintf(
+				"service %s %s %.200s: a task that moves to another node %s. Add "
+				"the label " STICKY_LABEL
+				"=true or constrain it to one node; set the "
+				"label to false if this is intended",
+				spec->name,
+				volume ? "uses the local volume" : "writes to the bind mount",
+				m->source,
+				volume ? "starts with an empty one" : "leaves that data behind");
+	}
+}
+
+/* Constraints are the user's choice of a node, so the task does not wait for such a copy. */
+static void excluded_copy_warn(struct control *c, const struct service_spec *spec)
+{
+	struct slot_copies copies = service_slot_copies(
+		c->view, &(struct service){.o.id = (char *)"", .spec = *spec}, 1);
+
+	if (copies.excluded && !copies.nodes.n)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("node %s has a volume of service %s, but the constraints exclude "
+				  "that node, so a new task starts with an empty one",
+				  hostname_of(copies.excluded), spec->name);
+	free(copies.nodes.v);
+}
+
 void control_volume_warn(struct control *c, const struct service_spec *spec)
 {
-	const char *volume = mounts_local_volume(&spec->task);
-	const struct placement *placement = spec->task.placement;
-	auto_free char *warning = NULL;
+	const struct service *old =
+		(const struct service *)store_named(c->view, KIND_SERVICE, spec->name);
+	const struct task *t;
+	char *text;
 
-	if (!volume || !spec->mode.replicated || strmap_get(&spec->labels, STICKY_LABEL) ||
-	    (placement && placement->constraints.n && service_has_one_node(c->view, &spec->task)))
+	if (service_data_is_disposable(spec))
 		return;
-	warning = xasprintf("service %s uses the local volume %.200s: a task that moves to another "
-			    "node starts with an empty one. Add the label " STICKY_LABEL
-			    "=true or constrain it to one node; set the label to false if this is "
-			    "intended",
-			    spec->name, volume);
-	strs_add(&c->answer->warnings, warning);
+	mounts_warn(c, spec);
+	/* Only nodes know an image's VOLUMEs, so this relies on a task that runs already. */
+	t = old ? service_task_with_container(c->view, old, NULL) : NULL;
+	text = t ? image_volumes_warning(spec, &t->status.container->image_volumes) : NULL;
+	if (text)
+		*LIST_ADD(&c->answer->warnings) = text;
+	if (sticky_mode_of(&spec->labels) != STICKY_OFF && !(old && sticky_node(old->sticky, 1)))
+		excluded_copy_warn(c, spec);
+	if (service_overlap_is_unsafe(spec) &&
+	    (update_starts_first(spec->update) || update_starts_first(spec->rollback)))
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s uses stop-first instead of start-first, because two tasks of a "
+			"sticky slot would write to %.200s at once. If the application supports "
+			"that, "
+			"add the label " STICKY_OVERLAP_LABEL "=true",
+			spec->name, mounts_storing_data(&spec->task)->source);
 }
 
 void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
@@ -81,13 +141,86 @@ void control_node_volumes(struct control *c, struct node *n)
 	else
 		table_copy(&sticky_volumes_table, &cur->volumes, reported);
 	table_free(&sticky_volumes_table, reported);
-	if (old ? table_equal(&sticky_volumes_table, &old->volumes, &cur->volumes)
+	if (old ? !old->restored && table_equal(&sticky_volumes_table, &old->volumes, &cur->volumes)
 		: !cur->volumes.unknown && !cur->volumes.names.n)
 		object_free(&cur->o);
 	else if (old)
 		changes_update(c->out, &old->o, &cur->o, c->now_ns);
 	else
 		changes_create(c->out, &cur->o);
+}
+
+/* ---- Draining and removing a node ---- */
+
+/* Returns a warning about a slot or task that stores data on `n`. The caller frees it. */
+static char *slot_warning(const struct store *s, const struct service *svc, uint64_t slot,
+			  const struct node *n, bool removed)
+{
+	struct bytes data = service_slot_data(s, svc, slot, n->o.id);
+	bool waits = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+	const struct mount *m = mounts_storing_data(&svc->spec.task);
+	const char *name = svc->spec.name, *host = hostname_of(n);
+	bool absent = node_volumes_state(s, n->o.id, &data) == VOLUMES_ABSENT;
+
+	free(data.p);
+	if (waits && !removed)
+		return xasprintf("%s.%" PRIu64
+				 " stops and does not move, because its slot is bound "
+				 "to node %s. It waits until the node is active again; to move it, "
+				 "copy its volumes and run `shoal service bind`",
+				 name, slot, host);
+	if (!m || (absent && removed))
+		return NULL;
+	if (waits)
+		return xasprintf(
+			"node %s has the only current data of %s.%" PRIu64 " (%.200s), which "
+			"cannot run without it. Keep the host's disk until you have copied "
+			"the data to another node and run `shoal service bind`",
+			host, name, slot, m->source);
+	if (service_data_is_disposable(&svc->spec))
+		return NULL;
+	return xasprintf("%s.%" PRIu64 " leaves its data (%.200s) on node %s: %s", name, slot,
+			 m->source, host,
+			 service_has_one_node(s, &svc->spec.task)
+				 ? "it stops, and no other node meets its constraints"
+				 : "on another node, it starts without that data");
+}
+
+static void slot_warn(struct control *c, const struct service *svc, uint64_t slot,
+		      const struct node *n, bool removed, size_t *count)
+{
+	auto_free char *text = slot_warning(c->view, svc, slot, n, removed);
+
+	if (text && ++*count <= LIMIT_NODE_WARNINGS)
+		strs_add(&c->answer->warnings, text);
+}
+
+/* A removal concerns all slots that are bound to the node, and a drain only those with a task. */
+void control_node_data_warn(struct control *c, const struct node *n, bool removed)
+{
+	const struct service *svc;
+	struct store_search search;
+	const struct task *t;
+	struct store_walk w;
+	size_t count = 0;
+
+	store_search_start(&search, c->view,
+			   store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	while (removed && (svc = store_search_next(&search)))
+		for (size_t i = 0; svc->sticky && !svc->pending_delete && i < svc->sticky->slots.n;
+		     i++)
+			if (strcmp(str_or_empty(svc->sticky->slots.v[i].node), n->o.id) == 0)
+				slot_warn(c, svc, svc->sticky->slots.v[i].slot, n, true, &count);
+	for (store_walk_node_tasks(&w, c->view, n->o.id); (t = store_walk_next(&w));) {
+		svc = store_service(c->view, t->service);
+		if (svc && !svc->pending_delete && svc->spec.mode.replicated &&
+		    (removed ? !svc->sticky && !task_is_over(t) : task_is_live(t)))
+			slot_warn(c, svc, t->slot, n, removed, &count);
+	}
+	if (count > LIMIT_NODE_WARNINGS)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("%zu more tasks have data on node %s",
+				  count - LIMIT_NODE_WARNINGS, hostname_of(n));
 }
 
 /* ---- Binding a slot ---- */
@@ -155,24 +288,53 @@ static int target_resolve(const struct store *s, const char *ref, const struct n
 	return rc;
 }
 
+/* Returns the slot's node if it is another host than `n` and may have data, or else NULL. */
+static const struct node *bind_origin(const struct store *s, const struct service *svc,
+				      uint64_t slot, const struct node *n)
+{
+	const char *id = sticky_node(svc->sticky, slot);
+	const struct node *from = id ? store_node(s, id) : NULL;
+	struct bytes data;
+	bool absent;
+
+	if (!from || strcmp(hostname_of(from), hostname_of(n)) == 0 ||
+	    !mounts_storing_data(&svc->spec.task))
+		return NULL;
+	data = service_slot_data(s, svc, slot, id);
+	absent = node_volumes_state(s, id, &data) == VOLUMES_ABSENT;
+	free(data.p);
+	return absent ? NULL : from;
+}
+
 static void bind_warn(struct control *c, const struct service *svc, uint64_t slot,
 		      const struct node *n)
 {
 	struct bytes volumes = service_slot_volumes(c->view, svc, slot, n->o.id);
-	const char *name = n->description.hostname ? n->description.hostname : n->o.id;
+	bool empty = node_volumes_state(c->view, n->o.id, &volumes) == VOLUMES_ABSENT;
+	const struct node *from = bind_origin(c->view, svc, slot, n);
+	const char *name = hostname_of(n);
 
-	if (node_volumes_state(c->view, n->o.id, &volumes) == VOLUMES_ABSENT)
+	if (empty)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("node %s has reported no volume of %s.%" PRIu64
 				  ": no data is copied, so the task starts with empty volumes",
 				  name, svc->spec.name, slot);
+	if (from)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"the data of %s.%" PRIu64 " stays on node %s%s%s%s", svc->spec.name, slot,
+			hostname_of(from), empty ? "" : ", so the copy on node ", empty ? "" : name,
+			empty ? ": keep it until you no longer need it"
+			      : " is outdated unless you made it after the task had stopped");
 	if (n->status.state != NODE_READY || n->spec.availability != AVAILABILITY_ACTIVE)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("node %s takes no tasks until it is ready and active", name);
 	free(volumes.p);
 }
 
-/* The sticky controller moves the slot's task. Binding a slot to its own node moves nothing. */
+/*
+ * The sticky controller moves the slot's task. Binding a slot to its own node moves nothing, but
+ * accepts the volumes that the node has now.
+ */
 int control_service_bind(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct service *old;
@@ -180,6 +342,7 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	const struct object *o;
 	struct sticky_slot *slot;
 	struct service *svc;
+	bool moves;
 	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
 
 	if (rc < 0)
@@ -209,11 +372,12 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	table_free(&sticky_status_table, svc->sticky);
 	svc->sticky = service_sticky_derive(c->view, old);
 	slot = sticky_slot_put(svc->sticky, r->slot);
-	if (slot->removed || strcmp(str_or_empty(slot->node), n->o.id) != 0) {
-		table_done(&sticky_slot_table, slot);
-		*slot = (struct sticky_slot){
-			.slot = r->slot, .node = xstrdup(n->o.id), .requested = true};
-	}
+	moves = slot->requested || slot->removed || strcmp(str_or_empty(slot->node), n->o.id) != 0;
+	table_done(&sticky_slot_table, slot);
+	*slot = (struct sticky_slot){.slot = r->slot,
+				     .node = xstrdup(n->o.id),
+				     .requested = moves,
+				     .takeover = store_takeover(c->view)};
 	changes_update(c->out, o, &svc->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	bind_warn(c, old, r->slot, n);

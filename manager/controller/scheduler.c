@@ -188,7 +188,7 @@ static void group_explain(struct pending_group *p, struct controller_step *step,
 			step->behind = true;
 			return;
 		}
-		if (task_is_pending(t) && (with_node || (!t->node && !slot_node(step, t))))
+		if (task_is_pending(t) && (with_node || (!t->node && !task_is_tied(step, t))))
 			task_explain(step, t, reason, why);
 		if (step->out->n == before) /* a change may yet be lost */
 			p->unexplained = entry->next;
@@ -231,7 +231,7 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 		choice_log(c, step, tasks[i], nodes[i], i);
 	}
 	for (size_t i = 0; placed == 0 && i < n && controller_fits(step, start); i++)
-		if (p->has_held || slot_node(step, tasks[i]))
+		if (p->has_held || task_is_tied(step, tasks[i]))
 			task_explain(step, tasks[i], scheduler_refusal(c->s), buf_text(&why));
 	if (placed == 0 && !p->has_held) /* otherwise the rest are explained in a later step */
 		group_explain(p, step, scheduler_refusal(c->s), buf_text(&why), false, start);
@@ -448,6 +448,7 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	size_t len;
 
 	c->rules_changed |= c->any_rules;
+	c->freed |= old && old->sticky; /* its bindings decide whose copies the volumes are */
 	c->freed |= old && quota_of_service(s, old) != quota_of_service(s, cur);
 	if ((old && affinity_is_set(&old->spec)) || (cur && affinity_is_set(&cur->spec)))
 		c->any_rules = store_has_affinity(s);
@@ -479,6 +480,25 @@ static void scheduler_quota_event(struct controller *controller, const struct st
 				  const struct quota *old, const struct quota *cur)
 {
 	container_of(controller, struct controller_scheduler, controller)->freed = true;
+}
+
+/* A sticky task may be waiting for a report. */
+static void scheduler_volumes_event(struct controller *controller, const struct store *s,
+				    const struct node_volumes *old, const struct node_volumes *cur)
+{
+	struct controller_scheduler *c =
+		container_of(controller, struct controller_scheduler, controller);
+	struct pending_group *g, *next;
+
+	HASH_ITER (hh, c->groups, g, next) {
+		auto_free char *id = xstrndup(g->key, strcspn(g->key, "."));
+		const struct service *svc = store_service(s, id);
+
+		if (!svc || !svc->sticky)
+			continue;
+		str_set(&g->explanation, NULL);
+		(void)idset_add(&c->fresh, g->key);
+	}
 }
 
 static void scheduler_begin(struct controller *controller)
@@ -519,6 +539,7 @@ static const struct controller_class scheduler_class = {
 	.node = scheduler_node_event,
 	.service = scheduler_service_event,
 	.quota = scheduler_quota_event,
+	.node_volumes = scheduler_volumes_event,
 	.step = scheduler_step,
 	.advance = scheduler_advance,
 };

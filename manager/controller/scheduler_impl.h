@@ -31,8 +31,8 @@ void task_explain(struct controller_step *step, const struct task *t, const char
 /* ---- scheduler_sticky.c ---- */
 
 bool service_is_sticky(const struct service *svc);
-/* Returns the node that sticky placement has recorded for the task's slot, or NULL. */
-const char *slot_node(const struct controller_step *step, const struct task *t);
+/* Returns whether a binding or a copy of its data may give the task a reason of its own to wait. */
+bool task_is_tied(const struct controller_step *step, const struct task *t);
 /* Places the task on its slot's node or makes it wait. Returns false if it may go anywhere. */
 bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 		       const struct sched_group *g, const struct service *svc,

@@ -1,12 +1,18 @@
 /*
  * The scheduler controller's placement of tasks in sticky slots (model/value/sticky.h).
+ *
+ * A slot without a binding goes to the only node that reports a copy of its data. A task waits for
+ * the user whenever it could start on an empty or outdated copy, unless its label is `prefer`.
  */
 #include <inttypes.h>
 #include <string.h>
 
 #include "manager/controller/scheduler_impl.h"
+#include "manager/rules/service_sticky.h"
 #include "model/problem/reason.h"
 #include "model/value/labels.h"
+
+#define NAMED_NODES 3 /* nodes that an explanation lists */
 
 /* Bindings outlast the label while the update that removes it is open, as if it were `prefer`. */
 bool service_is_sticky(const struct service *svc)
@@ -14,11 +20,18 @@ bool service_is_sticky(const struct service *svc)
 	return svc->sticky || sticky_mode_of(&svc->spec.labels) != STICKY_OFF;
 }
 
-const char *slot_node(const struct controller_step *step, const struct task *t)
+bool task_is_tied(const struct controller_step *step, const struct task *t)
 {
 	const struct service *svc = store_service(step->store, t->service);
+	struct slot_copies copies;
 
-	return svc ? sticky_node(svc->sticky, t->slot) : NULL;
+	if (!svc || !service_is_sticky(svc))
+		return false;
+	if (sticky_node(svc->sticky, t->slot))
+		return true;
+	copies = service_slot_copies(step->store, svc, t->slot);
+	free(copies.nodes.v);
+	return copies.nodes.n || copies.silent;
 }
 
 /* Returns whether an earlier task of the slot still holds ports or resources on the node. */
@@ -43,29 +56,174 @@ static const char *node_obstacle(const struct node *n, const char *why)
 	return n->spec.availability == AVAILABILITY_DRAIN ? "it is drained" : why;
 }
 
+static const char *node_name(const struct store *s, const char *id)
+{
+	const struct node *n = store_node(s, id);
+
+	return n && n->description.hostname ? n->description.hostname : id;
+}
+
+static void copies_list(const struct store *s, const struct slot_copies *copies, struct buf *ret)
+{
+	for (size_t i = 0; i < MIN_OF(copies->nodes.n, (size_t)NAMED_NODES); i++)
+		(void)buf_addf(ret, "%s%.64s", i ? ", " : "",
+			       node_name(s, copies->nodes.v[i]->o.id));
+	if (copies->nodes.n > NAMED_NODES)
+		(void)buf_addf(ret, " and %zu more", copies->nodes.n - NAMED_NODES);
+}
+
+/* Returns whether the node of a bound slot no longer reports a volume that it has had. */
+static bool slot_has_lost_data(const struct store *s, const struct service *svc,
+			       const struct sticky_slot *slot)
+{
+	const struct bytes *has = node_volumes_reported(s, slot->node);
+	struct bytes lost = has ? sticky_digest_select(&slot->seen, has, false) : (struct bytes){0};
+	struct bytes data = lost.n ? service_slot_data(s, svc, slot->slot, slot->node) : lost;
+	bool ret = sticky_digests_intersect(&lost, &data);
+
+	free(lost.p);
+	free(data.p);
+	return ret;
+}
+
+/* Returns true, and says why, if the node of a bound slot may lack its current data. */
+static bool binding_is_doubtful(const struct store *s, const struct service *svc,
+				const struct sticky_slot *slot, struct buf *why)
+{
+	const char *name = node_name(s, slot->node);
+	struct slot_copies copies;
+
+	if (slot_has_lost_data(s, svc, slot)) {
+		(void)buf_addf(why, "node %.64s no longer has a volume that this slot had there",
+			       name);
+		return true;
+	}
+	if (slot->takeover == store_takeover(s))
+		return false;
+	copies = service_slot_copies(s, svc, slot->slot);
+	if (copies.nodes.n > 1 ||
+	    (copies.nodes.n && strcmp(copies.nodes.v[0]->o.id, slot->node) != 0)) {
+		(void)buf_addf(why,
+			       "the swarm's state was restored, so the slot may have left node "
+			       "%.64s since; its volumes exist on ",
+			       name);
+		copies_list(s, &copies, why);
+	} else if (copies.silent) {
+		(void)buf_addf(why,
+			       "the swarm's state was restored, and node %.64s, which may have "
+			       "newer data, has not reported its volumes yet",
+			       node_name(s, copies.silent->o.id));
+	}
+	free(copies.nodes.v);
+	return why->len > 0;
+}
+
+/* Returns whether this step has given the node's copy to another slot, which is not bound yet. */
+static bool copy_is_taken(const struct controller_step *step, const struct service *svc,
+			  const struct task *t, const char *node)
+{
+	struct bytes own = service_slot_data(step->store, svc, t->slot, node);
+	bool ret = false;
+
+	for (size_t i = 0; !ret && i < step->out->n; i++) {
+		const struct task *other = (const struct task *)step->out->v[i].object;
+		struct bytes theirs;
+
+		if (step->out->v[i].kind != KIND_TASK || !other || other->slot == t->slot ||
+		    strcmp(other->service, t->service) != 0 ||
+		    strcmp(str_or_empty(other->node), node) != 0)
+			continue;
+		theirs = service_slot_data(step->store, svc, other->slot, node);
+		ret = sticky_digests_intersect(&own, &theirs);
+		free(theirs.p);
+	}
+	free(own.p);
+	return ret;
+}
+
+/* Returns the only node with the data of an unbound slot, or NULL. Sets `why` if it must wait. */
+static const char *copy_choose(const struct controller_step *step, const struct service *svc,
+			       const struct task *t, struct buf *why)
+{
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
+	struct slot_copies copies = service_slot_copies(step->store, svc, t->slot);
+	const char *ret = NULL;
+	size_t n = 0;
+
+	LIST_EACH (node, &copies.nodes)
+		if ((!slot || !slot->released || node_keeps_tasks(*node)) &&
+		    !copy_is_taken(step, svc, t, (*node)->o.id))
+			copies.nodes.v[n++] = *node;
+	copies.nodes.n = n;
+	if (copies.silent && copies.silent->status.state != NODE_DOWN) {
+		(void)buf_addf(why,
+			       "the swarm's state was restored, and node %.64s has not reported "
+			       "its volumes yet",
+			       node_name(step->store, copies.silent->o.id));
+	} else if (n == 1) {
+		ret = copies.nodes.v[0]->o.id;
+	} else if (n && !svc->sticky->fresh) {
+		(void)buf_adds(why, "several nodes have volumes of this slot: ");
+		copies_list(step->store, &copies, why);
+	}
+	free(copies.nodes.v);
+	return ret;
+}
+
+static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
+			      const struct service *svc, const struct task *t, const char *id,
+			      const char *why)
+{
+	const struct node *n = store_node(step->store, id);
+	bool affinity =
+		node_keeps_tasks(n) && strcmp(scheduler_refusal(c->s), REASON_AFFINITY) == 0;
+	auto_free char *text = xasprintf(
+		"waiting for node %s, which has the volumes of this slot: %s. %sTo use another "
+		"node without that data, run `shoal service bind %s.%" PRIu64 " NODE`%s",
+		node_name(step->store, id), node_obstacle(n, why),
+		affinity ? "Change the rule, or move the other service with `shoal service update "
+			   "--force`. "
+			 : "",
+		svc->spec.name, t->slot,
+		sticky_node(svc->sticky, t->slot) ? ", or give the label " STICKY_RESET_LABEL
+						    " a new value"
+						  : "");
+
+	task_explain(step, t, affinity ? REASON_AFFINITY : REASON_STICKY_NODE, text);
+}
+
 bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 		       const struct sched_group *g, const struct service *svc, const struct task *t)
 {
-	const char *id = sticky_node(svc->sticky, t->slot);
-	const struct node *n = id ? store_node(step->store, id) : NULL;
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
+	bool always = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
-	auto_free char *text = NULL;
+	auto_buf doubt = BUF_INIT(SCHED_WHY_MAX);
+	const char *id = slot && slot->node ? slot->node : copy_choose(step, svc, t, &doubt);
+	const struct node *n = id ? store_node(step->store, id) : NULL;
 
+	if (always && (doubt.len || (n && slot && slot->node &&
+				     binding_is_doubtful(step->store, svc, slot, &doubt)))) {
+		auto_free char *text = xasprintf(
+			"waiting for its data: %s. Choose the node whose volumes it is to use, "
+			"even "
+			"if they are empty, with `shoal service bind %s.%" PRIu64 " NODE`",
+			buf_text(&doubt), svc->spec.name, t->slot);
+
+		task_explain(step, t, REASON_STICKY_DATA, text);
+		return true;
+	}
 	if (!id)
 		return false;
 	if (n && scheduler_place_on(c->s, g, id, &why)) {
 		task_assign(c, step, t, id, scheduler_given(c->s, 0));
-		decision_log(step, &t->o, "is assigned to node %s, to which its slot is bound", id);
+		decision_log(step, &t->o, "is assigned to node %s, %s", id,
+			     slot && slot->node ? "to which its slot is bound"
+						: "which has its volumes");
 		return true;
 	}
-	if (sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS &&
-	    (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))
+	if (!always && (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))
 		return false;
-	text = xasprintf("waiting for node %s, which has the volumes of this slot: %s. To use "
-			 "another node, run `shoal service bind %s.%" PRIu64
-			 " NODE`, or give the label " STICKY_RESET_LABEL " a new value",
-			 n && n->description.hostname ? n->description.hostname : id,
-			 node_obstacle(n, buf_text(&why)), svc->spec.name, t->slot);
-	task_explain(step, t, REASON_STICKY_NODE, text);
+	node_wait_explain(c, step, svc, t, id, buf_text(&why));
 	return true;
 }

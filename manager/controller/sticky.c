@@ -8,6 +8,9 @@
  *
  * A binding from a removed service (model/swarm/bindings.h) is released once its node reports that
  * it has none of the slot's volumes.
+ *
+ * It also records what the scheduler needs to tell whether a node has a slot's data: the volumes
+ * that the node has had, and whether the binding has held since the latest take-over.
  */
 #include <string.h>
 
@@ -53,11 +56,13 @@ static bool binding_is_obsolete(const struct controller_step *step, struct stick
 	return false;
 }
 
-/* Releases the obsolete bindings of the carrier `id`. Returns true if any slot is still bound. */
+/*
+ * Releases the obsolete bindings of the carrier `id`, and examines it again at `due` at the latest.
+ * Returns true if any slot is still bound.
+ */
 static bool bindings_prune(struct controller_sticky *c, const struct controller_step *step,
-			   const char *id, struct sticky_status *status, bool expires)
+			   const char *id, struct sticky_status *status, bool expires, int64_t due)
 {
-	int64_t due = INT64_MAX;
 	bool bound = false;
 
 	LIST_EACH (slot, &status->slots) {
@@ -78,7 +83,7 @@ static void kept_step(struct controller_sticky *c, struct controller_step *step,
 		      const struct bindings *kept)
 {
 	struct bindings *edit = object_clone(&kept->o);
-	bool bound = bindings_prune(c, step, kept->o.id, &edit->status, true);
+	bool bound = bindings_prune(c, step, kept->o.id, &edit->status, true, INT64_MAX);
 
 	if (bound && !table_equal(&sticky_status_table, &edit->status, &kept->status)) {
 		changes_update(step->out, &kept->o, &edit->o, step->now_ns);
@@ -136,6 +141,74 @@ static void slot_follow(struct controller_step *step, const struct service *svc,
 		     slot->node);
 }
 
+/* Adds the volumes that the slot's node reports to those that it has had. */
+static void slot_volumes_note(const struct store *s, const struct service *svc,
+			      struct sticky_slot *slot)
+{
+	const struct bytes *has = node_volumes_reported(s, slot->node);
+	struct bytes data, lacks, never;
+
+	if (!has)
+		return;
+	data = service_slot_data(s, svc, slot->slot, slot->node);
+	lacks = sticky_digest_select(&data, has, false);
+	never = sticky_digest_select(&lacks, &slot->seen, false);
+	free(slot->seen.p);
+	slot->seen = sticky_digest_select(&data, &never, false);
+	free(data.p);
+	free(lacks.p);
+	free(never.p);
+}
+
+/*
+ * After a take-over, a binding holds if its task is still live once its node has had time to report
+ * it. Returns when the next one is due, or INT64_MAX.
+ */
+static int64_t bindings_confirm(const struct controller_step *step, const struct service *svc,
+				struct sticky_status *status)
+{
+	uint64_t takeover = store_takeover(step->store);
+	int64_t next = INT64_MAX;
+	const struct task *t;
+	struct store_walk w;
+
+	store_walk_service_tasks(&w, step->store, svc->o.id);
+	while (takeover && (t = store_walk_next(&w))) {
+		const struct sticky_slot *slot = sticky_slot_find(status, t->slot);
+		const struct node_volumes *report;
+		int64_t due;
+
+		if (!slot || !slot->node || slot->takeover == takeover || !task_is_live(t) ||
+		    strcmp(str_or_empty(t->node), slot->node) != 0)
+			continue;
+		report = (const struct node_volumes *)store_get(step->store, KIND_NODE_VOLUMES,
+								t->node);
+		if (report && report->restored)
+			continue;
+		due = (report ? report->o.updated : 0) + LIMIT_STICKY_REPORT_MS * NS_PER_MS;
+		if (step->now_ns >= due)
+			sticky_slot_put(status, t->slot)->takeover = takeover;
+		else
+			next = MIN_OF(next, due);
+	}
+	return next;
+}
+
+/* Volumes that appear before a new service's first task is placed come from other services. */
+static bool service_is_fresh(const struct store *s, const struct service *svc,
+			     const struct sticky_status *status)
+{
+	struct slot_copies copies;
+
+	if (status->slots.n || !service_replicas(&svc->spec))
+		return false;
+	if (svc->sticky)
+		return svc->sticky->fresh;
+	copies = service_slot_copies(s, svc, 1);
+	free(copies.nodes.v);
+	return !copies.nodes.n && !copies.silent;
+}
+
 /* An update that removes the label keeps the bindings until it ends, because it may roll back. */
 static bool service_is_bound(const struct service *svc)
 {
@@ -151,8 +224,12 @@ static void sticky_service_step(struct controller_sticky *c, struct controller_s
 
 	if (service_is_bound(svc)) {
 		status = service_sticky_derive(step->store, svc);
-		(void)bindings_prune(c, step, svc->o.id, status, false);
+		status->fresh = service_is_fresh(step->store, svc, status);
+		(void)bindings_prune(c, step, svc->o.id, status, false,
+				     bindings_confirm(step, svc, status));
 		LIST_EACH (slot, &status->slots) {
+			if (slot->node && !slot->removed)
+				slot_volumes_note(step->store, svc, slot);
 			if (!slot->requested || !controller_fits(step, start))
 				continue;
 			slot_follow(step, svc, slot);
@@ -250,6 +327,17 @@ static void sticky_bindings_event(struct controller *controller, const struct st
 	(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
 }
 
+static void node_services_touch(struct controller *controller, const struct store *s,
+				const char *node)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_node_tasks(&w, s, node); (t = store_walk_next(&w));)
+		if (!t->global)
+			service_touch(controller, store_service(s, t->service));
+}
+
 static void sticky_volumes_event(struct controller *controller, const struct store *s,
 				 const struct node_volumes *old, const struct node_volumes *cur)
 {
@@ -259,6 +347,8 @@ static void sticky_volumes_event(struct controller *controller, const struct sto
 	c->reports = true;
 	if (cur && !store_node(s, cur->o.id))
 		(void)idset_add(&c->dirty, cur->o.id);
+	else if (cur)
+		node_services_touch(controller, s, cur->o.id);
 }
 
 static void sticky_task_event(struct controller *controller, const struct store *s,
@@ -273,8 +363,6 @@ static void sticky_node_event(struct controller *controller, const struct store 
 {
 	struct controller_sticky *c =
 		container_of(controller, struct controller_sticky, controller);
-	const struct task *t;
-	struct store_walk w;
 
 	if (!old)
 		return;
@@ -282,12 +370,9 @@ static void sticky_node_event(struct controller *controller, const struct store 
 		(void)idset_add(&c->dirty, old->o.id);
 	c->reports |= !cur || old->status.state != cur->status.state ||
 		      old->description.feature_level != cur->description.feature_level;
-	if (node_keeps_tasks(old) || !node_keeps_tasks(cur))
-		return;
 	/* Rebind a released slot if its task survived while the node was unavailable. */
-	for (store_walk_node_tasks(&w, s, cur->o.id); (t = store_walk_next(&w));)
-		if (task_is_live(t))
-			service_touch(controller, store_service(s, t->service));
+	if (!node_keeps_tasks(old) && node_keeps_tasks(cur))
+		node_services_touch(controller, s, cur->o.id);
 }
 
 static void sticky_end(struct controller *controller)

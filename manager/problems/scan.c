@@ -12,6 +12,7 @@
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
+#include "manager/problems/volume_problems.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/store/idset.h"
 #include "model/problem/reason.h"
@@ -156,6 +157,7 @@ static void scan_service(struct problem_scan *s, const struct service *svc)
 	if (!scan_selects(s, svc))
 		return;
 	route_problems(s->view, svc, s->now_ns, &s->sink);
+	volume_problems(s->view, svc, &s->visits, &s->sink);
 	s->survey = (struct service_survey){
 		.store = s->view, .service = svc, .now_ns = s->now_ns, .nodes_lost = s->nodes_lost};
 }

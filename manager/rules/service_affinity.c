@@ -87,18 +87,37 @@ int service_affinity_check(const struct store *view, const struct service_spec *
 	return rc;
 }
 
+/*
+ * Adds a rule about `other`, which may be NULL, and takes `text`. A sticky slot keeps its node from
+ * the services that avoid it while it has no task, unless it was scaled away and others remain.
+ */
+static void rule_add(struct sched_rules *rules, const struct service *s, int kind,
+		     const struct service *other, char *text)
+{
+	struct sched_rule *rule = LIST_ADD(rules);
+
+	*rule = (struct sched_rule){
+		.kind = kind, .service = other ? other->o.id : NULL, .text = text};
+	if (kind != SCHED_AVOID || !other || strcmp(other->o.id, s->o.id) == 0 ||
+	    other->pending_delete || sticky_mode_of(&other->spec.labels) != STICKY_ALWAYS)
+		return;
+	rule->bindings = other->sticky;
+	rule->last_slot =
+		service_replicas(&other->spec) ? service_replicas(&other->spec) : UINT64_MAX;
+}
+
 /* All who see `s` can read a rule's text, so it does not name a service of another stack. */
 static void affinity_reverse_add(const struct service *s, const struct service *other,
 				 struct sched_rules *ret)
 {
 	if (affinity_names(&other->spec, false, &s->spec))
-		*LIST_ADD(ret) = (struct sched_rule){SCHED_NEEDED_BY, other->o.id, NULL};
+		rule_add(ret, s, SCHED_NEEDED_BY, other, NULL);
 	if (affinity_names(&other->spec, true, &s->spec))
-		*LIST_ADD(ret) = (struct sched_rule){
-			SCHED_AVOID, other->o.id,
+		rule_add(
+			ret, s, SCHED_AVOID, other,
 			affinity_same_stack(&s->spec, &other->spec)
 				? xasprintf(AFFINITY_AVOID_LABEL " of service %s", other->spec.name)
-				: xstrdup(AFFINITY_AVOID_LABEL " of a service outside this stack")};
+				: xstrdup(AFFINITY_AVOID_LABEL " of a service outside this stack"));
 }
 
 void service_affinity_rules(const struct store *view, const struct service *s,
@@ -109,12 +128,10 @@ void service_affinity_rules(const struct store *view, const struct service *s,
 	struct store_search w;
 
 	(void)affinity_read(&s->spec, &a, NULL);
-	LIST_EACH (rule, &a) {
-		other = affinity_target(view, &s->spec, rule);
-		*LIST_ADD(ret) = (struct sched_rule){
-			rule->avoid ? SCHED_AVOID : SCHED_WITH, other ? other->o.id : NULL,
-			xasprintf("%s=%s", affinity_label(rule), rule->service)};
-	}
+	LIST_EACH (rule, &a)
+		rule_add(ret, s, rule->avoid ? SCHED_AVOID : SCHED_WITH,
+			 affinity_target(view, &s->spec, rule),
+			 xasprintf("%s=%s", affinity_label(rule), rule->service));
 	affinity_done(&a);
 	store_search_start(
 		&w, view,

@@ -8,12 +8,15 @@
 #include <string.h>
 
 #include "base/crypt/crypto.h"
+#include "base/limits/swarm/problems.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/store/store_index.h"
 #include "scheduler/scheduler.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
 #include "model/service/placeholder.h"
+#include "model/service/schedule.h"
 #include "model/value/labels.h"
 
 #define HALF_ID_LEN 24 /* characters of each of the two hashes in an ID of KIND_BINDINGS */
@@ -47,10 +50,18 @@ static void evidence_collect(const struct store *s, const struct service *svc,
 	}
 }
 
-static void binding_set(struct sticky_slot *slot, const char *node)
+/* Binds the slot to `node`, or releases it. What is known about an unchanged node is kept. */
+static void binding_set(const struct store *s, struct sticky_slot *slot, const char *node)
 {
-	struct sticky_slot set = {.slot = slot->slot, .node = xstrdup(node)};
+	struct sticky_slot set = {.slot = slot->slot,
+				  .node = xstrdup(node),
+				  .released = !node,
+				  .takeover = store_takeover(s)};
 
+	if (node && strcmp(node, str_or_empty(slot->node)) == 0) {
+		set.seen = (struct bytes){TAKE_PTR(slot->seen.p), slot->seen.n};
+		set.takeover = slot->takeover;
+	}
 	table_done(&sticky_slot_table, slot);
 	*slot = set;
 }
@@ -68,15 +79,16 @@ struct sticky_status *service_sticky_derive(const struct store *s, const struct 
 		if (slot->slot > LIMIT_STICKY_SLOTS)
 			continue;
 		if (!slot->requested && (known[slot->slot].live || release))
-			binding_set(slot,
+			binding_set(s, slot,
 				    known[slot->slot].live ? known[slot->slot].live->node : NULL);
 		known[slot->slot].newest = NULL;
 	}
 	for (uint64_t i = 0; i <= LIMIT_STICKY_SLOTS; i++)
 		if (known[i].newest)
-			binding_set(sticky_slot_put(status, i), known[i].live ? known[i].live->node
-								: release     ? NULL
-									  : known[i].newest->node);
+			binding_set(s, sticky_slot_put(status, i),
+				    known[i].live ? known[i].live->node
+				    : release     ? NULL
+						  : known[i].newest->node);
 	return status;
 }
 
@@ -96,26 +108,66 @@ bool service_overlap_is_unsafe(const struct service_spec *spec)
 	       !label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true");
 }
 
-enum volumes_state node_volumes_state(const struct store *s, const char *node,
-				      const struct bytes *volumes)
+static bool spec_asks_for_overlap(const struct service_spec *spec)
 {
+	return label_is(&spec->labels, STICKY_OVERLAP_LABEL, "true") ||
+	       (!service_overlap_is_unsafe(spec) &&
+		(service_is_job(spec) ? schedule_allows_overlap(spec)
+				      : update_starts_first(spec->update) ||
+						update_starts_first(spec->rollback)));
+}
+
+enum task_overlap service_task_overlap(const struct service *svc, const struct task *t)
+{
+	if (!svc || !mounts_storing_data(&svc->spec.task))
+		return TASK_OVERLAP_UNKNOWN; /* a task of an earlier template may still have some */
+	return spec_asks_for_overlap(&svc->spec) ||
+			       (t->move && !service_overlap_is_unsafe(&svc->spec))
+		       ? TASK_OVERLAP_ALLOWED
+		       : TASK_OVERLAP_FORBIDDEN;
+}
+
+bool service_overlap_changed(const struct service *old, const struct service *cur)
+{
+	return old && old->spec_version != cur->spec_version &&
+	       mounts_storing_data(&cur->spec.task) &&
+	       spec_asks_for_overlap(&old->spec) != spec_asks_for_overlap(&cur->spec);
+}
+
+uint64_t store_takeover(const struct store *s)
+{
+	const struct cluster *cluster = store_cluster(s);
+
+	return cluster ? cluster->generation.takeover : 0;
+}
+
+const struct bytes *node_volumes_reported(const struct store *s, const char *node)
+{
+	static const struct bytes none;
 	const struct node *n = store_node(s, node);
 	const struct node_volumes *report =
 		(const struct node_volumes *)store_get(s, KIND_NODE_VOLUMES, node);
 	const struct sticky_volumes *has = report ? &report->volumes : NULL;
 
-	if (!volumes->n || !n || n->description.feature_level < FEATURE_STICKY_BINDINGS)
-		return VOLUMES_UNKNOWN;
+	if (!n || n->description.feature_level < FEATURE_STICKY_BINDINGS)
+		return NULL;
 	if (n->description.volumes) /* an older leader received the latest report */
 		has = n->description.volumes;
-	if (has && has->unknown)
-		return VOLUMES_UNKNOWN;
-	return has && sticky_digests_intersect(volumes, &has->names) ? VOLUMES_PRESENT
-								     : VOLUMES_ABSENT;
+	return !has ? &none : has->unknown ? NULL : &has->names;
 }
 
-struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,
-				  const char *node)
+enum volumes_state node_volumes_state(const struct store *s, const char *node,
+				      const struct bytes *volumes)
+{
+	const struct bytes *has = volumes->n ? node_volumes_reported(s, node) : NULL;
+
+	if (!has)
+		return VOLUMES_UNKNOWN;
+	return sticky_digests_intersect(volumes, has) ? VOLUMES_PRESENT : VOLUMES_ABSENT;
+}
+
+static struct bytes slot_digest(const struct store *s, const struct service *svc, uint64_t slot,
+				const char *node, bool writable)
 {
 	struct placeholders values = {
 		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
@@ -127,17 +179,121 @@ struct bytes service_slot_volumes(const struct store *s, const struct service *s
 	LIST_EACH (m, &svc->spec.task.container->mounts) {
 		auto_free char *name = NULL;
 
-		if (!mount_is_local_volume(m))
+		if (!mount_is_local_volume(m) || (writable && m->read_only))
 			continue;
 		if (ret.n == (size_t)LIMIT_STICKY_VOLUMES * STICKY_HASH_LEN ||
 		    placeholders_expand(m->source, &values, &name, NULL) < 0 ||
 		    !sticky_volume_is_reported(name)) {
+			if (writable) /* the others still show where the data is */
+				continue;
 			free(ret.p);
 			return (struct bytes){0};
 		}
 		sticky_digest_add(&ret, name);
 	}
 	return ret;
+}
+
+struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,
+				  const char *node)
+{
+	return slot_digest(s, svc, slot, node, false);
+}
+
+struct bytes service_slot_data(const struct store *s, const struct service *svc, uint64_t slot,
+			       const char *node)
+{
+	return slot_digest(s, svc, slot, node, true);
+}
+
+/* Removes the volumes of a slot on the node from `digest`. */
+static void slot_subtract(const struct store *s, const struct service *svc, uint64_t slot,
+			  const char *node, struct bytes *digest)
+{
+	struct bytes theirs = service_slot_data(s, svc, slot, node);
+	struct bytes rest = sticky_digest_select(digest, &theirs, false);
+
+	free(theirs.p);
+	free(digest->p);
+	*digest = rest;
+}
+
+/* Returns whether the node has one of `volumes` that no other sticky slot there writes to. */
+static bool node_has_copy(const struct store *s, const struct service *svc, uint64_t slot,
+			  const char *node, const struct bytes *volumes)
+{
+	const struct bytes *has = node_volumes_reported(s, node);
+	struct bytes found = has ? sticky_digest_select(volumes, has, true) : (struct bytes){0};
+	const struct service *other;
+	struct store_search w;
+
+	if (found.n)
+		store_search_start(&w, s,
+				   store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	while (found.n && (other = store_search_next(&w))) {
+		if (!other->sticky || other->pending_delete)
+			continue;
+		LIST_EACH (bound, &other->sticky->slots)
+			if (bound->node && strcmp(bound->node, node) == 0 &&
+			    (strcmp(other->o.id, svc->o.id) != 0 || bound->slot != slot))
+				slot_subtract(s, other, bound->slot, node, &found);
+	}
+	free(found.p);
+	return found.n > 0;
+}
+
+struct slot_copies service_slot_copies(const struct store *s, const struct service *svc,
+				       uint64_t slot)
+{
+	struct slot_copies ret = {0};
+	struct bytes volumes = {0};
+	const struct node_volumes *report;
+	bool per_node = false;
+	struct store_walk w;
+
+	if (!mounts_local_volume(&svc->spec.task))
+		return ret;
+	LIST_EACH (m, &svc->spec.task.container->mounts)
+		per_node |= strstr(str_or_empty(m->source), ".Node") != NULL;
+	for (store_walk_kind(&w, s, KIND_NODE_VOLUMES); (report = store_walk_next(&w));) {
+		const struct node *n = store_node(s, report->o.id);
+		bool silent = n && report->restored && !n->description.volumes;
+
+		if (n && (per_node || !volumes.n)) {
+			free(volumes.p);
+			volumes = service_slot_data(s, svc, slot, n->o.id);
+		}
+		if (!n || !volumes.n)
+			continue;
+		if (silent && scheduler_allows(&svc->spec.task, n) &&
+		    (!ret.silent || n->status.state != NODE_DOWN))
+			ret.silent = n;
+		if (!node_has_copy(s, svc, slot, n->o.id, &volumes))
+			continue;
+		if (scheduler_allows(&svc->spec.task, n))
+			*LIST_ADD(&ret.nodes) = n;
+		else
+			ret.excluded = n;
+	}
+	free(volumes.p);
+	return ret;
+}
+
+const struct task *service_task_with_container(const struct store *s, const struct service *svc,
+					       unsigned *visits)
+{
+	const struct task *t;
+	struct store_walk w;
+	unsigned n = 0;
+
+	store_walk_service_tasks(&w, s, svc->o.id);
+	while ((t = n++ < LIMIT_PROBLEM_VISITS ? store_walk_next(&w) : NULL))
+		if (t->template_version == svc->template_version && t->status.container &&
+		    task_is_live(t))
+			break;
+	if (visits)
+		*visits += n;
+	return t;
 }
 
 /* ---- Bindings of a removed service ---- */
@@ -212,10 +368,12 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 	struct bindings *kept;
 
 	LIST_EACH (slot, &status->slots) {
-		slot->requested = false;
+		slot->requested = slot->released = false;
 		if (!slot->node || slot->removed)
 			continue;
 		slot->removed = now_ns;
+		free(TAKE_PTR(slot->seen.p)); /* removing the volumes now means starting afresh */
+		slot->seen.n = 0;
 		slot->volumes = service_slot_volumes(s, svc, slot->slot, slot->node);
 		slot->reported =
 			node_volumes_state(s, slot->node, &slot->volumes) == VOLUMES_PRESENT;

@@ -21,6 +21,10 @@ void service_sticky_keep(struct service *s, struct service_spec *to);
  * stores data on its nodes, and its labels do not allow the overlap.
  */
 bool service_overlap_is_unsafe(const struct service_spec *spec);
+/* Returns what the task's node is told about overlaps. `svc` may be NULL. */
+enum task_overlap service_task_overlap(const struct service *svc, const struct task *t);
+/* Returns whether that differs for tasks that store data. `old` may be NULL. */
+bool service_overlap_changed(const struct service *old, const struct service *cur);
 
 /* Returns whether the constraints and platforms leave at most one node, available or not. */
 bool service_has_one_node(const struct store *s, const struct task_spec *spec);
@@ -45,3 +49,30 @@ enum volumes_state node_volumes_state(const struct store *s, const char *node,
  */
 struct bytes service_slot_volumes(const struct store *s, const struct service *svc, uint64_t slot,
 				  const char *node);
+/* Likewise, but only of the volumes that the task can write to. */
+struct bytes service_slot_data(const struct store *s, const struct service *svc, uint64_t slot,
+			       const char *node);
+/* Returns the node's latest report, or NULL if its volumes are unknown. */
+const struct bytes *node_volumes_reported(const struct store *s, const char *node);
+/* Returns the rank of the swarm's latest take-over, or 0. */
+uint64_t store_takeover(const struct store *s);
+
+/* The nodes that have reported a copy of a slot's data. */
+struct slot_copies {
+	LIST_OF(const struct node *) nodes;
+	const struct node *silent;   /* one that has not reported since a take-over, or NULL */
+	const struct node *excluded; /* one with a copy that the service may not use, or NULL */
+};
+/*
+ * Finds the copies on all nodes that the service may use. A volume that belongs to another sticky
+ * slot is no copy, even if it has the same name. The caller frees `nodes.v`.
+ */
+struct slot_copies service_slot_copies(const struct store *s, const struct service *svc,
+				       uint64_t slot);
+
+/*
+ * Returns a task of the service's current template that has reported a container, or NULL. It gives
+ * up after LIMIT_PROBLEM_VISITS tasks, and adds their number to `*visits` unless that is NULL.
+ */
+const struct task *service_task_with_container(const struct store *s, const struct service *svc,
+					       unsigned *visits);

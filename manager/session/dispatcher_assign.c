@@ -9,6 +9,7 @@
 #include "manager/rules/node_level.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
+#include "manager/rules/service_sticky.h"
 #include "manager/session/dispatcher_impl.h"
 #include "model/swarm/secret.h"
 #include "model/wire/service_policy.h"
@@ -114,7 +115,7 @@ void sessions_policy_changed(struct dispatcher *d, const struct service *old,
 	const struct task *t;
 	struct store_walk w;
 
-	if (!cur || !service_policy_changed(old, cur))
+	if (!cur || (!service_policy_changed(old, cur) && !service_overlap_changed(old, cur)))
 		return;
 	HASH_ITER (hh, d->sessions, s, next)
 		if (session_is_open(s))
@@ -276,6 +277,7 @@ static void assign_task(struct assign *a, const struct task *t)
 
 	copy.policy =
 		service_policy(store_service(a->store, t->service), t->template_version, &policy);
+	copy.overlap = service_task_overlap(store_service(a->store, t->service), t);
 	if (a->bytes.len > ASSIGN_BYTES)
 		assign_send(a, true);
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {

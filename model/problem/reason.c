@@ -23,6 +23,8 @@ static const struct {
 	{REASON_AFFINITY, "Check where the other service runs, or change the placement rule."},
 	{REASON_STICKY_NODE,
 	 "Make the slot's node available, or choose another with `shoal service bind`."},
+	{REASON_STICKY_DATA, "Find the current data with `shoal volume ls --all-nodes`, and choose "
+			     "its node with `shoal service bind`."},
 	{REASON_DEPENDENCY, "Deploy or fix the service that this one depends on."},
 	{REASON_NETWORK,
 	 "Check that the service's networks have free addresses, and that the node supports them."},
@@ -39,6 +41,8 @@ static const struct {
 	{REASON_START_FAILED,
 	 "The node could not start the container. Correct the setting that the error names."},
 	{REASON_SECRET, "Check the node's connection to the managers, which send its secrets."},
+	{REASON_VOLUME_IN_USE, "The task starts once the other one has exited. If that does not "
+			       "happen, examine its container on the node."},
 	{REASON_EXITED, "Read the service's logs."},
 	{REASON_OUT_OF_MEMORY, "Raise the service's memory limit, or make it use less memory."},
 	{REASON_UNHEALTHY, "Fix what the health check reports, or give it a longer start period."},

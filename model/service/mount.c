@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/parse.h"
+#include "model/value/labels.h"
 #include "model/value/volume_driver.h"
 
 static int mount_invalid(const struct mount *m, struct err *e, const char *what)
@@ -237,18 +238,27 @@ const char *mounts_local_volume(const struct task_spec *spec)
 	return NULL;
 }
 
+/* Returns the rest of `path` if it is `root` or below it, and otherwise NULL. */
+static const char *path_below(const char *path, const char *root)
+{
+	size_t len = strlen(root);
+
+	while (len && root[len - 1] == '/')
+		len--;
+	if (strncmp(path, root, len) != 0 || (path[len] && path[len] != '/'))
+		return NULL;
+	return path + len + strspn(path + len, "/");
+}
+
 static bool path_is_system(const char *path)
 {
 	static const char *const roots[] = {"/dev", "/proc",          "/run",         "/var/run",
 					    "/sys", "/etc/localtime", "/etc/timezone"};
 	const char *suffix = str_or_empty(strrchr(path, '.'));
 
-	for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
-		size_t len = strlen(roots[i]);
-
-		if (strncmp(path, roots[i], len) == 0 && (!path[len] || path[len] == '/'))
+	for (size_t i = 0; i < ARRAY_LEN(roots); i++)
+		if (path_below(path, roots[i]))
 			return true;
-	}
 	return strcmp(suffix, ".sock") == 0 || strcmp(suffix, ".socket") == 0;
 }
 
@@ -269,4 +279,50 @@ const struct mount *mounts_storing_data(const struct task_spec *spec)
 		if (mount_stores_data(m))
 			return m;
 	return NULL;
+}
+
+bool mounts_share_data(const struct mount *a, const struct mount *b)
+{
+	const char *x = str_or_empty(a->source), *y = str_or_empty(b->source);
+
+	return mount_stores_data(a) && mount_stores_data(b) && strcmp(a->type, b->type) == 0 &&
+	       (path_below(x, y) || path_below(y, x));
+}
+
+bool mount_is_anonymous(const struct mount *m)
+{
+	return strcmp(str_or_empty(m->type), "volume") == 0 && !str_is_set(m->source) &&
+	       !m->read_only && volume_is_local(m->volume ? m->volume->driver : NULL);
+}
+
+bool service_data_is_disposable(const struct service_spec *spec)
+{
+	return service_is_job(spec) || !spec->task.container ||
+	       strcmp(str_or_empty(strmap_get(&spec->labels, STICKY_LABEL)), "false") == 0;
+}
+
+char *image_volumes_warning(const struct service_spec *spec, const struct strs *image_volumes)
+{
+	auto_buf paths = BUF_INIT(ERR_MSG_MAX);
+
+	if (service_data_is_disposable(spec))
+		return NULL;
+	STRS_EACH (path, image_volumes) {
+		bool covered = false;
+
+		LIST_EACH (m, &spec->task.container->mounts) {
+			const char *rest = path_below(str_or_empty(m->target), path);
+
+			covered |= rest && !*rest;
+		}
+		if (!covered)
+			(void)buf_addf(&paths, "%s%.100s", paths.len ? ", " : "", path);
+	}
+	if (!paths.len)
+		return NULL;
+	return xasprintf(
+		"the image of service %s stores data in %s, where nothing is mounted: each "
+		"update or restart loses it. Mount a named volume at exactly that path; if "
+		"the data is disposable, mount a tmpfs or set the label " STICKY_LABEL "=false",
+		spec->name, buf_text(&paths));
 }

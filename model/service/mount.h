@@ -34,3 +34,15 @@ bool mount_is_local_volume(const struct mount *m);
 bool mount_stores_data(const struct mount *m);
 /* Returns the first such mount, or NULL. */
 const struct mount *mounts_storing_data(const struct task_spec *spec);
+/* Returns whether two mounts with expanded sources can write to the same files on one node. */
+bool mounts_share_data(const struct mount *a, const struct mount *b);
+/* Returns whether the mount is a writable local volume without a name, which each task gets anew.
+ */
+bool mount_is_anonymous(const struct mount *m);
+/* Returns whether the service's data counts as disposable: it is a job, or its labels say so. */
+bool service_data_is_disposable(const struct service_spec *spec);
+/*
+ * Returns a warning about the paths in `image_volumes` (see struct container_status) that `spec`
+ * does not cover either, or NULL. The caller frees it.
+ */
+char *image_volumes_warning(const struct service_spec *spec, const struct strs *image_volumes);

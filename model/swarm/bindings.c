@@ -15,6 +15,7 @@ TABLE_DEFINE(bindings, bindings_fields, TABLE_REST(bindings));
 static const struct field node_volumes_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_OBJ(T, 10, volumes, NULL, 0, sticky_volumes),
+	FIELD_BOOL(T, 11, restored, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(node_volumes, node_volumes_fields, TABLE_REST(node_volumes));

@@ -24,6 +24,7 @@ extern const struct table bindings_table;
 struct node_volumes {
 	struct object o;
 	struct sticky_volumes volumes;
+	bool restored; /* it predates a take-over, and the node has yet to report again */
 	struct table_rest *rest;
 };
 extern const struct table node_volumes_table;

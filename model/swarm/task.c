@@ -26,6 +26,7 @@ static const struct field container_status_fields[] = {
 	FIELD_I64(T, 2, pid, "PID", 0),
 	FIELD_I64(T, 3, exit_code, "ExitCode", 0),
 	FIELD_STR(T, 4, health_output, "HealthOutput", FIELD_OMIT),
+	FIELD_STRS(T, 5, image_volumes, "ImageVolumes", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(container_status, container_status_fields, TABLE_REST(container_status));
@@ -118,6 +119,7 @@ static const struct field task_fields[] = {
 	FIELD_PTR(T, 36, log_driver, NULL, 0, driver),
 	FIELD_PTR(T, 40, policy, NULL, 0, netpolicy),
 	FIELD_PTR(T, 37, quota, "Quota", FIELD_OMIT, task_quota),
+	FIELD_U32(T, 45, overlap, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));

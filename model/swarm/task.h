@@ -42,6 +42,7 @@ struct container_status {
 	int64_t pid;
 	int64_t exit_code;
 	char *health_output; /* of the health or readiness probe that it is failing or has failed */
+	struct strs image_volumes; /* the paths of its image's VOLUMEs that no mount covers */
 	struct table_rest *rest;
 };
 extern const struct table container_status_table;
@@ -121,6 +122,13 @@ struct task_quota {
 };
 extern const struct table task_quota_table;
 
+/* Whether a task may start while another one of its slot writes to its volumes on that node. */
+enum task_overlap {
+	TASK_OVERLAP_UNKNOWN, /* the manager is of an earlier release */
+	TASK_OVERLAP_FORBIDDEN,
+	TASK_OVERLAP_ALLOWED,
+};
+
 struct task {
 	struct object o;
 	char *service;
@@ -155,6 +163,7 @@ struct task {
 	struct driver *log_driver; /* the swarm's default, if its template has no log driver */
 	struct netpolicy *policy;  /* its service's; set only in assignments */
 	struct task_quota *quota;  /* NULL if it has none of that */
+	uint32_t overlap;          /* enum task_overlap; set only in assignments */
 	struct table_rest *rest;
 };
 extern const struct table task_table;

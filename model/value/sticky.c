@@ -15,6 +15,8 @@ static const struct field sticky_slot_fields[] = {
 	FIELD_U64(T, 1, slot, "Slot", 0),     FIELD_STR(T, 2, node, "NodeID", FIELD_OMIT),
 	FIELD_BOOL(T, 3, requested, NULL, 0), FIELD_TIME(T, 4, removed, NULL, 0),
 	FIELD_BYTES(T, 5, volumes, NULL, 0),  FIELD_BOOL(T, 6, reported, NULL, 0),
+	FIELD_BOOL(T, 7, released, NULL, 0),  FIELD_BYTES(T, 8, seen, NULL, 0),
+	FIELD_U64(T, 9, takeover, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_slot, sticky_slot_fields, TABLE_REST(sticky_slot));
@@ -24,6 +26,7 @@ static const struct field sticky_status_fields[] = {
 	FIELD_STR(T, 1, reset, NULL, 0),
 	FIELD_LIST(T, 2, slots, "Slots", 0, sticky_slot),
 	FIELD_BYTES(T, 3, used, NULL, 0),
+	FIELD_BOOL(T, 4, fresh, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_status, sticky_status_fields, TABLE_REST(sticky_status));
@@ -63,6 +66,21 @@ bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b)
 			if (memcmp(a->p + i, b->p + k, STICKY_HASH_LEN) == 0)
 				return true;
 	return false;
+}
+
+struct bytes sticky_digest_select(const struct bytes *a, const struct bytes *b, bool common)
+{
+	struct bytes ret = {0};
+
+	for (size_t i = 0; i + STICKY_HASH_LEN <= a->n; i += STICKY_HASH_LEN) {
+		if (sticky_digests_intersect(&(struct bytes){a->p + i, STICKY_HASH_LEN}, b) !=
+		    common)
+			continue;
+		ret.p = xreallocarray(ret.p, ret.n + STICKY_HASH_LEN, 1);
+		memcpy(ret.p + ret.n, a->p + i, STICKY_HASH_LEN);
+		ret.n += STICKY_HASH_LEN;
+	}
+	return ret;
 }
 
 bool sticky_volume_is_reported(const char *name)
@@ -125,12 +143,17 @@ static int slot_order(const void *key, const void *item)
 	return (a > b) - (a < b);
 }
 
+const struct sticky_slot *sticky_slot_find(const struct sticky_status *status, uint64_t slot)
+{
+	if (!status || !status->slots.n)
+		return NULL;
+	return bsearch(&slot, status->slots.v, status->slots.n, sizeof *status->slots.v,
+		       slot_order);
+}
+
 const char *sticky_node(const struct sticky_status *status, uint64_t slot)
 {
-	const struct sticky_slot *found = status && status->slots.n
-						  ? bsearch(&slot, status->slots.v, status->slots.n,
-							    sizeof *found, slot_order)
-						  : NULL;
+	const struct sticky_slot *found = sticky_slot_find(status, slot);
 
 	return found ? found->node : NULL;
 }

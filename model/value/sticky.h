@@ -14,8 +14,11 @@ enum sticky_mode { STICKY_OFF, STICKY_PREFER, STICKY_ALWAYS };
 
 struct sticky_slot {
 	uint64_t slot;
-	char *node;     /* NULL if released; the slot then takes the node of its next task */
-	bool requested; /* a user chose the node, and the slot's tasks have yet to follow */
+	char *node;        /* NULL if released; the slot then takes the node of its next task */
+	bool requested;    /* a user chose the node, and the slot's tasks have yet to follow */
+	bool released;     /* the reset label released it, so it waits for no unavailable node */
+	struct bytes seen; /* a digest of the slot's volumes that the node has ever reported */
+	uint64_t takeover; /* the latest take-over (generation.h) after which the node was right */
 	/* These are set while the binding comes from a removed service, until a task uses it. */
 	int64_t removed;      /* when that service was removed, in ns */
 	struct bytes volumes; /* a digest of the slot's volumes; empty if they are unknown */
@@ -28,6 +31,7 @@ struct sticky_status {
 	char *reset;       /* the latest value of the reset label that was applied */
 	struct bytes used; /* a digest of its earlier values */
 	LIST_OF(struct sticky_slot) slots; /* sorted by slot number */
+	bool fresh; /* no node had its volumes when it became sticky, and no task has a node yet */
 	struct table_rest *rest;
 };
 extern const struct table sticky_status_table;
@@ -44,6 +48,8 @@ extern const struct table sticky_volumes_table;
 void sticky_digest_add(struct bytes *digest, const char *name);
 /* Returns whether the two digests have a name in common. */
 bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b);
+/* Returns the names of `a` that `b` has too, or with !`common`, that it lacks. Free its `p`. */
+struct bytes sticky_digest_select(const struct bytes *a, const struct bytes *b, bool common);
 /* Returns whether nodes report such a volume. They skip names as long as an anonymous volume's. */
 bool sticky_volume_is_reported(const char *name);
 
@@ -56,6 +62,8 @@ void sticky_reset_remember(struct sticky_status *status, const char *value);
 void sticky_reset_apply(struct sticky_status *status, const char *value);
 /* Returns the entry of a slot, which is added if necessary. */
 struct sticky_slot *sticky_slot_put(struct sticky_status *status, uint64_t slot);
+/* Returns the entry of a slot, or NULL. `status` may be NULL. */
+const struct sticky_slot *sticky_slot_find(const struct sticky_status *status, uint64_t slot);
 /* Returns the node of a slot, or NULL if it has none. `status` may be NULL. */
 const char *sticky_node(const struct sticky_status *status, uint64_t slot);
 /* Returns -EINVAL if a service with these labels cannot have this many replicas. */

@@ -31,7 +31,11 @@
 #define LIMIT_STICKY_VOLUMES 8u   /* volumes that are tracked for a slot of a removed service */
 #define LIMIT_STICKY_KEPT 256u    /* removed services of one stack whose bindings are kept */
 #define LIMIT_STICKY_KEPT_DAYS 90 /* how long they are kept if no node can confirm the volumes */
-#define LIMIT_STICKY_REPORT_MS 20000    /* wait for a node to report a removed service's volumes */
+#define LIMIT_STICKY_REPORT_MS 20000 /* wait for a node to report a removed service's volumes */
+#define LIMIT_NODE_WARNINGS                                                  \
+	32u /* tasks that the drain or removal of a node warns about by name \
+	     */
+#define LIMIT_TASK_IMAGE_VOLUMES 8u     /* uncovered VOLUMEs of its image that a task reports */
 #define LIMIT_NODE_VOLUMES 4096u        /* named volumes that a node reports */
 #define LIMIT_PLANS 4u                  /* plans computed concurrently on one manager */
 #define LIMIT_PLAN_ROUNDS 200000        /* controller rounds before a plan is abandoned */

@@ -1,5 +1,6 @@
 /*
- * Tests of binding a sticky slot by request, and of bindings that outlive their service.
+ * Tests of binding a sticky slot by request or by its volumes, of bindings that outlive their
+ * service, and of the warnings about data.
  *
  * The real requests run against all controllers, and the leader changes after every batch.
  */
@@ -9,6 +10,7 @@
 #include "base/limits/swarm/service.h"
 #include "manager/control/control.h"
 #include "manager/rules/service_sticky.h"
+#include "model/problem/reason.h"
 #include "model/swarm/grant.h"
 
 #define MINUTE (60 * NS_PER_SEC)
@@ -17,6 +19,7 @@
 
 static struct err last;
 static char warning[512];
+static size_t n_warnings;
 static struct caller *caller; /* of the next requests; NULL for an admin */
 
 static int ask(struct controllers *c, struct control_request r)
@@ -40,6 +43,7 @@ static int ask(struct controllers *c, struct control_request r)
 	changes_done(&batch);
 	(void)snprintf(warning, sizeof warning, "%s",
 		       answer.warnings.n ? answer.warnings.v[0] : "");
+	n_warnings = answer.warnings.n;
 	table_done(&control_answer_table, &answer);
 	return rc;
 }
@@ -368,6 +372,313 @@ static void an_upgraded_node_keeps_its_bindings_until_it_has_reported(void **sta
 	controllers_free(c);
 }
 
+/* ---- Placement by the nodes' volume reports ---- */
+
+#define STICKY "\"" STICKY_LABEL "\":\"true\""
+#define DATA "{\"Type\":\"volume\",\"Source\":\"data\",\"Target\":\"/data\"}"
+
+/* Creates a service from the JSON of its labels and mounts, without running the controllers. */
+static void create(struct controllers *c, const char *name, unsigned replicas, const char *labels,
+		   const char *mounts)
+{
+	auto_free char *json =
+		xasprintf("{\"Name\":\"%s\",\"Labels\":{%s},\"TaskTemplate\":{\"ContainerSpec\":{"
+			  "\"Image\":\"db\",\"Mounts\":[%s]}},\"Mode\":{\"Replicated\":{"
+			  "\"Replicas\":%u}}}",
+			  name, labels, mounts, replicas);
+	struct service_spec spec = {0};
+
+	assert_ok(json_read(&service_spec_table, json, strlen(json), &spec, &last), &last);
+	assert_ok(ask(c, (struct control_request){.op = CONTROL_SERVICE_CREATE, .service = &spec}),
+		  &last);
+	table_done(&service_spec_table, &spec);
+}
+
+/* Returns three empty nodes. */
+static struct controllers *nodes(void)
+{
+	struct controllers *c = cluster(0);
+
+	service_rm(c, DB);
+	node_add(c, "n3", 4 * CPU, 8 * GIB);
+	volumes_report(c, "n3", NULL, 0);
+	controllers_pass(c, MINUTE);
+	return c;
+}
+
+static const char *node_of(const struct controllers *c, const char *name, uint64_t slot)
+{
+	return str_or_empty(task_in(c, store_named(c->store, KIND_SERVICE, name)->id, slot)->node);
+}
+
+static void db_scale(struct controllers *c, uint64_t replicas)
+{
+	auto_free char *id = xstrdup(db(c)->o.id);
+
+	service_scale(c, id, replicas);
+	controllers_pass(c, MINUTE);
+}
+
+static void assert_waits(struct controllers *c, const char *reason, const char *why)
+{
+	const struct task *t;
+
+	controllers_pass(c, MINUTE);
+	t = task_in(c, db(c)->o.id, 1);
+	assert_int_equal(t->status.state, TASK_PENDING);
+	assert_string_equal(t->status.reason, reason);
+	assert_non_null(strstr(t->status.err, why));
+	assert_non_null(strstr(t->status.err, "`shoal service bind " DB ".1 NODE`"));
+}
+
+static void a_slot_goes_to_the_only_copy_and_waits_for_its_node(void **state)
+{
+	struct controllers *c = nodes();
+
+	volumes_report(c, "n3", "data", 1);
+	node_availability(c, "n3", AVAILABILITY_DRAIN);
+	create(c, DB, 1, STICKY, DATA);
+	assert_waits(c, REASON_STICKY_NODE, "node n3");
+	node_availability(c, "n3", AVAILABILITY_ACTIVE);
+	controllers_pass(c, MINUTE);
+	assert_string_equal(db_node(c), "n3");
+	controllers_free(c);
+}
+
+static void a_slot_with_several_copies_waits_until_one_is_chosen(void **state)
+{
+	for (int binds = 0; binds < 2; binds++) {
+		struct controllers *c = nodes();
+
+		c->many_leaders = binds;
+		volumes_report(c, "n2", "data", 1);
+		volumes_report(c, "n3", "data", 1);
+		create(c, DB, 1, STICKY, DATA);
+		assert_waits(c, REASON_STICKY_DATA, "n2, n3");
+		if (binds)
+			assert_ok(slot_bind(c, 1, "n3"), &last);
+		else
+			volumes_report(c, "n2", NULL, 0);
+		controllers_pass(c, MINUTE);
+		assert_string_equal(db_node(c), "n3");
+		controllers_free(c);
+	}
+}
+
+static void a_copy_belongs_to_one_slot(void **state)
+{
+	struct controllers *c = nodes();
+
+	volumes_report(c, "n3", "data", 1);
+	create(c, DB, 2, STICKY, DATA);
+	controllers_pass(c, MINUTE);
+	assert_int_equal(!strcmp(node_of(c, DB, 1), "n3") + !strcmp(node_of(c, DB, 2), "n3"), 1);
+	volumes_report(c, node_of(c, DB, 1), "data", 1);
+	volumes_report(c, node_of(c, DB, 2), "data", 1);
+	create(c, "other", 1, STICKY, DATA); /* another service with the same name for its volume */
+	controllers_pass(c, MINUTE);
+	assert_string_not_equal(node_of(c, "other", 1), "");
+	assert_string_not_equal(node_of(c, "other", 1), node_of(c, DB, 1));
+	assert_string_not_equal(node_of(c, "other", 1), node_of(c, DB, 2));
+	db_scale(c, 3);
+	assert_running(c, db(c)->o.id, 3);
+	controllers_free(c);
+}
+
+static void volumes_that_other_services_create_delay_no_first_deployment(void **state)
+{
+	struct controllers *c = nodes();
+
+	for (const char *const *n = (const char *const[]){"n1", "n2", "n3", NULL}; *n; n++)
+		node_availability(c, *n, AVAILABILITY_PAUSE);
+	create(c, DB, 1, STICKY, DATA);
+	controllers_pass(c, MINUTE);
+	volumes_report(c, "n1", "data", 1);
+	volumes_report(c, "n2", "data", 1);
+	node_availability(c, "n2", AVAILABILITY_ACTIVE);
+	controllers_pass(c, MINUTE);
+	assert_string_equal(db_node(c), "n2");
+	controllers_free(c);
+}
+
+static void a_slot_whose_volume_is_gone_waits_until_that_is_accepted(void **state)
+{
+	struct controllers *c = cluster(1);
+
+	volumes_report(c, "n1", "shop_data-1", 1);
+	controllers_pass(c, MINUTE);
+	db_scale(c, 0);
+	volumes_report(c, "n1", NULL, 0);
+	db_scale(c, 1);
+	assert_waits(c, REASON_STICKY_DATA, "n1 no longer has a volume");
+	assert_ok(slot_bind(c, 1, "n1"), &last);
+	assert_non_null(strstr(warning, "starts with empty volumes"));
+	assert_string_equal(db_node(c), "n1");
+	controllers_free(c);
+}
+
+/* Makes the changes of a take-over, for which n2 has yet to report. */
+static void take_over(struct controllers *c)
+{
+	struct cluster *swarm = controllers_edit(c, KIND_CLUSTER, "cluster");
+	struct node_volumes *report = object_new(KIND_NODE_VOLUMES, "n2", c->now);
+
+	report->restored = true;
+	object_add(c, &report->o);
+	swarm->generation.takeover++;
+	controllers_update(c, swarm);
+}
+
+static void a_restored_binding_needs_all_reports_and_a_single_copy(void **state)
+{
+	for (size_t copies = 0; copies < 2; copies++) {
+		struct controllers *c = cluster(1);
+
+		volumes_report(c, "n1", "shop_data-1", 1);
+		db_scale(c, 0);
+		take_over(c);
+		db_scale(c, 1);
+		assert_waits(c, REASON_STICKY_DATA, "node n2, which may have newer data");
+		volumes_report(c, "n2", "shop_data-1", copies);
+		if (copies) {
+			assert_waits(c, REASON_STICKY_DATA, "exist on n1, n2");
+			assert_ok(slot_bind(c, 1, "n1"), &last);
+		}
+		controllers_pass(c, MINUTE);
+		assert_string_equal(db_node(c), "n1");
+		controllers_free(c);
+	}
+}
+
+static void a_task_that_survives_a_take_over_confirms_its_binding(void **state)
+{
+	struct controllers *c = cluster(1);
+	const struct task *t = task_in(c, db(c)->o.id, 1);
+
+	volumes_report(c, "n1", "shop_data-1", 1);
+	take_over(c);
+	volumes_report(c, "n2", "shop_data-1", 1);
+	controllers_pass(c, MINUTE);
+	assert_ptr_equal(task_in(c, db(c)->o.id, 1), t);
+	db_scale(c, 0);
+	db_scale(c, 1);
+	assert_string_equal(db_node(c), "n1");
+	controllers_free(c);
+}
+
+static void a_binding_keeps_its_node_from_a_service_that_avoids_it(void **state)
+{
+	struct controllers *c = cluster(1);
+
+	db_scale(c, 0);
+	create(c, "reports", 4, "\"" AFFINITY_AVOID_LABEL "\":\"" DB "\"", "");
+	controllers_pass(c, MINUTE);
+	for (uint64_t slot = 1; slot <= 4; slot++)
+		assert_string_equal(node_of(c, "reports", slot), "n2");
+	db_scale(c, 1);
+	assert_string_equal(db_node(c), "n1");
+	controllers_free(c);
+}
+
+/* ---- Warnings ---- */
+
+static void a_deployment_warns_about_each_mount_that_loses_data(void **state)
+{
+	static const char mounts[] = DATA
+		",{\"Type\":\"bind\",\"Source\":\"/srv/db\",\"Target\":\"/a\"}"
+		",{\"Type\":\"volume\",\"Target\":\"/b\"}"
+		",{\"Type\":\"bind\",\"Source\":\"/srv/conf\",\"Target\":\"/c\",\"ReadOnly\":true}"
+		",{\"Type\":\"bind\",\"Source\":\"/var/run/docker.sock\",\"Target\":\"/d\"}"
+		",{\"Type\":\"tmpfs\",\"Target\":\"/e\"}";
+	struct controllers *c = nodes();
+	struct service *s;
+
+	create(c, "moves", 0, "", mounts);
+	assert_int_equal(n_warnings, 3);
+	create(c, "stays", 0, STICKY, mounts);
+	assert_int_equal(n_warnings, 1);
+	assert_non_null(strstr(warning, "anonymous volume at /b"));
+	create(c, "cache", 0, "\"" STICKY_LABEL "\":\"false\"", mounts);
+	assert_int_equal(n_warnings, 0);
+	volumes_report(c, "n3", "data", 1);
+	s = object_clone(store_named(c->store, KIND_SERVICE, "stays"));
+	service_constrain(s, "node.id != n3");
+	assert_ok(ask(c, (struct control_request){.op = CONTROL_SERVICE_UPDATE,
+						  .id = s->o.id,
+						  .version = s->o.version.index,
+						  .service = &s->spec}),
+		  &last);
+	assert_int_equal(n_warnings, 2); /* the only copy is on an excluded node */
+	object_free(&s->o);
+	controllers_free(c);
+}
+
+static int node_set(struct controllers *c, enum node_availability availability,
+		    enum drain_order order)
+{
+	return ask(c, (struct control_request){
+			      .op = CONTROL_NODE_UPDATE,
+			      .id = (char *)"n1",
+			      .version = store_node(c->store, "n1")->o.version.index,
+			      .node = &(struct node_spec){.availability = availability},
+			      .drain_order = order});
+}
+
+static void leaving_the_only_copy_causes_a_warning(void **state)
+{
+	struct controllers *c = cluster(1);
+
+	volumes_report(c, "n1", "shop_data-1", 1);
+	volumes_report(c, "n2", "shop_data-1", 1);
+	assert_ok(slot_bind(c, 1, "n2"), &last);
+	assert_non_null(strstr(warning, "stays on node n1, so the copy on node n2 is outdated"));
+	assert_ok(slot_bind(c, 1, "n1"), &last);
+	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_UNCHANGED), &last);
+	assert_non_null(strstr(warning, DB ".1 stops and does not move"));
+	db_scale(c, 0);
+	assert_ok(ask(c, (struct control_request){.op = CONTROL_NODE_REMOVE,
+						  .id = (char *)"n1",
+						  .force = true}),
+		  &last);
+	assert_non_null(strstr(warning, "n1 has the only current data of " DB ".1"));
+	controllers_free(c);
+}
+
+static void a_drain_names_a_limited_number_of_tasks(void **state)
+{
+	struct controllers *c = cluster(1);
+
+	c->many_leaders = false;
+	node_availability(c, "n2", AVAILABILITY_PAUSE);
+	db_scale(c, LIMIT_NODE_WARNINGS + 5);
+	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_UNCHANGED), &last);
+	assert_int_equal(n_warnings, LIMIT_NODE_WARNINGS + 1);
+	controllers_free(c);
+}
+
+static void the_order_of_a_drain_lasts_until_the_availability_changes(void **state)
+{
+	struct controllers *c = cluster(1);
+	struct node *n;
+
+	assert_int_equal(node_set(c, AVAILABILITY_PAUSE, DRAIN_ORDER_START_FIRST), -EINVAL);
+	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_START_FIRST), &last);
+	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_UNCHANGED), &last);
+	assert_true(store_node(c->store, "n1")->drain_starts_first);
+	assert_ok(node_set(c, AVAILABILITY_ACTIVE, DRAIN_ORDER_UNCHANGED), &last);
+	assert_false(store_node(c->store, "n1")->drain_starts_first);
+	controllers_free(c);
+
+	c = cluster(1);
+	n = controllers_edit(c, KIND_NODE, "n2");
+	n->spec.role = ROLE_MANAGER;
+	n->description.feature_level = FEATURE_SAFE_UPDATES - 1;
+	controllers_update(c, n);
+	assert_int_equal(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_START_FIRST), -EINVAL);
+	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_SERVICE), &last);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -380,6 +691,18 @@ int main(void)
 		TEST(a_token_affects_only_the_bindings_of_its_stack),
 		TEST(labels_without_effect_cause_warnings),
 		TEST(an_upgraded_node_keeps_its_bindings_until_it_has_reported),
+		TEST(a_slot_goes_to_the_only_copy_and_waits_for_its_node),
+		TEST(a_slot_with_several_copies_waits_until_one_is_chosen),
+		TEST(a_copy_belongs_to_one_slot),
+		TEST(volumes_that_other_services_create_delay_no_first_deployment),
+		TEST(a_slot_whose_volume_is_gone_waits_until_that_is_accepted),
+		TEST(a_restored_binding_needs_all_reports_and_a_single_copy),
+		TEST(a_task_that_survives_a_take_over_confirms_its_binding),
+		TEST(a_binding_keeps_its_node_from_a_service_that_avoids_it),
+		TEST(a_deployment_warns_about_each_mount_that_loses_data),
+		TEST(leaving_the_only_copy_causes_a_warning),
+		TEST(a_drain_names_a_limited_number_of_tasks),
+		TEST(the_order_of_a_drain_lasts_until_the_availability_changes),
 	};
 
 	return RUN_TESTS(tests);

@@ -1,0 +1,96 @@
+/*
+ * One writer for each slot.
+ *
+ * The managers wait for a slot's old task only as long as they know of it. After a partition, a
+ * take-over, or the removal of a service, that task may still be stopping when its successor is
+ * assigned. So the worker itself delays a start while a rival runs: another task with the same
+ * service name and slot that writes to one of the same local volumes or bind mounts.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "agent/worker/worker_impl.h"
+#include "base/mem.h"
+#include "model/service/mount.h"
+#include "model/service/placeholder.h"
+#include "model/swarm/deployment.h"
+#include "model/value/labels.h"
+
+char *work_slot_key(const struct work *work)
+{
+	if (!mounts_storing_data(&work->record.template.spec))
+		return NULL;
+	return xasprintf("%s.%" PRIu64, str_or_empty(work->record.template.service_name),
+			 work->record.task.slot);
+}
+
+/* Returns the source of a mount. One that names the node stays a template, for all tasks alike. */
+static char *source_of(const struct work *work, const struct mount *m)
+{
+	struct placeholders values =
+		placeholders_of_task(&work->record.task, &work->record.template);
+	char *ret = NULL;
+
+	if (!m->source || placeholders_expand(m->source, &values, &ret, NULL) < 0)
+		return xstrdup(m->source);
+	return ret;
+}
+
+/* Returns a volume or directory that both tasks write to, or NULL. The caller frees it. */
+static char *common_source(const struct work *work, const struct work *other)
+{
+	LIST_EACH (m, &work->record.template.spec.container->mounts) {
+		auto_free char *source = source_of(work, m);
+		struct mount own = *m; /* shallow copy */
+
+		own.source = source;
+		LIST_EACH (o, &other->record.template.spec.container->mounts) {
+			auto_free char *other_source = source_of(other, o);
+			struct mount theirs = *o;
+
+			theirs.source = other_source;
+			if (mounts_share_data(&own, &theirs))
+				return TAKE_PTR(source);
+		}
+	}
+	return NULL;
+}
+
+static bool overlap_is_requested(const struct work *work, const struct work *other)
+{
+	const struct strmap *labels = &work->record.template.service_labels;
+
+	if (work->record.task.overlap == TASK_OVERLAP_ALLOWED ||
+	    task_is_canary(&work->record.task) ||
+	    (task_is_canary(&other->record.task) && work_is_wanted(other)))
+		return true;
+	/* An earlier release shows an intended overlap only by wanting both tasks. */
+	return work->record.task.overlap == TASK_OVERLAP_UNKNOWN &&
+	       (label_is(labels, STICKY_OVERLAP_LABEL, "true") ||
+		(work_is_wanted(other) && sticky_mode_of(labels) == STICKY_OFF));
+}
+
+int work_writers_check(const struct work *work, struct err *e)
+{
+	auto_free char *key = work_slot_key(work);
+
+	if (!key)
+		return 0;
+	MULTIMAP_EACH (link, &work->worker->by_slot, key) {
+		const struct work *other = link->object;
+		auto_free char *source = NULL;
+
+		if (other == work || overlap_is_requested(work, other) ||
+		    (other->op != OP_START && other->op != OP_STOP &&
+		     !work_inspect(other, other->id).running))
+			continue;
+		source = common_source(work, other);
+		if (source)
+			return err_set(e, -EBUSY,
+				       "waiting for task %s of the same slot to exit: it still "
+				       "writes to %.200s. The service label " STICKY_OVERLAP_LABEL
+				       "=true allows two writers",
+				       other->id, source);
+	}
+	return 0;
+}
