@@ -290,6 +290,17 @@ def test_a_node_is_drained_with_the_keyboard_alone(swarm, page):
         assert page.run("return document.activeElement.closest('main')")
 
 
+def test_the_drain_dialog_names_the_tasks_that_cannot_move(swarm, page):
+    swarm.service("m1", "pinned", 1, Placement={"Constraints": ["node.hostname == m1"]})
+    swarm.wait_running("m1", "pinned", 1)
+    page.sees("1 service")
+    for keys in "/", "m1" + ENTER:
+        page.driver.switch_to.active_element.send_keys(keys)
+    page.sees("pinned.1")
+    page.click("Drain")
+    page.sees("These cannot move, and stay down until the node is active again: pinned.1.")
+
+
 def test_too_many_tasks_are_refused(make_cluster, tmp_path):
     swarm = make_cluster(1, 0)
     swarm.update("m1", "/nodes/m1", {"Availability": "drain"})

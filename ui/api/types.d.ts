@@ -5,7 +5,10 @@ interface Stored { ID: string; Version: { Index: number }; CreatedAt: string; Up
 interface Resources { NanoCPUs?: number; MemoryBytes?: number }
 
 interface TaskSpec {
-  ContainerSpec: { Image: string; Env?: string[]; Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[] };
+  ContainerSpec: {
+    Image: string; Env?: string[]; Secrets?: { SecretID: string }[]; Configs?: { ConfigID: string }[];
+    Mounts?: { Type: string; ReadOnly?: boolean; VolumeOptions?: { DriverConfig?: { Name?: string } } }[];
+  };
   Resources?: { Limits?: Resources; Reservations?: Resources };
   Placement?: { Constraints?: string[]; Platforms?: unknown[] };
   LogDriver?: { Name?: string; Options?: Labels };

@@ -3,7 +3,7 @@ import { ApiError, change, get, getExact, request } from "../api/client.js";
 import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { buildName, count, duration, errorText, imageName } from "../lib/format.js";
-import { isGlobal, isLive, nodeName, replicas, tasksOf } from "../model/swarm.js";
+import { isGlobal, isLive, nodeName, replicas, taskName, tasksOf } from "../model/swarm.js";
 import { ask, field } from "./dialog.js";
 import { button, changeTable, facts } from "./widgets.js";
 
@@ -177,11 +177,30 @@ function labelEdit(before, edited) {
   };
 }
 
+/** A constraint on another key counts as met. @param {SwarmNode} node @param {string} constraint */
+function meets(node, constraint) {
+  const [, key = "", operator, value = ""] = /^\s*(\S+?)\s*([=!]=)\s*(.*?)\s*$/.exec(constraint) ?? [];
+  const has = key.startsWith("node.labels.") ? node.Spec.Labels?.[key.slice("node.labels.".length)] ?? ""
+    : { "node.id": node.ID, "node.hostname": nodeName(node.ID), "node.role": node.Spec.Role }[key];
+  return has === undefined || (has.toLowerCase() === value.toLowerCase()) === (operator === "==");
+}
+
 /** @param {string} node */
 function drainEffect(node) {
-  const tasks = tasksOf(node).filter(isLive);
-  const bound = tasks.filter(task => isGlobal(state.service.get(task.ServiceID))).length;
-  return `This stops ${count(tasks.length, "task")}. Other nodes replace them${bound ? `, except for ${bound} of global services` : ""}.`;
+  const all = tasksOf(node).filter(isLive);
+  const tasks = all.filter(task => !isGlobal(state.service.get(task.ServiceID)));
+  const others = [...state.node.values()].filter(n => n.ID !== node && n.Spec.Availability === "active" && n.Status.State === "ready");
+  /** @param {Task} task */
+  const sticky = task => state.service.get(task.ServiceID)?.Spec.Labels?.["shoal.placement.sticky"];
+  const staying = tasks.filter(task => sticky(task) === "true" ||
+    !others.some(other => (task.Spec.Placement?.Constraints ?? []).every(constraint => meets(other, constraint))));
+  const emptied = tasks.filter(task => !staying.includes(task) && sticky(task) !== "false" &&
+    task.Spec.ContainerSpec.Mounts?.some(m => m.Type === "volume" && !m.ReadOnly && !m.VolumeOptions?.DriverConfig?.Name));
+  /** @param {Task[]} some @param {string} what */
+  const named = (some, what) => some.length ? ` ${what}: ${some.map(taskName).sort().join(", ")}.` : "";
+  return `This stops ${count(all.length, "task")}. Other nodes replace ${tasks.length - staying.length} of them.` +
+    named(staying, "These cannot move, and stay down until the node is active again") +
+    named(emptied, "These move without the data in their volumes");
 }
 
 /** @param {SwarmNode} node */
