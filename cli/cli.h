@@ -107,6 +107,7 @@ CLI_HANDLER(cli_network_rm);
 CLI_HANDLER(cli_network_trace);
 CLI_HANDLER(cli_node_add);
 CLI_HANDLER(cli_node_demote);
+CLI_HANDLER(cli_node_drain);
 CLI_HANDLER(cli_node_inspect);
 CLI_HANDLER(cli_node_ls);
 CLI_HANDLER(cli_node_promote);

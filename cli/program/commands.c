@@ -281,6 +281,12 @@ static const struct flag create_flags[] = {
 	{"mode", 0, FLAG_STRING, "Service mode (replicated, global, replicated-job, global-job)"},
 	{"name", 0, FLAG_STRING, "Service name"},
 };
+static const struct flag node_drain_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Start the drain, and do not wait for it"},
+	{"keep-order", 0, FLAG_BOOL, "Replace tasks in each service's own update order"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"timeout", 0, FLAG_DURATION, "Stop waiting after this long (default 10m; 0 for never)"},
+};
 static const struct flag node_update_flags[] = {
 	{"availability", 0, FLAG_STRING, "Availability of the node (active, pause, drain)"},
 	{"label-add", 0, FLAG_LIST, "Add or update a node label (key=value)"},
@@ -490,6 +496,9 @@ static const struct command commands[] = {
 	{"node demote", NULL, "NODE [NODE...]",
 	 "Demote one or more nodes from manager in the swarm",
 	 cli_node_demote, NO_FLAGS, 1, -1, false},
+	{"node drain", NULL, "[OPTIONS] NODE",
+	 "Move a node's tasks to other nodes, and wait until they are ready there",
+	 cli_node_drain, F(node_drain_flags), 1, 1, false},
 	{"node inspect", NULL, "[OPTIONS] NODE [NODE...]",
 	 "Display detailed information on one or more nodes",
 	 cli_node_inspect, F(pretty_flags), 1, -1, false},

@@ -1,0 +1,274 @@
+/*
+ * `node drain`: starts a drain, and waits until the node is empty and the replacements are ready.
+ *
+ * The managers do the work, so the drain continues if the command ends. The command follows each
+ * task that it finds on the node: first until it has ended, and then until its slot has a ready
+ * task elsewhere, or clearly gets none.
+ */
+#include <inttypes.h>
+#include <poll.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/service/progress.h"
+#include "cli/swarm/node.h"
+#include "cli/text.h"
+#include "model/problem/reason.h"
+
+#define TIMEOUT_NS (600 * NS_PER_SEC)
+#define STUCK_NS                                                                         \
+	(3 * NS_PER_SEC) /* for which a slot must lack a node to count as unable to move \
+			  */
+
+enum departure_result {
+	DEPARTURE_OPEN,
+	DEPARTURE_DONE,
+	DEPARTURE_STAYS, /* its service is meant to run only on this node */
+	DEPARTURE_FAILED,
+};
+
+/* A task that has to leave the node. */
+struct departure {
+	char *task, *service, *name;
+	uint64_t slot; /* 0 if no replacement is awaited */
+	enum departure_result result;
+	int64_t stuck_since; /* monotonic; 0 unless its slot lacks a node */
+	char *state;         /* for the user */
+};
+
+struct drain {
+	struct cli *c;
+	const char *path; /* of the node */
+	bool quiet;
+	struct node node;
+	LIST_OF(struct departure) all;
+};
+
+static int tasks_get(struct cli *c, const char *key, const char *value, struct list_task_view *ret,
+		     struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/tasks");
+	if (path_filters(&path, &(struct strs){0}, key, value, e) < 0)
+		return e->code;
+	return call_get(c, buf_text(&path), &list_task_view_table, ret, e);
+}
+
+static bool task_occupies(const struct task_view *t)
+{
+	return t->status.state >= TASK_ASSIGNED && !task_state_final(t->status.state);
+}
+
+static int departure_add(struct drain *d, const struct task_view *t, struct err *e)
+{
+	struct service_view s = {0};
+	auto_buf path = CALL_PATH;
+	const char *name;
+	int rc;
+
+	LIST_EACH (known, &d->all)
+		if (strcmp(known->task, t->id) == 0)
+			return 0;
+	path_add(&path, "/services/%", t->service);
+	rc = call_get(d->c, buf_text(&path), &service_view_table, &s, e);
+	if (rc < 0 && !progress_is_not_found(e))
+		return rc;
+	name = s.s.spec.name ? s.s.spec.name : t->service;
+	*LIST_ADD(&d->all) = (struct departure){
+		.task = xstrdup(t->id),
+		.service = xstrdup(t->service),
+		.name = t->slot ? xasprintf("%s.%" PRIu64, name, t->slot) : xstrdup(name),
+		.slot = s.s.spec.mode.replicated && !t->canary ? t->slot : 0};
+	table_done(&service_view_table, &s);
+	return 0;
+}
+
+/* Returns what has become of the slot, whose task has left the node. The caller frees it. */
+static char *slot_evaluate(struct departure *p, const struct list_task_view *tasks)
+{
+	const struct task_view *next = NULL;
+	bool needed = false;
+
+	LIST_EACH (t, &tasks->list) {
+		if (t->slot != p->slot || t->canary)
+			continue;
+		needed |= t->desired != TASK_REMOVE;
+		if (t->desired <= TASK_RUNNING && (!next || t->created > next->created))
+			next = t;
+		if (t->desired == TASK_RUNNING && t->status.state == TASK_RUNNING &&
+		    !t->no_traffic) {
+			p->result = DEPARTURE_DONE;
+			return xstrdup("moved");
+		}
+	}
+	if (!needed) {
+		p->result = DEPARTURE_DONE;
+		return xstrdup("stopped");
+	}
+	if (next && (next->status.state >= TASK_ASSIGNED || !str_is_set(next->status.err))) {
+		p->stuck_since = 0;
+		return xasprintf("its replacement is %s%s%s",
+				 next->no_traffic && next->status.state == TASK_RUNNING
+					 ? "not ready"
+					 : task_state_name(next->status.state),
+				 next->status.err ? ": " : "", str_or_empty(next->status.err));
+	}
+	if (!p->stuck_since)
+		p->stuck_since = clock_mono_ns();
+	if (clock_mono_ns() - p->stuck_since < STUCK_NS)
+		return xstrdup("waiting for a replacement");
+	p->result = next && (strcmp(str_or_empty(next->status.reason), REASON_STICKY_NODE) == 0 ||
+			     strcmp(str_or_empty(next->status.reason), REASON_CONSTRAINTS) == 0)
+			    ? DEPARTURE_STAYS
+			    : DEPARTURE_FAILED;
+	return xasprintf("cannot move: %s",
+			 next ? next->status.err : "its restart policy allows no replacement");
+}
+
+static int departure_poll(struct drain *d, struct departure *p, const struct list_task_view *here,
+			  struct err *e)
+{
+	struct list_task_view tasks = {0};
+	auto_free char *state = NULL;
+	int rc;
+
+	/* A node that is down reports no exits. */
+	LIST_EACH (t, &here->list)
+		if (strcmp(t->id, p->task) == 0 && task_occupies(t) &&
+		    (t->desired <= TASK_COMPLETE || d->node.status.state != NODE_DOWN))
+			state = xstrdup(t->desired <= TASK_COMPLETE ? "still running" : "stopping");
+	if (!state && !p->slot) {
+		p->result = DEPARTURE_DONE;
+		state = xstrdup("stopped");
+	} else if (!state) {
+		rc = tasks_get(d->c, "service", p->service, &tasks, e);
+		if (rc < 0 && !progress_is_not_found(e))
+			return rc;
+		state = slot_evaluate(p, &tasks);
+		table_done(&list_task_view_table, &tasks);
+	}
+	if (strcmp(state, str_or_empty(p->state)) != 0 &&
+	    (!d->quiet || p->result > DEPARTURE_DONE)) {
+		auto_free char *plain = text_plain(state, "");
+
+		(void)fprintf(p->result > DEPARTURE_DONE ? d->c->err : d->c->out, "%s: %s\n",
+			      p->name, plain);
+		(void)fflush(d->c->out);
+	}
+	str_set(&p->state, state);
+	return 0;
+}
+
+/* Reads the node and its tasks. With `follow`, it also advances the departures. */
+static int drain_poll(struct drain *d, bool follow, struct err *e)
+{
+	struct list_task_view here = {0};
+	struct node n = {0};
+	int rc = call_get(d->c, d->path, &node_table, &n, e);
+
+	if (rc < 0)
+		return rc;
+	table_done(&node_table, &d->node);
+	d->node = n;
+	if (follow && n.spec.availability != AVAILABILITY_DRAIN)
+		return err_set(e, -ECANCELED,
+			       "the drain was cancelled: the node's availability has changed");
+	rc = tasks_get(d->c, "node", n.o.id, &here, e);
+	for (size_t i = 0; rc == 0 && i < here.list.n; i++)
+		if (task_occupies(&here.list.v[i]))
+			rc = departure_add(d, &here.list.v[i], e);
+	for (size_t i = 0; rc == 0 && follow && i < d->all.n; i++)
+		if (d->all.v[i].result == DEPARTURE_OPEN)
+			rc = departure_poll(d, &d->all.v[i], &here, e);
+	table_done(&list_task_view_table, &here);
+	return rc;
+}
+
+static size_t drain_count(const struct drain *d, enum departure_result result)
+{
+	size_t n = 0;
+
+	LIST_EACH (p, &d->all)
+		n += p->result == result;
+	return n;
+}
+
+static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct err *e)
+{
+	int64_t began = clock_mono_ns(), outage = 0;
+
+	for (;;) {
+		int rc = drain_poll(d, true, e);
+
+		if (progress_outage_wait(d->c, &outage, rc, e))
+			continue;
+		if (rc < 0)
+			return rc;
+		if (!drain_count(d, DEPARTURE_OPEN))
+			break;
+		if (timeout && clock_mono_ns() - began >= timeout) {
+			LIST_EACH (p, &d->all) {
+				auto_free char *plain = text_plain(p->state, "");
+
+				if (p->result == DEPARTURE_OPEN)
+					(void)fprintf(d->c->err, "%s: %s\n", p->name, plain);
+			}
+			return err_set(
+				e, -ETIMEDOUT,
+				"the drain of node %s has not finished in time, and continues: "
+				"see `shoal status`",
+				name);
+		}
+		(void)poll(NULL, 0, PROGRESS_POLL_MS);
+	}
+	if (drain_count(d, DEPARTURE_FAILED))
+		return err_set(e, -EBUSY,
+			       "node %s is empty, but not all of its tasks were replaced: see "
+			       "`shoal status`",
+			       name);
+	if (d->node.status.state == NODE_DOWN)
+		(void)fprintf(d->c->err,
+			      "warning: node %s is down, so its containers may still run\n", name);
+	if (!d->quiet)
+		(void)fprintf(d->c->out, "Node %s is drained.\n", name);
+	return 0;
+}
+
+int cli_node_drain(struct cli *c, const struct flags *f)
+{
+	int64_t timeout = flag_is_set(f, "timeout") ? flag_get(f, "timeout")->number : TIMEOUT_NS;
+	bool keeps = flag_true(f, "keep-order");
+	struct drain d = {.c = c, .quiet = flag_true(f, "quiet")};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	int rc = timeout < 0 ? err_set(&e, -EINVAL, "--timeout cannot be negative")
+			     : node_path(c, f->args[0], &path, &e);
+
+	d.path = buf_text(&path);
+	if (rc == 0) /* a task may leave before the next poll */
+		rc = drain_poll(&d, false, &e);
+	if (rc == 0)
+		rc = node_drain_start(c, d.path, keeps ? "service" : "start-first", &e);
+	if (rc == 0)
+		rc = drain_poll(&d, false, &e);
+	if (rc == 0 && !keeps && !d.node.drain_starts_first)
+		(void)fputs("warning: this manager's version replaces tasks in each service's own "
+			    "order; upgrade all managers\n",
+			    c->err);
+	if (rc == 0 && flag_true(f, "detach"))
+		(void)fprintf(c->out, "%s\n", f->args[0]);
+	else if (rc == 0)
+		rc = drain_wait(&d, f->args[0], timeout, &e);
+	LIST_EACH (p, &d.all) {
+		free(p->task);
+		free(p->service);
+		free(p->name);
+		free(p->state);
+	}
+	free(d.all.v);
+	table_done(&node_table, &d.node);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
