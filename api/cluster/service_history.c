@@ -102,6 +102,7 @@ void service_history_ready(struct api_req *r, struct manager *m)
 	const struct service *s = api_find(r, m, KIND_SERVICE);
 	const struct store *store = manager_store(m);
 	struct versions_request *request;
+	const struct service_version *good;
 	struct service_version current;
 	struct strmap images = {0};
 
@@ -114,10 +115,14 @@ void service_history_ready(struct api_req *r, struct manager *m)
 	request = xcalloc(1, sizeof *request);
 	request->only_node = store_count(store, KIND_NODE) == 1;
 	service_version_current(store, s, &current);
-	for (uint64_t i = 0, n = current.origin.number; i < LIMIT_VERSIONS && n; i++, n--) {
-		const struct service_version *v = i ? version_visible(r, store, s, n) : &current;
+	good = service_version_good(store, s);
+	for (uint64_t i = 0, n = current.origin.number; i <= LIMIT_VERSIONS && n; i++, n--) {
+		const struct service_version *v;
 		struct version_view *view;
 
+		if (i == LIMIT_VERSIONS && good) /* the only one that may be older */
+			n = MIN_OF(n, good->origin.number);
+		v = i ? version_visible(r, store, s, n) : &current;
 		if (!v)
 			continue;
 		view = LIST_ADD(&request->list.versions);

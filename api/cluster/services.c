@@ -246,15 +246,16 @@ static int rollback_arg(struct api_req *r, struct control_request *ret)
 {
 	const char *text = str_or_empty(http_req_arg(r->http, "rollback"));
 
-	ret->rollback = strcmp(text, "previous") == 0;
+	ret->to_good = strcmp(text, "good") == 0;
+	ret->rollback = ret->to_good || strcmp(text, "previous") == 0;
 	if (strspn(text, "0123456789") == strlen(text) && strlen(text) <= 18)
 		ret->to_version = strtoull(text, NULL, 10);
 	if (!*text || ret->rollback || ret->to_version || strcmp(text, "none") == 0)
 		return 0;
-	return err_set(
-		&r->err, -EINVAL,
-		"unrecognized rollback option %.60s: it must be previous, or a version's number",
-		text);
+	return err_set(&r->err, -EINVAL,
+		       "unrecognized rollback option %.60s: it must be previous, good or a "
+		       "version's number",
+		       text);
 }
 
 /* Reads ?registryAuthFrom=, which selects the credentials to keep if the request has none. */

@@ -76,7 +76,12 @@ int service_put(struct cli *c, const struct service_view *s, const struct buf *b
 	if (rc == 0)
 		service_warn(c, &answer.warnings);
 	table_done(&id_view_table, &answer);
-	return rc;
+	if (rc == 0 || !strstr(err_text(e), "unrecognized rollback option good"))
+		return rc;
+	(void)fprintf(c->err, "warning: this daemon knows no last good version, so the service "
+			      "returns to its previous specification\n");
+	*e = (struct err)ERR_INIT;
+	return service_put(c, s, body, "previous", check, e);
 }
 
 /* bind */

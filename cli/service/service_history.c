@@ -102,7 +102,7 @@ int service_rollback_target(struct cli *c, const struct flags *f, const char **r
 	struct version_list all = {0};
 	int rc;
 
-	*ret = "previous";
+	*ret = "good";
 	if (!flag_is_set(f, "to"))
 		return 0;
 	*ret = flag_text(f, "to");

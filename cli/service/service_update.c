@@ -83,7 +83,7 @@ static int update(struct cli *c, const struct flags *f, struct progress_set *mad
 	if (rc == 0 && flag_true(f, "with-registry-auth") && s.s.spec.task.container)
 		credentials_attach(c, s.s.spec.task.container->image);
 	if (rc == 0)
-		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "previous" : NULL,
+		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "good" : NULL,
 				 flag_text(f, "check-index"), e);
 	if (rc == 0 && flag_true(f, "rollback"))
 		(void)progress_add(made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);

@@ -137,6 +137,8 @@ struct control_request {
 	uint32_t drain_order; /* NODE_UPDATE: enum drain_order */
 	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
+	bool to_good;         /* with `rollback`: skip versions that have not succeeded */
+	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
 	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
 	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */
 	struct proxy_settings *proxy;  /* PROXY_SET; model/swarm/proxy.h */

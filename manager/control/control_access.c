@@ -111,7 +111,7 @@ static int service_update_precheck(const struct control *c, const struct control
 	const struct service_spec *requested = r->rollback ? old->previous_spec : r->service;
 	struct service_spec spec;
 
-	if (!requested || old->pending_delete)
+	if (!requested || r->to_good || old->pending_delete)
 		return 0;  /* the builder refuses it, or checks the version that it names */
 	spec = *requested; /* shallow copy */
 	spec.name = old->spec.name;

@@ -85,6 +85,8 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 			status_take(&t->status, &report->status);
 			if (task_state_final(t->status.state))
 				t->ended = c->now_ns;
+			if (t->status.downloading)
+				t->not_before = MAX_OF(t->not_before, c->now_ns);
 		}
 		changes_update(c->out, &old->o, &t->o, c->now_ns);
 	}

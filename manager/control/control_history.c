@@ -11,8 +11,10 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_login.h"
+#include "manager/rules/service_good.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
+#include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
 
 char *control_history_caller(const struct caller *caller)
@@ -161,5 +163,49 @@ int control_history_stage(struct control *c, struct service *s, uint64_t number,
 	if (history_stage(c, s, number, e) < 0)
 		return err_wrap(e, "cannot roll back service %s to version %" PRIu64, s->spec.name,
 				number);
+	return 0;
+}
+
+/* Returns true if the previous spec has other tasks than the current one, and did not succeed. */
+static bool previous_has_failed(const struct store *view, const struct service *s)
+{
+	const struct service_version *was =
+		service_version_find(view, s->o.id, service_version_number(s) - 1);
+
+	return was && was->result && strcmp(was->result, "succeeded") != 0 &&
+	       !table_equal(&task_spec_table, &s->previous_spec->task, &s->spec.task);
+}
+
+static int history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
+			      struct err *e)
+{
+	const struct service_version *good = service_version_good(c->view, s);
+
+	if (service_good_stage(c->view, s)) {
+		*ret_number = s->deployment->good_version;
+	} else if (!s->previous_spec) {
+		return err_set(e, -EINVAL, "service %s does not have a previous spec",
+			       s->spec.name);
+	} else if (previous_has_failed(c->view, s) && service_good_template(s)) {
+		/* A repeated abort must neither deploy the aborted version nor go back further. */
+		if (!good || !s->origin || s->origin->restores)
+			return err_set(
+				e, -EINVAL,
+				"service %s has no earlier good version to return to; to "
+				"deploy another, see `shoal service history %s` and use --to",
+				s->spec.name, s->spec.name);
+		*ret_number = good->origin.number;
+		return history_stage(c, s, good->origin.number, e);
+	}
+	return access_is_scoped(c->token)
+		       ? policy_service_check(c->token, c->view, s->previous_spec, e)
+		       : 0;
+}
+
+int control_history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
+			       struct err *e)
+{
+	if (history_stage_good(c, s, ret_number, e) < 0)
+		return err_wrap(e, "cannot roll back");
 	return 0;
 }

@@ -19,6 +19,12 @@ void control_history_record(struct control *c, const struct control_request *r,
  */
 int control_history_stage(struct control *c, struct service *s, uint64_t number, struct err *e);
 /*
+ * Likewise for the last good version other than the current one. Sets *ret_number to its number, or
+ * leaves it and `s` alone if that is the previous spec anyway.
+ */
+int control_history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
+			       struct err *e);
+/*
  * Makes a rollback restore `spec` with the build in `pins`. A later version may have the same spec
  * and another build, and its template would otherwise be reused.
  */

@@ -438,6 +438,8 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 		deployment_finish(s, DEPLOYMENT_SUCCEEDED, c->now_ns);
 	if (s->spec.endpoint)
 		table_copy(&endpoint_spec_table, &s->endpoint.spec, s->spec.endpoint);
+	if (c->restored)
+		service_gate_open(s);
 	service_bindings_inherit(c->view, s, c->out);
 	changes_create(c->out, &s->o);
 	changes_create(c->out, service_template_make(s, c->now_ns));
@@ -496,7 +498,7 @@ static int service_update_check(const struct service *old, const struct control_
 			"has changed since it was read (version %" PRIu64 ", not %" PRIu64
 			"): read it again",
 			old->spec.name, old->o.version.index, r->version);
-	if (r->to_version)
+	if (r->to_version || r->to_good)
 		return 0;
 	if (r->rollback)
 		return old->previous_spec
@@ -545,23 +547,26 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 }
 
 /*
- * Applies the spec. An identical spec changes nothing, except that it resumes a paused update and,
- * unless `rests` is set, reruns an unscheduled job.
+ * Applies the spec. An identical spec changes nothing, except that it resumes a paused update and
+ * reruns an unscheduled job; a stack's request does neither. The rollback of a stack reruns no job.
  */
 static void control_service_spec_change(struct control *c, struct service *s,
-					const struct service_spec *spec, bool no_rerun)
+					const struct service_spec *spec,
+					const struct control_request *r)
 {
-	bool paused = update_is_paused(s->update_status);
-	bool runs = s->job && !schedule_is_set(spec) && !no_rerun;
+	bool resumes =
+		update_is_paused(s->update_status) && (!r->no_rerun || r->resumes || c->restored);
+	bool runs = s->job && !schedule_is_set(spec) && !r->no_rerun;
 	uint64_t template = s->template_version;
 	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* shallow copy */
 
-	if (!paused && !runs && table_equal(&service_spec_table, &s->spec, spec)) {
+	if (!resumes && !runs && table_equal(&service_spec_table, &s->spec, spec)) {
 		service_update_forget(s);
 		return;
 	}
 	service_spec_change(s, spec, c->view, c->now_ns, c->out);
-	if (!s->job || !no_rerun || s->template_version != template || !before.last_execution)
+	if (!s->job || !r->no_rerun || (s->template_version != template && !c->restored) ||
+	    !before.last_execution)
 		return;
 	s->job->iteration.index = before.iteration.index;
 	s->job->last_execution = before.last_execution;
@@ -659,7 +664,7 @@ static int service_spec_update(struct control *c, struct service *s,
 			control_history_keep_build(c->view, s, c->restored, &spec.task);
 		redeployed = !c->restored && service_is_redeployed(s, &spec, r->no_rerun);
 		repeated = table_equal(&service_spec_table, &s->spec, &spec);
-		control_service_spec_change(c, s, &spec, r->no_rerun);
+		control_service_spec_change(c, s, &spec, r);
 		if (repeated)
 			s->repeated_version = s->spec_version;
 		if (redeployed)
@@ -681,6 +686,8 @@ static int service_change(struct control *c, const struct service *old, struct s
 		rc = control_canary_update(c, old, s, e);
 	if (rc < 0)
 		return rc;
+	if (c->restored)
+		service_gate_open(s);
 	if (s->deployment && s->update.number != old->update.number)
 		s->deployment->request_version = r->version;
 	if (c->restored) /* a stack's version takes the place of the previous spec */
@@ -693,12 +700,13 @@ static int service_change(struct control *c, const struct service *old, struct s
 	return 0;
 }
 
-/* Returns `s`, which is a copy of `old`, to a version from its history. */
+/* Returns `s`, which is a copy of `old`, to a version from its history, or the last good one. */
 static int service_restore(struct control *c, const struct service *old, struct service *s,
 			   const struct control_request *r, struct err *e)
 {
 	struct control_request rollback = *r; /* shallow copy */
-	int rc = control_history_stage(c, s, r->to_version, e);
+	int rc = r->to_good ? control_history_stage_good(c, s, &rollback.to_version, e)
+			    : control_history_stage(c, s, r->to_version, e);
 	struct service *staged;
 
 	if (rc < 0)
@@ -733,8 +741,8 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	if (rc < 0)
 		return rc;
 	s = object_clone(o);
-	rc = r->to_version ? service_restore(c, (const struct service *)o, s, r, e)
-			   : service_change(c, (const struct service *)o, s, r, e);
+	rc = r->to_version || r->to_good ? service_restore(c, (const struct service *)o, s, r, e)
+					 : service_change(c, (const struct service *)o, s, r, e);
 	if (rc < 0) {
 		object_free(&s->o);
 		return rc;

@@ -24,10 +24,16 @@ struct measures;
 struct quota;
 struct service_version;
 
+/* A span of cluster time that no leader has watched: an election, or a jump of the clocks. */
+struct time_gap {
+	int64_t from, to;
+};
+
 /* The inputs and output of one step. */
 struct controller_step {
 	const struct store *store;
-	int64_t now_ns; /* the leader's wall clock; never decreases between steps */
+	int64_t now_ns;      /* the leader's wall clock; never decreases between steps */
+	struct time_gap gap; /* the latest one, or zero */
 	/* Generates an object ID from the proposer's source of randomness. */
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
 #include "manager/quota/quota.h"
+#include "manager/rules/service_good.h"
 #include "model/service/schedule.h"
 #include "model/swarm/task_defaults.h"
 #include "model/wire/frontend.h"
@@ -77,24 +78,55 @@ enum task_state controller_task_goal(const struct service *svc)
 	return service_is_job(&svc->spec) ? TASK_COMPLETE : TASK_RUNNING;
 }
 
+static const struct template *older_regular_find(const struct store *s, const struct service *svc)
+{
+	return service_regular_template(svc) == svc->template_version
+		       ? NULL
+		       : service_regular_find(s, svc);
+}
+
+uint64_t controller_regular_template(const struct store *s, const struct service *svc)
+{
+	const struct template *t = older_regular_find(s, svc);
+
+	return t ? t->template_version : svc->template_version;
+}
+
+const struct task_spec *controller_regular_task(const struct store *s, const struct service *svc)
+{
+	const struct template *t = older_regular_find(s, svc);
+
+	return t ? &t->spec : &svc->spec.task;
+}
+
+void controller_task_template_set(const struct store *s, struct task *task, uint64_t version,
+				  const struct task_spec *spec)
+{
+	const struct cluster *cluster = store_cluster(s);
+
+	task->template_version = version;
+	table_free(&driver_table, TAKE_PTR(task->log_driver));
+	if (cluster && !spec->log_driver)
+		task->log_driver = task_defaults_log_driver(cluster->spec.task_defaults);
+}
+
 static struct task *task_new(struct controller_step *step, const struct service *svc, uint64_t slot,
 			     enum task_state desired, bool canary)
 {
-	const struct cluster *cluster = store_cluster(step->store);
-	const struct task_spec *spec = canary ? &svc->spec.task : service_regular_task(svc);
+	const struct template *older = canary ? NULL : older_regular_find(step->store, svc);
 	char id[ID_CLUSTER_LEN + 1];
 	struct task *t;
 
 	step->new_id(step->new_id_arg, id);
 	t = object_new(KIND_TASK, id, step->now_ns);
 	t->service = xstrdup(svc->o.id);
-	t->template_version = canary ? svc->template_version : service_regular_template(svc);
+	controller_task_template_set(step->store, t,
+				     older ? older->template_version : svc->template_version,
+				     older ? &older->spec : &svc->spec.task);
 	t->slot = slot;
 	t->desired = desired == TASK_RUNNING ? controller_task_goal(svc) : desired;
 	if (svc->job)
 		t->iteration = table_dup(&job_iteration_table, &svc->job->iteration);
-	if (cluster && !spec->log_driver)
-		t->log_driver = task_defaults_log_driver(cluster->spec.task_defaults);
 	t->status.state = TASK_NEW;
 	t->status.timestamp = step->now_ns;
 	t->status.message = xstrdup("created");
@@ -239,7 +271,7 @@ bool controller_may_restart(const struct store *s, const struct slot *slot,
 
 	controller_restart_rules(s, svc, t, &rules);
 	return condition_holds(&rules, t) &&
-	       (t->template_version != service_regular_template(svc) ||
+	       (t->template_version != controller_regular_template(s, svc) ||
 		attempts_are_left(&rules, slot, t));
 }
 
@@ -255,7 +287,7 @@ bool controller_has_given_up(const struct store *s, const struct slot *slot,
 
 bool controller_global_fits(const struct store *s, const struct service *svc, const struct node *n)
 {
-	return node_keeps_tasks(n) && scheduler_allows(service_regular_task(svc), n) &&
+	return node_keeps_tasks(n) && scheduler_allows(controller_regular_task(s, svc), n) &&
 	       quota_permits_node(quota_of_service(s, svc), n);
 }
 

@@ -61,6 +61,14 @@ static inline bool controller_is_clean(struct controller_step *step, size_t befo
 void decision_log_line(const struct controller_step *step, const struct object *o, const char *fmt,
 		       ...) __attribute__((format(printf, 3, 4)));
 
+/* Returns when `span_ns` will have elapsed since `since_ns`, not counting the gap. */
+static inline int64_t time_after(struct time_gap gap, int64_t since_ns, int64_t span_ns)
+{
+	int64_t due = since_ns + span_ns;
+
+	return since_ns <= gap.from && due > gap.from ? due + (gap.to - gap.from) : due;
+}
+
 /* Moves the IDs that are due from `wakes` to `dirty`, but no more than a step examines. */
 void controller_wake(struct wakes *wakes, struct idset *dirty, int64_t now_ns);
 /* Adds a change that advances the task's desired state. */
@@ -83,6 +91,13 @@ struct task *controller_task_new(struct controller_step *step, const struct serv
 				 uint64_t slot, enum task_state desired);
 struct task *controller_task_new_on(struct controller_step *step, const struct service *svc,
 				    const char *node, enum task_state desired);
+/* Returns the template version that those give a new task. */
+uint64_t controller_regular_template(const struct store *s, const struct service *svc);
+/* Returns the task spec of that template. */
+const struct task_spec *controller_regular_task(const struct store *s, const struct service *svc);
+/* Gives a task that is not stored yet the template `version`, whose task spec is `spec`. */
+void controller_task_template_set(const struct store *s, struct task *task, uint64_t version,
+				  const struct task_spec *spec);
 /* Returns a new canary for the position of `beside`. */
 struct task *controller_canary_new(struct controller_step *step, const struct service *svc,
 				   const struct task *beside);

@@ -98,7 +98,7 @@ static void gate_set(struct controller_step *step, const struct service *svc, co
 		edit->gate = xcalloc(1, sizeof *edit->gate);
 	str_set(&edit->gate->waits, waits);
 	if (!waits)
-		edit->gate->open = svc->template_version;
+		service_gate_open(edit);
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 

@@ -9,6 +9,8 @@
  * update is checked against its own template. Changing a service's constraints therefore causes a
  * rolling update instead of rejections.
  *
+ * A held successor may share the reservations of the task that it replaces, so it counts for none.
+ *
  * A quota's constraints reject a task only if its node has changed, because a change of the quota
  * stops nothing. A new leader cannot tell the two apart, and leaves such a task to `shoal status`.
  */
@@ -154,7 +156,8 @@ static size_t node_enforce(const struct controller_enforcer *c, struct controlle
 
 		if (template &&
 		    (excluded || !constraints_hold(step->store, n, tasks[i], template) ||
-		     !rights_hold(n, template) || !resources_take(&left, tasks[i], template)))
+		     !rights_hold(n, template) ||
+		     (!task_replaces(tasks[i]) && !resources_take(&left, tasks[i], template))))
 			task_reject(step, tasks[i]);
 	}
 	table_done(&resources_table, &left);

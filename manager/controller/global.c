@@ -65,7 +65,7 @@ static bool task_outlasts_quota(const struct store *s, const struct service *svc
 				const struct task *t, const struct node *n)
 {
 	return t && t->status.state >= TASK_ASSIGNED &&
-	       scheduler_allows(service_regular_task(svc), n) &&
+	       scheduler_allows(controller_regular_task(s, svc), n) &&
 	       (svc->job || service_canary(svc) || service_task_is_current(s, svc, t));
 }
 
@@ -196,7 +196,7 @@ static void global_task_event(struct controller *controller, const struct store 
 static bool service_spec_is_unchanged(const struct service *old, const struct service *cur)
 {
 	return old && cur && !cur->job && old->pending_delete == cur->pending_delete &&
-	       !service_canary(old) == !service_canary(cur) &&
+	       service_regular_template(old) == service_regular_template(cur) &&
 	       table_equal(&service_spec_table, &old->spec, &cur->spec);
 }
 

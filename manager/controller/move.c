@@ -3,11 +3,17 @@
  */
 #include "manager/controller/move.h"
 
+#include <string.h>
+
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/controller/budget.h"
 #include "manager/quota/gate.h"
+#include "manager/rules/service_good.h"
+#include "manager/rules/service_spec.h"
 #include "model/value/labels.h"
+#include "model/wire/frontend.h"
 
 /* Moves follow the update settings, except that unlimited parallelism becomes the default of 1. */
 void move_rules_of(const struct service *svc, struct move_rules *ret)
@@ -58,7 +64,7 @@ static enum move_state starting_move_evaluate(const struct store *s, const struc
 		return t->node && !controller_task_node_up(s, t) ? MOVE_FAILED : MOVE_DROPPED;
 	if (task_is_ready(t))
 		return MOVE_RUNS;
-	*ret_until = t->o.created + rules->deadline;
+	*ret_until = task_start_ns(t) + rules->deadline;
 	return now_ns >= *ret_until || move_is_blocked(t) ? MOVE_FAILED : MOVE_STARTING;
 }
 
@@ -85,11 +91,46 @@ enum move_state move_evaluate(const struct store *s, const struct move_rules *ru
 	return now_ns < *ret_until && !has_failed(t) ? MOVE_MONITORED : MOVE_OVER;
 }
 
+/*
+ * Returns true if a task of a drained node may run beside its replacement. `shoal node drain` asks
+ * for that for all services that take requests and have no data.
+ */
+static bool drain_starts_first(const struct store *s, const struct service *svc,
+			       const struct task *t)
+{
+	const struct container_spec *c = svc->spec.task.container;
+	struct update_rules rules;
+
+	update_rules_of(svc->spec.update, &rules);
+	if (rules.start_first)
+		return successor_starts_first(svc, &rules);
+	for (size_t i = 0; c && i < c->mounts.n; i++)
+		if (!c->mounts.v[i].read_only && str_is_set(c->mounts.v[i].source) &&
+		    strcmp(str_or_empty(c->mounts.v[i].type), "image") != 0)
+			return false;
+	return store_node(s, t->node)->drain_starts_first && task_has_frontend(svc, t);
+}
+
+/* A task that an unfinished update has not reached is moved with the last good version. */
+static void move_template_choose(const struct store *s, const struct service *svc,
+				 const struct task *old, struct task *made)
+{
+	const struct template *good = service_good_find(s, svc);
+
+	if (good && !service_update_is_over(svc) && !service_task_is_current(s, svc, old) &&
+	    made->template_version == svc->template_version &&
+	    task_spec_references_check(s, &good->spec, NULL) == 0)
+		controller_task_template_set(s, made, good->template_version, &good->spec);
+}
+
 void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
 		uint64_t run, const char *node)
 {
-	struct task *made = controller_task_new(step, svc, old->slot, TASK_RUNNING);
+	bool held = !run && !drain_starts_first(step->store, svc, old);
+	struct task *made =
+		controller_task_new(step, svc, old->slot, held ? TASK_READY : TASK_RUNNING);
 
+	move_template_choose(step->store, svc, old, made);
 	made->move = xcalloc(1, sizeof *made->move);
 	made->move->run = run;
 	made->move->of = xstrdup(old->o.id);
@@ -99,8 +140,9 @@ void move_begin(struct controller_step *step, const struct service *svc, const s
 	if (!run) /* a full quota must not hold up a drain */
 		quota_inherit(step->store, old, made);
 	changes_create(step->out, &made->o);
-	decision_log(step, &old->o, "will leave node %s once %s is running%s%s",
-		     str_or_empty(old->node), made->o.id, node ? " on " : "", str_or_empty(node));
+	decision_log(step, &old->o, "will leave node %s once %s is %s%s%s", str_or_empty(old->node),
+		     made->o.id, held ? "prepared" : "running", node ? " on " : "",
+		     str_or_empty(node));
 }
 
 void move_settle(struct controller_step *step, const struct task *cur)
@@ -111,6 +153,8 @@ void move_settle(struct controller_step *step, const struct task *cur)
 	if (old && task_is_wanted(old))
 		controller_task_desire(step, old, TASK_SHUTDOWN);
 	edit->move->up = step->now_ns;
+	if (cur->desired == TASK_READY)
+		edit->not_before = step->now_ns;
 	changes_update(step->out, &cur->o, &edit->o, step->now_ns);
 	decision_log(step, &cur->o, "has replaced %s", cur->move->of);
 }
@@ -131,20 +175,23 @@ void move_give_up(struct controller_step *step, const struct task *cur)
 bool move_drains(const struct store *s, const struct service *svc, const struct task *t)
 {
 	const struct node *n = t->node ? store_node(s, t->node) : NULL;
-	struct update_rules rules;
+	struct restart_rules rules;
 
-	update_rules_of(svc->spec.update, &rules);
-	return rules.start_first && svc->spec.mode.replicated && n &&
-	       n->status.state == NODE_READY && n->spec.availability == AVAILABILITY_DRAIN &&
-	       t->status.state == TASK_RUNNING && t->desired == TASK_RUNNING &&
-	       !(t->move && t->move->tries >= LIMIT_MOVE_FAILURES);
+	if (!svc->spec.mode.replicated || !n || n->status.state != NODE_READY ||
+	    n->spec.availability != AVAILABILITY_DRAIN || t->status.state != TASK_RUNNING ||
+	    t->desired != TASK_RUNNING || (t->move && t->move->tries >= LIMIT_MOVE_FAILURES))
+		return false;
+	controller_restart_rules(s, svc, t, &rules);
+	return drain_starts_first(s, svc, t) ||
+	       (rules.condition != RESTART_NONE && successors_may_be_held(s));
 }
 
 bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_due)
 {
 	bool now = cur->status.state < TASK_ASSIGNED && str_is_set(cur->status.err);
+	int64_t wait_ms = task_replaces(cur) ? LIMIT_DRAIN_HOLD_MS : LIMIT_DRAIN_WAIT_MS;
 
-	*ret_due = now ? cur->o.created + LIMIT_DRAIN_WAIT_MS * NS_PER_MS : INT64_MAX;
+	*ret_due = now ? cur->o.created + wait_ms * NS_PER_MS : INT64_MAX;
 	return now_ns >= *ret_due;
 }
 

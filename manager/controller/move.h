@@ -1,8 +1,10 @@
 /*
- * Moving a running task to another node, starting the replacement first.
+ * Moving a running task to another node.
  *
  * Both rebalancing and node draining use moves. The replacement is a task in the same slot that
- * carries a move mark (model/value/rebalance.h). The two tasks hold all of a move's state.
+ * carries a move mark (model/value/rebalance.h). The two tasks hold all of a move's state. The
+ * replacement starts first, except in the drain of a stop-first service, where it is a held
+ * successor (budget.h).
  */
 #pragma once
 
@@ -48,13 +50,14 @@ void move_settle(struct controller_step *step, const struct task *cur);
 void move_give_up(struct controller_step *step, const struct task *cur);
 
 /*
- * Returns true if the task is on a drained node and should keep running until its replacement does.
- * That requires start-first order and fewer than LIMIT_MOVE_FAILURES failed replacements.
+ * Returns true if the task is on a drained node and should keep running until its replacement runs
+ * or is prepared. That requires fewer than LIMIT_MOVE_FAILURES failed replacements.
  */
 bool move_drains(const struct store *s, const struct service *svc, const struct task *t);
 /*
- * Returns true if the task is still unschedulable LIMIT_DRAIN_WAIT_MS after its creation. Sets
- * *ret_due to that deadline if it is unschedulable now, and otherwise to INT64_MAX.
+ * Returns true if the task is still unschedulable LIMIT_DRAIN_WAIT_MS after its creation, or
+ * LIMIT_DRAIN_HOLD_MS if it is held. Sets *ret_due to that deadline if it is unschedulable now, and
+ * otherwise to INT64_MAX.
  */
 bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_due);
 /* Abandons a failed move and counts the attempt on the old task, which must still be wanted. */

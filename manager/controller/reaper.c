@@ -169,7 +169,8 @@ static void template_reap(struct controller_step *step, const char *id)
 	const struct service *svc = t ? store_service(step->store, t->service) : NULL;
 
 	if (!t || (svc && (svc->template_version == t->template_version ||
-			   service_regular_template(svc) == t->template_version)))
+			   service_regular_template(svc) == t->template_version ||
+			   service_good_template(svc) == t->template_version)))
 		return;
 	if (!store_template_users(step->store, t->service, t->template_version))
 		changes_delete(step->out, &t->o);
@@ -386,6 +387,11 @@ static void reaper_service_event(struct controller *controller, const struct sto
 		(void)idset_add(&c->services, cur->o.id);
 	if (old && service_canary(old)) {
 		template_id(old->o.id, service_regular_template(old), key);
+		(void)idset_add(&c->templates, key);
+	}
+	if (old && service_good_template(old) &&
+	    (!cur || service_good_template(old) != service_good_template(cur))) {
+		template_id(old->o.id, service_good_template(old), key);
 		(void)idset_add(&c->templates, key);
 	}
 	if (old && (!cur || old->template_version != cur->template_version)) {

@@ -9,42 +9,17 @@
  * A job's task may have completed on a node that is down. Its successor is therefore held at READY
  * until it has a node. If the old node returns before that, its report decides whether it starts.
  *
- * With start-first order, a task on a drained node keeps running until its replacement runs or has
- * been unschedulable for LIMIT_DRAIN_WAIT_MS. All history is kept in the tasks, so a new leader
- * makes the same decisions.
+ * Running tasks on drained nodes are moved by restart_drain.c. All history is kept in the tasks, so
+ * a new leader makes the same decisions.
  */
-#include "manager/controller/move.h"
-#include "manager/rules/service_depends.h"
-#include "manager/rules/service_spec.h"
+#include "manager/controller/restart.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "manager/quota/gate.h"
 #include "model/service/mount.h"
-
-/* Polling interval for a task on a drained node that an update is about to replace. */
-#define UPDATE_POLL_NS NS_PER_SEC
-
-struct controller_restart {
-	struct controller controller;
-	struct slots slots;
-	struct idset tasks;    /* dirty */
-	struct idset nodes;    /* dirty: down, drained, removed, or back from being down */
-	struct wakes wakes;    /* by task: restart delays and other timeouts */
-	struct idset starting; /* wanted tasks that an update has created, and that do not run */
-	/* Cache for update_is_stuck(): the service, the result, and when it was computed. */
-	char checked_service[ID_CLUSTER_LEN + 1];
-	bool is_stuck;
-	int64_t checked_ns;
-};
-
-static bool restart_node_is_lost(const struct controller_step *step, const struct task *t)
-{
-	return t->node && !node_keeps_tasks(store_node(step->store, t->node));
-}
 
 /* Logs why the task is shut down, followed by `next`. */
 static void shutdown_log(const struct controller_step *step, const struct task *t, const char *next)
@@ -71,8 +46,10 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 	if (t->template_version == made->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
 	/* It lost its node before it came up, so the update waits for the successor instead. */
-	if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
-		made->update = table_dup(&update_mark_table, t->update);
+	if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t) &&
+	    made->template_version == svc->template_version)
+		made->update =
+			table_dup(&update_mark_table, &(struct update_mark){.run = t->update->run});
 	if (held)
 		made->not_before = step->now_ns + delay_ns;
 	quota_inherit(step->store, t, made);
@@ -131,6 +108,18 @@ static void restart(struct controller_step *step, const struct slot *slot,
 		      restart_node_is_lost(step, t) ? held_ns(step, t) : rules.delay);
 }
 
+/* Returns when the task began to wait for the exit of its slot's other tasks. */
+static int64_t slot_wait_start(const struct store *s, const struct task *t, bool in_doubt)
+{
+	const struct task *old = task_replaces(t) ? store_task(s, task_replaces(t)) : NULL;
+
+	if (old) /* it was stopped without a hand-over */
+		return old->o.updated;
+	if (in_doubt) /* it may have been pending for long, so this is its last report */
+		return t->o.updated;
+	return t->update || t->move ? task_start_ns(t) : t->o.created;
+}
+
 /* Starts a task that is held at READY if it is due, and otherwise schedules a wake-up. */
 static void raise_when_due(struct controller_restart *c, struct controller_step *step,
 			   const struct slot *slot, const struct service *svc, const struct task *t)
@@ -140,10 +129,8 @@ static void raise_when_due(struct controller_restart *c, struct controller_step 
 
 	if (in_doubt && t->status.state < TASK_ASSIGNED)
 		return;
-	/* It may have been pending for long, so in that case the wait starts with its last report.
-	 */
 	if (wait)
-		due = MAX_OF(due, (in_doubt ? t->o.updated : t->o.created) + wait);
+		due = MAX_OF(due, wait + slot_wait_start(step->store, t, in_doubt));
 	if (step->now_ns < due) {
 		wakes_set(&c->wakes, t->o.id, due);
 		return;
@@ -174,176 +161,6 @@ static void earlier_iteration_step(struct controller_step *step, const struct ta
 		controller_task_desire(step, t, TASK_SHUTDOWN);
 }
 
-/* Returns true if the task is the unsettled replacement for a task on a drained node. */
-static bool is_drain_move(const struct task *t)
-{
-	return t->move && t->move->of && !t->move->run && !t->move->up && !t->move->failed &&
-	       task_is_wanted(t);
-}
-
-/*
- * Returns true if an update's new task has been unschedulable for LIMIT_DRAIN_WAIT_MS or has missed
- * its start deadline. Otherwise sets *ret_due to when that will be the case.
- */
-static bool task_is_stuck(const struct controller_step *step, const struct service *svc,
-			  const struct task *cur, int64_t *ret_due)
-{
-	struct move_rules rules;
-	int64_t due;
-
-	*ret_due = INT64_MAX;
-	if (cur->status.state == TASK_RUNNING)
-		return false;
-	if (move_is_unschedulable(cur, step->now_ns, ret_due))
-		return true;
-	move_rules_of(svc, &rules);
-	due = cur->o.created + rules.deadline;
-	*ret_due = MIN_OF(*ret_due, due);
-	return step->now_ns >= due;
-}
-
-/* Returns true if any new task of the update is stuck, which blocks the positions after it. */
-static bool update_is_stuck(struct controller_restart *c, const struct controller_step *step,
-			    const struct service *svc)
-{
-	int64_t due;
-
-	/* Cache the result, because all of its tasks on drained nodes ask in the same step. */
-	if (c->checked_ns == step->now_ns && strcmp(c->checked_service, svc->o.id) == 0)
-		return c->is_stuck;
-	(void)snprintf(c->checked_service, sizeof c->checked_service, "%s", svc->o.id);
-	c->checked_ns = step->now_ns;
-	c->is_stuck = false;
-	for (struct idset_entry *at = c->starting.head; at && !c->is_stuck; at = at->next) {
-		const struct task *t = store_task(step->store, at->id);
-
-		c->is_stuck = t && strcmp(t->service, svc->o.id) == 0 &&
-			      t->template_version == svc->template_version && task_is_wanted(t) &&
-			      task_is_stuck(step, svc, t, &due);
-	}
-	return c->is_stuck;
-}
-
-/* Returns true if the update has failed too often in this slot to be worth waiting for. */
-static bool update_has_failed(const struct controller_step *step, const struct slot *slot,
-			      const struct service *svc)
-{
-	for (size_t i = slot->n; i > 0; i--) {
-		const struct task *t = slot_task(slot, i - 1);
-
-		if (t->update && t->update->run == svc->update.number && t->update->failed)
-			return t->restarts + 1 >= LIMIT_MOVE_FAILURES ||
-			       !controller_may_restart(step->store, slot, svc, t);
-	}
-	return false;
-}
-
-/* Returns true if the updater will soon replace this task. It does drained nodes first. */
-static bool update_will_replace(struct controller_restart *c, const struct controller_step *step,
-				const struct slot *slot, const struct service *svc,
-				const struct task *t)
-{
-	const struct update_status *u = svc->update_status;
-	const struct node *n = store_node(step->store, t->node);
-
-	if (service_update_is_over(svc))
-		return false;
-	if (!u)
-		return true; /* the update has not started yet */
-	if (!update_is_in_progress(u) || update_has_failed(step, slot, svc))
-		return false;
-	if (service_is_held(svc)) /* its dependencies may yet be met during the drain */
-		return step->now_ns <
-		       MAX_OF(u->started, n->o.updated) + LIMIT_DRAIN_WAIT_MS * NS_PER_MS;
-	return !update_is_stuck(c, step, svc);
-}
-
-/*
- * Keeps a task on a drained node running until its replacement runs. The replacement is created
- * here, or by the updater if the task is outdated anyway. Returns false if none is coming, so the
- * task must stop now.
- */
-static bool drain(struct controller_restart *c, struct controller_step *step,
-		  const struct slot *slot, const struct service *svc, const struct task *t)
-{
-	struct move_rules rules;
-	int64_t again = 0;
-
-	if (!service_canary(svc) && !service_task_is_current(step->store, svc, t)) {
-		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
-		return update_will_replace(c, step, slot, svc, t);
-	}
-	move_rules_of(svc, &rules);
-	for (size_t i = 0; i < slot->n; i++) {
-		const struct move_mark *m = slot_task(slot, i)->move;
-
-		/* Wait for any move that is already in progress in the slot. */
-		if (!controller_is_current(step, &slot_task(slot, i)->o) ||
-		    move_is_starting(slot_task(slot, i)) || is_drain_move(slot_task(slot, i)))
-			return true;
-		if (m && m->of && m->failed && strcmp(m->of, t->o.id) == 0)
-			again = MAX_OF(again, m->failed + rules.again);
-	}
-	if (step->now_ns < again)
-		wakes_set(&c->wakes, t->o.id, again);
-	else
-		move_begin(step, svc, t, 0, NULL);
-	return true;
-}
-
-/* Advances a drain move. Returns false if `t` should now be handled like any other task. */
-static bool drain_move_step(struct controller_restart *c, struct controller_step *step,
-			    const struct service *svc, const struct task *t)
-{
-	const struct task *old = store_task(step->store, t->move->of);
-	struct move_rules rules;
-	int64_t until, due;
-	enum move_state state;
-
-	move_rules_of(svc, &rules);
-	state = move_evaluate(step->store, &rules, t, step->now_ns, &until);
-	if (state == MOVE_RUNS) {
-		move_settle(step, t);
-		return true;
-	}
-	if (!old || !task_is_wanted(old))
-		return false;
-	if (state != MOVE_STARTING || restart_node_is_lost(step, t))
-		move_count_failure(step, t, old);
-	else if (move_is_unschedulable(t, step->now_ns, &due))
-		move_settle(step, t); /* stop the old task; the new one stays pending */
-	else
-		wakes_set(&c->wakes, t->o.id, MIN_OF(until, due));
-	return true;
-}
-
-/*
- * Handles a task on a drained node whose start-first replacement was created by the updater. As
- * with a drain move, the old task is shut down if the new one is stuck.
- */
-static void older_task_step(struct controller_restart *c, struct controller_step *step,
-			    const struct slot *slot, const struct service *svc,
-			    const struct task *t)
-{
-	const struct task *newer = slot_wanted(slot);
-	int64_t due;
-	bool waits = move_drains(step->store, svc, t);
-	/* Its moves failed too often in an earlier drain, so it waits for no replacement. */
-	bool gave_up =
-		t->move && t->move->tries >= LIMIT_MOVE_FAILURES && restart_node_is_lost(step, t);
-
-	if (!newer || newer->move || !(waits || gave_up) || !controller_is_current(step, &newer->o))
-		return;
-	/* The newer task is about to stop without a successor, so this one must provide that. */
-	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer))
-		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
-	else if (gave_up || task_is_stuck(step, svc, newer, &due))
-		controller_task_desire(step, t, TASK_SHUTDOWN);
-	else
-		wakes_set(&c->wakes, t->o.id,
-			  MIN_OF(due, step->now_ns + LIMIT_DRAIN_WAIT_MS * NS_PER_MS));
-}
-
 /*
  * A node is marked down after a few seconds of silence, which is too soon to abandon the data in a
  * local volume. Returns whether the task stays on its node for now.
@@ -363,6 +180,25 @@ static bool volume_wait(struct controller_restart *c, const struct controller_st
 	if (step->now_ns >= until || !tpl || !mounts_local_volume(&tpl->spec))
 		return false;
 	wakes_set(&c->wakes, t->o.id, until);
+	return true;
+}
+
+/*
+ * Keeps a task of a paused update from starting, and returns true. If the slot has no other task,
+ * it gets the last good version, whatever the restart policy.
+ */
+static bool withheld_replace(struct controller_step *step, const struct slot *slot,
+			     const struct service *svc, const struct task *t)
+{
+	if (!update_is_paused(svc->update_status) || t->template_version != svc->template_version ||
+	    t->status.state >= TASK_STARTING)
+		return false;
+	if (slot->wanted > 1 ? !task_replaces(t)
+			     : controller_regular_template(step->store, svc) == t->template_version)
+		return false;
+	controller_task_desire(step, t, TASK_SHUTDOWN);
+	if (slot->wanted == 1)
+		successor_add(step, slot, svc, t, held_ns(step, t));
 	return true;
 }
 
@@ -395,12 +231,15 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 	if (is_drain_move(t) && drain_move_step(c, step, svc, t))
 		return;
 	if (slot_wanted(slot) != t) { /* an older task that is waiting for its replacement */
-		older_task_step(c, step, slot, svc, t);
+		drain_older_step(c, step, slot, svc, t);
 		return;
 	}
-	if (volume_wait(c, step, t) ||
-	    (move_drains(step->store, svc, t) && drain(c, step, slot, svc, t)))
+	if (volume_wait(c, step, t) || withheld_replace(step, slot, svc, t))
 		return;
+	if (move_drains(step->store, svc, t)) {
+		drain_task_step(c, step, slot, svc, t);
+		return;
+	}
 	/*
 	 * A task that fails during preparation, for example on a missing image, ends before its
 	 * restart delay is over. Replacing it at once would cause a tight loop.
@@ -409,7 +248,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		wakes_set(&c->wakes, id, t->not_before);
 	else if (task_state_final(t->status.state) || restart_node_is_lost(step, t))
 		restart(step, slot, svc, t);
-	else if (t->desired == TASK_READY)
+	else if (t->desired == TASK_READY && !(task_replaces(t) && slot->wanted > 1))
 		raise_when_due(c, step, slot, svc, t);
 }
 
@@ -431,6 +270,23 @@ static void node_tasks_mark(struct controller_restart *c, const struct store *s,
 	}
 }
 
+/* Marks the tasks of a paused update that have not started dirty. */
+static size_t paused_tasks_mark(struct controller_restart *c, const struct store *s, const char *id)
+{
+	const struct service *svc = store_service(s, id);
+	const struct task *t;
+	struct store_walk w;
+	size_t visits = 1;
+
+	if (!svc)
+		return visits;
+	store_walk_template_tasks(&w, s, id, svc->template_version);
+	for (; (t = store_walk_next(&w)); visits++)
+		if (task_is_wanted(t) && t->status.state < TASK_STARTING)
+			(void)idset_add(&c->tasks, t->o.id);
+	return visits;
+}
+
 static int64_t restart_step(struct controller *controller, struct controller_step *step)
 {
 	struct controller_restart *c =
@@ -444,6 +300,12 @@ static int64_t restart_step(struct controller *controller, struct controller_ste
 		node_tasks_mark(c, step->store, node->id);
 		(void)idset_remove(&c->nodes, node->id);
 	}
+	IDSET_EACH (service, &c->paused) {
+		if (visits > CONTROLLER_VISITS / 2)
+			break;
+		visits += paused_tasks_mark(c, step->store, service->id) / 100;
+		idset_drop(&c->paused, service);
+	}
 	controller_wake(&c->wakes, &c->tasks, step->now_ns);
 	IDSET_EACH (entry, &c->tasks) {
 		size_t before = step->out->n;
@@ -454,7 +316,7 @@ static int64_t restart_step(struct controller *controller, struct controller_ste
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->tasks, entry->id);
 	}
-	if (idset_count(&c->tasks) || idset_count(&c->nodes))
+	if (idset_count(&c->tasks) || idset_count(&c->nodes) || idset_count(&c->paused))
 		return step->now_ns;
 	return wakes_next(&c->wakes);
 }
@@ -487,6 +349,9 @@ static void restart_task_event(struct controller *controller, const struct store
 	const struct slot *slot;
 
 	slots_event(&c->slots, old, cur);
+	if (c->prepared.head && !(old && cur && task_is_ready(old) == task_is_ready(cur) &&
+				  old->desired == cur->desired))
+		drain_budget_touch(c, s, t->service);
 	if (cur && cur->update && task_is_wanted(cur) && cur->status.state != TASK_RUNNING)
 		(void)idset_add(&c->starting, t->o.id);
 	else if (t->update)
@@ -510,8 +375,21 @@ static void restart_node_event(struct controller *controller, const struct store
 		container_of(controller, struct controller_restart, controller);
 
 	/* A node that comes back may have tasks that were waiting for it. */
-	if (!node_keeps_tasks(cur) || (old && old->status.state == NODE_DOWN))
+	if (!node_keeps_tasks(cur) || (old && !node_keeps_tasks(old)))
 		(void)idset_add(&c->nodes, (cur ? cur : old)->o.id);
+}
+
+static void restart_service_event(struct controller *controller, const struct store *s,
+				  const struct service *old, const struct service *cur)
+{
+	struct controller_restart *c =
+		container_of(controller, struct controller_restart, controller);
+
+	if (!cur)
+		return;
+	drain_budget_touch(c, s, cur->o.id);
+	if (update_is_paused(cur->update_status) && !(old && update_is_paused(old->update_status)))
+		(void)idset_add(&c->paused, cur->o.id);
 }
 
 /* The updater alone manages canaries. */
@@ -528,7 +406,9 @@ static void restart_done(struct controller *controller)
 	slots_done(&c->slots);
 	idset_done(&c->tasks);
 	idset_done(&c->nodes);
+	idset_done(&c->paused);
 	idset_done(&c->starting);
+	idset_done(&c->prepared);
 	wakes_done(&c->wakes);
 }
 
@@ -537,7 +417,8 @@ static const struct controller_class restart_class = {
 	.size = sizeof(struct controller_restart),
 	.init = restart_init,
 	.done = restart_done,
-	.derives = {KIND_TASK},
+	.derives = {KIND_SERVICE, KIND_TASK},
+	.service = restart_service_event,
 	.task = restart_task_event,
 	.node = restart_node_event,
 	.step = restart_step,

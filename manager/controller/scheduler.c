@@ -105,6 +105,7 @@ static void scheduler_task_event(struct controller *controller, const struct sto
 	struct controller_scheduler *c =
 		container_of(controller, struct controller_scheduler, controller);
 
+	successor_event(c, old, cur);
 	c->freed |= controller_holds_event(c->s, s, old, cur);
 	c->freed |= c->groups && old && task_is_charged(old) && !(cur && task_is_charged(cur)) &&
 		    store_count(s, KIND_QUOTA);
@@ -188,7 +189,8 @@ static void group_explain(struct pending_group *p, struct controller_step *step,
 			step->behind = true;
 			return;
 		}
-		if (task_is_pending(t) && (with_node || (!t->node && !task_is_tied(step, t))))
+		if (task_is_pending(t) &&
+		    (with_node || (!t->node && !task_replaces(t) && !task_is_tied(step, t))))
 			task_explain(step, t, reason, why);
 		if (step->out->n == before) /* a change may yet be lost */
 			p->unexplained = entry->next;
@@ -235,6 +237,22 @@ static void tasks_place(struct controller_scheduler *c, struct controller_step *
 			task_explain(step, tasks[i], scheduler_refusal(c->s), buf_text(&why));
 	if (placed == 0 && !p->has_held) /* otherwise the rest are explained in a later step */
 		group_explain(p, step, scheduler_refusal(c->s), buf_text(&why), false, start);
+}
+
+/* Places a held successor by itself, because what it may use depends on the task that it replaces.
+ */
+static void successor_place(struct controller_scheduler *c, struct controller_step *step,
+			    const struct sched_group *g, const struct task *t)
+{
+	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
+	const char *node;
+
+	if (!nodes_choose(c, step, g, t, 1, &node, &why)) {
+		task_explain(step, t, scheduler_refusal(c->s), buf_text(&why));
+		return;
+	}
+	task_assign(c, step, t, node, scheduler_given(c->s, 0));
+	choice_log(c, step, t, node, 0);
 }
 
 /* Returns true if the service is waiting for dependencies, and says so in its tasks' status. */
@@ -301,12 +319,17 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 			break;
 		if (!task_is_pending(t) || (g.quota && task_is_held(c, step, p, t, uncharged)))
 			continue;
+		successor_lend(c, step->store, t, true);
 		if (t->node) {
 			task_place_on(c, step, &g, t);
 		} else if (!sticky || !task_place_sticky(c, step, &g, svc, t)) {
-			tasks[n++] = t;
-			uncharged += !task_is_charged(t);
+			if (task_replaces(t))
+				successor_place(c, step, &g, t);
+			else
+				tasks[n++] = t;
+			uncharged += !task_replaces(t) && !task_is_charged(t);
 		}
+		successor_lend(c, step->store, t, false);
 	}
 	if (n)
 		tasks_place(c, step, &g, p, tasks, n, start);
@@ -336,6 +359,7 @@ static int64_t scheduler_step(struct controller *controller, struct controller_s
 		container_of(controller, struct controller_scheduler, controller);
 	size_t start = step->out->n, visits = 0;
 
+	successors_count(c, step->store);
 	scheduler_waiting_wake(c, step);
 	IDSET_EACH (entry, &c->fresh) {
 		struct pending_group *g = group_find(c, entry->id);
@@ -372,6 +396,7 @@ static size_t created_alike(const struct controller_step *step, size_t from)
 		const struct task *t = task_created(step, end);
 
 		if (!task_is_pending(t) || t->node || t->quota ||
+		    (task_replaces(t) && step->out->n > 1) ||
 		    t->template_version != first->template_version ||
 		    strcmp(t->service, first->service) != 0)
 			break;
@@ -401,7 +426,9 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	controller_template_group(step->store, template, &g);
 	if (c->any_rules)
 		service_affinity_rules(step->store, svc, &g.rules);
+	successor_lend(c, step->store, first, true);
 	placed = nodes_choose(c, step, &g, first, n, nodes, &why);
+	successor_lend(c, step->store, first, false);
 	service_affinity_done(&g.rules);
 	for (size_t i = 0; i < placed && changes_fit(step->out); i++) {
 		task_node_set(c, step, task_created(step, from + i), nodes[i],
@@ -416,6 +443,7 @@ static void scheduler_advance(struct controller *controller, struct controller_s
 	struct controller_scheduler *c =
 		container_of(controller, struct controller_scheduler, controller);
 
+	successors_count(c, step->store);
 	scheduler_waiting_wake(c, step);
 	if (idset_count(&c->fresh))
 		return; /* older tasks have the first choice */
@@ -515,6 +543,8 @@ static void scheduler_end(struct controller *controller)
 	HASH_ITER (hh, c->groups, g, next)
 		group_free(c, g);
 	idset_done(&c->fresh);
+	idset_done(&c->successors);
+	idset_done(&c->outgoing);
 	scheduler_free(c->s);
 }
 

@@ -11,12 +11,14 @@ struct controller_scheduler {
 	struct controller controller;
 	struct scheduler *s;
 	struct pending_group *groups;
-	struct idset fresh;     /* groups to be placed */
-	bool freed;             /* something changed that may make a waiting group schedulable */
-	int64_t retry_ns;       /* earliest time for the next retry */
-	bool any_rules;         /* some service has affinity rules */
-	bool rules_changed;     /* like `freed`, for the groups with rules */
-	struct quota_gate gate; /* empty between steps */
+	struct idset fresh;      /* groups to be placed */
+	bool freed;              /* something changed that may make a waiting group schedulable */
+	int64_t retry_ns;        /* earliest time for the next retry */
+	bool any_rules;          /* some service has affinity rules */
+	bool rules_changed;      /* like `freed`, for the groups with rules */
+	struct quota_gate gate;  /* empty between steps */
+	struct idset successors; /* held successors that successors_count() has yet to see */
+	struct idset outgoing;   /* the tasks that the others replace */
 };
 
 /* ---- scheduler.c ---- */
@@ -27,6 +29,17 @@ void task_assign(struct controller_scheduler *c, struct controller_step *step, c
 /* Adds a change that records why the task is pending, unless its status already says so. */
 void task_explain(struct controller_step *step, const struct task *t, const char *reason,
 		  const char *why);
+
+/* ---- scheduler_successor.c ---- */
+
+/* Call this before the scheduler learns of the same event. */
+void successor_event(struct controller_scheduler *c, const struct task *old,
+		     const struct task *cur);
+/* Stops counting the tasks that new successors replace. Call it before placing any task. */
+void successors_count(struct controller_scheduler *c, const struct store *s);
+/* Releases what the task that `t` replaces holds, if any; or takes it back after placing `t`. */
+void successor_lend(struct controller_scheduler *c, const struct store *s, const struct task *t,
+		    bool lends);
 
 /* ---- scheduler_sticky.c ---- */
 

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
+#include "manager/rules/service_good.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/version.h"
 
@@ -69,7 +70,9 @@ static bool superseded_is_needed(struct controller_superseded *c, const struct s
 			return true;
 	store_search_start(&w, s, store_range_text(KIND_TEMPLATE, INDEX_FILE, id));
 	while ((tpl = store_search_next(&w))) {
-		if (spec_refers(&tpl->spec, id) && template_may_run(s, tpl)) {
+		svc = store_service(s, tpl->service);
+		if (spec_refers(&tpl->spec, id) &&
+		    (template_may_run(s, tpl) || (svc && service_good_find(s, svc) == tpl))) {
 			(void)idset_add(&c->by_tasks, id);
 			return true;
 		}
@@ -146,6 +149,8 @@ static void superseded_service_event(struct controller *controller, const struct
 	spec_files_mark(c, &old->spec.task, &c->all);
 	if (old->previous_spec)
 		spec_files_mark(c, &old->previous_spec->task, &c->all);
+	if (service_good_find(s, old))
+		spec_files_mark(c, &service_good_find(s, old)->spec, &c->all);
 }
 
 static void superseded_version_event(struct controller *controller, const struct store *s,

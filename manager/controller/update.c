@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "manager/quota/quota.h"
+#include "manager/rules/service_good.h"
 #include "manager/rules/service_history.h"
 #include "model/value/labels.h"
 
@@ -87,8 +88,10 @@ static void update_run_step(struct update_step *s)
 	bool evaluated;
 
 	s->u->due = INT64_MAX;
-	if (!s->u->since)
+	if (!s->u->since || s->u->since < s->step->gap.to) {
+		update_clear(s->u); /* its wake-ups are from before the gap */
 		s->u->since = s->step->now_ns;
+	}
 	update_phase_set(s);
 	evaluated = update_search(s) && update_touched(s);
 	if (s->failed && (s->edit || s->u->canary))
@@ -118,6 +121,7 @@ static void update_service_step(struct controller_update *c, const char *id,
 {
 	const struct service *svc = store_service(step->store, id);
 	struct update_step s = {.c = c, .step = step, .start = start, .visits = visits, .svc = svc};
+	uint64_t good;
 
 	if (!service_needs_state(c, svc)) {
 		update_drop(c, update_find(c, id));
@@ -129,14 +133,17 @@ static void update_service_step(struct controller_update *c, const char *id,
 					      .svc = svc,
 					      .rules = &s.rules,
 					      .now_ns = step->now_ns,
+					      .gap = step->gap,
 					      .fits = &s.u->fits};
 	s.context.deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
+	good = service_good_find(step->store, svc) ? svc->deployment->good_version : 0;
 	update_run_step(&s);
 	if (s.edit && s.edit->template_version != svc->template_version)
 		service_history_record(step->store, svc, s.edit,
 				       &(struct version_cause){.caller = VERSION_CALLER_UPDATER,
 							       .now_ns = step->now_ns,
-							       .rollback = true},
+							       .rollback = true,
+							       .restores = good},
 				       step->out);
 	if (s.edit)
 		changes_update(step->out, &svc->o, &s.edit->o,

@@ -8,7 +8,7 @@
  */
 #pragma once
 
-#include "manager/controller/controller_impl.h"
+#include "manager/controller/budget.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/deployment_rules.h"
 
@@ -17,6 +17,7 @@ enum position_state {
 	POSITION_OUTDATED,  /* has an outdated task and is queued for replacement */
 	POSITION_RETRIED,   /* like OUTDATED after a failed attempt; retry at `until` */
 	POSITION_STARTING,  /* the new task is starting; it counts as failed at `until` */
+	POSITION_PREPARED,  /* the new task is held, and waits only for the old one to be stopped */
 	POSITION_DELAYED,   /* the update delay lasts until `until`, or the task is unready */
 	POSITION_MONITORED, /* is up; the monitor period lasts until `until` */
 	POSITION_UP,        /* the new task is running, which has not been recorded yet */
@@ -28,8 +29,8 @@ enum position_state {
 struct position {
 	enum position_state state;
 	int64_t until;           /* INT64_MAX if the state does not expire */
-	const struct task *task; /* STARTING, UP, FAILED: the new task */
-	bool runs;               /* OUTDATED: the old task is running */
+	const struct task *task; /* STARTING, PREPARED, UP, FAILED: the new task */
+	bool serves;             /* OUTDATED, RETRIED, PREPARED: the old task is ready */
 	bool leaves;             /* OUTDATED, RETRIED: the old task is on a drained node */
 	bool again;              /* FAILED: this position has already failed in this run */
 };
@@ -51,6 +52,7 @@ struct position_context {
 	const struct update_rules *rules;
 	int64_t deadline; /* time (ns) allowed for a new task to start; 0 means no limit */
 	int64_t now_ns;
+	struct time_gap gap;
 	struct fits *fits;
 };
 void position_evaluate(const struct position_context *ctx, const struct slot *slot,
@@ -67,7 +69,12 @@ void position_settle(const struct position_context *ctx, const struct slot *slot
 /* Shuts down the surplus tasks of a SURPLUS position. */
 void position_stop_surplus(const struct position_context *ctx, const struct slot *slot,
 			   struct controller_step *step);
-/* Creates the new task of a OUTDATED position. With stop-first, also shuts the old one down. */
+/* Returns when a new task misses its start deadline, or INT64_MAX. */
+int64_t position_start_due(const struct position_context *ctx, const struct task *t);
+/* Stops the old task of a PREPARED position, so that its successor `t` can start. */
+void position_hand_over(const struct slot *slot, const struct task *t,
+			struct controller_step *step);
+/* Creates the new task of an OUTDATED position. It is held if an old task has to stop first. */
 void position_replace(const struct position_context *ctx, const struct slot *slot,
 		      struct controller_step *step);
 
@@ -85,8 +92,11 @@ struct open_position {
 	char key[];
 };
 
-/* The replacement queues, by priority. Tasks on drained nodes skip the update delay. */
-enum queue { QUEUE_LEAVING, QUEUE_IDLE, QUEUE_RUNNING, QUEUE_RETRY, QUEUES };
+/*
+ * The replacement queues, by priority. Idle positions have no ready task. Tasks on drained nodes
+ * skip the update delay.
+ */
+enum queue { QUEUE_IDLE, QUEUE_LEAVING, QUEUE_RUNNING, QUEUE_RETRY, QUEUES };
 
 /* Positions by the readiness of their up-to-date task, or of their canary until promotion. */
 struct readiness {
@@ -94,7 +104,7 @@ struct readiness {
 	struct idset lagging;
 	struct idset lost; /* lagging ones on which the restart policy has given up */
 	int64_t stable_at; /* when the monitor period of the last ready task ends */
-	int64_t last_up;   /* the latest time in an update mark of a ready task */
+	int64_t last_up;   /* when a task last came up, or its image's download grew */
 };
 
 /* The updater's working state for one service. It is discarded when a new run starts. */
@@ -105,6 +115,7 @@ struct update {
 	size_t pos;    /* scan cursor: the next slot */
 	char *node;    /* scan cursor of a global service: the last node */
 	struct idset queue[QUEUES];
+	struct idset prepared;  /* PREPARED positions that wait for the budget */
 	struct idset touched;   /* positions to reevaluate */
 	struct wakes wakes;     /* by position */
 	struct idset abandoned; /* positions that keep the run from completing */
@@ -117,7 +128,7 @@ struct update {
 	bool canary; /* the run is in its canary phase */
 	struct readiness readiness;
 	struct idset candidates; /* positions that could have a canary, and have none */
-	int64_t since;           /* when this leader first saw the run */
+	int64_t since;           /* when this leader first saw the run, or the last jump */
 	int64_t ready_at;        /* the time of the last step if all were ready in it, or 0 */
 	int64_t ready_for;       /* how long all have been ready since the last progress */
 	int64_t due;             /* the next wake-up that concerns no single position */
@@ -188,7 +199,7 @@ const struct task *canary_at(const struct update_step *s, const char *key);
 bool canary_retire(struct update_step *s, const char *key, const struct slot *regular);
 /* Records the state of the position's canary, and sets s->failed if it has failed. */
 void canary_record(struct update_step *s, const char *key, const struct slot *regular);
-/* Returns true if all live regular tasks run the stable spec, so that a rollback replaces none. */
+/* Returns true if a rollback would replace no regular task, or only with the last good version. */
 bool canary_base_is_stable(const struct update_step *s);
 /* Adjusts the number of canaries, reports on them, and promotes them when that is due. */
 void canary_advance(struct update_step *s);
@@ -200,6 +211,8 @@ bool verdict_is_outstanding(const struct service *svc);
 bool verdict_needs_tracking(struct update_step *s);
 /* Records whether the position is ready. */
 void verdict_record(struct update_step *s, const char *key, const struct slot *slot);
+/* Counts a growing download of the new task `t`, which may be NULL, as progress. */
+void verdict_download_record(struct update_step *s, const struct task *t);
 /* Returns a task that shows why one of the positions lags, or NULL. */
 const struct task *verdict_culprit(const struct update_step *s, const struct idset *positions);
 /* Marks the deployment as failed, with s->failed and s->reason. */

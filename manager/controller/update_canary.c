@@ -11,8 +11,12 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/swarm/service.h"
 #include "manager/rules/service_depends.h"
 #include "model/value/labels.h"
+
+/* How often a hold stores its progress. A gap prolongs it by at most one such interval. */
+#define HOLD_WRITES 10
 
 const struct task *canary_at(const struct update_step *s, const char *key)
 {
@@ -67,9 +71,9 @@ bool canary_retire(struct update_step *s, const char *key, const struct slot *re
 /* Returns the reason why the canary has failed, or NULL. */
 static const char *canary_failure(struct update_step *s, const char *key, const struct task *t)
 {
-	int64_t due = t->o.created + s->context.deadline;
+	int64_t due = position_start_due(&s->context, t);
 
-	if (task_has_finished(t))
+	if (task_has_finished(t) || t->status.restarts)
 		return DEPLOYMENT_REASON_TASK_FAILED;
 	if (t->status.unready && service_canary(s->svc)->held)
 		return DEPLOYMENT_REASON_TASK_UNREADY;
@@ -98,7 +102,9 @@ void canary_record(struct update_step *s, const char *key, const struct slot *re
 	update_key_set(&r->ready, key, t && task_is_ready(t));
 	update_key_set(&r->lagging, key, t && !task_is_ready(t));
 	if (t && task_is_ready(t))
-		r->stable_at = MAX_OF(r->stable_at, t->o.updated + deployment_monitor(s->svc));
+		r->stable_at = MAX_OF(r->stable_at, time_after(s->step->gap, t->o.updated,
+							       deployment_monitor(s->svc)));
+	verdict_download_record(s, t);
 }
 
 bool canary_base_is_stable(const struct update_step *s)
@@ -109,6 +115,8 @@ bool canary_base_is_stable(const struct update_step *s)
 	const struct task *t;
 	struct store_walk w;
 
+	if (service_regular_template(s->svc) == service_good_template(s->svc))
+		return true;
 	stable.spec = *s->svc->previous_spec;
 	stable.template_version = service_regular_template(s->svc);
 	for (store_walk_service_tasks(&w, s->step->store, s->u->id); (t = store_walk_next(&w));)
@@ -178,13 +186,42 @@ static void canary_report(struct update_step *s, const struct canary_status *now
 	update_status_set(s, UPDATE_UPDATING, d->message);
 }
 
+/*
+ * Sets the time of the automatic promotion. Only time that a leader has watched counts, so the hold
+ * stores its progress, and is moved past a gap.
+ */
+static void promotion_schedule(struct update_step *s, struct canary_status *now)
+{
+	int64_t delay = label_number(&s->svc->spec.labels, CANARY_AUTO_LABEL);
+
+	if (!now->held || !now->desired || !delay) {
+		now->promote_at = now->checked = 0;
+		return;
+	}
+	now->checked = MAX_OF(now->checked, now->held);
+	if (now->checked < s->step->gap.to) {
+		now->held += s->step->gap.to - now->checked;
+		now->checked = s->step->gap.to;
+	}
+	if (update_is_due(s, now->checked + MAX_OF(delay / HOLD_WRITES, NS_PER_SEC)))
+		now->checked = s->step->now_ns;
+	now->promote_at = now->held + delay;
+}
+
+/* After an election, the nodes first get time to report what has happened meanwhile. */
+static bool promotion_is_due(struct update_step *s, const struct canary_status *now)
+{
+	int64_t wait = MIN_OF(now->promote_at - now->held, LIMIT_CANARY_REPORT_MS * NS_PER_MS);
+
+	return now->promote_at && update_is_due(s, MAX_OF(now->promote_at, s->step->gap.to + wait));
+}
+
 void canary_advance(struct update_step *s)
 {
 	const struct readiness *r = &s->u->readiness;
 	const struct strmap *labels = &s->svc->spec.labels;
 	struct canary_status now = *service_canary(s->svc);
 	size_t have = idset_count(&r->ready) + idset_count(&r->lagging);
-	int64_t delay = label_number(labels, CANARY_AUTO_LABEL);
 
 	now.desired = canary_count(labels, have + idset_count(&s->u->candidates));
 	now.ready = MIN_OF(idset_count(&r->ready), now.desired);
@@ -192,10 +229,9 @@ void canary_advance(struct update_step *s)
 		now.held = 0;
 	else if (!now.held && update_is_due(s, r->stable_at))
 		now.held = s->step->now_ns;
-	now.promote_at = now.held && now.desired && delay ? now.held + delay : 0;
+	promotion_schedule(s, &now);
 	/* An update that begins without an outdated task has nothing to try. */
-	if ((!now.desired && !s->svc->update_status) ||
-	    (now.promote_at && update_is_due(s, now.promote_at))) {
+	if ((!now.desired && !s->svc->update_status) || promotion_is_due(s, &now)) {
 		service_canary_promote(update_edit(s), s->step->now_ns);
 		decision_log(s->step, &s->svc->o, "is promoted automatically");
 		return;

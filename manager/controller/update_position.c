@@ -4,8 +4,10 @@
  * The state follows from the position's tasks alone, so a new leader reaches the same result.
  * update.h defines the terms.
  */
+#include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/controller/move.h"
 #include "manager/controller/update.h"
 #include "manager/quota/gate.h"
 #include "scheduler/scheduler.h"
@@ -64,22 +66,21 @@ static const struct task *position_better(const struct task *a, const struct tas
 }
 
 /*
- * Returns true if the task is a move that replaces an up-to-date task, or any task while canaries
- * are tried. The updater ignores such tasks.
+ * Returns true if the task is an unsettled move, other than one that would bring the position up to
+ * date. The updater ignores such tasks until it replaces the position.
  */
 static bool position_is_moving(const struct position_context *ctx, const struct slot *slot,
 			       const struct task *t)
 {
-	bool any = service_canary(ctx->svc);
-
-	if (!t->move || !t->move->of || t->move->up || t->move->failed || !task_is_wanted(t) ||
-	    !(any || position_fits(ctx, t)))
+	if (!move_is_unsettled(t))
 		return false;
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct task *other = slot_task(slot, i);
 
 		if (strcmp(other->o.id, t->move->of) == 0)
-			return task_is_wanted(other) && (any || position_fits(ctx, other));
+			return task_is_wanted(other) &&
+			       (service_canary(ctx->svc) || !position_fits(ctx, t) ||
+				position_fits(ctx, other));
 	}
 	return false;
 }
@@ -121,7 +122,8 @@ static void wanted_pair(const struct position_context *ctx, const struct slot *s
 			*ret_old = position_better(*ret_old, t);
 	}
 	/* Keep the old task only while it is live and the new one is not ready yet. */
-	if (*ret_new && *ret_old && (task_is_ready(*ret_new) || !task_is_live(*ret_old)))
+	if (*ret_new && *ret_old &&
+	    (task_is_ready(*ret_new) || !task_is_live(*ret_old) || task_replaces(*ret_old)))
 		*ret_old = NULL;
 	/* A new task that exited or timed out, and that this run does not monitor, is given up. */
 	if (*ret_new && *ret_old && !run_monitors(ctx, *ret_new) &&
@@ -159,6 +161,11 @@ static bool has_failed_before(const struct position_context *ctx, const struct s
 	return ret;
 }
 
+int64_t position_start_due(const struct position_context *ctx, const struct task *t)
+{
+	return ctx->deadline ? time_after(ctx->gap, task_start_ns(t), ctx->deadline) : INT64_MAX;
+}
+
 /*
  * Evaluates a task of this run that is not yet marked as up or failed. Returns false if the task no
  * longer represents the position.
@@ -166,20 +173,33 @@ static bool has_failed_before(const struct position_context *ctx, const struct s
 static bool starting_evaluate(const struct position_context *ctx, const struct task *t,
 			      struct position *ret)
 {
-	int64_t due = ctx->deadline ? t->o.created + ctx->deadline : INT64_MAX;
+	const struct task *old = task_replaces(t) ? store_task(ctx->store, task_replaces(t)) : NULL;
+	int64_t due = position_start_due(ctx, t);
 
 	ret->task = t;
+	ret->serves = budget_covers(ctx->store, old);
 	if (task_has_finished(t))
 		ret->state = POSITION_FAILED;
 	else if (!task_is_wanted(t))
 		return false; /* it lost its node, and its successor takes over */
 	else if (task_is_ready(t))
 		ret->state = POSITION_UP;
+	else if (old && task_is_wanted(old) && successor_is_prepared(ctx->store, t))
+		ret->state = POSITION_PREPARED;
 	else if (ctx->now_ns >= due)
 		ret->state = POSITION_FAILED;
 	else
 		*ret = (struct position){.state = POSITION_STARTING, .until = due, .task = t};
 	return true;
+}
+
+/* Returns true if the task has exited, was restarted by its node or turned unready before `at`. */
+static bool has_failed_by(const struct task *t, int64_t at_ns)
+{
+	if (task_has_finished(t))
+		return task_ended_ns(t) < at_ns;
+	return position_runs(t) && (t->status.unready || t->status.restarts) &&
+	       t->o.updated < at_ns;
 }
 
 /* Evaluates a task that is marked up or failed. Returns false once delay and monitor are over. */
@@ -188,30 +208,25 @@ static bool started_evaluate(const struct position_context *ctx, const struct ta
 {
 	const struct update_mark *m = t->update;
 	int64_t since = m->failed ? m->failed : m->up;
+	int64_t delayed = time_after(ctx->gap, since, MIN_OF(ctx->rules->delay, NS_SPAN_MAX));
+	int64_t monitored = time_after(ctx->gap, since, MIN_OF(ctx->rules->monitor, NS_SPAN_MAX));
+	bool watches = !m->failed && !service_update_is_over(ctx->svc);
 
 	ret->task = t;
-	if (!m->failed && task_has_finished(t) && task_ended_ns(t) - m->up < ctx->rules->monitor &&
-	    !service_update_is_over(ctx->svc)) {
+	if (watches && has_failed_by(t, monitored)) {
 		ret->state = POSITION_FAILED;
-		return true;
-	}
-	/* Replacing more tasks while this one takes no traffic could leave none that does. */
-	if (!m->failed && position_runs(t) && t->status.unready &&
-	    !service_update_is_over(ctx->svc)) {
+	} else if (watches && position_runs(t) && t->status.unready) {
+		/* Replacing more tasks while this one takes no traffic could leave none that does.
+		 */
 		ret->state = POSITION_DELAYED;
-		return true;
-	}
-	if (ctx->now_ns - since < ctx->rules->delay) {
+	} else if (ctx->now_ns < delayed) {
 		ret->state = POSITION_DELAYED;
-		ret->until = since + ctx->rules->delay;
-		return true;
-	}
-	if (!m->failed && !task_has_finished(t) && ctx->now_ns - since < ctx->rules->monitor) {
+		ret->until = delayed;
+	} else if (!m->failed && !task_has_finished(t) && ctx->now_ns < monitored) {
 		ret->state = POSITION_MONITORED;
-		ret->until = since + ctx->rules->monitor;
-		return true;
+		ret->until = monitored;
 	}
-	return false;
+	return ret->state != POSITION_SETTLED;
 }
 
 /* The new task failed and the old one still runs. The restart policy decides about a retry. */
@@ -291,6 +306,23 @@ static bool succeeds_failed_task(const struct position_context *ctx, const struc
 	return before && before->update && task_has_finished(before) && !position_fits(ctx, before);
 }
 
+/*
+ * Returns true if an earlier run has left the position down with the current template, and nothing
+ * else will try again. A resumed update starts there, instead of with a task that works.
+ */
+static bool failed_earlier(const struct position_context *ctx, const struct slot *slot,
+			   const struct task *monitored, const struct task *newer)
+{
+	const struct task *last = newer ? newer : slot_newest(slot);
+
+	if (monitored || service_update_is_over(ctx->svc) || service_canary(ctx->svc))
+		return false;
+	if (newer)
+		return newer->update && newer->update->failed && task_is_live(newer) &&
+		       !task_is_ready(newer);
+	return task_has_finished(last) && last->status.state != TASK_COMPLETE;
+}
+
 /* Evaluates a position in which this run has nothing in progress. */
 static void idle_evaluate(const struct position_context *ctx, const struct slot *slot,
 			  const struct task *monitored, struct position *ret)
@@ -301,24 +333,25 @@ static void idle_evaluate(const struct position_context *ctx, const struct slot 
 	if (newer && (old ? !(monitored && monitored->update->failed)
 			  : succeeds_failed_task(ctx, slot, newer))) {
 		/* A replacement left over from an earlier run is still starting. */
-		int64_t due = ctx->deadline ? newer->o.created + ctx->deadline : INT64_MAX;
+		int64_t due = position_start_due(ctx, newer);
 
 		if (ctx->now_ns < due)
 			*ret = (struct position){
 				.state = POSITION_STARTING, .until = due, .task = newer};
 		return;
 	}
-	if (newer || (!old && position_fits(ctx, slot_newest(slot))))
+	if ((newer || (!old && position_fits(ctx, slot_newest(slot)))) &&
+	    (old || !failed_earlier(ctx, slot, monitored, newer)))
 		return;
-	if (ctx->svc->spec.mode.global && !node_needs_replacement(ctx, slot, old))
+	if (ctx->svc->spec.mode.global && !node_needs_replacement(ctx, slot, old ? old : newer))
 		return;
 	ret->leaves = node_is_drained(ctx, old);
+	ret->serves = budget_covers(ctx->store, old);
 	if (monitored && monitored->update->failed && position_runs(old)) {
 		retry_evaluate(ctx, slot, monitored, ret);
 		return;
 	}
 	ret->state = POSITION_OUTDATED;
-	ret->runs = position_runs(old);
 }
 
 void position_evaluate(const struct position_context *ctx, const struct slot *slot,
@@ -405,32 +438,52 @@ void position_stop_surplus(const struct position_context *ctx, const struct slot
 	}
 }
 
+void position_hand_over(const struct slot *slot, const struct task *t, struct controller_step *step)
+{
+	struct task *edit;
+
+	if (!slot_is_current(slot, step))
+		return;
+	controller_task_desire(step, store_task(step->store, t->update->of), TASK_SHUTDOWN);
+	decision_log(step, &t->o, "is prepared, so %s is shut down", t->update->of);
+	edit = object_clone(&t->o);
+	free(TAKE_PTR(edit->update->of));
+	edit->not_before = step->now_ns;
+	changes_update(step->out, &t->o, &edit->o, step->now_ns);
+}
+
 void position_replace(const struct position_context *ctx, const struct slot *slot,
 		      struct controller_step *step)
 {
 	const struct task *model = slot_newest(slot), *monitored = monitored_task(ctx, slot),
 			  *newer, *old;
-	bool idle = !controller_slot_wait(step, ctx->svc, slot, NULL), beside;
+	bool idle = !controller_slot_wait(step, ctx->svc, slot, NULL), beside, held;
 	enum task_state desired;
 	struct task *t;
 
 	if (!slot_is_current(slot, step))
 		return;
 	wanted_pair(ctx, slot, &newer, &old);
-	beside = ctx->rules->start_first && position_runs(old);
-	if (old && !beside)
-		controller_task_desire(step, old, TASK_SHUTDOWN);
-	desired = idle || beside ? TASK_RUNNING : TASK_READY;
+	beside = position_runs(old) && successor_starts_first(ctx->svc, ctx->rules);
+	held = position_runs(old) && !beside && successors_may_be_held(ctx->store);
+	for (size_t i = 0; i < slot->n; i++)
+		if (task_is_wanted(slot_task(slot, i)) &&
+		    (slot_task(slot, i) != old || !(beside || held)))
+			controller_task_desire(step, slot_task(slot, i), TASK_SHUTDOWN);
+	desired = (idle && !held) || beside ? TASK_RUNNING : TASK_READY;
 	t = model->global ? controller_task_new_on(step, ctx->svc, model->node, desired)
 			  : controller_task_new(step, ctx->svc, model->slot, desired);
 	t->update = xcalloc(1, sizeof *t->update);
 	t->update->run = ctx->svc->update.number;
+	t->update->of = held ? xstrdup(old->o.id) : NULL;
 	if (monitored && monitored->template_version == t->template_version)
 		t->restarts = monitored->restarts + (monitored->update->failed != 0);
 	if (!beside)
-		quota_inherit(ctx->store, old, t);
+		quota_inherit(ctx->store, old ? old : newer, t);
 	changes_create(step->out, &t->o);
 	decision_log(step, &t->o, "is created by the update%s%s%s", old ? " to replace " : "",
 		     old ? old->o.id : "",
-		     beside ? ", which keeps running until the new task is up" : "");
+		     beside ? ", which keeps running until the new task is up"
+		     : held ? ", which keeps running until the new task is prepared"
+			    : "");
 }

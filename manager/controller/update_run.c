@@ -15,6 +15,7 @@
 #include "manager/quota/admission.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
+#include "manager/rules/service_good.h"
 
 #define ROLLED_BACK "update rolled back"
 #define WAITS "; waiting: "
@@ -57,15 +58,35 @@ void update_status_set(struct update_step *s, enum update_state state, const cha
 static void run_roll_back(struct update_step *s, const char *cause)
 {
 	struct service *svc = update_edit(s);
-	const char *note = proxy_route_keep(s->step->store, svc)
-				   ? "; the HTTP route stays, because the previous one's host is "
-				     "taken or its secret is gone"
-				   : "";
-	auto_free char *why = xasprintf(ROLLED_BACK " due to %s%s", cause, note);
+	auto_free char *why = NULL;
 
+	(void)service_good_stage(s->step->store, svc);
+	why = xasprintf(ROLLED_BACK " due to %s%s", cause,
+			proxy_route_keep(s->step->store, svc)
+				? "; the HTTP route stays, because the previous one's host is "
+				  "taken or its secret is gone"
+				: "");
 	verdict_fail(s, why);
 	service_spec_roll_back(svc, false, s->step->store, s->step->now_ns, s->step->out);
 	update_status_set(s, UPDATE_ROLLBACK_STARTED, why);
+}
+
+/* Checks that the service can return to its last good version, or else to its previous spec. */
+static int roll_back_check(const struct update_step *s, struct err *e)
+{
+	struct service *staged = object_clone(&s->svc->o);
+	int rc = 0;
+
+	/* Its previous spec would be a version that has failed. */
+	if (!service_good_stage(s->step->store, staged) &&
+	    service_good_template(s->svc) == s->svc->template_version)
+		rc = err_set(e, -ENOENT, "this is its last good version");
+	if (rc == 0)
+		rc = service_rollback_check(s->step->store, staged, e);
+	if (rc == 0)
+		rc = quota_rollback_check(s->step->store, staged, e);
+	object_free(&staged->o);
+	return rc;
 }
 
 static void run_pause(struct update_step *s, const char *why)
@@ -83,8 +104,8 @@ void update_fail(struct update_step *s, const char *cause)
 
 	if (rolls && service_canary(s->svc) && !canary_base_is_stable(s))
 		(void)err_set(&hindered, -EBUSY, "that would resume an earlier, unfinished update");
-	else if (rolls && service_rollback_check(s->step->store, s->svc, &hindered) == 0)
-		(void)quota_rollback_check(s->step->store, s->svc, &hindered);
+	else if (rolls)
+		(void)roll_back_check(s, &hindered);
 	if (rolls && !hindered.code) {
 		run_roll_back(s, cause);
 		return;
@@ -107,12 +128,15 @@ void update_check_failures(struct update_step *s)
 		update_fail(s, cause);
 }
 
-/* Notes a new task that has exited or missed its deadline. `t` may be NULL. */
+/* Notes a new task that has exited, turned unready or missed its deadline. `t` may be NULL. */
 static void failure_note(struct update_step *s, const struct task *t)
 {
 	s->failed = t;
-	s->reason = t && !task_has_finished(t) ? DEPLOYMENT_REASON_START_DEADLINE
-					       : DEPLOYMENT_REASON_TASK_FAILED;
+	if (!t || task_has_finished(t) || t->status.restarts)
+		s->reason = DEPLOYMENT_REASON_TASK_FAILED;
+	else
+		s->reason = t->status.unready ? DEPLOYMENT_REASON_TASK_UNREADY
+					      : DEPLOYMENT_REASON_START_DEADLINE;
 }
 
 /* ---- Positions ---- */
@@ -139,7 +163,7 @@ static bool run_counts(enum position_state state)
 static bool run_is_open(const struct position *p)
 {
 	return run_counts(p->state) || p->state == POSITION_MONITORED ||
-	       p->state == POSITION_RETRIED;
+	       p->state == POSITION_RETRIED || p->state == POSITION_PREPARED;
 }
 
 static bool waits(const struct position *p)
@@ -151,11 +175,11 @@ static bool waits(const struct position *p)
 
 static enum queue queue_of(const struct position *p)
 {
+	if (!p->serves)
+		return QUEUE_IDLE;
 	if (p->leaves)
 		return QUEUE_LEAVING;
-	if (p->state == POSITION_RETRIED)
-		return QUEUE_RETRY;
-	return p->runs ? QUEUE_RUNNING : QUEUE_IDLE;
+	return p->state == POSITION_RETRIED ? QUEUE_RETRY : QUEUE_RUNNING;
 }
 
 /* Updates the counters, queues and wake-ups for a position's current state. */
@@ -187,6 +211,7 @@ static void position_record(struct update *u, const char *key, const struct posi
 		wakes_set(&u->wakes, key, p->until);
 	for (size_t i = 0; i < QUEUES; i++)
 		(void)idset_remove(&u->queue[i], key);
+	update_key_set(&u->prepared, key, p->state == POSITION_PREPARED);
 	update_key_set(&u->abandoned, key, p->state == POSITION_ABANDONED);
 	if (p->state == POSITION_OUTDATED || due)
 		(void)idset_add(&u->queue[queue_of(p)], key);
@@ -231,6 +256,9 @@ static void position_step(struct update_step *s, const char *key)
 		position_settle(&s->context, slot, p.task, s->step);
 	else if (p.state == POSITION_SURPLUS)
 		position_stop_surplus(&s->context, slot, s->step);
+	else if (p.state == POSITION_PREPARED && !p.serves &&
+		 !update_is_paused(s->svc->update_status))
+		position_hand_over(slot, p.task, s->step);
 	else if (p.state == POSITION_FAILED && !s->u->canary &&
 		 !update_is_paused(s->svc->update_status))
 		run_failure_count(s, &p);
@@ -397,18 +425,63 @@ static void queue_step(struct update_step *s, const char *queued_key)
 		}
 		(void)idset_add(&s->u->touched, key);
 	} else if (p.state == POSITION_UP || p.state == POSITION_FAILED ||
-		   p.state == POSITION_SURPLUS) {
+		   p.state == POSITION_SURPLUS || p.state == POSITION_PREPARED) {
 		(void)idset_add(&s->u->touched, key);
 	}
 }
 
+/* Returns true if a ready task may stop. Failures that the update tolerates do not count. */
+static bool run_may_stop(const struct update_step *s)
+{
+	uint64_t limit = s->rules.parallelism;
+
+	if (!service_update_is_over(s->svc))
+		limit += MIN_OF(s->svc->update.failed, UINT64_MAX - limit);
+	return budget_allows(s->step, &s->c->slots, s->svc, limit);
+}
+
+/* Stops the old tasks of prepared positions, as far as the budget allows. */
+static void hand_over_next(struct update_step *s)
+{
+	IDSET_EACH (entry, &s->u->prepared) {
+		auto_free char *key = xstrdup(entry->id); /* the entry is about to be freed */
+		const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
+		struct position p;
+
+		if (s->u->starting >= s->rules.parallelism || !run_may_stop(s))
+			return;
+		if (!visit_fits(s, key)) {
+			s->step->behind = true;
+			return;
+		}
+		position_evaluate(&s->context, slot, &p);
+		if (p.state == POSITION_PREPARED) {
+			position_hand_over(slot, p.task, s->step);
+			p.state = POSITION_STARTING;
+		}
+		position_record(s->u, key, &p);
+		(void)idset_add(&s->u->touched, key);
+	}
+}
+
+/* Prepared positions do not hold up idle ones, because they may be waiting for those. */
+static bool queue_is_open(const struct update_step *s, enum queue queue)
+{
+	size_t busy = queue == QUEUE_LEAVING ? s->u->starting : s->u->busy;
+
+	if (queue == QUEUE_IDLE)
+		return busy < s->rules.parallelism;
+	return busy + idset_count(&s->u->prepared) < s->rules.parallelism &&
+	       (successor_starts_first(s->svc, &s->rules) ||
+		successors_may_be_held(s->step->store) || run_may_stop(s));
+}
+
 static void replace_next(struct update_step *s)
 {
-	for (size_t i = 0; i < QUEUES; i++) {
-		const size_t *busy = i == QUEUE_LEAVING ? &s->u->starting : &s->u->busy;
-
+	hand_over_next(s);
+	for (enum queue i = 0; i < QUEUES; i++) {
 		IDSET_EACH (entry, &s->u->queue[i]) {
-			if (*busy >= s->rules.parallelism)
+			if (!queue_is_open(s, i))
 				break;
 			if (!visit_fits(s, entry->id)) {
 				s->step->behind = true;
@@ -485,7 +558,8 @@ static char *wait_text(struct update_step *s, const char *key)
 	position_evaluate(&s->context, slot, &p);
 	if (waits(&p))
 		text = xasprintf("task %s: %s%s", p.task->o.id, p.task->status.err,
-				 s->rules.start_first && has_host_port(s->svc)
+				 !task_replaces(p.task) && s->rules.start_first &&
+						 has_host_port(s->svc)
 					 ? " (with order start-first the old task keeps its host "
 					   "port until the new one runs: use stop-first, or a node "
 					   "where the port is free)"
@@ -512,6 +586,9 @@ void update_explain(struct update_step *s)
 	}
 	if (!text && service_is_held(s->svc) && s->svc->gate && s->svc->gate->waits)
 		text = xstrdup(s->svc->gate->waits);
+	if (!text && s->u->prepared.head && !s->u->busy && !run_may_stop(s))
+		text = xstrdup("for other tasks to become ready, because stopping another would "
+			       "exceed the parallelism");
 	now = xasprintf("%.*s%s%s", (int)base, message, text ? WAITS : "", str_or_empty(text));
 	if (strcmp(now, message) != 0)
 		update_status_set(s, had->state, now);
@@ -525,6 +602,7 @@ void update_clear(struct update *u)
 		open_drop(u, p);
 	for (size_t i = 0; i < QUEUES; i++)
 		idset_done(&u->queue[i]);
+	idset_done(&u->prepared);
 	idset_done(&u->touched);
 	idset_done(&u->abandoned);
 	idset_done(&u->candidates);

@@ -67,6 +67,14 @@ static bool position_is_required(const struct update_step *s, const char *key,
 	return slot && slot->kept;
 }
 
+/* The download of a task that keeps failing is no progress, because it may begin again each time.
+ */
+void verdict_download_record(struct update_step *s, const struct task *t)
+{
+	if (t && t->status.downloading && !t->restarts)
+		s->u->readiness.last_up = MAX_OF(s->u->readiness.last_up, t->o.updated);
+}
+
 void verdict_record(struct update_step *s, const char *key, const struct slot *slot)
 {
 	struct readiness *r = &s->u->readiness;
@@ -79,9 +87,10 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 		int64_t up = t->update ? t->update->up : 0;
 
 		r->last_up = MAX_OF(r->last_up, up);
-		r->stable_at =
-			MAX_OF(r->stable_at, (up ? up : t->o.updated) + deployment_monitor(s->svc));
+		r->stable_at = MAX_OF(r->stable_at, time_after(s->step->gap, up ? up : t->o.updated,
+							       deployment_monitor(s->svc)));
 	}
+	verdict_download_record(s, t);
 	ready |= ended && t->status.state == TASK_COMPLETE;
 	update_key_set(&r->ready, key, ready && s->svc->spec.mode.global);
 	update_key_set(&r->lagging, key, required && !ready);
@@ -247,6 +256,15 @@ static char *obstacle_text(const struct update_step *s)
 	return xstrdup(s->u->readiness.lagging.head ? "" : ": no node is eligible");
 }
 
+/* Fails the update, or only the deployment if no update is in progress. */
+static void deployment_fail(struct update_step *s, const char *cause)
+{
+	if (update_is_in_progress(s->svc->update_status))
+		update_fail(s, cause);
+	else
+		verdict_fail(s, cause);
+}
+
 static void progress_expire(struct update_step *s, int64_t deadline)
 {
 	auto_free char *obstacle = NULL, *cause = NULL;
@@ -257,10 +275,7 @@ static void progress_expire(struct update_step *s, int64_t deadline)
 	obstacle = obstacle_text(s);
 	duration_format(deadline, span);
 	cause = xasprintf("no progress for %s%s", span, obstacle);
-	if (update_is_in_progress(s->svc->update_status))
-		update_fail(s, cause);
-	else
-		verdict_fail(s, cause);
+	deployment_fail(s, cause);
 }
 
 /*
@@ -297,12 +312,20 @@ void verdict_advance(struct update_step *s)
 	const struct readiness *r = &s->u->readiness;
 	bool over = service_update_is_over(s->edit ? s->edit : s->svc);
 	uint64_t ready, desired = verdict_count(s, &ready);
+	auto_free char *failure = NULL;
 
 	if (over && !d->rolled_back && ready == desired && !r->lagging.head &&
 	    update_is_due(s, r->stable_at))
 		deployment_finish(update_edit(s), DEPLOYMENT_SUCCEEDED, s->step->now_ns);
 	if (s->edit || (d->state != DEPLOYMENT_PROGRESSING && !d->rolled_back))
 		return;
+	failure = service_depends_failure(s->step->store, s->svc);
+	if (failure) {
+		s->failed = NULL;
+		s->reason = DEPLOYMENT_REASON_DEPENDENCY_FAILED;
+		deployment_fail(s, failure);
+		return;
+	}
 	if (!over || !r->lost.head) {
 		progress_check(s, ready, desired);
 		return;

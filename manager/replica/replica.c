@@ -405,6 +405,7 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 		return 1;
 	store_mark(v->fork);
 	right = time_is_right(r, &step);
+	step.gap = r->time.gap;
 	if (!right)
 		next = step.now_ns;
 	for (size_t i = 0; right && i < CONTROLLER_COUNT && v->changes.n == from; i++) {

@@ -84,6 +84,7 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 {
 	uint64_t mono_ms = world_mono_ms(t->world);
 	int64_t clocks_ns, elapsed_ns;
+	bool elected = !t->timed;
 
 	if (!t->timed) {
 		while (timekeeper_read(t, s))
@@ -97,6 +98,8 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 	clocks_ns = clocks_time(&t->clocks, world_wall_ns(t->world), t->now_ns, mono_ms);
 	if (clocks_ns >= TIMEKEEPER_EARLIEST_NS && t->now_ns - clocks_ns < TIMEKEEPER_AHEAD_NS)
 		t->now_ns -= elapsed_ns / TIMEKEEPER_SLEW;
+	if (elected || clocks_ns - t->now_ns > TIMEKEEPER_JUMP_NS)
+		t->gap = (struct time_gap){t->now_ns, MAX_OF(t->now_ns, clocks_ns)};
 	t->now_ns = MAX_OF(t->now_ns, clocks_ns);
 	ahead_note(t, clocks_ns);
 	return t->now_ns;
@@ -112,6 +115,7 @@ static void back_begin(struct timekeeper *t)
 		 by);
 	t->back_ns = t->ahead_ns;
 	t->now_ns -= t->back_ns;
+	t->gap = (struct time_gap){t->now_ns, t->now_ns};
 	t->ahead_ms = 0;
 	t->back_kind = KIND_NONE;
 	t->back_after[0] = '\0';

@@ -19,6 +19,8 @@
 /* The cluster time is set back once it has been this far ahead for this long. */
 #define TIMEKEEPER_AHEAD_NS (60 * 1000000000LL)
 #define TIMEKEEPER_CONFIRM_MS 10000
+/* A step forward by more than this is a jump, and not time that has elapsed. */
+#define TIMEKEEPER_JUMP_NS (5 * 1000000000LL)
 /* 1 January 2026. A clock that shows an earlier time has never been set. */
 #define TIMEKEEPER_EARLIEST_NS (1767225600 * 1000000000LL)
 
@@ -31,6 +33,7 @@ struct timekeeper {
 	char read_after[64]; /* the ID of the last object read of the next kind */
 	int64_t now_ns;      /* the last time returned */
 	uint64_t mono_ms;    /* the monotonic time at that moment */
+	struct time_gap gap; /* the latest election or forward jump */
 	int64_t ahead_ns;    /* how far it is ahead of the managers' clocks */
 	uint64_t ahead_ms;   /* since when it has been too far ahead; 0 if it is not */
 	int64_t back_ns;     /* the correction being applied to the store; 0 if none */

@@ -13,26 +13,79 @@
 #include "model/service/depends.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/task.h"
+#include "model/swarm/version.h"
 #include "model/value/labels.h"
-
-static bool rolls_back(const struct service *svc)
-{
-	return svc->update_status && svc->update_status->state >= UPDATE_ROLLBACK_STARTED;
-}
 
 bool service_holds(const struct service *svc, uint64_t template_version)
 {
 	return service_is_held(svc) &&
+	       (template_version == svc->template_version ||
+		template_version != service_good_template(svc)) &&
 	       !(service_canary(svc) && template_version == service_regular_template(svc) &&
 		 !depends_is_set(svc->previous_spec)) &&
 	       !(svc->gate && svc->gate->open == template_version);
 }
 
-bool service_is_held(const struct service *svc)
+void service_gate_open(struct service *svc)
 {
-	return depends_is_set(&svc->spec) && !rolls_back(svc) &&
-	       !(svc->gate && svc->gate->open == svc->template_version);
+	if (!depends_is_set(&svc->spec))
+		return;
+	if (!svc->gate)
+		svc->gate = xcalloc(1, sizeof *svc->gate);
+	str_set(&svc->gate->waits, NULL);
+	svc->gate->open = svc->template_version;
 }
+
+/* ---- The result of a dependency's deployment ---- */
+
+/*
+ * Returns what has become of the dependency's deployment if it has failed or was undone while `svc`
+ * waited for it, or else NULL. A one-shot's update ends as paused when its task exits as it should.
+ */
+static const char *dependency_failure(const struct store *s, const struct service *svc,
+				      const struct service *dependency, enum depend_condition c)
+{
+	const struct template *t = store_template(s, svc->o.id, svc->template_version);
+	const struct deployment *d = service_deployment(dependency);
+	const struct update_status *u = dependency->update_status;
+	const struct version_origin *origin = dependency->origin;
+	int64_t since = svc->deployment ? svc->deployment->started : t ? t->o.created : INT64_MAX;
+
+	if ((u && u->state >= UPDATE_ROLLBACK_STARTED && u->started >= since) ||
+	    (origin && origin->restores && origin->at > since))
+		return "was rolled back";
+	if (c != DEPEND_COMPLETED && update_is_paused(u) && d && d->completed >= since)
+		return "has failed";
+	return NULL;
+}
+
+/* Returns true if the dependency's tasks may all be ready, but its update can still fail. */
+static bool dependency_is_undecided(const struct service *dependency, enum depend_condition c)
+{
+	return c != DEPEND_COMPLETED && update_is_in_progress(dependency->update_status);
+}
+
+char *service_depends_failure(const struct store *s, const struct service *svc)
+{
+	struct depends all = {0};
+	char *ret = NULL;
+
+	if (!service_is_held(svc) || depends_read(&svc->spec, &all, NULL) < 0)
+		return NULL;
+	for (const struct depend *d = all.v; d < all.v + all.n && !ret; d++) {
+		const struct service *dependency =
+			(const struct service *)store_named(s, KIND_SERVICE, d->service);
+		const char *failure =
+			dependency ? dependency_failure(s, svc, dependency, d->condition) : NULL;
+
+		if (failure)
+			ret = xasprintf("its dependency %s, whose update %s", d->service, failure);
+	}
+	depends_done(&all);
+	return ret;
+}
+
+/* ---- Conditions ---- */
 
 /* Counts of a dependency's positions (slots, or nodes of a global service) by state. */
 
@@ -142,27 +195,35 @@ static void obstacle(const struct service *svc, const struct places *p, enum dep
 		(void)buf_adds(why, " (it is a job: wait for it to complete)");
 }
 
-static void depend_evaluate(const struct store *s, const struct depend *d, struct buf *why)
+static void depend_evaluate(const struct store *s, const struct service *dependent,
+			    const struct depend *d, struct buf *why)
 {
 	static const char *const goals[] = {[DEPEND_STARTED] = "to start",
 					    [DEPEND_HEALTHY] = "to be healthy",
 					    [DEPEND_COMPLETED] = "to complete"};
 	const struct service *svc =
 		(const struct service *)store_named(s, KIND_SERVICE, d->service);
+	const char *failure = svc ? dependency_failure(s, dependent, svc, d->condition) : NULL;
 	struct places p = {0};
+	bool met;
 
 	if (!svc && d->optional)
 		return;
 	if (svc)
 		places_count(s, svc, &p);
-	if (svc && is_met(svc, &p, d->condition))
+	met = svc && is_met(svc, &p, d->condition);
+	if (met && !failure && !dependency_is_undecided(svc, d->condition))
 		return;
 	(void)buf_addf(why, "%sfor %s", why->len ? ", " : "", d->service);
 	if (!svc) {
 		(void)buf_adds(why, ", which does not exist");
 		return;
 	}
-	(void)buf_addf(why, " %s", goals[d->condition]);
+	if (met && failure) {
+		(void)buf_addf(why, " to be deployed again (its update %s)", failure);
+		return;
+	}
+	(void)buf_addf(why, " %s", met ? "to finish its update" : goals[d->condition]);
 	obstacle(svc, &p, d->condition, why);
 }
 
@@ -269,7 +330,7 @@ void service_depends_evaluate(const struct store *s, const struct service *svc, 
 		return;
 	}
 	for (size_t i = 0; i < d.n; i++)
-		depend_evaluate(s, &d.v[i], why);
+		depend_evaluate(s, svc, &d.v[i], why);
 	/* A rollback may have restored a cycle that validation would have rejected. */
 	if (why->len && service_depends_check(s, &svc->spec, &e) < 0)
 		(void)buf_addf(why, " (%s)", err_text(&e));

@@ -3,17 +3,24 @@
  *
  * A service is held until its dependencies are met. This happens once per task template: at
  * creation, and for each update that changes the template. Once the template's gate is open, its
- * tasks are placed, restarted and scaled regardless of the dependencies. A rollback never waits.
- * The functions read only the store, so every leader gets the same result.
+ * tasks are placed, restarted and scaled regardless of the dependencies. Neither a rollback nor the
+ * last good version ever waits. A dependency that is being updated is met only once its update has
+ * completed. The functions read only the store, so every leader gets the same result.
  */
 #pragma once
 
 #include "manager/store/store.h"
+#include "model/swarm/deployment.h"
 
-/* Returns true if the service's current template is waiting for dependencies. */
-bool service_is_held(const struct service *svc);
 /* Returns true if the tasks of this template version must wait. */
 bool service_holds(const struct service *svc, uint64_t template_version);
+/* Lets the current template's tasks start, if the service has dependencies. */
+void service_gate_open(struct service *svc);
+/*
+ * Returns a text such as "its dependency db, whose update has failed" if the service waits for an
+ * update that has failed or was rolled back, or else NULL. The caller frees it.
+ */
+char *service_depends_failure(const struct store *s, const struct service *svc);
 
 /*
  * Appends the service's unmet dependencies to `why`, for example "for db to be healthy, for migrate

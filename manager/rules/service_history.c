@@ -40,7 +40,7 @@ static struct version_origin version_origin_borrow(const struct service *s,
 {
 	if (s->origin && s->origin->template_version == s->template_version)
 		return *s->origin;
-	return (struct version_origin){.number = s->origin ? s->origin->number + 1 : 1,
+	return (struct version_origin){.number = service_version_number(s),
 				       .at = t ? t->o.created : s->o.created,
 				       .template_version = s->template_version};
 }
@@ -67,6 +67,23 @@ const struct service_version *service_version_find(const struct store *view, con
 
 	template_id(service, number, id);
 	return (const struct service_version *)store_get(view, KIND_SERVICE_VERSION, id);
+}
+
+static bool version_is_good(const struct service_version *v)
+{
+	return v->spec && strcmp(str_or_empty(v->result), "succeeded") == 0;
+}
+
+const struct service_version *service_version_good(const struct store *view,
+						   const struct service *s)
+{
+	const struct service_version *v, *ret = NULL;
+	struct store_walk w;
+
+	for (store_walk_owned(&w, view, KIND_SERVICE_VERSION, s->o.id); (v = store_walk_next(&w));)
+		if (version_is_good(v) && (!ret || v->origin.number > ret->origin.number))
+			ret = v;
+	return ret;
 }
 
 const struct object *service_version_secret(const struct store *view, const struct secret_ref *ref)
@@ -188,7 +205,9 @@ static void version_conclude(const struct service_version *was, const struct ser
 	const struct deployment *d = service_deployment(s);
 	const char *result = was->result, *message = was->message;
 
-	if (result && strcmp(result, "succeeded") != 0) {
+	if (d && d->good_version == was->origin.number) { /* see good_version_of() */
+		result = "succeeded";
+	} else if (result && strcmp(result, "succeeded") != 0) {
 		if (rollback)
 			result = "rolled-back";
 		else if (strcmp(result, "failed") != 0)
@@ -242,7 +261,7 @@ void service_history_record(const struct store *view, const struct service *old,
 			    const struct version_cause *cause, struct changes *out)
 {
 	struct service_version was, *replaced;
-	const struct service_version *v;
+	const struct service_version *v, *good;
 	struct store_walk w;
 
 	service_version_current(view, old, &was);
@@ -259,7 +278,8 @@ void service_history_record(const struct store *view, const struct service *old,
 	version_origin_set(s, was.origin.number + 1, cause);
 	if (cause->rollback)
 		s->origin->restores = cause->restores ? cause->restores : version_like(view, s);
+	good = version_is_good(replaced) ? NULL : service_version_good(view, s);
 	for (store_walk_owned(&w, view, KIND_SERVICE_VERSION, s->o.id); (v = store_walk_next(&w));)
-		if (v->origin.number + LIMIT_VERSIONS <= s->origin->number)
+		if (v->origin.number + LIMIT_VERSIONS <= s->origin->number && v != good)
 			changes_delete(out, &v->o);
 }

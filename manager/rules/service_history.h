@@ -25,7 +25,8 @@ void service_history_begin(const struct store *view, struct service *s,
 			   const struct version_cause *cause);
 /*
  * Gives `s`, the changed copy of `old`, a new version unless they differ only in scale or registry
- * credentials. Adds the replaced version to `out`, and deletes the oldest beyond LIMIT_VERSIONS.
+ * credentials. Adds the replaced version to `out`, and deletes the oldest beyond LIMIT_VERSIONS,
+ * except for the latest that has succeeded.
  */
 void service_history_record(const struct store *view, const struct service *old, struct service *s,
 			    const struct version_cause *cause, struct changes *out);
@@ -42,6 +43,9 @@ struct version_origin service_version_requested(const struct store *view, const 
 /* Returns a replaced version, or NULL. */
 const struct service_version *service_version_find(const struct store *view, const char *service,
 						   uint64_t number);
+/* Returns the latest replaced version that has succeeded and has its spec, or NULL. */
+const struct service_version *service_version_good(const struct store *view,
+						   const struct service *s);
 /*
  * Returns the secret that a restored version gets for `ref`: the same one or, if that is gone, the
  * one that has its name now. Returns NULL if there is neither.

@@ -12,12 +12,14 @@
 #include "base/mem.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_autoscale.h"
+#include "manager/rules/service_good.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/version.h"
 #include "model/value/labels.h"
 #include "scheduler/constraint.h"
 
@@ -58,13 +60,14 @@ static const struct template *template_like(const struct store *view, const stru
 }
 
 /*
- * An update reruns a job. A scheduled job instead uses the new template at its next scheduled time,
- * unless the update has --force.
+ * An update reruns a job. One that has or had a schedule runs only if the update has --force, which
+ * a rollback never has.
  */
-static void job_update(const struct service_spec *old, struct service *s, int64_t now_ns)
+static void job_update(const struct service_spec *old, struct service *s, bool rollback,
+		       int64_t now_ns)
 {
 	bool scheduled = schedule_is_set(&s->spec);
-	bool forced = s->spec.task.force_update != old->task.force_update;
+	bool forced = !rollback && s->spec.task.force_update > old->task.force_update;
 
 	if (!scheduled || schedule_differs(old, &s->spec)) {
 		table_free(&job_schedule_table, s->job->schedule);
@@ -74,7 +77,7 @@ static void job_update(const struct service_spec *old, struct service *s, int64_
 		s->job->schedule = xcalloc(1, sizeof *s->job->schedule);
 		s->job->schedule->since = now_ns;
 	}
-	if (scheduled && !forced)
+	if ((scheduled || schedule_is_set(old)) && !forced)
 		return;
 	if (s->job->last_execution)
 		s->job->iteration.index++;
@@ -87,7 +90,7 @@ static bool tasks_are_equal(const struct service_spec *a, const struct service_s
 	       endpoint_host_ports_equal(a->endpoint, b->endpoint);
 }
 
-/* `saved` holds the image pins that `spec` had before, or is NULL. */
+/* In a rollback, `saved` holds the image pins that `spec` had before. Otherwise it is NULL. */
 static void spec_set(struct service *s, const struct service_spec *spec,
 		     const struct image_pins *saved, const struct store *view, int64_t now_ns,
 		     struct changes *out)
@@ -98,7 +101,7 @@ static void spec_set(struct service *s, const struct service_spec *spec,
 	s->spec = (struct service_spec){0};
 	table_copy(&service_spec_table, &s->spec, spec);
 	if (s->job)
-		job_update(&old, s, now_ns);
+		job_update(&old, s, saved != NULL, now_ns);
 	table_done(&service_spec_table, &old);
 	s->spec_version = store_version(view);
 	s->repeated_version = 0;
@@ -158,8 +161,8 @@ static bool service_takes_canaries(const struct service *s)
 	       sticky_mode_of(&s->spec.labels) == STICKY_OFF;
 }
 
-/* Makes an abort keep a replica count that was set while canaries were tried. */
-static void stable_scale(struct service *s, uint64_t replicas)
+/* Makes a rollback keep a replica count that was set during the update. */
+static void previous_scale(struct service *s, uint64_t replicas)
 {
 	struct replicated_mode *mode = s->previous_spec->mode.replicated;
 
@@ -169,38 +172,97 @@ static void stable_scale(struct service *s, uint64_t replicas)
 	mode->replicas = xmemdup(&replicas, sizeof replicas);
 }
 
+static bool change_only_scales(const struct service *s, const struct service_spec *spec)
+{
+	struct service_spec rest = *spec; /* shallow copy */
+
+	rest.mode = s->spec.mode;
+	return service_replicas(spec) != service_replicas(&s->spec) &&
+	       table_equal(&service_spec_table, &s->spec, &rest);
+}
+
+/* The last good version, as a new deployment takes it over. */
+struct good_version {
+	uint64_t number, template;
+};
+
+/* A first version whose tasks are all ready counts, although its monitor period has not ended. */
+static struct good_version good_version_of(const struct store *view, const struct service *s)
+{
+	const struct deployment *d = service_deployment(s);
+	struct task_counts n = store_template_counts(view, s->o.id, s->template_version);
+	bool serves = d && d->state == DEPLOYMENT_PROGRESSING && !d->good_template &&
+		      !update_is_open(s->update_status) && n.wanted &&
+		      n.running - n.impaired == n.wanted;
+
+	if (service_is_good(s) || serves)
+		return (struct good_version){service_version_number(s), s->template_version};
+	return d ? (struct good_version){d->good_version, d->good_template}
+		 : (struct good_version){0};
+}
+
+static void deployment_follow(struct service *s, struct good_version good, int64_t now_ns)
+{
+	deployment_begin(s, now_ns);
+	if (!s->deployment)
+		return;
+	s->deployment->good_version = good.number;
+	s->deployment->good_template = good.template;
+}
+
 void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out)
 {
 	bool same_task = tasks_are_equal(&s->spec, spec), open = update_is_open(s->update_status);
-	bool paused = update_is_paused(s->update_status);
+	bool resumes = update_is_paused(s->update_status) && !change_only_scales(s, spec);
 	bool changed = !table_equal(&service_spec_table, &s->spec, spec);
 	/* Unpromoted canaries never become the rollback target, unless this change aborts them. */
 	bool trying = service_canary(s) && !tasks_are_equal(s->previous_spec, spec);
 	bool canaries = canary_count(&spec->labels, 1) &&
 			(service_canary(s) ? trying : !same_task && service_takes_canaries(s));
+	bool keeps_previous = trying || (s->previous_spec && same_task && open);
+	struct good_version good = good_version_of(view, s);
 	struct canary_status status = {.stable_template = service_regular_template(s)};
 
 	previous_reset_remember(s);
-	if (trying && same_task)
-		stable_scale(s, service_replicas(spec));
-	if (changed && !trying && !(s->previous_spec && same_task && open)) {
+	if (same_task && (trying || (keeps_previous && change_only_scales(s, spec))))
+		previous_scale(s, service_replicas(spec));
+	if (canaries && !trying && service_good_stage(view, s)) {
+		/* They are tried against the last good version, unless they would be that version.
+		 */
+		status.stable_template = good.template;
+		keeps_previous = canaries = !tasks_are_equal(s->previous_spec, spec);
+	}
+	if (changed && !keeps_previous) {
 		table_free(&service_spec_table, s->previous_spec);
 		s->previous_spec = table_dup(&service_spec_table, &s->spec);
 		table_done(&image_pins_table, &s->previous_images);
 		service_images_save(view, s, &s->previous_images);
 	}
 	spec_set(s, spec, NULL, view, now_ns, out);
-	if (same_task && !paused) {
+	if (same_task && !resumes) {
 		service_update_forget(s);
 		if (trying && !canaries)
 			service_canary_promote(s, now_ns);
 		return;
 	}
 	run_begin(s);
-	deployment_begin(s, now_ns);
+	deployment_follow(s, good, now_ns);
 	if (canaries)
 		s->deployment->canary = xmemdup(&status, sizeof status);
+}
+
+/* An abort keeps canaries turned on, although the aborted update may have done that. */
+static void canary_labels_keep(const struct service *s, struct service_spec *to)
+{
+	static const char *const names[] = {CANARY_LABEL, CANARY_WEIGHT_LABEL, CANARY_AUTO_LABEL};
+
+	if (!service_canary(s) || canary_count(&to->labels, 1) ||
+	    sticky_mode_of(&to->labels) != STICKY_OFF)
+		return;
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (strmap_get(&s->spec.labels, names[i]))
+			strmap_set(&to->labels, names[i], strmap_get(&s->spec.labels, names[i]));
 }
 
 /* An automatic rollback belongs to the deployment that has failed. */
@@ -221,6 +283,7 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 {
 	struct service_spec *to = TAKE_PTR(s->previous_spec);
 	struct image_pins saved = s->previous_images;
+	struct good_version good = good_version_of(view, s);
 
 	s->previous_images = (struct image_pins){0};
 	if (swap) {
@@ -229,10 +292,11 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	}
 	service_autoscale_keep(s, to);
 	service_sticky_keep(s, to);
+	canary_labels_keep(s, to);
 	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);
 	if (swap)
-		deployment_begin(s, now_ns);
+		deployment_follow(s, good, now_ns);
 	else
 		deployment_roll_back(s, now_ns);
 	table_free(&service_spec_table, to);
@@ -281,33 +345,6 @@ const struct service *service_port_holder(const struct store *view, const struct
 	return NULL;
 }
 
-static int reference_missing(const char *what, const char *which, struct err *e)
-{
-	return err_set(e, -ENOENT, "%s %s, which the previous spec uses, is gone", what, which);
-}
-
-/* Checks that the networks, secrets and configs in the spec still exist. */
-static int names_check(const struct store *view, const struct service_spec *s, struct err *e)
-{
-	LIST_EACH (a, &s->task.networks) {
-		const struct network *n = store_network(view, a->target);
-
-		if (network_is_predefined(a->target))
-			continue;
-		if (!n || n->pending_delete)
-			return reference_missing("network", a->target, e);
-	}
-	if (!s->task.container)
-		return 0;
-	LIST_EACH (r, &s->task.container->secrets)
-		if (!store_get(view, KIND_SECRET, r->id))
-			return reference_missing("secret", r->name, e);
-	LIST_EACH (r, &s->task.container->configs)
-		if (!store_get(view, KIND_CONFIG, r->id))
-			return reference_missing("config", r->name, e);
-	return 0;
-}
-
 int service_rollback_check(const struct store *view, const struct service *s, struct err *e)
 {
 	struct port_config port;
@@ -317,7 +354,7 @@ int service_rollback_check(const struct store *view, const struct service *s, st
 		return err_set(e, -ENOENT, "no previous spec is available");
 	if (tasks_are_equal(&s->spec, s->previous_spec))
 		return err_set(e, -ENOENT, "the previous spec has the same tasks");
-	rc = names_check(view, s->previous_spec, e);
+	rc = task_spec_references_check(view, &s->previous_spec->task, e);
 	if (rc == 0)
 		rc = proxy_published_check(view, s->previous_spec, e);
 	if (rc < 0 || !service_port_holder(view, s->previous_spec, s->o.id, &port))

@@ -14,8 +14,8 @@
  * for rollback. If the service still has an identical template, it is reused so that its tasks keep
  * running. Otherwise a new template is added to `out`. `view` is the store that `out` is based on.
  *
- * A template change starts a new update run, and so does any change while a run is paused. A change
- * that does not affect tasks leaves an active run and its rollback target alone.
+ * A template change starts a new update run, and so does any change but scaling while a run is
+ * paused. A change that does not affect tasks leaves an active run and its rollback target alone.
  */
 void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out);

@@ -103,7 +103,7 @@ static void slot_insert(struct slot *slot, const struct task *t)
 	const struct task *one = slot->one;
 	size_t at;
 
-	assert(slot->n < 1u << 21); /* far above LIMIT_TASK_HISTORY */
+	assert(slot->n < 1u << 20); /* far above LIMIT_TASK_HISTORY */
 	if (!slot->n++) {
 		slot->one = t;
 		return;
@@ -161,6 +161,33 @@ static void slot_count(struct slot_service *service, struct slot *slot, const st
 		service->used_from = MIN_OF(service->used_from, t->slot);
 }
 
+/*
+ * A slot is not down if its first task has yet to find a node, or if its last one has completed. A
+ * global service's node is not down without a wanted task, because it may be ineligible.
+ */
+static bool slot_is_down(const struct slot *slot)
+{
+	const struct task *newest = slot_newest(slot);
+
+	if (!newest || (slot->n == 1 && newest->status.state < TASK_ASSIGNED && !newest->update))
+		return false;
+	if (!slot->wanted)
+		return !newest->global && newest->status.state != TASK_COMPLETE;
+	for (size_t i = 0; i < slot->n; i++)
+		if (task_is_wanted(slot_task(slot, i)) && task_is_ready(slot_task(slot, i)))
+			return false;
+	return true;
+}
+
+static void slot_down_count(const struct slots *s, struct slot_service *service, struct slot *slot)
+{
+	if (s->view != SLOTS_REGULAR)
+		return;
+	service->down -= slot->down;
+	slot->down = slot_is_down(slot);
+	service->down += slot->down;
+}
+
 size_t slots_first_free(struct slot_service *service)
 {
 	size_t i = MAX_OF(service->free_from, 1);
@@ -191,6 +218,7 @@ static void slots_task_add(struct slots *s, const struct task *t)
 
 		slot_insert(slot, t);
 		slot_count(service, slot, t, 1);
+		slot_down_count(s, service, slot);
 	}
 	service->tasks++;
 	s->recent = service;
@@ -231,6 +259,7 @@ static void task_remove(struct slots *s, const struct task *t)
 
 		slot_count(service, slot, t, -1);
 		slot_remove(slot, t);
+		slot_down_count(s, service, slot);
 		if (t->global && !slot->n)
 			slots_node_free(service, node_find(service, t->node));
 	}
@@ -252,6 +281,7 @@ static void task_replace(struct slots *s, const struct task *old, const struct t
 		slot->many[slot_find(slot, old)] = cur;
 	slot_count(service, slot, cur, 1);
 	slot_count(service, slot, old, -1);
+	slot_down_count(s, service, slot);
 }
 
 void slots_event(struct slots *s, const struct task *old, const struct task *cur)

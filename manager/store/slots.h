@@ -15,7 +15,8 @@ struct slot {
 		const struct task **many;
 	};
 	/* Bit fields save memory, because several controllers each keep an entry for every slot. */
-	uint64_t n : 22;
+	uint64_t n : 21;
+	uint64_t down : 1;    /* it should have a ready task and has none; only in SLOTS_REGULAR */
 	uint64_t kept : 21;   /* tasks not marked REMOVE; the slot is occupied if nonzero */
 	uint64_t wanted : 21; /* tasks that should be running */
 };
@@ -35,6 +36,7 @@ struct slot_service {
 	size_t tasks;            /* number of tasks, with the canaries that SLOTS_REGULAR hides */
 	size_t used;             /* number of occupied slots */
 	size_t doubled;          /* number of slots with more than one wanted task */
+	size_t down;             /* number of slots that are down */
 	size_t free_from, used_from; /* where the searches for the first such slot resume */
 	UT_hash_handle hh;
 };

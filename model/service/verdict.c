@@ -350,6 +350,8 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 	if (s->job && schedule_is_set(&s->spec) &&
 	    s->job->last_execution == v->before.last_execution)
 		return VERDICT_SCHEDULED;
+	if (s->job && !s->job->last_execution)
+		return VERDICT_SUCCEEDED; /* its schedule was removed before it ever ran */
 	/* The updater pauses when a task exits, even if it has completed as it should. */
 	if (v->completes && v->ready_at && !service_is_global(&s->spec) && u &&
 	    u->state == UPDATE_PAUSED)
@@ -369,6 +371,17 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 	return v->job || !v->stable_in ? VERDICT_SUCCEEDED : VERDICT_WAIT;
 }
 
+/* Returns true if a new task has reported a growing download since the last call. */
+static bool verdict_download_grows(struct verdict *v, const struct verdict_input *in)
+{
+	int64_t before = v->downloaded_at;
+
+	for (size_t i = 0; i < in->n_tasks; i++)
+		if (in->tasks[i].status.downloading)
+			v->downloaded_at = MAX_OF(v->downloaded_at, in->tasks[i].o.updated);
+	return v->downloaded_at > before;
+}
+
 /* Canaries that await their automatic promotion count as progress. */
 static bool verdict_has_progressed(struct verdict *v, const struct verdict_input *in)
 {
@@ -382,7 +395,7 @@ static bool verdict_has_progressed(struct verdict *v, const struct verdict_input
 		v->most_ready = ready;
 		return true;
 	}
-	return canary && canary->promote_at;
+	return verdict_download_grows(v, in) || (canary && canary->promote_at);
 }
 
 static bool verdict_job_runs(const struct verdict *v)

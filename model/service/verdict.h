@@ -72,8 +72,9 @@ struct verdict {
 	unsigned phase;         /* canaries and a rollback count their ready tasks anew */
 	uint64_t most_ready;
 	int64_t taken_at, progress_at, ready_at, gap_at;
-	int64_t ready_for; /* how long all tasks have been ready since `progress_at` */
-	int64_t newest;    /* when the newest task of `positions` was created */
+	int64_t ready_for;     /* how long all tasks have been ready since `progress_at` */
+	int64_t downloaded_at; /* the latest report of a growing download, by the leader's clock */
+	int64_t newest;        /* when the newest task of `positions` was created */
 };
 
 /*

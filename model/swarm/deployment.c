@@ -61,6 +61,42 @@ const struct deployment *service_deployment(const struct service *s)
 	return update_is_paused(s->update_status) && d->state != DEPLOYMENT_FAILED ? NULL : d;
 }
 
+bool service_is_held(const struct service *s)
+{
+	bool rolls_back = s->update_status && s->update_status->state >= UPDATE_ROLLBACK_STARTED;
+
+	return !rolls_back && !(s->gate && s->gate->open == s->template_version) &&
+	       str_is_set(strmap_get(&s->spec.labels, DEPENDS_LABEL));
+}
+
+bool service_is_good(const struct service *s)
+{
+	const struct deployment *d = service_deployment(s);
+
+	if (d && !d->rolled_back)
+		return d->state == DEPLOYMENT_SUCCEEDED;
+	return !s->job && !update_is_open(s->update_status) && !service_is_held(s);
+}
+
+uint64_t service_good_template(const struct service *s)
+{
+	if (service_is_good(s))
+		return s->template_version;
+	return service_deployment(s) ? s->deployment->good_template : 0;
+}
+
+uint64_t service_regular_template(const struct service *s)
+{
+	uint64_t good = service_good_template(s);
+
+	if (service_canary(s))
+		return service_canary(s)->stable_template;
+	if (good && good != s->template_version &&
+	    (update_is_paused(s->update_status) || service_is_held(s)))
+		return good;
+	return s->template_version;
+}
+
 void deployment_begin(struct service *s, int64_t now_ns)
 {
 	struct deployment d = {.version = s->spec_version,

@@ -7,6 +7,10 @@
  *
  * A canary is a task of the new template that runs beside a position's regular task. Until the
  * canaries are promoted, regular tasks use the stable template, which is that of `previous_spec`.
+ *
+ * The last good version is the latest one whose deployment has succeeded. Each deployment takes it
+ * over from its predecessor. Rollbacks return to it, and new tasks use it while the current version
+ * is withheld: during a canary hold, a pause, or a wait for a dependency.
  */
 #pragma once
 
@@ -24,6 +28,7 @@ enum deployment_state {
 #define DEPLOYMENT_REASON_TASK_UNREADY "task-unready"
 #define DEPLOYMENT_REASON_START_DEADLINE "start-deadline"
 #define DEPLOYMENT_REASON_PROGRESS_DEADLINE "progress-deadline"
+#define DEPLOYMENT_REASON_DEPENDENCY_FAILED "dependency-failed"
 
 struct canary_status {
 	uint64_t stable_template;
@@ -73,13 +78,16 @@ static inline const struct canary_status *service_canary(const struct service *s
 	return s->deployment ? s->deployment->canary : NULL;
 }
 
+/* Returns true if the current template is waiting for dependencies (model/service/depends.h). */
+bool service_is_held(const struct service *s);
+/* Returns true if the current version has succeeded, or has run without a verdict. */
+bool service_is_good(const struct service *s);
+/* Returns the template version of the last good version, or 0 if none is known. */
+uint64_t service_good_template(const struct service *s);
 /* Returns the template version for new tasks other than canaries. */
-static inline uint64_t service_regular_template(const struct service *s)
-{
-	return service_canary(s) ? service_canary(s)->stable_template : s->template_version;
-}
+uint64_t service_regular_template(const struct service *s);
 
-/* Returns the task spec of that template. */
+/* Returns the task spec that canaries are tried against, or else the current one. */
 static inline const struct task_spec *service_regular_task(const struct service *s)
 {
 	return service_canary(s) ? &s->previous_spec->task : &s->spec.task;

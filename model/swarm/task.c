@@ -69,7 +69,7 @@ static const struct field task_status_fields[] = {
 	FIELD_PTR(T, 9, restarts, "LocalRestarts", FIELD_OMIT, local_restarts),
 	FIELD_STR(T, 20, reason, "Reason", FIELD_OMIT),
 	FIELD_BOOL(T, 11, unready, "Unready", FIELD_OMIT),
-	FIELD_BOOL(T, 12, downloading, NULL, 0),
+	FIELD_BOOL(T, 12, downloading, "Downloading", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(task_status, task_status_fields, TABLE_REST(task_status));

@@ -94,6 +94,8 @@ extern const struct table task_status_table;
 #define TASK_AWAITS_HEALTH "waiting for its health check"
 #define TASK_AWAITS_LISTENER "waiting until it listens"
 #define TASK_AWAITS_READINESS "waiting until it is ready"
+/* The status message of a held successor that needs the address of the task that it replaces. */
+#define TASK_AWAITS_ADDRESS "waiting for the old task's address"
 /* The status message of a task that has `unready` set. */
 #define TASK_UNREADY "not ready"
 /*
@@ -148,7 +150,11 @@ struct task {
 	bool global;
 	LIST_OF(struct attachment) networks;
 	struct attachment *ingress; /* its address in the ingress network; agents ignore it */
-	int64_t not_before; /* restart delay: `desired` stays READY until this time; 0 for none */
+	/*
+	 * `desired` stays READY until this time, and start deadlines count from it. It is the end
+	 * of the restart delay, the hand-over or the last growth of the image's download; or 0.
+	 */
+	int64_t not_before;
 	/*
 	 * The leader's wall clock when it learned that the task had ended, in ns. 0 if the task is
 	 * alive or an older manager recorded its end.
@@ -239,6 +245,25 @@ static inline bool task_is_ready(const struct task *t)
 {
 	return t->status.state == TASK_RUNNING && !t->status.unhealthy && !t->status.unready &&
 	       !t->status.paused;
+}
+
+/*
+ * Returns the ID of the task that keeps running until this one has been prepared, or NULL. Until
+ * then this task is a held successor.
+ */
+static inline const char *task_replaces(const struct task *t)
+{
+	if (t->desired != TASK_READY)
+		return NULL;
+	if (t->update && t->update->of)
+		return t->update->of;
+	return t->move && !t->move->up ? t->move->of : NULL;
+}
+
+/* Returns when the task was created or, if that is later, last had a reason not to start yet. */
+static inline int64_t task_start_ns(const struct task *t)
+{
+	return t->not_before > t->o.created ? t->not_before : t->o.created;
 }
 
 /* Returns whether the task is wanted and has not ended. */

@@ -22,6 +22,13 @@ struct version_origin {
 };
 extern const struct table version_origin_table;
 
+/* Returns the current version's number. An older leader changes a service without counting. */
+static inline uint64_t service_version_number(const struct service *s)
+{
+	return s->origin ? s->origin->number + (s->origin->template_version != s->template_version)
+			 : 1;
+}
+
 /* KIND_SERVICE_VERSION. Its ID is "SERVICE.NUMBER". */
 struct service_version {
 	struct object o;

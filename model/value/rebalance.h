@@ -29,7 +29,7 @@ extern const struct table rebalance_status_table;
 
 /*
  * Marks a task that replaces another in the same slot, on a different node. The old task keeps
- * running until the new one runs. Times are the leader's wall clock, in ns.
+ * running until the new one runs, or is prepared. Times are the leader's wall clock, in ns.
  */
 struct move_mark {
 	uint64_t run;   /* rebalance_status.number, or 0 if the move is for a node drain */

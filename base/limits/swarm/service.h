@@ -24,9 +24,11 @@
 #define LIMIT_MOVE_FAILURES 3         /* failed replacements before a move is abandoned */
 #define LIMIT_MOVE_WAIT_MS 300000     /* default wait for a replacement to be running */
 #define LIMIT_DRAIN_WAIT_MS 30000     /* wait for a replacement to be scheduled during a drain */
-#define LIMIT_BOOT_WAIT_MS 60000      /* wait for a manager before a node restarts its old tasks */
-#define LIMIT_VOLUME_WAIT_MS 15000    /* how long a task with a local volume stays on a down node */
-#define LIMIT_STICKY_SLOTS 1000u      /* replicas of a service with sticky placement */
+#define LIMIT_DRAIN_HOLD_MS 10000    /* the same, if the task stops before its replacement starts */
+#define LIMIT_CANARY_REPORT_MS 30000 /* wait after an election before an automatic promotion */
+#define LIMIT_BOOT_WAIT_MS 60000     /* wait for a manager before a node restarts its old tasks */
+#define LIMIT_VOLUME_WAIT_MS 15000   /* how long a task with a local volume stays on a down node */
+#define LIMIT_STICKY_SLOTS 1000u     /* replicas of a service with sticky placement */
 #define LIMIT_STICKY_RESETS 256u  /* earlier values of the reset label that a service remembers */
 #define LIMIT_STICKY_VOLUMES 8u   /* volumes that are tracked for a slot of a removed service */
 #define LIMIT_STICKY_KEPT 256u    /* removed services of one stack whose bindings are kept */

@@ -94,9 +94,23 @@ static int networks_fill(struct controller_allocator *c, const struct store *s, 
 	return rc;
 }
 
+/* Returns true if the task is a held successor, and the old task's exit would give it addresses. */
+static bool awaits_old_address(const struct store *s, const struct task *partial)
+{
+	const struct task *old =
+		task_replaces(partial) ? store_task(s, task_replaces(partial)) : NULL;
+
+	if (!task_holds(old) || !partial->networks.n)
+		return false;
+	LIST_EACH (a, &old->networks)
+		if (strcmp(a->network, partial->networks.v[partial->networks.n - 1].network) == 0)
+			return true;
+	return false;
+}
+
 /* Records in the task's status why it is blocked. It is retried when something is freed. */
 static void task_wait(struct controller_allocator *c, struct controller_step *step,
-		      const struct task *t, const char *why)
+		      const struct task *t, const char *message, const char *why)
 {
 	struct task *edit;
 
@@ -105,7 +119,7 @@ static void task_wait(struct controller_allocator *c, struct controller_step *st
 		return;
 	}
 	decision_log(step, &t->o, "is waiting: %s", why);
-	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, t->status.message, why);
+	edit = controller_task_status(step, t, WRITER_ALLOCATOR, TASK_NEW, message, why);
 	str_set(&edit->status.reason, REASON_NETWORK);
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
@@ -124,6 +138,7 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 	size_t marks = c->n_marks;
 	struct err e = ERR_INIT;
 	struct task *edit;
+	bool inherits;
 	int rc;
 
 	if (!task_is_new(t)) {
@@ -138,12 +153,13 @@ bool alloc_task_step(struct controller_allocator *c, struct controller_step *ste
 		networks_log(step, edit);
 		return false;
 	}
+	inherits = rc == -ENOSPC && awaits_old_address(step->store, edit);
 	alloc_unmark(c, marks);
 	object_free(&edit->o);
 	if (rc == -EBUSY)
 		(void)idset_add(&c->waiting, id);
 	else if (rc != -EAGAIN)
-		task_wait(c, step, t, e.msg);
+		task_wait(c, step, t, inherits ? TASK_AWAITS_ADDRESS : t->status.message, e.msg);
 	return rc == -EAGAIN;
 }
 

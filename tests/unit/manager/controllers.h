@@ -50,6 +50,7 @@ struct controllers {
 	struct measures measures; /* the leader's load measurements */
 	struct store_watch watch;
 	int64_t now;
+	struct time_gap gap;
 	uint64_t ids;
 	uint64_t versions; /* the last spec and template version */
 	uint64_t random;
@@ -165,6 +166,7 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 	struct changes batch;
 	struct controller_step step = {.store = c->store,
 				       .now_ns = c->now,
+				       .gap = c->gap,
 				       .new_id = controllers_new_id,
 				       .new_id_arg = c,
 				       .measures = &c->measures,
@@ -551,6 +553,23 @@ static inline size_t agents_run(struct controllers *c)
 	}
 	strs_done(&ids);
 	return n;
+}
+
+/* Runs the controllers, and lets the agents prepare held successors but do nothing else. */
+static inline void controllers_hand_over(struct controllers *c)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	do {
+		(void)controllers_settle(c);
+		store_walk_kind(&w, c->store, KIND_TASK);
+		while ((t = store_walk_next(&w)) &&
+		       !(task_replaces(t) && t->status.state == TASK_ASSIGNED))
+			;
+		if (t)
+			task_report(c, t, TASK_READY);
+	} while (t);
 }
 
 /* Runs controllers and agents until they wait only for time. Returns the next wake-up time. */

@@ -130,12 +130,13 @@ static inline void check_unique_all(const struct store *s)
 	}
 	store_walk_kind(&w, s, KIND_TASK);
 	while ((t = store_walk_next(&w))) {
-		/* With start-first, the old task stays until the new one is running. */
+		/* The old task stays until the new one is prepared, or with start-first running. */
 		if (task_is_wanted(t))
 			add_text(&slots, "%s.%" PRIu64 ".%s.%" PRIu64 " %" PRIu64 "%s", t->service,
 				 t->slot, t->global ? t->node : "", task_iteration(t),
 				 starts_first(s, t->service) ? t->template_version : 0,
 				 move_is_open(t)     ? " moving"
+				 : task_replaces(t)  ? " held"
 				 : task_is_canary(t) ? " canary"
 						     : "");
 		if (task_is_over(t))
@@ -152,7 +153,8 @@ static inline void check_unique_all(const struct store *s)
 	check_unique(&subnets, "subnet");
 }
 
-/* Counts the tasks of the service's current update that have neither come up nor failed. */
+/* Counts the tasks of the service's current update that have neither come up nor failed, and
+ * are not waiting for the budget. */
 static inline size_t tasks_in_flight(const struct store *s, const struct service *svc)
 {
 	const struct task *t;
@@ -162,7 +164,8 @@ static inline size_t tasks_in_flight(const struct store *s, const struct service
 	store_walk_service_tasks(&w, s, svc->o.id);
 	while ((t = store_walk_next(&w)))
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
-		     !t->update->failed && task_is_live(t) && !task_is_canary(t);
+		     !t->update->failed && task_is_live(t) && !task_is_canary(t) &&
+		     !(task_replaces(t) && t->status.state == TASK_READY);
 	return n;
 }
 

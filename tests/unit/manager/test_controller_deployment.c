@@ -308,7 +308,7 @@ static void an_old_manager_prevents_canaries_and_a_deadline(void **state)
 	assert_non_null(strstr(error.msg, CANARY_LABEL " requires a newer version"));
 }
 
-static void an_update_waits_while_a_new_task_is_unready(void **state)
+static void a_task_that_turns_unready_while_it_is_monitored_fails_the_update(void **state)
 {
 	struct service *s;
 
@@ -318,8 +318,7 @@ static void an_update_waits_while_a_new_task_is_unready(void **state)
 	assert_int_equal(submit(s), 0);
 	unready_set(any("v2"), true);
 	assert_runs("v1", 1);
-	unready_set(any("v2"), false);
-	assert_verdict(SUCCEEDED);
+	assert_reason(TASK_UNREADY);
 }
 
 static enum task_state stays_starting(struct controllers *unused, const struct task *t)
@@ -531,7 +530,8 @@ static void a_failing_canary_does_not_resume_a_paused_update(void **state)
 	task_report(c, any("v3"), TASK_FAILED);
 	controllers_pass(c, MINUTE);
 	assert_reason(TASK_FAILED);
-	assert_runs("v1", 3);
+	assert_runs("v1", 4);
+	assert_runs("hang", 0);
 	assert_runs("v3", 0);
 	deploy("v4");
 	assert_int_equal(promote(0), 0);
@@ -654,7 +654,7 @@ int main(void)
 		CASE(a_missing_dependency_fails_at_the_deadline),
 		CASE(a_running_dependency_suspends_the_deadline),
 		CASE(an_old_manager_prevents_canaries_and_a_deadline),
-		CASE(an_update_waits_while_a_new_task_is_unready),
+		CASE(a_task_that_turns_unready_while_it_is_monitored_fails_the_update),
 		CASE(a_drain_keeps_the_old_task_while_the_new_one_is_unready),
 		CASE(scaling_down_removes_an_unready_task_first),
 		CASE(the_update_delay_does_not_postpone_a_creation),

@@ -216,7 +216,7 @@ static void an_update_takes_one_node_at_a_time(void **state)
 	(void)controllers_quiet(c);
 	service_force(c, "agent");
 	for (size_t left = 3; left > 0; left--) {
-		(void)controllers_settle(c);
+		controllers_hand_over(c);
 		assert_int_equal(tasks_count(c, "agent", is_first_version), left - 1);
 		assert_running(c, "agent", 2);
 		controllers_reset(c);
@@ -307,7 +307,7 @@ static void an_update_takes_what_had_given_up_in_turn(void **state)
 		c->fate = good ? NULL : always_fails;
 		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_running(c, "agent", good ? 3 : 0);
-		assert_int_equal(c->ids, good ? 9 : 8); /* paused after one task and its retry */
+		assert_int_equal(c->ids, 9); /* or one, and the last good version with its retry */
 		assert_int_equal(store_service(c->store, "agent")->update_status->state,
 				 good ? UPDATE_COMPLETED : UPDATE_PAUSED);
 		controllers_free(c);

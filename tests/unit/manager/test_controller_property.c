@@ -565,6 +565,8 @@ static void check_converged(struct controllers *c)
 		assert_true(store_service(c->store, template->service) &&
 			    (store_service(c->store, template->service)->template_version ==
 				     template->template_version ||
+			     service_good_template(store_service(c->store, template->service)) ==
+				     template->template_version ||
 			     store_template_users(c->store, template->service,
 						  template->template_version)));
 }

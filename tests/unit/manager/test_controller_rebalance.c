@@ -387,8 +387,8 @@ static void drain_run(bool many_leaders)
 	/* A drain follows the service's update order. */
 	c = two_nodes("stop-first", many_leaders);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
-	(void)controllers_settle(c);
-	assert_spread(c, 0, 3, 0);
+	controllers_hand_over(c);
+	assert_spread(c, 2, 3, 0);
 	controllers_pass(c, 10 * NS_PER_SEC);
 	assert_spread(c, 0, 6, 0);
 	controllers_free(c);
@@ -517,7 +517,7 @@ static void drain_nowhere_run(bool update, bool many_leaders)
 	controllers_pass(c, NOWHERE_NS - 2 * NS_PER_SEC);
 	assert_spread(c, 6, 0, 0);
 	/* With an update, which takes one task at a time, only the first has been waiting. */
-	controllers_pass(c, 10 * NS_PER_SEC);
+	controllers_pass(c, 10 * NS_PER_SEC + (update ? NOWHERE_NS : 0));
 	assert_spread(c, 0, 0, 0);
 	assert_int_equal(tasks_count(c, "web", waits_for_a_node), 6);
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);

@@ -51,9 +51,7 @@ static void the_delay_is_kept(void **state)
 
 static enum task_state cannot_be_prepared(struct controllers *c, const struct task *t)
 {
-	(void)c;
-	(void)t;
-	return TASK_REJECTED;
+	return t->status.state == TASK_RUNNING ? TASK_RUNNING : TASK_REJECTED;
 }
 
 /* The delay also applies to tasks that are rejected before they run, as for a missing image. */
@@ -62,11 +60,11 @@ static void the_delay_is_kept_by_what_cannot_be_prepared(void **state)
 	struct controllers *c = with_service(1, RESTART_ANY, 5 * NS_PER_SEC, 0, 0);
 
 	c->fate = cannot_be_prepared;
-	service_force(c, "web");
+	service_scale(c, "web", 2);
 	(void)controllers_quiet(c);
-	/* There are three tasks: the original, the update's, and its waiting replacement. */
+	/* There are three tasks: the original, the second slot's, and its waiting replacement. */
 	assert_int_equal(c->ids, 3);
-	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
+	assert_int_equal(task_in(c, "web", 2)->desired, TASK_READY);
 	for (size_t i = 1; i <= 10; i++) {
 		controllers_pass(c, 5 * NS_PER_SEC - 1);
 		assert_int_equal(c->ids, 2 + i);
@@ -141,6 +139,7 @@ static uint64_t tasks_made(const struct controllers *c)
 static void attempts_run_out(void **state)
 {
 	struct controllers *c = with_service(1, RESTART_ANY, NS_PER_SEC, 8, 0);
+	struct service *s;
 
 	/* The attempts outnumber the tasks that the history keeps. */
 	c->fate = fails;
@@ -152,7 +151,10 @@ static void attempts_run_out(void **state)
 	assert_int_equal(tasks_made(c), 9);
 	assert_running(c, "web", 0);
 	/* A new template resets the count. */
-	service_force(c, "web");
+	s = controllers_edit(c, KIND_SERVICE, "web");
+	s->spec.update = update_make(1, "continue", "stop-first");
+	s->spec.task.force_update++;
+	service_change(c, s);
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(tasks_made(c), 18);
 	controllers_free(c);
@@ -240,9 +242,9 @@ static void a_drained_node_is_left_without_delay(void **state)
 	int64_t start = c->now;
 
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
-	/* While the old tasks are still running, their replacements are prepared and wait. */
-	(void)controllers_settle(c);
-	assert_int_equal(tasks_count(c, "web", is_running), 2);
+	/* While the first old task is still stopping, both replacements are prepared and wait. */
+	controllers_hand_over(c);
+	assert_int_equal(tasks_count(c, "web", is_running), 3);
 	(void)controllers_quiet(c);
 	assert_running(c, "web", 4);
 	assert_true(c->now == start);
@@ -264,7 +266,7 @@ static void an_old_task_is_waited_for_a_minute(void **state)
 
 	c->fate = never_stops;
 	node_availability(c, node, AVAILABILITY_DRAIN);
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	c->now = start + 60 * NS_PER_SEC - 1;
 	(void)controllers_settle(c);
 	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
@@ -282,7 +284,7 @@ static void five_minutes_are_waited_for(struct controllers *c, struct service *s
 	(void)controllers_quiet(c);
 	c->fate = never_stops;
 	service_force(c, "db");
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	c->now += 300 * NS_PER_SEC;
 	(void)controllers_settle(c);
 	assert_int_equal(task_in(c, "db", 1)->desired, TASK_READY);

@@ -103,16 +103,16 @@ struct row {
 	uint64_t failed;
 };
 static const struct row rows[] = {
-	{"pause", "stop-first", bad_fail, "pause", UPDATE_PAUSED, 2, 1},
+	{"pause", "stop-first", bad_fail, "pause", UPDATE_PAUSED, 4, 1},
 	{"pause", "start-first", bad_fail, "pause", UPDATE_PAUSED, 4, 1},
 	{"continue", "stop-first", bad_fail, "pause", UPDATE_COMPLETED, 0, 4},
 	{"continue", "start-first", bad_fail, "pause", UPDATE_PAUSED, 4, 4},
 	{"rollback", "stop-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	{"rollback", "start-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	/* The rollback fails too. It is never rolled back itself. */
-	{"rollback", "stop-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, -1, 1},
+	{"rollback", "stop-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, 4, 1},
 	{"rollback", "start-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, -1, 1},
-	{"rollback", "stop-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, -1, 1},
+	{"rollback", "stop-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, 4, 1},
 	{"rollback", "start-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, -1, 1},
 	{"rollback", "stop-first", both_fail, "continue", UPDATE_ROLLBACK_COMPLETED, 4, 1},
 	{"rollback", "start-first", both_fail, "continue", UPDATE_ROLLBACK_PAUSED, -1, 1},
@@ -157,7 +157,7 @@ static void a_good_update_completes(void **state)
 		c->many_leaders = i & 1;
 		web_add(c, 5, update_make(2, "pause", i & 2 ? "start-first" : "stop-first"), NULL);
 		service_force(c, "web");
-		(void)controllers_settle(c);
+		controllers_hand_over(c);
 		assert_state(c, UPDATE_UPDATING, "update in progress");
 		assert_int_equal(web(c)->update.total, 5);
 		assert_int_equal(tasks_in_flight(c->store, web(c)), 2);
@@ -192,7 +192,7 @@ static void all_at_once(void **state)
 
 	web_add(c, 6, update_make(0, "pause", "stop-first"), NULL);
 	service_force(c, "web");
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	assert_running(c, "web", 0);
 	assert_int_equal(tasks_in_flight(c->store, web(c)), 6);
 	controllers_free(c);
@@ -286,11 +286,15 @@ static void a_paused_update_goes_on_with_the_next(void **state)
 	service_force(c, "web");
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_PAUSED, "update paused due to failure or early termination of task");
-	assert_int_equal(count_bad(c, false), 2);
+	assert_int_equal(count_bad(c, false), 3);
 	c->fate = NULL;
 	controllers_pass(c, 60 * NS_PER_SEC);
-	assert_int_equal(count_bad(c, false), 2);
+	assert_int_equal(count_bad(c, false), 3);
 	service_scale(c, "web", 4);
+	controllers_pass(c, 60 * NS_PER_SEC);
+	assert_state(c, UPDATE_PAUSED, "");
+	assert_int_equal(count_bad(c, false), 4);
+	service_change(c, controllers_edit(c, KIND_SERVICE, "web"));
 	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_state(c, UPDATE_COMPLETED, "");
 	assert_int_equal(count_bad(c, true), 4);
@@ -358,11 +362,9 @@ static void the_new_task_starts_after_the_old_has_ended(void **state)
 	service_simple(c, "web", 1);
 	(void)controllers_quiet(c);
 	service_force(c, "web");
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
-	task_report(c, task_in(c, "web", 1), TASK_READY);
-	(void)controllers_settle(c);
-	assert_int_equal(task_in(c, "web", 1)->desired, TASK_READY);
+	assert_int_equal(task_in(c, "web", 1)->status.state, TASK_READY);
 	store_walk_service_tasks(&w, c->store, "web");
 	t = store_walk_next(&w);
 	assert_int_equal(t->desired, TASK_SHUTDOWN);
@@ -414,7 +416,7 @@ static void the_deadline_ends_waiting(void **state)
 		controllers_reset(c);
 		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_state(c, with ? UPDATE_ROLLBACK_COMPLETED : UPDATE_UPDATING, "");
-		assert_running(c, "web", with ? 3 : 2);
+		assert_running(c, "web", 3);
 		controllers_free(c);
 	}
 }
@@ -447,7 +449,7 @@ static void a_lost_node_is_no_failure(void **state)
 
 	web_add(c, 3, update_make(1, "pause", "stop-first"), NULL);
 	service_force(c, "web");
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	for (uint64_t slot = 1; (t = task_in(c, "web", slot)) && !t->update; slot++)
 		;
 	if (!t)

@@ -89,13 +89,13 @@ static void labels_do_not_hurry_it(void **state)
 
 		web_add(c, 5, "pause", order ? "start-first" : "stop-first");
 		service_force(c, "web");
-		(void)controllers_settle(c);
+		controllers_hand_over(c);
 		for (int i = 0; i < 6; i++) {
 			snprintf(value, sizeof value, "%d", i);
 			label_set(c, "x", value);
 			if (i % 2)
 				controllers_reset(c);
-			(void)controllers_settle(c);
+			controllers_hand_over(c);
 			assert_running(c, "web", order ? 5 : 4);
 			assert_int_equal(tasks_in_flight(c->store, web(c)), 1);
 			assert_state(c, UPDATE_UPDATING);
@@ -114,7 +114,7 @@ static void a_run_waits_for_what_another_began(void **state)
 
 	web_add(c, 5, "pause", "stop-first");
 	service_force(c, "web");
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	for (int i = 0; i < 4; i++) {
 		struct service *s = controllers_edit(c, KIND_SERVICE, "web");
 
@@ -122,7 +122,7 @@ static void a_run_waits_for_what_another_began(void **state)
 		s->update.total = s->update.failed = 0;
 		table_free(&update_status_table, TAKE_PTR(s->update_status));
 		controllers_update(c, s);
-		(void)controllers_settle(c);
+		controllers_hand_over(c);
 		assert_running(c, "web", 4);
 	}
 	controllers_pass(c, 60 * NS_PER_SEC);
@@ -299,7 +299,7 @@ static void a_port_taken_meanwhile_pauses_it(void **state)
 	assert_non_null(strstr(web(c)->update_status->message, "cannot roll back service because"));
 	assert_non_null(strstr(web(c)->update_status->message, "port '8080'"));
 	assert_non_null(strstr(web(c)->update_status->message, "other"));
-	assert_int_equal(running_with(c, 0), 1);
+	assert_int_equal(running_with(c, 0), 2);
 	controllers_free(c);
 }
 
@@ -403,10 +403,8 @@ static void a_held_update_keeps_no_drained_node(void **state)
 	assert_running(c, "web", 4);
 	node_availability(c, "n1", AVAILABILITY_DRAIN);
 	controllers_pass(c, 10 * NS_PER_SEC);
-	assert_running(c, "web", 4); /* the dependency may yet appear */
-	controllers_pass(c, 60 * NS_PER_SEC);
 	assert_int_equal(running_on(c, "n1"), 0);
-	assert_running(c, "web", 2);
+	assert_int_equal(running_with(c, 0), 4);
 	controllers_free(c);
 }
 
@@ -423,7 +421,7 @@ static void what_the_enforcer_moves_is_no_failure(void **state)
 	service_add(c, s);
 	(void)controllers_quiet(c);
 	service_force(c, "web");
-	(void)controllers_settle(c);
+	controllers_hand_over(c);
 	for (uint64_t slot = 1; (t = task_in(c, "web", slot)) && !t->update; slot++)
 		;
 	assert_true(t && t->node);

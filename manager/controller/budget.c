@@ -1,0 +1,61 @@
+/*
+ * Deciding when an old task may stop for its successor. See budget.h.
+ */
+#include "manager/controller/budget.h"
+
+#include <string.h>
+
+#include "manager/rules/service_sticky.h"
+#include "manager/store/store_index.h"
+#include "model/value/features.h"
+
+bool budget_covers(const struct store *s, const struct task *t)
+{
+	return t && task_is_wanted(t) && task_is_ready(t) && controller_task_node_up(s, t);
+}
+
+/* Counts the ready tasks of the service that this step has stopped so far. */
+static uint64_t step_stops(const struct controller_step *step, const struct service *svc)
+{
+	uint64_t n = 0;
+
+	for (size_t i = 0; i < step->out->n; i++) {
+		const struct task *t = (const struct task *)step->out->v[i].object;
+
+		n += t && t->o.kind == KIND_TASK && !task_is_wanted(t) && task_is_ready(t) &&
+		     strcmp(t->service, svc->o.id) == 0;
+	}
+	return n;
+}
+
+bool budget_allows(const struct controller_step *step, const struct slots *slots,
+		   const struct service *svc, uint64_t limit)
+{
+	const struct slot_service *tasks = slots_find(slots, svc->o.id);
+
+	return limit == UINT64_MAX || (tasks ? tasks->down : 0) + step_stops(step, svc) < limit;
+}
+
+bool successor_is_prepared(const struct store *s, const struct task *t)
+{
+	if (t->status.state == TASK_NEW)
+		return strcmp(str_or_empty(t->status.message), TASK_AWAITS_ADDRESS) == 0;
+	return t->status.state == TASK_READY && node_keeps_tasks(store_node(s, t->node));
+}
+
+bool successors_may_be_held(const struct store *s)
+{
+	const struct node *n;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
+		if (n->description.feature_level < FEATURE_SAFE_UPDATES)
+			return false;
+	return true;
+}
+
+bool successor_starts_first(const struct service *svc, const struct update_rules *rules)
+{
+	return rules->start_first && !service_overlap_is_unsafe(&svc->spec);
+}

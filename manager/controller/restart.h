@@ -1,0 +1,53 @@
+/*
+ * What the files of the restart supervisor share.
+ */
+#pragma once
+
+#include "manager/controller/budget.h"
+#include "manager/controller/move.h"
+
+struct controller_restart {
+	struct controller controller;
+	struct slots slots;
+	struct idset tasks;    /* dirty */
+	struct idset nodes;    /* dirty: down, drained, removed, or back from that */
+	struct idset paused;   /* dirty: services whose update has paused */
+	struct wakes wakes;    /* by task: restart delays and other timeouts */
+	struct idset starting; /* wanted tasks that an update has created, and that do not run */
+	struct idset prepared; /* replacements for drained nodes that wait for the budget */
+	/* Cache for update_is_stuck(): the service, the result, and when it was computed. */
+	char checked_service[ID_CLUSTER_LEN + 1];
+	bool is_stuck;
+	int64_t checked_ns;
+};
+
+static inline bool restart_node_is_lost(const struct controller_step *step, const struct task *t)
+{
+	return t->node && !node_keeps_tasks(store_node(step->store, t->node));
+}
+
+/* ---- restart_drain.c ---- */
+
+/* Returns true if the task is the unsettled replacement for a task on a drained node. */
+static inline bool is_drain_move(const struct task *t)
+{
+	return move_is_unsettled(t) && !t->move->run;
+}
+
+/*
+ * Keeps a task on a drained node running for its replacement. That is created here, or by the
+ * updater if the task is outdated anyway.
+ */
+void drain_task_step(struct controller_restart *c, struct controller_step *step,
+		     const struct slot *slot, const struct service *svc, const struct task *t);
+/* Advances a drain move. Returns false if `t` should now be handled like any other task. */
+bool drain_move_step(struct controller_restart *c, struct controller_step *step,
+		     const struct service *svc, const struct task *t);
+/*
+ * Handles a task on a drained node whose replacement was created by the updater. As with a drain
+ * move, the old task is shut down if the new one is stuck.
+ */
+void drain_older_step(struct controller_restart *c, struct controller_step *step,
+		      const struct slot *slot, const struct service *svc, const struct task *t);
+/* Marks the service's replacements that wait for the budget dirty. */
+void drain_budget_touch(struct controller_restart *c, const struct store *s, const char *service);

@@ -1,0 +1,82 @@
+/*
+ * Finding and restoring a service's last good version. See service_good.h.
+ */
+#include "manager/rules/service_good.h"
+
+#include "model/swarm/deployment.h"
+#include "model/swarm/version.h"
+
+const struct template *service_good_find(const struct store *view, const struct service *s)
+{
+	uint64_t good = service_good_template(s);
+
+	return good && good != s->template_version ? store_template(view, s->o.id, good) : NULL;
+}
+
+static int reference_missing(const char *what, const char *which, struct err *e)
+{
+	return err_set(e, -ENOENT, "%s %s, which the previous spec uses, is gone", what, which);
+}
+
+int task_spec_references_check(const struct store *view, const struct task_spec *spec,
+			       struct err *e)
+{
+	LIST_EACH (a, &spec->networks) {
+		const struct network *n = store_network(view, a->target);
+
+		if (!network_is_predefined(a->target) && (!n || n->pending_delete))
+			return reference_missing("network", a->target, e);
+	}
+	if (!spec->container)
+		return 0;
+	LIST_EACH (r, &spec->container->secrets)
+		if (!store_get(view, KIND_SECRET, r->id))
+			return reference_missing("secret", r->name, e);
+	LIST_EACH (r, &spec->container->configs)
+		if (!store_get(view, KIND_CONFIG, r->id))
+			return reference_missing("config", r->name, e);
+	return 0;
+}
+
+const struct template *service_regular_find(const struct store *view, const struct service *s)
+{
+	const struct template *t = store_template(view, s->o.id, service_regular_template(s));
+
+	if (t && (t->template_version == s->template_version || service_canary(s) ||
+		  task_spec_references_check(view, &t->spec, NULL) == 0))
+		return t;
+	return store_template(view, s->o.id, s->template_version);
+}
+
+static bool spec_has_template(const struct service_spec *spec, const struct template *t)
+{
+	return spec && table_equal(&task_spec_table, &spec->task, &t->spec) &&
+	       endpoint_host_ports_equal(spec->endpoint, t->endpoint);
+}
+
+bool service_good_stage(const struct store *view, struct service *s)
+{
+	const struct template *t = service_good_find(view, s);
+	const struct service_version *v;
+	struct service_spec spec; /* shallow copy */
+	char id[TEMPLATE_ID_MAX];
+
+	if (!t || spec_has_template(s->previous_spec, t))
+		return t != NULL;
+	template_id(s->o.id, s->deployment->good_version, id);
+	v = (const struct service_version *)store_get(view, KIND_SERVICE_VERSION, id);
+	if (v && v->spec) {
+		spec = *v->spec;
+	} else { /* it was too large for the history */
+		spec = s->spec;
+		spec.labels = t->service_labels;
+		spec.endpoint = t->endpoint;
+	}
+	spec.task = t->spec; /* the history has no registry credentials */
+	spec.mode = s->spec.mode;
+	table_free(&service_spec_table, s->previous_spec);
+	s->previous_spec = table_dup(&service_spec_table, &spec);
+	table_done(&image_pins_table, &s->previous_images);
+	table_copy(&image_pins_table, &s->previous_images, &t->images);
+	return true;
+}

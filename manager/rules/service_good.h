@@ -1,0 +1,25 @@
+/*
+ * A service's last good version (model/swarm/deployment.h), and returning to it.
+ *
+ * The service stores only the version's number and template. The reaper keeps that template and the
+ * history keeps that version, and together they give the specification.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+
+/* Returns the template of the last good version if that is not the current one, or else NULL. */
+const struct template *service_good_find(const struct store *view, const struct service *s);
+/*
+ * Returns the template for a new task other than a canary, or NULL if it is not stored. It is that
+ * of service_regular_template(), unless a secret, config or network that it needs has been removed.
+ */
+const struct template *service_regular_find(const struct store *view, const struct service *s);
+/*
+ * Makes the last good version the previous spec of `s`, with the current scale, so that a rollback
+ * returns to it. Returns false, and changes nothing, if service_good_find() finds none.
+ */
+bool service_good_stage(const struct store *view, struct service *s);
+/* Returns -ENOENT, with the reason, if a network, secret or config that `spec` uses is gone. */
+int task_spec_references_check(const struct store *view, const struct task_spec *spec,
+			       struct err *e);
