@@ -62,7 +62,8 @@ static void check_task(struct manager_life *m, const struct task *old, const str
 		return;
 	}
 	if (new->move &&new->move->up && !(old->move && old->move->up) &&
-	    new->status.state < TASK_RUNNING && !drain_is_over(new))
+	    new->status.state < (new->desired == TASK_READY ? TASK_READY : TASK_RUNNING) &&
+	    !drain_is_over(new))
 		sim_fail(s, "task %s has replaced another task but is in state %s", new->o.id,
 			 task_state_name(new->status.state));
 	if (new->status.state < old->status.state || new->desired < old->desired)
@@ -275,6 +276,7 @@ static void check_nothing_twice(struct sim *sim, const struct store *s)
 				 t->slot, t->global ? t->node : "", task_iteration(t),
 				 starts_first(s, t) && !task_is_canary(t) ? t->template_version : 0,
 				 move_is_open(t)     ? " moving"
+				 : task_replaces(t)  ? " held"
 				 : task_is_canary(t) ? " canary"
 						     : "");
 		if (task_is_over(t))
@@ -303,7 +305,8 @@ static void check_update(struct sim *sim, const struct store *s, const struct se
 	__real_update_rules_of(back ? svc->spec.rollback : svc->spec.update, &rules);
 	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
-		     !t->update->failed && task_is_live(t) && !task_is_canary(t);
+		     !t->update->failed && task_is_live(t) && !task_is_canary(t) &&
+		     !(task_replaces(t) && t->status.state == TASK_READY); /* awaits the budget */
 	/* A replicated service stays current after its update, whatever happens to its tasks. */
 	if (svc->spec.mode.replicated && update_rule_broken(s, NULL, svc))
 		sim_fail(sim, "the update of %s has ended, but a task is outdated", svc->o.id);

@@ -18,8 +18,10 @@ bool move_is_open(const struct task *t)
 
 bool drain_is_over(const struct task *t)
 {
+	int64_t wait_ms = t->desired == TASK_READY ? LIMIT_DRAIN_HOLD_MS : LIMIT_DRAIN_WAIT_MS;
+
 	return !t->move->run && t->status.state < TASK_ASSIGNED && t->status.err &&
-	       t->move->up - t->o.created >= LIMIT_DRAIN_WAIT_MS * NS_PER_MS;
+	       t->move->up - t->o.created >= wait_ms * NS_PER_MS;
 }
 
 /* Returns true if a move in progress will replace the task. */

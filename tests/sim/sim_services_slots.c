@@ -59,7 +59,7 @@ static bool has_waited(const struct task *t)
 /* Checks a container that is about to start, against the store that its agent sees. */
 void check_runs(struct services *v, const struct store *view, const struct task *t)
 {
-	bool beside = starts_first(store_service(view, t->service)) || t->move;
+	bool beside = starts_first(store_service(view, t->service)) || (t->move && t->move->run);
 	const struct task *other;
 	struct store_walk w;
 	unsigned others = 0;
@@ -122,6 +122,7 @@ static bool is_back(const struct service *svc)
 struct spec_record {
 	char id[ID_CLUSTER_LEN + 1];
 	struct service_spec *before; /* the spec before the user's last change */
+	struct task_spec *good;      /* of the last deployment that succeeded, or NULL */
 	unsigned resets;             /* the values that its reset label has had */
 	struct spec_record *next;
 };
@@ -155,25 +156,78 @@ static bool is_rollback(const struct service *new)
 	return is_back(new) && new->update_status->started == new->o.updated;
 }
 
-/* Checks that a rollback restores the spec from before the user's last change, but stays sticky. */
+/* An abort keeps the labels that turn canaries on. */
+static void canary_labels_expect(const struct service *old, struct service_spec *to)
+{
+	static const char *const names[] = {CANARY_LABEL, CANARY_WEIGHT_LABEL, CANARY_AUTO_LABEL};
+
+	if (!service_canary(old) || canary_count(&to->labels, 1) ||
+	    sticky_mode_of(&to->labels) != STICKY_OFF)
+		return;
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (strmap_get(&old->spec.labels, names[i]))
+			strmap_set(&to->labels, names[i], strmap_get(&old->spec.labels, names[i]));
+}
+
+/* Returns true if the rollback has to skip the previous spec, for the tasks of the last good one.
+ */
+static bool rollback_skips(const struct spec_record *r, const struct service *old,
+			   const struct service *new)
+{
+	return r->good && r->before && (new->deployment->rolled_back || service_canary(old)) &&
+	       !table_equal(&task_spec_table, r->good, &r->before->task);
+}
+
+/* Remembers the last good version. A first one counts if it has served until it is replaced. */
+static void good_note(struct spec_record *r, const struct service *old, const struct service *new)
+{
+	const struct service *good = service_is_good(new) ? new : NULL;
+
+	if (!r->good && old &&
+	    new->deployment &&new->deployment->good_template == old->template_version)
+		good = old;
+	if (!good)
+		return;
+	table_free(&task_spec_table, r->good);
+	r->good = table_dup(&task_spec_table, &good->spec.task);
+}
+
+static void rollback_check(struct services *v, struct spec_record *r, const struct service *old,
+			   const struct service *new)
+{
+	if (r->before && sticky_mode_of(&old->spec.labels) > sticky_mode_of(&r->before->labels))
+		strmap_set(&r->before->labels, STICKY_LABEL,
+			   strmap_get(&old->spec.labels, STICKY_LABEL));
+	if (r->before)
+		canary_labels_expect(old, r->before);
+	if (!new->job && rollback_skips(r, old, new)) {
+		if (!table_equal(&task_spec_table, r->good, &new->spec.task))
+			sim_fail(v->sim,
+				 "the rollback of %s does not restore its last good version",
+				 new->spec.name);
+	} else if (!r->before || !table_equal(&service_spec_table, r->before, &new->spec)) {
+		sim_fail(v->sim, "the rollback of service %s does not restore its previous spec",
+			 new->spec.name);
+	}
+}
+
+/*
+ * Checks that a rollback restores the spec from before the user's last change, or the last good one
+ * if it is automatic or an abort, but stays sticky.
+ */
 void slots_service_changed(struct services *v, const struct service *old, const struct service *new)
 {
 	struct spec_record *r;
 
 	r = record_of(v, new->o.id);
 	check_rule(v, &new->o, release_rule_broken(old, new, &r->resets));
+	good_note(r, old, new);
 	if (!old || new->pending_delete ||
 	    (!rollback_begins(old, new) &&
 	     table_equal(&service_spec_table, &old->spec, &new->spec)))
 		return;
-	if (is_rollback(new) && r->before &&
-	    sticky_mode_of(&old->spec.labels) > sticky_mode_of(&r->before->labels))
-		strmap_set(&r->before->labels, STICKY_LABEL,
-			   strmap_get(&old->spec.labels, STICKY_LABEL));
-	if (is_rollback(new) &&
-	    (!r->before || !table_equal(&service_spec_table, r->before, &new->spec)))
-		sim_fail(v->sim, "the rollback of service %s does not restore its previous spec",
-			 new->spec.name);
+	if (is_rollback(new))
+		rollback_check(v, r, old, new);
 	if (is_back(new))
 		v->rollbacks++;
 	if (r->before && service_canary(old) &&
@@ -192,6 +246,7 @@ void slots_free(struct services *v)
 		struct spec_record *next = v->specs->next;
 
 		table_free(&service_spec_table, v->specs->before);
+		table_free(&task_spec_table, v->specs->good);
 		free(v->specs);
 		v->specs = next;
 	}
