@@ -14,8 +14,7 @@ bool budget_covers(const struct store *s, const struct task *t)
 	return t && task_is_wanted(t) && task_is_ready(t) && controller_task_node_up(s, t);
 }
 
-/* Counts the ready tasks of the service that this step has stopped so far. */
-static uint64_t step_stops(const struct controller_step *step, const struct service *svc)
+uint64_t budget_stops(const struct controller_step *step, const struct service *svc)
 {
 	uint64_t n = 0;
 
@@ -33,7 +32,7 @@ bool budget_allows(const struct controller_step *step, const struct slots *slots
 {
 	const struct slot_service *tasks = slots_find(slots, svc->o.id);
 
-	return limit == UINT64_MAX || (tasks ? tasks->down : 0) + step_stops(step, svc) < limit;
+	return limit == UINT64_MAX || (tasks ? tasks->down : 0) + budget_stops(step, svc) < limit;
 }
 
 bool successor_is_prepared(const struct store *s, const struct task *t)

@@ -15,6 +15,8 @@
 /* Returns true if the step may stop another ready task. `limit` positions may be down at once. */
 bool budget_allows(const struct controller_step *step, const struct slots *slots,
 		   const struct service *svc, uint64_t limit);
+/* Counts the ready tasks of the service that this step has stopped so far. */
+uint64_t budget_stops(const struct controller_step *step, const struct service *svc);
 /* Returns true if stopping the task, which may be NULL, is charged to the budget. */
 bool budget_covers(const struct store *s, const struct task *t);
 /* Returns true if the held successor needs nothing but the exit of the task that it replaces. */

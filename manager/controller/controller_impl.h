@@ -61,12 +61,17 @@ static inline bool controller_is_clean(struct controller_step *step, size_t befo
 void decision_log_line(const struct controller_step *step, const struct object *o, const char *fmt,
 		       ...) __attribute__((format(printf, 3, 4)));
 
+/* What a gap leaves of a span at least, so that nodes can report what has happened meanwhile. */
+#define GAP_REPORT_NS (10 * 1000000000LL)
+
 /* Returns when `span_ns` will have elapsed since `since_ns`, not counting the gap. */
 static inline int64_t time_after(struct time_gap gap, int64_t since_ns, int64_t span_ns)
 {
 	int64_t due = since_ns + span_ns;
 
-	return since_ns <= gap.from && due > gap.from ? due + (gap.to - gap.from) : due;
+	if (since_ns > gap.from || due <= gap.from)
+		return due;
+	return gap.to + MAX_OF(due - gap.from, MIN_OF(span_ns, GAP_REPORT_NS));
 }
 
 /* Moves the IDs that are due from `wakes` to `dirty`, but no more than a step examines. */

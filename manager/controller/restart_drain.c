@@ -116,19 +116,23 @@ void drain_task_step(struct controller_restart *c, struct controller_step *step,
 		move_begin(step, svc, t, 0, NULL);
 }
 
-/* Returns when the service's drains last stopped a task, or `since_ns` if that is later. */
-static int64_t drain_progress(const struct store *s, const struct service *svc, int64_t since_ns)
+/* Returns when the latest hand-over was whose successor is still starting, or `since_ns`. */
+static int64_t hand_over_latest(const struct store *s, const struct service *svc, int64_t since_ns)
 {
 	const struct task *t;
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
-		if (t->move)
-			since_ns = MAX_OF(since_ns, t->move->up);
+		if ((t->move || t->update) && task_is_live(t) && !task_replaces(t) &&
+		    t->status.state < TASK_RUNNING)
+			since_ns = MAX_OF(since_ns, task_start_ns(t));
 	return since_ns;
 }
 
-/* Stops `old` for its prepared successor `t` within the budget, or once the drain has stalled. */
+/*
+ * Stops `old` for its prepared successor `t` within the budget. If positions stay down beyond the
+ * deadline, the drain continues regardless, and waits only for the successors that are starting.
+ */
 static void drain_hand_over(struct controller_restart *c, struct controller_step *step,
 			    const struct service *svc, const struct task *t, const struct task *old)
 {
@@ -138,9 +142,9 @@ static void drain_hand_over(struct controller_restart *c, struct controller_step
 	move_rules_of(svc, &rules);
 	due = time_after(step->gap, task_start_ns(t), rules.deadline);
 	if (step->now_ns >= due)
-		due = time_after(step->gap, drain_progress(step->store, svc, task_start_ns(t)),
+		due = time_after(step->gap, hand_over_latest(step->store, svc, task_start_ns(t)),
 				 rules.deadline);
-	if (step->now_ns >= due || !budget_covers(step->store, old) ||
+	if ((step->now_ns >= due && !budget_stops(step, svc)) || !budget_covers(step->store, old) ||
 	    budget_allows(step, &c->slots, svc, rules.parallelism)) {
 		move_settle(step, t);
 		return;

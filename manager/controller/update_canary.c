@@ -75,7 +75,7 @@ static const char *canary_failure(struct update_step *s, const char *key, const 
 
 	if (task_has_finished(t) || t->status.restarts)
 		return DEPLOYMENT_REASON_TASK_FAILED;
-	if (t->status.unready && service_canary(s->svc)->held)
+	if (t->status.unready)
 		return DEPLOYMENT_REASON_TASK_UNREADY;
 	if (t->status.state == TASK_RUNNING || !s->context.deadline)
 		return NULL;

@@ -38,15 +38,26 @@ void service_gate_open(struct service *svc)
 
 /* ---- The result of a dependency's deployment ---- */
 
+/* A one-shot's update ends as paused when its task exits as it should, which is no failure. */
+static bool dependency_is_paused(const struct service *dependency)
+{
+	const struct deployment *d = service_deployment(dependency);
+	struct restart_rules rules;
+
+	restart_rules_of(&dependency->spec.task, &rules);
+	return update_is_paused(dependency->update_status) && d &&
+	       !(rules.condition != RESTART_ANY && d->task && !d->task_error &&
+		 strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_TASK_FAILED) == 0);
+}
+
 /*
  * Returns what has become of the dependency's deployment if it has failed or was undone while `svc`
- * waited for it, or else NULL. A one-shot's update ends as paused when its task exits as it should.
+ * waited for it, or else NULL.
  */
 static const char *dependency_failure(const struct store *s, const struct service *svc,
 				      const struct service *dependency, enum depend_condition c)
 {
 	const struct template *t = store_template(s, svc->o.id, svc->template_version);
-	const struct deployment *d = service_deployment(dependency);
 	const struct update_status *u = dependency->update_status;
 	const struct version_origin *origin = dependency->origin;
 	int64_t since = svc->deployment ? svc->deployment->started : t ? t->o.created : INT64_MAX;
@@ -54,15 +65,26 @@ static const char *dependency_failure(const struct store *s, const struct servic
 	if ((u && u->state >= UPDATE_ROLLBACK_STARTED && u->started >= since) ||
 	    (origin && origin->restores && origin->at > since))
 		return "was rolled back";
-	if (c != DEPEND_COMPLETED && update_is_paused(u) && d && d->completed >= since)
+	if (c != DEPEND_COMPLETED && dependency_is_paused(dependency) &&
+	    dependency->deployment->completed >= since)
 		return "has failed";
 	return NULL;
 }
 
-/* Returns true if the dependency's tasks may all be ready, but its update can still fail. */
+/* Returns true if the dependency's update has not completed, although its tasks may all be ready.
+ */
 static bool dependency_is_undecided(const struct service *dependency, enum depend_condition c)
 {
-	return c != DEPEND_COMPLETED && update_is_in_progress(dependency->update_status);
+	return c != DEPEND_COMPLETED && (update_is_in_progress(dependency->update_status) ||
+					 dependency_is_paused(dependency));
+}
+
+/* The rollback of a stack restores a job without running it, so its last run was another version's.
+ */
+static bool job_is_restored(const struct service *svc)
+{
+	return svc->job && svc->origin && svc->origin->restores &&
+	       svc->origin->at > svc->job->last_execution;
 }
 
 char *service_depends_failure(const struct store *s, const struct service *svc)
@@ -211,7 +233,7 @@ static void depend_evaluate(const struct store *s, const struct service *depende
 		return;
 	if (svc)
 		places_count(s, svc, &p);
-	met = svc && is_met(svc, &p, d->condition);
+	met = svc && (job_is_restored(svc) || is_met(svc, &p, d->condition));
 	if (met && !failure && !dependency_is_undecided(svc, d->condition))
 		return;
 	(void)buf_addf(why, "%sfor %s", why->len ? ", " : "", d->service);

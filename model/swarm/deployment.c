@@ -91,7 +91,10 @@ uint64_t service_regular_template(const struct service *s)
 
 	if (service_canary(s))
 		return service_canary(s)->stable_template;
+	/* Once the run is over, nothing would replace a task of the last good version. */
 	if (good && good != s->template_version &&
+	    (s->update_status ? update_is_open(s->update_status)
+			      : s->update.over != s->update.number) &&
 	    (update_is_paused(s->update_status) || service_is_held(s)))
 		return good;
 	return s->template_version;

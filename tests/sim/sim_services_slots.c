@@ -171,10 +171,9 @@ static void canary_labels_expect(const struct service *old, struct service_spec 
 
 /* Returns true if the rollback has to skip the previous spec, for the tasks of the last good one.
  */
-static bool rollback_skips(const struct spec_record *r, const struct service *old,
-			   const struct service *new)
+static bool rollback_skips(const struct spec_record *r, const struct service *new)
 {
-	return r->good && r->before && (new->deployment->rolled_back || service_canary(old)) &&
+	return r->good && r->before && new->deployment->rolled_back &&
 	       !table_equal(&task_spec_table, r->good, &r->before->task);
 }
 
@@ -200,7 +199,7 @@ static void rollback_check(struct services *v, struct spec_record *r, const stru
 			   strmap_get(&old->spec.labels, STICKY_LABEL));
 	if (r->before)
 		canary_labels_expect(old, r->before);
-	if (!new->job && rollback_skips(r, old, new)) {
+	if (!new->job && rollback_skips(r, new)) {
 		if (!table_equal(&task_spec_table, r->good, &new->spec.task))
 			sim_fail(v->sim,
 				 "the rollback of %s does not restore its last good version",
@@ -238,6 +237,14 @@ void slots_service_changed(struct services *v, const struct service *old, const 
 		return;
 	table_free(&service_spec_table, r->before);
 	r->before = table_dup(&service_spec_table, &old->spec);
+	if (!service_canary(new) || !r->good ||
+	    table_equal(&task_spec_table, r->good, &old->spec.task))
+		return;
+	if (!table_equal(&task_spec_table, r->good, &new->previous_spec->task))
+		sim_fail(v->sim, "the canaries of %s are not tried against its last good version",
+			 new->spec.name);
+	table_free(&service_spec_table, r->before);
+	r->before = table_dup(&service_spec_table, new->previous_spec);
 }
 
 void slots_free(struct services *v)

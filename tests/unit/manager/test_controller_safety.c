@@ -324,7 +324,7 @@ static void dependent_create(const char *action)
 {
 	struct service *s = web_make(2, action, "stop-first");
 
-	create(with_image(service_make(c, "api", 1), "rollback", "start-first"));
+	create(with_image(service_make(c, "api", 1), action, "start-first"));
 	strmap_set(&s->spec.labels, DEPENDS_LABEL, "api:service_healthy");
 	create(s);
 	pass(10 * NS_PER_SEC);
@@ -362,6 +362,26 @@ static void a_dependent_fails_with_a_dependency_that_fails_while_it_is_monitored
 	assert_string_equal(named("web")->deployment->reason, DEPLOYMENT_REASON_DEPENDENCY_FAILED);
 	assert_int_equal(fewest_ready, 2);
 	deploy("v2"); /* a later deployment does not depend on that result */
+	assert_serving("v2", 2);
+}
+
+static void a_paused_dependency_holds_later_deployments(void **state)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	dependent_create("pause");
+	submit(edit("api", "v2"));
+	(void)controllers_quiet(c);
+	for (store_walk_service_tasks(&w, c->store, "api"); !is_serving(t = store_walk_next(&w));)
+		;
+	status_set(t, (struct task_status){.restarts = &(struct local_restarts){.count = 1}});
+	pass(MINUTE);
+	assert_update("api", PAUSED);
+	deploy("v2");
+	assert_serving("v1", 2);
+	submit(edit("api", NULL));
+	pass(MINUTE);
 	assert_serving("v2", 2);
 }
 
@@ -485,9 +505,9 @@ static void a_growing_download_is_progress(void **state)
 	deploy("large");
 	for (int i = 1; i <= 20; i++) {
 		struct session_report report = {.task = newest("large")->o.id,
-					     .status = {.state = TASK_PREPARING,
-							.timestamp = c->now,
-							.downloading = true}};
+						.status = {.state = TASK_PREPARING,
+							   .timestamp = c->now,
+							   .downloading = true}};
 		struct control_request r = {.id = newest("large")->node, .reports = {&report, 1}};
 		struct changes batch;
 
@@ -516,6 +536,20 @@ static void a_drain_and_an_update_share_the_budget(void **state)
 	pass(20 * MINUTE);
 	assert_int_equal(store_node_counts(c->store, "n1").live, 0);
 	assert_serving("v1", 3);
+}
+
+static void a_drain_continues_beside_a_task_that_stays_unready(void **state)
+{
+	create(web_make(6, "pause", "stop-first"));
+	for (uint64_t slot = 1; fewest_ready > 5; slot++)
+		if (strcmp(task_in(c, "web", slot)->node, "n2") == 0)
+			status_set(task_in(c, "web", slot), (struct task_status){.unready = true});
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	pass((LIMIT_MOVE_WAIT_MS - 1) * NS_PER_MS);
+	assert_int_equal(fewest_ready, 5);
+	pass(NS_PER_SEC);
+	assert_int_equal(store_node_counts(c->store, "n1").live, 0);
+	assert_int_equal(fewest_ready, 4);
 }
 
 static void a_drain_stops_one_task_at_a_time(void **state)
@@ -583,6 +617,19 @@ static void a_clock_jump_does_not_promote_a_canary(void **state)
 	assert_serving("v2", 2);
 }
 
+static void a_canary_that_turns_unready_before_the_hold_has_failed(void **state)
+{
+	struct service *s = web_make(2, "pause", "stop-first");
+
+	strmap_set(&s->spec.labels, CANARY_LABEL, "1");
+	create(s);
+	submit(edit("web", "v2"));
+	(void)controllers_quiet(c);
+	status_set(newest("v2"), (struct task_status){.unready = true});
+	pass(NS_PER_SEC);
+	assert_update("web", ROLLBACK_COMPLETED);
+}
+
 static void a_promotion_waits_for_reports_after_an_election(void **state)
 {
 	canary_start();
@@ -591,7 +638,8 @@ static void a_promotion_waits_for_reports_after_an_election(void **state)
 	clock_jump(NS_PER_SEC);
 	controllers_reset(c);
 	pass((LIMIT_CANARY_REPORT_MS - 1) * NS_PER_MS);
-	status_set(newest("v2"), (struct task_status){.restarts = &(struct local_restarts){.count = 1}});
+	status_set(newest("v2"),
+		   (struct task_status){.restarts = &(struct local_restarts){.count = 1}});
 	pass(MINUTE);
 	assert_update("web", ROLLBACK_COMPLETED);
 	assert_serving("v1", 2);
@@ -635,6 +683,9 @@ int main(void)
 		CASE(held_successors_keep_the_tasks_spread),
 		CASE(a_growing_download_is_progress),
 		CASE(a_drain_and_an_update_share_the_budget),
+		CASE(a_drain_continues_beside_a_task_that_stays_unready),
+		CASE(a_paused_dependency_holds_later_deployments),
+		CASE(a_canary_that_turns_unready_before_the_hold_has_failed),
 		CASE(a_drain_stops_one_task_at_a_time),
 		CASE(a_drain_that_starts_first_takes_no_task_away),
 		CASE(a_task_with_nowhere_to_go_stops_unless_the_drain_is_cancelled),
