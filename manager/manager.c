@@ -16,6 +16,7 @@
 #include "manager/session/dispatcher.h"
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
+#include "manager/stack_guard.h"
 
 #define HAND_OVER_MS 1000 /* how long a stopping leader waits for its successor */
 
@@ -145,6 +146,7 @@ static void on_leading(void *arg, bool leading)
 	dispatcher_leading(m->services->dispatcher, leading);
 	manager_absent_watch(m, leading);
 	issuer_restart(m->services->issuer);
+	stack_guard_restart(m->services->guard);
 	if (leading)
 		manager_calls_retry(m);
 	membership_wake(m->membership);
@@ -288,6 +290,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 	if (config->webhook)
 		m->services->notifier = notifier_new(m, config->webhook, config->arg);
 	m->services->issuer = issuer_new(m->replica, &m->config);
+	m->services->guard = stack_guard_new(m);
 	m->watch = (struct store_watch){
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};
 	store_watch_add(replica_store(m->replica), &m->watch);
@@ -400,6 +403,7 @@ static void parts_close(struct manager *m)
 	membership_stop(m->membership);
 	store_watch_remove(replica_store(m->replica), &m->watch);
 	notifier_free(TAKE_PTR(m->services->notifier));
+	stack_guard_free(TAKE_PTR(m->services->guard));
 	issuer_free(TAKE_PTR(m->services->issuer));
 	services_close(m->services, manager_part_closed, m);
 	history_free(m->history);

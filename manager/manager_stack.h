@@ -3,4 +3,4 @@
  */
 #pragma once
 
-#include "manager/rules/stack_state.h"
+#include "manager/rules/stack_results.h"

@@ -68,6 +68,7 @@ static void plan_reply(struct api_req *r, plan_requester add_changes)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	plan_set_manager(plan, m);
 	plan_set_caller(plan, &r->caller);
 	if (add_changes(r, plan) < 0) {
 		plan_free(plan);

@@ -107,6 +107,7 @@ static int options_read(struct stack_change *c)
 	c->wait = flag_read(r, "wait", false);
 	c->streams = flag_read(r, "progress", true);
 	c->request.prune = flag_read(r, "prune", false);
+	c->request.rollback_on_failure = flag_read(r, "rollback-on-failure", false);
 	if (query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
 	    query_int(r->query, "version", 0, 1, INT64_MAX, &version, &r->err) < 0 ||
 	    query_int(r->query, "progress-timeout", -1, 0, INT32_MAX, &c->timeout_s, &r->err) < 0)
@@ -151,6 +152,12 @@ static struct stack_change *change_new(struct api_req *r, struct manager *m, enu
 		api_reply_error(r, &r->err);
 		return NULL;
 	}
+	if (c->request.rollback_on_failure &&
+	    control_feature_check(manager_store(m), FEATURE_SAFE_UPDATES, CONTROL_GUARD_FEATURE,
+				  &r->err) < 0) {
+		api_reply_status(r, 501, err_text(&r->err));
+		return NULL;
+	}
 	r->recorded = c->dry_run; /* the audit log omits plans */
 	return c;
 }
@@ -164,6 +171,16 @@ static void change_planned(void *arg)
 
 	plan_report_make(c->plan, &report);
 	plan_free(TAKE_PTR(c->plan));
+	/* The report has the services in the same order, and knows which tags have moved. */
+	for (size_t i = 0, k = 0; i < c->result.objects.n && k < report.services.n; i++) {
+		struct stack_outcome *o = &c->result.objects.v[i];
+
+		if (o->kind == KIND_SERVICE && report.services.v[k++].changes.n &&
+		    o->action == STACK_KEEP) {
+			o->action = STACK_UPDATE;
+			c->result.changed = true;
+		}
+	}
 	stack_result_reply(c, &report, NULL);
 	table_done(&plan_report_table, &report);
 }
@@ -178,7 +195,10 @@ static void change_plan(struct stack_change *c, struct manager *m,
 	struct plan *plan = NULL;
 	int rc = plan_new(store, world_wall_ns(manager_world(m)), &plan, &r->err);
 
+	c->request.tags = STACK_TAGS_UNKNOWN; /* the plan resolves them itself */
+	c->request.rollback_on_failure = false;
 	if (rc == 0) {
+		plan_set_manager(plan, m);
 		plan_set_caller(plan, &r->caller);
 		rc = plan_request(plan, request, &r->err);
 	}
@@ -352,9 +372,10 @@ void stack_deploy_ready(struct api_req *r, struct manager *m)
 {
 	CLEANUP(compose_source_done) struct compose_source source = {0};
 	const struct api_swarm *swarm = r->ctx;
-	struct stack_change *c = change_new(r, m, CONTROL_STACK_APPLY,
-					    "dry-run, prune, wait, progress, progress-timeout, "
-					    "resolve-image, check, var, profile");
+	struct stack_change *c =
+		change_new(r, m, CONTROL_STACK_APPLY,
+			   "dry-run, prune, wait, progress, progress-timeout, "
+			   "resolve-image, check, var, profile, rollback-on-failure");
 
 	if (!c)
 		return;

@@ -56,6 +56,7 @@ static const struct field result_view_fields[] = {
 	FIELD_STR(T, 0, failure, "message", FIELD_OMIT),
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_U64(T, 0, result.version, "Version", 0),
+	FIELD_U64(T, 0, result.restores, "RollbackOf", FIELD_OMIT),
 	FIELD_STR(T, 0, result.etag, "ETag", FIELD_OMIT),
 	FIELD_BOOL(T, 0, result.changed, "Changed", 0),
 	FIELD_LIST(T, 0, objects, "Objects", 0, stack_object_view),
@@ -120,6 +121,8 @@ static int refusal_status(const struct stack_result *result)
 
 	if (result->precondition_failed)
 		return 412;
+	if (result->failed_before)
+		return 424;
 	LIST_EACH (note, &result->errors)
 		if (api_error_status(note->code) == 403)
 			return 403;

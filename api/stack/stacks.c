@@ -331,6 +331,8 @@ static void stack_inspect_ready(struct api_req *r, struct manager *m)
 struct stack_version_view {
 	struct stack_version v; /* borrowed */
 	struct compose_source *source;
+	struct stack_conclusion conclusion;
+	bool rolling_back;
 };
 #define T struct stack_version_view
 static const struct field stack_version_view_fields[] = {
@@ -338,6 +340,10 @@ static const struct field stack_version_view_fields[] = {
 	FIELD_TIME(T, 0, v.o.created, "CreatedAt", 0),
 	FIELD_STR(T, 0, v.caller, "Author", FIELD_OMIT),
 	FIELD_U64(T, 0, v.restores, "RollbackOf", FIELD_OMIT),
+	FIELD_BOOL(T, 0, v.automatic, "Automatic", FIELD_OMIT),
+	FIELD_ENUM(T, 0, conclusion.result, "Result", 0, stack_version_result_names),
+	FIELD_STR(T, 0, conclusion.message, "Message", FIELD_OMIT),
+	FIELD_BOOL(T, 0, rolling_back, "RollingBack", FIELD_OMIT),
 	FIELD_PTR(T, 0, source, "Source", FIELD_OMIT, compose_source),
 };
 #undef T
@@ -365,12 +371,13 @@ static void stack_versions_ready(struct api_req *r, struct manager *m)
 	}
 	(void)buf_addc(&json, '[');
 	while (v) {
-		const struct stack_version_view view = {
-			*v, only && source_load(r, v, &source) ? &source : NULL};
+		struct stack_version_view view = {
+			.v = *v, .source = only && source_load(r, v, &source) ? &source : NULL};
 
+		view.rolling_back = stack_version_describe(store, r->vars[0], v, &view.conclusion);
 		(void)json_write(&stack_version_view_table, &view, &json);
-		v = only || v->number == 1 ? NULL
-					   : stack_version_find(store, r->vars[0], v->number - 1);
+		table_done(&stack_conclusion_table, &view.conclusion);
+		v = only ? NULL : stack_version_before(store, r->vars[0], v->number);
 		(void)buf_adds(&json, v ? "," : "");
 	}
 	(void)buf_addc(&json, ']');

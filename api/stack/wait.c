@@ -2,7 +2,8 @@
  * Waiting for the services of a stack after a change.
  *
  * The waiter polls the local store and applies model/service/verdict.h to each service, as the
- * client does. It ends when all services have converged, or when one has failed.
+ * client does. It ends when all services have converged, or when one has failed and any rollback on
+ * failure has ended.
  */
 #include <string.h>
 
@@ -42,6 +43,7 @@ struct stack_waiter {
 	struct http_stream *stream; /* NULL with ?progress=0 */
 	LIST_OF(struct awaited_service) services;
 	int64_t readable_at;
+	int64_t failed_at; /* when a failure was first seen, or 0 */
 };
 
 static void waiter_closed(uv_handle_t *timer)
@@ -90,7 +92,7 @@ static int64_t service_deadline(const struct stack_change *c, const struct store
 				const struct service *s)
 {
 	const int64_t *swarm = store_cluster(store)->spec.orchestration.progress_deadline;
-	int64_t longest = label_number(&s->spec.labels, UPDATE_DEADLINE_LABEL);
+	int64_t longest = s ? label_number(&s->spec.labels, UPDATE_DEADLINE_LABEL) : 0;
 
 	if (c->timeout_s >= 0)
 		return c->timeout_s * NS_PER_SEC;
@@ -127,7 +129,7 @@ static void service_poll(const struct stack_change *c, const struct store *store
 	in.image_check = template && template->image_check && template->images.all.n;
 	in.tasks = tasks = xcalloc(store_service_task_count(store, s->o.id) + 1, sizeof *tasks);
 	for (store_walk_service_tasks(&walk, store, s->o.id); (t = store_walk_next(&walk));)
-		if (service_canary(s) ||
+		if (service_canary(s) || s->job ||
 		    (!task_is_canary(t) && service_task_is_current(store, s, t)))
 			tasks[in.n_tasks++] = *t;
 	a->verdict.deadline = first ? service_deadline(c, store, s) : 0;
@@ -176,10 +178,9 @@ static char *failure_text(const struct awaited_service *a)
 			 adds ? a->task_error : "");
 }
 
-/* `failed` may be NULL. */
-static void waiter_finish(struct stack_waiter *w, const struct awaited_service *failed)
+/* `message` says why the deployment has failed, or is NULL. */
+static void waiter_finish(struct stack_waiter *w, char *message)
 {
-	auto_free char *message = failed ? failure_text(failed) : NULL;
 	struct stack_verdict verdict = {.type = (char *)"verdict", .message = message};
 	enum verdict_result result = VERDICT_SUCCEEDED;
 	auto_buf line = BUF_INIT(VERDICT_RESERVE);
@@ -187,7 +188,7 @@ static void waiter_finish(struct stack_waiter *w, const struct awaited_service *
 	LIST_EACH (a, &w->services)
 		if (a->result == VERDICT_HELD)
 			result = VERDICT_HELD;
-	verdict.state = (char *)state_names[failed ? VERDICT_FAILED : result];
+	verdict.state = (char *)state_names[message ? VERDICT_FAILED : result];
 	waiter_close(w);
 	if (w->stream) {
 		(void)json_write(&stack_verdict_table, &verdict, &line);
@@ -200,6 +201,33 @@ static void waiter_finish(struct stack_waiter *w, const struct awaited_service *
 		*LIST_ADD(&verdict.services) = service_progress(a);
 	stack_result_reply(w->change, NULL, &verdict);
 	free(verdict.services.v);
+}
+
+/* The managers' record takes precedence, because their rollback may have hidden the failure. */
+static void waiter_conclude(struct stack_waiter *w, const struct store *store,
+			    const struct awaited_service *failed)
+{
+	const struct stack_change *c = w->change;
+	const struct stack_version *v =
+		stack_version_find(store, c->request.name, c->result.version);
+	int64_t deadline = service_deadline(c, store, NULL);
+	struct stack_conclusion stored = {0};
+	auto_free char *message = NULL;
+	bool rolls_back = v && c->request.rollback_on_failure && (failed || c->result.changed) &&
+			  stack_version_describe(store, c->request.name, v, &stored);
+
+	message = stored.message ? stored.message : failed ? failure_text(failed) : NULL;
+	w->failed_at = w->failed_at ? w->failed_at : w->readable_at;
+	if (!rolls_back || (deadline && w->readable_at - w->failed_at >= deadline))
+		waiter_finish(w, message);
+}
+
+/* A service whose dependency's canaries are held stays as it is until their promotion. */
+static void service_hold(const struct stack_waiter *w, struct awaited_service *a)
+{
+	for (const struct awaited_service *d = w->services.v; d < a; d++)
+		if (d->result == VERDICT_HELD && verdict_waits_for(&a->verdict, d->outcome->name))
+			a->result = VERDICT_HELD;
 }
 
 static void waiter_poll(uv_timer_t *timer)
@@ -218,8 +246,10 @@ static void waiter_poll(uv_timer_t *timer)
 	}
 	w->readable_at = now;
 	LIST_EACH (a, &w->services) {
-		if (a->result == VERDICT_WAIT)
+		if (a->result == VERDICT_WAIT && !w->failed_at)
 			service_poll(w->change, manager_store(m), a, !waits);
+		if (a->result == VERDICT_WAIT && a->verdict.dependencies.n)
+			service_hold(w, a);
 		if (w->stream)
 			service_report(w->stream, a);
 		waits |= a->result == VERDICT_WAIT;
@@ -227,7 +257,7 @@ static void waiter_poll(uv_timer_t *timer)
 			failed = a;
 	}
 	if (failed || !waits)
-		waiter_finish(w, failed);
+		waiter_conclude(w, manager_store(m), failed);
 	else
 		uv_timer_set_repeat(timer, POLL_MS + (uint64_t)((clock_mono_ns() - now) *
 								POLL_SHARE / NS_PER_MS));
@@ -245,7 +275,16 @@ static void waiter_add(struct stack_waiter *w, const struct stack_outcome *o,
 	a->outcome = o;
 	a->verdict.completes = strs_has(awaited, o->name);
 	verdict_begin(&a->verdict, before, NULL);
+	verdict_begin_stack(&a->verdict, before, o->action == STACK_KEEP);
 	a->verdict.before.version = o->version; /* the leader may have seen a later one */
+}
+
+/* A rollback runs no job, so its verdict is not about them. */
+static bool waiter_skips(const struct stack_change *c, struct manager *m, const char *id)
+{
+	const struct service *s = m ? store_service(manager_store(m), id) : NULL;
+
+	return c->op == CONTROL_STACK_ROLLBACK && s && s->job;
 }
 
 static struct http_stream *stream_begin(const struct stack_change *c)
@@ -276,7 +315,8 @@ void stack_wait_start(struct stack_change *c)
 	w->change = c;
 	w->readable_at = clock_mono_ns();
 	LIST_EACH (o, &c->result.objects)
-		if (o->kind == KIND_SERVICE && o->action != STACK_REMOVE && o->id)
+		if (o->kind == KIND_SERVICE && o->action != STACK_REMOVE && o->id &&
+		    !waiter_skips(c, m, o->id))
 			waiter_add(w, o, v ? &v->content.awaited : &c->request.content.awaited);
 	if (c->streams)
 		w->stream = stream_begin(c);

@@ -426,6 +426,8 @@ static const struct flag stack_deploy_flags[] = {
 	 "Exit immediately instead of waiting for the services to converge (default true)"},
 	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"rollback-on-failure", 0, FLAG_BOOL,
+	 "Return the stack to its last good version if a service fails; waits unless -d is given"},
 	{"check-index", 0, FLAG_UINT,
 	 "Fail if the swarm has changed since the plan with this check index"},
 };
@@ -621,7 +623,7 @@ static const struct command commands[] = {
 	 cli_stack_ps, F(task_flags), 1, 1, false},
 	{"stack rm", "stack down, stack remove", "[OPTIONS] STACK [STACK...]",
 	 "Remove one or more stacks", cli_stack_rm, F(stack_rm_flags), 1, -1, false},
-	{"stack rollback", NULL, "[OPTIONS] STACK", "Return a stack to an earlier version",
+	{"stack rollback", NULL, "[OPTIONS] STACK", "Return a stack to its last good version",
 	 cli_stack_rollback, F(stack_rollback_flags), 1, 1, false},
 	{"stack services", NULL, "[OPTIONS] STACK", "List the services of a stack",
 	 cli_stack_services, F(list_flags), 1, 1, false},

@@ -32,6 +32,7 @@ struct progress {
 	char *id, *name;
 	struct verdict verdict;
 	enum verdict_result result;
+	const struct progress *held_by; /* a dependency whose canaries it waits for, or NULL */
 	struct strs lines; /* the lines to show: "overall progress: ...", "1/3: ...", ... */
 };
 

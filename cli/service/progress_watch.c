@@ -191,9 +191,9 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 	path_add(&service_path, "/services/%", p->id);
 	path_add(&tasks_path, "/tasks");
 	rc = call_get(w->c, buf_text(&service_path), &service_view_table, &service, e);
-	if (rc == 0) /* the filter would hide canaries */
+	if (rc == 0) /* the filter would hide canaries, and the last run of a restored job */
 		rc = path_filters(&tasks_path, &(struct strs){filters, 1},
-				  p->verdict.kind == VERDICT_OF_SCALING ||
+				  p->verdict.kind == VERDICT_OF_SCALING || service.s.job ||
 						  service_canary(&service.s)
 					  ? NULL
 					  : "_up-to-date",
@@ -205,6 +205,12 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 		(void)progress_take(p, &service, &tasks, node_active, &w->nodes, clock_mono_ns());
 		if (p->result == VERDICT_SUCCEEDED && !p->verdict.before.version)
 			image_volumes_check(w, &service.s, &tasks);
+		for (const struct progress *d = w->set->all.v; d < p; d++)
+			if (p->result == VERDICT_WAIT && d->result == VERDICT_HELD &&
+			    verdict_waits_for(&p->verdict, d->name)) {
+				p->result = VERDICT_HELD;
+				p->held_by = d->held_by ? d->held_by : d;
+			}
 	} else if (progress_is_not_found(e)) {
 		p->result = VERDICT_SUPERSEDED;
 		str_set(&p->verdict.message, "the service was removed before it had converged");
@@ -268,6 +274,12 @@ static int waiter_report(struct waiter *w)
 		if (p->result >= VERDICT_FAILED) {
 			progress_report(w->c, p);
 			status = 1;
+		} else if (p->held_by) {
+			auto_free char *other = text_plain(p->held_by->name, "");
+
+			(void)fprintf(w->c->err,
+				      "%s: waits until the canaries of %s are promoted\n", name,
+				      other);
 		} else if (p->result == VERDICT_HELD) {
 			(void)fprintf(w->c->err,
 				      "%s: the canaries are ready, and the old tasks still run: "

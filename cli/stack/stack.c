@@ -155,7 +155,8 @@ static int deploy_in_steps(struct cli *c, const struct flags *f, struct stack *s
 int cli_stack_deploy(struct cli *c, const struct flags *f)
 {
 	struct progress_options options = progress_options_of(f);
-	bool build = flag_true(f, "build");
+	bool build = flag_true(f, "build"), guarded = flag_true(f, "rollback-on-failure");
+	uint64_t version = 0;
 	struct progress_set services = {0};
 	struct session s = {0};
 	struct err e = ERR_INIT;
@@ -167,14 +168,17 @@ int cli_stack_deploy(struct cli *c, const struct flags *f)
 	if (status == 0 && build)
 		status = stack_build_images(c, &s.stack, flag_true(f, "quiet"));
 	if (status == 0)
-		status = stack_remote_deploy(c, f, &s.p, &s.stack, &services);
+		status = stack_remote_deploy(c, f, &s.p, &s.stack, &services, &version);
 	if (status == STACK_REMOTE_DECLINED && stack_grants_refuse(c, &s.stack))
 		status = 1;
 	if (status == STACK_REMOTE_DECLINED)
 		status = deploy_in_steps(c, f, &s.stack, &services, &e) < 0 ? cli_fail(c, &e) : 0;
-	options.detach |= !flag_is_set(f, "detach");
-	if (status == 0)
+	options.detach |= !flag_is_set(f, "detach") && !guarded;
+	if (status == 0) {
 		status = progress_wait(c, &services, &options);
+		if (guarded && !options.detach)
+			status |= stack_rollback_wait(c, s.stack.name, version, &options);
+	}
 	progress_set_done(&services);
 	session_close(&s);
 	return status;

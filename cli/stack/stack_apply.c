@@ -408,6 +408,7 @@ static int service_ensure(struct cli *c, const struct stack *s, struct service_s
 			      : id ? id
 				   : spec->name,
 			      VERDICT_OF_UPDATE, was ? &was->s : NULL, spec);
+	verdict_begin_stack(&change->verdict, was ? &was->s : NULL, false);
 	change->verdict.completes = strs_has(&s->awaited, spec->name);
 	return 0;
 }

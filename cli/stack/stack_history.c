@@ -1,8 +1,10 @@
 /*
- * `stack history` and `stack export`, which read what the swarm has stored about a stack.
+ * `stack history` and `stack export`, which read what the swarm has stored about a stack, and the
+ * wait for a rollback on failure.
  */
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -27,7 +29,8 @@ static TABLE_DEFINE(drift_view, drift_view_fields);
 struct stored_view {
 	uint64_t version, rollback_of;
 	int64_t created;
-	char *author;
+	char *author, *result, *message;
+	bool automatic, rolling_back;
 	struct compose_source source;
 	struct strs unexpressed;
 	bool generated;
@@ -39,6 +42,10 @@ static const struct field stored_view_fields[] = {
 	FIELD_U64(T, 0, rollback_of, "RollbackOf", 0),
 	FIELD_TIME(T, 0, created, "CreatedAt", 0),
 	FIELD_STR(T, 0, author, "Author", 0),
+	FIELD_STR(T, 0, result, "Result", 0),
+	FIELD_STR(T, 0, message, "Message", 0),
+	FIELD_BOOL(T, 0, automatic, "Automatic", 0),
+	FIELD_BOOL(T, 0, rolling_back, "RollingBack", 0),
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
 	FIELD_STRS(T, 0, unexpressed, "Unexpressed", 0),
 	FIELD_BOOL(T, 0, generated, "Generated", 0),
@@ -55,9 +62,10 @@ static const struct field stored_list_fields[] = {
 static TABLE_DEFINE(stored_list, stored_list_fields, .transparent = true);
 
 static const struct column history_columns[] = {
-	{"Version", "VERSION", true},       {"CreatedSince", "CREATED", true},
-	{"Caller", "CALLER", true},         {"Note", "NOTE", true},
-	{"CreatedAt", "CREATED AT", false},
+	{"Version", "VERSION", true},  {"CreatedSince", "CREATED", true},
+	{"Caller", "CALLER", true},    {"Result", "RESULT", true},
+	{"Note", "NOTE", true},        {"CreatedAt", "CREATED AT", false},
+	{"Message", "MESSAGE", false},
 };
 
 int cli_stack_history(struct cli *c, const struct flags *f)
@@ -86,13 +94,52 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 		time_local(v->created, when);
 		cell_text(row, "CreatedAt", when);
 		cell_text(row, "Caller", v->author);
+		cell_text(row, "Result", v->result);
+		cell_text(row, "Message", v->message);
 		if (v->rollback_of)
-			cell_format(row, "Note", "rollback to %" PRIu64, v->rollback_of);
+			cell_format(row, "Note", "%srollback to %" PRIu64,
+				    v->automatic ? "automatic " : "", v->rollback_of);
 	}
 	status = listing_print(c, &l, f);
 	listing_done(&l);
 	table_done(&stored_list_table, &all);
 	return status;
+}
+
+int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
+			const struct progress_options *o)
+{
+	int64_t began = clock_mono_ns(), outage = 0;
+	auto_free char *message = NULL;
+	auto_buf path = CALL_PATH;
+	bool waits = true;
+
+	path_add(&path, "/stacks/%/versions", stack);
+	while (waits) {
+		struct stored_list all = {0};
+		struct err e = ERR_INIT;
+		int rc = call_get(c, buf_text(&path), &stored_list_table, &all, &e);
+
+		waits = progress_outage_wait(c, &outage, rc, &e);
+		LIST_EACH (v, &all.list) {
+			if (v->version != version)
+				continue;
+			str_set(&message, v->message);
+			waits = v->rolling_back &&
+				(!o->stall || clock_mono_ns() - began < o->stall);
+		}
+		table_done(&stored_list_table, &all);
+		if (rc < 0 && !waits)
+			return cli_fail(c, &e);
+		(void)poll(NULL, 0, waits ? PROGRESS_POLL_MS : 0);
+	}
+	if (message) {
+		auto_free char *text = text_plain(message, "");
+
+		(void)fprintf(c->err, "Version %" PRIu64 " of stack %s has failed: %s\n", version,
+			      stack, text);
+	}
+	return message != NULL;
 }
 
 /* ---- Export. Another user may have chosen every name and text of the source. ---- */

@@ -39,11 +39,14 @@ static TABLE_DEFINE(remote_object, remote_object_fields);
 
 struct remote_result {
 	int32_t status; /* of the HTTP response */
+	uint64_t version, restores;
 	LIST_OF(struct remote_object) objects;
 	LIST_OF(struct compose_message) errors, warnings;
 };
 #define T struct remote_result
 static const struct field remote_result_fields[] = {
+	FIELD_U64(T, 0, version, "Version", 0),
+	FIELD_U64(T, 0, restores, "RollbackOf", 0),
 	FIELD_LIST(T, 0, objects, "Objects", 0, remote_object),
 	FIELD_LIST(T, 0, errors, "Errors", 0, compose_message),
 	FIELD_LIST(T, 0, warnings, "Warnings", 0, compose_message),
@@ -127,6 +130,8 @@ static int result_print(struct cli *c, const struct remote_result *r, const stru
 		else if (is_deployed_service(o))
 			(void)fprintf(c->out, "Updating service %s (id: %s)\n", o->name,
 				      str_or_empty(o->id));
+	if (r->restores)
+		(void)fprintf(c->out, "Returning to version %" PRIu64 "\n", r->restores);
 	return r->errors.n ? 1 : 0;
 }
 
@@ -136,6 +141,7 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 	struct progress *p = progress_add(set, o->id ? o->id : o->name, VERDICT_OF_UPDATE,
 					  was ? &was->s : NULL, sent);
 
+	verdict_begin_stack(&p->verdict, was ? &was->s : NULL, object_is(o, NULL, "none"));
 	str_set(&p->name, o->name);
 	return p;
 }
@@ -255,8 +261,20 @@ static const char *request_write(const struct cli *c, struct compose_project *p,
 	return buf_status(ret) < 0 ? "it is too large" : NULL;
 }
 
-static int deploy_decline(struct cli *c, const char *why)
+static int deploy_decline(struct cli *c, const struct flags *f, const char *why)
 {
+	struct err e = ERR_INIT;
+
+	if (flag_true(f, "rollback-on-failure")) {
+		(void)err_set(
+			&e, -ENOSYS,
+			"cannot use --rollback-on-failure: the stack cannot be deployed in one "
+			"request, because %s",
+			why ? why : "a manager is too old, or a proxy refuses /stacks");
+		return cli_fail(c, &e);
+	}
+	if (!why)
+		return STACK_REMOTE_DECLINED;
 	(void)fprintf(c->err,
 		      "warning: the stack is deployed one object at a time, and gets no version, "
 		      "because %s\n",
@@ -265,12 +283,12 @@ static int deploy_decline(struct cli *c, const char *why)
 }
 
 /* The files are valid, so the manager's reader is missing, busy or over one of its limits. */
-static int reader_failure_decline(struct cli *c, const char *message)
+static int reader_failure_decline(struct cli *c, const struct flags *f, const char *message)
 {
 	auto_free char *text = text_plain(message, "");
 	auto_free char *why = xasprintf("the manager %s", text);
 
-	return deploy_decline(c, why);
+	return deploy_decline(c, f, why);
 }
 
 static void deploy_waits_add(struct stack *s, const struct remote_result *r,
@@ -289,7 +307,7 @@ static void deploy_waits_add(struct stack *s, const struct remote_result *r,
 }
 
 int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_project *p,
-			struct stack *s, struct progress_set *ret_services)
+			struct stack *s, struct progress_set *ret_services, uint64_t *ret_version)
 {
 	auto_buf path = CALL_PATH, body = BUF_SECRET(LIMIT_JSON_BODY);
 	struct list_service_view before = {0};
@@ -302,32 +320,35 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 	path_add(&path, "/stacks");
 	rc = call_do(c, "GET", buf_text(&path), NULL, &e);
 	if (rc == -ENOENT || rc == -ENOSYS || rc == -EPERM)
-		return STACK_REMOTE_DECLINED;
+		return deploy_decline(c, f, NULL);
 	if (rc < 0)
 		return cli_fail(c, &e);
 	why = request_write(c, p, s, flag_true(f, "with-registry-auth"), &body);
 	if (why)
-		return deploy_decline(c, why);
+		return deploy_decline(c, f, why);
 	buf_reset(&path);
 	path_add(&path, "/stacks/%", s->name);
 	path_query(&path, "resolve-image", "never");
 	path_query(&path, "prune", flag_true(f, "prune") ? "1" : "0");
+	if (flag_true(f, "rollback-on-failure"))
+		path_query(&path, "rollback-on-failure", "1");
 	stack_number_query(&path, f, "check-index", "check");
 	rc = stack_get(c, "services", s->name, &list_service_view_table, &before, &e);
 	if (rc == 0)
 		rc = remote_send(c, "PUT", &path, &body, &r, &e);
 	if (r.status == STATUS_TOO_LARGE)
-		status = deploy_decline(c, "it is too large");
+		status = deploy_decline(c, f, "it is too large");
 	else if (rc == 0 || r.errors.n)
 		status = result_print(c, &r, &p->warnings);
 	else if (r.status && strstr(err_text(&e), READER_FAILURE))
-		status = reader_failure_decline(c, strstr(err_text(&e), READER_FAILURE));
+		status = reader_failure_decline(c, f, strstr(err_text(&e), READER_FAILURE));
 	else if (rc == -ENOSYS || r.status == STATUS_NOT_ALLOWED)
-		status = STACK_REMOTE_DECLINED;
+		status = deploy_decline(c, f, NULL);
 	else
 		status = cli_fail(c, &e);
 	if (status == 0)
 		deploy_waits_add(s, &r, &before, ret_services);
+	*ret_version = r.version;
 	table_done(&remote_result_table, &r);
 	table_done(&list_service_view_table, &before);
 	return status;
@@ -370,10 +391,13 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 	if (status == 0 && !options.detach &&
 	    stack_get(c, "services", f->args[0], &list_service_view_table, &after, &e) < 0)
 		status = cli_fail(c, &e);
-	LIST_EACH (o, &r.objects)
-		if (is_deployed_service(o))
+	LIST_EACH (o, &r.objects) {
+		const struct service_view *now = stack_service_find(&after, o->name);
+
+		if (is_deployed_service(o) && !(now && now->s.job)) /* a rollback runs no job */
 			wait_add(&services, o, stack_service_find(&before, o->name), NULL)
 				->verdict.completes = is_awaited(&after, o->name);
+	}
 	if (status == 0)
 		status = progress_wait(c, &services, &options);
 	progress_set_done(&services);

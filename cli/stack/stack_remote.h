@@ -13,7 +13,10 @@
  * `ret_services`. Returns the exit status or STACK_REMOTE_DECLINED.
  */
 int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_project *p,
-			struct stack *s, struct progress_set *ret_services);
+			struct stack *s, struct progress_set *ret_services, uint64_t *ret_version);
+/* Waits for the rollback on failure of this version, if one is due. Returns 1 if it has failed. */
+int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
+			const struct progress_options *o);
 /* Prints the error of a request to /stacks, or that the daemon lacks it. Returns the exit status.
  */
 int stack_remote_fail(struct cli *c, struct err *e);

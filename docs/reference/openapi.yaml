@@ -173,7 +173,7 @@ paths:
     put:
       operationId: StackDeploy
       summary: Deploy a stack atomically
-      description: Repeating a request changes nothing. Unknown query parameters are refused.
+      description: Repeating a request changes nothing, unless a rollback has undone it or a one-shot has failed. Unknown query parameters are refused.
       parameters:
         - $ref: "#/components/parameters/Stack"
         - $ref: "#/components/parameters/IfMatch"
@@ -188,6 +188,10 @@ paths:
           description: Credentials for the registry that their `serveraddress` names.
           schema: {type: string}
         - {name: prune, in: query, description: Removes the services that the source lacks., schema: {type: boolean}}
+        - name: rollback-on-failure
+          in: query
+          description: If the version fails, the managers return the stack to its last good version. The verdict is still `failed`.
+          schema: {type: boolean}
         - {name: resolve-image, in: query, schema: {type: string, enum: [always, changed, never], default: always}}
         - {name: var, in: query, description: Variables as NAME=VALUE., schema: {type: array, items: {type: string}}}
         - {name: profile, in: query, schema: {type: array, items: {type: string}}}
@@ -250,7 +254,7 @@ paths:
         - $ref: "#/components/parameters/StackWait"
         - $ref: "#/components/parameters/StackProgress"
         - $ref: "#/components/parameters/StackTimeout"
-        - {name: version, in: query, description: By default the previous one., schema: {type: integer, format: int64}}
+        - {name: version, in: query, description: By default the last good one., schema: {type: integer, format: int64}}
       responses:
         "200": {$ref: "#/components/responses/StackChanged"}
         "404": {$ref: "#/components/responses/NotFound"}
@@ -1586,6 +1590,8 @@ components:
         message: {type: string, description: "With the status 424, why the deployment has failed."}
         Name: {type: string}
         Version: {type: integer, format: int64}
+        RollbackOf: {type: integer, format: int64, description: The version that a rollback returns to.}
+        Errors: {type: array, items: {$ref: "#/components/schemas/StackMessage"}, description: If the request repeats a failed build.}
         ETag: {type: string, description: "With its quotes. In a dry run, this and `Version` are the current ones."}
         Changed: {type: boolean}
         Objects: {type: array, items: {$ref: "#/components/schemas/StackObject"}}
@@ -1647,6 +1653,10 @@ components:
         CreatedAt: {type: string, format: date-time}
         Author: {type: string}
         RollbackOf: {type: integer, format: int64, description: The version that a rollback returned to.}
+        Automatic: {type: boolean, description: The version is the rollback on failure of the one before it.}
+        Result: {type: string, enum: [succeeded, failed, rolled-back, superseded, progressing, holding, unknown]}
+        Message: {type: string, description: "Why it has failed, and what became of a rollback on failure."}
+        RollingBack: {type: boolean, description: Its rollback on failure is due or in progress.}
         Source: {$ref: "#/components/schemas/StackSource"}
 
     ServiceVersion:

@@ -137,6 +137,8 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_STACK_APPLY] = control_stack_build,
 	[CONTROL_STACK_ROLLBACK] = control_stack_build,
 	[CONTROL_STACK_REMOVE] = control_stack_build,
+	[CONTROL_STACK_DISARM] = control_stack_disarm,
+	[CONTROL_TAGS_CHECK] = control_tags_check,
 };
 
 int control_build(struct control *c, const struct control_request *r, struct err *e)

@@ -67,7 +67,9 @@ enum control_op {
 	CONTROL_STACK_APPLY = 71,
 	CONTROL_STACK_ROLLBACK = 72,
 	CONTROL_STACK_REMOVE = 73,
-	CONTROL_PROXY_SET = 74, /* `version` is that of the stored settings, or 0 without any */
+	CONTROL_PROXY_SET = 74,    /* `version` is that of the stored settings, or 0 without any */
+	CONTROL_STACK_DISARM = 75, /* ends the guard of record `id` at `version`; `target` is why */
+	CONTROL_TAGS_CHECK = 76,   /* no write; resolves the tags of the templates in `ids` */
 	CONTROL_OIDC_SET = 90,
 	CONTROL_OIDC_REMOVE = 91,
 	CONTROL_OIDC_EXCHANGE = 92, /* creates a token of rule `id`, with the hash in `token` */
@@ -178,6 +180,7 @@ struct control {
 	const struct stack_content *stack;
 	const struct image_pins
 		*restored; /* in a rollback, the service's pins; they may be empty */
+	bool rebuilt;      /* the client has just built the service's image */
 };
 
 /*
@@ -203,8 +206,9 @@ int control_feature_need(struct control *c, uint32_t level, const char *what, st
 
 /* Returns the error that control_feature_need() would return, without raising the level. */
 int control_feature_check(const struct store *s, uint32_t level, const char *what, struct err *e);
-/* The names of CONTROL_STACK_APPLY and CONTROL_SERVICE_BIND in such an error. */
+/* The names of features in such an error. */
 #define CONTROL_STACK_FEATURE "changing a stack in one request"
+#define CONTROL_GUARD_FEATURE "a rollback on failure"
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
 #define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
 
@@ -254,6 +258,12 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
  */
 int control_service_add(struct control *c, struct service *s, const struct service_spec *like,
 			struct err *e);
+/*
+ * Warns if `s` may keep its build although `spec` names a rejected one, and undoes a digest that a
+ * stack's deployment (`redeploys`) has resolved to one.
+ */
+void control_image_keep(struct control *c, const struct service *s, struct service_spec *spec,
+			bool redeploys);
 /* Warns about each place whose data a replacement of a task would lose or could corrupt. */
 void control_volume_warn(struct control *c, const struct service_spec *spec);
 /* Warns if `s`, as changed by an update or rollback of `old`, has sticky labels without effect. */

@@ -188,7 +188,7 @@ static int history_stage_good(struct control *c, struct service *s, uint64_t *re
 			       s->spec.name);
 	} else if (previous_has_failed(c->view, s) && service_good_template(s)) {
 		/* A repeated abort must neither deploy the aborted version nor go back further. */
-		if (!good || !s->origin || s->origin->restores)
+		if (!good || !s->origin || version_is_rollback(s->origin))
 			return err_set(
 				e, -EINVAL,
 				"service %s has no earlier good version to return to; to "

@@ -639,6 +639,7 @@ static int service_spec_update(struct control *c, struct service *s,
 	table_copy(&service_spec_table, &spec, r->service);
 	if (!spec.name)
 		str_set(&spec.name, s->spec.name);
+	control_image_keep(c, s, &spec, r->no_rerun);
 	auth_keep(c, s, r->auth_before, &spec);
 	if (c->restored)
 		service_sticky_keep(s, &spec);

@@ -68,6 +68,8 @@ static int part_try(struct stack_change *x, enum object_kind kind, const char *n
 	c.answer = &answer;
 	c.stack = x->content;
 	c.restored = restored;
+	c.rebuilt = part->service && strs_has(&x->request->built_images,
+					      str_or_empty(part->service->task.container->image));
 	part->caller = x->caller;
 	part->kind = kind;
 	rc = control_build(&c, part, e);
@@ -312,7 +314,7 @@ static void stack_prune(struct stack_change *x)
 	if (v)
 		STRS_EACH (name, &v->unlisted)
 			(void)strset_add(&kept, name, strlen(name));
-	while (v && (v = stack_version_find(before, stack, v->number + 1)))
+	while (v && (v = stack_version_after(before, stack, v->number)))
 		stack_service_names_add(&v->content, &later);
 	stack_members_start(&w, before, KIND_SERVICE, stack);
 	while ((s = stack_members_next(&w, stack))) {
@@ -349,6 +351,31 @@ static void missing_aliases_report(struct stack_change *x)
 	table_done(&grant_report_table, &report);
 }
 
+/*
+ * Repeating a failed deployment without its build would report a success for something else. The
+ * leader resolves the tags first, and runs the request again.
+ */
+static void stack_repetition_check(struct stack_change *x)
+{
+	const struct stack_version *failed = stack_failure_repeated(x);
+	struct stack_conclusion before;
+
+	if (failed && !x->withheld && x->request->tags == STACK_TAGS_UNCHECKED)
+		STRS_EACH (id, &x->rejecting)
+			if (!strs_has(&x->result->unchecked, id))
+				strs_add(&x->result->unchecked, id);
+	x->deferred = failed && x->rejecting.n && x->request->tags == STACK_TAGS_UNCHECKED;
+	if (!failed || !(x->withheld || x->request->tags == STACK_TAGS_REJECTED))
+		return;
+	(void)stack_version_describe(x->control->view, x->request->name, failed, &before);
+	x->result->failed_before = true;
+	stack_note_add(x, KIND_STACK, x->request->name, NULL, -EALREADY,
+		       "stack %s was not changed, because the same files and build have failed as "
+		       "version %" PRIu64 ": %s",
+		       x->request->name, failed->number, str_or_empty(before.message));
+	table_done(&stack_conclusion_table, &before);
+}
+
 static void stack_content_apply(struct stack_change *x)
 {
 	const char *stack = x->request->name;
@@ -366,6 +393,8 @@ static void stack_content_apply(struct stack_change *x)
 	LIST_EACH (spec, &x->content->configs)
 		stack_secret_apply(x, KIND_CONFIG, spec);
 	stack_services_apply(x);
+	stack_repetition_check(x);
+	strs_done(&x->rejecting);
 	if (!x->result->errors.n &&
 	    quota_totals_check(x->control->view, x->control->out, first, &e) < 0)
 		stack_note_add(x, KIND_STACK, stack, NULL, e.code, "%s", e.msg);
@@ -465,23 +494,72 @@ static int stack_request_check(const struct stack_request *r, struct err *e)
 	return 0;
 }
 
+/* A rollback on failure undoes only the deployment that asked for it. */
+static int stack_guard_check(struct stack_change *x, struct err *e)
+{
+	const struct store *view = x->control->view;
+	const char *stack = x->request->name;
+	const struct stack_record *record = store_stack(view, stack);
+	const struct stack_version *v = stack_version_find(view, stack, 0);
+
+	if (!record || !record->guard || record->o.version.index != x->request->guarded ||
+	    stack_version_result(view, stack, v) < STACK_FAILED)
+		return err_set(e, -ESTALE, "stack %s has changed meanwhile", stack);
+	if (stack_tasks_have_drifted(view, stack, v))
+		return err_set(e, -ENOENT, "another client has updated its services since");
+	x->target = stack_good_version(view, stack, stack_version_before(view, stack, v->number));
+	return x->target ? 0 : err_set(e, -ENOENT, "no earlier version has succeeded");
+}
+
 static int stack_target_find(struct stack_change *x, struct err *e)
 {
 	const struct stack_request *r = x->request;
-	const struct stack_record *record = store_stack(x->control->view, r->name);
+	const struct store *view = x->control->view;
+	const struct stack_record *record = store_stack(view, r->name);
 
+	if (r->guarded)
+		return stack_guard_check(x, e);
+	x->target = r->to_version ? stack_version_find(view, r->name, r->to_version)
+				  : stack_rollback_target(view, r->name);
+	if (x->target)
+		return 0;
 	if (!record || (!r->to_version && record->oldest == record->current))
 		return err_set(e, -ENOENT, "cannot roll back stack %s: it has no earlier version",
 			       r->name);
-	x->target = stack_version_find(x->control->view, r->name,
-				       r->to_version ? r->to_version : record->current - 1);
-	if (!x->target)
+	if (!r->to_version)
 		return err_set(e, -ENOENT,
-			       "cannot roll back stack %s to version %" PRIu64
-			       ": the swarm has versions %" PRIu64 " to %" PRIu64,
-			       r->name, r->to_version, record->oldest, record->current);
-	x->content = &x->target->content;
-	return 0;
+			       "cannot roll back stack %s: all its earlier versions have failed; "
+			       "name one from `shoal stack history %s`",
+			       r->name, r->name);
+	return err_set(e, -ENOENT,
+		       "cannot roll back stack %s to version %" PRIu64
+		       ": the swarm has versions %" PRIu64 " to %" PRIu64 "%s",
+		       r->name, r->to_version, record->oldest, record->current,
+		       stack_version_before(view, r->name, record->oldest)
+			       ? ", and the last good one"
+			       : "");
+}
+
+static void stack_target_take(struct stack_change *x)
+{
+	const struct stack_version *v = x->target;
+	const char *stack = x->request->name;
+	bool current = v == stack_version_find(x->control->view, stack, 0);
+
+	x->content = &v->content;
+	x->result->restores = current && v->restores ? v->restores : v->number;
+	if (x->request->to_version &&
+	    stack_version_result(x->control->view, stack, v) >= STACK_FAILED)
+		stack_note_add(x, KIND_STACK, stack, NULL, 0,
+			       "version %" PRIu64
+			       " of stack %s has failed or was rolled back before",
+			       v->number, stack);
+	if (!x->request->to_version && current && v->restores)
+		stack_note_add(
+			x, KIND_STACK, stack, NULL, 0,
+			"stack %s has already been rolled back; to go further, name a version "
+			"from `shoal stack history %s`",
+			stack, stack);
 }
 
 /* Checks the plan's index against the same services that a dry run reports. */
@@ -512,12 +590,16 @@ static int stack_finish(struct stack_change *x, size_t first, struct err *e)
 		*result =
 			(struct stack_result){.errors = discarded.errors,
 					      .warnings = discarded.warnings,
-					      .precondition_failed = discarded.precondition_failed};
+					      .precondition_failed = discarded.precondition_failed,
+					      .failed_before = discarded.failed_before};
 		memset(&discarded.errors, 0, sizeof discarded.errors);
 		memset(&discarded.warnings, 0, sizeof discarded.warnings);
 		table_done(&stack_result_table, &discarded);
 	}
-	if (result->errors.n || (!result->changed && x->request->tags == STACK_TAGS_UNCHECKED)) {
+	if (x->request->tags != STACK_TAGS_UNCHECKED)
+		strs_done(&result->unchecked);
+	if (result->errors.n || x->deferred ||
+	    (!result->changed && x->request->tags < STACK_TAGS_UNKNOWN)) {
 		changes_truncate(out, first);
 		x->control->raised = NULL;
 		return 0;
@@ -551,6 +633,8 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 		rc = err_set(e, -ENOENT, "stack %s not found", r->stack->name);
 	if (rc == 0 && r->op == CONTROL_STACK_ROLLBACK)
 		rc = stack_target_find(&x, e);
+	if (rc == 0 && r->stack->rollback_on_failure)
+		rc = control_feature_need(c, FEATURE_SAFE_UPDATES, CONTROL_GUARD_FEATURE, e);
 	if (rc == 0)
 		rc = control_feature_need(c, FEATURE_STACKS, CONTROL_STACK_FEATURE, e);
 	if (rc < 0)
@@ -558,6 +642,8 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 	table_free(&stack_result_table, c->answer->stack);
 	x.result = c->answer->stack = xcalloc(1, sizeof *x.result);
 	str_set(&c->answer->id, r->stack->name);
+	if (x.target)
+		stack_target_take(&x);
 	x.view = store_branch(c->view);
 	stack_stage(&x);
 	stack_preconditions_check(&x);

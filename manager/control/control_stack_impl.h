@@ -8,7 +8,7 @@
 
 #include "base/strset.h"
 #include "manager/control/control_stack.h"
-#include "manager/rules/stack_state.h"
+#include "manager/rules/stack_results.h"
 #include "manager/store/store_branch.h"
 #include "model/allocation/port_index.h"
 #include "model/wire/stack_request.h"
@@ -23,6 +23,10 @@ struct stack_change {
 	size_t staged; /* the changes before this index are in `view` */
 	struct stack_result *result;
 	struct strset replaced;  /* the services whose tasks are being replaced */
+	struct strset retried;   /* those whose waiting dependents resume */
+	struct strs rejecting;   /* the templates of the services that have rejected builds */
+	bool withheld;           /* a service keeps its digest in place of a rejected one */
+	bool deferred;           /* nothing is written until the leader has resolved their tags */
 	struct port_index ports; /* those that `content` publishes */
 };
 
@@ -55,11 +59,13 @@ void stack_service_names_add(const struct stack_content *content, struct strset 
 /* Creates or updates all services of x->content. */
 void stack_services_apply(struct stack_change *x);
 
+/* Returns the version that has failed last, if the request has its source; otherwise NULL. */
+const struct stack_version *stack_failure_repeated(const struct stack_change *x);
 /* Stores what has been applied as a new version, unless the current version is the same. */
 void stack_version_record(struct stack_change *x);
 /* Deletes the stack's record and versions, if it has any. */
 void stack_record_delete(struct control *c, const char *stack);
-/* Returns the pins with which a service of the stack's version `v` ran. They may be empty. */
-const struct image_pins *stack_version_pins(const struct store *s, const char *stack,
-					    const struct stack_version *v,
-					    const struct service_spec *spec);
+/* Returns the pins with which a service of the stack's version `v` ran, as a shallow copy. */
+struct image_pins stack_version_pins(const struct store *s, const char *stack,
+				     const struct stack_version *v,
+				     const struct service_spec *spec);

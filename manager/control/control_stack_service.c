@@ -2,6 +2,7 @@
  * The services of a request for a whole stack: what a redeployment keeps, their references to
  * secrets and configs, and ports that move between them.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/crypt/secret_memory.h"
@@ -9,18 +10,17 @@
 #include "manager/access/access.h"
 #include "manager/control/control_login.h"
 #include "manager/control/control_stack_impl.h"
+#include "manager/rules/service_depends.h"
+#include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
-#include "model/service/verdict.h"
+#include "model/service/depends.h"
+#include "model/service/schedule.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
 const struct service *stack_service_before(const struct stack_change *x, const char *name)
 {
-	const struct object *o = store_named(x->control->view, KIND_SERVICE, name);
-
-	return o && strcmp(str_or_empty(stack_of_member(o)), x->request->name) == 0
-		       ? (const struct service *)o
-		       : NULL;
+	return stack_service_find(x->control->view, x->request->name, name);
 }
 
 /* ---- What a redeployment keeps ---- */
@@ -30,53 +30,34 @@ static void stack_image_keep(const struct stack_change *x, const struct service 
 			     struct task_spec *task)
 {
 	const char *written = strmap_get(&old->spec.labels, STACK_IMAGE_LABEL);
-	const struct placement *from = old->spec.task.placement;
-	struct placement placement = {0}, *replaced = task->placement;
 
-	if (!written || strcmp(written, str_or_empty(task->container->image)) != 0 ||
-	    strs_has(&x->request->built_images, written))
-		return;
-	str_set(&task->container->image, old->spec.task.container->image);
-	if (replaced)
-		placement = *replaced; /* shallow copy */
-	placement.platforms.v = from ? from->platforms.v : NULL;
-	placement.platforms.n = from ? from->platforms.n : 0;
-	task->placement = table_dup(&placement_table, &placement);
-	table_free(&placement_table, replaced);
-}
-
-static bool any_node_is_up(const char *node, void *data)
-{
-	return true;
-}
-
-static bool one_shot_has_failed(const struct store *view, const struct service *s)
-{
-	struct task *tasks = xcalloc(store_service_task_count(view, s->o.id) + 1, sizeof *tasks);
-	struct verdict_input in = {
-		.service = s, .tasks = tasks, .node_is_up = any_node_is_up, .now_ns = 1};
-	struct verdict v = {0};
-	const struct task *t;
-	struct store_walk w;
-	bool ret;
-
-	for (store_walk_service_tasks(&w, view, s->o.id); (t = store_walk_next(&w));)
-		tasks[in.n_tasks++] = *t; /* shallow copy */
-	ret = verdict_take(&v, &in) == VERDICT_FAILED;
-	verdict_done(&v);
-	free(tasks);
-	return ret;
+	if (written && strcmp(written, str_or_empty(task->container->image)) == 0 &&
+	    !strs_has(&x->request->built_images, written))
+		task_image_copy(task, &old->spec.task);
 }
 
 /*
- * A one-shot that has failed runs again, since its dependents would wait forever. One that exists
- * as a replicated service stays one, because a mode cannot change.
+ * A one-shot that has failed runs again, since its dependents would wait forever. So does any
+ * awaited job that a rollback has left without a completed run.
  */
-static void one_shot_keep(const struct stack_change *x, const struct service *old,
-			  const struct service_spec *written, struct service_spec *spec)
+static bool job_runs_again(const struct stack_change *x, const struct service *old)
 {
-	if (old->spec.mode.replicated_job)
-		spec->task.force_update += one_shot_has_failed(x->view, old);
+	bool restored =
+		version_is_rollback(old->origin) && strs_has(&x->content->awaited, old->spec.name);
+	bool retries = restored;
+
+	LIST_EACH (written, &x->request->one_shots)
+		retries |= strcmp(str_or_empty(written->name), old->spec.name) == 0;
+	if (!retries || !old->job || schedule_is_set(&old->spec))
+		return false;
+	return (restored && !old->job->last_execution) ||
+	       stack_job_verdict(x->view, old, NULL) == VERDICT_FAILED;
+}
+
+/* A one-shot that exists as a replicated service stays one, because a mode cannot change. */
+static void one_shot_keep(const struct service *old, const struct service_spec *written,
+			  struct service_spec *spec)
+{
 	if (!old->spec.mode.replicated || !spec->mode.replicated_job)
 		return;
 	table_done(&service_mode_table, &spec->mode);
@@ -97,6 +78,20 @@ static bool dependency_is_replaced(const struct stack_change *x, const char *ser
 	return false;
 }
 
+/* Returns whether `old` waits for a dependency that this request gives another chance. */
+static bool dependency_is_retried(const struct stack_change *x, const struct service *old)
+{
+	struct depends all = {0};
+	bool ret = false;
+
+	if (!service_is_held(old) || depends_read(&old->spec, &all, NULL) < 0)
+		return false;
+	LIST_EACH (d, &all)
+		ret |= strset_has(&x->retried, d->service, strlen(d->service));
+	depends_done(&all);
+	return ret;
+}
+
 /* Turns the part into an update of `old`. */
 static void stack_update_prepare(const struct stack_change *x, const struct service *old,
 				 struct control_request *part)
@@ -107,6 +102,7 @@ static void stack_update_prepare(const struct stack_change *x, const struct serv
 	part->id = old->o.id;
 	part->version = old->o.version.index;
 	part->no_rerun = true;
+	part->resumes = dependency_is_retried(x, old);
 	spec->task.force_update =
 		old->spec.task.force_update + dependency_is_replaced(x, spec->name);
 	if (x->target) {
@@ -119,9 +115,10 @@ static void stack_update_prepare(const struct stack_change *x, const struct serv
 		return;
 	}
 	stack_image_keep(x, old, &spec->task);
+	spec->task.force_update += job_runs_again(x, old);
 	LIST_EACH (written, &x->request->one_shots)
 		if (strcmp(str_or_empty(written->name), spec->name) == 0)
-			one_shot_keep(x, old, written, spec);
+			one_shot_keep(old, written, spec);
 }
 
 /* Gives a service that a rollback creates again the latest credentials that it had. */
@@ -130,7 +127,7 @@ static void stack_login_restore(const struct stack_change *x, struct service_spe
 	const struct stack_version *v = x->target;
 	const struct bytes *login = NULL;
 
-	while ((v = stack_version_find(x->control->view, x->request->name, v->number + 1))) {
+	while ((v = stack_version_after(x->control->view, x->request->name, v->number))) {
 		const struct container_spec *had = MAP_GET(&v->previous_logins, spec->name);
 
 		if (had && control_login_applies(x->control, had, spec->task.container))
@@ -264,39 +261,117 @@ static void *part_object(const struct stack_change *x, enum object_kind kind)
 	return NULL;
 }
 
-/* Completes the update of `old`, and drops it if it changes nothing and asks for no tag check. */
-static enum stack_action stack_update_finish(struct stack_change *x, const struct service *old)
+/* Returns whether the stack's files have caught up with a rollback of the unchanged `old`. */
+static bool rollback_is_accepted(const struct stack_change *x, const struct service *old)
+{
+	const struct stack_version *v = stack_version_find(x->control->view, x->request->name, 0);
+
+	if (!v || !version_is_rollback(old->origin) || old->origin->index <= v->o.version.index)
+		return false;
+	LIST_EACH (spec, &v->content.services)
+		if (strcmp(spec->name, old->spec.name) == 0)
+			return !stack_service_has_tasks(x->view, &old->spec, spec);
+	return false;
+}
+
+/*
+ * Resumes what the part has not: an update that is also scaled, and a creation that has waited in
+ * vain, which is not paused but has failed.
+ */
+static void wait_resume(const struct stack_change *x, struct service *s)
+{
+	struct deployment *d = s->deployment;
+	int64_t now_ns = x->control->now_ns;
+
+	if (update_is_paused(s->update_status)) {
+		struct service_spec *same = table_dup(&service_spec_table, &s->spec);
+
+		service_spec_change(s, same, x->view, now_ns, x->control->out);
+		table_free(&service_spec_table, same);
+		return;
+	}
+	if (!d || d->state != DEPLOYMENT_FAILED || d->rolled_back)
+		return;
+	deployment_finish(s, DEPLOYMENT_SUCCEEDED, 0); /* clears the details */
+	d->state = DEPLOYMENT_PROGRESSING;
+	d->started = now_ns;
+	deployment_progress(d, 0, now_ns);
+}
+
+/*
+ * Completes the update of `old`, and drops it if it changes nothing and asks for no tag check. A
+ * service that only resumes is no change in itself, because its dependency's tag may not have
+ * moved.
+ */
+static enum stack_action stack_update_finish(struct stack_change *x, const struct service *old,
+					     bool resumes)
 {
 	struct service *s = part_object(x, KIND_SERVICE);
 	const struct template *t = part_object(x, KIND_TEMPLATE);
+	const char *name = old->spec.name, *image = s->spec.task.container->image;
+	bool checks = t && t->image_check && t->images.all.n,
+	     rejects = service_rejected(old, image);
+	bool same = table_equal(&service_spec_table, &old->spec, &s->spec);
+	bool replaced =
+		service_template_fit(s, store_template(x->view, s->o.id, old->template_version)) !=
+		TEMPLATE_SAME;
 
-	if (s->spec_version != old->spec_version ||
+	if (replaced)
+		(void)strset_add(&x->replaced, name, strlen(name));
+	if (replaced || resumes || (same && rollback_is_accepted(x, old)) ||
+	    (checks && (!rejects || x->request->tags == STACK_TAGS_MOVED ||
+			strs_has(&x->request->built_images, image))))
+		(void)strset_add(&x->retried, name, strlen(name));
+	if (rejects && image_is_tag(image))
+		*LIST_ADD(&x->rejecting) =
+			xasprintf("%s.%" PRIu64, old->o.id, old->template_version);
+	if (resumes)
+		wait_resume(x, s);
+	else if (update_is_paused(s->update_status))
+		stack_note_add(x, KIND_SERVICE, name, NULL, 0,
+			       "the update of service %s has failed and stays paused; correct the "
+			       "service, or resume it with `shoal service update %s`",
+			       name, name);
+	if ((s->spec_version != old->spec_version && (!same || !resumes || x->result->changed)) ||
 	    (s->autoscale && old->autoscale &&
 	     s->autoscale->requested != old->autoscale->requested)) {
 		/* The allocator would leave two services that swap ports waiting for each other. */
 		s->endpoint.ports.n = moved_ports_drop(x, &old->spec, &s->spec, s->endpoint.ports.v,
 						       s->endpoint.ports.n);
-		if (service_template_fit(s, store_template(x->view, s->o.id,
-							   old->template_version)) != TEMPLATE_SAME)
-			(void)strset_add(&x->replaced, old->spec.name, strlen(old->spec.name));
 		return STACK_UPDATE;
 	}
 	if (t && t->images.all.n)
 		strs_add(&x->result->unchecked, t->o.id);
-	else
+	else if (!resumes)
 		changes_truncate(x->control->out, x->staged);
 	return STACK_KEEP;
+}
+
+/* An old migration may refuse the newer schema, so a rollback runs no job, not even a pruned one.
+ */
+static void job_restore(struct stack_change *x, const struct service *old, struct service *s)
+{
+	if (!s->job || schedule_is_set(&s->spec) ||
+	    (old && old->template_version == s->template_version))
+		return;
+	if (!old)
+		s->job->last_execution = 0;
+	stack_note_add(x, KIND_SERVICE, s->spec.name, NULL, 0,
+		       "job %s is restored, but does not run again; to run it, use `shoal service "
+		       "update --force %s`",
+		       s->spec.name, s->spec.name);
 }
 
 static void stack_service_apply(struct stack_change *x, struct service_spec *spec)
 {
 	const struct service *old = stack_service_before(x, spec->name);
 	const struct object *shown = store_named(x->view, KIND_SERVICE, spec->name);
-	const struct image_pins *pins =
+	const struct image_pins pins =
 		x->target ? stack_version_pins(x->control->view, x->request->name, x->target, spec)
-			  : NULL;
+			  : (struct image_pins){0};
 	struct control_request part = {.op = CONTROL_SERVICE_CREATE, .service = spec};
 	struct template *t;
+	struct service *s;
 
 	if (!spec->task.container)
 		spec->task.container = xcalloc(1, sizeof *spec->task.container);
@@ -307,14 +382,20 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 		stack_update_prepare(x, old, &part);
 	else if (x->target)
 		stack_login_restore(x, spec);
-	if (!stack_part_build(x, KIND_SERVICE, spec->name, &part, pins))
+	if (!stack_part_build(x, KIND_SERVICE, spec->name, &part, x->target ? &pins : NULL))
 		return;
+	s = part_object(x, KIND_SERVICE);
 	t = part_object(x, KIND_TEMPLATE);
-	if (pins && t && !t->images.all.n)
-		LIST_EACH (pin, &pins->all)
+	if (t && !t->images.all.n)
+		LIST_EACH (pin, &pins.all)
 			table_copy(&image_pin_table, LIST_ADD(&t->images.all), pin);
+	if (x->target)
+		job_restore(x, old, s);
+	if (!old)
+		(void)strset_add(&x->retried, s->spec.name, strlen(s->spec.name));
+	x->withheld |= strcmp(s->spec.task.container->image, spec->task.container->image) != 0;
 	stack_part_commit(x, KIND_SERVICE, spec->name,
-			  old ? stack_update_finish(x, old) : STACK_CREATE);
+			  old ? stack_update_finish(x, old, part.resumes) : STACK_CREATE);
 }
 
 void stack_services_apply(struct stack_change *x)
@@ -334,6 +415,7 @@ void stack_services_apply(struct stack_change *x)
 		table_done(&service_spec_table, &spec);
 	}
 	strset_done(&x->replaced);
+	strset_done(&x->retried);
 	port_index_done(&x->ports);
 	free(ports.v);
 }

@@ -8,37 +8,22 @@
 #include "base/mem.h"
 #include "manager/control/control_history.h"
 #include "manager/control/control_stack_impl.h"
-#include "manager/rules/service_history.h"
 
-const struct image_pins *stack_version_pins(const struct store *s, const char *stack,
-					    const struct stack_version *v,
-					    const struct service_spec *spec)
+struct image_pins stack_version_pins(const struct store *s, const char *stack,
+				     const struct stack_version *v, const struct service_spec *spec)
 {
 	static const struct image_pins none;
 	const struct stack_version *next = stack_version_find(s, stack, v->number + 1);
-	const struct service *service =
-		(const struct service *)store_named(s, KIND_SERVICE, spec->name);
-	const char *image = spec->task.container->image;
-	const struct service_version *was;
-	const struct template *t;
-	uint64_t number;
+	struct service_version was;
 
 	if (next) {
 		const struct image_pins *pins = MAP_GET(&next->previous_images, spec->name);
 
-		return pins ? pins : &none;
+		return pins ? *pins : none;
 	}
-	if (!service || strcmp(str_or_empty(stack_of_member(&service->o)), stack) != 0)
-		return &none;
-	t = store_template(s, service->o.id, service->template_version);
-	if (t && strcmp(t->spec.container->image, image) == 0)
-		return &t->images;
-	/* The service has been given another image since. */
-	number = service->origin ? service->origin->number : 0;
-	while (number && (was = service_version_find(s, service->o.id, --number)))
-		if (strcmp(str_or_empty(was->image), image) == 0)
-			return &was->images;
-	return &none;
+	if (!stack_service_version(s, stack, v, spec, &was))
+		return none;
+	return was.images;
 }
 
 static void copy_without_data(struct secret_spec *to, const struct secret_spec *from)
@@ -92,31 +77,151 @@ static void version_content_limit(struct stack_change *x, struct stack_content *
 		x->request->name, LIMIT_STACK_VERSION >> 10);
 }
 
-/* New credentials, a retry and the correction of drift must not push versions out of the history.
- */
+/* New credentials, a retry and a corrected scale must not push versions out of the history. */
 static bool version_is_new(const struct stack_change *x, const struct stack_version *current,
-			   const struct stack_version *v)
+			   const struct stack_content *content)
 {
-	return !current || x->request->tags == STACK_TAGS_MOVED ||
-	       (x->target && x->target != current && x->result->changed) ||
-	       !table_equal(&stack_content_table, &current->content, &v->content);
+	const struct store *view = x->control->view;
+	const struct stack_request *r = x->request;
+	bool writes = x->result->changed || r->tags >= STACK_TAGS_UNKNOWN;
+	enum stack_version_result result;
+
+	if (!current || r->tags == STACK_TAGS_MOVED || r->guarded ||
+	    !table_equal(&stack_content_table, &current->content, content))
+		return true;
+	result = stack_version_result(view, r->name, current);
+	if (x->target && x->target != current)
+		return writes || (result >= STACK_FAILED && current->restores != x->target->number);
+	return (writes && result <= STACK_UNKNOWN && r->rollback_on_failure) ||
+	       (x->result->changed && stack_tasks_have_drifted(view, r->name, current));
 }
 
-static void record_advance(struct control *c, const char *stack, uint64_t number)
+const struct stack_version *stack_failure_repeated(const struct stack_change *x)
 {
+	const struct store *view = x->control->view;
+	const struct stack_version *v = stack_version_find(view, x->request->name, 0);
+	const struct bytes *source = &x->content->source;
+
+	if (v && v->automatic)
+		v = stack_version_before(view, x->request->name, v->number);
+	if (!v || x->target || !source->n || source->n != v->content.source.n ||
+	    memcmp(source->p, v->content.source.p, source->n) != 0)
+		return NULL;
+	return stack_version_result(view, x->request->name, v) >= STACK_FAILED ? v : NULL;
+}
+
+static void record_guard_set(const struct stack_change *x, struct stack_record *record, bool set)
+{
+	const struct caller unknown = {.kind = CALLER_UNKNOWN};
+
+	table_free(&caller_table, TAKE_PTR(record->guard));
+	free(TAKE_PTR(record->refusal));
+	if (set) {
+		record->guard = table_dup(&caller_table, x->caller ? x->caller : &unknown);
+		free(TAKE_PTR(record->guard->operation));
+	}
+}
+
+/* A request that tries an unsuccessful version again decides its result anew. */
+static void record_retry(struct stack_change *x, const struct stack_version *current)
+{
+	struct control *c = x->control;
+	const struct stack_record *old = store_stack(c->view, x->request->name);
+	bool writes = x->result->changed || x->request->tags >= STACK_TAGS_UNKNOWN;
+	bool arms = x->request->rollback_on_failure && current->number > 1 && !old->guard;
+	struct stack_record *record;
+
+	if ((!writes && !arms) ||
+	    stack_version_result(c->view, old->o.id, current) <= STACK_UNKNOWN)
+		return;
+	record = object_clone(&old->o);
+	if (!stack_tasks_have_drifted(c->view, old->o.id, current))
+		record->retried = store_version(c->view);
+	if (!old->guard)
+		record_guard_set(x, record, arms);
+	changes_update(c->out, &old->o, &record->o, c->now_ns);
+	x->result->changed |= arms;
+}
+
+/*
+ * Deletes the oldest versions beyond the limit. The last good one stays, and so does its successor,
+ * which has its pins. An older leader would not expect the gap after them.
+ */
+static void record_trim(const struct stack_change *x, struct stack_record *record)
+{
+	struct control c = *x->control;
+	const struct store *before = c.view;
+	const char *stack = x->request->name;
+	const struct stack_version *good =
+		stack_good_version(before, stack, stack_version_find(before, stack, 0));
+	size_t excess = record->conclusions.n + 1 - LIMIT_STACK_VERSIONS, kept = 0;
+	struct err e = ERR_INIT;
+
+	c.view = x->view;
+	c.raised = NULL;
+	if (good && good->number <= record->conclusions.v[excess - 1].number &&
+	    control_feature_need(&c, FEATURE_SAFE_UPDATES, "keeping a good version", &e) < 0)
+		good = NULL;
+	LIST_EACH (at, &record->conclusions) {
+		if (!excess || (good && at->number - good->number <= 1)) {
+			record->conclusions.v[kept++] = *at;
+			continue;
+		}
+		excess--;
+		record->oldest = MAX_OF(record->oldest, at->number + 1);
+		changes_delete(c.out, &stack_version_find(before, stack, at->number)->o);
+		table_done(&stack_conclusion_table, at);
+	}
+	record->conclusions.n = kept;
+}
+
+/* Makes `v` the current version. `adopted` is a new version before it, or NULL. */
+static void record_advance(struct stack_change *x, const struct stack_version *adopted,
+			   const struct stack_version *v)
+{
+	struct control *c = x->control;
+	const char *stack = x->request->name;
 	const struct stack_record *old = store_stack(c->view, stack);
 	struct stack_record *record =
 		old ? object_clone(&old->o) : object_new(KIND_STACK, stack, c->now_ns);
 
-	record->current = number;
-	if (!old) {
-		record->oldest = 1;
-		changes_create(c->out, &record->o);
-		return;
+	LIST_EACH (at, &record->conclusions)
+		table_done(&stack_conclusion_table, at);
+	record->conclusions.n = 0;
+	for (const struct stack_version *at = stack_version_after(c->view, stack, 0), *next; at;
+	     at = next) {
+		next = stack_version_after(c->view, stack, at->number);
+		stack_version_conclude(c->view, stack, at,
+				       next      ? next
+				       : adopted ? adopted
+						 : v,
+				       LIST_ADD(&record->conclusions));
 	}
-	for (; record->oldest + LIMIT_STACK_VERSIONS <= number; record->oldest++)
-		changes_delete(c->out, &stack_version_find(c->view, stack, record->oldest)->o);
+	if (adopted)
+		stack_version_conclude(c->view, stack, adopted, v, LIST_ADD(&record->conclusions));
+	record->current = v->number;
+	record->oldest = MAX_OF(record->oldest, 1);
+	record_guard_set(x, record, x->request->rollback_on_failure && v->number > 1);
+	if (record->conclusions.n >= LIMIT_STACK_VERSIONS)
+		record_trim(x, record);
+	if (old)
+		changes_update(c->out, &old->o, &record->o, c->now_ns);
+	else
+		changes_create(c->out, &record->o);
+}
+
+int control_stack_disarm(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct stack_record *old = store_stack(c->view, str_or_empty(r->id));
+	struct stack_record *record;
+
+	if (!old || old->o.version.index != r->version)
+		return err_set(e, -ESTALE, "stack %s has changed meanwhile", str_or_empty(r->id));
+	record = object_clone(&old->o);
+	table_free(&caller_table, TAKE_PTR(record->guard));
+	str_set(&record->refusal, r->target);
 	changes_update(c->out, &old->o, &record->o, c->now_ns);
+	return 0;
 }
 
 static struct stack_version *version_new(const struct stack_change *x, uint64_t number)
@@ -151,30 +256,79 @@ static void adopted_members_add(const struct store *view, const char *stack,
 	}
 }
 
-/* Stores the state of a stack that has services but no record as version 1. May return NULL. */
-static const struct stack_version *version_adopt(struct stack_change *x)
+/*
+ * Returns whether the running service `s` belongs into the adopted version. One that `current` does
+ * not list is left out, unless another client has added it and the request now deploys over it.
+ */
+static bool service_is_adopted(const struct stack_change *x, const struct stack_version *current,
+			       const struct strset *listed, const struct service *s)
+{
+	return !current || strset_has(listed, s->spec.name, strlen(s->spec.name)) ||
+	       (!strs_has(&current->unlisted, s->spec.name) &&
+		stack_visible(x, KIND_SERVICE, s->spec.name) != s);
+}
+
+/* Returns whether `v`, which has the running services, has something to return to. */
+static bool adoption_is_due(const struct stack_change *x, const struct stack_version *current,
+			    const struct stack_version *v)
+{
+	const struct store *view = x->control->view;
+	bool differs = current && v->content.services.n != current->content.services.n;
+
+	if (!current || stack_tasks_have_drifted(view, x->request->name, current))
+		return true;
+	if (x->target || stack_version_result(view, x->request->name, current) > STACK_UNKNOWN)
+		return false;
+	LIST_EACH (spec, &current->content.services) {
+		const struct service *s = stack_service_before(x, spec->name);
+		struct service_spec declared = {0};
+
+		if (s)
+			stack_service_declared(view, s, &declared);
+		differs = differs || !table_equal(&service_spec_table, spec, &declared);
+		table_done(&service_spec_table, &declared);
+	}
+	return differs;
+}
+
+/*
+ * Returns a new version with what other clients have deployed since `current`, which is NULL if the
+ * stack has no record. Returns NULL if there is nothing to store.
+ */
+static struct stack_version *version_adopt(struct stack_change *x,
+					   const struct stack_version *current)
 {
 	const struct store *before = x->control->view;
-	struct stack_version *v = version_new(x, 1);
+	struct stack_version *v = version_new(x, current ? current->number + 1 : 1);
 	const char *stack = x->request->name;
 	auto_strset used = {0};
+	auto_strset listed = {0};
 	const struct service *s;
 	struct store_search w;
+	bool due;
 
+	if (current)
+		stack_service_names_add(&current->content, &listed);
 	stack_members_start(&w, before, KIND_SERVICE, stack);
 	while ((s = stack_members_next(&w, stack))) {
+		if (!service_is_adopted(x, current, &listed, s)) {
+			strs_add(&v->unlisted, s->spec.name);
+			continue;
+		}
+		if (current && strs_has(&current->content.awaited, s->spec.name))
+			strs_add(&v->content.awaited, s->spec.name);
 		stack_service_declared(before, s, LIST_ADD(&v->content.services));
 		LIST_EACH (a, &s->spec.task.networks)
 			(void)strset_add(&used, a->target, strlen(a->target));
 		LIST_EACH (ref, &s->spec.task.container->configs)
 			(void)strset_add(&used, ref->id, strlen(ref->id));
 	}
-	adopted_members_add(before, stack, &used, &v->content);
-	if (v->content.services.n && content_fits(&v->content, LIMIT_STACK_VERSION)) {
-		changes_create(x->control->out, &v->o);
+	due = v->content.services.n && adoption_is_due(x, current, v);
+	if (due)
+		adopted_members_add(before, stack, &used, &v->content);
+	if (due && content_fits(&v->content, LIMIT_STACK_VERSION))
 		return v;
-	}
-	if (v->content.services.n)
+	if (due)
 		stack_note_add(x, KIND_STACK, stack, NULL, 0,
 			       "this deployment cannot be rolled back, because the previous state "
 			       "of stack %s exceeds %u KiB",
@@ -202,37 +356,56 @@ static void version_logins_save(const struct stack_change *x, const struct stack
 	}
 }
 
-void stack_version_record(struct stack_change *x)
+/* Adds `v` to the changes, with what it keeps about its predecessor `current`, which may be NULL.
+ */
+static void version_store(const struct stack_change *x, const struct stack_version *current,
+			  struct stack_version *v)
 {
-	struct control *c = x->control;
-	const char *stack = x->request->name;
-	const struct stack_version *stored = stack_version_find(c->view, stack, 0);
-	const struct stack_version *current = stored ? stored : version_adopt(x);
-	uint64_t number = current ? current->number + 1 : 1;
-	struct stack_version *v = version_new(x, number);
-
-	version_content_fill(x, v);
-	version_content_limit(x, &v->content);
-	if (!version_is_new(x, stored, v)) {
-		x->result->version = number - 1;
-		object_free(&v->o);
-		return;
-	}
-	x->result->version = number;
-	v->caller = control_history_caller(x->caller);
-	v->restores = x->target ? x->target->number : 0;
 	for (size_t i = 0; current && i < current->content.services.n; i++) {
 		const struct service_spec *spec = &current->content.services.v[i];
-		const struct image_pins *pins = stack_version_pins(c->view, stack, current, spec);
+		const struct image_pins pins =
+			stack_version_pins(x->control->view, x->request->name, current, spec);
 
-		if (pins->all.n)
+		if (pins.all.n)
 			table_copy(&image_pins_table, MAP_PUT(&v->previous_images, spec->name),
-				   pins);
+				   &pins);
 	}
 	if (current)
 		version_logins_save(x, current, v);
-	changes_create(c->out, &v->o);
-	record_advance(c, stack, number);
+	changes_create(x->control->out, &v->o);
+}
+
+void stack_version_record(struct stack_change *x)
+{
+	const char *stack = x->request->name;
+	const struct stack_version *current = stack_version_find(x->control->view, stack, 0);
+	struct stack_version wanted = {0}, *adopted, *v;
+
+	version_content_fill(x, &wanted);
+	version_content_limit(x, &wanted.content);
+	if (!version_is_new(x, current, &wanted.content)) {
+		x->result->version = current->number;
+		record_retry(x, current);
+		table_done(&stack_version_table, &wanted);
+		return;
+	}
+	adopted = version_adopt(x, current);
+	if (adopted) {
+		version_store(x, current, adopted);
+		current = adopted;
+	}
+	v = version_new(x, current ? current->number + 1 : 1);
+	v->content = wanted.content;
+	v->unlisted = wanted.unlisted;
+	v->caller = control_history_caller(x->caller);
+	v->restores = x->target ? x->target->number : 0;
+	v->automatic = x->request->guarded != 0;
+	version_store(x, current, v);
+	record_advance(x, adopted, v);
+	if (x->request->rollback_on_failure && !current)
+		stack_note_add(x, KIND_STACK, stack, NULL, 0,
+			       "stack %s is new, so a failure will not be rolled back", stack);
+	x->result->version = v->number;
 	x->result->changed = true;
 }
 
@@ -242,8 +415,9 @@ void stack_record_delete(struct control *c, const char *stack)
 
 	if (!record)
 		return;
-	for (uint64_t number = record->oldest; number <= record->current; number++)
-		changes_delete(c->out, &stack_version_find(c->view, stack, number)->o);
+	for (const struct stack_version *v = stack_version_after(c->view, stack, 0); v;
+	     v = stack_version_after(c->view, stack, v->number))
+		changes_delete(c->out, &v->o);
 	changes_delete(c->out, &record->o);
 }
 

@@ -175,8 +175,7 @@ static void call_tags_finish(struct world_timer *t)
 	struct manager_call *c = container_of(t, struct manager_call, timer);
 	struct err e = ERR_INIT;
 
-	c->request->stack->tags = tag_check_end(TAKE_PTR(c->tags));
-	if (c->request->stack->tags == STACK_TAGS_UNCHECKED) {
+	if (!tag_check_apply(TAKE_PTR(c->tags), c->request->stack, c->answer.stack)) {
 		call_end(c, 0, NULL);
 		return;
 	}
@@ -204,6 +203,7 @@ static void call_executed(struct manager_call *c, int status, const struct err *
 	c->state = CALL_TAGS;
 	c->tags = xcalloc(1, sizeof *c->tags);
 	*c->tags = (struct tag_check){.done = call_tags_checked, .arg = c};
+	c->tags->result = c->request->stack ? NULL : c->answer.stack;
 	c->timer.fire = call_tags_finish;
 	world_timer_start(m->config.world, &c->timer, LIMIT_STACK_TAGS_MS);
 	if (m->closing)

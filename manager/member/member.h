@@ -24,8 +24,9 @@ struct services {
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
 	struct usage *usage;
-	struct notifier *notifier; /* manager.c opens and closes these two */
+	struct notifier *notifier; /* manager.c opens and closes these three */
 	struct issuer *issuer;
+	struct stack_guard *guard;
 };
 
 /*

@@ -12,9 +12,10 @@
 
 /* The waiting call and the jobs that resolve the tags share it. The last of them frees it. */
 struct tag_check {
-	unsigned pending;        /* jobs */
-	enum stack_tags found;   /* it stays STACK_TAGS_UNCHECKED if no tag has moved */
-	void (*done)(void *arg); /* NULL once the call has stopped waiting */
+	unsigned pending;            /* jobs */
+	enum stack_tags found;       /* it stays STACK_TAGS_UNCHECKED if no tag has moved */
+	struct stack_result *result; /* if set, it gets the findings */
+	void (*done)(void *arg);     /* NULL once the call has stopped waiting */
 	void *arg;
 };
 
@@ -37,8 +38,21 @@ static inline enum stack_tags tag_check_end(struct tag_check *check)
 	enum stack_tags found = check->found;
 
 	check->done = NULL;
+	check->result = NULL;
 	if (check->pending)
 		return found == STACK_TAGS_MOVED ? found : STACK_TAGS_UNKNOWN;
 	free(check);
 	return found;
+}
+
+/* Stops waiting. Returns whether the request, which is NULL for a mere check, must run again. */
+static inline bool tag_check_apply(struct tag_check *check, struct stack_request *request,
+				   const struct stack_result *result)
+{
+	enum stack_tags found = tag_check_end(check);
+
+	if (!request || (found == STACK_TAGS_UNCHECKED && !result->changed))
+		return false;
+	request->tags = found == STACK_TAGS_UNCHECKED ? STACK_TAGS_UNKNOWN : found;
+	return true;
 }

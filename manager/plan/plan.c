@@ -11,6 +11,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/member/member.h"
 #include "manager/plan/plan_impl.h"
 #include "model/wire/stack_request.h"
 
@@ -67,6 +68,8 @@ void plan_free(struct plan *p)
 {
 	if (!p)
 		return;
+	manager_cancel(p->call);
+	strmap_done(&p->checked);
 	if (p->world)
 		world_timer_stop(p->world, &p->timer);
 	for (size_t i = 0; i < PLAN_CONTROLLERS; i++)
@@ -331,5 +334,5 @@ void plan_run(struct plan *p, const struct world *world, void (*done)(void *arg)
 	p->done = done;
 	p->done_arg = arg;
 	p->timer.fire = plan_on_timer;
-	world_timer_start(world, &p->timer, 0);
+	plan_tags_resolve(p);
 }

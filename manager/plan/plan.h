@@ -11,6 +11,7 @@
 #include "manager/world/world.h"
 #include "model/wire/plan.h"
 
+struct manager;
 struct plan;
 
 /* Creates a plan from the store. Returns -EAGAIN if LIMIT_PLANS plans already exist. */
@@ -20,6 +21,8 @@ void plan_free(struct plan *p);
 
 /* Makes all further requests those of this caller, whose permissions then apply. It is copied. */
 void plan_set_caller(struct plan *p, const struct caller *caller);
+/* Lets plan_run() ask the leader whether the tags of the planned services have moved. */
+void plan_set_manager(struct plan *p, struct manager *m);
 /* Applies a request to the copy. Returns the error that the real request would. */
 int plan_request(struct plan *p, const struct control_request *r, struct err *e);
 /* Applies a whole stack: creates missing objects, and creates, updates or removes services. */

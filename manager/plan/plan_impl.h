@@ -32,6 +32,12 @@ struct plan {
 	bool complete; /* the simulation has converged */
 	const struct world *world;
 	struct world_timer timer;
+	struct manager *manager;   /* may be NULL */
+	struct manager_call *call; /* resolves the tags */
+	struct strmap checked;     /* the IDs of the services, by the templates that it resolves */
 	void (*done)(void *arg);
 	void *done_arg;
 };
+
+/* Applies the builds that the planned services would get, and then starts the timer. */
+void plan_tags_resolve(struct plan *p);

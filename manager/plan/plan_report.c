@@ -1,6 +1,7 @@
 /*
  * A plan's report, which compares each service's wanted tasks before and after, by position.
  */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "manager/plan/plan_impl.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_history.h"
+#include "manager/rules/service_images.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/spec_diff.h"
 
@@ -129,8 +131,30 @@ static const char *action_of(const struct service *old, const struct service *cu
 	return old->spec_version == cur->spec_version ? "none" : "update";
 }
 
+/* Returns the number of a version with the build of `to` that a rollback has replaced, or 0. */
+static uint64_t rejected_version(const struct plan *p, const struct service_version *from,
+				 const struct service_version *to)
+{
+	const char *image = str_or_empty(to->image);
+	const struct service_version *v;
+	bool rejected = version_is_rollback(&from->origin);
+
+	if (strcmp(str_or_empty(from->image), image) == 0 &&
+	    !image_pins_differ(&from->images, &to->images))
+		return 0;
+	for (uint64_t n = from->origin.number - 1;
+	     (v = service_version_find(p->before, from->service, n)); n--) {
+		if (strcmp(str_or_empty(v->image), image) == 0 &&
+		    (v->images.all.n || !to->images.all.n) &&
+		    !image_pins_differ(&v->images, &to->images))
+			return rejected ? n : 0;
+		rejected = version_is_rollback(&v->origin);
+	}
+	return 0;
+}
+
 static void changes_report(const struct plan *p, const struct service *old, const char *id,
-			   struct plan_service *ret)
+			   struct plan_service *ret, struct strs *warnings)
 {
 	const struct service *cur = store_service(p->requested, id);
 	struct service_version from = {0}, to;
@@ -143,6 +167,11 @@ static void changes_report(const struct plan *p, const struct service *old, cons
 		spec_diff(from.spec, to.spec, &ret->changes);
 		spec_diff_pins(&from.images, &to.images, &ret->changes);
 	}
+	if (old && rejected_version(p, &from, &to))
+		*LIST_ADD(warnings) =
+			xasprintf("service %s returns to the image of its version %" PRIu64
+				  ", which was rolled back",
+				  old->spec.name, rejected_version(p, &from, &to));
 	if (!to.images.all.n && strcmp(str_or_empty(from.image), str_or_empty(to.image)) != 0)
 		str_set(&ret->image, to.image);
 }
@@ -162,7 +191,7 @@ static void service_report(const struct plan *p, const char *id, struct plan_rep
 		row->update_state = xstrdup(update_state_name(newer->update_status->state));
 		str_set(&row->message, newer->update_status->message);
 	}
-	changes_report(p, old, id, row);
+	changes_report(p, old, id, row, &ret->warnings);
 	tasks_report(p, false, id, row, remaining, &ret->truncated);
 	tasks_report(p, true, id, row, remaining, &ret->truncated);
 }

@@ -255,6 +255,7 @@ void service_history_begin(const struct store *view, struct service *s,
 {
 	version_origin_set(s, 1, cause);
 	s->origin->template_version = store_version(view); /* that of its first template */
+	s->origin->index = store_version(view);
 }
 
 void service_history_record(const struct store *view, const struct service *old, struct service *s,
@@ -276,6 +277,9 @@ void service_history_record(const struct store *view, const struct service *old,
 	version_conclude(&was, s, cause->rollback, replaced);
 	changes_create(out, &replaced->o);
 	version_origin_set(s, was.origin.number + 1, cause);
+	s->origin->index = store_version(view);
+	s->origin->rollback = cause->rollback;
+	service_rejected_update(view, old, s);
 	if (cause->rollback)
 		s->origin->restores = cause->restores ? cause->restores : version_like(view, s);
 	good = version_is_good(replaced) ? NULL : service_version_good(view, s);

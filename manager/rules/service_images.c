@@ -5,7 +5,9 @@
 
 #include <string.h>
 
+#include "base/limits/swarm/report.h"
 #include "base/mem.h"
+#include "manager/rules/service_history.h"
 
 static const char *images_name(const struct task_spec *spec)
 {
@@ -113,6 +115,88 @@ void service_image_revision_set(const struct store *view, const struct service *
 	}
 	if (stale)
 		spec->image_revision = service_image_revision_next(view, s);
+}
+
+bool image_pins_differ(const struct image_pins *a, const struct image_pins *b)
+{
+	LIST_EACH (pin, &a->all) {
+		const struct image_pin *other = image_pins_find(b, str_or_empty(pin->platform));
+
+		if (other && !image_pin_same(pin, other))
+			return true;
+	}
+	return false;
+}
+
+void task_image_copy(struct task_spec *to, const struct task_spec *from)
+{
+	struct placement placement = {0}, *replaced = to->placement;
+
+	str_set(&to->container->image, from->container->image);
+	if (replaced)
+		placement = *replaced; /* shallow copy */
+	placement.platforms.v = from->placement ? from->placement->platforms.v : NULL;
+	placement.platforms.n = from->placement ? from->placement->platforms.n : 0;
+	to->placement = table_dup(&placement_table, &placement);
+	table_free(&placement_table, replaced);
+}
+
+const struct image_pins *service_rejected(const struct service *s, const char *image)
+{
+	const struct image_pins *all = s->origin ? &s->origin->rejected : NULL;
+
+	return all && all->all.n && image_tags_equal(all->image, image) ? all : NULL;
+}
+
+/* Replaces an entry for the same build, or else the oldest one if the list is full. */
+static void rejected_add(struct image_pins *all, const struct image_pin *pin, int64_t now_ns)
+{
+	struct image_pin *at = NULL;
+
+	LIST_EACH (other, &all->all)
+		if (all->all.n >= LIMIT_IMAGE_PINS && (!at || other->tagged_ns < at->tagged_ns))
+			at = other;
+	LIST_EACH (other, &all->all)
+		if (image_pin_same(other, pin))
+			at = other;
+	at = at ? at : LIST_ADD(&all->all);
+	table_done(&image_pin_table, at);
+	table_copy(&image_pin_table, at, pin);
+	at->tagged_ns = now_ns;
+}
+
+void service_rejected_update(const struct store *view, const struct service *old, struct service *s)
+{
+	const struct template *t = store_template(view, old->o.id, old->template_version);
+	const char *from = images_name(&old->spec.task), *to = images_name(&s->spec.task);
+	struct image_pins *all = &s->origin->rejected;
+	bool rollback = s->origin->rollback;
+	bool same_tag = image_tags_equal(from, to), same = strcmp(from, to) == 0;
+
+	/* Another digest under the same tag means that the tag has moved. */
+	if (old->origin && (!same_tag || (service_rejected(old, to) && (rollback || same))))
+		table_copy(&image_pins_table, all, &old->origin->rejected);
+	if (!rollback || !same_tag || old->template_version == s->template_version)
+		return;
+	str_set(&all->image, to);
+	if (strchr(from, '@') && !same)
+		rejected_add(all, &(struct image_pin){.digest = strchr(from, '@') + 1},
+			     s->origin->at);
+	for (size_t i = 0; t && i < t->images.all.n; i++)
+		rejected_add(all, &t->images.all.v[i], s->origin->at);
+}
+
+const struct image_pin *service_pin_before(const struct store *view, const struct service *s,
+					   const char *image, const char *platform)
+{
+	uint64_t number = s->origin ? s->origin->number : 0;
+	const struct image_pin *pin = NULL;
+	const struct service_version *v;
+
+	while (!pin && number && (v = service_version_find(view, s->o.id, --number)) &&
+	       strcmp(str_or_empty(v->image), image) == 0)
+		pin = image_pins_find(&v->images, platform);
+	return pin;
 }
 
 static void images_add(struct strmap *to, const struct task_spec *spec,

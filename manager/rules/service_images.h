@@ -3,7 +3,10 @@
  *
  * Two task specifications are *compatible* if they differ only in placement and registry
  * credentials. Such a change keeps running tasks, so compatible templates have the same pins. Any
- * other change starts without pins, and the tag is resolved again. Pure.
+ * other change starts without pins, and the tag is resolved again.
+ *
+ * A build that a rollback has replaced is *rejected*. While the tag still names it, the service
+ * keeps the build that the rollback restored. These functions are pure.
  */
 #pragma once
 
@@ -25,6 +28,20 @@ uint64_t service_image_revision_next(const struct store *view, const struct serv
 /* Sets the image revision of a specification with which a user updates `s`. */
 void service_image_revision_set(const struct store *view, const struct service *s,
 				struct task_spec *spec);
+
+/* Returns whether both have a pin for one platform, and those name different images. */
+bool image_pins_differ(const struct image_pins *a, const struct image_pins *b);
+/* Gives `to` the image reference and the platforms of `from`. */
+void task_image_copy(struct task_spec *to, const struct task_spec *from);
+
+/* Sets the rejected builds of `s`, which has just got a new version in place of that of `old`. */
+void service_rejected_update(const struct store *view, const struct service *old,
+			     struct service *s);
+/* Returns the rejected builds of the tag of `image`, which may have a digest, or NULL. */
+const struct image_pins *service_rejected(const struct service *s, const char *image);
+/* Returns the latest pin that earlier versions had since the service was given `image`, or NULL. */
+const struct image_pin *service_pin_before(const struct store *view, const struct service *s,
+					   const char *image, const char *platform);
 
 /* Adds the names and IDs of the images that services run or can roll back to. */
 void service_images_in_use(const struct store *view, struct strmap *ret);

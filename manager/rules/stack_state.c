@@ -29,6 +29,37 @@ const struct stack_version *stack_version_find(const struct store *s, const char
 	return (const struct stack_version *)store_get(s, KIND_STACK_VERSION, id);
 }
 
+const struct stack_version *stack_version_before(const struct store *s, const char *stack,
+						 uint64_t number)
+{
+	const struct stack_record *record = store_stack(s, stack);
+	uint64_t found = 0;
+
+	if (!record)
+		return NULL;
+	if (number > record->oldest)
+		return stack_version_find(s, stack, MIN_OF(number - 1, record->current));
+	LIST_EACH (c, &record->conclusions)
+		if (c->number < number)
+			found = c->number;
+	return found ? stack_version_find(s, stack, found) : NULL;
+}
+
+const struct stack_version *stack_version_after(const struct store *s, const char *stack,
+						uint64_t number)
+{
+	const struct stack_record *record = store_stack(s, stack);
+	const struct stack_version *v;
+
+	if (!record)
+		return NULL;
+	LIST_EACH (c, &record->conclusions)
+		if (c->number > number && c->number < record->oldest &&
+		    (v = stack_version_find(s, stack, c->number)))
+			return v;
+	return stack_version_find(s, stack, MAX_OF(number + 1, record->oldest));
+}
+
 const char *stack_of_member(const struct object *o)
 {
 	const struct service *service = (const struct service *)o;
@@ -62,6 +93,14 @@ const void *stack_members_next(struct store_search *w, const char *stack)
 			break;
 	}
 	return o;
+}
+
+const struct service *stack_service_find(const struct store *s, const char *stack, const char *name)
+{
+	const struct object *o = store_named(s, KIND_SERVICE, name);
+
+	return o && strcmp(str_or_empty(stack_of_member(o)), stack) == 0 ? (const struct service *)o
+									 : NULL;
 }
 
 bool stack_has_members(const struct store *s, const char *stack, const struct object *except)

@@ -12,6 +12,11 @@
 /* Returns a stored version, or NULL. The number 0 means the current one. */
 const struct stack_version *stack_version_find(const struct store *s, const char *stack,
 					       uint64_t number);
+/* Return the nearest stored version below or above `number`, or NULL. */
+const struct stack_version *stack_version_before(const struct store *s, const char *stack,
+						 uint64_t number);
+const struct stack_version *stack_version_after(const struct store *s, const char *stack,
+						uint64_t number);
 
 /*
  * Returns the stack of which `o` is a member, or NULL. One-off jobs and objects that are superseded
@@ -22,6 +27,9 @@ const char *stack_of_member(const struct object *o);
 void stack_members_start(struct store_search *w, const struct store *s, enum object_kind kind,
 			 const char *stack);
 const void *stack_members_next(struct store_search *w, const char *stack);
+/* Returns the stack's service with this name, or NULL. */
+const struct service *stack_service_find(const struct store *s, const char *stack,
+					 const char *name);
 /* Returns whether the stack has a member other than `except`, which may be NULL. */
 bool stack_has_members(const struct store *s, const char *stack, const struct object *except);
 

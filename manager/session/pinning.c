@@ -180,10 +180,20 @@ static const struct image_pin *pin_previous(const struct store *store, const str
 	const struct image_pin *own = image_pins_find(&t->images, platform);
 	const struct service *s = store_service(store, t->service);
 
+	if (!own && s && service_rejected(s, t->spec.container->image))
+		return service_pin_before(store, s, t->spec.container->image, platform);
 	if (own || !s ||
 	    strcmp(str_or_empty(s->previous_images.image), t->spec.container->image) != 0)
 		return own;
 	return image_pins_find(&s->previous_images, platform);
+}
+
+static const struct image_pins *template_rejected(const struct store *store,
+						  const struct template *t)
+{
+	const struct service *s = store_service(store, t->service);
+
+	return s ? service_rejected(s, t->spec.container->image) : NULL;
 }
 
 /* Returns the job, which may be new, or NULL if there are too many. */
@@ -217,6 +227,8 @@ static struct pin_job *pin_job_get(struct pinning *p, const struct template *t,
 		.previous = table_dup(&image_pin_table, pin_previous(store, t, platform)),
 		.managers_only = !check,
 		.registry_first = !share_is_allowed(&t->spec.container->labels)};
+	if (template_rejected(store, t))
+		table_copy(&image_pins_table, &j->resolution.rejected, template_rejected(store, t));
 	unpinned = check ? NULL : unpinned_task_find(store, t, platform, &any);
 	if (unpinned) {
 		j->resolution.task = xstrdup(unpinned->o.id);
@@ -342,6 +354,22 @@ static void sharers_release(struct pin_job *j)
 
 /* Steps */
 
+static void pin_job_report(struct pin_job *j)
+{
+	const struct resolution *r = &j->resolution;
+	bool moved = resolution_moved(r);
+
+	if (j->reports_to->result) {
+		struct tag_finding *f = LIST_ADD(&j->reports_to->result->findings);
+
+		*f = (struct tag_finding){.template = xstrdup(j->template), .moved = moved};
+		table_copy(&image_pin_table, &f->pin, moved ? r->result : r->previous);
+	}
+	tag_check_report(TAKE_PTR(j->reports_to), moved         ? STACK_TAGS_MOVED
+						  : r->withheld ? STACK_TAGS_REJECTED
+								: STACK_TAGS_UNCHECKED);
+}
+
 /* Returns true when the job has finished. */
 static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 {
@@ -355,9 +383,7 @@ static bool pin_job_step(struct pin_job *j, uint64_t now_ms)
 	if (!resolved)
 		return !t;
 	if (j->reports_to) {
-		tag_check_report(TAKE_PTR(j->reports_to), resolution_moved(&j->resolution)
-								  ? STACK_TAGS_MOVED
-								  : STACK_TAGS_UNCHECKED);
+		pin_job_report(j);
 		return true;
 	}
 	if (!j->finished && (j->check || j->resolution.result)) {
@@ -457,13 +483,15 @@ static bool tag_is_being_checked(struct pinning *p, const struct tag_check *chec
 	const struct container_spec *c = t->spec.container;
 	const struct pin_job *j;
 
+	if (check->result || template_rejected(manager_store(p->manager), t))
+		return false;
 	DL_FOREACH (p->jobs, j) {
 		const struct resolution *r = &j->resolution;
 		const struct bytes *auth;
 
 		if (j->reports_to != check || strcmp(j->image, c->image) != 0 ||
 		    strcmp(r->platform, pin->platform) != 0 || !image_pin_same(r->previous, pin) ||
-		    r->registry_first == share_is_allowed(&c->labels))
+		    r->registry_first == share_is_allowed(&c->labels) || r->rejected.all.n)
 			continue;
 		auth = &template_with_tag(p, j->template)->spec.container->registry_auth;
 		if (auth->n == c->registry_auth.n &&

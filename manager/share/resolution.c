@@ -13,6 +13,7 @@
 void resolution_done(struct resolution *r)
 {
 	table_free(&image_pin_table, r->previous);
+	table_done(&image_pins_table, &r->rejected);
 	table_free(&image_pin_table, r->result);
 	table_free(&image_pin_table, r->best);
 	idset_done(&r->waiting);
@@ -23,9 +24,22 @@ void resolution_done(struct resolution *r)
 	free(r->task_node);
 }
 
+/* Building, loading, pulling or tagging a rejected build again asks for it. */
+static bool result_is_rejected(const struct resolution *r, const struct image_pin *result)
+{
+	const struct image_pin *local = r->best && image_pin_same(r->best, result) ? r->best : NULL;
+
+	LIST_EACH (pin, &r->rejected.all)
+		if (image_pin_same(pin, result) || (local && image_pin_same(pin, local)))
+			return !local || local->tagged_ns <= pin->tagged_ns;
+	return false;
+}
+
 void resolution_finish(struct resolution *r, const struct image_pin *result)
 {
-	r->result = table_dup(&image_pin_table, result);
+	r->withheld = result && r->previous && !image_pin_same(result, r->previous) &&
+		      result_is_rejected(r, result);
+	r->result = table_dup(&image_pin_table, r->withheld ? r->previous : result);
 	r->phase = RESOLUTION_DONE;
 }
 

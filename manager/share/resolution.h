@@ -36,6 +36,7 @@ struct resolution {
 	const char *leader; /* the leader's node ID */
 	char *platform;
 	struct image_pin *previous; /* what the tag was last resolved to, or NULL */
+	struct image_pins rejected; /* builds that yield to `previous`, unless tagged again */
 	char *task, *task_node;     /* a task that already runs without a pin, or NULL */
 	struct idset waiting;       /* nodes with a task that needs the result; may grow */
 	bool managers_only;  /* give up unless a manager has loaded the image; may be cleared */
@@ -43,6 +44,7 @@ struct resolution {
 
 	enum resolution_phase phase;
 	struct image_pin *result; /* set when done; NULL if the tag was not found */
+	bool withheld;            /* the tag names a rejected build, so `result` is `previous` */
 
 	/* Private. */
 	struct idset surveyed, inspecting; /* nodes whose response is outstanding */

@@ -7,8 +7,10 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "model/service/depends.h"
 #include "model/service/deployment_rules.h"
 #include "model/service/schedule.h"
+#include "model/swarm/version.h"
 #include "model/value/labels.h"
 
 void verdict_begin(struct verdict *v, const struct service *before, const struct service_spec *sent)
@@ -25,8 +27,38 @@ void verdict_begin(struct verdict *v, const struct service *before, const struct
 		v->deployment = before->deployment->version;
 }
 
+void verdict_begin_stack(struct verdict *v, const struct service *before, bool unchanged)
+{
+	const struct deployment *d = before ? before->deployment : NULL;
+
+	v->of_stack = true;
+	v->unchanged = unchanged && d && d->state == DEPLOYMENT_SUCCEEDED;
+	if (d && d->state == DEPLOYMENT_FAILED &&
+	    (update_is_paused(before->update_status) || (unchanged && !d->rolled_back))) {
+		v->deployment = d->version;
+		v->before.update_ran = true;
+	}
+}
+
+bool verdict_waits_for(const struct verdict *v, const char *service)
+{
+	return v->spec && !v->most_ready && strs_has(&v->dependencies, service);
+}
+
+static void verdict_dependencies_read(struct verdict *v, const struct service_spec *spec)
+{
+	struct depends all = {0};
+
+	if (depends_read(spec, &all, NULL) < 0)
+		return;
+	LIST_EACH (d, &all)
+		strs_add(&v->dependencies, d->service);
+	depends_done(&all);
+}
+
 void verdict_done(struct verdict *v)
 {
+	strs_done(&v->dependencies);
 	free(v->positions.v);
 	free(v->message);
 	free(v->task);
@@ -217,14 +249,23 @@ static bool verdict_deployment_follow(struct verdict *v, const struct verdict_in
 	return true;
 }
 
-/* Compares settings that the managers store exactly as they were sent. */
-static bool verdict_was_sent(const struct container_spec *a, const struct container_spec *b)
+/* Compares what the managers store as it was sent. In a stack, they may keep a tag's digest. */
+static bool verdict_was_sent(const struct verdict *v, const struct container_spec *b)
 {
-	return !a || !b ||
-	       table_equal(
-		       &container_spec_table,
-		       &(struct container_spec){.image = a->image, .args = a->args, .env = a->env},
-		       &(struct container_spec){.image = b->image, .args = b->args, .env = b->env});
+	const struct container_spec *a = v->sent->task.container;
+
+	if (!a || !b)
+		return true;
+	return table_equal(
+		&container_spec_table,
+		&(struct container_spec){
+			.image = v->of_stack && image_tags_equal(str_or_empty(a->image),
+								 str_or_empty(b->image))
+					 ? b->image
+					 : a->image,
+			.args = a->args,
+			.env = a->env},
+		&(struct container_spec){.image = b->image, .args = b->args, .env = b->env});
 }
 
 static bool verdict_is_superseded(struct verdict *v, const struct verdict_input *in)
@@ -237,8 +278,10 @@ static bool verdict_is_superseded(struct verdict *v, const struct verdict_input 
 		       service_replicas(v->sent) != service_replicas(&s->spec);
 	if (!verdict_deployment_follow(v, in))
 		return true;
-	if (!v->spec && !in->image_check)
+	if (!v->spec && !in->image_check) {
 		v->spec = table_dup(&task_spec_table, &s->spec.task);
+		verdict_dependencies_read(v, &s->spec);
+	}
 	if (verdict_is_undone(v, u) || (s->deployment && s->deployment->version == v->deployment &&
 					s->deployment->rolled_back))
 		return false;
@@ -247,7 +290,7 @@ static bool verdict_is_superseded(struct verdict *v, const struct verdict_input 
 			return true;
 		v->update_started = u->started;
 	}
-	return (v->sent && !verdict_was_sent(v->sent->task.container, s->spec.task.container)) ||
+	return (v->sent && !verdict_was_sent(v, s->spec.task.container)) ||
 	       (v->spec && !table_equal(&task_spec_table, v->spec, &s->spec.task));
 }
 
@@ -368,7 +411,7 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 	/* Scaling does not wait for an update that keeps replacing tasks. */
 	if (update_is_in_progress(s->update_status) && !service_canary(s))
 		return VERDICT_SUCCEEDED;
-	return v->job || !v->stable_in ? VERDICT_SUCCEEDED : VERDICT_WAIT;
+	return v->job || v->unchanged || !v->stable_in ? VERDICT_SUCCEEDED : VERDICT_WAIT;
 }
 
 /* Returns true if a new task has reported a growing download since the last call. */

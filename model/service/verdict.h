@@ -65,6 +65,8 @@ struct verdict {
 	struct deployment *failed; /* the managers' record of the failure, or NULL */
 
 	struct verdict_before before;
+	bool of_stack, unchanged; /* see verdict_begin_stack() */
+	struct strs dependencies;
 	struct service_spec *sent;
 	struct task_spec *spec; /* as stored by the change */
 	uint64_t deployment;    /* the version of the one that is followed, or 0 */
@@ -83,5 +85,12 @@ struct verdict {
  */
 void verdict_begin(struct verdict *v, const struct service *before,
 		   const struct service_spec *sent);
+/*
+ * Marks the change as a part of a stack's deployment, which resumes no paused update. Call it after
+ * verdict_begin(). A service that the deployment has left `unchanged` gets its earlier verdict.
+ */
+void verdict_begin_stack(struct verdict *v, const struct service *before, bool unchanged);
+/* Returns whether the service has no new task yet, and depends on the one with this name. */
+bool verdict_waits_for(const struct verdict *v, const char *service);
 enum verdict_result verdict_take(struct verdict *v, const struct verdict_input *in);
 void verdict_done(struct verdict *v);

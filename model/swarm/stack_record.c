@@ -24,11 +24,27 @@ static const struct field stack_content_fields[] = {
 #undef T
 TABLE_DEFINE(stack_content, stack_content_fields, TABLE_REST(stack_content));
 
+const char *const stack_version_result_names[] = {"succeeded",  "unknown", "progressing", "holding",
+						  "superseded", "failed",  "rolled-back"};
+
+#define T struct stack_conclusion
+static const struct field stack_conclusion_fields[] = {
+	FIELD_U64(T, 1, number, NULL, 0),
+	FIELD_ENUM(T, 2, result, NULL, 0, stack_version_result_names),
+	FIELD_STR(T, 3, message, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(stack_conclusion, stack_conclusion_fields, TABLE_REST(stack_conclusion));
+
 #define T struct stack_record
 static const struct field stack_record_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_U64(T, 10, oldest, NULL, 0),
 	FIELD_U64(T, 11, current, NULL, 0),
+	FIELD_LIST(T, 12, conclusions, NULL, 0, stack_conclusion),
+	FIELD_U64(T, 13, retried, NULL, 0),
+	FIELD_PTR(T, 14, guard, NULL, 0, caller),
+	FIELD_STR(T, 15, refusal, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_record, stack_record_fields, TABLE_REST(stack_record));
@@ -43,6 +59,7 @@ static const struct field stack_version_fields[] = {
 	FIELD_STRS(T, 14, unlisted, NULL, 0),
 	FIELD_MAP(T, 15, previous_images, NULL, 0, image_pins),
 	FIELD_MAP(T, 16, previous_logins, NULL, 0, container_spec),
+	FIELD_BOOL(T, 17, automatic, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_version, stack_version_fields, TABLE_REST(stack_version));

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "model/swarm/access.h"
 #include "model/swarm/network.h"
 #include "model/swarm/secret.h"
 
@@ -30,10 +31,37 @@ struct stack_content {
 };
 extern const struct table stack_content_table;
 
+/* These numbers are stored. A version has the highest result among those of its services. */
+enum stack_version_result {
+	STACK_SUCCEEDED,
+	STACK_UNKNOWN, /* the services' histories no longer show it */
+	STACK_PROGRESSING,
+	STACK_HOLDING,
+	STACK_SUPERSEDED,
+	STACK_FAILED,
+	STACK_ROLLED_BACK,
+};
+extern const char *const stack_version_result_names[STACK_ROLLED_BACK + 1];
+
+/* How the deployment of a version went. */
+struct stack_conclusion {
+	uint64_t number;
+	enum stack_version_result result;
+	char *message; /* why it failed, or NULL */
+	struct table_rest *rest;
+};
+extern const struct table stack_conclusion_table;
+
 /* KIND_STACK. Its ID is the stack's name. */
 struct stack_record {
 	struct object o;
-	uint64_t oldest, current; /* the numbers of its stored versions */
+	uint64_t oldest, current; /* all versions between these numbers are stored */
+	/* Of the replaced versions, oldest first. Those below `oldest` are kept for a rollback. */
+	LIST_OF(struct stack_conclusion) conclusions;
+	/* The other members are about the current version. */
+	uint64_t retried;     /* the store version at which it was last tried again, or 0 */
+	struct caller *guard; /* who asked for a rollback on failure, until that is decided */
+	char *refusal;        /* why that rollback was not made, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table stack_record_table;
@@ -44,6 +72,7 @@ struct stack_version {
 	uint64_t number;   /* counts from 1 */
 	char *caller;      /* NULL if unknown */
 	uint64_t restores; /* the version that a rollback returned to, or 0 */
+	bool automatic;    /* it is the rollback on failure of its predecessor */
 	/* Secrets have no data, and services are as stack_service_declared() returned them. */
 	struct stack_content content;
 	struct strs unlisted; /* services that the stack had besides, because it was not pruned */

@@ -3,11 +3,15 @@
  */
 #include "model/swarm/version.h"
 
+#include <string.h>
+
 #define T struct version_origin
 static const struct field version_origin_fields[] = {
 	FIELD_U64(T, 1, number, NULL, 0),           FIELD_TIME(T, 2, at, NULL, 0),
 	FIELD_STR(T, 3, caller, NULL, 0),           FIELD_U64(T, 4, restores, NULL, 0),
 	FIELD_U64(T, 5, template_version, NULL, 0), FIELD_STR(T, 6, redeployer, NULL, 0),
+	FIELD_U64(T, 20, index, NULL, 0),           FIELD_OBJ(T, 21, rejected, NULL, 0, image_pins),
+	FIELD_BOOL(T, 22, rollback, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(version_origin, version_origin_fields, TABLE_REST(version_origin));
@@ -25,3 +29,10 @@ static const struct field service_version_fields[] = {
 };
 #undef T
 TABLE_DEFINE(service_version, service_version_fields, TABLE_REST(service_version));
+
+bool image_tags_equal(const char *a, const char *b)
+{
+	size_t n = strcspn(a, "@");
+
+	return n == strcspn(b, "@") && strncmp(a, b, n) == 0;
+}

@@ -15,9 +15,13 @@ struct version_origin {
 	int64_t at;
 	char *caller;      /* NULL if unknown */
 	uint64_t restores; /* the version that a rollback returned to, or 0 */
+	bool rollback;     /* also set if the version that it returned to is not known */
+	uint64_t index;    /* the store version of the request that caused it; 0 if unknown */
 	/* The other members are used only in the current version. */
 	uint64_t template_version; /* differs from the service's after an older leader's update */
 	char *redeployer;          /* who last asked whether the tag has moved */
+	/* The builds of one tag that were rolled back, with the time of that as `tagged_ns`. */
+	struct image_pins rejected;
 	struct table_rest *rest;
 };
 extern const struct table version_origin_table;
@@ -27,6 +31,12 @@ static inline uint64_t service_version_number(const struct service *s)
 {
 	return s->origin ? s->origin->number + (s->origin->template_version != s->template_version)
 			 : 1;
+}
+
+/* Returns whether a rollback created the version. `origin` may be NULL. */
+static inline bool version_is_rollback(const struct version_origin *origin)
+{
+	return origin && (origin->rollback || origin->restores);
 }
 
 /* KIND_SERVICE_VERSION. Its ID is "SERVICE.NUMBER". */
@@ -42,3 +52,6 @@ struct service_version {
 	struct table_rest *rest;
 };
 extern const struct table service_version_table;
+
+/* Returns whether two image references are equal apart from their digests. */
+bool image_tags_equal(const char *a, const char *b);

@@ -17,6 +17,8 @@ static const struct field stack_request_fields[] = {
 	FIELD_STRS(T, 8, built_images, NULL, 0),
 	FIELD_BOOL(T, 9, prune, NULL, 0),
 	FIELD_U32(T, 10, tags, NULL, 0),
+	FIELD_BOOL(T, 11, rollback_on_failure, NULL, 0),
+	FIELD_U64(T, 12, guarded, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_request, stack_request_fields, TABLE_REST(stack_request));
@@ -39,6 +41,15 @@ static const struct field stack_outcome_fields[] = {
 #undef T
 TABLE_DEFINE(stack_outcome, stack_outcome_fields, TABLE_REST(stack_outcome));
 
+#define T struct tag_finding
+static const struct field tag_finding_fields[] = {
+	FIELD_STR(T, 1, template, NULL, 0),
+	FIELD_OBJ(T, 2, pin, NULL, 0, image_pin),
+	FIELD_BOOL(T, 3, moved, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(tag_finding, tag_finding_fields, TABLE_REST(tag_finding));
+
 #define T struct stack_result
 static const struct field stack_result_fields[] = {
 	FIELD_LIST(T, 1, errors, NULL, 0, stack_note),
@@ -50,6 +61,9 @@ static const struct field stack_result_fields[] = {
 	FIELD_BOOL(T, 7, created, NULL, 0),
 	FIELD_BOOL(T, 8, changed, NULL, 0),
 	FIELD_STRS(T, 9, unchecked, NULL, 0),
+	FIELD_LIST(T, 10, findings, NULL, 0, tag_finding),
+	FIELD_U64(T, 11, restores, NULL, 0),
+	FIELD_BOOL(T, 12, failed_before, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_result, stack_result_fields, TABLE_REST(stack_result));

@@ -6,21 +6,27 @@
 #include "model/swarm/stack_record.h"
 
 /* What the leader knows about the tags of a stack that is otherwise unchanged. */
-enum stack_tags { STACK_TAGS_UNCHECKED, STACK_TAGS_UNKNOWN, STACK_TAGS_MOVED };
+enum stack_tags {
+	STACK_TAGS_UNCHECKED,
+	STACK_TAGS_REJECTED, /* one still names a build that was rolled back */
+	STACK_TAGS_UNKNOWN,
+	STACK_TAGS_MOVED,
+};
 
 struct stack_request {
 	char *name;
 	struct strs
 		if_match;    /* ETags with their quotes, or "*"; one must match, if there are any */
 	bool create_only;    /* If-None-Match: * */
-	uint64_t to_version; /* for a rollback; 0 means the previous version */
+	uint64_t to_version; /* for a rollback; 0 means the last good version */
+	uint64_t guarded;    /* for a rollback on failure, the Version.Index of the record */
 
 	/* The other members are only for applying. */
 	struct stack_content content;
 	struct strs external_networks;          /* must exist */
 	LIST_OF(struct service_spec) one_shots; /* services that became jobs, as they were before */
 	struct strs built_images;               /* references whose earlier digest is not kept */
-	bool prune;
+	bool prune, rollback_on_failure;
 	uint32_t tags; /* enum stack_tags; only the leader sets it */
 	struct table_rest *rest;
 };
@@ -51,6 +57,15 @@ struct stack_outcome {
 };
 extern const struct table stack_outcome_table;
 
+/* What the leader has found out about one pin of a template. */
+struct tag_finding {
+	char *template;
+	struct image_pin pin; /* the build that new tasks would get */
+	bool moved;
+	struct table_rest *rest;
+};
+extern const struct table tag_finding_table;
+
 struct stack_result {
 	LIST_OF(struct stack_note) errors; /* if there are any, nothing was changed */
 	bool precondition_failed;          /* the error is about `if_match` or `create_only` */
@@ -60,6 +75,9 @@ struct stack_result {
 	char *etag;       /* NULL after a removal or an error */
 	bool created, changed;
 	struct strs unchecked; /* templates whose tags the leader must check before it responds */
+	LIST_OF(struct tag_finding) findings; /* CONTROL_TAGS_CHECK: one for each resolved pin */
+	uint64_t restores;                    /* the version that a rollback returns to */
+	bool failed_before; /* the error is that the request repeats a failed deployment */
 	struct table_rest *rest;
 };
 extern const struct table stack_result_table;

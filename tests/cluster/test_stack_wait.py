@@ -33,6 +33,41 @@ def test_a_follower_reports_success_and_an_automatic_rollback(swarm):
     assert swarm.get(follower, "/stacks/shop")["Drift"] == []
 
 
+def test_a_new_leader_rolls_back_on_failure_and_a_wait_reports_it(swarm):
+    def deploy(node, value, query, **deploy):
+        web = {"image": IMAGE, "command": ["sh", "-c", f"[ {value} = good ] && exec sleep 1000"],
+               "stop_grace_period": "0s", "deploy": {"update_config": {"monitor": "2s"}, **deploy}}
+        return swarm.ask(node, "PUT", f"/stacks/guard?resolve-image=never&{query}",
+                         {"Files": {"compose.yaml": json.dumps({"services": {"web": web}})}}, 120)
+
+    def results(node):
+        return [v["Result"] for v in swarm.get(node, "/stacks/guard/versions")]
+
+    wait_for("all three managers vote", lambda: all_vote(swarm))
+    old = swarm.leader()
+    other = next(node for node in swarm.managers if node != old)
+    deploy(other, "good", WAIT)
+    with pytest.raises(Refused, match="the stack was rolled back to version 1") as refusal:
+        deploy(other, "bad", f"rollback-on-failure=1&{WAIT}")
+    assert refusal.value.status == 424 and results(other) == ["succeeded", "rolled-back", "succeeded"]
+
+    # The new task cannot start, and so cannot fail, until the next leader has labelled a node.
+    deploy(other, "bad", "rollback-on-failure=1", placement={"constraints": ["node.labels.guard==1"]})
+    pid = int((swarm.dir / old / "shoald.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        wait_for("another manager leads", lambda: any(
+            n.get("ManagerStatus", {}).get("Leader") and n["Description"]["Hostname"] != old
+            for n in swarm.get(other, "/nodes")))
+        swarm.update(other, f"/nodes/{swarm.get(other, '/info')['Swarm']['NodeID']}",
+                     lambda spec: spec.update(Labels={"guard": "1"}))
+        wait_for("the stack is rolled back", lambda: results(other)[1:3] == ["rolled-back", "succeeded"]
+                 and len(results(other)) == 5, 90)
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    swarm.ask(other, "DELETE", "/stacks/guard")
+
+
 @contextlib.contextmanager
 def alone(swarm, node):
     """Suspends the other managers."""

@@ -29,6 +29,8 @@ FEATURES = {
     "volume plugins": "host/test_volume_plugins.py::test_tasks_wait_for_a_node_with_the_plugin",
     "stacks": "host/test_stack.py::test_deploy_again_prune_and_rm",
     "stacks over HTTP": "host/test_stack_http.py::test_a_stack_is_deployed_pruned_rolled_back_and_removed",
+    "rollback on failure": "host/test_stack_failures.py::"
+                           "test_a_failure_returns_the_whole_stack_to_its_last_good_version",
     "migration": "cluster/test_migrate.py::test_a_stack_moves_and_returns",
     "several managers": "cluster/test_swarm.py::test_the_leader_is_killed_and_the_service_goes_on",
     "mutual TLS": "cluster/test_strangers.py::test_without_a_certificate_only_joining_is_served",

@@ -116,7 +116,7 @@ ROOMS = {
         "control": ["store", "rules", "rules/cluster", "quota", "access", "audit"],
         "controller": ["store", "rules", "quota"],
         "controller/allocator": ["store", "rules", "controller"],
-        "plan": ["store", "world", "rules", "quota", "access", "control", "controller"],
+        "plan": ["store", "world", "rules", "quota", "access", "control", "controller", "member"],
         "replica": ["store", "world", "raft", "control", "controller"],
         "member": ["store", "world", "raft", "rules", "rules/cluster", "control", "replica"],
         "share": ["store"],

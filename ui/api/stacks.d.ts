@@ -10,8 +10,10 @@ interface Stack {
   Generated?: boolean; Unexpressed?: string[]; Objects?: StackObject[];
   Drift?: { Service: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
 }
-interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number }
-interface StackResult { Version: number; Changed?: boolean; Objects?: StackObject[]; Warnings?: Finding[]; Plan?: Plan }
+interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number; Automatic?: boolean;
+  Result: string; Message?: string }
+interface StackResult { Version: number; RollbackOf?: number; Changed?: boolean;
+  Objects?: StackObject[]; Warnings?: Finding[]; Plan?: Plan }
 interface StackProgress { Service: string; State: string; Ready?: number; Wanted?: number; Message?: string; TaskID?: string }
 interface QuotaAmount { Tasks: number; NanoCPUs: number; MemoryBytes: number }
 interface Quota { Name: string; Spec: Partial<QuotaAmount> & { Constraints?: string[]; UserNamespace?: boolean };

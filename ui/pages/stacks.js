@@ -12,6 +12,7 @@ import { canaryPanel } from "../parts/canary.js";
 import { isConflict, planDeployment, progressPanel } from "../parts/deployment.js";
 import { ask } from "../parts/dialog.js";
 import { notice, sourceDiff } from "../parts/editor.js";
+import { resultBadge } from "../parts/history.js";
 import { problemPanel } from "../parts/problems.js";
 import { quotaPanel, readQuotas } from "../parts/quotas.js";
 import { ago, badge, button, empty, facts, filterInput, heading, missing, panel, serviceLink, table, tabs } from "../parts/widgets.js";
@@ -93,10 +94,10 @@ const sourceTab = ({ Source, Generated, Unexpressed = [] }) => [
   [...sourceTexts(completeSource(Source))].map(([title, text]) => panel(title, h("pre.padded", null, text))),
   Object.keys(Source?.BinaryFiles ?? {}).map(path => panel(`File ${path}`, empty("This file is binary.")))];
 
-/** @param {Stack} stack @param {number} version */
+/** @param {Stack} stack @param {number} [version] By default the last good one. */
 async function rollBack({ Name, ETag }, version) {
-  const question = await planDeployment({ stack: Name, title: `Roll back stack ${Name} to version ${version}?`, action: "Roll back",
-    method: "POST", path: `/${stackPath(Name)}/rollback?version=${version}`, headers: { "If-Match": ETag }, refused })
+  const question = await planDeployment({ stack: Name, title: `Roll back stack ${Name}`, action: "Roll back", method: "POST",
+    path: `/${stackPath(Name)}/rollback?${version ? `version=${version}` : ""}`, headers: { "If-Match": ETag }, refused })
     .catch(error => ({ title: `Cannot roll back stack ${Name}`, body: notice("bad", errorText(error)) }));
   if (question && !document.querySelector("dialog")) ask(question);
 }
@@ -125,8 +126,9 @@ function versionsTab(name, signal) {
   }
 
   return stack => [panel("Versions", table(versions ?? [], loop.error || (versions ? "The stack has no stored versions." : "Loading…"), {
-    Version: v => v.Version, Created: v => ago(v.CreatedAt), Author: v => v.Author,
-    Notes: v => v.RollbackOf ? `Rollback to ${v.RollbackOf}` : "",
+    Version: v => v.Version, Created: v => ago(v.CreatedAt), Author: v => v.Author, Result: resultBadge,
+    Notes: v => [v.RollbackOf && `${v.Automatic ? "Automatic rollback" : "Rollback"} to ${v.RollbackOf}`, v.Message]
+      .map(text => text ? h("div", null, text) : null),
     Action: v => v === versions?.[0] ? "Current" : may.deploy() && button(`Roll back to ${v.Version}`, () => rollBack(stack, v.Version)),
   })), may.deploy() && versions && versions.length > 1 && comparison(versions)];
 }
@@ -170,6 +172,7 @@ export function stack(id, tab, signal) {
     if (!s) return s === null ? missing("stack") : [heading(name), empty(loop.error || "Loading…")];
     return [heading(name, [s.Version ? badge("idle", `version ${s.Version}`) : null, Boolean(s.Drift?.length) && badge("warn", "drift")],
       may.deploy() && [editable && h("a.action", { href: `#/${stackPath(name)}/edit` }, "Edit"),
+        s.Version > 0 && button("Roll back", () => rollBack(s)),
         button("Remove", () => remove(s), "danger")]),
     tabs(stackPath(name), { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error),
     !editable && may.deploy() && notice("idle", "This stack cannot be edited, because no service name can begin with its name."),

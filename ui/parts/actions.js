@@ -103,10 +103,10 @@ const changeImage = (path, image, confirmed) => retrying(async () => {
 
 /**
  * Shows the plan of a rollback. Sends the version that the user has seen, so that it cannot undo a later update instead.
- * @param {Service} service @param {number} [to] A version in the history.
+ * @param {Service} service @param {number} [to] A version in the history; by default the last good one.
  */
 export async function askRollBack({ ID, Version, Spec: { Name }, JobStatus }, to) {
-  const query = `version=${Version.Index}&rollback=${to ?? "previous"}`;
+  const query = `version=${Version.Index}&rollback=${to ?? "good"}`;
   const run = () => write(`/services/${ID}/update?${query}`, { Name }).catch(error => {
     throw isOutdated(error) ? new Error("The service has changed meanwhile. Close this dialog and check again.") : error;
   });

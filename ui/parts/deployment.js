@@ -45,7 +45,7 @@ export const isConflict = error => error instanceof ApiError && error.status ===
 export const position = ({ File, Line }) => [File, Line].filter(Boolean).join(":");
 /** @param {Change[]} changes */
 const fieldTable = changes => changeTable(changes.map(({ Field, From, To }) =>
-  ({ path: Field, before: From, after: To?.replace(/^planned\d{18}$/, "(new)") })));
+  ({ path: Field === "ImageID" ? "Image ID" : Field, before: From, after: To?.replace(/^planned\d{18}$/, "(new)") })));
 
 /** @param {StackObject} object @param {Plan["Services"][0]} [effect] */
 function planItem({ Kind, Name, Action = "" }, effect) {
@@ -103,9 +103,10 @@ export const planDeployment = (deployment, confirmed) => retrying(async () => {
   const { stack, title, action, method, path, headers, body } = deployment;
   /** @type {StackResult} */
   const result = await (await request(method, `${path}&dry-run=1`, { headers, body, signal: timeout(ACCEPT_MS) })).json();
-  const effect = [result.Objects?.map(o => [o.Kind, o.Name, o.Action]), result.Plan?.Services?.map(s => s.Changes)];
+  const effect = [result.RollbackOf, result.Objects?.map(o => [o.Kind, o.Name, o.Action]), result.Plan?.Services?.map(s => s.Changes)];
   if (!same(effect, confirmed)) {
-    return { title, action, run: () => planDeployment(deployment, effect),
+    return { title: result.RollbackOf ? `${title} to version ${result.RollbackOf}?` : title, action,
+      run: () => planDeployment(deployment, effect),
       body: [Boolean(confirmed) && notice("bad", "The swarm has changed, so nothing was deployed. This is the new plan."),
         await planView(result, deployment.warnings)] };
   }

@@ -9,6 +9,8 @@ import { ago, badge, button, panel, table } from "./widgets.js";
 const HISTORY_MS = 2000;
 /** @type {Record<string, Tone>} */
 const TONES = { succeeded: "good", failed: "bad", "rolled-back": "bad", progressing: "busy", holding: "warn" };
+/** @param {{Result?: string}} version Of a service or a stack. */
+export const resultBadge = ({ Result }) => Result && badge(TONES[Result] ?? "idle", Result);
 
 /** @param {ServiceVersion} v */
 const notes = v => [
@@ -28,7 +30,7 @@ export function historyPanel(id, signal) {
     Version: v => v.Number, Created: v => ago(v.CreatedAt), Caller: v => v.Caller,
     Image: v => h("code", null, imageName(v.Image)),
     "Image ID": v => h("code", null, buildName(v.Images?.[0].ID ?? v.Images?.[0].Digest ?? v.Image)),
-    Result: v => v.Result && badge(TONES[v.Result] ?? "idle", v.Result),
+    Result: resultBadge,
     Changes: v => v.Changes?.map(c => h("div", { title: `${c.From ?? "–"} → ${c.To ?? "–"}` },
       c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, ""))),
     Notes: notes,

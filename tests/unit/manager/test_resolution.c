@@ -177,6 +177,35 @@ static void an_older_image_does_not_replace_the_previous_one(void **state)
 	assert_false(resolution_moved(&r));
 }
 
+static struct resolution rolled_back_from(char *id, char *digest)
+{
+	struct resolution r = fresh();
+
+	r.previous = table_dup(&image_pin_table, &(struct image_pin){.id = A, .tagged_ns = 1});
+	table_copy(&image_pin_table, LIST_ADD(&r.rejected.all),
+		   &(struct image_pin){.id = id, .digest = digest, .tagged_ns = 5});
+	return r;
+}
+
+static void a_rejected_build_returns_only_if_it_is_tagged_again(void **state)
+{
+	auto_resolution kept = rolled_back_from(B, NULL), asked = rolled_back_from(B, NULL);
+	auto_resolution remote = rolled_back_from(NULL, DIGEST),
+			fixed = rolled_back_from(DIGEST, NULL);
+
+	assert_true(!has(&kept, "m1", B, NULL, 5) && lacks(&kept, "m2"));
+	assert_true(kept.withheld && !resolution_moved(&kept));
+	assert_string_equal(kept.result->id, A);
+	assert_true(!has(&asked, "m1", B, NULL, 6) && lacks(&asked, "m2"));
+	assert_true(resolution_moved(&asked));
+	managers_lack(&remote);
+	assert_true(registry_has(&remote, "m1"));
+	assert_string_equal(remote.result->id, A);
+	/* Another build counts even if it was loaded before the rollback. */
+	assert_true(!has(&fixed, "m1", B, NULL, 4) && lacks(&fixed, "m2"));
+	assert_true(resolution_moved(&fixed));
+}
+
 static void pushing_the_pinned_image_does_not_move_the_tag(void **state)
 {
 	auto_resolution same = fresh(), other = fresh();
@@ -225,6 +254,7 @@ int main(void)
 		TEST(a_busy_registry_leaves_the_tag_only_to_nodes_that_run_it),
 		TEST(an_older_image_does_not_replace_the_previous_one),
 		TEST(pushing_the_pinned_image_does_not_move_the_tag),
+		TEST(a_rejected_build_returns_only_if_it_is_tagged_again),
 		TEST(a_task_from_before_the_upgrade_decides),
 		TEST(a_malformed_id_is_ignored),
 	};

@@ -1,0 +1,164 @@
+"""What follows a stack's failed deployment: repeats, rollbacks, dependencies and rejected builds."""
+
+import json
+import subprocess
+
+import clilib
+import needs
+import pytest
+from clilib import IMAGE, SHOAL
+from waiting import wait_for
+
+pytestmark = needs.SHOALD
+daemon = clilib.daemon
+shoal = clilib.shoal
+
+FAST = {"monitor": "500ms"}
+SERVE = '[ "$$V" != bad ] && [ "$$(cat /build)" != bad ] && exec sleep 1000'
+
+
+def service(value, image=IMAGE, after=None, labels=None, replicas=1, **update):
+    return {"image": image, "command": ["sh", "-c", SERVE], "environment": {"V": value}, "stop_grace_period": "0s",
+            "depends_on": after or {},
+            "deploy": {"replicas": replicas, "labels": labels or {}, "update_config": {**FAST, **update},
+                       "rollback_config": FAST}}
+
+
+class Stack:
+    def __init__(self, shoal, name):
+        self.shoal, self.name = shoal, name
+
+    def run(self, *argv, code=0, stdin=""):
+        done = subprocess.run([SHOAL, "-H", self.shoal.host, *argv], input=stdin, capture_output=True, text=True,
+                              timeout=90)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done.stdout + done.stderr
+
+    def deploy(self, *flags, code=0, **services):
+        return self.run("stack", "deploy", "-q", "--detach=false", "--resolve-image=never", *flags, "-c", "-",
+                        self.name, code=code, stdin=json.dumps({"services": services}))
+
+    def plan(self, **services):
+        return self.run("stack", "plan", "--resolve-image=never", "-c", "-", self.name,
+                        stdin=json.dumps({"services": services}))
+
+    def results(self):
+        return self.shoal.lines("stack", "history", self.name, "--format", "{{.Result}}")[::-1]
+
+    def containers(self, name):
+        return sorted(self.shoal.lines("ps", "-q", "-f", f"label=com.docker.swarm.service.name={self.name}_{name}"))
+
+    def serves(self, name, what="echo $V"):
+        return [self.shoal("exec", c, "sh", "-c", what).strip() for c in self.containers(name)]
+
+
+@pytest.fixture(scope="module")
+def swarm(shoal):
+    shoal("swarm", "init", "--advertise-addr", "127.0.0.1")
+    return shoal
+
+
+@pytest.fixture
+def stack(swarm, request):
+    made = Stack(swarm, "s" + str(request.node.location[1]))
+    yield made
+    swarm("stack", "rm", made.name)
+
+
+def test_a_failure_returns_the_whole_stack_to_its_last_good_version(stack):
+    stack.deploy(web=service("1"), worker=service("1"))
+    said = stack.deploy("--rollback-on-failure", web=service("bad"), worker=service("2"), extra=service("2"), code=1)
+    assert "the stack was rolled back to version 1" in said
+    assert stack.results() == ["succeeded", "rolled-back", "succeeded"]
+    assert stack.serves("web") == stack.serves("worker") == ["1"]
+    assert "extra" not in stack.run("stack", "services", stack.name)
+
+
+@pytest.mark.slow
+def test_repeating_a_failed_deployment_changes_nothing(stack):
+    stack.deploy(web=service("1", replicas=3), other=service("1"))
+    stack.deploy(web=service("bad", replicas=3), other=service("1"), code=1)
+    paused = stack.run("service", "inspect", "-f", "{{.UpdateStatus.StartedAt}}", f"{stack.name}_web")
+    for other in "112":
+        said = stack.deploy(web=service("bad", replicas=3), other=service(other), code=1)
+        assert "update paused" in said and f"`shoal service update {stack.name}_web`" in said
+    assert stack.run("service", "inspect", "-f", "{{.UpdateStatus.StartedAt}}", f"{stack.name}_web") == paused
+    assert stack.results() == ["succeeded", "failed", "failed"]
+    for _ in range(2):
+        assert "Returning to version 1" in stack.run("stack", "rollback", "-q", stack.name)
+    assert stack.serves("web") == ["1"] * 3 and len(stack.results()) == 4
+
+
+@pytest.mark.slow
+def test_a_dependent_waits_for_held_canaries_and_resumes_after_their_failure(stack):
+    def deploy(api, web, **more):
+        return stack.deploy(api=service(api, labels={"shoal.canary": "1"}),
+                            web=service(web, after={"api": {"condition": "service_started"}}), **more)
+
+    deploy("1", "1")
+    assert f"waits until the canaries of {stack.name}_api are promoted" in deploy("2", "2")
+    assert stack.results() == ["succeeded", "holding"]
+    stack.run("service", "rollback", "-q", f"{stack.name}_api")
+    wait_for("web has failed", lambda: "dependency-failed" in stack.run("service", "inspect", f"{stack.name}_web"))
+    assert stack.results() == ["succeeded", "rolled-back"] and stack.serves("web") == ["1"]
+    deploy("3", "2")
+    stack.run("service", "promote", "-q", f"{stack.name}_api")
+    wait_for("the version has succeeded", lambda: stack.results()[-1] == "succeeded", show=stack.results)
+    assert stack.serves("web") == ["2"]
+
+
+@pytest.mark.slow
+def test_a_rollback_neither_runs_nor_blames_a_migration(stack):
+    def deploy(migration, web, **more):
+        job = {"image": IMAGE, "command": ["sh", "-c", f"[ {migration} != bad ]"]}
+        return stack.deploy(migrate=job, **more,
+                            web=service(web, after={"migrate": {"condition": "service_completed_successfully"}}))
+
+    def runs():
+        return json.loads(stack.run("service", "inspect", f"{stack.name}_migrate"))[0]["JobStatus"]["JobIteration"]
+
+    deploy("1", "1")
+    deploy("bad", "2", code=1)
+    before = runs()
+    assert f"--force {stack.name}_migrate" in stack.run("stack", "rollback", "-q", stack.name)
+    assert stack.results() == ["succeeded", "rolled-back", "succeeded"] and runs() == before
+    deploy("2", "2")
+    stack.run("stack", "rollback", "-q", stack.name)
+    before = runs()
+    deploy("1", "hotfix")
+    assert stack.serves("web") == ["hotfix"] and runs() == before
+
+
+@pytest.mark.slow
+def test_a_rejected_build_returns_only_when_it_is_tagged_again(stack, tmp_path):
+    def build(text):
+        (tmp_path / "build").write_text(text)
+        (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nCOPY build /\n")
+        return stack.shoal("build", "-q", "-t", tag, str(tmp_path)).strip()
+
+    def web(value):
+        return {"web": service(value, tag, failure_action="rollback")}
+
+    tag, name = "localhost/app:1", f"{stack.name}_web"
+    build("good")
+    stack.deploy(**web("1"))
+    build("bad")
+    stack.deploy(**web("1"), code=1)
+    assert "the same files and build have failed as version 2" in stack.deploy(**web("1"), code=1)
+    buggy = build("buggy")
+    assert buggy in stack.plan(**web("1"))
+    stack.deploy(**web("1"))
+    stack.run("stack", "rollback", "-q", stack.name)
+    assert stack.results() == ["succeeded", "rolled-back", "succeeded", "succeeded"]
+
+    assert buggy not in stack.run("service", "plan", "--force", name)
+    assert "was rolled back" in stack.run("service", "update", "-q", "--force", name)
+    stack.deploy(**web("1"))
+    stack.deploy(**web("2"))
+    assert stack.serves("web", "echo $V $(cat /build)") == ["2 good"]
+
+    stack.run("tag", tag, tag)
+    plan = stack.run("service", "plan", "--force", name)
+    assert buggy in plan and "returns to the image of its version" in plan
+    stack.deploy(**web("2"))
+    assert stack.serves("web", "cat /build") == ["buggy"]
