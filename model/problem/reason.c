@@ -55,6 +55,15 @@ static const struct {
 	{REASON_PAUSED, "Unpause the task's container on its node."},
 	{REASON_COMPLETED, "Keep the command in the foreground, or run the service as a job."},
 	{REASON_SLOW, "Follow the tasks with `shoal service ps`, and check their nodes."},
+	{REASON_DISK_FULL, "Free space on the node, where `shoal system df` shows what uses it, or "
+			   "drain the node."},
+	{REASON_NOT_REPLACED, "Start it again with `shoal service update --force`, or allow "
+			      "replacements with --restart-condition."},
+	{REASON_TIMEOUT, "Read the job's logs, or raise its limit with --cron-timeout."},
+	{REASON_OVERLAP, "Check the earlier run with `shoal service ps`. Limit runs with "
+			 "--cron-timeout, or schedule them less often."},
+	{REASON_MISSED, "Check the managers. The label shoal.cron.missed makes up for a run that "
+			"was due while they had no leader."},
 };
 
 const char *reason_advice(const char *code)

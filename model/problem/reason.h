@@ -31,6 +31,7 @@
 #define REASON_EXITED "exited"
 #define REASON_OUT_OF_MEMORY "out-of-memory"
 #define REASON_UNHEALTHY "unhealthy"
+#define REASON_DISK_FULL "disk-full"
 
 /* These are derived from the state of a task or its node. */
 #define REASON_NODE_DOWN "node-down"
@@ -40,6 +41,10 @@
 #define REASON_PAUSED "paused"
 #define REASON_COMPLETED "completed"
 #define REASON_SLOW "slow"
+#define REASON_NOT_REPLACED "not-replaced"
+#define REASON_TIMEOUT "timeout"
+#define REASON_OVERLAP "overlap"
+#define REASON_MISSED "missed"
 
 /* Returns what a user should do about a reason, or NULL if `code` is NULL or unknown. */
 const char *reason_advice(const char *code);

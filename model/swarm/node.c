@@ -67,6 +67,7 @@ static const struct field node_description_fields[] = {
 	FIELD_BOOL(T, 21, withdrawn, NULL, 0),
 	FIELD_STR(T, 22, disk_pressure, "DiskPressure", FIELD_OMIT),
 	FIELD_BOOL(T, 23, disk_unwritable, "DiskUnwritable", FIELD_OMIT),
+	FIELD_BOOL(T, 24, disk_full, "DiskFull", FIELD_OMIT),
 	FIELD_U32(T, 30, uplink_mtu, "UplinkMTU", FIELD_OMIT),
 	FIELD_STR(T, 31, tunnel_source, "TunnelSource", FIELD_OMIT),
 	FIELD_PTR(T, 40, volumes, NULL, 0, sticky_volumes),

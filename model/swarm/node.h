@@ -66,6 +66,7 @@ struct node_description {
 	struct tunnel_end *tunnel; /* in an agent's report, NULL means unchanged */
 	char *disk_pressure;       /* what its disk is short of (disk_pressure.h), or NULL */
 	bool disk_unwritable;      /* it cannot create files, and gets no new tasks */
+	bool disk_full;            /* new tasks may not fit, so they prefer other nodes */
 	uint32_t uplink_mtu;       /* of its tunnels' interface; 0 from earlier releases */
 	char *tunnel_source;       /* the local address of its tunnels, if it is behind NAT */
 	/* NULL means unchanged. Only older leaders store it here; see struct node_volumes. */

@@ -147,6 +147,7 @@ TABLE_DEFINE(job_iteration, job_iteration_fields, TABLE_REST(job_iteration));
 static const struct field job_schedule_fields[] = {
 	FIELD_TIME(T, 1, since, "DecidedUntil", 0),
 	FIELD_STR(T, 2, decision, "Decision", 0),
+	FIELD_TIME(T, 3, missed, NULL, 0),
 	FIELD_TIME(T, 0, next, "Next", FIELD_OMIT),
 };
 #undef T
@@ -157,6 +158,9 @@ static const struct field job_status_fields[] = {
 	FIELD_OBJ(T, 1, iteration, "JobIteration", 0, job_iteration),
 	FIELD_TIME(T, 2, last_execution, "LastExecution", 0),
 	FIELD_PTR(T, 3, schedule, "Schedule", FIELD_OMIT, job_schedule),
+	FIELD_U64(T, 4, expired, NULL, 0),
+	FIELD_TIME(T, 5, timed_out, "TimedOutAt", FIELD_OMIT),
+	FIELD_U64(T, 6, timed_out_iteration, "TimedOutIteration", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(job_status, job_status_fields, TABLE_REST(job_status));

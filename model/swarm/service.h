@@ -323,6 +323,7 @@ extern const struct table job_iteration_table;
 struct job_schedule {
 	int64_t since;  /* all runs due up to this time have been decided */
 	char *decision; /* the latest decision, as text for users */
+	int64_t missed; /* when a punctual run last followed missed ones, or 0 */
 	int64_t next;   /* the next scheduled time, or 0; only in API responses */
 	struct table_rest *rest;
 };
@@ -332,6 +333,9 @@ struct job_status {
 	struct job_iteration iteration;
 	int64_t last_execution; /* when that iteration started; 0 if it never did */
 	struct job_schedule *schedule;
+	uint64_t expired;  /* the time limit of all lower iterations has passed */
+	int64_t timed_out; /* when a run was last stopped at its time limit, or 0 */
+	uint64_t timed_out_iteration;
 	struct table_rest *rest;
 };
 extern const struct table job_status_table;

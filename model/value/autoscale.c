@@ -171,7 +171,8 @@ TABLE_DEFINE(task_load, task_load_fields, TABLE_REST(task_load));
 static const struct field autoscale_status_fields[] = {
 	FIELD_U64(T, 1, requested, "Asked", 0),        FIELD_TIME(T, 2, decided, "DecidedAt", 0),
 	FIELD_U64(T, 3, from, "From", FIELD_OMIT),     FIELD_U64(T, 4, to, "To", FIELD_OMIT),
-	FIELD_STR(T, 5, reason, "Reason", FIELD_OMIT),
+	FIELD_STR(T, 5, reason, "Reason", FIELD_OMIT), FIELD_U64(T, 6, wanted, NULL, 0),
+	FIELD_STR(T, 7, unmeasured, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(autoscale_status, autoscale_status_fields, TABLE_REST(autoscale_status));

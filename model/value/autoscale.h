@@ -49,6 +49,8 @@ struct autoscale_status {
 	int64_t decided;    /* time of the last decision; 0 if there was none */
 	uint64_t from, to;
 	char *reason;
+	uint64_t wanted;  /* the higher count that an update keeps it from setting, or 0 */
+	char *unmeasured; /* why it has long lacked measurements, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table autoscale_status_table;
