@@ -15,6 +15,7 @@
 #include "base/limits/monitoring.h"
 #include "base/mem.h"
 #include "manager/manager_quota.h"
+#include "model/service/schedule.h"
 #include "model/swarm/grant.h"
 
 #define VISITS_AT_ONCE 1000 /* steps in one event-loop iteration */
@@ -212,6 +213,8 @@ static void task_count_for_service(struct swarm_metrics *s, const struct object_
 	if (t->global && !task_is_wanted(t) && !service_is_job(&service->spec) &&
 	    quota_permits_node(quota_of_service(s->view, service), store_node(s->view, t->node)))
 		v[SERVICE_DESIRED] += global_task_is_unreplaced(s->view, service, t, &s->visits);
+	v[JOB_FAILED] += job_has_timed_out(service->job) && !task_has_finished(t) &&
+			 task_iteration(t) == service_iteration(service);
 	if (!service_is_job(&service->spec) || !task_has_finished(t))
 		return;
 	if (t->status.state != TASK_COMPLETE)

@@ -6,18 +6,27 @@
  * evaluated (JobStatus.Schedule). So no time is handled twice, and a new leader resumes where the
  * old one stopped. A time zone is loaded from the host's database once, when its service is first
  * seen.
+ *
+ * It also enforces the time limit of a run. Once that has passed, the iteration is marked as
+ * expired, so that the orchestrators add no task to it, and its unfinished tasks are shut down.
  */
 #include <inttypes.h>
 
 #include "base/clock.h"
 #include "manager/controller/controller_impl.h"
 #include "model/service/schedule.h"
+#include "model/value/labels.h"
 
 struct controller_cron {
 	struct controller controller;
 	struct idset dirty; /* services */
-	struct wakes wakes; /* next scheduled time of each service */
+	struct wakes wakes; /* next scheduled time or time limit of each service */
 };
+
+static bool task_is_unfinished(const struct task *t)
+{
+	return task_is_wanted(t) && t->status.state != TASK_COMPLETE;
+}
 
 /*
  * Returns true if the current iteration is incomplete: a task is still to finish, or a replicated
@@ -30,13 +39,13 @@ static bool is_busy(const struct store *s, const struct service *svc)
 	const struct task *t;
 	struct store_walk w;
 
-	if (!svc->job->last_execution)
+	if (!job_starts_tasks(svc->job))
 		return false;
 	store_walk_service_tasks(&w, s, svc->o.id);
 	while ((t = store_walk_next(&w))) {
 		if (t->desired == TASK_REMOVE || task_iteration(t) != service_iteration(svc))
 			continue;
-		if (task_is_wanted(t) && t->status.state != TASK_COMPLETE)
+		if (task_is_unfinished(t))
 			return true;
 		if (t->slot < total && !seen[t->slot]) {
 			seen[t->slot] = true;
@@ -76,13 +85,14 @@ static void cron_decide(struct controller_step *step, const struct service *svc,
 
 	state->since = now;
 	if (!in_time && !(s->run_missed && cron_is_due(s, oldest, now))) {
-		str_set(&state->decision,
-			"skipped: no manager was available at the scheduled time");
+		str_set(&state->decision, SCHEDULE_MISSED);
 	} else if (s->overlap == OVERLAP_FORBID && is_busy(step->store, svc)) {
 		free(state->decision);
-		state->decision = xasprintf("skipped: iteration %" PRIu64 " is not complete",
+		state->decision = xasprintf(SCHEDULE_OVERLAPS "%" PRIu64 " is not complete",
 					    edit->job->iteration.index);
 	} else {
+		if (in_time && !s->run_missed && cron_is_due(s, since, now - SCHEDULE_LATE_NS))
+			state->missed = now;
 		iteration_start(edit->job, now,
 				in_time ? ""
 					: " late: no manager was available at the scheduled time");
@@ -90,8 +100,10 @@ static void cron_decide(struct controller_step *step, const struct service *svc,
 	changes_update(step->out, &svc->o, &edit->o, now);
 }
 
-static void cron_explain(struct controller_step *step, const struct service *svc, const char *why)
+static void cron_explain(struct controller_step *step, const struct service *svc,
+			 const struct err *e)
 {
+	auto_free char *why = xasprintf(SCHEDULE_SKIPPED "%s", err_text(e));
 	struct service *edit;
 
 	if (svc->job->schedule->decision && strcmp(svc->job->schedule->decision, why) == 0)
@@ -101,30 +113,109 @@ static void cron_explain(struct controller_step *step, const struct service *svc
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 
+/* ---- The time limit ---- */
+
+static void timeout_record(struct controller_step *step, const struct service *svc,
+			   uint64_t iteration, bool exceeded)
+{
+	struct service *edit = object_clone(&svc->o);
+	struct job_status *job = edit->job;
+
+	job->expired = MAX_OF(job->expired, iteration + 1);
+	if (exceeded) {
+		job->timed_out = step->now_ns;
+		job->timed_out_iteration = MAX_OF(job->timed_out_iteration, iteration);
+		free(job->schedule->decision);
+		job->schedule->decision = xasprintf(
+			"iteration %" PRIu64 " was stopped: it exceeded its timeout", iteration);
+	}
+	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
+}
+
+/*
+ * Shuts down the unfinished tasks of an expired iteration, and overdue ones of earlier iterations
+ * that overlap. The start of those is not stored, so their limit counts from each task's creation.
+ * Returns when the next of them is due, or INT64_MAX.
+ */
+static int64_t overdue_tasks_stop(struct controller_step *step, const struct service *svc,
+				  int64_t limit, size_t start)
+{
+	bool overlaps = limit && schedule_allows_overlap(&svc->spec);
+	const struct task *t, *overdue = NULL;
+	int64_t next = INT64_MAX;
+	struct store_walk w;
+
+	if (!overlaps && !job_has_timed_out(svc->job))
+		return next;
+	store_walk_service_tasks(&w, step->store, svc->o.id);
+	while (controller_fits(step, start) && (t = store_walk_next(&w))) {
+		bool earlier = task_iteration(t) < service_iteration(svc);
+
+		if (!task_is_unfinished(t))
+			continue;
+		if (!earlier && job_has_timed_out(svc->job)) {
+			controller_task_desire(step, t, TASK_SHUTDOWN);
+		} else if (earlier && overlaps && t->o.created + limit > step->now_ns) {
+			next = MIN_OF(next, t->o.created + limit);
+		} else if (earlier && overlaps && task_is_live(t)) {
+			controller_task_desire(step, t, TASK_SHUTDOWN);
+			overdue = t;
+		}
+	}
+	if (overdue)
+		timeout_record(step, svc, task_iteration(overdue), true);
+	return next;
+}
+
+/*
+ * Enforces the time limit, and returns when to do so again. `run_is_due` allows a second of slack:
+ * a run starts slightly late, and with a limit of one period would make the next one be skipped.
+ */
+static int64_t timeout_step(struct controller_step *step, const struct service *svc,
+			    bool run_is_due, size_t start)
+{
+	int64_t limit = label_number(&svc->spec.labels, SCHEDULE_TIMEOUT_LABEL);
+	int64_t end =
+		limit && job_starts_tasks(svc->job) ? svc->job->last_execution + limit : INT64_MAX;
+	int64_t earlier;
+
+	if (end <= step->now_ns + (run_is_due ? NS_PER_SEC : 0)) {
+		timeout_record(step, svc, service_iteration(svc), is_busy(step->store, svc));
+		return end;
+	}
+	earlier = overdue_tasks_stop(step, svc, limit, start);
+	return MIN_OF(end, earlier);
+}
+
+/* ---- The controller ---- */
+
 static void cron_service_step(struct controller_cron *c, struct controller_step *step,
-			      const char *id)
+			      const char *id, size_t start)
 {
 	const struct service *svc = store_service(step->store, id);
+	int64_t next = INT64_MAX, limit;
+	size_t before = step->out->n;
 	struct err e = ERR_INIT;
-	struct schedule s;
-	int64_t next;
+	struct schedule s = {0};
 
 	wakes_clear(&c->wakes, id);
 	if (!svc || svc->pending_delete || !svc->job || !svc->job->schedule ||
 	    !schedule_is_set(&svc->spec))
 		return;
-	/* it was accepted by a manager that had the time zone */
-	if (schedule_read(&svc->spec, &s, &e) < 0) {
-		cron_explain(step, svc, err_text(&e));
-		return;
+	/* This fails if it was accepted by a manager that had the time zone. */
+	if (!schedule_is_suspended(&svc->spec) && schedule_read(&svc->spec, &s, &e) == 0) {
+		next = cron_next(&s.cron, s.zone, svc->job->schedule->since / NS_PER_SEC);
+		next = next == CRON_NEVER ? INT64_MAX : next * NS_PER_SEC;
 	}
-	next = cron_next(&s.cron, s.zone, svc->job->schedule->since / NS_PER_SEC);
-	if (next == CRON_NEVER)
+	limit = timeout_step(step, svc, next <= step->now_ns, start);
+	if (step->out->n > before)
 		return;
-	if (next > step->now_ns / NS_PER_SEC)
-		wakes_set(&c->wakes, id, next * NS_PER_SEC);
-	else
+	if (e.code)
+		cron_explain(step, svc, &e);
+	if (next <= step->now_ns)
 		cron_decide(step, svc, &s);
+	else if (MIN_OF(next, limit) < INT64_MAX)
+		wakes_set(&c->wakes, id, MIN_OF(next, limit));
 }
 
 static int64_t cron_step(struct controller *controller, struct controller_step *step)
@@ -138,7 +229,7 @@ static int64_t cron_step(struct controller *controller, struct controller_step *
 
 		if (!controller_fits(step, start) || ++visits > CONTROLLER_VISITS / 50)
 			return step->now_ns;
-		cron_service_step(c, step, entry->id);
+		cron_service_step(c, step, entry->id, start);
 		if (controller_is_clean(step, before))
 			(void)idset_remove(&c->dirty, entry->id);
 	}

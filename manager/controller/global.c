@@ -14,6 +14,7 @@
 
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_spec.h"
+#include "model/service/schedule.h"
 #include "scheduler/scheduler.h"
 
 struct controller_global {
@@ -81,8 +82,8 @@ static void pair_reconcile(struct controller_global *c, struct controller_step *
 		controller_job_retire(step, svc, slot);
 	if (!node_keeps_tasks(n) || n->spec.availability == AVAILABILITY_PAUSE)
 		return;
-	if (svc->job && !svc->job->last_execution)
-		return; /* a scheduled job that has not started yet */
+	if (svc->job && !job_starts_tasks(svc->job))
+		return;
 	if (!controller_global_fits(step->store, svc, n)) {
 		if (slot && step->out->n == before &&
 		    !task_outlasts_quota(step->store, svc, newest, n))

@@ -13,6 +13,7 @@
 
 #include "manager/controller/controller_impl.h"
 #include "manager/controller/job_one_off.h"
+#include "model/service/schedule.h"
 
 /* What is known about a job's slots. The sets are keyed by slot number. */
 struct job_slots {
@@ -229,7 +230,7 @@ static void job_service_step(struct controller_job *c, struct job_step *s, const
 	s->svc = svc;
 	s->tasks = slots_find(&c->slots, id);
 	s->known = entry->pointer;
-	if (!job_slots_step(s) || !svc->job || !svc->job->last_execution)
+	if (!job_slots_step(s) || !svc->job || !job_starts_tasks(svc->job))
 		return;
 	wait = earlier_end(s);
 	if (wait)

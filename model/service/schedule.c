@@ -17,6 +17,11 @@ bool schedule_is_set(const struct service_spec *spec)
 	return service_is_job(spec) && strmap_get(&spec->labels, SCHEDULE_LABEL);
 }
 
+bool schedule_is_suspended(const struct service_spec *spec)
+{
+	return schedule_is_set(spec) && label_is(&spec->labels, SCHEDULE_SUSPEND_LABEL, "true");
+}
+
 static bool label_differs(const struct service_spec *a, const struct service_spec *b,
 			  const char *name)
 {
@@ -28,7 +33,8 @@ static bool label_differs(const struct service_spec *a, const struct service_spe
 bool schedule_differs(const struct service_spec *a, const struct service_spec *b)
 {
 	return schedule_is_set(a) != schedule_is_set(b) || label_differs(a, b, SCHEDULE_LABEL) ||
-	       label_differs(a, b, SCHEDULE_ZONE_LABEL);
+	       label_differs(a, b, SCHEDULE_ZONE_LABEL) ||
+	       schedule_is_suspended(a) != schedule_is_suspended(b);
 }
 
 static int missed_read(const char *text, struct schedule *ret, struct err *e)
@@ -82,7 +88,7 @@ int64_t schedule_next(const struct service *s)
 	int64_t next;
 
 	if (!s->job || !s->job->schedule || !schedule_is_set(&s->spec) ||
-	    schedule_read(&s->spec, &read, NULL) < 0)
+	    schedule_is_suspended(&s->spec) || schedule_read(&s->spec, &read, NULL) < 0)
 		return 0;
 	next = cron_next(&read.cron, read.zone, s->job->schedule->since / NS_PER_SEC);
 	return next == CRON_NEVER ? 0 : next * NS_PER_SEC;
@@ -100,4 +106,14 @@ uint64_t schedule_history(const struct service_spec *spec, uint64_t other)
 	if (schedule_is_set(spec))
 		(void)label_read(&spec->labels, SCHEDULE_HISTORY_LABEL, &n, NULL);
 	return n < 0 ? other : (uint64_t)n;
+}
+
+bool job_starts_tasks(const struct job_status *job)
+{
+	return job->last_execution && job->expired <= job->iteration.index;
+}
+
+bool job_has_timed_out(const struct job_status *job)
+{
+	return job && job->timed_out && job->timed_out_iteration == job->iteration.index;
 }

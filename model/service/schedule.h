@@ -11,6 +11,11 @@
 /* A run that is later than this counts as missed. No leader election takes this long. */
 #define SCHEDULE_LATE_NS (60 * 1000000000LL)
 
+/* The beginnings of the decisions that start no run. */
+#define SCHEDULE_SKIPPED "skipped: "
+#define SCHEDULE_MISSED SCHEDULE_SKIPPED "no manager was available at the scheduled time"
+#define SCHEDULE_OVERLAPS SCHEDULE_SKIPPED "iteration "
+
 enum schedule_overlap { OVERLAP_FORBID, OVERLAP_ALLOW, OVERLAP_REPLACE };
 
 struct schedule {
@@ -22,7 +27,8 @@ struct schedule {
 };
 
 bool schedule_is_set(const struct service_spec *spec);
-/* Returns whether the specs differ in their cron expression or time zone. */
+bool schedule_is_suspended(const struct service_spec *spec);
+/* Returns whether the specs differ in their cron expression, time zone or suspension. */
 bool schedule_differs(const struct service_spec *a, const struct service_spec *b);
 /*
  * Parses the labels of a spec for which schedule_is_set() is true. Returns 0, -EINVAL, or -ENOENT
@@ -36,3 +42,8 @@ int64_t schedule_next(const struct service *s);
 bool schedule_allows_overlap(const struct service_spec *spec);
 /* Returns how many iterations to keep, or `other` if the labels do not say. */
 uint64_t schedule_history(const struct service_spec *spec, uint64_t other);
+
+/* Returns whether the job's current iteration has begun, and its time limit has not passed. */
+bool job_starts_tasks(const struct job_status *job);
+/* Returns whether the current iteration was stopped at its time limit. `job` may be NULL. */
+bool job_has_timed_out(const struct job_status *job);

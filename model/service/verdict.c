@@ -395,6 +395,9 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 		return VERDICT_SCHEDULED;
 	if (s->job && !s->job->last_execution)
 		return VERDICT_SUCCEEDED; /* its schedule was removed before it ever ran */
+	if (job_has_timed_out(s->job) && !v->ready_at)
+		return verdict_end(v, VERDICT_FAILED,
+				   xstrdup("job failed: its run exceeded its timeout"));
 	/* The updater pauses when a task exits, even if it has completed as it should. */
 	if (v->completes && v->ready_at && !service_is_global(&s->spec) && u &&
 	    u->state == UPDATE_PAUSED)
