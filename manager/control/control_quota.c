@@ -200,5 +200,7 @@ int control_quota_admit(struct control *c, const struct control_request *r, size
 		return 0;
 	rc = quota_specs_check(c->view, c->out, from, &c->answer->warnings, e);
 	/* A whole stack is checked at its end, so that one service can grow as another shrinks. */
-	return rc < 0 || c->stack ? rc : quota_totals_check(c->view, c->out, from, e);
+	if (rc < 0 || c->stack)
+		return rc;
+	return quota_totals_admit(c->view, c->out, from, c->now_ns, &c->answer->warnings, e);
 }

@@ -659,6 +659,8 @@ static int service_spec_update(struct control *c, struct service *s,
 	if (rc == 0) {
 		bool redeployed, repeated;
 
+		if (c->restored && s->autoscale) /* the rollback of a stack keeps the count */
+			s->autoscale->requested = service_replicas(&spec);
 		service_autoscale_fit(s, false, &spec, &c->answer->warnings);
 		service_image_revision_set(c->view, s, &spec.task);
 		if (c->restored)

@@ -380,6 +380,7 @@ static void stack_content_apply(struct stack_change *x)
 {
 	const char *stack = x->request->name;
 	const size_t first = x->control->out->n;
+	CLEANUP(strs_done) struct strs scaled = {0};
 	struct err e = ERR_INIT;
 
 	if (x->target || x->request->prune)
@@ -395,9 +396,11 @@ static void stack_content_apply(struct stack_change *x)
 	stack_services_apply(x);
 	stack_repetition_check(x);
 	strs_done(&x->rejecting);
-	if (!x->result->errors.n &&
-	    quota_totals_check(x->control->view, x->control->out, first, &e) < 0)
+	if (!x->result->errors.n && quota_totals_admit(x->control->view, x->control->out, first,
+						       x->control->now_ns, &scaled, &e) < 0)
 		stack_note_add(x, KIND_STACK, stack, NULL, e.code, "%s", e.msg);
+	STRS_EACH (text, &scaled)
+		stack_note_add(x, KIND_STACK, stack, NULL, 0, "%s", text);
 	if (x->result->errors.n && access_is_scoped(x->control->token))
 		missing_aliases_report(x);
 	if (x->result->errors.n)

@@ -6,10 +6,10 @@
  * wrong, it does so every LIMIT_AUTOSCALE_MS. It does not react to single reports: load that has
  * moved between tasks would be counted twice.
  *
- * Only decisions and their reasons are stored; the stabilisation windows live in memory. A new
- * leader seeds the windows with the current replica count, so it never scales down before it has
- * observed a full window. The windows are also reset when someone else changes the count, or after
- * a gap in the evaluations.
+ * Only decisions, their reasons and obstacles are stored; the stabilisation windows live in memory.
+ * A new leader seeds the windows with the current replica count, so it never scales down before it
+ * has observed a full window. The windows are also reset when someone else changes the count, or
+ * after a gap in the evaluations.
  */
 #include "manager/controller/autoscale.h"
 
@@ -19,12 +19,14 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/autoscale.h"
+#include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/controller/measures.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/autoscale.h"
+#include "manager/rules/service_depends.h"
 #include "manager/store/store.h"
 #include "model/value/labels.h"
 
@@ -55,7 +57,9 @@ struct scaler {
 	struct autoscale_evaluate look;
 	struct autoscale_verdict verdict;
 	uint64_t replicas;     /* the count after the last evaluation */
-	bool held;             /* suspended during an update */
+	bool held;             /* suspended while an update replaces tasks */
+	int64_t blind_ns;      /* since when measurements are missing, or 0 */
+	bool has_canaries;     /* they take load that returns, so the service is not scaled down */
 	bool capped;           /* the stack's quota has lowered the last decision */
 	char *trouble;         /* why one of the tasks has no measurement */
 	struct census *census; /* NULL between evaluations */
@@ -184,7 +188,7 @@ static bool service_measure(struct scaler *s, const struct controller_step *step
 	const struct task *t;
 
 	while ((t = store_walk_next(&census->tasks))) {
-		if (task_is_wanted(t) && !task_state_final(t->status.state)) {
+		if (task_is_live(t) && !task_is_canary(t)) {
 			census->wanted++;
 			autoscale_task_count(
 				census, a, t,
@@ -242,23 +246,54 @@ static char *reason_text(const struct scaler *s, const struct autoscale *a, uint
 			 (to > from ? a->up_window_ns : a->window_ns) ? window : "");
 }
 
+/* Returns a copy of the service that has an autoscaling status. */
+static struct service *autoscale_edit(const struct service *svc)
+{
+	struct service *edit = object_clone(&svc->o);
+
+	if (!edit->autoscale) {
+		edit->autoscale = xcalloc(1, sizeof *edit->autoscale);
+		edit->autoscale->requested = service_replicas(&svc->spec);
+	}
+	return edit;
+}
+
+/* Stores what keeps the autoscaler from acting, so that every manager can report the problem. */
+static void obstacles_store(struct controller_step *step, const struct service *svc,
+			    struct scaler *s)
+{
+	static const struct autoscale_status none;
+	const struct autoscale_status *was = svc->autoscale ? svc->autoscale : &none;
+	uint64_t wanted = s->held && s->verdict.wanted > s->replicas ? s->verdict.wanted : 0;
+	bool blind = s->verdict.blind && s->trouble, unmeasured;
+	struct service *edit;
+
+	s->blind_ns = !blind ? 0 : s->blind_ns ? s->blind_ns : step->now_ns;
+	unmeasured = blind && (was->unmeasured ||
+			       step->now_ns - s->blind_ns > LIMIT_PROBLEM_SLOW_MS * NS_PER_MS);
+	if ((wanted == was->wanted && unmeasured == (was->unmeasured != NULL)) ||
+	    !controller_is_current(step, &svc->o))
+		return;
+	edit = autoscale_edit(svc);
+	edit->autoscale->wanted = wanted;
+	str_set(&edit->autoscale->unmeasured, unmeasured ? s->trouble : NULL);
+	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
+}
+
 static void autoscale_decide(struct controller_step *step, const struct service *svc,
 			     struct scaler *s, const struct autoscale *a, uint64_t to)
 {
-	struct service *edit = object_clone(&svc->o);
+	struct service *edit = autoscale_edit(svc);
 	struct replicated_mode *mode = edit->spec.mode.replicated;
 
 	if (!mode->replicas)
 		mode->replicas = xcalloc(1, sizeof *mode->replicas);
 	*mode->replicas = to;
 	edit->spec_version = store_version(step->store);
-	if (!edit->autoscale) {
-		edit->autoscale = xcalloc(1, sizeof *edit->autoscale);
-		edit->autoscale->requested = s->look.replicas;
-	}
 	edit->autoscale->decided = step->now_ns;
 	edit->autoscale->from = s->look.replicas;
 	edit->autoscale->to = to;
+	edit->autoscale->wanted = 0;
 	free(edit->autoscale->reason);
 	edit->autoscale->reason = reason_text(s, a, to);
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
@@ -327,21 +362,24 @@ static void autoscale_service_step(struct controller_autoscale *c, struct contro
 	wakes_set(&c->wakes, id, s->due_ns);
 	s->checked_ns = step->now_ns;
 	s->replicas = s->look.replicas;
-	s->held = update_is_in_progress(svc->update_status);
+	s->held = update_is_in_progress(svc->update_status) && !service_canary(svc) &&
+		  !service_is_held(svc);
+	s->has_canaries = service_canary(svc) != NULL;
 	if (anew || s->held)
 		windows_restart(s, &a, step->now_ns);
 	if (!s->replicas)
 		return;
 	autoscale_assess(&a, &s->look, &s->verdict);
-	if (s->held)
-		return;
-	to = stabilised(s, &a, step->now_ns);
-	to = autoscale_clamp(&a, to);
+	if (s->has_canaries)
+		s->verdict.wanted = MAX_OF(s->verdict.wanted, s->replicas);
+	to = s->held ? s->replicas : autoscale_clamp(&a, stabilised(s, &a, step->now_ns));
 	spare = to > s->replicas ? quota_spare_replicas(step->store, svc) : 0;
 	s->capped = to > s->replicas && to - s->replicas > spare;
 	if (s->capped)
 		to = s->replicas + spare;
-	if (to != s->replicas && controller_is_current(step, &svc->o))
+	if (to == s->replicas)
+		obstacles_store(step, svc, s);
+	else if (controller_is_current(step, &svc->o))
 		autoscale_decide(step, svc, s, &a, to);
 }
 
@@ -443,7 +481,7 @@ static char *state_text(const struct scaler *s)
 	if (wanted > n)
 		return xasprintf("%" PRIu64 " recommended%s", wanted,
 				 s->capped ? ", but the stack's quota allows no more" : "");
-	return xstrdup("on target");
+	return xstrdup(s->has_canaries ? "not scaling down while there are canaries" : "on target");
 }
 
 int controller_autoscale_view(const struct controller *controller, const struct store *store,

@@ -120,7 +120,7 @@ static int removal_request(struct plan *p, char *service, struct err *e)
 }
 
 /* Checks the totals once, as a deployment does, so that one service can grow as another shrinks. */
-static int plan_quotas_check(const struct plan *p, struct err *e)
+static int plan_quotas_check(struct plan *p, struct err *e)
 {
 	struct changes batch;
 	int rc;
@@ -130,7 +130,7 @@ static int plan_quotas_check(const struct plan *p, struct err *e)
 	changes_init(&batch);
 	STRS_EACH (id, &p->services)
 		changes_create(&batch, object_clone(store_get(p->store, KIND_SERVICE, id)));
-	rc = quota_totals_check(p->before, &batch, 0, e);
+	rc = quota_totals_admit(p->before, &batch, 0, p->now, &p->warnings, e);
 	changes_done(&batch);
 	return rc;
 }

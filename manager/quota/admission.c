@@ -3,8 +3,10 @@
  */
 #include "manager/quota/admission.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/limits/swarm/service.h"
 #include "base/mem.h"
 #include "base/strset.h"
 #include "manager/quota/gate.h"
@@ -12,6 +14,8 @@
 #include "manager/store/store_branch.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/grant.h"
+#include "model/value/labels.h"
 #include "model/value/one_off.h"
 #include "scheduler/scheduler.h"
 
@@ -173,6 +177,29 @@ static struct quota_amount surge_peak(const struct quota_surge *surge,
 	return requested;
 }
 
+/* Returns whether the service's next update or rollback needs a task beside the present ones. */
+static bool service_will_surge(const struct service *svc)
+{
+	return !svc->job && !svc->pending_delete && !service_canary(svc) &&
+	       (service_is_global(&svc->spec) || service_replicas(&svc->spec)) &&
+	       (update_starts_first(svc->spec.update) || update_starts_first(svc->spec.rollback) ||
+		canary_count(&svc->spec.labels, 1));
+}
+
+/* Returns what one more replica requests at most. With a percentage, it may bring a canary. */
+static struct quota_amount replica_size(const struct quota *q, const struct service *svc)
+{
+	struct quota_amount size = quota_task_size(&q->spec, &svc->spec.task);
+	struct quota_amount regular = quota_task_size(&q->spec, service_regular_task(svc));
+
+	if (!service_canary(svc) ||
+	    canary_count(&svc->spec.labels, LIMIT_REPLICAS) ==
+		    canary_count(&svc->spec.labels, service_replicas(&svc->spec)))
+		return amount_max(size, regular);
+	quota_amount_add(&size, regular, 1);
+	return size;
+}
+
 uint64_t quota_spare_replicas(const struct store *s, const struct service *svc)
 {
 	const struct quota *q = quota_of_service(s, svc);
@@ -187,10 +214,14 @@ uint64_t quota_spare_replicas(const struct store *s, const struct service *svc)
 	if (!quota_has_totals(q))
 		return UINT64_MAX;
 	total = quota_totals(&q->spec);
-	for (quota_services_start(&w, s, q); (other = quota_services_next(&w, q));)
+	for (quota_services_start(&w, s, q); (other = quota_services_next(&w, q));) {
 		(void)surge_add(&surge, s, q, other);
+		if (service_will_surge(other))
+			surge.spare = amount_max(surge.spare,
+						 quota_task_size(&q->spec, &other->spec.task));
+	}
 	requested = surge_peak(&surge, quota_requested(s, q));
-	size = quota_task_size(&q->spec, &svc->spec.task);
+	size = replica_size(q, svc);
 	for (int r = 0; r < QUOTA_RESOURCES; r++)
 		if (size.of[r] && total.of[r] != INT64_MAX)
 			spare = MIN_OF(spare, (total.of[r] - requested.of[r]) / size.of[r]);
@@ -259,6 +290,12 @@ struct quota_change {
 	bool canaries;
 };
 
+/* By how much a batch exceeds a quota that the services satisfied before. */
+struct quota_deficit {
+	const struct quota *quota;
+	struct quota_amount amount;
+};
+
 static const char *change_advice(const struct quota_change *x, bool exceeds)
 {
 	if (exceeds)
@@ -267,7 +304,8 @@ static const char *change_advice(const struct quota_change *x, bool exceeds)
 			       : " while a start-first update runs: wait for its end";
 }
 
-static int totals_compare(const struct quota_change *x, struct err *e)
+static int totals_compare(const struct quota_change *x, struct quota_deficit *deficit,
+			  struct err *e)
 {
 	struct quota_amount total = quota_totals(&x->quota->spec);
 	struct quota_amount peak = surge_peak(&x->surge, x->after);
@@ -279,6 +317,9 @@ static int totals_compare(const struct quota_change *x, struct err *e)
 
 		if (peak.of[r] <= total.of[r] || !(grows || surges))
 			continue;
+		deficit->quota = x->quota;
+		if (x->before.of[r] <= total.of[r])
+			deficit->amount.of[r] = peak.of[r] - total.of[r];
 		return err_set(e, -EPERM,
 			       "quota %s allows %s %s; its services request %s, and this change "
 			       "needs %s%s, or have an admin raise it with `shoal quota set`",
@@ -310,7 +351,7 @@ static int adopted_tasks_check(const struct store *s, const struct store *after,
 
 /* `after` has the services of the batch. */
 static int quota_change_check(const struct store *s, const struct store *after,
-			      const struct quota *q, struct err *e)
+			      const struct quota *q, struct quota_deficit *deficit, struct err *e)
 {
 	struct quota_change x = {.quota = q, .before = quota_requested(s, q)};
 	const struct service *svc;
@@ -328,13 +369,13 @@ static int quota_change_check(const struct store *s, const struct store *after,
 		x.canaries |= service_canary(svc) != NULL;
 		adopts |= old && quota_of_service(s, old) != q;
 	}
-	if (totals_compare(&x, e) < 0)
+	if (totals_compare(&x, deficit, e) < 0)
 		return -EPERM;
 	return adopts ? adopted_tasks_check(s, after, q, e) : 0;
 }
 
-int quota_totals_check(const struct store *s, const struct changes *batch, size_t from,
-		       struct err *e)
+static int totals_check(const struct store *s, const struct changes *batch, size_t from,
+			struct quota_deficit *deficit, struct err *e)
 {
 	auto_strset checked = {0};
 	struct store *after;
@@ -351,10 +392,111 @@ int quota_totals_check(const struct store *s, const struct changes *batch, size_
 		const struct quota *q = quota_of_service(s, changed_service(batch, i));
 
 		if (quota_has_totals(q) && strset_add(&checked, q->o.id, strlen(q->o.id)))
-			rc = quota_change_check(s, after, q, e);
+			rc = quota_change_check(s, after, q, deficit, e);
 	}
 	store_free(after);
 	return rc;
+}
+
+/* ---- Taking back what the autoscaler has added ---- */
+
+/* Returns how many of the service's autoscaled replicas would make up the deficit, or a part. */
+static uint64_t replicas_to_reclaim(const struct service *svc, const struct quota_deficit *d)
+{
+	struct quota_amount size = quota_task_size(&d->quota->spec, &svc->spec.task);
+	uint64_t n = service_replicas(&svc->spec), needed = 0, least;
+	struct autoscale a;
+
+	if (!svc->autoscale || svc->pending_delete || !autoscale_is_set(&svc->spec.labels) ||
+	    autoscale_read(&svc->spec.labels, &a, NULL) < 0)
+		return 0;
+	least = MAX_OF(svc->autoscale->requested, a.min);
+	for (int r = 0; r < QUOTA_RESOURCES; r++)
+		if (d->amount.of[r] && size.of[r])
+			needed = MAX_OF(needed, (uint64_t)((d->amount.of[r] - 1) / size.of[r] + 1));
+	/* Each replica may take a canary with it, so a large deficit is approached in halves. */
+	needed = service_canary(svc) ? (needed + 1) / 2 : needed;
+	return n > least ? MIN_OF(needed, n - least) : 0;
+}
+
+/* Returns the index of the batch's last change of the service, or batch->n. */
+static size_t change_find(const struct changes *batch, size_t from, const struct service *svc)
+{
+	for (size_t i = batch->n; i > from; i--)
+		if (changed_service(batch, i - 1) && strcmp(batch->v[i - 1].id, svc->o.id) == 0)
+			return i - 1;
+	return batch->n;
+}
+
+static bool batch_changes_stack(const struct changes *batch, size_t from, const struct service *svc)
+{
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+
+	for (size_t i = from; i < batch->n; i++) {
+		const struct service *changed = changed_service(batch, i);
+
+		if (changed && strcmp(str_or_empty(strmap_get(&changed->spec.labels, LABEL_STACK)),
+				      stack) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Scales one service down in the batch. Other stacks that share the quota keep their replicas. */
+static bool replicas_reclaim(const struct store *s, struct changes *batch, size_t from,
+			     const struct quota_deficit *d, int64_t now_ns)
+{
+	const struct service *old;
+	struct store_search w;
+
+	for (quota_services_start(&w, s, d->quota); (old = quota_services_next(&w, d->quota));) {
+		size_t i = old->autoscale ? change_find(batch, from, old) : batch->n;
+		uint64_t n = replicas_to_reclaim(i < batch->n ? changed_service(batch, i) : old, d);
+		struct service *edit;
+
+		if (!n || !batch_changes_stack(batch, from, old))
+			continue;
+		if (i == batch->n)
+			changes_update(batch, &old->o, object_clone(&old->o), now_ns);
+		edit = (struct service *)batch->v[i].object;
+		if (edit->autoscale->decided != now_ns)
+			edit->autoscale->from = service_replicas(&edit->spec);
+		edit->autoscale->to = *edit->spec.mode.replicated->replicas -= n;
+		edit->autoscale->decided = now_ns;
+		str_set(&edit->autoscale->reason, "a deployment needed its share of the quota");
+		edit->spec_version = store_version(s);
+		changes_edited(batch, i);
+		return true;
+	}
+	return false;
+}
+
+int quota_totals_admit(const struct store *s, struct changes *batch, size_t from, int64_t now_ns,
+		       struct strs *warnings, struct err *e)
+{
+	struct quota_deficit d = {0};
+	struct err first = ERR_INIT;
+	int rc = totals_check(s, batch, from, &d, &first);
+	bool reclaims = rc < 0;
+
+	while (rc < 0 && d.quota && replicas_reclaim(s, batch, from, &d, now_ns)) {
+		d = (struct quota_deficit){0};
+		rc = totals_check(s, batch, from, &d, NULL);
+	}
+	if (rc < 0)
+		return err_set(e, rc, "%s", first.msg);
+	for (size_t i = from; reclaims && warnings && i < batch->n; i++) {
+		const struct service *svc = changed_service(batch, i);
+
+		if (svc && svc->autoscale && svc->autoscale->decided == now_ns)
+			*LIST_ADD(warnings) =
+				xasprintf("service %s is scaled from %" PRIu64 " to %" PRIu64
+					  " replicas: the autoscaler had taken the part of the "
+					  "quota that this "
+					  "change needs",
+					  svc->spec.name, svc->autoscale->from, svc->autoscale->to);
+	}
+	return 0;
 }
 
 int quota_rollback_check(const struct store *s, const struct service *svc, struct err *e)
@@ -373,7 +515,7 @@ int quota_rollback_check(const struct store *s, const struct service *svc, struc
 	changes_update(&batch, &svc->o, &restored->o, svc->o.updated);
 	rc = quota_specs_check(s, &batch, 0, NULL, e);
 	if (rc == 0)
-		rc = quota_totals_check(s, &batch, 0, e);
+		rc = totals_check(s, &batch, 0, &(struct quota_deficit){0}, e);
 	changes_done(&batch);
 	return rc;
 }

@@ -476,20 +476,20 @@ static void overlapping_runs_of_a_schedule_wait(void **state)
 	assert_string_equal(problems("shop_job"), "job-blocked:quota");
 }
 
-static void autoscaling_stops_at_the_quota(void **state)
+static struct service *autoscaled(const char *name)
 {
-	static const char *const names[] = {"shop_a", "shop_b"};
+	struct service *s = labelled(service_make(c, name, 1), AUTOSCALE_MAX_LABEL, "9");
+
+	return labelled(s, AUTOSCALE_CPU_LABEL, "10");
+}
+
+/* Reports a high load for half a minute. */
+static void overload(void)
+{
 	const struct task *t;
 	struct store_walk w;
 
 	c->many_leaders = false;
-	quota_set(c, "shop", .tasks = TOTAL(5));
-	for (int i = 0; i < 2; i++) {
-		struct service *s =
-			labelled(service_make(c, names[i], 1), "shoal.autoscale.max", "9");
-
-		admitted(create(c, labelled(s, "shoal.autoscale.cpu", "10")));
-	}
 	for (int i = 0; i < 6; i++) {
 		for (store_walk_kind(&w, c->store, KIND_TASK); (t = store_walk_next(&w));)
 			measures_put(&c->measures,
@@ -497,8 +497,66 @@ static void autoscaling_stops_at_the_quota(void **state)
 				     c->now);
 		controllers_pass(c, 5 * NS_PER_SEC);
 	}
+}
+
+static uint64_t replicas(const char *name)
+{
+	return service_replicas(&stored(name)->spec);
+}
+
+static void autoscaling_stops_at_the_quota(void **state)
+{
+	quota_set(c, "shop", .tasks = TOTAL(5));
+	admitted(create(c, autoscaled("shop_a")));
+	admitted(create(c, autoscaled("shop_b")));
+	overload();
 	assert_int_equal(store_count(c->store, KIND_TASK), 5);
 	assert_string_equal(problems("shop_a"), "quota-full:quota");
+}
+
+static void autoscaling_leaves_a_spare_task_for_deployments(void **state)
+{
+	quota_set(c, "shop", .tasks = TOTAL(5));
+	admitted(create(c, service_make(c, "shop_api", 1)));
+	admitted(update(c, forced("shop_api", "start-first")));
+	admitted(create(c, autoscaled("shop_web")));
+	overload();
+	assert_int_equal(replicas("shop_web"), 3);
+	assert_string_equal(problems("shop_web"), "quota-full:quota");
+	admitted(update(c, forced("shop_api", "start-first")));
+	assert_int_equal(warnings, 0);
+}
+
+static void a_deployment_takes_back_autoscaled_replicas(void **state)
+{
+	quota_set(c, "shop", .tasks = TOTAL(6));
+	admitted(create(c, service_make(c, "shop_api", 1)));
+	admitted(create(c, autoscaled("shop_web")));
+	overload();
+	assert_int_equal(replicas("shop_web"), 5);
+	admitted(update(c, forced("shop_api", "start-first")));
+	assert_int_equal(warnings, 1);
+	overload();
+	assert_int_equal(replicas("shop_web"), 4);
+	assert_int_equal(stored("shop_api")->deployment->state, DEPLOYMENT_SUCCEEDED);
+	admitted(update(c, labelled(forced("shop_web", "stop-first"), CANARY_LABEL, "100%")));
+	overload();
+	assert_int_equal(replicas("shop_web"), 2);
+	assert_int_equal(stored("shop_web")->deployment->state, DEPLOYMENT_HOLDING);
+	assert_in_range(peak_tasks, 1, 6);
+	/* The replica that was requested stays. */
+	refused(scale(c, "shop_api", 5), "its services request 5, and this change needs 9");
+	assert_int_equal(replicas("shop_web"), 2);
+}
+
+static void a_deployment_takes_no_replica_from_another_stack(void **state)
+{
+	quota_set(c, "pr-*", .tasks = TOTAL(4));
+	admitted(create(c, autoscaled("pr-1_web")));
+	overload();
+	refused(create(c, service_make(c, "pr-2_web", 1)), "allows 4 tasks");
+	admitted(create(c, service_make(c, "pr-1_db", 1)));
+	assert_int_equal(replicas("pr-1_web"), 3);
 }
 
 static void new_tasks_get_the_defaults_and_the_permitted_nodes(void **state)
@@ -645,6 +703,9 @@ int main(void)
 		CASE(a_job_is_retried_above_a_lowered_quota),
 		CASE(overlapping_runs_of_a_schedule_wait),
 		CASE(autoscaling_stops_at_the_quota),
+		CASE(autoscaling_leaves_a_spare_task_for_deployments),
+		CASE(a_deployment_takes_back_autoscaled_replicas),
+		CASE(a_deployment_takes_no_replica_from_another_stack),
 		CASE(new_tasks_get_the_defaults_and_the_permitted_nodes),
 		CASE(an_older_node_gets_no_task_with_defaults),
 		CASE(random_requests_never_exceed_the_totals),
