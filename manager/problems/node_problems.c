@@ -39,6 +39,9 @@ static void disk_problems(const struct node *n, const struct usage_host *host,
 		text = xasprintf("Its data root %s, so it gets no new tasks.",
 				 strcmp(pressure, DISK_PRESSURE_INODES) == 0 ? "has no free inodes"
 									     : "is read-only");
+	} else if (n->description.disk_full) {
+		text = xstrdup("Its data root has almost no space, or too little for an image, so "
+			       "new tasks prefer other nodes.");
 	} else if (!*pressure) {
 		return;
 	} else if (host) {

@@ -16,6 +16,7 @@
 #include "manager/rules/proxy_routes.h"
 #include "manager/store/idset.h"
 #include "model/problem/reason.h"
+#include "model/service/task_features.h"
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
 #include "model/value/labels.h"
@@ -31,6 +32,7 @@ struct problem_scan {
 	struct store_walk walk;
 	struct service_survey survey; /* in progress while its service is set */
 	struct idset closed;          /* the services for which a closed port has been reported */
+	struct idset ignored;         /* and a setting that a node ignores */
 	bool nodes_lost;
 	bool has_proxy_node;
 	unsigned visits;
@@ -100,6 +102,34 @@ static void old_node_report(struct problem_scan *s, const struct node *n)
 	}
 }
 
+/* An older leader may have placed tasks with probes or the like on a node that ignores them. */
+static void ignored_settings_report(struct problem_scan *s, const struct node *n)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (n->description.feature_level >= FEATURE_PROBES)
+		return;
+	for (store_walk_node_tasks(&w, s->view, n->o.id); (t = store_walk_next(&w)); s->visits++) {
+		const struct service *svc = store_service(s->view, t->service);
+		const struct template *tpl =
+			store_template(s->view, t->service, t->template_version);
+		struct problem_draft d = {.code = PROBLEM_SETTING_IGNORED,
+					  .message =
+						  "Its node's version of Shoal ignores probes and "
+						  "other newer settings.",
+					  .task = t->o.id};
+
+		if (!task_is_live(t) || t->status.state < TASK_ASSIGNED || !svc || !tpl ||
+		    task_spec_feature_level(&tpl->spec) <= n->description.feature_level ||
+		    !scan_selects(s, svc) || !idset_add(&s->ignored, svc->o.id))
+			continue;
+		d.object = &svc->o;
+		problem_report(&s->sink, &d, "A setting of %s has no effect on %s", svc->spec.name,
+			       problem_node_name(n));
+	}
+}
+
 /* A node is believed only about its own tasks. */
 static void closed_port_report(struct problem_scan *s, const struct node *n,
 			       const struct closed_port *p)
@@ -144,6 +174,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	    proxy_node_problems(s->view, n, access_is_scoped(s->query.token), &s->sink))
 		s->has_proxy_node = true;
 	old_node_report(s, n);
+	ignored_settings_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
 		return;
 	if (!s->query.service && !access_is_scoped(s->query.token))
@@ -220,6 +251,7 @@ void problem_scan_free(struct problem_scan *s)
 	if (s->query.token)
 		object_unref(&s->query.token->o);
 	idset_done(&s->closed);
+	idset_done(&s->ignored);
 	store_free(s->view);
 	free(s);
 }

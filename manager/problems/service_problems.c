@@ -13,7 +13,9 @@
 #include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
 #include "model/problem/reason.h"
+#include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/value/labels.h"
 
 #define LOOP_FAILURES 3 /* recent failures from which tasks count as failing repeatedly */
 #define STABLE_MS 30000 /* that a restarted task must run to count as recovered */
@@ -75,13 +77,25 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 	v->recent_failures += !is_older(v, task_ended_ns(t), LIMIT_PROBLEM_RECENT_MS);
 }
 
+/* Notes a task that was shut down under the restart condition none, so that it has no successor. */
+static void stopped_count(struct service_survey *v, const struct task *t)
+{
+	const struct template *template = store_template(v->store, t->service, t->template_version);
+
+	if (template && template->spec.restart &&
+	    template->spec.restart->condition == RESTART_NONE &&
+	    (!v->stopped || t->o.updated > v->stopped->o.updated))
+		v->stopped = t;
+}
+
 static void waiting_count(struct service_survey *v, const struct task *t)
 {
 	const struct service *s = v->service;
 
 	v->waiting++;
-	v->additional += task_is_canary(t) || (t->update && update_is_open(s->update_status) &&
-					       update_starts_first(config_in_force(s)));
+	v->additional +=
+		task_is_canary(t) || (t->update && update_is_open(s->update_status) &&
+				      (t->update->of || update_starts_first(config_in_force(s))));
 	v->restarting |= t->restarts > 0;
 	if (str_is_set(t->status.err))
 		v->blocked = t;
@@ -153,6 +167,8 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 
 	if (t == v->lost)
 		what = "a task's node is down";
+	else if (t == v->stopped)
+		what = "a task was stopped, and its restart condition allows no replacement";
 	else if (t->status.state == TASK_COMPLETE)
 		what = "a task has exited with status 0";
 	else if (t == v->unready && !t->status.paused)
@@ -162,7 +178,9 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 	(void)snprintf(ret->text, sizeof ret->text, "%s%s%s%.*s", what, str_or_empty(place),
 		       len ? ": " : "", (int)len, str_or_empty(output));
 	ret->draft.message = ret->text;
-	ret->draft.reason = t == v->lost ? REASON_NODE_DOWN : task_reason(t);
+	ret->draft.reason = t == v->lost      ? REASON_NODE_DOWN
+			    : t == v->stopped ? REASON_NOT_REPLACED
+					      : task_reason(t);
 	ret->draft.task = t->o.id;
 }
 
@@ -194,12 +212,71 @@ static bool cause_is_benign(const struct service_survey *v, const struct task *t
 
 /* ---- Rules ---- */
 
+/* A run that has timed out stays listed for a while after the next one has begun. */
+static bool timeout_check(const struct service_survey *v, const struct problem_sink *sink)
+{
+	const struct service *s = v->service;
+	const struct job_status *job = s->job;
+	bool is_over = !v->running && !v->waiting;
+	const struct problem_draft d = {.code = PROBLEM_JOB_FAILED,
+					.critical = job_has_timed_out(job),
+					.object = &s->o,
+					.reason = REASON_TIMEOUT,
+					.message = "A run exceeded its timeout, and was stopped."};
+
+	if (!job || !job->timed_out)
+		return false;
+	/* The completion may have been reported late, for example after an election. */
+	if (d.critical && s->spec.mode.replicated_job && v->completed >= job_completions(&s->spec))
+		return false;
+	if (!d.critical && job->timed_out <= job->last_execution &&
+	    (is_over || is_older(v, job->timed_out, LIMIT_PROBLEM_RECENT_MS)))
+		return false;
+	if (!d.critical && is_over && v->failed &&
+	    v->completed < MAX_OF(job_completions(&s->spec), 1))
+		return false; /* the later run has failed too, which matters more */
+	problem_report(sink, &d, "Job %s has timed out", s->spec.name);
+	return true;
+}
+
+static void schedule_problem_check(const struct service_survey *v, const struct problem_sink *sink)
+{
+	const struct service *s = v->service;
+	const struct job_schedule *state = s->job ? s->job->schedule : NULL;
+	const char *decision = state ? str_or_empty(state->decision) : "";
+	struct problem_draft d = {
+		.code = PROBLEM_JOB_SKIPPED, .object = &s->o, .reason = REASON_MISSED};
+
+	if (!state)
+		return;
+	if (schedule_is_suspended(&s->spec)) {
+		d = (struct problem_draft){.code = PROBLEM_JOB_SUSPENDED,
+					   .object = &s->o,
+					   .message =
+						   "It has the label " SCHEDULE_SUSPEND_LABEL "."};
+		problem_report(sink, &d, "The schedule of %s is suspended", s->spec.name);
+		return;
+	}
+	if (strncmp(decision, SCHEDULE_SKIPPED, strlen(SCHEDULE_SKIPPED)) == 0 &&
+	    state->since >= s->job->last_execution) {
+		d.message = decision + strlen(SCHEDULE_SKIPPED);
+		if (strncmp(decision, SCHEDULE_OVERLAPS, strlen(SCHEDULE_OVERLAPS)) == 0)
+			d.reason = REASON_OVERLAP;
+	} else if (state->missed && !is_older(v, state->missed, LIMIT_PROBLEM_RECENT_MS)) {
+		d.message = &SCHEDULE_MISSED[strlen(SCHEDULE_SKIPPED)];
+	}
+	if (d.message)
+		problem_report(sink, &d, "A run of %s was skipped", s->spec.name);
+}
+
 static void job_check(const struct service_survey *v, const struct problem_sink *sink)
 {
 	const struct service *s = v->service;
 	const struct task *cause = waiting_cause(v);
 	struct finding f = {.draft = {.code = PROBLEM_JOB_BLOCKED, .object = &s->o}};
 
+	if (timeout_check(v, sink))
+		return;
 	if (!v->running && !v->waiting) {
 		if (!v->abandoned && v->completed >= job_completions(&s->spec))
 			return;
@@ -223,15 +300,29 @@ static uint64_t replicas_wanted(const struct service_survey *v)
 	return v->running + v->waiting - MIN_OF(v->additional, v->running) + v->abandoned;
 }
 
+/* Returns the task that shows why fewer than `wanted` tasks run, or NULL. */
+static const struct task *shortage_cause(const struct service_survey *v, uint64_t wanted)
+{
+	const struct task *cause = v->waiting ? waiting_cause(v) : NULL;
+	const struct task *ended = v->failed ? v->failed : v->finished;
+
+	if (cause || v->running + v->waiting - MIN_OF(v->additional, v->running) >= wanted)
+		return cause;
+	if (v->stopped && (!ended || v->stopped->o.updated > task_ended_ns(ended)))
+		return v->stopped;
+	/* Otherwise the orchestrator may be about to create the rest. */
+	return v->waiting && !is_older(v, v->service->o.updated, LIMIT_PROBLEM_SLOW_MS) ? NULL
+											: ended;
+}
+
 /* Returns whether it has reported a problem. */
 static bool replicas_check(const struct service_survey *v, const struct problem_sink *sink)
 {
 	const struct service *s = v->service;
-	const struct task *cause = v->waiting  ? waiting_cause(v)
-				   : v->failed ? v->failed
-					       : v->finished;
 	uint64_t wanted = replicas_wanted(v);
-	bool missing = v->running < wanted && cause;
+	const struct task *cause = shortage_cause(v, wanted);
+	bool missing = v->running < wanted &&
+		       (cause || (!v->waiting && is_older(v, s->o.updated, LIMIT_PROBLEM_SLOW_MS)));
 	struct finding f = {.draft.object = &s->o};
 
 	if (wanted && tasks_keep_failing(v) && (!missing || (v->waiting && cause == v->failed))) {
@@ -240,8 +331,11 @@ static bool replicas_check(const struct service_survey *v, const struct problem_
 		f.draft.critical = !v->stable;
 		problem_report(sink, &f.draft, "Tasks of %s keep failing", s->spec.name);
 	} else if (missing) {
-		task_blame(v, cause, &f);
-		f.draft.critical = !v->ready && !cause_is_benign(v, cause);
+		f.draft.reason = REASON_NOT_REPLACED;
+		f.draft.message = "A task has ended, and was not replaced.";
+		if (cause)
+			task_blame(v, cause, &f);
+		f.draft.critical = !v->ready && !(cause && cause_is_benign(v, cause));
 		f.draft.code = f.draft.critical ? PROBLEM_SERVICE_DOWN : PROBLEM_REPLICAS_MISSING;
 		problem_report(sink, &f.draft, "%s runs %" PRIu64 " of %" PRIu64 " replica%s",
 			       s->spec.name, v->running, wanted, wanted == 1 ? "" : "s");
@@ -343,6 +437,27 @@ static void deployment_check(const struct service_survey *v, bool explained,
 	}
 }
 
+static void autoscaling_check(const struct service_survey *v, const struct problem_sink *sink)
+{
+	const struct service *s = v->service;
+	const struct autoscale_status *a = s->autoscale;
+	struct finding f = {.draft = {.code = PROBLEM_AUTOSCALING_SUSPENDED, .object = &s->o}};
+
+	if (!a || !service_replicas(&s->spec))
+		return;
+	if (a->wanted > service_replicas(&s->spec) && update_is_in_progress(s->update_status))
+		(void)snprintf(f.text, sizeof f.text,
+			       "The load needs %" PRIu64 " replicas, but an update is in progress.",
+			       a->wanted);
+	else if (a->unmeasured)
+		(void)snprintf(f.text, sizeof f.text, "Measurements are missing: %s",
+			       a->unmeasured);
+	else
+		return;
+	f.draft.message = f.text;
+	problem_report(sink, &f.draft, "Autoscaling of %s is suspended", s->spec.name);
+}
+
 static bool autoscaling_is_capped(const struct service_survey *v, unsigned *visits)
 {
 	const struct store_range peers = store_range_stacks(KIND_SERVICE, v->quota->o.id);
@@ -374,7 +489,9 @@ static void quota_check(const struct service_survey *v, unsigned *visits,
 		problem_report(sink, &d, "A task of %s %s", s->spec.name, v->shortfall);
 	} else if (autoscaling_is_capped(v, visits)) {
 		d.code = PROBLEM_QUOTA_FULL;
-		d.message = "Another replica would exceed the quota of its stack.";
+		d.message =
+			"Another replica would exceed the quota of its stack, or take the spare "
+			"task that its deployments need.";
 		problem_report(sink, &d, "%s cannot scale beyond %" PRIu64 " replica%s",
 			       s->spec.name, service_replicas(&s->spec),
 			       service_replicas(&s->spec) == 1 ? "" : "s");
@@ -401,6 +518,8 @@ bool service_survey_step(struct service_survey *v, unsigned *visits,
 			live_count(v, t);
 		else if (current && task_has_finished(t) && t->desired != TASK_REMOVE)
 			finished_count(v, t, visits);
+		else if (t->desired == TASK_SHUTDOWN && !s->job && !t->global && !task_is_canary(t))
+			stopped_count(v, t);
 		if (++*visits >= LIMIT_PROBLEM_VISITS)
 			return false;
 	}
@@ -408,6 +527,8 @@ bool service_survey_step(struct service_survey *v, unsigned *visits,
 		job_check(v, sink);
 	else
 		deployment_check(v, replicas_check(v, sink), sink);
+	schedule_problem_check(v, sink);
+	autoscaling_check(v, sink);
 	if (v->quota)
 		quota_check(v, visits, sink);
 	return true;

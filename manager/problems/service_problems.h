@@ -2,7 +2,8 @@
  * The problems of a service.
  *
  * A survey counts the service's tasks and keeps one example of each way in which a task fails to
- * serve. The rules then report at most one problem each of its tasks, its deployment and its quota.
+ * serve. The rules then report at most one problem each of its tasks, its deployment, its
+ * schedule, its autoscaling and its quota.
  * Failures of a replaced template are ignored, so a fix clears the problem at once.
  */
 #pragma once
@@ -28,6 +29,7 @@ struct service_survey {
 	int64_t changed_ns; /* of the latest change to a live task */
 	const struct task *blocked, *lost, *slow, *unready;
 	const struct task *failed, *finished; /* the latest of each */
+	const struct task *stopped;           /* the latest that had to leave its node */
 	const struct quota *quota;            /* of its stack, or NULL */
 	const char *shortfall;                /* see quota_task_shortfall() */
 };

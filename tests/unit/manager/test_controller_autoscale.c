@@ -9,6 +9,8 @@
 #include <errno.h>
 
 #include "base/limits/swarm/autoscale.h"
+#include "manager/problems/service_problems.h"
+#include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
 #define PERIOD (LIMIT_AUTOSCALE_MS * NS_PER_MS)
@@ -219,6 +221,18 @@ static enum task_state stays(struct controllers *c, const struct task *t)
 	return t->status.state;
 }
 
+static bool is_listed_as_suspended(const struct controllers *c)
+{
+	struct problem_list list = {0};
+	bool found = false;
+
+	service_problems(c->store, store_service(c->store, "web"), c->now, &list);
+	LIST_EACH (p, &list.problems)
+		found |= strcmp(p->code, "autoscaling-suspended") == 0;
+	table_done(&problem_list_table, &list);
+	return found;
+}
+
 static void an_update_holds_it(void **state)
 {
 	struct controllers *c = scaled(2, "10s");
@@ -228,14 +242,75 @@ static void an_update_holds_it(void **state)
 	service_force(c, "web");
 	pass(c, 20 * PERIOD, 200, ALL);
 	assert_int_equal(store_service(c->store, "web")->update_status->state, UPDATE_UPDATING);
+	assert_true(is_listed_as_suspended(c));
 	assert_int_equal(replicas(c), 2);
 	c->fate = NULL;
 	pass(c, 20 * PERIOD, 100, ALL);
 	assert_int_equal(store_service(c->store, "web")->update_status->state, UPDATE_COMPLETED);
+	assert_false(is_listed_as_suspended(c));
 	pass(c, 2 * PERIOD, 200, ALL);
 	assert_int_equal(replicas(c), 4);
 	/* Scaling does not reopen a completed update. */
 	assert_int_equal(store_service(c->store, "web")->update_status->state, UPDATE_COMPLETED);
+	controllers_free(c);
+}
+
+static void a_lack_of_measurements_is_listed_after_a_minute(void **state)
+{
+	struct controllers *c = scaled(2, "10s");
+
+	pass(c, 10 * PERIOD, 100, 0);
+	assert_false(is_listed_as_suspended(c));
+	pass(c, 10 * PERIOD, 100, 0);
+	assert_true(is_listed_as_suspended(c));
+	controllers_reset(c);
+	pass(c, 2 * PERIOD, 100, 0);
+	assert_true(is_listed_as_suspended(c));
+	pass(c, 2 * PERIOD, 100, ALL);
+	assert_false(is_listed_as_suspended(c));
+	controllers_free(c);
+}
+
+static uint64_t old_template;
+
+static bool runs_new_version(const struct task *t)
+{
+	return task_is_live(t) && t->template_version != old_template;
+}
+
+static void it_scales_the_old_version_during_a_canary_hold(void **state)
+{
+	struct controllers *c = scaled(2, "10s");
+	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
+
+	old_template = s->template_version;
+	strmap_set(&s->spec.labels, CANARY_LABEL, "1");
+	s->spec.task.force_update++;
+	service_change(c, s);
+	pass(c, 20 * PERIOD, 10, ALL);
+	assert_int_equal(replicas(c), 2);
+	pass(c, 10 * PERIOD, 1000, ALL);
+	assert_int_equal(replicas(c), 6);
+	assert_running(c, "web", 7);
+	assert_int_equal(tasks_count(c, "web", runs_new_version), 1);
+	assert_int_equal(store_service(c->store, "web")->deployment->state, DEPLOYMENT_HOLDING);
+	service_roll_back(c, "web");
+	pass(c, 2 * PERIOD, 1000, ALL);
+	assert_running(c, "web", 6);
+	assert_int_equal(tasks_count(c, "web", runs_new_version), 0);
+	controllers_free(c);
+}
+
+static void it_scales_while_an_update_waits_for_a_dependency(void **state)
+{
+	struct controllers *c = scaled(2, "10s");
+	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
+
+	strmap_set(&s->spec.labels, DEPENDS_LABEL, "db:service_started");
+	s->spec.task.force_update++;
+	service_change(c, s);
+	pass(c, 4 * PERIOD, 200, ALL);
+	assert_int_equal(replicas(c), 4);
 	controllers_free(c);
 }
 
@@ -379,6 +454,9 @@ int main(void)
 		TEST(it_grows_on_missing_data),
 		TEST(what_is_coming_counts_as_idle),
 		TEST(an_update_holds_it),
+		TEST(a_lack_of_measurements_is_listed_after_a_minute),
+		TEST(it_scales_the_old_version_during_a_canary_hold),
+		TEST(it_scales_while_an_update_waits_for_a_dependency),
 		TEST(a_new_leader_is_careful),
 		TEST(a_gap_begins_the_window_anew),
 		TEST(users_may_scale),

@@ -7,6 +7,7 @@
 #include "model/value/labels.h"
 #include "unit/manager/controllers.h"
 
+#include "manager/problems/service_problems.h"
 #include "model/service/schedule.h"
 
 #define MINUTE (60 * NS_PER_SEC)
@@ -247,6 +248,170 @@ static void a_pending_replacement_does_not_outlast_its_overlapping_iteration(voi
 	controllers_free(c);
 }
 
+/* Returns "CODE:REASON" for each problem, with "!" before a critical one. */
+static const char *problems(const struct controllers *c)
+{
+	static char text[256];
+	struct problem_list list = {0};
+	auto_buf all = BUF_INIT(sizeof text);
+
+	service_problems(c->store, store_service(c->store, "job"), c->now, &list);
+	LIST_EACH (p, &list.problems) {
+		assert_true(*p->advice);
+		(void)buf_addf(&all, "%s%s%s:%s", all.len ? " " : "",
+			       p->severity == SEVERITY_CRITICAL ? "!" : "", p->code,
+			       str_or_empty(p->reason));
+	}
+	table_done(&problem_list_table, &list);
+	(void)snprintf(text, sizeof text, "%s", buf_text(&all));
+	return text;
+}
+
+static void label_set(struct controllers *c, const char *name, const char *value)
+{
+	struct service *s = controllers_edit(c, KIND_SERVICE, "job");
+
+	strmap_set(&s->spec.labels, name, value);
+	service_change(c, s);
+}
+
+static void a_skipped_run_is_a_problem_until_the_next_one(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	c->fate = fate_runs;
+	service_add(c, job(c, "*/10 * * * *", NULL));
+	controllers_pass(c, 19 * MINUTE);
+	assert_string_equal(problems(c), "");
+	controllers_pass(c, 2 * MINUTE);
+	assert_string_equal(problems(c), "job-skipped:overlap");
+	c->fate = NULL;
+	controllers_pass(c, MINUTE);
+	assert_string_equal(problems(c), "job-skipped:overlap");
+	service_force(c, "job");
+	controllers_pass(c, MINUTE);
+	assert_string_equal(problems(c), "");
+	c->now += 12 * MINUTE;
+	controllers_pass(c, MINUTE);
+	assert_string_equal(problems(c), "job-skipped:missed");
+	controllers_pass(c, 5 * MINUTE);
+	assert_string_equal(problems(c), "");
+	controllers_free(c);
+}
+
+static void missed_runs_are_listed_although_the_latest_was_on_time(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	service_add(c, job(c, "* * * * *", NULL));
+	c->now += 5 * MINUTE;
+	controllers_pass(c, 3 * MINUTE);
+	assert_string_equal(problems(c), "job-skipped:missed");
+	controllers_pass(c, 8 * MINUTE);
+	assert_string_equal(problems(c), "");
+	controllers_free(c);
+}
+
+static void a_run_is_stopped_at_its_timeout_and_not_retried(void **state)
+{
+	for (int global = 0; global <= 1; global++) {
+		struct controllers *c = two_nodes();
+		struct service *s = job(c, "@hourly", LABELS(SCHEDULE_TIMEOUT_LABEL, "5m"));
+
+		if (global) {
+			table_free(&job_mode_table, TAKE_PTR(s->spec.mode.replicated_job));
+			s->spec.mode.global_job = xcalloc(1, sizeof(struct empty));
+		}
+		c->fate = fate_runs;
+		c->many_leaders = true;
+		service_add(c, s);
+		controllers_pass(c, 65 * MINUTE - NS_PER_SEC);
+		assert_running(c, "job", 1 + global);
+		controllers_pass(c, NS_PER_SEC);
+		assert_running(c, "job", 0);
+		controllers_pass(c, 50 * MINUTE);
+		assert_int_equal(tasks_count(c, "job", is_any), 1 + global);
+		assert_string_equal(problems(c), "!job-failed:timeout");
+		c->fate = NULL;
+		controllers_pass(c, 30 * MINUTE);
+		looked_at = 1;
+		assert_int_equal(tasks_count(c, "job", is_complete), 2);
+		assert_string_equal(problems(c), "");
+		/* A node that joins after the limit waits for the next run, which has one. */
+		node_add(c, "n3", CPU, GIB);
+		controllers_pass(c, MINUTE);
+		assert_int_equal(store_node_task_count(c->store, "n3"), 0);
+		controllers_free(c);
+	}
+}
+
+static void a_run_that_finds_no_node_times_out(void **state)
+{
+	struct controllers *c = two_nodes();
+	struct service *s = job(c, "@hourly", LABELS(SCHEDULE_TIMEOUT_LABEL, "5m"));
+
+	service_constrain(s, "node.id==none");
+	service_add(c, s);
+	controllers_pass(c, 66 * MINUTE);
+	assert_string_equal(problems(c), "!job-failed:timeout");
+	controllers_pass(c, 55 * MINUTE);
+	assert_string_equal(status(c)->schedule->decision, "iteration 1 was started");
+	controllers_free(c);
+}
+
+static void a_timeout_of_one_period_skips_no_run(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	c->fate = fate_runs;
+	service_add(c, job(c, "*/10 * * * *", LABELS(SCHEDULE_TIMEOUT_LABEL, "10m")));
+	c->now += 10 * MINUTE + 5 * NS_PER_MS;
+	controllers_pass(c, 11 * MINUTE);
+	looked_at = 1;
+	assert_int_equal(tasks_count(c, "job", is_live), 1);
+	assert_string_equal(problems(c), "job-failed:timeout");
+	controllers_free(c);
+}
+
+static void overlapping_runs_time_out_one_by_one(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	c->fate = fate_runs;
+	service_add(c, job(c, "*/10 * * * *",
+			   LABELS(SCHEDULE_OVERLAP_LABEL, "allow", SCHEDULE_TIMEOUT_LABEL, "25m")));
+	controllers_pass(c, 34 * MINUTE);
+	assert_running(c, "job", 3);
+	assert_string_equal(problems(c), "");
+	controllers_pass(c, 2 * MINUTE);
+	assert_running(c, "job", 2);
+	assert_string_equal(problems(c), "job-failed:timeout");
+	controllers_free(c);
+}
+
+static void a_suspended_schedule_starts_nothing_and_makes_up_for_nothing(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	c->fate = fate_runs;
+	service_add(c, job(c, "*/10 * * * *", LABELS(SCHEDULE_MISSED_LABEL, "run-once")));
+	controllers_pass(c, 11 * MINUTE);
+	label_set(c, SCHEDULE_SUSPEND_LABEL, "true");
+	controllers_pass(c, MINUTE);
+	assert_running(c, "job", 1);
+	c->fate = NULL;
+	controllers_pass(c, 60 * MINUTE);
+	assert_string_equal(problems(c), "job-suspended:");
+	assert_int_equal(schedule_next(store_service(c->store, "job")), 0);
+	label_set(c, SCHEDULE_SUSPEND_LABEL, "false");
+	controllers_pass(c, 7 * MINUTE);
+	assert_int_equal(status(c)->iteration.index, 0);
+	assert_string_equal(problems(c), "");
+	controllers_pass(c, 2 * MINUTE);
+	assert_int_equal(status(c)->iteration.index, 1);
+	controllers_free(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -261,6 +426,13 @@ int main(void)
 		TEST(history_by_label),
 		TEST(zones_count),
 		TEST(a_pending_replacement_does_not_outlast_its_overlapping_iteration),
+		TEST(a_skipped_run_is_a_problem_until_the_next_one),
+		TEST(missed_runs_are_listed_although_the_latest_was_on_time),
+		TEST(a_run_is_stopped_at_its_timeout_and_not_retried),
+		TEST(a_run_that_finds_no_node_times_out),
+		TEST(a_timeout_of_one_period_skips_no_run),
+		TEST(overlapping_runs_time_out_one_by_one),
+		TEST(a_suspended_schedule_starts_nothing_and_makes_up_for_nothing),
 	};
 
 	return RUN_TESTS(tests);

@@ -209,6 +209,46 @@ static void a_task_on_a_lost_node_does_not_count(void **state)
 	assert_string_equal(found(), "!node-down: !service-down:no-node");
 }
 
+static void a_drained_task_without_a_replacement_is_listed(void **state)
+{
+	struct service *s = service_make(c, "web", 1);
+
+	(void)service_restart(s, RESTART_NONE, 0, 0, 0);
+	service_add(c, s);
+	controllers_pass(c, SLOW);
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	controllers_pass(c, SLOW);
+	node_availability(c, "n1", AVAILABILITY_ACTIVE);
+	assert_string_equal(found(), "!service-down:not-replaced");
+	service_scale(c, "web", 2);
+	(void)controllers_settle(c);
+	assert_string_equal(found(), "!service-down:not-replaced");
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "replicas-missing:not-replaced");
+	service_force(c, "web"); /* as the advice says */
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "");
+	assert_running(c, "web", 2);
+}
+
+static void a_probe_on_a_node_that_ignores_it_is_listed(void **state)
+{
+	struct service *s = service_make(c, "web", 2);
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+
+	n->description.feature_level = FEATURE_PROBES;
+	controllers_update(c, n);
+	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
+	strmap_set(&s->spec.task.container->labels, READY_TCP_LABEL, "80");
+	service_add(c, s);
+	controllers_pass(c, SLOW);
+	assert_string_equal(found(), "");
+	n = controllers_edit(c, KIND_NODE, "n1");
+	n->description.feature_level = FEATURE_PROBES - 1;
+	controllers_update(c, n);
+	assert_string_equal(found(), "setting-ignored:");
+}
+
 static enum task_state keeps_running(struct controllers *all, const struct task *t)
 {
 	return t->desired == TASK_READY ? TASK_READY : TASK_RUNNING;
@@ -409,6 +449,8 @@ int main(void)
 		CASE(held_canaries_are_a_warning),
 		CASE(an_unready_task_is_found_despite_full_counts),
 		CASE(a_task_on_a_lost_node_does_not_count),
+		CASE(a_drained_task_without_a_replacement_is_listed),
+		CASE(a_probe_on_a_node_that_ignores_it_is_listed),
 		CASE(jobs_fail_when_no_attempt_is_left),
 		CASE(a_global_service_needs_a_node),
 		CASE(a_certificate_is_a_problem_in_its_last_tenth),
