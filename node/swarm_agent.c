@@ -134,6 +134,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 		plugin_add(&d->engine, "Volume", driver);
 	d->disk_pressure = xstrdup(engine_disk_pressure(s->config.engine));
 	d->disk_unwritable = engine_disk_is_unwritable(s->config.engine);
+	d->disk_full = engine_disk_is_full(s->config.engine);
 	tls_describe(s, d);
 	d->session_version = STREAM_VERSION_MAX;
 	d->feature_level = FEATURE_LEVEL;

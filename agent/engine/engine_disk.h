@@ -28,6 +28,8 @@ void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *
 const char *engine_disk_pressure(const struct engine *engine);
 /* Returns whether that pressure keeps the node from creating containers. */
 bool engine_disk_is_unwritable(const struct engine *engine);
+/* Returns whether the disk has almost no free space, or a task's image has just not fitted. */
+bool engine_disk_is_full(const struct engine *engine);
 
 /* ---- Free space for a task's pull. `image` is the same text for every pull of one image. ---- */
 

@@ -6,7 +6,8 @@
  * gives the collector time to resolve it first.
  *
  * A fault makes the disk unwritable: it is read-only, or has no free inodes. Every task would be
- * rejected, so a fault is reported at the first measurement, whatever the thresholds are.
+ * rejected, so a fault is reported at the first measurement, whatever the thresholds are. So is
+ * an exhausted disk, on which new tasks may not fit.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,6 +25,7 @@
 #define CHECKS_TO_END 6
 #define CHECKS_TO_END_FAULT 2
 #define CHECKS_PER_PAUSE 6
+#define EXHAUSTED_PERCENT 95 /* a small file system that is emptier does not count as exhausted */
 
 static uint64_t disk_check_ms(void)
 {
@@ -134,6 +136,24 @@ bool engine_disk_is_unwritable(const struct engine *engine)
 	return engine->disk->fault != NULL;
 }
 
+/* Returns whether the reported state has changed. It ends only with twice the free space. */
+static bool exhausted_update(struct disk *d, const struct disk_sample *s)
+{
+	bool was = d->exhausted;
+	unsigned factor = was ? 2 : 1;
+
+	d->exhausted = disk_failed_pull_is_pending(d, &s->free) ||
+		       (s->free.bytes < (uint64_t)factor * LIMIT_TASK_FREE_BYTES &&
+			100 - disk_percent(s, DISK_PRESSURE_SPACE) <=
+				(int64_t)factor * (100 - EXHAUSTED_PERCENT));
+	return d->exhausted != was;
+}
+
+bool engine_disk_is_full(const struct engine *engine)
+{
+	return engine->disk->exhausted;
+}
+
 /* ---- Pressure ---- */
 
 /* Returns the pressure according to this sample alone. */
@@ -189,8 +209,9 @@ static void disk_check(uv_timer_t *timer)
 	struct disk *d = timer->data;
 	const struct disk_sample s = disk_measure(d);
 	const char *pressure = pressure_of(d, &s);
+	bool changed = exhausted_update(d, &s);
 
-	if (fault_update(d, &s))
+	if (fault_update(d, &s) || changed)
 		d->changed(d->changed_arg);
 	if (d->settings.collect && (d->full || d->settings.max_age_ns))
 		disk_collect(d);
@@ -230,6 +251,7 @@ void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *
 	/* Do not wait for a streak, or each restart of the daemon would interrupt the pressure. */
 	s = disk_measure(d);
 	(void)fault_update(d, &s);
+	(void)exhausted_update(d, &s);
 	pressure_set(d, &s, pressure_of(d, &s));
 	d->timer = xmalloc(sizeof *d->timer);
 	(void)uv_timer_init(engine->config.loop, d->timer);

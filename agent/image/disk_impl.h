@@ -43,6 +43,7 @@ struct disk {
 	const char *fault; /* the pressure that makes the disk unwritable, as reported; or NULL */
 	unsigned streak;   /* consecutive measurements that contradict `pressure` */
 	unsigned fault_streak; /* and those that contradict `fault` */
+	bool exhausted;        /* as reported; see engine_disk_is_full() */
 	/* disk_collect.c */
 	bool collecting;
 	struct disk_demand demand;   /* for the next collection */
@@ -70,3 +71,5 @@ void disk_collect(struct disk *d);
 /* ---- disk_space.c ---- */
 
 void disk_failed_pulls_free(struct disk *d);
+/* Returns whether an image would be refused now, because it did not fit into about `has`. */
+bool disk_failed_pull_is_pending(const struct disk *d, const struct disk_space *has);

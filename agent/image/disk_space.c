@@ -119,6 +119,14 @@ static bool space_has_grown(const struct disk_space *had, const struct disk_spac
 	       has->inodes > had->inodes + had->inodes / MORE_PART + MORE_INODES;
 }
 
+bool disk_failed_pull_is_pending(const struct disk *d, const struct disk_space *has)
+{
+	for (const struct failed_pull *f = d->failed; f; f = f->next)
+		if (clock_mono_ms() < f->until_ms && !space_has_grown(&f->had, has))
+			return true;
+	return false;
+}
+
 int engine_disk_admit(struct engine *engine, const char *image, struct disk_space *ret,
 		      struct err *err)
 {

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_update.h"
@@ -172,6 +173,11 @@ static const char *failure_reason(const struct run_op *op, int status, const str
 
 	if (status == -ENOEXEC)
 		return REASON_COMMAND;
+	/* A start also fails with -ENOSPC if a network has no free address. */
+	if ((status == -ENOSPC || status == -EDQUOT) &&
+	    (strcmp(str_or_empty(op->reason), REASON_START_FAILED) != 0 ||
+	     engine_disk_is_full(op->runner->engine)))
+		return REASON_DISK_FULL;
 	if (status == -EADDRINUSE)
 		return REASON_PORT_IN_USE;
 	return e && strncmp(e->msg, mount, sizeof mount - 1) == 0 ? REASON_MOUNT : op->reason;
@@ -281,10 +287,10 @@ static void runner_create(struct run_op *op, const char *image_id)
 	engine_container_create(r->engine, &create, op_created, op);
 }
 
-static void image_progress(void *arg, const char *text)
+static void image_progress(void *arg, const char *text, bool grown)
 {
 	const struct run_op *op = arg;
-	const struct runner_state state = {.doing = text};
+	const struct runner_state state = {.doing = text, .downloading = grown};
 
 	if (op->runner->changed)
 		op->runner->changed(op->runner->changed_arg, op->id, &state);

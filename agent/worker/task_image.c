@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "model/wire/share.h"
 
-#define PROGRESS_MS 10000 /* between progress reports, each of which costs a Raft write */
+#define PROGRESS_MS 3000 /* between progress reports, each of which costs a Raft write */
 
 /* The ways to get a missing image, in the order in which they are tried. */
 enum image_source {
@@ -47,7 +47,7 @@ struct task_image {
 	bool shared, given_up;
 	bool has_tag; /* some image on this host has the tag */
 	uint64_t progress_ms;
-	unsigned progress_percent;
+	uint64_t progress_bytes; /* downloaded or extracted in the unfinished layers, as reported */
 	struct deferred later;
 	int status;
 	struct err err;
@@ -125,34 +125,29 @@ static const char *image_local_ref(const struct task_image *i)
 
 /* ---- Pulling ---- */
 
-static void image_report_progress(struct task_image *i, unsigned percent)
-{
-	auto_free char *text = percent ? xasprintf("pulling %s: %u %%", i->ref, percent)
-				       : xasprintf("pulling %s", i->ref);
-
-	i->progress_ms = clock_mono_ms();
-	i->progress_percent = percent;
-	i->ops->progress(i->arg, text);
-}
-
+/* Reports only if bytes have arrived or were extracted: each report postpones the deadlines. */
 static void image_pull_progress(void *arg, const struct pull_view *v)
 {
 	struct task_image *i = arg;
-	uint64_t have = 0, total = 0;
-	unsigned percent;
+	uint64_t have = 0, left = 0;
+	auto_free char *text = NULL;
 
 	for (size_t n = 0; n < v->n; n++) {
-		bool incomplete = v->layers[n].phase == PULL_WAITING ||
-				  v->layers[n].phase == PULL_DOWNLOADING ||
-				  v->layers[n].phase == PULL_RETRYING;
+		const struct pull_layer *l = &v->layers[n];
 
-		have += v->layers[n].done;
-		total += incomplete ? v->layers[n].total : v->layers[n].done;
+		have += l->done;
+		if (l->phase == PULL_WAITING || l->phase == PULL_DOWNLOADING ||
+		    l->phase == PULL_RETRYING)
+			left += l->total - l->done;
 	}
-	percent = total ? (unsigned)(have * 100 / total) : 0;
-	i->download = MAX_OF(i->download, total);
-	if (percent > i->progress_percent && clock_mono_ms() >= i->progress_ms + PROGRESS_MS)
-		image_report_progress(i, percent);
+	i->download = MAX_OF(i->download, have + left);
+	if (!have || have == i->progress_bytes || clock_mono_ms() < i->progress_ms + PROGRESS_MS)
+		return;
+	i->progress_ms = clock_mono_ms();
+	i->progress_bytes = have;
+	text = xasprintf("pulling %s: %.1f of %.1f MB", i->ref, (double)(i->download - left) / 1e6,
+			 (double)i->download / 1e6);
+	i->ops->progress(i->arg, text, true);
 }
 
 static void image_tag_run(struct job *j)
@@ -294,10 +289,14 @@ static void image_pull_start(void *arg)
 	if (rc == 0)
 		rc = engine_image_pull(i->engine, image_source_ref(i), &options, &ops, i, &i->pull,
 				       &i->err);
-	if (rc < 0)
+	if (rc < 0) {
 		image_end_later(i, rc);
-	else if (!i->progress_ms)
-		image_report_progress(i, 0);
+	} else if (!i->progress_ms) {
+		auto_free char *text = xasprintf("pulling %s", i->ref);
+
+		i->progress_ms = clock_mono_ms();
+		i->ops->progress(i->arg, text, false);
+	}
 }
 
 static void image_pull_next(struct task_image *i)

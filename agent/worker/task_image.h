@@ -13,8 +13,8 @@
 struct task_image;
 
 struct task_image_ops {
-	/* Reports pull progress occasionally, as text for `service ps`. */
-	void (*progress)(void *arg, const char *text);
+	/* Reports the start of a pull, and every few seconds that it has `grown`. */
+	void (*progress)(void *arg, const char *text, bool grown);
 	/*
 	 * Called once, never synchronously. On success, `id` is the image ID. -EAGAIN means that
 	 * the managers have not resolved the tag yet.

@@ -47,6 +47,7 @@ static void status_report(struct work *work, enum task_state state, const char *
 	s->unhealthy = state == TASK_RUNNING && (work->unhealthy || work->releasing);
 	s->paused = state == TASK_RUNNING && work->paused;
 	s->unready = state == TASK_RUNNING && s->unready;
+	s->downloading = state == TASK_PREPARING && work->downloading;
 	s->timestamp = MAX_OF(clock_wall_ns(), s->timestamp + 1);
 	str_set(&s->message, message);
 	str_set(&s->reason, reason);
@@ -336,10 +337,13 @@ void work_health(struct work *work, const struct runner_state *state)
 	work_step(work);
 }
 
-void work_progress(struct work *work, const char *text)
+void work_progress(struct work *work, const struct runner_state *state)
 {
-	if (work->op == OP_PREPARE && work->restart == RESTART_NO && work_is_wanted(work))
-		work_status(work, status_of(work)->state, text, NULL);
+	if (work->op != OP_PREPARE || work->restart != RESTART_NO || !work_is_wanted(work))
+		return;
+	work->downloading = state->downloading;
+	work_status(work, status_of(work)->state, state->doing, NULL);
+	work->downloading = false;
 }
 
 /* ---- Results of operations ---- */

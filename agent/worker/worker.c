@@ -513,7 +513,7 @@ static void on_runner_change(void *arg, const char *task, const struct runner_st
 	if (!work || work->worker->closing)
 		return;
 	if (state->doing)
-		work_progress(work, state->doing);
+		work_progress(work, state);
 	else if (state->running)
 		work_health(work, state);
 	else

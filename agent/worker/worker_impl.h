@@ -48,6 +48,7 @@ struct work {
 	bool unhealthy;            /* it is stopped for being unhealthy, so its exit is a failure */
 	bool paused;               /* its container is paused */
 	bool releasing;            /* see struct runner_state */
+	bool downloading;          /* only while work_progress() reports that */
 	bool exited_wanted;        /* the release began while the task was meant to run */
 	char *unreleased;          /* see struct runner_state */
 	bool prepared;             /* its container exists */
@@ -200,7 +201,7 @@ void work_exited(struct work *work, const struct runner_state *state);
 /* Handles the health and pause state of a running container. */
 void work_health(struct work *work, const struct runner_state *state);
 /* Reports `text` as the progress of a slow preparation. */
-void work_progress(struct work *work, const char *text);
+void work_progress(struct work *work, const struct runner_state *state);
 
 #define WORK_RESTARTED "restarted while no manager was reachable"
 /* The state of a task whose container does not exist, or never ran. */

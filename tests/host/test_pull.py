@@ -66,6 +66,43 @@ def assert_has(host, descriptor):
 # Layers
 
 
+def test_a_task_reports_its_download_only_while_it_grows(host):
+    image = host.fake.image("1", layers=[2_000_000])
+    layer = json.loads(host.fake.documents[image["digest"]][1])["layers"][0]["digest"]
+    more, ended = threading.Event(), threading.Event()
+
+    def rule(request, _, name):
+        if name != layer:
+            return False
+        data = host.fake.blobs[name]
+        request.answer(200, data[:500_000], Content_Length=len(data))
+        more.wait(60)
+        request.give(data[500_000:1_000_000])
+        ended.wait(60)
+        return True
+
+    def status():
+        return next((task["Status"] for task in apilib.get(host, "/tasks")), {})
+
+    def reported(size):
+        return wait_for(f"{size} MB", lambda: f": {size} of 2.0 MB" in status().get("Message", "") and status(),
+                        show=status)
+
+    host.fake.rules.append(rule)
+    host.docker("swarm", "init", "--advertise-addr=127.0.0.1")
+    try:
+        host.docker("service", "create", "--detach", "--no-resolve-image", f"{X}:1")
+        first = reported(0.5)
+        assert first["State"] == "preparing"
+        assert_stays("the status of a stalled download", lambda: status() == first, 4)
+        more.set()
+        reported(1.0)
+    finally:
+        more.set()
+        ended.set()
+        host.docker("swarm", "leave", "--force")
+
+
 def test_a_failed_layer_ends_the_pull_while_a_higher_one_stalls(host):
     image = host.fake.image("1", layers=[100_000, 200_000, 300])
     low, stalled, _ = (layer["digest"] for layer in json.loads(host.fake.documents[image["digest"]][1])["layers"])

@@ -253,19 +253,21 @@ static void not_yet_started_is_not_stopped(void **state)
  */
 static void preparing_says_how_far_it_is_and_ends_when_unwanted(void **state)
 {
-	const struct runner_state doing = {.doing = "pulling img: 40 %"};
+	const struct runner_state doing = {.doing = "pulling img: 40 %", .downloading = true};
 
 	worker_connected(worker, true);
 	assign(ONE, TASK_RUNNING, true);
 	fake.changed(fake.changed_arg, ONE, &doing);
 	assert_int_equal(last()->state, TASK_PREPARING);
 	assert_string_equal(last()->message, "pulling img: 40 %");
+	assert_true(last()->downloading);
 	assert_int_equal(fake.given_up, 0);
 	assign(ONE, TASK_SHUTDOWN, false);
 	assert_true(fake.given_up > 0);
 	answer(FAKE_PREPARE, -ECANCELED);
 	assert_int_equal(last()->state, TASK_SHUTDOWN);
 	fake.changed(fake.changed_arg, ONE, &doing); /* late progress is ignored */
+	assert_false(last()->downloading);
 	assert_int_equal(last()->state, TASK_SHUTDOWN);
 }
 
