@@ -60,6 +60,7 @@ struct forward_out {
 	uint64_t id;
 	control_done done;
 	void *arg;
+	const char *warning; /* to add to the response, or NULL */
 	UT_hash_handle hh;
 };
 
@@ -179,6 +180,8 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 		HASH_DEL(f->sent, out);
 		if (answer.status < 0)
 			(void)err_set(&e, answer.status, "%s", str_or_empty(answer.message));
+		if (out->warning)
+			strs_add(&answer.answer.warnings, out->warning);
 		if (out->done)
 			out->done(out->arg, answer.status, &answer.answer, &e);
 		free(out);
@@ -242,12 +245,16 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 	struct stream *s = dialer_stream(&f->dialer);
 	uint64_t id = ++f->last_id;
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	const char *warning = NULL;
 	struct forward_out *out;
 	int rc;
 
 	if (!s || f->closing)
 		return err_set(e, -EHOSTUNREACH,
 			       "this manager has no connection to the swarm's leader");
+	rc = f->config.check ? f->config.check(f->config.arg, r, &warning, e) : 0;
+	if (rc < 0)
+		return rc;
 	if (HASH_COUNT(f->sent) >= LIMIT_PROPOSALS)
 		return err_set(e, -EAGAIN,
 			       "too many requests are waiting for the leader: try again");
@@ -261,7 +268,7 @@ int forward_send(struct forward *f, const struct control_request *r, control_don
 		return err_code(e, rc == -ENOBUFS ? -EAGAIN : -EHOSTUNREACH,
 				"cannot send the request to the leader");
 	out = xcalloc(1, sizeof *out);
-	*out = (struct forward_out){.id = id, .done = done, .arg = arg};
+	*out = (struct forward_out){.id = id, .done = done, .arg = arg, .warning = warning};
 	HASH_ADD(hh, f->sent, id, sizeof out->id, out);
 	if (ret_id)
 		*ret_id = out->id;

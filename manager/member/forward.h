@@ -24,6 +24,9 @@ struct forward_config {
 	const char *(*leader)(void *arg);
 	int (*address)(void *arg, const char *node, char ret[STREAM_ADDRESS_MAX]);
 	void (*open)(void *arg); /* the stream to the leader has opened */
+	/* Checks a request before it is sent, as leader_level_check() does. May be NULL. */
+	int (*check)(void *arg, const struct control_request *r, const char **ret_warning,
+		     struct err *e);
 	/*
 	 * Handles a follower's request. Call forward_respond() exactly once, now or later; `r` is
 	 * valid until then.

@@ -200,6 +200,23 @@ def test_a_policy_and_an_older_node_exclude_each_other(make_cluster, tmp_path):
     assert run_client(swarm, *join, node="w1").returncode == 0
 
 
+def test_what_an_older_leader_would_ignore_is_refused(make_cluster, tmp_path):
+    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    swarm = make_cluster(3, 0, shoald=tmp_path / "shoald")
+    follower = next(node for node in swarm.nodes if node != swarm.leader())
+    web = swarm.service(follower, "web", 1)
+    tasks = swarm.wait_running(follower, web, 1)
+    install(BIN, tmp_path)
+    swarm.kill_now(follower)
+    swarm.wait_ended(follower)
+    swarm.tool("start", follower)
+    wait_for("it forwards", lambda: run_client(swarm, "service", "update", "-d", web, node=follower).returncode == 0)
+    for flags in ["--canary=1", "--canary-weight=0"], ["--ready-tcp=80"], ["--allow-from=none"]:
+        done = run_client(swarm, "service", "update", "-d", "--force", *flags, web, node=follower)
+        assert done.returncode == 1 and "upgrade all managers first" in done.stderr, done
+    assert swarm.wait_running(follower, web, 1)[0]["ID"] == tasks[0]["ID"]
+
+
 def test_an_older_worker_gets_no_task_that_it_would_run_unmapped_or_unlimited(make_cluster, tmp_path):
     def shoal(*args):
         return run_client(swarm, *args, node="m1")

@@ -1,0 +1,84 @@
+/*
+ * Tests that a manager refuses to forward what an older leader would ignore.
+ */
+#include "manager/member/leader_level.h"
+
+#include "model/value/labels.h"
+#include "model/wire/stack_request.h"
+#include "unit/manager/controllers.h"
+
+static const char *warning;
+static struct err refusal;
+
+static int check(uint32_t leader_level, struct control_request r)
+{
+	struct controllers *c = controllers_new(1);
+	struct node *leader = object_new(KIND_NODE, "leader", 1);
+	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", 1);
+	struct changes batch = {0};
+	int rc;
+
+	leader->description.feature_level = leader_level;
+	changes_create(&batch, &leader->o);
+	cluster->spec.name = xstrdup("default");
+	changes_create(&batch, &cluster->o);
+	controllers_apply(c, &batch);
+	refusal = ERR_INIT;
+	rc = leader_level_check(c->store, "leader", &r, &warning, &refusal);
+	controllers_free(c);
+	return rc;
+}
+
+static void assert_needs(uint32_t level, struct control_request r, const char *what)
+{
+	assert_int_equal(check(level, r), 0);
+	assert_int_equal(check(level - 1, r), -EINVAL);
+	assert_non_null(strstr(refusal.msg, what));
+}
+
+static void every_label_with_a_level_is_refused_below_it(void **state)
+{
+	for (const struct label *l = label_table; l->name; l++) {
+		uint32_t level = MAX_OF(l->manager_level, l->node_level);
+		struct container_spec container = {0};
+		struct service_spec spec = {.task.container = &container};
+		struct stack_request stack = {.content.services = {&spec, 1}};
+		struct secret_spec secret = {0};
+		struct strmap *labels = l->scope == LABEL_SCOPE_SERVICE     ? &spec.labels
+					: l->scope == LABEL_SCOPE_CONTAINER ? &container.labels
+									    : &secret.labels;
+
+		if (!level)
+			continue;
+		strmap_set(labels, l->name, "1");
+		assert_needs(level, (struct control_request){.service = &spec, .secret = &secret},
+			     l->name);
+		assert_needs(level, (struct control_request){.stack = &stack, .secret = &secret},
+			     l->name);
+		if (l->by_default) {
+			strmap_set(labels, l->name, l->by_default);
+			assert_int_equal(check(1, (struct control_request){.service = &spec}), 0);
+		}
+		strmap_done(labels);
+	}
+}
+
+static void newer_members_are_refused(void **state)
+{
+	struct cluster_spec cluster = {.orchestration.progress_deadline = &(int64_t){1}};
+
+	assert_needs(FEATURE_DEPLOYMENTS, (struct control_request){.cluster = &cluster},
+		     "the progress deadline");
+	assert_needs(FEATURE_KEY_ROTATION, (struct control_request){.rotate_unlock_key = true},
+		     "unlock key");
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(every_label_with_a_level_is_refused_below_it),
+		TEST(newer_members_are_refused),
+	};
+
+	return RUN_TESTS(tests);
+}
