@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/acme/issuer.h"
+#include "manager/member/leader_level.h"
 #include "manager/member/manager_impl.h"
 #include "manager/problems/notifier.h"
 #include "manager/raft/raft_link.h"
@@ -71,7 +72,17 @@ static const char *other_leader(void *arg)
 
 static void forward_open(void *arg)
 {
-	manager_calls_retry(arg);
+	struct manager *m = arg;
+
+	if (!m->closing)
+		dispatcher_leader_reached(m->services->dispatcher);
+	manager_calls_retry(m);
+}
+
+static int forward_check(void *arg, const struct control_request *r, const char **ret_warning,
+			 struct err *e)
+{
+	return leader_level_check(manager_store(arg), other_leader(arg), r, ret_warning, e);
 }
 
 static void serve(void *arg, struct forward_in *in, const struct control_request *r)
@@ -163,6 +174,13 @@ static void manager_on_leader(void *arg, const char *node)
 	dispatcher_leader(m->services->dispatcher,
 			  node && strcmp(node, m->node) != 0 ? node : NULL);
 	notify_changed(m);
+}
+
+static bool node_is_absent(void *arg, const char *node)
+{
+	struct manager *m = arg;
+
+	return !m->closing && dispatcher_node_is_absent(m->services->dispatcher, node);
 }
 
 static void manager_on_members(void *arg)
@@ -260,6 +278,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 					 .leader = other_leader,
 					 .address = address_of,
 					 .open = forward_open,
+					 .check = forward_check,
 					 .serve = serve,
 					 .noted = forward_noted};
 	struct replica_config replica = {.world = config->world,
@@ -271,6 +290,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 						    .leading = on_leading,
 						    .leader = manager_on_leader,
 						    .members = manager_on_members,
+						    .is_absent = node_is_absent,
 						    .applied = manager_on_applied}};
 	int rc;
 

@@ -92,6 +92,8 @@ struct scheduler {
 	const char *refusal; /* see scheduler_refusal() */
 	uint64_t serial;
 	struct sched_service *services;
+	bool (*is_absent)(void *arg, const char *node); /* see scheduler_absence_set() */
+	void *is_absent_arg;
 	struct sched_service *recent; /* the last to get a task, and probably the next; or NULL */
 	struct sched_placed *placed;  /* tentative placements, undone by scheduler_rollback() */
 	size_t n_placed, cap_placed;
@@ -159,6 +161,8 @@ void sched_needs_done(struct sched_needs *n);
  */
 enum sched_filter sched_filter_node(const struct sched_needs *needs, const struct sched_node *node,
 				    uint32_t same);
+/* Returns true if the node should get tasks only if no other fits. */
+bool sched_is_last_resort(const struct scheduler *s, const struct sched_node *node);
 /* Returns true if the node has a task that a rule has placed beside those of the group. */
 bool sched_is_needed_on(const struct sched_needs *needs, const struct sched_node *node);
 /* Rechecks only the filters whose result can change while a group is being placed. */

@@ -178,6 +178,19 @@ void scheduler_node_set(struct scheduler *s, const struct node *n)
 	generics_refresh(node);
 }
 
+void scheduler_absence_set(struct scheduler *s, bool (*is_absent)(void *arg, const char *node),
+			   void *arg)
+{
+	s->is_absent = is_absent;
+	s->is_absent_arg = arg;
+}
+
+bool sched_is_last_resort(const struct scheduler *s, const struct sched_node *node)
+{
+	return node->n->description.disk_full ||
+	       (s->is_absent && s->is_absent(s->is_absent_arg, node->id));
+}
+
 void scheduler_node_remove(struct scheduler *s, const char *id)
 {
 	struct sched_node *node = sched_node_find(s, id);

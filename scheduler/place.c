@@ -5,6 +5,9 @@
  * spread.h), and each task takes the top node. Nodes on which the template keeps failing rank last.
  * Otherwise the node with the fewest tasks of the service wins, then the one with the fewest tasks
  * overall. A hash breaks ties, so that the same node does not always come first.
+ *
+ * Nodes whose disk is full, or that may be down, are left out. A second pass includes them if
+ * tasks remain.
  */
 #include "scheduler/placing.h"
 
@@ -106,11 +109,15 @@ static void leaves_find(const struct scheduler *s, struct placing *p)
 		if (!node || !node->n)
 			continue;
 		p->leaves[i] = spread_leaf(&p->tree, node->n, p->same[i]);
-		if (sched_filter_node(&p->needs, node, p->same[i]) == FILTER_NONE &&
-		    !(p->no_failing && p->failing[i]))
-			spread_count_eligible(p->leaves[i]);
-		else
+		if (sched_filter_node(&p->needs, node, p->same[i]) != FILTER_NONE ||
+		    (p->no_failing && p->failing[i])) {
 			p->leaves[i] = NULL;
+		} else if (!p->last_resort && sched_is_last_resort(s, node)) {
+			p->leaves[i] = NULL;
+			p->left_out = true;
+		} else {
+			spread_count_eligible(p->leaves[i]);
+		}
 	}
 	spread_layout(&p->tree, p->heap);
 }
@@ -245,9 +252,15 @@ size_t scheduler_place(struct scheduler *s, const struct sched_group *g, const c
 	s->last_placed = s->n_placed;
 	if (!n)
 		return 0;
-	placing_init(s, g, sched_hash(g->service) ^ sched_hash(seed), now_ns, &p);
-	while (placed < n && (leaf = spread_best(&p.tree)))
-		ret_nodes[placed++] = heap_take(s, g, &p, leaf);
+	for (;;) {
+		placing_init(s, g, sched_hash(g->service) ^ sched_hash(seed), now_ns, &p);
+		while (placed < n && (leaf = spread_best(&p.tree)))
+			ret_nodes[placed++] = heap_take(s, g, &p, leaf);
+		if (placed == n || !p.left_out)
+			break;
+		placing_done(&p);
+		p = (struct placing){.last_resort = true};
+	}
 	if (placed < n)
 		explain_all(s, &p, why);
 	placing_done(&p);

@@ -20,6 +20,8 @@ struct placing {
 	struct spread_branch **leaves; /* NULL for an ineligible node */
 	uint32_t refused[FILTER_MAX];
 	bool no_failing;  /* input: exclude nodes on which the template keeps failing */
+	bool last_resort; /* input: include the nodes of sched_is_last_resort() */
+	bool left_out;    /* such a node is eligible, but was not included */
 	size_t tasks;     /* input: if nonzero, the best nodes for this many tasks are sufficient */
 	bool shortlisted; /* only those are in the heap, and the other arrays are not filled */
 };

@@ -73,6 +73,10 @@ void scheduler_hold(struct scheduler *s, const struct sched_group *g, const char
 void scheduler_release(struct scheduler *s, const struct sched_group *g, const char *node,
 		       bool active);
 
+/* Sets a test for nodes that may be down, which get tasks only if no other fits. May be NULL. */
+void scheduler_absence_set(struct scheduler *s, bool (*is_absent)(void *arg, const char *node),
+			   void *arg);
+
 /* Records that a task of the template failed or was rejected on the node. */
 void scheduler_failed(struct scheduler *s, const char *service, uint64_t template_version,
 		      const char *node, int64_t at_ns);

@@ -125,7 +125,8 @@ static bool shortlist_takes(const struct shortlist *l, const struct sched_node *
 				     l->now_ns))
 			return false;
 	return !sched_count_of(service, node) &&
-	       sched_filter_node(&l->p->needs, node, 0) == FILTER_NONE;
+	       sched_filter_node(&l->p->needs, node, 0) == FILTER_NONE &&
+	       !sched_is_last_resort(l->s, node);
 }
 
 static void bucket_search(struct shortlist *l, const struct sched_bucket *bucket)

@@ -38,6 +38,9 @@ struct controller_step {
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;
 	const struct measures *measures; /* task load reported by agents; may be NULL */
+	/* Returns whether a node has not been heard from since the election. May be NULL. */
+	bool (*is_absent)(void *arg, const char *node);
+	void *is_absent_arg;
 	/* Receives one line per decision (see decision_log()). May be NULL. */
 	void (*log_line)(const char *line);
 	struct changes *out; /* add changes while changes_fit(); leave the rest for the next step */

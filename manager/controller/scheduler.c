@@ -217,6 +217,7 @@ static size_t nodes_choose(struct controller_scheduler *c, const struct controll
 
 	/* Break ties by slot instead of the random task ID, so that a plan can predict the node. */
 	(void)snprintf(seed, sizeof seed, "%" PRIu64 ".%" PRIu64, first->slot, first->restarts);
+	scheduler_absence_set(c->s, step->is_absent, step->is_absent_arg);
 	return scheduler_place(c->s, g, seed, n, step->now_ns, ret_nodes, why);
 }
 

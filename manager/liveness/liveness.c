@@ -62,9 +62,13 @@ struct liveness {
 	struct stall_watch stall;
 	uint64_t since_ms;    /* on the leader: missed heartbeats count from here */
 	uint64_t returned_ms; /* when a node was last heard from that had to find a manager */
-	bool soon;            /* the timer is set to SOON_MS */
-	bool self_suspected;  /* most hosts went silent, and some still are */
-	bool more_lost;       /* the last request to mark nodes down was full */
+	/* Between these times, a node that has not been heard from since `heard_ms` is absent. */
+	struct {
+		uint64_t from_ms, until_ms, heard_ms;
+	} absence;
+	bool soon;           /* the timer is set to SOON_MS */
+	bool self_suspected; /* most hosts went silent, and some still are */
+	bool more_lost;      /* the last request to mark nodes down was full */
 	struct scan scan;
 	struct manager_call *losing, *orphaning; /* requests in flight */
 };
@@ -561,6 +565,30 @@ static void predecessor_suspect(struct liveness *l)
 	strs_done(&r.ids);
 }
 
+/*
+ * Without a predecessor, this manager has restarted, and every agent needs time to return. Avoiding
+ * them at once would put all new tasks on the first to arrive.
+ */
+static void absence_begin(struct liveness *l)
+{
+	uint64_t now = l->since_ms, beat = liveness_beat_ms(l);
+
+	l->absence.from_ms = now + (l->led[0] ? 0 : beat);
+	l->absence.until_ms = now + LIMIT_RETURN_BEATS * beat;
+	l->absence.heard_ms = now - MIN_OF(now - 1, beat * 3 / 2);
+}
+
+bool liveness_is_absent(struct liveness *l, const char *node)
+{
+	uint64_t now = liveness_now_ms(l);
+	const struct seen *s;
+
+	if (now < l->absence.from_ms || now >= l->absence.until_ms)
+		return false;
+	s = seen_find(l, node);
+	return !s || s->at_ms < l->absence.heard_ms;
+}
+
 void liveness_leading(struct liveness *l, bool leading)
 {
 	struct seen *s, *next;
@@ -572,6 +600,7 @@ void liveness_leading(struct liveness *l, bool leading)
 	l->since_ms = MAX_OF(liveness_now_ms(l), (uint64_t)1);
 	if (!leading)
 		return;
+	absence_begin(l);
 	predecessor_suspect(l);
 	l->led[0] = '\0';
 }
@@ -589,6 +618,7 @@ void liveness_leader(struct liveness *l, const char *other)
 void liveness_report_again(struct liveness *l, const char *node)
 {
 	seen_get(l, node)->reported = false;
+	timer_soon(l);
 }
 
 struct liveness *liveness_new(struct manager *m)

@@ -7,6 +7,7 @@
  *   once, the fault is assumed to be the manager's, and only heartbeats count.
  * - The tasks of a node that has been down for a day are orphaned.
  * - The previous leader is UNKNOWN until it is heard from, so it gets no new tasks.
+ * - Other nodes are absent until a new leader hears from them, and new tasks avoid them.
  * - Time during which the leader, or the follower with a node's session, was stalled does not count
  *   against the node.
  */
@@ -28,8 +29,10 @@ void liveness_leading(struct liveness *l, bool leading);
 void liveness_period_changed(struct liveness *l);
 /* Call when the leader changes. `other` is NULL if it is unknown or is this manager. */
 void liveness_leader(struct liveness *l, const char *other);
-/* Includes a node with a session here in the next report, for the benefit of a new leader. */
+/* Includes a node with a session here in an early report, for the benefit of a new leader. */
 void liveness_report_again(struct liveness *l, const char *node);
+/* Returns whether this leader has not heard from the node since its election. */
+bool liveness_is_absent(struct liveness *l, const char *node);
 /* Records a heartbeat from an agent with a session here. */
 void liveness_beat(struct liveness *l, const char *node);
 /* Records that a node is leaving deliberately, so that its last heartbeat is not reported. */

@@ -29,6 +29,8 @@ struct replica_events {
 	 * Entries or a snapshot have been applied. Unlike a store watch, it may write. May be NULL.
 	 */
 	void (*applied)(void *arg);
+	/* See controller_step.is_absent. May be NULL. */
+	bool (*is_absent)(void *arg, const char *node);
 };
 
 struct replica_config {

@@ -702,15 +702,24 @@ void dispatcher_leading(struct dispatcher *d, bool leading)
 
 void dispatcher_leader(struct dispatcher *d, const char *other)
 {
-	struct session *s, *next;
-
 	dispatcher_origin_update(d);
 	liveness_leader(d->liveness, other);
 	draining_leader_changed(d->draining);
 	sessions_number(d);
+}
+
+void dispatcher_leader_reached(struct dispatcher *d)
+{
+	struct session *s, *next;
+
 	HASH_ITER (hh, d->sessions, s, next)
-		if (other && session_is_open(s))
+		if (session_is_open(s))
 			liveness_report_again(d->liveness, s->node);
+}
+
+bool dispatcher_node_is_absent(struct dispatcher *d, const char *node)
+{
+	return liveness_is_absent(d->liveness, node);
 }
 
 void dispatcher_alive(struct dispatcher *d, const struct control_request *r)

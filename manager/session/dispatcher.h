@@ -34,5 +34,9 @@ void dispatcher_members(struct dispatcher *d);
 void dispatcher_leading(struct dispatcher *d, bool leading);
 /* Call when the leader changes. `other` is NULL if it is unknown or is this manager. */
 void dispatcher_leader(struct dispatcher *d, const char *other);
+/* Call when the stream to the leader has opened. It reports the nodes with a session here. */
+void dispatcher_leader_reached(struct dispatcher *d);
+/* See liveness_is_absent(). */
+bool dispatcher_node_is_absent(struct dispatcher *d, const char *node);
 /* Handles a follower's liveness report (CONTROL_NODES_ALIVE) on the leader. */
 void dispatcher_alive(struct dispatcher *d, const struct control_request *r);

@@ -130,3 +130,18 @@ def test_a_job_that_completes_on_a_lost_node_counts_once(make_cluster, replaced)
     swarm.tool("heal")
     wait_for("only completions are left", lambda: states() == ["complete"] * (1 + replaced), 60, show=states)
     assert "(1/1 completed)" in succeed(swarm, "m1", "service", "ls")
+
+
+@pytest.mark.slow
+def test_a_worker_that_dies_with_the_leader_gets_no_new_task(make_cluster):
+    swarm = make_cluster(3, 1)
+    leader, lost = swarm.leader(), swarm.node_id("w1")
+    for node in leader, "w1":
+        swarm.kill_now(node)
+    for node in leader, "w1":
+        swarm.wait_ended(node)
+    via = next(node for node in swarm.managers if node != leader)
+    wait_for("a new leader", lambda: swarm.leader() != leader)
+    swarm.service(via, "web", 4)
+    wait_for("every task has a node", lambda: sum("NodeID" in t for t in swarm.tasks(via, "web", False)) >= 4)
+    assert lost not in {t.get("NodeID") for t in swarm.tasks(via, "web", False)}

@@ -1,4 +1,4 @@
-"""A worker whose data root is read-only or has no free inodes is reported, and gets no tasks until that ends."""
+"""A worker whose data root is read-only, full or without free inodes is reported, and avoided until that ends."""
 
 import contextlib
 import os
@@ -6,12 +6,13 @@ from pathlib import Path
 
 import powerloss
 import pytest
-from recoverylib import lose_power, move_to_disk, on, succeed
+from recoverylib import lose_power, move_to_disk, on, shoal, succeed
 from waiting import wait_for
 
 pytestmark = [pytest.mark.timers("disk-check=100ms"), pytest.mark.slow]
 
 LIMIT_TASK_FREE_INODES = 64
+LIMIT_TASK_FREE_BYTES = 64 << 20
 METRICS = "--metrics-addr=:9323"
 
 
@@ -70,3 +71,33 @@ def test_a_disk_without_free_inodes(make_cluster):
     for file in files:
         file.unlink()
     assert_recovered(swarm)
+
+
+def test_a_full_disk_gets_only_tasks_that_can_run_nowhere_else(make_cluster):
+    def is_full():
+        return swarm.get("m1", f"/nodes/{swarm.node_id('w1')}")["Description"].get("DiskFull")
+
+    def leave_free(size):
+        filler.write_bytes(b"")
+        with filler.open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, os.statvfs(filler).f_bavail * os.statvfs(filler).f_frsize - size)
+
+    swarm = make_cluster(1, 1)
+    data = swarm.dir / "w1/data"
+    swarm.tool("stop", "w1")
+    swarm.inside("w1", "sh", "-euc", f"mv {data} {data}.old; mkdir {data}; "
+                 f"mount -t tmpfs -o size={2 * LIMIT_TASK_FREE_BYTES} tmpfs {data}; cp -a {data}.old/. {data}")
+    swarm.tool("start", "w1")
+    filler = Path(f"/proc/{swarm.daemon('w1')}/root{data}/filler")
+    leave_free(0)
+    wait_for("the node is reported", is_full)
+    assert "new tasks prefer other nodes" in shoal(swarm, "m1", "status").stdout
+    swarm.service("m1", "anywhere", 2)
+    swarm.wait_running("m1", "anywhere", 2)
+    assert {t["NodeID"] for t in swarm.tasks("m1", "anywhere", running=False)} == {swarm.node_id("m1")}
+    swarm.service("m1", "there", 1, **on("w1"))
+    wait_for("the advice", lambda: "Free space on the node" in shoal(swarm, "m1", "status", "there").stdout,
+             show=lambda: shoal(swarm, "m1", "status").stdout)
+    filler.unlink()
+    wait_for("the node has space", lambda: not is_full())
+    swarm.wait_running("m1", "there", 1)

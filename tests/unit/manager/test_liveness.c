@@ -576,6 +576,30 @@ static void test_follower_tells_of_silence(void **state)
 	assert_int_equal(state_of(f, NODE), NODE_READY);
 }
 
+static void test_a_node_is_absent_until_the_new_leader_hears_from_it(void **state)
+{
+	struct fixture *f = *state;
+
+	liveness_leader(f->l, OTHER);
+	pass(f, BEAT_MS, SELF);
+	liveness_leader(f->l, NULL);
+	liveness_leading(f->l, true);
+	assert_true(liveness_is_absent(f->l, NODE));
+	assert_false(liveness_is_absent(f->l, SELF));
+	liveness_beat(f->l, NODE);
+	assert_false(liveness_is_absent(f->l, NODE));
+}
+
+static void test_nodes_get_a_heartbeat_to_return_to_a_restarted_manager(void **state)
+{
+	struct fixture *f = *state;
+
+	liveness_leading(f->l, true);
+	assert_false(liveness_is_absent(f->l, NODE));
+	pass(f, BEAT_MS, NULL);
+	assert_true(liveness_is_absent(f->l, NODE));
+}
+
 int main(void)
 {
 #define EACH(t) cmocka_unit_test_setup_teardown(t, setup, teardown)
@@ -584,6 +608,8 @@ int main(void)
 		EACH(test_three_beats),
 		EACH(test_a_joining_node_has_time_to_open_its_session),
 		EACH(test_new_leader_is_patient),
+		EACH(test_a_node_is_absent_until_the_new_leader_hears_from_it),
+		EACH(test_nodes_get_a_heartbeat_to_return_to_a_restarted_manager),
 		EACH(test_a_node_has_time_while_others_are_returning),
 		EACH(test_returning_nodes_do_not_excuse_a_node_forever),
 		EACH(test_many_lost_nodes_take_several_writes),

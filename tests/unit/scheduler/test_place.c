@@ -665,12 +665,34 @@ static void improves_branches_first(void **state)
 	assert_int_not_equal(improve(w)[4], '3');
 }
 
+static bool is_n1(void *arg, const char *node)
+{
+	return strcmp(node, "n1") == 0;
+}
+
+static void full_and_absent_nodes_get_tasks_only_if_no_other_fits(void **state)
+{
+	struct world *w = *state;
+	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
+	const char *nodes[9];
+
+	w->nodes[0]->description.disk_full = true;
+	scheduler_absence_set(w->s, is_n1, NULL);
+	w->placement.max_replicas = 2;
+	assert_int_equal(scheduler_place(w->s, &w->group, "seed", 9, NS_PER_SEC, nodes, &why), 8);
+	for (int i = 0; i < 8; i++)
+		assert_int_equal(strcmp(nodes[i], "n2") >= 0, i < 4);
+	assert_string_equal(buf_text(&why),
+			    "no suitable node (max replicas per node limit exceed)");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		WTEST(each_filter_says_why),
 		WTEST(no_nodes_at_all),
 		WTEST(an_unwritable_disk_gets_no_tasks),
+		WTEST(full_and_absent_nodes_get_tasks_only_if_no_other_fits),
 		WTEST(generic_resources_are_given_and_come_back),
 		WTEST(rights_need_permission),
 		WTEST(a_user_namespace_needs_a_node_that_reports_support),
