@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from swarmlib import BIN, IMAGE, Refused
-from trafficlib import (HUB, UDP, answering, dial, host, ids, inside, node_address, published, spread, talk,
+from trafficlib import (HUB, UDP, answering, dial, host, ids, inside, is_refused, node_address, published, spread, talk,
                         task_address, vip, wait_reached)
 from waiting import assert_stays, check_latency, wait_for
 
@@ -130,6 +130,26 @@ def test_a_new_daemon_keeps_readiness_and_reports_nothing_new(swarm, client):
     wait_served(swarm, client, [good])
     ready_file(bad).touch()
     wait_served(swarm, client, tasks)
+
+
+@pytest.mark.slow
+def test_without_a_manager_an_unready_task_takes_only_forwarded_connections(make_cluster):
+    swarm = make_cluster(1, 2)
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    first, second = sorted(starting(swarm, on=["!=m1"]), key=lambda t: swarm.node_name(t["NodeID"]))
+    via_w1, via_w2 = ((host(swarm, "hub"), node_address(node), PORT) for node in ("w1", "w2"))
+    for task in first, second:
+        ready_file(task).touch()
+    wait_reached([first, second], *via_w2)
+    ready_file(second).unlink()
+    wait_for("the report", lambda: status(swarm, second).get("Unready"))
+    wait_reached([first], *via_w1)
+    swarm.tool("stop", "m1")
+    ready_file(second).touch()
+    wait_reached([first, second], *via_w2)
+    ready_file(first).unlink()
+    wait_for("w1 avoids its own task", lambda: is_refused(*via_w1))
+    assert set(spread(16, *via_w2)) == ids([first, second])
 
 
 @pytest.mark.slow

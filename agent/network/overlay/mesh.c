@@ -57,16 +57,21 @@ static bool is_node(const struct session_peer *p)
 
 /* ---- The desired state of a service ---- */
 
-bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret)
+static bool container_is_unready(const struct container *c)
 {
-	const struct container *c = engine_container_of_task(nets->engine, task);
+	return c->readiness && c->readiness->status != HEALTH_HEALTHY;
+}
+
+/* Like mesh_task_address(), but ignores the readiness probe. `c` may be NULL. */
+static bool container_mesh_address(struct networks *nets, const struct container *c, uint8_t family,
+				   struct net_ip *ret)
+{
 	struct net_sandbox *sandbox = c ? sandbox_find(nets, c->id) : NULL;
 
 	if (sandbox) /* a task with only internal networks has no route back to clients */
 		sandbox_gateway_want(sandbox);
 	if (!sandbox || c->status != CONTAINER_RUNNING || c->releasing || c->awaits_listener ||
-	    (c->health && c->health->status != HEALTH_HEALTHY) ||
-	    (c->readiness && c->readiness->status != HEALTH_HEALTHY))
+	    (c->health && c->health->status != HEALTH_HEALTHY))
 		return false;
 	LIST_EACH (ep, &sandbox->eps) {
 		if (!(*ep)->gateway || !hostnet_is((*ep)->net, "bridge"))
@@ -77,27 +82,42 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 	return false;
 }
 
+bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, struct net_ip *ret)
+{
+	const struct container *c = engine_container_of_task(nets->engine, task);
+
+	return container_mesh_address(nets, c, family, ret) && !container_is_unready(c);
+}
+
 /*
  * An exit node uses the best rank for which it has a task. The fallbacks exist because other nodes
  * may learn of a starting task slightly before this one, or of the last tasks leaving slightly
  * after. Tasks that left earlier may exit at any time and are never used.
+ *
+ * Without a manager, the table keeps a task's last readiness. So a task that passes its probe is
+ * used whatever the table says. One that fails it is the last fallback while the table lists it,
+ * because other nodes then still send connections here.
  */
-enum task_rank { RANK_RUNNING, RANK_BEGINNING, RANK_LEFT_LAST, RANK_NONE };
+enum task_rank { RANK_RUNNING, RANK_BEGINNING, RANK_LEFT_LAST, RANK_UNREADY, RANK_NONE };
 
 static enum task_rank task_rank(const struct balanced *s, const struct session_peer *task,
-				const struct net_ip *ip)
+				const struct container *c, const struct net_ip *ip)
 {
 	const struct net_service *held = s->held[FAMILY_AT(ip->family)];
+	bool recovered = c->readiness && !task->running && !task->paused &&
+			 !(task->canary && !task->canary_weight);
 
+	if (container_is_unready(c))
+		return balanced_uses(s, task) ? RANK_UNREADY : RANK_NONE;
 	if (!task->leaving)
-		return balanced_uses(s, task) ? RANK_RUNNING : RANK_BEGINNING;
+		return balanced_uses(s, task) || recovered ? RANK_RUNNING : RANK_BEGINNING;
 	for (size_t i = 0; held && i < held->tasks.n; i++)
 		if (net_ip_equal(&held->tasks.v[i].ip, ip))
 			return RANK_LEFT_LAST;
 	return RANK_NONE;
 }
 
-/* The task must have an address from mesh_task_address(). */
+/* The task must have an address from container_mesh_address(). */
 static void mesh_task_add(struct networks *nets, const struct session_peer *task,
 			  const struct net_ip *ip, struct net_service *ret)
 {
@@ -133,11 +153,16 @@ static void tasks_add(struct networks *nets, const struct balanced *s, enum task
 {
 	struct net_ip ip;
 
-	LIST_EACH (task, &s->tasks)
-		if (overlay_is_here(nets, *task) &&
-		    mesh_task_address(nets, (*task)->task, ret->family, &ip) &&
-		    task_rank(s, *task, &ip) == rank && !canary_is_withheld(nets, s, *task))
+	LIST_EACH (task, &s->tasks) {
+		const struct container *c =
+			overlay_is_here(nets, *task)
+				? engine_container_of_task(nets->engine, (*task)->task)
+				: NULL;
+
+		if (c && container_mesh_address(nets, c, ret->family, &ip) &&
+		    task_rank(s, *task, c, &ip) == rank && !canary_is_withheld(nets, s, *task))
 			mesh_task_add(nets, *task, &ip, ret);
+	}
 }
 
 /* A node whose entry has not arrived yet is assumed to be reachable. */
