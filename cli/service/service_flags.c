@@ -230,9 +230,23 @@ static int label_flag_apply(struct service_spec *s, const struct label_flag *row
 	strmap_set(labels, l->name, text);
 	if (label_read(labels, l->name, &(int64_t){0}, e) < 0)
 		return err_wrap(e, "invalid value for --%s", row->flag);
-	if (!*text || !label_is_active(l, labels))
+	if (!*text)
 		strmap_remove(labels, l->name);
 	return 0;
+}
+
+/* Removes a label that its flag has set to the default, unless another label needs it. */
+static void label_default_drop(struct service_spec *s, const struct label *l)
+{
+	struct strmap *labels =
+		l->scope == LABEL_SCOPE_SERVICE ? &s->labels : &s->task.container->labels;
+
+	for (const struct label *other = label_table; other->name; other++)
+		if (other->needs && strcmp(other->needs, l->name) == 0 &&
+		    strmap_get(labels, other->name))
+			return;
+	if (!label_is_active(l, labels))
+		strmap_remove(labels, l->name);
 }
 
 static int labels_apply(struct service_spec *s, const struct flags *f, struct err *e)
@@ -240,6 +254,9 @@ static int labels_apply(struct service_spec *s, const struct flags *f, struct er
 	for (const struct label_flag *row = label_flags; row->label; row++)
 		if (label_flag_apply(s, row, f, e) < 0)
 			return e->code;
+	for (const struct label_flag *row = label_flags; row->label; row++)
+		if (flag_is_set(f, row->flag))
+			label_default_drop(s, label_find(row->label));
 	if (!strmap_get(&s->labels, UPDATE_DEADLINE_LABEL))
 		strmap_set(&s->labels, UPDATE_DEADLINE_LABEL, UPDATE_DEADLINE_DEFAULT);
 	return service_autoscale(&s->labels, f, e);
