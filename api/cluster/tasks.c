@@ -391,6 +391,41 @@ static int tasks_list_parse(struct api_req *r, struct manager *m, struct list_st
 	return rc;
 }
 
+/* Returns whether the managers have rolled the service back, and its old tasks run again. */
+static bool service_is_rolled_back(const struct store *store, const struct service *s)
+{
+	const struct update_status *u = s->update_status;
+	const struct deployment *d = service_deployment(s);
+
+	if (!d || !d->rolled_back || !u)
+		return false;
+	return u->state == UPDATE_ROLLBACK_COMPLETED ||
+	       (u->state == UPDATE_ROLLBACK_STARTED &&
+		store_template_counts(store, s->o.id, s->template_version).running >=
+			(service_is_global(&s->spec) ? store_service_counts(store, s->o.id).wanted
+						     : service_replicas(&s->spec)));
+}
+
+/*
+ * Docker's CLI takes a rollback for success, and fails only if a request does. It uses the private
+ * filter _up-to-date only while it waits for one service, so that request reports the rollback.
+ */
+static int docker_wait_check(struct api_req *r, struct manager *m, const struct list_state *l)
+{
+	static const char docker[] = "Docker-Client/";
+	const char *agent = str_or_empty(http_req_header(r->http, "User-Agent"));
+	const char *id = filters_value(l->filters, "service", 0);
+	const struct service *s = id ? store_service(manager_store(m), id) : NULL;
+
+	if (!l->up_to_date || !s || strncmp(agent, docker, strlen(docker)) != 0 ||
+	    !service_is_rolled_back(manager_store(m), s) ||
+	    !access_sees(r->token, manager_store(m), &s->o))
+		return 0;
+	return err_set(&r->err, -EBUSY,
+		       "service %s was rolled back: %s; see `docker service ps %s`", s->spec.name,
+		       str_or_empty(s->update_status->message), s->spec.name);
+}
+
 static void tasks_list_ready(struct api_req *r, struct manager *m)
 {
 	struct list_state *state = xcalloc(1, sizeof *state);
@@ -399,7 +434,7 @@ static void tasks_list_ready(struct api_req *r, struct manager *m)
 				.done = tasks_list_done,
 				.state = state};
 
-	if (tasks_list_parse(r, m, state) < 0) {
+	if (tasks_list_parse(r, m, state) < 0 || docker_wait_check(r, m, state) < 0) {
 		tasks_list_done(state);
 		api_reply_error(r, &r->err);
 		return;

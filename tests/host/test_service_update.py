@@ -6,6 +6,7 @@ they show while it goes on, how they end, and what the service says of itself af
 import needs
 import pytest
 import servicelib
+from enginelib import IMAGE
 from servicelib import BAD, GOOD, inspect, running, shoal
 from waiting import wait_for
 
@@ -75,13 +76,11 @@ def test_a_failing_update_pauses_and_goes_on(swarm, web):
     assert running(swarm) == 2
 
 
-@pytest.mark.parametrize("order", ["stop-first", "start-first"])
-@pytest.mark.slow
+@pytest.mark.parametrize("order", [pytest.param("stop-first", marks=pytest.mark.slow), "start-first"])
 def test_a_failing_update_rolls_back(swarm, web, order):
     done = update(swarm, "--args", BAD, "--update-failure-action", "rollback", "--update-order",
                   order)
-    # Its exit status is 0 when it sees the old tasks stable before it sees the rollback's end.
-    assert "rollback: " in done.stdout or "service rolled back: " in done.stderr
+    assert done.returncode == 1 and "rolled back due to failure" in done.stderr, done
     wait_for("the end of the rollback", lambda: inspect(swarm)["UpdateStatus"]["State"] == "rollback_completed")
     now = inspect(swarm)
     assert "update rolled back due to failure or early termination of task" in \
@@ -91,6 +90,39 @@ def test_a_failing_update_rolls_back(swarm, web, order):
     wait_for("two run", lambda: running(swarm) == 2)
     done = swarm.run("service", "rollback", web)
     assert done.returncode == 1 and "does not have a previous spec" in done.stderr
+    assert swarm.client().api.tasks(filters={"service": web, "_up-to-date": "true"})
+    assert update(swarm).returncode == 0
+    assert swarm.run("service", "scale", "web=1").returncode == 0
+
+
+def test_canary_0_is_accepted_beside_a_weight(swarm, web):
+    assert shoal(swarm, "update", "-d", "--canary=1", "--canary-weight=5", web).returncode == 0
+    done = shoal(swarm, "update", "--no-resolve-image", "--canary=0", "--env-add=A=1", web)
+    assert done.returncode == 0, done.stderr
+    assert inspect(swarm)["UpdateStatus"]["State"] == "completed"
+    assert shoal(swarm, "update", "-d", "--canary=0", "--label-rm=shoal.canary.weight", web).returncode == 0
+    assert not [label for label in inspect(swarm)["Spec"]["Labels"] if "canary" in label]
+
+
+def test_a_scheduled_job_times_out_and_is_suspended(swarm):
+    def problems():
+        api = swarm.client().api
+        found = api.get(f"{api.base_url}/problems?service=tick").json()["Problems"]
+        return {(p["Code"], p.get("Reason")) for p in found}
+
+    done = shoal(swarm, "create", "--no-resolve-image", "--mode=replicated-job", "--name=tick", "--stop-signal=KILL",
+                 "--label=shoal.cron=@yearly", "--cron-timeout=1s", "--cron-suspend", IMAGE, *GOOD.split())
+    assert done.returncode == 0, done.stderr
+    try:
+        done = shoal(swarm, "update", "--no-resolve-image", "--force", "tick")
+        assert done.returncode == 1 and "exceeded its timeout" in done.stderr, done
+        wait_for("its container stops", lambda: not swarm.docker("ps", "-q", "--filter=name=tick"))
+        assert problems() == {("job-failed", "timeout"), ("job-suspended", None)}
+        assert shoal(swarm, "update", "-d", "--no-resolve-image", "--cron-suspend=false", "tick").returncode == 0
+        assert problems() == {("job-failed", "timeout")}
+    finally:
+        swarm.docker("service", "rm", "tick")
+        wait_for("no containers", lambda: not swarm.docker("ps", "-aq"))
 
 
 def test_what_a_configuration_may_not_say(swarm, web):
