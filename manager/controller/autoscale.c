@@ -26,7 +26,6 @@
 #include "manager/controller/measures.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/autoscale.h"
-#include "manager/rules/service_depends.h"
 #include "manager/store/store.h"
 #include "model/value/labels.h"
 

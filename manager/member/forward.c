@@ -13,6 +13,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "base/stream/dialer.h"
+#include "model/wire/stack_request.h"
 
 #define FORWARD_REDIAL_MAX_MS 400
 #define FORWARD_IN_MAX 20000 /* pending requests per follower */
@@ -159,6 +160,15 @@ static void leader_open(struct stream *s, void *data)
 	f->config.open(f->config.arg);
 }
 
+static void warning_add(struct control_answer *answer, const char *text)
+{
+	if (answer->stack)
+		*LIST_ADD(&answer->stack->warnings) = (struct stack_note){
+			.kind = KIND_STACK, .name = xstrdup(""), .message = xstrdup(text)};
+	else
+		strs_add(&answer->warnings, text);
+}
+
 static void leader_recv(struct stream *s, const struct frame_view *v, void *data)
 {
 	struct forward_response answer = {0};
@@ -181,7 +191,7 @@ static void leader_recv(struct stream *s, const struct frame_view *v, void *data
 		if (answer.status < 0)
 			(void)err_set(&e, answer.status, "%s", str_or_empty(answer.message));
 		if (out->warning)
-			strs_add(&answer.answer.warnings, out->warning);
+			warning_add(&answer.answer, out->warning);
 		if (out->done)
 			out->done(out->arg, answer.status, &answer.answer, &e);
 		free(out);

@@ -59,6 +59,10 @@ static void members_need(struct level_check *x, const struct control_request *r)
 	level_need(x, deadline && *deadline, FEATURE_DEPLOYMENTS, "the progress deadline");
 	level_need(x, r->ca || r->rotate_unlock_key, FEATURE_KEY_ROTATION,
 		   "changing the swarm's CA or unlock key");
+	level_need(x, r->drain_order == DRAIN_ORDER_START_FIRST, FEATURE_SAFE_UPDATES,
+		   CONTROL_DRAIN_FEATURE);
+	level_need(x, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,
+		   CONTROL_GUARD_FEATURE);
 }
 
 int leader_level_check(const struct store *s, const char *leader, const struct control_request *r,
@@ -85,5 +89,9 @@ int leader_level_check(const struct store *s, const char *leader, const struct c
 	if (r->network)
 		labels_need(&x, &r->network->options, LABEL_SCOPE_NETWORK);
 	members_need(&x, r);
+	if (x.level < FEATURE_SAFE_UPDATES &&
+	    (r->to_good || (r->op == CONTROL_STACK_ROLLBACK && r->stack && !r->stack->to_version)))
+		*ret_warning = "the leader's version of Shoal knows no last good version, so this "
+			       "returns to the previous one, even if that has failed";
 	return x.rc;
 }

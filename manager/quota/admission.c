@@ -187,10 +187,12 @@ static bool service_will_surge(const struct service *svc)
 }
 
 /* Returns what one more replica requests at most. With a percentage, it may bring a canary. */
-static struct quota_amount replica_size(const struct quota *q, const struct service *svc)
+static struct quota_amount replica_size(const struct store *s, const struct quota *q,
+					const struct service *svc)
 {
+	const struct template *t = store_template(s, svc->o.id, service_regular_template(svc));
 	struct quota_amount size = quota_task_size(&q->spec, &svc->spec.task);
-	struct quota_amount regular = quota_task_size(&q->spec, service_regular_task(svc));
+	struct quota_amount regular = t ? quota_task_size(&q->spec, &t->spec) : size;
 
 	if (!service_canary(svc) ||
 	    canary_count(&svc->spec.labels, LIMIT_REPLICAS) ==
@@ -221,7 +223,7 @@ uint64_t quota_spare_replicas(const struct store *s, const struct service *svc)
 						 quota_task_size(&q->spec, &other->spec.task));
 	}
 	requested = surge_peak(&surge, quota_requested(s, q));
-	size = replica_size(q, svc);
+	size = replica_size(s, q, svc);
 	for (int r = 0; r < QUOTA_RESOURCES; r++)
 		if (size.of[r] && total.of[r] != INT64_MAX)
 			spare = MIN_OF(spare, (total.of[r] - requested.of[r]) / size.of[r]);

@@ -306,11 +306,35 @@ static void it_scales_while_an_update_waits_for_a_dependency(void **state)
 	struct controllers *c = scaled(2, "10s");
 	struct service *s = controllers_edit(c, KIND_SERVICE, "web");
 
+	old_template = s->template_version;
 	strmap_set(&s->spec.labels, DEPENDS_LABEL, "db:service_started");
 	s->spec.task.force_update++;
 	service_change(c, s);
 	pass(c, 4 * PERIOD, 200, ALL);
-	assert_int_equal(replicas(c), 4);
+	assert_running(c, "web", 4);
+	assert_int_equal(tasks_count(c, "web", runs_new_version), 0);
+	controllers_free(c);
+}
+
+static enum task_state new_version_fails(struct controllers *c, const struct task *t)
+{
+	if (t->desired == TASK_READY)
+		return TASK_READY;
+	return t->template_version == old_template ? TASK_RUNNING : TASK_FAILED;
+}
+
+static void it_scales_the_good_version_while_an_update_is_paused(void **state)
+{
+	struct controllers *c = scaled(2, "10s");
+
+	old_template = store_service(c->store, "web")->template_version;
+	c->fate = new_version_fails;
+	service_force(c, "web");
+	pass(c, 4 * PERIOD, 100, ALL);
+	pass(c, 4 * PERIOD, 200, ALL);
+	assert_int_equal(store_service(c->store, "web")->update_status->state, UPDATE_PAUSED);
+	assert_running(c, "web", 4);
+	assert_int_equal(tasks_count(c, "web", runs_new_version), 0);
 	controllers_free(c);
 }
 
@@ -457,6 +481,7 @@ int main(void)
 		TEST(a_lack_of_measurements_is_listed_after_a_minute),
 		TEST(it_scales_the_old_version_during_a_canary_hold),
 		TEST(it_scales_while_an_update_waits_for_a_dependency),
+		TEST(it_scales_the_good_version_while_an_update_is_paused),
 		TEST(a_new_leader_is_careful),
 		TEST(a_gap_begins_the_window_anew),
 		TEST(users_may_scale),

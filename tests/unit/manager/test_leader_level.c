@@ -71,6 +71,26 @@ static void newer_members_are_refused(void **state)
 		     "the progress deadline");
 	assert_needs(FEATURE_KEY_ROTATION, (struct control_request){.rotate_unlock_key = true},
 		     "unlock key");
+	assert_needs(FEATURE_SAFE_UPDATES,
+		     (struct control_request){.drain_order = DRAIN_ORDER_START_FIRST}, "a drain");
+	assert_needs(FEATURE_SAFE_UPDATES,
+		     (struct control_request){
+			     .stack = &(struct stack_request){.rollback_on_failure = true}},
+		     "a rollback on failure");
+}
+
+static void a_rollback_to_the_last_good_version_falls_back_with_a_warning(void **state)
+{
+	const struct control_request requests[] = {
+		{.rollback = true, .to_good = true},
+		{.op = CONTROL_STACK_ROLLBACK, .stack = &(struct stack_request){0}}};
+
+	for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
+		assert_int_equal(check(FEATURE_SAFE_UPDATES, requests[i]), 0);
+		assert_null(warning);
+		assert_int_equal(check(FEATURE_SAFE_UPDATES - 1, requests[i]), 0);
+		assert_non_null(warning);
+	}
 }
 
 int main(void)
@@ -78,6 +98,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_label_with_a_level_is_refused_below_it),
 		TEST(newer_members_are_refused),
+		TEST(a_rollback_to_the_last_good_version_falls_back_with_a_warning),
 	};
 
 	return RUN_TESTS(tests);
