@@ -504,6 +504,16 @@ static void catch_up(struct update_step *s)
 		replace_next(s);
 }
 
+/* Returns false if events are outstanding. A service that waits may get outdated tasks any time. */
+static bool update_sees_all_tasks(struct update_step *s)
+{
+	const struct slot_service *tasks = slots_find(&s->c->slots, s->u->id);
+
+	s->step->behind |=
+		(tasks ? tasks->tasks : 0) != store_service_task_count(s->step->store, s->u->id);
+	return !s->step->behind;
+}
+
 void update_advance(struct update_step *s)
 {
 	if (update_is_paused(s->svc->update_status))
@@ -522,7 +532,8 @@ void update_advance(struct update_step *s)
 		return;
 	}
 	if (!s->svc->update_status) { /* there was nothing to replace */
-		update_edit(s)->update.over = s->svc->update.number;
+		if (update_sees_all_tasks(s))
+			update_edit(s)->update.over = s->svc->update.number;
 		return;
 	}
 	if (service_is_held(s->svc)) { /* keep the old tasks until the dependencies are met */

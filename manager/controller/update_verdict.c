@@ -85,10 +85,13 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 
 	if (t && ready) {
 		int64_t up = t->update ? t->update->up : 0;
+		/* A node that has just returned may not have reported the task's failure yet. */
+		int64_t since = MAX_OF(up ? up : t->o.updated,
+				       store_node(s->step->store, t->node)->o.updated);
 
 		r->last_up = MAX_OF(r->last_up, up);
-		r->stable_at = MAX_OF(r->stable_at, time_after(s->step->gap, up ? up : t->o.updated,
-							       deployment_monitor(s->svc)));
+		r->stable_at = MAX_OF(r->stable_at,
+				      time_after(s->step->gap, since, deployment_monitor(s->svc)));
 	}
 	verdict_download_record(s, t);
 	ready |= ended && t->status.state == TASK_COMPLETE;

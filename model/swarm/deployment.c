@@ -63,7 +63,9 @@ const struct deployment *service_deployment(const struct service *s)
 
 bool service_is_held(const struct service *s)
 {
-	bool rolls_back = s->update_status && s->update_status->state >= UPDATE_ROLLBACK_STARTED;
+	bool rolls_back =
+		(s->update_status && s->update_status->state >= UPDATE_ROLLBACK_STARTED) ||
+		(s->deployment && s->deployment->good_template == s->template_version);
 
 	return !rolls_back && !(s->gate && s->gate->open == s->template_version) &&
 	       str_is_set(strmap_get(&s->spec.labels, DEPENDS_LABEL));

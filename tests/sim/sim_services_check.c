@@ -306,7 +306,7 @@ static void check_update(struct sim *sim, const struct store *s, const struct se
 	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));)
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
 		     !t->update->failed && task_is_live(t) && !task_is_canary(t) &&
-		     !(task_replaces(t) && t->status.state == TASK_READY); /* awaits the budget */
+		     !(t->update->of && t->status.state >= TASK_READY); /* no hand-over yet */
 	/* A replicated service stays current after its update, whatever happens to its tasks. */
 	if (svc->spec.mode.replicated && update_rule_broken(s, NULL, svc))
 		sim_fail(sim, "the update of %s has ended, but a task is outdated", svc->o.id);

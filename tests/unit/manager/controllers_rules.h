@@ -154,7 +154,7 @@ static inline void check_unique_all(const struct store *s)
 }
 
 /* Counts the tasks of the service's current update that have neither come up nor failed, and
- * are not waiting for the budget. */
+ * were not waiting for the budget when their old task was last seen. */
 static inline size_t tasks_in_flight(const struct store *s, const struct service *svc)
 {
 	const struct task *t;
@@ -165,7 +165,9 @@ static inline size_t tasks_in_flight(const struct store *s, const struct service
 	while ((t = store_walk_next(&w)))
 		n += t->update && t->update->run == svc->update.number && !t->update->up &&
 		     !t->update->failed && task_is_live(t) && !task_is_canary(t) &&
-		     !(task_replaces(t) && t->status.state == TASK_READY);
+		     !(t->update->of &&
+		       (t->status.state >= TASK_READY ||
+			strcmp(str_or_empty(t->status.message), TASK_AWAITS_ADDRESS) == 0));
 	return n;
 }
 

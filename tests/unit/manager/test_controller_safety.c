@@ -365,6 +365,17 @@ static void a_dependent_fails_with_a_dependency_that_fails_while_it_is_monitored
 	assert_serving("v2", 2);
 }
 
+static void the_last_good_version_waits_for_no_dependency(void **state)
+{
+	dependent_create("pause");
+	deploy("crash");
+	submit(edit("api", "hang"));
+	deploy("v1");
+	task_report(c, newest("v1"), TASK_FAILED);
+	pass(MINUTE);
+	assert_serving("v1", 2);
+}
+
 static void a_paused_dependency_holds_later_deployments(void **state)
 {
 	const struct task *t;
@@ -645,6 +656,25 @@ static void a_promotion_waits_for_reports_after_an_election(void **state)
 	assert_serving("v1", 2);
 }
 
+static void a_returning_node_gets_time_to_report_a_failure(void **state)
+{
+	struct service *s = web_make(1, "pause", "stop-first");
+	struct mount *m = LIST_ADD(&s->spec.task.container->mounts);
+
+	*m = (struct mount){
+		.type = xstrdup("volume"), .source = xstrdup("data"), .target = xstrdup("/d")};
+	create(s);
+	submit(edit("web", "v2"));
+	(void)controllers_quiet(c);
+	node_state(c, newest("v2")->node, NODE_DOWN);
+	pass(5 * NS_PER_SEC);
+	node_state(c, newest("v2")->node, NODE_READY);
+	(void)controllers_quiet(c);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_PROGRESSING);
+	pass(NS_PER_SEC);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+}
+
 static void a_clock_jump_does_not_fail_an_update(void **state)
 {
 	struct service *s = web_make(1, "rollback", "start-first");
@@ -686,6 +716,8 @@ int main(void)
 		CASE(a_drain_continues_beside_a_task_that_stays_unready),
 		CASE(a_paused_dependency_holds_later_deployments),
 		CASE(a_canary_that_turns_unready_before_the_hold_has_failed),
+		CASE(the_last_good_version_waits_for_no_dependency),
+		CASE(a_returning_node_gets_time_to_report_a_failure),
 		CASE(a_drain_stops_one_task_at_a_time),
 		CASE(a_drain_that_starts_first_takes_no_task_away),
 		CASE(a_task_with_nowhere_to_go_stops_unless_the_drain_is_cancelled),
