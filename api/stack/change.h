@@ -22,6 +22,7 @@ extern const struct table stack_images_table;
 /* These three are parts of responses. They borrow their members. */
 struct stack_object_view {
 	char *kind, *name, *id, *action;
+	bool idle;
 };
 extern const struct table stack_object_view_table;
 

@@ -129,7 +129,7 @@ static void service_poll(const struct stack_change *c, const struct store *store
 	in.image_check = template && template->image_check && template->images.all.n;
 	in.tasks = tasks = xcalloc(store_service_task_count(store, s->o.id) + 1, sizeof *tasks);
 	for (store_walk_service_tasks(&walk, store, s->o.id); (t = store_walk_next(&walk));)
-		if (service_canary(s) || s->job ||
+		if (service_canary(s) ||
 		    (!task_is_canary(t) && service_task_is_current(store, s, t)))
 			tasks[in.n_tasks++] = *t;
 	a->verdict.deadline = first ? service_deadline(c, store, s) : 0;
@@ -273,18 +273,11 @@ static void waiter_add(struct stack_waiter *w, const struct stack_outcome *o,
 		if (strcmp((*s)->o.id, o->id) == 0)
 			before = *s;
 	a->outcome = o;
+	a->verdict.idle = o->idle;
 	a->verdict.completes = strs_has(awaited, o->name);
 	verdict_begin(&a->verdict, before, NULL);
 	verdict_begin_stack(&a->verdict, before, o->action == STACK_KEEP);
 	a->verdict.before.version = o->version; /* the leader may have seen a later one */
-}
-
-/* A rollback runs no job, so its verdict is not about them. */
-static bool waiter_skips(const struct stack_change *c, struct manager *m, const char *id)
-{
-	const struct service *s = m ? store_service(manager_store(m), id) : NULL;
-
-	return c->op == CONTROL_STACK_ROLLBACK && s && s->job;
 }
 
 static struct http_stream *stream_begin(const struct stack_change *c)
@@ -315,8 +308,7 @@ void stack_wait_start(struct stack_change *c)
 	w->change = c;
 	w->readable_at = clock_mono_ns();
 	LIST_EACH (o, &c->result.objects)
-		if (o->kind == KIND_SERVICE && o->action != STACK_REMOVE && o->id &&
-		    !waiter_skips(c, m, o->id))
+		if (o->kind == KIND_SERVICE && o->action != STACK_REMOVE && o->id)
 			waiter_add(w, o, v ? &v->content.awaited : &c->request.content.awaited);
 	if (c->streams)
 		w->stream = stream_begin(c);

@@ -191,9 +191,9 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 	path_add(&service_path, "/services/%", p->id);
 	path_add(&tasks_path, "/tasks");
 	rc = call_get(w->c, buf_text(&service_path), &service_view_table, &service, e);
-	if (rc == 0) /* the filter would hide canaries, and the last run of a restored job */
+	if (rc == 0) /* the filter would hide canaries */
 		rc = path_filters(&tasks_path, &(struct strs){filters, 1},
-				  p->verdict.kind == VERDICT_OF_SCALING || service.s.job ||
+				  p->verdict.kind == VERDICT_OF_SCALING ||
 						  service_canary(&service.s)
 					  ? NULL
 					  : "_up-to-date",

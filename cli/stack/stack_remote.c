@@ -26,6 +26,7 @@
 
 struct remote_object {
 	char *kind, *name, *id, *action;
+	bool idle;
 };
 #define T struct remote_object
 static const struct field remote_object_fields[] = {
@@ -33,6 +34,7 @@ static const struct field remote_object_fields[] = {
 	FIELD_STR(T, 0, name, "Name", FIELD_REQUIRED),
 	FIELD_STR(T, 0, id, "ID", 0),
 	FIELD_STR(T, 0, action, "Action", FIELD_REQUIRED),
+	FIELD_BOOL(T, 0, idle, "Idle", 0),
 };
 #undef T
 static TABLE_DEFINE(remote_object, remote_object_fields);
@@ -142,6 +144,7 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 					  was ? &was->s : NULL, sent);
 
 	verdict_begin_stack(&p->verdict, was ? &was->s : NULL, object_is(o, NULL, "none"));
+	p->verdict.idle = o->idle;
 	str_set(&p->name, o->name);
 	return p;
 }
@@ -391,13 +394,10 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 	if (status == 0 && !options.detach &&
 	    stack_get(c, "services", f->args[0], &list_service_view_table, &after, &e) < 0)
 		status = cli_fail(c, &e);
-	LIST_EACH (o, &r.objects) {
-		const struct service_view *now = stack_service_find(&after, o->name);
-
-		if (is_deployed_service(o) && !(now && now->s.job)) /* a rollback runs no job */
+	LIST_EACH (o, &r.objects)
+		if (is_deployed_service(o))
 			wait_add(&services, o, stack_service_find(&before, o->name), NULL)
 				->verdict.completes = is_awaited(&after, o->name);
-	}
 	if (status == 0)
 		status = progress_wait(c, &services, &options);
 	progress_set_done(&services);

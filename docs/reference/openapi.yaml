@@ -1583,6 +1583,7 @@ components:
         Name: {type: string}
         ID: {type: string}
         Action: {type: string, enum: [none, create, update, rotate, remove]}
+        Idle: {type: boolean, description: A job that a rollback has restored. The verdict ignores its last run.}
 
     StackResult:
       type: object

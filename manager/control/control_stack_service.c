@@ -37,27 +37,15 @@ static void stack_image_keep(const struct stack_change *x, const struct service 
 }
 
 /*
- * A one-shot that has failed runs again, since its dependents would wait forever. So does any
- * awaited job that a rollback has left without a completed run.
+ * A one-shot that has failed runs again, since its dependents would wait forever. After a rollback,
+ * that failure was another version's. One that exists as a replicated service stays one, because a
+ * mode cannot change.
  */
-static bool job_runs_again(const struct stack_change *x, const struct service *old)
+static void one_shot_keep(const struct stack_change *x, const struct service *old,
+			  const struct service_spec *written, struct service_spec *spec)
 {
-	bool restored =
-		version_is_rollback(old->origin) && strs_has(&x->content->awaited, old->spec.name);
-	bool retries = restored;
-
-	LIST_EACH (written, &x->request->one_shots)
-		retries |= strcmp(str_or_empty(written->name), old->spec.name) == 0;
-	if (!retries || !old->job || schedule_is_set(&old->spec))
-		return false;
-	return (restored && !old->job->last_execution) ||
-	       stack_job_verdict(x->view, old, NULL) == VERDICT_FAILED;
-}
-
-/* A one-shot that exists as a replicated service stays one, because a mode cannot change. */
-static void one_shot_keep(const struct service *old, const struct service_spec *written,
-			  struct service_spec *spec)
-{
+	if (old->spec.mode.replicated_job && !service_job_is_restored(old))
+		spec->task.force_update += stack_job_verdict(x->view, old, NULL) == VERDICT_FAILED;
 	if (!old->spec.mode.replicated || !spec->mode.replicated_job)
 		return;
 	table_done(&service_mode_table, &spec->mode);
@@ -115,10 +103,9 @@ static void stack_update_prepare(const struct stack_change *x, const struct serv
 		return;
 	}
 	stack_image_keep(x, old, &spec->task);
-	spec->task.force_update += job_runs_again(x, old);
 	LIST_EACH (written, &x->request->one_shots)
 		if (strcmp(str_or_empty(written->name), spec->name) == 0)
-			one_shot_keep(old, written, spec);
+			one_shot_keep(x, old, written, spec);
 }
 
 /* Gives a service that a rollback creates again the latest credentials that it had. */
@@ -356,6 +343,7 @@ static void job_restore(struct stack_change *x, const struct service *old, struc
 		return;
 	if (!old)
 		s->job->last_execution = 0;
+	s->origin->rollback = true;
 	stack_note_add(x, KIND_SERVICE, s->spec.name, NULL, 0,
 		       "job %s is restored, but does not run again; to run it, use `shoal service "
 		       "update --force %s`",
@@ -372,6 +360,7 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 	struct control_request part = {.op = CONTROL_SERVICE_CREATE, .service = spec};
 	struct template *t;
 	struct service *s;
+	bool idle;
 
 	if (!spec->task.container)
 		spec->task.container = xcalloc(1, sizeof *spec->task.container);
@@ -391,11 +380,13 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 			table_copy(&image_pin_table, LIST_ADD(&t->images.all), pin);
 	if (x->target)
 		job_restore(x, old, s);
+	idle = s->job && (x->target || service_job_is_restored(s));
 	if (!old)
 		(void)strset_add(&x->retried, s->spec.name, strlen(s->spec.name));
 	x->withheld |= strcmp(s->spec.task.container->image, spec->task.container->image) != 0;
 	stack_part_commit(x, KIND_SERVICE, spec->name,
 			  old ? stack_update_finish(x, old, part.resumes) : STACK_CREATE);
+	x->result->objects.v[x->result->objects.n - 1].idle = idle;
 }
 
 void stack_services_apply(struct stack_change *x)

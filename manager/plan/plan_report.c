@@ -122,6 +122,26 @@ static void tasks_report(const struct plan *p, bool canaries, const char *id,
 	free(newer);
 }
 
+/* An update withdraws a successor that finds no node, and keeps the old task. */
+static void withdrawn_report(const struct plan *p, const char *id, struct plan_service *ret)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, p->store, id); (t = store_walk_next(&w));) {
+		if (task_is_wanted(t) || !task_is_unschedulable(t) || !t->status.err ||
+		    store_task(p->before, t->o.id))
+			continue;
+		LIST_EACH (row, &ret->tasks)
+			if (row->action == PLAN_STAY && !row->err && row->slot == t->slot &&
+			    (t->slot ||
+			     strcmp(str_or_empty(row->from), str_or_empty(t->node)) == 0)) {
+				row->err = xstrdup(t->status.err);
+				ret->waiting++;
+			}
+	}
+}
+
 static const char *action_of(const struct service *old, const struct service *cur)
 {
 	if (!old)
@@ -193,6 +213,7 @@ static void service_report(const struct plan *p, const char *id, struct plan_rep
 	}
 	changes_report(p, old, id, row, &ret->warnings);
 	tasks_report(p, false, id, row, remaining, &ret->truncated);
+	withdrawn_report(p, id, row);
 	tasks_report(p, true, id, row, remaining, &ret->truncated);
 }
 

@@ -79,11 +79,9 @@ static bool dependency_is_undecided(const struct service *dependency, enum depen
 					 dependency_is_paused(dependency));
 }
 
-/* The rollback of a stack restores a job without running it, so its last run was another version's.
- */
-static bool job_is_restored(const struct service *svc)
+bool service_job_is_restored(const struct service *svc)
 {
-	return svc->job && svc->origin && svc->origin->restores &&
+	return svc->job && version_is_rollback(svc->origin) &&
 	       svc->origin->at > svc->job->last_execution;
 }
 
@@ -233,7 +231,7 @@ static void depend_evaluate(const struct store *s, const struct service *depende
 		return;
 	if (svc)
 		places_count(s, svc, &p);
-	met = svc && (job_is_restored(svc) || is_met(svc, &p, d->condition));
+	met = svc && (service_job_is_restored(svc) || is_met(svc, &p, d->condition));
 	if (met && !failure && !dependency_is_undecided(svc, d->condition))
 		return;
 	(void)buf_addf(why, "%sfor %s", why->len ? ", " : "", d->service);

@@ -14,6 +14,8 @@
 
 /* Returns true if the tasks of this template version must wait. */
 bool service_holds(const struct service *svc, uint64_t template_version);
+/* Returns true for a job that a stack's rollback has restored, and that has not run since. */
+bool service_job_is_restored(const struct service *svc);
 /* Lets the current template's tasks start, if the service has dependencies. */
 void service_gate_open(struct service *svc);
 /*

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/rules/service_depends.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
@@ -136,7 +137,7 @@ static enum stack_version_result job_result(const struct store *s, const struct 
 	bool awaited = strs_has(&v->content.awaited, job->spec.name);
 	enum verdict_result verdict;
 
-	if (v->restores || schedule_is_set(&job->spec) ||
+	if (v->restores || service_job_is_restored(job) || schedule_is_set(&job->spec) ||
 	    (!awaited && job->job->last_execution < v->o.created))
 		return STACK_SUCCEEDED;
 	verdict = stack_job_verdict(s, job, ret_message);

@@ -390,9 +390,9 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 	const struct service *s = in->service;
 	const struct update_status *u = verdict_update(v, s);
 
-	if (s->job && schedule_is_set(&s->spec) &&
+	if (s->job && (v->idle || schedule_is_set(&s->spec)) &&
 	    s->job->last_execution == v->before.last_execution)
-		return VERDICT_SCHEDULED;
+		return schedule_is_set(&s->spec) ? VERDICT_SCHEDULED : VERDICT_SUCCEEDED;
 	if (s->job && !s->job->last_execution)
 		return VERDICT_SUCCEEDED; /* its schedule was removed before it ever ran */
 	if (job_has_timed_out(s->job) && !v->ready_at)

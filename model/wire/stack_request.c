@@ -36,7 +36,7 @@ TABLE_DEFINE(stack_note, stack_note_fields, TABLE_REST(stack_note));
 static const struct field stack_outcome_fields[] = {
 	FIELD_U32(T, 1, kind, NULL, 0),    FIELD_STR(T, 2, name, NULL, 0),
 	FIELD_STR(T, 3, id, NULL, 0),      FIELD_ENUM(T, 4, action, NULL, 0, stack_action_names),
-	FIELD_U64(T, 5, version, NULL, 0),
+	FIELD_U64(T, 5, version, NULL, 0), FIELD_BOOL(T, 6, idle, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_outcome, stack_outcome_fields, TABLE_REST(stack_outcome));

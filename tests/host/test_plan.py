@@ -48,7 +48,7 @@ def test_a_plan_changes_nothing_and_comes_true(swarm, web):
     assert counts(plan(swarm, "--replicas", "5")) == [3, 0, 2, 0, 0]
     assert counts(plan(swarm, "--replicas", "1")) == [0, 0, 1, 1, 0]
     assert counts(plan(swarm, "--constraint-add", "node.role==manager")) == [0, 0, 2, 0, 0]
-    assert counts(plan(swarm, "--reserve-cpu", "10000")) == [0, 1, 1, 0, 1]
+    assert counts(plan(swarm, "--reserve-cpu", "10000")) == [0, 0, 2, 0, 1]
     assert inspect(swarm) == before
     assert swarm.docker("service", "ps", "-q", web) == tasks
 

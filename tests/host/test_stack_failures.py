@@ -122,11 +122,15 @@ def test_a_rollback_neither_runs_nor_blames_a_migration(stack):
     before = runs()
     assert f"--force {stack.name}_migrate" in stack.run("stack", "rollback", "-q", stack.name)
     assert stack.results() == ["succeeded", "rolled-back", "succeeded"] and runs() == before
+    deploy("1", "3")
+    assert stack.serves("web") == ["3"] and runs() == before
     deploy("2", "2")
+    assert runs() != before
     stack.run("stack", "rollback", "-q", stack.name)
     before = runs()
     deploy("1", "hotfix")
     assert stack.serves("web") == ["hotfix"] and runs() == before
+    assert stack.results()[-1] == "succeeded"
 
 
 @pytest.mark.slow

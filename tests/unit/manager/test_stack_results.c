@@ -271,7 +271,7 @@ static void a_rollback_runs_no_job_but_the_next_deployment_does(void **state)
 	assert_true(warned("shoal service update --force shop_job"));
 	assert_int_equal(service_iteration(service_of("shop_job")), 1);
 	assert_history("1:succeeded 2:rolled-back 3:succeeded");
-	migration_deploy(JOB("1"));
+	migration_deploy(JOB("2"));
 	assert_int_equal(service_iteration(service_of("shop_job")), 2);
 }
 
