@@ -405,7 +405,7 @@ static void a_rollback_that_does_not_fit_pauses_the_update(void **state)
 	assert_int_equal(running("shop_web"), 1);
 	admitted(update(c, limited(forced("shop_web", "stop-first"), GIB)));
 	admitted(create(c, limited(service_make(c, "shop_db", 1), 3 * GIB)));
-	(void)controllers_quiet(c);
+	controllers_pass(c, NS_PER_SEC / 2); /* shop_db starts once the old task has stopped */
 	task_report(c, first_task("shop_web"), TASK_FAILED);
 	assert_int_equal(running("shop_db"), 1);
 	assert_int_equal(stored("shop_web")->update_status->state, UPDATE_PAUSED);
