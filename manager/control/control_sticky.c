@@ -338,7 +338,7 @@ static void bind_warn(struct control *c, const struct service *svc, uint64_t slo
 int control_service_bind(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct service *old;
-	const struct node *n = NULL;
+	const struct node *n;
 	const struct object *o;
 	struct sticky_slot *slot;
 	struct service *svc;
@@ -349,8 +349,9 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 		return rc;
 	old = (const struct service *)o;
 	rc = slot_check(c->view, old, r, e);
-	if (rc == 0)
-		rc = target_resolve(c->view, r->target, &n, e);
+	if (rc < 0)
+		return rc;
+	rc = target_resolve(c->view, r->target, &n, e);
 	if (rc < 0)
 		return rc;
 	if (!scheduler_allows(&old->spec.task, n))

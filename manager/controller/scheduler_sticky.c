@@ -78,7 +78,7 @@ static bool slot_has_lost_data(const struct store *s, const struct service *svc,
 {
 	const struct bytes *has = node_volumes_reported(s, slot->node);
 	struct bytes lost = has ? sticky_digest_select(&slot->seen, has, false) : (struct bytes){0};
-	struct bytes data = lost.n ? service_slot_data(s, svc, slot->slot, slot->node) : lost;
+	struct bytes data = service_slot_data(s, svc, slot->slot, slot->node);
 	bool ret = sticky_digests_intersect(&lost, &data);
 
 	free(lost.p);

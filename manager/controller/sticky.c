@@ -118,7 +118,7 @@ static void slot_follow(struct controller_step *step, const struct service *svc,
 		if (!task_is_wanted(t))
 			continue;
 		if (task_is_live(t) && !move_is_unsettled(t) &&
-		    (!t->node || strcmp(t->node, slot->node) == 0)) {
+		    (!t->node || strcmp(t->node, str_or_empty(slot->node)) == 0)) {
 			stays = true;
 			continue;
 		}

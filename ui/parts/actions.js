@@ -177,7 +177,10 @@ function labelEdit(before, edited) {
   };
 }
 
-/** A constraint on another key counts as met. @param {SwarmNode} node @param {string} constraint */
+/**
+ * A constraint on another key counts as met.
+ * @param {SwarmNode} node @param {string} constraint
+ */
 function meets(node, constraint) {
   const [, key = "", operator, value = ""] = /^\s*(\S+?)\s*([=!]=)\s*(.*?)\s*$/.exec(constraint) ?? [];
   const has = key.startsWith("node.labels.") ? node.Spec.Labels?.[key.slice("node.labels.".length)] ?? ""
