@@ -57,6 +57,17 @@ def test_a_service_that_is_created_again_waits_for_its_predecessor(make_cluster)
 
 
 @pytest.mark.slow
+def test_a_sticky_service_is_updated_stop_first(make_cluster):
+    swarm = make_cluster(1, 0)
+    create(swarm, "--update-order=start-first")
+    started(swarm, "m1")
+    (data(swarm, "m1") / "release").touch()
+    assert "uses stop-first" in succeed(swarm, "m1", "service", "update", "--quiet", "--force", "db")
+    started(swarm, "m1")
+    assert not (data(swarm, "m1") / "overlap").exists()
+
+
+@pytest.mark.slow
 def test_overlaps_need_another_command_or_the_label(make_cluster):
     swarm = make_cluster(1, 0)
     create(swarm, "--update-order=start-first")

@@ -1,14 +1,50 @@
 """`shoal node drain` waits until a node is empty, loses no request, and names what cannot move."""
 
+import threading
+
 import pytest
 from recoverylib import running, shoal, succeed
 from swarmlib import IMAGE, Refused
+from trafficlib import answering, ask, host, node_address, published, wait_reached
 
 CREATE = ("service", "create", "--detach", "--no-resolve-image", "--stop-grace-period=0s")
 
 
 def availability(swarm, node, value):
     return succeed(swarm, "m1", "node", "update", f"--availability={value}", node)
+
+
+def test_a_drain_loses_no_request(make_cluster):
+    swarm = make_cluster(1, 1)
+    availability(swarm, "m1", "pause")
+    answering(swarm, "none", 0)
+    mounts = [{"Type": "bind", "Source": str(swarm.base / "answer"), "Target": "/answer", "ReadOnly": True}]
+    places = []
+    for replicas in 1, 2:
+        places.append((host(swarm, "hub"), node_address("m1"), 8080 + replicas))
+        wait_reached(answering(swarm, f"web{replicas}", replicas, ports=published(8080 + replicas)[:1], Mounts=mounts,
+                               StopGracePeriod=10**8), *places[-1])
+    availability(swarm, "m1", "active")
+    done, answers, failures = threading.Event(), [], []
+
+    def client():
+        while not done.wait(0.01):  # timing: the pause between two requests
+            for place in places:
+                try:
+                    answers.append(ask(*place).task)
+                except Exception as error:  # the main thread reports it
+                    failures.append(error)
+
+    thread = threading.Thread(target=client)
+    thread.start()
+    try:
+        said = succeed(swarm, "m1", "node", "drain", "w1")
+    finally:
+        done.set()
+        thread.join()
+    assert not failures and answers
+    assert {"web1.1: moved", "web2.1: moved", "web2.2: moved", "Node w1 is drained."} <= set(said.splitlines())
+    assert not running(swarm, "w1") and len(running(swarm, "m1")) == 3
 
 
 @pytest.mark.slow

@@ -55,6 +55,7 @@ FEATURES = {
     "affinity": "host/test_service_history.py::test_a_task_waits_for_its_affinity_rule",
     "sticky placement": "cluster/test_node_loss.py::test_a_sticky_task_waits_for_its_node_until_it_is_released",
     "one writer": "cluster/test_data_safety.py::test_a_service_that_is_created_again_waits_for_its_predecessor",
+    "node drain": "cluster/test_node_drain.py::test_a_drain_loses_no_request",
     "virtual addresses": "cluster/test_vips.py::test_tasks_take_turns_and_see_their_client",
     "published ports": "cluster/test_mesh.py::test_every_node_answers_and_the_client_is_seen",
     "overlays": "cluster/test_swarm.py::test_tasks_find_each_other_by_name_across_hosts",
