@@ -146,6 +146,22 @@ static enum stack_version_result job_result(const struct store *s, const struct 
 	return verdict == VERDICT_FAILED ? STACK_FAILED : STACK_SUCCEEDED;
 }
 
+/* Returns whether the service has only ready tasks of its current spec. */
+static bool service_serves(const struct store *s, const struct service *service)
+{
+	const struct task *t;
+	struct store_walk w;
+	uint64_t ready = 0;
+
+	for (store_walk_service_tasks(&w, s, service->o.id); (t = store_walk_next(&w));) {
+		if (task_is_wanted(t) &&
+		    !(task_is_ready(t) && service_task_is_current(s, service, t)))
+			return false;
+		ready += task_is_wanted(t);
+	}
+	return ready && ready >= service_replicas(&service->spec);
+}
+
 static enum stack_version_result service_result(const struct store *s, const char *stack,
 						const struct stack_version *v,
 						const struct service_spec *spec, bool replaced,
@@ -169,6 +185,11 @@ static enum stack_version_result service_result(const struct store *s, const cha
 		return own.origin.number == current.origin.number
 			       ? job_result(s, v, service, replaced, ret_message)
 			       : STACK_SUCCEEDED;
+	/* What another client has left running is kept for a rollback, even while it is monitored.
+	 */
+	if (!v->o.version.index && version_result_parse(&own) == STACK_PROGRESSING &&
+	    service_serves(s, service))
+		return STACK_UNKNOWN;
 	str_set(ret_message, own.message);
 	return version_result_parse(&own);
 }

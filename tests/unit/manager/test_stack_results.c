@@ -144,6 +144,22 @@ static void what_another_client_deployed_becomes_a_version(void **state)
 		       "6:rolled-back 7:progressing");
 }
 
+static void another_clients_ready_tasks_count_before_their_verdict(void **state)
+{
+	struct task *t = object_new(KIND_TASK, "task", 1);
+
+	release(1, DEPLOYMENT_SUCCEEDED);
+	update_alone("V=docker");
+	t->service = xstrdup(id_of("shop_web"));
+	t->template_version = service_of("shop_web")->template_version;
+	t->desired = t->status.state = TASK_RUNNING;
+	put(NULL, &t->o);
+	release(3, DEPLOYMENT_FAILED);
+	assert_history("1:succeeded 2:unknown 3:failed");
+	assert_done(restore("ci", 0));
+	assert_string_equal(web()->env.v[0], "V=docker");
+}
+
 static void a_service_that_is_rolled_back_fails_the_version_until_a_retry_succeeds(void **state)
 {
 	release(1, DEPLOYMENT_SUCCEEDED);
@@ -377,6 +393,7 @@ int main(void)
 		STACK_TEST(an_unfinished_rollback_still_rules_out_what_it_has_undone),
 		STACK_TEST(the_last_good_version_outlasts_any_number_of_failures),
 		STACK_TEST(what_another_client_deployed_becomes_a_version),
+		STACK_TEST(another_clients_ready_tasks_count_before_their_verdict),
 		STACK_TEST(a_service_that_is_rolled_back_fails_the_version_until_a_retry_succeeds),
 		STACK_TEST(versions_of_an_earlier_release_get_the_results_of_their_services),
 		STACK_TEST(a_paused_service_resumes_only_when_its_dependency_is_replaced),
