@@ -75,6 +75,19 @@ def test_a_failure_returns_the_whole_stack_to_its_last_good_version(stack):
 
 
 @pytest.mark.slow
+def test_a_rollback_on_failure_obeys_the_quota_and_reports_its_refusal(stack):
+    assert "will not be rolled back" in stack.deploy("--rollback-on-failure", web=service("1", replicas=2))
+    stack.deploy("--rollback-on-failure", web=service("2", replicas=2))
+    stack.run("quota", "set", "--tasks", "1", stack.name)
+    said = stack.deploy("--rollback-on-failure", web=service("bad"), code=1)
+    assert "the stack was not rolled back" in said and "quota" in said
+    assert stack.results() == ["succeeded", "succeeded", "failed"]
+    stack.run("quota", "rm", stack.name)
+    assert "rolled back to version 2" in stack.deploy("--rollback-on-failure", web=service("bad"), code=1)
+    assert stack.serves("web") == ["2", "2"]
+
+
+@pytest.mark.slow
 def test_repeating_a_failed_deployment_changes_nothing(stack):
     stack.deploy(web=service("1", replicas=3), other=service("1"))
     stack.deploy(web=service("bad", replicas=3), other=service("1"), code=1)
