@@ -79,3 +79,5 @@ set_tests_properties(sim/services-replay sim/sees-forgetful-allocator sim/schedu
 
 # The simulation of whole daemons is a separate program.
 add_subdirectory(daemon)
+# So is the simulation of an operator's work.
+add_subdirectory(operator)

@@ -1,0 +1,303 @@
+/*
+ * The apps of a history, their releases and their specifications.
+ *
+ * A history has few apps, so that it is fast and its trace is short.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "model/swarm/grant.h"
+#include "model/value/labels.h"
+#include "sim/operator/history.h"
+
+/* ---- Releases ---- */
+
+static char release_names[RELEASES][48];
+
+struct release *release_new(struct app *a, enum behaviour behaviour)
+{
+	static const char *const texts[] = {[WORKS] = "works",
+					    [DOWNLOADS_SLOWLY] = "downloads slowly",
+					    [STARTS_SLOWLY] = "starts slowly",
+					    [CRASHES] = "crashes",
+					    [NEVER_READY] = "hangs",
+					    [TURNS_UNREADY] = "turns unready",
+					    [HAS_NO_IMAGE] = "has no image"};
+	unsigned number = history.n_releases++;
+	struct release *r = &history.releases[number];
+
+	*r = (struct release){.app = a, .number = number, .behaviour = behaviour};
+	if (behaviour == DOWNLOADS_SLOWLY)
+		r->download_us = random_in(10 * SECOND, SECOND * DEADLINE_S * 3 / 2);
+	(void)snprintf(release_names[number], sizeof release_names[0], "v%u %s", number,
+		       texts[behaviour]);
+	return r;
+}
+
+const char *release_name(const struct release *r)
+{
+	return r ? release_names[r->number] : "nothing";
+}
+
+struct release *release_of(const struct task_spec *spec)
+{
+	return &history.releases[strtoul(strchr(spec->container->image, ':') + 1, NULL, 10)];
+}
+
+void release_apply(const struct release *r, struct service_spec *spec)
+{
+	free(spec->task.container->image);
+	spec->task.container->image = xasprintf("app:%u", r->number);
+}
+
+/* ---- Specifications ---- */
+
+struct app *app_of(const struct service *s)
+{
+	EACH_APP (a)
+		if (s && strcmp(a->name, s->spec.name) == 0)
+			return a;
+	return NULL;
+}
+
+const struct service *app_service(const struct store *s, const struct app *a)
+{
+	return a->id[0] ? store_service(s, a->id) : NULL;
+}
+
+unsigned app_wanted(const struct store *s, const struct service *service)
+{
+	unsigned n = 0;
+
+	if (service->spec.mode.replicated)
+		return (unsigned)*service->spec.mode.replicated->replicas;
+	EACH_HOST (h) {
+		const struct node *node = store_node(s, h->id);
+
+		n += service->spec.mode.global && node->status.state != NODE_DOWN &&
+		     node->spec.availability == AVAILABILITY_ACTIVE;
+	}
+	return n;
+}
+
+static struct update_config *update_config_new(const struct app *a, const char *failure_action)
+{
+	struct update_config *u = xcalloc(1, sizeof *u);
+
+	u->parallelism = a->parallelism;
+	u->delay = a->delay_s * NS_PER_SEC;
+	u->monitor = MONITOR_S * NS_PER_SEC;
+	u->failure_action = xstrdup(failure_action);
+	u->order = xstrdup(a->starts_first ? "start-first" : "stop-first");
+	return u;
+}
+
+static void seconds_label_set(struct strmap *labels, const char *name, unsigned seconds)
+{
+	auto_free char *text = xasprintf("%us", seconds);
+
+	strmap_set(labels, name, text);
+}
+
+static void labels_fill(const struct app *a, struct strmap *labels)
+{
+	char text[80];
+
+	if (history.is_stack)
+		strmap_set(labels, LABEL_STACK, STACK);
+	if (a->canary)
+		strmap_set(labels, CANARY_LABEL, a->canary);
+	if (a->canary_weight)
+		strmap_set(labels, CANARY_WEIGHT_LABEL, "10");
+	if (a->canary_auto)
+		seconds_label_set(labels, CANARY_AUTO_LABEL, CANARY_AUTO_S);
+	if (a->sticky)
+		strmap_set(labels, STICKY_LABEL, "true");
+	if (a->role == APP_AVOIDER)
+		strmap_set(labels, AFFINITY_AVOID_LABEL, history.apps[APP_DB].name);
+	if (a->schedule)
+		strmap_set(labels, SCHEDULE_LABEL, a->schedule);
+	if (a->has_deadline)
+		seconds_label_set(labels, UPDATE_DEADLINE_LABEL, DEADLINE_S);
+	if (a->has_timeout)
+		seconds_label_set(labels, SCHEDULE_TIMEOUT_LABEL, JOB_TIMEOUT_S);
+	if (a->autoscales) {
+		(void)snprintf(text, sizeof text, "%u", AUTOSCALE_MAX);
+		strmap_set(labels, AUTOSCALE_MAX_LABEL, text);
+		strmap_set(labels, AUTOSCALE_MIN_LABEL, "2");
+		strmap_set(labels, AUTOSCALE_CPU_LABEL, "100");
+		strmap_set(labels, AUTOSCALE_WINDOW_LABEL, "20s");
+	}
+	if (a->dependency) {
+		(void)snprintf(text, sizeof text, "%s:%s", a->dependency->name,
+			       app_is_job(a->dependency) ? "service_completed_successfully"
+							 : "service_healthy");
+		strmap_set(labels, DEPENDS_LABEL, text);
+	}
+}
+
+/* A database that is not sticky is constrained to one host instead. */
+static void database_fill(const struct app *a, struct task_spec *task)
+{
+	*LIST_ADD(&task->container->mounts) = (struct mount){
+		.type = xstrdup("volume"), .source = xstrdup(VOLUME), .target = xstrdup("/data")};
+	if (a->sticky)
+		return;
+	task->placement = xcalloc(1, sizeof *task->placement);
+	strs_add(&task->placement->constraints, "node.hostname==h0");
+}
+
+void app_spec(const struct app *a, struct service_spec *ret)
+{
+	*ret = (struct service_spec){.name = xstrdup(a->name)};
+	ret->task.container = xcalloc(1, sizeof *ret->task.container);
+	release_apply(a->in_file, ret);
+	labels_fill(a, &ret->labels);
+	if (a->role == APP_DB)
+		database_fill(a, &ret->task);
+	if (app_is_job(a) || a->role == APP_ONCE) {
+		ret->task.restart = xcalloc(1, sizeof *ret->task.restart);
+		ret->task.restart->condition = RESTART_NONE;
+	}
+	if (app_is_job(a)) {
+		ret->mode.replicated_job = xcalloc(1, sizeof *ret->mode.replicated_job);
+		return;
+	}
+	strmap_set(&ret->task.container->labels, READY_HTTP_LABEL, "80");
+	if (a->fills_host) {
+		ret->task.resources = xcalloc(1, sizeof *ret->task.resources);
+		ret->task.resources->reservations = xcalloc(1, sizeof(struct resources));
+		ret->task.resources->reservations->nano_cpus = HOST_CPUS * NS_PER_SEC;
+	}
+	if (a->global) {
+		ret->mode.global = xcalloc(1, sizeof *ret->mode.global);
+	} else {
+		ret->mode.replicated = xcalloc(1, sizeof *ret->mode.replicated);
+		ret->mode.replicated->replicas = xmemdup(&a->replicas, sizeof a->replicas);
+	}
+	ret->update = update_config_new(a, a->failure_action);
+	ret->rollback = update_config_new(a, "pause");
+}
+
+/* ---- Choosing the apps ---- */
+
+static struct app *app_add(enum role role, uint64_t replicas)
+{
+	static const char *const names[] = {"db",      "migrate", "api", "web",
+					    "avoider", "once",    "cron"};
+	struct app *a = &history.apps[role];
+
+	*a = (struct app){.role = role,
+			  .used = true,
+			  .replicas = replicas,
+			  .parallelism = replicas > 2 && chance(25) ? 2 : 1,
+			  .starts_first = chance(40),
+			  .delay_s = chance(20) ? 3 : 0,
+			  .has_deadline = role != APP_MIGRATE && role != APP_CRON && chance(20),
+			  .failure_action = chance(50) ? "pause" : "rollback"};
+	(void)snprintf(a->name, sizeof a->name, "%s%s", history.is_stack ? STACK "_" : "",
+		       names[role]);
+	a->in_file = release_new(a, WORKS);
+	return a;
+}
+
+static void canary_choose(struct app *a, unsigned percent)
+{
+	if (!chance(percent))
+		return;
+	a->canary = chance(80) ? "1" : "100%";
+	a->canary_auto = chance(40);
+	a->canary_weight = chance(30);
+}
+
+static void web_choose(void)
+{
+	uint64_t kind = random_in(0, 99);
+	struct app *web = app_add(APP_WEB, kind < 30 ? HOSTS : random_in(1, 4));
+
+	web->global = kind < 20;
+	web->fills_host = kind >= 15 && kind < 30; /* so a successor needs the old task's CPUs */
+	if (web->fills_host)
+		web->starts_first = false;
+	else
+		canary_choose(web, 40);
+	if (chance(8))
+		web->failure_action = "continue";
+}
+
+static void database_choose(void)
+{
+	struct app *db = app_add(APP_DB, 1);
+
+	db->sticky = chance(80);
+	db->starts_first &= db->sticky;
+	if (db->sticky && chance(20))
+		app_add(APP_AVOIDER, 2)->starts_first = false;
+}
+
+static void dependency_choose(void)
+{
+	struct app *web = app_add(APP_WEB, 2);
+
+	web->dependency = chance(50) ? app_add(APP_MIGRATE, 1) : app_add(APP_API, random_in(1, 2));
+	if (web->dependency->role == APP_API)
+		canary_choose(web->dependency, 40);
+	canary_choose(web, 15);
+}
+
+static void schedule_choose(void)
+{
+	struct app *cron = app_add(APP_CRON, 1);
+
+	cron->schedule = chance(50) ? "* * * * *" : "@yearly";
+	cron->has_timeout = chance(30);
+	if (chance(50))
+		(void)app_add(APP_ONCE, 1);
+}
+
+static void app_trace(const struct app *a)
+{
+	struct service_spec spec;
+	auto_buf text = BUF_INIT(4096);
+
+	app_spec(a, &spec);
+	if (spec.update)
+		(void)buf_addf(
+			&text, " %u %sreplicas%s, parallelism %u, delay %u s, %s, on failure %s;",
+			(unsigned)a->replicas, a->global ? "global " : "",
+			a->fills_host ? " that fill their hosts" : "", (unsigned)a->parallelism,
+			a->delay_s, spec.update->order, a->failure_action);
+	for (size_t i = 0; i < spec.labels.n; i++)
+		if (strcmp(spec.labels.v[i].key, LABEL_STACK) != 0)
+			(void)buf_addf(&text, " %s=%s", spec.labels.v[i].key + strlen("shoal."),
+				       spec.labels.v[i].value);
+	trace("%s:%s", a->name, str_or_empty(text.p));
+	table_done(&service_spec_table, &spec);
+}
+
+void apps_choose(void)
+{
+	uint64_t kind = random_in(0, 99);
+	struct app *web;
+
+	history.is_stack = chance(50);
+	if (kind < 35) {
+		web_choose();
+	} else if (kind < 57) {
+		database_choose();
+	} else if (kind < 79) {
+		history.is_stack = true;
+		dependency_choose();
+	} else if (kind < 91) {
+		web = app_add(APP_WEB, 2);
+		web->autoscales = true;
+		history.has_quota = history.is_stack && chance(70);
+		canary_choose(web, 30);
+		if (web->canary)
+			web->canary = "1";
+	} else {
+		schedule_choose();
+	}
+	EACH_APP (a)
+		app_trace(a);
+}

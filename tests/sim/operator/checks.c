@@ -1,0 +1,220 @@
+/*
+ * The table of checks, and those of the volume's data and of the budget of ready tasks.
+ *
+ * The checks in checks*.c know only what a user sees: the containers, the responses to commands,
+ * the fields that `service inspect` and `service ps` show, and the problems. They call no function
+ * of the controllers or of manager/rules.
+ */
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "sim/operator/history.h"
+
+/* After these times a drain may exceed the budget: if the successor has no node, and at all. */
+#define DRAIN_PENDING_US (9 * SECOND)
+#define DRAIN_STALLED_US (290 * SECOND)
+
+static const struct {
+	const char *name;
+	unsigned promise;
+} checks[CHECKS] = {
+	[CHECK_TWO_WRITERS] = {"two-writers", 1},
+	[CHECK_WRONG_COPY] = {"wrong-copy", 2},
+	[CHECK_NO_WARNING] = {"no-warning", 2},
+	[CHECK_ROLLBACK_TARGET] = {"rollback-target", 3},
+	[CHECK_UNWANTED_RELEASE] = {"unwanted-release", 3},
+	[CHECK_DEPENDENCY] = {"dependency", 3},
+	[CHECK_PROMOTION] = {"promotion", 3},
+	[CHECK_FALSE_SUCCESS] = {"false-success", 3},
+	[CHECK_IGNORED_FAILURE] = {"ignored-failure", 3},
+	[CHECK_UNWANTED_RUN] = {"unwanted-run", 3},
+	[CHECK_NOT_REPLACED] = {"not-replaced", 3},
+	[CHECK_BUDGET] = {"budget", 4},
+	[CHECK_UNPREPARED] = {"unprepared", 4},
+	[CHECK_FALSE_FAILURE] = {"false-failure", 4},
+	[CHECK_REPEAT] = {"repeat", 4},
+	[CHECK_REFUSAL] = {"refusal", 4},
+	[CHECK_DRAIN] = {"drain", 4},
+	[CHECK_RECOVERY] = {"recovery", 4},
+	[CHECK_SILENT_SHORTFALL] = {"silent-shortfall", 5},
+	[CHECK_SILENT_SKIP] = {"silent-skip", 5},
+	[CHECK_SILENT_AUTOSCALER] = {"silent-autoscaler", 5},
+	[CHECK_JOB_TIMEOUT] = {"job-timeout", 5},
+	[CHECK_SIMULATION] = {"simulation", 0},
+};
+
+const char *check_name(enum check check)
+{
+	return checks[check].name;
+}
+
+unsigned check_promise(enum check check)
+{
+	return checks[check].promise;
+}
+
+void check_fail(enum check check, const char *format, ...)
+{
+	char *text = history.result->failures[check];
+	va_list args;
+
+	if (text[0] || history_has_failed())
+		return;
+	va_start(args, format);
+	(void)vsnprintf(text, sizeof history.result->failures[0], format, args);
+	va_end(args);
+	trace("FAILED %s: %s", check_name(check), text);
+	if (!history.options->keep_going)
+		sim_fail(&history.sim, "check");
+}
+
+void check_refusal(const char *command, const char *message)
+{
+	check_fail(CHECK_REFUSAL, "`%s` was refused: %s", command, message);
+}
+
+/* ---- The volume ---- */
+
+/* Every start of the database writes to its host's copy, which outdates all other copies. */
+static void volume_write(const struct container *c)
+{
+	struct host *h = c->host;
+
+	for (const struct container *other = h->containers; other; other = other->next)
+		if (other->running && other->release->app == c->release->app)
+			check_fail(CHECK_TWO_WRITERS,
+				   "%s starts while task %.4s still writes there",
+				   container_name(c), other->task);
+	if (h->data != history.data && h != history.chosen)
+		check_fail(CHECK_WRONG_COPY, "%s starts on %s volume", container_name(c),
+			   h->data ? "a stale" : "an empty");
+	h->data = ++history.data;
+	if (h == history.chosen)
+		c->release->app->rebound = false;
+}
+
+void check_container_start(const struct container *c)
+{
+	if (c->release->app->role == APP_DB)
+		volume_write(c);
+	if (!c->one_off)
+		check_release_start(c);
+}
+
+void check_drain_warnings(const struct host *h, const struct strs *warnings)
+{
+	for (const struct container *c = h->containers; c; c = c->next)
+		if (c->ready && c->release->app->sticky && !c->release->app->rebound &&
+		    h->connected && !warnings->n)
+			check_fail(CHECK_NO_WARNING,
+				   "the drain stops %s for good without a warning",
+				   container_name(c));
+}
+
+/* The operator has chosen this copy, so it is the right one from now on. */
+void check_bind_warnings(const struct host *h, const struct strs *warnings)
+{
+	if (h->data != history.data && h != history.chosen && !warnings->n)
+		check_fail(CHECK_NO_WARNING,
+			   "the slot is bound to the %s copy on %s without a warning",
+			   h->data ? "stale" : "empty", h->node.name);
+	history.chosen = h;
+}
+
+/* ---- The budget ---- */
+
+static bool task_serves(const struct store *s, const struct task *t)
+{
+	return t->desired <= TASK_RUNNING && t->status.state == TASK_RUNNING &&
+	       !t->status.unready && store_node(s, t->node)->status.state != NODE_DOWN;
+}
+
+static bool drain_must_finish(const struct task *t, bool prepared)
+{
+	const struct host *h = host_find(t->node);
+
+	if (h->drained_at && t->global)
+		return true;
+	return h->drained_at &&
+	       history.sim.now > h->drained_at + (prepared ? DRAIN_STALLED_US : DRAIN_PENDING_US);
+}
+
+/* Returns whether the task is its slot's first, and has found no node. That slot has lost nothing.
+ */
+static bool slot_is_new(const struct store *s, const struct task *first)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (first->status.state >= TASK_ASSIGNED || first->desired > TASK_RUNNING || first->global)
+		return false;
+	for (store_walk_service_tasks(&w, s, first->service); (t = store_walk_next(&w));)
+		if (t != first && t->slot == first->slot && t->desired != TASK_REMOVE)
+			return false;
+	return true;
+}
+
+/* Checks the stop of a task that was ready. */
+static void stop_check(const struct store *s, struct app *a, const struct task *stopped)
+{
+	uint64_t replicas = app_wanted(s, app_service(s, a)), ready = 0;
+	bool prepared = false, replaced = false;
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, a->id); (t = store_walk_next(&w));) {
+		ready += task_serves(s, t);
+		replicas -= replicas && slot_is_new(s, t);
+		if (t->slot != stopped->slot || t->desired > TASK_RUNNING ||
+		    (a->global && host_find(t->node) != host_find(stopped->node)))
+			continue;
+		prepared |= t->status.state >= TASK_READY;
+		replaced |= task_serves(s, t);
+	}
+	if (replaced || task_is_canary(stopped) || drain_must_finish(stopped, prepared) ||
+	    a->rebound)
+		return;
+	if (ready + a->parallelism < replicas && strcmp(a->failure_action, "continue") != 0)
+		check_fail(CHECK_BUDGET,
+			   "the ready task %s.%u.%.4s is stopped, which leaves %u of %u ready at a "
+			   "parallelism of %u",
+			   a->name, (unsigned)stopped->slot, stopped->o.id, (unsigned)ready,
+			   (unsigned)replicas, (unsigned)a->parallelism);
+	if (!prepared && stopped->desired != TASK_REMOVE && !host_find(stopped->node)->drained_at)
+		check_fail(
+			CHECK_UNPREPARED,
+			"the ready task %s.%u.%.4s is stopped before its successor has its image",
+			a->name, (unsigned)stopped->slot, stopped->o.id);
+}
+
+static void task_trace(const struct store *s, const struct app *a, const struct task *old,
+		       const struct task *t)
+{
+	const struct template *template = store_template(s, t->service, t->template_version);
+	const struct host *h = host_find(t->node);
+
+	if (old && old->desired == t->desired && !old->node == !t->node &&
+	    strcmp(str_or_empty(old->status.err), str_or_empty(t->status.err)) == 0)
+		return;
+	trace("  task %s.%u.%.4s [%s]%s on %s: %s%s, desired %s %s", a->name, (unsigned)t->slot,
+	      t->o.id, release_name(template ? release_of(&template->spec) : NULL),
+	      task_is_canary(t) ? " (canary)" : "", h ? h->node.name : "no node",
+	      old ? "" : "created, ", task_state_name(t->status.state), task_state_name(t->desired),
+	      str_or_empty(t->status.err));
+}
+
+void check_task_change(const struct store *s, const struct task *old, const struct task *cur)
+{
+	struct app *a = app_of(store_service(s, cur->service));
+
+	if (!a)
+		return;
+	task_trace(s, a, old, cur);
+	if (!old)
+		check_task_created(s, a, cur);
+	if (app_is_job(a) && cur->status.state == TASK_COMPLETE)
+		check_job_completed(s, a, cur);
+	if (old && !app_is_job(a) && task_serves(s, old) && cur->desired > TASK_RUNNING)
+		stop_check(s, a, cur);
+}

@@ -1,0 +1,399 @@
+/*
+ * Simulated images, containers and volumes, behind the worker's `struct runner`.
+ *
+ * They belong to the host and outlive its daemon. A container behaves as its release says. A
+ * download that is cancelled starts again from the beginning.
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "sim/operator/flaws.h"
+#include "sim/operator/history.h"
+
+#define OP_US (30 * SIM_MS)
+#define PROGRESS_US (5 * SECOND) /* between two reports of a download */
+
+struct op {
+	struct op *next;
+	struct host *host;
+	unsigned life;
+	char task[TASK_KEPT_ID_MAX], kept[TASK_KEPT_ID_MAX];
+	struct release *release;
+	uint64_t slot, downloaded_us;
+	bool one_off;
+	struct sim_event *event;
+	runner_done done;
+	void *done_arg;
+};
+
+static struct op *downloads;
+
+static struct container *container_find(const struct host *h, const char *task)
+{
+	struct container *c = h->containers;
+
+	while (c && strcmp(c->task, task) != 0)
+		c = c->next;
+	return c;
+}
+
+const char *container_name(const struct container *c)
+{
+	static char text[96];
+
+	(void)snprintf(text, sizeof text, "%s.%u.%.4s [%s] on %s", c->release->app->name,
+		       (unsigned)c->slot, c->task, release_name(c->release), c->host->node.name);
+	return text;
+}
+
+static struct runner_state state_of(const struct container *c)
+{
+	bool probed;
+
+	if (!c)
+		return (struct runner_state){0};
+	probed = c->running && !app_is_job(c->release->app) && !c->one_off;
+	return (struct runner_state){
+		.exists = true,
+		.running = c->running && !(c->stopping && flaw == FLAW_EARLY_STOP),
+		.started = c->started,
+		.starting = probed && !c->was_ready ? TASK_AWAITS_READINESS : NULL,
+		.unready = probed && c->was_ready && !c->ready,
+		.container = c->id,
+		.pid = c->running,
+		.exit_code = c->exit_code,
+		.finished_ns = c->finished_ns};
+}
+
+/* ---- What a container does by itself ---- */
+
+static void container_notify(const struct container *c)
+{
+	const struct runner_state state = state_of(c);
+
+	if (c->host->changed)
+		c->host->changed(c->host->changed_arg, c->task, &state);
+}
+
+static void container_after(struct container *c, uint64_t us, void (*fire)(void *arg))
+{
+	if (c->event)
+		sim_cancel(&history.sim, c->event);
+	c->event = fire ? sim_after(&history.sim, us, NULL, fire, NULL, c) : NULL;
+}
+
+void container_exit(struct container *c, int exit_code)
+{
+	trace("    %s exits with %d", container_name(c), exit_code);
+	container_after(c, 0, NULL);
+	if (exit_code && !c->stopping)
+		check_container_failure(c);
+	if (c->stopping)
+		c->host->exited_at = history.sim.now;
+	c->running = c->ready = c->stopping = c->sick = false;
+	c->exit_code = exit_code;
+	c->finished_ns = wall_ns();
+	container_notify(c);
+}
+
+void container_ready_set(struct container *c, bool ready)
+{
+	trace("    %s is %s", container_name(c), ready ? "ready" : "unready");
+	c->ready = ready;
+	c->was_ready = true;
+	if (ready)
+		check_container_ready(c);
+	else
+		check_container_failure(c);
+	container_notify(c);
+}
+
+static void on_exit_due(void *arg)
+{
+	struct container *c = arg;
+
+	c->event = NULL;
+	container_exit(c, c->stopping ? 143 : c->release->behaviour == CRASHES);
+}
+
+static void on_unready_due(void *arg)
+{
+	struct container *c = arg;
+
+	c->event = NULL;
+	container_ready_set(c, false);
+}
+
+static void on_ready_due(void *arg)
+{
+	struct container *c = arg;
+
+	c->event = NULL;
+	if (c->release->behaviour == CRASHES)
+		container_after(c, random_in(SECOND / 2, 2 * SECOND), on_exit_due);
+	if (c->release->behaviour == TURNS_UNREADY)
+		container_after(c, random_in(SECOND / 2, 2 * SECOND), on_unready_due);
+	container_ready_set(c, true);
+}
+
+static void container_start(struct container *c)
+{
+	enum behaviour behaviour = c->release->behaviour;
+
+	trace("    %s starts", container_name(c));
+	check_container_start(c);
+	c->started = c->running = true;
+	c->was_ready = false;
+	c->started_at = history.sim.now;
+	if (behaviour == NEVER_READY)
+		return;
+	if (app_is_job(c->release->app) || c->one_off ||
+	    (behaviour == CRASHES && c->release->number % 2))
+		container_after(c, random_in(SECOND / 2, 3 * SECOND), on_exit_due);
+	else
+		container_after(c,
+				behaviour == STARTS_SLOWLY ? random_in(10 * SECOND, 20 * SECOND)
+							   : random_in(SECOND / 10, SECOND),
+				on_ready_due);
+}
+
+/* ---- Operations ---- */
+
+static struct op *op_new(struct host *h, const char *task, void (*fire)(void *arg),
+			 runner_done done, void *done_arg)
+{
+	struct op *op = xcalloc(1, sizeof *op);
+
+	*op = (struct op){.host = h, .life = h->node.life, .done = done, .done_arg = done_arg};
+	(void)snprintf(op->task, sizeof op->task, "%s", task);
+	op->event = host_after(h, random_in(1, OP_US), fire, op);
+	return op;
+}
+
+static void op_end(struct op *op, int status, const char *message)
+{
+	const struct runner_state state = state_of(container_find(op->host, op->task));
+	struct err e = ERR_INIT;
+
+	if (status < 0)
+		(void)err_set(&e, status, "%s", message);
+	op->done(op->done_arg, status, &state, &e);
+	free(op);
+}
+
+static void volume_report(void *arg)
+{
+	host_describe(arg);
+}
+
+static void container_create(const struct op *op)
+{
+	static unsigned created;
+	struct container *c = xcalloc(1, sizeof *c);
+	struct host *h = op->host;
+
+	*c = (struct container){
+		.host = h, .release = op->release, .slot = op->slot, .one_off = op->one_off};
+	memcpy(c->task, op->task, sizeof c->task);
+	(void)snprintf(c->id, sizeof c->id, "c%u", ++created);
+	LL_APPEND(h->containers, c);
+	if (c->release->app->role != APP_DB || h->has_volume)
+		return;
+	trace("    %s creates an empty volume", container_name(c));
+	h->has_volume = true;
+	(void)host_after(h, SECOND, volume_report, h);
+}
+
+/* Tasks of one host share a download. Returns whether it is still in progress. */
+static bool download_advance(struct op *op, void (*fire)(void *arg))
+{
+	size_t image = (size_t)(op->release - history.releases);
+	struct host *h = op->host;
+	uint64_t step;
+	char text[64];
+
+	op->downloaded_us = MAX_OF(op->downloaded_us, h->downloaded_us[image]);
+	h->downloaded_us[image] = op->downloaded_us;
+	if (h->has_image[image] || op->downloaded_us >= op->release->download_us) {
+		h->has_image[image] = true;
+		return false;
+	}
+	step = MIN_OF(op->release->download_us - op->downloaded_us, (uint64_t)PROGRESS_US);
+	(void)snprintf(text, sizeof text, "pulling: %u MB", (unsigned)(op->downloaded_us / SECOND));
+	if (!op->downloaded_us)
+		trace("    %s downloads %s for %u s", h->node.name, release_name(op->release),
+		      (unsigned)(op->release->download_us / SECOND));
+	op->downloaded_us += step;
+	op->event = host_after(h, step, fire, op);
+	h->changed(h->changed_arg, op->task,
+		   &(struct runner_state){.doing = text,
+					  .downloading = flaw != FLAW_DOWNLOAD_UNREPORTED});
+	return true;
+}
+
+static void prepare_fire(void *arg)
+{
+	struct op *op = arg;
+
+	if (op->release->behaviour != HAS_NO_IMAGE && download_advance(op, prepare_fire))
+		return;
+	LL_DELETE(downloads, op);
+	if (op->release->behaviour == HAS_NO_IMAGE) {
+		op_end(op, -ENOENT, "no such image");
+		return;
+	}
+	if (!container_find(op->host, op->task))
+		container_create(op);
+	op_end(op, 0, NULL);
+}
+
+static void run_prepare(void *arg, const struct task *t, const struct template *tpl,
+			runner_done done, void *done_arg)
+{
+	struct op *op = op_new(arg, t->o.id, prepare_fire, done, done_arg);
+
+	op->release = release_of(&tpl->spec);
+	op->slot = t->slot;
+	op->one_off = strcmp(t->service, op->release->app->id) != 0;
+	LL_APPEND(downloads, op);
+}
+
+static void cancel_fire(void *arg)
+{
+	op_end(arg, -ECANCELED, "the task is no longer wanted");
+}
+
+static void run_give_up(void *arg, const char *task)
+{
+	struct host *h = arg;
+	struct op *op = downloads;
+
+	while (op && (op->host != h || op->life != h->node.life || strcmp(op->task, task) != 0))
+		op = op->next;
+	if (!op)
+		return;
+	LL_DELETE(downloads, op);
+	h->downloaded_us[op->release - history.releases] = 0;
+	sim_cancel(&history.sim, op->event);
+	(void)host_after(h, 1, cancel_fire, op);
+}
+
+static void start_fire(void *arg)
+{
+	struct op *op = arg;
+	struct container *c = container_find(op->host, op->task);
+
+	if (c && !c->running)
+		container_start(c);
+	op_end(op, c ? 0 : -ENOENT, "the container is gone");
+}
+
+static void run_start(void *arg, const struct task *t, const struct template *tpl,
+		      const struct vault *vault, runner_done done, void *done_arg)
+{
+	(void)op_new(arg, t->o.id, start_fire, done, done_arg);
+}
+
+/* A database takes several seconds to exit, and writes until then. */
+static void stop_fire(void *arg)
+{
+	struct op *op = arg;
+	struct container *c = container_find(op->host, op->task);
+	uint64_t us;
+
+	if (!c || !c->running || (c->stopping && flaw == FLAW_EARLY_STOP)) {
+		op_end(op, 0, NULL);
+		return;
+	}
+	if (!c->stopping) {
+		trace("    %s gets its stop signal", container_name(c));
+		us = random_in(1, c->release->app->role == APP_DB ? 8 * SECOND : SECOND / 2);
+		c->stopping = true;
+		c->ready = false;
+		c->exit_at = history.sim.now + us;
+		container_after(c, us, on_exit_due);
+	}
+	us = flaw == FLAW_EARLY_STOP ? 0 : c->exit_at - history.sim.now;
+	(void)host_after(op->host, us + 1, stop_fire, op);
+}
+
+static void run_stop(void *arg, const char *task, int64_t grace_ns, runner_done done,
+		     void *done_arg)
+{
+	(void)op_new(arg, task, stop_fire, done, done_arg);
+}
+
+static void remove_fire(void *arg)
+{
+	struct op *op = arg;
+	struct container *c = container_find(op->host, op->task);
+
+	if (c && c->running) {
+		c->stopping = true;
+		container_exit(c, 137);
+	}
+	if (c)
+		LL_DELETE(op->host->containers, c);
+	free(c);
+	op_end(op, 0, NULL);
+}
+
+static void run_remove(void *arg, const char *task, runner_done done, void *done_arg)
+{
+	(void)op_new(arg, task, remove_fire, done, done_arg);
+}
+
+static void keep_fire(void *arg)
+{
+	struct op *op = arg;
+	struct container *c = container_find(op->host, op->task);
+
+	if (c)
+		memcpy(c->task, op->kept, sizeof c->task);
+	op_end(op, 0, NULL);
+}
+
+static void run_keep(void *arg, const char *task, const char *kept, runner_done done,
+		     void *done_arg)
+{
+	(void)snprintf(op_new(arg, task, keep_fire, done, done_arg)->kept, TASK_KEPT_ID_MAX, "%s",
+		       kept);
+}
+
+static void run_inspect(void *arg, const char *task, struct runner_state *ret)
+{
+	*ret = state_of(container_find(arg, task));
+}
+
+static void run_watch(void *arg, runner_changed changed, void *changed_arg)
+{
+	struct host *h = arg;
+
+	h->changed = changed;
+	h->changed_arg = changed_arg;
+}
+
+static void run_list(void *arg, struct strs *ret)
+{
+	const struct host *h = arg;
+
+	for (const struct container *c = h->containers; c; c = c->next)
+		strs_add(ret, c->task);
+}
+
+struct runner host_runner(struct host *h)
+{
+	static const struct runner_ops ops = {.prepare = run_prepare,
+					      .give_up = run_give_up,
+					      .start = run_start,
+					      .stop = run_stop,
+					      .keep = run_keep,
+					      .remove = run_remove,
+					      .inspect = run_inspect,
+					      .watch = run_watch,
+					      .list = run_list};
+
+	return (struct runner){.ops = &ops, .arg = h};
+}

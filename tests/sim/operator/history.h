@@ -1,0 +1,318 @@
+/*
+ * The state of one simulated history of an operator's work.
+ *
+ * An *app* is a service with a role, such as the web server or its database. A *release* is one
+ * version of an app: an image "NAME:NUMBER" whose containers behave in a fixed way. A release is
+ * *good* once a deployment of it has succeeded. README.md describes the histories and the checks.
+ */
+#pragma once
+
+#include <uv.h>
+
+#include "agent/worker/worker.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "manager/replica/replica.h"
+#include "model/service/verdict.h"
+#include "sim/operator/result.h"
+#include "sim/sim_node.h"
+
+#define SECOND (1000 * SIM_MS)
+#define HOSTS 3
+#define HOST_CPUS 4
+#define RELEASES 64
+#define STACK "shop"
+#define VOLUME "data"
+#define MONITOR_S 5      /* the monitor period of every update */
+#define DEADLINE_S 40    /* the swarm's progress deadline */
+#define CANARY_AUTO_S 30 /* until canaries are promoted automatically, if they are */
+#define AUTOSCALE_MAX 6
+#define JOB_TIMEOUT_S 20
+
+/* Dependencies come first, as a stack request requires. */
+enum role { APP_DB, APP_MIGRATE, APP_API, APP_WEB, APP_AVOIDER, APP_ONCE, APP_CRON, APPS };
+
+enum behaviour {
+	WORKS,
+	DOWNLOADS_SLOWLY, /* for longer than the progress deadline, in some cases */
+	STARTS_SLOWLY,
+	CRASHES, /* this and the following are defects */
+	NEVER_READY,
+	TURNS_UNREADY, /* within the monitor period */
+	HAS_NO_IMAGE,
+};
+
+struct release {
+	struct app *app;
+	unsigned number;
+	enum behaviour behaviour;
+	uint64_t download_us;
+	/* The rest is the checks' record. */
+	const struct release *needs; /* the release of the dependency that it was deployed with */
+	bool good, started;
+	bool rejected; /* its latest deployment has failed, or was aborted */
+};
+
+/* A condition that must be listed as a problem if it lasts. */
+struct condition {
+	uint64_t since, reported_at;
+};
+
+struct app {
+	enum role role;
+	bool used;
+	char name[24];
+	char id[ID_CLUSTER_LEN + 1];
+	/* What the operator's stack file or first command says. */
+	struct release *in_file;
+	uint64_t replicas, parallelism;
+	const char *failure_action, *canary, *schedule;
+	bool starts_first, canary_auto, canary_weight, autoscales, sticky, has_timeout;
+	bool global, fills_host, has_deadline;
+	unsigned delay_s;
+	struct app *dependency;
+	/* The command that waits for it. */
+	struct verdict verdict;
+	enum verdict_result result;
+	/* The checks' record. Times are 0 while the condition does not hold. */
+	struct release *requested; /* by the operator's latest command */
+	struct release *shown;     /* in its specification */
+	struct release *good;      /* the latest that has succeeded */
+	bool may_run;              /* a job: the operator has asked for a run */
+	bool disturbed;            /* a fault may explain a failure of its deployment */
+	bool canary_crashed;
+	bool rebound; /* the operator has moved its slot, and the task has yet to follow */
+	uint64_t canary_ready_at, failed_at, empty_since;
+	struct condition shortfall; /* too few tasks are ready, or a scheduled job hangs */
+	struct condition overload;
+	unsigned replicas_seen; /* a second ago */
+};
+
+struct container {
+	struct container *next;
+	struct host *host;
+	struct release *release;
+	char task[TASK_KEPT_ID_MAX], id[16];
+	uint64_t slot;
+	bool one_off, started, running, stopping;
+	bool was_ready, ready;
+	bool sick; /* a fault has made it unready */
+	int exit_code;
+	int64_t finished_ns;
+	uint64_t started_at, exit_at;
+	struct sim_event *event; /* its next change */
+};
+
+struct host {
+	struct sim_node node; /* the life of its daemon */
+	char id[ID_CLUSTER_LEN + 1];
+	uv_loop_t loop;
+	struct worker *worker; /* NULL while the daemon is down */
+	struct saved_worker *saved;
+	runner_changed changed;
+	void *changed_arg;
+	struct container *containers;
+	uint64_t downloaded_us[RELEASES];
+	bool has_image[RELEASES];
+	unsigned data; /* the latest write in its copy of the volume; 0 without a copy */
+	bool has_volume;
+	bool cut, connected, connecting, flushing, complete_due;
+	uint64_t lost_at, drained_at;
+	uint64_t exited_at;              /* when a container last exited on its stop signal */
+	struct strs dirty;               /* tasks whose assignment is due */
+	struct control_request *reports; /* statuses that have not been sent yet */
+};
+
+struct history {
+	struct sim sim;
+	const struct history_options *options;
+	struct history_result *result;
+	unsigned managers;
+	int64_t clock_offset_ns; /* of all hosts */
+	uint64_t leading_since;
+	struct host hosts[HOSTS];
+	struct app apps[APPS];
+	struct release releases[RELEASES];
+	unsigned n_releases;
+	bool is_stack, has_quota;
+	bool faulty;               /* the history has faults */
+	unsigned open_faults;      /* that have not been repaired yet */
+	uint64_t fault_at;         /* when a fault last began or ended */
+	unsigned load;             /* on the web server, in tasks that it would keep busy */
+	bool requesting;           /* a command awaits its response */
+	bool applying;             /* the next batch is that command's */
+	bool rolling_back;         /* the next batch rolls the stack back */
+	bool guarded;              /* the stack must be rolled back if its deployment fails */
+	unsigned data;             /* the latest write to any copy of the volume */
+	const struct host *chosen; /* to which the operator has last bound the database */
+	struct release *stack_good[APPS]; /* the latest set of releases that all succeeded */
+	struct release *stack_back[APPS]; /* where a rollback of the stack must go, if known */
+	bool stack_is_mixed;              /* its releases were never deployed together */
+	bool file_deployed; /* the stack's file was deployed, and no other command has followed */
+};
+
+/* The process runs one history. */
+extern struct history history;
+
+#define EACH_APP(a)                                                      \
+	for (struct app *a = history.apps; a < history.apps + APPS; a++) \
+		if (a->used)
+#define EACH_HOST(h) for (struct host *h = history.hosts; h < history.hosts + HOSTS; h++)
+#define EACH_CONTAINER(c)    \
+	EACH_HOST (c##_host) \
+		for (struct container *c = c##_host->containers; c; c = c->next)
+
+/* ---- history.c ---- */
+
+void trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Returns a number from `low` to `high`. */
+uint64_t random_in(uint64_t low, uint64_t high);
+bool chance(unsigned percent);
+void time_pass(uint64_t us);
+
+static inline bool history_has_failed(void)
+{
+	return history.sim.failure[0];
+}
+
+/* ---- managers.c ---- */
+
+void managers_start(void);
+/* Return NULL unless a leader accepts writes. */
+struct replica *leader_replica(void);
+const struct store *leader_store(void);
+/* Waits for a leader, and returns its store. */
+const struct store *leader_await(void);
+/* Sends an agent's request, and frees it. It is lost without a leader. */
+void request_post(struct control_request *r);
+/* Sends a command's request, and waits for the response. The caller frees `ret`. */
+int request_call(const struct control_request *r, struct control_answer *ret, struct err *e);
+/* Kills the leader, and starts it again after `us`. */
+void leader_kill(uint64_t us);
+void clocks_jump(int64_t by_ns);
+int64_t wall_ns(void);
+
+/* ---- hosts.c ---- */
+
+void hosts_start(void);
+/* Returns the host with this node ID, or NULL. */
+struct host *host_find(const char *node);
+/* Runs once a second: opens sessions, detects lost nodes and measures the load. */
+void hosts_tick(void);
+void hosts_leader_lost(void);
+void hosts_task_changed(const struct task *old, const struct task *cur);
+/* Reports the host's description and volumes to the leader. */
+void host_describe(struct host *h);
+/* Each of these faults is repaired after `us`. */
+void host_cut(struct host *h, uint64_t us);
+void host_kill(struct host *h, bool power, uint64_t us);
+/* Schedules `fire` as part of the host's daemon. */
+struct sim_event *host_after(struct host *h, uint64_t us, void (*fire)(void *arg), void *arg);
+
+/* ---- containers.c ---- */
+
+struct runner host_runner(struct host *h);
+void container_exit(struct container *c, int exit_code);
+void container_ready_set(struct container *c, bool ready);
+const char *container_name(const struct container *c);
+
+/* ---- platform.c ---- */
+
+/* Keeps what the worker's database has, for the next worker_open() on the host. */
+void worker_save(struct host *h);
+
+/* ---- apps.c ---- */
+
+/* Chooses the apps of the history and their settings. */
+void apps_choose(void);
+struct release *release_new(struct app *a, enum behaviour behaviour);
+/* Returns "IMAGE (BEHAVIOUR)", or "nothing" for NULL. The text stays valid. */
+const char *release_name(const struct release *r);
+struct release *release_of(const struct task_spec *spec);
+void release_apply(const struct release *r, struct service_spec *spec);
+/* Fills in the app's specification as the operator has written it. Free it with table_done(). */
+void app_spec(const struct app *a, struct service_spec *ret);
+/* Return NULL for another service, or if the service does not exist yet. */
+struct app *app_of(const struct service *s);
+const struct service *app_service(const struct store *s, const struct app *a);
+
+/* Returns how many tasks the service should have now, or 0 for a job. */
+unsigned app_wanted(const struct store *s, const struct service *service);
+
+/* Returns whether the drain of one host may leave a task of the app without a replacement. */
+static inline bool app_needs_each_host(const struct app *a)
+{
+	return a->fills_host || a->role == APP_DB || a->role == APP_AVOIDER || a->role == APP_ONCE;
+}
+
+static inline bool app_is_job(const struct app *a)
+{
+	return a->role == APP_MIGRATE || a->role == APP_CRON;
+}
+
+/* ---- commands.c: each returns whether the managers have accepted the request ---- */
+
+bool service_create(struct app *a);
+/* Changes the stored specification with `edit`, as `service update` does. */
+bool service_update(struct app *a, const char *flags,
+		    void (*edit)(struct service_spec *spec, const void *arg), const void *arg);
+bool service_deploy(struct app *a, struct release *r);
+bool service_scale(struct app *a, uint64_t replicas);
+/* With `previous`, this is `docker service rollback`, and otherwise `shoal service rollback`. */
+bool service_rollback(struct app *a, bool previous);
+bool service_promote(struct app *a);
+bool service_rebalance(struct app *a);
+bool service_run(struct app *a);
+bool service_bind(struct app *a, struct host *h);
+bool stack_deploy(bool rollback_on_failure);
+bool stack_rollback(void);
+/* With `starts_first`, this is `shoal node drain`, and otherwise `docker node update`. */
+bool node_drain(struct host *h, bool starts_first);
+bool node_activate(struct host *h);
+bool quota_set(int64_t tasks);
+/* Waits for the verdict of the latest command for at most `us`, and returns it. */
+enum verdict_result verdict_await(uint64_t us);
+
+/* ---- faults.c ---- */
+
+/* Injects a random fault within `us`. */
+void fault_schedule(uint64_t us);
+void fault_begin(void);
+void fault_end(void);
+/* Returns whether there has been no fault for `us`. */
+bool is_calm_for(uint64_t us);
+
+/* ---- checks.c, checks_release.c, checks_state.c ---- */
+
+void check_fail(enum check check, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* These are called for each change of a batch, once the whole batch has been applied. */
+void check_service_change(const struct store *s, const struct service *old,
+			  const struct service *cur);
+void check_task_created(const struct store *s, struct app *a, const struct task *t);
+void check_job_completed(const struct store *s, struct app *a, const struct task *t);
+void check_task_change(const struct store *s, const struct task *old, const struct task *cur);
+/* These are called when a container starts, becomes ready, or fails by itself. */
+void check_container_start(const struct container *c);
+void check_release_start(const struct container *c);
+void check_container_ready(const struct container *c);
+void check_container_failure(const struct container *c);
+/* These are called with the response to a command. */
+void check_refusal(const char *command, const char *message);
+void check_rollback(struct app *a, const struct release *expected);
+void check_stack_rollback(void);
+/* Records the stack's releases as good if all have succeeded. Call it before a deployment. */
+void stack_good_note(void);
+/* Notes whether a command for one service interferes with an unsuccessful stack. Call it before. */
+void stack_mix_note(void);
+/* Forgets where a rollback of the stack must go, because another command has changed it. */
+void stack_drift(void);
+void check_drain_warnings(const struct host *h, const struct strs *warnings);
+void check_bind_warnings(const struct host *h, const struct strs *warnings);
+/* Runs once a second. */
+void check_state(void);
+/* Checks that the app runs its requested release, after a deployment without faults. */
+void check_recovered(const struct app *a);
+/* Returns whether the latest deployment of the app has not succeeded, and was not rolled back. */
+bool app_is_unsettled(const struct app *a);
+/* Returns whether a check is waiting for a condition to last long enough. */
+bool checks_are_pending(void);

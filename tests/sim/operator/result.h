@@ -1,0 +1,53 @@
+/*
+ * The interface between the command line and one history.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* README.md describes each check. */
+enum check {
+	CHECK_TWO_WRITERS,
+	CHECK_WRONG_COPY,
+	CHECK_NO_WARNING,
+	CHECK_ROLLBACK_TARGET,
+	CHECK_UNWANTED_RELEASE,
+	CHECK_DEPENDENCY,
+	CHECK_PROMOTION,
+	CHECK_FALSE_SUCCESS,
+	CHECK_IGNORED_FAILURE,
+	CHECK_UNWANTED_RUN,
+	CHECK_NOT_REPLACED,
+	CHECK_BUDGET,
+	CHECK_UNPREPARED,
+	CHECK_FALSE_FAILURE,
+	CHECK_REPEAT,
+	CHECK_REFUSAL,
+	CHECK_DRAIN,
+	CHECK_RECOVERY,
+	CHECK_SILENT_SHORTFALL,
+	CHECK_SILENT_SKIP,
+	CHECK_SILENT_AUTOSCALER,
+	CHECK_JOB_TIMEOUT,
+	CHECK_SIMULATION, /* a crash, or a failed check of Raft */
+	CHECKS
+};
+
+struct history_options {
+	uint64_t seed;
+	bool trace;
+	bool keep_going; /* continue after a failed check */
+};
+
+struct history_result {
+	char failures[CHECKS][400]; /* the first of each check, or empty */
+	uint64_t digest;
+	unsigned commands;
+};
+
+/* Runs one history. It leaks its memory, so a process can run only one. */
+void history_run(const struct history_options *options, struct history_result *ret);
+const char *check_name(enum check check);
+/* Returns the number of the promise that the check belongs to, or 0. */
+unsigned check_promise(enum check check);
