@@ -329,7 +329,7 @@ int call_warned(struct cli *c, const char *method, const char *path, const struc
 		struct err *e)
 {
 	struct id_view view = {0};
-	struct http_answer a;
+	struct http_answer a = {0};
 	int rc = call_send(c, method, path, body, &a, e);
 
 	if (rc < 0)
