@@ -172,7 +172,7 @@ export function stack(id, tab, signal) {
     if (!s) return s === null ? missing("stack") : [heading(name), empty(loop.error || "Loading…")];
     return [heading(name, [s.Version ? badge("idle", `version ${s.Version}`) : null, Boolean(s.Drift?.length) && badge("warn", "drift")],
       may.deploy() && [editable && h("a.action", { href: `#/${stackPath(name)}/edit` }, "Edit"),
-        s.Version > 0 && button("Roll back", () => rollBack(s)),
+        Boolean(s.Version) && button("Roll back", () => rollBack(s)),
         button("Remove", () => remove(s), "danger")]),
     tabs(stackPath(name), { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error),
     !editable && may.deploy() && notice("idle", "This stack cannot be edited, because no service name can begin with its name."),
