@@ -25,7 +25,7 @@
 #define CHECKS_TO_END 6
 #define CHECKS_TO_END_FAULT 2
 #define CHECKS_PER_PAUSE 6
-#define EXHAUSTED_PERCENT 95 /* a small file system that is emptier does not count as exhausted */
+#define EXHAUSTED_PERCENT 99 /* a small file system that is emptier does not count as exhausted */
 
 static uint64_t disk_check_ms(void)
 {
