@@ -95,6 +95,9 @@ class Web:
     def replicas(self):
         return self.inspect()["Spec"]["Mode"]["Replicated"]["Replicas"]
 
+    def update_state(self):
+        return self.inspect().get("UpdateStatus", {}).get("State")
+
     def ready(self, canary=False):
         return [task for task in self.world.tasks(self.name) if task.ready and task.canary == canary]
 
@@ -147,15 +150,15 @@ class Web:
                 and service.get("UpdateStatus", {}).get("State") != "rollback_started")
 
     def settle(self):
-        self.world.eventually(self.is_settled, LAST_GOOD_VERSION, "the service runs its last good version",
-                              lambda: f"{self.name} must run {self.good} with the canary {self.canary}, but has "
-                                      f"{self.world.tasks(self.name)}")
-        self.world.eventually(lambda: len(self.ready()) >= self.replicas() or self.world.problems(self.name), REPORTED,
-                              "a service below its replicas is listed as a problem", self.name)
+        self.world.require_soon(self.is_settled, LAST_GOOD_VERSION, "the service runs its last good version",
+                                lambda: f"{self.name} must run {self.good} with the canary {self.canary}, but has "
+                                        f"{self.world.tasks(self.name)}")
+        self.world.require_soon(lambda: len(self.ready()) >= self.replicas() or self.world.problems(self.name),
+                                REPORTED, "a service below its replicas is listed as a problem", self.name)
 
     def await_verdict(self, *states):
-        self.world.eventually(lambda: self.inspect()["Deployment"]["State"] in states, LAST_GOOD_VERSION,
-                              "the deployment gets its verdict", f"{self.name} is not {' or '.join(states)}")
+        self.world.require_soon(lambda: self.inspect()["Deployment"]["State"] in states, LAST_GOOD_VERSION,
+                                "the deployment gets its verdict", f"{self.name} is not {' or '.join(states)}")
 
     def await_responses(self):
         """Waits until the gateway's load balancer has caught up with the managers."""
@@ -163,8 +166,8 @@ class Web:
             return [version in (self.good, self.canary) and not error
                     for _, version, error in self.responses[-4:]] == [True] * 4
 
-        self.world.eventually(current, LAST_GOOD_VERSION, "the last good version responds",
-                              lambda: f"{self.name} must run {self.good}: {self.responses[-4:]}")
+        self.world.require_soon(current, LAST_GOOD_VERSION, "the last good version responds",
+                                lambda: f"{self.name} must run {self.good}: {self.responses[-4:]}")
 
 
 class Application(Actor):
@@ -238,7 +241,8 @@ class Application(Actor):
         require(done.returncode is not None, REPORTED, "a deployment ends with a verdict", output(done))
         if release.works:
             require(done.returncode == 0, LAST_GOOD_VERSION, "a good release succeeds", output(done))
-        elif release.program == "shoal" or release.action == "pause":  # docker can exit with 0 after a rollback
+        elif (release.program, release.kind) != ("docker", "turning-unready"):
+            # In that case, docker stops waiting when the rollback restores the shorter monitor period.
             require(done.returncode != 0, REPORTED, "a bad release fails", output(done))
 
     def expect(self, release):
@@ -330,7 +334,7 @@ class Application(Actor):
         done = self.world.run(command, task.container, *args, node=task.node)
         if done.returncode != 0:
             raise Inconclusive(output(done))
-        self.world.eventually(lambda: task not in web.ready(task.canary), REPORTED, "a broken task is not ready", task)
+        self.world.require_soon(lambda: task not in web.ready(task.canary), REPORTED, "a broken task is unready", task)
         if command == "kill":
             web.await_responses()
         web.observe()
@@ -364,7 +368,7 @@ class Application(Actor):
                     "a ready canary can be promoted", output(done))
             return done.returncode == 0
 
-        self.world.eventually(promoted, LAST_GOOD_VERSION, "a ready canary can be promoted", web.name)
+        self.world.require_soon(promoted, LAST_GOOD_VERSION, "a ready canary can be promoted", web.name)
         self.accept(version)
 
     def abort(self):
@@ -441,14 +445,14 @@ class Service(Application):
     def add_label(self):
         """Any update resumes a paused one, as in Docker."""
         self.log("add a label")
-        resumes = self.failed and self.web.inspect()["UpdateStatus"]["State"] == "paused"
+        resumes = self.failed and self.web.update_state() == "paused"
         if resumes:
             self.expect(self.failed)
         self.succeed(BUDGET, "service", "update", "-d", f"--label-add=note={next(self.numbers)}", self.name,
                      program="docker")
         if resumes:
-            self.world.eventually(lambda: self.web.inspect()["UpdateStatus"]["State"] != "updating", REPORTED,
-                                  "a resumed update ends", self.name)
+            self.world.require_soon(lambda: self.web.update_state() != "updating", REPORTED,
+                                    "a resumed update ends", self.name)
 
     def roll_back_with_docker(self):
         """Docker's rollback returns to the previous specification."""

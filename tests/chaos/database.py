@@ -135,6 +135,6 @@ class Database:
             self.check()
             return self.acknowledged > before + 2
 
-        self.world.eventually(written, NO_STALE_VOLUME, "the database accepts writes",
-                              lambda: (self.journal / "log").read_text()[-600:], seconds=90)
+        self.world.require_soon(written, NO_STALE_VOLUME, "the database accepts writes",
+                                lambda: (self.journal / "log").read_text()[-600:], seconds=90)
         self.check()

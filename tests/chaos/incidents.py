@@ -72,7 +72,7 @@ class Administrator(Actor):
             self.deck = [self.update, self.update_start_first, self.run_second_server, self.kill_server, self.recreate,
                          self.bind_elsewhere, self.stop_beside_neighbour, self.drain, self.drain, self.drain_home,
                          self.cut_off_home, self.cut_off_briefly, self.crash_worker, self.restart_worker,
-                         self.restart_leader, self.restart_leader, self.jump_clock]
+                         self.restart_leader, self.restart_leader, self.jump_clock, self.drain_unrestarted_service]
             self.chance.shuffle(self.deck)
         self.perform(self.deck.pop())
         self.database.await_writes()
@@ -134,17 +134,17 @@ class Administrator(Actor):
     # Drains
 
     @contextlib.contextmanager
-    def drained(self, node):
+    def drained(self, node, waits):
         """Yields the result of the command once the node is empty."""
-        waits = self.chance.random() < 0.6 and self.has_drain_command
+        waits = waits and self.has_drain_command
         self.log(f"drain {node} with `node {'drain' if waits else 'update'}`")
         with self.world.incident(DRAIN):
             try:
                 done = self.succeed(BUDGET, "node", *(["drain"] if waits else ["update", "--availability=drain"]), node)
                 require(not waits or not self.cluster.containers(node), BUDGET, "`node drain` waits for an empty node",
                         f"{node} runs {[container['Names'] for container in self.cluster.containers(node)]}")
-                self.world.eventually(lambda: not self.cluster.containers(node), BUDGET, "a drained node empties",
-                                      lambda: [container["Names"] for container in self.cluster.containers(node)], 120)
+                self.world.require_soon(lambda: not self.cluster.containers(node), BUDGET, "a drained node empties",
+                                        lambda: [found["Names"] for found in self.cluster.containers(node)], 120)
                 yield done
                 self.pause(1, 4)
             finally:
@@ -152,19 +152,26 @@ class Administrator(Actor):
                 wait_for(f"{node} is active", lambda: not self.world.run(
                     "node", "update", "--availability=active", node, node=self.world.gateway).returncode, MENDED_S)
 
+    def other_node(self):
+        return self.chance.choice([node for node in self.cluster.nodes if node != self.home])
+
     def drain(self):
-        node = self.chance.choice([node for node in self.cluster.nodes if node != self.home])
+        with self.drained(self.other_node(), waits=True):
+            pass
+
+    def drain_unrestarted_service(self):
+        node = self.other_node()
         self.succeed(BUDGET, "service", "create", "-q", "--no-resolve-image", "--name=once", "--update-monitor=1s",
                      "--restart-condition=none", f"--constraint=node.hostname=={node}", IMAGE, *IDLE)
-        with self.drained(node):
+        with self.drained(node, waits=False):
             pass
-        self.world.eventually(lambda: any(task.ready for task in self.world.tasks("once"))
-                              or self.world.problems("once"), REPORTED,
-                              "a service that a drain has stopped for good is listed as a problem", "once")
+        self.world.require_soon(lambda: any(task.ready for task in self.world.tasks("once"))
+                                or self.world.problems("once"), REPORTED,
+                                "a service that a drain has stopped for good is listed as a problem", "once")
         self.world.remove("once")
 
     def drain_home(self):
-        with self.drained(self.home) as done:
+        with self.drained(self.home, waits=self.chance.random() < 0.5) as done:
             require(warns(done), NO_STALE_VOLUME, "a drain warns that it stops the database", output(done))
             self.world.require_problem(self.service, "a database that waits for its node")
 

@@ -52,13 +52,13 @@ class ScheduledJob(Actor):
             return all(task["Status"]["State"] in ("complete", "failed", "shutdown", "rejected", "orphaned")
                        for task in tasks)
 
-        self.world.eventually(idle, REPORTED, "a job's run ends", self.name)
+        self.world.require_soon(idle, REPORTED, "a job's run ends", self.name)
 
     def force(self):
         self.log("run with --force")
         self.update("--force", program=self.chance.choice(("shoal", "docker")))
         self.expected += 1
-        self.world.eventually(lambda: self.runs() >= self.expected, REPORTED, "--force runs a job", self.name)
+        self.world.require_soon(lambda: self.runs() >= self.expected, REPORTED, "--force runs a job", self.name)
         if not (self.state / "hang").exists():
             self.await_idle()
 
@@ -109,6 +109,6 @@ class ScheduledJob(Actor):
         if not self.world.stopping.wait(65):
             require(self.runs() == self.expected, REPORTED, "a suspended job does not run", f"{self.runs()} runs")
             self.update("--label-rm=shoal.cron.suspend")
-            self.world.eventually(lambda: self.runs() > self.expected or self.world.stopping.is_set(), REPORTED,
-                                  "a resumed job runs", self.name, NEXT_RUN_S)
+            self.world.require_soon(lambda: self.runs() > self.expected or self.world.stopping.is_set(), REPORTED,
+                                    "a resumed job runs", self.name, NEXT_RUN_S)
         self.reset("shoal.cron.suspend")

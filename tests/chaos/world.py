@@ -36,7 +36,7 @@ CONFLICT_ATTEMPTS = 5
 STEPS_SHOWN = 14
 
 API_ERRORS = (OSError, http.client.HTTPException, Refused)
-UNAVAILABLE = re.compile(r"leader|quorum|annot connect|connection|EOF|not a swarm manager|unavailable|timed out", re.I)
+UNAVAILABLE = re.compile(r"leader|quorum|[Cc]annot connect|connection|EOF|not a swarm manager|unavailable|timed out")
 
 Task = collections.namedtuple("Task", "id version ready canary node container")
 
@@ -183,7 +183,7 @@ class World:
                           self.run("service", "history", service, node=self.gateway).stdout,
                           self.run("status", service, node=self.gateway).stdout])
 
-    def eventually(self, condition, promise, check, evidence, seconds=PATIENCE_S):
+    def require_soon(self, condition, promise, check, evidence, seconds=PATIENCE_S):
         """Returns the first true value of condition(). It gets more time after an incident."""
         for _ in range(PATIENCE_ROUNDS):
             begun = time.monotonic()
@@ -195,8 +195,8 @@ class World:
         raise Violation(promise, check, evidence() if callable(evidence) else evidence)
 
     def require_problem(self, service, why, matches=lambda problem: True, seconds=PATIENCE_S):
-        self.eventually(lambda: any(map(matches, self.problems(service))), REPORTED, f"{why} is listed as a problem",
-                        lambda: f"{service} has {[problem['Code'] for problem in self.problems(service)]}", seconds)
+        self.require_soon(lambda: any(map(matches, self.problems(service))), REPORTED, f"{why} is listed as a problem",
+                          lambda: f"{service} has {[problem['Code'] for problem in self.problems(service)]}", seconds)
 
     def remove(self, *services):
         for service in services:
