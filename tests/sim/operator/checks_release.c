@@ -196,7 +196,7 @@ static void deployment_change_check(struct app *a, const struct service *old,
 	if (begins)
 		deployment_note(a);
 	if (is_in_state(cur, DEPLOYMENT_FAILED) && (begins || !is_in_state(old, d->state)))
-		failure_check(a, d->rolled_back ? before : a->shown, d);
+		failure_check(a, d->rolled_back && before ? before : a->shown, d);
 	if (is_in_state(cur, DEPLOYMENT_SUCCEEDED) && (begins || !is_in_state(old, d->state)))
 		success_check(a, cur);
 	if (begins || history.applying)

@@ -165,7 +165,7 @@ static void loads_report(struct replica *leader)
 
 	EACH_CONTAINER (c)
 		ready += c->release->app == web && c->ready;
-	each = (int64_t)history.load * NS_PER_SEC / MAX_OF(ready, (int64_t)1);
+	each = ready > 0 ? (int64_t)history.load * NS_PER_SEC / ready : 0;
 	EACH_CONTAINER (c) {
 		int64_t cpu = c->ready ? each : 0;
 
