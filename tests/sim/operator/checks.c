@@ -86,6 +86,8 @@ static void volume_write(const struct container *c)
 			check_fail(CHECK_TWO_WRITERS,
 				   "%s starts while task %.4s still writes there",
 				   container_name(c), other->task);
+	if (!h->connected && history.chosen && h != history.chosen)
+		return; /* it cannot know that the operator has abandoned its copy */
 	if (h->data != history.data && h != history.chosen)
 		check_fail(CHECK_WRONG_COPY, "%s starts on %s volume", container_name(c),
 			   h->data ? "a stale" : "an empty");
@@ -130,14 +132,15 @@ static bool task_serves(const struct store *s, const struct task *t)
 	       !t->status.unready && store_node(s, t->node)->status.state != NODE_DOWN;
 }
 
-static bool drain_must_finish(const struct task *t, bool prepared)
+static bool drain_must_finish(const struct app *a, const struct task *t, bool prepared)
 {
 	const struct host *h = host_find(t->node);
+	uint64_t stalled_us = a->has_deadline ? (DEADLINE_S - 1) * SECOND : DRAIN_STALLED_US;
 
 	if (h->drained_at && t->global)
 		return true;
 	return h->drained_at &&
-	       history.sim.now > h->drained_at + (prepared ? DRAIN_STALLED_US : DRAIN_PENDING_US);
+	       history.sim.now > h->drained_at + (prepared ? stalled_us : DRAIN_PENDING_US);
 }
 
 /* Returns whether the task is its slot's first, and has found no node. That slot has lost nothing.
@@ -172,7 +175,7 @@ static void stop_check(const struct store *s, struct app *a, const struct task *
 		prepared |= t->status.state >= TASK_READY;
 		replaced |= task_serves(s, t);
 	}
-	if (replaced || task_is_canary(stopped) || drain_must_finish(stopped, prepared) ||
+	if (replaced || task_is_canary(stopped) || drain_must_finish(a, stopped, prepared) ||
 	    a->rebound)
 		return;
 	if (ready + a->parallelism < replicas && strcmp(a->failure_action, "continue") != 0)

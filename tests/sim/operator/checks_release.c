@@ -44,8 +44,29 @@ static bool all_have_succeeded(void)
 	return true;
 }
 
+static void serving_note(const struct app *a)
+{
+	const struct store *s = leader_await();
+	const struct service *service = app_service(s, a);
+	const struct task *t;
+	struct store_walk w;
+	unsigned ready = 0;
+
+	if (!is_in_state(service, DEPLOYMENT_PROGRESSING))
+		return;
+	for (store_walk_service_tasks(&w, s, a->id); (t = store_walk_next(&w));)
+		ready += t->desired == TASK_RUNNING && t->status.state == TASK_RUNNING &&
+			 !t->status.unready &&
+			 release_of(&store_template(s, a->id, t->template_version)->spec) ==
+				 a->shown;
+	a->shown->was_serving |= ready >= app_wanted(s, service);
+}
+
 void stack_good_note(void)
 {
+	EACH_APP (a)
+		if (!history.file_deployed)
+			serving_note(a);
 	if (history.stack_is_mixed || !all_have_succeeded())
 		return;
 	EACH_APP (a)
@@ -81,8 +102,10 @@ static void deployment_note(struct app *a)
 	a->shortfall.reported_at = history.sim.now;
 	a->disturbed = (history.fault_at && !is_calm_for(SETTLE_US)) || has_sick_container(a) ||
 		       (a->rebound && a->shortfall.since);
-	EACH_HOST (h)
+	EACH_HOST (h) {
 		a->disturbed |= h->drained_at && app_needs_each_host(a);
+		h->progress_at = history.sim.now;
+	}
 }
 
 static bool all_hosts_were_reachable(void)
@@ -153,7 +176,8 @@ void check_stack_rollback(void)
 		a->shown->needs = NULL;
 		if (a->role == APP_MIGRATE && a->shown != a->in_file)
 			a->may_run = false;
-		check_rollback(a, history.stack_back[a->role]);
+		if (!a->shown->was_serving)
+			check_rollback(a, history.stack_back[a->role]);
 	}
 	history.stack_is_mixed = false;
 	stack_drift();

@@ -188,7 +188,7 @@ void check_state(void)
 			server_check(s, service, a);
 	}
 	EACH_HOST (h)
-		if (h->drained_at && has_lasted(MAX_OF(h->drained_at, h->exited_at), DRAIN_US) &&
+		if (h->drained_at && has_lasted(MAX_OF(h->drained_at, h->progress_at), DRAIN_US) &&
 		    running_find(h))
 			check_fail(CHECK_DRAIN,
 				   "%s still runs, and the drain has not advanced for %u s",

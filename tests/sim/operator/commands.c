@@ -226,6 +226,8 @@ static void replicas_edit(struct service_spec *spec, const void *replicas)
 bool service_scale(struct app *a, uint64_t replicas)
 {
 	command_begin("service scale %s=%u", a->name, (unsigned)replicas);
+	if (app_wanted(leader_store(), app_service(leader_store(), a)) == replicas)
+		a->shown->needs = NULL; /* an update that changes nothing resumes a paused one */
 	return update_send(a, VERDICT_OF_SCALING, replicas_edit, &replicas);
 }
 

@@ -91,7 +91,7 @@ void container_exit(struct container *c, int exit_code)
 	if (exit_code && !c->stopping)
 		check_container_failure(c);
 	if (c->stopping)
-		c->host->exited_at = history.sim.now;
+		c->host->progress_at = history.sim.now;
 	c->running = c->ready = c->stopping = c->sick = false;
 	c->exit_code = exit_code;
 	c->finished_ns = wall_ns();

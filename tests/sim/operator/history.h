@@ -50,7 +50,8 @@ struct release {
 	/* The rest is the checks' record. */
 	const struct release *needs; /* the release of the dependency that it was deployed with */
 	bool good, started;
-	bool rejected; /* its latest deployment has failed, or was aborted */
+	bool was_serving; /* all its tasks were ready when a stack's deployment replaced it */
+	bool rejected;    /* its latest deployment has failed, or was aborted */
 };
 
 /* A condition that must be listed as a problem if it lasts. */
@@ -118,8 +119,9 @@ struct host {
 	bool has_volume;
 	bool cut, connected, connecting, flushing, complete_due;
 	uint64_t lost_at, drained_at;
-	uint64_t exited_at;              /* when a container last exited on its stop signal */
-	struct strs dirty;               /* tasks whose assignment is due */
+	uint64_t progress_at; /* when a container last obeyed its stop signal, or a deployment began
+			       */
+	struct strs dirty;    /* tasks whose assignment is due */
 	struct control_request *reports; /* statuses that have not been sent yet */
 };
 
