@@ -239,10 +239,9 @@ static bool run_has_own_command(const struct one_off_request *r,
  * as a client or a backup, is the user's choice.
  */
 static int run_writers_check(struct control *c, const struct one_off_request *r,
-			     const struct service *origin, const struct task_spec *job,
-			     struct err *e)
+			     const struct service *origin, struct service *job, struct err *e)
 {
-	const struct mount *m = mounts_storing_data(job);
+	const struct mount *m = mounts_storing_data(&job->spec.task);
 	bool runs = service_replicas(&origin->spec) > 0;
 	const struct task *t;
 	struct store_walk w;
@@ -252,9 +251,10 @@ static int run_writers_check(struct control *c, const struct one_off_request *r,
 	for (store_walk_service_tasks(&w, c->view, origin->o.id);
 	     !runs && (t = store_walk_next(&w));)
 		runs = !task_is_over(t);
+	job->one_off->exclusive = !runs;
 	if (!runs)
 		return 0;
-	if (!run_has_own_command(r, origin->spec.task.container, job->container))
+	if (!run_has_own_command(r, origin->spec.task.container, job->spec.task.container))
 		return err_set(
 			e, -EINVAL,
 			"cannot run the command of service %s a second time: both tasks would "
@@ -320,7 +320,7 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	run_overrides_apply(c, run, origin->spec.task.container, job->spec.task.container);
 	rc = run_slot_follow(c, origin, &job->spec.task, e);
 	if (rc == 0)
-		rc = run_writers_check(c, run, origin, &job->spec.task, e);
+		rc = run_writers_check(c, run, origin, job, e);
 	if (rc == 0 && access_is_scoped(c->token))
 		rc = policy_service_check(c->token, c->view, &job->spec, e);
 	if (rc == 0)

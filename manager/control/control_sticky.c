@@ -289,8 +289,8 @@ static int target_resolve(const struct store *s, const char *ref, const struct n
 }
 
 /* Returns the slot's node if it is another host than `n` and may have data, or else NULL. */
-static const struct node *bind_origin(const struct store *s, const struct service *svc,
-				      uint64_t slot, const struct node *n)
+static const struct node *bound_origin(const struct store *s, const struct service *svc,
+				       uint64_t slot, const struct node *n)
 {
 	const char *id = sticky_node(svc->sticky, slot);
 	const struct node *from = id ? store_node(s, id) : NULL;
@@ -304,6 +304,24 @@ static const struct node *bind_origin(const struct store *s, const struct servic
 	absent = node_volumes_state(s, id, &data) == VOLUMES_ABSENT;
 	free(data.p);
 	return absent ? NULL : from;
+}
+
+/* Likewise, or else another node with a copy, which the slot may have used before. */
+static const struct node *bind_origin(const struct store *s, const struct service *svc,
+				      uint64_t slot, const struct node *n)
+{
+	const struct node *ret = bound_origin(s, svc, slot, n);
+	const char *bound = sticky_node(svc->sticky, slot);
+	struct slot_copies copies;
+
+	if (ret || !bound || strcmp(bound, n->o.id) == 0)
+		return ret;
+	copies = service_slot_copies(s, svc, slot);
+	LIST_EACH (copy, &copies.nodes)
+		if (strcmp(hostname_of(*copy), hostname_of(n)) != 0)
+			ret = *copy;
+	free(copies.nodes.v);
+	return ret;
 }
 
 static void bind_warn(struct control *c, const struct service *svc, uint64_t slot,

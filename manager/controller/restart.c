@@ -193,7 +193,7 @@ static bool withheld_replace(struct controller_step *step, const struct slot *sl
 	if (!update_is_paused(svc->update_status) || t->template_version != svc->template_version ||
 	    t->status.state >= TASK_STARTING)
 		return false;
-	if (slot->wanted > 1 ? !task_replaces(t)
+	if (slot->wanted > 1 ? !t->update
 			     : controller_regular_template(step->store, svc) == t->template_version)
 		return false;
 	controller_task_desire(step, t, TASK_SHUTDOWN);

@@ -477,6 +477,7 @@ static void scheduler_service_event(struct controller *controller, const struct 
 	size_t len;
 
 	c->rules_changed |= c->any_rules;
+	c->freed |= old && old->one_off && old->one_off->exclusive;
 	c->freed |= old && old->sticky; /* its bindings decide whose copies the volumes are */
 	c->freed |= old && quota_of_service(s, old) != quota_of_service(s, cur);
 	if ((old && affinity_is_set(&old->spec)) || (cur && affinity_is_set(&cur->spec)))

@@ -57,11 +57,13 @@ static bool position_runs(const struct task *t)
 	return t && task_is_wanted(t) && t->status.state == TASK_RUNNING;
 }
 
-/* Returns the better of two wanted tasks. Prefers live, then further along, then newer (`b`). */
+/* Returns the better of two wanted tasks. Prefers live, ready, further along, then newer (`b`). */
 static const struct task *position_better(const struct task *a, const struct task *b)
 {
 	if (!a || task_is_live(a) != task_is_live(b))
 		return !a || task_is_live(b) ? b : a;
+	if (task_is_ready(a) != task_is_ready(b))
+		return task_is_ready(b) ? b : a;
 	return b->status.state >= a->status.state ? b : a;
 }
 
@@ -452,6 +454,18 @@ void position_hand_over(const struct slot *slot, const struct task *t, struct co
 	changes_update(step->out, &t->o, &edit->o, step->now_ns);
 }
 
+/*
+ * Returns true if the user has excluded the task's node, for all tasks at once and regardless of
+ * failures. That is how `shoal migrate` and others stop a service without scaling it.
+ */
+static bool update_evicts(const struct position_context *ctx, const struct task *t)
+{
+	const struct node *n = store_node(ctx->store, t->node);
+
+	return ctx->rules->parallelism == UINT64_MAX && ctx->rules->action == UPDATE_CONTINUE &&
+	       n && !scheduler_allows(&ctx->svc->spec.task, n);
+}
+
 void position_replace(const struct position_context *ctx, const struct slot *slot,
 		      struct controller_step *step)
 {
@@ -465,7 +479,8 @@ void position_replace(const struct position_context *ctx, const struct slot *slo
 		return;
 	wanted_pair(ctx, slot, &newer, &old);
 	beside = position_runs(old) && successor_starts_first(ctx->svc, ctx->rules);
-	held = position_runs(old) && !beside && successors_may_be_held(ctx->store);
+	held = position_runs(old) && !beside && !update_evicts(ctx, old) &&
+	       successors_may_be_held(ctx->store);
 	for (size_t i = 0; i < slot->n; i++)
 		if (task_is_wanted(slot_task(slot, i)) &&
 		    (slot_task(slot, i) != old || !(beside || held)))

@@ -16,6 +16,7 @@
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_good.h"
+#include "scheduler/scheduler.h"
 
 #define ROLLED_BACK "update rolled back"
 #define WAITS "; waiting: "
@@ -504,6 +505,24 @@ static void catch_up(struct update_step *s)
 		replace_next(s);
 }
 
+/*
+ * Returns true if a global service's new version has run nowhere, because its nodes are
+ * unavailable. The update stays open, so that its failure action applies once they return.
+ */
+static bool run_is_untried(const struct update_step *s)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	if (!s->svc->spec.mode.global || !s->u->tracks || s->u->readiness.ready.head ||
+	    s->svc->update.failed || is_rollback(s->svc))
+		return false;
+	for (store_walk_kind(&w, s->step->store, KIND_NODE); (n = store_walk_next(&w));)
+		if (scheduler_allows(&s->svc->spec.task, n))
+			return true;
+	return false;
+}
+
 /* Returns false if events are outstanding. A service that waits may get outdated tasks any time. */
 static bool update_sees_all_tasks(struct update_step *s)
 {
@@ -541,7 +560,8 @@ void update_advance(struct update_step *s)
 		return;
 	}
 	replace_next(s);
-	if (queued(s->u) || s->u->open || idset_count(&s->u->touched) || s->step->behind)
+	if (queued(s->u) || s->u->open || idset_count(&s->u->touched) || s->step->behind ||
+	    run_is_untried(s))
 		update_explain(s);
 	else if (idset_count(&s->u->abandoned))
 		run_give_up(s);

@@ -10,6 +10,7 @@ static const struct field one_off_fields[] = {
 	FIELD_STR(T, 3, task, "TaskID", FIELD_OMIT),
 	FIELD_STR(T, 4, stopped, "Stopped", FIELD_OMIT),
 	FIELD_TIME(T, 5, ended, "EndedAt", FIELD_OMIT),
+	FIELD_BOOL(T, 6, exclusive, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(one_off, one_off_fields, TABLE_REST(one_off));

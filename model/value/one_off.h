@@ -19,6 +19,7 @@ struct one_off {
 	char *task;      /* the ID of its task, once that has been created */
 	char *stopped;   /* why the leader has stopped the task, or NULL */
 	int64_t ended;   /* when the leader found the task ended or stopped it; 0 until then */
+	bool exclusive; /* its sticky origin had no task, and starts none until the job has ended */
 	struct table_rest *rest;
 };
 extern const struct table one_off_table;

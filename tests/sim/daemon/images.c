@@ -96,6 +96,11 @@ bool engine_disk_is_unwritable(const struct engine *e)
 	return ((const struct host *)e)->disk_fault != DISK_HEALTHY && flaw != FLAW_DISK_UNREPORTED;
 }
 
+bool engine_disk_is_full(const struct engine *e)
+{
+	return false;
+}
+
 void engine_findings(struct engine *engine, struct node_findings *ret)
 {
 }

@@ -463,6 +463,31 @@ static void no_task_stops_for_a_missing_image_or_node(void **state)
 	assert_int_equal(tasks_count(c, "web", task_is_wanted), 2);
 }
 
+static void constraints_stop_a_service_whose_update_ignores_failures(void **state)
+{
+	struct service *s;
+
+	create(web_make(2, "continue", "stop-first"));
+	s = edit("web", NULL);
+	s->spec.update->parallelism = 0;
+	service_constrain(s, "node.id==none");
+	submit(s);
+	(void)controllers_quiet(c);
+	assert_serving("v1", 0);
+}
+
+static void a_global_update_that_has_run_nowhere_can_still_roll_back(void **state)
+{
+	node_state(c, "n2", NODE_DOWN);
+	create(with_image(service_global_make(c, "web"), "rollback", "stop-first"));
+	deploy("large");
+	node_state(c, "n1", NODE_DOWN);
+	pass(MINUTE);
+	node_state(c, "n1", NODE_READY);
+	pass(11 * MINUTE);
+	assert_serving("v1", 1);
+}
+
 static void a_successor_gets_what_the_old_task_will_free(void **state)
 {
 	struct service *s = web_make(2, "pause", "stop-first");
@@ -718,6 +743,8 @@ int main(void)
 		CASE(a_canary_that_turns_unready_before_the_hold_has_failed),
 		CASE(the_last_good_version_waits_for_no_dependency),
 		CASE(a_returning_node_gets_time_to_report_a_failure),
+		CASE(constraints_stop_a_service_whose_update_ignores_failures),
+		CASE(a_global_update_that_has_run_nowhere_can_still_roll_back),
 		CASE(a_drain_stops_one_task_at_a_time),
 		CASE(a_drain_that_starts_first_takes_no_task_away),
 		CASE(a_task_with_nowhere_to_go_stops_unless_the_drain_is_cancelled),
