@@ -253,7 +253,7 @@ static bool rollback_is_accepted(const struct stack_change *x, const struct serv
 {
 	const struct stack_version *v = stack_version_find(x->control->view, x->request->name, 0);
 
-	if (!v || !version_is_rollback(old->origin) || old->origin->index <= v->o.version.index)
+	if (!v || !version_is_rollback(old->origin) || old->origin->index <= stack_version_index(v))
 		return false;
 	LIST_EACH (spec, &v->content.services)
 		if (strcmp(spec->name, old->spec.name) == 0)

@@ -230,6 +230,7 @@ static struct stack_version *version_new(const struct stack_change *x, uint64_t 
 	struct stack_version *v = object_new(KIND_STACK_VERSION, id, x->control->now_ns);
 
 	v->number = number;
+	v->index = store_version(x->control->view);
 	return v;
 }
 

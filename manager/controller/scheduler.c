@@ -18,6 +18,7 @@
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/service/affinity.h"
+#include "model/value/one_off.h"
 
 /* Minimum interval between retries of unschedulable groups. */
 #define RETRY_NS (100 * NS_PER_MS)

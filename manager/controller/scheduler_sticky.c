@@ -12,6 +12,7 @@
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
 
 #define NAMED_NODES 3 /* nodes that an explanation lists */
 

@@ -23,7 +23,7 @@ static bool origin_precedes(const struct stack_record *record, const struct stac
 		return true;
 	if (!origin->index)
 		return origin->at <= v->o.created;
-	return origin->index <= v->o.version.index ||
+	return origin->index <= stack_version_index(v) ||
 	       (v->number == record->current && origin->index <= record->retried);
 }
 

@@ -393,7 +393,7 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 	if (s->job && (v->idle || schedule_is_set(&s->spec)) &&
 	    s->job->last_execution == v->before.last_execution)
 		return schedule_is_set(&s->spec) ? VERDICT_SCHEDULED : VERDICT_SUCCEEDED;
-	if (s->job && !s->job->last_execution)
+	if (s->job && !s->job->last_execution && !in->n_tasks)
 		return VERDICT_SUCCEEDED; /* its schedule was removed before it ever ran */
 	if (job_has_timed_out(s->job) && !v->ready_at)
 		return verdict_end(v, VERDICT_FAILED,

@@ -60,6 +60,7 @@ static const struct field stack_version_fields[] = {
 	FIELD_MAP(T, 15, previous_images, NULL, 0, image_pins),
 	FIELD_MAP(T, 16, previous_logins, NULL, 0, container_spec),
 	FIELD_BOOL(T, 17, automatic, NULL, 0),
+	FIELD_U64(T, 18, index, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_version, stack_version_fields, TABLE_REST(stack_version));

@@ -72,6 +72,7 @@ struct stack_version {
 	uint64_t number;   /* counts from 1 */
 	char *caller;      /* NULL if unknown */
 	uint64_t restores; /* the version that a rollback returned to, or 0 */
+	uint64_t index;    /* the store version that created it; 0 from earlier releases */
 	bool automatic;    /* it is the rollback on failure of its predecessor */
 	/* Secrets have no data, and services are as stack_service_declared() returned them. */
 	struct stack_content content;
@@ -84,6 +85,12 @@ struct stack_version {
 	struct table_rest *rest;
 };
 extern const struct table stack_version_table;
+
+/* Returns the store version that created it. Setting the time back raises its own version. */
+static inline uint64_t stack_version_index(const struct stack_version *v)
+{
+	return v->index ? v->index : v->o.version.index;
+}
 
 /* What the tasks of a stack may use. See manager/quota/README.md. */
 struct quota_spec {
