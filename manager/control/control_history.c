@@ -166,34 +166,42 @@ int control_history_stage(struct control *c, struct service *s, uint64_t number,
 	return 0;
 }
 
-/* Returns true if the previous spec has other tasks than the current one, and did not succeed. */
-static bool previous_has_failed(const struct store *view, const struct service *s)
+/* Returns true if the version before the current one has not succeeded. */
+static bool predecessor_has_failed(const struct store *view, const struct service *s)
 {
 	const struct service_version *was =
 		service_version_find(view, s->o.id, service_version_number(s) - 1);
 
-	return was && was->result && strcmp(was->result, "succeeded") != 0 &&
-	       !table_equal(&task_spec_table, &s->previous_spec->task, &s->spec.task);
+	return was && was->result && strcmp(was->result, "succeeded") != 0;
+}
+
+/* Scaling replaces the previous spec, but creates no version. */
+static bool previous_differs_in_scale(const struct service *s)
+{
+	struct service_spec rest = *s->previous_spec; /* shallow copy */
+
+	rest.mode = s->spec.mode;
+	return table_equal(&service_spec_table, &s->spec, &rest);
 }
 
 static int history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
 			      struct err *e)
 {
 	const struct service_version *good = service_version_good(c->view, s);
+	bool failed = predecessor_has_failed(c->view, s) && service_good_template(s);
 
 	if (service_good_stage(c->view, s)) {
 		*ret_number = s->deployment->good_version;
 	} else if (!s->previous_spec) {
 		return err_set(e, -EINVAL, "service %s does not have a previous spec",
 			       s->spec.name);
-	} else if (previous_has_failed(c->view, s) && service_good_template(s)) {
+	} else if (failed && (!good || !s->origin || s->origin->restores)) {
 		/* A repeated abort must neither deploy the aborted version nor go back further. */
-		if (!good || !s->origin || version_is_rollback(s->origin))
-			return err_set(
-				e, -EINVAL,
-				"service %s has no earlier good version to return to; to "
-				"deploy another, see `shoal service history %s` and use --to",
-				s->spec.name, s->spec.name);
+		return err_set(e, -EINVAL,
+			       "service %s has no earlier good version to return to; to deploy "
+			       "another, see `shoal service history %s` and use --to",
+			       s->spec.name, s->spec.name);
+	} else if (failed || (good && previous_differs_in_scale(s))) {
 		*ret_number = good->origin.number;
 		return history_stage(c, s, good->origin.number, e);
 	}

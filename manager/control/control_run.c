@@ -242,7 +242,8 @@ static int run_writers_check(struct control *c, const struct one_off_request *r,
 			     const struct service *origin, struct service *job, struct err *e)
 {
 	const struct mount *m = mounts_storing_data(&job->spec.task);
-	bool runs = service_replicas(&origin->spec) > 0;
+	bool runs = service_replicas(&origin->spec) > 0 ||
+		    service_exclusive_job(c->view, origin, sticky_node(origin->sticky, 1));
 	const struct task *t;
 	struct store_walk w;
 

@@ -111,26 +111,28 @@ static bool drain_starts_first(const struct store *s, const struct service *svc,
 	return store_node(s, t->node)->drain_starts_first && task_has_frontend(svc, t);
 }
 
-/* A task that an unfinished update has not reached is moved with the last good version. */
-static void move_template_choose(const struct store *s, const struct service *svc,
-				 const struct task *old, struct task *made)
+const struct template *move_good_template(const struct store *s, const struct service *svc,
+					  const struct task *old)
 {
 	const struct template *good = service_good_find(s, svc);
 
-	if (good && !service_update_is_over(svc) && !service_task_is_current(s, svc, old) &&
-	    made->template_version == svc->template_version &&
-	    task_spec_references_check(s, &good->spec, NULL) == 0)
-		controller_task_template_set(s, made, good->template_version, &good->spec);
+	return good && !service_update_is_over(svc) && !service_task_is_current(s, svc, old) &&
+			       task_spec_references_check(s, &good->spec, NULL) == 0
+		       ? good
+		       : NULL;
 }
 
 void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
 		uint64_t run, const char *node)
 {
+	const struct template *good = move_good_template(step->store, svc, old);
 	bool held = !run && !drain_starts_first(step->store, svc, old);
 	struct task *made =
 		controller_task_new(step, svc, old->slot, held ? TASK_READY : TASK_RUNNING);
 
-	move_template_choose(step->store, svc, old, made);
+	if (good && made->template_version == svc->template_version)
+		controller_task_template_set(step->store, made, good->template_version,
+					     &good->spec);
 	made->move = xcalloc(1, sizeof *made->move);
 	made->move->run = run;
 	made->move->of = xstrdup(old->o.id);

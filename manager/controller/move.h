@@ -41,6 +41,9 @@ bool move_is_starting(const struct task *t);
 /* Like move_is_starting(), but also true for a failure that has not been recorded yet. */
 bool move_is_unsettled(const struct task *t);
 
+/* Returns the last good version if an unfinished update has not reached `old`, or else NULL. */
+const struct template *move_good_template(const struct store *s, const struct service *svc,
+					  const struct task *old);
 /* Creates the replacement for `old` on `node`, or wherever it fits best if `node` is NULL. */
 void move_begin(struct controller_step *step, const struct service *svc, const struct task *old,
 		uint64_t run, const char *node);

@@ -44,8 +44,8 @@ void drain_task_step(struct controller_restart *c, struct controller_step *step,
 bool drain_move_step(struct controller_restart *c, struct controller_step *step,
 		     const struct service *svc, const struct task *t);
 /*
- * Handles a task on a drained node whose replacement was created by the updater. As with a drain
- * move, the old task is shut down if the new one is stuck.
+ * Handles a task on a drained node whose replacement was created by the updater. If that is stuck,
+ * the task is moved with the last good version instead, or else shut down.
  */
 void drain_older_step(struct controller_restart *c, struct controller_step *step,
 		      const struct slot *slot, const struct service *svc, const struct task *t);

@@ -208,11 +208,16 @@ void drain_older_step(struct controller_restart *c, struct controller_step *step
 	if (!newer || newer->move || !(waits || gave_up) || !controller_is_current(step, &newer->o))
 		return;
 	/* The newer task is about to stop without a successor, so this one must provide that. */
-	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer))
+	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer)) {
 		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
-	else if (gave_up || task_is_stuck(step, svc, newer, &due))
-		controller_task_desire(step, t, TASK_SHUTDOWN);
-	else
+	} else if (!gave_up && !task_is_stuck(step, svc, newer, &due)) {
 		wakes_set(&c->wakes, t->o.id,
 			  MIN_OF(due, step->now_ns + LIMIT_DRAIN_WAIT_MS * NS_PER_MS));
+	} else if (!(t->move && t->move->tries) && move_drains(step->store, svc, t) &&
+		   move_good_template(step->store, svc, t)) {
+		controller_task_desire(step, newer, TASK_SHUTDOWN);
+		move_begin(step, svc, t, 0, NULL);
+	} else {
+		controller_task_desire(step, t, TASK_SHUTDOWN);
+	}
 }

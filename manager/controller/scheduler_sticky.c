@@ -9,10 +9,8 @@
 
 #include "manager/controller/scheduler_impl.h"
 #include "manager/rules/service_sticky.h"
-#include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/value/labels.h"
-#include "model/value/one_off.h"
 
 #define NAMED_NODES 3 /* nodes that an explanation lists */
 
@@ -194,41 +192,12 @@ static void node_wait_explain(const struct controller_scheduler *c, struct contr
 	task_explain(step, t, affinity ? REASON_AFFINITY : REASON_STICKY_NODE, text);
 }
 
-static bool job_excludes(const struct service *job, const struct service *svc)
-{
-	return job && job->one_off && job->one_off->exclusive &&
-	       strcmp(job->one_off->origin, svc->spec.name) == 0;
-}
-
-/* Returns a one-off job that was given the service's data to itself and may still use it, or NULL.
- */
-static const struct service *exclusive_job_find(const struct store *s, const struct service *svc,
-						const char *node)
-{
-	auto_free char *prefix = xasprintf("%.50s-run-", svc->spec.name);
-	const struct service *job;
-	struct store_search named;
-	const struct task *t;
-	struct store_walk w;
-
-	store_search_start(&named, s, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
-	while ((job = store_search_next(&named)))
-		if (job_excludes(job, svc) && !job->one_off->ended)
-			return job;
-	/* One that was stopped or removed may still be exiting. */
-	for (store_walk_node_tasks(&w, s, node); (t = store_walk_next(&w));)
-		if (t->iteration && !task_is_over(t) &&
-		    job_excludes(job = store_service(s, t->service), svc))
-			return job;
-	return NULL;
-}
-
-/* Returns true, and says why, if the task has to wait for such a job. */
+/* Returns true, and says why, if the task has to wait for a one-off job. */
 static bool exclusive_job_await(struct controller_step *step, const struct service *svc,
 				const struct task *t, const char *node)
 {
 	const struct service *job = service_overlap_is_unsafe(&svc->spec)
-					    ? exclusive_job_find(step->store, svc, node)
+					    ? service_exclusive_job(step->store, svc, node)
 					    : NULL;
 	auto_free char *text =
 		job ? xasprintf("waiting for the one-off job %s, which writes to its volumes. To "

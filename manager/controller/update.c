@@ -100,6 +100,11 @@ static void update_run_step(struct update_step *s)
 	/* Replace no more tasks until the outcome of a failure is in the store. */
 	if (!evaluated || s->edit)
 		return;
+	/* An update that is about to fail must not start another task. */
+	if (s->u->tracks && update_is_in_progress(s->svc->update_status))
+		verdict_advance(s);
+	if (s->edit)
+		return;
 	update_advance(s);
 	if (s->u->tracks)
 		verdict_advance(s);

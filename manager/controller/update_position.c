@@ -347,6 +347,10 @@ static void idle_evaluate(const struct position_context *ctx, const struct slot 
 		return;
 	if (ctx->svc->spec.mode.global && !node_needs_replacement(ctx, slot, old ? old : newer))
 		return;
+	if (monitored && count_moving(ctx, slot) && node_is_drained(ctx, old)) {
+		ret->state = POSITION_MONITORED; /* the drain has taken over from this run */
+		return;
+	}
 	ret->leaves = node_is_drained(ctx, old);
 	ret->serves = budget_covers(ctx->store, old);
 	if (monitored && monitored->update->failed && position_runs(old)) {

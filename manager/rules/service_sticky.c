@@ -18,6 +18,7 @@
 #include "model/service/placeholder.h"
 #include "model/service/schedule.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
 
 #define HALF_ID_LEN 24 /* characters of each of the two hashes in an ID of KIND_BINDINGS */
 
@@ -98,6 +99,33 @@ void service_sticky_keep(struct service *s, struct service_spec *to)
 		strmap_set(&to->labels, STICKY_LABEL, strmap_get(&s->spec.labels, STICKY_LABEL));
 	if (s->sticky)
 		sticky_reset_apply(s->sticky, strmap_get(&to->labels, STICKY_RESET_LABEL));
+}
+
+static bool job_excludes(const struct service *job, const struct service *svc)
+{
+	return job && job->one_off && job->one_off->exclusive &&
+	       strcmp(job->one_off->origin, svc->spec.name) == 0;
+}
+
+const struct service *service_exclusive_job(const struct store *s, const struct service *svc,
+					    const char *node)
+{
+	auto_free char *prefix = xasprintf("%.50s-run-", svc->spec.name);
+	const struct service *job;
+	struct store_search named;
+	const struct task *t;
+	struct store_walk w;
+
+	store_search_start(&named, s, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
+	while ((job = store_search_next(&named)))
+		if (job_excludes(job, svc) && !job->one_off->ended)
+			return job;
+	/* One that was stopped or removed may still be exiting. */
+	for (store_walk_node_tasks(&w, s, str_or_empty(node)); (t = store_walk_next(&w));)
+		if (t->iteration && !task_is_over(t) &&
+		    job_excludes(job = store_service(s, t->service), svc))
+			return job;
+	return NULL;
 }
 
 /* ---- Volumes ---- */

@@ -26,6 +26,13 @@ enum task_overlap service_task_overlap(const struct service *svc, const struct t
 /* Returns whether that differs for tasks that store data. `old` may be NULL. */
 bool service_overlap_changed(const struct service *old, const struct service *cur);
 
+/*
+ * Returns a one-off job that was given the service's data to itself and may still use it, or NULL.
+ * `node` is the one that has the data, and may be NULL.
+ */
+const struct service *service_exclusive_job(const struct store *s, const struct service *svc,
+					    const char *node);
+
 /* Returns whether the constraints and platforms leave at most one node, available or not. */
 bool service_has_one_node(const struct store *s, const struct task_spec *spec);
 /* Returns whether removing the service would leave data behind on the nodes of its slots. */

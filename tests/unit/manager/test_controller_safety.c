@@ -235,6 +235,19 @@ static void a_rollback_skips_a_failed_version_but_dockers_does_not(void **state)
 	assert_string_equal(named("web")->spec.task.container->image, "crash");
 }
 
+static void a_rollback_after_scaling_undoes_the_release_and_keeps_the_scale(void **state)
+{
+	struct service *s;
+
+	create(web_make(1, "pause", "stop-first"));
+	deploy("v2");
+	s = edit("web", NULL);
+	*s->spec.mode.replicated->replicas = 3;
+	submit(s);
+	assert_ok(roll_back(true), &error);
+	assert_serving("v1", 3);
+}
+
 static void a_second_abort_changes_nothing(void **state)
 {
 	struct service *s;
@@ -574,6 +587,22 @@ static void a_drain_and_an_update_share_the_budget(void **state)
 	assert_serving("v1", 3);
 }
 
+static void a_drain_moves_the_good_version_if_the_new_one_finds_no_node(void **state)
+{
+	struct service *s;
+
+	create(web_make(1, "pause", "start-first"));
+	s = edit("web", "v2");
+	service_reserve(s, 5 * CPU, 0);
+	submit(s);
+	pass(NS_PER_SEC);
+	node_availability(c, newest("v1")->node, AVAILABILITY_DRAIN);
+	pass(MINUTE);
+	assert_true(node_keeps_tasks(store_node(c->store, newest("v1")->node)));
+	assert_update("web", UPDATING);
+	assert_int_equal(fewest_ready, 1);
+}
+
 static void a_drain_continues_beside_a_task_that_stays_unready(void **state)
 {
 	create(web_make(6, "pause", "stop-first"));
@@ -745,6 +774,8 @@ int main(void)
 		CASE(a_returning_node_gets_time_to_report_a_failure),
 		CASE(constraints_stop_a_service_whose_update_ignores_failures),
 		CASE(a_global_update_that_has_run_nowhere_can_still_roll_back),
+		CASE(a_drain_moves_the_good_version_if_the_new_one_finds_no_node),
+		CASE(a_rollback_after_scaling_undoes_the_release_and_keeps_the_scale),
 		CASE(a_drain_stops_one_task_at_a_time),
 		CASE(a_drain_that_starts_first_takes_no_task_away),
 		CASE(a_task_with_nowhere_to_go_stops_unless_the_drain_is_cancelled),
