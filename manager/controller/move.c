@@ -200,11 +200,16 @@ bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_
 void move_count_failure(struct controller_step *step, const struct task *cur,
 			const struct task *old)
 {
+	const struct service *svc = store_service(step->store, old->service);
 	struct task *edit = object_clone(&old->o);
 
 	move_give_up(step, cur);
 	if (!edit->move)
 		edit->move = xcalloc(1, sizeof *edit->move);
 	edit->move->tries++;
+	/* The drain has already waited for the update's own replacement. */
+	if (update_is_in_progress(svc->update_status) && !service_canary(svc) &&
+	    !service_is_held(svc) && cur->template_version != svc->template_version)
+		edit->move->tries = LIMIT_MOVE_FAILURES;
 	changes_update(step->out, &old->o, &edit->o, step->now_ns);
 }

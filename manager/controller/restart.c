@@ -190,8 +190,7 @@ static bool volume_wait(struct controller_restart *c, const struct controller_st
 static bool withheld_replace(struct controller_step *step, const struct slot *slot,
 			     const struct service *svc, const struct task *t)
 {
-	if (!update_is_paused(svc->update_status) || t->template_version != svc->template_version ||
-	    t->status.state >= TASK_STARTING)
+	if (!restart_task_is_withheld(svc, t))
 		return false;
 	if (slot->wanted > 1 ? !t->update
 			     : controller_regular_template(step->store, svc) == t->template_version)
@@ -352,9 +351,10 @@ static void restart_task_event(struct controller *controller, const struct store
 	if (c->prepared.head && !(old && cur && task_is_ready(old) == task_is_ready(cur) &&
 				  old->desired == cur->desired))
 		drain_budget_touch(c, s, t->service);
-	if (cur && cur->update && task_is_wanted(cur) && cur->status.state != TASK_RUNNING)
+	if (cur && (cur->update || is_drain_move(cur)) && task_is_wanted(cur) &&
+	    cur->status.state != TASK_RUNNING)
 		(void)idset_add(&c->starting, t->o.id);
-	else if (t->update)
+	else if (t->update || t->move)
 		(void)idset_remove(&c->starting, t->o.id);
 	if (cur && task_needs_check(s, old, cur))
 		(void)idset_add(&c->tasks, cur->o.id);

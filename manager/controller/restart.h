@@ -13,7 +13,7 @@ struct controller_restart {
 	struct idset nodes;    /* dirty: down, drained, removed, or back from that */
 	struct idset paused;   /* dirty: services whose update has paused */
 	struct wakes wakes;    /* by task: restart delays and other timeouts */
-	struct idset starting; /* wanted tasks that an update has created, and that do not run */
+	struct idset starting; /* wanted tasks of updates and drains that do not run yet */
 	struct idset prepared; /* replacements for drained nodes that wait for the budget */
 	/* Cache for update_is_stuck(): the service, the result, and when it was computed. */
 	char checked_service[ID_CLUSTER_LEN + 1];
@@ -24,6 +24,13 @@ struct controller_restart {
 static inline bool restart_node_is_lost(const struct controller_step *step, const struct task *t)
 {
 	return t->node && !node_keeps_tasks(store_node(step->store, t->node));
+}
+
+/* Returns true if the task belongs to a paused update and has not started. */
+static inline bool restart_task_is_withheld(const struct service *svc, const struct task *t)
+{
+	return update_is_paused(svc->update_status) &&
+	       t->template_version == svc->template_version && t->status.state < TASK_STARTING;
 }
 
 /* ---- restart_drain.c ---- */

@@ -38,7 +38,10 @@ static bool task_is_stuck(const struct controller_step *step, const struct servi
 	return step->now_ns >= due;
 }
 
-/* Returns true if any new task of the update is stuck, which blocks the positions after it. */
+/*
+ * Returns true if any new task of the update is stuck, which blocks the positions after it, or if a
+ * drain is already moving an outdated task.
+ */
 static bool update_is_stuck(struct controller_restart *c, const struct controller_step *step,
 			    const struct service *svc)
 {
@@ -53,9 +56,11 @@ static bool update_is_stuck(struct controller_restart *c, const struct controlle
 	for (struct idset_entry *at = c->starting.head; at && !c->is_stuck; at = at->next) {
 		const struct task *t = store_task(step->store, at->id);
 
-		c->is_stuck = t && strcmp(t->service, svc->o.id) == 0 &&
-			      t->template_version == svc->template_version && task_is_wanted(t) &&
-			      task_is_stuck(step, svc, t, &due);
+		if (!t || strcmp(t->service, svc->o.id) != 0 || !task_is_wanted(t))
+			continue;
+		c->is_stuck = t->template_version == svc->template_version
+				      ? t->update && task_is_stuck(step, svc, t, &due)
+				      : is_drain_move(t);
 	}
 	return c->is_stuck;
 }
@@ -208,7 +213,8 @@ void drain_older_step(struct controller_restart *c, struct controller_step *step
 	if (!newer || newer->move || !(waits || gave_up) || !controller_is_current(step, &newer->o))
 		return;
 	/* The newer task is about to stop without a successor, so this one must provide that. */
-	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer)) {
+	if (task_state_final(newer->status.state) || restart_node_is_lost(step, newer) ||
+	    (newer->update && restart_task_is_withheld(svc, newer))) {
 		wakes_set(&c->wakes, t->o.id, step->now_ns + UPDATE_POLL_NS);
 	} else if (!gave_up && !task_is_stuck(step, svc, newer, &due)) {
 		wakes_set(&c->wakes, t->o.id,

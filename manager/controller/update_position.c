@@ -325,6 +325,16 @@ static bool failed_earlier(const struct position_context *ctx, const struct slot
 	return task_has_finished(last) && last->status.state != TASK_COMPLETE;
 }
 
+/* Returns true if a drain has begun to move the old task because this run could not replace it. */
+static bool drain_has_taken_over(const struct position_context *ctx, const struct slot *slot,
+				 const struct task *old)
+{
+	const struct update_status *u = ctx->svc->update_status;
+
+	return u && node_is_drained(ctx, old) && position_is_moving(ctx, slot, slot_wanted(slot)) &&
+	       slot_wanted(slot)->o.created > u->started;
+}
+
 /* Evaluates a position in which this run has nothing in progress. */
 static void idle_evaluate(const struct position_context *ctx, const struct slot *slot,
 			  const struct task *monitored, struct position *ret)
@@ -347,8 +357,8 @@ static void idle_evaluate(const struct position_context *ctx, const struct slot 
 		return;
 	if (ctx->svc->spec.mode.global && !node_needs_replacement(ctx, slot, old ? old : newer))
 		return;
-	if (monitored && count_moving(ctx, slot) && node_is_drained(ctx, old)) {
-		ret->state = POSITION_MONITORED; /* the drain has taken over from this run */
+	if (drain_has_taken_over(ctx, slot, old)) {
+		ret->state = POSITION_MONITORED;
 		return;
 	}
 	ret->leaves = node_is_drained(ctx, old);

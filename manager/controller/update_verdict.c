@@ -93,7 +93,7 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 		r->stable_at = MAX_OF(r->stable_at,
 				      time_after(s->step->gap, since, deployment_monitor(s->svc)));
 	}
-	verdict_download_record(s, t);
+	verdict_download_record(s, slot ? slot_wanted(slot) : NULL);
 	ready |= ended && t->status.state == TASK_COMPLETE;
 	update_key_set(&r->ready, key, ready && s->svc->spec.mode.global);
 	update_key_set(&r->lagging, key, required && !ready);
