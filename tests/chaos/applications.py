@@ -437,7 +437,8 @@ class Service(Application):
         return [*super().operations(), self.scale, extra]
 
     def scale(self):
-        replicas = self.chance.randint(2, 4)
+        # The current count would be an update without changes, which resumes a paused one.
+        replicas = self.chance.choice([count for count in (2, 3, 4) if count != self.web.replicas_before])
         self.log(f"scale to {replicas}")
         self.succeed(LAST_GOOD_VERSION, "service", "scale", "-d", f"{self.name}={replicas}",
                      program=self.chance.choice(("shoal", "docker")))

@@ -140,7 +140,10 @@ class Administrator(Actor):
         self.log(f"drain {node} with `node {'drain' if waits else 'update'}`")
         with self.world.incident(DRAIN):
             try:
-                done = self.succeed(BUDGET, "node", *(["drain"] if waits else ["update", "--availability=drain"]), node)
+                done = self.world.run("node", *(["drain"] if waits else ["update", "--availability=drain"]), node)
+                # Another actor may be deploying a release that cannot replace the node's tasks.
+                require(done.returncode == 0 or "not all of its tasks were replaced" in done.stderr, BUDGET,
+                        "a drain succeeds", output(done))
                 require(not waits or not self.cluster.containers(node), BUDGET, "`node drain` waits for an empty node",
                         f"{node} runs {[container['Names'] for container in self.cluster.containers(node)]}")
                 self.world.require_soon(lambda: not self.cluster.containers(node), BUDGET, "a drained node empties",
