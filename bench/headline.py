@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from measures import FIGURES
 
-PREVIOUS_RELEASE = "4b21d13e"
+PREVIOUS_RELEASE = "3c72b06d"
 BUDGET_S = 300
 CLEANUP_S = 20  # of the budget, for removing the hosts
 WORSE_BY = 0.10

@@ -11,7 +11,8 @@ from managerlib import set_raft, set_role, snapshot, wait_worker
 from swarmlib import BIN, IMAGE, Refused
 from waiting import wait_for
 
-PREVIOUS_RELEASE = "4b21d13e"  # 0.2.0
+PREVIOUS_RELEASE = "3c72b06d"  # 0.3.0
+RELEASE_0_2 = "4b21d13e"
 RELEASE_0_1 = "c94a4e5"
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers]
@@ -40,8 +41,61 @@ def run_client(swarm, *args, node="m3"):
     return swarm.tool("in", node, str(BIN / "shoal"), *args, check=False)
 
 
-def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_manager(make_cluster, tmp_path):
+def test_from_the_previous_release_open_deployments_continue(make_cluster, tmp_path):
     install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
+
+    def succeed(*args):
+        done = run_client(swarm, *args, node="m1")
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def deploy(version, status):
+        (tmp_path / "stack.yml").write_text(f"""
+services:
+  web:
+    image: {IMAGE}
+    command: [sh, -c, '[ {version} != bad ] && exec sleep 600']
+    stop_grace_period: 0s
+    deploy: {{replicas: 2, update_config: {{monitor: 2s}}, rollback_config: {{monitor: 1s}}}}
+""")
+        done = run_client(swarm, "stack", "deploy", "-q", "--detach=false", "--resolve-image", "never", "-c",
+                          str(tmp_path / "stack.yml"), "shop", node="m1")
+        assert done.returncode == status, done.stderr
+
+    def field(service, name):
+        return succeed("service", "inspect", "--format", "{{" + name + "}}", service)
+
+    deploy("good", 0)
+    deploy("bad", 1)
+    succeed("service", "create", "-q", "--no-resolve-image", "--name", "db", "--label", "shoal.placement.sticky=true",
+            "--constraint", "node.role==worker", "--update-monitor", "1s", "--mount", "source=data,target=/data", IMAGE)
+    succeed("service", "create", "-q", "--no-resolve-image", "--name", "api", "--canary", "1", "--update-monitor", "1s",
+            "--stop-grace-period", "0s", IMAGE)
+    succeed("service", "update", "-q", "--no-resolve-image", "--env-add", "V=2", "api")
+    tasks = {name: swarm.running("m1", name) for name in ("db", "api")}
+
+    install(BIN, tmp_path)
+    for node in ("w1", "m1"):
+        swarm.kill_now(node)
+        swarm.wait_ended(node)
+        swarm.tool("start", node)
+    swarm.leader()
+    wait_for("the worker", lambda: succeed("node", "ls", "--format", "{{.Status}}").split() == ["Ready", "Ready"])
+    assert {name: swarm.running("m1", name) for name in tasks} == tasks
+    assert field("shop_web", ".UpdateStatus.State") == "paused" and field("api", ".Deployment.State") == "holding"
+    assert succeed("stack", "history", "--format", "{{.Result}}", "shop").split() == ["failed", "succeeded"]
+
+    succeed("stack", "rollback", "-q", "shop")
+    assert "good" in field("shop_web", ".Spec.TaskTemplate.ContainerSpec.Args")
+    swarm.wait_running("m1", "shop_web", 2)
+    succeed("service", "rollback", "-q", "api")
+    assert "V=2" not in field("api", ".Spec.TaskTemplate.ContainerSpec.Env")
+    succeed("service", "update", "-q", "--force", "db")
+
+
+def test_from_0_2_data_survives_and_bind_waits_for_the_last_manager(make_cluster, tmp_path):
+    install(outside.release_programs(RELEASE_0_2), tmp_path)
     swarm = make_cluster(3, 2, shoald=tmp_path / "shoald")
 
     def succeed(*args, **where):
@@ -111,12 +165,12 @@ def test_from_the_previous_release_data_survives_and_bind_waits_for_the_last_man
     assert succeed("service", "history", "-q", "web", node="w2") == "1\n"
 
 
-def test_the_previous_release_preserves_volume_reports(make_cluster, tmp_path):
+def test_0_2_preserves_volume_reports(make_cluster, tmp_path):
     """
     m1 runs the release until it is the only manager. w1 reports to an upgraded leader, which stores an object of a kind
     that m1 does not know, and w2 reports to m1. Both are then down, so they cannot repeat their reports.
     """
-    release = outside.release_programs(PREVIOUS_RELEASE)
+    release = outside.release_programs(RELEASE_0_2)
     install(release, tmp_path)
     swarm = make_cluster(3, 2, shoald=tmp_path / "shoald")
 
@@ -180,7 +234,7 @@ def test_a_policy_and_an_older_node_exclude_each_other(make_cluster, tmp_path):
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
-    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    install(outside.release_programs(RELEASE_0_2), tmp_path)
     swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
     swarm.kill_now("m1")
     swarm.wait_ended("m1")
@@ -201,7 +255,7 @@ def test_a_policy_and_an_older_node_exclude_each_other(make_cluster, tmp_path):
 
 
 def test_what_an_older_leader_would_ignore_is_refused(make_cluster, tmp_path):
-    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    install(outside.release_programs(RELEASE_0_2), tmp_path)
     swarm = make_cluster(3, 0, shoald=tmp_path / "shoald")
     follower = next(node for node in swarm.nodes if node != swarm.leader())
     web = swarm.service(follower, "web", 1)
@@ -232,7 +286,7 @@ def test_an_older_worker_gets_no_task_that_it_would_run_unmapped_or_unlimited(ma
         return shoal("service", "create", "-d", "--no-resolve-image", "--constraint=node.role==worker", *flags,
                      f"--name={name}", f"--label=com.docker.stack.namespace={name}", "--stop-signal=KILL", IMAGE)
 
-    install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    install(outside.release_programs(RELEASE_0_2), tmp_path)
     swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
     upgrade("m1")
     wait_for("quotas", lambda: shoal("quota", "set", "counted", "--tasks=1").returncode == 0)
@@ -314,7 +368,7 @@ def test_from_0_1_tasks_survive_and_new_features_wait_for_the_last_node(make_clu
 
 
 def test_a_stack_of_the_previous_release_is_deployed_throughout_an_upgrade_and_rolled_back(make_cluster, tmp_path):
-    old = outside.release_programs(PREVIOUS_RELEASE)
+    old = outside.release_programs(RELEASE_0_2)
     install(old, tmp_path)
     swarm = make_cluster(3, 1, shoald=tmp_path / "shoald")
 
