@@ -8,7 +8,6 @@
 
 #include "base/mem.h"
 #include "manager/access/policy_impl.h"
-#include "manager/rules/service_good.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/placeholder.h"
@@ -105,23 +104,6 @@ static int fallback_check(const struct access_token *t, const struct store *s,
 	return err_wrap(e, "the update in progress may roll back to the previous specification");
 }
 
-/* The last good version may be older still, and starts tasks while the update is withheld. */
-static int good_version_check(const struct access_token *t, const struct store *s,
-			      const struct service *old, const struct service *svc, struct err *e)
-{
-	const struct template *good = service_good_find(s, svc);
-	struct service_spec spec = svc->spec; /* shallow copy */
-
-	if (!good || (good->template_version == old->template_version &&
-		      service_replicas(&svc->spec) <= service_replicas(&old->spec)))
-		return 0;
-	spec.task = good->spec;
-	spec.endpoint = good->endpoint;
-	if (policy_service_check(t, s, &spec, e) == 0)
-		return 0;
-	return err_wrap(e, "the service may return to its last good version");
-}
-
 static int service_change_check(const struct access_token *t, const struct store *s,
 				const struct service *old, const struct service *svc, bool rollback,
 				struct err *e)
@@ -140,9 +122,7 @@ static int service_change_check(const struct access_token *t, const struct store
 	if (!old)
 		return 0;
 	rc = labels_change_check(t, s, old, svc, e);
-	if (rc == 0)
-		rc = fallback_check(t, s, old, svc, e);
-	return rc < 0 ? rc : good_version_check(t, s, old, svc, e);
+	return rc < 0 ? rc : fallback_check(t, s, old, svc, e);
 }
 
 /* ---- Any object ---- */

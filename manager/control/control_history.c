@@ -217,3 +217,24 @@ int control_history_stage_good(struct control *c, struct service *s, uint64_t *r
 		return err_wrap(e, "cannot roll back");
 	return 0;
 }
+
+void control_history_good_limit(struct control *c, const struct service *old, struct service *s)
+{
+	const struct template *good = service_good_find(c->view, s);
+	struct service_spec spec = s->spec; /* shallow copy */
+	struct err why = ERR_INIT;
+
+	if (!good || !access_is_scoped(c->token) ||
+	    (good->template_version == old->template_version &&
+	     service_replicas(&s->spec) <= service_replicas(&old->spec)))
+		return;
+	spec.task = good->spec;
+	spec.endpoint = good->endpoint;
+	if (policy_service_check(c->token, c->view, &spec, &why) == 0)
+		return;
+	s->deployment->good_version = s->deployment->good_template = 0;
+	*LIST_ADD(&c->answer->warnings) =
+		xasprintf("service %s no longer has a last good version, because this token may "
+			  "not deploy that one",
+			  s->spec.name);
+}

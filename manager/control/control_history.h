@@ -25,6 +25,11 @@ int control_history_stage(struct control *c, struct service *s, uint64_t number,
 int control_history_stage_good(struct control *c, struct service *s, uint64_t *ret_number,
 			       struct err *e);
 /*
+ * Drops the last good version of `s` if a scoped token, which may not deploy it, could otherwise
+ * bring it back or multiply its tasks by making an update fail. `old` is the service before.
+ */
+void control_history_good_limit(struct control *c, const struct service *old, struct service *s);
+/*
  * Makes a rollback restore `spec` with the build in `pins`. A later version may have the same spec
  * and another build, and its template would otherwise be reused.
  */

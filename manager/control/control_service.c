@@ -700,6 +700,7 @@ static int service_change(struct control *c, const struct service *old, struct s
 	else
 		control_sticky_warn(c, old, s, r->rollback);
 	control_history_record(c, r, old, s);
+	control_history_good_limit(c, old, s);
 	return 0;
 }
 

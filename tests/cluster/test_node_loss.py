@@ -69,7 +69,7 @@ def test_a_sticky_task_waits_for_its_node_until_it_is_released(make_cluster):
     wait_for("the task says why it waits", lambda: f"waiting for node {home}, which has the volumes of this slot: it "
              "is drained" in succeed(swarm, "m1", "service", "ps", "--no-trunc", "db"))
     succeed(swarm, "m1", "service", "update", "--detach", "--label-add", f"{STICKY}.reset=1", "db")
-    assert node_of(swarm, "db") != home
+    wait_for("the task to move", lambda: node_of(swarm, "db") != home)
 
 
 @pytest.mark.slow

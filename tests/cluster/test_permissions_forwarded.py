@@ -36,6 +36,7 @@ def test_a_write_through_a_follower_is_checked(make_cluster):
     refused(update(bind))
     swarm.update(follower, "/services/shop_web", {**bind, "Mode": {"Replicated": {"Replicas": 0}}})
     assert update(own).status == 200
+    assert "GoodVersion" not in swarm.get(leader, "/services/shop_web")["Deployment"]  # a failure would start the bind
     refused(update(own, "&rollback=previous"))
     assert ci.ask(follower, "DELETE", "/services/blog_db").status == 404
     assert ci.ask(follower, "DELETE", "/services/shop_web").status == 200
