@@ -162,6 +162,7 @@ static int service_scale(struct cli *c, const struct goal *g, struct progress_se
 	auto_buf path = CALL_PATH;
 	auto_buf body = BUF_INIT(0);
 	struct service_view s = {0};
+	bool same;
 	int rc;
 
 	path_add(&path, "/services/%", g->name);
@@ -170,12 +171,14 @@ static int service_scale(struct cli *c, const struct goal *g, struct progress_se
 	if (rc == 0 && !number)
 		rc = err_set(e, -EINVAL,
 			     "scale can only be used with replicated or replicated-job mode");
+	/* Sending an unchanged spec would resume a paused update. */
+	same = rc == 0 && *number && **number == g->replicas && update_is_paused(s.s.update_status);
 	if (rc == 0) {
 		*number = *number ? *number : xcalloc(1, sizeof **number);
 		**number = g->replicas;
 		rc = call_body(&service_spec_table, &s.s.spec, &body, e);
 	}
-	if (rc == 0)
+	if (rc == 0 && !same)
 		rc = service_put(c, &s, &body, NULL, NULL, e);
 	if (rc == 0)
 		(void)progress_add(made, s.s.o.id, s.s.job ? VERDICT_OF_UPDATE : VERDICT_OF_SCALING,

@@ -227,6 +227,18 @@ def test_resuming_a_paused_update_never_leaves_fewer_tasks_than_the_first_attemp
 
 
 @slow
+def test_scaling_a_paused_service_adds_the_last_good_version_and_resumes_nothing(swarm):
+    create(swarm)
+    fails(update(swarm, "v2", "crashing"))
+    deployment = swarm.get("m1", "/services/web")["Deployment"]["Version"]
+    for replicas in (2, 3):
+        succeeds(shoal(swarm, "service", "scale", "--detach", f"web={replicas}"))
+    wait_for("three tasks of v1", lambda: len(ready(swarm)) == 3)
+    assert {version_of(task) for task in swarm.wanted("m1", "web")} == {"v1"}
+    assert swarm.get("m1", "/services/web")["Deployment"]["Version"] == deployment
+
+
+@slow
 @pytest.mark.parametrize("slot", [1, 2])
 def test_an_update_replaces_the_unready_task_first(swarm, slot):
     create(swarm)

@@ -73,6 +73,9 @@ services:
     succeed("service", "create", "-q", "--no-resolve-image", "--name", "api", "--canary", "1", "--update-monitor", "1s",
             "--stop-grace-period", "0s", IMAGE)
     succeed("service", "update", "-q", "--no-resolve-image", "--env-add", "V=2", "api")
+    succeed("service", "update", "-q", "--label-add", "note=1", "db")
+    assert "knows no last good version" in run_client(swarm, "service", "rollback", "-q", "db", node="m1").stderr
+    assert "note" not in field("db", ".Spec.Labels")
     tasks = {name: swarm.running("m1", name) for name in ("db", "api")}
 
     install(BIN, tmp_path)

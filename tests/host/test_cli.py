@@ -110,13 +110,13 @@ def test_services_have_a_deadline_for_their_updates(daemon, args, wanted):
         assert sent["Labels"] == {"shoal.update.deadline": wanted}
 
 
-def test_rollback_is_asked_for_as_docker_does(daemon):
+def test_rollback_asks_for_the_last_good_version(daemon):
     request = f"POST /services/{SERVICE}/update"
     for command in (["rollback"], ["update", "--rollback"]):
         daemon.seen.clear()
         result = shoal(daemon, "service", *command, "-d", "web2")
         assert (result.returncode, result.stdout) == (0, "web2\n"), result.stderr
-        assert daemon.query(request) == {"version": "21", "rollback": "previous"}
+        assert daemon.query(request) == {"version": "21", "rollback": "good"}
 
 
 def test_create_shows_progress_until_converged(daemon):
