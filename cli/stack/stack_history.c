@@ -16,6 +16,8 @@
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
 
+#define NOTE_WIDTH 60 /* the column Message has the whole text */
+
 struct drift_view {
 	char *service, *state;
 };
@@ -99,6 +101,8 @@ int cli_stack_history(struct cli *c, const struct flags *f)
 		if (v->rollback_of)
 			cell_format(row, "Note", "%srollback to %" PRIu64,
 				    v->automatic ? "automatic " : "", v->rollback_of);
+		else if (v->message)
+			cell_take(row, "Note", text_cut(v->message, NOTE_WIDTH));
 	}
 	status = listing_print(c, &l, f);
 	listing_done(&l);

@@ -1,5 +1,5 @@
 /*
- * Promoting canaries, by a request of its own or by a label.
+ * Promoting canaries, by a request of its own or by a label, and the warnings of updates that wait.
  */
 #include "manager/control/control_canary.h"
 
@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/allocation/port_index.h"
 #include "model/service/mount.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
@@ -82,6 +83,28 @@ static void canary_warn(const struct service *s, struct strs *warnings)
 			 "a canary shares its local volumes with the old tasks on its node");
 }
 
+/* Ports belong to the service, so a deployment that fails at a dependency has already moved them.
+ */
+static void waiting_ports_warn(const struct service *old, const struct service *s,
+			       struct strs *warnings)
+{
+	struct port_index kept = {0};
+
+	if (!service_is_held(s) || !old->spec.endpoint)
+		return;
+	if (s->spec.endpoint)
+		kept = port_index_of(s->spec.endpoint->ports.v, s->spec.endpoint->ports.n);
+	LIST_EACH (p, &old->spec.endpoint->ports)
+		if (p->published && p->mode == PUBLISH_INGRESS &&
+		    !port_index_has(&kept, p->protocol, p->published))
+			*LIST_ADD(warnings) =
+				xasprintf("port %" PRIu32
+					  " of service %s closes at once, although the update "
+					  "waits for its dependencies; a rollback opens it again",
+					  p->published, s->spec.name);
+	port_index_done(&kept);
+}
+
 /* The old tasks would lose their virtual address in a removed network, which could be deleted. */
 static int canary_networks_check(const struct service *s, struct err *e)
 {
@@ -109,6 +132,8 @@ int control_canary_update(struct control *c, const struct service *old, struct s
 	struct err why = ERR_INIT;
 
 	if (s->update.number != old->update.number) {
+		if (!c->restored && !service_canary(s))
+			waiting_ports_warn(old, s, &c->answer->warnings);
 		if (service_canary(s) && canary_networks_check(s, e) < 0)
 			return -EINVAL;
 		if (service_canary(s))

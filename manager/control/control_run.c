@@ -21,6 +21,7 @@
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 #include "model/value/log_driver.h"
 #include "model/value/one_off.h"
@@ -333,5 +334,10 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	rc = run_job_add(c, job, e);
 	if (rc == 0 && !str_is_set(run->image))
 		run_pins_copy(c, origin);
+	if (rc == 0 && service_regular_template(origin) != origin->template_version)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("the command runs the latest specification of service %s, whose "
+				  "update is held or paused, and not the version that is serving",
+				  origin->spec.name);
 	return rc;
 }

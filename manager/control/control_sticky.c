@@ -94,12 +94,32 @@ void control_volume_warn(struct control *c, const struct service_spec *spec)
 			spec->name, mounts_storing_data(&spec->task)->source);
 }
 
+/* Warns if a sticky service's tasks get another volume or directory in place of one with data. */
+static void sources_warn(struct control *c, const struct service_spec *before,
+			 const struct service_spec *after)
+{
+	if (sticky_mode_of(&before->labels) == STICKY_OFF || !before->task.container)
+		return;
+	LIST_EACH (had, &before->task.container->mounts) {
+		bool kept = !mount_stores_data(had) || !str_is_set(had->source);
+
+		LIST_EACH (has, &after->task.container->mounts)
+			kept |= strcmp(str_or_empty(has->source), str_or_empty(had->source)) == 0;
+		if (!kept)
+			*LIST_ADD(&c->answer->warnings) = xasprintf(
+				"service %s no longer mounts %.200s: its data stays there, and is "
+				"not copied to what the tasks now find at %.200s",
+				after->name, had->source, had->target);
+	}
+}
+
 void control_sticky_warn(struct control *c, const struct service *old, const struct service *s,
 			 bool rollback)
 {
 	const char *reset = strmap_get(&s->spec.labels, STICKY_RESET_LABEL);
 	const char *before = strmap_get(&old->spec.labels, STICKY_RESET_LABEL);
 
+	sources_warn(c, &old->spec, &s->spec);
 	if (rollback &&
 	    sticky_mode_of(&s->spec.labels) != sticky_mode_of(&old->previous_spec->labels))
 		*LIST_ADD(&c->answer->warnings) =

@@ -12,9 +12,11 @@
 #include "base/mem.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
+#include "manager/rules/stack_state.h"
 #include "model/problem/reason.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/version.h"
 #include "model/value/labels.h"
 
 #define LOOP_FAILURES 3 /* recent failures from which tasks count as failing repeatedly */
@@ -401,6 +403,17 @@ static bool obstacle_blame(const struct service_survey *v, struct finding *ret)
 	return ret->draft.message != NULL;
 }
 
+/* Returns true if a rollback on failure of its stack has recently restored the service. */
+static bool stack_has_rolled_back(const struct service_survey *v)
+{
+	const struct version_origin *origin = v->service->origin;
+	const char *stack = version_is_rollback(origin) ? stack_of_member(&v->service->o) : NULL;
+	const struct stack_version *current = stack ? stack_version_find(v->store, stack, 0) : NULL;
+
+	return current && current->automatic && origin->index == stack_version_index(current) &&
+	       !is_older(v, current->o.created, LIMIT_PROBLEM_RECENT_MS);
+}
+
 /* `explained` says that a problem of the tasks has been reported, which covers a new service. */
 static void deployment_check(const struct service_survey *v, bool explained,
 			     const struct problem_sink *sink)
@@ -434,6 +447,11 @@ static void deployment_check(const struct service_survey *v, bool explained,
 		f.draft.code = PROBLEM_DEPLOYMENT_FAILED;
 		f.draft.critical = true;
 		problem_report(sink, &f.draft, "The %s of %s has failed", what, s->spec.name);
+	} else if (stack_has_rolled_back(v)) {
+		f.draft.code = PROBLEM_UPDATE_ROLLED_BACK;
+		f.draft.message =
+			"The deployment of its stack has failed; see `shoal stack history`.";
+		problem_report(sink, &f.draft, "%s was rolled back with its stack", s->spec.name);
 	}
 }
 

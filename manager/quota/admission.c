@@ -292,7 +292,7 @@ struct quota_change {
 	bool canaries;
 };
 
-/* By how much a batch exceeds a quota that the services satisfied before. */
+/* By how much a batch exceeds a quota. */
 struct quota_deficit {
 	const struct quota *quota;
 	struct quota_amount amount;
@@ -320,8 +320,7 @@ static int totals_compare(const struct quota_change *x, struct quota_deficit *de
 		if (peak.of[r] <= total.of[r] || !(grows || surges))
 			continue;
 		deficit->quota = x->quota;
-		if (x->before.of[r] <= total.of[r])
-			deficit->amount.of[r] = peak.of[r] - total.of[r];
+		deficit->amount.of[r] = peak.of[r] - total.of[r];
 		return err_set(e, -EPERM,
 			       "quota %s allows %s %s; its services request %s, and this change "
 			       "needs %s%s, or have an admin raise it with `shoal quota set`",

@@ -68,6 +68,16 @@ def test_a_sticky_service_is_updated_stop_first(make_cluster):
 
 
 @pytest.mark.slow
+def test_giving_a_sticky_service_another_volume_warns(make_cluster):
+    swarm = make_cluster(1, 0)
+    create(swarm)
+    update = "service", "update", "--detach", "--mount-add", "source=other,target=/data", "db"
+    assert "no longer mounts data:" in succeed(swarm, "m1", *update)
+    assert "no longer mounts" not in succeed(swarm, "m1", *update)
+    assert "no longer mounts other:" in succeed(swarm, "m1", "service", "rollback", "--detach", "db")
+
+
+@pytest.mark.slow
 def test_overlaps_need_another_command_or_the_label(make_cluster):
     swarm = make_cluster(1, 0)
     create(swarm, "--update-order=start-first")

@@ -72,6 +72,8 @@ def test_a_failure_returns_the_whole_stack_to_its_last_good_version(stack):
     assert stack.results() == ["succeeded", "rolled-back", "succeeded"]
     assert stack.serves("web") == stack.serves("worker") == ["1"]
     assert "extra" not in stack.run("stack", "services", stack.name)
+    assert f"{stack.name}_web: update paused" in stack.run("stack", "history", stack.name)
+    assert "was rolled back with its stack" in stack.run("status", f"{stack.name}_web")
 
 
 @pytest.mark.slow
@@ -118,6 +120,16 @@ def test_a_dependent_waits_for_held_canaries_and_resumes_after_their_failure(sta
     stack.run("service", "promote", "-q", f"{stack.name}_api")
     wait_for("the version has succeeded", lambda: stack.results()[-1] == "succeeded", show=stack.results)
     assert stack.serves("web") == ["2"]
+
+
+@pytest.mark.slow
+def test_an_update_that_waits_warns_that_its_old_port_closes(stack):
+    def deploy(version, port):
+        return stack.deploy(api=service(version), web={**service(version, after=["api"]), "ports": [f"{port}:80"]})
+
+    deploy("1", 18471)
+    assert "closes at once" not in deploy("2", 18471)
+    assert "port 18471 of service" in deploy("3", 18472)
 
 
 @pytest.mark.slow

@@ -527,6 +527,18 @@ static void autoscaling_leaves_a_spare_task_for_deployments(void **state)
 	assert_int_equal(warnings, 0);
 }
 
+static void a_deployment_takes_back_replicas_above_a_lowered_quota(void **state)
+{
+	quota_set(c, "shop", .tasks = TOTAL(6));
+	admitted(create(c, autoscaled("shop_web")));
+	overload();
+	quota_set(c, "shop", .tasks = TOTAL(3));
+	admitted(update(c, forced("shop_web", "start-first")));
+	overload();
+	assert_int_equal(replicas("shop_web"), 2);
+	assert_int_equal(stored("shop_web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+}
+
 static void a_deployment_takes_back_autoscaled_replicas(void **state)
 {
 	quota_set(c, "shop", .tasks = TOTAL(6));
@@ -704,6 +716,7 @@ int main(void)
 		CASE(overlapping_runs_of_a_schedule_wait),
 		CASE(autoscaling_stops_at_the_quota),
 		CASE(autoscaling_leaves_a_spare_task_for_deployments),
+		CASE(a_deployment_takes_back_replicas_above_a_lowered_quota),
 		CASE(a_deployment_takes_back_autoscaled_replicas),
 		CASE(a_deployment_takes_no_replica_from_another_stack),
 		CASE(new_tasks_get_the_defaults_and_the_permitted_nodes),
