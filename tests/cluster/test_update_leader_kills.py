@@ -68,7 +68,8 @@ class Web:
                 running.setdefault(t["Slot"], []).append(t)
         assert len(running) >= REPLICAS - (PARALLEL if order == "stop-first" else 0), wanted
         for slot, found in wanted.items():
-            assert len(found) <= (1 if order == "stop-first" else 2), (slot, found)
+            started = [t for t in found if t["DesiredState"] == "running"]  # a successor is prepared meanwhile
+            assert len(found) <= 2 and len(started) <= (1 if order == "stop-first" else 2), (slot, found)
         return sum(any(f"NUMBER={number}" in t["Spec"]["ContainerSpec"].get("Env", []) for t in found)
                    for found in running.values())
 
