@@ -90,7 +90,11 @@ class Web:
             self.responses.append((begun, None, f"{begun - self.world.begun:.1f}: {error!r}"))
 
     def inspect(self):
-        return self.world.get(f"/services/{self.name}")
+        service = self.world.get(f"/services/{self.name}")
+        if not service:
+            audit = self.world.run("audit", "--since=2m", node=self.world.gateway).stdout
+            require(False, LAST_GOOD_VERSION, "the service exists", f"{self.name} is gone:\n{audit}")
+        return service
 
     def replicas(self):
         return self.inspect()["Spec"]["Mode"]["Replicated"]["Replicas"]

@@ -140,7 +140,7 @@ class World:
             try:
                 return [self.cluster.ask(self.gateway, "GET", f"{path}{'&' if '?' in path else '?'}consistent=1")]
             except Refused as error:
-                if error.status < 500:
+                if error.status == 404:
                     return [None]
                 raise
 
