@@ -149,6 +149,9 @@ class Web:
         replicas = service["Spec"]["Mode"]["Replicated"]["Replicas"]
         if self.canary and service["Deployment"]["State"] == "failed" and self.world.happened(self.held_at, LOSS):
             raise Inconclusive("the canary may have crashed with its node")
+        if (service.get("UpdateStatus", {}).get("State") == "rollback_paused" and self.world.happened(self.since, LOSS)
+                and "shim lost" in service["Deployment"].get("TaskError", "")):
+            raise Inconclusive("a task of the rollback has crashed with its node")
         return (set(regular) <= {self.good} and replicas - self.slack <= regular[self.good] <= replicas
                 and canaries == ([(self.canary, True)] if self.canary else [])
                 and service.get("UpdateStatus", {}).get("State") != "rollback_started")
