@@ -10,6 +10,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
+#include "manager/rules/service_job.h"
 #include "model/swarm/grant.h"
 #include "model/wire/spec_diff.h"
 #include "model/wire/versions.h"
@@ -115,6 +116,8 @@ void service_history_ready(struct api_req *r, struct manager *m)
 	request = xcalloc(1, sizeof *request);
 	request->only_node = store_count(store, KIND_NODE) == 1;
 	service_version_current(store, s, &current);
+	if (s->job)
+		current.result = (char *)(uintptr_t)service_job_result(store, s);
 	good = service_version_good(store, s);
 	for (uint64_t i = 0, n = current.origin.number; i <= LIMIT_VERSIONS && n; i++, n--) {
 		const struct service_version *v;

@@ -188,7 +188,7 @@ static int history_stage_good(struct control *c, struct service *s, uint64_t *re
 			      struct err *e)
 {
 	const struct service_version *good = service_version_good(c->view, s);
-	bool failed = predecessor_has_failed(c->view, s) && service_good_template(s);
+	bool failed = predecessor_has_failed(c->view, s) && (s->job || service_good_template(s));
 
 	if (service_good_stage(c->view, s)) {
 		*ret_number = s->deployment->good_version;

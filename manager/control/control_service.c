@@ -24,6 +24,7 @@
 #include "manager/rules/service_check.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "model/service/depends.h"
@@ -699,6 +700,7 @@ static int service_change(struct control *c, const struct service *old, struct s
 			true);
 	else
 		control_sticky_warn(c, old, s, r->rollback);
+	service_job_warn(c->view, old, s, r->rollback, &c->answer->warnings);
 	control_history_record(c, r, old, s);
 	control_history_good_limit(c, old, s);
 	return 0;

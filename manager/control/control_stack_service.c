@@ -12,6 +12,7 @@
 #include "manager/control/control_stack_impl.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
@@ -45,7 +46,8 @@ static void one_shot_keep(const struct stack_change *x, const struct service *ol
 			  const struct service_spec *written, struct service_spec *spec)
 {
 	if (old->spec.mode.replicated_job && !service_job_is_restored(old))
-		spec->task.force_update += stack_job_verdict(x->view, old, NULL) == VERDICT_FAILED;
+		spec->task.force_update +=
+			service_job_verdict(x->view, old, NULL) == VERDICT_FAILED;
 	if (!old->spec.mode.replicated || !spec->mode.replicated_job)
 		return;
 	table_done(&service_mode_table, &spec->mode);

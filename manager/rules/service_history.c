@@ -8,6 +8,7 @@
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/service_job.h"
 #include "manager/store/store_owned.h"
 #include "model/swarm/deployment.h"
 
@@ -272,6 +273,8 @@ void service_history_record(const struct store *view, const struct service *old,
 		s->origin = table_dup(&version_origin_table, &was.origin);
 		return;
 	}
+	if (old->job)
+		was.result = (char *)(uintptr_t)service_job_result(view, old);
 	replaced = version_make(&was, cause->now_ns);
 	service_images_save(view, old, &replaced->images);
 	version_conclude(&was, s, cause->rollback, replaced);

@@ -10,6 +10,7 @@
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/schedule.h"
 
@@ -99,33 +100,6 @@ bool stack_service_version(const struct store *s, const char *stack, const struc
 	return true;
 }
 
-static bool any_node_is_up(const char *node, void *data)
-{
-	return true;
-}
-
-enum verdict_result stack_job_verdict(const struct store *s, const struct service *job,
-				      char **ret_message)
-{
-	struct task *tasks = xcalloc(store_service_task_count(s, job->o.id) + 1, sizeof *tasks);
-	struct verdict_input in = {
-		.service = job, .tasks = tasks, .node_is_up = any_node_is_up, .now_ns = 1};
-	struct verdict v = {.completes = true};
-	enum verdict_result ret;
-	const struct task *t;
-	struct store_walk w;
-
-	for (store_walk_service_tasks(&w, s, job->o.id); (t = store_walk_next(&w));)
-		if (job->job || service_task_is_current(s, job, t))
-			tasks[in.n_tasks++] = *t; /* shallow copy */
-	ret = verdict_take(&v, &in);
-	if (ret_message)
-		*ret_message = TAKE_PTR(v.message);
-	verdict_done(&v);
-	free(tasks);
-	return ret;
-}
-
 /*
  * A rollback runs no job. One that no service waits for counts only in the version that started
  * it, and may still be running when that is replaced.
@@ -140,7 +114,7 @@ static enum stack_version_result job_result(const struct store *s, const struct 
 	if (v->restores || service_job_is_restored(job) || schedule_is_set(&job->spec) ||
 	    (!awaited && job->job->last_execution < v->o.created))
 		return STACK_SUCCEEDED;
-	verdict = stack_job_verdict(s, job, ret_message);
+	verdict = service_job_verdict(s, job, ret_message);
 	if (verdict == VERDICT_WAIT && (awaited || !replaced))
 		return STACK_PROGRESSING;
 	return verdict == VERDICT_FAILED ? STACK_FAILED : STACK_SUCCEEDED;
@@ -180,7 +154,7 @@ static enum stack_version_result service_result(const struct store *s, const cha
 	    origin_precedes(store_stack(s, stack), v,
 			    &(struct version_origin){.index = t->image_check}))
 		return STACK_PROGRESSING;
-	/* The history has no results of jobs, but those of their dependents. */
+	/* A replaced job counts through the results of its dependents. */
 	if (service->job || strs_has(&v->content.awaited, spec->name))
 		return own.origin.number == current.origin.number
 			       ? job_result(s, v, service, replaced, ret_message)

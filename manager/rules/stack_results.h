@@ -8,7 +8,6 @@
 #pragma once
 
 #include "manager/rules/stack_state.h"
-#include "model/service/verdict.h"
 #include "model/swarm/version.h"
 
 /* Returns whether a service's spec `has` gives the same tasks as `spec` in a stack's version. */
@@ -20,9 +19,6 @@ bool stack_service_has_tasks(const struct store *s, const struct service_spec *h
  */
 bool stack_service_version(const struct store *s, const char *stack, const struct stack_version *v,
 			   const struct service_spec *spec, struct service_version *ret);
-/* Returns the verdict on a job's current run. Sets `ret_message`, unless NULL, if it has failed. */
-enum verdict_result stack_job_verdict(const struct store *s, const struct service *job,
-				      char **ret_message);
 
 /*
  * Fills `ret`, which the caller frees with table_done(). `next` is the version that is about to

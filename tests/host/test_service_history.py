@@ -78,6 +78,44 @@ def test_a_service_returns_to_a_version_at_its_current_scale(d):
     assert "version's number" in shoal(d, "service", "rollback", "--to=0", "plain", status=1)
 
 
+def test_a_rollback_of_a_job_skips_failed_and_interrupted_versions(d):
+    def change(command, *flags, status=0):
+        return shoal(d, "service", "update", "--no-resolve-image", "--env-add", f"DO={command}", *flags, "job",
+                     status=status)
+
+    shoal(d, "service", "create", "--name=job", "--mode=replicated-job", "--restart-condition=none",
+          "--stop-grace-period=0s", "-e", "DO=true", IMAGE, "sh", "-c", "$DO")
+    change("false", status=1)
+    assert "has not finished" not in change("sleep 1000", "-d")
+    wait_for("the task", lambda: running(d, "job"))
+    assert "job job has not finished: its run is stopped" in change("exit 3", status=1)
+    assert {n: v["Result"] for n, v in versions(d, "job").items()} == {
+        1: "succeeded", 2: "failed", 3: "superseded", 4: "failed"}
+    shoal(d, "service", "rollback", "job")
+    assert container(d, "job")["Env"] == ["DO=true"]
+    assert "no earlier good version" in shoal(d, "service", "rollback", "job", status=1)
+
+
+def test_a_rollback_warns_if_it_resumes_a_job(d):
+    shoal(d, "service", "create", "-d", "--name=yearly", "--mode=replicated-job", "--label=shoal.cron=@yearly", IMAGE)
+    assert "no longer" not in shoal(d, "service", "update", "-d", "--cron-suspend", "yearly")
+    assert "job yearly is no longer suspended" in shoal(d, "service", "rollback", "-d", "yearly")
+
+
+def test_a_drain_warns_about_jobs_and_about_the_last_active_node(d):
+    create(d, "stays")
+    shoal(d, "service", "create", "-d", "--name=long", "--mode=replicated-job", "--stop-grace-period=0s", IMAGE,
+          "sleep", "1000")
+    wait_for("the tasks", lambda: running(d, "stays") and running(d, "long"))
+    node = d.client().api.nodes()[0]["ID"]
+    try:
+        text = shoal(d, "node", "drain", "--detach", node)
+    finally:
+        shoal(d, "node", "update", "--availability=active", node)
+        shoal(d, "service", "rm", "stays", "long")
+    assert "jobs, such as long, are stopped" in text and "no other node is active" in text
+
+
 def test_a_plan_prints_the_changed_fields_and_checks_the_image(d):
     create(d, "planned", "--replicas=0", "-e", "HOST=db", "-e", "PASSWORD=old")
     text = shoal(d, "service", "plan", "--env-rm=HOST", "--env-add=HOTS=db", "--env-add=PASSWORD=new", "planned")

@@ -70,8 +70,10 @@ def test_a_failing_update_pauses_and_goes_on(swarm, web):
     assert "service update paused: update paused due to failure or early termination of task" \
         in done.stderr
     assert inspect(swarm)["UpdateStatus"]["State"] == "paused"
-    wait_for("one runs", lambda: running(swarm) == 1)  # the other one is tried again and again
-    assert update(swarm, "--args", GOOD, "--update-delay", "0s").returncode == 0
+    wait_for("two run the last good version", lambda: [
+        t["Spec"]["ContainerSpec"]["Args"] for t in swarm.client().api.tasks({"service": web})
+        if t["Status"]["State"] == "running"] == [GOOD.split()] * 2)
+    assert update(swarm, "--args", GOOD, "--env-add", "FIXED=1", "--update-delay", "0s").returncode == 0
     assert inspect(swarm)["UpdateStatus"]["State"] == "completed"
     assert running(swarm) == 2
 

@@ -1,0 +1,16 @@
+/*
+ * The result of a job's run, and what a change of the job does to that run or to its schedule.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/service/verdict.h"
+
+/* Returns the verdict on a job's current run. Sets `ret_message`, unless NULL, if it has failed. */
+enum verdict_result service_job_verdict(const struct store *s, const struct service *job,
+					char **ret_message);
+/* Returns the current version's result for the history, or NULL if that version has not run. */
+const char *service_job_result(const struct store *s, const struct service *job);
+/* Warns if the change from `old` to `job` stops a run, or resumes a schedule as a side effect. */
+void service_job_warn(const struct store *s, const struct service *old, const struct service *job,
+		      bool rollback, struct strs *warnings);
