@@ -17,6 +17,8 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/strset.h"
+#include "manager/rules/service_job.h"
+#include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/frontend.h"
 
@@ -409,6 +411,7 @@ static bool service_is_rolled_back(const struct store *store, const struct servi
 /*
  * Docker's CLI takes a rollback for success, and fails only if a request does. It uses the private
  * filter _up-to-date only while it waits for one service, so that request reports the rollback.
+ * It also reports a job's timeout, after which the CLI would wait forever.
  */
 static int docker_wait_check(struct api_req *r, struct manager *m, const struct list_state *l)
 {
@@ -418,8 +421,14 @@ static int docker_wait_check(struct api_req *r, struct manager *m, const struct 
 	const struct service *s = id ? store_service(manager_store(m), id) : NULL;
 
 	if (!l->up_to_date || !s || strncmp(agent, docker, strlen(docker)) != 0 ||
-	    !service_is_rolled_back(manager_store(m), s) ||
 	    !access_sees(r->token, manager_store(m), &s->o))
+		return 0;
+	if (job_has_timed_out(s->job) &&
+	    service_job_verdict(manager_store(m), s, NULL) == VERDICT_FAILED)
+		return err_set(&r->err, -EBUSY,
+			       "job %s has exceeded its timeout; see `docker service logs %s`",
+			       s->spec.name, s->spec.name);
+	if (!service_is_rolled_back(manager_store(m), s))
 		return 0;
 	return err_set(&r->err, -EBUSY,
 		       "service %s was rolled back: %s; see `docker service ps %s`", s->spec.name,

@@ -77,13 +77,15 @@ static void report_logs(struct cli *c, const struct task_view *t)
 
 /* The managers' record takes precedence, because the task may have been stopped or deleted since.
  */
-static void report_task(struct cli *c, const struct deployment *d, const struct task_view *t)
+static void report_task(struct cli *c, const struct deployment *d, const struct task_view *t,
+			bool timed_out)
 {
 	const struct container_status *container = t->status.container;
 	const struct task task = {.status = t->status, .desired = t->desired, .node = t->node};
-	const char *reason = d->task_reason ? d->task_reason
-			     : t->id        ? task_reason(&task)
-					    : d->reason;
+	const char *reason = timed_out        ? REASON_TIMEOUT
+			     : d->task_reason ? d->task_reason
+			     : t->id          ? task_reason(&task)
+					      : d->reason;
 	bool exited =
 		container && (t->status.state == TASK_FAILED || t->status.state == TASK_COMPLETE);
 	auto_free char *code = xasprintf("%" PRId64, exited ? container->exit_code : d->exit_code);
@@ -120,7 +122,7 @@ void progress_report(struct cli *c, const struct progress *p)
 	path_add(&path, "/tasks/%", str_or_empty(id));
 	if (id)
 		(void)call_get(c, buf_text(&path), &task_view_table, &task, &e);
-	report_task(c, d, &task);
+	report_task(c, d, &task, v->timed_out);
 	table_done(&task_view_table, &task);
 	if (p->result == VERDICT_STALLED)
 		(void)fprintf(c->err,

@@ -38,8 +38,8 @@ paths:
           schema: {type: integer, format: int64}
         - name: rollback
           in: query
-          description: With `previous` or a version's number, plans a rollback and ignores the body.
-          schema: {type: string, pattern: "^(previous|none|[1-9][0-9]*)$"}
+          description: With `previous`, `good` (the last good version) or a version's number, plans a rollback and ignores the body.
+          schema: {type: string, pattern: "^(previous|good|none|[1-9][0-9]*)$"}
       requestBody:
         content:
           application/json:

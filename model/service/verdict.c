@@ -395,7 +395,8 @@ static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verd
 		return schedule_is_set(&s->spec) ? VERDICT_SCHEDULED : VERDICT_SUCCEEDED;
 	if (s->job && !s->job->last_execution && !in->n_tasks)
 		return VERDICT_SUCCEEDED; /* its schedule was removed before it ever ran */
-	if (job_has_timed_out(s->job) && !v->ready_at)
+	v->timed_out = job_has_timed_out(s->job) && !v->ready_at;
+	if (v->timed_out)
 		return verdict_end(v, VERDICT_FAILED,
 				   xstrdup("job failed: its run exceeded its timeout"));
 	/* The updater pauses when a task exits, even if it has completed as it should. */

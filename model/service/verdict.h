@@ -62,6 +62,7 @@ struct verdict {
 	LIST_OF(const struct task *) positions; /* one task of each; borrowed from the input */
 	int64_t stable_in;         /* ns until the tasks count as stable; 0 unless all are ready */
 	char *message;             /* why it has failed */
+	bool timed_out;            /* a job has failed at its time limit */
 	char *task;                /* the ID of the task that best explains a failure, or NULL */
 	struct deployment *failed; /* the managers' record of the failure, or NULL */
 

@@ -118,6 +118,9 @@ def test_a_scheduled_job_times_out_and_is_suspended(swarm):
     try:
         done = shoal(swarm, "update", "--no-resolve-image", "--force", "tick")
         assert done.returncode == 1 and "exceeded its timeout" in done.stderr, done
+        assert "raise its limit with --cron-timeout" in done.stderr
+        done = swarm.run("service", "update", "--no-resolve-image", "--force", "tick")
+        assert done.returncode == 1 and "exceeded its timeout" in done.stderr, done
         wait_for("its container stops", lambda: not swarm.docker("ps", "-q", "--filter=name=tick"))
         assert problems() == {("job-failed", "timeout"), ("job-suspended", None)}
         assert shoal(swarm, "update", "-d", "--no-resolve-image", "--cron-suspend=false", "tick").returncode == 0
