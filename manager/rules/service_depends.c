@@ -71,12 +71,18 @@ static const char *dependency_failure(const struct store *s, const struct servic
 	return NULL;
 }
 
-/* Returns true if the dependency's update has not completed, although its tasks may all be ready.
+/*
+ * Returns true if the dependency's update has no result yet, although its tasks may all be ready. A
+ * task that replaced a lost one is monitored beyond the update's completion.
  */
 static bool dependency_is_undecided(const struct service *dependency, enum depend_condition c)
 {
-	return c != DEPEND_COMPLETED && (update_is_in_progress(dependency->update_status) ||
-					 dependency_is_paused(dependency));
+	const struct deployment *d = service_deployment(dependency);
+	const struct update_status *u = dependency->update_status;
+
+	return c != DEPEND_COMPLETED &&
+	       (update_is_in_progress(u) || dependency_is_paused(dependency) ||
+		(u && u->state == UPDATE_COMPLETED && d && d->state == DEPLOYMENT_PROGRESSING));
 }
 
 bool service_job_is_restored(const struct service *svc)

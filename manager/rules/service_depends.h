@@ -5,7 +5,7 @@
  * creation, and for each update that changes the template. Once the template's gate is open, its
  * tasks are placed, restarted and scaled regardless of the dependencies. Neither a rollback nor the
  * last good version ever waits. A dependency that is being updated is met only once its update has
- * completed. The functions read only the store, so every leader gets the same result.
+ * succeeded. The functions read only the store, so every leader gets the same result.
  */
 #pragma once
 
