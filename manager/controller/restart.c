@@ -19,6 +19,9 @@
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
 #include "manager/quota/gate.h"
+#include "manager/rules/service_good.h"
+#include "manager/rules/service_spec.h"
+#include "model/service/deployment_rules.h"
 #include "model/service/mount.h"
 
 /* Logs why the task is shut down, followed by `next`. */
@@ -34,6 +37,26 @@ static void shutdown_log(const struct controller_step *step, const struct task *
 		     lost ? "" : str_or_empty(t->status.err), next);
 }
 
+/*
+ * Returns the mark with which an update monitors the successor of `t`, which has lost its node, or
+ * NULL. Otherwise a version that fails could take the position without failing the update.
+ */
+static struct update_mark *successor_mark(const struct controller_step *step,
+					  const struct service *svc, const struct task *t)
+{
+	const struct update_mark *m = t->update;
+	struct update_mark mark = {0}; /* no run has created it, so the current one adopts it */
+	bool is_monitored = m && m->run == svc->update.number && !m->failed &&
+			    step->now_ns < time_after(step->gap, m->up, deployment_monitor(svc));
+
+	if (m && !m->up && !m->failed)
+		mark.run = m->run;
+	else if (service_update_is_over(svc) || !service_good_find(step->store, svc) ||
+		 (t->template_version == svc->template_version && !is_monitored))
+		return NULL;
+	return table_dup(&update_mark_table, &mark);
+}
+
 static void successor_add(struct controller_step *step, const struct slot *slot,
 			  const struct service *svc, const struct task *t, int64_t delay_ns)
 {
@@ -45,11 +68,8 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 
 	if (t->template_version == made->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
-	/* It lost its node before it came up, so the update waits for the successor instead. */
-	if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t) &&
-	    made->template_version == svc->template_version)
-		made->update =
-			table_dup(&update_mark_table, &(struct update_mark){.run = t->update->run});
+	if (!task_has_finished(t) && made->template_version == svc->template_version)
+		made->update = successor_mark(step, svc, t);
 	if (held)
 		made->not_before = step->now_ns + delay_ns;
 	quota_inherit(step->store, t, made);

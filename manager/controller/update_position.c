@@ -98,14 +98,16 @@ static size_t count_moving(const struct position_context *ctx, const struct slot
 
 /*
  * Returns true if this run monitors the task. It does if it created the task, or if an earlier run
- * did and was superseded before the task came up.
+ * did and was superseded before the task came up, or if the task has replaced a lost one.
  */
 static bool run_monitors(const struct position_context *ctx, const struct task *t)
 {
 	const struct update_mark *m = t->update;
 
-	return m && (m->run == ctx->svc->update.number ||
-		     (!m->up && !m->failed && task_is_wanted(t) && position_fits(ctx, t)));
+	return m &&
+	       (m->run == ctx->svc->update.number ||
+		(!m->up && !m->failed && (task_is_wanted(t) || (!m->run && task_has_finished(t))) &&
+		 position_fits(ctx, t)));
 }
 
 /* Finds the best wanted task that is up to date, and the best one that is outdated. */

@@ -226,6 +226,8 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 	if (!controller_is_current(s->step, &p->task->o))
 		return;
 	edit = object_clone(&p->task->o);
+	if (!edit->update->run)
+		edit->update->run = s->svc->update.number;
 	edit->update->failed = s->step->now_ns;
 	changes_update(s->step->out, &p->task->o, &edit->o, s->step->now_ns);
 	decision_log(s->step, &p->task->o, "failed or timed out during the update: %s",

@@ -652,7 +652,8 @@ static void a_drain_names_a_limited_number_of_tasks(void **state)
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	db_scale(c, LIMIT_NODE_WARNINGS + 5);
 	assert_ok(node_set(c, AVAILABILITY_DRAIN, DRAIN_ORDER_UNCHANGED), &last);
-	assert_int_equal(n_warnings, LIMIT_NODE_WARNINGS + 1);
+	/* One more warning counts the remaining tasks, and another says that no node is active. */
+	assert_int_equal(n_warnings, LIMIT_NODE_WARNINGS + 2);
 	controllers_free(c);
 }
 
