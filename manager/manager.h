@@ -15,6 +15,7 @@
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_global.h"
 #include "manager/rules/service_history.h"
+#include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
 #include "manager/data/service_logs.h"
 #include "manager/data/task_exec.h"

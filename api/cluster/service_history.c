@@ -10,7 +10,6 @@
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
-#include "manager/rules/service_job.h"
 #include "model/swarm/grant.h"
 #include "model/wire/spec_diff.h"
 #include "model/wire/versions.h"

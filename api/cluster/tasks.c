@@ -17,7 +17,6 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/strset.h"
-#include "manager/rules/service_job.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/frontend.h"
