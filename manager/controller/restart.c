@@ -14,6 +14,7 @@
  */
 #include "manager/controller/restart.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -367,6 +368,7 @@ static void restart_task_event(struct controller *controller, const struct store
 	const struct task *t = cur ? cur : old, *wanted;
 	const struct slot *slot;
 
+	assert(t);
 	slots_event(&c->slots, old, cur);
 	if (c->prepared.head && !(old && cur && task_is_ready(old) == task_is_ready(cur) &&
 				  old->desired == cur->desired))

@@ -38,7 +38,7 @@ static inline bool restart_task_is_withheld(const struct service *svc, const str
 /* Returns true if the task is the unsettled replacement for a task on a drained node. */
 static inline bool is_drain_move(const struct task *t)
 {
-	return move_is_unsettled(t) && !t->move->run;
+	return t->move && move_is_unsettled(t) && !t->move->run;
 }
 
 /*

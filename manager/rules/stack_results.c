@@ -112,7 +112,7 @@ static enum stack_version_result job_result(const struct store *s, const struct 
 	enum verdict_result verdict;
 
 	if (v->restores || service_job_is_restored(job) || schedule_is_set(&job->spec) ||
-	    (!awaited && job->job->last_execution < v->o.created))
+	    (!awaited && job->job && job->job->last_execution < v->o.created))
 		return STACK_SUCCEEDED;
 	verdict = service_job_verdict(s, job, ret_message);
 	if (verdict == VERDICT_WAIT && (awaited || !replaced))

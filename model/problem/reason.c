@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 static const struct {
 	const char *code, *advice;
@@ -62,8 +63,9 @@ static const struct {
 	{REASON_TIMEOUT, "Read the job's logs, or raise its limit with --cron-timeout."},
 	{REASON_OVERLAP, "Check the earlier run with `shoal service ps`. Limit runs with "
 			 "--cron-timeout, or schedule them less often."},
-	{REASON_MISSED, "Check the managers. The label shoal.cron.missed makes up for a run that "
-			"was due while they had no leader."},
+	{REASON_MISSED,
+	 "Check the managers. The label " SCHEDULE_MISSED_LABEL " makes up for a run that "
+	 "was due while they had no leader."},
 };
 
 const char *reason_advice(const char *code)
