@@ -13,8 +13,8 @@ from pathlib import Path
 import floors
 from source import FLOORS, includes
 
-# These headers are the interfaces of the engine and the manager. Several modules implement each of them.
-INTERFACES = ("agent/engine/engine*.h", "manager/manager*.h")
+# These headers are the interfaces of the engine, the manager and its controllers. Several modules implement each.
+INTERFACES = ("agent/engine/engine*.h", "manager/manager*.h", "manager/controller/controller.h")
 # Calls between the files below these directories run in one direction.
 ACYCLIC = ("agent/container", "agent/network/endpoint")
 
