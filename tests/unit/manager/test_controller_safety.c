@@ -538,6 +538,7 @@ static void held_successors_keep_the_tasks_spread(void **state)
 {
 	struct service *s = web_make(8, "pause", "stop-first");
 
+	assert_non_null(s->spec.update);
 	s->spec.update->parallelism = 3;
 	create(s);
 	deploy("v2");
