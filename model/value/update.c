@@ -53,10 +53,8 @@ TABLE_DEFINE(update_run, update_run_fields, TABLE_REST(update_run));
 
 #define T struct update_mark
 static const struct field update_mark_fields[] = {
-	FIELD_U64(T, 1, run, NULL, 0),
-	FIELD_TIME(T, 2, up, NULL, 0),
-	FIELD_TIME(T, 3, failed, NULL, 0),
-	FIELD_BOOL(T, 4, canary, NULL, 0),
+	FIELD_U64(T, 1, run, NULL, 0),     FIELD_TIME(T, 2, up, NULL, 0),
+	FIELD_TIME(T, 3, failed, NULL, 0), FIELD_BOOL(T, 4, canary, NULL, 0),
 	FIELD_STR(T, 5, of, NULL, 0),
 };
 #undef T
