@@ -34,7 +34,5 @@
 #define FEATURE_OIDC 7u           /* objects of KIND_OIDC_RULE */
 #define FEATURE_TOKEN_UPDATES 7u  /* updates of tokens, their last use, and stack patterns */
 #define FEATURE_QUOTAS 7u         /* objects of KIND_QUOTA, and task.quota */
-#define FEATURE_SAFE_UPDATES                                                              \
-	8u               /* last good versions, drain orders and limits of scheduled jobs \
-			  */
-#define FEATURE_LEVEL 8u /* the level of this version */
+#define FEATURE_SAFE_UPDATES 8u   /* last good versions, drain orders and job limits */
+#define FEATURE_LEVEL 8u          /* the level of this version */
