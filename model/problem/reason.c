@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/value/labels.h"
 
 static const struct {
 	const char *code, *advice;
@@ -63,9 +62,8 @@ static const struct {
 	{REASON_TIMEOUT, "Read the job's logs, or raise its limit with --cron-timeout."},
 	{REASON_OVERLAP, "Check the earlier run with `shoal service ps`. Limit runs with "
 			 "--cron-timeout, or schedule them less often."},
-	{REASON_MISSED,
-	 "Check the managers. The label " SCHEDULE_MISSED_LABEL " makes up for a run that "
-	 "was due while they had no leader."},
+	{REASON_MISSED, "Check the managers. A job's policy for missed runs can make up for one "
+			"that was due while they had no leader."},
 };
 
 const char *reason_advice(const char *code)
