@@ -122,7 +122,7 @@ static void record_guard_set(const struct stack_change *x, struct stack_record *
 	}
 }
 
-/* A request that tries an unsuccessful version again decides its result anew. */
+/* A retry of an unsuccessful version resets its result. */
 static void record_retry(struct stack_change *x, const struct stack_version *current)
 {
 	struct control *c = x->control;

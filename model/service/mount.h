@@ -36,8 +36,7 @@ bool mount_stores_data(const struct mount *m);
 const struct mount *mounts_storing_data(const struct task_spec *spec);
 /* Returns whether two mounts with expanded sources can write to the same files on one node. */
 bool mounts_share_data(const struct mount *a, const struct mount *b);
-/* Returns whether the mount is a writable local volume without a name, which each task gets anew.
- */
+/* Returns whether the mount is a writable anonymous local volume. Each task gets a new one. */
 bool mount_is_anonymous(const struct mount *m);
 /* Returns whether the service's data counts as disposable: it is a job, or its labels say so. */
 bool service_data_is_disposable(const struct service_spec *spec);
