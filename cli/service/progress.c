@@ -66,9 +66,9 @@ static void result_line(struct progress *p, const struct service *s, bool was_re
 {
 	const struct verdict *v = &p->verdict;
 
-	if (p->result == VERDICT_SUCCEEDED && v->job)
+	if (p->result == VERDICT_SUCCEEDED && v->job && v->ready >= v->wanted)
 		progress_line_add(p, "job complete");
-	else if (p->result == VERDICT_SUCCEEDED)
+	else if (p->result == VERDICT_SUCCEEDED && !v->job)
 		progress_line_add(p, "verify: Service %s converged", s->o.id);
 	if (p->result != VERDICT_WAIT || update_is_in_progress(s->update_status))
 		return;
@@ -111,6 +111,9 @@ enum verdict_result progress_take(struct progress *p, const struct service_view 
 	if (p->result == VERDICT_SCHEDULED)
 		progress_line_add(p, "job scheduled: %s",
 				  label_text(&s->spec.labels, SCHEDULE_LABEL));
+	else if (p->result == VERDICT_SUCCEEDED && p->verdict.job &&
+		 p->verdict.ready < p->verdict.wanted)
+		progress_line_add(p, "job not started");
 	else if (p->result != VERDICT_SUPERSEDED)
 		task_lines(p, s);
 	result_line(p, s, was_ready);

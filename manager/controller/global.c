@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "manager/controller/controller_impl.h"
+#include "manager/rules/service_good.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/schedule.h"
 #include "scheduler/scheduler.h"
@@ -55,10 +56,13 @@ static void task_make(struct controller_step *step, const struct service *svc,
 		      const struct slot *slot, const char *node)
 {
 	bool busy = slot && controller_slot_wait(step, svc, slot, NULL);
+	struct task *t = controller_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING);
 
-	changes_create(
-		step->out,
-		&controller_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING)->o);
+	/* The update adopts and monitors the task, which may be the first of its version. */
+	if (!service_update_is_over(svc) && t->template_version == svc->template_version &&
+	    service_good_find(step->store, svc))
+		t->update = xcalloc(1, sizeof *t->update);
+	changes_create(step->out, &t->o);
 }
 
 /* A quota stops no task, so one on a node that it excludes stays until it exits or is outdated. */

@@ -207,9 +207,11 @@ void move_count_failure(struct controller_step *step, const struct task *cur,
 	if (!edit->move)
 		edit->move = xcalloc(1, sizeof *edit->move);
 	edit->move->tries++;
-	/* The drain has already waited for the update's own replacement. */
+	/* The drain has already waited for the update's own replacement. A lost node is no failure.
+	 */
 	if (update_is_in_progress(svc->update_status) && !service_canary(svc) &&
-	    !service_is_held(svc) && cur->template_version != svc->template_version)
+	    !service_is_held(svc) && cur->template_version != svc->template_version &&
+	    (!cur->node || controller_task_node_up(step->store, cur)))
 		edit->move->tries = LIMIT_MOVE_FAILURES;
 	changes_update(step->out, &old->o, &edit->o, step->now_ns);
 }

@@ -155,8 +155,10 @@ static void canaries_stop(struct update_step *s, size_t n)
 static char *canary_message(const struct service *svc, const struct canary_status *now)
 {
 	char delay[DURATION_TEXT_MAX];
-	auto_free char *count = xasprintf("%" PRIu64 " of %" PRIu64 " canaries are ready",
-					  now->ready, now->desired);
+	auto_free char *count =
+		now->desired ? xasprintf("%" PRIu64 " of %" PRIu64 " canaries are ready",
+					 now->ready, now->desired)
+			     : xstrdup("no canary runs, because the service has no tasks");
 
 	if (!now->held)
 		return TAKE_PTR(count);

@@ -535,6 +535,18 @@ static bool update_sees_all_tasks(struct update_step *s)
 	return !s->step->behind;
 }
 
+/* Ends a run that has nothing to replace, unless it must monitor tasks that are yet to come. */
+static void run_skip(struct update_step *s)
+{
+	if (!update_sees_all_tasks(s))
+		return;
+	if (run_is_untried(s) && service_good_find(s->step->store, s->svc) &&
+	    service_good_template(s->svc) != s->svc->template_version)
+		run_begin(s);
+	else
+		update_edit(s)->update.over = s->svc->update.number;
+}
+
 void update_advance(struct update_step *s)
 {
 	if (update_is_paused(s->svc->update_status))
@@ -552,9 +564,8 @@ void update_advance(struct update_step *s)
 		run_begin(s);
 		return;
 	}
-	if (!s->svc->update_status) { /* there was nothing to replace */
-		if (update_sees_all_tasks(s))
-			update_edit(s)->update.over = s->svc->update.number;
+	if (!s->svc->update_status) {
+		run_skip(s);
 		return;
 	}
 	if (service_is_held(s->svc)) { /* keep the old tasks until the dependencies are met */

@@ -53,12 +53,10 @@ void service_autoscale_fit(struct service *s, bool is_new, struct service_spec *
 	if (s->autoscale && requested != now && requested && now &&
 	    requested == s->autoscale->requested) {
 		n = now;
-		autoscale_warn(
-			warnings,
-			xasprintf("service %s keeps its %" PRIu64
-				  " autoscaled replicas, because the requested count of %" PRIu64
-				  " is unchanged",
-				  spec->name, now, requested));
+		autoscale_warn(warnings, xasprintf("service %s is not reset to %" PRIu64
+						   " replicas, because that request is unchanged; "
+						   "the autoscaler had chosen %" PRIu64,
+						   spec->name, requested, now));
 	} else if (!s->autoscale || requested != now) {
 		requested_set(s, requested);
 	}

@@ -17,6 +17,7 @@ void verdict_begin(struct verdict *v, const struct service *before, const struct
 {
 	v->before.known = true;
 	v->sent = table_dup(&service_spec_table, sent);
+	v->before.force_update = before ? before->spec.task.force_update : UINT64_MAX;
 	if (!before)
 		return;
 	v->before.version = before->o.version.index;
@@ -385,13 +386,20 @@ static bool verdict_is_stopping(const struct verdict *v, const struct verdict_in
 	return false;
 }
 
+/* Returns true if the change has run the job. A run that its schedule starts does not count. */
+static bool job_was_started(const struct verdict *v, const struct service *s)
+{
+	return s->job->last_execution != v->before.last_execution &&
+	       (!v->before.known || !schedule_is_set(&s->spec) ||
+		s->spec.task.force_update > v->before.force_update);
+}
+
 static enum verdict_result verdict_of_tasks(struct verdict *v, const struct verdict_input *in)
 {
 	const struct service *s = in->service;
 	const struct update_status *u = verdict_update(v, s);
 
-	if (s->job && (v->idle || schedule_is_set(&s->spec)) &&
-	    s->job->last_execution == v->before.last_execution)
+	if (s->job && (v->idle || schedule_is_set(&s->spec)) && !job_was_started(v, s))
 		return schedule_is_set(&s->spec) ? VERDICT_SCHEDULED : VERDICT_SUCCEEDED;
 	if (s->job && !s->job->last_execution && !in->n_tasks)
 		return VERDICT_SUCCEEDED; /* its schedule was removed before it ever ran */

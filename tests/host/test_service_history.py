@@ -102,6 +102,17 @@ def test_a_rollback_warns_if_it_resumes_a_job(d):
     assert "job yearly is no longer suspended" in shoal(d, "service", "rollback", "-d", "yearly")
 
 
+def test_a_stack_deployment_warns_if_it_resumes_a_job(d, tmp_path):
+    file = tmp_path / "stack.yml"
+    file.write_text(f"services: {{job: {{image: {IMAGE}, deploy: {{mode: replicated-job, "
+                    "labels: {shoal.cron: '@yearly'}}}}")
+    deploy = "stack", "deploy", "--resolve-image=never", "-c", file, "nightly"
+    assert "no longer" not in shoal(d, *deploy)
+    shoal(d, "service", "update", "-d", "--cron-suspend", "nightly_job")
+    assert "job nightly_job is no longer suspended" in shoal(d, *deploy)
+    shoal(d, "stack", "rm", "nightly")
+
+
 def test_a_drain_warns_about_jobs_and_about_the_last_active_node(d):
     create(d, "stays")
     shoal(d, "service", "create", "-d", "--name=long", "--mode=replicated-job", "--stop-grace-period=0s", IMAGE,

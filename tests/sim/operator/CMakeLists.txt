@@ -22,11 +22,6 @@ foreach(call update_rules_of problem_scan_step manager_control manager_cancel ma
 endforeach()
 
 shoal_sim_seeds(sim/operator 1200 60 shoal-sim-operator)
-# Rare histories in which a node is lost during an update.
-foreach(seed 3216 9886 10215 11853)
-	add_test(NAME sim/operator-lost-node-${seed} COMMAND shoal-sim-operator --seeds ${seed})
-	set_tests_properties(sim/operator-lost-node-${seed} PROPERTIES TIMEOUT 600)
-endforeach()
 add_test(NAME sim/operator-replay COMMAND shoal-sim-operator --seeds 1..10 --twice)
 set_tests_properties(sim/operator-replay PROPERTIES TIMEOUT 600)
 

@@ -74,8 +74,8 @@ static void what_was_decided_is_not_undone_by_repetition(void **state)
 	assert_ok(web_update(s, SCALED("3", "1")), &last);
 	assert_int_equal(replicas(s), 5);
 	assert_string_equal(last_warning,
-			    "service web keeps its 5 autoscaled replicas, because the "
-			    "requested count of 3 is unchanged");
+			    "service web is not reset to 3 replicas, because that request is "
+			    "unchanged; the autoscaler had chosen 5");
 	/* Sending the current count changes nothing. Any other count is a deliberate change. */
 	assert_ok(web_update(s, SCALED("5", "2")), &last);
 	assert_int_equal(web(s)->autoscale->requested, 3);

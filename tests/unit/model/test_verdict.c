@@ -2,6 +2,7 @@
  * Tests that a verdict concerns only its own change, with and without the managers' record.
  */
 #include "model/service/verdict.h"
+#include "model/value/labels.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
@@ -202,6 +203,24 @@ static void held_canaries_end_the_wait_unless_promotion_is_automatic(void **stat
 	assert_int_equal(after(1), VERDICT_HELD);
 }
 
+static void only_a_forced_run_of_a_scheduled_job_is_awaited(void **state)
+{
+	for (uint64_t force = 0; force < 2; force++) {
+		struct job_status job = {0};
+		struct job_mode mode = {0};
+
+		rig_up();
+		rig.s.spec.mode = (struct service_mode){.replicated_job = &mode};
+		rig.s.job = &job;
+		strmap_set(&rig.s.spec.labels, SCHEDULE_LABEL, "@hourly");
+		change();
+		job.last_execution = 1;
+		rig.s.spec.task.force_update = force;
+		assert_int_equal(after(1), force ? VERDICT_WAIT : VERDICT_SCHEDULED);
+		strmap_done(&rig.s.spec.labels);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -215,6 +234,7 @@ int main(void)
 		TEST(a_long_stop_and_the_rollback_delay_extend_the_deadline),
 		TEST(the_monitor_period_does_not_use_up_the_deadline),
 		TEST(held_canaries_end_the_wait_unless_promotion_is_automatic),
+		TEST(only_a_forced_run_of_a_scheduled_job_is_awaited),
 	};
 
 	return RUN_TESTS(tests);
