@@ -23,6 +23,7 @@ extern const struct table stack_images_table;
 struct stack_object_view {
 	char *kind, *name, *id, *action;
 	bool idle;
+	uint64_t previous_version;
 };
 extern const struct table stack_object_view_table;
 

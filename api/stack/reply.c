@@ -11,9 +11,12 @@
 
 #define T struct stack_object_view
 static const struct field stack_object_view_fields[] = {
-	FIELD_STR(T, 0, kind, "Kind", 0),           FIELD_STR(T, 0, name, "Name", 0),
-	FIELD_STR(T, 0, id, "ID", FIELD_OMIT),      FIELD_STR(T, 0, action, "Action", FIELD_OMIT),
+	FIELD_STR(T, 0, kind, "Kind", 0),
+	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, id, "ID", FIELD_OMIT),
+	FIELD_STR(T, 0, action, "Action", FIELD_OMIT),
 	FIELD_BOOL(T, 0, idle, "Idle", FIELD_OMIT),
+	FIELD_U64(T, 0, previous_version, "PreviousVersion", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(stack_object_view, stack_object_view_fields);
@@ -158,8 +161,8 @@ void stack_result_write(const struct stack_change *c, struct plan_report *plan,
 
 	LIST_EACH (o, &c->result.objects)
 		*LIST_ADD(&view.objects) = (struct stack_object_view){
-			(char *)object_kind_name(o->kind), o->name, o->id,
-			(char *)stack_action_names[o->action], o->idle};
+			(char *)object_kind_name(o->kind),     o->name, o->id,
+			(char *)stack_action_names[o->action], o->idle, o->version};
 	(void)json_write(&result_view_table, &view, ret);
 	free(view.objects.v);
 }

@@ -27,6 +27,7 @@
 struct remote_object {
 	char *kind, *name, *id, *action;
 	bool idle;
+	uint64_t previous_version;
 };
 #define T struct remote_object
 static const struct field remote_object_fields[] = {
@@ -35,6 +36,7 @@ static const struct field remote_object_fields[] = {
 	FIELD_STR(T, 0, id, "ID", 0),
 	FIELD_STR(T, 0, action, "Action", FIELD_REQUIRED),
 	FIELD_BOOL(T, 0, idle, "Idle", 0),
+	FIELD_U64(T, 0, previous_version, "PreviousVersion", 0),
 };
 #undef T
 static TABLE_DEFINE(remote_object, remote_object_fields);
@@ -145,6 +147,8 @@ static struct progress *wait_add(struct progress_set *set, const struct remote_o
 
 	verdict_begin_stack(&p->verdict, was ? &was->s : NULL, object_is(o, NULL, "none"));
 	p->verdict.idle = o->idle;
+	if (o->previous_version) /* the service may have changed since `was` was read */
+		p->verdict.before.version = o->previous_version;
 	str_set(&p->name, o->name);
 	return p;
 }

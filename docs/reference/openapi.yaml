@@ -1584,6 +1584,7 @@ components:
         ID: {type: string}
         Action: {type: string, enum: [none, create, update, rotate, remove]}
         Idle: {type: boolean, description: A job that a rollback has restored. The verdict ignores its last run.}
+        PreviousVersion: {type: integer, description: The object's Version.Index before the request.}
 
     StackResult:
       type: object

@@ -2,7 +2,12 @@
 
 import json
 import os
+import select
+import socket
+import socketserver
 import subprocess
+import threading
+from types import SimpleNamespace
 
 import accesslib
 import needs
@@ -111,6 +116,37 @@ def test_a_stack_deployment_warns_if_it_resumes_a_job(d, tmp_path):
     shoal(d, "service", "update", "-d", "--cron-suspend", "nightly_job")
     assert "job nightly_job is no longer suspended" in shoal(d, *deploy)
     shoal(d, "stack", "rm", "nightly")
+
+
+def test_a_change_just_before_a_stack_deployment_does_not_supersede_it(d, tmp_path):
+    scaled = []
+
+    class Relay(socketserver.BaseRequestHandler):
+        """Scales the service after the client has read it, as an autoscaler might."""
+
+        def handle(self):
+            with socket.socket(socket.AF_UNIX) as daemon:
+                daemon.connect(str(d.sock))
+                peer = {self.request: daemon, daemon: self.request}
+                while data := (source := select.select(list(peer), [], [])[0][0]).recv(65536):
+                    if data.startswith(b"PUT "):
+                        scaled.append(shoal(d, "service", "scale", "-d", "raced_web=2"))
+                    peer[source].sendall(data)
+
+    file = tmp_path / "stack.yml"
+    text = STACK.replace("    build: .\n", "").replace("localhost:1/app", IMAGE)
+    deploy = "stack", "deploy", "--resolve-image=never", "--detach=false", "-c", file, "raced"
+    file.write_text(text)
+    shoal(d, *deploy)
+    file.write_text(text.replace("1000", "2000"))
+    with socketserver.ThreadingUnixStreamServer(str(tmp_path / "relay"), Relay) as relay:
+        threading.Thread(target=relay.serve_forever).start()
+        try:
+            shoal(SimpleNamespace(sock=tmp_path / "relay"), *deploy)
+        finally:
+            relay.shutdown()
+    assert scaled
+    shoal(d, "stack", "rm", "raced")
 
 
 def test_a_drain_warns_about_jobs_and_about_the_last_active_node(d):
