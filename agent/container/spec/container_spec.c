@@ -315,8 +315,20 @@ static void set_resources(const struct host_config *h, struct spec *s)
 
 /* ---- Mounts and namespaces ---- */
 
-/* Of several mounts with one destination, keeps the last: a user's mount replaces a default one. */
-static void drop_replaced_mounts(struct spec *s)
+/* Returns whether a parent directory of `path` is in `dirs`. */
+static bool is_below(const char *path, const struct strset *dirs)
+{
+	for (const char *end = strchr(path + 1, '/'); end; end = strchr(end + 1, '/'))
+		if (strset_has(dirs, path, (size_t)(end - path)))
+			return true;
+	return false;
+}
+
+/*
+ * Of several mounts with one destination, keeps the last: a user's mount replaces a default one.
+ * The first `defaults` mounts, which list parents first, are also replaced by a mount above them.
+ */
+static void drop_replaced_mounts(struct spec *s, size_t defaults)
 {
 	auto_strset seen = {0};
 	size_t first = s->mounts.n;
@@ -324,7 +336,8 @@ static void drop_replaced_mounts(struct spec *s)
 	for (size_t i = s->mounts.n; i-- > 0;) {
 		struct spec_mount *m = &s->mounts.v[i];
 
-		if (strset_add(&seen, m->destination, strlen(m->destination))) {
+		if (!(i < defaults && is_below(m->destination, &seen)) &&
+		    strset_add(&seen, m->destination, strlen(m->destination))) {
 			s->mounts.v[--first] = *m;
 			continue;
 		}
@@ -486,11 +499,12 @@ static int set_mounts(const struct container_spec_input *in, struct spec *s, str
 				       file_options);
 	for (size_t i = 0; i < c->host.tmpfs.n; i++) {
 		const char *requested = c->host.tmpfs.v[i].value;
+		auto_free char *target = path_normalize(c->host.tmpfs.v[i].key);
 		auto_free char *options =
 			xasprintf("nosuid,nodev,noexec%s%s%s", *requested ? "," : "", requested,
 				  tmpfs_mode(c, requested));
 
-		spec_add_mount(s, c->host.tmpfs.v[i].key, "tmpfs", "tmpfs", options);
+		spec_add_mount(s, target, "tmpfs", "tmpfs", options);
 	}
 	for (size_t i = 0; rc == 0 && i < c->mounts.n; i++)
 		rc = add_user_mount(in, i, s, e);
@@ -559,6 +573,12 @@ static void set_linux(const struct container_spec_input *in, struct spec *s)
 	namespace_modes_apply(&c->host, in->donors, s);
 }
 
+static bool ipc_is_private(const struct host_config *h)
+{
+	return !str_is_set(h->ipc_mode) || strcmp(h->ipc_mode, "private") == 0 ||
+	       strcmp(h->ipc_mode, "none") == 0;
+}
+
 /* ---- shim.json ---- */
 
 static int set_shim(const struct container_spec_input *in, struct shim_config *s, struct err *e)
@@ -598,13 +618,18 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 {
 	static const struct host_defaults none;
 	const struct host_defaults *host = in->host ? in->host : &none;
+	size_t defaults;
 	int rc;
 
 	spec_set_defaults(ret);
+	defaults = ret->mounts.n;
 	shim_config_init(ret_shim);
 	ret->process.user.uid = 0;
 	ret->process.user.gid = 0;
 	set_linux(in, ret);
+	/* As in Docker, the /dev/shm of another IPC mode is not a default, and stays. */
+	if (ipc_is_private(&in->c->host))
+		defaults = ret->mounts.n;
 	set_resources(&in->c->host, ret);
 	rc = set_mounts(in, ret, e);
 	if (rc == 0)
@@ -626,7 +651,7 @@ int container_spec_make(const struct container_spec_input *in, struct spec *ret,
 					   e);
 	if (rc == 0)
 		rc = userns_spec_apply(in, ret, ret_shim, e);
-	drop_replaced_mounts(ret);
+	drop_replaced_mounts(ret, defaults);
 	sort_mounts(ret);
 	if (rc == 0)
 		rc = spec_validate(ret, e);

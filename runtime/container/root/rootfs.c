@@ -366,13 +366,13 @@ int rootfs_mount(struct rootfs *r, struct err *e)
 static int open_pair(int opened, int *ret_master, int *ret_slave, struct err *e)
 {
 	auto_close int master = opened;
-	struct statfs st;
+	struct stat st;
 	int unlock = 0;
 	int slave;
 
 	if (master < 0)
 		return err_code(e, master, "cannot open a terminal: /dev/pts/ptmx");
-	if (fstatfs(master, &st) < 0 || st.f_type != DEVPTS_SUPER_MAGIC)
+	if (fstat(master, &st) < 0 || !S_ISCHR(st.st_mode) || st.st_rdev != makedev(5, 2))
 		return err_set(e, -EINVAL, "cannot open a terminal: /dev/pts is not a devpts");
 	/* O_NONBLOCK was only for open(). Clear it, or the receiver of the master inherits it. */
 	if (fcntl(master, F_SETFL, 0) < 0 || ioctl(master, TIOCSPTLCK, &unlock) < 0)
@@ -387,7 +387,12 @@ static int open_pair(int opened, int *ret_master, int *ret_slave, struct err *e)
 
 static int open_own_master(struct rootfs *r)
 {
-	return path_open(r->root, "/dev/pts/ptmx", O_RDWR | O_NOCTTY | O_NONBLOCK, PATH_NO_LINKS);
+	const int flags = O_RDWR | O_NOCTTY | O_NONBLOCK;
+	int fd = path_open(r->root, "/dev/pts/ptmx", flags, PATH_NO_LINKS);
+
+	/* In the host's /dev, that file usually has mode 0, which stops root in a user namespace.
+	 */
+	return fd == -EACCES ? path_open(r->root, "/dev/ptmx", flags, PATH_NO_LINKS) : fd;
 }
 
 int rootfs_open_terminal(struct rootfs *r, int *ret_master, int *ret_slave, struct err *e)
@@ -399,6 +404,7 @@ int rootfs_console(struct rootfs *r, int *ret_master, int *ret_slave, struct err
 {
 	auto_close int target = -1;
 	auto_close int copy = -1;
+	bool bound = rootfs_dev_is_bind(r);
 	int master = open_own_master(r);
 	int rc;
 
@@ -408,7 +414,10 @@ int rootfs_console(struct rootfs *r, int *ret_master, int *ret_slave, struct err
 	rc = open_pair(master == -1 ? -errno : master, ret_master, ret_slave, e);
 	if (rc < 0)
 		return rc;
-	target = path_make_file(r->root, "/dev/console", PATH_NO_LINKS);
+	target = bound ? path_open(r->root, "/dev/console", O_PATH, PATH_NO_LINKS)
+		       : path_make_file(r->root, "/dev/console", PATH_NO_LINKS);
+	if (bound && target == -ENOENT)
+		return 0;
 	if (target < 0)
 		return err_code(e, target, "cannot create /dev/console");
 	copy = mount_clone_fd(*ret_slave, false);

@@ -73,6 +73,8 @@ int rootfs_copy_up(int from, int to, bool take_mode, struct err *e);
 /* Gives the directory `to` the owner and mode of `from`. */
 int rootfs_copy_mode(int from, int to, struct err *e);
 bool rootfs_is_bind(const struct spec_mount *m);
+/* Returns whether /dev is a directory of the host, in which nothing may be created. */
+bool rootfs_dev_is_bind(const struct rootfs *r);
 /*
  * linux.mountLabel: check that SELinux is available, add the label to the options of a new file
  * system, and set it on a file system that has no such option.

@@ -95,6 +95,15 @@ int rootfs_fill_dev(struct rootfs *r, int dev, struct err *e)
 	return rc;
 }
 
+bool rootfs_dev_is_bind(const struct rootfs *r)
+{
+	for (size_t i = 0; i < r->spec->mounts.n; i++)
+		if (rootfs_is_bind(&r->spec->mounts.v[i]) &&
+		    strcmp(r->spec->mounts.v[i].destination, "/dev") == 0)
+			return true;
+	return false;
+}
+
 /*
  * Adds the missing devices to the image's own /dev when no tmpfs is mounted there. Does nothing if
  * it is read-only or a symlink.
@@ -104,10 +113,8 @@ int rootfs_fill_image_dev(struct rootfs *r, struct err *e)
 	auto_close int dev = -1;
 	int rc;
 
-	for (size_t i = 0; i < r->spec->mounts.n; i++)
-		if (rootfs_is_bind(&r->spec->mounts.v[i]) &&
-		    strcmp(r->spec->mounts.v[i].destination, "/dev") == 0)
-			return 0;
+	if (rootfs_dev_is_bind(r))
+		return 0;
 	dev = path_make_dir(r->root, "/dev", PATH_NO_LINKS);
 	if (dev == -ELOOP || dev == -EROFS)
 		return 0;
@@ -148,11 +155,14 @@ static int rootfs_make_device(struct rootfs *r, size_t i, struct err *e)
 
 int rootfs_make_devices(struct rootfs *r, struct err *e)
 {
+	bool bound = rootfs_dev_is_bind(r);
 	int rc = 0;
 
 	for (size_t i = 0; rc == 0 && i < r->spec->linux_.devices.n; i++) {
+		const char *path = r->spec->linux_.devices.v[i].path;
+
 		/* As in runc, /dev/ptmx is reserved for the symlink to the container's devpts. */
-		if (strcmp(r->spec->linux_.devices.v[i].path, "/dev/ptmx") != 0)
+		if (strcmp(path, "/dev/ptmx") != 0 && !(bound && strncmp(path, "/dev/", 5) == 0))
 			rc = rootfs_make_device(r, i, e);
 	}
 	return rc;
