@@ -284,6 +284,9 @@ static int plugin_response_read(const struct http_answer *a, struct plugin_respo
 	plugin_response_done(ret);
 	if (refused)
 		return err_set(e, PLUGIN_REFUSED, "%s", text);
+	if (a->status >= 400)
+		return err_set(e, PLUGIN_REFUSED, "status %d: \"%s\"; check the plugin's log",
+			       a->status, text);
 	return err_set(e, -EPROTO, "invalid response (status %d): \"%s\"; check the plugin's log",
 		       a->status, text);
 }

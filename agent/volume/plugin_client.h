@@ -37,7 +37,7 @@ struct plugin_request {
 	bool query; /* it has LIMIT_PLUGIN_QUERY_MS instead of LIMIT_PLUGIN_CALL_MS */
 };
 
-/* The plugin responded with an error. */
+/* The plugin responded with an error, or with an error status and any body. */
 #define PLUGIN_REFUSED (-EREMOTEIO)
 
 struct plugin_client;

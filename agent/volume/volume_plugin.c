@@ -226,6 +226,14 @@ int plugin_volume_get(struct volume_plugins *p, const char *name, struct volume 
 	return 0;
 }
 
+bool plugin_volume_recorded(struct volume_plugins *p, const char *name, struct volume *ret)
+{
+	if (record_read(p, name, ret, NULL) <= 0)
+		return false;
+	plugin_volume_fill(p, ret, NULL);
+	return true;
+}
+
 /* ---- Listing ---- */
 
 static int plugin_volumes_of(struct volume_plugins *p, const char *driver, struct volumes *ret,

@@ -25,6 +25,8 @@ int plugin_volume_ensure(struct volume_plugins *p, const struct volume *spec, ch
 /* Fills the zeroed `ret`. Returns 0, -ENOENT if no plugin has the volume, or another -errno. */
 int plugin_volume_get(struct volume_plugins *p, const char *name, struct volume *ret,
 		      struct err *e);
+/* Fills the zeroed `ret` from the record alone. Returns false if there is none. */
+bool plugin_volume_recorded(struct volume_plugins *p, const char *name, struct volume *ret);
 /* Appends the plugins' volumes. For a plugin that fails, it appends the records and a warning. */
 void plugin_volumes_list(struct volume_plugins *p, struct volumes *ret, struct strs *ret_warnings);
 /* Removes the volume as engine_volume_remove() does. The caller frees `*ret_driver` in any case. */

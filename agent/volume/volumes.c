@@ -307,6 +307,7 @@ int volume_ensure(const struct engine *engine, const struct volume *spec, char *
 static void volume_create_run(struct job *j)
 {
 	struct volume_job *v = job_of(j);
+	struct volume recorded = {0};
 
 	if (j->status < 0)
 		return;
@@ -315,6 +316,12 @@ static void volume_create_run(struct job *j)
 	v->is_new = j->status > 0;
 	if (j->status >= 0)
 		j->status = volume_find(v, v->made.name, &j->err);
+	/* The plugin has created the volume, even if it then fails to describe it. */
+	if (j->status < 0 && v->is_new &&
+	    plugin_volume_recorded(v->engine->plugins, v->made.name, &recorded)) {
+		*LIST_ADD(&v->found) = recorded;
+		j->status = 0;
+	}
 }
 
 void engine_volume_create(struct engine *engine, const struct volume *spec, engine_volumes_got done,

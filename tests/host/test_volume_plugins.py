@@ -323,7 +323,22 @@ def test_a_response_of_null_is_a_success(api, plugin):
     assert plugin.called("Create") and plugin.called("Mount")
 
 
+def test_a_volume_is_created_although_get_returns_none(api, plugin):
+    plugin.faults["Get"] = response(b"{}")
+    created = api.create_volume("data", "fake", labels={"a": "b"})
+    assert (created["Name"], created["Driver"], created["Labels"]) == ("data", "fake", {"a": "b"})
+    assert list(plugin.volumes) == ["data"] and failure(api.inspect_volume, "data")[0] == 404
+
+
 # ---- Plugins that fail ----
+
+def test_a_mount_with_an_error_status_is_not_unmounted(daemon, api, plugin):
+    container = create(api)
+    plugin.faults["Mount"] = response(b"error mounting\n", 500)
+    assert 'status 500: "error mounting"' in failure(api.start, container)[1]
+    assert not journal(daemon) and not plugin.called("Unmount")
+    plugin.mounts.clear()
+
 
 @pytest.mark.parametrize("fault, reason", [
     ("no space\nleft", "no space left"),
