@@ -322,8 +322,8 @@ static void mirrors_complete(struct strs *mirrors)
 	}
 }
 
-/* Accepts ADDRESS:PORT without a scheme, as dockerd does, but never for a listener without TLS. */
-static void tls_hosts_complete(struct strs *hosts)
+/* Accepts ADDRESS:PORT without a scheme, as dockerd does. */
+static void hosts_complete(struct strs *hosts)
 {
 	for (size_t i = 0; i < hosts->n; i++) {
 		char *given = hosts->v[i];
@@ -521,8 +521,8 @@ int daemon_options_read(int argc, char *const *argv, struct daemon_options *ret,
 	}
 	if (rc == 0)
 		rc = daemon_tls_complete(&ret->tls, e);
-	if (rc == 0 && ret->tls.enabled)
-		tls_hosts_complete(&ret->hosts);
+	if (rc == 0)
+		hosts_complete(&ret->hosts);
 	if (rc == 0)
 		rc = read_only_socket_check(ret, e);
 	if (rc == 0)

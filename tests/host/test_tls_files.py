@@ -102,9 +102,10 @@ def test_the_default_files_are_those_of_dockerd(plain, monkeypatch):
     assert f"--tlscert {plain.dir}/cert.pem" in plain.refused("--config-file", "/dev/null", "--tls")
 
 
-def test_plain_tcp_is_warned_about(plain):
+@pytest.mark.parametrize("host", ["tcp://0.0.0.0:2375", "0.0.0.0:2375"])
+def test_plain_tcp_is_warned_about(plain, host):
     (plain.dir / "daemon.json").write_text(json.dumps({"tls": False, "tlsverify": False}))
-    plain.start("--config-file", str(plain.dir / "daemon.json"), "-H", "tcp://0.0.0.0:2375")
+    plain.start("--config-file", str(plain.dir / "daemon.json"), "-H", host)
     assert "API is accessible on http://0.0.0.0:2375 without encryption" in plain.get("/info")[1].decode()
 
 
