@@ -207,10 +207,14 @@ int call_do(struct cli *c, const char *method, const char *path, const struct bu
 {
 	struct http_answer answer = {0};
 	int rc = call_send(c, method, path, body, &answer, e);
+	auto_free char *warning = NULL;
 
-	if (rc == 0)
-		http_answer_done(&answer);
-	return rc;
+	if (rc < 0)
+		return rc;
+	warning = http_answer_header(&answer, "X-Shoal-Warning");
+	call_warnings_print(c, &(struct strs){&warning, warning != NULL});
+	http_answer_done(&answer);
+	return 0;
 }
 
 int call_read(struct cli *c, const char *method, const char *path, const struct buf *body,

@@ -100,6 +100,14 @@ static struct call_wait *wait_new(struct api_req *r)
 	return w;
 }
 
+/* Reports the first warning of a request whose response has no body. */
+static void warnings_header_add(struct api_req *r, const struct strs *warnings)
+{
+	auto_free char *more = xasprintf("%s (and %zu more)", warnings->v[0], warnings->n - 1);
+
+	http_reply_header(r->http, "X-Shoal-Warning", warnings->n > 1 ? more : warnings->v[0]);
+}
+
 static void control_finished(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e)
 {
@@ -111,6 +119,8 @@ static void control_finished(void *arg, int status, const struct control_answer 
 	w->r->recorded = answer->recorded;
 	if (w->write)
 		w->write(answer, &json);
+	else if (answer->warnings.n)
+		warnings_header_add(w->r, &answer->warnings);
 	if (json.len || json.failed)
 		api_reply_json(w->r, w->status, &json);
 	else

@@ -28,8 +28,9 @@ void site_cert_done(struct site_cert *c)
 static int site_cert_encode(const struct certs *chain, const struct pkey *k, struct site_cert *ret,
 			    struct err *e)
 {
-	struct site_cert c = {cert_ref(chain->v[0]), BUF_INIT(LIMIT_SITE_PEM),
-			      secret_buf_make(LIMIT_SITE_PEM)};
+	struct site_cert c = {.leaf = cert_ref(chain->v[0]),
+			      .chain = BUF_INIT(LIMIT_SITE_PEM),
+			      .key = secret_buf_make(LIMIT_SITE_PEM)};
 	int rc = pkey_write(k, &c.key, e);
 
 	for (size_t i = 0; rc == 0 && i < chain->n; i++)
@@ -62,16 +63,71 @@ static const char *site_chain_flaw(const struct certs *chain, size_t i)
 	return NULL;
 }
 
+/* Copies PEM text, and adds the line breaks that are missing where files were joined. */
+static struct buf site_pem_separate(const char *text, size_t n)
+{
+	static const char joint[] = "----------BEGIN ";
+	const size_t dashes = strlen("-----");
+	struct buf ret = secret_buf_make(n + n / dashes);
+	const char *end = text + n;
+
+	for (const char *at; (at = memmem(text, (size_t)(end - text), joint, strlen(joint)));
+	     text = at + dashes) {
+		buf_add(&ret, text, (size_t)(at - text) + dashes);
+		buf_addc(&ret, '\n');
+	}
+	buf_add(&ret, text, (size_t)(end - text));
+	return ret;
+}
+
+/*
+ * Moves the key's certificate to the front and each issuer behind its subject, and drops repeated
+ * certificates. A chain that is in order stays as it is. Returns whether anything changed.
+ */
+static bool site_chain_sort(struct certs *chain, const struct pkey *k)
+{
+	bool changed = false;
+
+	for (size_t i = 0; i < chain->n; i++) {
+		size_t next = i;
+		struct cert *c;
+
+		while (next < chain->n &&
+		       (i ? X509_verify(chain->v[i - 1]->x, X509_get0_pubkey(chain->v[next]->x))
+			  : X509_check_private_key(chain->v[next]->x, k->evp)) != 1)
+			next++;
+		if (next == chain->n)
+			break;
+		changed |= next != i;
+		c = chain->v[next];
+		chain->v[next] = chain->v[i];
+		chain->v[i] = c;
+		for (size_t other = chain->n - 1; other > i; other--)
+			if (X509_cmp(c->x, chain->v[other]->x) == 0) {
+				cert_unref(chain->v[other]);
+				chain->v[other] = chain->v[--chain->n];
+				changed = true;
+			}
+	}
+	ERR_clear_error();
+	return changed;
+}
+
 int site_cert_read(const void *chain, size_t chain_len, const void *key, size_t key_len,
 		   struct site_cert *ret, struct err *e)
 {
+	CLEANUP(secret_buf_done) struct buf chain_pem = site_pem_separate(chain, chain_len);
+	CLEANUP(secret_buf_done) struct buf key_pem = site_pem_separate(key, key_len);
 	auto_certs all = {0};
 	auto_pkey *k = NULL;
+	bool repaired;
 
-	if (certs_read(chain, chain_len, &all, e) < 0 || pkey_read_ca(key, key_len, &k, e) < 0)
+	if (certs_read(chain_pem.p, chain_pem.len, &all, e) < 0 ||
+	    pkey_read_ca(key_pem.p, key_pem.len, &k, e) < 0)
 		return -EINVAL;
+	repaired = site_chain_sort(&all, k) || chain_pem.len != chain_len;
 	if (cert_match(all.v[0], k, e) < 0)
-		return err_set(e, -EINVAL, "the first certificate does not match the private key");
+		return err_set(e, -EINVAL, "no certificate matches the private key");
 	for (size_t i = 0; i < all.n; i++) {
 		const char *flaw = site_chain_flaw(&all, i);
 
@@ -79,7 +135,11 @@ int site_cert_read(const void *chain, size_t chain_len, const void *key, size_t 
 		if (flaw)
 			return err_set(e, -EINVAL, "certificate %zu of the chain %s", i + 1, flaw);
 	}
-	return site_cert_encode(&all, k, ret, e);
+	if (site_cert_encode(&all, k, ret, e) < 0)
+		return -EINVAL;
+	ret->repaired = repaired;
+	ret->lacks_issuer = all.n == 1 && !(X509_get_extension_flags(all.v[0]->x) & EXFLAG_SI);
+	return 0;
 }
 
 int site_cert_timely(const struct site_cert *c, int64_t now_ns, struct err *e)

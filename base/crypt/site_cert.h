@@ -13,13 +13,15 @@
 struct site_cert {
 	struct cert *leaf;
 	struct buf chain;
-	struct buf key; /* in locked memory */
+	struct buf key;    /* in locked memory */
+	bool repaired;     /* site_cert_read() had to sort the chain or add line breaks */
+	bool lacks_issuer; /* it read only a leaf, which is not self-signed */
 };
 void site_cert_done(struct site_cert *c);
 #define auto_site_cert CLEANUP(site_cert_done) struct site_cert
 
 /*
- * Parses a chain, leaf first, and its RSA or ECDSA key, which may be in the same text. It checks
+ * Parses a chain in any order, and its RSA or ECDSA key, which may be in the same text. It checks
  * that a TLS server can use them, but not their names, validity periods or root. Returns 0 or
  * -EINVAL.
  */

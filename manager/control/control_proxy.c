@@ -182,22 +182,35 @@ static int ui_host_prepare(const struct store *view, struct proxy_settings *p, s
 	return 0;
 }
 
-int control_certificate_check(const struct control *c, const struct secret_spec *s, struct err *e)
+int control_certificate_check(struct control *c, const struct secret_spec *s, struct err *e)
 {
 	auto_site_cert cert = {0};
+	auto_free char *issuer = NULL;
 
-	if (site_cert_read(s->data.p, s->data.n, s->data.p, s->data.n, &cert, e) == 0 &&
-	    site_cert_timely(&cert, c->now_ns, e) == 0)
+	if (site_cert_read(s->data.p, s->data.n, s->data.p, s->data.n, &cert, e) < 0 ||
+	    site_cert_timely(&cert, c->now_ns, e) < 0) {
+		e->code = -EINVAL;
+		return err_wrap(e,
+				"secret %s must hold a valid certificate, its chain and its key in "
+				"PEM format",
+				s->name);
+	}
+	issuer = site_cert_issuer(&cert);
+	if (cert.lacks_issuer)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"the chain in secret %s lacks the certificate of its issuer \"%s\", so "
+			"clients reject it unless that is a root that they trust; use the CA's "
+			"full "
+			"chain, such as fullchain.pem",
+			s->name, issuer);
+	if (!cert.repaired)
 		return 0;
-	e->code = -EINVAL;
-	return err_wrap(
-		e, "secret %s must hold a valid certificate, its chain and its key in PEM format",
-		s->name);
+	return control_feature_need(c, FEATURE_SORTED_CHAINS,
+				    "a certificate chain that is unsorted or lacks line breaks", e);
 }
 
 /* Checks only new entries, so that one that has expired blocks no other change. */
-static int own_certificates_check(const struct control *c, const struct proxy_settings *p,
-				  struct err *e)
+static int own_certificates_check(struct control *c, const struct proxy_settings *p, struct err *e)
 {
 	const struct swarm_proxy *old = store_proxy(c->view);
 
@@ -214,7 +227,7 @@ static int own_certificates_check(const struct control *c, const struct proxy_se
 				       name);
 		if (!(old && strs_has(&old->spec.certificates, name)) &&
 		    control_certificate_check(c, &s->spec, e) < 0)
-			return -EINVAL;
+			return e->code;
 	}
 	return 0;
 }

@@ -17,5 +17,8 @@ int control_routed_spec_check(struct control *c, struct service_spec *spec, cons
 /* Refuses new content for the secret `name` that a route which uses it could not read. */
 int control_route_rotation_check(const struct control *c, const char *name,
 				 const struct bytes *data, struct err *e);
-/* Returns -EINVAL unless the proxy can serve the secret as a certificate now. */
-int control_certificate_check(const struct control *c, const struct secret_spec *s, struct err *e);
+/*
+ * Fails unless the proxy can serve the secret as a certificate now, and warns if its chain is
+ * incomplete.
+ */
+int control_certificate_check(struct control *c, const struct secret_spec *s, struct err *e);

@@ -35,4 +35,5 @@
 #define FEATURE_TOKEN_UPDATES 7u  /* updates of tokens, their last use, and stack patterns */
 #define FEATURE_QUOTAS 7u         /* objects of KIND_QUOTA, and task.quota */
 #define FEATURE_SAFE_UPDATES 8u   /* last good versions, drain orders and job limits */
+#define FEATURE_SORTED_CHAINS 8u  /* certificates of the proxy that managers must repair */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -10,11 +10,11 @@ import threading
 
 import pytest
 from acmelib import Pebble, unbase64
-from calib import P256, Root, openssl
+from calib import CA_EXTENSIONS, P256, Root, openssl
 from memlib import places
-from proxylib import connect, enable, fetch, wait_served, web_service
+from proxylib import NO_CA, connect, enable, fetch, wait_served, web_service
 from swarmimages import shoal
-from swarmlib import Refused
+from swarmlib import BIN, Refused
 from trafficlib import HUB, node_address
 from waiting import assert_stays, wait_for
 
@@ -273,7 +273,7 @@ def test_own_wildcard_certificate_is_validated_and_rotated(make_cluster):
     rsa, ec = openssl("genrsa", "-traditional", 2048), openssl("genpkey", *P256)
     for name, data in (("site", bundle(old, rsa)), ("bad", bundle(old, rsa, ec))):
         swarm.ask("m1", "POST", "/secrets/create", {"Name": name, "Labels": {"shoal.rotate": "true"}, "Data": data})
-    with pytest.raises(AssertionError, match="secret bad .* does not match"):
+    with pytest.raises(AssertionError, match="secret bad .* no certificate matches the private key"):
         enable(swarm, "--certificate", "bad")
     enable(swarm, "--certificate", "site")
     web_service(swarm, "www", f"{NAME},*.example.com,a.b.example.com", 0)
@@ -289,3 +289,32 @@ def test_own_wildcard_certificate_is_validated_and_rotated(make_cluster):
     enable(swarm, "--certificate", "")
     wait_status(swarm, Source="secret", Wanted="acme", Failure="ca-failed")
     assert presented(swarm, new.cert) == serial
+
+
+def test_own_chain_is_sorted_and_an_incomplete_one_gets_a_warning(make_cluster):
+    swarm = make_cluster(1, 0)
+    root, middle, other = Root(swarm.base), Root(swarm.base, "/CN=Middle"), Root(swarm.base, "/CN=Other")
+    csr = openssl("req", "-new", "-key", middle.key_file, "-subj", "/CN=Middle")
+    intermediate, key = root.sign(csr, None, *CA_EXTENSIONS), openssl("genpkey", *P256)
+    web_service(swarm, "www", NAME, 0)
+
+    def leaf():
+        request = openssl("req", "-new", "-key", "/dev/stdin", "-subj", "/CN=site", stdin=key)
+        return middle.sign(request, None, f"subjectAltName=DNS:{NAME}")
+
+    def use(name, text):
+        swarm.ask("m1", "POST", "/secrets/create", {"Name": name, "Data": base64.b64encode(text.encode()).decode()})
+        return swarm.tool("in", "m1", str(BIN / "shoal"), "proxy", "enable", "--acme-directory", NO_CA,
+                          "--certificate", name).stderr
+
+    for name, layout in {"reversed": "{key}{root}{ca}{leaf}", "repeated": "{leaf}{leaf}{ca}{key}",
+                         "joined": "{leaf}{ca}{key}", "joined-key-first": "{key}{ca}{leaf}"}.items():
+        parts = {"key": key, "root": root.cert, "ca": intermediate, "leaf": leaf()}
+        serial = openssl("x509", "-noout", "-serial", stdin=parts["leaf"]).strip().partition("=")[2]
+        if "joined" in name:
+            parts = {part: text.strip() for part, text in parts.items()}
+        assert use(name, layout.format(**parts)) == ""
+        wait_for(f"the certificate of {name}", lambda: presented(swarm, root.cert) == serial)
+    assert 'warning: the chain in secret alone lacks the certificate of its issuer "Middle"' in use("alone", leaf() + key)
+    with pytest.raises(AssertionError, match="is not signed by the one that follows it"):
+        use("foreign", leaf() + other.cert + key)
