@@ -366,6 +366,7 @@ static void set_defaults(const struct engine *engine, struct container *c)
 		h->memory_swap = h->memory * 2; /* as much swap as memory */
 	if (!h->shm_size)
 		h->shm_size = 64 << 20;
+	labels_normalize(&c->config.labels);
 	if (!h->ipc_mode || !*h->ipc_mode)
 		str_set(&h->ipc_mode, "private");
 	if (!h->cgroupns_mode || !*h->cgroupns_mode)

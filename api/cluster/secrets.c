@@ -12,6 +12,7 @@
 #include "api/query.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/value/labels.h"
 
 /* A spec whose JSON includes the data, which secret_spec_table omits. */
 struct secret_body {
@@ -78,6 +79,7 @@ static int body_read(struct api_req *r, struct secret_body *ret)
 {
 	int rc = api_req_read(r, &secret_body_table, ret, &r->err);
 
+	labels_normalize(&ret->spec.labels);
 	spec_zeros_drop_driver(&ret->spec.driver);
 	spec_zeros_drop_driver(&ret->spec.templating);
 	return rc;

@@ -17,6 +17,7 @@
 #include "base/text/nickname.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/value/labels.h"
 #include "model/value/one_off.h"
 
 /* A service in a response. Its members are borrowed from the store. */
@@ -155,6 +156,9 @@ void api_service_defaults(struct service_spec *ret)
 	struct service_mode *m = &ret->mode;
 
 	spec_zeros_drop_service(ret);
+	labels_normalize(&ret->labels);
+	if (ret->task.container)
+		labels_normalize(&ret->task.container->labels);
 	if (!m->replicated && !m->global && !m->replicated_job && !m->global_job)
 		m->replicated = xcalloc(1, sizeof *m->replicated);
 	if (m->replicated)

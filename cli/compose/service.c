@@ -380,6 +380,8 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	if (!spec->mode.global && !spec->mode.replicated && !spec->mode.replicated_job &&
 	    !spec->mode.global_job)
 		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
+	labels_normalize(&spec->labels);
+	labels_normalize(&m.c->labels);
 	stack_service_local(p, &m);
 	restart_fill(p, &m);
 	service_labels_fill(p, &m);

@@ -10,6 +10,7 @@
 #include "base/limits/ids.h"
 #include "base/mem.h"
 #include "cli/compose/stack_impl.h"
+#include "model/value/labels.h"
 
 /* Returns true if docker would accept the stack name. */
 static bool stack_name_valid(const char *name)
@@ -254,6 +255,7 @@ static void stack_volumes_check(struct compose_project *p, struct stack *s)
 static STACK_KEY(blob_labels)
 {
 	compose_strmap(p, n, &((struct compose_blob *)data)->labels);
+	labels_normalize(&((struct compose_blob *)data)->labels);
 }
 
 static STACK_KEY(blob_template)

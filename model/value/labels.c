@@ -241,6 +241,19 @@ static bool has_prefix(const char *name)
 	return strncmp(name, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0;
 }
 
+void labels_normalize(struct strmap *labels)
+{
+	LIST_EACH (entry, labels) {
+		const struct label *l = has_prefix(entry->key) ? label_find(entry->key) : NULL;
+		bool value;
+
+		/* Every boolean label is off by default. Single characters may be other values. */
+		if (l && strcmp(str_or_empty(l->by_default), "false") == 0 &&
+		    strlen(entry->value) > 1 && bool_parse(entry->value, &value) == 0)
+			str_set(&entry->value, value ? "true" : "false");
+	}
+}
+
 int labels_check(const struct strmap *labels, enum label_scope scope, enum label_mode mode,
 		 struct err *e)
 {

@@ -106,6 +106,9 @@ int label_read(const struct strmap *labels, const char *name, int64_t *ret, stru
  */
 int64_t label_number(const struct strmap *labels, const char *name);
 
+/* Converts YAML's and Python's "True", "TRUE", "False" and "FALSE" in boolean labels to lower case.
+ */
+void labels_normalize(struct strmap *labels);
 /*
  * Validates labels against the rows of a scope, without calling their LABEL_CHECK functions. `mode`
  * is the service's, or LABEL_MODE_ANY if it has none of the others. Returns 0 or -EINVAL.

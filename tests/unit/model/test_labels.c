@@ -168,6 +168,27 @@ static void the_number_of_warnings_is_limited(void **state)
 	strs_done(&warnings);
 }
 
+static void only_boolean_labels_are_put_in_lower_case(void **state)
+{
+	static const char *const cases[][3] = {
+		{STICKY_LABEL, "True", "true"},     {ROTATE_LABEL, "FALSE", "false"},
+		{PROXY_LABEL, "TRUE", "true"},      {PROXY_LABEL, "1", "1"},
+		{STICKY_LABEL, "Prefer", "Prefer"}, {HTTP_HOST_LABEL, "True", "True"},
+		{"traefik.enable", "True", "True"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		auto_labels labels = {0};
+
+		strmap_set(&labels, cases[i][0], cases[i][1]);
+		labels_normalize(&labels);
+		assert_string_equal(strmap_get(&labels, cases[i][0]), cases[i][2]);
+	}
+	for (const struct label *l = label_table; l->name; l++)
+		if (l->choices[0] && strcmp(l->choices[0], "true") == 0)
+			assert_string_equal(l->by_default, "false");
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -178,6 +199,7 @@ int main(void)
 		TEST(unknown_labels_are_refused_only_below_reserved_prefixes),
 		TEST(a_misspelt_label_gets_a_warning_with_the_nearest_name),
 		TEST(the_number_of_warnings_is_limited),
+		TEST(only_boolean_labels_are_put_in_lower_case),
 	};
 
 	return RUN_TESTS(tests);
