@@ -143,7 +143,7 @@ static void connection_event(struct pump *p, struct connection *c, int side, uin
  * sends a reset, even if this process is killed, so that no peer mistakes truncated data for a
  * complete stream.
  */
-static void pump_socket_tune(int fd)
+void pump_socket_tune(int fd)
 {
 	const int on = 1, idle = PUMP_IDLE_S;
 	const struct linger reset = {.l_onoff = 1};
@@ -189,7 +189,7 @@ static void pump_accept(struct pump *p)
 		return;
 	}
 	c = p->free ? p->free : &p->v[p->touched++];
-	p->free = c->next_free;
+	p->free = p->free ? c->next_free : NULL;
 	p->open++;
 	*c = (struct connection){.fd = {fd, -1}};
 	if (!connection_dial(p, c, &from))
@@ -240,7 +240,8 @@ int pump_new(const struct pump_config *config, struct pump **ret)
 		return -errno;
 	pump_socket_tune(config->listener); /* accepted sockets inherit these options */
 	made.poll = TAKE_FD(poll);
-	made.v = xcalloc(config->max_connections, sizeof *made.v);
+	/* The slots are not cleared, so that unused ones take no physical memory. */
+	made.v = xreallocarray(NULL, config->max_connections, sizeof *made.v);
 	*ret = xmemdup(&made, sizeof made);
 	return 0;
 }

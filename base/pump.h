@@ -35,6 +35,8 @@ struct pump_config {
 	void *arg;
 };
 
+/* Sets the options that connections inherit. A listener that is older than its pump needs this. */
+void pump_socket_tune(int fd);
 /* Returns 0 or -errno. */
 int pump_new(const struct pump_config *config, struct pump **ret);
 /* Resets the remaining connections and frees the pump. */

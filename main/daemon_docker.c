@@ -98,7 +98,6 @@ const struct docker_setting daemon_docker_settings[] = {
 	 REFUSE},
 	{"swarm-raft-election-tick", {"0"}, "write election-ms instead", WARN},
 	{"swarm-raft-heartbeat-tick", {"0"}, "write heartbeat-ms instead", WARN},
-	{"userland-proxy", {""}, "only ports that need a relay use one", REFUSE},
 	{"userland-proxy-path", {NULL}, "the relay is built in", WARN},
 	{0},
 };

@@ -157,6 +157,9 @@
 	  .help = "IPv6 default gateway of containers on the default bridge") \
 	X(OPT_BOOL, network.ip6tables, "ip6tables", "ip6tables", .arg = "true|false", \
 	  .by_default = "true", .help = "Filter and masquerade the IPv6 traffic of bridge networks") \
+	X(OPT_BOOL, network.userland_proxy, "userland-proxy", "userland-proxy", .arg = "true|false", \
+	  .by_default = "true", \
+	  .help = "Relay IPv6 clients to ports that name no address and lead only to IPv4") \
 	X(BOOL, network.forward_no_drop, "ip-forward-no-drop", "ip-forward-no-drop", \
 	  .help = "After enabling IP forwarding, do not drop traffic between the host's other interfaces") \
 	X(BOOL, network.ipv6, "ipv6", "ipv6", .help = "Enable IPv6 on the default bridge") \

@@ -358,6 +358,8 @@ int networks_open(struct engine *engine,
 	nets->outdated = outdated;
 	nets->open6 =
 		network_config_of(engine)->ip6tables && !*network_config_of(engine)->ip6tables;
+	nets->no_implicit_relays = network_config_of(engine)->userland_proxy &&
+				   !*network_config_of(engine)->userland_proxy;
 	nets->loop = config->loop;
 	nets->rules.watch = NET_WATCH_INIT;
 	nets->db_path = xasprintf("%s/networks.db", config->data_root);

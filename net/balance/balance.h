@@ -36,7 +36,8 @@ struct net_backends {
 struct net_service_port {
 	enum net_port_protocol protocol;
 	uint16_t published, target;
-	bool closed; /* another process uses the port here; other nodes still reach our tasks */
+	bool closed;    /* another process uses the port here; other nodes still reach our tasks */
+	bool loopback6; /* the agent relays ::1 to 127.0.0.1, because the service has no IPv6 */
 };
 
 /* A task whose target port differs from the service's, as during an update. */

@@ -35,6 +35,8 @@ struct net_port {
 };
 
 #define NET_PORT_ANY6 ((struct net_ip){.family = AF_INET6})
+#define NET_PORT_LOOPBACK6 ((struct net_ip){.family = AF_INET6, .b[15] = 1})
+#define NET_PORT_LOOPBACK4 ((struct net_ip){.family = AF_INET, .b = {127, 0, 0, 1}})
 
 /* Returns whether the port is published on all host addresses of its family. */
 static inline bool net_port_is_everywhere(const struct net_port *p)

@@ -7,9 +7,11 @@
 #include "net/bridge/relay6to4.h"
 
 #include <fcntl.h>
+#include <net/if.h>
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/timerfd.h>
 #include <uthash.h>
@@ -54,7 +56,7 @@ struct net_relay6to4 {
 	uint16_t to_port;
 	net_relay6to4_find *find;
 	void *arg;
-	struct pump *pump;            /* TCP only */
+	struct pump *pump;            /* TCP only; NULL until the first client */
 	size_t counted;               /* this relay's part of all->connections */
 	uint64_t moved_ms;            /* when the pump last made progress */
 	struct relay6to4_flow *flows; /* UDP only; hashed by `ends` */
@@ -101,6 +103,14 @@ static int relay6to4_dial(const struct net_relay6to4_target *to, uint16_t port, 
 	return TAKE_FD(fd);
 }
 
+static bool relay6to4_find(const struct net_relay6to4 *x, int arrival,
+			   struct net_relay6to4_target *ret)
+{
+	struct ifreq link = {.ifr_ifindex = arrival};
+
+	return ioctl(x->fd, SIOCGIFNAME, &link) == 0 && x->find(x->arg, link.ifr_name, ret);
+}
+
 /* ---- TCP ---- */
 
 static void relay6to4_count(struct net_relay6to4 *x, size_t connections)
@@ -114,9 +124,13 @@ static int relay6to4_stream_dial(void *arg, int client, const struct sockaddr_st
 {
 	struct net_relay6to4 *x = arg;
 	struct net_relay6to4_target to;
+	int arrival = 0;
 
+	/* For a TCP socket, Linux keeps the interface of the handshake in this option. */
+	(void)getsockopt(client, IPPROTO_IPV6, IPV6_MULTICAST_IF, &arrival,
+			 &(socklen_t){sizeof arrival});
 	relay6to4_count(x, pump_connections(x->pump));
-	if (x->all->connections > x->all->most || !x->find(x->arg, &to))
+	if (x->all->connections > x->all->most || !relay6to4_find(x, arrival, &to))
 		return -1;
 	return relay6to4_dial(&to, x->to_port, SOCK_STREAM);
 }
@@ -130,8 +144,10 @@ static void relay6to4_stream_ready(struct relay6to4_source *s)
 	relay6to4_count(x, pump_connections(x->pump));
 }
 
-static int relay6to4_stream_begin(struct net_relay6to4 *x)
+/* Creates the pump for the first client, because most ports never get one over IPv6. */
+static void relay6to4_listener_ready(struct relay6to4_source *s)
 {
+	struct net_relay6to4 *x = container_of(s, struct net_relay6to4, source);
 	/* Allow one extra, so that a client over the limit is refused instead of left waiting. */
 	const struct pump_config config = {.listener = x->fd,
 					   .end = -1,
@@ -139,18 +155,28 @@ static int relay6to4_stream_begin(struct net_relay6to4 *x)
 					   .pieces = 1,
 					   .dial = relay6to4_stream_dial,
 					   .arg = x};
-	int rc;
 
+	if (pump_new(&config, &x->pump) < 0 ||
+	    relay6to4_watch(x->all, EPOLL_CTL_ADD, pump_fd(x->pump), s) < 0) {
+		pump_free(TAKE_PTR(x->pump)); /* the next client tries again */
+		return;
+	}
+	(void)relay6to4_watch(x->all, EPOLL_CTL_DEL, x->fd, NULL);
+	s->ready = relay6to4_stream_ready;
+}
+
+static int relay6to4_stream_begin(struct net_relay6to4 *x)
+{
+	struct epoll_event event = {EPOLLIN | EPOLLET, {.ptr = &x->source}};
+
+	x->source.ready = relay6to4_listener_ready;
+	pump_socket_tune(x->fd);
 	/* Connections inherit SO_REUSEADDR, so their TIME_WAIT does not block the next bind. */
 	if (setsockopt(x->fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) < 0 ||
-	    listen(x->fd, SOMAXCONN) < 0)
+	    listen(x->fd, SOMAXCONN) < 0 ||
+	    epoll_ctl(x->all->poll, EPOLL_CTL_ADD, x->fd, &event) < 0)
 		return -errno;
-	rc = pump_new(&config, &x->pump);
-	if (rc < 0)
-		return rc;
-	x->source.ready = relay6to4_stream_ready;
-	return relay6to4_watch(x->all, EPOLL_CTL_ADD, pump_fd(x->pump), &x->source) < 0 ? -errno
-											: 0;
+	return 0;
 }
 
 static void relay6to4_stream_free(struct net_relay6to4 *x)
@@ -268,7 +294,8 @@ static void relay6to4_datagram_ready(struct relay6to4_source *s)
 	if (n < 0 || m.header.msg_controllen < CMSG_LEN(sizeof to))
 		return;
 	memcpy(&to, CMSG_DATA((struct cmsghdr *)m.control), sizeof to);
-	if (IN6_IS_ADDR_MULTICAST(&to.ipi6_addr) || !x->find(x->arg, &target))
+	if (IN6_IS_ADDR_MULTICAST(&to.ipi6_addr) ||
+	    !relay6to4_find(x, (int)to.ipi6_ifindex, &target))
 		return;
 	ends.original_dst = to.ipi6_addr;
 	HASH_FIND(hh, x->flows, &ends, sizeof ends, f);
@@ -308,7 +335,6 @@ int net_relay6to4_begin(struct net_relay6to4_set *all, int fd, const struct net_
 		rc = port->protocol == NET_PORT_TCP ? relay6to4_stream_begin(x)
 						    : relay6to4_datagram_begin(x);
 	if (rc < 0) {
-		pump_free(x->pump);
 		free(x);
 		return err_code(e, rc, "cannot relay port %u/%s from IPv6 to IPv4", port->host_port,
 				net_port_protocol_name(port->protocol));

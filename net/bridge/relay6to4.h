@@ -17,8 +17,11 @@ struct net_relay6to4_target {
 	char device[NET_IFNAME_MAX]; /* outgoing sockets are bound to this device */
 };
 
-/* Looks up the target for each connection and datagram. Returns false if it has no address now. */
-typedef bool net_relay6to4_find(void *arg, struct net_relay6to4_target *ret);
+/*
+ * Looks up the target for each connection and datagram. `arrival` names the interface that it came
+ * from. Returns false to refuse the client, or if the target has no address now.
+ */
+typedef bool net_relay6to4_find(void *arg, const char *arrival, struct net_relay6to4_target *ret);
 
 int net_relay6to4_set_new(struct net_relay6to4_set **ret, struct err *e);
 /* Frees the set and closes any connections that are still draining. End all relays first. */

@@ -5,6 +5,7 @@ import contextlib
 import os
 import resource
 import signal
+import socket
 import threading
 from pathlib import Path
 
@@ -58,6 +59,8 @@ def test_every_node_answers_and_the_client_is_seen(swarm, networks):
         for kind, size in [(TCP, 500000), (UDP, 1000)] * 3:
             assert ask(*outside(swarm, node), kind, size=size)[1:] == (HUB, 80, size)
         assert ask(*outside(swarm, node, PORT + 1)).port == 81
+        for kind in TCP, UDP:
+            assert ask(host(swarm, node), "::1", PORT, kind)[1:3] == (node_address(node), 80)
     # Each side learns the tunnel's MTU from its first datagram.
     # timing: one attempt of a poll
     wait_for("a datagram in fragments", lambda: ask(*outside(swarm, "m1"), UDP, size=9000, seconds=0.3).size == 9000)
@@ -455,3 +458,45 @@ def test_a_node_without_bridges_is_no_router_after_a_restart(make_cluster):
         swarm.tool("stop", "m1")
         swarm.tool("start", "m1")
         swarm.leader()
+
+
+@pytest.mark.slow
+def test_the_ipv6_loopback_follows_the_service(swarm):
+    here = host(swarm, "m1"), "::1"
+    tasks = web(swarm)
+    wait_reached(tasks, *here, PORT)
+    assert "FAILED" not in swarm.inside("m1", str(BIN / "shoal"), "network", "trace", f"[::1]:{PORT}/tcp")
+    with dial(*here, PORT) as kept:
+        talk(kept)
+        change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT) + published(PORT + 1)})
+        wait_reached(tasks, *here, PORT + 1)
+        talk(kept)
+    change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT)})
+    wait_for("the removed port to close", lambda: is_refused(*here, PORT + 1))
+    for on, is_open in ("127.0.0.1", False), ("127.0.0.1,::1", True), (f"{node_address('m1')},::1", False), ("", True):
+        change(swarm, "/services/web", Labels={"shoal.publish.on": on} if on else {})
+        wait_for(f"::1 to follow {on}", lambda: is_refused(*here, PORT) != is_open)
+    swarm.kill_now("m1")
+    swarm.tool("start", "m1")
+    wait_reached(tasks, *here, PORT)
+    wait_for("the removal", lambda: not swarm.ask("m1", "DELETE", "/services/web"), passing=Refused)
+    wait_for("the port to be free", lambda: f":{PORT} " not in run(host(swarm, "m1"), "ss", "-Hlntu"))
+
+
+@pytest.mark.slow
+def test_the_ipv6_loopback_takes_no_port_from_others(swarm):
+    here = host(swarm, "m1"), "::1"
+    with socket_in(here[0], TCP, socket.AF_INET6) as six, socket_in(here[0]) as four:
+        six.bind(("::1", PORT + 1))
+        four.bind(("127.0.0.1", PORT + 2))
+        four.listen()
+        tasks = web(swarm, ports=published(PORT + 1) + published(PORT + 2))
+        wait_reached(tasks, *here, PORT)
+        wait_reached(tasks, *outside(swarm, "m1", PORT + 1))
+        assert is_refused(*here, PORT + 1) and is_refused(*here, PORT + 2)
+    container = swarm.inside("m1", str(BIN / "shoal"), "run", "-d", "-p", f"[::]:{PORT}:80", IMAGE, "sleep", "600")
+    swarm.ask("m1", "DELETE", f"/containers/{container.split()[-1]}?force=1")
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "both", "Driver": "overlay", "EnableIPv6": True})
+    swarm.inside("m1", str(BIN / "shoal"), "service", "update", "--update-monitor=1ms", "--network-add=both", "web")
+    # timing: one attempt of a poll
+    wait_for("the kernel to forward ::1", lambda: ":" in ask(*here, PORT, UDP, seconds=1).client)

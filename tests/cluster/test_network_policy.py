@@ -17,8 +17,8 @@ from calib import docker_ok
 from proxylib import enable, wait_served, web_service
 from swarmlib import BIN, IMAGE, Refused
 from tokenlib import LISTEN, Client, token
-from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, inside, node_address, published, run,
-                        socket_in, talk, task_address, vip, wait_reached)
+from trafficlib import (HUB, TCP, UDP, answering, ask, change, dial, host, inside, is_refused, node_address, published,
+                        run, socket_in, talk, task_address, vip, wait_reached)
 from waiting import NotYet, wait_for
 
 pytestmark = [pytest.mark.usefixtures("mended"), pytest.mark.timers("reconcile=1s")]
@@ -549,3 +549,36 @@ def test_what_cannot_be_enforced_is_refused(swarm):
             (["net"], {TO: "example.com"}, {}, "host names are not supported")):
         with pytest.raises(Refused, match=message):
             answering(swarm, "db", 0, networks, labels=labels, **container)
+
+
+@slow
+def test_the_ipv6_relays_admit_no_client_past_a_policy(swarm):
+    """Relayed clients have the gateway's address, which the rule for IPv4 clients includes."""
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "four", "Driver": "overlay"})
+    hub, node, address = host(swarm, "hub"), host(swarm, "w1"), "2001:db8:7::1"
+    run(hub, "ip", "link", "add", "six", "up", "type", "veth", "peer", "name", "six", "netns", str(node))
+    for network, own in (hub, "2001:db8:7::2"), (node, address):
+        run(network, "sh", "-ec", f"ip link set six up; ip address add {own}/64 dev six nodad")
+
+    def start(name, port, labels):
+        ports = [{**each, "PublishMode": "host"} for each in published(port)] + published(port + 1)
+        one(swarm, name, "w1", labels, "four", ports)
+
+    def is_reset():
+        with contextlib.suppress(ConnectionError):
+            return not ask(hub, address, 8080)
+        return True
+
+    start("later", 8080, {})
+    for kind in TCP, UDP:
+        wait_open(hub, address, 8080, kind)
+    relabel(swarm, "later", {FROM: "0.0.0.0/0"})
+    wait_for("remote clients to be reset", is_reset)
+    assert not reaches(hub, address, 8080, UDP)
+    start("first", 8090, {FROM: "0.0.0.0/0"})
+    for port in 8080, 8081, 8090, 8091:
+        wait_open(node, "::1", port)
+    assert all(is_refused(hub, address, port) for port in (8081, 8090, 8091))
+    relabel(swarm, "first", {FROM: HUB})
+    for port in 8090, 8091:
+        wait_closed(node, "::1", port, UDP)

@@ -315,6 +315,7 @@ def test_own_chain_is_sorted_and_an_incomplete_one_gets_a_warning(make_cluster):
             parts = {part: text.strip() for part, text in parts.items()}
         assert use(name, layout.format(**parts)) == ""
         wait_for(f"the certificate of {name}", lambda: presented(swarm, root.cert) == serial)
-    assert 'warning: the chain in secret alone lacks the certificate of its issuer "Middle"' in use("alone", leaf() + key)
+    warning = use("alone", leaf() + key)
+    assert 'warning: the chain in secret alone lacks the certificate of its issuer "Middle"' in warning
     with pytest.raises(AssertionError, match="is not signed by the one that follows it"):
         use("foreign", leaf() + other.cert + key)

@@ -58,7 +58,8 @@ def test_a_port_is_published_as_the_network_says_that_it_moves_to(site, first):
         before, now = now, site.network("-o", f"com.docker.network.bridge.host_binding_ipv4={address}")
         site.daemon.docker("network", "connect", now, box.name)
         site.daemon.docker("network", "disconnect", before, box.name)
-        assert site.found(box.name).ports == {"80/tcp": [(address, "8080")]}
+        relayed = [("::", "8080")] * (address == "0.0.0.0")
+        assert site.found(box.name).ports == {"80/tcp": [(address, "8080"), *relayed]}
         assert site.host.seen_as("127.0.0.1", 8080)
         assert bool(site.far.seen_as(HOST[4], 8080)) == (address == "0.0.0.0")
 

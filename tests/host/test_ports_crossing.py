@@ -84,7 +84,8 @@ def fixture_crowd(ends):
 
 
 def test_only_the_addresses_that_were_named_answer(site):
-    box = site.box("bridge", "-p", "[::]:8080:80", "-p", "8080:80", "-p", "[::1]:8081:80", "-p", "8082:80")
+    box = site.box("bridge", "-p", "[::]:8080:80", "-p", "8080:80", "-p", "[::1]:8081:80", "-p",
+                   "0.0.0.0:8082:80")
     assert sorted(box.ports["80/tcp"]) == [("0.0.0.0", "8080"), ("0.0.0.0", "8082"), ("::", "8080"), ("::1", "8081")]
     assert site.far.seen_as(HOST[4], 8080) == FAR[4]
     assert site.far.seen_as(HOST[6], 8080) == site.host.seen_as("::1", 8081) == box.endpoint["Gateway"]
@@ -155,15 +156,16 @@ def test_a_client_of_udp_follows_it_too(ends):
     assert ends.echo(client)[0] == ends.site.found(ends.box.name).endpoint["Gateway"]
 
 
-def test_a_port_that_did_not_ask_is_not_relayed_when_ipv6_is_lost(site):
+def test_ports_are_relayed_when_ipv6_is_lost(site):
     both = site.network("--ipv6")
-    box = site.box(both, "-p", "8080:80", "-p", "[::]:8081:81")
+    box = site.box(both, "-p", "8080:80", "-p", "[::]:8081:81", "-p", "0.0.0.0:8082:81")
     site.daemon.docker("network", "connect", "bridge", box.name)
     site.daemon.docker("network", "disconnect", both, box.name)
-    kill(site.daemon)
-    site.daemon.start()
-    assert site.far.seen_as(HOST[6], 8081) and site.far.seen_as(HOST[4], 8080)
-    assert site.far.seen_as(HOST[6], 8080) is None
+    for _ in "before a restart", "after it":
+        assert site.far.seen_as(HOST[6], 8081) and site.far.seen_as(HOST[4], 8080) and site.far.seen_as(HOST[6], 8080)
+        assert site.far.seen_as(HOST[6], 8082) is None
+        kill(site.daemon)
+        site.daemon.start()
 
 
 def test_nothing_is_left_after_the_container(ends):

@@ -317,9 +317,9 @@ def test_a_container_publishes_too(node):
     box = node.docker("run", "-d", "--rm", "-p", "8090:80", "-p", "127.0.0.1::81/udp", IMAGE, *SERVE)
     wait_for("an answer", lambda: get(node, 8090) == box[:12])
     shown = json.loads(node.docker("inspect", "-f", "{{json .NetworkSettings.Ports}}", box))
-    assert shown["80/tcp"] == [{"HostIp": "0.0.0.0", "HostPort": "8090"}]
+    assert shown["80/tcp"] == [{"HostIp": "0.0.0.0", "HostPort": "8090"}, {"HostIp": "::", "HostPort": "8090"}]
     assert shown["81/udp"][0]["HostIp"] == "127.0.0.1" and int(shown["81/udp"][0]["HostPort"])
-    assert node.docker("port", box, "80") == "0.0.0.0:8090"
+    assert node.docker("port", box, "80").split() in (["0.0.0.0:8090", "[::]:8090"], ["0.0.0.0:8090", ":::8090"])
     taken = node.run("run", "--rm", "-p", "8090:80", IMAGE, "true")
     assert taken.returncode == 125 and "port is already allocated" in taken.stderr
     peer = node.docker("run", "--rm", IMAGE, "sh", "-c",
@@ -396,3 +396,20 @@ def test_as_many_ports_as_there_may_be(node):
         f"{i}/tcp": [{"HostPort": ""}] for i in range(1, 32770)}}}
     refused = api._post_json(api._url("/containers/create"), body)
     assert refused.status_code == 400 and "32768" in refused.text
+
+
+def test_boolean_labels_accept_yamls_capitals(node, tmp_path):
+    stack = tmp_path / "stack.yml"
+    stack.write_text(f"""
+services:
+  web:
+    image: {IMAGE}
+    privileged: true
+    labels: [shoal.privileged=True]
+    deploy: {{replicas: 0, labels: {{shoal.balance.local: True, other: True}}}}
+""")
+    subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{node.sock}", "stack", "deploy", "-d", "-c", stack, "s"],
+                   check=True, timeout=60)
+    node.docker("service", "update", "-d", "--label-add=shoal.dns.unready=TRUE", "s_web")
+    labels = json.loads(node.docker("service", "inspect", "-f", "{{json .Spec.Labels}}", "s_web"))
+    assert [labels[name] for name in ("shoal.balance.local", "shoal.dns.unready", "other")] == ["true", "true", "True"]

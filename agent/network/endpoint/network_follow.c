@@ -143,6 +143,8 @@ static void follow_connect(void *arg, int status, const struct err *e)
 	follow_note(f, status, e);
 	if (f->rebinds)
 		follow_rebind(f);
+	else if (f->moved)
+		sandbox_ports_relay(f->sandbox);
 	if (sandbox_is_member(f->sandbox))
 		network_members_sync(f->nets, follow_ruled, f);
 	else

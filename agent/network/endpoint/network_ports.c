@@ -13,11 +13,14 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/state/endpoint_subnets.h"
 #include "agent/network/state/hostnet.h"
+#include "agent/network/state/implicit_relay.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/network.h"
 #include "base/limits/network/ports.h"
+#include "base/log.h"
 #include "base/parse.h"
+#include "model/netpolicy/netpolicy.h"
 #include "model/swarm/service.h"
 #include "net/kernel/probe.h"
 
@@ -194,19 +197,79 @@ static bool port_needs_relay6to4(const struct net_ep *ep, const struct net_port 
 	       ep->ip[0].ip.family && !ep->ip[1].ip.family;
 }
 
-static bool ports_target(void *arg, struct net_relay6to4_target *ret)
+/* Whether a network policy chooses the clients. It could not tell relayed ones from the host. */
+static bool ports_are_filtered(const struct net_sandbox *sandbox)
+{
+	struct container *c;
+
+	return engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0 ||
+	       netpolicy_text(c->policy, NETPOLICY_FROM);
+}
+
+/* Applies the restrictions that the kernel applies to the clients of a forwarded port. */
+static bool ports_admit(const struct net_sandbox *sandbox, const char *arrival)
+{
+	if (strcmp(arrival, "lo") == 0)
+		return true;
+	for (const struct engine_network_live *net = sandbox->nets->nets; net; net = net->hh.next)
+		if (net->pub.spec.internal && strcmp(net->settings.device, arrival) == 0)
+			return false;
+	return !ports_are_filtered(sandbox);
+}
+
+static bool ports_target(void *arg, const char *arrival, struct net_relay6to4_target *ret)
 {
 	const struct net_ep *ep = sandbox_ports_endpoint(arg);
 
-	if (!ep || !ep->ip[0].ip.family)
+	if (!ep || !ep->ip[0].ip.family || !ports_admit(arg, arrival))
 		return false;
 	ret->ip = ep->ip[0].ip;
 	memcpy(ret->device, ep->net->settings.device, sizeof ret->device);
 	return true;
 }
 
-void published_port_release(struct net_published *p)
+static void ports_yielded(void *arg)
 {
+	const struct net_sandbox *sandbox = arg;
+	struct container *c;
+
+	if (engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) == 0 && c->ports.n)
+		sandbox_ports_show(sandbox, c);
+}
+
+void sandbox_ports_relay(struct net_sandbox *sandbox)
+{
+	static const struct implicit_relay_class class = {ports_target, ports_yielded};
+	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
+	struct networks *nets = sandbox->nets;
+	struct err e = ERR_INIT;
+	unsigned tried = 0;
+
+	LIST_EACH (held, &sandbox->ports) {
+		struct net_port p = held->port;
+
+		if (held->implicit6)
+			p.host_ip =
+				ports_are_filtered(sandbox) ? NET_PORT_LOOPBACK6 : NET_PORT_ANY6;
+		if (!p.host_port || held->relay6to4 || !port_needs_relay6to4(ep, &p))
+			continue;
+		if (tried++ == LIMIT_IMPLICIT_RELAYS)
+			break;
+		if (held->implicit6)
+			(void)implicit_relay_open(nets, &p, &class, sandbox, &e);
+		else if (held->fd >= 0 && !nets->no_implicit_relays) /* its network had IPv6 */
+			(void)net_relay6to4_begin(nets->relay6to4_set, held->fd, &p, ports_target,
+						  sandbox, &held->relay6to4, &e);
+	}
+	if (e.code)
+		log_info("container %.12s: a port is not relayed from IPv6: %s", sandbox->id,
+			 err_text(&e));
+}
+
+void published_port_release(struct net_sandbox *sandbox, struct net_published *p)
+{
+	if (p->implicit6)
+		implicit_relay_close(sandbox->nets, &p->port, sandbox);
 	net_relay6to4_end(TAKE_PTR(p->relay6to4));
 	port_claim_free(TAKE_PTR(p->claim));
 	fd_close_at(&p->fd);
@@ -228,7 +291,7 @@ static bool is_held_already(const struct net_sandbox *sandbox, const struct net_
 }
 
 /* Reserves one port, and fills in p->host_port if it is 0. A routed network uses no host port. */
-static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_relay, struct err *e)
+static int hold_at(struct net_sandbox *sandbox, struct net_port *p, struct err *e)
 {
 	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
 	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
@@ -237,17 +300,20 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_rel
 	 */
 	const struct net_host host = {.netns_fd = -1, .tag = sandbox->nets->tag};
 	struct net_published taken = {.fd = -1};
-	int rc = routed ? 0 : net_port_hold(&host, p, &taken.fd, e);
+	int rc;
 
+	if (!routed)
+		implicit_relay_yield(sandbox->nets, p);
+	rc = routed ? 0 : net_port_hold(&host, p, &taken.fd, e);
 	if (rc == -EADDRINUSE && p->host_ip.family == AF_INET6 && is_held_already(sandbox, p))
 		return 0;
 	if (rc == -EADDRINUSE)
 		sandbox->refused = *p;
-	if (rc == 0 && !routed && may_relay && port_needs_relay6to4(ep, p))
+	if (rc == 0 && !routed && port_needs_relay6to4(ep, p))
 		rc = net_relay6to4_begin(sandbox->nets->relay6to4_set, taken.fd, p, ports_target,
 					 sandbox, &taken.relay6to4, e);
 	if (rc < 0) {
-		published_port_release(&taken);
+		published_port_release(sandbox, &taken);
 		return rc;
 	}
 	/* A new descriptor has the lowest free number, so at least that many are open. */
@@ -265,14 +331,14 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool may_rel
 /* If `both` is set, reserves the same port number on IPv4 and IPv6, or on neither. */
 static int hold_number(struct net_sandbox *sandbox, struct net_port p, bool both, struct err *e)
 {
-	int rc = hold_at(sandbox, &p, true, e);
+	int rc = hold_at(sandbox, &p, e);
 
 	if (rc < 0 || !both)
 		return rc;
 	p.host_ip = NET_PORT_ANY6;
-	rc = hold_at(sandbox, &p, true, e);
+	rc = hold_at(sandbox, &p, e);
 	if (rc < 0)
-		published_port_release(&sandbox->ports.v[--sandbox->ports.n]);
+		published_port_release(sandbox, &sandbox->ports.v[--sandbox->ports.n]);
 	return rc;
 }
 
@@ -315,12 +381,19 @@ static int hold_request(void *arg, struct port_request *w, struct err *e)
 	while ((rc = hold_number(sandbox, *p, both, e)) == -EADDRINUSE && --tries)
 		if (p->host_port)
 			p->host_port++;
+	if (rc == 0 && w->no_address && !p->host_ip.family && !both)
+		sandbox->ports.v[sandbox->ports.n - 1].implicit6 = true;
 	return rc;
 }
 
-static int names_ipv6(void *arg, struct port_request *w, struct err *e)
+/* Returns 1 if the request names the host address of the port `arg`, and allows its number. */
+static int request_names(void *arg, struct port_request *w, struct err *e)
 {
-	return w->port.host_ip.family == AF_INET6;
+	const struct net_port *p = arg;
+
+	return net_ip_equal(&w->port.host_ip, &p->host_ip) &&
+	       (!w->port.host_port ||
+		(w->port.host_port <= p->host_port && p->host_port <= w->last));
 }
 
 struct held_before {
@@ -330,19 +403,23 @@ struct held_before {
 };
 
 /*
- * Reserves a port from c->ports again. It may be bound to "::" only because an earlier network had
- * IPv6, so it is relayed only if the user asked for IPv6.
+ * Reserves a port from c->ports again. An IPv6 port that needs a relay and that the user did not
+ * ask for is the implicit relay of the IPv4 port before it.
  */
 static int hold_again(void *arg, struct port_request *w, struct err *e)
 {
 	const struct held_before *h = arg;
 	const struct net_ep *ep = sandbox_ports_endpoint(h->sandbox);
 	const struct port_bindings *given = MAP_GET(&h->c->host.port_bindings, h->key);
-	bool requested = port_needs_relay6to4(ep, &w->port) &&
-			 (ep_binding(ep).family == AF_INET6 ||
-			  (given && each_binding(h->key, given, names_ipv6, NULL, NULL) > 0));
+	struct net_published *last =
+		h->sandbox->ports.n ? &h->sandbox->ports.v[h->sandbox->ports.n - 1] : NULL;
 
-	return hold_at(h->sandbox, &w->port, requested, e);
+	if (!port_needs_relay6to4(ep, &w->port) || ep_binding(ep).family == AF_INET6 ||
+	    (given && each_binding(h->key, given, request_names, &w->port, NULL) > 0))
+		return hold_at(h->sandbox, &w->port, e);
+	if (last && !last->port.host_ip.family && last->port.host_port == w->port.host_port)
+		last->implicit6 = true;
+	return 0;
 }
 
 int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, struct err *e)
@@ -363,15 +440,15 @@ int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, s
 		sandbox->refused.host_port = 0;
 	if (rc < 0)
 		sandbox_ports_drop(sandbox);
-	else
-		sandbox->ports_held = true;
+	sandbox->ports_held = rc == 0;
+	sandbox_ports_relay(sandbox);
 	return rc;
 }
 
 void sandbox_ports_drop(struct net_sandbox *sandbox)
 {
 	LIST_EACH (p, &sandbox->ports)
-		published_port_release(p);
+		published_port_release(sandbox, p);
 	free(sandbox->ports.v);
 	sandbox->ports.v = NULL;
 	sandbox->ports.n = 0;
@@ -439,19 +516,33 @@ static void ports_forget(struct container *c)
 	c->ports.n = 0;
 }
 
+static void port_show(const struct net_port *p, struct container *c)
+{
+	struct port_binding *b;
+	char key[16], ip[NET_IP_TEXT];
+
+	(void)snprintf(key, sizeof key, "%u/%s", p->to_port, ports_protocol_name(p));
+	b = LIST_ADD(&MAP_PUT(&c->ports, key)->list);
+	b->host_ip = xstrdup(p->host_ip.family ? net_ip_format(&p->host_ip, ip) : "0.0.0.0");
+	b->host_port = p->host_port ? xasprintf("%u", p->host_port) : xstrdup("");
+}
+
+/* Returns the port of the implicit relay that belongs to `p`, or NULL. */
+static const struct net_port *port_implicit(const struct net_sandbox *sandbox,
+					    const struct net_published *p)
+{
+	return p->implicit6 ? implicit_relay_port(sandbox->nets, &p->port, sandbox) : NULL;
+}
+
 void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c)
 {
 	ports_forget(c);
 	for (size_t i = 0; sandbox && i < sandbox->ports.n; i++) {
-		const struct net_port *p = &sandbox->ports.v[i].port;
-		struct port_binding *b;
-		char key[16], ip[NET_IP_TEXT];
+		const struct net_port *implicit = port_implicit(sandbox, &sandbox->ports.v[i]);
 
-		(void)snprintf(key, sizeof key, "%u/%s", p->to_port, ports_protocol_name(p));
-		b = LIST_ADD(&MAP_PUT(&c->ports, key)->list);
-		b->host_ip =
-			xstrdup(p->host_ip.family ? net_ip_format(&p->host_ip, ip) : "0.0.0.0");
-		b->host_port = p->host_port ? xasprintf("%u", p->host_port) : xstrdup("");
+		port_show(&sandbox->ports.v[i].port, c);
+		if (implicit)
+			port_show(implicit, c);
 	}
 }
 
@@ -484,6 +575,10 @@ void sandbox_ports_list(const struct net_sandbox *sandbox, bool relayed, struct 
 		if (!p.to.family)
 			continue;
 		*LIST_ADD(ret) = p;
+		if (relayed && port_implicit(sandbox, held)) {
+			*LIST_ADD(ret) = p;
+			ret->v[ret->n - 1].host_ip = port_implicit(sandbox, held)->host_ip;
+		}
 		if (!p.host_port || !out->net->settings.access.trusted_count)
 			continue;
 		p.host_port = 0;

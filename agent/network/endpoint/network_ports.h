@@ -19,6 +19,11 @@ int network_ports_check(const struct container *c, struct err *e);
  */
 int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, struct err *e);
 /*
+ * Opens the IPv6 relays that the reserved ports lack, as far as possible. sandbox_ports_hold() does
+ * this too. Call it again when the ports lead to another endpoint.
+ */
+void sandbox_ports_relay(struct net_sandbox *sandbox);
+/*
  * Reports a failure of sandbox_reserve() like network_reply(). If a port was in use, adds who holds
  * it to the message.
  */
@@ -27,7 +32,7 @@ void network_ports_refuse(struct networks *nets, const char *container, engine_d
 /* Releases the ports. Their forwarding rules must already be gone. */
 void sandbox_ports_drop(struct net_sandbox *sandbox);
 /* Releases one port that was taken out of its sandbox, on the same condition. */
-void published_port_release(struct net_published *p);
+void published_port_release(struct net_sandbox *sandbox, struct net_published *p);
 /* Records the ports in c->ports, or clears that if `sandbox` is NULL. */
 void sandbox_ports_show(const struct net_sandbox *sandbox, struct container *c);
 

@@ -87,7 +87,7 @@ static void ports_remove_end(struct net_op *op)
 	if (r->sandbox->leaving)
 		sandbox_ports_drop(r->sandbox);
 	LIST_EACH (p, &r->held)
-		published_port_release(p);
+		published_port_release(r->sandbox, p);
 	free(r->held.v);
 	if (op->job.status < 0) {
 		log_warn("networks: %s; rebuilding the firewall rules", err_text(&op->job.err));

@@ -19,7 +19,7 @@ struct network_config {
 	char *gateway[2];    /* the containers' default router, if that is not the host */
 	bool ipv6;
 	bool forward_no_drop; /* no forward guard; see net_host.forward_guard */
-	bool *icc, *masquerade, *ip6tables;
+	bool *icc, *masquerade, *ip6tables, *userland_proxy;
 	char *ip; /* the default host address for published ports */
 	int64_t mtu;
 	struct strs pools;   /* "base=10.10.0.0/16,size=24" */

@@ -455,6 +455,7 @@ static void whole_ended(struct balancer *b, const struct balancer_work *w)
 bool balancer_work_end(struct balancer *b, struct balancer_work *w)
 {
 	bool settled = !w || w->status == 0 || w->change.whole;
+	struct net_change change;
 
 	if (!w)
 		return true;
@@ -467,7 +468,8 @@ bool balancer_work_end(struct balancer *b, struct balancer_work *w)
 		served_set(b, b->opening.v[i], true);
 	if (w->change.whole)
 		whole_ended(b, w);
-	change_done(&w->change);
+	change = w->change; /* the site frees `w` */
 	b->site->end(b->net, w);
+	change_done(&change);
 	return settled;
 }

@@ -11,6 +11,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/mesh_loopback.h"
 #include "agent/network/overlay/mesh_ports.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/proxy_paths.h"
@@ -256,6 +257,16 @@ static void service_ports_add(const struct session_frontend *f, struct net_servi
 		*LIST_ADD(&ret->ports) = mesh_port_of(p);
 }
 
+static void service_loopback_add(const struct session_frontend *f, struct net_service *ret)
+{
+	struct net_service *six = xcalloc(1, sizeof *six);
+
+	six->family = AF_INET6;
+	service_ports_add(f, six);
+	mesh_loopback_choose(ret, six);
+	net_service_free(six);
+}
+
 static bool mesh_describe(struct engine_network_live *net, const struct balanced *s,
 			  struct net_service *ret)
 {
@@ -266,6 +277,8 @@ static bool mesh_describe(struct engine_network_live *net, const struct balanced
 	if (ret->family == AF_INET6 && !(s->frontend->ipv6 && m->self.ipv6))
 		return false;
 	service_ports_add(s->frontend, ret);
+	if (!s->frontend->ipv6)
+		service_loopback_add(s->frontend, ret);
 	ret->translate = s->frontend->translate;
 	tasks_add(net->nets, s, RANK_RUNNING, ret);
 	LIST_EACH (end, &ret->tasks)
@@ -344,6 +357,7 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, struct 
 				.ports = &m->ports};
 	nodes_take(m, c->whole, &w->nodes);
 	proxy_paths_take(net->nets, c->whole, mesh_task_address, &c->paths);
+	mesh_loopback_begin(net->nets, c);
 	m->check = false;
 	return &w->work;
 }
@@ -387,6 +401,7 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 
 	if (w->self.paths && net->up && net->state == NETWORK_READY && work->status == 0)
 		proxy_paths_routed(net->nets, true);
+	mesh_loopback_end(net->nets, &work->change);
 	m->warnings = (struct strs){0};
 	strs_done(&m->refused);
 	LIST_EACH (r, &w->refusals) {
@@ -478,6 +493,7 @@ static void mesh_lower_end(struct net_op *op)
 
 	if (op->job.status < 0)
 		log_error("%s", err_text(&op->job.err));
+	mesh_loopback_close(op->nets);
 	net->state = NETWORK_READY;
 	net->up = op->nets->mesh->made = false;
 	net->mtu_max = 0;
@@ -598,6 +614,7 @@ void mesh_free(struct networks *nets)
 {
 	struct mesh *m = nets->mesh;
 
+	mesh_loopback_close(nets);
 	hostnet_free(m->net);
 	proxy_paths_free(nets);
 	mesh_ports_free(&m->ports);

@@ -139,6 +139,7 @@ struct net_published {
 	int fd;                          /* the socket that reserves it, or -1 */
 	struct port_claim *claim;        /* reserves it instead, or NULL */
 	struct net_relay6to4 *relay6to4; /* NULL if the kernel forwards the port */
+	bool implicit6;                  /* it should have an implicit relay (implicit_relay.h) */
 };
 
 /* The network state of a container that has endpoints or is waiting for them. */
@@ -287,7 +288,9 @@ struct networks {
 	struct proxy_watch *proxy_watch;        /* private to overlay/proxy_watch.c */
 	struct dns_server *dns;
 	struct net_relay6to4_set *relay6to4_set;
-	uv_poll_t relay6to4; /* polls relay6to4_set */
+	uv_poll_t relay6to4;                    /* polls relay6to4_set */
+	struct implicit_relay *implicit_relays; /* private to implicit_relay.c */
+	bool no_implicit_relays;                /* the setting userland-proxy is false */
 	struct engine_network_live *nets;
 	struct net_sandbox *sandboxes;
 	atomic_bool passes;       /* Shoal's accept rules have been added to iptables */

@@ -10,6 +10,7 @@
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
+#include "agent/network/state/implicit_relay.h"
 #include "agent/network/trace/trace.h"
 #include "base/limits/network/balancer.h"
 #include "base/limits/network/network.h"
@@ -265,6 +266,8 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 {
 	const struct trace_target *target = &t->request.target;
 	struct engine_network_live *mesh = mesh_network(t->nets);
+	const struct net_port published = {.protocol = port->protocol,
+					   .host_port = port->published};
 	bool elsewhere = target->ip.family && !net_ip_equal(&target->ip, &t->nets->data_ip) &&
 			 owner_in(t, mesh);
 	struct path *p = path_new(t, elsewhere ? PATH_DIRECT : PATH_MESH);
@@ -281,6 +284,11 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 		return;
 	if (!target->ip.family && s->frontend->ipv6 && p->data_ip.family == AF_INET6)
 		p->family = AF_INET6;
+	if (net_ip_equal(&target->ip, &NET_PORT_LOOPBACK6) &&
+	    implicit_relay_port(t->nets, &published, s->held[0])) {
+		p->family = AF_INET;
+		p->frontend = NET_PORT_LOOPBACK4;
+	}
 	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
 	p->client = xstrdup(t->nets->node);
 	path_through(p, mesh);

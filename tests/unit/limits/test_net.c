@@ -365,7 +365,7 @@ static void an_idle_dns_connection_is_closed(void **state)
 	site_free(s);
 }
 
-static bool relay_target(void *arg, struct net_relay6to4_target *ret)
+static bool relay_target(void *arg, const char *arrival, struct net_relay6to4_target *ret)
 {
 	*ret = (struct net_relay6to4_target){ip_of("127.0.0.1"), "lo"};
 	return true;
