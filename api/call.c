@@ -2,8 +2,9 @@
  * The life of an API request, from its headers to its handler.
  *
  * A call is a request with the router's private state. It passes these checks in this order:
- * credentials (401), route (404), API version (400), role (403), handler (501) and body (400). So a
- * client without credentials learns nothing about the daemon, and its body is never read.
+ * credentials (401), route (404), API version (400), role (403), handler (501), body and parameters
+ * (400). So a client without credentials learns nothing about the daemon, and its body is never
+ * read.
  */
 #include "api/call.h"
 
@@ -12,6 +13,7 @@
 #include <strings.h>
 
 #include "api/error.h"
+#include "api/extension.h"
 #include "base/clock.h"
 #include "base/http/http_peer.h"
 #include "base/limits/daemon.h"
@@ -26,6 +28,7 @@ struct call {
 	const struct http_peer *peer;
 	const char *message; /* see call_explain() */
 	int64_t begin_ns;    /* 0 unless requests are measured */
+	struct strs warnings;
 	void *state;
 	void (*gone)(struct api_req *r);
 	void (*done)(void *state);
@@ -60,6 +63,7 @@ static void call_done(void *state)
 	free(c->r.caller.identity);
 	free(c->r.detail);
 	strs_done(&c->r.changes);
+	strs_done(&c->warnings);
 	free(c);
 }
 
@@ -83,6 +87,29 @@ void *api_req_state(const struct api_req *r)
 int api_req_filters(struct api_req *r, const char *const *allowed)
 {
 	return filters_read(r->query, allowed, &r->filters, &r->err);
+}
+
+/* Warnings, in the format of RFC 7234, section 5.5 */
+
+void call_warn(struct api_req *r, const char *text)
+{
+	struct call *c = container_of(r, struct call, r);
+	auto_free char *plain = xstrdup(text);
+	auto_free char *header = NULL;
+
+	for (char *at = plain; *at; at++)
+		if (*at < ' ' || *at > '~' || *at == '"' || *at == '\\')
+			*at = '?';
+	if (!*plain || strs_has(&c->warnings, plain))
+		return;
+	strs_add(&c->warnings, plain);
+	header = xasprintf("299 - \"%s\"", plain);
+	http_reply_header(r->http, "Warning", header);
+}
+
+const struct strs *call_warnings(const struct api_req *r)
+{
+	return &container_of(r, const struct call, r)->warnings;
 }
 
 /* The observer */
@@ -182,6 +209,8 @@ static void call_handle(struct call *c)
 				   : err_set(&c->r.err, -EAGAIN, "the daemon is shutting down");
 	if (rc < 0)
 		call_reject(c, rc, &c->r.err);
+	else if (extension_query_check(&c->r, &c->r.err) < 0)
+		api_reply_error(&c->r, &c->r.err);
 	else
 		c->r.route->handler(&c->r);
 }

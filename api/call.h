@@ -34,3 +34,7 @@ void call_start(struct http_req *req, const struct call_hooks *hooks, const stru
 void call_explain(struct api_req *r, const char *message);
 /* Responds as to a client without credentials. Only the observer learns `e`. */
 void call_unauthorized(struct api_req *r, const struct err *e);
+/* Adds the header Warning to the response, unless it has this one. `text` may be empty. */
+void call_warn(struct api_req *r, const char *text);
+/* Returns the texts of those headers. */
+const struct strs *call_warnings(const struct api_req *r);

@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "model/value/volume_driver.h"
 
 #define COLLECT_MS 1000
 
@@ -33,14 +34,25 @@ static void reporter_release(struct volume_reporter *r)
 static struct sticky_volumes *volumes_digest(int status, const struct volumes *found)
 {
 	struct sticky_volumes *ret = xcalloc(1, sizeof *ret);
+	bool with_options;
 	size_t n = 0;
 
 	for (size_t i = 0; status == 0 && i < found->n; i++)
 		n += sticky_volume_is_reported(found->v[i].name);
 	ret->unknown = status != 0 || n > LIMIT_NODE_VOLUMES;
-	for (size_t i = 0; !ret->unknown && i < found->n; i++)
-		if (sticky_volume_is_reported(found->v[i].name))
-			sticky_digest_add(&ret->names, found->v[i].name);
+	with_options = n && 2 * n < LIMIT_NODE_VOLUMES; /* the names take precedence */
+	for (size_t i = 0; !ret->unknown && i < found->n; i++) {
+		const struct volume *v = &found->v[i];
+		auto_free char *options = volume_options_entry(v->name, &v->options);
+
+		if (!sticky_volume_is_reported(v->name))
+			continue;
+		sticky_digest_add(&ret->names, v->name);
+		if (with_options)
+			sticky_digest_add(&ret->names, options);
+	}
+	if (with_options)
+		sticky_digest_add(&ret->names, VOLUME_OPTIONS_REPORTED);
 	return ret;
 }
 

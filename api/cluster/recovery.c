@@ -33,8 +33,7 @@ static void swarm_recover(struct api_req *r)
 	struct api_swarm *swarm = r->ctx;
 	struct swarm_recover request = {0};
 
-	if (r->body->len && json_read(&swarm_recover_table, buf_text(r->body), r->body->len,
-				      &request, &r->err) < 0) {
+	if (r->body->len && api_req_read(r, &swarm_recover_table, &request, &r->err) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}

@@ -198,9 +198,9 @@ static int check_arg(struct api_req *r, uint64_t *ret)
 {
 	const char *text = http_req_arg(r->http, "check");
 
-	if (!text || !*text)
+	if (!text)
 		return 0;
-	if (strspn(text, "0123456789") != strlen(text) || strlen(text) > 18)
+	if (!*text || strspn(text, "0123456789") != strlen(text) || strlen(text) > 18)
 		return err_set(&r->err, -EINVAL, "invalid check index \"%.40s\"", text);
 	*ret = strtoull(text, NULL, 10);
 	return 0;
@@ -371,8 +371,7 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 	int rc = api_resolve(r, m, KIND_SERVICE, r->vars[0], &o);
 
 	if (rc == 0 && r->body->len)
-		rc = json_read(&one_off_request_table, buf_text(r->body), r->body->len, &run,
-			       &r->err);
+		rc = api_req_read(r, &one_off_request_table, &run, &r->err);
 	if (rc == 0)
 		rc = control_feature_check(manager_store(m), FEATURE_ONE_OFF, ONE_OFF_FEATURE,
 					   &r->err);

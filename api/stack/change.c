@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "agent/engine/engine.h"
+#include "api/call.h"
 #include "api/error.h"
+#include "api/extension.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "manager/manager_stack.h"
@@ -54,22 +56,6 @@ static void change_gone(struct api_req *r)
 }
 
 /* ---- Parameters ---- */
-
-/* Refuses unknown parameters, because a misspelled "dry-run" would deploy the stack. */
-static int parameters_check(struct api_req *r, const char *known)
-{
-	auto_free char *all = xasprintf(" %s,", known);
-
-	for (size_t i = 0; i < r->query->count; i++) {
-		const char *name = r->query->args[i].name;
-		auto_free char *item = xasprintf(" %s,", name);
-
-		if (*name && !strstr(all, item))
-			return err_set(&r->err, -EINVAL,
-				       "unknown query parameter \"%.40s\": use %s", name, known);
-	}
-	return 0;
-}
 
 /* Unlike in Docker's routes, a flag without a value is set. */
 static bool flag_read(const struct api_req *r, const char *name, bool missing)
@@ -126,8 +112,7 @@ static int options_read(struct stack_change *c)
 }
 
 /* Returns the request's state, or responds with an error and returns NULL. */
-static struct stack_change *change_new(struct api_req *r, struct manager *m, enum control_op op,
-				       const char *parameters)
+static struct stack_change *change_new(struct api_req *r, struct manager *m, enum control_op op)
 {
 	struct stack_change *c = xcalloc(1, sizeof *c);
 
@@ -148,7 +133,7 @@ static struct stack_change *change_new(struct api_req *r, struct manager *m, enu
 		api_reply_status(r, 501, err_text(&r->err));
 		return NULL;
 	}
-	if (parameters_check(r, parameters) < 0 || options_read(c) < 0) {
+	if (options_read(c) < 0) {
 		api_reply_error(r, &r->err);
 		return NULL;
 	}
@@ -324,6 +309,8 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 	}
 	c->reading = *reading;
 	*reading = (struct compose_reading){0};
+	STRS_EACH (text, call_warnings(c->r))
+		LIST_ADD(&c->reading.warnings)->message = xstrdup(text);
 	if (c->reading.errors.n) {
 		stack_errors_reply(c, 400);
 		return;
@@ -343,8 +330,10 @@ static int source_read(struct stack_change *c, struct compose_source *ret)
 			       "the request has no body: send a Compose file, or JSON with Files");
 	if (!r->body_is_json)
 		compose_source_add(ret, COMPOSE_DEFAULT_FILE, r->body->p, r->body->len);
-	else if (api_req_read(r, &compose_source_table, ret, &r->err) < 0 ||
-		 api_req_read(r, &stack_images_table, &c->images, &r->err) < 0)
+	else if (extension_members_check(r, &compose_source_table, &stack_images_table, &r->err) <
+			 0 ||
+		 json_read(&compose_source_table, r->body->p, r->body->len, ret, &r->err) < 0 ||
+		 json_read(&stack_images_table, r->body->p, r->body->len, &c->images, &r->err) < 0)
 		return r->err.code;
 	if (!ret->files.n && !ret->binary_files.n)
 		return err_set(&r->err, -EINVAL,
@@ -372,10 +361,7 @@ void stack_deploy_ready(struct api_req *r, struct manager *m)
 {
 	CLEANUP(compose_source_done) struct compose_source source = {0};
 	const struct api_swarm *swarm = r->ctx;
-	struct stack_change *c =
-		change_new(r, m, CONTROL_STACK_APPLY,
-			   "dry-run, prune, wait, progress, progress-timeout, "
-			   "resolve-image, check, var, profile, rollback-on-failure");
+	struct stack_change *c = change_new(r, m, CONTROL_STACK_APPLY);
 
 	if (!c)
 		return;
@@ -389,9 +375,7 @@ void stack_deploy_ready(struct api_req *r, struct manager *m)
 
 void stack_rollback_ready(struct api_req *r, struct manager *m)
 {
-	struct stack_change *c =
-		change_new(r, m, CONTROL_STACK_ROLLBACK,
-			   "version, dry-run, wait, progress, progress-timeout, check");
+	struct stack_change *c = change_new(r, m, CONTROL_STACK_ROLLBACK);
 
 	if (c && r->body->len && strcmp(r->body->p, "{}") != 0)
 		api_reply_fail(r, -EINVAL,
@@ -403,7 +387,7 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 
 void stack_delete_ready(struct api_req *r, struct manager *m)
 {
-	struct stack_change *c = change_new(r, m, CONTROL_STACK_REMOVE, "dry-run");
+	struct stack_change *c = change_new(r, m, CONTROL_STACK_REMOVE);
 
 	if (c)
 		stack_change_submit(c);

@@ -171,7 +171,7 @@ void stack_result_reply(struct stack_change *c, struct plan_report *plan,
 			struct stack_verdict *verdict)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	bool failed = verdict && strcmp(verdict->state, "failed") == 0;
+	bool failed = verdict && verdict->message;
 
 	if (c->result.etag)
 		http_reply_header(c->r->http, "ETag", c->result.etag);

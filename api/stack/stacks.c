@@ -1,7 +1,7 @@
 /*
  * The routes below /stacks, and the handlers of those that read.
  *
- * Drift is the difference between the services of a stack's current version and those that run.
+ * Drift is the difference between a stack's current version and the objects that exist.
  */
 #include "api/stack/stacks.h"
 
@@ -14,6 +14,7 @@
 #include "api/stack/generate.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/strset.h"
 #include "manager/manager_stack.h"
 #include "model/swarm/grant.h"
 #include "model/wire/spec_diff.h"
@@ -45,6 +46,16 @@ struct stack_summaries {
 	struct status_counter counter;
 };
 
+/* A job needs tasks only for the completions that its current run lacks. */
+static uint64_t tasks_desired(const struct service *s, const struct service_status *status)
+{
+	if (!s->spec.mode.replicated_job)
+		return status->desired;
+	if (!s->job || !s->job->last_execution)
+		return 0;
+	return MIN_OF(status->desired, job_completions(&s->spec) - status->completed);
+}
+
 static void summary_add(struct stack_summaries *all, const struct store *store,
 			const struct object *o)
 {
@@ -57,7 +68,7 @@ static void summary_add(struct stack_summaries *all, const struct store *store,
 		continue;
 	s->services++;
 	s->running += all->counter.found.running;
-	s->desired += all->counter.found.desired;
+	s->desired += tasks_desired((const struct service *)o, &all->counter.found);
 }
 
 static void stacks_list_ready(struct api_req *r, struct manager *m)
@@ -99,12 +110,15 @@ static void stacks_list_ready(struct api_req *r, struct manager *m)
 /* ---- One stack ---- */
 
 struct stack_drift {
-	char *service, *state;
+	char *service, *network, *volume; /* one of them is set */
+	char *state;
 	struct plan_changes changes;
 };
 #define T struct stack_drift
 static const struct field stack_drift_fields[] = {
 	FIELD_STR(T, 0, service, "Service", 0),
+	FIELD_STR(T, 0, network, "Network", FIELD_OMIT),
+	FIELD_STR(T, 0, volume, "Volume", FIELD_OMIT),
 	FIELD_STR(T, 0, state, "State", 0),
 	FIELD_LIST(T, 0, changes, "Changes", FIELD_OMIT, plan_change),
 };
@@ -260,13 +274,45 @@ static void drift_fill(const struct api_req *r, const struct store *store,
 		if (id)
 			service_compare(r, store, spec, store_service(store, id), &changes);
 		if (!id || changes.n)
-			*LIST_ADD(&view->drift) = (struct stack_drift){
-				xstrdup(spec->name), xstrdup(id ? "changed" : "missing"), changes};
+			*LIST_ADD(&view->drift) =
+				(struct stack_drift){.service = xstrdup(spec->name),
+						     .state = xstrdup(id ? "changed" : "missing"),
+						     .changes = changes};
 		strmap_remove(&running, spec->name);
 	}
 	LIST_EACH (extra, &running)
 		*LIST_ADD(&view->drift) = (struct stack_drift){.service = xstrdup(extra->key),
 							       .state = xstrdup("extra")};
+}
+
+static void networks_drift_fill(const struct api_req *r, const struct store *store,
+				const struct stack_version *v, struct stack_view *view)
+{
+	LIST_EACH (spec, &v->content.networks) {
+		const struct object *o = store_named(store, KIND_NETWORK, spec->name);
+		struct plan_changes changes = {0};
+
+		if (o && access_sees(r->token, store, o))
+			spec_diff_networks(spec, &((const struct network *)o)->spec, &changes);
+		if (changes.n)
+			*LIST_ADD(&view->drift) =
+				(struct stack_drift){.network = xstrdup(spec->name),
+						     .state = xstrdup("changed"),
+						     .changes = changes};
+	}
+}
+
+static void volumes_drift_fill(const struct store *store, const struct stack_version *v,
+			       struct stack_view *view)
+{
+	auto_strset listed = {0};
+
+	LIST_EACH (spec, &v->content.services)
+		LIST_EACH (m, &spec->task.container->mounts)
+			if (stack_volume_mismatch(store, m) &&
+			    strset_add(&listed, m->source, strlen(m->source)))
+				*LIST_ADD(&view->drift) = (struct stack_drift){
+					.volume = xstrdup(m->source), .state = xstrdup("changed")};
 }
 
 /* One of several files is refused, because deploying it alone would change the stack. */
@@ -316,6 +362,8 @@ static void stack_inspect_ready(struct api_req *r, struct manager *m)
 		view.updated = v->o.created;
 		view.author = xstrdup(v->caller);
 		drift_fill(r, store, v, &view);
+		networks_drift_fill(r, store, v, &view);
+		volumes_drift_fill(store, v, &view);
 	}
 	http_reply_header(r->http, "ETag", etag);
 	http_reply_header(r->http, "Cache-Control", "no-store");

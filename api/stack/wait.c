@@ -178,8 +178,8 @@ static char *failure_text(const struct awaited_service *a)
 			 adds ? a->task_error : "");
 }
 
-/* `message` says why the deployment has failed, or is NULL. */
-static void waiter_finish(struct stack_waiter *w, char *message)
+/* `message` says why the deployment has failed or was superseded, or is NULL. */
+static void waiter_finish(struct stack_waiter *w, char *message, bool superseded)
 {
 	struct stack_verdict verdict = {.type = (char *)"verdict", .message = message};
 	enum verdict_result result = VERDICT_SUCCEEDED;
@@ -188,7 +188,9 @@ static void waiter_finish(struct stack_waiter *w, char *message)
 	LIST_EACH (a, &w->services)
 		if (a->result == VERDICT_HELD)
 			result = VERDICT_HELD;
-	verdict.state = (char *)state_names[message ? VERDICT_FAILED : result];
+	if (message)
+		result = superseded ? VERDICT_SUPERSEDED : VERDICT_FAILED;
+	verdict.state = (char *)state_names[result];
 	waiter_close(w);
 	if (w->stream) {
 		(void)json_write(&stack_verdict_table, &verdict, &line);
@@ -219,7 +221,9 @@ static void waiter_conclude(struct stack_waiter *w, const struct store *store,
 	message = stored.message ? stored.message : failed ? failure_text(failed) : NULL;
 	w->failed_at = w->failed_at ? w->failed_at : w->readable_at;
 	if (!rolls_back || (deadline && w->readable_at - w->failed_at >= deadline))
-		waiter_finish(w, message);
+		waiter_finish(w, message,
+			      failed && failed->result == VERDICT_SUPERSEDED &&
+				      stored.result < STACK_FAILED);
 }
 
 /* A service whose dependency's canaries are held stays as it is until their promotion. */
@@ -253,7 +257,8 @@ static void waiter_poll(uv_timer_t *timer)
 		if (w->stream)
 			service_report(w->stream, a);
 		waits |= a->result == VERDICT_WAIT;
-		if (!failed && a->result >= VERDICT_FAILED)
+		if (a->result >= VERDICT_FAILED &&
+		    (!failed || failed->result == VERDICT_SUPERSEDED))
 			failed = a;
 	}
 	if (failed || !waits)

@@ -12,6 +12,7 @@
 #include "base/text/encoding.h"
 #include "cli/compose/interpolate.h"
 #include "cli/compose/merge.h"
+#include "cli/compose/values.h"
 #include "cli/compose/yaml.h"
 
 #define STDIN_NAME "<stdin>"
@@ -376,6 +377,7 @@ static int extended_find(struct compose_project *p, struct compose_file *f,
 	if (!name || name->type != COMPOSE_TEXT || (file && file->type != COMPOSE_TEXT))
 		return compose_err(
 			e, ext, "extends must be a service name, or a map with service and file");
+	compose_keys_warn(p, ext, "service file", COMPOSE_UNKNOWN);
 	*ret_file = f;
 	if (file) {
 		auto_free char *path = compose_path(p, file, file->text);

@@ -11,6 +11,7 @@
 #include "base/text/encoding.h"
 #include "cli/compose/interpolate.h"
 #include "cli/compose/stack_impl.h"
+#include "model/netpolicy/netpolicy.h"
 #include "model/service/depends.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
@@ -98,6 +99,7 @@ void stack_ulimit_read(struct compose_project *p, const struct compose_node *n, 
 {
 	bool map = n->type == COMPOSE_MAP;
 
+	compose_keys_warn(p, n, "soft hard", COMPOSE_UNKNOWN);
 	ret->name = xstrdup(n->key);
 	compose_number(p, map ? compose_get(n, "soft") : n, -1, INT64_MAX, &ret->soft);
 	compose_number(p, map ? compose_get(n, "hard") : n, -1, INT64_MAX, &ret->hard);
@@ -140,30 +142,61 @@ static STACK_KEY(key_restart)
 	MAKER(data)->restart_at = n;
 }
 
+/* Parses lines of NAME=VALUE, whose values have no quotes, comments or variables. */
+static void pairs_raw_read(struct compose_project *p, const struct compose_node *at, char *text,
+			   struct strmap *ret)
+{
+	for (char *line; (line = strsep(&text, "\r\n"));) {
+		char *value = line + strspn(line, " \t");
+		const char *name = strsep(&value, "=");
+		const char *given = value;
+
+		if (*name == '#' || (!*name && !value))
+			continue;
+		if (!*name || strpbrk(name, " \t")) {
+			compose_problem(p, at, "env_file: %s has a line that is not NAME=value",
+					at->text);
+			return;
+		}
+		if (!given)
+			given = compose_variable(p, at, name, COMPOSE_USE_SPEC);
+		if (given)
+			strmap_set(ret, name, given);
+	}
+}
+
 void stack_pairs_file_read(struct compose_project *p, const struct compose_node *n, const char *key,
 			   struct strmap *ret)
 {
 	const struct compose_node *at = n->type == COMPOSE_MAP ? compose_get(n, "path") : n;
 	auto_buf b = BUF_INIT(LIMIT_COMPOSE_FILE);
-	auto_free char *name = NULL;
+	auto_free char *name = NULL, *format = NULL;
 	auto_free char *path = NULL;
 	bool required = true;
+	bool raw;
 	struct err e = ERR_INIT;
 	int rc;
 
 	compose_text(p, at, &name);
 	compose_bool(p, compose_get(n, "required"), &required);
+	compose_text(p, compose_get(n, "format"), &format);
+	raw = strcmp(str_or_empty(format), "raw") == 0;
+	if (!raw && str_is_set(format))
+		compose_warn(p, n, "format is ignored: only raw is supported");
+	compose_keys_warn(p, n, "path required format", COMPOSE_UNKNOWN);
 	if (!name)
 		return;
 	path = compose_path(p, at, name);
-	rc = compose_file_read(p, path, COMPOSE_USE_PAIRS, &b, &e);
+	rc = compose_file_read(p, path, raw ? COMPOSE_USE_SPEC : COMPOSE_USE_PAIRS, &b, &e);
 	if (rc == -ENOENT && !required)
 		return;
 	if (rc < 0)
 		compose_problem(p, at, "%s: cannot read %s: %s", key, path, err_text(&e));
 	else if (encoding_to_utf8(path, &b, &e) < 0 ||
-		 (b.len && compose_env_read(path, b.p, compose_vars(p, at), ret, &e) < 0))
+		 (!raw && b.len && compose_env_read(path, b.p, compose_vars(p, at), ret, &e) < 0))
 		compose_problem(p, at, "%s: %s", key, err_text(&e));
+	else if (raw)
+		pairs_raw_read(p, at, b.p, ret);
 }
 
 /* `environment` overrides the files, whichever key comes first. */
@@ -318,6 +351,9 @@ static void restart_fill(struct compose_project *p, struct service_maker *m)
 	const char *text = m->restart;
 	char *end;
 
+	if (text && *r)
+		compose_warn(p, m->restart_at,
+			     "restart is ignored: deploy.restart_policy takes precedence");
 	if (!text || *r)
 		return;
 	*r = xcalloc(1, sizeof **r);
@@ -360,6 +396,34 @@ static void service_labels_fill(struct compose_project *p, struct service_maker 
 		strs_add(&m->c->env, name);
 }
 
+/*
+ * In a policy, api_server means the service server of the stack api. If the file has a service of
+ * that name, this adds the stack's name, so that the rule does not admit another stack instead.
+ */
+static void policy_peers_qualify(const struct compose_project *p, struct service_maker *m,
+				 const char *label)
+{
+	const struct netpolicy policy = {.from = (char *)strmap_get(&m->spec->labels, label),
+					 .stack = m->stack->name};
+	auto_buf text = BUF_INIT(SIZE_MAX / 2); /* the parser's limits bound it */
+	auto_netpolicy_rules rules = {0};
+	bool changed = false;
+
+	(void)netpolicy_parse(&policy, NETPOLICY_FROM, &rules,
+			      NULL); /* the managers report errors */
+	LIST_EACH (r, &rules) {
+		auto_free char *peer = xstrndup(r->text, strcspn(r->text, ":"));
+		bool own = r->service && strcmp(r->stack, policy.stack) != 0 &&
+			   compose_get(compose_get(p->root, "services"), peer);
+
+		(void)buf_addf(&text, "%s%s%s%s", text.len ? ", " : "", own ? policy.stack : "",
+			       own ? "/" : "", r->text);
+		changed |= own;
+	}
+	if (changed)
+		strmap_set(&m->spec->labels, label, buf_text(&text));
+}
+
 static void service_make(struct compose_project *p, struct stack *s, const struct compose_node *n)
 {
 	struct service_spec *spec = LIST_ADD(&s->services);
@@ -385,6 +449,8 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	stack_service_local(p, &m);
 	restart_fill(p, &m);
 	service_labels_fill(p, &m);
+	policy_peers_qualify(p, &m, ALLOW_FROM_LABEL);
+	policy_peers_qualify(p, &m, ALLOW_TO_LABEL);
 	stack_service_order(spec);
 	free(m.depends);
 	strmap_done(&m.environment);

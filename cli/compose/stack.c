@@ -65,6 +65,13 @@ char *stack_name_of(struct compose_project *p, const struct stack *s, const char
 	return name;
 }
 
+/* Warns about the settings of an external object, which the stack neither creates nor changes. */
+static void external_keys_warn(struct compose_project *p, const struct compose_node *declared)
+{
+	compose_keys_warn(p, declared, "name external", "the object is external");
+	compose_keys_warn(p, compose_get(declared, "external"), "name", COMPOSE_UNKNOWN);
+}
+
 /* Accepts a key that is read elsewhere. */
 static STACK_KEY(key_known)
 {
@@ -204,6 +211,7 @@ static void network_make(struct compose_project *p, struct stack *s, const char 
 
 	compose_keys(p, n, network_keys, ARRAY_LEN(network_keys), &spec);
 	if (stack_is_external(p, n)) {
+		external_keys_warn(p, n);
 		strs_add(&s->external_networks, spec.name);
 		table_done(&network_spec_table, &spec);
 		return;
@@ -240,14 +248,40 @@ static const struct compose_key volume_keys[] = {
 	{.name = "driver_opts", .fn = key_known},
 };
 
+static bool stack_volume_used(const struct compose_project *p, const char *key)
+{
+	const struct compose_node *services = compose_get(p->root, "services");
+	size_t n = strlen(key);
+
+	for (size_t i = 0; services && i < services->n; i++) {
+		const struct compose_node *mounts = compose_get(services->v[i], "volumes");
+
+		for (size_t k = 0; mounts && k < mounts->n; k++) {
+			const struct compose_node *source = compose_get(mounts->v[k], "source");
+			const char *text = str_or_empty((source ? source : mounts->v[k])->text);
+
+			if (strncmp(text, key, n) == 0 && text[n] == (source ? '\0' : ':'))
+				return true;
+		}
+	}
+	return false;
+}
+
 static void stack_volumes_check(struct compose_project *p, struct stack *s)
 {
 	const struct compose_node *all = compose_get(p->root, "volumes");
 
 	if (all && all->type != COMPOSE_MAP && all->type != COMPOSE_NULL)
 		compose_problem(p, all, "volumes must be a map");
-	for (size_t i = 0; all && all->type == COMPOSE_MAP && i < all->n; i++)
+	for (size_t i = 0; all && all->type == COMPOSE_MAP && i < all->n; i++) {
 		compose_keys(p, all->v[i], volume_keys, ARRAY_LEN(volume_keys), s);
+		if (stack_is_external(p, all->v[i]))
+			external_keys_warn(p, all->v[i]);
+		else if (all->v[i]->n && !stack_volume_used(p, all->v[i]->key))
+			compose_warn(p, all->v[i],
+				     "the volume %s is not created: no service uses it",
+				     all->v[i]->key);
+	}
 }
 
 /* Secrets and configs */
@@ -368,6 +402,8 @@ static bool blob_make(struct compose_project *p, struct stack *s, const char *se
 
 	b->name = stack_name_of(p, s, section, n->key, n);
 	strmap_set(&b->labels, STACK_LABEL, s->name);
+	if (!own)
+		external_keys_warn(p, n);
 	return own;
 }
 

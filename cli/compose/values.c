@@ -84,6 +84,14 @@ void compose_keys(struct compose_project *p, const struct compose_node *map,
 	}
 }
 
+void compose_keys_warn(struct compose_project *p, const struct compose_node *map, const char *used,
+		       const char *why)
+{
+	for (size_t i = 0; map && map->type == COMPOSE_MAP && i < map->n; i++)
+		if (strncmp(map->v[i]->key, "x-", 2) != 0 && !values_has_word(used, map->v[i]->key))
+			compose_warn(p, map->v[i], "%.60s is ignored: %s", map->v[i]->key, why);
+}
+
 void compose_text(struct compose_project *p, const struct compose_node *n, char **ret)
 {
 	const char *text = values_text_of(p, n);

@@ -29,6 +29,10 @@ bool compose_is_default(const struct compose_node *n, const char *plain);
 /* Dispatches each key of `map` through `keys`. Skips x-* keys; unknown keys are problems. */
 void compose_keys(struct compose_project *p, const struct compose_node *map,
 		  const struct compose_key *keys, size_t n, void *data);
+#define COMPOSE_UNKNOWN "the key is unknown"
+/* Warns that the keys of `map` are ignored, except for x-* and the space-separated `used`. */
+void compose_keys_warn(struct compose_project *p, const struct compose_node *map, const char *used,
+		       const char *why);
 
 void compose_text(struct compose_project *p, const struct compose_node *n, char **ret);
 void compose_bool(struct compose_project *p, const struct compose_node *n, bool *ret);

@@ -241,10 +241,24 @@ static const struct service_spec *one_shot_find(const struct stack *s, const cha
 	return NULL;
 }
 
+static void withheld_secrets_keep(const struct stack *s, struct container_spec *c,
+				  const struct container_spec *old)
+{
+	LIST_EACH (ref, &c->secrets) {
+		bool withheld = false;
+
+		LIST_EACH (b, &s->secrets)
+			withheld |= b->keep && strcmp(b->name, ref->name) == 0;
+		LIST_EACH (had, &old->secrets)
+			if (withheld && strcmp(str_or_empty(had->name), ref->name) == 0)
+				str_set(&ref->id, had->id);
+	}
+}
+
 /*
- * Keeps the pinned image if the file's image reference has not changed and is not rebuilt, and
- * the ForceUpdate counter. Losing either would replace the tasks. A one-shot that exists as a
- * replicated service stays one, because a mode cannot change.
+ * Keeps the pinned image if the file's image reference has not changed and is not rebuilt, the
+ * values of withheld secrets, and the ForceUpdate counter. Losing any would replace the tasks. A
+ * one-shot that exists as a replicated service stays one, because a mode cannot change.
  */
 void stack_service_keep(const struct stack *s, struct service_spec *spec,
 			const struct service_view *was)
@@ -256,6 +270,8 @@ void stack_service_keep(const struct stack *s, struct service_spec *spec,
 	if (image && old->container && old->container->image &&
 	    strcmp(image, spec->task.container->image) == 0 && !stack_builds_image(s, image))
 		service_image_copy(&spec->task, old);
+	if (old->container)
+		withheld_secrets_keep(s, spec->task.container, old->container);
 	spec->task.force_update = old->force_update;
 	if (written && was->s.spec.mode.replicated && spec->mode.replicated_job) {
 		table_done(&service_mode_table, &spec->mode);

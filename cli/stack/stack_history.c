@@ -19,10 +19,12 @@
 #define NOTE_WIDTH 60 /* the column Message has the whole text */
 
 struct drift_view {
-	char *service, *state;
+	char *service, *network, *volume, *state;
 };
 static const struct field drift_view_fields[] = {
 	FIELD_STR(struct drift_view, 0, service, "Service", 0),
+	FIELD_STR(struct drift_view, 0, network, "Network", 0),
+	FIELD_STR(struct drift_view, 0, volume, "Volume", 0),
 	FIELD_STR(struct drift_view, 0, state, "State", 0),
 };
 static TABLE_DEFINE(drift_view, drift_view_fields);
@@ -255,6 +257,13 @@ static void export_explain(struct cli *c, const char *stack, const struct compos
 		word_print(c->out, "Relative bind mounts were resolved in ", s->directory);
 		(void)fputc('\n', c->out);
 	}
+	LIST_EACH (file, &s->files)
+		if (strstr(file->value, COMPOSE_WITHHELD)) {
+			word_print(c->out, "A secret is withheld from ", file->key);
+			(void)fputs(": `shoal stack deploy` keeps its value; for docker or another "
+				    "swarm, replace " COMPOSE_WITHHELD "\n",
+				    c->out);
+		}
 	(void)fputs("Command: ", c->out);
 	command_print(c->out, stack, s);
 }
@@ -269,10 +278,16 @@ static void export_warn(struct cli *c, const struct stored_view *v)
 	if (v->generated)
 		return;
 	LIST_EACH (d, &v->drift)
-		(void)fprintf(c->err,
-			      "warning: the service %s differs from the source (%s); --generate "
-			      "exports what is running\n",
-			      str_or_empty(d->service), str_or_empty(d->state));
+		if (d->network || d->volume)
+			(void)fprintf(c->err,
+				      "warning: the %s %s has other settings than the source\n",
+				      d->network ? "network" : "volume",
+				      d->network ? d->network : d->volume);
+		else
+			(void)fprintf(c->err,
+				      "warning: the service %s differs from the source (%s); "
+				      "--generate exports what is running\n",
+				      str_or_empty(d->service), str_or_empty(d->state));
 }
 
 static int export_write(struct cli *c, const struct flags *f, const struct compose_source *s,

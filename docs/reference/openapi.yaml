@@ -1609,7 +1609,7 @@ components:
         Service: {type: string}
         State:
           type: string
-          description: A verdict is `succeeded`, `held` or `failed`.
+          description: A verdict is `succeeded`, `held`, `superseded` or `failed`.
           enum: [waiting, succeeded, held, scheduled, failed, superseded, stalled]
         Ready: {type: integer, format: int64}
         Wanted: {type: integer, format: int64}
@@ -1644,7 +1644,9 @@ components:
     StackDrift:
       type: object
       properties:
-        Service: {type: string}
+        Service: {type: string, description: Empty for a network or volume.}
+        Network: {type: string}
+        Volume: {type: string}
         State: {type: string, enum: [changed, missing, extra]}
         Changes: {type: array, items: {$ref: "#/components/schemas/Change"}}
 

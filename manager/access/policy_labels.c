@@ -202,13 +202,16 @@ static int policy_label(struct policy *p, const struct strmap *labels, const cha
 {
 	const struct label *l = label_find(name);
 	enum label_access access = l && (int)l->scope == scope ? l->access : LABEL_ADMIN;
+	auto_free char *entry = xasprintf("[%.80s]", name);
 
 	if (l && scope == LABEL_SCOPE_CONTAINER && label_is_below(name, HTTP_LABEL))
 		return 0; /* It has no effect there, and the warning says where it belongs. */
+	if (l && l->scope == LABEL_SCOPE_SERVICE && scope == LABEL_SCOPE_CONTAINER)
+		return policy_refuse(p, entry, "is a service label: use deploy.labels, or --label");
 	for (size_t i = 0; access == LABEL_TOKEN_CHECKED && i < ARRAY_LEN(value_checks); i++)
 		if (strcmp(name, value_checks[i].name) == 0)
 			return value_checks[i].check(p, labels);
-	return access == LABEL_TOKEN ? 0 : policy_key_admin_only(p, "", name);
+	return access == LABEL_TOKEN ? 0 : policy_admin_only(p, entry);
 }
 
 static int policy_labels(struct policy *p, const struct strmap *labels, int scope)

@@ -8,6 +8,8 @@
 
 #include "base/mem.h"
 #include "manager/access/access.h"
+#include "manager/rules/node_level.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "model/wire/service_policy.h"
@@ -58,35 +60,112 @@ static int enforceable_check(const struct control *c, const struct service_spec 
 	return 0;
 }
 
-static const struct service *visible_service(const struct control *c, const char *name)
-{
-	const struct object *o = store_named(c->view, KIND_SERVICE, name);
+/* ---- Peers ---- */
 
-	return o && access_sees(c->token, c->view, o) ? (const struct service *)o : NULL;
+struct peer_check {
+	const struct store *view;
+	const struct access_token *token;
+	const struct service_spec *spec;
+	const char *stack; /* of `spec`, or "" */
+	const char *label;
+	struct strs *warnings;
+};
+
+static const char *spec_stack(const struct service_spec *spec)
+{
+	return str_or_empty(strmap_get(&spec->labels, LABEL_STACK));
 }
 
-/* Warns if the rule matches nothing, although a service has the name as it is written. */
-static void near_miss_warn(struct control *c, const struct netpolicy *p, enum netpolicy_direction d,
-			   const struct netpolicy_rule *r)
+static const struct service_spec *visible_spec(const struct peer_check *x, const char *name)
+{
+	const struct object *o = store_named(x->view, KIND_SERVICE, name);
+
+	if (strcmp(name, x->spec->name) == 0)
+		return x->spec;
+	return o && access_sees(x->token, x->view, o) ? &((const struct service *)o)->spec : NULL;
+}
+
+/* Returns a service of the rule's stack, or one that has its name as it is written, or NULL. */
+static const struct service_spec *peer_find(const struct peer_check *x,
+					    const struct netpolicy_rule *r, const char *written)
+{
+	auto_free char *sibling = xasprintf("%s_%s", x->stack, written);
+	auto_free char *prefix = xasprintf("%s_", r->stack);
+	bool own = strcmp(r->stack, x->stack) == 0;
+	const char *const names[] = {own ? r->service : sibling, r->service, written, sibling};
+	const struct service_spec *spec = own && !r->service ? x->spec : NULL;
+	const struct service *s;
+	struct store_search w;
+
+	for (size_t i = 0; r->service && !spec && i < ARRAY_LEN(names); i++)
+		spec = visible_spec(x, names[i]);
+	if (spec || r->service)
+		return spec;
+	store_search_start(&w, x->view, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
+	while ((s = store_search_next(&w)))
+		if (netpolicy_rule_names(r, s->spec.name, spec_stack(&s->spec)))
+			return access_sees(x->token, x->view, &s->o) ? &s->spec : NULL;
+	return NULL;
+}
+
+/* The warnings do not depend on whether a service exists that the token does not see. */
+static void peer_warn(const struct peer_check *x, const struct netpolicy_rule *r)
 {
 	auto_free char *written = xstrndup(r->text, strcspn(r->text, ":"));
-	auto_free char *sibling = xasprintf("%s_%s", str_or_empty(p->stack), written);
-	const char *const names[] = {r->service, written, sibling};
-	const struct service *s = NULL;
-	const char *stack;
+	const struct service_spec *peer = peer_find(x, r, written);
+	const char *stack = peer ? spec_stack(peer) : r->stack;
+	const char *name = peer ? peer->name : str_or_empty(r->service);
 
-	for (size_t i = 0; !s && i < ARRAY_LEN(names); i++)
-		s = visible_service(c, names[i]);
-	if (!s)
+	if (peer && netpolicy_rule_names(r, name, stack))
 		return;
-	stack = str_or_empty(strmap_get(&s->spec.labels, LABEL_STACK));
-	if (!netpolicy_rule_names(r, s->spec.name, stack))
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
+	name += access_name_in_stack(name, stack) ? strlen(stack) + 1 : 0;
+	if (peer)
+		*LIST_ADD(x->warnings) = xasprintf(
 			"the rule %s in %s does not match the service %s; for that, write %s/%s",
-			r->text, netpolicy_label(d), s->spec.name, stack,
-			s->spec.name + (access_name_in_stack(s->spec.name, stack)
-						? strlen(stack) + 1
-						: 0));
+			r->text, x->label, peer->name, stack, name);
+	else if (*x->stack && strcmp(stack, x->stack) != 0 && !strpbrk(written, "/*"))
+		*LIST_ADD(x->warnings) =
+			xasprintf("the rule %s in %s means the service %s of the stack %s; write "
+				  "%s/%s for that, or %s/%s for a service of this stack",
+				  r->text, x->label, name, stack, stack, name, x->stack, written);
+	else if (access_sees_named(x->token, KIND_STACK, NULL, stack))
+		*LIST_ADD(x->warnings) = xasprintf(
+			"the rule %s in %s matches no service yet; check its spelling, unless that "
+			"service comes later",
+			r->text, x->label);
+}
+
+void control_netpolicy_peers_warn(const struct store *view, const struct access_token *token,
+				  const struct service_spec *spec, struct strs *warnings)
+{
+	const struct netpolicy p = service_spec_policy(spec);
+
+	for (enum netpolicy_direction d = 0; d < NETPOLICY_DIRECTIONS; d++) {
+		const struct peer_check x = {
+			view, token, spec, spec_stack(spec), netpolicy_label(d), warnings};
+		auto_netpolicy_rules rules = {0};
+
+		(void)netpolicy_parse(&p, d, &rules, NULL);
+		LIST_EACH (r, &rules)
+			if (r->stack)
+				peer_warn(&x, r);
+	}
+}
+
+/* ---- The whole policy ---- */
+
+/* An older node would reject the whole label, and drop all connections. */
+static int relative_peers_check(struct control *c, const struct service_spec *old,
+				const struct service_spec *spec, struct err *e)
+{
+	static const char what[] = "a policy rule that begins with ./";
+
+	if (service_policy_level(spec) < FEATURE_RELATIVE_PEERS ||
+	    (old && service_policy_level(old) >= FEATURE_RELATIVE_PEERS))
+		return 0;
+	if (nodes_level_check(c->view, FEATURE_RELATIVE_PEERS, what, e) < 0)
+		return -EINVAL;
+	return control_feature_need(c, FEATURE_RELATIVE_PEERS, what, e);
 }
 
 static void closed_ports_warn(struct control *c, const struct service_spec *spec,
@@ -103,8 +182,8 @@ static void closed_ports_warn(struct control *c, const struct service_spec *spec
 			continue;
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			ALLOW_FROM_LABEL " closes a published port of service %s; add its clients' "
-					 "addresses, such as 0.0.0.0/0:%u/%s",
-			spec->name, port->target, protocol);
+					 "addresses, such as 0.0.0.0/0:%u/%s and [::/0]:%u/%s",
+			spec->name, port->target, protocol, port->target, protocol);
 		return;
 	}
 }
@@ -127,17 +206,16 @@ int control_netpolicy_check(struct control *c, const struct service_spec *old,
 			continue;
 		if (netpolicy_parse(&p, d, &rules, e) < 0 || enforceable_check(c, spec, d, e) < 0)
 			return -EINVAL;
-		LIST_EACH (r, &rules)
-			if (r->service)
-				near_miss_warn(c, &p, d, r);
 		if (d == NETPOLICY_FROM && spec->endpoint)
 			closed_ports_warn(c, spec, &rules);
 	}
+	if (!c->stack)
+		control_netpolicy_peers_warn(c->view, c->token, spec, &c->answer->warnings);
 	if (p.to && old && !service_spec_policy(old).to &&
 	    table_equal(&task_spec_table, &old->task, &spec->task))
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"running tasks keep CAP_NET_RAW, with which they can bypass " ALLOW_TO_LABEL
 			"; replace them with `shoal service update --force %s`",
 			spec->name);
-	return 0;
+	return relative_peers_check(c, old, spec, e);
 }

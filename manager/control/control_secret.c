@@ -18,6 +18,7 @@
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/deployment.h"
+#include "model/wire/compose.h"
 
 static bool secret_name_is_valid(const char *name)
 {
@@ -47,6 +48,18 @@ static int rotate_label_read(const struct secret_spec *s, struct err *e)
 	if (labels_validate(&s->labels, LABEL_SCOPE_SECRET, LABEL_MODE_ANY, e) < 0)
 		return -EINVAL;
 	return label_is(&s->labels, ROTATE_LABEL, "true");
+}
+
+/* Other clients than `shoal` send the files of an exported stack as they are. */
+static int placeholder_check(const struct bytes *data, enum object_kind kind, struct err *e)
+{
+	if (kind != KIND_SECRET || !data->n ||
+	    !memmem(data->p, data->n, COMPOSE_WITHHELD, strlen(COMPOSE_WITHHELD)))
+		return 0;
+	return err_set(e, -EINVAL,
+		       "the secret's value is the placeholder " COMPOSE_WITHHELD
+		       " of an exported stack: replace it with the real value, or use `shoal stack "
+		       "deploy`, which keeps the current one");
 }
 
 static int secret_spec_check(const struct secret_spec *s, enum object_kind kind, struct err *e)
@@ -95,6 +108,8 @@ int control_secret_create(struct control *c, const struct control_request *r, st
 		return err_set(e, -EINVAL, "the %s's specification is missing",
 			       object_kind_name(kind));
 	rc = secret_spec_check(r->secret, kind, e);
+	if (rc == 0)
+		rc = placeholder_check(&r->secret->data, kind, e);
 	if (rc < 0)
 		return rc;
 	if (store_named(c->view, kind, r->secret->name))
@@ -184,8 +199,8 @@ static int secret_change(struct control *c, const struct secret *old,
 	const char *what = object_kind_name(old->o.kind);
 	int rotates = rotate_label_read(request, e);
 
-	if (rotates < 0)
-		return rotates;
+	if (rotates < 0 || placeholder_check(&request->data, old->o.kind, e) < 0)
+		return -EINVAL;
 	if (secret_is_superseded(&old->o))
 		return err_set(e, -ESTALE,
 			       "rpc error: code = Unknown desc = update out of sequence: %s %s has "
@@ -205,7 +220,7 @@ static int secret_change(struct control *c, const struct secret *old,
 		return secret_rotate(c, old, request, e);
 	return err_set(e, -EINVAL,
 		       "only updates to Labels are allowed: create another %s instead of changing "
-		       "%s, or give it the label %s=true",
+		       "the content or template_driver of %s, or give it the label %s=true",
 		       what, old->spec.name, ROTATE_LABEL);
 }
 

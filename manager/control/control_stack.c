@@ -12,13 +12,14 @@
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "manager/access/policy.h"
+#include "manager/control/control_netpolicy.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/plan_index.h"
 #include "manager/rules/service_check.h"
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
-#include "model/wire/plan.h"
+#include "model/wire/spec_diff.h"
 
 /* ---- Parts ---- */
 
@@ -189,10 +190,14 @@ static void external_network_check(struct stack_change *x, const char *name)
 static void stack_network_apply(struct stack_change *x, struct network_spec *spec)
 {
 	struct control_request part = {.op = CONTROL_NETWORK_CREATE, .network = spec};
+	const struct network *old = stack_visible(x, KIND_NETWORK, spec->name);
+	auto_free char *warning = old ? spec_diff_network_warning(spec, &old->spec) : NULL;
 
 	if (network_is_predefined(spec->name))
 		return;
-	if (stack_visible(x, KIND_NETWORK, spec->name))
+	if (warning)
+		stack_note_add(x, KIND_NETWORK, spec->name, NULL, 0, "%s", warning);
+	if (old)
 		stack_part_commit(x, KIND_NETWORK, spec->name, STACK_KEEP);
 	else if (stack_part_build(x, KIND_NETWORK, spec->name, &part, NULL))
 		stack_part_commit(x, KIND_NETWORK, spec->name, STACK_CREATE);
@@ -326,6 +331,25 @@ static void stack_prune(struct stack_change *x)
 	}
 }
 
+/* Warns once about each service that the files have dropped since the current version. */
+static void stack_leftovers_warn(struct stack_change *x)
+{
+	const struct stack_version *v = stack_version_find(x->control->view, x->request->name, 0);
+	auto_strset listed = {0};
+
+	if (!v)
+		return;
+	stack_service_names_add(x->content, &listed);
+	LIST_EACH (spec, &v->content.services)
+		if (!strset_has(&listed, spec->name, strlen(spec->name)) &&
+		    stack_service_before(x, spec->name))
+			stack_note_add(x, KIND_SERVICE, spec->name, NULL, 0,
+				       "service %s keeps running, although the files or their "
+				       "active profiles "
+				       "no longer have it; deploy with prune to remove it",
+				       spec->name);
+}
+
 /* ---- The whole request ---- */
 
 /* The placeholder of a shared network belongs to the stack, so no part has checked its aliases. */
@@ -376,6 +400,17 @@ static void stack_repetition_check(struct stack_change *x)
 	table_done(&stack_conclusion_table, &before);
 }
 
+static void stack_policies_warn(struct stack_change *x)
+{
+	LIST_EACH (spec, &x->content->services) {
+		CLEANUP(strs_done) struct strs warnings = {0};
+
+		control_netpolicy_peers_warn(x->view, x->control->token, spec, &warnings);
+		STRS_EACH (text, &warnings)
+			stack_note_add(x, KIND_SERVICE, spec->name, "Labels", 0, "%s", text);
+	}
+}
+
 static void stack_content_apply(struct stack_change *x)
 {
 	const char *stack = x->request->name;
@@ -385,6 +420,8 @@ static void stack_content_apply(struct stack_change *x)
 
 	if (x->target || x->request->prune)
 		stack_prune(x);
+	else
+		stack_leftovers_warn(x);
 	STRS_EACH (name, &x->request->external_networks)
 		external_network_check(x, name);
 	LIST_EACH (spec, &x->content->networks)
@@ -405,6 +442,7 @@ static void stack_content_apply(struct stack_change *x)
 		missing_aliases_report(x);
 	if (x->result->errors.n)
 		return;
+	stack_policies_warn(x);
 	if (stack_has_members(x->view, stack, NULL)) {
 		x->result->created = !stack_has_members(x->control->view, stack, NULL);
 		stack_version_record(x);

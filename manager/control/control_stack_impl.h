@@ -22,11 +22,12 @@ struct stack_change {
 	struct store *view;
 	size_t staged; /* the changes before this index are in `view` */
 	struct stack_result *result;
-	struct strset replaced;  /* the services whose tasks are being replaced */
-	struct strset retried;   /* those whose waiting dependents resume */
-	struct strs rejecting;   /* the templates of the services that have rejected builds */
-	bool withheld;           /* a service keeps its digest in place of a rejected one */
-	bool deferred;           /* nothing is written until the leader has resolved their tags */
+	struct strset replaced; /* the services whose tasks are being replaced */
+	struct strset retried;  /* those whose waiting dependents resume */
+	struct strs rejecting;  /* the templates of the services that have rejected builds */
+	bool withheld;          /* a service keeps its digest in place of a rejected one */
+	bool deferred;          /* nothing is written until the leader has resolved their tags */
+	struct strmap held; /* for each secret without a value, the ID that services have, or "" */
 	struct port_index ports; /* those that `content` publishes */
 };
 

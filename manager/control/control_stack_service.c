@@ -137,6 +137,54 @@ static bool config_is_restored(const struct stack_change *x, const char *name)
 	return false;
 }
 
+/* Returns the ID that `s`, which may be NULL, has for this secret; or NULL. */
+static const char *secret_held(const struct service *s, const char *name)
+{
+	if (s)
+		LIST_EACH (ref, &s->spec.task.container->secrets)
+			if (strcmp(str_or_empty(ref->name), name) == 0)
+				return ref->id;
+	return NULL;
+}
+
+static void held_secrets_find(struct stack_change *x)
+{
+	LIST_EACH (secret, &x->content->secrets)
+		if (!secret->data.n && !x->target)
+			strmap_set(&x->held, secret->name, "");
+	LIST_EACH (spec, &x->content->services) {
+		const struct service *old = x->held.n ? stack_service_before(x, spec->name) : NULL;
+
+		if (old)
+			LIST_EACH (ref, &old->spec.task.container->secrets)
+				if (strmap_get(&x->held, str_or_empty(ref->name)))
+					strmap_set(&x->held, ref->name, ref->id);
+	}
+}
+
+/*
+ * Returns what a service gets for a secret that the request has no value for: the value that it
+ * has, or else one that the stack's other services have. After a rollback, that is not the
+ * `latest`.
+ */
+static const struct object *held_secret_select(struct stack_change *x, const char *service,
+					       const struct object *latest)
+{
+	const char *name = object_name(latest);
+	const char *id = secret_held(stack_service_before(x, service), name);
+	const struct object *o =
+		store_get(x->view, KIND_SECRET, id ? id : strmap_get(&x->held, name));
+
+	if (!o || o == latest || !secret_has_name(o, name))
+		return latest;
+	stack_note_add(
+		x, KIND_SERVICE, service, NULL, 0,
+		"service %s keeps an earlier value of secret %s, because the request has none; "
+		"send a value to change that",
+		service, name);
+	return o;
+}
+
 /* Sets the ID of reference number `i`. A rollback keeps the version's own if that still exists. */
 static void reference_resolve(struct stack_change *x, const char *service, enum object_kind kind,
 			      size_t i, const char *name, char **id)
@@ -153,6 +201,8 @@ static void reference_resolve(struct stack_change *x, const char *service, enum 
 			       "its current content",
 			       what, name, service);
 	}
+	if (o && kind == KIND_SECRET && strmap_get(&x->held, name))
+		o = held_secret_select(x, service, o);
 	if (!o) {
 		field = xasprintf("TaskTemplate.ContainerSpec.%s[%zu]",
 				  kind == KIND_SECRET ? "Secrets" : "Configs", i);
@@ -400,6 +450,7 @@ void stack_services_apply(struct stack_change *x)
 			*LIST_ADD(&ports) = spec->endpoint->ports.v[i];
 	x->ports = port_index_of(ports.v, ports.n);
 	moved_ports_release(x);
+	held_secrets_find(x);
 	LIST_EACH (wanted, &x->content->services) {
 		struct service_spec spec;
 
@@ -409,6 +460,7 @@ void stack_services_apply(struct stack_change *x)
 	}
 	strset_done(&x->replaced);
 	strset_done(&x->retried);
+	strmap_done(&x->held);
 	port_index_done(&x->ports);
 	free(ports.v);
 }

@@ -9,12 +9,15 @@
 
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "manager/access/access.h"
 #include "manager/control/control.h"
 #include "manager/quota/quota.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/stack_state.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
 #include "model/value/labels.h"
+#include "model/value/volume_driver.h"
 #include "scheduler/scheduler.h"
 
 static const char *hostname_of(const struct node *n)
@@ -67,6 +70,53 @@ static void excluded_copy_warn(struct control *c, const struct service_spec *spe
 	free(copies.nodes.v);
 }
 
+/* Returns the key of a volume's declaration that differs between two mounts of it, or NULL. */
+static const char *volume_change(const struct mount_volume *a, const struct mount_volume *b)
+{
+	static const struct driver local;
+	const struct driver *from = a->driver ? a->driver : &local,
+			    *to = b->driver ? b->driver : &local;
+
+	if (!volume_driver_equal(str_is_set(from->name) ? from->name : VOLUME_DRIVER_LOCAL,
+				 str_is_set(to->name) ? to->name : VOLUME_DRIVER_LOCAL))
+		return "driver";
+	if (!table_equal(&driver_table, &(struct driver){.options = from->options},
+			 &(struct driver){.options = to->options}))
+		return "driver_opts";
+	return table_equal(&mount_volume_table, &(struct mount_volume){.labels = a->labels},
+			   &(struct mount_volume){.labels = b->labels})
+		       ? NULL
+		       : "labels";
+}
+
+/* A node uses a volume that exists as it is. `old` may be NULL. */
+static void volume_settings_warn(struct control *c, const struct service *old,
+				 const struct mount *m)
+{
+	const struct node *n = stack_volume_mismatch(c->view, m);
+	const char *key = NULL;
+
+	if (n) {
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("volume %.200s exists with other driver_opts on node %s, and "
+				  "tasks use it as "
+				  "it is: give the volume another name, or remove it there",
+				  m->source,
+				  access_sees(c->token, c->view, &n->o) ? hostname_of(n) : n->o.id);
+		return;
+	}
+	if (old && m->volume && str_is_set(m->source))
+		LIST_EACH (had, &old->spec.task.container->mounts)
+			if (!key && had->volume &&
+			    strcmp(str_or_empty(had->source), m->source) == 0)
+				key = volume_change(had->volume, m->volume);
+	if (key)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"volume %.200s keeps its %s wherever it exists already: give the volume "
+			"another name, or remove it there",
+			m->source, key);
+}
+
 void control_volume_warn(struct control *c, const struct service_spec *spec)
 {
 	const struct service *old =
@@ -74,6 +124,8 @@ void control_volume_warn(struct control *c, const struct service_spec *spec)
 	const struct task *t;
 	char *text;
 
+	LIST_EACH (m, &spec->task.container->mounts)
+		volume_settings_warn(c, old, m);
 	if (service_data_is_disposable(spec))
 		return;
 	mounts_warn(c, spec);

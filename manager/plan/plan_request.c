@@ -5,9 +5,11 @@
 
 #include "base/mem.h"
 #include "manager/access/policy.h"
+#include "manager/control/control_netpolicy.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/quota/admission.h"
 #include "model/swarm/grant.h"
+#include "model/wire/spec_diff.h"
 
 /* Returns the caller's token, or NULL. If it has been revoked, plan_request() refuses. */
 static const struct access_token *plan_token(const struct plan *p)
@@ -30,10 +32,12 @@ static int network_request(struct plan *p, const struct network_spec *spec, stru
 {
 	struct network_spec copy = *spec; /* shallow copy */
 	struct control_request r = {.op = CONTROL_NETWORK_CREATE, .network = &copy};
+	const struct network *old = (const struct network *)plan_named(p, KIND_NETWORK, spec->name);
+	char *warning = old ? spec_diff_network_warning(spec, &old->spec) : NULL;
 
-	if (plan_named(p, KIND_NETWORK, spec->name))
-		return 0;
-	return plan_request(p, &r, e);
+	if (warning)
+		*LIST_ADD(&p->warnings) = warning;
+	return old ? 0 : plan_request(p, &r, e);
 }
 
 /* Creates a missing secret or config with dummy data, which no agent will see. */
@@ -156,6 +160,9 @@ int plan_request_all(struct plan *p, const struct plan_request *request, struct 
 	LIST_EACH (s, &request->services)
 		rc = rc < 0 ? rc : service_request(p, s, e);
 	p->whole = NULL;
+	LIST_EACH (s, &request->services)
+		if (rc == 0 && s->name)
+			control_netpolicy_peers_warn(p->store, plan_token(p), s, &p->warnings);
 	rc = rc < 0 ? rc : plan_quotas_check(p, e);
 	if (rc == -EACCES && access_is_scoped(plan_token(p))) {
 		struct grant_report report = {0};

@@ -34,19 +34,19 @@ int nodes_level_check(const struct store *view, uint32_t level, const char *what
 
 int node_policy_level_check(const struct store *view, uint32_t level, struct err *e)
 {
-	const struct cluster *cluster = level < FEATURE_NETPOLICY ? store_cluster(view) : NULL;
+	const struct cluster *cluster = level < FEATURE_RELATIVE_PEERS ? store_cluster(view) : NULL;
 	const struct service *s;
-	struct netpolicy policy;
 	struct store_walk w;
 
-	if (!cluster || cluster->feature_level < FEATURE_NETPOLICY)
+	if (!cluster || cluster->feature_level <= level)
 		return 0;
 	for (store_walk_kind(&w, view, KIND_SERVICE); (s = store_walk_next(&w));)
-		if (service_policy(s, s->template_version, &policy))
+		if (service_policy_level(&s->spec) > level)
 			return err_set(e, -EINVAL,
 				       "this node's version of Shoal cannot enforce the label %s, "
 				       "which the swarm uses: upgrade the node",
-				       policy.from ? ALLOW_FROM_LABEL : ALLOW_TO_LABEL);
+				       service_spec_policy(&s->spec).from ? ALLOW_FROM_LABEL
+									  : ALLOW_TO_LABEL);
 	return 0;
 }
 

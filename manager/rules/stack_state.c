@@ -12,7 +12,9 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/rules/service_history.h"
+#include "manager/rules/service_sticky.h"
 #include "model/swarm/grant.h"
+#include "model/value/volume_driver.h"
 
 static const enum object_kind member_kinds[] = {KIND_SERVICE, KIND_NETWORK, KIND_SECRET,
 						KIND_CONFIG};
@@ -183,4 +185,37 @@ void stack_service_declared(const struct store *s, const struct service *service
 		if (n)
 			str_set(&a->target, n->spec.name);
 	}
+}
+
+static bool digest_has(const struct bytes *digest, const char *entry)
+{
+	struct bytes one = {0};
+	bool ret;
+
+	sticky_digest_add(&one, entry);
+	ret = sticky_digests_intersect(&one, digest);
+	free(one.p);
+	return ret;
+}
+
+const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m)
+{
+	static const struct driver local;
+	const struct driver *driver = m->volume && m->volume->driver ? m->volume->driver : &local;
+	auto_free char *entry = volume_options_entry(str_or_empty(m->source), &driver->options);
+	const struct object *report;
+	struct store_walk w;
+
+	/* A mount that describes no volume, such as an external one, accepts any. */
+	if (!m->volume || (driver == &local && !m->volume->labels.n) || !str_is_set(m->source) ||
+	    volume_driver_is_plugin(driver->name) || strstr(entry, "{{"))
+		return NULL;
+	for (store_walk_kind(&w, s, KIND_NODE_VOLUMES); (report = store_walk_next(&w));) {
+		const struct bytes *has = node_volumes_reported(s, report->id);
+
+		if (has && digest_has(has, m->source) && !digest_has(has, entry) &&
+		    digest_has(has, VOLUME_OPTIONS_REPORTED))
+			return store_node(s, report->id);
+	}
+	return NULL;
 }

@@ -43,3 +43,9 @@ void stack_etag(const struct store *s, const char *stack, char ret[STACK_ETAG_SI
  */
 void stack_service_declared(const struct store *s, const struct service *service,
 			    struct service_spec *ret);
+
+/*
+ * Returns a node that has the mount's volume with other driver options than the mount gives, or
+ * NULL. Nodes report neither the volumes of plugins nor labels, and templates are not expanded.
+ */
+const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m);

@@ -100,11 +100,12 @@ static const char *stack_end(const char *text, const char *own)
 static bool rule_services_parse(const char *text, const char *own, struct netpolicy_rule *r)
 {
 	const char *end = stack_end(text, own), *name = end ? end + 1 : text;
+	bool foreign = end && strncmp(text, "./", 2) != 0;
 
 	if (strcmp(text, "*") == 0)
 		return true;
-	r->stack = end ? xstrndup(text, (size_t)(end - text)) : xstrdup(own);
-	if (end && (r->stack[strspn(r->stack, NAME_CHARS)] || *text == '_'))
+	r->stack = foreign ? xstrndup(text, (size_t)(end - text)) : xstrdup(own);
+	if (foreign && (r->stack[strspn(r->stack, NAME_CHARS)] || *text == '_'))
 		return false;
 	if (strcmp(name, "*") == 0)
 		return *r->stack != '\0';
@@ -133,7 +134,10 @@ static const char *rule_parse(const char *own, struct netpolicy_rule *r)
 		return NOBODY " must be the whole value";
 	if (rule_range_parse(peer, r) || rule_services_parse(peer, own, r))
 		return NULL;
-	return "expected a service, STACK_*, *, an IP address or a CIDR range; host names are not "
+	if (strcmp(peer, "./*") == 0)
+		return "the service is in no stack; name its peers, or use STACK_*";
+	return "expected a service, ./*, STACK_*, *, an IP address or a CIDR range; host names are "
+	       "not "
 	       "supported";
 }
 

@@ -1,5 +1,5 @@
 /*
- * Names of volume drivers. See volume_driver.h.
+ * Names and options of volume drivers. See volume_driver.h.
  */
 #include "model/value/volume_driver.h"
 
@@ -24,4 +24,14 @@ bool volume_driver_equal(const char *a, const char *b)
 	size_t n = length_without_latest(a);
 
 	return n == length_without_latest(b) && strncmp(a, b, n) == 0;
+}
+
+char *volume_options_entry(const char *name, const struct strmap *options)
+{
+	auto_buf text = BUF_INIT(SIZE_MAX / 2); /* the options' size bounds it */
+
+	(void)buf_addf(&text, "%s\n", name);
+	LIST_EACH (o, options)
+		(void)buf_addf(&text, "%s=%s\n", o->key, o->value);
+	return xstrdup(buf_text(&text));
 }

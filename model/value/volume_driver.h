@@ -1,12 +1,12 @@
 /*
- * Names of volume drivers.
+ * Names and options of volume drivers.
  *
  * A driver is "local" or a plugin. Docker tags the plugins that it installs like images, so files
  * that were written for it may say "name:latest" for "name".
  */
 #pragma once
 
-#include <stdbool.h>
+#include "base/table/table.h"
 
 #define VOLUME_DRIVER_LOCAL "local"
 
@@ -14,3 +14,11 @@
 bool volume_driver_is_plugin(const char *driver);
 /* Returns whether two names mean the same driver. */
 bool volume_driver_equal(const char *a, const char *b);
+
+/*
+ * A node's digest of volume names (sticky.h) may also have an entry for each volume's options. It
+ * then has the entry VOLUME_OPTIONS_REPORTED too. No volume can have the name of either.
+ */
+#define VOLUME_OPTIONS_REPORTED "\n"
+/* Returns the entry for a volume with these options. The caller frees it. */
+char *volume_options_entry(const char *name, const struct strmap *options);

@@ -3,7 +3,11 @@
  */
 #include "model/wire/service_policy.h"
 
+#include <string.h>
+
+#include "base/mem.h"
 #include "model/swarm/grant.h"
+#include "model/value/features.h"
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
 
@@ -36,4 +40,13 @@ bool service_policy_changed(const struct service *old, const struct service *cur
 
 	return !netpolicy_equal(service_policy(old, old ? old->template_version : 0, &a),
 				service_policy(cur, cur ? cur->template_version : 0, &b));
+}
+
+uint32_t service_policy_level(const struct service_spec *spec)
+{
+	const struct netpolicy p = service_spec_policy(spec);
+
+	if (strstr(str_or_empty(p.from), "./") || strstr(str_or_empty(p.to), "./"))
+		return FEATURE_RELATIVE_PEERS;
+	return netpolicy_restricts(&p) ? FEATURE_NETPOLICY : 0;
 }

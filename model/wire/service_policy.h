@@ -8,6 +8,8 @@
 #include "model/netpolicy/netpolicy.h"
 #include "model/swarm/service.h"
 
+#define FEATURE_RELATIVE_PEERS 8u /* the feature level of rules that begin with "./" */
+
 /* Returns the policy in the labels, without the proxy's part. It borrows from `spec`. */
 struct netpolicy service_spec_policy(const struct service_spec *spec);
 /*
@@ -18,3 +20,5 @@ struct netpolicy *service_policy(const struct service *s, uint64_t template_vers
 				 struct netpolicy *ret);
 /* Returns whether the policy of the current tasks differs. Either service may be NULL. */
 bool service_policy_changed(const struct service *old, const struct service *cur);
+/* Returns the feature level that a node needs to enforce the policy, or 0 if there is none. */
+uint32_t service_policy_level(const struct service_spec *spec);

@@ -8,6 +8,7 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "model/swarm/grant.h"
 
 /* The order of variables is ignored. */
 static void diff_env_flatten(const json_t *list, json_t *ret)
@@ -49,12 +50,12 @@ static void diff_flatten(json_t *value, const char *prefix, json_t *ret)
 	}
 }
 
-static json_t *diff_fields(const struct service_spec *spec)
+static json_t *diff_fields(const struct table *t, const void *spec)
 {
 	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
 	json_t *whole, *ret = json_object();
 
-	(void)json_write(&service_spec_table, spec, &text);
+	(void)json_write(t, spec, &text);
 	/* An unsigned field may exceed jansson's integers. */
 	whole = json_loads(buf_text(&text), JSON_DECODE_INT_AS_REAL, NULL);
 	diff_flatten(whole, "", ret);
@@ -85,11 +86,11 @@ static void diff_add(const char *field, const json_t *from, const json_t *to,
 	*LIST_ADD(ret) = (struct plan_change){xstrdup(field), diff_text(from), diff_text(to)};
 }
 
-void spec_diff(const struct service_spec *from, const struct service_spec *to,
-	       struct plan_changes *ret)
+/* Takes `before` and `after`. */
+static void diff_compare(json_t *before, json_t *after, struct plan_changes *ret)
 {
-	json_t *before = diff_fields(from), *after = diff_fields(to), *value;
 	const char *field;
+	json_t *value;
 
 	json_object_foreach (before, field, value) {
 		if (!json_equal(value, json_object_get(after, field)))
@@ -101,6 +102,66 @@ void spec_diff(const struct service_spec *from, const struct service_spec *to,
 	}
 	json_decref(before);
 	json_decref(after);
+}
+
+void spec_diff(const struct service_spec *from, const struct service_spec *to,
+	       struct plan_changes *ret)
+{
+	diff_compare(diff_fields(&service_spec_table, from), diff_fields(&service_spec_table, to),
+		     ret);
+}
+
+static json_t *diff_network_fields(const struct network_spec *spec)
+{
+	struct network_spec plain = *spec; /* shallow copy */
+	json_t *ret;
+
+	plain.scope = NULL;
+	plain.driver = str_is_set(spec->driver) ? spec->driver : (char *)"overlay";
+	plain.ipam.driver = str_is_set(spec->ipam.driver) ? spec->ipam.driver : (char *)"default";
+	plain.enable_ipv4 = &(bool){!spec->enable_ipv4 || *spec->enable_ipv4};
+	ret = diff_fields(&network_spec_table, &plain);
+	(void)json_object_del(ret, "Labels." LABEL_STACK);
+	return ret;
+}
+
+void spec_diff_networks(const struct network_spec *from, const struct network_spec *to,
+			struct plan_changes *ret)
+{
+	diff_compare(diff_network_fields(from), diff_network_fields(to), ret);
+}
+
+char *spec_diff_network_warning(const struct network_spec *wanted,
+				const struct network_spec *existing)
+{
+	static const char *const keys[][2] = {{"Internal", "internal"},
+					      {"Attachable", "attachable"},
+					      {"Driver", "driver"},
+					      {"Options", "driver_opts"},
+					      {"EnableIPv4", "enable_ipv4"},
+					      {"EnableIPv6", "enable_ipv6"},
+					      {"IPAM", "ipam"},
+					      {"Labels", "labels"}};
+	auto_buf names = BUF_INIT(ERR_MSG_MAX);
+	struct plan_changes changes = {0};
+
+	spec_diff_networks(wanted, existing, &changes);
+	for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+		bool differs = false;
+
+		LIST_EACH (c, &changes)
+			differs |= strncmp(c->field, keys[i][0], strlen(keys[i][0])) == 0;
+		if (differs)
+			(void)buf_addf(&names, "%s%s", names.len ? ", " : "", keys[i][1]);
+	}
+	LIST_EACH (c, &changes)
+		table_done(&plan_change_table, c);
+	free(changes.v);
+	return names.len ? xasprintf("network %s keeps its settings for %s, because an existing "
+				     "network cannot be changed: give it another name, or remove "
+				     "the stack first",
+				     existing->name, buf_text(&names))
+			 : NULL;
 }
 
 void spec_diff_pins(const struct image_pins *from, const struct image_pins *to,

@@ -1,5 +1,5 @@
 /*
- * The difference between two specifications of a service, in the Engine API's field names.
+ * The difference between two specifications, in the Engine API's field names.
  */
 #pragma once
 
@@ -11,6 +11,15 @@
 /* Appends one change for each field that differs. */
 void spec_diff(const struct service_spec *from, const struct service_spec *to,
 	       struct plan_changes *ret);
+/* Likewise for networks. It ignores the stack's label, and whether a default is written out. */
+void spec_diff_networks(const struct network_spec *from, const struct network_spec *to,
+			struct plan_changes *ret);
+/*
+ * Returns a warning that names the Compose keys in which the existing network differs from
+ * `wanted`, or NULL. The caller frees it.
+ */
+char *spec_diff_network_warning(const struct network_spec *wanted,
+				const struct network_spec *existing);
 /* Appends the field "ImageID" if both are pinned, and to different images. */
 void spec_diff_pins(const struct image_pins *from, const struct image_pins *to,
 		    struct plan_changes *ret);

@@ -165,6 +165,14 @@ def test_a_policy_precedes_the_first_packet_and_covers_one_off_jobs(swarm):
 
 
 @slow
+def test_a_relative_peer_admits_only_its_own_stack(swarm):
+    own, production = one(swarm, "pr_web", "m1", {STACK: "pr"}), one(swarm, "shop_web", "m1", {STACK: "shop"})
+    one(swarm, "pr_db", "w1", {STACK: "pr", FROM: "./*:80"})
+    wait_open(own, vip(swarm, "pr_db"))
+    assert not reaches(production, vip(swarm, "pr_db")) and not reaches(own, vip(swarm, "pr_db"), 81)
+
+
+@slow
 def test_published_ports_need_an_address_rule(swarm):
     ports = [*published(8080), {"PublishedPort": 8081, "TargetPort": 80, "PublishMode": "host"}]
     one(swarm, "web", "w1", {FROM: f"{HUB}:80"}, ports=ports)

@@ -8,7 +8,7 @@ interface StackSummary { Name: string; Version?: number; UpdatedAt?: string; Ser
 interface Stack {
   Name: string; Version?: number; ETag: string; UpdatedAt?: string; Author?: string; Source?: Partial<Source>;
   Generated?: boolean; Unexpressed?: string[]; Objects?: StackObject[];
-  Drift?: { Service: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
+  Drift?: { Service: string; Network?: string; Volume?: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
 }
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number; Automatic?: boolean;
   Result: string; Message?: string }

@@ -48,7 +48,8 @@ function newDraft(stack) {
     notes: [stack?.Generated && "This source was generated from the running services.",
       base.Built && "Deploying here does not build images. After changing a build section, use shoal stack deploy --build.",
       stack?.Unexpressed?.length && `It lacks these settings, which deploying it resets: ${stack.Unexpressed.join("; ")}.`,
-      stack?.Drift?.length && `These services differ from the source: ${stack.Drift.map(d => d.Service).join(", ")}. ` +
+      stack?.Drift?.some(d => d.Service) &&
+        `These services differ from the source: ${stack.Drift.map(d => d.Service).filter(Boolean).join(", ")}. ` +
         "The plan shows what deploying undoes."].filter(Boolean).join(" ") };
 }
 

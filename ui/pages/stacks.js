@@ -79,7 +79,8 @@ function servicesTab(name, signal) {
         { Service: s => serviceLink(s.ID), Status: statusBadge, Image: s => h("code", null, imageOf(s)), Ports: ports })),
       quotaPanel("Quota", quotas),
       Drift.length > 0 && panel("Drift from the source", Drift.map(d => [
-        h("p.padded", null, h("strong", null, d.Service), ` ${DRIFT[d.State]}.`),
+        h("p.padded", null, h("strong", null, d.Network ?? d.Volume ?? d.Service),
+          d.Service ? ` ${DRIFT[d.State]}.` : " exists with other settings, which no deployment changes."),
         d.Changes?.length ? table(d.Changes, "", { Field: c => h("code", null, c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "")),
           Source: c => h("pre", null, c.From ?? "–"), Running: c => h("pre", null, c.To ?? "–") }) : null])),
       panel("Details", facts({ Updated: UpdatedAt && ago(UpdatedAt), Author, Networks: links("network"), Secrets: links("secret"),

@@ -339,6 +339,25 @@ static void an_env_file_uses_its_latest_definition(void **state)
 	strmap_done(&got);
 }
 
+static void a_raw_env_file_is_taken_literally(void **state)
+{
+	static const struct memory_file files[] = {
+		{"c.yml", "services: {a: {image: i, env_file: [{path: vars, format: raw}]}}"},
+		{"/dir/vars", "# a comment\r\n\r\n A='$TAG' # b \r\nTAG\nUNSET\nB=\"="},
+		{NULL, NULL}};
+	const struct strs *env;
+	struct made m;
+
+	make(&m, files, NULL);
+	assert_sound(&m);
+	env = &service(&m, "st_a")->task.container->env;
+	assert_int_equal(env->n, 3);
+	assert_string_equal(env->v[0], "A='$TAG' # b ");
+	assert_string_equal(env->v[1], "B=\"=");
+	assert_string_equal(env->v[2], "TAG=7");
+	unmake(&m);
+}
+
 static void the_sections_are_named_and_labelled(void **state)
 {
 	struct made m;
@@ -730,6 +749,7 @@ int main(void)
 		TEST(dot_env_is_below_the_environment),
 		TEST(variables),
 		TEST(an_env_file_uses_its_latest_definition),
+		TEST(a_raw_env_file_is_taken_literally),
 		TEST(the_sections_are_named_and_labelled),
 		TEST(the_nodes_own_network_has_no_aliases),
 		TEST(the_depth_is_bounded),

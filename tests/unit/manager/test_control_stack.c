@@ -3,6 +3,8 @@
  */
 #include "unit/manager/stack_rig.h"
 
+#include "manager/rules/node_level.h"
+
 static void file_fill(struct secret_spec *spec, const char *name, const char *data)
 {
 	spec->name = xstrdup(name);
@@ -227,6 +229,62 @@ static void a_rollback_restores_configs_but_only_secrets_that_still_exist(void *
 	assert_non_null(strstr(result->warnings.v[0].message, "current content"));
 }
 
+static void a_withheld_secret_keeps_the_value_of_the_stacks_services(void **state)
+{
+	add_all("1", "a");
+	assert_done(apply("ci"));
+	add_all("2", "a");
+	assert_done(apply("ci"));
+	assert_done(restore("ci", 1));
+	add("new", USES_ALL);
+	add_all("", "a");
+	assert_done(apply("ci"));
+	assert_int_equal(first_byte(KIND_SECRET, web()->secrets.v[0].id), '1');
+	assert_string_equal(service_of("shop_new")->spec.task.container->secrets.v[0].id,
+			    web()->secrets.v[0].id);
+	assert_non_null(strstr(result->warnings.v[0].message, "keeps an earlier value"));
+	add_all("2", "a");
+	assert_done(apply("ci"));
+	assert_int_equal(first_byte(KIND_SECRET, web()->secrets.v[0].id), '2');
+}
+
+static int policy_deploy(const char *token, const char *rules)
+{
+	add_all("1", "a");
+	strmap_set(&request.content.services.v[0].labels, ALLOW_FROM_LABEL, rules);
+	add("api_server", "");
+	return apply(token);
+}
+
+static void rules_are_checked_once_all_services_are_staged(void **state)
+{
+	assert_done(deploy(ADMIN, "{'Name':'api_server'," IN("api") "}"));
+	assert_done(policy_deploy(ADMIN, "api_server:80, shop/api_server, api/server"));
+	assert_int_equal(result->warnings.n, 1);
+	assert_non_null(strstr(result->warnings.v[0].message, "write shop/api_server"));
+	/* A token cannot tell which of these exist. */
+	assert_done(policy_deploy("ci", "api/server, api/none, api_*, none_*"));
+	assert_int_equal(result->warnings.n, 0);
+}
+
+static void a_relative_peer_and_an_older_node_exclude_each_other(void **state)
+{
+	struct node *n = object_new(KIND_NODE, "old", 1);
+
+	n->description.feature_level = FEATURE_NETPOLICY;
+	put(NULL, &n->o);
+	assert_done(policy_deploy(ADMIN, "shop_*"));
+	assert_done(node_policy_level_check(store, FEATURE_NETPOLICY, &last));
+	assert_fails(policy_deploy(ADMIN, "./*"), -EINVAL, "newer version of Shoal on 1 node");
+	n = object_clone(&store_node(store, "old")->o);
+	n->description.feature_level = FEATURE_LEVEL;
+	put(&store_node(store, "old")->o, &n->o);
+	assert_done(policy_deploy(ADMIN, "./*"));
+	assert_fails(node_policy_level_check(store, FEATURE_NETPOLICY, &last), -EINVAL,
+		     "upgrade the node");
+	assert_done(node_policy_level_check(store, FEATURE_LEVEL, &last));
+}
+
 static void a_rollback_keeps_tasks_sticky(void **state)
 {
 	add("web", ENV("1"));
@@ -422,6 +480,9 @@ int main(void)
 		STACK_TEST(a_redeployment_keeps_digest_and_credentials_and_restarts_dependents),
 		STACK_TEST(a_rollback_restores_services_with_their_builds_and_skips_canaries),
 		STACK_TEST(a_rollback_restores_configs_but_only_secrets_that_still_exist),
+		STACK_TEST(a_withheld_secret_keeps_the_value_of_the_stacks_services),
+		STACK_TEST(rules_are_checked_once_all_services_are_staged),
+		STACK_TEST(a_relative_peer_and_an_older_node_exclude_each_other),
 		STACK_TEST(a_rollback_keeps_tasks_sticky),
 		STACK_TEST(a_one_shot_runs_again_only_if_it_has_failed),
 		STACK_TEST(services_may_swap_ports_but_not_share_one),

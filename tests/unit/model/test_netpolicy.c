@@ -36,6 +36,11 @@ static void a_rule_names_the_services_of_one_stack(void **state)
 		{"shop_eu_web", "shop_eu", "shop_eu_web", "shop_eu", true},
 		{"shop_eu/web", NULL, "shop_eu_web", "shop_eu", true},
 		{"shop_eu/web", NULL, "shop_eu_web", "shop", false},
+		{"./*", "shop-pr-2", "shop-pr-2_web", "shop-pr-2", true},
+		{"./*:80", "shop-pr-2", "shop_web", "shop", false},
+		{"./*", "shop", "shop_eu_web", "shop_eu", false},
+		{"./api_server", "shop", "shop_api_server", "shop", true},
+		{"./api_server", "shop", "api_server", "api", false},
 		{"*", "shop", "a_b", "a", true},
 		{"*", NULL, NULL, NULL, false},
 		{"0.0.0.0/0", NULL, "web", NULL, false},
@@ -67,15 +72,17 @@ static void ranges_and_ports_are_parsed(void **state)
 
 static void an_invalid_list_allows_nothing(void **state)
 {
-	static const char *const lists[] = {
-		"",    ",",     "a,none", "a:",         "a:0", "a:65536", "a:9-5", "a:1/icmp",
-		":80", "shop*", "_*",     "/*",         "/",   "a_",      "a_*b",  "a/b/c",
-		"[a]", "[::1",  "[::1]x", "1.2.3.4/33", "a.b", "a\"b"};
+	static const char *const lists[] = {"",        ",",     "a,none",   "a:",     "a:0",
+					    "a:65536", "a:9-5", "a:1/icmp", ":80",    "shop*",
+					    "_*",      "/*",    "/",        "a_",     "a_*b",
+					    "a/b/c",   "[a]",   "[::1",     "[::1]x", "1.2.3.4/33",
+					    "a.b",     "a\"b",  "./",       "../*",   "./a/b"};
 	auto_netpolicy_rules rules = {0};
 
 	for (size_t i = 0; i < ARRAY_LEN(lists); i++)
 		if (parse(lists[i], "shop", &rules) != -EINVAL || rules.n)
 			fail_msg("%s was accepted", lists[i]);
+	assert_int_equal(parse("./*", NULL, &rules), -EINVAL);
 }
 
 static void a_list_is_limited(void **state)

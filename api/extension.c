@@ -1,0 +1,230 @@
+/*
+ * Checks of requests for Shoal's own routes. See extension.h.
+ */
+#include "api/extension.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "api/call.h"
+#include "api/routes.h"
+#include "base/mem.h"
+#include "base/table/json_memory.h"
+
+/* ---- Query parameters ---- */
+
+/* The lists are separated by ", ". A test compares them with the OpenAPI file. */
+static const struct route_parameters {
+	const char *route, *flags, *others;
+	bool strict; /* unknown parameters are refused, and a flag without a value is set */
+} route_parameters[] = {
+	{"StackDeploy", "dry-run, prune, wait, progress, rollback-on-failure",
+	 "progress-timeout, resolve-image, check, var, profile", true},
+	{"StackRollback", "dry-run, wait, progress", "version, progress-timeout, check", true},
+	{"StackDelete", "dry-run", "", true},
+	{"StackInspect", "generate", "format", false},
+	{"StackVersions", "", "version", false},
+	{"ServiceCreatePlan", "", "check", false},
+	{"ServiceUpdatePlan", "rerun", "version, rollback, check, registryAuthFrom", false},
+	{"PlanGrants", "", "stack, token", false},
+	{"QuotaList", "", "stack", false},
+	{"QuotaSet", "", "version", false},
+	{"ServiceRebalance", "stop", "", false},
+	{"ServicePromote", "", "version", false},
+	{"ServiceBind", "", "slot, node", false},
+	{"ServiceLogSearch", "", "q, since, until, tail, stop, timeout", false},
+	{"TaskLogSearch", "", "q, since, until, tail, stop, timeout", false},
+	{"NetworkTrace", "", "target, from", false},
+	{"NodeDataUsage", "", "type", false},
+	{"NodeVolumeList", "", "filters", false},
+	{"VolumeExport", "live, multiplex", "node", false},
+	{"VolumeImport", "replace", "node", false},
+	{"TaskUsageList", "", "filters", false},
+	{"ProblemList", "", "service", false},
+	{"ExecWebsocket", "", "h, w", false},
+	{"Watch", "", "from, filters", false},
+	{"SwarmRestore", "takeOver, dryRun",
+	 "listenAddr, advertiseAddr, dataPathAddr, availability", false},
+	{"Audit", "", "since, until, tail, filters", false},
+};
+
+#define COMMON_FLAGS "consistent" /* of all routes that read the swarm */
+#define REPEATABLE "var, profile, type"
+/* An empty value of these is most likely an unset variable, and the default would do harm. */
+#define NEVER_EMPTY "prune, check, version"
+#define FLAG_VALUES "1, true, t, yes, y, on, 0, false, no, none" /* as query_bool() takes them */
+
+static bool route_is_extension(const struct api_req *r)
+{
+	for (const struct api_route_note *n = api_route_notes; n->name; n++)
+		if (n->kind == API_ROUTE_EXTENSION && strcmp(n->name, r->name->name) == 0)
+			return strcmp(n->name, "UIFile") != 0; /* browsers add what they like */
+	return false;
+}
+
+static bool route_writes(const struct api_req *r)
+{
+	return strcmp(r->name->method, "GET") != 0 && !strstr(r->name->name, "Plan");
+}
+
+static bool list_has(const char *list, const char *word,
+		     int (*compare)(const char *, const char *, size_t))
+{
+	for (size_t n; *list; list += n + strspn(list + n, ", ")) {
+		n = strcspn(list, ",");
+		if (n == strlen(word) && compare(list, word, n) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool name_is_dry_run(const char *name)
+{
+	return list_has("dryrun, dry-run, dry_run", name, strncasecmp);
+}
+
+static int parameter_check(const struct api_req *r, const struct route_parameters *route,
+			   const struct http_arg *a, struct buf *warning, struct err *e)
+{
+	const char *name = a->name, *separator = warning->len ? "; " : "";
+	bool flag = list_has(route->flags, name, strncmp) ||
+		    (!route->strict && strcmp(name, COMMON_FLAGS) == 0);
+	bool unclear = flag && *a->value && !list_has(FLAG_VALUES, a->value, strncasecmp);
+	bool writes = route_writes(r);
+	bool bare = a->value == name + strlen(name); /* it has no "=" */
+
+	if (!flag && !list_has(route->others, name, strncmp)) {
+		if (route->strict)
+			return err_set(e, -EINVAL, "unknown query parameter \"%.40s\": use %s%s%s",
+				       name, route->flags, *route->others ? ", " : "",
+				       route->others);
+		if (writes && name_is_dry_run(name) && (bare || query_bool(r->query, name, true)))
+			return err_set(e, -EINVAL,
+				       "unknown query parameter \"%s\": %s would not be a dry run",
+				       name, r->name->name);
+		(void)buf_addf(warning, "%sthe unknown query parameter %.40s is ignored", separator,
+			       name);
+	} else if (writes && (unclear || (!*a->value && !route->strict && name_is_dry_run(name)))) {
+		return err_set(e, -EINVAL, "%s must be true or false, not \"%.40s\"", name,
+			       a->value);
+	} else if (route->strict && !*a->value && !(flag && bare) &&
+		   list_has(NEVER_EMPTY, name, strncmp)) {
+		return err_set(e, -EINVAL,
+			       "the query parameter %s is empty: give it a value, or omit it",
+			       name);
+	} else if (unclear || (flag && !*a->value && !route->strict)) {
+		(void)buf_addf(warning, "%s%s must be true or false, and is taken as %s", separator,
+			       name, query_bool(r->query, name, false) ? "true" : "false");
+	} else if (strcmp(a->value, http_query_get(r->query, name)) != 0 &&
+		   !list_has(REPEATABLE, name, strncmp)) {
+		(void)buf_addf(warning, "%sonly the first value of %s is used", separator, name);
+	}
+	return 0;
+}
+
+int extension_query_check(struct api_req *r, struct err *e)
+{
+	static const struct route_parameters none = {"", "", "", false};
+	const struct route_parameters *route = &none;
+	const char *length = http_req_header(r->http, "Content-Length");
+	bool has_unused_body = r->route->body == API_BODY_NONE && length &&
+			       strtoull(length, NULL, 10) > strlen("null\n");
+	auto_buf warning = BUF_INIT(ERR_MSG_MAX);
+	int rc = 0;
+
+	if ((!r->query->count && !has_unused_body) || !route_is_extension(r))
+		return 0;
+	for (size_t i = 0; i < ARRAY_LEN(route_parameters); i++)
+		if (strcmp(route_parameters[i].route, r->name->name) == 0)
+			route = &route_parameters[i];
+	if (has_unused_body)
+		(void)buf_addf(&warning, "the body is ignored, because %s takes none",
+			       r->name->name);
+	for (size_t i = 0; rc == 0 && i < r->query->count; i++)
+		if (*r->query->args[i].name)
+			rc = parameter_check(r, route, &r->query->args[i], &warning, e);
+	call_warn(r, buf_text(&warning));
+	return rc;
+}
+
+/* ---- Members ---- */
+
+static const struct field *member_find(const struct table *t, const char *name)
+{
+	for (size_t i = 0; t && i < t->n_fields; i++)
+		if (t->fields[i].json && strcasecmp(t->fields[i].json, name) == 0)
+			return &t->fields[i];
+	return NULL;
+}
+
+static void members_scan(const struct table *t, const struct table *more, json_t *object,
+			 struct buf *unknown);
+
+static void field_scan(const struct field *f, json_t *value, struct buf *unknown)
+{
+	const char *key;
+	json_t *item;
+
+	if (f->type == FIELD_TYPE_LIST) {
+		for (size_t i = 0; i < json_array_size(value); i++)
+			members_scan(f->sub, NULL, json_array_get(value, i), unknown);
+	} else if (f->type == FIELD_TYPE_MAP) {
+		json_object_foreach (value, key, item)
+			members_scan(f->sub, NULL, item, unknown);
+	} else if (f->sub) {
+		members_scan(f->sub, NULL, value, unknown);
+	}
+}
+
+/* The tables bound the depth. As in json_read(), null means absent. */
+static void members_scan(const struct table *t, const struct table *more, json_t *object,
+			 struct buf *unknown)
+{
+	const char *key;
+	json_t *value;
+
+	if (t->transparent) {
+		field_scan(t->fields, object, unknown);
+		return;
+	}
+	json_object_foreach (object, key, value) {
+		const struct field *f = member_find(member_find(t, key) ? t : more, key);
+
+		if (f)
+			field_scan(f, value, unknown);
+		else if (!json_is_null(value))
+			(void)buf_addf(unknown, "%s%.40s",
+				       unknown->len ? ", "
+						    : "unknown members of the body are ignored: ",
+				       key);
+	}
+}
+
+int extension_members_check(struct api_req *r, const struct table *t, const struct table *more,
+			    struct err *e)
+{
+	auto_buf unknown = BUF_INIT(ERR_MSG_MAX);
+	struct json_arena arena;
+	json_t *body, *value;
+	const char *key;
+	int rc = 0;
+
+	if (!route_is_extension(r))
+		return 0;
+	json_arena_begin(&arena);
+	body = json_loadb(r->body->p, r->body->len, 0, NULL);
+	json_object_foreach (body, key, value)
+		if (name_is_dry_run(key) && route_writes(r) && !member_find(t, key) &&
+		    !json_is_false(value) && !json_is_null(value))
+			rc = err_set(
+				e, -EINVAL,
+				"unknown field \"%s\": %s would not be a dry run; a route that has "
+				"one takes it as a query parameter",
+				key, r->name->name);
+	members_scan(t, more, body, &unknown);
+	json_decref(body);
+	json_arena_end(&arena);
+	if (rc == 0)
+		call_warn(r, buf_text(&unknown));
+	return rc;
+}

@@ -1,0 +1,233 @@
+"""A request for one of Shoal's own routes is applied as it is written, or the response says why not."""
+
+import base64
+import itertools
+import json
+import re
+import subprocess
+
+import needs
+import pytest
+import scopelib
+from enginelib import BUILD, IMAGE
+from referencelib import DOCS, needs_yaml, operations, resolved, routes
+from waiting import wait_for
+
+pytestmark = needs.ENGINE
+NAMES = (f"shop{i}" for i in itertools.count())
+WITHHELD = "__SHOAL_SECRET_WITHHELD__"
+IDLE = {"image": IMAGE, "deploy": {"replicas": 0}}
+RUNNING = {"image": IMAGE, "command": "sleep 1000", "stop_grace_period": "0s"}
+
+
+class Stack:
+    def __init__(self, host):
+        self.host, self.caller, self.name = host, scopelib.Caller(host, path=host.sock), next(NAMES)
+        self.path = f"/stacks/{self.name}"
+
+    def put(self, file, status=200, query="", **members):
+        got, text = self.caller.ask("PUT", f"{self.path}?resolve-image=never&{query}",
+                                    {"Files": {"compose.yaml": json.dumps(file)}, **members})
+        assert got == status, text
+        return json.loads(text)
+
+    def warnings(self, *args, **members):
+        return "\n".join(warning["Message"] for warning in self.put(*args, **members)["Warnings"])
+
+    def spec(self, service):
+        return self.caller.get(f"/services/{self.name}_{service}")["Spec"]
+
+    def shoal(self, *args, cwd=None):
+        done = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{self.host.sock}", *args, self.name], cwd=cwd,
+                              env={"HOME": str(self.host.root)}, capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done
+        return done.stdout + done.stderr
+
+    def plan(self, file):
+        path = self.host.root / f"{self.name}.yaml"
+        path.write_text(json.dumps(file))
+        return self.shoal("stack", "plan", "--resolve-image=never", "-c", path)
+
+    def drift(self):
+        return self.caller.get(self.path)["Drift"]
+
+
+@pytest.fixture(scope="module")
+def host(tmp_path_factory):
+    with scopelib.manager(tmp_path_factory.mktemp("requests")) as made:
+        yield made
+
+
+@pytest.fixture
+def stack(host):
+    made = Stack(host)
+    yield made
+    made.caller.ask("DELETE", made.path)
+
+
+def send(stack, method, path, body=None):
+    """Returns the status and the headers Warning."""
+    with stack.caller.open(method, path, body) as response:
+        return response.status, " ".join(response.headers.get_all("Warning", []))
+
+
+def test_an_unclear_request_changes_no_stack(stack):
+    stack.put({"services": {"a": IDLE, "b": IDLE}}, 201)
+    one = {"services": {"a": IDLE}}
+    for query in "prune=off", "prune=undefined", "prune=null", "prune=", "check=", "dry-run=maybe":
+        assert query.split("=")[0] in stack.put(one, 400, query)["message"]
+    assert "DryRun" in stack.put(one, 400, DryRun=True)["message"]
+    assert send(stack, "POST", f"{stack.path}/rollback?version=")[0] == 400
+    assert stack.caller.get(stack.path)["Version"] == 1
+    assert "ignored: Env" in stack.warnings(one, query="dry-run=True", Env={"A": "1"}, Images={})
+    assert f"service {stack.name}_b keeps running" in stack.warnings(one, query="prune=false", DryRun=None)
+    assert stack.warnings(one) == ""
+    assert "remove" in [o["Action"] for o in stack.put(one, query="prune")["Objects"]]
+
+
+def test_other_routes_refuse_a_false_dry_run_and_warn_about_what_they_ignore(stack):
+    stack.put({"services": {"a": IDLE}}, 201)
+    service, quota = f"/services/{stack.name}_a", f"/quotas/{stack.name}"
+    for method, path, body in (("PUT", f"{quota}?dry-run=1", {}), ("POST", f"{service}/run", {"dry_run": True}),
+                               ("POST", f"{service}/rebalance?stop=undefined", None),
+                               ("POST", "/swarm/restore?dryRun", None)):
+        status, text = stack.caller.ask(method, path, body)
+        assert status == 400 and ("dry run" in text or "true or false" in text), (path, text)
+    assert send(stack, "GET", quota) == (404, "")
+    for method, path, body, warning in (
+            ("GET", "/problems?servce=a", None, "unknown query parameter servce"),
+            ("GET", "/problems?%0d%22=1", None, "parameter ?? is"),
+            ("GET", f"{stack.path}?generate=off", None, "taken as true"),
+            ("GET", f"{stack.path}?format=json&format=yaml", None, "first value of format"),
+            ("POST", f"{service}/rebalance", {"Stop": True}, "body is ignored"),
+            ("POST", "/proxy", {"Enabled": False, "ACME": {"Mail": "a@example.test"}}, "ignored: Mail"),
+            ("POST", "/plan/check?dry-run=1", {"Indx": 1}, "ignored: Indx")):
+        status, warnings = send(stack, method, path, body)
+        assert status < 300 and warning in warnings, (path, status, warnings)
+    assert send(stack, "GET", "/services?unknown=1") == (200, "")
+    assert stack.caller.ask("POST", "/services/create?check=", {"TaskTemplate": {"ContainerSpec": IDLE}})[0] == 400
+
+
+@needs_yaml
+def test_the_documented_parameters_are_known(stack):
+    extensions = {route[2] for route in routes(DOCS / "api-coverage.md", "Shoal's routes")} - {"UIFile", "OIDCExchange"}
+    for name in sorted(extensions):
+        method, path, operation = operations()[name]
+        known = [resolved(p)["name"] for p in operation.get("parameters", []) if resolved(p)["in"] == "query"]
+        query = "".join(f"{parameter}=0&" for parameter in known) + "last=1&Dry_Run=1"  # no write gets to run
+        with stack.caller.open(method, f"{path.format(id='none', name='none')}?{query}") as response:
+            text = response.headers.get("Warning") or json.load(response)["message"]
+        assert re.search(r'unknown query parameter "?([\w-]+)', text)[1] == "last", (name, text)
+
+
+def test_a_changed_network_is_a_warning_in_plans_and_deployments_and_is_drift(stack):
+    file = {"services": {"a": IDLE}}
+    stack.put(file, 201)
+    file["networks"] = {"default": {"driver": "overlay", "enable_ipv4": True, "ipam": {"driver": "default"}}}
+    assert stack.warnings(file) == "" and stack.drift() == []
+    file["networks"] = {"default": {"internal": True, "driver_opts": {"encrypted": ""}}}
+    for text in stack.plan(file), stack.warnings(file, query="dry-run"), stack.warnings(file), stack.warnings(file):
+        assert f"network {stack.name}_default keeps its settings for internal, driver_opts" in text
+    drift, = stack.drift()
+    assert drift["Network"] == f"{stack.name}_default"
+    assert {"Field": "Internal", "From": "true", "To": "false"} in drift["Changes"]
+    assert f"network {stack.name}_default has other settings" in stack.shoal("stack", "export")
+
+
+def test_a_stack_of_docker_has_the_networks_of_its_file(host, stack, tmp_path):
+    file = {"version": "3.9", "services": {"a": IDLE}, "networks": {"default": {
+        "internal": True, "labels": {"a": "b"}, "ipam": {"config": [{"subnet": "10.88.0.0/24"}]}}}}
+    (tmp_path / "stack.yml").write_text(json.dumps(file))
+    host.docker("stack", "deploy", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), stack.name)
+    assert stack.warnings(file) == "" and stack.drift() == []
+
+
+def test_a_volume_with_other_options_is_reported_until_it_is_removed(host, stack):
+    def file(size):
+        return {"services": {"a": {**IDLE, "volumes": ["data:/data"]}},
+                "volumes": {"data": {"driver_opts": {"type": "tmpfs", "device": "tmpfs", "o": f"size={size}"}}}}
+
+    volume = f"{stack.name}_data"
+    host.docker("volume", "create", "-o", "type=tmpfs", "-o", "device=tmpfs", "-o", "o=size=1m", volume)
+    wait_for("the node's report", lambda: "other driver_opts" in stack.warnings(file("2m"), query="dry-run"))
+    assert stack.warnings(file("1m"), 201) == "" and stack.drift() == []
+    for text in stack.plan(file("2m")), stack.warnings(file("2m")), stack.warnings(file("2m")):
+        assert f"volume {volume} exists with other driver_opts on node" in text
+    assert stack.drift() == [{"Service": "", "Volume": volume, "State": "changed"}]
+    host.docker("volume", "rm", volume)
+    wait_for("no drift", lambda: not stack.drift())
+
+
+def policy(rules):
+    return {**IDLE, "deploy": {"replicas": 0, "labels": {"shoal.allow-from": rules}}}
+
+
+def test_rules_are_checked_against_the_whole_stack(host, stack):
+    file = {"services": {"db": policy("api_server:80,web,./*,./web,db"), "web": {**IDLE, "depends_on": ["db"]},
+                         "api_server": {**IDLE, "depends_on": ["db"]}}}
+    assert "rule" not in stack.plan(file) + stack.warnings(file, 201)
+    assert stack.spec("db")["Labels"]["shoal.allow-from"].startswith(f"{stack.name}/api_server:80, web")
+    file["services"]["db"] = policy("wbe, blling_*, api_sever")
+    for text in stack.plan(file), stack.warnings(file):
+        assert "rule wbe in shoal.allow-from matches no service" in text and "rule blling_* in" in text
+        assert "means the service sever of the stack api" in text
+
+
+def test_a_token_learns_where_a_label_belongs(host, stack):
+    stack.caller = host.caller("deploy", stack.name)
+    refusal = stack.put({"services": {"a": {**IDLE, "labels": {"shoal.allow-from": "none"}}}}, 403)
+    assert "use deploy.labels" in refusal["message"]
+
+
+def test_the_placeholder_never_becomes_a_secret(host, stack, tmp_path):
+    (tmp_path / "password").write_text("real")
+    (tmp_path / "compose.yaml").write_text(json.dumps({
+        "version": "3.9", "services": {"a": {**IDLE, "secrets": ["s"]}},
+        "secrets": {"s": {"file": "password", "labels": {"shoal.rotate": "true"}}}}))
+    stack.shoal("stack", "deploy", "--resolve-image=never", "-c", "compose.yaml", cwd=tmp_path)
+    before = stack.caller.get(f"/secrets/{stack.name}_s")
+    assert "A secret is withheld from password" in stack.shoal("stack", "export", "-o", tmp_path / "out")
+    for name in stack.name, "copy":
+        done = host.daemon.run("stack", "deploy", "--resolve-image=never", "-c", f"{tmp_path}/out/compose.yaml", name)
+        assert done.returncode and WITHHELD in done.stderr, done
+    data = base64.b64encode(f"A={WITHHELD}\n".encode()).decode()
+    assert stack.caller.ask("POST", "/secrets/create", {"Name": "other", "Data": data})[0] == 400
+    assert stack.caller.get("/secrets", name=[stack.name, "copy", "other"]) == [before]
+
+
+@pytest.mark.slow
+def test_a_withheld_secret_keeps_the_value_that_a_rollback_restored(host, stack, tmp_path):
+    def value():
+        task, = stack.caller.get("/tasks", service=[f"{stack.name}_a"], **{"desired-state": ["running"]})
+        return host.docker("exec", task["Status"]["ContainerStatus"]["ContainerID"], "cat", "/run/secrets/s")
+
+    service = {**RUNNING, "secrets": ["s"], "deploy": {"update_config": {"monitor": "100ms"}}}
+    for content, status in ("right", 201), ("wrong", 200):
+        file = {"services": {"a": service}, "secrets": {"s": {"content": content, "labels": {"shoal.rotate": "true"}}}}
+        stack.put(file, status, "wait&progress=0")
+    stack.caller.post(f"{stack.path}/rollback?wait&progress=0", None)
+    stack.shoal("stack", "export", "-o", tmp_path / "out")
+    assert "Secrets" not in stack.shoal("stack", "plan", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
+    source = stack.caller.get(stack.path)["Source"]
+    assert "keeps an earlier value" in stack.warnings(None, query="wait&progress=0", **source)
+    assert value() == "right"
+    stack.put(file, query="wait&progress=0")
+    assert value() == "wrong"
+
+
+def test_a_superseded_wait_has_not_failed(stack):
+    stuck = {**RUNNING, "deploy": {"placement": {"constraints": ["node.labels.absent==1"]}}}
+    body = {"Files": {"compose.yaml": json.dumps({"services": {"a": stuck}})}}
+    with stack.caller.open("PUT", f"{stack.path}?wait&resolve-image=never", body) as response:
+        response.readline(), response.readline()
+        stack.put({"services": {"a": {**stuck, "user": "7"}}})
+        assert json.loads(response.readlines()[-1])["State"] == "superseded"
+
+
+def test_a_completed_job_needs_no_tasks(stack):
+    def counts():
+        return [(s["RunningTasks"], s["DesiredTasks"]) for s in stack.caller.get("/stacks") if s["Name"] == stack.name]
+
+    stack.put({"services": {"a": RUNNING, "job": {"image": IMAGE, "command": "true",
+                                                  "deploy": {"mode": "replicated-job"}}}}, 201)
+    wait_for("one of one task", lambda: counts() == [(1, 1)])
