@@ -17,6 +17,7 @@ from waiting import assert_stays, let_pass, wait_for
 
 pytestmark = pytest.mark.usefixtures("mended")
 PORT = 8080
+LIMIT_LOOPBACK_RELAYS = 32
 
 
 @pytest.fixture(scope="module", name="swarm")
@@ -468,8 +469,11 @@ def test_the_ipv6_loopback_follows_the_service(swarm):
     assert "FAILED" not in swarm.inside("m1", str(BIN / "shoal"), "network", "trace", f"[::1]:{PORT}/tcp")
     with dial(*here, PORT) as kept:
         talk(kept)
-        change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT) + published(PORT + 1)})
-        wait_reached(tasks, *here, PORT + 1)
+        beyond = PORT + LIMIT_LOOPBACK_RELAYS // 2
+        change(swarm, "/services/web", EndpointSpec={"Ports": sum(map(published, range(PORT, beyond + 1)), [])})
+        wait_reached(tasks, *here, beyond - 1)
+        wait_reached(tasks, here[0], "127.0.0.1", beyond)
+        assert is_refused(*here, beyond)
         talk(kept)
     change(swarm, "/services/web", EndpointSpec={"Ports": published(PORT)})
     wait_for("the removed port to close", lambda: is_refused(*here, PORT + 1))

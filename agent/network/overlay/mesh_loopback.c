@@ -6,6 +6,7 @@
 #include "agent/network/overlay/mesh_loopback.h"
 
 #include "agent/network/state/implicit_relay.h"
+#include "base/limits/network/ports.h"
 
 static bool loopback_target(void *arg, const char *arrival, struct net_relay6to4_target *ret)
 {
@@ -26,7 +27,8 @@ static struct net_port loopback_port(const struct net_service_port *p, struct ne
 void mesh_loopback_choose(struct net_service *four, const struct net_service *six)
 {
 	LIST_EACH (p, &four->ports)
-		p->loopback6 = net_service_port_at(four, p, &NET_PORT_LOOPBACK4) &&
+		p->loopback6 = p - four->ports.v < LIMIT_LOOPBACK_RELAYS &&
+			       net_service_port_at(four, p, &NET_PORT_LOOPBACK4) &&
 			       net_service_port_at(six, p, &NET_PORT_LOOPBACK6);
 }
 
