@@ -82,7 +82,13 @@ static int step_mount_add(const struct step *s, const struct build_mount *m,
 		step_tmpfs_add(m, &all->spec);
 		return 0;
 	case BUILD_MOUNT_HOST:
-		return step_host_mount_add(s, m, &all->spec, e);
+		if (!m->subpath)
+			return step_host_mount_add(s, m, &all->spec, e);
+		if (layers_mount_writable(m->path, s->c->userns, m->subpath, s->dir, all->n_volumes,
+					  e) < 0)
+			return err_wrap(e, "cannot mount on %.200s", m->target);
+		source = run_dir_volume(s->dir, all->n_volumes++);
+		break;
 	case BUILD_MOUNT_FILE:
 		source = step_file_add(s, m, all);
 		options = m->mode & 0111 ? "bind,ro,exec" : "bind,ro";

@@ -27,8 +27,9 @@ static void ref_describe(const struct build_image *image, struct bk_ref *ret)
 
 	ret->id = xstrdup(image->platform);
 	op->source = xcalloc(1, sizeof *op->source);
-	op->source->identifier = xasprintf(SCHEME "%s%s%s", image->state.chain,
-					   *image->state.origin ? "@" : "", image->state.origin);
+	op->source->identifier =
+		xasprintf(SCHEME "%s%s%s%s", image->state.chain, *image->state.origin ? "@" : "",
+			  image->state.origin, image->state.forced ? BUILD_FORCED_SUFFIX : "");
 	op_digest(op, digest);
 	MAP_PUT(&graph->metadata, digest);
 	op = LIST_ADD(&graph->ops);

@@ -49,12 +49,15 @@ void cache_stamp_use(struct cache_stamp *stamp)
 }
 
 /* The layers of a removed image are no longer shared, so they now count towards the limit. */
-static void on_removal(void *arg)
+static void on_removal(void *arg, const char *name)
 {
 	auto_cache_lock *held = cache_lock(arg);
 
-	if (access(held->path, F_OK) == 0 && cache_load(held, NULL) == 0)
-		cache_schedule(held, 0);
+	if (access(held->path, F_OK) < 0 || cache_load(held, NULL) < 0)
+		return;
+	if (name)
+		cache_remove_pulled(held, name);
+	cache_schedule(held, 0);
 }
 
 int build_cache_open(struct image_store *store, int64_t max_bytes, struct build_cache **ret,
@@ -201,5 +204,6 @@ void build_lease_close(struct build_lease *lease)
 	cache_schedule(held, 0);
 	free(lease->layers.v);
 	free(lease->dirs.v);
+	strs_done(&lease->revoked);
 	free(lease);
 }

@@ -25,6 +25,7 @@ struct build_state {
 	char exported[DIGEST_TEXT_LEN + 1]; /* the chain ID of its tars, or "" */
 	/* For the solver: a digest of the instructions and inputs that led to it, or "". */
 	char origin[DIGEST_TEXT_LEN + 1];
+	bool forced; /* for the solver: it is the result of a build with --no-cache */
 };
 
 /* ---- The cache ---- */
@@ -139,6 +140,17 @@ int lease_lookup_text(struct build_lease *lease, const char *key, struct build_s
 		      char **ret_text, struct err *e);
 int lease_record_text(struct build_lease *lease, const char *key, const struct build_state *state,
 		      const char *description, const char *text, struct err *e);
+/*
+ * Removes the records whose text contains `tag`. The other leases that are open now may have used
+ * what the tag stands for, so their later records with it are discarded too.
+ */
+int lease_revoke(struct build_lease *lease, const char *tag, struct err *e);
+
+/*
+ * The description of a pulled image's record is this prefix and the image's full name. The record
+ * is removed when that name is removed from the image store.
+ */
+#define CACHE_PULLED_PREFIX "pulled from "
 
 /* ---- Workspaces ---- */
 

@@ -108,6 +108,7 @@ struct build_lease {
 	LIST_OF(struct lease_dir) dirs;
 	LIST_OF(struct lease_copy) copies;
 	LIST_OF(ino_t) families; /* of the drafts whose own files it uses */
+	struct strs revoked;     /* the tags that other leases have revoked since it was opened */
 	struct build_lease *prev, *next;
 };
 
@@ -150,6 +151,8 @@ int index_put_record(struct build_cache *cache, const struct cache_record *recor
 		     struct err *e);
 /* Reads the text of a record, or NULL. The caller frees it. */
 int index_get_text(struct build_cache *cache, const char *key, char **ret, struct err *e);
+/* Appends the keys of the records whose text contains `part`. */
+int index_find_text(struct build_cache *cache, const char *part, struct strs *ret, struct err *e);
 int index_put_dir(struct build_cache *cache, const struct dir_entry *dir, struct err *e);
 /* A failure is harmless: the row is valid or is dropped when the cache is next loaded. */
 void index_delete_record(struct build_cache *cache, const char *key);
@@ -175,6 +178,8 @@ struct cache_record *cache_record_add(struct build_cache *cache, const char *key
 void cache_record_free(struct build_cache *cache, struct cache_record *record);
 /* Like cache_record_free(), but also releases the layer. */
 void cache_record_release(struct build_cache *cache, struct cache_record *record);
+/* Removes the records of the images that were pulled by this name; see cached_watch_removals(). */
+void cache_remove_pulled(struct build_cache *cache, const char *name);
 /* Returns a leased state's layer, or NULL if it is empty. Its chain is constant. Takes the lock. */
 struct cache_layer *lease_layer(struct build_lease *lease, const struct build_state *state);
 

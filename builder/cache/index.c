@@ -118,6 +118,17 @@ int index_get_text(struct build_cache *cache, const char *key, char **ret, struc
 	return 0;
 }
 
+int index_find_text(struct build_cache *cache, const char *part, struct strs *ret, struct err *e)
+{
+	auto_stmt *st = NULL;
+	int rc = db_query(cache->db, &st, e, "SELECT key FROM records WHERE instr(text, ?1)",
+			  DB_TEXT(part));
+
+	for (; rc == DB_ROW; rc = db_step(st, e))
+		strs_add(ret, db_text(st, 0));
+	return MIN_OF(rc, 0);
+}
+
 /* Adds the keys of the records whose layers are missing to `ret_stale`. */
 static int records_load(struct build_cache *cache, struct strs *ret_stale, struct err *e)
 {

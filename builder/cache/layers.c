@@ -228,6 +228,9 @@ int lease_record_text(struct build_lease *lease, const char *key, const struct b
 	struct cache_layer *layer;
 	int rc;
 
+	STRS_EACH (tag, &lease->revoked)
+		if (text && strstr(text, tag))
+			return 0;
 	if (record)
 		cache_record_release(held, record);
 	rc = cache_layer_get(held, state->chain, &layer, e);
@@ -249,4 +252,42 @@ int lease_record(struct build_lease *lease, const char *key, const struct build_
 		 const char *description, struct err *e)
 {
 	return lease_record_text(lease, key, state, description, NULL, e);
+}
+
+/* Removes a record with its row. Accepts NULL. */
+static void record_remove(struct build_cache *cache, struct cache_record *record)
+{
+	if (!record)
+		return;
+	index_delete_record(cache, record->key);
+	cache_record_release(cache, record);
+}
+
+int lease_revoke(struct build_lease *lease, const char *tag, struct err *e)
+{
+	auto_cache_lock *held = cache_lock(lease->cache);
+	CLEANUP(strs_done) struct strs keys = {0};
+	int rc = index_find_text(held, tag, &keys, e);
+
+	STRS_EACH (key, &keys)
+		record_remove(held, record_find(held, key));
+	for (struct build_lease *other = held->leases; other; other = other->next)
+		if (other != lease)
+			strs_add(&other->revoked, tag);
+	return rc;
+}
+
+void cache_remove_pulled(struct build_cache *cache, const char *name)
+{
+	auto_free char *prefix = xasprintf(CACHE_PULLED_PREFIX "%s", name);
+	struct cache_record *record, *next;
+
+	HASH_ITER (hh, cache->records, record, next) {
+		const char *description = record->stamp.description;
+		size_t n = strlen(prefix) + (*name != '\0'); /* a name must match whole */
+
+		/* A name with a digest always refers to the same image. */
+		if (strncmp(description, prefix, n) == 0 && !strchr(description, '@'))
+			record_remove(cache, record);
+	}
 }

@@ -19,9 +19,11 @@ struct build_targets {
 extern const struct table build_target_table;
 extern const struct table build_targets_table;
 
+#define BUILD_FORCED_SUFFIX "?no-cache"
+
 /* The result of another build, which a named context refers to as "input:KEY". */
 struct build_prior_result {
-	char *chain;  /* see build_state */
+	char *chain;  /* "CHAIN@ORIGIN" of its build_state, and the suffix if that is forced */
 	char *config; /* its image configuration, as JSON; may be NULL */
 };
 

@@ -251,7 +251,7 @@ char *config_path(const char *dir, const char *path)
 }
 
 /*
- * A relative path is resolved against the previous working directory. Docker's builder stores an
+ * A relative path is resolved against the previous working directory. BuildKit stores an
  * absolute one as it was written.
  */
 static int apply_workdir(struct config_editor *c, const struct instruction *in, struct err *e)
@@ -267,7 +267,7 @@ static int apply_workdir(struct config_editor *c, const struct instruction *in, 
 		path_add(&dir, before);
 	else if (*path != '/' && before && before[1])
 		(void)buf_adds(&dir, before);
-	c->dir_clean = *path != '/' || c->purpose != CONFIG_BUILD;
+	c->dir_clean = *path != '/' || c->purpose != CONFIG_BUILD || c->classic;
 	if (c->dir_clean)
 		path_add(&dir, path);
 	else

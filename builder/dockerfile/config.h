@@ -22,6 +22,7 @@ struct config_editor {
 	struct words_vars env; /* an index of run->env */
 	struct strset volumes; /* an index of run->volumes */
 	char *exposed;         /* a flag for each protocol and port; created on first use */
+	bool classic;          /* set by the caller for Docker's classic builder */
 	bool dir_clean;        /* run->working_dir is already normalised */
 	bool cmd_set;          /* one of the instructions was CMD */
 	/*

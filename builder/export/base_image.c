@@ -177,7 +177,7 @@ static int pulled_keep(void *arg, const char *chain, struct err *e)
 {
 	struct resolving *r = arg;
 	auto_free char *name = image_ref_text(&r->ref);
-	auto_free char *description = xasprintf("pulled from %s", name);
+	auto_free char *description = xasprintf(CACHE_PULLED_PREFIX "%s", name);
 	auto_free char *text = xasprintf("%s%s", r->digest, r->config_text);
 	int rc = 0;
 
@@ -224,6 +224,11 @@ static int pulled_resolve(struct resolving *r, struct err *e)
 	auto_free char *name = image_ref_text(&r->ref);
 	auto_free char *platform = image_platform_text(&r->platform);
 	auto_free char *key = xasprintf("image %s %s", name, platform);
+	/*
+	 * Docker's classic builder asks the registry only once, and BuildKit in every build. A
+	 * local image for another platform may have been pulled since then.
+	 */
+	bool once = request->classic && !request->pull && !r->other_platform;
 	char digest[DIGEST_TEXT_LEN + 1];
 	struct image_offer offer = {0};
 	struct err why = ERR_INIT;
@@ -232,8 +237,7 @@ static int pulled_resolve(struct resolving *r, struct err *e)
 
 	digest_of(key, strlen(key), r->key);
 	found = pulled_find(r, e);
-	/* Docker's classic builder asks the registry only once, and BuildKit in every build. */
-	if (found < 0 || (found && (r->ref.digest || (request->classic && !request->pull))))
+	if (found < 0 || (found && (r->ref.digest || once)))
 		return found;
 	rc = build_pull_open(r->job, name, platform, &p, e);
 	if (rc < 0)

@@ -2,7 +2,7 @@
  * Copying files and directories. See copier.h.
  *
  * Links in the destination's own path are followed. Below it none is: a file replaces a link, and a
- * directory cannot, except with `through_links`. Nothing else uses the destination during the copy,
+ * directory cannot, except with `classic`. Nothing else uses the destination during the copy,
  * and it is discarded after a failure, so files are written in place.
  */
 #include "builder/files/copier.h"
@@ -53,7 +53,7 @@ static int copier_enter(struct copier *c, const char *path, struct err *e)
 	int rc = parent_dir_open(&c->parent, path, strlen(path));
 
 	str_set(&c->dir_path, path);
-	if (rc == -ELOOP && c->o->through_links) {
+	if (rc == -ELOOP && c->o->classic) {
 		if (root_resolve(c->o->root, path, &real, e) < 0)
 			return -EINVAL;
 		rc = parent_dir_open(&c->parent, real, strlen(real));
@@ -117,10 +117,15 @@ static int copier_set_meta(struct copier *c, const struct files_entry *f, struct
 
 /* ---- Files ---- */
 
+static enum create_replace copier_replace(const struct copier *c)
+{
+	return c->o->classic ? CREATE_REPLACE_TREE : CREATE_REPLACE_FILE;
+}
+
 /* Creates the current file with the type in `meta`. A regular file is opened as c->file. */
 static int copier_create(struct copier *c, const struct file_meta *meta, struct err *e)
 {
-	int rc = create_entry(&c->target, meta, CREATE_REPLACE_FILE, NULL, e);
+	int rc = create_entry(&c->target, meta, copier_replace(c), NULL, e);
 
 	if (rc >= 0 && S_ISREG(meta->mode))
 		c->file = rc;
@@ -154,7 +159,7 @@ static int copier_hard_link(const struct copier *c, const char *first, struct er
 	if (dir < 0)
 		return err_code(e, dir, "cannot link %.200s to %.200s", c->shown, first);
 	return create_hard_link(&c->target, &(struct create_target){&tree_rules, dir, name, first},
-				CREATE_REPLACE_FILE, e);
+				copier_replace(c), e);
 }
 
 /* Creates a symbolic link, device or FIFO. A socket becomes an empty file, as in BuildKit. */
@@ -185,7 +190,7 @@ static int copier_directory(struct copier *c, const struct files_entry *f, struc
 	int rc = create_entry(&c->target, &meta, CREATE_EXCLUSIVE, &old, NULL);
 
 	if (rc == -EEXIST) {
-		if (!c->o->through_links || !*f->path)
+		if (!c->o->classic || !*f->path)
 			return err_set(e, -ENOTDIR, "cannot copy to non-directory: /%.300s",
 				       c->path);
 		if (copier_finds_directory(c))

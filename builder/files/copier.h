@@ -11,9 +11,9 @@ struct copy_options {
 	int upper;                /* the upper directory if `root` is an overlay; otherwise -1 */
 	const char *dest;         /* as in plan_copy */
 	struct files_owner owner; /* replaces the owners, and owns created parent directories */
-	bool with_top;      /* the destination also gets the metadata of a matching directory */
-	bool through_links; /* a directory is merged into the target of a link */
-	const char *chmod;  /* a valid mode, or NULL */
+	bool with_top;     /* the destination also gets the metadata of a matching directory */
+	bool classic;      /* a directory is merged into a link's target, and replaced by a file */
+	const char *chmod; /* a valid mode, or NULL */
 	struct cancel *cancel;
 };
 

@@ -56,15 +56,19 @@ static int copy_item(struct copy_step *s, const struct plan_copy_item *item,
 /* Resolves --chown. Docker's classic builder refuses an unknown name, but BuildKit takes root. */
 static int copy_owner(struct copy_step *s, struct err *e)
 {
+	const char *chown = s->copy->chown;
+	auto_free char *both = s->copy->same_group ? xasprintf("%s:%s", chown, chown) : NULL;
 	auto_free char *message = NULL;
-	int rc = root_owner(s->options.root, s->copy->chown, &s->options.owner, e);
+	int rc = root_owner(s->options.root, both ? both : chown, &s->options.owner, e);
 
+	if (rc == 0 && both && s->options.owner.unknown) /* the user's primary group will do */
+		rc = root_owner(s->options.root, chown, &s->options.owner, e);
 	if (rc < 0 || !s->options.owner.unknown)
 		return rc;
-	message = xasprintf(
-		"--chown=%.100s names a user or group that the image lacks%s; create it "
-		"in an earlier step, or use a number",
-		s->copy->chown, s->job->request->classic ? "" : ", so root takes its place");
+	message =
+		xasprintf("--chown=%.100s names a user or group that the image lacks%s; create it "
+			  "in an earlier step, or use a number",
+			  chown, s->job->request->classic ? "" : ", so root takes its place");
 	if (s->job->request->classic)
 		return err_set(e, -EINVAL, "%s", message);
 	copy_warn(s, message);
@@ -99,7 +103,7 @@ static int copy_items(struct copy_step *s, const struct build_tree *const *trees
 	s->options = (struct copy_options){.root = root,
 					   .upper = upper,
 					   .dest = copy->dest,
-					   .through_links = copy->classic,
+					   .classic = copy->classic,
 					   .chmod = str_is_set(copy->chmod) ? copy->chmod : NULL,
 					   .cancel = s->job->cancel};
 	if (rc == 0)

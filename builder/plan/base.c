@@ -200,6 +200,7 @@ static void variables_inherit(struct planner *p, struct draft *d)
 	struct image_run *run = &d->stage.config.config;
 
 	config_editor_init(&d->editor, CONFIG_BUILD, run, &p->lexer);
+	d->editor.classic = p->request->classic;
 	if (!words_vars_get(&d->editor.env, "PATH"))
 		words_vars_set(&d->editor.env, DEFAULT_PATH);
 	words_vars_init(&d->vars, &d->scope);

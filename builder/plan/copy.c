@@ -202,11 +202,15 @@ int copy_plan(struct planner *p, struct draft *d, const struct instruction *in,
 {
 	struct copying c = {.p = p, .d = d, .in = in, .history = BUF_INIT(LIMIT_PLAN_BYTES)};
 	size_t next_doc = 0;
+	const char *chown;
 	int rc;
 
 	step->copy = c.copy = xcalloc(1, sizeof *c.copy);
 	c.copy->classic = p->request->classic;
 	rc = flags_read(&c);
+	chown = str_or_empty(c.copy->chown);
+	c.copy->same_group =
+		c.copy->classic && !strchr(chown, ':') && chown[strspn(chown, "0123456789")];
 	/* As in BuildKit, heredocs come after all other sources. */
 	for (size_t i = 0; rc == 0 && i < in->args.n - 1; i++) {
 		if (next_doc < in->heredocs.n && in->heredocs.v[next_doc].arg == i)

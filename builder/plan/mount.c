@@ -257,6 +257,7 @@ static int input_set(struct planner *p, const struct draft *d, const struct opti
 	const char *from = value_or(o, OPTION_FROM, NULL);
 	int rc;
 
+	m->source = config_path(NULL, value_or(o, OPTION_SOURCE, "/"));
 	if (m->type == PLAN_MOUNT_CACHE) {
 		const char *space = strmap_get(&p->request->args, "BUILDKIT_CACHE_MOUNT_NS");
 		const char *written = value_or(o, OPTION_TARGET, ".");
@@ -268,13 +269,17 @@ static int input_set(struct planner *p, const struct draft *d, const struct opti
 			name = target[1] ? target + 1 : ".";
 		m->id = xasprintf("%s%s%s", str_or_empty(space), str_is_set(space) ? "/" : "",
 				  value_or(o, OPTION_ID, name));
+		if (!from && !m->source[1])
+			str_set(&m->source, NULL);
 		if (!from)
 			return 0;
+		m->uid = o->values[OPTION_UID] ? m->uid : PLAN_FROM_SOURCE;
+		m->gid = o->values[OPTION_GID] ? m->gid : PLAN_FROM_SOURCE;
+		m->mode = o->values[OPTION_MODE] ? m->mode : PLAN_FROM_SOURCE;
 	}
 	rc = input_find(p, d, from, &m->input);
 	if (rc != 0)
 		return rc;
-	m->source = config_path(NULL, value_or(o, OPTION_SOURCE, "/"));
 	input_read(p, m->input, m->source);
 	return 0;
 }

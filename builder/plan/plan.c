@@ -118,6 +118,7 @@ static void target_finish(const struct planner *p, struct plan_stage *stage)
 	}
 	if (p->request->platforms.n == 0)
 		return;
+	stage->requested = xstrdup(p->platform_text);
 	if (p->platform.variant ||
 	    strcmp(str_or_empty(config->architecture), p->platform.architecture) != 0)
 		str_set(&config->variant, p->platform.variant);

@@ -61,7 +61,8 @@ struct plan_copy {
 	char *chmod; /* octal or symbolic, or NULL */
 	struct strs exclude;
 	bool link, parents;
-	bool classic; /* the rules of Docker's classic builder apply */
+	bool same_group; /* `chown` is one name, which also selects the group of that name */
+	bool classic;    /* the rules of Docker's classic builder apply */
 };
 
 enum plan_mount_type {
@@ -72,18 +73,21 @@ enum plan_mount_type {
 	PLAN_MOUNT_SSH,
 };
 
+/* A new cache takes this attribute from the directory that it starts with. */
+#define PLAN_FROM_SOURCE UINT32_MAX
+
 /* A RUN --mount, with all defaults filled in. */
 struct plan_mount {
 	enum plan_mount_type type;
 	char *target;            /* absolute; NULL for a secret that is only a variable */
 	struct plan_input input; /* what is bound, or what a new cache starts with */
-	char *source;            /* the path in `input` */
+	char *source;            /* the path in `input`, or in a cache without one */
 	char *id;                /* cache, secret, ssh */
 	char *env;               /* the variable that receives a secret, or NULL */
 	enum cache_sharing sharing;
 	bool read_only, required;
-	uint32_t mode, uid, gid;
-	int64_t size; /* tmpfs, in bytes; 0 for the default */
+	uint32_t mode, uid, gid; /* each may be PLAN_FROM_SOURCE */
+	int64_t size;            /* tmpfs, in bytes; 0 for the default */
 };
 
 enum plan_network { PLAN_NETWORK_DEFAULT, PLAN_NETWORK_NONE, PLAN_NETWORK_HOST };
@@ -129,6 +133,8 @@ struct plan_step {
 struct plan_stage {
 	char *name;     /* may be NULL */
 	char *platform; /* "linux/amd64" */
+	/* Of a target: the requested platform, which FROM --platform does not change; or NULL. */
+	char *requested;
 	/* It starts from another stage, from an image, or else from nothing. */
 	struct plan_input base;
 	struct build_state image;

@@ -56,6 +56,7 @@ static const struct field plan_copy_fields[] = {
 	FIELD_BOOL(T, 6, link, "link", FIELD_OMIT),
 	FIELD_BOOL(T, 7, parents, "parents", FIELD_OMIT),
 	FIELD_BOOL(T, 8, classic, "classic", FIELD_OMIT),
+	FIELD_BOOL(T, 9, same_group, "same_group", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(plan_copy, plan_copy_fields);
@@ -125,6 +126,7 @@ TABLE_DEFINE(plan_step, plan_step_fields);
 static const struct field plan_stage_fields[] = {
 	FIELD_STR(T, 0, name, "name", FIELD_OMIT),
 	FIELD_STR(T, 0, platform, "platform", 0),
+	FIELD_STR(T, 0, requested, NULL, 0),
 	FIELD_OBJ(T, 0, base, "base", FIELD_OMIT, plan_input),
 	FIELD_OBJ(T, 0, from, "from", 0, plan_step),
 	FIELD_LIST(T, 0, steps, "steps", 0, plan_step),

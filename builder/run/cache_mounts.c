@@ -30,7 +30,8 @@ static int run_cache_key(const struct run_mounts *m, size_t i, char **ret, struc
 	int rc = tree ? files_digest_path(m->job, run_cache_source(p), tree, content, e) : 0;
 
 	if (rc == 0)
-		*ret = xasprintf("%u:%u:%o:%s:%s", p->uid, p->gid, p->mode, content, p->id);
+		*ret = xasprintf("%u:%u:%o:%s%s:%s", p->uid, p->gid, p->mode, content,
+				 tree ? run_cache_source(p) : "", p->id);
 	return rc;
 }
 
@@ -52,7 +53,9 @@ static int run_cache_fill(const struct run_mounts *m, size_t i, struct cache_dir
 
 	if (rc < 0)
 		return rc;
-	if (chown(dir->path, p->uid, p->gid) < 0 || chmod(dir->path, p->mode & 07777) < 0)
+	/* PLAN_FROM_SOURCE is the value for which chown() keeps an ID. */
+	if (chown(dir->path, p->uid, p->gid) < 0 ||
+	    (p->mode != PLAN_FROM_SOURCE && chmod(dir->path, p->mode) < 0))
 		return err_sys(e, "cannot set the owner and mode of the cache %.200s", p->id);
 	cache_dir_ready(dir);
 	return 0;

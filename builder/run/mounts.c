@@ -8,6 +8,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/build/run.h"
 #include "builder/common/ssh_socket.h"
+#include "builder/files/root.h"
 #include "builder/run/run_impl.h"
 #include "runtime/container/root/path.h"
 
@@ -124,6 +125,33 @@ static int run_bind_add(struct run_mounts *m, const struct plan_mount *p,
 	return p->read_only ? 0 : run_bind_make_writable(m, tree->root, &mount->layers, e);
 }
 
+/* Without `from`, a source is a path in the cache. If it is missing, it becomes a directory. */
+static int run_cache_add(struct run_mounts *m, const struct plan_mount *p,
+			 const struct cache_dir *cache, struct err *e)
+{
+	static pthread_mutex_t creating = PTHREAD_MUTEX_INITIALIZER; /* steps share a cache */
+	const struct files_owner owner = {.set = true, .uid = p->uid, .gid = p->gid};
+	struct build_mount *mount = run_mount_add(m, BUILD_MOUNT_HOST, p);
+	auto_free char *real = NULL;
+	auto_close int fd = -1;
+	struct stat st;
+	int rc = 0;
+
+	mount->path = cache->path;
+	if (!p->source || p->input.kind != PLAN_NOTHING)
+		return 0;
+	mount->subpath = p->source;
+	(void)pthread_mutex_lock(&creating);
+	fd = path_open(cache->fd, p->source, O_PATH, 0);
+	if (fd >= 0 && fstat(fd, &st) == 0)
+		mount->is_dir = S_ISDIR(st.st_mode);
+	else if (root_resolve(cache->fd, p->source, &real, e) < 0 ||
+		 root_make_dir(cache->fd, real, p->mode, &owner, e) < 0)
+		rc = err_wrap(e, "cannot use the source of the cache %.200s", p->id);
+	(void)pthread_mutex_unlock(&creating);
+	return rc;
+}
+
 /* As in BuildKit, a missing optional secret has no file, and its variable is empty. */
 static int run_secret_add(struct run_mounts *m, const struct plan_mount *p, struct err *e)
 {
@@ -187,8 +215,7 @@ static int run_mount_open(struct run_mounts *m, size_t i, struct err *e)
 	case PLAN_MOUNT_SSH:
 		return run_ssh_add(m, p, e);
 	case PLAN_MOUNT_CACHE:
-		run_mount_add(m, BUILD_MOUNT_HOST, p)->path = m->caches[i]->path;
-		break;
+		return run_cache_add(m, p, m->caches[i], e);
 	case PLAN_MOUNT_TMPFS:
 		run_mount_add(m, BUILD_MOUNT_TMPFS, p);
 		break;

@@ -9,7 +9,7 @@
 #include "runtime/container/root/mount_overlay.h"
 
 enum build_mount_kind {
-	BUILD_MOUNT_HOST,   /* the host's `path` */
+	BUILD_MOUNT_HOST,   /* the host's `path`, or `subpath` inside it */
 	BUILD_MOUNT_LAYERS, /* `path` inside `layers`; writable if they have an upper directory */
 	BUILD_MOUNT_TMPFS,  /* of `size` bytes, or the kernel's default if that is 0 */
 	BUILD_MOUNT_FILE,   /* a read-only file with `data`, which never reaches a disk */
@@ -20,7 +20,7 @@ struct build_mount {
 	enum build_mount_kind kind;
 	const char *target;
 	bool is_dir, read_only;
-	const char *path;
+	const char *path, *subpath;
 	struct mount_layers layers;
 	int64_t size;
 	struct bytes data;

@@ -6,11 +6,16 @@
  * key_kind. A stage's key is a digest of its base and of each step's origin and layers. A step's
  * origin is its key by content, whichever key has found its result. A stage's definition is a
  * digest of its base and of all its steps with their inputs.
+ *
+ * A step's lineage is a digest of the base image, of the steps up to it, and of the files that they
+ * read from sources. It leaves out all results, so it is known without building anything, and it is
+ * the same for all runs of the step.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/build/cache.h"
 #include "builder/files/files.h"
 #include "builder/solve/solver.h"
 #include "runtime/image/format/digest.h"
@@ -122,8 +127,8 @@ static void memo_key(const struct plan_step *step, size_t i, const struct build_
 	digest_end(d, ret->text);
 }
 
-static int add_content(struct digest *d, struct solver *s, const struct plan_step *step, size_t i,
-		       struct err *e)
+static int content_digest(struct solver *s, const struct plan_step *step, size_t i,
+			  struct cache_key *ret, struct err *e)
 {
 	const struct build_tree *tree;
 	struct cache_key memo, content;
@@ -142,7 +147,7 @@ static int add_content(struct digest *d, struct solver *s, const struct plan_ste
 		if (tree->version)
 			memo_put(s->shared, memo.text, content.text);
 	}
-	add_text(d, content.text);
+	*ret = content;
 	return 0;
 }
 
@@ -154,28 +159,42 @@ bool step_mounts_whole_stage(const struct plan_step *step, size_t i)
 	       source[strspn(source, "/.")] == '\0';
 }
 
-/* For KEY_DEFINITION, the stages that the step reads must have their definitions. */
-static int add_inputs(struct digest *d, struct solver *s, const struct plan_step *step,
-		      enum key_kind kind, struct err *e)
+/*
+ * Adds a step with its inputs, and extends `*lineage` with it. For KEY_DEFINITION, the stages that
+ * the step reads must have their definitions.
+ */
+static int add_step_and_inputs(struct digest *d, const struct solver_stage *stage,
+			       const struct plan_step *step, enum key_kind kind,
+			       struct cache_key *lineage, struct err *e)
 {
+	struct solver *s = stage->solver;
+	auto_digest *extended = digest_new();
 	int rc = 0;
 
+	add_step(d, s->job->request, stage->plan, step);
+	add_text(extended, lineage->text);
+	if (step->copy) /* without --link, which the solver may drop */
+		add_text(extended, step->copy->dest);
+	else
+		add_step(extended, s->job->request, stage->plan, step);
 	for (size_t i = 0; rc == 0 && i < step_input_count(step); i++) {
 		struct plan_input input = step_input(step, i);
+		struct cache_key files = {0};
 		bool from_stage = input.kind == PLAN_STAGE;
 
 		/* A stage's files keep their owners, so they differ from the same files of a
 		 * source. */
 		add_text(d, from_stage ? "stage" : "");
-		if (input.kind == PLAN_NOTHING)
-			add_text(d, "");
-		else if (from_stage && kind == KEY_DEFINITION)
-			add_text(d, s->stages[input.index].definition.text);
+		if (from_stage && kind == KEY_DEFINITION)
+			files = s->stages[input.index].definition;
 		else if (from_stage && (kind == KEY_LAYERS || step_mounts_whole_stage(step, i)))
-			add_text(d, s->stages[input.index].key.text);
-		else
-			rc = add_content(d, s, step, i, e);
+			files = s->stages[input.index].key;
+		else if (input.kind != PLAN_NOTHING)
+			rc = content_digest(s, step, i, &files, e);
+		add_text(d, files.text);
+		add_text(extended, from_stage ? "" : files.text);
 	}
+	digest_end(extended, lineage->text);
 	return rc;
 }
 
@@ -211,17 +230,21 @@ static int stage_define(struct solver *s, struct solver_stage *stage, struct err
 
 	add_text(d, base ? base->definition.text : plan->image.exported);
 	add_text(d, base ? "" : plan->image.origin);
-	stage->uncacheable = plan->no_cache || (base && base->uncacheable);
+	memcpy(stage->last_lineage.text, base ? base->last_lineage.text : plan->image.exported,
+	       sizeof stage->last_lineage.text);
+	stage->uncacheable = plan->no_cache || (base ? base->uncacheable : plan->image.forced);
 	LIST_EACH (step, &plan->steps) {
 		if (step_metadata(s, step))
 			add_text(d, step_metadata(s, step));
 		if (!step_changes_files(step))
 			continue;
-		add_step(d, s->job->request, plan, step);
-		if (add_inputs(d, s, step, KEY_DEFINITION, e) < 0) {
+		if (add_step_and_inputs(d, stage, step, KEY_DEFINITION, &stage->last_lineage, e) <
+		    0) {
 			solver_fail(s, step, 0, e);
 			return e->code;
 		}
+		if (step->run)
+			strs_add(&stage->run_lineages, stage->last_lineage.text);
 		stage->uncacheable |= reads_uncacheable(s, step);
 	}
 	digest_end(d, stage->definition.text);
@@ -235,19 +258,15 @@ static void mark_inputs(const struct plan_step *step, bool *needed)
 			needed[step_input(step, i).index] = true;
 }
 
-/* Defines the stages that a step reads, and those that they depend on. */
-static int inputs_define(struct solver *s, const struct plan_step *step, struct err *e)
+/* Returns for each stage whether the step depends on it through an input. The caller frees it. */
+static bool *inputs_closure(const struct solver *s, const struct plan_step *step)
 {
-	size_t n = s->plan->stages.n;
-	auto_free bool *needed = xcalloc(n, sizeof *needed);
-	int rc = 0;
+	bool *needed = xcalloc(s->plan->stages.n, sizeof *needed);
 
 	mark_inputs(step, needed);
-	(void)pthread_mutex_lock(&s->definitions);
-	for (size_t i = n; i-- > 0;) {
+	for (size_t i = s->plan->stages.n; i-- > 0;) {
 		const struct plan_stage *stage = s->stages[i].plan;
 
-		needed[i] = needed[i] && !s->stages[i].definition.text[0];
 		if (!needed[i])
 			continue;
 		if (stage->base.kind == PLAN_STAGE)
@@ -255,15 +274,42 @@ static int inputs_define(struct solver *s, const struct plan_step *step, struct 
 		LIST_EACH (other, &stage->steps)
 			mark_inputs(other, needed);
 	}
-	for (size_t i = 0; rc == 0 && i < n; i++)
-		if (needed[i])
+	return needed;
+}
+
+/* Defines the stages that a step reads, and those that they depend on. */
+static int inputs_define(struct solver *s, const struct plan_step *step, struct err *e)
+{
+	auto_free bool *needed = inputs_closure(s, step);
+	int rc = 0;
+
+	(void)pthread_mutex_lock(&s->definitions);
+	for (size_t i = 0; rc == 0 && i < s->plan->stages.n; i++)
+		if (needed[i] && !s->stages[i].definition.text[0])
 			rc = stage_define(s, &s->stages[i], e);
 	(void)pthread_mutex_unlock(&s->definitions);
 	return rc;
 }
 
+void step_input_lineages(struct solver *s, const struct plan_step *step, struct buf *ret)
+{
+	auto_free bool *needed = inputs_closure(s, step);
+	auto_buf all = BUF_INIT((size_t)LIMIT_BUILD_CACHE_LINEAGES * DIGEST_TEXT_LEN);
+
+	for (size_t i = 0; i < s->plan->stages.n; i++) {
+		if (!needed[i])
+			continue;
+		if (s->stages[i].shortcut)
+			return;
+		STRS_EACH (lineage, &s->stages[i].run_lineages)
+			if (buf_adds(&all, lineage) < 0)
+				return;
+	}
+	(void)buf_addf(ret, "\n%s", buf_text(&all));
+}
+
 int step_key(const struct solver_stage *stage, const struct plan_step *step, enum key_kind kind,
-	     struct cache_key *ret, struct err *e)
+	     struct solver_step *ret, struct err *e)
 {
 	struct solver *s = stage->solver;
 	auto_digest *d = digest_new();
@@ -272,10 +318,10 @@ int step_key(const struct solver_stage *stage, const struct plan_step *step, enu
 	if (rc < 0)
 		return rc;
 	add_text(d, step->copy && step->copy->link ? "" : stage->key.text);
-	add_step(d, s->job->request, stage->plan, step);
-	rc = add_inputs(d, s, step, kind, e);
+	ret->lineage = stage->lineage;
+	rc = add_step_and_inputs(d, stage, step, kind, &ret->lineage, e);
 	if (rc == 0)
-		digest_end(d, ret->text);
+		digest_end(d, ret->keys[kind].text);
 	return rc;
 }
 

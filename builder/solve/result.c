@@ -88,7 +88,8 @@ static int image_assemble(const struct solver *s, uint32_t target, struct build_
 	CLEANUP(lineage_done) struct lineage lineage = {0};
 	const struct solver_stage *first;
 
-	image->platform = xstrdup(stage->plan->platform);
+	image->platform =
+		xstrdup(stage->plan->requested ? stage->plan->requested : stage->plan->platform);
 	image->state = stage->state;
 	table_copy(&image_config_table, config, &stage->plan->config);
 	history_complete(config);
@@ -101,6 +102,7 @@ static int image_assemble(const struct solver *s, uint32_t target, struct build_
 	if (request->squash && image_squash(s, &first->from.state, image, e) < 0)
 		return e->code;
 	memcpy(image->state.origin, stage->key.text, sizeof image->state.origin);
+	image->state.forced = stage->forced;
 	str_set(&config->rootfs.type, "layers");
 	strs_done(&config->rootfs.diff_ids);
 	return lease_diff_ids(s->job->lease, &image->state, &config->rootfs.diff_ids, e);

@@ -254,15 +254,11 @@ static void stages_run_parallel(struct solver *s)
 			stage_skip(&s->stages[i]);
 }
 
-static void solver_init(struct solver *s)
+static void stages_init(struct solver *s)
 {
 	const struct plan *plan = s->plan;
 
-	(void)pthread_mutex_init(&s->definitions, NULL);
-	(void)pthread_mutex_init(&s->mounts, NULL);
-	(void)pthread_mutex_init(&s->lock, NULL);
-	(void)pthread_cond_init(&s->changed, NULL);
-	s->sources = xcalloc(plan->sources.n + 1, sizeof *s->sources);
+	s->complete = false;
 	s->stages = xcalloc(plan->stages.n, sizeof *s->stages);
 	for (size_t i = 0; i < plan->stages.n; i++)
 		s->stages[i] = (struct solver_stage){
@@ -275,6 +271,53 @@ static void solver_init(struct solver *s)
 	LIST_EACH (target, &plan->targets)
 		s->stages[*target].required = true;
 	requirements_spread(s);
+	solver_announce(s);
+}
+
+static void stages_done(struct solver *s)
+{
+	for (size_t i = 0; i < s->plan->stages.n; i++) {
+		fd_close_at(&s->stages[i].tree.root);
+		strs_done(&s->stages[i].tree.layers);
+		strs_done(&s->stages[i].run_lineages);
+		free(s->stages[i].steps);
+	}
+	free(s->stages);
+}
+
+/*
+ * Resets the stages if a step was found by its definition, and what it was made from has run again
+ * since. The result would otherwise combine two runs. Returns whether it has done so.
+ */
+static bool stages_restart(struct solver *s)
+{
+	struct build_progress *progress = s->job->progress;
+	bool outdated = false;
+
+	for (size_t i = 0; !outdated && !s->err.code && i < s->plan->stages.n; i++)
+		outdated = stage_is_outdated(&s->stages[i]);
+	if (!outdated)
+		return false;
+	(void)progress_end(
+		progress,
+		progress_add(progress,
+			     "[internal] update the cached steps that read a rebuilt stage"),
+		0, NULL);
+	s->restarted = true;
+	stages_done(s);
+	stages_init(s);
+	return true;
+}
+
+static void solver_init(struct solver *s)
+{
+	(void)pthread_mutex_init(&s->definitions, NULL);
+	(void)pthread_mutex_init(&s->mounts, NULL);
+	(void)pthread_mutex_init(&s->lock, NULL);
+	(void)pthread_cond_init(&s->changed, NULL);
+	s->own = solve_shared_new();
+	s->sources = xcalloc(s->plan->sources.n + 1, sizeof *s->sources);
+	stages_init(s);
 }
 
 int solver_run(struct solver *s, struct err *e)
@@ -284,7 +327,6 @@ int solver_run(struct solver *s, struct err *e)
 	size_t n = 0;
 
 	solver_init(s);
-	solver_announce(s);
 	cancel_watch(s->job->cancel, &watch, on_cancel, s);
 	while (n < MIN_OF(s->plan->sources.n, ARRAY_LEN(fetchers)) &&
 	       thread_start(s, &fetchers[n], fetch_thread, s))
@@ -293,7 +335,9 @@ int solver_run(struct solver *s, struct err *e)
 		for (size_t i = 0; i < s->plan->stages.n && !s->err.code; i++)
 			(void)stage_thread(&s->stages[i]);
 	else
-		stages_run_parallel(s);
+		do
+			stages_run_parallel(s);
+		while (stages_restart(s));
 	while (n > 0)
 		(void)pthread_join(fetchers[--n], NULL);
 	cancel_unwatch(&watch);
@@ -304,12 +348,11 @@ int solver_run(struct solver *s, struct err *e)
 
 void solver_done(struct solver *s)
 {
-	for (size_t i = 0; i < s->plan->stages.n; i++) {
-		fd_close_at(&s->stages[i].tree.root);
-		strs_done(&s->stages[i].tree.layers);
-		free(s->stages[i].steps);
-	}
-	free(s->stages);
+	stages_done(s);
+	LIST_EACH (result, &s->forced)
+		free(result->key);
+	free(s->forced.v);
+	solve_shared_free(s->own);
 	free(s->sources);
 	(void)pthread_cond_destroy(&s->changed);
 	(void)pthread_mutex_destroy(&s->lock);

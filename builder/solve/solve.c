@@ -30,13 +30,15 @@ static int prior_result_resolve(const struct build_job *job, const char *key, co
 		prior = MAP_GET(&job->request->inputs, key);
 	if (!prior)
 		return err_set(e, -ENOENT, "the client did not send the build input %s", key);
-	chain = xstrdup(str_or_empty(prior->chain)); /* "CHAIN@ORIGIN" */
+	chain = xstrdup(str_or_empty(prior->chain));
 	origin = strchr(chain, '@');
 	if (origin)
 		*origin++ = '\0';
 	if (*chain)
 		rc = lease_chain(job->lease, chain, &ret->state, e);
-	(void)snprintf(ret->state.origin, sizeof ret->state.origin, "%s", str_or_empty(origin));
+	(void)snprintf(ret->state.origin, sizeof ret->state.origin, "%.*s", DIGEST_TEXT_LEN,
+		       str_or_empty(origin));
+	ret->state.forced = origin && strstr(origin, BUILD_FORCED_SUFFIX);
 	if (rc == 0)
 		return err_set(e, -ENOENT,
 			       "the result of the target %s is no longer in the build cache; "

@@ -27,7 +27,9 @@ struct solver_step {
 	struct cache_key keys[KEY_KINDS];
 	struct build_state recorded; /* what the keys lead to; for --link, its layer alone */
 	struct build_state state;
-	struct cache_key result; /* see build_vertex */
+	struct cache_key result;  /* see build_vertex */
+	struct cache_key lineage; /* of the stage after it */
+	bool by_definition;       /* the local cache had it under KEY_DEFINITION */
 };
 
 struct solver_stage {
@@ -40,6 +42,8 @@ struct solver_stage {
 	struct build_state state; /* after the last step so far */
 	struct cache_key key;     /* covers its steps so far, their inputs and their layers */
 	bool forced;              /* one of those steps has run because of --no-cache */
+	struct cache_key lineage; /* of those steps; see keys.c */
+	_Atomic bool shortcut;    /* one of them is `by_definition` */
 
 	/* Protected by `lock`. */
 	size_t next;   /* the index of the current step */
@@ -50,8 +54,10 @@ struct solver_stage {
 	/* Protected by `mounts`. */
 	struct build_tree tree; /* its mounted result; `root` is -1 until it is needed */
 
-	/* Protected by `definitions`. */
+	/* Protected by `definitions`, and constant once `definition` is set. */
 	struct cache_key definition;
+	struct cache_key last_lineage; /* after all its steps */
+	struct strs run_lineages;      /* after each of its RUN steps */
 	bool uncacheable; /* it, or a stage that it depends on, is built with --no-cache */
 };
 
@@ -65,10 +71,12 @@ struct solver {
 	const struct build_job *job;
 	const struct plan *plan;
 	struct solve_shared *shared;
+	struct solve_shared *own; /* claims that only this build's stages wait for */
 	struct build_sources *fetcher;
 	struct remote_cache *remote;
 	struct solver_stage *stages;
 	struct solver_source *sources;
+	bool restarted; /* in its second pass, a build uses no local record by definition */
 
 	pthread_mutex_t definitions; /* may be held while waiting for a source */
 	pthread_mutex_t mounts;
@@ -81,6 +89,7 @@ struct solver {
 	bool complete;  /* all targets are finished */
 	struct err err; /* the first failure */
 	struct solve_failure *failure;
+	MAP_OF(struct build_state) forced; /* the steps that ran for --no-cache, by key */
 };
 
 /* A positive result of the functions below: the build is complete without this stage. */
@@ -88,7 +97,8 @@ struct solver {
 
 /* ---- schedule.c ---- */
 
-/* Runs the stages of a solver whose first five members and `failure` are set. */
+/* Runs the stages of a solver whose `job`, `plan`, `shared`, `fetcher`, `remote` and `failure` are
+ * set. */
 int solver_run(struct solver *s, struct err *e);
 /* Frees what solver_run() has allocated. */
 void solver_done(struct solver *s);
@@ -118,11 +128,17 @@ struct plan_input step_input(const struct plan_step *step, size_t i);
 /* Returns whether input `i` is a stage's whole root file system, which would be slow to read. */
 bool step_mounts_whole_stage(const struct plan_step *step, size_t i);
 /*
- * Computes one of the keys of the stage's next step. Except for KEY_DEFINITION, the stages that the
- * step reads must be finished.
+ * Computes one of the keys of the stage's next step, and its lineage. Except for KEY_DEFINITION,
+ * the stages that the step reads must be finished.
  */
 int step_key(const struct solver_stage *stage, const struct plan_step *step, enum key_kind kind,
-	     struct cache_key *ret, struct err *e);
+	     struct solver_step *ret, struct err *e);
+/*
+ * Appends a newline and the lineages of all RUN steps that the step's inputs depend on. Appends
+ * nothing if they are too many, or if one may not be the run that this build has used. Needs the
+ * step's KEY_DEFINITION.
+ */
+void step_input_lineages(struct solver *s, const struct plan_step *step, struct buf *ret);
 /* Extends the stage's key with its current layers, and with the `origin` that led to them. */
 void stage_key_extend(struct solver_stage *stage, const char *origin);
 /* Returns what a step that changes no files adds to the keys of later steps, or NULL. */
@@ -136,6 +152,8 @@ bool step_reads_uncacheable(struct solver *s, const struct plan_step *step);
 void solver_announce(struct solver *s);
 /* Completes the stage, from the cache or by running steps. Calls solver_fail() on failure. */
 int stage_solve(struct solver_stage *stage);
+/* Returns whether the stage has used a record by definition that has been revoked since. */
+bool stage_is_outdated(const struct solver_stage *stage);
 /* Reports the remaining steps of a stage that was not needed as cached. */
 void stage_skip(struct solver_stage *stage);
 

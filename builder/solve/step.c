@@ -19,6 +19,7 @@ struct attempt {
 	const struct plan_step *plan;
 	struct solver_step *step;
 	bool known[KEY_KINDS]; /* the local cache has this key */
+	bool is_new; /* its result was executed or imported, and is new to the local cache */
 	int exit_code;
 };
 
@@ -34,7 +35,7 @@ static int key_compute(struct attempt *a, enum key_kind kind, struct err *e)
 {
 	if (a->step->keys[kind].text[0])
 		return 0;
-	return step_key(a->stage, a->plan, kind, &a->step->keys[kind], e);
+	return step_key(a->stage, a->plan, kind, a->step, e);
 }
 
 /* Returns whether --no-cache applies to the step or to one before it. Its inputs are finished. */
@@ -49,14 +50,19 @@ static bool is_forced(const struct attempt *a)
 	return a->stage->plan->no_cache || (a->stage->forced && !(plan->copy && plan->copy->link));
 }
 
-static int lookup_local(struct attempt *a, const char *key, struct err *e)
+static int lookup_local(struct attempt *a, enum key_kind kind, struct err *e)
 {
 	struct build_state *recorded = &a->step->recorded;
-	auto_free char *origin = NULL;
-	int rc = lease_lookup_text(a->solver->job->lease, key, recorded,
-				   reads_stages(a->plan) ? &origin : NULL, e);
+	auto_free char *found = NULL;
+	int rc = lease_lookup_text(a->solver->job->lease, a->step->keys[kind].text, recorded,
+				   reads_stages(a->plan) ? &found : NULL, e);
+	const char *text = str_or_empty(found);
+	size_t n = strcspn(text, "\n");
 
-	(void)snprintf(recorded->origin, sizeof recorded->origin, "%s", str_or_empty(origin));
+	/* Without lineages, the record would not have been revoked when its inputs ran again. */
+	if (rc == CACHE_HIT && kind == KEY_DEFINITION && !text[n])
+		return CACHE_MISS;
+	(void)snprintf(recorded->origin, sizeof recorded->origin, "%.*s", (int)n, text);
 	return rc;
 }
 
@@ -72,6 +78,7 @@ static int lookup_remote(struct attempt *a, const char *key, struct err *e)
 	if (rc != CACHE_HIT)
 		return rc;
 	rc = lease_import(job->lease, parent, &imported, job->request->epoch_s, recorded, e);
+	a->is_new = true;
 	memcpy(recorded->origin, imported.origin, sizeof recorded->origin);
 	return rc < 0 ? rc : CACHE_HIT;
 }
@@ -89,7 +96,7 @@ static int lookup(struct attempt *a, enum key_kind kind, bool local, struct err 
 					     step_reads_uncacheable(s, a->plan)
 				   : is_forced(a))
 		return CACHE_MISS;
-	rc = local ? lookup_local(a, key, e) : CACHE_MISS;
+	rc = local ? lookup_local(a, kind, e) : CACHE_MISS;
 	a->known[kind] = rc == CACHE_HIT;
 	return rc == CACHE_MISS && s->remote ? lookup_remote(a, key, e) : rc;
 }
@@ -130,7 +137,7 @@ static int search(struct attempt *a, struct err *e)
 
 	/* The inputs would have to be built, which a known definition avoids. */
 	if (rc == 0 && !a->stage->missed) {
-		rc = lookup(a, KEY_DEFINITION, true, e);
+		rc = lookup(a, KEY_DEFINITION, !a->solver->restarted, e);
 		if (rc != CACHE_MISS)
 			return rc;
 	}
@@ -175,8 +182,24 @@ static int execute(struct attempt *a, struct err *e)
 }
 
 /*
- * Records the result under the keys that the local cache lacks. The records of a step with several
- * keys hold its origin, because a later hit may not know the key by content.
+ * Writes one record. Those of a step with several keys hold its origin, because a later hit may not
+ * know the key by content. The record by definition also holds the lineages that revoke it.
+ */
+static int record_key(const struct attempt *a, enum key_kind kind, struct err *e)
+{
+	auto_buf text = BUF_INIT(SIZE_MAX);
+
+	(void)buf_adds(&text, a->step->recorded.origin);
+	if (kind == KEY_DEFINITION)
+		step_input_lineages(a->solver, a->plan, &text);
+	return lease_record_text(a->solver->job->lease, a->step->keys[kind].text,
+				 &a->step->recorded, a->plan->instruction,
+				 reads_stages(a->plan) ? buf_text(&text) : NULL, e);
+}
+
+/*
+ * Records the result under the keys that the local cache lacks. A new result of a RUN revokes the
+ * records by definition that were made from an earlier one.
  */
 static int record(struct attempt *a, struct err *e)
 {
@@ -189,10 +212,47 @@ static int record(struct attempt *a, struct err *e)
 		memcpy(recorded->origin, keys[KEY_CONTENT].text, sizeof recorded->origin);
 	for (size_t kind = 0; rc == 0 && kind < KEY_KINDS; kind++)
 		if (keys[kind].text[0] && !a->known[kind])
-			rc = lease_record_text(a->solver->job->lease, keys[kind].text, recorded,
-					       a->plan->instruction,
-					       several ? recorded->origin : NULL, e);
+			rc = record_key(a, (enum key_kind)kind, e);
+	if (rc == 0 && a->is_new && a->plan->run)
+		rc = lease_revoke(a->solver->job->lease, a->step->lineage.text, e);
 	return rc;
+}
+
+static int execute_and_record(struct attempt *a, struct err *e)
+{
+	int rc = solver_slot_take(a->solver, e);
+
+	if (rc == 0)
+		rc = execute(a, e);
+	solver_slot_release(a->solver);
+	a->is_new = true;
+	return rc < 0 ? rc : record(a, e);
+}
+
+/* Executes a step for --no-cache. As in BuildKit, stages with the same step share one run of it. */
+static int execute_forced(struct attempt *a, struct err *e)
+{
+	struct solver *s = a->solver;
+	const char *key = a->step->keys[KEY_LAYERS].text;
+	const struct build_state *shared;
+	auto_key_claim claim = {0};
+	int rc = key_claim(s->own, key, s->job->cancel, &claim, e);
+
+	if (rc < 0)
+		return rc;
+	a->stage->forced = true;
+	(void)pthread_mutex_lock(&s->lock);
+	shared = s->job->request->classic ? NULL : MAP_GET(&s->forced, key);
+	if (shared)
+		a->step->recorded = *shared;
+	(void)pthread_mutex_unlock(&s->lock);
+	rc = shared ? record(a, e) : execute_and_record(a, e);
+	if (rc < 0)
+		return rc;
+	(void)pthread_mutex_lock(&s->lock);
+	*MAP_PUT(&s->forced, key) = a->step->recorded;
+	(void)pthread_mutex_unlock(&s->lock);
+	return CACHE_MISS;
 }
 
 /* Executes and records the step, unless another stage or build has just done so. */
@@ -201,22 +261,13 @@ static int execute_once(struct attempt *a, struct err *e)
 	struct solver *s = a->solver;
 	const char *key = a->step->keys[KEY_LAYERS].text;
 	auto_key_claim claim = {0};
-	int rc;
+	int rc = key_claim(s->shared, key, s->job->cancel, &claim, e);
 
-	if (is_forced(a)) {
-		a->stage->forced = true;
-	} else {
-		rc = key_claim(s->shared, key, s->job->cancel, &claim, e);
-		if (rc == 0)
-			rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
-		if (rc != CACHE_MISS)
-			return rc < 0 || record(a, e) < 0 ? e->code : CACHE_HIT;
-	}
-	rc = solver_slot_take(s, e);
 	if (rc == 0)
-		rc = execute(a, e);
-	solver_slot_release(s);
-	return rc < 0 ? rc : record(a, e);
+		rc = lease_lookup(s->job->lease, key, &a->step->recorded, e);
+	if (rc == CACHE_MISS)
+		return execute_and_record(a, e);
+	return rc < 0 || record(a, e) < 0 ? e->code : CACHE_HIT;
 }
 
 /* Returns CACHE_HIT, CACHE_MISS if the step was executed, STAGE_NOT_NEEDED or -errno. */
@@ -226,11 +277,14 @@ static int files_step_solve(struct attempt *a, struct err *e)
 	int rc = search(a, e);
 
 	if (rc == CACHE_MISS)
-		rc = execute_once(a, e);
+		rc = is_forced(a) ? execute_forced(a, e) : execute_once(a, e);
 	else if (rc == CACHE_HIT && record(a, e) < 0)
 		return e->code;
 	if (rc == CACHE_HIT || rc == CACHE_MISS)
 		step->state = step->recorded;
+	step->by_definition = a->known[KEY_DEFINITION];
+	if (step->by_definition)
+		a->stage->shortcut = true;
 	return rc;
 }
 
@@ -264,6 +318,12 @@ static int link_step_solve(struct attempt *a, struct err *e)
 	return files_step_solve(&ordinary, e);
 }
 
+/* The arguments before the first FROM are reported as steps, but have no result. */
+static bool is_global_args(const struct solver_stage *stage)
+{
+	return !stage->plan->from.instruction;
+}
+
 /* Solves an instruction that changes no files. In a classic build, later steps depend on it. */
 static int metadata_step_solve(struct attempt *a, const struct solver_step *previous, struct err *e)
 {
@@ -275,7 +335,7 @@ static int metadata_step_solve(struct attempt *a, const struct solver_step *prev
 	struct build_state found, *recorded = &a->step->recorded;
 	int local, rc;
 
-	if (!text)
+	if (!text || is_global_args(stage))
 		return follows_hit;
 	stage_key_extend(stage, text);
 	/* The record only has the time at which the instruction was first built. */
@@ -321,7 +381,8 @@ static int step_solve(struct solver_stage *stage, size_t at)
 	struct solver *s = stage->solver;
 	struct solver_step *step = &stage->steps[at];
 	const struct solver_step *previous = at ? step - 1 : &stage->from;
-	struct attempt a = {s, stage, &stage->plan->steps.v[at], step, {0}, 0};
+	struct attempt a = {
+		.solver = s, .stage = stage, .plan = &stage->plan->steps.v[at], .step = step};
 	struct err e = ERR_INIT;
 	int rc = cancel_check(s->job->cancel, &e);
 
@@ -342,12 +403,14 @@ static int step_solve(struct solver_stage *stage, size_t at)
 	}
 
 	stage->state = step->state;
-	if (step_changes_files(a.plan))
+	if (step_changes_files(a.plan)) {
 		stage_key_extend(stage, step_origin(step));
+		stage->lineage = step->lineage;
+	}
 	(void)pthread_mutex_lock(&s->lock);
 	stage->next = at + 1;
 	(void)pthread_mutex_unlock(&s->lock);
-	if (s->job->request->classic && step->vertex)
+	if (s->job->request->classic && step->vertex && !is_global_args(stage))
 		result_set(step, previous);
 	if (step->vertex && rc == CACHE_HIT)
 		progress_cached(s->job->progress, step->vertex);
@@ -364,6 +427,8 @@ static int base_wait(struct solver_stage *stage, struct err *e)
 
 	if (stage->plan->base.kind != PLAN_STAGE) {
 		stage->state = stage->plan->image;
+		stage->forced = stage->state.forced;
+		memcpy(stage->lineage.text, stage->state.exported, sizeof stage->lineage.text);
 		stage_key_extend(stage, stage->state.origin);
 		return 0;
 	}
@@ -379,6 +444,7 @@ static int base_wait(struct solver_stage *stage, struct err *e)
 		return rc;
 	stage->state = base->state;
 	stage->key = base->key;
+	stage->lineage = base->lineage;
 	stage->forced = base->forced;
 	return 0;
 }
@@ -402,6 +468,21 @@ int stage_solve(struct solver_stage *stage)
 	for (size_t at = 0; rc == 0 && at < stage->plan->steps.n; at++)
 		rc = step_solve(stage, at);
 	return rc;
+}
+
+bool stage_is_outdated(const struct solver_stage *stage)
+{
+	for (const struct solver_step *step = stage->steps; step < stage->steps + stage->next;
+	     step++) {
+		const char *key = step->keys[KEY_DEFINITION].text;
+		struct build_state now = {0};
+
+		if (step->by_definition &&
+		    (lease_lookup(stage->solver->job->lease, key, &now, NULL) != CACHE_HIT ||
+		     now.created_ns != step->recorded.created_ns))
+			return true;
+	}
+	return false;
 }
 
 void stage_skip(struct solver_stage *stage)

@@ -173,6 +173,8 @@ static int fetch_request(struct fetch *f, const char *url, const char *etag, str
 static int fetch_run(struct fetch *f, const char *url, struct err *e)
 {
 	auto_buf record = BUF_INIT(RECORD_MAX);
+	/* Docker's classic builder downloads the file in every build. */
+	bool conditional = !f->checksum && !f->job->request->classic && !f->job->request->no_cache;
 	const char *etag = NULL;
 	int rc = 0;
 
@@ -182,7 +184,7 @@ static int fetch_run(struct fetch *f, const char *url, struct err *e)
 		etag = record.len > DIGEST_TEXT_LEN ? record.p + DIGEST_TEXT_LEN : NULL;
 	}
 	if (!f->checksum || strcmp(f->checksum, f->digest) != 0)
-		rc = fetch_request(f, url, f->checksum ? NULL : etag, e);
+		rc = fetch_request(f, url, conditional ? etag : NULL, e);
 	if (rc == 0 && f->checksum && strcmp(f->checksum, f->digest) != 0)
 		return err_set(e, -EINVAL, "digest mismatch: the file has %s, but --checksum is %s",
 			       f->digest, f->checksum);

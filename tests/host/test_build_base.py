@@ -62,6 +62,26 @@ def test_a_classic_build_keeps_the_base_that_it_pulled(host, tmp_path, tagged):
         assert inspect(host, name)["RootFS"] == inspect(host, "app")["RootFS"]
 
 
+@pytest.mark.parametrize("commands", ["pull NAME; rmi NAME", *(pytest.param(text, marks=pytest.mark.slow) for text in (
+    "rmi NAME", "image prune -af", "tag app NAME; rmi NAME", "pull NAME; image prune -af --filter=label!=keep"))])
+def test_a_classic_build_pulls_a_removed_base_again(host, tmp_path, commands):
+    name = f"{host.fake.name}/x:{tmp_path.name}"
+
+    def base_size():
+        build(host, write_tree(tmp_path, {"Dockerfile": f"FROM {name}\n"}), "-t", "app", client="classic")
+        return image_files(host, "app")["file-0"].size
+
+    host.fake.image(tmp_path.name, layers=(2001,), architecture=NATIVE)
+    assert base_size() == 2001
+    host.fake.image(tmp_path.name, layers=(2002,), architecture=NATIVE)
+    for unrelated in (["rmi", name[:-1]], ["image", "prune", "-f"], ["image", "prune", "-af", "--filter=label=a"]):
+        host.run(*unrelated)
+    assert base_size() == 2001
+    for command in commands.split(";"):
+        host.run(*command.replace("NAME", name).split())
+    assert base_size() == 2002
+
+
 def test_registry_insecure_gives_a_warning_unless_the_daemon_agrees(host, tmp_path):
     context = write_tree(tmp_path, {"Dockerfile": "FROM scratch\nCOPY Dockerfile /\n"})
     name = f"{host.fake.name}/x:insecure"

@@ -20,6 +20,10 @@ CLASSIC_ONLY = {
     "empty": "RUN []",
     "marker": "RUN test -f /.dockerenv",
     "links": f"{LINKS}\nCOPY rootfs /\nRUN test $(cat /link/sub/f /file/f /dangling/f) = 123",
+    "group": "RUN echo web:x:7:8::/: >>/etc/passwd && echo web:x:9: >>/etc/group\nCOPY --chown=web a.txt /\n"
+             "RUN test $(stat -c %u:%g /a.txt) = 7:9",
+    "replace": "RUN mkdir -p /file/f/sub /to/a.txt/sub\nCOPY rootfs /\nCOPY a.txt /to/\n"
+               "RUN test $(cat /file/f /to/a.txt) = 2a",
 }
 # Each of these builds with BuildKit, and fails with the classic API.
 BUILDKIT_ONLY = {
@@ -45,6 +49,24 @@ def test_what_the_classic_builder_refuses_even_if_buildkit_has_cached_it(daemon,
     context = context_of(tmp_path, steps)
     build(daemon, context)
     assert BUILDKIT_ONLY[steps] in build(daemon, context, client="classic", fails=True)
+
+
+def check_metadata(engine, directory):
+    write_tree(directory, {"Dockerfile": f"ARG BASE={IMAGE}\nFROM $BASE\nWORKDIR /x/y/../z/\n"})
+    for flags in ([], [], ["--no-cache"]):
+        output = build(engine, directory, "-t", "metadata", *flags, client="classic")
+        assert f"ARG BASE={IMAGE}\nStep 2/3" in output
+    assert inspect(engine, "metadata")["Config"]["WorkingDir"] == "/x/z"
+
+
+def test_a_global_argument_has_no_result_and_the_working_directory_is_clean(daemon, tmp_path):
+    check_metadata(daemon, tmp_path)
+
+
+def test_an_owner_without_a_group_of_its_name_gets_its_primary_group(daemon, tmp_path):
+    """dockerd fails."""
+    build(daemon, context_of(tmp_path, "RUN echo web:x:7:8::/: >>/etc/passwd\nCOPY --chown=web a.txt /\n"
+                                       "RUN test $(stat -c %u:%g /a.txt) = 7:8"), client="classic")
 
 
 def test_metadata_has_the_time_of_its_first_build(daemon, tmp_path):
@@ -102,6 +124,7 @@ def test_dockerd_has_the_same_rules(tmp_path):
             build(peer, context_of(tmp_path / "context", steps), "--build-arg", "V=arg", client="classic")
         for steps, message in BUILDKIT_ONLY.items():
             assert message in build(peer, context_of(tmp_path / "context", steps), client="classic", fails=True)
+        check_metadata(peer, tmp_path / "context")
     finally:
         peer.run("system", "prune", "-af", timeout=300)
         peer.close()

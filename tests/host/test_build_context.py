@@ -372,6 +372,9 @@ def test_download_is_revalidated(daemon, tmp_path, web):
     member = built(daemon, context)[0]["file"]
     assert (member.mode, member.mtime, member.pax_headers["content"]) == (0o600, MODIFIED, b"one")
     assert cached_steps(build(daemon, context)) and web.requests[-1] == ("/file", 304)
+    for flags, client in ((["--no-cache"], "shoal"), ([], "classic")):
+        build(daemon, context, *flags, client=client)
+        assert web.requests[-1] == ("/file", 200)
     web.files["/file"] = b"two"
     assert contents(daemon, context) == {"file": "two"}
 

@@ -363,6 +363,42 @@ def test_several_platforms_give_an_index_in_a_registry(host, tmp_path, repo, cli
         assert (root / "arch").read_text() == f"{architecture}\n"
 
 
+@pytest.mark.parametrize("client", BUILDKIT_CLIENTS)
+@pytest.mark.parametrize("last", ["FROM --platform=$BUILDPLATFORM scratch", "FROM pinned"])
+def test_a_result_belongs_to_the_requested_platform_whatever_from_says(host, tmp_path, repo, client, last):
+    name, context = f"{PLAIN}/{repo}:1", write_tree(tmp_path / "context", {"Dockerfile": PER_PLATFORM[
+        "Dockerfile"].replace("FROM scratch", f"FROM --platform=linux/ppc64le scratch AS pinned\n{last}")})
+    for output in (f"type=local,dest={tmp_path}/local", f"type=tar,dest={tmp_path}/out.tar", "type=registry",
+                   f"type=oci,dest={tmp_path}/oci.tar,annotation-manifest-descriptor[linux/s390x].c=d"):
+        build(host, context, BOTH, "-t", name, "-o", output, client=client)
+    build(host, context, "--platform=linux/s390x", "-o", f"type=local,dest={tmp_path}/one,platform-split=true",
+          client=client)
+    assert (tmp_path / "one/linux_s390x/arch").read_text() == "s390x\n"
+    with tarfile.open(tmp_path / "out.tar") as archive:
+        archive.extractall(tmp_path / "tar")
+    for arch in (NATIVE, "s390x"):
+        roots = [tmp_path / f"local/linux_{arch}", tmp_path / f"tar/linux_{arch}",
+                 unpack(host, f"docker://{name}", tmp_path / f"pushed-{arch}", f"--override-arch={arch}"),
+                 unpack(host, f"oci-archive:{tmp_path}/oci.tar", tmp_path / f"oci-{arch}", f"--override-arch={arch}")]
+        assert [(root / "arch").read_text() for root in roots] == [f"{arch}\n"] * 4
+    index = layout_document(tmp_path / "oci.tar", layout_document(tmp_path / "oci.tar")["manifests"][0]["digest"])
+    assert [entry["platform"]["architecture"] for entry in index["manifests"]
+            if "c" in entry.get("annotations", {})] == ["s390x"]
+    assert inspect(host, name)["Architecture"] == NATIVE
+
+
+@pytest.mark.peers
+def test_a_bake_target_gets_its_platform_of_a_target_with_a_pinned_from(host, tmp_path):
+    platforms = BOTH.partition("=")[2].split(",")
+    targets = {"first": {"dockerfile": "first", "platforms": platforms},
+               "default": {"contexts": {"first": "target:first"}, "platforms": platforms, "output": ["out"]}}
+    write_tree(tmp_path, {"first": PER_PLATFORM["Dockerfile"].replace("FROM", "FROM --platform=$BUILDPLATFORM"),
+                          "Dockerfile": "FROM first", "docker-bake.json": json.dumps({"target": targets})})
+    buildlib.command(host, "buildx", "buildx", "bake", cwd=tmp_path)
+    for arch in (NATIVE, "s390x"):
+        assert (tmp_path / f"out/linux_{arch}/arch").read_text() == f"{arch}\n"
+
+
 def test_a_later_push_sends_the_whole_index(host, tmp_path, repo):
     name = f"{PLAIN}/{repo}"
     build(host, write_tree(tmp_path, PER_PLATFORM), BOTH, "-o", f"type=image,name={repo},annotation-index.a=b")

@@ -2,9 +2,11 @@
 A build from the cache gives the same files as one without it.
 
 The seeded tests generate a Dockerfile, build it, change one input and build it again. The result must equal that of
---no-cache, and the steps that run again must be those that dockerd 26.1 runs.
+--no-cache, and the steps that run again must be those that dockerd 26.1 runs. Others also
+refresh stages and the base image, and remove parts of the cache.
 """
 
+import contextlib
 import io
 import json
 import os
@@ -18,6 +20,7 @@ import uuid
 import buildlib
 import cgrouplib
 import enginelib
+import fakeregistry
 import imagelib
 import needs
 import outside
@@ -26,6 +29,7 @@ from apilib import Dockerd
 from buildlib import cached_steps, inspect, output_of, write_tree
 from disklib import own_daemon
 from enginelib import IMAGE, TOP
+from registrylib import Host
 from waiting import chosen_seed, wait_for
 
 pytestmark = needs.ENGINE
@@ -85,7 +89,7 @@ STAGE_PATTERNS = [
 class Generated:
     """A random Dockerfile in which every stage contributes to the last one."""
 
-    def __init__(self, directory, seed):
+    def __init__(self, directory, seed, base=IMAGE):
         self.chance, self.directory, self.name = random.Random(seed), directory, unique()
         self.epoch = self.chance.random() < 0.5
         self.values, self.stages = {}, []
@@ -94,7 +98,7 @@ class Generated:
             patterns = self.chance.sample(PATTERNS, 3)
             if number > 0 and not inherits:
                 patterns.insert(self.chance.randrange(4), self.chance.choice(STAGE_PATTERNS))
-            lines = [f"FROM {f's{number - 1}' if inherits else IMAGE} AS s{number}",
+            lines = [f"FROM {f's{number - 1}' if inherits else base} AS s{number}",
                      f"RUN echo {self.name} >/{number}.out"]
             for position, pattern in enumerate(patterns):
                 lines += self.instantiate(pattern, f"{number}_{position}", f"s{number - 1}")
@@ -191,6 +195,107 @@ def test_the_same_steps_run_again_as_in_dockerd(daemon, dockerd, tmp_path, numbe
         assert generated.files(daemon) == generated.files(dockerd)
 
 
+# ---- Refreshes ----
+
+@pytest.fixture(scope="module", name="host")
+def host_with_registry(tmp_path_factory):
+    root = tmp_path_factory.mktemp("refresh")
+    subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    with contextlib.closing(Host(root)) as host, tarfile.open(root / "image.tar") as archive:
+        host.fake = fakeregistry.FakeRegistry(host, 5002)
+        host.base_layer = archive.extractfile(json.load(archive.extractfile("manifest.json"))[0]["Layers"][0]).read()
+        yield host
+
+
+class Refreshed(Generated):
+    """Each stage also writes the ID of its run and its base's version, and a last stage copies them from all stages."""
+
+    def __init__(self, host, directory, seed, client):
+        self.host, self.client, self.base = host, client, f"{host.fake.name}/x:{unique()}"
+        super().__init__(directory, seed, self.base)
+        self.count = len(self.stages)
+        for number, lines in enumerate(self.stages):
+            lines.insert(2, f"RUN mkdir -p /runs; echo s{number} $(cat /version) $({RANDOM}) >/runs/{number}")
+            if number > 0 and self.base in lines[0]:
+                lines.insert(2, f"COPY --from=s{number - 1} /runs /runs")
+        copies = [f"COPY {self.chance.choice(['', '--link'])} --from=s{number} /runs /from/{number}"
+                  for number in self.chance.sample(range(self.count), self.count)]
+        self.stages.append([f"FROM {self.base}", *copies, f"COPY --from=s{self.count - 1} /sum /*.out /"])
+        self.change()
+        self.runs = {f"s{number}": [] for number in range(self.count)}  # the IDs that were seen, oldest first
+        # The base's version in the registry, in the image store, and from a build's own pull.
+        self.released, self.stored, self.pulled = 0, None, None
+        self.release()
+
+    def release(self):
+        self.released += 1
+        layers = (self.host.base_layer, fakeregistry.layer_tar("version", b"%d" % self.released))
+        self.host.fake.image(self.base.rpartition(":")[2], layers=layers,
+                             architecture=self.host.client().version()["Arch"])
+
+    def check(self, *flags):
+        """Builds, and checks that the image has the expected base and only the latest run of each stage."""
+        self.build(self.host, *flags, client=self.client)
+        if not self.stored and not (self.pulled and self.client == "classic"):
+            self.pulled = self.released
+        found = output_of(self.host, self.name, "sh", "-c", "cat $(find /runs /from -type f 2>/dev/null)")
+        for stage, version, run in map(str.split, set(found.splitlines())):
+            assert int(version) == (self.stored or self.pulled)
+            assert run not in self.runs[stage][:-1] and found.count(run) == found.count(f"{stage} "), found
+            assert "--no-cache" not in flags or run not in self.runs[stage]
+            if run not in self.runs[stage]:
+                self.runs[stage].append(run)
+
+    def refresh(self):
+        """Builds one stage with --no-cache, sometimes from another Dockerfile that starts with the same steps."""
+        last = self.chance.randrange(self.count)
+        other = [self.expanded(line) for stage in self.stages[:last + 1] for line in stage]
+        write_tree(self.directory, {"other": "\n".join([*other, "RUN echo other"])})
+        self.check("--no-cache", self.chance.choice([f"--target=s{last}", f"--file={self.directory}/other"]))
+
+    def pull(self):
+        self.host.docker("pull", self.base)
+        self.stored = self.released
+
+    def rmi(self):
+        self.host.run("rmi", self.name, self.base)
+        self.stored = self.pulled = None
+
+    def image_prune(self):
+        self.host.docker("image", "prune", "-af")
+        self.stored = self.pulled = None
+
+    def builder_prune(self):
+        """Removes the last steps of some stages or all their steps, but not the base image."""
+        selected = self.chance.choice(["RUN|COPY|ADD", f"sum # {self.chance.randrange(self.count)}"])
+        for entry in sorted(self.host.client().df()["BuildCache"], key=lambda entry: entry["CreatedAt"], reverse=True):
+            if re.search(selected, entry["Description"]) and entry["Description"] not in self.stages[-1]:
+                buildlib.command(self.host, "shoal", "builder", "prune", "-af", f"--filter=id={entry['ID']}")
+
+    def event(self):
+        event = self.chance.choice([self.refresh, self.refresh, self.builder_prune, self.builder_prune, self.change,
+                                    self.release, self.pull, self.rmi, self.image_prune])
+        print(event.__name__)
+        event()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("client, number", [*(("shoal", n) for n in range(6)), *(("classic", n) for n in range(2))])
+def test_no_result_outlives_the_refresh_of_what_it_was_made_from(host, tmp_path, client, number):
+    generated = Refreshed(host, tmp_path, f"{chosen_seed()} {client} {number}", client)
+    print(generated.text())
+    generated.check()
+    for _ in range(5):
+        for _ in range(generated.chance.randint(1, 4)):
+            generated.event()
+        print("build")
+        generated.check()
+        files, image = generated.files(host), inspect(host, generated.name)["Id"]
+        assert generated.build(host, client=client) == set() and inspect(host, generated.name)["Id"] == image
+    generated.check("--no-cache")
+    assert generated.files(host) == files
+
+
 # ---- Keys ----
 
 @pytest.mark.parametrize("second_stage", ["FROM first\nRUN", f"FROM {IMAGE}\nRUN --mount=from=first,target=/first"],
@@ -222,6 +327,42 @@ def test_a_bake_target_that_writes_nothing_invalidates_its_users(daemon, tmp_pat
     for main in ("old", "newer"):
         buildlib.command(daemon, "buildx", "buildx", "bake", cwd=write_tree(tmp_path, {"main": main}))
         assert output_of(daemon, name, "cat", "/main") == main
+
+
+@pytest.mark.peers
+def test_a_bake_target_without_the_cache_runs_its_users_again(daemon, tmp_path):
+    name = unique()
+    targets = {"first": {"dockerfile": "first"}, "default": {"contexts": {"first": "target:first"}, "tags": [name]}}
+    write_tree(tmp_path, {"first": f"FROM {IMAGE}\nRUN echo {name}", "Dockerfile": f"FROM first\nRUN {RANDOM} >/id",
+                          "docker-bake.json": json.dumps({"target": targets})})
+
+    def run(*flags):
+        buildlib.command(daemon, "buildx", "buildx", "bake", *flags, cwd=tmp_path)
+        return output_of(daemon, name, "cat", "/id")
+
+    assert run() != run("--set=first.no-cache=true") == run()
+
+
+@pytest.mark.slow
+def test_the_cache_of_0_3_0_is_used_and_follows_a_refresh(tmp_path, monkeypatch):
+    context = write_tree(tmp_path / "context", {"Dockerfile": f"""FROM {IMAGE} AS deps\nRUN {RANDOM} >/library
+        FROM deps AS compile\nRUN cp /library /program
+        FROM {IMAGE}\nCOPY --from=compile /program /\nCOPY --from=deps /library /"""})
+
+    def files(*flags):
+        build(host, context, "-t", "app", *flags)
+        return set(output_of(host, "app", "cat", "/library", "/program").split())
+
+    monkeypatch.setattr(enginelib, "SHOALD", outside.release_programs("3c72b06d") / "shoald")
+    with own_daemon(tmp_path) as host:
+        old = files()
+        host.stop()
+        monkeypatch.undo()
+        host.start()
+        assert files("--target=compile") == old
+        build(host, context, "--no-cache", "--target=deps")
+        new = files()
+        assert len(new) == 1 and new != old
 
 
 def test_an_imported_cache_is_used_only_up_to_an_edited_step(daemon, tmp_path):

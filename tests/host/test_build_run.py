@@ -282,6 +282,27 @@ def test_a_new_cache_has_its_owner_mode_and_first_content(daemon, tmp_path):
     assert "5:6:710 first" in output
 
 
+def test_a_cache_takes_the_owner_and_mode_that_are_not_given_from_its_source(daemon, tmp_path):
+    mount = f"--mount=type=cache,id={unique()},from=0,source="
+    output = run(daemon, tmp_path, f"RUN mkdir -m 750 /a /b && chown 7:8 /a /b\n{FROM}USER 7\n"
+                                   f"RUN {mount}/a,target=/a {mount}/b,target=/b {mount}/a,target=/c,gid=9,mode=0711 "
+                                   "touch /a/new && echo $(stat -c %u:%g:%a /a /c) b=$(ls /b).\n")
+    assert "7:8:750 7:9:711 b=." in output
+
+
+def test_the_source_of_a_cache_without_from_is_a_path_in_it(daemon, tmp_path):
+    mount = f"--mount=type=cache,id={unique()},uid=7,target=/c"
+    output = run(daemon, tmp_path, f"""USER 7
+        RUN {mount} mkdir /c/a && echo text >/c/a/file && ln -s /a /c/link
+        RUN {mount},source=a touch /c/written
+        RUN {mount},source=new/dir touch /c/created
+        RUN {mount},source=link,ro ! touch /c/refused && echo link=$(ls /c)
+        RUN {mount},source=a/file echo file=$(cat /c)
+        RUN {mount} echo all=$(find /c -type f | sort)""")
+    assert "link=file written\n" in output and "file=text\n" in output
+    assert "all=/c/a/file /c/a/written /c/new/dir/created\n" in output
+
+
 def test_stages_run_in_parallel_and_share_a_cache(daemon, tmp_path):
     meet = f"RUN --mount=type=cache,id={unique()},target=/c touch /c/{{}} /done; " \
            "until [ -e /c/{} ]; do sleep .01; done\n"

@@ -20,6 +20,7 @@ LIMIT_BUILD_STEPS_AT_ONCE = 16
 LIMIT_BUILD_FETCHES_AT_ONCE = 8
 LIMIT_BUILD_PLATFORMS = 32
 LIMIT_BUILD_CLIENTS = 1024
+LIMIT_BUILD_CACHE_LINEAGES = 256
 RANDOM = "cat /proc/sys/kernel/random/uuid"
 
 
@@ -134,9 +135,87 @@ def test_a_stage_whose_cache_is_gone_is_not_rebuilt_for_a_cached_copy(daemon, tm
     files = {"Dockerfile": f"FROM {IMAGE} AS compile\nRUN {RANDOM} >/out # {marker}\n"
              f"FROM {IMAGE}\n{unique}\nCOPY --from=compile /out /copy\n"}
     before = build_image(daemon, tmp_path, files)
-    entry, = (entry for entry in daemon.client().df()["BuildCache"] if marker in entry["Description"])
-    assert entry["ID"] in buildlib.command(daemon, "shoal", "builder", "prune", "-af", "--filter", f"id={entry['ID']}")
+    prune_steps(daemon, marker)
     assert inspect(daemon, build_image(daemon, tmp_path, files))["Id"] == inspect(daemon, before)["Id"]
+
+
+def prune_steps(daemon, *markers):
+    """Removes the entries whose description has one of the markers, in this order."""
+    for marker in markers:
+        entry, = (entry for entry in daemon.client().df()["BuildCache"] if marker in entry["Description"])
+        assert entry["ID"] in buildlib.command(daemon, "shoal", "builder", "prune", "-af", f"--filter=id={entry['ID']}")
+
+
+@pytest.mark.parametrize("events", [
+    "refresh", "prune edit", *(pytest.param(events, marks=pytest.mark.slow) for events in (
+        "refresh prune-deps", "prune deps", "refresh-other"))])
+def test_an_image_has_only_the_latest_run_of_a_stage(daemon, tmp_path, events):
+    name = uuid.uuid4().hex
+    deps = f"FROM {IMAGE} AS deps\nRUN {RANDOM} >/library # deps-{name}\n"
+    # Once a copy has missed the cache, the later ones wait for their stages. So the one that could be stale is first.
+    copies = sorted(["COPY --from=compile /program /", "COPY --from=deps /library /"], reverse="edit" in events)
+    write_tree(tmp_path, {"other": deps + "RUN true", "source": "1", "Dockerfile": f"""{deps}
+        FROM deps AS compile\nRUN --mount=source=source,target=/source cp /library /program # compile-{name}
+        FROM {IMAGE}\n""" + "\n".join(copies)})
+    actions = {"refresh": lambda: build(daemon, tmp_path, "--no-cache", "--target=deps"),
+               "refresh-other": lambda: build(daemon, tmp_path, "--no-cache", "-f", tmp_path / "other"),
+               "deps": lambda: build(daemon, tmp_path, "--target=deps"),
+               "prune": lambda: prune_steps(daemon, f"compile-{name}", f"deps-{name}"),
+               "prune-deps": lambda: prune_steps(daemon, f"deps-{name}"),
+               "edit": lambda: write_tree(tmp_path, {"source": "changed"})}
+
+    def runs():
+        build(daemon, tmp_path, "-t", "app")
+        return set(output_of(daemon, "app", "cat", "/library", "/program").split())
+
+    old = runs()
+    for event in events.split():
+        actions[event]()
+    new = runs()
+    assert len(new) == 1 and new != old and runs() == new
+
+
+@pytest.mark.slow
+def test_a_build_that_overlaps_a_refresh_leaves_no_outdated_result(daemon, tmp_path):
+    cache = shared_cache()
+    write_tree(tmp_path, {"release": f"FROM {IMAGE}\nRUN {cache} touch /shared/go", "Dockerfile": f"""
+        FROM {IMAGE} AS deps\nRUN {RANDOM} >/library # {cache}
+        FROM deps AS compile
+        RUN {cache} echo wait''ing; until [ -e /shared/go ]; do usleep 10000; done; cp /library /program
+        FROM {IMAGE}\nCOPY --from=compile /program /\nCOPY --from=deps /library /"""})
+    with buildlib.start(daemon, "shoal", "build", tmp_path) as slow:
+        try:
+            assert any(b"waiting" in line for line in slow.stdout)
+            build(daemon, tmp_path, "--no-cache", "--target=deps")
+            build(daemon, tmp_path, "-f", tmp_path / "release")
+            slow.communicate(timeout=buildlib.TIMEOUT_S)
+        finally:
+            slow.kill()
+    assert slow.returncode == 0
+    build(daemon, tmp_path, "-t", "app")
+    assert len(set(output_of(daemon, "app", "cat", "/library", "/program").split())) == 1
+
+
+@pytest.mark.slow
+def test_a_pruned_stage_with_too_many_steps_is_rebuilt_for_a_copy(daemon, tmp_path, unique):
+    def is_rebuilt(steps):
+        marker = uuid.uuid4().hex
+        files = {"Dockerfile": f"FROM {IMAGE}\n{unique}\n" + "RUN true\n" * (steps - 1)
+                 + f"RUN {RANDOM} >/out # {marker}\nFROM {IMAGE}\nCOPY --from=0 /out /copy\n"}
+        before = output_of(daemon, build_image(daemon, tmp_path, files, "--network=none"), "cat", "/copy")
+        prune_steps(daemon, marker)
+        return output_of(daemon, build_image(daemon, tmp_path, files, "--network=none"), "cat", "/copy") != before
+
+    assert not is_rebuilt(LIMIT_BUILD_CACHE_LINEAGES)
+    assert is_rebuilt(LIMIT_BUILD_CACHE_LINEAGES + 1)
+
+
+@pytest.mark.parametrize("client, runs", [("shoal", 1), pytest.param("classic", 2, marks=pytest.mark.slow)])
+def test_no_cache_runs_a_step_of_two_stages_once_except_in_a_classic_build(daemon, tmp_path, client, runs):
+    files = {"Dockerfile": f"FROM {IMAGE}\nRUN {RANDOM} >/id\n" * 2 + "COPY --from=0 /id /other\n"}
+    images = [build_image(daemon, tmp_path, files, "--no-cache", client=client) for _ in range(2)]
+    ids = {run for image in images for run in output_of(daemon, image, "cat", "/id", "/other").split()}
+    assert len(ids) == 2 * runs
 
 
 def test_a_linked_copy_stays_cached_when_the_layers_below_it_change(daemon, tmp_path):

@@ -61,7 +61,8 @@ def test_build_steps_are_remapped_and_their_layers_are_not(daemon, tmp_path, age
     if client == "shoal":
         program, options = BUILD / "bin/shoal", [f"--secret=id=s,src={tmp_path}/key", f"--ssh=default={agent}"]
         text += ("FROM a\nRUN --mount=type=cache,target=/c --mount=type=secret,id=s --mount=type=ssh --mount=target=/x "
-                 "--mount=from=a,target=/a,rw touch /c/f /a/g && "
+                 "--mount=type=cache,id=/c,source=part,target=/p "
+                 "--mount=from=a,target=/a,rw touch /c/f /a/g /p/f && test -O /c/part/f && "
                  "test $(stat -c %u /run/secrets/s $SSH_AUTH_SOCK /x/key /etc/hosts /a/f | tr -d '\\n') = 00007\n")
     write_tree(tmp_path, {"Dockerfile": text, "key": "secret"})
     subprocess.run([program, "-H", f"unix://{daemon.sock}", "build", "--no-cache", f"--network={network}", *options,

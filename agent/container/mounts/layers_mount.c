@@ -15,6 +15,7 @@
 struct layers_part {
 	const char *subpath;
 	unsigned int path_flags;
+	bool writable;
 	int mount; /* the result: a detached mount */
 };
 
@@ -73,12 +74,10 @@ static int layers_part_attach(int mount, uint64_t attrs, const char *path, struc
 	return rc < 0 ? err_code(e, rc, "cannot mount on %s", path) : 0;
 }
 
-int layers_mount(const struct mount_layers *layers, const struct id_maps *userns,
-		 const char *subpath, unsigned int path_flags, const char *dir, size_t index,
-		 struct err *e)
+static int layers_part_mount(const struct mount_layers *layers, const struct id_maps *userns,
+			     struct layers_part part, const char *dir, size_t index, struct err *e)
 {
-	struct layers_part part = {.subpath = subpath, .path_flags = path_flags, .mount = -1};
-	uint64_t attrs = MOUNT_ATTR_NODEV | (layers->upper ? 0 : MOUNT_ATTR_RDONLY);
+	uint64_t attrs = MOUNT_ATTR_NODEV | (part.writable ? 0 : MOUNT_ATTR_RDONLY);
 	auto_free char *parent = xasprintf("%s/" RUN_DIR_VOLUMES, dir);
 	auto_free char *path = run_dir_volume(dir, index);
 	CLEANUP(mount_idmap_done) struct mount_idmap idmap = MOUNT_IDMAP_INIT;
@@ -93,4 +92,22 @@ int layers_mount(const struct mount_layers *layers, const struct id_maps *userns
 		rc = layers_part_attach(part.mount, attrs, path, e);
 	fd_close_at(&part.mount);
 	return rc;
+}
+
+int layers_mount(const struct mount_layers *layers, const struct id_maps *userns,
+		 const char *subpath, unsigned int path_flags, const char *dir, size_t index,
+		 struct err *e)
+{
+	const struct layers_part part = {subpath, path_flags, layers->upper != NULL, .mount = -1};
+
+	return layers_part_mount(layers, userns, part, dir, index, e);
+}
+
+int layers_mount_writable(const char *root, const struct id_maps *userns, const char *subpath,
+			  const char *dir, size_t index, struct err *e)
+{
+	const struct mount_layers layers = {.lower = {(char **)&root, 1}};
+	const struct layers_part part = {.subpath = subpath, .writable = true, .mount = -1};
+
+	return layers_part_mount(&layers, userns, part, dir, index, e);
 }

@@ -17,3 +17,6 @@
 int layers_mount(const struct mount_layers *layers, const struct id_maps *userns,
 		 const char *subpath, unsigned int path_flags, const char *dir, size_t index,
 		 struct err *e);
+/* Like layers_mount() for the single directory `root`, to which writes go directly. */
+int layers_mount_writable(const char *root, const struct id_maps *userns, const char *subpath,
+			  const char *dir, size_t index, struct err *e);

@@ -8,4 +8,5 @@
 #define LIMIT_BUILD_CACHE_DROP 128        /* layers deleted under one hold of the store's lock */
 #define LIMIT_BUILD_CACHE_DIRS 1000       /* cache mounts, contexts, checkouts and downloads */
 #define LIMIT_BUILD_CACHE_DESCRIPTION 512 /* bytes of an entry's description; the rest is cut */
+#define LIMIT_BUILD_CACHE_LINEAGES 256    /* RUN steps that a record by definition can stand for */
 #define LIMIT_BUILD_CACHE_SYNC_MS 30000   /* until the layers of a running build are synced */

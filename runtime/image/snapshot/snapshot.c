@@ -354,7 +354,7 @@ int snapshot_remove(struct image_store *store, const char *container_id, struct 
 		return rc;
 	rc = snapshot_forget(store, container_id, &trash, e);
 	if (rc > 0) {
-		store_notify_removal(store);
+		store_notify_removal(store, NULL);
 		rc = 0;
 	}
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(parts); i++) {

@@ -167,7 +167,8 @@ int cached_layers_shared(struct image_store *store, struct cached_numbers *ret, 
 	return select_numbers(store, WITH_USED_LAYERS " SELECT n FROM used ORDER BY n", ret, e);
 }
 
-void cached_watch_removals(struct image_store *store, void (*removed)(void *arg), void *arg)
+void cached_watch_removals(struct image_store *store, void (*removed)(void *arg, const char *name),
+			   void *arg)
 {
 	pthread_mutex_lock(&store->watch_lock);
 	store->on_removal = removed;
@@ -175,11 +176,11 @@ void cached_watch_removals(struct image_store *store, void (*removed)(void *arg)
 	pthread_mutex_unlock(&store->watch_lock);
 }
 
-void store_notify_removal(struct image_store *store)
+void store_notify_removal(struct image_store *store, const char *name)
 {
 	pthread_mutex_lock(&store->watch_lock);
 	if (store->on_removal)
-		store->on_removal(store->on_removal_arg);
+		store->on_removal(store->on_removal_arg, name);
 	pthread_mutex_unlock(&store->watch_lock);
 }
 

@@ -55,8 +55,11 @@ int cached_layers_shared(struct image_store *store, struct cached_numbers *ret, 
 /*
  * Has the store call `removed` whenever images or containers may have stopped using a layer. It is
  * called without the store's lock and may block. NULL ends the calls, and waits for a running one.
+ * `name` is a full name that was removed, even if the store lacked it; "" if all unused names were;
+ * or NULL.
  */
-void cached_watch_removals(struct image_store *store, void (*removed)(void *arg), void *arg);
+void cached_watch_removals(struct image_store *store, void (*removed)(void *arg, const char *name),
+			   void *arg);
 void cached_numbers_sort(struct cached_numbers *numbers);
 /* Returns whether the sorted list has this number. */
 bool cached_numbers_has(const struct cached_numbers *sorted, int64_t number);

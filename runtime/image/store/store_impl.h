@@ -58,7 +58,7 @@ struct image_store {
 	pthread_mutex_t holds_lock; /* protects only `holds`, and may be taken under `lock` */
 	struct image_hold *holds;
 	pthread_mutex_t watch_lock; /* protects the next two, and is never taken under `lock` */
-	void (*on_removal)(void *arg);
+	void (*on_removal)(void *arg, const char *name);
 	void *on_removal_arg;
 };
 
@@ -101,7 +101,7 @@ int store_names(struct image_store *store, const char *id, struct strs *ret, str
 int store_name_put(struct image_store *store, const char *text, const char *id, struct err *e);
 
 /* Calls the function of cached_watch_removals(). Call this without the lock. */
-void store_notify_removal(struct image_store *store);
+void store_notify_removal(struct image_store *store, const char *name);
 
 /* ---- Task images (store_task.c, store_hold.c) ---- */
 

@@ -301,6 +301,18 @@ static int removing_locked(struct removing *r, const char *given, struct strs *t
 	return rc;
 }
 
+static void name_notify_removal(struct image_store *store, const char *name)
+{
+	auto_free char *full = NULL;
+	auto_ref ref = {0};
+
+	if (image_ref_parse(name, &ref, NULL) < 0)
+		return;
+	image_ref_default_tag(&ref);
+	full = image_ref_text(&ref);
+	store_notify_removal(store, full);
+}
+
 static int removing_perform(struct removing *r, const char *given)
 {
 	struct strs trash = {0};
@@ -308,8 +320,12 @@ static int removing_perform(struct removing *r, const char *given)
 
 	*r->ret = (struct image_removed){0};
 	rc = removing_locked(r, given, &trash);
+	if (rc == -ENOENT && !r->options->still)
+		name_notify_removal(r->store, given); /* the build cache may have pulled it */
 	if (rc == 0) {
-		store_notify_removal(r->store);
+		STRS_EACH (name, &r->ret->untagged)
+			name_notify_removal(r->store, name);
+		store_notify_removal(r->store, NULL);
 		rc = trash_remove(r->store, &trash, r->e);
 	}
 	strs_done(&trash);

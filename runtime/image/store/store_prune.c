@@ -130,6 +130,8 @@ int image_prune(struct image_store *store, const struct image_prune_options *opt
 	for (size_t i = 0; rc == 0 && i < all.images.n; i++)
 		if (prune_wants(&p, &all.images.v[i]))
 			rc = prune_image(&p, &all.images.v[i]);
+	if (rc == 0 && options->tagged && options->label.n == 0)
+		store_notify_removal(store, "");
 	table_done(&image_list_table, &all);
 	strmap_done(&p.kept);
 	return rc;
