@@ -164,6 +164,8 @@ static const struct flag oidc_set_flags[] = {
 	{"issuer", 0, FLAG_STRING, "URL of the issuer, exactly as in the claim iss"},
 	{"issuer-ca", 0, FLAG_STRING, "Verify the issuer's server with the CAs in this file"},
 	{"keys-url", 0, FLAG_STRING, "URL of the issuer's keys (default from discovery)"},
+	{"owner-claim", 0, FLAG_STRING,
+	 "Claim that only your jobs have, if Shoal does not know it"},
 	{"role", 0, FLAG_STRING, "Role of the API tokens (read, deploy)"},
 	{"stack", 0, FLAG_LIST, "Limit the API tokens to this stack"},
 };

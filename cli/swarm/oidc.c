@@ -45,6 +45,7 @@ static int oidc_spec_of_flags(const struct flags *f, struct oidc_rule_spec *ret,
 	ret->issuer_ca = xstrdup(pem.p);
 	ret->keys_url = xstrdup(flag_text(f, "keys-url"));
 	ret->audience = xstrdup(flag_text(f, "audience"));
+	ret->owner_claim = xstrdup(flag_text(f, "owner-claim"));
 	STRS_EACH (claim, flag_list(f, "claim"))
 		strs_add(&ret->claims, claim);
 	STRS_EACH (stack, flag_list(f, "stack"))

@@ -51,7 +51,9 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 			       "cannot create OIDC rule %s: a swarm can have at most %d rules; "
 			       "remove unused ones",
 			       spec.token.name, LIMIT_OIDC_RULES);
-	if (control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0)
+	if (control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0 ||
+	    (str_is_set(spec.owner_claim) &&
+	     control_feature_need(c, FEATURE_SELF_SERVICE, "an owner claim", e) < 0))
 		return e->code;
 	if (old)
 		oidc_rule_delete(c, &old->o);

@@ -59,6 +59,8 @@ static void members_need(struct level_check *x, const struct control_request *r)
 	level_need(x, deadline && *deadline, FEATURE_DEPLOYMENTS, "the progress deadline");
 	level_need(x, r->ca || r->rotate_unlock_key, FEATURE_KEY_ROTATION,
 		   "changing the swarm's CA or unlock key");
+	level_need(x, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,
+		   "an owner claim");
 	level_need(x, r->drain_order == DRAIN_ORDER_START_FIRST, FEATURE_SAFE_UPDATES,
 		   CONTROL_DRAIN_FEATURE);
 	level_need(x, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,

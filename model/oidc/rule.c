@@ -69,7 +69,10 @@ int oidc_discovery_read(const char *issuer, const json_t *document, const char *
 
 /* Validation */
 
-/* Returns whether a whole name precedes the first "*", as in "acme/" or "organization:acme:". */
+/*
+ * Returns whether a whole name precedes the first "*", as in "acme/", "organization:acme:" or
+ * Bitbucket's "{UUID}:".
+ */
 static bool pattern_names_owner(const char *pattern)
 {
 	/* Every GitHub repository can configure subjects that start like this. */
@@ -80,6 +83,8 @@ static bool pattern_names_owner(const char *pattern)
 	for (size_t i = 0; i < ARRAY_LEN(common); i++)
 		if (oidc_has_prefix(pattern, common[i]))
 			return false;
+	if (*pattern == '{' && oidc_has_prefix(pattern + strcspn(pattern, "*}"), "}:"))
+		return true;
 	for (size_t i = 0; pattern[i] != '*'; i++) {
 		bool ends_name = i > 0 && !strchr(":/", pattern[i - 1]);
 
@@ -90,32 +95,57 @@ static bool pattern_names_owner(const char *pattern)
 	return false;
 }
 
-static bool conditions_name_owner(const struct strs *conditions)
+/* Returns whether the claim has a condition, and each of its alternatives names an owner. */
+static bool claim_names_owner(const struct strs *conditions, const char *claim)
 {
-	static const char *const claims[] = {"sub",
-					     "repository",
-					     "repository_id",
-					     "repository_owner",
-					     "repository_owner_id",
-					     "workflow_ref",
-					     "project_path",
-					     "project_id",
-					     "namespace_path",
-					     "namespace_id"};
+	size_t patterns = 0, narrow = 0;
 
-	for (size_t i = 0; i < ARRAY_LEN(claims); i++) {
-		size_t patterns = 0, narrow = 0;
+	STRS_EACH (condition, conditions) {
+		const char *pattern = condition_pattern(condition, claim);
 
-		STRS_EACH (condition, conditions) {
-			const char *pattern = condition_pattern(condition, claims[i]);
-
-			patterns += pattern != NULL;
-			narrow += pattern && pattern_names_owner(pattern);
-		}
-		if (patterns > 0 && narrow == patterns)
-			return true;
+		patterns += pattern != NULL;
+		narrow += pattern && pattern_names_owner(pattern);
 	}
-	return false;
+	return patterns > 0 && narrow == patterns;
+}
+
+static int owner_validate(const struct oidc_rule_spec *spec, struct err *e)
+{
+	static const char *const known[] = {
+		"sub",
+		/* GitHub */
+		"repository", "repository_id", "repository_owner", "repository_owner_id",
+		"workflow_ref",
+		/* GitLab */
+		"project_path", "project_id", "namespace_path", "namespace_id",
+		/* Bitbucket */
+		"repositoryUuid", "workspaceUuid",
+		/* CircleCI */
+		"oidc.circleci.com/project-id", "oidc.circleci.com/org-id",
+		/* Buildkite */
+		"organization_id", "pipeline_id"};
+	const char *named = str_is_set(spec->owner_claim) ? spec->owner_claim : NULL;
+
+	if (named && (strcmp(named, "aud") == 0 || strcmp(named, "ref") == 0))
+		return err_set(e, -EINVAL,
+			       "the claim %s cannot name the owner, because every user of the "
+			       "issuer can choose it",
+			       named);
+	if (named && !claim_names_owner(&spec->claims, named))
+		return err_set(e, -EINVAL,
+			       "the owner claim \"%.80s\" needs a value with no * before the end "
+			       "of the owner's name; add it with --claim",
+			       named);
+	if (named)
+		return 0;
+	for (size_t i = 0; i < ARRAY_LEN(known); i++)
+		if (claim_names_owner(&spec->claims, known[i]))
+			return 0;
+	return err_set(e, -EINVAL,
+		       "it would admit other users of the issuer, who can choose any audience and "
+		       "branch; add a claim that only your jobs have, such as repository_id, "
+		       "project_id or sub, with no * before the end of the owner's name, or name "
+		       "such a claim with --owner-claim");
 }
 
 static bool oidc_text_is_valid(const char *text)
@@ -138,13 +168,6 @@ static int conditions_validate(const struct strs *conditions, struct err *e)
 				       "the claim \"%.80s\" is not NAME=VALUE in at most %d bytes",
 				       condition, LIMIT_OIDC_TEXT);
 	}
-	if (!conditions_name_owner(conditions))
-		return err_set(e, -EINVAL,
-			       "it would admit other users of the issuer, who can choose any "
-			       "audience and branch; "
-			       "add a claim that only your jobs have, such as repository_id, "
-			       "repository, project_id, project_path or sub, with no * before the "
-			       "end of the owner's name");
 	return 0;
 }
 
@@ -195,7 +218,7 @@ int oidc_rule_check(const struct oidc_rule_spec *spec, struct err *e)
 			       "[a-zA-Z0-9-_.], starting with a letter or digit",
 			       name, LIMIT_OIDC_NAME);
 	if (oidc_issuer_validate(spec, e) < 0 || conditions_validate(&spec->claims, e) < 0 ||
-	    oidc_access_validate(spec, e) < 0)
+	    owner_validate(spec, e) < 0 || oidc_access_validate(spec, e) < 0)
 		return err_wrap(e, "invalid OIDC rule %s", name);
 	return 0;
 }

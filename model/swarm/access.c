@@ -54,6 +54,7 @@ static const struct field oidc_rule_spec_fields[] = {
 	FIELD_STRS(T, 8, token.grants, "Grants", FIELD_OMIT),
 	FIELD_I64(T, 9, lifetime, "ExpiresIn", 0),
 	FIELD_STR(T, 10, keys_url, "KeysURL", FIELD_OMIT),
+	FIELD_STR(T, 11, owner_claim, "OwnerClaim", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(oidc_rule_spec, oidc_rule_spec_fields, TABLE_REST(oidc_rule_spec));

@@ -54,6 +54,7 @@ struct oidc_rule_spec {
 	char *keys_url;  /* replaces discovery, or NULL */
 	char *audience;
 	struct strs claims; /* "NAME=PATTERN" */
+	char *owner_claim;  /* the claim that names the jobs' owner; NULL for any well-known one */
 	struct table_rest *rest;
 };
 extern const struct table oidc_rule_spec_table;

@@ -36,4 +36,5 @@
 #define FEATURE_QUOTAS 7u         /* objects of KIND_QUOTA, and task.quota */
 #define FEATURE_SAFE_UPDATES 8u   /* last good versions, drain orders and job limits */
 #define FEATURE_SORTED_CHAINS 8u  /* certificates of the proxy that managers must repair */
+#define FEATURE_SELF_SERVICE 8u   /* transfers for stacks, and the owner claims of OIDC rules */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -107,10 +107,20 @@ static void a_rule_that_admits_strangers_is_refused(void **state)
 					   "repository=*/shop",
 					   "repository_id=12*",
 					   "job_workflow_ref=acme/x",
-					   "repository=acme/shop repository=*"};
-	static const char *const narrow[] = {"sub=repo:acme/*", "sub=organization:acme:*",
+					   "repository=acme/shop repository=*",
+					   "sub={*",
+					   "sub={*}:x",
+					   "sub={1a*}:*",
+					   "repositoryUuid={*",
+					   "tenant=acme"};
+	static const char *const narrow[] = {"sub=repo:acme/*",
+					     "sub=organization:acme:*",
 					     "project_id=20 sub=*",
-					     "repository=a/b repository=c/*"};
+					     "repository=a/b repository=c/*",
+					     "sub={1a-2b}:*",
+					     "repositoryUuid={1a-2b}",
+					     "oidc.circleci.com/project-id=1a-2b",
+					     "organization_id=1a-2b"};
 
 	for (size_t i = 0; i < ARRAY_LEN(wide); i++) {
 		conditions_set(wide[i]);
@@ -121,6 +131,26 @@ static void a_rule_that_admits_strangers_is_refused(void **state)
 		conditions_set(narrow[i]);
 		assert_ok(rule_set(NULL), &last);
 	}
+}
+
+static void an_admin_can_name_the_claim_of_the_owner(void **state)
+{
+	static const char *const wide[] = {"sub=job", "tenant=*", "tenant=acme tenant=ac*"};
+
+	conditions_set("tenant=acme");
+	rule.owner_claim = xstrdup("tenant");
+	assert_true(rule_set(NULL) < 0);
+	assert_non_null(strstr(err_text(&last), "an owner claim"));
+	level_set(FEATURE_SELF_SERVICE);
+	assert_ok(rule_set(NULL), &last);
+	for (size_t i = 0; i < ARRAY_LEN(wide); i++) {
+		conditions_set(wide[i]);
+		assert_int_equal(rule_set(NULL), -EINVAL);
+		assert_non_null(strstr(err_text(&last), "needs a value"));
+	}
+	conditions_set("aud=swarm");
+	str_set(&rule.owner_claim, "aud");
+	assert_int_equal(rule_set(NULL), -EINVAL);
 }
 
 static void assert_text_refused(char **member, const char *value)
@@ -253,6 +283,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		OIDC_TEST(a_rule_that_admits_strangers_is_refused),
+		OIDC_TEST(an_admin_can_name_the_claim_of_the_owner),
 		OIDC_TEST(invalid_rules_are_refused),
 		OIDC_TEST(conditions_match_whole_values),
 		OIDC_TEST(claims_must_be_current_and_unambiguous),
