@@ -18,7 +18,7 @@ int each_argument(struct cli *c, const struct flags *f, const char *method, cons
 		path_add(&path, pattern, f->args[i]);
 		if (query && *query)
 			buf_addf(&path, "?%s", query);
-		if (call_do(c, method, buf_text(&path), NULL, &e) < 0)
+		if (call_warned(c, method, buf_text(&path), NULL, &e) < 0)
 			status = cli_fail(c, &e);
 		else
 			(void)fprintf(c->out, "%s\n", f->args[i]);

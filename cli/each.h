@@ -10,8 +10,8 @@
 
 /*
  * Sends one request per argument, substituting the argument for the '%' in `pattern` and appending
- * `query` (may be NULL). Prints the argument after a success and the error after a failure. Returns
- * the exit status: 1 if any request failed.
+ * `query` (may be NULL). Prints any warnings and the argument after a success, and the error after
+ * a failure. Returns the exit status: 1 if any request failed.
  */
 int each_argument(struct cli *c, const struct flags *f, const char *method, const char *pattern,
 		  const char *query);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/error.h"
+#include "api/query.h"
 #include "base/mem.h"
 #include "manager/manager_quota.h"
 
@@ -92,11 +93,14 @@ static void quota_set_ready(struct api_req *r, struct manager *m)
 	table_done(&quota_spec_table, &spec);
 }
 
+/* Older clients expect the status 204, so the warnings are sent only on request. */
 static void quota_remove(struct api_req *r)
 {
+	bool warns = query_bool(r->query, "warnings", false);
+
 	api_control(r,
 		    &(struct control_request){.op = CONTROL_QUOTA_REMOVE, .id = (char *)r->vars[0]},
-		    204, NULL);
+		    warns ? 200 : 204, warns ? quota_answer_write : NULL);
 }
 
 static const struct api_route routes[] = {

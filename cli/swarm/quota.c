@@ -159,5 +159,5 @@ int cli_quota_ls(struct cli *c, const struct flags *f)
 
 int cli_quota_rm(struct cli *c, const struct flags *f)
 {
-	return each_argument(c, f, "DELETE", "/quotas/%", NULL);
+	return each_argument(c, f, "DELETE", "/quotas/%", "warnings=1");
 }

@@ -6,9 +6,11 @@
 #include <string.h>
 
 #include "base/limits/swarm/quota.h"
+#include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "manager/quota/admission.h"
 #include "manager/store/store_branch.h"
+#include "model/host/userns.h"
 #include "model/swarm/grant.h"
 #include "scheduler/constraint.h"
 
@@ -97,16 +99,21 @@ static char *quota_service_warning(const struct store *s, const struct quota *q,
 	if (quota_task_spec_check(q, &svc->spec.task, &why) < 0)
 		return xasprintf("service %s keeps its tasks but gets no more, because %s",
 				 svc->spec.name, why.msg);
+	if (q->spec.userns && task_userns_fit(&svc->spec.task, &why) == USERNS_FAILS)
+		return xasprintf("service %s keeps its tasks, but new ones and replacements will "
+				 "fail, because %s",
+				 svc->spec.name, why.msg);
 	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w));) {
 		const char *shortfall = quota_task_shortfall(s, q, t);
 
 		if (shortfall)
 			return xasprintf(
 				"a task of service %s %s; `shoal service update --force %s` "
-				"applies the quota now",
-				svc->spec.name, shortfall, svc->spec.name);
+				"applies the quota now%s%s",
+				svc->spec.name, shortfall, svc->spec.name, why.code ? ", but " : "",
+				why.code ? why.msg : "");
 	}
-	return NULL;
+	return why.code ? xasprintf("service %s: %s", svc->spec.name, why.msg) : NULL;
 }
 
 static void quota_services_warn(const struct store *s, const struct quota *q, struct strs *ret)
@@ -179,12 +186,74 @@ int control_quota_set(struct control *c, const struct control_request *r, struct
 	return 0;
 }
 
+/* Adds a name to a list for a warning. One "..." stands for all beyond LIMIT_QUOTA_WARNINGS. */
+static void name_note(struct strs *names, const char *name)
+{
+	if (names->n <= LIMIT_QUOTA_WARNINGS && !strs_has(names, name))
+		strs_add(names, names->n < LIMIT_QUOTA_WARNINGS ? name : "...");
+}
+
+/* Warns about the names, if there are any, and frees them. */
+static void names_warn(struct control *c, const char *loss, const char *what, struct strs *names,
+		       const char *command)
+{
+	auto_buf list = BUF_INIT(LIMIT_QUOTA_WARNINGS * 2 * LIMIT_STACK_NAME);
+
+	STRS_EACH (name, names)
+		(void)buf_addf(&list, "%s%s", list.len ? ", " : "", name);
+	if (names->n)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("these %s %s: %s; unless you intend that, run `shoal %s`", what,
+				  loss, buf_text(&list), command);
+	strs_done(names);
+}
+
+static bool token_deploys_under(const struct store *s, const struct quota *q,
+				const struct access_token_spec *spec)
+{
+	return spec->role == ACCESS_DEPLOY && quota_concerns(s, q, &spec->stacks);
+}
+
+/* Names the stacks, tokens and OIDC rules that lose the quota's limits. */
+static void quota_removal_warn(struct control *c, const struct quota *q)
+{
+	struct store *after = store_branch(c->view);
+	struct strs stacks = {0}, tokens = {0}, rules = {0};
+	auto_free char *loss = NULL;
+	const struct access_token *t;
+	const struct oidc_rule *rule;
+	const struct service *svc;
+	const struct quota *wider;
+	struct store_search search;
+	struct store_walk w;
+
+	store_branch_replace(after, store_get(after, KIND_QUOTA, q->o.id), NULL);
+	wider = quota_of_stack(after, q->o.id);
+	loss = wider ? xasprintf("under quota %s instead of %s", wider->o.id, q->o.id)
+		     : xasprintf("without quota %s", q->o.id);
+	store_free(after);
+	for (quota_services_start(&search, c->view, q); (svc = quota_services_next(&search, q));)
+		if (!svc->pending_delete)
+			name_note(&stacks, strmap_get(&svc->spec.labels, LABEL_STACK));
+	for (store_walk_kind(&w, c->view, KIND_TOKEN); (t = store_walk_next(&w));)
+		if (!t->rule && !access_token_expired(t, c->now_ns) &&
+		    token_deploys_under(c->view, q, &t->spec))
+			name_note(&tokens, t->spec.name);
+	for (store_walk_kind(&w, c->view, KIND_OIDC_RULE); (rule = store_walk_next(&w));)
+		if (token_deploys_under(c->view, q, &rule->spec.token))
+			name_note(&rules, rule->spec.token.name);
+	names_warn(c, loss, "stacks now run", &stacks, "stack rm");
+	names_warn(c, loss, "tokens can now deploy", &tokens, "token rm");
+	names_warn(c, loss, "OIDC rules now let jobs deploy", &rules, "oidc rm");
+}
+
 int control_quota_remove(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct quota *old = store_quota(c->view, str_or_empty(r->id));
 
 	if (!old)
 		return err_set(e, -ENOENT, "quota %.80s not found", str_or_empty(r->id));
+	quota_removal_warn(c, old);
 	changes_delete(c->out, &old->o);
 	str_set(&c->answer->id, old->o.id);
 	return 0;

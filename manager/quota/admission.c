@@ -12,6 +12,7 @@
 #include "manager/quota/gate.h"
 #include "manager/rules/service_spec.h"
 #include "manager/store/store_branch.h"
+#include "model/host/userns.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
@@ -256,13 +257,44 @@ static bool change_starts_tasks(const struct store *s, const struct quota *q,
 		       service_positions(s, q, old, service_regular_task(old));
 }
 
+/*
+ * Refuses to start tasks that cannot run in the user namespace that their quota or their own label
+ * gives them. `q` may be NULL. If no task would start, or the tasks may work, it only warns.
+ */
+static int userns_admit(const struct store *s, const struct quota *q, const struct service *svc,
+			struct strs *warnings, struct err *e)
+{
+	const struct task_spec *spec = &svc->spec.task;
+	bool required = q && q->spec.userns;
+	struct err why = ERR_INIT;
+	enum userns_fit fit =
+		required || task_wants_userns(spec) ? task_userns_fit(spec, &why) : USERNS_FITS;
+
+	if (fit == USERNS_FITS || !change_starts_tasks(s, q, store_service(s, svc->o.id), svc))
+		return 0;
+	if (fit == USERNS_FAILS && service_positions(s, q, svc, spec))
+		return required ? err_set(e, -EPERM,
+					  "service %s cannot run under quota %s, because %s",
+					  svc->spec.name, q->o.id, why.msg)
+				: err_set(e, -EINVAL,
+					  "service %s cannot run with " USERNS_LABEL
+					  "=auto, because %s",
+					  svc->spec.name, why.msg);
+	if (warnings)
+		*LIST_ADD(warnings) = xasprintf("service %s: %s", svc->spec.name, why.msg);
+	return 0;
+}
+
 int quota_specs_check(const struct store *s, const struct changes *batch, size_t from,
 		      struct strs *warnings, struct err *e)
 {
 	for (size_t i = from; i < batch->n; i++) {
 		const struct service *svc = changed_service(batch, i);
 		const struct quota *q = quota_of_service(s, svc);
+		int rc = svc ? userns_admit(s, q, svc, warnings, e) : 0;
 
+		if (rc < 0)
+			return rc;
 		if (!q)
 			continue;
 		if (change_starts_tasks(s, q, store_service(s, svc->o.id), svc) &&

@@ -43,3 +43,15 @@ int id_maps_shift(const struct id_maps *m, const char *name, int64_t *uid, int64
 bool task_wants_userns(const struct task_spec *spec);
 /* Returns a static description of a setting that rules out a user namespace, or NULL. */
 const char *task_userns_conflict(const struct task_spec *spec);
+
+enum userns_fit {
+	USERNS_FITS,
+	USERNS_HINDERS, /* the tasks start, but may be unable to write to a mount */
+	USERNS_FAILS,   /* no task can start */
+};
+/*
+ * Returns how a task works in a user namespace of its own, as far as its specification shows.
+ * Unless it fits, `why` gets the setting and its remedy. Unlike a conflict, neither result exempts
+ * a task from its user namespace.
+ */
+enum userns_fit task_userns_fit(const struct task_spec *spec, struct err *why);

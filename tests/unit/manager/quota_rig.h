@@ -13,8 +13,9 @@
 
 static struct err refusal;
 static size_t warnings;
+static char last_warning[ERR_MSG_MAX];
 
-/* Builds and applies a request. Sets `refusal` and `warnings`. */
+/* Builds and applies a request. Sets `refusal`, `warnings` and `last_warning`. */
 static inline int request(struct controllers *c, struct control_request r)
 {
 	struct control_answer answer = {0};
@@ -33,6 +34,8 @@ static inline int request(struct controllers *c, struct control_request r)
 	changes_init(&batch);
 	rc = control_build(&control, &r, &refusal);
 	warnings = answer.warnings.n;
+	(void)snprintf(last_warning, sizeof last_warning, "%s",
+		       warnings ? answer.warnings.v[warnings - 1] : "");
 	table_done(&control_answer_table, &answer);
 	store_free(fork);
 	if (rc == 0)
@@ -47,6 +50,12 @@ static inline int request(struct controllers *c, struct control_request r)
 					    .id = (char *)(name),    \
 					    .quota = &(struct quota_spec){__VA_ARGS__}})
 #define admitted(call) assert_ok(call, &refusal)
+#define refused(call, text)                          \
+	do {                                         \
+		assert_int_equal(call, -EPERM);      \
+		if (!strstr(refusal.msg, text))      \
+			fail_msg("%s", refusal.msg); \
+	} while (0)
 #define quota_set(...) admitted(quota_try(__VA_ARGS__))
 
 static inline void quota_node_add(struct controllers *c, const char *id)

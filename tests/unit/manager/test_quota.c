@@ -11,12 +11,6 @@
 #include "unit/seed.h"
 
 #define MINUTE (60 * NS_PER_SEC)
-#define refused(call, text)                          \
-	do {                                         \
-		assert_int_equal(call, -EPERM);      \
-		if (!strstr(refusal.msg, text))      \
-			fail_msg("%s", refusal.msg); \
-	} while (0)
 
 static struct controllers *c;
 static bool many_leaders;
