@@ -67,8 +67,7 @@ struct api_route {
 	const char *pattern; /* "/containers/{id}/json"; {name:.*} also matches slashes */
 	void (*handler)(struct api_req *r);
 	enum api_body body;
-	/* If `handler` is api_swarm_read(), the function that it calls once the store is readable.
-	 */
+	/* What api_swarm_read() calls once the store is readable, if `handler` is or uses it. */
 	void (*ready)(struct api_req *r, struct manager *m);
 };
 

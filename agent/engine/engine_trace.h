@@ -13,6 +13,12 @@ struct engine_trace {
 	struct trace_target target;
 	const char *service; /* ID of the target service; NULL looks it up in the tables */
 	const char *from;    /* the client's service or container name, or NULL; not kept */
+	/*
+	 * For a scoped token, the IDs of the services that may be the client, and of the networks
+	 * that may be named. The report then has no details of any host. Empty for admins; not
+	 * kept.
+	 */
+	struct strs scope;
 	/* Returns the allocated name of a node or task, or NULL. Only called synchronously. */
 	char *(*name_of)(void *arg, const char *id);
 	/* The report is borrowed and may be extended. It has no paths if the target is unknown. */
@@ -20,7 +26,10 @@ struct engine_trace {
 	void *arg;
 };
 
-/* Starts a trace. Returns -EAGAIN, without calling `done`, if LIMIT_TRACES are in progress. */
+/*
+ * Starts a trace. Returns -EAGAIN, without calling `done`, if LIMIT_TRACES are in progress. The
+ * last of these is reserved for traces without a scope.
+ */
 int engine_network_trace(struct engine *engine, const struct engine_trace *request,
 			 struct err *err);
 

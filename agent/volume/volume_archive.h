@@ -37,7 +37,8 @@ int volume_export(const struct engine *engine, const char *name, bool live,
 		  struct transfer_pipe *to, struct err *e);
 /*
  * Replaces the volume's files atomically and durably. Returns 1 if it has created the volume, 0,
- * -ENOTEMPTY if it has files and `replace` is not set, -EBADMSG or another -errno.
+ * -ENOTEMPTY if it has files and `replace` is not set, -EBADMSG or another -errno. Unless `stack`
+ * is NULL, a new volume gets that stack's label, and an existing one must have it (-EEXIST).
  */
-int volume_import(const struct engine *engine, const char *name, bool replace,
+int volume_import(const struct engine *engine, const char *name, const char *stack, bool replace,
 		  struct transfer_pipe *from, struct err *e);

@@ -17,13 +17,15 @@
 #include "base/fs/below.h"
 #include "base/limits/tar.h"
 #include "base/log.h"
+#include "model/swarm/grant.h"
 #include "runtime/image/layer/blob.h"
 
 struct importing {
 	struct transfer_pipe *from;
 	char *volumes; /* the directory of all volumes */
 	struct volume volume;
-	int old; /* the volume's data directory, or -ENOENT */
+	const char *stack; /* replaces the stack in the archive's labels, or NULL */
+	int old;           /* the volume's data directory, or -ENOENT */
 	char *stage;
 	int root; /* the stage's data directory */
 	struct blob *blob;
@@ -41,7 +43,8 @@ static int labels_read(struct importing *x, const char *json, struct err *e)
 		return err_set(e, -EBADMSG,
 			       "the archive is corrupt: its labels are not valid JSON");
 	LIST_EACH (label, &source.labels)
-		if (strcmp(label->key, VOLUME_ANONYMOUS) != 0)
+		if (strcmp(label->key, VOLUME_ANONYMOUS) != 0 &&
+		    !(x->stack && strcmp(label->key, LABEL_STACK) == 0))
 			strmap_set(&x->volume.labels, label->key, label->value);
 	table_done(&volume_archive_table, &source);
 	return volume_write(x->stage, &x->volume, e);
@@ -137,10 +140,24 @@ static int import_commit(const struct importing *x, struct err *e)
 		       : x->old < 0;
 }
 
+/* An import must not hand an existing volume to another stack, even by a mistake in its name. */
+static int import_claim(struct importing *x, struct err *e)
+{
+	if (x->old < 0)
+		strmap_set(&x->volume.labels, LABEL_STACK, x->stack);
+	else if (strcmp(str_or_empty(strmap_get(&x->volume.labels, LABEL_STACK)), x->stack) != 0)
+		return err_set(e, -EEXIST,
+			       "it exists without the label " LABEL_STACK "=%s; remove it first",
+			       x->stack);
+	return 0;
+}
+
 static int import_run(struct importing *x, bool replace, struct err *e)
 {
 	int rc = volume_name_check(x->volume.name, e);
 
+	if (rc == 0 && x->stack)
+		rc = import_claim(x, e);
 	if (rc == 0 && !replace)
 		rc = import_check_empty(x, e);
 	if (rc == 0)
@@ -154,11 +171,11 @@ static int import_run(struct importing *x, bool replace, struct err *e)
 	return rc < 0 ? rc : import_commit(x, e);
 }
 
-int volume_import(const struct engine *engine, const char *name, bool replace,
+int volume_import(const struct engine *engine, const char *name, const char *stack, bool replace,
 		  struct transfer_pipe *from, struct err *e)
 {
 	auto_free char *volumes = xasprintf("%s/volumes", engine->config.data_root);
-	struct importing x = {.from = from, .volumes = volumes, .root = -1};
+	struct importing x = {.from = from, .volumes = volumes, .stack = stack, .root = -1};
 	struct err cleanup = ERR_INIT;
 	int rc;
 

@@ -69,6 +69,28 @@ static void server_on_closed(struct transfer_end *end, const struct err *e)
 		server_finish(s, e);
 }
 
+static int text_pull(void *text, struct buf *out)
+{
+	buf_done(out);
+	*out = *(struct buf *)text;
+	*(struct buf *)text = BUF_INIT(0);
+	return buf_status(out);
+}
+
+static void text_free(void *text)
+{
+	buf_done(text);
+	free(text);
+}
+
+void inventory_text_ready(struct buf *text, inventory_ready ready, void *arg)
+{
+	struct buf *own = xmemdup(text, sizeof *text);
+
+	*text = BUF_INIT(0);
+	ready(arg, &(struct http_pull){text_pull, text_free, own}, NULL);
+}
+
 static void server_on_ready(void *arg, const struct http_pull *json, const struct err *e)
 {
 	struct inventory_server *s = arg;
@@ -90,7 +112,9 @@ int api_transfer_serve(struct engine *engine, const struct transfer_request *req
 
 	if (request->kind == TRANSFER_VOLUME_EXPORT || request->kind == TRANSFER_VOLUME_IMPORT)
 		return engine_volume_transfer(engine, request, client, e);
-	if (request->kind != TRANSFER_DISK_USAGE && request->kind != TRANSFER_VOLUME_LIST)
+	if (request->kind == TRANSFER_VOLUME_REMOVE && !request->volume)
+		return err_set(e, -EINVAL, "the volume's name is missing");
+	if (request->kind < TRANSFER_DISK_USAGE || request->kind > TRANSFER_TRACE)
 		return err_set(e, -ENOSYS, "its version is too old for this request; upgrade it");
 	s = xcalloc(1, sizeof *s);
 	s->end.ops = &ops;
@@ -99,7 +123,11 @@ int api_transfer_serve(struct engine *engine, const struct transfer_request *req
 	if (request->kind == TRANSFER_DISK_USAGE)
 		inventory_disk_usage(engine, &request->types, API_MINOR_DEFAULT, false,
 				     server_on_ready, s);
+	else if (request->kind == TRANSFER_VOLUME_REMOVE)
+		inventory_volume_remove(engine, request, server_on_ready, s);
+	else if (request->kind == TRANSFER_TRACE)
+		inventory_trace(engine, request, server_on_ready, s);
 	else
-		inventory_volumes(engine, request->filters, server_on_ready, s);
+		inventory_volumes(engine, request->filters, &request->stacks, server_on_ready, s);
 	return 0;
 }

@@ -1,5 +1,5 @@
 /*
- * GET /nodes/{id}/df and /volumes, and POST /volumes/{name}/export and /import.
+ * GET /nodes/{id}/df and /volumes, and POST /volumes/{name}/export, /import and /remove.
  *
  * Each request is the client of a transfer. Its response begins with the first output, so a refusal
  * is an ordinary error. A later failure aborts the connection, so that the client does not mistake
@@ -16,6 +16,7 @@
 #include "base/limits/transfer.h"
 #include "base/log.h"
 #include "manager/manager_transfer.h"
+#include "model/swarm/grant.h"
 
 #define FRAME_OUTPUT 1
 #define FRAME_ERROR 3
@@ -188,9 +189,8 @@ static void client_on_acknowledged(struct transfer_end *end, size_t n)
 
 /* ---- Routes ---- */
 
-/* Starts the transfer on the node with this name or ID, or on this host if `m` is NULL. */
-static void client_start(struct api_req *r, struct manager *m, const char *node,
-			 const struct transfer_request *request)
+void api_transfer_start(struct api_req *r, struct manager *m, const char *node,
+			const struct transfer_request *request)
 {
 	static const struct transfer_ops ops = {client_on_data, client_on_acknowledged,
 						client_on_closed};
@@ -224,51 +224,93 @@ static void node_df_ready(struct api_req *r, struct manager *m)
 	struct transfer_request request = {.kind = TRANSFER_DISK_USAGE};
 
 	inventory_types(r->query, &request.types);
-	client_start(r, m, r->vars[0], &request);
+	api_transfer_start(r, m, r->vars[0], &request);
 	strs_done(&request.types);
+}
+
+/* Returns the patterns of the caller's token, which stay borrowed. It has none unless it is scoped.
+ */
+static struct strs caller_stacks(const struct api_req *r)
+{
+	return r->token ? r->token->spec.stacks : (struct strs){0};
 }
 
 static void node_volumes_ready(struct api_req *r, struct manager *m)
 {
 	auto_free char *filters = xstrdup(http_req_arg(r->http, "filters"));
 
-	client_start(r, m, r->vars[0],
-		     &(struct transfer_request){.kind = TRANSFER_VOLUME_LIST, .filters = filters});
+	api_transfer_start(r, m, r->vars[0],
+			   &(struct transfer_request){.kind = TRANSFER_VOLUME_LIST,
+						      .filters = filters,
+						      .stacks = caller_stacks(r)});
 }
 
-static void volume_archive_ready(struct api_req *r, struct manager *m)
+static void volume_export_ready(struct api_req *r, struct manager *m)
 {
 	auto_free char *name = xstrdup(r->vars[0]);
-	const struct transfer_request request = {.kind = r->route->body == API_BODY_STREAM
-								 ? TRANSFER_VOLUME_IMPORT
-								 : TRANSFER_VOLUME_EXPORT,
+
+	api_transfer_start(r, m, http_req_arg(r->http, "node"),
+			   &(struct transfer_request){.kind = TRANSFER_VOLUME_EXPORT,
+						      .volume = name,
+						      .live = query_bool(r->query, "live", false)});
+}
+
+static void volume_import_ready(struct api_req *r, struct manager *m)
+{
+	auto_free char *name = xstrdup(r->vars[0]),
+		       *stack = xstrdup(http_req_arg(r->http, "stack"));
+	const struct transfer_request request = {.kind = TRANSFER_VOLUME_IMPORT,
 						 .volume = name,
-						 .live = query_bool(r->query, "live", false),
+						 .stack = stack,
 						 .replace = query_bool(r->query, "replace", false)};
 
-	client_start(r, m, http_req_arg(r->http, "node"), &request);
+	if (stack && (strchr(stack, '*') || stack_pattern_check(stack, NULL) < 0))
+		api_reply_fail(r, -EINVAL, "invalid stack name \"%.80s\"", stack);
+	else
+		api_transfer_start(r, m, http_req_arg(r->http, "node"), &request);
+}
+
+/* A name outside the token's stacks never reaches the node, or its plugins. */
+static void volume_remove_ready(struct api_req *r, struct manager *m)
+{
+	auto_free char *name = xstrdup(r->vars[0]);
+	const struct transfer_request request = {.kind = TRANSFER_VOLUME_REMOVE,
+						 .volume = name,
+						 .stacks = caller_stacks(r),
+						 .force = query_bool(r->query, "force", false)};
+	auto_free char *stack = request.stacks.n ? access_stack_for_name(r->token, name) : NULL;
+
+	if (request.stacks.n && (!stack || strstr(name, "/..")))
+		api_reply_fail(
+			r, -EACCES,
+			"token %s cannot remove volume %.255s: the name must begin with that "
+			"of one of its stacks and \"_\"",
+			r->token->spec.name, name);
+	else
+		api_transfer_start(r, m, http_req_arg(r->http, "node"), &request);
 }
 
 /* An empty name, as from an unset variable in a script, must not stand for this host. */
-static void volume_archive_handler(struct api_req *r)
+static void volume_on_node(struct api_req *r)
 {
 	const char *node = http_req_arg(r->http, "node");
 
 	if (!node) {
-		volume_archive_ready(r, NULL);
+		r->route->ready(r, NULL);
 	} else if (!*node) {
 		api_reply_fail(r, -EINVAL, "the node's name is empty; omit it to use this host");
 	} else {
 		r->subject = xasprintf("%.64s:%s", node, r->vars[0]);
-		api_manager_read(r, volume_archive_ready);
+		api_swarm_read(r);
 	}
 }
 
 static const struct api_route routes[] = {
 	{"GET", "/nodes/{id}/df", api_swarm_read, API_BODY_NONE, node_df_ready},
 	{"GET", "/nodes/{id}/volumes", api_swarm_read, API_BODY_NONE, node_volumes_ready},
-	{"POST", "/volumes/{name:.*}/export", volume_archive_handler, API_BODY_NONE, NULL},
-	{"POST", "/volumes/{name:.*}/import", volume_archive_handler, API_BODY_STREAM, NULL},
+	{"POST", "/volumes/{name:.*}/export", volume_on_node, API_BODY_NONE, volume_export_ready},
+	{"POST", "/volumes/{name:.*}/import", volume_on_node, API_BODY_STREAM, volume_import_ready},
+	{"POST", "/volumes/{name:.*}/remove", volume_on_node, API_BODY_NONE, volume_remove_ready},
 };
 
 void api_transfers_add(struct api_router *r, struct api_swarm *swarm)

@@ -13,14 +13,28 @@
 #include "api/prune.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "manager/manager.h"
 #include "model/audit/changes.h"
+#include "model/swarm/grant.h"
+
+/*
+ * Returns whether a caller with these stack patterns, or with none, may see and remove the volume.
+ * The label alone is not enough: a shared volume has that of the stack that mounted it first.
+ */
+static bool volume_is_in_scope(const struct volume *v, const struct strs *stacks)
+{
+	const char *stack = strmap_get(&v->labels, LABEL_STACK);
+
+	return !stacks->n ||
+	       (stack_patterns_match(stacks, stack) && access_name_in_stack(v->name, stack));
+}
 
 /* GET /volumes */
 
 struct volume_listing {
 	struct engine *engine;
 	struct filters filters;
-	struct buf json;
+	struct strs stacks;
 	inventory_ready ready;
 	void *arg;
 };
@@ -30,7 +44,7 @@ static void volume_listing_free(void *data)
 	struct volume_listing *l = data;
 
 	filters_done(&l->filters);
-	buf_done(&l->json);
+	strs_done(&l->stacks);
 	free(l);
 }
 
@@ -38,17 +52,6 @@ static void volume_listing_fail(struct volume_listing *l, const struct err *e)
 {
 	l->ready(l->arg, NULL, e);
 	volume_listing_free(l);
-}
-
-/* The list is one chunk. */
-static int volume_listing_pull(void *data, struct buf *out)
-{
-	struct volume_listing *l = data;
-
-	buf_done(out);
-	*out = l->json;
-	l->json = BUF_INIT(0);
-	return buf_status(out);
 }
 
 static bool volumes_passes(struct engine *engine, struct filters *f, const struct volume *v)
@@ -65,8 +68,11 @@ static bool volumes_passes(struct engine *engine, struct filters *f, const struc
 static void volumes_listed(void *arg, int status, const struct volumes *found,
 			   const struct strs *warnings, const struct err *e)
 {
+	/* The real warnings can name the volumes of other stacks. */
+	char *vague[] = {(char *)"the list may be incomplete; an admin can see why"};
+	const struct strs withheld = {.v = vague, .n = 1};
 	struct volume_listing *l = arg;
-	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct err why = ERR_INIT;
 	bool any = false;
 
@@ -74,9 +80,12 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 		volume_listing_fail(l, e);
 		return;
 	}
+	if (l->stacks.n && warnings->n)
+		warnings = &withheld;
 	(void)buf_adds(&json, "{\"Volumes\":[");
 	LIST_EACH (v, found) {
-		if (!volumes_passes(l->engine, &l->filters, v))
+		if (!volume_is_in_scope(v, &l->stacks) ||
+		    !volumes_passes(l->engine, &l->filters, v))
 			continue;
 		(void)buf_adds(&json, any ? "," : "");
 		(void)json_write(&volume_table, v, &json);
@@ -88,15 +97,15 @@ static void volumes_listed(void *arg, int status, const struct volumes *found,
 		(void)json_quote(&json, warnings->v[i], strlen(warnings->v[i]));
 	}
 	(void)buf_adds(&json, warnings->n ? "]}" : "null}");
-	l->json = json;
 	if (filters_status(&l->filters, &why) < 0)
-		volume_listing_fail(l, &why);
+		l->ready(l->arg, NULL, &why);
 	else
-		l->ready(l->arg, &(struct http_pull){volume_listing_pull, volume_listing_free, l},
-			 NULL);
+		inventory_text_ready(&json, l->ready, l->arg);
+	volume_listing_free(l);
 }
 
-void inventory_volumes(struct engine *engine, const char *filters, inventory_ready ready, void *arg)
+void inventory_volumes(struct engine *engine, const char *filters, const struct strs *stacks,
+		       inventory_ready ready, void *arg)
 {
 	static const char *const keys[] = {"dangling", "driver", "label", "name", NULL};
 	struct volume_listing *l = xmalloc(sizeof *l);
@@ -104,6 +113,8 @@ void inventory_volumes(struct engine *engine, const char *filters, inventory_rea
 	bool dangling;
 
 	*l = (struct volume_listing){.engine = engine, .ready = ready, .arg = arg};
+	STRS_EACH (pattern, stacks)
+		strs_add(&l->stacks, pattern);
 	if (filters_parse(filters, keys, &l->filters, &e) < 0 ||
 	    filters_bool(&l->filters, "dangling", false, &dangling, &e) < 0)
 		volume_listing_fail(l, &e);
@@ -126,7 +137,8 @@ static void volume_list_respond(void *arg, const struct http_pull *json, const s
 
 static void volume_list(struct api_req *r)
 {
-	inventory_volumes(r->ctx, http_req_arg(r->http, "filters"), volume_list_respond, r);
+	inventory_volumes(r->ctx, http_req_arg(r->http, "filters"), &(struct strs){0},
+			  volume_list_respond, r);
 }
 
 /* GET /volumes/{name}, POST /volumes/create */
@@ -205,6 +217,61 @@ static void volume_delete(struct api_req *r)
 {
 	engine_volume_remove(r->ctx, r->vars[0], query_bool(r->query, "force", false),
 			     volumes_one_removed, r);
+}
+
+/* POST /volumes/{name}/remove, on the volume's node */
+
+struct volume_removal {
+	struct engine *engine;
+	struct transfer_request request;
+	inventory_ready ready;
+	void *arg;
+};
+
+/* A scoped caller learns neither whether another stack has the name, nor who uses a volume. */
+static void removal_ended(void *arg, int status, const struct err *e)
+{
+	auto_free struct volume_removal *x = arg;
+	const char *name = x->request.volume;
+	struct err plain = ERR_INIT;
+
+	if (status == -ENOENT)
+		(void)err_set(&plain, status, "remove %.255s: no such volume", name);
+	else if (status == -EEXIST && x->request.stacks.n)
+		(void)err_set(&plain, status,
+			      "remove %.255s: volume is in use; remove the services that mount it, "
+			      "and wait until their tasks have stopped",
+			      name);
+	if (status == 0 || (status == -ENOENT && x->request.force))
+		x->ready(x->arg, NULL, NULL);
+	else
+		x->ready(x->arg, NULL, plain.code ? &plain : e);
+	table_done(&transfer_request_table, &x->request);
+}
+
+static void removal_inspected(void *arg, int status, const struct volumes *found,
+			      const struct err *e)
+{
+	struct volume_removal *x = arg;
+
+	if (status == 0 && volume_is_in_scope(&found->v[0], &x->request.stacks))
+		engine_volume_remove(x->engine, x->request.volume, x->request.force, removal_ended,
+				     x);
+	else
+		removal_ended(x, status < 0 ? status : -ENOENT, e);
+}
+
+void inventory_volume_remove(struct engine *engine, const struct transfer_request *request,
+			     inventory_ready ready, void *arg)
+{
+	struct volume_removal *x = xmalloc(sizeof *x);
+
+	*x = (struct volume_removal){.engine = engine, .ready = ready, .arg = arg};
+	table_copy(&transfer_request_table, &x->request, request);
+	if (request->stacks.n)
+		engine_volume_get(engine, request->volume, removal_inspected, x);
+	else
+		engine_volume_remove(engine, request->volume, request->force, removal_ended, x);
 }
 
 /* POST /volumes/prune */

@@ -6,6 +6,7 @@
 #include "base/limits/daemon.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/text.h"
 #include "model/wire/trace.h"
 
 static const struct {
@@ -24,10 +25,12 @@ static void route_write(const struct trace_way *way, struct buf *ret)
 {
 	columns_add(ret, str_or_empty(way->title));
 	LIST_EACH (hop, &way->hops) {
+		auto_free char *kind = text_plain(str_or_empty(hop->kind), "");
+
 		(void)buf_addf(ret, "\n  %-8s%-12s",
 			       hop->state == TRACE_FAILED ? "FAILED"
 							  : trace_state_names[hop->state],
-			       str_or_empty(hop->kind));
+			       kind);
 		columns_add(ret, str_or_empty(hop->text));
 		if (!hop->advice)
 			continue;
@@ -55,11 +58,23 @@ int cli_network_trace(struct cli *c, const struct flags *f)
 	path_query(&path, "target", f->args[0]);
 	if (flag_is_set(f, "from"))
 		path_query(&path, "from", flag_text(f, "from"));
+	if (flag_is_set(f, "node"))
+		path_query(&path, "node", flag_text(f, "node"));
 	if (call_read(c, "POST", buf_text(&path), NULL, &trace_report_table, &report, &e) < 0)
 		return cli_fail(c, &e);
+	if (flag_is_set(f, "node") && !report.node) {
+		table_done(&trace_report_table, &report);
+		(void)err_set(&e, -ENOSYS, "this manager is too old for --node; upgrade it");
+		return cli_fail(c, &e);
+	}
 	if (json) {
 		(void)json_write(&trace_report_table, &report, &out);
 	} else {
+		if (report.node) {
+			columns_add(&out, report.node);
+			(void)buf_adds(&out,
+				       " ran this trace, and is called \"this node\" below.\n\n");
+		}
 		LIST_EACH (way, &report.ways)
 			route_write(way, &out);
 		(void)buf_addf(&out, "%s %s", f->args[0], verdicts[report.verdict].words);

@@ -11,6 +11,7 @@
 #include "cli/format/listing.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
+#include "cli/views.h"
 
 #define NODE_TIMEOUT_MS 60000 /* for one node, which may have to wait for its plugins */
 #define NODE_CONNECTIONS 8    /* by default, sshd refuses more than 10 logins at a time */
@@ -81,6 +82,26 @@ static int volumes_get(struct cli *c, const struct flags *f, const json_t *node,
 	return rc < 0 ? rc : call_answer_json(&answer, 0, ret, e);
 }
 
+/* Removes a volume from the node with this name or ID. */
+static int volume_remove_on(struct cli *c, const char *node, const char *name, bool force,
+			    struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	int rc;
+
+	path_add(&path, "/volumes/%/remove", name);
+	if (strcmp(node, "self") != 0)
+		path_query(&path, "node", node);
+	if (force)
+		path_query(&path, "force", "1");
+	rc = call_do(c, "POST", buf_text(&path), NULL, e);
+	if (rc == -ENOENT && strstr(e->msg, "page not found"))
+		return err_set(e, -ENOSYS,
+			       "this manager is too old to remove the volumes of other nodes; "
+			       "upgrade it");
+	return rc;
+}
+
 /* Adds the volumes of a response. `node` is the name of their node, or NULL. */
 static void volume_rows_add(struct cli *c, const json_t *all, const char *node, struct listing *l)
 {
@@ -114,12 +135,14 @@ static const char *node_name_of(const json_t *node)
 
 struct node_volumes {
 	const json_t *node;
-	json_t *response; /* NULL if the request failed */
+	json_t *response; /* of a listing; NULL if the request failed */
 	struct err err;
 };
 
 struct volume_survey {
 	const struct flags *f;
+	const char *removed; /* the volume to remove from each node; NULL to list the volumes */
+	json_t *all_nodes;
 	LIST_OF(struct node_volumes) nodes;
 	atomic_size_t next;
 };
@@ -142,7 +165,11 @@ static void survey_work(struct cli *c, struct volume_survey *s)
 	for (size_t i = s->next++; i < s->nodes.n; i = s->next++) {
 		struct node_volumes *n = &s->nodes.v[i];
 
-		(void)volumes_get(c, s->f, n->node, &n->response, &n->err);
+		if (s->removed)
+			(void)volume_remove_on(c, view_text(n->node, "ID"), s->removed,
+					       flag_true(s->f, "force"), &n->err);
+		else
+			(void)volumes_get(c, s->f, n->node, &n->response, &n->err);
 	}
 }
 
@@ -156,12 +183,27 @@ static void *survey_thread(void *arg)
 	return NULL;
 }
 
-/* Queries the nodes concurrently. This thread takes part, so the others need not start. */
-static void survey_run(struct cli *c, struct volume_survey *s)
+static void survey_done(struct volume_survey *s)
+{
+	free(s->nodes.v);
+	json_decref(s->all_nodes);
+}
+
+/* Sends all nodes their requests concurrently. This thread takes part, so no other need start. */
+static int survey_run(struct cli *c, struct volume_survey *s, struct err *e)
 {
 	struct survey_worker workers[NODE_CONNECTIONS - 1];
-	size_t n = 0;
+	auto_buf path = CALL_PATH;
+	size_t n = 0, i;
+	json_t *v;
 
+	path_add(&path, "/nodes");
+	if (call_json(c, buf_text(&path), 0, &s->all_nodes, e) < 0)
+		return e->code;
+	json_array_foreach (s->all_nodes, i, v)
+		LIST_ADD(&s->nodes)->node = v;
+	if (s->nodes.n)
+		qsort(s->nodes.v, s->nodes.n, sizeof *s->nodes.v, node_by_name);
 	for (; n < ARRAY_LEN(workers) && n + 1 < s->nodes.n; n++) {
 		workers[n] = (struct survey_worker){
 			.survey = s, .c = {.endpoint = c->endpoint, .out = c->out, .err = c->err}};
@@ -171,26 +213,16 @@ static void survey_run(struct cli *c, struct volume_survey *s)
 	survey_work(c, s);
 	while (n > 0)
 		(void)pthread_join(workers[--n].thread, NULL);
+	return 0;
 }
 
 /* Returns the number of nodes that are left out, each with a message, or -errno. */
 static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct listing *l,
 				struct err *e)
 {
-	struct volume_survey s = {.f = f};
-	auto_buf path = CALL_PATH;
-	json_t *nodes = NULL, *v;
-	int result = 0;
-	size_t i;
+	CLEANUP(survey_done) struct volume_survey s = {.f = f};
+	int result = survey_run(c, &s, e);
 
-	path_add(&path, "/nodes");
-	if (call_json(c, buf_text(&path), 0, &nodes, e) < 0)
-		return e->code;
-	json_array_foreach (nodes, i, v)
-		LIST_ADD(&s.nodes)->node = v;
-	if (s.nodes.n)
-		qsort(s.nodes.v, s.nodes.n, sizeof *s.nodes.v, node_by_name);
-	survey_run(c, &s);
 	LIST_EACH (n, &s.nodes) {
 		const char *name = node_name_of(n->node);
 
@@ -214,8 +246,6 @@ static int volume_rows_of_nodes(struct cli *c, const struct flags *f, struct lis
 			result++;
 		}
 	}
-	free(s.nodes.v);
-	json_decref(nodes);
 	return result;
 }
 
@@ -288,10 +318,57 @@ int cli_volume_create(struct cli *c, const struct flags *f)
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
+/* Reports each node that may still have the volume, and returns the exit status. */
+static int volume_remove_everywhere(struct cli *c, const struct flags *f, const char *name)
+{
+	CLEANUP(survey_done) struct volume_survey s = {.f = f, .removed = name};
+	struct err e = ERR_INIT;
+	bool found = false;
+	int status = 0;
+
+	if (survey_run(c, &s, &e) < 0)
+		return cli_fail(c, &e);
+	LIST_EACH (n, &s.nodes) {
+		found |= !n->err.code;
+		if (n->err.code == -EPERM) /* as on every node */
+			return cli_fail(c, &n->err);
+		if (n->err.code && n->err.code != -ENOENT) {
+			(void)err_wrap(&n->err, "cannot remove volume %s from %s", name,
+				       node_name_of(n->node));
+			status = cli_fail(c, &n->err);
+		}
+	}
+	if (found || status)
+		return status;
+	(void)err_set(&e, -ENOENT, "no such volume on any node: %s", name);
+	return cli_fail(c, &e);
+}
+
 int cli_volume_rm(struct cli *c, const struct flags *f)
 {
+	const char *node = flag_text(f, "node");
+	struct err e = ERR_INIT;
 	auto_buf q = CALL_PATH;
+	int status = 0;
 
-	each_flag(&q, f, "force", "force");
-	return each_argument(c, f, "DELETE", "/volumes/%", each_query(&q));
+	if (node && flag_true(f, "all-nodes")) {
+		(void)err_set(&e, -EINVAL, "conflicting options: use either --node or --all-nodes");
+		return cli_fail(c, &e);
+	}
+	if (!node && !flag_true(f, "all-nodes")) {
+		each_flag(&q, f, "force", "force");
+		return each_argument(c, f, "DELETE", "/volumes/%", each_query(&q));
+	}
+	for (size_t i = 0; i < f->n_args; i++) {
+		int failed = 0;
+
+		if (!node)
+			failed = volume_remove_everywhere(c, f, f->args[i]);
+		else if (volume_remove_on(c, node, f->args[i], flag_true(f, "force"), &e) < 0)
+			failed = cli_fail(c, &e);
+		if (!failed)
+			(void)fprintf(c->out, "%s\n", f->args[i]);
+		status |= failed;
+	}
+	return status;
 }

@@ -7,6 +7,9 @@
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/image/archive_file.h"
+#include "cli/text.h"
+#include "cli/views.h"
+#include "model/swarm/grant.h"
 
 struct download {
 	struct archive_file file;
@@ -91,6 +94,53 @@ int cli_volume_export(struct cli *c, const struct flags *f)
 	return archive_file_close(&d.file, rc, &e) < 0 ? archive_fail(c, &e) : 0;
 }
 
+/* Returns the stack in the imported volume's label, "" if it has none, or NULL if that is unknown.
+ */
+static char *imported_stack(struct cli *c, const struct flags *f)
+{
+	const char *node = flag_text(f, "node");
+	json_auto_t *list = NULL;
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	json_t *v;
+	size_t i;
+
+	path_add(&path, node && strcmp(node, "self") != 0 ? "/nodes/%/volumes" : "/volumes", node);
+	if (path_filters(&path, &(struct strs){0}, "name", f->args[0], &e) < 0 ||
+	    call_json(c, buf_text(&path), 0, &list, &e) < 0)
+		return NULL;
+	json_array_foreach (json_object_get(list, "Volumes"), i, v)
+		if (strcmp(view_text(v, "Name"), f->args[0]) == 0)
+			return xstrdup(str_or_empty(json_string_value(
+				json_object_get(json_object_get(v, "Labels"), LABEL_STACK))));
+	return NULL;
+}
+
+/* Fails if an older daemon has ignored --stack. Warns if the name suggests another stack. */
+static int import_label_check(struct cli *c, const struct flags *f, struct err *e)
+{
+	const char *name = f->args[0], *wanted = flag_text(f, "stack");
+	auto_free char *stack = imported_stack(c, f), *prefix = NULL, *shown = NULL;
+
+	if (stack && wanted && strcmp(stack, wanted) != 0)
+		return err_set(
+			e, -ENOSYS,
+			"volume %s was imported, but not for stack %s: the daemon is too old "
+			"for --stack; upgrade it",
+			name, wanted);
+	if (!str_is_set(stack) || !strchr(name, '_'))
+		return 0;
+	prefix = xasprintf("%s_", stack);
+	shown = text_plain(stack, "");
+	if (strncmp(name, prefix, strlen(prefix)) != 0)
+		(void)fprintf(
+			c->err,
+			"warning: volume %s belongs to stack %s, so the tokens of other stacks "
+			"cannot mount it; to change that, remove it and import it with --stack\n",
+			name, shown);
+	return 0;
+}
+
 int cli_volume_import(struct cli *c, const struct flags *f)
 {
 	const char *input = flag_text(f, "input");
@@ -98,11 +148,14 @@ int cli_volume_import(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 
 	archive_path(f, "import", "replace", &path);
+	if (flag_is_set(f, "stack"))
+		path_query(&path, "stack", flag_text(f, "stack"));
 	if (!input && isatty(STDIN_FILENO))
 		(void)err_set(&e, -EINVAL,
 			      "cannot read an archive from a terminal; redirect standard input, or "
 			      "name a file with --input");
-	if (e.code < 0 || archive_send(c, buf_text(&path), input, false, &e) < 0)
+	if (e.code < 0 || archive_send(c, buf_text(&path), input, false, &e) < 0 ||
+	    import_label_check(c, f, &e) < 0)
 		return archive_fail(c, &e);
 	(void)fprintf(c->out, "%s\n", f->args[0]);
 	return 0;

@@ -12,7 +12,11 @@ static const struct flag format_flags[] = {FORMAT_F};
 static const struct flag size_flags[] = {FORMAT_F, SIZE};
 static const struct flag list_long_flags[] = {FILTER, FORMAT, QUIET, NO_TRUNC};
 static const struct flag network_rm_flags[] = {FORCE("Do not error if the network does not exist")};
-static const struct flag volume_rm_flags[] = {FORCE("Do not error if the volume does not exist")};
+static const struct flag volume_rm_flags[] = {
+	{"all-nodes", 0, FLAG_BOOL, "Remove the volume from every node (on a manager)"},
+	FORCE("Do not error if the volume does not exist"),
+	{"node", 0, FLAG_STRING, "Node that has the volume (default: the daemon's host)"},
+};
 static const struct flag image_inspect_flags[] = {
 	FORMAT_F, {"platform", 0, FLAG_ABSENT, "Shoal stores one platform per image"}};
 static const struct flag rmi_flags[] = {
@@ -32,7 +36,8 @@ static const struct flag network_connect_flags[] = {
 };
 static const struct flag network_trace_flags[] = {
 	TABLE_OR_JSON,
-	{"from", 0, FLAG_STRING, "Service or container on this node to trace from"},
+	{"from", 0, FLAG_STRING, "Service or container on the tracing node to trace from"},
+	{"node", 0, FLAG_STRING, "Node that runs the trace (on a manager)"},
 };
 static const struct flag network_disconnect_flags[] = {
 	{"force", 'f', FLAG_BOOL, "Force the container to disconnect from a network"},
@@ -256,6 +261,7 @@ static const struct flag volume_import_flags[] = {
 	{"input", 'i', FLAG_STRING, "Read from a file, instead of STDIN"},
 	{"node", 0, FLAG_STRING, "Node that gets the volume (default: the daemon's host)"},
 	{"replace", 0, FLAG_BOOL, "Discard the files that the volume has"},
+	{"stack", 0, FLAG_STRING, "Stack that the volume belongs to (default: as in the archive)"},
 };
 #define NO_CLUSTER_VOLUMES "volumes belong to one node; there are no cluster volumes"
 static const struct flag volume_create_flags[] = {

@@ -7,7 +7,6 @@
 #include "manager/data/data.h"
 #include "manager/member/member.h"
 #include "manager/rules/service_sticky.h"
-#include "model/value/features.h"
 
 #define REPORT_POLL_MS 20
 #define REPORT_POLLS 100
@@ -164,7 +163,7 @@ int node_transfer_start(struct manager *m, const struct node *node,
 	if (node->status.state == NODE_DOWN)
 		return err_set(e, -EHOSTUNREACH, "node %.64s is down; try again when it is back",
 			       name);
-	if (node->description.feature_level < FEATURE_TRANSFERS)
+	if (node->description.feature_level < transfer_request_level(request))
 		return err_set(e, -ENOSYS,
 			       "node %.64s runs a version of Shoal that is too old for this "
 			       "request; upgrade it",

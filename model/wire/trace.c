@@ -35,6 +35,7 @@ TABLE_DEFINE(trace_way, trace_way_fields);
 #define T struct trace_report
 static const struct field trace_report_fields[] = {
 	FIELD_STR(T, 0, service, "ServiceID", FIELD_OMIT),
+	FIELD_STR(T, 0, node, "Node", FIELD_OMIT),
 	FIELD_ENUM(T, 0, verdict, "Verdict", 0, verdict_names),
 	FIELD_LIST(T, 0, ways, "Ways", 0, trace_way),
 };

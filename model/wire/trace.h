@@ -51,6 +51,7 @@ enum trace_verdict { TRACE_UNKNOWN, TRACE_REACHABLE, TRACE_PARTLY, TRACE_UNREACH
 
 struct trace_report {
 	char *service; /* the service's ID; NULL if the target belongs to no known service */
+	char *node;    /* the name of the node that traced, if a manager has relayed the request */
 	enum trace_verdict verdict;
 	LIST_OF(struct trace_way) ways;
 };

@@ -27,6 +27,8 @@ enum transfer_kind {
 	TRANSFER_VOLUME_LIST = 2, /* the output is that of GET /volumes */
 	TRANSFER_VOLUME_EXPORT = 3,
 	TRANSFER_VOLUME_IMPORT = 4,
+	TRANSFER_VOLUME_REMOVE = 5,
+	TRANSFER_TRACE = 6, /* the output is a struct trace_report, as JSON */
 };
 
 struct transfer_request {
@@ -36,9 +38,21 @@ struct transfer_request {
 	char *volume;
 	bool live;    /* export even while containers can write to the volume */
 	bool replace; /* import even if the volume has files */
+	/* The rest needs FEATURE_SELF_SERVICE. */
+	bool force;  /* as for DELETE /volumes/{name} */
+	char *stack; /* the stack that an imported volume must belong to, or NULL */
+	struct strs
+		stacks; /* a scoped token's patterns; the volumes of other stacks do not exist */
+	char *node;     /* the name under which the node reports a trace */
+	char *target;   /* this and the following are as in struct engine_trace */
+	char *service;
+	char *from;
+	struct strs scope;
 	struct table_rest *rest;
 };
 extern const struct table transfer_request_table;
+/* Returns the feature level of the nodes that understand the whole request. */
+uint32_t transfer_request_level(const struct transfer_request *r);
 
 struct transfer_end;
 

@@ -71,7 +71,7 @@ class Tenant:
 
     def may(self, method, path, body=None):
         answer = self.ask(method, path, body)
-        assert answer.status in (200, 201, 403, 404), answer.body
+        assert answer.status in (200, 201, 204, 403, 404), answer.body
         return answer.status < 300
 
     def finds(self, path, name):
@@ -163,6 +163,21 @@ def reads_volume(a, b):
     return "complete" in states
 
 
+def removes_volume(a, b):
+    """As for a mount, only the node can tell that shop_x_old does not belong to shop."""
+    a.swarm.ask("w1", "POST", "/volumes/create", {"Name": f"{b.stack}_old", "Labels": {LABEL: b.stack}})
+    answered = a.may("POST", f"/volumes/{b.stack}_old/remove?node=w1")
+    assert answered == (f'"{b.stack}_old"' not in json.dumps(a.swarm.get("w1", "/volumes")))
+    return answered
+
+
+def trace_names(a, b):
+    """All tenants have containers in the shared network, from which a trace could start."""
+    answer = a.ask("POST", f"/networks/trace?target={a.stack}_open:80")
+    assert answer.status == 200, answer.body
+    return any(f"from {b.stack}_{service}." in answer.body for service in ("web", "open"))
+
+
 def shares_ids(a, b, kind):
     ours, theirs = a.host_ids(kind), b.host_ids(kind)
     return ours.start in theirs or theirs.start in ours
@@ -202,6 +217,11 @@ BLOCKED = {
     "network: connect to a private task": lambda a, b: connects(a, b.address("db", f"{b.stack}_default")),
     "network: connect to a task with a policy": lambda a, b: connects(a, b.address("web", "shared")),
     "network: connect to its virtual address": lambda a, b: connects(a, shared_vip(b)),
+    "trace: to a service": lambda a, b: a.may("POST", f"/networks/trace?target={b.web}"),
+    "trace: from a service": lambda a, b: a.may("POST", f"/networks/trace?target={a.web}&from={b.stack}_open"),
+    "trace: see a client": trace_names,
+    "files: list a volume": lambda a, b: a.finds("/nodes/w1/volumes", f"{b.stack}_data"),
+    "files: remove a volume": removes_volume,
     "files: read a config": lambda a, b: a.may("GET", f"/configs/{b.stack}_conf"),
     "files: mount a config": lambda a, b: mounts_file(a, b, "Config", "conf"),
     "files: mount a secret": lambda a, b: mounts_file(a, b, "Secret", "key"),
@@ -230,6 +250,7 @@ REFUSED = {
     "exceed its tasks": lambda a: a.creates(a.spec(replicas=5)),
     "exceed its CPUs": lambda a: a.creates(a.spec(replicas=1, Resources={"Limits": {"NanoCPUs": 2 * 10**9}})),
     "exceed its memory": lambda a: a.creates(a.spec(replicas=1, Resources={"Limits": {"MemoryBytes": 1 << 30}})),
+    "trace an address": lambda a: a.may("POST", f"/networks/trace?target={shared_vip(a)}:80"),
     "remove its quota": lambda a: a.may("DELETE", f"/quotas/{a.scope}"),
     "widen its token": lambda a: a.may("POST", f"/tokens/{a.stack}/update", {"AddGrants": ["privileged"]}),
     "read the audit log": lambda a: a.may("GET", "/audit"),

@@ -29,12 +29,13 @@ TABLE = [
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
         GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/ca,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
-        GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json"""),
+        GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json,
+        GET /nodes/{id}/volumes"""),
     (HOST_READERS, """
         GET /containers/json, GET /containers/{id}/json, GET /containers/{id}/top, GET /containers/{id}/logs,
         GET /containers/{id}/changes, GET /containers/{id}/stats, POST /containers/{id}/wait,
         GET /images/json, GET /images/{name}/history, GET /images/{name}/attestations,
-        GET /nodes/{id}/df, GET /nodes/{id}/volumes,
+        GET /nodes/{id}/df,
         GET /volumes, GET /volumes/{name}, GET /plugins, GET /plugins/{name}/json, GET /system/df"""),
     (DEPLOYERS, """
         POST /services/create, POST /services/{id}/update, DELETE /services/{id}, POST /services/{id}/rebalance,
@@ -42,7 +43,7 @@ TABLE = [
         POST /services/{id}/promote, POST /plan/grants,
         POST /services/{id}/bind, POST /services/plan, POST /services/{id}/plan, POST /plan, POST /plan/check,
         PUT /stacks/{name}, DELETE /stacks/{name}, POST /stacks/{name}/rollback,
-        POST /networks/create, DELETE /networks/{id},
+        POST /networks/create, DELETE /networks/{id}, POST /networks/trace, POST /volumes/{name}/remove,
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},
         POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id},
         POST /tasks/{id}/exec, POST /exec/{id}/start, POST /exec/{id}/resize, GET /exec/{id}/json,
@@ -59,7 +60,7 @@ TABLE = [
         POST /build, POST /build/prune, POST /session, POST /grpc,
         POST /volumes/create, POST /volumes/prune, PUT /volumes/{name}, DELETE /volumes/{name},
         POST /volumes/{name}/export, POST /volumes/{name}/import,
-        POST /networks/prune, POST /networks/trace, POST /networks/{id}/connect, POST /networks/{id}/disconnect,
+        POST /networks/prune, POST /networks/{id}/connect, POST /networks/{id}/disconnect,
         GET /plugins/privileges, POST /plugins/pull, POST /plugins/create, DELETE /plugins/{name},
         POST /plugins/{name}/enable, POST /plugins/{name}/disable, POST /plugins/{name}/upgrade,
         POST /plugins/{name}/push, POST /plugins/{name}/set,
@@ -109,6 +110,7 @@ def test_every_route(host, registry, kind):
     caller, wrong = CALLERS[kind](host), []
     for route, admitted in ADMITTED.items():
         name = "shop" if "/stacks" in route or "/quotas" in route else f"{registry.name}/x"
+        name = "shop_missing" if route.endswith("/remove") else name
         method, path = route.format(id="missing", name=name).split()
         with caller.open(method, path, None if method in ("GET", "HEAD", "DELETE") else b"{") as response:
             got = response.status if response.status in (401, 403) else "admitted"

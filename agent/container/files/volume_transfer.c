@@ -18,6 +18,7 @@ struct volume_transfer {
 	struct transfer_pipe *pipe;
 	enum volume_access access;
 	char *name;
+	char *stack;
 	bool replace;
 };
 
@@ -68,7 +69,8 @@ static void volume_transfer_run(struct job *j)
 	const struct volume_transfer *t = container_of(j, struct volume_transfer, job);
 
 	if (t->access == VOLUME_IMPORT)
-		j->status = volume_import(t->engine, t->name, t->replace, t->pipe, &j->err);
+		j->status =
+			volume_import(t->engine, t->name, t->stack, t->replace, t->pipe, &j->err);
 	else
 		j->status = volume_export(t->engine, t->name, t->access == VOLUME_EXPORT_LIVE,
 					  t->pipe, &j->err);
@@ -87,6 +89,7 @@ static void volume_transfer_done(struct job *j)
 		(void)err_wrap(&j->err, "cannot %s volume %.100s", access_verb(t->access), t->name);
 	transfer_pipe_close(t->pipe, j->status < 0 ? &j->err : NULL);
 	free(t->name);
+	free(t->stack);
 	engine_release(t->engine);
 }
 
@@ -109,6 +112,7 @@ int engine_volume_transfer(struct engine *engine, const struct transfer_request 
 		.pipe = transfer_pipe_new(engine->config.loop, client),
 		.access = access,
 		.name = xstrdup(name),
+		.stack = xstrdup(request->stack),
 		.replace = request->replace};
 	engine_hold(engine);
 	engine_job_start(engine, &t->job, JOB_THREAD);

@@ -75,6 +75,26 @@ static void path_sides_report(struct path *p)
 	}
 }
 
+void details_withhold(struct trace_way *findings, const char *advice)
+{
+	static const char *const plain[][2] = {
+		{"tables", "the kernel differs from the managers' table"},
+		{"firewall", "another program's nftables rule drops it"},
+		{"forwarding", "IP forwarding is disabled"},
+		{"conntrack", "the conntrack table is full, so new connections may be dropped"},
+		{"encryption", "it cannot encrypt for the tracing node"},
+	};
+
+	LIST_EACH (hop, &findings->hops)
+		for (size_t i = 0; i < ARRAY_LEN(plain); i++)
+			if (hop->state != TRACE_OK && strcmp(hop->kind, plain[i][0]) == 0) {
+				str_set(&hop->text, hop->state == TRACE_FAILED
+							    ? plain[i][1]
+							    : "not checked: a part of this hop");
+				str_set(&hop->advice, advice);
+			}
+}
+
 /* Frees everything except the findings, which the report now owns. */
 static void path_free(struct path *p)
 {
@@ -113,6 +133,9 @@ static void trace_step(void *arg, int status, const struct err *e)
 				  t->left_out);
 		trace_advise(rest, "specify the port or the address");
 	}
+	LIST_EACH (way, &t->report.ways)
+		if (t->request.scope.n)
+			details_withhold(way, "ask an admin to run this trace for the details");
 	t->request.done(t->request.arg, &t->report);
 	if (t->remote_request)
 		t->nets->tracing.sides--;

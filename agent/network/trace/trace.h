@@ -93,6 +93,12 @@ void trace_start(struct trace *t);
 void trace_hold(struct trace *t);
 void trace_release(struct trace *t);
 
+/*
+ * Leaves only which checks failed, and removes the host's rules, counters and addresses. Workers
+ * and scoped tokens get no more.
+ */
+void details_withhold(struct trace_way *findings, const char *advice);
+
 /* Asks the remote nodes for their sides of the paths. */
 void trace_request(struct trace *t);
 /* Reports why the side of the end's node was not inspected. */

@@ -120,10 +120,18 @@ static const struct session_peer *owner_in(const struct trace *t,
 
 /* ---- Overlays ---- */
 
-static bool is_requested_client(const char *from, const struct container *c)
+static bool is_in_scope(const struct engine_trace *request, const char *id)
 {
-	return c && (!from || is_same(c->name, from) ||
-		     is_same(strmap_get(&c->config.labels, LABEL_SERVICE_NAME), from));
+	return !request->scope.n || (id && strs_has(&request->scope, id));
+}
+
+static bool is_requested_client(const struct engine_trace *request, const struct container *c)
+{
+	const char *from = request->from;
+
+	return c && is_in_scope(request, strmap_get(&c->config.labels, LABEL_SERVICE_ID)) &&
+	       (!from || is_same(c->name, from) ||
+		is_same(strmap_get(&c->config.labels, LABEL_SERVICE_NAME), from));
 }
 
 /* Returns a local endpoint in the network to probe from, preferably of another service, or NULL. */
@@ -136,7 +144,7 @@ static struct net_ep *client_in(const struct trace *t, const struct engine_netwo
 			const struct container *c =
 				(*ep)->net == net ? trace_container(sandbox) : NULL;
 
-			if (!is_requested_client(t->request.from, c))
+			if (!is_requested_client(&t->request, c))
 				continue;
 			if (!is_of_service(t, c))
 				return *ep;
@@ -220,7 +228,10 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 					  err_text(&e));
 		trace_finding_add(&p->findings, "probe", TRACE_UNCHECKED,
 				  "this network, in which this node runs no container%s%s",
-				  t->request.from ? " of " : "", str_or_empty(t->request.from));
+				  t->request.from      ? " of "
+				  : t->request.scope.n ? " of your stacks"
+						       : "",
+				  str_or_empty(t->request.from));
 		trace_advise(&p->findings, "trace on the client's node");
 		return;
 	}
@@ -254,7 +265,7 @@ static void overlays_find(struct trace *t)
 		const struct balanced *s = balancer_find(net->balancer, id);
 
 		service_note(t, id);
-		if (s || owner)
+		if ((s || owner) && is_in_scope(&t->request, net->pub.id))
 			overlay_path_add(t, net, s, owner);
 	}
 }
@@ -290,6 +301,8 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 		p->frontend = NET_PORT_LOOPBACK4;
 	}
 	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
+	if (p->refusal && t->request.scope.n)
+		str_set(&p->refusal, "another program or container on this node uses the port");
 	p->client = xstrdup(t->nets->node);
 	path_through(p, mesh);
 	path_add_service(p, mesh, s);
@@ -367,11 +380,12 @@ static void bridges_find(struct trace *t)
 		}
 }
 
-static const struct container *client_find(const struct networks *nets, const char *from)
+static const struct container *client_find(const struct networks *nets,
+					   const struct engine_trace *request)
 {
 	for (const struct net_sandbox *sandbox = nets->sandboxes; sandbox;
 	     sandbox = sandbox->hh.next)
-		if (is_requested_client(from, trace_container(sandbox)))
+		if (is_requested_client(request, trace_container(sandbox)))
 			return trace_container(sandbox);
 	return NULL;
 }
@@ -388,7 +402,7 @@ static void trace_find(struct trace *t)
 	overlays_find(t);
 	if (t->request.from) {
 		if (!t->paths.n && target->ip.family)
-			trace_policy_outside(t, client_find(t->nets, t->request.from));
+			trace_policy_outside(t, client_find(t->nets, &t->request));
 		return;
 	}
 	if (target->ip.family && (t->paths.n || t->report.service)) /* not a host address */
@@ -408,12 +422,12 @@ int engine_network_trace(struct engine *engine, const struct engine_trace *reque
 	struct networks *nets = engine_networks_of(engine);
 	struct trace *t;
 
-	if (nets->tracing.own == LIMIT_TRACES)
+	if (nets->tracing.own + (request->scope.n > 0) >= LIMIT_TRACES)
 		return err_set(
 			err, -EAGAIN,
 			"%d traces are already running on this node: try again in a few seconds",
-			LIMIT_TRACES);
-	if (request->from && !client_find(nets, request->from))
+			(int)nets->tracing.own);
+	if (request->from && !client_find(nets, request))
 		return err_set(err, -ENOENT,
 			       "no container or task of %.100s runs on this node: trace on the "
 			       "client's node",

@@ -81,28 +81,6 @@ static bool side_find(struct path *p, struct engine_network_live *net, const str
 	return true;
 }
 
-/* A worker learns which check failed, but nothing about the host's rules, counters or addresses. */
-static void details_withhold(struct trace_way *findings)
-{
-	static const char *const plain[][2] = {
-		{"tables", "the kernel differs from the managers' table"},
-		{"firewall", "another program's nftables rule drops it"},
-		{"forwarding", "IP forwarding is disabled"},
-		{"conntrack", "the conntrack table is full, so new connections may be dropped"},
-		{"encryption", "it cannot encrypt for the tracing node"},
-	};
-
-	LIST_EACH (hop, &findings->hops)
-		for (size_t i = 0; i < ARRAY_LEN(plain); i++)
-			if (hop->state != TRACE_OK && strcmp(hop->kind, plain[i][0]) == 0) {
-				str_set(&hop->text, hop->state == TRACE_FAILED
-							    ? plain[i][1]
-							    : "not checked: a part of this hop");
-				str_set(&hop->advice,
-					"trace on a manager or on this node for the details");
-			}
-}
-
 static void side_send(struct networks *nets, const struct trace_note *q, struct trace_way *findings)
 {
 	const struct trace_note response = {.number = q->number,
@@ -122,7 +100,8 @@ static void side_done(void *arg, struct trace_report *report)
 	struct trace *t = arg;
 
 	if (!t->remote_request->from_manager)
-		details_withhold(&report->ways.v[0]);
+		details_withhold(&report->ways.v[0],
+				 "trace on a manager or on this node for the details");
 	side_send(t->nets, t->remote_request, &report->ways.v[0]);
 }
 
