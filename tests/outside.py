@@ -67,7 +67,7 @@ def npm_modules(package):
         _run(conda_program("nodejs", "bin/node"), conda_program("nodejs", "bin/npm"), "install", "--ignore-scripts",
              "--omit=optional", "--prefix", directory, package)
 
-    return _cached(f"npm-{package}", install) / "node_modules"
+    return _cached(f"npm-{package.replace('/', '-')}", install) / "node_modules"
 
 
 def release_programs(commit):

@@ -1,17 +1,16 @@
 openapi: 3.0.3
 info:
-  title: Shoal extensions to the Docker Engine API
+  title: Shoal API
   version: "1.51"
   description: |
-    The routes that Shoal adds to the Docker Engine API. They are served on the same socket as Docker's routes:
+    The Docker Engine API's routes for services, tasks and their logs, and all routes that Shoal adds. They are served
+    on the same socket as Docker's other routes:
 
         curl --unix-socket /run/shoal/shoal.sock http://shoal/v1.51/services/web/autoscale
 
     Access to the socket grants everything. Over TLS, a request without valid credentials gets 401, and one that its
     role does not permit gets 403. Unless an operation says otherwise, it must be sent to a manager. A worker, or a
     manager that cannot reach a leader, answers 503.
-
-    ServiceSpec and NetworkSpec are Docker's objects and are not repeated here.
 
     Docker's `POST /images/{name}/tag` takes the query parameter `digest` in place of `tag`. It gives the image the
     name `repo@digest` on this node, which can be a worker. The daemon cannot verify the digest, so it does not offer
@@ -24,6 +23,191 @@ security:
   - Token: []
 
 paths:
+  /services:
+    get:
+      operationId: ServiceList
+      summary: List services
+      parameters:
+        - name: filters
+          in: query
+          description: JSON with lists of values for `id`, `name`, `label` and `mode`.
+          schema: {type: string}
+          example: '{"label": ["com.docker.stack.namespace=shop"]}'
+        - {name: status, in: query, description: Adds `ServiceStatus`., schema: {type: boolean}}
+      responses:
+        "200":
+          description: The services that the caller may see.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Service"}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/create:
+    post:
+      operationId: ServiceCreate
+      summary: Create a service
+      description: The response does not wait for the tasks. Poll the service's `Deployment` for the verdict.
+      parameters:
+        - $ref: "#/components/parameters/RegistryAuth"
+        - $ref: "#/components/parameters/PlanIndex"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ServiceSpec"}
+      responses:
+        "201":
+          description: The service was created.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [ID]
+                properties:
+                  ID: {type: string}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "403": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}:
+    get:
+      operationId: ServiceInspect
+      summary: Show a service
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - {name: insertDefaults, in: query, description: Fills in the defaults of `Spec`., schema: {type: boolean}}
+      responses:
+        "200":
+          description: The service.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Service"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: ServiceDelete
+      summary: Remove a service
+      parameters:
+        - $ref: "#/components/parameters/Service"
+      responses:
+        "200": {description: The service was removed. Its tasks may still be stopping.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/update:
+    post:
+      operationId: ServiceUpdate
+      summary: Update, scale or roll back a service
+      description: |
+        Replaces the whole specification, so read the service, change its `Spec` and send that. To scale it, change
+        `Mode.Replicated.Replicas`. After a 409, read it again. The response does not wait for the tasks.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/ServiceVersion"
+        - $ref: "#/components/parameters/ServiceRollback"
+        - $ref: "#/components/parameters/RegistryAuth"
+        - $ref: "#/components/parameters/PlanIndex"
+        - name: registryAuthFrom
+          in: query
+          description: Which stored credentials to use without `X-Registry-Auth`.
+          schema: {type: string, enum: [spec, previous-spec], default: spec}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ServiceSpec"}
+      responses:
+        "200":
+          description: The change was accepted.
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: true
+                properties:
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "403": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/logs:
+    get:
+      operationId: ServiceLogs
+      summary: Read or follow the logs of a service's tasks
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/LogsStdout"
+        - $ref: "#/components/parameters/LogsStderr"
+        - $ref: "#/components/parameters/LogsFollow"
+        - $ref: "#/components/parameters/LogsSince"
+        - $ref: "#/components/parameters/LogsTail"
+        - $ref: "#/components/parameters/LogsTimestamps"
+        - $ref: "#/components/parameters/LogsDetails"
+      responses:
+        "200": {$ref: "#/components/responses/Logs"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tasks:
+    get:
+      operationId: TaskList
+      summary: List tasks
+      parameters:
+        - name: filters
+          in: query
+          description: JSON with lists of values for `id`, `name`, `label`, `service`, `node` and `desired-state`.
+          schema: {type: string}
+          example: '{"service": ["shop_web"], "desired-state": ["running"]}'
+      responses:
+        "200":
+          description: The tasks that the caller may see, including those that have ended.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Task"}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tasks/{id}:
+    get:
+      operationId: TaskInspect
+      summary: Show a task
+      parameters:
+        - $ref: "#/components/parameters/Task"
+      responses:
+        "200":
+          description: The task.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Task"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tasks/{id}/logs:
+    get:
+      operationId: TaskLogs
+      summary: Read or follow a task's log
+      parameters:
+        - $ref: "#/components/parameters/Task"
+        - $ref: "#/components/parameters/LogsStdout"
+        - $ref: "#/components/parameters/LogsStderr"
+        - $ref: "#/components/parameters/LogsFollow"
+        - $ref: "#/components/parameters/LogsSince"
+        - $ref: "#/components/parameters/LogsTail"
+        - $ref: "#/components/parameters/LogsTimestamps"
+        - $ref: "#/components/parameters/LogsDetails"
+      responses:
+        "200": {$ref: "#/components/responses/Logs"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /services/{id}/plan:
     post:
       operationId: ServiceUpdatePlan
@@ -31,15 +215,8 @@ paths:
       description: Takes the same request as `POST /services/{id}/update`, and changes nothing.
       parameters:
         - $ref: "#/components/parameters/Service"
-        - name: version
-          in: query
-          required: true
-          description: The service's current `Version.Index`.
-          schema: {type: integer, format: int64}
-        - name: rollback
-          in: query
-          description: With `previous`, `good` (the last good version) or a version's number, plans a rollback and ignores the body.
-          schema: {type: string, pattern: "^(previous|good|none|[1-9][0-9]*)$"}
+        - $ref: "#/components/parameters/ServiceVersion"
+        - $ref: "#/components/parameters/ServiceRollback"
       requestBody:
         content:
           application/json:
@@ -178,7 +355,7 @@ paths:
         - $ref: "#/components/parameters/Stack"
         - $ref: "#/components/parameters/IfMatch"
         - $ref: "#/components/parameters/StackDryRun"
-        - $ref: "#/components/parameters/StackCheck"
+        - $ref: "#/components/parameters/PlanIndex"
         - $ref: "#/components/parameters/StackWait"
         - $ref: "#/components/parameters/StackProgress"
         - $ref: "#/components/parameters/StackTimeout"
@@ -250,7 +427,7 @@ paths:
         - $ref: "#/components/parameters/Stack"
         - $ref: "#/components/parameters/IfMatch"
         - $ref: "#/components/parameters/StackDryRun"
-        - $ref: "#/components/parameters/StackCheck"
+        - $ref: "#/components/parameters/PlanIndex"
         - $ref: "#/components/parameters/StackWait"
         - $ref: "#/components/parameters/StackProgress"
         - $ref: "#/components/parameters/StackTimeout"
@@ -308,7 +485,13 @@ paths:
       summary: Remove a quota
       parameters:
         - {name: name, in: path, required: true, description: A stack or a pattern., schema: {type: string}}
+        - {name: warnings, in: query, description: Responds with 200 and the warnings., schema: {type: boolean}}
       responses:
+        "200":
+          description: The quota was removed. The warnings name the stacks, tokens and OIDC rules that lose its limits.
+          content:
+            application/json:
+              schema: {type: object, properties: {ID: {type: string}, Warnings: {type: array, items: {type: string}}}}
         "204": {description: The quota was removed.}
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
@@ -551,8 +734,10 @@ paths:
   /networks/trace:
     post:
       operationId: NetworkTrace
-      summary: Check each hop from this node to a service or address
-      description: Any node accepts this request. It waits up to four seconds for probes and for other nodes.
+      summary: Check each hop from a node to a service or address
+      description: |
+        Any node accepts this request. It waits up to four seconds for probes and for other nodes. For a `deploy` token,
+        `target` and `from` must be services of its stacks, and the default node is one that runs the client.
       parameters:
         - name: target
           in: query
@@ -562,7 +747,11 @@ paths:
           example: "web:80"
         - name: from
           in: query
-          description: The name of a service or container on this node, whose paths and network policy are traced.
+          description: The name of a service or container on the node, whose paths and network policy are traced.
+          schema: {type: string}
+        - name: node
+          in: query
+          description: On a manager, the name or ID of the node that runs the trace. The default is this host.
           schema: {type: string}
       responses:
         "200":
@@ -590,7 +779,7 @@ paths:
           description: The node's response to Docker's `GET /v1.51/system/df`.
           content:
             application/json:
-              schema: {type: object}
+              schema: {type: object, additionalProperties: true}
         "400": {$ref: "#/components/responses/Invalid"}
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
@@ -605,10 +794,24 @@ paths:
         - {name: filters, in: query, schema: {type: string}, description: As for `GET /volumes`.}
       responses:
         "200":
-          description: The node's response to Docker's `GET /volumes`.
+          description: The node's response to Docker's `GET /volumes`. A scoped token gets only the volumes of its stacks.
           content:
             application/json:
-              schema: {type: object}
+              schema:
+                type: object
+                properties:
+                  Volumes:
+                    type: array
+                    items:
+                      type: object
+                      required: [Name, Driver]
+                      additionalProperties: true
+                      properties:
+                        Name: {type: string}
+                        Driver: {type: string}
+                        Labels: {$ref: "#/components/schemas/StringMap"}
+                        CreatedAt: {type: string, format: date-time}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
         "400": {$ref: "#/components/responses/Invalid"}
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
@@ -662,6 +865,10 @@ paths:
           in: query
           description: Discard the files that the volume has.
           schema: {type: boolean, default: false}
+        - name: stack
+          in: query
+          description: The stack that a new volume gets in its label. An existing one must have that label.
+          schema: {type: string}
       requestBody:
         required: true
         content:
@@ -670,6 +877,25 @@ paths:
       responses:
         "204": {description: The files are in place and synced.}
         "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /volumes/{name}/remove:
+    post:
+      operationId: VolumeRemove
+      summary: Remove a volume of any node
+      description: A `deploy` token can remove the volumes of its stacks.
+      parameters:
+        - {name: name, in: path, required: true, schema: {type: string}}
+        - name: node
+          in: query
+          description: On a manager, the name or ID of any node. The default is this host.
+          schema: {type: string}
+        - {name: force, in: query, description: Succeeds if the volume does not exist., schema: {type: boolean}}
+      responses:
+        "204": {description: The volume was removed.}
+        "403": {$ref: "#/components/responses/Error"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
@@ -1329,6 +1555,30 @@ components:
       required: true
       description: The ID or name of the service.
       schema: {type: string}
+    ServiceVersion:
+      name: version
+      in: query
+      required: true
+      description: The service's current `Version.Index`.
+      schema: {type: integer, format: int64}
+    ServiceRollback:
+      name: rollback
+      in: query
+      description: With `previous`, `good` (the last good version) or a version's number, rolls back and ignores the body.
+      schema: {type: string, pattern: "^(previous|good|none|[1-9][0-9]*)$"}
+    RegistryAuth:
+      name: X-Registry-Auth
+      in: header
+      description: Docker's credentials for the image's registry, as JSON in base64url. They are stored with the service.
+      schema: {type: string}
+    Task: {name: id, in: path, required: true, description: The ID of the task., schema: {type: string}}
+    LogsStdout: {name: stdout, in: query, description: This or `stderr` must be true., schema: {type: boolean}}
+    LogsStderr: {name: stderr, in: query, schema: {type: boolean}}
+    LogsFollow: {name: follow, in: query, description: Keeps sending new lines., schema: {type: boolean}}
+    LogsSince: {name: since, in: query, description: The start in Unix seconds., schema: {type: integer, format: int64}}
+    LogsTail: {name: tail, in: query, description: The number of last lines of each task., schema: {type: string, default: all}}
+    LogsTimestamps: {name: timestamps, in: query, description: Starts each line with its time., schema: {type: boolean}}
+    LogsDetails: {name: details, in: query, description: Adds the IDs of the task and its node., schema: {type: boolean}}
     SearchWords:
       name: q
       in: query
@@ -1362,7 +1612,7 @@ components:
     Stack: {name: name, in: path, required: true, schema: {type: string}}
     IfMatch: {name: If-Match, in: header, description: The ETag that the stack must have., schema: {type: string}}
     StackDryRun: {name: dry-run, in: query, description: Only returns the plan., schema: {type: boolean}}
-    StackCheck:
+    PlanIndex:
       name: check
       in: query
       description: The index of a plan that must still be current.
@@ -1391,6 +1641,15 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/PlanReport"}
+    Logs:
+      description: |
+        Docker's stream format. Each frame has a byte for the stream (1 is stdout, 2 is stderr, 3 is an error), three
+        zero bytes, the length in four big-endian bytes, and the text. A task with a TTY sends only the text.
+      content:
+        application/vnd.docker.multiplexed-stream:
+          schema: {type: string, format: binary}
+        application/vnd.docker.raw-stream:
+          schema: {type: string, format: binary}
     StackChanged:
       description: |
         The change was applied or planned. 201 means that the stack is new, and 424 that a service has failed. A stream
@@ -1472,11 +1731,353 @@ components:
       properties:
         message: {type: string}
 
+    Service:
+      type: object
+      description: Docker's object, with further members that docs/reference/api-extensions.md describes.
+      required: [ID, Version, Spec]
+      additionalProperties: true
+      properties:
+        ID: {type: string}
+        Version: {$ref: "#/components/schemas/ObjectVersion"}
+        CreatedAt: {type: string, format: date-time}
+        UpdatedAt: {type: string, format: date-time}
+        Spec: {$ref: "#/components/schemas/ServiceSpec"}
+        PreviousSpec: {$ref: "#/components/schemas/ServiceSpec"}
+        Endpoint:
+          type: object
+          properties:
+            Spec: {$ref: "#/components/schemas/EndpointSpec"}
+            Ports: {type: array, items: {$ref: "#/components/schemas/PortConfig"}}
+            VirtualIPs:
+              type: array
+              items:
+                type: object
+                properties:
+                  NetworkID: {type: string}
+                  Addr: {type: string}
+        UpdateStatus:
+          type: object
+          properties:
+            State: {type: string, enum: [updating, paused, completed, rollback_started, rollback_paused, rollback_completed]}
+            StartedAt: {type: string, format: date-time}
+            CompletedAt: {type: string, format: date-time}
+            Message: {type: string}
+        Deployment:
+          type: object
+          description: The verdict on the creation, or on the latest update of the tasks. Scaling begins none, and jobs have none.
+          required: [Version, State]
+          additionalProperties: true
+          properties:
+            Version: {type: integer, format: int64, description: The service's version at which it began.}
+            RequestVersion: {type: integer, format: int64}
+            State: {type: string, enum: [progressing, holding, succeeded, failed]}
+            Reason: {type: string}
+            Message: {type: string}
+            TaskID: {type: string}
+            TaskReason: {type: string}
+            TaskError: {type: string}
+            ExitCode: {type: integer, format: int64}
+            RolledBack: {type: boolean}
+            StartedAt: {type: string, format: date-time}
+            ProgressAt: {type: string, format: date-time}
+            CompletedAt: {type: string, format: date-time}
+        ServiceStatus:
+          type: object
+          description: Only in a list with `status=true`.
+          properties:
+            RunningTasks: {type: integer, format: int64}
+            DesiredTasks: {type: integer, format: int64}
+            CompletedTasks: {type: integer, format: int64}
+
+    Task:
+      type: object
+      description: Docker's object, with further members that docs/reference/api-extensions.md describes.
+      required: [ID, Status, DesiredState]
+      additionalProperties: true
+      properties:
+        ID: {type: string}
+        Version: {$ref: "#/components/schemas/ObjectVersion"}
+        CreatedAt: {type: string, format: date-time}
+        UpdatedAt: {type: string, format: date-time}
+        Spec: {$ref: "#/components/schemas/TaskSpec"}
+        ServiceID: {type: string}
+        Slot: {type: integer, format: int64}
+        NodeID: {type: string}
+        DesiredState: {$ref: "#/components/schemas/TaskState"}
+        Status:
+          type: object
+          required: [State]
+          additionalProperties: true
+          properties:
+            Timestamp: {type: string, format: date-time}
+            State: {$ref: "#/components/schemas/TaskState"}
+            Message: {type: string}
+            Err: {type: string}
+            Reason: {type: string}
+            Unready: {type: boolean}
+            ContainerStatus:
+              type: object
+              additionalProperties: true
+              properties:
+                ContainerID: {type: string}
+                PID: {type: integer, format: int64}
+                ExitCode: {type: integer, format: int64}
+                HealthOutput: {type: string}
+
+    TaskState:
+      type: string
+      enum: [new, pending, assigned, accepted, preparing, ready, starting, running, complete, shutdown, failed, rejected,
+             remove, orphaned]
+
+    ObjectVersion:
+      type: object
+      required: [Index]
+      properties:
+        Index: {type: integer, format: int64}
+
+    StringMap:
+      type: object
+      nullable: true
+      additionalProperties: {type: string}
+
     ServiceSpec:
       type: object
-      description: Docker's ServiceSpec.
+      description: Docker's object. Shoal's own features are set with the labels in docs/reference/labels.md.
+      properties:
+        Name: {type: string}
+        Labels: {$ref: "#/components/schemas/StringMap"}
+        TaskTemplate: {$ref: "#/components/schemas/TaskSpec"}
+        Mode:
+          type: object
+          properties:
+            Replicated: {type: object, properties: {Replicas: {type: integer, format: int64}}}
+            Global: {type: object, additionalProperties: true}
+            ReplicatedJob:
+              type: object
+              properties:
+                MaxConcurrent: {type: integer, format: int64}
+                TotalCompletions: {type: integer, format: int64}
+            GlobalJob: {type: object, additionalProperties: true}
+        UpdateConfig: {$ref: "#/components/schemas/UpdateConfig"}
+        RollbackConfig: {$ref: "#/components/schemas/UpdateConfig"}
+        Networks: {type: array, deprecated: true, items: {$ref: "#/components/schemas/NetworkAttachment"}}
+        EndpointSpec: {$ref: "#/components/schemas/EndpointSpec"}
+
+    TaskSpec:
+      type: object
+      properties:
+        ContainerSpec: {$ref: "#/components/schemas/ContainerSpec"}
+        PluginSpec: {type: object, additionalProperties: true, description: Not supported.}
+        NetworkAttachmentSpec: {type: object, additionalProperties: true}
+        Resources:
+          type: object
+          properties:
+            Limits: {$ref: "#/components/schemas/Resources"}
+            Reservations: {$ref: "#/components/schemas/Resources"}
+            SwapBytes: {type: integer, format: int64}
+            MemorySwappiness: {type: integer, format: int64}
+        RestartPolicy:
+          type: object
+          properties:
+            Condition: {type: string, enum: [any, none, on-failure]}
+            Delay: {type: integer, format: int64, description: In nanoseconds.}
+            MaxAttempts: {type: integer, format: int64}
+            Window: {type: integer, format: int64, description: In nanoseconds.}
+        Placement:
+          type: object
+          properties:
+            Constraints: {type: array, items: {type: string}}
+            Preferences:
+              type: array
+              items:
+                type: object
+                properties:
+                  Spread: {type: object, properties: {SpreadDescriptor: {type: string}}}
+            MaxReplicas: {type: integer, format: int64}
+            Platforms:
+              type: array
+              items:
+                type: object
+                properties:
+                  Architecture: {type: string}
+                  OS: {type: string}
+        ForceUpdate: {type: integer, format: int64, description: Any change replaces the tasks.}
+        Runtime: {type: string}
+        Networks: {type: array, items: {$ref: "#/components/schemas/NetworkAttachment"}}
+        LogDriver: {$ref: "#/components/schemas/Driver"}
+
+    ContainerSpec:
+      type: object
+      properties:
+        Image: {type: string}
+        Labels: {$ref: "#/components/schemas/StringMap"}
+        Command: {type: array, items: {type: string}, description: The entrypoint.}
+        Args: {type: array, items: {type: string}}
+        Hostname: {type: string}
+        Env: {type: array, items: {type: string, example: NAME=VALUE}}
+        Dir: {type: string}
+        User: {type: string}
+        Groups: {type: array, items: {type: string}}
+        Privileges:
+          type: object
+          properties:
+            CredentialSpec: {type: object, additionalProperties: true}
+            SELinuxContext: {type: object, additionalProperties: true}
+            Seccomp: {type: object, properties: {Mode: {type: string}, Profile: {type: string, format: byte}}}
+            AppArmor: {type: object, properties: {Mode: {type: string}}}
+            NoNewPrivileges: {type: boolean}
+        Init: {type: boolean}
+        TTY: {type: boolean}
+        OpenStdin: {type: boolean}
+        ReadOnly: {type: boolean}
+        Mounts: {type: array, items: {$ref: "#/components/schemas/Mount"}}
+        StopSignal: {type: string}
+        StopGracePeriod: {type: integer, format: int64, description: In nanoseconds.}
+        Healthcheck:
+          type: object
+          properties:
+            Test: {type: array, items: {type: string}}
+            Interval: {type: integer, format: int64, description: In nanoseconds.}
+            Timeout: {type: integer, format: int64, description: In nanoseconds.}
+            StartPeriod: {type: integer, format: int64, description: In nanoseconds.}
+            StartInterval: {type: integer, format: int64, description: In nanoseconds.}
+            Retries: {type: integer, format: int64}
+        Hosts: {type: array, items: {type: string}}
+        DNSConfig:
+          type: object
+          properties:
+            Nameservers: {type: array, items: {type: string}}
+            Search: {type: array, items: {type: string}}
+            Options: {type: array, items: {type: string}}
+        Secrets:
+          type: array
+          items:
+            type: object
+            properties:
+              File: {$ref: "#/components/schemas/FileTarget"}
+              SecretID: {type: string}
+              SecretName: {type: string}
+        Configs:
+          type: array
+          items:
+            type: object
+            properties:
+              File: {$ref: "#/components/schemas/FileTarget"}
+              Runtime: {type: object, additionalProperties: true}
+              ConfigID: {type: string}
+              ConfigName: {type: string}
+        Isolation: {type: string}
+        Sysctls: {$ref: "#/components/schemas/StringMap"}
+        CapabilityAdd: {type: array, items: {type: string}}
+        CapabilityDrop: {type: array, items: {type: string}}
+        Ulimits:
+          type: array
+          items:
+            type: object
+            properties:
+              Name: {type: string}
+              Soft: {type: integer, format: int64}
+              Hard: {type: integer, format: int64}
+        OomScoreAdj: {type: integer, format: int64}
+
+    Mount:
+      type: object
+      properties:
+        Type: {type: string, enum: [bind, volume, tmpfs, image]}
+        Source: {type: string}
+        Target: {type: string}
+        ReadOnly: {type: boolean}
+        Consistency: {type: string}
+        BindOptions:
+          type: object
+          properties:
+            Propagation: {type: string}
+            NonRecursive: {type: boolean}
+            CreateMountpoint: {type: boolean}
+            ReadOnlyNonRecursive: {type: boolean}
+            ReadOnlyForceRecursive: {type: boolean}
+        VolumeOptions:
+          type: object
+          properties:
+            NoCopy: {type: boolean}
+            Labels: {$ref: "#/components/schemas/StringMap"}
+            DriverConfig: {$ref: "#/components/schemas/Driver"}
+            Subpath: {type: string}
+        TmpfsOptions:
+          type: object
+          properties:
+            SizeBytes: {type: integer, format: int64}
+            Mode: {type: integer}
+            Options: {type: array, items: {type: array, items: {type: string}}}
+        ImageOptions: {type: object, properties: {Subpath: {type: string}}}
+
+    FileTarget:
+      type: object
+      properties:
+        Name: {type: string}
+        UID: {type: string}
+        GID: {type: string}
+        Mode: {type: integer}
+
+    Driver:
+      type: object
+      properties:
+        Name: {type: string}
+        Options: {$ref: "#/components/schemas/StringMap"}
+
+    Resources:
+      type: object
+      properties:
+        NanoCPUs: {type: integer, format: int64}
+        MemoryBytes: {type: integer, format: int64}
+        Pids: {type: integer, format: int64}
+        GenericResources:
+          type: array
+          items:
+            type: object
+            properties:
+              NamedResourceSpec: {type: object, properties: {Kind: {type: string}, Value: {type: string}}}
+              DiscreteResourceSpec:
+                type: object
+                properties:
+                  Kind: {type: string}
+                  Value: {type: integer, format: int64}
+
+    UpdateConfig:
+      type: object
+      properties:
+        Parallelism: {type: integer, format: int64}
+        Delay: {type: integer, format: int64, description: In nanoseconds.}
+        FailureAction: {type: string, enum: [continue, pause, rollback]}
+        Monitor: {type: integer, format: int64, description: In nanoseconds.}
+        MaxFailureRatio: {type: number}
+        Order: {type: string, enum: [stop-first, start-first]}
+
+    NetworkAttachment:
+      type: object
+      properties:
+        Target: {type: string, description: The network's name or ID.}
+        Aliases: {type: array, items: {type: string}}
+        DriverOpts: {$ref: "#/components/schemas/StringMap"}
+
+    EndpointSpec:
+      type: object
+      properties:
+        Mode: {type: string, enum: [vip, dnsrr]}
+        Ports: {type: array, items: {$ref: "#/components/schemas/PortConfig"}}
+
+    PortConfig:
+      type: object
+      properties:
+        Name: {type: string}
+        Protocol: {type: string, enum: [tcp, udp, sctp]}
+        TargetPort: {type: integer}
+        PublishedPort: {type: integer}
+        PublishMode: {type: string, enum: [ingress, host]}
+
     NetworkSpec:
       type: object
+      additionalProperties: true
       description: A network, with the members of Docker's `POST /networks/create`.
 
     PlanRequest:
@@ -1509,7 +2110,7 @@ components:
         Name: {type: string}
         Labels: {type: object, additionalProperties: {type: string}}
         Data: {type: string, format: byte}
-        Templating: {type: object, description: "The template driver, as in `SecretSpec`."}
+        Templating: {type: object, additionalProperties: true, description: "The template driver, as in `SecretSpec`."}
 
     PlanCheckRequest:
       type: object
@@ -1566,7 +2167,7 @@ components:
           type: object
           writeOnly: true
           description: Docker's `Platform` objects for those images.
-          additionalProperties: {type: array, items: {type: object}}
+          additionalProperties: {type: array, items: {type: object, additionalProperties: true}}
 
     StackMessage:
       type: object
@@ -1683,7 +2284,7 @@ components:
         Missing: {type: array, items: {type: string}, description: What a rollback needs and is gone.}
         ImageAbsent: {type: boolean, description: "This manager lacks the image, but another node may have it."}
         Changes: {type: array, items: {$ref: "#/components/schemas/Change"}, description: From the version before.}
-        Spec: {type: object, description: The `ServiceSpec`.}
+        Spec: {$ref: "#/components/schemas/ServiceSpec"}
 
     PlanService:
       type: object
@@ -1765,6 +2366,7 @@ components:
       description: "`Title`, `Text` and `Advice` are meant for people and may change between releases."
       properties:
         ServiceID: {type: string, description: "The target's service, if it has one."}
+        Node: {type: string, description: "The name of the node that ran the trace, if a manager has relayed it."}
         Verdict:
           type: string
           enum: [unknown, reachable, partly, unreachable]
@@ -1952,7 +2554,7 @@ components:
         kind: {type: string, enum: [node, service, task, network, secret, config]}
         id: {type: string}
         last: {type: boolean, description: Whether this is the last event of its version.}
-        object: {type: object, description: "The object after the change, or before its removal."}
+        object: {type: object, additionalProperties: true, description: "The object after the change, or before its removal."}
         error: {type: string, description: Why the stream ends.}
 
     RecoverRequest:
@@ -2031,7 +2633,7 @@ components:
       type: object
       required: [Name, Role]
       properties:
-        Name: {type: string, pattern: "^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$"}
+        Name: {type: string, description: "A new token's name has up to 63 letters, digits, `_`, `.` and `-`."}
         Role: {type: string, enum: [read, deploy, admin]}
         Stacks: {type: array, items: {type: string}, description: "Required for `deploy`, optional for `read`."}
         Grants: {type: array, items: {type: string}, example: [exec, publish=8000-8100]}
@@ -2059,6 +2661,7 @@ components:
         IssuerCA: {type: string, description: PEM certificates to trust instead of the host's.}
         KeysURL: {type: string, description: Replaces discovery.}
         Audience: {type: string}
+        OwnerClaim: {type: string, description: "The claim that only the owner's jobs have, if Shoal does not know it."}
         Claims: {type: array, items: {type: string, example: repository=acme/shop}}
         Role: {type: string, enum: [read, deploy]}
         Stacks: {type: array, items: {type: string}}
@@ -2101,4 +2704,4 @@ components:
         Part: {type: integer, description: Counts from 1 if the changes need several records}
         Status: {type: integer, description: The HTTP status}
         Message: {type: string, description: Why the request was refused}
-        Count: {type: integer, description: How many requests the record stands for, if they were only counted}
+        Count: {type: integer, description: "How many requests the record stands for, if they were only counted"}

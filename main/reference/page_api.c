@@ -165,6 +165,7 @@ void page_api_shapes(struct page *p)
 		{"PlanRequest", &plan_request_table},
 		{"RecoverRequest", &swarm_recover_table},
 		{"RecoveryReport", &recovery_report_table},
+		{"ServiceSpec", &service_spec_table},
 		{"TraceReport", &trace_report_table},
 	};
 	json_t *all = json_object();

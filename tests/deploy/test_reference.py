@@ -65,10 +65,11 @@ def test_the_table_has_exactly_the_labels_that_the_sources_use():
 
 
 @needs_yaml
-def test_openapi_has_exactly_the_extension_routes():
+def test_openapi_has_exactly_the_extension_routes_and_those_of_services_and_tasks():
     page = GENERATED / "api-coverage.md"
+    dockers = [row for row in routes(page, "Docker's routes") if row[1].startswith(("/services", "/tasks"))]
     assert {(method, path, name) for name, (method, path, _) in operations().items()} == {
-        row[:3] for row in routes(page, "Shoal's routes")}
+        row[:3] for row in routes(page, "Shoal's routes") + dockers}
     documented = [row for row in routes(page, "Docker's routes") if row[1] != "/grpc"]  # dockerd has it too
     assert len(documented) == 108, "Engine API 1.55 has 108; mark an extension in api/routes.c"
 
@@ -81,6 +82,15 @@ def test_openapi_references_and_path_parameters_are_defined():
     for _, path, operation in operations().values():
         parameters = map(resolved, operation.get("parameters", []))
         assert [p["name"] for p in parameters if p["in"] == "path"] == re.findall(r"\{(\w+)\}", path)
+
+
+@needs_yaml
+def test_no_object_of_the_openapi_file_generates_an_empty_type():
+    def check(node):
+        assert node.get("type") != "object" or {"properties", "additionalProperties"} & set(node), node
+        return node
+
+    json.loads(json.dumps(openapi()), object_hook=check)
 
 
 def assert_same_shape(schema, shape, where):

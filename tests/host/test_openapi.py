@@ -12,7 +12,7 @@ from shoaldlib import Connection
 from waiting import wait_for
 
 pytestmark = [*needs.ENGINE, needs_yaml]
-TYPES = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool}
+TYPES = {"object": dict, "array": list, "string": str, "integer": int, "boolean": bool, "number": float}
 KEY = {"X-Shoal-Backup-Key": "SWMKEY-1-" + "A" * 43}
 SPEC = {"Name": "web", "Labels": {"shoal.autoscale.max": "1", "shoal.autoscale.cpu": "70"},
         "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "Command": ["sleep", "1000"], "StopGracePeriod": 0}}}
@@ -27,15 +27,18 @@ def response_to(daemon, method, path, body=None, headers=None):
 
 
 def assert_conforms(value, schema, where):
-    """Stricter than JSON Schema: a member that the schema does not describe is an error."""
+    """Stricter than JSON Schema: a member that the schema neither describes nor permits is an error."""
     schema = resolved(schema)
     if value is None and schema.get("nullable"):
         return
+    value = float(value) if schema["type"] == "number" else value
+    assert not isinstance(value, str) or re.search(schema.get("pattern", ""), value), (where, value)
     assert type(value) is TYPES[schema["type"]] and value in schema.get("enum", [value]), (where, value)
     if "properties" in schema:
-        assert set(value) <= set(schema["properties"]), where
-        for name, member in value.items():
-            assert_conforms(member, schema["properties"][name], f"{where}.{name}")
+        assert schema.get("additionalProperties") or set(value) <= set(schema["properties"]), where
+        assert set(schema.get("required", [])) <= set(value), where
+        for name in value.keys() & schema["properties"]:
+            assert_conforms(value[name], schema["properties"][name], f"{where}.{name}")
     for item in value if "items" in schema else []:
         assert_conforms(item, schema["items"], f"{where}[]")
 
@@ -57,6 +60,8 @@ def call_stack_routes(call):
     assert call("QuotaSet", 200, body={"Tasks": 0, "NanoCPUs": 1, "Constraints": ["node.role==worker"]})["Warnings"]
     assert call("QuotaList", 200, query="stack=web") == [call("QuotaInspect", 200)]
     call("QuotaDelete", 204)
+    call("QuotaSet", 200, body={})
+    assert call("QuotaDelete", 200, query="warnings=1")["Warnings"]
     call("QuotaInspect", 404)
     call("StackDelete", 200)
     call("StackInspect", 404)
@@ -83,8 +88,8 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
 
     call("ServiceCreatePlan", 200, body=SPEC)
     call("ServiceCreatePlan", 400, body={"Name": "web"})
-    with response_to(swarm, "POST", "/services/create", SPEC) as response:
-        assert response.status == 201, response.read()
+    call("ServiceCreate", 201, body=SPEC)
+    call("ServiceCreate", 409, body=SPEC)
     wait_for("the task runs", lambda: swarm.docker("service", "ls", "--format", "{{.Replicas}}") == "1/1")
 
     version = swarm.docker("service", "inspect", "-f", "{{.Version.Index}}", "web")
@@ -115,6 +120,24 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ServiceBind", 404, target="db", query="slot=1&node=missing")
     assert call("ServiceHistory", 200)["Versions"][0]["Current"]
     assert call("ServiceLogSearch", 200, query="q=a&since=1h&until=1s&tail=5&stop=9&timeout=20")["Tasks"]
+    assert call("ServiceList", 200, query="status=1")[0]["ServiceStatus"]
+    assert call("ServiceInspect", 200, target="next", query="insertDefaults=1")["Deployment"]
+    task = call("TaskInspect", 200, target=call("TaskList", 200, query='filters={"service":["web"]}')[0]["ID"])
+    call("ServiceLogs", 200, query="stdout=1&stderr=1&follow=0&since=1&tail=all&timestamps=1&details=1")
+    call("ServiceLogs", 400)
+    call("TaskLogs", 200, target=task["ID"], query="stdout=1")
+    call("ServiceCreate", 201, body={**SPEC, "Name": "gone", "Labels": {}, "Mode": {"Replicated": {"Replicas": 0}}})
+    call("ServiceUpdate", 409, target="gone", query="version=1", body={**SPEC, "Name": "gone"})
+
+    def updates():
+        service = call("ServiceInspect", 200, target="gone")
+        query = f"version={service['Version']['Index']}&registryAuthFrom=spec"
+        with contextlib.suppress(AssertionError):  # The service may change between the two requests.
+            return call("ServiceUpdate", 200, target="gone", query=query, body=service["Spec"]) is not None
+
+    wait_for("an update is accepted", updates)
+    call("ServiceDelete", 200, target="gone")
+    call("ServiceDelete", 404, target="gone")
     call("TaskLogSearch", 200, target=swarm.docker("service", "ps", "-q", "web").split()[0])
     assert call("ServiceAutoscale", 200)["Max"] == 1
     created = call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})["Id"]
@@ -133,11 +156,15 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("VolumeImport", 204, query="replace=1", body=call("VolumeExport", 200, query=f"node={node}&live=1"))
     call("VolumeImport", 400, query=f"node={node}")
     assert call("NodeVolumeList", 200, target=node)["Volumes"]
+    call("VolumeRemove", 204, query=f"node={node}")
+    call("VolumeRemove", 404)
+    call("VolumeRemove", 204, query="force=1")
     assert call("NodeDataUsage", 200, target=node, query="type=container")["Containers"]
     assert call("AccessSelf", 200)["Role"] == "admin"
     assert b"<title>Shoal" in call("UIFile", 200, target="index.html")
     call("TaskExec", 403, target="web.1", body={"Cmd": ["true"], "Privileged": True})
     assert call("NetworkTrace", 200, query="target=web")["Ways"]
+    call("NetworkTrace", 404, query=f"target=missing&node={node}")
     call("NetworkTrace", 404, query="target=missing")
     call("Watch", 200, query=f"from={int(version) - 1}", lines=2)
     call("SwarmRecover", 200, body={"DryRun": True})
@@ -155,8 +182,8 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
                                    "-subj", "/CN=web", "-keyout", tmp_path / "key.pem"], text=True)
     call("TokenCertificate", 200, body={"CSR": csr})
     assert call("AccessCA", 200) != call("AccessCARotate", 200)
-    call("OIDCRuleSet", 200, body={"Issuer": "https://issuer.test", "Audience": "a", "Claims": ["sub=b"],
-                                   "Role": "read"})
+    call("OIDCRuleSet", 200, body={"Issuer": "https://issuer.test", "Audience": "a", "Claims": ["team=b"],
+                                   "OwnerClaim": "team", "Role": "read"})
     assert call("OIDCRuleList", 200) == [call("OIDCRuleInspect", 200)]
     call("OIDCExchange", 403)
     succeeded.add("OIDCExchange")  # It needs TLS, so test_oidc.py checks its response.

@@ -1,12 +1,14 @@
 """Stacks with third-party clients: curl, and one that is generated from the OpenAPI file."""
 
 import json
+import shutil
 import subprocess
 
+import accesslib
 import needs
 import outside
 import pytest
-from enginelib import IMAGE
+from enginelib import IMAGE, TOP
 from referencelib import DOCS
 from waiting import wait_for
 
@@ -102,3 +104,21 @@ def test_a_generated_client_uses_every_route(swarm, tmp_path):
     (tmp_path / "main.js").write_text(PROGRAM)
     for argv in [generator, "generate", "--js", "-p", DOCS / "openapi.yaml", "-o", "."], ["main.js", swarm.sock, IMAGE]:
         subprocess.run([node, *argv], cwd=tmp_path, check=True, timeout=180)
+
+
+def test_a_generated_client_runs_the_automation_example(tmp_path):
+    """Runs the commands of the example's README. The compiler checks the program against the generated types."""
+    example = shutil.copytree(TOP / "examples/automation", tmp_path / "examples/automation")
+    (tmp_path / "docs").symlink_to(TOP / "docs")
+    node = outside.conda_program("nodejs", "bin/node")
+    programs = outside.npm_modules("swagger-typescript-api@13") / ".bin"
+    lines = (example / "README.md").read_text().split("```console\n")[1].split("```")[0].splitlines()
+    for line in lines[:2]:
+        program, *args = line.removeprefix("$ npx ").split()
+        subprocess.run([node, programs / program, *args], cwd=example, check=True, timeout=180)
+    (tmp_path / "daemon").mkdir()
+    with accesslib.tls_daemon(tmp_path / "daemon") as daemon:
+        env = {"SHOAL_TOKEN": daemon.token("ci", "deploy", ["shop"]), "NODE_EXTRA_CA_CERTS": str(daemon.ca)}
+        output = daemon.remote().output(node, example / "main.js", f"https://127.0.0.1:{accesslib.PORT}", "shop", IMAGE,
+                                        env=env, timeout=300)
+    assert output.splitlines() == lines[3:]
