@@ -17,6 +17,7 @@
 #include "manager/session/dispatcher.h"
 #include "manager/session/services.h"
 #include "manager/session/sharing.h"
+#include "manager/session/usage.h"
 #include "manager/stack_guard.h"
 
 #define HAND_OVER_MS 1000 /* how long a stopping leader waits for its successor */
@@ -183,6 +184,17 @@ static bool node_is_absent(void *arg, const char *node)
 	return !m->closing && dispatcher_node_is_absent(m->services->dispatcher, node);
 }
 
+static const struct canary_trial *manager_canary_trial(void *arg, const struct service *s,
+						       int64_t *ret_delay)
+{
+	const struct manager *m = arg;
+
+	if (m->closing)
+		return NULL;
+	*ret_delay = usage_traffic_delay(m->services->usage);
+	return usage_canary_trial(m->services->usage, s);
+}
+
 static void manager_on_members(void *arg)
 {
 	struct manager *m = arg;
@@ -291,6 +303,7 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 						    .leader = manager_on_leader,
 						    .members = manager_on_members,
 						    .is_absent = node_is_absent,
+						    .canary_trial = manager_canary_trial,
 						    .applied = manager_on_applied}};
 	int rc;
 

@@ -11,6 +11,7 @@
 #include "base/limits/ids.h"
 #include "model/wire/session.h"
 
+struct container;
 struct engine;
 
 #define ENGINE_BACKEND_WEIGHT_MAX 256u /* HAProxy's */
@@ -19,8 +20,9 @@ struct engine_backend {
 	char task[ID_CLUSTER_LEN + 1];
 	struct net_ip ip; /* IPv4; it and `port` never change */
 	uint16_t port;
-	bool serving;    /* otherwise it must get no new request, not even of a sticky session */
-	bool backup;     /* use it only if the others fail; see shoal.balance.local */
+	bool serving; /* otherwise it must get no new request, not even of a sticky session */
+	bool backup;  /* use it only if the others fail; see shoal.balance.local */
+	bool canary;
 	uint32_t weight; /* from 1 if it is serving; it includes the weight of canaries */
 };
 
@@ -51,3 +53,19 @@ void engine_backends_watch(struct engine *engine, void (*changed)(void *arg, con
 void engine_backends_pass_begin(struct engine *engine);
 /* Reports that the proxy has applied those changes, or is not running. */
 void engine_backends_pass_end(struct engine *engine);
+
+/* ---- Whether the proxy can reach a task of this node ---- */
+
+/* Checks that a route without a port can use the one that the container exposes. */
+int engine_route_port_check(const struct container *c, struct err *e);
+/*
+ * Keeps c->awaits_listener set until the proxy can reach the running container, or it has no route.
+ * Idempotent within one run of the container and of the daemon.
+ */
+void engine_route_require(struct engine *engine, struct container *c);
+/*
+ * Returns what such a container waits for, or NULL. `*ret_lasting` says that more time is unlikely
+ * to help. Changes are reported with engine_notify_ready().
+ */
+const char *engine_route_obstacle(struct engine *engine, const struct container *c,
+				  bool *ret_lasting);

@@ -194,6 +194,13 @@ static void proxy_call(struct proxy *p, const char *command, proxy_replied *repl
 	}
 }
 
+static void proxy_sample(struct proxy *p, proxy_replied *replied)
+{
+	auto_free char *command = proxy_sample_command(p);
+
+	proxy_call(p, command, replied);
+}
+
 static bool proxy_has_its_ports(const struct proxy *p)
 {
 	return p->listeners[LISTENER_HTTP].port == p->ports[LISTENER_HTTP] &&
@@ -244,7 +251,7 @@ static bool proxy_step(struct proxy *p, uint64_t now_ms)
 		return true;
 	if (p->current && !p->reload_due && p->sample_due) {
 		p->sample_due = false;
-		proxy_call(p, PROXY_SAMPLE_COMMAND, proxy_on_sample);
+		proxy_sample(p, proxy_on_sample);
 		return false;
 	}
 	if (p->current && !p->reload_due)
@@ -259,7 +266,7 @@ static bool proxy_step(struct proxy *p, uint64_t now_ms)
 	if (now_ms < p->start_after_ms)
 		return p->failed_starts > 0;
 	if (p->current && !p->failed_starts)
-		proxy_call(p, PROXY_SAMPLE_COMMAND, proxy_on_last_sample);
+		proxy_sample(p, proxy_on_last_sample);
 	else
 		proxy_start(p);
 	return !p->admin && !p->starting;

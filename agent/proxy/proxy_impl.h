@@ -40,10 +40,14 @@ struct haproxy {
 struct served_route {
 	char *id;
 	struct route_usage usage;
-	uint64_t requests, errors; /* since the last report */
-	bool listed;               /* in the complete update that is being applied */
+	struct route_sample sample; /* since the last report; without `service` */
+	bool listed;                /* in the complete update that is being applied */
 	UT_hash_handle hh;
 	struct served_route *prev, *next; /* in `outdated`, if `prev` is set */
+};
+
+struct backend_counters {
+	uint64_t responses[RESPONSE_CLASSES], unconnected, unanswered;
 };
 
 /* `reply` is NULL if HAProxy gave none. The callee may modify it. */
@@ -91,7 +95,7 @@ struct proxy {
 
 	bool sample_due;
 	uint64_t sampled_ms, reported_ms;
-	LIST_OF(struct route_usage) backends; /* the last sample of `current`, row by row */
+	LIST_OF(struct backend_counters) backends; /* the last sample of `current`, row by row */
 	struct proxy_traffic traffic;
 	struct proxy_usage usage;
 
@@ -179,5 +183,6 @@ void proxy_log_period(struct proxy *p);
 
 /* ---- traffic.c ---- */
 
-#define PROXY_SAMPLE_COMMAND "show stat -1 3 -1\n" /* frontends and backends, without servers */
+/* Returns the command whose reply proxy_on_sample() takes. The caller frees it. */
+char *proxy_sample_command(const struct proxy *p);
 void proxy_on_sample(struct proxy *p, char *reply);

@@ -122,6 +122,7 @@ static void served_remove(struct proxy *p, struct served_route *r)
 	if (r->prev)
 		DL_DELETE(p->outdated, r);
 	HASH_DEL(p->routes, r); /* NOLINT(clang-analyzer-unix.Malloc): not freed yet */
+	table_done(&route_sample_table, &r->sample);
 	free(r->usage.service);
 	free(r->id);
 	free(r);
@@ -150,6 +151,8 @@ void proxy_backends_read(struct proxy *p)
 		r->prev = NULL;
 		engine_backends_list(p->engine, r->id, &tasks);
 		proxy_config_servers(p->config, r->id, &tasks);
+		LIST_EACH (task, &tasks) /* the stable tasks' errors count from now on */
+			p->sample_due |= task->canary;
 		free(tasks.v);
 	}
 }

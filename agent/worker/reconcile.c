@@ -36,9 +36,12 @@ static void history_reconcile(struct work *work)
 void work_reconcile(struct work *work)
 {
 	const struct task_status *status = &work->record.task.status;
+	const struct runner *runner = &work->worker->config.runner;
 	struct runner_state state;
 
 	history_reconcile(work);
+	if (status->state == TASK_STARTING && runner->ops->await_route)
+		runner->ops->await_route(runner->arg, &work->record.task);
 	state = work_inspect(work, work->id);
 	work->stale = false;
 	work->prepared = state.exists;

@@ -21,8 +21,9 @@ struct vault;
 struct runner_state {
 	bool exists;
 	bool running;
-	bool started;         /* it has run at some point */
-	const char *starting; /* if it is running but not ready, one of TASK_AWAITS_* */
+	bool started;            /* it has run at some point */
+	const char *starting;    /* if it is running but not ready, one of TASK_AWAITS_* */
+	const char *unreachable; /* with `starting`: why the HTTP proxy cannot reach it, or NULL */
 	bool unhealthy, paused;
 	bool unready;   /* it has a readiness probe that is not passing */
 	bool releasing; /* it has exited, but counts as running until its volumes are released */
@@ -68,6 +69,8 @@ struct runner_ops {
 		      const struct vault *vault, runner_done done, void *done_arg);
 	/* Applies the task's network policy to its container, if it has one. Optional. */
 	void (*set_policy)(void *arg, const struct task *t);
+	/* Resumes the wait of a started task for its route (enum task_route). Optional. */
+	void (*await_route)(void *arg, const struct task *t);
 	/* Sends the stop signal, then SIGKILL after the grace period. It is idempotent. */
 	void (*stop)(void *arg, const char *task, int64_t grace_ns, runner_done done,
 		     void *done_arg);

@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_backends.h"
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
@@ -96,11 +97,11 @@ static bool is_unready(const struct container *c)
 	return c->readiness && c->readiness->status != HEALTH_HEALTHY;
 }
 
-static const char *probe_failure_of(const struct container *c)
+static const char *probe_failure_of(const struct container *c, const char *otherwise)
 {
 	if (c->health && c->health->failure)
 		return c->health->failure;
-	return c->readiness ? c->readiness->failure : NULL;
+	return c->readiness && c->readiness->failure ? c->readiness->failure : otherwise;
 }
 
 static const char *awaited_of(const struct container *c)
@@ -127,15 +128,18 @@ static const char *health_output_of(const struct container *c)
 
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
 {
-	bool running;
+	const char *obstacle;
+	bool running, lasting;
 
 	if (!c)
 		return (struct runner_state){0};
 	running = c->status == CONTAINER_RUNNING;
+	obstacle = engine_route_obstacle(r->engine, c, &lasting);
 	return (struct runner_state){
 		.exists = true,
 		.running = running,
 		.starting = running ? awaited_of(c) : NULL,
+		.unreachable = lasting ? obstacle : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.paused = running && c->paused,
 		.unready = running && is_unready(c),
@@ -147,7 +151,8 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.error = str_is_set(c->error) ? c->error
 			 : c->oom_killed      ? RUNNER_OUT_OF_MEMORY
 					      : NULL,
-		.health_output = running ? probe_failure_of(c) : health_output_of(c),
+		.health_output = running ? probe_failure_of(c, lasting ? NULL : obstacle)
+					 : health_output_of(c),
 		.unreleased = c->unreleased,
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,
@@ -254,10 +259,19 @@ static void run_op_queue(struct runner_engine *r, const char *task, const struct
 static void op_created(void *arg, int status, const struct container *c,
 		       const struct strs *warnings, const struct err *e)
 {
+	struct run_op *op = arg;
+
 	if (status == 0 && warnings)
 		STRS_EACH (text, warnings)
 			log_warn("task %s: %s", c->task, text);
-	run_op_end(arg, status, e);
+	/* A stop-first update learns of this while the old task still runs. */
+	if (status == 0 && op->task->route == TASK_ROUTE_EXPOSED_PORT &&
+	    op->task->status.state < TASK_READY) {
+		op->reason = REASON_UNREACHABLE;
+		status = engine_route_port_check(c, &op->err);
+		e = status < 0 ? &op->err : NULL;
+	}
+	run_op_end(op, status, e);
 }
 
 static void runner_create(struct run_op *op, const char *image_id)
@@ -363,9 +377,22 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 /* ---- Other operations ---- */
 
 /* A container that is already running counts as started. */
+/* A task that its node restarts has been reachable before. */
+static void run_await_route(void *arg, const struct task *t)
+{
+	const struct runner_engine *r = arg;
+	struct container *c = engine_container_of_task(r->engine, t->o.id);
+
+	if (c && t->route != TASK_ROUTE_OPTIONAL && t->status.state < TASK_RUNNING)
+		engine_route_require(r->engine, c);
+}
+
 static void op_started(void *arg, int status, const struct err *e)
 {
-	run_op_end(arg, status == -EALREADY ? 0 : status, status == -EALREADY ? NULL : e);
+	struct run_op *op = arg;
+
+	run_await_route(op->runner, op->task);
+	run_op_end(op, status == -EALREADY ? 0 : status, status == -EALREADY ? NULL : e);
 }
 
 /* A task that is being stopped keeps its policy, even if its service is gone. */
@@ -522,6 +549,7 @@ static const struct runner_ops ops = {
 	.prepare = run_prepare,
 	.give_up = run_give_up,
 	.set_policy = run_set_policy,
+	.await_route = run_await_route,
 	.start = run_start,
 	.stop = run_stop,
 	.keep = run_keep,

@@ -294,6 +294,18 @@ static bool probes_note(struct work *work, const struct runner_state *state)
 	return changed;
 }
 
+/* Reports what a running container waits for, if that or `changed` is news. */
+static void starting_report(struct work *work, const struct runner_state *state, bool changed)
+{
+	const struct task_status *s = status_of(work);
+	auto_free char *err = work_history_error(s, state->unreachable);
+
+	if (changed || strcmp(str_or_empty(s->message), state->starting) != 0 ||
+	    strcmp(str_or_empty(s->err), str_or_empty(err)) != 0)
+		status_report(work, TASK_STARTING, state->starting,
+			      state->unreachable ? REASON_UNREACHABLE : NULL, state->unreachable);
+}
+
 void work_health(struct work *work, const struct runner_state *state)
 {
 	const struct task_status *s = status_of(work);
@@ -326,9 +338,8 @@ void work_health(struct work *work, const struct runner_state *state)
 			    : s->unready ? TASK_UNREADY
 					 : "started",
 			    NULL);
-	if (work->awaits_health && state->starting && !work->stopping && !work->unhealthy &&
-	    (changed || strcmp(str_or_empty(s->message), state->starting) != 0))
-		work_status(work, TASK_STARTING, state->starting, NULL);
+	if (work->awaits_health && state->starting && !work->stopping && !work->unhealthy)
+		starting_report(work, state, changed);
 	if (work->awaits_health && !state->starting && !work->unhealthy) {
 		work->awaits_health = false;
 		container_note(work, state);

@@ -20,6 +20,7 @@
 
 #define CONTROLLER_IDLE INT64_MAX
 
+struct canary_trial;
 struct measures;
 struct quota;
 struct service_version;
@@ -41,6 +42,13 @@ struct controller_step {
 	/* Returns whether a node has not been heard from since the election. May be NULL. */
 	bool (*is_absent)(void *arg, const char *node);
 	void *is_absent_arg;
+	/*
+	 * Returns the requests since the service's canaries began, or NULL, and by how much (ns)
+	 * such counts may lag. May be NULL.
+	 */
+	const struct canary_trial *(*canary_trial)(void *arg, const struct service *s,
+						   int64_t *ret_delay);
+	void *canary_trial_arg;
 	/* Receives one line per decision (see decision_log()). May be NULL. */
 	void (*log_line)(const char *line);
 	struct changes *out; /* add changes while changes_fit(); leave the rest for the next step */

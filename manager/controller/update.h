@@ -69,7 +69,7 @@ void position_settle(const struct position_context *ctx, const struct slot *slot
 /* Shuts down the surplus tasks of a SURPLUS position. */
 void position_stop_surplus(const struct position_context *ctx, const struct slot *slot,
 			   struct controller_step *step);
-/* Returns when a new task misses its start deadline, or INT64_MAX. */
+/* Returns when a new task misses its start deadline, or INT64_MAX. An unreachable one has. */
 int64_t position_start_due(const struct position_context *ctx, const struct task *t);
 /* Stops the old task of a PREPARED position, so that its successor `t` can start. */
 void position_hand_over(const struct slot *slot, const struct task *t,
@@ -102,7 +102,7 @@ enum queue { QUEUE_IDLE, QUEUE_LEAVING, QUEUE_RUNNING, QUEUE_RETRY, QUEUES };
 struct readiness {
 	struct idset ready; /* only canaries and nodes; slots are counted instead */
 	struct idset lagging;
-	struct idset lost; /* lagging ones on which the restart policy has given up */
+	struct idset lost; /* lagging ones that are unreachable, or will not be restarted */
 	int64_t stable_at; /* when the monitor period of the last ready task ends */
 	int64_t last_up;   /* when a task last came up, or its image's download grew */
 };

@@ -12,8 +12,11 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
 #include "model/value/labels.h"
+#include "model/wire/frontend.h"
+#include "model/wire/route_health.h"
 
 /* How often a hold stores its progress. A gap prolongs it by at most one such interval. */
 #define HOLD_WRITES 10
@@ -75,7 +78,7 @@ static const char *canary_failure(struct update_step *s, const char *key, const 
 
 	if (task_has_finished(t) || t->status.restarts)
 		return DEPLOYMENT_REASON_TASK_FAILED;
-	if (t->status.unready)
+	if (t->status.unready || task_is_unreachable(t))
 		return DEPLOYMENT_REASON_TASK_UNREADY;
 	if (t->status.state == TASK_RUNNING || !s->context.deadline)
 		return NULL;
@@ -189,13 +192,36 @@ static void canary_report(struct update_step *s, const struct canary_status *now
 }
 
 /*
+ * Fails the update if its canaries fail clearly more requests than the stable tasks, and returns
+ * true then. Otherwise extends `*delay` (ns) to the time that requests take to be reported.
+ */
+static bool canary_errors_check(struct update_step *s, int64_t *delay)
+{
+	const struct canary_trial *trial;
+	auto_free char *failure = NULL, *cause = NULL;
+	int64_t report_delay = 0;
+
+	if (!s->step->canary_trial || !service_is_routed(s->svc) || !proxy_enabled(s->step->store))
+		return false;
+	trial = s->step->canary_trial(s->step->canary_trial_arg, s->svc, &report_delay);
+	failure = canary_trial_failure(trial);
+	if (!failure) {
+		*delay = MAX_OF(*delay, report_delay);
+		return false;
+	}
+	s->failed = store_task(s->step->store, trial->task);
+	s->reason = DEPLOYMENT_REASON_CANARY_ERRORS;
+	cause = xasprintf("server errors: %s", failure);
+	update_fail(s, cause);
+	return true;
+}
+
+/*
  * Sets the time of the automatic promotion. Only time that a leader has watched counts, so the hold
  * stores its progress, and is moved past a gap.
  */
-static void promotion_schedule(struct update_step *s, struct canary_status *now)
+static void promotion_schedule(struct update_step *s, struct canary_status *now, int64_t delay)
 {
-	int64_t delay = label_number(&s->svc->spec.labels, CANARY_AUTO_LABEL);
-
 	if (!now->held || !now->desired || !delay) {
 		now->promote_at = now->checked = 0;
 		return;
@@ -224,14 +250,17 @@ void canary_advance(struct update_step *s)
 	const struct strmap *labels = &s->svc->spec.labels;
 	struct canary_status now = *service_canary(s->svc);
 	size_t have = idset_count(&r->ready) + idset_count(&r->lagging);
+	int64_t delay = label_number(labels, CANARY_AUTO_LABEL);
 
+	if (delay && canary_errors_check(s, &delay))
+		return;
 	now.desired = canary_count(labels, have + idset_count(&s->u->candidates));
 	now.ready = MIN_OF(idset_count(&r->ready), now.desired);
 	if (now.ready < now.desired)
 		now.held = 0;
 	else if (!now.held && update_is_due(s, r->stable_at))
 		now.held = s->step->now_ns;
-	promotion_schedule(s, &now);
+	promotion_schedule(s, &now, delay);
 	/* An update that begins without an outdated task has nothing to try. */
 	if ((!now.desired && !s->svc->update_status) || promotion_is_due(s, &now)) {
 		service_canary_promote(update_edit(s), s->step->now_ns);

@@ -167,6 +167,8 @@ static bool has_failed_before(const struct position_context *ctx, const struct s
 
 int64_t position_start_due(const struct position_context *ctx, const struct task *t)
 {
+	if (task_is_unreachable(t))
+		return ctx->now_ns;
 	return ctx->deadline ? time_after(ctx->gap, task_start_ns(t), ctx->deadline) : INT64_MAX;
 }
 

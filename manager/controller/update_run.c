@@ -136,8 +136,9 @@ static void failure_note(struct update_step *s, const struct task *t)
 	if (!t || task_has_finished(t) || t->status.restarts)
 		s->reason = DEPLOYMENT_REASON_TASK_FAILED;
 	else
-		s->reason = t->status.unready ? DEPLOYMENT_REASON_TASK_UNREADY
-					      : DEPLOYMENT_REASON_START_DEADLINE;
+		s->reason = t->status.unready || task_is_unreachable(t)
+				    ? DEPLOYMENT_REASON_TASK_UNREADY
+				    : DEPLOYMENT_REASON_START_DEADLINE;
 }
 
 /* ---- Positions ---- */

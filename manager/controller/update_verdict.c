@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "manager/rules/service_depends.h"
+#include "model/problem/reason.h"
 #include "model/service/depends.h"
 #include "model/value/labels.h"
 
@@ -97,7 +98,8 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 	ready |= ended && t->status.state == TASK_COMPLETE;
 	update_key_set(&r->ready, key, ready && s->svc->spec.mode.global);
 	update_key_set(&r->lagging, key, required && !ready);
-	update_key_set(&r->lost, key, required && !ready && ended);
+	update_key_set(&r->lost, key,
+		       required && !ready && (ended || (t && task_is_unreachable(t))));
 }
 
 /* Counts the ready positions, or the ready canaries. Returns how many there should be. */
@@ -164,6 +166,9 @@ void verdict_fail(struct update_step *s, const char *message)
 		str_set(&d->task_error, t->status.err);
 		d->exit_code = t->status.container ? t->status.container->exit_code : 0;
 	}
+	if (strcmp(str_or_empty(s->reason), DEPLOYMENT_REASON_CANARY_ERRORS) == 0)
+		str_set(&d->task_reason,
+			REASON_SERVER_ERRORS); /* the task's status shows no fault */
 	if (d->canary)
 		d->canary->held = d->canary->promote_at = 0;
 	deployment_finish(s->edit, DEPLOYMENT_FAILED, s->step->now_ns);
@@ -334,6 +339,11 @@ void verdict_advance(struct update_step *s)
 		return;
 	}
 	s->failed = verdict_culprit(s, &r->lost);
+	if (s->failed && task_is_unreachable(s->failed)) {
+		s->reason = DEPLOYMENT_REASON_TASK_UNREADY;
+		verdict_fail(s, "the proxy cannot reach a task");
+		return;
+	}
 	s->reason = DEPLOYMENT_REASON_TASK_FAILED;
 	verdict_fail(s, "a task has ended and will not be restarted");
 }

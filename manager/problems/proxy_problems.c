@@ -6,7 +6,10 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "manager/rules/proxy_routes.h"
+#include "manager/session/usage.h"
+#include "model/problem/reason.h"
 #include "model/swarm/certificate.h"
+#include "model/wire/frontend.h"
 
 #define CRITICAL_LIFE_SHARE \
 	10 /* a certificate's problem is critical in the last tenth of its life */
@@ -103,6 +106,59 @@ void route_problems(const struct store *s, const struct service *service, int64_
 		if (c)
 			certificate_problems((const struct certificate *)c, d.object, now_ns, sink);
 	}
+}
+
+/* Names the cause of most of the errors. */
+static void outage_report(const struct store *s, const struct service *service,
+			  const struct route_outage *o, const struct problem_sink *sink)
+{
+	const struct task_counts counts = store_service_counts(s, service->o.id);
+	const uint64_t responses = o->errors - MIN_OF(o->errors, o->unconnected + o->unanswered);
+	struct problem_draft d = {.code = PROBLEM_ROUTE_FAILING,
+				  .critical = true,
+				  .object = &service->o,
+				  .reason = REASON_SERVER_ERRORS,
+				  .message = "Its tasks respond with a status of 500 or above."};
+
+	if (counts.running <= counts.impaired) {
+		/* A service is usually scaled to 0 on purpose. */
+		d.critical = !service->spec.mode.replicated || service_replicas(&service->spec);
+		d.reason = REASON_NO_READY_TASK;
+		d.message = "It has no ready task, so the proxy responds with status 503.";
+	} else if (o->unconnected > MAX_OF(responses, o->unanswered)) {
+		d.reason = REASON_NO_CONNECTION;
+		d.message =
+			"The proxy could not connect to its tasks, and responds with status 503.";
+	} else if (o->unanswered > responses) {
+		d.reason = REASON_NO_RESPONSE;
+		d.message = "Its tasks accept connections, but send no valid response in time.";
+	}
+	problem_report(sink, &d, "Most requests for %s fail", service->spec.name);
+}
+
+void traffic_problems(const struct store *s, const struct service *service,
+		      const struct usage *usage, int64_t now_ns, const struct problem_sink *sink)
+{
+	const struct canary_trial *trial;
+	auto_free char *failure = NULL;
+	struct route_traffic traffic;
+
+	if (!usage || !service_is_routed(service) || !proxy_enabled(s))
+		return;
+	if (usage_route_traffic(usage, &service->o, &traffic) &&
+	    route_is_failing(&traffic.outage, now_ns))
+		outage_report(s, service, &traffic.outage, sink);
+	trial = usage_canary_trial(usage, service);
+	failure = canary_trial_failure(trial);
+	if (failure)
+		problem_report(sink,
+			       &(struct problem_draft){.code = PROBLEM_CANARY_FAILING,
+						       .object = &service->o,
+						       .reason = REASON_SERVER_ERRORS,
+						       .message = failure,
+						       .task = trial->task},
+			       "The canaries of %s fail more requests than its stable tasks",
+			       service->spec.name);
 }
 
 bool proxy_node_problems(const struct store *s, const struct node *n, bool scoped,

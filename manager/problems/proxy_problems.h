@@ -5,9 +5,14 @@
 
 #include "manager/problems/report.h"
 
+struct usage;
+
 /* Reports the route of a service, or that of the web UI if `service` is NULL. */
 void route_problems(const struct store *s, const struct service *service, int64_t now_ns,
 		    const struct problem_sink *sink);
+/* Reports a service whose requests mostly fail, and canaries that fail more than other tasks. */
+void traffic_problems(const struct store *s, const struct service *service,
+		      const struct usage *usage, int64_t now_ns, const struct problem_sink *sink);
 /*
  * Reports the proxy on a node, and returns whether the node should be running one. Its error may
  * name the services of any stack, so it is left out if `scoped` is set.

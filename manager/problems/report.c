@@ -107,6 +107,8 @@ static const struct {
 				   " labels, or the secret that they name.",
 				   false},
 	[PROBLEM_ROUTE_UNREACHABLE] = {"route-unreachable", NULL, true},
+	[PROBLEM_ROUTE_FAILING] = {"route-failing", NULL, true},
+	[PROBLEM_CANARY_FAILING] = {"canary-failing", "Abort with `shoal service rollback`.", true},
 	[PROBLEM_CERTIFICATE_MISSING] =
 		{"certificate-missing",
 		 "Shoal keeps trying, and `shoal proxy enable` retries sooner.", false},

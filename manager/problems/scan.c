@@ -183,11 +183,13 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 		closed_port_report(s, n, p);
 }
 
-static void scan_service(struct problem_scan *s, const struct service *svc)
+static void scan_service(struct problem_scan *s, const struct service *svc,
+			 const struct usage *usage)
 {
 	if (!scan_selects(s, svc))
 		return;
 	route_problems(s->view, svc, s->now_ns, &s->sink);
+	traffic_problems(s->view, svc, usage, s->now_ns, &s->sink);
 	volume_problems(s->view, svc, &s->visits, &s->sink);
 	s->survey = (struct service_survey){
 		.store = s->view, .service = svc, .now_ns = s->now_ns, .nodes_lost = s->nodes_lost};
@@ -200,7 +202,7 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 	if (o && s->kind == KIND_NODE) {
 		scan_node(s, o, usage);
 	} else if (o) {
-		scan_service(s, o);
+		scan_service(s, o, usage);
 	} else if (s->kind == KIND_NODE && !s->query.service) {
 		if (!s->has_proxy_node)
 			proxy_no_node_report(s->view, &s->sink);
@@ -211,7 +213,7 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 	} else {
 		s->kind = KIND_NONE;
 		if (s->query.service)
-			scan_service(s, s->query.service);
+			scan_service(s, s->query.service, usage);
 	}
 }
 

@@ -390,6 +390,8 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 				       .measures = &r->measures,
 				       .is_absent = r->events.is_absent,
 				       .is_absent_arg = r->events.arg,
+				       .canary_trial = r->events.canary_trial,
+				       .canary_trial_arg = r->events.arg,
 				       .log_line = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log
 										      : NULL,
 				       .out = &v->changes};

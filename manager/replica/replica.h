@@ -13,6 +13,8 @@
 #include "manager/replica/proposer.h"
 #include "manager/store/store.h"
 
+struct canary_trial;
+
 struct replica;
 
 struct replica_events {
@@ -31,6 +33,9 @@ struct replica_events {
 	void (*applied)(void *arg);
 	/* See controller_step.is_absent. May be NULL. */
 	bool (*is_absent)(void *arg, const char *node);
+	/* See controller_step.canary_trial. May be NULL. */
+	const struct canary_trial *(*canary_trial)(void *arg, const struct service *s,
+						   int64_t *ret_delay);
 };
 
 struct replica_config {

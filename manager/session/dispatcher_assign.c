@@ -7,11 +7,13 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/rules/node_level.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/session/dispatcher_impl.h"
 #include "model/swarm/secret.h"
+#include "model/wire/frontend.h"
 #include "model/wire/service_policy.h"
 
 #define ASSIGN_BYTES (1u << 20) /* approximate size of one assignment frame */
@@ -278,6 +280,8 @@ static void assign_task(struct assign *a, const struct task *t)
 	copy.policy =
 		service_policy(store_service(a->store, t->service), t->template_version, &policy);
 	copy.overlap = service_task_overlap(store_service(a->store, t->service), t);
+	if (proxy_enabled(a->store))
+		copy.route = frontend_task_route(store_service(a->store, t->service), t);
 	if (a->bytes.len > ASSIGN_BYTES)
 		assign_send(a, true);
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {

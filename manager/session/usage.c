@@ -12,9 +12,12 @@
 #include "base/hash.h"
 #include "base/id.h"
 #include "base/limits/ids.h"
+#include "base/limits/network/proxy_process.h"
+#include "base/limits/network/route_health.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "base/timers.h"
+#include "model/swarm/deployment.h"
 
 #define AVERAGE_MIN_MS 200 /* shorter averages are too noisy */
 #define PERIODS_VALID 3    /* periods after which a node's report expires */
@@ -31,6 +34,12 @@ struct route_rates {
 	uint64_t requests, errors, latency_ms;
 };
 
+struct service_traffic {
+	struct route_rates rates; /* the sum of the nodes' latest reports */
+	struct route_outage outage;
+	struct canary_trial trial;
+};
+
 /* What one node's report has added to the sums of services. */
 struct node_traffic {
 	size_t n;
@@ -42,8 +51,8 @@ struct node_traffic {
 
 struct usage_slot {
 	struct usage_entry entry;
-	struct route_rates *rates;    /* services only */
-	struct node_traffic *traffic; /* nodes only */
+	struct service_traffic *route; /* services only */
+	struct node_traffic *traffic;  /* nodes only */
 	char id[ID_CLUSTER_LEN + 1];
 	UT_hash_handle hh;
 	struct usage_slot *prev, *next; /* in `ended`, if `prev` is set */
@@ -152,7 +161,7 @@ static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage
 	table_free(&node_findings_table, e->findings);
 	u->proxies -= slot->traffic != NULL;
 	free(slot->traffic);
-	free(slot->rates);
+	free(slot->route);
 	free(slot);
 }
 
@@ -200,11 +209,11 @@ static void usage_entry_sample(const struct usage *u, struct usage_entry *e,
 
 /* ---- The proxy's traffic ---- */
 
-static struct route_rates *route_rates_find(const struct usage *u, const char *service)
+static struct service_traffic *service_traffic_find(const struct usage *u, const char *service)
 {
 	struct usage_entry *e = usage_entry_find(u, USAGE_SERVICE, service);
 
-	return e ? container_of(e, struct usage_slot, entry)->rates : NULL;
+	return e ? container_of(e, struct usage_slot, entry)->route : NULL;
 }
 
 static void node_traffic_remove(struct usage *u, struct usage_entry *node)
@@ -214,14 +223,57 @@ static void node_traffic_remove(struct usage *u, struct usage_entry *node)
 
 	u->proxies -= t != NULL;
 	for (size_t i = 0; t && i < t->n; i++) {
-		struct route_rates *sum = route_rates_find(u, t->v[i].service);
+		struct service_traffic *sum = service_traffic_find(u, t->v[i].service);
 
 		if (!sum)
 			continue;
-		sum->requests -= t->v[i].rates.requests;
-		sum->errors -= t->v[i].rates.errors;
-		sum->latency_ms -= t->v[i].rates.latency_ms;
+		sum->rates.requests -= t->v[i].rates.requests;
+		sum->rates.errors -= t->v[i].rates.errors;
+		sum->rates.latency_ms -= t->v[i].rates.latency_ms;
 	}
+}
+
+/* Call once `t->rates` includes the sample. The outage lasts while most requests fail. */
+static void outage_count(struct service_traffic *t, const struct route_sample *r, int64_t now_ns)
+{
+	struct route_outage *o = &t->outage;
+	uint64_t errors = MIN_OF(r->errors, REQUESTS_MAX);
+	bool failing = 2 * t->rates.errors > t->rates.requests;
+
+	if (!failing || llabs(now_ns - o->last_ns) > LIMIT_ROUTE_FAILING_MS * NS_PER_MS)
+		*o = (struct route_outage){0};
+	if (!failing || !errors)
+		return;
+	o->errors += errors;
+	o->unconnected += MIN_OF(r->unconnected, errors);
+	o->unanswered += MIN_OF(r->unanswered, errors);
+	o->last_ns = now_ns;
+}
+
+static void request_counts_add(struct request_counts *sum, const struct request_counts *more)
+{
+	uint64_t requests = MIN_OF(more->requests, REQUESTS_MAX);
+
+	sum->requests += requests;
+	sum->errors += MIN_OF(more->errors, requests);
+}
+
+/* A sample that names the canary of an earlier update is ignored. */
+static void trial_count(const struct usage *u, struct canary_trial *trial,
+			const struct route_sample *r)
+{
+	const struct service *s = store_service(u->store, r->service);
+	const struct task *t = r->canary_task ? store_task(u->store, r->canary_task) : NULL;
+
+	if (!t || strcmp(t->service, s->o.id) != 0 || !task_is_canary(t) ||
+	    task_is_aborted_canary(s, t))
+		return;
+	if (trial->run != s->update.number)
+		*trial = (struct canary_trial){.run = s->update.number};
+	if (r->canary.errors || !trial->task[0])
+		(void)snprintf(trial->task, sizeof trial->task, "%s", t->o.id);
+	request_counts_add(&trial->canary, &r->canary);
+	request_counts_add(&trial->stable, &r->stable);
 }
 
 static void node_traffic_add(struct usage *u, struct usage_entry *node,
@@ -248,18 +300,23 @@ static void node_traffic_add(struct usage *u, struct usage_entry *node,
 			share->rates.requests * MIN_OF(r->latency_ms, LATENCY_MS_MAX);
 		service = container_of(usage_entry_get(u, USAGE_SERVICE, r->service),
 				       struct usage_slot, entry);
-		if (!service->rates)
-			service->rates = xcalloc(1, sizeof *service->rates);
-		service->rates->requests += share->rates.requests;
-		service->rates->errors += share->rates.errors;
-		service->rates->latency_ms += share->rates.latency_ms;
+		if (!service->route)
+			service->route = xcalloc(1, sizeof *service->route);
+		service->route->rates.requests += share->rates.requests;
+		service->route->rates.errors += share->rates.errors;
+		service->route->rates.latency_ms += share->rates.latency_ms;
+		if (report->repeated)
+			continue;
+		outage_count(service->route, r, u->now_ns);
+		trial_count(u, &service->route->trial, r);
 	}
 }
 
 bool usage_route_traffic(const struct usage *u, const struct object *service,
 			 struct route_traffic *ret)
 {
-	const struct route_rates *sum = route_rates_find(u, service->id);
+	const struct service_traffic *t = service_traffic_find(u, service->id);
+	const struct route_rates *sum = t ? &t->rates : NULL;
 
 	*ret = (struct route_traffic){0};
 	if (sum && sum->requests)
@@ -267,7 +324,25 @@ bool usage_route_traffic(const struct usage *u, const struct object *service,
 					      .errors_per_s = (double)sum->errors / 1000,
 					      .latency_ms = (double)sum->latency_ms /
 							    (double)sum->requests};
+	if (t)
+		ret->outage = t->outage;
 	return u->proxies > 0;
+}
+
+const struct canary_trial *usage_canary_trial(const struct usage *u, const struct service *s)
+{
+	const struct service_traffic *t = service_traffic_find(u, s->o.id);
+
+	return t && service_canary(s) && t->trial.task[0] && t->trial.run == s->update.number
+		       ? &t->trial
+		       : NULL;
+}
+
+int64_t usage_traffic_delay(const struct usage *u)
+{
+	return ((int64_t)usage_period_ms(u->store) +
+		timer_ms(TIMER_PROXY_CHECK, LIMIT_PROXY_CHECK_MS)) *
+	       NS_PER_MS;
 }
 
 /* ---- Reports ---- */

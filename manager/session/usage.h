@@ -9,6 +9,7 @@
 
 #include "base/limits/monitoring.h"
 #include "manager/store/store.h"
+#include "model/wire/route_health.h"
 #include "model/wire/usage.h"
 
 /* Single precision is enough for a graph, and halves the history's size. */
@@ -53,11 +54,18 @@ struct route_traffic {
 	double requests_per_s;
 	double errors_per_s; /* responses with a 5xx status */
 	double latency_ms;   /* the mean; 0 without requests */
+	struct route_outage outage;
 };
 
 /* Returns false if no proxy has a current report. */
 bool usage_route_traffic(const struct usage *u, const struct object *service,
 			 struct route_traffic *ret);
+
+/* Returns the requests since the service's current canaries began, or NULL if they have had none.
+ */
+const struct canary_trial *usage_canary_trial(const struct usage *u, const struct service *s);
+/* Returns how long (ns) a request may take to appear in a report. */
+int64_t usage_traffic_delay(const struct usage *u);
 
 /* Returns a history's point, counting from the oldest. */
 static inline const struct usage_point *usage_history_at(const struct usage_history *h, unsigned i)

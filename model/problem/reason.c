@@ -51,6 +51,16 @@ static const struct {
 				"and read the service's logs."},
 	{REASON_NOT_LISTENING, "Correct the target port, or make the application listen on it on "
 			       "all addresses. `shoal network trace` tests a connection."},
+	{REASON_UNREACHABLE,
+	 "The proxy connects over IPv4 to the port of the route, which --http-port sets. An "
+	 "application that takes long to open it needs a readiness probe."},
+	{REASON_SERVER_ERRORS, "Read the service's logs, and check the services that it uses."},
+	{REASON_NO_RESPONSE, "Read the service's logs, and check the route's port, protocol and "
+			     "timeout. The proxy does not use TLS towards tasks."},
+	{REASON_NO_CONNECTION,
+	 "Check that the application still listens on the route's port with its protocol, and that "
+	 "the nodes' firewalls admit the overlay's traffic."},
+	{REASON_NO_READY_TASK, "`shoal service ps` shows why the service has none."},
 	{REASON_UNREADY, "Fix what the readiness probe reports, and read the service's logs."},
 	{REASON_PAUSED, "Unpause the task's container on its node."},
 	{REASON_COMPLETED, "Keep the command in the foreground, or run the service as a job."},

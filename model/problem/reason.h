@@ -31,6 +31,7 @@
 #define REASON_EXITED "exited"
 #define REASON_OUT_OF_MEMORY "out-of-memory"
 #define REASON_UNHEALTHY "unhealthy"
+#define REASON_UNREACHABLE "unreachable"
 #define REASON_DISK_FULL "disk-full"
 
 /* These are derived from the state of a task or its node. */
@@ -45,6 +46,12 @@
 #define REASON_TIMEOUT "timeout"
 #define REASON_OVERLAP "overlap"
 #define REASON_MISSED "missed"
+
+/* These are derived from the requests that the HTTP proxy has counted. */
+#define REASON_SERVER_ERRORS "server-errors"
+#define REASON_NO_RESPONSE "no-response"
+#define REASON_NO_CONNECTION "no-connection"
+#define REASON_NO_READY_TASK "no-ready-task"
 
 /* Returns what a user should do about a reason, or NULL if `code` is NULL or unknown. */
 const char *reason_advice(const char *code);

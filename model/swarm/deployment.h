@@ -26,6 +26,7 @@ enum deployment_state {
 /* Why a deployment has failed. These codes are part of the API. */
 #define DEPLOYMENT_REASON_TASK_FAILED "task-failed"
 #define DEPLOYMENT_REASON_TASK_UNREADY "task-unready"
+#define DEPLOYMENT_REASON_CANARY_ERRORS "canary-errors"
 #define DEPLOYMENT_REASON_START_DEADLINE "start-deadline"
 #define DEPLOYMENT_REASON_PROGRESS_DEADLINE "progress-deadline"
 #define DEPLOYMENT_REASON_DEPENDENCY_FAILED "dependency-failed"

@@ -120,9 +120,16 @@ static const struct field task_fields[] = {
 	FIELD_PTR(T, 40, policy, NULL, 0, netpolicy),
 	FIELD_PTR(T, 37, quota, "Quota", FIELD_OMIT, task_quota),
 	FIELD_U32(T, 45, overlap, NULL, 0),
+	FIELD_U32(T, 50, route, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));
+
+bool task_is_unreachable(const struct task *t)
+{
+	return t->status.state == TASK_STARTING &&
+	       strcmp(str_or_empty(t->status.reason), REASON_UNREACHABLE) == 0;
+}
 
 const char *task_reason(const struct task *t)
 {

@@ -131,6 +131,13 @@ enum task_overlap {
 	TASK_OVERLAP_ALLOWED,
 };
 
+/* Whether a task is ready only once the HTTP proxy can reach it. These numbers are on the wire. */
+enum task_route {
+	TASK_ROUTE_OPTIONAL,     /* it has no served route, or its version is not being deployed */
+	TASK_ROUTE_NAMED_PORT,   /* required, on the port that the route names */
+	TASK_ROUTE_EXPOSED_PORT, /* required, on the only port that its container exposes */
+};
+
 struct task {
 	struct object o;
 	char *service;
@@ -170,6 +177,7 @@ struct task {
 	struct netpolicy *policy;  /* its service's; set only in assignments */
 	struct task_quota *quota;  /* NULL if it has none of that */
 	uint32_t overlap;          /* enum task_overlap; set only in assignments */
+	uint32_t route;            /* enum task_route; set only in assignments */
 	struct table_rest *rest;
 };
 extern const struct table task_table;
@@ -192,6 +200,8 @@ int task_state_parse(const char *name, enum task_state *ret);
  * stored code, it follows from the task's state.
  */
 const char *task_reason(const struct task *t);
+/* Returns whether the task's node has concluded that the HTTP proxy cannot reach it. */
+bool task_is_unreachable(const struct task *t);
 
 /* Returns whether the state is terminal. */
 static inline bool task_state_final(enum task_state state)

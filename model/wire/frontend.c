@@ -174,6 +174,17 @@ uint32_t frontend_route_port(const struct service *s, uint64_t template_version)
 			   : (uint32_t)label_number(&s->spec.labels, HTTP_PORT_LABEL);
 }
 
+enum task_route frontend_task_route(const struct service *s, const struct task *t)
+{
+	const struct deployment *d = service_is_routed(s) ? service_deployment(s) : NULL;
+
+	if (!d || d->rolled_back || t->template_version != s->template_version ||
+	    t->template_version == service_good_template(s))
+		return TASK_ROUTE_OPTIONAL;
+	return frontend_route_port(s, t->template_version) ? TASK_ROUTE_NAMED_PORT
+							   : TASK_ROUTE_EXPOSED_PORT;
+}
+
 static void frontend_mesh_fill(const struct service *s, struct session_frontend *f)
 {
 	LIST_EACH (p, &s->endpoint.ports)

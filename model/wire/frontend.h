@@ -23,6 +23,11 @@ bool service_is_routed(const struct service *s);
 /* Returns the route's port for tasks of this template, or 0 for the one that they expose. */
 uint32_t frontend_route_port(const struct service *s, uint64_t template_version);
 /*
+ * Returns whether the task must be reachable while the proxy is enabled. Only a version that is
+ * being deployed must: the last good one may have other clients, and has to start in any case.
+ */
+enum task_route frontend_task_route(const struct service *s, const struct task *t);
+/*
  * Returns the service's frontend in a network or in SESSION_MESH, or NULL if it has none there.
  * `proxy` says whether the HTTP proxy is enabled. Free it with table_free().
  */

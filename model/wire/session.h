@@ -289,6 +289,7 @@ struct session_peer {
 	bool in_dns; /* it is in DNS although it is not `running` */
 	bool canary; /* it is a canary, and the service has a weight for them */
 	uint32_t canary_weight; /* the percentage of connections for all canaries together */
+	bool on_trial;          /* it is a routed canary, with or without a weight */
 	bool routed;            /* in the mesh's table: the HTTP proxy has a path to the task */
 	uint32_t route_port;    /* where that leads; 0 for the task's only exposed TCP port */
 	/* in a network's table: the service's network policy, or NULL */

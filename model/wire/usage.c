@@ -48,12 +48,25 @@ static const struct field node_findings_fields[] = {
 #undef T
 TABLE_DEFINE(node_findings, node_findings_fields, TABLE_REST(node_findings));
 
+#define T struct request_counts
+static const struct field request_counts_fields[] = {
+	FIELD_U64(T, 1, requests, NULL, 0),
+	FIELD_U64(T, 2, errors, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(request_counts, request_counts_fields, TABLE_REST(request_counts));
+
 #define T struct route_sample
 static const struct field route_sample_fields[] = {
 	FIELD_STR(T, 1, service, NULL, 0),
 	FIELD_U64(T, 2, requests, NULL, 0),
 	FIELD_U64(T, 3, errors, NULL, 0),
 	FIELD_U64(T, 4, latency_ms, NULL, 0),
+	FIELD_U64(T, 5, unconnected, NULL, 0),
+	FIELD_U64(T, 6, unanswered, NULL, 0),
+	FIELD_STR(T, 7, canary_task, NULL, 0),
+	FIELD_OBJ(T, 8, canary, NULL, 0, request_counts),
+	FIELD_OBJ(T, 9, stable, NULL, 0, request_counts),
 };
 #undef T
 TABLE_DEFINE(route_sample, route_sample_fields, TABLE_REST(route_sample));
@@ -62,6 +75,7 @@ TABLE_DEFINE(route_sample, route_sample_fields, TABLE_REST(route_sample));
 static const struct field proxy_traffic_fields[] = {
 	FIELD_U64(T, 1, period_ms, NULL, 0),
 	FIELD_LIST(T, 2, routes, NULL, 0, route_sample),
+	FIELD_BOOL(T, 3, repeated, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(proxy_traffic, proxy_traffic_fields, TABLE_REST(proxy_traffic));

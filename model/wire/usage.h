@@ -57,12 +57,23 @@ struct node_findings {
 };
 extern const struct table node_findings_table;
 
+struct request_counts {
+	uint64_t requests, errors;
+	struct table_rest *rest;
+};
+extern const struct table request_counts_table;
+
 /* The requests that a node's proxy has completed for a service. */
 struct route_sample {
 	char *service; /* its ID */
 	uint64_t requests;
 	uint64_t errors;     /* responses with a 5xx status */
 	uint64_t latency_ms; /* the mean time until the response's header */
+	/* The errors for which no task accepted a connection, or sent a valid response in time. */
+	uint64_t unconnected, unanswered;
+	/* While the service has canaries: one, with errors if any, and the counts by kind. */
+	char *canary_task;
+	struct request_counts canary, stable;
 	struct table_rest *rest;
 };
 extern const struct table route_sample_table;
@@ -70,6 +81,7 @@ extern const struct table route_sample_table;
 struct proxy_traffic {
 	uint64_t period_ms;                  /* the time that the samples cover */
 	LIST_OF(struct route_sample) routes; /* only those with requests */
+	bool repeated;                       /* an earlier report had the same samples */
 	struct table_rest *rest;
 };
 extern const struct table proxy_traffic_table;

@@ -71,32 +71,38 @@ int net_sockets_each(int netns_fd, enum net_port_protocol protocol, uint8_t fami
 	return 0;
 }
 
-static bool listener_is_loopback(const struct inet_diag_msg *d)
-{
-	struct in6_addr ip;
-
-	memcpy(&ip, d->id.idiag_src, sizeof ip);
-	if (d->idiag_family == AF_INET)
-		return ip.s6_addr[0] == IN_LOOPBACKNET;
-	return IN6_IS_ADDR_LOOPBACK(&ip) ||
-	       (IN6_IS_ADDR_V4MAPPED(&ip) && ip.s6_addr[12] == IN_LOOPBACKNET);
-}
+struct listener_visit {
+	void (*fn)(void *arg, const struct net_socket *s);
+	void *arg;
+};
 
 static int listener_take(void *arg, const struct nlmsghdr *m)
 {
-	struct net_listeners *l = arg;
-	uint16_t port;
+	const struct listener_visit *visit = arg;
+	const struct nlattr *attrs[INET_DIAG_SKV6ONLY + 1];
+	const struct inet_diag_msg *d = nl_message(m, 0, sizeof *d, attrs, INET_DIAG_SKV6ONLY);
+	struct net_socket s = {.ip.family = AF_INET, .listens = true};
+	struct in6_addr ip;
 
-	if (!m || m->nlmsg_len < NLMSG_LENGTH(sizeof(struct inet_diag_msg)) ||
-	    listener_is_loopback(NLMSG_DATA(m)))
+	if (!d)
 		return 0;
-	port = ntohs(((const struct inet_diag_msg *)NLMSG_DATA(m))->id.idiag_sport);
-	l->bits[port / 8] |= 1u << port % 8;
+	memcpy(&ip, d->id.idiag_src, sizeof ip);
+	s.port = ntohs(d->id.idiag_sport);
+	if (d->idiag_family == AF_INET) {
+		memcpy(s.ip.b, ip.s6_addr, sizeof(struct in_addr));
+	} else if (IN6_IS_ADDR_V4MAPPED(&ip)) {
+		memcpy(s.ip.b, &ip.s6_addr32[3], sizeof(struct in_addr));
+	} else if (!IN6_IS_ADDR_UNSPECIFIED(&ip) || nl_u8(attrs[INET_DIAG_SKV6ONLY])) {
+		s.ip.family = AF_INET6;
+		memcpy(s.ip.b, &ip, sizeof ip);
+	}
+	visit->fn(visit->arg, &s);
 	return 0;
 }
 
 /* Uses the legacy request, because only that returns both families at once. */
-int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
+int net_listeners_each(int netns_fd, void (*fn)(void *arg, const struct net_socket *s), void *arg,
+		       struct err *e)
 {
 	const struct inet_diag_req request = {.idiag_states = 1u << TCP_LISTEN};
 	auto_close int nl = -1;
@@ -107,5 +113,16 @@ int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
 		return rc;
 	nl_begin(&b, "list the listening sockets", 0, TCPDIAG_GETSOCK, 0, &request, sizeof request);
 	nl_end(&b);
-	return nl_dump(nl, &b, listener_take, ret, e);
+	return nl_dump(nl, &b, listener_take, &(struct listener_visit){fn, arg}, e);
+}
+
+static void listener_note(void *arg, const struct net_socket *s)
+{
+	if (!net_ip_is_loopback(&s->ip))
+		net_listeners_set(arg, s->port, true);
+}
+
+int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
+{
+	return net_listeners_each(netns_fd, listener_note, ret, e);
 }

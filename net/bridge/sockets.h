@@ -27,19 +27,29 @@ static inline bool net_socket_is_everywhere(const struct net_socket *s)
 	return net_ip_equal(&s->ip, &(struct net_ip){.family = s->ip.family});
 }
 
+/*
+ * Calls `fn` for each listening TCP socket, possibly twice. An IPv6 socket that accepts IPv4 is
+ * given with its IPv4 address. Unlike /proc/net, this does not scan all of the host's connections,
+ * but it fails on kernels without tcp_diag.
+ */
+int net_listeners_each(int netns_fd, void (*fn)(void *arg, const struct net_socket *s), void *arg,
+		       struct err *e);
+
 /* A bitmap of ports. */
 struct net_listeners {
 	uint8_t bits[(UINT16_MAX + 1) / 8];
 };
 
-/*
- * Adds the namespace's listening TCP ports to `ret`, except those of loopback addresses. Unlike
- * /proc/net, this does not scan all of the host's connections, but it fails on kernels without
- * tcp_diag.
- */
+/* Adds the ports that net_listeners_each() finds to `ret`, except those of loopback addresses. */
 int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e);
 
 static inline bool net_listeners_have(const struct net_listeners *l, uint16_t port)
 {
 	return l->bits[port / 8] & 1u << port % 8;
+}
+
+static inline void net_listeners_set(struct net_listeners *l, uint16_t port, bool listens)
+{
+	l->bits[port / 8] &= (uint8_t) ~(1u << port % 8);
+	l->bits[port / 8] |= (uint8_t)((unsigned)listens << port % 8);
 }

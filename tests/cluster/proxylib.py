@@ -20,6 +20,12 @@ SERVE = "mkdir -p /www && hostname >/www/index.html && exec httpd -f -p 80 -h /w
 Response = collections.namedtuple("Response", "status headers text")
 
 
+def answer_with(status, before=":"):
+    """Returns a script that responds on port 80 with this status, after running the command `before`."""
+    return (f"mkdir -p /www/cgi-bin; printf '#!/bin/sh\\n{before}; echo HTTP/1.0 {status} X; echo' >/index.cgi; "
+            "chmod +x /index.cgi; mv /index.cgi /www/cgi-bin; trap exit TERM; httpd -f -p 80 -h /www & wait")
+
+
 def enable(swarm, *flags, directory=NO_CA):
     """Runs `shoal proxy enable`, never with a public CA, and returns its output."""
     return shoal(swarm, "m1", "proxy", "enable", "--acme-email", "admin@example.com", "--acme-directory", directory,
@@ -70,6 +76,14 @@ def fetch(swarm, node, name, path="/", headers=None, **how):
         return request(connection, path, headers)
     finally:
         connection.close()
+
+
+def status_of(swarm, node, name):
+    """Returns the status of a plain request for /, or 599 if there is no response."""
+    try:
+        return fetch(swarm, node, name, tls=False).status
+    except (OSError, http.client.HTTPException):
+        return 599
 
 
 def wait_served(swarm, node, name, path="/", status=200, **how):

@@ -232,7 +232,7 @@ def test_the_default_port_is_the_only_exposed_one(swarm):
     wait_backends(swarm, swarm.wait_running("m1", "web", 1))
     wait_problem(swarm, "none", "exposes no TCP port")
     wait_problem(swarm, "several", "exposes several TCP ports")
-    wait_problem(swarm, "wrong", "does not listen on port 81")
+    wait_for("the cause", lambda: "not on the route's port 81" in json.dumps(swarm.get("m1", "/tasks")))
     assert fetch(swarm, "m1", "several.test", tls=False).status == 503
 
 
@@ -324,7 +324,8 @@ def test_paths_follow_the_proxy_and_the_ingress_network(swarm):
 def test_a_task_whose_default_route_bypasses_its_node_is_listed(swarm):
     shoal(swarm, "m1", "network", "create", "--config-only", "--subnet=192.0.2.0/24", "-o", "parent=eth0", "wire")
     shoal(swarm, "m1", "network", "create", "--driver=macvlan", "--scope=swarm", "--config-from=wire", "lan")
-    answering(swarm, "web", 1, ["lan"], labels=ROUTE, on=["==m1"])
+    answering(swarm, "web", 1, ["lan"], on=["==m1"])
+    swarm.update("m1", "/services/web", {"Labels": ROUTE})
     wait_problem(swarm, "web", "no IPv4 default route through its node")
 
 

@@ -4,6 +4,9 @@ import { state } from "../api/state.js";
 /** @param {ReportedProblem} p */
 const concernsProxy = p => /^(proxy-|route-|renewal-|own-certificate-|certificate-missing)/.test(p.Code);
 
+/** @param {ReportedProblem} p */
+const breaksRoute = p => ["port-not-listening", "service-down", "canary-failing"].includes(p.Code);
+
 /** @param {ReportedProblem} p @returns {Problem} */
 const shown = p => ({ tone: p.Severity === "critical" ? "bad" : "warn", title: p.Title, reason: p.Message, advice: p.Advice,
   href: p.ObjectID ? `#/${p.Kind}s/${p.ObjectID}` : concernsProxy(p) ? "#/routes" : "#/nodes",
@@ -12,7 +15,16 @@ const shown = p => ({ tone: p.Severity === "critical" ? "bad" : "warn", title: p
 /** @param {string} id Of a service or node. */
 export const problemsOf = id => (state.problems?.Problems ?? []).filter(p => p.ObjectID === id).map(shown);
 
-export const proxyProblems = () => (state.problems?.Problems ?? []).filter(concernsProxy).map(shown);
+/**
+ * Returns the problems of the proxy, and those of routed services that keep requests from being served.
+ * @param {string[]} routed The IDs of those services.
+ */
+export const proxyProblems = routed => (state.problems?.Problems ?? [])
+  .filter(p => concernsProxy(p) || (breaksRoute(p) && routed.includes(p.ObjectID ?? ""))).map(shown);
+
+/** @param {string} id Of a service. */
+export const routeIsBroken = id => (state.problems?.Problems ?? [])
+  .some(p => p.ObjectID === id && p.Severity === "critical" && (p.Code.startsWith("route-") || breaksRoute(p)));
 
 /**
  * Returns all problems, the critical ones first.

@@ -3,7 +3,7 @@ import { get, repeat } from "../api/client.js";
 import { h } from "../lib/dom.js";
 import { age, duration, sortedBy } from "../lib/format.js";
 import { filter } from "../lib/route.js";
-import { proxyProblems } from "../model/problems.js";
+import { proxyProblems, routeIsBroken } from "../model/problems.js";
 import { problemPanel } from "../parts/problems.js";
 import { badge, empty, filterInput, heading, nodeLink, panel, serviceLink, table } from "../parts/widgets.js";
 
@@ -34,6 +34,7 @@ function address({ host }) {
 /** @param {Row} row */
 function tasks({ route: { ID, Tasks, ReadyTasks }, host }) {
   if (host?.Redirect) return h("span.muted", null, "Redirect");
+  if (ReadyTasks && routeIsBroken(ID)) return badge("bad", `${ReadyTasks}/${Tasks}, failing`);
   return ID !== UI_ROUTE && badge(!ReadyTasks ? "bad" : ReadyTasks < Tasks ? "warn" : "good", `${ReadyTasks}/${Tasks}`);
 }
 
@@ -78,7 +79,7 @@ export function routes(id, tab, signal) {
     const matches = filter();
     const rows = sortedBy(list, r => r.Name).flatMap(rowsOf).filter(({ route, host }) => matches(route.Name, host?.URL ?? ""));
     return [...top,
-      Enabled ? problemPanel(proxyProblems())
+      Enabled ? problemPanel(proxyProblems(list.map(r => r.ID)))
         : h("p.notice.idle", null, "The proxy is disabled. An admin starts it with ", h("code", null, "shoal proxy enable"), "."),
       panel("", table(rows, list.length ? "No route matches." : "No service has the label shoal.http.host.", COLUMNS)),
       Enabled && nodePanel(nodes)];

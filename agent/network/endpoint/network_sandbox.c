@@ -63,6 +63,7 @@ void sandbox_free(struct net_sandbox *sandbox)
 	strmap_done(&sandbox->links);
 	strs_done(&sandbox->unlinked);
 	free(sandbox->stack);
+	free(sandbox->route.obstacle);
 	policy_sandbox_free(sandbox);
 	HASH_DEL(sandbox->nets->sandboxes, sandbox);
 	free(sandbox->eps.v);

@@ -4,24 +4,33 @@
 #include "agent/network/overlay/mesh_tasks.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <string.h>
 
+#include "agent/engine/engine_backends.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/proxy_paths.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/network/balancer.h"
+#include "base/limits/network/route_health.h"
 #include "base/log.h"
+#include "model/value/labels.h"
 #include "net/bridge/sockets.h"
 
 #define PAUSE_MIN_MS 2
-#define PAUSE_SHARE 8 /* the poll interval grows by the elapsed time divided by this */
+#define PAUSE_MAX_MS 2000
+#define CONNECT_AFTER_MS 1000 /* most applications listen by then, and get no empty connection */
+#define PAUSE_SHARE 8         /* the poll interval grows by the elapsed time divided by this */
 
 struct listener_poll {
 	struct net_op op;
 	char container[ID_HOST_LEN + 1];
+	int64_t started_ns; /* identifies the container's run */
 	int netns;
+	enum path_fault fault;
+	struct net_path_probe route;
 	struct net_listeners found;
 };
 
@@ -71,45 +80,153 @@ static bool lacks_listener(const struct balanced *s, const struct net_listeners 
 	return lacks;
 }
 
-/* Whether the task has a route whose port is not among `found`, or is not known yet. */
-static bool lacks_route_listener(const struct networks *nets, const struct container *c,
-				 const struct net_listeners *found)
+static bool has_probes(const struct container *c)
 {
-	const struct balanced *s = service_of(nets, c);
-	const struct session_peer *task;
-	uint16_t port;
+	return c->health || c->readiness;
+}
 
-	if (!s || !s->frontend || !s->frontend->routed)
-		return false;
-	task = overlay_table_find(mesh_network(nets)->table, c->task);
-	return !task || (task->routed && proxy_path_port(nets, task, c, &port) == PATH_OK &&
-			 !(found && net_listeners_have(found, port)));
+static bool probes_pass(const struct container *c)
+{
+	return (!c->health || c->health->status == HEALTH_HEALTHY) &&
+	       (!c->readiness || c->readiness->status == HEALTH_HEALTHY);
+}
+
+/* The table may list a task and its route only after the container has started. */
+static bool route_is_unknown(const struct net_sandbox *sandbox, const struct container *c)
+{
+	const struct balanced *s = service_of(sandbox->nets, c);
+
+	return sandbox->route.required ||
+	       (s && s->frontend && s->frontend->routed &&
+		!overlay_table_find(mesh_network(sandbox->nets)->table, c->task));
+}
+
+/* ---- What keeps the proxy from reaching a task ---- */
+
+static const char *const fault_texts[] = {
+	[PATH_NO_PORT] =
+		"the task exposes no TCP port, and the route names none: set " HTTP_PORT_LABEL,
+	[PATH_SEVERAL_PORTS] = "the task exposes several TCP ports, and the route names none: "
+			       "set " HTTP_PORT_LABEL,
+	[PATH_NO_GATEWAY] = "the task has no IPv4 default route through its node, which the proxy "
+			    "needs: attach it only to overlay or bridge networks",
+	[PATH_COLLISION] = "the task has by chance the same address for the proxy as another: "
+			   "update the service again",
+};
+
+int engine_route_port_check(const struct container *c, struct err *e)
+{
+	enum path_fault fault = proxy_exposed_port(c, &(uint16_t){0});
+
+	return fault ? err_set(e, -EINVAL, "%s", fault_texts[fault]) : 0;
+}
+
+/* Returns a text that the caller frees, and for how long the obstacle may be part of a start. */
+static char *obstacle_describe(const struct listener_poll *l, unsigned *ret_grace_ms)
+{
+	const struct net_path_probe *p = &l->route;
+	char ip[NET_IP_TEXT];
+
+	*ret_grace_ms = l->fault && l->fault != PATH_NO_GATEWAY ? 0 : LIMIT_ROUTE_ADDRESS_MS;
+	if (l->fault)
+		return xstrdup(fault_texts[l->fault]);
+	if (p->state == NET_PATH_OTHER_ADDRESS)
+		return xasprintf("the task listens on port %u only at %s, where the proxy cannot "
+				 "reach it: make it listen on 0.0.0.0",
+				 p->port, net_ip_format(&p->listener.ip, ip));
+	*ret_grace_ms = p->state == NET_PATH_OTHER_PORT ? LIMIT_ROUTE_PORT_MS : UINT_MAX;
+	if (p->state == NET_PATH_OTHER_PORT)
+		return xasprintf("the task listens on port %u, but not on the route's port %u: "
+				 "correct " HTTP_PORT_LABEL " or the application",
+				 p->listener.port, p->port);
+	return xasprintf("nothing listens on the route's port %u", p->port);
+}
+
+/* A grace period counts only while the probes pass. A quick start reports nothing. */
+static void obstacle_note(const struct listener_poll *l, struct net_sandbox *sandbox,
+			  const struct container *c)
+{
+	struct route_wait *w = &sandbox->route;
+	uint64_t now_ms = uv_now(sandbox->nets->loop);
+	unsigned grace_ms;
+	auto_free char *text = obstacle_describe(l, &grace_ms);
+	bool unreachable;
+
+	if (grace_ms != w->grace_ms || !probes_pass(c))
+		w->since_ms = now_ms;
+	w->grace_ms = grace_ms;
+	unreachable = w->required && now_ms - w->since_ms >= grace_ms;
+	if (unreachable == w->unreachable && (now_ms - sandbox->awaited_ms < LIMIT_MESH_LISTEN_MS ||
+					      strcmp(text, str_or_empty(w->obstacle)) == 0))
+		return;
+	w->unreachable = unreachable;
+	str_set(&w->obstacle, text);
+	engine_notify_ready(sandbox->nets->engine, c);
+}
+
+const char *engine_route_obstacle(struct engine *engine, const struct container *c,
+				  bool *ret_lasting)
+{
+	const struct net_sandbox *sandbox =
+		c->awaits_listener ? sandbox_find(engine_networks_of(engine), c->id) : NULL;
+
+	*ret_lasting = sandbox && sandbox->route.unreachable;
+	return sandbox ? sandbox->route.obstacle : NULL;
+}
+
+/* ---- Waiting ---- */
+
+/* Returns how long (ms) the task may wait for what the poll has found to be missing; 0 if nothing.
+ */
+static uint64_t wait_limit(const struct listener_poll *l, const struct net_sandbox *sandbox,
+			   const struct container *c)
+{
+	const struct balanced *s = service_of(sandbox->nets, c);
+
+	if (l->netns < 0) /* a new daemon has not opened the namespace yet */
+		return LIMIT_ROUTE_START_MS;
+	if (l->op.job.status < 0)
+		return 0;
+	if (l->fault)
+		return sandbox->route.required ? UINT64_MAX
+		       : l->route.port         ? LIMIT_MESH_LISTEN_MS
+					       : 0;
+	if (l->route.port && l->route.state != NET_PATH_OPEN) {
+		if (sandbox->route.required)
+			return UINT64_MAX;
+		return l->route.state == NET_PATH_SILENT && !has_probes(c) ? LIMIT_ROUTE_START_MS
+									   : LIMIT_MESH_LISTEN_MS;
+	}
+	if (!l->route.port && route_is_unknown(sandbox, c))
+		return LIMIT_MESH_LISTEN_MS;
+	return !has_probes(c) && lacks_listener(s, &l->found) ? LIMIT_MESH_LISTEN_MS : 0;
 }
 
 static void poll_later(struct net_sandbox *sandbox, uint64_t waited_ms)
 {
 	balancer_later(mesh_network(sandbox->nets)->balancer, &sandbox->poll_ms,
-		       PAUSE_MIN_MS + (unsigned)(waited_ms / PAUSE_SHARE));
+		       (unsigned)MIN_OF(PAUSE_MIN_MS + waited_ms / PAUSE_SHARE, PAUSE_MAX_MS));
 }
 
 static void poll_evaluate(const struct listener_poll *l, struct net_sandbox *sandbox,
 			  struct container *c)
 {
 	uint64_t waited_ms = uv_now(sandbox->nets->loop) - sandbox->awaited_ms;
+	uint64_t limit_ms = wait_limit(l, sandbox, c);
 
-	if (l->op.job.status < 0) {
+	if (waited_ms < limit_ms) {
+		poll_later(sandbox, waited_ms);
+		if (l->fault || (l->route.port && l->route.state != NET_PATH_OPEN))
+			obstacle_note(l, sandbox, c);
+		return;
+	}
+	if (l->op.job.status < 0)
 		log_debug("not waiting for task %s to listen: %s", c->task,
 			  err_text(&l->op.job.err));
-	} else if (lacks_listener(service_of(sandbox->nets, c), &l->found) ||
-		   lacks_route_listener(sandbox->nets, c, &l->found)) {
-		if (waited_ms < LIMIT_MESH_LISTEN_MS) {
-			poll_later(sandbox, waited_ms);
-			return;
-		}
+	else if (limit_ms && !has_probes(c))
 		log_warn("task %s is not listening on any target port after %d s; sending it "
 			 "connections anyway: correct the ports, or add a health check",
-			 c->task, LIMIT_MESH_LISTEN_MS / 1000);
-	}
+			 c->task, (int)(limit_ms / 1000));
 	c->awaits_listener = false;
 	mesh_sandbox_changed(sandbox);
 	engine_notify_ready(sandbox->nets->engine, c);
@@ -123,45 +240,84 @@ static void poll_run(struct net_op *op)
 	op->job.status =
 		netns < 0 ? err_set(&op->job.err, -EBADF, "cannot open its network namespace")
 			  : net_listeners(netns, &l->found, &op->job.err);
+	if (op->job.status < 0 || !l->route.ip.family)
+		return;
+	op->job.status = net_path_probe(op->host.netns_fd, netns, &l->route, &op->job.err);
+	if (l->route.state == NET_PATH_OPEN)
+		net_listeners_set(&l->found, l->route.port, true);
+}
+
+/* Returns the sandbox's container if it still waits, or NULL. `sandbox` may be NULL. */
+static struct container *waiting_container(const struct net_sandbox *sandbox)
+{
+	struct container *c;
+
+	if (!sandbox || sandbox->nets->closing ||
+	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
+		return NULL;
+	return c->status == CONTAINER_RUNNING && c->awaits_listener ? c : NULL;
 }
 
 static void poll_end(struct net_op *op)
 {
 	auto_free struct listener_poll *l = container_of(op, struct listener_poll, op);
 	struct net_sandbox *sandbox = sandbox_find(op->nets, l->container);
-	struct container *c;
+	struct container *c = waiting_container(sandbox);
 
-	if (sandbox && sandbox->netns >= 0 && !op->nets->closing &&
-	    engine_container_find(op->nets->engine, sandbox->id, &c, NULL) == 0 &&
-	    c->status == CONTAINER_RUNNING && c->awaits_listener)
+	if (c && c->started_ns == l->started_ns)
 		poll_evaluate(l, sandbox, c);
 }
 
 void mesh_await_poll(struct net_sandbox *sandbox)
 {
-	struct listener_poll *l = xcalloc(1, sizeof *l);
+	const struct container *c = waiting_container(sandbox);
+	struct listener_poll *l;
 
 	sandbox->poll_ms = 0;
+	if (!c)
+		return;
+	l = xcalloc(1, sizeof *l);
 	l->op = (struct net_op){.run = poll_run, .end = poll_end};
+	l->started_ns = c->started_ns;
 	l->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
+	l->fault = proxy_path_probe_init(sandbox, c, &l->route);
+	l->route.connects &= uv_now(sandbox->nets->loop) - sandbox->awaited_ms >= CONNECT_AFTER_MS;
 	memcpy(l->container, sandbox->id, sizeof l->container);
 	net_op_start(sandbox->nets, NULL, &l->op);
 }
 
-/* Starts waiting if necessary. Call when the container starts or exits, or its health changes. */
+static void wait_start(struct net_sandbox *sandbox, struct container *c)
+{
+	c->awaits_listener = true;
+	sandbox->awaited_ms = sandbox->route.since_ms = uv_now(sandbox->nets->loop);
+	poll_later(sandbox, 0);
+}
+
+void engine_route_require(struct engine *engine, struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
+
+	if (!sandbox || sandbox->route.required || c->status != CONTAINER_RUNNING)
+		return;
+	sandbox->route.required = true;
+	if (!c->awaits_listener)
+		wait_start(sandbox, c);
+}
+
+/* Starts waiting if necessary. Call when the container starts or exits. */
 static void mesh_await_begin(struct networks *nets, struct container *c)
 {
 	const struct balanced *s = service_of(nets, c);
 	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
 
-	c->awaits_listener =
-		c->status == CONTAINER_RUNNING && !c->health && !c->readiness && sandbox &&
-		sandbox->netns >= 0 && s &&
-		((s->running && lacks_listener(s, NULL)) || lacks_route_listener(nets, c, NULL));
-	if (!c->awaits_listener)
+	c->awaits_listener = false;
+	if (!sandbox)
 		return;
-	sandbox->awaited_ms = uv_now(nets->loop);
-	poll_later(sandbox, 0);
+	free(sandbox->route.obstacle);
+	sandbox->route = (struct route_wait){0};
+	if (c->status == CONTAINER_RUNNING && sandbox->netns >= 0 && s && s->frontend &&
+	    (s->frontend->routed || (!has_probes(c) && s->running && lacks_listener(s, NULL))))
+		wait_start(sandbox, c);
 }
 
 static void mesh_on_event(void *arg, const struct engine_event *ev)
@@ -171,7 +327,8 @@ static void mesh_on_event(void *arg, const struct engine_event *ev)
 
 	if (!engine_event_is_state(ev) || engine_container_find(nets->engine, ev->id, &c, NULL) < 0)
 		return;
-	mesh_await_begin(nets, c);
+	if (strcmp(ev->action, "start") == 0 || strcmp(ev->action, "die") == 0)
+		mesh_await_begin(nets, c);
 	mesh_container_changed(nets, ev->id);
 }
 

@@ -3,8 +3,9 @@
  *
  * A task without a health check would receive connections milliseconds after it starts, before most
  * applications listen. So while other tasks serve its published ports, it counts as starting until
- * it listens on one of them (container.awaits_listener). A routed task always waits for its route's
- * port. The kernel has no event for this, so the sockets are polled with backoff.
+ * it listens on one of them (container.awaits_listener). A routed task, with or without probes,
+ * waits until the proxy can reach it. The kernel has no event for this, so the sockets are polled
+ * with backoff. The wait is bounded unless the route is required (enum task_route).
  */
 #pragma once
 

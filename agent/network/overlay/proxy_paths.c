@@ -11,8 +11,10 @@
 #include "agent/engine/engine_backends.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/state/hostnet.h"
 #include "base/limits/network/balancer.h"
 #include "base/parse.h"
+#include "model/host/proxy.h"
 
 #define PATH_KEY_MAX (NET_IP_TEXT + sizeof ":65535")
 
@@ -149,6 +151,37 @@ enum path_fault proxy_path_port(const struct networks *nets, const struct sessio
 	return PATH_OK;
 }
 
+enum path_fault proxy_path_probe_init(const struct net_sandbox *sandbox, const struct container *c,
+				      struct net_path_probe *ret)
+{
+	const struct session_peer *task =
+		overlay_table_find(mesh_network(sandbox->nets)->table, c->task);
+	struct proxy_ports relayed = {0};
+	enum path_fault fault;
+
+	*ret = (struct net_path_probe){0};
+	if (!task || !task->routed)
+		return PATH_OK;
+	fault = proxy_path_port(sandbox->nets, task, c, &ret->port);
+	if (fault)
+		return fault;
+	(void)proxy_label_read(&c->config.labels, &relayed, NULL);
+	ret->connects = !relayed.wanted; /* the relay accepts every connection */
+	LIST_EACH (ep, &sandbox->eps) {
+		const struct hostnet_subnet *subnet =
+			(*ep)->gateway && hostnet_is((*ep)->net, "bridge")
+				? hostnet_subnet_of((*ep)->net, &(*ep)->ip[0].ip)
+				: NULL;
+
+		if (!subnet)
+			continue;
+		ret->ip = (*ep)->ip[0].ip;
+		ret->gateway = subnet->gateway.ip;
+		return PATH_OK;
+	}
+	return PATH_NO_GATEWAY;
+}
+
 void proxy_paths_take(struct networks *nets, bool whole,
 		      bool (*address)(struct networks *nets, const char *task, uint8_t family,
 				      struct net_ip *ret),
@@ -277,6 +310,7 @@ void engine_backends_list(struct engine *engine, const char *service, struct eng
 		b.port = path->address.port;
 		b.weight = balanced_uses(s, *task) ? backend_weight(&totals, *task) : 0;
 		b.serving = b.weight > 0;
+		b.canary = (*task)->on_trial;
 		b.backup = local_first && !overlay_is_here(nets, *task);
 		*LIST_ADD(ret) = b;
 	}

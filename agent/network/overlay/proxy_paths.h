@@ -9,6 +9,7 @@
 #include "agent/network/state/state.h"
 #include "model/wire/usage.h"
 #include "net/balance/path.h"
+#include "net/path_probe.h"
 
 /* proxy_paths.c */
 
@@ -31,6 +32,12 @@ enum path_fault proxy_exposed_port(const struct container *c, uint16_t *ret);
 /* Finds the port of a routed local task, or returns why it has no path. */
 enum path_fault proxy_path_port(const struct networks *nets, const struct session_peer *task,
 				const struct container *c, uint16_t *ret);
+/*
+ * Prepares a probe of the container's path, or returns why it has none. The probe's port is 0 if
+ * the task is not routed, or its port is unknown.
+ */
+enum path_fault proxy_path_probe_init(const struct net_sandbox *sandbox, const struct container *c,
+				      struct net_path_probe *ret);
 /* Call after the mesh's table is freed. */
 void proxy_paths_free(struct networks *nets);
 

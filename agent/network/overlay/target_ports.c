@@ -9,13 +9,12 @@
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/proxy_paths.h"
-#include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
 #include "agent/network/state/sandbox.h"
 #include "base/limits/swarm/problems.h"
 #include "net/bridge/sockets.h"
 
-#define GRACE_REPORTS 3 /* before a task's first poll */
+#define GRACE_REPORTS 3 /* before a closed port is reported */
 #define POLLS_MAX 256   /* first polls for one report, and as many repeated ones */
 
 struct target_poll {
@@ -23,6 +22,7 @@ struct target_poll {
 	char container[ID_HOST_LEN + 1];
 	uint64_t key;
 	int netns;
+	struct net_path_probe route;
 	struct net_listeners found;
 };
 
@@ -34,7 +34,7 @@ struct target_summary {
 	uint64_t key;
 	size_t ports, open;
 	uint16_t closed;
-	uint16_t route; /* the port of its HTTP route, or 0 */
+	struct net_path_probe route; /* its port is 0 without an HTTP route */
 	enum path_fault fault;
 };
 
@@ -63,21 +63,11 @@ static struct net_service_port port_of_task(const struct session_peer *task,
 
 static void route_count(struct target_summary *s, const struct net_sandbox *sandbox)
 {
-	const struct session_peer *task =
-		overlay_table_find(mesh_network(sandbox->nets)->table, s->container->task);
-	bool has_gateway = false;
-
-	if (!task || !task->routed)
-		return;
-	LIST_EACH (ep, &sandbox->eps)
-		has_gateway |= (*ep)->gateway && hostnet_is((*ep)->net, "bridge") &&
-			       (*ep)->ip[0].ip.family;
-	s->fault = proxy_path_port(sandbox->nets, task, s->container, &s->route);
-	if (s->fault)
-		return;
-	target_count(s, NET_PORT_TCP, s->route);
-	if (!has_gateway && sandbox->targets.reports) /* it may still be getting one at first */
-		s->fault = PATH_NO_GATEWAY;
+	s->fault = proxy_path_probe_init(sandbox, s->container, &s->route);
+	if (s->route.port)
+		target_count(s, NET_PORT_TCP, s->route.port);
+	if (s->fault == PATH_NO_GATEWAY && !sandbox->targets.reports)
+		s->fault = PATH_OK; /* it may still be getting one */
 }
 
 /* The summary has no ports unless the sandbox belongs to a running task. */
@@ -90,7 +80,8 @@ static struct target_summary targets_of(const struct net_sandbox *sandbox,
 
 	if (sandbox->netns < 0 ||
 	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0 || !c->task ||
-	    c->status != CONTAINER_RUNNING || (c->health && c->health->status == HEALTH_STARTING) ||
+	    c->status != CONTAINER_RUNNING || c->awaits_listener ||
+	    (c->health && c->health->status == HEALTH_STARTING) ||
 	    (c->readiness && c->readiness->status == HEALTH_STARTING))
 		return s;
 	s.container = c;
@@ -116,6 +107,10 @@ static void target_poll_run(struct net_op *op)
 	auto_close int netns = p->netns;
 
 	op->job.status = netns < 0 ? -EBADF : net_listeners(netns, &p->found, &op->job.err);
+	if (op->job.status < 0 || !p->route.ip.family)
+		return;
+	op->job.status = net_path_probe(op->host.netns_fd, netns, &p->route, &op->job.err);
+	net_listeners_set(&p->found, p->route.port, p->route.state == NET_PATH_OPEN);
 }
 
 static void target_poll_end(struct net_op *op)
@@ -137,12 +132,13 @@ static void target_poll_end(struct net_op *op)
 	sandbox->targets.passed = !sandbox->targets.closed;
 }
 
-static void target_poll_start(struct net_sandbox *sandbox)
+static void target_poll_start(struct net_sandbox *sandbox, const struct net_path_probe *route)
 {
 	struct target_poll *p = xcalloc(1, sizeof *p);
 
 	sandbox->targets.polling = true;
 	p->op = (struct net_op){.run = target_poll_run, .end = target_poll_end};
+	p->route = *route;
 	p->key = sandbox->targets.key;
 	p->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
 	memcpy(p->container, sandbox->id, sizeof p->container);
@@ -158,15 +154,18 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 	     sandbox = sandbox->hh.next) {
 		const struct target_summary s = targets_of(sandbox, NULL);
 		struct target_check *check = &sandbox->targets;
+		bool early;
 
 		if (check->key != s.key)
 			*check = (struct target_check){.key = s.key};
-		if (!s.fault && (!s.ports || check->passed || ++check->reports < GRACE_REPORTS))
+		if (!s.fault && (!s.ports || check->passed))
 			continue;
-		if (!s.fault && !check->polling &&
+		early = !s.fault && ++check->reports < GRACE_REPORTS;
+		/* A route gets no grace, because its probe may have to extend the path. */
+		if (!s.fault && (!early || s.route.ip.family) && !check->polling &&
 		    (check->closed ? repeated_polls++ : first_polls++) < POLLS_MAX)
-			target_poll_start(sandbox);
-		if (!(check->closed || s.fault) || services.n == LIMIT_NODE_FINDINGS ||
+			target_poll_start(sandbox, &s.route);
+		if (early || !(check->closed || s.fault) || services.n == LIMIT_NODE_FINDINGS ||
 		    strs_has(&services, s.service))
 			continue;
 		strs_add(&services, s.service);
@@ -174,7 +173,7 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 			(struct closed_port){.task = xstrdup(s.container->task),
 					     .port = check->closed,
 					     .all = check->all,
-					     .route = s.fault || check->closed == s.route,
+					     .route = s.fault || check->closed == s.route.port,
 					     .fault = s.fault};
 	}
 	strs_done(&services);

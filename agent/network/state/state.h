@@ -150,10 +150,17 @@ struct net_sandbox {
 	int netns;                    /* the container's network namespace while connected, or -1 */
 	bool gateway_wanted;          /* see sandbox_gateway_want() */
 	uint64_t awaited_ms, poll_ms; /* wait start and next poll (mesh_tasks.c) */
-	struct target_check {         /* see target_ports.c */
-		uint64_t key;         /* identifies the run and the ports that are checked */
-		unsigned reports;     /* usage reports since `key` changed */
-		uint16_t closed;      /* a port without a listener, or 0 */
+	struct route_wait {           /* see mesh_tasks.c */
+		bool required;        /* the task is not ready until the proxy can reach it */
+		bool unreachable;     /* the obstacle has outlasted its grace period */
+		unsigned grace_ms;    /* the length of that period */
+		uint64_t since_ms;    /* its start */
+		char *obstacle;       /* as reported to the worker, or NULL */
+	} route;
+	struct target_check {     /* see target_ports.c */
+		uint64_t key;     /* identifies the run and the ports that are checked */
+		unsigned reports; /* usage reports since `key` changed */
+		uint16_t closed;  /* a port without a listener, or 0 */
 		bool all, polling, passed;
 	} targets;
 	struct strmap

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/crypt/secret_buf.h"
 #include "base/limits/network/proxy_config.h"
+#include "base/limits/network/route_health.h"
 #include "model/value/labels.h"
 
 #define COMMAND_BYTES (LIMIT_PROXY_PEM + 256)
@@ -122,6 +123,9 @@ static struct entry *server_claim(struct proxy_config *c, struct proxy_service *
 		x->id = server_id(s, name);
 		x->options = xasprintf("%s id %u " SERVER_POOL " " SERVER_CHECK, fixed, x->id);
 	}
+	(void)snprintf(x->sample.canary, sizeof x->sample.canary, "%s",
+		       task->canary ? task->task : "");
+	x->sample.counted &= s->has_canary;
 	return x;
 }
 
@@ -131,8 +135,11 @@ static void servers_put(struct proxy_config *c, struct proxy_service *s)
 	bool has_primary = false;
 
 	c->mark++;
-	LIST_EACH (task, &s->tasks)
+	s->has_canary = false;
+	LIST_EACH (task, &s->tasks) {
 		has_primary |= task->serving && !task->backup;
+		s->has_canary |= task->canary;
+	}
 	LIST_EACH (task, &s->tasks) {
 		char weight[16];
 		bool only_by_cookie;
@@ -411,6 +418,8 @@ int proxy_config_render(struct proxy_config *c, const struct proxy_layout *layou
 	proxy_entries_loaded(c);
 	for (struct proxy_service *s = c->services; s; s = s->hh.next)
 		s->customized = needs_custom_backend(s);
+	for (struct entry *x = c->entries[ENTRY_SERVER]; x; x = x->hh.next)
+		x->sample.requests = x->sample.errors = 0;
 	return r;
 }
 
@@ -420,4 +429,21 @@ const struct proxy_route *proxy_config_backend_route(const struct proxy_config *
 	size_t n = backend[0] == 'b' ? strtoul(backend + 1, NULL, 10) : 0;
 
 	return n && n <= c->backends.n && c->backends.v[n - 1] ? c->backends.v[n - 1]->route : NULL;
+}
+
+void proxy_config_trials(const struct proxy_config *c, struct strs *ret)
+{
+	for (const struct proxy_service *s = c->services; s; s = s->hh.next)
+		if (s->has_canary && s->backend && s->backend <= c->loaded_backends &&
+		    ret->n < LIMIT_ROUTE_TRIALS)
+			*LIST_ADD(ret) = xasprintf("b%zu", s->backend);
+}
+
+struct proxy_server_sample *proxy_config_server_sample(struct proxy_config *c, const char *backend,
+						       const char *server)
+{
+	auto_free char *key = xasprintf("%s/%s", backend, server);
+	struct entry *x = proxy_entry_find(c, ENTRY_SERVER, key);
+
+	return x ? &x->sample : NULL;
 }

@@ -88,3 +88,16 @@ void proxy_config_collect(struct proxy_config *c);
  */
 const struct proxy_route *proxy_config_backend_route(const struct proxy_config *c,
 						     const char *backend);
+
+/* Appends the names of the backends whose services have canaries, up to LIMIT_ROUTE_TRIALS. */
+void proxy_config_trials(const struct proxy_config *c, struct strs *ret);
+
+/* The state of a server in such a backend. */
+struct proxy_server_sample {
+	char canary[ID_CLUSTER_LEN + 1]; /* the task's ID if it is a canary, or empty */
+	bool counted;                    /* HAProxy's counters had the values below */
+	uint64_t requests, errors;
+};
+/* Returns NULL if there is no such server. The caller updates the counters. */
+struct proxy_server_sample *proxy_config_server_sample(struct proxy_config *c, const char *backend,
+						       const char *server);

@@ -56,6 +56,8 @@ struct entry {
 	struct bytes pem; /* of a certificate, in locked memory */
 	char *error;      /* why the latest certificate was refused */
 
+	struct proxy_server_sample sample; /* of a server */
+
 	struct proxy_certificate *unchecked;
 	struct entry *unchecked_prev, *unchecked_next;
 };
@@ -64,7 +66,8 @@ struct proxy_service {
 	char *id;
 	struct proxy_route *route; /* NULL while only tasks or entries remain */
 	struct engine_backends tasks;
-	size_t backend;  /* from 1; 0 if it has none */
+	size_t backend; /* from 1; 0 if it has none */
+	bool has_canary;
 	bool customized; /* HAProxy's backend has users or a balancing method, unlike a spare one */
 	uint64_t mark;
 	struct entry *lines, *servers;

@@ -48,6 +48,8 @@ struct controllers {
 	struct store *store;
 	struct controller *controller[CONTROLLERS];
 	struct measures measures; /* the leader's load measurements */
+	const struct canary_trial *(*canary_trial)(void *arg, const struct service *s,
+						   int64_t *ret_delay);
 	struct store_watch watch;
 	int64_t now;
 	struct time_gap gap;
@@ -170,6 +172,7 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 				       .new_id = controllers_new_id,
 				       .new_id_arg = c,
 				       .measures = &c->measures,
+				       .canary_trial = c->canary_trial,
 				       .out = &batch};
 	int64_t request;
 

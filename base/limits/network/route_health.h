@@ -1,0 +1,14 @@
+/*
+ * Limits of the checks that an HTTP route works.
+ */
+#pragma once
+
+/* How long a new version may listen in the wrong place before it counts as unreachable. */
+#define LIMIT_ROUTE_ADDRESS_MS 20000 /* on the route's port, but on an unusable address */
+#define LIMIT_ROUTE_PORT_MS 60000    /* only on other ports, which a slow start may open first */
+/* Wait for a task of the last good version that has no probe, and listens on no port yet. */
+#define LIMIT_ROUTE_START_MS 120000
+
+#define LIMIT_ROUTE_ERRORS 5         /* failed requests from which a route or a canary is failing */
+#define LIMIT_ROUTE_FAILING_MS 60000 /* for which a route without further requests stays so */
+#define LIMIT_ROUTE_TRIALS 256       /* routes with canaries whose tasks a proxy samples */

@@ -1,0 +1,153 @@
+"""A task with an HTTP route is ready only when the proxy can reach it."""
+
+import json
+import shutil
+from pathlib import Path
+
+import outside
+import pytest
+from deploylib import IDLE, shoal, succeeds
+from proxylib import SERVE, answer_with, enable, status_of, wait_served, web_service
+from swarmlib import BIN
+from waiting import assert_stays, wait_for
+
+pytestmark = [pytest.mark.usefixtures("mended"), pytest.mark.timers("usage=250ms,proxy-check=1s")]
+
+SITE = "web.test"
+PLAIN = {"shoal.http.https": "off"}
+ON_HOST_NAME = SERVE.replace("-p 80", '-p "$(hostname -i | cut -d" " -f1):80"')
+LOOPBACK = SERVE.replace("-p 80", "-p 127.0.0.1:80")
+LISTEN_S = 10  # LIMIT_MESH_LISTEN_MS
+
+
+@pytest.fixture(scope="module", name="swarm")
+def fixture_swarm(make_shared_cluster):
+    cluster = make_shared_cluster(1, 0)
+    cluster.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    enable(cluster)
+    return cluster
+
+
+def update(swarm, *flags):
+    return succeeds(shoal(swarm, "service", "update", "--update-monitor=100ms", *flags, "web"))
+
+
+def create(swarm, script, *flags):
+    """Deploys `script` as the second version of a service, without waiting."""
+    web_service(swarm, "web", SITE, 0, PLAIN, command=("sh", "-c", script))
+    update(swarm, "-d", "--force", "--replicas=1", *flags)
+
+
+def only_task(swarm):
+    return wait_for("a task with a process", lambda: next(
+        (t for t in swarm.get("m1", "/tasks") if t["Status"].get("ContainerStatus", {}).get("PID")), None))
+
+
+def codes(swarm):
+    return [p["Code"] for p in swarm.get("m1", "/problems?service=web")["Problems"]]
+
+
+@pytest.mark.parametrize("flags", [
+    [], pytest.param(["--label-add=shoal.allow-from=other"], marks=pytest.mark.slow)], ids=["open", "policy"])
+def test_an_application_that_binds_to_its_host_name_is_served(swarm, flags):
+    create(swarm, f"mkdir /www; head -c 500000 /dev/zero >/www/large; {ON_HOST_NAME}", "--network-add=net", *flags)
+    task, = swarm.wait_running("m1", "web", 1)
+    assert wait_served(swarm, "m1", SITE, tls=False).text == task["ID"]
+    assert len(wait_served(swarm, "m1", SITE, "/large", tls=False).text) == 500_000
+
+
+@pytest.mark.slow
+def test_a_running_task_on_its_host_name_is_served_once_it_gets_a_route(swarm):
+    create(swarm, ON_HOST_NAME, "--network-add=net", "--http-host=")
+    task, = swarm.wait_running("m1", "web", 1)
+    update(swarm, "-d", f"--http-host={SITE}", "--http-port=80", "--http-https=off")
+    assert wait_served(swarm, "m1", SITE, tls=False).text == task["ID"]
+
+
+@pytest.mark.slow
+def test_a_new_version_waits_for_its_port_across_a_restart_of_the_daemon(swarm):
+    create(swarm, f"until [ -e /go ]; do sleep 0.1; done; {SERVE}")
+    task = only_task(swarm)
+    swarm.tool("kill", "m1")
+    swarm.tool("start", "m1")
+    swarm.leader()
+    assert_stays("the task is starting", lambda: only_task(swarm)["Status"]["State"] == "starting", LISTEN_S + 2)
+    wait_for("the cause", lambda: "nothing listens on the route's port 80" in json.dumps(only_task(swarm)))
+    Path(f"/proc/{task['Status']['ContainerStatus']['PID']}/root/go").touch()
+    assert wait_served(swarm, "m1", SITE, tls=False).text == task["ID"]
+    assert "HealthOutput" not in only_task(swarm)["Status"]["ContainerStatus"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("flag", ["--http-port=80", "--http-host="])
+def test_a_waiting_task_starts_once_its_route_is_corrected_or_removed(swarm, flag):
+    create(swarm, SERVE, "--http-port=81")
+    task = only_task(swarm)
+    assert task["Status"]["State"] == "starting"
+    update(swarm, "-d", flag)
+    assert swarm.wait_running("m1", "web", 1)[0]["ID"] == task["ID"]
+
+
+@pytest.mark.slow
+def test_the_last_good_version_starts_although_its_route_is_broken(swarm):
+    """The version is deployed while the proxy is disabled, when a route holds no task back."""
+    succeeds(shoal(swarm, "proxy", "disable"))
+    try:
+        create(swarm, LOOPBACK)
+        wait_for("success", lambda: swarm.get("m1", "/services/web")["Deployment"]["State"] == "succeeded")
+    finally:
+        enable(swarm)
+    swarm.scale("m1", "web", 2)
+    swarm.wait_running("m1", "web", 2)
+    wait_for("the problem", lambda: "port-not-listening" in codes(swarm))
+
+
+@pytest.mark.slow
+def test_a_failing_route_is_a_problem_until_requests_succeed(swarm):
+    def listed():
+        status_of(swarm, "m1", SITE)
+        return "route-failing" in codes(swarm)
+
+    create(swarm, answer_with(500))
+    wait_for("the problem", listed)
+    root = Path(f"/proc/{only_task(swarm)['Status']['ContainerStatus']['PID']}/root")
+    (root / "www/index.html").write_text("repaired")
+    wait_for("the problem's end", lambda: not listed())
+
+
+@pytest.mark.slow
+def test_errors_from_before_the_canaries_do_not_excuse_them(swarm):
+    def visit_until(what, condition):
+        wait_for(what, lambda: [status_of(swarm, "m1", SITE) for _ in range(5)] and condition(),
+                 show=lambda: codes(swarm))
+
+    create(swarm, answer_with(500))
+    root = Path(f"/proc/{only_task(swarm)['Status']['ContainerStatus']['PID']}/root")
+    visit_until("the outage", lambda: "route-failing" in codes(swarm))
+    (root / "www/index.html").write_text("repaired")
+    wait_for("success", lambda: swarm.get("m1", "/services/web")["Deployment"]["State"] == "succeeded")
+    update(swarm, "-d", "--force", "--canary=1", "--canary-weight=30")
+    visit_until("the canary's problem", lambda: "canary-failing" in codes(swarm))
+    assert "the stable tasks 0 of" in shoal(swarm, "status", "web").stdout
+    assert swarm.get("m1", "/services/web")["Deployment"]["State"] != "failed"  # only a user promotes or aborts it
+
+
+@pytest.mark.slow
+@pytest.mark.peers
+def test_an_upgrade_keeps_running_tasks_and_serves_one_on_its_host_name(make_cluster, tmp_path):
+    programs = tmp_path / "bin"
+    shutil.copytree(outside.release_programs("3c72b06d"), programs)
+    old = make_cluster(1, 0, shoald=programs / "shoald")
+    old.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
+    enable(old)
+    create(old, ON_HOST_NAME, "--network-add=net")
+    task, = old.wait_running("m1", "web", 1)
+    idle, = web_service(old, "idle", "idle.test", 1, PLAIN, command=("sh", "-c", IDLE))
+    wait_served(old, "m1", SITE, status=503, tls=False)
+    shutil.rmtree(programs)
+    shutil.copytree(BIN, programs)
+    old.tool("kill", "m1")
+    old.tool("start", "m1")
+    old.leader()
+    assert wait_served(old, "m1", SITE, tls=False).text == task["ID"]
+    assert old.wait_running("m1", "idle", 1)[0]["ID"] == idle["ID"]

@@ -1,0 +1,209 @@
+/*
+ * Tests of what the managers conclude from unreachable tasks and from the proxy's counts.
+ */
+#include "unit/manager/deployments.h"
+
+#include "base/limits/network/route_health.h"
+#include "manager/problems/scan.h"
+#include "manager/session/usage.h"
+#include "model/problem/reason.h"
+#include "model/swarm/proxy.h"
+#include "model/wire/frontend.h"
+
+static struct usage *usage;
+
+static const struct canary_trial *trial_get(void *arg, const struct service *s, int64_t *ret_delay)
+{
+	*ret_delay = usage_traffic_delay(usage);
+	return usage_canary_trial(usage, s);
+}
+
+static int site_setup(void **state)
+{
+	struct swarm_proxy *proxy = object_new(KIND_PROXY, PROXY_ID, 0);
+	struct service *s;
+	struct changes batch;
+
+	(void)setup(state);
+	usage = usage_new(c->store);
+	c->canary_trial = trial_get;
+	proxy->spec = (struct proxy_settings){.enabled = true, .http_port = 80, .https_port = 443};
+	changes_init(&batch);
+	changes_create(&batch, &proxy->o);
+	controllers_apply(c, &batch);
+	s = web_make(2, "rollback", "start-first");
+	strmap_set(&s->spec.labels, HTTP_HOST_LABEL, "web.test");
+	create(s);
+	return 0;
+}
+
+static int site_teardown(void **state)
+{
+	usage_free(usage);
+	return teardown(state);
+}
+
+static void report(const char *node, struct route_sample sample, bool repeated)
+{
+	struct proxy_traffic traffic = {
+		.period_ms = 10000, .routes = {&sample, 1}, .repeated = repeated};
+
+	sample.service = named("web")->o.id;
+	usage_add(usage, &(struct usage_report){.node.id = (char *)node, .traffic = &traffic},
+		  c->now);
+}
+
+/* Returns the reason of the problem with this code, or "". */
+static const char *listed(const char *code)
+{
+	static char reason[32];
+	struct problem_list list = {0};
+	struct problem_scan *s = problem_scan_new(
+		c->store, &(struct problem_query){.sink = problem_list_sink(&list)}, c->now);
+
+	while (!problem_scan_step(s, usage))
+		;
+	problem_scan_free(s);
+	reason[0] = 0;
+	LIST_EACH (p, &list.problems)
+		if (strcmp(p->code, code) == 0)
+			(void)snprintf(reason, sizeof reason, "%s", p->reason);
+	table_done(&problem_list_table, &list);
+	return reason;
+}
+
+static void only_a_version_that_is_being_deployed_needs_its_route(void **state)
+{
+	submit(edit("web", "hang"));
+	pass(NS_PER_SEC);
+	assert_int_equal(frontend_task_route(named("web"), newest("hang")),
+			 TASK_ROUTE_EXPOSED_PORT);
+	assert_int_equal(frontend_task_route(named("web"), newest("v1")), TASK_ROUTE_OPTIONAL);
+	deploy("v2");
+	assert_int_equal(frontend_task_route(named("web"), newest("v2")), TASK_ROUTE_OPTIONAL);
+}
+
+static void an_unreachable_task_fails_its_update_at_once(void **state)
+{
+	struct task *t;
+
+	deploy("hang");
+	assert_update("web", UPDATING);
+	t = object_clone(&newest("hang")->o);
+	str_set(&t->status.reason, REASON_UNREACHABLE);
+	controllers_update(c, t);
+	pass(NS_PER_SEC);
+	assert_true(named("web")->deployment->rolled_back);
+	assert_string_equal(named("web")->deployment->task_reason, REASON_UNREACHABLE);
+	assert_int_equal(fewest_ready, 2);
+}
+
+static void a_route_fails_while_most_requests_of_all_nodes_do(void **state)
+{
+	const struct route_sample one = {.requests = 1, .errors = 1};
+
+	for (int i = 1; i < LIMIT_ROUTE_ERRORS; i++)
+		report("n1", one, false);
+	report("n1", one, true);
+	assert_string_equal(listed("route-failing"), "");
+	report("n1", one, false);
+	assert_string_equal(listed("route-failing"), REASON_SERVER_ERRORS);
+	report("n1", (struct route_sample){.requests = 10, .errors = 9, .unanswered = 9}, false);
+	assert_string_equal(listed("route-failing"), REASON_NO_RESPONSE);
+	report("n2", (struct route_sample){.requests = 8}, false);
+	assert_string_equal(listed("route-failing"), "");
+	report("n1", (struct route_sample){.requests = 9, .errors = 9, .unconnected = 9}, false);
+	c->now += LIMIT_ROUTE_FAILING_MS * NS_PER_MS;
+	assert_string_equal(listed("route-failing"), REASON_NO_CONNECTION);
+	c->now++;
+	assert_string_equal(listed("route-failing"), "");
+}
+
+static void only_clearly_more_errors_fail_canaries(void **state)
+{
+	static const struct {
+		struct canary_trial trial;
+		bool fails;
+	} rows[] = {
+		{{.canary = {4, 4}, .stable = {100, 0}}, false},
+		{{.canary = {5, 5}, .stable = {100, 0}}, true},
+		{{.canary = {5, 5}}, true},
+		{{.canary = {100, 10}}, false},
+		{{.canary = {100, 100}, .stable = {100, 100}}, false},
+		{{.canary = {100, 100}, .stable = {100, 50}}, true},
+		{{.canary = {50, 5}, .stable = {50, 1}}, false},
+		{{.canary = {1000, 30}, .stable = {9000, 9}}, true},
+		{{.canary = {100000, 500}, .stable = {100000, 0}}, false},
+		{{.canary = {100000, 12000}, .stable = {100000, 10000}}, false},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+		auto_free char *failure = canary_trial_failure(&rows[i].trial);
+
+		if (rows[i].fails != (failure != NULL))
+			fail_msg("row %zu", i);
+	}
+}
+
+static void canary_deploy(const char *image, const char *delay)
+{
+	struct service *s = edit("web", image);
+
+	strmap_set(&s->spec.labels, CANARY_LABEL, "1");
+	if (delay)
+		strmap_set(&s->spec.labels, CANARY_AUTO_LABEL, delay);
+	submit(s);
+	pass(10 * NS_PER_SEC);
+}
+
+static void canary_report(const char *image, uint64_t errors)
+{
+	report("n1",
+	       (struct route_sample){.requests = 100,
+				     .errors = errors,
+				     .canary_task = newest(image)->o.id,
+				     .canary = {20, errors},
+				     .stable = {80, 0}},
+	       false);
+}
+
+static void a_canary_with_errors_is_rolled_back_despite_a_short_hold(void **state)
+{
+	canary_deploy("v2", "1s");
+	canary_report("v2", 20);
+	pass(MINUTE);
+	assert_serving("v1", 2);
+	assert_string_equal(named("web")->deployment->reason, DEPLOYMENT_REASON_CANARY_ERRORS);
+	assert_non_null(strstr(named("web")->update_status->message, "failed 20 of 20 requests"));
+	assert_string_equal(listed("update-rolled-back"), REASON_SERVER_ERRORS);
+}
+
+static void the_errors_of_earlier_canaries_do_not_count(void **state)
+{
+	canary_deploy("v2", NULL);
+	canary_report("v2", 20);
+	pass(MINUTE);
+	assert_string_equal(listed("canary-failing"), REASON_SERVER_ERRORS);
+	assert_serving("v2", 1);
+	canary_deploy("v3", "30s");
+	canary_report("v2", 20);
+	canary_report("v3", 1);
+	pass(2 * MINUTE);
+	assert_serving("v3", 2);
+}
+
+#define SITE_CASE(f) cmocka_unit_test_setup_teardown(f, site_setup, site_teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		SITE_CASE(only_a_version_that_is_being_deployed_needs_its_route),
+		SITE_CASE(an_unreachable_task_fails_its_update_at_once),
+		SITE_CASE(a_route_fails_while_most_requests_of_all_nodes_do),
+		TEST(only_clearly_more_errors_fail_canaries),
+		SITE_CASE(a_canary_with_errors_is_rolled_back_despite_a_short_hold),
+		SITE_CASE(the_errors_of_earlier_canaries_do_not_count),
+	};
+
+	return RUN_TESTS(tests);
+}
