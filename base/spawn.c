@@ -170,6 +170,11 @@ UNINSTRUMENTED static long child_prepare(struct child *c)
 		return -1;
 	if (s->capabilities && child_privileges(s->capabilities) < 0)
 		return -1;
+	/* A change of the user clears the parent-death signal, so it comes first. */
+	if (s->user && (syscall(SYS_setgroups, s->user->n_groups, s->user->groups) < 0 ||
+			syscall(SYS_setresgid, s->user->gid, s->user->gid, s->user->gid) < 0 ||
+			syscall(SYS_setresuid, s->user->uid, s->user->uid, s->user->uid) < 0))
+		return -1;
 	if ((s->flags & SPAWN_DIE_WITH_CALLER) &&
 	    (syscall(SYS_prctl, PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L) < 0 ||
 	     syscall(SYS_getppid) != c->parent))

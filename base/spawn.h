@@ -30,6 +30,13 @@ enum { SPAWN_NULL = -1, SPAWN_KEEP = -2 };
 #define SPAWN_SIGNAL(number) ((uint64_t)1 << ((number)-1))
 #define SPAWN_NO_TIMEOUT (-1)
 
+struct spawn_user {
+	uid_t uid;
+	gid_t gid;
+	const gid_t *groups;
+	size_t n_groups;
+};
+
 /* Only `argv` and `stdio` are required. The caller keeps all descriptors. */
 struct spawn {
 	const char *const *argv;
@@ -45,7 +52,8 @@ struct spawn {
 	uint64_t ignored_signals; /* a set of SPAWN_SIGNAL() */
 	/* If not 0, the program gets no other capabilities than these, and no_new_privs. */
 	uint32_t capabilities;
-	_Atomic pid_t *early_pid; /* receives the process ID before the program runs */
+	const struct spawn_user *user; /* NULL: the caller's */
+	_Atomic pid_t *early_pid;      /* receives the process ID before the program runs */
 };
 
 /*

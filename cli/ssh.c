@@ -75,7 +75,8 @@ static const char *ssh_destination_add(const char *destination, struct strs *arg
 	}
 	if (!*host || *host == '-')
 		return *host ? "it has an invalid character" : "it has no host";
-	ssh_option_add("ssh", "-T", argv);
+	strs_add(argv, "-T");
+	ssh_option_add("-o", "RemoteCommand=none", argv); /* one in ssh_config excludes ours */
 	ssh_option_add("-o", "ConnectTimeout=30", argv);
 	if (at && *text)
 		ssh_option_add("-l", text, argv);
@@ -165,16 +166,20 @@ static int ssh_failed(const char *url, pid_t pid, struct err *e)
  * ignores the signals from it, which an attached command forwards to its container. It exits with
  * this process instead.
  */
-static int ssh_start(const struct strs *words, pid_t *ret_pid, struct err *e)
+static int ssh_start(const struct strs *words, const struct ssh_options *o, pid_t *ret_pid,
+		     struct err *e)
 {
-	auto_free const char **argv = xcalloc(words->n + 1, sizeof *argv);
+	auto_free const char **argv = xcalloc(words->n + 2, sizeof *argv);
 	const struct spawn s = {.argv = argv,
-				.stdio = {[STDERR_FILENO] = SPAWN_KEEP},
+				.envp = o->envp,
+				.user = o->user,
+				.stdio = {[STDERR_FILENO] = o->messages},
 				.flags = SPAWN_INHERIT | SPAWN_DIE_WITH_CALLER,
 				.ignored_signals = SPAWN_SIGNAL(SIGINT) | SPAWN_SIGNAL(SIGQUIT)};
 	int fd;
 
-	memcpy(argv, words->v, words->n * sizeof *argv);
+	argv[0] = "ssh";
+	memcpy(argv + 1, words->v, words->n * sizeof *argv);
 	fd = spawn_connect(&s, ret_pid);
 	if (fd == -ENOENT || fd == -EACCES)
 		return err_set(e, -ECONNREFUSED, "cannot run ssh; install an SSH client");
@@ -189,7 +194,7 @@ int ssh_dial(const char *url, struct err *e)
 
 	if (fd < 0)
 		return fd;
-	fd = ssh_start(&argv, &pid, e);
+	fd = ssh_start(&argv, &(struct ssh_options){.messages = SPAWN_KEEP}, &pid, e);
 	if (fd < 0)
 		return err_wrap(e, "cannot connect to shoald at %s", url);
 	if (ssh_is_answered(fd))
@@ -205,11 +210,40 @@ int ssh_destination_check(const char *destination, struct err *e)
 	return ssh_run_arguments(destination, &argv, e);
 }
 
-int ssh_run(const char *destination, const char *command, pid_t *ret_pid, struct err *e)
+int ssh_run(const char *destination, const char *command, const struct ssh_options *o,
+	    pid_t *ret_pid, struct err *e)
 {
 	CLEANUP(strs_done) struct strs argv = {0};
-	int rc = ssh_run_arguments(destination, &argv, e);
+	int rc;
 
+	if (o->identity) {
+		ssh_option_add("-i", o->identity, &argv);
+		ssh_option_add("-o", "IdentitiesOnly=yes", &argv);
+	}
+	rc = ssh_run_arguments(destination, &argv, e);
 	strs_add(&argv, command);
-	return rc < 0 ? rc : ssh_start(&argv, ret_pid, e);
+	return rc < 0 ? rc : ssh_start(&argv, o, ret_pid, e);
+}
+
+const char *ssh_advice(const char *messages)
+{
+	static const char network[] = "check the address, and that firewalls allow the SSH port";
+	static const char *const causes[][2] = {
+		{"Host key verification failed",
+		 "the host's key is unknown or has changed, so verify it by logging in with ssh"},
+		{"UNPROTECTED PRIVATE KEY", "make the key readable only by its owner"},
+		{"Too many authentication failures", "choose one key with -i"},
+		{"Permission denied (", "check the user in USER@HOST, and choose a key with -i or "
+					"install one with ssh-copy-id"},
+		{"Could not resolve hostname", "check the host's name, or use its address"},
+		{"Connection refused", "check that sshd runs, or give its port as HOST:PORT"},
+		{"timed out", network},
+		{"No route to host", network},
+		{"Network is unreachable", network},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(causes); i++)
+		if (strstr(messages, causes[i][0]))
+			return causes[i][1];
+	return "check that you can log in with ssh and run commands";
 }

@@ -300,9 +300,14 @@ static void on_measured(void *arg, const struct session_measured *m)
 		session_client_measured(s->session, m);
 }
 
-static void on_usage_requested(void *arg)
+static void on_tunnels_tested(void *arg)
 {
 	usage_reporter_request(((struct swarm *)arg)->agent->usage);
+}
+
+static void on_usage_requested(void *arg, const struct tunnel_targets *targets)
+{
+	engine_tunnels_test(((struct swarm *)arg)->config.engine, targets, on_tunnels_tested, arg);
 }
 
 static void findings_collect(struct swarm *s, struct node_findings *ret)
@@ -330,6 +335,7 @@ static void on_usage_reported(void *arg, struct usage_report *report)
 		return;
 	findings_collect(s, &report->findings);
 	report->traffic = engine_proxy_traffic(s->config.engine);
+	report->tunnels = engine_tunnels_report(s->config.engine);
 	session_client_usage(s->session, report);
 	table_done(&node_findings_table, &report->findings);
 }
@@ -587,6 +593,7 @@ void swarm_agent_stop(struct swarm *s)
 		data_logs_free(TAKE_PTR(a->logs));
 		data_execs_free(TAKE_PTR(a->execs));
 		data_transfers_done(&a->transfers);
+		engine_tunnels_stop(s->config.engine);
 		usage_reporter_free(TAKE_PTR(a->usage));
 		volume_reporter_close(TAKE_PTR(a->volumes));
 		measurer_free(TAKE_PTR(a->measurer));

@@ -33,7 +33,8 @@ struct joining {
 	size_t next_found;
 	struct err lookup_err;
 	bool resolving;
-	bool over; /* finished or cancelled */
+	bool opened; /* the manager at `address` has completed the handshake */
+	bool over;   /* finished or cancelled */
 	struct stream_hub *hub;
 	char *address;
 	char *csr;
@@ -160,12 +161,20 @@ static void join_recv(struct stream *stream, const struct frame_view *f, void *d
 static void join_closed(struct stream *stream, const struct err *why, void *data)
 {
 	struct joining *j = data;
+	bool silent = !j->opened && (why->code == -ETIMEDOUT || why->code == -ECONNREFUSED ||
+				     why->code == -EHOSTUNREACH || why->code == -ENETUNREACH);
+	auto_free char *advice = NULL;
 
 	(void)stream;
 	if (j->over)
 		return;
+	if (silent)
+		advice = xasprintf("; check that a manager runs there, and that the provider's and "
+				   "the host's firewalls allow TCP port %s from this host",
+				   strrchr(j->address, ':') + 1);
 	(void)err_set(&j->last, why->code < 0 ? why->code : -ECONNRESET,
-		      "cannot join through %s: %s", j->address, err_text(why));
+		      "cannot join through %s: %s%s", j->address, err_text(why),
+		      str_or_empty(advice));
 	join_next(j);
 }
 
@@ -180,6 +189,7 @@ static void join_open(struct stream *stream, void *data)
 				 .feature_level = FEATURE_LEVEL};
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
+	j->opened = true;
 	if (tlv_write(&join_request_table, &r, &bytes) == 0)
 		(void)stream_send_copy(stream, JOIN_REQUEST, bytes.p, bytes.len);
 }
@@ -235,6 +245,7 @@ static void join_next(struct joining *j)
 	while (j->next_found < j->found.n) {
 		str_set(&j->address, j->found.v[j->next_found++]);
 		target.address = j->address;
+		j->opened = false;
 		if (stream_connect(j->hub, &target, &join_ops, j, &stream, &j->last) == 0)
 			return;
 	}

@@ -67,7 +67,14 @@ static void ready_poll(struct world_timer *t)
 				  w->condition == READY_LEADER ? w->deadline_ms - now : poll_ms);
 		return;
 	}
-	if (!ready && w->condition == READY_JOINED)
+	if (!ready && w->condition == READY_JOINED && s->state.role == ROLE_MANAGER)
+		(void)err_set(
+			&e, -EAGAIN,
+			"this node has joined the swarm, but the leader has not reached it for "
+			"%d s; it keeps trying. Check that firewalls allow TCP from the other "
+			"managers to %s, and see `info` and the daemon's log",
+			JOINED_WAIT_MS / 1000, str_or_empty(s->state.advertise_addr));
+	else if (!ready && w->condition == READY_JOINED)
 		(void)err_set(&e, -EAGAIN,
 			      "this node has joined the swarm, but its managers have not responded "
 			      "for %d s; it keeps trying. See `info` and the daemon's log",

@@ -101,3 +101,15 @@ struct node_findings;
  * report. It omits disk pressure, which is in the node's description.
  */
 void engine_findings(struct engine *engine, struct node_findings *ret);
+
+struct tunnel_targets;
+/*
+ * Runs a round of tunnel tests (model/wire/usage.h). Call it once for each usage report. If
+ * no round can start, it calls `done` before it returns.
+ */
+void engine_tunnels_test(struct engine *engine, const struct tunnel_targets *targets,
+			 void (*done)(void *arg), void *arg);
+/* Returns the result of the last round. It is valid during this loop iteration. */
+struct tunnel_report *engine_tunnels_report(struct engine *engine);
+/* Cancels `done`, forgets all results, and stops responding to other nodes' tests. */
+void engine_tunnels_stop(struct engine *engine);

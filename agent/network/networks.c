@@ -21,6 +21,7 @@
 #include "agent/network/overlay/mesh_tasks.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/overlay/policy.h"
+#include "agent/network/overlay/tunnel_tester.h"
 #include "agent/network/state/flow_cleanup.h"
 #include "agent/network/state/hostnet.h"
 #include "agent/network/state/network_op.h"
@@ -46,6 +47,7 @@ static void networks_free(struct networks *nets)
 	mesh_free(nets);
 	leases_free(nets);
 	encryption_free(nets->encryption);
+	tunnel_tester_free(nets->tunnel_tester);
 	db_close(nets->db);
 	net_relay6to4_set_free(nets->relay6to4_set);
 	fd_close_at(&nets->host.netns_fd);
@@ -401,6 +403,7 @@ int networks_open(struct engine *engine,
 	network_maintenance_open(nets);
 	network_rules_open(nets);
 	encryption_open(nets);
+	tunnel_tester_open(nets);
 	(void)uv_timer_start(&nets->settle, on_settle, 0, 0);
 	running_restore(nets);
 	network_sweep(nets);
@@ -444,6 +447,7 @@ static void networks_idle(struct networks *nets)
 	uv_close((uv_handle_t *)&nets->flow_cleanup.pause, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->lease_timer, networks_on_handle_closed);
 	encryption_close(nets, networks_on_handle_closed);
+	tunnel_tester_close(nets, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->save, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->defer, networks_on_handle_closed);
 	uv_close((uv_handle_t *)&nets->period, networks_on_handle_closed);

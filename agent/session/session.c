@@ -219,6 +219,17 @@ static void measure_read(struct session_client *c, const struct frame_view *f)
 	table_done(&session_measure_table, &m);
 }
 
+static void usage_request_read(struct session_client *c, const struct frame_view *f)
+{
+	struct tunnel_targets targets = {0};
+
+	if (c->state != CLIENT_OPEN || !c->config.ops->usage ||
+	    !session_frame_read(c, f, &tunnel_targets_table, &targets))
+		return;
+	c->config.ops->usage(c->config.arg, &targets);
+	table_done(&tunnel_targets_table, &targets);
+}
+
 static void session_data_read(struct session_client *c, const struct frame_view *f)
 {
 	struct data_request r = {0};
@@ -375,8 +386,7 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		trace_note_read(c, f);
 		break;
 	case SESSION_USAGE:
-		if (c->state == CLIENT_OPEN && c->config.ops->usage)
-			c->config.ops->usage(c->config.arg);
+		usage_request_read(c, f);
 		break;
 	case SESSION_SHARE:
 		order_read(c, f);

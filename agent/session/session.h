@@ -15,6 +15,7 @@
 
 struct proxy_update;
 struct session_client;
+struct tunnel_targets;
 
 struct session_client_ops {
 	/*
@@ -54,7 +55,7 @@ struct session_client_ops {
 	/* Sets what to measure. An empty request stops measuring. May be NULL. */
 	void (*measure)(void *arg, const struct session_measure *m);
 	/* A manager requests session_client_usage(). May be NULL. */
-	void (*usage)(void *arg);
+	void (*usage)(void *arg, const struct tunnel_targets *targets);
 	/* A manager requests a data stream (model/wire/data.h). May be NULL. */
 	void (*data)(void *arg, const struct data_request *r);
 	/* Delivers an image sharing order (model/wire/share.h). May be NULL. */

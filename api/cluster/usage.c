@@ -86,6 +86,7 @@ static void usage_view_fill(struct api_swarm *swarm, const struct store *s, cons
 	v->current->memory = e->memory;
 	v->current->nano_cpus = e->cpu_known ? number_new(e->nano_cpus) : NULL;
 	v->host = e->host ? table_dup(&usage_host_table, e->host) : NULL;
+	v->tunnels = e->tunnels ? xstrdup(tunnel_report_state(e->tunnels)) : NULL;
 }
 
 /* The kind follows from the route's pattern, "/usage/KINDS…". */

@@ -6,9 +6,12 @@
  */
 #include <string.h>
 
+#include "base/limits/provision.h"
+#include "cli/call.h"
 #include "cli/provision/host.h"
 #include "cli/ssh.h"
 #include "cli/swarm/node.h"
+#include "cli/swarm/status.h"
 #include "cli/swarm/swarm_spec.h"
 #include "model/value/labels.h"
 
@@ -22,7 +25,9 @@ struct addition {
 	const struct flags *f;
 	const char *destination;
 	enum node_role role;
-	json_t *swarm; /* has the join tokens */
+	json_t *swarm;    /* has the join tokens */
+	char *sample;     /* the time of the node's latest usage sample */
+	unsigned samples; /* that this command has seen */
 };
 
 static const char *role_word(enum node_role role)
@@ -149,6 +154,31 @@ static int addition_check_ready(void *arg, struct err *e)
 	return 0;
 }
 
+/*
+ * Waits for a result of the node's tunnel tests. A problem may be older than a repair that preceded
+ * this command, until the nodes have had a whole period to test again.
+ */
+static int addition_check_tunnels(void *arg, struct err *e)
+{
+	struct addition *a = arg;
+	auto_buf path = CALL_PATH;
+	json_auto_t *usage = NULL;
+	const char *id = addition_node(a)->o.id, *sample;
+
+	path_add(&path, "/usage/nodes/%", id);
+	if (call_json(a->p.c, buf_text(&path), 0, &usage, e) < 0 && e->code == -ENOENT)
+		return 0; /* an older manager */
+	sample = view_text(usage, "Current.Time");
+	if (*sample && strcmp(sample, str_or_empty(a->sample)) != 0) {
+		str_set(&a->sample, sample);
+		a->samples++;
+		if (strcmp(view_text(usage, "Tunnels"), "pending") != 0 &&
+		    (a->samples > 2 || !tunnel_problem_exists(a->p.c, id)))
+			return 0;
+	}
+	return err_set(e, -EINPROGRESS, "it is testing its tunnels to other nodes");
+}
+
 static int addition_run(struct addition *a, struct err *e)
 {
 	const struct node *n;
@@ -169,6 +199,14 @@ static int addition_run(struct addition *a, struct err *e)
 	n = addition_node(a);
 	if (node_label_set(a->p.c, n->o.id, SSH_LABEL, a->destination, e) < 0)
 		return err_wrap(e, "cannot set the node's label " SSH_LABEL);
+	a->p.timeout_ms = MIN_OF(a->p.timeout_ms, LIMIT_PROVISION_TUNNELS_MS);
+	if (provision_wait(&a->p, addition_check_tunnels, a, e) < 0)
+		provision_print(&a->p,
+				"  Its tunnel tests have no result yet; see `shoal status` later");
+	if (membership_warn(a->p.c, n->o.id))
+		return err_set(
+			e, -EHOSTUNREACH,
+			"it has joined, but cannot exchange overlay traffic with every node");
 	provision_print(&a->p, "Node %s (%s) is ready as a %s, with Shoal %s.",
 			provision_node_name(n), n->o.id, role_word(n->spec.role),
 			str_or_empty(n->description.engine.version));
@@ -191,5 +229,6 @@ int cli_node_add(struct cli *c, const struct flags *f)
 	host_close(&a.host);
 	provision_done(&a.p);
 	json_decref(a.swarm);
+	free(a.sample);
 	return rc < 0;
 }

@@ -57,7 +57,7 @@ static int host_run(struct host *h, const char *what, const char *line, struct e
 
 int host_open(struct host *h, struct provision *p, const char *destination, struct err *e)
 {
-	int rc = shell_open(&h->shell, destination, p->timeout_ms, e);
+	int rc = shell_open(&h->shell, destination, p->identity, p->timeout_ms, e);
 
 	h->p = p;
 	return rc < 0 ? rc : host_run(h, "prepare the host", prepare_command, e);
@@ -101,7 +101,9 @@ int host_check_health(struct host *h, bool manager, struct err *e)
 		return err_set(e, -EINPROGRESS, "its swarm state is %s",
 			       view_text(h->swarm, "LocalNodeState"));
 	if (manager && !json_is_true(view_at(h->swarm, "ControlAvailable")))
-		return err_set(e, -EINPROGRESS, "it has not caught up with the leader");
+		return err_set(e, -EINPROGRESS,
+			       "it has not caught up with the leader; if that lasts, check that "
+			       "firewalls allow its cluster port (TCP 2377 by default)");
 	return 0;
 }
 

@@ -100,6 +100,9 @@ int provision_init(struct provision *p, struct cli *c, const struct flags *f, st
 	*p = (struct provision){.c = c, .timeout_ms = MIN_OF(timeout_ms, INT_MAX)};
 	if (timeout_ms <= 0)
 		return err_set(e, -EINVAL, "invalid --timeout: it must be positive, such as 10m");
+	p->identity = flag_text(f, "identity");
+	if (p->identity && access(p->identity, R_OK) < 0)
+		return err_sys(e, "cannot read the SSH key %s", p->identity);
 	c->timeout_ms = p->timeout_ms;
 	/* A daemon that is not running is reported at once. A locked one has no node ID yet. */
 	if (release_open(&p->release, flag_text(f, "release"), e) < 0 || own_node_read(p, e) < 0 ||

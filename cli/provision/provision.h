@@ -10,12 +10,13 @@
 struct provision {
 	struct cli *c;
 	long timeout_ms;
+	const char *identity; /* the file of the SSH key, or NULL */
 	struct release release;
 	char *self;             /* the node ID of the manager that this command talks to */
 	struct list_node nodes; /* as of the last provision_refresh() */
 };
 
-/* Applies --release and --timeout, and reads the nodes. Call provision_done() in any case. */
+/* Applies the shared flags, and reads the nodes. Call provision_done() in any case. */
 int provision_init(struct provision *p, struct cli *c, const struct flags *f, struct err *e);
 void provision_done(struct provision *p);
 

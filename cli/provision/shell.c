@@ -7,15 +7,19 @@
 #include "cli/provision/shell.h"
 
 #include <ctype.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/limits/provision.h"
 #include "base/spawn.h"
+#include "cli/provision/sudo.h"
 #include "cli/ssh.h"
 
 /* Its quoting suits every login shell, including csh and fish. */
@@ -45,6 +49,8 @@ void shell_close(struct shell *s)
 	if (s->pid > 0 && !s->is_local && kill(s->pid, SIGKILL) == 0)
 		(void)waitpid(s->pid, NULL, 0);
 	s->pid = 0;
+	fd_close_at(&s->messages_fd);
+	buf_done(&s->messages);
 	buf_done(&s->output);
 }
 
@@ -73,6 +79,20 @@ static int output_take_status(struct buf *output)
 	return status;
 }
 
+/* Shows what ssh has written to its standard error, and keeps it to explain a failure. */
+static void messages_forward(struct shell *s)
+{
+	char block[4096];
+	ssize_t n = read(s->messages_fd, block, sizeof block);
+
+	if (n <= 0) {
+		fd_close_at(&s->messages_fd);
+		return;
+	}
+	(void)file_write_fd(STDERR_FILENO, block, (size_t)n);
+	(void)buf_add(&s->messages, block, (size_t)n);
+}
+
 /* Sends `len` bytes, and collects the output until the exit status. Returns that or -errno. */
 static int shell_exchange(struct shell *s, const char *data, size_t len)
 {
@@ -80,13 +100,18 @@ static int shell_exchange(struct shell *s, const char *data, size_t len)
 
 	buf_reset(&s->output);
 	while (status == -EAGAIN) {
-		struct pollfd ready = {.fd = s->fd, .events = len ? POLLIN | POLLOUT : POLLIN};
+		struct pollfd ready[] = {{.fd = s->fd, .events = len ? POLLIN | POLLOUT : POLLIN},
+					 {.fd = s->messages_fd, .events = POLLIN}};
 		char block[4096];
-		ssize_t n = poll(&ready, 1, (int)s->timeout_ms);
+		ssize_t n = poll(ready, ARRAY_LEN(ready), (int)s->timeout_ms);
 
 		if (n <= 0)
 			return n == 0 ? -ETIMEDOUT : -errno;
-		if (ready.revents == POLLOUT) {
+		if (ready[1].revents) {
+			messages_forward(s);
+			continue;
+		}
+		if (ready[0].revents == POLLOUT) {
 			n = send(s->fd, data, len, MSG_NOSIGNAL | MSG_DONTWAIT);
 			if (n > 0) {
 				data += n;
@@ -164,16 +189,26 @@ void shell_word_add(struct buf *line, const char *text)
 	(void)buf_addc(line, '\'');
 }
 
+/* Explains a login that has ended before its first command. The last line has the cause. */
+static int login_fail(struct shell *s, struct err *e)
+{
+	/* A forced command, as for root on cloud images, prints to standard output. */
+	struct buf *text = s->output.len ? &s->output : &s->messages;
+	const char *line;
+
+	output_trim(text, text->len);
+	line = strrchr(buf_text(text), '\n');
+	return err_set(e, -ECONNRESET, "ssh failed%s%.200s; %s", text->len ? ": " : "",
+		       line ? line + 1 : buf_text(text), ssh_advice(buf_text(text)));
+}
+
 static int shell_become_root(struct shell *s, struct err *e)
 {
 	static const char sudo[] = "exec sudo -n " START_SHELL "\n:" REPORT_STATUS;
 	int rc = shell_run(s, "[ \"$(id -u)\" = 0 ]", e);
 
 	if (rc == -ECONNRESET && !s->is_local)
-		return err_set(
-			e, rc,
-			"ssh failed; check that an SSH client is installed, and that you can "
-			"log in and run commands");
+		return login_fail(s, e);
 	if (rc <= 0)
 		return rc;
 	rc = shell_run(s, "sudo -n sh -c :", e);
@@ -188,12 +223,50 @@ static int shell_become_root(struct shell *s, struct err *e)
 	return rc < 0 ? shell_fail(s, rc, e) : 0;
 }
 
-int shell_open(struct shell *s, const char *destination, long timeout_ms, struct err *e)
+static int shell_start(struct shell *s, const char *destination, struct ssh_options *o,
+		       long timeout_ms, struct err *e)
 {
-	*s = (struct shell){.is_local = !destination,
-			    .timeout_ms = timeout_ms,
-			    .output = BUF_INIT(LIMIT_PROVISION_OUTPUT)};
-	s->fd = destination ? ssh_run(destination, START_SHELL, &s->pid, e)
-			    : local_shell_start(&s->pid, e);
+	int ends[2];
+
+	*s = SHELL_INIT;
+	s->is_local = !destination;
+	s->timeout_ms = timeout_ms;
+	s->output = s->messages = BUF_INIT(LIMIT_PROVISION_OUTPUT);
+	if (!destination) {
+		s->fd = local_shell_start(&s->pid, e);
+	} else if (pipe2(ends, O_CLOEXEC) < 0) {
+		return err_sys(e, "cannot start ssh");
+	} else {
+		s->messages_fd = ends[0];
+		o->messages = ends[1];
+		s->fd = ssh_run(destination, START_SHELL, o, &s->pid, e);
+		close(ends[1]);
+	}
 	return s->fd < 0 ? s->fd : shell_become_root(s, e);
+}
+
+int shell_open(struct shell *s, const char *destination, const char *identity, long timeout_ms,
+	       struct err *e)
+{
+	CLEANUP(sudo_caller_done) struct sudo_caller caller = {0};
+	struct ssh_options own = {.identity = identity}, callers = own;
+	struct err first = ERR_INIT, second = ERR_INIT;
+	int rc;
+
+	if (!destination || !sudo_caller_find(&caller))
+		return shell_start(s, destination, &own, timeout_ms, e);
+	callers.user = &caller.user;
+	callers.envp = caller.envp.v;
+	rc = shell_start(s, destination, &callers, timeout_ms, &first);
+	if (rc < 0 && rc != -ETIMEDOUT) {
+		(void)fprintf(stderr, "The login with the SSH keys of %s failed; trying root's.\n",
+			      caller.name);
+		shell_close(s);
+		rc = shell_start(s, destination, &own, timeout_ms, &second);
+	}
+	if (rc == 0)
+		return 0;
+	/* If root got further, to the host's sudo, its error is the one to correct. */
+	*e = rc == -EPERM ? second : first;
+	return e->code;
 }

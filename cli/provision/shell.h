@@ -14,19 +14,25 @@
 
 struct shell {
 	int fd;
-	pid_t pid; /* of ssh, or of the shell itself; 0 if there is none */
+	pid_t pid;           /* of ssh, or of the shell itself; 0 if there is none */
+	int messages_fd;     /* a pipe with the standard error of ssh, or -1 */
+	struct buf messages; /* the start of what has come from it */
 	bool is_local;
 	long timeout_ms;   /* for which a command may neither read nor write */
 	struct buf output; /* standard output and error of the last command, without final blanks */
 };
 
-#define SHELL_INIT ((struct shell){.fd = -1})
+#define SHELL_INIT ((struct shell){.fd = -1, .messages_fd = -1})
 
 /*
  * Logs in to "[USER@]HOST[:PORT]", or starts a shell on this host if `destination` is NULL. A user
- * other than root needs sudo without a password. Call shell_close() even after a failure.
+ * other than root needs sudo without a password. `identity` is a key's file, or NULL. Call
+ * shell_close() even after a failure.
+ *
+ * Under sudo, ssh runs as the user who called that. If the login fails, it runs again as root.
  */
-int shell_open(struct shell *s, const char *destination, long timeout_ms, struct err *e);
+int shell_open(struct shell *s, const char *destination, const char *identity, long timeout_ms,
+	       struct err *e);
 /* Ends the login. A command that is still running continues on the host. */
 void shell_close(struct shell *s);
 

@@ -10,6 +10,7 @@
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/spec/spec_flags.h"
+#include "cli/swarm/status.h"
 #include "cli/views.h"
 #include "model/swarm/disk_pressure.h"
 
@@ -296,7 +297,11 @@ static int roles_set(struct cli *c, const struct flags *f, enum node_role role)
 
 int cli_node_promote(struct cli *c, const struct flags *f)
 {
-	return roles_set(c, f, ROLE_MANAGER);
+	int status = roles_set(c, f, ROLE_MANAGER);
+
+	if (status == 0)
+		(void)membership_warn(c, NULL);
+	return status;
 }
 
 int cli_node_demote(struct cli *c, const struct flags *f)

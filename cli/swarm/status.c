@@ -1,6 +1,8 @@
 /*
  * `status`: the swarm's problems.
  */
+#include "cli/swarm/status.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -42,21 +44,61 @@ static void problems_print(FILE *out, const struct problem_list *l)
 		(void)fputs("No problems.\n", out);
 }
 
-static int problems_get(struct cli *c, const struct flags *f, struct problem_list *ret,
-			struct err *e)
+static int problems_get(struct cli *c, const char *service, struct problem_list *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	int rc;
 
 	path_add(&path, "/problems");
-	if (f->n_args)
-		path_query(&path, "service", f->args[0]);
+	if (service)
+		path_query(&path, "service", service);
 	rc = call_get(c, buf_text(&path), &problem_list_table, ret, e);
 	if (rc == -ENOENT && strstr(err_text(e), "page not found"))
 		return err_set(
 			e, rc,
 			"this daemon cannot list problems: upgrade it, or use another manager");
 	return rc;
+}
+
+/* The ID of a problem starts with its code, and contains the IDs of the nodes that it concerns. */
+static bool problem_is(const struct problem *p, const char *prefix, const char *node)
+{
+	return p->id && node && strncmp(p->id, prefix, strlen(prefix)) == 0 && strstr(p->id, node);
+}
+
+bool tunnel_problem_exists(struct cli *c, const char *node)
+{
+	struct problem_list list = {0};
+	struct err e = ERR_INIT;
+	bool exists = false;
+
+	(void)problems_get(c, NULL, &list, &e);
+	LIST_EACH (p, &list.problems)
+		exists |= problem_is(p, "tunnel-", node);
+	table_done(&problem_list_table, &list);
+	return exists;
+}
+
+bool membership_warn(struct cli *c, const char *node)
+{
+	CLEANUP(strs_done) struct strs warnings = {0};
+	struct problem_list list = {0};
+	struct err e = ERR_INIT;
+	bool critical = false;
+
+	(void)problems_get(c, NULL, &list, &e); /* the daemon may be older, or a worker by now */
+	LIST_EACH (p, &list.problems) {
+		if (!problem_is(p, "two-managers/", "") && !problem_is(p, "tunnel-", node) &&
+		    !problem_is(p, "duplicate-hostname/", node))
+			continue;
+		*LIST_ADD(&warnings) = xasprintf("%s. %s %s", str_or_empty(p->title),
+						 str_or_empty(p->message), str_or_empty(p->advice));
+		critical |= p->severity == SEVERITY_CRITICAL;
+	}
+	(void)fflush(c->out);
+	call_warnings_print(c, &warnings);
+	table_done(&problem_list_table, &list);
+	return critical;
 }
 
 int cli_swarm_status(struct cli *c, const struct flags *f)
@@ -72,7 +114,7 @@ int cli_swarm_status(struct cli *c, const struct flags *f)
 		(void)err_set(&e, -EINVAL, "invalid format \"%.40s\": use table or json", format);
 		return cli_fail(c, &e);
 	}
-	if (problems_get(c, f, &list, &e) < 0)
+	if (problems_get(c, f->n_args ? f->args[0] : NULL, &list, &e) < 0)
 		return cli_fail(c, &e);
 	if (json) {
 		(void)json_write(&problem_list_table, &list, &text);

@@ -2528,6 +2528,7 @@ components:
             DiskAvailableBytes: {type: integer}
             Certificate: {$ref: "#/components/schemas/Validity"}
             RootCertificate: {$ref: "#/components/schemas/Validity"}
+        Tunnels: {type: string, enum: [untested, pending, passed, failed], description: The state of a node's tunnel tests.}
         History: {type: array, items: {$ref: "#/components/schemas/UsageSample"}}
 
     UsageSample:

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
+#include "manager/store/store_index.h"
 #include "model/swarm/disk_pressure.h"
 
 #define LIFE_LEFT_SHARE 10 /* nodes renew long before a tenth of the lifetime is left */
@@ -79,6 +80,34 @@ void node_problems(const struct node *n, const struct usage_host *host, int64_t 
 		problem_report(sink, &d, "The certificate of %s was not renewed",
 			       problem_node_name(n));
 	}
+}
+
+void hostname_problems(const struct store *s, const struct node *n, const struct problem_sink *sink)
+{
+	const char *name = n->description.hostname;
+	const struct node *first = str_is_set(name) ? store_node_by_hostname(s, name, NULL) : n;
+	struct problem_draft d = {.code = PROBLEM_DUPLICATE_HOSTNAME, .object = &n->o};
+	auto_free char *text = NULL;
+
+	if (first == n)
+		return;
+	text = xasprintf("Commands need their IDs, %s and %s, and a constraint on the hostname "
+			 "matches both.",
+			 first->o.id, n->o.id);
+	d.key = first->o.id;
+	d.message = text;
+	problem_report(sink, &d, "Two nodes have the hostname %s", name);
+}
+
+void managers_problems(size_t managers, const struct problem_sink *sink)
+{
+	const struct problem_draft d = {
+		.code = PROBLEM_TWO_MANAGERS,
+		.message = "If either fails, the swarm loses its quorum, so two are less available "
+			   "than one."};
+
+	if (managers == 2)
+		problem_report(sink, &d, "The swarm has two managers");
 }
 
 /* Hashes only the letters (FNV-1a), so that a warning keeps its ID while its numbers change. */

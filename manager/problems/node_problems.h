@@ -14,3 +14,8 @@ void node_warnings_report(const struct node *n, const struct strs *warnings,
 			  const struct problem_sink *sink);
 /* Returns a message if a certificate expires soon, or else NULL. The caller frees it. */
 char *expiry_message(const struct usage_validity *v, int64_t now_ns);
+/* Reports the node if an earlier one in the store has the same hostname. */
+void hostname_problems(const struct store *s, const struct node *n,
+		       const struct problem_sink *sink);
+/* Checks the number of nodes that have the manager role. */
+void managers_problems(size_t managers, const struct problem_sink *sink);

@@ -73,6 +73,16 @@ static const struct {
 	[PROBLEM_NODE_WARNING] = {"node-warning",
 				  "Fix this on the node. `shoald --check` there examines the host.",
 				  true},
+	[PROBLEM_DUPLICATE_HOSTNAME] =
+		{"duplicate-hostname",
+		 "Rename one host and restart its daemon. If one node is gone "
+		 "for good, remove it with `shoal node rm ID`.",
+		 false},
+	[PROBLEM_TUNNEL_BLOCKED] = {"tunnel-blocked", NULL, true},
+	[PROBLEM_TUNNEL_MTU] = {"tunnel-mtu", NULL, true},
+	[PROBLEM_TWO_MANAGERS] = {"two-managers",
+				  "Add a third manager, or demote one with `shoal node demote`.",
+				  false},
 	[PROBLEM_NO_QUORUM] = {"no-quorum",
 			       "Tasks keep running. Bring the managers back; if they are gone for "
 			       "good, run `shoal swarm recover`.",

@@ -12,6 +12,7 @@
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
+#include "manager/problems/tunnel_problems.h"
 #include "manager/problems/volume_problems.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/store/idset.h"
@@ -33,6 +34,8 @@ struct problem_scan {
 	struct service_survey survey; /* in progress while its service is set */
 	struct idset closed;          /* the services for which a closed port has been reported */
 	struct idset ignored;         /* and a setting that a node ignores */
+	struct tunnel_survey tunnels;
+	size_t managers;
 	bool nodes_lost;
 	bool has_proxy_node;
 	unsigned visits;
@@ -41,9 +44,13 @@ struct problem_scan {
 static void scan_found(void *arg, const struct problem *p)
 {
 	struct problem_scan *s = arg;
+	auto_free char *advice = xstrdup(tunnel_advice(&s->tunnels, s->view, p));
+	struct problem shown = *p; /* shallow copy */
 
+	if (advice)
+		shown.advice = advice;
 	s->visits += REPORT_VISITS;
-	s->query.sink.found(s->query.sink.arg, p);
+	s->query.sink.found(s->query.sink.arg, &shown);
 }
 
 static bool scan_selects(const struct problem_scan *s, const struct service *svc)
@@ -166,6 +173,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 {
 	const struct usage_entry *e = usage ? usage_find(usage, &n->o) : NULL;
 
+	s->managers += n->spec.role == ROLE_MANAGER;
 	if (n->status.state == NODE_DOWN && store_node_counts(s->view, n->o.id).running)
 		s->nodes_lost = true;
 	if (!s->query.service)
@@ -173,6 +181,9 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	if (!s->query.service &&
 	    proxy_node_problems(s->view, n, access_is_scoped(s->query.token), &s->sink))
 		s->has_proxy_node = true;
+	if (!s->query.service && !access_is_scoped(s->query.token))
+		hostname_problems(s->view, n, &s->sink);
+	tunnel_problems(&s->tunnels, s->view, usage, n, s->query.service ? NULL : &s->sink);
 	old_node_report(s, n);
 	ignored_settings_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
@@ -206,8 +217,10 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 	} else if (s->kind == KIND_NODE && !s->query.service) {
 		if (!s->has_proxy_node)
 			proxy_no_node_report(s->view, &s->sink);
-		if (!access_is_scoped(s->query.token))
+		if (!access_is_scoped(s->query.token)) {
+			managers_problems(s->managers, &s->sink);
 			route_problems(s->view, NULL, s->now_ns, &s->sink);
+		}
 		s->kind = KIND_SERVICE;
 		store_walk_kind(&s->walk, s->view, s->kind);
 	} else {
@@ -254,6 +267,7 @@ void problem_scan_free(struct problem_scan *s)
 		object_unref(&s->query.token->o);
 	idset_done(&s->closed);
 	idset_done(&s->ignored);
+	tunnel_survey_done(&s->tunnels);
 	store_free(s->view);
 	free(s);
 }

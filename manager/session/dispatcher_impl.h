@@ -46,6 +46,14 @@ struct session_traces {
 	unsigned notes[2]; /* queries and responses in the window ending at `until_ms` */
 };
 
+/* Private to dispatcher_tunnels.c. */
+struct session_tunnels {
+	char cursor[ID_CLUSTER_LEN + 1]; /* the targets follow this node; empty for its own */
+	uint8_t digest[SHA256_LEN];      /* of the targets that the agent has */
+	unsigned requests;
+	int64_t requested_ns; /* the time of the previous one */
+};
+
 /* Private to dispatcher_trust.c. */
 struct session_trust {
 	bool known;              /* the agent has reported `has` */
@@ -164,6 +172,7 @@ struct session {
 	struct session_trust trust;
 	struct session_leases leases;
 	struct session_traces traces;
+	struct session_tunnels tunnels;
 	struct manager_call *leave_call;
 	struct session_reports reports;
 	bool queued; /* in the dispatcher's queue of sessions to flush */
@@ -251,6 +260,8 @@ void session_leases_send(struct session *s);
 /* Relay a trace message from an agent or from another manager (dispatcher_trace.c). */
 void session_trace_read(struct session *s, const struct frame_view *f);
 void dispatcher_trace_noted(struct dispatcher *d, bool from_leader, const struct frame_view *f);
+/* Encodes the targets of a usage request, unless the agent has them (dispatcher_tunnels.c). */
+void session_tunnel_targets(struct session *s, struct buf *ret);
 /* Detection of silent hosts, which runs in every periodic check (dispatcher_hosts.c). */
 void dispatcher_hosts_init(struct dispatcher *d);
 void session_host_poll(struct session *s, uint64_t now, bool alert);

@@ -14,6 +14,8 @@
 
 void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 {
+	auto_buf targets = BUF_INIT(LIMIT_FRAME);
+
 	if (!session_is_open(s) || !(stream_peer(s->stream)->features & STREAM_FEATURE_USAGE))
 		return;
 	if (!s->usage_due_ms)
@@ -22,7 +24,8 @@ void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 		return;
 	s->usage_due_ms = MAX_OF(s->usage_due_ms, now_ms - SPREAD_MS) + period_ms;
 	s->usage_requested = true;
-	(void)stream_send_copy(s->stream, SESSION_USAGE, NULL, 0);
+	session_tunnel_targets(s, &targets);
+	(void)stream_send_copy(s->stream, SESSION_USAGE, targets.p, targets.len);
 }
 
 static void usage_report_keep(struct manager *m, const struct usage_report *report)

@@ -110,6 +110,13 @@ const struct usage_entry *usage_find(const struct usage *u, const struct object 
 	return kind == USAGE_KINDS ? NULL : usage_entry_find(u, kind, o->id);
 }
 
+const struct tunnel_report *usage_tunnels(const struct usage *u, const struct node *n)
+{
+	const struct usage_entry *e = u && n ? usage_find(u, &n->o) : NULL;
+
+	return e && e->time_ns ? e->tunnels : NULL;
+}
+
 static void usage_ended_remove(struct usage *u, struct usage_entry *e)
 {
 	struct usage_slot *slot = container_of(e, struct usage_slot, entry);
@@ -159,6 +166,7 @@ static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage
 	free(e->history);
 	free(e->host);
 	table_free(&node_findings_table, e->findings);
+	table_free(&tunnel_report_table, e->tunnels);
 	u->proxies -= slot->traffic != NULL;
 	free(slot->traffic);
 	free(slot->route);
@@ -403,6 +411,8 @@ void usage_add(struct usage *u, const struct usage_report *report, int64_t now_n
 	usage_entry_sample(u, e, &report->node);
 	table_free(&node_findings_table, e->findings);
 	e->findings = findings_take(&report->findings);
+	table_free(&tunnel_report_table, e->tunnels);
+	e->tunnels = report->tunnels ? tunnel_report_copy(report->tunnels) : NULL;
 	node_traffic_remove(u, e);
 	if (report->traffic)
 		node_traffic_add(u, e, report->traffic);

@@ -31,6 +31,7 @@ struct usage_entry {
 	uint64_t age_ms, cpu_ns;        /* the counters of the latest sample */
 	struct usage_host *host;        /* nodes only */
 	struct node_findings *findings; /* nodes only */
+	struct tunnel_report *tunnels;  /* nodes only; NULL for earlier releases */
 	struct usage_history *history;  /* NULL beyond LIMIT_USAGE_HISTORIES */
 };
 
@@ -48,6 +49,8 @@ void usage_add(struct usage *u, const struct usage_report *report, int64_t now_n
 void usage_expire(struct usage *u, int64_t now_ns);
 /* Returns the entry of a task, service or node, or NULL. It is valid until the next change. */
 const struct usage_entry *usage_find(const struct usage *u, const struct object *o);
+/* Returns the tunnel tests in the node's current report, or NULL. Both arguments may be NULL. */
+const struct tunnel_report *usage_tunnels(const struct usage *u, const struct node *n);
 
 /* The requests for a service in the latest reports of all proxies. */
 struct route_traffic {

@@ -91,3 +91,7 @@ struct store_search {
 void store_search_start(struct store_search *w, const struct store *s, struct store_range r);
 /* Returns the next candidate, or NULL at the end. */
 const void *store_search_next(struct store_search *w);
+
+/* Returns the first node with this hostname, or NULL. With `other`, it skips that node. */
+const struct node *store_node_by_hostname(const struct store *s, const char *name,
+					  const struct node *other);

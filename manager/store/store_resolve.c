@@ -23,22 +23,34 @@ static size_t resolve_find_prefix(const struct store *view, enum object_kind kin
 	return n;
 }
 
-static const struct object *node_by_hostname(const struct store *view, const char *name,
-					     size_t *ret_n)
+const struct node *store_node_by_hostname(const struct store *s, const char *name,
+					  const struct node *other)
 {
-	const struct object *found = NULL;
 	const struct node *n;
 	struct store_search w;
 
-	*ret_n = 0;
-	store_search_start(&w, view, store_range_text(KIND_NODE, INDEX_NAME, name));
-	while (*ret_n < 2 && (n = store_search_next(&w))) {
-		if (n->description.hostname && strcmp(n->description.hostname, name) == 0) {
-			found = &n->o;
-			(*ret_n)++;
-		}
-	}
-	return found;
+	store_search_start(&w, s, store_range_text(KIND_NODE, INDEX_NAME, name));
+	while ((n = store_search_next(&w)))
+		if (n != other && strcmp(str_or_empty(n->description.hostname), name) == 0)
+			return n;
+	return NULL;
+}
+
+/* Sets *ret to the node with this hostname, or to NULL. Returns -EINVAL if there are several. */
+static int hostname_resolve(const struct store *view, const char *name, const struct object **ret,
+			    struct err *e)
+{
+	const struct node *first = store_node_by_hostname(view, name, NULL);
+	const struct node *second = first ? store_node_by_hostname(view, name, first) : NULL;
+
+	*ret = first ? &first->o : NULL;
+	if (!second)
+		return 0;
+	return err_set(e, -EINVAL,
+		       "node %s is ambiguous: it is the hostname of %s at %s and of %s at %s; use "
+		       "the node's ID",
+		       name, first->o.id, str_or_empty(first->status.addr), second->o.id,
+		       str_or_empty(second->status.addr));
 }
 
 int store_resolve(const struct store *view, enum object_kind kind, const char *ref,
@@ -51,8 +63,8 @@ int store_resolve(const struct store *view, enum object_kind kind, const char *r
 	*ret = store_get(view, kind, ref);
 	if (!*ret)
 		*ret = store_named(view, kind, ref);
-	if (!*ret && kind == KIND_NODE)
-		*ret = node_by_hostname(view, ref, &n);
+	if (!*ret && kind == KIND_NODE && hostname_resolve(view, ref, ret, e) < 0)
+		return -EINVAL;
 	/* The name of a removed token, such as "ci", must not revoke or certify another one. */
 	if (!*ret && kind != KIND_TOKEN && kind != KIND_OIDC_RULE)
 		n = resolve_find_prefix(view, kind, ref, ret);

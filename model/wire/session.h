@@ -77,7 +77,7 @@ enum session_frame {
 	SESSION_SHARE = 27,
 	SESSION_TRACE = 36,     /* a trace_note to or from another node (model/wire/trace.h) */
 	SESSION_WITHDRAWN = 28, /* a session_withdrawn, to the agent */
-	/* No payload to the agent, and a usage_report from it (model/wire/usage.h). */
+	/* A tunnel_targets to the agent, and a usage_report from it (model/wire/usage.h). */
 	SESSION_USAGE = 37,
 	SESSION_PROXY = 38, /* a proxy_update, to the agent (model/proxy/update.h) */
 };

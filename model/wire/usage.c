@@ -3,6 +3,12 @@
  */
 #include "model/wire/usage.h"
 
+#include <string.h>
+
+#include "base/limits/ids.h"
+#include "base/limits/network/tunnel.h"
+#include "base/mem.h"
+
 #define T struct usage_sample
 static const struct field usage_sample_fields[] = {
 	FIELD_STR(T, 1, id, NULL, 0),
@@ -88,6 +94,7 @@ static const struct field usage_report_fields[] = {
 	FIELD_STR(T, 4, manager, NULL, 0),
 	FIELD_OBJ(T, 5, findings, NULL, 0, node_findings),
 	FIELD_PTR(T, 6, traffic, NULL, 0, proxy_traffic),
+	FIELD_PTR(T, 7, tunnels, NULL, 0, tunnel_report),
 };
 #undef T
 TABLE_DEFINE(usage_report, usage_report_fields, TABLE_REST(usage_report));
@@ -113,7 +120,79 @@ static const struct field usage_view_fields[] = {
 	FIELD_U64(T, 0, max_memory, "MaxMemoryBytes", FIELD_OMIT),
 	FIELD_PTR(T, 0, current, "Current", FIELD_OMIT, usage_point_view),
 	FIELD_PTR(T, 0, host, "Host", FIELD_OMIT, usage_host),
+	FIELD_STR(T, 0, tunnels, "Tunnels", FIELD_OMIT),
 	FIELD_LIST(T, 0, history, "History", FIELD_OMIT, usage_point_view),
 };
 #undef T
 TABLE_DEFINE(usage_view, usage_view_fields);
+
+/* ---- Tunnel tests ---- */
+
+#define T struct tunnel_target
+static const struct field tunnel_target_fields[] = {
+	FIELD_STR(T, 1, node, NULL, 0),
+	FIELD_STR(T, 2, addr, NULL, 0),
+	FIELD_U32(T, 3, kinds, NULL, 0),
+	FIELD_BOOL(T, 4, alive, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(tunnel_target, tunnel_target_fields, TABLE_REST(tunnel_target));
+
+#define T struct tunnel_targets
+static const struct field tunnel_targets_fields[] = {
+	FIELD_BOOL(T, 1, changed, NULL, 0),
+	FIELD_LIST(T, 2, list, NULL, 0, tunnel_target),
+};
+#undef T
+TABLE_DEFINE(tunnel_targets, tunnel_targets_fields, TABLE_REST(tunnel_targets));
+
+#define T struct tunnel_loss
+static const struct field tunnel_loss_fields[] = {
+	FIELD_STR(T, 1, node, NULL, 0),
+	FIELD_U32(T, 2, kind, NULL, 0),
+	FIELD_U32(T, 3, size, NULL, 0),
+	FIELD_BOOL(T, 4, confirmed, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(tunnel_loss, tunnel_loss_fields, TABLE_REST(tunnel_loss));
+
+#define T struct tunnel_report
+static const struct field tunnel_report_fields[] = {
+	FIELD_U32(T, 1, kinds, NULL, 0),
+	FIELD_U32(T, 2, used, NULL, 0),
+	FIELD_BOOL(T, 3, busy, NULL, 0),
+	FIELD_BOOL(T, 4, tested, NULL, 0),
+	FIELD_LIST(T, 5, failed, NULL, 0, tunnel_loss),
+};
+#undef T
+TABLE_DEFINE(tunnel_report, tunnel_report_fields, TABLE_REST(tunnel_report));
+
+void tunnel_loss_add(struct tunnel_report *r, const struct tunnel_loss *loss)
+{
+	if (r->failed.n < LIMIT_TUNNEL_PEERS && loss->kind < TUNNEL_KINDS && loss->node &&
+	    strlen(loss->node) <= ID_CLUSTER_LEN)
+		*LIST_ADD(&r->failed) = (struct tunnel_loss){.node = xstrdup(loss->node),
+							     .kind = loss->kind,
+							     .size = loss->size,
+							     .confirmed = loss->confirmed};
+}
+
+struct tunnel_report *tunnel_report_copy(const struct tunnel_report *r)
+{
+	struct tunnel_report copy = {
+		.kinds = r->kinds, .used = r->used, .busy = r->busy, .tested = r->tested};
+
+	LIST_EACH (loss, &r->failed)
+		tunnel_loss_add(&copy, loss);
+	return xmemdup(&copy, sizeof copy);
+}
+
+const char *tunnel_report_state(const struct tunnel_report *r)
+{
+	LIST_EACH (loss, &r->failed)
+		if (loss->confirmed)
+			return "failed";
+	if (r->failed.n)
+		return "pending";
+	return r->tested ? "passed" : "untested";
+}

@@ -86,6 +86,58 @@ struct proxy_traffic {
 };
 extern const struct table proxy_traffic_table;
 
+/*
+ * Tunnel tests (docs/design/data-path.md). With its request, a manager names a few other nodes, the
+ * targets. The agent exchanges probes with them, and adds the result to its report.
+ */
+
+/* These numbers are on the wire. Never change them. */
+enum tunnel_kind { TUNNEL_PLAIN, TUNNEL_ENCRYPTED, TUNNEL_KINDS };
+
+struct tunnel_target {
+	char *node;
+	char *addr;     /* its data path address */
+	uint32_t kinds; /* as in its report */
+	bool alive;     /* its test failed, although its daemon has sent a report since then */
+	struct table_rest *rest;
+};
+extern const struct table tunnel_target_table;
+
+/* The payload of a manager's SESSION_USAGE. Without `changed`, the agent keeps its targets. */
+struct tunnel_targets {
+	bool changed;
+	LIST_OF(struct tunnel_target) list; /* at most 2 * LIMIT_TUNNEL_PEERS */
+	struct table_rest *rest;
+};
+extern const struct table tunnel_targets_table;
+
+/* Probes between the reporting node and another that got no response. */
+struct tunnel_loss {
+	char *node;
+	uint32_t kind;  /* enum tunnel_kind */
+	uint32_t size;  /* bytes of the IP packets if only the full-size ones are lost, or 0 */
+	bool confirmed; /* it has recurred, and the other daemon was running in between */
+	struct table_rest *rest;
+};
+extern const struct table tunnel_loss_table;
+
+struct tunnel_report {
+	uint32_t kinds; /* a bit for each kind of tunnel in which the node responds to probes */
+	uint32_t used;  /* a bit for each kind that one of its overlays uses */
+	bool busy;      /* its overlays have sent packets since the previous report */
+	bool tested;    /* it has tested a node since its daemon started */
+	LIST_OF(struct tunnel_loss) failed; /* at most LIMIT_TUNNEL_PEERS */
+	struct table_rest *rest;
+};
+extern const struct table tunnel_report_table;
+
+/* Adds a copy without unknown fields, unless the list is full or `loss` is invalid. */
+void tunnel_loss_add(struct tunnel_report *r, const struct tunnel_loss *loss);
+/* Returns a copy within the limits and without unknown fields. Free it with table_free(). */
+struct tunnel_report *tunnel_report_copy(const struct tunnel_report *r);
+/* Returns "failed", "pending" while a failure is unconfirmed, "passed" or "untested". */
+const char *tunnel_report_state(const struct tunnel_report *r);
+
 struct usage_report {
 	struct usage_sample node; /* the agent's manager sets its ID */
 	struct usage_host host;
@@ -93,6 +145,7 @@ struct usage_report {
 	char *manager;                      /* the ID of the agent's manager, which sets it */
 	struct node_findings findings;
 	struct proxy_traffic *traffic; /* NULL without a proxy */
+	struct tunnel_report *tunnels; /* NULL from earlier releases */
 	struct table_rest *rest;
 };
 extern const struct table usage_report_table;
@@ -114,6 +167,7 @@ struct usage_view {
 	uint64_t max_nano_cpus, max_memory;
 	struct usage_point_view *current; /* NULL without a sample */
 	struct usage_host *host;          /* nodes only */
+	char *tunnels;                    /* nodes only; see tunnel_report_state() */
 	LIST_OF(struct usage_point_view) history;
 };
 extern const struct table usage_view_table;

@@ -79,6 +79,13 @@ int transit_netns(const struct net_host *h, int *ret_fd, struct err *e)
 	return netns_keep(path, ret_fd, &made, e);
 }
 
+int transit_netns_open(const struct net_host *h, int *ret_fd, struct err *e)
+{
+	auto_free char *path = transit_path(h);
+
+	return netns_open(path, ret_fd, e);
+}
+
 static int device_find(struct transit *w, enum net_cipher cipher, struct err *e)
 {
 	struct link l = {0};

@@ -1,7 +1,7 @@
 /*
  * Internals of the transit namespace (transit.h).
  *
- * They are shared by transit.c, wireguard.c and esp.c.
+ * Only net/overlay uses them.
  */
 #pragma once
 
@@ -18,6 +18,8 @@
  * Opens the namespace, creating an empty one if necessary. Thread-safe. The caller closes *ret_fd.
  */
 int transit_netns(const struct net_host *h, int *ret_fd, struct err *e);
+/* The same, but returns -ENOENT instead of creating it. */
+int transit_netns_open(const struct net_host *h, int *ret_fd, struct err *e);
 
 /*
  * Sets the WireGuard device's port, generates a private key if it has none, and gets the public

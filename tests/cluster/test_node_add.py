@@ -1,12 +1,17 @@
 """`shoal node add`, on the hosts of provisionlib.py."""
 
+import contextlib
 import re
 import shutil
 
 import pytest
-from provisionlib import ARCH, Hosts, script
+from provisionlib import ARCH, SSHD, Hosts, script
 from swarmlib import BIN
-from trafficlib import node_address
+from trafficlib import answering, node_address, published
+from tunnellib import cloud_firewall, tunnel_problems, tunnel_state
+from waiting import wait_for
+
+pytestmark = pytest.mark.timers("usage=1s")
 
 OTHER_ARCH = "arm64" if ARCH == "amd64" else "amd64"
 
@@ -68,6 +73,101 @@ def test_a_host_with_several_addresses_advertises_the_given_one(make_cluster):
     assert (node["ManagerStatus"]["Addr"], node["Spec"]["Availability"]) == ("10.200.0.77:2377", "drain")
 
 
+@pytest.mark.slow
+def test_closed_ports_are_named_and_the_command_resumes(make_cluster):
+    hosts = make_cluster(1, 1, formed=False, kind=Hosts)
+    words = "add", "--release", hosts.dist(hosts.version), "w1"
+    with cloud_firewall(hosts, "tcp dport 2377"):
+        assert "firewalls allow TCP port 2377 from this host" in hosts.node_command(*words, code=1)
+    with cloud_firewall(hosts, "udp dport 4789"):
+        output = hosts.node_command(*words)
+        assert "warning: The tunnel between m1 and w1 is blocked" in output and "Allow UDP port 4789" in output
+        answering(hosts, "web", 2, ports=published(8080))
+        wait_for("a critical problem", lambda: any(p["Severity"] == "critical" for p in tunnel_problems(hosts)))
+        output = hosts.node_command(*words, code=1)
+        assert "Allow UDP port 4789" in output and "is ready" not in output
+    output = hosts.node_command(*words)
+    assert "is ready" in output and "tunnel between" not in output
+
+    # No second round confirms the failure. The shorter timeout replaces LIMIT_PROVISION_TUNNELS_MS.
+    hosts.environment("m1", SHOAL_TEST_TIMERS="usage=1h")
+    with cloud_firewall(hosts, "udp dport 4789"):
+        for node in hosts.nodes:
+            for verb in "stop", "start":
+                hosts.tool(verb, node)
+            wait_for("a usage report", lambda node=node: tunnel_state(hosts, node))
+        wait_for("a failed test", lambda: tunnel_state(hosts, "w1") == "pending")
+        assert "no result yet" in hosts.node_command(*words, "--timeout", "15s")
+
+
+@pytest.mark.slow
+def test_a_second_manager_and_a_duplicate_hostname_are_warned_about(make_cluster):
+    hosts = make_cluster(2, 1, formed=False, kind=Hosts)
+    words, two = ("add", "--release", hosts.dist(hosts.version)), "The swarm has two managers"
+    with cloud_firewall(hosts, f"ip daddr {node_address('m2')} tcp dport 2377"):
+        output = hosts.node_command(*words, "--role", "manager", "m2", code=1)
+        assert f"firewalls allow TCP from the other managers to {node_address('m2')}:2377" in output
+    assert f"warning: {two}" in hosts.node_command(*words, "--role", "manager", "m2")
+    assert f"WARNING   {two}" in hosts.sh("m1", "shoal status")
+    hosts.node_command("demote", "m2")
+    assert two not in hosts.sh("m1", "shoal status")
+
+    hosts.sh("w1", "echo m2 >/proc/sys/kernel/hostname")
+    for verb in "stop", "start":
+        hosts.tool(verb, "w1")
+    assert "warning: Two nodes have the hostname m2" in hosts.node_command(*words, "w1")
+    twins = [n["ID"] for n in hosts.get("m1", "/nodes") if n["Description"]["Hostname"] == "m2"]
+    refusal = hosts.node_command("promote", "m2", code=1)
+    assert len(twins) == 2 and all(node in refusal for node in twins)
+    assert f"warning: {two}" in hosts.node_command("promote", twins[0])
+    assert two not in hosts.node_command("promote", twins[1])
+
+
+# These files exist only in m1's mount namespace. Both users have the same known hosts, but no key.
+USERS = """mkdir -p /run/ann/.ssh /run/root/.ssh
+printf '%s\\n' root:*:0:0::/run/root:/bin/sh ann:*:4242:4242::/run/ann:/bin/sh >/run/passwd
+printf '%s\\n' 'Defaults use_pty, !fqdn, secure_path=/usr/bin:/bin' 'ann ALL=(ALL) NOPASSWD: ALL' >/run/sudoers
+printf '%s\\n' '127.0.0.1 localhost m1' >/run/hosts
+for file in passwd sudoers hosts; do mount --bind /run/$file /etc/$file; done
+for user in ann root; do
+    cp {base}/known /run/$user/.ssh/known_hosts
+    echo 'BatchMode yes' >/run/$user/.ssh/config
+done
+printf '%s\\n' 'Host alias' 'HostName {address}' 'User root' 'RemoteCommand tmux attach' >>/run/ann/.ssh/config
+cp {base}/user /run/ann/key
+chown -R 4242:4242 /run/ann"""
+
+
+@pytest.mark.slow
+def test_under_sudo_the_keys_agent_and_configuration_of_the_user_apply(make_cluster):
+    if not shutil.which("sudo"):
+        pytest.skip("needs the package sudo")
+    hosts = make_cluster(1, 1, formed=False, kind=Hosts)
+    hosts.use_sshd()
+    address = node_address("w1")
+    hosts.sh("m1", USERS.format(base=hosts.base, address=address))
+    command = f"sudo {BIN}/shoal node add --release {hosts.dist(hosts.version)}"
+
+    def add(words, before=":", code=0):
+        return hosts.run("m1", "setpriv", "--reuid=4242", "--regid=4242", "--clear-groups", "--reset-env",
+                         "ssh-agent", "sh", "-c", f"{before}; {command} {words}; exit $?", code=code)
+
+    assert "Connection refused; check that sshd runs" in add("alias", code=1)
+    with contextlib.ExitStack() as stack:
+        sshd = stack.enter_context(hosts.spawn("w1", SSHD, "-D", "-f", hosts.base / "sshd_config", "-oPidFile=none"))
+        stack.callback(sshd.kill)
+        wait_for("sshd listens", lambda: hosts.sh("w1", "ss -Hltn sport 22"))
+        assert "choose a key with -i" in add("alias", code=1)
+        assert "cannot read the SSH key /run/absent" in add("-i /run/absent alias", code=1)
+        assert "root's" not in add("alias", before="ssh-add /run/ann/key")
+        assert hosts.listed()["w1"]["Spec"]["Labels"] == {"shoal.ssh": "alias"}
+        assert "root's" not in add("-i /run/ann/key alias")
+        assert "root's" not in add("alias", before="mv /run/ann/key /run/ann/.ssh/id_ed25519")
+        assert "the host's key is unknown" in add("alias", before="rm /run/ann/.ssh/known_hosts", code=1)
+        hosts.sh("m1", f"cp {hosts.base}/user /run/root/.ssh/id_ed25519")
+        assert "trying root's" in add(address), "root's own keys must keep working"
+
+
 @pytest.fixture(scope="module", name="shared")
 def fixture_shared(make_shared_cluster):
     return make_shared_cluster(1, 1, formed=False, kind=Hosts)
@@ -110,8 +210,17 @@ def test_invalid_arguments_are_refused_before_any_login(shared, refusal):
 def test_ssh_gets_the_user_port_and_host_as_separate_arguments(shared, refusal):
     shared.ssh("exit 255")
     for destination, words in ("me@[fd00::1]:2222", "-l me -p 2222 -- fd00::1 "), ("fd00::1", "=30 -- fd00::1 "):
-        assert "check that an SSH client is installed" in refusal(destination)
+        assert "ssh failed; check that you can log in" in refusal(destination)
         assert words in (shared.base / "logins").read_text().splitlines()[-1]
+
+
+@pytest.mark.slow
+def test_the_error_has_the_last_message_of_a_failed_login(shared, refusal):
+    shared.ssh("echo a banner >&2; echo 'ssh: connect to host w1 port 22: Connection timed out' >&2; exit 255")
+    output = refusal("w1")
+    assert "a banner\n" in output and "Connection timed out; check the address, and that firewalls" in output
+    shared.ssh("echo Please login as the user ubuntu; exit 142")
+    assert "ssh failed: Please login as the user ubuntu;" in refusal("w1")
 
 
 @pytest.mark.slow

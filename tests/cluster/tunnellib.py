@@ -1,5 +1,6 @@
 """Sites, links and traffic for the tests of the tunnels between nodes."""
 
+import contextlib
 import json
 import socket
 
@@ -67,3 +68,22 @@ def assert_connected(swarm, tasks, sizes=(100,)):
 def restart(swarm, node):
     swarm.tool("kill", node)
     swarm.tool("start", node)
+
+
+@contextlib.contextmanager
+def cloud_firewall(swarm, match):
+    """Drops the matching packets between the hosts, where no host can see the rule."""
+    sh(swarm, "hub", "nft 'add table bridge cloud; add chain bridge cloud f { type filter hook forward priority 0; }; "
+                     f"add rule bridge cloud f {match} drop'")
+    try:
+        yield
+    finally:
+        sh(swarm, "hub", "nft delete table bridge cloud")
+
+
+def tunnel_problems(swarm):
+    return [p for p in swarm.get("m1", "/problems")["Problems"] if p["Code"].startswith("tunnel-")]
+
+
+def tunnel_state(swarm, node):
+    return swarm.get("m1", f"/usage/nodes/{node}").get("Tunnels")

@@ -66,7 +66,8 @@ def test_ssh_addresses_become_arguments_of_ssh(tmp_path):
     (tmp_path / "ssh").write_text('#!/bin/sh\nIFS="|"; echo "$*" >&2; exit 127\n')
     (tmp_path / "ssh").chmod(0o755)
     assert run("ssh://me@[::1]:22/it's").splitlines() == [
-        "-T|-o|ConnectTimeout=30|-l|me|-p|22|--|::1|shoal --host 'unix:///it'\\''s' system dial-stdio",
+        "-T|-o|RemoteCommand=none|-o|ConnectTimeout=30|-l|me|-p|22|--|::1|"
+        "shoal --host 'unix:///it'\\''s' system dial-stdio",
         "cannot connect to shoald at ssh://me@[::1]:22/it's: the server has no `shoal` in its PATH"]
     assert "30|--|host|shoal system dial-stdio\n" in run("ssh://host/")
     assert "install an SSH client" in run("ssh://host", tmp_path / "none")

@@ -107,6 +107,24 @@ def test_the_largest_packet_is_sealed_and_whole(swarm, pair):
     assert not any(p.fragment for p in seen)
 
 
+def test_a_blocked_cipher_is_a_problem_until_it_is_allowed(swarm, pair):
+    def advice():
+        swarm.echoes()
+        return [p["Advice"] for p in pair.a.get("/problems")["Problems"] if p["Code"].startswith("tunnel-")]
+
+    match, name = {"esp": ("meta l4proto esp", "IP protocol 50"),
+                   "wireguard": (f"udp dport {WIREGUARD}", f"UDP port {WIREGUARD}")}[swarm.cipher]
+    assert not advice()
+    pair.b.sh("nft 'add table inet cloud; add chain inet cloud in { type filter hook input priority 0; }; "
+              f"add rule inet cloud in {match} drop'")
+    try:
+        (only,) = pair.wait("a problem", advice)
+        assert name in only
+    finally:
+        pair.b.sh("nft delete table inet cloud")
+    pair.wait("the problem is gone", lambda: not advice())
+
+
 def test_virtual_addresses_and_the_mesh(swarm, pair):
     """They are tested here for this older kernel, which has SCTP as well."""
     pair.service("web", "safe", "--constraint node.hostname==b -p 8080:80 -p 8080:80/sctp")

@@ -309,6 +309,7 @@ struct networks {
 	struct leases *leases; /* with its timer, private to endpoint/network_leases.c */
 	uv_timer_t lease_timer;
 	struct encryption *encryption;
+	struct tunnel_tester *tunnel_tester;
 	struct tracing tracing;
 	bool had_members; /* per-container rules have been written since startup */
 	struct rules_state rules;

@@ -7,5 +7,13 @@
 #define LIMIT_TUNNEL_REFUSED 256 /* senders that the tunnel filter remembers having refused */
 #define LIMIT_UPLINK_MTU_MIN 576 /* bytes; no node can lower the swarm's MTU further */
 
+#define LIMIT_TUNNEL_PEERS 4 /* nodes that a node tests in a round, besides as many failed ones */
+#define LIMIT_TUNNEL_ATTEMPTS 6       /* of each probe in a round */
+#define LIMIT_TUNNEL_ATTEMPT_MS 250   /* between two of them */
+#define LIMIT_TUNNEL_IDLE_ROUNDS 6    /* between two tests by an idle node */
+#define LIMIT_TUNNEL_LARGE_ROUNDS 180 /* between two of its tests with full-size probes */
+#define LIMIT_TUNNEL_RESPONSES 500    /* to probes, in one second */
+#define LIMIT_TUNNEL_PROBE 9216u      /* bytes of a probe */
+
 /* Reported by a node that cannot read its uplink's MTU. 0 marks a node of an earlier release. */
 #define UPLINK_MTU_UNKNOWN 65535u

@@ -105,6 +105,21 @@ void engine_findings(struct engine *engine, struct node_findings *ret)
 {
 }
 
+void engine_tunnels_test(struct engine *engine, const struct tunnel_targets *targets,
+			 void (*done)(void *arg), void *arg)
+{
+	done(arg);
+}
+
+struct tunnel_report *engine_tunnels_report(struct engine *engine)
+{
+	return NULL;
+}
+
+void engine_tunnels_stop(struct engine *engine)
+{
+}
+
 /* No simulated swarm has a webhook or uses ACME. */
 void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
 		  const char *json, long timeout_ms, engine_done done, void *arg)

@@ -42,11 +42,12 @@ static struct agent {
 	double table_ms;
 	size_t table_bytes;
 	unsigned key_frames, usage_requests;
-	bool patient;                                 /* see struct session_open */
-	unsigned taken, failed;                       /* responses to its statuses */
-	unsigned assign_frames, tasks, gone_networks; /* what its assignments have held */
-	unsigned welcomes;                            /* updated welcome messages */
-	uint64_t assigned_version;                    /* sent when it opens a session */
+	void (*usage)(struct agent *a, struct frame *f); /* gets each request, if set */
+	bool patient;                                    /* see struct session_open */
+	unsigned taken, failed;                          /* responses to its statuses */
+	unsigned assign_frames, tasks, gone_networks;    /* what its assignments have held */
+	unsigned welcomes;                               /* updated welcome messages */
+	uint64_t assigned_version;                       /* sent when it opens a session */
 	bool version_stored;
 	struct session_assign header;       /* of its last assignments, without the lists */
 	struct frame *trace_note;           /* the test must take it before the next arrives */
@@ -327,6 +328,8 @@ static inline void agent_hear(struct agent *a, struct frame *f)
 	}
 	if (f->type == SESSION_PROXY && a->proxy)
 		a->proxy(a, f);
+	if (f->type == SESSION_USAGE && a->usage)
+		a->usage(a, f);
 	a->welcomes += f->type == SESSION_MANAGERS;
 	a->key_frames += f->type == SESSION_KEYS;
 	a->usage_requests += f->type == SESSION_USAGE;

@@ -3,6 +3,9 @@
  */
 #include "unit/manager/dispatcher_rig.h"
 
+#include "base/limits/network/tunnel.h"
+#include "model/wire/usage.h"
+
 /* Agent 1 runs a release that knows no usage reports. */
 static int usage_swarm(void **state)
 {
@@ -108,6 +111,103 @@ static void a_report_above_the_limit_is_ignored(void **state)
 	free(r.tasks.v);
 }
 
+/* ---- The targets of tunnel tests ---- */
+
+#define NODES 23
+
+static struct tunnel_targets targets; /* the latest ones of agent 0 */
+static unsigned target_lists;
+
+static void targets_take(struct agent *a, struct frame *f)
+{
+	if (!f->len)
+		return;
+	table_done(&tunnel_targets_table, &targets);
+	assert_int_equal(tlv_read(&tunnel_targets_table, f->payload, f->len, &targets, NULL), 0);
+	target_lists++;
+}
+
+static void tunnels_start(unsigned nodes)
+{
+	rig_start(nodes);
+	commit();
+	agent_open(0, 0);
+	agents[0].stream.peer.features = STREAM_FEATURE_USAGE;
+	agents[0].usage = targets_take;
+	target_lists = 0;
+}
+
+static int tunnels_end(void **state)
+{
+	table_done(&tunnel_targets_table, &targets);
+	return small_swarm_end(state);
+}
+
+static void tunnels_report(unsigned node, struct tunnel_report *r)
+{
+	usage_add(rig.managers[0].services.usage,
+		  &(struct usage_report){.node.id = NODE(node), .tunnels = r},
+		  world_wall_ns(&rig.world) + 1);
+}
+
+/* Node 1 runs an earlier release. `silent` sends no report, unless it is 0. */
+static void tunnels_round(struct tunnel_report *own, unsigned silent)
+{
+	tunnels_report(0, own);
+	for (unsigned i = 1; i < n_agents; i++)
+		if (i != silent)
+			tunnels_report(i, i == 1 ? NULL : &(struct tunnel_report){.kinds = 1});
+	request_await(0);
+}
+
+static const struct tunnel_target *target_find(unsigned node)
+{
+	LIST_EACH (t, &targets.list)
+		if (strcmp(t->node, NODE(node)) == 0)
+			return t;
+	return NULL;
+}
+
+static void a_few_targets_at_a_time_cover_all_nodes_that_respond(void **state)
+{
+	bool named[NODES] = {0};
+
+	tunnels_start(NODES);
+	for (unsigned round = 0; round <= NODES / LIMIT_TUNNEL_PEERS; round++) {
+		tunnels_round(&(struct tunnel_report){.kinds = 1, .busy = true}, 0);
+		assert_int_equal(targets.list.n, LIMIT_TUNNEL_PEERS);
+		for (unsigned i = 0; i < NODES; i++)
+			named[i] |= target_find(i) != NULL;
+	}
+	for (unsigned i = 0; i < NODES; i++)
+		assert_int_equal(named[i], i > 1);
+}
+
+static void unchanged_targets_are_sent_once(void **state)
+{
+	tunnels_start(LIMIT_TUNNEL_PEERS + 1);
+	for (unsigned round = 0; round < 3 * LIMIT_TUNNEL_IDLE_ROUNDS; round++)
+		tunnels_round(&(struct tunnel_report){.kinds = 1}, 0);
+	assert_int_equal(targets.list.n, LIMIT_TUNNEL_PEERS - 1);
+	assert_int_equal(target_lists, 1);
+}
+
+static void a_failed_target_stays_and_is_alive_only_if_it_reports(void **state)
+{
+	auto_free char *node = xstrdup(NODE(NODES - 1));
+	struct tunnel_loss loss = {.node = node};
+	struct tunnel_report own = {.kinds = 1, .busy = true, .failed = {&loss, 1}};
+
+	tunnels_start(NODES);
+	tunnels_round(&own, 0);
+	tunnels_round(&own, NODES - 1);
+	assert_false(target_find(NODES - 1)->alive);
+	tunnels_round(&own, 0);
+	assert_true(target_find(NODES - 1)->alive);
+	assert_int_equal(targets.list.n, LIMIT_TUNNEL_PEERS + 1);
+}
+
+#define TUNNEL_TEST(f) cmocka_unit_test_teardown(f, tunnels_end)
 #define USAGE_TEST(f) cmocka_unit_test_setup_teardown(f, usage_swarm, small_swarm_end)
 
 int main(void)
@@ -119,6 +219,9 @@ int main(void)
 		USAGE_TEST(a_report_expires),
 		USAGE_TEST(a_node_cannot_report_for_another),
 		USAGE_TEST(a_report_above_the_limit_is_ignored),
+		TUNNEL_TEST(a_few_targets_at_a_time_cover_all_nodes_that_respond),
+		TUNNEL_TEST(unchanged_targets_are_sent_once),
+		TUNNEL_TEST(a_failed_target_stays_and_is_alive_only_if_it_reports),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

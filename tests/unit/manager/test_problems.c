@@ -318,6 +318,88 @@ static void a_node_reports_only_its_own_closed_ports(void **state)
 	assert_string_equal(found(), "!port-not-listening:not-listening");
 }
 
+static void tunnels_report(const char *node, uint32_t used, struct tunnel_loss *loss)
+{
+	struct tunnel_report tunnels = {.used = used, .failed = {loss, loss != NULL}};
+
+	usage_add(usage, &(struct usage_report){.node.id = (char *)node, .tunnels = &tunnels},
+		  c->now);
+}
+
+static void a_confirmed_tunnel_failure_is_listed_once_for_its_pair(void **state)
+{
+	struct tunnel_loss to_n1 = {.node = (char *)"n1"}, to_n2 = {.node = (char *)"n2"};
+
+	node_add(c, "n2", 1000, 1000);
+	tunnels_report("n1", 1, &to_n2);
+	tunnels_report("n2", 0, &to_n1);
+	assert_string_equal(found(), "");
+	to_n1.confirmed = to_n2.confirmed = true;
+	tunnels_report("n2", 0, &to_n1);
+	assert_string_equal(found(), "tunnel-blocked:");
+	assert_string_equal(list.problems.v[0].id, "tunnel-blocked/n2/n1");
+	tunnels_report("n1", 1, &to_n2);
+	tunnels_report("n2", 1, &to_n1);
+	assert_string_equal(found(), "!tunnel-blocked:");
+	assert_string_equal(list.problems.v[0].id, "tunnel-blocked/n2/n1");
+	node_state(c, "n2", NODE_DOWN);
+	assert_string_equal(found(), "!node-down:");
+}
+
+static void an_encrypted_tunnel_is_named_by_its_cipher(void **state)
+{
+	struct tunnel_loss loss = {
+		.node = (char *)"n2", .kind = TUNNEL_ENCRYPTED, .confirmed = true};
+
+	node_add(c, "n2", 1000, 1000);
+	tunnels_report("n1", 1u << TUNNEL_ENCRYPTED, &loss);
+	tunnels_report("n2", 1u << TUNNEL_ENCRYPTED, NULL);
+	for (int i = 0; i < 2; i++) {
+		struct node *n = controllers_edit(c, KIND_NODE, i ? "n2" : "n1");
+
+		n->description.tunnel = xcalloc(1, sizeof *n->description.tunnel);
+		n->description.tunnel->wireguard = (struct bytes){xcalloc(1, 32), 32};
+		controllers_update(c, n);
+		assert_string_equal(found(), "!tunnel-blocked:");
+		assert_non_null(strstr(list.problems.v[0].advice,
+				       i ? "UDP port 4790 (WireGuard)" : "IP protocol 50 (ESP)"));
+	}
+}
+
+static void only_two_managers_are_a_warning(void **state)
+{
+	for (unsigned i = 1; i <= 3; i++) {
+		auto_free char *id = xasprintf("m%u", i);
+		struct node *n;
+
+		node_add(c, id, 1000, 1000);
+		n = controllers_edit(c, KIND_NODE, id);
+		n->spec.role = ROLE_MANAGER;
+		controllers_update(c, n);
+		assert_string_equal(found(), i == 2 ? "two-managers:" : "");
+	}
+}
+
+static void a_duplicate_hostname_is_a_warning_and_names_both_ids(void **state)
+{
+	const struct object *o;
+	struct err e = ERR_INIT;
+
+	for (unsigned i = 2; i <= 3; i++) {
+		auto_free char *id = xasprintf("n%u", i);
+		struct node *n;
+
+		node_add(c, id, 1000, 1000);
+		n = controllers_edit(c, KIND_NODE, id);
+		str_set(&n->description.hostname, "debian");
+		controllers_update(c, n);
+		assert_string_equal(found(), i == 3 ? "duplicate-hostname:" : "");
+		assert_int_equal(store_resolve(c->store, KIND_NODE, "debian", &o, &e),
+				 i == 3 ? -EINVAL : 0);
+	}
+	assert_true(strstr(e.msg, "hostname of n2") && strstr(e.msg, "of n3"));
+}
+
 static void a_flood_of_warnings_is_bounded_and_hides_nothing_critical(void **state)
 {
 	const unsigned nodes = LIMIT_PROBLEMS / LIMIT_NODE_FINDINGS + 1;
@@ -455,6 +537,10 @@ int main(void)
 		CASE(a_global_service_needs_a_node),
 		CASE(a_certificate_is_a_problem_in_its_last_tenth),
 		CASE(a_node_reports_only_its_own_closed_ports),
+		CASE(a_confirmed_tunnel_failure_is_listed_once_for_its_pair),
+		CASE(an_encrypted_tunnel_is_named_by_its_cipher),
+		CASE(only_two_managers_are_a_warning),
+		CASE(a_duplicate_hostname_is_a_warning_and_names_both_ids),
 		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
 		CASE(a_large_service_takes_several_steps),
 		CASE(a_route_needs_the_proxy_valid_labels_and_a_node),

@@ -40,6 +40,7 @@ static const struct table *const messages[] = {
 	&trace_note_table,       &session_withdrawn_table,
 	&usage_report_table,     &kept_targets_table,
 	&transfer_request_table, &proxy_update_table,
+	&tunnel_targets_table,
 };
 
 static void tables_are_sound(void **state)

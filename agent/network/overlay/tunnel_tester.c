@@ -1,0 +1,405 @@
+/*
+ * Tests this node's tunnels, and responds to the tests of other nodes.
+ *
+ * Each request for a usage report starts a round. A round reads the overlays' counters on the
+ * thread pool, chooses its tests, and repeats their probes until all have a response or the
+ * attempts are used up. See "Tunnel tests" in docs/design/data-path.md.
+ */
+#include "agent/network/overlay/tunnel_tester.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <sys/epoll.h>
+
+#include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_usage.h"
+#include "agent/network/overlay/encryption.h"
+#include "agent/network/overlay/overlay.h"
+#include "agent/network/state/network_op.h"
+#include "base/limits/network/tunnel.h"
+#include "base/log.h"
+#include "model/wire/usage.h"
+#include "net/overlay/tunnel_probe.h"
+
+#define READS_MAX 64 /* from one socket in one event-loop iteration */
+
+/* This node's end of one kind of tunnel. */
+struct channel {
+	int fd;           /* -1 while the node does not take part in tests of this kind */
+	struct net_ip ip; /* this and the next two are what the socket was opened for */
+	uint16_t port;
+	uint64_t life;
+	unsigned size; /* of a full-size probe; 0 if unknown */
+};
+
+/* The test of one kind of tunnel to one node. It lasts until the next round begins. */
+struct tunnel_test {
+	struct tunnel_probe request;
+	struct net_ip to;
+	enum tunnel_kind kind;
+	bool small, large; /* these probes have had no response */
+	bool confirms;     /* a failure confirms an earlier one */
+};
+
+struct tunnel_tester {
+	struct networks *nets;
+	int epoll; /* of the channels' sockets */
+	uv_poll_t poll;
+	uv_timer_t timer;
+	struct channel channels[TUNNEL_KINDS];
+	struct tunnel_targets targets;
+	LIST_OF(struct tunnel_test) tests;
+	struct tunnel_report report; /* only `failed` waits for the end of a round */
+	uint64_t packets;            /* that the overlays had sent at the last round */
+	unsigned rounds, attempts;
+	uint64_t second; /* of loop time, in which `responses` were sent */
+	unsigned responses;
+	bool running;
+	bool warned;             /* that a socket could not be opened */
+	void (*done)(void *arg); /* NULL once the tests are stopped */
+	void *arg;
+};
+
+/* ---- Probes ---- */
+
+static void round_end(struct tunnel_tester *t)
+{
+	(void)uv_timer_stop(&t->timer);
+	t->running = false;
+	while (t->report.failed.n)
+		table_done(&tunnel_loss_table, &t->report.failed.v[--t->report.failed.n]);
+	LIST_EACH (test, &t->tests) {
+		const struct tunnel_loss loss = {.node = test->request.to,
+						 .kind = test->kind,
+						 .size = test->small ? 0 : test->request.size,
+						 .confirmed = test->confirms};
+
+		if (test->small || test->large)
+			tunnel_loss_add(&t->report, &loss);
+	}
+	t->report.tested |= t->tests.n > 0;
+	t->done(t->arg);
+}
+
+static bool tests_have_passed(const struct tunnel_tester *t)
+{
+	LIST_EACH (test, &t->tests)
+		if (test->small || test->large)
+			return false;
+	return true;
+}
+
+static void attempt_fire(uv_timer_t *timer)
+{
+	struct networks *nets = timer->data;
+	struct tunnel_tester *t = nets->tunnel_tester;
+
+	if (tests_have_passed(t) || t->attempts == LIMIT_TUNNEL_ATTEMPTS) {
+		round_end(t);
+		return;
+	}
+	LIST_EACH (test, &t->tests) {
+		struct tunnel_probe p = test->request;
+
+		if (test->large)
+			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
+		p.size = 0;
+		if (test->small)
+			tunnel_probe_send(&nets->host, t->channels[test->kind].fd, &test->to, &p);
+	}
+	t->attempts++;
+	(void)uv_timer_start(timer, attempt_fire, LIMIT_TUNNEL_ATTEMPT_MS, 0);
+}
+
+static struct tunnel_test *test_find(const struct tunnel_tester *t, const char *node,
+				     enum tunnel_kind kind)
+{
+	for (size_t i = 0; i < t->tests.n; i++)
+		if (t->tests.v[i].kind == kind && strcmp(t->tests.v[i].request.to, node) == 0)
+			return &t->tests.v[i];
+	return NULL;
+}
+
+static struct tunnel_probe probe_for(const struct networks *nets, const char *node, unsigned size)
+{
+	struct tunnel_probe p = {.from_ip = nets->advertised_ip, .size = size};
+
+	memcpy(p.from, nets->node, sizeof p.from);
+	(void)snprintf(p.to, sizeof p.to, "%s", node);
+	return p;
+}
+
+static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
+			  const struct tunnel_probe *p)
+{
+	struct tunnel_probe response = probe_for(t->nets, p->from, p->size);
+	uint64_t second = uv_now(t->nets->loop) / 1000;
+
+	t->responses = second == t->second ? t->responses + 1 : 1;
+	t->second = second;
+	response.response = true;
+	if (t->responses <= LIMIT_TUNNEL_RESPONSES)
+		tunnel_probe_send(&t->nets->host, t->channels[kind].fd, &p->from_ip, &response);
+}
+
+/* A response counts even after its round, because the other daemon may only have been slow. */
+static void probes_read(struct tunnel_tester *t, enum tunnel_kind kind)
+{
+	const struct channel *c = &t->channels[kind];
+	struct tunnel_test *test;
+	struct tunnel_probe p;
+
+	for (unsigned i = 0; c->fd >= 0 && i < READS_MAX; i++) {
+		int rc = tunnel_probe_receive(c->fd, c->ip.family, &p);
+
+		if (rc == -EAGAIN)
+			return;
+		if (rc < 0 || strcmp(p.to, t->nets->node) != 0)
+			continue;
+		if (!p.response) {
+			request_serve(t, kind, &p);
+		} else if ((test = test_find(t, p.from, kind))) {
+			test->small = false;
+			test->large &= p.size != test->request.size;
+		}
+	}
+}
+
+static void on_probes(uv_poll_t *poll, int status, int events)
+{
+	struct tunnel_tester *t = ((struct networks *)poll->data)->tunnel_tester;
+
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
+		probes_read(t, kind);
+	if (uv_is_active((uv_handle_t *)&t->timer) && tests_have_passed(t))
+		round_end(t);
+}
+
+/* ---- Choosing the tests ---- */
+
+static bool target_is_testable(const struct tunnel_tester *t, const struct tunnel_target *target,
+			       enum tunnel_kind kind, struct net_ip *ret)
+{
+	struct err e = ERR_INIT;
+
+	/* `info` warns about a node with another address family, or without a common cipher. */
+	return (target->kinds & t->report.kinds & 1u << kind) && target->node &&
+	       net_ip_parse(str_or_empty(target->addr), ret) == 0 &&
+	       ret->family == t->channels[kind].ip.family &&
+	       (kind == TUNNEL_PLAIN || encryption_with(t->nets, target->node, &e) >= 0);
+}
+
+/*
+ * A node that has traffic, or has just started, tests all its targets. An idle one tests one of
+ * them now and then. A failed test is repeated in every round.
+ */
+static void tests_choose(struct tunnel_tester *t)
+{
+	const size_t n = MIN_OF(t->targets.list.n, (size_t)2 * LIMIT_TUNNEL_PEERS);
+	const size_t sample =
+		n && ++t->rounds % LIMIT_TUNNEL_IDLE_ROUNDS == 0 ? random_u64() % n : n;
+	typeof(t->tests) tests = {0};
+
+	for (size_t i = 0; i < n * TUNNEL_KINDS; i++) {
+		const struct tunnel_target *target = &t->targets.list.v[i / TUNNEL_KINDS];
+		struct tunnel_test test = {.kind = i % TUNNEL_KINDS, .small = true};
+		const struct tunnel_test *last;
+		bool failed, full;
+
+		if (!target_is_testable(t, target, test.kind, &test.to))
+			continue;
+		last = test_find(t, target->node, test.kind);
+		failed = last && (last->small || last->large);
+		full = failed || t->report.busy || !t->report.tested;
+		test.request = probe_for(t->nets, target->node, t->channels[test.kind].size);
+		test.large =
+			test.request.size && (full || t->rounds % LIMIT_TUNNEL_LARGE_ROUNDS == 0);
+		test.confirms = failed && (last->confirms || target->alive);
+		if (full || i / TUNNEL_KINDS == sample)
+			*LIST_ADD(&tests) = test;
+	}
+	free(t->tests.v);
+	t->tests = tests;
+}
+
+/* ---- Preparing a round ---- */
+
+struct survey {
+	struct net_op op;
+	char node[ID_CLUSTER_LEN + 1];
+	struct strs overlays[TUNNEL_KINDS];
+	struct channel channels[TUNNEL_KINDS]; /* as they should be; `fd` is set if it is new */
+	bool opens[TUNNEL_KINDS];
+	uint64_t packets;
+};
+
+static void survey_run(struct net_op *op)
+{
+	struct survey *s = container_of(op, struct survey, op);
+
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++) {
+		struct channel *c = &s->channels[kind];
+		const struct net_overlay plain = {.data_ip = c->ip};
+		struct tunnel_usage usage = {0};
+
+		STRS_EACH (id, &s->overlays[kind])
+			tunnel_usage_add(&op->host, id, &usage);
+		s->packets += usage.packets;
+		if (usage.mtu) /* encryption adds its overhead only after the probe's socket */
+			c->size = usage.mtu + net_overlay_overhead(&plain);
+		c->size = MIN_OF(c->size, LIMIT_TUNNEL_PROBE);
+		if (s->opens[kind])
+			c->fd = tunnel_probe_open(&op->host, s->node, &c->ip,
+						  kind == TUNNEL_ENCRYPTED, &op->job.err);
+	}
+}
+
+static void channel_update(struct tunnel_tester *t, enum tunnel_kind kind, struct survey *s)
+{
+	struct channel *c = &t->channels[kind], *wanted = &s->channels[kind];
+	struct epoll_event event = {.events = EPOLLIN};
+
+	if (s->opens[kind] || !wanted->ip.family) {
+		fd_close_at(&c->fd);
+		*c = *wanted;
+		if (c->fd >= 0 && (!t->done || strcmp(s->node, t->nets->node) != 0 ||
+				   epoll_ctl(t->epoll, EPOLL_CTL_ADD, c->fd, &event) < 0))
+			fd_close_at(&c->fd);
+	}
+	c->size = wanted->size;
+	t->report.kinds |= (uint32_t)(c->fd >= 0) << kind;
+	t->report.used |= (uint32_t)(s->overlays[kind].n > 0) << kind;
+	strs_done(&s->overlays[kind]);
+}
+
+static void survey_end(struct net_op *op)
+{
+	auto_free struct survey *s = container_of(op, struct survey, op);
+	struct tunnel_tester *t = op->nets->tunnel_tester;
+
+	t->report.kinds = t->report.used = 0;
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
+		channel_update(t, kind, s);
+	if (op->job.err.code && !t->warned)
+		log_warn("%s", err_text(&op->job.err));
+	t->warned = op->job.err.code;
+	t->report.busy = s->packets != t->packets;
+	t->packets = s->packets;
+	t->attempts = 0;
+	t->running = t->done && !t->nets->closing;
+	if (!t->running)
+		return;
+	tests_choose(t);
+	attempt_fire(&t->timer);
+}
+
+static void survey_start(struct tunnel_tester *t)
+{
+	struct networks *nets = t->nets;
+	const struct session_peer *uplinks =
+		overlay_table_find(mesh_network(nets)->table, SESSION_UPLINKS);
+	const struct tunnel_end *end = engine_encryption_end(nets->engine);
+	struct survey *s = xcalloc(1, sizeof *s);
+
+	s->op = (struct net_op){.run = survey_run, .end = survey_end};
+	memcpy(s->node, nets->node, sizeof s->node);
+	for (struct engine_network_live *net = NULL; (net = overlay_next(nets, net));)
+		if (net->up)
+			strs_add(&s->overlays[network_is_encrypted(&net->pub.spec)], net->pub.id);
+	/* A node whose overlays are all encrypted does not need the plain port. */
+	if (s->overlays[TUNNEL_PLAIN].n || !s->overlays[TUNNEL_ENCRYPTED].n)
+		s->channels[TUNNEL_PLAIN] = (struct channel){
+			.ip = nets->data_ip, .size = uplinks ? uplinks->uplink_mtu : 0};
+	if (s->overlays[TUNNEL_ENCRYPTED].n && end && end->epoch)
+		s->channels[TUNNEL_ENCRYPTED] =
+			(struct channel){.ip = nets->advertised_ip, .life = end->life};
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++) {
+		struct channel *wanted = &s->channels[kind], *c = &t->channels[kind];
+
+		wanted->fd = -1;
+		wanted->port = nets->host.vxlan_port;
+		s->opens[kind] =
+			wanted->ip.family && (c->fd < 0 || !net_ip_equal(&c->ip, &wanted->ip) ||
+					      c->port != wanted->port || c->life != wanted->life);
+	}
+	net_op_start(nets, NULL, &s->op);
+}
+
+/* ---- The interface ---- */
+
+void engine_tunnels_test(struct engine *engine, const struct tunnel_targets *targets,
+			 void (*done)(void *arg), void *arg)
+{
+	struct tunnel_tester *t = engine_networks_of(engine)->tunnel_tester;
+
+	if (targets->changed) {
+		table_done(&tunnel_targets_table, &t->targets);
+		table_copy(&tunnel_targets_table, &t->targets, targets);
+	}
+	t->done = done;
+	t->arg = arg;
+	if (uv_is_active((uv_handle_t *)&t->timer)) /* the round is about to end */
+		return;
+	if (t->running || t->epoll < 0 || t->nets->closing) {
+		done(arg);
+		return;
+	}
+	t->running = true;
+	survey_start(t);
+}
+
+struct tunnel_report *engine_tunnels_report(struct engine *engine)
+{
+	return &engine_networks_of(engine)->tunnel_tester->report;
+}
+
+static void tester_clear(struct tunnel_tester *t)
+{
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
+		fd_close_at(&t->channels[kind].fd);
+	table_done(&tunnel_targets_table, &t->targets);
+	table_done(&tunnel_report_table, &t->report);
+	free(TAKE_PTR(t->tests.v));
+	t->tests.n = 0;
+	t->done = NULL;
+}
+
+void engine_tunnels_stop(struct engine *engine)
+{
+	struct tunnel_tester *t = engine_networks_of(engine)->tunnel_tester;
+
+	if (uv_is_active((uv_handle_t *)&t->timer)) /* otherwise survey_end() ends the round */
+		t->running = false;
+	(void)uv_timer_stop(&t->timer);
+	tester_clear(t);
+}
+
+void tunnel_tester_open(struct networks *nets)
+{
+	struct tunnel_tester *t = nets->tunnel_tester = xcalloc(1, sizeof *t);
+
+	t->nets = nets;
+	t->channels[TUNNEL_PLAIN].fd = t->channels[TUNNEL_ENCRYPTED].fd = -1;
+	t->epoll = epoll_create1(EPOLL_CLOEXEC);
+	networks_timer_open(nets, &t->timer);
+	if (t->epoll >= 0)
+		networks_poll_open(nets, &t->poll, t->epoll, on_probes);
+	else
+		log_warn("cannot test the tunnels to other nodes: %s", strerror(errno));
+}
+
+void tunnel_tester_close(struct networks *nets, uv_close_cb closed)
+{
+	uv_close((uv_handle_t *)&nets->tunnel_tester->timer, closed);
+	if (nets->tunnel_tester->epoll >= 0)
+		uv_close((uv_handle_t *)&nets->tunnel_tester->poll, closed);
+}
+
+void tunnel_tester_free(struct tunnel_tester *t)
+{
+	if (!t)
+		return;
+	tester_clear(t);
+	fd_close_at(&t->epoll);
+	free(t);
+}

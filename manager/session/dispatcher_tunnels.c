@@ -1,0 +1,84 @@
+/*
+ * Chooses the nodes whose tunnels an agent tests (model/wire/usage.h).
+ *
+ * The targets are the nodes whose test has failed, and the next few in the order of IDs. Each
+ * session has a cursor in that order, which starts at its own node, so that the tests are spread
+ * evenly and reach every pair in time.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits/network/tunnel.h"
+#include "base/mem.h"
+#include "manager/session/dispatcher_impl.h"
+#include "manager/session/usage.h"
+
+#define VISITS_MAX ((size_t)4 * LIMIT_TUNNEL_PEERS) /* nodes, some of which may not take part */
+
+/* Adds a target that borrows from `n`, if its latest report says that it responds to probes. */
+static void target_add(const struct session *s, const struct node *n, bool failed,
+		       struct tunnel_targets *ret)
+{
+	const struct usage *usage = manager_services(s->dispatcher->manager)->usage;
+	const struct tunnel_report *r = usage_tunnels(usage, n);
+
+	if (!r || !r->kinds || strcmp(n->o.id, s->node) == 0)
+		return;
+	LIST_EACH (known, &ret->list)
+		if (known->node == n->o.id)
+			return;
+	*LIST_ADD(&ret->list) = (struct tunnel_target){.node = n->o.id,
+						       .addr = n->data_addr,
+						       .kinds = r->kinds,
+						       .alive = failed && s->tunnels.requested_ns &&
+								usage_find(usage, &n->o)->time_ns >
+									s->tunnels.requested_ns};
+}
+
+/* Adds the targets after the cursor. Returns the ID of the last node that it has visited. */
+static const char *targets_walk(const struct session *s, const struct store *store,
+				struct tunnel_targets *ret)
+{
+	const char *last = *s->tunnels.cursor ? s->tunnels.cursor : s->node;
+	size_t visits = MIN_OF(store_count(store, KIND_NODE), VISITS_MAX);
+	size_t wanted = ret->list.n + LIMIT_TUNNEL_PEERS;
+	struct store_walk w;
+
+	for (store_walk_kind_after(&w, store, KIND_NODE, last); visits && ret->list.n < wanted;) {
+		const struct node *n = store_walk_next(&w);
+
+		if (!n) {
+			store_walk_kind(&w, store, KIND_NODE);
+			continue;
+		}
+		target_add(s, n, false, ret);
+		last = n->o.id;
+		visits--;
+	}
+	return last;
+}
+
+void session_tunnel_targets(struct session *s, struct buf *ret)
+{
+	struct manager *m = s->dispatcher->manager;
+	const struct store *store = manager_store(m);
+	const struct tunnel_report *own =
+		usage_tunnels(manager_services(m)->usage, store_node(store, s->node));
+	struct tunnel_targets targets = {.changed = true};
+	uint8_t digest[SHA256_LEN];
+	const char *last;
+
+	for (size_t i = 0; own && i < own->failed.n; i++)
+		target_add(s, store_node(store, own->failed.v[i].node), true, &targets);
+	last = targets_walk(s, store, &targets);
+	if (last != s->tunnels.cursor &&
+	    (++s->tunnels.requests % LIMIT_TUNNEL_IDLE_ROUNDS == 0 || (own && own->busy)))
+		(void)snprintf(s->tunnels.cursor, sizeof s->tunnels.cursor, "%s", last);
+	s->tunnels.requested_ns = world_wall_ns(manager_world(m));
+	(void)tlv_write(&tunnel_targets_table, &targets, ret);
+	free(targets.list.v);
+	crypto_sha256(ret->p, ret->len, digest);
+	if (memcmp(digest, s->tunnels.digest, sizeof digest) == 0)
+		buf_reset(ret);
+	memcpy(s->tunnels.digest, digest, sizeof digest);
+}
