@@ -331,6 +331,7 @@ void engine_findings(struct engine *engine, struct node_findings *ret)
 	network_warnings(engine, &ret->warnings);
 	probe_cgroups_warn(&engine_host_features()->cgroups, &ret->warnings);
 	target_ports_check(engine, ret);
+	ret->logs = xstrdup(disk_logs_text(engine->disk));
 }
 
 void engine_info(struct engine *engine, struct engine_info *ret)

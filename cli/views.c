@@ -53,6 +53,7 @@ static const struct field container_view_fields[] = {
 	FIELD_STR(T, 0, status, "Status", 0),
 	FIELD_I64(T, 0, size_rw, "SizeRw", 0),
 	FIELD_I64(T, 0, size_root, "SizeRootFs", 0),
+	FIELD_I64(T, 0, size_log, "SizeLog", 0),
 	FIELD_OBJ(T, 0, settings, "NetworkSettings", 0, network_set_view),
 };
 #undef T

@@ -54,6 +54,7 @@ struct container_view {
 	char *status;
 	int64_t size_rw;
 	int64_t size_root;
+	int64_t size_log;
 	struct network_set_view settings;
 };
 extern const struct table container_view_table;

@@ -74,6 +74,7 @@ static struct cluster *cluster_create(const struct swarm_init *r)
 	c->subnet_size = (uint32_t)r->subnet_size;
 	c->data_port = (uint32_t)r->data_path_port;
 	c->feature_level = 1;
+	c->rotates_logs = true;
 	if (r->auto_lock || r->spec.encryption.auto_lock) {
 		c->spec.encryption.auto_lock = true;
 		c->unlock_key = (struct bytes){secret_new(UNLOCK_KEY_LEN), UNLOCK_KEY_LEN};

@@ -422,6 +422,7 @@ struct container_size {
 	char *id;
 	int64_t rw;   /* bytes in its writable layer */
 	int64_t root; /* `rw` plus the size of its image */
+	int64_t log;  /* bytes in its log files */
 };
 struct container_sizes {
 	/* In request order. Containers that no longer exist are omitted. */

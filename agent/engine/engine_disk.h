@@ -9,6 +9,7 @@
 
 #include "agent/engine/engine.h"
 #include "base/clock.h"
+#include "base/limits/ids.h"
 
 struct disk_settings {
 	bool collect;      /* if false, the thresholds only decide about disk pressure */
@@ -30,6 +31,20 @@ const char *engine_disk_pressure(const struct engine *engine);
 bool engine_disk_is_unwritable(const struct engine *engine);
 /* Returns whether the disk has almost no free space, or a task's image has just not fitted. */
 bool engine_disk_is_full(const struct engine *engine);
+/* Returns whether the disk has almost no free space at this moment, by a new measurement. */
+bool engine_disk_is_exhausted(const struct engine *engine);
+
+/* ---- The logs of containers. These functions block, and may be called on any thread. ---- */
+
+struct log_usage {
+	int64_t total, largest; /* bytes */
+	char largest_id[ID_HOST_LEN + 1];
+};
+
+/* Returns the bytes that the container's log files take, including the rotated ones. */
+int64_t engine_log_size(const struct engine *engine, const char *container);
+/* Measures the logs of all containers. */
+struct log_usage engine_log_usage(const struct engine *engine);
 
 /* ---- Free space for a task's pull. `image` is the same text for every pull of one image. ---- */
 

@@ -25,7 +25,6 @@
 #define CHECKS_TO_END 6
 #define CHECKS_TO_END_FAULT 2
 #define CHECKS_PER_PAUSE 6
-#define EXHAUSTED_PERCENT 99 /* a small file system that is emptier does not count as exhausted */
 
 static uint64_t disk_check_ms(void)
 {
@@ -136,16 +135,27 @@ bool engine_disk_is_unwritable(const struct engine *engine)
 	return engine->disk->fault != NULL;
 }
 
+static bool sample_is_exhausted(const struct disk_sample *s, unsigned factor)
+{
+	return s->free.bytes < (uint64_t)factor * LIMIT_TASK_FREE_BYTES &&
+	       100 - disk_percent(s, DISK_PRESSURE_SPACE) <=
+		       (int64_t)factor * (100 - DISK_FULL_PERCENT);
+}
+
+bool engine_disk_is_exhausted(const struct engine *engine)
+{
+	const struct disk_sample s = disk_read(engine->disk);
+
+	return sample_is_exhausted(&s, 1);
+}
+
 /* Returns whether the reported state has changed. It ends only with twice the free space. */
 static bool exhausted_update(struct disk *d, const struct disk_sample *s)
 {
 	bool was = d->exhausted;
-	unsigned factor = was ? 2 : 1;
 
-	d->exhausted = disk_failed_pull_is_pending(d, &s->free) ||
-		       (s->free.bytes < (uint64_t)factor * LIMIT_TASK_FREE_BYTES &&
-			100 - disk_percent(s, DISK_PRESSURE_SPACE) <=
-				(int64_t)factor * (100 - EXHAUSTED_PERCENT));
+	d->exhausted =
+		disk_failed_pull_is_pending(d, &s->free) || sample_is_exhausted(s, was ? 2 : 1);
 	return d->exhausted != was;
 }
 
@@ -168,8 +178,9 @@ static char *pressure_describe(const struct disk *d, const struct disk_sample *s
 			       const char *pressure)
 {
 	return xasprintf("low disk space: the file system of %s has %d%% of its %s in use; remove "
-			 "what 'docker system df' shows as reclaimable, or enlarge it",
-			 d->engine->config.data_root, (int)disk_percent(s, pressure), pressure);
+			 "what 'shoal system df' shows as reclaimable, or enlarge it%s%s",
+			 d->engine->config.data_root, (int)disk_percent(s, pressure), pressure,
+			 d->logs ? ". " : "", str_or_empty(d->logs));
 }
 
 static void pressure_set(struct disk *d, const struct disk_sample *s, const char *pressure)
@@ -213,6 +224,9 @@ static void disk_check(uv_timer_t *timer)
 
 	if (fault_update(d, &s) || changed)
 		d->changed(d->changed_arg);
+	if (changed)
+		d->logs_due_ms = 0;
+	disk_logs_update(d);
 	if (d->settings.collect && (d->full || d->settings.max_age_ns))
 		disk_collect(d);
 	d->streak = pressure == d->pressure ? 0 : d->streak + 1;
@@ -275,7 +289,9 @@ struct disk *disk_new(struct engine *engine)
 
 void disk_free(struct disk *d)
 {
-	if (d)
-		disk_failed_pulls_free(d);
+	if (!d)
+		return;
+	disk_failed_pulls_free(d);
+	free(d->logs);
 	free(d);
 }

@@ -1,11 +1,11 @@
 /*
- * Garbage collection of task images.
+ * Garbage collection of task images and replaced builds.
  *
- * A collection lists the candidates, which are the unused task images of at least the minimum age.
- * It asks a manager which images services name, and removes the others one at a time, least
- * recently used first, for as long as there is a reason. An image without a registry's digest is
- * removed only if a manager has its original. Without a response from the managers, nothing is
- * removed.
+ * A collection lists the candidates, which are the unused ones of at least the minimum age. It
+ * asks a manager which images services name, and removes the others one at a time, least recently
+ * used first, for as long as there is a reason. An image without a registry's digest is removed
+ * only if a manager has its original, or if it is obsolete: it has no name, and no history needs
+ * it. Without a response from the managers, nothing is removed.
  */
 #include <inttypes.h>
 
@@ -20,7 +20,9 @@ struct collection {
 	struct job job;
 	struct disk *disk;
 	struct disk_demand demand;
-	struct strs keep; /* names and IDs that services use */
+	struct strs keep;     /* names and IDs that services use */
+	struct strs history;  /* further IDs that histories need */
+	bool history_unknown; /* the manager has not listed all of those */
 	struct unused_images images;
 	struct disk_candidates candidates; /* before the managers were asked */
 	size_t at;                         /* the next of `images` */
@@ -55,6 +57,7 @@ static void collection_end(struct collection *c)
 		w->done(w->arg);
 	}
 	strs_done(&c->keep);
+	strs_done(&c->history);
 	strs_done(&c->originals);
 	free(c->images.v);
 	free(c);
@@ -154,7 +157,7 @@ static bool collection_request_originals(struct collection *c)
 
 	for (c->requested = c->at; c->requested < c->images.n && ids.n < LIMIT_DISK_ORIGINALS;
 	     c->requested++)
-		if (!c->images.v[c->requested].in_registry)
+		if (!c->images.v[c->requested].in_registry && !c->images.v[c->requested].obsolete)
 			strs_add(&ids, c->images.v[c->requested].id);
 	requested = share_request_originals(c->disk->engine->share, &ids,
 					    collection_originals_known, c);
@@ -170,7 +173,7 @@ static void collection_next(struct collection *c)
 		c->reason = collection_reason(c, image);
 		if (!c->reason)
 			break;
-		if (image->in_registry || strs_has(&c->originals, image->id)) {
+		if (image->in_registry || image->obsolete || strs_has(&c->originals, image->id)) {
 			collection_job(c, JOB_LONG, collection_remove_run, collection_remove_done);
 			return;
 		}
@@ -187,7 +190,8 @@ static void collection_list_run(struct job *j)
 	struct collection *c = collection_of(j);
 
 	free(c->images.v);
-	j->status = image_list_unused(c->disk->engine->images, &c->keep, &c->images, &j->err);
+	j->status = image_list_unused(c->disk->engine->images, &c->keep,
+				      c->history_unknown ? NULL : &c->history, &c->images, &j->err);
 }
 
 /* Drops the images below the minimum age, or all of them after an error. */
@@ -226,6 +230,9 @@ static void collection_keep_known(void *arg, const struct share_order *response)
 	}
 	STRS_EACH (name, &response->keep)
 		strs_add(&c->keep, name);
+	STRS_EACH (id, &response->history)
+		strs_add(&c->history, id);
+	c->history_unknown = !response->complete;
 	collection_job(c, JOB_POOL, collection_list_run, collection_unwanted_listed);
 }
 

@@ -1,6 +1,6 @@
 /*
- * State shared by the disk monitor (disk.c), the garbage collector (disk_collect.c) and the
- * admission of pulls (disk_space.c).
+ * State shared by the disk monitor (disk.c, disk_logs.c), the garbage collector (disk_collect.c)
+ * and the admission of pulls (disk_space.c).
  */
 #pragma once
 
@@ -44,6 +44,10 @@ struct disk {
 	unsigned streak;   /* consecutive measurements that contradict `pressure` */
 	unsigned fault_streak; /* and those that contradict `fault` */
 	bool exhausted;        /* as reported; see engine_disk_is_full() */
+	/* disk_logs.c */
+	char *logs;           /* see disk_logs_text() */
+	bool measures_logs;   /* a job is running */
+	uint64_t logs_due_ms; /* when to measure them again */
 	/* disk_collect.c */
 	bool collecting;
 	struct disk_demand demand;   /* for the next collection */
@@ -62,6 +66,11 @@ struct disk_sample disk_measure(struct disk *d);
 const char *disk_reaches(const struct disk_sample *s, int64_t percent);
 /* Returns how long to wait before repeating something that failed under the same conditions. */
 uint64_t disk_pause_ms(void);
+
+/* ---- disk_logs.c ---- */
+
+/* Measures the logs from time to time while the disk is nearly full, and forgets them otherwise. */
+void disk_logs_update(struct disk *d);
 
 /* ---- disk_collect.c ---- */
 

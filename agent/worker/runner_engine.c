@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_backends.h"
+#include "agent/engine/engine_defaults.h"
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
@@ -175,17 +176,22 @@ static const char *failure_reason(const struct run_op *op, int status, const str
 {
 	/* Docker's clients match this beginning too. No user's text can precede it. */
 	static const char mount[] = "invalid mount config for type ";
+	bool starts = strcmp(str_or_empty(op->reason), REASON_START_FAILED) == 0;
+	bool creates = strcmp(str_or_empty(op->reason), REASON_CREATE_FAILED) == 0;
 
 	if (status == -ENOEXEC)
 		return REASON_COMMAND;
 	/* A start also fails with -ENOSPC if a network has no free address. */
-	if ((status == -ENOSPC || status == -EDQUOT) &&
-	    (strcmp(str_or_empty(op->reason), REASON_START_FAILED) != 0 ||
-	     engine_disk_is_full(op->runner->engine)))
+	if ((status == -ENOSPC || status == -EDQUOT) && !starts)
 		return REASON_DISK_FULL;
 	if (status == -EADDRINUSE)
 		return REASON_PORT_IN_USE;
-	return e && strncmp(e->msg, mount, sizeof mount - 1) == 0 ? REASON_MOUNT : op->reason;
+	if (e && strncmp(e->msg, mount, sizeof mount - 1) == 0)
+		return REASON_MOUNT;
+	/* On a full disk, the kernel and the database also fail with other codes. */
+	if ((starts || creates) && engine_disk_is_exhausted(op->runner->engine))
+		return REASON_DISK_FULL;
+	return op->reason;
 }
 
 static void runner_unref(struct runner_engine *r)
@@ -295,6 +301,7 @@ static void runner_create(struct run_op *op, const char *image_id)
 		op_later(op, rc);
 		return;
 	}
+	task_log_rotation_apply(t, &engine_defaults(r->engine)->log, &spec.host.log);
 	LIST_EACH (a, &t->networks)
 		endpoints[create.n_endpoints++] = (struct engine_endpoint){
 			.network = a->network, .addresses = a->addresses, .aliases = a->aliases};

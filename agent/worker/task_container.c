@@ -9,6 +9,7 @@
 
 #include "agent/engine/engine_connect.h"
 #include "base/limits/template.h"
+#include "base/limits/disk.h"
 #include "base/mem.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/network.h"
@@ -323,6 +324,15 @@ static int task_host_fill(const struct expansion *x, struct host_config *h, stru
 	}
 	str_set(&h->restart.name, "no"); /* the managers restart tasks, not the engine */
 	return mounts_fill(x, h, e) < 0 ? e->code : rights_fill(x, h, e);
+}
+
+void task_log_rotation_apply(const struct task *t, const struct log_config *host,
+			     struct log_config *log)
+{
+	if (!t->rotates_log || str_is_set(host->type) || host->config.n)
+		return;
+	strmap_set(&log->config, "max-size", LIMIT_TASK_LOG_SIZE);
+	strmap_set(&log->config, "max-file", LIMIT_TASK_LOG_FILES);
 }
 
 /* Applies what the quota of the task's stack adds to its template. */

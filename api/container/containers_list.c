@@ -80,7 +80,7 @@ struct list_view {
 	char *command;
 	int64_t created;
 	struct ports_view ports;
-	int64_t size_rw, size_root;
+	int64_t size_rw, size_root, size_log;
 	char *state;
 	char *status;
 	struct host_view host;
@@ -107,6 +107,7 @@ static const struct field list_view_fields[] = {
 	FIELD_LIST(T, 0, ports.list, "Ports", 0, port_view),
 	FIELD_I64(T, 0, size_rw, "SizeRw", FIELD_OMIT),
 	FIELD_I64(T, 0, size_root, "SizeRootFs", FIELD_OMIT),
+	FIELD_I64(T, 0, size_log, "SizeLog", FIELD_OMIT),
 	FIELD_STRMAP(T, 0, c.config.labels, "Labels", 0),
 	FIELD_STR(T, 0, state, "State", 0),
 	FIELD_STR(T, 0, status, "Status", 0),
@@ -136,7 +137,8 @@ void containers_list_item(struct engine *engine, const struct container *c,
 	struct list_view v = {.c = *c,
 			      .created = c->created_ns / NS_PER_SEC,
 			      .size_rw = size ? size->rw : 0,
-			      .size_root = size ? size->root : 0};
+			      .size_root = size ? size->root : 0,
+			      .size_log = size ? size->log : 0};
 	struct health_view health = {(char *)container_health_name(c),
 				     c->health ? c->health->streak : 0};
 	auto_free char *name = xasprintf("/%s", c->name);

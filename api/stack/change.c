@@ -12,6 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "manager/manager_stack.h"
+#include "model/value/labels.h"
 
 #define LIST_MOVE(to, from) ((to)->v = TAKE_PTR((from)->v), (to)->n = (from)->n, (from)->n = 0)
 
@@ -92,6 +93,7 @@ static int options_read(struct stack_change *c)
 	c->dry_run = flag_read(r, "dry-run", false);
 	c->wait = flag_read(r, "wait", false);
 	c->streams = flag_read(r, "progress", true);
+	c->rotate = flag_read(r, "rotate", false);
 	c->request.prune = flag_read(r, "prune", false);
 	c->request.rollback_on_failure = flag_read(r, "rollback-on-failure", false);
 	if (query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
@@ -297,6 +299,24 @@ static void request_fill(struct stack_change *c)
 		content->source = (struct bytes){xmemdup(source.p, source.len), source.len};
 }
 
+/*
+ * Adds the label shoal.rotate where the content changes, unless the file sets that label. It then
+ * stays, because a rollback needs it too.
+ */
+static void rotation_allow(const struct store *store, enum object_kind kind,
+			   struct secret_spec *spec)
+{
+	const struct secret *old = (const struct secret *)store_named(store, kind, spec->name);
+	const struct bytes *data = &spec->data;
+
+	if (!old || strmap_get(&spec->labels, ROTATE_LABEL))
+		return;
+	if (label_is(&old->spec.labels, ROTATE_LABEL, "true") ||
+	    (data->n &&
+	     (data->n != old->spec.data.n || memcmp(data->p, old->spec.data.p, data->n) != 0)))
+		strmap_set(&spec->labels, ROTATE_LABEL, "true");
+}
+
 static void source_translated(void *arg, struct compose_reading *reading, const struct err *e)
 {
 	struct stack_change *c = arg;
@@ -317,8 +337,15 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 	}
 	request_fill(c);
 	m = api_own_manager(c->r);
-	if (m)
-		stack_images_resolve(c, manager_store(m));
+	if (!m)
+		return;
+	if (c->rotate) {
+		LIST_EACH (spec, &c->request.content.secrets)
+			rotation_allow(manager_store(m), KIND_SECRET, spec);
+		LIST_EACH (spec, &c->request.content.configs)
+			rotation_allow(manager_store(m), KIND_CONFIG, spec);
+	}
+	stack_images_resolve(c, manager_store(m));
 }
 
 static int source_read(struct stack_change *c, struct compose_source *ret)

@@ -45,7 +45,7 @@ enum stack_resolve { STACK_RESOLVE_ALWAYS, STACK_RESOLVE_CHANGED, STACK_RESOLVE_
 struct stack_change {
 	struct api_req *r;
 	enum control_op op;
-	bool dry_run, wait, streams;
+	bool dry_run, wait, streams, rotate;
 	int64_t check;
 	int64_t timeout_s; /* without progress; 0 for no limit, -1 for the default */
 

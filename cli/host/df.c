@@ -1,5 +1,7 @@
 /*
  * `system df` and `builder du`: disk usage of images, containers, volumes and the build cache.
+ *
+ * The tables for people also have the containers' logs. Formatted output has only Docker's rows.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -122,14 +124,33 @@ static struct df_sum images_sum(const struct df_view *v)
 	return s;
 }
 
+static bool container_is_active(const struct container_view *c)
+{
+	const char *state = str_or_empty(c->state);
+
+	return strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
+	       strcmp(state, "restarting") == 0;
+}
+
+static struct df_sum logs_sum(const struct df_view *v)
+{
+	struct df_sum s = {.type = "Container Logs"};
+
+	LIST_EACH (c, &v->containers) {
+		s.total += c->size_log > 0;
+		s.active += c->size_log > 0 && container_is_active(c);
+		s.size += c->size_log;
+		s.free += container_is_active(c) ? 0 : c->size_log;
+	}
+	return s;
+}
+
 static struct df_sum containers_sum(const struct df_view *v)
 {
 	struct df_sum s = {.type = "Containers", .total = v->containers.n};
 
 	LIST_EACH (c, &v->containers) {
-		const char *state = c->state ? c->state : "";
-		bool active = strcmp(state, "running") == 0 || strcmp(state, "paused") == 0 ||
-			      strcmp(state, "restarting") == 0;
+		bool active = container_is_active(c);
 
 		s.active += active;
 		s.size += c->size_rw;
@@ -174,12 +195,15 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 	};
 	const struct df_sum sums[] = {images_sum(v), containers_sum(v), volumes_sum(v),
 				      cache_sum(v)};
+	const struct df_sum logs = logs_sum(v);
 	struct listing l;
 	int status;
 
 	listing_init(&l, columns, ARRAY_LEN(columns), "Type");
 	for (size_t i = 0; i < ARRAY_LEN(sums); i++)
 		sum_row(&l, &sums[i]);
+	if (logs.total && !str_is_set(format))
+		sum_row(&l, &logs);
 	status = listing_format(c, &l, format);
 	listing_done(&l);
 	return status;
@@ -301,7 +325,38 @@ static const struct part {
 	{"BuildCache", "\nBuild cache usage:", cache_columns, ARRAY_LEN(cache_columns), cache_fill},
 };
 
-static void print_parts(struct cli *c, const struct df_view *v)
+static int log_size_order(const void *pa, const void *pb)
+{
+	const struct container_view *a = pa, *b = pb;
+
+	return (a->size_log < b->size_log) - (a->size_log > b->size_log);
+}
+
+/* Sorts the containers, and prints those that have a log, the largest first. */
+static void print_logs(struct cli *c, struct df_view *v)
+{
+	static const struct column columns[] = {
+		{"ID", "CONTAINER ID", true}, {"Size", "LOG SIZE", true}, {"Names", "NAMES", true}};
+	struct listing l;
+
+	if (!logs_sum(v).total)
+		return;
+	qsort(v->containers.v, v->containers.n, sizeof *v->containers.v, log_size_order);
+	(void)fputs("\nContainer logs space usage:\n\n", c->out);
+	listing_init(&l, columns, ARRAY_LEN(columns), NULL);
+	for (size_t i = 0; i < v->containers.n && v->containers.v[i].size_log > 0; i++) {
+		json_t *row = listing_row(&l);
+		char size[TEXT_SHORT];
+
+		container_row(row, &v->containers.v[i], false, clock_wall_ns());
+		size_human((double)v->containers.v[i].size_log, 4, size);
+		cell_text(row, "Size", size);
+	}
+	(void)listing_format(c, &l, NULL);
+	listing_done(&l);
+}
+
+static void print_parts(struct cli *c, struct df_view *v)
 {
 	for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
 		char size[TEXT_SHORT] = "";
@@ -315,6 +370,7 @@ static void print_parts(struct cli *c, const struct df_view *v)
 		(void)listing_format(c, &l, NULL);
 		listing_done(&l);
 	}
+	print_logs(c, v);
 }
 
 /* Removes the rows' internal template keys, which must not be printed. */

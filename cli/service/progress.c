@@ -107,6 +107,7 @@ enum verdict_result progress_take(struct progress *p, const struct service_view 
 	p->result = verdict_take(&p->verdict, &in);
 	if (s->spec.name)
 		str_set(&p->name, s->spec.name);
+	p->has_route = strmap_get(&s->spec.labels, HTTP_HOST_LABEL) != NULL;
 	strs_done(&p->lines);
 	if (p->result == VERDICT_SCHEDULED)
 		progress_line_add(p, "job scheduled: %s",
@@ -154,6 +155,7 @@ void progress_done(struct progress *p)
 {
 	free(p->id);
 	free(p->name);
+	free(p->crashed);
 	verdict_done(&p->verdict);
 	strs_done(&p->lines);
 	*p = (struct progress){0};

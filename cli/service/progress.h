@@ -12,6 +12,7 @@
 #include "model/service/verdict.h"
 
 #define PROGRESS_POLL_MS 200
+#define PROGRESS_PROBE_NS (5 * 1000000000LL) /* a probe that fails for less time is not shown */
 #define PROGRESS_BARS 20 /* with more tasks than this, only the total is shown */
 
 /* A timeout that restarts whenever the observed state changes. Zero it, then set `ns`. */
@@ -34,6 +35,11 @@ struct progress {
 	enum verdict_result result;
 	const struct progress *held_by; /* a dependency whose canaries it waits for, or NULL */
 	struct strs lines; /* the lines to show: "overall progress: ...", "1/3: ...", ... */
+	bool has_route;
+	/* What progress_notice() has printed, and since when it has seen a probe fail. */
+	char *crashed; /* the ID of a task */
+	bool probe_shown;
+	int64_t probe_failing_at;
 };
 
 /* The changes that one command has made. */
@@ -91,6 +97,14 @@ bool progress_outage_wait(struct cli *c, int64_t *since, int rc, const struct er
 bool progress_is_not_found(const struct err *e);
 /* Prints why the change has failed, with the output of the task that caused it. */
 void progress_report(struct cli *c, const struct progress *p);
+/*
+ * Prints the log of the change's first task that has crashed, and the output of a probe that keeps
+ * failing, each once. `now_ns` is monotonic. Returns whether it has printed anything.
+ */
+bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
+		     const struct list_task_view *tasks, int64_t now_ns);
+/* Prints the URLs at which the HTTP proxy serves the services. A failure prints nothing. */
+void progress_urls_print(struct cli *c, const struct progress_set *set);
 /* Prints the last lines of `n` bytes of untrusted text below a title, or nothing if it is empty. */
 void progress_quote(FILE *out, const char *title, const char *text, size_t n);
 /* Returns the options set by --detach, --quiet and --converge-deadline. */

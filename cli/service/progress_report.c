@@ -1,5 +1,5 @@
 /*
- * The report of a failed deployment. See progress.h.
+ * What a deployment prints besides its progress: failures and URLs. See progress.h.
  *
  * Errors, probe output and logs come from containers. Their control characters are escaped, and
  * each line gets a prefix, so that it can pass neither for a message nor for a CI system's command.
@@ -15,6 +15,7 @@
 #include "cli/service/progress.h"
 #include "cli/text.h"
 #include "model/problem/reason.h"
+#include "model/proxy/view.h"
 
 static void report_field(FILE *out, const char *name, const char *value)
 {
@@ -77,15 +78,15 @@ static void report_logs(struct cli *c, const struct task_view *t)
 
 /* The managers' record takes precedence, because the task may have been stopped or deleted since.
  */
-static void report_task(struct cli *c, const struct deployment *d, const struct task_view *t,
-			bool timed_out)
+static void report_task(struct cli *c, const struct progress *p, const struct deployment *d,
+			const struct task_view *t)
 {
 	const struct container_status *container = t->status.container;
 	const struct task task = {.status = t->status, .desired = t->desired, .node = t->node};
-	const char *reason = timed_out        ? REASON_TIMEOUT
-			     : d->task_reason ? d->task_reason
-			     : t->id          ? task_reason(&task)
-					      : d->reason;
+	const char *reason = p->verdict.timed_out ? REASON_TIMEOUT
+			     : d->task_reason     ? d->task_reason
+			     : t->id              ? task_reason(&task)
+						  : d->reason;
 	bool exited =
 		container && (t->status.state == TASK_FAILED || t->status.state == TASK_COMPLETE);
 	auto_free char *code = xasprintf("%" PRId64, exited ? container->exit_code : d->exit_code);
@@ -103,7 +104,8 @@ static void report_task(struct cli *c, const struct deployment *d, const struct 
 	if (container && container->health_output)
 		progress_quote(c->err, "Health check output:", container->health_output,
 			       strlen(container->health_output));
-	if (container && str_is_set(container->container))
+	if (container && str_is_set(container->container) &&
+	    strcmp(str_or_empty(p->crashed), t->id) != 0)
 		report_logs(c, t);
 }
 
@@ -122,11 +124,118 @@ void progress_report(struct cli *c, const struct progress *p)
 	path_add(&path, "/tasks/%", str_or_empty(id));
 	if (id)
 		(void)call_get(c, buf_text(&path), &task_view_table, &task, &e);
-	report_task(c, d, &task, v->timed_out);
+	report_task(c, p, d, &task);
 	table_done(&task_view_table, &task);
 	if (p->result == VERDICT_STALLED)
 		(void)fprintf(c->err,
 			      "The update continues in the background: use `shoal service ps %s` "
 			      "to check progress.\n",
 			      name);
+}
+
+/* ---- While waiting ---- */
+
+/* A task that could not start has no log, and its error is among the progress lines. */
+static bool task_has_crashed(const struct progress *p, const struct task_view *t)
+{
+	const char *reason = task_reason(&(struct task){.status = t->status});
+
+	if (t->desired == TASK_REMOVE || !t->status.container)
+		return false;
+	if (t->status.state == TASK_COMPLETE)
+		return !p->verdict.job && p->verdict.ready < p->verdict.wanted;
+	return strcmp(reason, REASON_EXITED) == 0 || strcmp(reason, REASON_UNHEALTHY) == 0 ||
+	       strcmp(reason, REASON_OUT_OF_MEMORY) == 0;
+}
+
+static void notice_print(struct cli *c, const struct progress *p, const struct task_view *t,
+			 const char *what)
+{
+	auto_free char *line = xasprintf("%s: task %s %s", p->name, t->id, what);
+	auto_free char *plain = text_plain(line, "");
+	const char *output = str_or_empty(t->status.container->health_output);
+
+	(void)fprintf(c->err, "%s\n", plain);
+	progress_quote(c->err, "Probe output:", output, strlen(output));
+}
+
+bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
+		     const struct list_task_view *tasks, int64_t now_ns)
+{
+	int64_t since = s->job ? s->job->last_execution
+			: s->deployment && s->deployment->state == DEPLOYMENT_PROGRESSING
+				? s->deployment->started
+				: INT64_MAX;
+	const struct task_view *crashed = NULL, *probed = NULL;
+
+	LIST_EACH (t, &tasks->list) {
+		if (t->created < since || !t->status.container)
+			continue;
+		if (t->status.state == TASK_STARTING && t->status.container->health_output)
+			probed = t;
+		else if (t->status.state > TASK_RUNNING && task_has_crashed(p, t) &&
+			 (!crashed || t->created < crashed->created))
+			crashed = t;
+	}
+	if (crashed && !p->crashed) {
+		auto_free char *what =
+			xasprintf("has ended: %s", str_is_set(crashed->status.err)
+							   ? crashed->status.err
+							   : "it exited with status 0");
+
+		p->crashed = xstrdup(crashed->id);
+		notice_print(c, p, crashed, what);
+		report_logs(c, crashed);
+		return true;
+	}
+	if (!probed || !p->probe_failing_at)
+		p->probe_failing_at = probed ? now_ns : 0;
+	if (!probed || p->probe_shown || now_ns - p->probe_failing_at < PROGRESS_PROBE_NS)
+		return false;
+	p->probe_shown = true;
+	notice_print(c, p, probed, "has not passed its probe yet");
+	return true;
+}
+
+/* ---- After a success ---- */
+
+static void route_urls_print(struct cli *c, const struct progress *p, const json_t *route)
+{
+	struct route_view v = {0};
+	struct err e = ERR_INIT;
+
+	if (json_read_value(&route_view_table, route, &v, &e) == 0 && !v.error)
+		LIST_EACH (host, &v.hosts) {
+			auto_free char *line =
+				xasprintf("%s: %s", p->name, str_or_empty(host->url));
+			auto_free char *plain = text_plain(line, "");
+
+			if (!host->redirect)
+				(void)fprintf(c->err, "%s\n", plain);
+		}
+	table_done(&route_view_table, &v);
+}
+
+void progress_urls_print(struct cli *c, const struct progress_set *set)
+{
+	json_auto_t *proxy = NULL;
+	json_auto_t *routes = NULL;
+	auto_buf path = CALL_PATH;
+	auto_buf routes_path = CALL_PATH;
+	struct err e = ERR_INIT;
+	bool any = false;
+
+	LIST_EACH (p, &set->all)
+		any |= p->has_route;
+	path_add(&path, "/proxy");
+	if (!any || call_json(c, buf_text(&path), 0, &proxy, &e) < 0 ||
+	    !json_is_true(view_at(proxy, "Enabled")))
+		return;
+	path_add(&routes_path, "/proxy/routes");
+	if (call_json(c, buf_text(&routes_path), 0, &routes, &e) < 0)
+		return;
+	LIST_EACH (p, &set->all)
+		for (size_t i = 0; p->has_route && i < json_array_size(routes); i++)
+			if (strcmp(view_text(json_array_get(routes, i), "Name"), p->name) == 0)
+				route_urls_print(c, p, json_array_get(routes, i));
 }

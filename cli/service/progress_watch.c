@@ -2,6 +2,7 @@
  * Polling a service until it converges. See progress.h.
  *
  * On a terminal, the progress lines are redrawn in place. Otherwise, each new line is printed once.
+ * The lines of a stack, or of several services, begin with their service's name.
  */
 #include <poll.h>
 #include <signal.h>
@@ -38,13 +39,13 @@ struct screen {
 	struct strs printed; /* otherwise: the lines already printed */
 };
 
-static void progress_print(struct screen *s, const struct strs *lines)
+static void progress_print(struct screen *s, const char *prefix, const struct strs *lines)
 {
 	bool full = s->printed.n >= LIMIT_PROGRESS_LINES;
 
 	STRS_EACH (line, lines)
 		if (progress_line_new(&s->printed, line))
-			(void)fprintf(s->out, "%s\n", line);
+			(void)fprintf(s->out, "%s%s\n", prefix, line);
 	if (!full && s->printed.n >= LIMIT_PROGRESS_LINES)
 		(void)fprintf(s->out, "... further lines omitted\n");
 	(void)fflush(s->out);
@@ -54,7 +55,7 @@ static void progress_print(struct screen *s, const struct strs *lines)
  * The cursor can return only over rows that have neither wrapped nor scrolled away. Wrapping is
  * also turned off, because a character may be two columns wide.
  */
-static void progress_paint(struct screen *s, const struct strs *lines)
+static void progress_paint(struct screen *s, const char *prefix, const struct strs *lines)
 {
 	struct winsize size = {0};
 	size_t rows;
@@ -64,8 +65,9 @@ static void progress_paint(struct screen *s, const struct strs *lines)
 	if (s->painted)
 		(void)fprintf(s->out, "\033[%zuA", s->painted);
 	for (size_t i = 0; i < rows; i++) {
-		auto_free char *cut = text_cut(lines->v[i + 1 < rows ? i : lines->n - 1],
-					       size.ws_col ? size.ws_col : SIZE_MAX);
+		auto_free char *line =
+			xasprintf("%s%s", prefix, lines->v[i + 1 < rows ? i : lines->n - 1]);
+		auto_free char *cut = text_cut(line, size.ws_col ? size.ws_col : SIZE_MAX);
 
 		(void)fprintf(s->out, "\r\033[2K\033[?7l%s\033[?7h\n", cut);
 	}
@@ -74,12 +76,15 @@ static void progress_paint(struct screen *s, const struct strs *lines)
 	s->painted = rows;
 }
 
-static void progress_show(struct screen *s, const struct strs *lines)
+static void progress_show(struct screen *s, const struct progress *p, bool named)
 {
+	auto_free char *name = text_plain(p->name, "");
+	auto_free char *prefix = named ? xasprintf("%s: ", name) : xstrdup("");
+
 	if (s->tty)
-		progress_paint(s, lines);
+		progress_paint(s, prefix, &p->lines);
 	else if (!s->quiet)
-		progress_print(s, lines);
+		progress_print(s, prefix, &p->lines);
 }
 
 static bool node_active(const char *id, void *data)
@@ -203,6 +208,10 @@ static int waiter_poll(struct waiter *w, size_t index, struct err *e)
 	if (rc == 0) {
 		p->verdict.deadline = index == w->shown ? waiter_deadline(w, &service.s) : 0;
 		(void)progress_take(p, &service, &tasks, node_active, &w->nodes, clock_mono_ns());
+		if (p->result == VERDICT_WAIT && !w->o->quiet &&
+		    p->verdict.kind != VERDICT_OF_SCALING &&
+		    progress_notice(w->c, p, &service.s, &tasks, clock_mono_ns()))
+			w->screen.painted = 0;
 		if (p->result == VERDICT_SUCCEEDED && !p->verdict.before.version)
 			image_volumes_check(w, &service.s, &tasks);
 		for (const struct progress *d = w->set->all.v; d < p; d++)
@@ -245,7 +254,7 @@ static bool waiter_show(struct waiter *w)
 	for (; w->shown < w->set->all.n; w->shown++) {
 		const struct progress *p = &w->set->all.v[w->shown];
 
-		progress_show(&w->screen, &p->lines);
+		progress_show(&w->screen, p, w->set->all.n > 1 || p->verdict.of_stack);
 		if (p->result == VERDICT_WAIT)
 			break;
 		w->screen.painted = 0;
@@ -354,6 +363,9 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
 	sigaction(SIGINT, &action, &before);
 	c->timeout_ms = REQUEST_TIMEOUT_MS;
 	status = waiter_run(&w);
+	if (status == 0 && !interrupted && !o->quiet &&
+	    set->all.v[0].verdict.kind != VERDICT_OF_SCALING)
+		progress_urls_print(c, set);
 	c->timeout_ms = timeout_ms;
 	sigaction(SIGINT, &before, NULL);
 	strs_done(&w.screen.printed);

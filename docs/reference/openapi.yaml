@@ -365,6 +365,7 @@ paths:
           description: Credentials for the registry that their `serveraddress` names.
           schema: {type: string}
         - {name: prune, in: query, description: Removes the services that the source lacks., schema: {type: boolean}}
+        - {name: rotate, in: query, description: Rotates changed secrets and configs that lack the label `shoal.rotate`., schema: {type: boolean}}
         - name: rollback-on-failure
           in: query
           description: If the version fails, the managers return the stack to its last good version. The verdict is still `failed`.

@@ -108,6 +108,8 @@ void controller_task_template_set(const struct store *s, struct task *task, uint
 	table_free(&driver_table, TAKE_PTR(task->log_driver));
 	if (cluster && !spec->log_driver)
 		task->log_driver = task_defaults_log_driver(cluster->spec.task_defaults);
+	task->rotates_log =
+		cluster && cluster->rotates_logs && !spec->log_driver && !task->log_driver;
 }
 
 static struct task *task_new(struct controller_step *step, const struct service *svc, uint64_t slot,

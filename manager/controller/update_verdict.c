@@ -19,6 +19,8 @@
 #define PROGRESS_WRITES 10
 /* A new service is not tracked at first, to keep its creation fast. */
 #define CREATION_NS (5 * NS_PER_SEC)
+/* Attempts after which a command that cannot be executed fails a deployment. */
+#define COMMAND_ATTEMPTS 3
 
 /* ---- Tracking ---- */
 
@@ -314,6 +316,28 @@ static void progress_check(struct update_step *s, uint64_t ready, uint64_t desir
 		progress_expire(s, deadline);
 }
 
+/*
+ * Fails a deployment without an update if waiting cannot help, because the image cannot execute its
+ * command. A mount may get the program later, and a program that exits may work on its next start.
+ */
+static bool command_check(struct update_step *s, uint64_t ready)
+{
+	const struct container_spec *c = s->svc->spec.task.container;
+	const struct task *t;
+	auto_free char *cause = NULL;
+
+	if (ready || !c || c->mounts.n)
+		return false;
+	t = verdict_culprit(s, &s->u->readiness.lagging);
+	if (!t || t->restarts + 1 < COMMAND_ATTEMPTS || strcmp(task_reason(t), REASON_COMMAND) != 0)
+		return false;
+	s->failed = t;
+	s->reason = DEPLOYMENT_REASON_TASK_FAILED;
+	cause = xasprintf("its command cannot be executed: %s", str_or_empty(t->status.err));
+	verdict_fail(s, cause);
+	return true;
+}
+
 void verdict_advance(struct update_step *s)
 {
 	const struct deployment *d = s->svc->deployment;
@@ -335,7 +359,8 @@ void verdict_advance(struct update_step *s)
 		return;
 	}
 	if (!over || !r->lost.head) {
-		progress_check(s, ready, desired);
+		if (!over || !command_check(s, ready))
+			progress_check(s, ready, desired);
 		return;
 	}
 	s->failed = verdict_culprit(s, &r->lost);

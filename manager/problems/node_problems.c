@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/problems.h"
+#include "base/limits/swarm/worker.h"
 #include "base/mem.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/disk_pressure.h"
@@ -27,19 +28,39 @@ char *expiry_message(const struct usage_validity *v, int64_t now_ns)
 	return xasprintf("It %s at %s.", v->not_after > now_ns ? "expires" : "expired", time);
 }
 
-static void disk_problems(const struct node *n, const struct usage_host *host,
+/*
+ * The description alone does not decide this. It also says "full" after a large image has not
+ * fitted, and a manager whose own disk is full may be unable to store it.
+ */
+static bool disk_is_full(const struct node *n, const struct usage_host *host)
+{
+	uint64_t factor = n->description.disk_full ? 2 : 1; /* the node's hysteresis */
+
+	if (!host || !host->disk)
+		return n->description.disk_full && str_is_set(n->description.disk_pressure);
+	return host->disk_available < factor * LIMIT_TASK_FREE_BYTES &&
+	       host->disk_available <= host->disk / 100 * factor * (100 - DISK_FULL_PERCENT);
+}
+
+static void disk_problems(const struct node *n, const struct usage_host *host, const char *logs,
 			  const struct problem_sink *sink)
 {
-	const char *pressure = str_or_empty(n->description.disk_pressure);
+	const char *pressure = str_or_empty(n->description.disk_pressure), *state = "nearly full";
 	struct problem_draft d = {.code = PROBLEM_DISK_PRESSURE, .object = &n->o};
-	auto_free char *text = NULL;
+	auto_free char *text = NULL, *message = NULL;
 
 	if (n->description.disk_unwritable) {
 		d.code = PROBLEM_DISK_UNWRITABLE;
 		d.critical = true;
+		state = "unwritable";
 		text = xasprintf("Its data root %s, so it gets no new tasks.",
 				 strcmp(pressure, DISK_PRESSURE_INODES) == 0 ? "has no free inodes"
 									     : "is read-only");
+	} else if (disk_is_full(n, host)) {
+		d.critical = true;
+		state = "full";
+		text = xstrdup("Its data root has no space left, so tasks may fail to start or to "
+			       "write.");
 	} else if (n->description.disk_full) {
 		text = xstrdup("Its data root has almost no space, or too little for an image, so "
 			       "new tasks prefer other nodes.");
@@ -51,13 +72,15 @@ static void disk_problems(const struct node *n, const struct usage_host *host,
 	} else {
 		text = xasprintf("Its data root is short of %s.", pressure);
 	}
-	d.message = text;
-	problem_report(sink, &d, "The disk of %s is %s", problem_node_name(n),
-		       d.critical ? "unwritable" : "nearly full");
+	d.message = message = xasprintf("%s%s%s", text, logs ? " " : "", str_or_empty(logs));
+	if (logs)
+		d.advice = "Limit that log with the log option max-size, and delete it by removing "
+			   "its container with `shoal rm --force`; a task is then replaced.";
+	problem_report(sink, &d, "The disk of %s is %s", problem_node_name(n), state);
 }
 
-void node_problems(const struct node *n, const struct usage_host *host, int64_t now_ns,
-		   const struct problem_sink *sink)
+void node_problems(const struct node *n, const struct usage_host *host, const char *logs,
+		   int64_t now_ns, const struct problem_sink *sink)
 {
 	auto_free char *expiry = host ? expiry_message(&host->certificate, now_ns) : NULL;
 	struct problem_draft d = {.object = &n->o, .message = n->status.message};
@@ -69,7 +92,7 @@ void node_problems(const struct node *n, const struct usage_host *host, int64_t 
 		problem_report(sink, &d, "Node %s is down", problem_node_name(n));
 		return;
 	}
-	disk_problems(n, host, sink);
+	disk_problems(n, host, logs, sink);
 	if (n->status.state == NODE_READY && str_is_set(d.message)) {
 		d.code = PROBLEM_NODE_WARNING;
 		problem_report(sink, &d, "Node %s has a warning", problem_node_name(n));
@@ -121,6 +144,22 @@ static uint32_t warning_hash(const char *text)
 	return hash;
 }
 
+/* Joins the lines of a warning, which `info` prints below each other, as sentences. */
+static char *warning_join(const char *text)
+{
+	auto_buf b = BUF_INIT(2 * strlen(text) + 1);
+
+	while (*text) {
+		size_t n = strcspn(text, "\n");
+
+		(void)buf_add(&b, text, n);
+		if (text[n] && n)
+			(void)buf_adds(&b, ispunct((unsigned char)text[n - 1]) ? " " : ". ");
+		text += n + strspn(text + n, "\n ");
+	}
+	return xstrdup(buf_text(&b));
+}
+
 void node_warnings_report(const struct node *n, const struct strs *warnings,
 			  const struct problem_sink *sink)
 {
@@ -129,10 +168,9 @@ void node_warnings_report(const struct node *n, const struct strs *warnings,
 	char key[32];
 
 	for (size_t i = 0; i < warnings->n && i < LIMIT_NODE_FINDINGS; i++) {
-		struct problem_draft d = {.code = PROBLEM_NODE_WARNING,
-					  .object = &n->o,
-					  .key = key,
-					  .message = warnings->v[i]};
+		auto_free char *text = warning_join(warnings->v[i]);
+		struct problem_draft d = {
+			.code = PROBLEM_NODE_WARNING, .object = &n->o, .key = key, .message = text};
 		unsigned alike = 0;
 
 		if (strncmp(d.message, prefix, sizeof prefix - 1) == 0)

@@ -6,9 +6,12 @@
 #include "manager/problems/report.h"
 #include "manager/session/usage.h"
 
-/* Reports the node's state, disk and certificate. `host` is from its usage report, or NULL. */
-void node_problems(const struct node *n, const struct usage_host *host, int64_t now_ns,
-		   const struct problem_sink *sink);
+/*
+ * Reports the node's state, disk and certificate. `host` and `logs` are from its usage report, or
+ * NULL. `logs` may name a container of any stack.
+ */
+void node_problems(const struct node *n, const struct usage_host *host, const char *logs,
+		   int64_t now_ns, const struct problem_sink *sink);
 /* Reports the node's own warnings, which may name the objects of any stack. */
 void node_warnings_report(const struct node *n, const struct strs *warnings,
 			  const struct problem_sink *sink);

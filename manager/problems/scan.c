@@ -172,12 +172,14 @@ static void closed_port_report(struct problem_scan *s, const struct node *n,
 static void scan_node(struct problem_scan *s, const struct node *n, const struct usage *usage)
 {
 	const struct usage_entry *e = usage ? usage_find(usage, &n->o) : NULL;
+	const char *logs =
+		e && e->findings && !access_is_scoped(s->query.token) ? e->findings->logs : NULL;
 
 	s->managers += n->spec.role == ROLE_MANAGER;
 	if (n->status.state == NODE_DOWN && store_node_counts(s->view, n->o.id).running)
 		s->nodes_lost = true;
 	if (!s->query.service)
-		node_problems(n, e ? e->host : NULL, s->now_ns, &s->sink);
+		node_problems(n, e ? e->host : NULL, logs, s->now_ns, &s->sink);
 	if (!s->query.service &&
 	    proxy_node_problems(s->view, n, access_is_scoped(s->query.token), &s->sink))
 		s->has_proxy_node = true;

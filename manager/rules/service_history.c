@@ -11,6 +11,7 @@
 #include "manager/rules/service_job.h"
 #include "manager/store/store_owned.h"
 #include "model/swarm/deployment.h"
+#include "model/swarm/stack_record.h"
 
 /* ---- Reading ---- */
 
@@ -113,25 +114,78 @@ void service_version_missing(const struct store *view, const struct service_spec
 			*LIST_ADD(ret) = xasprintf("config %s", r->name);
 }
 
-void service_history_images(const struct store *view, struct strs *ret)
+/* One ID beyond the limit shows that the list is incomplete. */
+static void history_id_add(struct strmap *ids, const char *id)
 {
+	if (ids->n <= LIMIT_VERSION_IMAGES)
+		strmap_set(ids, id, "");
+}
+
+static void history_pins_add(struct strmap *ids, const struct image_pins *pins)
+{
+	LIST_EACH (pin, &pins->all)
+		if (pin->id && !pin->digest)
+			history_id_add(ids, pin->id);
+}
+
+static void history_reference_add(struct strmap *ids, const char *image)
+{
+	if (str_is_set(image) && !image_is_tag(image) && !strchr(image, '@'))
+		history_id_add(ids, image);
+}
+
+/* Adds the images that the spec names by ID, and which therefore have no pin. */
+static void history_spec_add(struct strmap *ids, const struct task_spec *spec)
+{
+	if (!spec->container)
+		return;
+	history_reference_add(ids, spec->container->image);
+	LIST_EACH (m, &spec->container->mounts)
+		if (strcmp(str_or_empty(m->type), "image") == 0)
+			history_reference_add(ids, m->source);
+}
+
+static void history_service_add(struct strmap *ids, const struct store *view,
+				const struct service *s)
+{
+	const struct template *good = store_template(view, s->o.id, service_good_template(s));
 	const struct service_version *v;
 	struct store_walk w;
-	size_t n = 0;
 
-	for (store_walk_kind(&w, view, KIND_SERVICE_VERSION); (v = store_walk_next(&w));) {
-		const struct service *s = store_service(view, v->service);
-
-		if (!s || s->pending_delete)
-			continue;
-		LIST_EACH (pin, &v->images.all) {
-			if (!pin->id || pin->digest)
-				continue;
-			if (n++ == LIMIT_VERSION_IMAGES)
-				return;
-			strs_add(ret, pin->id);
-		}
+	if (good && good != store_template(view, s->o.id, s->template_version)) {
+		history_pins_add(ids, &good->images);
+		history_spec_add(ids, &good->spec);
 	}
+	for (store_walk_owned(&w, view, KIND_SERVICE_VERSION, s->o.id);
+	     (v = store_walk_next(&w));) {
+		history_pins_add(ids, &v->images);
+		if (v->spec)
+			history_spec_add(ids, &v->spec->task);
+	}
+}
+
+bool service_history_images(const struct store *view, struct strs *ret)
+{
+	const struct stack_version *v;
+	const struct service *s;
+	struct strmap ids = {0};
+	struct store_walk w;
+	bool complete;
+
+	for (store_walk_kind(&w, view, KIND_SERVICE); (s = store_walk_next(&w));)
+		if (!s->pending_delete)
+			history_service_add(&ids, view, s);
+	for (store_walk_kind(&w, view, KIND_STACK_VERSION); (v = store_walk_next(&w));) {
+		LIST_EACH (pins, &v->previous_images)
+			history_pins_add(&ids, &pins->value);
+		LIST_EACH (spec, &v->content.services)
+			history_spec_add(&ids, &spec->task);
+	}
+	for (size_t i = 0; i < ids.n && i < LIMIT_VERSION_IMAGES; i++)
+		strs_add(ret, ids.v[i].key);
+	complete = ids.n <= LIMIT_VERSION_IMAGES;
+	strmap_done(&ids);
+	return complete;
 }
 
 /* ---- Recording ---- */

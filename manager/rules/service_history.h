@@ -54,5 +54,8 @@ const struct object *service_version_secret(const struct store *view, const stru
 /* Appends "network ID", "secret NAME" or "config NAME" for each that `spec` needs and is gone. */
 void service_version_missing(const struct store *view, const struct service_spec *spec,
 			     struct strs *ret);
-/* Appends the IDs of the images that replaced versions ran and no registry is known to have. */
-void service_history_images(const struct store *view, struct strs *ret);
+/*
+ * Appends the IDs of the images that replaced versions of services and stacks ran, and that no
+ * registry is known to have. Returns false if it has omitted some, beyond LIMIT_VERSION_IMAGES.
+ */
+bool service_history_images(const struct store *view, struct strs *ret);

@@ -584,7 +584,7 @@ static void pin_found(struct pinning *p, const struct share_report *r)
 	pinning_wake(p);
 }
 
-/* Any manager responds from its own replica. Workers need not keep the history's images. */
+/* Any manager responds from its own replica. Workers need no copies of the history's images. */
 static void prune_requested(struct pinning *p, const struct share_report *r)
 {
 	struct share_order o = {.kind = SHARE_KEEP, .node = r->node, .query = r->query};
@@ -596,10 +596,12 @@ static void prune_requested(struct pinning *p, const struct share_report *r)
 	service_images_in_use(manager_store(p->manager), &used);
 	for (size_t i = 0; i < used.n; i++)
 		strs_add(&o.keep, used.v[i].key);
-	if (n && n->spec.role == ROLE_MANAGER)
-		service_history_images(manager_store(p->manager), &o.keep);
+	o.complete =
+		service_history_images(manager_store(p->manager),
+				       n && n->spec.role == ROLE_MANAGER ? &o.keep : &o.history);
 	p->send(p->arg, &o);
 	strs_done(&o.keep);
+	strs_done(&o.history);
 	strmap_done(&used);
 }
 

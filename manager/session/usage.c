@@ -379,9 +379,11 @@ static struct node_findings *findings_take(const struct node_findings *f)
 {
 	struct node_findings *ret;
 
-	if (!f->warnings.n && !f->ports.n)
+	if (!f->warnings.n && !f->ports.n && !f->logs)
 		return NULL;
 	ret = xcalloc(1, sizeof *ret);
+	if (f->logs)
+		ret->logs = xstrndup(f->logs, strnlen(f->logs, LIMIT_PROBLEM_TEXT));
 	STRS_EACH (text, &f->warnings)
 		if (ret->warnings.n < LIMIT_NODE_FINDINGS)
 			*LIST_ADD(&ret->warnings) =

@@ -129,6 +129,7 @@ static const struct field cluster_fields[] = {
 	FIELD_LIST(T, 41, overlay_keys, NULL, 0, overlay_key),
 	FIELD_BOOL(T, 42, ingress_created, NULL, 0),
 	FIELD_BYTES(T, 43, unlock_key, NULL, FIELD_SECRET),
+	FIELD_BOOL(T, 50, rotates_logs, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(cluster, cluster_fields, TABLE_REST(cluster));

@@ -147,6 +147,7 @@ struct cluster {
 	struct generation generation;     /* changes each time the swarm is recovered */
 	struct overlay_keys overlay_keys; /* never in an API response */
 	bool ingress_created; /* the swarm has had an ingress network; a user may have removed it */
+	bool rotates_logs;    /* see task.rotates_log; false in swarms of earlier releases */
 	struct bytes unlock_key; /* empty unless managers are locked automatically */
 	struct table_rest *rest;
 };

@@ -13,6 +13,8 @@
 #define DISK_PRESSURE_INODES "inodes"
 #define DISK_PRESSURE_READ_ONLY "read-only"
 
+#define DISK_FULL_PERCENT 99 /* a small file system that is emptier does not count as full */
+
 /*
  * Returns a few constant words for users, or NULL if the node is not ready or reports no pressure.
  */

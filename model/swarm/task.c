@@ -117,6 +117,7 @@ static const struct field task_fields[] = {
 	FIELD_BOOL(T, 29, displaced, NULL, 0),
 	FIELD_PTR(T, 35, ingress, NULL, 0, attachment),
 	FIELD_PTR(T, 36, log_driver, NULL, 0, driver),
+	FIELD_BOOL(T, 51, rotates_log, NULL, 0),
 	FIELD_PTR(T, 40, policy, NULL, 0, netpolicy),
 	FIELD_PTR(T, 37, quota, "Quota", FIELD_OMIT, task_quota),
 	FIELD_U32(T, 45, overlap, NULL, 0),

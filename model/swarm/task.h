@@ -155,6 +155,7 @@ struct task {
 	bool displaced; /* the enforcer removed it from its node, which is not a failure */
 	/* It belongs to a global service or job, so it was created for its node and has no slot. */
 	bool global;
+	bool rotates_log; /* its log is rotated unless its node has log settings of its own */
 	LIST_OF(struct attachment) networks;
 	struct attachment *ingress; /* its address in the ingress network; agents ignore it */
 	/*

@@ -60,6 +60,8 @@ static const struct field share_order_fields[] = {
 	FIELD_PTR(T, 10, image, NULL, 0, image_pin),
 	FIELD_STRS(T, 11, keep, NULL, 0),
 	FIELD_STR(T, 12, seeker, NULL, 0),
+	FIELD_STRS(T, 13, history, NULL, 0),
+	FIELD_BOOL(T, 14, complete, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(share_order, share_order_fields, TABLE_REST(share_order));

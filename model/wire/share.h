@@ -133,6 +133,9 @@ struct share_order {
 	struct image_pin *image;    /* with PINNED; NULL if the tag could not be resolved */
 	struct strs keep;           /* with KEEP: names and IDs; with later kinds: IDs */
 	char *seeker;               /* with FIND_ORIGINALS: the node that asked */
+	/* With KEEP: the IDs of further images that a history needs. A copy of these may go. */
+	struct strs history;
+	bool complete; /* with KEEP: no version needs an unnamed image that both lists lack */
 	struct table_rest *rest;
 };
 extern const struct table share_order_table;

@@ -50,6 +50,7 @@ TABLE_DEFINE(closed_port, closed_port_fields, TABLE_REST(closed_port));
 static const struct field node_findings_fields[] = {
 	FIELD_STRS(T, 1, warnings, NULL, 0),
 	FIELD_LIST(T, 2, ports, NULL, 0, closed_port),
+	FIELD_STR(T, 10, logs, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(node_findings, node_findings_fields, TABLE_REST(node_findings));

@@ -53,6 +53,8 @@ extern const struct table closed_port_table;
 struct node_findings {
 	struct strs warnings; /* those of `info` */
 	LIST_OF(struct closed_port) ports;
+	char *logs; /* a sentence about the logs, if they take much of a nearly full disk; or NULL
+		     */
 	struct table_rest *rest;
 };
 extern const struct table node_findings_table;

@@ -7,6 +7,7 @@ import contextlib
 import io
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -39,13 +40,13 @@ class Worker:
     def disk(self):
         return Path(f"/proc/{self.swarm.daemon('w1')}/root{self.swarm.dir}/w1/data")
 
-    def configure(self, **settings):
+    def configure(self, node="w1", **settings):
         settings = {"image_gc_min_age": "0s", "image_gc_high_threshold": 85, **settings}
         text = json.dumps({key.replace("_", "-"): value for key, value in settings.items() if value is not None})
-        (self.swarm.dir / "w1/daemon.json").write_text(text)
-        before = self.swarm.log("w1").count("reloaded the settings")
-        os.kill(self.swarm.daemon("w1"), signal.SIGHUP)
-        wait_for("the reload", lambda: self.swarm.log("w1").count("reloaded the settings") > before)
+        (self.swarm.dir / node / "daemon.json").write_text(text)
+        before = self.swarm.log(node).count("reloaded the settings")
+        os.kill(self.swarm.daemon(node), signal.SIGHUP)
+        wait_for("the reload", lambda: self.swarm.log(node).count("reloaded the settings") > before)
 
     def fill(self, percent):
         with open(self.disk / "filler", "ab") as filler:
@@ -348,3 +349,81 @@ def test_an_invalid_setting_is_refused_by_name(flag, monkeypatch):
     done = subprocess.run([BIN / "shoald", "--validate", "--config-file=/dev/null", f"--{flag}"], capture_output=True,
                           text=True, timeout=LONG_S, check=False)
     assert done.returncode == 1 and f"--{flag.partition('=')[0]} " in done.stderr
+
+
+@pytest.mark.slow
+def test_builds_go_once_no_version_of_a_service_or_stack_needs_them(w1, tmp_path):
+    swarm, builds = w1.swarm, []
+    web = {"build": ".", "stop_grace_period": "0s", "command": ["sleep", "100000"],
+           "deploy": {"update_config": {"monitor": "10ms"}, "placement": {"constraints": ["node.hostname==w1"]}}}
+
+    def deploy(**services):
+        (tmp_path / "stack.json").write_text(json.dumps({"services": services}))
+        shoal(swarm, "m1", "stack", "deploy", "--build", "--prune", "--detach=false", "--resolve-image=never", "-c",
+              tmp_path / "stack.json", "shop")
+
+    def remaining(node):
+        ids = {image["Id"] for image in swarm.get(node, "/images/json")}
+        return [number for number, build in enumerate(builds, 1) if build in ids]
+
+    def assert_remaining(node, expected):
+        wait_for(f"{node} has {expected}", lambda: remaining(node) == expected, show=lambda: remaining(node))
+        assert_stays(f"{node} has {expected}", lambda: remaining(node) == expected, QUIET_S)
+
+    (tmp_path / "busybox").write_bytes(Path(shutil.which("busybox")).read_bytes())
+    for number in range(1, 14):
+        (tmp_path / "Dockerfile").write_text(f"FROM scratch\nCOPY --chmod=755 busybox /bin/sleep\nLABEL n={number}")
+        deploy(web=web)
+        builds.append(swarm.get("m1", "/images/shop_web/json")["Id"])
+    shoal(swarm, "m1", "tag", builds[0], "mine:1")
+    try:
+        w1.configure("m1", image_gc_high_threshold=None, image_gc_max_age="1ms")
+        assert_remaining("m1", [1, *range(3, 14)])  # the stack's oldest version also names its predecessor's build
+
+        deploy(other={"image": "mine:1", "deploy": {"replicas": 0}})  # only the stack's history is left
+        assert_remaining("m1", [1, *range(4, 14)])
+        shoal(swarm, "m1", "image", "prune", "-f")
+        shoal(swarm, "m1", "stack", "rollback", "--to", "5", "shop")
+        assert [task["ImageID"] for task in swarm.tasks("m1", "shop_web")] == [builds[4]]
+
+        shoal(swarm, "m1", "stack", "rm", "shop")
+        assert_remaining("m1", [1, 13])
+        assert 7 in remaining("w1")
+        w1.fill(97)
+        wait_for("the copies without a name or an original are gone",
+                 lambda: not [i for i in swarm.get("w1", "/images/json") if i["Id"] in builds and not i["RepoTags"]])
+    finally:
+        w1.configure("m1", image_gc_high_threshold=None)
+
+
+@pytest.mark.slow
+def test_a_log_is_rotated_by_default_and_otherwise_named_when_it_fills_the_disk(w1):
+    swarm, image = w1.swarm, w1.publish(0)
+
+    def chatty(name, *flags):
+        script = "/busybox yes $(/busybox seq -s, 250) | /busybox head -c 130m; >/done; /busybox sleep 9999"
+        shoal(swarm, "m1", "service", "create", "-q", "--no-resolve-image", "--name", name, "--stop-grace-period=0s",
+              "--update-monitor=10ms", "--constraint=node.hostname==w1", *flags, image, "/busybox", "sh", "-c", script)
+        return swarm.tasks("m1", name)[0]["Status"]["ContainerStatus"]["ContainerID"]
+
+    def critical():
+        return [p for p in swarm.get("m1", "/problems")["Problems"]
+                if (p["Code"], p["Severity"]) == ("disk-pressure", "critical") and "unlimited.1." in p["Message"]]
+
+    directory = w1.disk / "containers" / chatty("rotated")
+    wait_for("the output has ended", (directory / "upper/done").exists, LONG_S)
+    assert 40 * MB <= sum(log.stat().st_size for log in directory.glob("*-json.log*")) < 51 * MB
+    assert re.search(r"^Container Logs +1 +1 +[45]\d(\.\d+)?MB +0B", shoal(swarm, "w1", "system", "df"), re.M)
+
+    container = chatty("unlimited", "--log-opt=max-size=-1", "--log-driver=json-file")
+    problem, = wait_for("the disk is full", critical, LONG_S, show=lambda: swarm.get("m1", "/problems"))
+    assert problem["Title"] == "The disk of w1 is full" and "shoal rm --force" in problem["Advice"]
+    verbose = shoal(swarm, "w1", "system", "df", "-v")
+    assert re.search(r"LOG SIZE +NAMES\n.*MB +unlimited.1.\w+\n.*MB +rotated.1.", verbose)
+    assert "Logs" not in shoal(swarm, "w1", "system", "df", "--format", "{{.Type}}")
+
+    starved = w1.deploy(image, "--restart-condition=none")
+    wait_for("its task has failed", lambda: w1.errors(starved), LONG_S)
+    assert [task["Status"]["Reason"] for task in swarm.tasks("m1", starved, False)] == ["disk-full"]
+    shoal(swarm, "w1", "rm", "--force", container)
+    assert os.statvfs(w1.disk).f_bavail > 0

@@ -150,6 +150,7 @@ def test_the_history_shows_builds_and_returns_to_a_version(swarm, page):
     page.sees(build, "uid 0", "Env.A", "Roll back to 2")
     page.click("Roll back to 1")
     page.sees("Roll back web to version 1?", "Replaces")
+    assert "Does not complete" not in page.text()
     page.screenshot("history")
     page.click("Roll back")
     page.done()

@@ -1,10 +1,12 @@
 """The web UI edits stacks, variables, secrets and configs, and loses neither a draft nor another person's change."""
 
 import base64
+import re
 
 import outside
 import pytest
 from browserlib import ENTER, Browser, axe_source, in_hub, own_socket, shoal_ui, sign_in
+from proxylib import enable
 from swarmlib import IMAGE
 from tokenlib import LISTEN, shoal, token
 from waiting import wait_for
@@ -259,6 +261,53 @@ def test_a_stack_without_a_source_is_edited_with_a_scoped_token(swarm, mended, t
         swarm.service("m1", "guest", 0, networks=["blog_default"])
         page.act("Remove")
         page.sees("Removed, with a warning", "blog_default")
+
+
+def test_the_editor_rotates_a_config_names_its_buttons_and_shows_the_address(swarm, mended, tmp_path):
+    compose = f"""services:
+  web:
+    image: {IMAGE}
+    init: true
+    command: httpd -f -p 80
+    configs: [site]
+    deploy:
+      labels: {{shoal.http.host: wiki.test, shoal.http.port: 80}}
+      update_config: {{monitor: 100ms}}
+configs: {{site: {{file: ./site.conf}}}}
+"""
+    (tmp_path / "stack.yml").write_text(compose)
+    (tmp_path / "site.conf").write_text("one")
+    enable(swarm)
+    shoal(swarm, "m1", "stack", "deploy", "--detach=false", "--resolve-image=never", "-c", tmp_path / "stack.yml",
+          "wiki")
+    with in_hub(swarm), Browser(tmp_path) as page:
+        sign_in(page, "m1", token(swarm, "author"))
+        for link in "Stacks", "wiki", "Edit":
+            page.click(link)
+        for text, advice in [(compose.replace("./site.conf", "./other.conf"), "Use Add file"),
+                             (compose.replace(f"image: {IMAGE}", "build: ."), "the editor builds none"),
+                             (compose + "secrets: {key: {file: ./key}}", "Add secret file|under Secret values")]:
+            paste(page, text)
+            press(page, "Show plan")
+            wait_for(advice, lambda: re.search(advice, element(page, ".findings").text), show=page.text)
+        paste(page, compose)
+        press(page, "site.conf")
+        paste(page, "two", cell("site.conf"))
+        press(page, "Show plan")
+        confirm(page, "Deploy")
+        page.sees("Version 2 is deployed", "https://wiki.test/", seconds=90)
+        assert shoal(swarm, "m1", "exec", "wiki_web.1", "cat", "/site") == "two"
+        page.click("Edit")
+        press(page, "Show plan")
+        page.sees("No service, network, secret or config changes")
+        confirm(page, "Cancel")
+        page.click("Services")
+        page.click("wiki_web")
+        page.sees("https://wiki.test/")
+    shoal(swarm, "m1", "stack", "rollback", "wiki")
+    assert shoal(swarm, "m1", "exec", "wiki_web.1", "cat", "/site") == "one"
+    swarm.ask("m1", "DELETE", "/stacks/wiki")
+    shoal(swarm, "m1", "proxy", "disable")
 
 
 def test_the_next_user_of_a_tab_does_not_get_the_drafts(swarm, mended, tmp_path):

@@ -9,6 +9,7 @@ import { differences } from "../model/diff.js";
 import { problemsOf } from "../model/problems.js";
 import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
 import { serviceActions } from "../parts/actions.js";
+import { addressLinks } from "../parts/addresses.js";
 import { canaryPanel } from "../parts/canary.js";
 import { historyPanel } from "../parts/history.js";
 import { logPanel } from "../parts/logs.js";
@@ -62,15 +63,15 @@ function progress(service) {
     h("div.padded", null, meter(`${done} of ${wants} tasks replaced`, done, wants, "busy")));
 }
 
-/** @param {Service} service */
-function details(service) {
+/** @param {Service} service @param {import("../lib/dom.js").Content} addresses */
+function details(service, addresses) {
   const schedule = service.JobStatus?.Schedule;
   const { Spec, UpdateStatus: update } = service;
   const uses = (/** @type {"network" | "secret" | "config"} */ kind) => [...resourcesOf(service)]
     .flatMap(id => state[kind].get(id) ?? []).map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
   return panel("Details", facts({
     ID: h("code", null, service.ID), Stack: stackLink(stackOf(service)), Image: h("code", null, Spec.TaskTemplate.ContainerSpec.Image),
-    Ports: ports(service) && h("div.row", null, ports(service), traceButton(Spec.Name)),
+    Addresses: addresses, Ports: ports(service) && h("div.row", null, ports(service), traceButton(Spec.Name)),
     Constraints: Spec.TaskTemplate.Placement?.Constraints?.map(c => h("pre", null, c)),
     Networks: uses("network"), Secrets: uses("secret"), Configs: uses("config"),
     "Latest update": update && [`${update.Message ?? update.State}, started `, ago(update.StartedAt)],
@@ -94,7 +95,9 @@ function tabView(id, tab, signal) {
   }
   const charts = usageCharts(`services/${id}`, signal);
   const tasks = taskPanel("service", id, signal);
-  return s => [canaryPanel(s), problemPanel(problemsOf(s.ID)), !s.Deployment?.Canary && progress(s), charts(), tasks(), details(s)];
+  const addresses = addressLinks(signal);
+  return s => [canaryPanel(s), problemPanel(problemsOf(s.ID)), !s.Deployment?.Canary && progress(s), charts(), tasks(),
+    details(s, addresses(s))];
 }
 
 /** @type {Page} */

@@ -24,6 +24,15 @@ import { button, empty, heading, panel } from "../parts/widgets.js";
  * @typedef {ReturnType<typeof newDraft>} Draft
  */
 
+/**
+ * Adapts the managers' advice, which is meant for the CLI and the API, to the editor.
+ * @param {string} message
+ */
+const reword = message => message
+  .replace("it is not among the request's files", "the stack lacks it. Use Add file, or for a secret, Add secret file")
+  .replace("send its value with the stack", "enter it under Secret values")
+  .replace("deploy with --build, or name an image", "the editor builds none, so name an image, or run shoal stack deploy --build");
+
 /** @param {Source} source */
 const editable = source => ({ source, profiles: source.Profiles.join(", "),
   /** @type {Row[]} */ variables: Object.entries(source.Variables).map(([name, value]) => ({ name, value })) });
@@ -190,7 +199,8 @@ function filePanel(source, changed) {
       target = undefined;
     }
     const item = (/** @type {Finding} */ f) => h("li", null,
-      f.File && h("button.link", { type: "button", onclick: () => show(f) }, position(f)), " ", f.warning && "Warning: ", f.Message);
+      f.File && h("button.link", { type: "button", onclick: () => show(f) }, position(f)), " ", f.warning && "Warning: ",
+      reword(f.Message));
     return panel("Files", h("div.padded.stacked", null,
       findings.length > 0 && notice("bad",
         h("strong", null, `The last check found ${count(findings.filter(f => !f.warning).length, "error")}`),
@@ -265,8 +275,9 @@ export function stackEditor(name, tab, signal) {
     files.mark(unresolved);
     if (unresolved.length) return;
     const question = await planDeployment({ stack: draft.name, title: `Deploy stack ${draft.name}?`, action: "Deploy", method: "PUT",
-      path: `/stacks/${draft.name}?prune=${Number(draft.prune)}`, body: requestBody(draft), refused, accepted: () => dropDraft(path),
-      warnings: draftWarnings(draft), headers: draft.etag ? { "If-Match": draft.etag } : { "If-None-Match": "*" } });
+      path: `/stacks/${draft.name}?rotate=1&prune=${Number(draft.prune)}`, body: requestBody(draft), refused,
+      accepted: () => dropDraft(path), warnings: draftWarnings(draft),
+      headers: draft.etag ? { "If-Match": draft.etag } : { "If-None-Match": "*" } });
     if (question && !signal.aborted) ask(question);
   }
 

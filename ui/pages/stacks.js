@@ -8,6 +8,7 @@ import { NEW, filter, parameter, redraw, setParameter, stackPath } from "../lib/
 import { problemsOf } from "../model/problems.js";
 import { completeSource, sourceTexts } from "../model/source.js";
 import { imageOf, stackOf } from "../model/swarm.js";
+import { addressLinks } from "../parts/addresses.js";
 import { canaryPanel } from "../parts/canary.js";
 import { isConflict, planDeployment, progressPanel } from "../parts/deployment.js";
 import { ask } from "../parts/dialog.js";
@@ -67,6 +68,7 @@ export function stacks(id, tab, signal) {
 /** @param {string} name @param {AbortSignal} signal @returns {Tab} */
 function servicesTab(name, signal) {
   const progress = progressPanel(name, signal);
+  const addresses = addressLinks(signal);
   /** @type {Quota[]} */
   let quotas = [];
   refresh(signal, async () => { quotas = await readQuotas(name); });
@@ -83,8 +85,8 @@ function servicesTab(name, signal) {
           d.Service ? ` ${DRIFT[d.State]}.` : " exists with other settings, which no deployment changes."),
         d.Changes?.length ? table(d.Changes, "", { Field: c => h("code", null, c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "")),
           Source: c => h("pre", null, c.From ?? "–"), Running: c => h("pre", null, c.To ?? "–") }) : null])),
-      panel("Details", facts({ Updated: UpdatedAt && ago(UpdatedAt), Author, Networks: links("network"), Secrets: links("secret"),
-        Configs: links("config") }))];
+      panel("Details", facts({ Addresses: services.flatMap(addresses), Updated: UpdatedAt && ago(UpdatedAt), Author,
+        Networks: links("network"), Secrets: links("secret"), Configs: links("config") }))];
   };
 }
 

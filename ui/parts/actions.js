@@ -52,13 +52,13 @@ function setImage({ TaskTemplate: { ContainerSpec, Placement } }, image) {
   ContainerSpec.Image = image;
 }
 
-/** @param {Plan} plan */
-function planFacts({ Services: [effect], Duration, Complete }) {
+/** @param {Plan} plan @param {string} goal The state in which the change is complete. */
+function planFacts({ Services: [effect], Duration, Complete }, goal) {
   return {
     Replaces: count(effect.Replace, "task"), Creates: effect.Create && count(effect.Create, "task"),
     Removes: effect.Remove && count(effect.Remove, "task"), Keeps: effect.Stay && count(effect.Stay, "task"),
     "Without a node": effect.Waiting && `${count(effect.Waiting, "task")}: ${effect.Tasks?.find(t => t.Err)?.Err ?? ""}`,
-    "Takes at least": duration(Duration / 1e6), "Does not complete": effect.UpdateState !== "completed" && effect.Message,
+    "Takes at least": duration(Duration / 1e6), "Does not complete": effect.UpdateState !== goal && effect.Message,
     Note: !Complete && "The simulation took too many steps, so this plan is incomplete.",
   };
 }
@@ -72,12 +72,12 @@ export const imageWarning = image => get(`/images/${encodeURIComponent(image)}/j
   .then(() => "", error => `Cannot find the image ${image}, so its tasks fail unless a node has it: ${errorText(error)}`);
 
 /** @param {Plan} plan */
-export async function planView(plan) {
+export async function planView(plan, goal = "completed") {
   const { Changes = [], NewImage } = plan.Services[0];
   const warnings = [NewImage && await imageWarning(NewImage), ...plan.Warnings ?? []];
   const changes = Changes.map(({ Field, From, To }) => Field === "ImageID"
     ? { path: "Image ID", before: buildName(From), after: buildName(To) } : { path: Field, before: From, after: To });
-  return [...warnings.map(w => w && h("p.notice.warn", { role: "alert" }, w)), changeTable(changes), facts(planFacts(plan))];
+  return [...warnings.map(w => w && h("p.notice.warn", { role: "alert" }, w)), changeTable(changes), facts(planFacts(plan, goal))];
 }
 
 /**
@@ -114,7 +114,7 @@ export async function askRollBack({ ID, Version, Spec: { Name }, JobStatus }, to
   const body = [text("Computing the plan…"), JobStatus && !JobStatus.Schedule && text("This also starts a new run of the job.")];
   const draw = ask({ title: `Roll back ${Name}${to ? ` to version ${to}` : ""}?`, action: "Roll back", body, run });
   body[0] = await request("POST", `/services/${ID}/plan?${query}`, { body: { Name } })
-    .then(async response => h("div", null, await planView(await response.json())))
+    .then(async response => h("div", null, await planView(await response.json(), "rollback_completed")))
     .catch(error => h("p.error", { role: "alert" }, `There is no plan: ${errorText(error)}`));
   draw();
 }

@@ -2,6 +2,7 @@
  * Measures the disk usage of containers, as one walk with a job per container.
  */
 #include "agent/container/files/container_walk.h"
+#include "agent/engine/engine_disk.h"
 #include "runtime/image/snapshot/snapshot.h"
 
 #define T struct container_size
@@ -9,6 +10,7 @@ static const struct field container_size_fields[] = {
 	FIELD_STR(T, 0, id, NULL, 0),
 	FIELD_I64(T, 0, rw, NULL, 0),
 	FIELD_I64(T, 0, root, NULL, 0),
+	FIELD_I64(T, 0, log, NULL, 0),
 };
 #undef T
 static TABLE_DEFINE(container_size, container_size_fields);
@@ -25,7 +27,7 @@ struct sizing {
 	struct strs ids;
 	size_t at;
 	char *image; /* image ID of the current container */
-	int64_t rw, root;
+	int64_t rw, root, log;
 	struct container_sizes sizes;
 	engine_sized done;
 	void *arg;
@@ -50,6 +52,7 @@ static void measure_run(struct job *j)
 
 	j->status = snapshot_usage(s->walk.engine->images, s->ids.v[s->at], &s->rw, &j->err);
 	s->root = s->rw;
+	s->log = engine_log_size(s->walk.engine, s->ids.v[s->at]);
 	/* The container's image may have been removed by force. */
 	if (j->status == 0 && image_get(s->walk.engine->images, s->image, &image, NULL) == 0) {
 		s->root += image.size;
@@ -68,6 +71,7 @@ static void measure_done(struct job *j)
 		size->id = xstrdup(s->ids.v[s->at]);
 		size->rw = s->rw;
 		size->root = s->root;
+		size->log = s->log;
 	}
 	s->at++;
 	sizing_step(s);

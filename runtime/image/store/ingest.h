@@ -57,6 +57,7 @@ struct ingest_image {
 	const struct strs *names; /* full references, each with a tag or a digest */
 	int64_t layer;            /* the top layer, or 0 for an image without layers */
 	bool for_task;            /* a new image becomes a task image (store_task.h) */
+	bool built;               /* it may be collected once it has lost its names */
 };
 
 /* Makes the images visible in one transaction. Call this after all their layers are added. */

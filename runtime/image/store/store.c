@@ -92,7 +92,17 @@ static const char store_extras[] =
 	"CREATE TRIGGER IF NOT EXISTS image_added_again AFTER UPDATE OF manifest ON images"
 	" BEGIN DELETE FROM task_images WHERE id = new.id; END;"
 	"CREATE TRIGGER IF NOT EXISTS image_named AFTER UPDATE OF tagged_ns ON images"
-	" WHEN new.tagged_ns != 0 BEGIN DELETE FROM task_images WHERE id = new.id; END;";
+	" WHEN new.tagged_ns != 0 BEGIN DELETE FROM task_images WHERE id = new.id; END;"
+	/* The images that were built under a name. They may be collected once they have none. */
+	"CREATE TABLE IF NOT EXISTS builds ("
+	" id TEXT NOT NULL PRIMARY KEY REFERENCES images (id) ON DELETE CASCADE,"
+	" used_ns INTEGER NOT NULL"
+	") STRICT, WITHOUT ROWID;"
+	"CREATE TRIGGER IF NOT EXISTS build_added_again AFTER UPDATE OF manifest ON images"
+	" BEGIN DELETE FROM builds WHERE id = new.id; END;"
+	"CREATE TRIGGER IF NOT EXISTS build_replaced AFTER UPDATE OF image ON names"
+	" BEGIN UPDATE builds SET used_ns = max(used_ns, new.tagged_ns)"
+	" WHERE id = old.image; END;";
 
 static const char store_damage_advice[] = "then restore a backup, or start without one. Running "
 					  "containers and all files are kept, but "

@@ -215,6 +215,7 @@ static int adding_publish(const struct adding *a, struct ingest *in, struct err 
 	visible->config_text = a->visible->config;
 	visible->config_n = strlen(a->visible->config);
 	visible->names = a->names;
+	visible->built = true;
 	rc = ingest_publish(in, visible, 1, e);
 	if (rc < 0 || adding_is_kept(a))
 		return rc;

@@ -109,6 +109,8 @@ void store_notify_removal(struct image_store *store, const char *name);
 int store_is_users(struct image_store *store, const char *id, struct err *e);
 /* Records the image as a task image that was just used. Call it after naming the image. */
 int store_task_image_put(struct image_store *store, const char *id, struct err *e);
+/* Records that the image was built just now. Call it after the image has been added. */
+int store_build_put(struct image_store *store, const char *id, struct err *e);
 /* Records that the container's task images were in use until now. */
 int store_task_images_used(struct image_store *store, const char *container, struct err *e);
 /* Returns 0 if the image is still as image_list_unused() found it, and otherwise -EBUSY. */

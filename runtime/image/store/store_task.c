@@ -4,6 +4,7 @@
  * The table task_images has a row for each. Triggers delete the row whenever the image is added or
  * named again (store.c), and a task's pull writes it back in the same transaction. So code that
  * knows nothing of this table, including an earlier release, always leaves a user's image behind.
+ * The table builds works in the same way, except that naming an image leaves its row.
  */
 #include "runtime/image/store/store_task.h"
 
@@ -12,7 +13,15 @@
 #include "base/clock.h"
 #include "runtime/image/store/store_impl.h"
 
-#define IS_UNUSED "NOT EXISTS (SELECT 1 FROM snapshots WHERE image = task_images.id)"
+/* The task images and unnamed builds that no container uses, as the table `unused`. */
+#define WITH_UNUSED                                                                      \
+	"WITH unused AS (SELECT * FROM (SELECT id, used_ns, 0 AS built FROM task_images" \
+	" UNION ALL SELECT id, used_ns, 1 FROM builds"                                   \
+	" WHERE NOT EXISTS (SELECT 1 FROM names WHERE image = builds.id)) AS candidate"  \
+	" WHERE NOT EXISTS (SELECT 1 FROM snapshots WHERE image = candidate.id)) "
+#define USED_BY_CONTAINER                                                                          \
+	" SET used_ns = ?2 WHERE id IN (SELECT image FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER \
+	")"
 
 /* Runs a statement with a text and a time. Returns DB_ROW, DB_DONE or -errno. */
 static int task_step(struct image_store *store, const char *sql, const char *text,
@@ -43,22 +52,28 @@ int store_task_image_put(struct image_store *store, const char *id, struct err *
 			 id, &(int64_t){clock_wall_ns()}, e);
 }
 
+int store_build_put(struct image_store *store, const char *id, struct err *e)
+{
+	return task_step(store, "INSERT OR REPLACE INTO builds (id, used_ns) VALUES (?1, ?2)", id,
+			 &(int64_t){clock_wall_ns()}, e);
+}
+
 int store_task_images_used(struct image_store *store, const char *container, struct err *e)
 {
-	return task_step(store,
-			 "UPDATE task_images SET used_ns = ?2 WHERE id IN"
-			 " (SELECT image FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER ")",
-			 container, &(int64_t){clock_wall_ns()}, e);
+	int64_t now_ns = clock_wall_ns();
+	int rc = task_step(store, "UPDATE task_images" USED_BY_CONTAINER, container, &now_ns, e);
+
+	return rc < 0 ? rc
+		      : task_step(store, "UPDATE builds" USED_BY_CONTAINER, container, &now_ns, e);
 }
 
 int store_check_unused(struct image_store *store, const struct unused_image *image, struct err *e)
 {
-	int rc = task_step(
-		store, "SELECT 1 FROM task_images WHERE id = ?1 AND used_ns = ?2 AND " IS_UNUSED,
-		image->id, &image->used_ns, e);
+	int rc = task_step(store, WITH_UNUSED "SELECT 1 FROM unused WHERE id = ?1 AND used_ns = ?2",
+			   image->id, &image->used_ns, e);
 
 	if (rc == DB_DONE)
-		return err_set(e, -EBUSY, "image %.19s is no longer an unused task image",
+		return err_set(e, -EBUSY, "image %.19s is no longer an unused task image or build",
 			       image->id);
 	return MIN_OF(rc, 0);
 }
@@ -115,31 +130,41 @@ int image_originals(struct image_store *store, const struct strs *ids, struct st
 	return 0;
 }
 
-int image_list_unused(struct image_store *store, const struct strs *keep, struct unused_images *ret,
-		      struct err *e)
+int image_list_unused(struct image_store *store, const struct strs *keep,
+		      const struct strs *history, struct unused_images *ret, struct err *e)
 {
-	struct strmap kept = {0};
+	struct strmap kept = {0}, needed = {0};
 	int rc = keep ? store_ids_of(store, keep, &kept, e) : 0;
-	auto_store_lock *held = store_lock(store);
+	auto_store_lock *held = NULL;
 	auto_stmt *st = NULL;
 
 	*ret = (struct unused_images){0};
+	if (rc == 0 && history)
+		rc = store_ids_of(store, history, &needed, e);
+	held = store_lock(store);
 	if (rc == 0)
-		rc = db_prepare(held->db,
-				"SELECT id, used_ns, EXISTS (SELECT 1 FROM names"
-				" WHERE image = task_images.id AND by_digest)"
-				" FROM task_images WHERE " IS_UNUSED " ORDER BY used_ns, id",
-				&st, e);
+		rc = db_prepare(
+			held->db,
+			WITH_UNUSED
+			"SELECT id, used_ns, built,"
+			" EXISTS (SELECT 1 FROM names WHERE image = unused.id AND by_digest),"
+			" EXISTS (SELECT 1 FROM names WHERE image = unused.id)"
+			" FROM unused ORDER BY used_ns, id",
+			&st, e);
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW) {
+		const char *id = db_text(st, 0);
+		bool obsolete = history && !db_int(st, 4) && !strmap_get(&needed, id);
 		struct unused_image *image;
 
-		if (strmap_get(&kept, db_text(st, 0)))
+		if (strmap_get(&kept, id) || (db_int(st, 2) && !obsolete))
 			continue;
 		image = LIST_ADD(ret);
-		(void)snprintf(image->id, sizeof image->id, "%s", db_text(st, 0));
+		(void)snprintf(image->id, sizeof image->id, "%s", id);
 		image->used_ns = db_int(st, 1);
-		image->in_registry = db_int(st, 2);
+		image->in_registry = db_int(st, 3);
+		image->obsolete = obsolete;
 	}
 	strmap_done(&kept);
+	strmap_done(&needed);
 	return rc;
 }

@@ -1,9 +1,12 @@
 /*
- * Task images, which are the only images that garbage collection may remove.
+ * Task images and replaced builds, which are the only images that garbage collection may remove.
  *
  * A task image came into the store through a task's pull, and no user has touched it since. It
  * becomes a user's image for good when it is loaded, built, imported, committed, pulled, pushed or
  * tagged. Images from releases that did not record their origin are users' images.
+ *
+ * A replaced build was built here under a name, has no name any more, and has not been loaded or
+ * pulled since. An image that was built without a name is none, because its user relies on its ID.
  */
 #pragma once
 
@@ -17,11 +20,12 @@ int image_name_for_task(struct image_store *store, const char *id, const char *n
 int image_originals(struct image_store *store, const struct strs *ids, struct strs *ret,
 		    struct err *e);
 
-/* A task image that no container uses. */
+/* A task image or replaced build that no container uses. */
 struct unused_image {
 	char id[DIGEST_TEXT_LEN + 1];
-	int64_t used_ns;  /* when it was pulled, or when its last container was removed */
+	int64_t used_ns;  /* when it was pulled or replaced, or its last container was removed */
 	bool in_registry; /* it has a registry's digest */
+	bool obsolete;    /* it has no name, and no history needs it */
 };
 struct unused_images {
 	struct unused_image *v;
@@ -29,11 +33,12 @@ struct unused_images {
 };
 
 /*
- * Lists the unused task images, least recently used first, except those that a name or ID in `keep`
- * refers to. `keep` may be NULL. The caller frees `ret->v`, also after an error.
+ * Lists the unused task images and obsolete builds, least recently used first, except those that a
+ * name or ID in `keep` refers to. `keep` may be NULL. `history` has the IDs that histories need; if
+ * it is NULL, no image is obsolete. The caller frees `ret->v`, also after an error.
  */
-int image_list_unused(struct image_store *store, const struct strs *keep, struct unused_images *ret,
-		      struct err *e);
+int image_list_unused(struct image_store *store, const struct strs *keep,
+		      const struct strs *history, struct unused_images *ret, struct err *e);
 /*
  * Removes a listed image with all its names. Returns -EBUSY if a task holds it, or if it has been
  * used or claimed since it was listed, and -ENOENT if it is gone.

@@ -201,6 +201,19 @@ static void a_crash_loop_fails_at_the_deadline_and_may_recover(void **state)
 	assert_null(web()->deployment->reason);
 }
 
+static void only_a_swarm_that_rotates_logs_asks_its_tasks_to(void **state)
+{
+	struct cluster *cluster;
+
+	create("v1", 1, "pause");
+	assert_false(task_in(c, "web", 1)->rotates_log);
+	cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
+	cluster->rotates_logs = true;
+	controllers_update(c, cluster);
+	deploy("v2");
+	assert_true(task_in(c, "web", 1)->rotates_log);
+}
+
 static void a_blocked_update_rolls_back_and_keeps_its_cause(void **state)
 {
 	struct service *s;
@@ -646,6 +659,7 @@ static void impossible_canaries_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		CASE(only_a_swarm_that_rotates_logs_asks_its_tasks_to),
 		CASE(a_crash_loop_fails_at_the_deadline_and_may_recover),
 		CASE(a_blocked_update_rolls_back_and_keeps_its_cause),
 		CASE(the_deadline_applies_only_once_it_is_set),

@@ -400,6 +400,37 @@ static void a_duplicate_hostname_is_a_warning_and_names_both_ids(void **state)
 	assert_true(strstr(e.msg, "hostname of n2") && strstr(e.msg, "of n3"));
 }
 
+static void a_full_disk_is_critical_and_names_the_largest_log(void **state)
+{
+	struct usage_report report = {.node.id = (char *)"n1",
+				      .host = {.disk = 100 * GIB, .disk_available = GIB}};
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+
+	n->description.disk_full = true; /* an image has not fitted */
+	controllers_update(c, n);
+	usage_add(usage, &report, c->now);
+	assert_string_equal(found(), "disk-pressure:");
+	report.host.disk_available = 0;
+	report.findings.logs = (char *)"The largest is that of web.1.";
+	usage_add(usage, &report, c->now);
+	assert_string_equal(found(), "!disk-pressure:");
+	assert_non_null(strstr(list.problems.v[0].message, "web.1"));
+	assert_non_null(strstr(list.problems.v[0].advice, "max-size"));
+}
+
+static void the_lines_of_a_warning_become_sentences(void **state)
+{
+	char *warning = (char *)"WARNING: No memory limit support\n         To enable it, reboot.";
+
+	usage_add(
+		usage,
+		&(struct usage_report){.node.id = (char *)"n1", .findings.warnings = {&warning, 1}},
+		c->now);
+	scan();
+	assert_string_equal(list.problems.v[0].message,
+			    "No memory limit support. To enable it, reboot.");
+}
+
 static void a_flood_of_warnings_is_bounded_and_hides_nothing_critical(void **state)
 {
 	const unsigned nodes = LIMIT_PROBLEMS / LIMIT_NODE_FINDINGS + 1;
@@ -541,6 +572,8 @@ int main(void)
 		CASE(an_encrypted_tunnel_is_named_by_its_cipher),
 		CASE(only_two_managers_are_a_warning),
 		CASE(a_duplicate_hostname_is_a_warning_and_names_both_ids),
+		CASE(a_full_disk_is_critical_and_names_the_largest_log),
+		CASE(the_lines_of_a_warning_become_sentences),
 		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
 		CASE(a_large_service_takes_several_steps),
 		CASE(a_route_needs_the_proxy_valid_labels_and_a_node),

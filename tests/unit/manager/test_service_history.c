@@ -229,20 +229,45 @@ static void a_large_spec_is_listed_but_not_kept(void **state)
 
 static void a_prune_spares_a_limited_number_of_images(void **state)
 {
-	struct service_version *v = object_new(KIND_SERVICE_VERSION, "version", 1);
 	struct store *s = with_cluster();
 	struct strs kept = {0};
 	struct changes batch;
 
 	deploy(s, "", "a", 1);
-	v->service = xstrdup(web(s)->o.id);
-	for (unsigned i = 0; i <= LIMIT_VERSION_IMAGES; i++)
-		*LIST_ADD(&v->images.all) = (struct image_pin){.id = xstrdup(BUILD_A)};
-	changes_init(&batch);
-	changes_create(&batch, &v->o);
-	apply(s, &batch);
-	service_history_images(s, &kept);
-	assert_int_equal(kept.n, LIMIT_VERSION_IMAGES);
+	for (unsigned more = 0; more <= 1; more++) {
+		auto_free char *id = xasprintf("%s.%u", web(s)->o.id, 100 + more);
+		struct service_version *v = object_new(KIND_SERVICE_VERSION, id, 1);
+
+		v->service = xstrdup(web(s)->o.id);
+		for (unsigned i = 0; i < LIMIT_VERSION_IMAGES + more; i++)
+			*LIST_ADD(&v->images.all) =
+				(struct image_pin){.id = xasprintf("sha256:%064u", i)};
+		changes_init(&batch);
+		changes_create(&batch, &v->o);
+		apply(s, &batch);
+		assert_int_equal(service_history_images(s, &kept), !more);
+		assert_int_equal(kept.n, LIMIT_VERSION_IMAGES);
+		strs_done(&kept);
+	}
+	store_free(s);
+}
+
+static void an_image_that_a_version_names_by_id_is_spared(void **state)
+{
+	struct store *s = with_cluster();
+	struct strs kept = {0};
+
+	assert_ok(
+		create(s,
+		       "{\"Name\":\"web\",\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"" BUILD_A
+		       "\"}},\"Mode\":{\"Replicated\":{}}}",
+		       NULL),
+		&last);
+	deploy(s, "", "b", 1);
+	deploy(s, "", "c", 1);
+	assert_true(service_history_images(s, &kept));
+	assert_int_equal(kept.n, 1);
+	assert_string_equal(kept.v[0], BUILD_A);
 	strs_done(&kept);
 	store_free(s);
 }
@@ -302,6 +327,7 @@ int main(void)
 		TEST(a_restored_version_stays_sticky),
 		TEST(a_large_spec_is_listed_but_not_kept),
 		TEST(a_prune_spares_a_limited_number_of_images),
+		TEST(an_image_that_a_version_names_by_id_is_spared),
 		TEST(the_changes_of_an_older_leader_are_caught_up_with),
 		TEST(versions_are_deleted_with_their_service),
 	};

@@ -4,8 +4,10 @@
  */
 #include "unit/runtime/image/images.h"
 
+#include "base/clock.h"
 #include "base/db/db.h"
 #include "runtime/image/snapshot/snapshot.h"
+#include "runtime/image/store/store_built.h"
 #include "runtime/image/store/store_hold.h"
 #include "runtime/image/store/store_impl.h"
 #include "runtime/image/store/store_task.h"
@@ -44,7 +46,7 @@ static size_t n_unused(struct image_store *store, struct unused_image *ret)
 	struct unused_images all;
 	struct err e = ERR_INIT;
 
-	assert_ok(image_list_unused(store, NULL, &all, &e), &e);
+	assert_ok(image_list_unused(store, NULL, NULL, &all, &e), &e);
 	if (ret && all.n)
 		*ret = all.v[0];
 	free(all.v);
@@ -136,6 +138,74 @@ static void a_hold_or_a_container_protects_the_image(void **state)
 	image_store_close(store);
 }
 
+static void build(struct image_store *store, const char *author, const char *name,
+		  char ret[DIGEST_TEXT_LEN + 1])
+{
+	auto_free char *config =
+		xasprintf("{\"author\":\"%s\",\"os\":\"linux\",\"architecture\":\"amd64\","
+			  "\"rootfs\":{\"type\":\"layers\",\"diff_ids\":[]}}",
+			  author);
+	const struct built_images images = {{&(struct built_image){.config = config}, 1}};
+	const struct strs names = {(char **)(uintptr_t)&name, name != NULL};
+	struct err e = ERR_INIT;
+
+	assert_ok(image_add_built(store, &images, &names, ret, &e), &e);
+}
+
+/* Returns whether `id` is the one obsolete image. `needed` is in the history unless it is NULL. */
+static bool is_obsolete(struct image_store *store, const char *id, char *needed,
+			struct unused_image *ret)
+{
+	const struct strs history = {&needed, needed != NULL};
+	struct unused_images all;
+	struct err e = ERR_INIT;
+
+	assert_ok(image_list_unused(store, NULL, &history, &all, &e), &e);
+	assert_in_range(all.n, 0, 1);
+	if (all.n)
+		*ret = all.v[0];
+	free(all.v);
+	return all.n && ret->obsolete && strcmp(ret->id, id) == 0;
+}
+
+static void a_build_is_obsolete_without_a_name_and_a_history(void **state)
+{
+	char first[DIGEST_TEXT_LEN + 1], second[DIGEST_TEXT_LEN + 1], nameless[DIGEST_TEXT_LEN + 1];
+	auto_place p;
+	struct image_store *store;
+	struct image_removed removed;
+	struct unused_image listed;
+	struct err e = ERR_INIT;
+	int64_t replaced_ns;
+
+	skip_unless_privileged();
+	place_init(&p);
+	store = store_ok(&p);
+	build(store, "nameless", NULL, nameless);
+	build(store, "first", NAME, first);
+	assert_false(is_obsolete(store, first, NULL, &listed));
+	replaced_ns = clock_wall_ns();
+	build(store, "second", NAME, second);
+	assert_int_equal(n_unused(store, NULL), 0); /* the history is unknown */
+	assert_false(is_obsolete(store, first, first, &listed));
+	assert_true(is_obsolete(store, first, NULL, &listed));
+	assert_true(listed.used_ns >= replaced_ns);
+
+	assert_ok(image_tag(store, first, "mine:1", &e), &e);
+	assert_int_equal(image_collect(store, &listed, &removed, &e), -EBUSY);
+	assert_ok(image_tag(store, second, "mine:1", &e), &e);
+	assert_true(is_obsolete(store, first, NULL, &listed));
+	assert_ok(image_collect(store, &listed, &removed, &e), &e);
+	assert_string_equal(removed.id, first);
+	table_done(&image_removed_table, &removed);
+
+	build(store, "first", NAME, first);
+	build(store, "first", NULL, first); /* its user now relies on the ID */
+	build(store, "second", NAME, second);
+	assert_false(is_obsolete(store, first, NULL, &listed));
+	image_store_close(store);
+}
+
 static void an_older_database_has_users_images_and_gets_blob_sizes(void **state)
 {
 	static const char *const downgrades[] = {
@@ -156,7 +226,8 @@ static void an_older_database_has_users_images_and_gets_blob_sizes(void **state)
 		pull(store, fetched, NAME, true);
 		assert_ok(db_exec(store->db,
 				  "DROP TRIGGER image_added_again; DROP TRIGGER image_named;"
-				  "DROP TABLE task_images;"
+				  "DROP TRIGGER build_added_again; DROP TRIGGER build_replaced;"
+				  "DROP TABLE task_images; DROP TABLE builds;"
 				  "DROP TABLE layer_blobs;",
 				  &e),
 			  &e);
@@ -177,6 +248,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(whatever_a_user_does_claims_the_image),
 		TEST(a_hold_or_a_container_protects_the_image),
+		TEST(a_build_is_obsolete_without_a_name_and_a_history),
 		TEST(an_older_database_has_users_images_and_gets_blob_sizes),
 	};
 
