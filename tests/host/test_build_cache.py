@@ -322,6 +322,8 @@ def test_a_kill_at_any_moment(host, tmp_path):
 
 
 def lose_power(host, keep_metadata):
+    # A host without power sends no response, whatever a sync that overlaps the shutdown of the disk returns.
+    host.process.send_signal(signal.SIGSTOP)
     host.disk.cut(keep_metadata)
     kill_everything(host)
     host.disk.power_on()
