@@ -166,13 +166,18 @@ int control_history_stage(struct control *c, struct service *s, uint64_t number,
 	return 0;
 }
 
-/* Returns true if the version before the current one has not succeeded. */
+/*
+ * Returns true if the version before the current one has not succeeded. One that has the same tasks
+ * shares their result, even if it was replaced while they were still starting.
+ */
 static bool predecessor_has_failed(const struct store *view, const struct service *s)
 {
 	const struct service_version *was =
 		service_version_find(view, s->o.id, service_version_number(s) - 1);
 
-	return was && was->result && strcmp(was->result, "succeeded") != 0;
+	if (!was || (!s->job && was->origin.template_version == s->template_version))
+		return false;
+	return was->result && strcmp(was->result, "succeeded") != 0;
 }
 
 /* Scaling replaces the previous spec, but creates no version. */

@@ -8,8 +8,6 @@
 #include "model/netpolicy/netpolicy.h"
 #include "model/swarm/service.h"
 
-#define FEATURE_RELATIVE_PEERS 8u /* the feature level of rules that begin with "./" */
-
 /* Returns the policy in the labels, without the proxy's part. It borrows from `spec`. */
 struct netpolicy service_spec_policy(const struct service_spec *spec);
 /*

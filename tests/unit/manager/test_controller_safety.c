@@ -57,6 +57,21 @@ static void a_rollback_after_scaling_undoes_the_release_and_keeps_the_scale(void
 	assert_serving("v1", 3);
 }
 
+static void a_rollback_undoes_a_label_that_was_set_during_a_deployment(void **state)
+{
+	struct service *s;
+
+	create(web_make(1, "pause", "stop-first"));
+	submit(edit("web", "v2"));
+	s = edit("web", NULL);
+	strmap_set(&s->spec.labels, "team", "shop");
+	submit(s);
+	pass(MINUTE);
+	assert_ok(roll_back(true), &error);
+	assert_null(strmap_get(&named("web")->spec.labels, "team"));
+	assert_serving("v2", 1);
+}
+
 static void a_second_abort_changes_nothing(void **state)
 {
 	struct service *s;
@@ -536,6 +551,7 @@ int main(void)
 		CASE(an_automatic_rollback_skips_a_version_that_never_worked),
 		CASE(the_last_good_version_outlasts_the_history),
 		CASE(a_rollback_skips_a_failed_version_but_dockers_does_not),
+		CASE(a_rollback_undoes_a_label_that_was_set_during_a_deployment),
 		CASE(a_second_abort_changes_nothing),
 		CASE(a_paused_update_replaces_and_scales_with_the_last_good_version),
 		CASE(a_good_version_whose_secret_is_gone_is_not_started),
