@@ -309,7 +309,7 @@ void engine_container_sizes(struct engine *e, const struct strs *ids, engine_siz
 	struct container_sizes all = {0};
 
 	STRS_EACH (id, ids)
-		*LIST_ADD(&all.list) = (struct container_size){id, 1000, 5000};
+		*LIST_ADD(&all.list) = (struct container_size){id, 1000, 5000, 0};
 	done(arg, E.status, &all, fake_failure());
 	free(all.list.v);
 }
