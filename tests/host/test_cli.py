@@ -161,7 +161,8 @@ def test_swarm_init_says_how_to_join(daemon):
 def test_a_node_that_changed_meanwhile_is_read_again(daemon, args):
     result = shoal(daemon, "node", *args, WORKER)
     assert (result.returncode, result.stderr) == (0, "")
-    assert daemon.requests() == [f"GET /nodes/{WORKER}", f"POST /nodes/{WORKER}/update"] * 2
+    warnings = ["GET /problems"] if args == ["promote"] else []
+    assert daemon.requests() == [f"GET /nodes/{WORKER}", f"POST /nodes/{WORKER}/update"] * 2 + warnings
 
 
 def test_tokens_join_and_leave(daemon):
