@@ -85,10 +85,14 @@ static int update(struct cli *c, const struct flags *f, struct progress_set *mad
 	if (rc == 0)
 		rc = service_put(c, &s, &body, flag_true(f, "rollback") ? "good" : NULL,
 				 flag_text(f, "check-index"), e);
-	if (rc == 0 && flag_true(f, "rollback"))
+	if (rc == 0 && flag_true(f, "rollback")) {
 		(void)progress_add(made, s.s.o.id, VERDICT_OF_ROLLBACK, &s.s, NULL);
-	else if (rc == 0)
-		(void)progress_add(made, s.s.o.id, VERDICT_OF_UPDATE, &s.s, &s.s.spec);
+	} else if (rc == 0) {
+		struct progress *p =
+			progress_add(made, s.s.o.id, VERDICT_OF_UPDATE, &s.s, &s.s.spec);
+
+		p->verdict.before.force_update -= flag_true(f, "force"); /* `s` has the new spec */
+	}
 	table_done(&service_view_table, &s);
 	return rc;
 }

@@ -219,7 +219,7 @@ static void a_node_that_comes_back_is_no_update(void **state)
 }
 
 /* The only node was paused, so the update had nothing to replace. */
-static void nor_is_it_where_nothing_was_updated(void **state)
+static void an_update_of_paused_nodes_alone_can_still_roll_back(void **state)
 {
 	struct controllers *c = nodes(1);
 	struct service *s = service_global_make(c, "web");
@@ -235,8 +235,8 @@ static void nor_is_it_where_nothing_was_updated(void **state)
 	c->fate = bad_fail;
 	node_availability(c, "n1", AVAILABILITY_ACTIVE);
 	controllers_pass(c, 60 * NS_PER_SEC);
-	assert_int_equal(web(c)->spec.task.force_update, 1);
-	assert_null(web(c)->update_status);
+	assert_int_equal(web(c)->spec.task.force_update, 0);
+	assert_int_equal(web(c)->update_status->state, UPDATE_ROLLBACK_COMPLETED);
 	controllers_free(c);
 }
 
@@ -469,7 +469,7 @@ int main(void)
 		TEST(labels_do_not_spoil_the_way_back),
 		TEST(the_way_back_takes_one_at_a_time_too),
 		TEST(a_node_that_comes_back_is_no_update),
-		TEST(nor_is_it_where_nothing_was_updated),
+		TEST(an_update_of_paused_nodes_alone_can_still_roll_back),
 		TEST(clocks_of_agents_are_not_compared),
 		TEST(a_port_taken_meanwhile_pauses_it),
 		TEST(attempts_beside_the_old_task_run_out),

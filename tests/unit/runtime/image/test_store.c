@@ -360,10 +360,12 @@ static void each_tag_keeps_its_time_and_older_databases_are_migrated(void **stat
 
 	path = xasprintf("%s/images.db", p.dir);
 	assert_int_equal(sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL), SQLITE_OK);
-	assert_int_equal(
-		sqlite3_exec(db, "ALTER TABLE names DROP COLUMN tagged_ns; PRAGMA user_version = 1",
-			     NULL, NULL, NULL),
-		SQLITE_OK);
+	assert_int_equal(sqlite3_exec(db,
+				      "DROP TRIGGER build_replaced; DROP TABLE builds; DROP "
+				      "TRIGGER build_added_again; ALTER TABLE names DROP COLUMN "
+				      "tagged_ns; PRAGMA user_version = 1",
+				      NULL, NULL, NULL),
+			 SQLITE_OK);
 	sqlite3_close(db);
 
 	store = store_ok(&p);
