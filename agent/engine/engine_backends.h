@@ -64,8 +64,8 @@ int engine_route_port_check(const struct container *c, struct err *e);
  */
 void engine_route_require(struct engine *engine, struct container *c);
 /*
- * Returns what such a container waits for, or NULL. `*ret_lasting` says that more time is unlikely
- * to help. Changes are reported with engine_notify_ready().
+ * Returns what keeps the proxy from a running container, or NULL. `*ret_lasting` says that more
+ * time is unlikely to help. Changes are reported with engine_notify_ready().
  */
 const char *engine_route_obstacle(struct engine *engine, const struct container *c,
 				  bool *ret_lasting);

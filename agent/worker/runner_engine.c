@@ -140,7 +140,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.exists = true,
 		.running = running,
 		.starting = running ? awaited_of(c) : NULL,
-		.unreachable = lasting ? obstacle : NULL,
+		.unreachable = lasting && (c->awaits_listener || !awaited_of(c)) ? obstacle : NULL,
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.paused = running && c->paused,
 		.unready = running && is_unready(c),

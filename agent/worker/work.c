@@ -306,6 +306,25 @@ static void starting_report(struct work *work, const struct runner_state *state,
 			      state->unreachable ? REASON_UNREACHABLE : NULL, state->unreachable);
 }
 
+/* Reports the state of a running task, if the reason why it is unreachable or `changed` is news. */
+static void running_report(struct work *work, const struct runner_state *state, bool changed)
+{
+	const struct task_status *s = status_of(work);
+	bool was_unreachable = strcmp(str_or_empty(s->reason), REASON_UNREACHABLE) == 0;
+
+	if (!work->stopping && !work->unhealthy && (state->unreachable || was_unreachable)) {
+		auto_free char *err = work_history_error(s, state->unreachable);
+
+		changed |= strcmp(str_or_empty(s->err), str_or_empty(err)) != 0;
+	}
+	if (changed)
+		status_report(work, TASK_RUNNING,
+			      work->paused ? "paused"
+			      : s->unready ? TASK_UNREADY
+					   : "started",
+			      state->unreachable ? REASON_UNREACHABLE : NULL, state->unreachable);
+}
+
 void work_health(struct work *work, const struct runner_state *state)
 {
 	const struct task_status *s = status_of(work);
@@ -332,18 +351,15 @@ void work_health(struct work *work, const struct runner_state *state)
 	changed = probes_note(work, state);
 	if (!work->stopping && !work->unhealthy) /* an earlier release may have started it */
 		changed |= image_volumes_note(work, state);
-	if (s->state == TASK_RUNNING && (changed || s->paused != work->paused))
-		work_status(work, TASK_RUNNING,
-			    work->paused ? "paused"
-			    : s->unready ? TASK_UNREADY
-					 : "started",
-			    NULL);
+	if (s->state == TASK_RUNNING)
+		running_report(work, state, changed || s->paused != work->paused);
 	if (work->awaits_health && state->starting && !work->stopping && !work->unhealthy)
 		starting_report(work, state, changed);
 	if (work->awaits_health && !state->starting && !work->unhealthy) {
 		work->awaits_health = false;
 		container_note(work, state);
 		work_status(work, TASK_RUNNING, "started", NULL);
+		running_report(work, state, false);
 	}
 	work_step(work);
 }

@@ -216,6 +216,31 @@ static void route_urls_print(struct cli *c, const struct progress *p, const json
 	table_done(&route_view_table, &v);
 }
 
+/* A deployment checks that the proxy reaches the tasks, but not what they respond. */
+static void route_failure_warn(struct cli *c, const struct progress *p)
+{
+	json_auto_t *list = NULL;
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	const json_t *problems;
+
+	path_add(&path, "/problems?service=%", p->id);
+	if (call_json(c, buf_text(&path), 0, &list, &e) < 0)
+		return;
+	problems = view_at(list, "Problems");
+	for (size_t i = 0; i < json_array_size(problems); i++) {
+		const json_t *problem = json_array_get(problems, i);
+		auto_free char *title = text_plain(view_text(problem, "Title"), "");
+		auto_free char *message = text_plain(view_text(problem, "Message"), "");
+
+		if (strcmp(view_text(problem, "Code"), "route-failing") == 0)
+			(void)fprintf(c->err,
+				      "warning: %s. %s This may date from before the change: check "
+				      "`shoal status` in a minute.\n",
+				      title, message);
+	}
+}
+
 void progress_urls_print(struct cli *c, const struct progress_set *set)
 {
 	json_auto_t *proxy = NULL;
@@ -238,4 +263,7 @@ void progress_urls_print(struct cli *c, const struct progress_set *set)
 		for (size_t i = 0; p->has_route && i < json_array_size(routes); i++)
 			if (strcmp(view_text(json_array_get(routes, i), "Name"), p->name) == 0)
 				route_urls_print(c, p, json_array_get(routes, i));
+	LIST_EACH (p, &set->all)
+		if (p->has_route)
+			route_failure_warn(c, p);
 }

@@ -24,6 +24,7 @@
 #include "manager/rules/service_spec.h"
 #include "model/service/deployment_rules.h"
 #include "model/service/mount.h"
+#include "model/value/labels.h"
 
 /* Logs why the task is shut down, followed by `next`. */
 static void shutdown_log(const struct controller_step *step, const struct task *t, const char *next)
@@ -204,14 +205,38 @@ static bool volume_wait(struct controller_restart *c, const struct controller_st
 	return true;
 }
 
-/*
- * Keeps a task of a paused update from starting, and returns true. If the slot has no other task,
- * it gets the last good version, whatever the restart policy.
- */
-static bool withheld_replace(struct controller_step *step, const struct slot *slot,
+/* Returns true if a started task of a paused update is unreachable, or has missed a deadline. */
+static bool start_has_failed(struct controller_restart *c, const struct controller_step *step,
 			     const struct service *svc, const struct task *t)
 {
-	if (!restart_task_is_withheld(svc, t))
+	const struct deployment *d = service_deployment(svc);
+	int64_t deadline, due;
+
+	if (!update_is_paused(svc->update_status) || t->status.state != TASK_STARTING ||
+	    t->template_version != svc->template_version)
+		return false;
+	if (task_is_unreachable(t) ||
+	    (d && strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_PROGRESS_DEADLINE) == 0))
+		return true;
+	deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
+	if (!deadline)
+		return false;
+	due = time_after(step->gap, task_start_ns(t), deadline);
+	if (step->now_ns < due)
+		wakes_set(&c->wakes, t->o.id, due);
+	return step->now_ns >= due;
+}
+
+/*
+ * Keeps a task of a paused update from starting, and returns true. If the slot has no other task,
+ * it gets the last good version, whatever the restart policy, also if the task has failed to start.
+ */
+static bool withheld_replace(struct controller_restart *c, struct controller_step *step,
+			     const struct slot *slot, const struct service *svc,
+			     const struct task *t)
+{
+	if (!restart_task_is_withheld(svc, t) &&
+	    !(slot->wanted == 1 && start_has_failed(c, step, svc, t)))
 		return false;
 	if (slot->wanted > 1 ? !t->update
 			     : controller_regular_template(step->store, svc) == t->template_version)
@@ -254,7 +279,7 @@ static void task_step(struct controller_restart *c, struct controller_step *step
 		drain_older_step(c, step, slot, svc, t);
 		return;
 	}
-	if (volume_wait(c, step, t) || withheld_replace(step, slot, svc, t))
+	if (volume_wait(c, step, t) || withheld_replace(c, step, slot, svc, t))
 		return;
 	if (move_drains(step->store, svc, t)) {
 		drain_task_step(c, step, slot, svc, t);
@@ -290,7 +315,7 @@ static void node_tasks_mark(struct controller_restart *c, const struct store *s,
 	}
 }
 
-/* Marks the tasks of a paused update that have not started dirty. */
+/* Marks the tasks of a paused update that are not running yet dirty. */
 static size_t paused_tasks_mark(struct controller_restart *c, const struct store *s, const char *id)
 {
 	const struct service *svc = store_service(s, id);
@@ -302,7 +327,7 @@ static size_t paused_tasks_mark(struct controller_restart *c, const struct store
 		return visits;
 	store_walk_template_tasks(&w, s, id, svc->template_version);
 	for (; (t = store_walk_next(&w)); visits++)
-		if (task_is_wanted(t) && t->status.state < TASK_STARTING)
+		if (task_is_wanted(t) && t->status.state <= TASK_STARTING)
 			(void)idset_add(&c->tasks, t->o.id);
 	return visits;
 }
@@ -345,7 +370,8 @@ static bool task_needs_check(const struct store *s, const struct task *old, cons
 {
 	if (!task_is_wanted(t))
 		return false;
-	if (task_state_final(t->status.state) || t->desired == TASK_READY || is_drain_move(t))
+	if (task_state_final(t->status.state) || t->desired == TASK_READY || is_drain_move(t) ||
+	    task_is_unreachable(t))
 		return true;
 	return t->node && (!old || !old->node || task_is_canary(old)) &&
 	       !node_keeps_tasks(store_node(s, t->node));

@@ -143,7 +143,7 @@ static void update_service_step(struct controller_update *c, const char *id,
 	s.context.deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
 	good = service_good_find(step->store, svc) ? svc->deployment->good_version : 0;
 	update_run_step(&s);
-	if (s.edit && s.edit->template_version != svc->template_version)
+	if (s.edit && s.edit->spec_version != svc->spec_version)
 		service_history_record(step->store, svc, s.edit,
 				       &(struct version_cause){.caller = VERSION_CALLER_UPDATER,
 							       .now_ns = step->now_ns,

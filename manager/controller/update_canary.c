@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/network/route_health.h"
 #include "base/limits/swarm/service.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
@@ -191,12 +192,22 @@ static void canary_report(struct update_step *s, const struct canary_status *now
 	update_status_set(s, UPDATE_UPDATING, d->message);
 }
 
+/* Returns true if the canaries fail most requests, and twice the share of the stable tasks. */
+static bool trial_is_doubtful(const struct canary_trial *t)
+{
+	return t && 2 * t->canary.errors > t->canary.requests &&
+	       (double)t->canary.errors * (double)t->stable.requests >=
+		       2 * (double)t->stable.errors * (double)t->canary.requests;
+}
+
 /*
  * Fails the update if its canaries fail clearly more requests than the stable tasks, and returns
- * true then. Otherwise extends `*delay` (ns) to the time that requests take to be reported.
+ * true then. Otherwise extends `*delay` (ns) until the requests of the whole hold are reported.
+ * Doubtful canaries get more time, and fail if they are still doubtful at its end.
  */
 static bool canary_errors_check(struct update_step *s, int64_t *delay)
 {
+	const struct canary_status *hold = service_canary(s->svc);
 	const struct canary_trial *trial;
 	auto_free char *failure = NULL, *cause = NULL;
 	int64_t report_delay = 0;
@@ -205,10 +216,16 @@ static bool canary_errors_check(struct update_step *s, int64_t *delay)
 		return false;
 	trial = s->step->canary_trial(s->step->canary_trial_arg, s->svc, &report_delay);
 	failure = canary_trial_failure(trial);
-	if (!failure) {
-		*delay = MAX_OF(*delay, report_delay);
-		return false;
+	*delay += report_delay;
+	if (!failure && trial_is_doubtful(trial)) {
+		*delay += LIMIT_ROUTE_DOUBT_MS * NS_PER_MS;
+		if (hold->held && update_is_due(s, hold->held + *delay))
+			failure = xasprintf("the canaries have failed %" PRIu64 " of %" PRIu64
+					    " requests",
+					    trial->canary.errors, trial->canary.requests);
 	}
+	if (!failure)
+		return false;
 	s->failed = store_task(s->step->store, trial->task);
 	s->reason = DEPLOYMENT_REASON_CANARY_ERRORS;
 	cause = xasprintf("server errors: %s", failure);

@@ -16,6 +16,7 @@
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_depends.h"
 #include "manager/rules/service_good.h"
+#include "manager/rules/service_targets.h"
 #include "scheduler/scheduler.h"
 
 #define ROLLED_BACK "update rolled back"
@@ -79,7 +80,7 @@ static int roll_back_check(const struct update_step *s, struct err *e)
 	int rc = 0;
 
 	/* Its previous spec would be a version that has failed. */
-	if (!service_good_stage(s->step->store, staged) &&
+	if (!service_good_stage(s->step->store, staged) && !service_route_can_roll_back(s->svc) &&
 	    service_good_template(s->svc) == s->svc->template_version)
 		rc = err_set(e, -ENOENT, "this is its last good version");
 	if (rc == 0)
@@ -109,6 +110,13 @@ void update_fail(struct update_step *s, const char *cause)
 		(void)roll_back_check(s, &hindered);
 	if (rolls && !hindered.code) {
 		run_roll_back(s, cause);
+		return;
+	}
+	if (service_route_is_on_trial(s->svc) && service_update_is_over(s->svc)) {
+		why = xasprintf("its route has changed, with %s%s%s", cause,
+				rolls ? "; cannot roll back service because " : "",
+				rolls ? err_text(&hindered) : "");
+		verdict_fail(s, why); /* there is no update to pause */
 		return;
 	}
 	why = xasprintf("%s paused due to %s%s%s", back ? "rollback" : "update", cause,

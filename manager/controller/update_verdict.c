@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits/network/route_health.h"
 #include "manager/rules/service_depends.h"
+#include "manager/rules/service_targets.h"
 #include "model/problem/reason.h"
 #include "model/service/depends.h"
 #include "model/value/labels.h"
@@ -42,6 +44,14 @@ bool verdict_needs_tracking(struct update_step *s)
 					MIN_OF(deployment_monitor(s->svc), CREATION_NS));
 }
 
+/* Returns true if the route is on trial, and does not reach this running task. */
+static bool route_misses(const struct update_step *s, const struct task *t)
+{
+	return t && t->status.state == TASK_RUNNING && task_is_wanted(t) &&
+	       strcmp(str_or_empty(t->status.reason), REASON_UNREACHABLE) == 0 &&
+	       service_route_is_on_trial(s->svc);
+}
+
 /* Returns the position's ready task of the current spec, or else its newest one, or NULL. */
 static const struct task *verdict_task(const struct update_step *s, const struct slot *slot,
 				       bool *ret_ready)
@@ -55,7 +65,7 @@ static const struct task *verdict_task(const struct update_step *s, const struct
 		if (t->desired == TASK_REMOVE || !position_fits(&s->context, t))
 			continue;
 		ret = t;
-		*ret_ready = task_is_wanted(t) && task_is_ready(t) &&
+		*ret_ready = task_is_wanted(t) && task_is_ready(t) && !route_misses(s, t) &&
 			     controller_task_node_up(s->step->store, t);
 	}
 	return ret;
@@ -101,7 +111,8 @@ void verdict_record(struct update_step *s, const char *key, const struct slot *s
 	update_key_set(&r->ready, key, ready && s->svc->spec.mode.global);
 	update_key_set(&r->lagging, key, required && !ready);
 	update_key_set(&r->lost, key,
-		       required && !ready && (ended || (t && task_is_unreachable(t))));
+		       required && !ready &&
+			       (ended || route_misses(s, t) || (t && task_is_unreachable(t))));
 }
 
 /* Counts the ready positions, or the ready canaries. Returns how many there should be. */
@@ -338,6 +349,36 @@ static bool command_check(struct update_step *s, uint64_t ready)
 	return true;
 }
 
+/*
+ * Returns true once the nodes have had time to check a route that is on trial, or if there is none.
+ * The verdict also waits for a check of the image's tag, whose new build may have the new port.
+ */
+static bool route_is_checked(struct update_step *s, const struct task *missed)
+{
+	const struct deployment *d = s->svc->deployment;
+	const struct template *t;
+
+	if (!service_route_is_on_trial(s->svc))
+		return true;
+	t = store_template(s->step->store, s->u->id, s->svc->template_version);
+	if (t && t->image_check && t->images.all.n)
+		return update_is_due(s, s->step->now_ns + NS_PER_SEC);
+	/* An older report may be about the previous route. */
+	return (missed && missed->o.updated > d->started) ||
+	       update_is_due(
+		       s, time_after(s->step->gap, d->started, LIMIT_ROUTE_CHECK_MS * NS_PER_MS));
+}
+
+static void route_fail(struct update_step *s)
+{
+	auto_free char *cause =
+		xasprintf("an unreachable task: %s", str_or_empty(s->failed->status.err));
+
+	s->reason = DEPLOYMENT_REASON_TASK_UNREADY;
+	if (route_is_checked(s, s->failed))
+		update_fail(s, cause);
+}
+
 void verdict_advance(struct update_step *s)
 {
 	const struct deployment *d = s->svc->deployment;
@@ -347,7 +388,7 @@ void verdict_advance(struct update_step *s)
 	auto_free char *failure = NULL;
 
 	if (over && !d->rolled_back && ready == desired && !r->lagging.head &&
-	    update_is_due(s, r->stable_at))
+	    update_is_due(s, r->stable_at) && route_is_checked(s, NULL))
 		deployment_finish(update_edit(s), DEPLOYMENT_SUCCEEDED, s->step->now_ns);
 	if (s->edit || (d->state != DEPLOYMENT_PROGRESSING && !d->rolled_back))
 		return;
@@ -364,6 +405,10 @@ void verdict_advance(struct update_step *s)
 		return;
 	}
 	s->failed = verdict_culprit(s, &r->lost);
+	if (route_misses(s, s->failed)) {
+		route_fail(s);
+		return;
+	}
 	if (s->failed && task_is_unreachable(s->failed)) {
 		s->reason = DEPLOYMENT_REASON_TASK_UNREADY;
 		verdict_fail(s, "the proxy cannot reach a task");

@@ -220,8 +220,15 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 	bool trying = service_canary(s) && !tasks_are_equal(s->previous_spec, spec);
 	bool canaries = canary_count(&spec->labels, 1) &&
 			(service_canary(s) ? trying : !same_task && service_takes_canaries(s));
-	bool keeps_previous = trying || (s->previous_spec && same_task && open);
+	/* Neither does a route that has failed. */
+	bool keeps_previous =
+		trying || (s->previous_spec && same_task && open) ||
+		(service_route_can_roll_back(s) && s->deployment->state == DEPLOYMENT_FAILED);
 	struct good_version good = good_version_of(view, s);
+	/* A deployment that is under way checks the new route with its own tasks. */
+	bool reroutes = service_route_changes(s, spec) && good.template == s->template_version &&
+			!open && !service_canary(s) && proxy_enabled(view) &&
+			(service_update_is_over(s) || service_route_is_on_trial(s));
 	struct canary_status status = {.stable_template = service_regular_template(s)};
 
 	previous_reset_remember(s);
@@ -240,7 +247,7 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 		service_images_save(view, s, &s->previous_images);
 	}
 	spec_set(s, spec, NULL, view, now_ns, out);
-	if (same_task && !resumes) {
+	if (same_task && !resumes && !reroutes) {
 		service_update_forget(s);
 		if (trying && !canaries)
 			service_canary_promote(s, now_ns);
@@ -352,7 +359,7 @@ int service_rollback_check(const struct store *view, const struct service *s, st
 
 	if (!s->previous_spec)
 		return err_set(e, -ENOENT, "no previous spec is available");
-	if (tasks_are_equal(&s->spec, s->previous_spec))
+	if (tasks_are_equal(&s->spec, s->previous_spec) && !service_route_can_roll_back(s))
 		return err_set(e, -ENOENT, "the previous spec has the same tasks");
 	rc = task_spec_references_check(view, &s->previous_spec->task, e);
 	if (rc == 0)

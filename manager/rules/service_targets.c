@@ -6,7 +6,33 @@
 #include "base/limits/network/balancer.h"
 #include "manager/rules/service_spec.h"
 #include "model/allocation/port_index.h"
+#include "model/swarm/deployment.h"
+#include "model/value/labels.h"
 #include "model/wire/frontend.h"
+
+bool service_route_changes(const struct service *s, const struct service_spec *spec)
+{
+	bool routed = strmap_get(&spec->labels, HTTP_HOST_LABEL) && !task_spec_on_host(&spec->task);
+
+	return routed != service_is_routed(s) ||
+	       (routed && label_number(&spec->labels, HTTP_PORT_LABEL) !=
+				  label_number(&s->spec.labels, HTTP_PORT_LABEL));
+}
+
+bool service_route_is_on_trial(const struct service *s)
+{
+	const struct deployment *d = service_deployment(s);
+
+	return d && d->state != DEPLOYMENT_SUCCEEDED && !s->update_status &&
+	       d->good_template == s->template_version && !d->rolled_back && service_is_routed(s);
+}
+
+bool service_route_can_roll_back(const struct service *s)
+{
+	return service_route_is_on_trial(s) && s->previous_spec &&
+	       service_route_changes(s, s->previous_spec) &&
+	       table_equal(&task_spec_table, &s->spec.task, &s->previous_spec->task);
+}
 
 /* Returns the port of the routing mesh that has the number of `like`, or NULL. */
 static const struct port_config *mesh_port_find(const struct port_index *x,

@@ -8,5 +8,14 @@
 
 #include "manager/store/store.h"
 
+/* Returns whether `spec` adds or removes the service's HTTP route, or changes its port. */
+bool service_route_changes(const struct service *s, const struct service_spec *spec);
+/*
+ * Returns whether the service's deployment replaces no task of the last good version, and has not
+ * succeeded. What it has to prove is that the route reaches those tasks.
+ */
+bool service_route_is_on_trial(const struct service *s);
+/* Returns whether that is so, and the previous spec has the same tasks with another route. */
+bool service_route_can_roll_back(const struct service *s);
 /* Updates s->kept and the endpoint's targets. `s` has a new spec that is not in `view` yet. */
 void service_targets_change(struct service *s, const struct store *view);

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import outside
 import pytest
-from deploylib import IDLE, shoal, succeeds
+from deploylib import IDLE, deploy, service, shoal, succeeds
 from proxylib import SERVE, answer_with, enable, status_of, wait_served, web_service
 from swarmlib import BIN
 from waiting import assert_stays, wait_for
@@ -65,6 +65,34 @@ def test_a_running_task_on_its_host_name_is_served_once_it_gets_a_route(swarm):
 
 
 @pytest.mark.slow
+def test_a_route_to_a_running_task_on_loopback_fails(swarm):
+    create(swarm, LOOPBACK, "--http-host=")
+    wait_for("success", lambda: swarm.get("m1", "/services/web")["Deployment"]["State"] == "succeeded")
+    done = shoal(swarm, "service", "update", f"--http-host={SITE}", "--http-port=80", "web")
+    assert done.returncode == 1 and "only at 127.0.0.1" in done.stderr, done
+    update(swarm, "--http-host=")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("action, flags", [("pause", []), ("rollback", []), ("pause", ["--rollback-on-failure"])])
+def test_a_wrong_port_for_running_tasks_fails_and_replaces_none(swarm, action, flags):
+    def site(port, *more):
+        labels = {**PLAIN, "shoal.http.host": SITE, "shoal.http.port": port}
+        return deploy(swarm, "site", {"web": service(SERVE, {"failure_action": action}, {"labels": labels})}, *more)
+
+    succeeds(site("80"))
+    task = only_task(swarm)
+    done = site("81", *flags)
+    assert done.returncode == 1 and "but not on the route's port 81" in done.stderr, done
+    if action == "pause" and not flags:
+        assert site("81").returncode == 1
+        succeeds(site("80"))
+    wait_served(swarm, "m1", SITE, tls=False)
+    wait_for("the report's end", lambda: "Err" not in only_task(swarm)["Status"])
+    assert [t["ID"] for t in swarm.get("m1", "/tasks")] == [task["ID"]]
+
+
+@pytest.mark.slow
 def test_a_new_version_waits_for_its_port_across_a_restart_of_the_daemon(swarm):
     create(swarm, f"until [ -e /go ]; do sleep 0.1; done; {SERVE}")
     task = only_task(swarm)
@@ -110,6 +138,7 @@ def test_a_failing_route_is_a_problem_until_requests_succeed(swarm):
 
     create(swarm, answer_with(500))
     wait_for("the problem", listed)
+    assert "warning: Most requests for web fail" in update(swarm, "--label-add=a=b").stderr
     root = Path(f"/proc/{only_task(swarm)['Status']['ContainerStatus']['PID']}/root")
     (root / "www/index.html").write_text("repaired")
     wait_for("the problem's end", lambda: not listed())

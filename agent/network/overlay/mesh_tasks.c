@@ -168,7 +168,8 @@ const char *engine_route_obstacle(struct engine *engine, const struct container 
 				  bool *ret_lasting)
 {
 	const struct net_sandbox *sandbox =
-		c->awaits_listener ? sandbox_find(engine_networks_of(engine), c->id) : NULL;
+		c->status == CONTAINER_RUNNING ? sandbox_find(engine_networks_of(engine), c->id)
+					       : NULL;
 
 	*ret_lasting = sandbox && sandbox->route.unreachable;
 	return sandbox ? sandbox->route.obstacle : NULL;
@@ -208,6 +209,36 @@ static void poll_later(struct net_sandbox *sandbox, uint64_t waited_ms)
 		       (unsigned)MIN_OF(PAUSE_MIN_MS + waited_ms / PAUSE_SHARE, PAUSE_MAX_MS));
 }
 
+static bool poll_has_obstacle(const struct listener_poll *l)
+{
+	return l->fault || (l->route.port && l->route.state != NET_PATH_OPEN);
+}
+
+/* Sets the obstacle of a task that no longer waits. Returns whether it has changed. */
+static bool ready_obstacle_set(const struct listener_poll *l, struct net_sandbox *sandbox)
+{
+	struct route_wait *w = &sandbox->route;
+	auto_free char *text = l->op.job.status >= 0 && poll_has_obstacle(l)
+				       ? obstacle_describe(l, &w->grace_ms)
+				       : NULL;
+	bool changed = strcmp(str_or_empty(text), str_or_empty(w->obstacle)) != 0;
+
+	str_set(&w->obstacle, text);
+	w->unreachable = text != NULL;
+	if (text || l->netns < 0)
+		balancer_later(mesh_network(sandbox->nets)->balancer, &sandbox->poll_ms,
+			       PAUSE_MAX_MS);
+	return changed;
+}
+
+void mesh_route_check(struct networks *nets, const struct container *c)
+{
+	struct net_sandbox *sandbox = sandbox_find(nets, c->id);
+
+	if (sandbox && c->status == CONTAINER_RUNNING && !c->awaits_listener)
+		poll_later(sandbox, 0);
+}
+
 static void poll_evaluate(const struct listener_poll *l, struct net_sandbox *sandbox,
 			  struct container *c)
 {
@@ -216,7 +247,7 @@ static void poll_evaluate(const struct listener_poll *l, struct net_sandbox *san
 
 	if (waited_ms < limit_ms) {
 		poll_later(sandbox, waited_ms);
-		if (l->fault || (l->route.port && l->route.state != NET_PATH_OPEN))
+		if (poll_has_obstacle(l))
 			obstacle_note(l, sandbox, c);
 		return;
 	}
@@ -228,6 +259,7 @@ static void poll_evaluate(const struct listener_poll *l, struct net_sandbox *san
 			 "connections anyway: correct the ports, or add a health check",
 			 c->task, (int)(limit_ms / 1000));
 	c->awaits_listener = false;
+	(void)ready_obstacle_set(l, sandbox);
 	mesh_sandbox_changed(sandbox);
 	engine_notify_ready(sandbox->nets->engine, c);
 }
@@ -247,30 +279,34 @@ static void poll_run(struct net_op *op)
 		net_listeners_set(&l->found, l->route.port, true);
 }
 
-/* Returns the sandbox's container if it still waits, or NULL. `sandbox` may be NULL. */
-static struct container *waiting_container(const struct net_sandbox *sandbox)
+/* Returns the sandbox's container if it is running, or NULL. `sandbox` may be NULL. */
+static struct container *running_container(const struct net_sandbox *sandbox)
 {
 	struct container *c;
 
 	if (!sandbox || sandbox->nets->closing ||
 	    engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) < 0)
 		return NULL;
-	return c->status == CONTAINER_RUNNING && c->awaits_listener ? c : NULL;
+	return c->status == CONTAINER_RUNNING ? c : NULL;
 }
 
 static void poll_end(struct net_op *op)
 {
 	auto_free struct listener_poll *l = container_of(op, struct listener_poll, op);
 	struct net_sandbox *sandbox = sandbox_find(op->nets, l->container);
-	struct container *c = waiting_container(sandbox);
+	struct container *c = running_container(sandbox);
 
-	if (c && c->started_ns == l->started_ns)
+	if (!c || c->started_ns != l->started_ns)
+		return;
+	if (c->awaits_listener)
 		poll_evaluate(l, sandbox, c);
+	else if (ready_obstacle_set(l, sandbox))
+		engine_notify_ready(sandbox->nets->engine, c);
 }
 
 void mesh_await_poll(struct net_sandbox *sandbox)
 {
-	const struct container *c = waiting_container(sandbox);
+	const struct container *c = running_container(sandbox);
 	struct listener_poll *l;
 
 	sandbox->poll_ms = 0;
@@ -281,7 +317,8 @@ void mesh_await_poll(struct net_sandbox *sandbox)
 	l->started_ns = c->started_ns;
 	l->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
 	l->fault = proxy_path_probe_init(sandbox, c, &l->route);
-	l->route.connects &= uv_now(sandbox->nets->loop) - sandbox->awaited_ms >= CONNECT_AFTER_MS;
+	l->route.connects &= !c->awaits_listener ||
+			     uv_now(sandbox->nets->loop) - sandbox->awaited_ms >= CONNECT_AFTER_MS;
 	memcpy(l->container, sandbox->id, sizeof l->container);
 	net_op_start(sandbox->nets, NULL, &l->op);
 }
@@ -300,6 +337,7 @@ void engine_route_require(struct engine *engine, struct container *c)
 	if (!sandbox || sandbox->route.required || c->status != CONTAINER_RUNNING)
 		return;
 	sandbox->route.required = true;
+	sandbox->route.unreachable = false;
 	if (!c->awaits_listener)
 		wait_start(sandbox, c);
 }

@@ -10,6 +10,7 @@
 
 #include "agent/engine/engine_backends.h"
 #include "agent/network/overlay/balancer.h"
+#include "agent/network/overlay/mesh_tasks.h"
 #include "agent/network/overlay/overlay.h"
 #include "agent/network/state/hostnet.h"
 #include "base/limits/network/balancer.h"
@@ -202,6 +203,8 @@ void proxy_paths_take(struct networks *nets, bool whole,
 		path->prev = NULL;
 		if (c && proxy_path_port(nets, task, c, &is.port) == PATH_OK)
 			(void)address(nets, task->task, AF_INET, &is.ip);
+		if (c && (is.port != path->target.port || !is.ip.family || !path->target.ip.family))
+			mesh_route_check(nets, c);
 		*LIST_ADD(ret) = (struct net_path){path->address, path->target, is};
 		path->target = is;
 		if (!task)

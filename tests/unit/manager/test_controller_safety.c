@@ -386,7 +386,7 @@ static void a_drain_and_an_update_share_the_budget(void **state)
 	assert_int_equal(fewest_ready, 3);
 	pass(20 * MINUTE);
 	assert_int_equal(store_node_counts(c->store, "n1").live, 0);
-	assert_serving("v1", 3);
+	assert_serving("v1", 4); /* also in the slot that has failed */
 }
 
 static void a_drain_moves_the_good_version_if_the_new_one_finds_no_node(void **state)

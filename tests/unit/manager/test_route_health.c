@@ -192,6 +192,143 @@ static void the_errors_of_earlier_canaries_do_not_count(void **state)
 	assert_serving("v3", 2);
 }
 
+static void sparse_report(uint64_t requests, uint64_t errors)
+{
+	report("n1",
+	       (struct route_sample){.requests = 3 * requests,
+				     .errors = errors,
+				     .canary_task = newest("v2")->o.id,
+				     .canary = {requests, errors},
+				     .stable = {2 * requests, 0}},
+	       false);
+}
+
+static void the_last_requests_of_a_hold_count(void **state)
+{
+	canary_deploy("v2", "30s");
+	pass(named("web")->deployment->canary->held + 29 * NS_PER_SEC - c->now +
+	     usage_traffic_delay(usage));
+	canary_report("v2", 20);
+	pass(MINUTE);
+	assert_serving("v1", 2);
+}
+
+static void a_canary_that_fails_its_few_requests_is_not_promoted(void **state)
+{
+	canary_deploy("v2", "5s");
+	sparse_report(2, 2);
+	pass(LIMIT_ROUTE_DOUBT_MS * NS_PER_MS);
+	assert_non_null(service_canary(named("web")));
+	pass(MINUTE);
+	assert_serving("v1", 2);
+	assert_non_null(strstr(named("web")->update_status->message, "failed 2 of 2 requests"));
+}
+
+static void a_canary_that_recovers_from_its_first_error_is_promoted(void **state)
+{
+	canary_deploy("v2", "5s");
+	sparse_report(1, 1);
+	pass(30 * NS_PER_SEC);
+	sparse_report(3, 0);
+	pass(MINUTE);
+	assert_serving("v2", 2);
+}
+
+static void reason_set(const char *image, const char *reason)
+{
+	struct task *t = object_clone(&newest(image)->o);
+
+	str_set(&t->status.reason, reason);
+	str_set(&t->status.err, reason ? "nothing listens" : NULL);
+	controllers_update(c, t);
+}
+
+static void port_submit(const char *port, const char *action)
+{
+	struct service *s = edit("web", NULL);
+
+	strmap_set(&s->spec.labels, HTTP_PORT_LABEL, port);
+	str_set(&s->spec.update->failure_action, action);
+	submit(s);
+	pass(NS_PER_SEC);
+}
+
+static const char *port_now(void)
+{
+	return str_or_empty(strmap_get(&named("web")->spec.labels, HTTP_PORT_LABEL));
+}
+
+static void a_changed_route_succeeds_with_the_same_tasks(void **state)
+{
+	auto_free char *id = xstrdup(newest("v1")->o.id);
+
+	reason_set("v1", REASON_UNREACHABLE); /* by the previous route */
+	pass(MINUTE);
+	port_submit("80", "rollback");
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_PROGRESSING);
+	reason_set("v1", NULL);
+	pass(LIMIT_ROUTE_CHECK_MS * NS_PER_MS + NS_PER_SEC);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+	assert_string_equal(newest("v1")->o.id, id);
+	assert_string_equal(port_now(), "80");
+}
+
+static void a_route_that_misses_the_running_tasks_is_rolled_back(void **state)
+{
+	port_submit("81", "rollback");
+	reason_set("v1", REASON_UNREACHABLE);
+	pass(NS_PER_SEC);
+	assert_update("web", ROLLBACK_COMPLETED);
+	assert_string_equal(named("web")->deployment->task_reason, REASON_UNREACHABLE);
+	assert_string_equal(port_now(), "");
+	assert_int_equal(fewest_ready, 2);
+}
+
+static void a_failed_route_does_not_become_the_target_of_a_rollback(void **state)
+{
+	struct service *s;
+
+	port_submit("81", "pause");
+	reason_set("v1", REASON_UNREACHABLE);
+	pass(MINUTE);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_FAILED);
+	s = edit("web", "crash");
+	str_set(&s->spec.update->failure_action, "rollback");
+	submit(s);
+	pass(MINUTE);
+	assert_update("web", ROLLBACK_COMPLETED);
+	assert_string_equal(port_now(), "");
+}
+
+static void stop_first_deploy(const char *deadline)
+{
+	struct service *s = edit("web", "hang");
+
+	str_set(&s->spec.update->failure_action, "pause");
+	str_set(&s->spec.update->order, "stop-first");
+	strmap_set(&s->spec.labels, UPDATE_DEADLINE_LABEL, deadline);
+	submit(s);
+	pass(30 * NS_PER_SEC);
+	assert_serving("v1", 1);
+}
+
+static void the_slot_of_an_unreachable_task_gets_the_last_good_version(void **state)
+{
+	stop_first_deploy("5m");
+	reason_set("hang", REASON_UNREACHABLE);
+	pass(30 * NS_PER_SEC);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 2);
+}
+
+static void the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_version(void **state)
+{
+	stop_first_deploy("1m");
+	pass(MINUTE);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 2);
+}
+
 #define SITE_CASE(f) cmocka_unit_test_setup_teardown(f, site_setup, site_teardown)
 
 int main(void)
@@ -203,6 +340,14 @@ int main(void)
 		TEST(only_clearly_more_errors_fail_canaries),
 		SITE_CASE(a_canary_with_errors_is_rolled_back_despite_a_short_hold),
 		SITE_CASE(the_errors_of_earlier_canaries_do_not_count),
+		SITE_CASE(the_last_requests_of_a_hold_count),
+		SITE_CASE(a_canary_that_fails_its_few_requests_is_not_promoted),
+		SITE_CASE(a_canary_that_recovers_from_its_first_error_is_promoted),
+		SITE_CASE(a_changed_route_succeeds_with_the_same_tasks),
+		SITE_CASE(a_route_that_misses_the_running_tasks_is_rolled_back),
+		SITE_CASE(a_failed_route_does_not_become_the_target_of_a_rollback),
+		SITE_CASE(the_slot_of_an_unreachable_task_gets_the_last_good_version),
+		SITE_CASE(the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_version),
 	};
 
 	return RUN_TESTS(tests);
