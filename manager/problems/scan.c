@@ -161,7 +161,7 @@ static void closed_port_report(struct problem_scan *s, const struct node *n,
 		return;
 	}
 	text = xasprintf("A task on %s has never listened on this target port, or only on its "
-			 "loopback address, so it refuses connections.",
+			 "loopback address or that of its host name, so it refuses connections.",
 			 problem_node_name(n));
 	d.object = &svc->o;
 	d.message = text;

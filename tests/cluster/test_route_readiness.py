@@ -93,6 +93,14 @@ def test_a_wrong_port_for_running_tasks_fails_and_replaces_none(swarm, action, f
 
 
 @pytest.mark.slow
+def test_a_published_port_that_misses_the_host_name_is_a_problem(swarm):
+    create(swarm, ON_HOST_NAME, "--network-add=net", "--publish-add=8081:80")
+    task, = swarm.wait_running("m1", "web", 1)
+    assert wait_served(swarm, "m1", SITE, tls=False).text == task["ID"]
+    wait_for("the problem", lambda: "port-not-listening" in codes(swarm), 90)
+
+
+@pytest.mark.slow
 def test_a_new_version_waits_for_its_port_across_a_restart_of_the_daemon(swarm):
     create(swarm, f"until [ -e /go ]; do sleep 0.1; done; {SERVE}")
     task = only_task(swarm)

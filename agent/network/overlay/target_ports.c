@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "agent/network/endpoint/network_ports.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/proxy_paths.h"
@@ -23,12 +24,13 @@ struct target_poll {
 	uint64_t key;
 	int netns;
 	struct net_path_probe route;
+	struct net_ip arrival; /* where published ports lead, if it is known */
 	struct net_listeners found;
 };
 
-/* A task's target ports, compared with its listeners if `found` is set. */
+/* A task's target ports, compared with its listeners if `poll` is set. */
 struct target_summary {
-	const struct net_listeners *found;
+	const struct target_poll *poll;
 	const struct container *container;
 	const char *service;
 	uint64_t key;
@@ -38,16 +40,20 @@ struct target_summary {
 	enum path_fault fault;
 };
 
-static void target_count(struct target_summary *s, enum net_port_protocol protocol, uint16_t port)
+static void port_count(struct target_summary *s, uint16_t port, bool open)
 {
-	if (protocol != NET_PORT_TCP)
-		return;
 	s->key = s->key * 65537 + port;
 	s->ports++;
-	if (s->found && net_listeners_have(s->found, port))
+	if (open)
 		s->open++;
 	else if (!s->closed)
 		s->closed = port;
+}
+
+static void target_count(struct target_summary *s, enum net_port_protocol protocol, uint16_t port)
+{
+	if (protocol == NET_PORT_TCP)
+		port_count(s, port, s->poll && net_listeners_have(&s->poll->found, port));
 }
 
 /* A task of an earlier template may have kept another target. `task` may be NULL. */
@@ -64,7 +70,9 @@ static struct net_service_port port_of_task(const struct session_peer *task,
 static void route_count(struct target_summary *s, const struct net_sandbox *sandbox)
 {
 	s->fault = proxy_path_probe_init(sandbox, s->container, &s->route);
-	if (s->route.port)
+	if (s->route.port && s->poll && s->poll->route.ip.family)
+		port_count(s, s->route.port, s->poll->route.state == NET_PATH_OPEN);
+	else if (s->route.port)
 		target_count(s, NET_PORT_TCP, s->route.port);
 	if (s->fault == PATH_NO_GATEWAY && !sandbox->targets.reports)
 		s->fault = PATH_OK; /* it may still be getting one */
@@ -72,9 +80,9 @@ static void route_count(struct target_summary *s, const struct net_sandbox *sand
 
 /* The summary has no ports unless the sandbox belongs to a running task. */
 static struct target_summary targets_of(const struct net_sandbox *sandbox,
-					const struct net_listeners *found)
+					const struct target_poll *poll)
 {
-	struct target_summary s = {.found = found};
+	struct target_summary s = {.poll = poll};
 	const struct balanced *b;
 	struct container *c;
 
@@ -101,16 +109,26 @@ static struct target_summary targets_of(const struct net_sandbox *sandbox,
 	return s;
 }
 
+/* A task that binds to its address in an overlay does not get the clients of a published port. */
+static void listener_note(void *arg, const struct net_socket *s)
+{
+	struct target_poll *p = arg;
+	bool elsewhere = p->arrival.family && s->ip.family == AF_INET &&
+			 !net_socket_is_everywhere(s) && !net_ip_equal(&s->ip, &p->arrival);
+
+	if (!elsewhere && !net_ip_is_loopback(&s->ip))
+		net_listeners_set(&p->found, s->port, true);
+}
+
 static void target_poll_run(struct net_op *op)
 {
 	struct target_poll *p = container_of(op, struct target_poll, op);
 	auto_close int netns = p->netns;
 
-	op->job.status = netns < 0 ? -EBADF : net_listeners(netns, &p->found, &op->job.err);
-	if (op->job.status < 0 || !p->route.ip.family)
-		return;
-	op->job.status = net_path_probe(op->host.netns_fd, netns, &p->route, &op->job.err);
-	net_listeners_set(&p->found, p->route.port, p->route.state == NET_PATH_OPEN);
+	op->job.status =
+		netns < 0 ? -EBADF : net_listeners_each(netns, listener_note, p, &op->job.err);
+	if (op->job.status >= 0 && p->route.ip.family)
+		op->job.status = net_path_probe(op->host.netns_fd, netns, &p->route, &op->job.err);
 }
 
 static void target_poll_end(struct net_op *op)
@@ -122,7 +140,7 @@ static void target_poll_end(struct net_op *op)
 
 	if (!sandbox || sandbox->targets.key != p->key)
 		return;
-	s = targets_of(sandbox, &p->found);
+	s = targets_of(sandbox, p);
 	sandbox->targets.polling = false;
 	if (s.key != p->key)
 		return;
@@ -132,13 +150,16 @@ static void target_poll_end(struct net_op *op)
 	sandbox->targets.passed = !sandbox->targets.closed;
 }
 
-static void target_poll_start(struct net_sandbox *sandbox, const struct net_path_probe *route)
+static void target_poll_start(struct net_sandbox *sandbox, const struct target_summary *s)
 {
 	struct target_poll *p = xcalloc(1, sizeof *p);
+	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
 
 	sandbox->targets.polling = true;
 	p->op = (struct net_op){.run = target_poll_run, .end = target_poll_end};
-	p->route = *route;
+	p->route = s->route;
+	if (!mesh_task_address(sandbox->nets, s->container->task, AF_INET, &p->arrival) && ep)
+		p->arrival = ep->ip[0].ip;
 	p->key = sandbox->targets.key;
 	p->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
 	memcpy(p->container, sandbox->id, sizeof p->container);
@@ -164,7 +185,7 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 		/* A route gets no grace, because its probe may have to extend the path. */
 		if (!s.fault && (!early || s.route.ip.family) && !check->polling &&
 		    (check->closed ? repeated_polls++ : first_polls++) < POLLS_MAX)
-			target_poll_start(sandbox, &s.route);
+			target_poll_start(sandbox, &s);
 		if (early || !(check->closed || s.fault) || services.n == LIMIT_NODE_FINDINGS ||
 		    strs_has(&services, s.service))
 			continue;
