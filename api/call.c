@@ -209,7 +209,8 @@ static void call_handle(struct call *c)
 				   : err_set(&c->r.err, -EAGAIN, "the daemon is shutting down");
 	if (rc < 0)
 		call_reject(c, rc, &c->r.err);
-	else if (extension_query_check(&c->r, &c->r.err) < 0)
+	else if (extension_query_check(&c->r, &c->r.err) < 0 ||
+		 extension_body_check(&c->r, &c->r.err) < 0)
 		api_reply_error(&c->r, &c->r.err);
 	else
 		c->r.route->handler(&c->r);
@@ -290,6 +291,23 @@ static const char *role_needed(const struct api_req *r)
 	}
 }
 
+/* Returns advice for a deploy token whose route has a counterpart for the swarm, or "". */
+static const char *role_advice(const struct api_req *r)
+{
+	static const struct {
+		const char *route, *advice;
+	} counterparts[] = {
+		{"VolumeList", "; use `shoal volume ls --all-nodes`"},
+		{"VolumeDelete", "; use `shoal volume rm` with --node or --all-nodes"},
+		{"ContainerExec", "; use `shoal exec SERVICE.SLOT`, which needs the grant exec"},
+	};
+
+	for (size_t i = 0; r->role == ACCESS_DEPLOY && i < ARRAY_LEN(counterparts); i++)
+		if (strcmp(counterparts[i].route, r->name->name) == 0)
+			return counterparts[i].advice;
+	return "";
+}
+
 static int role_check(const struct api_req *r, struct err *e)
 {
 	const char *needed = role_needed(r);
@@ -307,10 +325,11 @@ static int role_check(const struct api_req *r, struct err *e)
 		return err_set(e, -EACCES,
 			       "permission denied: %s needs the role %s; this socket is read-only",
 			       r->name->name, needed);
-	return err_set(
-		e, -EACCES, "permission denied: %s needs the role %s; token %s has the role %s%s",
-		r->name->name, needed, r->token->spec.name, access_role_text(r->role),
-		r->role == ACCESS_READ && access_is_scoped(r->token) ? " for its stacks" : "");
+	return err_set(e, -EACCES,
+		       "permission denied: %s needs the role %s; token %s has the role %s%s",
+		       r->name->name, needed, r->token->spec.name, access_role_text(r->role),
+		       r->role == ACCESS_READ && access_is_scoped(r->token) ? " for its stacks"
+									    : role_advice(r));
 }
 
 /* Serves a request whose caller is known. */
@@ -328,7 +347,8 @@ static void call_dispatch(struct call *c)
 		api_reply_empty(r, 200); /* as in Docker; it allows no other origin */
 	else if (!r->name)
 		api_reply_status(r, 404, "page not found");
-	else if (r->route->body == API_BODY_JSON || r->route->body == API_BODY_ANY)
+	else if (r->route->body == API_BODY_JSON || r->route->body == API_BODY_ANY ||
+		 extension_wants_body(r))
 		http_req_read_body(r->http, call_is_exchange(c) ? LIMIT_OIDC_BODY : LIMIT_JSON_BODY,
 				   call_on_body, c);
 	else

@@ -167,7 +167,6 @@ int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err
 		return err_set(e, -EINVAL, "invalid JSON: the request has no body");
 	if (strcmp(buf_text(r->body), "null") == 0 || strcmp(buf_text(r->body), "null\n") == 0)
 		return json_read(t, "{}", 2, ret, e);
-	if (extension_members_check(r, t, NULL, e) < 0)
-		return -EINVAL;
+	extension_members_warn(r, t, NULL);
 	return json_read(t, r->body->p, r->body->len, ret, e);
 }

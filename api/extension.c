@@ -1,5 +1,5 @@
 /*
- * Checks of requests for Shoal's own routes. See extension.h.
+ * Checks of requests for what their routes would ignore. See extension.h.
  */
 #include "api/extension.h"
 
@@ -8,6 +8,7 @@
 
 #include "api/call.h"
 #include "api/routes.h"
+#include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/table/json_memory.h"
 
@@ -66,7 +67,8 @@ static bool route_is_extension(const struct api_req *r)
 
 static bool route_writes(const struct api_req *r)
 {
-	return strcmp(r->name->method, "GET") != 0 && !strstr(r->name->name, "Plan");
+	return strcmp(r->name->method, "GET") != 0 && strcmp(r->name->method, "HEAD") != 0 &&
+	       !strstr(r->name->name, "Plan");
 }
 
 static bool list_has(const char *list, const char *word,
@@ -85,6 +87,24 @@ static bool name_is_dry_run(const char *name)
 	return list_has("dryrun, dry-run, dry_run", name, strncasecmp);
 }
 
+static uint64_t body_length(const struct api_req *r)
+{
+	return strtoull(str_or_empty(http_req_header(r->http, "Content-Length")), NULL, 10);
+}
+
+/* Refuses a parameter that the route does not know, if it asks for a dry run. */
+static int dry_run_parameter_check(const struct api_req *r, const struct http_arg *a, struct err *e)
+{
+	bool bare = a->value == a->name + strlen(a->name); /* it has no "=" */
+
+	if (name_is_dry_run(a->name) && route_writes(r) &&
+	    (bare || query_bool(r->query, a->name, true)))
+		return err_set(e, -EINVAL,
+			       "unknown query parameter \"%s\": %s would not be a dry run", a->name,
+			       r->name->name);
+	return 0;
+}
+
 static int parameter_check(const struct api_req *r, const struct route_parameters *route,
 			   const struct http_arg *a, struct buf *warning, struct err *e)
 {
@@ -100,10 +120,8 @@ static int parameter_check(const struct api_req *r, const struct route_parameter
 			return err_set(e, -EINVAL, "unknown query parameter \"%.40s\": use %s%s%s",
 				       name, route->flags, *route->others ? ", " : "",
 				       route->others);
-		if (writes && name_is_dry_run(name) && (bare || query_bool(r->query, name, true)))
-			return err_set(e, -EINVAL,
-				       "unknown query parameter \"%s\": %s would not be a dry run",
-				       name, r->name->name);
+		if (dry_run_parameter_check(r, a, e) < 0)
+			return -EINVAL;
 		(void)buf_addf(warning, "%sthe unknown query parameter %.40s is ignored", separator,
 			       name);
 	} else if (writes && (unclear || (!*a->value && !route->strict && name_is_dry_run(name)))) {
@@ -128,14 +146,17 @@ int extension_query_check(struct api_req *r, struct err *e)
 {
 	static const struct route_parameters none = {"", "", "", false};
 	const struct route_parameters *route = &none;
-	const char *length = http_req_header(r->http, "Content-Length");
-	bool has_unused_body = r->route->body == API_BODY_NONE && length &&
-			       strtoull(length, NULL, 10) > strlen("null\n");
+	bool has_unused_body = r->route->body == API_BODY_NONE && body_length(r) > strlen("null\n");
 	auto_buf warning = BUF_INIT(ERR_MSG_MAX);
 	int rc = 0;
 
-	if ((!r->query->count && !has_unused_body) || !route_is_extension(r))
+	if (!r->query->count && !has_unused_body)
 		return 0;
+	if (!route_is_extension(r)) {
+		for (size_t i = 0; rc == 0 && i < r->query->count; i++)
+			rc = dry_run_parameter_check(r, &r->query->args[i], e);
+		return rc;
+	}
 	for (size_t i = 0; i < ARRAY_LEN(route_parameters); i++)
 		if (strcmp(route_parameters[i].route, r->name->name) == 0)
 			route = &route_parameters[i];
@@ -202,31 +223,56 @@ static void members_scan(const struct table *t, const struct table *more, json_t
 	}
 }
 
-int extension_members_check(struct api_req *r, const struct table *t, const struct table *more,
-			    struct err *e)
+void extension_members_warn(struct api_req *r, const struct table *t, const struct table *more)
 {
 	auto_buf unknown = BUF_INIT(ERR_MSG_MAX);
+	struct json_arena arena;
+	json_t *body;
+
+	if (!route_is_extension(r))
+		return;
+	json_arena_begin(&arena);
+	body = json_loadb(r->body->p, r->body->len, 0, NULL);
+	members_scan(t, more, body, &unknown);
+	json_decref(body);
+	json_arena_end(&arena);
+	call_warn(r, buf_text(&unknown));
+}
+
+bool extension_wants_body(const struct api_req *r)
+{
+	uint64_t length = r->route->body == API_BODY_NONE ? body_length(r) : 0;
+
+	return length > strlen("null\n") && length <= LIMIT_JSON_BODY && route_writes(r);
+}
+
+static bool member_is_false_dry_run(const struct api_req *r, const char *key, const json_t *value)
+{
+	if (strcmp(r->name->name, "SwarmRecover") == 0 && strcasecmp(key, "DryRun") == 0)
+		return false;
+	return name_is_dry_run(key) && !json_is_false(value) && !json_is_null(value);
+}
+
+int extension_body_check(const struct api_req *r, struct err *e)
+{
 	struct json_arena arena;
 	json_t *body, *value;
 	const char *key;
 	int rc = 0;
 
-	if (!route_is_extension(r))
+	/* The search spares almost all requests a second parse. */
+	if (!r->body_is_json || !strcasestr(buf_text(r->body), "\"dry") || !route_writes(r))
 		return 0;
 	json_arena_begin(&arena);
-	body = json_loadb(r->body->p, r->body->len, 0, NULL);
+	body = json_loadb(r->body->p, r->body->len, JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL, NULL);
 	json_object_foreach (body, key, value)
-		if (name_is_dry_run(key) && route_writes(r) && !member_find(t, key) &&
-		    !json_is_false(value) && !json_is_null(value))
+		if (member_is_false_dry_run(r, key, value))
 			rc = err_set(
 				e, -EINVAL,
-				"unknown field \"%s\": %s would not be a dry run; a route that has "
-				"one takes it as a query parameter",
+				"unknown field \"%s\": %s would not be a dry run; a route that "
+				"has one takes it as a query parameter",
 				key, r->name->name);
-	members_scan(t, more, body, &unknown);
 	json_decref(body);
 	json_arena_end(&arena);
-	if (rc == 0)
-		call_warn(r, buf_text(&unknown));
 	return rc;
 }

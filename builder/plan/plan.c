@@ -86,6 +86,26 @@ static int target_find(struct planner *p)
 	return err_suggest(p->e, -EINVAL, stage_suggest(p, name));
 }
 
+static int no_cache_stages_check(struct planner *p)
+{
+	int rc = 0;
+
+	p->lines = (struct build_lines){0};
+	STRS_EACH (name, &p->request->no_cache_stages) {
+		bool found = false;
+
+		LIST_EACH (text, &p->texts)
+			found |= strcasecmp(name, str_or_empty(text->name)) == 0;
+		if (!found && rc == 0)
+			rc = checks_warn(
+				p, NULL,
+				"--no-cache-filter is ignored for \"%.100s\": no stage has "
+				"that name",
+				name);
+	}
+	return rc;
+}
+
 static int file_read(struct planner *p)
 {
 	int rc = dockerfile_open(p->options->text, p->options->n, &p->file, p->e);
@@ -102,7 +122,9 @@ static int file_read(struct planner *p)
 	p->lexer = (struct lexer){.escape = p->file.escape, .budget = LIMIT_PLAN_BYTES};
 	if (rc == 0)
 		rc = stages_find(p);
-	return rc < 0 ? rc : target_find(p);
+	if (rc == 0)
+		rc = target_find(p);
+	return rc < 0 ? rc : no_cache_stages_check(p);
 }
 
 /* Applies the request's labels and platform to the resulting image. */

@@ -630,10 +630,26 @@ static bool service_on(struct compose_project *p, const struct compose_node *ser
 	return false;
 }
 
+static bool profile_exists(const struct compose_node *services, const char *name)
+{
+	for (size_t i = 0; services && i < services->n; i++) {
+		const struct compose_node *all = compose_get(services->v[i], "profiles");
+
+		for (size_t j = 0; all && all->type == COMPOSE_LIST && j < all->n; j++)
+			if (all->v[j]->type == COMPOSE_TEXT && strcmp(all->v[j]->text, name) == 0)
+				return true;
+	}
+	return false;
+}
+
 static void profiles_choose(struct compose_project *p)
 {
 	struct compose_node *services = compose_get(p->root, "services");
 
+	STRS_EACH (name, p->in->profiles)
+		if (services && *name && strcmp(name, "*") != 0 && !profile_exists(services, name))
+			compose_warn(p, services,
+				     "no service has the profile %.100s; check its spelling", name);
 	for (size_t i = 0; services && i < services->n;) {
 		if (service_on(p, services->v[i]))
 			i++;

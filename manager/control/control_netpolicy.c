@@ -188,6 +188,21 @@ static void closed_ports_warn(struct control *c, const struct service_spec *spec
 	}
 }
 
+/* A client's loopback address is translated before the packet reaches the task's filter. */
+static void loopback_rules_warn(struct control *c, const struct netpolicy_rules *rules)
+{
+	LIST_EACH (r, rules) {
+		if (!r->range.ip.family || !net_ip_is_loopback(&r->range.ip))
+			continue;
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("the rule %s in " ALLOW_FROM_LABEL " matches no client: those on "
+				  "127.0.0.1 and ::1 appear with the IPv4 address of their node or "
+				  "of its gateway bridge; allow those addresses instead",
+				  r->text);
+		return;
+	}
+}
+
 int control_netpolicy_check(struct control *c, const struct service_spec *old,
 			    const struct service_spec *spec, struct err *e)
 {
@@ -206,6 +221,8 @@ int control_netpolicy_check(struct control *c, const struct service_spec *old,
 			continue;
 		if (netpolicy_parse(&p, d, &rules, e) < 0 || enforceable_check(c, spec, d, e) < 0)
 			return -EINVAL;
+		if (d == NETPOLICY_FROM)
+			loopback_rules_warn(c, &rules);
 		if (d == NETPOLICY_FROM && spec->endpoint)
 			closed_ports_warn(c, spec, &rules);
 	}

@@ -16,6 +16,7 @@
 #include "manager/rules/stack_state.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
+#include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "model/value/volume_driver.h"
 #include "scheduler/scheduler.h"
@@ -70,10 +71,12 @@ static void excluded_copy_warn(struct control *c, const struct service_spec *spe
 	free(copies.nodes.v);
 }
 
-/* Returns the key of a volume's declaration that differs between two mounts of it, or NULL. */
-static const char *volume_change(const struct mount_volume *a, const struct mount_volume *b)
+/* Returns the key of a volume's declaration that `m` changes and that a copy may lack, or NULL. */
+static const char *volume_change(const struct store *s, const struct mount_volume *a,
+				 const struct mount *m)
 {
 	static const struct driver local;
+	const struct mount_volume *b = m->volume;
 	const struct driver *from = a->driver ? a->driver : &local,
 			    *to = b->driver ? b->driver : &local;
 
@@ -81,7 +84,8 @@ static const char *volume_change(const struct mount_volume *a, const struct moun
 				 str_is_set(to->name) ? to->name : VOLUME_DRIVER_LOCAL))
 		return "driver";
 	if (!table_equal(&driver_table, &(struct driver){.options = from->options},
-			 &(struct driver){.options = to->options}))
+			 &(struct driver){.options = to->options}) &&
+	    !stack_volume_matches(s, m))
 		return "driver_opts";
 	return table_equal(&mount_volume_table, &(struct mount_volume){.labels = a->labels},
 			   &(struct mount_volume){.labels = b->labels})
@@ -109,12 +113,25 @@ static void volume_settings_warn(struct control *c, const struct service *old,
 		LIST_EACH (had, &old->spec.task.container->mounts)
 			if (!key && had->volume &&
 			    strcmp(str_or_empty(had->source), m->source) == 0)
-				key = volume_change(had->volume, m->volume);
+				key = volume_change(c->view, had->volume, m);
 	if (key)
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"volume %.200s keeps its %s wherever it exists already: give the volume "
-			"another name, or remove it there",
+			"volume %.200s keeps its %s wherever it exists already: if `shoal volume "
+			"inspect` shows a difference there, give the volume another name",
 			m->source, key);
+}
+
+/* Stacks label the volumes that they declare, so any other named volume is external. */
+static void external_volume_warn(struct control *c, const struct service_spec *spec,
+				 const struct mount *m)
+{
+	if (strmap_get(&spec->labels, LABEL_STACK) && mount_is_local_volume(m) &&
+	    !(m->volume && (m->volume->driver || m->volume->labels.n)) &&
+	    stack_volume_is_absent(c->view, m->source))
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"no node reports the external volume %.200s, so service %s gets an empty "
+			"one: check its name, unless it was just created or belongs to a plugin",
+			m->source, spec->name);
 }
 
 void control_volume_warn(struct control *c, const struct service_spec *spec)
@@ -124,8 +141,10 @@ void control_volume_warn(struct control *c, const struct service_spec *spec)
 	const struct task *t;
 	char *text;
 
-	LIST_EACH (m, &spec->task.container->mounts)
+	LIST_EACH (m, &spec->task.container->mounts) {
 		volume_settings_warn(c, old, m);
+		external_volume_warn(c, spec, m);
+	}
 	if (service_data_is_disposable(spec))
 		return;
 	mounts_warn(c, spec);

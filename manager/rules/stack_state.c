@@ -198,19 +198,27 @@ static bool digest_has(const struct bytes *digest, const char *entry)
 	return ret;
 }
 
-const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m)
+/* Returns the digest entry of the mount's options, or NULL if no report could confirm them. */
+static char *mount_options_entry(const struct mount *m)
 {
 	static const struct driver local;
 	const struct driver *driver = m->volume && m->volume->driver ? m->volume->driver : &local;
 	auto_free char *entry = volume_options_entry(str_or_empty(m->source), &driver->options);
-	const struct object *report;
-	struct store_walk w;
 
 	/* A mount that describes no volume, such as an external one, accepts any. */
 	if (!m->volume || (driver == &local && !m->volume->labels.n) || !str_is_set(m->source) ||
 	    volume_driver_is_plugin(driver->name) || strstr(entry, "{{"))
 		return NULL;
-	for (store_walk_kind(&w, s, KIND_NODE_VOLUMES); (report = store_walk_next(&w));) {
+	return TAKE_PTR(entry);
+}
+
+const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m)
+{
+	auto_free char *entry = mount_options_entry(m);
+	const struct object *report;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_NODE_VOLUMES); entry && (report = store_walk_next(&w));) {
 		const struct bytes *has = node_volumes_reported(s, report->id);
 
 		if (has && digest_has(has, m->source) && !digest_has(has, entry) &&
@@ -218,4 +226,34 @@ const struct node *stack_volume_mismatch(const struct store *s, const struct mou
 			return store_node(s, report->id);
 	}
 	return NULL;
+}
+
+/* Counts the nodes whose reports have the entry. Returns -1 if a node's volumes are unknown. */
+static int entry_count(const struct store *s, const char *entry)
+{
+	const struct object *node;
+	struct store_walk w;
+	int n = 0;
+
+	for (store_walk_kind(&w, s, KIND_NODE); (node = store_walk_next(&w));) {
+		const struct bytes *has = node_volumes_reported(s, node->id);
+
+		if (!has)
+			return -1;
+		n += digest_has(has, entry);
+	}
+	return n;
+}
+
+bool stack_volume_matches(const struct store *s, const struct mount *m)
+{
+	auto_free char *entry = mount_options_entry(m);
+	int n = entry ? entry_count(s, entry) : 0;
+
+	return n > 0 && n == entry_count(s, m->source);
+}
+
+bool stack_volume_is_absent(const struct store *s, const char *name)
+{
+	return sticky_volume_is_reported(name) && !strstr(name, "{{") && entry_count(s, name) == 0;
 }

@@ -49,3 +49,7 @@ void stack_service_declared(const struct store *s, const struct service *service
  * NULL. Nodes report neither the volumes of plugins nor labels, and templates are not expanded.
  */
 const struct node *stack_volume_mismatch(const struct store *s, const struct mount *m);
+/* Returns whether the mount's volume exists, and all copies are known to have its options. */
+bool stack_volume_matches(const struct store *s, const struct mount *m);
+/* Returns whether every node has reported that it has no local volume of this name. */
+bool stack_volume_is_absent(const struct store *s, const char *name);

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/clock.h"
 #include "base/limits/labels.h"
@@ -306,7 +307,8 @@ void labels_warn(const struct strmap *labels, enum label_scope scope, struct str
 		const struct label *l;
 		auto_free char *text = NULL;
 
-		if (!has_prefix(entry->key) || warnings->n == most)
+		if (strncasecmp(entry->key, LABEL_PREFIX, strlen(LABEL_PREFIX)) != 0 ||
+		    warnings->n == most)
 			continue;
 		l = label_find(entry->key);
 		if (l && l->scope == scope)

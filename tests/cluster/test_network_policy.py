@@ -543,6 +543,10 @@ def test_a_trace_names_the_rule(swarm):
     assert "shoal.allow-to=db:80 of web drops it" in trace("web", "db:81")
     assert "shoal.allow-to=db:80 drops it" in trace("web", f"{HUB}:443")
     assert "trace on the client's node" in trace("db", "web")
+    swarm.ask("m1", "POST", "/networks/create", {"Name": "apart", "Driver": "overlay"})
+    one(swarm, "outsider", "m1", {}, "apart")
+    outside = trace("outsider", "web:80")
+    assert "because outsider is not in it" in outside and "client's node" not in outside
 
 
 def test_what_cannot_be_enforced_is_refused(swarm):
@@ -572,17 +576,14 @@ def test_the_ipv6_relays_admit_no_client_past_a_policy(swarm):
         ports = [{**each, "PublishMode": "host"} for each in published(port)] + published(port + 1)
         one(swarm, name, "w1", labels, "four", ports)
 
-    def is_reset():
-        with contextlib.suppress(ConnectionError):
-            return not ask(hub, address, 8080)
-        return True
-
     start("later", 8080, {})
     for kind in TCP, UDP:
         wait_open(hub, address, 8080, kind)
     relabel(swarm, "later", {FROM: "0.0.0.0/0"})
-    wait_for("remote clients to be reset", is_reset)
-    assert not reaches(hub, address, 8080, UDP)
+    wait_for("remote clients to be refused", lambda: is_refused(hub, address, 8080))
+    wait_open(node, "::1", 8080, UDP)
+    with pytest.raises(ConnectionRefusedError):
+        reaches(hub, address, 8080, UDP)
     start("first", 8090, {FROM: "0.0.0.0/0"})
     for port in 8080, 8081, 8090, 8091:
         wait_open(node, "::1", port)
@@ -590,3 +591,8 @@ def test_the_ipv6_relays_admit_no_client_past_a_policy(swarm):
     relabel(swarm, "first", {FROM: HUB})
     for port in 8090, 8091:
         wait_closed(node, "::1", port, UDP)
+    for name, port in ("first", 8090), ("later", 8080):
+        relabel(swarm, name, {})
+        for kind in TCP, UDP:
+            wait_open(hub, address, port, kind)
+            wait_open(node, "::1", port, kind)

@@ -124,6 +124,12 @@ def test_plain_progress_and_the_cache(engine, tmp_path):
     assert re.fullmatch(r"sha256:[0-9a-f]{64}\n", build(engine, tmp_path, "--network=none", "-q"))
 
 
+def test_an_unknown_stage_in_the_cache_filter_is_a_warning(daemon, tmp_path):
+    write_tree(tmp_path, {"Dockerfile": "FROM scratch AS main\nLABEL a=b\n"})
+    output = build(daemon, tmp_path, "--no-cache-filter=Main,mian")
+    assert set(re.findall(r'--no-cache-filter is ignored for "(\w+)"', output)) == {"mian"}
+
+
 def test_a_failure_shows_the_output_and_the_lines(engine, tmp_path):
     write_tree(tmp_path, {"Dockerfile": dockerfile("RUN seq 20; \\", "  exit 3", "# after"), "id": "stale"})
     output = build(engine, tmp_path, "--network=none", "--iidfile", tmp_path / "id", fails=True)

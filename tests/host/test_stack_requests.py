@@ -108,6 +108,39 @@ def test_other_routes_refuse_a_false_dry_run_and_warn_about_what_they_ignore(sta
     assert stack.caller.ask("POST", "/services/create?check=", {"TaskTemplate": {"ContainerSpec": IDLE}})[0] == 400
 
 
+def test_dockers_routes_refuse_a_dry_run(stack):
+    stack.put({"services": {"a": IDLE}}, 201)
+    path = f"/services/{stack.name}_a"
+    before = stack.caller.get(path)
+    update, spec = f"{path}/update?version={before['Version']['Index']}", {**before["Spec"], "Labels": {"dry-run": "1"}}
+    for method, target, body in (("POST", f"/v1.45{update}&dry-run=1", spec), ("POST", update, {**spec, "DryRun": True}),
+                                 ("DELETE", f"{path}?dryRun=All", None), ("DELETE", path, {"dry_run": 1}),
+                                 ("DELETE", stack.path, {"DryRun": True}), ("POST", "/images/prune?dry-run", None),
+                                 ("POST", "/services/create?dry-run=1", {**spec, "Name": "other"}),
+                                 ("POST", "/containers/create", {"Image": IMAGE, "Cmd": ["true"], "dryRun": True}),
+                                 ("POST", "/swarm/recover", {"dry_run": True})):
+        status, text = stack.caller.ask(method, target, body)
+        assert status == 400 and "would not be a dry run" in text, (target, text)
+    assert stack.caller.get(f"{path}?dry-run=1")["Spec"] == before["Spec"]
+    assert "would not be" not in stack.caller.ask("POST", "/swarm/recover", {"DryRun": True})[1]
+    assert send(stack, "POST", f"{update}&dry-run=0", {**spec, "DryRun": False}) == (200, "")
+    assert send(stack, "DELETE", path, {"DryRun": False}) == (200, "")
+
+
+def test_misspelt_names_cause_warnings(stack):
+    file = {"services": {"a": IDLE, "b": {**IDLE, "profiles": ["debug"]}}}
+    assert stack.warnings(file, 201, "profile=debug&profile=*") == ""
+    assert "no service has the profile debgu" in stack.warnings(file, query="profile=debgu")
+    file["services"]["a"] = {**IDLE, "deploy": {"replicas": 0, "labels": {"Shoal.Allow-From": "none"}}}
+    assert re.search("Shoal.Allow-From is unknown .* shoal.allow-from", stack.plan(file))
+    assert "parameter version is ignored" in send(stack, "GET", f"{stack.path}?version=7")[1]
+    stack.host.docker("volume", "create", stack.name)
+    with stack.caller.open("POST", f"/volumes/{stack.name}/export") as response:
+        archive = response.read()
+    status, warnings = send(stack, "POST", f"/volumes/{stack.name}-copy/import?stak=x", archive)
+    assert status == 204 and "parameter stak is ignored" in warnings
+
+
 @needs_yaml
 def test_the_documented_parameters_are_known(stack):
     extensions = {route[2] for route in routes(DOCS / "api-coverage.md", "Shoal's routes")} - {"UIFile", "OIDCExchange"}
@@ -154,8 +187,22 @@ def test_a_volume_with_other_options_is_reported_until_it_is_removed(host, stack
     for text in stack.plan(file("2m")), stack.warnings(file("2m")), stack.warnings(file("2m")):
         assert f"volume {volume} exists with other driver_opts on node" in text
     assert stack.drift() == [{"Service": "", "Volume": volume, "State": "changed"}]
+    assert stack.warnings(file("1m")) == ""
+    assert "exists with other driver_opts" in stack.warnings(file("2m"))
     host.docker("volume", "rm", volume)
     wait_for("no drift", lambda: not stack.drift())
+
+
+def test_an_external_volume_that_no_node_has_is_a_warning(host, stack):
+    file = {"services": {"a": {**IDLE, "volumes": ["data:/data", "own:/own"]}},
+            "volumes": {"data": {"external": True, "name": stack.name}, "own": {}}}
+    for text in stack.plan(file), stack.warnings(file, 201):
+        assert re.findall(r"no node reports the external volume (\w+)", text) == [stack.name]
+    status, text = host.caller("deploy", "guest").ask("PUT", "/stacks/guest?resolve-image=never",
+                                                      {"Files": {"compose.yaml": json.dumps(file)}})
+    assert status == 403 and "no node reports" not in text
+    host.docker("volume", "create", stack.name)
+    wait_for("the node's report", lambda: "no node reports" not in stack.warnings(file, query="dry-run"))
 
 
 def policy(rules):
@@ -171,6 +218,20 @@ def test_rules_are_checked_against_the_whole_stack(host, stack):
     for text in stack.plan(file), stack.warnings(file):
         assert "rule wbe in shoal.allow-from matches no service" in text and "rule blling_* in" in text
         assert "means the service sever of the stack api" in text
+
+
+def test_a_loopback_rule_is_a_warning(stack):
+    for rule in "127.0.0.1:80", "[::1]:80", "127.0.0.0/8":
+        assert f"rule {rule} in shoal.allow-from matches no client" in stack.plan({"services": {"a": policy(rule)}})
+    assert "rule" not in stack.plan({"services": {"a": policy("0.0.0.0/0, [::/0]:80, ./*")}})
+
+
+def test_a_token_learns_the_commands_that_it_may_use(host, stack):
+    caller = host.caller("deploy", stack.name)
+    for method, path, advice in (("GET", "/volumes", "volume ls --all-nodes"), ("DELETE", "/volumes/a", "--node"),
+                                 ("POST", "/containers/a/exec", "shoal exec SERVICE.SLOT")):
+        status, text = caller.ask(method, path)
+        assert status == 403 and advice in text
 
 
 def test_a_token_learns_where_a_label_belongs(host, stack):

@@ -465,4 +465,5 @@ void network_container_policy_changed(struct engine *engine, const struct contai
 		return;
 	policy_sandbox_update(sandbox, c);
 	policy_sandbox_sync(sandbox);
+	sandbox_ports_refilter(sandbox);
 }

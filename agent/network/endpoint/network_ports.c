@@ -266,6 +266,44 @@ void sandbox_ports_relay(struct net_sandbox *sandbox)
 			 err_text(&e));
 }
 
+struct refilter_op {
+	struct net_op op;
+	char sandbox[ID_HOST_LEN + 1];
+};
+
+static bool ports_refilter(struct net_sandbox *sandbox)
+{
+	if (!sandbox || !sandbox->ports.n || !sandbox->eps.n || sandbox->leaving ||
+	    sandbox->nets->closing)
+		return false;
+	sandbox_ports_relay(sandbox);
+	ports_yielded(sandbox);
+	return true;
+}
+
+static void refilter_op_end(struct net_op *op)
+{
+	auto_free struct refilter_op *r = container_of(op, struct refilter_op, op);
+
+	(void)ports_refilter(sandbox_find(op->nets, r->sandbox));
+}
+
+/*
+ * A program that another thread is starting, such as nft, has the old socket until its execve(),
+ * and may so block the new one. A second attempt therefore follows the queued operations.
+ */
+void sandbox_ports_refilter(struct net_sandbox *sandbox)
+{
+	struct refilter_op *r;
+
+	if (!ports_refilter(sandbox))
+		return;
+	r = xcalloc(1, sizeof *r);
+	r->op = (struct net_op){.alone = true, .end = refilter_op_end};
+	memcpy(r->sandbox, sandbox->id, sizeof r->sandbox);
+	net_op_start(sandbox->nets, sandbox->eps.v[0]->net, &r->op);
+}
+
 void published_port_release(struct net_sandbox *sandbox, struct net_published *p)
 {
 	if (p->implicit6)

@@ -23,6 +23,8 @@ int sandbox_ports_hold(struct net_sandbox *sandbox, const struct container *c, s
  * this too. Call it again when the ports lead to another endpoint.
  */
 void sandbox_ports_relay(struct net_sandbox *sandbox);
+/* Moves the implicit relays between "::" and ::1 after a change of the container's policy. */
+void sandbox_ports_refilter(struct net_sandbox *sandbox);
 /*
  * Reports a failure of sandbox_reserve() like network_reply(). If a port was in use, adds who holds
  * it to the message.

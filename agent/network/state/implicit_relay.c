@@ -3,6 +3,7 @@
  */
 #include "agent/network/state/implicit_relay.h"
 
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/limits/network/ports.h"
@@ -36,6 +37,7 @@ static void implicit_relay_free(struct networks *nets, struct implicit_relay *r)
 {
 	HASH_DEL(nets->implicit_relays, r);
 	net_relay6to4_end(r->relay);
+	(void)shutdown(r->fd, SHUT_RDWR); /* a child before its execve() may have a copy */
 	close(r->fd);
 	free(r);
 }
@@ -65,13 +67,13 @@ int implicit_relay_open(struct networks *nets, const struct net_port *port,
 	auto_close int fd = -1;
 	int rc;
 
-	if (had && had->class == class) {
+	if (had && had->class == class && net_ip_equal(&had->port.host_ip, &port->host_ip)) {
 		had->owner = owner;
 		return 0;
 	}
 	if (nets->no_implicit_relays || port->protocol == NET_PORT_SCTP || !host_has_ipv6(&host))
 		return -EOPNOTSUPP;
-	implicit_relay_yield(nets, port); /* its owner has just released the IPv4 port */
+	implicit_relay_yield(nets, port); /* it moves, or its owner has released the IPv4 port */
 	r = xcalloc(1, sizeof *r);
 	*r = (struct implicit_relay){
 		.key = implicit_relay_key(port), .port = *port, .class = class, .owner = owner};

@@ -153,6 +153,15 @@ static struct net_ep *client_in(const struct trace *t, const struct engine_netwo
 	return own;
 }
 
+/* Returns whether the request names a client that runs on this node. */
+static bool client_is_here(const struct trace *t)
+{
+	for (struct net_sandbox *sandbox = t->nets->sandboxes; sandbox; sandbox = sandbox->hh.next)
+		if (t->request.from && is_requested_client(&t->request, trace_container(sandbox)))
+			return true;
+	return false;
+}
+
 /*
  * Returns the port on the tasks: the target of a matching published port, or else the requested
  * port.
@@ -226,6 +235,11 @@ static void overlay_path_add(struct trace *t, struct engine_network_live *net,
 		if (engine_encryption_ready(t->nets->engine, net->pub.id, &e) < 0)
 			trace_finding_add(&p->findings, "encryption", TRACE_FAILED, "%s",
 					  err_text(&e));
+		if (client_is_here(t)) {
+			trace_finding_add(&p->findings, "probe", TRACE_UNCHECKED,
+					  "this network, because %s is not in it", t->request.from);
+			return;
+		}
 		trace_finding_add(&p->findings, "probe", TRACE_UNCHECKED,
 				  "this network, in which this node runs no container%s%s",
 				  t->request.from      ? " of "
