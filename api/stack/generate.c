@@ -15,6 +15,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"
+#include "model/netpolicy/netpolicy.h"
 #include "model/service/service_settings.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
@@ -663,8 +664,41 @@ void stack_generator_add(struct stack_generator *g, const struct service_spec *s
 				  TAKE_PTR(g->service));
 }
 
+/* Writes the peer eu_web as eu/web if the file would take it for its own service of that name. */
+static void policy_peers_qualify(const char *stack, const json_t *services, json_t *labels,
+				 const char *label)
+{
+	const struct netpolicy policy = {.from = (char *)member_text(labels, label),
+					 .stack = (char *)stack};
+	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
+	auto_netpolicy_rules rules = {0};
+	bool changed = false;
+
+	(void)netpolicy_parse(&policy, NETPOLICY_FROM, &rules, NULL);
+	LIST_EACH (r, &rules) {
+		if (r->service && strcmp(r->stack, stack) != 0 &&
+		    strncmp(r->text, r->service, strlen(r->service)) == 0 && *r->stack &&
+		    json_object_get(services, r->service)) {
+			r->text[strlen(r->stack)] = '/';
+			changed = true;
+		}
+		(void)buf_addf(&text, "%s%s", text.len ? ", " : "", r->text);
+	}
+	if (changed)
+		(void)json_object_set_new(labels, label, json_string(buf_text(&text)));
+}
+
 void stack_generator_finish(struct stack_generator *g, struct buf *ret)
 {
+	json_t *services = json_object_get(g->document, "services"), *service;
+	const char *key;
+
+	json_object_foreach (services, key, service)
+		for (enum netpolicy_direction d = 0; d < NETPOLICY_DIRECTIONS; d++)
+			policy_peers_qualify(
+				g->stack, services,
+				json_object_get(json_object_get(service, "deploy"), "labels"),
+				netpolicy_label(d));
 	STRS_EACH (text, g->unexpressed)
 		(void)buf_addf(ret, "# Not expressed: %.*s\n", (int)strcspn(text, "\r\n"), text);
 	if (g->document)

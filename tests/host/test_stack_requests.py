@@ -113,7 +113,8 @@ def test_dockers_routes_refuse_a_dry_run(stack):
     path = f"/services/{stack.name}_a"
     before = stack.caller.get(path)
     update, spec = f"{path}/update?version={before['Version']['Index']}", {**before["Spec"], "Labels": {"dry-run": "1"}}
-    for method, target, body in (("POST", f"/v1.45{update}&dry-run=1", spec), ("POST", update, {**spec, "DryRun": True}),
+    for method, target, body in (("POST", f"/v1.45{update}&dry-run=1", spec),
+                                 ("POST", update, {**spec, "DryRun": True}),
                                  ("DELETE", f"{path}?dryRun=All", None), ("DELETE", path, {"dry_run": 1}),
                                  ("DELETE", stack.path, {"DryRun": True}), ("POST", "/images/prune?dry-run", None),
                                  ("POST", "/services/create?dry-run=1", {**spec, "Name": "other"}),
@@ -218,6 +219,17 @@ def test_rules_are_checked_against_the_whole_stack(host, stack):
     for text in stack.plan(file), stack.warnings(file):
         assert "rule wbe in shoal.allow-from matches no service" in text and "rule blling_* in" in text
         assert "means the service sever of the stack api" in text
+
+
+def test_a_generated_file_keeps_a_peer_of_another_stack(host, stack, tmp_path):
+    rules = {label: "eu_web:80/tcp, us_web, db" for label in ("shoal.allow-from", "shoal.allow-to")}
+    path = tmp_path / "stack.yml"
+    path.write_text(json.dumps({"version": "3.9", "services": {
+        "db": {**IDLE, "deploy": {"replicas": 0, "labels": rules}}, "eu_web": IDLE}}))
+    host.docker("stack", "deploy", "--resolve-image=never", "-c", str(path), stack.name)
+    stack.shoal("stack", "export", "--generate", "-o", tmp_path / "out")
+    stack.shoal("stack", "deploy", "--resolve-image=never", "-c", tmp_path / "out/compose.yaml")
+    assert {stack.spec("db")["Labels"][label] for label in rules} == {"eu/web:80/tcp, us_web, db"}
 
 
 def test_a_loopback_rule_is_a_warning(stack):
