@@ -291,8 +291,11 @@ int quota_specs_check(const struct store *s, const struct changes *batch, size_t
 	for (size_t i = from; i < batch->n; i++) {
 		const struct service *svc = changed_service(batch, i);
 		const struct quota *q = quota_of_service(s, svc);
-		int rc = svc ? userns_admit(s, q, svc, warnings, e) : 0;
+		int rc;
 
+		if (!svc)
+			continue;
+		rc = userns_admit(s, q, svc, warnings, e);
 		if (rc < 0)
 			return rc;
 		if (!q)
