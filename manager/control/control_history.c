@@ -167,15 +167,16 @@ int control_history_stage(struct control *c, struct service *s, uint64_t number,
 }
 
 /*
- * Returns true if the version before the current one has not succeeded. One that has the same tasks
- * shares their result, even if it was replaced while they were still starting.
+ * Returns true if the version before the current one has not succeeded. A previous spec with the
+ * current tasks shares their result, even if it was replaced while they were still starting.
  */
 static bool predecessor_has_failed(const struct store *view, const struct service *s)
 {
 	const struct service_version *was =
 		service_version_find(view, s->o.id, service_version_number(s) - 1);
 
-	if (!was || (!s->job && was->origin.template_version == s->template_version))
+	if (!was || (!s->job && s->previous_spec &&
+		     table_equal(&task_spec_table, &s->previous_spec->task, &s->spec.task)))
 		return false;
 	return was->result && strcmp(was->result, "succeeded") != 0;
 }

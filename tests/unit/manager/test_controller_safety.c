@@ -72,6 +72,22 @@ static void a_rollback_undoes_a_label_that_was_set_during_a_deployment(void **st
 	assert_serving("v2", 1);
 }
 
+static void a_label_during_an_update_does_not_bring_back_a_failed_version(void **state)
+{
+	struct service *s;
+
+	create(web_make(1, "pause", "stop-first"));
+	deploy("crash");
+	submit(edit("web", "v3"));
+	(void)controllers_quiet(c);
+	s = edit("web", NULL);
+	strmap_set(&s->spec.labels, "team", "shop");
+	submit(s);
+	pass(MINUTE);
+	assert_ok(roll_back(true), &error);
+	assert_serving("v1", 1);
+}
+
 static void a_second_abort_changes_nothing(void **state)
 {
 	struct service *s;
@@ -552,6 +568,7 @@ int main(void)
 		CASE(the_last_good_version_outlasts_the_history),
 		CASE(a_rollback_skips_a_failed_version_but_dockers_does_not),
 		CASE(a_rollback_undoes_a_label_that_was_set_during_a_deployment),
+		CASE(a_label_during_an_update_does_not_bring_back_a_failed_version),
 		CASE(a_second_abort_changes_nothing),
 		CASE(a_paused_update_replaces_and_scales_with_the_last_good_version),
 		CASE(a_good_version_whose_secret_is_gone_is_not_started),
