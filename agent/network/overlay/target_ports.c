@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <string.h>
 
-#include "agent/network/endpoint/network_ports.h"
 #include "agent/network/overlay/balancer.h"
 #include "agent/network/overlay/mesh.h"
 #include "agent/network/overlay/proxy_paths.h"
@@ -150,15 +149,15 @@ static void target_poll_end(struct net_op *op)
 	sandbox->targets.passed = !sandbox->targets.closed;
 }
 
-static void target_poll_start(struct net_sandbox *sandbox, const struct target_summary *s)
+static void target_poll_start(struct net_sandbox *sandbox, const struct net_path_probe *route)
 {
 	struct target_poll *p = xcalloc(1, sizeof *p);
-	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
+	const struct net_ep *ep = sandbox_gateway_now(sandbox);
 
 	sandbox->targets.polling = true;
 	p->op = (struct net_op){.run = target_poll_run, .end = target_poll_end};
-	p->route = s->route;
-	if (!mesh_task_address(sandbox->nets, s->container->task, AF_INET, &p->arrival) && ep)
+	p->route = *route;
+	if (ep)
 		p->arrival = ep->ip[0].ip;
 	p->key = sandbox->targets.key;
 	p->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
@@ -185,7 +184,7 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 		/* A route gets no grace, because its probe may have to extend the path. */
 		if (!s.fault && (!early || s.route.ip.family) && !check->polling &&
 		    (check->closed ? repeated_polls++ : first_polls++) < POLLS_MAX)
-			target_poll_start(sandbox, &s);
+			target_poll_start(sandbox, &s.route);
 		if (early || !(check->closed || s.fault) || services.n == LIMIT_NODE_FINDINGS ||
 		    strs_has(&services, s.service))
 			continue;

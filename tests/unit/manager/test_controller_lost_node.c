@@ -128,6 +128,7 @@ static void a_dependent_waits_while_the_successor_of_a_lost_task_is_monitored(vo
 	struct store_walk w;
 	auto_free char *node = NULL;
 
+	assert_non_null(s->spec.update);
 	s->spec.update->monitor = 20 * NS_PER_SEC;
 	s->spec.update->delay = 30 * NS_PER_SEC;
 	create(s);
