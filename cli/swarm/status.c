@@ -86,7 +86,7 @@ bool membership_warn(struct cli *c, const char *node)
 	struct err e = ERR_INIT;
 	bool critical = false;
 
-	(void)problems_get(c, NULL, &list, &e); /* the daemon may be older, or a worker by now */
+	(void)problems_get(c, NULL, &list, &e); /* fails on an older or a demoted node */
 	LIST_EACH (p, &list.problems) {
 		if (!problem_is(p, "two-managers/", "") && !problem_is(p, "tunnel-", node) &&
 		    !problem_is(p, "duplicate-hostname/", node))
