@@ -3,5 +3,6 @@
  */
 #pragma once
 
+#include "manager/problems/proxy_problems.h"
 #include "manager/problems/scan.h"
 #include "manager/rules/cluster/webhook.h"

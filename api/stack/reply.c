@@ -40,6 +40,7 @@ static const struct field stack_verdict_fields[] = {
 	FIELD_STR(T, 0, state, "State", 0),
 	FIELD_STR(T, 0, message, "Message", FIELD_OMIT),
 	FIELD_LIST(T, 0, services, "Services", FIELD_OMIT, stack_progress),
+	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(stack_verdict, stack_verdict_fields);

@@ -14,13 +14,16 @@
 #include "base/limits/progress.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "manager/manager_problems.h"
 #include "manager/manager_stack.h"
+#include "model/service/task_error.h"
 #include "model/service/verdict.h"
 #include "model/value/labels.h"
 
 #define POLL_MS 100
 #define POLL_SHARE 20               /* a waiter takes at most this part of the event loop's time */
 #define VERDICT_RESERVE (64u << 10) /* bytes of the client's queue that progress leaves free */
+#define VERDICT_WARNINGS 32         /* so that they fit into that reserve */
 
 static const char *const state_names[] = {
 	[VERDICT_WAIT] = "waiting",    [VERDICT_SUCCEEDED] = "succeeded",
@@ -135,7 +138,7 @@ static void service_poll(const struct stack_change *c, const struct store *store
 	a->verdict.deadline = first ? service_deadline(c, store, s) : 0;
 	a->result = verdict_take(&a->verdict, &in);
 	t = a->verdict.task ? store_task(store, a->verdict.task) : NULL;
-	str_set(&a->task_error, t ? t->status.err : NULL);
+	str_set(&a->task_error, t ? task_error(&t->status) : NULL);
 }
 
 static struct stack_progress service_progress(const struct awaited_service *a)
@@ -178,6 +181,23 @@ static char *failure_text(const struct awaited_service *a)
 			 adds ? a->task_error : "");
 }
 
+/* A deployment checks that the proxy reaches the tasks, but not what they respond. */
+static void routes_warn(const struct stack_waiter *w, struct strs *ret)
+{
+	const struct api_swarm *swarm = w->change->r->ctx;
+	struct manager *m = swarm->manager(swarm->arg);
+	struct problem_list list = {0};
+	const struct problem_sink sink = problem_list_sink(&list);
+
+	LIST_EACH (a, &w->services)
+		traffic_problems(manager_store(m), store_service(manager_store(m), a->outcome->id),
+				 manager_usage(m), world_wall_ns(manager_world(m)), &sink);
+	LIST_EACH (p, &list.problems)
+		if (ret->n < VERDICT_WARNINGS)
+			*LIST_ADD(ret) = xasprintf("%s. %s", p->title, p->message);
+	table_done(&problem_list_table, &list);
+}
+
 /* `message` says why the deployment has failed or was superseded, or is NULL. */
 static void waiter_finish(struct stack_waiter *w, char *message, bool superseded)
 {
@@ -191,18 +211,21 @@ static void waiter_finish(struct stack_waiter *w, char *message, bool superseded
 	if (message)
 		result = superseded ? VERDICT_SUPERSEDED : VERDICT_FAILED;
 	verdict.state = (char *)state_names[result];
+	if (!message)
+		routes_warn(w, &verdict.warnings);
 	waiter_close(w);
 	if (w->stream) {
 		(void)json_write(&stack_verdict_table, &verdict, &line);
 		(void)buf_addc(&line, '\n');
 		(void)http_stream_write(w->stream, line.p, line.len);
 		http_stream_end(w->stream);
-		return;
+	} else {
+		LIST_EACH (a, &w->services)
+			*LIST_ADD(&verdict.services) = service_progress(a);
+		stack_result_reply(w->change, NULL, &verdict);
 	}
-	LIST_EACH (a, &w->services)
-		*LIST_ADD(&verdict.services) = service_progress(a);
-	stack_result_reply(w->change, NULL, &verdict);
 	free(verdict.services.v);
+	strs_done(&verdict.warnings);
 }
 
 /* The managers' record takes precedence, because their rollback may have hidden the failure. */

@@ -156,6 +156,7 @@ void progress_done(struct progress *p)
 	free(p->id);
 	free(p->name);
 	free(p->crashed);
+	strs_done(&p->obstacles);
 	verdict_done(&p->verdict);
 	strs_done(&p->lines);
 	*p = (struct progress){0};

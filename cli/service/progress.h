@@ -38,6 +38,7 @@ struct progress {
 	bool has_route;
 	/* What progress_notice() has printed, and since when it has seen a probe fail. */
 	char *crashed; /* the ID of a task */
+	struct strs obstacles;
 	bool probe_shown;
 	int64_t probe_failing_at;
 };
@@ -98,13 +99,16 @@ bool progress_is_not_found(const struct err *e);
 /* Prints why the change has failed, with the output of the task that caused it. */
 void progress_report(struct cli *c, const struct progress *p);
 /*
- * Prints the log of the change's first task that has crashed, and the output of a probe that keeps
- * failing, each once. `now_ns` is monotonic. Returns whether it has printed anything.
+ * Prints the log of the change's first task that has crashed, the output of a probe that keeps
+ * failing, and what keeps the proxy from a task, each once. `now_ns` is monotonic. Returns whether
+ * it has printed anything.
  */
 bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
 		     const struct list_task_view *tasks, int64_t now_ns);
 /* Prints the URLs at which the HTTP proxy serves the services. A failure prints nothing. */
 void progress_urls_print(struct cli *c, const struct progress_set *set);
+/* Warns about each service whose requests mostly fail. */
+void progress_routes_warn(struct cli *c, const struct progress_set *set);
 /* Prints the last lines of `n` bytes of untrusted text below a title, or nothing if it is empty. */
 void progress_quote(FILE *out, const char *title, const char *text, size_t n);
 /* Returns the options set by --detach, --quiet and --converge-deadline. */

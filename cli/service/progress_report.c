@@ -16,6 +16,7 @@
 #include "cli/text.h"
 #include "model/problem/reason.h"
 #include "model/proxy/view.h"
+#include "model/service/task_error.h"
 
 static void report_field(FILE *out, const char *name, const char *value)
 {
@@ -98,10 +99,11 @@ static void report_task(struct cli *c, const struct progress *p, const struct de
 	report_field(c->err, "Reason:", reason);
 	report_field(c->err, "Task:", where);
 	report_field(c->err, "Image:", t->spec.container ? t->spec.container->image : NULL);
-	report_field(c->err, "Error:", str_is_set(d->task_error) ? d->task_error : t->status.err);
+	report_field(c->err,
+		     "Error:", str_is_set(d->task_error) ? d->task_error : task_error(&t->status));
 	report_field(c->err, "Exit status:", exited || d->exit_code ? code : NULL);
 	report_field(c->err, "Advice:", reason ? reason_advice(reason) : NULL);
-	if (container && container->health_output)
+	if (container && container->health_output && !task_route_obstacle(&t->status))
 		progress_quote(c->err, "Health check output:", container->health_output,
 			       strlen(container->health_output));
 	if (container && str_is_set(container->container) &&
@@ -156,7 +158,20 @@ static void notice_print(struct cli *c, const struct progress *p, const struct t
 	const char *output = str_or_empty(t->status.container->health_output);
 
 	(void)fprintf(c->err, "%s\n", plain);
-	progress_quote(c->err, "Probe output:", output, strlen(output));
+	if (!task_route_obstacle(&t->status))
+		progress_quote(c->err, "Probe output:", output, strlen(output));
+}
+
+/* The obstacle changes when a task opens its first port. Returns whether it was news. */
+static bool obstacle_notice(struct cli *c, struct progress *p, const struct task_view *t)
+{
+	const char *obstacle = task_route_obstacle(&t->status);
+	auto_free char *what = xasprintf("is not ready yet: %s", obstacle);
+
+	if (!progress_line_new(&p->obstacles, obstacle))
+		return false;
+	notice_print(c, p, t, what);
+	return true;
 }
 
 bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
@@ -166,12 +181,14 @@ bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
 			: s->deployment && s->deployment->state == DEPLOYMENT_PROGRESSING
 				? s->deployment->started
 				: INT64_MAX;
-	const struct task_view *crashed = NULL, *probed = NULL;
+	const struct task_view *crashed = NULL, *probed = NULL, *silent = NULL;
 
 	LIST_EACH (t, &tasks->list) {
 		if (t->created < since || !t->status.container)
 			continue;
-		if (t->status.state == TASK_STARTING && t->status.container->health_output)
+		if (task_route_obstacle(&t->status))
+			silent = t;
+		else if (t->status.state == TASK_STARTING && t->status.container->health_output)
 			probed = t;
 		else if (t->status.state > TASK_RUNNING && task_has_crashed(p, t) &&
 			 (!crashed || t->created < crashed->created))
@@ -188,6 +205,8 @@ bool progress_notice(struct cli *c, struct progress *p, const struct service *s,
 		report_logs(c, crashed);
 		return true;
 	}
+	if (silent && obstacle_notice(c, p, silent))
+		return true;
 	if (!probed || !p->probe_failing_at)
 		p->probe_failing_at = probed ? now_ns : 0;
 	if (!probed || p->probe_shown || now_ns - p->probe_failing_at < PROGRESS_PROBE_NS)
@@ -263,6 +282,10 @@ void progress_urls_print(struct cli *c, const struct progress_set *set)
 		for (size_t i = 0; p->has_route && i < json_array_size(routes); i++)
 			if (strcmp(view_text(json_array_get(routes, i), "Name"), p->name) == 0)
 				route_urls_print(c, p, json_array_get(routes, i));
+}
+
+void progress_routes_warn(struct cli *c, const struct progress_set *set)
+{
 	LIST_EACH (p, &set->all)
 		if (p->has_route)
 			route_failure_warn(c, p);

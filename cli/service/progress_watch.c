@@ -363,9 +363,11 @@ int progress_wait(struct cli *c, struct progress_set *set, const struct progress
 	sigaction(SIGINT, &action, &before);
 	c->timeout_ms = REQUEST_TIMEOUT_MS;
 	status = waiter_run(&w);
-	if (status == 0 && !interrupted && !o->quiet &&
-	    set->all.v[0].verdict.kind != VERDICT_OF_SCALING)
-		progress_urls_print(c, set);
+	if (status == 0 && !interrupted && set->all.v[0].verdict.kind != VERDICT_OF_SCALING) {
+		if (!o->quiet)
+			progress_urls_print(c, set);
+		progress_routes_warn(c, set);
+	}
 	c->timeout_ms = timeout_ms;
 	sigaction(SIGINT, &before, NULL);
 	strs_done(&w.screen.printed);

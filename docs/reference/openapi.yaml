@@ -2218,6 +2218,7 @@ components:
         Message: {type: string}
         TaskID: {type: string}
         Services: {type: array, items: {$ref: "#/components/schemas/StackEvent"}}
+        Warnings: {type: array, items: {type: string}, description: "In a verdict, the services whose requests are failing."}
 
     StackSummary:
       type: object

@@ -27,6 +27,7 @@
 #include "manager/rules/service_job.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/service_targets.h"
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
@@ -555,8 +556,7 @@ static void control_service_spec_change(struct control *c, struct service *s,
 					const struct service_spec *spec,
 					const struct control_request *r)
 {
-	bool resumes =
-		update_is_paused(s->update_status) && (!r->no_rerun || r->resumes || c->restored);
+	bool resumes = service_is_paused(s) && (!r->no_rerun || r->resumes || c->restored);
 	bool runs = s->job && !schedule_is_set(spec) && !r->no_rerun;
 	uint64_t template = s->template_version;
 	struct job_status before = s->job ? *s->job : (struct job_status){0}; /* shallow copy */

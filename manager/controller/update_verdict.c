@@ -15,6 +15,7 @@
 #include "manager/rules/service_targets.h"
 #include "model/problem/reason.h"
 #include "model/service/depends.h"
+#include "model/service/task_error.h"
 #include "model/value/labels.h"
 
 /* Progress is stored at most this often per deadline, which can therefore expire that much late. */
@@ -30,7 +31,7 @@ bool verdict_is_outstanding(const struct service *svc)
 {
 	const struct deployment *d = service_deployment(svc);
 
-	if (!d || d->state == DEPLOYMENT_SUCCEEDED || update_is_paused(svc->update_status))
+	if (!d || d->state == DEPLOYMENT_SUCCEEDED || service_is_paused(svc))
 		return false;
 	return !d->rolled_back || update_is_in_progress(svc->update_status);
 }
@@ -176,7 +177,7 @@ void verdict_fail(struct update_step *s, const char *message)
 	if (t) {
 		str_set(&d->task, t->o.id);
 		str_set(&d->task_reason, task_reason(t));
-		str_set(&d->task_error, t->status.err);
+		str_set(&d->task_error, task_error(&t->status));
 		d->exit_code = t->status.container ? t->status.container->exit_code : 0;
 	}
 	if (strcmp(str_or_empty(s->reason), DEPLOYMENT_REASON_CANARY_ERRORS) == 0)
@@ -270,8 +271,9 @@ static char *obstacle_text(const struct update_step *s)
 
 	if (t)
 		return xasprintf(": task %s: %s", t->o.id,
-				 str_is_set(t->status.err) ? t->status.err
-							   : str_or_empty(t->status.message));
+				 str_is_set(task_error(&t->status))
+					 ? task_error(&t->status)
+					 : str_or_empty(t->status.message));
 	if (service_is_held(s->svc) && s->svc->gate && s->svc->gate->waits)
 		return xasprintf(": waiting %s", s->svc->gate->waits);
 	return xstrdup(s->u->readiness.lagging.head ? "" : ": no node is eligible");

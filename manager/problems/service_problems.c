@@ -175,6 +175,8 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 		what = "a task has exited with status 0";
 	else if (t == v->unready && !t->status.paused)
 		what = "a task receives no traffic";
+	if (len && strstr(what, output)) /* an obstacle of the route that has become the error */
+		len = 0;
 	while (len && output[len - 1] == '\n')
 		len--;
 	(void)snprintf(ret->text, sizeof ret->text, "%s%s%s%.*s", what, str_or_empty(place),

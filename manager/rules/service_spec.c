@@ -214,7 +214,7 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 			 const struct store *view, int64_t now_ns, struct changes *out)
 {
 	bool same_task = tasks_are_equal(&s->spec, spec), open = update_is_open(s->update_status);
-	bool resumes = update_is_paused(s->update_status) && !change_only_scales(s, spec);
+	bool resumes = service_is_paused(s) && !change_only_scales(s, spec);
 	bool changed = !table_equal(&service_spec_table, &s->spec, spec);
 	/* Unpromoted canaries never become the rollback target, unless this change aborts them. */
 	bool trying = service_canary(s) && !tasks_are_equal(s->previous_spec, spec);

@@ -34,6 +34,17 @@ bool service_route_can_roll_back(const struct service *s)
 	       table_equal(&task_spec_table, &s->spec.task, &s->previous_spec->task);
 }
 
+static bool route_port_is_withheld(const struct service *s)
+{
+	return service_is_routed(s) && frontend_route_port(s, s->template_version) !=
+					       label_number(&s->spec.labels, HTTP_PORT_LABEL);
+}
+
+bool service_is_paused(const struct service *s)
+{
+	return update_is_paused(s->update_status) || route_port_is_withheld(s);
+}
+
 /* Returns the port of the routing mesh that has the number of `like`, or NULL. */
 static const struct port_config *mesh_port_find(const struct port_index *x,
 						const struct port_config *like)

@@ -17,5 +17,10 @@ bool service_route_changes(const struct service *s, const struct service_spec *s
 bool service_route_is_on_trial(const struct service *s);
 /* Returns whether that is so, and the previous spec has the same tasks with another route. */
 bool service_route_can_roll_back(const struct service *s);
+/*
+ * Returns whether the service's update is paused, or its route's new port has failed so that the
+ * previous one is in use. Either lasts until a change resumes it.
+ */
+bool service_is_paused(const struct service *s);
 /* Updates s->kept and the endpoint's targets. `s` has a new spec that is not in `view` yet. */
 void service_targets_change(struct service *s, const struct store *view);

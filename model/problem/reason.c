@@ -52,8 +52,8 @@ static const struct {
 	{REASON_NOT_LISTENING, "Correct the target port, or make the application listen on it on "
 			       "all addresses. `shoal network trace` tests a connection."},
 	{REASON_UNREACHABLE,
-	 "The proxy connects over IPv4 to the port of the route, which --http-port sets. An "
-	 "application that takes long to open it needs a readiness probe."},
+	 "The proxy connects over IPv4 to the port of the route, which --http-port sets. "
+	 "Correct that port, or make the application listen on it at 0.0.0.0."},
 	{REASON_SERVER_ERRORS, "Read the service's logs, and check the services that it uses."},
 	{REASON_NO_RESPONSE, "Read the service's logs, and check the route's port, protocol and "
 			     "timeout. The proxy does not use TLS towards tasks."},

@@ -166,12 +166,27 @@ bool service_is_routed(const struct service *s)
 	       !task_spec_on_host(&s->spec.task);
 }
 
+/* Returns the previous spec if a new port has failed to reach the same tasks, or else the spec. */
+static const struct service_spec *route_spec_of(const struct service *s)
+{
+	const struct deployment *d = service_deployment(s);
+	const struct service_spec *before = s->previous_spec;
+	bool failed = d && d->state == DEPLOYMENT_FAILED && !d->rolled_back && !s->update_status &&
+		      d->good_template == s->template_version &&
+		      strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_TASK_UNREADY) == 0;
+
+	if (failed && before && strmap_get(&before->labels, HTTP_HOST_LABEL) &&
+	    table_equal(&task_spec_table, &before->task, &s->spec.task))
+		return before;
+	return &s->spec;
+}
+
 uint32_t frontend_route_port(const struct service *s, uint64_t template_version)
 {
 	const struct kept_targets *kept = frontend_kept(s, template_version);
 
 	return kept->route ? kept->route_port
-			   : (uint32_t)label_number(&s->spec.labels, HTTP_PORT_LABEL);
+			   : (uint32_t)label_number(&route_spec_of(s)->labels, HTTP_PORT_LABEL);
 }
 
 enum task_route frontend_task_route(const struct service *s, const struct task *t)

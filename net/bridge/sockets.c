@@ -116,13 +116,22 @@ int net_listeners_each(int netns_fd, void (*fn)(void *arg, const struct net_sock
 	return nl_dump(nl, &b, listener_take, &(struct listener_visit){fn, arg}, e);
 }
 
+struct listener_search {
+	const struct net_ip *at;
+	struct net_listeners *found;
+};
+
 static void listener_note(void *arg, const struct net_socket *s)
 {
-	if (!net_ip_is_loopback(&s->ip))
-		net_listeners_set(arg, s->port, true);
+	const struct listener_search *l = arg;
+	bool elsewhere = l->at && l->at->family && s->ip.family == AF_INET &&
+			 !net_socket_is_everywhere(s) && !net_ip_equal(&s->ip, l->at);
+
+	if (!elsewhere && !net_ip_is_loopback(&s->ip))
+		net_listeners_set(l->found, s->port, true);
 }
 
-int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e)
+int net_listeners(int netns_fd, const struct net_ip *at, struct net_listeners *ret, struct err *e)
 {
-	return net_listeners_each(netns_fd, listener_note, ret, e);
+	return net_listeners_each(netns_fd, listener_note, &(struct listener_search){at, ret}, e);
 }

@@ -40,8 +40,11 @@ struct net_listeners {
 	uint8_t bits[(UINT16_MAX + 1) / 8];
 };
 
-/* Adds the ports that net_listeners_each() finds to `ret`, except those of loopback addresses. */
-int net_listeners(int netns_fd, struct net_listeners *ret, struct err *e);
+/*
+ * Adds the ports that net_listeners_each() finds to `ret`, except those of loopback addresses. If
+ * `at` is set, it also omits those that are bound to another IPv4 address. `at` may be NULL.
+ */
+int net_listeners(int netns_fd, const struct net_ip *at, struct net_listeners *ret, struct err *e);
 
 static inline bool net_listeners_have(const struct net_listeners *l, uint16_t port)
 {

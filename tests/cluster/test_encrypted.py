@@ -4,6 +4,7 @@ Encrypted overlays as far as this kernel allows (tests/vm has the rest), and MTU
 
 import subprocess
 
+import deploylib
 import pytest
 from swarmlib import Refused
 from waiting import assert_stays, wait_for
@@ -60,6 +61,15 @@ def test_without_a_cipher_tasks_wait_and_say_why(swarm):
     assert_stays("it waits without a write", lambda: waiting() == [task], 2)
     swarm.ask("m1", "DELETE", f"/services/{service}")
     wait_for("the warning goes with the network", lambda: why not in warnings(swarm))
+
+
+@pytest.mark.slow
+def test_without_a_cipher_a_deployment_prints_the_cause_while_it_waits(swarm):
+    if can_encrypt():
+        pytest.skip("this kernel can encrypt")
+    done = deploylib.deploy(swarm, "shop", {"web": deploylib.service(networks=["safe"])}, "--converge-deadline=5s",
+                            networks={"safe": {"driver_opts": {"encrypted": ""}}})
+    assert done.returncode == 1 and "neither WireGuard nor ESP" in done.stdout, done
 
 
 @pytest.mark.parametrize("period", ["often", "2s", "-1h"])

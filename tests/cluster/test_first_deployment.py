@@ -51,7 +51,7 @@ def test_a_crash_is_printed_once_and_the_deployment_still_succeeds(swarm, tmp_pa
 
 
 def test_a_crash_loop_without_mounts_is_not_given_up(swarm):
-    process = start_deploy(swarm, "loop", {"web": service("exit 127", deploy=RETRIES)})
+    process = start_deploy(swarm, "loop", {"web": service("exit 127", deploy=RETRIES, init=True)})
     wait_failures(swarm, "loop_web", 40)
     assert process.poll() is None
     assert swarm.get("m1", "/services/loop_web")["Deployment"]["State"] == "progressing"
@@ -67,11 +67,17 @@ def test_the_output_of_a_failing_probe_is_printed(swarm):
     finish(process)
 
 
-def test_a_missing_program_fails_without_the_deadline(swarm):
-    done = deploy(swarm, "typo", {"web": {**service(deploy=RETRIES), "command": ["absent"]}})
+@pytest.mark.parametrize("init", [False, True])
+def test_a_missing_program_fails_without_the_deadline(swarm, init):
+    done = deploy(swarm, "typo", {"web": {**service(deploy=RETRIES, init=init), "command": ["absent"]}})
     assert done.returncode == 1
     assert "typo_web: service has not converged: its command cannot be executed" in done.stderr
     assert "Check that the command or entrypoint exists" in done.stderr
+
+
+def test_init_finds_a_program_in_a_relative_directory(swarm):
+    web = service(init=True, working_dir="/bin", environment={"PATH": "/absent:."})
+    succeeds(deploy(swarm, "relative", {"web": web}))
 
 
 def test_a_program_may_appear_in_a_mount(swarm, tmp_path):

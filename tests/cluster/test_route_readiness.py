@@ -8,7 +8,7 @@ import outside
 import pytest
 from deploylib import IDLE, deploy, service, shoal, succeeds
 from proxylib import SERVE, answer_with, enable, status_of, wait_served, web_service
-from swarmlib import BIN
+from swarmlib import BIN, Refused
 from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.usefixtures("mended"), pytest.mark.timers("usage=250ms,proxy-check=1s")]
@@ -85,11 +85,70 @@ def test_a_wrong_port_for_running_tasks_fails_and_replaces_none(swarm, action, f
     done = site("81", *flags)
     assert done.returncode == 1 and "but not on the route's port 81" in done.stderr, done
     if action == "pause" and not flags:
+        wait_served(swarm, "m1", SITE, tls=False)
         assert site("81").returncode == 1
+        wait_served(swarm, "m1", SITE, tls=False)
         succeeds(site("80"))
     wait_served(swarm, "m1", SITE, tls=False)
     wait_for("the report's end", lambda: "Err" not in only_task(swarm)["Status"])
     assert [t["ID"] for t in swarm.get("m1", "/tasks")] == [task["ID"]]
+
+
+def routed(script, port="80", **labels):
+    return service(script, deploy={"labels": {**PLAIN, "shoal.http.host": SITE, "shoal.http.port": port, **labels}})
+
+
+def put(swarm, web):
+    return swarm.ask("m1", "PUT", "/stacks/site?resolve-image=never&wait=1&progress=0",
+                     {"Files": {"compose.yaml": json.dumps({"services": {"web": web}})}}, 120)["Verdict"]
+
+
+@pytest.mark.slow
+def test_a_wrong_port_fails_over_http_and_the_site_is_still_served(swarm):
+    assert "Warnings" not in put(swarm, routed(SERVE))
+    task = only_task(swarm)
+    with pytest.raises(Refused, match="but not on the route's port 81") as refusal:
+        put(swarm, routed(SERVE, "81"))
+    assert refusal.value.status == 424
+    assert wait_served(swarm, "m1", SITE, tls=False).text
+    wait_for("the report's end", lambda: "Err" not in only_task(swarm)["Status"])
+    assert "[deployment-failed, unreachable]" in shoal(swarm, "status", "site_web").stdout
+    assert shoal(swarm, "service", "update", "site_web").returncode == 1  # it tries the port again
+    wait_served(swarm, "m1", SITE, tls=False)
+    succeeds(shoal(swarm, "service", "scale", "site_web=1"))
+    assert only_task(swarm)["ID"] == task["ID"]
+    assert put(swarm, routed(SERVE.replace("-p 80", "-p 81"), "81"))["State"] == "succeeded"
+    wait_served(swarm, "m1", SITE, tls=False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("script, port", [(SERVE.replace("-p 80", "-p 81"), "80"), (f": v2; {SERVE}", "81")],
+                         ids=["application", "route"])
+def test_the_last_good_version_returns_after_a_stop_first_update_to_a_wrong_port(swarm, script, port):
+    succeeds(deploy(swarm, "site", {"web": routed(SERVE)}))
+    done = deploy(swarm, "site", {"web": routed(script, port, **{"shoal.update.deadline": "16s"})})
+    assert done.returncode == 1 and "update paused" in done.stderr, done
+    assert "is not ready yet: the task listens on port" in done.stderr
+    assert "Error:       the task listens on port" in done.stderr
+    assert "probe" not in done.stderr.lower() and "Health check" not in done.stderr
+    wait_served(swarm, "m1", SITE, tls=False)
+
+
+@pytest.mark.slow
+def test_status_gives_the_obstacle_of_a_task_once(swarm):
+    assert deploy(swarm, "site", {"web": routed(LOOPBACK)}).returncode == 1
+    lines = wait_for("the cause", lambda: [
+        line for line in shoal(swarm, "status", "site_web").stdout.splitlines() if "127.0.0.1" in line])
+    assert all(line.count("127.0.0.1") == 1 for line in lines), lines
+
+
+@pytest.mark.slow
+def test_a_verdict_warns_about_a_failing_route(swarm):
+    put(swarm, routed(answer_with(500)))
+    wait_for("the problem", lambda: status_of(swarm, "m1", SITE)
+             and "route-failing" in str(swarm.get("m1", "/problems")))
+    warning, = put(swarm, routed(answer_with(500), a="b"))["Warnings"]
+    assert warning.startswith("Most requests for site_web fail. ")
 
 
 @pytest.mark.slow
@@ -147,6 +206,7 @@ def test_a_failing_route_is_a_problem_until_requests_succeed(swarm):
     create(swarm, answer_with(500))
     wait_for("the problem", listed)
     assert "warning: Most requests for web fail" in update(swarm, "--label-add=a=b").stderr
+    assert "warning: Most requests for web fail" in update(swarm, "--quiet", "--label-add=a=c").stderr
     root = Path(f"/proc/{only_task(swarm)['Status']['ContainerStatus']['PID']}/root")
     (root / "www/index.html").write_text("repaired")
     wait_for("the problem's end", lambda: not listed())

@@ -26,6 +26,7 @@
 #include "model/host/proxy.h"
 #include "model/service/mount.h"
 #include "runtime/container/process/caps.h"
+#include "runtime/container/process/process.h"
 #include "runtime/container/spec/defaults.h"
 
 #define CPU_PERIOD_US 100000 /* the kernel's default */
@@ -217,6 +218,9 @@ static int spec_set_process(const struct container *c, struct spec *s, struct er
 	if (has_init(c)) {
 		spec_strs_add(&s->process.args, INIT_PATH);
 		spec_strs_add(&s->process.args, "--");
+		/* The exit status alone would not tell a missing program from a crash. */
+		if (c->task)
+			spec_pairs_add(&s->annotations, PROCESS_INIT_ANNOTATION, "true");
 	}
 	/* A spec cannot have an empty command. A blank one is not found either. */
 	spec_strs_add(&s->process.args, str_is_set(c->path) ? c->path : " ");

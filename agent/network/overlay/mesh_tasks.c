@@ -134,7 +134,7 @@ static char *obstacle_describe(const struct listener_poll *l, unsigned *ret_grac
 		return xasprintf("the task listens on port %u only at %s, where the proxy cannot "
 				 "reach it: make it listen on 0.0.0.0",
 				 p->port, net_ip_format(&p->listener.ip, ip));
-	*ret_grace_ms = p->state == NET_PATH_OTHER_PORT ? LIMIT_ROUTE_PORT_MS : UINT_MAX;
+	*ret_grace_ms = UINT_MAX; /* a slow start may open other ports first */
 	if (p->state == NET_PATH_OTHER_PORT)
 		return xasprintf("the task listens on port %u, but not on the route's port %u: "
 				 "correct " HTTP_PORT_LABEL " or the application",
@@ -271,7 +271,7 @@ static void poll_run(struct net_op *op)
 
 	op->job.status =
 		netns < 0 ? err_set(&op->job.err, -EBADF, "cannot open its network namespace")
-			  : net_listeners(netns, &l->found, &op->job.err);
+			  : net_listeners(netns, NULL, &l->found, &op->job.err);
 	if (op->job.status < 0 || !l->route.ip.family)
 		return;
 	op->job.status = net_path_probe(op->host.netns_fd, netns, &l->route, &op->job.err);

@@ -108,24 +108,13 @@ static struct target_summary targets_of(const struct net_sandbox *sandbox,
 	return s;
 }
 
-/* A task that binds to its address in an overlay does not get the clients of a published port. */
-static void listener_note(void *arg, const struct net_socket *s)
-{
-	struct target_poll *p = arg;
-	bool elsewhere = p->arrival.family && s->ip.family == AF_INET &&
-			 !net_socket_is_everywhere(s) && !net_ip_equal(&s->ip, &p->arrival);
-
-	if (!elsewhere && !net_ip_is_loopback(&s->ip))
-		net_listeners_set(&p->found, s->port, true);
-}
-
 static void target_poll_run(struct net_op *op)
 {
 	struct target_poll *p = container_of(op, struct target_poll, op);
 	auto_close int netns = p->netns;
 
 	op->job.status =
-		netns < 0 ? -EBADF : net_listeners_each(netns, listener_note, p, &op->job.err);
+		netns < 0 ? -EBADF : net_listeners(netns, &p->arrival, &p->found, &op->job.err);
 	if (op->job.status >= 0 && p->route.ip.family)
 		op->job.status = net_path_probe(op->host.netns_fd, netns, &p->route, &op->job.err);
 }

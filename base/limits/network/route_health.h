@@ -3,9 +3,8 @@
  */
 #pragma once
 
-/* How long a new version may listen in the wrong place before it counts as unreachable. */
-#define LIMIT_ROUTE_ADDRESS_MS 20000 /* on the route's port, but on an unusable address */
-#define LIMIT_ROUTE_PORT_MS 60000    /* only on other ports, which a slow start may open first */
+/* How long a new version may have the route's port open only on an unusable address. */
+#define LIMIT_ROUTE_ADDRESS_MS 20000
 /* Wait for a task of the last good version that has no probe, and listens on no port yet. */
 #define LIMIT_ROUTE_START_MS 120000
 /* Time for the nodes to report that a changed route does not reach the running tasks. */

@@ -483,6 +483,8 @@ _Noreturn static void init_finish(struct init *i)
 		rc = init_pass_listener(i, listener, &e);
 	if (rc == 0 && !i->a->exec)
 		rc = run_start_hooks(i, &e);
+	if (rc == 0 && !i->a->exec)
+		rc = process_find_command(&i->process, i->spec, &exit_code, &e);
 	if (rc == 0)
 		process_exec(&i->process, &exit_code, &e);
 	if (exit_code && l->start_socket > 0)

@@ -232,10 +232,10 @@ static int search_path(const struct process *p, const char *name, char *ret, int
 	return err_set(e, -ENOENT, "exec: \"%.200s\": executable file not found in $PATH", name);
 }
 
-int process_find(const struct process *p, int *ret_exit_code, struct err *e)
+static int program_find(const struct process *p, const char *name, int *ret_exit_code,
+			struct err *e)
 {
 	char candidate[CANDIDATE_MAX];
-	const char *name = p->spec->args.v[0];
 	struct stat st;
 
 	if (!strchr(name, '/'))
@@ -253,6 +253,35 @@ int process_find(const struct process *p, int *ret_exit_code, struct err *e)
 		return err_set(e, -EACCES, "exec: \"%.200s\": permission denied", name);
 	*ret_exit_code = 0;
 	return 0;
+}
+
+int process_find(const struct process *p, int *ret_exit_code, struct err *e)
+{
+	return program_find(p, p->spec->args.v[0], ret_exit_code, e);
+}
+
+static bool path_has_relative_entry(const char *path)
+{
+	while (path && *path == '/') {
+		path = strchr(path, ':');
+		path = path ? path + 1 : NULL;
+	}
+	return path != NULL;
+}
+
+int process_find_command(const struct process *p, const struct spec *s, int *ret_exit_code,
+			 struct err *e)
+{
+	const char *name = NULL;
+
+	for (size_t i = 0; i < s->annotations.n && p->spec->args.n > 2; i++)
+		if (strcmp(s->annotations.v[i].key, PROCESS_INIT_ANNOTATION) == 0)
+			name = p->spec->args.v[2];
+	/* Unlike search_path(), the init process also searches relative directories. */
+	if (!name ||
+	    (!strchr(name, '/') && path_has_relative_entry(process_getenv(&p->spec->env, "PATH"))))
+		return 0;
+	return program_find(p, name, ret_exit_code, e);
 }
 
 int process_exec(const struct process *p, int *ret_exit_code, struct err *e)

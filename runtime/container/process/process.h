@@ -46,6 +46,11 @@ int process_set_user(const struct process *p, struct err *e);
 int process_restrict(const struct process *p, int *ret_listener, struct err *e);
 /* Checks that the program exists and looks executable. Fails like process_exec(). */
 int process_find(const struct process *p, int *ret_exit_code, struct err *e);
+/* With this annotation, the arguments are "INIT -- COMMAND...", and COMMAND has to exist too. */
+#define PROCESS_INIT_ANNOTATION "io.shoal.init.checks-command"
+/* Like process_find() for that COMMAND, if `s` has the annotation. */
+int process_find_command(const struct process *p, const struct spec *s, int *ret_exit_code,
+			 struct err *e);
 /*
  * Executes the program. Returns only on failure, with -errno and Docker's message. *ret_exit_code
  * is then 127 (not found) or 126 (not executable).

@@ -180,7 +180,7 @@ static void flows_try(struct fuzz_input in)
 {
 	response = in;
 	(void)fuzz_accepted(conntrack_forget_addresses(&subnet.ip, 1, &e), &e);
-	(void)fuzz_accepted(net_listeners(-1, &(struct net_listeners){0}, &e), &e);
+	(void)fuzz_accepted(net_listeners(-1, NULL, &(struct net_listeners){0}, &e), &e);
 }
 
 static void tunnels_try(struct fuzz_input in)

@@ -125,18 +125,32 @@ static void an_ipv6_socket_counts_only_if_it_accepts_ipv4(void **state)
 	assert_takes(0, is_ready);
 }
 
-static void another_port_is_an_obstacle_only_once_the_probes_pass(void **state)
+static void loopback_is_an_obstacle_only_once_the_probes_pass(void **state)
 {
 	struct health readiness = {.status = HEALTH_STARTING};
 
 	task.c->readiness = &readiness;
-	listen_on("0.0.0.0", ROUTE_PORT + 1, false);
+	listen_on("127.0.0.1", ROUTE_PORT, false);
 	engine_route_require(engine, task.c);
 	loop_advance(&rig_loop, SLACK_MS);
 	loop_advance(&rig_loop, HOUR_MS);
 	readiness.status = HEALTH_HEALTHY;
-	assert_takes(LIMIT_ROUTE_PORT_MS, is_unreachable);
+	assert_takes(LIMIT_ROUTE_ADDRESS_MS, is_unreachable);
 	task.c->readiness = NULL;
+}
+
+static void a_new_version_may_open_another_port_long_before_that_of_its_route(void **state)
+{
+	bool lasting;
+
+	listen_on("0.0.0.0", ROUTE_PORT + 1, false);
+	engine_route_require(engine, task.c);
+	loop_advance(&rig_loop, SLACK_MS);
+	loop_advance(&rig_loop, HOUR_MS);
+	assert_non_null(strstr(engine_route_obstacle(engine, task.c, &lasting), "on port 8001"));
+	assert_false(is_ready() || lasting);
+	listen_on("0.0.0.0", ROUTE_PORT, false);
+	assert_takes(0, is_ready);
 }
 
 static void a_new_version_that_listens_nowhere_keeps_waiting(void **state)
@@ -192,7 +206,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(a_new_version_on_loopback_is_unreachable_until_it_listens_elsewhere),
 		CASE(an_ipv6_socket_counts_only_if_it_accepts_ipv4),
-		CASE(another_port_is_an_obstacle_only_once_the_probes_pass),
+		CASE(loopback_is_an_obstacle_only_once_the_probes_pass),
+		CASE(a_new_version_may_open_another_port_long_before_that_of_its_route),
 		CASE(a_new_version_that_listens_nowhere_keeps_waiting),
 		CASE(a_good_version_that_listens_nowhere_waits_for_a_bounded_time),
 		CASE(a_good_version_that_listens_elsewhere_waits_briefly),

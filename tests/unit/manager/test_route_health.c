@@ -300,6 +300,43 @@ static void a_failed_route_does_not_become_the_target_of_a_rollback(void **state
 	assert_string_equal(port_now(), "");
 }
 
+static uint32_t port_in_use(const char *image)
+{
+	return frontend_route_port(named("web"), newest(image)->template_version);
+}
+
+static void port_fail(void)
+{
+	port_submit("80", "pause");
+	pass(MINUTE);
+	port_submit("81", "pause");
+	assert_int_equal(port_in_use("v1"), 81);
+	reason_set("v1", REASON_UNREACHABLE);
+	pass(NS_PER_SEC);
+	reason_set("v1", NULL); /* the previous port reaches it */
+	pass(MINUTE);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_FAILED);
+	assert_int_equal(port_in_use("v1"), 80);
+}
+
+static void a_failed_port_is_withheld_until_the_next_update(void **state)
+{
+	port_fail();
+	port_submit("81", "pause");
+	pass(MINUTE);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+	assert_int_equal(port_in_use("v1"), 81);
+}
+
+static void a_failed_port_applies_to_the_next_version_only(void **state)
+{
+	port_fail();
+	submit(edit("web", "hang"));
+	pass(NS_PER_SEC);
+	assert_int_equal(port_in_use("v1"), 80);
+	assert_int_equal(port_in_use("hang"), 81);
+}
+
 static void stop_first_deploy(const char *deadline)
 {
 	struct service *s = edit("web", "hang");
@@ -346,6 +383,8 @@ int main(void)
 		SITE_CASE(a_changed_route_succeeds_with_the_same_tasks),
 		SITE_CASE(a_route_that_misses_the_running_tasks_is_rolled_back),
 		SITE_CASE(a_failed_route_does_not_become_the_target_of_a_rollback),
+		SITE_CASE(a_failed_port_is_withheld_until_the_next_update),
+		SITE_CASE(a_failed_port_applies_to_the_next_version_only),
 		SITE_CASE(the_slot_of_an_unreachable_task_gets_the_last_good_version),
 		SITE_CASE(the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_version),
 	};
