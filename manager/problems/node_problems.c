@@ -42,7 +42,8 @@ static bool disk_is_full(const struct node *n, const struct usage_host *host)
 	       host->disk_available <= host->disk / 100 * factor * (100 - DISK_FULL_PERCENT);
 }
 
-static void disk_problems(const struct node *n, const struct usage_host *host, const char *logs,
+static void disk_problems(const struct store *s, const struct node *n,
+			  const struct usage_host *host, const char *logs,
 			  const struct problem_sink *sink)
 {
 	const char *pressure = str_or_empty(n->description.disk_pressure), *state = "nearly full";
@@ -76,11 +77,11 @@ static void disk_problems(const struct node *n, const struct usage_host *host, c
 	if (logs)
 		d.advice = "Limit that log with the log option max-size, and delete it by removing "
 			   "its container with `shoal rm --force`; a task is then replaced.";
-	problem_report(sink, &d, "The disk of %s is %s", problem_node_name(n), state);
+	problem_report(sink, &d, "The disk of %s is %s", problem_node_name(s, n).text, state);
 }
 
-void node_problems(const struct node *n, const struct usage_host *host, const char *logs,
-		   int64_t now_ns, const struct problem_sink *sink)
+void node_problems(const struct store *s, const struct node *n, const struct usage_host *host,
+		   const char *logs, int64_t now_ns, const struct problem_sink *sink)
 {
 	auto_free char *expiry = host ? expiry_message(&host->certificate, now_ns) : NULL;
 	struct problem_draft d = {.object = &n->o, .message = n->status.message};
@@ -89,19 +90,19 @@ void node_problems(const struct node *n, const struct usage_host *host, const ch
 		d.code = PROBLEM_NODE_DOWN;
 		/* A drained node has usually been stopped on purpose. */
 		d.critical = n->spec.availability != AVAILABILITY_DRAIN;
-		problem_report(sink, &d, "Node %s is down", problem_node_name(n));
+		problem_report(sink, &d, "Node %s is down", problem_node_name(s, n).text);
 		return;
 	}
-	disk_problems(n, host, logs, sink);
+	disk_problems(s, n, host, logs, sink);
 	if (n->status.state == NODE_READY && str_is_set(d.message)) {
 		d.code = PROBLEM_NODE_WARNING;
-		problem_report(sink, &d, "Node %s has a warning", problem_node_name(n));
+		problem_report(sink, &d, "Node %s has a warning", problem_node_name(s, n).text);
 	}
 	if (expiry) {
 		d.code = PROBLEM_CERTIFICATE_EXPIRING;
 		d.message = expiry;
 		problem_report(sink, &d, "The certificate of %s was not renewed",
-			       problem_node_name(n));
+			       problem_node_name(s, n).text);
 	}
 }
 
@@ -160,7 +161,7 @@ static char *warning_join(const char *text)
 	return xstrdup(buf_text(&b));
 }
 
-void node_warnings_report(const struct node *n, const struct strs *warnings,
+void node_warnings_report(const struct store *s, const struct node *n, const struct strs *warnings,
 			  const struct problem_sink *sink)
 {
 	static const char prefix[] = "WARNING: ";
@@ -179,6 +180,6 @@ void node_warnings_report(const struct node *n, const struct strs *warnings,
 		for (size_t j = 0; j < i; j++)
 			alike += hashes[j] == hashes[i];
 		(void)snprintf(key, sizeof key, "%08" PRIx32 "-%u", hashes[i], alike);
-		problem_report(sink, &d, "Node %s has a warning", problem_node_name(n));
+		problem_report(sink, &d, "Node %s has a warning", problem_node_name(s, n).text);
 	}
 }

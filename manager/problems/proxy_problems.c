@@ -173,7 +173,7 @@ bool proxy_node_problems(const struct store *s, const struct node *n, bool scope
 		d.code = PROBLEM_PROXY_UNSUPPORTED;
 		if (n->status.state == NODE_READY) /* a joining node has not reported its version */
 			problem_report(sink, &d, "Node %s is too old for the proxy",
-				       problem_node_name(n));
+				       problem_node_name(s, n).text);
 		return false;
 	}
 	if (!status || !str_is_set(status->error))
@@ -182,7 +182,7 @@ bool proxy_node_problems(const struct store *s, const struct node *n, bool scope
 		d.code = PROBLEM_PROXY_PORT_BUSY;
 	d.critical = status->state != PROXY_RUNNING;
 	d.message = scoped ? NULL : status->error;
-	problem_report(sink, &d, "The proxy on %s %s", problem_node_name(n),
+	problem_report(sink, &d, "The proxy on %s %s", problem_node_name(s, n).text,
 		       d.critical ? "is not running" : "has an error");
 	return true;
 }

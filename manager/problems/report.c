@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/text/utf8.h"
 #include "manager/access/access.h"
+#include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/value/labels.h"
 
@@ -139,9 +140,21 @@ bool problem_needs_usage(const char *code)
 	return false;
 }
 
-const char *problem_node_name(const struct node *n)
+static const char *hostname_or_id(const struct node *n)
 {
 	return str_is_set(n->description.hostname) ? n->description.hostname : n->o.id;
+}
+
+struct node_name problem_node_name(const struct store *s, const struct node *n)
+{
+	const char *name = hostname_or_id(n);
+	struct node_name ret;
+
+	if (store_node_by_hostname(s, name, n))
+		(void)snprintf(ret.text, sizeof ret.text, "%.64s (%.32s)", name, n->o.id);
+	else
+		(void)snprintf(ret.text, sizeof ret.text, "%s", name);
+	return ret;
 }
 
 static void list_found(void *arg, const struct problem *p)
@@ -193,9 +206,8 @@ void problem_report(const struct problem_sink *sink, const struct problem_draft 
 	p.title = utf8_repair(text);
 	if (o) {
 		p.object = xstrdup(o->id);
-		p.name = text_bounded(o->kind == KIND_NODE
-					      ? problem_node_name((const struct node *)o)
-					      : object_name(o),
+		p.name = text_bounded(o->kind == KIND_NODE ? hostname_or_id((const struct node *)o)
+							   : object_name(o),
 				      NAME_MAX_BYTES);
 		p.stack = text_bounded(access_stack_of(o), NAME_MAX_BYTES);
 	}

@@ -78,5 +78,12 @@ void problem_report(const struct problem_sink *sink, const struct problem_draft 
 
 /* Returns whether problems of this code are known only from nodes' usage reports. */
 bool problem_needs_usage(const char *code);
-/* Returns the node's hostname, or its ID if it has none. */
-const char *problem_node_name(const struct node *n);
+
+struct node_name {
+	char text[128];
+};
+/*
+ * Returns the node's hostname, followed by its ID if another node has the same one, or only the ID
+ * if it has none. The text is valid until the end of the full expression.
+ */
+struct node_name problem_node_name(const struct store *s, const struct node *n);

@@ -78,7 +78,8 @@ static const struct path_problem {
 static void path_report(struct problem_scan *s, const struct node *n, const struct service *svc,
 			const struct task *t, const struct path_problem *p)
 {
-	auto_free char *text = xasprintf("A task on %s %s.", problem_node_name(n), p->cause);
+	auto_free char *text =
+		xasprintf("A task on %s %s.", problem_node_name(s->view, n).text, p->cause);
 	const struct problem_draft d = {.code = PROBLEM_ROUTE_UNREACHABLE,
 					.critical = true,
 					.object = &svc->o,
@@ -133,7 +134,7 @@ static void ignored_settings_report(struct problem_scan *s, const struct node *n
 			continue;
 		d.object = &svc->o;
 		problem_report(&s->sink, &d, "A setting of %s has no effect on %s", svc->spec.name,
-			       problem_node_name(n));
+			       problem_node_name(s->view, n).text);
 	}
 }
 
@@ -162,7 +163,7 @@ static void closed_port_report(struct problem_scan *s, const struct node *n,
 	}
 	text = xasprintf("A task on %s has never listened on this target port, or only on its "
 			 "loopback address or that of its host name, so it refuses connections.",
-			 problem_node_name(n));
+			 problem_node_name(s->view, n).text);
 	d.object = &svc->o;
 	d.message = text;
 	problem_report(&s->sink, &d, "%s does not listen on port %" PRIu32, svc->spec.name,
@@ -179,7 +180,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	if (n->status.state == NODE_DOWN && store_node_counts(s->view, n->o.id).running)
 		s->nodes_lost = true;
 	if (!s->query.service)
-		node_problems(n, e ? e->host : NULL, logs, s->now_ns, &s->sink);
+		node_problems(s->view, n, e ? e->host : NULL, logs, s->now_ns, &s->sink);
 	if (!s->query.service &&
 	    proxy_node_problems(s->view, n, access_is_scoped(s->query.token), &s->sink))
 		s->has_proxy_node = true;
@@ -191,7 +192,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	if (!e || !e->time_ns || !e->findings)
 		return;
 	if (!s->query.service && !access_is_scoped(s->query.token))
-		node_warnings_report(n, &e->findings->warnings, &s->sink);
+		node_warnings_report(s->view, n, &e->findings->warnings, &s->sink);
 	LIST_EACH (p, &e->findings->ports)
 		closed_port_report(s, n, p);
 }

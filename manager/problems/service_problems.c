@@ -163,7 +163,8 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 	const char *output = t->status.container ? t->status.container->health_output : NULL;
 	auto_free char *state = xasprintf("a task is %s: %s", task_state_name(t->status.state),
 					  str_or_empty(t->status.message));
-	auto_free char *place = n ? xasprintf(" (on %s)", problem_node_name(n)) : NULL;
+	auto_free char *place =
+		n ? xasprintf(" (on %s)", problem_node_name(v->store, n).text) : NULL;
 	const char *what = str_is_set(t->status.err) ? t->status.err : state;
 	size_t len = output ? strlen(output) : 0;
 

@@ -25,7 +25,8 @@ static int voters_check(struct manager *m, struct buf *names)
 			reachable += votes;
 		else if (votes)
 			(void)buf_addf(names, "%s%s", names->len ? ", " : "Unreachable: ",
-				       node ? problem_node_name(node) : v[i].node);
+				       node ? problem_node_name(manager_store(m), node).text
+					    : v[i].node);
 	}
 	if (names->len)
 		(void)buf_addc(names, '.');
@@ -48,7 +49,8 @@ static bool quorum_check(struct manager *m, const struct problem_query *q)
 					   .key = manager_self(m),
 					   .message = buf_text(&text)};
 		problem_report(&q->sink, &d, "Manager %s has no quorum",
-			       self ? problem_node_name(self) : manager_self(m));
+			       self ? problem_node_name(manager_store(m), self).text
+				    : manager_self(m));
 		return false;
 	}
 	d.message = buf_text(&text);

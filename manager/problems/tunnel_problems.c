@@ -61,8 +61,8 @@ static void pair_report(struct tunnel_survey *v, const struct store *s, const st
 
 	if (idset_add(&v->pairs, pair) && sink)
 		problem_report(sink, &d, "The %stunnel between %s and %s %s",
-			       encrypted ? "encrypted " : "", problem_node_name(older),
-			       problem_node_name(newer),
+			       encrypted ? "encrypted " : "", problem_node_name(s, older).text,
+			       problem_node_name(s, newer).text,
 			       loss->size ? "loses large packets" : "is blocked");
 }
 

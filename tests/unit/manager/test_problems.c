@@ -400,6 +400,23 @@ static void a_duplicate_hostname_is_a_warning_and_names_both_ids(void **state)
 	assert_true(strstr(e.msg, "hostname of n2") && strstr(e.msg, "of n3"));
 }
 
+static void a_problem_adds_the_id_to_a_duplicate_hostname(void **state)
+{
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+
+	str_set(&n->description.hostname, "debian");
+	n->description.disk_unwritable = true;
+	controllers_update(c, n);
+	scan();
+	assert_string_equal(list.problems.v[0].title, "The disk of debian is unwritable");
+	node_add(c, "n2", 1000, 1000);
+	n = controllers_edit(c, KIND_NODE, "n2");
+	str_set(&n->description.hostname, "debian");
+	controllers_update(c, n);
+	scan();
+	assert_string_equal(list.problems.v[0].title, "The disk of debian (n1) is unwritable");
+}
+
 static void a_full_disk_is_critical_and_names_the_largest_log(void **state)
 {
 	struct usage_report report = {.node.id = (char *)"n1",
@@ -572,6 +589,7 @@ int main(void)
 		CASE(an_encrypted_tunnel_is_named_by_its_cipher),
 		CASE(only_two_managers_are_a_warning),
 		CASE(a_duplicate_hostname_is_a_warning_and_names_both_ids),
+		CASE(a_problem_adds_the_id_to_a_duplicate_hostname),
 		CASE(a_full_disk_is_critical_and_names_the_largest_log),
 		CASE(the_lines_of_a_warning_become_sentences),
 		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
