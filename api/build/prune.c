@@ -96,6 +96,24 @@ static int selectors_read(const struct filters *f, struct strs *ret, struct err 
 	return 0;
 }
 
+/* Warns about a type that BuildKit does not define. Earlier releases accepted it. */
+static void type_warn(struct api_req *r)
+{
+	static const char *const types[] = {"regular",      "exec.cachemount",
+					    "source.local", "source.git.checkout",
+					    "internal",     "frontend"};
+	const char *type = filters_value(&r->filters, "type", 0);
+
+	for (size_t i = 0; type && i < ARRAY_LEN(types); i++)
+		if (strcmp(type, types[i]) == 0)
+			return;
+	if (type)
+		http_reply_header(
+			r->http, "X-Shoal-Warning",
+			"the filter type matches nothing, because its value is unknown: use "
+			"regular, exec.cachemount, source.local or source.git.checkout");
+}
+
 static int sizes_read(const struct api_req *r, struct build_prune *ret, struct err *e)
 {
 	int rc = query_int(r->query, "keep-storage", 0, 0, INT64_MAX, &ret->keep_bytes, e);
@@ -128,6 +146,8 @@ static void build_prune_handler(struct api_req *r)
 		rc = age_read(&r->filters, &which.unused_ns, &r->err);
 	if (rc == 0)
 		rc = selectors_read(&r->filters, &which.filters, &r->err);
+	if (rc == 0)
+		type_warn(r);
 	if (rc == 0)
 		rc = engine_build_cache_prune(r->ctx, &which, pruned, r, &r->err);
 	if (rc < 0)

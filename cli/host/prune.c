@@ -78,6 +78,7 @@ static int64_t prune_send(struct cli *c, const struct buf *path,
 			  void (*report)(struct cli *c, const json_t *v), struct err *e)
 {
 	struct http_answer answer = {0};
+	auto_free char *warning = NULL;
 	int64_t bytes;
 	json_t *v;
 	int rc = call_send(c, "POST", buf_text(path), NULL, &answer, e);
@@ -85,6 +86,8 @@ static int64_t prune_send(struct cli *c, const struct buf *path,
 	if (rc < 0)
 		return rc;
 	v = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
+	warning = http_answer_header(&answer, "X-Shoal-Warning");
+	call_warnings_print(c, &(struct strs){&warning, warning != NULL});
 	report(c, v);
 	bytes = json_integer_value(json_object_get(v, "SpaceReclaimed"));
 	json_decref(v);

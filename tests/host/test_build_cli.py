@@ -264,6 +264,8 @@ def test_disk_usage_and_prune(daemon, tmp_path):
     assert re.search(r"^Build Cache +[1-9]\d* +\d+ +[\d.]+MB", shoal("system", "df"), re.M)
     assert re.search(r"Build cache usage: [\d.]+MB\n\nCACHE ID.*\n\w+ ", shoal("system", "df", "-v"))
     assert "cancelled" in shoal("builder", "prune", data=b"n\n", fails=True)
+    assert "value is unknown: use regular" in shoal("builder", "prune", "-f", "--filter=type=nosuch")
+    assert "unknown" not in shoal("builder", "prune", "-f", "--filter=type=exec.cachemount")
     shoal("builder", "prune", "-f", "--filter=until=1h")
     shoal("builder", "prune", "-f", "--keep-storage=1g")
     shoal("system", "prune", "-f", "--filter=label=other")
