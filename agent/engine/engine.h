@@ -520,7 +520,9 @@ void engine_image_steps(struct engine *engine, const char *ref, const char *plat
 			engine_image_steps_done done, void *arg);
 typedef void (*engine_images_used)(void *arg, int status, const struct image_usage *usage,
 				   const struct err *e);
-void engine_image_usage(struct engine *engine, engine_images_used done, void *arg);
+/* With `reclaimable`, it also asks a manager what a prune of all images must keep. */
+void engine_image_usage(struct engine *engine, bool reclaimable, engine_images_used done,
+			void *arg);
 typedef void (*engine_images_pruned)(void *arg, int status, const struct image_pruned *pruned,
 				     const struct err *e);
 /* Removes unused images. The members of `options` are moved. */

@@ -97,6 +97,9 @@ static void usage_run(struct job *j)
 	struct usage_job *u = usage_job_of(j);
 
 	j->status = image_usage(u->engine->images, &u->ret.usage, &j->err);
+	if (j->status == 0 && u->options.tagged)
+		j->status = image_prune_size(u->engine->images, &u->options,
+					     &u->ret.usage.reclaimable, &j->err);
 }
 
 static void usage_done(struct job *j)
@@ -108,12 +111,28 @@ static void usage_done(struct job *j)
 	usage_job_free(u);
 }
 
-void engine_image_usage(struct engine *engine, engine_images_used done, void *arg)
+/* Without a manager's response, all images that could not be pulled again are kept. */
+static void keep_note(struct usage_job *u, const struct share_order *response)
+{
+	u->options.keep_local = !response;
+	for (size_t i = 0; response && i < response->keep.n; i++)
+		strs_add(&u->options.keep, response->keep.v[i]);
+}
+
+static void usage_keep_known(void *arg, const struct share_order *response)
+{
+	keep_note(arg, response);
+	usage_job_start(arg, usage_run, usage_done);
+}
+
+void engine_image_usage(struct engine *engine, bool reclaimable, engine_images_used done, void *arg)
 {
 	struct usage_job *u = usage_job_new(engine, arg);
 
 	u->cb.usage = done;
-	usage_job_start(u, usage_run, usage_done);
+	u->options.tagged = reclaimable;
+	if (!reclaimable || !share_request_keep(engine->share, usage_keep_known, u))
+		usage_job_start(u, usage_run, usage_done);
 }
 
 static void prune_run(struct job *j)
@@ -157,14 +176,10 @@ static void prune_keep_known(void *arg, const struct share_order *response)
 {
 	struct usage_job *u = arg;
 
-	if (response) {
-		STRS_EACH (name, &response->keep)
-			strs_add(&u->options.keep, name);
-	} else {
+	if (!response)
 		log_warn("image prune: no manager reported which images services use; keeping all "
 			 "images that have no registry digest");
-		u->options.keep_local = true;
-	}
+	keep_note(u, response);
 	usage_job_start(u, prune_run, prune_done);
 }
 

@@ -127,8 +127,8 @@ static struct df_summary df_summarize(const struct df *d)
 
 	if (d->part == DF_IMAGES) {
 		LIST_EACH (image, &d->images.images)
-			summary_add(&s, image->n_containers > 0,
-				    image->size + image->blob_size - image->shared_size);
+			summary_add(&s, image->n_containers > 0, 0);
+		s.reclaimable = d->usage.reclaimable;
 		s.size = d->usage.layers_size;
 	} else if (d->part == DF_CONTAINERS) {
 		LIST_EACH (size, &d->sizes.list)
@@ -332,7 +332,7 @@ static void images_listed(void *arg, int status, const struct image_list *list, 
 		return;
 	}
 	table_copy(&image_list_table, &d->images, list);
-	engine_image_usage(d->engine, layers_used, d);
+	engine_image_usage(d->engine, d->summaries, layers_used, d);
 }
 
 /* The default is all types. */

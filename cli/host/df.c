@@ -107,9 +107,15 @@ static void sum_row(struct listing *l, const struct df_sum *s)
 		cell_text(row, "Reclaimable", text);
 }
 
-/* Everything is reclaimable except the unshared layers of images that containers use. */
-static struct df_sum images_sum(const struct df_view *v)
+/*
+ * The daemon reports what a prune would free from API 1.52 on. For an older one, everything counts
+ * as reclaimable except the unshared layers of images that containers use.
+ */
+static struct df_sum images_sum(struct cli *c, const struct df_view *v)
 {
+	struct http_answer answer = {0};
+	json_t *usage;
+	json_int_t reclaimable;
 	struct df_sum s = {.type = "Images",
 			   .total = v->images.n,
 			   .size = v->layers_size,
@@ -121,6 +127,13 @@ static struct df_sum images_sum(const struct df_view *v)
 		s.active++;
 		s.free -= image->size - image->shared_size;
 	}
+	if (call_send(c, "GET", "/v1.52/system/df?type=image", NULL, &answer, &ERR_INIT) < 0)
+		return s;
+	usage = json_loadb(buf_text(&answer.body), answer.body.len, 0, NULL);
+	if (json_unpack(usage, "{s:{s:I}}", "ImageUsage", "Reclaimable", &reclaimable) == 0)
+		s.free = reclaimable;
+	json_decref(usage);
+	http_answer_done(&answer);
 	return s;
 }
 
@@ -193,7 +206,7 @@ static int print_sums(struct cli *c, const struct df_view *v, const char *format
 		{"Size", "SIZE", true},
 		{"Reclaimable", "RECLAIMABLE", true},
 	};
-	const struct df_sum sums[] = {images_sum(v), containers_sum(v), volumes_sum(v),
+	const struct df_sum sums[] = {images_sum(c, v), containers_sum(v), volumes_sum(v),
 				      cache_sum(v)};
 	const struct df_sum logs = logs_sum(v);
 	struct listing l;

@@ -98,6 +98,28 @@ def test_prune_takes_what_nobody_needs(daemon, name):
 
 
 @pytest.mark.slow
+def test_reclaimable_is_what_a_prune_frees(daemon, swarm, name, tmp_path):
+    def check(size):
+        row = shoal(daemon, "system", "df", "--format", "{{.Reclaimable}}").stdout.decode().splitlines()[0]
+        assert row.split()[0] == size
+        assert daemon.docker("image", "prune", "-af").endswith(f"Total reclaimed space: {size}")
+
+    daemon.docker("create", "--name", name, IMAGE, "true")
+    for tag, size in (("previous", 1000), ("current", 2000), ("unused", 300)):
+        load(daemon, f"df:{tag}", b"a" * size)
+    daemon.docker("service", "create", "-d", "--no-resolve-image", "--replicas=0", "--name", name, "df:previous", "x")
+    daemon.docker("service", "update", "-d", "--no-resolve-image", "--image", "df:current", name)
+    (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nCOPY Dockerfile /\n")
+    assert shoal(daemon, "build", "-t", "df:cached", str(tmp_path)).returncode == 0
+    check("300B")
+    check("0B")
+    daemon.docker("service", "rm", name)
+    wait_for("the service is gone", lambda: not daemon.docker("service", "ls", "-q"))
+    check("3kB")
+    assert shoal(daemon, "builder", "prune", "-af").returncode == 0
+
+
+@pytest.mark.slow
 def test_a_prune_that_is_killed_leaves_images_whole_or_gone(daemon):
     rng = random.Random(chosen_seed())
     for _ in range(4):

@@ -185,6 +185,7 @@ struct image_usage {
 	int64_t layers_size;
 	int64_t n_layers;
 	int64_t n_images;
+	int64_t reclaimable; /* see image_prune_size(); image_usage() leaves it 0 */
 };
 int image_usage(struct image_store *store, struct image_usage *ret, struct err *e);
 
@@ -234,3 +235,7 @@ extern const struct table image_pruned_table;
  */
 int image_prune(struct image_store *store, const struct image_prune_options *options,
 		struct image_pruned *ret, struct err *e);
+/* Stores the bytes that image_prune() would free. Layers that the build cache keeps do not count.
+ */
+int image_prune_size(struct image_store *store, const struct image_prune_options *options,
+		     int64_t *ret, struct err *e);

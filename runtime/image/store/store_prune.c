@@ -136,3 +136,54 @@ int image_prune(struct image_store *store, const struct image_prune_options *opt
 	strmap_done(&p.kept);
 	return rc;
 }
+
+static bool prune_would_remove(const struct pruning *p, const struct image *image)
+{
+	auto_store_lock *held = store_lock(p->store);
+
+	return prune_wants(p, image) && !image->n_containers && !store_is_held(held, image->id);
+}
+
+/* Sums the layers that only the images in `ids` need. That is a list of JSON strings. */
+static int exclusive_size(struct image_store *store, const char *ids, int64_t *ret, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	auto_stmt *st = NULL;
+	int rc;
+
+	rc = db_query(held->db, &st, e,
+		      WITH_USED_LAYERS
+		      ", pruned (id) AS (SELECT value FROM json_each('[' || ?1 || ']')),"
+		      " kept (n) AS (SELECT layer FROM images WHERE id NOT IN pruned"
+		      " UNION SELECT layer FROM snapshots"
+		      " UNION SELECT layer FROM name_platforms JOIN names USING (ref)"
+		      " WHERE image NOT IN pruned"
+		      " UNION SELECT parent FROM layers JOIN kept USING (n))"
+		      " SELECT sum(size) FROM " LAYERS_ON_DISK " JOIN used USING (n)"
+		      " WHERE n NOT IN (SELECT n FROM kept WHERE n IS NOT NULL)",
+		      DB_TEXT(ids));
+	if (rc < 0)
+		return rc;
+	*ret = db_int(st, 0);
+	return 0;
+}
+
+int image_prune_size(struct image_store *store, const struct image_prune_options *options,
+		     int64_t *ret, struct err *e)
+{
+	struct pruning p = {.store = store, .options = options, .e = e};
+	struct image_list all = {0};
+	int rc = image_list(store, NULL, &all, e);
+	auto_buf ids = BUF_INIT((all.images.n + 1) * (DIGEST_TEXT_LEN + sizeof ",\"\""));
+
+	if (rc == 0)
+		rc = store_ids_of(store, &options->keep, &p.kept, e);
+	LIST_EACH (image, &all.images)
+		if (prune_would_remove(&p, image))
+			(void)buf_addf(&ids, "%s\"%s\"", ids.len ? "," : "", image->id);
+	if (rc == 0)
+		rc = exclusive_size(store, buf_text(&ids), ret, e);
+	table_done(&image_list_table, &all);
+	strmap_done(&p.kept);
+	return rc;
+}

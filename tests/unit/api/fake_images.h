@@ -104,7 +104,7 @@ void engine_image_steps(struct engine *e, const char *ref, const char *platform,
 	done(arg, E.status, &steps, fake_failure());
 }
 
-void engine_image_usage(struct engine *e, engine_images_used done, void *arg)
+void engine_image_usage(struct engine *e, bool reclaimable, engine_images_used done, void *arg)
 {
 	const struct image_usage usage = {.layers_size = 70};
 
