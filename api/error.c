@@ -161,12 +161,24 @@ void api_reply_created(struct api_req *r, const char *id)
 	api_reply_json(r, 201, &json);
 }
 
-int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err *e)
+static int body_read(struct api_req *r, const struct table *t, void *ret, bool warn,
+		     const struct table *const *known, struct err *e)
 {
 	if (!r->body || r->body->len == 0)
 		return err_set(e, -EINVAL, "invalid JSON: the request has no body");
 	if (strcmp(buf_text(r->body), "null") == 0 || strcmp(buf_text(r->body), "null\n") == 0)
 		return json_read(t, "{}", 2, ret, e);
-	extension_members_warn(r, t, NULL);
-	return json_read(t, r->body->p, r->body->len, ret, e);
+	return warn ? extension_body_read(r, t, ret, known, e)
+		    : json_read(t, r->body->p, r->body->len, ret, e);
+}
+
+int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err *e)
+{
+	return body_read(r, t, ret, extension_has_route(r), NULL, e);
+}
+
+int api_req_read_warn(struct api_req *r, const struct table *t, void *ret,
+		      const struct table *const *known)
+{
+	return body_read(r, t, ret, true, known, &r->err);
 }

@@ -48,3 +48,6 @@ void http_reply_error(struct http_req *req, int status, const char *message);
  * r->body->len first.
  */
 int api_req_read(struct api_req *r, const struct table *t, void *ret, struct err *e);
+/* Like api_req_read(), but warns on Docker's routes too. See extension_body_read() for `known`. */
+int api_req_read_warn(struct api_req *r, const struct table *t, void *ret,
+		      const struct table *const *known);

@@ -11,6 +11,8 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/table/json_memory.h"
+#include "base/table/json_unknown.h"
+#include "base/text/typo.h"
 
 /* ---- Query parameters ---- */
 
@@ -57,7 +59,7 @@ static const struct route_parameters {
 #define NEVER_EMPTY "prune, check, version"
 #define FLAG_VALUES "1, true, t, yes, y, on, 0, false, no, none" /* as query_bool() takes them */
 
-static bool route_is_extension(const struct api_req *r)
+bool extension_has_route(const struct api_req *r)
 {
 	for (const struct api_route_note *n = api_route_notes; n->name; n++)
 		if (n->kind == API_ROUTE_EXTENSION && strcmp(n->name, r->name->name) == 0)
@@ -152,7 +154,7 @@ int extension_query_check(struct api_req *r, struct err *e)
 
 	if (!r->query->count && !has_unused_body)
 		return 0;
-	if (!route_is_extension(r)) {
+	if (!extension_has_route(r)) {
 		for (size_t i = 0; rc == 0 && i < r->query->count; i++)
 			rc = dry_run_parameter_check(r, &r->query->args[i], e);
 		return rc;
@@ -172,71 +174,131 @@ int extension_query_check(struct api_req *r, struct err *e)
 
 /* ---- Members ---- */
 
-static const struct field *member_find(const struct table *t, const char *name)
+/* Members that Docker's clients send although the API has dropped them, or never had them. */
+#define LEGACY_MEMBERS \
+	"Capabilities, CheckDuplicate, Cpuset, DiskQuota, KernelMemory, KernelMemoryTCP, LxcConf"
+/* The same at the top level only. dockerode leaves its own options in the body. */
+#define LEGACY_TOP_MEMBERS "Runtime, abortSignal, authconfig, _query"
+
+struct member_scan {
+	struct api_req *r;
+	const struct table *const *tables; /* of the top level; the list ends with NULL */
+	bool docker_route;
+	struct buf unknown;
+};
+
+static const struct field *member_find(const struct table *const *tables, const char *name)
 {
-	for (size_t i = 0; t && i < t->n_fields; i++)
-		if (t->fields[i].json && strcasecmp(t->fields[i].json, name) == 0)
-			return &t->fields[i];
+	for (; *tables; tables++)
+		for (size_t i = 0; i < (*tables)->n_fields; i++) {
+			const char *json = (*tables)->fields[i].json;
+
+			/* Comparing the first letters spares most calls. */
+			if (json && (*json | ' ') == (*name | ' ') && strcasecmp(json, name) == 0)
+				return &(*tables)->fields[i];
+		}
 	return NULL;
 }
 
-static void members_scan(const struct table *t, const struct table *more, json_t *object,
-			 struct buf *unknown);
-
-static void field_scan(const struct field *f, json_t *value, struct buf *unknown)
+bool extension_value_is_zero(json_t *value)
 {
+	const char *key;
+	json_t *member;
+
+	json_object_foreach (value, key, member)
+		if (!extension_value_is_zero(member))
+			return false;
+	return !json_is_true(value) && json_array_size(value) == 0 &&
+	       json_string_length(value) == 0 && json_number_value(value) == 0;
+}
+
+/*
+ * Returns whether a correct client of Docker may send this unknown member. Go's clients send zero
+ * values for all that they know, but a zero under a misspelt name, as in "Replica":0, is a mistake.
+ */
+static bool member_is_expected(const struct member_scan *s, const struct table *const *tables,
+			       const char *key, json_t *value)
+{
+	size_t distance = TYPO_FAR;
+
+	if (list_has(LEGACY_MEMBERS, key, strncasecmp))
+		return true;
+	/* dockerode repeats the query parameters in the body. */
+	if (tables == s->tables &&
+	    (list_has(LEGACY_TOP_MEMBERS, key, strncmp) || http_query_get(s->r->query, key)))
+		return true;
+	if (!extension_value_is_zero(value))
+		return false;
+	for (size_t i = 0; i < (*tables)->n_fields; i++)
+		if ((*tables)->fields[i].json &&
+		    typo_nearer(key, (*tables)->fields[i].json, &distance))
+			return false;
+	return true;
+}
+
+static void members_scan(struct member_scan *s, const struct table *const *tables, json_t *object);
+
+static void field_scan(struct member_scan *s, const struct field *f, json_t *value)
+{
+	const struct table *const tables[] = {f->sub, NULL};
 	const char *key;
 	json_t *item;
 
 	if (f->type == FIELD_TYPE_LIST) {
 		for (size_t i = 0; i < json_array_size(value); i++)
-			members_scan(f->sub, NULL, json_array_get(value, i), unknown);
+			members_scan(s, tables, json_array_get(value, i));
 	} else if (f->type == FIELD_TYPE_MAP) {
 		json_object_foreach (value, key, item)
-			members_scan(f->sub, NULL, item, unknown);
+			members_scan(s, tables, item);
 	} else if (f->sub) {
-		members_scan(f->sub, NULL, value, unknown);
+		members_scan(s, tables, value);
 	}
 }
 
 /* The tables bound the depth. As in json_read(), null means absent. */
-static void members_scan(const struct table *t, const struct table *more, json_t *object,
-			 struct buf *unknown)
+static void members_scan(struct member_scan *s, const struct table *const *tables, json_t *object)
 {
 	const char *key;
 	json_t *value;
 
-	if (t->transparent) {
-		field_scan(t->fields, object, unknown);
+	if ((*tables)->transparent) {
+		field_scan(s, (*tables)->fields, object);
 		return;
 	}
 	json_object_foreach (object, key, value) {
-		const struct field *f = member_find(member_find(t, key) ? t : more, key);
+		const struct field *f;
 
+		if (json_is_null(value) || s->unknown.failed)
+			continue;
+		f = member_find(tables, key);
 		if (f)
-			field_scan(f, value, unknown);
-		else if (!json_is_null(value))
-			(void)buf_addf(unknown, "%s%.40s",
-				       unknown->len ? ", "
-						    : "unknown members of the body are ignored: ",
+			field_scan(s, f, value);
+		else if (!s->docker_route || !member_is_expected(s, tables, key, value))
+			(void)buf_addf(&s->unknown, "%s%.40s",
+				       s->unknown.len ? ", "
+						      : "unknown members of the body are ignored: ",
 				       key);
 	}
 }
 
-void extension_members_warn(struct api_req *r, const struct table *t, const struct table *more)
+static void members_warn(void *arg, json_t *body)
 {
-	auto_buf unknown = BUF_INIT(ERR_MSG_MAX);
-	struct json_arena arena;
-	json_t *body;
+	struct member_scan *s = arg;
 
-	if (!route_is_extension(r))
-		return;
-	json_arena_begin(&arena);
-	body = json_loadb(r->body->p, r->body->len, 0, NULL);
-	members_scan(t, more, body, &unknown);
-	json_decref(body);
-	json_arena_end(&arena);
-	call_warn(r, buf_text(&unknown));
+	s->docker_route = !extension_has_route(s->r);
+	s->unknown = BUF_INIT(ERR_MSG_MAX);
+	members_scan(s, s->tables, body);
+	call_warn(s->r, buf_text(&s->unknown));
+	buf_done(&s->unknown);
+}
+
+int extension_body_read(struct api_req *r, const struct table *t, void *ret,
+			const struct table *const *known, struct err *e)
+{
+	const struct table *const own[] = {t, NULL};
+	struct member_scan s = {.r = r, .tables = known ? known : own};
+
+	return json_read_noting(t, buf_text(r->body), r->body->len, ret, members_warn, &s, e);
 }
 
 bool extension_wants_body(const struct api_req *r)

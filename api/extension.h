@@ -6,7 +6,8 @@
  * with a flag that is neither true nor false, or with a dry run that the route would not recognise.
  * Anything else gets a warning (call_warn()), because earlier releases accepted it.
  *
- * Docker's routes refuse only a dry run, which no client of Docker asks for.
+ * Docker's routes refuse only a dry run, which no client of Docker asks for. Those whose response
+ * has warnings also name unknown members, except those that Docker's clients send.
  */
 #pragma once
 
@@ -17,8 +18,13 @@ int extension_query_check(struct api_req *r, struct err *e);
 int extension_body_check(const struct api_req *r, struct err *e);
 /* Returns whether extension_body_check() needs a body that the route itself would discard. */
 bool extension_wants_body(const struct api_req *r);
+/* Returns whether the request's route is one of Shoal's own. */
+bool extension_has_route(const struct api_req *r);
 /*
- * Warns about members of the JSON body that are in neither table, at any depth. `more` may be NULL.
- * Does nothing on Docker's routes.
+ * Reads the body as json_read() does, and warns about unknown members at any depth. If several
+ * tables share the body, `known` lists them all and ends with NULL; otherwise it is NULL.
  */
-void extension_members_warn(struct api_req *r, const struct table *t, const struct table *more);
+int extension_body_read(struct api_req *r, const struct table *t, void *ret,
+			const struct table *const *known, struct err *e);
+/* Returns whether the value is empty, false or 0, or an object that has only such values. */
+bool extension_value_is_zero(json_t *value);

@@ -10,6 +10,7 @@
 #include "api/cluster/log_search.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
+#include "api/extension.h"
 #include "api/query.h"
 #include "base/crypt/secret_memory.h"
 #include "base/limits/daemon.h"
@@ -184,7 +185,7 @@ static void registry_auth_read(struct api_req *r, struct service_spec *ret)
 
 static int spec_read(struct api_req *r, struct service_spec *ret)
 {
-	int rc = json_read(&service_spec_table, buf_text(r->body), r->body->len, ret, &r->err);
+	int rc = extension_body_read(r, &service_spec_table, ret, NULL, &r->err);
 
 	if (rc < 0)
 		return rc;

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "api/extension.h"
 #include "base/mem.h"
 
 #define DEFAULT_ISOLATION "default"
@@ -86,23 +87,11 @@ void spec_unshow_service(struct service_spec *spec, const struct service_spec *s
 
 /* ---- Zero values ---- */
 
-static bool json_is_zero(json_t *value)
-{
-	const char *key;
-	json_t *member;
-
-	json_object_foreach (value, key, member)
-		if (!json_is_zero(member))
-			return false;
-	return !json_is_true(value) && json_array_size(value) == 0 &&
-	       json_string_length(value) == 0 && json_number_value(value) == 0;
-}
-
 static void raw_drop(char **raw)
 {
 	json_t *value = *raw ? json_loads(*raw, JSON_DECODE_ANY, NULL) : NULL;
 
-	if (value && json_is_zero(value))
+	if (value && extension_value_is_zero(value))
 		free(TAKE_PTR(*raw));
 	json_decref(value);
 }

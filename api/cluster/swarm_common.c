@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/call.h"
 #include "api/cluster/swarm.h"
 #include "api/error.h"
 #include "api/query.h"
@@ -108,6 +109,21 @@ static void warnings_header_add(struct api_req *r, const struct strs *warnings)
 	http_reply_header(r->http, "X-Shoal-Warning", warnings->n > 1 ? more : warnings->v[0]);
 }
 
+/* Writes the response, with the warnings about the request before those of the leader. */
+static void answer_write(const struct call_wait *w, const struct control_answer *answer,
+			 struct buf *ret)
+{
+	struct control_answer shown = *answer; /* shallow copy */
+
+	shown.warnings = (struct strs){0};
+	STRS_EACH (text, call_warnings(w->r))
+		strs_add(&shown.warnings, text);
+	STRS_EACH (text, &answer->warnings)
+		strs_add(&shown.warnings, text);
+	w->write(&shown, ret);
+	strs_done(&shown.warnings);
+}
+
 static void control_finished(void *arg, int status, const struct control_answer *answer,
 			     const struct err *e)
 {
@@ -118,7 +134,7 @@ static void control_finished(void *arg, int status, const struct control_answer 
 		return;
 	w->r->recorded = answer->recorded;
 	if (w->write)
-		w->write(answer, &json);
+		answer_write(w, answer, &json);
 	else if (answer->warnings.n)
 		warnings_header_add(w->r, &answer->warnings);
 	if (json.len || json.failed)

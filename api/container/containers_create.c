@@ -9,6 +9,7 @@
 
 #include "agent/engine/engine_probe.h"
 #include "agent/engine/engine_update.h"
+#include "api/call.h"
 #include "api/container/containers.h"
 #include "base/mem.h"
 #include "model/audit/changes.h"
@@ -42,6 +43,13 @@ static const struct field older_body_fields[] = {
 #undef T
 static TABLE_DEFINE(older_body, older_body_fields);
 
+/* The members that container_create_read() takes besides those of Config. */
+static const struct field container_create_fields[] = {
+	FIELD_OBJ(struct container_create, 0, host, "HostConfig", 0, host_config),
+	FIELD_OBJ(struct container_create, 0, networking, "NetworkingConfig", 0, networking_config),
+};
+static TABLE_DEFINE(container_create, container_create_fields);
+
 struct created_view {
 	char *id;
 	struct strs warnings;
@@ -70,11 +78,13 @@ static void warnings_free(void *warnings)
 	free(warnings);
 }
 
-/* Returns an empty list of warnings, which becomes the request's state. */
+/* Returns a copy of the warnings about the body, which becomes the request's state. */
 static struct strs *warnings_new(struct api_req *r)
 {
 	struct strs *warnings = xcalloc(1, sizeof *warnings);
 
+	STRS_EACH (text, call_warnings(r))
+		strs_add(warnings, text);
 	api_req_own(r, warnings, NULL, warnings_free);
 	return warnings;
 }
@@ -277,6 +287,8 @@ static int create_convert(struct api_req *r, const struct older_body *older,
 /* The caller frees `ret`, also after a failure. */
 static int create_read(struct api_req *r, struct container_create *ret)
 {
+	const struct table *const known[] = {&container_config_table, &container_create_table,
+					     r->minor < 46 ? &host_config_table : NULL, NULL};
 	struct older_body older = {0};
 	int rc;
 
@@ -285,7 +297,7 @@ static int create_read(struct api_req *r, struct container_create *ret)
 			       "config cannot be empty in order to create a container");
 	rc = container_create_read(r->body->p, r->body->len, ret, &r->err);
 	if (rc == 0)
-		rc = api_req_read(r, &older_body_table, &older, &r->err);
+		rc = api_req_read_warn(r, &older_body_table, &older, known);
 	if (rc == 0)
 		rc = create_convert(r, &older, ret, warnings_new(r));
 	table_done(&older_body_table, &older);
@@ -391,7 +403,7 @@ void container_update_handler(struct api_req *r)
 
 	if (!c)
 		return;
-	if (r->body->len && (api_req_read(r, &host_config_table, &changes, &r->err) < 0 ||
+	if (r->body->len && (api_req_read_warn(r, &host_config_table, &changes, NULL) < 0 ||
 			     api_req_read(r, &dropped_table, &dropped, &r->err) < 0 ||
 			     device_lists_mark(r, &changes) < 0)) {
 		api_reply_error(r, &r->err);

@@ -10,6 +10,7 @@
 #include "agent/engine/engine_connect.h"
 #include "agent/engine/engine_defaults.h"
 #include "api/engine_api.h"
+#include "api/call.h"
 #include "api/error.h"
 #include "api/host/networks.h"
 #include "api/host/subnet_status.h"
@@ -311,28 +312,36 @@ static const struct field network_created_fields[] = {
 #undef T
 static TABLE_DEFINE(network_created, network_created_fields);
 
+/* The response has one text for all warnings. `last` may be NULL. */
+static void network_created_write(char *id, const struct strs *warnings, const char *last,
+				  struct buf *ret)
+{
+	auto_buf text = BUF_INIT(LIMIT_HTTP_ANSWER);
+
+	STRS_EACH (warning, warnings)
+		(void)buf_addf(&text, "%s%s", text.len ? "; " : "", warning);
+	if (str_is_set(last))
+		(void)buf_addf(&text, "%s%s", text.len ? "; " : "", last);
+	(void)json_write(&network_created_table, &(struct network_created){id, text.p}, ret);
+}
+
 static void networks_created_write(const struct control_answer *answer, struct buf *ret)
 {
-	struct network_created view = {.id = answer->id, /* borrowed */
-				       .warning =
-					       answer->warnings.n ? answer->warnings.v[0] : NULL};
-
-	(void)json_write(&network_created_table, &view, ret);
+	network_created_write(answer->id, &answer->warnings, NULL, ret);
 }
 
 static void networks_created(void *arg, int status, const struct engine_network *n,
 			     const struct err *e)
 {
 	struct api_req *r = arg;
-	struct network_created view = {0};
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 
 	if (status < 0) {
 		api_reply_error(r, e);
 		return;
 	}
-	view.id = n->id;
-	view.warning = n->warning;
-	api_reply_table(r, 201, &network_created_table, &view);
+	network_created_write(n->id, call_warnings(r), n->warning, &json);
+	api_reply_json(r, 201, &json);
 }
 
 static bool name_taken(const struct api_req *r, const char *name)
@@ -379,7 +388,7 @@ static void network_create(struct api_req *r)
 	struct api_swarm *swarm = r->ctx;
 	struct network_spec *spec = xcalloc(1, sizeof *spec);
 	struct control_request request = {.op = CONTROL_NETWORK_CREATE, .network = spec};
-	int rc = api_req_read(r, &network_spec_table, spec, &r->err);
+	int rc = api_req_read_warn(r, &network_spec_table, spec, NULL);
 
 	str_set(&r->subject, spec->name);
 	audit_network_changes(spec, &r->changes);

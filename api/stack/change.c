@@ -350,16 +350,16 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 
 static int source_read(struct stack_change *c, struct compose_source *ret)
 {
+	static const struct table *const known[] = {&compose_source_table, &stack_images_table,
+						    NULL};
 	struct api_req *r = c->r;
 
 	if (!r->body->len)
 		return err_set(&r->err, -EINVAL,
 			       "the request has no body: send a Compose file, or JSON with Files");
-	if (r->body_is_json)
-		extension_members_warn(r, &compose_source_table, &stack_images_table);
 	if (!r->body_is_json)
 		compose_source_add(ret, COMPOSE_DEFAULT_FILE, r->body->p, r->body->len);
-	else if (json_read(&compose_source_table, r->body->p, r->body->len, ret, &r->err) < 0 ||
+	else if (extension_body_read(r, &compose_source_table, ret, known, &r->err) < 0 ||
 		 json_read(&stack_images_table, r->body->p, r->body->len, &c->images, &r->err) < 0)
 		return r->err.code;
 	if (!ret->files.n && !ret->binary_files.n)

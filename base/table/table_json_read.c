@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/table/json_memory.h"
+#include "base/table/json_unknown.h"
 #include "base/table/table_impl.h"
 #include "base/text/base64.h"
 #include "base/text/json_error.h"
@@ -20,9 +21,22 @@ struct json_path {
 	size_t index;
 };
 
+/* The end of every path. It has no name. */
+struct json_root {
+	struct json_path path;
+	bool *has_unknown;
+};
+
+static void unknown_note(const struct json_path *path)
+{
+	while (path->up)
+		path = path->up;
+	*container_of(path, const struct json_root, path)->has_unknown = true;
+}
+
 static void path_write(const struct json_path *path, struct buf *ret)
 {
-	if (!path)
+	if (!path->up)
 		return;
 	path_write(path->up, ret);
 	if (!path->name)
@@ -423,25 +437,36 @@ static int struct_read(const struct table *t, const json_t *value, void *ret,
 		const struct field *f = field_named(t, key);
 		struct json_path at = {.up = path, .name = key};
 
-		if (!f || json_is_null(item))
+		if (json_is_null(item))
 			continue;
-		if (field_read(f, item, ret, &at, e) < 0)
+		if (!f)
+			unknown_note(path);
+		else if (field_read(f, item, ret, &at, e) < 0)
 			return -EINVAL;
 	}
 	return required_check(t, value, path, e);
 }
 
-int json_read_value(const struct table *t, const json_t *value, void *ret, struct err *e)
+static int root_read(const struct table *t, const json_t *value, void *ret, bool *ret_unknown,
+		     struct err *e)
 {
-	int rc = struct_read(t, value, ret, NULL, e);
+	const struct json_root root = {.has_unknown = ret_unknown};
+	int rc = struct_read(t, value, ret, &root.path, e);
 
 	if (rc < 0)
 		table_done(t, ret);
 	return rc;
 }
 
-int json_read(const struct table *t, const char *text, size_t n, void *ret, struct err *e)
+int json_read_value(const struct table *t, const json_t *value, void *ret, struct err *e)
 {
+	return root_read(t, value, ret, &(bool){false}, e);
+}
+
+int json_read_noting(const struct table *t, const char *text, size_t n, void *ret,
+		     json_unknown_found *found, void *arg, struct err *e)
+{
+	bool has_unknown = false;
 	struct json_arena arena;
 	json_error_t why;
 	json_t *value;
@@ -451,11 +476,18 @@ int json_read(const struct table *t, const char *text, size_t n, void *ret, stru
 	value = json_loadb(text, n, JSON_DECODE_ANY, &why);
 	arena.open = false; /* what jansson allocates from here on may become part of `ret` */
 	if (value)
-		rc = json_read_value(t, value, ret, e);
+		rc = root_read(t, value, ret, &has_unknown, e);
 	else
 		rc = err_set(e, -EINVAL, "invalid JSON: %s (line %d, column %d)",
 			     json_error_message(&why), why.line, why.column);
+	if (rc == 0 && has_unknown && found)
+		found(arg, value);
 	json_decref(value);
 	json_arena_end(&arena);
 	return rc;
+}
+
+int json_read(const struct table *t, const char *text, size_t n, void *ret, struct err *e)
+{
+	return json_read_noting(t, text, n, ret, NULL, NULL, e);
 }
