@@ -89,7 +89,8 @@ def run_quietly(daemon, *argv):
 def test_command_line_clients_get_no_warning(swarm, name, tmp_path, client):
     (tmp_path / "c.yml").write_text('version: "3.8"' + COMPOSE_FILE.replace("replicas: 1", "replicas: 0"))
     for line in (
-        f"create --name {name} -p 80 -m 64m --mount type=volume,dst=/v --health-cmd true --ulimit nofile=9 {IMAGE} true",
+        f"create --name {name} -p 80 -m 64m --mount type=volume,dst=/v --health-cmd true "
+        f"--ulimit nofile=9 {IMAGE} true",
         f"update --cpu-shares 512 --restart always {name}",
         f"service create -d --no-resolve-image --name {name} --replicas 0 -p 80 --limit-memory 64m --dns 10.0.0.1 "
         f"--mount type=tmpfs,dst=/t --health-cmd true --update-delay 1s --placement-pref spread=node.labels.a {IMAGE}",
