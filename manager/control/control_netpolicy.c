@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "manager/access/access.h"
+#include "manager/rules/ingress.h"
 #include "manager/rules/node_level.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/grant.h"
@@ -171,19 +172,26 @@ static int relative_peers_check(struct control *c, const struct service_spec *ol
 static void closed_ports_warn(struct control *c, const struct service_spec *spec,
 			      const struct netpolicy_rules *rules)
 {
+	const bool only_ipv4 = ingress_lacks_ipv6(c->view, spec);
+
 	LIST_EACH (port, &spec->endpoint->ports) {
 		const char *protocol = port_protocol_name(port->protocol);
+		auto_free char *six = NULL;
 		bool open = false;
 
 		LIST_EACH (r, rules)
 			open |= r->range.ip.family &&
+				!(only_ipv4 && r->range.ip.family == AF_INET6) &&
 				netpolicy_rule_has_port(r, protocol, port->target);
 		if (open)
 			continue;
+		six = only_ipv4 ? xstrdup(": the service has no IPv6, so IPv6 rules match no "
+					  "client, not even on ::1")
+				: xasprintf(" and [::/0]:%u/%s", port->target, protocol);
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			ALLOW_FROM_LABEL " closes a published port of service %s; add its clients' "
-					 "addresses, such as 0.0.0.0/0:%u/%s and [::/0]:%u/%s",
-			spec->name, port->target, protocol, port->target, protocol);
+					 "addresses, such as 0.0.0.0/0:%u/%s%s",
+			spec->name, port->target, protocol, six);
 		return;
 	}
 }

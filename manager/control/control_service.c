@@ -364,6 +364,7 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	preferences_warn(c, spec);
 	ports_warn(c, spec);
 	port_addresses_warn(c, spec);
+	ingress_service_warn(c->view, spec, &c->answer->warnings);
 	depends_warn(c, spec);
 	labels_warn(&spec->labels, LABEL_SCOPE_SERVICE, &c->answer->warnings);
 	labels_warn(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, &c->answer->warnings);

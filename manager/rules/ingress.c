@@ -3,6 +3,7 @@
  */
 #include "manager/rules/ingress.h"
 
+#include "base/limits/network/ports.h"
 #include "base/mem.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/store/store_index.h"
@@ -16,6 +17,31 @@ bool ingress_is_needed(const struct service_spec *spec)
 		if (p->mode == PUBLISH_INGRESS)
 			return true;
 	return false;
+}
+
+bool ingress_lacks_ipv6(const struct store *s, const struct service_spec *spec)
+{
+	LIST_EACH (a, &spec->task.networks) {
+		const struct network *n = store_network(s, a->target);
+
+		if (!n || n->spec.enable_ipv6)
+			return false;
+	}
+	return true;
+}
+
+void ingress_service_warn(const struct store *s, const struct service_spec *spec,
+			  struct strs *warnings)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; spec->endpoint && i < spec->endpoint->ports.n; i++)
+		count += spec->endpoint->ports.v[i].mode == PUBLISH_INGRESS;
+	if (count > LIMIT_LOOPBACK_RELAYS && ingress_lacks_ipv6(s, spec))
+		*LIST_ADD(warnings) = xasprintf(
+			"only the first %d of the %zu ports of service %s are open on ::1; use "
+			"127.0.0.1 for the others, or attach the service to an overlay with IPv6",
+			LIMIT_LOOPBACK_RELAYS, count, spec->name);
 }
 
 /* A swarm that has older managers has never had the network, and publishes ports without it. */

@@ -13,7 +13,12 @@
 
 /* Returns whether the spec publishes a port through the routing mesh. */
 bool ingress_is_needed(const struct service_spec *spec);
+/* Returns whether the spec's networks, which must be resolved, give its tasks only IPv4. */
+bool ingress_lacks_ipv6(const struct store *s, const struct service_spec *spec);
 
+/* Warns if the service has more ports than are relayed from ::1. */
+void ingress_service_warn(const struct store *s, const struct service_spec *spec,
+			  struct strs *warnings);
 /* Returns -EINVAL if the service needs the ingress network and a user has removed it. */
 int ingress_service_check(const struct store *s, const struct service_spec *spec, struct err *e);
 /* Validates a new ingress network. Returns 0, -EINVAL, -ENOSYS or -EEXIST. */

@@ -488,6 +488,37 @@ def test_the_ipv6_loopback_follows_the_service(swarm):
 
 
 @pytest.mark.slow
+def test_the_mesh_names_the_holder_of_the_ipv6_loopback_and_takes_it_when_it_is_free(swarm):
+    def shoal(*words):
+        done = swarm.tool("in", "m1", str(BIN / "shoal"), *words, check=False)
+        return done.stdout + done.stderr
+
+    def conflicts():
+        return " ".join(text for text in swarm.get("m1", "/info")["Warnings"] or () if "::1" in text)
+
+    here = host(swarm, "m1"), "::1", PORT
+    with socket_in(here[0], TCP, socket.AF_INET6) as six:
+        six.bind(here[1:])
+        six.listen()
+        tasks = web(swarm)
+        wait_for("the process is named", lambda: f"(pid {os.getpid()})" in conflicts(), show=conflicts)
+        answering(swarm, "other", 0, ports=published(9100))
+        wait_for("the other port's relay", lambda: "[::1]:9100 " in run(here[0], "ss", "-Hlnt"))
+        assert "service web" in conflicts()
+        assert f"(pid {os.getpid()})" in shoal("network", "trace", f"[::1]:{PORT}/tcp")
+    wait_for("the warning ends", lambda: not conflicts())
+    assert f"[::1]:{PORT} " in run(here[0], "ss", "-Hlnt")
+    shoal("run", "-d", "--name=holder", "-p", f"[::1]:{PORT}:80", IMAGE, "sleep", "600")
+    wait_for("the container is named", lambda: "container holder" in conflicts(), show=conflicts)
+    shoal("rm", "-f", "holder")
+    wait_reached(tasks, *here)
+    assert not conflicts()
+    assert f"only the first {LIMIT_LOOPBACK_RELAYS} of the 33 ports" in shoal(
+        "service", "update", "-d", "--publish-add=9000-9030:9000-9030", "other")
+    assert "IPv6 rules match no client" in shoal("service", "update", "-d", "--allow-from=[::/0]:80", "web")
+
+
+@pytest.mark.slow
 def test_the_ipv6_loopback_takes_no_port_from_others(swarm):
     here = host(swarm, "m1"), "::1"
     with socket_in(here[0], TCP, socket.AF_INET6) as six, socket_in(here[0]) as four:

@@ -228,12 +228,12 @@ static bool ports_target(void *arg, const char *arrival, struct net_relay6to4_ta
 	return true;
 }
 
-static void ports_yielded(void *arg)
+static void ports_yielded(struct networks *nets, void *arg)
 {
 	const struct net_sandbox *sandbox = arg;
 	struct container *c;
 
-	if (engine_container_find(sandbox->nets->engine, sandbox->id, &c, NULL) == 0 && c->ports.n)
+	if (engine_container_find(nets->engine, sandbox->id, &c, NULL) == 0 && c->ports.n)
 		sandbox_ports_show(sandbox, c);
 }
 
@@ -277,7 +277,7 @@ static bool ports_refilter(struct net_sandbox *sandbox)
 	    sandbox->nets->closing)
 		return false;
 	sandbox_ports_relay(sandbox);
-	ports_yielded(sandbox);
+	ports_yielded(sandbox->nets, sandbox);
 	return true;
 }
 

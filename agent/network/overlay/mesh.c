@@ -40,6 +40,7 @@ struct mesh {
 	LIST_OF(uint32_t) nodes_changed;
 	struct mesh_ports ports;       /* used only on the thread pool */
 	struct mesh_refusals refusals; /* from the last change */
+	struct mesh_refusals loopback; /* likewise, of the relays on ::1 */
 	struct strs refused, warnings; /* IDs of services with a closed port, and their warnings */
 };
 
@@ -305,7 +306,7 @@ struct mesh_work {
 	struct net_mesh_nodes nodes;
 	atomic_bool *passes;
 	struct mesh_ports *ports;
-	struct mesh_refusals refusals;
+	struct mesh_refusals refusals, loopback;
 };
 
 static int mesh_run(struct balancer_work *work, const struct net_host *h, struct err *e)
@@ -313,6 +314,7 @@ static int mesh_run(struct balancer_work *work, const struct net_host *h, struct
 	struct mesh_work *w = container_of(work, struct mesh_work, work);
 	int rc = mesh_ports_change(w->ports, h, &work->change, &w->refusals, e);
 
+	mesh_loopback_explain(h, &w->loopback);
 	if (rc < 0)
 		return rc;
 	if (w->check && !net_mesh_rules_exist(h))
@@ -358,6 +360,9 @@ static struct balancer_work *mesh_begin(struct engine_network_live *net, struct 
 	nodes_take(m, c->whole, &w->nodes);
 	proxy_paths_take(net->nets, c->whole, mesh_task_address, &c->paths);
 	mesh_loopback_begin(net->nets, c);
+	LIST_EACH (r, &m->loopback)
+		*LIST_ADD(&w->loopback) =
+			(struct mesh_refusal){r->service, xstrdup(r->why), r->port};
 	m->check = false;
 	return &w->work;
 }
@@ -386,11 +391,13 @@ static void refusal_warn(struct mesh *m, const struct mesh_refusal *r, const str
 
 	if (!s || !s->frontend || !s->frontend->names.n || strs_has(&m->refused, s->id))
 		return;
+	strs_add(&m->refused, s->id);
+	if (!r->why) /* the retry finds out who has the port */
+		return;
 	text = xasprintf("WARNING: service %s: %s", s->frontend->names.v[0], r->why);
 	if (!strs_has(reported, text))
 		log_warn("%s", text + strlen("WARNING: "));
 	strs_add(&m->warnings, text);
-	strs_add(&m->refused, s->id);
 }
 
 static void mesh_end(struct engine_network_live *net, struct balancer_work *work)
@@ -401,10 +408,14 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 
 	if (w->self.paths && net->up && net->state == NETWORK_READY && work->status == 0)
 		proxy_paths_routed(net->nets, true);
-	mesh_loopback_end(net->nets, &work->change);
+	mesh_loopback_end(net->nets, &work->change, &w->loopback);
 	m->warnings = (struct strs){0};
 	strs_done(&m->refused);
 	LIST_EACH (r, &w->refusals) {
+		refusal_name_container(net->nets, r);
+		refusal_warn(m, r, &reported);
+	}
+	LIST_EACH (r, &w->loopback) {
 		refusal_name_container(net->nets, r);
 		refusal_warn(m, r, &reported);
 	}
@@ -413,6 +424,8 @@ static void mesh_end(struct engine_network_live *net, struct balancer_work *work
 	strs_done(&reported);
 	mesh_refusals_done(&m->refusals);
 	m->refusals = w->refusals;
+	mesh_refusals_done(&m->loopback);
+	m->loopback = w->loopback;
 	free(w->nodes.add.v);
 	free(w->nodes.del.v);
 	free(w);
@@ -494,6 +507,7 @@ static void mesh_lower_end(struct net_op *op)
 	if (op->job.status < 0)
 		log_error("%s", err_text(&op->job.err));
 	mesh_loopback_close(op->nets);
+	mesh_refusals_done(&op->nets->mesh->loopback);
 	net->state = NETWORK_READY;
 	net->up = op->nets->mesh->made = false;
 	net->mtu_max = 0;
@@ -558,12 +572,22 @@ void mesh_rules_lost(struct networks *nets, bool certain)
 	overlay_sync(m->net);
 }
 
-const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p)
+static const char *refusal_find(const struct mesh_refusals *all, const struct net_service_port *p)
 {
-	LIST_EACH (r, &nets->mesh->refusals)
+	LIST_EACH (r, all)
 		if (r->port.protocol == p->protocol && r->port.host_port == p->published)
 			return r->why;
 	return NULL;
+}
+
+const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p)
+{
+	return refusal_find(&nets->mesh->refusals, p);
+}
+
+const char *mesh_relay_refusal(const struct networks *nets, const struct net_service_port *p)
+{
+	return refusal_find(&nets->mesh->loopback, p);
 }
 
 static bool service_holds(const struct net_service *s, const struct net_port *p)
@@ -619,6 +643,7 @@ void mesh_free(struct networks *nets)
 	proxy_paths_free(nets);
 	mesh_ports_free(&m->ports);
 	mesh_refusals_done(&m->refusals);
+	mesh_refusals_done(&m->loopback);
 	strs_done(&m->refused);
 	strs_done(&m->warnings);
 	free(m->nodes.v);

@@ -41,6 +41,8 @@ bool mesh_task_address(struct networks *nets, const char *task, uint8_t family, 
 struct net_service_port mesh_port_of(const struct port_config *p);
 /* Returns a message that says who else holds the port on this node, or NULL. It is borrowed. */
 const char *mesh_port_refusal(const struct networks *nets, const struct net_service_port *p);
+/* Likewise for the port's relay on ::1. */
+const char *mesh_relay_refusal(const struct networks *nets, const struct net_service_port *p);
 /* Returns the name of the service that holds a port conflicting with `p`, or NULL. */
 const char *mesh_port_holder(const struct networks *nets, const struct net_port *p);
 

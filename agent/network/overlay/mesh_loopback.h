@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "agent/network/overlay/mesh_ports.h"
 #include "agent/network/state/state.h"
 #include "net/balance/balance.h"
 
@@ -14,6 +15,12 @@
 void mesh_loopback_choose(struct net_service *four, const struct net_service *six);
 /* Closes the implicit relays of any owner whose ports the change is about to reserve. */
 void mesh_loopback_begin(struct networks *nets, const struct net_change *c);
-/* Opens and closes relays after the change. Those of unchanged ports keep their connections. */
-void mesh_loopback_end(struct networks *nets, const struct net_change *c);
+/* Fills in the missing `why` of refusals. It searches /proc, so call it on the thread pool. */
+void mesh_loopback_explain(const struct net_host *h, struct mesh_refusals *refusals);
+/*
+ * Opens and closes relays after the change. Those of unchanged ports keep their connections.
+ * Updates `refusals`, the ports of all services that others hold. New ones have no `why`.
+ */
+void mesh_loopback_end(struct networks *nets, const struct net_change *c,
+		       struct mesh_refusals *refusals);
 void mesh_loopback_close(struct networks *nets);

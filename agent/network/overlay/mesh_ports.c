@@ -47,8 +47,11 @@ void mesh_refusals_done(struct mesh_refusals *r)
 
 char *mesh_refusal_text(const struct net_port *port, const char *reason)
 {
-	return xasprintf("port %u/%s is unavailable on this node: %s", port->host_port,
-			 net_port_protocol_name(port->protocol), reason);
+	return xasprintf("port %u/%s is unavailable on %sthis node: %s", port->host_port,
+			 net_port_protocol_name(port->protocol),
+			 net_ip_equal(&port->host_ip, &NET_PORT_LOOPBACK6) ? "the address ::1 of "
+									   : "",
+			 reason);
 }
 
 static void refusal_clear(struct mesh_ports *ports, struct mesh_port *p)

@@ -123,6 +123,5 @@ void implicit_relay_yield(struct networks *nets, const struct net_port *wanted)
 		return;
 	was = *r;
 	implicit_relay_free(nets, r);
-	if (was.class->yielded)
-		was.class->yielded(was.owner);
+	was.class->yielded(nets, was.owner);
 }

@@ -13,7 +13,7 @@
 /* What the relays of one kind of owner have in common. Both functions get the owner. */
 struct implicit_relay_class {
 	net_relay6to4_find *find;
-	void (*yielded)(void *owner); /* called after implicit_relay_yield(); may be NULL */
+	void (*yielded)(struct networks *nets, void *owner); /* after implicit_relay_yield() */
 };
 
 /*

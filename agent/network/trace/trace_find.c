@@ -309,12 +309,14 @@ static void mesh_path_add(struct trace *t, const struct balanced *s,
 		return;
 	if (!target->ip.family && s->frontend->ipv6 && p->data_ip.family == AF_INET6)
 		p->family = AF_INET6;
-	if (net_ip_equal(&target->ip, &NET_PORT_LOOPBACK6) &&
-	    implicit_relay_port(t->nets, &published, s->held[0])) {
+	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
+	if (net_ip_equal(&target->ip, &NET_PORT_LOOPBACK6) && mesh_relay_refusal(t->nets, port)) {
+		str_set(&p->refusal, mesh_relay_refusal(t->nets, port));
+	} else if (net_ip_equal(&target->ip, &NET_PORT_LOOPBACK6) &&
+		   implicit_relay_port(t->nets, &published, s->held[0])) {
 		p->family = AF_INET;
 		p->frontend = NET_PORT_LOOPBACK4;
 	}
-	p->refusal = xstrdup(mesh_port_refusal(t->nets, port));
 	if (p->refusal && t->request.scope.n)
 		str_set(&p->refusal, "another program or container on this node uses the port");
 	p->client = xstrdup(t->nets->node);

@@ -57,11 +57,11 @@ static void port_check(struct path *p)
 		trace_finding_add(
 			&p->findings, "port", TRACE_UNCHECKED,
 			"%s, which is not an address of this node, so no probe is sent to it", at);
-	} else if (p->kind == PATH_MESH && !p->service) {
+	} else if (p->kind == PATH_MESH && !p->service && !p->refusal) {
 		trace_finding_add(&p->findings, "port", TRACE_FAILED,
 				  "it is not published over IPv6");
 		trace_advise(&p->findings, "attach the service to a network that has IPv6");
-	} else if (!is_published_on(p, &p->frontend)) {
+	} else if ((p->service || !p->refusal) && !is_published_on(p, &p->frontend)) {
 		trace_finding_add(&p->findings, "port", TRACE_FAILED, "it is not published on %s",
 				  *at ? at : "any address of this node");
 		if (p->service && p->service->on.n && p->service->on.v[0].len)
