@@ -81,6 +81,7 @@ static const struct {
 		 false},
 	[PROBLEM_TUNNEL_BLOCKED] = {"tunnel-blocked", NULL, true},
 	[PROBLEM_TUNNEL_MTU] = {"tunnel-mtu", NULL, true},
+	[PROBLEM_TUNNEL_SOURCE] = {"tunnel-source", NULL, true},
 	[PROBLEM_TWO_MANAGERS] = {"two-managers",
 				  "Add a third manager, or demote one with `shoal node demote`.",
 				  false},

@@ -186,7 +186,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 		s->has_proxy_node = true;
 	if (!s->query.service && !access_is_scoped(s->query.token))
 		hostname_problems(s->view, n, &s->sink);
-	tunnel_problems(&s->tunnels, s->view, usage, n, s->query.service ? NULL : &s->sink);
+	tunnel_problems(&s->tunnels, s->view, usage, n, &s->sink);
 	old_node_report(s, n);
 	ignored_settings_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
@@ -252,6 +252,7 @@ struct problem_scan *problem_scan_new(const struct store *store, const struct pr
 	struct problem_scan *s = xcalloc(1, sizeof *s);
 
 	s->query = *q;
+	s->tunnels.service = q->service;
 	if (q->token)
 		(void)object_ref(&q->token->o);
 	s->sink = (struct problem_sink){scan_found, s};

@@ -7,8 +7,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/rules/proxy_routes.h"
 #include "manager/session/usage.h"
 #include "model/problem/reason.h"
+#include "model/value/labels.h"
+#include "model/wire/frontend.h"
 
 #define DATA_PORT 4789u
 
@@ -28,41 +31,134 @@ static char *transport_name(const struct store *s, const struct node *a, const s
 	return xstrdup("IP protocol 50 (ESP)");
 }
 
-/* The problem belongs to the node that joined later, whichever of the two has reported it. */
-static void pair_report(struct tunnel_survey *v, const struct store *s, const struct node *older,
-			const struct node *newer, const struct tunnel_loss *loss, bool used,
-			const struct problem_sink *sink)
+/* ---- The tunnels of one service ---- */
+
+static enum tunnel_kind network_kind(const struct network *n)
 {
+	return n && network_is_encrypted(&n->spec) ? TUNNEL_ENCRYPTED : TUNNEL_PLAIN;
+}
+
+static void hosts_find(struct tunnel_survey *v, const struct store *s)
+{
+	const bool in_mesh = service_in_mesh(v->service) || service_is_routed(v->service);
+	const struct task *t;
+	struct store_walk w;
+
+	v->hosts_known = true;
+	for (store_walk_service_tasks(&w, s, v->service->o.id); (t = store_walk_next(&w));) {
+		if (!t->node || !task_is_live(t))
+			continue;
+		if (in_mesh)
+			(void)idset_add(&v->hosts[network_kind(store_ingress(s))], t->node);
+		LIST_EACH (a, &t->networks)
+			(void)idset_add(&v->hosts[network_kind(store_network(s, a->network))],
+					t->node);
+	}
+}
+
+/* Returns whether the service's connections pass from node `from` to a task on `to`. */
+static bool service_uses(struct tunnel_survey *v, const struct store *s, const struct node *from,
+			 const struct node *to, enum tunnel_kind kind)
+{
+	const bool is_entry = service_in_mesh(v->service) ||
+			      (service_is_routed(v->service) && proxy_node_selected(s, from));
+
+	if (!v->hosts_known)
+		hosts_find(v, s);
+	return idset_has(&v->hosts[kind], to->o.id) &&
+	       (idset_has(&v->hosts[kind], from->o.id) ||
+		(is_entry && kind == network_kind(store_ingress(s))));
+}
+
+/* ---- Problems ---- */
+
+/* A failed test between two nodes. */
+struct tunnel_fault {
+	const struct tunnel_loss *loss;
+	const struct node *older, *newer;
+	const struct node *sender; /* of the packets that fail; NULL if unknown */
+	bool used;
+};
+
+/* Either node may know the direction. If they name opposite ones, it is unknown. */
+static const struct node *sender_find(const struct node *n, const struct tunnel_loss *loss,
+				      const struct node *peer, const struct tunnel_report *other)
+{
+	const bool outbound = loss->direction == TUNNEL_OUTBOUND;
+
+	if (loss->source)
+		return outbound ? n : peer;
+	LIST_EACH (back, &other->failed)
+		if (strcmp(back->node, n->o.id) == 0 && back->kind == loss->kind && !back->source &&
+		    back->size == loss->size && back->direction == TUNNEL_OUTBOUND)
+			return outbound ? NULL : peer;
+	return outbound ? n : NULL;
+}
+
+static char *fault_cause(const struct store *s, const struct tunnel_fault *f, const char *transport)
+{
+	const struct node *receiver = f->sender == f->older ? f->newer : f->older;
+	auto_free char *direction = NULL;
+
+	if (f->sender && f->loss->source)
+		return xasprintf(
+			"%s drops the packets of %s, because they arrive from %s instead of %s",
+			problem_node_name(s, receiver).text, problem_node_name(s, f->sender).text,
+			f->loss->source, str_or_empty(f->sender->data_addr));
+	if (f->sender)
+		direction = xasprintf("from %s to %s", problem_node_name(s, f->sender).text,
+				      problem_node_name(s, receiver).text);
+	return xasprintf("%s on %s between %s and %s are lost %s",
+			 f->loss->size ? "Full-size test packets" : "Test packets", transport,
+			 str_or_empty(f->older->data_addr), str_or_empty(f->newer->data_addr),
+			 direction ? direction : "in one or both directions");
+}
+
+static char *fault_advice(const struct tunnel_fault *f, const char *transport)
+{
+	if (f->sender && f->loss->source)
+		return xasprintf(
+			"If that address belongs to the node or its router, add it to the node's "
+			"label: `shoal node update --label-add " TUNNEL_SOURCES_LABEL "=%s %s`. "
+			"Otherwise stop translating %s.",
+			f->loss->source, f->sender->o.id, transport);
+	if (f->loss->size)
+		return xasprintf(
+			"Lower the MTU of the nodes' interfaces to that of the network between "
+			"them, or let that network carry VXLAN packets of %" PRIu32 " bytes.",
+			f->loss->size);
+	return xasprintf(
+		"Allow %s between both addresses, in both directions. Check the provider's "
+		"firewall and those on the hosts.",
+		transport);
+}
+
+/* The problem belongs to the node that joined later, whichever of the two has reported it. */
+static void fault_report(struct tunnel_survey *v, const struct store *s,
+			 const struct tunnel_fault *f, const struct problem_sink *sink)
+{
+	const struct tunnel_loss *loss = f->loss;
 	const bool encrypted = loss->kind == TUNNEL_ENCRYPTED;
-	auto_free char *key = xasprintf("%s%s", older->o.id, encrypted ? "-encrypted" : "");
-	auto_free char *pair = xasprintf("%s/%s", newer->o.id, key);
-	auto_free char *transport = transport_name(s, older, newer, loss->kind);
-	auto_free char *message = xasprintf(
-		"%s on %s between %s and %s are lost in one or both directions, so overlay "
-		"networks and published ports %s between these nodes.",
-		loss->size ? "Full-size test packets" : "Test packets", transport,
-		str_or_empty(older->data_addr), str_or_empty(newer->data_addr),
-		used ? "fail" : "will fail");
-	auto_free char *advice =
-		loss->size ? xasprintf("Lower the MTU of the nodes' interfaces to that of the "
-				       "network between them, or let that network carry VXLAN "
-				       "packets of %" PRIu32 " bytes.",
-				       loss->size)
-			   : xasprintf("Allow %s between both addresses, in both directions. Check "
-				       "the provider's firewall and those on the hosts.",
-				       transport);
-	const struct problem_draft d = {.code = loss->size ? PROBLEM_TUNNEL_MTU
-							   : PROBLEM_TUNNEL_BLOCKED,
-					.critical = used,
-					.object = &newer->o,
+	auto_free char *key = xasprintf("%s%s", f->older->o.id, encrypted ? "-encrypted" : "");
+	auto_free char *pair = xasprintf("%s/%s", f->newer->o.id, key);
+	auto_free char *transport = transport_name(s, f->older, f->newer, loss->kind);
+	auto_free char *cause = fault_cause(s, f, transport), *advice = fault_advice(f, transport);
+	auto_free char *message =
+		xasprintf("%s, so overlay networks and published ports %s between these nodes.",
+			  cause, f->used ? "fail" : "will fail");
+	const struct problem_draft d = {.code = loss->source ? PROBLEM_TUNNEL_SOURCE
+						: loss->size ? PROBLEM_TUNNEL_MTU
+							     : PROBLEM_TUNNEL_BLOCKED,
+					.critical = f->used,
+					.object = &f->newer->o,
 					.key = key,
 					.message = message,
 					.advice = advice};
 
-	if (idset_add(&v->pairs, pair) && sink)
+	if (idset_add(&v->pairs, pair))
 		problem_report(sink, &d, "The %stunnel between %s and %s %s",
-			       encrypted ? "encrypted " : "", problem_node_name(s, older).text,
-			       problem_node_name(s, newer).text,
+			       encrypted ? "encrypted " : "", problem_node_name(s, f->older).text,
+			       problem_node_name(s, f->newer).text,
 			       loss->size ? "loses large packets" : "is blocked");
 }
 
@@ -82,7 +178,16 @@ void tunnel_problems(struct tunnel_survey *v, const struct store *s, const struc
 		older = n->o.created != peer->o.created ? n->o.created < peer->o.created
 							: strcmp(n->o.id, peer->o.id) < 0;
 		used = own->used & other->used & 1u << loss->kind;
-		pair_report(v, s, older ? n : peer, older ? peer : n, loss, used, sink);
+		if (!v->service || service_uses(v, s, n, peer, loss->kind) ||
+		    service_uses(v, s, peer, n, loss->kind))
+			fault_report(
+				v, s,
+				&(struct tunnel_fault){.loss = loss,
+						       .older = older ? n : peer,
+						       .newer = older ? peer : n,
+						       .sender = sender_find(n, loss, peer, other),
+						       .used = used},
+				sink);
 		if (used) {
 			(void)idset_add(&v->nodes, n->o.id);
 			(void)idset_add(&v->nodes, peer->o.id);
@@ -110,4 +215,6 @@ void tunnel_survey_done(struct tunnel_survey *v)
 {
 	idset_done(&v->pairs);
 	idset_done(&v->nodes);
+	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
+		idset_done(&v->hosts[kind]);
 }

@@ -9,11 +9,14 @@
 
 /* What one scan has found so far. Zero it at first. */
 struct tunnel_survey {
+	const struct service *service;    /* if set, only the tunnels that it uses are reported */
+	struct idset hosts[TUNNEL_KINDS]; /* the nodes on which its tasks use each kind */
+	bool hosts_known;
 	struct idset pairs; /* that have been reported */
 	struct idset nodes; /* whose overlays lose traffic */
 };
 
-/* Reports the node's failed tests, once for each pair of nodes. `sink` may be NULL. */
+/* Reports the node's failed tests, once for each pair of nodes. */
 void tunnel_problems(struct tunnel_survey *v, const struct store *s, const struct usage *usage,
 		     const struct node *n, const struct problem_sink *sink);
 /* Returns advice that replaces that of a task's problem if a tunnel may cause it, or NULL. */

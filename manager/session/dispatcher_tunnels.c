@@ -1,7 +1,7 @@
 /*
  * Chooses the nodes whose tunnels an agent tests (model/wire/usage.h).
  *
- * The targets are the nodes whose test has failed, and the next few in the order of IDs. Each
+ * The targets are the nodes whose test has failed, and the next ones in the order of IDs. Each
  * session has a cursor in that order, which starts at its own node, so that the tests are spread
  * evenly and reach every pair in time.
  */
@@ -12,10 +12,14 @@
 #include "base/mem.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/session/usage.h"
+#include "model/wire/tunnel_sources.h"
 
 #define VISITS_MAX ((size_t)4 * LIMIT_TUNNEL_PEERS) /* nodes, some of which may not take part */
+/* An idle node keeps its targets for as many requests as it takes to sample them. */
+#define IDLE_REQUESTS (LIMIT_TUNNEL_IDLE_ROUNDS * LIMIT_TUNNEL_PEERS)
 
-/* Adds a target that borrows from `n`, if its latest report says that it responds to probes. */
+/* Adds a target that borrows all but its sources from `n`, if its latest report says that it
+ * responds to probes. */
 static void target_add(const struct session *s, const struct node *n, bool failed,
 		       struct tunnel_targets *ret)
 {
@@ -33,6 +37,7 @@ static void target_add(const struct session *s, const struct node *n, bool faile
 						       .alive = failed && s->tunnels.requested_ns &&
 								usage_find(usage, &n->o)->time_ns >
 									s->tunnels.requested_ns};
+	tunnel_sources_of(n, &ret->list.v[ret->list.n - 1].sources);
 }
 
 /* Adds the targets after the cursor. Returns the ID of the last node that it has visited. */
@@ -62,21 +67,29 @@ void session_tunnel_targets(struct session *s, struct buf *ret)
 {
 	struct manager *m = s->dispatcher->manager;
 	const struct store *store = manager_store(m);
-	const struct tunnel_report *own =
-		usage_tunnels(manager_services(m)->usage, store_node(store, s->node));
-	struct tunnel_targets targets = {.changed = true};
+	const struct usage *usage = manager_services(m)->usage;
+	const struct node *self = store_node(store, s->node);
+	const struct tunnel_report *own = usage_tunnels(usage, self);
+	struct tunnel_targets targets = {.changed = true,
+					 .unwatched = store_count(store, KIND_NODE) >
+							      LIMIT_TUNNEL_PEERS + 1 &&
+						      usage_has_overlay_traffic(usage)};
 	uint8_t digest[SHA256_LEN];
 	const char *last;
 
+	tunnel_sources_of(self, &targets.sources);
 	for (size_t i = 0; own && i < own->failed.n; i++)
 		target_add(s, store_node(store, own->failed.v[i].node), true, &targets);
 	last = targets_walk(s, store, &targets);
 	if (last != s->tunnels.cursor &&
-	    (++s->tunnels.requests % LIMIT_TUNNEL_IDLE_ROUNDS == 0 || (own && own->busy)))
+	    (++s->tunnels.requests % IDLE_REQUESTS == 0 || (own && own->busy)))
 		(void)snprintf(s->tunnels.cursor, sizeof s->tunnels.cursor, "%s", last);
 	s->tunnels.requested_ns = world_wall_ns(manager_world(m));
 	(void)tlv_write(&tunnel_targets_table, &targets, ret);
+	LIST_EACH (target, &targets.list)
+		strs_done(&target->sources);
 	free(targets.list.v);
+	strs_done(&targets.sources);
 	crypto_sha256(ret->p, ret->len, digest);
 	if (memcmp(digest, s->tunnels.digest, sizeof digest) == 0)
 		buf_reset(ret);

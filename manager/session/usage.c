@@ -8,6 +8,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "base/limits/network/tunnel.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/id.h"
@@ -68,6 +69,7 @@ struct usage {
 	struct usage_slot *ended;
 	int64_t expired_ns; /* the time of the latest search for outdated reports */
 	int64_t now_ns;     /* of the latest report or expiry */
+	int64_t busy_ns;    /* of the latest report of overlay traffic */
 	uint64_t period_ms;
 };
 
@@ -115,6 +117,13 @@ const struct tunnel_report *usage_tunnels(const struct usage *u, const struct no
 	const struct usage_entry *e = u && n ? usage_find(u, &n->o) : NULL;
 
 	return e && e->time_ns ? e->tunnels : NULL;
+}
+
+bool usage_has_overlay_traffic(const struct usage *u)
+{
+	return u && u->busy_ns &&
+	       u->now_ns - u->busy_ns <
+		       (int64_t)u->period_ms * LIMIT_TUNNEL_IDLE_ROUNDS * NS_PER_MS;
 }
 
 static void usage_ended_remove(struct usage *u, struct usage_entry *e)
@@ -415,6 +424,8 @@ void usage_add(struct usage *u, const struct usage_report *report, int64_t now_n
 	e->findings = findings_take(&report->findings);
 	table_free(&tunnel_report_table, e->tunnels);
 	e->tunnels = report->tunnels ? tunnel_report_copy(report->tunnels) : NULL;
+	if (e->tunnels && e->tunnels->busy)
+		u->busy_ns = u->now_ns;
 	node_traffic_remove(u, e);
 	if (report->traffic)
 		node_traffic_add(u, e, report->traffic);

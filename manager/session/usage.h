@@ -51,6 +51,8 @@ void usage_expire(struct usage *u, int64_t now_ns);
 const struct usage_entry *usage_find(const struct usage *u, const struct object *o);
 /* Returns the tunnel tests in the node's current report, or NULL. Both arguments may be NULL. */
 const struct tunnel_report *usage_tunnels(const struct usage *u, const struct node *n);
+/* Returns whether any node has recently reported overlay traffic. `u` may be NULL. */
+bool usage_has_overlay_traffic(const struct usage *u);
 
 /* The requests for a service in the latest reports of all proxies. */
 struct route_traffic {

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "base/addr.h"
 #include "base/limits/ids.h"
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
@@ -131,10 +132,9 @@ TABLE_DEFINE(usage_view, usage_view_fields);
 
 #define T struct tunnel_target
 static const struct field tunnel_target_fields[] = {
-	FIELD_STR(T, 1, node, NULL, 0),
-	FIELD_STR(T, 2, addr, NULL, 0),
-	FIELD_U32(T, 3, kinds, NULL, 0),
-	FIELD_BOOL(T, 4, alive, NULL, 0),
+	FIELD_STR(T, 1, node, NULL, 0),     FIELD_STR(T, 2, addr, NULL, 0),
+	FIELD_U32(T, 3, kinds, NULL, 0),    FIELD_BOOL(T, 4, alive, NULL, 0),
+	FIELD_STRS(T, 5, sources, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_target, tunnel_target_fields, TABLE_REST(tunnel_target));
@@ -143,16 +143,17 @@ TABLE_DEFINE(tunnel_target, tunnel_target_fields, TABLE_REST(tunnel_target));
 static const struct field tunnel_targets_fields[] = {
 	FIELD_BOOL(T, 1, changed, NULL, 0),
 	FIELD_LIST(T, 2, list, NULL, 0, tunnel_target),
+	FIELD_STRS(T, 3, sources, NULL, 0),
+	FIELD_BOOL(T, 4, unwatched, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_targets, tunnel_targets_fields, TABLE_REST(tunnel_targets));
 
 #define T struct tunnel_loss
 static const struct field tunnel_loss_fields[] = {
-	FIELD_STR(T, 1, node, NULL, 0),
-	FIELD_U32(T, 2, kind, NULL, 0),
-	FIELD_U32(T, 3, size, NULL, 0),
-	FIELD_BOOL(T, 4, confirmed, NULL, 0),
+	FIELD_STR(T, 1, node, NULL, 0),      FIELD_U32(T, 2, kind, NULL, 0),
+	FIELD_U32(T, 3, size, NULL, 0),      FIELD_BOOL(T, 4, confirmed, NULL, 0),
+	FIELD_U32(T, 5, direction, NULL, 0), FIELD_STR(T, 6, source, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(tunnel_loss, tunnel_loss_fields, TABLE_REST(tunnel_loss));
@@ -170,12 +171,17 @@ TABLE_DEFINE(tunnel_report, tunnel_report_fields, TABLE_REST(tunnel_report));
 
 void tunnel_loss_add(struct tunnel_report *r, const struct tunnel_loss *loss)
 {
-	if (r->failed.n < LIMIT_TUNNEL_PEERS && loss->kind < TUNNEL_KINDS && loss->node &&
-	    strlen(loss->node) <= ID_CLUSTER_LEN)
+	struct net_ip ip;
+
+	if (r->failed.n < LIMIT_TUNNEL_FAILURES && loss->kind < TUNNEL_KINDS && loss->node &&
+	    strlen(loss->node) <= ID_CLUSTER_LEN &&
+	    (!loss->source || net_ip_parse(loss->source, &ip) == 0))
 		*LIST_ADD(&r->failed) = (struct tunnel_loss){.node = xstrdup(loss->node),
 							     .kind = loss->kind,
 							     .size = loss->size,
-							     .confirmed = loss->confirmed};
+							     .confirmed = loss->confirmed,
+							     .direction = loss->direction,
+							     .source = xstrdup(loss->source)};
 }
 
 struct tunnel_report *tunnel_report_copy(const struct tunnel_report *r)

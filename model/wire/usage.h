@@ -95,12 +95,14 @@ extern const struct table proxy_traffic_table;
 
 /* These numbers are on the wire. Never change them. */
 enum tunnel_kind { TUNNEL_PLAIN, TUNNEL_ENCRYPTED, TUNNEL_KINDS };
+enum tunnel_direction { TUNNEL_EITHER, TUNNEL_OUTBOUND, TUNNEL_INBOUND };
 
 struct tunnel_target {
 	char *node;
-	char *addr;     /* its data path address */
-	uint32_t kinds; /* as in its report */
-	bool alive;     /* its test failed, although its daemon has sent a report since then */
+	char *addr;          /* its data path address */
+	uint32_t kinds;      /* as in its report */
+	bool alive;          /* its test failed, although its daemon has sent a report since then */
+	struct strs sources; /* from tunnel_sources_of() */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_target_table;
@@ -108,17 +110,21 @@ extern const struct table tunnel_target_table;
 /* The payload of a manager's SESSION_USAGE. Without `changed`, the agent keeps its targets. */
 struct tunnel_targets {
 	bool changed;
-	LIST_OF(struct tunnel_target) list; /* at most 2 * LIMIT_TUNNEL_PEERS */
+	LIST_OF(struct tunnel_target) list; /* at most LIMIT_TUNNEL_PEERS, and the failed ones */
+	struct strs sources;                /* of the agent's own node */
+	bool unwatched; /* the swarm has traffic, and is too large for a round to test all nodes */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_targets_table;
 
-/* Probes between the reporting node and another that got no response. */
+/* Probes between the reporting node and another that were lost, or had an unknown source. */
 struct tunnel_loss {
 	char *node;
-	uint32_t kind;  /* enum tunnel_kind */
-	uint32_t size;  /* bytes of the IP packets if only the full-size ones are lost, or 0 */
-	bool confirmed; /* it has recurred, and the other daemon was running in between */
+	uint32_t kind;      /* enum tunnel_kind */
+	uint32_t size;      /* bytes of the IP packets if only the full-size ones are lost, or 0 */
+	bool confirmed;     /* it has recurred, and the other daemon was running in between */
+	uint32_t direction; /* enum tunnel_direction, as seen from the reporting node */
+	char *source; /* if set, the packets arrive, but from this address, which is refused */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_loss_table;
@@ -128,7 +134,7 @@ struct tunnel_report {
 	uint32_t used;  /* a bit for each kind that one of its overlays uses */
 	bool busy;      /* its overlays have sent packets since the previous report */
 	bool tested;    /* it has tested a node since its daemon started */
-	LIST_OF(struct tunnel_loss) failed; /* at most LIMIT_TUNNEL_PEERS */
+	LIST_OF(struct tunnel_loss) failed; /* at most LIMIT_TUNNEL_FAILURES */
 	struct table_rest *rest;
 };
 extern const struct table tunnel_report_table;

@@ -24,8 +24,8 @@ struct probe_packet {
 	struct udphdr udp;
 	uint32_t vxlan_flags, vni;
 	char to[ID_CLUSTER_LEN], from[ID_CLUSTER_LEN];
-	uint8_t response, reserved;
-	uint8_t from_ip[16];
+	uint8_t response, has_unknown;
+	uint8_t from_ip[16], unknown[16];
 };
 
 static uint16_t data_port(const struct net_host *h)
@@ -72,6 +72,8 @@ void tunnel_probe_send(const struct net_host *h, int fd, const struct net_ip *to
 	memcpy(packet->to, p->to, sizeof packet->to);
 	memcpy(packet->from, p->from, sizeof packet->from);
 	memcpy(packet->from_ip, p->from_ip.b, sizeof packet->from_ip);
+	packet->has_unknown = p->unknown.family != 0;
+	memcpy(packet->unknown, p->unknown.b, sizeof packet->unknown);
 	(void)sendto(fd, packet, n, 0, (struct sockaddr *)&peer, len);
 }
 
@@ -89,15 +91,23 @@ int tunnel_probe_parse(const uint8_t *bytes, size_t n, uint8_t family, struct tu
 	memcpy(ret->to, packet.to, sizeof packet.to);
 	memcpy(ret->from, packet.from, sizeof packet.from);
 	memcpy(ret->from_ip.b, packet.from_ip, net_ip_size(family));
+	if (packet.has_unknown) {
+		ret->unknown.family = family;
+		memcpy(ret->unknown.b, packet.unknown, net_ip_size(family));
+	}
 	return 0;
 }
 
 int tunnel_probe_receive(int fd, uint8_t family, struct tunnel_probe *ret)
 {
 	uint8_t bytes[LIMIT_TUNNEL_PROBE + 1];
-	ssize_t n = recv(fd, bytes, sizeof bytes, 0);
+	struct sockaddr_storage peer;
+	socklen_t len = sizeof peer;
+	ssize_t n = recvfrom(fd, bytes, sizeof bytes, 0, (struct sockaddr *)&peer, &len);
+	int rc = n < 0 ? -EAGAIN : tunnel_probe_parse(bytes, (size_t)n, family, ret);
+	uint16_t port;
 
-	return n < 0 ? -EAGAIN : tunnel_probe_parse(bytes, (size_t)n, family, ret);
+	return rc < 0 ? rc : net_ip_from_sockaddr((struct sockaddr *)&peer, &ret->source, &port);
 }
 
 static int usage_take(void *arg, const struct nlmsghdr *m)

@@ -14,6 +14,9 @@
 struct tunnel_probe {
 	char from[ID_CLUSTER_LEN + 1], to[ID_CLUSTER_LEN + 1]; /* node IDs */
 	struct net_ip from_ip; /* the sender's data path address, to which a response goes */
+	struct net_ip source;  /* of the IP header; set only by tunnel_probe_receive() */
+	struct net_ip
+		unknown; /* in a response: the request's source, if the node would refuse it */
 	bool response;
 	unsigned size; /* bytes with the IP header; 0 for the smallest packet */
 };

@@ -6,7 +6,8 @@ import outside
 import pytest
 from swarmlib import BIN
 from trafficlib import host
-from tunnellib import assert_connected, carries, found, join, overlay, restart, route_through_hub, server, sh
+from tunnellib import (assert_connected, carries, found, join, overlay, restart, route_through_hub, server, sh,
+                       tunnel_problems, tunnel_state)
 from waiting import assert_stays, wait_for
 
 PUBLIC = {"m1": "198.51.100.1", "m2": "198.51.100.2", "w1": "198.51.100.3", "w2": "203.0.113.1"}
@@ -83,6 +84,8 @@ def test_mixed_sites_survive_restarts_and_new_private_addresses(make_cluster):
     overlay(swarm, "net")
     tasks = {n: server(swarm, n, port=8000 if n == "m2" else None) for n in swarm.nodes}
     assert_connected(swarm, tasks)
+    assert_stays("no failed tunnel test", lambda: not tunnel_problems(swarm), 25)
+    assert {tunnel_state(swarm, n) for n in swarm.nodes} == {"passed"}
     for node in ("m2", "w1"):
         restart(swarm, node)
     swarm.leader()

@@ -61,8 +61,43 @@ def test_failing_requests_are_explained_until_the_firewall_is_repaired(swarm, me
         done = status(swarm)
         assert done.returncode == 1 and cure in done.stdout
         assert "The tunnel between m1 and w1" in done.stdout and f"UDP port 4789 between {M1} and {W1}" in done.stdout
+        assert cure in status(swarm, "web").stdout
     wait_passed(swarm)
     assert is_served(swarm)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sender, receiver", [("m1", "w1"), ("w1", "m1")])
+def test_the_problem_names_the_direction(swarm, mended, sender, receiver):
+    answering(swarm, "web", 1, ports=published(PORT), on=["==w1"])
+    answering(swarm, "alone", 1, on=["==w1"])
+    wait_for("a response", lambda: is_served(swarm))
+    with cloud_firewall(swarm, f"ip saddr {node_address(sender)} udp dport 4789"):
+        wait_for("the direction",
+                 lambda: f"lost from {sender} to {receiver}" in wait_reported(swarm, "tunnel-blocked")["Message"], 60)
+        assert status(swarm, "alone").stdout == "No problems.\n"
+    wait_passed(swarm)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sender", ["m1", "w1"])
+def test_an_unknown_source_address_is_reported_until_the_label_names_it(swarm, mended, sender):
+    other, node = "10.200.9.9", f"/nodes/{swarm.node_id(sender)}"
+    answering(swarm, "web", 1, ports=published(PORT), on=["==w1"])
+    wait_for("a response", lambda: is_served(swarm))
+    wait_passed(swarm)
+    with contextlib.ExitStack() as undo:
+        sh(swarm, sender, "nft 'add table ip router; add chain ip router out { type filter hook postrouting "
+                          f"priority 500; }}; add rule ip router out udp dport 4789 ip saddr set {other}'")
+        undo.callback(swarm.update, "m1", node, {"Labels": {}})
+        undo.callback(sh, swarm, sender, "nft delete table ip router")
+        problem = wait_reported(swarm, "tunnel-source")
+        assert f"packets of {sender}, because they arrive from {other} instead of {node_address(sender)}" in \
+            problem["Message"]
+        assert f"--label-add shoal.tunnel.sources={other} {swarm.node_id(sender)}`" in problem["Advice"]
+        swarm.update("m1", node, {"Labels": {"shoal.tunnel.sources": other}})
+        wait_for("a response", lambda: is_served(swarm))
+        wait_passed(swarm)
 
 
 @pytest.mark.slow

@@ -89,6 +89,14 @@ void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bo
 			source_count(&nets->tunnel_filter, &source, added);
 }
 
+bool tunnel_filter_admits(const struct networks *nets, const struct net_ip *ip)
+{
+	for (const struct tunnel_source *s = nets->tunnel_filter.sources; s; s = s->hh.next)
+		if (net_prefix_contains(&s->prefix, ip))
+			return true;
+	return false;
+}
+
 /*
  * Returns whether the overlay may have a VXLAN device on the host's port. After -EEXIST, its VNI
  * belongs to another program.

@@ -13,6 +13,8 @@
 
 /* Counts the sources of a table entry that arrives (`comes`) or is removed. */
 void tunnel_filter_entry(struct networks *nets, const struct session_peer *p, bool added);
+/* Returns whether an entry of any table has this source. */
+bool tunnel_filter_admits(const struct networks *nets, const struct net_ip *ip);
 
 /* One version of the filter, as part of an operation. A zeroed one does nothing. */
 struct tunnel_filter_work {

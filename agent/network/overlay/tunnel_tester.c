@@ -15,6 +15,7 @@
 #include "agent/engine/engine_usage.h"
 #include "agent/network/overlay/encryption.h"
 #include "agent/network/overlay/overlay.h"
+#include "agent/network/overlay/tunnel_filter.h"
 #include "agent/network/state/network_op.h"
 #include "base/limits/network/tunnel.h"
 #include "base/log.h"
@@ -37,8 +38,12 @@ struct tunnel_test {
 	struct tunnel_probe request;
 	struct net_ip to;
 	enum tunnel_kind kind;
-	bool small, large; /* these probes have had no response */
-	bool confirms;     /* a failure confirms an earlier one */
+	bool small, large;             /* these probes have had no response */
+	bool confirms;                 /* a failure confirms an earlier one */
+	bool heard_small, heard_large; /* such requests of the other node have arrived */
+	bool outbound;         /* they did during the previous test, whose own probes were lost */
+	struct net_ip refused; /* a source address for which the tunnel filter drops packets */
+	enum tunnel_direction refused_direction;
 };
 
 struct tunnel_tester {
@@ -62,26 +67,42 @@ struct tunnel_tester {
 
 /* ---- Probes ---- */
 
+static bool test_has_failed(const struct tunnel_test *test)
+{
+	return test->small || test->large || test->refused.family;
+}
+
+static void loss_report(struct tunnel_tester *t, struct tunnel_test *test)
+{
+	struct tunnel_loss loss = {
+		.node = test->request.to, .kind = test->kind, .confirmed = test->confirms};
+	char source[NET_IP_TEXT];
+
+	if (test->refused.family) {
+		net_ip_format(&test->refused, source);
+		loss.source = source;
+		loss.direction = test->refused_direction;
+	} else {
+		loss.size = test->small ? 0 : test->request.size;
+		loss.direction = test->outbound ? TUNNEL_OUTBOUND : TUNNEL_EITHER;
+	}
+	tunnel_loss_add(&t->report, &loss);
+}
+
 static void round_end(struct tunnel_tester *t)
 {
 	(void)uv_timer_stop(&t->timer);
 	t->running = false;
 	while (t->report.failed.n)
 		table_done(&tunnel_loss_table, &t->report.failed.v[--t->report.failed.n]);
-	LIST_EACH (test, &t->tests) {
-		const struct tunnel_loss loss = {.node = test->request.to,
-						 .kind = test->kind,
-						 .size = test->small ? 0 : test->request.size,
-						 .confirmed = test->confirms};
-
-		if (test->small || test->large)
-			tunnel_loss_add(&t->report, &loss);
-	}
+	LIST_EACH (test, &t->tests)
+		if (test_has_failed(test))
+			loss_report(t, test);
 	t->report.tested |= t->tests.n > 0;
 	t->done(t->arg);
 }
 
-static bool tests_have_passed(const struct tunnel_tester *t)
+static bool tests_have_responses(const struct tunnel_tester *t)
 {
 	LIST_EACH (test, &t->tests)
 		if (test->small || test->large)
@@ -94,7 +115,7 @@ static void attempt_fire(uv_timer_t *timer)
 	struct networks *nets = timer->data;
 	struct tunnel_tester *t = nets->tunnel_tester;
 
-	if (tests_have_passed(t) || t->attempts == LIMIT_TUNNEL_ATTEMPTS) {
+	if (tests_have_responses(t) || t->attempts == LIMIT_TUNNEL_ATTEMPTS) {
 		round_end(t);
 		return;
 	}
@@ -129,17 +150,62 @@ static struct tunnel_probe probe_for(const struct networks *nets, const char *no
 	return p;
 }
 
+/* Probes bypass the filter that guards plain tunnels, so their source is checked here. */
+static bool source_is_unknown(const struct tunnel_tester *t, enum tunnel_kind kind,
+			      const struct tunnel_probe *p)
+{
+	return kind == TUNNEL_PLAIN && !net_ip_equal(&p->source, &p->from_ip) &&
+	       !tunnel_filter_admits(t->nets, &p->source);
+}
+
+static bool sources_contain(const struct strs *sources, const struct net_ip *ip)
+{
+	struct net_prefix prefix;
+
+	STRS_EACH (text, sources)
+		if (net_prefix_parse(text, &prefix) == 0 && net_prefix_contains(&prefix, ip))
+			return true;
+	return false;
+}
+
+/* A filter lacks the nodes that share no overlay yet, so the managers' lists count too. */
+static void response_take(struct tunnel_tester *t, struct tunnel_test *test,
+			  const struct tunnel_probe *p)
+{
+	test->small = false;
+	test->large &= p->size != test->request.size;
+	if (p->unknown.family && !sources_contain(&t->targets.sources, &p->unknown)) {
+		test->refused = p->unknown;
+		test->refused_direction = TUNNEL_OUTBOUND;
+	} else if (source_is_unknown(t, test->kind, p)) {
+		LIST_EACH (target, &t->targets.list)
+			if (strcmp(str_or_empty(target->node), p->from) == 0 &&
+			    !sources_contain(&target->sources, &p->source)) {
+				test->refused = p->source;
+				test->refused_direction = TUNNEL_INBOUND;
+			}
+	}
+}
+
 static void request_serve(struct tunnel_tester *t, enum tunnel_kind kind,
 			  const struct tunnel_probe *p)
 {
 	struct tunnel_probe response = probe_for(t->nets, p->from, p->size);
+	struct tunnel_test *test = test_find(t, p->from, kind);
 	uint64_t second = uv_now(t->nets->loop) / 1000;
 
+	if (test) {
+		test->heard_small = true;
+		test->heard_large |= p->size >= test->request.size;
+	}
 	t->responses = second == t->second ? t->responses + 1 : 1;
 	t->second = second;
+	if (t->responses > LIMIT_TUNNEL_RESPONSES)
+		return;
 	response.response = true;
-	if (t->responses <= LIMIT_TUNNEL_RESPONSES)
-		tunnel_probe_send(&t->nets->host, t->channels[kind].fd, &p->from_ip, &response);
+	if (source_is_unknown(t, kind, p))
+		response.unknown = p->source;
+	tunnel_probe_send(&t->nets->host, t->channels[kind].fd, &p->from_ip, &response);
 }
 
 /* A response counts even after its round, because the other daemon may only have been slow. */
@@ -156,12 +222,10 @@ static void probes_read(struct tunnel_tester *t, enum tunnel_kind kind)
 			return;
 		if (rc < 0 || strcmp(p.to, t->nets->node) != 0)
 			continue;
-		if (!p.response) {
+		if (!p.response)
 			request_serve(t, kind, &p);
-		} else if ((test = test_find(t, p.from, kind))) {
-			test->small = false;
-			test->large &= p.size != test->request.size;
-		}
+		else if ((test = test_find(t, p.from, kind)))
+			response_take(t, test, &p);
 	}
 }
 
@@ -171,7 +235,7 @@ static void on_probes(uv_poll_t *poll, int status, int events)
 
 	for (enum tunnel_kind kind = 0; kind < TUNNEL_KINDS; kind++)
 		probes_read(t, kind);
-	if (uv_is_active((uv_handle_t *)&t->timer) && tests_have_passed(t))
+	if (uv_is_active((uv_handle_t *)&t->timer) && tests_have_responses(t))
 		round_end(t);
 }
 
@@ -192,12 +256,18 @@ static bool target_is_testable(const struct tunnel_tester *t, const struct tunne
 /*
  * A node that has traffic, or has just started, tests all its targets. An idle one tests one of
  * them now and then. A failed test is repeated in every round.
+ *
+ * A node that is cut off receives no traffic, and so looks idle. In a large swarm the senders may
+ * not test it for minutes, so it tests one target in every round itself.
  */
 static void tests_choose(struct tunnel_tester *t)
 {
-	const size_t n = MIN_OF(t->targets.list.n, (size_t)2 * LIMIT_TUNNEL_PEERS);
-	const size_t sample =
-		n && ++t->rounds % LIMIT_TUNNEL_IDLE_ROUNDS == 0 ? random_u64() % n : n;
+	const size_t n =
+		MIN_OF(t->targets.list.n, (size_t)LIMIT_TUNNEL_PEERS + LIMIT_TUNNEL_FAILURES);
+	const bool unwatched = t->targets.unwatched && t->report.used;
+	const size_t sample = n && (++t->rounds % LIMIT_TUNNEL_IDLE_ROUNDS == 0 || unwatched)
+				      ? random_u64() % n
+				      : n;
 	typeof(t->tests) tests = {0};
 
 	for (size_t i = 0; i < n * TUNNEL_KINDS; i++) {
@@ -209,12 +279,14 @@ static void tests_choose(struct tunnel_tester *t)
 		if (!target_is_testable(t, target, test.kind, &test.to))
 			continue;
 		last = test_find(t, target->node, test.kind);
-		failed = last && (last->small || last->large);
+		failed = last && test_has_failed(last);
 		full = failed || t->report.busy || !t->report.tested;
 		test.request = probe_for(t->nets, target->node, t->channels[test.kind].size);
-		test.large =
-			test.request.size && (full || t->rounds % LIMIT_TUNNEL_LARGE_ROUNDS == 0);
+		test.large = test.request.size &&
+			     (full || unwatched || t->rounds % LIMIT_TUNNEL_LARGE_ROUNDS == 0);
 		test.confirms = failed && (last->confirms || target->alive);
+		test.outbound = last && (last->small ? last->heard_small
+						     : last->large && last->heard_large);
 		if (full || i / TUNNEL_KINDS == sample)
 			*LIST_ADD(&tests) = test;
 	}

@@ -7,8 +7,9 @@
 #define LIMIT_TUNNEL_REFUSED 256 /* senders that the tunnel filter remembers having refused */
 #define LIMIT_UPLINK_MTU_MIN 576 /* bytes; no node can lower the swarm's MTU further */
 
-#define LIMIT_TUNNEL_PEERS 4 /* nodes that a node tests in a round, besides as many failed ones */
-#define LIMIT_TUNNEL_ATTEMPTS 6       /* of each probe in a round */
+#define LIMIT_TUNNEL_PEERS 32   /* nodes that a node tests in a round, besides the failed ones */
+#define LIMIT_TUNNEL_FAILURES 4 /* failed tests that a node reports and repeats */
+#define LIMIT_TUNNEL_ATTEMPTS 6 /* of each probe in a round */
 #define LIMIT_TUNNEL_ATTEMPT_MS 250   /* between two of them */
 #define LIMIT_TUNNEL_IDLE_ROUNDS 6    /* between two tests by an idle node */
 #define LIMIT_TUNNEL_LARGE_ROUNDS 180 /* between two of its tests with full-size probes */

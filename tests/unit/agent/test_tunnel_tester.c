@@ -4,6 +4,7 @@
  */
 #include "unit/agent/networks_rig.h"
 
+#include "agent/network/overlay/overlay.h"
 #include "base/limits/network/tunnel.h"
 #include "model/wire/usage.h"
 #include "net/kernel/netns.h"
@@ -12,7 +13,8 @@
 #define SELF "self00000000000000000000a"
 #define PORT 5000
 #define UPLINK 1400
-#define PEERS (2 * LIMIT_TUNNEL_PEERS + 2)
+#define TARGETS (LIMIT_TUNNEL_PEERS + LIMIT_TUNNEL_FAILURES)
+#define PEERS (TARGETS + 2)
 
 static struct peer {
 	char node[ID_CLUSTER_LEN + 1], addr[NET_IP_TEXT];
@@ -20,15 +22,21 @@ static struct peer {
 	int fd;
 	uv_poll_t poll;
 	bool silent, small_only;
+	struct net_ip unknown; /* what it puts into its responses */
+	struct net_ip told;    /* and what the last one that it received had */
+	struct strs sources;
 	unsigned small, large, responses; /* the probes that it has received */
 } peers[PEERS];
 
 static struct engine *engine;
 static struct net_ip own_ip;
+static bool has_overlay;
+static struct tunnel_targets extras; /* what the manager sends besides the list */
 
 static void peer_send(const struct peer *p, const char *to, bool response, unsigned size)
 {
-	struct tunnel_probe probe = {.from_ip = p->ip, .response = response, .size = size};
+	struct tunnel_probe probe = {
+		.from_ip = p->ip, .unknown = p->unknown, .response = response, .size = size};
 
 	memcpy(probe.from, p->node, sizeof probe.from);
 	(void)snprintf(probe.to, sizeof probe.to, "%s", to);
@@ -43,6 +51,7 @@ static void peer_read(uv_poll_t *poll, int status, int events)
 	while (tunnel_probe_receive(p->fd, AF_INET, &probe) == 0) {
 		assert_string_equal(probe.from, SELF);
 		assert_true(probe.response || !probe.size || probe.size == UPLINK);
+		p->told = probe.unknown;
 		++*(probe.response ? &p->responses : probe.size ? &p->large : &p->small);
 		if (!probe.response && !p->silent && !(probe.size && p->small_only))
 			peer_send(p, SELF, true, probe.size);
@@ -58,17 +67,23 @@ static void round_done(void *arg)
 static const struct tunnel_report *round_run(size_t n, bool alive)
 {
 	struct tunnel_target list[PEERS];
+	struct tunnel_targets targets = extras;
 	bool done = false;
 
 	for (size_t i = 0; i < PEERS; i++) {
 		list[i] = (struct tunnel_target){.node = peers[i].node,
 						 .addr = peers[i].addr,
 						 .kinds = 1u << TUNNEL_PLAIN,
-						 .alive = alive};
+						 .alive = alive,
+						 .sources = peers[i].sources};
 		peers[i].small = peers[i].large = 0;
 	}
-	engine_tunnels_test(engine, &(struct tunnel_targets){.changed = true, .list = {list, n}},
-			    round_done, &done);
+	targets.changed = true;
+	targets.list.v = list;
+	targets.list.n = n;
+	mesh_network(engine->networks)->up = has_overlay; /* only while the round lists overlays */
+	engine_tunnels_test(engine, &targets, round_done, &done);
+	mesh_network(engine->networks)->up = false;
 	while (!done)
 		(void)uv_run(&rig_loop, UV_RUN_ONCE);
 	return engine_tunnels_report(engine);
@@ -109,7 +124,11 @@ static int node_stop(void **state)
 	for (size_t i = 0; i < PEERS; i++) {
 		uv_close((uv_handle_t *)&peers[i].poll, NULL);
 		close(peers[i].fd);
+		strs_done(&peers[i].sources);
 	}
+	table_done(&tunnel_targets_table, &extras);
+	extras = (struct tunnel_targets){0};
+	has_overlay = false;
 	engine_tunnels_stop(engine);
 	rig_close(engine);
 	rig_free(engine);
@@ -135,18 +154,30 @@ static void an_idle_node_rarely_sends_probes(void **state)
 	assert_int_equal(large, 1);
 }
 
+static void a_node_that_others_may_not_test_finds_in_two_rounds_that_it_is_cut_off(void **state)
+{
+	(void)round_run(LIMIT_TUNNEL_PEERS, true);
+	for (size_t i = 0; i < PEERS; i++)
+		peers[i].small_only = true;
+	extras.unwatched = true;
+	assert_string_equal(tunnel_report_state(round_run(LIMIT_TUNNEL_PEERS, true)), "passed");
+	has_overlay = true;
+	assert_int_equal(round_run(LIMIT_TUNNEL_PEERS, true)->failed.n, 1);
+	assert_string_equal(tunnel_report_state(round_run(LIMIT_TUNNEL_PEERS, true)), "failed");
+}
+
 static void probes_and_reports_are_bounded_if_every_test_fails(void **state)
 {
 	const uint64_t start_ms = uv_now(&rig_loop);
 
 	for (size_t i = 0; i < PEERS; i++)
 		peers[i].silent = true;
-	assert_int_equal(round_run(PEERS, false)->failed.n, LIMIT_TUNNEL_PEERS);
+	assert_int_equal(round_run(PEERS, false)->failed.n, LIMIT_TUNNEL_FAILURES);
 	assert_true(uv_now(&rig_loop) - start_ms >=
 		    LIMIT_TUNNEL_ATTEMPTS * LIMIT_TUNNEL_ATTEMPT_MS);
 	for (size_t i = 0; i < PEERS; i++)
 		assert_int_equal(peers[i].small + peers[i].large,
-				 i < 2 * LIMIT_TUNNEL_PEERS ? 2 * LIMIT_TUNNEL_ATTEMPTS : 0);
+				 i < TARGETS ? 2 * LIMIT_TUNNEL_ATTEMPTS : 0);
 }
 
 static void a_failure_is_confirmed_only_if_it_recurs_and_the_other_daemon_ran(void **state)
@@ -164,6 +195,57 @@ static void a_failure_is_confirmed_only_if_it_recurs_and_the_other_daemon_ran(vo
 	assert_true(r->failed.v[0].confirmed && r->failed.v[0].size == UPLINK);
 	peers[0].small_only = peers[1].silent = false;
 	assert_string_equal(tunnel_report_state(round_run(2, false)), "passed");
+}
+
+static void a_source_that_the_filter_would_refuse_fails_the_test(void **state)
+{
+	const struct tunnel_report *r;
+	struct net_ip translated;
+
+	assert_int_equal(net_ip_parse("127.0.2.1", &translated), 0);
+	peers[0].unknown = translated;
+	(void)round_run(1, true);
+	r = round_run(1, true);
+	assert_string_equal(tunnel_report_state(r), "failed");
+	assert_string_equal(r->failed.v[0].source, "127.0.2.1");
+	assert_int_equal(r->failed.v[0].direction, TUNNEL_OUTBOUND);
+	strs_add(&extras.sources, "127.0.2.0/24");
+	assert_string_equal(tunnel_report_state(round_run(1, true)), "passed");
+}
+
+static void the_source_of_requests_and_responses_is_checked(void **state)
+{
+	const struct net_ip real = peers[0].ip;
+	const struct tunnel_report *r;
+	struct tunnel_probe request = {.to = SELF, .from_ip = peers[1].ip};
+
+	peers[0].ip = peers[1].ip; /* the address that it claims */
+	r = round_run(1, true);
+	assert_int_equal(r->failed.n, 1);
+	assert_string_equal(r->failed.v[0].source, peers[0].addr);
+	assert_int_equal(r->failed.v[0].direction, TUNNEL_INBOUND);
+	strs_add(&peers[0].sources, "127.0.1.1/32");
+	assert_string_equal(tunnel_report_state(round_run(1, true)), "passed");
+
+	memcpy(request.from, peers[1].node, sizeof request.from);
+	tunnel_probe_send(&engine->networks->host, peers[0].fd, &own_ip, &request);
+	while (!peers[1].responses)
+		(void)uv_run(&rig_loop, UV_RUN_ONCE);
+	assert_true(net_ip_equal(&peers[1].told, &real));
+}
+
+static void a_loss_is_outbound_if_the_other_nodes_requests_arrive(void **state)
+{
+	const struct tunnel_report *r;
+
+	peers[0].silent = peers[1].small_only = true;
+	(void)round_run(2, true);
+	peer_send(&peers[0], SELF, false, 0);
+	peer_send(&peers[1], SELF, false, 0); /* too small to show anything */
+	(void)uv_run(&rig_loop, UV_RUN_NOWAIT);
+	r = round_run(2, true);
+	assert_int_equal(r->failed.v[0].direction, TUNNEL_OUTBOUND);
+	assert_int_equal(r->failed.v[1].direction, TUNNEL_EITHER);
 }
 
 static void responses_need_the_node_id_and_are_limited(void **state)
@@ -212,8 +294,12 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(an_idle_node_rarely_sends_probes),
+		CASE(a_node_that_others_may_not_test_finds_in_two_rounds_that_it_is_cut_off),
 		CASE(probes_and_reports_are_bounded_if_every_test_fails),
 		CASE(a_failure_is_confirmed_only_if_it_recurs_and_the_other_daemon_ran),
+		CASE(a_source_that_the_filter_would_refuse_fails_the_test),
+		CASE(the_source_of_requests_and_responses_is_checked),
+		CASE(a_loss_is_outbound_if_the_other_nodes_requests_arrive),
 		CASE(responses_need_the_node_id_and_are_limited),
 		CASE(a_socket_for_encrypted_tunnels_is_in_the_transit_namespace),
 	};

@@ -113,7 +113,7 @@ static void a_report_above_the_limit_is_ignored(void **state)
 
 /* ---- The targets of tunnel tests ---- */
 
-#define NODES 23
+#define NODES (LIMIT_TUNNEL_PEERS + 11)
 
 static struct tunnel_targets targets; /* the latest ones of agent 0 */
 static unsigned target_lists;
@@ -183,6 +183,21 @@ static void a_few_targets_at_a_time_cover_all_nodes_that_respond(void **state)
 		assert_int_equal(named[i], i > 1);
 }
 
+static void idle_nodes_test_themselves_only_while_a_large_swarm_has_traffic(void **state)
+{
+	struct tunnel_report idle = {.kinds = 1};
+
+	tunnels_start(NODES);
+	tunnels_round(&idle, 0);
+	assert_false(targets.unwatched);
+	tunnels_report(NODES - 1, &(struct tunnel_report){.kinds = 1, .busy = true});
+	tunnels_round(&idle, 0);
+	assert_true(targets.unwatched);
+	for (unsigned round = 0; round <= LIMIT_TUNNEL_IDLE_ROUNDS; round++)
+		tunnels_round(&idle, 0);
+	assert_false(targets.unwatched);
+}
+
 static void unchanged_targets_are_sent_once(void **state)
 {
 	tunnels_start(LIMIT_TUNNEL_PEERS + 1);
@@ -220,6 +235,7 @@ int main(void)
 		USAGE_TEST(a_node_cannot_report_for_another),
 		USAGE_TEST(a_report_above_the_limit_is_ignored),
 		TUNNEL_TEST(a_few_targets_at_a_time_cover_all_nodes_that_respond),
+		TUNNEL_TEST(idle_nodes_test_themselves_only_while_a_large_swarm_has_traffic),
 		TUNNEL_TEST(unchanged_targets_are_sent_once),
 		TUNNEL_TEST(a_failed_target_stays_and_is_alive_only_if_it_reports),
 	};

@@ -346,6 +346,26 @@ static void a_confirmed_tunnel_failure_is_listed_once_for_its_pair(void **state)
 	assert_string_equal(found(), "!node-down:");
 }
 
+static void a_tunnel_failure_names_the_direction_that_either_node_knows(void **state)
+{
+	struct tunnel_loss to_n1 = {.node = (char *)"n1", .direction = TUNNEL_OUTBOUND};
+	struct tunnel_loss to_n2 = {.node = (char *)"n2", .confirmed = true};
+
+	node_add(c, "n2", 1000, 1000);
+	tunnels_report("n1", 1, &to_n2);
+	tunnels_report("n2", 1, &to_n1);
+	assert_string_equal(found(), "!tunnel-blocked:");
+	assert_non_null(strstr(list.problems.v[0].message, "lost from n2 to n1"));
+	to_n2.direction = TUNNEL_OUTBOUND;
+	tunnels_report("n1", 1, &to_n2);
+	assert_string_equal(found(), "!tunnel-blocked:");
+	assert_non_null(strstr(list.problems.v[0].message, "one or both directions"));
+	to_n2.source = (char *)"192.0.2.254";
+	tunnels_report("n1", 1, &to_n2);
+	assert_string_equal(found(), "!tunnel-source:");
+	assert_non_null(strstr(list.problems.v[0].advice, "sources=192.0.2.254 n1"));
+}
+
 static void an_encrypted_tunnel_is_named_by_its_cipher(void **state)
 {
 	struct tunnel_loss loss = {
@@ -586,6 +606,7 @@ int main(void)
 		CASE(a_certificate_is_a_problem_in_its_last_tenth),
 		CASE(a_node_reports_only_its_own_closed_ports),
 		CASE(a_confirmed_tunnel_failure_is_listed_once_for_its_pair),
+		CASE(a_tunnel_failure_names_the_direction_that_either_node_knows),
 		CASE(an_encrypted_tunnel_is_named_by_its_cipher),
 		CASE(only_two_managers_are_a_warning),
 		CASE(a_duplicate_hostname_is_a_warning_and_names_both_ids),
