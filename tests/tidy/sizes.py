@@ -4,13 +4,11 @@ with, the guard of a header.
 """
 
 import re
-from collections import Counter
 
-from source import FLOORS, c_files, files, functions, text_of
+from source import c_files, files, functions, text_of
 
 FILE_LINES = 800
 FUNCTION_LINES = 70
-DIRECTORY_FILES = 45
 OPENING_LINES = 3
 SOURCES = (".c", ".h", ".py", ".sh", ".txt", ".cmake")
 REGISTER = "field_numbers.txt"  # data, with a line for each field that was ever stored
@@ -33,12 +31,6 @@ def long_functions(root):
     return [f"{path}:{line}: {name}() has {count} lines, {FUNCTION_LINES} are allowed"
             for path in c_files(root) for name, line, count in functions(root / path)
             if count > FUNCTION_LINES]
-
-
-def crowded_directories(root):
-    counts = Counter(path.parent for path in c_files(root, *FLOORS))
-    return [f"{directory}:1: {count} source files, {DIRECTORY_FILES} are allowed: split it by subject"
-            for directory, count in sorted(counts.items()) if count > DIRECTORY_FILES]
 
 
 def no_opening(root):

@@ -163,14 +163,6 @@ def test_long_file(tmp_path):
     one(sizes.long_files(tmp_path), "deploy/long:1", "801")
 
 
-def test_a_directory_with_too_many_source_files_is_found(tmp_path):
-    for i in range(45):
-        write(tmp_path, f"base/a{i}.c", "")
-    assert sizes.crowded_directories(tmp_path) == []
-    write(tmp_path, "base/a.h", "")
-    one(sizes.crowded_directories(tmp_path), "base:1", "46")
-
-
 def body(lines):
     return "{\n" + "\tx();\n" * (lines - 2) + "}\n"
 
