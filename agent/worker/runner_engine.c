@@ -21,6 +21,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "model/host/health.h"
 #include "model/problem/reason.h"
 
 struct runner_engine {
@@ -114,19 +115,6 @@ static const char *awaited_of(const struct container *c)
 	return c->awaits_listener ? TASK_AWAITS_LISTENER : NULL;
 }
 
-/* Skips empty output, such as that of a check that was killed with its container. */
-static const char *health_output_of(const struct container *c)
-{
-	const char *output = NULL;
-
-	if (!c->health)
-		return NULL;
-	LIST_EACH (result, &c->health->log)
-		if (result->exit_code != 0 && str_is_set(result->output))
-			output = result->output;
-	return output;
-}
-
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
 {
 	const char *obstacle;
@@ -153,7 +141,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 			 : c->oom_killed      ? RUNNER_OUT_OF_MEMORY
 					      : NULL,
 		.health_output = running ? probe_failure_of(c, lasting ? NULL : obstacle)
-					 : health_output_of(c),
+					 : health_failure_output(c->health),
 		.unreleased = c->unreleased,
 		.finished_ns = c->finished_ns,
 		.ports = running ? ports_of(r, c) : NULL,

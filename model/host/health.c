@@ -135,3 +135,21 @@ bool health_add(struct health *h, const struct healthcheck *check, int64_t start
 	log_add(h, result);
 	return h->status != old;
 }
+
+const char *health_failure_output(const struct health *h)
+{
+	const char *output = NULL;
+	bool first_failure = true;
+
+	for (size_t i = 0; h && i < h->log.n; i++) {
+		const struct health_result *result = &h->log.v[i];
+
+		if (result->exit_code == 0) {
+			first_failure = true;
+		} else if (str_is_set(result->output) && (result->exit_code > 0 || first_failure)) {
+			output = result->output;
+			first_failure = false;
+		}
+	}
+	return output;
+}

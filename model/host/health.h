@@ -30,3 +30,8 @@ const char *readiness_name(enum health_status status);
 /* Records a probe result and takes ownership of it. Returns true if the status changed. */
 bool health_add(struct health *h, const struct healthcheck *check, int64_t started_ns,
 		struct health_result *result);
+/*
+ * Returns the output that best explains the latest failures, or NULL. `h` may be NULL. A probe that
+ * has no output or could not run, as while its container stops, does not hide an earlier failure.
+ */
+const char *health_failure_output(const struct health *h);

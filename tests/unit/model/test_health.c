@@ -129,6 +129,23 @@ static void test_results(void **state)
 	table_done(&health_table, &h);
 }
 
+static void test_a_probe_that_could_not_run_does_not_hide_the_failure_before_it(void **state)
+{
+	struct healthcheck check = {0};
+	struct health h = {0};
+
+	assert_null(health_failure_output(NULL));
+	(void)add(&h, &check, 1, 1);
+	(void)add(&h, &check, 2, 2);
+	(void)add(&h, &check, 3, -1);
+	assert_string_equal(health_failure_output(&h), "2");
+	(void)add(&h, &check, 4, 0);
+	assert_string_equal(health_failure_output(&h), "2");
+	(void)add(&h, &check, 5, -1);
+	assert_string_equal(health_failure_output(&h), "-1");
+	table_done(&health_table, &h);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -136,6 +153,8 @@ int main(void)
 		cmocka_unit_test(test_command),
 		cmocka_unit_test(test_waits),
 		cmocka_unit_test(test_results),
+		cmocka_unit_test(
+			test_a_probe_that_could_not_run_does_not_hide_the_failure_before_it),
 	};
 
 	return RUN_TESTS(tests);
