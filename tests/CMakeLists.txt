@@ -16,6 +16,7 @@ add_executable(test-headers ${CMAKE_CURRENT_BINARY_DIR}/empty.c)
 target_compile_options(test-headers PRIVATE ${SHOAL_TEST_OPTIONS})
 shoal_precompile(test-headers)
 
+add_subdirectory(budgets)
 add_subdirectory(faults)
 add_subdirectory(host)
 add_subdirectory(sim)

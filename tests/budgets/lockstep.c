@@ -1,0 +1,447 @@
+/*
+ * A library that makes an unmodified shoald do the same work in every run, and counts that work.
+ *
+ * hostlib.py preloads it. The clock stands still, random numbers repeat, and the event loop waits
+ * for each job of the thread pool and for its children to sleep. The driver writes commands into
+ * the FIFO $LOCKSTEP_FIFO, which the loop reads when it is idle: a number of milliseconds advances
+ * the clock, and 0 ends a measurement. Callgrind then writes a profile, whose description has this
+ * library's counters.
+ *
+ * Valgrind does not know the newer system calls, and turns vfork() into fork(). Those calls run on
+ * the real CPU, so the daemon gets the kernel's own answers, also when it checks the kernel.
+ */
+#include <asm/prctl.h>
+#include <dirent.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <poll.h>
+#include <pthread.h>
+#include <raft.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/mount.h>
+#include <sys/random.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include <valgrind/callgrind.h>
+
+#include "base/clock.h"
+
+/* Deadlines that the kernel checks are derived from this clock, so it is ahead of any uptime. */
+#define MONOTONIC_START_S 1000000000LL
+#define SYSCALL_ARGUMENTS 6
+
+/* Evaluates to the definition of a function that this library hides. */
+#define NEXT(name)                                                                  \
+	({                                                                          \
+		static __typeof__(name) *next;                                      \
+		next ? next : (next = (__typeof__(name) *)dlsym(RTLD_NEXT, #name)); \
+	})
+
+/* Valgrind runs one thread at a time, so these need no lock. */
+static struct counts {
+	long allocations, syncs, raft_bytes;
+	long syscalls; /* the correction of callgrind's count */
+} counts;
+
+static int commands = -1;
+static int64_t wall_ns, elapsed_ns;
+static uint64_t random_state;
+static long (*libc_syscall)(long, ...);
+static int (*libc_clone)(int (*)(void *), void *, int, void *, ...);
+
+int clone_plain(int (*run)(void *), void *stack, int flags, void *arg, ...) __asm__("__clone");
+
+/* Valgrind's launcher gets the library too, and must pass it on. The daemon's children do not. */
+__attribute__((constructor)) static void lockstep_open(int argc, char **argv)
+{
+	const char *fifo = getenv("LOCKSTEP_FIFO"), *wall_s = getenv("LOCKSTEP_TIME");
+
+	libc_syscall = NEXT(syscall);
+	libc_clone = dlsym(RTLD_NEXT, "__clone");
+	if (!fifo || !wall_s || strcmp(basename(argv[0]), "shoald") != 0)
+		return;
+	commands = open(fifo, O_RDWR | O_CLOEXEC);
+	wall_ns = strtoll(wall_s, NULL, 10) * NS_PER_SEC;
+	for (const char *c = fifo; *c; c++) /* Each daemon has its own FIFO, and so its own IDs. */
+		random_state = random_state * 31 + (unsigned char)*c;
+	json_object_seed(1);
+	(void)unsetenv("LD_PRELOAD");
+}
+
+/* ---- System calls that Valgrind lacks ---- */
+
+struct native {
+	long (*run)(long number, const long *arguments);
+	long number;
+	const long *arguments;
+};
+
+/* Outside of the emulation the thread pointer is not set, and libc needs it for errno. */
+__attribute__((no_stack_protector)) static long native_enter(long thread, const struct native *n,
+							     pthread_t self)
+{
+	(void)libc_syscall(SYS_arch_prctl, ARCH_SET_FS, self);
+	return n->run(n->number, n->arguments);
+}
+
+/* No other thread runs meanwhile, so the call must not wait for one. */
+static long native_run(const struct native *n)
+{
+	if (!RUNNING_ON_VALGRIND)
+		return n->run(n->number, n->arguments);
+	counts.syscalls++;
+	return (long)VALGRIND_NON_SIMD_CALL2(native_enter, n, pthread_self());
+}
+
+static long syscall_run(long number, const long *a)
+{
+	return libc_syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+}
+
+long syscall(long number, ...)
+{
+	long a[SYSCALL_ARGUMENTS];
+	va_list list;
+
+	va_start(list, number);
+	for (int i = 0; i < SYSCALL_ARGUMENTS; i++)
+		a[i] = va_arg(list, long);
+	va_end(list);
+	if (!libc_syscall) /* another library's constructor has run first */
+		libc_syscall = NEXT(syscall);
+	counts.syncs += number == SYS_io_submit; /* Raft's segments are opened with O_DSYNC */
+	if (number >= SYS_pidfd_send_signal || number == SYS_setns || number == SYS_bpf)
+		return native_run(&(struct native){syscall_run, number, a});
+	return syscall_run(number, a);
+}
+
+#define BY_SYSCALL(name, parameters, ...)                     \
+	int name parameters                                   \
+	{                                                     \
+		return (int)syscall(SYS_##name, __VA_ARGS__); \
+	}
+
+BY_SYSCALL(close_range, (unsigned a, unsigned b, int c), a, b, c)
+BY_SYSCALL(fsconfig, (int a, unsigned b, const char *c, const void *d, int e), a, b, c, d, e)
+BY_SYSCALL(fsmount, (int a, unsigned b, unsigned c), a, b, c)
+BY_SYSCALL(fsopen, (const char *a, unsigned b), a, b)
+BY_SYSCALL(fspick, (int a, const char *b, unsigned c), a, b, c)
+BY_SYSCALL(mount_setattr, (int a, const char *b, unsigned c, struct mount_attr *d, size_t e), a, b,
+	   c, d, e)
+BY_SYSCALL(move_mount, (int a, const char *b, int c, const char *d, unsigned e), a, b, c, d, e)
+BY_SYSCALL(open_tree, (int a, const char *b, unsigned c), a, b, c)
+BY_SYSCALL(setns, (int a, int b), a, b)
+
+static long clone_run(long flags, const long *a)
+{
+	return libc_clone((int (*)(void *))a[0], (void *)a[1], (int)flags, (void *)a[2], a[3], a[4],
+			  a[5]);
+}
+
+/* Only base/spawn.c calls this, with all arguments. */
+int clone_plain(int (*run)(void *), void *stack, int flags, void *arg, ...)
+{
+	long a[SYSCALL_ARGUMENTS] = {(long)run, (long)stack, (long)arg};
+	va_list list;
+
+	va_start(list, arg);
+	for (int i = 3; i < SYSCALL_ARGUMENTS; i++)
+		a[i] = va_arg(list, long);
+	va_end(list);
+	return (int)native_run(&(struct native){clone_run, flags, a});
+}
+
+/* ---- Time and randomness ---- */
+
+/* Each reading of the wall clock is later than the last, so that timestamps order events. */
+int clock_gettime(clockid_t id, struct timespec *ret)
+{
+	int64_t ns = elapsed_ns;
+
+	if (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE)
+		ns += wall_ns += 10;
+	else
+		ns += MONOTONIC_START_S * NS_PER_SEC;
+	*ret = (struct timespec){ns / NS_PER_SEC, ns % NS_PER_SEC};
+	return 0;
+}
+
+int gettimeofday(struct timeval *ret, void *zone)
+{
+	struct timespec now;
+
+	(void)clock_gettime(CLOCK_REALTIME, &now);
+	TIMESPEC_TO_TIMEVAL(ret, &now);
+	return 0;
+}
+
+time_t time(time_t *ret)
+{
+	time_t now = (wall_ns + elapsed_ns) / NS_PER_SEC;
+
+	return ret ? *ret = now : now;
+}
+
+/* The generator is SplitMix64. */
+ssize_t getrandom(void *p, size_t n, unsigned flags)
+{
+	for (size_t at = 0; at < n; at += sizeof(uint64_t)) {
+		uint64_t z = random_state += 0x9e3779b97f4a7c15;
+
+		z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9;
+		z = (z ^ z >> 27) * 0x94d049bb133111eb;
+		z ^= z >> 31;
+		memcpy((char *)p + at, &z, n - at < sizeof z ? n - at : sizeof z);
+	}
+	counts.syscalls++;
+	return (ssize_t)n;
+}
+
+int getentropy(void *p, size_t n)
+{
+	(void)getrandom(p, n, 0);
+	return 0;
+}
+
+/* ---- Counters ---- */
+
+void *libc_malloc(size_t size) __asm__("__libc_malloc");
+void *libc_calloc(size_t count, size_t size) __asm__("__libc_calloc");
+void *libc_realloc(void *p, size_t size) __asm__("__libc_realloc");
+
+#define COUNTED(counter, type, name, parameters, call) \
+	type name parameters                           \
+	{                                              \
+		counts.counter++;                      \
+		return call;                           \
+	}
+
+COUNTED(allocations, void *, malloc, (size_t size), libc_malloc(size))
+COUNTED(allocations, void *, calloc, (size_t count, size_t size), libc_calloc(count, size))
+COUNTED(allocations, void *, realloc, (void *p, size_t size), libc_realloc(p, size))
+COUNTED(syncs, int, fsync, (int fd), NEXT(fsync)(fd))
+COUNTED(syncs, int, fdatasync, (int fd), NEXT(fdatasync)(fd))
+COUNTED(syncs, int, syncfs, (int fd), NEXT(syncfs)(fd))
+
+/* libraft is linked statically, so only Valgrind can intercept this function. */
+#define RAFT_APPLY I_WRAP_SONAME_FNNAME_ZU(NONE, raft_apply)
+__typeof__(raft_apply) RAFT_APPLY;
+
+int RAFT_APPLY(struct raft *r, struct raft_apply *req, const struct raft_buffer entries[],
+	       const unsigned n, raft_apply_cb cb)
+{
+	OrigFn original;
+	int rc;
+
+	VALGRIND_GET_ORIG_FN(original);
+	for (unsigned i = 0; i < n; i++)
+		counts.raft_bytes += (long)entries[i].len;
+	CALL_FN_W_5W(rc, original, r, req, entries, n, cb);
+	return rc;
+}
+
+static void counts_dump(void)
+{
+	char text[128];
+
+	(void)snprintf(text, sizeof text, "allocations=%ld syscalls=%ld syncs=%ld raft-bytes=%ld",
+		       counts.allocations, counts.syscalls, counts.syncs, counts.raft_bytes);
+	CALLGRIND_DUMP_STATS_AT(text);
+	counts = (struct counts){0};
+}
+
+/* ---- Waiting. How often a thread waits depends on the scheduler, so it is not counted. ---- */
+
+static long uncounted(long result)
+{
+	counts.syscalls--;
+	return result;
+}
+
+static bool process_runs(int proc, const char *pid)
+{
+	char text[64] = "";
+	const char *name_end;
+	int fd;
+
+	(void)snprintf(text, sizeof text, "%s/stat", pid);
+	fd = openat(proc, text, O_RDONLY | O_CLOEXEC);
+	name_end = read(fd, text, sizeof text - 1) > 0 ? strrchr(text, ')') : NULL;
+	(void)close(fd);
+	return name_end && (name_end[2] == 'R' || name_end[2] == 'D');
+}
+
+/* Looks at the other processes of the PID namespace, without allocating memory. */
+static bool others_run(void)
+{
+	_Alignas(struct dirent64) char entries[8192];
+	int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	ssize_t n = getdents64(proc, entries, sizeof entries);
+	bool found = false;
+
+	for (ssize_t at = 0; at < n && !found;) {
+		const struct dirent64 *entry = (const struct dirent64 *)(entries + at);
+		long pid = strtol(entry->d_name, NULL, 10);
+
+		found = pid > 0 && pid != getpid() && process_runs(proc, entry->d_name);
+		at += entry->d_reclen;
+	}
+	(void)close(proc);
+	return found;
+}
+
+/* A process may wake one that has already been looked at, so they must sleep twice in a row. */
+static long others_await_run(long unused, const long *none)
+{
+	for (int quiet = 0; quiet < 2;) {
+		quiet = others_run() ? 0 : quiet + 1;
+		if (!quiet)
+			(void)usleep(1000);
+	}
+	return 0;
+}
+
+/* Waits until the daemon's children sleep, so that it gets their messages in the same pieces. */
+static void others_await(void)
+{
+	int saved = errno;
+
+	if (RUNNING_ON_VALGRIND)
+		(void)uncounted(native_run(&(struct native){.run = others_await_run}));
+	errno = saved;
+}
+
+int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
+{
+	if (uncounted(NEXT(poll)(fds, n, timeout_ms)) < 0)
+		return -1;
+	others_await();
+	return (int)uncounted(NEXT(poll)(fds, n, 0));
+}
+
+/* The loop would spin if it woke while the sender is still inside uv_async_send(). */
+static pthread_mutex_t sending = PTHREAD_MUTEX_INITIALIZER;
+
+int uv_async_send(uv_async_t *async)
+{
+	int rc;
+
+	pthread_mutex_lock(&sending);
+	rc = NEXT(uv_async_send)(async);
+	pthread_mutex_unlock(&sending);
+	return rc;
+}
+
+/* Returns false if the loop must check its timers. */
+static bool events_await(int epoll)
+{
+	struct pollfd fds[] = {{epoll, POLLIN, 0}, {commands, POLLIN, 0}};
+	int64_t ms = 0;
+
+	while (!ms && poll(fds, 2, -1) > 0 && !fds[0].revents) {
+		if (uncounted(read(commands, &ms, sizeof ms)) == sizeof ms && !ms)
+			counts_dump();
+		elapsed_ns += ms * NS_PER_MS;
+	}
+	return fds[0].revents;
+}
+
+int epoll_wait(int epoll, struct epoll_event *events, int max, int timeout_ms)
+{
+	static pthread_t loop_thread;
+	int n;
+
+	if (!loop_thread && timeout_ms && gettid() == getpid())
+		loop_thread = pthread_self();
+	if (timeout_ms && pthread_self() == loop_thread && !events_await(epoll)) {
+		errno = EINTR;
+		return -1;
+	}
+	others_await();
+	n = (int)uncounted(NEXT(epoll_wait)(epoll, events, max, timeout_ms));
+	while (pthread_mutex_trylock(&sending) != 0)
+		(void)uncounted(sched_yield());
+	pthread_mutex_unlock(&sending);
+	return n;
+}
+
+/* ---- The thread pool: one thread, which runs only while the loop waits for it ---- */
+
+struct work {
+	uv_idle_t handle;
+	uv_work_t *req;
+	struct work *next;
+};
+
+static struct work *first, **last = &first;
+static int work_begun, work_done;
+
+static void *pool_run(void *unused)
+{
+	eventfd_t one;
+
+	while (uncounted(eventfd_read(work_begun, &one)) == 0) {
+		first->req->work_cb(first->req);
+		(void)uncounted(eventfd_write(work_done, 1));
+	}
+	abort();
+}
+
+/* Runs the oldest job, and schedules the next one. */
+static void work_next(uv_handle_t *handle)
+{
+	struct work *w = first;
+	uv_work_t *req = w->req;
+	eventfd_t one;
+
+	(void)uncounted(eventfd_write(work_begun, 1));
+	while (uncounted(eventfd_read(work_done, &one)) < 0)
+		;
+	first = w->next;
+	if (!first)
+		last = &first;
+	else
+		uv_close((uv_handle_t *)&first->handle, work_next);
+	free(w);
+	if (req->after_work_cb)
+		req->after_work_cb(req, 0);
+}
+
+/* Closing a handle defers the job until the end of the loop's iteration. */
+int uv_queue_work(uv_loop_t *loop, uv_work_t *req, uv_work_cb work_cb,
+		  uv_after_work_cb after_work_cb)
+{
+	struct work *w = libc_malloc(sizeof *w);
+	pthread_t thread;
+
+	if (!work_begun) {
+		work_begun = eventfd(0, EFD_CLOEXEC);
+		work_done = eventfd(0, EFD_CLOEXEC);
+		(void)pthread_create(&thread, NULL, pool_run, NULL);
+	}
+	req->loop = loop;
+	req->work_cb = work_cb;
+	req->after_work_cb = after_work_cb;
+	*w = (struct work){.req = req};
+	(void)uv_idle_init(loop, &w->handle);
+	*last = w;
+	last = &w->next;
+	if (first == w)
+		uv_close((uv_handle_t *)&w->handle, work_next);
+	return 0;
+}
+
+int uv_cancel(uv_req_t *req)
+{
+	return UV_EBUSY;
+}

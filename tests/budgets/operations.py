@@ -1,0 +1,142 @@
+"""
+The operations that have budgets, on a swarm of one manager and one worker. Only the manager's daemon is counted.
+
+Each is followed by SETTLE_MS on the clock, so its counts include what the controllers and timers do because of it.
+"""
+
+import contextlib
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+MANAGER, WORKER = "192.0.2.1", "192.0.2.2"
+IMAGE = "budget:1"
+STOCK, PENDING = 90, 65  # the services without tasks and the unplaceable tasks that exist beforehand
+SERVICES, CONTAINERS, LISTS = 10, 5, 5
+SETTLE_MS = 200
+CONTAINER = {"Image": IMAGE, "Cmd": ["sleep", "1000"]}
+
+
+def service(name, replicas=1, version="1", constraint="node.role==worker"):
+    return {"Name": name, "Labels": {"com.docker.stack.namespace": "shop", "tier": "web"},
+            "Mode": {"Replicated": {"Replicas": replicas}},
+            "TaskTemplate": {"ContainerSpec": {"Image": IMAGE, "Command": ["sleep", "1000"],
+                                               "Env": ["PORT=8080", "VERSION=" + version]},
+                             "Placement": {"Constraints": [constraint]},
+                             "RestartPolicy": {"Condition": "none"}}}
+
+
+class Run:
+    """`results` maps an operation to its counts, and `profiles` to the text of its profile."""
+
+    def __init__(self, swarm):
+        self.swarm, self.results, self.profiles = swarm, {}, {}
+        self.manager, self.worker = swarm.add_host("manager"), swarm.add_host("worker")
+
+    def record(self, name, times):
+        counts, self.profiles[name] = self.manager.take_counts()
+        self.results[name] = {counter: total / times for counter, total in counts.items()}
+
+    def count(self, name, operation, items):
+        self.manager.take_counts()
+        for item in items:
+            operation(item)
+            self.swarm.advance(SETTLE_MS, [self.manager])
+        self.record(name, len(items))
+
+    def tasks(self, state):
+        return [task for task in self.manager.json("GET", "/tasks") if task["Status"]["State"] == state]
+
+    def expect(self, what, found, wanted):
+        if found != wanted:
+            raise RuntimeError(f"expected {wanted} {what}, found {found}")
+
+    def prepare(self):
+        manager, worker = self.manager, self.worker
+        self.swarm.link({manager: MANAGER, worker: WORKER})
+        with tempfile.TemporaryDirectory() as directory:
+            subprocess.run([TOP / "deploy/mkimage", IMAGE, f"{directory}/image.tar"], check=True)
+            image = Path(directory, "image.tar").read_bytes()
+        for host in manager, worker:
+            host.start()
+        for host in manager, worker:
+            host.call("POST", "/images/load", image)
+        manager.call("POST", "/swarm/init", {"ListenAddr": MANAGER, "AdvertiseAddr": MANAGER})
+        for number in range(STOCK):
+            manager.post("/services/create", service(f"stock{number:02}", 0))
+        manager.call("POST", "/services/create", service("pending", PENDING, constraint="node.labels.absent==1"))
+        self.swarm.until("the tasks are pending", lambda: len(self.tasks("pending")) == PENDING)
+        for number in range(CONTAINERS):
+            manager.call("POST", f"/containers/create?name=old{number}", CONTAINER)
+        manager.call("POST", "/containers/old0/start")
+        manager.stop()
+
+    def daemon(self):
+        """From the loader's first instruction until the manager leads again and its controllers are idle."""
+        self.manager.start(counted=True)
+        for _ in range(10):
+            self.swarm.advance(SETTLE_MS, [self.manager])
+        self.record("daemon-start", 1)
+        self.expect("node", self.manager.json("GET", "/info")["Swarm"]["Nodes"], 1)
+
+    def containers(self):
+        manager = self.manager
+
+        def create(name):
+            manager.call("POST", f"/containers/create?name={name}", CONTAINER)
+
+        def execute(name):
+            made = manager.json("POST", f"/containers/{name}/exec", {"Cmd": ["true"], "AttachStdout": True})
+            with contextlib.closing(manager.connect()) as connection:
+                manager.call("POST", f"/exec/{made['Id']}/start", {}, connection)
+            self.expect("as the exit code", manager.json("GET", f"/exec/{made['Id']}/json")["ExitCode"], 0)
+
+        steps = {"container-create": create,
+                 "container-start": lambda name: manager.call("POST", f"/containers/{name}/start"),
+                 "container-exec": execute,
+                 "container-remove": lambda name: manager.call("DELETE", f"/containers/{name}?force=1")}
+        for step in steps.values():  # The first container also initializes the engine.
+            step("first")
+        for name, step in steps.items():
+            self.count(name, step, [f"web{number}" for number in range(CONTAINERS)])
+
+    def reports(self):
+        """The worker reports that a task has failed."""
+        manager, worker = self.manager, self.worker
+        token = manager.json("GET", "/swarm")["JoinTokens"]["Worker"]
+        worker.call("POST", "/swarm/join", {"ListenAddr": WORKER, "AdvertiseAddr": WORKER, "RemoteAddrs": [MANAGER],
+                                            "JoinToken": token})
+        manager.call("POST", "/services/create", service("reports", CONTAINERS))
+        self.swarm.advance(SETTLE_MS)
+        self.swarm.until("the tasks run", lambda: len(self.tasks("running")) == CONTAINERS)
+
+        def fail(container):
+            worker.call("POST", f"/containers/{container['Id']}/kill")
+            self.swarm.advance(SETTLE_MS, [worker])
+
+        self.count("task-report", fail, worker.json("GET", "/containers/json"))
+        self.expect("failed tasks", len(self.tasks("failed")), CONTAINERS)
+
+    def services(self):
+        """The worker is stopped, so the tasks are assigned and sent to it, but never reported."""
+        manager, names = self.manager, [f"web{number}" for number in range(SERVICES)]
+        self.worker.signal(signal.SIGSTOP)
+
+        def update_all(operation, **changes):
+            versions = {one["Spec"]["Name"]: one["Version"]["Index"] for one in manager.json("GET", "/services")}
+            self.count(operation, lambda name: manager.call(
+                "POST", f"/services/{name}/update?version={versions[name]}", service(name, **changes)), names)
+
+        self.count("service-create", lambda name: manager.call("POST", "/services/create", service(name)), names)
+        self.expect("assigned tasks", len(self.tasks("assigned")), SERVICES)
+        update_all("service-scale", replicas=3)
+        self.expect("assigned tasks", len(self.tasks("assigned")), 3 * SERVICES)
+        self.count("service-list", lambda _: manager.call("GET", "/services"), range(LISTS))
+        self.count("task-list", lambda _: manager.call("GET", "/tasks"), range(LISTS))
+        update_all("service-update", replicas=3, version="2")
+
+    def run(self):
+        for part in self.prepare, self.daemon, self.containers, self.reports, self.services:
+            part()
