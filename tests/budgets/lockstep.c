@@ -274,7 +274,7 @@ static bool process_runs(int proc, const char *pid)
 	const char *name_end;
 	int fd;
 
-	(void)snprintf(text, sizeof text, "%s/stat", pid);
+	(void)snprintf(text, sizeof text, "%.16s/stat", pid);
 	fd = openat(proc, text, O_RDONLY | O_CLOEXEC);
 	name_end = read(fd, text, sizeof text - 1) > 0 ? strrchr(text, ')') : NULL;
 	(void)close(fd);
