@@ -14,10 +14,10 @@
 
 #include <utlist.h>
 
-#include "base/limits/cli.h"
 #include "base/limits/compose.h"
 #include "base/spawn.h"
 #include "base/table/json_cost.h"
+#include "model/swarm/service.h"
 
 #define NAMESPACE_LABEL "com.docker.stack.namespace"
 

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "manager/controller/controller.h"
 #include "manager/store/idset.h"
+#include "model/swarm/service.h"
 #include "scheduler/scheduler.h"
 
 #define GROUP 100

@@ -1,1 +1,1 @@
-shoal_library(cli DEPS model base YAML)
+shoal_library(cli DEPS model base)

@@ -1,7 +1,7 @@
 /*
  * Tables for views.h. Views are never stored, so their fields have no numbers.
  */
-#include "cli/views.h"
+#include "cli/service_view.h"
 
 #include <string.h>
 

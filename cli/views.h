@@ -9,7 +9,6 @@
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
 #include "model/swarm/secret.h"
-#include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
 /* Declares `struct list_tag { LIST_OF(struct tag) list; }`, which is decoded from a JSON array. */
@@ -87,21 +86,6 @@ extern const struct table network_view_table;
 VIEW_LIST(network_view);
 VIEW_LIST(node);
 VIEW_LIST(secret); /* also used for configs */
-
-struct service_count {
-	uint64_t running;
-	uint64_t desired;
-	uint64_t completed;
-};
-extern const struct table service_count_table;
-
-struct service_view {
-	struct service s;
-	struct service_count *count;
-	bool image_check; /* the managers are still checking whether its tag has moved */
-};
-extern const struct table service_view_table;
-VIEW_LIST(service_view);
 
 struct task_view {
 	char *id;

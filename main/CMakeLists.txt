@@ -29,7 +29,7 @@ shoal_static_program(shoal-shim shoal_container)
 shoal_static_program(shoal-oci shoal_oci shoal_container)
 
 # The Compose reader is static because it starts for every deployment of a stack.
-shoal_static_program(shoal-compose shoal_cli shoal_model shoal_container)
+shoal_static_program(shoal-compose shoal_model shoal_container)
 if(SHOAL_SANITIZE)
 	target_compile_definitions(shoal-compose PRIVATE SHOAL_SANITIZED)
 else()

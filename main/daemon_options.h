@@ -8,7 +8,7 @@
 
 #include "agent/network/network_config.h"
 #include "base/table/table.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 #include "runtime/registry/policy/settings.h"
 
 #define DAEMON_CONFIG_FILE "/etc/shoal/daemon.json"

@@ -13,7 +13,7 @@
 #include "api/engine_api.h"
 #include "api/stack/stacks.h"
 #include "api/host/transfers.h"
-#include "api/stack/quotas.h"
+#include "api/cluster/quotas.h"
 #include "api/ui/ui.h"
 #include "main/daemon.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/file.h"
 #include "base/limits/compose.h"
-#include "cli/compose/reading.h"
+#include "model/compose/reading.h"
 #include "runtime/container/seccomp/seccomp_confine.h"
 
 #ifdef SHOAL_SANITIZED /* the sanitizers reserve terabytes of address space */

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "model/swarm/access.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/service.h"
 #include "model/swarm/stack_record.h"
 
 static uint64_t digest_of(const struct buf *bytes)

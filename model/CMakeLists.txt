@@ -1,1 +1,1 @@
-shoal_library(model DEPS base)
+shoal_library(model DEPS base YAML)

@@ -13,7 +13,8 @@
 
 #include "base/buf.h"
 #include "model/swarm/node.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
+#include "model/value/sticky.h"
 
 /* A node ranks last for a template that has failed there this many times within the window. */
 #define SCHED_FAILURES 5

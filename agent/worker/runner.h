@@ -9,7 +9,6 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
 struct vault;

@@ -5,7 +5,6 @@
 
 #include "model/host/container.h"
 #include "model/service/placeholder.h"
-#include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
 #define LABEL_TASK_NAME "com.docker.swarm.task.name"

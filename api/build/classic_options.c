@@ -12,7 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/table/json_cost.h"
 #include "base/text/base64.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 #define REMOTE_SESSION "client-session" /* the context is a directory that the session offers */
 #define REMOTE_UPLOAD "upload-request"  /* the context arrives in a second request */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/views.h"
+#include "cli/service_view.h"
 #include "model/host/container.h"
 
 #define TABLE_DEPTH 8 /* levels of nested objects that are searched for a field */

@@ -12,6 +12,7 @@
 #include "cli/call.h"
 #include "cli/format/template.h"
 #include "cli/inspect/pretty.h"
+#include "cli/service_view.h"
 #include "cli/text.h"
 
 struct kind {

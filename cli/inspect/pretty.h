@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "cli/views.h"
+#include "model/swarm/service.h"
 
 void pretty_node(const struct node *n, struct buf *ret);
 /* Formats a secret, or a config if `data` is set. The model's tables do not decode that data. */

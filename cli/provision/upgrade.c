@@ -12,6 +12,7 @@
 #include "cli/endpoint.h"
 #include "cli/provision/host.h"
 #include "cli/provision/order.h"
+#include "cli/service_view.h"
 #include "cli/ssh.h"
 #include "model/value/labels.h"
 

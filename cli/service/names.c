@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/views.h"
+#include "model/swarm/service.h"
 
 const char *names_service(struct names *n, const char *id)
 {

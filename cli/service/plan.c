@@ -14,8 +14,8 @@
 #include "cli/service/service_flags.h"
 #include "cli/service/service_history.h"
 #include "cli/service/service_image.h"
+#include "cli/service_view.h"
 #include "cli/text.h"
-#include "cli/views.h"
 #include "model/wire/plan.h"
 #include "model/wire/spec_diff.h"
 

@@ -8,7 +8,7 @@
 
 #include "cli/cli.h"
 #include "cli/flags.h"
-#include "cli/views.h"
+#include "cli/service_view.h"
 #include "model/service/verdict.h"
 
 #define PROGRESS_POLL_MS 200

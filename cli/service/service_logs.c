@@ -13,6 +13,7 @@
 #include "cli/service/names.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/swarm/service.h"
 #include "model/wire/log_search.h"
 
 /* Maximum size of an entry: a piece of a line, plus its timestamp and details. */

@@ -8,9 +8,9 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/service_view.h"
 #include "cli/service/service_ls.h"
 #include "cli/text.h"
-#include "cli/views.h"
 
 static const struct column columns[] = {
 	{"ID", "ID", true},       {"Name", "NAME", true},

@@ -15,6 +15,7 @@
 #include "cli/service/service_ls.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/swarm/service.h"
 
 #define NO_TRAFFIC_WIDTH 70
 #define ERROR_WIDTH 30

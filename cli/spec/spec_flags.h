@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "cli/flags.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 /* Returns the optional part of a spec that `p` points to, after allocating it if it is NULL. */
 #define SPEC_PART(p) ((p) ? (p) : ((p) = xcalloc(1, sizeof *(p))))

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 /*
  * Calls `take` for each "key=value" or "key" in a comma-separated list, until it fails. Keys are

@@ -10,12 +10,12 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/limits/cli.h"
+#include "base/limits/compose.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/compose/present.h"
-#include "cli/compose/yaml.h"
+#include "model/compose/present.h"
+#include "model/compose/yaml.h"
 #include "cli/service/progress.h"
 #include "cli/stack/stack_remote.h"
 

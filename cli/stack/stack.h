@@ -5,9 +5,8 @@
 
 #include "cli/build/spec.h"
 #include "cli/cli.h"
-#include "cli/compose/stack.h"
+#include "model/compose/stack.h"
 #include "cli/service/progress.h"
-#include "cli/views.h"
 
 /* Returns "com.docker.stack.namespace=NAME", or the bare key for NULL. The caller frees it. */
 char *stack_label(const char *name);

@@ -12,7 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/text/utf8.h"
 #include "cli/call.h"
-#include "cli/compose/source.h"
+#include "model/compose/source.h"
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
 #include "cli/text.h"

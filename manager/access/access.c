@@ -9,6 +9,7 @@
 #include "manager/quota/quota.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/service.h"
 
 const char *access_stack_of(const struct object *o)
 {

@@ -6,6 +6,7 @@
 #include "base/strset.h"
 #include "manager/access/policy.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 
 #define POLICY_PATH_MAX 256
 

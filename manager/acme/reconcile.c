@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "manager/acme/reconcile_impl.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/service.h"
 
 /* The work of one step. A change may issue a certificate, which takes about a millisecond. */
 #define RECONCILE_VISITS 32

@@ -12,6 +12,7 @@
 #include "manager/control/control_quota.h"
 #include "manager/control/control_stack.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/service.h"
 #include "model/value/one_off.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_stack.h"
+#include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
 static int token_find(const struct store *s, const struct caller *caller, int64_t now_ns,

@@ -15,6 +15,7 @@
 #include "manager/audit/audit_log.h"
 #include "model/audit/changes.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/service.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 

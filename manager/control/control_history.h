@@ -7,6 +7,7 @@
 #pragma once
 
 #include "manager/control/control.h"
+#include "model/swarm/service.h"
 
 /* Returns "token ci", "uid 0" and so on, or NULL if the caller is unknown. Free the result. */
 char *control_history_caller(const struct caller *caller);

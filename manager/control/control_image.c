@@ -12,6 +12,7 @@
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
+#include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"

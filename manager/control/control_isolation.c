@@ -4,6 +4,7 @@
 #include "manager/control/control_isolation.h"
 
 #include "manager/access/policy.h"
+#include "model/swarm/service.h"
 
 #define FEATURE_NAME "isolating a service without networks"
 

@@ -10,6 +10,7 @@
 #include "manager/control/control_subnets.h"
 #include "manager/rules/ingress.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/service.h"
 #include "model/value/labels.h"
 
 /*

@@ -12,6 +12,7 @@
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/rules/node_level.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/service.h"
 #include "model/swarm/trust.h"
 
 static size_t managers_count(const struct store *view)

@@ -13,6 +13,7 @@
 #include "manager/control/control_route.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/rules/service_spec.h"
+#include "model/swarm/service.h"
 #include "model/value/http_name.h"
 #include "scheduler/constraint.h"
 

@@ -12,6 +12,7 @@
 #include "manager/store/store_branch.h"
 #include "model/host/userns.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "scheduler/constraint.h"
 
 /* The smallest limits with which a node creates a container. */

@@ -3,6 +3,7 @@
  */
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "model/swarm/service.h"
 #include "model/value/labels.h"
 
 /* Rejects a service with sticky placement, or with an update that is active or paused. */

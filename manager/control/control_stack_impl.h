@@ -11,6 +11,7 @@
 #include "manager/rules/stack_results.h"
 #include "manager/store/store_branch.h"
 #include "model/allocation/port_index.h"
+#include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
 struct stack_change {

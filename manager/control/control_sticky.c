@@ -17,6 +17,7 @@
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "model/value/volume_driver.h"
 #include "scheduler/scheduler.h"

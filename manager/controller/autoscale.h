@@ -4,6 +4,7 @@
 #pragma once
 
 #include "manager/controller/controller.h"
+#include "model/value/autoscale.h"
 
 /* Call after measures_put() for the task. Returns true if the controller now needs a step. */
 bool controller_autoscale_measured(struct controller *controller, const struct store *store,

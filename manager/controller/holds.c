@@ -6,6 +6,7 @@
 #include "manager/quota/quota.h"
 #include "model/swarm/encryption.h"
 #include "model/service/task_features.h"
+#include "model/swarm/service.h"
 
 static void holds_group_of(const struct template *template, struct sched_group *ret)
 {

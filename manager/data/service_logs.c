@@ -20,6 +20,7 @@
 #include "manager/data/data.h"
 #include "manager/member/member.h"
 #include "manager/store/history.h"
+#include "model/swarm/service.h"
 #include "model/value/log_driver.h"
 #include "model/wire/log_search.h"
 

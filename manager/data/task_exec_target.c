@@ -9,6 +9,7 @@
 #include "manager/access/access.h"
 #include "manager/data/task_exec.h"
 #include "manager/store/store.h"
+#include "model/swarm/service.h"
 
 /* A parsed "SERVICE.PLACE" or "SERVICE.PLACE.ID". PLACE is a slot number or a node. */
 struct target {

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "manager/member/member.h"
 #include "manager/plan/plan_impl.h"
+#include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
 #define PIECE_MS 2 /* time budget per event-loop iteration */

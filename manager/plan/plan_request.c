@@ -9,6 +9,7 @@
 #include "manager/plan/plan_impl.h"
 #include "manager/quota/admission.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "model/wire/spec_diff.h"
 
 /* Returns the caller's token, or NULL. If it has been revoked, plan_request() refuses. */

@@ -8,6 +8,7 @@
 
 #include "manager/problems/report.h"
 #include "model/swarm/access.h"
+#include "model/swarm/service.h"
 
 struct manager;
 struct problem_scan;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "manager/rules/service_sticky.h"
 #include "model/service/mount.h"
+#include "model/swarm/service.h"
 
 void volume_problems(const struct store *s, const struct service *svc, unsigned *visits,
 		     const struct problem_sink *sink)

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/quota/admission.h"
+#include "model/swarm/service.h"
 
 /* Counts the charged tasks that were told to stop, but whose node is down and cannot report it. */
 static size_t lost_tasks(const struct store *s, const struct template *template)

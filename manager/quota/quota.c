@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "model/host/userns.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "scheduler/constraint.h"
 
 const struct quota *quota_of_stack(const struct store *s, const char *stack)

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "base/mem.h"
+#include "model/swarm/service.h"
 
 static uint64_t kind_latest(const struct store *s, enum object_kind kind)
 {

@@ -10,6 +10,7 @@
 #include "manager/store/store_index.h"
 #include "model/proxy/users.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "scheduler/constraint.h"
 

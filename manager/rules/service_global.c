@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "model/swarm/service.h"
 #include "scheduler/scheduler.h"
 
 static bool task_supersedes(const struct task *other, const struct task *t)

@@ -8,6 +8,7 @@
 #include "base/limits/swarm/report.h"
 #include "base/mem.h"
 #include "manager/rules/service_history.h"
+#include "model/swarm/service.h"
 
 static const char *images_name(const struct task_spec *spec)
 {

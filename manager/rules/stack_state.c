@@ -14,6 +14,7 @@
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_sticky.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "model/value/volume_driver.h"
 
 static const enum object_kind member_kinds[] = {KIND_SERVICE, KIND_NETWORK, KIND_SECRET,

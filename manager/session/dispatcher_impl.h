@@ -15,6 +15,7 @@
 #include "manager/liveness/hosts.h"
 #include "manager/liveness/liveness.h"
 #include "manager/liveness/stall.h"
+#include "model/swarm/service.h"
 
 /* An element of a set of strings. */
 struct name {

@@ -14,6 +14,7 @@
 #include "manager/rules/service_images.h"
 #include "manager/share/resolution.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/service.h"
 
 #define TICK_MS 100
 #define GATHER_MS 20 /* for which templates are collected after others, to share their surveys */

@@ -19,6 +19,7 @@
 #include "base/mem.h"
 #include "base/time/retention.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/service.h"
 
 #define SMALL_BYTES 1024 /* approximate size of a task or another packed object */
 #define OBJECT_BYTES 512

@@ -14,9 +14,10 @@
 #include "model/swarm/lease.h"
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
-#include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
+struct service;
+struct service_spec;
 struct store;
 
 struct store *store_new(void);

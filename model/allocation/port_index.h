@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/mem.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 /* The ports that have a published number, sorted by it. It borrows them. */
 struct port_index {

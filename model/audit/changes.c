@@ -21,6 +21,7 @@
 #include "model/swarm/node.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/service.h"
 #include "model/swarm/stack_record.h"
 
 static bool text_begins(const char *text, const char *prefix)

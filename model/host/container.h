@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 struct log_config {
 	char *type;

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "model/host/container.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 struct task_rights {
 	bool privileged;

@@ -9,7 +9,7 @@
 
 #include "base/limits/userns.h"
 #include "base/mem.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 #include "model/value/labels.h"
 #include "model/value/volume_driver.h"
 

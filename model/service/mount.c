@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/parse.h"
+#include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "model/value/volume_driver.h"
 

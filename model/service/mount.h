@@ -7,7 +7,9 @@
 #pragma once
 
 #include "base/err.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
+
+struct service_spec;
 
 /*
  * Validates a mount. Returns 0, -EINVAL, or -ENOSYS for a type other than bind, volume, tmpfs and

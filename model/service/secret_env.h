@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 struct secret_variable {
 	char *name;

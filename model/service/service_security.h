@@ -7,7 +7,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 #define SERVICE_SHM_PATH "/dev/shm"
 

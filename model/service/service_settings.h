@@ -55,7 +55,8 @@ enum service_setting_type {
  * CUSTOM(function, NAME, short flag or 0, help, help of -add, help of -rm)
  *
  * The functions are in cli/service/service_lists.c, and the Compose keys of these lists in
- * cli/compose/service.c. The lists are applied in this order; those that query the daemon are last.
+ * model/compose/service.c. The lists are applied in this order; those that query the daemon are
+ * last.
  */
 #define SERVICE_LISTS(REGULAR, CUSTOM)                                                             \
 	REGULAR(labels, MAP, "container-label", 0, "labels", "Container labels",                   \

@@ -3,7 +3,7 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 /* Returns whether the spec has either setting. */
 bool swap_is_set(const struct task_spec *spec);

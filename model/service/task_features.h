@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 /* Returns the level that is needed to expand the template `text`, or 0. `text` may be NULL. */
 uint32_t template_text_level(const char *text);

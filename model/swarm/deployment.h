@@ -14,6 +14,7 @@
  */
 #pragma once
 
+#include "model/swarm/service.h"
 #include "model/swarm/task.h"
 
 enum deployment_state {

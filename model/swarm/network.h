@@ -7,7 +7,7 @@
 #pragma once
 
 #include "model/swarm/object.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 #define OPTION_MTU "com.docker.network.driver.mtu"
 

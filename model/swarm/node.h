@@ -8,8 +8,8 @@
 
 #include "model/swarm/encryption.h"
 #include "model/swarm/object.h"
-#include "model/swarm/service.h"
 #include "model/swarm/task.h"
+#include "model/value/sticky.h"
 
 enum node_role { ROLE_WORKER, ROLE_MANAGER };
 enum node_availability { AVAILABILITY_ACTIVE, AVAILABILITY_PAUSE, AVAILABILITY_DRAIN };

@@ -12,7 +12,7 @@
 #pragma once
 
 #include "model/swarm/object.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 struct secret_spec {
 	char *name;

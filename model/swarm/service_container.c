@@ -1,7 +1,7 @@
 /*
- * Field tables for ContainerSpec and its parts. See service.h.
+ * Field tables for ContainerSpec and its parts. See task_spec.h.
  */
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 #define T struct mount_bind
 static const struct field mount_bind_fields[] = {

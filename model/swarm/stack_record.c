@@ -3,6 +3,8 @@
  */
 #include "model/swarm/stack_record.h"
 
+#include "model/swarm/service.h"
+
 #define T struct stack_restart
 static const struct field stack_restart_fields[] = {
 	FIELD_STR(T, 1, service, NULL, 0),

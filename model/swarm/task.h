@@ -7,7 +7,9 @@
 #pragma once
 
 #include "model/swarm/object.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
+#include "model/value/rebalance.h"
+#include "model/value/update.h"
 
 /* The numbers are Swarm's. A task's state never decreases. */
 enum task_state {

@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 /* Validates the defaults. Returns 0, -EINVAL, or -ENOSYS for an unknown driver. */
 int task_defaults_check(const char *json, struct err *e);

@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "model/swarm/service.h"
+
 #define T struct version_origin
 static const struct field version_origin_fields[] = {
 	FIELD_U64(T, 1, number, NULL, 0),           FIELD_TIME(T, 2, at, NULL, 0),
@@ -35,4 +37,10 @@ bool image_tags_equal(const char *a, const char *b)
 	size_t n = strcspn(a, "@");
 
 	return n == strcspn(b, "@") && strncmp(a, b, n) == 0;
+}
+
+uint64_t service_version_number(const struct service *s)
+{
+	return s->origin ? s->origin->number + (s->origin->template_version != s->template_version)
+			 : 1;
 }

@@ -7,7 +7,9 @@
  */
 #pragma once
 
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
+
+struct service;
 
 /* Who created a version, and when. */
 struct version_origin {
@@ -27,11 +29,7 @@ struct version_origin {
 extern const struct table version_origin_table;
 
 /* Returns the current version's number. An older leader changes a service without counting. */
-static inline uint64_t service_version_number(const struct service *s)
-{
-	return s->origin ? s->origin->number + (s->origin->template_version != s->template_version)
-			 : 1;
-}
+uint64_t service_version_number(const struct service *s);
 
 /* Returns whether a rollback created the version. `origin` may be NULL. */
 static inline bool version_is_rollback(const struct version_origin *origin)

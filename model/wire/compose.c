@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/text/utf8.h"
+#include "model/swarm/service.h"
 
 static const struct field compose_binary_fields[] = {
 	FIELD_BYTES(struct compose_binary, 0, data, "Data", 0)};

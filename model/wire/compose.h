@@ -8,7 +8,6 @@
 #pragma once
 
 #include "model/swarm/network.h"
-#include "model/swarm/service.h"
 
 #define COMPOSE_PROGRAM "shoal-compose"
 #define COMPOSE_DEFAULT_FILE "compose.yaml"

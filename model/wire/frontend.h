@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "model/swarm/service.h"
 #include "model/value/publish_address.h"
 #include "model/wire/session.h"
 

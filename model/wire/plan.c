@@ -3,6 +3,8 @@
  */
 #include "model/wire/plan.h"
 
+#include "model/swarm/service.h"
+
 const char *const plan_action_names[PLAN_REMOVE + 1] = {"stay", "create", "replace", "remove"};
 
 #define T struct plan_content

@@ -7,7 +7,6 @@
 #pragma once
 
 #include "model/swarm/network.h"
-#include "model/swarm/service.h"
 
 /* The content that a deploy would send for a secret or config with the label shoal.rotate. */
 struct plan_content {

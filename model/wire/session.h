@@ -41,6 +41,7 @@
 #include "model/swarm/node.h"
 #include "model/wire/share.h"
 #include "model/swarm/task.h"
+#include "model/value/autoscale.h"
 #include "model/wire/trace.h"
 
 /*

@@ -9,6 +9,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 
 /* The order of variables is ignored. */
 static void diff_env_flatten(const json_t *list, json_t *ret)

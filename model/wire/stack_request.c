@@ -3,6 +3,8 @@
  */
 #include "model/wire/stack_request.h"
 
+#include "model/swarm/service.h"
+
 const char *const stack_action_names[] = {"none", "create", "update", "rotate", "remove"};
 
 #define T struct stack_request

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/addr.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 
 #define TRACE_NAME_MAX 256 /* including the NUL */
 

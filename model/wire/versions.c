@@ -3,6 +3,8 @@
  */
 #include "model/wire/versions.h"
 
+#include "model/swarm/service.h"
+
 #define T struct version_view
 static const struct field version_view_fields[] = {
 	FIELD_U64(T, 0, number, "Number", 0),

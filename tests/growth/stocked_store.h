@@ -16,6 +16,7 @@
 #include "manager/store/changes.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
+#include "model/swarm/service.h"
 
 #define SMALL 40
 #define LARGE (SMALL * WORK_GROWTH)

@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/audit.h"
 #include "manager/audit/audit_log.h"
+#include "model/swarm/service.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
 

@@ -16,7 +16,7 @@ from enginelib import IMAGE
 from referencelib import needs_yaml, yaml
 
 pytestmark = [*needs.ENGINE, needs_yaml, pytest.mark.slow]
-KEYS = Path(__file__).parents[1] / "unit/cli/compose_keys.txt"
+KEYS = Path(__file__).parents[1] / "unit/model/compose_keys.txt"
 MOUNTS = ["volume", "bind", "tmpfs", "image"]
 FILES = {"a.env": "A=1\n", "b.env": "B='2'\n", "value.txt": "other", "other.yaml": "services: {t: {tty: true}}",
          "common.yaml": "services: {t: {init: false}, u: {tty: true}}",

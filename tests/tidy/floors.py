@@ -63,6 +63,7 @@ ROOMS = {
         "host": ["value", "swarm"],
         "audit": ["value", "swarm", "host"],
         "wire": ["value", "netpolicy", "swarm", "host"],
+        "compose": ["value", "netpolicy", "swarm", "service", "host", "wire"],
         "buildkit": [],
     },
     "net": {
@@ -195,7 +196,6 @@ ROOMS = {
     },
     "cli": {
         ".": [],
-        "compose": ["."],
         "format": ["."],
         "spec": ["."],
         "inspect": [".", "format"],
@@ -206,10 +206,10 @@ ROOMS = {
         "swarm": [".", "format", "spec", "service"],
         "provision": [".", "swarm"],
         "build": [".", "format", "spec", "image"],
-        "stack": [".", "format", "image", "compose", "service", "build"],
+        "stack": [".", "format", "image", "service", "build"],
         "migrate": [".", "image", "container"],
         "ui": ["."],
-        "program": [".", "compose", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
+        "program": [".", "format", "spec", "inspect", "image", "container", "host", "swarm", "service",
                     "stack", "migrate", "provision", "build", "ui"],
     },
 }
@@ -224,7 +224,7 @@ ONLY = [
     (re.compile(r"^raft(\.h|/)"), ["manager"]),
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h|^nghttp2/"), ["base"]),
     (re.compile(r"^curl/"), ["base/libcurl", "runtime/registry", "node/external_ca"]),
-    (re.compile(r"^yaml\.h"), ["cli/compose", "agent/container/spec/cdi_yaml"]),
+    (re.compile(r"^yaml\.h"), ["model/compose", "agent/container/spec/cdi_yaml"]),
     (re.compile(r"^(bzlib|lzma|zstd|zstd_errors)\.h|^isa-l/"), ["runtime/image"]),
 ]
 # And what these folders never use: the freestanding ones and the pure one.
@@ -345,3 +345,21 @@ def cycles(root):
     for node in sorted(graph):
         visit(node, [])
     return findings
+
+
+def wide_rebuild(root, header="model/swarm/service.h"):
+    """A change to `struct service`, which most features make, may recompile at most a quarter of the product."""
+    included_by, paths = {}, c_files(root, *FLOORS)
+    for path in paths:
+        for _, _, target in includes(root / path):
+            included_by.setdefault(target, set()).add(str(path))
+    affected, todo = set(), [header]
+    while todo:
+        new = included_by.get(todo.pop(), set()) - affected
+        affected |= new
+        todo += new
+    count, total = sum(name.endswith(".c") for name in affected), sum(path.suffix == ".c" for path in paths)
+    if 4 * count <= total:
+        return []
+    return [f"{header}:1: {count} of {total} source files include it, a quarter is allowed: "
+            "in headers, include model/swarm/task_spec.h or declare the struct instead"]

@@ -20,7 +20,7 @@ import words
 ROOT = Path(__file__).resolve().parents[2]
 
 CHECKERS = [
-    floors.upward, floors.cycles, libraft.private_state, suppressions.unexplained,
+    floors.upward, floors.cycles, floors.wide_rebuild, libraft.private_state, suppressions.unexplained,
     sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,

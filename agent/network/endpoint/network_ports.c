@@ -21,7 +21,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "model/netpolicy/netpolicy.h"
-#include "model/swarm/service.h"
+#include "model/swarm/task_spec.h"
 #include "net/kernel/probe.h"
 
 static const char *ports_protocol_name(const struct net_port *p)

@@ -18,6 +18,7 @@
 #include "base/table/table_packed.h"
 #include "fuzz/input.h"
 #include "model/proxy/update.h"
+#include "model/swarm/service.h"
 #include "model/wire/join.h"
 #include "model/wire/session.h"
 

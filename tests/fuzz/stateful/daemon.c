@@ -11,7 +11,7 @@
 #include "api/engine_api.h"
 #include "api/events/swarm_events.h"
 #include "api/host/transfers.h"
-#include "api/stack/quotas.h"
+#include "api/cluster/quotas.h"
 #include "api/stack/stacks.h"
 #include "base/file.h"
 #include "fuzz/stateful/stateful.h"

@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "base/spawn.h"
-#include "cli/compose/reading.h"
+#include "model/compose/reading.h"
 #include "fuzz/stateful/stateful.h"
 #include "node/external_ca.h"
 #include "sim/daemon/flaws.h"

@@ -1,11 +1,11 @@
 /*
  * The `build` sections of Compose services.
  */
-#include "unit/cli/compose_rig.h"
+#include "unit/model/compose_rig.h"
 
 #include <sys/stat.h>
 
-#include "cli/compose/present.h"
+#include "model/compose/present.h"
 #include "cli/stack/stack.h"
 
 static void make_building(struct made *m, const struct memory_file *files)

@@ -6,6 +6,7 @@
 #include "unit/test.h"
 
 #include "manager/acme/reconcile_impl.h"
+#include "model/swarm/service.h"
 #include "model/value/features.h"
 #include "model/value/labels.h"
 

@@ -12,6 +12,7 @@
 
 #include "base/mem.h"
 #include "manager/control/control.h"
+#include "model/swarm/service.h"
 
 static unsigned ids;
 

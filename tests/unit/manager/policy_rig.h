@@ -9,6 +9,7 @@
 
 #include "manager/access/policy.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 
 #define ADMIN NULL
 #define IN(stack) "'Labels':{'" LABEL_STACK "':'" stack "'}"

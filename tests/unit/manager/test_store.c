@@ -13,6 +13,7 @@
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
 #include "manager/store/store_index.h"
+#include "model/swarm/service.h"
 
 #define ID "%025d"
 

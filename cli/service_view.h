@@ -1,0 +1,23 @@
+/*
+ * The view of a service. It is apart from views.h, so that most commands do not depend on
+ * `struct service`.
+ */
+#pragma once
+
+#include "cli/views.h"
+#include "model/swarm/service.h"
+
+struct service_count {
+	uint64_t running;
+	uint64_t desired;
+	uint64_t completed;
+};
+extern const struct table service_count_table;
+
+struct service_view {
+	struct service s;
+	struct service_count *count;
+	bool image_check; /* the managers are still checking whether its tag has moved */
+};
+extern const struct table service_view_table;
+VIEW_LIST(service_view);

@@ -1,0 +1,16 @@
+/*
+ * Preparing a project for `stack config`.
+ *
+ * The output must be valid input for shoal and, where possible, for docker.
+ */
+#pragma once
+
+#include "model/compose/stack.h"
+
+/*
+ * Rewrites the project's tree for printing, so that the output can be used from any directory.
+ * Paths become absolute, and depends_on returns to its short form where that is equivalent. `stack`
+ * is the project's translation, or NULL if variables were not interpolated. With it, each service
+ * gets its resolved environment, and dollar signs are escaped as "$$".
+ */
+void compose_present(struct compose_project *p, const struct stack *stack);

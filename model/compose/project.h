@@ -1,0 +1,105 @@
+/*
+ * Loading a Compose project.
+ *
+ * Loading reads the files, interpolates variables, resolves `include` and `extends`, merges the
+ * files and drops the services of inactive profiles. Problems are collected, so that one run
+ * reports all of them. Files are read through the caller's callback.
+ */
+#pragma once
+
+#include "base/buf.h"
+#include "base/table/table.h"
+#include "model/compose/node.h"
+
+/* What becomes of the `build` sections of services. */
+enum compose_builds {
+	COMPOSE_BUILDS_IGNORED,
+	COMPOSE_BUILDS_NAMED, /* a service without `image` gets the name that its build would */
+	COMPOSE_BUILDS_READ,
+	COMPOSE_BUILDS_DONE, /* a client has read and run them */
+};
+
+struct compose_input {
+	const struct strs *files;    /* paths; "-" for standard input */
+	const struct strs *profiles; /* added to COMPOSE_PROFILES; "*" enables all */
+	const struct strmap *env;
+	const char *cwd;    /* absolute, or "." if it is unknown; paths then stay relative */
+	bool keeps_secrets; /* a secret whose value is missing keeps the one in the swarm */
+	bool raw;           /* do not interpolate variables */
+	enum compose_builds builds;
+	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
+	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);
+	void *data;
+};
+
+/* The variables of one entry of `include`. */
+struct compose_scope {
+	struct strmap vars;
+	struct compose_scope *next;
+};
+
+struct compose_file {
+	char *name; /* the name used in messages */
+	char *dir;  /* base directory for its relative paths */
+	const struct strmap *vars;
+	struct compose_node *root;
+};
+
+/* What a file or a variable is used for. It decides what source.h sends and stores. */
+enum compose_use {
+	COMPOSE_USE_SPEC = 1,       /* it becomes part of a service or config */
+	COMPOSE_USE_SECRET = 2,     /* it is a secret's value */
+	COMPOSE_USE_BUILD = 4,      /* the swarm does not need its value */
+	COMPOSE_USE_YAML = 8,       /* a Compose file */
+	COMPOSE_USE_PAIRS = 16,     /* a service's env_file or label_file */
+	COMPOSE_USE_VARIABLES = 32, /* .env, or the env_file of an include */
+};
+
+struct compose_used_file {
+	unsigned uses;
+	struct buf content;
+	const struct strmap *vars;            /* the scope that a file of variables fills */
+	LIST_OF(struct compose_span) secrets; /* the secret values that are written in it */
+};
+
+struct compose_project {
+	const struct compose_input *in;
+	struct compose_node *root;
+	char *dir;
+	struct strmap vars;   /* the environment and .env */
+	struct strs warnings; /* messages about things that are ignored */
+	struct strs problems; /* messages about errors that prevent a deploy */
+	struct compose_scope *scopes;
+	struct compose_file **files;
+	size_t n_files;
+	size_t n_read; /* files read so far, up to LIMIT_COMPOSE_FILES */
+	size_t budget;
+	MAP_OF(struct compose_used_file) used_files; /* by compose_file_key() */
+	MAP_OF(unsigned) used_variables;
+};
+
+/* Loads a project. `in` must outlive it. Call compose_project_done() even after a failure. */
+int compose_load(const struct compose_input *in, struct compose_project *p, struct err *e);
+void compose_project_done(struct compose_project *p);
+
+/* Reads a file that the project refers to into `ret`, counting it towards LIMIT_COMPOSE_FILES. */
+int compose_file_read(struct compose_project *p, const char *path, enum compose_use use,
+		      struct buf *ret, struct err *e);
+/* Returns the one spelling that all paths of a file share. The caller frees it. */
+char *compose_file_key(const char *cwd, const char *path);
+/* Returns a variable's value in the file of `at`, or NULL, and records the use. */
+const char *compose_variable(struct compose_project *p, const struct compose_node *at,
+			     const char *name, enum compose_use use);
+/* Returns the variables that apply in the file of `at`. */
+const struct strmap *compose_vars(const struct compose_project *p, const struct compose_node *at);
+/* Resolves `text` to a path, relative to the file of `at`. The caller frees it. */
+char *compose_path(const struct compose_project *p, const struct compose_node *at,
+		   const char *text);
+/*
+ * These record a problem or a warning at the position of `at`. After LIMIT_COMPOSE_PROBLEMS
+ * messages, the rest are summarised as "... and more".
+ */
+void compose_problem(struct compose_project *p, const struct compose_node *at, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+void compose_warn(struct compose_project *p, const struct compose_node *at, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));

@@ -1,0 +1,146 @@
+/*
+ * Reading a stack from a source. See reading.h.
+ */
+#include "model/compose/reading.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "base/limits/compose.h"
+#include "model/compose/source.h"
+#include "model/compose/stack_impl.h"
+
+struct source_files {
+	const struct compose_source *source;
+	const char *cwd;
+	struct strmap names; /* the source's name for each compose_file_key() */
+};
+
+static const char *source_name(const struct source_files *files, const char *path)
+{
+	auto_free char *key = compose_file_key(files->cwd, path);
+
+	return strmap_get(&files->names, key);
+}
+
+static int source_name_add(struct source_files *files, const char *name, struct err *e)
+{
+	auto_free char *key = compose_file_key(files->cwd, name);
+	const char *other = strmap_get(&files->names, key);
+
+	if (other)
+		return err_set(e, -EINVAL, "%s and %s are the same file; send only one", other,
+			       name);
+	strmap_set(&files->names, key, name);
+	return 0;
+}
+
+static int source_index(struct source_files *files, struct err *e)
+{
+	const struct compose_source *s = files->source;
+
+	if (str_is_set(s->directory) && *s->directory != '/')
+		return err_set(e, -EINVAL, "Directory must be an absolute path, not %s",
+			       s->directory);
+	if (s->files.n + s->binary_files.n > LIMIT_COMPOSE_FILES)
+		return err_set(e, -EINVAL, "the request has more than %u files",
+			       LIMIT_COMPOSE_FILES);
+	LIST_EACH (f, &s->files)
+		if (source_name_add(files, f->key, e) < 0)
+			return e->code;
+	LIST_EACH (f, &s->binary_files)
+		if (source_name_add(files, f->key, e) < 0)
+			return e->code;
+	return 0;
+}
+
+static int source_read(const char *path, struct buf *ret, void *data, struct err *e)
+{
+	const struct source_files *files = data;
+	const char *name = source_name(files, path);
+	const struct compose_binary *binary;
+	int rc;
+
+	if (!name)
+		return err_set(e, -ENOENT, "it is not among the request's files");
+	binary = MAP_GET(&files->source->binary_files, name);
+	rc = binary ? buf_add(ret, binary->data.p, binary->data.n)
+		    : buf_adds(ret, strmap_get(&files->source->files, name));
+	return rc < 0 ? err_set(e, rc, "it is larger than %zu bytes", ret->max) : 0;
+}
+
+/* Splits "FILE:LINE:COLUMN: " or "FILE:LINE: " off a message. A file's name may contain colons. */
+static struct compose_message message_split(const struct source_files *files, const char *text)
+{
+	for (const char *colon = text; (colon = strchr(colon, ':')); colon++) {
+		auto_free char *path = xstrndup(text, (size_t)(colon - text));
+		const char *name =
+			isdigit((unsigned char)colon[1]) ? source_name(files, path) : NULL;
+		uint32_t line, column = 1;
+		char *end;
+
+		if (!name)
+			continue;
+		line = (uint32_t)strtoul(colon + 1, &end, 10);
+		if (*end == ':' && isdigit((unsigned char)end[1]))
+			column = (uint32_t)strtoul(end + 1, &end, 10);
+		if (strncmp(end, ": ", 2) == 0)
+			return (struct compose_message){xstrdup(name), line, column,
+							xstrdup(end + 2)};
+	}
+	return (struct compose_message){.message = xstrdup(text)};
+}
+
+#define LIST_MOVE(to, from) ((to).v = TAKE_PTR((from).v), (to).n = (from).n, (from).n = 0)
+
+static void specs_move(struct compose_reading *r, struct stack *s)
+{
+	LIST_MOVE(r->networks, s->networks);
+	LIST_MOVE(r->external_networks, s->external_networks);
+	LIST_MOVE(r->secrets, s->secrets);
+	LIST_MOVE(r->configs, s->configs);
+	LIST_MOVE(r->services, s->services);
+	LIST_MOVE(r->followers, s->followers);
+	LIST_MOVE(r->awaited, s->awaited);
+	LIST_MOVE(r->one_shots, s->one_shots);
+}
+
+int compose_reading_write(const char *name, const struct compose_source *source, struct buf *ret)
+{
+	auto_free char *directory =
+		str_is_set(source->directory) ? compose_file_key("/", source->directory) : NULL;
+	struct source_files files = {.source = source, .cwd = directory ? directory : "."};
+	CLEANUP(strs_done) struct strs usual = {0};
+	const struct compose_input in = {
+		.files = source->compose_files.n ? &source->compose_files : &usual,
+		.profiles = &source->profiles,
+		.env = &source->variables,
+		.cwd = files.cwd,
+		.keeps_secrets = true,
+		.builds = source->built ? COMPOSE_BUILDS_DONE : COMPOSE_BUILDS_IGNORED,
+		.read = source_read,
+		.data = &files};
+	CLEANUP(compose_project_done) struct compose_project p = {0};
+	CLEANUP(compose_reading_done) struct compose_reading r = {0};
+	CLEANUP(stack_done) struct stack stack = {0};
+	struct err e = ERR_INIT;
+
+	strs_add(&usual, COMPOSE_DEFAULT_FILE);
+	if (source_index(&files, &e) < 0 || compose_load(&in, &p, &e) < 0)
+		compose_problem(&p, NULL, "%s", err_text(&e));
+	else
+		stack_make(&p, name, &stack);
+	STRS_EACH (text, &p.problems)
+		*LIST_ADD(&r.errors) = message_split(&files, text);
+	STRS_EACH (text, &p.warnings)
+		*LIST_ADD(&r.warnings) = message_split(&files, text);
+	if (!r.errors.n) {
+		compose_source_make(&p, &stack, directory, SOURCE_WITHOUT_SECRETS, &r.source);
+		stack_positions(&p, &stack, &r);
+		LIST_EACH (at, &r.positions)
+			str_set(&at->file, source_name(&files, at->file));
+		specs_move(&r, &stack);
+	}
+	strmap_done(&files.names);
+	return json_write(&compose_reading_table, &r, ret);
+}

@@ -1,0 +1,54 @@
+/*
+ * Translating a Compose project into a stack.
+ *
+ * A stack holds the API specs of the project's services, networks, secrets and configs. They have
+ * their swarm-wide names and the labels that docker's stack commands look for.
+ */
+#pragma once
+
+#include "model/compose/project.h"
+#include "model/swarm/service.h"
+#include "model/wire/compose.h"
+
+#define STACK_LABEL "com.docker.stack.namespace"
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
+
+/* A service's `build` section. Local paths are absolute. */
+struct stack_build {
+	char *service;    /* its key in the file */
+	struct strs tags; /* the first is the service's image */
+	char *context, *dockerfile, *dockerfile_inline, *target, *network;
+	struct strmap args, labels, contexts;
+	/* These lists have the syntax of the flags of `shoal build`. */
+	struct strs ssh, cache_from, cache_to, platforms, hosts, entitlements, no_cache_filter;
+	LIST_OF(struct ulimit) ulimits;
+	LIST_OF(struct compose_blob) secrets; /* named by their IDs in the Dockerfile */
+	bool no_cache, pull, privileged;
+	int64_t shm_bytes;
+};
+extern const struct table stack_build_table;
+
+/* Returns true if a build context is a local directory, and not a URL, an image or a service. */
+bool compose_context_is_path(const char *text);
+/* Returns the NAME in the build context "service:NAME", or NULL for a context of another kind. */
+const char *compose_context_service(const char *text);
+
+struct stack {
+	char *name;
+	LIST_OF(struct network_spec) networks;
+	struct strs external_networks; /* must already exist */
+	LIST_OF(struct compose_blob) secrets;
+	LIST_OF(struct compose_blob) configs;
+	LIST_OF(struct service_spec) services; /* sorted with dependencies first */
+	LIST_OF(struct compose_follower) followers;
+	struct strs awaited; /* services whose completion another one waits for */
+	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
+	LIST_OF(struct stack_build) builds;
+};
+
+/*
+ * Builds the stack `name`, or the one that the project names if it is NULL. Errors are added to the
+ * project's problems; the stack is valid only if there are none. Always call stack_done().
+ */
+void stack_make(struct compose_project *p, const char *name, struct stack *ret);
+void stack_done(struct stack *s);
