@@ -15,18 +15,18 @@ import sys
 import tempfile
 from pathlib import Path
 
-from runner import parts, programs
+from runner import history, parts, programs, reaper
 from runner.jobs import TOP, Job, Queue, default_capacity
 from runner.report import Report
 from runner.results import SKIPPED, Case
 
-BUDGET_MINUTES = {"quick": 12, "full": 80}
+BUDGET_MINUTES = {"quick": 8, "full": 80}
 TIME_LIMIT_MINUTES = 180
 EXPECTED_SKIPS = TOP / "tests/expected-skips.txt"
 USAGE = """\
 Runs Shoal's tests. Tests that cannot run on this machine, for example without root, are reported as skipped.
 
-  deploy/test                  the quick tier: 12 minutes on two CPUs
+  deploy/test                  the quick tier: 8 minutes on two CPUs
   deploy/test full             all tests of all parts, except those marked +: 80 minutes
   deploy/test PART...          all tests of these parts
   deploy/test quick PART...    only the quick tests of these parts"""
@@ -49,6 +49,7 @@ def arguments(argv):
     parser.add_argument("words", nargs="*", metavar="[quick|full] PART", help=argparse.SUPPRESS)
     parser.add_argument("--strict", action="store_true",
                         help="count a skip as a failure unless tests/expected-skips.txt lists its reason")
+    parser.add_argument("--explore", action="store_true", help="give randomized tests a new seed instead of 1")
     parser.add_argument("--reverse", action="store_true", help="run the tests of each file in reverse order")
     parser.add_argument("--jobs", type=int, default=default_capacity(), metavar="N",
                         help="run up to N test files at once (default: %(default)s)")
@@ -94,15 +95,13 @@ def hide_undeclared_programs(groups, directory):
 
 
 def set_environment(args):
-    if args.tier == "full":
-        seed = os.environ.setdefault("SHOAL_SEED", str(secrets.randbelow(1_000_000)))
-        print(f"Randomized tests use SHOAL_SEED={seed}.", flush=True)
+    if args.explore:
+        os.environ["SHOAL_SEED"] = str(secrets.randbelow(1_000_000))
+    print(f"Randomized tests use SHOAL_SEED={os.environ.setdefault('SHOAL_SEED', '1')}.", flush=True)
     if args.reverse:
         os.environ["SHOAL_TEST_REVERSE"] = "1"
-    os.environ.setdefault("PYTHONHASHSEED", "0")
-    # Each file of tests is a process. These halve its start: the libraries are compiled once, and the docker SDK does
-    # not load setuptools where Python still has distutils.
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"
+    # The docker SDK need not load setuptools where Python still has distutils.
     if sys.version_info < (3, 12):
         os.environ.setdefault("SETUPTOOLS_USE_DISTUTILS", "stdlib")
 
@@ -123,10 +122,11 @@ def main(argv=None):
     groups = parts.package_groups(args.parts, args.tier == "full")
     install(groups)
     set_environment(args)
+    reaper.preload()
     scratch = Path(tempfile.mkdtemp(prefix="shoal-test-"))
     (scratch / "logs").mkdir()
     queue = Queue(scratch / "logs", report.add, args.jobs, args.time_limit)
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in reaper.STOP_SIGNALS:
         signal.signal(number, queue.interrupt)
     jobs = plan_jobs(args, scratch, report)
     with tempfile.TemporaryDirectory(prefix="shoal-path-") as directory:
@@ -137,6 +137,7 @@ def main(argv=None):
         shutil.rmtree(scratch, ignore_errors=True)
     else:
         print(f"\nThe logs and the tests' files are kept in {scratch}.")
+    history.record(report.jobs, os.environ["SHOAL_SEED"])
     report.print_summary(None if args.parts_named else BUDGET_MINUTES[args.tier])
     return 0 if report.succeeded() else 1
 

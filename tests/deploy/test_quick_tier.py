@@ -114,7 +114,7 @@ FEATURES = {
 
 def test_every_feature_has_a_quick_test():
     files = sorted({test.partition("::")[0] for test in FEATURES.values()})
-    listed = subprocess.run([*parts.PYTEST, "--collect-only", "-m", parts.QUICK_MARKS, *files], cwd=TOP / "tests",
+    listed = subprocess.run([*parts.LIST_TESTS, "-m", parts.QUICK_MARKS, *files], cwd=TOP / "tests",
                             capture_output=True, text=True)
     assert listed.returncode == 0, listed.stdout
     quick = {line.partition("[")[0] for line in listed.stdout.splitlines()}

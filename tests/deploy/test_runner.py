@@ -7,10 +7,12 @@ import signal
 import sys
 import threading
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 import run
-from runner import jobs, parts, results
+from runner import history, jobs, parts, reaper, results
 from runner.jobs import Job, Queue
 from waiting import wait_for
 
@@ -41,6 +43,16 @@ def test_slow(): pass
 @pytest.mark.peers
 def test_peer(): pass
 """
+INTERRUPTED = """
+import os, pathlib, pytest, threading
+@pytest.fixture
+def resource():
+    yield
+    pathlib.Path("cleaned").touch()
+def test_hangs(resource):
+    pathlib.Path(os.environ["MARK"]).touch()
+    threading.Event().wait()
+"""
 
 
 def shell(name, script, **options):
@@ -66,10 +78,11 @@ def main(monkeypatch, capsys, tmp_path):
         monkeypatch.setattr(run, "install", lambda groups: None)
         if not hide:  # It takes half a second.
             monkeypatch.setattr(run, "hide_undeclared_programs", lambda *_: None)
-        monkeypatch.setattr(run.signal, "signal", lambda *_: None)
+        monkeypatch.setattr(run, "signal", SimpleNamespace(signal=lambda *_: None))
         monkeypatch.setattr(run.tempfile, "tempdir", str(tmp_path))
-        monkeypatch.setattr(os, "environ", dict(os.environ))
-        return run.main([*words, "part"]), capsys.readouterr().out.splitlines()
+        with mock.patch.dict(os.environ, XDG_CACHE_HOME=str(tmp_path)):
+            os.environ.pop("SHOAL_SEED", None)
+            return run.main([*words, "part"]), capsys.readouterr().out.splitlines()
     return call
 
 
@@ -102,6 +115,20 @@ def test_a_tier_selects_pytest_tests_by_their_marks(main, tmp_path, monkeypatch,
     status, lines = main(words=[tier], part=lambda plan: plan.pytest("part", "tests"))
     assert (status, lines[-1]) == (1, last_line)
     assert "FAILED tests/test_sample.py::test_bad" in lines and "skipped 1: needs docker" in lines
+
+
+def test_a_forked_pytest_has_its_jobs_environment_and_cleans_up_when_interrupted(tmp_path):
+    (tmp_path / "test_sample.py").write_text(INTERRUPTED)
+    job = Job("part", "sample", [*parts.PYTEST, "test_sample.py"], env={"MARK": "started"}, cwd=tmp_path)
+    queue = Queue(tmp_path, lambda job: None, 1, 600)
+    thread = threading.Thread(target=queue.run, args=([job],))
+    thread.start()
+    try:
+        wait_for("the test has started", (tmp_path / "started").exists, show=job.output)
+    finally:
+        queue.interrupt()
+        thread.join()
+    assert (tmp_path / "cleaned").exists() and job.cases[0].reason == "interrupted"
 
 
 def test_only_selects_files_by_name(main, tmp_path, monkeypatch):
@@ -137,6 +164,27 @@ def test_strict_allows_only_the_listed_skips(main, reason, words, last_line):
     text = GOOD + ABSENT.replace("needs tzdata", reason)
     status, lines = main(shell("unit", 'printf %s "$TEXT"', read=results.of_cmocka, env={"TEXT": text}), words=words)
     assert (status, lines[-1]) == (int("1 failed" in last_line), last_line)
+
+
+def test_only_exploring_changes_the_seed(main):
+    def seed(*words):
+        job = shell("test", "echo seed $SHOAL_SEED", show=True)
+        lines = main(job, words=words)[1]
+        (found,) = (line.removeprefix("seed ") for line in lines if line.startswith("seed "))
+        assert f"Randomized tests use SHOAL_SEED={found}." in lines
+        return int(found)
+
+    assert [seed("quick"), seed("full"), seed()] == [1, 1, 1]
+    assert {seed("--explore"), seed("--explore")} != {1}
+
+
+def test_failures_are_recorded_by_test(main, tmp_path):
+    for _ in range(2):
+        bad = shell("unit", 'printf %s "$TEXT"; exit 1', read=results.of_cmocka, env={"TEXT": CMOCKA})
+        lines = main(bad, shell("never started", "true", needs=(bad,)))[1]
+    records = [line.split("\t") for line in (tmp_path / history.FILE).read_text().splitlines()]
+    assert [record[2:] for record in records] == [["1", "unit::bad"]] * 2
+    assert "  2 unit::bad" in lines
 
 
 def test_a_run_in_which_nothing_ran_does_not_succeed(main):
@@ -216,9 +264,9 @@ def test_cpu_time_includes_processes_that_detach(execute):
     assert job.status == 0 and job.cpu >= 0.5
 
 
-def test_a_process_that_is_left_running_is_killed_and_fails_the_job(execute, tmp_path):
-    (job,) = execute(shell("leak", "setsid tail -f /dev/null & echo $! >pid", cwd=tmp_path,
-                           env={"SHOAL_TEST_LINGER_S": "0.1"}))
+def test_a_process_that_is_left_running_is_killed_and_fails_the_job(execute, tmp_path, monkeypatch):
+    monkeypatch.setattr(reaper, "LINGER_S", 0.1)
+    (job,) = execute(shell("leak", "setsid tail -f /dev/null & echo $! >pid", cwd=tmp_path))
     assert job.cases[0].outcome == "failed" and "left running" in job.output()
     assert is_gone((tmp_path / "pid").read_text())
 

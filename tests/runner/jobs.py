@@ -8,20 +8,16 @@ the machine that it is expected to use, and jobs start in order of rank while th
 
 import contextlib
 import os
-import queue
 import re
+import select
 import signal
-import subprocess
-import sys
-import threading
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from . import results
+from . import reaper, results
 
 TOP = Path(__file__).resolve().parents[2]
-REAPER = Path(__file__).with_name("reaper.py")
 BACKGROUND, WAITS, COMPUTES, EXCLUSIVE = 0, 1, 2, 1_000_000  # loads
 LOAD_PER_CPU = 3
 LOAD_MAX = 12  # More clusters at once would exceed the kernel's default limits, such as the neighbour table's.
@@ -46,6 +42,7 @@ class Job:
     show: bool = False  # whether its output is also printed after success
     # Set by the queue:
     log: Path = None
+    pid: int = 0
     status: int = None
     stopped: str = ""  # why the queue ended it
     started: float = 0
@@ -61,12 +58,6 @@ def default_capacity():
     return min(LOAD_PER_CPU * len(os.sched_getaffinity(0)), LOAD_MAX)
 
 
-def lower_priority(pid):
-    """With autogroup scheduling the kernel divides CPU time among sessions before it looks at nice values."""
-    with contextlib.suppress(OSError):
-        Path(f"/proc/{pid}/autogroup").write_text("19")
-
-
 class Queue:
     """`finished(job)` is called once for every job, also for one that could not start."""
 
@@ -74,12 +65,12 @@ class Queue:
         self.logs, self.finished, self.capacity = logs, finished, capacity
         self.deadline = time.monotonic() + seconds
         self.waiting, self.running = [], {}  # running: job -> (pidfd, deadline)
-        self.events = queue.SimpleQueue()
+        self.interrupts = os.eventfd(0, os.EFD_CLOEXEC | os.EFD_SEMAPHORE)
         self.stopped, self.count = "", 0
 
     def interrupt(self, *_):
         """Safe to call from a signal handler."""
-        self.events.put("interrupted")
+        os.eventfd_write(self.interrupts, 1)
 
     def run(self, jobs):
         self.waiting = list(jobs)
@@ -89,15 +80,14 @@ class Queue:
                 assert not self.waiting, "a job needs one that is not in the queue"
                 return
             wake = min(deadline for _, deadline in self.running.values())
-            try:
-                event = self.events.get(timeout=max(0, wake - time.monotonic()))
-            except queue.Empty:
-                self.stop_overdue()
-                continue
-            if isinstance(event, Job):
-                self.collect(event)
-            else:
-                self.stop_all(event)
+            watched = [self.interrupts, *(pidfd for pidfd, _ in self.running.values())]
+            readable = select.select(watched, [], [], max(0, wake - time.monotonic()))[0]
+            if self.interrupts in readable:
+                os.eventfd_read(self.interrupts)
+                self.stop_all("interrupted")
+            for job in [job for job, (pidfd, _) in self.running.items() if pidfd in readable]:
+                self.collect(job)
+            self.stop_overdue()
 
     def start_ready(self):
         while doomed := [(job, why) for job in self.waiting if (why := self.obstacle(job))]:
@@ -133,25 +123,15 @@ class Queue:
         self.count += 1
         job.log = self.logs / (re.sub(r"\W+", "-", f"{self.count} {job.part} {job.name}") + ".log")
         argv = [str(word).replace("{report}", str(job.log.with_suffix(".xml"))) for word in job.argv]
-        nice = ["nice", "-n", "19"] if job.load == BACKGROUND else []
         with open(job.log, "wb") as log:
-            process = subprocess.Popen(
-                [*nice, sys.executable, "-IS", REAPER, *argv], cwd=job.cwd, env={**os.environ, **job.env},
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
-        if nice:
-            lower_priority(process.pid)
+            job.pid = reaper.start(argv, job.cwd, job.env, log.fileno(), job.load == BACKGROUND)
         job.started = time.monotonic()
-        self.running[job] = os.pidfd_open(process.pid), min(self.deadline, job.started + job.timeout)
-        threading.Thread(target=self.watch, args=(job, process), daemon=True).start()
-
-    def watch(self, job, process):
-        _, status, usage = os.wait4(process.pid, 0)
-        job.status = process.returncode = os.waitstatus_to_exitcode(status)
-        job.cpu = usage.ru_utime + usage.ru_stime
-        self.events.put(job)
+        self.running[job] = os.pidfd_open(job.pid), min(self.deadline, job.started + job.timeout)
 
     def collect(self, job):
         os.close(self.running.pop(job)[0])
+        _, status, usage = os.wait4(job.pid, 0)
+        job.status, job.cpu = os.waitstatus_to_exitcode(status), usage.ru_utime + usage.ru_stime
         job.ended = time.monotonic()
         if job.stopped:
             job.status = job.status or 1

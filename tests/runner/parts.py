@@ -11,15 +11,15 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from collections import Counter
 from functools import cache
 from pathlib import Path
 
-from . import fuzz, measuring, results
+from . import fuzz, measuring, reaper, results
 from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, LOAD_PER_CPU, TIMEOUT_S, TOP, WAITS, Job
 
-PYTEST = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+PYTEST = [*reaper.PYTHON_PYTEST, "-q", "-p", "no:cacheprovider"]
+LIST_TESTS = [*PYTEST, "--collect-only", "--assert=plain"]  # Rewriting the assertions would take most of the time.
 QUICK_MARKS = "not slow and not peers and not exclusive"
 QUICK_FILE_S = 900  # timeout of a pytest file in the quick tier
 BACKGROUND_S = 3 * 3600  # timeout of a job that may get little CPU time until the others have ended
@@ -125,7 +125,7 @@ class Plan:
                                     f"--basetemp={self.scratch / str(self.files)}", file],
                        results.of_pytest, needs=needs, rank=rank + min(count, 999), **options)
 
-        self.add(part, f"list the tests of {path}", [*PYTEST, *select, "--collect-only", path], rank=RANK_BUILD,
+        self.add(part, f"list the tests of {path}", [*LIST_TESTS, *select, path], rank=RANK_BUILD,
                  then=lambda job: [job_of(file, count) for file, count in pytest_files(job.output()).items()
                                    if self.selects(file)])
 
@@ -273,7 +273,7 @@ def part_sweep(plan):
                    results.of_pytest, {"SHOAL_FAULTS": os.environ.get("SHOAL_FAULTS", ".")}, load=COMPUTES,
                    timeout=2 * 3600, show=True)
 
-    plan.add("sweep", "list the operations", [*PYTEST, "--collect-only", "tests/faults/test_faults.py"],
+    plan.add("sweep", "list the operations", [*LIST_TESTS, "tests/faults/test_faults.py"],
              needs=fault_programs(plan), rank=RANK_BUILD,
              then=lambda job: [job_of(*found) for found in re.findall(r"^(\S+\[(\S+)\])$", job.output(), re.M)
                                if plan.selects(f"sweep/{found[1]}")])

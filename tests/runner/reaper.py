@@ -1,23 +1,44 @@
 """
 Runs one job's command and accounts for every process that it starts.
 
-Tests start daemons that detach, so the resource usage of the command alone misses most of their CPU time. This
-process is a child subreaper: orphans become its children, and their CPU time is added to its own when it reaps
-them. Processes that outlive the command are killed and named in the output, and the job fails.
+Tests start daemons that detach, so the resource usage of the command alone misses most of their CPU time. The
+runner therefore forks a child subreaper for each job: orphans become its children, and their CPU time is added to
+its own when it reaps them. Processes that outlive the command are killed and named in the output, and the job fails.
 
-usage: reaper.py COMMAND [ARG...]
+Importing pytest and the clients' libraries takes longer than many files of tests. The runner imports them once, and
+a command that starts with PYTHON_PYTEST runs in a fork instead of a new interpreter.
 """
 
 import contextlib
 import ctypes
+import gc
+import importlib
 import os
 import signal
 import sys
+import traceback
+from pathlib import Path
 
+TESTS = str(Path(__file__).resolve().parents[1])
+PYTHON_PYTEST = [sys.executable, "-m", "pytest"]
+PRELOADED = ("pytest", "concurrent.futures.thread", "docker", "http.server", "tarfile", "uuid", "yaml")
 PR_SET_CHILD_SUBREAPER = 36
 EXIT_LEAKED = 125
 EXIT_NOT_STARTED = 127
-LINGER_S = float(os.environ.get("SHOAL_TEST_LINGER_S", 30))  # for processes that are already exiting
+LINGER_S = 30  # for processes that are already exiting
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+LIBC = ctypes.CDLL(None)
+
+
+def preload():
+    """Imports what most files of tests need. A missing library is left to the tests, which skip."""
+    importlib.invalidate_caches()  # The packages may just have been installed.
+    for name in PRELOADED:
+        with contextlib.suppress(ImportError):
+            importlib.import_module(name)
+    if config := sys.modules.get("_pytest.config"):
+        for plugin in config.default_plugins:
+            importlib.import_module(f"_pytest.{plugin}")
 
 
 def read(pid, name):
@@ -38,16 +59,67 @@ def describe(pid):
     return f"{pid}: {command[:300]} (waiting in {read(pid, 'wchan')})"
 
 
-def main():
-    ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-    # A signal between the spawn and the installation of the handlers would orphan the command.
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGTERM))
+def fork(function, *args):
+    """Returns the ID of a child that exits with the function's result, without the parent's exit handlers."""
+    if pid := os.fork():
+        return pid
+    status = 1
     try:
-        # Python ignores SIGPIPE and SIGXFSZ, and a shell ignores SIGINT for a background command.
-        command = os.posix_spawnp(sys.argv[1], sys.argv[1:], os.environ, setsigmask=mask,
-                                  setsigdef=(signal.SIGINT, signal.SIGQUIT, signal.SIGPIPE, signal.SIGXFSZ))
+        gc.freeze()  # A collection would copy the parent's pages, and could finalise its objects.
+        status = function(*args)
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        with contextlib.suppress(OSError, ValueError):
+            sys.stdout.flush()
+        os._exit(status)
+
+
+def run_pytest(args, mask):
+    """Runs pytest as `python3 -m pytest` would, without the runner's own modules and their directories."""
+    for name, module in list(sys.modules.items()):
+        if name != "__main__" and str(getattr(module, "__file__", "")).startswith(TESTS):
+            del sys.modules[name]
+    sys.path[:] = [os.getcwd(), *(path for path in sys.path if not path.startswith(TESTS))]
+    sys.argv[:] = ["pytest", *args]
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    return int(importlib.import_module("pytest").main(args))
+
+
+def start_command(argv, mask):
+    if argv[:len(PYTHON_PYTEST)] == PYTHON_PYTEST:
+        return fork(run_pytest, argv[len(PYTHON_PYTEST):], mask)
+    # Python ignores SIGPIPE and SIGXFSZ.
+    return os.posix_spawnp(argv[0], argv, os.environ, setsigmask=mask, setsigdef=(signal.SIGPIPE, signal.SIGXFSZ))
+
+
+def isolate(cwd, env, log, background):
+    """Gives this process its own session, descriptors, signal handlers and environment."""
+    os.setsid()
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(log, 1)
+    os.dup2(log, 2)
+    os.closerange(3, os.sysconf("SC_OPEN_MAX"))
+    sys.stdout, sys.stderr = (open(fd, "w", buffering=1, errors="backslashreplace", closefd=False) for fd in (1, 2))
+    for number in (*STOP_SIGNALS, signal.SIGQUIT):
+        signal.signal(number, signal.SIG_DFL)
+    os.chdir(cwd)
+    os.environ.update(env)
+    if background:
+        os.nice(19)
+        # With autogroup scheduling the kernel divides CPU time among sessions before it looks at nice values.
+        with contextlib.suppress(OSError):
+            Path("/proc/self/autogroup").write_text("19")
+    LIBC.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+
+
+def supervise(argv, mask, *surroundings):
+    isolate(*surroundings)
+    try:
+        command = start_command(argv, mask)
     except OSError as error:
-        print(f"cannot run {sys.argv[1]}: {error.strerror}")
+        print(f"cannot run {argv[0]}: {error.strerror}")
         return EXIT_NOT_STARTED
     status, killed = None, {}
 
@@ -78,10 +150,19 @@ def main():
     if killed:
         print("killed processes that the test left running:", *killed.values(), sep="\n  ")
     if status < 0:
-        print(f"{sys.argv[1]} was killed by signal {-status}")
+        print(f"{argv[0]} was killed by signal {-status}")
         return 128 - status
     return status or (EXIT_LEAKED if killed else 0)
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def start(argv, cwd, env, log, background):
+    """
+    Starts a command, and returns the process ID of its reaper. `env` is added to the environment, and the output
+    goes to the descriptor `log`. SIGINT asks the command to clean up, and SIGTERM kills all its processes.
+    """
+    # A signal before the reaper has installed its handlers would orphan the command.
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+    try:
+        return fork(supervise, argv, mask, cwd, env, log, background)
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
