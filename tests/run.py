@@ -124,7 +124,9 @@ def main(argv=None):
     set_environment(args)
     reaper.preload()
     scratch = Path(tempfile.mkdtemp(prefix="shoal-test-"))
-    (scratch / "logs").mkdir()
+    for name in ("logs", "images"):
+        (scratch / name).mkdir()
+    os.environ["SHOAL_TEST_IMAGES"] = str(scratch / "images")
     queue = Queue(scratch / "logs", report.add, args.jobs, args.time_limit)
     for number in reaper.STOP_SIGNALS:
         signal.signal(number, queue.interrupt)

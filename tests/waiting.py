@@ -22,10 +22,11 @@ PASSING = (NotYet, ConnectionError, TimeoutError, BlockingIOError, FileNotFoundE
            http.client.HTTPException)
 
 
-def wait_for(what, condition, seconds=30, every=0.05, show=None, passing=PASSING):
+def wait_for(what, condition, seconds=30, every=None, show=None, passing=PASSING):
     """
     The first true value of condition(). It is asked once more after the time is over, so a machine that stood still
     fails no test. The failure names `what`, the last value or error, and what show() returns: a log, a state.
+    Without `every`, the pause between two calls grows with the time waited, from 0.05 to 0.25 s, to save CPU time.
     """
     __tracebackhide__ = True  # pytest shows the line that waited
     end, asked = time.monotonic() + seconds, 0
@@ -40,7 +41,8 @@ def wait_for(what, condition, seconds=30, every=0.05, show=None, passing=PASSING
         if late:
             raise AssertionError(f"{what}: not within {seconds:g} s (asked {asked} times, last: {last!r})"
                                  + _shown(show)) from error
-        time.sleep(every)
+        waited = seconds - (end - time.monotonic())
+        time.sleep(min(max(0.05, waited / 5), 0.25) if every is None else every)
 
 
 def _shown(show):

@@ -3,11 +3,19 @@ Where tests get their clusters. Each is taken down whatever has failed, its setu
 shoald the test is skipped.
 """
 
+import os
+
 import pytest
 from faultlib import cluster_maker
 from waiting import wait_for
 
 LOG_SHOWN = 3000  # characters
+ELECTION_MS = 2000
+
+
+def election_ms(request):
+    """A long timeout keeps a busy host from changing the leader. Tests of elections and of latency have the default."""
+    return None if request.node.get_closest_marker("elections") or "SHOAL_CHECK_LATENCY" in os.environ else ELECTION_MS
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -21,15 +29,15 @@ def pytest_runtest_makereport(item):
 
 
 @pytest.fixture
-def make_cluster():
+def make_cluster(request):
     """make_cluster(managers, workers, *flags, formed=True, kind=FaultCluster): a cluster for this test alone."""
-    yield from cluster_maker()
+    yield from cluster_maker(election_ms(request))
 
 
 @pytest.fixture(scope="module")
-def make_shared_cluster():
+def make_shared_cluster(request):
     """The same for a fixture that the tests of a file share."""
-    yield from cluster_maker()
+    yield from cluster_maker(election_ms(request))
 
 
 @pytest.fixture(scope="module")

@@ -169,13 +169,15 @@ class FaultCluster(Cluster):
         ]
 
 
-def cluster_maker():
+def cluster_maker(election_ms=None):
     """The body of a fixture: yields a function that makes clusters, and takes them all down whatever has failed."""
     skip_unless_possible()
     with contextlib.ExitStack() as ends:
 
-        def make(*args, kind=FaultCluster, **options):
-            cluster = kind(*args, **options)
+        def make(managers, *args, kind=FaultCluster, **options):
+            if election_ms and managers > 1 and not any(flag.startswith("--election-ms") for flag in args[1:]):
+                args = (*args, f"--election-ms={election_ms}")
+            cluster = kind(managers, *args, **options)
             ends.callback(cluster.down)
             return cluster
 

@@ -3,16 +3,21 @@ A real cluster for tests: deploy/cluster with the shoald of this build, and its 
 Tests get one from the fixtures of conftest.py.
 """
 
+import functools
+import gc
 import http.client
 import json
 import os
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
+import traceback
 import urllib.parse
 from pathlib import Path
 
+from sampleimage import write_image
 from waiting import NotYet, wait_for
 
 TOP = Path(__file__).resolve().parents[2]
@@ -24,6 +29,30 @@ IMAGE = "sample:1"
 def resident_mb(pid):
     """Returns a process's anonymous memory."""
     return int(Path(f"/proc/{pid}/status").read_text().partition("RssAnon:")[2].split()[0]) / 1024
+
+
+@functools.cache
+def tool_code():
+    return compile(TOOL.read_text(), TOOL, "exec")
+
+
+def run_tool(code, command):
+    """
+    Runs deploy/cluster in a child of subprocess, in place of its exec. A new interpreter would take 150 ms to start,
+    which is more than most commands need. test_cluster_tool.py runs it as a program.
+    """
+    status = 1
+    try:
+        os.closerange(3, os.sysconf("SC_OPEN_MAX"))
+        gc.disable()  # It could finalise an object of the parent, and close a descriptor that has been reused.
+        sys.argv = command
+        sys.stdout, sys.stderr = (open(fd, "w", buffering=1, closefd=False) for fd in (1, 2))
+        exec(code, {"__name__": "__main__", "__file__": str(TOOL)})
+        status = 0
+    except BaseException as error:
+        print(error if isinstance(error, SystemExit) else traceback.format_exc(), file=sys.stderr)
+    finally:
+        os._exit(status)
 
 
 class Refused(NotYet):
@@ -64,8 +93,11 @@ class Cluster:
             raise
 
     def tool(self, *argv, check=True):
+        command = [str(TOOL), "--dir", str(self.dir), *map(str, argv)]
         done = subprocess.run(
-            [str(TOOL), "--dir", str(self.dir), *argv],
+            command,
+            preexec_fn=functools.partial(run_tool, tool_code(), command),
+            restore_signals=False,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -77,13 +109,7 @@ class Cluster:
         return done
 
     def load(self):
-        tar = self.base / "image.tar"
-        subprocess.run(
-            [str(TOP / "deploy/mkimage"), IMAGE, str(tar), "sleep", "1000000"],
-            check=True,
-            stdin=subprocess.DEVNULL,
-        )
-        self.tool("load", str(tar))
+        self.tool("load", str(write_image(IMAGE, self.base / "image.tar", "sleep", "1000000")))
 
     def down(self):
         self.tool("down", check=False)

@@ -9,7 +9,7 @@ import time
 import pytest
 from waiting import wait_for
 
-pytestmark = [pytest.mark.swarm(3, 1), pytest.mark.timers("autoscale=1s"), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(3, 1), pytest.mark.timers("autoscale=1s"), pytest.mark.slow, pytest.mark.elections]
 
 WINDOW_S = 15
 SHOW = ["sh", "-c", "mkdir /www; ln -s /flags/metrics$SLOT /www/metrics; "

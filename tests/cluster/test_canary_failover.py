@@ -8,7 +8,7 @@ from deploylib import IDLE, deploy, service, shoal, succeeds
 from managerlib import all_vote
 from waiting import assert_stays, wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.swarm(3, 0), pytest.mark.usefixtures("mended")]
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(3, 0), pytest.mark.usefixtures("mended"), pytest.mark.elections]
 
 
 def version(number, script=IDLE, monitor="1s"):

@@ -15,6 +15,8 @@ from managerlib import all_vote
 from swarmlib import Connection, Refused
 from waiting import wait_for
 
+pytestmark = pytest.mark.elections
+
 ROUNDS = 50
 WRITTEN = {"Data": "eA=="}  # what a secret and a config need
 

@@ -24,8 +24,8 @@ LINE = 100_000  # a program takes no longer ones
 class DiskCluster(FaultCluster):
     """Managers only, each with a small disk of its own under its part of the swarm."""
 
-    def __init__(self, managers):
-        super().__init__(managers, 0, formed=False)
+    def __init__(self, managers, *flags):
+        super().__init__(managers, 0, *flags, formed=False)
         try:
             for node in self.nodes:
                 self.inside(node, "mkdir", "-m", "700", self.disk(node))

@@ -11,7 +11,7 @@ import pytest
 from swarmlib import Refused
 from waiting import check_latency, wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.elections]
 
 CONNECT_S = 3  # CONNECT_MS of manager_call.c
 

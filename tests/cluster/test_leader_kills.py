@@ -10,7 +10,7 @@ import pytest
 from managerlib import all_vote
 from waiting import check_latency, wait_for
 
-pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow, pytest.mark.elections]
 
 KILLS = 30
 BOUND_S = 2.0

@@ -10,7 +10,7 @@ import pytest
 from swarmlib import IMAGE, Refused
 from waiting import check_latency, let_pass, wait_for
 
-pytestmark = [pytest.mark.swarm(2, 2), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(2, 2), pytest.mark.slow, pytest.mark.elections]
 
 
 def node_of(swarm, name):

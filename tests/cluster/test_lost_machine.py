@@ -8,7 +8,7 @@ import time
 import pytest
 from waiting import assert_stays, check_latency, wait_for
 
-pytestmark = [pytest.mark.swarm(3, 3), pytest.mark.usefixtures("mended"), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(3, 3), pytest.mark.usefixtures("mended"), pytest.mark.slow, pytest.mark.elections]
 
 NOTICED_S = 5
 AWAY_S = 8  # of a daemon: shorter than three heartbeats, longer than a machine is waited for

@@ -19,8 +19,7 @@ RELEASE_WITHOUT_NODE_UPGRADE = "4b21d13e"  # 0.2.0
 @pytest.fixture(name="make_hosts")
 def fixture_make_hosts(make_cluster):
     def make(managers, workers, **options):
-        # A long election timeout keeps a busy host from changing the leader by itself.
-        hosts = make_cluster(managers, workers, "--election-ms=2000", kind=Hosts, **options)
+        hosts = make_cluster(managers, workers, kind=Hosts, **options)
         hosts.use_sshd()
         return hosts
 

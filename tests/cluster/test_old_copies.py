@@ -12,7 +12,7 @@ import pytest
 from swarmlib import Refused
 from waiting import assert_stays, let_pass, wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.elections]
 
 
 def copy(swarm, node):

@@ -11,7 +11,7 @@ import pytest
 from swarmlib import Refused
 from waiting import check_latency, wait_for
 
-pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow, pytest.mark.elections]
 
 PATIENCE_S = 2.5  # a bit less than the managers have for clients
 QUESTIONS = [

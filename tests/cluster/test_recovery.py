@@ -11,7 +11,7 @@ import pytest
 from swarmlib import BIN, Refused
 from waiting import check_latency, wait_for
 
-pytestmark = pytest.mark.timers("worker-listen=2s,manager-call=1s")
+pytestmark = [pytest.mark.timers("worker-listen=2s,manager-call=1s"), pytest.mark.elections]
 
 
 def containers(swarm, via, service):

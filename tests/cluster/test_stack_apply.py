@@ -11,7 +11,7 @@ from tokenlib import LISTEN, Client, shoal, token
 from waiting import wait_for
 
 # The largest stack blocks the leader for 80 ms, and beyond the default timeout under a sanitizer on a busy host.
-pytestmark = [pytest.mark.swarm(3, 0, LISTEN, "--tls-swarm", "--election-ms=2000"), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(3, 0, LISTEN, "--tls-swarm"), pytest.mark.slow]
 
 
 def service(replicas=0, **keys):

@@ -16,7 +16,7 @@ from faultlib import paused
 from swarmlib import BIN
 from waiting import check_latency, chosen_seed, let_pass, wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.elections]
 
 METRICS = "--metrics-addr=127.0.0.1:9323"
 RELEASE_WITH_FIXED_TIMEOUT = "4b21d13e"

@@ -10,7 +10,7 @@ import pytest
 from swarmlib import Refused
 from waiting import wait_for
 
-pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended")]
+pytestmark = [pytest.mark.swarm(3, 2), pytest.mark.usefixtures("mended"), pytest.mark.elections]
 
 
 def test_five_nodes_are_ready_and_three_of_them_managers(swarm):

@@ -9,7 +9,7 @@ from recoverylib import (TIMERS, copy_put, copy_take, directory, form, info, joi
 from swarmlib import Refused
 from waiting import assert_stays, wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.timers(TIMERS)]
+pytestmark = [pytest.mark.slow, pytest.mark.timers(TIMERS), pytest.mark.elections]
 
 
 def deploy(swarm, via, name, *nodes):

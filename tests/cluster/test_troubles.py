@@ -9,7 +9,7 @@ import sqlite3
 import pytest
 from waiting import wait_for
 
-pytestmark = [pytest.mark.timers("no-session-log=1s"), pytest.mark.slow]
+pytestmark = [pytest.mark.timers("no-session-log=1s"), pytest.mark.slow, pytest.mark.elections]
 
 
 @pytest.fixture(name="swarm")

@@ -11,7 +11,7 @@ from managerlib import all_vote
 from swarmlib import Refused
 from waiting import wait_for
 
-pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow]
+pytestmark = [pytest.mark.swarm(3, 0), pytest.mark.slow, pytest.mark.elections]
 
 REPLICAS = 6
 PARALLEL = 2

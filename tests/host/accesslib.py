@@ -22,9 +22,10 @@ import tempfile
 from pathlib import Path
 
 import shoaldlib
-from enginelib import BUILD, IMAGE, TOP, Daemon
+from enginelib import BUILD, IMAGE, Daemon
 from netnslib import network_of
 from registrylib import Authority
+from sampleimage import write_image
 from waiting import wait_for
 
 PORT = 2376
@@ -223,7 +224,7 @@ def tls_daemon(root, *flags, operator=False, swarm=True, image=True):
     d.start()
     try:
         if image:
-            subprocess.run([TOP / "deploy" / "mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+            write_image(IMAGE, root / "image.tar")
             d.docker("load", "-i", str(root / "image.tar"))
         if swarm:
             d.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")

@@ -11,6 +11,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from sampleimage import write_image
 from shoaldlib import BUILD, Connection, Daemon
 
 SHOAL = BUILD / "bin" / "shoal"
@@ -92,7 +93,7 @@ def daemon(tmp_path_factory):
 @pytest.fixture(scope="module")
 def shoal(daemon):
     tar = daemon.dir / "sample.tar"
-    subprocess.run([str(TOP / "deploy/mkimage"), IMAGE, str(tar), "sleep", "1000000"], check=True)
+    write_image(IMAGE, str(tar), "sleep", "1000000")
     run = Shoal(daemon)
     try:
         assert run("load", "-i", str(tar)) == f"Loaded image: {IMAGE}\n"

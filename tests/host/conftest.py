@@ -1,5 +1,6 @@
 """The fixtures that several files share. Each takes away what it made, and fails if something is left behind."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -19,22 +20,21 @@ from enginelib import IMAGE, TOP, Daemon
 from ocilib import OCI, runtime_at
 from shimlib import Container, host_mounts, is_gone
 
+NO_DAEMON = (ConnectionError, FileNotFoundError)
+
 
 @pytest.fixture(scope="module")
 def daemon(tmp_path_factory):
     root = tmp_path_factory.mktemp("engine")
     (root / "daemon.json").write_text("{}")
-    tar = root / "image.tar"
-    subprocess.run([TOP / "deploy" / "mkimage", IMAGE, tar], check=True, timeout=60)
     d = Daemon(root)
     d.start()
     try:
-        assert f"Loaded image: {IMAGE}" in d.docker("load", "-i", str(tar))
+        d.load_image()
         yield d
     finally:
-        ids = d.run("ps", "-aq").stdout.split()
-        if ids:
-            d.run("rm", "-f", *ids)
+        with contextlib.suppress(*NO_DAEMON):  # close() shows the log of a daemon that has died.
+            d.remove_containers()
         d.close()
 
 
@@ -42,7 +42,8 @@ def daemon(tmp_path_factory):
 def name(daemon):
     chosen = "t" + uuid.uuid4().hex[:8]
     yield chosen
-    daemon.run("rm", "-f", chosen)
+    with contextlib.suppress(*NO_DAEMON):
+        daemon.request("DELETE", f"/containers/{chosen}?force=1")
 
 
 @pytest.fixture(scope="module")
@@ -63,9 +64,9 @@ def dockerd(tmp_path_factory):
 @pytest.fixture(scope="module")
 def swarm(daemon):
     """The daemon as a swarm of one node."""
-    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
+    daemon.init_swarm()
     yield daemon
-    daemon.docker("swarm", "leave", "--force")
+    daemon.call("POST", "/swarm/leave?force=1")
 
 
 @pytest.fixture(scope="module")

@@ -3,11 +3,11 @@
 import contextlib
 import os
 import signal
-import subprocess
 
 import cgrouplib
 import powerloss
-from enginelib import IMAGE, TOP, Daemon, kill, shims
+from enginelib import IMAGE, Daemon, kill, shims
+from sampleimage import write_image
 from shimlib import is_gone
 
 
@@ -31,7 +31,7 @@ def kill_everything(daemon):
 def own_daemon(root):
     """Yields a running daemon that has IMAGE. The archive is root/image.tar."""
     (root / "daemon.json").write_text("{}")
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, root / "image.tar")
     daemon = Daemon(root)
     try:
         daemon.start()

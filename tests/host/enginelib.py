@@ -1,5 +1,6 @@
 """A real shoald in a network namespace and folders of its own, with the docker CLI and SDK as its clients."""
 
+import contextlib
 import json
 import os
 import signal
@@ -9,6 +10,8 @@ import uuid
 from pathlib import Path
 
 import cgrouplib
+from sampleimage import write_image
+from shoaldlib import Connection
 from waiting import wait_for
 
 try:
@@ -78,7 +81,7 @@ class Daemon:
         assert str(self.root) not in Path("/proc/mounts").read_text()
 
     def run(self, *args, text=None, timeout=60):
-        env = {"PATH": os.environ["PATH"], "HOME": str(self.root)}
+        env = {"PATH": os.environ["PATH"], "HOME": str(self.root), "GOMAXPROCS": "1"}  # It starts faster with one.
         return subprocess.run(["docker", "-H", f"unix://{self.sock}", *args], input=text, env=env,
                               capture_output=True, text=True, timeout=timeout, check=False)
 
@@ -86,6 +89,34 @@ class Daemon:
         result = self.run(*args, **kwargs)
         assert result.returncode == 0, (args, result.stdout, result.stderr)
         return result.stdout.strip()
+
+    def request(self, method, path, body=None, kind="application/json"):
+        """Returns the status and the body of a response. Fixtures use this, because starting the CLI takes 25 ms."""
+        with contextlib.closing(Connection(self.sock)) as connection:
+            connection.timeout = 60
+            connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body,
+                               {"Content-Type": kind})
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+    def call(self, method, path, body=None):
+        """Returns the JSON of a response that must succeed, or None if it has no body."""
+        status, text = self.request(method, path, body)
+        assert status < 300, (method, path, status, text)
+        return json.loads(text) if text else None
+
+    def load_image(self):
+        """Loads IMAGE, and leaves its archive in root/image.tar."""
+        archive = write_image(IMAGE, self.root / "image.tar").read_bytes()
+        status, text = self.request("POST", "/images/load?quiet=1", archive, "application/x-tar")
+        assert status == 200 and f"Loaded image: {IMAGE}" in text, text
+
+    def init_swarm(self):
+        self.call("POST", "/swarm/init", {"AdvertiseAddr": "127.0.0.1", "ListenAddr": "127.0.0.1:2377"})
+
+    def remove_containers(self):
+        for container in self.call("GET", "/containers/json?all=1"):
+            self.request("DELETE", f"/containers/{container['Id']}?force=1")
 
     def hijack(self, path, body=None):
         """

@@ -13,8 +13,9 @@ import time
 import uuid
 import zlib
 
-from enginelib import IMAGE, SHOALD, TOP, Daemon
+from enginelib import IMAGE, SHOALD, Daemon
 from netnslib import network_of
+from sampleimage import write_image
 from waiting import wait_for
 
 PRIVATE_HOST = """
@@ -61,7 +62,7 @@ class PrivateDaemon(Daemon):
 @contextlib.contextmanager
 def private_daemon(root, settings=None):
     (root / "daemon.json").write_text(json.dumps(settings or {}))
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, root / "image.tar")
     daemon = PrivateDaemon(root)
     daemon.start()
     try:

@@ -1,6 +1,5 @@
 """Services on a swarm of one node: their tasks, and the service "web" for tests of updates and plans."""
 
-import json
 import os
 import subprocess
 
@@ -18,12 +17,12 @@ def tasks(daemon, service):
 
 
 def running(swarm):
-    return swarm.docker("service", "ps", "--filter", "desired-state=running", "--format",
-                        "{{.CurrentState}}", "web").count("Running")
+    return sum(task["DesiredState"] == task["Status"]["State"] == "running"
+               for task in swarm.call("GET", '/tasks?filters={"service":["web"]}'))
 
 
 def inspect(swarm):
-    return json.loads(swarm.docker("service", "inspect", "web"))[0]
+    return swarm.call("GET", "/services/web?insertDefaults=true")
 
 
 def shoal(swarm, *args):
@@ -41,4 +40,4 @@ def web(swarm):
     wait_for("two run", lambda: running(swarm) == 2)
     yield "web"
     swarm.docker("service", "rm", "web")
-    wait_for("no containers", lambda: not swarm.docker("ps", "-aq"))
+    wait_for("no containers", lambda: not swarm.call("GET", "/containers/json?all=1"))

@@ -12,9 +12,10 @@ import subprocess
 import uuid
 
 import loglib
-from enginelib import BUILD, IMAGE, TOP
+from enginelib import BUILD, IMAGE
 from registrylib import Authority, listen_in
 from registrysite import Server
+from sampleimage import write_image
 
 ADDRESS = "192.0.2.1"  # the daemon does not verify registries on loopback addresses
 PORT = 5000
@@ -126,7 +127,7 @@ class System(loglib.PrivateDaemon):
 @contextlib.contextmanager
 def running(root, programs=BUILD / "bin"):
     (root / "daemon.json").write_text(json.dumps({"registry-certs": str(root / "certs.d"), "max-download-attempts": 1}))
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, root / "image.tar")
     system = System(root, programs)
     system.start()
     try:

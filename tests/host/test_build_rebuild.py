@@ -13,7 +13,6 @@ import os
 import random
 import re
 import signal
-import subprocess
 import tarfile
 import uuid
 
@@ -28,8 +27,9 @@ import pytest
 from apilib import Dockerd
 from buildlib import cached_steps, inspect, output_of, write_tree
 from disklib import own_daemon
-from enginelib import IMAGE, TOP
+from enginelib import IMAGE
 from registrylib import Host
+from sampleimage import write_image
 from waiting import chosen_seed, wait_for
 
 pytestmark = needs.ENGINE
@@ -166,7 +166,7 @@ def test_a_rebuild_gives_the_same_files_as_no_cache(daemon, tmp_path, number):
 @pytest.fixture(scope="module")
 def dockerd(tmp_path_factory):
     peer = Dockerd(tmp_path_factory.mktemp("peer"), outside.docker_26())
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, peer.root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, peer.root / "image.tar")
     peer.start()
     try:
         peer.docker("load", "-i", str(peer.root / "image.tar"))
@@ -200,7 +200,7 @@ def test_the_same_steps_run_again_as_in_dockerd(daemon, dockerd, tmp_path, numbe
 @pytest.fixture(scope="module", name="host")
 def host_with_registry(tmp_path_factory):
     root = tmp_path_factory.mktemp("refresh")
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, root / "image.tar")
     with contextlib.closing(Host(root)) as host, tarfile.open(root / "image.tar") as archive:
         host.fake = fakeregistry.FakeRegistry(host, 5002)
         host.base_layer = archive.extractfile(json.load(archive.extractfile("manifest.json"))[0]["Layers"][0]).read()

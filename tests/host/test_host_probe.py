@@ -14,7 +14,8 @@ from pathlib import Path
 import cgrouplib
 import needs
 import pytest
-from enginelib import IMAGE, SHOALD, TOP, Daemon
+from enginelib import IMAGE, SHOALD, Daemon
+from sampleimage import write_image
 from servicelib import shoal
 from waiting import wait_for
 
@@ -74,7 +75,7 @@ class Host(Daemon):
 def host_fixture(tmp_path_factory):
     root = tmp_path_factory.mktemp("host")
     (root / "daemon.json").write_text("{}")
-    subprocess.run([TOP / "deploy" / "mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, root / "image.tar")
     host = Host(root)
     host.flags = ["--metrics-addr", "127.0.0.1:9323"]
     host.boot()

@@ -8,7 +8,8 @@ import subprocess
 
 import needs
 import pytest
-from enginelib import BUILD, IMAGE, SHOALD, TOP, Daemon
+from enginelib import BUILD, IMAGE, SHOALD, Daemon
+from sampleimage import write_image
 from servicelib import tasks
 from waiting import wait_for
 
@@ -28,7 +29,7 @@ def fixture_node(tmp_path_factory):
     root = tmp_path_factory.mktemp("node")
     (root / "daemon.json").write_text(json.dumps(SETTINGS))
     tar = root / "image.tar"
-    subprocess.run([TOP / "deploy" / "mkimage", IMAGE, tar], check=True, timeout=60)
+    write_image(IMAGE, tar)
     d = Daemon(root)
     d.start()
     try:

@@ -9,7 +9,8 @@ import subprocess
 import tarfile
 
 import pytest
-from enginelib import IMAGE, TOP, Daemon
+from enginelib import IMAGE, Daemon
+from sampleimage import write_image
 
 AUTO = "--label=shoal.userns=auto"
 IDS = 65536  # LIMIT_USERNS_IDS
@@ -47,7 +48,7 @@ def running(root, config="{}", wrapper=()):
     """Runs a daemon that has the test image."""
     (root / "daemon.json").write_text(config)
     (root / "data").mkdir(exist_ok=True)
-    subprocess.run([TOP / "deploy/mkimage", IMAGE, root / "image.tar"], check=True, timeout=60)
+    write_image(IMAGE, root / "image.tar")
     daemon = Daemon(root)
     daemon.wrapper = list(wrapper)
     with contextlib.ExitStack() as stack:
