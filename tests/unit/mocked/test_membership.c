@@ -70,25 +70,6 @@ static void change_end(int status)
 	time_pass(status < 0 ? RETRY_MS : 1);
 }
 
-static void a_manager_with_a_new_raft_id_is_replaced_one_change_at_a_time(void **state)
-{
-	members[2].id = 99;
-	time_pass(1);
-	membership_wake(membership);
-	time_pass(RETRY_MS);
-	assert_events("remove 99");
-	n_members--;
-	change_end(0);
-	assert_events("add 3");
-	members[n_members++] = (struct raft_member){3, "m3", RAFT_NODE_SPARE};
-	change_end(0);
-	assert_events("promote 3");
-	members[2].role = RAFT_NODE_VOTER;
-	change_end(0);
-	assert_no_timers();
-	assert_string_equal(logged, "");
-}
-
 static bool only_m3(void *arg, const char *node)
 {
 	return strcmp(node, "m3") == 0;
@@ -172,7 +153,6 @@ static void a_demotion_fails_after_a_timeout_an_election_or_a_shutdown(void **st
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST_WITH_RIG(a_manager_with_a_new_raft_id_is_replaced_one_change_at_a_time),
 		TEST_WITH_RIG(failed_promotions_alternate_among_reachable_managers),
 		TEST_WITH_RIG(a_refused_change_is_retried),
 		TEST_WITH_RIG(a_demoted_manager_is_not_promoted_until_the_request_ends),

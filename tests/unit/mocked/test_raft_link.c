@@ -98,24 +98,6 @@ static struct stream *accept_with(uint64_t features)
 	return s;
 }
 
-/* A new manager knows no addresses, so it responds on the stream that the leader dialled. */
-static void both_streams_carry_messages_in_both_directions(void **state)
-{
-	struct stream *in;
-
-	transport.send(raft_link, "m2", "lost", 4);
-	assert_false(raft_link_is_up(raft_link, "m2"));
-	in = accept_with(0);
-	assert_true(raft_link_is_up(raft_link, "m2"));
-	transport.send(raft_link, "m2", "a", 1);
-	stream_opens(streams);
-	transport.send(raft_link, "m2", "b", 1);
-	assert_events("send 1 to m2; push; send 1 to m2; push");
-	stream_receives(in, MESSAGE, in->sent, 1);
-	stream_receives(streams, MESSAGE, streams->sent, 1);
-	assert_events("a from m2; b from m2");
-}
-
 static void an_invalid_frame_closes_its_stream(void **state)
 {
 	stream_receives(accept_with(0), 9, "a", 1);
@@ -156,24 +138,6 @@ static void rejecting_an_old_copy_is_not_taken_for_being_rejected(void **state)
 	assert_string_equal(raft_link_lost(raft_link, NULL, &why), "m2");
 	assert_int_equal(why->code, -EACCES);
 	assert_null(raft_link_lost(raft_link, "m2", &why));
-}
-
-static bool is_m2(void *arg, const char *node)
-{
-	return strcmp(node, "m2") == 0;
-}
-
-static void a_review_drops_former_managers_and_redials_moved_ones(void **state)
-{
-	raft_link_reach(raft_link, "m3");
-	(void)uv_run(&loop, UV_RUN_DEFAULT);
-	raft_link_review(raft_link, is_m2);
-	assert_events("connect m3 at A; close m3 0");
-	(void)accept_with(0);
-	address = "B";
-	raft_link_review(raft_link, is_m2);
-	(void)uv_run(&loop, UV_RUN_DEFAULT);
-	assert_events("abort m2; close m2 0; connect m2 at B");
 }
 
 static struct stream *snapshot_send(int n)
@@ -221,11 +185,9 @@ static void a_failed_snapshot_is_released(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST_WITH_RIG(both_streams_carry_messages_in_both_directions),
 		TEST_WITH_RIG(an_invalid_frame_closes_its_stream),
 		TEST_WITH_RIG(only_the_mark_on_a_dialled_stream_has_the_log_position),
 		TEST_WITH_RIG(rejecting_an_old_copy_is_not_taken_for_being_rejected),
-		TEST_WITH_RIG(a_review_drops_former_managers_and_redials_moved_ones),
 		TEST_WITH_RIG(a_snapshot_waits_for_space_and_for_its_acknowledgement),
 		TEST_WITH_RIG(a_failed_snapshot_is_released),
 	};

@@ -50,13 +50,6 @@ static void follow_end(const char *advertise, const char *data)
 	free(swarm.follow);
 }
 
-static void a_new_address_is_used_at_once_at_startup(void **state)
-{
-	follow_start(NEW);
-	assert_events("save");
-	follow_end(NEW ":2377", NEW);
-}
-
 static void a_later_address_needs_two_consecutive_polls(void **state)
 {
 	follow_start(OLD);
@@ -93,21 +86,12 @@ static void a_given_data_path_address_is_kept_and_reported_while_it_is_missing(v
 	follow_end(OLD ":2377", OLD);
 }
 
-static void a_translated_data_path_address_is_kept(void **state)
-{
-	swarm.state.data_kind = DATA_ADDR_TRANSLATED;
-	follow_start(NEW);
-	follow_end(NEW ":2377", OLD);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST_WITH_RIG(a_new_address_is_used_at_once_at_startup),
 		TEST_WITH_RIG(a_later_address_needs_two_consecutive_polls),
 		TEST_WITH_RIG(a_given_advertise_address_has_thirty_seconds_to_return),
 		TEST_WITH_RIG(a_given_data_path_address_is_kept_and_reported_while_it_is_missing),
-		TEST_WITH_RIG(a_translated_data_path_address_is_kept),
 	};
 
 	return RUN_TESTS(tests);

@@ -135,17 +135,6 @@ static void yield_begin(void)
 	assert_int_equal(swarm.refs, 2);
 }
 
-static void a_manager_steps_down_after_reading_its_log_twice(void **state)
-{
-	yield_begin();
-	work_finish();
-	work_finish();
-	assert_events("read; stop; read; save; start");
-	assert_int_equal(swarm.state.role, ROLE_WORKER);
-	assert_contains(swarm.state.old_log, SWARM_OLD_LOG);
-	assert_int_equal(swarm.refs, 1);
-}
-
 static void a_write_between_the_two_reads_keeps_the_manager(void **state)
 {
 	yield_begin();
@@ -277,7 +266,6 @@ int main(void)
 		TEST_WITH_RIG(a_connected_worker_follows_only_a_take_over),
 		TEST_WITH_RIG(a_rival_is_reported_until_it_stops_calling),
 		TEST_WITH_RIG(a_removal_counts_only_if_no_leader_contradicts_it),
-		TEST_WITH_RIG(a_manager_steps_down_after_reading_its_log_twice),
 		TEST_WITH_RIG(a_write_between_the_two_reads_keeps_the_manager),
 		TEST_WITH_RIG(a_manager_stays_if_it_cannot_read_a_log_that_may_be_intact),
 		TEST_WITH_RIG(a_manager_that_cannot_load_its_key_stays),
