@@ -58,6 +58,8 @@ def arguments(argv):
                              f"otherwise: stop the run after N minutes (default: {TIME_LIMIT_MINUTES})")
     parser.add_argument("--only", type=pattern, default="", metavar="REGEX",
                         help="run only the test files, test programs and fuzzers whose name contains a match")
+    parser.add_argument("--since", default="", metavar="COMMIT",
+                        help="lint: check all C files that changed since COMMIT")
     parser.add_argument("--uncovered", action="store_true", help="fuzz: print the lines that no input reached")
     parser.add_argument("--merge", action="store_true", help="fuzz: update the generated inputs in tests/fuzz/corpus")
     args = parser.parse_intermixed_args(argv)

@@ -5,13 +5,19 @@ import re
 from pathlib import Path
 
 import linkage
+import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("SHOAL_BUILD", ROOT / "build"))
 
 
-def test_no_symbol_is_used_against_the_layering():
-    defined, used = linkage.symbols(linkage.objects(ROOT, BUILD))
+@pytest.fixture(scope="module")
+def symbols():
+    return linkage.symbols(linkage.objects(ROOT, BUILD))
+
+
+def test_no_symbol_is_used_against_the_layering(symbols):
+    defined, used = symbols
     assert defined["store_version"][0].startswith("manager/store/") and len(used) > 1000
     findings = linkage.upward(ROOT, defined, used)
     assert not findings, "\n" + "\n".join(findings)
@@ -24,8 +30,8 @@ def test_a_call_to_a_higher_module_is_found():
     assert finding.startswith("net/kernel/link.c: the use of bridge_add")
 
 
-def test_files_do_not_call_each_other_in_a_cycle():
-    findings = linkage.call_cycles(*linkage.symbols(linkage.objects(ROOT, BUILD)))
+def test_files_do_not_call_each_other_in_a_cycle(symbols):
+    findings = linkage.call_cycles(*symbols)
     assert not findings, "\n" + "\n".join(findings)
 
 

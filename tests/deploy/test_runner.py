@@ -206,13 +206,6 @@ def test_tiers_and_part_names(words, tier, chosen):
     assert (args.tier, args.parts) == (tier, chosen.split())
 
 
-def test_the_quick_tier_installs_no_linter_emulator_or_peer():
-    assert parts.package_groups(parts.QUICK_PARTS, False) == ["daemon", "unit"]
-    assert parts.package_groups(["gcc"], True) == ["unit"]
-    assert parts.package_groups(["systems"], True) == parts.package_groups(["vm"], True)
-    assert parts.package_groups(parts.PARTS, True) == ["clang", "daemon", "faults", "lint", "slow", "unit", "vm"]
-
-
 @pytest.mark.skipif(not shutil.which("dpkg-query"), reason="needs dpkg")
 @pytest.mark.parametrize("program, last_line", [
     ("sed", "1 passed, 0 failed, 0 skipped"),  # essential

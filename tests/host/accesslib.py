@@ -22,10 +22,9 @@ import tempfile
 from pathlib import Path
 
 import shoaldlib
-from enginelib import BUILD, IMAGE, Daemon
+from enginelib import BUILD, Daemon
 from netnslib import network_of
 from registrylib import Authority
-from sampleimage import write_image
 from waiting import wait_for
 
 PORT = 2376
@@ -224,10 +223,9 @@ def tls_daemon(root, *flags, operator=False, swarm=True, image=True):
     d.start()
     try:
         if image:
-            write_image(IMAGE, root / "image.tar")
-            d.docker("load", "-i", str(root / "image.tar"))
+            d.load_image()
         if swarm:
-            d.docker("swarm", "init", "--advertise-addr", "127.0.0.1", "--listen-addr", "127.0.0.1:2377")
+            d.init_swarm()
         if swarm and not operator:
             d.await_swarm_certificate()
         yield d

@@ -3,7 +3,7 @@
 import contextlib
 import itertools
 import json
-import socket
+import ssl
 import time
 from urllib.parse import quote
 
@@ -17,19 +17,37 @@ class Caller:
 
     def __init__(self, host, token=None, path=None):
         self.host, self.path, self.remote = host, path, host.daemon.remote(token)
+        self.idle = []
 
     @contextlib.contextmanager
     def open(self, method, path, body=None, headers=None):
         """Yields the response as soon as its headers have arrived. A body that is not bytes is sent as JSON."""
         if body is not None and not isinstance(body, bytes):
             body = json.dumps(body).encode()
-        with contextlib.closing(shoaldlib.Connection(self.path) if self.path else self.remote.connection()) as c:
-            if not self.path:
-                c.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            c.request(method, path, body,
-                      {"Content-Type": "application/json", **self.remote.headers, **(headers or {})})
-            with c.getresponse() as response:
+        headers = {"Content-Type": "application/json", **self.remote.headers, **(headers or {})}
+        c, response = self.send(method, path, body, headers)
+        with contextlib.ExitStack() as stack:
+            stack.callback(c.close)
+            with response:
                 yield response
+                if response.length is None or response.will_close or response.status < 200:
+                    return
+                response.read()
+            stack.pop_all()
+            self.idle.append(c)
+
+    def send(self, *request):
+        """Uses an idle connection unless the daemon has closed it, because a TLS handshake takes 15 ms of CPU time."""
+        if self.idle:
+            c = self.idle.pop()
+            try:
+                c.request(*request)
+                return c, c.getresponse()
+            except (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError):
+                c.close()
+        c = shoaldlib.Connection(self.path) if self.path else self.remote.connection()
+        c.request(*request)
+        return c, c.getresponse()
 
     def ask(self, method, path, body=None, headers=None):
         """Returns the status and the text of the response."""

@@ -11,6 +11,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from collections import Counter
 from functools import cache
 from pathlib import Path
@@ -206,8 +207,10 @@ def part_memory(plan):
 
 def part_lint(plan):
     """clang-format, clang-tidy, cppcheck, flake8, mypy and shellcheck; the tiers check changed C files only"""
-    plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=BACKGROUND_S,
-                env={"SHOAL_LINT": "all" if plan.full and plan.args.parts_named else "changed"})
+    whole = plan.full and plan.args.parts_named and not plan.args.since
+    env = {"SHOAL_LINT": "all" if whole else "changed", "SHOAL_LINT_SINCE": plan.args.since}
+    plan.add("lint", "choose the C files", [sys.executable, "tests/tidy/changes.py"], env=env, show=True)
+    plan.pytest("lint", "tests/tidy", marks="lint", load=BACKGROUND, rank=RANK_HOST, timeout=BACKGROUND_S, env=env)
 
 
 def part_clang(plan):

@@ -1,15 +1,27 @@
 """
-Finds the files that changed since the commit in last-lint.txt, up to which every change has passed the linters.
-clang-tidy needs half an hour for the whole tree, so CI checks only these.
+Chooses the C files that the linters check, because the analysers need hours for the whole tree.
+
+These are all files that changed since a base: the commit in SHOAL_LINT_SINCE, or else the merge base with the
+remote's default branch. A fresh clone of that branch has no commits of its own, so there they are a fixed number of
+the most recently changed files. Run as a program, this prints the choice.
 """
 
+import os
+import re
 import subprocess
+from collections import namedtuple
 from pathlib import Path
 
-RECORD = "tests/tidy/last-lint.txt"
 # A change of one of these can produce findings in any file.
 SETTINGS = {Path(name) for name in (
     ".clang-format", ".clang-tidy", "tests/tidy/cppcheck.txt", "tests/tidy/hints.h", "tests/tidy/hints_cmocka.h")}
+COMMITS_MAX = 300  # that are searched for recent changes
+# `ignored` has options of `git diff` for changes that do not count.
+Scope = namedtuple("Scope", "tools recent_files ignored")
+FORMATTER = Scope("clang-format", 1000, ())
+ANALYSERS = Scope("clang-tidy and cppcheck", 60, ("-I^#include", "-I^\n"))
+Choice = namedtuple("Choice", "files description")  # `files` is None for the whole tree
+NUMSTAT = re.compile(r"(\d+)\t(\d+)\t(?:\0([^\0]+)\0)?([^\0]+)\0")  # added, removed, previous name, name
 
 
 def git(root, *words):
@@ -22,12 +34,61 @@ def git(root, *words):
     return None if done.returncode else done.stdout
 
 
-def since_last_lint(root):
-    """Returns the changed and new files, committed or not; None if the whole tree must be checked."""
-    commit = (root / RECORD).read_text().strip()
-    changed = git(root, "diff", "--name-only", "--no-renames", "-z", commit, "--")
-    new = git(root, "ls-files", "--others", "--exclude-standard", "-z")
-    if changed is None or new is None:
-        return None  # This is not a clone, or a shallow one.
-    paths = {Path(name) for name in (changed + new).split("\0") if name}
-    return None if paths & SETTINGS else paths
+def diff(root, scope, *words):
+    output = git(root, *words, "--numstat", "-z", "-M", *scope.ignored, "--", "*.c", "*.h", *map(str, SETTINGS))
+    if output is None:
+        raise ValueError(f"cannot choose the files to lint: `git {' '.join(words)}` failed")
+    return output
+
+
+def edited(root, numstat, renamed):
+    """Returns the current paths of the files whose lines changed, and adds their previous names to `renamed`."""
+    paths = []
+    for added, removed, previous, name in NUMSTAT.findall(numstat):
+        path = renamed.get(name, Path(name))
+        if previous:
+            renamed[previous] = path
+        if int(added) + int(removed) and (root / path).exists():
+            paths.append(path)
+    return paths
+
+
+def base_of(root):
+    """Returns the commit after which the new work begins, or None if that is unknown."""
+    base = (git(root, "merge-base", "HEAD", "origin/HEAD") or "").strip()
+    return base if base and base != git(root, "rev-parse", "HEAD").strip() else None
+
+
+def choose(root, scope, since=None):
+    """Uncommitted and new files are always chosen. The choice depends on no cache, so it is the same on every host."""
+    if git(root, "rev-parse", "--is-shallow-repository") != "false\n":
+        return Choice(None, "the whole tree, because it has no history")
+    base, renamed = since or base_of(root), {}
+    new = git(root, "ls-files", "--others", "--exclude-standard", "-z", "--", "*.c", "*.h").split("\0")[:-1]
+    files = {*map(Path, new), *edited(root, diff(root, scope, "diff", base or "HEAD"), renamed)}
+    if files & SETTINGS:
+        return Choice(None, "the whole tree, because a linter's settings have changed")
+    if base:
+        return Choice(files, f"all {len(files)} files that changed since {base[:12]}")
+    commit = "HEAD"
+    for entry in diff(root, scope, "log", f"-{COMMITS_MAX}", "--format=%x01%h%x00").split("\1")[1:]:
+        commit, _, numstat = entry.partition("\0")
+        more = [path for path in edited(root, numstat, renamed) if path not in files | SETTINGS]
+        space = max(0, scope.recent_files - len(files))
+        files.update(more[:space])
+        if len(more) > space:
+            break
+    return Choice(files, f"the {len(files)} most recently changed files, which include all changes after {commit}. "
+                         "Earlier changes are NOT checked: use --since COMMIT for those")
+
+
+def chosen(root, scope):
+    """Returns the choice that the runner has asked for."""
+    if os.environ.get("SHOAL_LINT") != "changed":
+        return Choice(None, "the whole tree")
+    return choose(root, scope, os.environ.get("SHOAL_LINT_SINCE"))
+
+
+if __name__ == "__main__":
+    for each in FORMATTER, ANALYSERS:
+        print(f"{each.tools}: {chosen(Path(__file__).resolve().parents[2], each).description}.")

@@ -4,6 +4,7 @@ has its page and its heading. Other files that name a document are held to the s
 stars in a name ("core_NAME.c", "test_….py") stand for anything.
 """
 
+import functools
 import re
 
 from source import FLOORS, files, line_at, text_of
@@ -28,10 +29,13 @@ def tree_of(root):
 
 def is_there(tree, name):
     """Whether a path of the tree ends with it."""
+    if f"/{name}\n" in tree:
+        return True
     pattern = ANY.sub("[^/\n]*", re.escape(name.rstrip("/")))
     return re.search(f"/{pattern}$", tree, re.M) is not None
 
 
+@functools.cache
 def anchors(text):
     """The headings of a page as links name them."""
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
@@ -69,7 +73,7 @@ def astray(root):
             names = [(m, "is not in the tree") for pattern in NAMES for m in pattern.finditer(text)
                      if not is_there(tree, m.group(1))]
         elif path.parts[:2] != ("tests", "tidy"):
-            links, names = [], [(m, "does not exist") for m in PAGE.finditer(text)
+            links, names = [], [(m, "does not exist") for m in PAGE.finditer(text if ".md" in text else "")
                                 if not (root / m.group(1)).exists()]
         else:
             continue

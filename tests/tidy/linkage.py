@@ -23,7 +23,7 @@ def objects(root, build):
     """Returns {object file: source path relative to the root} for the product's sources that have been compiled."""
     found = {}
     for entry in json.loads((build / "compile_commands.json").read_text()):
-        words = shlex.split(entry["command"])
+        words = shlex.split(entry["command"][entry["command"].rindex(" -o "):])
         path, source = Path(entry["directory"], words[words.index("-o") + 1]), Path(entry["file"]).relative_to(root)
         if source.parts[0] in FLOORS and path.exists() and not path.is_relative_to(build / "tests"):
             found[str(path)] = str(source)

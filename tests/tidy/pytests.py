@@ -2,18 +2,18 @@
 
 import ast
 
-from source import files, text_of
+from source import files, python_nodes, text_of
 
 WAITING_ROOMS = ("host", "cluster", "chaos")
+WAITING_NODES = {ast.Attribute, ast.Import, ast.ImportFrom, ast.Call, ast.While, ast.FunctionDef}
 CLOCKS = {"time.monotonic", "time.time", "time.perf_counter"}
 WAITS = {"wait_for", "wait_until", "eventually"}
 
 
-def nodes(root, rooms=None):
+def nodes(root, kinds, rooms=None):
     for path in files(root, under=("tests",)):
         if path.suffix == ".py" and (not rooms or path.parts[1] in rooms):
-            for node in ast.walk(ast.parse(text_of(root / path) or "")):
-                yield path, node
+            yield from ((path, node) for node in python_nodes(text_of(root / path) or "") if type(node) in kinds)
 
 
 def imported(node):
@@ -24,7 +24,7 @@ def imported(node):
 
 def imported_tests(root):
     return [f"{path}:{node.lineno}: imports {name}: move what is shared to a library, fixtures to conftest.py"
-            for path, node in nodes(root) for name in imported(node)
+            for path, node in nodes(root, {ast.Import, ast.ImportFrom}) for name in imported(node)
             if name.rpartition(".")[2].startswith("test_")]
 
 
@@ -45,11 +45,12 @@ def polls(loop):
 
 
 def own_wait(node):
-    if isinstance(node, ast.Attribute) and ast.unparse(node) == "time.sleep":
+    if isinstance(node, ast.Attribute) and node.attr == "sleep" and ast.unparse(node) == "time.sleep":
         return "a sleep"
     if imported(node) == ["time"] and "sleep" in (alias.name for alias in node.names):
         return "a sleep"
-    if isinstance(node, ast.Call) and ast.unparse(node).startswith("select.select([], [], []"):
+    if isinstance(node, ast.Call) and getattr(node.func, "attr", "") == "select" and \
+            ast.unparse(node).startswith("select.select([], [], []"):
         return "a sleep"
     if isinstance(node, ast.While) and polls(node):
         return "a loop with a deadline"
@@ -60,4 +61,4 @@ def own_wait(node):
 
 def own_waits(root):
     return [f"{path}:{node.lineno}: {what}: take wait_for() of tests/waiting.py"
-            for path, node in nodes(root, WAITING_ROOMS) if (what := own_wait(node))]
+            for path, node in nodes(root, WAITING_NODES, WAITING_ROOMS) if (what := own_wait(node))]

@@ -4,6 +4,7 @@ includes. Knows none of the rules; every checker takes the root of a tree, so th
 give it a small bad one.
 """
 
+import ast
 import os
 import re
 from functools import lru_cache
@@ -42,6 +43,12 @@ def text_of(path):
         return data.decode()
     except UnicodeDecodeError:
         return None
+
+
+@lru_cache(maxsize=None)
+def python_nodes(text):
+    """Returns all nodes of a Python file's syntax tree, the module first."""
+    return list(ast.walk(ast.parse(text)))
 
 
 LITERALS = re.compile(

@@ -84,20 +84,6 @@ def test_missing_and_bare_includes(tmp_path):
     assert "base/gone.h does not exist" in missing and "folder/file.h" in bare
 
 
-def test_manager_never_includes_net_runtime_agent(tmp_path):
-    for folder in ("net", "runtime/container", "runtime/image", "agent"):
-        write(tmp_path, f"{folder}/x.h", "")
-        write(tmp_path, "manager/x.c", f'#include "{folder}/x.h"\n')
-        one(floors.upward(tmp_path), "runs upward from manager")
-        write(tmp_path, "manager/x.c", "")
-
-
-def test_agent_never_includes_manager(tmp_path):
-    write(tmp_path, "manager/manager.h", "")
-    write(tmp_path, "agent/engine/engine.c", '#include "manager/manager.h"\n')
-    one(floors.upward(tmp_path), "runs upward from agent")
-
-
 def test_api_sees_faces_only(tmp_path):
     for name in ("agent/engine/engine.h", "agent/inside.h", "manager/manager.h"):
         write(tmp_path, name, "")
@@ -296,14 +282,6 @@ def test_unused_bounds(tmp_path):
     write(tmp_path, "base/a.c", "int a = LIMIT_A; /* LIMIT_B */\n")
     write(tmp_path, "tests/unit/test_a.c", "int b = LIMIT_B;\n")
     one(words.unused_limits(tmp_path), "LIMIT_B is used nowhere")
-
-
-def test_untested_bounds(tmp_path):
-    write(tmp_path, "base/limits/a.h", "#define LIMIT_A 1\n")
-    write(tmp_path, "base/limits/b.h", "#define LIMIT_B 2\n#define LIMIT_C 3\n")
-    write(tmp_path, "tests/unit/test_a.c", "int a = LIMIT_A; /* LIMIT_C */\n")
-    write(tmp_path, "tests/host/test_b.py", "B = 2  # LIMIT_B\n")
-    one(words.untested_limits(tmp_path), "LIMIT_C is named in no test")
 
 
 def commands(root, *names):

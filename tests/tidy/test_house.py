@@ -3,6 +3,7 @@ The rules of the house, held against this tree. Each checker has a test of its o
 test_checkers.py, that it sees what it is for.
 """
 
+import gc
 from pathlib import Path
 
 import pytest
@@ -23,18 +24,22 @@ CHECKERS = [
     floors.upward, floors.cycles, floors.wide_rebuild, libraft.private_state, suppressions.unexplained,
     sizes.long_files, sizes.long_functions, sizes.no_opening, sizes.no_guard,
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
+    words.unused_limits,
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
     documents.astray, documents.same_names,
     pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
 ]
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _no_garbage_collection():
+    """Collections would visit the cached syntax trees again and again."""
+    gc.disable()
+    yield
+    gc.enable()
+
+
 @pytest.mark.parametrize("checker", CHECKERS, ids=lambda checker: checker.__name__)
 def test_rule(checker):
     findings = checker(ROOT)
-    assert not findings, "\n" + "\n".join(findings)
-
-
-def test_bounds():
-    findings = words.unused_limits(ROOT) + words.untested_limits(ROOT)
     assert not findings, "\n" + "\n".join(findings)

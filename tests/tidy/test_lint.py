@@ -1,9 +1,8 @@
 """
-Runs the linters over this tree. With SHOAL_LINT=changed the C linters check only what changed since the recorded
-commit. test_checkers.py and test_linters.py show that each linter finds what it is there for.
+Runs the linters over this tree. With SHOAL_LINT=changed the C linters check only the files that changes.py
+chooses. test_checkers.py and test_linters.py show that each linter finds what it is there for.
 """
 
-import os
 from pathlib import Path
 
 import analysers
@@ -23,7 +22,7 @@ def require(tool):
 
 @pytest.fixture(scope="module")
 def changed():
-    return changes.since_last_lint(ROOT) if os.environ.get("SHOAL_LINT") == "changed" else None
+    return changes.chosen(ROOT, changes.ANALYSERS).files
 
 
 @pytest.fixture(scope="module")
@@ -41,9 +40,9 @@ def test_scripts(tool):
     assert not findings, "\n" + "\n".join(findings)
 
 
-def test_clang_format(changed):
+def test_clang_format():
     require("clang-format")
-    findings = analysers.misformatted(ROOT, changed)
+    findings = analysers.misformatted(ROOT, changes.chosen(ROOT, changes.FORMATTER).files)
     assert not findings, "\n" + "\n".join(findings)
 
 

@@ -62,21 +62,44 @@ def commit(root):
     return changes.git(root, "rev-parse", "HEAD")
 
 
-def test_changes_since_the_last_lint(tmp_path):
-    write(tmp_path, dict.fromkeys(["same.c", "committed.c", "edited.c", ".clang-tidy"], "1"))
-    write(tmp_path, {changes.RECORD: commit(tmp_path), "committed.c": "2"})
-    commit(tmp_path)
-    write(tmp_path, {"edited.c": "2", "new.c": "2"})
-    assert changes.since_last_lint(tmp_path) == set(
-        map(Path, [changes.RECORD, "committed.c", "edited.c", "new.c"]))
-    write(tmp_path, {".clang-tidy": "2"})
-    assert changes.since_last_lint(tmp_path) is None
+def choice(root, since=None):
+    """Returns the files for the analysers, if they have time for two recent ones."""
+    files = changes.choose(root, changes.ANALYSERS._replace(recent_files=2), since).files
+    return files and " ".join(sorted(map(str, files)))
 
 
-def test_an_unknown_commit_selects_everything(tmp_path):
-    write(tmp_path, {changes.RECORD: "1" * 40})
-    commit(tmp_path)
-    assert changes.since_last_lint(tmp_path) is None
+def test_a_fresh_clone_checks_the_latest_changes_and_a_branch_all_of_its_own(tmp_path):
+    origin, clone, body = tmp_path / "origin", tmp_path / "clone", "".join(f"int a{n};\n" for n in range(20))
+    write(origin, {"old.c": "1", "includes.c": "int a;\n", "a.c": body, ".clang-tidy": "1"})
+    first = commit(origin).strip()
+    for files in {"older.c": "2"}, {"a.c": body + "int b;\n"}, {"newer.h": "3"}:
+        write(origin, files)
+        commit(origin)
+    (origin / "a.c").rename(origin / "moved.c")
+    write(origin, {"includes.c": '#include "newer.h"\n\nint a;\n'})
+    commit(origin)
+    subprocess.run(["git", "clone", "-q", origin, clone], check=True)
+    assert choice(origin) == choice(clone) == "moved.c newer.h"
+    assert "NOT checked" in changes.choose(clone, changes.ANALYSERS).description
+    assert Path("includes.c") in changes.choose(clone, changes.FORMATTER._replace(recent_files=1)).files
+    assert choice(clone, first) == "moved.c newer.h older.c"
+    with pytest.raises(ValueError, match="git diff unknown"):
+        choice(clone, "unknown")
+
+    write(clone, {"b.c": "4", "c.c": "5"})
+    commit(clone)
+    write(clone, {"old.c": "6", "untracked.c": "7"})
+    assert choice(clone) == "b.c c.c old.c untracked.c"
+    write(clone, {".clang-tidy": "2"})
+    assert choice(clone) is None
+
+
+def test_a_tree_without_history_is_checked_completely(tmp_path):
+    write(tmp_path, {"origin/a.c": "1"})
+    assert choice(tmp_path / "origin") is None
+    commit(tmp_path / "origin")
+    subprocess.run(["git", "clone", "-q", "--depth=1", f"file://{tmp_path}/origin", tmp_path / "clone"], check=True)
+    assert choice(tmp_path / "clone") is None
 
 
 @pytest.mark.parametrize("changed, expected", [

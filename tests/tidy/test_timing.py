@@ -88,10 +88,6 @@ def test_c_is_accepted(tmp_path, body):
     assert not c(tmp_path, body)
 
 
-def test_other_directories_are_not_checked(tmp_path):
-    assert not findings(tmp_path, "tests/vm/test_a.py", "process.wait(5)\n")
-
-
 def test_a_latency_limit_is_enforced_only_on_request(monkeypatch, capsys):
     monkeypatch.delenv("SHOAL_CHECK_LATENCY", raising=False)
     check_latency("failover", 2.5, 2)

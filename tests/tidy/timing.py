@@ -9,7 +9,7 @@ a poll, is allowed by a comment "timing: REASON" on its line or on the line abov
 import ast
 import re
 
-from source import code_of, files, line_at, text_of
+from source import code_of, files, line_at, python_nodes, text_of
 
 DIRECTORIES = tuple(f"tests/{name}" for name in ("unit", "host", "cluster", "deploy", "tidy"))
 DEADLINE_S = 30
@@ -41,10 +41,10 @@ class Module:
     """A Python file, with the names in it that hold numbers, clock readings and durations."""
 
     def __init__(self, text):
-        self.tree = ast.parse(text)
-        self.numbers = {name: value.value for node in self.tree.body for name, value in self.assigned(node)
+        self.nodes = python_nodes(text)
+        self.numbers = {name: value.value for node in self.nodes[0].body for name, value in self.assigned(node)
                         if isinstance(value, ast.Constant)}
-        nodes = ast.walk(self.tree) if any(clock in text for clock in CLOCKS) else []
+        nodes = self.nodes if any(clock in text for clock in CLOCKS) else []
         self.functions = [node for node in nodes if isinstance(node, ast.FunctionDef)]
         self.measuring = set()
         for function in self.functions:
@@ -122,7 +122,7 @@ class Module:
     def timeouts(self):
         """Yields the arguments and parameter defaults that are short timeouts."""
         found = []
-        for node in ast.walk(self.tree):
+        for node in self.nodes:
             if isinstance(node, ast.Call) and called(node) not in PAUSES:
                 found += [keyword.value for keyword in node.keywords if keyword.arg in TIMEOUT_NAMES]
                 if (position := TIMEOUT_POSITIONS.get(called(node))) is not None:

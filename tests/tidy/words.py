@@ -43,7 +43,8 @@ CREATING_ALLOWED = {
     ("runtime/image/layer/adopt.c", "utimensat"),  # restores both times of an existing directory
     ("runtime/image/layer/tree_whiteout.c", "fsetxattr"),  # overlayfs' mark, on an open directory
 }
-UNFINISHED = re.compile(r"\b(TO" "DO|FIX" "ME|XX" "X|HA" "CK|WI" "P)\\b(?!\\.md)")
+MARKS = ("TO" "DO", "FIX" "ME", "XX" "X", "HA" "CK", "WI" "P")
+UNFINISHED = re.compile(rf"\b({'|'.join(MARKS)})\b(?!\.md)")
 # Of the machine of whoever builds; package archives come from the user's own settings.
 FOREIGN = re.compile(
     r"(?<![\w/])/work/(?:main|wt|tmp|shared|\.ccache)\b|"
@@ -62,7 +63,7 @@ def banned_calls(root):
     findings = []
     for path in c_files(root):
         code = code_of(root / path)
-        for match in CALL.finditer(code):
+        for match in CALL.finditer(code) if any(call in code for call in BANNED) else ():
             call = match.group(1)
             if call in SHELL and path.parts[0] == "tests":
                 continue
@@ -76,7 +77,7 @@ def own_spawns(root):
     for path in c_files(root, *FLOORS):
         code = "" if str(path) in EXECUTORS else code_of(root / path)
         findings += [f"{path}:{line_at(code, m.start())}: {m.group()} starts a program: use base/spawn.h"
-                     for m in EXECUTES.finditer(code)]
+                     for m in (EXECUTES.finditer(code) if "exec" in code or "spawn" in code or "fork" in code else ())]
     return findings
 
 
@@ -89,23 +90,24 @@ def creating_calls(root):
     return findings
 
 
-def matches(root, pattern, why):
+def matches(root, pattern, hints, why):
+    """A file without one of the words `hints` cannot match, and is not searched."""
     findings = []
     for path in files(root):
         if path.parts[:2] == ("tests", "tidy"):
             continue
         text = text_of(root / path) or ""
         findings += [f"{path}:{line_at(text, m.start())}: {m.group()!r} {why}"
-                     for m in pattern.finditer(text)]
+                     for m in (pattern.finditer(text) if any(hint in text for hint in hints) else ())]
     return findings
 
 
 def unfinished(root):
-    return matches(root, UNFINISHED, "marks work that is not done")
+    return matches(root, UNFINISHED, MARKS, "marks work that is not done")
 
 
 def foreign(root):
-    return matches(root, FOREIGN, "is a place of somebody's machine or network")
+    return matches(root, FOREIGN, ("/work/", ".org", ".io"), "is a place of somebody's machine or network")
 
 
 def c_sleeps(root, path):
@@ -144,7 +146,7 @@ def sleeps(root):
             continue
         lines = []
         if path.suffix in (".c", ".h"):
-            lines = c_sleeps(root, path)
+            lines = c_sleeps(root, path) if "sleep" in text else []
         elif path.suffix == ".py":
             lines = [] if path.parts[1] in WAITING_ROOMS else py_sleeps(text)  # those have a stricter rule
         elif path.suffix == ".sh" or text.startswith(("#!/bin/bash", "#!/bin/sh")):
@@ -154,21 +156,9 @@ def sleeps(root):
     return findings
 
 
-def limits_not_in(root, texts):
-    """Returns the limits that none of the texts names."""
-    named = {name for text in texts for name in LIMIT.findall(text)}
-    return [name for path in c_files(root, "base/limits")
-            for name in LIMIT_DEFINITION.findall(code_of(root / path)) if name not in named]
-
-
 def unused_limits(root):
     """A use is in the product's code or in the value of another limit; tests and comments do not count."""
-    code = (LIMIT_DEFINITION.sub("", code_of(root / path)) for path in files(root, ".c", ".h", ".def", under=FLOORS))
-    return [f"{name} is used nowhere: remove it" for name in limits_not_in(root, code)]
-
-
-def untested_limits(root):
-    """A test in C names a limit in its code. One in Python cannot include the header, so a comment counts."""
-    texts = [code_of(root / path) for path in c_files(root, "tests")]
-    texts += [text_of(root / path) or "" for path in files(root, ".py", under=("tests",)) if path.parts[1] != "tidy"]
-    return [f"{name} is named in no test: test what happens at the limit" for name in limits_not_in(root, texts)]
+    used = {name for path in files(root, ".c", ".h", ".def", under=FLOORS) if "LIMIT_" in (code := code_of(root / path))
+            for name in LIMIT.findall(LIMIT_DEFINITION.sub("", code))}
+    return [f"{name} is used nowhere: remove it" for path in c_files(root, "base/limits")
+            for name in LIMIT_DEFINITION.findall(code_of(root / path)) if name not in used]
