@@ -44,42 +44,54 @@ static void die_event(struct container_live *l, int64_t ran_ns)
 	strmap_done(&extra);
 }
 
-/* `op_waits` means that an operation is waiting; if that is a restart, it starts the container. */
-static void ended_running(struct container_live *l, const struct container_end *end, bool op_waits)
+/* Decides what follows an exit. A forced removal overrides every restart. */
+static enum phase_event exit_outcome(const struct container_live *l)
+{
+	if (l->remove_at_exit)
+		return PHASE_ON_REMOVE;
+	if (l->c->starts_again || restart_wanted(l->c, l->c->exit_code))
+		return PHASE_ON_RESTART;
+	return PHASE_ON_STOP;
+}
+
+/* Queues the next step, unless the request that wants it is still there to take it. */
+static void exit_follow_up(struct container_live *l, int64_t ran_ns)
+{
+	const struct container *c = l->c;
+	bool restart_waits = l->exit_op && l->exit_op->starts;
+
+	if (c->phase == PHASE_RESTARTING && !restart_waits)
+		container_start_delayed(l, ran_ns);
+	if (c->phase == PHASE_REMOVING && !l->forced_removals)
+		container_queue_remove(l, c->remove_volumes);
+	if (c->phase == PHASE_STOPPED && c->host.auto_remove)
+		container_queue_remove(l, true);
+}
+
+static void exit_op_resume(struct container_live *l)
+{
+	if (l->exit_op)
+		l->exit_then(TAKE_PTR(l->exit_op));
+}
+
+static void exit_record(struct container_live *l, const struct container_end *end)
 {
 	struct container *c = l->c;
-	bool removing = l->removing;
-	bool again = !removing && (c->starts_again || restart_wanted(c, end->exit_code));
 	int64_t ran_ns;
 
 	if (end->oom_killed && !c->oom_killed)
 		container_oom_report(l);
 	set_ended(c, end);
 	ran_ns = c->finished_ns - c->started_ns;
-	c->status = removing ? CONTAINER_REMOVING : again ? CONTAINER_RESTARTING : CONTAINER_EXITED;
+	container_phase_apply(c, exit_outcome(l));
 	container_save(l);
 	die_event(l, ran_ns);
 	attaches_exited(&l->attaches);
 	logs_ended(l);
 	waits_wake(l, WAIT_NOT_RUNNING);
 	container_queue_cleanup(l);
-	if (again && !(c->starts_again && op_waits))
-		container_start_delayed(l, ran_ns);
-	else if (again)
-		return;
-	else if (removing ? l->removal_due : c->host.auto_remove)
-		container_queue_remove(l, removing ? c->remove_volumes : true);
-}
-
-static void exit_record(struct container_live *l, const struct container_end *end)
-{
-	struct op *op = TAKE_PTR(l->exit_op);
-
-	l->killing = false;
-	if (l->c->status == CONTAINER_RUNNING || l->removing)
-		ended_running(l, end, op != NULL);
-	if (op)
-		l->exit_then(op);
+	exit_follow_up(l, ran_ns);
+	exit_op_resume(l);
 }
 
 /* An exit that waits for the release of the container's ports and volumes. */
@@ -95,7 +107,6 @@ static void exit_released(void *arg, bool released)
 	auto_free char *error = p->error;
 	struct container_live *l = p->live;
 
-	l->c->releasing = false;
 	ops_resume(l);
 	p->end.error = error;
 	if (released || !l->engine->closing)
@@ -130,7 +141,8 @@ static void exit_ports_freed(void *arg, int status, const struct err *err)
  */
 static bool exit_waits_for_ports(const struct container_live *l)
 {
-	return l->c->ports.n && !l->c->task && !l->restoring && l->ops == l->exit_op;
+	return l->c->ports.n && !l->c->task && l->c->phase != PHASE_RESTORING &&
+	       l->ops == l->exit_op;
 }
 
 void container_ended(struct container_live *l, const struct container_end *end)
@@ -144,13 +156,17 @@ void container_ended(struct container_live *l, const struct container_end *end)
 	container_oom_end(l);
 	if (l->pidfd >= 0)
 		close(TAKE_FD(l->pidfd));
-	if (l->c->status != CONTAINER_RUNNING || !(ports || container_volumes_need_release(l))) {
+	container_phase_apply(l->c, PHASE_ON_EXIT);
+	if (l->c->phase == PHASE_FAILING) { /* it never ran, so the start reports a failure */
+		exit_op_resume(l);
+		return;
+	}
+	if (!ports && !container_volumes_need_release(l)) {
 		exit_record(l, end);
 		return;
 	}
 	p = xcalloc(1, sizeof *p);
 	*p = (struct pending_exit){.live = l, .end = *end, .error = xstrdup(end->error)};
-	l->c->releasing = true;
 	network_container_withdraw_names(l->engine, l->c);
 	engine_notify_ready(l->engine, l->c);
 	if (ports) {

@@ -6,7 +6,6 @@
 #include <stdio.h>
 
 #include "agent/container/container_run.h"
-#include "agent/container/logs/container_log.h"
 #include "agent/engine/shim_link.h"
 
 #define KILL_MS 30000 /* how long to wait for the exit after SIGKILL */
@@ -36,7 +35,7 @@ static void kill_event(struct container_live *l, int signal)
 
 static void stop_kill_all(struct container_live *l)
 {
-	l->killing = true;
+	container_phase_apply(l->c, PHASE_ON_KILL);
 	container_signal(l, SIGKILL, true);
 	kill_event(l, SIGKILL);
 	container_thaw(l);
@@ -48,30 +47,18 @@ static void on_grace(uv_timer_t *t)
 	stop_kill_all(t->data);
 }
 
-/* Makes the last exit final if the container is waiting for a restart. Returns whether it was. */
-static bool restart_abandon(struct container_live *l)
-{
-	if (!restart_cancel(l))
-		return false;
-	l->c->status = CONTAINER_EXITED;
-	container_save(l);
-	logs_ended(l);
-	waits_wake(l, WAIT_NOT_RUNNING);
-	return true;
-}
-
 void container_terminate(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op))
 {
 	struct container_live *l = op->live;
 
 	(void)restart_abandon(l);
-	if (!l->link && !l->lost) {
+	if (l->c->status != CONTAINER_RUNNING) {
 		then(op);
 		return;
 	}
 	l->exit_op = op;
 	l->exit_then = then;
-	if (signal == SIGKILL || grace_ms == 0) {
+	if (signal == SIGKILL || grace_ms == 0 || l->forced_removals) {
 		stop_kill_all(l);
 		return;
 	}
@@ -84,12 +71,12 @@ void container_terminate(struct op *op, int signal, int64_t grace_ms, void (*the
 
 void container_shorten_grace(struct container_live *l, int signal, int64_t grace_ms)
 {
-	if (!l->exit_op || l->exit_op->blocks_shutdown || l->killing || !l->link)
+	if (!l->exit_op || l->c->phase != PHASE_RUNNING)
 		return;
 	if (signal == SIGKILL || grace_ms == 0)
 		stop_kill_all(l);
-	else if (grace_ms > 0 && (!uv_is_active((uv_handle_t *)&l->timer) ||
-				  uv_timer_get_due_in(&l->timer) > (uint64_t)grace_ms))
+	else if (grace_ms > 0 && (!l->timer || !uv_is_active((uv_handle_t *)l->timer) ||
+				  uv_timer_get_due_in(l->timer) > (uint64_t)grace_ms))
 		live_timer_start(l, on_grace, (uint64_t)grace_ms);
 }
 
@@ -99,6 +86,7 @@ struct request {
 	struct deferred deferred;
 	struct engine *engine;
 	char *id;
+	void (*run)(struct container *c, struct request *r);
 	int signal;
 	int rows, cols;  /* for a resize */
 	bool needs_sync; /* a kill is stored, because it overrides the restart policy */
@@ -185,37 +173,16 @@ static void request_responded(void *arg, int status, int exit_code, const struct
 	request_end(r);
 }
 
-static void kill_now(struct container *c, struct request *r)
+/* Responds to a request that does not reach the shim. */
+static void request_end_later(struct request *r)
 {
-	const int signal = r->signal;
-	const uint32_t v[] = {(uint32_t)signal, signal == SIGKILL};
-	struct container_live *l = c->live;
-	bool ends = false;
-
-	if (c->status == CONTAINER_RUNNING && l->link) {
-		l->killing = l->killing || signal == SIGKILL;
-		if (signal == SIGKILL || signal == container_stop_signal(c)) {
-			c->stopped_by_user = true;
-			container_save(l);
-			ends = true;
-		}
-		kill_event(l, signal);
-		link_request(l->link, SHIM_KILL, v, ARRAY_LEN(v), request_responded, r);
-		if (ends)
-			container_thaw(l);
-		return;
-	}
-	if (restart_abandon(l)) {
-		c->stopped_by_user = true;
-		container_save(l);
-	} else {
-		(void)err_set(&r->err, -ESRCH, "container %s is not running", c->id);
-	}
 	r->deferred.run = request_later;
 	engine_defer(r->engine, &r->deferred);
 }
 
-static void kill_restored(void *arg, int status, const struct err *err)
+static void request_run(struct container *c, struct request *r);
+
+static void request_retry(void *arg, int status, const struct err *err)
 {
 	struct request *r = arg;
 	struct container *c;
@@ -223,10 +190,53 @@ static void kill_restored(void *arg, int status, const struct err *err)
 	if (status < 0) {
 		r->err = *err;
 	} else if (engine_container_find(r->engine, r->id, &c, &r->err) == 0) {
-		kill_now(c, r);
+		request_run(c, r);
 		return;
 	}
 	request_end(r);
+}
+
+static void request_settled(void *arg, int exit_code, const char *error)
+{
+	request_retry(arg, 0, NULL);
+}
+
+/* A kill also waits for the release, after which it may have a restart to cancel. */
+static void request_run(struct container *c, struct request *r)
+{
+	if (engine_container_is_starting(c))
+		(void)engine_wait(r->engine, c, WAIT_SETTLED, request_settled, r);
+	else if (r->signal && c->phase == PHASE_RELEASING)
+		op_barrier(c->live, request_retry, r);
+	else
+		r->run(c, r);
+}
+
+static void kill_now(struct container *c, struct request *r)
+{
+	const int signal = r->signal;
+	const uint32_t v[] = {(uint32_t)signal, signal == SIGKILL};
+	const bool ends = signal == SIGKILL || signal == container_stop_signal(c);
+	struct container_live *l = c->live;
+
+	if (!l->link) {
+		if (c->phase == PHASE_RESTARTING)
+			c->stopped_by_user = true;
+		if (!restart_abandon(l))
+			(void)err_set(&r->err, -ESRCH, "container %s is not running", c->id);
+		request_end_later(r);
+		return;
+	}
+	if (signal == SIGKILL)
+		container_phase_apply(c, PHASE_ON_KILL);
+	if (ends) {
+		c->stopped_by_user = true;
+		container_save(l);
+	}
+	kill_event(l, signal);
+	link_request(l->link, SHIM_KILL, v, ARRAY_LEN(v), request_responded, r);
+	if (ends)
+		container_thaw(l);
 }
 
 void engine_container_kill(struct engine *engine, struct container *c, int signal, engine_done done,
@@ -234,11 +244,8 @@ void engine_container_kill(struct engine *engine, struct container *c, int signa
 {
 	struct request *r = request_new(c, signal ? signal : SIGKILL, done, arg);
 
-	(void)engine;
-	if (c->live->restoring || c->releasing)
-		op_barrier(c->live, kill_restored, r);
-	else
-		kill_now(c, r);
+	r->run = kill_now;
+	request_run(c, r);
 }
 
 static void stop_resized(void *arg, int status, int exit_code, const struct err *err)
@@ -257,20 +264,25 @@ static void stop_resized(void *arg, int status, int exit_code, const struct err 
 	request_responded(arg, status, exit_code, err);
 }
 
-void engine_container_resize(struct engine *engine, struct container *c, int rows, int cols,
-			     engine_done done, void *arg)
+static void resize_now(struct container *c, struct request *r)
 {
-	struct request *r = request_new(c, 0, done, arg);
-	const uint32_t v[] = {(uint32_t)rows, (uint32_t)cols};
+	const uint32_t v[] = {(uint32_t)r->rows, (uint32_t)r->cols};
 
-	(void)engine;
-	r->rows = rows;
-	r->cols = cols;
 	if (c->live->link) {
 		link_request(c->live->link, SHIM_RESIZE, v, ARRAY_LEN(v), stop_resized, r);
 		return;
 	}
 	(void)err_set(&r->err, -ESRCH, "container %s is not running", c->id);
-	r->deferred.run = request_later;
-	engine_defer(r->engine, &r->deferred);
+	request_end_later(r);
+}
+
+void engine_container_resize(struct engine *engine, struct container *c, int rows, int cols,
+			     engine_done done, void *arg)
+{
+	struct request *r = request_new(c, 0, done, arg);
+
+	r->run = resize_now;
+	r->rows = rows;
+	r->cols = cols;
+	request_run(c, r);
 }

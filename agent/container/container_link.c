@@ -82,16 +82,15 @@ static void container_lost_done(struct job *j)
 					     .oom_killed = lost->exit.oom_killed,
 					     .finished_ns = lost->exit.finished_ns,
 					     .error = lost->exit.error};
-	l->lost = false;
 	l->engine->containers->on_exit(l, &end);
 	engine_release(l->engine);
 	free(lost->dir);
 	free(lost);
 }
 
-static void container_on_lost(void *arg)
+void container_lost(void *live)
 {
-	struct container_live *l = arg;
+	struct container_live *l = live;
 	struct lost *lost = xcalloc(1, sizeof *lost);
 
 	container_drop_link(l);
@@ -99,14 +98,14 @@ static void container_on_lost(void *arg)
 	lost->job.done = container_lost_done;
 	lost->live = l;
 	lost->dir = container_run_dir(l->engine, l->c->id);
-	l->lost = true;
+	container_phase_apply(l->c, PHASE_ON_LOST);
 	engine_hold(l->engine);
 	container_job_start_alone(l->engine, l->c, &lost->job);
 }
 
 int container_adopt(struct container_live *l, struct shim_client *client)
 {
-	static const struct link_ops ops = {.frame = container_on_frame, .lost = container_on_lost};
+	static const struct link_ops ops = {.frame = container_on_frame, .lost = container_lost};
 
 	return link_new(&l->link, l->engine->config.loop, client, &ops, l);
 }

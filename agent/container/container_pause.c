@@ -85,7 +85,8 @@ static void thaw_done(struct job *j)
 	struct container *c;
 
 	if (engine_container_find(engine, t->id, &c, NULL) == 0) {
-		c->live->thawing = false;
+		if (c->live->freezer == FREEZER_THAWING)
+			c->live->freezer = FREEZER_IDLE;
 		if (j->status == 0)
 			settled(c->live, false);
 		else if (!is_gone(j->status) && c->paused)
@@ -115,15 +116,17 @@ static void thaw_start(struct container_live *l, const char *mark, engine_done d
 	t->arg = arg;
 	t->job.run = thaw_run;
 	t->job.done = thaw_done;
-	l->thawing = true;
+	if (l->freezer == FREEZER_IDLE)
+		l->freezer = FREEZER_THAWING;
 	engine_hold(engine);
 	job_start(engine->config.loop, &t->job);
 }
 
 void container_thaw(struct container_live *l)
 {
-	l->thaw_after = l->freezing;
-	if (!l->freezing && !l->thawing && l->c->paused)
+	if (l->freezer == FREEZER_FREEZING)
+		l->freezer = FREEZER_THAW_DUE;
+	else if (l->freezer == FREEZER_IDLE && l->c->paused)
 		thaw_start(l, NULL, NULL, NULL);
 }
 
@@ -186,14 +189,16 @@ static void freeze_done(struct job *j)
 {
 	struct freeze *f = container_of(j, struct freeze, job);
 	struct container_live *l = f->op.live;
+	bool thaw_due = l->freezer == FREEZER_THAW_DUE;
 
-	l->freezing = false;
+	if (f->frozen)
+		l->freezer = FREEZER_IDLE;
 	if (j->status == 0)
 		settled(l, f->frozen);
 	else
 		err_wrap(&j->err, "Cannot %s container %s", f->frozen ? "pause" : "unpause",
 			 l->c->id);
-	if (l->thaw_after)
+	if (thaw_due)
 		container_thaw(l);
 	op_end(&f->op, j->status, &j->err);
 }
@@ -206,7 +211,7 @@ static int freeze_check(const struct container_live *l, bool frozen, struct err 
 		return err_set(e, -EBUSY, "Container %s is not paused", c->id);
 	if (container_check_runs(c, e) < 0)
 		return e->code;
-	if (!l->link || l->killing)
+	if (c->phase != PHASE_RUNNING)
 		return err_set(e, -ESRCH, "container %s is not running", c->id);
 	if (frozen && c->paused)
 		return err_set(e, -EBUSY, "Container %s is already paused", c->id);
@@ -227,8 +232,8 @@ static void freeze_op(struct op *op)
 	f->group = container_group(l);
 	f->job.run = freeze_run;
 	f->job.done = freeze_done;
-	l->freezing = f->frozen;
-	l->thaw_after = false;
+	if (f->frozen)
+		l->freezer = FREEZER_FREEZING;
 	/* A process that waits for a mount delays the freeze. */
 	container_job_start_alone(engine, l->c, &f->job);
 }

@@ -10,7 +10,8 @@ void engine_container_policy_set(struct engine *engine, struct container *c,
 {
 	static const struct netpolicy removed;
 	/* Packet sockets bypass the filter. A running process cannot lose the capability. */
-	bool drops_raw = policy && policy->to && c->status != CONTAINER_RUNNING && !c->starting &&
+	bool drops_raw = policy && policy->to && c->status != CONTAINER_RUNNING &&
+			 c->phase != PHASE_SPAWNING && c->phase != PHASE_LAUNCHING &&
 			 !strs_has(&c->host.cap_drop, "CAP_NET_RAW");
 
 	if (c->status == CONTAINER_REMOVING || (!drops_raw && netpolicy_equal(c->policy, policy)))

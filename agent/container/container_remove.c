@@ -32,8 +32,6 @@ static void removal_free(struct op *op)
 {
 	struct removal *r = container_of(op, struct removal, op);
 
-	/* If the operation gave up waiting for the exit, the exit triggers the removal. */
-	op->live->removal_due = op->live->removing && !op->live->removed;
 	op->live->forced_removals -= r->force;
 	free(r->id);
 	free(r->dir);
@@ -68,8 +66,7 @@ static void removal_done(struct job *j)
 	struct container_live *l = r->op.live;
 
 	if (j->status < 0) {
-		l->c->status = CONTAINER_DEAD;
-		l->removing = false;
+		container_phase_apply(l->c, PHASE_ON_FAILED);
 		container_save(l);
 		op_end(&r->op, j->status, &j->err);
 		return;
@@ -145,12 +142,15 @@ static void removal_run(struct op *op)
 		return;
 	}
 	c->remove_volumes = r->volumes;
-	l->removing = c->status == CONTAINER_RUNNING;
-	if (!l->removing) {
-		c->status = CONTAINER_REMOVING;
-		container_save(l);
+	if (c->status == CONTAINER_RUNNING) {
+		l->remove_at_exit = true;
+		container_terminate(op, SIGKILL, 0, removal_stopped);
+		return;
 	}
-	container_terminate(op, SIGKILL, 0, removal_stopped);
+	(void)restart_abandon(l);
+	container_phase_apply(c, PHASE_ON_REMOVE);
+	container_save(l);
+	removal_stopped(op);
 }
 
 static void queue(struct container_live *l, bool force, bool volumes, engine_done done, void *arg)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/logs/container_log.h"
 #include "base/clock.h"
 
 #define DELAY_MIN_MS 100
@@ -53,12 +54,15 @@ int64_t restart_delay_next(struct container_live *l, int64_t ran_ns)
 	return l->restart_delay_ms;
 }
 
-bool restart_cancel(struct container_live *l)
+bool restart_abandon(struct container_live *l)
 {
-	bool waits = l->restarting;
-
-	l->restarting = false;
-	if (waits)
-		live_timer_stop(l);
-	return waits || l->c->status == CONTAINER_RESTARTING; /* a start may be queued */
+	if (l->c->phase != PHASE_RESTARTING)
+		return false;
+	live_timer_stop(l);
+	l->c->starts_again = false;
+	container_phase_apply(l->c, PHASE_ON_STOP);
+	container_save(l);
+	logs_ended(l);
+	waits_wake(l, WAIT_NOT_RUNNING);
+	return true;
 }

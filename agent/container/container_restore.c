@@ -48,7 +48,6 @@ static void restore_free(struct op *op)
 {
 	struct restore *r = container_of(op, struct restore, op);
 
-	op->live->restoring = false;
 	free(r->dir);
 	free(r->group);
 	shim_client_done(&r->client);
@@ -113,6 +112,8 @@ static void restore_connected(void *arg, int status, const struct err *err)
 	if (status < 0)
 		log_error("cannot connect container %s to all of its networks: %s",
 			  r->op.live->c->id, err_text(err));
+	if (r->op.live->c->phase == PHASE_RESTORING) /* it may have exited meanwhile */
+		container_phase_apply(r->op.live->c, PHASE_ON_RUNNING);
 	health_start(r->op.live, false);
 	op_end(&r->op, 0, NULL);
 }
@@ -133,6 +134,7 @@ static void take_over(struct restore *r)
 		fd_close_at(&netns);
 		fd_close_at(&udp);
 		fd_close_at(&tcp);
+		container_lost(l);
 		op_end(&r->op, -EIO, NULL);
 		return;
 	}
@@ -144,12 +146,18 @@ static void take_over(struct restore *r)
 /* Handles a container that is not running: records its exit, or resumes its removal or restart. */
 static void restore_settle(struct container_live *l, const struct container_end *end)
 {
+	static const enum phase_event events[] = {
+		[CONTAINER_CREATED] = PHASE_ON_STOP,    [CONTAINER_RESTARTING] = PHASE_ON_RESTART,
+		[CONTAINER_REMOVING] = PHASE_ON_REMOVE, [CONTAINER_EXITED] = PHASE_ON_STOP,
+		[CONTAINER_DEAD] = PHASE_ON_FAILED,
+	};
 	struct container *c = l->c;
 
 	if (c->status == CONTAINER_RUNNING) {
 		container_ended(l, end);
 		return;
 	}
+	container_phase_apply(c, events[c->status]);
 	if (l->dirty)
 		container_queue_cleanup(l);
 	if (c->status == CONTAINER_REMOVING)
@@ -206,8 +214,7 @@ static void restore_now(struct container_live *l, struct restore *r)
 		note_late_start(l, &r->exit);
 	if (r->found == FOUND_RUNNING) /* the worker reports the task before take_over() runs */
 		l->c->pid = r->state.pid;
-	if (r->found == FOUND_RUNNING && l->c->status != CONTAINER_REMOVING &&
-	    l->c->status != CONTAINER_RUNNING)
+	if (r->found == FOUND_RUNNING && l->c->status != CONTAINER_RUNNING)
 		note_start(l->c, r->state.started_ns);
 }
 
@@ -226,18 +233,24 @@ static struct container_end end_of(const struct shim_exit *exit)
 				      .error = exit->error};
 }
 
+/* Handles a container whose shim no longer runs. */
+static void restore_exited(struct container_live *l, const struct restore *r)
+{
+	struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
+
+	container_log_report_exit(l, &r->exit);
+	restore_settle(l, &end);
+}
+
 static void container_restore_done(struct job *j)
 {
 	struct restore *r = container_of(j, struct restore, job);
-	struct container_live *l = r->op.live;
-	struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
 
 	if (r->found == FOUND_RUNNING) {
 		take_over(r);
 		return;
 	}
-	container_log_report_exit(l, &r->exit);
-	restore_settle(l, &end);
+	restore_exited(r->op.live, r);
 	op_end(&r->op, 0, NULL);
 }
 
@@ -293,9 +306,10 @@ void container_restore_prepare(struct container_live *l)
 void container_restore(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
+	bool removing = l->c->status == CONTAINER_REMOVING;
 	struct restore *r;
-	bool died;
 
+	container_phase_apply(l->c, PHASE_ON_RESTORE);
 	if (!l->dirty) {
 		settle_after_boot(l);
 		return;
@@ -305,6 +319,7 @@ void container_restore(struct container_live *l)
 	r = xcalloc(1, sizeof *r);
 	r->op.run = restore_op;
 	r->op.free = restore_free;
+	r->op.starts = true;
 	r->dir = TAKE_PTR(dir);
 	r->group = container_group(l);
 	r->id = l->c->id;
@@ -312,16 +327,10 @@ void container_restore(struct container_live *l)
 	r->fds = SHIM_FDS_INIT;
 	r->oom = CGROUP_OOM_INIT;
 	shim_client_init(&r->client);
-	l->restoring = true;
-	died = l->c->status == CONTAINER_RUNNING && process_is_gone(l->c);
-	if (died || l->c->status != CONTAINER_RUNNING)
+	if (l->c->status != CONTAINER_RUNNING || process_is_gone(l->c))
 		restore_now(l, r);
-	if (died && r->found != FOUND_RUNNING) { /* the worker must not see it as running */
-		struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
-
-		container_log_report_exit(l, &r->exit);
-		container_ended(l, &end);
-		r->op.live = l;
+	if (r->examined && r->found != FOUND_RUNNING) { /* the worker must not see it as running */
+		restore_exited(l, r);
 		restore_free(&r->op);
 		free(r);
 		return;
@@ -329,6 +338,8 @@ void container_restore(struct container_live *l)
 	/*
 	 * Until the shim responds, requests see the stored state, which does not include `paused`.
 	 */
-	l->c->paused = l->c->status == CONTAINER_RUNNING && cgroup_frozen_at(CGROUP_ROOT, r->group);
+	l->c->paused = cgroup_frozen_at(CGROUP_ROOT, r->group);
 	op_queue(l, &r->op, NULL, NULL);
+	if (removing) /* its removal was stored before its process had exited */
+		engine_container_remove(l->engine, l->c, true, l->c->remove_volumes, NULL, NULL);
 }

@@ -21,12 +21,15 @@ bool restart_wanted(const struct container *c, int exit_code);
 bool restart_wanted_at_boot(const struct container *c);
 /* Advances the restart delay and returns it, in ms. `ran_ns` is how long the container ran. */
 int64_t restart_delay_next(struct container_live *l, int64_t ran_ns);
-bool restart_cancel(struct container_live *l); /* returns whether a restart was pending */
+/* Makes the last exit final if the container is waiting for a restart. Returns whether it was. */
+bool restart_abandon(struct container_live *l);
 
 /* ---- container_link.c ---- */
 
 /* Takes over the connection to its shim. On failure, `client` is unchanged. */
 int container_adopt(struct container_live *l, struct shim_client *client);
+/* Takes the shim for lost: finds its exit status, or kills its processes, and reports an exit. */
+void container_lost(void *live);
 /* Has the shim signal the init process, or all processes. Does not wait for the response. */
 void container_signal(struct container_live *l, int signal, bool all);
 
@@ -62,7 +65,7 @@ void container_queue_remove(struct container_live *l, bool volumes);
 
 /* Returns a new operation for the second half of a restart. The caller queues it. */
 struct op *container_start_again(void);
-/* Queues a start after the restart delay. It is skipped if the container is stopped before then. */
+/* Queues a start after the restart delay, unless PHASE_RESTARTING ends before then. */
 void container_start_delayed(struct container_live *l, int64_t ran_ns);
 /* Starts a container for which restart_wanted_at_boot() is true. */
 void container_start_at_boot(struct container_live *l);

@@ -1,9 +1,8 @@
 /*
  * Starting a container.
  *
- * The steps are: prepare its addresses and files, spawn its shim, connect its endpoints, connect
- * the clients that are already attached, and execute its command. With a spare network namespace
- * (container_spares.h), the endpoints' devices are created while the shim sets up the container.
+ * A start is a sequence of steps, which this file has in their order. A step returns 0 if it is
+ * complete, STEP_WAITS, or -errno with the reason in s->err. start_advance() runs them.
  */
 #include <fcntl.h>
 #include <linux/magic.h>
@@ -42,12 +41,19 @@
 #define SPAWN_MS 60000 /* how long a shim may take to create the container */
 #define WATCH_MS 1000  /* interval of start_watch() */
 #define CODE_NOT_STARTED 128
+#define STEP_WAITS 1 /* the step has arranged for a call of start_advance() */
+
+enum start_cause {
+	START_REQUESTED,
+	START_RESTART, /* the second half of a requested restart */
+	START_DELAYED, /* the restart delay is over */
+	START_AT_BOOT,
+};
 
 struct start {
 	struct op op;
-	bool again;     /* a policy restart; skipped if the container was stopped since */
-	bool restart;   /* the second half of a requested restart */
-	bool by_policy; /* no client requested this start */
+	enum start_cause cause;
+	size_t step; /* the index of the next one in steps[] */
 	struct job job;
 	struct container *copy; /* the job's private copy */
 	char *dir;
@@ -64,6 +70,7 @@ struct start {
 	struct shim_state state;
 	uint64_t spawned_ms; /* when the shim was ready, or 0 */
 	const char *aborted; /* why start_watch() killed the shim, or NULL */
+	int exit_code;       /* 126 or 127 if the command cannot be executed */
 	struct err err;
 };
 
@@ -89,199 +96,142 @@ static void container_start_free(struct op *op)
 	cgroup_oom_close(&s->oom);
 }
 
-/* ---- Failure ---- */
+static void start_advance(void *start, int status, const struct err *err);
 
-/*
- * Reports the failure after the cleanup. A failed restart is retried only if it is waiting for
- * another container or for the managers, as after a reboot.
- */
-static void failed_end(void *arg)
+/* ---- Step 1: ending copies, and releasing what the last run has left ---- */
+
+static void start_cleaned(void *start)
 {
-	struct start *s = arg;
-	struct container_live *l = s->op.live;
-	struct container *c = l->c;
-
-	str_set(&c->error, err_text(&s->err));
-	if (s->by_policy && s->err.code == -EAGAIN && !c->stopped_by_user) {
-		c->status = CONTAINER_RESTARTING;
-		if (!l->engine->closing)
-			container_start_delayed(l, 0);
-	} else if (c->status == CONTAINER_RESTARTING) {
-		c->status = CONTAINER_EXITED;
-		waits_wake(l, WAIT_NOT_RUNNING);
-	}
-	c->starts_again = false;
-	container_save(l);
-	if (!c->task)
-		logs_ended(l);
-	attaches_end(&l->attaches);
-	if (c->host.auto_remove)
-		container_queue_remove(l, true);
-	op_end(&s->op, s->err.code, &s->err);
+	start_advance(start, 0, NULL);
 }
 
-static void failed_stopped(struct op *op)
+static int start_clean(struct start *s)
 {
-	container_cleanup(op->live, failed_end, op);
+	container_view_evict(s->op.live, VIEW_FOR_START, start_cleaned, s);
+	return STEP_WAITS;
 }
 
-static void start_failed(struct start *s, int code, const struct err *err, int exit_code)
+static int start_check_clean(struct start *s)
+{
+	if (!s->op.live->view)
+		return 0;
+	return err_set(&s->err, -EAGAIN,
+		       "cannot start container %s: a copy of its files is stuck; check that its "
+		       "mounts respond",
+		       s->op.live->c->name);
+}
+
+/* ---- Step 2: the containers that must be running first, and addresses ---- */
+
+/* Waits until the daemon has reconnected to each container whose namespace this one joins. */
+static int start_await_donors(struct start *s)
 {
 	struct container_live *l = s->op.live;
+	const struct host_config *h = &l->c->host;
+	const char *const refs[] = {
+		network_container_owner(l->c), namespace_donor(h, NAMESPACE_PID),
+		namespace_donor(h, NAMESPACE_IPC), namespace_donor(h, NAMESPACE_UTS)};
+	struct container *donor;
 
-	live_timer_stop(l);
-	if (err)
-		s->err = *err;
-	if (s->aborted)
-		code = err_set(&s->err, -ETIMEDOUT, "cannot start container %s: %s", l->c->name,
-			       s->aborted);
-	s->err.code = code;
-	l->c->exit_code = exit_code ? exit_code : CODE_NOT_STARTED;
-	if (!l->link && !l->lost) {
-		failed_stopped(&s->op);
-		return;
+	for (size_t i = 0; i < ARRAY_LEN(refs); i++) {
+		if (refs[i] && engine_container_find(l->engine, refs[i], &donor, NULL) == 0 &&
+		    donor->phase == PHASE_RESTORING) {
+			s->step--; /* repeat this step for the others */
+			op_barrier(donor->live, start_advance, s);
+			return STEP_WAITS;
+		}
 	}
-	/*
-	 * A shim exists or is being cleaned up, so report the failure after the container's exit.
-	 */
-	l->exit_op = &s->op;
-	l->exit_then = failed_stopped;
-	s->op.blocks_shutdown = true;
-	if (!exit_code)
-		container_signal(l, SIGKILL, true);
+	return 0;
 }
 
-/*
- * Kills the shim if a mount that has just died keeps the container from being set up or from
- * executing its command. A forced removal would otherwise wait in the queue behind the start.
- */
-static void start_watch(uv_timer_t *t)
+static int other_find(struct engine *engine, const char *ref, const char *action,
+		      struct container **ret, struct err *err)
 {
-	struct container_live *l = t->data;
-	struct start *s = start_of(l->ops);
-	bool late = s->spawned_ms && clock_mono_ms() - s->spawned_ms >= SPAWN_MS;
+	struct container *c;
+	bool may_start;
 
-	if ((late || l->forced_removals) && shim_kill_hard(s->dir, 0))
-		s->aborted = late ? "its command was not executed in time; check that its mounts "
-				    "respond"
-				  : "it is being removed";
-	else
-		live_timer_start(l, start_watch, WATCH_MS);
+	if (engine_container_find(engine, ref, &c, NULL) < 0)
+		return err_set(err, -ESRCH, "cannot %s container %s: it was removed or renamed",
+			       action, ref);
+	may_start =
+		c->status == CONTAINER_RESTARTING || c->phase == PHASE_RELEASING || c->live->ops;
+	if (c->status != CONTAINER_RUNNING || c->phase == PHASE_RELEASING)
+		return err_set(err, may_start ? -EAGAIN : -ESRCH,
+			       "cannot %s a non running container: start %s first", action,
+			       c->name);
+	*ret = c;
+	return 0;
 }
 
-/* ---- The last step: executing the command ---- */
-
-static void start_started(void *arg, int status, int exit_code, const struct err *err)
+static int others_check(struct start *s, struct err *err)
 {
-	struct start *s = arg;
 	struct container_live *l = s->op.live;
-	struct container *c = l->c;
+	struct container *other = NULL;
+	struct strs linked = {0};
+	int rc = 0;
 
-	if (status < 0) {
-		start_failed(s, exit_code ? -ENOEXEC : status, err, exit_code);
-		return;
-	}
-	live_timer_stop(l);
-	c->status = CONTAINER_RUNNING;
-	c->pid = s->state.pid;
-	/* Keep the start time that the shim reported, unless it is not after the previous exit. */
-	if (c->started_ns <= c->finished_ns)
-		c->started_ns = clock_wall_ns();
-	c->finished_ns = 0;
-	c->exit_code = 0;
-	c->oom_killed = false;
-	c->starts_again = false;
-	str_set(&c->error, "");
-	str_set(&c->unreleased, NULL);
-	attaches_started(&l->attaches);
-	health_start(l, true);
-	container_save(l);
-	container_oom_begin(l, &s->oom);
-	container_event(l, "start", NULL, NULL);
-	if (s->restart)
-		container_event(l, "restart", NULL, NULL);
-	if (c->stopped_by_user) /* it was killed during the start */
-		container_signal(l, SIGKILL, true);
-	op_end(&s->op, 0, NULL);
-}
-
-static void start_all_attached(void *arg, const struct err *failure)
-{
-	struct start *s = arg;
-	struct container_live *l = s->op.live;
-	struct err err;
-
-	if (failure) {
-		start_failed(s, failure->code, failure, 0);
-		return;
-	}
-	if (!l->link) {
-		(void)err_set(&err, -ECONNRESET, "the container exited while it was being created");
-		start_failed(s, err.code, &err, 0);
-		return;
-	}
-	link_request(l->link, SHIM_START, NULL, 0, start_started, s);
-}
-
-static void start_connected(void *arg, int status, const struct err *err)
-{
-	struct start *s = arg;
-
-	if (status < 0)
-		start_failed(s, status, err, 0);
-	else
-		attaches_connect(&s->op.live->attaches, start_all_attached, s);
-}
-
-static void start_spawned(struct start *s)
-{
-	struct job *j = &s->job;
-	struct container_live *l = s->op.live;
-	int netns = TAKE_FD(s->fds.netns), udp = TAKE_FD(s->fds.dns_udp);
-	int tcp = TAKE_FD(s->fds.dns_tcp);
-	int rc = j->status, exit_code = rc < 0 ? (int)s->state.exit_code : 0;
-
-	l->c->starting = false;
-	if (rc == 0) {
-		rc = container_adopt(l, &s->client);
+	if (network_container_owner(l->c)) {
+		rc = network_container_join(l->engine, l->c, err);
+		if (rc == 0)
+			rc = other_find(l->engine, network_container_owner(l->c), "join network of",
+					&other, err);
+		if (rc == 0)
+			rc = container_userns_join(l->c, other, &s->donors, err);
 		if (rc < 0)
-			(void)err_code(&j->err, rc, "cannot watch the shim");
+			return rc;
+		rc = network_container_namespace(l->engine, other, err);
+		s->netns = MAX_OF(rc, -1);
+		return MIN_OF(rc, 0);
 	}
-	engine_release(l->engine);
-	if (rc == 0) {
-		s->spawned_ms = clock_mono_ms();
-		l->pidfd = TAKE_FD(s->fds.pid);
-		container_volumes_note(l->c, s->copy);
-		container_volumes_emit(l, true);
-	}
-	if (rc < 0) {
-		fd_close_at(&netns);
-		fd_close_at(&udp);
-		fd_close_at(&tcp);
-		start_failed(s, exit_code ? -ENOEXEC : rc, &j->err, exit_code);
-		return;
-	}
-	network_container_connect(l->engine, l->c, netns, udp, tcp, start_connected, s);
+	network_links_names(l->engine, l->c, &linked);
+	for (size_t i = 0; rc == 0 && i < linked.n; i++)
+		rc = other_find(l->engine, linked.v[i], "link to", &other, err);
+	strs_done(&linked);
+	return rc;
 }
 
-static void start_job_done(struct job *j)
+static int donors_open(struct start *s, struct err *err)
 {
-	struct start *s = container_of(j, struct start, job);
+	const struct container_live *l = s->op.live;
+	int rc = 0;
 
-	if (--s->pending == 0)
-		start_spawned(s);
+	for (enum namespace_kind kind = 0; rc == 0 && kind < NAMESPACE_KINDS; kind++) {
+		const char *ref = namespace_donor(&l->c->host, kind);
+		auto_free char *action = NULL;
+		struct container *donor = NULL;
+
+		if (!ref)
+			continue;
+		action = xasprintf("join the %s namespace of", namespace_name(kind));
+		rc = other_find(l->engine, ref, action, &donor, err);
+		if (rc == 0)
+			rc = donor_open(donor, kind, &s->donors, err);
+		if (rc == 0)
+			rc = container_userns_join(l->c, donor, &s->donors, err);
+		if (rc == -ESRCH && kind == NAMESPACE_PID) /* Docker's status and words */
+			rc = err_set(err, -EIO,
+				     "failed to join PID namespace: container %s is not running; "
+				     "start it first",
+				     ref);
+	}
+	return rc;
 }
 
-static void start_connected_early(void *arg, int status, const struct err *err)
+static int start_prepare_networks(struct start *s)
 {
-	struct start *s = arg;
+	struct container_live *l = s->op.live;
+	int rc = others_check(s, &s->err);
 
-	spares_refill(s->op.live->engine->containers->spares);
-	if (--s->pending == 0)
-		start_spawned(s);
+	if (rc == 0)
+		rc = donors_open(s, &s->err);
+	if (rc < 0)
+		return rc;
+	container_volumes_claim(l);
+	network_container_prepare(l->engine, l->c, start_advance, s);
+	return STEP_WAITS;
 }
 
-/* ---- The job: files, seccomp filter and shim ---- */
+/* ---- Step 3: a job that mounts the volumes, writes the files and spawns the shim ---- */
 
 /* An external runtime gets the environment in a file, and may copy that to its state directory. */
 static int start_secret_env_set(const struct start *s, struct shim_config *shim, struct err *e)
@@ -401,41 +351,56 @@ static bool start_can_use_spare_netns(const struct start *s)
 	       !c->userns && runtime_is_builtin(c->host.runtime);
 }
 
-/* Starts the job, and beside it the work that another CPU can do meanwhile. */
-static void start_spawn(struct start *s)
+/*
+ * Kills the shim if a mount that has just died keeps the container from being set up or from
+ * executing its command. A forced removal would otherwise wait in the queue behind the start.
+ */
+static void start_watch(uv_timer_t *t)
 {
-	struct container_live *l = s->op.live;
-	struct spares *spares = l->engine->containers->spares;
+	struct container_live *l = t->data;
+	struct start *s = start_of(l->ops);
+	bool late = s->spawned_ms && clock_mono_ms() - s->spawned_ms >= SPAWN_MS;
 
-	s->spare_shim = spares_take_shim(spares);
-	if (start_can_use_spare_netns(s))
-		s->spare_netns = spares_take_netns(spares);
-	s->pending = 1 + (s->spare_netns >= 0);
-	s->job.run = start_spawn_run;
-	s->job.done = start_job_done;
-	container_job_start(l->engine, l->c, &s->job);
-	if (s->spare_netns >= 0)
-		network_container_connect_early(l->engine, l->c, s->spare_netns,
-						start_connected_early, s);
+	if ((late || l->forced_removals) && shim_kill_hard(s->dir, 0))
+		s->aborted = late ? "its command was not executed in time; check that its mounts "
+				    "respond"
+				  : "it is being removed";
 	else
-		spares_refill(spares);
+		live_timer_start(l, start_watch, WATCH_MS);
 }
 
-static void start_prepared(void *arg, int status, const struct err *err)
+static void start_part_done(struct start *s)
+{
+	if (--s->pending > 0)
+		return;
+	s->exit_code = s->job.status < 0 ? (int)s->state.exit_code : 0;
+	start_advance(s, s->job.status, &s->job.err);
+}
+
+static void start_job_done(struct job *j)
+{
+	start_part_done(container_of(j, struct start, job));
+}
+
+static void start_connected_early(void *arg, int status, const struct err *err)
 {
 	struct start *s = arg;
+
+	spares_refill(s->op.live->engine->containers->spares);
+	start_part_done(s);
+}
+
+/* With a spare network namespace (container_spares.h), its devices are created beside the job. */
+static int start_spawn(struct start *s)
+{
 	struct container_live *l = s->op.live;
 	struct engine *engine = l->engine;
-	struct err own;
+	struct spares *spares = engine->containers->spares;
+	int rc = log_attributes_make(l->c, &s->log_attributes, &s->err);
 
-	if (status == 0) {
-		err = &own;
-		status = log_attributes_make(l->c, &s->log_attributes, &own);
-	}
-	if (status < 0) {
-		start_failed(s, status, err, 0);
-		return;
-	}
+	if (rc < 0)
+		return rc;
+	container_phase_apply(l->c, PHASE_ON_SPAWN);
 	str_set(&l->c->apparmor_profile, apparmor_profile_of(&l->c->host));
 	s->copy = table_dup(&container_table, l->c);
 	start_limits_discard(s->copy);
@@ -444,204 +409,233 @@ static void start_prepared(void *arg, int status, const struct err *err)
 	l->group = container_cgroup_path(l->c, engine->config.cgroup_parent);
 	s->dns = network_container_has_dns(engine, l->c);
 	s->dir = container_run_dir(engine, l->c->id);
-	engine_hold(engine);
-	l->c->starting = true;
-	start_spawn(s);
+	s->spare_shim = spares_take_shim(spares);
+	if (start_can_use_spare_netns(s))
+		s->spare_netns = spares_take_netns(spares);
+	s->pending = 1 + (s->spare_netns >= 0);
+	s->job.run = start_spawn_run;
+	s->job.done = start_job_done;
+	container_job_start(engine, l->c, &s->job);
+	if (s->spare_netns >= 0)
+		network_container_connect_early(engine, l->c, s->spare_netns, start_connected_early,
+						s);
+	else
+		spares_refill(spares);
 	if (s->job.mode == JOB_MOUNT)
 		live_timer_start(l, start_watch, WATCH_MS);
+	return STEP_WAITS;
 }
 
-/* ---- Containers that must be running first ---- */
+/* ---- Step 4: connecting the shim, the networks and the clients that are attached ---- */
 
-static int other_find(struct engine *engine, const char *ref, const char *action,
-		      struct container **ret, struct err *err)
+static int start_connect(struct start *s)
 {
-	struct container *c;
-	bool may_start;
+	struct container_live *l = s->op.live;
+	int rc = container_adopt(l, &s->client);
 
-	if (engine_container_find(engine, ref, &c, NULL) < 0)
-		return err_set(err, -ESRCH, "cannot %s container %s: it was removed or renamed",
-			       action, ref);
-	may_start = c->status == CONTAINER_RESTARTING || c->releasing || c->live->ops;
-	if (c->status != CONTAINER_RUNNING || c->releasing)
-		return err_set(err, may_start ? -EAGAIN : -ESRCH,
-			       "cannot %s a non running container: start %s first", action,
-			       c->name);
-	*ret = c;
+	if (rc < 0)
+		return err_code(&s->err, rc, "cannot watch the shim");
+	container_phase_apply(l->c, PHASE_ON_SPAWNED);
+	s->spawned_ms = clock_mono_ms();
+	l->pidfd = TAKE_FD(s->fds.pid);
+	container_volumes_note(l->c, s->copy);
+	container_volumes_emit(l, true);
+	network_container_connect(l->engine, l->c, TAKE_FD(s->fds.netns), TAKE_FD(s->fds.dns_udp),
+				  TAKE_FD(s->fds.dns_tcp), start_advance, s);
+	return STEP_WAITS;
+}
+
+static void start_attached(void *start, const struct err *failure)
+{
+	start_advance(start, failure ? failure->code : 0, failure);
+}
+
+static int start_attach(struct start *s)
+{
+	attaches_connect(&s->op.live->attaches, start_attached, s);
+	return STEP_WAITS;
+}
+
+/* ---- Step 5: executing the command ---- */
+
+static void start_executed(void *arg, int status, int exit_code, const struct err *err)
+{
+	struct start *s = arg;
+
+	s->exit_code = exit_code;
+	start_advance(s, status, err);
+}
+
+static int start_execute(struct start *s)
+{
+	struct container_live *l = s->op.live;
+
+	if (l->c->phase != PHASE_LAUNCHING)
+		return err_set(&s->err, -ECONNRESET,
+			       "the container exited while it was being created");
+	link_request(l->link, SHIM_START, NULL, 0, start_executed, s);
+	return STEP_WAITS;
+}
+
+/* ---- The result ---- */
+
+static void start_succeeded(struct start *s)
+{
+	struct container_live *l = s->op.live;
+	struct container *c = l->c;
+
+	live_timer_stop(l);
+	container_phase_apply(c, PHASE_ON_RUNNING);
+	c->pid = s->state.pid;
+	/* Keep the start time that the shim reported, unless it is not after the previous exit. */
+	if (c->started_ns <= c->finished_ns)
+		c->started_ns = clock_wall_ns();
+	c->finished_ns = 0;
+	c->exit_code = 0;
+	c->oom_killed = false;
+	c->starts_again = false;
+	str_set(&c->error, "");
+	str_set(&c->unreleased, NULL);
+	attaches_started(&l->attaches);
+	health_start(l, true);
+	container_save(l);
+	container_oom_begin(l, &s->oom);
+	container_event(l, "start", NULL, NULL);
+	if (s->cause == START_RESTART)
+		container_event(l, "restart", NULL, NULL);
+	op_end(&s->op, 0, NULL);
+}
+
+/*
+ * Reports the failure after the cleanup. A start that no client has requested is retried if it is
+ * waiting for a copy, another container or the managers, as after a reboot.
+ */
+static void failure_report(void *arg)
+{
+	struct start *s = arg;
+	struct container_live *l = s->op.live;
+	struct container *c = l->c;
+	bool was_restarting = c->status == CONTAINER_RESTARTING;
+	bool retry =
+		s->err.code == -EAGAIN && (s->cause == START_DELAYED || s->cause == START_AT_BOOT);
+
+	str_set(&c->error, err_text(&s->err));
+	c->starts_again = false;
+	container_phase_apply(c, retry ? PHASE_ON_RESTART : PHASE_ON_STOP);
+	container_save(l);
+	if (retry)
+		container_start_delayed(l, 0);
+	else if (was_restarting)
+		waits_wake(l, WAIT_NOT_RUNNING);
+	if (!c->task)
+		logs_ended(l);
+	attaches_end(&l->attaches);
+	if (c->host.auto_remove)
+		container_queue_remove(l, true);
+	op_end(&s->op, s->err.code, &s->err);
+}
+
+/* A stuck copy still uses the mounts, and cleans up when it ends. */
+static void failure_clean(struct op *op)
+{
+	if (op->live->view)
+		failure_report(op);
+	else
+		container_cleanup(op->live, failure_report, op);
+}
+
+static void start_failed(struct start *s, int code)
+{
+	struct container_live *l = s->op.live;
+
+	live_timer_stop(l);
+	s->err.code = s->exit_code ? -ENOEXEC : code;
+	if (s->aborted)
+		(void)err_set(&s->err, -ETIMEDOUT, "cannot start container %s: %s", l->c->name,
+			      s->aborted);
+	l->c->exit_code = s->exit_code ? s->exit_code : CODE_NOT_STARTED;
+	container_phase_apply(l->c, PHASE_ON_FAILED);
+	if (l->c->phase == PHASE_FAILING) {
+		failure_clean(&s->op);
+		return;
+	}
+	l->exit_op = &s->op;
+	l->exit_then = failure_clean;
+	if (!s->exit_code) /* otherwise the shim exits by itself */
+		container_signal(l, SIGKILL, true);
+}
+
+static void start_advance(void *start, int status, const struct err *err)
+{
+	static int (*const steps[])(struct start * s) = {
+		start_clean, start_check_clean, start_await_donors, start_prepare_networks,
+		start_spawn, start_connect,     start_attach,       start_execute,
+	};
+	struct start *s = start;
+
+	if (status < 0 && err)
+		s->err = *err;
+	while (status == 0 && s->step < ARRAY_LEN(steps))
+		status = steps[s->step++](s);
+	if (status < 0)
+		start_failed(s, status);
+	else if (status == 0)
+		start_succeeded(s);
+}
+
+/* ---- The operation ---- */
+
+static int start_check(const struct start *s, struct err *err)
+{
+	const struct container *c = s->op.live->c;
+
+	if (c->paused)
+		return err_set(err, -EBUSY, "cannot start a paused container, try unpause instead");
+	if (c->status == CONTAINER_RUNNING)
+		return err_code(err, -EALREADY, "container %s", c->id);
+	if (c->files && !s->files)
+		return err_set(err, -EPERM,
+			       "container %s uses swarm secrets or configs, so only the swarm can "
+			       "start it",
+			       c->id);
+	if (c->phase == PHASE_DEAD)
+		return err_set(err, -EBUSY, "container %s is dead and cannot be started: remove it",
+			       c->id);
+	if (c->phase == PHASE_REMOVING)
+		return err_set(err, -EBUSY, "container %s is being removed", c->id);
 	return 0;
-}
-
-static int others_check(struct start *s, struct err *err)
-{
-	struct container_live *l = s->op.live;
-	struct container *other = NULL;
-	struct strs linked = {0};
-	int rc = 0;
-
-	if (network_container_owner(l->c)) {
-		rc = network_container_join(l->engine, l->c, err);
-		if (rc == 0)
-			rc = other_find(l->engine, network_container_owner(l->c), "join network of",
-					&other, err);
-		if (rc == 0)
-			rc = container_userns_join(l->c, other, &s->donors, err);
-		if (rc < 0)
-			return rc;
-		rc = network_container_namespace(l->engine, other, err);
-		s->netns = MAX_OF(rc, -1);
-		return MIN_OF(rc, 0);
-	}
-	network_links_names(l->engine, l->c, &linked);
-	for (size_t i = 0; rc == 0 && i < linked.n; i++)
-		rc = other_find(l->engine, linked.v[i], "link to", &other, err);
-	strs_done(&linked);
-	return rc;
-}
-
-static int donors_open(struct start *s, struct err *err)
-{
-	const struct container_live *l = s->op.live;
-	int rc = 0;
-
-	for (enum namespace_kind kind = 0; rc == 0 && kind < NAMESPACE_KINDS; kind++) {
-		const char *ref = namespace_donor(&l->c->host, kind);
-		auto_free char *action = NULL;
-		struct container *donor = NULL;
-
-		if (!ref)
-			continue;
-		action = xasprintf("join the %s namespace of", namespace_name(kind));
-		rc = other_find(l->engine, ref, action, &donor, err);
-		if (rc == 0)
-			rc = donor_open(donor, kind, &s->donors, err);
-		if (rc == 0)
-			rc = container_userns_join(l->c, donor, &s->donors, err);
-		if (rc == -ESRCH && kind == NAMESPACE_PID) /* Docker's status and words */
-			rc = err_set(err, -EIO,
-				     "failed to join PID namespace: container %s is not running; "
-				     "start it first",
-				     ref);
-	}
-	return rc;
-}
-
-static void start_networks(void *arg, int status, const struct err *err)
-{
-	struct start *s = arg;
-	struct container_live *l = s->op.live;
-	struct err own = ERR_INIT;
-
-	if (status == 0) {
-		err = &own;
-		status = others_check(s, &own);
-	}
-	if (status == 0)
-		status = donors_open(s, &own);
-	if (status < 0) {
-		start_failed(s, status, err, 0);
-		return;
-	}
-	container_volumes_claim(l);
-	network_container_prepare(l->engine, l->c, start_prepared, s);
-}
-
-/* Waits until the daemon has reconnected to each container whose namespace this one joins. */
-static void start_await_donors(void *arg, int status, const struct err *err)
-{
-	struct start *s = arg;
-	struct container_live *l = s->op.live;
-	const struct host_config *h = &l->c->host;
-	const char *const refs[] = {
-		network_container_owner(l->c), namespace_donor(h, NAMESPACE_PID),
-		namespace_donor(h, NAMESPACE_IPC), namespace_donor(h, NAMESPACE_UTS)};
-	struct container *donor;
-
-	for (size_t i = 0; status == 0 && i < ARRAY_LEN(refs); i++) {
-		if (refs[i] && engine_container_find(l->engine, refs[i], &donor, NULL) == 0 &&
-		    donor != l->c && donor->live->restoring) {
-			op_barrier(donor->live, start_await_donors, s);
-			return;
-		}
-	}
-	start_networks(s, status, err);
-}
-
-static void start_cleaned(void *arg)
-{
-	struct op *op = arg;
-	struct container *c = op->live->c;
-	struct err err;
-
-	if (!op->live->view) {
-		start_await_donors(op, 0, NULL);
-		return;
-	}
-	(void)err_set(&err, -EAGAIN,
-		      "cannot start container %s: a copy of its files is stuck; check that its "
-		      "mounts respond",
-		      c->name);
-	if (c->status == CONTAINER_RESTARTING && !op->live->engine->closing)
-		container_start_delayed(op->live, 0);
-	op_end(op, err.code, &err);
 }
 
 static void start_run(struct op *op)
 {
+	struct start *s = start_of(op);
 	struct container_live *l = op->live;
-	struct container *c = l->c;
-	struct err err;
 
-	if (start_of(op)->again && (c->stopped_by_user || c->status != CONTAINER_RESTARTING)) {
+	if (s->cause == START_DELAYED && l->c->phase != PHASE_RESTARTING) {
 		op_end(op, 0, NULL);
 		return;
 	}
-	if (c->paused) {
-		(void)err_set(&err, -EBUSY, "cannot start a paused container, try unpause instead");
-		op_end(op, err.code, &err);
+	if (start_check(s, &s->err) < 0) {
+		(void)restart_abandon(l);
+		op_end(op, s->err.code, &s->err);
 		return;
 	}
-	if (c->status == CONTAINER_RUNNING) {
-		op_end(op, -EALREADY, NULL);
-		return;
-	}
-	if (c->files && !start_of(op)->files) {
-		/* If a requested restart has stopped it, the restart ends here. */
-		if (c->status == CONTAINER_RESTARTING) {
-			c->status = CONTAINER_EXITED;
-			c->starts_again = false;
-			container_save(l);
-		}
-		(void)err_set(&err, -EPERM,
-			      "container %s uses swarm secrets or configs, so only the swarm can "
-			      "start it",
-			      c->id);
-		op_end(op, err.code, &err);
-		return;
-	}
-	if (c->status == CONTAINER_REMOVING || c->status == CONTAINER_DEAD || l->lost || l->link) {
-		(void)err_set(&err, -EBUSY,
-			      c->status == CONTAINER_DEAD
-				      ? "container %s is dead and cannot be started: remove it"
-				      : "container %s is being removed or has not exited yet",
-			      c->id);
-		op_end(op, err.code, &err);
-		return;
-	}
-	(void)restart_cancel(l);
-	if (start_of(op)->restart) { /* as in engine_container_start() */
-		l->restart_delay_ms = 0;
-		c->restart_count = 0;
-	}
-	c->stopped_by_user = false;
-	container_view_evict(l, VIEW_FOR_START, start_cleaned, op);
+	live_timer_stop(l); /* cancels the restart delay */
+	if (s->cause == START_REQUESTED || s->cause == START_RESTART)
+		l->restart_delay_ms = l->c->restart_count = 0;
+	l->c->stopped_by_user = false;
+	container_phase_apply(l->c, PHASE_ON_START);
+	start_advance(s, 0, NULL);
 }
 
-static struct start *start_new(void)
+static struct start *start_new(enum start_cause cause)
 {
 	struct start *s = xcalloc(1, sizeof *s);
 
 	s->op.run = start_run;
 	s->op.free = container_start_free;
+	s->op.starts = true;
+	s->cause = cause;
 	s->netns = s->spare_shim = s->spare_netns = -1;
 	s->donors = DONOR_FDS_INIT;
 	s->fds = SHIM_FDS_INIT;
@@ -653,7 +647,7 @@ static struct start *start_new(void)
 void engine_container_start_files(struct engine *engine, struct container *c,
 				  struct engine_files *files, engine_done done, void *arg)
 {
-	struct start *s = start_new();
+	struct start *s = start_new(START_REQUESTED);
 
 	engine_action_time(engine, ACTION_CONTAINER_START, &done, &arg);
 	s->files = files;
@@ -662,20 +656,12 @@ void engine_container_start_files(struct engine *engine, struct container *c,
 
 void engine_container_start(struct engine *engine, struct container *c, engine_done done, void *arg)
 {
-	engine_action_time(engine, ACTION_CONTAINER_START, &done, &arg);
-	/* A user's start resets the restart count. */
-	c->live->restart_delay_ms = 0;
-	if (c->status != CONTAINER_RUNNING)
-		c->restart_count = 0;
-	op_queue(c->live, &start_new()->op, done, arg);
+	engine_container_start_files(engine, c, NULL, done, arg);
 }
 
 struct op *container_start_again(void)
 {
-	struct start *s = start_new();
-
-	s->restart = true;
-	return &s->op;
+	return &start_new(START_RESTART)->op;
 }
 
 /* ---- Starts by the restart policy. A failure shows only in the container's error field. ---- */
@@ -683,32 +669,25 @@ struct op *container_start_again(void)
 static void restart_on_due(uv_timer_t *t)
 {
 	struct container_live *l = t->data;
-	struct start *s = start_new();
 
-	l->restarting = false;
 	l->c->restart_count++;
-	s->again = s->by_policy = true;
-	op_queue(l, &s->op, NULL, NULL);
+	op_queue(l, &start_new(START_DELAYED)->op, NULL, NULL);
 }
 
 void container_start_delayed(struct container_live *l, int64_t ran_ns)
 {
-	l->restarting = true;
-	live_timer_start(l, restart_on_due, (uint64_t)restart_delay_next(l, ran_ns));
+	if (!l->engine->closing)
+		live_timer_start(l, restart_on_due, (uint64_t)restart_delay_next(l, ran_ns));
 }
 
 void container_start_at_boot(struct container_live *l)
 {
-	struct start *s;
-
-	if (restart_policy_is(l->c, "on-failure")) {
-		/* Go through the timer, so that this counts as a restart. */
-		l->c->status = CONTAINER_RESTARTING;
-		container_save(l);
-		container_start_delayed(l, 0);
+	if (!restart_policy_is(l->c, "on-failure")) {
+		op_queue(l, &start_new(START_AT_BOOT)->op, NULL, NULL);
 		return;
 	}
-	s = start_new();
-	s->by_policy = true;
-	op_queue(l, &s->op, NULL, NULL);
+	/* Go through the timer, so that this counts as a restart. */
+	container_phase_apply(l->c, PHASE_ON_RESTART);
+	container_save(l);
+	container_start_delayed(l, 0);
 }

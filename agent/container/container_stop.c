@@ -10,7 +10,6 @@ struct stop {
 	struct op op;
 	int signal;
 	int64_t grace_ms;
-	bool again;
 	bool was_releasing; /* it was requested while the container still counted as running */
 };
 
@@ -22,7 +21,7 @@ static struct stop *stop_of(struct op *op)
 static void stop_over(struct op *op)
 {
 	container_event(op->live, "stop", NULL, NULL);
-	if (stop_of(op)->again)
+	if (op->starts)
 		op_replace(op, container_start_again());
 	else
 		op_end(op, 0, NULL);
@@ -34,15 +33,15 @@ static void stop_run(struct op *op)
 	struct container *c = op->live->c;
 
 	if (!container_is_running(c)) {
-		if (s->again)
+		if (op->starts)
 			op_replace(op, container_start_again());
 		else
 			op_end(op, s->was_releasing ? 0 : -EALREADY, NULL);
 		return;
 	}
 	/* Store the intent, so that a restart completes even if the daemon crashes. */
-	c->starts_again = s->again;
-	c->stopped_by_user = !s->again;
+	c->starts_again = op->starts;
+	c->stopped_by_user = !op->starts;
 	container_save(op->live);
 	container_terminate(op, s->signal, s->grace_ms, stop_over);
 }
@@ -57,8 +56,8 @@ static void stop_queue(struct container *c, int signal, int64_t grace_s, bool ag
 	s->op.run = stop_run;
 	s->signal = signal ? signal : container_stop_signal(c);
 	s->grace_ms = grace_s < 0 ? -1 : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S) * 1000;
-	s->again = again;
-	s->was_releasing = c->releasing;
+	s->op.starts = again;
+	s->was_releasing = c->phase == PHASE_RELEASING;
 	container_shorten_grace(c->live, s->signal, s->grace_ms);
 	op_queue(c->live, &s->op, done, arg);
 }

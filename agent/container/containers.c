@@ -239,7 +239,7 @@ static void container_close(struct container_live *l)
 	logs_close_all(l);
 	stats_end(l);
 	container_oom_end(l);
-	if (!l->exit_op || l->exit_op->blocks_shutdown)
+	if (!l->exit_op || l->c->phase == PHASE_ABORTING) /* a failed start must clean up */
 		return;
 	(void)err_set(&err, -ECANCELED, "the daemon is shutting down");
 	op_end(TAKE_PTR(l->exit_op), err.code, &err);
@@ -264,7 +264,6 @@ static void container_detach(struct container_live *l)
 	health_stop(l);
 	attaches_end(&l->attaches);
 	execs_detach(l);
-	(void)restart_cancel(l);
 	if (l->link) {
 		engine_hold(l->engine);
 		link_close(TAKE_PTR(l->link), on_link_closed, l->engine);

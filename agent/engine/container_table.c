@@ -93,7 +93,7 @@ int container_check_runs(const struct container *c, struct err *e)
 		return err_set(e, -EBUSY,
 			       "Container %s is restarting, wait until the container is running",
 			       c->id);
-	return c->status == CONTAINER_RUNNING && !c->releasing
+	return c->status == CONTAINER_RUNNING && c->phase != PHASE_RELEASING
 		       ? 0
 		       : err_set(e, -ESRCH, "container %s is not running", c->id);
 }

@@ -71,6 +71,26 @@ enum container_status_kind {
 /* The stored names of the statuses. Show users container_state_name() instead. */
 extern const char *const container_status_names[CONTAINER_DEAD + 1];
 
+/* Where a container is in its life cycle, in more detail than its status. It is not stored. */
+enum container_phase {
+	PHASE_STOPPED,    /* created or exited */
+	PHASE_RESTARTING, /* between an exit and the start that follows it */
+	PHASE_PREPARING,  /* a start is waiting for copies, other containers and addresses */
+	PHASE_SPAWNING,   /* it has copied the settings, and is mounting and spawning the shim */
+	PHASE_LAUNCHING,  /* it is connecting networks and clients, and executing the command */
+	PHASE_ABORTING,   /* it has failed, and its shim has not ended yet */
+	PHASE_FAILING,    /* it has failed, and is releasing what it took */
+	PHASE_RUNNING,    /* paused or not, and also during the grace period of a stop */
+	PHASE_KILLING,    /* SIGKILL was sent */
+	PHASE_LOST,       /* its shim is gone, and its exit status is being determined */
+	PHASE_RELEASING,  /* it has exited, but is "running" until its ports and volumes are free */
+	PHASE_REMOVING,   /* its removal is queued or in progress */
+	PHASE_DEAD,       /* its removal has failed */
+	PHASE_REMOVED,    /* only pending operations and copies still refer to it */
+	PHASE_RESTORING,  /* a new daemon is looking for its shim */
+	PHASE_COUNT
+};
+
 struct container_mount {
 	char *type; /* bind, volume, tmpfs, image */
 	char *name; /* volume name */
@@ -129,8 +149,7 @@ struct container {
 	bool tmpfs_as_image;
 	bool paused;          /* not stored; the cgroup freezer is the source of truth */
 	bool awaits_listener; /* not stored; see agent/network/overlay/mesh_tasks.h */
-	bool releasing; /* not stored; exited, but "running" until its ports and volumes are free */
-	bool starting;  /* not stored; a start is mounting its volumes or spawning its shim */
+	enum container_phase phase;
 
 	struct container_live *live; /* runtime state, private to agent/container */
 };
@@ -138,6 +157,11 @@ extern const struct table container_table;
 /* Stores a task's network policy, which may be NULL, and applies it in the background. */
 void engine_container_policy_set(struct engine *engine, struct container *c,
 				 const struct netpolicy *policy);
+/*
+ * Returns whether it has no process to act on yet, but a start, restart or restore is queued or in
+ * progress. A request that depends on its status must then wait for WAIT_SETTLED, and ask again.
+ */
+bool engine_container_is_starting(const struct container *c);
 /* Returns "paused" or the name of the container's status. */
 const char *container_state_name(const struct container *c);
 /* Returns "healthy", "unhealthy", "starting" or "none". */
@@ -284,7 +308,12 @@ typedef bool (*engine_visit)(void *arg, const struct container *c);
 void engine_containers_visit(struct engine *engine, engine_visit visit, void (*done)(void *arg),
 			     void *arg);
 
-enum engine_wait_for { WAIT_NOT_RUNNING, WAIT_NEXT_EXIT, WAIT_REMOVED };
+enum engine_wait_for {
+	WAIT_NOT_RUNNING, /* a container that is starting counts as running */
+	WAIT_NEXT_EXIT,
+	WAIT_REMOVED,
+	WAIT_SETTLED, /* only while engine_container_is_starting(), until that is false */
+};
 /* Implements POST /containers/{id}/wait. `done` is called once, with the exit code and error. */
 struct engine_wait;
 typedef void (*engine_waited)(void *arg, int exit_code, const char *error);
@@ -706,8 +735,8 @@ static inline bool engine_event_is_state(const struct engine_event *ev)
 struct engine_watch {
 	void (*event)(void *arg, const struct engine_event *ev);
 	/*
-	 * Called when c->awaits_listener is cleared, c->releasing is set, or c->readiness or the
-	 * failure of a probe changes. May be NULL.
+	 * Called when c->awaits_listener is cleared, PHASE_RELEASING begins, or c->readiness or
+	 * the failure of a probe changes. May be NULL.
 	 */
 	void (*ready)(void *arg, const struct container *c);
 	void *arg;

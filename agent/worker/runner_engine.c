@@ -132,7 +132,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.unhealthy = running && c->health && c->health->status == HEALTH_UNHEALTHY,
 		.paused = running && c->paused,
 		.unready = running && is_unready(c),
-		.releasing = c->releasing,
+		.releasing = c->phase == PHASE_RELEASING,
 		.started = c->started_ns != 0,
 		.container = c->id,
 		.pid = c->pid,
@@ -435,15 +435,21 @@ static void run_start(void *arg, const struct task *t, const struct template *tp
 	run_op_queue(arg, t->o.id, &op);
 }
 
+static void runner_stopped(void *arg, int status, const struct err *e)
+{
+	run_op_end(arg, status == -EALREADY ? 0 : status, status == -EALREADY ? NULL : e);
+}
+
+/* A user may be starting or restarting the container. */
 static void runner_stop(struct run_op *op)
 {
 	struct container *c = runner_container_of_task(op);
 
-	if (!c || c->status != CONTAINER_RUNNING)
+	if (!c || (c->phase == PHASE_STOPPED && !engine_container_is_starting(c)))
 		op_later(op, 0);
 	else
 		engine_container_stop(op->runner->engine, c, 0,
-				      (op->grace_ns + 999999999) / 1000000000, runner_op_done, op);
+				      (op->grace_ns + 999999999) / 1000000000, runner_stopped, op);
 }
 
 static void run_stop(void *arg, const char *task, int64_t grace_ns, runner_done done,

@@ -35,6 +35,36 @@ struct container *containers_find(struct api_req *r)
 	return c;
 }
 
+static void settled_retry(void *arg, int exit_code, const char *error)
+{
+	struct api_req *r = arg;
+
+	api_req_own(r, NULL, NULL, NULL);
+	r->route->handler(r);
+}
+
+static void settled_cancel(struct api_req *r)
+{
+	engine_wait_cancel(api_req_state(r));
+	api_reply_fail(r, -ECANCELED, "the connection was closed while the container was starting");
+}
+
+bool containers_await_start(struct api_req *r, struct container *c)
+{
+	if (!engine_container_is_starting(c))
+		return false;
+	api_req_own(r, engine_wait(r->ctx, c, WAIT_SETTLED, settled_retry, r), settled_cancel,
+		    NULL);
+	return true;
+}
+
+struct container *containers_find_settled(struct api_req *r)
+{
+	struct container *c = containers_find(r);
+
+	return c && !containers_await_start(r, c) ? c : NULL;
+}
+
 bool containers_is_running(const struct container *c)
 {
 	return c->status == CONTAINER_RUNNING || c->status == CONTAINER_RESTARTING;
@@ -113,7 +143,7 @@ static void container_stop(struct api_req *r)
 		return;
 	if (stop_args(r, &signal, &grace_s) < 0)
 		api_reply_error(r, &r->err);
-	else if (!containers_is_running(c))
+	else if (!containers_is_running(c) && !engine_container_is_starting(c))
 		api_reply_empty(r, 304);
 	else
 		engine_container_stop(r->ctx, c, signal, grace_s, done_empty, r);
@@ -219,7 +249,7 @@ static void container_unpause(struct api_req *r)
 static void container_rename(struct api_req *r)
 {
 	const char *name = http_req_arg(r->http, "name");
-	struct container *c = containers_find(r);
+	struct container *c = containers_find_settled(r);
 
 	if (!c)
 		return;

@@ -14,6 +14,13 @@
 void containers_subject_set(struct api_req *r, const struct container *c);
 /* Returns the container that the path names. Otherwise responds with an error and returns NULL. */
 struct container *containers_find(struct api_req *r);
+/*
+ * Returns whether the container is starting. The route's handler is then called again after the
+ * start, so it must not have attached any state to the request.
+ */
+bool containers_await_start(struct api_req *r, struct container *c);
+/* Combines the last two functions. Handlers that depend on the container's status use it. */
+struct container *containers_find_settled(struct api_req *r);
 /* Returns whether it is running or restarting, which is what `docker ps` lists. */
 bool containers_is_running(const struct container *c);
 /* Returns a status such as "Up 5 seconds" or "Exited (0) 2 minutes ago". The caller frees it. */

@@ -504,7 +504,8 @@ void container_attach_handler(struct api_req *r)
 	struct engine_logs_options options;
 	struct attaching *a;
 
-	if (!c)
+	/* Only a restart is awaited. During another start, the client gets all of the output. */
+	if (!c || (containers_is_running(c) && containers_await_start(r, c)))
 		return;
 	if (c->status == CONTAINER_RESTARTING) {
 		api_reply_fail(r, -EBUSY,

@@ -53,11 +53,13 @@ void container_commit_handler(struct api_req *r)
 	struct container_config config = {0};
 	struct engine_new_image m = {0};
 	struct container *c;
+	int rc = engine_container_find(r->ctx, ref ? ref : "", &c, &r->err);
 
+	if (rc == 0 && containers_await_start(r, c))
+		return;
 	making_read(r, &m);
 	str_set(&r->subject, m.name);
-	if (engine_container_find(r->ctx, ref ? ref : "", &c, &r->err) < 0 ||
-	    engine_new_image_check(&m, &r->err) < 0 ||
+	if (rc < 0 || engine_new_image_check(&m, &r->err) < 0 ||
 	    (has_config(r) && api_req_read(r, &container_config_table, &config, &r->err) < 0))
 		api_reply_error(r, &r->err);
 	else

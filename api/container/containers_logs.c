@@ -162,7 +162,8 @@ void container_logs_handler(struct api_req *r)
 	static const struct engine_logs_ops ops = {
 		.details = on_details, .entry = logs_on_entry, .end = logs_on_end};
 	struct engine_logs_options options;
-	struct container *c = containers_find(r);
+	bool follow = query_bool(r->query, "follow", false);
+	struct container *c = follow ? containers_find_settled(r) : containers_find(r);
 	struct following *f;
 	const char *json;
 
@@ -176,8 +177,7 @@ void container_logs_handler(struct api_req *r)
 		api_reply_fail(r, -EINVAL, "Bad parameters: you must choose at least one stream");
 		return;
 	}
-	options.follow = query_bool(r->query, "follow", false) &&
-			 (c->status == CONTAINER_RUNNING || c->starting);
+	options.follow = follow && c->status == CONTAINER_RUNNING;
 	f = xcalloc(1, sizeof *f);
 	log_out_init(&f->out, c->config.tty, query_bool(r->query, "timestamps", false));
 	f->out.json = json;

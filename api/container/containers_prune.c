@@ -95,7 +95,8 @@ static bool pruning_visit(void *arg, const struct container *c)
 	struct container_prune *p = arg;
 
 	/* A task's container that has not run yet is about to be started. */
-	if (containers_is_running(c) || c->starting || (c->task && c->status == CONTAINER_CREATED))
+	if (containers_is_running(c) || engine_container_is_starting(c) ||
+	    (c->task && c->status == CONTAINER_CREATED))
 		return true;
 	if (c->created_ns <= p->until_ns && prune_labels_allow(&p->r->filters, &c->config.labels))
 		strs_add(&p->ids, c->id);

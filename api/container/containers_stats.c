@@ -309,7 +309,7 @@ void container_stats_handler(struct api_req *r)
 	static const struct engine_stats_ops ops = {.sample = on_sample, .end = stats_on_end};
 	bool stream = query_bool(r->query, "stream", true);
 	bool one_shot = r->minor >= 41 && query_bool(r->query, "one-shot", false);
-	struct container *c = containers_find(r);
+	struct container *c = containers_find_settled(r);
 	struct watching *w;
 
 	if (!c)

@@ -49,7 +49,7 @@ static bool args_are_for_readers(const char *args)
 void container_top_handler(struct api_req *r)
 {
 	const char *args = http_req_arg(r->http, "ps_args");
-	struct container *c = containers_find(r);
+	struct container *c = containers_find_settled(r);
 
 	if (!c)
 		return;

@@ -60,7 +60,7 @@ static void exec_user_checked(void *arg, int status, const struct err *e)
 
 void exec_create_handler(struct api_req *r)
 {
-	const struct container *c = containers_find(r);
+	const struct container *c = containers_find_settled(r);
 	struct exec_config *config;
 
 	if (!c)

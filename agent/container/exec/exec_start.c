@@ -333,7 +333,7 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 	struct err err = ERR_INIT;
 
 	exec->starting = x->attaches.starting = true;
-	if (x->live->restoring) {
+	if (x->live->c->phase == PHASE_RESTORING) {
 		start_later(x, done, arg);
 		return;
 	}

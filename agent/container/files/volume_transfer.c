@@ -30,7 +30,8 @@ static const char *access_verb(enum volume_access access)
 /* Returns whether it has a process or a `cp`, or its start has passed the check of the claims. */
 static bool container_is_active(const struct container *c)
 {
-	return container_is_running(c) || c->starting || c->live->pidfd >= 0 || c->live->view;
+	return container_is_running(c) || c->phase == PHASE_SPAWNING || c->live->pidfd >= 0 ||
+	       c->live->view;
 }
 
 static bool container_can_write(const struct container *c, const char *volume)

@@ -217,8 +217,7 @@ void health_start(struct container_live *l, bool new_run)
 {
 	struct container *c = l->c;
 
-	if (l->monitor || l->ready_monitor || c->paused || c->releasing ||
-	    c->status != CONTAINER_RUNNING)
+	if (l->monitor || l->ready_monitor || c->paused || c->phase != PHASE_RUNNING)
 		return;
 	l->monitor = monitor_start(l, PROBE_HEALTH, &c->health, new_run);
 	l->ready_monitor = monitor_start(l, PROBE_READINESS, &c->readiness, new_run);

@@ -98,9 +98,8 @@ static void op_cleaned(void *arg)
 
 static void op_cleanup(struct op *op)
 {
-	/* It was restarted or has not exited yet, so its next exit cleans up. So does a view. */
-	if (op->live->link || op->live->lost || op->live->c->status == CONTAINER_RUNNING ||
-	    op->live->view_mounted)
+	/* If it was started again, its next exit cleans up. So does a view. */
+	if (op->live->c->status == CONTAINER_RUNNING || op->live->view_mounted)
 		op_end(op, 0, NULL);
 	else
 		container_cleanup(op->live, op_cleaned, op);

@@ -270,6 +270,6 @@ void container_volumes_release(struct container_live *l, void (*done)(void *arg,
 	r->timer.data = r;
 	(void)uv_timer_start(&r->timer, release_on_timer, POLL_MS, POLL_MS);
 	/* After an exit, release_check() first waits for the users of the view. */
-	if (!l->view || !l->c->releasing)
+	if (!l->view || l->c->phase != PHASE_RELEASING)
 		release_begin(r);
 }

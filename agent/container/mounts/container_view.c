@@ -90,7 +90,7 @@ static void view_close_done(struct job *j)
 	if (v->evicted) {
 		live_timer_stop(l);
 		container_cleanup(l, v->evicted, v->evicted_arg);
-	} else if (mounted && !l->removed) {
+	} else if (mounted && l->c->phase != PHASE_REMOVED) {
 		container_queue_cleanup(l);
 	}
 	if (v->successor)
@@ -98,7 +98,7 @@ static void view_close_done(struct job *j)
 	fd_close_at(&v->pidfd);
 	table_free(&container_table, v->copy);
 	free(v);
-	if (l->removed && !l->ops)
+	if (l->c->phase == PHASE_REMOVED && !l->ops)
 		live_free(l);
 	engine_release(engine);
 }
@@ -212,7 +212,7 @@ static void view_mount(struct container_view *v)
 {
 	struct container_live *l = v->live;
 
-	v->inherits = l->link || l->lost || l->c->status == CONTAINER_RUNNING;
+	v->inherits = l->c->status == CONTAINER_RUNNING;
 	if (v->inherits)
 		view_mount_begin(v);
 	else
@@ -265,7 +265,8 @@ static void view_request_run(struct op *op)
 	struct container_live *l = op->live;
 	struct err err;
 
-	if (l->c->status == CONTAINER_REMOVING || l->c->status == CONTAINER_DEAD || l->removing) {
+	if (l->c->status == CONTAINER_REMOVING || l->c->status == CONTAINER_DEAD ||
+	    l->remove_at_exit) {
 		(void)err_set(&err, -EBUSY, "container %s is dead or being removed", l->c->name);
 		op_end(op, err.code, &err);
 	} else if (!l->view) {

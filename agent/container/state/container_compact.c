@@ -7,45 +7,12 @@
 
 #include "base/limits/stopped.h"
 
-static bool bytes_are_zero(const void *p, size_t n)
-{
-	const unsigned char *bytes = p;
-
-	return bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0;
-}
-
-/*
- * Returns whether nothing refers to the container, and its runtime state can be recreated. All
- * members that are not named here must be zero, so a new one cannot be lost by mistake.
- */
+/* Returns whether it is stopped, holds no resources, and has no operation or client. */
 static bool live_is_idle(const struct container_live *l)
 {
-	const struct container *c = l->c;
-	struct container_live rest;
-
-	if (!l->entry->created || l->entry->prev || container_is_running(c) ||
-	    c->status == CONTAINER_REMOVING || c->starting || c->releasing || c->paused ||
-	    c->awaits_listener || l->pidfd >= 0 || l->attaches.first ||
-	    (l->timer_open && uv_is_active((const uv_handle_t *)&l->timer)))
-		return false;
-	memcpy(&rest, l, sizeof rest);
-	/* These are recreated, or kept in the entry. */
-	rest.engine = NULL;
-	rest.c = NULL;
-	rest.entry = NULL;
-	rest.prev = rest.next = NULL;
-	rest.ops_end = NULL;
-	rest.pidfd = 0;
-	rest.oom_kills = 0;
-	rest.unsynced = rest.timer_open = false;
-	memset(&rest.timer, 0, sizeof rest.timer);
-	memset(&rest.attaches, 0, sizeof rest.attaches);
-	/* These describe the last run, and the next one sets them. */
-	rest.group = NULL;
-	rest.exit_then = NULL;
-	rest.restart_delay_ms = 0;
-	memset(&rest.usage_start, 0, sizeof rest.usage_start);
-	return bytes_are_zero(&rest, sizeof rest);
+	return l->c->phase == PHASE_STOPPED && l->entry->created && !l->dirty && !l->uses_volumes &&
+	       !l->c->awaits_listener && l->freezer == FREEZER_IDLE && !l->ops && !l->waits &&
+	       !l->attaches.first && !l->logs && !l->view && !l->execs && !l->sampler;
 }
 
 /* ---- The paths of a container's files, which would be half of its compact form ---- */
@@ -130,7 +97,6 @@ void container_compact(struct container_live *l)
 	entry->oom_kills = l->oom_kills;
 	container_entry_compact(l->engine, entry, &copy);
 	l->entry = NULL;
-	l->removed = true;
 	live_free(l);
 }
 
@@ -154,7 +120,7 @@ void container_touch(struct container_live *l)
 	struct containers *all = l->engine->containers;
 
 	live_recent_remove(l);
-	if (l->removed || container_is_running(l->c))
+	if (l->c->phase != PHASE_STOPPED)
 		return;
 	DL_APPEND(all->recent, l);
 	if (++all->n_recent <= LIMIT_STOPPED_EXPANDED || !all->compaction_ready ||

@@ -59,52 +59,45 @@ void live_recent_remove(struct container_live *l)
 void live_hide(struct container_live *l)
 {
 	container_index_remove(l->engine, l->entry);
-	l->removed = true;
+	container_phase_apply(l->c, PHASE_ON_DELETED);
 }
 
 static void live_on_timer_closed(uv_handle_t *h)
 {
-	struct container_live *l = h->data;
-	struct engine *engine = l->engine;
-
-	l->timer_open = false;
-	if (l->removed)
-		live_free(l);
-	engine_release(engine);
+	engine_release(h->data);
+	free(h);
 }
 
 void live_timer_close(struct container_live *l)
 {
-	if (!l->timer_open || uv_is_closing((uv_handle_t *)&l->timer))
+	if (!l->timer)
 		return;
 	engine_hold(l->engine);
-	uv_close((uv_handle_t *)&l->timer, live_on_timer_closed);
+	l->timer->data = l->engine;
+	uv_close((uv_handle_t *)TAKE_PTR(l->timer), live_on_timer_closed);
 }
 
 void live_timer_start(struct container_live *l, uv_timer_cb cb, uint64_t ms)
 {
-	if (!l->timer_open) {
-		(void)uv_timer_init(l->engine->config.loop, &l->timer);
-		l->timer.data = l;
-		l->timer_open = true;
+	if (!l->timer) {
+		l->timer = xcalloc(1, sizeof *l->timer);
+		(void)uv_timer_init(l->engine->config.loop, l->timer);
+		l->timer->data = l;
 	}
 	uv_update_time(l->engine->config.loop);
-	(void)uv_timer_start(&l->timer, cb, ms, 0);
+	(void)uv_timer_start(l->timer, cb, ms, 0);
 }
 
 void live_timer_stop(struct container_live *l)
 {
-	if (l->timer_open)
-		(void)uv_timer_stop(&l->timer);
+	if (l->timer)
+		(void)uv_timer_stop(l->timer);
 }
 
 void live_free(struct container_live *l)
 {
 	live_recent_remove(l);
-	if (l->timer_open) {
-		live_timer_close(l);
-		return;
-	}
+	live_timer_close(l);
 	container_entry_free(l->entry);
 	table_free(&container_table, l->c);
 	free(l->group);

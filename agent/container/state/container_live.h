@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "agent/container/state/container_attach.h"
+#include "agent/container/state/container_phase.h"
 #include "agent/engine/engine_impl.h"
 #include "base/db/db.h"
 
@@ -53,17 +54,23 @@ struct containers {
 	bool compaction_ready; /* startup is complete, and `compaction` is not queued */
 };
 
-/* Most members keep a stopped container from being compacted unless they are zero. */
+/* The job of container_pause.c that is in progress. It may outlast the run. */
+enum freezer_job {
+	FREEZER_IDLE,
+	FREEZER_FREEZING,
+	FREEZER_THAW_DUE, /* freezing, and a terminating signal has arrived since */
+	FREEZER_THAWING,
+};
+
+/* live_is_idle() must know every member that refers to a client of a stopped container. */
 struct container_live {
 	struct engine *engine;
 	struct container *c;
 	struct container_entry *entry;      /* owned */
 	struct container_live *prev, *next; /* in the list `recent`, or NULL */
 	bool unsynced; /* it is durable, and its record has changed since a sync was requested */
-	bool removed;
-	bool removing;            /* a forced removal is waiting for it to exit */
+	bool remove_at_exit;      /* a forced removal has killed it */
 	unsigned forced_removals; /* queued or running */
-	bool removal_due;         /* that removal gave up; remove it when it exits */
 
 	struct op *ops, **ops_end; /* a queue; the first is running */
 	struct link *link;         /* connection to its shim, or NULL */
@@ -72,24 +79,17 @@ struct container_live {
 	bool uses_volumes;         /* it may have mounted its volumes, and has not released them */
 	struct op *exit_op;        /* the operation that waits for its exit */
 	void (*exit_then)(struct op *op);
-	bool killing;           /* SIGKILL was sent */
-	bool freezing, thawing; /* a job of container_pause.c is in progress */
-	bool thaw_after;        /* a terminating signal arrived during the freeze */
-	bool restoring;         /* reconnecting to its shim after a daemon restart */
-	bool lost;              /* its shim is gone, and its exit status is being determined */
-	bool ops_paused;        /* the first operation waits until c->releasing is over */
+	enum freezer_job freezer;
 
-	uv_timer_t timer; /* the restart delay, or a timeout of the running operation */
-	bool timer_open;
-	bool restarting; /* the timer is the restart delay */
+	uv_timer_t *timer; /* the restart delay, or a timeout of the running operation; or NULL */
 	int64_t restart_delay_ms;
 
 	struct engine_wait *waits;
 	struct attaches attaches;
 	struct engine_logs *logs;
 	struct container_view *view; /* set while the daemon accesses its files */
-	bool view_mounted; /* the view has mounted the root, and needs the runtime directory and
-			      volumes */
+	bool view_mounted; /* the view has mounted the root; it needs the run directory and volumes
+			    */
 
 	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
 	struct exec_live *execs; /* oldest first */
@@ -113,7 +113,6 @@ struct container_live *live_new(struct engine *engine, struct container *c);
 void live_attach(struct engine *engine, struct container_entry *entry, struct container *c);
 /* Takes the container out of the list `recent`, if it is there. */
 void live_recent_remove(struct container_live *l);
-/* Frees the container, after closing its timer if it has one. */
 void live_free(struct container_live *l);
 /* Removes the container from the index. */
 void live_hide(struct container_live *l);
@@ -167,5 +166,6 @@ int container_name_check(struct engine *engine, const char *name, struct err *er
 
 /* ---- container_wait.c ---- */
 
+/* Wakes the waits that end with an exit (WAIT_NOT_RUNNING), a removal or an operation. */
 void waits_wake(struct container_live *l, enum engine_wait_for what);
 void waits_drop(struct container_live *l);

@@ -16,11 +16,10 @@ static void op_run_first(struct deferred *d)
 	struct container_live *l = op->live;
 	struct err err = ERR_INIT;
 
-	if (l->c->releasing) {
-		l->ops_paused = true;
+	op->delayed = l->c->phase == PHASE_RELEASING && !l->engine->closing;
+	if (op->delayed)
 		return;
-	}
-	if (l->removed)
+	if (l->c->phase == PHASE_REMOVED)
 		(void)err_set(&err, -ENOENT, "No such container: %s", l->c->id);
 	else if (l->engine->closing)
 		(void)err_set(&err, -ESHUTDOWN, "the daemon is shutting down");
@@ -40,9 +39,8 @@ static void op_next(struct container_live *l)
 
 void ops_resume(struct container_live *l)
 {
-	if (l->ops_paused)
+	if (l->ops && l->ops->delayed)
 		op_next(l);
-	l->ops_paused = false;
 }
 
 void op_queue(struct container_live *l, struct op *op, engine_done done, void *arg)
@@ -89,13 +87,15 @@ static void op_finish(struct op *op, int status, const struct err *err)
 	l->ops = op->next;
 	if (!l->ops)
 		l->ops_end = &l->ops;
+	if (l->waits && !engine_container_is_starting(l->c))
+		waits_wake(l, WAIT_SETTLED);
 	op_next(l);
 	if (op->done)
 		op->done(op->arg, status, status < 0 ? err : NULL);
 	if (op->free)
 		op->free(op);
 	free(op);
-	if (l->removed && !l->ops && !l->view)
+	if (l->c->phase == PHASE_REMOVED && !l->ops && !l->view)
 		live_free(l);
 	else
 		container_touch(l);
@@ -125,7 +125,7 @@ static void op_failed_synced(void *arg, int status, const struct err *err)
 void op_end(struct op *op, int status, const struct err *err)
 {
 	struct container_live *l = op->live;
-	bool unsynced = l->unsynced && !l->removed;
+	bool unsynced = l->unsynced && l->c->phase != PHASE_REMOVED;
 
 	/* If nobody awaits this operation, the next one's sync serves both. */
 	if (unsynced && status == 0 && (op->done || !op->next)) {

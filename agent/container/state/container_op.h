@@ -12,8 +12,8 @@ struct op {
 	engine_done done;            /* may be NULL */
 	void *arg;
 	struct op *next;
-	bool blocks_shutdown; /* shutdown waits for it, even while it waits for the container's exit
-			       */
+	bool starts;  /* it is a start, restart or restore; see engine_container_is_starting() */
+	bool delayed; /* it is due, and waits for the end of PHASE_RELEASING */
 	struct deferred deferred;
 };
 
@@ -24,7 +24,7 @@ void op_queue(struct container_live *l, struct op *op, engine_done done, void *a
  * synchronously. Fails if the container was removed or the daemon is shutting down.
  */
 void op_barrier(struct container_live *l, engine_done done, void *arg);
-/* Lets the queue go on after c->releasing, during which no operation begins. */
+/* Lets the queue go on after PHASE_RELEASING, during which no operation begins. */
 void ops_resume(struct container_live *l);
 /* Ends `op` without calling back. `next` runs ahead of the queue and inherits the callback. */
 void op_replace(struct op *op, struct op *next);

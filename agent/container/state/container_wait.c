@@ -1,7 +1,7 @@
 /*
- * Waiting for a container's exit or removal. See engine_wait() in agent/engine/engine.h.
+ * Waiting for a container's start, exit or removal. See engine_wait() in agent/engine/engine.h.
  */
-#include "agent/container/state/container_live.h"
+#include "agent/container/state/container_op.h"
 
 struct engine_wait {
 	struct deferred deferred;
@@ -50,6 +50,16 @@ static void wait_complete_later(struct engine_wait *w, const struct container *c
 	engine_defer(w->engine, &w->deferred);
 }
 
+bool engine_container_is_starting(const struct container *c)
+{
+	if (!c->live || c->phase == PHASE_RUNNING || c->phase == PHASE_KILLING)
+		return false;
+	for (const struct op *op = c->live->ops; op; op = op->next)
+		if (op->starts)
+			return true;
+	return false;
+}
+
 struct engine_wait *engine_wait(struct engine *engine, struct container *c,
 				enum engine_wait_for what, engine_waited done, void *arg)
 {
@@ -59,7 +69,8 @@ struct engine_wait *engine_wait(struct engine *engine, struct container *c,
 	w->what = what;
 	w->done = done;
 	w->arg = arg;
-	if (what == WAIT_NOT_RUNNING && !container_is_running(c)) {
+	if (what == WAIT_NOT_RUNNING && !container_is_running(c) &&
+	    !engine_container_is_starting(c)) {
 		wait_complete_later(w, c);
 		return w;
 	}
@@ -81,7 +92,15 @@ void engine_wait_cancel(struct engine_wait *w)
 	w->done = NULL;
 }
 
-/* An exit wakes all waiters except those waiting for removal. A removal wakes all. */
+static bool wait_ends(const struct engine_wait *w, enum engine_wait_for what)
+{
+	if (what == WAIT_NOT_RUNNING)
+		return w->what == WAIT_NOT_RUNNING || w->what == WAIT_NEXT_EXIT;
+	if (what == WAIT_SETTLED && w->what == WAIT_NOT_RUNNING) /* a start may have failed */
+		return !container_is_running(w->live->c);
+	return what == WAIT_REMOVED || what == w->what;
+}
+
 void waits_wake(struct container_live *l, enum engine_wait_for what)
 {
 	struct engine_wait *w = l->waits;
@@ -89,7 +108,7 @@ void waits_wake(struct container_live *l, enum engine_wait_for what)
 	while (w) {
 		struct engine_wait *next = w->next;
 
-		if (what == WAIT_REMOVED || w->what != WAIT_REMOVED) {
+		if (wait_ends(w, what)) {
 			unlink_wait(w);
 			wait_complete_later(w, l->c);
 		}

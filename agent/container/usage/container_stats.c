@@ -130,7 +130,8 @@ static void stats_on_tick(uv_timer_t *t)
 
 	if (s->busy)
 		return; /* the last sample is still pending, so skip this one */
-	if (c->status != CONTAINER_RUNNING || c->releasing) { /* its PID may have been reused */
+	if (c->status != CONTAINER_RUNNING || c->phase == PHASE_RELEASING) {
+		/* Its PID may have been reused. */
 		s->sample = (struct engine_sample){0};
 		stats_deliver(s);
 		return;

@@ -215,7 +215,7 @@ void network_container_renamed(struct engine *engine, struct container *c)
 {
 	struct net_sandbox *sandbox = sandbox_find(engine_networks_of(engine), c->id);
 
-	if (!c->releasing)
+	if (c->phase != PHASE_RELEASING)
 		leases_renamed(engine_networks_of(engine), c);
 	if (sandbox && sandbox_is_member(sandbox)) /* older links refer to names */
 		network_members_sync(sandbox->nets, NULL, NULL);

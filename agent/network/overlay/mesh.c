@@ -72,8 +72,8 @@ static bool container_mesh_address(struct networks *nets, const struct container
 
 	if (sandbox) /* a task with only internal networks has no route back to clients */
 		sandbox_gateway_want(sandbox);
-	if (!sandbox || c->status != CONTAINER_RUNNING || c->releasing || c->awaits_listener ||
-	    (c->health && c->health->status != HEALTH_HEALTHY))
+	if (!sandbox || c->status != CONTAINER_RUNNING || c->phase == PHASE_RELEASING ||
+	    c->awaits_listener || (c->health && c->health->status != HEALTH_HEALTHY))
 		return false;
 	LIST_EACH (ep, &sandbox->eps) {
 		if (!(*ep)->gateway || !hostnet_is((*ep)->net, "bridge"))

@@ -372,7 +372,7 @@ static void mesh_on_event(void *arg, const struct engine_event *ev)
 
 static void mesh_on_ready(void *arg, const struct container *c)
 {
-	if (c->releasing || c->readiness)
+	if (c->phase == PHASE_RELEASING || c->readiness)
 		mesh_container_changed(arg, c->id);
 }
 

@@ -323,7 +323,7 @@ static void an_exec_ends_if_its_container_stops_after_the_restore(void **state)
 	rig_close();
 	rig_open();
 	assert_ok(engine_container_find(rig.engine, id, &c, &rig.err), &rig.err);
-	assert_true(c->live->restoring);
+	assert_int_equal(c->phase, PHASE_RESTORING);
 	assert_exec_ends(c, queue_stop, -ESRCH, 126);
 }
 

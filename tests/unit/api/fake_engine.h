@@ -413,6 +413,11 @@ struct engine_attach *engine_attach(struct engine *e, struct container *c, unsig
 	return (struct engine_attach *)&E;
 }
 
+bool engine_container_is_starting(const struct container *c)
+{
+	return c->phase == PHASE_LAUNCHING;
+}
+
 bool engine_container_is_attached(const struct container *c)
 {
 	return E.attach_ops != NULL;
