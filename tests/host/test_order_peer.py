@@ -12,14 +12,13 @@ import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from pathlib import Path
 
 import needs
 import pytest
-from apilib import Dockerd, call, get, request
+import startinglib
+from apilib import call, get, request
 from differences import unexplained
 from enginelib import IMAGE
-from pluginlib import SOCKETS, Plugin, plugin_root
 from waiting import let_pass, wait_for
 
 pytestmark = [*needs.ENGINE, pytest.mark.peers]
@@ -169,9 +168,7 @@ def observe(engine, state):
         finally:
             request(engine, "DELETE", f"{scenario.path}?force=1")
 
-    own_run = isinstance(engine, Dockerd)
-    root = Path(f"/proc/{engine.process.pid}/root") if own_run else plugin_root(engine.root / "exec")
-    plugin = Plugin(root / SOCKETS / "fake.sock", engine.root / "plugin").start()
+    plugin = startinglib.start_plugin(engine)
     try:
         with ThreadPoolExecutor(len(OPERATIONS)) as pool:
             return {name: value for seen in pool.map(run, OPERATIONS) for name, value in seen.items()}
@@ -183,4 +180,12 @@ def observe(engine, state):
 def test_each_operation_has_the_same_consequences(daemon, dockerd, state):
     ours, theirs = observe(daemon, state), observe(dockerd, state)
     lines = unexplained("Container operations", [(n, ours[n], theirs[n]) for n in theirs if ours[n] != theirs[n]])
+    assert not lines, "\n".join(lines)
+
+
+@pytest.mark.parametrize("state", startinglib.STATES)
+def test_each_request_during_a_start_has_the_same_result(daemon, dockerd, state):
+    ours, theirs = startinglib.observe_start(daemon, state), startinglib.observe_start(dockerd, state)
+    found = [(f"{state}.{n}.result", ours[n], theirs[n]) for n in theirs if ours[n] != theirs[n]]
+    lines = unexplained("Container operations", found)
     assert not lines, "\n".join(lines)

@@ -12,6 +12,7 @@ import documents
 import floors
 import fuzz_rules
 import libraft
+import phases
 import pytests
 import sizes
 import suppressions
@@ -26,6 +27,7 @@ CHECKERS = [
     words.banned_calls, words.own_spawns, words.creating_calls, words.unfinished, words.foreign, words.sleeps,
     words.unused_limits,
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
+    phases.phase_assignments, phases.live_booleans,
     documents.astray, documents.same_names,
     pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
 ]
