@@ -130,6 +130,18 @@ int shim_find(const char *dir, int timeout_ms, struct shim_client *c, struct shi
 	return err_set(e, -ETIMEDOUT, "the shim of %s is not responding", dir);
 }
 
+/* An init that was still joining its v1 hierarchies escapes the kill, and exits by itself. */
+static int spawn_remove_group(const struct cgroup *c, int timeout_ms, struct err *e)
+{
+	uint64_t end = clock_mono_ms() + (uint64_t)timeout_ms;
+	int rc;
+
+	do
+		rc = cgroup_remove(c, e);
+	while (rc == -EBUSY && poll_pause(end));
+	return rc;
+}
+
 /*
  * Executes the shim with the arguments of shim_main(). The process forks at once and exits, so that
  * the shim is not the daemon's child. Signals stay blocked until the shim sets its own mask.
@@ -306,7 +318,7 @@ static int spawn_kill_group(const char *path, int timeout_ms, struct err *e)
 	if (rc == -ETIMEDOUT)
 		err_set(e, rc, "processes in the cgroup %s did not exit after SIGKILL", path);
 	else if (rc == 0)
-		rc = cgroup_remove(&c, e);
+		rc = spawn_remove_group(&c, timeout_ms, e);
 	cgroup_done(&c);
 	return rc;
 }
