@@ -17,7 +17,7 @@ import sanitizers
 import shimlib
 from shimlib import (ATTACH, EOF, EXITED, GET_FDS, KILL, RESIZE, START, STDIN, STDOUT, SUBSCRIBE, Container,
                      ShimError, wait_until_full)
-from waiting import check_latency
+from waiting import check_latency, wait_for
 
 pytestmark = needs.SHIM
 
@@ -127,6 +127,18 @@ def test_the_death_of_the_shim_is_the_death_of_the_container(make):
     os.close(pidfd)
     lost = subprocess.run([shimlib.BUILD / "bin" / "shim-tool", "lost", c.dir], timeout=30)
     assert lost.returncode == 0 and c.cgroups() == [] and not c.dir.joinpath("shim.sock").exists()
+
+
+def test_the_cleanup_of_a_lost_shim_waits_for_a_process_in_only_one_hierarchy(make):
+    c = make("sleep 100").create().start()
+    group = next((group for group in c.cgroups() if "/memory/" in str(group)), c.cgroups()[0])
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as joining:
+        (group / "cgroup.procs").write_text(str(joining.pid))
+        os.kill(c.shim_pid, signal.SIGKILL)
+        with subprocess.Popen([shimlib.BUILD / "bin" / "shim-tool", "lost", c.dir]) as lost:
+            wait_for("the removal of the other hierarchies", lambda: len(c.cgroups()) <= 1)
+            joining.stdin.close()
+    assert lost.returncode == 0 and c.cgroups() == []
 
 
 def test_sigterm_to_the_shim_stops_the_container_politely(make):
