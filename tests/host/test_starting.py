@@ -1,4 +1,4 @@
-"""A request that arrives during a start is answered after it. test_order_peer.py compares the answers with dockerd's."""
+"""A request that arrives during a start is answered after it. test_order_peer.py compares that with dockerd."""
 
 import needs
 import pytest

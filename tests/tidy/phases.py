@@ -14,7 +14,7 @@ def phase_assignments(root):
     for path in c_files(root, "agent", "api"):
         code = code_of(root / path)
         if str(path) != OWNER:
-            findings += [f"{path}:{line_at(code, match.start())}: sets a container's phase; call container_phase_apply()"
+            findings += [f"{path}:{line_at(code, match.start())}: sets the phase; call container_phase_apply()"
                          for match in re.finditer(r"(\bc->phase\s*=|\bphase\s*=\s*PHASE_)(?!=)", code)]
     return findings
 
