@@ -26,7 +26,6 @@ struct service_view {
 	struct service s;
 	struct service_spec *rollback;
 	struct image_pins images, previous_images;
-	struct service_status *status;
 	bool image_check;
 };
 #define T struct service_view
@@ -49,7 +48,6 @@ static const struct field service_view_fields[] = {
 	FIELD_PTR(T, 0, s.job, "JobStatus", FIELD_OMIT, job_status),
 	FIELD_PTR(T, 0, s.one_off, "OneOff", FIELD_OMIT, one_off),
 	FIELD_BOOL(T, 0, image_check, "ImageCheckPending", FIELD_OMIT),
-	FIELD_PTR(T, 0, status, "ServiceStatus", FIELD_OMIT, service_status),
 };
 #undef T
 static TABLE_DEFINE(service_view, service_view_fields);
@@ -64,17 +62,14 @@ static void networks_place(struct service_spec *spec)
 	spec->task.networks.n = 0;
 }
 
-/* `status` may be NULL. So may `store`, without which the image pins are left out. */
-static void service_write(const struct store *store, const struct service *s,
-			  struct service_status *status, struct buf *ret)
+/* `t` is the service's template. If it is NULL, the image pins are left out. */
+static void service_write(const struct service *s, const struct template *t, struct buf *ret)
 {
-	struct service_view view = {.s = *s, .status = status};
+	struct service_view view = {.s = *s};
 	struct spec_shown storage, previous_storage;
 	struct service_spec previous;
 	struct job_schedule schedule;
 	struct job_status job;
-	const struct template *t =
-		store ? store_template(store, s->o.id, s->template_version) : NULL;
 
 	if (t) {
 		view.images = t->images;
@@ -109,7 +104,7 @@ static void service_write(const struct store *store, const struct service *s,
 
 void api_service_write(const struct service *s, struct buf *ret)
 {
-	service_write(NULL, s, NULL, ret);
+	service_write(s, NULL, ret);
 }
 
 /* Create */
@@ -408,6 +403,7 @@ static void promote_ready(struct api_req *r, struct manager *m)
 static void services_inspect_ready(struct api_req *r, struct manager *m)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	const struct template *t;
 	struct service view;
 	const struct object *o;
 	int rc = api_resolve(r, m, KIND_SERVICE, r->vars[0], &o);
@@ -419,13 +415,14 @@ static void services_inspect_ready(struct api_req *r, struct manager *m)
 		return;
 	}
 	view = *(const struct service *)o; /* shallow copy; only the spec with defaults is owned */
+	t = store_template(manager_store(m), o->id, view.template_version);
 	if (query_bool(r->query, "insertDefaults", false)) {
 		table_copy(&service_spec_table, &view.spec, &((const struct service *)o)->spec);
 		service_spec_defaults(&view.spec);
-		service_write(manager_store(m), &view, NULL, &json);
+		service_write(&view, t, &json);
 		table_done(&service_spec_table, &view.spec);
 	} else {
-		service_write(manager_store(m), &view, NULL, &json);
+		service_write(&view, t, &json);
 	}
 	api_reply_json(r, 200, &json);
 }
@@ -449,6 +446,7 @@ static void autoscale_ready(struct api_req *r, struct manager *m)
 
 struct list_state {
 	const struct filters *filters;
+	struct json_cache *cache;
 	bool status;
 	struct status_counter counter; /* for the next service to be written */
 };
@@ -492,10 +490,26 @@ static bool services_list_write(void *state, const struct store *store, const st
 {
 	struct list_state *l = state;
 	const struct service *s = (const struct service *)o;
+	struct json_stamp stamp = {0};
+	const struct template *t;
+	size_t start = ret->len;
 
 	if (!services_list_wants(l, s))
 		return false;
-	service_write(store, s, l->status ? &l->counter.found : NULL, ret);
+	t = store_template(store, o->id, s->template_version);
+	json_stamp_add(&stamp, t);
+	if (!json_cache_get(l->cache, o, stamp, ret)) {
+		service_write(s, t, ret);
+		if (!s->job ||
+		    !s->job->schedule) /* the next run depends on the time zone's rules */
+			json_cache_put(l->cache, o, stamp, ret, start);
+	}
+	if (l->status) {
+		buf_cut(ret, ret->len - 1); /* the closing brace */
+		(void)buf_adds(ret, ",\"ServiceStatus\":");
+		(void)json_write(&service_status_table, &l->counter.found, ret);
+		(void)buf_addc(ret, '}');
+	}
 	return true;
 }
 
@@ -516,6 +530,7 @@ static void services_list_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	state->cache = json_cache_open(&((struct api_swarm *)r->ctx)->cache, m);
 	api_list_reply(r, m, &list);
 }
 

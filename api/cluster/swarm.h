@@ -8,6 +8,7 @@
  */
 #pragma once
 
+#include "api/cluster/json_cache.h"
 #include "api/router.h"
 #include "manager/manager.h"
 
@@ -100,6 +101,7 @@ struct engine;
 struct api_swarm {
 	void *arg;
 	struct engine *engine; /* set by api_exec_add(), api_networks_add() and api_system_add() */
+	struct json_cache cache;
 	/* Appends the daemon's own warnings to those of `info`. It may be NULL. */
 	void (*warnings)(void *arg, struct strs *ret);
 	void *warnings_arg;

@@ -4,10 +4,7 @@
  * A task in a response includes its template's spec and its networks, although the store keeps only
  * references to them.
  */
-#include <assert.h>
-#include <stdio.h>
 #include <string.h>
-#include <uthash.h>
 
 #include "api/cluster/spec_compat.h"
 #include "api/cluster/log_search.h"
@@ -127,65 +124,13 @@ static const struct field task_view_fields[] = {
 #undef T
 static TABLE_DEFINE(task_view, task_view_fields);
 
-/*
- * A cache of task specs as JSON, for one list. The spec is most of a task's JSON, and is shared by
- * many tasks throughout the list.
- */
-struct spec_key {
-	char service[ID_CLUSTER_LEN + 7]; /* sized to avoid padding, because the bytes are hashed */
-	uint64_t template_version;
-};
-
-static_assert(sizeof(struct spec_key) == ID_CLUSTER_LEN + 7 + sizeof(uint64_t), "no padding");
-
-struct spec_text {
-	struct spec_key key;
-	char *json;
-	const struct template *tpl; /* from the list's snapshot of the store; may be NULL */
-	UT_hash_handle hh;
-};
-
-static char *spec_write(const struct template *tpl)
+static void spec_write(const struct template *tpl, struct buf *ret)
 {
 	struct task_spec spec = tpl ? tpl->spec : (struct task_spec){0}; /* shallow copy */
-	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct spec_shown storage;
 
 	spec_show_task(&spec, &storage);
-	(void)json_write(&task_spec_table, &spec, &json);
-	return buf_take(&json);
-}
-
-static void specs_clear(struct spec_text **specs)
-{
-	struct spec_text *s, *next;
-
-	HASH_ITER (hh, *specs, s, next) {
-		HASH_DEL(*specs, s);
-		free(s->json);
-		free(s);
-	}
-}
-
-/* Returns the entry for the task's spec. The cache owns it, and the next call may free it. */
-static const struct spec_text *spec_text_of(struct spec_text **specs, const struct store *store,
-					    const struct task *t)
-{
-	struct spec_key key = {.template_version = t->template_version};
-	struct spec_text *s;
-
-	(void)snprintf(key.service, sizeof key.service, "%s", t->service);
-	HASH_FIND(hh, *specs, &key, sizeof key, s);
-	if (s)
-		return s;
-	if (HASH_COUNT(*specs) >= LIMIT_LIST_SPECS)
-		specs_clear(specs);
-	s = xcalloc(1, sizeof *s);
-	s->key = key;
-	s->tpl = store_template(store, t->service, t->template_version);
-	s->json = spec_write(s->tpl);
-	HASH_ADD(hh, *specs, key, sizeof s->key, s);
-	return s;
+	(void)json_write(&task_spec_table, &spec, ret);
 }
 
 static void attachment_view_fill(const struct store *store, const struct attachment *a,
@@ -222,10 +167,11 @@ static void task_image_fill(const struct template *tpl, const struct node *n, st
 	}
 }
 
-static void task_write(const struct store *store, const struct task *t,
-		       const struct spec_text *spec, struct buf *ret)
+/* task_write_cached() must stamp every object that this function reads. */
+static void task_write(const struct store *store, const struct task *t, const struct template *tpl,
+		       const struct buf *spec, struct buf *ret)
 {
-	struct task_view view = {.t = *t, .spec = spec->json};
+	struct task_view view = {.t = *t, .spec = spec->p};
 	const struct node *node = store_node(store, t->node);
 	struct port_status no_ports = {0};
 
@@ -236,7 +182,7 @@ static void task_write(const struct store *store, const struct task *t,
 		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
 			store_service(store, str_or_empty(t->service)), t, node);
 	if (t->status.container) /* a task that failed earlier may predate the pin */
-		task_image_fill(spec->tpl, node, &view);
+		task_image_fill(tpl, node, &view);
 	LIST_EACH (a, &t->networks)
 		attachment_view_fill(store, a, LIST_ADD(&view.networks));
 	if (t->ingress && network_is_ingress(store_network(store, t->ingress->network)))
@@ -248,9 +194,39 @@ static void task_write(const struct store *store, const struct task *t,
 void api_task_write(const struct store *store, const struct task *t, const struct template *tpl,
 		    struct buf *ret)
 {
-	auto_free char *spec = spec_write(tpl);
+	auto_buf spec = BUF_INIT(LIMIT_HTTP_ANSWER);
 
-	task_write(store, t, &(struct spec_text){.json = spec, .tpl = tpl}, ret);
+	spec_write(tpl, &spec);
+	task_write(store, t, tpl, &spec, ret);
+}
+
+/* The spec has its own entry, because it is much of a task's JSON and many tasks share it. */
+static void task_write_cached(struct json_cache *c, const struct store *store, const struct task *t,
+			      struct buf *ret)
+{
+	const struct template *tpl = store_template(store, t->service, t->template_version);
+	auto_buf spec = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct json_stamp stamp = {0}, none = {0};
+	size_t start = ret->len;
+
+	json_stamp_add(&stamp, tpl);
+	if (t->node) {
+		json_stamp_add(&stamp, store_node(store, t->node));
+		json_stamp_add(&stamp, store_service(store, t->service));
+	}
+	LIST_EACH (a, &t->networks)
+		json_stamp_add(&stamp, store_network(store, a->network));
+	if (t->ingress)
+		json_stamp_add(&stamp, store_network(store, t->ingress->network));
+	if (json_cache_get(c, &t->o, stamp, ret))
+		return;
+	if (!tpl || !json_cache_get(c, &tpl->o, none, &spec)) {
+		spec_write(tpl, &spec);
+		if (tpl)
+			json_cache_put(c, &tpl->o, none, &spec, 0);
+	}
+	task_write(store, t, tpl, &spec, ret);
+	json_cache_put(c, &t->o, stamp, ret, start);
 }
 
 static void tasks_inspect_ready(struct api_req *r, struct manager *m)
@@ -269,7 +245,7 @@ struct list_state {
 	const struct filters *filters;
 	struct strset services; /* the values of these two filters */
 	struct strset nodes;
-	struct spec_text *specs;
+	struct json_cache *cache;
 	bool by_date, up_to_date;
 };
 
@@ -279,7 +255,6 @@ static void tasks_list_done(void *state)
 
 	strset_done(&s->services);
 	strset_done(&s->nodes);
-	specs_clear(&s->specs);
 	free(s);
 }
 
@@ -339,7 +314,7 @@ static bool tasks_list_write(void *state, const struct store *store, const struc
 	    !tasks_labels_match(l->filters, store, t) ||
 	    (l->by_date && is_up_to_date(store, t) != l->up_to_date))
 		return false;
-	task_write(store, t, spec_text_of(&l->specs, store, t), ret);
+	task_write_cached(l->cache, store, t, ret);
 	return true;
 }
 
@@ -447,6 +422,7 @@ static void tasks_list_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	state->cache = json_cache_open(&((struct api_swarm *)r->ctx)->cache, m);
 	api_list_reply(r, m, &list);
 }
 

@@ -11,7 +11,8 @@
 #define LIMIT_HTTP_ANSWER (64u << 20)   /* bytes of a response that is rendered at once */
 #define LIMIT_HTTP_PIECE (256u << 10)   /* bytes of one chunk of a response */
 #define LIMIT_HTTP_STREAM (1u << 20)    /* bytes queued for the client of a streaming response */
-#define LIMIT_LIST_SPECS 1024           /* task specs cached as JSON while tasks are listed */
+#define LIMIT_LIST_CACHE (16u << 20)    /* bytes of JSON that lists cache, for each kind */
+#define LIMIT_LIST_CACHE_MS 20000       /* time for which unused JSON stays cached, at least */
 #define LIMIT_FILTER_VALUES 1024        /* values in the filters of one request */
 #define LIMIT_FILTER_PATTERN 128        /* characters of a regular expression in a filter */
 #define LIMIT_IMAGE_CHANGES (32u << 10) /* bytes of the `changes` in a query string */

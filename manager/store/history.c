@@ -258,7 +258,8 @@ static void history_on_applied(void *arg, uint64_t version, bool swapped)
 	h->fresh = h->end;
 	for (struct history_follower *f = h->followers; f; f = h->next) {
 		h->next = f->next;
-		f->news(f->arg);
+		if (f->news)
+			f->news(f->arg);
 	}
 }
 
