@@ -76,7 +76,7 @@ struct forward_peer {
 
 struct forward_in {
 	struct forward_peer *peer;
-	struct forward_request message;
+	uint64_t id;
 };
 
 struct forward {
@@ -308,6 +308,7 @@ static void peer_release(struct forward_peer *p)
 
 static void forward_peer_recv(struct stream *s, const struct frame_view *v, void *data)
 {
+	struct forward_request message = {0};
 	struct forward_peer *p = data;
 	struct forward_in *in;
 
@@ -317,18 +318,16 @@ static void forward_peer_recv(struct stream *s, const struct frame_view *v, void
 		p->forward->config.noted(p->forward->config.arg, false, v);
 		return;
 	}
-	in = xcalloc(1, sizeof *in);
-	in->peer = p;
 	if (v->type != FORWARD_REQUEST || p->waiting >= FORWARD_IN_MAX ||
-	    tlv_read(&forward_request_table, v->payload, v->len, &in->message, NULL) < 0) {
-		free(in);
+	    tlv_read(&forward_request_table, v->payload, v->len, &message, NULL) < 0) {
 		stream_close(s, -EPROTO, "malformed request, or too many pending requests");
 		return;
 	}
+	in = xmemdup(&(struct forward_in){.peer = p, .id = message.id}, sizeof *in);
 	p->waiting++;
 	p->forward->config.serve(p->forward->config.arg, in,
-				 in->message.token_request ? in->message.token_request
-							   : &in->message.request);
+				 message.token_request ? message.token_request : &message.request);
+	table_done(&forward_request_table, &message);
 }
 
 static void forward_peer_closed(struct stream *s, const struct err *why, void *data)
@@ -367,7 +366,7 @@ const char *forward_sender(const struct forward_in *in)
 void forward_respond(struct forward_in *in, int status, const struct control_answer *answer,
 		     const struct err *e)
 {
-	struct forward_response message = {.id = in->message.id, .status = status};
+	struct forward_response message = {.id = in->id, .status = status};
 	struct forward_peer *p = in->peer;
 	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
 
@@ -379,7 +378,6 @@ void forward_respond(struct forward_in *in, int status, const struct control_ans
 			  stream_send_copy(p->stream, FORWARD_RESPONSE, bytes.p, bytes.len) < 0))
 		stream_close(p->stream, -ENOBUFS,
 			     "the requesting manager is reading its responses too slowly");
-	table_done(&forward_request_table, &in->message);
 	free(in);
 	p->waiting--;
 	peer_release(p);

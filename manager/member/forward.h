@@ -29,7 +29,7 @@ struct forward_config {
 		     struct err *e);
 	/*
 	 * Handles a follower's request. Call forward_respond() exactly once, now or later; `r` is
-	 * valid until then.
+	 * valid only during this call.
 	 */
 	void (*serve)(void *arg, struct forward_in *in, const struct control_request *r);
 	/* Handles a note from the leader or from a follower. */

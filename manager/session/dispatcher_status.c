@@ -19,8 +19,8 @@ struct report {
 	struct dispatcher *dispatcher;
 	char node[ID_CLUSTER_LEN + 1];
 	uint64_t serial;     /* identifies the session, which may have been replaced since */
-	struct frame *frame; /* until it is decoded into `status` */
-	struct session_status status;
+	struct frame *frame; /* until it is decoded */
+	uint64_t sequence;   /* from then on */
 	size_t bytes;
 	struct manager_call *call;
 	struct report *prev, *next; /* in the session's `waiting`, then in the window */
@@ -29,7 +29,6 @@ struct report {
 static void report_free(struct report *r)
 {
 	frame_unref(r->frame);
-	table_done(&session_status_table, &r->status);
 	free(r);
 }
 
@@ -54,11 +53,10 @@ static void session_ack(struct session *s, uint64_t sequence)
 static void session_report_ended(struct session *s, const struct report *r, bool committed)
 {
 	if (committed)
-		session_ack(s, r->status.sequence);
+		session_ack(s, r->sequence);
 	else if (s->reports.patient) /* other agents resend when they get no response */
-		session_send(
-			s, SESSION_STATUS_TAKEN, &session_taken_table,
-			&(struct session_taken){.sequence = r->status.sequence, .failed = true});
+		session_send(s, SESSION_STATUS_TAKEN, &session_taken_table,
+			     &(struct session_taken){.sequence = r->sequence, .failed = true});
 	s->reports.bytes -= r->bytes;
 	if (s->reports.paused && s->reports.bytes < LIMIT_STATUS_QUEUE / 2) {
 		s->reports.paused = false;
@@ -113,21 +111,21 @@ static void committed_drop(struct session *s, struct session_status *status)
 }
 
 /* Returns false if the report has nothing for the leader. It is then finished. */
-static bool report_decode(struct session *s, struct report *r)
+static bool report_decode(struct session *s, struct report *r, struct session_status *ret)
 {
-	int rc =
-		tlv_read(&session_status_table, r->frame->payload, r->frame->len, &r->status, NULL);
+	int rc = tlv_read(&session_status_table, r->frame->payload, r->frame->len, ret, NULL);
 
 	frame_unref(TAKE_PTR(r->frame));
 	if (rc < 0) {
 		stream_close(s->stream, -EPROTO, "malformed message");
 		return false;
 	}
+	r->sequence = ret->sequence;
 	if (!s->reports.all_new)
-		committed_drop(s, &r->status);
-	if (!r->status.reports.n)
+		committed_drop(s, ret);
+	if (!ret->reports.n)
 		session_report_ended(s, r, true);
-	return r->status.reports.n > 0;
+	return ret->reports.n > 0;
 }
 
 /* Sends the session's oldest waiting report, and moves the session to the end of the queue. */
@@ -136,22 +134,24 @@ static void session_report_send(struct session *s)
 	struct dispatcher *d = s->dispatcher;
 	struct report *r = s->reports.waiting;
 	struct control_request request = {.op = CONTROL_TASK_STATUS, .id = s->node};
-	struct manager_call *call;
+	struct session_status status = {0};
+	struct manager_call *call = NULL;
 
 	DL_DELETE(s->reports.waiting, r);
 	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the list contains `s` */
 	DL_DELETE2(d->window.waiting, s, reports.prev, reports.next);
 	if (s->reports.waiting)
 		DL_APPEND2(d->window.waiting, s, reports.prev, reports.next);
-	if (!report_decode(s, r)) {
+	if (report_decode(s, r, &status)) {
+		DL_APPEND(d->window.reports, r);
+		d->window.bytes += r->bytes;
+		request.reports.v = status.reports.v; /* borrowed */
+		request.reports.n = status.reports.n;
+		call = manager_control(d->manager, &request, report_done, r);
+	} else {
 		report_free(r);
-		return;
 	}
-	DL_APPEND(d->window.reports, r);
-	d->window.bytes += r->bytes;
-	request.reports.v = r->status.reports.v; /* borrowed */
-	request.reports.n = r->status.reports.n;
-	call = manager_control(d->manager, &request, report_done, r);
+	table_done(&session_status_table, &status);
 	if (call) /* otherwise it has already completed and `r` is freed */
 		r->call = call;
 }
