@@ -206,7 +206,7 @@ static int check_memory_nodes(const char *list, struct err *e)
 
 static int check_sets(const struct host_config *h, struct err *e)
 {
-	long n = sysconf(_SC_NPROCESSORS_CONF);
+	long n = h->cpuset_cpus ? sysconf(_SC_NPROCESSORS_CONF) : 0; /* it reads a file */
 	int rc = str_is_set(h->cpuset_cpus) ? list_check(h->cpuset_cpus, n) : 0;
 
 	if (rc == -ERANGE)
@@ -221,7 +221,7 @@ static int check_sets(const struct host_config *h, struct err *e)
 
 static int check_cpus(const struct host_config *h, struct err *e)
 {
-	long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+	long cpus = h->nano_cpus ? sysconf(_SC_NPROCESSORS_ONLN) : 0;
 
 	if (h->nano_cpus && (h->cpu_period || h->cpu_quota > 0))
 		return err_set(e, -EINVAL,
