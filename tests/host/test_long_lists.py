@@ -1,6 +1,5 @@
 """
-Listings of many tasks: what is kept between one task and the next must not get into another's answer,
-also beyond what is kept at once (LIMIT_LIST_SPECS).
+Listings of many tasks: what is kept between one task and the next must not get into another's answer.
 """
 
 import sys
@@ -17,7 +16,7 @@ from engines import WAIT_S, Api  # noqa: E402
 
 pytestmark = needs.ENGINE + [pytest.mark.slow]
 
-SERVICES, EACH = 1100, 2  # more specifications than are kept
+SERVICES, EACH = 1100, 2
 
 
 @pytest.fixture(scope="module", name="api")
