@@ -8,7 +8,6 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "manager/manager.h"
 
 struct json_entry {
 	const struct object *o; /* a reference, so that no other object gets its address */

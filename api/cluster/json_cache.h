@@ -8,10 +8,7 @@
  */
 #pragma once
 
-#include "manager/store/history.h"
-#include "manager/world/world.h"
-
-struct manager;
+#include "manager/manager.h"
 
 /*
  * Identifies the state of some objects. Creating or changing one raises `version`, and deleting one
