@@ -218,8 +218,7 @@ class Authority:
     def issue(self, address):
         """For docker-registry's "http"."""
         name = address.replace(":", "-")
-        self.run("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-                 "-nodes", "-subj", f"/CN={name}", "-keyout", f"{name}.key",
+        self.run("req", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-keyout", f"{name}.key",
                  "-out", f"{name}.csr")
         (self.root / "ext").write_text(f"subjectAltName=IP:{address}\n")
         self.run("x509", "-req", "-in", f"{name}.csr", "-CA", "ca.crt", "-CAkey", "ca.key", "-CAcreateserial",
