@@ -81,3 +81,5 @@ set_tests_properties(sim/services-replay sim/sees-forgetful-allocator sim/schedu
 add_subdirectory(daemon)
 # So is the simulation of an operator's work.
 add_subdirectory(operator)
+# And so is the simulation of the container life cycle.
+add_subdirectory(container)
