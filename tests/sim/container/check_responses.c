@@ -61,7 +61,8 @@ static void check_released(const struct request *r)
 
 static void check_not_running(const struct request *r)
 {
-	if (!r->run || !(r->run->killed || r->run->lost))
+	if (r->run && !r->run->lost && !r->run->killed &&
+	    !request_since(r->subject, KINDS_ENDING, r->sent, r))
 		check_over(r);
 }
 

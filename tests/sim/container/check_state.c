@@ -204,6 +204,6 @@ void check_settled(void)
 		if (*s->id)
 			check_subject(s);
 	for (const struct process *p = rig.processes; p; p = p->next)
-		if (p->listening && !p->executed && !p->subject->has_probe)
+		if (p->listening && !p->executed && !p->probe)
 			FAIL("the shim of process %u was left behind", p->pid);
 }

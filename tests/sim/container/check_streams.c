@@ -81,7 +81,7 @@ static void check_exec_code(void *arg)
 static bool start_failed_since(const struct request *r)
 {
 	for (const struct process *p = r->subject->run; p; p = p->previous)
-		if (!p->announced && p->reported && (p == r->run || p->begun > r->sent))
+		if (!p->announced && (p->reported || p->exited) && (p == r->run || p->begun > r->sent))
 			return true;
 	return false;
 }

@@ -17,6 +17,7 @@
 #define ROUNDS 3
 #define ACTIONS_MAX 24            /* in a round */
 #define REACTIONS_MAX 24          /* likewise */
+#define QUIET_US (110 * SIM_MS)    /* longer than any step that is_settled() does not see */
 #define PATIENCE_US (400 * SIM_S) /* for the daemon's remaining work */
 
 struct rig rig;
@@ -32,6 +33,7 @@ static struct {
 	unsigned reaction_percent, reactions;
 	unsigned restart_percent; /* of the actions */
 	enum stage stage;
+	enum container_phase phase;
 } history;
 
 uint64_t some_time(void)
@@ -70,6 +72,14 @@ const char *subject_state(const struct subject *s, int *ret_code)
 	return c ? container_state_name(c) : "gone";
 }
 
+static enum container_phase subject_phase(const struct subject *s)
+{
+	struct container scratch;
+	const struct container *c = engine_container_peek(rig.engine, s->id, &scratch);
+
+	return c ? c->phase : PHASE_REMOVED;
+}
+
 static void subject_create(void)
 {
 	struct subject *s = xcalloc(1, sizeof *s);
@@ -98,7 +108,7 @@ static enum stage subject_stage(const struct subject *s)
 	if (!p)
 		return STAGE_NEW;
 	if (p->reported)
-		return s->restarting == rig.tick ? STAGE_DELAYED : STAGE_EXITED;
+		return s->restarting == UINT64_MAX ? STAGE_DELAYED : STAGE_EXITED;
 	if (p->lost)
 		return STAGE_LOST;
 	if (p->exited)
@@ -114,8 +124,9 @@ static enum stage subject_stage(const struct subject *s)
 static enum stage subject_observe(struct subject *s)
 {
 	if (strcmp(subject_state(s, NULL), "restarting") == 0)
-		s->restarting = tick() + 1;
-	(void)tick();
+		s->restarting = UINT64_MAX;
+	else if (s->restarting == UINT64_MAX)
+		s->restarting = tick();
 	return subject_stage(s);
 }
 
@@ -254,7 +265,8 @@ static void request_random(void *arg)
 		n -= history.weights[kind++];
 	if (!arg && (stage == STAGE_NEW || stage == STAGE_EXITED) && percent(50))
 		kind = REQUEST_START;
-	rig.coverage->pairs[stage][kind] += !s->destroyed;
+	rig.coverage->stages[stage][kind] += !s->destroyed;
+	rig.coverage->phases[subject_phase(s)][kind]++;
 	(void)request_send(kind, s);
 }
 
@@ -266,9 +278,10 @@ static void after_event(struct sim *sim)
 	if (!rig.serving || !s || !*s->id)
 		return;
 	stage = subject_observe(s);
-	if (stage == history.stage)
+	if (stage == history.stage && subject_phase(s) == history.phase)
 		return;
-	TRACE("stage %s", stage_names[stage]);
+	history.phase = subject_phase(s);
+	TRACE("stage %s, phase %d", stage_names[stage], history.phase);
 	history.stage = stage;
 	rig.progress = sim->now;
 	while (history.reactions && percent(history.reaction_percent)) {
@@ -327,7 +340,6 @@ static bool is_settled(void)
 	return !rig.work;
 }
 
-/* The daemon is settled once it has been idle for longer than any timer that polls. */
 static void settle(void)
 {
 	uint64_t end = rig.sim.now + PATIENCE_US;
@@ -335,11 +347,9 @@ static void settle(void)
 
 	TRACE("the faults stop");
 	rig.calm = true;
-	for (uint64_t step = SIM_MS; !*rig.sim.failure; step = MIN_OF(2 * step, SIM_S)) {
-		uint64_t before = rig.progress;
-
-		run_for(is_settled() ? 110 * SIM_MS : step);
-		if (is_settled() && rig.progress == before && rig.sim.now >= rig.progress + 100 * SIM_MS)
+	for (uint64_t step = SIM_MS; !*rig.sim.failure; step = MIN_OF(step + step / 8, SIM_S)) {
+		run_for(step);
+		if (is_settled() && rig.sim.now >= rig.progress + QUIET_US)
 			break;
 		if (rig.sim.now < end)
 			continue;

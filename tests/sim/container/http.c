@@ -160,6 +160,7 @@ static void hijack_drain(void *arg)
 	struct http_req *req = arg;
 
 	rig.work--;
+	rig.progress = rig.sim.now;
 	req->full = false;
 	if (!req->r->ended)
 		req->hijack.drain((struct http_hijack *)req, req->hijack.data);

@@ -20,7 +20,7 @@ struct args {
 	unsigned long long first, last;
 	const char *fault;
 	bool expect; /* succeed at the first seed that the injected bug fails */
-	bool covered; /* fail unless every request was tried in every stage */
+	bool covered; /* fail unless every request was tried in every phase and stage */
 	bool trace, twice, inside;
 };
 
@@ -126,25 +126,35 @@ static bool is_by_flaw(const struct args *a, uint64_t seed, struct result *share
 	return ret;
 }
 
-/* Prints the pairs of a request and a stage that no seed has tried, and returns their number. */
-static unsigned coverage_report(const struct coverage *c)
+/* Prints the requests that were never tried in a stage or phase. Returns the lowest count. */
+static unsigned long long coverage_row(const unsigned long long *counts, const char *where)
 {
 	unsigned long long least = ULLONG_MAX;
-	unsigned missing = 0;
 
-	for (enum stage stage = 0; stage < STAGES; stage++) {
-		for (enum request_kind kind = 0; kind < REQUEST_CHOICES; kind++) {
-			least = MIN_OF(least, c->pairs[stage][kind]);
-			if (c->pairs[stage][kind])
-				continue;
-			(void)printf("never tried: %s in the stage %s\n", request_names[kind],
-				     stage_names[stage]);
-			missing++;
-		}
+	for (enum request_kind kind = 0; kind < REQUEST_CHOICES; kind++) {
+		least = MIN_OF(least, counts[kind]);
+		if (!counts[kind])
+			(void)printf("never tried: %s in %s\n", request_names[kind], where);
 	}
-	(void)printf("each of %d requests was tried in each of %d stages at least %llu times\n",
-		     REQUEST_CHOICES, STAGES, least);
-	return missing;
+	return least;
+}
+
+static bool coverage_is_complete(const struct coverage *c)
+{
+	unsigned long long least = ULLONG_MAX;
+
+	for (int i = 0; i < STAGES + PHASE_COUNT; i++) {
+		auto_free char *where = i < STAGES ? xasprintf("the stage %s", stage_names[i])
+						   : xasprintf("phase %d", i - STAGES);
+		unsigned long long n =
+			coverage_row(i < STAGES ? c->stages[i] : c->phases[i - STAGES], where);
+
+		least = MIN_OF(least, n);
+	}
+	(void)printf("each of %d requests was tried at least %llu times in each of %d phases and %d "
+		     "stages\n",
+		     REQUEST_CHOICES, least, PHASE_COUNT, STAGES);
+	return least > 0;
 }
 
 static int run_all(const struct args *a, struct result *shared)
@@ -160,7 +170,7 @@ static int run_all(const struct args *a, struct result *shared)
 		failed++;
 	}
 	(void)printf("%llu seeds, %llu failed\n", a->last - a->first + 1, failed);
-	return (a->covered && coverage_report(&shared->coverage)) || failed || a->expect;
+	return (a->covered && !coverage_is_complete(&shared->coverage)) || failed || a->expect;
 }
 
 int main(int argc, char **argv)

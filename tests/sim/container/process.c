@@ -49,6 +49,13 @@ struct process *process_by_dir(const char *dir)
 	return p;
 }
 
+/* Health checks never cease, so they do not keep a history from settling. */
+void process_progress(const struct process *p)
+{
+	if (!p->probe)
+		rig.progress = rig.sim.now;
+}
+
 static bool process_is_frozen(const struct process *p)
 {
 	return (p->init ? p->init : p)->frozen;
@@ -115,7 +122,7 @@ void process_execute(struct process *p)
 	if (percent(70))
 		process_write(p);
 	if (p->reads ? p->input_closed : p->init || percent(30))
-		host_after(percent(50) ? 0 : 10 * some_time(), lifetime_fire, p);
+		host_after(percent(50) ? 0 : (p->init ? 2 : 10) * some_time(), lifetime_fire, p);
 }
 
 void process_close_input(struct process *p)

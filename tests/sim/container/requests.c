@@ -137,7 +137,8 @@ static void exec_start_send(void *arg)
 void request_responded(struct request *r)
 {
 	r->responded = tick();
-	TRACE("request %u: status %d %.60s", r->number, r->status,
+	rig.progress = rig.sim.now;
+	TRACE("request %u: status %d %.*s", r->number, r->status, (int)strcspn(buf_text(&r->body), "\n"),
 	      r->status >= 400 ? buf_text(&r->body) : "");
 	if (r->status == 101 && !r->gone)
 		check_stream_opened(r);

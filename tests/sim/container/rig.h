@@ -45,7 +45,7 @@ enum request_kind {
 #define KINDS_ENDING (KIND(STOP) | KIND(RESTART) | KIND(KILL) | KIND(TERM) | KIND(RM_FORCE))
 #define KINDS_WAITING (KIND(WAIT) | KIND(WAIT_NEXT) | KIND(WAIT_REMOVED))
 
-/* What is happening to a container, as seen from the host. It does not depend on the daemon's. */
+/* What is happening to a container on the host. Its phase is the daemon's view of that. */
 enum stage {
 	STAGE_NEW,
 	STAGE_PREPARING,
@@ -80,6 +80,7 @@ struct process {
 	uint64_t reported;  /* the event "die", or the cleanup after a failed start */
 	struct shim_state state;
 	int code;          /* its exit code, once it is about to exit */
+	bool probe;        /* it belongs to a health check */
 	bool doomed;       /* it exits as soon as it is not frozen */
 	bool listening;    /* its shim is alive */
 	bool lost;         /* its shim was killed before it recorded the exit */
@@ -114,7 +115,7 @@ struct subject {
 	uint64_t destroyed;    /* the event "destroy" */
 	uint64_t restored;     /* the latest adoption of its endpoints */
 	uint64_t troubled;     /* the latest injected failure */
-	uint64_t restarting;   /* the latest tick at which it was shown as restarting */
+	uint64_t restarting;   /* the latest tick at which it was shown as restarting, or UINT64_MAX */
 	const struct request *stopped; /* no process may start until a client asks for one */
 	struct subject *next;
 };
@@ -149,7 +150,7 @@ struct request {
 };
 
 struct coverage {
-	unsigned long long pairs[STAGES][REQUEST_CHOICES];
+	unsigned long long stages[STAGES][REQUEST_CHOICES], phases[PHASE_COUNT][REQUEST_CHOICES];
 };
 
 struct rig {
@@ -167,7 +168,7 @@ struct rig {
 	unsigned handles; /* libuv's */
 	unsigned work;    /* jobs and calls to the network in progress */
 	uint64_t tick;
-	uint64_t progress; /* the virtual time of the latest change of a container's stage */
+	uint64_t progress; /* the virtual time of the latest activity of a client, process or shim */
 	uint64_t booted; /* the tick of the daemon's latest start */
 	const char *directory;
 	struct subject *subjects; /* these three lists have the newest first */
@@ -253,6 +254,7 @@ struct process *process_new(struct subject *s, struct process *init);
 struct process *process_by_pid(unsigned pid);
 /* Returns the latest process with this runtime directory, or NULL. */
 struct process *process_by_dir(const char *dir);
+void process_progress(const struct process *p);
 void process_execute(struct process *p);
 void process_write(struct process *p);
 void process_close_input(struct process *p);

@@ -57,6 +57,7 @@ static struct peer *peer_new(struct process *p, struct shim_client *client)
 
 static void peers_wake(const struct process *p)
 {
+	process_progress(p);
 	for (const struct peer *peer = peers; peer; peer = peer->next)
 		if (peer->process == p && peer->fd >= 0)
 			loop_poll_wake(peer->fd);
@@ -307,6 +308,7 @@ static int spawn(struct process *p, const char *dir, struct shim_client *client,
 	*ret = p->state;
 	job_sleep(some_time());
 	p->spawned = tick();
+	process_progress(p);
 	return 0;
 }
 
@@ -340,10 +342,12 @@ int wrap_shim_spawn_exec(int binary, const char *dir, int target, int timeout_ms
 	if (process_by_dir(dir))
 		FAIL("a second shim was spawned for an exec in process %u", init->pid);
 	p = process_new(init->subject, init);
+	p->probe = true;
 	for (struct request *r = rig.requests; r; r = r->next) {
 		if (r->kind == REQUEST_EXEC || strcmp(r->exec, strrchr(dir, '/') + 1) != 0)
 			continue;
 		r->source = p;
+		p->probe = false;
 		p->reads = r->has_input;
 	}
 	return spawn(p, dir, client, ret_state, e);
