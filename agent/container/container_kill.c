@@ -162,7 +162,9 @@ static void request_responded(void *arg, int status, int exit_code, const struct
 	 * For a signal, losing the shim is no error: it exited with its container before
 	 * responding.
 	 */
-	if (status < 0 && (status != -ECONNRESET || !r->signal)) {
+	if (status == -ECONNRESET && !r->signal) {
+		(void)err_set(&r->err, -ESRCH, "container %s is not running", r->id);
+	} else if (status < 0 && status != -ECONNRESET) {
 		r->err = *err;
 		r->err.code = status;
 	} else if (r->signal == SIGKILL && engine_container_find(r->engine, r->id, &c, NULL) == 0) {

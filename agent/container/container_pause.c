@@ -40,8 +40,8 @@ static int freeze_set(const char *group, bool frozen, struct err *e)
 	struct cgroup g;
 	int rc = cgroup_open(CGROUP_ROOT, group, &g, e);
 
-	if (rc < 0)
-		return rc;
+	if (rc < 0) /* a container that has exited has no cgroup */
+		return rc == -ENOENT ? err_set(e, -ESRCH, "it is not running") : rc;
 	rc = cgroup_pause(&g, frozen, SETTLE_MS, e);
 	cgroup_done(&g);
 	return rc;
@@ -63,18 +63,12 @@ static void settled(struct container_live *l, bool frozen)
 
 /* ---- Thawing outside the operation queue ---- */
 
-/* A container that has exited has no cgroup. */
-static bool is_gone(int status)
-{
-	return status == -ENOENT || status == -ESRCH;
-}
-
 static void thaw_run(struct job *j)
 {
 	struct thaw *t = container_of(j, struct thaw, job);
 
 	j->status = freeze_set(t->group, false, &j->err);
-	if (t->mark && (j->status == 0 || is_gone(j->status)))
+	if (t->mark && (j->status == 0 || j->status == -ESRCH))
 		(void)unlink(t->mark);
 }
 
@@ -89,7 +83,7 @@ static void thaw_done(struct job *j)
 			c->live->freezer = FREEZER_IDLE;
 		if (j->status == 0)
 			settled(c->live, false);
-		else if (!is_gone(j->status) && c->paused)
+		else if (j->status != -ESRCH && c->paused)
 			log_error("cannot unpause container %s %s: %s", t->id,
 				  t->mark ? "after its commit" : "in order to stop it",
 				  err_text(&j->err));
@@ -163,7 +157,7 @@ void container_thaw_left(const char *dir, const char *group)
 	if (!marks_find(dir, false))
 		return;
 	rc = freeze_set(group, false, &err);
-	if (rc == 0 || is_gone(rc))
+	if (rc == 0 || rc == -ESRCH)
 		(void)marks_find(dir, true);
 	else
 		log_error("the container in %s is still paused after an interrupted commit: %s; "

@@ -537,7 +537,7 @@ void container_attach_handler(struct api_req *r)
 			return;
 		}
 	}
-	if (a->attach && c->status == CONTAINER_RUNNING) {
+	if (a->attach && (c->status == CONTAINER_RUNNING || c->phase == PHASE_LAUNCHING)) {
 		a->request = r;
 		api_req_own(r, a, attach_request_gone, NULL);
 	} else {

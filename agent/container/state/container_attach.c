@@ -179,6 +179,7 @@ static void attach_connected(struct engine_attach *a)
 /* A client must not take a failed connection for a process without output. */
 static void connect_failed(struct connect *c, int rc)
 {
+	struct engine_attach *a = c->attach;
 	/* Other errors mean that the shim has just exited. */
 	bool unreachable = rc == -EMFILE || rc == -ENFILE || rc == -ENOMEM || rc == -ENOBUFS ||
 			   rc == -ENOSPC || rc == -ETIMEDOUT;
@@ -187,8 +188,12 @@ static void connect_failed(struct connect *c, int rc)
 		(void)err_code(&c->round->err, rc, "cannot attach the client to the process");
 		return;
 	}
-	c->attach->unreachable = unreachable;
-	attach_ended(c->attach);
+	a->unreachable = unreachable;
+	a->output_over = true;
+	if (unreachable)
+		attach_ended(a);
+	else if (a->ops->connected) /* the stream ends once the exit is recorded */
+		a->ops->connected(a->arg);
 }
 
 static void connect_done(struct job *j)
@@ -286,11 +291,12 @@ void attaches_end(struct attaches *l)
 	}
 }
 
+/* A connection that is still being made could reach the shim of the next run. */
 static struct engine_attach *next_to_end(const struct attaches *l)
 {
 	struct engine_attach *a = l->first;
 
-	while (a && (a->link || a->connecting) && !a->output_over)
+	while (a && a->link && !a->output_over)
 		a = a->next;
 	return a;
 }

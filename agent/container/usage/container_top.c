@@ -81,6 +81,8 @@ static void top_run(struct job *j)
 
 	if (j->status == 0)
 		j->status = cgroup_open(CGROUP_ROOT, t->group, &g, &j->err);
+	if (j->status == -ENOENT)
+		j->status = err_set(&j->err, -ESRCH, "container %s is not running", t->id);
 	if (j->status < 0)
 		return;
 	j->status = cgroup_pids(&g, &pids);
