@@ -88,7 +88,7 @@ static void check_signalled(const struct request *r)
 	const struct subject *s = r->subject;
 
 	for (const struct process *p = s->run; p; p = p->previous)
-		if (p->signalled > r->sent || (p->exited && (!p->reported || p->reported > r->sent)))
+		if (p->signalled > r->sent || ((p->exited || p->lost) && (!p->reported || p->reported > r->sent)))
 			return;
 	if (s->restarting < r->sent)
 		request_fail(r, "no process got the signal");

@@ -5,8 +5,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "sim/container/rig.h"
+
+#define START_SYNC_NS (150 * NS_PER_MS) /* the longest that a start takes to store its result */
 
 bool process_has_code(const struct process *p, int code)
 {
@@ -19,6 +22,17 @@ bool process_has_code(const struct process *p, int code)
 }
 
 /* ---- Events ---- */
+
+/* The manual lets the port outlast the report of such an exit. */
+static bool exit_meets_operation(const struct process *p)
+{
+	const struct subject *s = p->subject;
+	const unsigned queued = KINDS_STARTING | KIND(PAUSE) | KIND(UNPAUSE) | KIND(RM);
+
+	return p->exited < s->restored || (s->restored < rig.booted && p->begun < rig.booted) ||
+	       request_since(s, queued, p->exited, NULL) ||
+	       (p->by_policy && p->state.finished_ns - p->state.started_ns < START_SYNC_NS);
+}
 
 static void check_died(struct subject *s, const struct engine_event *ev)
 {
@@ -37,11 +51,7 @@ static void check_died(struct subject *s, const struct engine_event *ev)
 		FAIL("the event die precedes the unmount of the volume");
 	p->announced = p->announced ? p->announced : p->executed;
 	p->reported = tick();
-	/* The manual allows this if the exit coincides with another operation. */
-	p->port_lingers = p->exited < rig.booted || p->exited < s->restored ||
-			  request_since(s, KINDS_STARTING | KIND(PAUSE) | KIND(UNPAUSE) | KIND(RM),
-					p->exited, NULL) ||
-			  p->exited < p->announced + 1;
+	p->port_lingers = exit_meets_operation(p);
 	s->paused = false;
 }
 
@@ -206,4 +216,20 @@ void check_settled(void)
 	for (const struct process *p = rig.processes; p; p = p->next)
 		if (p->listening && !p->executed && !p->probe)
 			FAIL("the shim of process %u was left behind", p->pid);
+}
+
+void check_nothing_left(void)
+{
+	static const char *const directories[] = {"data/containers", "run/containers", "run/execs"};
+
+	for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
+		auto_free char *path = xasprintf("%s/%s", rig.directory, directories[i]);
+
+		if (rmdir(path) < 0)
+			FAIL("the directory %s is not empty at the end", directories[i]);
+	}
+	for (const struct process *p = rig.processes; p; p = p->next)
+		if (p->listening || process_is_alive(p))
+			FAIL("process %u or its shim is left at the end", p->pid);
+	kernel_check_memory();
 }

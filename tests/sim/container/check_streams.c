@@ -18,7 +18,7 @@ void check_stream_opened(struct request *r)
 {
 	struct process *p = r->subject->run;
 
-	if (r->kind != REQUEST_ATTACH || !p || !p->executed || (p->reported && p->reported < r->sent))
+	if (r->kind != REQUEST_ATTACH || !p || !p->executed || p->reported)
 		return;
 	r->source = p;
 	r->next_record = p->written;
@@ -26,16 +26,28 @@ void check_stream_opened(struct request *r)
 		process_write(p);
 }
 
+/* Returns whether a stream without a process may end: one has exited, or has failed to start. */
+static bool run_ended_since(const struct request *r)
+{
+	for (const struct process *p = r->subject->run; p; p = p->previous)
+		if (p->announced ? p->reported > r->sent
+				 : (p->reported || p->exited) && (p == r->run || p->begun > r->sent))
+			return true;
+	return false;
+}
+
 void streams_bind(struct process *p)
 {
 	for (struct request *r = rig.requests; r; r = r->next)
 		if (is_stream(r) && r->kind == REQUEST_ATTACH && !r->source && !p->init &&
-		    r->subject == p->subject)
+		    r->subject == p->subject && !run_ended_since(r))
 			r->source = p;
 }
 
 static void check_record(struct request *r, const struct record *record)
 {
+	if (!r->source && r->kind == REQUEST_ATTACH) /* it has outlasted the run that it met */
+		r->source = process_by_pid(record->pid);
 	if (!r->source || record->pid != r->source->pid)
 		request_fail(r, "it got the output of process %u", record->pid);
 	else if (record->number > r->next_record)
@@ -78,24 +90,16 @@ static void check_exec_code(void *arg)
 		request_fail(r, "the exit code %d is wrong", x->exit_code);
 }
 
-static bool start_failed_since(const struct request *r)
-{
-	for (const struct process *p = r->subject->run; p; p = p->previous)
-		if (!p->announced && (p->reported || p->exited) && (p == r->run || p->begun > r->sent))
-			return true;
-	return false;
-}
-
 void check_stream_ended(struct request *r)
 {
 	const struct subject *s = r->subject;
 	const struct process *p = r->source;
 	bool ran = p && p->executed;
 
+	if (p && p->lost)
+		return;
 	if (r->kind == REQUEST_EXEC_ATTACHED)
 		(void)daemon_after(1, check_exec_code, r);
-	if (ran && p->lost)
-		return;
 	if (process_is_alive(p))
 		request_fail(r, "the stream has ended, but process %u is running", p->pid);
 	else if (ran && r->next_record < p->written)
@@ -105,7 +109,7 @@ void check_stream_ended(struct request *r)
 		request_fail(r, "the stream has ended before the exit was reported");
 	else if (ran && r->failed)
 		request_fail(r, "the stream reports an error, although it is complete");
-	else if (!ran && r->kind == REQUEST_ATTACH && !s->destroyed && !start_failed_since(r) &&
+	else if (!ran && r->kind == REQUEST_ATTACH && !s->destroyed && !run_ended_since(r) &&
 		 s->restarting < r->sent)
 		request_fail(r, "the stream has ended before the container's start");
 }

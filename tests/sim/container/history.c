@@ -5,7 +5,6 @@
  * state is checked. Some stages last only microseconds, so requests are also sent whenever the
  * stage changes.
  */
-#include <signal.h>
 #include <stdio.h>
 
 #include "api/container/containers.h"
@@ -34,6 +33,7 @@ static struct {
 	unsigned restart_percent; /* of the actions */
 	enum stage stage;
 	enum container_phase phase;
+	uint64_t started_us; /* when the daemon last began to serve */
 } history;
 
 uint64_t some_time(void)
@@ -159,6 +159,7 @@ static void daemon_start(void)
 		return;
 	}
 	rig.opening = false;
+	history.started_us = rig.sim.now;
 	engine_events_each(rig.engine, check_event, NULL);
 	watch = (struct engine_watch){.event = check_event};
 	engine_watch_add(rig.engine, &watch);
@@ -203,9 +204,11 @@ static void daemon_crash(void)
 	daemon_exited(NULL);
 }
 
+/* An event may restart the daemon, and so run beyond the end of an enclosing call. */
 static void run_for(uint64_t us)
 {
 	sim_run(&rig.sim, rig.sim.now + us);
+	rig.sim.now = MAX_OF(rig.sim.now, history.started_us);
 }
 
 /* As in main/daemon.c, streams are cut at once, and other requests after a grace period. */
@@ -223,8 +226,8 @@ static void daemon_stop(void)
 	run_for(some_time());
 	for (struct request *r = rig.requests; r; r = r->next)
 		http_disconnect(r);
-	run_for(40 * SIM_MS * (request_since(rig.subjects, KIND(ATTACH) | KIND(EXEC_ATTACHED),
-					     tick(), NULL) != NULL));
+	if (request_since(rig.subjects, KIND(ATTACH) | KIND(EXEC_ATTACHED), tick(), NULL))
+		run_for(QUIET_US); /* the server waits for the connections that it is handing over */
 	engine_close(rig.engine, daemon_closed, NULL);
 	while (rig.engine && rig.sim.now < end && !*rig.sim.failure)
 		run_for(10 * SIM_MS);
@@ -251,23 +254,45 @@ static void daemon_restart(void)
 
 /* ---- Actions ---- */
 
-static void request_random(void *arg)
+static void request_count_and_send(enum request_kind kind)
 {
 	struct subject *s = rig.subjects;
-	unsigned n = below(history.total_weight);
-	enum request_kind kind = 0;
-	enum stage stage;
 
 	if (!rig.serving || !*s->id || rig.calm)
 		return;
-	stage = subject_observe(s);
-	while (n >= history.weights[kind])
-		n -= history.weights[kind++];
-	if (!arg && (stage == STAGE_NEW || stage == STAGE_EXITED) && percent(50))
-		kind = REQUEST_START;
-	rig.coverage->stages[stage][kind] += !s->destroyed;
+	rig.coverage->stages[subject_observe(s)][kind] += !s->destroyed;
 	rig.coverage->phases[subject_phase(s)][kind]++;
 	(void)request_send(kind, s);
+}
+
+static void request_weighted(void *arg)
+{
+	unsigned n = below(history.total_weight);
+	enum request_kind kind = 0;
+
+	while (n >= history.weights[kind])
+		n -= history.weights[kind++];
+	request_count_and_send(kind);
+}
+
+static void request_any(void *arg)
+{
+	request_count_and_send(below(REQUEST_CHOICES));
+}
+
+static void restart_fire(void *arg)
+{
+	if (rig.serving && !rig.calm)
+		daemon_restart();
+}
+
+/* Random requests seldom meet these, so a history that reaches one tries several there. */
+static bool is_rare(enum stage stage, enum container_phase phase)
+{
+	return stage == STAGE_FREEZING || stage == STAGE_PAUSED || stage == STAGE_RESTORING ||
+	       stage == STAGE_DELAYED || phase == PHASE_ABORTING || phase == PHASE_LOST ||
+	       phase == PHASE_DEAD || phase == PHASE_REMOVED ||
+	       ((stage == STAGE_EXECUTING || stage == STAGE_REMOVING) && percent(30));
 }
 
 static void after_event(struct sim *sim)
@@ -280,13 +305,23 @@ static void after_event(struct sim *sim)
 	stage = subject_observe(s);
 	if (stage == history.stage && subject_phase(s) == history.phase)
 		return;
+	history.stage = stage;
 	history.phase = subject_phase(s);
 	TRACE("stage %s, phase %d", stage_names[stage], history.phase);
-	history.stage = stage;
 	rig.progress = sim->now;
+	if (!history.reactions)
+		return;
+	if (is_rare(stage, history.phase) && percent(history.phase == PHASE_DEAD ? 100 : 50)) {
+		history.reactions--;
+		for (unsigned n = history.phase == PHASE_DEAD ? 12 : 1 + below(4); n; n--)
+			(void)daemon_after(0, request_any, NULL);
+	}
 	while (history.reactions && percent(history.reaction_percent)) {
 		history.reactions--;
-		(void)daemon_after(percent(70) ? 0 : below(100), request_random, s);
+		if (percent(history.restart_percent))
+			host_after(below(100), restart_fire, NULL);
+		else
+			(void)daemon_after(percent(70) ? 0 : below(100), request_weighted, NULL);
 	}
 }
 
@@ -316,8 +351,10 @@ static void action_random(void)
 			http_disconnect(r);
 	} else if (n < 20 + history.restart_percent) {
 		daemon_restart();
+	} else if ((history.stage == STAGE_NEW || history.stage == STAGE_EXITED) && percent(50)) {
+		request_count_and_send(REQUEST_START);
 	} else {
-		request_random(NULL);
+		request_weighted(NULL);
 	}
 }
 
@@ -408,5 +445,5 @@ void history_run(void)
 	if (!*rig.sim.failure)
 		daemon_stop();
 	if (!*rig.sim.failure)
-		kernel_check_memory();
+		check_nothing_left();
 }

@@ -93,7 +93,7 @@ void wrap_network_container_prepare(struct engine *engine, struct container *c, 
 	struct subject *s = call->subject;
 
 	check_attempt(s);
-	(void)process_new(s, NULL);
+	process_new(s, NULL)->by_policy = !request_since(s, KINDS_STARTING, tick(), NULL);
 	s->has_endpoints = true;
 	s->port_held = s->has_port;
 	call->fails = failure_strikes(s, "the reservation of addresses");
@@ -272,7 +272,8 @@ int wrap_snapshot_remove(struct image_store *store, const char *id, struct err *
 	s->busy[STAGE_REMOVING]++;
 	job_sleep(release_time());
 	s->busy[STAGE_REMOVING]--;
-	if (failure_strikes(s, "the removal of the layer"))
+	if (failure_strikes(s, "the removal of the layer") || failure_strikes(s, "its sync") ||
+	    failure_strikes(s, "its unpinning"))
 		return err_set(e, -EIO, "cannot remove the layer");
 	s->has_layer = false;
 	return 0;

@@ -138,6 +138,7 @@ int wrap_db_open(const char *path, const struct db_options *options, struct db *
 	return rc;
 }
 
+STUB(fallocate, int, (int fd, int mode, off_t offset, off_t n), 0); /* its reserve of space */
 STUB(db_sync, int, (const char *path, struct err *e), 0);
 STUB(db_checkpoint, int, (const char *path, struct err *e), 0);
 

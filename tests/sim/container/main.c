@@ -150,6 +150,7 @@ static bool coverage_is_complete(const struct coverage *c)
 			coverage_row(i < STAGES ? c->stages[i] : c->phases[i - STAGES], where);
 
 		least = MIN_OF(least, n);
+		if (getenv("ROWS")) printf("%s %llu\n", where, n);
 	}
 	(void)printf("each of %d requests was tried at least %llu times in each of %d phases and %d "
 		     "stages\n",

@@ -80,6 +80,7 @@ struct process {
 	uint64_t reported;  /* the event "die", or the cleanup after a failed start */
 	struct shim_state state;
 	int code;          /* its exit code, once it is about to exit */
+	bool by_policy;    /* no client was waiting for its start */
 	bool probe;        /* it belongs to a health check */
 	bool doomed;       /* it exits as soon as it is not frozen */
 	bool listening;    /* its shim is alive */
@@ -321,6 +322,8 @@ void check_termination(const struct process *p);
 bool process_has_code(const struct process *p, int code);
 /* Checks the state of a daemon that has nothing left to do. */
 void check_settled(void);
+/* Checks the host once all containers are removed and the daemon has shut down. */
+void check_nothing_left(void);
 
 /* ---- flaws.c ---- */
 
