@@ -88,7 +88,8 @@ static void check_signalled(const struct request *r)
 	const struct subject *s = r->subject;
 
 	for (const struct process *p = s->run; p; p = p->previous)
-		if (p->signalled > r->sent || ((p->exited || p->lost) && (!p->reported || p->reported > r->sent)))
+		if (p->signalled > r->sent ||
+		    ((p->exited || p->lost) && (!p->reported || p->reported > r->sent)))
 			return;
 	if (s->restarting < r->sent)
 		request_fail(r, "no process got the signal");
@@ -195,9 +196,10 @@ static void check_conflict(const struct request *r)
 {
 	const struct subject *s = r->subject;
 	const struct process *p = r->run;
-	bool undisturbed = process_is_alive(p) && p->executed < r->sent && !p->terminated &&
-			   !p->frozen && !s->paused && !has_excuse(r) &&
-			   !request_since(s, KINDS_ENDING | KIND(PAUSE) | KIND(UNPAUSE), r->sent, r);
+	bool undisturbed =
+		process_is_alive(p) && p->executed < r->sent && !p->terminated && !p->frozen &&
+		!s->paused && !has_excuse(r) &&
+		!request_since(s, KINDS_ENDING | KIND(PAUSE) | KIND(UNPAUSE), r->sent, r);
 
 	if (says(r, "is not running"))
 		check_not_running(r);

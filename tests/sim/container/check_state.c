@@ -166,11 +166,13 @@ static void check_stopped(const struct subject *s, const char *state, int code)
 {
 	const struct process *p = s->run;
 	auto_free char *dir = xasprintf("%s/run/containers/%s", rig.directory, s->id);
-	bool undisturbed = p && p->announced && !s->destroyed &&
-			   !request_since(s, KINDS_ENDING | KIND(SIGNAL) | KIND(RM), p->begun, NULL);
+	bool undisturbed =
+		p && p->announced && !s->destroyed &&
+		!request_since(s, KINDS_ENDING | KIND(SIGNAL) | KIND(RM), p->begun, NULL);
 
 	if (s->has_endpoints || s->volume_mounted || access(dir, F_OK) == 0)
-		FAIL("a container that is %s has endpoints, a mounted volume or a runtime directory",
+		FAIL("a container that is %s has endpoints, a mounted volume or a runtime "
+		     "directory",
 		     state);
 	if (p && p->announced && !p->reported)
 		FAIL("the exit of process %u is never reported", p->pid);
@@ -178,8 +180,7 @@ static void check_stopped(const struct subject *s, const char *state, int code)
 		FAIL("the container shows the wrong exit code %d", code);
 	if (p && p->announced && s->auto_remove && strcmp(state, "exited") == 0)
 		FAIL("the container was not removed after its exit");
-	if (undisturbed && s->policy != POLICY_NO &&
-	    (s->policy != POLICY_ON_FAILURE || code != 0))
+	if (undisturbed && s->policy != POLICY_NO && (s->policy != POLICY_ON_FAILURE || code != 0))
 		FAIL("the restart policy did not restart the container after process %u", p->pid);
 }
 

@@ -30,8 +30,9 @@ void check_stream_opened(struct request *r)
 static bool run_ended_since(const struct request *r)
 {
 	for (const struct process *p = r->subject->run; p; p = p->previous)
-		if (p->announced ? p->reported > r->sent
-				 : (p->reported || p->exited) && (p == r->run || p->begun > r->sent))
+		if (p->announced
+			    ? p->reported > r->sent
+			    : (p->reported || p->exited) && (p == r->run || p->begun > r->sent))
 			return true;
 	return false;
 }

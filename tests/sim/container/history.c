@@ -16,7 +16,7 @@
 #define ROUNDS 3
 #define ACTIONS_MAX 24            /* in a round */
 #define REACTIONS_MAX 24          /* likewise */
-#define QUIET_US (110 * SIM_MS)    /* longer than any step that is_settled() does not see */
+#define QUIET_US (110 * SIM_MS)   /* longer than any step that is_settled() does not see */
 #define PATIENCE_US (400 * SIM_S) /* for the daemon's remaining work */
 
 struct rig rig;
@@ -149,6 +149,7 @@ static void daemon_start(void)
 
 	TRACE("the daemon starts");
 	rig.booted = tick();
+	/* As in Docker, a new daemon may start a container that no stop has found running. */
 	if (s && s->stopped && (s->policy == POLICY_ALWAYS || s->stopped->status != 204))
 		s->stopped = NULL;
 	if (s)
@@ -227,7 +228,8 @@ static void daemon_stop(void)
 	for (struct request *r = rig.requests; r; r = r->next)
 		http_disconnect(r);
 	if (request_since(rig.subjects, KIND(ATTACH) | KIND(EXEC_ATTACHED), tick(), NULL))
-		run_for(QUIET_US); /* the server waits for the connections that it is handing over */
+		run_for(QUIET_US); /* the server waits for the connections that it is handing over
+				    */
 	engine_close(rig.engine, daemon_closed, NULL);
 	while (rig.engine && rig.sim.now < end && !*rig.sim.failure)
 		run_for(10 * SIM_MS);
@@ -311,9 +313,9 @@ static void after_event(struct sim *sim)
 	rig.progress = sim->now;
 	if (!history.reactions)
 		return;
-	if (is_rare(stage, history.phase) && percent(history.phase == PHASE_DEAD ? 100 : 50)) {
+	if (is_rare(stage, history.phase) && percent(60)) {
 		history.reactions--;
-		for (unsigned n = history.phase == PHASE_DEAD ? 12 : 1 + below(4); n; n--)
+		for (unsigned n = 1 + below(history.phase == PHASE_DEAD ? 16 : 6); n; n--)
 			(void)daemon_after(0, request_any, NULL);
 	}
 	while (history.reactions && percent(history.reaction_percent)) {

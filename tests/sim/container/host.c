@@ -71,8 +71,8 @@ static void network_call_fire(void *arg)
 }
 
 static struct network_call *network_call(const struct container *c, enum stage stage,
-					 void (*apply)(struct network_call *call),
-					 engine_done done, void *arg)
+					 void (*apply)(struct network_call *call), engine_done done,
+					 void *arg)
 {
 	struct network_call *call = xcalloc(1, sizeof *call);
 
@@ -154,7 +154,8 @@ WRAP(network_container_release);
 void wrap_network_container_release(struct engine *engine, struct container *c, engine_done done,
 				    void *arg)
 {
-	struct process *p = network_call(c, STAGE_CLEANING, endpoints_release, done, arg)->subject->run;
+	struct process *p =
+		network_call(c, STAGE_CLEANING, endpoints_release, done, arg)->subject->run;
 
 	if (p && !p->reported && !p->announced)
 		p->reported = tick();
@@ -272,9 +273,10 @@ int wrap_snapshot_remove(struct image_store *store, const char *id, struct err *
 	s->busy[STAGE_REMOVING]++;
 	job_sleep(release_time());
 	s->busy[STAGE_REMOVING]--;
-	if (failure_strikes(s, "the removal of the layer") || failure_strikes(s, "its sync") ||
-	    failure_strikes(s, "its unpinning"))
+	if (!rig.calm && percent(15)) { /* more often than other failures, as removals are rare */
+		s->troubled = tick();
 		return err_set(e, -EIO, "cannot remove the layer");
+	}
 	s->has_layer = false;
 	return 0;
 }

@@ -105,14 +105,14 @@ long wrap_syscall(long number, ...)
 {
 	const struct process *p;
 	va_list args;
-	long v[6];
+	long v[5];
 
 	va_start(args, number);
 	for (size_t i = 0; i < ARRAY_LEN(v); i++)
 		v[i] = va_arg(args, long);
 	va_end(args);
 	if (number != SYS_pidfd_open)
-		return real_syscall(number, v[0], v[1], v[2], v[3], v[4], v[5]);
+		return real_syscall(number, v[0], v[1], v[2], v[3], v[4]);
 	p = process_by_pid((unsigned)v[0]);
 	errno = ESRCH;
 	return p && (!p->exited || p->listening) ? descriptor_new(p) : -1;

@@ -19,7 +19,7 @@
 struct args {
 	unsigned long long first, last;
 	const char *fault;
-	bool expect; /* succeed at the first seed that the injected bug fails */
+	bool expect;  /* succeed at the first seed that the injected bug fails */
 	bool covered; /* fail unless every request was tried in every phase and stage */
 	bool trace, twice, inside;
 };
@@ -31,8 +31,9 @@ struct result {
 	struct coverage coverage; /* of all seeds */
 };
 
-static const char usage[] = "usage: shoal-sim-container --seeds A..B [--fault NAME [--expect]]\n"
-			    "                           [--covered] [--trace] [--twice] [--inside]\n";
+static const char usage[] =
+	"usage: shoal-sim-container --seeds A..B [--fault NAME [--expect]]\n"
+	"                           [--covered] [--trace] [--twice] [--inside]\n";
 
 static bool args_parse(int argc, char **argv, struct args *a)
 {
@@ -89,7 +90,8 @@ static bool run_apart(const struct args *a, uint64_t seed, struct result *ret)
 	if (pid == 0 && !a->inside)
 		_exit(0);
 	if (pid < 0 || (pid > 0 && waitpid(pid, &status, 0) < 0))
-		(void)snprintf(ret->failure, sizeof ret->failure, "cannot run: %s", strerror(errno));
+		(void)snprintf(ret->failure, sizeof ret->failure, "cannot run: %s",
+			       strerror(errno));
 	else if (WIFSIGNALED(status))
 		(void)snprintf(ret->failure, sizeof ret->failure, "killed by signal %d (%s)",
 			       WTERMSIG(status), strsignal(WTERMSIG(status)));
@@ -150,11 +152,11 @@ static bool coverage_is_complete(const struct coverage *c)
 			coverage_row(i < STAGES ? c->stages[i] : c->phases[i - STAGES], where);
 
 		least = MIN_OF(least, n);
-		if (getenv("ROWS")) printf("%s %llu\n", where, n);
 	}
-	(void)printf("each of %d requests was tried at least %llu times in each of %d phases and %d "
-		     "stages\n",
-		     REQUEST_CHOICES, least, PHASE_COUNT, STAGES);
+	(void)printf(
+		"each of %d requests was tried at least %llu times in each of %d phases and %d "
+		"stages\n",
+		REQUEST_CHOICES, least, PHASE_COUNT, STAGES);
 	return least > 0;
 }
 

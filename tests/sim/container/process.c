@@ -14,7 +14,7 @@
 #include "sim/container/rig.h"
 #include "unit/wrap.h"
 
-#define FIRST_PID 5000001       /* above those of real processes */
+#define FIRST_PID 5000001     /* above those of real processes */
 #define STUCK_US (40 * SIM_S) /* longer than the daemon waits after SIGKILL */
 
 struct process *process_new(struct subject *s, struct process *init)

@@ -78,9 +78,10 @@ static void create_send(struct request *r)
 
 	(void)buf_adds(&body, "{\"Image\":\"image\",\"Cmd\":[\"program\"],");
 	if (s->has_probe)
-		(void)buf_addf(&body,
-			       "\"Healthcheck\":{\"Test\":[\"CMD\",\"probe\"],\"Interval\":%u000000},",
-			       5 + below(30));
+		(void)buf_addf(
+			&body,
+			"\"Healthcheck\":{\"Test\":[\"CMD\",\"probe\"],\"Interval\":%u000000},",
+			5 + below(30));
 	(void)buf_adds(&body, "\"HostConfig\":{");
 	if (s->has_volume)
 		(void)buf_addf(&body, "\"Binds\":[\"%s:/data\"],", s->name);
@@ -110,11 +111,15 @@ struct request *request_send(enum request_kind kind, struct subject *s)
 		(void)buf_addf(&target, "?t=%u", s->has_probe && percent(80) ? 0 : below(3));
 	if (kind == REQUEST_EXEC) {
 		r->has_input = percent(50);
-		body = r->has_input ? "{\"Cmd\":[\"cat\"],\"AttachStdout\":true,\"AttachStdin\":true}"
-				    : "{\"Cmd\":[\"echo\"],\"AttachStdout\":true}";
+		body = r->has_input
+			       ? "{\"Cmd\":[\"cat\"],\"AttachStdout\":true,\"AttachStdin\":true}"
+			       : "{\"Cmd\":[\"echo\"],\"AttachStdout\":true}";
 	}
-	http_send(r, removes ? "DELETE" : kind == REQUEST_TOP ? "GET" : "POST", buf_text(&target),
-		  body);
+	http_send(r,
+		  removes               ? "DELETE"
+		  : kind == REQUEST_TOP ? "GET"
+					: "POST",
+		  buf_text(&target), body);
 	return r;
 }
 
@@ -138,8 +143,8 @@ void request_responded(struct request *r)
 {
 	r->responded = tick();
 	rig.progress = rig.sim.now;
-	TRACE("request %u: status %d %.*s", r->number, r->status, (int)strcspn(buf_text(&r->body), "\n"),
-	      r->status >= 400 ? buf_text(&r->body) : "");
+	TRACE("request %u: status %d %.*s", r->number, r->status,
+	      (int)strcspn(buf_text(&r->body), "\n"), r->status >= 400 ? buf_text(&r->body) : "");
 	if (r->status == 101 && !r->gone)
 		check_stream_opened(r);
 	if (r->status == 101 && r->has_input)

@@ -79,21 +79,21 @@ struct process {
 	uint64_t announced; /* the event "start" */
 	uint64_t reported;  /* the event "die", or the cleanup after a failed start */
 	struct shim_state state;
-	int code;          /* its exit code, once it is about to exit */
-	bool by_policy;    /* no client was waiting for its start */
-	bool probe;        /* it belongs to a health check */
-	bool doomed;       /* it exits as soon as it is not frozen */
-	bool listening;    /* its shim is alive */
-	bool lost;         /* its shim was killed before it recorded the exit */
-	bool frozen;       /* its cgroup is */
-	bool terminated;   /* it got SIGTERM or SIGKILL */
-	bool killed;       /* it got SIGKILL */
-	bool stuck;        /* it takes longer to die than the daemon waits */
-	bool port_lingers; /* its port may be freed after its exit is reported */
-	bool reads;        /* it runs until the end of its input */
-	bool input_closed; /* it has seen that end */
-	unsigned written;  /* records of output */
-	size_t input;      /* bytes */
+	int code;           /* its exit code, once it is about to exit */
+	bool by_policy;     /* no client was waiting for its start */
+	bool probe;         /* it belongs to a health check */
+	bool doomed;        /* it exits as soon as it is not frozen */
+	bool listening;     /* its shim is alive */
+	bool lost;          /* its shim was killed before it recorded the exit */
+	bool frozen;        /* its cgroup is */
+	bool terminated;    /* it got SIGTERM or SIGKILL */
+	bool killed;        /* it got SIGKILL */
+	bool stuck;         /* it takes longer to die than the daemon waits */
+	bool port_lingers;  /* its port may be freed after its exit is reported */
+	bool reads;         /* it runs until the end of its input */
+	bool input_closed;  /* it has seen that end */
+	unsigned written;   /* records of output */
+	size_t input;       /* bytes */
 	uint64_t signalled; /* the latest signal */
 	struct peer *spawner, *starter;
 	uint32_t start_id;
@@ -108,15 +108,16 @@ struct subject {
 	char name[16];
 	enum policy policy;
 	bool auto_remove, has_port, has_volume, has_probe;
-	struct process *run; /* the latest attempt to start it, or NULL */
+	struct process *run;   /* the latest attempt to start it, or NULL */
 	unsigned busy[STAGES]; /* the host's work in progress, by the stage that it indicates */
 	bool has_endpoints, port_held, volume_mounted, has_layer;
-	bool volume_hangs;     /* an unmount takes longer than the daemon waits */
-	bool paused;           /* according to the events */
-	uint64_t destroyed;    /* the event "destroy" */
-	uint64_t restored;     /* the latest adoption of its endpoints */
-	uint64_t troubled;     /* the latest injected failure */
-	uint64_t restarting;   /* the latest tick at which it was shown as restarting, or UINT64_MAX */
+	bool volume_hangs;  /* an unmount takes longer than the daemon waits */
+	bool paused;        /* according to the events */
+	uint64_t destroyed; /* the event "destroy" */
+	uint64_t restored;  /* the latest adoption of its endpoints */
+	uint64_t troubled;  /* the latest injected failure */
+	uint64_t
+		restarting; /* the latest tick at which it was shown as restarting, or UINT64_MAX */
 	const struct request *stopped; /* no process may start until a client asks for one */
 	struct subject *next;
 };
@@ -160,17 +161,18 @@ struct rig {
 	uv_loop_t loop;
 	struct engine *engine; /* NULL while the daemon is down */
 	struct api_router *router;
-	bool serving;  /* it accepts requests */
-	bool opening;  /* it is in engine_open(), which may block */
-	bool leaks;    /* a daemon has exited without freeing its memory, as it may */
-	bool calm;     /* nothing fails, and no container exits by itself */
+	bool serving;   /* it accepts requests */
+	bool opening;   /* it is in engine_open(), which may block */
+	bool leaks;     /* a daemon has exited without freeing its memory, as it may */
+	bool calm;      /* nothing fails, and no container exits by itself */
 	bool cgroup_v1; /* frozen processes do not even receive SIGKILL */
 	unsigned failure_percent;
 	unsigned handles; /* libuv's */
 	unsigned work;    /* jobs and calls to the network in progress */
 	uint64_t tick;
-	uint64_t progress; /* the virtual time of the latest activity of a client, process or shim */
-	uint64_t booted; /* the tick of the daemon's latest start */
+	uint64_t
+		progress; /* the virtual time of the latest activity of a client, process or shim */
+	uint64_t booted;  /* the tick of the daemon's latest start */
 	const char *directory;
 	struct subject *subjects; /* these three lists have the newest first */
 	struct process *processes;
