@@ -529,7 +529,7 @@ static void failure_report(void *arg)
 		waits_wake(l, WAIT_NOT_RUNNING);
 	if (!c->task)
 		logs_ended(l);
-	attaches_end(&l->attaches);
+	attaches_exited(&l->attaches);
 	if (c->host.auto_remove)
 		container_queue_remove(l, true);
 	op_end(&s->op, s->err.code, &s->err);

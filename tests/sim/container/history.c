@@ -227,9 +227,9 @@ static void daemon_stop(void)
 	run_for(some_time());
 	for (struct request *r = rig.requests; r; r = r->next)
 		http_disconnect(r);
-	if (request_since(rig.subjects, KIND(ATTACH) | KIND(EXEC_ATTACHED), tick(), NULL))
-		run_for(QUIET_US); /* the server waits for the connections that it is handing over
-				    */
+	for (const struct request *r = rig.requests; r; r = r->next)
+		if (r->status == 101 && !r->ended) /* the server completes a hijack first */
+			run_for(QUIET_US);
 	engine_close(rig.engine, daemon_closed, NULL);
 	while (rig.engine && rig.sim.now < end && !*rig.sim.failure)
 		run_for(10 * SIM_MS);
