@@ -334,7 +334,6 @@ int extension_body_check(const struct api_req *r, struct err *e)
 				"unknown field \"%s\": %s would not be a dry run; a route that "
 				"has one takes it as a query parameter",
 				key, r->name->name);
-	json_decref(body);
-	json_arena_end(&arena);
+	json_arena_end(&arena, body);
 	return rc;
 }

@@ -17,7 +17,6 @@ struct json_cost {
 static struct json_cost cost_of(const char *text, size_t len)
 {
 	struct json_cost cost = {.values = 1};
-	bool quoted = false;
 	size_t depth = 0;
 	char last = ':';
 
@@ -26,19 +25,17 @@ static struct json_cost cost_of(const char *text, size_t len)
 		bool closes = c == ']' || c == '}';
 		bool object = c == '{' || c == 'n'; /* the decoder reads null as an empty object */
 
-		if (quoted) {
-			quoted = c != '"';
-			i += c == '\\';
-		} else if ((unsigned char)c > ' ') {
-			cost.values += c == ',' || ((last == '[' || last == '{') && !closes);
-			cost.objects += object;
-			cost.items += object && last != ':';
-			depth += c == '[' || c == '{';
-			depth -= closes && depth > 0;
-			cost.depth = MAX_OF(cost.depth, depth);
-			quoted = c == '"';
-			last = c;
-		}
+		if ((unsigned char)c <= ' ')
+			continue;
+		cost.values += c == ',' || ((last == '[' || last == '{') && !closes);
+		cost.objects += object;
+		cost.items += object && last != ':';
+		depth += c == '[' || c == '{';
+		depth -= closes && depth > 0;
+		cost.depth = MAX_OF(cost.depth, depth);
+		last = c;
+		while (c == '"' && ++i < len && text[i] != '"')
+			i += text[i] == '\\';
 	}
 	return cost;
 }

@@ -3,7 +3,6 @@
  */
 #include "base/table/json_memory.h"
 
-#include <jansson.h>
 #include <malloc.h>
 #include <pthread.h>
 #include <stdint.h>
@@ -21,10 +20,11 @@ static void *json_malloc(size_t size)
 	struct json_arena *a = arena;
 	void *p;
 
-	if (locked)
-		return secret_new(size);
-	if (!a || !a->open || size >= JSON_ARENA_BYTES - a->used)
-		return malloc(size);
+	if (locked || !a || !a->open || size >= JSON_ARENA_BYTES - a->used) {
+		if (a)
+			a->spilled = true;
+		return locked ? secret_new(size) : malloc(size);
+	}
 	p = a->bytes + a->used;
 	a->used += (size + align - 1) / align * align;
 	return p;
@@ -52,11 +52,14 @@ void json_arena_begin(struct json_arena *a)
 	(void)pthread_once(&installed, install);
 	a->used = 0;
 	a->open = true;
+	a->spilled = false;
 	arena = a;
 }
 
-void json_arena_end(struct json_arena *a)
+void json_arena_end(struct json_arena *a, json_t *root)
 {
+	if (a->spilled)
+		json_decref(root);
 	arena = NULL;
 	explicit_bzero(a->bytes, a->used);
 }

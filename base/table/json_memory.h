@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -19,11 +20,12 @@ struct json_arena {
 	_Alignas(max_align_t) char bytes[JSON_ARENA_BYTES];
 	size_t used;
 	bool open;
+	bool spilled; /* something was allocated elsewhere */
 };
 
 void json_arena_begin(struct json_arena *a);
-/* Wipes the arena. The values in it must have been freed. */
-void json_arena_end(struct json_arena *a);
+/* Frees `root`, which must hold all values in the arena or be NULL, and wipes the arena. */
+void json_arena_end(struct json_arena *a, json_t *root);
 
 /* Sets whether new values are allocated in locked memory. They can be freed at any time. */
 void json_memory_lock(bool on);

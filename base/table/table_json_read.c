@@ -54,23 +54,25 @@ static const char *json_kind(const json_t *v)
 	return names[json_typeof(v)];
 }
 
+/* Sets an error whose message is the path, directly followed by the formatted text. */
+static __attribute__((format(printf, 3, 4))) int json_fail(const struct json_path *path,
+							   struct err *e, const char *fmt, ...)
+{
+	auto_buf where = BUF_INIT(200), what = BUF_INIT(ERR_MSG_MAX);
+	va_list args;
+
+	path_write(path, &where);
+	va_start(args, fmt);
+	(void)buf_vaddf(&what, fmt, args);
+	va_end(args);
+	return err_set(e, -EINVAL, "invalid JSON: %s%s", where.len ? buf_text(&where) : "the body",
+		       buf_text(&what));
+}
+
 static int json_bad(const struct json_path *path, const char *wanted, const json_t *got,
 		    struct err *e)
 {
-	auto_buf where = BUF_INIT(200);
-
-	path_write(path, &where);
-	return err_set(e, -EINVAL, "invalid JSON: %s must be %s, not %s",
-		       where.len ? buf_text(&where) : "the body", wanted, json_kind(got));
-}
-
-static int json_bad_value(const struct json_path *path, const char *value, const char *why,
-			  struct err *e)
-{
-	auto_buf where = BUF_INIT(200);
-
-	path_write(path, &where);
-	return err_set(e, -EINVAL, "invalid JSON: %s: \"%.100s\" %s", buf_text(&where), value, why);
+	return json_fail(path, e, " must be %s, not %s", wanted, json_kind(got));
 }
 
 static int struct_read(const struct table *t, const json_t *value, void *ret,
@@ -116,40 +118,31 @@ static int enum_read(const struct field *f, const json_t *v, int *ret, const str
 			*ret = (int)i;
 			return 0;
 		}
-		if (f->names[i] && *f->names[i])
-			(void)buf_addf(&allowed, "%s%s", allowed.len ? ", " : "is not one of ",
-				       f->names[i]);
 	}
-	return json_bad_value(path, json_string_value(v), buf_text(&allowed), e);
+	for (uint32_t i = 0; i < f->n_names; i++)
+		if (str_is_set(f->names[i]))
+			(void)buf_addf(&allowed, "%s%s", allowed.len ? ", " : "", f->names[i]);
+	return json_fail(path, e, ": \"%.100s\" is not one of %s", json_string_value(v),
+			 buf_text(&allowed));
 }
 
 /* Does not quote the value: it may be a secret, and the message goes to clients and logs. */
 static int base64_bad(const struct json_path *path, size_t at, struct err *e)
 {
-	auto_buf where = BUF_INIT(200);
-
-	path_write(path, &where);
-	return err_set(e, -EINVAL, "invalid JSON: %s is not base64 (at character %zu)",
-		       buf_text(&where), at + 1);
+	return json_fail(path, e, " is not base64 (at character %zu)", at + 1);
 }
 
 /* Go also accepts bytes as an array of numbers. The message does not quote them either. */
 static int byte_array_read(const json_t *v, struct bytes *ret, const struct json_path *path,
 			   struct err *e)
 {
-	auto_buf where = BUF_INIT(200);
-
 	ret->p = secret_new(json_array_size(v) + 1);
 	for (size_t i = 0; i < json_array_size(v); i++) {
 		const json_t *item = json_array_get(v, i);
 		json_int_t n = json_integer_value(item);
 
-		if (!json_is_integer(item) || n < 0 || n > UINT8_MAX) {
-			path_write(path, &where);
-			return err_set(e, -EINVAL,
-				       "invalid JSON: %s[%zu] is not a number from 0 to 255",
-				       buf_text(&where), i);
-		}
+		if (!json_is_integer(item) || n < 0 || n > UINT8_MAX)
+			return json_fail(path, e, "[%zu] is not a number from 0 to 255", i);
 		ret->p[ret->n++] = (uint8_t)n;
 	}
 	return 0;
@@ -362,8 +355,8 @@ static int field_read(const struct field *f, const json_t *v, void *obj,
 		if (!json_is_string(v))
 			return json_bad(path, "a time", v, e);
 		if (time_parse(json_string_value(v), at) < 0)
-			return json_bad_value(path, json_string_value(v), "is not an RFC 3339 time",
-					      e);
+			return json_fail(path, e, ": \"%.100s\" is not an RFC 3339 time",
+					 json_string_value(v));
 		return 0;
 	case FIELD_TYPE_ENUM:
 		return enum_read(f, v, at, path, e);
@@ -394,19 +387,18 @@ static int field_read(const struct field *f, const json_t *v, void *obj,
 
 static const struct field *field_named(const struct table *t, const char *name)
 {
-	for (size_t i = 0; i < t->n_fields; i++)
-		if (t->fields[i].json && strcasecmp(t->fields[i].json, name) == 0)
-			return &t->fields[i];
+	/* The first letter, without the bit for its case, rules out most fields. */
+	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++)
+		if (f->json && (*f->json | 0x20) == (*name | 0x20) &&
+		    strcasecmp(f->json, name) == 0)
+			return f;
 	return NULL;
 }
 
 static int required_check(const struct table *t, const json_t *value, const struct json_path *path,
 			  struct err *e)
 {
-	for (size_t i = 0; i < t->n_fields; i++) {
-		const struct field *f = &t->fields[i];
-		struct json_path at = {.up = path, .name = f->json};
-		auto_buf where = BUF_INIT(200);
+	for (const struct field *f = t->fields, *end = f + t->n_fields; f < end; f++) {
 		const char *key;
 		json_t *item;
 		bool found = false;
@@ -415,10 +407,9 @@ static int required_check(const struct table *t, const json_t *value, const stru
 			continue;
 		json_object_foreach ((json_t *)(uintptr_t)value, key, item)
 			found |= strcasecmp(key, f->json) == 0 && !json_is_null(item);
-		if (found)
-			continue;
-		path_write(&at, &where);
-		return err_set(e, -EINVAL, "invalid JSON: %s is missing", buf_text(&where));
+		if (!found)
+			return json_fail(&(struct json_path){.up = path, .name = f->json}, e,
+					 " is missing");
 	}
 	return 0;
 }
@@ -482,8 +473,7 @@ int json_read_noting(const struct table *t, const char *text, size_t n, void *re
 			     json_error_message(&why), why.line, why.column);
 	if (rc == 0 && has_unknown && found)
 		found(arg, value);
-	json_decref(value);
-	json_arena_end(&arena);
+	json_arena_end(&arena, value);
 	return rc;
 }
 

@@ -6,6 +6,7 @@
 #include "unit/test.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdio.h>
 
 #include "base/mem.h"
@@ -370,6 +371,18 @@ static void json_of_any_size_is_read(void **state)
 	}
 }
 
+/* The text outgrows the arena, and each value that jansson allocates after that must be freed. */
+static void reading_json_leaves_no_memory_behind(void **state)
+{
+	auto_free char *text = xasprintf("{\"Unknown\":\"%0100000d\"}", 0);
+	size_t before = mallinfo2().uordblks;
+	struct tree t = {0};
+
+	for (int i = 0; i < 10; i++)
+		assert_int_equal(json_read(&tree_table, text, strlen(text), &t, NULL), 0);
+	assert_true(mallinfo2().uordblks < before + strlen(text));
+}
+
 static void a_byte_is_escaped_alike_at_every_position(void **state)
 {
 	for (int c = 0; c < 256; c++) {
@@ -532,6 +545,7 @@ int main(void)
 		TEST(a_series_agrees_with_json_read_in_any_order),
 		TEST(json_is_written_up_to_the_buffers_limit),
 		TEST(json_of_any_size_is_read),
+		TEST(reading_json_leaves_no_memory_behind),
 	};
 
 	return RUN_TESTS(tests);
