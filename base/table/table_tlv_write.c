@@ -41,7 +41,7 @@ void tlv_varint_write(struct buf *ret, uint64_t v)
 }
 
 /* Writes a field's tag and the varint after it, which is its value or its length. */
-static void head_write(struct buf *ret, unsigned number, enum tlv_wire wire, uint64_t v)
+static inline void head_write(struct buf *ret, unsigned number, enum tlv_wire wire, uint64_t v)
 {
 	uint64_t tag = (uint64_t)number << 3 | wire;
 
@@ -106,11 +106,6 @@ static void embedded_write(struct buf *ret, const struct field *f, const void *o
 		ret->len = before;
 }
 
-static void varint_field(struct buf *ret, unsigned number, uint64_t v)
-{
-	head_write(ret, number, TLV_VARINT, v);
-}
-
 static void list_write(const struct field *f, const struct table_list *list, struct buf *ret)
 {
 	bool map = f->type == FIELD_TYPE_MAP;
@@ -147,11 +142,11 @@ static void opt_write(const struct field *f, const void *opt, struct buf *ret)
 	if (!opt)
 		return;
 	if (f->type == FIELD_TYPE_OPT_BOOL)
-		varint_field(ret, f->number, *(const bool *)opt);
+		head_write(ret, f->number, TLV_VARINT, *(const bool *)opt);
 	else if (f->type == FIELD_TYPE_OPT_I64)
-		varint_field(ret, f->number, zigzag(*(const int64_t *)opt));
+		head_write(ret, f->number, TLV_VARINT, zigzag(*(const int64_t *)opt));
 	else
-		varint_field(ret, f->number, *(const uint64_t *)opt);
+		head_write(ret, f->number, TLV_VARINT, *(const uint64_t *)opt);
 }
 
 static void number_write(const struct field *f, const void *at, struct buf *ret)
@@ -177,7 +172,7 @@ static void number_write(const struct field *f, const void *at, struct buf *ret)
 		v = *(const uint64_t *)at;
 	}
 	if (v)
-		varint_field(ret, f->number, v);
+		head_write(ret, f->number, TLV_VARINT, v);
 }
 
 static void field_write(const struct field *f, const void *obj, struct buf *ret)
