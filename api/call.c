@@ -33,9 +33,8 @@ struct call {
 	void (*gone)(struct api_req *r);
 	void (*done)(void *state);
 	char version[CALL_VERSION_MAX];
-	/* The storage of r.caller's strings and of r.vars[0], so that a call is one allocation. */
+	/* The storage of strings in r.caller and of r.vars[0], so that a call is one allocation. */
 	char name[CERT_NAME_MAX + 1];
-	char address[HTTP_ADDRESS_MAX];
 	char node[ID_CLUSTER_LEN + 1];
 	char var[];
 };
@@ -405,13 +404,9 @@ void api_req_authenticated(struct api_req *r, int rc, const struct err *e)
 
 static void call_from_socket(struct call *c)
 {
-	char name[sizeof "uid 4294967295"];
-
-	(void)snprintf(name, sizeof name, "uid %u", (unsigned)c->peer->uid);
-	(void)snprintf(c->address, sizeof c->address, "pid %d", (int)c->peer->pid);
 	api_req_identify(&c->r,
-			 c->peer->transport == HTTP_UNIX ? CALLER_SOCKET : CALLER_READ_SOCKET, name,
-			 NULL);
+			 c->peer->transport == HTTP_UNIX ? CALLER_SOCKET : CALLER_READ_SOCKET,
+			 c->peer->user, NULL);
 	call_dispatch(c);
 }
 
@@ -463,10 +458,9 @@ void call_start(struct http_req *req, const struct call_hooks *hooks, const stru
 	c->r.ctx = t->ctx;
 	c->r.query = http_req_query(req);
 	c->r.minor = API_MINOR_DEFAULT;
-	c->r.caller.address = c->address;
+	c->r.caller.address = (char *)c->peer->address;
 	c->r.caller.operation = t->name ? (char *)t->name->name : NULL;
 	memcpy(c->version, t->version, sizeof c->version);
-	memcpy(c->address, c->peer->address, sizeof c->address);
 	if (t->var) {
 		memcpy(c->var, t->var, t->var_len);
 		access_token_redact(c->var);

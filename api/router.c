@@ -17,6 +17,7 @@ struct pattern {
 	size_t before_len;
 	const char *after; /* NULL if there is no variable */
 	bool slashes;      /* the variable may contain slashes */
+	char initial;      /* the letter after the first slash, which rules out most routes */
 };
 
 struct entry {
@@ -36,7 +37,7 @@ struct api_router {
 static struct pattern pattern_parse(const char *text)
 {
 	const char *open = strchr(text, '{'), *close = open ? strchr(open, '}') : NULL;
-	struct pattern p = {.text = text, .before_len = strlen(text)};
+	struct pattern p = {.text = text, .before_len = strlen(text), .initial = text[1]};
 
 	if (!close)
 		return p;
@@ -52,8 +53,7 @@ static bool router_pattern_match(const struct pattern *p, const char *path, size
 {
 	size_t after_len, n;
 
-	/* The first letter rules out most routes without a call. */
-	if (len < p->before_len || path[1] != p->text[1] ||
+	if (len < p->before_len || path[1] != p->initial ||
 	    memcmp(path, p->text, p->before_len) != 0)
 		return false;
 	if (!p->after)
@@ -116,15 +116,13 @@ static struct entry *router_entry_find(struct api_router *r, const char *method,
 	struct entry *found = NULL;
 	size_t len = strlen(path);
 
-	for (size_t i = 0; i < r->count; i++) {
+	for (size_t i = 0; i < r->count && (!found || found->pattern.after); i++) {
 		struct entry *e = &r->entries[i];
 		const char *var = NULL;
 		size_t var_len = 0;
 
 		if (!router_pattern_match(&e->pattern, path, len, &var, &var_len) ||
-		    strcmp(e->method, method) != 0)
-			continue;
-		if (found && (e->pattern.after || !found->pattern.after))
+		    strcmp(e->method, method) != 0 || (found && e->pattern.after))
 			continue;
 		found = e;
 		*ret_var = var;

@@ -34,14 +34,15 @@ struct http_origin *http_origin_new(enum http_transport transport, int fd,
 	struct http_origin *o = xcalloc(1, sizeof *o);
 	struct ucred cred = {.uid = (uid_t)-1};
 
-	if (transport == HTTP_UNIX || transport == HTTP_UNIX_READ_ONLY)
+	if (transport == HTTP_UNIX || transport == HTTP_UNIX_READ_ONLY) {
 		(void)getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &(socklen_t){sizeof cred});
-	else
+		(void)snprintf(o->peer.address, sizeof o->peer.address, "pid %d", (int)cred.pid);
+		(void)snprintf(o->peer.user, sizeof o->peer.user, "uid %u", (unsigned)cred.uid);
+	} else {
 		http_address_format(addr, o->peer.address);
+	}
 	o->refs = 1;
 	o->peer.transport = transport;
-	o->peer.uid = cred.uid;
-	o->peer.pid = cred.pid;
 	return o;
 }
 

@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <sys/types.h>
-
 #include "base/crypt/x509.h"
 #include "base/http/http_server.h"
 
@@ -18,9 +16,8 @@ enum http_transport { HTTP_UNIX, HTTP_UNIX_READ_ONLY, HTTP_PLAIN_TCP, HTTP_TLS }
 struct http_peer {
 	enum http_transport transport;
 	bool proxied; /* HTTP_TLS: a proxy has terminated TLS and reported the address */
-	char address[HTTP_ADDRESS_MAX]; /* TCP: "IP:PORT" */
-	uid_t uid;                      /* Unix sockets */
-	pid_t pid;
+	char address[HTTP_ADDRESS_MAX];     /* "IP:PORT", or "pid PID" on a Unix socket */
+	char user[sizeof "uid 4294967295"]; /* on a Unix socket */
 	/*
 	 * TLS: the client's certificate and its intermediates, or none. The handshake proves only
 	 * that the client holds the key. The caller must verify the chain.
