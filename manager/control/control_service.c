@@ -146,6 +146,22 @@ static void spec_drop_empty(struct service_spec *spec)
 		DROP_EMPTY(privileges, spec->task.container->privileges);
 }
 
+static int label_features_check(struct control *c, const struct strmap *labels,
+				enum label_scope scope, struct err *e)
+{
+	LIST_EACH (entry, labels) {
+		const struct label *l = label_find(entry->key);
+		auto_free char *what = NULL;
+
+		if (!l || !l->manager_level || l->scope != scope || !label_is_active(l, labels))
+			continue;
+		what = xasprintf("the label %s", l->name);
+		if (control_feature_need(c, l->manager_level, what, e) < 0)
+			return e->code;
+	}
+	return 0;
+}
+
 /* Checks that all managers support what the spec uses. */
 static int features_check(struct control *c, const struct service_spec *spec, struct err *e)
 {
@@ -158,17 +174,11 @@ static int features_check(struct control *c, const struct service_spec *spec, st
 					  level == FEATURE_TASK_OPTIONS ? "{{if}} in a template"
 									: "this form of template",
 					  e);
-	for (const struct label *l = label_table; rc == 0 && l->name; l++) {
-		auto_free char *what = NULL;
-
-		if (!l->manager_level ||
-		    !((l->scope == LABEL_SCOPE_SERVICE && label_is_active(l, &spec->labels)) ||
-		      (l->scope == LABEL_SCOPE_CONTAINER &&
-		       label_is_active(l, &spec->task.container->labels))))
-			continue;
-		what = xasprintf("the label %s", l->name);
-		rc = control_feature_need(c, l->manager_level, what, e);
-	}
+	if (rc == 0)
+		rc = label_features_check(c, &spec->labels, LABEL_SCOPE_SERVICE, e);
+	if (rc == 0)
+		rc = label_features_check(c, &spec->task.container->labels, LABEL_SCOPE_CONTAINER,
+					  e);
 	if (rc == 0 && frontend_addresses_name_ports(&spec->labels))
 		rc = control_feature_need(c, FEATURE_PORT_ADDRESSES,
 					  "a port in the label " PUBLISH_ON_LABEL, e);
@@ -331,30 +341,22 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	int rc = control_routed_spec_check(c, spec, self, e);
 
 	spec_drop_empty(spec);
-	if (rc < 0)
-		return rc;
-	rc = image_check(c->view, spec->task.container->image, self, e);
-	if (rc < 0)
-		return rc;
-	rc = service_name_check(c->view, spec->name, self, e);
-	if (rc < 0)
-		return rc;
-	rc = networks_resolve(c, spec, e);
-	if (rc < 0)
-		return rc;
-	rc = secrets_check(c->view, spec->task.container, e);
-	if (rc < 0)
-		return rc;
-	rc = ports_check(c, spec, self, e);
-	if (rc < 0)
-		return rc;
-	rc = ingress_service_check(c->view, spec, e);
-	if (rc < 0)
-		return rc;
-	rc = service_depends_check(c->view, spec, e);
-	if (rc < 0)
-		return rc;
-	rc = service_affinity_check(c->view, spec, &c->answer->warnings, e);
+	if (rc == 0)
+		rc = image_check(c->view, spec->task.container->image, self, e);
+	if (rc == 0)
+		rc = service_name_check(c->view, spec->name, self, e);
+	if (rc == 0)
+		rc = networks_resolve(c, spec, e);
+	if (rc == 0)
+		rc = secrets_check(c->view, spec->task.container, e);
+	if (rc == 0)
+		rc = ports_check(c, spec, self, e);
+	if (rc == 0)
+		rc = ingress_service_check(c->view, spec, e);
+	if (rc == 0)
+		rc = service_depends_check(c->view, spec, e);
+	if (rc == 0)
+		rc = service_affinity_check(c->view, spec, &c->answer->warnings, e);
 	if (rc == 0)
 		rc = nodes_labels_check(c->view, self, spec, e);
 	if (rc < 0)
@@ -375,11 +377,10 @@ static void endpoint_options_warn(const struct service_spec *spec, struct strs *
 {
 	LIST_EACH (a, &spec->task.networks) {
 		const char *option = endpoint_option_unknown(&a->driver_opts);
-		auto_free char *text =
-			xasprintf("the endpoint option %.100s has no effect", str_or_empty(option));
 
 		if (option)
-			strs_add(warnings, text);
+			*LIST_ADD(warnings) =
+				xasprintf("the endpoint option %.100s has no effect", option);
 	}
 }
 

@@ -28,10 +28,11 @@ static void level_need(struct level_check *x, bool used, uint32_t level, const c
 /* The leader keeps tasks off nodes that are too old, so it needs the nodes' level too. */
 static void labels_need(struct level_check *x, const struct strmap *labels, enum label_scope scope)
 {
-	for (const struct label *l = label_table; l->name; l++) {
+	LIST_EACH (entry, labels) {
+		const struct label *l = label_find(entry->key);
 		auto_free char *what = NULL;
 
-		if (l->scope != scope || !label_is_active(l, labels))
+		if (!l || l->scope != scope || !label_is_active(l, labels))
 			continue;
 		what = xasprintf("the label %s", l->name);
 		level_need(x, true, MAX_OF(l->manager_level, l->node_level), what);

@@ -55,10 +55,11 @@ int nodes_labels_check(const struct store *view, const char *service,
 {
 	const struct service *old = service ? store_service(view, service) : NULL;
 
-	for (const struct label *l = label_table; l->name; l++) {
+	LIST_EACH (entry, &spec->labels) {
+		const struct label *l = label_find(entry->key);
 		auto_free char *what = NULL;
 
-		if (!l->node_level || l->scope != LABEL_SCOPE_SERVICE ||
+		if (!l || !l->node_level || l->scope != LABEL_SCOPE_SERVICE ||
 		    !label_is_active(l, &spec->labels) ||
 		    (old && label_is_active(l, &old->spec.labels)))
 			continue;

@@ -87,9 +87,12 @@ uint32_t task_spec_feature_level(const struct task_spec *spec)
 	uint32_t fields = fields_feature_level(spec), templates = task_spec_template_level(spec);
 	uint32_t level = MAX_OF(fields, templates);
 
-	for (const struct label *l = label_table; spec->container && l->name; l++)
-		if (l->node_level > level && l->scope == LABEL_SCOPE_CONTAINER &&
+	for (size_t i = 0; spec->container && i < spec->container->labels.n; i++) {
+		const struct label *l = label_find(spec->container->labels.v[i].key);
+
+		if (l && l->scope == LABEL_SCOPE_CONTAINER &&
 		    label_is_active(l, &spec->container->labels))
-			level = l->node_level;
+			level = MAX_OF(level, l->node_level);
+	}
 	return level;
 }

@@ -31,6 +31,12 @@ const struct label label_table[] = {
 #include "model/value/labels.def"
 	{0}};
 #undef LABEL_ROW
+/* Every getter searches the table, and the lengths rule out most rows without reading them. */
+#define LABEL_ROW(label, ...) sizeof(label) - 1,
+static const uint8_t name_lengths[] = {
+#include "model/value/labels.def"
+};
+#undef LABEL_ROW
 #define LABEL_ROW(...)
 
 #undef LABEL_FLAG
@@ -50,9 +56,11 @@ static const char *const scope_names[] = {
 
 const struct label *label_find(const char *name)
 {
-	for (const struct label *l = label_table; l->name; l++)
-		if (strcmp(l->name, name) == 0)
-			return l;
+	size_t len = strlen(name);
+
+	for (size_t i = 0; i < ARRAY_LEN(name_lengths); i++)
+		if (name_lengths[i] == len && strcmp(label_table[i].name, name) == 0)
+			return &label_table[i];
 	return NULL;
 }
 
