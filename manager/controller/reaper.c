@@ -405,8 +405,10 @@ static void template_event(struct controller *controller, const struct store *s,
 {
 	struct controller_reaper *c =
 		container_of(controller, struct controller_reaper, controller);
+	const struct service *svc = cur ? store_service(s, cur->service) : NULL;
 
-	if (cur)
+	/* A current template is marked by the event of its service that replaces it. */
+	if (cur && (!svc || svc->template_version != cur->template_version))
 		(void)idset_add(&c->templates, cur->o.id);
 }
 

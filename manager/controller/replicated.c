@@ -151,7 +151,8 @@ static void replicated_service_event(struct controller *controller, const struct
 	struct controller_replicated *c =
 		container_of(controller, struct controller_replicated, controller);
 
-	(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
+	if (old || service_replicas(&cur->spec)) /* any tasks of a new service have events too */
+		(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
 }
 
 static void replicated_done(struct controller *controller)

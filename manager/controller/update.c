@@ -234,7 +234,9 @@ static void update_service_event(struct controller *controller, const struct sto
 		(void)idset_add(&c->global, id);
 	else
 		(void)idset_remove(&c->global, id);
-	(void)idset_add(&c->dirty, id);
+	/* A new leader replays the services before their tasks, so the slots may still be empty. */
+	if (old || service_needs_state(c, cur) || store_service_task_count(s, id))
+		(void)idset_add(&c->dirty, id);
 }
 
 /* Reevaluates the node's slots, whose priority and readiness depend on its state. */

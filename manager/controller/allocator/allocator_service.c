@@ -54,10 +54,11 @@ void alloc_service_event(struct controller *controller, const struct store *s,
 	if (has && !same)
 		endpoint_hold(c, cur, true);
 	alloc_ingress_service_event(c, s, old, cur);
-	if (has)
-		(void)idset_add(&c->dirty_services, cur->o.id);
-	else
+	if (!has)
 		alloc_unblock(c, s, old ? &old->o : &cur->o);
+	else if (old || cur->spec.endpoint || cur->spec.task.networks.n ||
+		 !table_equal(&endpoint_table, &cur->endpoint, &(struct endpoint){0}))
+		(void)idset_add(&c->dirty_services, cur->o.id);
 }
 
 /* Adds the service's virtual IPs in one network, keeping any that it already has. */

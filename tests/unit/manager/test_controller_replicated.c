@@ -135,6 +135,19 @@ static void doubles_are_healed(void **state)
 	controllers_free(c);
 }
 
+static void a_new_leader_finishes_scaling_to_zero(void **state)
+{
+	struct controllers *c = three_nodes();
+
+	service_simple(c, "web", 2);
+	(void)controllers_quiet(c);
+	service_scale(c, "web", 0);
+	controllers_reset(c);
+	controllers_pass(c, NS_PER_SEC);
+	assert_int_equal(tasks_count(c, "web", is_any), 0);
+	controllers_free(c);
+}
+
 static void removal_leaves_nothing(void **state)
 {
 	struct controllers *c = three_nodes();
@@ -174,6 +187,7 @@ int main(void)
 		TEST(scaling_down_balances),
 		TEST(scaling_down_prefers_what_does_not_run),
 		TEST(doubles_are_healed),
+		TEST(a_new_leader_finishes_scaling_to_zero),
 		TEST(removal_leaves_nothing),
 		TEST(many_tasks_take_many_steps),
 	};
