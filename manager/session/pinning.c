@@ -80,13 +80,18 @@ static bool managers_know_pins(const struct store *store)
 	return true;
 }
 
+static bool template_has_tag(const struct template *t)
+{
+	return t->spec.container && image_is_tag(t->spec.container->image);
+}
+
 /* Returns NULL if the template is gone or does not name a tag. */
 static const struct template *template_with_tag(struct pinning *p, const char *id)
 {
 	const struct template *t =
 		(const struct template *)store_get(manager_store(p->manager), KIND_TEMPLATE, id);
 
-	return t && t->spec.container && image_is_tag(t->spec.container->image) ? t : NULL;
+	return t && template_has_tag(t) ? t : NULL;
 }
 
 static void pinned_send(struct pinning *p, const struct task *t, const struct image_pin *pin)
@@ -462,8 +467,12 @@ static void pinning_step(struct world_timer *timer)
 		return;
 	}
 	if (p->changed.head && now_ms >= p->examine_ms) {
-		p->examine_ms = now_ms + GATHER_MS;
+		uint64_t count = idset_count(&p->changed);
+
 		templates_examine(p);
+		/* Without a backlog, a higher rate of templates makes the next wait longer. */
+		p->examine_ms = now_ms + MIN_OF(GATHER_MS + (p->changed.head ? 0 : count),
+						(uint64_t)TICK_MS);
 	}
 	if (p->changed.head)
 		world_timer_start(world, timer, p->examine_ms - now_ms);
@@ -627,7 +636,7 @@ static void pinning_on_changed(void *arg, const struct object *old, const struct
 	struct pinning *p = arg;
 
 	if (cur && cur->kind == KIND_TEMPLATE && (!old || t->image_check) &&
-	    manager_is_leading(p->manager) && template_with_tag(p, cur->id)) {
+	    manager_is_leading(p->manager) && template_has_tag(t)) {
 		if (!p->changed.head) /* otherwise a step is already scheduled */
 			pinning_wake(p);
 		(void)idset_add(&p->changed, cur->id);
