@@ -196,16 +196,13 @@ static void constraints_warn(struct control *c, const struct service_spec *spec)
 	if (!p || constraints_parse(&p->constraints, &parsed, NULL) < 0)
 		return;
 	for (size_t i = 0; i < parsed.n; i++) {
-		auto_free char *text = NULL;
-
 		if (parsed.v[i].key != CONSTRAINT_UNKNOWN)
 			continue;
-		text = xasprintf(
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"no node can satisfy the constraint \"%.200s\": its key is unknown (valid "
 			"keys are node.id, node.hostname, node.ip, node.role, node.platform.os, "
 			"node.platform.arch, node.labels.NAME and engine.labels.NAME)",
 			p->constraints.v[i]);
-		strs_add(&c->answer->warnings, text);
 	}
 	constraints_done(&parsed);
 }
@@ -280,15 +277,11 @@ static void depends_warn(struct control *c, const struct service_spec *spec)
 
 	if (depends_read(spec, &d, NULL) < 0)
 		return;
-	for (size_t i = 0; i < d.n; i++) {
-		auto_free char *text = NULL;
-
-		if (d.v[i].optional || store_named(c->view, KIND_SERVICE, d.v[i].service))
-			continue;
-		text = xasprintf("service %s depends on %s, which does not exist", spec->name,
-				 d.v[i].service);
-		strs_add(&c->answer->warnings, text);
-	}
+	for (size_t i = 0; i < d.n; i++)
+		if (!d.v[i].optional && !store_named(c->view, KIND_SERVICE, d.v[i].service))
+			*LIST_ADD(&c->answer->warnings) =
+				xasprintf("service %s depends on %s, which does not exist",
+					  spec->name, d.v[i].service);
 	depends_done(&d);
 }
 
@@ -393,14 +386,13 @@ static void service_spec_warn(const struct service_spec *spec, struct strs *warn
 	    !(update_starts_first(spec->update) || update_starts_first(spec->rollback)))
 		return;
 	LIST_EACH (p, &spec->endpoint->ports) {
-		auto_free char *text = xasprintf(
+		if (p->mode != PUBLISH_HOST || !p->published)
+			continue;
+		*LIST_ADD(warnings) = xasprintf(
 			"start-first with host-mode port %" PRIu32
 			": each new task needs a node on which that port is free, and the update "
 			"waits until there is one; use stop-first, or have more nodes than tasks",
 			p->published);
-
-		if (p->mode == PUBLISH_HOST && p->published)
-			strs_add(warnings, text);
 	}
 }
 
