@@ -99,6 +99,9 @@ static void gate_set(struct controller_step *step, const struct service *svc, co
 	str_set(&edit->gate->waits, waits);
 	if (!waits)
 		service_gate_open(edit);
+	/* The updater may not have seen the dependency while it was busy. */
+	if (!waits && edit->deployment && edit->deployment->state == DEPLOYMENT_PROGRESSING)
+		deployment_progress(edit->deployment, edit->deployment->ready, step->now_ns);
 	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
 }
 

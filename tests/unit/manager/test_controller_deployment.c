@@ -306,6 +306,25 @@ static void a_running_dependency_suspends_the_deadline(void **state)
 	assert_verdict(SUCCEEDED);
 }
 
+/* The job ends before the deadline, which is when a running one would be noticed. */
+static void a_met_dependency_restarts_the_deadline(void **state)
+{
+	struct service *job = service_job_make(c, "migrate", 1, 1);
+
+	create("v1", 2, "pause");
+	job->spec.task.container = table_dup(&container_spec_table, web()->spec.task.container);
+	assert_int_equal(relabel(DEPENDS_LABEL, "migrate:service_completed_successfully"), 0);
+	deploy("hang");
+	controllers_pass(c, MINUTE / 2);
+	service_add(c, job);
+	controllers_pass(c, 10 * NS_PER_SEC);
+	task_report(c, task_in(c, "migrate", 0), TASK_COMPLETE);
+	controllers_pass(c, MINUTE - NS_PER_SEC);
+	assert_verdict(PROGRESSING);
+	controllers_pass(c, MINUTE);
+	assert_reason(PROGRESS_DEADLINE);
+}
+
 static void an_old_manager_prevents_canaries_and_a_deadline(void **state)
 {
 	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
@@ -667,6 +686,7 @@ int main(void)
 		CASE(tolerated_failures_are_no_success),
 		CASE(a_missing_dependency_fails_at_the_deadline),
 		CASE(a_running_dependency_suspends_the_deadline),
+		CASE(a_met_dependency_restarts_the_deadline),
 		CASE(an_old_manager_prevents_canaries_and_a_deadline),
 		CASE(a_task_that_turns_unready_while_it_is_monitored_fails_the_update),
 		CASE(a_drain_keeps_the_old_task_while_the_new_one_is_unready),
