@@ -274,14 +274,14 @@ static struct task task_for_agent(struct session *s, const struct task *t)
  */
 static void assign_task(struct assign *a, const struct task *t)
 {
+	const struct service *service = store_service(a->store, t->service);
 	struct task copy = task_for_agent(a->session, t);
 	struct netpolicy policy;
 
-	copy.policy =
-		service_policy(store_service(a->store, t->service), t->template_version, &policy);
-	copy.overlap = service_task_overlap(store_service(a->store, t->service), t);
+	copy.policy = service_policy(service, t->template_version, &policy);
+	copy.overlap = service_task_overlap(service, t);
 	if (proxy_enabled(a->store))
-		copy.route = frontend_task_route(store_service(a->store, t->service), t);
+		copy.route = frontend_task_route(service, t);
 	if (a->bytes.len > ASSIGN_BYTES)
 		assign_send(a, true);
 	if (a->message.complete || t->status.state == TASK_ASSIGNED) {
