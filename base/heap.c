@@ -26,6 +26,7 @@
 #define WORK_FAULTS 256               /* the same in page faults; a trim itself causes about 40 */
 
 static char *heap_start; /* of the main arena */
+static size_t expired_bytes;
 
 static void top_keep(int threshold, int pad)
 {
@@ -148,6 +149,11 @@ bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now)
 	return true;
 }
 
+void heap_count_expired(size_t bytes)
+{
+	expired_bytes += bytes;
+}
+
 static struct heap_usage usage_now(void)
 {
 	struct rusage u = {0};
@@ -155,7 +161,7 @@ static struct heap_usage usage_now(void)
 	(void)getrusage(RUSAGE_SELF, &u);
 	return (struct heap_usage){.cpu_us = (u.ru_utime.tv_sec + u.ru_stime.tv_sec) * 1000000LL +
 					     u.ru_utime.tv_usec + u.ru_stime.tv_usec,
-				   .faults = u.ru_minflt};
+				   .faults = u.ru_minflt + (int64_t)(expired_bytes >> 12)};
 }
 
 static void trim_run(uv_work_t *work)

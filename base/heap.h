@@ -20,7 +20,7 @@
 
 /* What the process has used since it started. */
 struct heap_usage {
-	int64_t cpu_us, faults;
+	int64_t cpu_us, faults; /* an expired page counts as a fault */
 };
 
 struct heap_trimmer {
@@ -50,5 +50,7 @@ void heap_use_huge_pages(void);
  */
 void heap_trimmer_start(struct heap_trimmer *t, uv_loop_t *loop);
 void heap_trimmer_stop(struct heap_trimmer *t);
+/* Reports memory that the event loop frees long after the work, which is also worth a trim. */
+void heap_count_expired(size_t bytes);
 /* Records the check that is made every HEAP_CHECK_MS, and returns whether to trim now. */
 bool heap_trimmer_check(struct heap_trimmer *t, struct heap_usage now);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <uthash.h>
 
+#include "base/heap.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 
@@ -34,6 +35,7 @@ static void entry_drop(struct json_cache *c, struct json_entry *e)
 		c->next = e->hh.next;
 	HASH_DEL(c->entries, e);
 	c->bytes[e->o->kind] -= sizeof *e + e->len;
+	heap_count_expired(sizeof *e + e->len);
 	object_unref(e->o);
 	free(e);
 }
@@ -68,7 +70,8 @@ static void cache_expire(struct world_timer *t)
 
 struct json_cache *json_cache_open(struct json_cache *c, struct manager *m)
 {
-	if (c->manager)
+	c->polled = c->manager != NULL;
+	if (c->polled)
 		return c;
 	*c = (struct json_cache){.manager = m,
 				 .follower = {.lost = cache_close, .arg = c},
@@ -105,6 +108,8 @@ void json_cache_put(struct json_cache *c, const struct object *o, struct json_st
 	struct json_entry *e;
 
 	if (!c->manager || json->failed || c->bytes[o->kind] + size > LIMIT_LIST_CACHE)
+		return;
+	if (!c->polled && o->kind != KIND_TEMPLATE) /* a single list repeats only templates */
 		return;
 	e = xmalloc(size);
 	*e = (struct json_entry){.o = object_ref(o), .stamp = stamp, .used = true, .len = len};

@@ -22,6 +22,7 @@ struct json_stamp {
 /* Zero it before use. It must outlive the managers that it is opened for. */
 struct json_cache {
 	struct manager *manager; /* NULL while it is closed, and then it keeps nothing */
+	bool polled;             /* a second list has begun since it was opened */
 	struct json_entry *entries;
 	struct json_entry *next; /* follows the last hit; a repeated list usually needs it next */
 	size_t bytes[KIND_MAX];

@@ -2,6 +2,9 @@
 Lists of services and tasks come from a cache of JSON, and must always equal the objects as inspect shows them.
 """
 
+import re
+from pathlib import Path
+
 import needs
 import pytest
 from enginelib import IMAGE
@@ -42,3 +45,16 @@ def test_lists_follow_changes_of_the_object_and_of_what_it_shows(swarm):
     assert get(swarm, "/services")[0]["Spec"]["Labels"] == {"shoal.http.host": "web.test"}
     assert get(swarm, "/tasks") == [{**paused, "NoTraffic": "paused"}]
     swarm.docker("unpause", before["Status"]["ContainerStatus"]["ContainerID"])
+    swarm.docker("service", "rm", "web")
+
+
+def test_the_memory_of_the_cache_is_released_once_lists_stop(swarm):
+    def resident_mb():
+        return int(re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{swarm.process.pid}/status").read_text())[1]) / 1024
+
+    swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "large", "--replicas", "300",
+                 "--constraint", "node.labels.here==no", "--env", "A=" + "a" * 50_000, IMAGE)
+    wait_for("the tasks exist", lambda: len(get(swarm, "/tasks")) == 300)
+    get(swarm, "/tasks")
+    polled = resident_mb()
+    wait_for("12 of the 15 MB are released", lambda: resident_mb() < polled - 12, 120)

@@ -30,11 +30,17 @@ static struct world world = {.timer_start = timer_start, .timer_stop = timer_sto
 STUB(manager_history, struct history *, (struct manager * m), history);
 STUB(manager_world, const struct world *, (struct manager * m), &world);
 
+static void list_begin(void)
+{
+	(void)json_cache_open(&cache, (struct manager *)&world);
+}
+
 static int setup(void **state)
 {
 	store = store_new();
 	history = history_new(store);
-	(void)json_cache_open(&cache, (struct manager *)&world);
+	list_begin();
+	list_begin();
 	return 0;
 }
 
@@ -133,6 +139,20 @@ static void unused_entries_expire_and_an_empty_cache_has_no_timer(void **state)
 	object_unref(unused);
 }
 
+static void a_single_list_caches_only_templates(void **state)
+{
+	struct object *task, *template;
+
+	period_pass();
+	list_begin();
+	task = cached(KIND_TASK, none, 1);
+	template = cached(KIND_TEMPLATE, none, 2);
+	assert_int_equal(length(task, none), 0);
+	assert_int_equal(length(template, none), 2);
+	object_unref(task);
+	object_unref(template);
+}
+
 static void a_list_that_outlasts_its_manager_caches_nothing(void **state)
 {
 	struct object *before = cached(KIND_TASK, none, 1), *after;
@@ -155,6 +175,7 @@ int main(void)
 		TEST_WITH_CACHE(any_change_of_a_stamped_object_is_a_miss),
 		TEST_WITH_CACHE(each_kind_has_its_own_limit),
 		TEST_WITH_CACHE(unused_entries_expire_and_an_empty_cache_has_no_timer),
+		TEST_WITH_CACHE(a_single_list_caches_only_templates),
 		TEST_WITH_CACHE(a_list_that_outlasts_its_manager_caches_nothing),
 	};
 
