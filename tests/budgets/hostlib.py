@@ -23,6 +23,7 @@ from waiting import wait_for
 DEADLINE_S = 300
 TICK_MS = 50
 TICKS_MAX = 1000
+STEP_MS_MAX = 200  # The daemon would take a longer step for a stall.
 CALLGRIND = ["valgrind", "--tool=callgrind", "--quiet", "--vgdb=no", "--read-inline-info=no", "--collect-systime=yes",
              "--callgrind-out-file=/run/profile"]
 ENVIRONMENT = {
@@ -41,7 +42,7 @@ class Host(Sandbox):
     def __init__(self, swarm, name, library):
         super().__init__(timers="")
         self.swarm, self.name = swarm, name
-        self.starts, self.profiles, self.commands, self.connection = 0, 0, None, None
+        self.starts, self.profiles, self.commands, self.connection, self.uptime_ms = 0, 0, None, None, 0
         shutil.copy(library, self.root / "run/lockstep.so")
         self.shell(f"echo {name} >/proc/sys/kernel/hostname")
         for path, text in FILES.items():
@@ -70,8 +71,8 @@ class Host(Sandbox):
             return read(self.log).count("serves the API") == self.starts
 
         wait_for("the daemon listens", listens, DEADLINE_S)
-        self.connection = self.connect()
         self.swarm.wait_idle()
+        self.connection, self.uptime_ms = self.connect(), 0
 
     def stop(self):
         self.connection.close()
@@ -96,7 +97,12 @@ class Host(Sandbox):
         connection = Connection(self.root / "run/api.sock")
         connection.timeout = DEADLINE_S
         connection.connect()
+        self.swarm.wait_idle()
         return connection
+
+    def advance_to_second(self):
+        while self.uptime_ms % 1000:
+            self.swarm.advance(min(STEP_MS_MAX, -self.uptime_ms % 1000), [self])
 
     def command(self, number):
         self.commands.write(struct.pack("q", number))
@@ -176,6 +182,7 @@ class Swarm(contextlib.ExitStack):
         self.time_ms += ms
         for host in hosts or self.hosts:
             host.command(ms)
+            host.uptime_ms += ms
             self.wait_idle()
 
     def until(self, what, condition, hosts=None):

@@ -27,6 +27,7 @@
 #include <sys/eventfd.h>
 #include <sys/mount.h>
 #include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -327,6 +328,20 @@ int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 		return -1;
 	others_await();
 	return (int)uncounted(NEXT(poll)(fds, n, 0));
+}
+
+/* A shim may respond before the daemon first looks. */
+ssize_t recvmsg(int fd, struct msghdr *message, int flags)
+{
+	others_await();
+	return NEXT(recvmsg)(fd, message, flags);
+}
+
+/* These flags read notifications about links, which the kernel merges and delays in real time. */
+ssize_t recv(int fd, void *p, size_t n, int flags)
+{
+	counts.syscalls -= flags == (MSG_DONTWAIT | MSG_TRUNC);
+	return NEXT(recv)(fd, p, n, flags);
 }
 
 /* The loop would spin if it woke while the sender is still inside uv_async_send(). */

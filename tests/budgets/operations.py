@@ -1,7 +1,8 @@
 """
 The operations that have budgets, on a swarm of one manager and one worker. Only the manager's daemon is counted.
 
-Each is followed by SETTLE_MS on the clock, so its counts include what the controllers and timers do because of it.
+The repetitions of a write are spread over one second of the daemon's clock, so the counts include what timers do
+because of them. That second begins on a whole one, so that periodic work always falls into the same counts.
 """
 
 import contextlib
@@ -10,12 +11,13 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from hostlib import STEP_MS_MAX
+
 TOP = Path(__file__).resolve().parents[2]
 MANAGER, WORKER = "192.0.2.1", "192.0.2.2"
 IMAGE = "budget:1"
 STOCK, PENDING = 90, 65  # the services without tasks and the unplaceable tasks that exist beforehand
-SERVICES, CONTAINERS, LISTS = 10, 5, 5
-SETTLE_MS = 200
+SERVICES, CONTAINERS, LISTS = 10, 5, 10
 CONTAINER = {"Image": IMAGE, "Cmd": ["sleep", "1000"]}
 
 
@@ -39,11 +41,14 @@ class Run:
         counts, self.profiles[name] = self.manager.take_counts()
         self.results[name] = {counter: total / times for counter, total in counts.items()}
 
-    def count(self, name, operation, items):
+    def count(self, name, operation, items, writes=True):
+        self.manager.advance_to_second()
         self.manager.take_counts()
         for item in items:
             operation(item)
-            self.swarm.advance(SETTLE_MS, [self.manager])
+            self.swarm.wait_idle()
+            if writes:
+                self.swarm.advance(1000 // len(items), [self.manager])
         self.record(name, len(items))
 
     def tasks(self, state):
@@ -77,7 +82,7 @@ class Run:
         """From the loader's first instruction until the manager leads again and its controllers are idle."""
         self.manager.start(counted=True)
         for _ in range(10):
-            self.swarm.advance(SETTLE_MS, [self.manager])
+            self.swarm.advance(STEP_MS_MAX, [self.manager])
         self.record("daemon-start", 1)
         self.expect("node", self.manager.json("GET", "/info")["Swarm"]["Nodes"], 1)
 
@@ -91,6 +96,7 @@ class Run:
             made = manager.json("POST", f"/containers/{name}/exec", {"Cmd": ["true"], "AttachStdout": True})
             with contextlib.closing(manager.connect()) as connection:
                 manager.call("POST", f"/exec/{made['Id']}/start", {}, connection)
+            self.swarm.wait_idle()
             self.expect("as the exit code", manager.json("GET", f"/exec/{made['Id']}/json")["ExitCode"], 0)
 
         steps = {"container-create": create,
@@ -109,12 +115,12 @@ class Run:
         worker.call("POST", "/swarm/join", {"ListenAddr": WORKER, "AdvertiseAddr": WORKER, "RemoteAddrs": [MANAGER],
                                             "JoinToken": token})
         manager.call("POST", "/services/create", service("reports", CONTAINERS))
-        self.swarm.advance(SETTLE_MS)
+        self.swarm.advance(STEP_MS_MAX)
         self.swarm.until("the tasks run", lambda: len(self.tasks("running")) == CONTAINERS)
 
         def fail(container):
             worker.call("POST", f"/containers/{container['Id']}/kill")
-            self.swarm.advance(SETTLE_MS, [worker])
+            self.swarm.advance(STEP_MS_MAX, [worker])
 
         self.count("task-report", fail, worker.json("GET", "/containers/json"))
         self.expect("failed tasks", len(self.tasks("failed")), CONTAINERS)
@@ -133,8 +139,8 @@ class Run:
         self.expect("assigned tasks", len(self.tasks("assigned")), SERVICES)
         update_all("service-scale", replicas=3)
         self.expect("assigned tasks", len(self.tasks("assigned")), 3 * SERVICES)
-        self.count("service-list", lambda _: manager.call("GET", "/services"), range(LISTS))
-        self.count("task-list", lambda _: manager.call("GET", "/tasks"), range(LISTS))
+        self.count("service-list", lambda _: manager.call("GET", "/services"), range(LISTS), writes=False)
+        self.count("task-list", lambda _: manager.call("GET", "/tasks"), range(LISTS), writes=False)
         update_all("service-update", replicas=3, version="2")
 
     def run(self):
