@@ -10,6 +10,7 @@
  */
 #include "base/spawn.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -231,7 +232,7 @@ pid_t spawn_start(const struct spawn *s, int *ret_pidfd)
 	}
 	(void)pthread_sigmask(SIG_SETMASK, &before, NULL);
 	if (c.error && pid > 0)
-		(void)spawn_wait(pid, SPAWN_NO_TIMEOUT);
+		spawn_reap(pid, SPAWN_NO_TIMEOUT);
 	if (c.error)
 		return -c.error;
 	if (ret_pidfd)
@@ -259,6 +260,8 @@ int spawn_connect(const struct spawn *s, pid_t *ret_pid)
 }
 
 /* ---- Waiting ---- */
+
+_Thread_local bool spawn_waits_forbidden;
 
 /* A pipe from the program, which is -1 after its end, and the buffer that it fills. */
 struct capture {
@@ -321,11 +324,41 @@ int spawn_wait(pid_t pid, int timeout_ms)
 	struct capture none = {.fd = -1};
 	int status = 0;
 
+	assert(!spawn_waits_forbidden);
 	if (timeout_ms >= 0)
 		return capture_until_exit(pid, timeout_ms, &none, &none);
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	return status;
+}
+
+struct reaping {
+	pid_t pid;
+	int timeout_ms;
+};
+
+static void *reaping_run(void *arg)
+{
+	auto_free struct reaping *r = arg;
+
+	(void)spawn_wait(r->pid, r->timeout_ms);
+	return NULL;
+}
+
+/* Without a thread, the child is killed, and remains a zombie until the daemon exits. */
+void spawn_reap(pid_t pid, int timeout_ms)
+{
+	struct reaping *r = xmemdup(&(struct reaping){pid, timeout_ms}, sizeof *r);
+	pthread_t thread;
+
+	if (!spawn_waits_forbidden) {
+		(void)reaping_run(r);
+	} else if (pthread_create(&thread, NULL, reaping_run, r) == 0) {
+		(void)pthread_detach(thread);
+	} else {
+		(void)kill(pid, SIGKILL);
+		free(r);
+	}
 }
 
 int spawn_run(const struct spawn *s, int timeout_ms, struct buf *output, struct buf *errors)
@@ -334,6 +367,7 @@ int spawn_run(const struct spawn *s, int timeout_ms, struct buf *output, struct 
 	struct spawn piped = *s;
 	int theirs[] = {-1, -1}, rc = 0;
 
+	assert(!spawn_waits_forbidden);
 	for (int i = 0; rc == 0 && i < 2; i++) {
 		int ends[2] = {-1, -1};
 

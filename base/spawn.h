@@ -75,10 +75,18 @@ pid_t spawn_start(const struct spawn *s, int *ret_pidfd);
 int spawn_connect(const struct spawn *s, pid_t *ret_pid);
 
 /*
+ * Is true on the thread that runs the daemon's event loop, which must never wait for another
+ * process. The functions that do so assert that it is false.
+ */
+extern _Thread_local bool spawn_waits_forbidden;
+
+/*
  * Reaps any child and returns its wait status, which is 0 if the caller ignores SIGCHLD. After the
  * timeout, it kills the child and any process group that it leads, and returns -ETIMEDOUT.
  */
 int spawn_wait(pid_t pid, int timeout_ms);
+/* Like spawn_wait(), but drops the status. If waits are forbidden, another thread does it. */
+void spawn_reap(pid_t pid, int timeout_ms);
 /*
  * Runs a program until it exits, and returns the result of spawn_wait() or -errno. `output` and
  * `errors` may be NULL; otherwise they replace their entries of `stdio`. Excess errors are dropped.

@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "base/http/http_peer.h"
 #include "base/log.h"
+#include "base/spawn.h"
 #include "base/time/retention.h"
 #include "builder/builder.h"
 #include "main/daemon_disk.h"
@@ -333,40 +334,59 @@ static void daemon_report_reload(struct daemon *d)
 	engine_event(d->engine, &ev);
 }
 
-/*
- * Reloads the TLS files, the registry and image garbage collection settings, the log level and the
- * build cache's limit. The rows of main/daemon_flags.c that have `reloads` set must match what is
- * applied here.
- */
-static void daemon_on_hangup(uv_signal_t *s, int number)
+/* The rows of main/daemon_flags.c that have `reloads` set must match what is applied here. */
+static void reload_apply(struct daemon *d, const struct daemon_options *o)
 {
-	struct daemon *d = s->data;
-	struct daemon_options o;
-	struct err e = ERR_INIT;
-	enum daemon_request request;
 	enum log_level level;
 	int64_t cache_max;
 
-	(void)number;
-	if (d->stopping || !d->engine)
-		return;
-	daemon_tls_reload(d->tls);
-	if (daemon_options_read(d->argc, d->argv, &o, &request, &e) < 0) {
-		log_error("cannot reload the configuration, keeping the current settings: %s",
-			  err_text(&e));
-		return;
-	}
-	daemon_tls_compare(d->tls, &d->options.tls, &o.tls);
-	daemon_flags_compare(&d->options, &o);
-	engine_configure(d->engine, &o);
-	if (log_level_parse(o.debug ? "debug" : o.log_level, &level) == 0)
+	daemon_tls_compare(d->tls, &d->options.tls, &o->tls);
+	daemon_flags_compare(&d->options, o);
+	engine_configure(d->engine, o);
+	if (log_level_parse(o->debug ? "debug" : o->log_level, &level) == 0)
 		log_set_level(level);
-	if (daemon_build_cache_max(&o, &cache_max, NULL) == 0)
+	if (daemon_build_cache_max(o, &cache_max, NULL) == 0)
 		build_cache_limit(builder_cache(engine_builder(d->engine)), cache_max);
-	table_done(&daemon_options_table, &o);
 	log_info("reloaded the settings of registries, image garbage collection, the log level and "
 		 "the build cache");
 	daemon_report_reload(d);
+}
+
+/* Checking the settings may run getent. */
+static void reload_run(struct job *j)
+{
+	struct daemon *d = container_of(j, struct daemon, reload);
+	enum daemon_request request;
+
+	j->status = daemon_options_read(d->argc, d->argv, &d->reloaded, &request, &j->err);
+}
+
+static void reload_done(struct job *j)
+{
+	struct daemon *d = container_of(j, struct daemon, reload);
+
+	if (j->status < 0)
+		log_error("cannot reload the configuration, keeping the current settings: %s",
+			  err_text(&j->err));
+	else if (!d->stopping)
+		reload_apply(d, &d->reloaded);
+	table_done(&daemon_options_table, &d->reloaded);
+	j->err = ERR_INIT;
+	if (--d->reloads_due > 0)
+		job_start(&d->loop, j);
+}
+
+static void daemon_on_hangup(uv_signal_t *s, int number)
+{
+	struct daemon *d = s->data;
+
+	if (d->stopping || !d->engine)
+		return;
+	daemon_tls_reload(d->tls);
+	if (d->reloads_due++ > 0)
+		return;
+	d->reload = (struct job){.mode = JOB_THREAD, .run = reload_run, .done = reload_done};
+	job_start(&d->loop, &d->reload);
 }
 
 static void watch_signals(struct daemon *d)
@@ -438,6 +458,7 @@ int daemon_start(struct daemon *d, struct err *e)
 
 static void close_handles(struct daemon *d)
 {
+	spawn_waits_forbidden = false;
 	api_audit_close(TAKE_PTR(d->audit)); /* last, for requests that outlive the server */
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->interrupt, NULL);

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 #include "agent/engine/engine.h"
+#include "agent/engine/job.h"
 #include "api/audit/audit.h"
 #include "api/host/ping.h"
 #include "api/metrics/metrics.h"
@@ -25,7 +26,9 @@ struct daemon {
 	uv_loop_t loop;
 	int argc; /* the command line is parsed again on SIGHUP */
 	char **argv;
-	struct daemon_options options;
+	struct daemon_options options, reloaded;
+	struct job reload; /* reads `reloaded` */
+	unsigned reloads_due;
 	struct host_defaults defaults;
 	char *shim, *init;
 	struct generics generic; /* generic resources that tasks can reserve */

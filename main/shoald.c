@@ -16,6 +16,7 @@
 #include "base/crypt/secret_memory.h"
 #include "base/heap.h"
 #include "base/log.h"
+#include "base/spawn.h"
 #include "base/timers.h"
 #include "main/daemon.h"
 #include "main/daemon_check.h"
@@ -79,6 +80,7 @@ static int shoald_run(struct daemon *d)
 	}
 	turns_watch(&d->turns, &d->loop); /* after startup, which may take long */
 	heap_trimmer_start(&trimmer, &d->loop);
+	spawn_waits_forbidden = true; /* until the last step of the shutdown */
 	while (uv_run(&d->loop, UV_RUN_DEFAULT))
 		;
 	heap_trimmer_stop(&trimmer);

@@ -179,7 +179,7 @@ static int process_start(struct audit_forwarder *f, struct err *e)
 static void process_stop(struct audit_forwarder *f, int timeout_ms)
 {
 	fd_close_at(&f->socket);
-	(void)spawn_wait(f->pid, timeout_ms);
+	spawn_reap(f->pid, timeout_ms);
 	(void)munmap(f->counters, sizeof *f->counters);
 }
 

@@ -91,9 +91,10 @@ static void haproxy_unpoll(const struct haproxy *h)
 		.stdio = {SPAWN_NULL, SPAWN_NULL, SPAWN_NULL},
 		.extra = {listeners[LISTENER_HTTP].fd, listeners[LISTENER_HTTPS].fd},
 		.n_extra = LISTENERS};
+	pid_t child = listeners[LISTENER_HTTP].port ? spawn_start(&s, NULL) : 0;
 
-	if (listeners[LISTENER_HTTP].port)
-		(void)spawn_run(&s, UNPOLL_MS, NULL, NULL);
+	if (child > 0)
+		spawn_reap(child, UNPOLL_MS);
 }
 
 void haproxy_retire(struct haproxy *h)
@@ -275,7 +276,7 @@ static int haproxy_spawn(struct proxy *p, const struct strs *argv, const char *p
 		return pid;
 	p->starting = haproxy_add(p, pid, pidfd, pid_file);
 	if (!p->starting)
-		(void)spawn_wait(pid, 0);
+		spawn_reap(pid, 0);
 	return p->starting ? 0 : -ENOMEM;
 }
 

@@ -10,6 +10,7 @@
  */
 #include "net/firewall/nft.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
@@ -302,6 +303,7 @@ static int run_in_turn(const char *script, unsigned flags, struct buf *output, s
 	const unsigned before = timeouts;
 	int rc;
 
+	assert(!spawn_waits_forbidden);
 	pthread_mutex_lock(&run_mutex);
 	if (timeouts == before) {
 		rc = run_script(script, flags, output, e);

@@ -125,7 +125,7 @@ int userns_create(const struct spec_id_maps *uids, const struct spec_id_maps *gi
 		rc = fd < 0 ? err_sys(e, "cannot open a user namespace") : 0;
 	}
 	(void)kill(pid, SIGKILL);
-	(void)spawn_wait(pid, SPAWN_NO_TIMEOUT);
+	spawn_reap(pid, SPAWN_NO_TIMEOUT);
 	return rc < 0 ? rc : fd;
 }
 

@@ -8,6 +8,7 @@ import resource
 import shutil
 import signal
 import socket
+import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -321,6 +322,23 @@ def test_reloads_lose_no_request_and_old_processes_are_limited(swarm, served):
             reload(swarm, number)
     wait_for("the oldest process has exited", lambda: first not in haproxy_pids(swarm, "w1"))
     wait_for("the others remain", lambda: metric(swarm, "old_processes") == OLD)
+
+
+@pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
+def test_the_event_loop_waits_for_no_child_of_a_reload(swarm, served, tmp_path):
+    """This also shows that the daemon arms the assertions of base/spawn.h, on which the other tests rely."""
+    trace, old = tmp_path / "trace", only_pid(swarm)
+    command = ["strace", "-o", trace, "-e", "trace=clone,wait4,waitid", "-p", str(swarm.daemon("w1"))]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
+        try:
+            assert "attached" in strace.stderr.readline()
+            reload(swarm, 0)
+            wait_for("the old process is reaped", lambda: not Path(f"/proc/{old}").exists())
+        finally:
+            strace.kill()
+    calls = trace.read_text().splitlines()
+    assert sum("CLONE_VFORK" in call for call in calls) >= 2, calls  # HAProxy, and the shim that retires the old one
+    assert [call for call in calls if call.startswith("wait") and not re.match(r"waitid\(P_PIDFD.*WNOHANG", call)] == []
 
 
 @pytest.mark.slow

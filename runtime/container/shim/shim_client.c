@@ -5,6 +5,7 @@
  */
 #include "runtime/container/shim/shim_client.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -17,6 +18,7 @@
 #include "base/clock.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "runtime/container/fd_pass.h"
 
 #define HELD_MAX (4u << 20) /* bytes of frames held back while waiting for a response */
@@ -130,6 +132,7 @@ static int shim_client_take_fds(struct shim_client *c, uint32_t mask, struct shi
 
 static int client_wait_for(int fd, short events, uint64_t end_ms, struct err *e)
 {
+	assert(!spawn_waits_forbidden);
 	for (;;) {
 		uint64_t now = clock_mono_ms();
 		struct pollfd pf = {.fd = fd, .events = events};

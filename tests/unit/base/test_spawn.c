@@ -3,8 +3,10 @@
  * run.
  */
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 
 #include "base/file.h"
@@ -147,6 +149,61 @@ static void a_background_process_does_not_prolong_a_run(void **state)
 	close(ends[1]);
 }
 
+/* Returns the signal that ends a process which calls `waits` on a thread that must not wait. */
+static int signal_after(void (*waits)(void))
+{
+	pid_t pid = fork();
+	int status;
+
+	if (pid == 0) {
+		(void)prctl(PR_SET_DUMPABLE, 0);
+		(void)signal(SIGABRT, SIG_DFL);
+		(void)close(STDERR_FILENO);
+		spawn_waits_forbidden = true;
+		waits();
+		_exit(0);
+	}
+	status = spawn_wait(pid, HANG_MS);
+	return WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+}
+
+static void true_run(void)
+{
+	(void)spawn_run(&(struct spawn){SHELL("true")}, HANG_MS, NULL, NULL);
+}
+
+static void true_wait(void)
+{
+	(void)spawn_wait(spawn_start(&(struct spawn){SHELL("true")}, NULL), HANG_MS);
+}
+
+static void missing_start(void)
+{
+	(void)spawn_start(&(struct spawn){.argv = ARGV("/missing")}, NULL);
+}
+
+static void a_forbidden_wait_aborts_but_a_failed_start_does_not(void **state)
+{
+	assert_int_equal(signal_after(true_run), SIGABRT);
+	assert_int_equal(signal_after(true_wait), SIGABRT);
+	assert_int_equal(signal_after(missing_start), 0);
+}
+
+static void another_thread_reaps_if_waits_are_forbidden(void **state)
+{
+	pid_t pid = 0;
+	int input = spawn_connect(&(struct spawn){SHELL("read line")}, &pid);
+
+	spawn_waits_forbidden = true;
+	spawn_reap(pid, HANG_MS);
+	spawn_waits_forbidden = false;
+	assert_int_equal(kill(pid, 0), 0);
+	close(input);
+	for (int ms = 0; ms < HANG_MS && kill(pid, 0) == 0; ms++)
+		(void)poll(NULL, 0, 1);
+	assert_no_child();
+}
+
 static void only_executable_files_with_absolute_paths_are_found(void **state)
 {
 	auto_free char *shell = spawn_find("sh");
@@ -168,6 +225,8 @@ int main(void)
 		TEST(excess_output_kills_and_excess_errors_are_dropped),
 		TEST(a_timeout_kills_the_process_group),
 		TEST(a_background_process_does_not_prolong_a_run),
+		TEST(a_forbidden_wait_aborts_but_a_failed_start_does_not),
+		TEST(another_thread_reaps_if_waits_are_forbidden),
 		TEST(only_executable_files_with_absolute_paths_are_found),
 	};
 
