@@ -4,6 +4,7 @@ which shows that the expectations are right.
 """
 
 import json
+import os
 import re
 import signal
 import socket
@@ -190,3 +191,19 @@ def test_a_reload_names_the_settings_that_it_does_not_apply(daemon):
 
     assert sorted(reload({"labels": ["zone=west"], "init": True, "log-level": "info"})) == ["init", "labels"]
     assert reload({}) == []
+
+
+def test_a_reload_that_blocks_delays_neither_requests_nor_the_next_reload(daemon):
+    config, before = daemon.root / "daemon.json", len(daemon.log.read_text())
+    config.unlink(missing_ok=True)
+    os.mkfifo(config)
+    daemon.process.send_signal(signal.SIGHUP)
+    with open(config, "w") as pipe:  # The daemon reads until this is closed.
+        config.unlink()
+        config.write_text('{"init": true}')
+        daemon.process.send_signal(signal.SIGHUP)
+        daemon.docker("version")
+        pipe.write("{}")
+    wait_for("both reloads", lambda: daemon.log.read_text()[before:].count("reloaded the settings") == 2)
+    assert "the new value of init is not in effect" in daemon.log.read_text()[before:]
+    config.write_text("{}")
