@@ -6,6 +6,7 @@ from pathlib import Path
 
 COUNTERS = ("instructions", "allocations", "syscalls", "syncs", "raft-bytes")
 ABOVE_PERCENT, BELOW_PERCENT = 2, 10
+STRAY_SYSCALLS = 3  # in all repetitions together, such as those with which the heap grows
 HEAD = "# The work of one operation. `sudo bench/run --budgets --record` writes this file; see README.md.\n"
 
 
@@ -57,6 +58,8 @@ def violations(counts, budgets):
     found = []
     for counter in COUNTERS:
         count, budget = counts[counter], budgets[counter]
+        if counter == "syscalls" and round(abs(count - budget) * counts["times"]) <= STRAY_SYSCALLS:
+            continue
         if count * 100 > budget * (100 + ABOVE_PERCENT):
             found.append(f"{number(count)} {counter} are more than {ABOVE_PERCENT} % above {number(budget)}")
         elif count * 100 < budget * (100 - BELOW_PERCENT):

@@ -23,6 +23,7 @@ from waiting import wait_for
 DEADLINE_S = 300
 TICK_MS = 50
 TICKS_MAX = 1000
+DUMP, PAUSE = 0, -1  # commands
 STEP_MS_MAX = 200  # The daemon would take a longer step for a stall.
 CALLGRIND = ["valgrind", "--tool=callgrind", "--quiet", "--vgdb=no", "--read-inline-info=no", "--collect-systime=yes",
              "--callgrind-out-file=/run/profile"]
@@ -107,15 +108,24 @@ class Host(Sandbox):
     def command(self, number):
         self.commands.write(struct.pack("q", number))
 
+    @contextlib.contextmanager
+    def paused(self):
+        """Each read of a response would wake the daemon, as often as the scheduler happens to allow."""
+        self.command(PAUSE)
+        self.swarm.wait_idle()
+        yield
+        self.command(PAUSE)
+        self.swarm.wait_idle()
+
     def call(self, method, path, body=None, connection=None):
-        """Returns the response's body. The clock advances only if the response needs that."""
+        """Returns the response's body, which must fit into the socket. The clock advances until it begins."""
         connection = connection or self.connection
         data = json.dumps(body).encode() if isinstance(body, dict) else body
         head = f"{method} {path} HTTP/1.1\r\nHost: shoal\r\nContent-Type: application/json\r\n"
         # In one piece, so that the daemon never reads a part of it.
         connection.sock.sendall(f"{head}Content-Length: {len(data or b'')}\r\n\r\n".encode() + (data or b""))
         self.swarm.until(f"a response to {method} {path}", lambda: select.select([connection.sock], [], [], 0)[0])
-        with connection.response_class(connection.sock, method=method) as response:
+        with self.paused(), connection.response_class(connection.sock, method=method) as response:
             response.begin()
             data = response.read()
         if response.status >= 400:
@@ -136,7 +146,7 @@ class Host(Sandbox):
 
     def take_counts(self):
         """Returns the counts since the last call, and their profile."""
-        self.command(0)
+        self.command(DUMP)
         self.swarm.wait_idle()
         self.profiles += 1
         text = read(self.root / f"run/profile.{self.profiles}")

@@ -2,10 +2,8 @@
  * A library that makes an unmodified shoald do the same work in every run, and counts that work.
  *
  * hostlib.py preloads it. The clock stands still, random numbers repeat, and the event loop waits
- * for each job of the thread pool and for its children to sleep. The driver writes commands into
- * the FIFO $LOCKSTEP_FIFO, which the loop reads when it is idle: a number of milliseconds advances
- * the clock, and 0 ends a measurement. Callgrind then writes a profile, whose description has this
- * library's counters.
+ * for each job of the thread pool and for its children to sleep. When the loop is idle, it reads
+ * commands from the FIFO $LOCKSTEP_FIFO.
  *
  * Valgrind does not know the newer system calls, and turns vfork() into fork(). Those calls run on
  * the real CPU, so the daemon gets the kernel's own answers, also when it checks the kernel.
@@ -16,6 +14,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
+#include <malloc.h>
 #include <poll.h>
 #include <pthread.h>
 #include <raft.h>
@@ -36,10 +35,17 @@
 #include <valgrind/callgrind.h>
 
 #include "base/clock.h"
+#include "base/mem.h"
 
 /* Deadlines that the kernel checks are derived from this clock, so it is ahead of any uptime. */
 #define MONOTONIC_START_S 1000000000LL
 #define SYSCALL_ARGUMENTS 6
+
+/* Any positive number is a command too, and advances the clock by that many milliseconds. */
+enum {
+	COMMAND_DUMP = 0,   /* writes a profile, whose description has this library's counters */
+	COMMAND_PAUSE = -1, /* makes the loop ignore its events, or ends that */
+};
 
 /* Evaluates to the definition of a function that this library hides. */
 #define NEXT(name)                                                                  \
@@ -56,7 +62,7 @@ static struct counts {
 
 static int commands = -1;
 static int64_t wall_ns, elapsed_ns;
-static uint64_t random_state;
+static uint64_t seed, random_state;
 static long (*libc_syscall)(long, ...);
 static int (*libc_clone)(int (*)(void *), void *, int, void *, ...);
 
@@ -74,7 +80,8 @@ __attribute__((constructor)) static void lockstep_open(int argc, char **argv)
 	commands = open(fifo, O_RDWR | O_CLOEXEC);
 	wall_ns = strtoll(wall_s, NULL, 10) * NS_PER_SEC;
 	for (const char *c = fifo; *c; c++) /* Each daemon has its own FIFO, and so its own IDs. */
-		random_state = random_state * 31 + (unsigned char)*c;
+		seed = seed * 31 + (unsigned char)*c;
+	random_state = seed;
 	json_object_seed(1);
 	(void)unsetenv("LD_PRELOAD");
 }
@@ -220,6 +227,22 @@ void *libc_malloc(size_t size) __asm__("__libc_malloc");
 void *libc_calloc(size_t count, size_t size) __asm__("__libc_calloc");
 void *libc_realloc(void *p, size_t size) __asm__("__libc_realloc");
 
+/* Whether a block can grow in place depends on the heap's whole history, so it always moves. */
+static void *block_resize(void *p, size_t size)
+{
+	size_t had = malloc_usable_size(p);
+	void *moved;
+
+	if (!p || size <= had)
+		return libc_realloc(p, size);
+	moved = libc_malloc(size);
+	if (moved) {
+		memcpy(moved, p, had);
+		free(p);
+	}
+	return moved;
+}
+
 #define COUNTED(counter, type, name, parameters, call) \
 	type name parameters                           \
 	{                                              \
@@ -229,7 +252,7 @@ void *libc_realloc(void *p, size_t size) __asm__("__libc_realloc");
 
 COUNTED(allocations, void *, malloc, (size_t size), libc_malloc(size))
 COUNTED(allocations, void *, calloc, (size_t count, size_t size), libc_calloc(count, size))
-COUNTED(allocations, void *, realloc, (void *p, size_t size), libc_realloc(p, size))
+COUNTED(allocations, void *, realloc, (void *p, size_t size), block_resize(p, size))
 COUNTED(syncs, int, fsync, (int fd), NEXT(fsync)(fd))
 COUNTED(syncs, int, fdatasync, (int fd), NEXT(fdatasync)(fd))
 COUNTED(syncs, int, syncfs, (int fd), NEXT(syncfs)(fd))
@@ -302,7 +325,7 @@ static bool others_run(void)
 }
 
 /* A process may wake one that has already been looked at, so they must sleep twice in a row. */
-static long others_await_run(long unused, const long *none)
+static long wait_for_others_natively(long unused, const long *none)
 {
 	for (int quiet = 0; quiet < 2;) {
 		quiet = others_run() ? 0 : quiet + 1;
@@ -313,12 +336,12 @@ static long others_await_run(long unused, const long *none)
 }
 
 /* Waits until the daemon's children sleep, so that it gets their messages in the same pieces. */
-static void others_await(void)
+static void wait_for_others(void)
 {
 	int saved = errno;
 
-	if (RUNNING_ON_VALGRIND)
-		(void)uncounted(native_run(&(struct native){.run = others_await_run}));
+	if (commands >= 0)
+		(void)uncounted(native_run(&(struct native){.run = wait_for_others_natively}));
 	errno = saved;
 }
 
@@ -326,14 +349,14 @@ int poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 {
 	if (uncounted(NEXT(poll)(fds, n, timeout_ms)) < 0)
 		return -1;
-	others_await();
+	wait_for_others();
 	return (int)uncounted(NEXT(poll)(fds, n, 0));
 }
 
 /* A shim may respond before the daemon first looks. */
 ssize_t recvmsg(int fd, struct msghdr *message, int flags)
 {
-	others_await();
+	wait_for_others();
 	return NEXT(recvmsg)(fd, message, flags);
 }
 
@@ -363,10 +386,16 @@ static bool events_await(int epoll)
 	struct pollfd fds[] = {{epoll, POLLIN, 0}, {commands, POLLIN, 0}};
 	int64_t ms = 0;
 
-	while (!ms && poll(fds, 2, -1) > 0 && !fds[0].revents) {
-		if (uncounted(read(commands, &ms, sizeof ms)) == sizeof ms && !ms)
+	while (ms <= 0 && poll(fds, ARRAY_LEN(fds), -1) > 0 && !fds[0].revents) {
+		if (uncounted(read(commands, &ms, sizeof ms)) != sizeof ms)
+			abort();
+		if (ms == COMMAND_DUMP)
 			counts_dump();
-		elapsed_ns += ms * NS_PER_MS;
+		else if (ms == COMMAND_PAUSE)
+			fds[0].fd = fds[0].fd < 0 ? epoll : -1;
+		else
+			elapsed_ns += ms * NS_PER_MS;
+		random_state = ++seed; /* A stray draw must not change all later IDs. */
 	}
 	return fds[0].revents;
 }
@@ -382,7 +411,7 @@ int epoll_wait(int epoll, struct epoll_event *events, int max, int timeout_ms)
 		errno = EINTR;
 		return -1;
 	}
-	others_await();
+	wait_for_others();
 	n = (int)uncounted(NEXT(epoll_wait)(epoll, events, max, timeout_ms));
 	while (pthread_mutex_trylock(&sending) != 0)
 		(void)uncounted(sched_yield());

@@ -39,14 +39,13 @@ class Run:
 
     def record(self, name, times):
         counts, self.profiles[name] = self.manager.take_counts()
-        self.results[name] = {counter: total / times for counter, total in counts.items()}
+        self.results[name] = {counter: total / times for counter, total in counts.items()} | {"times": times}
 
     def count(self, name, operation, items, writes=True):
         self.manager.advance_to_second()
         self.manager.take_counts()
         for item in items:
             operation(item)
-            self.swarm.wait_idle()
             if writes:
                 self.swarm.advance(1000 // len(items), [self.manager])
         self.record(name, len(items))
@@ -85,6 +84,16 @@ class Run:
             self.swarm.advance(STEP_MS_MAX, [self.manager])
         self.record("daemon-start", 1)
         self.expect("node", self.manager.json("GET", "/info")["Swarm"]["Nodes"], 1)
+
+    def lists(self):
+        """The daemon caches JSON for a client that polls."""
+        for kind in "service", "task":
+            def get(_):
+                self.manager.call("GET", f"/{kind}s")
+
+            self.count(f"{kind}-render", get, [0], writes=False)
+            get(0)
+            self.count(f"{kind}-list", get, range(LISTS), writes=False)
 
     def containers(self):
         manager = self.manager
@@ -139,10 +148,8 @@ class Run:
         self.expect("assigned tasks", len(self.tasks("assigned")), SERVICES)
         update_all("service-scale", replicas=3)
         self.expect("assigned tasks", len(self.tasks("assigned")), 3 * SERVICES)
-        self.count("service-list", lambda _: manager.call("GET", "/services"), range(LISTS), writes=False)
-        self.count("task-list", lambda _: manager.call("GET", "/tasks"), range(LISTS), writes=False)
         update_all("service-update", replicas=3, version="2")
 
     def run(self):
-        for part in self.prepare, self.daemon, self.containers, self.reports, self.services:
+        for part in self.prepare, self.daemon, self.lists, self.containers, self.reports, self.services:
             part()
