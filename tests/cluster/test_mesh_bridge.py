@@ -1,4 +1,4 @@
-"""The routing mesh's packets bypass its bridge, and are treated as the bridge would treat them."""
+"""The routing mesh's bridge and tunnel: which packets they carry, and how."""
 
 import re
 import socket
@@ -10,6 +10,7 @@ from waiting import wait_for
 
 pytestmark = pytest.mark.slow
 PORT = 8080
+DEVICES = ("host0", "vxlan0")
 SOURCE_PORTS = range(49152, 49216)  # as in docs/networking/firewalls.md
 ETH_P_IP = 0x0800
 EXPERIMENTAL = 253  # an IP protocol number (RFC 3692)
@@ -30,33 +31,25 @@ def overlay(swarm, node):
     return f"/proc/{swarm.daemon(node)}/root{swarm.dir / node}/run/netns/mesh"
 
 
-def bridged_packets(swarm):
-    """Makes one request, and returns how many packets the nodes' bridges saw."""
-    overlays = [overlay(swarm, node) for node in swarm.nodes]
-    for each in overlays:
-        run(each, "nft", "table bridge seen; delete table bridge seen; table bridge seen {"
-            " chain c { type filter hook prerouting priority -300; ip protocol tcp counter; }; }")
-    assert ask(*entry(swarm), size=100000).client == HUB
-    return sum(int(re.search(r"packets (\d+)", run(each, "nft", "list table bridge seen"))[1]) for each in overlays)
+def test_a_restart_removes_the_programs_of_an_earlier_release(swarm):
+    def filters():
+        return [run(overlay(swarm, "w1"), "tc", "filter", "show", "dev", device, "ingress") for device in DEVICES]
 
-
-def test_the_bridge_carries_connections_only_without_the_programs(swarm):
-    assert bridged_packets(swarm) == 0
     with dial(*entry(swarm)) as kept:
-        for device in ("host0", "vxlan0"):
-            run(overlay(swarm, "w1"), "tc", "qdisc", "del", "dev", device, "ingress")
-        assert bridged_packets(swarm) > 0 and talk(kept)
+        for device in DEVICES:
+            run(overlay(swarm, "w1"), "tc", "qdisc", "add", "dev", device, "ingress")
+            run(overlay(swarm, "w1"), "tc", "filter", "add", "dev", device, "ingress", "bpf", "bytecode", "1,6 0 0 0")
+        assert all(filters())
         swarm.tool("kill", "w1")
         swarm.tool("start", "w1")
-        wait_for("the programs", lambda: bridged_packets(swarm) == 0)
+        wait_for("the programs to be removed", lambda: not any(filters()))
         assert talk(kept)
 
 
-@pytest.mark.parametrize("device", ["host0", "vxlan0"])
-def test_the_programs_follow_a_replaced_device(swarm, device):
+@pytest.mark.parametrize("device", DEVICES)
+def test_a_deleted_port_of_the_bridge_is_replaced(swarm, device):
     run(overlay(swarm, "w1"), "ip", "link", "del", device)
     wait_reached(swarm.tasks("m1", "web"), *entry(swarm))
-    wait_for("the programs", lambda: bridged_packets(swarm) == 0)
 
 
 def test_only_pair_addresses_without_a_loopback_address_reach_the_host(swarm):
