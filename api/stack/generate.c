@@ -10,11 +10,11 @@
 #include <string.h>
 
 #include "api/stack/stacks.h"
-#include "api/stack/yaml_out.h"
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "base/text/utf8.h"
+#include "model/compose/present.h"
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/service_settings.h"
 #include "model/swarm/grant.h"
@@ -702,7 +702,7 @@ void stack_generator_finish(struct stack_generator *g, struct buf *ret)
 	STRS_EACH (text, g->unexpressed)
 		(void)buf_addf(ret, "# Not expressed: %.*s\n", (int)strcspn(text, "\r\n"), text);
 	if (g->document)
-		yaml_out_write(g->document, ret);
+		(void)compose_present_json(g->document, ret);
 	else
 		(void)buf_adds(ret, "services: {}\n");
 	json_decref(TAKE_PTR(g->document));

@@ -1,11 +1,12 @@
 /*
- * Preparing a project for `stack config`. See present.h.
+ * Presenting Compose files. See present.h.
  */
 #include "model/compose/present.h"
 
 #include <string.h>
 
 #include "base/mem.h"
+#include "model/compose/yaml.h"
 #include "model/service/service_security.h"
 
 static void dollars_double(struct compose_node *n)
@@ -205,4 +206,40 @@ void compose_present(struct compose_project *p, const struct stack *stack)
 		dollars_double(p->root);
 	for (size_t i = 0; services && i < services->n; i++)
 		depends_shorten(services->v[i]);
+}
+
+static struct compose_node *node_from_json(json_t *value)
+{
+	struct compose_node *n = compose_new(json_is_array(value) ? COMPOSE_LIST : COMPOSE_MAP, NULL);
+	const char *key;
+	json_t *member;
+
+	for (size_t i = 0; i < json_array_size(value); i++)
+		compose_add(n, node_from_json(json_array_get(value, i)));
+	json_object_foreach (value, key, member) {
+		struct compose_node *child = node_from_json(member);
+
+		child->key = xstrdup(key);
+		compose_add(n, child);
+	}
+	if (json_is_string(value))
+		n->text = xstrdup(json_string_value(value));
+	else if (json_is_integer(value))
+		n->text = xasprintf("%lld", json_integer_value(value));
+	else if (json_is_real(value))
+		n->text = xasprintf("%.15g", json_real_value(value));
+	else if (json_is_boolean(value))
+		n->text = xstrdup(json_is_true(value) ? "true" : "false");
+	if (n->text || json_is_null(value))
+		n->type = n->text ? COMPOSE_TEXT : COMPOSE_NULL;
+	n->quoted = json_is_string(value) && !compose_yaml_is_plain(n->text);
+	return n;
+}
+
+int compose_present_json(json_t *document, struct buf *ret)
+{
+	auto_node *root = node_from_json(document);
+
+	dollars_double(root);
+	return compose_yaml_write(root, ret);
 }

@@ -1,5 +1,5 @@
 /*
- * Preparing a project for `stack config`.
+ * Presenting Compose files: a project for `stack config`, and the daemon's generated sources.
  *
  * The output must be valid input for shoal and, where possible, for docker.
  */
@@ -14,3 +14,5 @@
  * gets its resolved environment, and dollar signs are escaped as "$$".
  */
 void compose_present(struct compose_project *p, const struct stack *stack);
+/* Appends a JSON object as a Compose file, with "$$" for dollar signs. Returns 0 or -EMSGSIZE. */
+int compose_present_json(json_t *document, struct buf *ret);

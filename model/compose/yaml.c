@@ -3,7 +3,9 @@
  */
 #include "model/compose/yaml.h"
 
+#include <ctype.h>
 #include <string.h>
+#include <strings.h>
 
 #include <yaml.h>
 
@@ -423,13 +425,40 @@ void compose_yaml_replace(const char *text, struct compose_span *spans, size_t n
 
 /* Writing */
 
+bool compose_yaml_is_plain(const char *text)
+{
+	static const char *const words[] = {"true", "false", "yes", "no", "on",
+					    "off",  "null",  "y",   "n"};
+
+	for (size_t i = 0; i < ARRAY_LEN(words); i++)
+		if (strcasecmp(text, words[i]) == 0)
+			return false;
+	for (const char *p = text; *p; p++)
+		if (!isalnum((unsigned char)*p) && !strchr("_./@=-", *p) && (*p != ':' || !p[1]))
+			return false;
+	return isalpha((unsigned char)*text) || *text == '/';
+}
+
+/* Returns whether the text is lines of ASCII. A block would not preserve Unicode's line breaks. */
+static bool is_block(const char *text, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (!isascii(text[i]))
+			return false;
+	return n > 1 && text[n - 1] == '\n' && text[n - 2] != '\n';
+}
+
+/* libyaml falls back to quotes if the chosen style cannot hold the text. */
 static int emit_text(yaml_emitter_t *out, const char *text, bool plain)
 {
+	size_t n = strlen(text);
 	yaml_event_t ev;
 
-	return yaml_scalar_event_initialize(
-		       &ev, NULL, NULL, (const yaml_char_t *)text, (int)strlen(text), plain, 1,
-		       plain ? YAML_PLAIN_SCALAR_STYLE : YAML_DOUBLE_QUOTED_SCALAR_STYLE) &&
+	return yaml_scalar_event_initialize(&ev, NULL, NULL, (const yaml_char_t *)text, (int)n,
+					    plain, 1,
+					    is_block(text, n) ? YAML_LITERAL_SCALAR_STYLE
+					    : plain           ? YAML_PLAIN_SCALAR_STYLE
+							      : YAML_DOUBLE_QUOTED_SCALAR_STYLE) &&
 	       yaml_emitter_emit(out, &ev);
 }
 
@@ -450,9 +479,7 @@ static int yaml_emit(yaml_emitter_t *out, const struct compose_node *n)
 							     : YAML_FLOW_SEQUENCE_STYLE);
 	ok = ok && yaml_emitter_emit(out, &ev);
 	for (size_t i = 0; ok && i < n->n; i++)
-		ok = (!map ||
-		      emit_text(out, n->v[i]->key,
-				!is_null(n->v[i]->key) && strcmp(n->v[i]->key, "<<") != 0)) &&
+		ok = (!map || emit_text(out, n->v[i]->key, compose_yaml_is_plain(n->v[i]->key))) &&
 		     yaml_emit(out, n->v[i]);
 	ok = ok && (map ? yaml_mapping_end_event_initialize(&ev)
 			: yaml_sequence_end_event_initialize(&ev));

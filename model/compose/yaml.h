@@ -1,8 +1,7 @@
 /*
  * Reading and writing YAML with libyaml.
  *
- * The reader handles anchors, aliases, merge keys (<<) and the tags !reset and !override. No other
- * file uses libyaml.
+ * The reader handles anchors, aliases, merge keys (<<) and the tags !reset and !override.
  */
 #pragma once
 
@@ -23,5 +22,7 @@ size_t compose_yaml_no_break_space(const char *text);
  */
 void compose_yaml_replace(const char *text, struct compose_span *spans, size_t n, const char *word,
 			  struct buf *ret);
+/* Returns whether both YAML 1.1 and 1.2 read the text as a string if it has no quotes. */
+bool compose_yaml_is_plain(const char *text);
 /* Appends the tree as a YAML document. Returns -EMSGSIZE if it exceeds the buffer's limit. */
 int compose_yaml_write(const struct compose_node *n, struct buf *ret);

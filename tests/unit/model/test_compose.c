@@ -496,6 +496,34 @@ static void what_was_read_is_written_and_read_again(void **state)
 	compose_free(two);
 }
 
+static void json_is_written_so_that_it_keeps_its_text_and_type(void **state)
+{
+	static const char *const texts[] = {
+		"plain", "",       "yes",   "0755",     "~",    "<<",      "a: b",      "a:",
+		"a #b",  " a\n",   "a\n\n", "a\n b\n",  "a\nb", "a \nb\n", "a\r\n",     "a\n\tb\n",
+		"\n",    "\n a\n", "---\n", "\x1b[m\n", "é😀",  "a\"\\",   "a\xc2\x85\n", "a\u2028b\n"};
+	json_auto_t *types = json_pack("{s:[s,i,f,b,n,s,{}],s:s}", "on", "1", 1, 0.5, 1, "$A", "$b",
+				       "one\ntwo\n");
+	auto_buf out = BUF_INIT(1000);
+	struct err e = ERR_INIT;
+
+	for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+		json_auto_t *document = json_pack("{s:s}", texts[i], texts[i]);
+		size_t budget = LIMIT_COMPOSE_NODES;
+		auto_node *read = NULL;
+
+		assert_int_equal(compose_present_json(document, &out), 0);
+		assert_ok(compose_yaml_read("f", out.p, out.len, &budget, &read, &e), &e);
+		assert_string_equal(read->v[0]->key, texts[i]);
+		assert_string_equal(read->v[0]->text, texts[i]);
+		assert_int_equal(read->v[0]->quoted, i > 0);
+		buf_reset(&out);
+	}
+	assert_int_equal(compose_present_json(types, &out), 0);
+	assert_string_equal(out.p, "\"on\":\n- \"1\"\n- 1\n- 0.5\n- true\n- null\n- \"$$A\"\n- {}\n"
+				   "\"$b\": |\n  one\n  two\n");
+}
+
 /*
  * Many files spell out defaults or settings without effect. These are accepted without a warning.
  */
@@ -757,6 +785,7 @@ int main(void)
 		TEST(lists_and_services_are_bounded),
 		TEST(problems_and_variables_are_bounded),
 		TEST(what_was_read_is_written_and_read_again),
+		TEST(json_is_written_so_that_it_keeps_its_text_and_type),
 		TEST(what_asks_for_nothing_is_taken),
 		TEST(a_port_goes_over_the_same_port),
 		TEST(other_encodings),
