@@ -6,13 +6,12 @@
  */
 #include "agent/engine/scrape.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdio.h>
-#include <string.h>
-#include <strings.h>
 
 #include "agent/engine/engine_impl.h"
+#include "base/http/http_client.h"
 #include "base/limits/swarm/autoscale.h"
 #include "net/kernel/dial.h"
 
@@ -32,7 +31,8 @@ struct scrape {
 	uv_timer_t timer;
 	uv_connect_t connect;
 	uv_write_t write;
-	struct buf request, head;
+	struct buf request;
+	struct http_answer head;
 	bool in_body, sized;
 	uint64_t left; /* remaining body bytes, if `sized` */
 	struct exposition body;
@@ -49,7 +49,7 @@ static void scrape_free(struct scrape *s)
 		close(s->fd);
 	exposition_done(&s->body);
 	buf_done(&s->request);
-	buf_done(&s->head);
+	http_answer_done(&s->head);
 	free(s->path);
 	free(s);
 	engine_release(engine);
@@ -112,75 +112,34 @@ static void scrape_body_read(struct scrape *s, const char *p, size_t n)
 		body_end(s);
 }
 
-/* Returns the value if the line is the header `name`, otherwise NULL. */
-static const char *header_value(const char *line, const char *name)
+/* Starts on the body, whose first `n` bytes have arrived with the head. */
+static void scrape_body_begin(struct scrape *s, const char *p, size_t n)
 {
-	size_t n = strlen(name);
+	auto_free char *length = http_answer_header(&s->head, "Content-Length");
+	auto_free char *encoding = http_answer_header(&s->head, "Transfer-Encoding");
+	auto_free char *why = xasprintf("the response has HTTP status %d", s->head.status);
 
-	if (strncasecmp(line, name, n) != 0 || line[n] != ':')
-		return NULL;
-	return line + n + 1 + strspn(line + n + 1, " \t");
-}
-
-/* Parses the status line and headers. Returns false if the scrape has failed. */
-static bool head_lines_read(struct scrape *s, char *text)
-{
-	char *rest = text, *line = strsep(&rest, "\n");
-	int code = 0;
-
-	if (sscanf(line, "HTTP/1.%*1d %3d", &code) != 1) {
-		scrape_fail(s, -EPROTO, "the response is not HTTP");
-		return false;
-	}
-	if (code != 200) {
-		auto_free char *why = xasprintf("the response has HTTP status %d", code);
-
+	s->in_body = true;
+	s->sized = length && isdigit((unsigned char)*length);
+	s->left = s->sized ? strtoull(length, NULL, 10) : 0;
+	if (s->head.status != 200)
 		scrape_fail(s, -EPROTO, why);
-		return false;
-	}
-	while ((line = strsep(&rest, "\n"))) {
-		const char *value = header_value(line, "Content-Length");
-		char *end;
-
-		if (header_value(line, "Transfer-Encoding")) {
-			scrape_fail(s, -EPROTO,
-				    "the response is chunked, which HTTP/1.0 does not allow");
-			return false;
-		}
-		if (!value || value[0] < '0' || value[0] > '9')
-			continue;
-		s->left = strtoull(value, &end, 10);
-		s->sized = true;
-	}
-	return true;
+	else if (encoding)
+		scrape_fail(s, -EPROTO, "the response is chunked, which HTTP/1.0 does not allow");
+	else
+		scrape_body_read(s, p, n);
 }
 
 static void scrape_head_read(struct scrape *s, const char *p, size_t n)
 {
-	size_t before = s->head.len, used, room = LIMIT_METRIC_HEAD - before;
-	const char *text, *end;
+	ssize_t used = http_answer_feed(&s->head, p, n);
 
-	(void)buf_add(&s->head, p, MIN_OF(n, room));
-	text = buf_text(&s->head);
-	end = strstr(text, "\r\n\r\n");
-	used = end ? (size_t)(end - text) + 4 : 0;
-	if (!end && strlen(text) < s->head.len) {
+	if (used == -EMSGSIZE)
+		scrape_fail(s, -EMSGSIZE, "the response headers are too long");
+	else if (used < 0)
 		scrape_fail(s, -EPROTO, "the response is not HTTP");
-		return;
-	}
-	if (!end) {
-		if (n >= room)
-			scrape_fail(s, -EMSGSIZE, "the response headers are too long");
-		return;
-	}
-	s->in_body = true;
-	s->head.p[used - 4] = '\0';
-	if (!head_lines_read(s, (char *)s->head.p))
-		return;
-	if (s->sized && !s->left)
-		body_end(s);
-	else if (n > used - before)
-		scrape_body_read(s, p + (used - before), n - (used - before));
+	else if (used)
+		scrape_body_begin(s, p + used, n - (size_t)used);
 }
 
 static void scrape_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *b)
@@ -290,7 +249,7 @@ struct scrape *scrape_start(struct engine *engine, const struct scrape_target *t
 	s->arg = arg;
 	s->fd = -1;
 	s->request = BUF_INIT(2 * LIMIT_METRIC_TEXT + 256);
-	s->head = BUF_INIT(LIMIT_METRIC_HEAD);
+	s->head.headers = BUF_INIT(LIMIT_METRIC_HEAD);
 	exposition_init(&s->body, t->selector);
 	buf_addf(&s->request,
 		 "GET %s HTTP/1.0\r\nHost: localhost:%u\r\nAccept: text/plain;version=0.0.4\r\n"

@@ -119,6 +119,21 @@ int http_answer_status(struct http_answer *a)
 	return 0;
 }
 
+ssize_t http_answer_feed(struct http_answer *a, const char *p, size_t n)
+{
+	struct buf *head = &a->headers;
+	size_t before = head->len, space = head->max - before;
+	const char *end;
+
+	(void)buf_add(head, p, MIN_OF(n, space));
+	end = strstr(buf_text(head), "\r\n\r\n");
+	if (!end) /* only what follows the head may contain a NUL */
+		return strlen(buf_text(head)) < head->len ? -EBADMSG : n >= space ? -EMSGSIZE : 0;
+	head->len = (size_t)(end - head->p) + 4;
+	head->p[head->len] = '\0';
+	return http_answer_status(a) < 0 ? -EBADMSG : (ssize_t)(head->len - before);
+}
+
 static void head_write(const struct http_client *c, const struct http_call *call, struct buf *ret)
 {
 	const char *type = call->body_type;

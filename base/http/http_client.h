@@ -67,6 +67,11 @@ struct http_answer {
 int http_client_call(struct http_client *c, const struct http_call *call, struct http_answer *ret,
 		     struct err *e);
 void http_answer_done(struct http_answer *a);
+/*
+ * Adds received bytes to `a->headers`, up to that buffer's limit. Once the head is complete, parses
+ * it and returns how many of the bytes belong to it. Otherwise returns 0, -EBADMSG or -EMSGSIZE.
+ */
+ssize_t http_answer_feed(struct http_answer *a, const char *p, size_t n);
 /* Returns a copy of a response header, matched case-insensitively, or NULL. The caller frees it. */
 char *http_answer_header(const struct http_answer *a, const char *name);
 

@@ -113,25 +113,17 @@ static int send_request(int fd, struct http_client *c, const struct http_call *c
 static int read_head(int fd, struct http_answer *a)
 {
 	char block[4096];
-	char *end;
+	ssize_t n = 0, used = 0;
 
-	while (!(end = strstr(buf_text(&a->headers), "\r\n\r\n"))) {
-		ssize_t n;
-
-		/* Only the stream after the headers may contain a NUL. */
-		if (strlen(buf_text(&a->headers)) < a->headers.len)
-			return -EBADMSG;
+	while (!used) {
 		n = read(fd, block, sizeof(block));
 		if (n <= 0)
 			return n == 0 ? -ECONNRESET : -errno;
-		if (buf_add(&a->headers, block, (size_t)n) < 0)
-			return -EMSGSIZE;
+		used = http_answer_feed(a, block, (size_t)n);
 	}
-	end += 4;
-	buf_add(&a->body, end, (size_t)(a->headers.p + a->headers.len - end));
-	a->headers.len = (size_t)(end - a->headers.p);
-	*end = 0;
-	return http_answer_status(a);
+	if (used > 0)
+		buf_add(&a->body, block + used, (size_t)(n - used));
+	return (int)MIN_OF(used, 0);
 }
 
 /* Reads an error response's body up to its Content-Length, or to EOF if it has none. */
