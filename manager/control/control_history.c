@@ -28,24 +28,14 @@ char *control_history_caller(const struct caller *caller)
 	return xasprintf("%s %s", caller_kind_text(caller->kind), caller->name);
 }
 
-static bool history_tag_is_checked(const struct control *c, const struct service *s)
-{
-	const struct object *last = c->out->n ? c->out->v[c->out->n - 1].object : NULL;
-	const struct template *t = (const struct template *)last;
-
-	return last && last->kind == KIND_TEMPLATE && t->image_check &&
-	       strcmp(t->service, s->o.id) == 0;
-}
-
 void control_history_record(struct control *c, const struct control_request *r,
-			    const struct service *old, struct service *s)
+			    const struct service *old, struct service *s, bool redeploys)
 {
 	auto_free char *caller = control_history_caller(r->caller);
 	const struct version_cause cause = {.caller = caller,
 					    .now_ns = c->now_ns,
 					    .rollback = r->rollback || c->restored,
 					    .restores = r->to_version};
-	bool redeploys = history_tag_is_checked(c, s);
 
 	if (old)
 		service_history_record(c->view, old, s, &cause, c->out);

@@ -11,9 +11,12 @@
 
 /* Returns "token ci", "uid 0" and so on, or NULL if the caller is unknown. Free the result. */
 char *control_history_caller(const struct caller *caller);
-/* Records the request's change from `old` to `s`. `old` is NULL for a new service. */
+/*
+ * Records the request's change from `old` to `s`. `old` is NULL for a new service. `redeploys`
+ * means that the request has asked whether the image's tag has moved.
+ */
 void control_history_record(struct control *c, const struct control_request *r,
-			    const struct service *old, struct service *s);
+			    const struct service *old, struct service *s, bool redeploys);
 /*
  * Makes a version the previous spec of `s`, with the current scale, if the caller may deploy it and
  * what it needs still exists. On failure the caller must discard `s`.

@@ -270,18 +270,23 @@ static int run_writers_check(struct control *c, const struct one_off_request *r,
 	return 0;
 }
 
-/* Copies the origin's image pins into the job's template, which is the last change. */
-static void run_pins_copy(struct control *c, const struct service *origin)
+/* Copies the origin's image pins into the new template of `job`. */
+static void run_pins_copy(struct control *c, const struct service *origin,
+			  const struct service *job)
 {
 	const struct template *from =
 		store_template(c->view, origin->o.id, origin->template_version);
-	struct template *to = object_clone(c->out->v[c->out->n - 1].object);
+	char id[TEMPLATE_ID_MAX];
+	struct template *to;
+	size_t at;
 
-	assert(to->o.kind == KIND_TEMPLATE);
+	template_id(job->o.id, job->template_version, id);
+	at = changes_find(c->out, KIND_TEMPLATE, id);
+	assert(at < c->out->n);
+	to = (struct template *)c->out->v[at].object;
 	for (size_t i = 0; from && i < from->images.all.n; i++)
 		table_copy(&image_pin_table, LIST_ADD(&to->images.all), &from->images.all.v[i]);
-	changes_truncate(c->out, c->out->n - 1);
-	changes_create(c->out, &to->o);
+	changes_edited(c->out, at);
 }
 
 /* An admin's job keeps the confinement of a token's service. A token's job is confined anew. */
@@ -333,7 +338,7 @@ int control_service_run(struct control *c, const struct control_request *r, stru
 	}
 	rc = run_job_add(c, job, e);
 	if (rc == 0 && !str_is_set(run->image))
-		run_pins_copy(c, origin);
+		run_pins_copy(c, origin, job);
 	if (rc == 0 && service_regular_template(origin) != origin->template_version)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("the command runs the latest specification of service %s, whose "

@@ -458,7 +458,7 @@ int control_service_create(struct control *c, const struct control_request *r, s
 	c->new_id(c->new_id_arg, id);
 	s = object_new(KIND_SERVICE, id, c->now_ns);
 	table_copy(&service_spec_table, &s->spec, r->service);
-	control_history_record(c, r, NULL, s);
+	control_history_record(c, r, NULL, s, false);
 	return control_service_add(c, s, NULL, e);
 }
 
@@ -609,24 +609,24 @@ static bool service_is_redeployed(const struct service *s, const struct service_
 static void service_image_check(struct control *c, const struct service *s)
 {
 	const struct template *old = store_template(c->view, s->o.id, s->template_version);
-	const struct object *last = c->out->n ? c->out->v[c->out->n - 1].object : NULL;
+	char id[TEMPLATE_ID_MAX];
 	struct template *t;
+	size_t at;
 
-	if (!old && (!last || last->kind != KIND_TEMPLATE))
+	template_id(s->o.id, s->template_version, id);
+	if (old) /* otherwise this update has just created it */
+		changes_update(c->out, &old->o, object_clone(&old->o), c->now_ns);
+	at = changes_find(c->out, KIND_TEMPLATE, id);
+	if (at == c->out->n)
 		return;
-	t = object_clone(old ? &old->o : last);
+	t = (struct template *)c->out->v[at].object;
 	control_isolation_check_begin(c, &s->spec, t);
 	t->image_check = MAX_OF(store_version(c->view), t->image_check + 1);
-	if (old) {
-		changes_update(c->out, &old->o, &t->o, c->now_ns);
-	} else { /* this update has just created it */
-		changes_truncate(c->out, c->out->n - 1);
-		changes_create(c->out, &t->o);
-	}
+	changes_edited(c->out, at);
 }
 
 static int service_spec_update(struct control *c, struct service *s,
-			       const struct control_request *r, struct err *e)
+			       const struct control_request *r, bool *ret_redeployed, struct err *e)
 {
 	struct service_spec spec;
 	int rc;
@@ -652,7 +652,7 @@ static int service_spec_update(struct control *c, struct service *s,
 			     s->spec.name, service_mode_name(&s->spec.mode),
 			     service_mode_name(&spec.mode));
 	if (rc == 0) {
-		bool redeployed, repeated;
+		bool repeated;
 
 		if (c->restored && s->autoscale) /* the rollback of a stack keeps the count */
 			s->autoscale->requested = service_replicas(&spec);
@@ -660,12 +660,12 @@ static int service_spec_update(struct control *c, struct service *s,
 		service_image_revision_set(c->view, s, &spec.task);
 		if (c->restored)
 			control_history_keep_build(c->view, s, c->restored, &spec.task);
-		redeployed = !c->restored && service_is_redeployed(s, &spec, r->no_rerun);
+		*ret_redeployed = !c->restored && service_is_redeployed(s, &spec, r->no_rerun);
 		repeated = table_equal(&service_spec_table, &s->spec, &spec);
 		control_service_spec_change(c, s, &spec, r);
 		if (repeated)
 			s->repeated_version = s->spec_version;
-		if (redeployed)
+		if (*ret_redeployed)
 			service_image_check(c, s);
 	}
 	table_done(&service_spec_table, &spec);
@@ -676,7 +676,9 @@ static int service_spec_update(struct control *c, struct service *s,
 static int service_change(struct control *c, const struct service *old, struct service *s,
 			  const struct control_request *r, struct err *e)
 {
-	int rc = r->rollback ? control_service_roll_back(c, s, e) : service_spec_update(c, s, r, e);
+	bool redeployed = false;
+	int rc = r->rollback ? control_service_roll_back(c, s, e)
+			     : service_spec_update(c, s, r, &redeployed, e);
 
 	if (rc == 0 && c->restored && service_canary(s) && s->update.number != old->update.number)
 		service_canary_promote(s, c->now_ns); /* the rollback of a stack must not hold */
@@ -695,7 +697,7 @@ static int service_change(struct control *c, const struct service *old, struct s
 	else
 		control_sticky_warn(c, old, s, r->rollback);
 	service_job_warn(c->view, old, s, r->rollback, &c->answer->warnings);
-	control_history_record(c, r, old, s);
+	control_history_record(c, r, old, s, redeployed);
 	control_history_good_limit(c, old, s);
 	return 0;
 }

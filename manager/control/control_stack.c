@@ -220,9 +220,10 @@ static void stack_secret_update(struct stack_change *x, const struct secret *old
 	if (x->target && spec.data.n && label_is(&old->spec.labels, ROTATE_LABEL, "true"))
 		strmap_set(&spec.labels, ROTATE_LABEL, "true");
 	if (stack_part_build(x, old->o.kind, spec.name, &part, NULL)) {
-		const struct change *last = &out->v[out->n - 1];
-		const struct secret *cur = (const struct secret *)last->object;
-		enum stack_action action = last->op == CHANGE_CREATE ? STACK_ROTATE : STACK_UPDATE;
+		size_t at = changes_find(out, old->o.kind, old->o.id);
+		const struct secret *cur = (const struct secret *)out->v[at].object;
+		enum stack_action action =
+			secret_is_superseded(&cur->o) ? STACK_ROTATE : STACK_UPDATE;
 
 		if (table_equal(&secret_spec_table, &old->spec, &cur->spec)) {
 			changes_truncate(out, x->staged);

@@ -74,9 +74,12 @@ int64_t position_start_due(const struct position_context *ctx, const struct task
 /* Stops the old task of a PREPARED position, so that its successor `t` can start. */
 void position_hand_over(const struct slot *slot, const struct task *t,
 			struct controller_step *step);
-/* Creates the new task of an OUTDATED position. It is held if an old task has to stop first. */
-void position_replace(const struct position_context *ctx, const struct slot *slot,
-		      struct controller_step *step);
+/*
+ * Creates and returns the new task of an OUTDATED position. It is held if an old task has to stop
+ * first. Returns NULL if the slot is out of date.
+ */
+const struct task *position_replace(const struct position_context *ctx, const struct slot *slot,
+				    struct controller_step *step);
 
 /* Returns the slot for a position key, or NULL if it has no tasks. */
 const struct slot *position_slot(const struct slots *slots, const struct service *svc,

@@ -484,8 +484,8 @@ static bool update_evicts(const struct position_context *ctx, const struct task 
 	       n && !scheduler_allows(&ctx->svc->spec.task, n);
 }
 
-void position_replace(const struct position_context *ctx, const struct slot *slot,
-		      struct controller_step *step)
+const struct task *position_replace(const struct position_context *ctx, const struct slot *slot,
+				    struct controller_step *step)
 {
 	const struct task *model = slot_newest(slot), *monitored = monitored_task(ctx, slot),
 			  *newer, *old;
@@ -494,7 +494,7 @@ void position_replace(const struct position_context *ctx, const struct slot *slo
 	struct task *t;
 
 	if (!slot_is_current(slot, step))
-		return;
+		return NULL;
 	wanted_pair(ctx, slot, &newer, &old);
 	beside = position_runs(old) && successor_starts_first(ctx->svc, ctx->rules);
 	held = position_runs(old) && !beside && !update_evicts(ctx, old) &&
@@ -519,4 +519,5 @@ void position_replace(const struct position_context *ctx, const struct slot *slo
 		     beside ? ", which keeps running until the new task is up"
 		     : held ? ", which keeps running until the new task is prepared"
 			    : "");
+	return t;
 }

@@ -423,16 +423,16 @@ static void queue_step(struct update_step *s, const char *queued_key)
 {
 	auto_free char *key = xstrdup(queued_key); /* the queue entry is about to be freed */
 	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
-	size_t before = s->step->out->n;
 	struct position p;
 
 	position_evaluate(&s->context, slot, &p);
 	position_record(s->u, key, &p);
 	if (p.state == POSITION_OUTDATED || (p.state == POSITION_RETRIED && p.until == INT64_MAX)) {
-		position_replace(&s->context, slot, s->step);
-		if (s->step->out->n > before) {
-			p = (struct position){.state = POSITION_STARTING, .until = INT64_MAX};
-			p.task = (const struct task *)s->step->out->v[s->step->out->n - 1].object;
+		const struct task *t = position_replace(&s->context, slot, s->step);
+
+		if (t) {
+			p = (struct position){
+				.state = POSITION_STARTING, .until = INT64_MAX, .task = t};
 			position_record(s->u, key, &p);
 		}
 		(void)idset_add(&s->u->touched, key);

@@ -131,6 +131,14 @@ void changes_delete(struct changes *c, const struct object *old)
 	change_add(c, change);
 }
 
+size_t changes_find(const struct changes *c, enum object_kind kind, const char *id)
+{
+	for (size_t i = c->n; i-- > 0;)
+		if (c->v[i].kind == kind && strcmp(c->v[i].id, id) == 0)
+			return i;
+	return c->n;
+}
+
 void changes_edited(struct changes *c, size_t i)
 {
 	if (!c->v[i].bytes)

@@ -49,6 +49,8 @@ void changes_create(struct changes *c, struct object *object);
 void changes_update(struct changes *c, const struct object *old, struct object *object,
 		    int64_t now_ns);
 void changes_delete(struct changes *c, const struct object *old);
+/* Returns the index of the latest change to this object, or c->n if there is none. */
+size_t changes_find(const struct changes *c, enum object_kind kind, const char *id);
 /* Updates the size estimate after the object of change `i` has been modified. */
 void changes_edited(struct changes *c, size_t i);
 
