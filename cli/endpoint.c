@@ -6,20 +6,16 @@
 #include <string.h>
 
 #include "base/http/http_client_dial.h"
+#include "base/str.h"
 #include "cli/context.h"
 #include "cli/headers.h"
 #include "cli/ssh.h"
 
 static const char *const tls_flags[] = {"tls", "tlsverify", "tlscacert", "tlscert", "tlskey"};
 
-static bool has_scheme(const char *url, const char *scheme)
-{
-	return strncmp(url, scheme, strlen(scheme)) == 0;
-}
-
 bool cli_endpoint_is_tcp(const struct cli_endpoint *p)
 {
-	return has_scheme(p->url, "tcp://") || has_scheme(p->url, "http://");
+	return str_has_prefix(p->url, "tcp://") || str_has_prefix(p->url, "http://");
 }
 
 void cli_endpoint_done(struct cli_endpoint *p)
@@ -75,7 +71,7 @@ static char *current_context(const struct cli *c)
 		return NULL;
 	/* A broken context stays selected, so that the command reports it. */
 	if (context_load(c, name, &p, &e) == 0 && !cli_endpoint_is_tcp(&p) &&
-	    !has_scheme(p.url, SSH_SCHEME))
+	    !str_has_prefix(p.url, SSH_SCHEME))
 		return NULL;
 	return xstrdup(name);
 }
@@ -173,7 +169,7 @@ int cli_endpoint_client(const struct cli_endpoint *p, struct http_client **ret, 
 	struct http_client *http = NULL;
 	int rc = 0;
 
-	if (has_scheme(p->url, SSH_SCHEME))
+	if (str_has_prefix(p->url, SSH_SCHEME))
 		http = http_client_new_dialing(p->url, ssh_dial);
 	else
 		rc = http_client_new(p->url, &http, e);

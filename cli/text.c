@@ -117,11 +117,6 @@ char *id_short(const char *id, bool whole)
 	return xstrndup(colon ? colon + 1 : id, 12);
 }
 
-int text_order(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Advances `*at` past a number. Returns its significant digits and stores their count in `n`. */
 static const char *number_cut(const char **at, size_t *n)
 {

@@ -31,8 +31,6 @@ void time_local_rfc(int64_t wall_ns, char ret[TEXT_SHORT]);
 
 /* Truncates `text` to `width` characters, ending in an ellipsis if cut. The caller frees it. */
 char *text_cut(const char *text, size_t width);
-/* Compares two elements of a `const char *` array, for qsort(). */
-int text_order(const void *a, const void *b);
 /* Like strcmp(), but compares runs of digits as numbers. Leading zeros only break ties. */
 int text_natural(const char *a, const char *b);
 /*

@@ -11,6 +11,7 @@
 
 #include "agent/proxy/proxy_impl.h"
 #include "base/log.h"
+#include "base/str.h"
 
 #define FIFO_BYTES (64u << 10)
 #define PERIOD_BYTES (1u << 20) /* after which the FIFO is left unread until the next check */
@@ -22,11 +23,6 @@ const char proxy_log_defaults[] =
 	"\toption dontlog-normal\n"
 	"\toption dontlognull\n"
 	"\tlog-format \"request %b %ST for client %ci after %Ta ms, termination state %ts\"\n";
-
-static bool line_begins(const char *line, const char *prefix)
-{
-	return strncmp(line, prefix, strlen(prefix)) == 0;
-}
 
 static bool proxy_log_admits(struct proxy *p, enum log_level level)
 {
@@ -47,7 +43,7 @@ static void proxy_log_request(struct proxy *p, char *text)
 /* Returns the route of a message that begins with "Server BACKEND/NAME", or NULL. */
 static const struct served_route *line_route(const struct proxy *p, const char *text)
 {
-	const char *name = line_begins(text, "Server ") ? text + strlen("Server ") : NULL;
+	const char *name = str_has_prefix(text, "Server ") ? text + strlen("Server ") : NULL;
 	auto_free char *backend = name ? xstrndup(name, strcspn(name, "/")) : NULL;
 
 	return backend ? proxy_backend_route(p, backend) : NULL;
@@ -56,11 +52,11 @@ static const struct served_route *line_route(const struct proxy *p, const char *
 static void proxy_log_line(struct proxy *p, char *line)
 {
 	const char *text = line[0] == '[' ? strstr(line, ") : ") : NULL;
-	bool error = line[0] != '<' && (!text || line_begins(line, "[ALERT]"));
+	bool error = line[0] != '<' && (!text || str_has_prefix(line, "[ALERT]"));
 	enum log_level level = error ? LOG_LEVEL_WARN : LOG_LEVEL_DEBUG;
 	const struct served_route *r;
 
-	if (line_begins(line, REQUEST_PREFIX)) {
+	if (str_has_prefix(line, REQUEST_PREFIX)) {
 		proxy_log_request(p, line + strlen(REQUEST_PREFIX));
 		return;
 	}
@@ -69,7 +65,7 @@ static void proxy_log_line(struct proxy *p, char *line)
 		level = LOG_LEVEL_DEBUG;
 	else if (error && p->starting && !p->alert)
 		p->alert = xstrdup(text);
-	else if (line_begins(line, "<0>") || line_begins(line, "<1>"))
+	else if (str_has_prefix(line, "<0>") || str_has_prefix(line, "<1>"))
 		level = strstr(text, "maintenance") ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN;
 	if (line[0] == '<' && line[1] && line[2] == '>')
 		text += strlen("<0>");

@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "base/limits/ids.h"
 #include "base/limits/volume.h"
+#include "base/str.h"
 #include "model/value/volume_driver.h"
 
 /* ---- Scanning ---- */
@@ -27,13 +28,6 @@ const struct plugin_file *plugin_files_find(const struct plugin_files *files, co
 	return NULL;
 }
 
-static bool path_has_suffix(const char *path, const char *suffix)
-{
-	const char *dot = strrchr(path, '.');
-
-	return dot && strcmp(dot, suffix) == 0;
-}
-
 /* Adds the file if it is a plugin's. `parent` is the name of its subdirectory, or NULL. */
 static void plugin_file_add(const char *path, const struct stat *st, const char *parent,
 			    bool sockets, struct plugin_files *ret)
@@ -42,9 +36,9 @@ static void plugin_file_add(const char *path, const struct stat *st, const char 
 	auto_free char *stem = NULL, *name = NULL;
 	struct plugin_file *file;
 
-	if (sockets ? !S_ISSOCK(st->st_mode) || !path_has_suffix(base, ".sock")
+	if (sockets ? !S_ISSOCK(st->st_mode) || !str_has_suffix(base, ".sock")
 		    : !S_ISREG(st->st_mode) ||
-			      !(path_has_suffix(base, ".spec") || path_has_suffix(base, ".json")))
+			      !(str_has_suffix(base, ".spec") || str_has_suffix(base, ".json")))
 		return;
 	stem = xstrndup(base, (size_t)(strrchr(base, '.') - base));
 	name = parent && strcmp(parent, stem) != 0 ? xasprintf("%s/%s", parent, stem)
@@ -133,7 +127,7 @@ static int plugin_address_read(const char *path, char **ret, struct err *e)
 
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %s", path);
-	if (path_has_suffix(path, ".spec")) {
+	if (str_has_suffix(path, ".spec")) {
 		const char *url = buf_text(&text) + strspn(buf_text(&text), " \t\r\n");
 
 		*ret = xstrndup(url, strcspn(url, " \t\r\n"));
@@ -205,7 +199,7 @@ int plugin_file_connect(const struct plugin_file *file, struct err *e)
 	auto_free char *url = NULL;
 	int rc;
 
-	if (path_has_suffix(file->path, ".sock"))
+	if (str_has_suffix(file->path, ".sock"))
 		return plugin_unix_connect(file->path, e);
 	rc = plugin_address_read(file->path, &url, e);
 	if (rc < 0 || !url)

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/fs/resolve.h"
+#include "base/str.h"
 
 #define DIRENT_BYTES (32u << 10)
 
@@ -79,11 +80,6 @@ void parent_dir_close(struct parent_dir *p)
 	free(TAKE_PTR(p->path));
 }
 
-static int name_compare(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 int dir_names_read(int dir, size_t max_bytes, struct dir_names *ret)
 {
 	auto_free char *block = xmalloc(DIRENT_BYTES);
@@ -113,7 +109,7 @@ int dir_names_read(int dir, size_t max_bytes, struct dir_names *ret)
 	ret->v = xcalloc(count + 1, sizeof *ret->v);
 	for (char *name = ret->text.p; ret->n < count; name += strlen(name) + 1)
 		ret->v[ret->n++] = name;
-	qsort(ret->v, ret->n, sizeof *ret->v, name_compare);
+	qsort(ret->v, ret->n, sizeof *ret->v, str_order);
 	return 0;
 }
 

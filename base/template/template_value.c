@@ -6,14 +6,10 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/template/template_tree.h"
 
 #define DOUBLE_DIGITS 17 /* significant digits that identify any double */
-
-static int key_order(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 const char **tpl_keys(const json_t *object)
 {
@@ -24,7 +20,7 @@ const char **tpl_keys(const json_t *object)
 
 	json_object_foreach ((json_t *)(uintptr_t)object, key, item)
 		keys[i++] = key;
-	qsort(keys, n, sizeof *keys, key_order);
+	qsort(keys, n, sizeof *keys, str_order);
 	return keys;
 }
 

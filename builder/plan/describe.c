@@ -10,22 +10,18 @@
 
 #include "base/clock.h"
 #include "base/limits/build/language.h"
+#include "base/str.h"
 #include "builder/common/url.h"
 #include "builder/plan/planner.h"
 
 #define POSITION_MAX 512 /* bytes of the prefix of a name */
-
-static int string_compare(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
 
 void strings_sort_unique(struct strs *list)
 {
 	size_t n = 0;
 
 	if (list->n > 1)
-		qsort(list->v, list->n, sizeof *list->v, string_compare);
+		qsort(list->v, list->n, sizeof *list->v, str_order);
 	for (size_t i = 0; i < list->n; i++) {
 		if (n > 0 && strcmp(list->v[n - 1], list->v[i]) == 0)
 			free(list->v[i]);

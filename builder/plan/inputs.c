@@ -5,6 +5,7 @@
 
 #include "base/limits/build/language.h"
 #include "base/limits/image.h"
+#include "base/str.h"
 #include "base/text/typo.h"
 #include "builder/common/url.h"
 #include "builder/plan/planner.h"
@@ -13,11 +14,6 @@
 #define INPUT_SCHEME "input:"
 #define DIGITS "0123456789"
 #define BYTES_COMPARED_PER_BYTE 64 /* converts the work of a search to the lexer's unit */
-
-static bool starts_with(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
 
 int platform_normalize(const char *text, struct image_platform *ret, struct err *e)
 {
@@ -110,8 +106,8 @@ int origin_image(struct planner *p, const struct origin *o, const char *platform
 			image_ref_default_tag(&ref);
 		full = ref.domain ? image_ref_text(&ref) : xstrdup(o->image);
 		/* An image that is named "input" must not be taken for the result of a build. */
-		rc = image_resolve(p, starts_with(o->image, INPUT_SCHEME) ? full : o->image, full,
-				   platform, ret);
+		rc = image_resolve(p, str_has_prefix(o->image, INPUT_SCHEME) ? full : o->image,
+				   full, platform, ret);
 	}
 	if (rc < 0 && rc != -ECANCELED)
 		(void)err_suggest(p->e, rc, stage_suggest(p, o->image));
@@ -188,7 +184,7 @@ bool plan_is_git_url(const char *text)
 		"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "-_";
 	size_t n = strcspn(text, "?#");
 
-	if (starts_with(text, "git://") || starts_with(text, "ssh://"))
+	if (str_has_prefix(text, "git://") || str_has_prefix(text, "ssh://"))
 		return true;
 	if (url_is_http(text))
 		return n > 4 && strncmp(text + n - 4, ".git", 4) == 0;
@@ -204,12 +200,13 @@ int origin_find(struct planner *p, const char *name, const char *platform, struc
 	*ret = (struct origin){.context = context ? context->key : NULL};
 	if (!value) {
 		ret->image = name;
-	} else if (starts_with(value, IMAGE_SCHEME)) {
+	} else if (str_has_prefix(value, IMAGE_SCHEME)) {
 		ret->image = value + strlen(IMAGE_SCHEME);
-	} else if (starts_with(value, INPUT_SCHEME)) {
+	} else if (str_has_prefix(value, INPUT_SCHEME)) {
 		ret->image = value;
 		ret->prior_result = true;
-	} else if (starts_with(value, "local:") || url_is_http(value) || plan_is_git_url(value)) {
+	} else if (str_has_prefix(value, "local:") || url_is_http(value) ||
+		   plan_is_git_url(value)) {
 		ret->location = value;
 	} else {
 		return err_set(
@@ -274,11 +271,6 @@ int input_find(struct planner *p, const struct draft *d, const char *from, struc
 
 /* ---- Sources ---- */
 
-static bool same_text(const char *a, const char *b)
-{
-	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
-}
-
 int source_add(struct planner *p, const struct plan_source *source, struct plan_input *ret)
 {
 	int rc = search_spend(p, str_or_empty(source->location), p->plan.sources.n);
@@ -289,9 +281,9 @@ int source_add(struct planner *p, const struct plan_source *source, struct plan_
 	for (; ret->index < p->plan.sources.n; ret->index++) {
 		const struct plan_source *known = &p->plan.sources.v[ret->index];
 
-		if (known->kind == source->kind && same_text(known->name, source->name) &&
-		    same_text(known->location, source->location) &&
-		    same_text(known->checksum, source->checksum) &&
+		if (known->kind == source->kind && str_same(known->name, source->name) &&
+		    str_same(known->location, source->location) &&
+		    str_same(known->checksum, source->checksum) &&
 		    known->keep_git_dir == source->keep_git_dir)
 			return 0;
 	}

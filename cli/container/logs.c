@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/call.h"
 #include "cli/container/demux.h"
 #include "cli/container/logs.h"
@@ -115,7 +116,7 @@ static void event_line(struct cli *c, const json_t *event)
 	json_object_foreach (attributes, key, value)
 		keys[n++] = key;
 	if (n)
-		qsort(keys, n, sizeof *keys, text_order);
+		qsort(keys, n, sizeof *keys, str_order);
 	for (size_t i = 0; i < n; i++, sign = ", ") {
 		const char *text = json_string_value(json_object_get(attributes, keys[i]));
 		auto_free char *name = text_plain(keys[i], "");

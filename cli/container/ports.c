@@ -10,6 +10,7 @@
 
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/str.h"
 
 static int ports_compare(const void *a, const void *b)
 {
@@ -31,11 +32,6 @@ static void ports_address_add(struct buf *b, const char *ip)
 	buf_addf(b, "%s%s%s:", v6 ? "[" : "", ip, v6 ? "]" : "");
 }
 
-static bool ports_same(const char *a, const char *b)
-{
-	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
-}
-
 /* Returns true if the port is published under a different number. */
 static bool is_mapped(const struct port_view *p)
 {
@@ -47,8 +43,8 @@ static const struct port_view *next_of(const struct port_view *p, const struct p
 				       size_t n)
 {
 	for (size_t i = (size_t)(p - v); i < n && v[i].private_port <= p->private_port + 1; i++)
-		if (!is_mapped(&v[i]) && ports_same(p->ip, v[i].ip) &&
-		    ports_same(p->type, v[i].type) && v[i].private_port == p->private_port + 1)
+		if (!is_mapped(&v[i]) && str_same(p->ip, v[i].ip) && str_same(p->type, v[i].type) &&
+		    v[i].private_port == p->private_port + 1)
 			return &v[i];
 	return NULL;
 }
@@ -56,8 +52,8 @@ static const struct port_view *next_of(const struct port_view *p, const struct p
 static bool begins_run(const struct port_view *p, const struct port_view *v)
 {
 	for (size_t i = (size_t)(p - v); i-- > 0 && v[i].private_port + 1 >= p->private_port;)
-		if (!is_mapped(&v[i]) && ports_same(p->ip, v[i].ip) &&
-		    ports_same(p->type, v[i].type) && v[i].private_port + 1 == p->private_port)
+		if (!is_mapped(&v[i]) && str_same(p->ip, v[i].ip) && str_same(p->type, v[i].type) &&
+		    v[i].private_port + 1 == p->private_port)
 			return false;
 	return true;
 }

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/text.h"
 
 /* Appends a time in Go's format, lowercased as docker does: "2006-01-02 15:04:05.999 +0000 utc". */
@@ -72,7 +73,7 @@ static void pretty_plugins(struct buf *b, const struct engine_description *e)
 		if (p->type && !strs_has(&kinds, p->type))
 			strs_add(&kinds, p->type);
 	if (kinds.n) {
-		qsort(kinds.v, kinds.n, sizeof *kinds.v, text_order);
+		qsort(kinds.v, kinds.n, sizeof *kinds.v, str_order);
 		buf_adds(b, "\nPlugins:");
 	}
 	STRS_EACH (kind, &kinds) {

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/service/service_flags.h"
 #include "cli/spec/spec_flags.h"
 
@@ -35,11 +36,6 @@ static void caps_add(struct strs *set, const struct strs *names)
 	}
 }
 
-static int text_order(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Sorts the set, so that equal sets give equal specs. "ALL" replaces all other names. */
 static void caps_normalize(struct strs *set)
 {
@@ -48,7 +44,7 @@ static void caps_normalize(struct strs *set)
 		strs_add(set, CAPS_ALL);
 	}
 	if (set->n)
-		qsort(set->v, set->n, sizeof *set->v, text_order);
+		qsort(set->v, set->n, sizeof *set->v, str_order);
 }
 
 /* Adds each requested name to `to` or, if it is in `from`, only removes it from there. */

@@ -75,14 +75,6 @@ int policy_unknown_object(struct policy *p, enum grant g, const char *ref)
 	return policy_refuse_for(p, "", grants_cover(&p->token->spec, g, ref) ? NULL : grant, why);
 }
 
-bool policy_is_one_of(const char *word, const char *const *list)
-{
-	for (; *list; list++)
-		if (strcmp(word, *list) == 0)
-			return true;
-	return false;
-}
-
 /* Checks that the label and the name put the object into one of the token's stacks. */
 static int ownership_check(struct policy *p, const char *name, const struct strmap *labels)
 {

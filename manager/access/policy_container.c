@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy_impl.h"
 
 int policy_image(struct policy *p, const void *value)
@@ -87,7 +88,7 @@ int policy_ulimit(struct policy *p, const void *value)
 	const struct ulimit *u = value;
 	const char *name = str_or_empty(u->name);
 
-	return policy_is_one_of(name, free_limits) ? 0 : policy_need(p, "", GRANT_ULIMIT, name);
+	return str_is_one_of(name, free_limits) ? 0 : policy_need(p, "", GRANT_ULIMIT, name);
 }
 
 /* A negative score makes the kernel kill the processes of others first. */
@@ -186,13 +187,13 @@ int policy_log_driver(struct policy *p, const void *value)
 {
 	static const char *const local[] = {"", "json-file", "local", "none", NULL};
 	const struct driver *d = value;
-	bool is_local = policy_is_one_of(str_or_empty(d->name), local);
+	bool is_local = str_is_one_of(str_or_empty(d->name), local);
 
 	if (!is_local && policy_need(p, ".Name", GRANT_LOG_DRIVER, d->name) < 0)
 		return -EACCES;
 	LIST_EACH (option, &d->options)
-		if (!policy_is_one_of(option->key, log_options_free) &&
-		    (is_local || !policy_is_one_of(option->key, log_options_granted) ||
+		if (!str_is_one_of(option->key, log_options_free) &&
+		    (is_local || !str_is_one_of(option->key, log_options_granted) ||
 		     log_option_is_socket(option)))
 			return policy_key_admin_only(p, ".Options", option->key);
 	return 0;

@@ -54,9 +54,6 @@ int policy_image_check(struct policy *p, const char *member, const char *image);
 /* Refuses a reference in the same words whether the object is foreign or does not exist. */
 int policy_unknown_object(struct policy *p, enum grant g, const char *ref);
 
-/* Returns whether `word` is in the NULL-terminated list. */
-bool policy_is_one_of(const char *word, const char *const *list);
-
 /*
  * Checks of single fields. `value` points to the field, to what a pointer field points to, or to
  * each element of a list of structs in turn.

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy_impl.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
@@ -43,7 +44,7 @@ static int bind_check(struct policy *p, const struct mount *m)
 	if (!grants_cover(&p->token->spec, GRANT_BIND, source) &&
 	    policy_need(p, ".Source", writes ? GRANT_BIND : GRANT_BIND_RO, source) < 0)
 		return -EACCES;
-	if (m->bind && !policy_is_one_of(str_or_empty(m->bind->propagation), inward))
+	if (m->bind && !str_is_one_of(str_or_empty(m->bind->propagation), inward))
 		return policy_need(p, ".BindOptions.Propagation", GRANT_PRIVILEGED, NULL);
 	return 0;
 }
@@ -76,7 +77,7 @@ static int tmpfs_check(struct policy *p, const struct mount *m)
 	int rc = m->tmpfs ? mount_tmpfs_options(m->tmpfs, &options, p->e) : 0;
 
 	STRS_EACH (option, &options)
-		if (rc == 0 && !policy_is_one_of(option, flags))
+		if (rc == 0 && !str_is_one_of(option, flags))
 			rc = policy_admin_only(p, ".TmpfsOptions.Options");
 	strs_done(&options);
 	return rc;

@@ -11,6 +11,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy_impl.h"
 #include "manager/store/store_index.h"
 #include "model/service/placeholder.h"
@@ -197,7 +198,7 @@ int policy_network_options(struct policy *p, const void *value)
 	LIST_EACH (option, options) {
 		const struct label *l = label_find(option->key);
 
-		if (!policy_is_one_of(option->key, listed) &&
+		if (!str_is_one_of(option->key, listed) &&
 		    !(l && l->scope == LABEL_SCOPE_NETWORK && l->access == LABEL_TOKEN))
 			return policy_key_admin_only(p, "", option->key);
 	}

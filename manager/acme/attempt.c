@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/str.h"
 #include "manager/acme/reconcile_impl.h"
 
 #define PROBE_TIMEOUT_MS 5000
@@ -133,7 +134,7 @@ static void attempt_failure_record(const struct attempt *a, struct certificate_a
 
 	to->failure = c->failure;
 	/* Not every CA has a separate error for a name without an address. */
-	if (c->failure == CERTIFICATE_CONNECTION && acme_text_equal(a->probe, PROBE_NO_ADDRESS))
+	if (c->failure == CERTIFICATE_CONNECTION && str_same(a->probe, PROBE_NO_ADDRESS))
 		to->failure = CERTIFICATE_DNS;
 	free(to->error);
 	to->error = validation ? xasprintf("%s (from the leader, %s)", c->error.msg, a->probe)
@@ -154,7 +155,7 @@ static void attempt_account_save(struct attempt *a, bool ordered)
 		acme_budget_spend(account, r->now);
 	/* Another attempt may have replaced the key. */
 	if (key->n == account->key.n && secret_equal(key->p, account->key.p, key->n)) {
-		if (!acme_text_equal(a->account_saved, c->account))
+		if (!str_same(a->account_saved, c->account))
 			str_set(&account->url, c->account);
 		if (c->contact_sent)
 			str_set(&account->email, r->acme->email);
@@ -166,7 +167,7 @@ static void attempt_account_save(struct attempt *a, bool ordered)
 		attempt_failure_record(a, &account->attempts, 0);
 		account->attempts.retry_after = MAX_OF(account->attempts.retry_after, pause);
 	} else if (c->state == ACME_DONE && pause <= r->now &&
-		   acme_text_equal(account->email, r->acme->email)) {
+		   str_same(account->email, r->acme->email)) {
 		table_done(&certificate_attempts_table, &account->attempts);
 	}
 	reconciler_put(r, &account->o);
@@ -238,7 +239,7 @@ static void attempt_decide(struct attempt *a, const struct certificate *c)
 	int64_t at = acme_paused_until(account), again = INT64_MAX;
 
 	if (c) {
-		bool doubtful = c->attempts.orders && !acme_text_equal(a->probe, PROBE_PASSED);
+		bool doubtful = c->attempts.orders && !str_same(a->probe, PROBE_PASSED);
 		int64_t due = acme_order_at(&c->attempts, a->probe, r->proxy->o.updated);
 		int64_t budget = c->order ? 0 : acme_budget_at(r->acme, account, doubtful);
 
@@ -261,7 +262,7 @@ static void attempt_continue(struct attempt *a, const struct certificate *c)
 	struct acme_client *client = &a->client;
 	struct http_fetch f;
 
-	attempt_account_save(a, c && client->order && !acme_text_equal(client->order, c->order));
+	attempt_account_save(a, c && client->order && !str_same(client->order, c->order));
 	if (c)
 		attempt_certificate_save(a, c);
 	else if (client->state == ACME_FAILED)

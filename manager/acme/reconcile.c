@@ -3,6 +3,7 @@
  */
 #include "base/id.h"
 #include "base/log.h"
+#include "base/str.h"
 #include "manager/acme/reconcile_impl.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
@@ -145,7 +146,7 @@ static void certificate_supply(struct reconciler *r, struct certificate *c)
 	c->wanted = wanted;
 	if (lost)
 		certificate_blocked(r, c, CERTIFICATE_BAD_SECRET, r->own_error.msg);
-	else if (own && !acme_text_equal(c->origin, own->secret))
+	else if (own && !str_same(c->origin, own->secret))
 		certificate_install(r, c, &own->cert, CERTIFICATE_SECRET, own->secret);
 	else if (c->source == CERTIFICATE_LOCAL ? due : wanted == CERTIFICATE_LOCAL)
 		certificate_local_issue(r, c);
@@ -181,8 +182,7 @@ static void attempt_cancel(struct reconciler *r, const char *id)
 static int64_t certificate_schedule(struct reconciler *r, struct certificate *c)
 {
 	const struct acme *account = reconciler_account(r);
-	bool current =
-		c->source == CERTIFICATE_ACME && acme_text_equal(c->origin, r->acme->directory);
+	bool current = c->source == CERTIFICATE_ACME && str_same(c->origin, r->acme->directory);
 	int64_t next = c->source == CERTIFICATE_SECRET ? c->not_after : c->renew_at, at;
 
 	next = next > r->now ? next : INT64_MAX;
@@ -257,7 +257,7 @@ static void account_reconcile(struct reconciler *r)
 	const struct acme *a = reconciler_account(r);
 	int64_t at;
 
-	if (!acme_is_configured(r->acme) || !a->url || acme_text_equal(a->email, r->acme->email))
+	if (!acme_is_configured(r->acme) || !a->url || str_same(a->email, r->acme->email))
 		return;
 	at = acme_order_at(&a->attempts, NULL, r->proxy->o.updated);
 	wakes_set(&r->wakes, a->o.id, attempt_schedule(r, a->o.id, &a->attempts, at));
@@ -292,7 +292,7 @@ static int account_prepare(struct reconciler *r, struct err *e)
 	const struct acme *old = reconciler_account(r);
 	struct acme *a;
 
-	if (old && (!str_is_set(r->acme->eab_id) || acme_text_equal(old->eab_kid, r->acme->eab_id)))
+	if (old && (!str_is_set(r->acme->eab_id) || str_same(old->eab_kid, r->acme->eab_id)))
 		return 0;
 	a = old ? object_clone(&old->o) : object_new(KIND_ACME, r->account_id, r->now);
 	if (key_bytes_write(&a->key, NULL, e) < 0) {

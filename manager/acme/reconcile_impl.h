@@ -58,11 +58,6 @@ struct reconciler {
 #define reconciler_challenge(r, id) \
 	((const struct challenge *)store_get((r)->store, KIND_CHALLENGE, id))
 
-static inline bool acme_text_equal(const char *a, const char *b)
-{
-	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
-}
-
 /* Stores `o`, which it takes over, unless the store has the same. */
 void reconciler_put(struct reconciler *r, struct object *o);
 /* Puts a new certificate into use, and forgets the attempts if its source is the wanted one. */

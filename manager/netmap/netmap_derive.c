@@ -5,6 +5,7 @@
 
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/netmap/netmap_impl.h"
 #include "manager/rules/proxy_routes.h"
 #include "model/swarm/deployment.h"
@@ -301,15 +302,10 @@ static void uplinks_change(struct netmap *m, uint32_t old, uint32_t cur)
 		uplinks_entry_renew(m);
 }
 
-static bool text_same(const char *a, const char *b)
-{
-	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
-}
-
 static bool node_same_for_tables(const struct node *a, const struct node *b)
 {
-	return text_same(a->data_addr, b->data_addr) && text_same(a->status.addr, b->status.addr) &&
-	       text_same(a->description.tunnel_source, b->description.tunnel_source) &&
+	return str_same(a->data_addr, b->data_addr) && str_same(a->status.addr, b->status.addr) &&
+	       str_same(a->description.tunnel_source, b->description.tunnel_source) &&
 	       netmap_node_lives(a) == netmap_node_lives(b) &&
 	       a->description.withdrawn == b->description.withdrawn &&
 	       node_mesh_number(a) == node_mesh_number(b) &&
@@ -493,7 +489,7 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 		     !service_policy_changed(old, cur) &&
 		     service_names_unready(old) == service_names_unready(cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0 &&
-		     text_same(stack_label_of(old), stack_label_of(cur))))
+		     str_same(stack_label_of(old), stack_label_of(cur))))
 		return;
 	store_walk_service_tasks(&w, m->store, id);
 	task_entries_renew(m, &w);

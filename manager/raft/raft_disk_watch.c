@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/raft/raft_disk_impl.h"
 
 #define RESERVE_NAME "reserve"
@@ -98,11 +99,6 @@ static void retry_check(struct raft_disk *d, _Atomic unsigned *retries, const ch
 	}
 }
 
-static bool starts(const char *text, const char *with)
-{
-	return strncmp(text, with, strlen(with)) == 0;
-}
-
 /* Runs on the event loop or on the thread pool. */
 static void on_trace(struct raft_tracer *t, int type, const void *info)
 {
@@ -113,17 +109,17 @@ static void on_trace(struct raft_tracer *t, int type, const void *info)
 	if (type != RAFT_TRACER_DIAGNOSTIC)
 		return;
 	text = i->diagnostic.message;
-	if (starts(text, "retry failed write"))
+	if (str_has_prefix(text, "retry failed write"))
 		disk_fatal(d, "writing the raft log", d->uv.errmsg);
-	if (starts(text, "truncate segment "))
+	if (str_has_prefix(text, "truncate segment "))
 		fatal_unless_full(d, "closing a segment of the raft log", text);
-	else if (starts(text, "retry creating segment"))
+	else if (str_has_prefix(text, "retry creating segment"))
 		retry_check(d, &d->segment_retries, "creating a segment of the raft log");
-	else if (starts(text, "completed creation of"))
+	else if (str_has_prefix(text, "completed creation of"))
 		d->segment_retries = 0;
-	else if (starts(text, "retry snapshot write"))
+	else if (str_has_prefix(text, "retry snapshot write"))
 		retry_check(d, &d->snapshot_retries, "writing a snapshot");
-	else if (starts(text, "put snapshot at"))
+	else if (str_has_prefix(text, "put snapshot at"))
 		d->snapshot_retries = 0;
 	else if (strcmp(text, "uv truncate work cb") == 0)
 		d->truncated = false;

@@ -8,14 +8,10 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/compose/stack_impl.h"
 
 #define MAKER(data) ((struct service_maker *)(data))
-
-static int caps_by_text(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
 
 /* Reads a sorted set of names: "net_admin" becomes CAP_NET_ADMIN, and ALL replaces all others. */
 static void caps_read(struct compose_project *p, const struct compose_node *n, struct strs *ret)
@@ -40,7 +36,7 @@ static void caps_read(struct compose_project *p, const struct compose_node *n, s
 		strs_add(ret, "ALL");
 	}
 	if (ret->n)
-		qsort(ret->v, ret->n, sizeof *ret->v, caps_by_text);
+		qsort(ret->v, ret->n, sizeof *ret->v, str_order);
 }
 
 void stack_service_caps(struct compose_project *p, struct service_maker *m)

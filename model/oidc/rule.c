@@ -10,23 +10,19 @@
 #include "base/crypt/x509.h"
 #include "base/limits/swarm/oidc.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "model/swarm/grant.h"
 
 #define HTTPS "https://"
 #define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 #define IDENTITY_MAX 255
 
-static bool oidc_has_prefix(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* Returns the condition's pattern if it is for this claim, and otherwise NULL. */
 static const char *condition_pattern(const char *condition, const char *claim)
 {
 	size_t n = strlen(claim);
 
-	return oidc_has_prefix(condition, claim) && condition[n] == '=' ? condition + n + 1 : NULL;
+	return str_has_prefix(condition, claim) && condition[n] == '=' ? condition + n + 1 : NULL;
 }
 
 /* URLs */
@@ -36,7 +32,7 @@ static size_t oidc_origin_len(const char *url)
 {
 	size_t n = strlen(HTTPS);
 
-	if (!oidc_has_prefix(url, HTTPS) || strlen(url) > LIMIT_OIDC_TEXT ||
+	if (!str_has_prefix(url, HTTPS) || strlen(url) > LIMIT_OIDC_TEXT ||
 	    url[strspn(url, ALNUM "-._~:/?[]@!$&'()+,;=%")])
 		return 0;
 	n += strspn(url + n, ALNUM "-._:[]");
@@ -81,9 +77,9 @@ static bool pattern_names_owner(const char *pattern)
 	unsigned colons = 0;
 
 	for (size_t i = 0; i < ARRAY_LEN(common); i++)
-		if (oidc_has_prefix(pattern, common[i]))
+		if (str_has_prefix(pattern, common[i]))
 			return false;
-	if (*pattern == '{' && oidc_has_prefix(pattern + strcspn(pattern, "*}"), "}:"))
+	if (*pattern == '{' && str_has_prefix(pattern + strcspn(pattern, "*}"), "}:"))
 		return true;
 	for (size_t i = 0; pattern[i] != '*'; i++) {
 		bool ends_name = i > 0 && !strchr(":/", pattern[i - 1]);

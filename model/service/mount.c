@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/str.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "model/value/volume_driver.h"
@@ -17,14 +18,6 @@
 static int mount_invalid(const struct mount *m, struct err *e, const char *what)
 {
 	return err_set(e, -EINVAL, "invalid mount config for type \"%s\": %s", m->type, what);
-}
-
-static bool mount_is_one_of(const char *s, const char *const *names)
-{
-	for (; *names; names++)
-		if (strcmp(*names, s) == 0)
-			return true;
-	return false;
 }
 
 bool path_escapes(const char *path)
@@ -59,7 +52,7 @@ int volume_options_check(const struct strmap *options, struct err *e)
 	if (size && size_parse(size, SIZE_DECIMAL, &bytes) < 0)
 		return err_set(e, -EINVAL, "invalid size: \"%.64s\"; use a form such as 10g", size);
 	for (size_t i = 0; i < options->n; i++)
-		if (!mount_is_one_of(options->v[i].key, known))
+		if (!str_is_one_of(options->v[i].key, known))
 			return err_set(e, -EINVAL, "invalid option: \"%.64s\"", options->v[i].key);
 	if (options->n == (size ? 1u : 0u))
 		return 0;
@@ -100,7 +93,7 @@ static int bind_check(const struct mount *m, struct err *e)
 			str_or_empty(m->source));
 	if (!b)
 		return 0;
-	if (str_is_set(b->propagation) && !mount_is_one_of(b->propagation, propagations))
+	if (str_is_set(b->propagation) && !str_is_one_of(b->propagation, propagations))
 		return err_set(e, -EINVAL,
 			       "invalid mount config for type \"bind\": invalid propagation mode: "
 			       "%.64s",
@@ -123,7 +116,7 @@ static int option_add(const json_t *words, struct strs *ret, struct err *e)
 	static const char *const flags[] = {"exec", "noexec", NULL};
 	const char *key = json_string_value(json_array_get(words, 0));
 
-	if (json_array_size(words) != 1 || !key || !mount_is_one_of(key, flags))
+	if (json_array_size(words) != 1 || !key || !str_is_one_of(key, flags))
 		return err_set(e, -EINVAL,
 			       "invalid mount config for type \"tmpfs\": invalid option: "
 			       "\"%.64s\"; use exec or noexec",

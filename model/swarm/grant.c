@@ -14,6 +14,7 @@
 #include "base/limits/swarm/grant.h"
 #include "base/mem.h"
 #include "base/parse.h"
+#include "base/str.h"
 #include "model/swarm/network.h"
 #include "model/value/http_name.h"
 
@@ -31,11 +32,6 @@ struct syntax {
 static bool consists_of(const char *text, const char *characters)
 {
 	return *text && !text[strspn(text, characters)];
-}
-
-static bool has_prefix(const char *text, const char *prefix)
-{
-	return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
 /* ---- Names ---- */
@@ -210,7 +206,7 @@ char *grant_image_repository(const char *image)
 	auto_free char *name = xstrndup(image, strcspn(image, "@"));
 	char *colon = strrchr(name, ':');
 
-	if (has_prefix(image, "sha256:") || consists_of(image, DIGITS "abcdef"))
+	if (str_has_prefix(image, "sha256:") || consists_of(image, DIGITS "abcdef"))
 		return NULL;
 	if (colon && !strchr(colon, '/'))
 		*colon = '\0';
@@ -246,7 +242,7 @@ static bool image_prefix_covers(const char *granted, const char *value)
 	auto_free char *repository = grant_image_repository(value);
 	auto_free char *path = repository ? xasprintf("%s/", repository) : NULL;
 
-	return prefix && path && has_prefix(path, prefix);
+	return prefix && path && str_has_prefix(path, prefix);
 }
 
 /* ---- The vocabulary ---- */
@@ -307,7 +303,7 @@ static const char *grant_tail(const char *text, const struct grant_kind *kind)
 {
 	size_t n = strlen(kind->name);
 
-	return strcspn(text, "=") == n && has_prefix(text, kind->name) ? text + n : NULL;
+	return strcspn(text, "=") == n && str_has_prefix(text, kind->name) ? text + n : NULL;
 }
 
 bool grants_have(const struct access_token_spec *spec, enum grant g)
@@ -343,7 +339,7 @@ bool grants_cover_registry(const struct access_token_spec *spec, const char *reg
 		const char *tail = grant_tail(text, &kinds[GRANT_IMAGE]);
 		auto_free char *prefix = tail && *tail ? image_prefix(tail + 1) : NULL;
 
-		if (prefix && has_prefix(prefix, wanted))
+		if (prefix && str_has_prefix(prefix, wanted))
 			return true;
 	}
 	return false;

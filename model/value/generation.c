@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
+#include "base/str.h"
 
 #define T struct ancestor
 static const struct field ancestor_fields[] = {
@@ -31,11 +32,6 @@ static const struct field generation_fields[] = {
 #undef T
 TABLE_DEFINE(generation, generation_fields, TABLE_REST(generation));
 
-static bool ids_equal(const char *a, const char *b)
-{
-	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
-}
-
 static const struct ancestor *ancestor_numbered(const struct generation *g, uint64_t number)
 {
 	LIST_EACH (a, &g->ancestors)
@@ -49,7 +45,7 @@ const struct ancestor *generation_ancestor(const struct generation *g,
 {
 	const struct ancestor *a = ancestor_numbered(g, ancestor->number);
 
-	return a && ids_equal(a->id, ancestor->id) ? a : NULL;
+	return a && str_same(a->id, ancestor->id) ? a : NULL;
 }
 
 /* If `g` has no record with that number, a lower number is assumed to be an ancestor. */
@@ -62,7 +58,7 @@ static bool is_descendant(const struct generation *g, const struct generation *o
 enum generation_order generation_compare(const struct generation *own,
 					 const struct generation *other)
 {
-	if (own->number == other->number && (own->number == 0 || ids_equal(own->id, other->id)))
+	if (own->number == other->number && (own->number == 0 || str_same(own->id, other->id)))
 		return GENERATION_SAME;
 	if (own->takeover != other->takeover)
 		return other->takeover > own->takeover ? GENERATION_TAKEOVER : GENERATION_OLDER;

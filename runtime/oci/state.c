@@ -16,6 +16,7 @@
 #include "base/file.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "runtime/container/spec/jtable.h"
 
 static const struct jt_type record_type = {
@@ -154,13 +155,6 @@ int oci_state_create(const struct oci *o, const char *id, struct oci_container *
 	return 0;
 }
 
-static bool has_suffix(const char *s, const char *end)
-{
-	size_t n = strlen(s), m = strlen(end);
-
-	return n >= m && strcmp(s + n - m, end) == 0;
-}
-
 /* Recovers the cgroup from the saved config.json when state.json is missing or corrupt. */
 static int salvage_record(struct oci_container *c, struct err *e)
 {
@@ -174,7 +168,7 @@ static int salvage_record(struct oci_container *c, struct err *e)
 	if (spec.linux_.cgroups_path)
 		rc = cgroup_path_clean(spec.linux_.cgroups_path, &c->record.cgroup, e);
 	/* This is a guess, but systemd_stop() verifies the unit's owner before stopping it. */
-	if (rc == 0 && c->record.cgroup && has_suffix(c->record.cgroup, ".scope"))
+	if (rc == 0 && c->record.cgroup && str_has_suffix(c->record.cgroup, ".scope"))
 		c->record.unit = xstrdup(strrchr(c->record.cgroup, '/') + 1);
 	spec_done(&spec);
 	return rc;

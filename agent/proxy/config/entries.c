@@ -11,6 +11,7 @@
 #include "base/crypt/crypto.h"
 #include "base/crypt/secret_memory.h"
 #include "base/id.h"
+#include "base/str.h"
 
 enum { SERVER_ABSENT, SERVER_DISABLED, SERVER_ENABLED, SERVER_HEALTHY, SERVER_READY };
 enum { CERTIFICATE_STORED = 1, CERTIFICATE_UNCOMMITTED = 2, CERTIFICATE_LISTED = 4 };
@@ -25,11 +26,6 @@ char *proxy_digest(const void *data, size_t len, char ret[DIGEST_TEXT])
 	crypto_sha256(data, len, sum);
 	hex_encode(sum, DIGEST_TEXT / 2, ret);
 	return ret;
-}
-
-static bool values_equal(const char *a, const char *b)
-{
-	return strcmp(str_or_empty(a), str_or_empty(b)) == 0;
 }
 
 static void queue_set(struct entry *x, struct entry **queue)
@@ -95,7 +91,7 @@ struct entry *proxy_entry_claim(struct proxy_config *c, struct entry **owner, en
 
 void proxy_entry_set(struct proxy_config *c, struct entry *x, const char *value, enum queue queue)
 {
-	if (values_equal(x->desired, value))
+	if (str_same(x->desired, value))
 		return;
 	str_set(&x->desired, value);
 	queue_set(x, &c->queues[queue]);
@@ -219,7 +215,7 @@ static void line_step(struct proxy_config *c, struct entry *x)
 {
 	const char *file = proxy_map_files[x->kind];
 
-	if (values_equal(x->desired, x->applied))
+	if (str_same(x->desired, x->applied))
 		return;
 	if (x->desired)
 		issue(c, "", "%s map %s %s %s", x->applied ? "set" : "add", file, x->key,
@@ -243,7 +239,7 @@ static void server_step(struct proxy_config *c, struct entry *x)
 		issue(c, "New server registered", "add server %s %s weight %s", x->key, x->options,
 		      x->desired);
 		x->stage = SERVER_DISABLED;
-	} else if (!values_equal(x->desired, x->applied)) {
+	} else if (!str_same(x->desired, x->applied)) {
 		issue(c, "", "set server %s weight %s", x->key, x->desired);
 	} else if (x->stage == SERVER_DISABLED) {
 		issue(c, "", "enable server %s", x->key);
@@ -280,7 +276,7 @@ static void certificate_step(struct proxy_config *c, struct entry *x)
 	} else if (!x->stage) {
 		issue(c, "New empty certificate store", "new ssl cert %s.pem", name);
 		x->stage = CERTIFICATE_STORED;
-	} else if (!values_equal(x->desired, x->applied)) {
+	} else if (!str_same(x->desired, x->applied)) {
 		issue(c, "Transaction created", "set ssl cert %s.pem <<\n%.*s", name, (int)x->pem.n,
 		      (const char *)x->pem.p);
 		x->stage |= CERTIFICATE_UNCOMMITTED;

@@ -12,20 +12,13 @@
 
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "runtime/container/spec/cgroup_path.h"
 #include "runtime/container/spec/spec_attrs.h"
 #include "runtime/container/spec/spec_internal.h"
 
 #define HOSTNAME_MAX 64
 #define CPUSET_MAX 1024
-
-static bool spec_one_of(const char *s, const char *const *list)
-{
-	for (; *list; list++)
-		if (strcmp(*list, s) == 0)
-			return true;
-	return false;
-}
 
 int spec_rlimit_number(const char *type)
 {
@@ -103,7 +96,7 @@ static int check_namespaces(const struct spec *s, bool bundle, struct err *e)
 	for (size_t i = 0; i < s->linux_.namespaces.n; i++) {
 		const struct spec_namespace *ns = &s->linux_.namespaces.v[i];
 
-		if (!ns->type || !spec_one_of(ns->type, known))
+		if (!ns->type || !str_is_one_of(ns->type, known))
 			return err_set(e, -EINVAL,
 				       "config.json: linux.namespaces: unknown type %.64s",
 				       ns->type ? ns->type : "(none)");
@@ -162,7 +155,7 @@ static int check_sysctl(const struct spec *s, struct err *e)
 		const char *k = s->linux_.sysctl.v[i].key;
 		bool ok = false;
 
-		if (spec_one_of(k, ipc) || strncmp(k, "fs.mqueue.", 10) == 0)
+		if (str_is_one_of(k, ipc) || strncmp(k, "fs.mqueue.", 10) == 0)
 			ok = spec_has_namespace(s, "ipc");
 		else if (strncmp(k, "net.", 4) == 0)
 			ok = spec_has_namespace(s, "network");
@@ -212,7 +205,7 @@ static int spec_check_devices(const struct spec_linux *l, struct err *e)
 	for (size_t i = 0; i < l->devices.n; i++) {
 		const struct spec_device *d = &l->devices.v[i];
 
-		if (!d->path || d->path[0] != '/' || !d->type || !spec_one_of(d->type, types))
+		if (!d->path || d->path[0] != '/' || !d->type || !str_is_one_of(d->type, types))
 			return err_set(e, -EINVAL,
 				       "config.json: linux.devices[%zu] must have an "
 				       "absolute path and a type of c, u, b or p",
@@ -228,7 +221,7 @@ static int check_device_rules(const struct spec_resources *r, struct err *e)
 	for (size_t i = 0; i < r->devices.n; i++) {
 		const struct spec_device_rule *d = &r->devices.v[i];
 
-		if ((d->type && !spec_one_of(d->type, types)) ||
+		if ((d->type && !str_is_one_of(d->type, types)) ||
 		    (d->access && d->access[strspn(d->access, "rwm")]))
 			return err_set(e, -EINVAL,
 				       "config.json: linux.resources.devices[%zu] has an invalid "
@@ -286,7 +279,7 @@ static int check_time_offsets(const struct spec *s, struct err *e)
 			       "config.json: linux.timeOffsets needs a time namespace in "
 			       "linux.namespaces");
 	for (size_t i = 0; i < s->linux_.time_offsets.n; i++)
-		if (!spec_one_of(s->linux_.time_offsets.v[i].clock, clocks))
+		if (!str_is_one_of(s->linux_.time_offsets.v[i].clock, clocks))
 			return err_set(e, -EINVAL,
 				       "config.json: linux.timeOffsets: unknown clock %.64s",
 				       s->linux_.time_offsets.v[i].clock);
@@ -335,7 +328,7 @@ static int check_personality(const struct spec_personality *p, struct err *e)
 
 	if (p->flags.n)
 		return err_set(e, -ENOSYS, "config.json: linux.personality.flags is not supported");
-	if (p->domain && !spec_one_of(p->domain, domains))
+	if (p->domain && !str_is_one_of(p->domain, domains))
 		return err_set(e, -EINVAL,
 			       "config.json: linux.personality.domain must be LINUX or LINUX32");
 	return 0;
@@ -390,7 +383,7 @@ static int check_linux(const struct spec_linux *l, struct err *e)
 		rc = check_personality(&l->personality, e);
 	if (rc == 0 && l->cgroups_path)
 		rc = cgroup_path_clean(l->cgroups_path, &path, e);
-	if (rc == 0 && l->rootfs_propagation && !spec_one_of(l->rootfs_propagation, propagations))
+	if (rc == 0 && l->rootfs_propagation && !str_is_one_of(l->rootfs_propagation, propagations))
 		rc = err_set(
 			e, -EINVAL,
 			"config.json: linux.rootfsPropagation is not a known propagation mode");

@@ -16,6 +16,7 @@
 #include "base/fs/lookup.h"
 #include "base/limits/engine.h"
 #include "base/limits/image.h"
+#include "base/str.h"
 #include "runtime/image/snapshot/snapshot.h"
 #include "runtime/image/layer/tree_impl.h"
 
@@ -113,11 +114,6 @@ static int read_names(struct changes *c, int fd, struct strs *names, struct err 
 	}
 	closedir(dir);
 	return error ? err_code(e, error, "cannot read directory /%s", buf_text(&c->path)) : rc;
-}
-
-static int by_name(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 static int open_lowers(const struct changes *c, const struct view *v, struct layers *ret,
@@ -306,7 +302,7 @@ static int dir_classify(struct changes *c, const struct view *v, bool *hidden, s
 	for (size_t i = 0; rc == 0 && *hidden && i < l.n; i++)
 		rc = read_names(c, l.fd[i], names, e);
 	if (rc == 0 && names->n) {
-		qsort(names->v, names->n, sizeof *names->v, by_name);
+		qsort(names->v, names->n, sizeof *names->v, str_order);
 		*ret = xcalloc(names->n, sizeof **ret);
 		rc = entries_classify(c, v, fd, &l, names, *hidden, *ret, e);
 	}
