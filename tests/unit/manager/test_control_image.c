@@ -5,6 +5,7 @@
 
 #include "base/limits/swarm/report.h"
 #include "manager/rules/service_images.h"
+#include "model/swarm/version.h"
 
 #define HEX_63 "000000000000000000000000000000000000000000000000000000000000000"
 #define A ((char *)"sha256:" HEX_63 "a")
@@ -167,6 +168,29 @@ static void a_redeployment_checks_the_tag_and_scaling_does_not(void **state)
 	store_free(s);
 }
 
+static void a_moved_tag_is_credited_to_the_caller_that_redeployed(void **state)
+{
+	struct store *s = with_pinned_service();
+	struct service_spec spec;
+	struct caller caller = {.kind = CALLER_SOCKET, .name = (char *)"uid 1"};
+	struct control_request r = {.op = CONTROL_SERVICE_UPDATE,
+				    .id = (char *)"web",
+				    .version = web(s)->o.version.index,
+				    .service = &spec,
+				    .caller = &caller};
+
+	table_copy(&service_spec_table, &spec, &web(s)->spec);
+	assert_int_equal(ask(s, &r, NULL), 0);
+	caller.name = (char *)"uid 2"; /* only scales */
+	*spec.mode.replicated->replicas = 2;
+	r.version = web(s)->o.version.index;
+	assert_int_equal(ask(s, &r, NULL), 0);
+	assert_int_equal(record(s, current(s), AMD64, B, current(s)->image_check), 0);
+	assert_string_equal(web(s)->origin->caller, "uid 1");
+	table_done(&service_spec_table, &spec);
+	store_free(s);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -174,6 +198,7 @@ int main(void)
 		TEST(a_template_has_a_bounded_number_of_pins),
 		TEST(templates_whose_tasks_run_side_by_side_share_their_pins),
 		TEST(a_rollback_restores_the_pins_of_a_deleted_template),
+		TEST(a_moved_tag_is_credited_to_the_caller_that_redeployed),
 		TEST(a_redeployment_checks_the_tag_and_scaling_does_not),
 	};
 
