@@ -31,7 +31,6 @@
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
-#include "model/service/task_features.h"
 #include "model/value/endpoint_options.h"
 #include "model/value/image_ref.h"
 #include "model/value/labels.h"
@@ -146,42 +145,14 @@ static void spec_drop_empty(struct service_spec *spec)
 		DROP_EMPTY(privileges, spec->task.container->privileges);
 }
 
-static int label_features_check(struct control *c, const struct strmap *labels,
-				enum label_scope scope, struct err *e)
-{
-	LIST_EACH (entry, labels) {
-		const struct label *l = label_find(entry->key);
-		auto_free char *what = NULL;
-
-		if (!l || !l->manager_level || l->scope != scope || !label_is_active(l, labels))
-			continue;
-		what = xasprintf("the label %s", l->name);
-		if (control_feature_need(c, l->manager_level, what, e) < 0)
-			return e->code;
-	}
-	return 0;
-}
-
 /* Checks that all managers support what the spec uses. */
 static int features_check(struct control *c, const struct service_spec *spec, struct err *e)
 {
-	const char *option = task_spec_newer_option(&spec->task);
-	int rc = option ? control_feature_need(c, FEATURE_TASK_OPTIONS, option, e) : 0;
-	uint32_t level = task_spec_template_level(&spec->task);
+	struct feature_use use = {0};
+	int rc;
 
-	if (rc == 0 && level)
-		rc = control_feature_need(c, level,
-					  level == FEATURE_TASK_OPTIONS ? "{{if}} in a template"
-									: "this form of template",
-					  e);
-	if (rc == 0)
-		rc = label_features_check(c, &spec->labels, LABEL_SCOPE_SERVICE, e);
-	if (rc == 0)
-		rc = label_features_check(c, &spec->task.container->labels, LABEL_SCOPE_CONTAINER,
-					  e);
-	if (rc == 0 && frontend_addresses_name_ports(&spec->labels))
-		rc = control_feature_need(c, FEATURE_PORT_ADDRESSES,
-					  "a port in the label " PUBLISH_ON_LABEL, e);
+	feature_use_add_service(&use, spec);
+	rc = use.level ? control_feature_need(c, use.level, use.what, e) : 0;
 	if (rc == 0)
 		control_volume_warn(c, spec);
 	return rc;

@@ -1,16 +1,57 @@
 /*
- * Checks the feature level of all nodes. See node_level.h.
+ * Finds and checks feature levels. See node_level.h.
  */
 #include "manager/rules/node_level.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/mem.h"
+#include "model/service/task_features.h"
 #include "model/value/features.h"
-#include "model/value/labels.h"
+#include "model/wire/frontend.h"
 #include "model/wire/service_policy.h"
 
 #define OLD_NODES_NAMED 5
+
+void feature_use_add(struct feature_use *u, bool used, uint32_t level, const char *what)
+{
+	if (used && level > u->level) {
+		u->level = level;
+		u->what = what;
+	}
+}
+
+void feature_use_add_labels(struct feature_use *u, const struct strmap *labels,
+			    enum label_scope scope)
+{
+	LIST_EACH (entry, labels) {
+		const struct label *l = label_find(entry->key);
+
+		if (!l || l->scope != scope || !label_is_active(l, labels))
+			continue;
+		if (l->manager_level > u->level || (u->of_nodes && l->node_level > u->level))
+			(void)snprintf(u->label, sizeof u->label, "the label %s", l->name);
+		feature_use_add(u, true, l->manager_level, u->label);
+		feature_use_add(u, u->of_nodes, l->node_level, u->label);
+	}
+}
+
+void feature_use_add_service(struct feature_use *u, const struct service_spec *spec)
+{
+	const char *option = task_spec_newer_option(&spec->task);
+	uint32_t level = task_spec_template_level(&spec->task);
+
+	feature_use_add(u, option, FEATURE_TASK_OPTIONS, option);
+	feature_use_add(u, true, level,
+			level == FEATURE_TASK_OPTIONS ? "{{if}} in a template"
+						      : "this form of template");
+	feature_use_add_labels(u, &spec->labels, LABEL_SCOPE_SERVICE);
+	if (spec->task.container)
+		feature_use_add_labels(u, &spec->task.container->labels, LABEL_SCOPE_CONTAINER);
+	feature_use_add(u, frontend_addresses_name_ports(&spec->labels), FEATURE_PORT_ADDRESSES,
+			"a port in the label " PUBLISH_ON_LABEL);
+}
 
 int nodes_level_check(const struct store *view, uint32_t level, const char *what, struct err *e)
 {
