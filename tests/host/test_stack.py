@@ -121,7 +121,7 @@ def test_config(swarm, tmp_path):
     b.write_text("services: {a: {environment: {Y: 2}}}\n")
     (tmp_path / ".env").write_text("T=9\n")
     out = swarm("stack", "config", "-c", str(a), "-c", str(b))
-    assert 'image: "i:9"' in out and "Y: 2" in out and "X: \"1\"" in out
+    assert 'image: "i:9"' in out and '"Y": 2' in out and "X: \"1\"" in out
 
 
 @pytest.mark.docker_cli(26)
