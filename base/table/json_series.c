@@ -6,8 +6,6 @@
  */
 #include "base/table/json_series.h"
 
-#include <assert.h>
-
 #include "base/mem.h"
 #include "base/table/table_impl.h"
 
@@ -48,21 +46,6 @@ void json_series_free(struct json_series *s)
 	free(s);
 }
 
-void json_series_predict(struct json_series *s, size_t offset, char *value)
-{
-	const struct field *fields = s->table->fields;
-	size_t i = 0, n = strlen(value);
-	/* Only a value that quoting leaves unchanged fits, and is sure to be read back as it is. */
-	auto_buf text = BUF_INIT(n + 2);
-
-	while (i < s->table->n_fields && fields[i].offset != offset)
-		i++;
-	assert(i < s->table->n_fields && fields[i].type == FIELD_TYPE_STR);
-	field_done(&fields[i], s->values);
-	*(char **)field_at(&fields[i], s->values) = value;
-	str_set(&s->fields[i].text, json_quote(&text, value, n) == 0 ? buf_text(&text) : NULL);
-}
-
 static inline bool series_skip(struct series_input *in, const char *text)
 {
 	size_t n = strlen(text);
@@ -85,6 +68,22 @@ static bool series_skip_name(struct series_input *in, const char *name, bool fir
 	return true;
 }
 
+/* Reads a string that needs no decoding. IDs and paths are such strings, and never repeat. */
+static bool series_plain_read(struct series_input *in, char **ret)
+{
+	const char *p = in->at;
+
+	if (p == in->end || *p++ != '"')
+		return false;
+	while (p < in->end && *p >= ' ' && *p <= '~' && *p != '"' && *p != '\\')
+		p++;
+	if (p == in->end || *p != '"')
+		return false;
+	*ret = xstrndup(in->at + 1, (size_t)(p - in->at - 1));
+	in->at = p + 1;
+	return true;
+}
+
 static bool series_value_read(struct json_series *s, size_t i, struct series_input *in, void *obj)
 {
 	/* Its size is 0, so that table_copy() leaves the other fields alone. */
@@ -93,6 +92,9 @@ static bool series_value_read(struct json_series *s, size_t i, struct series_inp
 	struct series_input next = *in;
 	char **text = &s->fields[i].text;
 
+	if (alone.fields->type == FIELD_TYPE_STR &&
+	    series_plain_read(in, field_at(alone.fields, obj)))
+		return true;
 	if (!*text || !series_skip(&next, *text) ||
 	    !(series_skip(&next, ",") || series_skip(&next, "}"))) {
 		json_error_t stop;

@@ -12,10 +12,5 @@ struct json_series;
 
 struct json_series *json_series_new(const struct table *t);
 void json_series_free(struct json_series *s);
-/*
- * Predicts the next value of the string member at `offset`, and takes ownership of `value`. A wrong
- * prediction only costs time.
- */
-void json_series_predict(struct json_series *s, size_t offset, char *value);
 /* Has the same results as json_read() with the series' table. */
 int json_series_read(struct json_series *s, const char *text, size_t n, void *ret, struct err *e);

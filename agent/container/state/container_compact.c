@@ -37,7 +37,7 @@ static char *usual_path(const char *dir, const char *id, size_t i)
 {
 	struct buf path = BUF_INIT(SIZE_MAX / 2);
 
-	/* Startup builds eight of these for each container, and printf() is slow. */
+	/* Startup builds four of these for each container, and printf() is slow. */
 	(void)buf_adds(&path, dir);
 	(void)buf_addc(&path, '/');
 	(void)buf_adds(&path, usual_paths[i].repeats_id ? id : "");
@@ -70,16 +70,6 @@ static void usual_paths_restore(const struct engine *engine, struct container *c
 	for (size_t i = 0; i < ARRAY_LEN(usual_paths); i++)
 		if (omitted & 1u << i)
 			*usual_path_member(c, i) = usual_path(dir, c->id, i);
-}
-
-void container_record_predict(const struct engine *engine, const char *id,
-			      struct json_series *series)
-{
-	auto_free char *dir = container_data_dir(engine, id);
-
-	json_series_predict(series, offsetof(struct container, id), xstrdup(id));
-	for (size_t i = 0; i < ARRAY_LEN(usual_paths); i++)
-		json_series_predict(series, usual_paths[i].offset, usual_path(dir, id, i));
 }
 
 /* ---- Compacting and expanding ---- */

@@ -4,7 +4,6 @@
 #pragma once
 
 #include "agent/container/state/container_live.h"
-#include "base/table/json_series.h"
 
 /* Compacts the container and frees `l`, unless it is running or in use. */
 void container_compact(struct container_live *l);
@@ -15,6 +14,3 @@ void container_compact(struct container_live *l);
 void container_touch(struct container_live *l);
 /* Returns the entry's container, after expanding it if it is compact. This counts as a use. */
 struct container *container_expand(struct engine *engine, struct container_entry *entry);
-/* Predicts the ID and the file paths in a container's record, which no other record shares. */
-void container_record_predict(const struct engine *engine, const char *id,
-			      struct json_series *series);

@@ -103,7 +103,6 @@ static struct container_live *load_one(struct engine *engine, struct json_series
 	struct err err = ERR_INIT;
 	const char *older;
 
-	container_record_predict(engine, id, series);
 	if (json_series_read(series, doc, n, c, &err) < 0 || strcmp(c->id, id) != 0 ||
 	    strlen(id) > ID_HOST_LEN) {
 		log_error("skipping container %s: cannot read its record: %s", id,

@@ -504,22 +504,21 @@ static void json_is_written_up_to_the_buffers_limit(void **state)
 	table_done(&tree_table, &t);
 }
 
-static void a_prediction_never_changes_the_result(void **state)
+static void a_series_reads_plain_and_escaped_strings(void **state)
 {
-	static const char *const values[] = {"a", "ab", "", "\"", "\xff"};
+	static const char *const values[] = {"a",   "a b~", "",         "\"",
+					     "a\\", "\n",   "\xc3\xa9", "\xff"};
 	struct json_series *s = json_series_new(&tree_table);
 
-	for (size_t i = 0; i < ARRAY_LEN(values); i++)
-		for (size_t k = 0; k < ARRAY_LEN(values); k++) {
-			auto_buf text = BUF_INIT(1000);
+	for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+		auto_buf text = BUF_INIT(1000);
 
-			assert_int_equal(json_write(&tree_table,
-						    &(struct tree){.text = (char *)values[i]},
-						    &text),
-					 0);
-			json_series_predict(s, offsetof(struct tree, text), xstrdup(values[k]));
-			assert_series_agrees(s, text.p, text.len);
-		}
+		assert_int_equal(
+			json_write(&tree_table, &(struct tree){.text = (char *)values[i]}, &text),
+			0);
+		for (size_t n = 0; n <= text.len; n++)
+			assert_series_agrees(s, text.p, n);
+	}
 	json_series_free(s);
 }
 
@@ -540,7 +539,7 @@ int main(void)
 		TEST(maps_keep_their_order),
 		TEST(a_packed_copy_shares_nothing),
 		TEST(a_delta_restores_every_field),
-		TEST(a_prediction_never_changes_the_result),
+		TEST(a_series_reads_plain_and_escaped_strings),
 		TEST(a_series_agrees_with_json_read_on_damaged_texts),
 		TEST(a_series_agrees_with_json_read_in_any_order),
 		TEST(json_is_written_up_to_the_buffers_limit),
