@@ -52,7 +52,6 @@ void engine_container_set_aside(struct engine *engine, struct container *c, cons
 {
 	struct aside *a = xcalloc(1, sizeof *a);
 
-	(void)engine;
 	a->op.run = aside_run;
 	a->op.free = aside_free;
 	a->task = xstrdup(task);

@@ -146,8 +146,6 @@ static void killed_ended(void *arg, int exit_code, const char *error)
 {
 	struct request *r = arg;
 
-	(void)exit_code;
-	(void)error;
 	engine_hold(r->engine);
 	request_end(r);
 }
@@ -157,7 +155,6 @@ static void request_responded(void *arg, int status, int exit_code, const struct
 	struct request *r = arg;
 	struct container *c;
 
-	(void)exit_code;
 	/*
 	 * For a signal, losing the shim is no error: it exited with its container before
 	 * responding.

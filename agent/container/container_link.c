@@ -8,7 +8,6 @@
 #include "agent/container/logs/container_log.h"
 #include "agent/container/state/container_paths.h"
 #include "agent/engine/shim_link.h"
-#include "base/clock.h"
 #include "base/log.h"
 
 #define LOST_CLEANUP_MS 10000 /* how long to wait for a lost shim's processes to exit */
@@ -25,7 +24,7 @@ static void container_held_closed(void *arg)
 	engine_release(arg);
 }
 
-static void container_drop_link(struct container_live *l)
+void container_drop_link(struct container_live *l)
 {
 	if (!l->link)
 		return;
@@ -70,18 +69,22 @@ static void container_lost_run(struct job *j)
 		log_error("cannot kill the container of a lost shim: %s", err_text(&j->err));
 }
 
+struct container_end container_end_of(const struct shim_exit *exit)
+{
+	if (!exit)
+		return (struct container_end){.exit_code = 255, .error = "shim lost"};
+	return (struct container_end){.exit_code = exit->exit_code,
+				      .oom_killed = exit->oom_killed,
+				      .finished_ns = exit->finished_ns,
+				      .error = exit->error};
+}
+
 static void container_lost_done(struct job *j)
 {
 	struct lost *lost = container_of(j, struct lost, job);
 	struct container_live *l = lost->live;
-	struct container_end end = {
-		.exit_code = 255, .finished_ns = clock_wall_ns(), .error = "shim lost"};
+	struct container_end end = container_end_of(j->status == 0 ? &lost->exit : NULL);
 
-	if (j->status == 0)
-		end = (struct container_end){.exit_code = lost->exit.exit_code,
-					     .oom_killed = lost->exit.oom_killed,
-					     .finished_ns = lost->exit.finished_ns,
-					     .error = lost->exit.error};
 	l->engine->containers->on_exit(l, &end);
 	engine_release(l->engine);
 	free(lost->dir);
@@ -112,10 +115,6 @@ int container_adopt(struct container_live *l, struct shim_client *client)
 
 static void no_matter(void *arg, int status, int exit_code, const struct err *e)
 {
-	(void)arg;
-	(void)status;
-	(void)exit_code;
-	(void)e;
 }
 
 void container_signal(struct container_live *l, int signal, bool all)

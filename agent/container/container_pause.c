@@ -237,7 +237,6 @@ void engine_container_pause(struct engine *engine, struct container *c, bool fro
 {
 	struct freeze *f = xcalloc(1, sizeof *f);
 
-	(void)engine;
 	f->op.run = freeze_op;
 	f->op.free = freeze_free;
 	f->frozen = frozen;

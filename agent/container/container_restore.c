@@ -18,7 +18,6 @@
 #include "agent/container/usage/container_usage.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/network/network.h"
-#include "base/clock.h"
 #include "base/fs/lookup.h"
 #include "base/log.h"
 #include "runtime/container/cgroup/cgroup.h"
@@ -121,8 +120,6 @@ static void restore_connected(void *arg, int status, const struct err *err)
 static void take_over(struct restore *r)
 {
 	struct container_live *l = r->op.live;
-	int netns = TAKE_FD(r->fds.netns), udp = TAKE_FD(r->fds.dns_udp);
-	int tcp = TAKE_FD(r->fds.dns_tcp);
 	struct container *c = l->c;
 
 	c->pid = r->state.pid;
@@ -131,16 +128,14 @@ static void take_over(struct restore *r)
 		container_save(l);
 	if (container_adopt(l, &r->client) < 0) {
 		log_error("cannot watch the shim of container %s", c->id);
-		fd_close_at(&netns);
-		fd_close_at(&udp);
-		fd_close_at(&tcp);
 		container_lost(l);
 		op_end(&r->op, -EIO, NULL);
 		return;
 	}
 	l->pidfd = TAKE_FD(r->fds.pid);
 	container_oom_begin(l, &r->oom);
-	network_container_connect(l->engine, c, netns, udp, tcp, restore_connected, r);
+	network_container_connect(l->engine, c, TAKE_FD(r->fds.netns), TAKE_FD(r->fds.dns_udp),
+				  TAKE_FD(r->fds.dns_tcp), restore_connected, r);
 }
 
 /* Handles a container that is not running: records its exit, or resumes its removal or restart. */
@@ -182,16 +177,6 @@ static void note_start(struct container *c, int64_t started_ns)
 	container_index_update(c->live->engine, c->live->entry);
 }
 
-static void note_late_start(struct container_live *l, const struct shim_exit *exit)
-{
-	struct container *c = l->c;
-
-	if (c->status == CONTAINER_RUNNING || c->status == CONTAINER_REMOVING ||
-	    exit->started_ns == 0 || exit->finished_ns <= c->finished_ns)
-		return;
-	note_start(c, exit->started_ns);
-}
-
 /* A process that has exited counts as gone even if nobody has reaped it yet. */
 static bool process_is_gone(const struct container *c)
 {
@@ -208,35 +193,25 @@ static bool process_is_gone(const struct container *c)
  */
 static void restore_now(struct container_live *l, struct restore *r)
 {
+	struct container *c = l->c;
+
 	r->examined = true;
 	container_restore_run(&r->job);
-	if (r->found == FOUND_ENDED)
-		note_late_start(l, &r->exit);
 	if (r->found == FOUND_RUNNING) /* the worker reports the task before take_over() runs */
-		l->c->pid = r->state.pid;
-	if (r->found == FOUND_RUNNING && l->c->status != CONTAINER_RUNNING)
-		note_start(l->c, r->state.started_ns);
-}
-
-static struct container_end end_lost(void)
-{
-	return (struct container_end){
-		.exit_code = 255, .finished_ns = clock_wall_ns(), .error = "shim lost"};
-}
-
-/* The result borrows from `exit`. */
-static struct container_end end_of(const struct shim_exit *exit)
-{
-	return (struct container_end){.exit_code = exit->exit_code,
-				      .oom_killed = exit->oom_killed,
-				      .finished_ns = exit->finished_ns,
-				      .error = exit->error};
+		c->pid = r->state.pid;
+	if (c->status == CONTAINER_RUNNING)
+		return;
+	if (r->found == FOUND_RUNNING)
+		note_start(c, r->state.started_ns);
+	else if (r->found == FOUND_ENDED && c->status != CONTAINER_REMOVING && r->exit.started_ns &&
+		 r->exit.finished_ns > c->finished_ns)
+		note_start(c, r->exit.started_ns);
 }
 
 /* Handles a container whose shim no longer runs. */
 static void restore_exited(struct container_live *l, const struct restore *r)
 {
-	struct container_end end = r->found == FOUND_ENDED ? end_of(&r->exit) : end_lost();
+	struct container_end end = container_end_of(r->found == FOUND_ENDED ? &r->exit : NULL);
 
 	container_log_report_exit(l, &r->exit);
 	restore_settle(l, &end);
@@ -274,12 +249,12 @@ static void restore_op(struct op *op)
 static void settle_after_boot(struct container_live *l)
 {
 	auto_free char *kept = container_data_dir(l->engine, l->c->id);
-	struct container_end end = end_lost();
+	struct container_end end = container_end_of(NULL);
 	struct shim_exit exit;
 
 	if (l->c->status == CONTAINER_RUNNING && shim_exit_read(kept, &exit, NULL) == 0 &&
 	    (exit.started_ns == l->c->started_ns || exit.finished_ns >= l->c->started_ns))
-		end = end_of(&exit);
+		end = container_end_of(&exit);
 	network_container_idle(l->engine, l->c);
 	restore_settle(l, &end);
 }

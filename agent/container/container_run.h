@@ -28,6 +28,9 @@ bool restart_abandon(struct container_live *l);
 
 /* Takes over the connection to its shim. On failure, `client` is unchanged. */
 int container_adopt(struct container_live *l, struct shim_client *client);
+void container_drop_link(struct container_live *l);
+/* The result borrows from `exit`, which is NULL if the shim has left no exit status. */
+struct container_end container_end_of(const struct shim_exit *exit);
 /* Takes the shim for lost: finds its exit status, or kills its processes, and reports an exit. */
 void container_lost(void *live);
 /* Has the shim signal the init process, or all processes. Does not wait for the response. */

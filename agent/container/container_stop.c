@@ -65,13 +65,11 @@ static void stop_queue(struct container *c, int signal, int64_t grace_s, bool ag
 void engine_container_stop(struct engine *engine, struct container *c, int signal, int64_t grace_s,
 			   engine_done done, void *arg)
 {
-	(void)engine;
 	stop_queue(c, signal, grace_s, false, done, arg);
 }
 
 void engine_container_restart(struct engine *engine, struct container *c, int signal,
 			      int64_t grace_s, engine_done done, void *arg)
 {
-	(void)engine;
 	stop_queue(c, signal, grace_s, true, done, arg);
 }

@@ -269,7 +269,6 @@ void engine_container_update(struct engine *engine, struct container *c,
 {
 	struct update *u = xcalloc(1, sizeof *u);
 
-	(void)engine;
 	u->op.run = update_run;
 	u->op.free = update_free;
 	u->changes = table_dup(&host_config_table, changes);

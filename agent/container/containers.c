@@ -18,7 +18,6 @@
 #include "agent/container/usage/container_usage.h"
 #include "agent/engine/overlay_holds.h"
 #include "agent/engine/run_dir.h"
-#include "agent/engine/shim_link.h"
 #include "agent/network/endpoint/network_stopped.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -253,21 +252,13 @@ void containers_close(struct engine *engine)
 	}
 }
 
-static void on_link_closed(void *arg)
-{
-	engine_release(arg);
-}
-
 static void container_detach(struct container_live *l)
 {
 	waits_drop(l);
 	health_stop(l);
 	attaches_end(&l->attaches);
 	execs_detach(l);
-	if (l->link) {
-		engine_hold(l->engine);
-		link_close(TAKE_PTR(l->link), on_link_closed, l->engine);
-	}
+	container_drop_link(l);
 	live_timer_close(l);
 }
 

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <jansson.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "agent/container/logs/container_log.h"
 #include "agent/container/logs/log_cursor.h"
@@ -98,12 +99,7 @@ static void unlink_logs(struct engine_logs *l)
 {
 	if (!l->live)
 		return;
-	if (l->prev)
-		l->prev->next = l->next;
-	else
-		l->live->logs = l->next;
-	if (l->next)
-		l->next->prev = l->prev;
+	DL_DELETE(l->live->logs, l);
 	container_touch(TAKE_PTR(l->live));
 }
 
@@ -380,10 +376,7 @@ struct engine_logs *engine_logs(struct engine *engine, struct container *c,
 	log_cursor_init(&l->cursor, path);
 	l->dir = container_data_dir(engine, c->id);
 	buf_init(&l->text, LINE_MAX_LEN + 2 * PIECE);
-	l->next = c->live->logs;
-	if (l->next)
-		l->next->prev = l;
-	c->live->logs = l;
+	DL_PREPEND(c->live->logs, l);
 	/* A container that was never started may still be started, so followers wait. */
 	l->ended = !container_is_running(c) && c->status != CONTAINER_CREATED;
 	engine_hold(engine);

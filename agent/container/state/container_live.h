@@ -88,8 +88,7 @@ struct container_live {
 	struct attaches attaches;
 	struct engine_logs *logs;
 	struct container_view *view; /* set while the daemon accesses its files */
-	bool view_mounted; /* the view has mounted the root; it needs the run directory and volumes
-			    */
+	bool view_mounted;           /* the view needs the runtime directory and the volumes */
 
 	int pidfd;               /* pidfd of its init process while it runs, otherwise -1 */
 	struct exec_live *execs; /* oldest first */

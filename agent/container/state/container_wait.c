@@ -1,6 +1,8 @@
 /*
  * Waiting for a container's start, exit or removal. See engine_wait() in agent/engine/engine.h.
  */
+#include <utlist.h>
+
 #include "agent/container/state/container_op.h"
 
 struct engine_wait {
@@ -25,17 +27,6 @@ static void wait_complete(struct deferred *d)
 	free(w->error);
 	free(w);
 	engine_release(engine);
-}
-
-static void unlink_wait(struct engine_wait *w)
-{
-	if (w->prev)
-		w->prev->next = w->next;
-	else
-		w->live->waits = w->next;
-	if (w->next)
-		w->next->prev = w->prev;
-	w->prev = w->next = NULL;
 }
 
 /* Schedules the callback, which is never synchronous, even if there was nothing to wait for. */
@@ -75,17 +66,14 @@ struct engine_wait *engine_wait(struct engine *engine, struct container *c,
 		return w;
 	}
 	w->live = c->live;
-	w->next = c->live->waits;
-	if (w->next)
-		w->next->prev = w;
-	c->live->waits = w;
+	DL_PREPEND(c->live->waits, w);
 	return w;
 }
 
 void engine_wait_cancel(struct engine_wait *w)
 {
 	if (w->live) {
-		unlink_wait(w);
+		DL_DELETE(w->live->waits, w);
 		free(w);
 		return;
 	}
@@ -103,16 +91,12 @@ static bool wait_ends(const struct engine_wait *w, enum engine_wait_for what)
 
 void waits_wake(struct container_live *l, enum engine_wait_for what)
 {
-	struct engine_wait *w = l->waits;
-
-	while (w) {
-		struct engine_wait *next = w->next;
-
+	for (struct engine_wait *next, *w = l->waits; w; w = next) {
+		next = w->next;
 		if (wait_ends(w, what)) {
-			unlink_wait(w);
+			DL_DELETE(w->live->waits, w);
 			wait_complete_later(w, l->c);
 		}
-		w = next;
 	}
 }
 

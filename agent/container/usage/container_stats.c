@@ -5,6 +5,7 @@
  * It exists while there are subscribers, and may outlive the container by one sample.
  */
 #include <string.h>
+#include <utlist.h>
 
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/usage/container_usage.h"
@@ -178,10 +179,7 @@ struct engine_stats *engine_stats(struct engine *engine, struct container *c,
 	}
 	n = xcalloc(1, sizeof *n);
 	*n = (struct engine_stats){.sampler = l->sampler, .ops = ops, .arg = arg};
-	n->next = l->sampler->clients;
-	if (n->next)
-		n->next->prev = n;
-	l->sampler->clients = n;
+	DL_PREPEND(l->sampler->clients, n);
 	l->sampler->n_clients++;
 	return n;
 }
@@ -192,12 +190,7 @@ void engine_stats_close(struct engine_stats *c)
 
 	if (s->walk_next == c)
 		s->walk_next = c->next;
-	if (c->prev)
-		c->prev->next = c->next;
-	else
-		s->clients = c->next;
-	if (c->next)
-		c->next->prev = c->prev;
+	DL_DELETE(s->clients, c);
 	free(c);
 	if (--s->n_clients == 0)
 		sampler_stop(s);
