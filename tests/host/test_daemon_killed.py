@@ -92,7 +92,7 @@ def test_restarts_are_counted(daemon, name, tmp_path, seed):
                   IMAGE, "sh", "-c", "echo run >> /out/runs; exit 3")
     kills = 0
     while state(daemon, name)["Status"] != "exited":
-        let_pass(rng.uniform(0, 0.25), "the moment of the kill")
+        let_pass(rng.uniform(0, 0.25 + kills / 100), "the moment of the kill; a busy host needs longer for a start")
         kill(daemon)
         daemon.start()
         kills += 1
