@@ -230,6 +230,7 @@ static void kill_now(struct container *c, struct request *r)
 		container_phase_apply(c, PHASE_ON_KILL);
 	if (ends) {
 		c->stopped_by_user = true;
+		c->starts_again = c->starts_again && l->exit_op; /* cancels an abandoned restart */
 		container_save(l);
 	}
 	kill_event(l, signal);

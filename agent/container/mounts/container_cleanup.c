@@ -45,11 +45,6 @@ static void cleanup_run(struct job *j)
 	j->status = run_dir_remove(c->dir, &j->err);
 }
 
-static void cleanup_released(void *cleanup, bool released)
-{
-	cleanup_end(cleanup);
-}
-
 static void cleanup_done(struct job *j)
 {
 	struct cleanup *c = container_of(j, struct cleanup, job);
@@ -59,7 +54,15 @@ static void cleanup_done(struct job *j)
 			 err_text(&j->err));
 	c->live->dirty = false;
 	overlay_holds_retire(c->live->engine->containers->overlays, c->live->c->id);
-	container_volumes_release(c->live, cleanup_released, c);
+	cleanup_end(c);
+}
+
+/* The directory goes last, because it tells the next daemon that volumes may be mounted. */
+static void cleanup_released(void *arg, bool released)
+{
+	struct cleanup *c = arg;
+
+	job_start(c->live->engine->config.loop, &c->job);
 }
 
 static void cleanup_disconnected(void *arg, int status, const struct err *err)
@@ -69,7 +72,7 @@ static void cleanup_disconnected(void *arg, int status, const struct err *err)
 	if (status < 0)
 		log_warn("cannot disconnect container %s from its networks: %s", c->live->c->id,
 			 err_text(err));
-	job_start(c->live->engine->config.loop, &c->job);
+	container_volumes_release(c->live, cleanup_released, c);
 }
 
 void container_cleanup(struct container_live *l, void (*done)(void *arg), void *arg)

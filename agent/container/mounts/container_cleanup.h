@@ -1,6 +1,6 @@
 /*
- * Releases what a run or a view of a container has held: its endpoints, its runtime directory and
- * its volumes, in that order.
+ * Releases what a run or a view of a container has held: its endpoints, its volumes and its
+ * runtime directory, in that order.
  */
 #pragma once
 

@@ -26,7 +26,7 @@ static bool executed_since(const struct subject *s, uint64_t since)
 static bool ran_since(const struct subject *s, uint64_t since)
 {
 	for (const struct process *p = s->run; p; p = p->previous)
-		if (p->executed && (!p->reported || p->reported > since))
+		if ((p->executed || p->adopted) && (!p->reported || p->reported > since))
 			return true;
 	return false;
 }

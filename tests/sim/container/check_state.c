@@ -28,8 +28,10 @@ static bool exit_meets_operation(const struct process *p)
 {
 	const struct subject *s = p->subject;
 	const unsigned queued = KINDS_STARTING | KIND(PAUSE) | KIND(UNPAUSE) | KIND(RM);
+	const struct request *late = request_since(s, KIND(STOP) | KIND(RM_FORCE), p->exited, NULL);
 
-	return p->exited < s->restored || (s->restored < rig.booted && p->begun < rig.booted) ||
+	return (late && late->sent > p->exited) || p->exited < s->restored ||
+	       (s->restored < rig.booted && p->begun < rig.booted) ||
 	       request_since(s, queued, p->exited, NULL) ||
 	       (p->by_policy && p->state.finished_ns - p->state.started_ns < START_SYNC_NS);
 }
@@ -178,7 +180,8 @@ static void check_stopped(const struct subject *s, const char *state, int code)
 		FAIL("the exit of process %u is never reported", p->pid);
 	if (p && p->announced && !s->destroyed && !process_has_code(p, code))
 		FAIL("the container shows the wrong exit code %d", code);
-	if (p && p->announced && s->auto_remove && strcmp(state, "exited") == 0)
+	if (p && p->announced && s->auto_remove && strcmp(state, "exited") == 0 &&
+	    !restart_is_open(s))
 		FAIL("the container was not removed after its exit");
 	if (undisturbed && s->policy != POLICY_NO && (s->policy != POLICY_ON_FAILURE || code != 0))
 		FAIL("the restart policy did not restart the container after process %u", p->pid);

@@ -120,10 +120,11 @@ void wrap_network_container_connect(struct engine *engine, struct container *c, 
 				    int tcp, engine_done done, void *arg)
 {
 	struct subject *s = subject_find(c->id);
-	bool adopts = s->run->requested;
+	bool adopts = s->run->begun < rig.booted;
 
 	network_call(c, adopts ? STAGE_RESTORING : STAGE_CONNECTING, ports_show, done, arg)->fails =
 		!adopts && failure_strikes(s, "the connection to the network");
+	s->run->adopted = adopts;
 	s->has_endpoints = true;
 	s->port_held = s->has_port;
 	fd_close_at(&netns);

@@ -79,13 +79,14 @@ struct process {
 	uint64_t announced; /* the event "start" */
 	uint64_t reported;  /* the event "die", or the cleanup after a failed start */
 	struct shim_state state;
-	int code;           /* its exit code, once it is about to exit */
-	bool by_policy;     /* no client was waiting for its start */
-	bool probe;         /* it belongs to a health check */
-	bool doomed;        /* it exits as soon as it is not frozen */
-	bool listening;     /* its shim is alive */
-	bool lost;          /* its shim was killed before it recorded the exit */
-	bool frozen;        /* its cgroup is */
+	int code;       /* its exit code, once it is about to exit */
+	bool by_policy; /* no client was waiting for its start */
+	bool adopted;   /* a new daemon has taken it for running, maybe just before its execution */
+	bool probe;     /* it belongs to a health check */
+	bool doomed;    /* it exits as soon as it is not frozen */
+	bool listening; /* its shim is alive */
+	bool lost;      /* its shim was killed before it recorded the exit */
+	bool frozen;    /* its cgroup is */
 	bool terminated;    /* it got SIGTERM or SIGKILL */
 	bool killed;        /* it got SIGKILL */
 	bool stuck;         /* it takes longer to die than the daemon waits */

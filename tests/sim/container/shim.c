@@ -104,7 +104,7 @@ static void shim_execute(void *process)
 
 	if (!starter || !p->listening)
 		return;
-	if (p->exited) {
+	if (p->exited || p->doomed) {
 		peer_reply(starter, p->start_id, -ESRCH, 0, "it was killed before it started");
 	} else if (failure_strikes(p->subject, "the execution")) {
 		peer_reply(starter, p->start_id, -ENOENT, CODE_NOT_FOUND, "no such program");
@@ -363,6 +363,9 @@ int wrap_shim_connect(const char *dir, int timeout_ms, struct shim_client *clien
 	shim_client_init(client);
 	if (!p || !p->listening)
 		return err_set(e, -ENOENT, "no shim is listening");
+	for (struct peer *old = peers; old; old = old->next)
+		if (old->process == p && old->fd < 0) /* a shim reads before it accepts */
+			peer_serve(old);
 	(void)peer_new(p, client);
 	rc = shim_get_status(client, timeout_ms, ret_state, e);
 	if (rc < 0)
