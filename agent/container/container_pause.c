@@ -209,6 +209,8 @@ static int freeze_check(const struct container_live *l, bool frozen, struct err 
 		return err_set(e, -ESRCH, "container %s is not running", c->id);
 	if (frozen && c->paused)
 		return err_set(e, -EBUSY, "Container %s is already paused", c->id);
+	if (frozen && l->freezer == FREEZER_THAWING) /* the thaw of its last run would undo this */
+		return err_set(e, -EBUSY, "Container %s is being unpaused: try again", c->id);
 	return 0;
 }
 

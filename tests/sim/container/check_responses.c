@@ -204,7 +204,7 @@ static void check_conflict(const struct request *r)
 	if (says(r, "is not running"))
 		check_not_running(r);
 	else if (undisturbed && p->announced && p->announced < r->sent && r->kind != REQUEST_RM &&
-		 r->kind != REQUEST_UNPAUSE)
+		 r->kind != REQUEST_UNPAUSE && !says(r, "is being unpaused"))
 		request_fail(r, "process %u is running normally: %s", p->pid, buf_text(&r->body));
 }
 

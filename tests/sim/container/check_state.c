@@ -92,7 +92,8 @@ void check_event(void *arg, const struct engine_event *ev)
 	} else if (strcmp(action, "die") == 0) {
 		check_died(s, ev);
 	} else if (strcmp(action, "pause") == 0 || strcmp(action, "unpause") == 0) {
-		if (!p || !p->executed || p->reported || s->paused == (*action == 'p'))
+		if (!p || !(p->executed || p->adopted) || p->reported ||
+		    s->paused == (*action == 'p'))
 			FAIL("the event %s is out of order", action);
 		s->paused = *action == 'p';
 	} else if (strcmp(action, "stop") == 0) {
