@@ -7,6 +7,7 @@ foreach(source ${benches})
 	add_dependencies(test-programs ${target})
 	target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}
 		${PROJECT_SOURCE_DIR}/bench ${PROJECT_SOURCE_DIR}/tests)
+	target_link_options(${target} PRIVATE ${SHOAL_TEST_LINK_OPTIONS})
 	foreach(lib api cli manager agent net image container scheduler model base)
 		if(TARGET shoal_${lib})
 			target_link_libraries(${target} PRIVATE shoal_${lib})

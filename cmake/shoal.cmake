@@ -42,6 +42,18 @@ endif()
 add_compile_options(-ffunction-sections -fdata-sections)
 add_link_options(-Wl,--as-needed -Wl,--gc-sections -Wl,-z,relro -Wl,-z,now)
 
+# The layers' archives are never installed, so they can refer to their objects instead of copying them.
+set(CMAKE_C_ARCHIVE_CREATE "<CMAKE_AR> qcsT <TARGET> <LINK_FLAGS> <OBJECTS>")
+set(CMAKE_C_ARCHIVE_APPEND "<CMAKE_AR> qsT <TARGET> <LINK_FLAGS> <OBJECTS>")
+set(CMAKE_C_ARCHIVE_FINISH "")
+
+# gold links the tests' 400 programs in a third of the time. Debian 13 no longer installs it.
+if(SHOAL_TESTS)
+	include(CheckLinkerFlag)
+	check_linker_flag(C -fuse-ld=gold SHOAL_HAS_GOLD)
+	set(SHOAL_TEST_LINK_OPTIONS -Wl,--build-id=none $<$<BOOL:${SHOAL_HAS_GOLD}>:-fuse-ld=gold>)
+endif()
+
 # Precompiled system headers shorten a build for tests by a fifth, but keep ccache from caching. They
 # can hide a missing #include, so the sanitized build, which CI also makes, compiles the product
 # without them.
@@ -109,6 +121,7 @@ function(shoal_tests folder)
 		target_link_libraries(${target} PRIVATE ${ARG_LIBS} PkgConfig::CMOCKA)
 		# This lets a test override a function of libc.
 		set_target_properties(${target} PROPERTIES ENABLE_EXPORTS ON)
+		target_link_options(${target} PRIVATE -Wl,--no-gc-sections) # Exported code stays anyway.
 		add_test(NAME unit/${folder}/${name} COMMAND ${target})
 		# Tests must not contact outside registries. Nothing listens on port 9.
 		set_tests_properties(unit/${folder}/${name} PROPERTIES TIMEOUT 600

@@ -24,13 +24,7 @@ if(SHOAL_SANITIZE OR SHOAL_RACES)
 	add_subdirectory(sanitized)
 endif()
 
-# gold links the other 400 programs in a third of the time. Debian 13 no longer installs it.
-include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=gold SHOAL_HAS_GOLD)
-if(SHOAL_HAS_GOLD)
-	add_link_options(-fuse-ld=gold)
-endif()
-
+add_link_options(${SHOAL_TEST_LINK_OPTIONS})
 add_subdirectory(unit)
 
 # Each tests/growth/test_NAME.c is a unit test that counts the work of operations at two sizes.

@@ -19,7 +19,8 @@ from pathlib import Path
 from . import fuzz, measuring, reaper, results
 from .jobs import BACKGROUND, COMPUTES, EXCLUSIVE, LOAD_PER_CPU, TIMEOUT_S, TOP, WAITS, Job
 
-PYTEST = [*reaper.PYTHON_PYTEST, "-q", "-p", "no:cacheprovider"]
+UNUSED_PLUGINS = ("cacheprovider", "doctest", "legacypath", "nose", "pastebin", "unittest")
+PYTEST = [*reaper.PYTHON_PYTEST, "-q", *(f"-pno:{name}" for name in UNUSED_PLUGINS)]
 LIST_TESTS = [*PYTEST, "--collect-only", "--assert=plain"]  # Rewriting the assertions would take most of the time.
 QUICK_MARKS = "not slow and not peers and not exclusive"
 QUICK_FILE_S = 900  # timeout of a pytest file in the quick tier
