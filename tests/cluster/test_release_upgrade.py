@@ -15,7 +15,7 @@ PREVIOUS_RELEASE = "3c72b06d"  # 0.3.0
 RELEASE_0_2 = "4b21d13e"
 RELEASE_0_1 = "c94a4e5"
 
-pytestmark = [pytest.mark.slow, pytest.mark.peers]
+pytestmark = [pytest.mark.slow, pytest.mark.peers, pytest.mark.elections]
 
 
 def install(source, target):

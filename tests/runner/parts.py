@@ -86,6 +86,8 @@ class Plan:
         if (directory, target) not in self.builds:
             earlier = self.builds_in(directory)
             argv = ["deploy/build", "--tests", "--werror", "--dir", directory, *(options or ("--cc", "gcc"))]
+            if earlier:  # The directory is configured already.
+                argv = ["cmake", "--build", directory, "--parallel", len(os.sched_getaffinity(0))]
             self.builds[directory, target] = self.add(
                 part, f"{directory}: {target or 'all'}", argv + (["--target", target] if target else []),
                 # CMake stores the paths of its tools, and the tests' PATH lasts for only one run.
