@@ -54,8 +54,9 @@ static void log_read(struct fuzz_dir *dir, struct engine_logs_options options, s
 	static const struct engine_logs_ops ops = {on_details, on_entry, on_end, NULL};
 	static struct engine engine;
 	auto_free char *path = xasprintf("%s/log", dir->path);
-	struct container_live live = {.engine = &engine, .removed = true};
-	struct container c = {.id = (char *)"id", .log_path = path, .live = &live};
+	struct container_live live = {.engine = &engine};
+	struct container c = {
+		.id = (char *)"id", .log_path = path, .live = &live, .phase = PHASE_REMOVED};
 	struct log_result result = {.text = ret};
 	struct engine_logs *logs;
 
@@ -65,6 +66,7 @@ static void log_read(struct fuzz_dir *dir, struct engine_logs_options options, s
 		engine.deferred_end = &engine.deferred;
 		assert(engine_defer_open(&engine, &e) == 0);
 	}
+	live.c = &c;
 	options.out = options.err = true;
 	logs = engine_logs(&engine, &c, &options, &ops, &result, &e);
 	while (!result.ended)
