@@ -26,6 +26,7 @@
 #include <sys/eventfd.h>
 #include <sys/mount.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -200,6 +201,14 @@ time_t time(time_t *ret)
 	return ret ? *ret = now : now;
 }
 
+/* The daemon trims its heap at a moment that depends on its CPU time. Without any it never does. */
+int getrusage(__rusage_who_t who, struct rusage *ret)
+{
+	*ret = (struct rusage){0};
+	counts.syscalls++;
+	return 0;
+}
+
 /* The generator is SplitMix64. */
 ssize_t getrandom(void *p, size_t n, unsigned flags)
 {
@@ -360,11 +369,20 @@ ssize_t recvmsg(int fd, struct msghdr *message, int flags)
 	return NEXT(recvmsg)(fd, message, flags);
 }
 
-/* These flags read notifications about links, which the kernel merges and delays in real time. */
+/*
+ * These flags read notifications about links, which make the daemon check its networks. The kernel
+ * merges and delays them in real time, so they are dropped.
+ */
 ssize_t recv(int fd, void *p, size_t n, int flags)
 {
-	counts.syscalls -= flags == (MSG_DONTWAIT | MSG_TRUNC);
-	return NEXT(recv)(fd, p, n, flags);
+	ssize_t got;
+
+	if (flags != (MSG_DONTWAIT | MSG_TRUNC))
+		return NEXT(recv)(fd, p, n, flags);
+	do
+		got = uncounted(NEXT(recv)(fd, p, n, flags));
+	while (got > 0);
+	return got;
 }
 
 /* The loop would spin if it woke while the sender is still inside uv_async_send(). */
