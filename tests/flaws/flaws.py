@@ -139,7 +139,7 @@ FLAWS = [
         Edit(RUNTIME + "launch/init.c", "\tdir = path_make_dir(i->root.root, i->spec->process.cwd, 0);\n", "")],
          "host/test_oci.py::test_no_descriptor_of_the_host_is_seen_inside"),
     Flaw("exit-before-unmount", [Edit(
-        "agent/container/container_end.c", "(ports || container_volumes_need_release(l))", "ports")],
+        "agent/container/container_end.c", "!ports && !container_volumes_need_release(l)", "!ports")],
          "host/test_volume_release.py::test_the_next_task_mounts_after_the_unmount"),
     Flaw("writable-bind-of-read-only-source", [
         Edit(RUNTIME + "root/mount.c", "\t\to.clear &= ~(uint64_t)MOUNT_RESTRICTIONS;\n", "")],
