@@ -12,6 +12,7 @@
  */
 #include <dirent.h>
 #include <fcntl.h>
+#include <isa-l/crc.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -26,22 +27,9 @@
 #define ENTRY_HEAD 16 /* term, type, length */
 #define SEGMENT_BYTES (64u << 20)
 
-uint32_t disk_crc(const void *p, size_t n)
+uint32_t disk_crc(const void *p, size_t n, uint32_t crc)
 {
-	static uint32_t table[256];
-	const uint8_t *bytes = p;
-	uint32_t crc = 0;
-
-	for (uint32_t i = 1; table[255] == 0 && i < 256; i++) {
-		uint32_t v = i << 24;
-
-		for (unsigned bit = 0; bit < 8; bit++)
-			v = v << 1 ^ (v >> 31 ? 0x04c11db7u : 0);
-		table[i] = v;
-	}
-	for (size_t i = 0; i < n; i++)
-		crc = crc << 8 ^ table[(crc >> 24 ^ bytes[i]) & 255];
-	return crc;
+	return ~crc32_ieee(~crc, p, n); /* ISA-L inverts both values, and raft_uv neither */
 }
 
 static bool check_is_zero(const uint8_t *p, size_t n)
@@ -88,12 +76,12 @@ static bool head_is_whole(const struct segment *s, uint64_t n)
 		return false;
 	le64_put(count, n);
 	if (memcmp(count, s->p + s->at + 8, sizeof(count)) == 0)
-		return disk_crc(s->p + s->at + 8, end - s->at - 8) == le32_get(s->p + s->at);
+		return disk_crc(s->p + s->at + 8, end - s->at - 8, 0) == le32_get(s->p + s->at);
 	{
 		auto_free uint8_t *copy = xmemdup(s->p + s->at + 8, end - s->at - 8);
 
 		memcpy(copy, count, sizeof(count));
-		crc = disk_crc(copy, end - s->at - 8);
+		crc = disk_crc(copy, end - s->at - 8, 0);
 	}
 	return crc == le32_get(s->p + s->at);
 }
@@ -152,7 +140,8 @@ static bool find_unreadable(struct segment *s)
 			return true;
 		begin = data_at(s, le64_get(s->p + s->at + 8));
 		end = batch_end(s);
-		if (end == 0 || disk_crc(s->p + begin, end - begin) != le32_get(s->p + s->at + 4))
+		if (end == 0 ||
+		    disk_crc(s->p + begin, end - begin, 0) != le32_get(s->p + s->at + 4))
 			return true;
 		s->at = end;
 	}

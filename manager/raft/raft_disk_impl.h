@@ -70,8 +70,8 @@ void disk_trim(const struct raft_disk *d);
 bool disk_check_open(const struct raft_disk *d, char *why, size_t size);
 bool disk_check_snapshot(const struct raft_disk *d, uint64_t loaded, uint64_t last, char *why,
 			 size_t size);
-/* Computes the CRC-32 variant that raft_uv uses. */
-uint32_t disk_crc(const void *p, size_t n);
+/* Computes raft_uv's CRC-32. The linker substitutes it for raft_uv's own, which is much slower. */
+uint32_t disk_crc(const void *p, size_t n, uint32_t crc) __asm__("__wrap_byteCrc32");
 
 /*
  * raft_disk_term.c: records a second copy of the term and vote. The check returns false, with the

@@ -33,7 +33,7 @@ void disk_term_note(const struct raft_disk *d, uint64_t term, uint64_t vote)
 	le64_put(note, NOTE_MAGIC);
 	le64_put(note + 8, term);
 	le64_put(note + 16, vote);
-	le64_put(note + 24, disk_crc(note, 24));
+	le64_put(note + 24, disk_crc(note, 24, 0));
 	/* If the disk is full, the previous copy remains. */
 	if (fd >= 0 && pwrite(fd, note, sizeof(note), 0) < 0)
 		return;
@@ -47,7 +47,7 @@ bool disk_term_check(const struct raft_disk *d, uint64_t term, uint64_t vote, ch
 	uint64_t noted, noted_vote;
 
 	if (fd < 0 || pread(fd, note, sizeof(note), 0) != NOTE_LEN ||
-	    le64_get(note) != NOTE_MAGIC || le64_get(note + 24) != disk_crc(note, 24))
+	    le64_get(note) != NOTE_MAGIC || le64_get(note + 24) != disk_crc(note, 24, 0))
 		return true; /* the copy was lost, or the log is from an older release */
 	noted = le64_get(note + 8);
 	noted_vote = le64_get(note + 16);

@@ -225,7 +225,8 @@ ONLY = [
     (re.compile(r"^(microhttpd|sqlite3|pcre2)\.h|^nghttp2/"), ["base"]),
     (re.compile(r"^curl/"), ["base/libcurl", "runtime/registry", "node/external_ca"]),
     (re.compile(r"^yaml\.h"), ["model/compose", "agent/container/spec/cdi_yaml"]),
-    (re.compile(r"^(bzlib|lzma|zstd|zstd_errors)\.h|^isa-l/"), ["runtime/image"]),
+    (re.compile(r"^(bzlib|lzma|zstd|zstd_errors)\.h|^isa-l/(?!crc\.h)"), ["runtime/image"]),
+    (re.compile(r"^isa-l/crc\.h"), ["runtime/image", "manager/raft"]),
 ]
 # And what these folders never use: the freestanding ones and the pure one.
 NEVER = [

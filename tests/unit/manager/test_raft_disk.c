@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "base/limits/swarm/raft.h"
+#include "manager/raft/raft_disk_impl.h"
 #include "manager/raft/raft_impl.h"
 #include "unit/manager/raft_rig.h"
 #include "unit/timing.h"
@@ -508,6 +509,25 @@ static void secrets_are_not_in_the_clear(void **state)
 	rig_done(&r);
 }
 
+unsigned libraft_crc(const void *p, size_t n, unsigned crc) __asm__("__real_byteCrc32");
+
+/* Earlier releases wrote their logs with libraft's own function. */
+static void the_checksum_is_that_of_libraft(void **state)
+{
+	uint8_t bytes[4200];
+	uint32_t crc = 0;
+
+	for (size_t i = 0; i < sizeof bytes; i++)
+		bytes[i] = (uint8_t)(i * i / 7);
+	for (size_t n = 0; n <= sizeof bytes - 64; n++) {
+		const uint8_t *p = bytes + n % 64;
+
+		assert_int_equal(disk_crc(p, n, 0), libraft_crc(p, n, 0));
+		assert_int_equal(disk_crc(p, n, crc), libraft_crc(p, n, crc));
+		crc = libraft_crc(p, n, crc);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -527,6 +547,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(a_damaged_snapshot_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(secrets_are_not_in_the_clear, setup, teardown),
+		cmocka_unit_test(the_checksum_is_that_of_libraft),
 	};
 
 	return RUN_TESTS(tests);
