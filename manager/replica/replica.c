@@ -2,7 +2,8 @@
  * Connects the store, Raft, the proposer and the controllers; see replica.h.
  *
  * A proposal's view is a fork of the store with the entry's changes staged on it, so each write in
- * an entry sees the writes before it.
+ * an entry sees the writes before it. The leader decodes each write as soon as it has encoded it,
+ * and applies those objects when the entry commits. They equal the ones that a follower decodes.
  */
 #include "manager/replica/replica.h"
 
@@ -40,6 +41,7 @@ struct replica {
 	struct store *store;
 	struct raft_node *raft;
 	struct proposer *proposer;
+	struct changes proposed; /* of the last entry that was built, until an entry is applied */
 	struct controller *controllers[CONTROLLER_COUNT];
 	struct catchup *catchup; /* while the controllers are starting */
 	struct world_timer catchup_timer;
@@ -60,12 +62,6 @@ struct replica {
 	void *closed_arg;
 };
 
-/* The state that a proposal's builders read, and the changes that they add. */
-struct view {
-	struct store *fork;
-	struct changes changes;
-};
-
 static void replica_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 {
 	struct replica *r = arg;
@@ -84,32 +80,25 @@ static void replica_new_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
 static void *view_open(void *arg, struct proposal *p)
 {
 	struct replica *r = arg;
-	struct view *v = xcalloc(1, sizeof *v);
 
 	(void)p;
-	v->fork = store_fork(r->store);
-	changes_init(&v->changes);
-	return v;
+	changes_done(&r->proposed);
+	return store_fork(r->store);
 }
 
 static void view_rewind(void *arg, struct proposal *p)
 {
-	struct view *v = p->view;
+	struct replica *r = arg;
 
-	(void)arg;
-	changes_truncate(&v->changes, p->changes);
-	v->changes.compressible = false; /* the next write may have to share its entry */
-	store_rewind(v->fork);
+	changes_truncate(&r->proposed, p->changes);
+	r->proposed.compressible = false; /* the next write may have to share its entry */
+	store_rewind(p->view);
 }
 
 static void view_close(void *arg, struct proposal *p)
 {
-	struct view *v = p->view;
-
 	(void)arg;
-	store_free(v->fork);
-	changes_done(&v->changes);
-	free(v);
+	store_free(p->view);
 }
 
 static int verdict_error(const struct store_result *result, struct err *e)
@@ -133,25 +122,19 @@ static int verdict_error(const struct store_result *result, struct err *e)
  * builders follow. The last builder is a controller working on the unmodified store, so its changes
  * are validated only when they are applied.
  */
-static int view_take(struct proposal *p, size_t from, struct err *e)
+static int view_take(struct replica *r, struct proposal *p, size_t from, struct err *e)
 {
-	struct view *v = p->view;
-	struct store_result result = {.verdict = STORE_APPLIED};
+	struct store_result result;
 	int rc;
 
-	if (v->changes.n == from)
+	if (r->proposed.n == from)
 		return 0;
-	if (!p->last)
-		store_stage(v->fork, &v->changes, from, &result);
-	rc = verdict_error(&result, e);
-	if (rc < 0)
+	p->changes = (unsigned)r->proposed.n;
+	rc = changes_settle(&r->proposed, from, &p->bytes, e);
+	if (rc < 0 || p->last)
 		return rc;
-	p->changes = (unsigned)v->changes.n;
-	rc = changes_encode_from(&v->changes, from, &p->bytes);
-	return rc < 0 ? err_set(e, rc,
-				"the change exceeds the limit of %u KiB for one write to the swarm",
-				LIMIT_ENTRY >> 10)
-		      : 0;
+	store_stage(p->view, &r->proposed, from, &result);
+	return verdict_error(&result, e);
 }
 
 int64_t replica_now_ns(struct replica *r)
@@ -163,22 +146,21 @@ static int op_build(struct proposer_write *w, struct proposal *p, struct err *e)
 {
 	struct replica_op *op = container_of(w, struct replica_op, write);
 	struct replica *r = op->replica;
-	struct view *v = p->view;
-	size_t from = v->changes.n;
-	struct control c = {.view = v->fork,
+	size_t from = r->proposed.n;
+	struct control c = {.view = p->view,
 			    .now_ns = replica_now_ns(r),
 			    .new_id = replica_new_id,
 			    .new_id_arg = r,
 			    .self = r->node,
-			    .out = &v->changes,
+			    .out = &r->proposed,
 			    .answer = op->answer};
 	int rc;
 
-	store_mark(v->fork);
+	store_mark(p->view);
 	if (op->answer)
 		table_done(&control_answer_table, op->answer);
 	rc = op->build(op, &c, e);
-	return rc < 0 ? rc : view_take(p, from, e);
+	return rc < 0 ? rc : view_take(r, p, from, e);
 }
 
 static void replica_op_done(struct proposer_write *w, int status, uint64_t version,
@@ -380,10 +362,9 @@ static void decision_log(const char *line)
 static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t term)
 {
 	struct replica *r = arg;
-	struct view *v = p->view;
-	size_t from = v->changes.n;
+	size_t from = r->proposed.n;
 	int64_t next = CONTROLLER_IDLE, request;
-	struct controller_step step = {.store = v->fork,
+	struct controller_step step = {.store = p->view,
 				       .now_ns = replica_now_ns(r),
 				       .new_id = replica_new_id,
 				       .new_id_arg = r,
@@ -394,7 +375,7 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 				       .canary_trial_arg = r->events.arg,
 				       .log_line = log_get_level() <= LOG_LEVEL_DEBUG ? decision_log
 										      : NULL,
-				       .out = &v->changes};
+				       .out = &r->proposed};
 	struct err e = ERR_INIT;
 	bool right;
 
@@ -407,23 +388,23 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 	 */
 	if (from > 0)
 		return 1;
-	store_mark(v->fork);
+	store_mark(p->view);
 	right = time_is_right(r, &step);
 	step.gap = r->time.gap;
 	if (!right)
 		next = step.now_ns;
-	for (size_t i = 0; right && i < CONTROLLER_COUNT && v->changes.n == from; i++) {
+	for (size_t i = 0; right && i < CONTROLLER_COUNT && r->proposed.n == from; i++) {
 		struct controller *controller = r->controllers[r->controller_next];
 
 		r->controller_next = (r->controller_next + 1) % CONTROLLER_COUNT;
 		request = controller_request(r, controller, &step);
 		next = MIN_OF(next, request);
 	}
-	if (view_take(p, from, &e) < 0) { /* impossible: their view is the store itself */
+	if (view_take(r, p, from, &e) < 0) { /* impossible: their view is the store itself */
 		assert(!"a controller proposed a change that the store rejects");
 		return 0;
 	}
-	if (v->changes.n > from || next == CONTROLLER_IDLE)
+	if (r->proposed.n > from || next == CONTROLLER_IDLE)
 		return 0; /* called again after the next entry is applied */
 	return next <= step.now_ns ? 1 : (uint64_t)((next - step.now_ns) / 1000000) + 1;
 }
@@ -444,7 +425,7 @@ static void replica_store_changed(void *arg, const struct object *old, const str
 
 	if (cur && cur->kind == KIND_CLUSTER)
 		snapshots_set(r);
-	if (!r->controlling)
+	if (!r->controlling || (cur ? cur : old)->kind == KIND_AUDIT)
 		return;
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		controller_event(r->controllers[i], r->store, old, cur);
@@ -485,10 +466,15 @@ static int state_apply(void *arg, uint64_t index, const void *p, size_t n, bool 
 	struct replica *r = arg;
 	struct store_result result;
 	struct err e = ERR_INIT;
-	int rc = store_apply(r->store, p, n, &result, &e);
+	int rc = 0;
 
 	(void)index;
-	(void)own;
+	/* No entry is built while one is in flight, so our own is the last that was built. */
+	if (own && r->proposed.n > 0)
+		store_apply_changes(r->store, &r->proposed, &result);
+	else
+		rc = store_apply(r->store, p, n, &result, &e);
+	changes_done(&r->proposed);
 	/*
 	 * Entries are validated when proposed and authenticated on disk, so a bad one is our bug.
 	 */
@@ -684,6 +670,7 @@ static void raft_closed(void *arg)
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
 		controller_free(r->controllers[i]);
 	measures_clear(&r->measures);
+	changes_done(&r->proposed);
 	store_free(r->store);
 	/* Stop it last, because freeing a controller's fork of the store can start it. */
 	world_timer_stop(r->world, &r->collect);

@@ -62,6 +62,7 @@ static void change_add(struct changes *c, struct change change)
 		change.id = change.object->id;
 	}
 	assert(change.id);
+	c->bytes += change.bytes;
 	c->v[c->n++] = change;
 }
 
@@ -190,7 +191,7 @@ static int changes_compress(const struct changes *c, struct buf *ret)
 	return buf_join(ret, &block);
 }
 
-int changes_encode_from(const struct changes *c, size_t from, struct buf *ret)
+static int changes_encode_from(const struct changes *c, size_t from, struct buf *ret)
 {
 	int rc = changes_encode_plain(c, from, ret);
 
@@ -244,7 +245,7 @@ static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *
 {
 	uint64_t op, kind, expect;
 	struct change change;
-	const uint8_t *at;
+	const uint8_t *begin = *p, *at;
 	size_t n;
 	int rc = 0;
 
@@ -261,24 +262,32 @@ static int change_decode(const uint8_t **p, const uint8_t *end, struct changes *
 		change.id = xstrndup((const char *)at, n);
 	else
 		rc = change_object_decode(p, end, (const char *)at, n, &change, e);
+	change.bytes = (size_t)(*p - begin);
 	if (rc == 0)
 		change_add(ret, change);
 	return rc;
 }
 
-static int changes_decode_plain(const void *bytes, size_t n, struct changes *ret, struct err *e)
+/* Appends the changes in `bytes`, which lack the format. On failure, it appends none. */
+static int changes_read(const void *bytes, size_t n, struct changes *ret, struct err *e)
 {
 	const uint8_t *p = bytes, *end = p + n;
+	size_t before = ret->n;
 	int rc = 0;
 
-	if (n == 0 || *p++ != CHANGES_FORMAT)
-		return err_set(e, -EBADMSG,
-			       "batch of changes has a format that this version does not support");
 	while (rc == 0 && p < end)
 		rc = change_decode(&p, end, ret, e);
 	if (rc < 0)
-		changes_truncate(ret, 0);
+		changes_truncate(ret, before);
 	return rc;
+}
+
+static int changes_decode_plain(const char *bytes, size_t n, struct changes *ret, struct err *e)
+{
+	if (n == 0 || *bytes != CHANGES_FORMAT)
+		return err_set(e, -EBADMSG,
+			       "batch of changes has a format that this version does not support");
+	return changes_read(bytes + 1, n - 1, ret, e);
 }
 
 int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err *e)
@@ -296,6 +305,21 @@ int changes_decode(const void *bytes, size_t n, struct changes *ret, struct err 
 	if (LZ4_decompress_safe((const char *)p, plain.p, (int)(end - p), (int)size) != (int)size)
 		return err_set(e, -EBADMSG, "compressed batch of changes is corrupt");
 	return changes_decode_plain(plain.p, plain.len, ret, e);
+}
+
+int changes_settle(struct changes *c, size_t from, struct buf *ret, struct err *e)
+{
+	size_t offset = ret->len;
+	int rc = changes_encode_from(c, from, ret);
+
+	if (rc < 0)
+		return err_set(e, rc,
+			       "the change exceeds the limit of %u KiB for one write to the swarm",
+			       LIMIT_ENTRY >> 10);
+	changes_truncate(c, from);
+	if (from == 0) /* these bytes begin with the format, and may be compressed */
+		return changes_decode(ret->p, ret->len, c, e);
+	return changes_read(ret->p + offset, ret->len - offset, c, e);
 }
 
 /*
@@ -327,8 +351,8 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 		if (kind == KIND_NONE || kind >= KIND_LIMIT ||
 		    changes_bytes_read(&p, end, &at, &len) < 0)
 			return false;
-		/* The many tasks have no such field. Configs only share the secrets' table. */
-		if (kind != KIND_TASK && kind != KIND_CONFIG &&
+		/* Tasks and audit records have no such field. Configs share the secrets' table. */
+		if (kind != KIND_TASK && kind != KIND_AUDIT && kind != KIND_CONFIG &&
 		    tlv_holds_secret(object_table((enum object_kind)kind), at, len))
 			return true;
 	}

@@ -61,8 +61,12 @@ bool changes_overflow(const struct changes *c);
 
 /* Encodes the batch. Returns -EMSGSIZE if it exceeds the limit of `ret`. */
 int changes_encode(const struct changes *c, struct buf *ret);
-/* Appends the changes from index `from` on to `ret`, which is empty or holds an encoded batch. */
-int changes_encode_from(const struct changes *c, size_t from, struct buf *ret);
+/*
+ * Appends the changes from index `from` on to `ret`, which is empty or holds an encoded batch, and
+ * replaces them with their decoded form. That frees a builder's many small allocations in time for
+ * the next one to reuse them. On failure, the caller must truncate `c` and `ret`.
+ */
+int changes_settle(struct changes *c, size_t from, struct buf *ret, struct err *e);
 /* Returns true if an encoded batch changes an object that contains secret data. */
 bool changes_hold_secrets(const void *p, size_t n);
 /*

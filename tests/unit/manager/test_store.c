@@ -494,6 +494,42 @@ static void a_batch_has_a_bound(void **state)
 	changes_done(&c);
 }
 
+static void settled_changes_equal_those_of_a_follower(void **state)
+{
+	for (int compressed = 0; compressed < 2; compressed++) {
+		auto_buf bytes = BUF_INIT(compressed ? 2000 : LIMIT_ENTRY);
+		struct changes leader, follower;
+		struct err e = ERR_INIT;
+
+		changes_init(&leader);
+		changes_init(&follower);
+		leader.compressible = compressed;
+		for (int i = 0; i < 50; i++) {
+			struct service *s = service_make(i, "web");
+
+			s->o.version.index = 7; /* not encoded */
+			changes_create(&leader, &s->o);
+			changes_delete(&leader, &s->o);
+			if (!compressed)
+				assert_ok(changes_settle(&leader, leader.n - 2, &bytes, &e), &e);
+		}
+		if (compressed)
+			assert_ok(changes_settle(&leader, 0, &bytes, &e), &e);
+		assert_ok(changes_decode(bytes.p, bytes.len, &follower, &e), &e);
+		assert_int_equal(leader.n, 100);
+		assert_int_equal(follower.n, 100);
+		assert_true(compressed || leader.bytes + 1 == bytes.len);
+		for (size_t i = 0; i < leader.n; i += 2) {
+			assert_true(table_equal(&service_table, leader.v[i].object,
+						follower.v[i].object));
+			assert_string_equal(leader.v[i + 1].id, follower.v[i + 1].id);
+			assert_int_equal(leader.v[i + 1].expect, 7);
+		}
+		changes_done(&leader);
+		changes_done(&follower);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -509,6 +545,7 @@ int main(void)
 		TEST(a_damaged_snapshot_is_refused),
 		TEST(damaged_batches_are_refused),
 		TEST(a_batch_has_a_bound),
+		TEST(settled_changes_equal_those_of_a_follower),
 	};
 
 	return RUN_TESTS(tests);
