@@ -79,6 +79,16 @@ static bool class_has_expired(const struct store *view, enum audit_class cls,
 	return !audit_period_has(period, oldest->id) || (ahead && audit_id_class(ahead->id) == cls);
 }
 
+/* Caches the account, so that later trims read only the beginning of a record. */
+static uint64_t record_account(const struct audit_record *record)
+{
+	struct audit_record *r = (struct audit_record *)(uintptr_t)record;
+
+	if (!r->account)
+		r->account = audit_account(&r->caller, r->changes.n > 0);
+	return r->account;
+}
+
 /*
  * Makes space in a class of `count` records. That visits all of them, so it frees enough for many
  * writes. A write that fills its entry leaves this to the next, unless the class is far too large.
@@ -94,17 +104,17 @@ static void class_trim(const struct store *view, enum audit_class cls, size_t co
 	bool any_expired = class_has_expired(view, cls, &period);
 	struct store_walk w;
 
-	/* `count` ends this walk, which saves comparing each ID with the class. */
+	/* `count` ends both walks, which saves comparing each ID with the class. */
 	store_walk_kind_after(&w, view, KIND_AUDIT, audit_class_prefix(cls));
 	for (size_t i = 0; i < count && (r = store_walk_next(&w)); i++)
-		charges[i] = (struct audit_charge){
-			.account = audit_account(&r->caller, r->changes.n > 0),
-			.size = 1,
-			.expired = any_expired && !audit_period_has(&period, r->o.id)};
+		charges[i] = (struct audit_charge){.account = record_account(r),
+						   .size = 1,
+						   .expired = any_expired &&
+							      !audit_period_has(&period, r->o.id)};
 	/* A later version may have a larger quota. Its surplus is not deleted all at once. */
 	excess = MIN_OF(excess, class_quota(cls) / LIMIT_AUDIT_TRIM_PART + 2 * added);
 	audit_shares_trim(charges, count, excess);
-	audit_log_walk(&w, view, cls);
+	store_walk_kind_after(&w, view, KIND_AUDIT, audit_class_prefix(cls));
 	for (size_t i = 0, deleted = 0; i < count && deleted < excess; i++) {
 		r = store_walk_next(&w);
 		if (!charges[i].dropped)

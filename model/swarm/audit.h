@@ -26,6 +26,7 @@ enum audit_class {
 /* KIND_AUDIT. Its time is `o.created`. */
 struct audit_record {
 	struct object o;
+	uint64_t account; /* not stored: 0, or the cached result of audit_account() */
 	struct caller caller;
 	char *object;    /* the name or ID of what the request was about, or NULL */
 	char *object_id; /* the ID of a container or of an object in the store, or NULL */
