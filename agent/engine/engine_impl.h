@@ -34,16 +34,9 @@ struct deferred {
 	struct deferred *next;
 };
 
-/* A retained event. It owns its strings. */
-struct kept_event {
-	struct engine_event event;
-	struct strmap attributes;
-	uint64_t number; /* orders the events of different rings */
-};
-
 struct event_ring {
-	struct kept_event *v; /* allocated at the first event */
-	size_t size, at, n;   /* capacity, index of the oldest, and count */
+	struct kept_event **v; /* allocated at the first event */
+	size_t size, at, n;    /* capacity, index of the oldest, and count */
 };
 
 /* A container's entry in the index (container_index.c). */

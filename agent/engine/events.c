@@ -11,41 +11,50 @@
 #include "base/clock.h"
 #include "base/limits/engine.h"
 #include "base/limits/swarm/activity.h"
+#include "base/table/table_packed.h"
 #include "base/time/retention.h"
 
-static void kept_done(struct kept_event *k)
-{
-	free((char *)k->event.type);
-	free((char *)k->event.action);
-	free((char *)k->event.id);
-	free((char *)k->event.scope);
-	free((char *)k->event.stack);
-	strmap_done(&k->attributes);
-	*k = (struct kept_event){0};
-}
+/* A retained event. It is one allocation. */
+struct kept_event {
+	struct engine_event event;
+	struct strmap attributes;
+	uint64_t number; /* orders the events of different rings */
+};
+#define TEXT_FIELD(m) \
+	FIELD_PLAIN(struct kept_event, 0, event.m, FIELD_TYPE_STR, const char *, #m, 0)
+static const struct field kept_event_fields[] = {
+	TEXT_FIELD(type),  TEXT_FIELD(action),
+	TEXT_FIELD(id),    TEXT_FIELD(scope),
+	TEXT_FIELD(stack), FIELD_STRMAP(struct kept_event, 0, attributes, "attributes", 0),
+};
+static TABLE_DEFINE(kept_event, kept_event_fields);
 
 static struct kept_event *event_ring_at(const struct event_ring *r, size_t i)
 {
-	return i < r->n ? &r->v[(r->at + i) % r->size] : NULL;
+	return i < r->n ? r->v[(r->at + i) % r->size] : NULL;
 }
 
-/* Returns the slot for a new event. If the ring is full, it still holds the oldest one. */
-static struct kept_event *event_ring_add(struct event_ring *r, size_t size)
+/* Takes ownership of the event. If the ring is full, it frees the oldest one. */
+static void event_ring_add(struct event_ring *r, size_t size, struct kept_event *k)
 {
+	struct kept_event **slot;
+
 	assert(size > 0);
 	if (!r->v)
-		*r = (struct event_ring){.v = xcalloc(size, sizeof *r->v), .size = size};
+		*r = (struct event_ring){.v = xcalloc(size, sizeof k), .size = size};
+	slot = &r->v[(r->at + r->n) % size];
+	free(*slot);
+	*slot = k;
 	if (r->n == size)
 		r->at = (r->at + 1) % size;
 	else
 		r->n++;
-	return &r->v[(r->at + r->n - 1) % size];
 }
 
 static void event_ring_done(struct event_ring *r)
 {
 	for (size_t i = 0; i < r->n; i++)
-		kept_done(&r->v[i]);
+		free(r->v[i]);
 	free(r->v);
 	*r = (struct event_ring){0};
 }
@@ -81,23 +90,19 @@ void engine_watch_remove(struct engine *engine, struct engine_watch *w)
 
 void engine_event(struct engine *engine, const struct engine_event *ev)
 {
-	struct kept_event *k = ev->scope && strcmp(ev->scope, "swarm") == 0
-				       ? event_ring_add(&engine->swarm_events,
-							retention_records(LIMIT_SWARM_EVENTS))
-				       : event_ring_add(&engine->local_events, LIMIT_EVENTS);
+	struct kept_event borrowed = {.event = *ev, .number = engine->counters.events++}, *k;
 	struct engine_watch *outer = engine->watch_next;
 
-	kept_done(k);
-	k->number = engine->counters.events++;
-	k->event = (struct engine_event){.type = xstrdup(ev->type),
-					 .action = xstrdup(ev->action),
-					 .id = xstrdup(ev->id),
-					 .scope = xstrdup(ev->scope ? ev->scope : "local"),
-					 .time_ns = ev->time_ns ? ev->time_ns : clock_wall_ns(),
-					 .attributes = &k->attributes,
-					 .stack = xstrdup(ev->stack)};
-	for (size_t i = 0; ev->attributes && i < ev->attributes->n; i++)
-		strmap_set(&k->attributes, ev->attributes->v[i].key, ev->attributes->v[i].value);
+	borrowed.event.scope = ev->scope ? ev->scope : "local";
+	borrowed.event.time_ns = ev->time_ns ? ev->time_ns : clock_wall_ns();
+	if (ev->attributes)
+		borrowed.attributes = *ev->attributes;
+	k = table_dup_packed(&kept_event_table, &borrowed);
+	k->event.attributes = &k->attributes;
+	if (strcmp(k->event.scope, "swarm") == 0)
+		event_ring_add(&engine->swarm_events, retention_records(LIMIT_SWARM_EVENTS), k);
+	else
+		event_ring_add(&engine->local_events, LIMIT_EVENTS, k);
 	for (struct engine_watch *w = engine->watches; w; w = engine->watch_next) {
 		engine->watch_next = w->next;
 		w->event(w->arg, &k->event);
