@@ -237,6 +237,8 @@ struct session_frontend *frontend_of(const struct service *s, const char *networ
 
 	if (!s || s->pending_delete) /* its addresses and ports may already be reassigned */
 		return NULL;
+	if (strcmp(network, SESSION_MESH) == 0 && !service_in_mesh(s) && !service_is_routed(s))
+		return NULL;
 	f = xcalloc(1, sizeof *f);
 	strs_add(&f->names, str_or_empty(s->spec.name));
 	f->method = (uint32_t)label_number(&s->spec.labels, BALANCE_LABEL);
