@@ -324,6 +324,8 @@ ssize_t tls_read(struct tls *t, void *p, size_t n)
 	size_t got;
 	int rc;
 
+	if (t->io.in_left == 0 && !SSL_has_pending(t->io.ssl))
+		return 0; /* OpenSSL would allocate a buffer to find that out */
 	ERR_clear_error();
 	rc = SSL_read_ex(t->io.ssl, p, n, &got);
 	if (rc == 1)
