@@ -114,8 +114,8 @@ static void record_identify(const struct api_audit *a, const struct api_req *req
 		return;
 	name = kind == KIND_NODE ? ((const struct node *)o)->description.hostname : object_name(o);
 	if (name && strcmp(name, o->id) != 0) /* the name of an object that is being removed */
-		str_set(&r->object, name);
-	str_set(&r->object_id, o->id);
+		r->object = (char *)(uintptr_t)name;
+	r->object_id = o->id;
 }
 
 /*
@@ -224,32 +224,31 @@ static bool window_admit(struct api_audit *a, enum audit_class cls, const struct
 
 static void on_response(void *arg, const struct api_outcome *o)
 {
-	struct audit_record r = {.status = o->status};
+	struct audit_record r = {.status = o->status}; /* it borrows everything */
+	auto_free struct audit_record *clean = NULL;
 	struct api_audit *a = arg;
 	enum audit_class cls;
 
 	if (!is_recorded(o))
 		return;
 	cls = outcome_class(o);
-	table_copy(&caller_table, &r.caller, &o->req->caller);
+	r.caller = o->req->caller;
 	if (!r.caller.node)
-		r.caller.node = xstrdup(a->config.node(a->config.arg));
+		r.caller.node = (char *)(uintptr_t)a->config.node(a->config.arg);
 	if (cls != AUDIT_ANONYMOUS) /* strangers get no text into the log */
-		r.object = xstrdup(outcome_object(o));
+		r.object = (char *)(uintptr_t)outcome_object(o);
 	if (*o->req->subject_id) /* of an anonymous request, the token that was rejected */
-		r.object_id = xstrdup(o->req->subject_id);
+		r.object_id = (char *)(uintptr_t)o->req->subject_id;
 	else if (cls == AUDIT_ERROR)
 		record_identify(a, o->req, &r);
-	r.message = xstrdup(outcome_message(o));
+	r.message = (char *)(uintptr_t)outcome_message(o);
 	if (cls == AUDIT_HOST) {
-		r.detail = xstrdup(o->req->detail);
-		r.changes = o->req->changes; /* borrowed */
+		r.detail = o->req->detail;
+		r.changes = o->req->changes;
 	}
-	audit_record_clean(&r);
-	if ((cls == AUDIT_HOST && !reads_join_tokens(o)) || window_admit(a, cls, &r))
-		record_write(a, cls, &r);
-	r.changes = (struct strs){0};
-	table_done(&audit_record_table, &r);
+	clean = audit_record_new(&r);
+	if ((cls == AUDIT_HOST && !reads_join_tokens(o)) || window_admit(a, cls, clean))
+		record_write(a, cls, clean);
 }
 
 /* Work after the response */
@@ -277,7 +276,7 @@ void audit_work_report(const struct audit_work *w, const char *operation, const 
 		return;
 	r.caller.operation = (char *)(uintptr_t)operation;
 	(void)pthread_mutex_lock(&w->log->lock);
-	table_copy(&audit_record_table, LIST_ADD(&w->log->reports), &r);
+	*LIST_ADD(&w->log->reports) = audit_record_new(&r);
 	(void)pthread_mutex_unlock(&w->log->lock);
 	(void)uv_async_send(&w->log->reported);
 }
@@ -288,9 +287,8 @@ static void reports_record(uv_async_t *reported)
 
 	(void)pthread_mutex_lock(&a->lock);
 	LIST_EACH (r, &a->reports) {
-		audit_record_clean(r);
-		record_write(a, r->status < 400 ? AUDIT_HOST : AUDIT_ERROR, r);
-		table_done(&audit_record_table, r);
+		record_write(a, (*r)->status < 400 ? AUDIT_HOST : AUDIT_ERROR, *r);
+		free(*r);
 	}
 	free(TAKE_PTR(a->reports.v));
 	a->reports.n = 0;

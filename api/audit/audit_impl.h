@@ -32,7 +32,7 @@ struct api_audit {
 	struct audit_stream *stream; /* NULL without a sink */
 	uv_async_t reported;         /* see audit_work_report() */
 	pthread_mutex_t lock;        /* protects `reports` */
-	LIST_OF(struct audit_record) reports;
+	LIST_OF(struct audit_record *) reports;
 	unsigned handles; /* those that are not closed yet */
 };
 

@@ -133,16 +133,6 @@ static bool is_repeated(const struct audit_record *v, size_t at)
 	return false;
 }
 
-void audit_log_create(const struct audit_record *record, struct changes *out)
-{
-	struct audit_record *r = table_dup(&audit_record_table, record);
-
-	r->o.kind = KIND_AUDIT;
-	r->o.refs = 1;
-	audit_record_clean(r);
-	changes_create(out, &r->o);
-}
-
 void audit_log_trim(const struct store *view, enum audit_class cls, size_t added, int64_t now_ns,
 		    struct changes *out)
 {
@@ -163,6 +153,6 @@ void audit_log_add(const struct store *view, enum audit_class cls, const struct 
 	for (size_t i = 0; i < n; i++)
 		if (audit_id_class(v[i].o.id) == cls && class_wants(view, cls, v[i].o.id, now_ns) &&
 		    !is_repeated(v, i))
-			audit_log_create(&v[i], out);
+			changes_create(out, &audit_record_new(&v[i])->o);
 	audit_log_trim(view, cls, out->n - before, now_ns, out);
 }

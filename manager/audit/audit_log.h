@@ -17,8 +17,7 @@
  */
 void audit_log_add(const struct store *view, enum audit_class cls, const struct audit_record *v,
 		   size_t n, int64_t now_ns, struct changes *out);
-/* The two steps of audit_log_add(), for records that are known to be new. */
-void audit_log_create(const struct audit_record *record, struct changes *out);
+/* The last step of audit_log_add(), for a caller that has created `added` records itself. */
 void audit_log_trim(const struct store *view, enum audit_class cls, size_t added, int64_t now_ns,
 		    struct changes *out);
 /* Returns false if the log has the record already, or if its class is full of newer ones. */

@@ -281,7 +281,7 @@ static void recorder_add(struct recorder *x, const char *object, const char *obj
 		more = audit_part_next(changes, &r);
 		audit_id(AUDIT_SWARM, r.o.created,
 			 store_version(x->c->view) * LIMIT_BATCH + x->from + x->added, id);
-		audit_log_create(&r, x->c->out);
+		changes_create(x->c->out, &audit_record_new(&r)->o);
 	}
 }
 
@@ -406,7 +406,7 @@ void control_audit_resume(struct control *c, const struct changes *deferred, siz
 		audit_id(AUDIT_SWARM, r.o.created, store_version(c->view) * LIMIT_BATCH + c->out->n,
 			 id);
 		r.o.id = id;
-		audit_log_create(&r, c->out);
+		changes_create(c->out, &audit_record_new(&r)->o);
 	}
 	audit_log_trim(c->view, AUDIT_SWARM, n, c->now_ns, c->out);
 }

@@ -9,6 +9,7 @@
 #include "base/id.h"
 #include "base/limits/swarm/audit.h"
 #include "base/mem.h"
+#include "base/table/table_packed.h"
 #include "base/text/utf8.h"
 
 #define KEY_AT 2 /* offset of an ID's key */
@@ -139,7 +140,8 @@ static bool text_is_plain(const char *text, size_t max)
 	return n > 0 && n <= max && !text[n];
 }
 
-static void text_clean(char **text, size_t max, bool logins)
+/* Points `*text` to a clean copy, which it adds to `copies`, unless the text is plain. */
+static void text_clean(char **text, size_t max, bool logins, struct strs *copies)
 {
 	auto_buf out = BUF_INIT(max);
 	size_t n;
@@ -153,27 +155,33 @@ static void text_clean(char **text, size_t max, bool logins)
 		else
 			characters_add(&out, at, n);
 	}
-	free(TAKE_PTR(*text));
 	if (!out.failed) {
-		*text = out.len ? xstrdup(out.p) : NULL;
+		*text = out.len ? *LIST_ADD(copies) = buf_take(&out) : NULL;
 		return;
 	}
 	n = MIN_OF(out.len, max - strlen(ELLIPSIS));
 	while (n > 0 && ((unsigned char)out.p[n] & 0xc0) == 0x80) /* inside a character */
 		n--;
-	*text = xasprintf("%.*s" ELLIPSIS, (int)n, buf_text(&out));
+	*text = *LIST_ADD(copies) = xasprintf("%.*s" ELLIPSIS, (int)n, buf_text(&out));
 }
 
-void audit_record_clean(struct audit_record *r)
+struct audit_record *audit_record_new(const struct audit_record *record)
 {
-	char **const names[] = {&r->caller.name,     &r->caller.token, &r->caller.address,
-				&r->caller.node,     &r->object,       &r->object_id,
-				&r->caller.operation};
+	struct audit_record r = *record, *ret;
+	char **const names[] = {&r.caller.name, &r.caller.token, &r.caller.address,  &r.caller.node,
+				&r.object,      &r.object_id,    &r.caller.operation};
+	struct strs copies = {0};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
-		text_clean(names[i], LIMIT_AUDIT_NAME, true);
+		text_clean(names[i], LIMIT_AUDIT_NAME, true, &copies);
 	/* An issuer has signed this text, and a job's subject can look like USER:PASSWORD@. */
-	text_clean(&r->caller.identity, LIMIT_AUDIT_TEXT, false);
-	text_clean(&r->detail, LIMIT_AUDIT_TEXT, true);
-	text_clean(&r->message, LIMIT_AUDIT_TEXT, true);
+	text_clean(&r.caller.identity, LIMIT_AUDIT_TEXT, false, &copies);
+	text_clean(&r.detail, LIMIT_AUDIT_TEXT, true, &copies);
+	text_clean(&r.message, LIMIT_AUDIT_TEXT, true, &copies);
+	r.o.kind = KIND_AUDIT;
+	r.o.refs = 1;
+	r.o.packed = true;
+	ret = table_dup_packed(&audit_record_table, &r);
+	strs_done(&copies);
+	return ret;
 }

@@ -54,7 +54,8 @@ enum audit_class audit_id_class(const char *id);
 int audit_id_compare(const char *a, const char *b);
 
 /*
- * Makes the record's texts fit to be stored: bounded, valid UTF-8, without control characters, and
- * without words that look like credentials.
+ * Returns a copy of the record in one allocation, with one reference. Its texts are fit to be
+ * stored: bounded, valid UTF-8, without control characters, and without words that look like
+ * credentials.
  */
-void audit_record_clean(struct audit_record *r);
+struct audit_record *audit_record_new(const struct audit_record *record);

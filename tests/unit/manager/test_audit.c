@@ -244,11 +244,10 @@ static void texts_are_cleaned(void **state)
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-		struct audit_record r = {.object = xstrdup(cases[i][0])};
+		auto_free struct audit_record *r =
+			audit_record_new(&(struct audit_record){.object = TEXT(cases[i][0])});
 
-		audit_record_clean(&r);
-		assert_string_equal(r.object, cases[i][1]);
-		table_done(&audit_record_table, &r);
+		assert_string_equal(r->object, cases[i][1]);
 	}
 }
 
@@ -289,20 +288,23 @@ static void the_largest_record_fits_in_a_line(void **state)
 				&r.object_id,      &r.detail,           &r.message,
 				&r.caller.identity};
 	auto_free char *value = repeated("\\");
+	struct audit_record *clean;
 
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
 		*texts[i] = repeated("\\");
-	audit_record_clean(&r);
 	audit_change_add(&r.changes, value, value);
 	free(r.changes.v[--r.changes.n]); /* belongs to the next part */
-	assert_in_range(strlen(r.changes.v[0]), LIMIT_AUDIT_CHANGES - 20, LIMIT_AUDIT_CHANGES);
-	assert_int_equal(strlen(r.object), LIMIT_AUDIT_NAME);
-	assert_int_equal(strlen(r.message), LIMIT_AUDIT_TEXT);
-	assert_int_equal(json_write(&audit_record_table, &r, &line), 0);
+	clean = audit_record_new(&r);
+	assert_in_range(strlen(clean->changes.v[0]), LIMIT_AUDIT_CHANGES - 20, LIMIT_AUDIT_CHANGES);
+	assert_int_equal(strlen(clean->object), LIMIT_AUDIT_NAME);
+	assert_int_equal(strlen(clean->message), LIMIT_AUDIT_TEXT);
+	assert_int_equal(json_write(&audit_record_table, clean, &line), 0);
+	free(clean);
 	free(r.object);
 	r.object = repeated("\xe2\x82\xac");
-	audit_record_clean(&r);
-	assert_string_equal(r.object + strlen(r.object) - 6, "\xe2\x82\xac...");
+	clean = audit_record_new(&r);
+	assert_string_equal(clean->object + strlen(clean->object) - 6, "\xe2\x82\xac...");
+	free(clean);
 	table_done(&audit_record_table, &r);
 }
 
