@@ -90,7 +90,8 @@ def test_the_log_survives_recovery_and_restore(make_cluster, tmp_path):
     succeed(swarm, "m3", "swarm", "restore", "--key-file", tmp_path / "key", tmp_path / "backup")
     for node, last in (("m1", "SwarmRecover"), ("m3", "SwarmRestore")):
         assert objects(swarm, node, "ConfigCreate") == objects(swarm, node, "VolumeCreate") == ["kept"]
-        assert records(swarm, node, last)[-1]["Status"] == 200
+        # Repeated refusals are counted in a later record.
+        assert [r["Status"] for r in records(swarm, node, last) if r["Status"] != 409] == [200]
 
 
 @pytest.mark.slow
