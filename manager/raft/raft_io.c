@@ -247,6 +247,16 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
 }
 
 /*
+ * Returns whether the leader is demoting the only other voter. If only that member stored the
+ * entry, it would neither campaign nor vote for the leader's shorter log, so no election could end.
+ */
+static bool is_becoming_sole_voter(const struct raft_node *n)
+{
+	return is_sole_voter(libraft_configuration(&n->raft), n->id) &&
+	       !is_sole_voter(libraft_committed_configuration(&n->raft), n->id);
+}
+
+/*
  * Sends an AppendEntries as one or more self-contained frames, up to LIMIT_RAFT_SEND bytes; the
  * rest is sent later. Under backpressure it sends only a heartbeat, because libraft resends entries
  * until they are acknowledged and the copies would pile up. While libraft probes a member, it
@@ -257,8 +267,9 @@ static void send_append(struct raft_node *n, const struct raft_message *m)
 	auto_buf frame = BUF_SECRET(LIMIT_FRAME);
 	const struct raft_append_entries *ae = &m->append_entries;
 	const struct raft_transport *t = &n->transport;
-	bool full = ae->n_entries > 0 && t->is_busy &&
-		    t->is_busy(t->arg, m->server_address, node_append_is_repeat(n, m));
+	bool full = is_becoming_sole_voter(n) ||
+		    (ae->n_entries > 0 && t->is_busy &&
+		     t->is_busy(t->arg, m->server_address, node_append_is_repeat(n, m)));
 	size_t sent = 0;
 	unsigned first = 0;
 

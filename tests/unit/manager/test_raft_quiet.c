@@ -182,6 +182,27 @@ static void test_a_member_with_a_full_disk_cannot_store(void **state)
 	assert_true(raft_node_can_store(members[0].raft, 3));
 }
 
+/* A late acknowledgement makes libraft send further entries, even to a spare. */
+static void test_the_last_other_voter_gets_no_uncommitted_demotion(void **state)
+{
+	struct raft_node *leader = members[0].raft;
+	struct raft_node_stats demoted, own;
+
+	assert_int_equal(raft_node_demote(leader, 3, NULL, NULL, NULL), 0);
+	pass(4 * HEARTBEAT_MS);
+	members[1].disk_ms = 10;
+	assert_int_equal(raft_node_propose(leader, "x", 1, on_written, NULL, NULL), 0);
+	settle();
+	members[0].disk_ms = 4 * HEARTBEAT_MS;
+	assert_int_equal(raft_node_demote(leader, 2, NULL, NULL, NULL), 0);
+	pass(members[0].disk_ms - 1);
+	raft_node_stats(leader, &own);
+	raft_node_stats(members[1].raft, &demoted);
+	assert_int_equal(demoted.last_index, own.last_index - 1);
+	pass(2 * HEARTBEAT_MS);
+	assert_int_equal(raft_node_is_settled(leader, NULL), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -200,6 +221,8 @@ int main(void)
 		cmocka_unit_test_teardown(test_an_idle_sole_member_has_no_timer, teardown),
 		cmocka_unit_test_setup_teardown(test_a_member_with_a_full_disk_cannot_store, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(
+			test_the_last_other_voter_gets_no_uncommitted_demotion, setup, teardown),
 	};
 
 	return RUN_TESTS(tests);
