@@ -257,6 +257,14 @@ static void coroutine_resume(void *arg)
 	unused = c;
 }
 
+static void context_init(struct coroutine *c)
+{
+	(void)getcontext(&c->context);
+	c->context.uc_stack = (stack_t){.ss_sp = c->stack, .ss_size = STACK_BYTES};
+	c->context.uc_link = &c->caller;
+	makecontext(&c->context, coroutine_main, 0);
+}
+
 static void coroutine_start(void *(*run)(void *arg), void *arg)
 {
 	struct coroutine *c = unused;
@@ -272,10 +280,7 @@ static void coroutine_start(void *(*run)(void *arg), void *arg)
 	c->run = run;
 	c->arg = arg;
 	c->life = rig.daemon.life;
-	(void)getcontext(&c->context);
-	c->context.uc_stack = (stack_t){.ss_sp = c->stack, .ss_size = STACK_BYTES};
-	c->context.uc_link = &c->caller;
-	makecontext(&c->context, coroutine_main, 0);
+	context_init(c);
 	rig.work++;
 	host_after(some_time(), coroutine_resume, c);
 }
