@@ -85,6 +85,14 @@ static bool all_have(struct rig *r)
 	return r->nodes[0].changes > 0;
 }
 
+static bool no_cut_node_leads(struct rig *r)
+{
+	for (unsigned i = 0; i < RIG_NODES; i++)
+		if (r->nodes[i].cut && raft_node_is_leader(r->nodes[i].raft))
+			return false;
+	return true;
+}
+
 static void three_nodes_replace_a_leader(void **state)
 {
 	uint64_t begin;
@@ -106,8 +114,8 @@ static void three_nodes_replace_a_leader(void **state)
 	assert_true(rig_until(&r, rig_has_leader, TEST_DEADLINE_MS));
 	check_latency("raft_election", clock_mono_ms() - begin, 2000);
 	put_many(&r, 10, 100);
-	/* The old leader has noticed that it lost its quorum. */
-	assert_false(raft_node_is_leader(old->raft));
+	/* It checks its quorum once in an election timeout, so that may follow the election. */
+	assert_true(rig_until(&r, no_cut_node_leads, TEST_DEADLINE_MS));
 	assert_int_equal(raft_node_available(old->raft, NULL), -EHOSTUNREACH);
 	old->cut = false;
 	assert_true(rig_until(&r, all_have, TEST_DEADLINE_MS));
