@@ -77,8 +77,10 @@ static void port_search_run(struct job *j)
 	const struct port_search *s = container_of(j, struct port_search, job);
 
 	(void)err_set(&j->err, -EADDRINUSE, "in use");
-	net_port_name_user(&(struct net_host){.netns_fd = -1},
-			   &(struct net_port){.host_port = s->port}, &j->err);
+	/* The daemon itself listens on published ports that it relays. */
+	if (net_port_name_user(&(struct net_host){.netns_fd = -1},
+			       &(struct net_port){.host_port = s->port}, &j->err))
+		(void)err_set(&j->err, -EADDRINUSE, "in use");
 }
 
 static void port_search_done(struct job *j)

@@ -90,7 +90,7 @@ static long process_find(struct search *s)
 	return found;
 }
 
-void net_port_name_user(const struct net_host *h, const struct net_port *p, struct err *e)
+bool net_port_name_user(const struct net_host *h, const struct net_port *p, struct err *e)
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	auto_buf name = BUF_INIT(LIMIT_FILE_SMALL);
@@ -100,24 +100,25 @@ void net_port_name_user(const struct net_host *h, const struct net_port *p, stru
 	long pid;
 
 	if (p->protocol == NET_PORT_SCTP || netns_enter(&visit, h->netns_fd, NULL) < 0)
-		return;
+		return false;
 	if ((p->host_ip.family == AF_INET6 || !socket_find(&s, AF_INET)) &&
 	    !socket_find(&s, AF_INET6))
-		return;
+		return false;
 	pid = process_find(&s);
 	if (pid == getpid()) {
 		(void)err_set(e, before.code,
 			      "%s by shoald or its HTTP proxy (pid %ld): publish another port",
 			      before.msg, pid);
-		return;
+		return true;
 	}
 	path = xasprintf("/proc/%ld/comm", pid);
 	if (!pid || file_read_at(AT_FDCWD, path, &name) < 0 || !name.len)
-		return;
+		return false;
 	/* A process chooses its own name, so sanitise it before it reaches a terminal. */
 	for (size_t i = 0; i < name.len; i++)
 		if (name.p[i] < ' ' || name.p[i] > '~')
 			name.p[i] = '?';
 	(void)err_set(e, before.code, "%s by %.*s (pid %ld): stop it, or publish another port",
 		      before.msg, (int)name.len - 1, name.p, pid);
+	return false;
 }

@@ -53,9 +53,10 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 
 /*
  * After -EADDRINUSE, appends the process that uses the port to the message in `e`, if it is found
- * within LIMIT_PORT_USER_STEPS. Scans /proc, so call it on the thread pool.
+ * within LIMIT_PORT_USER_STEPS. Scans /proc, so call it on the thread pool. Returns whether that is
+ * this process.
  */
-void net_port_name_user(const struct net_host *h, const struct net_port *p, struct err *e);
+bool net_port_name_user(const struct net_host *h, const struct net_port *p, struct err *e);
 
 /*
  * Add and remove the forwarding rules for the ports. `bridge` is the existing device through which

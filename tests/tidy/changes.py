@@ -2,8 +2,8 @@
 Chooses the C files that the linters check, because the analysers need hours for the whole tree.
 
 These are all files that changed since a base: the commit in SHOAL_LINT_SINCE, or else the merge base with the
-remote's default branch. A fresh clone of that branch has no commits of its own, so there they are a fixed number of
-the most recently changed files. Run as a program, this prints the choice.
+remote's default branch. In a fresh clone of that branch, or on a branch with too many changes for CI's time, they are a
+fixed number of the most recently changed files. Run as a program, this prints the choice.
 """
 
 import os
@@ -68,8 +68,10 @@ def choose(root, scope, since=None):
     files = {*map(Path, new), *edited(root, diff(root, scope, "diff", base or "HEAD"), renamed)}
     if files & SETTINGS:
         return Choice(None, "the whole tree, because a linter's settings have changed")
-    if base:
+    if since or (base and len(files) <= scope.recent_files):
         return Choice(files, f"all {len(files)} files that changed since {base[:12]}")
+    renamed = {}
+    files = {*map(Path, new), *edited(root, diff(root, scope, "diff", "HEAD"), renamed)}
     commit = "HEAD"
     for entry in diff(root, scope, "log", f"-{COMMITS_MAX}", "--format=%x01%h%x00").split("\1")[1:]:
         commit, _, numstat = entry.partition("\0")
