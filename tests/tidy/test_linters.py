@@ -68,7 +68,7 @@ def choice(root, since=None):
     return files and " ".join(sorted(map(str, files)))
 
 
-def test_a_fresh_clone_checks_the_latest_changes_and_a_branch_all_of_its_own(tmp_path):
+def test_a_fresh_clone_checks_the_latest_changes_and_a_branch_its_own_within_the_limit(tmp_path):
     origin, clone, body = tmp_path / "origin", tmp_path / "clone", "".join(f"int a{n};\n" for n in range(20))
     write(origin, {"old.c": "1", "includes.c": "int a;\n", "a.c": body, ".clang-tidy": "1"})
     first = commit(origin).strip()
@@ -89,7 +89,9 @@ def test_a_fresh_clone_checks_the_latest_changes_and_a_branch_all_of_its_own(tmp
     write(clone, {"b.c": "4", "c.c": "5"})
     commit(clone)
     write(clone, {"old.c": "6", "untracked.c": "7"})
-    assert choice(clone) == "b.c c.c old.c untracked.c"
+    assert len(changes.choose(clone, changes.ANALYSERS).files) == 4
+    assert choice(clone, "origin/HEAD") == "b.c c.c old.c untracked.c"
+    assert choice(clone) == "old.c untracked.c"
     write(clone, {".clang-tidy": "2"})
     assert choice(clone) is None
 
