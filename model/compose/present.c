@@ -210,7 +210,8 @@ void compose_present(struct compose_project *p, const struct stack *stack)
 
 static struct compose_node *node_from_json(json_t *value)
 {
-	struct compose_node *n = compose_new(json_is_array(value) ? COMPOSE_LIST : COMPOSE_MAP, NULL);
+	struct compose_node *n =
+		compose_new(json_is_array(value) ? COMPOSE_LIST : COMPOSE_MAP, NULL);
 	const char *key;
 	json_t *member;
 

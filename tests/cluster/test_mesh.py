@@ -307,7 +307,8 @@ def test_a_drained_node_with_a_new_address_answers(swarm):
     for old, new in [("10.200.1.2", "10.200.1.77"), ("10.200.1.77", "10.200.1.2")]:
         run(network, "sh", "-c", f"ip address del {old}/16 dev eth0; ip address add {new}/16 dev eth0;"
                                  f"ip route add default via {HUB}")
-        wait_reached(tasks, host(swarm, "hub"), new, PORT)
+        # A node waits 30 seconds for an address that the user has named to return.
+        wait_reached(tasks, host(swarm, "hub"), new, PORT, seconds=90)
     change(swarm, node, Availability="active")
 
 

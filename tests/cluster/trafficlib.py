@@ -109,10 +109,11 @@ def is_refused(*where):
     return False
 
 
-def wait_reached(tasks, *where):
+def wait_reached(tasks, *where, seconds=30):
     """Until connections reach all of these and no other."""
     # timing: one attempt of a poll
-    wait_for(f"{where} leads to {ids(tasks)}", lambda: set(spread(8 * len(tasks), *where, seconds=1)) == ids(tasks))
+    wait_for(f"{where} leads to {ids(tasks)}", lambda: set(spread(8 * len(tasks), *where, seconds=1)) == ids(tasks),
+             seconds)
 
 
 def published(port, target=80):

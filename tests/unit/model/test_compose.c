@@ -499,9 +499,10 @@ static void what_was_read_is_written_and_read_again(void **state)
 static void json_is_written_so_that_it_keeps_its_text_and_type(void **state)
 {
 	static const char *const texts[] = {
-		"plain", "",       "yes",   "0755",     "~",    "<<",      "a: b",      "a:",
-		"a #b",  " a\n",   "a\n\n", "a\n b\n",  "a\nb", "a \nb\n", "a\r\n",     "a\n\tb\n",
-		"\n",    "\n a\n", "---\n", "\x1b[m\n", "é😀",  "a\"\\",   "a\xc2\x85\n", "a\u2028b\n"};
+		"plain", "",         "yes",   "0755",     "~",           "<<",
+		"a: b",  "a:",       "a #b",  " a\n",     "a\n\n",       "a\n b\n",
+		"a\nb",  "a \nb\n",  "a\r\n", "a\n\tb\n", "\n",          "\n a\n",
+		"---\n", "\x1b[m\n", "é😀",    "a\"\\",    "a\xc2\x85\n", "a\u2028b\n"};
 	json_auto_t *types = json_pack("{s:[s,i,f,b,n,s,{}],s:s}", "on", "1", 1, 0.5, 1, "$A", "$b",
 				       "one\ntwo\n");
 	auto_buf out = BUF_INIT(1000);
