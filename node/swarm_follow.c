@@ -220,6 +220,7 @@ static void move_confirm(struct swarm *s, const char *host, const char *data)
 	if (s->follow->moving_polls < (differs_from_given(&s->state, data) ? POLLS_NAMED : POLLS))
 		return;
 	move_apply(s, host, data);
+	presence_poll(s); /* the new address may be gone by the next poll */
 	(void)swarm_tunnel_follow(s, true);
 	tunnel_announce(s);
 }
