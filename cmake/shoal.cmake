@@ -39,7 +39,8 @@ elseif(SHOAL_FUZZ)
 else()
 	add_compile_definitions($<$<CONFIG:Release>:_FORTIFY_SOURCE=2>)
 endif()
-add_compile_options(-ffunction-sections -fdata-sections)
+# The layers are linked only into programs, so nothing can replace their functions at run time.
+add_compile_options(-ffunction-sections -fdata-sections -fno-semantic-interposition)
 add_link_options(-Wl,--as-needed -Wl,--gc-sections -Wl,-z,relro -Wl,-z,now)
 
 # The layers' archives are never installed, so they can refer to their objects instead of copying them.
