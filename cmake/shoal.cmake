@@ -3,7 +3,7 @@
 add_compile_definitions(_GNU_SOURCE SHOAL_VERSION="${PROJECT_VERSION}")
 add_compile_options(-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
 	-Wformat=2 -Wundef -Wpointer-arith -Wwrite-strings -Wno-unused-parameter
-	-fno-strict-aliasing -fno-common -fstack-protector-strong)
+	-fno-strict-aliasing -fno-common -fstack-protector-strong -pipe)
 # Some of the kernel's structures end in an array and must still be followed by others.
 add_compile_options($<$<C_COMPILER_ID:Clang>:-Wno-gnu-variable-sized-type-not-at-end>)
 if(SHOAL_WERROR)
@@ -55,11 +55,17 @@ if(SHOAL_TESTS)
 	set(SHOAL_TEST_LINK_OPTIONS -Wl,--build-id=none $<$<BOOL:${SHOAL_HAS_GOLD}>:-fuse-ld=gold>)
 endif()
 
-# Precompiled system headers shorten a build for tests by a fifth, but keep ccache from caching. They
-# can hide a missing #include, so the sanitized build, which CI also makes, compiles the product
-# without them.
-if(NOT SHOAL_TESTS OR NOT CMAKE_C_COMPILER_ID STREQUAL GNU OR CMAKE_C_COMPILER_LAUNCHER)
+# Precompiled system headers shorten a build for tests by a fifth. They can hide a missing #include,
+# so the sanitized build, which CI also makes, compiles the product without them.
+if(NOT SHOAL_TESTS OR NOT CMAKE_C_COMPILER_ID STREQUAL GNU)
 	set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
+endif()
+
+# By default ccache preprocesses a file once more on a miss, and caches nothing that uses
+# precompiled headers.
+if(CMAKE_C_COMPILER_LAUNCHER MATCHES "(^|/)ccache$")
+	list(PREPEND CMAKE_C_COMPILER_LAUNCHER env CCACHE_DEPEND=1 CCACHE_INODECACHE=1
+		CCACHE_SLOPPINESS=pch_defines,time_macros)
 endif()
 
 function(shoal_precompile target)
