@@ -182,6 +182,44 @@ def test_a_local_volume_is_unmounted_before_its_last_user_has_ended(daemon, api)
 
 
 @pytest.mark.slow
+def test_the_next_daemon_unmounts_what_an_interrupted_start_has_mounted(daemon, api, plugin):
+    early = Path(api.create_volume("early", driver_opts={"type": "tmpfs", "device": "tmpfs"})["Mountpoint"])
+    api.create_volume("data", driver="fake")
+    config = api.create_host_config(binds=["early:/a", "data:/d"], network_mode="none")
+    container = api.create_container(IMAGE, ["sleep", "1000"], host_config=config)["Id"]
+    calls = len(plugin.called("Mount"))
+    plugin.hang("Mount")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(daemon.client().api.start, container)
+        wait_for("the Mount", lambda: len(plugin.called("Mount")) > calls)
+        assert early.is_mount()
+        kill(daemon)
+    plugin.heal()
+    daemon.start()
+    wait_for("the unmount", lambda: not early.is_mount())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_cancelling_an_interrupted_restart_removes_a_container_with_rm(daemon, api, plugin, end):
+    container = started(api, auto_remove=True)
+    with ThreadPoolExecutor() as pool:
+        plugin.hang("Unmount")
+        pool.submit(daemon.client().api.restart, container, timeout=0)
+        wait_for("the Unmount", lambda: plugin.called("Unmount"))
+        kill(daemon)
+        calls, first = len(plugin.called("Unmount")), plugin.faults["Unmount"]
+        plugin.hang("Unmount")
+        daemon.start()
+        wait_for("the next daemon's Unmount", lambda: len(plugin.called("Unmount")) > calls)
+        request = pool.submit(getattr(daemon.client().api, end), container)
+        assert_waits_for_unmount(plugin, lambda: not request.done())
+        request.result()
+    first.set()
+    wait_for("its removal", lambda: not api.containers(all=True))
+
+
+@pytest.mark.slow
 def test_an_exit_waits_until_a_local_volume_has_written_its_data(daemon, api, tmp_path):
     """The volume's device is a file on a frozen file system, so its unmount cannot finish."""
     def run(*argv):

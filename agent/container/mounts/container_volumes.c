@@ -14,6 +14,7 @@
 #include "agent/container/mounts/volume_fill.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/spec/userns_spec.h"
+#include "agent/container/state/container_paths.h"
 #include "agent/engine/run_dir.h"
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_claims.h"
@@ -440,7 +441,9 @@ static int plugin_acquire(const struct volume_plugins *p, struct container_mount
 
 int container_volumes_acquire(const struct engine *engine, struct container *copy, struct err *err)
 {
-	int rc = 0;
+	auto_free char *dir = copy->mounts.n ? container_run_dir(engine, copy->id) : NULL;
+	/* The runtime directory tells the next daemon that volumes may be mounted. */
+	int rc = dir ? dir_make(dir, 0700, err) : 0;
 
 	for (size_t i = 0; rc == 0 && i < copy->mounts.n; i++) {
 		struct container_mount *m = &copy->mounts.v[i];

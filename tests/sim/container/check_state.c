@@ -181,8 +181,7 @@ static void check_stopped(const struct subject *s, const char *state, int code)
 		FAIL("the exit of process %u is never reported", p->pid);
 	if (p && p->announced && !s->destroyed && !process_has_code(p, code))
 		FAIL("the container shows the wrong exit code %d", code);
-	if (p && p->announced && s->auto_remove && strcmp(state, "exited") == 0 &&
-	    !restart_is_open(s))
+	if (p && p->announced && s->auto_remove && strcmp(state, "exited") == 0)
 		FAIL("the container was not removed after its exit");
 	if (undisturbed && s->policy != POLICY_NO && (s->policy != POLICY_ON_FAILURE || code != 0))
 		FAIL("the restart policy did not restart the container after process %u", p->pid);
