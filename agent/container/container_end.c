@@ -25,6 +25,8 @@ static void set_ended(struct container *c, const struct container_end *end)
 {
 	c->pid = 0;
 	c->paused = false;
+	c->stop_signal = 0;
+	c->stop_grace_s = 0;
 	c->exit_code = end->exit_code;
 	c->oom_killed = c->oom_killed || end->oom_killed;
 	c->finished_ns = end->finished_ns ? end->finished_ns : clock_wall_ns();

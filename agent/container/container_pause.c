@@ -43,6 +43,8 @@ static int freeze_set(const char *group, bool frozen, struct err *e)
 	if (rc < 0) /* a container that has exited has no cgroup */
 		return rc == -ENOENT ? err_set(e, -ESRCH, "it is not running") : rc;
 	rc = cgroup_pause(&g, frozen, SETTLE_MS, e);
+	if (rc < 0 && !cgroup_populated(&g)) /* its shim is removing the cgroup */
+		rc = err_set(e, -ESRCH, "it is not running");
 	cgroup_done(&g);
 	return rc;
 }

@@ -173,6 +173,7 @@ static void note_start(struct container *c, int64_t started_ns)
 {
 	c->restart_count = c->status == CONTAINER_RESTARTING ? c->restart_count + 1 : 0;
 	c->status = CONTAINER_RUNNING;
+	c->stopped_by_user = c->starts_again = false;
 	c->started_ns = started_ns;
 	container_index_update(c->live->engine, c->live->entry);
 }
@@ -278,6 +279,15 @@ void container_restore_prepare(struct container_live *l)
 		exec_status_remove(l);
 }
 
+/* Repeats an interrupted stop or restart. */
+static void stop_resume(struct engine *engine, struct container *c)
+{
+	if (c->stop_signal && c->starts_again)
+		engine_container_restart(engine, c, c->stop_signal, c->stop_grace_s, NULL, NULL);
+	else if (c->stop_signal && c->stopped_by_user)
+		engine_container_stop(engine, c, c->stop_signal, c->stop_grace_s, NULL, NULL);
+}
+
 void container_restore(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
@@ -317,4 +327,6 @@ void container_restore(struct container_live *l)
 	op_queue(l, &r->op, NULL, NULL);
 	if (removing) /* its removal was stored before its process had exited */
 		engine_container_remove(l->engine, l->c, true, l->c->remove_volumes, NULL, NULL);
+	else
+		stop_resume(l->engine, l->c);
 }

@@ -39,7 +39,11 @@ static void stop_run(struct op *op)
 			op_end(op, s->was_releasing ? 0 : -EALREADY, NULL);
 		return;
 	}
-	/* Store the intent, so that a restart completes even if the daemon crashes. */
+	/* Store the request, so that the next daemon can repeat it. The worker repeats its own. */
+	if (c->status == CONTAINER_RUNNING && !c->task) {
+		c->stop_signal = s->signal;
+		c->stop_grace_s = s->grace_ms < 0 ? -1 : s->grace_ms / 1000;
+	}
 	c->starts_again = op->starts;
 	c->stopped_by_user = !op->starts;
 	container_save(op->live);

@@ -65,6 +65,8 @@ static const struct field container_fields[] = {
 	FIELD_PTR(T, 0, readiness, "Readiness", FIELD_OMIT, health),
 	FIELD_BOOL(T, 0, stopped_by_user, "StoppedByUser", 0),
 	FIELD_BOOL(T, 0, starts_again, "StartsAgain", FIELD_OMIT),
+	FIELD_I32(T, 0, stop_signal, "PendingStopSignal", FIELD_OMIT),
+	FIELD_I64(T, 0, stop_grace_s, "PendingStopTimeout", FIELD_OMIT),
 	FIELD_BOOL(T, 0, remove_volumes, "RemovesVolumes", FIELD_OMIT),
 	FIELD_BOOL(T, 0, tmpfs_as_image, "TmpfsAsImage", FIELD_OMIT),
 	FIELD_STR(T, 0, unreleased, "Unreleased", FIELD_OMIT),

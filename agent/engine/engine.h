@@ -142,6 +142,8 @@ struct container {
 	int64_t restart_count;
 	struct health *health;    /* NULL if it has no health check or was never started */
 	struct health *readiness; /* likewise, for its readiness probe */
+	int32_t stop_signal;      /* of an unfinished stop or restart, or 0 */
+	int64_t stop_grace_s;     /* its grace period */
 	bool stopped_by_user;     /* suppresses the restart policy */
 	bool starts_again;        /* a restart is in progress, so its exit is not final */
 	bool remove_volumes;      /* remove its anonymous volumes with it */

@@ -8,12 +8,14 @@ import os
 import random
 import signal
 import socket
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import needs
 import pytest
 from enginelib import IMAGE, kill, shims, state
-from waiting import chosen_seed, let_pass, wait_for
+from waiting import assert_stays, chosen_seed, let_pass, wait_for
 
 pytestmark = needs.ENGINE
 
@@ -109,6 +111,44 @@ def test_a_stop_is_finished_after_a_restart(daemon, name):
     assert state(daemon, name)["Running"]
     daemon.docker("stop", "-t", "1", name)
     assert state(daemon, name)["ExitCode"] == 137
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("end", [kill, lambda daemon: daemon.stop()], ids=["killed", "stopped"])
+@pytest.mark.parametrize("command", ["stop", "restart"])
+def test_the_next_daemon_completes_a_stop_or_restart(daemon, name, command, end):
+    """Only the second USR1 ends the process, so the request is repeated with its signal and without a timeout."""
+    daemon.docker("run", "-d", "--name", name, "--stop-timeout", "0", IMAGE, "sh", "-c",
+                  "trap 'trap \"exit 7\" USR1; echo signalled' USR1; echo ready; while :; do sleep 0.1; done")
+    wait_for("its start", lambda: "ready" in daemon.docker("logs", name))
+    first = state(daemon, name)["Pid"]
+    with ThreadPoolExecutor() as pool:
+        pool.submit(daemon.request, "POST", f"/containers/{name}/{command}?signal=USR1&t=-1")
+        wait_for("the signal", lambda: "signalled" in daemon.docker("logs", name))
+        end(daemon)
+    daemon.start()
+    if command == "stop":
+        assert wait_ended(daemon, name)["ExitCode"] == 7
+        daemon.docker("start", name)
+    second = wait_for("the next run", lambda: (pid := state(daemon, name)["Pid"]) != first and pid)
+    end(daemon)
+    daemon.start()
+    assert_stays("nothing is repeated", lambda: state(daemon, name)["Pid"] == second, 0.5)
+    os.kill(second, signal.SIGKILL)
+    daemon.docker("wait", name)
+    assert_stays("its exit is final", lambda: state(daemon, name)["Status"] == "exited", 0.5)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [[], ["-t"]], ids=["frames", "terminal"])
+def test_a_followed_log_fails_when_the_daemon_stops(daemon, name, options):
+    daemon.docker("run", "-d", *options, "--name", name, IMAGE, "sh", "-c", "echo ready; sleep 1000")
+    with subprocess.Popen(["docker", "-H", f"unix://{daemon.sock}", "logs", "-f", name], stdout=subprocess.PIPE,
+                          stderr=subprocess.DEVNULL) as logs:
+        assert logs.stdout.readline().strip() == b"ready"
+        daemon.stop()
+        daemon.start()
+        assert logs.wait(30) != 0
 
 
 def test_no_socket_without_a_file(daemon, name):
