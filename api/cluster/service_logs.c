@@ -33,7 +33,7 @@ static void reading_gone(struct api_req *r)
 
 	if (f->logs)
 		service_logs_close(TAKE_PTR(f->logs));
-	log_out_end(&f->out);
+	log_out_abort(&f->out);
 }
 
 /* Returns the sorted attributes. Neither a label nor a node can replace the IDs among them. */

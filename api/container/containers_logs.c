@@ -98,7 +98,7 @@ static void follow_gone(struct api_req *r)
 
 	if (f->logs)
 		engine_logs_close(TAKE_PTR(f->logs));
-	log_out_end(&f->out);
+	log_out_abort(&f->out);
 }
 
 static void on_details(void *arg, const char *text)

@@ -127,3 +127,9 @@ void log_out_end(struct log_out *o)
 	if (o->stream)
 		http_stream_end(TAKE_PTR(o->stream));
 }
+
+void log_out_abort(struct log_out *o)
+{
+	if (o->stream)
+		http_stream_abort(TAKE_PTR(o->stream));
+}

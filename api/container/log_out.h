@@ -30,3 +30,5 @@ void log_out_error(struct log_out *o, const char *why);
 bool log_out_flush(struct log_out *o);
 /* Ends the response, if it has begun. */
 void log_out_end(struct log_out *o);
+/* Cuts the response off, so that the client does not take the log to be complete. */
+void log_out_abort(struct log_out *o);
