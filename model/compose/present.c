@@ -9,26 +9,47 @@
 #include "model/compose/yaml.h"
 #include "model/service/service_security.h"
 
+static size_t dollars_count(const char *text)
+{
+	size_t n = 0;
+
+	for (; text && (text = strchr(text, '$')); text++)
+		n++;
+	return n;
+}
+
+/* Replaces *text with a copy in which the first `n` dollar signs are doubled. */
+static void dollars_escape(char **text, size_t n)
+{
+	auto_free char *old = *text;
+	char *out = *text = xcalloc(strlen(old) + n + 1, 1);
+
+	for (const char *p = old; *p; p++) {
+		*out++ = *p;
+		if (*p == '$' && n) {
+			*out++ = '$';
+			n--;
+		}
+	}
+}
+
 static void dollars_double(struct compose_node *n)
 {
-	size_t dollars = 0;
-
-	for (const char *p = n->text; p && (p = strchr(p, '$')); p++)
-		dollars++;
-	if (dollars) {
-		char *longer = xmalloc(strlen(n->text) + dollars + 1), *out = longer;
-
-		for (const char *p = n->text; *p; p++) {
-			*out++ = *p;
-			if (*p == '$')
-				*out++ = '$';
-		}
-		*out = 0;
-		free(n->text);
-		n->text = longer;
-	}
+	if (n->text)
+		dollars_escape(&n->text, dollars_count(n->text));
 	for (size_t i = 0; i < n->n; i++)
 		dollars_double(n->v[i]);
+}
+
+/* Like compose_path(). Without interpolation, only the directory that it adds is literal text. */
+static char *path_present(const struct compose_project *p, const struct compose_node *at,
+			  const char *text)
+{
+	char *path = compose_path(p, at, text);
+
+	if (p->in->raw && dollars_count(path) > dollars_count(text))
+		dollars_escape(&path, dollars_count(path) - dollars_count(text));
+	return path;
 }
 
 /* Returns true if a depends_on entry is equivalent to the short form. */
@@ -63,7 +84,7 @@ static void path_whole(const struct compose_project *p, struct compose_node *n)
 
 	if (!n || n->type != COMPOSE_TEXT || *n->text == '/' || *n->text == '$')
 		return;
-	path = compose_path(p, n, n->text);
+	path = path_present(p, n, n->text);
 	free(n->text);
 	n->text = path;
 }
@@ -83,7 +104,7 @@ static void volume_whole(const struct compose_project *p, struct compose_node *n
 	if (!colon || (*n->text != '.' && *n->text != '~'))
 		return;
 	source = xstrndup(n->text, (size_t)(colon - n->text));
-	path = compose_path(p, n, source);
+	path = path_present(p, n, source);
 	whole = xasprintf("%s%s", path, colon);
 	free(n->text);
 	n->text = whole;
@@ -123,7 +144,7 @@ static void files_whole(const struct compose_project *p, struct compose_node *fi
 static void profile_whole(const struct compose_project *p, struct compose_node *n)
 {
 	const char *name = n->type == COMPOSE_TEXT ? service_security_profile(n->text) : NULL;
-	auto_free char *path = name && *name != '$' ? compose_path(p, n, name) : NULL;
+	auto_free char *path = name && *name != '$' ? path_present(p, n, name) : NULL;
 
 	if (!path)
 		return;

@@ -124,7 +124,10 @@ void compose_number(struct compose_project *p, const struct compose_node *n, int
 	if (!text)
 		return;
 	errno = 0;
-	v = strtoll(text, &end, 0);
+	if (strncmp(text, "0o", 2) == 0 && isdigit((unsigned char)text[2])) /* YAML 1.2 */
+		v = strtoll(text + 2, &end, 8);
+	else
+		v = strtoll(text, &end, 0);
 	if (errno || *end || end == text || isspace((unsigned char)*text))
 		values_wrong(p, n, "whole number");
 	else if (v < min || v > max)

@@ -279,6 +279,14 @@ def test_a_stack_is_shown_with_its_variables(daemon, tmp_path):
     assert "${IMAGE:-x}" in shown and "replicas: $N" in shown and "$$1" in shown
 
 
+def test_a_dollar_in_the_directory_of_a_stack_stays_literal(daemon, tmp_path):
+    path = tmp_path / "p$q" / "c.yml"
+    path.parent.mkdir()
+    path.write_text("services: {a: {image: x, volumes: ['./$DIR:/d']}}")
+    shown = run(SHOAL, daemon, "stack", "config", "--skip-interpolation", "-c", str(path)).stdout
+    assert f"{tmp_path}/p$$q/$DIR:/d" in shown
+
+
 TASK_LISTS = [
     ["service", "ps", "--no-resolve", "web2"], ["service", "ps", "-q", "web2"],
     ["stack", "ps", "k"], ["stack", "ps", "-q", "k"], ["stack", "ps", "--no-resolve", "k"],

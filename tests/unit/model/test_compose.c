@@ -99,6 +99,7 @@ static const char *const service_rows[][2] = {
 	{"    secrets: [s]\n", "\"SecretName\":\"st_s\""},
 	{"    configs: [{source: c, target: /etc/c, mode: 0400}]\n",
 	 "\"Name\":\"/etc/c\",\"UID\":\"0\",\"GID\":\"0\",\"Mode\":256"},
+	{"    configs: [{source: c, mode: 0o440}]\n", "\"Mode\":288"},
 	{"    extra_hosts: [\"h:10.0.0.1\"]\n", "\"Hosts\":[\"10.0.0.1 h\"]"},
 	{"    ulimits: {nofile: {soft: 1, hard: 2}}\n", "\"Soft\":1,\"Hard\":2"},
 	{"    configs: [c]\n", "\"Name\":\"c\",\"UID\":\"0\""},
