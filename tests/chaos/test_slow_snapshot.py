@@ -66,6 +66,8 @@ def test_a_slow_snapshot_disturbs_nobody(swarm, chance, seconds):
     snapshots_soon(swarm)
     leader = swarm.leader()
     away = chance.choice([m for m in swarm.managers if m != leader])
+    for node in swarm.managers:  # Their memory at rest includes the large services.
+        swarm.get(node, "/services/small?consistent=1")
     swarm.tool("partition", away)
     for number in range(60):
         write(swarm, leader, "small", number)

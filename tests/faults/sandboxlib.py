@@ -165,7 +165,9 @@ class Sandbox:
         until("all processes are idle", lambda: is_idle() and is_idle())
 
     def descriptors(self, pid):
-        return [os.readlink(entry.path) for entry in os.scandir(f"{self.proc}/{pid}/fd")]
+        raw = {f"socket:[{line.split()[9]}]" for line in read(self.proc / "1/net/raw").splitlines()[1:]}
+        targets = (os.readlink(entry.path) for entry in os.scandir(f"{self.proc}/{pid}/fd"))
+        return ["raw socket" if target in raw else target for target in targets]
 
     def programs(self):
         return [read(f"{self.proc}/{pid}/comm").strip() for pid in self.pids()]

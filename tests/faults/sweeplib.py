@@ -50,6 +50,8 @@ class Sweep:
         # SQLite keeps the descriptor of a closed second connection for the next one.
         self.baseline.update([name for name in self.baseline if name.startswith("descriptor") and name.endswith(".db")])
         self.baseline["descriptor /"] += 1  # libuv's spare descriptor, once it has been used after EMFILE
+        if self.box.get("/info")["Swarm"]["LocalNodeState"] == "active":
+            self.baseline["descriptor raw socket"] = 1  # for tunnel probes, from the first usage report on
 
     def close(self):
         if self.scenario:

@@ -25,7 +25,7 @@ REGRESSIONS = {
               "stat.*:user_read_file", "access.*hosts_write", "access.*snapshot_dirs", "access.*init_layer_ensure",
               "openat:.*volume_read<volume_mount", "recvmsg:.*nft_table_exists", "fsync:db_sync.*EIO"],
     "exec": ["fcntl:engine_exec_start", "openat:launch_pid_of", "unshared_namespaces.*:1#1:",
-             "unshared_namespaces.*:2#1:", "search_path<process_find", "socket:connect_to<shim_connect"],
+             "unshared_namespaces.*:2#1:", "search_path<program_find", "socket:connect_to<shim_connect"],
     "build": ["stat.*:layer_known<layer_find<cached_layer_pin", "openat2:.*path_open<copier_prepare"],
     "join": ["openat:libsqlite3<db_connect<.*ENOSPC"],
     "start-userns": ["capset:userns_set_fs_ids", "stat.*:needs_nat"],
