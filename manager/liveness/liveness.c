@@ -33,6 +33,7 @@ struct seen {
 	uint64_t at_ms;
 	uint64_t found_ms; /* when a scan first found it, if it had not been heard from by then */
 	bool reported;     /* its last heartbeat has been reported to the leader */
+	bool disconnected; /* its session here has ended since that heartbeat */
 	char via[ID_CLUSTER_LEN + 1]; /* the manager that last heard from it; empty if unknown */
 	uint64_t silent_ms;   /* when its host was last reported silent; reset by a heartbeat */
 	uint64_t suspect_ms;  /* likewise, for a silence that is only long enough to be suspect */
@@ -141,7 +142,7 @@ static void seen_touch(struct liveness *l, struct seen *s, const char *via)
 		l->returned_ms = liveness_now_ms(l);
 	s->at_ms = liveness_now_ms(l);
 	s->silent_ms = s->suspect_ms = 0;
-	s->reporter_lost = false;
+	s->reporter_lost = s->disconnected = false;
 	s->silence_due = s->suspect_due = false;
 	(void)snprintf(s->via, sizeof s->via, "%s", str_or_empty(via));
 }
@@ -197,6 +198,14 @@ static struct seen *seen_via(struct liveness *l, const char *node, const char *v
 	struct seen *s = seen_find(l, node);
 
 	return s && *via && strcmp(s->via, via) == 0 ? s : NULL;
+}
+
+void liveness_disconnected(struct liveness *l, const char *node)
+{
+	struct seen *s = seen_via(l, node, manager_self(l->manager));
+
+	if (s)
+		s->disconnected = true;
 }
 
 void liveness_report(struct liveness *l, const struct control_request *r)
@@ -583,10 +592,11 @@ bool liveness_is_absent(struct liveness *l, const char *node)
 	uint64_t now = liveness_now_ms(l);
 	const struct seen *s;
 
-	if (now < l->absence.from_ms || now >= l->absence.until_ms)
+	if (now < l->absence.from_ms || now >= l->absence.until_ms ||
+	    strcmp(node, manager_self(l->manager)) == 0)
 		return false;
 	s = seen_find(l, node);
-	return !s || s->at_ms < l->absence.heard_ms;
+	return !s || s->disconnected || s->at_ms < l->absence.heard_ms;
 }
 
 void liveness_leading(struct liveness *l, bool leading)
@@ -607,6 +617,9 @@ void liveness_leading(struct liveness *l, bool leading)
 
 void liveness_leader(struct liveness *l, const char *other)
 {
+	/* A new leader would take the last heartbeat of such a node for a sign of life. */
+	for (struct seen *s = l->seen; s; s = s->hh.next)
+		s->reported |= s->disconnected;
 	if (other) {
 		(void)snprintf(l->led, sizeof l->led, "%s", other);
 		l->led_until_ms = 0;

@@ -35,6 +35,8 @@ void liveness_report_again(struct liveness *l, const char *node);
 bool liveness_is_absent(struct liveness *l, const char *node);
 /* Records a heartbeat from an agent with a session here. */
 void liveness_beat(struct liveness *l, const char *node);
+/* Records that a node's session here has ended. */
+void liveness_disconnected(struct liveness *l, const char *node);
 /* Records that a node is leaving deliberately, so that its last heartbeat is not reported. */
 void liveness_left(struct liveness *l, const char *node);
 /*

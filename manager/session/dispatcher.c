@@ -248,6 +248,7 @@ static void session_detach(struct session *s)
 	session_pace_clear(s);
 	session_reports_drop(s);
 	HASH_DEL(s->dispatcher->sessions, s);
+	liveness_disconnected(s->dispatcher->liveness, s->node);
 	names_clear(&s->dirty);
 	names_clear(&s->secrets);
 	names_clear(&s->keys_dirty);

@@ -590,6 +590,21 @@ static void test_a_node_is_absent_until_the_new_leader_hears_from_it(void **stat
 	assert_false(liveness_is_absent(f->l, NODE));
 }
 
+static void test_the_heartbeats_of_an_ended_session_do_not_make_a_node_present(void **state)
+{
+	struct fixture *f = *state;
+
+	liveness_leader(f->l, OTHER);
+	pass(f, BEAT_MS, NODE);
+	liveness_disconnected(f->l, NODE);
+	liveness_leader(f->l, NULL);
+	liveness_leading(f->l, true);
+	assert_true(liveness_is_absent(f->l, NODE));
+	assert_false(liveness_is_absent(f->l, SELF));
+	liveness_beat(f->l, NODE);
+	assert_false(liveness_is_absent(f->l, NODE));
+}
+
 static void test_nodes_get_a_heartbeat_to_return_to_a_restarted_manager(void **state)
 {
 	struct fixture *f = *state;
@@ -609,6 +624,7 @@ int main(void)
 		EACH(test_a_joining_node_has_time_to_open_its_session),
 		EACH(test_new_leader_is_patient),
 		EACH(test_a_node_is_absent_until_the_new_leader_hears_from_it),
+		EACH(test_the_heartbeats_of_an_ended_session_do_not_make_a_node_present),
 		EACH(test_nodes_get_a_heartbeat_to_return_to_a_restarted_manager),
 		EACH(test_a_node_has_time_while_others_are_returning),
 		EACH(test_returning_nodes_do_not_excuse_a_node_forever),
