@@ -4,6 +4,7 @@ import json
 
 from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, token
+from waiting import wait_for
 
 LABELS = {"com.docker.stack.namespace": "shop"}
 
@@ -35,6 +36,8 @@ def test_a_write_through_a_follower_is_checked(make_cluster):
     swarm.wait_running(leader, "shop_web", 1)
     refused(update(bind))
     swarm.update(follower, "/services/shop_web", {**bind, "Mode": {"Replicated": {"Replicas": 0}}})
+    wait_for("the bind is the last good version",
+             lambda: swarm.get(leader, "/services/shop_web")["Deployment"]["State"] == "succeeded")
     assert update(own).status == 200
     assert "GoodVersion" not in swarm.get(leader, "/services/shop_web")["Deployment"]  # a failure would start the bind
     refused(update(own, "&rollback=previous"))

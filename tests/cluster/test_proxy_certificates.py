@@ -232,7 +232,7 @@ def test_faulty_ca_leaves_the_current_certificate_in_use(make_cluster):
         "not a JSON object": ("dir", lambda: "<html>"),
         "larger than": ("dir", lambda: " " * 100_000),
         "invalid PEM": ("certZ", lambda: "garbage"),
-        "does not match the private key": ("certZ", lambda: forger.cert),
+        "no certificate matches the private key": ("certZ", lambda: forger.cert),
         "for another name": ("certZ", lambda: forged("other.example.com")),
         "expired": ("certZ", lambda: forged(NAME, 0)),
         "not signed by": ("certZ", lambda: forged(NAME) + ca.tls.cert),
