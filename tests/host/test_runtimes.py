@@ -12,7 +12,7 @@ import needs
 import ocilib
 import pytest
 from enginelib import IMAGE, kill, state
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = needs.ENGINE + needs.OCI + [pytest.mark.slow]
 
@@ -104,10 +104,12 @@ def test_a_client_that_attaches_during_the_start_is_connected(daemon, name):
         started = pool.submit(daemon.docker, "start", name)
         try:
             wait_for("the runtime is called", lambda: calls.exists() and f" start {ident}" in calls.read_text())
-            stream, _ = daemon.hijack(f"/containers/{name}/attach?stream=1&stdin=1&stdout=1")
+            attached = pool.submit(daemon.hijack, f"/containers/{name}/attach?stream=1&stdin=1&stdout=1")
+            assert_stays("the response waits for the shim", lambda: not attached.done(), 0.5)
         finally:
             hold.unlink()
         started.result()
+        stream, _ = attached.result()
     with stream, stream.makefile("rb") as output:
         stream.sendall(b"typed\n")
         assert output.read()[8:] == b"typed\n"
