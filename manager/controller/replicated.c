@@ -151,7 +151,8 @@ static void replicated_service_event(struct controller *controller, const struct
 	struct controller_replicated *c =
 		container_of(controller, struct controller_replicated, controller);
 
-	if (old || service_replicas(&cur->spec)) /* any tasks of a new service have events too */
+	/* Any tasks of a new service have events too. */
+	if (old || (cur && service_replicas(&cur->spec)))
 		(void)idset_add(&c->dirty, (cur ? cur : old)->o.id);
 }
 

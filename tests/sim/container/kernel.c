@@ -45,7 +45,8 @@ ssize_t wrap_getrandom(void *p, size_t n, unsigned flags)
 
 /* The messages are not part of the digest, because they name the history's directory. */
 WRAP(log_line);
-void wrap_log_line(enum log_level level, const char *format, ...)
+__attribute__((format(printf, 2, 3))) void wrap_log_line(enum log_level level, const char *format,
+							 ...)
 {
 	va_list args;
 
