@@ -1,5 +1,5 @@
 /*
- * Signalling a container, with SIGKILL after a grace period, and resizing its terminal.
+ * Signalling a container and resizing its terminal. These requests bypass the operation queue.
  */
 #include <errno.h>
 #include <signal.h>
@@ -7,80 +7,6 @@
 
 #include "agent/container/container_run.h"
 #include "agent/engine/shim_link.h"
-
-#define KILL_MS 30000 /* how long to wait for the exit after SIGKILL */
-
-static void on_kill_timeout(uv_timer_t *t)
-{
-	struct container_live *l = t->data;
-	struct op *op = TAKE_PTR(l->exit_op);
-	struct err err;
-
-	if (!op)
-		return;
-	(void)err_set(&err, -ETIMEDOUT,
-		      "container %s did not exit after SIGKILL: one of its processes is stuck in "
-		      "the kernel",
-		      l->c->id);
-	op_end(op, err.code, &err);
-}
-
-static void kill_event(struct container_live *l, int signal)
-{
-	char text[16];
-
-	(void)snprintf(text, sizeof text, "%d", signal);
-	container_event(l, "kill", "signal", text);
-}
-
-static void stop_kill_all(struct container_live *l)
-{
-	container_phase_apply(l->c, PHASE_ON_KILL);
-	container_signal(l, SIGKILL, true);
-	kill_event(l, SIGKILL);
-	container_thaw(l);
-	live_timer_start(l, on_kill_timeout, KILL_MS);
-}
-
-static void on_grace(uv_timer_t *t)
-{
-	stop_kill_all(t->data);
-}
-
-void container_terminate(struct op *op, int signal, int64_t grace_ms, void (*then)(struct op *op))
-{
-	struct container_live *l = op->live;
-
-	(void)restart_abandon(l);
-	if (l->c->status != CONTAINER_RUNNING) {
-		then(op);
-		return;
-	}
-	l->exit_op = op;
-	l->exit_then = then;
-	if (signal == SIGKILL || grace_ms == 0 || l->forced_removals) {
-		stop_kill_all(l);
-		return;
-	}
-	container_signal(l, signal, false);
-	kill_event(l, signal);
-	container_thaw(l);
-	if (grace_ms > 0)
-		live_timer_start(l, on_grace, (uint64_t)grace_ms);
-}
-
-void container_shorten_grace(struct container_live *l, int signal, int64_t grace_ms)
-{
-	if (!l->exit_op || l->c->phase != PHASE_RUNNING)
-		return;
-	if (signal == SIGKILL || grace_ms == 0)
-		stop_kill_all(l);
-	else if (grace_ms > 0 && (!l->timer || !uv_is_active((uv_handle_t *)l->timer) ||
-				  uv_timer_get_due_in(l->timer) > (uint64_t)grace_ms))
-		live_timer_start(l, on_grace, (uint64_t)grace_ms);
-}
-
-/* ---- Kill and resize, which bypass the operation queue ---- */
 
 struct request {
 	struct deferred deferred;
@@ -223,6 +149,8 @@ static void kill_now(struct container *c, struct request *r)
 			c->stopped_by_user = true;
 		if (!restart_abandon(l))
 			(void)err_set(&r->err, -ESRCH, "container %s is not running", c->id);
+		else if (c->host.auto_remove)
+			container_queue_remove(l, true);
 		request_end_later(r);
 		return;
 	}
@@ -233,7 +161,7 @@ static void kill_now(struct container *c, struct request *r)
 		c->starts_again = c->starts_again && l->exit_op; /* cancels an abandoned restart */
 		container_save(l);
 	}
-	kill_event(l, signal);
+	container_kill_event(l, signal);
 	link_request(l->link, SHIM_KILL, v, ARRAY_LEN(v), request_responded, r);
 	if (ends)
 		container_thaw(l);

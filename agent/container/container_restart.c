@@ -64,7 +64,5 @@ bool restart_abandon(struct container_live *l)
 	container_save(l);
 	logs_ended(l);
 	waits_wake(l, WAIT_NOT_RUNNING);
-	if (l->c->host.auto_remove && !(l->ops && l->ops->starts))
-		container_queue_remove(l, true);
 	return true;
 }

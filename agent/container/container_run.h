@@ -49,8 +49,9 @@ void container_thaw_committed(struct container_live *l, const char *mark, engine
 /* Does the same for the markers that a crashed daemon left in `dir`. It blocks. */
 void container_thaw_left(const char *dir, const char *group);
 
-/* ---- container_kill.c ---- */
+/* ---- container_terminate.c ---- */
 
+void container_kill_event(struct container_live *l, int signal);
 /*
  * Sends the signal now and SIGKILL after the grace period (never, if negative), and calls `then`
  * when the container has exited, or immediately if it is not running. If it does not exit, `op`
