@@ -125,16 +125,16 @@ static void only_clearly_more_errors_fail_canaries(void **state)
 		struct canary_trial trial;
 		bool fails;
 	} rows[] = {
-		{{.canary = {4, 4}, .stable = {100, 0}}, false},
-		{{.canary = {5, 5}, .stable = {100, 0}}, true},
-		{{.canary = {5, 5}}, true},
-		{{.canary = {100, 10}}, false},
-		{{.canary = {100, 100}, .stable = {100, 100}}, false},
-		{{.canary = {100, 100}, .stable = {100, 50}}, true},
-		{{.canary = {50, 5}, .stable = {50, 1}}, false},
-		{{.canary = {1000, 30}, .stable = {9000, 9}}, true},
-		{{.canary = {100000, 500}, .stable = {100000, 0}}, false},
-		{{.canary = {100000, 12000}, .stable = {100000, 10000}}, false},
+		{{.canary = {4, 4, NULL}, .stable = {100, 0, NULL}}, false},
+		{{.canary = {5, 5, NULL}, .stable = {100, 0, NULL}}, true},
+		{{.canary = {5, 5, NULL}}, true},
+		{{.canary = {100, 10, NULL}}, false},
+		{{.canary = {100, 100, NULL}, .stable = {100, 100, NULL}}, false},
+		{{.canary = {100, 100, NULL}, .stable = {100, 50, NULL}}, true},
+		{{.canary = {50, 5, NULL}, .stable = {50, 1, NULL}}, false},
+		{{.canary = {1000, 30, NULL}, .stable = {9000, 9, NULL}}, true},
+		{{.canary = {100000, 500, NULL}, .stable = {100000, 0, NULL}}, false},
+		{{.canary = {100000, 12000, NULL}, .stable = {100000, 10000, NULL}}, false},
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -162,8 +162,8 @@ static void canary_report(const char *image, uint64_t errors)
 	       (struct route_sample){.requests = 100,
 				     .errors = errors,
 				     .canary_task = newest(image)->o.id,
-				     .canary = {20, errors},
-				     .stable = {80, 0}},
+				     .canary = {20, errors, NULL},
+				     .stable = {80, 0, NULL}},
 	       false);
 }
 
@@ -198,8 +198,8 @@ static void sparse_report(uint64_t requests, uint64_t errors)
 	       (struct route_sample){.requests = 3 * requests,
 				     .errors = errors,
 				     .canary_task = newest("v2")->o.id,
-				     .canary = {requests, errors},
-				     .stable = {2 * requests, 0}},
+				     .canary = {requests, errors, NULL},
+				     .stable = {2 * requests, 0, NULL}},
 	       false);
 }
 
