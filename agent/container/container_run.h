@@ -51,6 +51,7 @@ void container_thaw_left(const char *dir, const char *group);
 
 /* ---- container_terminate.c ---- */
 
+/* Emits the event "kill" for a signal that was sent. */
 void container_kill_event(struct container_live *l, int signal);
 /*
  * Sends the signal now and SIGKILL after the grace period (never, if negative), and calls `then`

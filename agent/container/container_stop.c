@@ -47,6 +47,7 @@ static void stop_run(struct op *op)
 	c->starts_again = op->starts;
 	c->stopped_by_user = !op->starts;
 	container_save(op->live);
+	/* Cancelling a restart makes the last exit final, and no further exit applies --rm. */
 	if (c->phase == PHASE_RESTARTING && c->host.auto_remove && !op->starts)
 		container_queue_remove(op->live, true);
 	container_terminate(op, s->signal, s->grace_ms, stop_over);
