@@ -96,6 +96,7 @@ static void image_take(void)
 	struct dirent *entry;
 
 	assert_non_null(d);
+	assert_false(rig.nodes[0].raft->take.busy);
 	while ((entry = readdir(d))) {
 		if (entry->d_type == DT_REG && strcmp(entry->d_name, "reserve") != 0)
 			file_take(dirfd(d), entry->d_name);
@@ -247,6 +248,8 @@ static void nor_does_one_in_a_log_that_was_cut(void **state)
 	raft_node_set_snapshots(rig.nodes[0].raft, 8, 2);
 	put_many(20, 40);
 	assert_true(rig_until(&rig, has_snapshots, TEST_DEADLINE_MS));
+	/* A third snapshot would rename and delete files while they are being copied. */
+	raft_node_set_snapshots(rig.nodes[0].raft, 1000, 2);
 	put_many(3, 40);
 	image_take();
 	assert_int_equal(load(), image.last);
