@@ -20,6 +20,7 @@
 #include "agent/engine/engine_usage.h"
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"
+#include "agent/mover/mover.h"
 #include "agent/network/network.h"
 #include "agent/network/overlay/target_ports.h"
 #include "agent/probe/probe.h"
@@ -42,6 +43,7 @@
 static void engine_free(struct engine *engine)
 {
 	builds_free(engine->builds);
+	mover_free(engine);
 	containers_free(engine);
 	events_done(engine);
 	volume_claims_free(engine->volumes);
@@ -109,6 +111,7 @@ void engine_close(struct engine *engine, void (*done)(void *arg), void *arg)
 	engine->closing = true;
 	mount_calls_hurry(true);
 	proxy_detach(engine);
+	mover_close(engine);
 	builds_close(engine);
 	containers_close(engine);
 	disk_close(engine->disk);
@@ -320,6 +323,7 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 	volume_plugins_start(engine);
 	builds_start(engine);
 	sweep_start(engine);
+	mover_open(engine);
 	containers_restore(engine);
 	proxy_adopt(engine);
 	*ret = engine;

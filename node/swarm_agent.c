@@ -11,6 +11,7 @@
 #include "agent/engine/engine_disk.h"
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_lease.h"
+#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_share.h"
@@ -29,6 +30,7 @@
 #include "model/swarm/proxy.h"
 #include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
+#include "node/swarm_address.h"
 #include "node/swarm_agent.h"
 #include "agent/engine/engine_usage.h"
 #include "base/limits/swarm/problems.h"
@@ -142,6 +144,8 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	ret->data_addr = xstrdup(s->state.data_addr);
 	if (s->state.role == ROLE_MANAGER)
 		ret->manager_addr = xstrdup(s->state.advertise_addr);
+	else if (strcmp(str_or_empty(s->state.advertise_addr), ":" CLUSTER_PORT_TEXT) != 0)
+		d->peer_addr = xstrdup(s->state.advertise_addr);
 }
 
 static void known_add(struct swarm *s, const char *network, struct session_open *ret)
@@ -163,6 +167,7 @@ static void on_describe(void *arg, struct session_open *ret)
 	swarm_cert_key(s, &ret->held_key);
 	ret->generation = table_dup(&generation_table, swarm_generation(s));
 	ret->assigned_version = worker_assigned_version(s->worker);
+	ret->has_volume_orders = engine_mover_is_busy(s->config.engine);
 	ret->description.tunnel =
 		table_dup(&tunnel_end_table, engine_encryption_end(s->config.engine));
 	ret->description.proxy =
@@ -192,8 +197,10 @@ static void agent_on_connected(void *arg, bool connected)
 		measurer_set(s->agent->measurer, &(struct session_measure){0});
 	if (connected && s->state.role == ROLE_WORKER)
 		swarm_rival_dismiss(s);
-	if (connected)
+	if (connected) {
 		worker_report_all(s->worker);
+		engine_mover_report(s->config.engine);
+	}
 	swarm_cert_connected(s, connected);
 }
 
@@ -364,6 +371,21 @@ static int on_share_report(void *arg, const struct share_report *r)
 	return session_client_share(s->session, &whole);
 }
 
+static void on_volume_orders(void *arg, const struct volume_orders *o)
+{
+	engine_mover_orders(((struct swarm *)arg)->config.engine, o);
+}
+
+static void on_volume_results(void *arg, const struct volume_results *r)
+{
+	session_client_volumes(((struct swarm *)arg)->session, r);
+}
+
+static void on_senders_expected(void *arg, bool expected)
+{
+	swarm_listener_expect(arg, EXPECT_SENDER, expected);
+}
+
 static void on_trace_note(void *arg, const struct trace_note *n)
 {
 	engine_trace_noted(((struct swarm *)arg)->config.engine, n);
@@ -448,6 +470,7 @@ static const struct session_client_ops session_ops = {
 	.measure = on_measure,
 	.usage = on_usage_requested,
 	.share = on_share_order,
+	.volumes = on_volume_orders,
 	.leases = on_leases,
 	.trace = on_trace_note,
 	.refused = on_refused,
@@ -484,6 +507,7 @@ void swarm_agent_forget(struct swarm *s)
 	if (s->agent->runner)
 		runner_engine_free(TAKE_PTR(s->agent->runner));
 	engine_proxy_stop(s->config.engine);
+	engine_mover_orders(s->config.engine, NULL);
 	engine_leases_end(s->config.engine);
 	for (size_t i = 0; i < n; i++)
 		engine_overlay_gone(s->config.engine, all[i]->id);
@@ -539,6 +563,11 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 						.arg = s,
 						.report = on_share_report,
 						.expected = on_downloaders_expected};
+	const struct engine_mover_link mover = {.hub = s->hub,
+						.node = s->state.node,
+						.arg = s,
+						.report = on_volume_results,
+						.expected = on_senders_expected};
 	int rc;
 
 	swarm_follow_start(s);
@@ -560,6 +589,7 @@ int swarm_agent_start(struct swarm *s, struct err *e)
 	engine_encryption_attach(s->config.engine, on_host_changed, s);
 	engine_volume_drivers_watch(s->config.engine, on_host_changed, s);
 	engine_share_attach(s->config.engine, &share);
+	engine_mover_attach(s->config.engine, &mover);
 	engine_proxy_watch(s->config.engine, on_host_changed, s);
 	engine_disk_watch(s->config.engine, on_host_changed, s);
 	s->agent->volumes =
@@ -580,6 +610,7 @@ void swarm_agent_detach(struct swarm *s)
 	engine_proxy_watch(engine, NULL, NULL);
 	engine_disk_watch(engine, NULL, NULL);
 	engine_share_detach(engine);
+	engine_mover_detach(engine);
 	engine_trace_attach(engine, NULL, NULL);
 	engine_overlay_watch(engine, NULL, NULL);
 }

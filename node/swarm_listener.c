@@ -2,11 +2,12 @@
  * Incoming cluster connections.
  *
  * A manager always listens. A worker listens only while it expects a peer: a call from a
- * manager that it cannot find, or nodes that download an image from it.
+ * manager that it cannot find, nodes that download an image from it, or one that sends it volumes.
  */
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_share.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -83,6 +84,8 @@ static int swarm_accept(struct stream *stream, const struct stream_peer *peer, v
 		return swarm_call_accept(s, stream, e);
 	if (peer->purpose == STREAM_IMAGE)
 		return engine_share_accept(s->config.engine, stream, e);
+	if (peer->purpose == STREAM_VOLUME)
+		return engine_mover_accept(s->config.engine, stream, e);
 	if (peer->purpose == STREAM_UI)
 		return ui_accept(s, stream, peer, e);
 	if (s->manager) {

@@ -19,7 +19,7 @@ void swarm_listener_follow(struct swarm *s);
 void swarm_listener_stop(struct swarm *s);
 void swarm_listener_close(struct swarm *s);
 
-enum swarm_expected_peer { EXPECT_MANAGER = 1, EXPECT_DOWNLOADER = 2 };
+enum swarm_expected_peer { EXPECT_MANAGER = 1, EXPECT_DOWNLOADER = 2, EXPECT_SENDER = 4 };
 /* Opens or closes a worker's listener, depending on whether any peer is expected. */
 void swarm_listener_expect(struct swarm *s, enum swarm_expected_peer expected_peer, bool expected);
 

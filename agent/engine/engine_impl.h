@@ -21,6 +21,7 @@
 struct builds;         /* private to agent/build */
 struct containers;     /* private to agent/container */
 struct disk;           /* private to agent/image */
+struct mover;          /* private to agent/mover */
 struct networks;       /* private to agent/network */
 struct proxy;          /* private to agent/proxy */
 struct pulls;          /* private to agent/image */
@@ -84,6 +85,8 @@ struct engine {
 	struct containers *containers;
 	struct pulls *pulls;
 	struct share *share;
+	struct mover *mover;
+	struct volume_gates *gates; /* private to agent/container */
 	struct disk *disk;
 	struct builds *builds;
 	struct proxy *proxy; /* NULL unless this node runs the proxy */

@@ -13,6 +13,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "model/wire/volume_order.h"
 
 #define REDIAL_MIN_MS 100
 #define REDIAL_MAX_MS 8000
@@ -260,6 +261,16 @@ static void order_read(struct session_client *c, const struct frame_view *f)
 	table_done(&share_order_table, &o);
 }
 
+static void volume_orders_read(struct session_client *c, const struct frame_view *f)
+{
+	struct volume_orders o = {0};
+
+	if (!c->config.ops->volumes || !session_frame_read(c, f, &volume_orders_table, &o))
+		return;
+	c->config.ops->volumes(c->config.arg, &o);
+	table_done(&volume_orders_table, &o);
+}
+
 /* The note comes from another node, so a malformed one does not end the session. */
 static void trace_note_read(struct session_client *c, const struct frame_view *f)
 {
@@ -387,6 +398,9 @@ static void session_recv(struct stream *s, const struct frame_view *f, void *dat
 		break;
 	case SESSION_USAGE:
 		usage_request_read(c, f);
+		break;
+	case SESSION_VOLUMES:
+		volume_orders_read(c, f);
 		break;
 	case SESSION_SHARE:
 		order_read(c, f);
@@ -607,6 +621,12 @@ int session_client_share(struct session_client *c, const struct share_report *r)
 		return -ENOTSUP;
 	session_message_send(c, SESSION_SHARE, &share_report_table, r);
 	return 0;
+}
+
+void session_client_volumes(struct session_client *c, const struct volume_results *r)
+{
+	if (c->state == CLIENT_OPEN && stream_of(c))
+		session_message_send(c, SESSION_VOLUMES, &volume_results_table, r);
 }
 
 int session_client_trace(struct session_client *c, const struct trace_note *n)

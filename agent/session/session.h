@@ -16,6 +16,8 @@
 struct proxy_update;
 struct session_client;
 struct tunnel_targets;
+struct volume_orders;
+struct volume_results;
 
 struct session_client_ops {
 	/*
@@ -62,6 +64,9 @@ struct session_client_ops {
 	void (*share)(void *arg, const struct share_order *o);
 	/* Delivers all of this node's leases (model/swarm/lease.h). May be NULL. */
 	void (*leases)(void *arg, const struct lease_list *l);
+	/* Delivers all of this node's volume orders, which are wiped after the call. May be NULL.
+	 */
+	void (*volumes)(void *arg, const struct volume_orders *o);
 	/* Delivers another node's trace request or response (model/wire/trace.h). May be NULL. */
 	void (*trace)(void *arg, const struct trace_note *n);
 	/* A manager rejected this node or was unreachable. This is for logging. */
@@ -105,6 +110,8 @@ void session_client_measured(struct session_client *c, const struct session_meas
 void session_client_usage(struct session_client *c, const struct usage_report *r);
 /* Sends lease requests, or drops them without a session. The caller retries. */
 void session_client_leases(struct session_client *c, const struct lease_requests *w);
+/* Sends results, or drops them without a session. The caller repeats them in the next one. */
+void session_client_volumes(struct session_client *c, const struct volume_results *r);
 /* Sends a report, or drops it without a session. Returns -ENOTSUP if the manager is too old. */
 int session_client_share(struct session_client *c, const struct share_report *r);
 /* Sends a note. Returns -ENOTCONN without a session, or -ENOTSUP if the manager is too old. */

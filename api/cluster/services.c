@@ -18,6 +18,7 @@
 #include "base/text/nickname.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
+#include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
 
@@ -153,6 +154,7 @@ void api_service_defaults(struct service_spec *ret)
 
 	spec_zeros_drop_service(ret);
 	labels_normalize(&ret->labels);
+	labels_imply_sticky(&ret->labels);
 	if (ret->task.container)
 		labels_normalize(&ret->task.container->labels);
 	if (!m->replicated && !m->global && !m->replicated_job && !m->global_job)

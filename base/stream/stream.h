@@ -42,6 +42,7 @@ enum stream_purpose {
 	STREAM_CALL = 7,     /* between generations of a swarm (model/wire/call.h) */
 	STREAM_IMAGE = 8,    /* image download from another node */
 	STREAM_UI = 9,       /* one connection from a worker's proxy to the web UI */
+	STREAM_VOLUME = 10,  /* a copy of volumes, or their lease (agent/mover/errand.h) */
 };
 
 /* Feature bits. A peer that lacks one must not be sent its messages. Never reuse a bit. */
@@ -177,7 +178,7 @@ struct stream_target {
 	enum stream_purpose purpose;
 	/*
 	 * The server's expected node ID, or NULL for any. The server must be a manager of the hub's
-	 * cluster, or any of its nodes for STREAM_CALL and STREAM_IMAGE.
+	 * cluster, or any of its nodes for STREAM_CALL, STREAM_IMAGE and STREAM_VOLUME.
 	 */
 	const char *node_id;
 	/*

@@ -73,7 +73,8 @@ int stream_connect(struct stream_hub *h, const struct stream_target *t,
 	 */
 	rc = tls_init(&s->tls, t->root_sha256 ? NULL : h->identity, false, t->node_id,
 		      t->root_sha256, hub_wall_ns(h));
-	s->tls.any_role = t->purpose == STREAM_CALL || t->purpose == STREAM_IMAGE;
+	s->tls.any_role = t->purpose == STREAM_CALL || t->purpose == STREAM_IMAGE ||
+			  t->purpose == STREAM_VOLUME;
 	s->tls.lenient = t->lenient;
 	if (rc == 0)
 		rc = uv_tcp_connect(&s->connect, &s->tcp, (const struct sockaddr *)&a,

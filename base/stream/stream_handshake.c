@@ -37,7 +37,7 @@ void stream_tune(struct stream *s, int purpose)
 	/*
 	 * TCP_USER_TIMEOUT also drops a peer that stops reading, which is normal on a data stream.
 	 */
-	if (purpose == STREAM_DATA || purpose == STREAM_UI)
+	if (purpose == STREAM_DATA || purpose == STREAM_UI || purpose == STREAM_VOLUME)
 		dead_ms = 0;
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &dead_ms, sizeof dead_ms);
 	/*
@@ -210,7 +210,7 @@ static int purpose_check(struct stream *s, uint16_t purpose, struct err *e)
 	bool managers =
 		purpose == STREAM_RAFT || purpose == STREAM_SNAPSHOT || purpose == STREAM_CONTROL;
 
-	if (purpose < STREAM_RAFT || purpose > STREAM_UI)
+	if (purpose < STREAM_RAFT || purpose > STREAM_VOLUME)
 		return err_set(
 			e, -EPROTO,
 			"unknown stream purpose %u: the nodes may be running different versions",

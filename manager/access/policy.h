@@ -67,3 +67,5 @@ void policy_volumes_claim(const struct access_token *t, const struct service_spe
 /* Prepares a rollback from `current`: only volumes that it brings back get an owner. */
 void policy_volumes_reclaim(const struct access_token *t, const struct service_spec *current,
 			    struct service_spec *previous);
+/* Returns the source of a volume that should have an owner but has none, or NULL. */
+const char *policy_volume_unclaimed(const struct access_token *t, const struct task_spec *spec);

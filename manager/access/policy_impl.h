@@ -71,7 +71,5 @@ policy_check policy_templating, policy_printable, policy_all_printable;
 
 /* Returns whether the update from `old` to `spec` keeps the running tasks. */
 bool policy_tasks_stay(const struct service_spec *old, const struct service_spec *spec);
-/* Returns the source of a volume that should have an owner but has none, or NULL. */
-const char *policy_volume_unclaimed(const struct access_token *t, const struct task_spec *spec);
 /* Returns whether the service's labels decide what the mount refers to, through a template. */
 bool policy_mount_uses_labels(const struct mount *m);

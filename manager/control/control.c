@@ -16,6 +16,7 @@
 #include "model/value/one_off.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
+#include "model/wire/volume_order.h"
 
 #define T struct control_request
 static const struct field control_request_fields[] = {
@@ -75,6 +76,10 @@ static const struct field control_request_fields[] = {
 	FIELD_PTR(T, 170, proxy, NULL, 0, proxy_settings),
 	FIELD_PTR(T, 175, quota, NULL, 0, quota_spec),
 	FIELD_PTR(T, 200, oidc, NULL, 0, oidc_rule_spec),
+	FIELD_STR(T, 210, snapshot, NULL, 0),
+	FIELD_I64(T, 211, taken, NULL, 0),
+	FIELD_PTR(T, 212, results, NULL, 0, volume_results),
+	FIELD_PTR(T, 213, repository, NULL, 0, swarm_repository),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -102,6 +107,12 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_SERVICE_PROMOTE] = control_service_promote,
 	[CONTROL_SERVICE_BIND] = control_service_bind,
 	[CONTROL_SERVICE_RUN] = control_service_run,
+	[CONTROL_SLOT_MOVE] = control_slot_move,
+	[CONTROL_SLOT_RESTORE] = control_slot_restore,
+	[CONTROL_SLOT_FAILOVER] = control_slot_failover,
+	[CONTROL_SLOT_BACKUP] = control_slot_backup,
+	[CONTROL_SLOT_CANCEL] = control_slot_cancel,
+	[CONTROL_VOLUME_RESULTS] = control_volume_results,
 	[CONTROL_NODE_UPDATE] = control_node_update,
 	[CONTROL_NODE_REMOVE] = control_node_remove,
 	[CONTROL_NETWORK_CREATE] = control_network_create,

@@ -74,6 +74,15 @@ enum control_op {
 	CONTROL_OIDC_REMOVE = 91,
 	CONTROL_OIDC_EXCHANGE = 92, /* creates a token of rule `id`, with the hash in `token` */
 	CONTROL_OIDC_COLLECT = 93,  /* deletes the exchanged tokens that have expired */
+	CONTROL_SLOT_MOVE = 100,    /* these five are for `slot` of service `id` */
+	CONTROL_SLOT_RESTORE = 101,
+	CONTROL_SLOT_FAILOVER = 102,
+	CONTROL_SLOT_BACKUP = 103, /* slot 0 means all */
+	CONTROL_SLOT_CANCEL = 104,
+	CONTROL_VOLUME_RESULTS = 105, /* from node `id` */
+	CONTROL_REPOSITORY_SET = 106,
+	CONTROL_REPOSITORY_REMOVE = 107,
+	CONTROL_REPOSITORY_RESULT = 108, /* the runs in `repository` whose `ended` is set */
 	CONTROL_OP_MAX
 };
 
@@ -135,17 +144,21 @@ struct control_request {
 	struct bytes unlock_key;
 	bool rotate_unlock_key;
 	struct ca_change *ca; /* CLUSTER_UPDATE: set if the spec changes the swarm's CA */
-	uint64_t slot;        /* SERVICE_BIND */
+	uint64_t slot;        /* SERVICE_BIND, SLOT_x */
 	uint32_t drain_order; /* NODE_UPDATE: enum drain_order */
-	char *target;         /* SERVICE_BIND: the node's ID, hostname or ID prefix */
+	char *target;         /* SERVICE_BIND, SLOT_x: a node's ID, hostname or ID prefix */
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	bool to_good;         /* with `rollback`: skip versions that have not succeeded */
 	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
-	struct token_edit *token_edit; /* TOKEN_UPDATE; model/wire/grants.h */
-	struct stack_request *stack;   /* STACK_x; model/wire/stack_request.h */
-	struct proxy_settings *proxy;  /* PROXY_SET; model/swarm/proxy.h */
-	struct quota_spec *quota;      /* QUOTA_SET; model/swarm/stack_record.h */
-	struct oidc_rule_spec *oidc;   /* OIDC_SET */
+	struct token_edit *token_edit;       /* TOKEN_UPDATE; model/wire/grants.h */
+	struct stack_request *stack;         /* STACK_x; model/wire/stack_request.h */
+	struct proxy_settings *proxy;        /* PROXY_SET; model/swarm/proxy.h */
+	struct quota_spec *quota;            /* QUOTA_SET; model/swarm/stack_record.h */
+	struct oidc_rule_spec *oidc;         /* OIDC_SET */
+	char *snapshot;                      /* SLOT_RESTORE: restic's full ID */
+	int64_t taken;                       /* SLOT_RESTORE: the snapshot's time */
+	struct volume_results *results;      /* VOLUME_RESULTS; model/wire/volume_order.h */
+	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -210,6 +223,7 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 #define CONTROL_STACK_FEATURE "changing a stack in one request"
 #define CONTROL_GUARD_FEATURE "a rollback on failure"
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
+#define CONTROL_SLOT_DATA_FEATURE "moving or backing up volumes"
 #define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
 
 /* The builders. Only control_build() calls them. */
@@ -222,6 +236,15 @@ int control_plan_check(struct control *c, const struct control_request *r, struc
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
 int control_service_promote(struct control *c, const struct control_request *r, struct err *e);
 int control_service_bind(struct control *c, const struct control_request *r, struct err *e);
+int control_slot_move(struct control *c, const struct control_request *r, struct err *e);
+int control_slot_restore(struct control *c, const struct control_request *r, struct err *e);
+int control_slot_failover(struct control *c, const struct control_request *r, struct err *e);
+int control_slot_backup(struct control *c, const struct control_request *r, struct err *e);
+int control_slot_cancel(struct control *c, const struct control_request *r, struct err *e);
+int control_volume_results(struct control *c, const struct control_request *r, struct err *e);
+int control_repository_set(struct control *c, const struct control_request *r, struct err *e);
+int control_repository_remove(struct control *c, const struct control_request *r, struct err *e);
+int control_repository_result(struct control *c, const struct control_request *r, struct err *e);
 int control_node_update(struct control *c, const struct control_request *r, struct err *e);
 int control_node_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_node_leave(struct control *c, const struct control_request *r, struct err *e);
@@ -273,6 +296,12 @@ void control_sticky_warn(struct control *c, const struct service *old, const str
 void control_node_data_warn(struct control *c, const struct node *n, bool removed);
 /* Keeps the bindings of a service that is being removed, if all managers support that. */
 void control_sticky_keep(struct control *c, const struct service *s);
+/* Finds a node by ID, ID prefix or hostname. Of several with that hostname, it takes the one up. */
+int control_node_resolve(const struct store *s, const char *ref, const struct node **ret,
+			 struct err *e);
+/* Records that a user binds the slot without copying its data, or returns -EBUSY. */
+int control_slot_rebind(struct control *c, const struct service *svc, uint64_t slot,
+			const char *node, struct err *e);
 /* Stores the volumes in a node's description as an object of their own. */
 void control_node_volumes(struct control *c, struct node *n);
 /* Returns -EBUSY if a standalone container is attached to the network. */

@@ -56,6 +56,11 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	case CONTROL_SERVICE_REBALANCE:
 	case CONTROL_SERVICE_BIND:
 	case CONTROL_SERVICE_PROMOTE:
+	case CONTROL_SLOT_MOVE:
+	case CONTROL_SLOT_RESTORE:
+	case CONTROL_SLOT_FAILOVER:
+	case CONTROL_SLOT_BACKUP:
+	case CONTROL_SLOT_CANCEL:
 	case CONTROL_PLAN_CHECK:
 		return KIND_SERVICE;
 	case CONTROL_NETWORK_CREATE:
@@ -149,12 +154,12 @@ static int request_precheck(const struct control *c, struct control_request *r, 
 
 /*
  * Returns true for a change that only accompanies the request: the feature level, the service's
- * history, or the kept bindings of its stack. The service's own change is checked.
+ * history and slot data, or the kept bindings of its stack. The service's own change is checked.
  */
 static bool is_bookkeeping(const struct control *c, const struct change *change)
 {
 	return change->kind == KIND_BINDINGS || change->kind == KIND_SERVICE_VERSION ||
-	       (c->raised && change->object == &c->raised->o);
+	       change->kind == KIND_SLOT_DATA || (c->raised && change->object == &c->raised->o);
 }
 
 static int scoped_build(struct control *c, const struct control_request *r, control_builder *build,

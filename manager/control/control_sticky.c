@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/limits/swarm/service.h"
-#include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/access.h"
 #include "manager/control/control.h"
 #include "manager/quota/quota.h"
@@ -360,8 +360,8 @@ static int slot_check(const struct store *s, const struct service *svc,
 }
 
 /* A host that has joined again shares its hostname with its old node, which is down. */
-static int target_resolve(const struct store *s, const char *ref, const struct node **ret,
-			  struct err *e)
+int control_node_resolve(const struct store *s, const char *ref, const struct node **ret,
+			 struct err *e)
 {
 	const struct object *o = NULL;
 	const struct node *n;
@@ -450,9 +450,8 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	const struct service *old;
 	const struct node *n;
 	const struct object *o;
-	struct sticky_slot *slot;
+	const struct sticky_slot *slot;
 	struct service *svc;
-	bool moves;
 	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
 
 	if (rc < 0)
@@ -461,7 +460,7 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	rc = slot_check(c->view, old, r, e);
 	if (rc < 0)
 		return rc;
-	rc = target_resolve(c->view, r->target, &n, e);
+	rc = control_node_resolve(c->view, r->target, &n, e);
 	if (rc < 0)
 		return rc;
 	if (!scheduler_allows(&old->spec.task, n))
@@ -477,18 +476,16 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 			       "that node; see `shoal quota ls`",
 			       old->spec.name, r->slot, r->target);
 	rc = control_feature_need(c, FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE, e);
+	if (rc == 0)
+		rc = control_slot_rebind(c, old, r->slot, n->o.id, e);
 	if (rc < 0)
 		return rc;
 	svc = object_clone(o);
 	table_free(&sticky_status_table, svc->sticky);
 	svc->sticky = service_sticky_derive(c->view, old);
 	slot = sticky_slot_put(svc->sticky, r->slot);
-	moves = slot->requested || slot->removed || strcmp(str_or_empty(slot->node), n->o.id) != 0;
-	table_done(&sticky_slot_table, slot);
-	*slot = (struct sticky_slot){.slot = r->slot,
-				     .node = xstrdup(n->o.id),
-				     .requested = moves,
-				     .takeover = store_takeover(c->view)};
+	service_sticky_bind(c->view, svc->sticky, r->slot, n->o.id,
+			    slot->requested || slot->removed || !str_same(slot->node, n->o.id));
 	changes_update(c->out, o, &svc->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	bind_warn(c, old, r->slot, n);

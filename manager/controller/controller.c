@@ -10,6 +10,7 @@
 
 struct controller *(*const controller_makers[CONTROLLER_COUNT])(void) = {
 	[CONTROLLER_STICKY] = controller_sticky_new,
+	[CONTROLLER_VOLUMES] = controller_volumes_new,
 	[CONTROLLER_REPLICATED] = controller_replicated_new,
 	[CONTROLLER_GLOBAL] = controller_global_new,
 	[CONTROLLER_JOB] = controller_job_new,
@@ -95,6 +96,8 @@ void controller_event(struct controller *c, const struct store *s, const struct 
 		NOTIFY(KIND_NODE_VOLUMES, node_volumes);
 		NOTIFY(KIND_SERVICE_VERSION, service_version);
 		NOTIFY(KIND_QUOTA, quota);
+		NOTIFY(KIND_SLOT_DATA, slot_data);
+		NOTIFY(KIND_REPOSITORY, swarm_repository);
 #undef NOTIFY
 	default:
 		break;

@@ -24,6 +24,8 @@ struct canary_trial;
 struct measures;
 struct quota;
 struct service_version;
+struct slot_data;
+struct swarm_repository;
 
 /* A span of cluster time that no leader has watched: an election, or a jump of the clocks. */
 struct time_gap {
@@ -106,6 +108,11 @@ struct controller_class {
 				const struct service_version *cur);
 	void (*quota)(struct controller *c, const struct store *s, const struct quota *old,
 		      const struct quota *cur);
+	void (*slot_data)(struct controller *c, const struct store *s, const struct slot_data *old,
+			  const struct slot_data *cur);
+	void (*swarm_repository)(struct controller *c, const struct store *s,
+				 const struct swarm_repository *old,
+				 const struct swarm_repository *cur);
 	/*
 	 * Appends changes to step->out. Returns the wall time (ns) at which to step again even
 	 * without events, or CONTROLLER_IDLE. Must be O(1) when nothing is dirty.
@@ -173,11 +180,13 @@ struct controller *controller_keys_new(void);
 struct controller *controller_root_rotation_new(void);
 struct controller *controller_allocator_new(void);
 struct controller *controller_sticky_new(void);
+struct controller *controller_volumes_new(void);
 struct controller *controller_scheduler_new(void);
 
 /* All controllers, in the order in which the leader steps them. */
 enum controller_index {
 	CONTROLLER_STICKY, /* first: it reads tasks that the others may replace or remove */
+	CONTROLLER_VOLUMES,
 	CONTROLLER_REPLICATED,
 	CONTROLLER_GLOBAL,
 	CONTROLLER_JOB,

@@ -108,6 +108,12 @@ struct task *controller_canary_new(struct controller_step *step, const struct se
 				   const struct task *beside);
 /* Marks every task in the slot for removal, including its history. */
 void controller_slot_remove(struct controller_step *step, const struct slot *slot);
+/*
+ * Stops the slot's tasks on other nodes than `node`, or on all if that is NULL, and creates a
+ * successor whatever the restart policy. The restart supervisor starts it once they have exited.
+ */
+void controller_slot_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
+			    const char *node);
 /* Returns the desired state of a started task: TASK_COMPLETE for a job, else TASK_RUNNING. */
 enum task_state controller_task_goal(const struct service *svc);
 /*

@@ -19,6 +19,7 @@
 #include "model/problem/reason.h"
 #include "model/service/affinity.h"
 #include "model/value/one_off.h"
+#include "model/swarm/slot_data.h"
 
 /* Minimum interval between retries of unschedulable groups. */
 #define RETRY_NS (100 * NS_PER_MS)
@@ -532,6 +533,13 @@ static void scheduler_volumes_event(struct controller *controller, const struct 
 	}
 }
 
+static void scheduler_data_event(struct controller *controller, const struct store *s,
+				 const struct slot_data *old, const struct slot_data *cur)
+{
+	if (slot_data_holds(old) != slot_data_holds(cur))
+		scheduler_volumes_event(controller, s, NULL, NULL);
+}
+
 static void scheduler_begin(struct controller *controller)
 {
 	container_of(controller, struct controller_scheduler, controller)->s = scheduler_new();
@@ -573,6 +581,7 @@ static const struct controller_class scheduler_class = {
 	.service = scheduler_service_event,
 	.quota = scheduler_quota_event,
 	.node_volumes = scheduler_volumes_event,
+	.slot_data = scheduler_data_event,
 	.step = scheduler_step,
 	.advance = scheduler_advance,
 };

@@ -9,6 +9,7 @@
 
 #include "manager/controller/scheduler_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
 #include "model/value/labels.h"
 
@@ -27,7 +28,7 @@ bool task_is_tied(const struct controller_step *step, const struct task *t)
 
 	if (!svc || !service_is_sticky(svc))
 		return false;
-	if (sticky_node(svc->sticky, t->slot))
+	if (sticky_node(svc->sticky, t->slot) || store_slot_data(step->store, t->service, t->slot))
 		return true;
 	copies = service_slot_copies(step->store, svc, t->slot);
 	free(copies.nodes.v);
@@ -56,18 +57,11 @@ static const char *node_obstacle(const struct node *n, const char *why)
 	return n->spec.availability == AVAILABILITY_DRAIN ? "it is drained" : why;
 }
 
-static const char *node_name(const struct store *s, const char *id)
-{
-	const struct node *n = store_node(s, id);
-
-	return n && n->description.hostname ? n->description.hostname : id;
-}
-
 static void copies_list(const struct store *s, const struct slot_copies *copies, struct buf *ret)
 {
 	for (size_t i = 0; i < MIN_OF(copies->nodes.n, (size_t)NAMED_NODES); i++)
 		(void)buf_addf(ret, "%s%.64s", i ? ", " : "",
-			       node_name(s, copies->nodes.v[i]->o.id));
+			       node_id_name(s, copies->nodes.v[i]->o.id));
 	if (copies->nodes.n > NAMED_NODES)
 		(void)buf_addf(ret, " and %zu more", copies->nodes.n - NAMED_NODES);
 }
@@ -90,7 +84,7 @@ static bool slot_has_lost_data(const struct store *s, const struct service *svc,
 static bool binding_is_doubtful(const struct store *s, const struct service *svc,
 				const struct sticky_slot *slot, struct buf *why)
 {
-	const char *name = node_name(s, slot->node);
+	const char *name = node_id_name(s, slot->node);
 	struct slot_copies copies;
 
 	if (slot_has_lost_data(s, svc, slot)) {
@@ -112,7 +106,7 @@ static bool binding_is_doubtful(const struct store *s, const struct service *svc
 		(void)buf_addf(why,
 			       "the swarm's state was restored, and node %.64s, which may have "
 			       "newer data, has not reported its volumes yet",
-			       node_name(s, copies.silent->o.id));
+			       node_id_name(s, copies.silent->o.id));
 	}
 	free(copies.nodes.v);
 	return why->len > 0;
@@ -159,7 +153,7 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 		(void)buf_addf(why,
 			       "the swarm's state was restored, and node %.64s has not reported "
 			       "its volumes yet",
-			       node_name(step->store, copies.silent->o.id));
+			       node_id_name(step->store, copies.silent->o.id));
 	} else if (n == 1) {
 		ret = copies.nodes.v[0]->o.id;
 	} else if (n && !svc->sticky->fresh) {
@@ -180,7 +174,7 @@ static void node_wait_explain(const struct controller_scheduler *c, struct contr
 	auto_free char *text = xasprintf(
 		"waiting for node %s, which has the volumes of this slot: %s. %sTo use another "
 		"node without that data, run `shoal service bind %s.%" PRIu64 " NODE`%s",
-		node_name(step->store, id), node_obstacle(n, why),
+		node_id_name(step->store, id), node_obstacle(n, why),
 		affinity ? "Change the rule, or move the other service with `shoal service update "
 			   "--force`. "
 			 : "",
@@ -214,12 +208,20 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		       const struct sched_group *g, const struct service *svc, const struct task *t)
 {
 	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
+	const struct slot_data *data = store_slot_data(step->store, svc->o.id, t->slot);
 	bool always = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	auto_buf doubt = BUF_INIT(SCHED_WHY_MAX);
 	const char *id = slot && slot->node ? slot->node : copy_choose(step, svc, t, &doubt);
 	const struct node *n = id ? store_node(step->store, id) : NULL;
 
+	if (slot_data_holds(data)) {
+		auto_free char *text = xasprintf("waiting for the %s of its volumes",
+						 operation_kind_names[data->operation->kind]);
+
+		task_explain(step, t, REASON_DATA_TRANSFER, text);
+		return true;
+	}
 	if (always && (doubt.len || (n && slot && slot->node &&
 				     binding_is_doubtful(step->store, svc, slot, &doubt)))) {
 		auto_free char *text = xasprintf(

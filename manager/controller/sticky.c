@@ -16,8 +16,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
-#include "manager/controller/move.h"
-#include "manager/quota/gate.h"
+#include "manager/controller/controller_impl.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 
@@ -95,51 +94,6 @@ static void kept_step(struct controller_sticky *c, struct controller_step *step,
 }
 
 /* ---- Services ---- */
-
-/*
- * Stops the slot's tasks on other nodes than the one that a user chose, and creates a successor
- * whatever the restart policy. The restart supervisor starts it once they have exited.
- */
-static void slot_follow(struct controller_step *step, const struct service *svc,
-			const struct sticky_slot *slot)
-{
-	const struct task *t, *any = NULL;
-	const struct update_mark *mark = NULL;
-	size_t before = step->out->n;
-	struct store_walk w;
-	struct task *made;
-	const struct task *charged = NULL;
-	bool stays = false;
-
-	for (store_walk_service_tasks(&w, step->store, svc->o.id); (t = store_walk_next(&w));) {
-		if (t->slot != slot->slot || t->desired == TASK_REMOVE)
-			continue;
-		any = t;
-		if (!task_is_wanted(t))
-			continue;
-		if (task_is_live(t) && !move_is_unsettled(t) &&
-		    (!t->node || strcmp(t->node, str_or_empty(slot->node)) == 0)) {
-			stays = true;
-			continue;
-		}
-		controller_task_desire(step, t, TASK_SHUTDOWN);
-		if (task_is_charged(t))
-			charged = t;
-		if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
-			mark = t->update; /* the update waits for the successor instead */
-	}
-	if (!any || stays)
-		return;
-	/* Change a task in any case, so that the other controllers wait for the slot's events. */
-	if (step->out->n == before)
-		changes_update(step->out, &any->o, object_clone(&any->o), step->now_ns);
-	made = controller_task_new(step, svc, slot->slot, TASK_READY);
-	made->update = mark ? table_dup(&update_mark_table, mark) : NULL;
-	quota_inherit(step->store, charged, made);
-	changes_create(step->out, &made->o);
-	decision_log(step, &made->o, "is created because its slot was bound to node %s",
-		     slot->node);
-}
 
 /* Adds the volumes that the slot's node reports to those that it has had. */
 static void slot_volumes_note(const struct store *s, const struct service *svc,
@@ -232,7 +186,7 @@ static void sticky_service_step(struct controller_sticky *c, struct controller_s
 				slot_volumes_note(step->store, svc, slot);
 			if (!slot->requested || !controller_fits(step, start))
 				continue;
-			slot_follow(step, svc, slot);
+			controller_slot_follow(step, svc, slot->slot, slot->node);
 			slot->requested = false;
 		}
 	}

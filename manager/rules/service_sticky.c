@@ -93,6 +93,18 @@ struct sticky_status *service_sticky_derive(const struct store *s, const struct 
 	return status;
 }
 
+void service_sticky_bind(const struct store *s, struct sticky_status *status, uint64_t slot,
+			 const char *node, bool follow)
+{
+	struct sticky_slot *entry = sticky_slot_put(status, slot);
+
+	table_done(&sticky_slot_table, entry);
+	*entry = (struct sticky_slot){.slot = slot,
+				      .node = xstrdup(node),
+				      .requested = follow,
+				      .takeover = store_takeover(s)};
+}
+
 void service_sticky_keep(struct service *s, struct service_spec *to)
 {
 	if (sticky_mode_of(&s->spec.labels) > sticky_mode_of(&to->labels))

@@ -10,6 +10,9 @@
 
 /* Returns the service's status, brought up to date with its tasks. The caller frees it. */
 struct sticky_status *service_sticky_derive(const struct store *s, const struct service *svc);
+/* Binds the slot anew. With `follow`, the sticky controller then replaces its task. */
+void service_sticky_bind(const struct store *s, struct sticky_status *status, uint64_t slot,
+			 const char *node, bool follow);
 /*
  * Prepares a rollback of `s` to `to`, so that it cannot release a slot: `to` keeps the stricter
  * sticky label of the two, and its reset value counts as used.

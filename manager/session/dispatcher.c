@@ -185,8 +185,8 @@ static unsigned session_pace_ms(const struct session *s)
 
 uint64_t session_due_ms(const struct session *s)
 {
-	if ((s->due & (DUE_COMPLETE | DUE_LEASES | DUE_WELCOME)) || s->assign == ASSIGN_DUE ||
-	    !s->last_tables_ms || session_proxy_is_sending(s))
+	if ((s->due & (DUE_COMPLETE | DUE_LEASES | DUE_WELCOME | DUE_VOLUMES)) ||
+	    s->assign == ASSIGN_DUE || !s->last_tables_ms || session_proxy_is_sending(s))
 		return 0;
 	return s->last_tables_ms + session_pace_ms(s);
 }
@@ -253,6 +253,7 @@ static void session_detach(struct session *s)
 	names_clear(&s->secrets);
 	names_clear(&s->keys_dirty);
 	session_proxy_clear(s);
+	session_volumes_clear(s);
 	session_nets_clear(s);
 	session_seen_drop(s);
 	session_confirm_clear(s);
@@ -338,7 +339,8 @@ void session_described(struct session *s, const struct session_open *open)
 	if (!session_is_open(s)) {
 		session_state_set(s, SESSION_STATE_OPEN);
 		s->knows_proxy = open->description.feature_level >= FEATURE_PROXY;
-		s->due |= DUE_COMPLETE | DUE_PROXY;
+		s->volumes.has_orders = open->has_volume_orders;
+		s->due |= DUE_COMPLETE | DUE_PROXY | DUE_VOLUMES;
 		/*
 		 * Verify the agent's tables: a manager of another version may have derived them
 		 * differently.
@@ -435,6 +437,9 @@ static void dispatcher_session_recv(struct stream *stream, const struct frame_vi
 		break;
 	case SESSION_LEASES:
 		session_leases_read(s, f);
+		break;
+	case SESSION_VOLUMES:
+		session_volumes_read(s, f);
 		break;
 	case SESSION_TRACE:
 		session_trace_read(s, f);
@@ -587,6 +592,7 @@ static void dispatcher_on_changed(void *arg, const struct object *old, const str
 	netmap_event(d->netmap, old, cur);
 	keys_object_changed(d, old, cur);
 	proxy_object_changed(d, old, cur);
+	volumes_object_changed(d, old, cur);
 	if (kind == KIND_SERVICE)
 		sessions_policy_changed(d, (const struct service *)old,
 					(const struct service *)cur);
@@ -632,7 +638,8 @@ static void dispatcher_on_applied(void *arg, uint64_t version, bool swapped)
 	d->netmap_seen = netmap_changes(d->netmap);
 	HASH_ITER (hh, d->sessions, s, next) {
 		if (swapped) /* A snapshot may change anything, even a node's role. */
-			session_schedule(s, DUE_COMPLETE | DUE_KEYS | DUE_WELCOME | DUE_PROXY);
+			session_schedule(s, DUE_COMPLETE | DUE_KEYS | DUE_WELCOME | DUE_PROXY |
+						    DUE_VOLUMES);
 		else if (tables_behind(s))
 			session_queue(s);
 	}
@@ -671,6 +678,7 @@ static void dispatcher_check_fire(struct world_timer *t)
 	HASH_ITER (hh, d->sessions, s, next) {
 		session_confirm_check(s, now);
 		session_seen_send(s);
+		session_volumes_forward(s);
 		if (stalled) /* The agent's heartbeats may be waiting in the socket. */
 			s->last_beat_ms = now;
 		if (d->leaderless_from_ms && now - d->leaderless_from_ms >= LEADERLESS_MS)

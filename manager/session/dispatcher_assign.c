@@ -483,6 +483,7 @@ void session_flush(struct session *s)
 	if (s->due & DUE_MEASURE)
 		session_measure_send(s);
 	secrets_send(s);
+	session_volumes_send(s);
 	tables_send(s);
 	session_leases_send(s);
 	session_proxy_send(s);

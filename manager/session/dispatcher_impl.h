@@ -41,6 +41,14 @@ struct session_leases {
 	struct manager_call *call;
 };
 
+/* Private to dispatcher_volumes.c, except that SESSION_OPEN sets `has_orders`. */
+struct session_volumes {
+	bool has_orders;                /* the agent needs to learn when it has none any more */
+	bool unsent;                    /* the leader may not have `results` */
+	struct volume_results *results; /* the agent's latest */
+	struct manager_call *call;
+};
+
 /* Private to dispatcher_trace.c. */
 struct session_traces {
 	uint64_t until_ms;
@@ -132,6 +140,7 @@ enum session_due {
 	DUE_LEASES = 1 << 6,
 	DUE_DIGESTS = 1 << 7, /* the digests of its tables */
 	DUE_PROXY = 1 << 8,   /* the complete state of the HTTP proxy */
+	DUE_VOLUMES = 1 << 9, /* its volume orders */
 };
 
 struct session {
@@ -172,6 +181,7 @@ struct session {
 	struct session_confirm confirm;
 	struct session_trust trust;
 	struct session_leases leases;
+	struct session_volumes volumes;
 	struct session_traces traces;
 	struct session_tunnels tunnels;
 	struct manager_call *leave_call;
@@ -316,6 +326,14 @@ void session_proxy_send(struct session *s);
 /* Returns whether an update has further frames, which are not paced. */
 bool session_proxy_is_sending(const struct session *s);
 void session_proxy_clear(struct session *s);
+/* Volume orders and their results (dispatcher_volumes.c). */
+void volumes_object_changed(struct dispatcher *d, const struct object *old,
+			    const struct object *cur);
+void session_volumes_send(struct session *s);
+void session_volumes_read(struct session *s, const struct frame_view *f);
+/* Sends the latest results to the leader, unless it has them. */
+void session_volumes_forward(struct session *s);
+void session_volumes_clear(struct session *s);
 /* Load measurements for autoscaling (dispatcher_measure.c). */
 void measure_service_changed(struct dispatcher *d, const struct service *old,
 			     const struct service *cur);

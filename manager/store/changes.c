@@ -344,7 +344,7 @@ bool changes_hold_secrets(const void *bytes, size_t n)
 			return false;
 		if (kind == KIND_SECRET || kind == KIND_CLUSTER || kind == KIND_API_CA ||
 		    kind == KIND_WEBHOOK || kind == KIND_PROXY || kind == KIND_CERTIFICATE ||
-		    kind == KIND_ACME)
+		    kind == KIND_ACME || kind == KIND_REPOSITORY)
 			return true;
 		if (op == CHANGE_DELETE)
 			continue;

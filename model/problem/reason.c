@@ -25,6 +25,8 @@ static const struct {
 	 "Make the slot's node available, or choose another with `shoal service bind`."},
 	{REASON_STICKY_DATA, "Find the current data with `shoal volume ls --all-nodes`, and choose "
 			     "its node with `shoal service bind`."},
+	{REASON_DATA_TRANSFER,
+	 "Wait until the move, restore or failover of its volumes has ended."},
 	{REASON_DEPENDENCY, "Deploy or fix the service that this one depends on."},
 	{REASON_NETWORK,
 	 "Check that the service's networks have free addresses, and that the node supports them."},

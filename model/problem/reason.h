@@ -16,6 +16,7 @@
 #define REASON_AFFINITY "affinity"
 #define REASON_STICKY_NODE "sticky-node"
 #define REASON_STICKY_DATA "sticky-data"
+#define REASON_DATA_TRANSFER "data-transfer"
 #define REASON_DEPENDENCY "dependency"
 #define REASON_NETWORK "network"
 #define REASON_QUOTA "quota"

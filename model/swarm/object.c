@@ -15,8 +15,10 @@
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/repository.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
+#include "model/swarm/slot_data.h"
 #include "model/swarm/stack_record.h"
 #include "model/swarm/task.h"
 #include "model/swarm/version.h"
@@ -64,6 +66,8 @@ static const struct kind {
 	[KIND_CHALLENGE] = {"challenge", &challenge_table},
 	[KIND_ACME] = {"ACME account", &acme_table},
 	[KIND_OIDC_RULE] = {"OIDC rule", &oidc_rule_table},
+	[KIND_SLOT_DATA] = {"slot data", &slot_data_table},
+	[KIND_REPOSITORY] = {"backup repository", &swarm_repository_table},
 };
 
 const struct table *object_table(enum object_kind kind)

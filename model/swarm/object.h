@@ -35,7 +35,9 @@ enum object_kind {
 	KIND_CHALLENGE = 22,
 	KIND_ACME = 23,
 	KIND_OIDC_RULE = 24,
-	KIND_QUOTA = 25, /* only from FEATURE_QUOTAS on */
+	KIND_QUOTA = 25,     /* only from FEATURE_QUOTAS on */
+	KIND_SLOT_DATA = 26, /* these two only from FEATURE_SLOT_DATA on */
+	KIND_REPOSITORY = 27,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

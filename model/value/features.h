@@ -38,4 +38,5 @@
 #define FEATURE_SORTED_CHAINS 8u  /* certificates of the proxy that managers must repair */
 #define FEATURE_SELF_SERVICE 8u   /* transfers for stacks, and the owner claims of OIDC rules */
 #define FEATURE_RELATIVE_PEERS 8u /* policy rules that begin with "./" */
+#define FEATURE_SLOT_DATA 8u      /* moves, backups and standby copies of volumes */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -15,6 +15,7 @@
 #include "base/limits/swarm/autoscale.h"
 #include "base/limits/swarm/routes.h"
 #include "base/limits/swarm/service.h"
+#include "base/limits/swarm/volumes.h"
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/text/typo.h"

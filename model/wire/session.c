@@ -24,6 +24,7 @@ static const struct field session_open_fields[] = {
 	FIELD_U64(T, 8, assigned_version, NULL, 0),
 	FIELD_BOOL(T, 9, patient, NULL, 0),
 	FIELD_BOOL(T, 10, version_stored, NULL, 0),
+	FIELD_BOOL(T, 11, has_volume_orders, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_open, session_open_fields, TABLE_REST(session_open));

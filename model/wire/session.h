@@ -23,6 +23,8 @@
  *   USAGE                ->                the usage of the node and its tasks
  *   LEASES               ->                overlay endpoints for standalone containers
  *                        <-  LEASES        whenever they change
+ *                        <-  VOLUMES       orders to move, back up or replicate volumes
+ *   VOLUMES              ->                their results
  *   CERT_REQUEST         ->                for renewal, or after a change of role or root
  *                        <-  CERT
  *   DESCRIBE, withdrawn  ->                before leaving the swarm or shutting down the host
@@ -81,6 +83,8 @@ enum session_frame {
 	/* A tunnel_targets to the agent, and a usage_report from it (model/wire/usage.h). */
 	SESSION_USAGE = 37,
 	SESSION_PROXY = 38, /* a proxy_update, to the agent (model/proxy/update.h) */
+	/* A volume_orders to the agent, or a volume_results from it (model/wire/volume_order.h). */
+	SESSION_VOLUMES = 39,
 };
 
 /* The version of a network's peer table that the agent has. */
@@ -107,6 +111,7 @@ struct session_open {
 	bool patient;
 	/* `assigned_version` was read from disk, so a power cut may have lowered it. */
 	bool version_stored;
+	bool has_volume_orders; /* it needs SESSION_VOLUMES even if there are no orders now */
 	struct table_rest *rest;
 };
 extern const struct table session_open_table;

@@ -174,7 +174,11 @@ ROOMS = {
         "proxy": ["engine", "proxy/config"],
         "worker": ["engine"],
         "session": ["engine"],
-        ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build", "proxy"],
+        "mover/files": ["engine", "volume"],
+        "mover/tools": ["engine"],
+        "mover": ["engine", "volume", "worker", "mover/files", "mover/tools"],
+        ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build", "proxy",
+              "mover"],
     },
     "api": {
         ".": [],

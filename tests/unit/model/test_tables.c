@@ -18,12 +18,14 @@
 #include "model/swarm/object.h"
 #include "model/swarm/service.h"
 #include "model/wire/session.h"
+#include "model/wire/volume_order.h"
 #include "model/wire/draining.h"
 #include "model/wire/transfer.h"
 
 /* Messages that nodes of different versions exchange, in addition to the object kinds. */
 static const struct table *const messages[] = {
-	&session_open_table,     &session_welcome_table,
+	&session_open_table,     &volume_orders_table,
+	&volume_results_table,   &session_welcome_table,
 	&session_status_table,   &join_request_table,
 	&data_request_table,     &data_ticket_table,
 	&data_entry_table,       &join_answer_table,

@@ -1,0 +1,15 @@
+/*
+ * The actions that carry out orders. See errand.h.
+ */
+#pragma once
+
+#include "agent/mover/errand.h"
+
+/* Returns the action, or NULL if the order comes from a later version. */
+const struct errand_action *errand_action_of(uint32_t action);
+
+/*
+ * Deletes the copies under `dir` that `keep` does not name, but turns a complete standby copy into
+ * stale volumes. It blocks. No errand uses one of those copies meanwhile.
+ */
+void copies_sweep(struct engine *engine, const char *dir, const struct strs *keep);

@@ -1,0 +1,93 @@
+/*
+ * What actions can do with their errands. See errand.h.
+ */
+#include <assert.h>
+
+#include "agent/mover/mover_impl.h"
+#include "base/limits/swarm/stream.h"
+#include "base/log.h"
+#include "base/str.h"
+
+void mover_wake(struct mover_state *m, uint64_t ms)
+{
+	uv_timer_t *t = &m->timer;
+
+	if (!uv_is_closing((uv_handle_t *)t) &&
+	    (!uv_is_active((uv_handle_t *)t) || uv_timer_get_due_in(t) > ms))
+		(void)uv_timer_start(t, m->step, ms, 0);
+}
+
+void errand_report(struct errand *x)
+{
+	struct mover_state *m = x->engine->mover->state;
+
+	m->report_due = true;
+	m->report_urgent |= x->result.outcome != ORDER_RUNNING;
+	mover_wake(m, 0);
+}
+
+void errand_set(struct errand *x, enum volume_outcome outcome, const struct err *e)
+{
+	const char *error = e && e->code ? err_text(e) : NULL;
+
+	if (x->result.outcome == outcome && str_same(x->result.error, error))
+		return;
+	if (outcome == ORDER_FAILED)
+		log_warn("the volumes of %s.%llu: %s", x->order.service_name,
+			 (unsigned long long)x->order.slot, str_or_empty(error));
+	x->result.outcome = outcome;
+	str_set(&x->result.error, error);
+	errand_report(x);
+}
+
+void errand_end(struct errand *x, int status, const struct err *e)
+{
+	struct mover_state *m = x->engine->mover->state;
+
+	assert(x->phase == ERRAND_ACTIVE || x->phase == ERRAND_STOPPING);
+	if (x->phase == ERRAND_STOPPING && (status < 0 || x->standing)) {
+		x->phase = ERRAND_WAITING;
+	} else {
+		x->phase = ERRAND_ENDED;
+		m->unsaved = true;
+		errand_set(x, status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED,
+			   status == 0    ? NULL
+			   : e && e->code ? e
+					  : &(struct err){.code = status});
+	}
+	x->state = NULL;
+	mover_wake(m, 0);
+	engine_release(x->engine);
+}
+
+char *errand_copy_dir(const struct errand *x)
+{
+	return xasprintf("%s/%s", x->engine->mover->state->dir, x->order.copy);
+}
+
+const struct volume_orders *errand_context(const struct errand *x)
+{
+	return &x->engine->mover->state->context;
+}
+
+const struct engine_mover_link *errand_link(const struct errand *x)
+{
+	return x->engine->mover->link.hub ? &x->engine->mover->link : NULL;
+}
+
+int errand_connect(struct errand *x, const struct stream_ops *ops, void *data, struct stream **ret,
+		   struct err *e)
+{
+	const struct stream_target to = {.address = str_or_empty(x->order.peer_addr),
+					 .purpose = STREAM_VOLUME,
+					 .node_id = str_or_empty(x->order.peer)};
+	auto_buf bytes = BUF_INIT(LIMIT_FRAME);
+	int rc;
+
+	if (!errand_link(x))
+		return err_set(e, -ENOTCONN, "this node is not connected to its swarm");
+	rc = stream_connect(errand_link(x)->hub, &to, ops, data, ret, e);
+	if (rc == 0 && tlv_write(&volume_order_table, &x->order, &bytes) == 0)
+		(void)stream_send_copy(*ret, ERRAND_FRAME_ORDER, bytes.p, bytes.len);
+	return rc;
+}

@@ -1,0 +1,412 @@
+/*
+ * Reconciles the node's errands (errand.h) with its orders, and reports their results.
+ *
+ * Every change only records what is wanted and wakes mover_step(), which does the rest in order: it
+ * drops withdrawn errands, stores the others, starts those that may start, and reports.
+ */
+#include "agent/mover/mover.h"
+
+#include <unistd.h>
+#include <utlist.h>
+
+#include "agent/mover/actions.h"
+#include "agent/mover/mover_file.h"
+#include "base/clock.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/log.h"
+#include "base/str.h"
+
+#define PROGRESS_MS 1000 /* the least time between two reports of progress alone */
+#define RETRY_MS 1000    /* for storing the orders, and for opening the listener */
+
+static void errand_free(struct mover_state *m, struct errand *x)
+{
+	DL_DELETE(m->errands, x);
+	table_done(&volume_order_table, &x->order);
+	table_done(&volume_result_table, &x->result);
+	table_free(&volume_order_table, x->update);
+	free(x);
+}
+
+static bool errand_is_working(const struct errand *x)
+{
+	return x->phase == ERRAND_ACTIVE || x->phase == ERRAND_STOPPING;
+}
+
+static void errand_stop(struct errand *x)
+{
+	if (x->phase != ERRAND_ACTIVE)
+		return;
+	x->phase = ERRAND_STOPPING;
+	errand_action_of(x->order.action)->stop(x);
+}
+
+/* ---- Storing and sweeping ---- */
+
+static void save_run(struct job *j)
+{
+	j->status = mover_file_write(container_of(j, struct mover_state, save), &j->err);
+}
+
+static void save_done(struct job *j)
+{
+	struct mover_state *m = container_of(j, struct mover_state, save);
+
+	if (j->status < 0 && !m->save_after_ms)
+		log_warn("%s; retrying", err_text(&j->err));
+	m->save_after_ms = j->status < 0 ? uv_now(m->timer.loop) + RETRY_MS : 0;
+	m->unsaved |= j->status < 0;
+	m->is_saving = false;
+	buf_done(&m->saving);
+	mover_wake(m, 0);
+	engine_release(m->engine);
+}
+
+static void save_step(struct mover_state *m)
+{
+	if (!m->unsaved || m->is_saving)
+		return;
+	if (uv_now(m->timer.loop) < m->save_after_ms) {
+		mover_wake(m, RETRY_MS);
+		return;
+	}
+	m->unsaved = false;
+	m->is_saving = true;
+	mover_file_encode(m);
+	m->save = (struct job){.run = save_run, .done = save_done};
+	engine_hold(m->engine);
+	engine_job_start(m->engine, &m->save, JOB_THREAD);
+}
+
+static void sweep_run(struct job *j)
+{
+	struct mover_state *m = container_of(j, struct mover_state, sweep);
+
+	copies_sweep(m->engine, m->dir, &m->sweep_keep);
+}
+
+static void sweep_done(struct job *j)
+{
+	struct mover_state *m = container_of(j, struct mover_state, sweep);
+
+	m->is_sweeping = false;
+	strs_done(&m->sweep_keep);
+	mover_wake(m, 0);
+	engine_release(m->engine);
+}
+
+static void sweep_step(struct mover_state *m)
+{
+	const struct errand *x;
+
+	if (!m->sweep_due || m->is_sweeping)
+		return;
+	STRS_EACH (copy, &m->context.keep)
+		strs_add(&m->sweep_keep, copy);
+	DL_FOREACH (m->errands, x)
+		if (x->order.copy)
+			strs_add(&m->sweep_keep, x->order.copy);
+	m->sweep_due = false;
+	m->is_sweeping = true;
+	m->sweep = (struct job){.run = sweep_run, .done = sweep_done};
+	engine_hold(m->engine);
+	engine_job_start(m->engine, &m->sweep, JOB_THREAD);
+}
+
+/* ---- Starting ---- */
+
+/* An errand must not overlap with the ones that it follows, which may use the same files. */
+static bool errand_follows_another(const struct mover_state *m, const struct errand *x,
+				   const struct errand_action *action)
+{
+	const struct errand *other;
+
+	DL_FOREACH (m->errands, other)
+		if (other->phase == ERRAND_STOPPING &&
+		    str_same(other->order.slot_id, x->order.slot_id) &&
+		    (action->lease ? errand_action_of(other->order.action)->lease
+				   : other->order.action != ORDER_PREPARE))
+			return true;
+	return false;
+}
+
+static void errand_refuse(struct errand *x, const struct err *why)
+{
+	x->phase = ERRAND_ENDED;
+	errand_set(x, ORDER_FAILED, why);
+}
+
+static void errand_start(struct mover_state *m, struct errand *x)
+{
+	const struct errand_action *action = errand_action_of(x->order.action);
+	struct err e = ERR_INIT;
+
+	if (!action || !order_is_valid(&x->order)) {
+		(void)err_set(&e, -ENOSYS, "the node does not understand the order; upgrade it");
+		errand_refuse(x, &e);
+		return;
+	}
+	if ((!x->confirmed && !action->resumes) || (!action->lease && !errand_link(x)) ||
+	    errand_follows_another(m, x, action))
+		return;
+	if (x->order.copy && m->is_sweeping && !strs_has(&m->sweep_keep, x->order.copy))
+		return;
+	if (action->durable && x->confirmed && !x->stored && (m->unsaved || m->is_saving)) {
+		if (m->save_after_ms && !m->is_saving && !action->standing)
+			errand_refuse(x, &m->save.err);
+		return;
+	}
+	x->stored = true;
+	x->standing = action->standing;
+	x->phase = ERRAND_ACTIVE;
+	engine_hold(m->engine);
+	action->start(x);
+}
+
+/* ---- Reporting ---- */
+
+static void report_step(struct mover_state *m)
+{
+	const struct engine_mover_link *link = &m->engine->mover->link;
+	uint64_t now = uv_now(m->timer.loop);
+	struct volume_results all = {0};
+	struct errand *x;
+
+	if (!m->report_due || !link->hub)
+		return;
+	if (!m->report_urgent && now < m->reported_ms + PROGRESS_MS) {
+		mover_wake(m, m->reported_ms + PROGRESS_MS - now);
+		return;
+	}
+	if (m->is_saving && !m->save_after_ms) /* a final result is stored first */
+		return;
+	m->report_due = m->report_urgent = false;
+	m->reported_ms = now;
+	DL_FOREACH (m->errands, x) {
+		int64_t age_ns = x->result.stamp ? clock_wall_ns() - x->result.stamp : 0;
+
+		x->result.age_ms = (uint64_t)(MAX_OF(age_ns, 0) / NS_PER_MS);
+		if (!x->withdrawn)
+			*LIST_ADD(&all.results) = x->result; /* borrowed */
+	}
+	if (all.results.n)
+		link->report(link->arg, &all);
+	free(all.results.v);
+}
+
+static void mover_step(uv_timer_t *timer)
+{
+	struct mover_state *m = container_of(timer, struct mover_state, timer);
+	const struct engine_mover_link *link = &m->engine->mover->link;
+	struct errand *x, *next;
+	bool expects = false;
+
+	DL_FOREACH_SAFE (m->errands, x, next) {
+		if (x->withdrawn && !errand_is_working(x)) {
+			m->unsaved = true;
+			m->sweep_due |= x->order.copy != NULL;
+			errand_free(m, x);
+		} else if (x->update && !errand_is_working(x)) {
+			table_done(&volume_order_table, &x->order);
+			x->order = *x->update;
+			free(TAKE_PTR(x->update));
+		}
+	}
+	DL_FOREACH (m->errands, x) {
+		if (x->phase == ERRAND_WAITING)
+			errand_start(m, x);
+		expects |= x->phase == ERRAND_ACTIVE && errand_action_of(x->order.action)->accept;
+	}
+	save_step(m);
+	sweep_step(m);
+	report_step(m);
+	if (link->hub)
+		link->expected(link->arg, expects);
+	if (expects)
+		mover_wake(m, RETRY_MS);
+}
+
+/* ---- Orders ---- */
+
+static char *mover_dir(const struct engine *engine)
+{
+	return xasprintf("%s/volumes/.mover", engine->config.data_root);
+}
+
+static struct mover_state *mover_state_new(struct engine *engine)
+{
+	struct mover_state *m = xcalloc(1, sizeof *m);
+
+	m->engine = engine;
+	m->dir = mover_dir(engine);
+	(void)uv_timer_init(engine->config.loop, &m->timer);
+	m->step = mover_step;
+	return engine->mover->state = m;
+}
+
+static bool orders_are_same(const struct volume_order *a, const struct volume_order *b)
+{
+	return a->action == b->action && str_same(a->id, b->id) && str_same(a->slot_id, b->slot_id);
+}
+
+static const struct volume_order *order_find(const struct volume_orders *orders,
+					     const struct volume_order *like)
+{
+	LIST_EACH (o, &orders->orders)
+		if (orders_are_same(o, like))
+			return o;
+	return NULL;
+}
+
+/* An errand whose order has changed is interrupted, and started again with the new one. */
+static void order_apply(struct mover_state *m, const struct volume_order *o, bool new_repository)
+{
+	struct errand *x;
+
+	DL_FOREACH (m->errands, x)
+		if (!x->withdrawn && orders_are_same(&x->order, o))
+			break;
+	if (!x) {
+		errand_add(m, o)->confirmed = true;
+		m->unsaved = true;
+		return;
+	}
+	x->confirmed = true;
+	if (table_equal(&volume_order_table, x->update ? x->update : &x->order, o) &&
+	    !(new_repository && (o->action == ORDER_BACKUP || o->action == ORDER_FETCH)))
+		return;
+	table_free(&volume_order_table, x->update);
+	x->update = table_dup(&volume_order_table, o);
+	m->unsaved = true;
+	errand_stop(x);
+}
+
+static bool strs_are_same(const struct strs *a, const struct strs *b)
+{
+	for (size_t i = 0; a->n == b->n && i < a->n; i++)
+		if (strcmp(a->v[i], b->v[i]) != 0)
+			return false;
+	return a->n == b->n;
+}
+
+void engine_mover_orders(struct engine *engine, const struct volume_orders *orders)
+{
+	static const struct volume_orders none = {.alone = true};
+	struct mover_state *m = engine->mover->state;
+	struct volume_orders context;
+	bool new_repository;
+	struct errand *x;
+
+	if (engine->closing || (!m && !orders))
+		return;
+	m = m ? m : mover_state_new(engine);
+	orders = orders ? orders : &none;
+	if (orders->orders.n > LIMIT_VOLUME_ORDERS ||
+	    (!orders->alone && orders->version < m->context.version &&
+	     str_same(orders->cluster, m->context.cluster) &&
+	     str_same(orders->generation, m->context.generation)))
+		return;
+	new_repository = orders->repository && m->context.repository &&
+			 !table_equal(&repository_table, orders->repository, m->context.repository);
+	m->sweep_due |= !m->has_orders || !strs_are_same(&orders->keep, &m->context.keep);
+	m->has_orders = true;
+	context = *orders; /* shallow copy */
+	context.orders.n = 0;
+	table_done(&volume_orders_table, &m->context);
+	table_copy(&volume_orders_table, &m->context, &context);
+	DL_FOREACH (m->errands, x) {
+		if (x->withdrawn || order_find(orders, &x->order))
+			continue;
+		x->withdrawn = true;
+		errand_stop(x);
+	}
+	LIST_EACH (o, &orders->orders)
+		order_apply(m, o, new_repository);
+	mover_wake(m, 0);
+}
+
+bool engine_mover_is_busy(const struct engine *engine)
+{
+	const struct mover_state *m = engine->mover->state;
+
+	return m && (!m->has_orders || m->errands || m->context.keep.n);
+}
+
+void engine_mover_report(struct engine *engine)
+{
+	struct mover_state *m = engine->mover->state;
+
+	if (!m)
+		return;
+	m->report_due = m->report_urgent = true;
+	mover_wake(m, 0);
+}
+
+/* ---- Life cycle ---- */
+
+static void errands_interrupt(struct mover_state *m)
+{
+	struct errand *x;
+
+	if (!m)
+		return;
+	greetings_close(m);
+	DL_FOREACH (m->errands, x)
+		errand_stop(x);
+	mover_wake(m, 0);
+}
+
+void engine_mover_attach(struct engine *engine, const struct engine_mover_link *link)
+{
+	errands_interrupt(engine->mover->state);
+	engine->mover->link = *link;
+}
+
+void engine_mover_detach(struct engine *engine)
+{
+	if (engine->mover->link.hub)
+		engine_mover_attach(engine, &(struct engine_mover_link){0});
+}
+
+void mover_open(struct engine *engine)
+{
+	auto_free char *dir = mover_dir(engine);
+	struct mover_state *m;
+
+	engine->mover = xcalloc(1, sizeof *engine->mover);
+	if (access(dir, F_OK) < 0)
+		return;
+	m = mover_state_new(engine);
+	mover_file_read(m);
+	mover_step(&m->timer); /* a lease must be in force before a container starts */
+}
+
+static void mover_closed(uv_handle_t *timer)
+{
+	engine_release(container_of((uv_timer_t *)timer, struct mover_state, timer)->engine);
+}
+
+void mover_close(struct engine *engine)
+{
+	struct mover_state *m = engine->mover->state;
+
+	if (!m)
+		return;
+	engine_hold(engine);
+	uv_close((uv_handle_t *)&m->timer, mover_closed);
+	errands_interrupt(m);
+}
+
+void mover_free(struct engine *engine)
+{
+	struct mover_state *m = engine->mover ? engine->mover->state : NULL;
+
+	while (m && m->errands)
+		errand_free(m, m->errands);
+	if (m) {
+		table_done(&volume_orders_table, &m->context);
+		free(m->dir);
+	}
+	free(m);
+	free(engine->mover);
+}

@@ -1,0 +1,12 @@
+/*
+ * The mover's life cycle within the engine. Its interface is agent/engine/engine_mover.h.
+ */
+#pragma once
+
+struct engine;
+
+/* Resumes the stored orders. Call it before any container can start. */
+void mover_open(struct engine *engine);
+/* Interrupts all work, which holds the engine until it has ended. The orders stay on disk. */
+void mover_close(struct engine *engine);
+void mover_free(struct engine *engine);

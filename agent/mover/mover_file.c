@@ -1,0 +1,115 @@
+/*
+ * Reading and writing DATA-ROOT/volumes/.mover/.orders. See mover_file.h.
+ */
+#include "agent/mover/mover_file.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "agent/volume/volume_local.h"
+#include "base/file.h"
+#include "base/limits/swarm/stream.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/log.h"
+#include "base/str.h"
+
+#define ORDERS_FILE ".orders" /* no copy's name begins with a dot */
+#define ORDERS_FILE_MAX (4 * (size_t)LIMIT_FRAME)
+
+struct stored_orders {
+	struct volume_orders orders;
+	struct volume_results ended; /* parallel to the orders; empty for one that has not ended */
+	struct table_rest *rest;
+};
+#define T struct stored_orders
+static const struct field stored_orders_fields[] = {
+	FIELD_OBJ(T, 1, orders, NULL, 0, volume_orders),
+	FIELD_OBJ(T, 2, ended, NULL, 0, volume_results),
+};
+#undef T
+static TABLE_DEFINE(stored_orders, stored_orders_fields, TABLE_REST(stored_orders));
+
+bool order_is_valid(const struct volume_order *o)
+{
+	LIST_EACH (volume, &o->volumes)
+		if (volume_name_check(volume->key, NULL) < 0)
+			return false;
+	return str_is_set(o->id) && volume_name_check(o->id, NULL) == 0 && str_is_set(o->slot_id) &&
+	       str_is_set(o->service_name) && o->volumes.n <= LIMIT_SLOT_VOLUMES &&
+	       (!o->copy || volume_name_check(o->copy, NULL) == 0);
+}
+
+struct errand *errand_add(struct mover_state *m, const struct volume_order *o)
+{
+	struct errand *x = xcalloc(1, sizeof *x);
+
+	x->engine = m->engine;
+	table_copy(&volume_order_table, &x->order, o);
+	x->result = (struct volume_result){
+		.id = xstrdup(o->id), .action = o->action, .slot_id = xstrdup(o->slot_id)};
+	DL_APPEND(m->errands, x);
+	return x;
+}
+
+void mover_file_read(struct mover_state *m)
+{
+	auto_free char *path = xasprintf("%s/" ORDERS_FILE, m->dir);
+	auto_buf bytes = BUF_INIT(ORDERS_FILE_MAX);
+	struct stored_orders stored = {0};
+	int rc = file_read_at(AT_FDCWD, path, &bytes);
+
+	if (rc == 0)
+		rc = tlv_read(&stored_orders_table, bytes.p, bytes.len, &stored, NULL);
+	if (rc < 0 && rc != -ENOENT)
+		log_error("cannot read %s: %s; standby copies wait for a manager", path,
+			  strerror(-rc));
+	for (size_t i = 0; i < MIN_OF(stored.orders.orders.n, stored.ended.results.n); i++) {
+		struct errand *x = errand_add(m, &stored.orders.orders.v[i]);
+
+		if (stored.ended.results.v[i].outcome == ORDER_RUNNING)
+			continue;
+		table_done(&volume_result_table, &x->result);
+		table_copy(&volume_result_table, &x->result, &stored.ended.results.v[i]);
+		x->phase = ERRAND_ENDED;
+	}
+	m->context.cluster = TAKE_PTR(stored.orders.cluster);
+	m->context.generation = TAKE_PTR(stored.orders.generation);
+	m->context.version = stored.orders.version;
+	table_done(&stored_orders_table, &stored);
+}
+
+void mover_file_encode(struct mover_state *m)
+{
+	struct stored_orders stored = {.orders = {.cluster = m->context.cluster,
+						  .generation = m->context.generation,
+						  .version = m->context.version}};
+	const struct errand *x;
+
+	m->saving = BUF_INIT(ORDERS_FILE_MAX);
+	DL_FOREACH (m->errands, x) { /* shallow copies */
+		struct volume_order *o = LIST_ADD(&stored.orders.orders);
+		struct volume_result *r = LIST_ADD(&stored.ended.results);
+
+		*o = x->update ? *x->update : x->order;
+		o->image = NULL;
+		if (x->phase == ERRAND_ENDED)
+			*r = x->result;
+	}
+	if (m->context.version)
+		(void)tlv_write(&stored_orders_table, &stored, &m->saving);
+	free(stored.orders.orders.v);
+	free(stored.ended.results.v);
+}
+
+int mover_file_write(const struct mover_state *m, struct err *e)
+{
+	auto_free char *path = xasprintf("%s/" ORDERS_FILE, m->dir);
+	int rc = buf_status(&m->saving);
+
+	if (rc == 0 && dir_make(m->dir, 0700, e) < 0)
+		return e->code;
+	if (rc == 0)
+		rc = file_write_atomic(AT_FDCWD, path, m->saving.p, m->saving.len, 0600);
+	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
+}

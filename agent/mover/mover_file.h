@@ -1,0 +1,18 @@
+/*
+ * The file in which a node keeps its orders and their results across restarts.
+ */
+#pragma once
+
+#include "agent/mover/mover_impl.h"
+
+/* Returns whether the order's names are safe to use in paths. */
+bool order_is_valid(const struct volume_order *o);
+/* Appends a waiting errand with a copy of the order. */
+struct errand *errand_add(struct mover_state *m, const struct volume_order *o);
+
+/* Adds the stored errands and their context. A file that cannot be read is logged and ignored. */
+void mover_file_read(struct mover_state *m);
+/* Encodes them into `m->saving`, without secrets. */
+void mover_file_encode(struct mover_state *m);
+/* Stores `m->saving` durably. It blocks. */
+int mover_file_write(const struct mover_state *m, struct err *e);

@@ -1,0 +1,31 @@
+/*
+ * Limits of moves, backups and standby copies (docs/design/volumes.md).
+ */
+#pragma once
+
+#define LIMIT_DATA_SLOTS 1000u      /* slots of a swarm with a backup, a standby or an operation */
+#define LIMIT_SLOT_VOLUMES 16u      /* volumes of one such slot */
+#define LIMIT_SLOT_VOLUME_NAME 200  /* bytes of their names, which leaves room for a suffix */
+#define LIMIT_SLOT_LEFTOVERS 16u    /* unfinished cleanups of one slot on its former nodes */
+#define LIMIT_VOLUME_ORDERS 8192u   /* orders of one node, and results in one report */
+#define LIMIT_VOLUME_GREETINGS 256u /* streams from other nodes that have not named an order */
+
+#define LIMIT_OPERATION_KEPT_S 86400 /* how long a slot remembers an operation that has ended */
+#define LIMIT_COPYING_DOWN_S 60      /* how long a copy or backup waits for a node that is down */
+
+#define LIMIT_BACKUP_COMMAND 4096  /* bytes of the label shoal.backup.command */
+#define LIMIT_BACKUP_RETRIES 2     /* further attempts after a scheduled backup has failed */
+#define LIMIT_BACKUP_RETRY_S 600   /* delay before each */
+#define LIMIT_SNAPSHOT_PAUSE_S 600 /* the longest pause that a service may allow */
+
+#define LIMIT_STANDBY_DOWN_S 600 /* how long a standby's node is down before another is chosen */
+/* A copy is outdated after this many intervals, but not before the time below. */
+#define LIMIT_STANDBY_INTERVALS 3
+#define LIMIT_STANDBY_AGE_S 300
+
+#define LIMIT_WRITER_LEASE_MS 13000  /* how long a grant lets containers write */
+#define LIMIT_WRITER_MARGIN_MS 2000  /* the standby's further wait, for the kill and clock rates */
+#define LIMIT_WRITER_OVERDUE_MS 3000 /* time without a grant before a node asks to end its lease \
+				      */
+/* After its own start, a standby that has had no request waits this long for the slot's node. */
+#define LIMIT_WRITER_BOOT_MS 120000

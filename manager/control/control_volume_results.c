@@ -1,0 +1,171 @@
+/*
+ * Recording the results of a node's volume orders (model/wire/volume_order.h).
+ *
+ * A node repeats its results, so recording one twice changes nothing. A result counts only if the
+ * slot still has its order, and has given it to that node.
+ */
+#include "base/clock.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/str.h"
+#include "manager/control/control.h"
+#include "model/wire/volume_order.h"
+
+struct recording {
+	const struct volume_result *r;
+	const char *node;
+	int64_t now_ns;
+};
+
+static bool result_is_for(const struct recording *x, const char *id, const char *node)
+{
+	return id && str_same(x->r->id, id) && str_same(x->node, node);
+}
+
+/* Stores the result's error, of which a failure must have one. */
+static void error_record(const struct recording *x, char **ret)
+{
+	const char *text = str_is_set(x->r->error)         ? x->r->error
+			   : x->r->outcome == ORDER_FAILED ? "its node gave no reason"
+							   : NULL;
+
+	free(*ret);
+	*ret = text ? xstrndup(text, ERR_MSG_MAX) : NULL;
+}
+
+static void progress_record(const struct recording *x, struct volume_progress *ret)
+{
+	ret->bytes = x->r->progress.bytes;
+	ret->total = x->r->progress.total;
+}
+
+static void operation_record(const struct recording *x, struct slot_operation *op)
+{
+	const struct volume_result *r = x->r;
+	bool sends = r->action == ORDER_SEND_LIVE || r->action == ORDER_SEND_FINAL;
+
+	if (r->action == ORDER_PREPARE && result_is_for(x, op->id, op->to)) {
+		op->prepared |= r->outcome == ORDER_SUCCEEDED;
+		if (r->outcome == ORDER_FAILED && op->phase == OPERATION_COPYING && !op->error)
+			error_record(x, &op->error);
+	}
+	if (op->done || op->error || !result_is_for(x, op->step, sends ? op->from : op->to))
+		return;
+	if (op->phase == OPERATION_COPYING)
+		progress_record(x, &op->progress);
+	error_record(x, r->outcome == ORDER_FAILED ? &op->error : &op->waiting);
+	op->done = r->outcome != ORDER_RUNNING;
+	for (size_t i = 0; op->done && i < MIN_OF(r->kept.n, (size_t)LIMIT_SLOT_VOLUMES); i++)
+		*LIST_ADD(&op->kept) = xstrndup(r->kept.v[i], NAME_MAX);
+}
+
+static void lease_record(const struct recording *x, const struct slot_data *d)
+{
+	const struct slot_operation *op = slot_operation_of(d);
+	struct writer_lease *l = &d->standby->lease;
+
+	if (x->r->action == ORDER_GRANT_LEASE && result_is_for(x, l->id, d->standby->node))
+		l->lapsed = !x->r->lapsed ? 0 : l->lapsed ? l->lapsed : x->now_ns;
+	/* A failover relies on the lease, so nothing may end it any more. */
+	if (x->r->action != ORDER_HOLD_LEASE || !result_is_for(x, l->id, d->node) ||
+	    (op && op->kind == OPERATION_FAILOVER))
+		return;
+	if (x->r->outcome == ORDER_FAILED)
+		table_done(&writer_lease_table, l);
+	else if (x->r->outcome == ORDER_SUCCEEDED)
+		l->state = WRITER_LEASE_HELD;
+	error_record(x, &l->error);
+}
+
+static void standby_record(const struct recording *x, const struct slot_data *d)
+{
+	const struct volume_result *r = x->r;
+	struct slot_standby *s = d->standby;
+
+	if (r->action == ORDER_REPLICATE && result_is_for(x, s->copy, d->node)) {
+		if (!s->taken)
+			progress_record(x, &s->progress);
+		if (r->outcome != ORDER_RUNNING)
+			error_record(x, &s->error);
+	}
+	if (r->outcome == ORDER_RUNNING || !result_is_for(x, s->copy, s->node))
+		return;
+	if (r->action == ORDER_PREPARE)
+		error_record(x, &s->obstacle);
+	if (r->action == ORDER_RECEIVE && r->stamp != s->stamp) {
+		int64_t age_ms = (int64_t)MIN_OF(r->age_ms, (uint64_t)(x->now_ns / NS_PER_MS - 1));
+
+		s->stamp = r->stamp;
+		s->taken = r->stamp ? x->now_ns - age_ms * NS_PER_MS : 0;
+	}
+}
+
+static void backup_record(const struct recording *x, struct slot_backup *b)
+{
+	auto_free char *error = NULL;
+
+	progress_record(x, &b->progress);
+	if (x->r->outcome == ORDER_RUNNING)
+		return;
+	if (x->r->outcome != ORDER_SUCCEEDED) {
+		error_record(x, &error);
+	} else {
+		free(b->snapshot);
+		b->snapshot = xstrndup(str_or_empty(x->r->snapshot), ID_HOST_LEN);
+		b->succeeded = b->started;
+		b->bytes = b->progress.total;
+		b->retries = 0;
+	}
+	slot_backup_end(b, error, x->now_ns);
+}
+
+static void result_record(const struct recording *x, struct slot_data *d)
+{
+	if (slot_operation_of(d))
+		operation_record(x, d->operation);
+	if (d->standby) {
+		standby_record(x, d);
+		lease_record(x, d);
+	}
+	if (d->backup && d->backup->running && result_is_for(x, d->backup->run, d->node))
+		backup_record(x, d->backup);
+	LIST_EACH (left, &d->leftovers) {
+		if (!result_is_for(x, left->id, left->node))
+			continue;
+		if (x->r->outcome == ORDER_SUCCEEDED)
+			slot_leftover_remove(d, left);
+		else
+			error_record(x, &left->error);
+		break;
+	}
+}
+
+int control_volume_results(struct control *c, const struct control_request *r, struct err *e)
+{
+	struct recording x = {.node = r->id, .now_ns = c->now_ns};
+	MAP_OF(struct slot_data *) edits = {0};
+
+	if (!r->results || r->results->results.n > LIMIT_VOLUME_ORDERS)
+		return err_set(e, -EINVAL, "the node has reported no or too many results");
+	LIST_EACH (result, &r->results->results) {
+		const struct object *old =
+			store_get(c->view, KIND_SLOT_DATA, str_or_empty(result->slot_id));
+		struct slot_data **d = old ? MAP_PUT(&edits, old->id) : NULL;
+
+		if (!d)
+			continue;
+		*d = *d ? *d : object_clone(old);
+		x.r = result;
+		result_record(&x, *d);
+	}
+	LIST_EACH (edit, &edits) {
+		const struct object *old = store_get(c->view, KIND_SLOT_DATA, edit->key);
+
+		if (table_equal(&slot_data_table, old, edit->value))
+			object_free(&edit->value->o);
+		else
+			changes_update(c->out, old, &edit->value->o, c->now_ns);
+		free(edit->key);
+	}
+	free(edits.v);
+	return 0;
+}

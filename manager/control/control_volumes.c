@@ -1,0 +1,352 @@
+/*
+ * Requests that start and cancel a slot's moves, restores, failovers and backups.
+ *
+ * They only record what is wanted; manager/controller/volumes.c carries it out. The response's ID
+ * is that of the operation or run. See docs/design/volumes.md.
+ */
+#include <inttypes.h>
+
+#include "base/limits/swarm/service.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/str.h"
+#include "manager/access/policy.h"
+#include "manager/control/control.h"
+#include "manager/quota/quota.h"
+#include "manager/rules/service_spec.h"
+#include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/service/mount.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+
+/* A request for one slot. */
+struct slot_request {
+	struct control *c;
+	const struct control_request *r;
+	const struct service *svc;
+	struct slot_data *d; /* a copy for the builder to edit */
+	const char *id;      /* for the operation or run */
+};
+typedef int slot_builder(struct slot_request *x, struct err *e);
+
+static int service_find(struct control *c, const struct control_request *r,
+			const struct service **ret, struct err *e)
+{
+	const struct object *o;
+	const char *unclaimed;
+	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
+
+	if (rc < 0)
+		return rc;
+	*ret = (const struct service *)o;
+	if ((*ret)->pending_delete)
+		return err_set(e, -ENOENT, "service %s not found", r->id);
+	if (!(*ret)->spec.mode.replicated || sticky_mode_of(&(*ret)->spec.labels) != STICKY_ALWAYS)
+		return err_set(
+			e, -EINVAL,
+			"the volumes of service %s cannot be copied: it must be a replicated "
+			"service with the label " STICKY_LABEL "=true",
+			(*ret)->spec.name);
+	unclaimed = access_is_scoped(c->token)
+			    ? policy_volume_unclaimed(c->token, &(*ret)->spec.task)
+			    : NULL;
+	if (unclaimed)
+		return err_set(e, -EACCES,
+			       "an admin deployed service %s, so no node has checked that volume "
+			       "%.100s belongs to the stack: run `service update --force %s` with "
+			       "this token first",
+			       (*ret)->spec.name, unclaimed, (*ret)->spec.name);
+	return control_feature_need(c, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, e);
+}
+
+static int slot_build(struct slot_request *x, uint64_t slot, slot_builder *build, struct err *e)
+{
+	struct control *c = x->c;
+	const struct slot_data *old = store_slot_data(c->view, x->svc->o.id, slot);
+	int rc;
+
+	if (slot < 1 || slot > LIMIT_STICKY_SLOTS)
+		return err_set(e, -EINVAL, "there is no such slot");
+	if (!old && store_count(c->view, KIND_SLOT_DATA) >= LIMIT_DATA_SLOTS)
+		return err_set(e, -EINVAL,
+			       "%u slots of the swarm already have backups, standby copies or "
+			       "recent moves, which is the limit",
+			       LIMIT_DATA_SLOTS);
+	if (old && (old->takeover != store_takeover(c->view) ||
+		    !str_same(old->node, sticky_node(x->svc->sticky, slot))))
+		return err_set(e, -EAGAIN, "its node has just changed; try again");
+	x->d = old ? object_clone(&old->o) : slot_data_new(c->view, x->svc, slot, c->now_ns);
+	rc = build(x, e);
+	if (rc < 0)
+		object_free(&x->d->o);
+	else if (old)
+		changes_update(c->out, &old->o, &x->d->o, c->now_ns);
+	else
+		changes_create(c->out, &x->d->o);
+	return rc;
+}
+
+/* Runs `build` for the request's slot. With `all`, slot 0 stands for every bound slot. */
+static int request_build(struct control *c, const struct control_request *r, const char *verb,
+			 bool all, slot_builder *build, struct err *e)
+{
+	char id[ID_CLUSTER_LEN + 1];
+	struct slot_request x = {.c = c, .r = r, .id = id};
+	int rc = service_find(c, r, &x.svc, e);
+	size_t built = 0;
+
+	if (rc < 0)
+		return rc;
+	c->new_id(c->new_id_arg, id);
+	for (uint64_t slot = 0; slot <= LIMIT_STICKY_SLOTS; slot++) {
+		if (all && !r->slot ? !sticky_node(x.svc->sticky, slot) : slot != r->slot)
+			continue;
+		if (slot_build(&x, slot, build, e) < 0)
+			return err_wrap(e, "cannot %s %s.%" PRIu64, verb, x.svc->spec.name, slot);
+		built++;
+	}
+	if (!built)
+		return err_set(e, -EINVAL, "cannot %s %s: it has no such slot with a node", verb,
+			       x.svc->spec.name);
+	str_set(&c->answer->id, id);
+	return 0;
+}
+
+/* Checks that the slot has volumes to copy, and that nothing else is being done with them. */
+static int slot_is_free(const struct slot_request *x, struct err *e)
+{
+	const struct slot_operation *op = slot_operation_of(x->d);
+
+	if (op)
+		return err_set(e, -EBUSY,
+			       "a %s is in progress; wait for it, or end it with `shoal service "
+			       "move --cancel`",
+			       operation_kind_names[op->kind]);
+	if (x->d->leftovers.n >= LIMIT_SLOT_LEFTOVERS)
+		return err_set(
+			e, -EBUSY,
+			"%u of its former nodes have yet to set their copies aside; start or "
+			"remove those nodes",
+			LIMIT_SLOT_LEFTOVERS);
+	strmap_done(&x->d->volumes);
+	return slot_volumes_read(x->svc, x->d->slot, &x->d->volumes, e);
+}
+
+static int source_check(const struct slot_request *x, struct err *e)
+{
+	const struct store *s = x->c->view;
+
+	if (!x->d->node)
+		return err_set(e, -EINVAL, "it has no node yet, and so no data");
+	if (!node_id_is_ready(s, x->d->node))
+		return err_set(
+			e, -EINVAL,
+			"its node %.64s is not ready; if that node is lost, use `shoal service "
+			"failover` or `shoal backup restore`",
+			node_id_name(s, x->d->node));
+	if (store_node(s, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
+		return err_set(e, -EINVAL,
+			       "its node %.64s runs a version of Shoal that cannot copy volumes; "
+			       "upgrade it",
+			       node_id_name(s, x->d->node));
+	return 0;
+}
+
+/* Sets `*ret` to the ID of the node that the request names, if it names one. */
+static int target_find(const struct slot_request *x, const char **ret, struct err *e)
+{
+	const struct node *n;
+	int rc;
+
+	if (!str_is_set(x->r->target))
+		return 0;
+	rc = control_node_resolve(x->c->view, x->r->target, &n, e);
+	if (rc < 0)
+		return rc;
+	if (!quota_permits_node(quota_of_service(x->c->view, x->svc), n))
+		return err_set(e, -EPERM,
+			       "the stack's quota does not permit node %.64s; see `shoal quota ls`",
+			       x->r->target);
+	*ret = n->o.id;
+	return slot_target_check(x->c->view, x->svc, x->d, n, e);
+}
+
+/* Returns a mount whose files a task on the node `to`, which may be NULL, would not find there. */
+static const struct mount *mount_left_behind(const struct slot_request *x, const char *to)
+{
+	LIST_EACH (m, &x->svc->spec.task.container->mounts) {
+		struct bytes name = {0};
+		bool present;
+
+		if (!mount_is_local_volume(m) && mount_stores_data(m))
+			return m;
+		if (!mount_is_local_volume(m) || !m->read_only ||
+		    strmap_get(&x->d->volumes, m->source))
+			continue;
+		sticky_digest_add(&name, m->source);
+		present = to && node_volumes_state(x->c->view, to, &name) == VOLUMES_PRESENT;
+		free(name.p);
+		if (!present)
+			return m;
+	}
+	return NULL;
+}
+
+static int move_build(struct slot_request *x, struct err *e)
+{
+	const struct mount *left;
+	const char *to = NULL;
+
+	if (slot_is_free(x, e) < 0 || source_check(x, e) < 0 || target_find(x, &to, e) < 0)
+		return e->code;
+	if (to && str_same(to, x->d->node))
+		return err_set(e, -EINVAL, "it is already on node %.64s", x->r->target);
+	if (!service_update_is_over(x->svc))
+		return err_set(
+			e, -EBUSY,
+			"the service is being updated; wait for the update, or roll it back");
+	if (slot_volumes_are_shared(x->c->view, x->d, x->d->node))
+		return err_set(
+			e, -EINVAL,
+			"another sticky slot on node %.64s uses one of its volumes, and would "
+			"lose it",
+			node_id_name(x->c->view, x->d->node));
+	if (!x->r->force && (left = mount_left_behind(x, to)))
+		return err_set(e, -EINVAL,
+			       "%.200s is a %s, which is not copied; provide it on the other node, "
+			       "and use --force",
+			       left->source, left->read_only ? "read-only volume" : "bind mount");
+	(void)slot_operation_begin(x->d, OPERATION_MOVE, x->id, to, x->c->now_ns);
+	return 0;
+}
+
+int control_slot_move(struct control *c, const struct control_request *r, struct err *e)
+{
+	return request_build(c, r, "move", false, move_build, e);
+}
+
+static int repository_need(const struct store *s, struct err *e)
+{
+	return store_repository(s)
+		       ? 0
+		       : err_set(e, -EINVAL,
+				 "the swarm has no backup repository; an admin sets one "
+				 "with `shoal backup enable`");
+}
+
+static int restore_build(struct slot_request *x, struct err *e)
+{
+	struct slot_operation *op;
+	const char *to = NULL;
+
+	if (!str_is_set(x->r->snapshot) || strlen(x->r->snapshot) != ID_HOST_LEN ||
+	    strspn(x->r->snapshot, "0123456789abcdef") != ID_HOST_LEN)
+		return err_set(e, -EINVAL, "the request lacks the full ID of a snapshot");
+	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 ||
+	    target_find(x, &to, e) < 0)
+		return e->code;
+	op = slot_operation_begin(x->d, OPERATION_RESTORE, x->id, to, x->c->now_ns);
+	op->snapshot = xstrdup(x->r->snapshot);
+	op->taken = x->r->taken;
+	return 0;
+}
+
+int control_slot_restore(struct control *c, const struct control_request *r, struct err *e)
+{
+	return request_build(c, r, "restore", false, restore_build, e);
+}
+
+static int failover_build(struct slot_request *x, struct err *e)
+{
+	const struct slot_standby *standby = x->d->standby;
+	const struct store *s = x->c->view;
+
+	if (!standby || !standby->node || !standby->taken)
+		return err_set(
+			e, -EINVAL,
+			"it has no complete standby copy; `shoal backup ls` shows whether it "
+			"can be restored from a backup");
+	if (slot_is_free(x, e) < 0 ||
+	    slot_target_check(s, x->svc, x->d, store_node(s, standby->node), e) < 0)
+		return e->code;
+	if (node_id_is_ready(s, x->d->node) && !x->r->force)
+		return err_set(
+			e, -EINVAL,
+			"its node %.64s is ready, so `shoal service move` would lose nothing; "
+			"to give up the newer data, use --force",
+			node_id_name(s, x->d->node));
+	(void)slot_operation_begin(x->d, OPERATION_FAILOVER, x->id, standby->node, x->c->now_ns);
+	return 0;
+}
+
+int control_slot_failover(struct control *c, const struct control_request *r, struct err *e)
+{
+	return request_build(c, r, "fail over", false, failover_build, e);
+}
+
+static int backup_build(struct slot_request *x, struct err *e)
+{
+	struct slot_backup *b = x->d->backup;
+
+	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || source_check(x, e) < 0)
+		return e->code;
+	if (b && b->running)
+		return err_set(e, -EBUSY, "a backup is in progress; wait for it to end");
+	if (!b) {
+		b = x->d->backup = xcalloc(1, sizeof *b);
+		b->since = x->c->now_ns;
+	}
+	slot_backup_begin(b, x->id, x->c->now_ns);
+	return 0;
+}
+
+int control_slot_backup(struct control *c, const struct control_request *r, struct err *e)
+{
+	return request_build(c, r, "back up", true, backup_build, e);
+}
+
+static int cancel_build(struct slot_request *x, struct err *e)
+{
+	struct slot_operation *op = slot_operation_of(x->d);
+
+	if (!op && x->d->backup && x->d->backup->running) {
+		x->d->backup->retries = 0;
+		slot_backup_end(x->d->backup, "it was cancelled", x->c->now_ns);
+		return 0;
+	}
+	if (!op)
+		return err_set(e, -EINVAL, "no move, restore, failover or backup is in progress");
+	if (operation_is_irrevocable(op))
+		return err_set(e, -EBUSY,
+			       "node %.64s may already have replaced the volumes; wait for it",
+			       node_id_name(x->c->view, op->to));
+	if (!op->error)
+		op->error = xstrdup("it was cancelled");
+	return 0;
+}
+
+int control_slot_cancel(struct control *c, const struct control_request *r, struct err *e)
+{
+	return request_build(c, r, "cancel the operation of", false, cancel_build, e);
+}
+
+int control_slot_rebind(struct control *c, const struct service *svc, uint64_t slot,
+			const char *node, struct err *e)
+{
+	const struct slot_data *old = store_slot_data(c->view, svc->o.id, slot);
+	struct slot_data *d;
+
+	if (!old)
+		return 0;
+	if (slot_operation_of(old) || slot_data_retires_on(old, node))
+		return err_set(
+			e, -EBUSY, "cannot bind %s.%" PRIu64 ": %s", svc->spec.name, slot,
+			slot_operation_of(old)
+				? "its volumes are being moved or replaced; wait for that, "
+				  "or end it with `shoal service move --cancel`"
+				: "that node has yet to set aside its old copy of the volumes");
+	d = object_clone(&old->o);
+	str_set(&d->node, NULL); /* the controller then treats the data as unrelated to the old */
+	changes_update(c->out, &old->o, &d->o, c->now_ns);
+	return 0;
+}

@@ -1,0 +1,48 @@
+/*
+ * Replacing a sticky slot's task after its binding or its volumes have changed.
+ */
+#include <string.h>
+
+#include "manager/controller/move.h"
+#include "manager/quota/gate.h"
+
+void controller_slot_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
+			    const char *node)
+{
+	const struct task *t, *any = NULL;
+	const struct update_mark *mark = NULL;
+	size_t before = step->out->n;
+	struct store_walk w;
+	struct task *made;
+	const struct task *charged = NULL;
+	bool stays = false;
+
+	for (store_walk_service_tasks(&w, step->store, svc->o.id); (t = store_walk_next(&w));) {
+		if (t->slot != slot || t->desired == TASK_REMOVE)
+			continue;
+		any = t;
+		if (!task_is_wanted(t))
+			continue;
+		if (task_is_live(t) && !move_is_unsettled(t) &&
+		    (!t->node || strcmp(t->node, str_or_empty(node)) == 0)) {
+			stays = true;
+			continue;
+		}
+		controller_task_desire(step, t, TASK_SHUTDOWN);
+		if (task_is_charged(t))
+			charged = t;
+		if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
+			mark = t->update; /* the update waits for the successor instead */
+	}
+	if (!any || stays)
+		return;
+	/* Change a task in any case, so that the other controllers wait for the slot's events. */
+	if (step->out->n == before)
+		changes_update(step->out, &any->o, object_clone(&any->o), step->now_ns);
+	made = controller_task_new(step, svc, slot, TASK_READY);
+	made->update = mark ? table_dup(&update_mark_table, mark) : NULL;
+	quota_inherit(step->store, charged, made);
+	changes_create(step->out, &made->o);
+	decision_log(step, &made->o, "is created because its slot %s%s",
+		     node ? "was bound to node " : "is held", str_or_empty(node));
+}

@@ -1,0 +1,299 @@
+/*
+ * Moves, backups and standby copies of slots' volumes. See docs/design/volumes.md.
+ *
+ * This controller keeps an object (model/swarm/slot_data.h) for each slot that needs one, and
+ * schedules its backups. volumes_operation.c advances its operation, and volumes_standby.c keeps
+ * its standby. A step changes only one slot, so that each choice of a node sees all earlier ones.
+ */
+#include "base/clock.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/str.h"
+#include "manager/controller/volumes_impl.h"
+#include "manager/rules/service_sticky.h"
+#include "model/swarm/grant.h"
+#include "model/value/backup_labels.h"
+#include "model/value/labels.h"
+
+#define STEP_SLOTS 50 /* slots that a step examines; each may try several nodes */
+
+struct controller_volumes {
+	struct controller controller;
+	struct idset dirty; /* IDs of slot data, which need not exist yet */
+	bool all;           /* a node or the repository has changed */
+	struct wakes wakes;
+};
+
+/* ---- Backups ---- */
+
+static bool slot_has_wanted_task(const struct slot_step *x)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, x->store, x->d->service); (t = store_walk_next(&w));)
+		if (t->slot == x->d->slot && t->desired != TASK_REMOVE)
+			return true;
+	return false;
+}
+
+/* A run that is due waits for the repository, the node and any operation, and is then made once. */
+static void backup_schedule(struct slot_step *x, struct slot_backup *b)
+{
+	bool scheduled = slot_step_reached(x, backup_next_ns(&x->svc->spec.labels, b->since));
+	bool again =
+		b->retries && slot_step_reached(x, b->ended + LIMIT_BACKUP_RETRY_S * NS_PER_SEC);
+	auto_free char *id = NULL;
+
+	if ((!scheduled && !again) || !store_repository(x->store) || slot_operation_of(x->d) ||
+	    !node_id_is_ready(x->store, x->d->node) || !x->d->volumes.n ||
+	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
+		return;
+	if (scheduled)
+		b->since = x->step->now_ns;
+	b->retries = scheduled ? LIMIT_BACKUP_RETRIES : b->retries - 1;
+	if (!slot_has_wanted_task(x)) { /* the service was scaled down, so nothing changes */
+		b->retries = 0;
+		return;
+	}
+	id = slot_step_id(x, "");
+	slot_backup_begin(b, id, x->step->now_ns);
+}
+
+/* `was` is the slot's node before this step. */
+static void backup_step(struct slot_step *x, const char *was)
+{
+	bool scheduled = x->svc && strmap_get(&x->svc->spec.labels, BACKUP_LABEL);
+	struct slot_backup *b = x->d->backup;
+	int64_t now = x->step->now_ns;
+
+	if (!b && scheduled) {
+		b = x->d->backup = xcalloc(1, sizeof *b);
+		b->since = now;
+	}
+	if (!b)
+		return;
+	if (b->running && (!x->svc || !store_repository(x->store)))
+		slot_backup_end(b, "the service was removed, or backups were disabled", now);
+	else if (b->running && (slot_data_holds(x->d) || !str_same(was, x->d->node)))
+		slot_backup_end(b, "the slot's volumes were moved or replaced meanwhile", now);
+	else if (b->running && slot_node_is_lost(x, x->d->node, LIMIT_COPYING_DOWN_S))
+		slot_backup_end(b, "its node is down", now);
+	if (b->running)
+		return;
+	if (scheduled)
+		backup_schedule(x, b);
+	else if (!x->svc || slot_step_reached(x, b->ended + LIMIT_OPERATION_KEPT_S * NS_PER_SEC))
+		table_free(&slot_backup_table, TAKE_PTR(x->d->backup));
+}
+
+/* ---- Slots ---- */
+
+/* Nodes may have done anything since the state that a take-over returns to. */
+static void takeover_step(struct slot_step *x)
+{
+	struct slot_operation *op = slot_operation_of(x->d);
+	struct slot_data *d = x->d;
+
+	if (d->takeover == store_takeover(x->store))
+		return;
+	d->takeover = store_takeover(x->store);
+	if (op) {
+		op->phase = OPERATION_FAILED;
+		op->ended = x->step->now_ns;
+		str_set(&op->error, "the swarm's state was restored");
+	}
+	if (d->backup && d->backup->running)
+		slot_backup_end(d->backup, "the swarm's state was restored", x->step->now_ns);
+	standby_reset(x, false);
+	while (d->leftovers.n)
+		slot_leftover_remove(d, d->leftovers.v);
+}
+
+/* Copies what the service says. Data on another node than before is unrelated to the standby's. */
+static void service_follow(struct slot_step *x)
+{
+	const char *bound = sticky_node(x->svc->sticky, x->d->slot);
+	struct slot_data *d = x->d;
+	struct err e = ERR_INIT;
+
+	if (bound && !str_same(bound, d->node))
+		standby_reset(x, false);
+	if (bound || !d->standby || !d->standby->node)
+		str_set(&d->node, bound);
+	str_set(&d->stack, strmap_get(&x->svc->spec.labels, LABEL_STACK));
+	strmap_done(&d->volumes);
+	str_set(&d->error, slot_volumes_read(x->svc, d->slot, &d->volumes, &e) < 0 ? e.msg : NULL);
+}
+
+static void slot_examine(struct slot_step *x)
+{
+	auto_free char *was = xstrdup(x->d->node);
+	struct slot_data *d = x->d;
+
+	takeover_step(x);
+	for (size_t i = d->leftovers.n; i-- > 0;)
+		if (!store_node(x->store, d->leftovers.v[i].node))
+			slot_leftover_remove(d, &d->leftovers.v[i]);
+	if (slot_operation_of(d)) {
+		operation_step(x, d->operation);
+	} else {
+		if (x->svc)
+			service_follow(x);
+		if (d->operation &&
+		    (!x->svc || slot_step_reached(x, d->operation->ended +
+							     LIMIT_OPERATION_KEPT_S * NS_PER_SEC)))
+			table_free(&slot_operation_table, TAKE_PTR(d->operation));
+		standby_step(x);
+	}
+	backup_step(x, was);
+}
+
+/* Returns a new object if the service's labels call for one, and otherwise NULL. */
+static struct slot_data *slot_adopt(const struct slot_step *x, const char *id)
+{
+	uint64_t slot = strtoull(strchr(id, '.') + 1, NULL, 10);
+	const struct cluster *cluster = store_cluster(x->store);
+
+	if (!x->svc || !labels_protect_volumes(&x->svc->spec.labels) ||
+	    sticky_mode_of(&x->svc->spec.labels) != STICKY_ALWAYS ||
+	    !sticky_node(x->svc->sticky, slot) || !cluster ||
+	    cluster->feature_level < FEATURE_SLOT_DATA ||
+	    store_count(x->store, KIND_SLOT_DATA) >= LIMIT_DATA_SLOTS)
+		return NULL;
+	return slot_data_new(x->store, x->svc, slot, x->step->now_ns);
+}
+
+static void volumes_slot_step(struct controller_volumes *c, struct controller_step *step,
+			      const char *id)
+{
+	const struct object *old = store_get(step->store, KIND_SLOT_DATA, id);
+	auto_free char *service = xstrndup(id, strcspn(id, "."));
+	struct slot_step x = {.step = step,
+			      .store = step->store,
+			      .svc = store_service(step->store, service),
+			      .wake_ns = INT64_MAX};
+	bool needed;
+
+	wakes_clear(&c->wakes, id);
+	if (x.svc && x.svc->pending_delete)
+		x.svc = NULL;
+	x.d = old ? object_clone(old) : slot_adopt(&x, id);
+	if (!x.d)
+		return;
+	slot_examine(&x);
+	if (x.wake_ns != INT64_MAX)
+		wakes_set(&c->wakes, id, x.wake_ns);
+	needed = x.d->operation || x.d->standby || x.d->backup || x.d->leftovers.n;
+	if (needed && !old) {
+		changes_create(step->out, &x.d->o);
+	} else if (needed && !table_equal(&slot_data_table, old, x.d)) {
+		changes_update(step->out, old, &x.d->o, step->now_ns);
+	} else {
+		object_free(&x.d->o);
+		if (!needed && old)
+			changes_delete(step->out, old);
+	}
+}
+
+static int64_t volumes_step(struct controller *controller, struct controller_step *step)
+{
+	struct controller_volumes *c =
+		container_of(controller, struct controller_volumes, controller);
+	size_t before = step->out->n, visits = 0;
+	const struct object *o;
+	struct store_walk w;
+
+	if (c->all)
+		for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (o = store_walk_next(&w));)
+			(void)idset_add(&c->dirty, o->id);
+	c->all = false;
+	controller_wake(&c->wakes, &c->dirty, step->now_ns);
+	IDSET_EACH (entry, &c->dirty) {
+		if (++visits > STEP_SLOTS || !changes_fit(step->out))
+			return step->now_ns;
+		volumes_slot_step(c, step, entry->id);
+		if (!controller_is_clean(step, before)) {
+			idset_move_last(&c->dirty, entry);
+			return step->now_ns;
+		}
+		idset_drop(&c->dirty, entry);
+	}
+	return wakes_next(&c->wakes);
+}
+
+/* ---- Events ---- */
+
+static struct controller_volumes *volumes_of(struct controller *controller)
+{
+	return container_of(controller, struct controller_volumes, controller);
+}
+
+static void volumes_service_event(struct controller *controller, const struct store *s,
+				  const struct service *old, const struct service *cur)
+{
+	const char *service = (cur ? cur : old)->o.id;
+
+	for (const struct slot_data *d = NULL; (d = store_slot_data_next(s, service, d));)
+		(void)idset_add(&volumes_of(controller)->dirty, d->o.id);
+	if (!cur || !cur->sticky || !labels_protect_volumes(&cur->spec.labels))
+		return;
+	LIST_EACH (slot, &cur->sticky->slots) {
+		auto_free char *id = slot_data_id(service, slot->slot);
+
+		(void)idset_add(&volumes_of(controller)->dirty, id);
+	}
+}
+
+static void volumes_task_event(struct controller *controller, const struct store *s,
+			       const struct task *old, const struct task *cur)
+{
+	const struct task *t = cur ? cur : old;
+	const struct slot_data *d = store_slot_data(s, t->service, t->slot);
+
+	if (slot_data_holds(d))
+		(void)idset_add(&volumes_of(controller)->dirty, d->o.id);
+}
+
+static void volumes_data_event(struct controller *controller, const struct store *s,
+			       const struct slot_data *old, const struct slot_data *cur)
+{
+	if (cur)
+		(void)idset_add(&volumes_of(controller)->dirty, cur->o.id);
+}
+
+static void volumes_node_event(struct controller *controller, const struct store *s,
+			       const struct node *old, const struct node *cur)
+{
+	volumes_of(controller)->all = true;
+}
+
+static void volumes_repository_event(struct controller *controller, const struct store *s,
+				     const struct swarm_repository *old,
+				     const struct swarm_repository *cur)
+{
+	volumes_of(controller)->all |= !old || !cur;
+}
+
+static void volumes_end(struct controller *controller)
+{
+	idset_done(&volumes_of(controller)->dirty);
+	wakes_done(&volumes_of(controller)->wakes);
+}
+
+static const struct controller_class volumes_class = {
+	.name = "volumes",
+	.size = sizeof(struct controller_volumes),
+	.done = volumes_end,
+	.derives = {KIND_SERVICE, KIND_SLOT_DATA},
+	.node = volumes_node_event,
+	.service = volumes_service_event,
+	.task = volumes_task_event,
+	.slot_data = volumes_data_event,
+	.swarm_repository = volumes_repository_event,
+	.step = volumes_step,
+};
+
+struct controller *controller_volumes_new(void)
+{
+	return controller_new(&volumes_class);
+}

@@ -1,0 +1,46 @@
+/*
+ * What the files of the volumes controller share.
+ */
+#pragma once
+
+#include "manager/controller/controller_impl.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/swarm/service.h"
+
+/* The examination of one slot. */
+struct slot_step {
+	struct controller_step *step;
+	const struct store *store;
+	const struct service *svc; /* NULL if it was removed */
+	struct slot_data *d;       /* a copy to edit, which is stored if it then differs */
+	int64_t wake_ns;           /* when to examine the slot again even without events */
+};
+
+/* ---- volumes_nodes.c ---- */
+
+/* Returns a new ID after `prefix`. The caller frees it. */
+char *slot_step_id(const struct slot_step *x, const char *prefix);
+/* Returns whether the time has come. If not, the slot is examined again then. */
+bool slot_step_reached(struct slot_step *x, int64_t at_ns);
+/* Returns whether the node was removed, or has been down for `seconds`. */
+bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds);
+/* Like slot_target_check(), and checks that the scheduler would place the task there now. */
+int slot_target_fits(const struct slot_step *x, const char *node, struct err *e);
+/*
+ * Returns the best node for the slot or its standby other than its own, or NULL with the reason.
+ * With `workers_first`, a manager is chosen only if no worker fits.
+ */
+const char *slot_target_choose(const struct slot_step *x, bool workers_first, struct err *e);
+
+/* ---- volumes_standby.c ---- */
+
+/*
+ * Gives up the standby's node and copy. With `discard`, the copy is deleted once it is safe to do
+ * so. Otherwise it and all earlier ones become stale volumes, because they may have unique data.
+ */
+void standby_reset(struct slot_step *x, bool discard);
+void standby_step(struct slot_step *x);
+
+/* ---- volumes_operation.c ---- */
+
+void operation_step(struct slot_step *x, struct slot_operation *op);

@@ -1,0 +1,154 @@
+/*
+ * The volumes controller's care of a slot's standby: its node, its lease and automatic failovers.
+ *
+ * Except for a failover, nothing changes while the slot's own node is not ready, because the
+ * standby may then have the only copy.
+ */
+#include "base/clock.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/str.h"
+#include "manager/controller/volumes_impl.h"
+#include "model/value/backup_labels.h"
+#include "model/value/labels.h"
+
+#define CHOOSE_AGAIN_NS (30 * NS_PER_SEC) /* other tasks may have made room by then */
+
+void standby_reset(struct slot_step *x, bool discard)
+{
+	struct slot_standby *s = x->d->standby;
+
+	for (size_t i = x->d->leftovers.n; !discard && i-- > 0;)
+		if (x->d->leftovers.v[i].kind == LEFTOVER_STANDBY)
+			slot_leftover_remove(x->d, &x->d->leftovers.v[i]);
+	if (!s)
+		return;
+	if (discard && s->node && x->d->leftovers.n < LIMIT_SLOT_LEFTOVERS)
+		*LIST_ADD(&x->d->leftovers) = (struct slot_leftover){.kind = LEFTOVER_STANDBY,
+								     .node = TAKE_PTR(s->node),
+								     .copy = TAKE_PTR(s->copy)};
+	table_done(&slot_standby_table, s);
+}
+
+static bool failover_is_automatic(const struct slot_step *x)
+{
+	return label_is(&x->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto");
+}
+
+/* An unsuitable node keeps its copy for as long as there is no better one. */
+static void standby_node_step(struct slot_step *x, struct slot_standby *s)
+{
+	const struct node *n = s->node ? store_node(x->store, s->node) : NULL;
+	struct err why = ERR_INIT;
+	const char *chosen;
+
+	if (n &&
+	    (n->status.state == NODE_READY ? slot_target_check(x->store, x->svc, x->d, n, NULL) == 0
+					   : !slot_node_is_lost(x, s->node, LIMIT_STANDBY_DOWN_S)))
+		return;
+	chosen = slot_target_choose(x, failover_is_automatic(x), &why);
+	if (chosen || !n)
+		standby_reset(x, true);
+	if (!chosen) {
+		if (!n)
+			s->error = xstrdup(why.msg);
+		(void)slot_step_reached(x, x->step->now_ns + CHOOSE_AGAIN_NS);
+		return;
+	}
+	s->node = xstrdup(chosen);
+	s->copy = slot_step_id(x, STANDBY_COPY_PREFIX);
+}
+
+/* Returns whether the other managers that are up could not elect a leader without the node. */
+static bool quorum_needs(const struct store *s, const char *node)
+{
+	size_t managers = 0, others = 0;
+	const struct node *n;
+	struct store_walk w;
+
+	if (!store_node(s, node)->manager)
+		return false;
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));) {
+		managers += n->manager != NULL;
+		others += n->manager && n->status.state != NODE_DOWN && !str_same(n->o.id, node);
+	}
+	return others <= managers / 2;
+}
+
+static void lease_step(struct slot_step *x, struct slot_standby *s)
+{
+	const char *needed = NULL;
+
+	if (!failover_is_automatic(x) || !s->taken) {
+		table_done(&writer_lease_table, &s->lease);
+		return;
+	}
+	if (quorum_needs(x->store, s->node))
+		needed = s->node;
+	else if (quorum_needs(x->store, x->d->node))
+		needed = x->d->node;
+	if (needed) {
+		table_done(&writer_lease_table, &s->lease);
+		s->lease.error = xasprintf("the swarm would lose its quorum together with node "
+					   "%.64s; run three managers, or keep the task and its "
+					   "standby on workers",
+					   node_id_name(x->store, needed));
+	} else if (!s->lease.id && node_id_is_ready(x->store, s->node)) {
+		s->lease.state = WRITER_LEASE_REQUESTED;
+		s->lease.id = slot_step_id(x, "");
+	}
+}
+
+static void failover_step(struct slot_step *x, struct slot_standby *s)
+{
+	auto_free char *id = NULL;
+	struct err why = ERR_INIT;
+
+	if (!failover_is_automatic(x) || s->lease.state != WRITER_LEASE_HELD || !s->lease.lapsed ||
+	    !slot_node_is_lost(x, x->d->node, 0))
+		return;
+	if (s->lease.lapsed - s->taken > standby_max_age_ns(&x->svc->spec.labels))
+		(void)err_set(&why, -ESTALE, "the standby copy is too old");
+	else if (s->obstacle)
+		(void)err_set(&why, -EINVAL, "%s", s->obstacle);
+	else
+		(void)slot_target_fits(x, s->node, &why);
+	str_set(&s->lease.error, why.code ? why.msg : NULL);
+	if (why.code) {
+		(void)slot_step_reached(x, x->step->now_ns + CHOOSE_AGAIN_NS);
+		return;
+	}
+	id = slot_step_id(x, "");
+	slot_operation_begin(x->d, OPERATION_FAILOVER, id, s->node, x->step->now_ns)->automatic =
+		true;
+	decision_log(x->step, &x->svc->o, "fails a slot over to node %s", s->node);
+}
+
+void standby_step(struct slot_step *x)
+{
+	bool wanted = x->svc && strmap_get(&x->svc->spec.labels, STANDBY_LABEL);
+	bool ready = node_id_is_ready(x->store, x->d->node);
+	struct slot_data *d = x->d;
+
+	if (!wanted && (ready || !x->svc)) {
+		standby_reset(x, ready);
+		table_free(&slot_standby_table, TAKE_PTR(d->standby));
+	} else if (wanted && !d->standby) {
+		d->standby = xcalloc(1, sizeof *d->standby);
+	}
+	if (!ready) {
+		if (wanted)
+			failover_step(x, d->standby);
+		return;
+	}
+	if (d->standby &&
+	    store_node(x->store, d->node)->description.feature_level < FEATURE_SLOT_DATA)
+		str_set(&d->standby->error, "its node runs a version of Shoal that cannot copy "
+					    "volumes; upgrade it");
+	else if (d->standby && (d->volumes.n || d->standby->node))
+		standby_node_step(x, d->standby);
+	if (d->standby)
+		lease_step(x, d->standby);
+	LIST_EACH (left, &d->leftovers)
+		if (!left->id && (!d->standby || d->standby->taken))
+			left->id = slot_step_id(x, "");
+}

@@ -1,0 +1,186 @@
+/*
+ * A slot's volumes, and the nodes that can take them. See slot_volumes.h.
+ */
+#include "manager/rules/slot_volumes.h"
+
+#include "base/limits/swarm/volumes.h"
+#include "base/str.h"
+#include "manager/rules/service_sticky.h"
+#include "manager/store/store_index.h"
+#include "model/service/mount.h"
+#include "model/service/placeholder.h"
+#include "model/swarm/grant.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+#include "scheduler/scheduler.h"
+
+const struct slot_data *store_slot_data(const struct store *s, const char *service, uint64_t slot)
+{
+	auto_free char *id = store_count(s, KIND_SLOT_DATA) ? slot_data_id(service, slot) : NULL;
+
+	return id ? (const struct slot_data *)store_get(s, KIND_SLOT_DATA, id) : NULL;
+}
+
+const struct slot_data *store_slot_data_next(const struct store *s, const char *service,
+					     const struct slot_data *after)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	if (!store_count(s, KIND_SLOT_DATA))
+		return NULL;
+	store_walk_kind_after(&w, s, KIND_SLOT_DATA, after ? after->o.id : service);
+	d = store_walk_next(&w);
+	return d && str_same(d->service, service) ? d : NULL;
+}
+
+struct slot_data *slot_data_new(const struct store *s, const struct service *svc, uint64_t slot,
+				int64_t now_ns)
+{
+	auto_free char *id = slot_data_id(svc->o.id, slot);
+	struct slot_data *d = object_new(KIND_SLOT_DATA, id, now_ns);
+
+	d->service = xstrdup(svc->o.id);
+	d->service_name = xstrdup(svc->spec.name);
+	d->stack = xstrdup(strmap_get(&svc->spec.labels, LABEL_STACK));
+	d->slot = slot;
+	d->node = xstrdup(sticky_node(svc->sticky, slot));
+	d->takeover = store_takeover(s);
+	(void)slot_volumes_read(svc, slot, &d->volumes, NULL);
+	return d;
+}
+
+static int volume_add(const struct mount *m, const struct placeholders *values, struct strmap *ret,
+		      struct err *e)
+{
+	auto_free char *name = NULL;
+
+	if (placeholders_expand(m->source, values, &name, NULL) < 0)
+		return err_set(e, -EINVAL,
+			       "the name of its volume %.200s differs between nodes or tasks; use "
+			       "only .Service.Name and .Task.Slot in it",
+			       m->source);
+	if (strlen(name) > LIMIT_SLOT_VOLUME_NAME)
+		return err_set(e, -EINVAL, "the name of its volume %.60s... exceeds %d bytes", name,
+			       LIMIT_SLOT_VOLUME_NAME);
+	if (m->owner || !strmap_get(ret, name))
+		strmap_set(ret, name, str_or_empty(m->owner));
+	if (ret->n > LIMIT_SLOT_VOLUMES)
+		return err_set(e, -EINVAL, "it writes to more than %u local volumes",
+			       LIMIT_SLOT_VOLUMES);
+	return 0;
+}
+
+int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *ret, struct err *e)
+{
+	const struct placeholders values = {
+		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
+	const struct container_spec *c = svc->spec.task.container;
+
+	for (size_t i = 0; c && i < c->mounts.n; i++) {
+		const struct mount *m = &c->mounts.v[i];
+
+		if (mount_is_local_volume(m) && !m->read_only &&
+		    volume_add(m, &values, ret, e) < 0) {
+			strmap_done(ret);
+			return -EINVAL;
+		}
+	}
+	return ret->n ? 0
+		      : err_set(e, -EINVAL,
+				"it writes to no named local volume; bind mounts, anonymous "
+				"volumes and those of plugins are not copied");
+}
+
+static bool slot_has_one_of(const struct store *s, const struct service *svc, uint64_t slot,
+			    const char *node, const struct bytes *names)
+{
+	const struct slot_operation *op = slot_operation_of(store_slot_data(s, svc->o.id, slot));
+	struct bytes own;
+	bool ret;
+
+	if (!str_same(sticky_node(svc->sticky, slot), node) && !(op && str_same(op->to, node)))
+		return false;
+	own = service_slot_volumes(s, svc, slot, node);
+	ret = sticky_digests_intersect(&own, names);
+	free(own.p);
+	return ret;
+}
+
+bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node)
+{
+	struct bytes names = {0};
+	const struct service *svc;
+	struct store_search w;
+	bool ret = false;
+
+	LIST_EACH (volume, &d->volumes)
+		sticky_digest_add(&names, volume->key);
+	store_search_start(&w, s, store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	while (!ret && (svc = store_search_next(&w))) {
+		if (!svc->sticky || svc->pending_delete)
+			continue;
+		LIST_EACH (other, &svc->sticky->slots)
+			if (other->slot != d->slot || !str_same(svc->o.id, d->service))
+				ret = ret || slot_has_one_of(s, svc, other->slot, node, &names);
+	}
+	free(names.p);
+	return ret;
+}
+
+int slot_target_check(const struct store *s, const struct service *svc, const struct slot_data *d,
+		      const struct node *n, struct err *e)
+{
+	const char *why = NULL;
+
+	if (!n)
+		return err_set(e, -EINVAL, "the node was removed");
+	if (n->description.feature_level < FEATURE_SLOT_DATA)
+		why = "runs a version of Shoal that cannot copy volumes; upgrade it";
+	else if (n->spec.availability != AVAILABILITY_ACTIVE)
+		why = "is drained or paused";
+	else if (!scheduler_allows(&svc->spec.task, n))
+		why = "is excluded by the service's constraints or platforms";
+	else if (slot_data_retires_on(d, n->o.id))
+		why = "has yet to set aside its old copy of the volumes";
+	else if (!str_same(n->o.id, d->node) && slot_volumes_are_shared(s, d, n->o.id))
+		why = "has another sticky slot with a volume of the same name; put {{.Task.Slot}} "
+		      "into the name";
+	else if (n->status.state != NODE_READY)
+		why = "is not ready";
+	return why ? err_set(e, -EINVAL, "node %.64s %s", node_id_name(s, n->o.id), why) : 0;
+}
+
+struct slot_operation *slot_operation_begin(struct slot_data *d, enum operation_kind kind,
+					    const char *id, const char *to, int64_t now_ns)
+{
+	struct slot_operation *op = xcalloc(1, sizeof *op);
+
+	*op = (struct slot_operation){.id = xstrdup(id),
+				      .kind = kind,
+				      .from = xstrdup(d->node),
+				      .to = xstrdup(to),
+				      .started = now_ns};
+	if (kind == OPERATION_FAILOVER) {
+		op->phase = OPERATION_STOPPING;
+		op->stopped = now_ns;
+		op->copy = xstrdup(d->standby->copy);
+		op->taken = d->standby->taken;
+	}
+	table_free(&slot_operation_table, d->operation);
+	return d->operation = op;
+}
+
+bool node_id_is_ready(const struct store *s, const char *id)
+{
+	const struct node *n = id ? store_node(s, id) : NULL;
+
+	return n && n->status.state == NODE_READY;
+}
+
+const char *node_id_name(const struct store *s, const char *id)
+{
+	const struct node *n = id ? store_node(s, id) : NULL;
+
+	return n && n->description.hostname ? n->description.hostname : str_or_empty(id);
+}

@@ -1,0 +1,37 @@
+/*
+ * The rules about a slot's volumes that requests and the controller share.
+ * See docs/design/volumes.md.
+ */
+#pragma once
+
+#include "manager/store/store.h"
+#include "model/swarm/repository.h"
+#include "model/swarm/slot_data.h"
+
+#define store_repository(s) \
+	((const struct swarm_repository *)store_get(s, KIND_REPOSITORY, REPOSITORY_ID))
+/* Returns the slot's object, or NULL. */
+const struct slot_data *store_slot_data(const struct store *s, const char *service, uint64_t slot);
+/* Returns the service's object that follows `after`, its first one for NULL, or NULL at the end. */
+const struct slot_data *store_slot_data_next(const struct store *s, const char *service,
+					     const struct slot_data *after);
+/* Returns a new object for a slot that has none. */
+struct slot_data *slot_data_new(const struct store *s, const struct service *svc, uint64_t slot,
+				int64_t now_ns);
+
+/* Fills the empty `ret` like slot_data.volumes. Returns -EINVAL if they cannot be copied. */
+int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *ret, struct err *e);
+/* Returns whether another sticky slot on the node, or on its way there, has one of the volumes. */
+bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node);
+/* Returns -EINVAL, and says why, if the slot cannot go to the node. Resources are not checked. */
+int slot_target_check(const struct store *s, const struct service *svc, const struct slot_data *d,
+		      const struct node *n, struct err *e);
+
+/* Replaces the slot's operation with a new one. `to` may be NULL. */
+struct slot_operation *slot_operation_begin(struct slot_data *d, enum operation_kind kind,
+					    const char *id, const char *to, int64_t now_ns);
+
+/* Returns whether the node exists and is ready. `id` may be NULL. */
+bool node_id_is_ready(const struct store *s, const char *id);
+/* Returns the node's hostname, or else its ID. */
+const char *node_id_name(const struct store *s, const char *id);

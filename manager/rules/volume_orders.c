@@ -1,0 +1,227 @@
+/*
+ * Deriving a node's volume orders from the store. See volume_orders.h.
+ */
+#include "manager/rules/volume_orders.h"
+
+#include "base/clock.h"
+#include "base/str.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+
+#define PEER_PORT ":2377"
+
+struct deriving {
+	const struct store *store;
+	const char *node;
+	const struct slot_data *d;
+	const struct service *svc; /* NULL once it is removed */
+	struct volume_orders *out;
+};
+
+/* Adds an order if `node` is the one that the orders are for. Otherwise returns NULL. */
+static struct volume_order *order_add(const struct deriving *x, const char *node,
+				      enum volume_action action, const char *id, const char *copy)
+{
+	const struct volume_order common = {.id = (char *)(uintptr_t)id,
+					    .action = action,
+					    .slot_id = x->d->o.id,
+					    .service = x->d->service,
+					    .service_name = x->d->service_name,
+					    .stack = x->d->stack,
+					    .slot = x->d->slot,
+					    .volumes = x->d->volumes,
+					    .copy = (char *)(uintptr_t)copy};
+	struct volume_order *o;
+
+	if (!id || !str_same(node, x->node))
+		return NULL;
+	o = LIST_ADD(&x->out->orders);
+	table_copy(&volume_order_table, o, &common);
+	return o;
+}
+
+/* A worker listens where it advertises, or else at the source address of its session. */
+static char *node_peer_address(const struct node *n)
+{
+	const char *given = n->manager ? n->manager->addr : n->description.peer_addr;
+	const char *ip = str_or_empty(n->status.addr);
+
+	if (!str_is_set(given))
+		given = PEER_PORT;
+	if (*given != ':')
+		return xstrdup(given);
+	return xasprintf(strchr(ip, ':') ? "[%s]%s" : "%s%s", ip, given);
+}
+
+/* `o` may be NULL. */
+static void order_peer_set(const struct deriving *x, struct volume_order *o, const char *peer)
+{
+	const struct node *n = o ? store_node(x->store, str_or_empty(peer)) : NULL;
+
+	if (!n)
+		return;
+	o->peer = xstrdup(peer);
+	if (o->action != ORDER_RECEIVE && o->action != ORDER_GRANT_LEASE)
+		o->peer_addr = node_peer_address(n);
+}
+
+static uint64_t label_ms(const struct deriving *x, const char *name)
+{
+	return (uint64_t)(label_number(&x->svc->spec.labels, name) / NS_PER_MS);
+}
+
+static void prepare_order(const struct deriving *x, const char *node, const char *id)
+{
+	const struct template *t =
+		store_template(x->store, x->d->service, x->svc->template_version);
+	struct volume_order *o = order_add(x, node, ORDER_PREPARE, id, NULL);
+	const struct container_spec *from = t ? t->spec.container : NULL;
+	struct container_spec c = {0};
+
+	if (!o || !from)
+		return;
+	c.image = from->image;
+	c.registry_auth = from->registry_auth;
+	strmap_set(&c.labels, SHARE_LABEL, label_text(&from->labels, SHARE_LABEL));
+	o->image = table_dup(&template_table, &(struct template){.o.id = t->o.id,
+								 .service_name = t->service_name,
+								 .spec.container = &c,
+								 .images = t->images});
+	strmap_done(&c.labels);
+}
+
+static void repository_add(const struct deriving *x)
+{
+	const struct swarm_repository *r = store_repository(x->store);
+
+	if (r && !x->out->repository)
+		x->out->repository = table_dup(&repository_table, &r->repository);
+}
+
+static void operation_orders(const struct deriving *x, const struct slot_operation *op)
+{
+	const struct slot_standby *standby = x->d->standby;
+	struct volume_order *o;
+
+	if (x->svc && op->kind != OPERATION_FAILOVER)
+		prepare_order(x, op->to, op->id);
+	if (str_same(op->to, x->node))
+		strs_add(&x->out->keep, op->copy);
+	if (op->phase == OPERATION_INSTALLING) {
+		o = order_add(x, op->to, ORDER_INSTALL, op->step, op->copy);
+		if (o && op->kind == OPERATION_FAILOVER && standby)
+			o->lease = xstrdup(standby->lease.id);
+	} else if (op->kind == OPERATION_MOVE) {
+		order_peer_set(x, order_add(x, op->to, ORDER_RECEIVE, op->copy, op->copy),
+			       op->from);
+		o = order_add(x, op->from,
+			      op->phase == OPERATION_FINISHING ? ORDER_SEND_FINAL : ORDER_SEND_LIVE,
+			      op->step, op->copy);
+		order_peer_set(x, o, op->to);
+		if (str_same(op->from, x->node)) /* what it knows about the first pass */
+			strs_add(&x->out->keep, op->copy);
+	} else if (op->kind == OPERATION_RESTORE &&
+		   (o = order_add(x, op->to, ORDER_FETCH, op->step, op->copy))) {
+		o->snapshot = xstrdup(op->snapshot);
+		repository_add(x);
+	}
+}
+
+static void standby_orders(const struct deriving *x, const struct slot_standby *s)
+{
+	const struct slot_operation *op = slot_operation_of(x->d);
+	bool taken_over = op && str_same(op->copy, s->copy);
+	struct volume_order *o;
+
+	order_peer_set(x, order_add(x, x->d->node, ORDER_HOLD_LEASE, s->lease.id, NULL), s->node);
+	if (!op || op->kind != OPERATION_FAILOVER)
+		order_peer_set(x, order_add(x, s->node, ORDER_GRANT_LEASE, s->lease.id, NULL),
+			       x->d->node);
+	if (str_same(x->node, s->node) || str_same(x->node, x->d->node))
+		strs_add(&x->out->keep, s->copy);
+	if (!x->svc)
+		return;
+	prepare_order(x, s->node, s->copy);
+	if (taken_over)
+		return;
+	order_peer_set(x, order_add(x, s->node, ORDER_RECEIVE, s->copy, s->copy), x->d->node);
+	if (slot_data_holds(x->d) || !x->d->volumes.n || !label_ms(x, STANDBY_LABEL) ||
+	    !(o = order_add(x, x->d->node, ORDER_REPLICATE, s->copy, s->copy)))
+		return;
+	order_peer_set(x, o, s->node);
+	o->interval_ms = label_ms(x, STANDBY_LABEL);
+	o->pause_ms = label_ms(x, SNAPSHOT_PAUSE_LABEL);
+}
+
+/* The snapshot stays between scheduled runs, so that the next one copies only what has changed. */
+static void backup_orders(const struct deriving *x, const struct slot_backup *b)
+{
+	auto_free char *copy = xasprintf("backup-%s", x->d->o.id);
+	struct volume_order *o;
+
+	if (str_same(x->node, x->d->node) && strmap_get(&x->svc->spec.labels, BACKUP_LABEL))
+		strs_add(&x->out->keep, copy);
+	if (!b->running || !(o = order_add(x, x->d->node, ORDER_BACKUP, b->run, copy)))
+		return;
+	o->pause_ms = label_ms(x, SNAPSHOT_PAUSE_LABEL);
+	o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
+	repository_add(x);
+}
+
+static void leftover_order(const struct deriving *x, const struct slot_leftover *left)
+{
+	struct volume_order *o = order_add(
+		x, left->node, left->kind == LEFTOVER_STANDBY ? ORDER_DISCARD : ORDER_RETIRE,
+		left->id, left->copy);
+
+	if (left->copy && str_same(left->node, x->node))
+		strs_add(&x->out->keep, left->copy);
+	if (!o)
+		return;
+	o->diverged = left->kind == LEFTOVER_DIVERGED;
+	strmap_done(&o->volumes);
+	LIST_EACH (volume, &left->volumes)
+		strmap_set(&o->volumes, volume->key, volume->value);
+}
+
+void volume_orders_derive(const struct store *s, const char *node, struct volume_orders *ret)
+{
+	const struct cluster *cluster = store_cluster(s);
+	struct deriving x = {.store = s, .node = node, .out = ret};
+	struct store_walk w;
+
+	ret->version = store_version(s);
+	ret->cluster = xstrdup(cluster ? cluster->o.id : NULL);
+	ret->generation = xstrdup(cluster ? cluster->generation.id : NULL);
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (x.d = store_walk_next(&w));) {
+		const struct slot_operation *op = slot_operation_of(x.d);
+
+		x.svc = store_service(s, x.d->service);
+		/* What a restored state says is not carried out before the controller has seen it.
+		 */
+		if (cluster && x.d->takeover != cluster->generation.takeover)
+			continue;
+		if (op && op->copy)
+			operation_orders(&x, op);
+		if (x.d->standby && x.d->standby->node)
+			standby_orders(&x, x.d->standby);
+		if (x.d->backup && x.svc)
+			backup_orders(&x, x.d->backup);
+		LIST_EACH (left, &x.d->leftovers)
+			leftover_order(&x, left);
+	}
+}
+
+void slot_data_nodes(const struct slot_data *d, void (*fn)(void *arg, const char *node), void *arg)
+{
+	const struct slot_operation *op = slot_operation_of(d);
+	const char *const nodes[] = {d->node, op ? op->from : NULL, op ? op->to : NULL,
+				     d->standby ? d->standby->node : NULL};
+
+	for (size_t i = 0; i < ARRAY_LEN(nodes); i++)
+		if (nodes[i])
+			fn(arg, nodes[i]);
+	LIST_EACH (left, &d->leftovers)
+		fn(arg, left->node);
+}

@@ -1,0 +1,119 @@
+/*
+ * Sends agents their volume orders, and forwards the results (model/wire/volume_order.h).
+ */
+#include "base/limits/swarm/stream.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "manager/rules/slot_volumes.h"
+#include "manager/rules/volume_orders.h"
+#include "manager/session/dispatcher_impl.h"
+
+static void orders_schedule(void *dispatcher, const char *node)
+{
+	session_schedule(session_find_open(dispatcher, node), DUE_VOLUMES);
+}
+
+static bool peer_address_changed(const struct node *old, const struct node *cur)
+{
+	return old && cur &&
+	       (!str_same(old->status.addr, cur->status.addr) ||
+		!str_same(old->description.peer_addr, cur->description.peer_addr) ||
+		!str_same(old->manager ? old->manager->addr : NULL,
+			  cur->manager ? cur->manager->addr : NULL));
+}
+
+void volumes_object_changed(struct dispatcher *d, const struct object *old,
+			    const struct object *cur)
+{
+	const struct object *o = cur ? cur : old;
+
+	if (o->kind == KIND_SLOT_DATA) {
+		if (old)
+			slot_data_nodes((const struct slot_data *)old, orders_schedule, d);
+		if (cur)
+			slot_data_nodes((const struct slot_data *)cur, orders_schedule, d);
+	} else if (o->kind == KIND_SERVICE || o->kind == KIND_TEMPLATE) {
+		const char *service =
+			o->kind == KIND_SERVICE ? o->id : ((const struct template *)o)->service;
+		const struct slot_data *slot = NULL;
+
+		while ((slot = store_slot_data_next(manager_store(d->manager), service, slot)))
+			slot_data_nodes(slot, orders_schedule, d);
+	} else if (o->kind == KIND_REPOSITORY ||
+		   (o->kind == KIND_NODE &&
+		    peer_address_changed((const struct node *)old, (const struct node *)cur))) {
+		for (struct session *s = d->sessions; s; s = s->hh.next)
+			if (s->volumes.has_orders)
+				session_schedule(s, DUE_VOLUMES);
+	}
+}
+
+void session_volumes_send(struct session *s)
+{
+	struct manager *m = s->dispatcher->manager;
+	auto_buf bytes = BUF_SECRET(LIMIT_FRAME);
+	struct volume_orders orders = {0};
+	const struct raft_member *members;
+	bool had = s->volumes.has_orders;
+
+	if (!(s->due & DUE_VOLUMES))
+		return;
+	s->due &= ~(unsigned)DUE_VOLUMES;
+	if (!had && !store_count(manager_store(m), KIND_SLOT_DATA))
+		return;
+	volume_orders_derive(manager_store(m), s->node, &orders);
+	orders.alone = manager_is_leading(m) && raft_node_members(manager_raft(m), &members) == 1;
+	s->volumes.has_orders = orders.orders.n || orders.keep.n;
+	if (tlv_write(&volume_orders_table, &orders, &bytes) < 0)
+		log_error("the orders for the backups, moves and standby copies of node %s exceed "
+			  "%u bytes, so it gets no new ones; spread those services over more nodes",
+			  s->node, LIMIT_FRAME);
+	else if ((had || s->volumes.has_orders) &&
+		 stream_send_copy(s->stream, SESSION_VOLUMES, bytes.p, bytes.len) < 0)
+		stream_close(s->stream, -ENOBUFS, "the agent is not reading its messages");
+	table_done(&volume_orders_table, &orders);
+}
+
+static void results_stored(void *arg, int status, const struct control_answer *answer,
+			   const struct err *e)
+{
+	struct session *s = arg;
+
+	s->volumes.call = NULL;
+	s->volumes.unsent |= status < 0;
+	if (status == 0) /* after a failure, the next periodic check retries */
+		session_volumes_forward(s);
+}
+
+void session_volumes_forward(struct session *s)
+{
+	struct session_volumes *v = &s->volumes;
+
+	if (!v->unsent || v->call)
+		return;
+	v->unsent = false;
+	v->call = manager_control(s->dispatcher->manager,
+				  &(struct control_request){.op = CONTROL_VOLUME_RESULTS,
+							    .id = s->node,
+							    .results = v->results},
+				  results_stored, s);
+}
+
+void session_volumes_read(struct session *s, const struct frame_view *f)
+{
+	struct volume_results results = {0};
+
+	if (!session_is_open(s) || !session_decode(s, f, &volume_results_table, &results))
+		return;
+	table_free(&volume_results_table, s->volumes.results);
+	s->volumes.results = xmemdup(&results, sizeof results);
+	s->volumes.unsent = true;
+	session_volumes_forward(s);
+}
+
+void session_volumes_clear(struct session *s)
+{
+	manager_cancel(TAKE_PTR(s->volumes.call));
+	table_free(&volume_results_table, TAKE_PTR(s->volumes.results));
+	s->volumes.unsent = false;
+}

@@ -1,0 +1,38 @@
+/*
+ * Field tables for the backup repository. See repository.h.
+ */
+#include "model/swarm/repository.h"
+
+#define T struct repository
+static const struct field repository_fields[] = {
+	FIELD_STR(T, 1, location, "Location", 0),
+	FIELD_STR(T, 2, id, "ID", 0),
+	FIELD_BYTES(T, 3, url, NULL, FIELD_SECRET),
+	FIELD_BYTES(T, 4, password, NULL, FIELD_SECRET),
+	FIELD_BYTES(T, 5, environment, NULL, FIELD_SECRET),
+	FIELD_BYTES(T, 6, ssh_key, NULL, FIELD_SECRET),
+	FIELD_STR(T, 7, known_hosts, NULL, 0),
+	FIELD_STR(T, 8, ca, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(repository, repository_fields, TABLE_REST(repository));
+
+#define T struct repository_run
+static const struct field repository_run_fields[] = {
+	FIELD_TIME(T, 1, ended, "EndedAt", FIELD_OMIT),
+	FIELD_TIME(T, 2, succeeded, "SucceededAt", FIELD_OMIT),
+	FIELD_STR(T, 3, error, "Error", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(repository_run, repository_run_fields, TABLE_REST(repository_run));
+
+#define T struct swarm_repository
+static const struct field swarm_repository_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_OBJ(T, 10, repository, "Repository", 0, repository),
+	FIELD_BYTES(T, 11, state_key, NULL, FIELD_SECRET),
+	FIELD_OBJ(T, 12, state, "SwarmState", 0, repository_run),
+	FIELD_OBJ(T, 13, prune, "Prune", 0, repository_run),
+};
+#undef T
+TABLE_DEFINE(swarm_repository, swarm_repository_fields, TABLE_REST(swarm_repository));

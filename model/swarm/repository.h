@@ -1,0 +1,46 @@
+/*
+ * The swarm's backup repository, which restic reads and writes.
+ *
+ * The user's password is never stored. Two keys are derived from it: a second password of the
+ * repository, which nodes get, and the key of the swarm's own backups, which only managers get. A
+ * worker therefore cannot read the swarm's secrets from the repository.
+ */
+#pragma once
+
+#include "model/swarm/object.h"
+
+#define REPOSITORY_ID "repository" /* of the only object of KIND_REPOSITORY */
+
+/* What a node needs to run restic. */
+struct repository {
+	char *location;           /* the URL without its credentials, for display */
+	char *id;                 /* restic's ID of the repository */
+	struct bytes url;         /* as restic takes it */
+	struct bytes password;    /* the derived one */
+	struct bytes environment; /* lines of NAME=VALUE */
+	struct bytes ssh_key;     /* for SFTP */
+	char *known_hosts;        /* for SFTP */
+	char *ca;                 /* PEM roots of an HTTPS server, besides the system's */
+	struct table_rest *rest;
+};
+extern const struct table repository_table;
+
+/* The outcome of something that the leader does to the repository from time to time. */
+struct repository_run {
+	int64_t ended;     /* the latest attempt */
+	int64_t succeeded; /* when the latest successful one started */
+	char *error;       /* why the latest attempt failed */
+	struct table_rest *rest;
+};
+extern const struct table repository_run_table;
+
+/* KIND_REPOSITORY */
+struct swarm_repository {
+	struct object o;
+	struct repository repository;
+	struct bytes state_key;      /* encrypts the backups of the swarm's state */
+	struct repository_run state; /* those backups */
+	struct repository_run prune; /* the removal of snapshots that no retention keeps */
+	struct table_rest *rest;
+};
+extern const struct table swarm_repository_table;

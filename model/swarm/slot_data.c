@@ -1,0 +1,158 @@
+/*
+ * Field tables for a slot's moves, backups and standby copy. See slot_data.h.
+ */
+#include "model/swarm/slot_data.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+#include "base/str.h"
+
+const char *const operation_kind_names[] = {"move", "restore", "failover"};
+const char *const operation_phase_names[] = {"copying",    "stopping",  "finishing",
+					     "installing", "succeeded", "failed"};
+const char *const writer_lease_state_names[] = {"none", "requested", "held"};
+const char *const leftover_kind_names[] = {"stale", "diverged", "standby"};
+
+#define T struct volume_progress
+static const struct field volume_progress_fields[] = {
+	FIELD_U64(T, 1, bytes, "Bytes", 0),
+	FIELD_U64(T, 2, total, "TotalBytes", 0),
+};
+#undef T
+TABLE_DEFINE(volume_progress, volume_progress_fields, TABLE_REST(volume_progress));
+
+#define T struct slot_operation
+static const struct field slot_operation_fields[] = {
+	FIELD_STR(T, 1, id, "ID", 0),
+	FIELD_ENUM(T, 2, kind, "Kind", 0, operation_kind_names),
+	FIELD_ENUM(T, 3, phase, "Phase", 0, operation_phase_names),
+	FIELD_STR(T, 4, from, "FromNodeID", FIELD_OMIT),
+	FIELD_STR(T, 5, to, "ToNodeID", FIELD_OMIT),
+	FIELD_STR(T, 6, copy, NULL, 0),
+	FIELD_STR(T, 7, snapshot, "Snapshot", FIELD_OMIT),
+	FIELD_TIME(T, 8, taken, "TakenAt", FIELD_OMIT),
+	FIELD_BOOL(T, 9, automatic, "Automatic", FIELD_OMIT),
+	FIELD_TIME(T, 10, started, "StartedAt", 0),
+	FIELD_TIME(T, 11, stopped, "StoppedAt", FIELD_OMIT),
+	FIELD_TIME(T, 12, ended, "EndedAt", FIELD_OMIT),
+	FIELD_OBJ(T, 13, progress, "Progress", 0, volume_progress),
+	FIELD_STRS(T, 14, kept, "KeptVolumes", FIELD_OMIT),
+	FIELD_STR(T, 15, waiting, "Waiting", FIELD_OMIT),
+	FIELD_STR(T, 16, error, "Error", FIELD_OMIT),
+	FIELD_STR(T, 17, step, NULL, 0),
+	FIELD_BOOL(T, 18, done, NULL, 0),
+	FIELD_BOOL(T, 19, prepared, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(slot_operation, slot_operation_fields, TABLE_REST(slot_operation));
+
+#define T struct writer_lease
+static const struct field writer_lease_fields[] = {
+	FIELD_ENUM(T, 1, state, "State", 0, writer_lease_state_names),
+	FIELD_STR(T, 2, id, NULL, 0),
+	FIELD_TIME(T, 3, lapsed, "LapsedAt", FIELD_OMIT),
+	FIELD_STR(T, 4, error, "Error", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(writer_lease, writer_lease_fields, TABLE_REST(writer_lease));
+
+#define T struct slot_standby
+static const struct field slot_standby_fields[] = {
+	FIELD_STR(T, 1, node, "NodeID", FIELD_OMIT),
+	FIELD_STR(T, 2, copy, NULL, 0),
+	FIELD_TIME(T, 3, taken, "TakenAt", FIELD_OMIT),
+	FIELD_I64(T, 4, stamp, NULL, 0),
+	FIELD_OBJ(T, 5, progress, "Progress", 0, volume_progress),
+	FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
+	FIELD_STR(T, 7, obstacle, "Obstacle", FIELD_OMIT),
+	FIELD_OBJ(T, 8, lease, "Lease", 0, writer_lease),
+};
+#undef T
+TABLE_DEFINE(slot_standby, slot_standby_fields, TABLE_REST(slot_standby));
+
+#define T struct slot_backup
+static const struct field slot_backup_fields[] = {
+	FIELD_STR(T, 1, run, "RunID", FIELD_OMIT),
+	FIELD_BOOL(T, 2, running, "Running", 0),
+	FIELD_TIME(T, 3, started, "StartedAt", FIELD_OMIT),
+	FIELD_TIME(T, 4, ended, "EndedAt", FIELD_OMIT),
+	FIELD_OBJ(T, 5, progress, "Progress", 0, volume_progress),
+	FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
+	FIELD_STR(T, 7, snapshot, "Snapshot", FIELD_OMIT),
+	FIELD_TIME(T, 8, succeeded, "SucceededAt", FIELD_OMIT),
+	FIELD_U64(T, 9, bytes, "Bytes", FIELD_OMIT),
+	FIELD_TIME(T, 10, since, NULL, 0),
+	FIELD_U32(T, 11, retries, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));
+
+#define T struct slot_leftover
+static const struct field slot_leftover_fields[] = {
+	FIELD_STR(T, 1, id, NULL, 0),       FIELD_ENUM(T, 2, kind, "Kind", 0, leftover_kind_names),
+	FIELD_STR(T, 3, node, "NodeID", 0), FIELD_STRMAP(T, 4, volumes, NULL, 0),
+	FIELD_STR(T, 5, copy, NULL, 0),     FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(slot_leftover, slot_leftover_fields, TABLE_REST(slot_leftover));
+
+#define T struct slot_data
+static const struct field slot_data_fields[] = {
+	OBJECT_FIELDS(T),
+	FIELD_STR(T, 10, service, "ServiceID", 0),
+	FIELD_STR(T, 11, service_name, "ServiceName", 0),
+	FIELD_STR(T, 12, stack, "Stack", FIELD_OMIT),
+	FIELD_U64(T, 13, slot, "Slot", 0),
+	FIELD_STR(T, 14, node, "NodeID", FIELD_OMIT),
+	FIELD_STRMAP(T, 15, volumes, NULL, 0),
+	FIELD_STR(T, 16, error, "Error", FIELD_OMIT),
+	FIELD_U64(T, 17, takeover, NULL, 0),
+	FIELD_PTR(T, 18, operation, "Operation", FIELD_OMIT, slot_operation),
+	FIELD_PTR(T, 19, standby, "Standby", FIELD_OMIT, slot_standby),
+	FIELD_PTR(T, 20, backup, "Backup", FIELD_OMIT, slot_backup),
+	FIELD_LIST(T, 21, leftovers, "Leftovers", FIELD_OMIT, slot_leftover),
+};
+#undef T
+TABLE_DEFINE(slot_data, slot_data_fields, TABLE_REST(slot_data));
+
+char *slot_data_id(const char *service, uint64_t slot)
+{
+	return xasprintf("%s.%" PRIu64, service, slot);
+}
+
+void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
+{
+	str_set(&b->run, run);
+	b->running = true;
+	b->started = now_ns;
+	b->progress.bytes = b->progress.total = 0;
+}
+
+void slot_backup_end(struct slot_backup *b, const char *error, int64_t now_ns)
+{
+	b->running = false;
+	b->ended = now_ns;
+	str_set(&b->error, error);
+}
+
+void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left)
+{
+	size_t after = --d->leftovers.n - (size_t)(left - d->leftovers.v);
+
+	table_done(&slot_leftover_table, left);
+	memmove(left, left + 1, after * sizeof *left);
+}
+
+bool operation_is_irrevocable(const struct slot_operation *op)
+{
+	return op->phase == OPERATION_INSTALLING && str_same(op->from, op->to);
+}
+
+bool slot_data_retires_on(const struct slot_data *d, const char *node)
+{
+	LIST_EACH (left, &d->leftovers)
+		if (left->kind != LEFTOVER_STANDBY && str_same(left->node, node))
+			return true;
+	return false;
+}

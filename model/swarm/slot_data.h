@@ -1,0 +1,158 @@
+/*
+ * The state of one slot's moves, backups and standby copy. See docs/design/volumes.md.
+ *
+ * Every ID of an order or a copy is random. Times are the leader's wall clock, in ns. The numbers
+ * of the enums are stored, so never change them.
+ */
+#pragma once
+
+#include "model/swarm/object.h"
+
+/* The name of a standby's copy begins with this, so that its node never deletes it unasked. */
+#define STANDBY_COPY_PREFIX "standby-"
+
+struct volume_progress {
+	uint64_t bytes, total; /* `total` is 0 while it is unknown */
+	struct table_rest *rest;
+};
+extern const struct table volume_progress_table;
+
+enum operation_kind { OPERATION_MOVE, OPERATION_RESTORE, OPERATION_FAILOVER };
+extern const char *const operation_kind_names[OPERATION_FAILOVER + 1];
+
+enum operation_phase {
+	OPERATION_COPYING,
+	OPERATION_STOPPING,
+	OPERATION_FINISHING,
+	OPERATION_INSTALLING,
+	OPERATION_SUCCEEDED,
+	OPERATION_FAILED,
+};
+extern const char *const operation_phase_names[OPERATION_FAILED + 1];
+
+struct slot_operation {
+	char *id;
+	enum operation_kind kind;
+	enum operation_phase phase;
+	char *from;     /* the slot's node at the start; NULL if it had none */
+	char *to;       /* NULL until the controller has chosen it */
+	char *copy;     /* the copy on `to` */
+	char *snapshot; /* for a restore: restic's full ID */
+	int64_t taken;  /* for a restore or failover: when the data was current */
+	bool automatic;
+	int64_t started, stopped, ended; /* `stopped` is when the hold began */
+	struct volume_progress progress;
+	struct strs kept; /* the volumes on `to` that hold what the installation replaced */
+	char *waiting;    /* what it is waiting for, or NULL */
+	/* Once this is set, the controller makes the operation fail. */
+	char *error;
+
+	char *step;    /* the ID of this phase's order */
+	bool done;     /* that order has ended */
+	bool prepared; /* `to` has the image, and no volume is in the way */
+	struct table_rest *rest;
+};
+extern const struct table slot_operation_table;
+
+enum writer_lease_state { WRITER_LEASE_NONE, WRITER_LEASE_REQUESTED, WRITER_LEASE_HELD };
+extern const char *const writer_lease_state_names[WRITER_LEASE_HELD + 1];
+
+struct writer_lease {
+	enum writer_lease_state state;
+	char *id;
+	int64_t lapsed; /* when the standby reported that requests have stopped, or 0 */
+	char *error;    /* why it is not held */
+	struct table_rest *rest;
+};
+extern const struct table writer_lease_table;
+
+struct slot_standby {
+	char *node; /* NULL while no node qualifies */
+	char *copy;
+	int64_t taken; /* when the node's complete copy was current; 0 if it has none */
+	int64_t stamp; /* identifies that generation; see struct volume_result */
+	struct volume_progress progress; /* of the first copy */
+	char *error;                     /* why the latest update failed, or no node qualifies */
+	char *obstacle;                  /* why the node could not run the task */
+	struct writer_lease lease;
+	struct table_rest *rest;
+};
+extern const struct table slot_standby_table;
+
+struct slot_backup {
+	char *run;    /* the ID of the latest run, or NULL */
+	bool running; /* that run's order is outstanding */
+	int64_t started, ended;
+	struct volume_progress progress;
+	char *error;       /* why the latest run that has ended failed */
+	char *snapshot;    /* of the latest success */
+	int64_t succeeded; /* when the run of that snapshot started */
+	uint64_t bytes;    /* the size of its files */
+	int64_t since;     /* the schedule counts from here */
+	uint32_t retries;  /* attempts that remain for the latest scheduled time */
+	struct table_rest *rest;
+};
+extern const struct table slot_backup_table;
+
+enum leftover_kind {
+	LEFTOVER_STALE,    /* volumes whose data the slot has */
+	LEFTOVER_DIVERGED, /* volumes that may have writes which the slot lacks */
+	LEFTOVER_STANDBY,  /* a standby copy that is no longer needed */
+};
+extern const char *const leftover_kind_names[LEFTOVER_STANDBY + 1];
+
+/* Something that a former node has yet to rename or delete. */
+struct slot_leftover {
+	char *id; /* NULL while a standby copy has to stay, because it may be the only one */
+	enum leftover_kind kind;
+	char *node;
+	struct strmap volumes;
+	char *copy; /* the standby copy, or the copy whose installation was given up */
+	char *error;
+	struct table_rest *rest;
+};
+extern const struct table slot_leftover_table;
+
+/* KIND_SLOT_DATA. Its ID is "SERVICE-ID.SLOT". It outlives its service while it has leftovers. */
+struct slot_data {
+	struct object o;
+	char *service, *service_name;
+	char *stack; /* NULL if the service has none */
+	uint64_t slot;
+	char *node; /* the node whose volumes the standby copies; NULL if the slot has none */
+	/* The names of its volumes, each with the stack that must own it, or "". */
+	struct strmap volumes;
+	char *error;                      /* why it has no volumes that can be copied */
+	uint64_t takeover;                /* the latest one (generation.h) that it has seen */
+	struct slot_operation *operation; /* the latest one, or NULL */
+	struct slot_standby *standby;     /* NULL without the label */
+	struct slot_backup *backup;       /* NULL without the label or a run */
+	LIST_OF(struct slot_leftover) leftovers;
+	struct table_rest *rest;
+};
+extern const struct table slot_data_table;
+
+/* The caller frees the ID. */
+char *slot_data_id(const char *service, uint64_t slot);
+
+/* Returns the operation that is in progress, or NULL. `d` may be NULL. */
+static inline struct slot_operation *slot_operation_of(const struct slot_data *d)
+{
+	return d && d->operation && d->operation->phase < OPERATION_SUCCEEDED ? d->operation : NULL;
+}
+
+/* Returns whether no task of the slot may run. `d` may be NULL. */
+static inline bool slot_data_holds(const struct slot_data *d)
+{
+	return slot_operation_of(d) && d->operation->phase != OPERATION_COPYING;
+}
+
+void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns);
+/* Ends the run. `error` is NULL if it has succeeded. */
+void slot_backup_end(struct slot_backup *b, const char *error, int64_t now_ns);
+void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left);
+
+/* Returns whether the operation may already have replaced the volumes that the slot uses. */
+bool operation_is_irrevocable(const struct slot_operation *op);
+/* Returns whether the node has yet to rename the slot's former volumes. */
+bool slot_data_retires_on(const struct slot_data *d, const char *node);

@@ -1,0 +1,94 @@
+/*
+ * What the managers order a node to do with slots' volumes, and what it reports.
+ *
+ * Both travel as SESSION_VOLUMES, and each message replaces the previous one. An order is
+ * identified by its slot, ID and action together. See docs/design/volumes.md.
+ */
+#pragma once
+
+#include "model/swarm/repository.h"
+#include "model/swarm/slot_data.h"
+#include "model/swarm/service.h"
+
+/*
+ * A standing order lasts until it is withdrawn, and its result can change. The others end once.
+ * These numbers are on the wire and on disk. Never change them.
+ */
+enum volume_action {
+	ORDER_PREPARE = 1, /* standing: hold `image`, and check that `volumes` could be installed */
+	ORDER_RECEIVE = 2, /* standing: let `peer` update `copy` */
+	ORDER_SEND_LIVE = 3, /* send the volumes to `peer` as they are, without completing `copy` */
+	ORDER_SEND_FINAL = 4, /* send the volumes, which nothing may use, and complete `copy` */
+	ORDER_REPLICATE = 5,  /* standing: complete `copy` from a snapshot every `interval_ms` */
+	ORDER_BACKUP = 6,     /* run `command`, update the snapshot `copy`, and back it up */
+	ORDER_FETCH = 7,      /* complete `copy` from `snapshot` */
+	ORDER_INSTALL = 8,    /* make `copy` the volumes, once `lease` has expired */
+	ORDER_RETIRE = 9,   /* keep the volumes as stale or `diverged`; with `copy`, only if it was
+			       installed */
+	ORDER_DISCARD = 10, /* delete `copy` */
+	ORDER_HOLD_LEASE = 11,  /* standing: let containers write only while `peer` grants it */
+	ORDER_GRANT_LEASE = 12, /* standing: grant that to `peer` */
+	ORDER_ACTION_MAX,
+};
+
+struct volume_order {
+	char *id;
+	uint32_t action; /* enum volume_action */
+	char *slot_id;   /* the ID of the struct slot_data */
+	char *service, *service_name, *stack;
+	uint64_t slot;
+	struct strmap volumes; /* as in struct slot_data */
+	char *copy;            /* a name for a directory */
+	char *peer;            /* a node's ID */
+	char *peer_addr;       /* its "IP:PORT", if this node connects */
+	uint64_t interval_ms;
+	uint64_t pause_ms; /* how long a snapshot may freeze containers */
+	char *command;     /* for `sh -c` in the slot's task, or NULL */
+	char *snapshot;
+	char *lease; /* the ID of an ORDER_GRANT_LEASE that this node may have had, or NULL */
+	bool diverged;
+	struct template *image; /* only what is needed to get the image; never stored on disk */
+	struct table_rest *rest;
+};
+extern const struct table volume_order_table;
+
+struct volume_orders {
+	LIST_OF(struct volume_order) orders;
+	struct strs keep; /* copies that are to stay although no order names them */
+	char *cluster;    /* the swarm's ID */
+	char *generation; /* the ID of its generation */
+	uint64_t version; /* of the store */
+	bool alone;       /* the sender is the only manager, so a lower version counts too */
+	struct repository *repository; /* set only if an order needs it; never stored on disk */
+	struct table_rest *rest;
+};
+extern const struct table volume_orders_table;
+
+/* For a standing order, the last two mean that its latest attempt has succeeded or failed. */
+enum volume_outcome { ORDER_RUNNING, ORDER_SUCCEEDED, ORDER_FAILED };
+
+struct volume_result {
+	char *id;
+	uint32_t action;
+	char *slot_id;
+	uint32_t outcome; /* enum volume_outcome */
+	char *error;      /* why it has failed, or what a running order waits for */
+	struct volume_progress progress;
+	/*
+	 * ORDER_RECEIVE: when the complete copy was current, by this node's wall clock, or 0. The
+	 * leader only compares it with earlier stamps, and takes the time from `age_ms`.
+	 */
+	int64_t stamp;
+	uint64_t age_ms;
+	char *snapshot;   /* ORDER_BACKUP: the full ID; `progress.total` is the size */
+	struct strs kept; /* ORDER_INSTALL: the volumes that hold what it replaced */
+	bool lapsed;      /* ORDER_GRANT_LEASE: every grant has expired, and no request has come */
+	struct table_rest *rest;
+};
+extern const struct table volume_result_table;
+
+struct volume_results {
+	LIST_OF(struct volume_result) results;
+	struct table_rest *rest;
+};
+extern const struct table volume_results_table;
