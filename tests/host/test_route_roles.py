@@ -30,7 +30,7 @@ TABLE = [
         GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/ca,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json,
-        GET /nodes/{id}/volumes"""),
+        GET /nodes/{id}/volumes, GET /slots, GET /backup/snapshots"""),
     (HOST_READERS, """
         GET /containers/json, GET /containers/{id}/json, GET /containers/{id}/top, GET /containers/{id}/logs,
         GET /containers/{id}/changes, GET /containers/{id}/stats, POST /containers/{id}/wait,
@@ -39,7 +39,8 @@ TABLE = [
         GET /volumes, GET /volumes/{name}, GET /plugins, GET /plugins/{name}/json, GET /system/df"""),
     (DEPLOYERS, """
         POST /services/create, POST /services/{id}/update, DELETE /services/{id}, POST /services/{id}/rebalance,
-        POST /services/{id}/run,
+        POST /services/{id}/run, POST /services/{id}/move, POST /services/{id}/failover, POST /services/{id}/cancel,
+        POST /services/{id}/backup, POST /services/{id}/restore,
         POST /services/{id}/promote, POST /plan/grants,
         POST /services/{id}/bind, POST /services/plan, POST /services/{id}/plan, POST /plan, POST /plan/check,
         PUT /stacks/{name}, DELETE /stacks/{name}, POST /stacks/{name}/rollback,
@@ -68,6 +69,7 @@ TABLE = [
         POST /swarm/init, POST /swarm/join, POST /swarm/leave, POST /swarm/update, GET /swarm/unlockkey,
         POST /swarm/unlock, POST /swarm/recover, POST /swarm/backup, POST /swarm/restore,
         PUT /quotas/{name}, DELETE /quotas/{name},
+        GET /backup, PUT /backup, DELETE /backup, POST /backup/check, POST /backup/rebuild,
         GET /swarm/webhook, POST /swarm/webhook, DELETE /swarm/webhook, POST /proxy, DELETE /proxy,
         GET /oidc/rules, GET /oidc/rules/{id}, PUT /oidc/rules/{id}, DELETE /oidc/rules/{id},
         GET /tokens, POST /tokens/create, GET /tokens/{id}, DELETE /tokens/{id}, POST /tokens/{id}/certificate,
