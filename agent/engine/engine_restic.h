@@ -1,0 +1,64 @@
+/*
+ * Runs one restic command on a backup repository, in a jail. Use it on the event loop.
+ *
+ * Each run costs a key derivation of about half a second. If the repository is locked, stale locks
+ * are removed and the command is repeated, for at most LIMIT_RESTIC_LOCK_S.
+ */
+#pragma once
+
+#include "base/buf.h"
+#include "model/swarm/repository.h"
+
+/* The file with `new_password`, for `key add --new-password-file`. */
+#define RESTIC_NEW_PASSWORD_FILE "/secrets/new-password"
+
+struct engine;
+struct restic;
+struct tool_mount;
+
+/* Everything is copied, including the descriptors. Only the first two and `done` are required. */
+struct restic_command {
+	/* If its `id` is set, a repository with another ID is refused. */
+	const struct repository *repository;
+	const char *const *args; /* such as {"snapshots", "--json", NULL}; nothing secret */
+	struct bytes password;   /* if not empty, it replaces the repository's */
+	struct bytes new_password;
+	bool read_only;  /* takes no lock, so it neither waits for one nor needs free space */
+	bool background; /* low CPU and I/O priority */
+	uint64_t timeout_ms; /* for everything, or 0. A run that stalls always fails */
+
+	struct bytes input;   /* stdin; it may be secret */
+	const int *input_fd;  /* replaces `input`; a file, which each attempt reads from its start */
+	size_t output_max;    /* bytes of stdout for `done`; with 0, stdout is dropped */
+	const int *output_fd; /* receives stdout instead */
+	/* Receives each line of stdout instead. It may call engine_restic_cancel(). */
+	void (*line)(void *arg, const char *line);
+
+	/* For agent/mover: a directory to back up or, if it is writable, to restore into. */
+	const struct tool_mount *files;
+	/* Optional. Reports that the command waits for a lock, or with NULL that it runs again. */
+	void (*waiting)(void *arg, const struct err *why);
+
+	/*
+	 * Is called once, never synchronously, and the run is freed afterwards. It may take over
+	 * `output`. `e` has no credentials. The status is 0, or:
+	 *
+	 *   -ENOENT        there is no repository at the location
+	 *   -EEXIST        `init` has found one
+	 *   -EKEYREJECTED  the password is wrong
+	 *   -ESTALE        the repository has another ID
+	 *   -EBUSY         it has stayed locked
+	 *   -ENODATA       a backup has saved an incomplete snapshot (restic's status 3)
+	 *   -EINVAL        see engine_restic_check()
+	 *   -ETIMEDOUT, -ECANCELED, -EMSGSIZE (of the output), -ENOPKG, or -EIO for the rest
+	 */
+	void (*done)(void *arg, int status, struct buf *output, const struct err *e);
+	void *arg;
+};
+
+/* Checks the kind of the URL, the environment, and that SFTP has its key and known hosts. */
+int engine_restic_check(const struct repository *r, struct err *e);
+/* Starts the command, and holds the engine until `done`. Cancel it before closing the engine. */
+struct restic *engine_restic_run(struct engine *engine, const struct restic_command *c);
+/* Ends the run early. `done` is still called, with 0 if the command has succeeded anyway. */
+void engine_restic_cancel(struct restic *r);

@@ -1,0 +1,72 @@
+/*
+ * Runs restic or rsync in a jail (runtime/container/jail/jail_tool.h). Use it on the event loop.
+ *
+ * The tool runs as root, so that it restores owners, but sees only its own program, its libraries,
+ * /dev/null, an empty /tmp in memory, and what is listed here. It dies with the daemon.
+ */
+#pragma once
+
+#include "agent/engine/engine_impl.h"
+
+#define TOOL_SSH "/libexec/ssh" /* its path in a jail with `ssh` */
+
+struct tool;
+
+enum tool_program { TOOL_RESTIC, TOOL_RSYNC };
+
+/* What the tool may do to files, whoever owns them. */
+enum tool_rights {
+	TOOL_OWN,     /* nothing beyond what root's files allow their owner */
+	TOOL_READ,    /* read them and their extended attributes */
+	TOOL_RESTORE, /* also set owners, modes and extended attributes, and create device nodes */
+};
+
+/* A directory of the host without the mounts below it. It is nodev, nosuid and noexec. */
+struct tool_mount {
+	const char *source; /* a path that no container can change; it must exist */
+	const char *target;
+	bool writable;
+};
+
+/* A read-only file that exists only in memory. It may be secret. */
+struct tool_file {
+	const char *target;
+	const void *text; /* it ends at the first NUL, if it has one */
+	size_t len;
+};
+
+/* Nothing in it needs to outlast tool_start(). The caller keeps its descriptors. */
+struct tool_config {
+	enum tool_program program;
+	const char *const *args; /* without the program's name; ends with NULL */
+	const char *const *env;  /* likewise, or NULL; it may be secret */
+	const struct tool_mount *mounts;
+	size_t n_mounts;
+	const struct tool_file *files;
+	size_t n_files;
+	enum tool_rights rights;
+	int input, output; /* stdin and stdout, or -1 for /dev/null; they may be one socket */
+	bool network;      /* the host's IP network, resolver settings and CA certificates */
+	bool ssh;          /* adds TOOL_SSH */
+	bool background;   /* low CPU and I/O priority */
+	const char *hostname; /* NULL: "shoal" */
+	bool skip_pid;        /* no process has the PID that other tools have in their jails */
+	unsigned stall_ms;    /* if not 0, it is killed once it has read next to nothing this long */
+
+	/* Optional. Receives each line of stderr. It may call tool_kill(). */
+	void (*line)(void *arg, const char *line);
+	/*
+	 * Is called once, never synchronously, when all of the tool's processes have ended. The tool
+	 * is freed afterwards. `status` is the exit status, 128 plus a signal, -ECANCELED after
+	 * tool_kill() unless it has succeeded, or -ETIMEDOUT after a stall. `errors` is the end of
+	 * stderr as one printable line, which fits into an error message.
+	 */
+	void (*done)(void *arg, int status, const char *errors);
+	void *arg;
+};
+
+/* Returns -ENOPKG, with the name of the package, if the program is missing. It holds the engine. */
+int tool_start(struct engine *engine, const struct tool_config *c, struct tool **ret,
+	       struct err *e);
+/* Sends SIGINT, and SIGKILL after LIMIT_TOOL_EXIT_MS. It is idempotent. `done` is still called. */
+void tool_kill(struct tool *t);

@@ -1,0 +1,42 @@
+/*
+ * The snapshots in a backup repository: their tags, and the output of `restic snapshots --json`.
+ *
+ * A snapshot's host is the swarm's ID. One of a slot has the tags shoal, service=NAME, slot=N,
+ * history=HASH and possibly stack=STACK. One of the swarm's state has shoal and swarm-state.
+ */
+#pragma once
+
+#include "base/table/table.h"
+
+#define RESTIC_TAG_SHOAL "shoal"
+#define RESTIC_TAG_STATE "swarm-state"
+#define RESTIC_TAG_SERVICE "service="
+#define RESTIC_TAG_SLOT "slot="
+#define RESTIC_TAG_STACK "stack="
+/* A hash of the volumes' names and creation times, which a new, empty volume changes. */
+#define RESTIC_TAG_HISTORY "history="
+/* A slot's snapshot has one path for each volume: RESTIC_VOLUMES/NAME. */
+#define RESTIC_VOLUMES "/volumes"
+#define RESTIC_ID_LEN 64
+
+struct restic_snapshot {
+	char *id; /* RESTIC_ID_LEN hexadecimal digits */
+	int64_t time;
+	char *swarm;
+	bool is_state;                   /* otherwise it has a service, a slot and a history */
+	char *service, *stack, *history; /* `stack` may be NULL */
+	uint64_t slot;
+	struct strs volumes;
+};
+
+struct restic_snapshots {
+	struct restic_snapshot *v; /* the oldest first */
+	size_t n;
+};
+
+/* Parses the list, and omits snapshots that Shoal did not create or whose tags are invalid. */
+int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots *ret,
+			   struct err *e);
+void restic_snapshots_done(struct restic_snapshots *list);
+/* Returns whether `id` is the full ID of a snapshot or repository. It accepts NULL. */
+bool restic_id_is_valid(const char *id);
