@@ -9,6 +9,7 @@
 #include "api/build/classic.h"
 #include "api/build/prune.h"
 #include "api/cluster/proxy.h"
+#include "api/cluster/slots.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
 #include "api/stack/stacks.h"
@@ -35,6 +36,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_swarm_add(d->router, swarm);
 	api_recovery_add(d->router, swarm);
 	api_services_add(d->router, swarm);
+	api_slots_add(d->router, swarm);
 	api_plans_add(d->router, swarm);
 	api_stacks_add(d->router, swarm);
 	api_secrets_add(d->router, swarm);

@@ -6,6 +6,7 @@
 
 #include "api/cluster/service_history.h"
 #include "api/cluster/service_status.h"
+#include "api/cluster/slots.h"
 #include "api/cluster/spec_compat.h"
 #include "api/cluster/log_search.h"
 #include "api/cluster/swarm.h"
@@ -127,7 +128,7 @@ static TABLE_DEFINE(created, created_fields);
 static const struct table updated_table = {
 	.name = "updated", .fields = updated_fields, .n_fields = 1, .size = sizeof(struct created)};
 
-static void services_created_write(const struct control_answer *answer, struct buf *ret)
+void api_created_write(const struct control_answer *answer, struct buf *ret)
 {
 	struct created c = {answer->id, answer->warnings}; /* borrowed */
 
@@ -239,7 +240,7 @@ static void service_create(struct api_req *r)
 	if (api_service_create_read(r, &spec, &request) < 0)
 		api_reply_error(r, &r->err);
 	else
-		api_control(r, &request, 201, services_created_write);
+		api_control(r, &request, 201, api_created_write);
 	table_done(&service_spec_table, &spec);
 }
 
@@ -331,7 +332,7 @@ static void service_rebalance(struct api_req *r)
 	api_control(r, &request, 200, updated_write);
 }
 
-static int slot_arg(struct api_req *r, uint64_t *ret)
+int api_slot_arg(struct api_req *r, uint64_t *ret)
 {
 	const char *text = str_or_empty(http_req_arg(r->http, "slot"));
 
@@ -351,7 +352,8 @@ static void bind_ready(struct api_req *r, struct manager *m)
 						  (char *)(uintptr_t)http_req_arg(r->http, "node")};
 	const struct object *o;
 
-	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 || slot_arg(r, &request.slot) < 0 ||
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
+	    api_slot_arg(r, &request.slot) < 0 ||
 	    control_feature_check(manager_store(m), FEATURE_STICKY_BINDINGS, CONTROL_BIND_FEATURE,
 				  &r->err) < 0)
 		api_reply_error(r, &r->err);
@@ -380,7 +382,7 @@ static void service_run_ready(struct api_req *r, struct manager *m)
 	if (rc < 0)
 		api_reply_error(r, &r->err);
 	else
-		api_control(r, &request, 201, services_created_write);
+		api_control(r, &request, 201, api_created_write);
 	table_done(&one_off_request_table, &run);
 }
 

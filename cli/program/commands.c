@@ -30,6 +30,17 @@ static const struct flag scale_flags[] = {CONVERGE,
 					  {"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag service_history_flags[] = {
 	FORMAT, QUIET, {"no-trunc", 0, FLAG_BOOL, "Do not truncate output"}};
+static const struct flag service_data_flags[] = {FORMAT};
+static const struct flag service_move_flags[] = {
+	{"cancel", 0, FLAG_BOOL, "Cancel the slot's move, restore, failover or backup"},
+	{"detach", 'd', FLAG_BOOL, "Start the move, and do not wait for it"},
+	FORCE("Move even though bind mounts or read-only volumes stay behind"),
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
+static const struct flag service_failover_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Start the failover, and do not wait for it"},
+	FORCE("Fail over even though the slot's node is ready"),
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"yes", 'y', FLAG_BOOL, "Do not prompt for confirmation"}};
 static const struct flag rollback_flags[] = {
 	CONVERGE,
 	{"check-index", 0, FLAG_UINT,
@@ -287,6 +298,7 @@ static const struct flag create_flags[] = {
 static const struct flag node_drain_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Start the drain, and do not wait for it"},
 	{"keep-order", 0, FLAG_BOOL, "Replace tasks in each service's own update order"},
+	{"move-data", 0, FLAG_BOOL, "First move the node's sticky slots with their volumes"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 	{"timeout", 0, FLAG_DURATION, "Stop waiting after this long (default 10m; 0 for never)"},
 };
@@ -575,6 +587,12 @@ static const struct command commands[] = {
 	 cli_service_bind, NO_FLAGS, 2, 2, false},
 	{"service create", NULL, "[OPTIONS] IMAGE [COMMAND] [ARG...]", "Create a new service",
 	 cli_service_create, F(create_flags), 1, -1, true},
+	{"service data", NULL, "[OPTIONS] [SERVICE]",
+	 "List sticky slots with their nodes, standby copies, backups and moves",
+	 cli_service_data, F(service_data_flags), 0, 1, false},
+	{"service failover", NULL, "[OPTIONS] SERVICE[.SLOT]",
+	 "Start a slot's task on its standby copy, without the writes since that copy",
+	 cli_service_failover, F(service_failover_flags), 1, 1, false},
 	{"service history", NULL, "[OPTIONS] SERVICE", "List the last versions of a service",
 	 cli_service_history, F(service_history_flags), 1, 1, false},
 	{"service inspect", NULL, "[OPTIONS] SERVICE [SERVICE...]",
@@ -584,6 +602,9 @@ static const struct command commands[] = {
 	 cli_service_logs, F(service_logs_flags), 1, 1, false},
 	{"service ls", "service list", "[OPTIONS]", "List services",
 	 cli_service_ls, F(list_flags), 0, 0, false},
+	{"service move", NULL, "[OPTIONS] SERVICE[.SLOT] [NODE]",
+	 "Move a sticky slot with its volumes to another node",
+	 cli_service_move, F(service_move_flags), 1, 2, false},
 	{"service plan", NULL, "[OPTIONS] SERVICE", "Show what an update would do, without doing it",
 	 cli_service_plan, F(service_plan_flags), 1, 1, false},
 	{"service promote", NULL, "[OPTIONS] SERVICE", "Promote a service's canaries and continue its update",

@@ -4,15 +4,18 @@
  * The managers do the work, so the drain continues if the command ends. The command follows each
  * task that it finds on the node: first until it has ended, and then until its slot has a ready
  * task elsewhere, or clearly gets none.
+ *
+ * With --move-data, the command itself first moves the node's sticky slots, one at a time.
  */
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/mem.h"
+#include "base/str.h"
 #include "cli/call.h"
 #include "cli/service/progress.h"
+#include "cli/service/slots.h"
 #include "cli/swarm/node.h"
 #include "cli/text.h"
 #include "model/problem/reason.h"
@@ -237,10 +240,81 @@ static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct
 	return 0;
 }
 
+/* ---- --move-data ---- */
+
+/* Moves the slot, or waits for the operation that it has already. */
+static int slot_evacuate(struct drain *d, const struct slot_view *v, struct err *e)
+{
+	const struct slot_operation *op = slot_operation_of(&v->d);
+	auto_buf path = CALL_PATH;
+	auto_free char *id = NULL;
+
+	slot_path(&path, v, "move");
+	if (!op && slot_request(d->c, &path, &id, e) < 0)
+		return err_wrap(e, "`shoal service move %s.%" PRIu64 "` has failed",
+				v->d.service_name, v->d.slot);
+	return operation_follow(d->c, v, op ? op->id : id, d->quiet, e);
+}
+
+/*
+ * Sets `*ret` to a slot that is on the node or on its way there. Slots with `prefer` leave by
+ * themselves. A task that could not leave at all is an error, before anything has moved.
+ */
+static int slot_next(const struct drain *d, const struct list_slot_view *slots,
+		     const struct slot_view **ret, struct err *e)
+{
+	LIST_EACH (v, &slots->list) {
+		const struct slot_operation *op = slot_operation_of(&v->d);
+
+		if (!v->bound ||
+		    !(str_same(v->d.node, d->node.o.id) || (op && str_same(op->to, d->node.o.id))))
+			continue;
+		if (!v->volumes.n && v->wanted)
+			return err_set(e, -EINVAL,
+				       "cannot move %s.%" PRIu64 ": %s. Give it another node with "
+				       "`shoal service bind`, or drain without --move-data",
+				       v->d.service_name, v->d.slot, str_or_empty(v->d.error));
+		if (v->volumes.n && !*ret)
+			*ret = v;
+	}
+	return 0;
+}
+
+/* Reads the slots again after each move, because an active node may get new ones. */
+static int slots_evacuate(struct drain *d, struct err *e)
+{
+	int rc = 0;
+
+	for (bool more = true; rc == 0 && more;) {
+		struct list_slot_view slots = {0};
+		const struct slot_view *next = NULL;
+
+		rc = slots_get(d->c, NULL, &slots, e);
+		if (rc == 0)
+			rc = slot_next(d, &slots, &next, e);
+		more = next != NULL;
+		if (rc == 0 && more)
+			rc = slot_evacuate(d, next, e);
+		table_done(&list_slot_view_table, &slots);
+	}
+	return rc;
+}
+
+static int drain_move_data(struct drain *d, const struct flags *f, struct err *e)
+{
+	if (flag_true(f, "detach"))
+		return err_set(e, -EINVAL,
+			       "--move-data cannot be used with --detach, because this command "
+			       "starts each move");
+	if (call_get(d->c, d->path, &node_table, &d->node, e) < 0)
+		return e->code;
+	return slots_evacuate(d, e) < 0 ? err_wrap(e, "node %s was not drained", f->args[0]) : 0;
+}
+
 int cli_node_drain(struct cli *c, const struct flags *f)
 {
 	int64_t timeout = flag_is_set(f, "timeout") ? flag_get(f, "timeout")->number : TIMEOUT_NS;
-	bool keeps = flag_true(f, "keep-order");
+	bool keeps = flag_true(f, "keep-order"), moves = flag_true(f, "move-data");
 	struct drain d = {.c = c, .quiet = flag_true(f, "quiet")};
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
@@ -248,10 +322,14 @@ int cli_node_drain(struct cli *c, const struct flags *f)
 			     : node_path(c, f->args[0], &path, &e);
 
 	d.path = buf_text(&path);
+	if (rc == 0 && moves)
+		rc = drain_move_data(&d, f, &e);
 	if (rc == 0) /* a task may leave before the next poll */
 		rc = drain_poll(&d, false, &e);
 	if (rc == 0)
 		rc = node_drain_start(c, d.path, keeps ? "service" : "start-first", &e);
+	if (rc == 0 && moves) /* a slot may have arrived just before the drain */
+		rc = slots_evacuate(&d, &e);
 	if (rc == 0)
 		rc = drain_poll(&d, false, &e);
 	if (rc == 0 && !keeps && !d.node.drain_starts_first)

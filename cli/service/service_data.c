@@ -1,0 +1,207 @@
+/*
+ * `service move`, `service failover` and `service data`.
+ */
+#include "base/mem.h"
+#include "cli/call.h"
+#include "cli/format/listing.h"
+#include "cli/host/confirm.h"
+#include "cli/service/slots.h"
+#include "cli/text.h"
+
+/* Starts the operation, and follows it unless --detach is given. `node` may be NULL. */
+static int operation_run(struct cli *c, const struct flags *f, const struct slot_view *v,
+			 const char *action, const char *node, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	auto_free char *id = NULL;
+	int rc;
+
+	slot_path(&path, v, action);
+	if (node)
+		path_query(&path, "node", node);
+	if (flag_true(f, "force"))
+		path_query(&path, "force", "1");
+	rc = slot_request(c, &path, &id, e);
+	if (rc == 0 && !flag_true(f, "detach"))
+		return operation_follow(c, v, id, flag_true(f, "quiet"), e);
+	if (rc == 0)
+		(void)fprintf(c->out, "%s\n", f->args[0]);
+	return rc;
+}
+
+static int operation_cancel(struct cli *c, const struct flags *f, const struct slot_view *v,
+			    struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	if (f->n_args > 1 || flag_true(f, "force"))
+		return err_set(e, -EINVAL, "--cancel takes neither a node nor --force");
+	slot_path(&path, v, "cancel");
+	if (call_warned(c, "POST", buf_text(&path), NULL, e) < 0)
+		return e->code;
+	(void)fprintf(c->out, "%s\n", f->args[0]);
+	return 0;
+}
+
+int cli_service_move(struct cli *c, const struct flags *f)
+{
+	const char *node = f->n_args > 1 ? f->args[1] : NULL;
+	struct slot_view v = {0};
+	struct err e = ERR_INIT;
+	int rc = node && !*node ? err_set(&e, -EINVAL, "the node's name is empty")
+				: slot_get(c, f->args[0], &v, &e);
+
+	if (rc == 0)
+		rc = flag_true(f, "cancel") ? operation_cancel(c, f, &v, &e)
+					    : operation_run(c, f, &v, "move", node, &e);
+	table_done(&slot_view_table, &v);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
+
+static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, struct err *e)
+{
+	auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
+	char taken[TEXT_SHORT], age[DURATION_TEXT_MAX];
+	auto_free char *text = NULL, *plain = NULL;
+
+	if (!v->standby_age)
+		return err_set(
+			e, -EINVAL,
+			"cannot fail over %s: it has no complete standby copy; `shoal backup "
+			"ls` shows whether it can be restored from a backup",
+			name);
+	time_local(v->d.standby->taken, taken);
+	duration_format(v->standby_age / NS_PER_SEC * NS_PER_SEC, age);
+	text = xasprintf("WARNING! %s will start on node %s with the copy from %s (%s old). It "
+			 "loses all later writes, which remain only on node %s.",
+			 name, slot_view_node(v, v->d.standby->node), taken, age,
+			 slot_view_node(v, v->d.node));
+	plain = text_plain(text, "");
+	if (yes)
+		(void)fprintf(c->err, "%s\n", plain);
+	else if (!cli_confirmed(c, plain))
+		return err_set(e, -ECANCELED,
+			       "the failover was not confirmed; use --yes in scripts");
+	return 0;
+}
+
+int cli_service_failover(struct cli *c, const struct flags *f)
+{
+	struct slot_view v = {0};
+	struct err e = ERR_INIT;
+	int rc = slot_get(c, f->args[0], &v, &e);
+
+	if (rc == 0)
+		rc = failover_confirm(c, &v, flag_true(f, "yes"), &e);
+	if (rc == 0)
+		rc = operation_run(c, f, &v, "failover", NULL, &e);
+	table_done(&slot_view_table, &v);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
+
+/* ---- service data ---- */
+
+static const struct column data_columns[] = {
+	{"Name", "SLOT", true},
+	{"Node", "NODE", true},
+	{"Volumes", "VOLUMES", false},
+	{"Standby", "STANDBY", true},
+	{"StandbyAge", "AGE", true},
+	{"Lease", "LEASE", true},
+	{"LastBackup", "LAST BACKUP", true},
+	{"NextBackup", "NEXT BACKUP", false},
+	{"Operation", "OPERATION", true},
+	{"Error", "ERROR", true},
+};
+
+static void cell_age(json_t *row, const char *name, int64_t ns, const char *suffix)
+{
+	char text[DURATION_TEXT_MAX];
+
+	duration_format(MAX_OF(ns, (int64_t)0) / NS_PER_SEC * NS_PER_SEC, text);
+	cell_format(row, name, "%s%s", text, suffix);
+}
+
+/* Returns the most urgent error, or NULL. `shoal status` lists them all. */
+static const char *slot_error(const struct slot_data *d)
+{
+	const struct slot_standby *s = d->standby ? d->standby : &(struct slot_standby){0};
+	const char *all[] = {d->error,       d->backup ? d->backup->error : NULL,
+			     s->error,       s->obstacle,
+			     s->lease.error, d->operation ? d->operation->error : NULL};
+
+	for (size_t i = 0; i < ARRAY_LEN(all); i++)
+		if (all[i])
+			return all[i];
+	return NULL;
+}
+
+static void data_row_fill(json_t *row, const struct slot_view *v)
+{
+	const struct slot_operation *op = v->d.operation;
+	const struct slot_standby *standby = v->d.standby;
+	const struct slot_backup *backup = v->d.backup;
+	auto_buf volumes = CALL_PATH;
+	char next[TEXT_SHORT];
+
+	cell_take(row, "Name", slot_data_id(v->d.service_name, v->d.slot));
+	cell_text(row, "Node", slot_view_node(v, v->d.node));
+	STRS_EACH (name, &v->volumes)
+		(void)buf_addf(&volumes, "%s%s", volumes.len ? "," : "", name);
+	cell_text(row, "Volumes", buf_text(&volumes));
+	if (standby) {
+		cell_text(row, "Standby",
+			  standby->node ? slot_view_node(v, standby->node) : "none");
+		cell_text(row, "Lease", writer_lease_state_names[standby->lease.state]);
+	}
+	if (v->standby_age)
+		cell_age(row, "StandbyAge", v->standby_age, "");
+	else if (standby && standby->node)
+		cell_take(row, "StandbyAge", volume_progress_text("copying", &standby->progress));
+	if (backup && backup->succeeded)
+		cell_age(row, "LastBackup", v->now - backup->succeeded, " ago");
+	else if (backup)
+		cell_text(row, "LastBackup", "never");
+	time_local(v->next_backup, next);
+	cell_text(row, "NextBackup", v->next_backup ? next : NULL);
+	if (backup && backup->running && !slot_operation_of(&v->d)) {
+		cell_take(row, "Operation", volume_progress_text("backup", &backup->progress));
+	} else if (op) {
+		auto_free char *phase = volume_progress_text(
+			operation_phase_names[op->phase], op->phase == OPERATION_COPYING
+								  ? &op->progress
+								  : &(struct volume_progress){0});
+
+		cell_format(row, "Operation", "%s%s%s: %s", operation_kind_names[op->kind],
+			    op->to ? " to " : "", slot_view_node(v, op->to), phase);
+	}
+	cell_text(row, "Error", slot_error(&v->d));
+}
+
+static int slot_order(const void *a, const void *b)
+{
+	const struct slot_view *x = a, *y = b;
+	int order = text_natural(x->d.service_name, y->d.service_name);
+
+	return order ? order : (x->d.slot > y->d.slot) - (x->d.slot < y->d.slot);
+}
+
+int cli_service_data(struct cli *c, const struct flags *f)
+{
+	struct list_slot_view all = {0};
+	struct err e = ERR_INIT;
+	struct listing l;
+	int status;
+
+	if (slots_get(c, f->n_args ? f->args[0] : NULL, &all, &e) < 0)
+		return cli_fail(c, &e);
+	if (all.list.n)
+		qsort(all.list.v, all.list.n, sizeof *all.list.v, slot_order);
+	listing_init(&l, data_columns, ARRAY_LEN(data_columns), "Name");
+	LIST_EACH (v, &all.list)
+		data_row_fill(listing_row(&l), v);
+	status = listing_print(c, &l, f);
+	listing_done(&l);
+	table_done(&list_slot_view_table, &all);
+	return status;
+}

@@ -1,0 +1,95 @@
+/*
+ * The status of sticky slots. See slot_status.h.
+ */
+#include "manager/rules/slot_status.h"
+
+#include "base/limits/swarm/service.h"
+#include "base/mem.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/swarm/service.h"
+#include "model/value/backup_labels.h"
+
+static void hostname_add(const struct store *s, struct slot_view *v, const char *node)
+{
+	if (node)
+		strmap_set(&v->hostnames, node, node_id_name(s, node));
+}
+
+/* Completes the view, whose `d` is borrowed, and visits it. */
+static void view_visit(const struct store *s, struct slot_view v, slot_visitor *visit, void *arg)
+{
+	const struct slot_operation *op = v.d.operation;
+
+	hostname_add(s, &v, v.d.node);
+	hostname_add(s, &v, op ? op->from : NULL);
+	hostname_add(s, &v, op ? op->to : NULL);
+	hostname_add(s, &v, v.d.standby ? v.d.standby->node : NULL);
+	LIST_EACH (left, &v.d.leftovers)
+		hostname_add(s, &v, left->node);
+	LIST_EACH (volume, &v.d.volumes)
+		strs_add(&v.volumes, volume->key);
+	if (v.d.standby && v.d.standby->taken)
+		v.standby_age = MAX_OF(v.now - v.d.standby->taken, (int64_t)1);
+	visit(arg, &v);
+	strs_done(&v.volumes);
+	strmap_done(&v.hostnames);
+}
+
+unsigned service_slots_visit(const struct store *s, const struct service *svc, int64_t now_ns,
+			     slot_visitor *visit, void *arg)
+{
+	bool wanted[LIMIT_STICKY_SLOTS + 1] = {0}, stored[LIMIT_STICKY_SLOTS + 1] = {0};
+	const struct slot_data *d = store_slot_data_next(s, svc->o.id, NULL);
+	const struct task *t;
+	struct store_walk w;
+	unsigned tasks = 0;
+
+	if (svc->pending_delete || (!svc->sticky && !d))
+		return 0;
+	for (; d; d = store_slot_data_next(s, svc->o.id, d))
+		if (d->slot <= LIMIT_STICKY_SLOTS)
+			stored[d->slot] = true;
+	for (store_walk_service_tasks(&w, s, svc->o.id); (t = store_walk_next(&w)); tasks++)
+		if (t->slot <= LIMIT_STICKY_SLOTS && t->desired != TASK_REMOVE)
+			wanted[t->slot] = true;
+	for (uint64_t slot = 1; slot <= LIMIT_STICKY_SLOTS; slot++) {
+		struct slot_data *made = NULL;
+		struct err why = ERR_INIT;
+		int64_t next;
+
+		if (!stored[slot] && !sticky_node(svc->sticky, slot))
+			continue;
+		if (!stored[slot]) {
+			made = slot_data_new(s, svc, slot, now_ns);
+			if (!made->volumes.n &&
+			    slot_volumes_read(svc, slot, &made->volumes, &why) < 0)
+				str_set(&made->error, why.msg);
+		}
+		d = made ? made : store_slot_data(s, svc->o.id, slot);
+		next = d->backup ? backup_next_ns(&svc->spec.labels, d->backup->since) : INT64_MAX;
+		view_visit(s,
+			   (struct slot_view){
+				   .d = *d,
+				   .bound = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS,
+				   .wanted = wanted[slot],
+				   .now = now_ns,
+				   .next_backup = wanted[slot] && next != INT64_MAX ? next : 0},
+			   visit, arg);
+		if (made)
+			object_free(&made->o);
+	}
+	return tasks;
+}
+
+void removed_slots_visit(const struct store *s, int64_t now_ns, slot_visitor *visit, void *arg)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct service *svc = store_service(s, d->service);
+
+		if (!svc || svc->pending_delete)
+			view_visit(s, (struct slot_view){.d = *d, .now = now_ns}, visit, arg);
+	}
+}

@@ -1,0 +1,21 @@
+/*
+ * A sticky slot as GET /slots shows it: its slot data, and what clients cannot derive from that.
+ */
+#pragma once
+
+#include "model/swarm/slot_data.h"
+
+struct slot_view {
+	struct slot_data d;      /* made up if the slot has no stored object */
+	struct strs volumes;     /* the names of those that are copied */
+	struct strmap hostnames; /* of the nodes that `d` names, by ID */
+	bool bound;              /* its task waits for its node; false with `prefer` */
+	bool wanted;             /* false if the service was scaled below it, or removed */
+	int64_t now;             /* the manager's time, against which the others are to be read */
+	int64_t standby_age;     /* in ns; 0 without a complete copy */
+	int64_t next_backup;     /* 0 if none is scheduled */
+};
+extern const struct table slot_view_table;
+
+/* Returns the hostname of a node that the slot names, or else its ID. `id` may be NULL. */
+const char *slot_view_node(const struct slot_view *v, const char *id);
