@@ -236,7 +236,8 @@ enum sched_filter sched_filter_node(const struct sched_needs *needs, const struc
 {
 	const struct task_spec *spec = needs->g->spec;
 
-	if (!node->ready)
+	if (!node->ready && !(needs->g->ignores_pause && node->n->status.state == NODE_READY &&
+			      node->n->spec.availability == AVAILABILITY_PAUSE))
 		return FILTER_READY;
 	if (node->n->description.disk_unwritable)
 		return FILTER_DISK;

@@ -52,6 +52,7 @@ struct sched_group {
 	uint32_t feature_level;               /* minimum feature level of a node for new tasks */
 	struct sched_rules rules;             /* needed only during a call that chooses nodes */
 	const struct quota_spec *quota;       /* likewise; NULL if its stack has none */
+	bool ignores_pause; /* a paused node qualifies too, for scheduler_place_on() */
 	/* For hold and release only: the generic resources assigned to the task, or NULL. */
 	const struct generics *given;
 };

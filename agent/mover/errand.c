@@ -45,6 +45,7 @@ void errand_end(struct errand *x, int status, const struct err *e)
 	struct mover_state *m = x->engine->mover->state;
 
 	assert(x->phase == ERRAND_ACTIVE || x->phase == ERRAND_STOPPING);
+	m->stopping -= x->phase == ERRAND_STOPPING;
 	if (x->phase == ERRAND_STOPPING && (status < 0 || x->standing)) {
 		x->phase = ERRAND_WAITING;
 	} else {

@@ -30,6 +30,8 @@ struct errand {
 	enum errand_phase phase;
 	bool standing;               /* as in its action */
 	bool stored;                 /* its order has been on disk, if that was necessary */
+	bool loaded;                 /* an earlier daemon may have carried it out */
+	bool superseded;             /* it was withdrawn, and a newer errand has the same order */
 	bool confirmed;              /* a manager has sent the order since the daemon started */
 	struct volume_order *update; /* replaces `order` once it has stopped */
 	struct errand *prev, *next;

@@ -38,6 +38,7 @@ static void errand_stop(struct errand *x)
 	if (x->phase != ERRAND_ACTIVE)
 		return;
 	x->phase = ERRAND_STOPPING;
+	x->engine->mover->state->stopping++;
 	errand_action_of(x->order.action)->stop(x);
 }
 
@@ -147,12 +148,12 @@ static void errand_start(struct mover_state *m, struct errand *x)
 		return;
 	}
 	if ((!x->confirmed && !action->resumes) || (!action->lease && !errand_link(x)) ||
-	    errand_follows_another(m, x, action))
+	    (m->stopping && errand_follows_another(m, x, action)))
 		return;
 	if (x->order.copy && m->is_sweeping && !strs_has(&m->sweep_keep, x->order.copy))
 		return;
 	if (action->durable && x->confirmed && !x->stored && (m->unsaved || m->is_saving)) {
-		if (m->save_after_ms && !m->is_saving && !action->standing)
+		if (m->save_after_ms && !m->is_saving && !action->standing && !x->loaded)
 			errand_refuse(x, &m->save.err);
 		return;
 	}
@@ -244,41 +245,67 @@ static struct mover_state *mover_state_new(struct engine *engine)
 	return engine->mover->state = m;
 }
 
-static bool orders_are_same(const struct volume_order *a, const struct volume_order *b)
+static char *order_key(const struct volume_order *o)
 {
-	return a->action == b->action && str_same(a->id, b->id) && str_same(a->slot_id, b->slot_id);
+	return xasprintf("%s %s %u", str_or_empty(o->slot_id), str_or_empty(o->id), o->action);
 }
 
-static const struct volume_order *order_find(const struct volume_orders *orders,
-					     const struct volume_order *like)
+/*
+ * Returns the order's errand, given the latest one with its key or NULL. An errand whose order has
+ * changed is interrupted, and started again with the new one.
+ */
+static struct errand *order_apply(struct mover_state *m, struct errand *x,
+				  const struct volume_order *o, bool new_repository)
 {
-	LIST_EACH (o, &orders->orders)
-		if (orders_are_same(o, like))
-			return o;
-	return NULL;
-}
-
-/* An errand whose order has changed is interrupted, and started again with the new one. */
-static void order_apply(struct mover_state *m, const struct volume_order *o, bool new_repository)
-{
-	struct errand *x;
-
-	DL_FOREACH (m->errands, x)
-		if (!x->withdrawn && orders_are_same(&x->order, o))
-			break;
-	if (!x) {
-		errand_add(m, o)->confirmed = true;
-		m->unsaved = true;
-		return;
+	if (!x || x->withdrawn) {
+		if (x)
+			x->superseded = true;
+		x = errand_add(m, o);
+		x->confirmed = m->unsaved = true;
+		return x;
 	}
 	x->confirmed = true;
 	if (table_equal(&volume_order_table, x->update ? x->update : &x->order, o) &&
 	    !(new_repository && (o->action == ORDER_BACKUP || o->action == ORDER_FETCH)))
-		return;
+		return x;
 	table_free(&volume_order_table, x->update);
 	x->update = table_dup(&volume_order_table, o);
 	m->unsaved = true;
 	errand_stop(x);
+	return x;
+}
+
+static void orders_apply(struct mover_state *m, const struct volume_orders *orders,
+			 bool new_repository)
+{
+	MAP_OF(struct errand *) ordered = {0};
+	struct errand *x;
+
+	LIST_EACH (o, &orders->orders) {
+		auto_free char *key = order_key(o);
+
+		(void)MAP_PUT(&ordered, key);
+	}
+	DL_FOREACH (m->errands, x) {
+		auto_free char *key = order_key(&x->order);
+		struct errand **entry = MAP_GET(&ordered, key);
+
+		if (entry) {
+			*entry = x;
+		} else {
+			x->withdrawn = true;
+			errand_stop(x);
+		}
+	}
+	LIST_EACH (o, &orders->orders) {
+		auto_free char *key = order_key(o);
+		struct errand **entry = MAP_PUT(&ordered, key);
+
+		*entry = order_apply(m, *entry, o, new_repository);
+	}
+	LIST_EACH (entry, &ordered)
+		free(entry->key);
+	free(ordered.v);
 }
 
 static bool strs_are_same(const struct strs *a, const struct strs *b)
@@ -291,18 +318,17 @@ static bool strs_are_same(const struct strs *a, const struct strs *b)
 
 void engine_mover_orders(struct engine *engine, const struct volume_orders *orders)
 {
-	static const struct volume_orders none = {.alone = true};
+	static const struct volume_orders none = {.confirmed = true};
 	struct mover_state *m = engine->mover->state;
 	struct volume_orders context;
 	bool new_repository;
-	struct errand *x;
 
 	if (engine->closing || (!m && !orders))
 		return;
 	m = m ? m : mover_state_new(engine);
 	orders = orders ? orders : &none;
 	if (orders->orders.n > LIMIT_VOLUME_ORDERS ||
-	    (!orders->alone && orders->version < m->context.version &&
+	    (!orders->confirmed && orders->version < m->context.version &&
 	     str_same(orders->cluster, m->context.cluster) &&
 	     str_same(orders->generation, m->context.generation)))
 		return;
@@ -314,14 +340,7 @@ void engine_mover_orders(struct engine *engine, const struct volume_orders *orde
 	context.orders.n = 0;
 	table_done(&volume_orders_table, &m->context);
 	table_copy(&volume_orders_table, &m->context, &context);
-	DL_FOREACH (m->errands, x) {
-		if (x->withdrawn || order_find(orders, &x->order))
-			continue;
-		x->withdrawn = true;
-		errand_stop(x);
-	}
-	LIST_EACH (o, &orders->orders)
-		order_apply(m, o, new_repository);
+	orders_apply(m, orders, new_repository);
 	mover_wake(m, 0);
 }
 

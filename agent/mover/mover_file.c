@@ -67,6 +67,7 @@ void mover_file_read(struct mover_state *m)
 	for (size_t i = 0; i < MIN_OF(stored.orders.orders.n, stored.ended.results.n); i++) {
 		struct errand *x = errand_add(m, &stored.orders.orders.v[i]);
 
+		x->loaded = true;
 		if (stored.ended.results.v[i].outcome == ORDER_RUNNING)
 			continue;
 		table_done(&volume_result_table, &x->result);
@@ -88,9 +89,13 @@ void mover_file_encode(struct mover_state *m)
 
 	m->saving = BUF_INIT(ORDERS_FILE_MAX);
 	DL_FOREACH (m->errands, x) { /* shallow copies */
-		struct volume_order *o = LIST_ADD(&stored.orders.orders);
-		struct volume_result *r = LIST_ADD(&stored.ended.results);
+		struct volume_order *o;
+		struct volume_result *r;
 
+		if (x->superseded)
+			continue;
+		o = LIST_ADD(&stored.orders.orders);
+		r = LIST_ADD(&stored.ended.results);
 		*o = x->update ? *x->update : x->order;
 		o->image = NULL;
 		if (x->phase == ERRAND_ENDED)

@@ -12,6 +12,7 @@ struct mover_state {
 	struct volume_orders context; /* the latest orders, without their list */
 	bool has_orders;              /* it has had some since the daemon started */
 	struct errand *errands;
+	size_t stopping;  /* those in ERRAND_STOPPING */
 	uv_timer_t timer; /* runs `step` */
 	uv_timer_cb step;
 	uint64_t reported_ms;

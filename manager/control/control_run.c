@@ -17,6 +17,7 @@
 #include "manager/control/control.h"
 #include "manager/control/control_login.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
 #include "model/service/affinity.h"
 #include "model/service/mount.h"
 #include "model/service/placeholder.h"
@@ -199,7 +200,14 @@ static int run_slot_follow(struct control *c, const struct service *origin, stru
 				 .steps = &steps};
 	const char *volume = mounts_local_volume(t);
 	const char *node = volume ? run_volume_node(c->view, origin, &p.slot) : NULL;
+	const struct slot_operation *op =
+		slot_operation_of(store_slot_data(c->view, origin->o.id, p.slot));
 
+	if (op)
+		return err_set(e, -EBUSY,
+			       "cannot run a task of service %s: a %s of its volumes is in "
+			       "progress; wait for it",
+			       origin->spec.name, operation_kind_names[op->kind]);
 	if (node) {
 		if (!t->placement)
 			t->placement = xcalloc(1, sizeof *t->placement);

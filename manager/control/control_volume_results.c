@@ -2,7 +2,8 @@
  * Recording the results of a node's volume orders (model/wire/volume_order.h).
  *
  * A node repeats its results, so recording one twice changes nothing. A result counts only if the
- * slot still has its order, and has given it to that node.
+ * slot still has its order, and has given it to that node. If the changes do not fit into one
+ * entry, the response has the ID of a slot that was left out, and the request is to be repeated.
  */
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"
@@ -69,10 +70,12 @@ static void lease_record(const struct recording *x, const struct slot_data *d)
 	if (x->r->action != ORDER_HOLD_LEASE || !result_is_for(x, l->id, d->node) ||
 	    (op && op->kind == OPERATION_FAILOVER))
 		return;
-	if (x->r->outcome == ORDER_FAILED)
+	if (x->r->outcome == ORDER_FAILED) {
 		table_done(&writer_lease_table, l);
-	else if (x->r->outcome == ORDER_SUCCEEDED)
+		l->failed = x->now_ns;
+	} else if (x->r->outcome == ORDER_SUCCEEDED) {
 		l->state = WRITER_LEASE_HELD;
+	}
 	error_record(x, &l->error);
 }
 
@@ -131,9 +134,13 @@ static void result_record(const struct recording *x, struct slot_data *d)
 	LIST_EACH (left, &d->leftovers) {
 		if (!result_is_for(x, left->id, left->node))
 			continue;
+		if (x->r->outcome == ORDER_FAILED) {
+			str_set(&left->id, NULL);
+			left->failed = x->now_ns;
+		}
 		if (x->r->outcome == ORDER_SUCCEEDED)
 			slot_leftover_remove(d, left);
-		else
+		else if (x->r->error || !left->id)
 			error_record(x, &left->error);
 		break;
 	}
@@ -160,10 +167,14 @@ int control_volume_results(struct control *c, const struct control_request *r, s
 	LIST_EACH (edit, &edits) {
 		const struct object *old = store_get(c->view, KIND_SLOT_DATA, edit->key);
 
-		if (table_equal(&slot_data_table, old, edit->value))
+		if (table_equal(&slot_data_table, old, edit->value)) {
 			object_free(&edit->value->o);
-		else
+		} else if (changes_fit(c->out)) {
 			changes_update(c->out, old, &edit->value->o, c->now_ns);
+		} else {
+			str_set(&c->answer->id, edit->key);
+			object_free(&edit->value->o);
+		}
 		free(edit->key);
 	}
 	free(edits.v);

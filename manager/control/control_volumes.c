@@ -15,9 +15,11 @@
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/store/store_index.h"
 #include "model/service/mount.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
 
 /* A request for one slot. */
 struct slot_request {
@@ -152,6 +154,33 @@ static int source_check(const struct slot_request *x, struct err *e)
 	return 0;
 }
 
+/* A one-off job uses the first slot's volumes on their present node, and would not follow them. */
+static int jobs_check(const struct slot_request *x, struct err *e)
+{
+	auto_free char *prefix = xasprintf("%.50s-run-", x->svc->spec.name);
+	const struct service *job;
+	struct store_search w;
+
+	store_search_start(&w, x->c->view, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
+	while (x->d->slot == 1 && (job = store_search_next(&w)))
+		if (job->one_off && !job->one_off->ended &&
+		    str_same(job->one_off->origin, x->svc->spec.name))
+			return err_set(
+				e, -EBUSY,
+				"the one-off job %s uses its volumes; wait for it, or remove it",
+				job->spec.name);
+	return 0;
+}
+
+static int target_check(const struct slot_request *x, const struct node *n, struct err *e)
+{
+	if (n && !quota_permits_node(quota_of_service(x->c->view, x->svc), n))
+		return err_set(e, -EPERM,
+			       "the stack's quota does not permit node %.64s; see `shoal quota ls`",
+			       node_id_name(x->c->view, n->o.id));
+	return slot_target_check(x->c->view, x->svc, x->d, n, e);
+}
+
 /* Sets `*ret` to the ID of the node that the request names, if it names one. */
 static int target_find(const struct slot_request *x, const char **ret, struct err *e)
 {
@@ -163,12 +192,8 @@ static int target_find(const struct slot_request *x, const char **ret, struct er
 	rc = control_node_resolve(x->c->view, x->r->target, &n, e);
 	if (rc < 0)
 		return rc;
-	if (!quota_permits_node(quota_of_service(x->c->view, x->svc), n))
-		return err_set(e, -EPERM,
-			       "the stack's quota does not permit node %.64s; see `shoal quota ls`",
-			       x->r->target);
 	*ret = n->o.id;
-	return slot_target_check(x->c->view, x->svc, x->d, n, e);
+	return target_check(x, n, e);
 }
 
 /* Returns a mount whose files a task on the node `to`, which may be NULL, would not find there. */
@@ -197,7 +222,8 @@ static int move_build(struct slot_request *x, struct err *e)
 	const struct mount *left;
 	const char *to = NULL;
 
-	if (slot_is_free(x, e) < 0 || source_check(x, e) < 0 || target_find(x, &to, e) < 0)
+	if (slot_is_free(x, e) < 0 || source_check(x, e) < 0 || jobs_check(x, e) < 0 ||
+	    target_find(x, &to, e) < 0)
 		return e->code;
 	if (to && str_same(to, x->d->node))
 		return err_set(e, -EINVAL, "it is already on node %.64s", x->r->target);
@@ -242,7 +268,7 @@ static int restore_build(struct slot_request *x, struct err *e)
 	if (!str_is_set(x->r->snapshot) || strlen(x->r->snapshot) != ID_HOST_LEN ||
 	    strspn(x->r->snapshot, "0123456789abcdef") != ID_HOST_LEN)
 		return err_set(e, -EINVAL, "the request lacks the full ID of a snapshot");
-	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 ||
+	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || jobs_check(x, e) < 0 ||
 	    target_find(x, &to, e) < 0)
 		return e->code;
 	op = slot_operation_begin(x->d, OPERATION_RESTORE, x->id, to, x->c->now_ns);
@@ -266,8 +292,7 @@ static int failover_build(struct slot_request *x, struct err *e)
 			e, -EINVAL,
 			"it has no complete standby copy; `shoal backup ls` shows whether it "
 			"can be restored from a backup");
-	if (slot_is_free(x, e) < 0 ||
-	    slot_target_check(s, x->svc, x->d, store_node(s, standby->node), e) < 0)
+	if (slot_is_free(x, e) < 0 || target_check(x, store_node(s, standby->node), e) < 0)
 		return e->code;
 	if (node_id_is_ready(s, x->d->node) && !x->r->force)
 		return err_set(
@@ -320,8 +345,10 @@ static int cancel_build(struct slot_request *x, struct err *e)
 		return err_set(e, -EBUSY,
 			       "node %.64s may already have replaced the volumes; wait for it",
 			       node_id_name(x->c->view, op->to));
-	if (!op->error)
-		op->error = xstrdup("it was cancelled");
+	if (op->error)
+		return 0;
+	op->error = xstrdup("it was cancelled");
+	op->done = false; /* an installation that has just succeeded must be undone too */
 	return 0;
 }
 

@@ -204,6 +204,15 @@ static bool exclusive_job_await(struct controller_step *step, const struct servi
 	return job != NULL;
 }
 
+/* Returns whether the task succeeds one that was stopped for an operation which has then failed. */
+static bool task_resumes(const struct task *t, const struct slot_data *data)
+{
+	const struct slot_operation *op = data ? data->operation : NULL;
+
+	return op && op->phase == OPERATION_FAILED && op->stopped && t->o.created >= op->stopped &&
+	       t->o.created <= op->ended;
+}
+
 bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 		       const struct sched_group *g, const struct service *svc, const struct task *t)
 {
@@ -214,6 +223,7 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 	auto_buf doubt = BUF_INIT(SCHED_WHY_MAX);
 	const char *id = slot && slot->node ? slot->node : copy_choose(step, svc, t, &doubt);
 	const struct node *n = id ? store_node(step->store, id) : NULL;
+	struct sched_group own = *g;
 
 	if (slot_data_holds(data)) {
 		auto_free char *text = xasprintf("waiting for the %s of its volumes",
@@ -237,7 +247,8 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		return false;
 	if (exclusive_job_await(step, svc, t, id))
 		return true;
-	if (n && scheduler_place_on(c->s, g, id, &why)) {
+	own.ignores_pause = task_resumes(t, data);
+	if (n && scheduler_place_on(c->s, &own, id, &why)) {
 		task_assign(c, step, t, id, scheduler_given(c->s, 0));
 		decision_log(step, &t->o, "is assigned to node %s, %s", id,
 			     slot && slot->node ? "to which its slot is bound"

@@ -18,8 +18,9 @@
 
 struct controller_volumes {
 	struct controller controller;
-	struct idset dirty; /* IDs of slot data, which need not exist yet */
-	bool all;           /* a node or the repository has changed */
+	struct idset dirty;  /* IDs of slot data, which need not exist yet */
+	struct idset excess; /* those that LIMIT_DATA_SLOTS has kept from being created */
+	bool all;            /* a node, a quota or the repository has changed */
 	struct wakes wakes;
 };
 
@@ -116,13 +117,38 @@ static void service_follow(struct slot_step *x)
 	struct slot_data *d = x->d;
 	struct err e = ERR_INIT;
 
-	if (bound && !str_same(bound, d->node))
+	if (x->svc->sticky && !str_same(bound, d->node)) {
 		standby_reset(x, false);
-	if (bound || !d->standby || !d->standby->node)
 		str_set(&d->node, bound);
+	}
 	str_set(&d->stack, strmap_get(&x->svc->spec.labels, LABEL_STACK));
 	strmap_done(&d->volumes);
 	str_set(&d->error, slot_volumes_read(x->svc, d->slot, &d->volumes, &e) < 0 ? e.msg : NULL);
+}
+
+/*
+ * Gives and withdraws the leftovers' orders. Volumes that a sticky slot has begun to use meanwhile
+ * keep their names, and a standby copy stays whenever it may be the only one.
+ */
+static void leftovers_step(struct slot_step *x)
+{
+	struct slot_data *d = x->d;
+
+	for (size_t i = d->leftovers.n; i-- > 0;) {
+		struct slot_leftover *left = &d->leftovers.v[i];
+		bool renames = left->kind != LEFTOVER_STANDBY;
+
+		if (!store_node(x->store, left->node) ||
+		    (renames && (str_same(left->node, d->node) ||
+				 slot_volumes_are_shared(x->store, d, left->node))))
+			slot_leftover_remove(d, left);
+		else if (!renames && ((d->standby && !d->standby->taken) ||
+				      !slot_source_is_intact(x->store, d)))
+			str_set(&left->id, NULL);
+		else if (!left->id &&
+			 slot_step_reached(x, left->failed + LIMIT_ORDER_RETRY_S * NS_PER_SEC))
+			left->id = slot_step_id(x, "");
+	}
 }
 
 static void slot_examine(struct slot_step *x)
@@ -131,9 +157,6 @@ static void slot_examine(struct slot_step *x)
 	struct slot_data *d = x->d;
 
 	takeover_step(x);
-	for (size_t i = d->leftovers.n; i-- > 0;)
-		if (!store_node(x->store, d->leftovers.v[i].node))
-			slot_leftover_remove(d, &d->leftovers.v[i]);
 	if (slot_operation_of(d)) {
 		operation_step(x, d->operation);
 	} else {
@@ -146,10 +169,12 @@ static void slot_examine(struct slot_step *x)
 		standby_step(x);
 	}
 	backup_step(x, was);
+	leftovers_step(x);
 }
 
 /* Returns a new object if the service's labels call for one, and otherwise NULL. */
-static struct slot_data *slot_adopt(const struct slot_step *x, const char *id)
+static struct slot_data *slot_adopt(struct controller_volumes *c, const struct slot_step *x,
+				    const char *id)
 {
 	uint64_t slot = strtoull(strchr(id, '.') + 1, NULL, 10);
 	const struct cluster *cluster = store_cluster(x->store);
@@ -157,10 +182,12 @@ static struct slot_data *slot_adopt(const struct slot_step *x, const char *id)
 	if (!x->svc || !labels_protect_volumes(&x->svc->spec.labels) ||
 	    sticky_mode_of(&x->svc->spec.labels) != STICKY_ALWAYS ||
 	    !sticky_node(x->svc->sticky, slot) || !cluster ||
-	    cluster->feature_level < FEATURE_SLOT_DATA ||
-	    store_count(x->store, KIND_SLOT_DATA) >= LIMIT_DATA_SLOTS)
+	    cluster->feature_level < FEATURE_SLOT_DATA)
 		return NULL;
-	return slot_data_new(x->store, x->svc, slot, x->step->now_ns);
+	if (store_count(x->store, KIND_SLOT_DATA) < LIMIT_DATA_SLOTS)
+		return slot_data_new(x->store, x->svc, slot, x->step->now_ns);
+	(void)idset_add(&c->excess, id);
+	return NULL;
 }
 
 static void volumes_slot_step(struct controller_volumes *c, struct controller_step *step,
@@ -175,9 +202,10 @@ static void volumes_slot_step(struct controller_volumes *c, struct controller_st
 	bool needed;
 
 	wakes_clear(&c->wakes, id);
+	(void)idset_remove(&c->excess, id);
 	if (x.svc && x.svc->pending_delete)
 		x.svc = NULL;
-	x.d = old ? object_clone(old) : slot_adopt(&x, id);
+	x.d = old ? object_clone(old) : slot_adopt(c, &x, id);
 	if (!x.d)
 		return;
 	slot_examine(&x);
@@ -257,12 +285,29 @@ static void volumes_task_event(struct controller *controller, const struct store
 static void volumes_data_event(struct controller *controller, const struct store *s,
 			       const struct slot_data *old, const struct slot_data *cur)
 {
+	struct controller_volumes *c = volumes_of(controller);
+
 	if (cur)
-		(void)idset_add(&volumes_of(controller)->dirty, cur->o.id);
+		(void)idset_add(&c->dirty, cur->o.id);
+	else
+		IDSET_EACH (entry, &c->excess)
+			(void)idset_add(&c->dirty, entry->id);
 }
 
 static void volumes_node_event(struct controller *controller, const struct store *s,
 			       const struct node *old, const struct node *cur)
+{
+	volumes_of(controller)->all = true;
+}
+
+static void volumes_report_event(struct controller *controller, const struct store *s,
+				 const struct node_volumes *old, const struct node_volumes *cur)
+{
+	volumes_of(controller)->all = true;
+}
+
+static void volumes_quota_event(struct controller *controller, const struct store *s,
+				const struct quota *old, const struct quota *cur)
 {
 	volumes_of(controller)->all = true;
 }
@@ -277,6 +322,7 @@ static void volumes_repository_event(struct controller *controller, const struct
 static void volumes_end(struct controller *controller)
 {
 	idset_done(&volumes_of(controller)->dirty);
+	idset_done(&volumes_of(controller)->excess);
 	wakes_done(&volumes_of(controller)->wakes);
 }
 
@@ -288,6 +334,8 @@ static const struct controller_class volumes_class = {
 	.node = volumes_node_event,
 	.service = volumes_service_event,
 	.task = volumes_task_event,
+	.node_volumes = volumes_report_event,
+	.quota = volumes_quota_event,
 	.slot_data = volumes_data_event,
 	.swarm_repository = volumes_repository_event,
 	.step = volumes_step,

@@ -6,6 +6,7 @@
 #include "manager/controller/holds.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_affinity.h"
+#include "manager/rules/volume_orders.h"
 
 char *slot_step_id(const struct slot_step *x, const char *prefix)
 {
@@ -58,31 +59,27 @@ int slot_target_fits(const struct slot_step *x, const char *node, struct err *e)
 	return rc;
 }
 
-/* Counts the slots whose volumes or standby copies are on the node, or on their way there. */
-static size_t node_copy_count(const struct store *s, const char *node)
+static void copy_count(void *counts, const char *node)
 {
-	const struct slot_data *d;
-	struct store_walk w;
-	size_t n = 0;
-
-	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
-		n += str_same(d->node, node) || (d->standby && str_same(d->standby->node, node)) ||
-		     (slot_operation_of(d) && str_same(d->operation->to, node));
-	return n;
+	idset_put(counts, node)->number++;
 }
 
 const char *slot_target_choose(const struct slot_step *x, bool workers_first, struct err *e)
 {
 	struct err why = ERR_INIT;
 	uint64_t best_rank = UINT64_MAX;
+	struct idset copies = {0}; /* how many each node has, or is about to get */
+	const struct slot_data *d;
 	const char *best = NULL;
 	const struct node *n;
 	struct store_walk w;
 
+	for (store_walk_kind(&w, x->store, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		slot_data_nodes(d, copy_count, &copies);
 	for (store_walk_kind(&w, x->store, KIND_NODE); (n = store_walk_next(&w));) {
 		uint64_t rank = (uint64_t)(n->description.disk_pressure != NULL) << 49 |
 				(uint64_t)(workers_first && n->manager) << 48 |
-				(uint64_t)node_copy_count(x->store, n->o.id) << 32 |
+				(uint64_t)idset_put(&copies, n->o.id)->number << 32 |
 				store_node_counts(x->store, n->o.id).live;
 
 		if (rank >= best_rank || str_same(n->o.id, x->d->node) ||
@@ -91,6 +88,7 @@ const char *slot_target_choose(const struct slot_step *x, bool workers_first, st
 		best = n->o.id;
 		best_rank = rank;
 	}
+	idset_done(&copies);
 	if (!best)
 		(void)err_set(e, -EINVAL, "no other node can run the task: %.400s",
 			      why.code ? why.msg : "the swarm has no other node");

@@ -30,10 +30,7 @@ static void leftover_add(struct slot_step *x, enum leftover_kind kind, const cha
 {
 	struct slot_leftover *left = LIST_ADD(&x->d->leftovers);
 
-	*left = (struct slot_leftover){.id = slot_step_id(x, ""),
-				       .kind = kind,
-				       .node = xstrdup(node),
-				       .copy = xstrdup(copy)};
+	*left = (struct slot_leftover){.kind = kind, .node = xstrdup(node), .copy = xstrdup(copy)};
 	LIST_EACH (volume, &x->d->volumes)
 		strmap_set(&left->volumes, volume->key, volume->value);
 }
@@ -92,6 +89,7 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 {
 	bool copying = op->phase == OPERATION_COPYING;
 	int64_t patience = copying ? LIMIT_COPYING_DOWN_S : 0;
+	bool lapsed = x->d->standby && x->d->standby->lease.lapsed; /* so a failover is waiting */
 	struct strmap volumes = {0};
 	bool same;
 
@@ -111,7 +109,7 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 	if (!same)
 		return err_set(e, -ESTALE, "an update has changed the service's volumes");
 	if (op->kind == OPERATION_MOVE && op->phase != OPERATION_INSTALLING &&
-	    slot_node_is_lost(x, op->from, patience))
+	    slot_node_is_lost(x, op->from, lapsed ? 0 : patience))
 		return err_set(e, -EHOSTDOWN, "node %.64s is down",
 			       node_id_name(x->store, op->from));
 	/* Giving up a failover helps only if the task can then run on its own node. */
@@ -207,7 +205,7 @@ void operation_step(struct slot_step *x, struct slot_operation *op)
 	struct err e = ERR_INIT;
 	bool reported = op->error != NULL;
 
-	/* A slot that had no node may get one while its snapshot is being fetched. */
+	/* A task may have been assigned just before the restore, and bound the slot only then. */
 	if (op->kind == OPERATION_RESTORE && op->phase == OPERATION_COPYING && !op->from &&
 	    x->svc) {
 		op->from = xstrdup(sticky_node(x->svc->sticky, x->d->slot));

@@ -8,6 +8,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
+#include "manager/quota/quota.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
@@ -41,7 +42,7 @@ static void standby_node_step(struct slot_step *x, struct slot_standby *s)
 	struct err why = ERR_INIT;
 	const char *chosen;
 
-	if (n &&
+	if (n && quota_permits_node(quota_of_service(x->store, x->svc), n) &&
 	    (n->status.state == NODE_READY ? slot_target_check(x->store, x->svc, x->d, n, NULL) == 0
 					   : !slot_node_is_lost(x, s->node, LIMIT_STANDBY_DOWN_S)))
 		return;
@@ -92,7 +93,8 @@ static void lease_step(struct slot_step *x, struct slot_standby *s)
 					   "%.64s; run three managers, or keep the task and its "
 					   "standby on workers",
 					   node_id_name(x->store, needed));
-	} else if (!s->lease.id && node_id_is_ready(x->store, s->node)) {
+	} else if (!s->lease.id && node_id_is_ready(x->store, s->node) &&
+		   slot_step_reached(x, s->lease.failed + LIMIT_ORDER_RETRY_S * NS_PER_SEC)) {
 		s->lease.state = WRITER_LEASE_REQUESTED;
 		s->lease.id = slot_step_id(x, "");
 	}
@@ -130,7 +132,7 @@ void standby_step(struct slot_step *x)
 	struct slot_data *d = x->d;
 
 	if (!wanted && (ready || !x->svc)) {
-		standby_reset(x, ready);
+		standby_reset(x, slot_source_is_intact(x->store, d));
 		table_free(&slot_standby_table, TAKE_PTR(d->standby));
 	} else if (wanted && !d->standby) {
 		d->standby = xcalloc(1, sizeof *d->standby);
@@ -148,7 +150,4 @@ void standby_step(struct slot_step *x)
 		standby_node_step(x, d->standby);
 	if (d->standby)
 		lease_step(x, d->standby);
-	LIST_EACH (left, &d->leftovers)
-		if (!left->id && (!d->standby || d->standby->taken))
-			left->id = slot_step_id(x, "");
 }

@@ -128,6 +128,20 @@ bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, c
 	return ret;
 }
 
+bool slot_source_is_intact(const struct store *s, const struct slot_data *d)
+{
+	bool ret = node_id_is_ready(s, d->node);
+
+	LIST_EACH (volume, &d->volumes) {
+		struct bytes name = {0};
+
+		sticky_digest_add(&name, volume->key);
+		ret = ret && node_volumes_state(s, d->node, &name) != VOLUMES_ABSENT;
+		free(name.p);
+	}
+	return ret;
+}
+
 int slot_target_check(const struct store *s, const struct service *svc, const struct slot_data *d,
 		      const struct node *n, struct err *e)
 {

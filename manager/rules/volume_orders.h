@@ -6,7 +6,7 @@
 #include "manager/store/store.h"
 #include "model/wire/volume_order.h"
 
-/* Fills the zeroed `ret`, except for `alone`. The caller frees it with table_done(). */
+/* Fills the zeroed `ret`, except for `confirmed`. The caller frees it with table_done(). */
 void volume_orders_derive(const struct store *s, const char *node, struct volume_orders *ret);
 /* Calls `fn` for each node that may have orders for the slot, possibly more than once. */
 void slot_data_nodes(const struct slot_data *d, void (*fn)(void *arg, const char *node), void *arg);

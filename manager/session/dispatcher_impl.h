@@ -95,7 +95,7 @@ struct report_window {
 	bool filling;
 };
 
-/* Private to dispatcher_confirm.c, except that assignments report `done`, `id` and `alone_from`. */
+/* Private to dispatcher_confirm.c, except that messages report `done`, `id` and `alone_from`. */
 struct session_confirm {
 	struct session_open *open; /* the agent's latest description, while confirming */
 	struct manager_call *call;

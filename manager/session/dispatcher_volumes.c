@@ -53,7 +53,6 @@ void session_volumes_send(struct session *s)
 	struct manager *m = s->dispatcher->manager;
 	auto_buf bytes = BUF_SECRET(LIMIT_FRAME);
 	struct volume_orders orders = {0};
-	const struct raft_member *members;
 	bool had = s->volumes.has_orders;
 
 	if (!(s->due & DUE_VOLUMES))
@@ -62,7 +61,7 @@ void session_volumes_send(struct session *s)
 	if (!had && !store_count(manager_store(m), KIND_SLOT_DATA))
 		return;
 	volume_orders_derive(manager_store(m), s->node, &orders);
-	orders.alone = manager_is_leading(m) && raft_node_members(manager_raft(m), &members) == 1;
+	orders.confirmed = s->confirm.done;
 	s->volumes.has_orders = orders.orders.n || orders.keep.n;
 	if (tlv_write(&volume_orders_table, &orders, &bytes) < 0)
 		log_error("the orders for the backups, moves and standby copies of node %s exceed "
@@ -80,7 +79,7 @@ static void results_stored(void *arg, int status, const struct control_answer *a
 	struct session *s = arg;
 
 	s->volumes.call = NULL;
-	s->volumes.unsent |= status < 0;
+	s->volumes.unsent |= status < 0 || answer->id;
 	if (status == 0) /* after a failure, the next periodic check retries */
 		session_volumes_forward(s);
 }

@@ -53,6 +53,7 @@ static const struct field writer_lease_fields[] = {
 	FIELD_STR(T, 2, id, NULL, 0),
 	FIELD_TIME(T, 3, lapsed, "LapsedAt", FIELD_OMIT),
 	FIELD_STR(T, 4, error, "Error", FIELD_OMIT),
+	FIELD_I64(T, 5, failed, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(writer_lease, writer_lease_fields, TABLE_REST(writer_lease));
@@ -93,6 +94,7 @@ static const struct field slot_leftover_fields[] = {
 	FIELD_STR(T, 1, id, NULL, 0),       FIELD_ENUM(T, 2, kind, "Kind", 0, leftover_kind_names),
 	FIELD_STR(T, 3, node, "NodeID", 0), FIELD_STRMAP(T, 4, volumes, NULL, 0),
 	FIELD_STR(T, 5, copy, NULL, 0),     FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
+	FIELD_I64(T, 7, failed, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_leftover, slot_leftover_fields, TABLE_REST(slot_leftover));

@@ -62,6 +62,7 @@ struct writer_lease {
 	char *id;
 	int64_t lapsed; /* when the standby reported that requests have stopped, or 0 */
 	char *error;    /* why it is not held */
+	int64_t failed; /* when the slot's node gave up the previous one, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table writer_lease_table;
@@ -103,12 +104,13 @@ extern const char *const leftover_kind_names[LEFTOVER_STANDBY + 1];
 
 /* Something that a former node has yet to rename or delete. */
 struct slot_leftover {
-	char *id; /* NULL while a standby copy has to stay, because it may be the only one */
+	char *id; /* NULL until a retry, and while a standby copy may be the only one */
 	enum leftover_kind kind;
 	char *node;
 	struct strmap volumes;
 	char *copy; /* the standby copy, or the copy whose installation was given up */
 	char *error;
+	int64_t failed; /* when the latest attempt failed, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table slot_leftover_table;
@@ -141,10 +143,14 @@ static inline struct slot_operation *slot_operation_of(const struct slot_data *d
 	return d && d->operation && d->operation->phase < OPERATION_SUCCEEDED ? d->operation : NULL;
 }
 
-/* Returns whether no task of the slot may run. `d` may be NULL. */
+/*
+ * Returns whether no task of the slot may run. `d` may be NULL. A slot without a node waits for the
+ * whole restore, because its task would start on empty volumes.
+ */
 static inline bool slot_data_holds(const struct slot_data *d)
 {
-	return slot_operation_of(d) && d->operation->phase != OPERATION_COPYING;
+	return slot_operation_of(d) &&
+	       (d->operation->phase != OPERATION_COPYING || !d->operation->from);
 }
 
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns);

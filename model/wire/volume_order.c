@@ -25,7 +25,7 @@ static const struct field volume_orders_fields[] = {
 	FIELD_STR(T, 3, cluster, NULL, 0),
 	FIELD_STR(T, 4, generation, NULL, 0),
 	FIELD_U64(T, 5, version, NULL, 0),
-	FIELD_BOOL(T, 6, alone, NULL, 0),
+	FIELD_BOOL(T, 6, confirmed, NULL, 0),
 	FIELD_PTR(T, 7, repository, NULL, 0, repository),
 };
 #undef T

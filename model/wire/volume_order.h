@@ -58,7 +58,7 @@ struct volume_orders {
 	char *cluster;    /* the swarm's ID */
 	char *generation; /* the ID of its generation */
 	uint64_t version; /* of the store */
-	bool alone;       /* the sender is the only manager, so a lower version counts too */
+	bool confirmed;   /* the sender is known not to lag, so a lower version counts too */
 	struct repository *repository; /* set only if an order needs it; never stored on disk */
 	struct table_rest *rest;
 };

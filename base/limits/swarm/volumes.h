@@ -12,6 +12,8 @@
 
 #define LIMIT_OPERATION_KEPT_S 86400 /* how long a slot remembers an operation that has ended */
 #define LIMIT_COPYING_DOWN_S 60      /* how long a copy or backup waits for a node that is down */
+#define LIMIT_ORDER_RETRY_S \
+	10 /* delay before a cleanup or lease that has failed is ordered again */
 
 #define LIMIT_BACKUP_COMMAND 4096  /* bytes of the label shoal.backup.command */
 #define LIMIT_BACKUP_RETRIES 2     /* further attempts after a scheduled backup has failed */
@@ -23,9 +25,10 @@
 #define LIMIT_STANDBY_INTERVALS 3
 #define LIMIT_STANDBY_AGE_S 300
 
-#define LIMIT_WRITER_LEASE_MS 13000  /* how long a grant lets containers write */
-#define LIMIT_WRITER_MARGIN_MS 2000  /* the standby's further wait, for the kill and clock rates */
-#define LIMIT_WRITER_OVERDUE_MS 3000 /* time without a grant before a node asks to end its lease \
-				      */
+#define LIMIT_WRITER_LEASE_MS 13000 /* how long a grant lets containers write */
+#define LIMIT_WRITER_MARGIN_MS 2000 /* the standby's further wait, for the kill and clock rates */
+#define LIMIT_WRITER_OVERDUE_MS                                          \
+	3000 /* time without a grant before a node asks to end its lease \
+	      */
 /* After its own start, a standby that has had no request waits this long for the slot's node. */
 #define LIMIT_WRITER_BOOT_MS 120000
