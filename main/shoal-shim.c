@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/container/jail/jail.h"
+#include "runtime/container/jail/jail_tool.h"
 #include "runtime/container/shim/shim.h"
 
 int main(int argc, char **argv)
@@ -15,6 +16,8 @@ int main(int argc, char **argv)
 	}
 	if (argc > 2 && strcmp(argv[1], JAIL_OPTION) == 0)
 		return jail_main(argv + 2);
+	if (argc > 2 && strcmp(argv[1], JAIL_TOOL_OPTION) == 0)
+		return jail_tool_main(argv + 2);
 	if (argc == 3 && strcmp(argv[1], JAIL_UNPOLL_OPTION) == 0)
 		return jail_unpoll_main(argv[2]);
 	return shim_main(argc, argv);

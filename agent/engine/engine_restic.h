@@ -14,7 +14,6 @@
 
 struct engine;
 struct restic;
-struct tool_mount;
 
 /* Everything is copied, including the descriptors. Only the first two and `done` are required. */
 struct restic_command {
@@ -23,20 +22,23 @@ struct restic_command {
 	const char *const *args; /* such as {"snapshots", "--json", NULL}; nothing secret */
 	struct bytes password;   /* if not empty, it replaces the repository's */
 	struct bytes new_password;
-	bool read_only;  /* takes no lock, so it neither waits for one nor needs free space */
-	bool background; /* low CPU and I/O priority */
+	bool read_only;      /* takes no lock, so it neither waits for one nor needs free space */
+	bool background;     /* low CPU and I/O priority */
 	uint64_t timeout_ms; /* for everything, or 0. A run that stalls always fails */
 
-	struct bytes input;   /* stdin; it may be secret */
-	const int *input_fd;  /* replaces `input`; a file, which each attempt reads from its start */
-	size_t output_max;    /* bytes of stdout for `done`; with 0, stdout is dropped */
+	struct bytes input;  /* stdin; it may be secret */
+	const int *input_fd; /* replaces `input`; a file, which each attempt reads from its start */
+	size_t output_max;   /* bytes of stdout for `done`; with 0, stdout is dropped */
 	const int *output_fd; /* receives stdout instead */
 	/* Receives each line of stdout instead. It may call engine_restic_cancel(). */
 	void (*line)(void *arg, const char *line);
 
 	/* For agent/mover: a directory to back up or, if it is writable, to restore into. */
-	const struct tool_mount *files;
-	/* Optional. Reports that the command waits for a lock, or with NULL that it runs again. */
+	const char *dir, *dir_target;
+	bool dir_writable;
+	/* Optional. Receives each line of stderr, without credentials. It may cancel too. */
+	void (*error_line)(void *arg, const char *line);
+	/* Optional. Reports that the command waits for a lock. */
 	void (*waiting)(void *arg, const struct err *why);
 
 	/*

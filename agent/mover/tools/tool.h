@@ -16,26 +16,27 @@ enum tool_program { TOOL_RESTIC, TOOL_RSYNC };
 
 /* What the tool may do to files, whoever owns them. */
 enum tool_rights {
-	TOOL_OWN,     /* nothing beyond what root's files allow their owner */
-	TOOL_READ,    /* read them and their extended attributes */
-	TOOL_RESTORE, /* also set owners, modes and extended attributes, and create device nodes */
+	TOOL_CONTENTS, /* read them, and change them in writable mounts */
+	TOOL_READ,     /* also read all of their extended attributes */
+	TOOL_RESTORE,  /* also set owners, modes and extended attributes, and create device nodes */
 };
 
 /* A directory of the host without the mounts below it. It is nodev, nosuid and noexec. */
 struct tool_mount {
-	const char *source; /* a path that no container can change; it must exist */
+	const char *source; /* a path that no container can change */
 	const char *target;
 	bool writable;
+	bool create; /* a missing source is created, but not its parent */
 };
 
 /* A read-only file that exists only in memory. It may be secret. */
 struct tool_file {
 	const char *target;
-	const void *text; /* it ends at the first NUL, if it has one */
+	const void *text; /* it ends at the first NUL, if any, and a newline is added */
 	size_t len;
 };
 
-/* Nothing in it needs to outlast tool_start(). The caller keeps its descriptors. */
+/* tool_start() copies what it needs. The caller keeps its descriptors. */
 struct tool_config {
 	enum tool_program program;
 	const char *const *args; /* without the program's name; ends with NULL */
@@ -45,21 +46,24 @@ struct tool_config {
 	const struct tool_file *files;
 	size_t n_files;
 	enum tool_rights rights;
-	int input, output; /* stdin and stdout, or -1 for /dev/null; they may be one socket */
-	bool network;      /* the host's IP network, resolver settings and CA certificates */
-	bool ssh;          /* adds TOOL_SSH */
-	bool background;   /* low CPU and I/O priority */
+	int input, output;    /* stdin and stdout, or -1 for /dev/null; they may be one socket */
+	bool network;         /* the host's IP network, resolver settings and CA certificates */
+	bool ssh;             /* adds TOOL_SSH */
+	bool background;      /* low CPU and I/O priority */
 	const char *hostname; /* NULL: "shoal" */
 	bool skip_pid;        /* no process has the PID that other tools have in their jails */
-	unsigned stall_ms;    /* if not 0, it is killed once it has read next to nothing this long */
+	unsigned stall_ms; /* if not 0, it is killed once it has read next to nothing this long */
 
-	/* Optional. Receives each line of stderr. It may call tool_kill(). */
-	void (*line)(void *arg, const char *line);
+	/* Either of these replaces `output`. The buffer must outlast the tool. */
+	struct buf *output_buf; /* if it overflows, the tool is killed and fails with -EMSGSIZE */
+	void (*output_line)(void *arg, char *line);
+	/* Optional. Receives each line of stderr, and may edit it. Both may call tool_kill(). */
+	void (*error_line)(void *arg, char *line);
 	/*
-	 * Is called once, never synchronously, when all of the tool's processes have ended. The tool
-	 * is freed afterwards. `status` is the exit status, 128 plus a signal, -ECANCELED after
-	 * tool_kill() unless it has succeeded, or -ETIMEDOUT after a stall. `errors` is the end of
-	 * stderr as one printable line, which fits into an error message.
+	 * Is called once, never synchronously, when all of the tool's processes have ended. The
+	 * tool is freed afterwards. `status` is the exit status, 128 plus a signal, -ECANCELED
+	 * after tool_kill() unless it has succeeded, or -ETIMEDOUT after a stall. `errors` is the
+	 * end of stderr as one printable line, which fits into an error message.
 	 */
 	void (*done)(void *arg, int status, const char *errors);
 	void *arg;

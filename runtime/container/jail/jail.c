@@ -17,22 +17,17 @@
 #include <sys/syscall.h>
 
 #include "base/file.h"
+#include "runtime/container/jail/jail_impl.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/root/mount.h"
 #include "runtime/container/seccomp/seccomp_filter.h"
 
 #define JAIL_UID 2147484091u /* 2^31 + 443 */
 #define JAIL_UID_SMALL 65533u
-#define JAIL_TASKS 4096 /* threads of all jailed programs */
-#define JAIL_MOUNTS 16
+#define JAIL_TASKS 4096    /* threads of all jailed programs */
 #define JAIL_EARLY_FDS 128 /* among which a server has the epoll instances of its threads */
 #define UID_MAP_BYTES (16u << 10)
-#define EXIT_NOT_RUN 127
-
-struct jail_mount {
-	int fd;
-	const char *target;
-};
+#define ROOT_FLAGS (MS_NOSUID | MS_NODEV | MS_NOEXEC)
 
 uid_t jail_uid(void)
 {
@@ -43,15 +38,37 @@ uid_t jail_uid(void)
 	return strstr(buf_text(&map), " 4294967295\n") ? JAIL_UID : JAIL_UID_SMALL;
 }
 
-static int jail_source_open(const char *path, bool writable, struct err *e)
+static void jail_file_set(const char *path, const char *value)
 {
-	uint64_t attrs = MOUNT_ATTR_NOSUID | (writable ? MOUNT_ATTR_NOEXEC : MOUNT_ATTR_RDONLY);
-	auto_close int fd = mount_clone_path(path, true, e);
+	auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
+
+	if (fd >= 0)
+		(void)file_write_fd(fd, value, strlen(value));
+}
+
+int jail_enter(int namespaces, struct err *e)
+{
+	(void)setsid();
+	(void)umask(022);
+	jail_file_set("/proc/self/oom_score_adj", "0"); /* not the daemon's protection */
+	jail_file_set("/proc/self/coredump_filter", "0");
+	/* A core dump would put private keys on disk. The limit 1 also stops dumps to a pipe. */
+	if (setrlimit(RLIMIT_CORE, &(struct rlimit){1, 1}) < 0)
+		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+	if (unshare(CLONE_NEWNS | CLONE_NEWIPC | namespaces) < 0 ||
+	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
+		return err_sys(e, "cannot create a mount namespace");
+	return 0;
+}
+
+int jail_source_open(const char *path, uint64_t attrs, bool recursive, struct err *e)
+{
+	auto_close int fd = mount_clone_path(path, recursive, e);
 	int rc;
 
 	if (fd < 0)
 		return fd;
-	rc = mount_set(fd, attrs, 0, 0, true);
+	rc = mount_set(fd, attrs | MOUNT_ATTR_NOSUID, 0, 0, true);
 	return rc < 0 ? err_code(e, rc, "cannot restrict the mount of %s", path) : TAKE_FD(fd);
 }
 
@@ -76,19 +93,35 @@ static int jail_attach(const struct jail_mount *m, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot mount %s", m->target) : 0;
 }
 
+int jail_pivot(const struct jail_mount *mounts, size_t n, struct err *e)
+{
+	/* Any directory that every host has can take the new root. */
+	if (mount("tmpfs", "/proc", "tmpfs", ROOT_FLAGS, "mode=0755") < 0 || chdir("/proc") < 0 ||
+	    syscall(SYS_pivot_root, ".", ".") < 0 || umount2(".", MNT_DETACH) < 0 || chdir("/") < 0)
+		return err_sys(e, "cannot change the root directory");
+	for (size_t i = 0; i < n; i++)
+		if (jail_attach(&mounts[i], e) < 0)
+			return e->code;
+	return 0;
+}
+
+int jail_seal(struct err *e)
+{
+	if (mount(NULL, "/", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | ROOT_FLAGS, NULL) < 0)
+		return err_sys(e, "cannot make the root directory read-only");
+	return 0;
+}
+
 /* Builds the root from the mounts at `*arguments`, and advances that to the program. */
 static int jail_root(char ***arguments, struct err *e)
 {
-	const unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
 	struct jail_mount mounts[JAIL_MOUNTS];
 	char **at = *arguments;
 	size_t n = 0;
 
-	if (unshare(CLONE_NEWNS | CLONE_NEWIPC) < 0 ||
-	    mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
-		return err_sys(e, "cannot create a mount namespace");
 	for (; n < JAIL_MOUNTS && at[0] && strcmp(at[0], "--") != 0 && at[1] && at[2]; at += 3) {
-		int fd = jail_source_open(at[1], strcmp(at[0], "rw") == 0, e);
+		uint64_t attrs = strcmp(at[0], "rw") == 0 ? MOUNT_ATTR_NOEXEC : MOUNT_ATTR_RDONLY;
+		int fd = jail_source_open(at[1], attrs, true, e);
 
 		if (fd >= 0)
 			mounts[n++] = (struct jail_mount){fd, at[2]};
@@ -98,15 +131,8 @@ static int jail_root(char ***arguments, struct err *e)
 	if (!at[0] || strcmp(at[0], "--") != 0 || !at[1] || !at[2])
 		return err_set(e, -EINVAL, "invalid arguments; only shoald uses " JAIL_OPTION);
 	*arguments = at + 2;
-	/* Any directory that every host has can take the new root. */
-	if (mount("tmpfs", "/proc", "tmpfs", flags, "mode=0755") < 0 || chdir("/proc") < 0 ||
-	    syscall(SYS_pivot_root, ".", ".") < 0 || umount2(".", MNT_DETACH) < 0 || chdir("/") < 0)
-		return err_sys(e, "cannot change the root directory");
-	for (size_t i = 0; i < n; i++)
-		if (jail_attach(&mounts[i], e) < 0)
-			return e->code;
-	if (mount(NULL, "/", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY | flags, NULL) < 0)
-		return err_sys(e, "cannot make the root directory read-only");
+	if (jail_pivot(mounts, n, e) < 0 || jail_seal(e) < 0)
+		return e->code;
 	return chdir(at[1]) < 0 ? err_sys(e, "cannot enter %s", at[1]) : 0;
 }
 
@@ -114,9 +140,6 @@ static int jail_user(uid_t uid, struct err *e)
 {
 	const struct cap_sets none = {0};
 
-	/* A core dump would put private keys on disk. The limit 1 also stops dumps to a pipe. */
-	if (setrlimit(RLIMIT_CORE, &(struct rlimit){1, 1}) < 0)
-		(void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
 	(void)setrlimit(RLIMIT_NPROC, &(struct rlimit){JAIL_TASKS, JAIL_TASKS});
 	if (cap_sets_limit(&none, e) < 0)
 		return e->code;
@@ -127,8 +150,7 @@ static int jail_user(uid_t uid, struct err *e)
 	return cap_sets_apply(&none, e);
 }
 
-/* Applies the default filter of a container that has no capabilities. */
-static int jail_calls(struct err *e)
+int jail_calls(struct err *e)
 {
 	auto_buf code = BUF_INIT(SECCOMP_BPF_MAX);
 	struct sock_fprog filter;
@@ -144,14 +166,6 @@ static int jail_calls(struct err *e)
 	return 0;
 }
 
-static void jail_file_set(const char *path, const char *value)
-{
-	auto_close int fd = open(path, O_WRONLY | O_CLOEXEC);
-
-	if (fd >= 0)
-		(void)file_write_fd(fd, value, strlen(value));
-}
-
 int jail_main(char **arguments)
 {
 	struct err e = ERR_INIT;
@@ -159,11 +173,8 @@ int jail_main(char **arguments)
 	auto_free char *pid = xasprintf("%d\n", getpid());
 
 	jail_file_set(*arguments++, pid);
-	(void)setsid();
-	(void)umask(022);
-	jail_file_set("/proc/self/oom_score_adj", "0"); /* not the daemon's protection */
-	jail_file_set("/proc/self/coredump_filter", "0");
-	if (jail_root(&arguments, &e) == 0 && jail_user(uid, &e) == 0 && jail_calls(&e) == 0) {
+	if (jail_enter(0, &e) == 0 && jail_root(&arguments, &e) == 0 && jail_user(uid, &e) == 0 &&
+	    jail_calls(&e) == 0) {
 		/* This comes last, because compiling the filter writes to a file. */
 		(void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
 		execv(arguments[0], arguments);

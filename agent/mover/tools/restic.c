@@ -1,0 +1,424 @@
+/*
+ * Runs restic's commands. See agent/engine/engine_restic.h, and README.md for locks and the cache.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <utlist.h>
+
+#include "agent/engine/engine_restic.h"
+#include "agent/mover/tools/restic_access.h"
+#include "agent/mover/tools/restic_cache.h"
+#include "agent/mover/tools/tool.h"
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/swarm/tools.h"
+#include "base/spawn.h"
+#include "base/str.h"
+#include "base/timers.h"
+
+#define STATUS_INCOMPLETE 3
+#define HOST_BYTES 64
+#define SSH_CONFIG                                                             \
+	"IdentityFile /secrets/ssh-key\nIdentitiesOnly yes\nBatchMode yes\n"   \
+	"UserKnownHostsFile /secrets/known-hosts\nStrictHostKeyChecking yes\n" \
+	"UpdateHostKeys no\nConnectTimeout 30\nServerAliveInterval 15"
+#define TEXT_FILE(target, text)                              \
+	{                                                    \
+		(target), (text), strlen(str_or_empty(text)) \
+	}
+
+enum restic_step {
+	STEP_IDENTIFY, /* `cat config`, before a command that does not use the cache */
+	STEP_COMMAND,
+	STEP_UNLOCK,
+};
+
+struct restic {
+	struct engine *engine;
+	struct restic_command command; /* its pointers are replaced by the members below */
+	struct repository repository;
+	struct restic_access access;
+	struct bytes new_password;
+	struct strs args;
+	char *dir, *dir_target;
+	int input, output;
+	struct buf collected;
+
+	struct job job; /* prepares the cache */
+	bool alone;     /* no other run used the cache when this one began */
+	bool preparing;
+	struct tool *tool; /* NULL between steps */
+	enum restic_step step;
+	int cause;      /* what the step's stderr has revealed, or 0 */
+	struct err err; /* once it is set, no further step starts */
+
+	uv_timer_t timer; /* for the next step, or else for the deadline */
+	uint64_t deadline_ms, lock_deadline_ms, delay_ms;
+	char host[HOST_BYTES];   /* the host name in this run's locks */
+	char holder[HOST_BYTES]; /* that in the lock which it has last run into */
+	struct restic *prev, *next;
+};
+
+static struct restic *runs; /* all that have not ended */
+
+static void restic_step_start(struct restic *r);
+
+/* ---- The end ---- */
+
+static void restic_on_closed(uv_handle_t *handle)
+{
+	struct restic *r = container_of(handle, struct restic, timer);
+
+	DL_DELETE(runs, r);
+	r->command.done(r->command.arg, r->err.code, &r->collected, &r->err);
+	engine_release(r->engine);
+	table_done(&repository_table, &r->repository);
+	restic_access_done(&r->access);
+	secret_free(r->new_password.p, r->new_password.n);
+	strs_done(&r->args);
+	free(r->dir);
+	free(r->dir_target);
+	fd_close_at(&r->input);
+	fd_close_at(&r->output);
+	buf_done(&r->collected);
+	free(r);
+}
+
+static void restic_end(struct restic *r)
+{
+	if (!uv_is_closing((uv_handle_t *)&r->timer))
+		uv_close((uv_handle_t *)&r->timer, restic_on_closed);
+}
+
+/* Sets the error, unless there is one. `detail` may be empty. */
+static void restic_fail(struct restic *r, int code, const char *detail)
+{
+	static const struct {
+		int code;
+		const char *why;
+	} reasons[] = {
+		{-ENOENT, "there is no repository; check the location, and that it is mounted"},
+		{-EEXIST, "a repository already exists"},
+		{-EKEYREJECTED, "the password is wrong, or its key has been removed"},
+		{-ESTALE, "it is not the repository for which backups were enabled; check the "
+			  "location, or run `shoal backup enable` again"},
+		{-EBUSY, "it is locked by another restic; try again when that has ended"},
+		{-ENODATA, "some files could not be read"},
+		{-ETIMEDOUT, "it does not respond in time; check the server and the network"},
+		{-EMSGSIZE, "the output is too long"},
+		{-ECANCELED, "it was cancelled"},
+	};
+	const char *why = "it has failed";
+
+	for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
+		if (reasons[i].code == code)
+			why = reasons[i].why;
+	if (!r->err.code)
+		(void)err_set(&r->err, code, "restic %s on %.80s: %s%s%s", r->args.v[0],
+			      str_or_empty(r->repository.location), why, *detail ? ": " : "",
+			      detail);
+}
+
+static void restic_stop(struct restic *r, int code)
+{
+	if (uv_is_closing((uv_handle_t *)&r->timer))
+		return;
+	restic_fail(r, code, "");
+	if (r->tool)
+		tool_kill(r->tool);
+	else if (!r->preparing)
+		restic_end(r);
+}
+
+void engine_restic_cancel(struct restic *r)
+{
+	restic_stop(r, -ECANCELED);
+}
+
+/* ---- Locks ---- */
+
+/* Returns whether the lock's holder was a run on this host, since its boot, that has ended. */
+static bool holder_has_ended(const struct restic *r)
+{
+	const struct restic *other;
+
+	DL_FOREACH (runs, other)
+		if (other != r && strcmp(other->host, r->holder) == 0)
+			return false;
+	return strncmp(r->holder, r->host, (size_t)(strrchr(r->host, '-') - r->host) + 1) == 0;
+}
+
+static void restic_on_timer(uv_timer_t *timer)
+{
+	struct restic *r = container_of(timer, struct restic, timer);
+
+	if (r->tool)
+		restic_stop(r, r->lock_deadline_ms ? -EBUSY : -ETIMEDOUT);
+	else
+		restic_step_start(r);
+}
+
+/* Schedules the removal of stale locks, which is followed by another attempt. */
+static void restic_lock_wait(struct restic *r, const char *errors)
+{
+	uint64_t now = clock_mono_ms(), delay = r->delay_ms + random_u64() % (r->delay_ms / 4 + 1);
+	struct err why = ERR_INIT;
+
+	if (!r->lock_deadline_ms)
+		r->lock_deadline_ms =
+			now + (uint64_t)timer_ms(TIMER_RESTIC_LOCK, LIMIT_RESTIC_LOCK_S * 1000);
+	if (now + delay > MIN_OF(r->lock_deadline_ms, r->deadline_ms)) {
+		restic_fail(r, -EBUSY, errors);
+		restic_end(r);
+		return;
+	}
+	r->step = STEP_UNLOCK;
+	r->delay_ms = MIN_OF(2 * r->delay_ms + 1000, LIMIT_RESTIC_RETRY_S * 1000u);
+	(void)uv_timer_start(&r->timer, restic_on_timer, delay, 0);
+	(void)err_set(&why, -EBUSY, "waiting for the repository: %s", errors);
+	if (delay && r->command.waiting)
+		r->command.waiting(r->command.arg, &why);
+}
+
+/* ---- Steps ---- */
+
+/* restic has one exit status for all failures, so only its messages tell them apart. */
+static void restic_on_error_line(void *arg, char *line)
+{
+	static const struct {
+		const char *text;
+		int cause;
+	} messages[] = {
+		{"repository is already locked", -EBUSY},
+		{"wrong password or no key found", -EKEYREJECTED},
+		{"config file already exists", -EEXIST},
+		{"already initialized", -EEXIST},
+		{"cannot mount ", -ENOENT},
+	};
+	static const char *const absent[] = {"no such file", "does not exist", "404", NULL};
+	struct restic *r = arg;
+	char holder[HOST_BYTES];
+	const char *at;
+
+	restic_access_hide(&r->access, line);
+	for (size_t i = 0; i < ARRAY_LEN(messages); i++)
+		if (strstr(line, messages[i].text))
+			r->cause = messages[i].cause;
+	for (size_t i = 0; strstr(line, "unable to open config file") && absent[i]; i++)
+		if ((at = strstr(line, absent[i])) && !strstr(line, "dial tcp"))
+			r->cause = -ENOENT;
+	if ((at = strstr(line, "by PID ")) && sscanf(at, "by PID %*d on %63s", holder) == 1 &&
+	    strcmp(holder, r->holder) != 0) {
+		memcpy(r->holder, holder, sizeof holder);
+		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
+	}
+	if ((at = strstr(line, "unable to open cache: mkdir /cache/")) &&
+	    !strstr(at, r->repository.id))
+		restic_stop(r, -ESTALE);
+	if (r->command.error_line)
+		r->command.error_line(r->command.arg, line);
+	/* Drop Go's stack traces, and advice that does not apply. */
+	if (*line == '\t' || !strchr(line, ' ') || str_has_prefix(line, "Is there a repository") ||
+	    str_has_prefix(line, "the `unlock` command"))
+		*line = '\0';
+}
+
+static void restic_on_output_line(void *arg, char *line)
+{
+	struct restic *r = arg;
+
+	r->command.line(r->command.arg, line);
+}
+
+static void restic_on_exit(void *arg, int status, const char *errors)
+{
+	struct restic *r = arg;
+
+	r->tool = NULL;
+	(void)uv_timer_stop(&r->timer);
+	if (status == 0 && r->step == STEP_COMMAND) {
+		if (r->err.code != -ESTALE)
+			r->err = ERR_INIT;
+		restic_end(r);
+	} else if (status == 0 || r->err.code) {
+		r->step = STEP_COMMAND;
+		restic_step_start(r);
+	} else if (status > 0 && r->cause == -EBUSY) {
+		restic_lock_wait(r, errors);
+	} else {
+		auto_free char *how = xasprintf("exit status %d", status);
+		int code = status == STATUS_INCOMPLETE ? -ENODATA : r->cause ? r->cause : -EIO;
+
+		restic_fail(r, status < 0 ? status : code, *errors || status < 0 ? errors : how);
+		restic_end(r);
+	}
+}
+
+/* Starts restic with the command's settings in `c`, and the repository's. */
+static int restic_tool_start(struct restic *r, struct tool_config *c)
+{
+	const struct repository *repo = &r->repository;
+	const struct restic_access *a = &r->access;
+	bool cached = str_is_set(repo->id);
+	auto_free char *cache = cached ? restic_cache_dir(r->engine, repo->id) : NULL;
+	auto_free char *cache_target = xasprintf("/cache/%s", str_or_empty(repo->id));
+	const struct tool_file files[] = {
+		TEXT_FILE("/secrets/repository", a->path ? "/repository" : a->url),
+		{"/secrets/password", repo->password.p, repo->password.n},
+		{RESTIC_NEW_PASSWORD_FILE, r->new_password.p, r->new_password.n},
+		{"/secrets/ssh-key", repo->ssh_key.p, repo->ssh_key.n},
+		TEXT_FILE("/secrets/known-hosts", repo->known_hosts),
+		TEXT_FILE(RESTIC_CA_DIR "/roots.pem", repo->ca),
+		TEXT_FILE("/etc/ssh/ssh_config", SSH_CONFIG),
+		TEXT_FILE("/cache/CACHEDIR.TAG", ""),
+	};
+	CLEANUP(strs_done) struct strs args = {0};
+	struct tool_mount mounts[3];
+
+	strs_add(&args, "--repository-file=/secrets/repository");
+	strs_add(&args, "--password-file=/secrets/password");
+	strs_add(&args,
+		 cached && !str_same(c->args[0], "check") ? "--cache-dir=/cache" : "--no-cache");
+	if (r->command.read_only || r->step == STEP_IDENTIFY)
+		strs_add(&args, "--no-lock");
+	while (*c->args)
+		strs_add(&args, *c->args++);
+	*LIST_ADD(&args) = NULL;
+	if (a->path)
+		mounts[c->n_mounts++] =
+			(struct tool_mount){a->path, "/repository", !r->command.read_only,
+					    str_same(r->args.v[0], "init")};
+	if (cached)
+		mounts[c->n_mounts++] = (struct tool_mount){cache, cache_target, true, false};
+	if (r->dir && r->step == STEP_COMMAND) {
+		mounts[c->n_mounts++] =
+			(struct tool_mount){r->dir, r->dir_target, r->command.dir_writable, false};
+		c->rights = r->command.dir_writable ? TOOL_RESTORE : TOOL_READ;
+	}
+	c->args = (const char *const *)args.v;
+	c->mounts = mounts;
+	c->files = files;
+	c->n_files = ARRAY_LEN(files);
+	return tool_start(r->engine, c, &r->tool, &r->err);
+}
+
+static void restic_step_start(struct restic *r)
+{
+	const int64_t stall_s = r->access.path ? LIMIT_RESTIC_PATH_STALL_S : LIMIT_RESTIC_STALL_S;
+	const bool own_lock = r->step == STEP_UNLOCK && holder_has_ended(r);
+	struct tool_config c = {.program = TOOL_RESTIC,
+				.args = r->step == STEP_UNLOCK
+						? (const char *[]){"unlock", NULL}
+						: (const char *[]){"cat", "config", NULL},
+				.env = r->access.env.v,
+				.input = -1,
+				.output = -1,
+				.network = !r->access.path,
+				.ssh = r->access.sftp,
+				.background = r->command.background,
+				.hostname = own_lock ? r->holder : r->host,
+				.skip_pid = own_lock,
+				.stall_ms = (unsigned)timer_ms(TIMER_RESTIC_STALL, stall_s * 1000),
+				.error_line = restic_on_error_line,
+				.done = restic_on_exit,
+				.arg = r};
+	uint64_t now = clock_mono_ms();
+
+	r->cause = 0;
+	if (r->step == STEP_COMMAND) {
+		buf_reset(&r->collected);
+		(void)lseek(r->input, 0, SEEK_SET);
+		c.args = (const char *const *)r->args.v;
+		c.input = r->input;
+		c.output = r->output;
+		c.output_line = r->command.line ? restic_on_output_line : NULL;
+		c.output_buf = r->collected.max && r->output < 0 ? &r->collected : NULL;
+	}
+	if (r->err.code || restic_tool_start(r, &c) < 0)
+		restic_end(r);
+	else if (r->command.timeout_ms)
+		(void)uv_timer_start(&r->timer, restic_on_timer,
+				     r->deadline_ms - MIN_OF(now, r->deadline_ms), 0);
+}
+
+/* ---- Starting ---- */
+
+static void restic_prepare(struct job *j)
+{
+	const struct restic *r = container_of(j, struct restic, job);
+
+	if (str_is_set(r->repository.id))
+		j->status = restic_cache_prepare(r->engine, r->repository.id, r->alone, &j->err);
+}
+
+static void restic_on_prepared(struct job *j)
+{
+	struct restic *r = container_of(j, struct restic, job);
+
+	r->preparing = false;
+	if (j->status < 0 && !r->err.code)
+		r->err = j->err;
+	restic_step_start(r);
+}
+
+/* A cloned server can have the same engine ID, but not the same boot ID. */
+static void restic_host_choose(struct restic *r)
+{
+	auto_buf boot = BUF_INIT(HOST_BYTES);
+
+	(void)file_read_at(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &boot);
+	(void)snprintf(r->host, sizeof r->host, "shoal-%.8s%.8s-%016" PRIx64, r->engine->id,
+		       buf_text(&boot), random_u64());
+}
+
+static void restic_descriptors_open(struct restic *r, const struct restic_command *c)
+{
+	if (c->input_fd)
+		r->input = fcntl(*c->input_fd, F_DUPFD_CLOEXEC, 0);
+	else if (c->input.n)
+		r->input = spawn_input(c->input.p, c->input.n);
+	if (c->output_fd)
+		r->output = fcntl(*c->output_fd, F_DUPFD_CLOEXEC, 0);
+	if (((c->input_fd || c->input.n) && r->input < 0) || (c->output_fd && r->output < 0))
+		(void)err_sys(&r->err, "cannot start restic");
+}
+
+struct restic *engine_restic_run(struct engine *engine, const struct restic_command *c)
+{
+	struct restic *r = xmalloc(sizeof *r);
+	struct repository repository = *c->repository;
+
+	*r = (struct restic){.engine = engine,
+			     .command = *c,
+			     .dir = xstrdup(c->dir),
+			     .dir_target = xstrdup(c->dir_target),
+			     .input = -1,
+			     .output = -1,
+			     .collected = BUF_SECRET(c->output_max),
+			     .job = {.run = restic_prepare, .done = restic_on_prepared},
+			     .alone = !runs,
+			     .preparing = true,
+			     .step = str_same(c->args[0], "check") ? STEP_IDENTIFY : STEP_COMMAND,
+			     .deadline_ms =
+				     c->timeout_ms ? clock_mono_ms() + c->timeout_ms : UINT64_MAX};
+	if (c->password.n)
+		repository.password = c->password;
+	table_copy(&repository_table, &r->repository, &repository);
+	if (c->new_password.n)
+		r->new_password = (struct bytes){secret_copy(c->new_password.p, c->new_password.n),
+						 c->new_password.n};
+	for (const char *const *arg = c->args; *arg; arg++)
+		strs_add(&r->args, *arg);
+	*LIST_ADD(&r->args) = NULL;
+	if (restic_access_init(&r->access, &r->repository, &r->err) < 0)
+		r->job.run = NULL;
+	restic_descriptors_open(r, c);
+	restic_host_choose(r);
+	DL_APPEND(runs, r);
+	engine_hold(engine);
+	(void)uv_timer_init(engine->config.loop, &r->timer);
+	engine_job_start(engine, &r->job, JOB_THREAD);
+	return r;
+}

@@ -1,0 +1,116 @@
+/*
+ * Checks a repository's URL and environment. See restic_access.h.
+ */
+#include "agent/mover/tools/restic_access.h"
+
+#include "agent/engine/engine_restic.h"
+#include "base/crypt/secret_memory.h"
+#include "base/str.h"
+#include "model/swarm/restic_snapshot.h"
+
+/* Many others would make restic or the loader run a program, or read another file. */
+static const char *const credentials[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
+					  "AWS_SESSION_TOKEN", NULL};
+static const char *const settings[] = {
+	"AWS_DEFAULT_REGION", "HTTP_PROXY",         "HTTPS_PROXY",      "NO_PROXY",
+	"http_proxy",         "https_proxy",        "no_proxy",         "GOGC",
+	"GOMAXPROCS",         "RESTIC_COMPRESSION", "RESTIC_PACK_SIZE", NULL};
+
+static bool variable_is_one_of(const char *variable, const char *const *names)
+{
+	while (*names && !(str_has_prefix(variable, *names) && variable[strlen(*names)] == '='))
+		names++;
+	return *names;
+}
+
+static int variables_split(struct restic_access *a, char *text, struct err *e)
+{
+	for (unsigned number = 1; text; number++) {
+		char *line = strsep(&text, "\n");
+
+		line[strcspn(line, "\r")] = '\0';
+		if (!*line || *line == '#')
+			continue;
+		if (!variable_is_one_of(line, credentials) && !variable_is_one_of(line, settings))
+			return err_set(
+				e, -EINVAL,
+				"line %u of the repository's environment is not allowed; use "
+				"NAME=VALUE with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, "
+				"AWS_SESSION_TOKEN, AWS_DEFAULT_REGION, HTTP_PROXY, HTTPS_PROXY, "
+				"NO_PROXY, RESTIC_COMPRESSION, RESTIC_PACK_SIZE, GOGC or "
+				"GOMAXPROCS",
+				number);
+		*LIST_ADD(&a->env) = line;
+	}
+	*LIST_ADD(&a->env) = "SSL_CERT_DIR=" RESTIC_CA_DIR;
+	*LIST_ADD(&a->env) = "RESTIC_PROGRESS_FPS=1";
+	*LIST_ADD(&a->env) = NULL;
+	return 0;
+}
+
+int restic_access_init(struct restic_access *a, const struct repository *r, struct err *e)
+{
+	*a = (struct restic_access){.size = r->url.n + r->environment.n + 2};
+	a->url = a->text = secret_new(a->size);
+	if (r->url.n)
+		memcpy(a->text, r->url.p, r->url.n);
+	if (r->environment.n)
+		memcpy(a->text + r->url.n + 1, r->environment.p, r->environment.n);
+	if (*a->url == '/' || str_has_prefix(a->url, "local:/"))
+		a->path = strchr(a->url, '/');
+	a->sftp = str_has_prefix(a->url, "sftp:");
+	if (!a->path && !a->sftp && !str_has_prefix(a->url, "s3:") &&
+	    !str_has_prefix(a->url, "rest:"))
+		return err_set(e, -EINVAL,
+			       "this kind of repository is not supported; use an absolute path, or "
+			       "a URL that begins with s3:, sftp: or rest:");
+	if (a->sftp && (!r->ssh_key.n || !str_is_set(r->known_hosts)))
+		return err_set(e, -EINVAL,
+			       "an SFTP repository needs a private key without a passphrase, and "
+			       "the server's entry of a known_hosts file");
+	if (str_is_set(r->id) && !restic_id_is_valid(r->id))
+		return err_set(e, -EINVAL, "the repository's ID is invalid");
+	return variables_split(a, a->text + r->url.n + 1, e);
+}
+
+void restic_access_done(struct restic_access *a)
+{
+	secret_free(a->text, a->size);
+	free(a->env.v);
+}
+
+int engine_restic_check(const struct repository *r, struct err *e)
+{
+	CLEANUP(restic_access_done) struct restic_access a;
+
+	return restic_access_init(&a, r, e);
+}
+
+static void text_hide(char *line, const char *secret, size_t n)
+{
+	for (char *at = line; n && (at = memmem(at, strlen(at), secret, n)); at += n)
+		memset(at, '*', n);
+}
+
+/* Hides PASSWORD, if `url` is of the form ...//USER:PASSWORD@... */
+static void password_hide(char *line, const char *url)
+{
+	const char *user = strstr(url, "//"), *colon = user ? strchr(user, ':') : NULL;
+	const char *end = colon ? strrchr(colon, '@') : NULL;
+
+	if (end)
+		text_hide(line, colon + 1, (size_t)(end - colon - 1));
+}
+
+void restic_access_hide(const struct restic_access *a, char *line)
+{
+	password_hide(line, a->url);
+	for (const char *const *variable = a->env.v; *variable; variable++) {
+		const char *value = strchr(*variable, '=') + 1;
+
+		if (variable_is_one_of(*variable, credentials))
+			text_hide(line, value, strlen(value));
+		else
+			password_hide(line, value);
+	}
+}

@@ -1,0 +1,24 @@
+/*
+ * What restic needs to reach a repository, and the credentials among it.
+ */
+#pragma once
+
+#include "model/swarm/repository.h"
+
+#define RESTIC_CA_DIR "/secrets/ca" /* in the jail; restic adds its roots to the host's */
+
+/* Its strings are in locked memory. */
+struct restic_access {
+	char *text; /* the URL and the variables, each with a NUL */
+	size_t size;
+	const char *url;
+	const char *path; /* of a mounted repository, or NULL */
+	bool sftp;
+	LIST_OF(const char *) env; /* NAME=VALUE; ends with NULL */
+};
+
+/* Checks and splits the settings. Call restic_access_done() in either case. */
+int restic_access_init(struct restic_access *a, const struct repository *r, struct err *e);
+void restic_access_done(struct restic_access *a);
+/* Overwrites the credentials in a line of restic's output. */
+void restic_access_hide(const struct restic_access *a, char *line);

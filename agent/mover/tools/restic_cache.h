@@ -1,0 +1,17 @@
+/*
+ * restic's cache, in DATA-ROOT/restic/ID for the repository with that ID.
+ */
+#pragma once
+
+#include "agent/engine/engine_impl.h"
+
+/* Returns the directory. The caller frees it. */
+char *restic_cache_dir(const struct engine *engine, const char *id);
+/*
+ * Creates it. With `trim`, it first removes the caches of other repositories, and this one if it
+ * exceeds LIMIT_RESTIC_CACHE. It blocks.
+ */
+int restic_cache_prepare(const struct engine *engine, const char *id, bool trim, struct err *e);
+/* Returns the full ID of a snapshot that restic has saved, or NULL. The caller frees it. It blocks.
+ */
+char *restic_cache_snapshot(const struct engine *engine, const char *id, const char *prefix);

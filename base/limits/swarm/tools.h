@@ -1,0 +1,17 @@
+/*
+ * Limits of restic and rsync, and of the backups and restores that use restic.
+ */
+#pragma once
+
+#define LIMIT_TOOL_SETTINGS (1u << 20) /* bytes of a jail's mounts, files and variables */
+#define LIMIT_TOOL_TMP "size=2g"       /* its /tmp, where restic collects packs of up to 128 MB */
+#define LIMIT_TOOL_LINE (16u << 10)    /* bytes of a line of output; a longer one is dropped */
+#define LIMIT_TOOL_ERRORS 300u         /* bytes of stderr in an error message */
+#define LIMIT_TOOL_EXIT_MS 3000        /* time between SIGINT and SIGKILL */
+#define LIMIT_TOOL_STALL_BYTES 1024u   /* reading less than this in an interval is a stall */
+
+#define LIMIT_RESTIC_STALL_S 60        /* that interval for a server */
+#define LIMIT_RESTIC_PATH_STALL_S 900  /* and for a path, where deleting files reads nothing */
+#define LIMIT_RESTIC_LOCK_S 2100       /* wait for a lock; to restic, one is stale after 1800 s */
+#define LIMIT_RESTIC_RETRY_S 60        /* the longest delay between two attempts to get it */
+#define LIMIT_RESTIC_CACHE (2LL << 30) /* bytes above which the cache is emptied between runs */

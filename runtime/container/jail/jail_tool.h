@@ -1,0 +1,35 @@
+/*
+ * Running a program that copies files of any owner, such as restic or rsync.
+ *
+ * Its settings may be secret, so they are read from descriptor 3: a struct jail_tool, followed by
+ * entries. An entry is one byte of enum jail_entry and two strings, each with its NUL.
+ */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define JAIL_TOOL_OPTION "--tool"
+#define JAIL_TOOL_STALLED 124 /* an exit status */
+
+struct jail_tool {
+	uint64_t capabilities;
+	uint32_t stall_ms;
+	bool network, background, skip_pid; /* as in agent/mover/tools/tool.h */
+	char hostname[64];
+};
+
+enum jail_entry {
+	JAIL_SYSTEM = 1, /* source and target of a read-only, executable mount, if it exists */
+	JAIL_READ,       /* source and target of a mount of data */
+	JAIL_WRITE,      /* the same, but writable */
+	JAIL_CREATE,     /* the same, but a missing source is created */
+	JAIL_FILE,       /* text and path of a file */
+	JAIL_VARIABLE,   /* NAME=VALUE, and "" */
+};
+
+/*
+ * Implements `shoal-shim --tool PROGRAM ARGUMENT...`, and returns the program's exit status once
+ * all of its processes have ended. SIGINT is passed on to it, and SIGTERM kills it.
+ */
+int jail_tool_main(char **arguments);
