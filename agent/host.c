@@ -256,6 +256,9 @@ static int open_parts(struct engine *engine, struct err *err)
 	rc = lock_data_root(engine, err);
 	if (rc < 0)
 		return rc;
+	rc = mover_recover(engine, err);
+	if (rc < 0)
+		return rc;
 	rc = read_id(engine, err);
 	if (rc < 0)
 		return rc;

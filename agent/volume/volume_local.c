@@ -126,13 +126,21 @@ void volume_parts(const char *root, struct strs *ret)
 		closedir(dir);
 }
 
-/* Applies the option "size" to the volume's data. As in Docker, 0 means no limit. */
-static int size_apply(const char *data, const struct strmap *options, struct err *e)
+/* Returns the option "size" in bytes. As in Docker, 0 means no limit. */
+static int64_t size_limit(const struct strmap *options)
 {
 	const char *size = strmap_get(options, "size");
 	int64_t bytes = 0;
 
-	if (!size || size_parse(size, SIZE_DECIMAL, &bytes) < 0 || !bytes)
+	return size && size_parse(size, SIZE_DECIMAL, &bytes) == 0 ? bytes : 0;
+}
+
+static int size_apply(const char *data, const struct strmap *options, struct err *e)
+{
+	const char *size = strmap_get(options, "size");
+	int64_t bytes = size_limit(options);
+
+	if (!bytes)
 		return 0;
 	if (strmap_get(options, "device"))
 		return err_set(e, -EINVAL,
@@ -140,6 +148,20 @@ static int size_apply(const char *data, const struct strmap *options, struct err
 			       "tmpfs use o=size=%.32s",
 			       size);
 	return volume_quota_set(data, (uint64_t)bytes, e);
+}
+
+int volume_size_apply(const char *dir, struct err *e)
+{
+	auto_free char *data = xasprintf("%s/_data", dir);
+	struct volume v;
+	int rc = volume_read(dir, &v);
+	bool limited = size_limit(&v.options) != 0;
+
+	if (rc < 0)
+		return rc == -ENOENT ? 0 : err_code(e, rc, "cannot read %s/" VOLUME_ABOUT, dir);
+	rc = size_apply(data, &v.options, e);
+	table_done(&volume_table, &v);
+	return rc < 0 ? rc : limited;
 }
 
 int volume_write(const char *dir, const struct volume *v, struct err *e)

@@ -35,6 +35,8 @@ int64_t volume_release_ms(void);
 int volume_read(const char *dir, struct volume *ret);
 /* Replaces volume.json durably. */
 int volume_write(const char *dir, const struct volume *v, struct err *e);
+/* Applies the option "size" to the volume's _data. Returns 1, 0 if it has no limit, or -errno. */
+int volume_size_apply(const char *dir, struct err *e);
 /* Creates the volume below `root`. Returns 1 if it was created, 0 if it existed, or -errno. */
 int volume_make(const char *root, const struct volume *v, struct err *e);
 /*

@@ -14,6 +14,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "manager/manager.h"
+#include "model/value/volume_kept.h"
 #include "model/audit/changes.h"
 #include "model/swarm/grant.h"
 
@@ -316,8 +317,9 @@ static void found_to_prune(void *arg, int status, const struct volumes *found, c
 	}
 	(void)filters_bool(&r->filters, "all", false, &all, NULL);
 	LIST_EACH (v, found) {
-		/* Before API 1.42, a prune included named volumes. */
-		bool meant = all || r->minor < 42 || v->anonymous;
+		/* Before API 1.42, a prune included named volumes. A kept one may be the only copy. */
+		bool meant = all || v->anonymous ||
+			     (r->minor < 42 && !strmap_get(&v->labels, VOLUME_KEPT_LABEL));
 
 		if (meant && prune_labels_allow(&r->filters, &v->labels))
 			strs_add(&names, v->name);

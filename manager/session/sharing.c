@@ -8,10 +8,12 @@
 #include "base/limits/swarm/share.h"
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
+#include "base/str.h"
 #include "manager/ca/certify.h"
 #include "manager/session/dispatcher.h"
 #include "manager/session/pinning.h"
 #include "manager/share/tracker.h"
+#include "model/swarm/slot_data.h"
 
 #define STEP_MS 5 /* reports that arrive within this time are handled together */
 
@@ -116,7 +118,33 @@ static bool template_names(const struct template *tpl, const char *ref)
 	return strcmp(image, ref) == 0;
 }
 
-/* A node may download an image only for one of its tasks whose service allows sharing. */
+static bool template_shares(const struct template *tpl, const char *ref)
+{
+	const struct container_spec *c = tpl ? tpl->spec.container : NULL;
+
+	return c && template_names(tpl, ref) && share_is_allowed(&c->labels);
+}
+
+/* Returns whether the node needs the image to take over a slot; see ORDER_PREPARE. */
+static bool node_prepares(const struct store *store, const char *node, const char *ref)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, store, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct slot_operation *op = slot_operation_of(d);
+		const struct service *svc = store_service(store, d->service);
+
+		if (svc &&
+		    ((op && str_same(op->to, node)) ||
+		     (d->standby && str_same(d->standby->node, node))) &&
+		    template_shares(store_template(store, d->service, svc->template_version), ref))
+			return true;
+	}
+	return false;
+}
+
+/* A node may download an image only for its tasks and slots, if their service allows sharing. */
 static bool node_may_have(const struct store *store, const char *node, const char *ref)
 {
 	const struct task *t;
@@ -124,18 +152,13 @@ static bool node_may_have(const struct store *store, const char *node, const cha
 
 	store_walk_node_tasks(&w, store, node);
 	while ((t = store_walk_next(&w))) {
-		const struct container_spec *c;
-		const struct template *tpl;
-
 		if (!task_is_wanted(t) || t->status.state < TASK_ASSIGNED ||
 		    task_state_final(t->status.state))
 			continue;
-		tpl = store_template(store, t->service, t->template_version);
-		c = tpl ? tpl->spec.container : NULL;
-		if (c && template_names(tpl, ref) && share_is_allowed(&c->labels))
+		if (template_shares(store_template(store, t->service, t->template_version), ref))
 			return true;
 	}
-	return false;
+	return node_prepares(store, node, ref);
 }
 
 /* Passes a node's request on to the managers' agents. Workers are too many to ask. */

@@ -34,6 +34,16 @@ static bool container_is_active(const struct container *c)
 	       c->live->view;
 }
 
+void engine_volume_active_users(struct engine *engine, const char *name, struct strs *ret)
+{
+	MULTIMAP_EACH (user, &engine->by_volume, name) {
+		const struct container *c = ((const struct container_entry *)user->object)->c;
+
+		if (c && container_is_active(c))
+			strs_add(ret, c->id);
+	}
+}
+
 static bool container_can_write(const struct container *c, const char *volume)
 {
 	LIST_EACH (m, &c->mounts)

@@ -1,0 +1,264 @@
+/*
+ * Scanning volumes for changes. See changes.h.
+ *
+ * A write through mmap() sets the ctime only when it makes a clean page dirty. A sync cleans all
+ * pages, so a file is settled if its ctime precedes the latest sync by LIMIT_SCAN_MARGIN_MS. The
+ * margin covers coarse timestamps, and direct I/O that is in flight.
+ */
+#include "agent/mover/files/changes.h"
+
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <sys/vfs.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/crypt/crypto.h"
+#include "base/file.h"
+#include "base/limits/snapshot.h"
+
+#define MARGIN_NS (LIMIT_SCAN_MARGIN_MS * NS_PER_MS)
+#define BOOT_ID_LEN 40
+
+struct change_digest {
+	uint8_t bytes[16];
+};
+
+struct walking {
+	const struct scan *scan;
+	const struct changes *old;
+	struct changes seen;
+	size_t capacity, files, name_bytes;
+	/* A file's digest covers this, up to the end of the path. */
+	struct {
+		int64_t inode, size, ctime;
+		char path[LIMIT_SCAN_PATH + 1];
+	} key;
+};
+
+struct saved_changes {
+	char boot_id[BOOT_ID_LEN];
+	int64_t settled_ns, boot_ns;
+	uint64_t n; /* digests that follow */
+};
+
+static int64_t timespec_ns(struct timespec t)
+{
+	return t.tv_sec * NS_PER_SEC + t.tv_nsec;
+}
+
+static int64_t boot_wall_ns(void)
+{
+	struct timespec up;
+
+	(void)clock_gettime(CLOCK_BOOTTIME, &up);
+	return clock_wall_ns() - timespec_ns(up);
+}
+
+/* After a step back, a write can get a ctime that precedes the sync, or one that was seen. */
+static void changes_check_clock(struct changes *c)
+{
+	if (boot_wall_ns() < c->boot_ns - MARGIN_NS / 2)
+		changes_done(c);
+}
+
+/* Others, such as tmpfs and ZFS, do not set the ctime when a mapped page becomes dirty. */
+static bool stamps_mapped_writes(const struct statfs *fs)
+{
+	return fs->f_type == EXT4_SUPER_MAGIC || fs->f_type == XFS_SUPER_MAGIC ||
+	       fs->f_type == BTRFS_SUPER_MAGIC || fs->f_type == F2FS_SUPER_MAGIC;
+}
+
+static int digest_order(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(struct change_digest));
+}
+
+/* Sets `changed` and `settled` from `st`, and returns the digest. */
+static struct change_digest file_compare(struct walking *w, struct scanned_file *f)
+{
+	uint8_t hash[SHA256_LEN];
+	struct change_digest d;
+
+	w->key.inode = (int64_t)f->st.st_ino;
+	w->key.size = f->st.st_size;
+	w->key.ctime = timespec_ns(f->st.st_ctim);
+	crypto_sha256(&w->key, (size_t)(strchr(w->key.path, '\0') - (char *)&w->key), hash);
+	memcpy(&d, hash, sizeof d);
+	f->settled = w->key.ctime < w->seen.settled_ns;
+	f->changed = !w->old->n || !bsearch(&d, w->old->v, w->old->n, sizeof d, digest_order);
+	return d;
+}
+
+/* The name may lead to a device by now, so the file is opened only once its type is certain. */
+static int file_open(int dir, const char *name, struct stat *ret)
+{
+	auto_close int handle = open_below(dir, name, O_PATH);
+	char path[40];
+	int fd;
+
+	if (handle < 0 || fstat(handle, ret) < 0)
+		return handle < 0 ? handle : -errno;
+	if (!S_ISREG(ret->st_mode) && !S_ISDIR(ret->st_mode))
+		return TAKE_FD(handle);
+	(void)snprintf(path, sizeof path, "/proc/self/fd/%d", handle);
+	fd = open(path, O_RDONLY | O_NOATIME | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
+	/* A write() sets the ctime when it begins. This waits for the lock of one that is slow. */
+	if (S_ISREG(ret->st_mode) && lseek(fd, 0, SEEK_DATA) > 0)
+		(void)lseek(fd, 0, SEEK_SET);
+	return fd;
+}
+
+static int file_walk(struct walking *w, int dir, const char *name, struct err *e);
+
+static int directory_walk(struct walking *w, struct scanned_file *f, struct err *e)
+{
+	const struct scan *s = w->scan;
+	char *end = strchr(w->key.path, '\0');
+	size_t room = sizeof w->key.path - (size_t)(end - w->key.path);
+	auto_dir_names names = {0};
+	int rc = dir_names_read(f->fd, LIMIT_SCAN_NAMES - w->name_bytes, &names);
+
+	if (rc == -EMSGSIZE)
+		return err_set(e, rc, "the names in %.300s exceed %u MiB; use more directories",
+			       f->path, LIMIT_SCAN_NAMES >> 20);
+	if (rc < 0)
+		return err_code(e, rc, "cannot list %.300s", f->path);
+	f->names = &names;
+	w->name_bytes += names.text.len;
+	rc = s->visit(s->arg, f, e);
+	for (size_t i = 0; rc == 0 && i < names.n; i++) {
+		if ((size_t)snprintf(end, room, "/%s", names.v[i]) >= room)
+			rc = err_set(e, -ENAMETOOLONG,
+				     "the path %.200s... exceeds %u bytes; shorten or remove it",
+				     f->path, LIMIT_SCAN_PATH);
+		else
+			rc = file_walk(w, f->fd, names.v[i], e);
+		*end = '\0';
+	}
+	w->name_bytes -= names.text.len;
+	if (rc == 0 && s->leave)
+		rc = s->leave(s->arg, f, e);
+	f->names = NULL;
+	return rc;
+}
+
+static void digest_add(struct walking *w, struct change_digest d)
+{
+	if (w->seen.n == w->capacity) {
+		w->capacity = MAX_OF(w->old->n, w->capacity) * 5 / 4 + 1024;
+		w->seen.v = xreallocarray(w->seen.v, w->capacity, sizeof d);
+	}
+	w->seen.v[w->seen.n++] = d;
+}
+
+/* A file is examined before it is read, so a change in between shows in the next scan. */
+static int file_walk(struct walking *w, int dir, const char *name, struct err *e)
+{
+	struct scanned_file f = {.path = w->key.path, .name = path_last_name(name), .fd = -1};
+	int rc = fstatat(dir, name, &f.st, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
+	struct change_digest d = file_compare(w, &f);
+	auto_close int fd = -1;
+
+	if (rc == 0 && (f.changed || S_ISDIR(f.st.st_mode))) {
+		f.fd = fd = file_open(dir, name, &f.st);
+		rc = MIN_OF(fd, 0);
+		d = file_compare(w, &f);
+	}
+	if (rc == -ENOENT && w->scan->mode == SCAN_LIVE && f.name == name)
+		return 0;
+	if (rc == -EXDEV)
+		return err_set(e, rc, "%.300s is a mount point; unmount it", f.path);
+	if (rc < 0)
+		return err_code(e, rc, "cannot read %.300s", f.path);
+	if (++w->files > LIMIT_SCAN_FILES)
+		return err_set(e, -E2BIG, "the volumes have more than %u files", LIMIT_SCAN_FILES);
+	rc = cancel_check(w->scan->cancel, e);
+	if (rc == 0)
+		rc = S_ISDIR(f.st.st_mode) ? directory_walk(w, &f, e)
+					   : w->scan->visit(w->scan->arg, &f, e);
+	if (rc == 0 && f.settled)
+		digest_add(w, d);
+	return rc;
+}
+
+int changes_scan(struct changes *c, const struct scan *s, struct err *e)
+{
+	auto_close int root = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct walking w = {.scan = s, .old = c};
+	struct statfs fs;
+	int rc = 0;
+
+	if (root < 0 || fstatfs(root, &fs) < 0)
+		return err_sys(e, "cannot open %s", s->dir);
+	changes_check_clock(c);
+	w.seen.boot_ns = s->mode == SCAN_FROZEN ? c->boot_ns : boot_wall_ns();
+	if (s->mode == SCAN_FROZEN)
+		w.seen.settled_ns = c->settled_ns;
+	else if (s->mode == SCAN_IDLE || stamps_mapped_writes(&fs))
+		w.seen.settled_ns = clock_wall_ns() - MARGIN_NS;
+	if (s->mode == SCAN_LIVE && syncfs(root) < 0)
+		return err_sys(e, "cannot sync %s", s->dir);
+	for (size_t i = 0; rc == 0 && i < s->volumes->n; i++) {
+		auto_free char *top = xasprintf("%s/_data", s->volumes->v[i].key);
+
+		(void)snprintf(w.key.path, sizeof w.key.path, "%s", top);
+		rc = file_walk(&w, root, top, e);
+	}
+	if (w.seen.n)
+		qsort(w.seen.v, w.seen.n, sizeof *w.seen.v, digest_order);
+	changes_done(c);
+	*c = w.seen;
+	changes_check_clock(c);
+	return rc;
+}
+
+void changes_done(struct changes *c)
+{
+	free(c->v);
+	*c = (struct changes){0};
+}
+
+/* ---- Storing ---- */
+
+static bool boot_id_read(char ret[BOOT_ID_LEN])
+{
+	auto_close int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+
+	return fd >= 0 && read(fd, ret, BOOT_ID_LEN) > 0;
+}
+
+int changes_save(const struct changes *c, const char *path, struct err *e)
+{
+	struct saved_changes head = {.settled_ns = c->settled_ns, .boot_ns = c->boot_ns, .n = c->n};
+	auto_close int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	int rc = fd < 0 || !boot_id_read(head.boot_id) ? -errno
+						       : file_write_fd(fd, &head, sizeof head);
+
+	if (rc == 0)
+		rc = file_write_bulk(fd, c->v, c->n * sizeof *c->v);
+	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
+}
+
+int changes_take(const char *path, struct changes *ret, struct err *e)
+{
+	auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+	char boot_id[BOOT_ID_LEN] = "";
+	struct saved_changes head;
+
+	if (unlink(path) < 0)
+		return errno == ENOENT ? 0 : err_sys(e, "cannot remove %s", path);
+	if (fd < 0 || read(fd, &head, sizeof head) != sizeof head || !boot_id_read(boot_id) ||
+	    memcmp(boot_id, head.boot_id, BOOT_ID_LEN) != 0 || head.n > LIMIT_SCAN_FILES)
+		return 0;
+	*ret = (struct changes){.v = xcalloc(head.n + 1, sizeof *ret->v),
+				.n = head.n,
+				.settled_ns = head.settled_ns,
+				.boot_ns = head.boot_ns};
+	if (read(fd, ret->v, ret->n * sizeof *ret->v) != (ssize_t)(ret->n * sizeof *ret->v))
+		changes_done(ret);
+	return 0;
+}

@@ -1,0 +1,382 @@
+/*
+ * ORDER_PREPARE, ORDER_INSTALL, ORDER_RETIRE and ORDER_DISCARD. See handover.h.
+ *
+ * Each makes *attempts*. An attempt begins on the loop, does its work on a thread, and then ends the
+ * errand or schedules the next attempt.
+ */
+#include "agent/mover/handover.h"
+
+#include <sys/utsname.h>
+
+#include "agent/engine/engine_transfer.h"
+#include "agent/mover/files/copy.h"
+#include "agent/mover/files/installation.h"
+#include "agent/mover/lease.h"
+#include "agent/volume/volume_claims.h"
+#include "agent/volume/volumes.h"
+#include "agent/worker/task_image.h"
+#include "base/clock.h"
+#include "base/limits/snapshot.h"
+#include "base/str.h"
+
+#define POLL_MS 100      /* while it waits for containers or a lease */
+#define RETRY_MS 5000    /* after an error */
+#define RECHECK_MS 60000 /* between the attempts of ORDER_PREPARE */
+
+struct handover {
+	struct errand *x;
+	char *dir; /* of the copy, or NULL */
+	uv_timer_t timer;
+	uv_timer_cb attempt;
+	struct job job;
+	bool working, stopped;
+	struct strs claimed;
+	struct strs kept;      /* the volumes that hold what an installation has replaced */
+	struct strmap renamed; /* the retired volumes, with their new names */
+	struct err busy;       /* why not all volumes are claimed */
+	uint64_t deadline_ms;  /* of the wait for the volumes' users */
+	bool unfinished;       /* see INSTALLATION_UNFINISHED */
+	struct task_image *getting;
+	struct image_hold hold;
+	bool has_image;
+};
+
+static struct handover *handover_of(struct job *j)
+{
+	return container_of(j, struct handover, job);
+}
+
+static void claims_release(struct handover *h)
+{
+	STRS_EACH (name, &h->claimed)
+		volume_claims_transferred(h->x->engine->volumes, name, VOLUME_IMPORT);
+	strs_done(&h->claimed);
+}
+
+static int claim_take(struct handover *h, const char *name, struct err *e)
+{
+	int rc = volume_claims_transfer(h->x->engine->volumes, name, VOLUME_IMPORT, e);
+
+	if (rc == 0)
+		strs_add(&h->claimed, name);
+	return rc < 0 ? err_wrap(e, "volume %s is in use", name) : 0;
+}
+
+static void handover_closed(uv_handle_t *timer)
+{
+	struct handover *h = timer->data;
+
+	if (!h->unfinished) /* otherwise only the next daemon may use the volumes */
+		claims_release(h);
+	image_hold_release(h->x->engine->images, &h->hold);
+	errand_end(h->x, h->job.status, &h->job.err);
+	strs_done(&h->claimed);
+	strs_done(&h->kept);
+	free(h->dir);
+	free(h);
+}
+
+/* Ends the errand with the job's status. */
+static void handover_end(struct handover *h)
+{
+	h->working = true;
+	uv_close((uv_handle_t *)&h->timer, handover_closed);
+}
+
+/* Reports the job's error, if any, and schedules the next attempt. */
+static void handover_again(struct handover *h, enum volume_outcome outcome, uint64_t ms)
+{
+	h->working = false;
+	if (h->stopped && (!h->unfinished || h->x->engine->closing)) {
+		h->job.status = -ECANCELED;
+		handover_end(h);
+		return;
+	}
+	if (!h->unfinished)
+		claims_release(h);
+	errand_set(h->x, outcome, &h->job.err);
+	h->job.err = ERR_INIT;
+	(void)uv_timer_start(&h->timer, h->attempt, ms, 0);
+}
+
+static void handover_work(struct handover *h, void (*run)(struct job *j),
+			  void (*done)(struct job *j))
+{
+	h->working = true;
+	h->job = (struct job){.run = run, .done = done};
+	engine_job_start(h->x->engine, &h->job, JOB_THREAD);
+}
+
+static void handover_start(struct errand *x, uv_timer_cb attempt)
+{
+	struct handover *h = x->state = xcalloc(1, sizeof *h);
+
+	h->x = x;
+	h->dir = x->order.copy ? errand_copy_dir(x) : NULL;
+	(void)uv_timer_init(x->engine->config.loop, &h->timer);
+	h->timer.data = h;
+	h->attempt = attempt;
+	(void)uv_timer_start(&h->timer, attempt, 0, 0);
+}
+
+static void handover_stop(struct errand *x)
+{
+	struct handover *h = x->state;
+
+	h->stopped = true;
+	if (h->getting)
+		task_image_give_up(h->getting);
+	if (!h->working)
+		handover_again(h, ORDER_RUNNING, 0);
+}
+
+/* Ends the errand after a success, and retries after an error. */
+static void handover_persist(struct job *j)
+{
+	if (j->status < 0)
+		handover_again(handover_of(j), ORDER_RUNNING, RETRY_MS);
+	else
+		handover_end(handover_of(j));
+}
+
+/* ---- ORDER_PREPARE ---- */
+
+static void prepare_progress(void *arg, const char *text, bool grown)
+{
+}
+
+static void prepare_got(void *arg, int status, const char *id, const struct err *e)
+{
+	struct handover *h = arg;
+
+	h->getting = NULL;
+	h->has_image = status == 0;
+	if (status < 0)
+		(void)err_set(&h->job.err, status, "the target node cannot get the image: %s",
+			      err_text(e));
+	if (status == -EAGAIN)
+		handover_again(h, ORDER_RUNNING, RETRY_MS);
+	else
+		handover_again(h, status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED, RECHECK_MS);
+}
+
+static void prepare_run(struct job *j)
+{
+	const struct errand *x = handover_of(j)->x;
+
+	j->status = installation_check(x->engine, &x->order, &j->err);
+}
+
+static void prepare_checked(struct job *j)
+{
+	static const struct task_image_ops ops = {.progress = prepare_progress, .done = prepare_got};
+	struct handover *h = handover_of(j);
+	const struct template *t = h->x->order.image;
+	struct utsname uts = {0};
+
+	if (j->status < 0 || h->stopped || h->has_image || !t || !t->spec.container ||
+	    !t->spec.container->image) {
+		handover_again(h, j->status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED, RECHECK_MS);
+		return;
+	}
+	(void)uname(&uts);
+	image_hold_release(h->x->engine->images, &h->hold);
+	h->getting = task_image_need(h->x->engine, &(struct task){0}, t,
+				     &(struct task_node){.os = "linux", .architecture = uts.machine},
+				     &h->hold, &ops, h);
+}
+
+static void prepare_attempt(uv_timer_t *timer)
+{
+	handover_work(timer->data, prepare_run, prepare_checked);
+}
+
+static void prepare_start(struct errand *x)
+{
+	handover_start(x, prepare_attempt);
+}
+
+const struct errand_action prepare_action = {
+	.start = prepare_start, .stop = handover_stop, .standing = true};
+
+/* ---- ORDER_INSTALL ---- */
+
+static int install_claim(struct handover *h, struct err *e)
+{
+	LIST_EACH (volume, &h->x->order.volumes) {
+		CLEANUP(strs_done) struct strs users = {0};
+
+		engine_volume_active_users(h->x->engine, volume->key, &users);
+		if (users.n)
+			return err_set(e, -EBUSY,
+				       "container %s on the target node is using volume %s; stop it",
+				       container_by_id(h->x->engine, users.v[0])->name, volume->key);
+		if (claim_take(h, volume->key, e) < 0)
+			return e->code;
+	}
+	return 0;
+}
+
+/* Without all claims, it only looks whether an earlier daemon has installed the copy. */
+static void install_run(struct job *j)
+{
+	struct handover *h = handover_of(j);
+	const struct errand *x = h->x;
+
+	if (h->claimed.n < x->order.volumes.n && installation_is_done(h->dir, NULL) == 0) {
+		j->err = h->busy;
+		j->status = h->busy.code;
+	} else {
+		j->status = installation_run(x->engine, &x->order, h->dir, &h->kept, &j->err);
+	}
+}
+
+static void install_done(struct job *j)
+{
+	struct handover *h = handover_of(j);
+
+	/* The thread may not have started, in which case nothing has changed since the last one. */
+	h->unfinished = j->status == INSTALLATION_UNFINISHED || (h->unfinished && j->status == -EAGAIN);
+	if (h->unfinished) {
+		handover_again(h, ORDER_RUNNING, RETRY_MS);
+		return;
+	}
+	STRS_EACH (name, &h->kept) {
+		volume_event_emit(h->x->engine, name, NULL, "create", NULL);
+		strs_add(&h->x->result.kept, name);
+	}
+	for (size_t i = 0; j->status == 0 && i < h->claimed.n; i++) {
+		volume_event_emit(h->x->engine, h->claimed.v[i], NULL, "create", NULL);
+		volume_event_emit(h->x->engine, h->claimed.v[i], NULL, "import", NULL);
+	}
+	handover_end(h);
+}
+
+static void install_attempt(uv_timer_t *timer)
+{
+	struct handover *h = timer->data;
+	uint64_t lease_ms = h->x->order.lease ? LEASE_REMAINING : 0;
+	int rc;
+
+	if (lease_ms) {
+		(void)err_set(&h->job.err, -EAGAIN, "waiting for the old task's lease to expire");
+		handover_again(h, ORDER_RUNNING, lease_ms);
+		return;
+	}
+	if (!h->deadline_ms)
+		h->deadline_ms = uv_now(timer->loop) + LIMIT_INSTALL_WAIT_MS;
+	rc = h->unfinished ? 0 : install_claim(h, &h->busy);
+	if (rc == -EAGAIN || (rc < 0 && uv_now(timer->loop) < h->deadline_ms)) {
+		h->job.err = h->busy;
+		handover_again(h, ORDER_RUNNING, POLL_MS);
+	} else {
+		handover_work(h, install_run, install_done);
+	}
+}
+
+static void install_start(struct errand *x)
+{
+	handover_start(x, install_attempt);
+}
+
+const struct errand_action install_action = {
+	.start = install_start, .stop = handover_stop, .durable = true};
+
+/* ---- ORDER_RETIRE ---- */
+
+static bool container_is_of_slot(const struct container *c, const struct volume_order *o)
+{
+	auto_free char *prefix = xasprintf("%s.%llu.", o->service_name, (unsigned long long)o->slot);
+
+	return c->task && str_same(strmap_get(&c->config.labels, LABEL_SERVICE_ID), o->service) &&
+	       str_has_prefix(c->name, prefix);
+}
+
+/* Claims the volumes that no container uses, unless one of the slot's own has yet to stop. */
+static int retire_claim(struct handover *h, struct err *e)
+{
+	LIST_EACH (volume, &h->x->order.volumes) {
+		CLEANUP(strs_done) struct strs users = {0};
+
+		engine_volume_active_users(h->x->engine, volume->key, &users);
+		STRS_EACH (id, &users) {
+			const struct container *c = container_by_id(h->x->engine, id);
+
+			if (container_is_of_slot(c, &h->x->order))
+				return err_set(e, -EBUSY, "waiting for container %s to stop", c->name);
+		}
+		if (!users.n && claim_take(h, volume->key, e) < 0)
+			return e->code;
+	}
+	return 0;
+}
+
+/* A volume that is not plain was never the slot's, and stays. */
+static void retire_run(struct job *j)
+{
+	struct handover *h = handover_of(j);
+	auto_free char *root = xasprintf("%s/volumes", h->x->engine->config.data_root);
+	const char *kind = h->x->order.diverged ? "diverged" : "stale";
+	int wanted = h->dir ? installation_is_done(h->dir, &j->err) : 1;
+	int64_t now_ns = clock_wall_ns();
+
+	j->status = MIN_OF(wanted, 0);
+	for (size_t i = 0; wanted > 0 && j->status == 0 && i < h->claimed.n; i++) {
+		auto_free char *kept = NULL;
+		int rc = volume_set_aside(root, h->claimed.v[i], root, kind, now_ns, &kept, &j->err);
+
+		j->status = rc == -ENOENT || rc == -EOPNOTSUPP ? 0 : rc;
+		if (kept)
+			strmap_set(&h->renamed, h->claimed.v[i], kept);
+	}
+}
+
+static void retire_done(struct job *j)
+{
+	struct handover *h = handover_of(j);
+
+	LIST_EACH (volume, &h->renamed) {
+		volume_event_emit(h->x->engine, volume->key, NULL, "destroy", NULL);
+		volume_event_emit(h->x->engine, volume->value, NULL, "create", NULL);
+	}
+	strmap_done(&h->renamed);
+	handover_persist(j);
+}
+
+static void retire_attempt(uv_timer_t *timer)
+{
+	struct handover *h = timer->data;
+
+	if (retire_claim(h, &h->job.err) < 0)
+		handover_again(h, ORDER_RUNNING, POLL_MS);
+	else
+		handover_work(h, retire_run, retire_done);
+}
+
+static void retire_start(struct errand *x)
+{
+	handover_start(x, retire_attempt);
+}
+
+const struct errand_action retire_action = {.start = retire_start, .stop = handover_stop};
+
+/* ---- ORDER_DISCARD ---- */
+
+static void discard_run(struct job *j)
+{
+	const char *dir = handover_of(j)->dir;
+
+	j->status = dir ? copy_remove(dir, &j->err) : 0;
+}
+
+static void discard_attempt(uv_timer_t *timer)
+{
+	handover_work(timer->data, discard_run, handover_persist);
+}
+
+static void discard_start(struct errand *x)
+{
+	handover_start(x, discard_attempt);
+}
+
+const struct errand_action discard_action = {.start = discard_start, .stop = handover_stop};

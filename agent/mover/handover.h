@@ -1,0 +1,8 @@
+/*
+ * The actions by which a node takes over a slot's volumes, or gives them up.
+ */
+#pragma once
+
+#include "agent/mover/errand.h"
+
+extern const struct errand_action prepare_action, install_action, retire_action, discard_action;
