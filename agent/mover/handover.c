@@ -235,9 +235,9 @@ static void install_done(struct job *j)
 {
 	struct handover *h = handover_of(j);
 
-	/* The thread may not have started, in which case nothing has changed since the last one. */
-	h->unfinished = j->status == INSTALLATION_UNFINISHED || (h->unfinished && j->status == -EAGAIN);
-	if (h->unfinished) {
+	if (j->status != -EAGAIN) /* which means that the thread has not started */
+		h->unfinished = j->status == INSTALLATION_UNFINISHED;
+	if (h->unfinished || j->status == -EAGAIN) {
 		handover_again(h, ORDER_RUNNING, RETRY_MS);
 		return;
 	}

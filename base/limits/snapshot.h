@@ -9,6 +9,7 @@
 #define LIMIT_SCAN_MARGIN_MS 2000      /* how long before a sync a file must have last changed */
 #define LIMIT_MIRROR_LINKS (256u << 20) /* bytes that record hard links whose other names follow */
 #define LIMIT_MIRROR_XATTRS (1u << 20) /* bytes of one file's extended attributes */
+#define LIMIT_MIRROR_SPARE (1ul << 30) /* bytes that copying leaves free; see LIMIT_BULK_PART */
 #define LIMIT_SNAPSHOT_PASSES 4        /* live passes before the freeze */
 
 #define LIMIT_INSTALL_WAIT_MS 10000 /* how long an installation waits for the volumes' users */

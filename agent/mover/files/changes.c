@@ -75,6 +75,13 @@ static int digest_order(const void *a, const void *b)
 	return memcmp(a, b, sizeof(struct change_digest));
 }
 
+static void changes_sort(struct changes *c)
+{
+	if (!c->sorted && c->n)
+		qsort(c->v, c->n, sizeof *c->v, digest_order);
+	c->sorted = true;
+}
+
 /* Sets `changed` and `settled` from `st`, and returns the digest. */
 static struct change_digest file_compare(struct walking *w, struct scanned_file *f)
 {
@@ -168,7 +175,7 @@ static int file_walk(struct walking *w, int dir, const char *name, struct err *e
 		rc = MIN_OF(fd, 0);
 		d = file_compare(w, &f);
 	}
-	if (rc == -ENOENT && w->scan->mode == SCAN_LIVE && f.name == name)
+	if (rc == -ENOENT && w->scan->mode == SCAN_LIVE)
 		return 0;
 	if (rc == -EXDEV)
 		return err_set(e, rc, "%.300s is a mount point; unmount it", f.path);
@@ -185,6 +192,23 @@ static int file_walk(struct walking *w, int dir, const char *name, struct err *e
 	return rc;
 }
 
+/* A removal or an import first renames the directory, and then empties it. */
+static int volume_walk(struct walking *w, int root, const char *name, struct err *e)
+{
+	auto_free char *top = xasprintf("%s/_data", name);
+	struct stat before, after;
+	int rc;
+
+	if (fstatat(root, top, &before, AT_SYMLINK_NOFOLLOW) < 0)
+		return err_sys(e, "cannot read %s", top);
+	(void)snprintf(w->key.path, sizeof w->key.path, "%s", top);
+	rc = file_walk(w, root, top, e);
+	if (rc == 0 && (fstatat(root, top, &after, AT_SYMLINK_NOFOLLOW) < 0 ||
+			after.st_ino != before.st_ino))
+		return err_set(e, -ESTALE, "volume %s was removed or replaced meanwhile", name);
+	return rc;
+}
+
 int changes_scan(struct changes *c, const struct scan *s, struct err *e)
 {
 	auto_close int root = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -195,6 +219,7 @@ int changes_scan(struct changes *c, const struct scan *s, struct err *e)
 	if (root < 0 || fstatfs(root, &fs) < 0)
 		return err_sys(e, "cannot open %s", s->dir);
 	changes_check_clock(c);
+	changes_sort(c);
 	w.seen.boot_ns = s->mode == SCAN_FROZEN ? c->boot_ns : boot_wall_ns();
 	if (s->mode == SCAN_FROZEN)
 		w.seen.settled_ns = c->settled_ns;
@@ -202,14 +227,10 @@ int changes_scan(struct changes *c, const struct scan *s, struct err *e)
 		w.seen.settled_ns = clock_wall_ns() - MARGIN_NS;
 	if (s->mode == SCAN_LIVE && syncfs(root) < 0)
 		return err_sys(e, "cannot sync %s", s->dir);
-	for (size_t i = 0; rc == 0 && i < s->volumes->n; i++) {
-		auto_free char *top = xasprintf("%s/_data", s->volumes->v[i].key);
-
-		(void)snprintf(w.key.path, sizeof w.key.path, "%s", top);
-		rc = file_walk(&w, root, top, e);
-	}
-	if (w.seen.n)
-		qsort(w.seen.v, w.seen.n, sizeof *w.seen.v, digest_order);
+	for (size_t i = 0; rc == 0 && i < s->volumes->n; i++)
+		rc = volume_walk(&w, root, s->volumes->v[i].key, e);
+	if (s->mode != SCAN_FROZEN) /* a frozen scan should neither begin nor end with this */
+		changes_sort(&w.seen);
 	changes_done(c);
 	*c = w.seen;
 	changes_check_clock(c);

@@ -16,8 +16,9 @@
 
 /* What the latest scan saw. When it is zeroed, every file counts as changed. */
 struct changes {
-	struct change_digest *v; /* sorted */
+	struct change_digest *v;
 	size_t n;
+	bool sorted;
 	int64_t settled_ns; /* files with an earlier ctime are settled */
 	int64_t boot_ns;    /* the wall time of the boot, which moves when the clock is set */
 };
