@@ -117,6 +117,7 @@ static void snapshot_frozen(void *arg, int status, const struct err *e)
 		return;
 	}
 	s->freezing = false;
+	s->frozen_ms = clock_mono_ms();
 	s->taken_ns = clock_wall_ns();
 	snapshot_work(s, frozen_run, frozen_done);
 }
@@ -165,7 +166,6 @@ static void live_done(struct job *j)
 		return;
 	}
 	s->freezing = true;
-	s->frozen_ms = clock_mono_ms();
 	s->freeze = engine_writers_freeze(s->x->engine, &s->x->order.volumes, s->x->order.pause_ms,
 					  snapshot_frozen, s);
 }
