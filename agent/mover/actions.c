@@ -10,14 +10,20 @@ const struct errand_action *errand_action_of(uint32_t action)
 	static const struct errand_action *const actions[ORDER_ACTION_MAX] = {
 		[ORDER_PREPARE] = &prepare_action,
 
-		[ORDER_RECEIVE] = NULL,    [ORDER_SEND_LIVE] = NULL,   [ORDER_SEND_FINAL] = NULL,
+		[ORDER_RECEIVE] = NULL,
+		[ORDER_SEND_LIVE] = NULL,
+		[ORDER_SEND_FINAL] = NULL,
 		[ORDER_REPLICATE] = NULL,
 
-		[ORDER_BACKUP] = NULL,     [ORDER_FETCH] = NULL,
+		[ORDER_BACKUP] = NULL,
+		[ORDER_FETCH] = NULL,
 
-		[ORDER_INSTALL] = &install_action,    [ORDER_RETIRE] = &retire_action,      [ORDER_DISCARD] = &discard_action,
+		[ORDER_INSTALL] = &install_action,
+		[ORDER_RETIRE] = &retire_action,
+		[ORDER_DISCARD] = &discard_action,
 
-		[ORDER_HOLD_LEASE] = NULL, [ORDER_GRANT_LEASE] = NULL,
+		[ORDER_HOLD_LEASE] = NULL,
+		[ORDER_GRANT_LEASE] = NULL,
 	};
 
 	return action < ORDER_ACTION_MAX ? actions[action] : NULL;

@@ -32,7 +32,8 @@ int mover_recover(const struct engine *engine, struct err *e)
 
 	STRS_EACH (copy, &copies)
 		if (installation_resume(copy, e) < 0)
-			return err_wrap(e, "cannot finish replacing volumes with the copy %s", copy);
+			return err_wrap(e, "cannot finish replacing volumes with the copy %s",
+					copy);
 	return rc;
 }
 

@@ -1,8 +1,8 @@
 /*
  * ORDER_PREPARE, ORDER_INSTALL, ORDER_RETIRE and ORDER_DISCARD. See handover.h.
  *
- * Each makes *attempts*. An attempt begins on the loop, does its work on a thread, and then ends the
- * errand or schedules the next attempt.
+ * Each makes *attempts*. An attempt begins on the loop, does its work on a thread, and then ends
+ * the errand or schedules the next attempt.
  */
 #include "agent/mover/handover.h"
 
@@ -11,7 +11,6 @@
 #include "agent/engine/engine_transfer.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/installation.h"
-#include "agent/mover/lease.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
 #include "agent/worker/task_image.h"
@@ -169,7 +168,8 @@ static void prepare_run(struct job *j)
 
 static void prepare_checked(struct job *j)
 {
-	static const struct task_image_ops ops = {.progress = prepare_progress, .done = prepare_got};
+	static const struct task_image_ops ops = {.progress = prepare_progress,
+						  .done = prepare_got};
 	struct handover *h = handover_of(j);
 	const struct template *t = h->x->order.image;
 	struct utsname uts = {0};
@@ -181,9 +181,9 @@ static void prepare_checked(struct job *j)
 	}
 	(void)uname(&uts);
 	image_hold_release(h->x->engine->images, &h->hold);
-	h->getting = task_image_need(h->x->engine, &(struct task){0}, t,
-				     &(struct task_node){.os = "linux", .architecture = uts.machine},
-				     &h->hold, &ops, h);
+	h->getting = task_image_need(
+		h->x->engine, &(struct task){0}, t,
+		&(struct task_node){.os = "linux", .architecture = uts.machine}, &h->hold, &ops, h);
 }
 
 static void prepare_attempt(uv_timer_t *timer)
@@ -208,9 +208,10 @@ static int install_claim(struct handover *h, struct err *e)
 
 		engine_volume_active_users(h->x->engine, volume->key, &users);
 		if (users.n)
-			return err_set(e, -EBUSY,
-				       "container %s on the target node is using volume %s; stop it",
-				       container_by_id(h->x->engine, users.v[0])->name, volume->key);
+			return err_set(
+				e, -EBUSY,
+				"container %s on the target node is using volume %s; stop it",
+				container_by_id(h->x->engine, users.v[0])->name, volume->key);
 		if (claim_take(h, volume->key, e) < 0)
 			return e->code;
 	}
@@ -255,12 +256,11 @@ static void install_done(struct job *j)
 static void install_attempt(uv_timer_t *timer)
 {
 	struct handover *h = timer->data;
-	uint64_t lease_ms = h->x->order.lease ? LEASE_REMAINING : 0;
 	int rc;
 
-	if (lease_ms) {
-		(void)err_set(&h->job.err, -EAGAIN, "waiting for the old task's lease to expire");
-		handover_again(h, ORDER_RUNNING, lease_ms);
+	if (h->x->order.lease) {
+		h->job.status = err_set(&h->job.err, -ENOSYS, "the node cannot wait for a lease");
+		handover_end(h);
 		return;
 	}
 	if (!h->deadline_ms)
@@ -286,7 +286,8 @@ const struct errand_action install_action = {
 
 static bool container_is_of_slot(const struct container *c, const struct volume_order *o)
 {
-	auto_free char *prefix = xasprintf("%s.%llu.", o->service_name, (unsigned long long)o->slot);
+	auto_free char *prefix =
+		xasprintf("%s.%llu.", o->service_name, (unsigned long long)o->slot);
 
 	return c->task && str_same(strmap_get(&c->config.labels, LABEL_SERVICE_ID), o->service) &&
 	       str_has_prefix(c->name, prefix);
@@ -303,7 +304,8 @@ static int retire_claim(struct handover *h, struct err *e)
 			const struct container *c = container_by_id(h->x->engine, id);
 
 			if (container_is_of_slot(c, &h->x->order))
-				return err_set(e, -EBUSY, "waiting for container %s to stop", c->name);
+				return err_set(e, -EBUSY, "waiting for container %s to stop",
+					       c->name);
 		}
 		if (!users.n && claim_take(h, volume->key, e) < 0)
 			return e->code;
@@ -323,7 +325,8 @@ static void retire_run(struct job *j)
 	j->status = MIN_OF(wanted, 0);
 	for (size_t i = 0; wanted > 0 && j->status == 0 && i < h->claimed.n; i++) {
 		auto_free char *kept = NULL;
-		int rc = volume_set_aside(root, h->claimed.v[i], root, kind, now_ns, &kept, &j->err);
+		int rc =
+			volume_set_aside(root, h->claimed.v[i], root, kind, now_ns, &kept, &j->err);
 
 		j->status = rc == -ENOENT || rc == -EOPNOTSUPP ? 0 : rc;
 		if (kept)

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "model/value/labels.h"
 
-#define SCAN_FILE "snapshot.scan"     /* in the copy: what COPY_SNAPSHOT has */
+#define SCAN_FILE "snapshot.scan" /* in the copy: what COPY_SNAPSHOT has */
 #define LITTLE_WORK (32ull << 20) /* see struct mirror; another live pass would gain little */
 
 struct snapshot {
@@ -76,7 +76,8 @@ static void snapshot_finish(struct snapshot *s, int status, const struct err *e)
 	if (s->freeze)
 		(void)engine_writers_thaw(TAKE_PTR(s->freeze), NULL);
 	s->freezing = false;
-	s->status = status < 0 ? err_set(&s->err, status, "%s", e ? err_text(e) : strerror(-status)) : 0;
+	s->status = status < 0 ? err_set(&s->err, status, "%s", e ? err_text(e) : strerror(-status))
+			       : 0;
 	snapshot_work(s, finish_run, finish_done);
 }
 
@@ -96,15 +97,18 @@ static void frozen_done(struct job *j)
 	int rc = engine_writers_thaw(TAKE_PTR(s->freeze), &why);
 
 	log_debug("the snapshot of %s.%llu paused it for %llu ms", o->service_name,
-		  (unsigned long long)o->slot, (unsigned long long)(clock_mono_ms() - s->frozen_ms));
+		  (unsigned long long)o->slot,
+		  (unsigned long long)(clock_mono_ms() - s->frozen_ms));
 	duration_format((int64_t)o->pause_ms * NS_PER_MS, limit);
 	if (rc == -ETIMEDOUT || s->mirror.work_deferred)
-		rc = err_set(&why, -ETIMEDOUT,
-			     "the snapshot needs a longer pause than %s; raise the label "
-			     SNAPSHOT_PAUSE_LABEL ", or %s", limit,
-			     s->mirror.lacks_reflinks
-				     ? "keep the volumes on a file system with reflinks, such as XFS"
-				     : "use fewer files: even with reflinks, each one is examined");
+		rc = err_set(
+			&why, -ETIMEDOUT,
+			"the snapshot needs a longer pause than %s; raise the "
+			"label " SNAPSHOT_PAUSE_LABEL ", or %s",
+			limit,
+			s->mirror.lacks_reflinks
+				? "keep the volumes on a file system with reflinks, such as XFS"
+				: "use fewer files: even with reflinks, each one is examined");
 	snapshot_finish(s, rc < 0 ? rc : j->status, rc < 0 ? &why : &j->err);
 }
 
@@ -131,7 +135,8 @@ static int live_passes(struct mirror *m, struct err *e)
 		int rc = mirror_pass(m, 0, e);
 		uint64_t work = m->work_done + m->work_deferred;
 		/* Deferred files that are not written again settle, which only a wait can show. */
-		bool waits = m->work_deferred > LITTLE_WORK && (pass == 1 || m->work_done > LITTLE_WORK);
+		bool waits =
+			m->work_deferred > LITTLE_WORK && (pass == 1 || m->work_done > LITTLE_WORK);
 
 		if (rc < 0 || pass == LIMIT_SNAPSHOT_PASSES ||
 		    (!waits && (m->work_done <= LITTLE_WORK || work > before)))

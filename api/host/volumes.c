@@ -317,7 +317,8 @@ static void found_to_prune(void *arg, int status, const struct volumes *found, c
 	}
 	(void)filters_bool(&r->filters, "all", false, &all, NULL);
 	LIST_EACH (v, found) {
-		/* Before API 1.42, a prune included named volumes. A kept one may be the only copy. */
+		/* Before API 1.42, a prune included named volumes. A kept one may be the only copy.
+		 */
 		bool meant = all || v->anonymous ||
 			     (r->minor < 42 && !strmap_get(&v->labels, VOLUME_KEPT_LABEL));
 

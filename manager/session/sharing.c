@@ -13,6 +13,7 @@
 #include "manager/session/dispatcher.h"
 #include "manager/session/pinning.h"
 #include "manager/share/tracker.h"
+#include "model/swarm/service.h"
 #include "model/swarm/slot_data.h"
 
 #define STEP_MS 5 /* reports that arrive within this time are handled together */

@@ -1,5 +1,6 @@
 /*
- * The labels of a volume that a move, restore or failover has set aside. See docs/design/volumes.md.
+ * The labels of a volume that a move, restore or failover has set aside. See
+ * docs/design/volumes.md.
  */
 #pragma once
 

@@ -203,8 +203,8 @@ static int volume_walk(struct walking *w, int root, const char *name, struct err
 		return err_sys(e, "cannot read %s", top);
 	(void)snprintf(w->key.path, sizeof w->key.path, "%s", top);
 	rc = file_walk(w, root, top, e);
-	if (rc == 0 && (fstatat(root, top, &after, AT_SYMLINK_NOFOLLOW) < 0 ||
-			after.st_ino != before.st_ino))
+	if (rc == 0 &&
+	    (fstatat(root, top, &after, AT_SYMLINK_NOFOLLOW) < 0 || after.st_ino != before.st_ino))
 		return err_set(e, -ESTALE, "volume %s was removed or replaced meanwhile", name);
 	return rc;
 }

@@ -41,9 +41,10 @@ int volume_read_plain(const char *volumes_dir, const char *name, struct volume *
 		return errno == ENOENT ? err_set(e, -ENOENT, "there is no local volume %s", name)
 				       : err_sys(e, "cannot read volume %s", name);
 	if (!S_ISDIR(st.st_mode) || volume_data_of(dir) != VOLUME_DATA_PLAIN)
-		return err_set(e, -EOPNOTSUPP,
-			       "the directory _data of volume %s is missing, a link or a mount point",
-			       name);
+		return err_set(
+			e, -EOPNOTSUPP,
+			"the directory _data of volume %s is missing, a link or a mount point",
+			name);
 	if (lstat(about, &st) < 0)
 		rc = errno == ENOENT ? 0 : -errno;
 	else /* another node or a repository may have supplied a link or a FIFO */

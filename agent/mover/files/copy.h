@@ -8,10 +8,10 @@
 
 #include "agent/engine/engine.h"
 
-#define COPY_CURRENT "current"   /* the complete generation, if there is one */
-#define COPY_NEXT "next"         /* the one that is being written */
+#define COPY_CURRENT "current"     /* the complete generation, if there is one */
+#define COPY_NEXT "next"           /* the one that is being written */
 #define COPY_INSTALLED "installed" /* what is left of COPY_CURRENT; see installation.h */
-#define COPY_SNAPSHOT "snapshot" /* on the slot's own node; see snapshot.h */
+#define COPY_SNAPSHOT "snapshot"   /* on the slot's own node; see snapshot.h */
 
 /*
  * Syncs COPY_NEXT and exchanges it with COPY_CURRENT, which becomes the base of the next update.

@@ -80,8 +80,9 @@ int installation_check(const struct engine *engine, const struct volume_order *o
 
 		table_done(&volume_table, &v);
 		if (rc < 0)
-			return err_wrap(e, "volume %s exists on the target node and cannot be replaced",
-					volume->key);
+			return err_wrap(
+				e, "volume %s exists on the target node and cannot be replaced",
+				volume->key);
 	}
 	return 0;
 }
@@ -175,7 +176,8 @@ static int installation_commit(const char *dir, const struct install_journal *j,
 		auto_free char *kept = xasprintf("%s/../../%s", dir, str_or_empty(volume->value));
 		struct err why = ERR_INIT;
 
-		if (str_is_set(volume->value) && kept_label(kept, volume->key, "replaced", &why) < 0)
+		if (str_is_set(volume->value) &&
+		    kept_label(kept, volume->key, "replaced", &why) < 0)
 			log_warn("cannot label volume %s: %s", volume->value, err_text(&why));
 	}
 	return renamed(current, installed) ? dir_sync(dir, e)

@@ -161,7 +161,8 @@ static int link_mirror(struct mirroring *x, const struct scanned_file *f, struct
 	if (fstatat(x->root, l->path, &first, AT_SYMLINK_NOFOLLOW) < 0 ||
 	    fstatat(t.dir, t.name, &own, AT_SYMLINK_NOFOLLOW) < 0 || own.st_ino != first.st_ino) {
 		x->level->touched = true;
-		rc = create_hard_link(&t, &(struct create_target){t.rules, x->root, l->path, l->path},
+		rc = create_hard_link(&t,
+				      &(struct create_target){t.rules, x->root, l->path, l->path},
 				      CREATE_REPLACE_TREE, e);
 	}
 	if (--l->left == 0)
