@@ -64,7 +64,7 @@ static void finish_done(struct job *j)
 		(void)err_wrap(&s->err, "the snapshot would fill the disk of %s; free some space",
 			       s->from);
 	s->done(s->arg, s->status, s->taken_ns, s->mirror.bytes, s->status < 0 ? &s->err : NULL);
-	changes_done(&s->mirror.changes);
+	scan_state_done(&s->mirror.changes);
 	cancel_done(&s->cancel);
 	free(s->from);
 	free(s->to);
@@ -153,7 +153,7 @@ static void live_run(struct job *j)
 
 	j->status = changes_take(s->scan_file, &s->mirror.changes, &j->err);
 	if (access(s->to, F_OK) < 0)
-		changes_done(&s->mirror.changes);
+		scan_state_done(&s->mirror.changes);
 	if (j->status == 0)
 		j->status = dir_make(s->to, 0700, &j->err);
 	if (j->status == 0)

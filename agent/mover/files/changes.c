@@ -27,8 +27,8 @@ struct change_digest {
 
 struct walking {
 	const struct scan *scan;
-	const struct changes *old;
-	struct changes seen;
+	const struct scan_state *old;
+	struct scan_state seen;
 	size_t capacity, files, name_bytes;
 	/* A file's digest covers this, up to the end of the path. */
 	struct {
@@ -57,10 +57,10 @@ static int64_t boot_wall_ns(void)
 }
 
 /* After a step back, a write can get a ctime that precedes the sync, or one that was seen. */
-static void changes_check_clock(struct changes *c)
+static void changes_check_clock(struct scan_state *c)
 {
 	if (boot_wall_ns() < c->boot_ns - MARGIN_NS / 2)
-		changes_done(c);
+		scan_state_done(c);
 }
 
 /* Others, such as tmpfs and ZFS, do not set the ctime when a mapped page becomes dirty. */
@@ -75,7 +75,7 @@ static int digest_order(const void *a, const void *b)
 	return memcmp(a, b, sizeof(struct change_digest));
 }
 
-static void changes_sort(struct changes *c)
+static void changes_sort(struct scan_state *c)
 {
 	if (!c->sorted && c->n)
 		qsort(c->v, c->n, sizeof *c->v, digest_order);
@@ -209,7 +209,7 @@ static int volume_walk(struct walking *w, int root, const char *name, struct err
 	return rc;
 }
 
-int changes_scan(struct changes *c, const struct scan *s, struct err *e)
+int changes_scan(struct scan_state *c, const struct scan *s, struct err *e)
 {
 	auto_close int root = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct walking w = {.scan = s, .old = c};
@@ -231,16 +231,16 @@ int changes_scan(struct changes *c, const struct scan *s, struct err *e)
 		rc = volume_walk(&w, root, s->volumes->v[i].key, e);
 	if (s->mode != SCAN_FROZEN) /* a frozen scan should neither begin nor end with this */
 		changes_sort(&w.seen);
-	changes_done(c);
+	scan_state_done(c);
 	*c = w.seen;
 	changes_check_clock(c);
 	return rc;
 }
 
-void changes_done(struct changes *c)
+void scan_state_done(struct scan_state *c)
 {
 	free(c->v);
-	*c = (struct changes){0};
+	*c = (struct scan_state){0};
 }
 
 /* ---- Storing ---- */
@@ -252,7 +252,7 @@ static bool boot_id_read(char ret[BOOT_ID_LEN])
 	return fd >= 0 && read(fd, ret, BOOT_ID_LEN) > 0;
 }
 
-int changes_save(const struct changes *c, const char *path, struct err *e)
+int changes_save(const struct scan_state *c, const char *path, struct err *e)
 {
 	struct saved_changes head = {.settled_ns = c->settled_ns, .boot_ns = c->boot_ns, .n = c->n};
 	auto_close int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
@@ -264,7 +264,7 @@ int changes_save(const struct changes *c, const char *path, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
 }
 
-int changes_take(const char *path, struct changes *ret, struct err *e)
+int changes_take(const char *path, struct scan_state *ret, struct err *e)
 {
 	auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
 	char boot_id[BOOT_ID_LEN] = "";
@@ -275,11 +275,11 @@ int changes_take(const char *path, struct changes *ret, struct err *e)
 	if (fd < 0 || read(fd, &head, sizeof head) != sizeof head || !boot_id_read(boot_id) ||
 	    memcmp(boot_id, head.boot_id, BOOT_ID_LEN) != 0 || head.n > LIMIT_SCAN_FILES)
 		return 0;
-	*ret = (struct changes){.v = xcalloc(head.n + 1, sizeof *ret->v),
-				.n = head.n,
-				.settled_ns = head.settled_ns,
-				.boot_ns = head.boot_ns};
+	*ret = (struct scan_state){.v = xcalloc(head.n + 1, sizeof *ret->v),
+				   .n = head.n,
+				   .settled_ns = head.settled_ns,
+				   .boot_ns = head.boot_ns};
 	if (read(fd, ret->v, ret->n * sizeof *ret->v) != (ssize_t)(ret->n * sizeof *ret->v))
-		changes_done(ret);
+		scan_state_done(ret);
 	return 0;
 }

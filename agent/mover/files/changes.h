@@ -15,7 +15,7 @@
 #include "base/table/table.h"
 
 /* What the latest scan saw. When it is zeroed, every file counts as changed. */
-struct changes {
+struct scan_state {
 	struct change_digest *v;
 	size_t n;
 	bool sorted;
@@ -58,13 +58,13 @@ struct scan {
  * Walks NAME/_data of each volume, and replaces `c` with what it has seen, also after a failure. It
  * follows no link, and fails at a mount point or at the first error of a callback.
  */
-int changes_scan(struct changes *c, const struct scan *s, struct err *e);
-void changes_done(struct changes *c);
+int changes_scan(struct scan_state *c, const struct scan *s, struct err *e);
+void scan_state_done(struct scan_state *c);
 
 /* Stores `c` until the host's next boot. Do so only once the changes have been copied. */
-int changes_save(const struct changes *c, const char *path, struct err *e);
+int changes_save(const struct scan_state *c, const char *path, struct err *e);
 /*
  * Fills the zeroed `ret`, which stays zeroed if the file is missing, damaged or from another boot.
  * It removes the file, because an update that fails halfway leaves a copy that matches no scan.
  */
-int changes_take(const char *path, struct changes *ret, struct err *e);
+int changes_take(const char *path, struct scan_state *ret, struct err *e);

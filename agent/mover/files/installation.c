@@ -109,7 +109,7 @@ static int size_enforce(const char *current, struct strmap_entry *volume, struct
 {
 	auto_free char *dir = xasprintf("%s/%s", current, volume->key);
 	const struct strmap one = {.v = volume, .n = 1};
-	CLEANUP(changes_done) struct changes none = {0};
+	CLEANUP(scan_state_done) struct scan_state none = {0};
 	uint32_t project = 0;
 	int rc = volume_size_apply(dir, e);
 

@@ -327,7 +327,7 @@ int mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
 	m->bytes = m->work_done = m->work_deferred = 0;
 	rc = volumes_mirror(&x, e);
 	if (rc < 0) /* it may have removed a volume that the latest scan saw */
-		changes_done(&m->changes);
+		scan_state_done(&m->changes);
 	else
 		rc = changes_scan(&m->changes, &scan, e);
 	while (x.level != &top)

@@ -13,7 +13,7 @@ struct mirror {
 	const char *from, *to;        /* DATA-ROOT/volumes, and the generation */
 	const struct strmap *volumes; /* as in an order */
 	struct cancel *cancel;
-	struct changes changes; /* what `to` has */
+	struct scan_state changes; /* what `to` has */
 	bool lacks_reflinks;
 
 	/* Of the latest pass. Work is in bytes, with a fixed amount for each file. */
