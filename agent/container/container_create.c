@@ -12,6 +12,7 @@
 #include "agent/container/container_donors.h"
 #include "agent/container/container_make.h"
 #include "agent/container/container_userns.h"
+#include "agent/container/container_writers.h"
 #include "agent/container/mounts/container_images.h"
 #include "agent/container/mounts/container_volumes.h"
 #include "agent/container/spec/container_check.h"
@@ -87,6 +88,7 @@ static void volume_events(const struct create *cr, bool failed)
 static void create_failed(struct create *cr)
 {
 	volume_events(cr, true);
+	freezes_check_claims(cr->engine);
 	volume_claims_left(cr->engine->volumes, cr->c->id);
 	if (cr->live) {
 		live_hide(cr->live);
@@ -288,6 +290,7 @@ static void create_done(struct job *j)
 		return;
 	}
 	container_index_show(engine, cr->live->entry);
+	freezes_check_claims(engine);
 	volume_claims_left(engine->volumes, cr->c->id);
 	volume_events(cr, false);
 	container_event(cr->live, "create", NULL, NULL);

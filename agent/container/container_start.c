@@ -16,6 +16,7 @@
 #include "agent/container/container_run.h"
 #include "agent/container/container_spares.h"
 #include "agent/container/container_userns.h"
+#include "agent/container/container_writers.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_cleanup.h"
@@ -119,6 +120,12 @@ static int start_check_clean(struct start *s)
 		       "cannot start container %s: a copy of its files is stuck; check that its "
 		       "mounts respond",
 		       s->op.live->c->name);
+}
+
+static int start_check_lease(struct start *s)
+{
+	return engine_writers_may_start(s->op.live->engine, s->op.live->c, &s->err) < 0 ? -EAGAIN
+											: 0;
 }
 
 /* ---- Step 2: the containers that must be running first, and addresses ---- */
@@ -466,6 +473,14 @@ static void start_executed(void *arg, int status, int exit_code, const struct er
 	start_advance(s, status, err);
 }
 
+static int start_lease(struct start *s)
+{
+	struct container_live *l = s->op.live;
+	int rc = start_check_lease(s);
+
+	return rc == 0 && l->link && container_lease_send(l, start_executed, s) ? STEP_WAITS : rc;
+}
+
 static int start_execute(struct start *s)
 {
 	struct container_live *l = s->op.live;
@@ -508,7 +523,7 @@ static void start_succeeded(struct start *s)
 
 /*
  * Reports the failure after the cleanup. A start that no client has requested is retried if it is
- * waiting for a copy, another container or the managers, as after a reboot.
+ * waiting for a copy, a lease, another container or the managers, as after a reboot.
  */
 static void failure_report(void *arg)
 {
@@ -568,8 +583,10 @@ static void start_failed(struct start *s, int code)
 static void start_advance(void *start, int status, const struct err *err)
 {
 	static int (*const steps[])(struct start * s) = {
-		start_clean, start_check_clean, start_await_donors, start_prepare_networks,
-		start_spawn, start_connect,     start_attach,       start_execute,
+		start_clean,        start_check_clean,      start_check_lease,
+		start_await_donors, start_prepare_networks, start_spawn,
+		start_connect,      start_attach,           start_lease,
+		start_execute,
 	};
 	struct start *s = start;
 

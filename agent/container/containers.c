@@ -9,6 +9,7 @@
 #include "agent/container/container_make.h"
 #include "agent/container/container_run.h"
 #include "agent/container/container_spares.h"
+#include "agent/container/container_writers.h"
 #include "agent/container/exec/exec_live.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
@@ -292,6 +293,7 @@ void containers_free(struct engine *engine)
 			container_free(entry->c->live);
 		container_entry_free(entry);
 	}
+	volume_gates_free(engine->gates);
 	free(engine->containers->spares);
 	overlay_holds_free(engine->containers->overlays);
 	db_close(engine->containers->db);

@@ -10,9 +10,10 @@
 struct writers_freeze;
 
 /*
- * Freezes every such container, suspends their probes, and delays the start of others. Each shim
- * thaws its container after `limit_ms`, even if the daemon has died. Freezes may overlap. `done` is
- * called once, from the loop, unless engine_writers_thaw() comes first.
+ * Freezes every such container, and delays the operations, execs and probes of all, running or not.
+ * It first waits for operations in progress and for other freezes of the same containers. Each shim
+ * thaws its container `limit_ms` after that, even if the daemon has died. `done` is called once,
+ * from the loop, unless engine_writers_thaw() comes first.
  */
 struct writers_freeze *engine_writers_freeze(struct engine *engine, const struct strmap *volumes,
 					     uint64_t limit_ms, engine_done done, void *arg);
@@ -21,3 +22,17 @@ struct writers_freeze *engine_writers_freeze(struct engine *engine, const struct
  * since `done`, and -ETIMEDOUT if the limit has passed.
  */
 int engine_writers_thaw(struct writers_freeze *f, struct err *e);
+
+/*
+ * Creates or renews the lease `id`, which also keeps the volumes of earlier calls. At `deadline_ms`
+ * (clock_boot_ms()) the shims kill the containers, and from then on none can start. With 0, none
+ * can start either, but those that run keep their deadlines.
+ */
+void engine_writers_lease(struct engine *engine, const char *id, const struct strmap *volumes,
+			  uint64_t deadline_ms);
+/* Returns 0 if every shim has the lease's latest deadline, -EINPROGRESS, or why one has not. */
+int engine_writers_lease_status(struct engine *engine, const char *id, struct err *e);
+/* Ends the lease. Repeat this until it returns true, which means that all shims know. */
+bool engine_writers_release(struct engine *engine, const char *id);
+/* Returns -ENOLCK if the container needs a lease that is not valid now. */
+int engine_writers_may_start(const struct engine *engine, const struct container *c, struct err *e);

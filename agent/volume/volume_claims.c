@@ -8,12 +8,14 @@
 #include "agent/volume/volume_claims.h"
 #include "base/limits/transfer.h"
 #include "base/mem.h"
+#include "base/str.h"
 
 struct volume_claim {
 	struct volume_claim *next;
 	char *volume;
 	char *user; /* a container ID, a description of a transfer, or NULL for a removal */
 	enum volume_access access; /* 0 unless it is a transfer */
+	bool fills;                /* the container's creation copies its image's files into it */
 };
 
 struct volume_claims {
@@ -121,6 +123,26 @@ bool volume_claims_users(struct volume_claims *c, const char *volume, struct str
 	}
 	pthread_mutex_unlock(&c->lock);
 	return used;
+}
+
+void volume_claims_fill(struct volume_claims *c, const char *volume, const char *id)
+{
+	pthread_mutex_lock(&c->lock);
+	for (struct volume_claim *claim = c->first; claim; claim = claim->next)
+		claim->fills |= str_same(claim->user, id) && strcmp(claim->volume, volume) == 0;
+	pthread_mutex_unlock(&c->lock);
+}
+
+bool volume_claims_write(struct volume_claims *c, const char *volume)
+{
+	bool writes = false;
+
+	pthread_mutex_lock(&c->lock);
+	for (const struct volume_claim *claim = c->first; claim; claim = claim->next)
+		writes |= (claim->fills || claim->access == VOLUME_IMPORT) &&
+			  strcmp(claim->volume, volume) == 0;
+	pthread_mutex_unlock(&c->lock);
+	return writes;
 }
 
 bool volume_claims_remove(struct volume_claims *c, const char *volume)

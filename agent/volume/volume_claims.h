@@ -17,6 +17,10 @@ void volume_claims_free(struct volume_claims *c);
 int volume_claims_use(struct volume_claims *c, const char *volume, const char *id, struct err *e);
 /* Releases the container's claims, once its creation has succeeded or failed. */
 void volume_claims_left(struct volume_claims *c, const char *id);
+/* Records that the creation of container `id` copies files into the volume that it has claimed. */
+void volume_claims_fill(struct volume_claims *c, const char *volume, const char *id);
+/* Returns whether such a creation or an import is in progress. */
+bool volume_claims_write(struct volume_claims *c, const char *volume);
 /* Returns whether new containers or transfers claim it. Appends them to `ret` unless that is NULL.
  */
 bool volume_claims_users(struct volume_claims *c, const char *volume, struct strs *ret);

@@ -62,7 +62,8 @@ struct runner_ops {
 	void (*give_up)(void *arg, const char *task);
 	/*
 	 * Starts the container with its secrets and configs. Fails with -ENOKEY if one has not
-	 * arrived from a manager yet; the worker retries when it does.
+	 * arrived from a manager yet; the worker retries when it does. It also retries after
+	 * -ENOLCK, which means that the lease on its volumes is not valid.
 	 */
 	void (*start)(void *arg, const struct task *t, const struct template *tpl,
 		      const struct vault *vault, runner_done done, void *done_arg);

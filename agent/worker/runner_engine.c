@@ -15,6 +15,7 @@
 #include "agent/engine/engine_encryption.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_update.h"
+#include "agent/engine/engine_writers.h"
 #include "agent/worker/task_files.h"
 #include "agent/worker/task_image.h"
 #include "base/id.h"
@@ -412,7 +413,8 @@ static void runner_op_start(struct run_op *op)
 		op_later(op, err_set(&op->err, -ENOENT, "the task's container is gone"));
 	else if (c->status == CONTAINER_RUNNING)
 		op_later(op, 0);
-	else if ((rc = task_permit_check(op->tpl, r->node.permit, &op->err)) < 0)
+	else if ((rc = task_permit_check(op->tpl, r->node.permit, &op->err)) < 0 ||
+		 (rc = engine_writers_may_start(r->engine, c, &op->err)) < 0)
 		op_later(op, rc);
 	else if ((rc = task_files_make(op->task, op->tpl, &r->node, op->vault, &files, &op->err)) <
 		 0)

@@ -416,6 +416,11 @@ static void work_started(struct work *work, int status, const struct runner_stat
 		work_later(work, RETRY_MS);
 		return;
 	}
+	if (status == -ENOLCK) {
+		work_waits(work, "waiting for the lease on its volumes", REASON_LEASE, e);
+		work_later(work, RETRY_MS);
+		return;
+	}
 	work->restart = RESTART_NO;
 	(void)work_history_commit(work);
 	container_note(work, state);

@@ -45,6 +45,8 @@ static const struct {
 	{REASON_SECRET, "Check the node's connection to the managers, which send its secrets."},
 	{REASON_VOLUME_IN_USE, "The task starts once the other one has exited. If that does not "
 			       "happen, examine its container on the node."},
+	{REASON_LEASE,
+	 "Check that the node can reach the node of the slot's standby, or the managers."},
 	{REASON_EXITED, "Read the service's logs."},
 	{REASON_OUT_OF_MEMORY, "Raise the service's memory limit, or make it use less memory."},
 	{REASON_UNHEALTHY, "Fix what the health check reports, or give it a longer start period."},

@@ -29,6 +29,7 @@
 #define REASON_START_FAILED "start-failed"
 #define REASON_SECRET "secret"
 #define REASON_VOLUME_IN_USE "volume-in-use"
+#define REASON_LEASE "lease"
 #define REASON_EXITED "exited"
 #define REASON_OUT_OF_MEMORY "out-of-memory"
 #define REASON_UNHEALTHY "unhealthy"

@@ -315,7 +315,7 @@ static void start_restored(void *arg, int status, const struct err *err)
 	free(l);
 }
 
-/* Retries the start once the container has been restored. */
+/* Retries the start once the container has been restored, or is no longer held. */
 static void start_later(struct exec_live *x, engine_done done, void *arg)
 {
 	struct later *l = xcalloc(1, sizeof *l);
@@ -333,7 +333,7 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 	struct err err = ERR_INIT;
 
 	exec->starting = x->attaches.starting = true;
-	if (x->live->c->phase == PHASE_RESTORING) {
+	if (x->live->c->phase == PHASE_RESTORING || container_is_held(x->live)) {
 		start_later(x, done, arg);
 		return;
 	}

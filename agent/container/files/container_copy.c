@@ -51,6 +51,8 @@ void engine_copy_close(struct engine_copy *copy)
 
 	/* This comes first, so that the view's thread does the unmounting. */
 	fd_close_at(&copy->source);
+	if (copy->view && copy->upload)
+		container_view_live(copy->view)->uploads--;
 	if (copy->view)
 		container_view_release(copy->view);
 	free(copy->stat.name);
@@ -219,6 +221,7 @@ static void copy_on_view(void *arg, struct container_view *v, const struct err *
 		copy_fail(copy, e);
 		return;
 	}
+	c->live->uploads += copy->upload;
 	/* A link can lead to a dead mount unnoticed. That must not take all of LIMIT_COPIES. */
 	if (container_view_users(v) > LIMIT_COPIES_WITH_MOUNTS && container_has_user_paths(c)) {
 		(void)err_set(

@@ -6,7 +6,7 @@
  */
 #include <string.h>
 
-#include "agent/container/state/container_live.h"
+#include "agent/container/container_writers.h"
 #include "agent/engine/engine_transfer.h"
 #include "agent/volume/volume_archive.h"
 #include "agent/volume/volume_claims.h"
@@ -91,6 +91,7 @@ static void volume_transfer_done(struct job *j)
 {
 	auto_free struct volume_transfer *t = container_of(j, struct volume_transfer, job);
 
+	freezes_check_claims(t->engine);
 	volume_claims_transferred(t->engine->volumes, t->name, t->access);
 	if (j->status > 0)
 		volume_event_emit(t->engine, t->name, NULL, "create", NULL);

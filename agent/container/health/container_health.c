@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/container/health/probe.h"
+#include "agent/container/state/container_op.h"
 #include "base/clock.h"
 #include "base/limits/engine.h"
 #include "base/log.h"
@@ -18,6 +19,7 @@
 #define TICK_MS 250
 #define TICK_FROM_MS 5000
 #define SPREAD_STEPS 61
+#define HELD_MS 50 /* how often a monitor checks whether a snapshot has ended */
 
 struct monitor {
 	struct container_live *live; /* NULL once stopped, while the timer closes */
@@ -31,6 +33,9 @@ struct monitor {
 	struct probe probe;
 	bool timed_out;
 	int64_t start_ns;
+	/* The container's `frozen_ms` at the probe's start, and as far as it has extended the
+	 * timeout. */
+	uint64_t frozen_ms, extended_ms;
 	uint64_t failures, reported; /* in a row; and their number when health->failure was set */
 };
 
@@ -134,8 +139,11 @@ static void result_record(struct monitor *m, int exit_code)
 static void probe_on_done(struct probe *p, int exit_code)
 {
 	struct monitor *m = container_of(p, struct monitor, probe);
+	bool frozen = m->live->frozen || m->live->frozen_ms != m->frozen_ms;
 
-	result_record(m, exit_code);
+	/* The command may have had a timeout of its own, which a freeze does not extend. */
+	if (!frozen || m->timed_out || (exit_code == 0 && !p->failed.code))
+		result_record(m, exit_code);
 	/* An event watcher may have stopped the container. */
 	if (m->live)
 		wait_next(m, false);
@@ -144,7 +152,13 @@ static void probe_on_done(struct probe *p, int exit_code)
 static void probe_on_timeout(uv_timer_t *t)
 {
 	struct monitor *m = t->data;
+	uint64_t extra_ms = m->live->frozen_ms - m->extended_ms;
 
+	m->extended_ms = m->live->frozen_ms;
+	if (extra_ms || m->live->frozen) {
+		(void)uv_timer_start(t, probe_on_timeout, MAX_OF(extra_ms, (uint64_t)HELD_MS), 0);
+		return;
+	}
 	m->timed_out = true;
 	m->ops->abort(&m->probe);
 }
@@ -162,6 +176,11 @@ static void probe_begin(uv_timer_t *t)
 {
 	struct monitor *m = t->data;
 
+	if (container_is_held(m->live)) {
+		(void)uv_timer_start(t, probe_begin, HELD_MS, 0);
+		return;
+	}
+	m->frozen_ms = m->extended_ms = m->live->frozen_ms;
 	buf_done(&m->probe.output);
 	m->probe.output = BUF_INIT(LIMIT_HEALTH_OUTPUT);
 	m->probe.failed.code = 0;

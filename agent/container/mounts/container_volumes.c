@@ -348,6 +348,8 @@ int container_volumes_fill(const struct engine *engine, const struct container *
 			return rc;
 		wanted[i] = rc > 0;
 		any = any || wanted[i];
+		if (wanted[i])
+			volume_claims_fill(engine->volumes, m->name, c->id);
 	}
 	return any ? fill_wanted(engine, &(struct filling){c, wanted, from}, s, when, err) : 0;
 }

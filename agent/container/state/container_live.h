@@ -22,6 +22,7 @@ struct op;
 struct overlay_holds;
 struct sync_waiter;
 struct walk;
+struct writers_freeze;
 
 /* How a run has ended. */
 struct container_end {
@@ -35,6 +36,8 @@ struct container_end {
 struct containers {
 	/* Receives the exits that the connections to the shims report. */
 	void (*on_exit)(struct container_live *l, const struct container_end *end);
+	/* Implements container_is_held(). It is NULL before the first freeze. */
+	bool (*holds)(const struct container_live *l);
 	struct db *db;
 	bool checkpointing;
 	bool syncing;                     /* an fsync of the database is in progress */
@@ -80,6 +83,10 @@ struct container_live {
 	struct op *exit_op;        /* the operation that waits for its exit */
 	void (*exit_then)(struct op *op);
 	enum freezer_job freezer;
+	unsigned uploads;              /* copies into its files that are in progress */
+	struct writers_freeze *freeze; /* the one that relies on its being frozen, or NULL */
+	bool frozen;                   /* its shim may have frozen it for a snapshot */
+	uint64_t frozen_ms;            /* the total of such freezes that have ended */
 
 	uv_timer_t *timer; /* the restart delay, or a timeout of the running operation; or NULL */
 	int64_t restart_delay_ms;

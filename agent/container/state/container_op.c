@@ -10,13 +10,19 @@
 
 static void op_finish(struct op *op, int status, const struct err *err);
 
+bool container_is_held(const struct container_live *l)
+{
+	return l->engine->containers->holds && l->engine->containers->holds(l);
+}
+
 static void op_run_first(struct deferred *d)
 {
 	struct op *op = container_of(d, struct op, deferred);
 	struct container_live *l = op->live;
 	struct err err = ERR_INIT;
 
-	op->delayed = l->c->phase == PHASE_RELEASING && !l->engine->closing;
+	op->delayed =
+		(l->c->phase == PHASE_RELEASING || container_is_held(l)) && !l->engine->closing;
 	if (op->delayed)
 		return;
 	if (l->c->phase == PHASE_REMOVED)
@@ -33,6 +39,7 @@ static void op_next(struct container_live *l)
 {
 	if (!l->ops)
 		return;
+	l->ops->delayed = false;
 	l->ops->deferred.run = op_run_first;
 	engine_defer(l->engine, &l->ops->deferred);
 }

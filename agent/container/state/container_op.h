@@ -13,7 +13,7 @@ struct op {
 	void *arg;
 	struct op *next;
 	bool starts;  /* it is a start, restart or restore; see engine_container_is_starting() */
-	bool delayed; /* it is due, and waits for the end of PHASE_RELEASING */
+	bool delayed; /* it is due, and waits for ops_resume() */
 	struct deferred deferred;
 };
 
@@ -24,7 +24,9 @@ void op_queue(struct container_live *l, struct op *op, engine_done done, void *a
  * synchronously. Fails if the container was removed or the daemon is shutting down.
  */
 void op_barrier(struct container_live *l, engine_done done, void *arg);
-/* Lets the queue go on after PHASE_RELEASING, during which no operation begins. */
+/* Returns whether a snapshot (engine_writers_freeze()) delays its operations, execs and probes. */
+bool container_is_held(const struct container_live *l);
+/* Lets the queue go on after PHASE_RELEASING or a hold, during which no operation begins. */
 void ops_resume(struct container_live *l);
 /* Ends `op` without calling back. `next` runs ahead of the queue and inherits the callback. */
 void op_replace(struct op *op, struct op *next);

@@ -19,6 +19,8 @@
 #define LIMIT_BACKUP_RETRIES 2     /* further attempts after a scheduled backup has failed */
 #define LIMIT_BACKUP_RETRY_S 600   /* delay before each */
 #define LIMIT_SNAPSHOT_PAUSE_S 600 /* the longest pause that a service may allow */
+/* A freeze waits this long, in addition to its limit, for what else its containers are doing. */
+#define LIMIT_FREEZE_WAIT_MS 5000
 
 #define LIMIT_STANDBY_DOWN_S 600 /* how long a standby's node is down before another is chosen */
 /* A copy is outdated after this many intervals, but not before the time below. */

@@ -91,6 +91,10 @@ struct shim {
 	uint64_t disconnected_ms; /* when the daemon disconnected; 0 while it is connected */
 	bool exited;              /* the init has been reaped */
 	uint64_t exited_ms;
+	struct peer *freezer;     /* the client for which the container is frozen, or NULL */
+	uint64_t thaw_ms;         /* when that ends */
+	struct shim_lease *lease; /* shared with the watchdog; NULL before the first SHIM_LEASE */
+	pid_t watchdog;           /* 0 without a lease */
 	struct peer *peers[LIMIT_SHIM_CLIENTS];
 	size_t n_peers;
 };
@@ -120,6 +124,19 @@ bool shutdown_is_due(const struct shim *s);
 void exit_file_write(struct shim *s);
 /* Removes the exit.json of a previous run from the persistent directory. */
 void exit_file_remove(struct shim *s);
+
+/* ---- Freezes and leases (shim_deadline.c) ---- */
+/* Freezes the container for `p`, and waits until that has taken effect. */
+int shim_freeze(struct shim *s, struct peer *p, uint32_t limit_ms, struct err *e);
+/* Undoes shim_freeze(), but not a user's pause. */
+void shim_thaw(struct shim *s);
+/* Calls shim_thaw() at the limit. May lower the poll timeout. */
+void shim_thaw_if_due(struct shim *s, int *timeout_ms);
+/* Handles SHIM_LEASE. */
+int shim_lease_set(struct shim *s, uint64_t deadline_ms, struct err *e);
+bool shim_lease_has_expired(const struct shim *s);
+/* Ends the watchdog, if there is one. */
+void shim_lease_end(struct shim *s);
 
 /* ---- DNS while the daemon is down (shim_dns.c) ---- */
 /*

@@ -85,6 +85,10 @@ static void loop_reap(struct shim *s)
 			s->relay = 0;
 			loop_kill_rest(s);
 		}
+		if (pid == s->watchdog) { /* nothing would enforce the lease */
+			s->watchdog = 0;
+			loop_kill_rest(s);
+		}
 		if (pid != s->container.pid)
 			continue;
 		s->exited = true;
@@ -92,6 +96,9 @@ static void loop_reap(struct shim *s)
 		stdio_count_unread(s);
 		s->state.finished_ns = clock_wall_ns();
 		s->state.exit_code = (uint32_t)spawn_exit_code(status);
+		s->state.lease_expired = shim_lease_has_expired(s);
+		if (s->state.lease_expired)
+			snprintf(s->error, sizeof(s->error), SHIM_LEASE_EXPIRED);
 		if (!s->relay) /* otherwise let the relay drain first */
 			loop_kill_rest(s);
 	}
@@ -186,6 +193,7 @@ static void loop_turn(struct shim *s, int timeout_ms)
 	struct pollfd log = logging_poll(s, &timeout_ms);
 	size_t n, n_peers = s->n_peers;
 
+	shim_thaw_if_due(s, &timeout_ms);
 	peers_remove_closed(s);
 	/* The caller may be waiting for a peer that was just removed, so do not block. */
 	if (s->n_peers < n_peers)
@@ -258,6 +266,7 @@ static void loop_finish(struct shim *s)
 		loop_turn(s, wait_ms);
 	logging_finish(s);
 	remove_cgroup(s);
+	shim_lease_end(s);
 	shim_launch_ended(s);
 	s->state.phase = SHIM_STOPPED;
 	s->state.pid = 0;

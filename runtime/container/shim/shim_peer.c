@@ -71,6 +71,8 @@ static void peer_free(struct shim *s, struct peer *p)
 		stdio_close_stdin(s);
 	if (s->starter == p)
 		s->starter = NULL;
+	if (s->freezer == p)
+		shim_thaw(s);
 	/* Only the spawner knows about a container that was never started, so kill it now. */
 	if (s->spawner == p) {
 		s->spawner = NULL;
@@ -372,6 +374,21 @@ static void on_attach(struct shim *s, struct peer *p, const struct shim_frame *f
 	peer_reply(p, f->id, 0, 0, NULL);
 }
 
+static void on_deadline(struct shim *s, struct peer *p, const struct shim_frame *f)
+{
+	struct err e = ERR_INIT;
+	uint32_t v[2];
+	int rc = shim_get_u32s(f, v, 2);
+
+	if (rc == 0 && f->type == SHIM_LEASE)
+		rc = shim_lease_set(s, (uint64_t)v[1] << 32 | v[0], &e);
+	else if (rc == 0 && v[0])
+		rc = shim_freeze(s, p, v[0], &e);
+	else if (rc == 0)
+		shim_thaw(s);
+	peer_reply(p, f->id, rc, 0, e.msg);
+}
+
 static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_frame *f)
 {
 	switch (f->type) {
@@ -388,6 +405,10 @@ static void peer_on_frame(struct shim *s, struct peer *p, const struct shim_fram
 		break;
 	case SHIM_KILL:
 		on_kill(s, p, f);
+		break;
+	case SHIM_FREEZE:
+	case SHIM_LEASE:
+		on_deadline(s, p, f);
 		break;
 	case SHIM_RESIZE:
 		on_resize(s, p, f);

@@ -94,7 +94,7 @@ int shim_put_error(struct buf *b, uint32_t id, const struct shim_error *err)
 int shim_put_state(struct buf *b, uint16_t type, uint32_t id, const struct shim_state *s,
 		   uint32_t fd_mask)
 {
-	uint8_t body[44];
+	uint8_t body[48];
 
 	put_uint(body, s->version, 4);
 	put_uint(body + 4, s->phase, 4);
@@ -105,6 +105,7 @@ int shim_put_state(struct buf *b, uint16_t type, uint32_t id, const struct shim_
 	put_uint(body + 28, (uint64_t)s->finished_ns, 8);
 	put_uint(body + 36, s->shim_pid, 4);
 	put_uint(body + 40, fd_mask, 4);
+	put_uint(body + 44, s->lease_expired, 4);
 	return shim_put(b, type, id, body, sizeof(body));
 }
 
@@ -152,6 +153,7 @@ int shim_get_state(const struct shim_frame *f, struct shim_state *ret, uint32_t 
 	ret->finished_ns = (int64_t)get_uint(&r, 8);
 	ret->shim_pid = (uint32_t)get_uint(&r, 4);
 	mask = (uint32_t)get_uint(&r, 4);
+	ret->lease_expired = (uint32_t)get_uint(&r, 4);
 	if (ret_fd_mask)
 		*ret_fd_mask = mask;
 	return r.cut ? -EPROTO : 0;

@@ -24,6 +24,9 @@
 #define SHIM_PROTO_VERSION 1
 #define SHIM_HEADER_LEN 12
 #define SHIM_FDS_MAX 8 /* maximum descriptors per frame */
+#define SHIM_LEASE_EXPIRED                                                                       \
+	"the lease on its volumes has expired, so it was killed; check that its node can reach " \
+	"the standby's node and the managers"
 
 enum shim_type {
 	/* Requests */
@@ -38,6 +41,16 @@ enum shim_type {
 	SHIM_GET_FDS = 8,     /* -> SHIM_FDS */
 	SHIM_SUBSCRIBE = 9,   /* -> SHIM_OK, then events; SHIM_EXITED at once if already exited */
 	SHIM_ABORT = 10,      /* kills the container -> SHIM_OK; -EALREADY after SHIM_START */
+	/*
+	 * u32 ms -> SHIM_OK once the container is frozen. It is thawed after that time, by the same
+	 * request with 0 ms, or when the client disconnects.
+	 */
+	SHIM_FREEZE = 11,
+	/*
+	 * u32 low and u32 high half of the CLOCK_BOOTTIME, in ms, at which the container is killed
+	 * -> SHIM_OK. UINT64_MAX means never.
+	 */
+	SHIM_LEASE = 12,
 	/* Responses */
 	SHIM_OK = 64,
 	SHIM_ERROR = 65, /* struct shim_error */
@@ -90,6 +103,7 @@ struct shim_state {
 	int64_t started_ns; /* wall clock; 0 before the start */
 	int64_t finished_ns;
 	uint32_t shim_pid;
+	uint32_t lease_expired; /* non-zero if it was killed at the time of SHIM_LEASE */
 };
 
 struct shim_error {
