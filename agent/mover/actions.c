@@ -4,6 +4,7 @@
 #include "agent/mover/actions.h"
 
 #include "agent/mover/handover.h"
+#include "agent/mover/lease.h"
 
 const struct errand_action *errand_action_of(uint32_t action)
 {
@@ -22,8 +23,8 @@ const struct errand_action *errand_action_of(uint32_t action)
 		[ORDER_RETIRE] = &retire_action,
 		[ORDER_DISCARD] = &discard_action,
 
-		[ORDER_HOLD_LEASE] = NULL,
-		[ORDER_GRANT_LEASE] = NULL,
+		[ORDER_HOLD_LEASE] = &lease_hold_action,
+		[ORDER_GRANT_LEASE] = &lease_grant_action,
 	};
 
 	return action < ORDER_ACTION_MAX ? actions[action] : NULL;

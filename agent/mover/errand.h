@@ -19,12 +19,16 @@ enum errand_phase {
 	ERRAND_ENDED,    /* its result is final */
 };
 
+/* Whether an ORDER_HOLD_LEASE restricts the node's containers. BINDING waits for the disk. */
+enum errand_binding { ERRAND_UNBOUND, ERRAND_BINDING, ERRAND_BOUND };
+
 struct errand {
 	struct engine *engine;
 	struct volume_order order;   /* constant while it is active or stopping */
 	struct volume_result result; /* the action fills it in, and calls errand_report() */
 	bool withdrawn;              /* it is no longer ordered, as opposed to interrupted */
 	void *state;                 /* the action's own */
+	enum errand_binding binding; /* it is stored with the order, and outlasts `state` */
 
 	/* Private to mover.c. */
 	enum errand_phase phase;

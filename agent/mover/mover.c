@@ -12,6 +12,7 @@
 #include "agent/mover/actions.h"
 #include "agent/mover/mover_file.h"
 #include "base/clock.h"
+#include "base/clock_boot.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -203,7 +204,10 @@ static void mover_step(uv_timer_t *timer)
 	bool expects = false;
 
 	DL_FOREACH_SAFE (m->errands, x, next) {
-		if (x->withdrawn && !errand_is_working(x)) {
+		if (x->withdrawn && x->binding && x->phase == ERRAND_WAITING) {
+			errand_start(m, x); /* only its action can release the containers */
+			errand_stop(x);
+		} else if (x->withdrawn && !errand_is_working(x)) {
 			m->unsaved = true;
 			m->sweep_due |= x->order.copy != NULL;
 			errand_free(m, x);
@@ -214,7 +218,7 @@ static void mover_step(uv_timer_t *timer)
 		}
 	}
 	DL_FOREACH (m->errands, x) {
-		if (x->phase == ERRAND_WAITING)
+		if (x->phase == ERRAND_WAITING && !x->withdrawn)
 			errand_start(m, x);
 		expects |= x->phase == ERRAND_ACTIVE && errand_action_of(x->order.action)->accept;
 	}
@@ -242,6 +246,7 @@ static struct mover_state *mover_state_new(struct engine *engine)
 	m->dir = mover_dir(engine);
 	(void)uv_timer_init(engine->config.loop, &m->timer);
 	m->step = mover_step;
+	m->opened_ms = clock_boot_ms();
 	return engine->mover->state = m;
 }
 
@@ -424,6 +429,9 @@ void mover_free(struct engine *engine)
 		errand_free(m, m->errands);
 	if (m) {
 		table_done(&volume_orders_table, &m->context);
+		LIST_EACH (grant, &m->granted_ms)
+			free(grant->key);
+		free(m->granted_ms.v);
 		free(m->dir);
 	}
 	free(m);

@@ -20,12 +20,14 @@
 struct stored_orders {
 	struct volume_orders orders;
 	struct volume_results ended; /* parallel to the orders; empty for one that has not ended */
+	struct strs bound;           /* the IDs of the leases that bind this node */
 	struct table_rest *rest;
 };
 #define T struct stored_orders
 static const struct field stored_orders_fields[] = {
 	FIELD_OBJ(T, 1, orders, NULL, 0, volume_orders),
 	FIELD_OBJ(T, 2, ended, NULL, 0, volume_results),
+	FIELD_STRS(T, 3, bound, NULL, 0),
 };
 #undef T
 static TABLE_DEFINE(stored_orders, stored_orders_fields, TABLE_REST(stored_orders));
@@ -68,6 +70,9 @@ void mover_file_read(struct mover_state *m)
 		struct errand *x = errand_add(m, &stored.orders.orders.v[i]);
 
 		x->loaded = true;
+		if (x->order.action == ORDER_HOLD_LEASE &&
+		    strs_has(&stored.bound, str_or_empty(x->order.id)))
+			x->binding = ERRAND_BOUND;
 		if (stored.ended.results.v[i].outcome == ORDER_RUNNING)
 			continue;
 		table_done(&volume_result_table, &x->result);
@@ -98,6 +103,8 @@ void mover_file_encode(struct mover_state *m)
 		r = LIST_ADD(&stored.ended.results);
 		*o = x->update ? *x->update : x->order;
 		o->image = NULL;
+		if (x->binding != ERRAND_UNBOUND)
+			strs_add(&stored.bound, o->id);
 		if (x->phase == ERRAND_ENDED)
 			*r = x->result;
 	}
@@ -105,6 +112,7 @@ void mover_file_encode(struct mover_state *m)
 		(void)tlv_write(&stored_orders_table, &stored, &m->saving);
 	free(stored.orders.orders.v);
 	free(stored.ended.results.v);
+	strs_done(&stored.bound);
 }
 
 int mover_file_write(const struct mover_state *m, struct err *e)

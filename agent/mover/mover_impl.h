@@ -27,6 +27,10 @@ struct mover_state {
 	struct strs sweep_keep;
 	bool is_sweeping, sweep_due;
 
+	/* By clock_boot_ms(): no earlier than the daemon's start, and each lease's latest grant. */
+	uint64_t opened_ms;
+	MAP_OF(uint64_t) granted_ms;
+
 	struct greeting *greetings; /* accepted streams that have not named their order yet */
 };
 

@@ -75,6 +75,8 @@ static void lease_record(const struct recording *x, const struct slot_data *d)
 		l->failed = x->now_ns;
 	} else if (x->r->outcome == ORDER_SUCCEEDED) {
 		l->state = WRITER_LEASE_HELD;
+	} else if (str_is_set(x->r->error)) { /* a shim may have no deadline */
+		l->state = WRITER_LEASE_REQUESTED;
 	}
 	error_record(x, &l->error);
 }

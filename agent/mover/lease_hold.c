@@ -1,0 +1,168 @@
+/*
+ * ORDER_HOLD_LEASE: the side of a writer lease on the slot's own node. See lease.h.
+ *
+ * The first grant *binds* the node. That is stored before any shim gets a deadline, and lasts until
+ * the order is withdrawn, so neither an interruption nor a restart lets a container write without a
+ * grant. The result is ORDER_SUCCEEDED only while the node is bound and every shim has a deadline.
+ */
+#include "agent/engine/engine_writers.h"
+#include "agent/mover/lease.h"
+#include "agent/mover/mover_impl.h"
+#include "base/clock_boot.h"
+#include "base/limits/swarm/volumes.h"
+
+#define STEP_MS 250
+#define RENEW_MS 1000
+#define RESPONSE_MS 2000 /* then it connects again, because a stream to a dead host stays open */
+
+struct holder {
+	struct errand *errand;
+	uv_timer_t timer;
+	struct stream *stream; /* or NULL */
+	bool awaits_grant;
+	uint64_t started_ms;
+	uint64_t requested_ms; /* when the latest request was sent */
+	uint64_t granted_ms;   /* when the latest one that was granted was sent, or 0 */
+	struct err why;        /* why a request has failed since then */
+};
+
+/* ---- Renewing ---- */
+
+static void holder_renew(const struct holder *h)
+{
+	const struct errand *x = h->errand;
+
+	engine_writers_lease(x->engine, x->order.id, &x->order.volumes,
+			     h->granted_ms ? h->granted_ms + LIMIT_WRITER_LEASE_MS : 0);
+}
+
+static void holder_recv(struct stream *s, const struct frame_view *f, void *data)
+{
+	struct holder *h = data;
+	struct errand *x = h->errand;
+	struct mover_state *m = x->engine->mover->state;
+
+	if (f->type != LEASE_FRAME_GRANT || !h->awaits_grant)
+		return;
+	h->awaits_grant = false;
+	h->granted_ms = h->requested_ms;
+	h->why = ERR_INIT;
+	if (x->binding == ERRAND_BOUND)
+		holder_renew(h);
+	if (x->binding == ERRAND_UNBOUND) {
+		x->binding = ERRAND_BINDING;
+		m->unsaved = true;
+		mover_wake(m, 0);
+	}
+}
+
+static void holder_on_closed(struct stream *s, const struct err *why, void *data)
+{
+	struct holder *h = data;
+
+	h->stream = NULL;
+	h->why = *why;
+}
+
+static void holder_request(struct holder *h, uint64_t now)
+{
+	static const struct stream_ops ops = {.recv = holder_recv, .closed = holder_on_closed};
+
+	if (now < h->requested_ms + (h->stream && h->awaits_grant ? RESPONSE_MS : RENEW_MS))
+		return;
+	if (h->stream && h->awaits_grant) {
+		stream_leave(TAKE_PTR(h->stream), -ETIMEDOUT, "the standby has not responded");
+		(void)err_set(&h->why, -ETIMEDOUT, "it does not respond");
+	}
+	if (!h->stream && errand_connect(h->errand, &ops, h, &h->stream, &h->why) < 0)
+		return;
+	h->awaits_grant = true;
+	h->requested_ms = now;
+	(void)stream_send_copy(h->stream, LEASE_FRAME_REQUEST, "", 0);
+}
+
+/* ---- Reporting ---- */
+
+static void holder_report(struct holder *h, uint64_t now)
+{
+	struct errand *x = h->errand;
+	const struct mover_state *m = x->engine->mover->state;
+	bool bound = x->binding == ERRAND_BOUND;
+	struct err e = ERR_INIT;
+
+	if (now >= MAX_OF(h->granted_ms, h->started_ms) + LIMIT_WRITER_OVERDUE_MS) {
+		(void)err_set(&e, -ETIMEDOUT, "cannot get the lease from the standby at %s: %s",
+			      str_or_empty(x->order.peer_addr),
+			      h->why.code ? err_text(&h->why) : "a renewal is overdue");
+		errand_set(x, bound ? ORDER_FAILED : ORDER_RUNNING, &e);
+	} else if (!bound && m->save_after_ms && !m->is_saving) {
+		errand_set(x, ORDER_RUNNING, &m->save.err);
+	} else if (bound && h->granted_ms &&
+		   engine_writers_lease_status(x->engine, x->order.id, &e) != -EINPROGRESS) {
+		errand_set(x, e.code ? ORDER_RUNNING : ORDER_SUCCEEDED, &e);
+	}
+}
+
+/* ---- The errand ---- */
+
+static void holder_free(uv_handle_t *timer)
+{
+	free(container_of((uv_timer_t *)timer, struct holder, timer));
+}
+
+/* A withdrawn order stays on disk until the shims are released, so the next daemon can finish. */
+static void holder_end_step(uv_timer_t *timer)
+{
+	struct errand *x = container_of(timer, struct holder, timer)->errand;
+
+	if (x->withdrawn && engine_writers_release(x->engine, x->order.id))
+		x->binding = ERRAND_UNBOUND;
+	if (x->withdrawn && x->binding != ERRAND_UNBOUND && !x->engine->closing) {
+		(void)uv_timer_start(timer, holder_end_step, STEP_MS, 0);
+		return;
+	}
+	uv_close((uv_handle_t *)timer, holder_free);
+	errand_end(x, 0, NULL);
+}
+
+static void holder_step(uv_timer_t *timer)
+{
+	struct holder *h = container_of(timer, struct holder, timer);
+	struct errand *x = h->errand;
+	const struct mover_state *m = x->engine->mover->state;
+	uint64_t now = clock_boot_ms();
+
+	if (x->binding == ERRAND_BINDING && !m->unsaved && !m->is_saving) {
+		x->binding = ERRAND_BOUND;
+		holder_renew(h);
+	}
+	holder_report(h, now);
+	holder_request(h, now);
+}
+
+static void holder_start(struct errand *x)
+{
+	struct holder *h = x->state = xcalloc(1, sizeof *h);
+
+	h->errand = x;
+	h->started_ms = clock_boot_ms();
+	if (x->binding == ERRAND_BOUND)
+		holder_renew(h);
+	(void)uv_timer_init(x->engine->config.loop, &h->timer);
+	(void)uv_timer_start(&h->timer, holder_step, 0, STEP_MS);
+}
+
+static void holder_stop(struct errand *x)
+{
+	struct holder *h = x->state;
+
+	if (h->stream)
+		stream_leave(TAKE_PTR(h->stream), 0, NULL);
+	holder_end_step(&h->timer);
+}
+
+const struct errand_action lease_hold_action = {.start = holder_start,
+						.stop = holder_stop,
+						.standing = true,
+						.resumes = true,
+						.lease = true};
