@@ -18,6 +18,8 @@ int main(int argc, char **argv)
 		return jail_main(argv + 2);
 	if (argc > 2 && strcmp(argv[1], JAIL_TOOL_OPTION) == 0)
 		return jail_tool_main(argv + 2);
+	if (argc > 2 && strcmp(argv[1], JAIL_RELAY_OPTION) == 0)
+		return jail_relay_main();
 	if (argc == 3 && strcmp(argv[1], JAIL_UNPOLL_OPTION) == 0)
 		return jail_unpoll_main(argv[2]);
 	return shim_main(argc, argv);

@@ -5,16 +5,17 @@
 
 #include "agent/mover/handover.h"
 #include "agent/mover/lease.h"
+#include "agent/mover/send.h"
 
 const struct errand_action *errand_action_of(uint32_t action)
 {
 	static const struct errand_action *const actions[ORDER_ACTION_MAX] = {
 		[ORDER_PREPARE] = &prepare_action,
 
-		[ORDER_RECEIVE] = NULL,
-		[ORDER_SEND_LIVE] = NULL,
-		[ORDER_SEND_FINAL] = NULL,
-		[ORDER_REPLICATE] = NULL,
+		[ORDER_RECEIVE] = &receive_action,
+		[ORDER_SEND_LIVE] = &send_action,
+		[ORDER_SEND_FINAL] = &send_action,
+		[ORDER_REPLICATE] = &replicate_action,
 
 		[ORDER_BACKUP] = NULL,
 		[ORDER_FETCH] = NULL,

@@ -105,6 +105,11 @@ static int settings_write(const struct tool_config *c, const char *name, struct 
 	entry_add(b, JAIL_SYSTEM, "/dev/null", "/dev/null");
 	entry_add(b, JAIL_FILE, "root:x:0:0::/tmp:", "/etc/passwd");
 	entry_add(b, JAIL_VARIABLE, "PATH=/libexec", "");
+	if (c->relay) {
+		auto_free char *shim = spawn_sibling("shoal-shim");
+
+		entry_add(b, JAIL_SYSTEM, shim, "/libexec/shoal-shim");
+	}
 	if (c->network)
 		network_add(b);
 	for (const struct tool_mount *m = c->mounts; m != c->mounts + c->n_mounts; m++)
@@ -274,8 +279,8 @@ int tool_start(struct engine *engine, const struct tool_config *c, struct tool *
 				.envp = (const char *[]){"LC_ALL=C", NULL},
 				.program_fd = &engine->shim_binary,
 				.stdio = {c->input, out < 0 ? c->output : their_out, their_err},
-				.extra = {input},
-				.n_extra = 1,
+				.extra = {input, c->input},
+				.n_extra = c->relay ? 2 : 1,
 				.flags = SPAWN_DIE_WITH_CALLER},
 			NULL);
 	if (rc < 0)

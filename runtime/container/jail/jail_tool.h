@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 #define JAIL_TOOL_OPTION "--tool"
+#define JAIL_RELAY_OPTION "--relay"
+#define JAIL_RELAY_FD 4
 #define JAIL_TOOL_STALLED 124 /* an exit status */
 
 struct jail_tool {
@@ -33,3 +35,5 @@ enum jail_entry {
  * all of its processes have ended. SIGINT is passed on to it, and SIGTERM kills it.
  */
 int jail_tool_main(char **arguments);
+/* Implements `shoal-shim --relay`: copies between its standard streams and JAIL_RELAY_FD. */
+int jail_relay_main(void);

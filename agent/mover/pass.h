@@ -1,0 +1,98 @@
+/*
+ * A pass: one run of rsync between two nodes, over a STREAM_VOLUME of its own.
+ *
+ * Sender (send.c)                           Receiver (receive.c)
+ * ERRAND_FRAME_ORDER  ------------------->
+ *                     <-------------------  PASS_READY
+ * PASS_CHANGED ..., PASS_BEGIN  --------->  marks the changed files (files/marks.h)
+ * PASS_DATA ...       <------------------>  PASS_DATA ...
+ * PASS_FINISH         ------------------->  syncs the files, or completes the copy
+ *                     <-------------------  PASS_DONE
+ *
+ * Either side reports a failure by closing the stream. Use all of this on the event loop.
+ */
+#pragma once
+
+#include "agent/mover/errand.h"
+#include "agent/mover/tools/tool.h"
+#include "base/cancel.h"
+
+/* These numbers are on the wire. Never change them. A *message* holds two 64-bit numbers. */
+enum pass_frame {
+	PASS_PING = 2,    /* empty; sent every second */
+	PASS_DATA = 3,    /* rsync's bytes; an empty one ends them */
+	PASS_CHANGED = 4, /* a piece of a list of paths, each with a NUL */
+	PASS_READY = 5,   /* message: the ID of the last scan that it knows, the copy's age in ms */
+	PASS_BEGIN = 6,   /* message: the ID of this scan, whether all files count as changed */
+	PASS_FINISH = 7,  /* message: whether rsync has succeeded, the data's age in ms */
+	PASS_DONE = 8,    /* message: two zeros */
+};
+
+#define PASS_NO_COPY UINT64_MAX /* as an age */
+#define PASS_ROOT "/volumes"    /* in rsync's jail */
+
+/*
+ * The code of a failure on either node. Every other code means that the connection was refused or
+ * lost, so that another attempt may succeed.
+ */
+#define PASS_FAILED (-EREMOTEIO)
+
+struct pass;
+
+struct pass_ops {
+	/* Receives the message `expected`, which is then reset. */
+	void (*message)(struct pass *p, enum pass_frame type, uint64_t first, uint64_t second);
+	/* Is called once a second, and with `poll_often` also for each PASS_DATA. */
+	void (*poll)(struct pass *p);
+	/* rsync has exited without an error of its own. See `suspicion`. */
+	void (*exited)(struct pass *p);
+	/* Is called once, last and never synchronously. It may free the pass. */
+	void (*ended)(struct pass *p);
+	bool poll_often;
+};
+
+struct pass {
+	/* The owner sets these before pass_open(). */
+	struct errand *errand;
+	const struct pass_ops *ops;
+	bool live;                /* files may change and vanish meanwhile */
+	enum pass_frame expected; /* the next message, or 0 while none may come */
+
+	struct buf changed;      /* the paths of PASS_CHANGED; `failed` stands for all files */
+	uint64_t sent, received; /* bytes of rsync */
+	struct cancel cancel;    /* is set when the pass ends */
+	struct err err;          /* why it has ended */
+	struct err suspicion;    /* a failure of rsync that may only result from the other's */
+
+	/* Private to pass.c. */
+	struct stream *stream;
+	uv_pipe_t pipe; /* our end of rsync's socket */
+	uv_timer_t timer;
+	int tool_fd; /* the other end, until rsync has it */
+	struct tool *tool;
+	char *cause; /* the first error that rsync has met on this node */
+	struct job job;
+	int (*run)(struct pass *p, struct err *e);
+	void (*then)(struct pass *p);
+	unsigned holds, silent_s;
+	bool ending, paused, output_ended;
+};
+
+/* Starts the zeroed pass with an accepted stream, or connects if that is NULL. */
+void pass_open(struct pass *p, struct stream *accepted);
+/* Ends the pass, successfully if `why` is NULL. Only the first call counts. */
+void pass_end(struct pass *p, const struct err *why);
+/* Ends the pass with PASS_FAILED and the name of this node. */
+void pass_fail(struct pass *p, const struct err *why);
+/* A hold delays `ended`. */
+void pass_hold(struct pass *p);
+void pass_release(struct pass *p);
+
+void pass_send(struct pass *p, enum pass_frame type, uint64_t first, uint64_t second);
+/* Sends `changed` and PASS_BEGIN. */
+void pass_send_changes(struct pass *p, uint64_t scan);
+/* Calls `run` on a thread, and `then` on the loop unless that fails or the pass has ended. */
+void pass_work(struct pass *p, int (*run)(struct pass *p, struct err *e),
+	       void (*then)(struct pass *p));
+/* Starts rsync with the common options and `args`. `c` needs only the jail's settings. */
+void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args);

@@ -1,0 +1,318 @@
+/*
+ * ORDER_RECEIVE: the receiving side of passes (pass.h), which update COPY_NEXT in place.
+ *
+ * Every file of COPY_NEXT is as the sender's scan `scan` saw it, unless it is marked or listed in
+ * `owed`. That is known only in memory, so after a restart the sender lists all files.
+ */
+#include <fcntl.h>
+
+#include "agent/mover/files/copy.h"
+#include "agent/mover/files/marks.h"
+#include "agent/mover/pass.h"
+#include "agent/mover/send.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/limits/swarm/passes.h"
+
+/* Files are compared in blocks of a database's page, unless that needs too many checksums. */
+#define BLOCK_OPTION "--block-size=8192"
+#define BLOCK_FILE_MAX (8ull << 30)
+/* rsync is slow to find that nothing matches, so a move sends whole files if it takes this long. */
+#define WHOLE_MS 500
+
+struct receiver {
+	struct errand *errand;
+	char *dir, *next, *current;
+	struct job job;        /* reads the first stamp */
+	bool busy, stopping;   /* `busy`: that job or a pass is in progress */
+	int64_t stamp;         /* of COPY_CURRENT */
+	uint64_t scan;         /* 0 if it is unknown */
+	struct buf owed;       /* paths that have yet to be marked */
+	struct buf behind;     /* paths that have changed since COPY_CURRENT */
+	uint64_t bytes_per_ms; /* of the fastest pass */
+
+	struct reception {
+		struct pass pass;
+		bool replica; /* the sender has ORDER_REPLICATE */
+		bool usable;  /* COPY_CURRENT has all volumes of the order */
+		bool exited, finished, confirmed;
+		int root; /* COPY_NEXT */
+		uint64_t scan, started_ms;
+		int64_t stamp;
+		struct marking marking;
+	} now;
+};
+
+static struct receiver *receiver_of(struct pass *p)
+{
+	return container_of(p, struct receiver, now.pass);
+}
+
+/* ---- Blocking steps ---- */
+
+static int copy_open(struct pass *p, struct err *e)
+{
+	struct receiver *r = receiver_of(p);
+	const struct strmap *volumes = &p->errand->order.volumes;
+
+	r->now.usable = r->stamp && volumes_check_source(r->current, volumes, NULL) == 0;
+	return generation_prune(r->next, volumes, e);
+}
+
+static int changes_mark(struct pass *p, struct err *e)
+{
+	struct receiver *r = receiver_of(p);
+	struct marking *m = &r->now.marking;
+
+	r->scan = 0;
+	r->behind.failed |= p->changed.failed;
+	(void)buf_join(&r->behind, &p->changed);
+	*m = (struct marking){
+		.generation = r->next, .volumes = &p->errand->order.volumes, .cancel = &p->cancel};
+	if (marks_set(m, &r->owed, e) < 0 || marks_set(m, &p->changed, e) < 0)
+		return e->code;
+	buf_reset(&r->owed);
+	r->scan = r->now.scan;
+	return 0;
+}
+
+/* Returns whether a volume was created anew since COPY_CURRENT, and so may lack its data. */
+static bool volumes_are_unrelated(const struct receiver *r)
+{
+	bool unrelated = false;
+
+	LIST_EACH (volume, &r->errand->order.volumes) {
+		struct volume old = {0}, new = {0};
+		int rc = volume_read_plain(r->current, volume->key, &old, NULL);
+
+		unrelated |= rc != -ENOENT &&
+			     (rc < 0 || volume_read_plain(r->next, volume->key, &new, NULL) < 0 ||
+			      old.created_ns != new.created_ns);
+		table_done(&volume_table, &old);
+		table_done(&volume_table, &new);
+	}
+	return unrelated;
+}
+
+/* A live pass is synced too, which leaves little to sync while the task is stopped. */
+static int copy_commit(struct pass *p, struct err *e)
+{
+	struct receiver *r = receiver_of(p);
+	const struct strmap *volumes = &p->errand->order.volumes;
+	const struct buf empty = r->owed;
+	int rc;
+
+	if (p->live)
+		return syncfs(r->now.root) < 0 ? err_sys(e, "cannot sync %s", r->next) : 0;
+	if (generation_prune(r->next, volumes, e) < 0 ||
+	    volumes_check_source(r->next, volumes, e) < 0)
+		return e->code;
+	rc = volumes_are_unrelated(r) ? copy_keep_stale(r->dir, e) : 0;
+	if (rc == 0)
+		rc = copy_complete(r->dir, r->now.stamp, e);
+	r->stamp = copy_stamp(r->dir);
+	r->owed = r->behind;
+	r->behind = empty;
+	if (rc < 0) /* either generation may be the next one */
+		r->scan = 0;
+	return rc;
+}
+
+/* ---- A pass ---- */
+
+static void ready_send(struct pass *p)
+{
+	struct receiver *r = receiver_of(p);
+	int64_t age_ns = clock_wall_ns() - r->stamp;
+
+	r->now.root = open(r->next, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	p->expected = PASS_BEGIN;
+	pass_send(p, PASS_READY, r->scan,
+		  r->now.usable && age_ns >= 0 ? (uint64_t)(age_ns / NS_PER_MS) : PASS_NO_COPY);
+	p->ops->poll(p);
+}
+
+/* The options are this node's own, so the sender cannot choose what rsync does here. */
+static void rsync_start(struct pass *p)
+{
+	struct receiver *r = receiver_of(p);
+	const struct tool_mount next = {.source = r->next, .target = PASS_ROOT, .writable = true};
+	CLEANUP(strs_done) struct strs args = {0};
+
+	strs_add(&args, "--server");
+	strs_add(&args, "-e.iLsfxCIvu"); /* the abilities of a client from version 3.2 on */
+	strs_add(&args, "--sparse");
+	if (!r->now.replica && r->now.marking.bytes < r->bytes_per_ms * WHOLE_MS)
+		strs_add(&args, "--whole-file");
+	else if (r->now.marking.largest <= BLOCK_FILE_MAX)
+		strs_add(&args, BLOCK_OPTION);
+	strs_add(&args, ".");
+	strs_add(&args, PASS_ROOT "/");
+	r->now.started_ms = clock_mono_ms();
+	pass_rsync(p,
+		   (struct tool_config){.mounts = &next,
+					.n_mounts = 1,
+					.rights = TOOL_RESTORE,
+					.background = r->now.replica},
+		   &args);
+}
+
+static void done_send(struct pass *p)
+{
+	pass_send(p, PASS_DONE, 0, 0);
+	pass_end(p, NULL);
+}
+
+static void finish_try(struct pass *p)
+{
+	struct receiver *r = receiver_of(p);
+
+	if (!r->now.exited || !r->now.finished)
+		return;
+	if (p->suspicion.code)
+		pass_end(p, &p->suspicion);
+	else if (!r->now.confirmed)
+		pass_end(p, &(struct err){PASS_FAILED, "the copy is incomplete"});
+	else
+		pass_work(p, copy_commit, done_send);
+}
+
+static void reception_on_message(struct pass *p, enum pass_frame type, uint64_t first,
+				 uint64_t second)
+{
+	struct receiver *r = receiver_of(p);
+	int64_t now_ns = clock_wall_ns();
+
+	if (type == PASS_BEGIN) {
+		r->now.scan = first;
+		p->changed.failed |= second != 0;
+		p->expected = PASS_FINISH;
+		pass_work(p, changes_mark, rsync_start);
+		return;
+	}
+	r->now.finished = true;
+	r->now.confirmed = first != 0;
+	r->now.stamp = now_ns - (int64_t)MIN_OF(second, (uint64_t)now_ns / NS_PER_MS / 2) * NS_PER_MS;
+	finish_try(p);
+}
+
+static void space_check(struct pass *p)
+{
+	struct receiver *r = receiver_of(p);
+	int rc = r->now.root < 0 || r->now.exited ? 0 : file_check_space(r->now.root, 0);
+	struct err e;
+
+	if (rc == 0)
+		return;
+	(void)err_code(&e, rc, "cannot write the copy to %s", p->errand->engine->config.data_root);
+	pass_fail(p, &e);
+}
+
+static void reception_on_exited(struct pass *p)
+{
+	struct receiver *r = receiver_of(p);
+	uint64_t took_ms = clock_mono_ms() - r->now.started_ms + 1;
+
+	r->bytes_per_ms = MAX_OF(r->bytes_per_ms, p->received / took_ms);
+	r->now.exited = true;
+	finish_try(p);
+}
+
+/* ---- The errand ---- */
+
+static void receiver_idle(struct receiver *r)
+{
+	struct errand *x = r->errand;
+
+	r->busy = false;
+	if (x->result.stamp != r->stamp)
+		errand_report(x);
+	x->result.stamp = r->stamp;
+	if (!r->stopping)
+		return;
+	buf_done(&r->owed);
+	buf_done(&r->behind);
+	free(r->dir);
+	free(r->next);
+	free(r->current);
+	free(r);
+	errand_end(x, 0, NULL);
+}
+
+static void reception_on_ended(struct pass *p)
+{
+	fd_close_at(&receiver_of(p)->now.root);
+	receiver_idle(receiver_of(p));
+}
+
+static void receive_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
+{
+	static const struct pass_ops ops = {.message = reception_on_message, .poll = space_check, .poll_often = true, .exited = reception_on_exited, .ended = reception_on_ended};
+	struct receiver *r = x->state;
+	bool same = theirs->volumes.n == x->order.volumes.n;
+
+	LIST_EACH (volume, &x->order.volumes)
+		same = same && strmap_get(&theirs->volumes, volume->key);
+	if (r->busy && r->now.pass.errand)
+		pass_end(&r->now.pass, &(struct err){-ECONNRESET, "the sender has started again"});
+	if (r->busy || !same) {
+		stream_leave(s, -EAGAIN,
+			     same ? "the other node is still busy with the copy"
+				  : "the other node expects other volumes");
+		return;
+	}
+	r->busy = true;
+	r->now = (struct reception){
+		.pass = {.errand = x, .ops = &ops, .live = theirs->action == ORDER_SEND_LIVE},
+		.replica = theirs->action == ORDER_REPLICATE,
+		.root = -1};
+	pass_open(&r->now.pass, s);
+	pass_work(&r->now.pass, copy_open, ready_send);
+}
+
+static void stamp_read(struct job *j)
+{
+	struct receiver *r = container_of(j, struct receiver, job);
+
+	r->stamp = copy_stamp(r->dir);
+}
+
+static void stamp_read_done(struct job *j)
+{
+	struct receiver *r = container_of(j, struct receiver, job);
+
+	errand_set(r->errand, ORDER_SUCCEEDED, NULL);
+	receiver_idle(r);
+}
+
+static void receive_start(struct errand *x)
+{
+	struct receiver *r = x->state = xmalloc(sizeof *r);
+
+	*r = (struct receiver){.errand = x,
+			       .dir = errand_copy_dir(x),
+			       .job = {.run = stamp_read, .done = stamp_read_done},
+			       .busy = true,
+			       .owed = BUF_INIT(LIMIT_PASS_CHANGED),
+			       .behind = BUF_INIT(LIMIT_PASS_CHANGED)};
+	r->next = xasprintf("%s/" COPY_NEXT, r->dir);
+	r->current = xasprintf("%s/" COPY_CURRENT, r->dir);
+	engine_job_start(x->engine, &r->job, JOB_POOL);
+}
+
+static void receive_stop(struct errand *x)
+{
+	struct receiver *r = x->state;
+
+	r->stopping = true;
+	if (!r->busy)
+		receiver_idle(r);
+	else if (r->now.pass.errand)
+		pass_end(&r->now.pass, &(struct err){-ESHUTDOWN, "the other node has stopped receiving"});
+}
+
+const struct errand_action receive_action = {.start = receive_start,
+					     .stop = receive_stop,
+					     .accept = receive_accept,
+					     .standing = true,
+					     .resumes = true};

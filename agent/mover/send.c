@@ -1,0 +1,444 @@
+/*
+ * ORDER_SEND_LIVE, ORDER_SEND_FINAL and ORDER_REPLICATE: the sending side of passes (pass.h).
+ *
+ * Each pass scans its source (files/changes.h), and stores the scan under a random ID. The next one
+ * lists what has changed since the scan that the receiver names, or all files if that is unknown.
+ */
+#include "agent/mover/send.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+
+#include "agent/engine/engine_transfer.h"
+#include "agent/mover/files/changes.h"
+#include "agent/mover/files/copy.h"
+#include "agent/mover/pass.h"
+#include "agent/mover/snapshot.h"
+#include "agent/volume/volume_claims.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/swarm/passes.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/str.h"
+#include "base/stream/backoff.h"
+
+#define MOVE_RETRY_MS 10 /* the first delays of the backoff */
+#define STANDBY_RETRY_MS 250
+#define SNAPSHOT_REST 10 /* after a failed snapshot, the task runs this many times as long */
+
+struct sender {
+	struct errand *errand;
+	char *source; /* DATA-ROOT/volumes, or the snapshot */
+	char *scans;  /* the directory of the latest scan */
+	uv_timer_t timer;
+	struct backoff backoff;
+	uint64_t failing_ms; /* since when the other node cannot be reached, or 0 */
+	size_t claimed;      /* volumes of the order */
+	bool busy, stopping; /* `busy`: a pass is in progress */
+	unsigned passes;     /* that have succeeded */
+	uint64_t last_ms;    /* how long the latest of them took */
+	uint64_t bytes;      /* the size of their changed files */
+	struct snapshot *snapshot;
+	bool has_snapshot;
+	uint64_t taken_ms; /* when the snapshot was current */
+	struct err err;    /* the errand's result */
+
+	struct attempt {
+		struct pass pass;
+		uint64_t started_ms, next_ms; /* the next attempt does not start before `next_ms` */
+		uint64_t base, scan;          /* IDs of scans */
+		uint64_t bytes;               /* the size of the changed files */
+		uint64_t fingerprint;         /* of all files' identities and change times */
+		char *renamed; /* the directory whose entries are being scanned, and a slash */
+	} now;
+};
+
+static struct sender *sender_of(struct pass *p)
+{
+	return container_of(p, struct sender, now.pass);
+}
+
+static bool sender_is(const struct sender *s, enum volume_action action)
+{
+	return s->errand->order.action == action;
+}
+
+/* ---- Blocking steps ---- */
+
+static int file_fingerprint(void *arg, const struct scanned_file *f, struct err *e)
+{
+	const uint64_t prime = 0x100000001b3;
+	uint64_t *sum = arg;
+
+	*sum = (*sum * prime + f->st.st_ino) * prime + (uint64_t)f->st.st_size;
+	*sum = (*sum * prime + (uint64_t)f->st.st_ctim.tv_sec) * prime +
+	       (uint64_t)f->st.st_ctim.tv_nsec;
+	return 0;
+}
+
+/*
+ * A directory that was swapped and swapped back may have shown other files to the previous rsync,
+ * although its own are unchanged. A rename sets its ctime, but not its mtime.
+ */
+static int file_list(void *arg, const struct scanned_file *f, struct err *e)
+{
+	struct sender *s = arg;
+	struct attempt *a = &s->now;
+	bool inside = a->renamed && str_has_prefix(f->path, a->renamed);
+
+	if (!S_ISDIR(f->st.st_mode) && (f->changed || inside)) {
+		(void)buf_add(&a->pass.changed, f->path, strlen(f->path) + 1);
+		a->bytes += (uint64_t)f->st.st_size;
+	} else if (f->changed && !inside && !sender_is(s, ORDER_REPLICATE) &&
+		   strchr(f->path, '/') != strrchr(f->path, '/') &&
+		   memcmp(&f->st.st_ctim, &f->st.st_mtim, sizeof f->st.st_ctim) != 0) {
+		free(a->renamed);
+		a->renamed = xasprintf("%s/", f->path);
+	}
+	return file_fingerprint(&a->fingerprint, f, e);
+}
+
+static struct scan scan_of(struct sender *s)
+{
+	return (struct scan){.dir = s->source,
+			     .volumes = &s->errand->order.volumes,
+			     .mode = s->now.pass.live ? SCAN_LIVE : SCAN_IDLE,
+			     .cancel = &s->now.pass.cancel,
+			     .visit = file_list,
+			     .arg = s};
+}
+
+/* Without a stored scan the next pass is only slower, so a slot can leave a full disk. */
+static int source_scan(struct pass *p, struct err *e)
+{
+	struct sender *s = sender_of(p);
+	const struct scan scan = scan_of(s);
+	auto_free char *base = xasprintf("%s/%" PRIx64, s->scans, s->now.base);
+	auto_free char *path = xasprintf("%s/%" PRIx64, s->scans, s->now.scan);
+	CLEANUP(scan_state_done) struct scan_state changes = {0};
+	struct err ignored;
+
+	(void)changes_take(base, &changes, &ignored);
+	(void)dir_remove(AT_FDCWD, s->scans, &ignored);
+	if (volumes_check_source(s->source, scan.volumes, e) < 0 ||
+	    changes_scan(&changes, &scan, e) < 0)
+		return e->code;
+	if (dir_make(s->scans, 0700, &ignored) == 0 && changes_save(&changes, path, &ignored) < 0)
+		(void)unlink(path);
+	return 0;
+}
+
+/* Claims keep containers out, but not the host's processes or a bind mount. */
+static int source_verify(struct pass *p, struct err *e)
+{
+	struct sender *s = sender_of(p);
+	struct scan scan = scan_of(s);
+	auto_free char *path = xasprintf("%s/%" PRIx64, s->scans, s->now.scan);
+	CLEANUP(scan_state_done) struct scan_state changes = {0};
+	uint64_t fingerprint = 0;
+
+	scan.visit = file_fingerprint;
+	scan.arg = &fingerprint;
+	if (changes_take(path, &changes, e) < 0 || changes_scan(&changes, &scan, e) < 0)
+		return e->code;
+	if (fingerprint != s->now.fingerprint)
+		return err_set(e, -EBUSY,
+			       "the volumes changed after the task had stopped; stop the process "
+			       "that writes to them");
+	return 0;
+}
+
+/* ---- A pass ---- */
+
+static void rsync_start(struct pass *p)
+{
+	struct sender *s = sender_of(p);
+	struct tool_mount mounts[LIMIT_SLOT_VOLUMES];
+	CLEANUP(strs_done) struct strs args = {0}, sources = {0};
+
+	strs_add(&args, "--rsh=" TOOL_RELAY);
+	LIST_EACH (volume, &p->errand->order.volumes) {
+		*LIST_ADD(&args) = xasprintf(PASS_ROOT "/%s", volume->key);
+		*LIST_ADD(&sources) = xasprintf("%s/%s", s->source, volume->key);
+		mounts[sources.n - 1] = (struct tool_mount){.source = sources.v[sources.n - 1],
+							    .target = args.v[args.n - 1]};
+	}
+	strs_add(&args, "peer:" PASS_ROOT "/");
+	if (p->live)
+		s->failing_ms = 0;
+	pass_send_changes(p, s->now.scan);
+	pass_rsync(p,
+		   (struct tool_config){.mounts = mounts,
+					.n_mounts = sources.n,
+					.rights = TOOL_READ,
+					.relay = true,
+					.background = sender_is(s, ORDER_REPLICATE)},
+		   &args);
+}
+
+static void snapshot_on_done(void *arg, int status, int64_t taken_ns, uint64_t bytes,
+			     const struct err *e)
+{
+	struct sender *s = arg;
+	struct pass *p = &s->now.pass;
+	uint64_t now_ms = clock_mono_ms(), took_ms = now_ms - s->now.started_ms;
+	int64_t age_ms = (clock_wall_ns() - taken_ns) / NS_PER_MS;
+
+	s->snapshot = NULL;
+	s->has_snapshot = status == 0;
+	s->taken_ms = now_ms - MIN_OF((uint64_t)MAX_OF(age_ms, 0), took_ms);
+	if (status < 0) {
+		s->now.next_ms =
+			now_ms + MIN_OF(took_ms * SNAPSHOT_REST, p->errand->order.interval_ms);
+		pass_fail(p, e);
+	} else if (!cancel_is_signaled(&p->cancel)) {
+		pass_work(p, source_scan, rsync_start);
+	}
+	pass_release(p);
+}
+
+/* The task is frozen only once the other node has answered, and at most once in an interval. */
+static void replica_begin(struct sender *s, uint64_t copy_age_ms)
+{
+	uint64_t now_ms = clock_mono_ms(), interval_ms = s->errand->order.interval_ms;
+	struct pass *p = &s->now.pass;
+
+	if (!s->passes && copy_age_ms < interval_ms) {
+		s->now.next_ms = now_ms + interval_ms - copy_age_ms;
+		pass_end(p, NULL);
+	} else if (s->has_snapshot && now_ms < s->taken_ms + interval_ms) {
+		pass_work(p, source_scan, rsync_start);
+	} else {
+		pass_hold(p);
+		s->snapshot = snapshot_take(s->errand, snapshot_on_done, s);
+	}
+}
+
+static void attempt_on_message(struct pass *p, enum pass_frame type, uint64_t first,
+			       uint64_t second)
+{
+	struct sender *s = sender_of(p);
+
+	if (type == PASS_DONE) {
+		s->now.next_ms = s->taken_ms + p->errand->order.interval_ms;
+		s->has_snapshot = false;
+		pass_end(p, p->suspicion.code ? &p->suspicion : NULL);
+		return;
+	}
+	s->now.base = first;
+	if (sender_is(s, ORDER_REPLICATE)) {
+		replica_begin(s, second);
+	} else {
+		errand_set(p->errand, ORDER_RUNNING, NULL);
+		pass_work(p, source_scan, rsync_start);
+	}
+}
+
+static void progress_report(struct pass *p)
+{
+	struct sender *s = sender_of(p);
+	struct volume_progress *progress = &p->errand->result.progress;
+
+	if (!p->sent) /* the scan may still be counting */
+		return;
+	progress->bytes = s->bytes + MIN_OF(p->sent, s->now.bytes);
+	progress->total = s->bytes + s->now.bytes;
+	errand_report(p->errand);
+}
+
+static void finish_send(struct pass *p)
+{
+	struct sender *s = sender_of(p);
+
+	p->expected = PASS_DONE;
+	pass_send(p, PASS_FINISH, !p->suspicion.code,
+		  sender_is(s, ORDER_REPLICATE) ? clock_mono_ms() - s->taken_ms : 0);
+}
+
+static void attempt_on_exited(struct pass *p)
+{
+	progress_report(p);
+	if (sender_is(sender_of(p), ORDER_SEND_FINAL) && !p->suspicion.code)
+		pass_work(p, source_verify, finish_send);
+	else
+		finish_send(p);
+}
+
+/* ---- The errand ---- */
+
+static void sender_on_closed(uv_handle_t *timer)
+{
+	auto_free struct sender *s = timer->data;
+	struct errand *x = s->errand;
+
+	while (s->claimed)
+		volume_claims_transferred(x->engine->volumes, x->order.volumes.v[--s->claimed].key,
+					  VOLUME_EXPORT);
+	free(s->source);
+	free(s->scans);
+	errand_end(x, s->err.code, &s->err);
+}
+
+static void sender_end(struct sender *s, const struct err *result)
+{
+	s->err = *result;
+	s->stopping = true;
+	uv_close((uv_handle_t *)&s->timer, sender_on_closed);
+}
+
+static void attempt_start(uv_timer_t *timer);
+
+static void attempt_schedule(struct sender *s, uint64_t delay_ms)
+{
+	uint64_t now_ms = clock_mono_ms();
+
+	if (s->now.next_ms > now_ms)
+		delay_ms = MAX_OF(delay_ms, s->now.next_ms - now_ms);
+	(void)uv_timer_start(&s->timer, attempt_start, delay_ms, 0);
+}
+
+static void attempt_failed(struct sender *s, const struct err *e)
+{
+	uint64_t limit_s = sender_is(s, ORDER_SEND_FINAL) ? LIMIT_FINAL_RETRY_S : LIMIT_LIVE_RETRY_S;
+	bool standing = sender_is(s, ORDER_REPLICATE);
+
+	s->failing_ms = s->failing_ms ? s->failing_ms : clock_mono_ms();
+	if (!standing &&
+	    (e->code == PASS_FAILED || clock_mono_ms() - s->failing_ms >= limit_s * 1000)) {
+		sender_end(s, e);
+		return;
+	}
+	/* The other node often gets its order a moment later than this one. */
+	if (e->code != -EAGAIN || clock_mono_ms() - s->failing_ms >= LIMIT_MOVE_BACKOFF_S * 1000)
+		errand_set(s->errand, standing ? ORDER_FAILED : ORDER_RUNNING, e);
+	attempt_schedule(s, backoff_next_ms(&s->backoff, random_u64()));
+}
+
+/* A live pass is repeated while it becomes clearly shorter, because the last one is downtime. */
+static void attempt_succeeded(struct sender *s)
+{
+	uint64_t took_ms = clock_mono_ms() - s->now.started_ms;
+	bool shorter = !s->passes || took_ms < s->last_ms * 3 / 4;
+
+	s->passes++;
+	s->last_ms = took_ms;
+	s->failing_ms = 0;
+	s->bytes += sender_is(s, ORDER_REPLICATE) ? 0 : s->now.bytes;
+	s->errand->result.progress.bytes = s->errand->result.progress.total;
+	backoff_reset(&s->backoff);
+	if (sender_is(s, ORDER_REPLICATE))
+		errand_set(s->errand, ORDER_SUCCEEDED, NULL);
+	if (sender_is(s, ORDER_REPLICATE) ||
+	    (s->now.pass.live && shorter && s->passes < LIMIT_LIVE_PASSES))
+		attempt_schedule(s, 0);
+	else
+		sender_end(s, &ERR_INIT);
+}
+
+static void attempt_on_ended(struct pass *p)
+{
+	struct sender *s = sender_of(p);
+
+	s->busy = false;
+	free(s->now.renamed);
+	if (p->err.code && p->err.code != PASS_FAILED)
+		(void)err_wrap(&p->err, "cannot reach the node at %s",
+			       str_or_empty(p->errand->order.peer_addr));
+	if (s->stopping)
+		sender_end(s, &(struct err){.code = -ECANCELED});
+	else if (p->err.code)
+		attempt_failed(s, &p->err);
+	else
+		attempt_succeeded(s);
+}
+
+/* A move would leave another container without its data. Returns -EAGAIN if a claim must wait. */
+static int volumes_reserve(struct sender *s, struct err *e)
+{
+	const struct errand *x = s->errand;
+	auto_free char *own =
+		xasprintf("%s.%" PRIu64 ".", str_or_empty(x->order.service_name), x->order.slot);
+	bool final = sender_is(s, ORDER_SEND_FINAL);
+
+	for (size_t i = s->claimed; i < x->order.volumes.n; i++) {
+		const char *name = x->order.volumes.v[i].key;
+		CLEANUP(strs_done) struct strs users = {0};
+
+		engine_volume_active_users(x->engine, name, &users);
+		STRS_EACH (id, &users) {
+			const struct container *c = container_by_id(x->engine, id);
+
+			if (final || !c->task || !str_has_prefix(c->name, own))
+				return err_set(e, PASS_FAILED,
+				       "container %.100s is using volume %s; stop it first",
+				       c->name, name);
+		}
+		if (final && volume_claims_transfer(x->engine->volumes, name, VOLUME_EXPORT, e) < 0)
+			return err_wrap(e, "cannot send volume %s", name);
+		s->claimed += final;
+	}
+	return 0;
+}
+
+static void attempt_start(uv_timer_t *timer)
+{
+	static const struct pass_ops ops = {.message = attempt_on_message, .poll = progress_report, .exited = attempt_on_exited, .ended = attempt_on_ended};
+	struct sender *s = timer->data;
+	struct err e = ERR_INIT;
+
+	s->now = (struct attempt){.pass = {.errand = s->errand,
+					   .ops = &ops,
+					   .live = sender_is(s, ORDER_SEND_LIVE),
+					   .expected = PASS_READY},
+				  .started_ms = clock_mono_ms(),
+				  .scan = random_u64() | 1};
+	if (!sender_is(s, ORDER_REPLICATE) && volumes_reserve(s, &e) < 0) {
+		attempt_failed(s, &e);
+		return;
+	}
+	s->busy = true;
+	pass_open(&s->now.pass, NULL);
+}
+
+static void send_start(struct errand *x)
+{
+	struct sender *s = x->state = xcalloc(1, sizeof *s);
+	auto_free char *dir = errand_copy_dir(x);
+
+	s->errand = x;
+	s->scans = xasprintf("%s/scans", dir);
+	if (sender_is(s, ORDER_REPLICATE)) {
+		s->source = xasprintf("%s/" COPY_SNAPSHOT, dir);
+		s->backoff.min_ms = STANDBY_RETRY_MS;
+		s->backoff.max_ms =
+			(uint32_t)MIN_OF(x->order.interval_ms, LIMIT_STANDBY_BACKOFF_S * 1000u);
+	} else {
+		s->source = xasprintf("%s/volumes", x->engine->config.data_root);
+		s->backoff.min_ms = MOVE_RETRY_MS;
+		s->backoff.max_ms = LIMIT_MOVE_BACKOFF_S * 1000;
+	}
+	(void)uv_timer_init(x->engine->config.loop, &s->timer);
+	s->timer.data = s;
+	attempt_schedule(s, 0);
+}
+
+static void send_stop(struct errand *x)
+{
+	const struct err why = {-ECANCELED, "the other node has stopped sending"};
+	struct sender *s = x->state;
+
+	if (s->stopping)
+		return;
+	s->stopping = true;
+	if (s->snapshot)
+		snapshot_cancel(s->snapshot);
+	if (s->busy)
+		pass_end(&s->now.pass, &why);
+	else
+		sender_end(s, &why);
+}
+
+const struct errand_action send_action = {.start = send_start, .stop = send_stop};
+const struct errand_action replicate_action = {
+	.start = send_start, .stop = send_stop, .standing = true, .resumes = true};
