@@ -192,7 +192,8 @@ static void reception_on_message(struct pass *p, enum pass_frame type, uint64_t 
 	}
 	r->now.finished = true;
 	r->now.confirmed = first != 0;
-	r->now.stamp = now_ns - (int64_t)MIN_OF(second, (uint64_t)now_ns / NS_PER_MS / 2) * NS_PER_MS;
+	r->now.stamp =
+		now_ns - (int64_t)MIN_OF(second, (uint64_t)now_ns / NS_PER_MS / 2) * NS_PER_MS;
 	finish_try(p);
 }
 
@@ -247,7 +248,11 @@ static void reception_on_ended(struct pass *p)
 
 static void receive_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
 {
-	static const struct pass_ops ops = {.message = reception_on_message, .poll = space_check, .poll_often = true, .exited = reception_on_exited, .ended = reception_on_ended};
+	static const struct pass_ops ops = {.message = reception_on_message,
+					    .poll = space_check,
+					    .poll_often = true,
+					    .exited = reception_on_exited,
+					    .ended = reception_on_ended};
 	struct receiver *r = x->state;
 	bool same = theirs->volumes.n == x->order.volumes.n;
 
@@ -308,7 +313,8 @@ static void receive_stop(struct errand *x)
 	if (!r->busy)
 		receiver_idle(r);
 	else if (r->now.pass.errand)
-		pass_end(&r->now.pass, &(struct err){-ESHUTDOWN, "the other node has stopped receiving"});
+		pass_end(&r->now.pass,
+			 &(struct err){-ESHUTDOWN, "the other node has stopped receiving"});
 }
 
 const struct errand_action receive_action = {.start = receive_start,

@@ -300,7 +300,8 @@ static void attempt_schedule(struct sender *s, uint64_t delay_ms)
 
 static void attempt_failed(struct sender *s, const struct err *e)
 {
-	uint64_t limit_s = sender_is(s, ORDER_SEND_FINAL) ? LIMIT_FINAL_RETRY_S : LIMIT_LIVE_RETRY_S;
+	uint64_t limit_s =
+		sender_is(s, ORDER_SEND_FINAL) ? LIMIT_FINAL_RETRY_S : LIMIT_LIVE_RETRY_S;
 	bool standing = sender_is(s, ORDER_REPLICATE);
 
 	s->failing_ms = s->failing_ms ? s->failing_ms : clock_mono_ms();
@@ -371,8 +372,8 @@ static int volumes_reserve(struct sender *s, struct err *e)
 
 			if (final || !c->task || !str_has_prefix(c->name, own))
 				return err_set(e, PASS_FAILED,
-				       "container %.100s is using volume %s; stop it first",
-				       c->name, name);
+					       "container %.100s is using volume %s; stop it first",
+					       c->name, name);
 		}
 		if (final && volume_claims_transfer(x->engine->volumes, name, VOLUME_EXPORT, e) < 0)
 			return err_wrap(e, "cannot send volume %s", name);
@@ -383,7 +384,10 @@ static int volumes_reserve(struct sender *s, struct err *e)
 
 static void attempt_start(uv_timer_t *timer)
 {
-	static const struct pass_ops ops = {.message = attempt_on_message, .poll = progress_report, .exited = attempt_on_exited, .ended = attempt_on_ended};
+	static const struct pass_ops ops = {.message = attempt_on_message,
+					    .poll = progress_report,
+					    .exited = attempt_on_exited,
+					    .ended = attempt_on_ended};
 	struct sender *s = timer->data;
 	struct err e = ERR_INIT;
 

@@ -9,7 +9,7 @@
 #include "agent/engine/engine_impl.h"
 
 #define TOOL_RELAY "/libexec/shoal-shim --relay" /* a remote shell in a jail with `relay` */
-#define TOOL_SSH "/libexec/ssh" /* its path in a jail with `ssh` */
+#define TOOL_SSH "/libexec/ssh"                  /* its path in a jail with `ssh` */
 
 struct tool;
 
@@ -50,7 +50,7 @@ struct tool_config {
 	int input, output;    /* stdin and stdout, or -1 for /dev/null; they may be one socket */
 	bool network;         /* the host's IP network, resolver settings and CA certificates */
 	bool ssh;             /* adds TOOL_SSH */
-	bool relay;        /* adds TOOL_RELAY, which connects its standard streams to `input` */
+	bool relay;           /* adds TOOL_RELAY, which connects its standard streams to `input` */
 	bool background;      /* low CPU and I/O priority */
 	const char *hostname; /* NULL: "shoal" */
 	bool skip_pid;        /* no process has the PID that other tools have in their jails */

@@ -17,7 +17,8 @@ static void bytes_forward(int from, int to)
 
 	(void)fcntl(from, F_SETFL, 0);
 	(void)fcntl(to, F_SETFL, 0);
-	while ((n = read(from, bytes, sizeof bytes)) > 0 && file_write_fd(to, bytes, (size_t)n) == 0)
+	while ((n = read(from, bytes, sizeof bytes)) > 0 &&
+	       file_write_fd(to, bytes, (size_t)n) == 0)
 		;
 	(void)shutdown(to, SHUT_WR);
 }
