@@ -15,11 +15,9 @@
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
-#include "manager/store/store_index.h"
 #include "model/service/mount.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
-#include "model/value/one_off.h"
 
 /* A request for one slot. */
 struct slot_request {
@@ -154,22 +152,14 @@ static int source_check(const struct slot_request *x, struct err *e)
 	return 0;
 }
 
-/* A one-off job uses the first slot's volumes on their present node, and would not follow them. */
 static int jobs_check(const struct slot_request *x, struct err *e)
 {
-	auto_free char *prefix = xasprintf("%.50s-run-", x->svc->spec.name);
-	const struct service *job;
-	struct store_search w;
+	const struct service *job = slot_one_off_job(x->c->view, x->d);
 
-	store_search_start(&w, x->c->view, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
-	while (x->d->slot == 1 && (job = store_search_next(&w)))
-		if (job->one_off && !job->one_off->ended &&
-		    str_same(job->one_off->origin, x->svc->spec.name))
-			return err_set(
-				e, -EBUSY,
-				"the one-off job %s uses its volumes; wait for it, or remove it",
-				job->spec.name);
-	return 0;
+	return job ? err_set(e, -EBUSY,
+			     "the one-off job %s uses its volumes; wait for it, or remove it",
+			     job->spec.name)
+		   : 0;
 }
 
 static int target_check(const struct slot_request *x, const struct node *n, struct err *e)

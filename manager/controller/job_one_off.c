@@ -37,6 +37,18 @@ static struct one_off_end one_off_end_of(const struct store *s, const struct ser
 	return end.at < timeout.at ? end : timeout;
 }
 
+void job_one_off_stop(struct controller_step *step, const struct service *svc, const char *why)
+{
+	const struct task *t = store_task(step->store, svc->one_off->task);
+	struct service *edit = object_clone(&svc->o);
+
+	edit->one_off->ended = step->now_ns;
+	str_set(&edit->one_off->stopped, why);
+	if (t && task_is_wanted(t) && t->status.state != TASK_COMPLETE)
+		controller_task_desire(step, t, TASK_SHUTDOWN);
+	changes_update(step->out, &svc->o, &edit->o, step->now_ns);
+}
+
 int64_t job_one_off_step(struct controller_step *step, const struct service *svc)
 {
 	const struct one_off *job = svc->one_off;
@@ -49,17 +61,16 @@ int64_t job_one_off_step(struct controller_step *step, const struct service *svc
 		return due;
 	if (!controller_is_current(step, &svc->o) || (t && !controller_is_current(step, &t->o)))
 		return 0;
+	if (job->task && !job->ended) {
+		job_one_off_stop(step, svc, end.why);
+		return 0;
+	}
 	edit = object_clone(&svc->o);
 	if (!job->task) {
 		struct task *made = controller_task_new(step, svc, 0, TASK_RUNNING);
 
 		edit->one_off->task = xstrdup(made->o.id);
 		changes_create(step->out, &made->o);
-	} else if (!job->ended) {
-		edit->one_off->ended = step->now_ns;
-		str_set(&edit->one_off->stopped, end.why);
-		if (t && task_is_wanted(t) && t->status.state != TASK_COMPLETE)
-			controller_task_desire(step, t, TASK_SHUTDOWN);
 	} else {
 		decision_log(step, &svc->o, "is removed: it is a one-off job that has ended");
 		edit->pending_delete = true;

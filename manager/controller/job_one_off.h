@@ -10,3 +10,5 @@
 
 /* Makes the job's next change, if one is due. Returns when to call it again (ns), or 0. */
 int64_t job_one_off_step(struct controller_step *step, const struct service *svc);
+/* Ends a job that has its task. `why` is NULL if the task has ended by itself. */
+void job_one_off_stop(struct controller_step *step, const struct service *svc, const char *why);

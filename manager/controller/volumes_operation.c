@@ -4,8 +4,10 @@
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
+#include "manager/controller/job_one_off.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "model/value/one_off.h"
 
 #define CHOOSE_AGAIN_NS (5 * NS_PER_SEC)
 
@@ -159,8 +161,9 @@ static int copying_begin(struct slot_step *x, struct slot_operation *op, struct 
 }
 
 /* Stops the slot's tasks. Returns true once all have ended, except on nodes that are down. */
-static bool slot_stop(const struct slot_step *x)
+static bool slot_stop(struct slot_step *x)
 {
+	const struct service *job = slot_one_off_job(x->store, x->d);
 	bool wanted = false, runs = false;
 	const struct task *t;
 	struct store_walk w;
@@ -173,7 +176,12 @@ static bool slot_stop(const struct slot_step *x)
 	}
 	if (wanted)
 		controller_slot_follow(x->step, x->svc, x->d->slot, NULL);
-	return !wanted && !runs;
+	/* Only a failover begins despite a job, which must not run on the former node later. */
+	if (job && job->one_off->task)
+		job_one_off_stop(x->step, job, "its volumes were failed over to another node");
+	else if (job)
+		(void)slot_step_reached(x, x->step->now_ns + NS_PER_SEC);
+	return !wanted && !runs && !job;
 }
 
 static int operation_advance(struct slot_step *x, struct slot_operation *op, struct err *e)

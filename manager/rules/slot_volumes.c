@@ -12,6 +12,7 @@
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
 #include "scheduler/scheduler.h"
 
 const struct slot_data *store_slot_data(const struct store *s, const char *service, uint64_t slot)
@@ -140,6 +141,20 @@ bool slot_source_is_intact(const struct store *s, const struct slot_data *d)
 		free(name.p);
 	}
 	return ret;
+}
+
+const struct service *slot_one_off_job(const struct store *s, const struct slot_data *d)
+{
+	auto_free char *prefix = xasprintf("%.50s-run-", d->service_name);
+	const struct service *job;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
+	while (d->slot == 1 && (job = store_search_next(&w))) /* jobs use no other slot */
+		if (job->one_off && !job->one_off->ended &&
+		    str_same(job->one_off->origin, d->service_name))
+			return job;
+	return NULL;
 }
 
 int slot_target_check(const struct store *s, const struct service *svc, const struct slot_data *d,

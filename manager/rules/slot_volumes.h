@@ -25,6 +25,8 @@ int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *r
 bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node);
 /* Returns whether the slot's node is ready, and has not reported that it lacks the volumes. */
 bool slot_source_is_intact(const struct store *s, const struct slot_data *d);
+/* Returns a one-off job that has not ended and is tied to the slot's present node, or NULL. */
+const struct service *slot_one_off_job(const struct store *s, const struct slot_data *d);
 /* Returns -EINVAL, and says why, if the slot cannot go to the node. Resources are not checked. */
 int slot_target_check(const struct store *s, const struct service *svc, const struct slot_data *d,
 		      const struct node *n, struct err *e);
