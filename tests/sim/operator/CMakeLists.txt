@@ -10,13 +10,16 @@ target_include_directories(shoal-sim-operator PRIVATE ${PROJECT_SOURCE_DIR}
 target_link_libraries(shoal-sim-operator PRIVATE shoal_manager shoal_agent)
 shoal_precompile(shoal-sim-operator)
 add_dependencies(unit-tests shoal-sim-operator)
-foreach(call clock_gettime getrandom)
+# movers.c and actions.c replace the rest of the engine, which is therefore not linked.
+foreach(call clock_gettime getrandom access file_read_at file_write_atomic dir_make engine_hold
+		engine_release engine_job_start errand_action_of copies_sweep)
 	target_link_options(shoal-sim-operator PRIVATE -Wl,--wrap=${call})
 endforeach()
 # Wrapped functions of the product. --require-defined fails the link if one is renamed; --wrap alone
 # would silently do nothing.
 foreach(call update_rules_of problem_scan_step manager_control manager_cancel manager_store
-		manager_world manager_is_leading)
+		manager_world manager_is_leading control_volume_results volume_orders_derive
+		task_place_sticky store_slot_data slot_source_is_intact standby_reset)
 	target_link_options(shoal-sim-operator PRIVATE
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()
@@ -27,11 +30,13 @@ set_tests_properties(sim/operator-replay PROPERTIES TIMEOUT 600)
 
 # Inject known bugs, and check that the named check detects each.
 foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previous:rollback-target
-		update-too-many:budget download-unreported:false-failure no-problems:silent-shortfall)
+		update-too-many:budget download-unreported:false-failure no-problems:silent-shortfall
+		failures-ignored:wrong-copy:--data no-hold:lost-write:--data
+		lease-ignored:two-writers:--data always-discard:lost-copy:--data
+		standby-reused:lost-copy:--data no-resume:not-resumed:--data results-once:unsettled:--data)
 	string(REPLACE ":" ";" pair ${pair})
-	list(GET pair 0 flaw)
-	list(GET pair 1 check)
+	list(POP_FRONT pair flaw check)
 	add_test(NAME sim/operator-sees-${flaw}
-		COMMAND shoal-sim-operator --seeds 1..400 --fault ${flaw} --expect ${check})
+		COMMAND shoal-sim-operator --seeds 1..400 --fault ${flaw} --expect ${check} ${pair})
 	set_tests_properties(sim/operator-sees-${flaw} PROPERTIES TIMEOUT 600 LABELS slow)
 endforeach()

@@ -8,7 +8,7 @@
 
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 /* ---- Releases ---- */
 
@@ -99,6 +99,16 @@ static void seconds_label_set(struct strmap *labels, const char *name, unsigned 
 	strmap_set(labels, name, text);
 }
 
+void standby_labels_set(const struct app *a, struct strmap *labels)
+{
+	strmap_remove(labels, STANDBY_LABEL);
+	strmap_remove(labels, STANDBY_FAILOVER_LABEL);
+	if (a->standby != STANDBY_NONE)
+		seconds_label_set(labels, STANDBY_LABEL, STANDBY_S);
+	if (a->standby == STANDBY_AUTOMATIC)
+		strmap_set(labels, STANDBY_FAILOVER_LABEL, "auto");
+}
+
 static void labels_fill(const struct app *a, struct strmap *labels)
 {
 	char text[80];
@@ -113,6 +123,9 @@ static void labels_fill(const struct app *a, struct strmap *labels)
 		seconds_label_set(labels, CANARY_AUTO_LABEL, CANARY_AUTO_S);
 	if (a->sticky)
 		strmap_set(labels, STICKY_LABEL, "true");
+	if (a->backs_up)
+		strmap_set(labels, BACKUP_LABEL, "* * * * *");
+	standby_labels_set(a, labels);
 	if (a->role == APP_AVOIDER)
 		strmap_set(labels, AFFINITY_AVOID_LABEL, history.apps[APP_DB].name);
 	if (a->schedule)
@@ -235,6 +248,15 @@ static void database_choose(void)
 		app_add(APP_AVOIDER, 2)->starts_first = false;
 }
 
+static void protection_choose(void)
+{
+	struct app *db = app_add(APP_DB, 1);
+
+	db->sticky = true;
+	db->backs_up = chance(60);
+	db->standby = chance(50) ? STANDBY_AUTOMATIC : chance(60) ? STANDBY_MANUAL : STANDBY_NONE;
+}
+
 static void dependency_choose(void)
 {
 	struct app *web = app_add(APP_WEB, 2);
@@ -281,7 +303,9 @@ void apps_choose(void)
 	struct app *web;
 
 	history.is_stack = chance(50);
-	if (kind < 35) {
+	if (history.protects) {
+		protection_choose();
+	} else if (kind < 35) {
 		web_choose();
 	} else if (kind < 57) {
 		database_choose();

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 /* After these times a drain may exceed the budget: if the successor has no node, and at all. */
 #define DRAIN_PENDING_US (9 * SECOND)
@@ -41,6 +41,10 @@ static const struct {
 	[CHECK_SILENT_SKIP] = {"silent-skip", 5},
 	[CHECK_SILENT_AUTOSCALER] = {"silent-autoscaler", 5},
 	[CHECK_JOB_TIMEOUT] = {"job-timeout", 5},
+	[CHECK_LOST_WRITE] = {"lost-write", 0},
+	[CHECK_LOST_COPY] = {"lost-copy", 0},
+	[CHECK_NOT_RESUMED] = {"not-resumed", 0},
+	[CHECK_UNSETTLED] = {"unsettled", 0},
 	[CHECK_SIMULATION] = {"simulation", 0},
 };
 
@@ -77,15 +81,19 @@ void check_refusal(const char *command, const char *message)
 /* ---- The volume ---- */
 
 /* Every start of the database writes to its host's copy, which outdates all other copies. */
-static void volume_write(const struct container *c)
+static void volume_write(const struct sim_container *c)
 {
 	struct host *h = c->host;
 
-	for (const struct container *other = h->containers; other; other = other->next)
+	for (const struct sim_container *other = h->containers; other; other = other->next)
 		if (other->running && other->release->app == c->release->app)
 			check_fail(CHECK_TWO_WRITERS,
 				   "%s starts while task %.4s still writes there",
 				   container_name(c), other->task);
+	if (history.protects) {
+		check_data_start(c);
+		return;
+	}
 	if (!h->connected && history.chosen && h != history.chosen)
 		return; /* it cannot know that the operator has abandoned its copy */
 	if (h->data != history.data && h != history.chosen)
@@ -96,7 +104,7 @@ static void volume_write(const struct container *c)
 		c->release->app->rebound = false;
 }
 
-void check_container_start(const struct container *c)
+void check_container_start(const struct sim_container *c)
 {
 	if (c->release->app->role == APP_DB)
 		volume_write(c);
@@ -106,9 +114,10 @@ void check_container_start(const struct container *c)
 
 void check_drain_warnings(const struct host *h, const struct strs *warnings)
 {
-	for (const struct container *c = h->containers; c; c = c->next)
+	for (const struct sim_container *c = h->containers; c; c = c->next)
 		if (c->ready && c->release->app->sticky && !c->release->app->rebound &&
-		    h->connected && !warnings->n)
+		    h->connected && !warnings->n && !data_is_unavailable() &&
+		    (!history.protects || h == data_owner()))
 			check_fail(CHECK_NO_WARNING,
 				   "the drain stops %s for good without a warning",
 				   container_name(c));
@@ -176,7 +185,7 @@ static void stop_check(const struct store *s, struct app *a, const struct task *
 		replaced |= task_serves(s, t);
 	}
 	if (replaced || task_is_canary(stopped) || drain_must_finish(a, stopped, prepared) ||
-	    a->rebound)
+	    a->rebound || slot_data_holds(data_shown(s)))
 		return;
 	if (ready + a->parallelism < replicas && strcmp(a->failure_action, "continue") != 0)
 		check_fail(CHECK_BUDGET,

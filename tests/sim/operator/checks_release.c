@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "model/value/labels.h"
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 #define SETTLE_US (30 * SECOND) /* after which a fault no longer explains a failure */
 
@@ -101,7 +101,7 @@ static void deployment_note(struct app *a)
 	a->canary_ready_at = a->failed_at = 0;
 	a->shortfall.reported_at = history.sim.now;
 	a->disturbed = (history.fault_at && !is_calm_for(SETTLE_US)) || has_sick_container(a) ||
-		       (a->rebound && a->shortfall.since);
+		       (a->rebound && a->shortfall.since) || data_is_unavailable();
 	EACH_HOST (h) {
 		a->disturbed |= h->drained_at && app_needs_each_host(a);
 		h->progress_at = history.sim.now;
@@ -303,7 +303,7 @@ void check_task_created(const struct store *s, struct app *a, const struct task 
 
 /* ---- Containers ---- */
 
-void check_release_start(const struct container *c)
+void check_release_start(const struct sim_container *c)
 {
 	struct release *r = c->release;
 	const struct app *dependency = r->app->dependency;
@@ -316,7 +316,7 @@ void check_release_start(const struct container *c)
 	r->started = true;
 }
 
-void check_container_ready(const struct container *c)
+void check_container_ready(const struct sim_container *c)
 {
 	struct app *a = c->release->app;
 
@@ -339,7 +339,7 @@ void check_job_completed(const struct store *s, struct app *a, const struct task
 }
 
 /* The managers must notice a defect of a release that is being deployed. */
-void check_container_failure(const struct container *c)
+void check_container_failure(const struct sim_container *c)
 {
 	const struct store *s = leader_store();
 	const struct task *t = s ? store_task(s, c->task) : NULL;

@@ -5,7 +5,7 @@
 
 #include "manager/problems/scan.h"
 #include "model/value/labels.h"
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 #define NOTICE_US (10 * SECOND)  /* for the managers to act on a failure */
 #define REPLACE_US (30 * SECOND) /* for a missing task to get a container */
@@ -88,6 +88,7 @@ static unsigned placed_count(const struct store *s, const struct app *a)
 static bool can_be_replaced(const struct app *a)
 {
 	if (!a->good || a->good->behaviour >= CRASHES || a->role == APP_ONCE ||
+	    data_is_unavailable() ||
 	    (strcmp(a->failure_action, "continue") == 0 && a->shown != a->good))
 		return false;
 	EACH_HOST (h)
@@ -149,7 +150,7 @@ static bool runs_each_minute(const struct service *s)
 
 static void cron_check(const struct store *s, const struct service *service, struct app *a)
 {
-	const struct container *hung = NULL;
+	const struct sim_container *hung = NULL;
 
 	EACH_CONTAINER (c)
 		if (c->release->app == a && c->running && c->release->behaviour == NEVER_READY)
@@ -164,9 +165,9 @@ static void cron_check(const struct store *s, const struct service *service, str
 			   a->name);
 }
 
-static const struct container *running_find(const struct host *h)
+static const struct sim_container *running_find(const struct host *h)
 {
-	const struct container *c = h->containers;
+	const struct sim_container *c = h->containers;
 
 	while (c && !c->running)
 		c = c->next;
@@ -179,6 +180,7 @@ void check_state(void)
 
 	if (!s)
 		return;
+	check_data_state(s);
 	EACH_APP (a) {
 		const struct service *service = app_service(s, a);
 

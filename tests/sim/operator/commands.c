@@ -280,13 +280,37 @@ bool service_run(struct app *a)
 
 bool service_bind(struct app *a, struct host *h)
 {
+	int rc;
+
 	command_begin("service bind %s.1 %s", a->name, h->node.name);
 	a->rebound = a->disturbed = true;
-	if (command_send(&(struct control_request){
-		    .op = CONTROL_SERVICE_BIND, .id = a->id, .slot = 1, .target = h->id}) < 0)
-		return false;
-	check_bind_warnings(h, &answer.warnings);
-	return true;
+	if (history.protects) /* for check_binding_change() */
+		history.chosen = h;
+	rc = command_send(&(struct control_request){
+		.op = CONTROL_SERVICE_BIND, .id = a->id, .slot = 1, .target = h->id});
+	if (history.protects)
+		history.chosen = NULL;
+	else if (rc == 0)
+		check_bind_warnings(h, &answer.warnings);
+	return rc == 0;
+}
+
+/* ---- Volumes ---- */
+
+bool slot_command(struct app *a, enum control_op op, struct host *to, const char *snapshot)
+{
+	static const char *const verbs[] = {"service move", "backup restore", "service failover",
+					    "backup run", "service move --cancel"};
+	auto_free char *id = xstrdup(snapshot);
+
+	command_begin("%s %s.1 %s", verbs[op - CONTROL_SLOT_MOVE], a->name,
+		      to ? to->node.name : "");
+	return command_send(&(struct control_request){.op = op,
+						      .id = a->id,
+						      .slot = 1,
+						      .force = true,
+						      .target = to ? to->id : NULL,
+						      .snapshot = id}) == 0;
 }
 
 /* ---- Stacks ---- */
@@ -432,6 +456,14 @@ bool node_drain(struct host *h, bool starts_first)
 		return false;
 	check_drain_warnings(h, &answer.warnings);
 	return true;
+}
+
+bool node_pause(struct host *h)
+{
+	command_begin("node update --availability pause %s", h->node.name);
+	EACH_APP (a)
+		a->disturbed = true;
+	return availability_set(h, AVAILABILITY_PAUSE, DRAIN_ORDER_UNCHANGED);
 }
 
 bool node_activate(struct host *h)

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "sim/operator/data.h"
 #include "sim/operator/flaws.h"
-#include "sim/operator/history.h"
 
 #define OP_US (30 * SIM_MS)
 #define PROGRESS_US (5 * SECOND) /* between two reports of a download */
@@ -30,16 +30,16 @@ struct op {
 
 static struct op *downloads;
 
-static struct container *container_find(const struct host *h, const char *task)
+static struct sim_container *container_find(const struct host *h, const char *task)
 {
-	struct container *c = h->containers;
+	struct sim_container *c = h->containers;
 
 	while (c && strcmp(c->task, task) != 0)
 		c = c->next;
 	return c;
 }
 
-const char *container_name(const struct container *c)
+const char *container_name(const struct sim_container *c)
 {
 	static char text[96];
 
@@ -48,7 +48,7 @@ const char *container_name(const struct container *c)
 	return text;
 }
 
-static struct runner_state state_of(const struct container *c)
+static struct runner_state state_of(const struct sim_container *c)
 {
 	bool probed;
 
@@ -69,7 +69,7 @@ static struct runner_state state_of(const struct container *c)
 
 /* ---- What a container does by itself ---- */
 
-static void container_notify(const struct container *c)
+static void container_notify(const struct sim_container *c)
 {
 	const struct runner_state state = state_of(c);
 
@@ -77,17 +77,19 @@ static void container_notify(const struct container *c)
 		c->host->changed(c->host->changed_arg, c->task, &state);
 }
 
-static void container_after(struct container *c, uint64_t us, void (*fire)(void *arg))
+static void container_after(struct sim_container *c, uint64_t us, void (*fire)(void *arg))
 {
 	if (c->event)
 		sim_cancel(&history.sim, c->event);
 	c->event = fire ? sim_after(&history.sim, us, NULL, fire, NULL, c) : NULL;
 }
 
-void container_exit(struct container *c, int exit_code)
+void container_exit(struct sim_container *c, int exit_code)
 {
 	trace("    %s exits with %d", container_name(c), exit_code);
 	container_after(c, 0, NULL);
+	if (history.protects && c->stopping)
+		data_write(c);
 	if (exit_code && !c->stopping)
 		check_container_failure(c);
 	if (c->stopping)
@@ -98,7 +100,7 @@ void container_exit(struct container *c, int exit_code)
 	container_notify(c);
 }
 
-void container_ready_set(struct container *c, bool ready)
+void container_ready_set(struct sim_container *c, bool ready)
 {
 	trace("    %s is %s", container_name(c), ready ? "ready" : "unready");
 	c->ready = ready;
@@ -112,7 +114,7 @@ void container_ready_set(struct container *c, bool ready)
 
 static void on_exit_due(void *arg)
 {
-	struct container *c = arg;
+	struct sim_container *c = arg;
 
 	c->event = NULL;
 	container_exit(c, c->stopping ? 143 : c->release->behaviour == CRASHES);
@@ -120,7 +122,7 @@ static void on_exit_due(void *arg)
 
 static void on_unready_due(void *arg)
 {
-	struct container *c = arg;
+	struct sim_container *c = arg;
 
 	c->event = NULL;
 	container_ready_set(c, false);
@@ -128,7 +130,7 @@ static void on_unready_due(void *arg)
 
 static void on_ready_due(void *arg)
 {
-	struct container *c = arg;
+	struct sim_container *c = arg;
 
 	c->event = NULL;
 	if (c->release->behaviour == CRASHES)
@@ -138,7 +140,7 @@ static void on_ready_due(void *arg)
 	container_ready_set(c, true);
 }
 
-static void container_start(struct container *c)
+static void container_start(struct sim_container *c)
 {
 	enum behaviour behaviour = c->release->behaviour;
 
@@ -183,18 +185,13 @@ static void op_end(struct op *op, int status, const char *message)
 	free(op);
 }
 
-static void volume_report(void *arg)
-{
-	host_describe(arg);
-}
-
 static void container_create(const struct op *op)
 {
 	static unsigned created;
-	struct container *c = xcalloc(1, sizeof *c);
+	struct sim_container *c = xcalloc(1, sizeof *c);
 	struct host *h = op->host;
 
-	*c = (struct container){
+	*c = (struct sim_container){
 		.host = h, .release = op->release, .slot = op->slot, .one_off = op->one_off};
 	memcpy(c->task, op->task, sizeof c->task);
 	(void)snprintf(c->id, sizeof c->id, "c%u", ++created);
@@ -203,7 +200,7 @@ static void container_create(const struct op *op)
 		return;
 	trace("    %s creates an empty volume", container_name(c));
 	h->has_volume = true;
-	(void)host_after(h, SECOND, volume_report, h);
+	host_describe_later(h);
 }
 
 /* Tasks of one host share a download. Returns whether it is still in progress. */
@@ -283,8 +280,12 @@ static void run_give_up(void *arg, const char *task)
 static void start_fire(void *arg)
 {
 	struct op *op = arg;
-	struct container *c = container_find(op->host, op->task);
+	struct sim_container *c = container_find(op->host, op->task);
 
+	if (!lease_permits(op->host)) {
+		op_end(op, -EAGAIN, "the lease has expired");
+		return;
+	}
 	if (c && !c->running)
 		container_start(c);
 	op_end(op, c ? 0 : -ENOENT, "the container is gone");
@@ -300,7 +301,7 @@ static void run_start(void *arg, const struct task *t, const struct template *tp
 static void stop_fire(void *arg)
 {
 	struct op *op = arg;
-	struct container *c = container_find(op->host, op->task);
+	struct sim_container *c = container_find(op->host, op->task);
 	uint64_t us;
 
 	if (!c || !c->running || (c->stopping && flaw == FLAW_EARLY_STOP)) {
@@ -328,7 +329,7 @@ static void run_stop(void *arg, const char *task, int64_t grace_ns, runner_done 
 static void remove_fire(void *arg)
 {
 	struct op *op = arg;
-	struct container *c = container_find(op->host, op->task);
+	struct sim_container *c = container_find(op->host, op->task);
 
 	if (c && c->running) {
 		c->stopping = true;
@@ -348,7 +349,7 @@ static void run_remove(void *arg, const char *task, runner_done done, void *done
 static void keep_fire(void *arg)
 {
 	struct op *op = arg;
-	struct container *c = container_find(op->host, op->task);
+	struct sim_container *c = container_find(op->host, op->task);
 
 	if (c)
 		memcpy(c->task, op->kept, sizeof c->task);
@@ -379,7 +380,7 @@ static void run_list(void *arg, struct strs *ret)
 {
 	const struct host *h = arg;
 
-	for (const struct container *c = h->containers; c; c = c->next)
+	for (const struct sim_container *c = h->containers; c; c = c->next)
 		strs_add(ret, c->task);
 }
 

@@ -2,7 +2,7 @@
  * The faults of a history. Each is repaired after a while, except that a container which has become
  * unready may stay so.
  */
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
 
@@ -27,10 +27,10 @@ bool is_calm_for(uint64_t us)
 }
 
 /* Returns a ready container, preferably of the newest release, or NULL. */
-static struct container *container_choose(void)
+static struct sim_container *container_choose(void)
 {
 	bool newest = chance(50);
-	struct container *found = NULL;
+	struct sim_container *found = NULL;
 	unsigned n = 0;
 
 	EACH_CONTAINER (c) {
@@ -45,7 +45,7 @@ static struct container *container_choose(void)
 
 static void container_fault(bool crash)
 {
-	struct container *c = container_choose();
+	struct sim_container *c = container_choose();
 
 	if (!c)
 		return;
@@ -66,7 +66,7 @@ static void crash_fire(void *arg)
 
 static void host_fault(void)
 {
-	const struct container *c = container_choose();
+	const struct sim_container *c = container_choose();
 	struct host *h = c ? c->host : &history.hosts[random_in(0, HOSTS - 1)];
 	uint64_t us = random_in(SECOND, 40 * SECOND);
 
@@ -98,6 +98,7 @@ static void clock_fault(void)
 	int64_t hours = chance(75) ? 2 : -2;
 
 	trace("FAULT: all clocks jump by %d hours", (int)hours);
+	history.clocks_jumped = true;
 	clocks_jump(hours * HOUR_NS);
 }
 
@@ -109,6 +110,8 @@ static void fault_fire(void *arg)
 		return;
 	if (history.requesting) /* the operator always learns whether a request was accepted */
 		fault_schedule(SECOND);
+	else if (history.protects && chance(60))
+		data_fault();
 	else if (kind < 35)
 		host_fault();
 	else if (kind < 55)

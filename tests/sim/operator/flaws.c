@@ -6,8 +6,13 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "manager/control/control.h"
+#include "manager/controller/scheduler_impl.h"
+#include "manager/controller/volumes_impl.h"
 #include "manager/problems/scan.h"
+#include "manager/rules/volume_orders.h"
 #include "model/value/update.h"
+#include "unit/wrap.h"
 
 enum flaw flaw;
 
@@ -20,6 +25,13 @@ bool flaw_select(const char *name)
 		[FLAW_UPDATE_TOO_MANY] = "update-too-many",
 		[FLAW_DOWNLOAD_UNREPORTED] = "download-unreported",
 		[FLAW_NO_PROBLEMS] = "no-problems",
+		[FLAW_FAILURES_IGNORED] = "failures-ignored",
+		[FLAW_NO_HOLD] = "no-hold",
+		[FLAW_LEASE_IGNORED] = "lease-ignored",
+		[FLAW_ALWAYS_DISCARD] = "always-discard",
+		[FLAW_STANDBY_REUSED] = "standby-reused",
+		[FLAW_NO_RESUME] = "no-resume",
+		[FLAW_RESULTS_ONCE] = "results-once",
 	};
 
 	for (size_t i = 1; i < ARRAY_LEN(names); i++)
@@ -41,4 +53,68 @@ bool __wrap_problem_scan_step(struct problem_scan *s, const struct usage *usage)
 bool __wrap_problem_scan_step(struct problem_scan *s, const struct usage *usage)
 {
 	return flaw == FLAW_NO_PROBLEMS || __real_problem_scan_step(s, usage);
+}
+
+/* ---- Moves, backups and standby copies ---- */
+
+WRAP(control_volume_results);
+int wrap_control_volume_results(struct control *c, const struct control_request *r, struct err *e)
+{
+	LIST_EACH (result, &r->results->results) {
+		if (flaw == FLAW_FAILURES_IGNORED && result->outcome == ORDER_FAILED)
+			result->outcome = ORDER_SUCCEEDED;
+		result->lapsed |= flaw == FLAW_LEASE_IGNORED;
+	}
+	return real_control_volume_results(c, r, e);
+}
+
+WRAP(volume_orders_derive);
+void wrap_volume_orders_derive(const struct store *s, const char *node, struct volume_orders *ret)
+{
+	real_volume_orders_derive(s, node, ret);
+	LIST_EACH (o, &ret->orders)
+		if (flaw == FLAW_LEASE_IGNORED)
+			free(TAKE_PTR(o->lease));
+}
+
+static bool placing; /* the scheduler is placing a sticky task */
+
+WRAP(task_place_sticky);
+bool wrap_task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
+			    const struct sched_group *g, const struct service *svc,
+			    const struct task *t)
+{
+	bool ret;
+
+	placing = true;
+	ret = real_task_place_sticky(c, step, g, svc, t);
+	placing = false;
+	return ret;
+}
+
+/* With FLAW_NO_HOLD, the hold ends once the last pass has begun. */
+WRAP(store_slot_data);
+const struct slot_data *wrap_store_slot_data(const struct store *s, const char *service,
+					     uint64_t slot)
+{
+	const struct slot_data *d = real_store_slot_data(s, service, slot);
+
+	if (placing &&
+	    (flaw == FLAW_NO_HOLD ? slot_operation_of(d) && d->operation->phase > OPERATION_STOPPING
+				  : flaw == FLAW_NO_RESUME && !slot_operation_of(d)))
+		return NULL;
+	return d;
+}
+
+WRAP(slot_source_is_intact);
+bool wrap_slot_source_is_intact(const struct store *s, const struct slot_data *d)
+{
+	return flaw == FLAW_ALWAYS_DISCARD || real_slot_source_is_intact(s, d);
+}
+
+WRAP(standby_reset);
+void wrap_standby_reset(struct slot_step *x, bool discard)
+{
+	if (flaw != FLAW_STANDBY_REUSED)
+		real_standby_reset(x, discard);
 }

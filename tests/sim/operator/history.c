@@ -11,10 +11,11 @@
 #include <string.h>
 
 #include "model/value/labels.h"
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 #define PATIENCE_US (400 * SECOND) /* for a verdict */
 #define IDLE_US (500 * SECOND)
+#define PROTECTS_EVERY 7 /* seeds; see data.h */
 
 struct history history;
 static jmp_buf failed;
@@ -55,6 +56,9 @@ void time_pass(uint64_t us)
 static void tick(void *arg)
 {
 	hosts_tick();
+	EACH_CONTAINER (c)
+		if (history.protects && c->running)
+			data_write(c);
 	check_state();
 	(void)sim_after(&history.sim, SECOND, NULL, tick, NULL, NULL);
 }
@@ -237,7 +241,7 @@ static void step_database(struct app *db)
 		step_retry(db);
 	else if (kind < 54)
 		step_rollback(db);
-	else if (kind < 70 || !db->sticky)
+	else if (kind < 70 || !db->sticky || history.protects)
 		step_drain();
 	else if (kind < 78)
 		(void)service_run(db);
@@ -278,7 +282,9 @@ static void step(void)
 
 	if (history.faulty && chance(50))
 		fault_schedule(chance(50) ? 8 * SECOND : 30 * SECOND);
-	if (apps[APP_DB].used)
+	if (history.protects && chance(75))
+		step_data(&apps[APP_DB]);
+	else if (apps[APP_DB].used)
 		step_database(&apps[APP_DB]);
 	else if (apps[APP_CRON].used)
 		step_cron(&apps[APP_CRON]);
@@ -324,7 +330,7 @@ static void data_import(void)
 	const struct app *db = &history.apps[APP_DB];
 	uint64_t first = random_in(0, HOSTS - 1);
 
-	if (!db->sticky || history.apps[APP_AVOIDER].used || chance(60))
+	if (!db->sticky || history.apps[APP_AVOIDER].used || history.protects || chance(60))
 		return;
 	if (chance(30))
 		volume_copy(&history.hosts[(first + 1) % HOSTS], ++history.data);
@@ -391,6 +397,8 @@ static void recover(void)
 	history.load = 1;
 	while (!is_calm_for(15 * SECOND))
 		time_pass(SECOND);
+	if (history.protects)
+		data_recover(&history.apps[APP_DB]);
 	EACH_APP (a) {
 		if (a->role == APP_CRON || a->role == APP_ONCE)
 			return;
@@ -411,6 +419,7 @@ static void recover(void)
 
 static void history_play(void)
 {
+	history.protects = history.options->data || history.options->seed % PROTECTS_EVERY == 0;
 	history.managers = chance(12) ? 3 : 1;
 	setup();
 	history.faulty = chance(65);
@@ -418,6 +427,8 @@ static void history_play(void)
 		step();
 	idle();
 	recover();
+	if (history.protects)
+		check_data_settled();
 }
 
 void history_run(const struct history_options *options, struct history_result *ret)

@@ -42,6 +42,8 @@ enum behaviour {
 	HAS_NO_IMAGE,
 };
 
+enum standby_kind { STANDBY_NONE, STANDBY_MANUAL, STANDBY_AUTOMATIC };
+
 struct release {
 	struct app *app;
 	unsigned number;
@@ -71,6 +73,8 @@ struct app {
 	bool starts_first, canary_auto, canary_weight, autoscales, sticky, has_timeout;
 	bool global, fills_host, has_deadline;
 	unsigned delay_s;
+	enum standby_kind standby;
+	bool backs_up;
 	struct app *dependency;
 	/* The command that waits for it. */
 	struct verdict verdict;
@@ -89,8 +93,8 @@ struct app {
 	unsigned replicas_seen; /* a second ago */
 };
 
-struct container {
-	struct container *next;
+struct sim_container {
+	struct sim_container *next;
 	struct host *host;
 	struct release *release;
 	char task[TASK_KEPT_ID_MAX], id[16];
@@ -112,7 +116,7 @@ struct host {
 	struct saved_worker *saved;
 	runner_changed changed;
 	void *changed_arg;
-	struct container *containers;
+	struct sim_container *containers;
 	uint64_t downloaded_us[RELEASES];
 	bool has_image[RELEASES];
 	unsigned data; /* the latest write in its copy of the volume; 0 without a copy */
@@ -137,6 +141,8 @@ struct history {
 	struct release releases[RELEASES];
 	unsigned n_releases;
 	bool is_stack, has_quota;
+	bool protects; /* it is one of the histories that data.h describes */
+	bool clocks_jumped;
 	bool faulty;               /* the history has faults */
 	unsigned open_faults;      /* that have not been repaired yet */
 	uint64_t fault_at;         /* when a fault last began or ended */
@@ -162,7 +168,7 @@ extern struct history history;
 #define EACH_HOST(h) for (struct host *h = history.hosts; h < history.hosts + HOSTS; h++)
 #define EACH_CONTAINER(c)    \
 	EACH_HOST (c##_host) \
-		for (struct container *c = c##_host->containers; c; c = c->next)
+		for (struct sim_container *c = c##_host->containers; c; c = c->next)
 
 /* ---- history.c ---- */
 
@@ -205,6 +211,8 @@ void hosts_leader_lost(void);
 void hosts_task_changed(const struct task *old, const struct task *cur);
 /* Reports the host's description and volumes to the leader. */
 void host_describe(struct host *h);
+void host_describe_later(struct host *h);
+void assignments_schedule(struct host *h);
 /* Each of these faults is repaired after `us`. */
 void host_cut(struct host *h, uint64_t us);
 void host_kill(struct host *h, bool power, uint64_t us);
@@ -214,9 +222,9 @@ struct sim_event *host_after(struct host *h, uint64_t us, void (*fire)(void *arg
 /* ---- containers.c ---- */
 
 struct runner host_runner(struct host *h);
-void container_exit(struct container *c, int exit_code);
-void container_ready_set(struct container *c, bool ready);
-const char *container_name(const struct container *c);
+void container_exit(struct sim_container *c, int exit_code);
+void container_ready_set(struct sim_container *c, bool ready);
+const char *container_name(const struct sim_container *c);
 
 /* ---- platform.c ---- */
 
@@ -232,6 +240,7 @@ struct release *release_new(struct app *a, enum behaviour behaviour);
 const char *release_name(const struct release *r);
 struct release *release_of(const struct task_spec *spec);
 void release_apply(const struct release *r, struct service_spec *spec);
+void standby_labels_set(const struct app *a, struct strmap *labels);
 /* Fills in the app's specification as the operator has written it. Free it with table_done(). */
 void app_spec(const struct app *a, struct service_spec *ret);
 /* Return NULL for another service, or if the service does not exist yet. */
@@ -266,10 +275,13 @@ bool service_promote(struct app *a);
 bool service_rebalance(struct app *a);
 bool service_run(struct app *a);
 bool service_bind(struct app *a, struct host *h);
+/* Sends a CONTROL_SLOT_x, with --force. `to` and `snapshot` may be NULL. */
+bool slot_command(struct app *a, enum control_op op, struct host *to, const char *snapshot);
 bool stack_deploy(bool rollback_on_failure);
 bool stack_rollback(void);
 /* With `starts_first`, this is `shoal node drain`, and otherwise `docker node update`. */
 bool node_drain(struct host *h, bool starts_first);
+bool node_pause(struct host *h);
 bool node_activate(struct host *h);
 bool quota_set(int64_t tasks);
 /* Waits for the verdict of the latest command for at most `us`, and returns it. */
@@ -294,10 +306,10 @@ void check_task_created(const struct store *s, struct app *a, const struct task 
 void check_job_completed(const struct store *s, struct app *a, const struct task *t);
 void check_task_change(const struct store *s, const struct task *old, const struct task *cur);
 /* These are called when a container starts, becomes ready, or fails by itself. */
-void check_container_start(const struct container *c);
-void check_release_start(const struct container *c);
-void check_container_ready(const struct container *c);
-void check_container_failure(const struct container *c);
+void check_container_start(const struct sim_container *c);
+void check_release_start(const struct sim_container *c);
+void check_container_ready(const struct sim_container *c);
+void check_container_failure(const struct sim_container *c);
 /* These are called with the response to a command. */
 void check_refusal(const char *command, const char *message);
 void check_rollback(struct app *a, const struct release *expected);

@@ -10,8 +10,8 @@
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
 #include "model/value/features.h"
+#include "sim/operator/data.h"
 #include "sim/operator/flaws.h"
-#include "sim/operator/history.h"
 
 #define LATENCY_US (20 * SIM_MS)
 #define REPORT_US (100 * SIM_MS) /* for which a host collects statuses */
@@ -73,12 +73,13 @@ static void assignments_send(void *arg)
 	h->complete_due = false;
 	strs_done(&h->dirty);
 	worker_assign(h->worker, &a);
+	mover_orders_send(h);
 	free(a.tasks.v);
 	free(a.templates.v);
 	strs_done(&a.gone_tasks);
 }
 
-static void assignments_schedule(struct host *h)
+void assignments_schedule(struct host *h)
 {
 	if (!h->flushing)
 		(void)host_after(h, random_in(1, LATENCY_US), assignments_send, h);
@@ -157,6 +158,16 @@ void host_describe(struct host *h)
 	request_post(r);
 }
 
+static void describe_fire(void *arg)
+{
+	host_describe(arg);
+}
+
+void host_describe_later(struct host *h)
+{
+	(void)host_after(h, SECOND, describe_fire, h);
+}
+
 /* The web server's ready containers share the load. The autoscaler's target is one CPU. */
 static void loads_report(struct replica *leader)
 {
@@ -191,6 +202,7 @@ static void session_open(void *arg)
 	host_describe(h);
 	worker_connected(h->worker, true);
 	worker_report_all(h->worker);
+	mover_connected(h);
 	assignments_schedule(h);
 }
 
@@ -271,6 +283,8 @@ static void daemon_start(struct host *h)
 		.loop = &h->loop, .runner = host_runner(h), .arg = h, .report = on_report};
 	struct err e = ERR_INIT;
 
+	if (history.protects)
+		mover_start(h);
 	if (worker_open(&h->worker, &config, &e) < 0)
 		sim_fail(&history.sim, "cannot open the worker of %s: %s", h->node.name, e.msg);
 }
@@ -296,7 +310,7 @@ void host_kill(struct host *h, bool power, uint64_t us)
 	h->connecting = h->flushing = false;
 	memset(h->downloaded_us, 0, sizeof h->downloaded_us);
 	session_close(h);
-	for (struct container *c = h->containers; c && power; c = c->next)
+	for (struct sim_container *c = h->containers; c && power; c = c->next)
 		if (c->running)
 			container_exit(c, 255);
 	(void)sim_after(&history.sim, us, NULL, daemon_restart, NULL, h);

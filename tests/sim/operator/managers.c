@@ -12,7 +12,7 @@
 #include "manager/stack_guard.h"
 #include "model/swarm/cluster.h"
 #include "model/value/features.h"
-#include "sim/operator/history.h"
+#include "sim/operator/data.h"
 
 #define START_NS (1767312000 * NS_PER_SEC) /* 2026-01-02 */
 #define LEADER_WAIT_US (300 * SECOND)
@@ -66,7 +66,7 @@ static void on_changed(void *arg, const struct object *old, const struct object 
 	struct manager_life *m = arg;
 	enum object_kind kind = (cur ? cur : old)->kind;
 
-	if (kind != KIND_TASK && kind != KIND_SERVICE)
+	if (kind != KIND_TASK && kind != KIND_SERVICE && kind != KIND_SLOT_DATA)
 		return;
 	if (old)
 		(void)object_ref(old);
@@ -75,10 +75,27 @@ static void on_changed(void *arg, const struct object *old, const struct object 
 	*LIST_ADD(&m->batch) = (struct change_seen){old, cur};
 }
 
+static void data_changes_check(const struct manager_life *m, enum object_kind kind)
+{
+	LIST_EACH (c, &m->batch) {
+		if ((c->cur ? c->cur : c->old)->kind != kind)
+			continue;
+		movers_object_changed(c->old, c->cur);
+		if (kind == KIND_SLOT_DATA)
+			check_data_change((const void *)c->old, (const void *)c->cur);
+		else if (c->cur)
+			check_binding_change((const void *)c->cur);
+	}
+}
+
 static void batch_check(const struct manager_life *m)
 {
 	const struct store *s = replica_store(m->replica);
 
+	if (history.protects) {
+		data_changes_check(m, KIND_SLOT_DATA);
+		data_changes_check(m, KIND_SERVICE);
+	}
 	LIST_EACH (c, &m->batch)
 		if (c->cur && c->cur->kind == KIND_SERVICE)
 			check_service_change(s, (const void *)c->old, (const void *)c->cur);
@@ -159,6 +176,8 @@ static void cluster_create(struct control *c)
 	cluster->feature_level = FEATURE_LEVEL;
 	cluster->ingress_created = true;
 	changes_create(c->out, &cluster->o);
+	if (history.protects)
+		changes_create(c->out, object_new(KIND_REPOSITORY, REPOSITORY_ID, c->now_ns));
 }
 
 static int call_build(struct replica_op *op, struct control *c, struct err *e)

@@ -30,6 +30,10 @@ enum check {
 	CHECK_SILENT_SKIP,
 	CHECK_SILENT_AUTOSCALER,
 	CHECK_JOB_TIMEOUT,
+	CHECK_LOST_WRITE,
+	CHECK_LOST_COPY,
+	CHECK_NOT_RESUMED,
+	CHECK_UNSETTLED,
 	CHECK_SIMULATION, /* a crash, or a failed check of Raft */
 	CHECKS
 };
@@ -37,6 +41,7 @@ enum check {
 struct history_options {
 	uint64_t seed;
 	bool trace;
+	bool data;       /* the history is one of those that data.h describes, whatever its seed */
 	bool keep_going; /* continue after a failed check */
 };
 

@@ -1,0 +1,85 @@
+/*
+ * The histories in which a database is moved, backed up and failed over (docs/design/volumes.md).
+ *
+ * A running database *writes* to its host's volume every second. Each write has a number, and the
+ * contents of a volume, copy or snapshot are the number of their latest write, or 0 if they are
+ * empty. The *owner* is the host whose volume the operator regards as the database.
+ */
+#pragma once
+
+#include "model/wire/volume_order.h"
+#include "sim/operator/history.h"
+
+#define STANDBY_S 10 /* the interval of standby copies */
+
+struct copy {
+	char *name;
+	unsigned data;
+	int64_t stamp; /* when `data` was current; 0 until the copy is complete */
+	bool installed;
+};
+
+/* What a host has for moves, backups and standby copies. */
+struct site {
+	/* These outlive the daemon. */
+	LIST_OF(struct copy) copies;
+	struct bytes orders_file;
+	bool leased; /* its containers may write only until `lease_until` */
+	uint64_t lease_until;
+	bool unreachable; /* by other hosts */
+	bool disk_full, paused;
+	unsigned failing; /* the action whose next attempt fails, or 0 */
+	/* These are the daemon's. */
+	struct engine *engine; /* only the mover's part of it */
+	struct action *actions;
+	uint64_t started_at, granted_at;
+	bool orders_due;
+	struct volume_orders *earlier;  /* orders that a lagging manager may send again */
+	struct volume_results *results; /* that have not been sent yet */
+};
+
+struct site *site_of(const struct host *h);
+
+/* ---- movers.c ---- */
+
+void mover_start(struct host *h);
+struct host *engine_host(const struct engine *engine);
+/* Call these when a session has opened, and after its assignments. */
+void mover_connected(struct host *h);
+void mover_orders_send(struct host *h);
+void movers_object_changed(const struct object *old, const struct object *cur);
+
+/* ---- actions.c ---- */
+
+/* Returns whether no expired lease keeps the host's containers from writing. */
+bool lease_permits(const struct host *h);
+
+/* ---- checks_data.c ---- */
+
+/* Returns what `shoal service data` shows, or NULL. */
+const struct slot_data *data_shown(const struct store *s);
+/* Returns whether an operation, a pause or a lost volume may keep the database from running. */
+bool data_is_unavailable(void);
+/* Return NULL if there is none. */
+struct host *data_owner(void);
+const char *data_snapshot(void);
+/* Returns the contents of the snapshot with this ID. */
+unsigned snapshot_contents(const char *id);
+void data_write(const struct sim_container *c);
+void check_data_start(const struct sim_container *c);
+void check_data_change(const struct slot_data *old, const struct slot_data *cur);
+void check_binding_change(const struct service *cur);
+/* These are called before a host replaces or deletes a complete standby copy. */
+void check_copy_update(const struct host *h, const struct copy *c, unsigned data);
+void check_copy_discard(const struct host *h, const struct copy *c);
+/* Runs once a second. */
+void check_data_state(const struct store *s);
+/* Checks that everything is complete and tidy, some time after the last fault. */
+void check_data_settled(void);
+
+/* ---- steps_data.c ---- */
+
+void step_data(struct app *db);
+void data_fault(void);
+/* Brings the database back if it has lost its volume. */
+void data_recover(struct app *db);
