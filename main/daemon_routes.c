@@ -5,6 +5,7 @@
  * the daemon really serves.
  */
 #include "api/access/auth.h"
+#include "api/backup/routes.h"
 #include "api/build/buildkit.h"
 #include "api/build/classic.h"
 #include "api/build/prune.h"
@@ -35,6 +36,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_events_add(d->router, d->engine);
 	api_swarm_add(d->router, swarm);
 	api_recovery_add(d->router, swarm);
+	api_backup_add(d->router, swarm);
 	api_services_add(d->router, swarm);
 	api_slots_add(d->router, swarm);
 	api_plans_add(d->router, swarm);

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "model/swarm/access.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/repository.h"
 #include "model/swarm/service.h"
 #include "model/swarm/stack_record.h"
 
@@ -87,6 +88,10 @@ static const char *object_describe(const struct store *s, const struct object *o
 		(void)tlv_write(&proxy_settings_table, &((const struct swarm_proxy *)o)->spec,
 				bytes);
 		return "settings";
+	case KIND_REPOSITORY:
+		(void)tlv_write(&repository_table,
+				&((const struct swarm_repository *)o)->repository, bytes);
+		return "for backups";
 	case KIND_WEBHOOK: /* Setting it again replaces it. */
 		return "for problems";
 	default: /* A secret's or config's data never changes. */
@@ -102,12 +107,13 @@ static const char *object_describe(const struct store *s, const struct object *o
 static const char *kind_name(uint32_t kind)
 {
 	static const char *const names[KIND_MAX] = {
-		[KIND_CLUSTER] = "swarm",   [KIND_NODE] = "node",
-		[KIND_SERVICE] = "service", [KIND_NETWORK] = "network",
-		[KIND_SECRET] = "secret",   [KIND_CONFIG] = "config",
-		[KIND_TOKEN] = "token",     [KIND_WEBHOOK] = "webhook",
-		[KIND_STACK] = "stack",     [KIND_PROXY] = "proxy",
-		[KIND_QUOTA] = "quota",     [KIND_OIDC_RULE] = "OIDC rule",
+		[KIND_CLUSTER] = "swarm",         [KIND_NODE] = "node",
+		[KIND_SERVICE] = "service",       [KIND_NETWORK] = "network",
+		[KIND_SECRET] = "secret",         [KIND_CONFIG] = "config",
+		[KIND_TOKEN] = "token",           [KIND_WEBHOOK] = "webhook",
+		[KIND_STACK] = "stack",           [KIND_PROXY] = "proxy",
+		[KIND_QUOTA] = "quota",           [KIND_OIDC_RULE] = "OIDC rule",
+		[KIND_REPOSITORY] = "repository",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

@@ -30,6 +30,7 @@
 #include "node/swarm_lock.h"
 #include "node/swarm_request.h"
 #include "node/swarm_role.h"
+#include "node/swarm_upkeep.h"
 
 #define START_RETRY_MS 5000
 #define DISK_RETRY_MS timer_ms(TIMER_MANAGER_RETRY, 10000)
@@ -37,6 +38,7 @@
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
 	swarm_lock_watch(s, m);
+	swarm_upkeep_watch(s, m);
 	s->manager = m;
 	if (s->config.manager_changed)
 		s->config.manager_changed(s->config.arg, m);
@@ -153,6 +155,7 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 /* Leadership is otherwise queried on demand. */
 static void on_manager_changed(void *arg)
 {
+	swarm_upkeep_poke(arg);
 	swarm_ready_leader_changed(arg);
 }
 

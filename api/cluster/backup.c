@@ -6,6 +6,8 @@
  * streamed in the same way. The client sends the key with each request, and it is never stored. The
  * file format is in model/wire/backup.h.
  */
+#include "api/cluster/backup.h"
+
 #include <string.h>
 
 #include "api/cluster/swarm.h"
@@ -101,30 +103,34 @@ static void head_fill(const struct store *s, const char *self, struct backup_hea
 					      .configs = store_count(s, KIND_CONFIG)}};
 }
 
-static void backup_ready(struct api_req *r, struct manager *m)
+int api_state_save(struct manager *m, struct seal_key *key, struct http_pull *ret, struct err *e)
 {
-	struct api_swarm *swarm = r->ctx;
-	struct swarm_status status = {0};
 	struct saving *s = xcalloc(1, sizeof *s);
-	struct http_pull pull = {.pull = saving_pull, .done = saving_free, .data = s};
-	struct seal_key *key = NULL;
 	struct backup_head head;
-	int rc = backup_key_read(http_req_header(r->http, KEY_HEADER), &key, &r->err);
 
-	swarm->status(swarm->arg, &status);
-	head_fill(manager_store(m), status.node, &head);
+	head_fill(manager_store(m), manager_self(m), &head);
 	s->begin = BUF_INIT(2 * LIMIT_BACKUP_HEAD);
 	s->piece = BUF_SECRET(16u << 20); /* objects are not split, and may be large */
-	if (rc == 0)
-		rc = backup_writer_new(key, &head, &s->writer, &s->begin, &r->err);
-	seal_key_unref(key);
-	if (rc < 0) {
+	if (backup_writer_new(key, &head, &s->writer, &s->begin, e) < 0) {
 		saving_free(s);
-		api_reply_error(r, &r->err);
-		return;
+		return e->code;
 	}
 	s->save = store_save_new(manager_store(m));
-	http_reply_pull(r->http, 200, "application/octet-stream", &pull);
+	*ret = (struct http_pull){.pull = saving_pull, .done = saving_free, .data = s};
+	return 0;
+}
+
+static void backup_ready(struct api_req *r, struct manager *m)
+{
+	struct seal_key *key = NULL;
+	struct http_pull pull;
+
+	if (backup_key_read(http_req_header(r->http, KEY_HEADER), &key, &r->err) < 0 ||
+	    api_state_save(m, key, &pull, &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else
+		http_reply_pull(r->http, 200, "application/octet-stream", &pull);
+	seal_key_unref(key);
 }
 
 void swarm_backup_handler(struct api_req *r)
@@ -162,18 +168,22 @@ static int backup_on_state(void *arg, const void *p, size_t n, struct err *e)
 	return store_load_feed(((struct restoring *)arg)->load, p, n, e);
 }
 
-static void restore_whole(struct restoring *s)
+struct swarm_restore api_restore_options(const struct api_req *r)
 {
-	struct api_req *r = s->r;
-	struct api_swarm *swarm = r->ctx;
-	const char *listen = http_req_arg(r->http, "listenAddr");
-	struct swarm_restore request = {
-		.listen_addr = (char *)(uintptr_t)listen,
+	return (struct swarm_restore){
+		.listen_addr = (char *)(uintptr_t)http_req_arg(r->http, "listenAddr"),
 		.advertise_addr = (char *)(uintptr_t)http_req_arg(r->http, "advertiseAddr"),
 		.data_path_addr = (char *)(uintptr_t)http_req_arg(r->http, "dataPathAddr"),
 		.availability = (char *)(uintptr_t)http_req_arg(r->http, "availability"),
 		.take_over = query_bool(r->query, "takeOver", false),
 		.dry_run = query_bool(r->query, "dryRun", false)};
+}
+
+static void restore_whole(struct restoring *s)
+{
+	struct api_req *r = s->r;
+	struct api_swarm *swarm = r->ctx;
+	struct swarm_restore request = api_restore_options(r);
 
 	if (backup_reader_finish(s->reader, &r->err) < 0 ||
 	    store_load_finish(s->load, &r->err) < 0) {

@@ -146,6 +146,38 @@ static const struct flag restore_flags[] = {
 	{"take-over", 0, FLAG_BOOL,
 	 "Take over the nodes of the old swarm, even if they have newer changes"},
 };
+/* clang-format off */
+#define REPOSITORY_FLAGS \
+	{"cacert", 0, FLAG_STRING, "File with the roots that verify an HTTPS repository"}, \
+	{"env-file", 0, FLAG_STRING, "File with restic's variables, such as AWS_ACCESS_KEY_ID"}, \
+	{"known-hosts", 0, FLAG_STRING, "File with the host key of an SFTP server"}, \
+	{"password-file", 0, FLAG_STRING, "File with the repository's password"}, \
+	{"repository", 0, FLAG_STRING, "restic repository (s3:..., sftp:..., rest:... or a path)"}, \
+	{"ssh-key", 0, FLAG_STRING, "File with the private key for an SFTP server"}
+/* clang-format on */
+static const struct flag backup_enable_flags[] = {REPOSITORY_FLAGS};
+static const struct flag backup_rebuild_flags[] = {
+	REPOSITORY_FLAGS,
+	SWARM_ADDRESS_FLAGS,
+	{"availability", 0, FLAG_STRING, "Availability of this node (active, pause, drain)"},
+	{"detach", 'd', FLAG_BOOL, "Start the restores of the volumes, and do not wait for them"},
+	{"dry-run", 0, FLAG_BOOL, "Show what would be restored, and change nothing"},
+	{"snapshot", 0, FLAG_STRING, "Snapshot of the swarm's state (default: the newest)"},
+	{"take-over", 0, FLAG_BOOL, "Take over the nodes of the old swarm that still run"},
+};
+static const struct flag backup_check_flags[] = {
+	{"read-data", 0, FLAG_BOOL, "Also download and verify all data"}};
+static const struct flag backup_ls_flags[] = {FORMAT, NO_TRUNC, QUIET};
+static const struct flag backup_status_flags[] = {TABLE_OR_JSON};
+static const struct flag backup_run_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Start the backup, and do not wait for it"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
+static const struct flag backup_restore_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Start the restore, and do not wait for it"},
+	{"node", 0, FLAG_STRING,
+	 "Node that gets the volumes (default: the slot's own, if it is up)"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"snapshot", 0, FLAG_STRING, "ID of the snapshot (default: the slot's newest)"}};
 static const struct flag join_token_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Only display token"},
 	{"rotate", 0, FLAG_BOOL, "Rotate join token"},
@@ -493,6 +525,23 @@ static const struct flag stack_rm_flags[] = {
 static const struct command commands[] = {
 	{"audit", NULL, "[OPTIONS]", "Show the swarm's log of writes and refused requests",
 	 cli_audit, F(audit_flags), 0, 0, false},
+
+	{"backup check", NULL, "[OPTIONS]", "Check the integrity of the repository",
+	 cli_backup_check, F(backup_check_flags), 0, 0, false},
+	{"backup disable", NULL, "", "Stop all backups; the repository keeps its snapshots",
+	 cli_backup_disable, NO_FLAGS, 0, 0, false},
+	{"backup enable", NULL, "[OPTIONS]", "Set the swarm's restic repository, and create it if necessary",
+	 cli_backup_enable, F(backup_enable_flags), 0, 0, false},
+	{"backup ls", "backup list", "[OPTIONS] [SERVICE[.SLOT]]", "List the snapshots in the repository",
+	 cli_backup_ls, F(backup_ls_flags), 0, 1, false},
+	{"backup rebuild", NULL, "[OPTIONS]", "Rebuild a swarm and its volumes from a repository on this node",
+	 cli_backup_rebuild, F(backup_rebuild_flags), 0, 0, false},
+	{"backup restore", NULL, "[OPTIONS] SERVICE[.SLOT]", "Replace a slot's volumes with a snapshot",
+	 cli_backup_restore, F(backup_restore_flags), 1, 1, false},
+	{"backup run", NULL, "[OPTIONS] SERVICE[.SLOT]", "Back up a service's volumes now",
+	 cli_backup_run, F(backup_run_flags), 1, 1, false},
+	{"backup status", NULL, "[OPTIONS]", "Show the repository and the leader's latest work on it",
+	 cli_backup_status, F(backup_status_flags), 0, 0, false},
 
 	{"config create", NULL, "[OPTIONS] CONFIG file|-", "Create a config from a file or STDIN as content",
 	 cli_config_create, F(config_create_flags), 2, 2, false},

@@ -23,6 +23,7 @@ const struct command_group cli_groups[] = {
 	{"network", "Manage networks", false},
 	{"system", "Manage the daemon", false},
 	{"volume", "Manage volumes", false},
+	{"backup", "Back up and restore volumes and the swarm", true},
 	{"config", "Manage Swarm configs", true},
 	{"node", "Manage Swarm nodes", true},
 	{"oidc", "Let CI jobs log in with identity tokens", true},

@@ -340,14 +340,14 @@ static ssize_t restore_source(void *p, size_t len, void *data)
 	return n < 0 ? -errno : n;
 }
 
-static void restore_path(const struct flags *f, struct buf *path)
+void restore_path(const char *route, const struct flags *f, struct buf *path)
 {
 	static const char *const names[][2] = {{"listen-addr", "listenAddr"},
 					       {"advertise-addr", "advertiseAddr"},
 					       {"data-path-addr", "dataPathAddr"},
 					       {"availability", "availability"}};
 
-	path_add(path, "/swarm/restore");
+	path_add(path, route);
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
 		if (flag_text(f, names[i][0]))
 			path_query(path, names[i][1], flag_text(f, names[i][0]));
@@ -370,7 +370,7 @@ static int restore_send(struct cli *c, const struct flags *f, int fd, const stru
 	struct http_answer answer;
 	int rc;
 
-	restore_path(f, &path);
+	restore_path("/swarm/restore", f, &path);
 	call.path = buf_text(&path);
 	rc = call_perform(c, &call, &answer, e);
 	if (rc < 0)
@@ -414,7 +414,7 @@ static void tokens_warn(struct cli *c, const struct recovery_report *r)
 				      (int)strcspn(name, ":"), name);
 }
 
-static void restore_print(struct cli *c, const struct flags *f, const struct recovery_report *r)
+void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r)
 {
 	report_kept(c, r);
 	report_names(c, "API tokens:   ", &r->tokens);
@@ -468,7 +468,7 @@ int cli_swarm_restore(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = restore_send(c, f, fd, &key, &report, &e);
 	if (rc == 0)
-		restore_print(c, f, &report);
+		report_restore(c, f, &report);
 	if (rc == 0)
 		rc = report_unlock_key(c, f, &report, &e);
 	key_done(&key);

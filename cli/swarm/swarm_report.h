@@ -1,5 +1,5 @@
 /*
- * Report sections shared by `swarm recover` and `swarm restore`.
+ * Report sections shared by `swarm recover`, `swarm restore` and `backup rebuild`.
  */
 #pragma once
 
@@ -15,3 +15,8 @@ void report_names(struct cli *c, const char *label, const struct strs *names);
 /* Prints the unlock key of a swarm that has one. After a restore, it is the key of the backup. */
 int report_unlock_key(struct cli *c, const struct flags *f, const struct recovery_report *r,
 		      struct err *e);
+
+/* From swarm_backup.c. Appends the route with the query parameters for the flags of a restore. */
+void restore_path(const char *route, const struct flags *f, struct buf *path);
+/* From swarm_backup.c. Prints the whole report of a restore, except for the unlock key. */
+void report_restore(struct cli *c, const struct flags *f, const struct recovery_report *r);

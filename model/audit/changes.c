@@ -20,6 +20,7 @@
 #include "model/swarm/network.h"
 #include "model/swarm/node.h"
 #include "model/swarm/proxy.h"
+#include "model/swarm/repository.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 #include "model/swarm/stack_record.h"
@@ -345,6 +346,7 @@ static void object_facts(struct facts *f, const struct object *o)
 	const struct swarm_proxy *proxy = any;
 	const struct secret *secret = any;
 	const struct webhook *webhook = any;
+	const struct swarm_repository *backups = any;
 
 	switch (o ? o->kind : KIND_NONE) {
 	case KIND_SERVICE:
@@ -381,6 +383,9 @@ static void object_facts(struct facts *f, const struct object *o)
 	case KIND_WEBHOOK:
 		fact_hidden(f, "url", NULL, webhook->url.p, webhook->url.n);
 		fact_hidden(f, "key", NULL, webhook->key.p, webhook->key.n);
+		break;
+	case KIND_REPOSITORY:
+		fact_text(f, "repository", backups->repository.location);
 		break;
 	default:
 		break;

@@ -33,6 +33,9 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_BYTES(T, 11, state_key, NULL, FIELD_SECRET),
 	FIELD_OBJ(T, 12, state, "SwarmState", 0, repository_run),
 	FIELD_OBJ(T, 13, prune, "Prune", 0, repository_run),
+	FIELD_TIME(T, 14, pruned, "PrunedAt", FIELD_OMIT),
+	FIELD_STRS(T, 15, origins, "RebuiltFrom", FIELD_OMIT),
+	FIELD_STR(T, 16, rebuilt_from, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(swarm_repository, swarm_repository_fields, TABLE_REST(swarm_repository));

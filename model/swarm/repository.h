@@ -41,6 +41,9 @@ struct swarm_repository {
 	struct bytes state_key;      /* encrypts the backups of the swarm's state */
 	struct repository_run state; /* those backups */
 	struct repository_run prune; /* the removal of snapshots that no retention keeps */
+	int64_t pruned;              /* when such a run last freed their space */
+	struct strs origins;         /* the swarms that this one was rebuilt from, oldest first */
+	char *rebuilt_from; /* the snapshot of the state that the latest rebuild restored */
 	struct table_rest *rest;
 };
 extern const struct table swarm_repository_table;

@@ -187,6 +187,7 @@ ROOMS = {
         "build": [".", "audit"],
         "access": [".", "cluster"],
         "stack": [".", "cluster"],
+        "backup": [".", "cluster"],
         "audit": [".", "cluster"],
         "host": [".", "cluster", "container", "build"],
         "events": [".", "cluster", "host"],

@@ -1,0 +1,196 @@
+/*
+ * Opening a repository, and deriving its keys. See access.h and model/swarm/repository.h.
+ */
+#include "api/backup/access.h"
+
+#include "api/error.h"
+#include "base/crypt/crypto.h"
+#include "base/crypt/password.h"
+#include "base/crypt/secret_memory.h"
+#include "base/id.h"
+#include "base/limits/swarm/repository.h"
+#include "base/str.h"
+#include "base/text/encoding.h"
+
+/* ---- The body ---- */
+
+static struct bytes secret_bytes(const void *p, size_t n)
+{
+	return (struct bytes){n ? secret_copy(p, n) : NULL, n};
+}
+
+static struct bytes secret_take(char **text)
+{
+	struct bytes ret = secret_bytes(*text, strlen(str_or_empty(*text)));
+
+	mem_burn(TAKE_PTR(*text), ret.n);
+	return ret;
+}
+
+/* Returns the length of the white space at one end, as Go's unicode.IsSpace() defines it. */
+static size_t space_length(const char *p, size_t n, bool at_end)
+{
+	static const char spaces[] =
+		"\t\n\v\f\r \xc2\x85\u00a0\u1680\u2000\u2001\u2002\u2003\u2004"
+		"\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000";
+
+	for (const char *s = spaces; *s;) {
+		size_t len = (uint8_t)*s < 0x80 ? 1 : (uint8_t)*s < 0xe0 ? 2 : 3;
+
+		if (len <= n && memcmp(at_end ? p + n - len : p, s, len) == 0)
+			return len;
+		s += len;
+	}
+	return 0;
+}
+
+/* restic obeys a byte-order mark, takes any other bytes as they are, and trims white space. */
+static struct bytes password_decode(const struct bytes *file)
+{
+	auto_buf text = BUF_SECRET(2 * LIMIT_REPOSITORY_ACCESS);
+	size_t n;
+
+	(void)buf_add(&text, file->p, file->n);
+	(void)encoding_to_utf8("", &text, NULL);
+	while ((n = space_length(buf_text(&text), text.len, true)))
+		text.len -= n;
+	while ((n = space_length(buf_text(&text), text.len, false)))
+		buf_shift(&text, n);
+	return secret_bytes(text.p, text.len);
+}
+
+/* A password may contain any character, so everything up to the last @ is left out. */
+static char *url_without_credentials(const char *url)
+{
+	const char *host = strstr(url, "://"), *at = host ? strrchr(host, '@') : NULL;
+
+	return at ? xasprintf("%.*s%s", (int)(host + 3 - url), url, at + 1) : xstrdup(url);
+}
+
+static int access_read(struct backup_request *b, struct err *e)
+{
+	struct repository *repository = &b->access.repository;
+	auto_buf environment = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
+	struct repository_access body = {0};
+	struct buf *text = b->r->body;
+	int rc = 0;
+
+	if (text->len > LIMIT_REPOSITORY_ACCESS)
+		rc = err_set(e, -EMSGSIZE, "the password, variables and keys exceed %u bytes",
+			     LIMIT_REPOSITORY_ACCESS);
+	else if (api_req_read(b->r, &repository_access_table, &body, NULL) <
+		 0) /* it may quote them */
+		rc = err_set(e, -EINVAL,
+			     "invalid JSON: it needs Repository, and Password in base64");
+	if (text->len)
+		explicit_bzero(text->p, text->len);
+	STRS_EACH (line, &body.environment) {
+		if (strpbrk(line, "\r\n"))
+			rc = err_set(e, -EINVAL, "the value of a variable has several lines");
+		(void)buf_addf(&environment, "%s\n", line);
+		explicit_bzero(line, strlen(line));
+	}
+	b->password = password_decode(&body.password);
+	mem_burn(TAKE_PTR(body.password.p), body.password.n);
+	repository->location = url_without_credentials(str_or_empty(body.url));
+	repository->url = secret_take(&body.url);
+	repository->environment = secret_bytes(environment.p, environment.len);
+	repository->ssh_key = secret_take(&body.ssh_key);
+	repository->known_hosts = TAKE_PTR(body.known_hosts);
+	repository->ca = TAKE_PTR(body.ca);
+	table_done(&repository_access_table, &body);
+	if (rc == 0 && !b->password.n)
+		rc = err_set(e, -EINVAL, "the repository's password is empty");
+	return rc < 0 ? rc : engine_restic_check(repository, e);
+}
+
+/* ---- Opening ---- */
+
+/* The purposes and the cost are fixed for good: a rebuild derives the keys of earlier releases. */
+static void keys_derive(struct backup_request *b)
+{
+	json_auto_t *config = json_loadb(buf_text(&b->output), b->output.len, 0, NULL);
+	const char *id = json_string_value(json_object_get(config, "id"));
+	uint8_t root[SHA256_LEN], key[SHA256_LEN];
+	char hex[2 * SHA256_LEN + 1];
+
+	if (!restic_id_is_valid(id)) {
+		(void)err_set(&b->r->err, -EIO, "restic has reported no ID for the repository");
+		return;
+	}
+	b->access.repository.id = xstrdup(id);
+	if (password_stretch(b->password.p, b->password.n, id, root, &b->r->err) < 0)
+		return;
+	crypto_derive(root, sizeof root, "shoal repository password", key);
+	hex_encode(key, sizeof key, hex);
+	b->access.repository.password = secret_bytes(hex, strlen(hex));
+	crypto_derive(root, sizeof root, "shoal swarm state", key);
+	b->access.state_key = secret_bytes(key, sizeof key);
+	explicit_bzero(root, sizeof root);
+	explicit_bzero(key, sizeof key);
+	explicit_bzero(hex, sizeof hex);
+}
+
+static void config_read(struct backup_request *b, struct bytes password, int expected,
+			backup_step *next)
+{
+	static const char *const args[] = {"cat", "config", NULL};
+
+	backup_command(b,
+		       &(struct restic_command){.args = args,
+						.password = password,
+						.read_only = true,
+						.timeout_ms = LIMIT_REPOSITORY_OPEN_MS,
+						.output_max = LIMIT_REPOSITORY_ACCESS},
+		       expected, next);
+}
+
+static void config_received(struct backup_request *b);
+
+static void repository_created(struct backup_request *b)
+{
+	config_read(b, b->password, 0, config_received);
+}
+
+static void config_received(struct backup_request *b)
+{
+	static const char *const args[] = {"init", NULL};
+
+	if (b->status == 0)
+		backup_work(b, keys_derive, b->then);
+	else
+		backup_command(b, &(struct restic_command){.args = args, .password = b->password},
+			       -EEXIST, repository_created);
+}
+
+void backup_access_open(struct backup_request *b, bool create, backup_step *then)
+{
+	b->then = then;
+	if (access_read(b, &b->r->err) < 0)
+		api_reply_error(b->r, &b->r->err);
+	else
+		config_read(b, b->password, create ? -ENOENT : 0, config_received);
+}
+
+static void key_tried(struct backup_request *b)
+{
+	static const char *const args[] = {
+		"key", "add", "--user=shoal", "--new-password-file", RESTIC_NEW_PASSWORD_FILE,
+		NULL};
+
+	if (b->status == 0)
+		b->then(b);
+	else
+		backup_command(
+			b,
+			&(struct restic_command){.args = args,
+						 .password = b->password,
+						 .new_password = b->access.repository.password},
+			0, b->then);
+}
+
+void backup_access_add_key(struct backup_request *b, backup_step *then)
+{
+	b->then = then;
+	config_read(b, (struct bytes){0}, -EKEYREJECTED, key_tried);
+}

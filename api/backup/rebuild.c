@@ -1,0 +1,158 @@
+/*
+ * Restores the swarm's state from the repository, and reports the slots that are to be restored.
+ *
+ * The state is decrypted only in memory. In a swarm that was rebuilt already, the request changes
+ * nothing and reports the remaining slots, so that a client can continue.
+ */
+#include "api/backup/rebuild.h"
+
+#include "api/backup/access.h"
+#include "api/cluster/backup.h"
+#include "api/error.h"
+#include "base/limits/swarm/raft.h"
+#include "base/str.h"
+#include "model/wire/backup.h"
+
+#define NOT_FRESH                                                                                \
+	"this node is already part of a swarm that was not rebuilt from this snapshot: rebuild " \
+	"on a node that is not, or run `shoal swarm leave --force` first, which stops its tasks"
+
+static void swarm_restored(void *arg, int status, const struct recovery_report *report,
+			   const struct err *e)
+{
+	struct backup_request *b = arg;
+
+	b->report.swarm = table_dup(&recovery_report_table, report);
+	if (status < 0)
+		api_reply_error(b->r, e);
+	else
+		api_reply_table(b->r, 200, &rebuild_report_table, &b->report);
+}
+
+static void swarm_restore(struct backup_request *b)
+{
+	struct swarm_restore request = api_restore_options(b->r);
+
+	request.state = TAKE_PTR(b->state);
+	b->swarm->restore(b->swarm->arg, &request, swarm_restored, b);
+}
+
+static void state_prepare(struct backup_request *b)
+{
+	struct swarm_restore request = api_restore_options(b->r);
+
+	b->access.rebuilt_from = xstrdup(b->report.state->id);
+	if (rebuild_prepare(b->state, &b->access, &b->snapshots, request.take_over, &b->r->err) <
+	    0) {
+		api_reply_error(b->r, &b->r->err);
+		return;
+	}
+	rebuild_describe(b->state, &b->snapshots, !request.take_over, &b->report);
+	if (request.dry_run)
+		swarm_restore(b);
+	else
+		backup_access_add_key(b, swarm_restore);
+}
+
+static int state_feed(void *load, const void *p, size_t n, struct err *e)
+{
+	return store_load_feed(load, p, n, e);
+}
+
+static void state_decode(struct backup_request *b)
+{
+	struct seal_key *key = seal_key_from(b->access.state_key.p);
+	struct store_load *load = store_load_new();
+	struct backup_reader *reader = backup_reader_new(
+		key, &(struct backup_reader_ops){.arg = load, .state = state_feed});
+	struct err *e = &b->r->err;
+
+	if (backup_reader_feed(reader, buf_text(&b->output), b->output.len, e) == 0 &&
+	    backup_reader_finish(reader, e) == 0 && store_load_finish(load, e) == 0)
+		store_swap(b->state = store_new(), load);
+	if (e->code == -EKEYREJECTED)
+		(void)err_set(e, -EINVAL,
+			      "the password opens the repository, but the state needs the one that "
+			      "`shoal backup enable` was given before this snapshot");
+	if (e->code)
+		(void)err_wrap(e, "cannot read snapshot %.8s", b->report.state->id);
+	backup_reader_free(reader);
+	store_load_free(load);
+	seal_key_unref(key);
+}
+
+static void state_received(struct backup_request *b)
+{
+	backup_work(b, state_decode, state_prepare);
+}
+
+static bool snapshot_is_state(const struct restic_snapshot *s, const void *arg)
+{
+	return s->is_state;
+}
+
+static void state_fetch(struct backup_request *b)
+{
+	const struct restic_snapshot *s = backup_snapshot_choose(b, NULL, snapshot_is_state, NULL);
+	const char *args[] = {"dump", s ? s->id : NULL, "/" REPOSITORY_STATE_FILE, NULL};
+
+	b->report.state = table_dup(&restic_snapshot_table, s);
+	if (!s)
+		api_reply_error(b->r, &b->r->err);
+	else
+		backup_command(b,
+			       &(struct restic_command){.args = args,
+							.password = b->password,
+							.read_only = true,
+							.output_max = LIMIT_SNAPSHOT},
+			       0, state_received);
+}
+
+static void rebuild_opened(struct backup_request *b)
+{
+	backup_list(b, state_fetch);
+}
+
+/* ---- Continuing ---- */
+
+static void remaining_reply(struct backup_request *b)
+{
+	struct manager *m = api_manager(b->r);
+	const struct swarm_repository *stored = m ? store_repository(manager_store(m)) : NULL;
+
+	if (stored && str_same(stored->repository.id, b->access.repository.id)) {
+		rebuild_describe(manager_store(m), &b->snapshots, false, &b->report);
+		api_reply_table(b->r, 200, &rebuild_report_table, &b->report);
+	} else if (m) {
+		api_reply_fail(b->r, -EAGAIN, NOT_FRESH);
+	}
+}
+
+static void remaining_list(struct backup_request *b)
+{
+	backup_list(b, remaining_reply);
+}
+
+static void remaining_ready(struct api_req *r, struct manager *m)
+{
+	const struct swarm_repository *stored = store_repository(manager_store(m));
+	const char *snapshot = http_req_arg(r->http, "snapshot");
+	struct backup_request *b;
+
+	if (!stored || !stored->rebuilt_from ||
+	    (snapshot && !str_has_prefix(stored->rebuilt_from, snapshot)))
+		api_reply_fail(r, -EAGAIN, NOT_FRESH);
+	else if ((b = backup_request_new(r, NULL)))
+		backup_access_open(b, false, remaining_list);
+}
+
+void backup_rebuild_handler(struct api_req *r)
+{
+	struct api_swarm *swarm = r->ctx;
+	struct backup_request *b;
+
+	if (swarm->active(swarm->arg) && !query_bool(r->query, "dryRun", false))
+		api_manager_barrier(r, remaining_ready);
+	else if ((b = backup_request_new(r, NULL)))
+		backup_access_open(b, false, rebuild_opened);
+}

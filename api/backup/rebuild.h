@@ -1,0 +1,8 @@
+/*
+ * POST /backup/rebuild.
+ */
+#pragma once
+
+struct api_req;
+
+void backup_rebuild_handler(struct api_req *r);

@@ -1,0 +1,214 @@
+/*
+ * Requests that run restic. See request.h.
+ */
+#include "api/backup/request.h"
+
+#include "agent/engine/engine.h"
+#include "api/error.h"
+#include "base/clock.h"
+#include "base/crypt/secret_memory.h"
+#include "base/limits/swarm/repository.h"
+#include "base/str.h"
+
+static unsigned open_requests[2]; /* of others, and of admins */
+
+static void request_gone(struct api_req *r)
+{
+	struct backup_request *b = api_req_state(r);
+
+	if (b->restic)
+		engine_restic_cancel(b->restic);
+}
+
+static void request_free(void *state)
+{
+	struct backup_request *b = state;
+
+	open_requests[b->r->role == ACCESS_ADMIN]--;
+	table_done(&swarm_repository_table, &b->access);
+	table_done(&rebuild_report_table, &b->report);
+	secret_free(b->password.p, b->password.n);
+	restic_snapshots_done(&b->snapshots);
+	if (b->state)
+		store_free(b->state);
+	buf_done(&b->output);
+	free(b);
+}
+
+struct backup_request *backup_request_new(struct api_req *r, struct manager *m)
+{
+	const struct swarm_repository *stored = m ? store_repository(manager_store(m)) : NULL;
+	struct backup_request *b;
+
+	if (m && !stored) {
+		api_reply_fail(r, -ENOENT, REPOSITORY_MISSING);
+		return NULL;
+	}
+	if (open_requests[r->role == ACCESS_ADMIN] >= LIMIT_REPOSITORY_REQUESTS) {
+		api_reply_fail(r, -EUSERS, "%u requests are using the backup repository; try again",
+			       LIMIT_REPOSITORY_REQUESTS);
+		return NULL;
+	}
+	open_requests[r->role == ACCESS_ADMIN]++;
+	b = xcalloc(1, sizeof *b);
+	*b = (struct backup_request){.r = r, .swarm = r->ctx};
+	if (stored)
+		table_copy(&repository_table, &b->access.repository, &stored->repository);
+	api_req_own(r, b, request_gone, request_free);
+	return b;
+}
+
+static void step_end(void *arg)
+{
+	struct backup_request *b = arg;
+
+	if (http_req_is_gone(b->r->http))
+		api_reply_fail(b->r, -ECANCELED, "the client disconnected");
+	else if (b->r->err.code)
+		api_reply_error(b->r, &b->r->err);
+	else
+		b->next(b);
+}
+
+static void command_done(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup_request *b = arg;
+
+	b->restic = NULL;
+	b->status = status;
+	buf_done(&b->output);
+	b->output = *output;
+	*output = BUF_INIT(0);
+	if (status < 0 && status != b->expected && b->r->role == ACCESS_ADMIN)
+		(void)err_set(&b->r->err, status == -EKEYREJECTED ? -EINVAL : status, "%s",
+			      err_text(e));
+	else if (status < 0 && status != b->expected) /* restic names the repository */
+		(void)err_set(&b->r->err, -EIO,
+			      "cannot read the backup repository; `shoal backup ls` shows an admin "
+			      "the reason");
+	step_end(b);
+}
+
+void backup_command(struct backup_request *b, struct restic_command *c, int expected,
+		    backup_step *next)
+{
+	c->repository = &b->access.repository;
+	c->done = command_done;
+	c->arg = b;
+	b->expected = expected;
+	b->next = next;
+	b->restic = engine_restic_run(b->swarm->engine, c);
+}
+
+static void work_run(void *arg)
+{
+	((struct backup_request *)arg)->run(arg);
+}
+
+void backup_work(struct backup_request *b, backup_step *run, backup_step *next)
+{
+	b->run = run;
+	b->next = next;
+	engine_work(b->swarm->engine, work_run, step_end, b);
+}
+
+/* ---- Snapshots ---- */
+
+void backup_snapshots_filter(struct backup_request *b, snapshot_test *test, const void *arg)
+{
+	size_t n = 0;
+
+	LIST_EACH (s, &b->snapshots)
+		if (test(s, arg))
+			b->snapshots.v[n++] = *s;
+		else
+			table_done(&restic_snapshot_table, s);
+	b->snapshots.n = n;
+}
+
+static bool snapshot_is_visible(const struct restic_snapshot *s, const void *token)
+{
+	return access_sees_named(token, KIND_SERVICE, NULL, s->is_state ? NULL : s->stack);
+}
+
+static void list_parse(struct backup_request *b)
+{
+	(void)restic_snapshots_parse(buf_text(&b->output), b->output.len, &b->snapshots,
+				     &b->r->err);
+	backup_snapshots_filter(b, snapshot_is_visible, b->r->token);
+}
+
+static void list_received(struct backup_request *b)
+{
+	backup_work(b, list_parse, b->then);
+}
+
+void backup_list(struct backup_request *b, backup_step *then)
+{
+	static const char *const args[] = {"snapshots", "--json", "--tag=" RESTIC_TAG_SHOAL, NULL};
+
+	b->then = then;
+	backup_command(b,
+		       &(struct restic_command){.args = args,
+						.password = b->password,
+						.read_only = true,
+						.output_max = LIMIT_REPOSITORY_LIST},
+		       0, list_received);
+}
+
+static const struct restic_snapshot *snapshot_find(struct backup_request *b, const char *prefix,
+						   bool is_state)
+{
+	const struct restic_snapshot *ret = NULL;
+	size_t n = 0;
+
+	LIST_EACH (s, &b->snapshots)
+		if (*prefix && s->is_state == is_state && str_has_prefix(s->id, prefix) && !n++)
+			ret = s;
+	if (n == 1)
+		return ret;
+	(void)err_set(&b->r->err, n ? -EINVAL : -ENOENT, "%s of %s has the ID \"%.64s\"",
+		      n ? "more than one snapshot" : "no snapshot",
+		      is_state ? "a swarm's state" : "volumes", prefix);
+	return NULL;
+}
+
+const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, const char *swarm,
+						     snapshot_test *test, const void *arg)
+{
+	const char *prefix = http_req_arg(b->r->http, "snapshot");
+	auto_buf choices = BUF_INIT(ERR_MSG_MAX - 160);
+	const struct restic_snapshot *ret = NULL;
+	char time[TIME_TEXT_MAX];
+	struct strmap seen = {0};
+
+	if (prefix)
+		return snapshot_find(b, prefix, !swarm);
+	for (size_t i = b->snapshots.n; i-- > 0;) {
+		const struct restic_snapshot *s = &b->snapshots.v[i];
+		auto_free char *key = NULL;
+
+		if (!test(s, arg))
+			continue;
+		ret = ret ? ret : s;
+		/* A swarm continues the history that it has restored, but another one forks it. */
+		key = xasprintf("%s %s", str_same(ret->swarm, swarm) ? "" : s->swarm,
+				str_or_empty(s->history));
+		time_format(s->time - s->time % NS_PER_SEC, time);
+		if (!strmap_get(&seen, key))
+			(void)buf_addf(&choices, "%s%.8s (%s, swarm %.12s)", seen.n ? ", " : "",
+				       s->id, time, s->swarm);
+		strmap_set(&seen, key, "");
+	}
+	if (!ret)
+		(void)err_set(&b->r->err, -ENOENT, "the repository has no snapshot of %s",
+			      swarm ? "this slot; see `shoal backup ls`" : "a swarm's state");
+	else if (seen.n > 1)
+		(void)err_set(
+			&b->r->err, -EEXIST,
+			"the snapshots come from %zu different %s; choose one with --snapshot. "
+			"The newest of each: %s",
+			seen.n, swarm ? "volumes or swarms" : "swarms", buf_text(&choices));
+	strmap_done(&seen);
+	return b->r->err.code ? NULL : ret;
+}

@@ -1,0 +1,52 @@
+/*
+ * A request that runs restic, and its steps.
+ *
+ * A step calls `next` later if it has succeeded. If it has failed or the client is gone, it
+ * responds instead, which frees the request.
+ */
+#pragma once
+
+#include "agent/engine/engine_restic.h"
+#include "api/cluster/swarm.h"
+#include "manager/manager_backup.h"
+
+struct backup_request;
+typedef void backup_step(struct backup_request *b);
+
+struct backup_request {
+	struct api_req *r;
+	struct api_swarm *swarm;
+	struct swarm_repository access;
+	struct bytes password; /* the user's, if the body has one */
+	struct restic_snapshots snapshots;
+	struct store *state; /* of a rebuild */
+	struct rebuild_report report;
+
+	struct buf output; /* of the latest command */
+	int status;        /* of that command, if it is the error that was expected */
+	int expected;
+	struct restic *restic;
+	backup_step *run, *next;
+	backup_step *then; /* what follows a series of steps */
+};
+
+/* Uses the swarm's repository, unless `m` is NULL. If it returns NULL, it has responded. */
+struct backup_request *backup_request_new(struct api_req *r, struct manager *m);
+/* Runs the command on `access`. The error `expected`, unless it is 0, does not end the request. */
+void backup_command(struct backup_request *b, struct restic_command *c, int expected,
+		    backup_step *next);
+/* Calls `run` on the thread pool. It fails by setting b->r->err. */
+void backup_work(struct backup_request *b, backup_step *run, backup_step *next);
+/* Fills `snapshots` with those that the caller may see. */
+void backup_list(struct backup_request *b, backup_step *then);
+
+typedef bool snapshot_test(const struct restic_snapshot *s, const void *arg);
+/* Removes the snapshots that fail the test. */
+void backup_snapshots_filter(struct backup_request *b, snapshot_test *test, const void *arg);
+/*
+ * Returns the snapshot that ?snapshot= names, or else the newest one that passes the test. It is
+ * one of volumes for the swarm with the ID `swarm`, or for NULL one of a state. Returns NULL and
+ * sets b->r->err if there is none, or if the user has to choose.
+ */
+const struct restic_snapshot *backup_snapshot_choose(struct backup_request *b, const char *swarm,
+						     snapshot_test *test, const void *arg);

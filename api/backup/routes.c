@@ -1,0 +1,162 @@
+/*
+ * Handlers that set, list and check the backup repository, and start restores.
+ */
+#include "api/backup/routes.h"
+
+#include "api/backup/access.h"
+#include "api/backup/rebuild.h"
+#include "api/cluster/slots.h"
+#include "api/error.h"
+#include "base/str.h"
+
+/* ---- The repository ---- */
+
+/* api_control() frees `b` before it reads the request. */
+static void enable_send(struct backup_request *b)
+{
+	struct swarm_repository access = b->access;
+
+	b->access = (struct swarm_repository){0};
+	api_control(b->r,
+		    &(struct control_request){.op = CONTROL_REPOSITORY_SET, .repository = &access},
+		    200, api_created_write);
+	table_done(&swarm_repository_table, &access);
+}
+
+static void enable_opened(struct backup_request *b)
+{
+	backup_access_add_key(b, enable_send);
+}
+
+static void enable_ready(struct api_req *r, struct manager *m)
+{
+	struct backup_request *b;
+
+	if (control_feature_check(manager_store(m), FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE,
+				  &r->err) < 0)
+		api_reply_error(r, &r->err);
+	else if ((b = backup_request_new(r, NULL)))
+		backup_access_open(b, true, enable_opened);
+}
+
+static void repository_inspect_ready(struct api_req *r, struct manager *m)
+{
+	const struct store *s = manager_store(m);
+
+	if (store_repository(s))
+		api_reply_table(r, 200, &repository_view_table,
+				&(struct repository_view){*store_repository(s),
+							  upkeep_state_is_pending(s)});
+	else
+		api_reply_fail(r, -ENOENT, REPOSITORY_MISSING);
+}
+
+static void repository_disable(struct api_req *r)
+{
+	api_control(r, &(struct control_request){.op = CONTROL_REPOSITORY_REMOVE}, 204, NULL);
+}
+
+static void check_passed(struct backup_request *b)
+{
+	api_reply_empty(b->r, 204);
+}
+
+static void repository_check_ready(struct api_req *r, struct manager *m)
+{
+	const char *args[] = {"check",
+			      query_bool(r->query, "readData", false) ? "--read-data" : NULL, NULL};
+	struct backup_request *b = backup_request_new(r, m);
+
+	if (b)
+		backup_command(b, &(struct restic_command){.args = args, .background = true}, 0,
+			       check_passed);
+}
+
+/* ---- Snapshots ---- */
+
+static bool snapshot_is_of_service(const struct restic_snapshot *s, const void *name)
+{
+	return !name || (!s->is_state && str_same(s->service, name));
+}
+
+static void snapshots_reply(struct backup_request *b)
+{
+	backup_snapshots_filter(b, snapshot_is_of_service, http_req_arg(b->r->http, "service"));
+	api_reply_table(b->r, 200, &snapshot_list_table, &(struct snapshot_list){b->snapshots});
+}
+
+static void snapshots_ready(struct api_req *r, struct manager *m)
+{
+	struct backup_request *b = backup_request_new(r, m);
+
+	if (b)
+		backup_list(b, snapshots_reply);
+}
+
+struct wanted_slot {
+	const struct service *svc;
+	uint64_t slot;
+};
+
+static bool snapshot_is_wanted(const struct restic_snapshot *s, const void *arg)
+{
+	const struct wanted_slot *w = arg;
+
+	return snapshot_is_of_slot(s, w->svc, w->slot);
+}
+
+static void restore_send(struct backup_request *b)
+{
+	struct api_req *r = b->r;
+	struct manager *m = api_manager(r);
+	struct wanted_slot w = {.svc = m ? api_find(r, m, KIND_SERVICE) : NULL};
+	const struct restic_snapshot *chosen;
+	auto_free char *id = NULL;
+
+	if (!w.svc)
+		return;
+	(void)api_slot_arg(r, &w.slot);
+	chosen = backup_snapshot_choose(b, store_cluster(manager_store(m))->o.id,
+					snapshot_is_wanted, &w);
+	if (!chosen) {
+		api_reply_error(r, &r->err);
+		return;
+	}
+	id = xstrdup(chosen->id);
+	api_control(r,
+		    &(struct control_request){
+			    .op = CONTROL_SLOT_RESTORE,
+			    .id = w.svc->o.id,
+			    .slot = w.slot,
+			    .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
+			    .snapshot = id,
+			    .taken = chosen->time},
+		    200, api_created_write);
+}
+
+static void slot_restore_ready(struct api_req *r, struct manager *m)
+{
+	struct backup_request *b;
+	const struct object *o;
+
+	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
+	    api_slot_arg(r, &(uint64_t){0}) < 0)
+		api_reply_error(r, &r->err);
+	else if ((b = backup_request_new(r, m)))
+		backup_list(b, restore_send);
+}
+
+static const struct api_route routes[] = {
+	{"GET", "/backup", api_swarm_read, API_BODY_NONE, repository_inspect_ready},
+	{"PUT", "/backup", api_swarm_read, API_BODY_JSON, enable_ready},
+	{"DELETE", "/backup", repository_disable, API_BODY_NONE, NULL},
+	{"POST", "/backup/check", api_swarm_read, API_BODY_NONE, repository_check_ready},
+	{"POST", "/backup/rebuild", backup_rebuild_handler, API_BODY_JSON, NULL},
+	{"GET", "/backup/snapshots", api_swarm_read, API_BODY_NONE, snapshots_ready},
+	{"POST", "/services/{id}/restore", api_swarm_read, API_BODY_NONE, slot_restore_ready},
+};
+
+void api_backup_add(struct api_router *r, struct api_swarm *swarm)
+{
+	api_router_add(r, routes, ARRAY_LEN(routes), swarm);
+}

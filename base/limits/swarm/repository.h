@@ -1,0 +1,11 @@
+/*
+ * Limits of the backup repository's requests and upkeep (docs/design/volumes.md).
+ */
+#pragma once
+
+#define LIMIT_REPOSITORY_REQUESTS 4u         /* that run restic at once: of admins, and of others */
+#define LIMIT_REPOSITORY_LIST (64u << 20)    /* bytes of restic's list of snapshots */
+#define LIMIT_REPOSITORY_ACCESS (128u << 10) /* bytes of a request with a repository's access */
+#define LIMIT_REPOSITORY_OPEN_MS 60000       /* how long its server has for the first response */
+#define LIMIT_UPKEEP_PERIOD_S 86400          /* between two prunes, and backups of an idle swarm */
+#define LIMIT_UPKEEP_RETRY_S 600             /* delay after a failure of the leader's upkeep */

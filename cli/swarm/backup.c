@@ -1,0 +1,249 @@
+/*
+ * `backup enable`, `disable`, `status`, `check`, `ls`, `run` and `restore`.
+ */
+#include <inttypes.h>
+#include <poll.h>
+
+#include "base/str.h"
+#include "cli/call.h"
+#include "cli/format/listing.h"
+#include "cli/service/slots.h"
+#include "cli/swarm/backup_access.h"
+#include "cli/text.h"
+#include "model/wire/backup_api.h"
+
+#define POLL_MS 100
+
+static int repository_get(struct cli *c, struct repository_view *ret, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	table_done(&repository_view_table, ret);
+	path_add(&path, "/backup");
+	path_query(&path, "consistent", "1");
+	return call_get(c, buf_text(&path), &repository_view_table, ret, e);
+}
+
+/* Waits for the leader's backup of the swarm's state, without which nothing can be rebuilt. */
+static int state_await(struct cli *c, struct repository_view *v, struct err *e)
+{
+	int rc;
+
+	while ((rc = repository_get(c, v, e)) == 0 && v->state_pending)
+		(void)poll(NULL, 0, POLL_MS);
+	if (rc == 0 && v->r.state.error)
+		return err_set(e, -EIO, "the leader cannot back up the swarm's state: %s",
+			       v->r.state.error);
+	return rc;
+}
+
+int cli_backup_enable(struct cli *c, const struct flags *f)
+{
+	struct repository_view v = {0};
+	struct id_view answer = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	int rc;
+
+	path_add(&path, "/backup");
+	rc = backup_access_send(c, f, "PUT", &path, &id_view_table, &answer, &e);
+	call_warnings_print(c, &answer.warnings);
+	if (rc == 0 && state_await(c, &v, &e) < 0)
+		rc = err_wrap(&e, "backups are enabled, but are not known to work");
+	if (rc == 0)
+		(void)fprintf(c->out,
+			      "Backups go to %s, which now has the swarm's state.\n"
+			      "Keep the password outside the swarm: nothing can be rebuilt without "
+			      "it.\n",
+			      v.r.repository.location);
+	table_done(&id_view_table, &answer);
+	table_done(&repository_view_table, &v);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
+
+int cli_backup_disable(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/backup");
+	if (call_do(c, "DELETE", buf_text(&path), NULL, &e) < 0)
+		return cli_fail(c, &e);
+	(void)fputs("Backups are disabled. The repository keeps its snapshots.\n", c->out);
+	return 0;
+}
+
+static void run_print(struct cli *c, const char *label, int64_t succeeded, const char *error)
+{
+	auto_free char *plain = text_plain(str_or_empty(error), "");
+	char time[TEXT_SHORT];
+
+	time_local(succeeded, time);
+	(void)fprintf(c->out, "%-14s%s%s%s\n", label, succeeded ? time : "never",
+		      error ? "; the latest attempt has failed: " : "", plain);
+}
+
+int cli_backup_status(struct cli *c, const struct flags *f)
+{
+	const char *format = flag_text(f, "format");
+	auto_buf json = BUF_INIT(CALL_PATH_MAX);
+	struct repository_view v = {0};
+	struct err e = ERR_INIT;
+
+	if (format && !str_same(format, "json") && !str_same(format, "table"))
+		(void)err_set(&e, -EINVAL, "--format must be \"table\" or \"json\"");
+	if (e.code || repository_get(c, &v, &e) < 0)
+		return cli_fail(c, &e);
+	if (str_same(format, "json")) {
+		(void)json_write(&repository_view_table, &v, &json);
+		(void)fprintf(c->out, "%s\n", buf_text(&json));
+	} else {
+		(void)fprintf(c->out, "Repository:   %s\n", v.r.repository.location);
+		run_print(c, "Swarm state:", v.r.state.succeeded, v.r.state.error);
+		run_print(c, "Retention:", v.r.prune.succeeded, v.r.prune.error);
+		run_print(c, "Pruned:", v.r.pruned, NULL);
+	}
+	table_done(&repository_view_table, &v);
+	return 0;
+}
+
+int cli_backup_check(struct cli *c, const struct flags *f)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+
+	path_add(&path, "/backup/check");
+	if (flag_true(f, "read-data"))
+		path_query(&path, "readData", "1");
+	if (call_do(c, "POST", buf_text(&path), NULL, &e) < 0)
+		return cli_fail(c, &e);
+	(void)fprintf(c->out, "The repository's %s.\n",
+		      flag_true(f, "read-data")
+			      ? "structure and data are intact"
+			      : "structure is intact; --read-data also verifies the data");
+	return 0;
+}
+
+static const struct column snapshot_columns[] = {
+	{"ID", "ID", true},         {"CreatedAt", "CREATED", true}, {"Name", "SLOT", true},
+	{"Stack", "STACK", false},  {"Volumes", "VOLUMES", true},   {"History", "HISTORY", true},
+	{"SwarmID", "SWARM", true},
+};
+
+static void snapshot_row_fill(json_t *row, const struct restic_snapshot *s, bool whole)
+{
+	auto_buf volumes = CALL_PATH;
+	char time[TEXT_SHORT];
+
+	time_local(s->time, time);
+	STRS_EACH (name, &s->volumes)
+		(void)buf_addf(&volumes, "%s%s", volumes.len ? "," : "", name);
+	cell_format(row, "ID", "%.*s", whole ? RESTIC_ID_LEN : 8, s->id);
+	cell_text(row, "CreatedAt", time);
+	cell_take(row, "Name",
+		  s->is_state ? xstrdup("(swarm state)") : slot_data_id(s->service, s->slot));
+	cell_text(row, "Stack", s->stack);
+	cell_text(row, "Volumes", buf_text(&volumes));
+	cell_text(row, "History", s->history);
+	cell_take(row, "SwarmID", id_short(s->swarm, whole));
+}
+
+int cli_backup_ls(struct cli *c, const struct flags *f)
+{
+	struct snapshot_list list = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	const char *dot = f->n_args ? strchr(f->args[0], '.') : NULL;
+	auto_free char *service = f->n_args ? xstrndup(f->args[0], strcspn(f->args[0], ".")) : NULL;
+	struct listing l;
+	int status;
+
+	path_add(&path, "/backup/snapshots");
+	if (service)
+		path_query(&path, "service", service);
+	if (call_get(c, buf_text(&path), &snapshot_list_table, &list, &e) < 0)
+		return cli_fail(c, &e);
+	listing_init(&l, snapshot_columns, ARRAY_LEN(snapshot_columns), "ID");
+	LIST_EACH (s, &list.all)
+		if (!dot || s->slot == strtoull(dot + 1, NULL, 10))
+			snapshot_row_fill(listing_row(&l), s, flag_true(f, "no-trunc"));
+	status = listing_print(c, &l, f);
+	listing_done(&l);
+	table_done(&snapshot_list_table, &list);
+	return status;
+}
+
+/* Only admins may see the backups of the swarm's state. */
+static int backup_await(struct cli *c, const char *service, const char *id, bool quiet,
+			struct err *e)
+{
+	struct repository_view v = {0};
+	int rc = backup_follow(c, service, id, quiet, e);
+
+	if (rc == 0 && state_await(c, &v, e) < 0 && e->code != -EPERM)
+		rc = err_wrap(e, "the volumes were backed up, but a rebuild may not find them");
+	table_done(&repository_view_table, &v);
+	return rc;
+}
+
+int cli_backup_run(struct cli *c, const struct flags *f)
+{
+	auto_free char *service = xstrndup(f->args[0], strcspn(f->args[0], ".")), *id = NULL;
+	struct slot_view v = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	int rc = 0;
+
+	if (*service && !strchr(f->args[0], '.'))
+		path_add(&path, "/services/%/backup", service);
+	else if ((rc = slot_get(c, f->args[0], &v, &e)) == 0)
+		slot_path(&path, &v, "backup");
+	if (rc == 0)
+		rc = slot_request(c, &path, &id, &e);
+	if (rc == 0 && flag_true(f, "detach"))
+		(void)fprintf(c->out, "%s\n", f->args[0]);
+	else if (rc == 0)
+		rc = backup_await(c, service, id, flag_true(f, "quiet"), &e);
+	table_done(&slot_view_table, &v);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
+
+static void restore_announce(struct cli *c, const char *name, const char *id)
+{
+	struct slot_view v = {0};
+	char time[TEXT_SHORT];
+
+	if (slot_get(c, name, &v, &(struct err){0}) == 0 && v.d.operation &&
+	    str_same(v.d.operation->id, id)) {
+		time_local(v.d.operation->taken, time);
+		(void)fprintf(c->out, "%s.%" PRIu64 ": restoring snapshot %.8s from %s\n",
+			      v.d.service_name, v.d.slot, v.d.operation->snapshot, time);
+	}
+	table_done(&slot_view_table, &v);
+}
+
+int cli_backup_restore(struct cli *c, const struct flags *f)
+{
+	auto_free char *id = NULL;
+	struct slot_view v = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	int rc = flag_is_set(f, "node") && !*flag_text(f, "node")
+			 ? err_set(&e, -EINVAL, "the node's name is empty")
+			 : slot_get(c, f->args[0], &v, &e);
+
+	if (rc == 0) {
+		slot_path(&path, &v, "restore");
+		if (flag_text(f, "snapshot"))
+			path_query(&path, "snapshot", flag_text(f, "snapshot"));
+		if (flag_text(f, "node"))
+			path_query(&path, "node", flag_text(f, "node"));
+		rc = slot_request(c, &path, &id, &e);
+	}
+	if (rc == 0 && !flag_true(f, "quiet"))
+		restore_announce(c, f->args[0], id);
+	if (rc == 0 && !flag_true(f, "detach"))
+		rc = operation_follow(c, &v, id, flag_true(f, "quiet"), &e);
+	table_done(&slot_view_table, &v);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}

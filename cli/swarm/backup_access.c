@@ -1,0 +1,110 @@
+/*
+ * Reading the files of `backup enable` and `backup rebuild`. See backup_access.h.
+ *
+ * As in restic, the variables can name the repository and its password, and flags override them.
+ */
+#include "cli/swarm/backup_access.h"
+
+#include <fcntl.h>
+
+#include "base/file.h"
+#include "base/limits/swarm/repository.h"
+#include "base/str.h"
+#include "base/text/encoding.h"
+#include "cli/call.h"
+#include "model/compose/interpolate.h"
+#include "model/wire/backup_api.h"
+
+static int access_file_read(const char *path, struct buf *ret, struct err *e)
+{
+	int rc = file_read_at(AT_FDCWD, path, ret);
+
+	return rc < 0 ? err_code(e, rc, "cannot read %s", path) : 0;
+}
+
+/* Reads a text with LF line ends, or leaves `*ret` NULL if `path` is. */
+static int access_text_read(const char *path, char **ret, struct err *e)
+{
+	auto_buf text = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
+	size_t n = 0;
+
+	if (!path)
+		return 0;
+	if (access_file_read(path, &text, e) < 0 || encoding_to_utf8(path, &text, e) < 0)
+		return e->code;
+	for (size_t i = 0; i < text.len; i++)
+		if (text.p[i] != '\r' || text.p[i + 1] != '\n')
+			text.p[n++] = text.p[i];
+	*ret = xasprintf("%.*s%s", (int)n, buf_text(&text), n && text.p[n - 1] != '\n' ? "\n" : "");
+	return 0;
+}
+
+/* A shell would drop an unknown $NAME, but in a secret it is more likely meant literally. */
+static int variables_read(const char *path, struct strmap *ret, struct err *e)
+{
+	struct compose_assignments all = {0};
+	auto_free char *text = NULL;
+	int rc = access_text_read(path, &text, e);
+
+	if (rc < 0 || !text)
+		return rc;
+	compose_env_split(text, &all);
+	rc = compose_env_read(path, text, &(struct strmap){0}, ret, e);
+	LIST_EACH (a, &all)
+		LIST_EACH (need, &a->needs)
+			if (rc == 0 && !strmap_get(ret, need->key))
+				rc = err_set(
+					e, -EINVAL,
+					"%s: the assignment %td has no value, or uses a "
+					"variable that the file does not set; put a value with "
+					"$ in single quotes",
+					path, a - all.v + 1);
+	compose_assignments_done(&all);
+	return rc;
+}
+
+static int access_read(const struct flags *f, struct strmap *vars, struct repository_access *a,
+		       struct err *e)
+{
+	static const char *const own[] = {"RESTIC_REPOSITORY", "RESTIC_PASSWORD",
+					  "RESTIC_PASSWORD_FILE", NULL};
+	auto_buf password = BUF_SECRET(LIMIT_REPOSITORY_ACCESS);
+	const char *url = flag_text(f, "repository"), *file = flag_text(f, "password-file");
+
+	if (variables_read(flag_text(f, "env-file"), vars, e) < 0)
+		return e->code;
+	a->url = xstrdup(url ? url : strmap_get(vars, own[0]));
+	file = file ? file : strmap_get(vars, own[2]);
+	if (!a->url || (!file && !strmap_get(vars, own[1])))
+		return err_set(e, -EINVAL, "--repository and --password-file are required");
+	if (!file)
+		(void)buf_adds(&password, strmap_get(vars, own[1]));
+	else if (access_file_read(file, &password, e) < 0)
+		return e->code;
+	a->password.n = password.len;
+	a->password.p = (uint8_t *)buf_take(&password);
+	LIST_EACH (v, vars)
+		if (!str_is_one_of(v->key, own))
+			*LIST_ADD(&a->environment) = xasprintf("%s=%s", v->key, v->value);
+	if (access_text_read(flag_text(f, "ssh-key"), &a->ssh_key, e) < 0 ||
+	    access_text_read(flag_text(f, "known-hosts"), &a->known_hosts, e) < 0)
+		return e->code;
+	return access_text_read(flag_text(f, "cacert"), &a->ca, e);
+}
+
+int backup_access_send(struct cli *c, const struct flags *f, const char *method,
+		       const struct buf *path, const struct table *t, void *ret, struct err *e)
+{
+	auto_buf body = BUF_SECRET(8 * LIMIT_REPOSITORY_ACCESS);
+	struct repository_access access = {0};
+	struct strmap vars = {0};
+	int rc = access_read(f, &vars, &access, e);
+
+	if (rc == 0 && json_write(&repository_access_table, &access, &body) < 0)
+		rc = err_set(e, -EMSGSIZE, "the password, variables and keys are too large");
+	if (rc == 0)
+		rc = call_read(c, method, buf_text(path), &body, t, ret, e);
+	strmap_done(&vars);
+	table_done(&repository_access_table, &access);
+	return rc;
+}

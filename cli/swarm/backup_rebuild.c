@@ -1,0 +1,115 @@
+/*
+ * `backup rebuild`: restores the swarm's state from the repository, and then the slots' volumes.
+ */
+#include "cli/call.h"
+#include "cli/service/slots.h"
+#include "cli/swarm/backup_access.h"
+#include "cli/swarm/swarm_report.h"
+#include "cli/text.h"
+#include "model/wire/backup_api.h"
+
+static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
+{
+	auto_free char *name = slot_data_id(s->service, s->slot);
+	char time[TEXT_SHORT];
+
+	if (!s->snapshot) {
+		(void)fprintf(
+			c->out,
+			"%s has no backup, and waits. To start it without its data, run: shoal "
+			"service bind %s NODE\n",
+			name, name);
+		return;
+	}
+	time_local(s->snapshot->time, time);
+	(void)fprintf(c->out, "%s gets snapshot %.8s from %s%s\n", name, s->snapshot->id, time,
+		      s->other_history ? "; `shoal backup ls` also has snapshots of other volumes"
+				       : "");
+}
+
+static void rebuild_print(struct cli *c, const struct flags *f, const struct rebuild_report *r)
+{
+	char time[TEXT_SHORT];
+
+	if (r->state) {
+		time_local(r->state->time, time);
+		(void)fprintf(c->out, "Snapshot:     %.8s from %s\n", r->state->id, time);
+		report_restore(c, f, r->swarm);
+	} else {
+		(void)fputs("The swarm's state has been restored already.\n", c->out);
+	}
+	(void)fputc('\n', c->out);
+	LIST_EACH (s, &r->slots)
+		rebuild_slot_print(c, s);
+	report_names(
+		c, "Load or build these images again, as they came from no registry: ", &r->images);
+	if (flag_true(f, "take-over"))
+		(void)fputs("To restore the slots of a lost node, remove it with `shoal node rm "
+			    "--force`, and repeat this command.\n",
+			    c->out);
+	(void)fflush(c->out);
+}
+
+/* Starts the slot's restore, or with `follow` waits for its end. */
+static int rebuild_slot_restore(struct cli *c, const struct rebuild_slot *s, bool follow,
+				struct err *e)
+{
+	auto_free char *name = slot_data_id(s->service, s->slot), *id = NULL;
+	struct slot_view v = {0};
+	auto_buf path = CALL_PATH;
+	int rc = slot_get(c, name, &v, e);
+
+	if (rc == 0 && follow && v.d.operation) {
+		rc = operation_follow(c, &v, v.d.operation->id, false, e);
+	} else if (rc == 0 && !follow && !s->restoring) {
+		slot_path(&path, &v, "restore");
+		path_query(&path, "snapshot", s->snapshot->id);
+		rc = slot_request(c, &path, &id, e);
+	}
+	table_done(&slot_view_table, &v);
+	return rc;
+}
+
+/* One slot's failure does not stop the others. Returns the exit status. */
+static int rebuild_slots_restore(struct cli *c, const struct rebuild_report *r, bool follow)
+{
+	int status = 0;
+
+	LIST_EACH (s, &r->slots) {
+		struct err e = ERR_INIT;
+
+		if (s->snapshot && rebuild_slot_restore(c, s, follow, &e) < 0)
+			status = cli_fail(c, &e);
+		if (e.code == -EINTR)
+			break;
+	}
+	return status;
+}
+
+int cli_backup_rebuild(struct cli *c, const struct flags *f)
+{
+	struct rebuild_report report = {0};
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	int status = 0;
+
+	restore_path("/backup/rebuild", f, &path);
+	if (flag_text(f, "snapshot"))
+		path_query(&path, "snapshot", flag_text(f, "snapshot"));
+	if (backup_access_send(c, f, "POST", &path, &rebuild_report_table, &report, &e) < 0)
+		return cli_fail(c, &e);
+	rebuild_print(c, f, &report);
+	if (report_unlock_key(c, f, &(struct recovery_report){.auto_lock = report.auto_lock}, &e) <
+	    0)
+		status = cli_fail(c, &e);
+	if (!flag_true(f, "dry-run")) {
+		status |= rebuild_slots_restore(c, &report, false);
+		if (!flag_true(f, "detach"))
+			status |= rebuild_slots_restore(c, &report, true);
+	}
+	if (status)
+		(void)fputs("The rebuild is incomplete. Repeat this command to continue.\n",
+			    c->err);
+	table_done(&rebuild_report_table, &report);
+	return status;
+}

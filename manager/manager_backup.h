@@ -1,0 +1,24 @@
+/*
+ * The part of a manager's interface that concerns the backup repository.
+ *
+ * A rebuild restores the swarm's state from the repository, and then each slot whose node is gone.
+ * The slot's binding to that node keeps its task from starting until its restore has succeeded.
+ */
+#pragma once
+
+#include "manager/rules/upkeep.h"
+#include "model/wire/backup_api.h"
+
+/*
+ * Prepares a state from the repository, which no manager uses yet, for a restore of the swarm. It
+ * gets the given repository. Unless it takes over the old nodes, each slot with a snapshot is
+ * bound.
+ */
+int rebuild_prepare(struct store *s, struct swarm_repository *repository,
+		    const struct restic_snapshots *list, bool take_over, struct err *e);
+/* Reports the slots whose nodes are gone and the local images. `all_gone` counts every node. */
+void rebuild_describe(const struct store *s, const struct restic_snapshots *list, bool all_gone,
+		      struct rebuild_report *ret);
+/* Returns whether the snapshot has the names of the service and its stack, and the slot. */
+bool snapshot_is_of_slot(const struct restic_snapshot *snapshot, const struct service *svc,
+			 uint64_t slot);

@@ -1,0 +1,60 @@
+/*
+ * The schedule of the leader's work on the backup repository. See upkeep.h.
+ */
+#include "manager/rules/upkeep.h"
+
+#include "base/clock.h"
+#include "base/limits/swarm/repository.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+
+#define PERIOD_NS (LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC)
+#define RETRY_NS (LIMIT_UPKEEP_RETRY_S * NS_PER_SEC)
+
+static bool slot_has_snapshot_since(const struct slot_data *d, int64_t at_ns)
+{
+	return d->backup && d->backup->snapshot && d->backup->ended > at_ns;
+}
+
+bool upkeep_state_is_pending(const struct store *s)
+{
+	const struct repository_run *run = &store_repository(s)->state;
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (slot_has_snapshot_since(d, run->error ? run->ended : run->succeeded) &&
+		    !d->backup->error)
+			return true;
+	return !run->ended;
+}
+
+int64_t upkeep_state_due(const struct store *s)
+{
+	const struct repository_run *run = &store_repository(s)->state;
+
+	return upkeep_state_is_pending(s) ? 0 : run->ended + (run->error ? RETRY_NS : PERIOD_NS);
+}
+
+int64_t upkeep_forget_due(const struct store *s, struct strs *ret_services)
+{
+	const struct swarm_repository *r = store_repository(s);
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct slot_operation *op = slot_operation_of(d);
+		const struct service *svc = store_service(s, d->service);
+
+		if ((d->backup && d->backup->running) || (op && op->kind == OPERATION_RESTORE))
+			return INT64_MAX;
+		if (svc && !svc->pending_delete &&
+		    strmap_get(&svc->spec.labels, BACKUP_KEEP_LABEL) &&
+		    slot_has_snapshot_since(d, r->prune.succeeded) &&
+		    !strs_has(ret_services, d->service))
+			strs_add(ret_services, d->service);
+	}
+	if (r->prune.error)
+		return r->prune.ended + RETRY_NS;
+	return ret_services->n ? 0 : MAX_OF(r->prune.ended, r->o.created) + PERIOD_NS;
+}

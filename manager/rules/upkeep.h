@@ -1,0 +1,22 @@
+/*
+ * When the leader's work on the backup repository is due. node/swarm_upkeep.c carries it out.
+ *
+ * It follows from the store alone, which must have a repository. Times are the leader's, in ns.
+ */
+#pragma once
+
+#include "manager/rules/slot_volumes.h"
+
+#define REPOSITORY_MISSING \
+	"backups are not enabled; an admin enables them with `shoal backup enable`"
+/* The only file in a snapshot of the swarm's state. */
+#define REPOSITORY_STATE_FILE "swarm.backup"
+
+/* Returns whether a slot's backup is newer than the latest attempt to back up the state. */
+bool upkeep_state_is_pending(const struct store *s);
+int64_t upkeep_state_due(const struct store *s);
+/*
+ * Returns when snapshots are to be forgotten, or INT64_MAX while a slot uses the repository. Adds
+ * the IDs of the services whose retention has new snapshots to consider.
+ */
+int64_t upkeep_forget_due(const struct store *s, struct strs *ret_services);

@@ -1,0 +1,49 @@
+/*
+ * The requests and responses of the routes under /backup.
+ */
+#pragma once
+
+#include "model/swarm/repository.h"
+#include "model/swarm/restic_snapshot.h"
+#include "model/wire/recovery.h"
+
+/* How to reach a repository. It is secret. */
+struct repository_access {
+	char *url;
+	struct bytes password;   /* the contents of restic's password file */
+	struct strs environment; /* NAME=VALUE */
+	char *ssh_key, *known_hosts, *ca;
+};
+extern const struct table repository_access_table;
+
+struct repository_view {
+	struct swarm_repository r;
+	bool state_pending; /* the swarm's state is about to be backed up */
+};
+extern const struct table repository_view_table;
+
+extern const struct table restic_snapshot_table;
+
+struct snapshot_list {
+	struct restic_snapshots all;
+};
+extern const struct table snapshot_list_table; /* an array */
+
+/* A sticky slot whose node is not part of the rebuilt swarm. */
+struct rebuild_slot {
+	char *service;
+	uint64_t slot;
+	struct restic_snapshot *snapshot; /* the newest one, or NULL */
+	bool other_history;               /* an older one is of other volumes */
+	bool restoring;                   /* an earlier request has started its restore */
+};
+
+struct rebuild_report {
+	/* These two are NULL if the swarm had been rebuilt already. */
+	struct restic_snapshot *state;
+	struct recovery_report *swarm;
+	LIST_OF(struct rebuild_slot) slots;
+	struct strs images; /* those that came from no registry */
+	bool auto_lock;
+};
+extern const struct table rebuild_report_table;
