@@ -91,7 +91,6 @@ static int access_read(struct backup_request *b, struct err *e)
 		explicit_bzero(line, strlen(line));
 	}
 	b->password = password_decode(&body.password);
-	mem_burn(TAKE_PTR(body.password.p), body.password.n);
 	repository->location = url_without_credentials(str_or_empty(body.url));
 	repository->url = secret_take(&body.url);
 	repository->environment = secret_bytes(environment.p, environment.len);

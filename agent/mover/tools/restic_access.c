@@ -25,8 +25,10 @@ static bool variable_is_one_of(const char *variable, const char *const *names)
 
 static int variables_split(struct restic_access *a, char *text, struct err *e)
 {
-	for (unsigned number = 1; text; number++) {
+	while (text) {
 		char *line = strsep(&text, "\n");
+		/* Anything but a name in capitals may be a secret that was pasted by mistake. */
+		int name = (int)strspn(line, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_");
 
 		line[strcspn(line, "\r")] = '\0';
 		if (!*line || *line == '#')
@@ -34,12 +36,12 @@ static int variables_split(struct restic_access *a, char *text, struct err *e)
 		if (!variable_is_one_of(line, credentials) && !variable_is_one_of(line, settings))
 			return err_set(
 				e, -EINVAL,
-				"line %u of the repository's environment is not allowed; use "
+				"the variable %.*s%s is not allowed for a repository; use "
 				"NAME=VALUE with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, "
 				"AWS_SESSION_TOKEN, AWS_DEFAULT_REGION, HTTP_PROXY, HTTPS_PROXY, "
 				"NO_PROXY, RESTIC_COMPRESSION, RESTIC_PACK_SIZE, GOGC or "
 				"GOMAXPROCS",
-				number);
+				MIN_OF(name, 40), line, line[name] == '=' ? "" : "...");
 		*LIST_ADD(&a->env) = line;
 	}
 	*LIST_ADD(&a->env) = "SSL_CERT_DIR=" RESTIC_CA_DIR;
