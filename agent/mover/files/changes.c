@@ -134,6 +134,9 @@ static int directory_walk(struct walking *w, struct scanned_file *f, struct err 
 			       f->path, LIMIT_SCAN_NAMES >> 20);
 	if (rc < 0)
 		return err_code(e, rc, "cannot list %.300s", f->path);
+	w->files += names.n;
+	if (w->files > LIMIT_SCAN_FILES)
+		return err_set(e, -E2BIG, "the volumes have more than %u files", LIMIT_SCAN_FILES);
 	f->names = &names;
 	w->name_bytes += names.text.len;
 	rc = s->visit(s->arg, f, e);
@@ -181,8 +184,6 @@ static int file_walk(struct walking *w, int dir, const char *name, struct err *e
 		return err_set(e, rc, "%.300s is a mount point; unmount it", f.path);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %.300s", f.path);
-	if (++w->files > LIMIT_SCAN_FILES)
-		return err_set(e, -E2BIG, "the volumes have more than %u files", LIMIT_SCAN_FILES);
 	rc = cancel_check(w->scan->cancel, e);
 	if (rc == 0)
 		rc = S_ISDIR(f.st.st_mode) ? directory_walk(w, &f, e)
@@ -273,7 +274,7 @@ int changes_take(const char *path, struct scan_state *ret, struct err *e)
 	if (unlink(path) < 0)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot remove %s", path);
 	if (fd < 0 || read(fd, &head, sizeof head) != sizeof head || !boot_id_read(boot_id) ||
-	    memcmp(boot_id, head.boot_id, BOOT_ID_LEN) != 0 || head.n > LIMIT_SCAN_FILES)
+	    memcmp(boot_id, head.boot_id, BOOT_ID_LEN) != 0 || head.n > 2 * (uint64_t)LIMIT_SCAN_FILES)
 		return 0;
 	*ret = (struct scan_state){.v = xcalloc(head.n + 1, sizeof *ret->v),
 				   .n = head.n,

@@ -1,0 +1,499 @@
+/*
+ * Tests of agent/mover/files/mirror.h and changes.h, on real file systems of each kind.
+ *
+ * The clock runs ahead, so that files settle after SETTLE_MS instead of LIMIT_SCAN_MARGIN_MS.
+ */
+#include "unit/limits/rig.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
+#include <sys/xattr.h>
+#include <zlib.h>
+
+#include "agent/mover/files/mirror.h"
+#include "base/file.h"
+#include "base/fs/xattrs.h"
+#include "base/limits/daemon.h"
+#include "base/limits/snapshot.h"
+#include "unit/seed.h"
+
+#define SETTLE_MS 30
+#define MIB (1 << 20)
+#define DATA "volumes/db/_data"
+#define COPY "snapshot/db/_data"
+#define NEVER UINT64_MAX
+
+static char top[] = "/var/tmp/shoal-mirror-XXXXXX";
+static struct strmap volumes;
+static struct mirror m;
+static struct err e;
+static size_t claimed_names, claimed_bytes; /* what a listing of DATA pretends to have */
+
+WRAP(dir_names_read);
+int wrap_dir_names_read(int dir, size_t max_bytes, struct dir_names *ret)
+{
+	int rc = real_dir_names_read(dir, max_bytes, ret);
+
+	if (rc < 0 || faccessat(dir, "pretend", F_OK, 0) < 0)
+		return rc;
+	ret->n = claimed_names ? claimed_names : ret->n;
+	return claimed_bytes > max_bytes ? -EMSGSIZE : 0;
+}
+
+static void shell(const char *command)
+{
+	if (system(command) != 0)
+		fail_msg("failed: %s", command);
+}
+
+static void disk_close(void)
+{
+	scan_state_done(&m.changes);
+	assert_int_equal(chdir(top), 0);
+	(void)umount2("disk", MNT_DETACH);
+	(void)unlink("image");
+}
+
+/* Makes a new file system with an empty volume the working directory. */
+static void disk_open(const char *type)
+{
+	auto_free char *command =
+		strcmp(type, "tmpfs") == 0
+			? xstrdup("mount -t tmpfs tmpfs disk")
+			: xasprintf("truncate -s 320M image && mkfs.%s -q image >/dev/null && "
+				    "mount -o loop image disk",
+				    type);
+
+	disk_close();
+	shell(command);
+	assert_int_equal(chdir("disk"), 0);
+	shell("mkdir -p " DATA " snapshot && echo '{}' >volumes/db/volume.json");
+	m = (struct mirror){.from = "volumes", .to = "snapshot", .volumes = &volumes};
+	advanced_ns = (LIMIT_SCAN_MARGIN_MS - SETTLE_MS) * NS_PER_MS;
+	claimed_names = claimed_bytes = 0;
+}
+
+static void settle(void)
+{
+	(void)poll(NULL, 0, SETTLE_MS + 15);
+}
+
+static struct stat stat_of(const char *path)
+{
+	struct stat st;
+
+	assert_int_equal(lstat(path, &st), 0);
+	return st;
+}
+
+static bool any_xattr(const char *name)
+{
+	return true;
+}
+
+/* Appends a line for each file. A hard link shows as the first line that has its inode. */
+static void describe(const char *path, size_t skip, struct strmap *inodes, struct buf *ret)
+{
+	CLEANUP(xattrs_done) struct xattrs x = {.values = BUF_INIT(MIB)};
+	const struct stat st = stat_of(path);
+	auto_free char *inode = xasprintf("%lu", (unsigned long)st.st_ino);
+	auto_buf content = BUF_INIT(64 * MIB);
+	auto_dir_names names = {0};
+	char link[64] = "";
+
+	if (!strmap_get(inodes, inode))
+		strmap_set(inodes, inode, path + skip);
+	if (S_ISREG(st.st_mode))
+		assert_int_equal(file_read_at(AT_FDCWD, path, &content), 0);
+	if (S_ISLNK(st.st_mode))
+		assert_true(readlink(path, link, sizeof link - 1) > 0);
+	(void)buf_addf(ret, "%s =%s %o %u:%u %ld.%09ld %lx %s %zu %lx", path + skip,
+		       strmap_get(inodes, inode), st.st_mode, st.st_uid, st.st_gid,
+		       (long)st.st_mtim.tv_sec, st.st_mtim.tv_nsec, (unsigned long)st.st_rdev, link,
+		       content.len, crc32_z(0, (void *)content.p, content.len));
+	assert_int_equal(xattrs_read(&x, -1, path, any_xattr), 0);
+	xattrs_sort(&x);
+	for (size_t i = 0; i < x.n; i++)
+		(void)buf_addf(ret, " %s=%lx", x.v[i].name, crc32_z(0, x.v[i].value, x.v[i].n));
+	(void)buf_adds(ret, "\n");
+	if (S_ISDIR(st.st_mode)) {
+		auto_close int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+		assert_int_equal(real_dir_names_read(fd, MIB, &names), 0);
+	}
+	for (size_t i = 0; i < names.n; i++) {
+		auto_free char *below = xasprintf("%s/%s", path, names.v[i]);
+
+		describe(below, skip, inodes, ret);
+	}
+}
+
+static void assert_same(void)
+{
+	auto_buf source = BUF_INIT(16 * MIB);
+	auto_buf copy = BUF_INIT(16 * MIB);
+	struct strmap inodes = {0};
+
+	describe(DATA, strlen(DATA), &inodes, &source);
+	describe(COPY, strlen(COPY), &inodes, &copy);
+	strmap_done(&inodes);
+	assert_string_equal(buf_text(&copy), buf_text(&source));
+}
+
+static void live(void)
+{
+	assert_ok(mirror_pass(&m, 0, &e), &e);
+}
+
+static void frozen(void)
+{
+	assert_ok(mirror_pass(&m, NEVER, &e), &e);
+	assert_int_equal(m.work_deferred, 0);
+	assert_same();
+}
+
+static const char *const types[] = {"ext4", "xfs", "btrfs", "tmpfs"};
+#define ON_EACH_TYPE(i) for (size_t i = 0; i < ARRAY_LEN(types) && (disk_open(types[i]), true); i++)
+
+static void every_kind_of_file_is_preserved(void **state)
+{
+	static const char capability[20] = {0, 0, 0, 2, 1};
+
+	ON_EACH_TYPE(i)
+	{
+		shell("cd " DATA " && mkdir -p shared/sub && echo plain >shared/older && "
+		      "setfacl -m u:7:rw,d:g:8:rx shared && echo x >shared/inherits && "
+		      "echo y >setuid && chown 100999:100998 setuid && chmod 6751 setuid && "
+		      "ln setuid shared/sub/hard && ln -s /etc/passwd link && chown -h 5:6 link && "
+		      "mkfifo fifo && mknod null c 1 3 && truncate -s 40M holes && "
+		      "echo data | dd of=holes bs=1M seek=20 conv=notrunc status=none && "
+		      ": >empty && touch -d 2001-02-03 empty shared && chown 9:9 . && chmod 2750 .");
+		assert_int_equal(setxattr(DATA "/setuid", XATTR_CAPABILITY, capability, 20, 0), 0);
+		assert_int_equal(lsetxattr(DATA "/link", "trusted.a", "b", 1, 0), 0);
+		settle();
+		live();
+		frozen();
+		assert_true(stat_of(COPY "/holes").st_blocks * 512 < 4 * MIB);
+		assert_int_equal(m.lacks_reflinks, i == 0 || i == 3);
+		shell("cmp volumes/db/volume.json snapshot/db/volume.json && setfacl -bk " DATA
+		      "/shared");
+		frozen();
+	}
+}
+
+static void only_changed_files_get_a_new_ctime(void **state)
+{
+	struct stat same, other;
+
+	disk_open("ext4");
+	shell("cd " DATA " && mkdir d && echo a >d/same && echo a >d/other && touch -r d/other time");
+	settle();
+	live();
+	same = stat_of(COPY "/d/same");
+	other = stat_of(COPY "/d/other");
+	assert_ok(changes_save(&m.changes, "scan", &e), &e);
+	scan_state_done(&m.changes);
+	settle();
+	shell("cd " DATA " && echo b >d/other && touch -r time d/other");
+	assert_ok(changes_take("scan", &m.changes, &e), &e);
+	assert_int_equal(access("scan", F_OK), -1);
+	live();
+	frozen();
+	assert_int_equal(stat_of(COPY "/d/same").st_ctim.tv_nsec, same.st_ctim.tv_nsec);
+	assert_int_not_equal(stat_of(COPY "/d/other").st_ctim.tv_nsec, other.st_ctim.tv_nsec);
+}
+
+static void a_scan_that_is_damaged_or_from_another_boot_is_not_used(void **state)
+{
+	static const char *const damage[] = {"truncate -s -1 scan",
+					     "printf x | dd of=scan conv=notrunc status=none"};
+
+	disk_open("ext4");
+	settle();
+	live();
+	assert_int_equal(m.changes.n, 1);
+	for (size_t i = 0; i < ARRAY_LEN(damage); i++) {
+		struct scan_state taken = {0};
+
+		assert_ok(changes_save(&m.changes, "scan", &e), &e);
+		shell(damage[i]);
+		assert_ok(changes_take("scan", &taken, &e), &e);
+		assert_int_equal(taken.n, 0);
+	}
+}
+
+static char *page_map(void)
+{
+	auto_close int fd = open(DATA "/mapped", O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+
+	assert_int_equal(ftruncate(fd, 4096), 0);
+	return mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+}
+
+static void writes_to_a_dirty_mapped_page_are_seen(void **state)
+{
+	ON_EACH_TYPE(i)
+	{
+		char *page = page_map();
+
+		for (int round = 0; round < 2; round++) {
+			page[0]++;
+			settle();
+			live();
+			page[0]++;
+			frozen();
+			page[0]++; /* the page has stayed dirty through the frozen pass */
+		}
+		assert_int_equal(munmap(page, 4096), 0);
+	}
+}
+
+static void a_clock_that_steps_back_unsettles_every_file(void **state)
+{
+	disk_open("ext4");
+	shell("echo a >" DATA "/file");
+	settle();
+	live();
+	frozen();
+	assert_int_equal(m.work_done, 0);
+	advanced_ns -= LIMIT_SCAN_MARGIN_MS / 2 * NS_PER_MS + 100 * NS_PER_MS;
+	frozen();
+	assert_int_not_equal(m.work_done, 0);
+	assert_int_equal(m.changes.n, 0);
+}
+
+static void a_file_settles_after_the_margin(void **state)
+{
+	struct timespec changed;
+
+	disk_open("ext4");
+	shell("echo a >" DATA "/file");
+	changed = stat_of(DATA "/file").st_ctim;
+	advanced_ns = LIMIT_SCAN_MARGIN_MS * NS_PER_MS;
+	stopped_wall_ns = changed.tv_sec * NS_PER_SEC + changed.tv_nsec;
+	live();
+	assert_int_not_equal(m.work_deferred, 0);
+	advanced_ns++;
+	live();
+	assert_int_equal(m.work_deferred, 0);
+	clock_resume();
+}
+
+static atomic_bool mutating;
+static unsigned seed;
+
+static void random_path(char ret[64])
+{
+	char *end = stpcpy(ret, DATA);
+
+	for (int depth = 1 + rand_r(&seed) % 3; depth > 0; depth--)
+		end += sprintf(end, "/%c", 'a' + rand_r(&seed) % 3);
+}
+
+/* Most operations fail, because their names are missing or have the wrong type. */
+static void mutate(void)
+{
+	unsigned n = (unsigned)rand_r(&seed), kind = n / 8 % 16;
+	auto_close int fd = -1;
+	char a[64], b[64];
+
+	random_path(a);
+	random_path(b);
+	if (kind < 3)
+		fd = open(a, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | (kind ? 0 : O_TRUNC), 0644);
+	(void)!(kind < 3     ? pwrite(fd, &n, sizeof n, n % 8 * 3000)
+		: kind < 7   ? mkdir(a, 0755)
+		: kind < 9   ? link(a, b)
+		: kind == 9  ? rename(a, b)
+		: kind == 10 ? renameat2(AT_FDCWD, a, AT_FDCWD, b, RENAME_EXCHANGE)
+		: kind == 11 ? symlink("/nowhere", a)
+		: kind == 12 ? lchown(a, n % 8, 0)
+		: kind == 13 ? (n % 2 ? lsetxattr(a, "trusted.x", &n, 4, 0) : lremovexattr(a, "trusted.x"))
+		: kind == 14 ? unlink(a)
+			     : n % 8 == 0 && dir_remove(AT_FDCWD, a, NULL));
+}
+
+static void *mutator(void *arg)
+{
+	for (int i = 0; i < 40 && mutating; i++) {
+		mutate();
+		(void)usleep(100);
+	}
+	return NULL;
+}
+
+static void random_changes_during_live_passes_are_caught_up(void **state)
+{
+	seed = (unsigned)chosen_seed();
+	ON_EACH_TYPE(i)
+	{
+		for (int round = 0; round < 60; round++) {
+			pthread_t thread;
+
+			for (int n = rand_r(&seed) % 30; n > 0; n--)
+				mutate();
+			if (round % 4)
+				settle();
+			mutating = true;
+			assert_int_equal(pthread_create(&thread, NULL, mutator, NULL), 0);
+			for (int n = 0; n <= round % 3; n++)
+				live();
+			mutating = false;
+			assert_int_equal(pthread_join(thread, NULL), 0);
+			frozen();
+		}
+	}
+}
+
+static void a_pass_defers_unsettled_files_once_the_freeze_has_ended(void **state)
+{
+	disk_open("ext4");
+	live();
+	shell("echo a >" DATA "/file");
+	assert_ok(mirror_pass(&m, clock_mono_ms(), &e), &e);
+	assert_int_not_equal(m.work_deferred, 0);
+	frozen();
+}
+
+static void volumes_that_leave_the_order_leave_the_snapshot(void **state)
+{
+	disk_open("tmpfs");
+	shell("mkdir -p snapshot/former/_data");
+	frozen();
+	assert_int_equal(access("snapshot/former", F_OK), -1);
+}
+
+static void a_mount_point_is_refused(void **state)
+{
+	disk_open("tmpfs");
+	shell("mkdir " DATA "/inner && mount --bind snapshot " DATA "/inner");
+	assert_int_equal(mirror_pass(&m, 0, &e), -EXDEV);
+	assert_contains(e.msg, "db/_data/inner is a mount point");
+}
+
+static void copying_leaves_space_on_the_disk(void **state)
+{
+	struct statvfs disk;
+
+	disk_open("ext4");
+	shell("head -c 150M /dev/zero >" DATA "/large");
+	assert_int_equal(mirror_pass(&m, NEVER, &e), -ENOSPC);
+	assert_int_equal(statvfs(".", &disk), 0);
+	assert_true(disk.f_bavail * disk.f_frsize >=
+		    2 * MIN_OF(disk.f_blocks * disk.f_frsize / LIMIT_BULK_PART, LIMIT_MIRROR_SPARE));
+}
+
+/* Creates nested directories whose path in a scan has `length` bytes, and opens the last one. */
+static int nest(size_t length)
+{
+	int fd = open(DATA, O_RDONLY | O_CLOEXEC);
+
+	for (size_t at = strlen("db/_data"); at < length;) {
+		const char *name = length - at == 3 ? "dd" : "d";
+		auto_close int parent = fd;
+
+		(void)mkdirat(parent, name, 0755);
+		fd = openat(parent, name, O_RDONLY | O_CLOEXEC);
+		at += 1 + strlen(name);
+	}
+	return fd;
+}
+
+static void the_length_of_a_path_is_limited(void **state)
+{
+	disk_open("tmpfs");
+	close(nest(LIMIT_SCAN_PATH));
+	assert_ok(mirror_pass(&m, NEVER, &e), &e);
+	shell("test $(find " COPY " | wc -l) = $(find " DATA " | wc -l)");
+	close(nest(LIMIT_SCAN_PATH + 1));
+	assert_int_equal(mirror_pass(&m, NEVER, &e), -ENAMETOOLONG);
+}
+
+static void files_and_names_are_limited(void **state)
+{
+	disk_open("tmpfs");
+	shell(": >" DATA "/pretend");
+	claimed_names = LIMIT_SCAN_FILES + 1;
+	assert_int_equal(mirror_pass(&m, 0, &e), -E2BIG);
+	claimed_names = 0;
+	claimed_bytes = LIMIT_SCAN_NAMES;
+	live();
+	claimed_bytes++;
+	assert_int_equal(mirror_pass(&m, 0, &e), -EMSGSIZE);
+}
+
+static void extended_attributes_are_limited(void **state)
+{
+	static const char value[1 << 16];
+
+	disk_open("tmpfs");
+	for (unsigned i = 0; i <= LIMIT_MIRROR_XATTRS / sizeof value; i++) {
+		auto_free char *name = xasprintf("trusted.%u", i);
+
+		assert_ok(mirror_pass(&m, NEVER, &e), &e);
+		assert_int_equal(setxattr(DATA, name, value, sizeof value, 0), 0);
+	}
+	assert_int_equal(mirror_pass(&m, NEVER, &e), -EMSGSIZE);
+}
+
+static void hard_links_whose_other_names_follow_are_limited(void **state)
+{
+	const size_t length = LIMIT_SCAN_PATH - 10;
+	int dir;
+
+	disk_open("tmpfs");
+	dir = nest(length);
+	for (size_t i = 0; i < LIMIT_MIRROR_LINKS / length; i++) {
+		auto_free char *name = xasprintf("%zu", i);
+
+		assert_int_equal(mknodat(dir, name, S_IFREG, 0), 0);
+		assert_int_equal(linkat(dir, name, AT_FDCWD, name, 0), 0);
+	}
+	close(dir);
+	assert_int_equal(mirror_pass(&m, NEVER, &e), -E2BIG);
+}
+
+static int top_remove(void **state)
+{
+	disk_close();
+	strmap_done(&volumes);
+	return chdir("/") < 0 ? -1 : dir_remove(AT_FDCWD, top, NULL);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(every_kind_of_file_is_preserved),
+		TEST(only_changed_files_get_a_new_ctime),
+		TEST(a_scan_that_is_damaged_or_from_another_boot_is_not_used),
+		TEST(writes_to_a_dirty_mapped_page_are_seen),
+		TEST(a_clock_that_steps_back_unsettles_every_file),
+		TEST(a_file_settles_after_the_margin),
+		TEST(random_changes_during_live_passes_are_caught_up),
+		TEST(a_pass_defers_unsettled_files_once_the_freeze_has_ended),
+		TEST(volumes_that_leave_the_order_leave_the_snapshot),
+		TEST(a_mount_point_is_refused),
+		TEST(copying_leaves_space_on_the_disk),
+		TEST(the_length_of_a_path_is_limited),
+		TEST(files_and_names_are_limited),
+		TEST(extended_attributes_are_limited),
+		TEST(hard_links_whose_other_names_follow_are_limited),
+	};
+	struct rlimit files;
+
+	if (unshare(CLONE_NEWNS) < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) < 0)
+		return SKIP_TESTS(tests, NEEDS_PRIVILEGES);
+	if (getrlimit(RLIMIT_NOFILE, &files) < 0 || !mkdtemp(top) || chdir(top) < 0 ||
+	    mkdir("disk", 0700) < 0)
+		return 1;
+	files.rlim_cur = files.rlim_max; /* as in the daemon */
+	(void)setrlimit(RLIMIT_NOFILE, &files);
+	strmap_set(&volumes, "db", "");
+	return RUN_TESTS_WITH(tests, NULL, top_remove);
+}
