@@ -330,7 +330,7 @@ static void *mutator(void *arg)
 
 static void random_changes_during_live_passes_are_caught_up(void **state)
 {
-	seed = (unsigned)chosen_seed();
+	seed = (unsigned)test_seed();
 	ON_EACH_TYPE(i)
 	{
 		for (int round = 0; round < 60; round++) {
