@@ -11,6 +11,7 @@
 #include "agent/engine/engine_transfer.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/installation.h"
+#include "agent/mover/lease.h"
 #include "agent/volume/volume_claims.h"
 #include "agent/volume/volumes.h"
 #include "agent/worker/task_image.h"
@@ -256,11 +257,12 @@ static void install_done(struct job *j)
 static void install_attempt(uv_timer_t *timer)
 {
 	struct handover *h = timer->data;
+	uint64_t lease_ms = lease_remaining_ms(h->x);
 	int rc;
 
-	if (h->x->order.lease) {
-		h->job.status = err_set(&h->job.err, -ENOSYS, "the node cannot wait for a lease");
-		handover_end(h);
+	if (lease_ms) {
+		(void)err_set(&h->job.err, -EAGAIN, "waiting for the old task's lease to expire");
+		handover_again(h, ORDER_RUNNING, lease_ms);
 		return;
 	}
 	if (!h->deadline_ms)

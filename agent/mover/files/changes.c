@@ -274,7 +274,8 @@ int changes_take(const char *path, struct scan_state *ret, struct err *e)
 	if (unlink(path) < 0)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot remove %s", path);
 	if (fd < 0 || read(fd, &head, sizeof head) != sizeof head || !boot_id_read(boot_id) ||
-	    memcmp(boot_id, head.boot_id, BOOT_ID_LEN) != 0 || head.n > 2 * (uint64_t)LIMIT_SCAN_FILES)
+	    memcmp(boot_id, head.boot_id, BOOT_ID_LEN) != 0 ||
+	    head.n > 2 * (uint64_t)LIMIT_SCAN_FILES)
 		return 0;
 	*ret = (struct scan_state){.v = xcalloc(head.n + 1, sizeof *ret->v),
 				   .n = head.n,

@@ -173,7 +173,8 @@ static void every_kind_of_file_is_preserved(void **state)
 		      "ln setuid shared/sub/hard && ln -s /etc/passwd link && chown -h 5:6 link && "
 		      "mkfifo fifo && mknod null c 1 3 && truncate -s 40M holes && "
 		      "echo data | dd of=holes bs=1M seek=20 conv=notrunc status=none && "
-		      ": >empty && touch -d 2001-02-03 empty shared && chown 9:9 . && chmod 2750 .");
+		      ": >empty && touch -d 2001-02-03 empty shared && chown 9:9 . && chmod 2750 "
+		      ".");
 		assert_int_equal(setxattr(DATA "/setuid", XATTR_CAPABILITY, capability, 20, 0), 0);
 		assert_int_equal(lsetxattr(DATA "/link", "trusted.a", "b", 1, 0), 0);
 		settle();
@@ -192,7 +193,8 @@ static void only_changed_files_get_a_new_ctime(void **state)
 	struct stat same, other;
 
 	disk_open("ext4");
-	shell("cd " DATA " && mkdir d && echo a >d/same && echo a >d/other && touch -r d/other time");
+	shell("cd " DATA
+	      " && mkdir d && echo a >d/same && echo a >d/other && touch -r d/other time");
 	settle();
 	live();
 	same = stat_of(COPY "/d/same");
@@ -306,7 +308,8 @@ static void mutate(void)
 	random_path(a);
 	random_path(b);
 	if (kind < 3)
-		fd = open(a, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | (kind ? 0 : O_TRUNC), 0644);
+		fd = open(a, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC | (kind ? 0 : O_TRUNC),
+			  0644);
 	(void)!(kind < 3     ? pwrite(fd, &n, sizeof n, n % 8 * 3000)
 		: kind < 7   ? mkdir(a, 0755)
 		: kind < 9   ? link(a, b)
@@ -314,7 +317,8 @@ static void mutate(void)
 		: kind == 10 ? renameat2(AT_FDCWD, a, AT_FDCWD, b, RENAME_EXCHANGE)
 		: kind == 11 ? symlink("/nowhere", a)
 		: kind == 12 ? lchown(a, n % 8, 0)
-		: kind == 13 ? (n % 2 ? lsetxattr(a, "trusted.x", &n, 4, 0) : lremovexattr(a, "trusted.x"))
+		: kind == 13 ? (n % 2 ? lsetxattr(a, "trusted.x", &n, 4, 0)
+				      : lremovexattr(a, "trusted.x"))
 		: kind == 14 ? unlink(a)
 			     : n % 8 == 0 && dir_remove(AT_FDCWD, a, NULL));
 }
@@ -385,8 +389,9 @@ static void copying_leaves_space_on_the_disk(void **state)
 	shell("head -c 150M /dev/zero >" DATA "/large");
 	assert_int_equal(mirror_pass(&m, NEVER, &e), -ENOSPC);
 	assert_int_equal(statvfs(".", &disk), 0);
-	assert_true(disk.f_bavail * disk.f_frsize >=
-		    2 * MIN_OF(disk.f_blocks * disk.f_frsize / LIMIT_BULK_PART, LIMIT_MIRROR_SPARE));
+	assert_true(
+		disk.f_bavail * disk.f_frsize >=
+		2 * MIN_OF(disk.f_blocks * disk.f_frsize / LIMIT_BULK_PART, LIMIT_MIRROR_SPARE));
 }
 
 /* Creates nested directories whose path in a scan has `length` bytes, and opens the last one. */

@@ -58,7 +58,8 @@ STUB(rename, int, (const char *a, const char *b), step_fails() ? -1 : real_renam
 STUB(unlinkat, int, (int a, const char *b, int c), step_fails() ? -1 : real_unlinkat(a, b, c));
 STUB(fsync, int, (int fd), step_fails() ? -1 : 0);
 STUB(syncfs, int, (int fd), step_fails() ? -1 : 0);
-STUB(plugin_volume_recorded, bool, (struct volume_plugins * p, const char *name, struct volume *ret),
+STUB(plugin_volume_recorded, bool,
+     (struct volume_plugins * p, const char *name, struct volume *ret),
      of_plugin && (ret->driver = xstrdup("nfs")));
 
 static void shell(const char *command)
@@ -71,8 +72,8 @@ static void shell(const char *command)
 static const char *volumes_seen(void)
 {
 	static char text[256];
-	FILE *p = popen("cd volumes; for v in *; do printf '%s=%s ' ${v%-*} $(cat $v/_data/f); done",
-			"r");
+	FILE *p = popen(
+		"cd volumes; for v in *; do printf '%s=%s ' ${v%-*} $(cat $v/_data/f); done", "r");
 
 	text[fread(text, 1, sizeof text - 1, p)] = '\0';
 	assert_int_equal(pclose(p), 0);
@@ -132,7 +133,8 @@ static void an_installation_keeps_what_it_replaces_and_is_done_once(void **state
 		assert_string_equal(volumes_seen(), NEW);
 		assert_int_equal(kept.n, 2);
 	}
-	shell("grep -q new volumes/aa/volume.json && grep '\"is\":\"old\"' volumes/aa.*/volume.json | "
+	shell("grep -q new volumes/aa/volume.json && grep '\"is\":\"old\"' "
+	      "volumes/aa.*/volume.json | "
 	      "grep '\"shoal.kept\":\"replaced\"' | grep -q '\"shoal.kept.from\":\"aa\"'");
 	assert_int_equal(copy_stamp(COPY), 0);
 	(void)sweep();
@@ -191,8 +193,10 @@ static void what_cannot_be_installed_is_refused(void **state)
 		 "\"device\""},
 		{"echo '{\"Options\":{\"size\":\"1m\"}}' >" COPY "/current/cc/volume.json", "",
 		 "cannot limit the size of volume cc"},
-		{"echo '{\"Options\":{\"device\":\"x\"}}' >volumes/bb/volume.json", "", "\"device\""},
-		{"echo '{\"Labels\":{\"com.docker.stack.namespace\":\"x\"}}' >volumes/bb/volume.json",
+		{"echo '{\"Options\":{\"device\":\"x\"}}' >volumes/bb/volume.json", "",
+		 "\"device\""},
+		{"echo '{\"Labels\":{\"com.docker.stack.namespace\":\"x\"}}' "
+		 ">volumes/bb/volume.json",
 		 "", "belongs to the stack x"},
 		{"true", "shop", "the copy cannot be used: volume aa lacks the label"},
 		{"echo '{\"Labels\":{\"com.docker.stack.namespace\":\"shop\"}}' >" COPY
@@ -269,12 +273,14 @@ static int top_remove(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test_setup(an_installation_keeps_what_it_replaces_and_is_done_once, reset),
+		cmocka_unit_test_setup(an_installation_keeps_what_it_replaces_and_is_done_once,
+				       reset),
 		TEST(a_kill_at_any_step_leaves_the_old_or_the_new_volumes),
 		TEST(a_reported_failure_has_changed_nothing),
 		TEST(what_cannot_be_installed_is_refused),
 		TEST(an_unwanted_standby_copy_becomes_stale_volumes),
-		cmocka_unit_test_setup(the_sweep_deletes_only_other_copies_that_are_not_kept, reset),
+		cmocka_unit_test_setup(the_sweep_deletes_only_other_copies_that_are_not_kept,
+				       reset),
 		TEST(a_copy_that_is_partly_deleted_is_not_complete),
 		TEST(the_size_limit_covers_the_installed_files),
 	};

@@ -1,0 +1,152 @@
+/*
+ * Tests of the passes and the freeze of agent/mover/snapshot.h, with scripted passes.
+ */
+#include "unit/test.h"
+
+#include "agent/engine/engine_writers.h"
+#include "agent/mover/files/mirror.h"
+#include "agent/mover/snapshot.h"
+#include "base/file.h"
+#include "base/limits/snapshot.h"
+#include "unit/wrap.h"
+
+#define GB (1ull << 30)
+
+struct pass {
+	uint64_t done, deferred;
+	int status;
+};
+
+static const struct pass *script;
+static char events[64]; /* Live, Wait, Freeze, Pass while frozen, Thaw, Save, Remove, Done */
+static int thaw_status, status;
+static struct err error;
+static struct job *pending;
+static engine_done on_frozen;
+static void *on_frozen_arg;
+
+static int note(const char *event)
+{
+	(void)stpcpy(strchr(events, '\0'), event);
+	return 0;
+}
+
+STUB(errand_copy_dir, char *, (const struct errand *x), xstrdup("/nonexistent"));
+STUB(dir_make, int, (const char *path, mode_t mode, struct err *e), 0);
+STUB(dir_remove, int, (int dir, const char *path, struct err *e), note("R"));
+STUB(changes_take, int, (const char *path, struct scan_state *ret, struct err *e), 0);
+STUB(changes_save, int, (const struct scan_state *c, const char *path, struct err *e), note("S"));
+STUB(cancel_wait, int, (struct cancel * c, uint64_t ms, struct err *e), note("W"));
+STUB(engine_writers_thaw, int, (struct writers_freeze * f, struct err *e), note("T") + thaw_status);
+
+WRAP(engine_job_start);
+void wrap_engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode)
+{
+	pending = j;
+}
+
+WRAP(engine_writers_freeze);
+struct writers_freeze *wrap_engine_writers_freeze(struct engine *engine,
+						  const struct strmap *volumes, uint64_t limit_ms,
+						  engine_done done, void *arg)
+{
+	(void)note("F");
+	on_frozen = done;
+	return on_frozen_arg = arg;
+}
+
+WRAP(mirror_pass);
+int wrap_mirror_pass(struct mirror *m, uint64_t thaw_ms, struct err *e)
+{
+	(void)note(thaw_ms ? "P" : "L");
+	m->lacks_reflinks = true;
+	m->work_done = script->done;
+	m->work_deferred = script->deferred;
+	return script++->status;
+}
+
+static void taken(void *arg, int rc, int64_t taken_ns, uint64_t bytes, const struct err *e)
+{
+	(void)note("D");
+	status = rc;
+	error = e ? *e : ERR_INIT;
+}
+
+static void jobs_run(void)
+{
+	while (pending) {
+		struct job *j = TAKE_PTR(pending);
+
+		j->run(j);
+		j->done(j);
+	}
+}
+
+static const char *take(const struct pass *passes, bool cancel)
+{
+	static struct engine engine = {.config.data_root = "/data"};
+	struct errand x = {.engine = &engine, .order.pause_ms = 2000};
+	struct snapshot *s = snapshot_take(&x, taken, NULL);
+
+	script = passes;
+	events[0] = '\0';
+	on_frozen = NULL;
+	jobs_run();
+	if (cancel)
+		snapshot_cancel(s);
+	else if (on_frozen)
+		on_frozen(on_frozen_arg, 0, NULL);
+	jobs_run();
+	thaw_status = 0;
+	return events;
+}
+
+static void live_passes_are_repeated_while_that_helps(void **state)
+{
+	struct pass shrinking[LIMIT_SNAPSHOT_PASSES + 1] = {0};
+
+	assert_string_equal(take((struct pass[2]){{.done = 1}}, false), "LFPTSD");
+	assert_int_equal(status, 0);
+	assert_string_equal(take((struct pass[3]){{.deferred = GB}, {.deferred = GB}}, false),
+			    "LWLFPTSD");
+	assert_string_equal(take((struct pass[3]){{.done = GB}, {.done = 2 * GB}}, false),
+			    "LLFPTSD");
+	for (size_t i = 0; i < ARRAY_LEN(shrinking); i++)
+		shrinking[i].done = GB >> i;
+	assert_int_equal(strspn(take(shrinking, false), "L"), LIMIT_SNAPSHOT_PASSES);
+}
+
+static void a_pause_that_is_too_short_fails_and_names_the_remedies(void **state)
+{
+	(void)take((struct pass[2]){{0}, {.deferred = 1}}, false);
+	assert_int_equal(status, -ETIMEDOUT);
+	thaw_status = -ETIMEDOUT;
+	(void)take((struct pass[2]){{0}}, false);
+	assert_int_equal(status, -ETIMEDOUT);
+	assert_contains(error.msg, "than 2s; raise the label shoal.snapshot.max-pause");
+	assert_contains(error.msg, "reflinks");
+}
+
+static void a_snapshot_that_does_not_fit_is_removed_after_the_thaw(void **state)
+{
+	assert_string_equal(take((struct pass[2]){{0}, {.status = -ENOSPC}}, false), "LFPTRD");
+	assert_int_equal(status, -ENOSPC);
+}
+
+static void cancelling_ends_the_wait_for_the_freeze(void **state)
+{
+	assert_string_equal(take((struct pass[1]){{0}}, true), "LFTSD");
+	assert_int_equal(status, -ECANCELED);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(live_passes_are_repeated_while_that_helps),
+		TEST(a_pause_that_is_too_short_fails_and_names_the_remedies),
+		TEST(a_snapshot_that_does_not_fit_is_removed_after_the_thaw),
+		TEST(cancelling_ends_the_wait_for_the_freeze),
+	};
+
+	return RUN_TESTS(tests);
+}
