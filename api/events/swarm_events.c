@@ -10,9 +10,10 @@
 
 #include "agent/engine/engine.h"
 #include "base/clock.h"
-#include "base/mem.h"
+#include "base/str.h"
 #include "manager/manager.h"
 #include "model/service/deployment_rules.h"
+#include "model/swarm/slot_data.h"
 
 struct swarm_events {
 	struct engine *engine;
@@ -103,6 +104,29 @@ static void network_attributes(const struct network *n, struct strmap *ret)
 	strmap_set(ret, "type", n->spec.driver && *n->spec.driver ? n->spec.driver : "overlay");
 }
 
+/* Turns the start or end of an operation into an event of its service. Returns false otherwise. */
+static bool operation_event_fill(const struct slot_data *before, const struct slot_data *after,
+				 struct engine_event *ev, struct strmap *attributes)
+{
+	const struct slot_operation *was = before ? before->operation : NULL;
+	const struct slot_operation *op = after ? after->operation : NULL;
+	char slot[24];
+
+	if (!op || (was && str_same(was->id, op->id) && was->ended == op->ended))
+		return false;
+	ev->type = object_kind_name(KIND_SERVICE);
+	ev->action = operation_kind_names[op->kind];
+	ev->id = after->service;
+	ev->stack = str_or_empty(after->stack);
+	snprintf(slot, sizeof slot, "%" PRIu64, after->slot);
+	strmap_set(attributes, "name", after->service_name);
+	strmap_set(attributes, "slot", slot);
+	strmap_set(attributes, "state", op->ended ? operation_phase_names[op->phase] : "started");
+	if (op->automatic)
+		strmap_set(attributes, "automatic", "true");
+	return true;
+}
+
 static void swarm_event_emit(struct swarm_events *s, const struct object *before,
 			     const struct object *after)
 {
@@ -139,6 +163,11 @@ static void swarm_event_emit(struct swarm_events *s, const struct object *before
 	case KIND_SECRET:
 	case KIND_CONFIG:
 		strmap_set(&attributes, "name", object_name(o));
+		break;
+	case KIND_SLOT_DATA:
+		if (!operation_event_fill((const struct slot_data *)before,
+					  (const struct slot_data *)after, &ev, &attributes))
+			return;
 		break;
 	default:
 		return;

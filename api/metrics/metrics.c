@@ -25,7 +25,7 @@ struct scrape_request {
 
 struct scrape_response {
 	struct buf daemon; /* the metrics whose number does not depend on objects */
-	struct metric_table containers, interfaces, routes;
+	struct metric_table containers, interfaces, routes, slots;
 	struct swarm_metrics *swarm;
 	struct problem_metrics *problems;
 	size_t omitted;
@@ -51,6 +51,7 @@ static int response_pull(void *data, struct buf *out)
 	r->ended = metric_table_write(&r->containers, out, METRICS_PIECE) &&
 		   metric_table_write(&r->interfaces, out, METRICS_PIECE) &&
 		   metric_table_write(&r->routes, out, METRICS_PIECE) &&
+		   metric_table_write(&r->slots, out, METRICS_PIECE) &&
 		   (!r->swarm || swarm_metrics_write(r->swarm, out, METRICS_PIECE)) &&
 		   (!r->problems || problem_metrics_write(r->problems, out));
 	if (r->ended)
@@ -69,6 +70,7 @@ static void response_free(void *data)
 	metric_table_done(&r->containers);
 	metric_table_done(&r->interfaces);
 	metric_table_done(&r->routes);
+	metric_table_done(&r->slots);
 	swarm_metrics_free(r->swarm);
 	problem_metrics_free(r->problems);
 	free(r);
@@ -96,6 +98,7 @@ static void scrape_on_usage(void *arg, const struct engine_usage *usage)
 	request_metrics_write(m, &r->daemon);
 	container_metrics_collect(m->config.engine, usage, &r->containers, &r->interfaces);
 	proxy_metrics_collect(m->config.engine, &r->daemon, &r->routes);
+	slot_metrics_collect(m, &r->slots);
 	r->swarm = swarm_metrics_new(m);
 	r->problems = problem_metrics_new(m);
 	r->omitted = usage->omitted;

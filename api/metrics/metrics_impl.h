@@ -41,6 +41,11 @@ void container_metrics_collect(struct engine *engine, const struct engine_usage 
 /* Writes the proxy's own metrics, and initialises a table with a row for each route. */
 void proxy_metrics_collect(struct engine *engine, struct buf *out, struct metric_table *ret);
 
+/* ---- slots.c ---- */
+
+/* Initialises a table with a row for each slot that has a backup, a standby or an operation. */
+void slot_metrics_collect(const struct api_metrics *m, struct metric_table *ret);
+
 /* ---- task_events.c: counted while this manager leads ---- */
 
 uint64_t service_failures(const struct api_metrics *m, const char *service);

@@ -4,6 +4,7 @@
  * They look up an object by name or ID and print its JSON, a template's output or, with --pretty, a
  * summary.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -12,8 +13,10 @@
 #include "cli/call.h"
 #include "cli/format/template.h"
 #include "cli/inspect/pretty.h"
+#include "cli/service/slots.h"
 #include "cli/service_view.h"
 #include "cli/text.h"
+#include "model/value/labels.h"
 
 struct kind {
 	const char *name; /* the value of --type */
@@ -128,6 +131,27 @@ static int inspect(struct cli *c, const struct flags *f, const char *type)
 
 /* --pretty */
 
+/* Inserts the service's standby copies before the empty line that ends its summary. */
+static int standbys_show(struct cli *c, const char *service, struct buf *ret, struct err *e)
+{
+	struct list_slot_view slots = {0};
+	int rc = slots_get(c, service, &slots, e);
+
+	buf_cut(ret, ret->len - 1);
+	buf_adds(ret, "Standby copies:\n");
+	LIST_EACH (v, &slots.list) {
+		buf_addf(ret, " Slot %" PRIu64 ":\t", v->d.slot);
+		if (v->standby_age)
+			buf_addf(ret, "on %s, %s old\n", slot_view_node(v, v->d.standby->node),
+				 age_text(v->standby_age).text);
+		else
+			buf_adds(ret, "none\n");
+	}
+	buf_addc(ret, '\n');
+	table_done(&list_slot_view_table, &slots);
+	return rc;
+}
+
 /* Fetches a service, resolves the names of its networks and formats it. */
 static int service_show(struct cli *c, const char *name, struct buf *ret, struct err *e)
 {
@@ -152,6 +176,8 @@ static int service_show(struct cli *c, const char *name, struct buf *ret, struct
 	}
 	if (rc == 0)
 		pretty_service(&v.s, &networks, clock_wall_ns(), ret);
+	if (rc == 0 && strmap_get(&v.s.spec.labels, STANDBY_LABEL))
+		rc = standbys_show(c, v.s.o.id, ret, e);
 	strs_done(&networks);
 	table_done(&service_view_table, &v);
 	return rc;

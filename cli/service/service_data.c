@@ -61,7 +61,7 @@ int cli_service_move(struct cli *c, const struct flags *f)
 static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, struct err *e)
 {
 	auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
-	char taken[TEXT_SHORT], age[DURATION_TEXT_MAX];
+	char taken[TEXT_SHORT];
 	auto_free char *text = NULL, *plain = NULL;
 
 	if (!v->standby_age)
@@ -71,11 +71,10 @@ static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, 
 			"ls` shows whether it can be restored from a backup",
 			name);
 	time_local(v->d.standby->taken, taken);
-	duration_format(v->standby_age / NS_PER_SEC * NS_PER_SEC, age);
 	text = xasprintf("WARNING! %s will start on node %s with the copy from %s (%s old). It "
 			 "loses all later writes, which remain only on node %s.",
-			 name, slot_view_node(v, v->d.standby->node), taken, age,
-			 slot_view_node(v, v->d.node));
+			 name, slot_view_node(v, v->d.standby->node), taken,
+			 age_text(v->standby_age).text, slot_view_node(v, v->d.node));
 	plain = text_plain(text, "");
 	if (yes)
 		(void)fprintf(c->err, "%s\n", plain);
@@ -114,14 +113,6 @@ static const struct column data_columns[] = {
 	{"Error", "ERROR", true},
 };
 
-static void cell_age(json_t *row, const char *name, int64_t ns, const char *suffix)
-{
-	char text[DURATION_TEXT_MAX];
-
-	duration_format(MAX_OF(ns, (int64_t)0) / NS_PER_SEC * NS_PER_SEC, text);
-	cell_format(row, name, "%s%s", text, suffix);
-}
-
 /* Returns the most urgent error, or NULL. `shoal status` lists them all. */
 static const char *slot_error(const struct slot_data *d)
 {
@@ -155,11 +146,11 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 		cell_text(row, "Lease", writer_lease_state_names[standby->lease.state]);
 	}
 	if (v->standby_age)
-		cell_age(row, "StandbyAge", v->standby_age, "");
+		cell_text(row, "StandbyAge", age_text(v->standby_age).text);
 	else if (standby && standby->node)
 		cell_take(row, "StandbyAge", volume_progress_text("copying", &standby->progress));
 	if (backup && backup->succeeded)
-		cell_age(row, "LastBackup", v->now - backup->succeeded, " ago");
+		cell_format(row, "LastBackup", "%s ago", age_text(v->now - backup->succeeded).text);
 	else if (backup)
 		cell_text(row, "LastBackup", "never");
 	time_local(v->next_backup, next);

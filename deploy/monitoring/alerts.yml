@@ -116,6 +116,15 @@ groups:
         annotations:
           summary: The update or rollback of service {{ $labels.service }} is paused.
           description: Fix the cause and update the service again, or run `shoal service rollback {{ $labels.service }}`.
+      - alert: ShoalDataAtRisk # An overdue backup is a critical problem.
+        expr: >-
+          max by (job, code, name, stack) (last_over_time(shoal_problem{severity="warning",
+          code=~"backup-failed|repository-failing|standby-.*|failover-.*"}[1m]))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: The backups or standby copies of {{ or $labels.name "the swarm" }} have the problem {{ $labels.code }}.
+          description: "`shoal status` shows the cause and what to do."
       - alert: ShoalJobFailed # Each run starts again at 0, so a frequent job needs a longer window.
         expr: >-
           max by (job, service, stack) (max_over_time(shoal_job_failed_tasks[5m])) > 0

@@ -6,12 +6,13 @@
  */
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy_impl.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
 #include "model/service/placeholder.h"
 #include "model/swarm/deployment.h"
+#include "model/value/labels.h"
 
 static int change_refuse(const struct access_token *t, const struct object *o, const char *why,
 			 struct err *e)
@@ -104,6 +105,70 @@ static int fallback_check(const struct access_token *t, const struct store *s,
 	return err_wrap(e, "the update in progress may roll back to the previous specification");
 }
 
+/* Checks that the token could itself have deployed the tasks of this template. */
+static int task_spec_check(const struct access_token *t, const struct store *s,
+			   const struct service *svc, const struct template *template,
+			   struct err *e)
+{
+	const char *volume = policy_volume_unclaimed(t, &template->spec);
+	struct service_spec spec = svc->spec; /* shallow copy */
+	int rc = policy_service_check(t, s, &spec, e);
+
+	spec.task = template->spec;
+	spec.endpoint = template->endpoint;
+	if (rc == 0 && template->template_version != svc->template_version)
+		rc = policy_service_check(t, s, &spec, e);
+	if (rc < 0 || !volume)
+		return rc;
+	return err_set(e, -EACCES,
+		       "an admin deployed it, so no node has checked that volume %.100s belongs to "
+		       "the stack: run `service update --force %s` with this token first",
+		       volume, svc->spec.name);
+}
+
+static bool label_is_new(const struct service *old, const struct service *svc, const char *name)
+{
+	const char *value = strmap_get(&svc->spec.labels, name);
+
+	return value && !str_same(value, strmap_get(&old->spec.labels, name));
+}
+
+/*
+ * These labels act on tasks that exist already: they copy their volumes, or run a command in them
+ * as exec does. Those tasks may be an admin's, even of an older template.
+ */
+static int protection_change_check(const struct access_token *t, const struct store *s,
+				   const struct service *old, const struct service *svc,
+				   struct err *e)
+{
+	bool runs = label_is_new(old, svc, BACKUP_COMMAND_LABEL);
+	const char *volume = policy_volume_unclaimed(t, &svc->spec.task);
+	const struct template *template, *checked = NULL;
+	const struct task *task;
+	struct store_walk w;
+
+	if (volume && (runs || label_is_new(old, svc, BACKUP_LABEL) ||
+		       label_is_new(old, svc, STANDBY_LABEL) ||
+		       label_is_new(old, svc, STANDBY_FAILOVER_LABEL)))
+		return change_refuse(
+			t, &svc->o,
+			"an admin deployed it, so no node has checked that the volumes "
+			"to be copied belong to the stack; run `service update --force` "
+			"with this token first",
+			e);
+	for (store_walk_service_tasks(&w, s, svc->o.id); runs && (task = store_walk_next(&w));) {
+		template = store_template(s, task->service, task->template_version);
+		if (!template || template == checked || task_is_over(task))
+			continue;
+		if (task_spec_check(t, s, svc, template, e) < 0)
+			return err_wrap(e,
+					"the label " BACKUP_COMMAND_LABEL " could run in task %s",
+					task->o.id);
+		checked = template;
+	}
+	return 0;
+}
+
 static int service_change_check(const struct access_token *t, const struct store *s,
 				const struct service *old, const struct service *svc, bool rollback,
 				struct err *e)
@@ -122,6 +187,8 @@ static int service_change_check(const struct access_token *t, const struct store
 	if (!old)
 		return 0;
 	rc = labels_change_check(t, s, old, svc, e);
+	if (rc == 0)
+		rc = protection_change_check(t, s, old, svc, e);
 	return rc < 0 ? rc : fallback_check(t, s, old, svc, e);
 }
 
@@ -173,26 +240,6 @@ int policy_change_check(const struct access_token *t, const struct store *s,
 }
 
 /* ---- Exec ---- */
-
-static int task_spec_check(const struct access_token *t, const struct store *s,
-			   const struct service *svc, const struct template *template,
-			   struct err *e)
-{
-	const char *volume = policy_volume_unclaimed(t, &template->spec);
-	struct service_spec spec = svc->spec; /* shallow copy */
-	int rc = policy_service_check(t, s, &spec, e);
-
-	spec.task = template->spec;
-	spec.endpoint = template->endpoint;
-	if (rc == 0 && template->template_version != svc->template_version)
-		rc = policy_service_check(t, s, &spec, e);
-	if (rc < 0 || !volume)
-		return rc;
-	return err_set(e, -EACCES,
-		       "an admin deployed it, so no node has checked that volume %.100s belongs to "
-		       "the stack: run `service update --force %s` with this token first",
-		       volume, svc->spec.name);
-}
 
 int access_exec_check(const struct access_token *t, const struct store *s, const struct task *task,
 		      struct err *e)

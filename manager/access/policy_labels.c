@@ -183,6 +183,11 @@ static int route_secret_check(struct policy *p, const struct strmap *labels)
 		"one needs the grant secret=NAME");
 }
 
+static int backup_command_check(struct policy *p, const struct strmap *labels)
+{
+	return policy_need(p, "[" BACKUP_COMMAND_LABEL "]", GRANT_EXEC, NULL);
+}
+
 /* The checks of the labels with LABEL_TOKEN_CHECKED. Such a label is denied if it has none. */
 static const struct {
 	const char *name;
@@ -190,6 +195,7 @@ static const struct {
 } value_checks[] = {
 	{AFFINITY_AVOID_LABEL, affinity_scope_check},
 	{AFFINITY_WITH_LABEL, affinity_scope_check},
+	{BACKUP_COMMAND_LABEL, backup_command_check},
 	{DEPENDS_LABEL, dependencies_check},
 	{DEVICES_LABEL, rights_check},
 	{HTTP_AUTH_LABEL, route_secret_check},

@@ -149,6 +149,11 @@ static int request_precheck(const struct control *c, struct control_request *r, 
 	r->id = o->id;
 	if (r->op == CONTROL_SERVICE_UPDATE)
 		return service_update_precheck(c, r, (const struct service *)o, e);
+	/* These leave the service unchanged, but start its tasks or run its backup command. */
+	if (r->op == CONTROL_SLOT_MOVE || r->op == CONTROL_SLOT_RESTORE ||
+	    r->op == CONTROL_SLOT_FAILOVER || r->op == CONTROL_SLOT_BACKUP)
+		return policy_service_check(c->token, c->view, &((const struct service *)o)->spec,
+					    e);
 	return 0;
 }
 

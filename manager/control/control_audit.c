@@ -16,6 +16,7 @@
 #include "model/audit/changes.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/service.h"
+#include "model/swarm/slot_data.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
@@ -32,6 +33,11 @@ static const struct audited {
 	[CONTROL_SERVICE_REBALANCE] = {KIND_SERVICE, 200, "ServiceRebalance", NULL},
 	[CONTROL_SERVICE_PROMOTE] = {KIND_SERVICE, 200, "ServicePromote", NULL},
 	[CONTROL_SERVICE_BIND] = {KIND_SERVICE, 200, "ServiceBind", NULL},
+	[CONTROL_SLOT_MOVE] = {KIND_SLOT_DATA, 200, "ServiceMove", NULL},
+	[CONTROL_SLOT_RESTORE] = {KIND_SLOT_DATA, 200, "ServiceRestore", NULL},
+	[CONTROL_SLOT_FAILOVER] = {KIND_SLOT_DATA, 200, "ServiceFailover", NULL},
+	[CONTROL_SLOT_BACKUP] = {KIND_SLOT_DATA, 200, "ServiceBackup", NULL},
+	[CONTROL_SLOT_CANCEL] = {KIND_SLOT_DATA, 200, "ServiceCancel", NULL},
 	[CONTROL_NODE_UPDATE] = {KIND_NODE, 200, "NodeUpdate", NULL},
 	[CONTROL_NODE_REMOVE] = {KIND_NODE, 200, "NodeDelete", NULL},
 	[CONTROL_NETWORK_CREATE] = {KIND_NETWORK, 201, "NetworkCreate", NULL},
@@ -92,6 +98,20 @@ static void service_describe(const struct service *old, const struct service *cu
 	item_if(ret, old && cur->spec.task.force_update > old->spec.task.force_update, "force");
 	if (strcmp(service_image(old), service_image(cur)) != 0)
 		(void)buf_addf(item(ret), "image %s", service_image(cur));
+}
+
+static void slot_describe(const struct control_request *r, const struct slot_data *d,
+			  struct buf *ret)
+{
+	bool begins = r->op != CONTROL_SLOT_BACKUP && r->op != CONTROL_SLOT_CANCEL;
+
+	item_if(ret, !r->slot, "all slots");
+	if (r->slot)
+		(void)buf_addf(item(ret), "slot %" PRIu64, r->slot);
+	if (begins && d->operation->to)
+		(void)buf_addf(ret, " to node %s", d->operation->to);
+	if (begins && d->operation->snapshot)
+		(void)buf_addf(item(ret), "snapshot %s", d->operation->snapshot);
 }
 
 static void node_describe(const struct node *old, const struct node *cur, struct buf *ret)
@@ -194,6 +214,8 @@ static void change_describe(const struct control_request *r, const void *old, co
 		(void)buf_addf(
 			item(ret), "slot %" PRIu64 " to node %s", r->slot,
 			str_or_empty(sticky_node(((const struct service *)cur)->sticky, r->slot)));
+	else if (audited[r->op].kind == KIND_SLOT_DATA)
+		slot_describe(r, cur, ret);
 	else if (r->op == CONTROL_NODE_UPDATE && old)
 		node_describe(old, cur, ret);
 	else if (r->op == CONTROL_CLUSTER_UPDATE && old)
@@ -232,6 +254,8 @@ static const char *subject_name(const struct object *o)
 {
 	if (o->kind == KIND_NODE)
 		return ((const struct node *)o)->description.hostname;
+	if (o->kind == KIND_SLOT_DATA)
+		return ((const struct slot_data *)o)->service_name;
 	return o->kind == KIND_CLUSTER ? NULL : object_name(o);
 }
 

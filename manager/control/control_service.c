@@ -15,6 +15,7 @@
 #include "manager/control/control_isolation.h"
 #include "manager/control/control_login.h"
 #include "manager/control/control_netpolicy.h"
+#include "manager/control/control_protection.h"
 #include "manager/control/control_route.h"
 #include "manager/rules/ingress.h"
 #include "manager/rules/node_level.h"
@@ -391,6 +392,8 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 	if (rc == 0)
 		rc = control_netpolicy_check(c, NULL, &s->spec, e);
 	if (rc == 0)
+		rc = control_protection_check(c, NULL, &s->spec, e);
+	if (rc == 0)
 		rc = features_check(c, &s->spec, e);
 	if (rc < 0) {
 		object_free(&s->o);
@@ -616,6 +619,8 @@ static int service_spec_update(struct control *c, struct service *s,
 		rc = size_check(&spec, &s->spec, e);
 	if (rc == 0)
 		rc = control_netpolicy_check(c, &s->spec, &spec, e);
+	if (rc == 0)
+		rc = control_protection_check(c, s, &spec, e);
 	if (rc == 0)
 		rc = features_check(c, &spec, e);
 	if (rc == 0 && strcmp(service_mode_name(&s->spec.mode), service_mode_name(&spec.mode)) != 0)

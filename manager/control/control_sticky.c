@@ -13,6 +13,7 @@
 #include "manager/control/control.h"
 #include "manager/quota/quota.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_state.h"
 #include "manager/store/store_index.h"
 #include "model/service/mount.h"
@@ -248,6 +249,7 @@ void control_node_volumes(struct control *c, struct node *n)
 static char *slot_warning(const struct store *s, const struct service *svc, uint64_t slot,
 			  const struct node *n, bool removed)
 {
+	const struct slot_data *d = store_slot_data(s, svc->o.id, slot);
 	struct bytes data = service_slot_data(s, svc, slot, n->o.id);
 	bool waits = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
 	const struct mount *m = mounts_storing_data(&svc->spec.task);
@@ -256,19 +258,24 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 
 	free(data.p);
 	if (waits && !removed)
-		return xasprintf("%s.%" PRIu64
-				 " stops and does not move, because its slot is bound "
-				 "to node %s. It waits until the node is active again; to move it, "
-				 "copy its volumes and run `shoal service bind`",
-				 name, slot, host);
+		return xasprintf(
+			"%s.%" PRIu64 " stops and does not move, because its slot is bound "
+			"to node %s. It waits until the node is active again; to move it, %s",
+			name, slot, host,
+			mounts_local_volume(&svc->spec.task)
+				? "run `shoal service move`, or drain with --move-data"
+				: "copy any data and run `shoal service bind`");
 	if (!m || (absent && removed))
 		return NULL;
 	if (waits)
 		return xasprintf(
 			"node %s has the only current data of %s.%" PRIu64 " (%.200s), which "
-			"cannot run without it. Keep the host's disk until you have copied "
-			"the data to another node and run `shoal service bind`",
-			host, name, slot, m->source);
+			"cannot run without it. Keep the host's disk until you have %s",
+			host, name, slot, m->source,
+			d && d->standby && d->standby->taken ? "run `shoal service failover`"
+			: d && d->backup && d->backup->succeeded
+				? "run `shoal backup restore`"
+				: "copied the data to another node and run `shoal service bind`");
 	if (service_data_is_disposable(&svc->spec))
 		return NULL;
 	return xasprintf("%s.%" PRIu64 " leaves its data (%.200s) on node %s: %s", name, slot,
@@ -285,6 +292,23 @@ static void slot_warn(struct control *c, const struct service *svc, uint64_t slo
 
 	if (text && ++*count <= LIMIT_NODE_WARNINGS)
 		strs_add(&c->answer->warnings, text);
+}
+
+static void standbys_warn(struct control *c, const struct node *n, size_t *count)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, c->view, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (d->standby && d->standby->taken && str_same(d->standby->node, n->o.id) &&
+		    ++*count <= LIMIT_NODE_WARNINGS)
+			*LIST_ADD(&c->answer->warnings) = xasprintf(
+				"node %s has the standby copy of %s.%" PRIu64 ", %s",
+				hostname_of(n), d->service_name, d->slot,
+				node_id_is_ready(c->view, d->node)
+					? "which cannot fail over until another node has a new one"
+					: "whose own node is not ready: keep the host's disk, "
+					  "which may have the only data");
 }
 
 /* A removal concerns all slots that are bound to the node, and a drain only those with a task. */
@@ -309,6 +333,8 @@ void control_node_data_warn(struct control *c, const struct node *n, bool remove
 		    (removed ? !svc->sticky && !task_is_over(t) : task_is_live(t)))
 			slot_warn(c, svc, t->slot, n, removed, &count);
 	}
+	if (removed)
+		standbys_warn(c, n, &count);
 	if (count > LIMIT_NODE_WARNINGS)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("%zu more tasks have data on node %s",
@@ -427,7 +453,8 @@ static void bind_warn(struct control *c, const struct service *svc, uint64_t slo
 	if (empty)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("node %s has reported no volume of %s.%" PRIu64
-				  ": no data is copied, so the task starts with empty volumes",
+				  ": no data is copied, so the task starts with empty volumes; "
+				  "`shoal service move` copies them",
 				  name, svc->spec.name, slot);
 	if (from)
 		*LIST_ADD(&c->answer->warnings) = xasprintf(

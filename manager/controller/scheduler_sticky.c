@@ -11,6 +11,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
+#include "model/service/mount.h"
 #include "model/value/labels.h"
 
 #define NAMED_NODES 3 /* nodes that an explanation lists */
@@ -164,6 +165,24 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 	return ret;
 }
 
+/* Returns how the slot can leave its node with its data, or "". */
+static const char *data_advice(const struct store *s, const struct service *svc,
+			       const struct task *t, const char *node)
+{
+	const struct slot_data *d = store_slot_data(s, svc->o.id, t->slot);
+
+	if (sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS ||
+	    !mounts_local_volume(&svc->spec.task) || !sticky_node(svc->sticky, t->slot))
+		return "";
+	if (node_id_is_ready(s, node))
+		return "`shoal service move` takes it elsewhere with its data. ";
+	if (d && d->standby && d->standby->taken)
+		return "`shoal service failover` starts it on its standby copy. ";
+	return d && d->backup && d->backup->succeeded
+		       ? "`shoal backup restore` starts it from a backup. "
+		       : "";
+}
+
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
 			      const struct service *svc, const struct task *t, const char *id,
 			      const char *why)
@@ -172,13 +191,13 @@ static void node_wait_explain(const struct controller_scheduler *c, struct contr
 	bool affinity =
 		node_keeps_tasks(n) && strcmp(scheduler_refusal(c->s), REASON_AFFINITY) == 0;
 	auto_free char *text = xasprintf(
-		"waiting for node %s, which has the volumes of this slot: %s. %sTo use another "
+		"waiting for node %s, which has the volumes of this slot: %s. %s%sTo use another "
 		"node without that data, run `shoal service bind %s.%" PRIu64 " NODE`%s",
 		node_id_name(step->store, id), node_obstacle(n, why),
 		affinity ? "Change the rule, or move the other service with `shoal service update "
 			   "--force`. "
 			 : "",
-		svc->spec.name, t->slot,
+		data_advice(step->store, svc, t, id), svc->spec.name, t->slot,
 		sticky_node(svc->sticky, t->slot) ? ", or give the label " STICKY_RESET_LABEL
 						    " a new value"
 						  : "");

@@ -131,6 +131,37 @@ static const struct {
 					      "Store a new one in a secret, and name it with "
 					      "`shoal proxy enable --certificate`.",
 					      false},
+	[PROBLEM_BACKUP_OVERDUE] = {"backup-overdue",
+				    "Fix the cause, and then run `shoal backup run`.", false},
+	[PROBLEM_BACKUP_FAILED] = {"backup-failed",
+				   "Fix the cause, and then run `shoal backup run`. An admin sets "
+				   "the repository with `shoal backup enable`.",
+				   false},
+	[PROBLEM_REPOSITORY_FAILING] =
+		{"repository-failing",
+		 "Shoal tries again. `shoal backup check` examines the repository.", false},
+	[PROBLEM_STANDBY_MISSING] = {"standby-missing",
+				     "`shoal service data` shows the progress. A standby needs "
+				     "another active node that could run the task.",
+				     false},
+	[PROBLEM_STANDBY_OUTDATED] =
+		{"standby-outdated",
+		 "Check both nodes and the link between them. If the slot's node is lost, `shoal "
+		 "service failover` starts the task on this copy.",
+		 false},
+	[PROBLEM_STANDBY_BLOCKED] = {"standby-blocked",
+				     "Fix this on that node, or a failover will fail.", false},
+	[PROBLEM_FAILOVER_UNAVAILABLE] = {"failover-unavailable",
+					  "Fix the cause. If the slot's node is lost, make sure "
+					  "that it is off, and run `shoal service failover`.",
+					  false},
+	[PROBLEM_FAILOVER_LOST_WRITES] =
+		{"failover-lost-writes",
+		 "When that node is back, it keeps its volumes as NAME.diverged-TIME. Recover what "
+		 "you need from them, and then remove them.",
+		 false},
+	[PROBLEM_CLEANUP_FAILING] = {"cleanup-failing", "Fix this on that node. Shoal tries again.",
+				     false},
 };
 
 bool problem_needs_usage(const char *code)

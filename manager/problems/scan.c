@@ -12,6 +12,7 @@
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
+#include "manager/problems/slot_problems.h"
 #include "manager/problems/tunnel_problems.h"
 #include "manager/problems/volume_problems.h"
 #include "manager/rules/proxy_routes.h"
@@ -205,6 +206,7 @@ static void scan_service(struct problem_scan *s, const struct service *svc,
 	route_problems(s->view, svc, s->now_ns, &s->sink);
 	traffic_problems(s->view, svc, usage, s->now_ns, &s->sink);
 	volume_problems(s->view, svc, &s->visits, &s->sink);
+	slot_problems(s->view, svc, s->now_ns, &s->visits, &s->sink);
 	s->survey = (struct service_survey){
 		.store = s->view, .service = svc, .now_ns = s->now_ns, .nodes_lost = s->nodes_lost};
 }
@@ -223,6 +225,7 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 		if (!access_is_scoped(s->query.token)) {
 			managers_problems(s->managers, &s->sink);
 			route_problems(s->view, NULL, s->now_ns, &s->sink);
+			repository_problems(s->view, s->now_ns, &s->sink);
 		}
 		s->kind = KIND_SERVICE;
 		store_walk_kind(&s->walk, s->view, s->kind);

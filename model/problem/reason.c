@@ -22,9 +22,10 @@ static const struct {
 	{REASON_REPLICA_LIMIT, "Raise --replicas-max-per-node, or add a node."},
 	{REASON_AFFINITY, "Check where the other service runs, or change the placement rule."},
 	{REASON_STICKY_NODE,
-	 "Make the slot's node available, or choose another with `shoal service bind`."},
+	 "Make the slot's node available. `shoal service move` takes the slot and its data "
+	 "elsewhere; if the node is lost, use `shoal service failover` or `shoal backup restore`."},
 	{REASON_STICKY_DATA, "Find the current data with `shoal volume ls --all-nodes`, and choose "
-			     "its node with `shoal service bind`."},
+			     "its node with `shoal service bind`, or use `shoal backup restore`."},
 	{REASON_DATA_TRANSFER,
 	 "Wait until the move, restore or failover of its volumes has ended."},
 	{REASON_DEPENDENCY, "Deploy or fix the service that this one depends on."},

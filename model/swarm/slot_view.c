@@ -35,3 +35,11 @@ const char *slot_view_node(const struct slot_view *v, const char *id)
 
 	return name ? name : str_or_empty(id);
 }
+
+struct age_text age_text(int64_t ns)
+{
+	struct age_text ret;
+
+	duration_format(MAX_OF(ns, (int64_t)0) / NS_PER_SEC * NS_PER_SEC, ret.text);
+	return ret;
+}

@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "base/clock.h"
 #include "model/swarm/slot_data.h"
 
 struct slot_view {
@@ -19,3 +20,9 @@ extern const struct table slot_view_table;
 
 /* Returns the hostname of a node that the slot names, or else its ID. `id` may be NULL. */
 const char *slot_view_node(const struct slot_view *v, const char *id);
+
+struct age_text {
+	char text[DURATION_TEXT_MAX];
+};
+/* Formats an age in whole seconds. The text is valid until the end of the full expression. */
+struct age_text age_text(int64_t ns);

@@ -36,3 +36,12 @@ tests:
         exp_samples:
           - {labels: '{alertname="ShoalUpdateBlocked",name="web"}', value: 1}
           - {labels: '{alertname="ShoalCriticalProblem",name="db"}', value: 1}
+  - name: a standby that stays missing alerts, and a backup that succeeds on a retry does not
+    interval: 1m
+    input_series:
+      - {series: 'shoal_problem{code="standby-missing",severity="warning",name="db"}', values: 1x40}
+      - {series: 'shoal_problem{code="backup-failed",severity="warning",name="files"}', values: _x20 1x10 stale}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples: [{labels: '{alertname="ShoalDataAtRisk",name="db"}', value: 1}]

@@ -9,6 +9,9 @@
 #define LIMIT_PROBLEM_RECENT_MS 600000 /* for which a failure or a rollback is reported */
 #define LIMIT_PROBLEM_VISITS 2000      /* objects that a scan visits in one step */
 #define LIMIT_NODE_FINDINGS 32         /* warnings, and closed ports, of one node */
+/* A backup is overdue one interval after its scheduled time, but within these bounds. */
+#define LIMIT_BACKUP_GRACE_MIN_S 1800
+#define LIMIT_BACKUP_GRACE_MAX_S 21600
 
 #define LIMIT_WEBHOOK_URL 2048       /* bytes */
 #define LIMIT_WEBHOOK_KEY_MIN 16     /* bytes */

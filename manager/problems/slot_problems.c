@@ -1,0 +1,206 @@
+/*
+ * The rules for backups, standby copies and failovers. See slot_problems.h.
+ */
+#include "manager/problems/slot_problems.h"
+
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "base/limits/swarm/problems.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/mem.h"
+#include "manager/rules/slot_status.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/swarm/service.h"
+#include "model/value/backup_labels.h"
+#include "model/value/labels.h"
+
+struct slot_survey {
+	const struct store *store;
+	const struct service *svc; /* NULL if it was removed */
+	const struct problem_sink *sink;
+	const struct slot_view *v;
+};
+
+/* The title follows the slot's name. This frees `message`. */
+static void slot_report(const struct slot_survey *x, enum problem_code code, bool critical,
+			const char *title, char *message)
+{
+	const struct slot_data *d = &x->v->d;
+	auto_free char *key = x->svc ? xasprintf("%" PRIu64, d->slot) : xstrdup(d->o.id);
+	const struct problem_draft draft = {.code = code,
+					    .critical = critical,
+					    .object = x->svc ? &x->svc->o : NULL,
+					    .key = key,
+					    .message = message};
+
+	problem_report(x->sink, &draft, "%s.%" PRIu64 " %s", d->service_name, d->slot, title);
+	free(message);
+}
+
+/* Returns what keeps the slot's volumes from being copied anywhere, or NULL. */
+static const char *slot_obstacle(const struct slot_survey *x)
+{
+	const struct slot_data *d = &x->v->d;
+
+	if (!d->o.version.index && store_count(x->store, KIND_SLOT_DATA) >= LIMIT_DATA_SLOTS)
+		return "the swarm has reached its limit of slots with backups or standby copies";
+	if (!node_id_is_ready(x->store, d->node))
+		return "its node is not ready";
+	if (store_node(x->store, d->node)->description.feature_level < FEATURE_SLOT_DATA)
+		return "its node runs a version of Shoal that cannot copy volumes";
+	return d->error;
+}
+
+/* ---- Backups ---- */
+
+/* A scheduled backup may take one interval of its schedule to succeed, within limits. */
+static bool backup_is_overdue(const struct strmap *labels, const struct slot_view *v)
+{
+	const struct slot_backup *b = v->d.backup;
+	int64_t last = b->succeeded ? b->succeeded : b->run ? v->d.o.created : b->since;
+	int64_t due = backup_next_ns(labels, last), grace;
+
+	if (due >= v->now)
+		return false;
+	grace = MIN_OF(backup_next_ns(labels, due) - due,
+		       (int64_t)LIMIT_BACKUP_GRACE_MAX_S * NS_PER_SEC);
+	return v->now - due > MAX_OF(grace, (int64_t)LIMIT_BACKUP_GRACE_MIN_S * NS_PER_SEC);
+}
+
+static void backup_check(const struct slot_survey *x)
+{
+	const struct strmap *labels = &x->svc->spec.labels;
+	bool scheduled = strmap_get(labels, BACKUP_LABEL) != NULL;
+	const struct slot_backup *b = x->v->d.backup;
+	const char *obstacle = store_repository(x->store) ? slot_obstacle(x)
+							  : "the swarm has no backup repository";
+	const char *why = obstacle     ? obstacle
+			  : !b         ? NULL
+			  : b->error   ? b->error
+			  : b->running ? "a backup is still running"
+				       : "no scheduled backup has run since";
+
+	if (scheduled && b && backup_is_overdue(labels, x->v))
+		slot_report(x, PROBLEM_BACKUP_OVERDUE, true, "has no recent backup",
+			    b->succeeded ? xasprintf("Its latest backup is %s old: %s.",
+						     age_text(x->v->now - b->succeeded).text, why)
+					 : xasprintf("It has never been backed up: %s.", why));
+	else if (b && b->error)
+		slot_report(x, PROBLEM_BACKUP_FAILED, false, "was not backed up",
+			    xasprintf("Its latest backup has failed: %s.", b->error));
+	else if (scheduled && obstacle && (!b || !store_repository(x->store)))
+		slot_report(x, PROBLEM_BACKUP_FAILED, false, "cannot be backed up",
+			    xasprintf("No backup can start: %s.", obstacle));
+}
+
+/* ---- Standby copies ---- */
+
+static void lease_check(const struct slot_survey *x, const struct writer_lease *lease)
+{
+	const struct slot_operation *op = x->v->d.operation;
+	bool lost = !node_id_is_ready(x->store, x->v->d.node);
+	const char *why = lease->error;
+
+	if (!why && lost && op && op->automatic)
+		why = op->error;
+	if (why || lease->state != WRITER_LEASE_HELD)
+		slot_report(x, PROBLEM_FAILOVER_UNAVAILABLE, lost,
+			    lost ? "does not fail over" : "would not fail over",
+			    xasprintf("Automatic failover is not in force: %s.",
+				      why ? why : "its node holds no lease from the standby"));
+}
+
+static void standby_check(const struct slot_survey *x)
+{
+	const struct slot_view *v = x->v;
+	const struct slot_standby *s = v->d.standby ? v->d.standby : &(struct slot_standby){0};
+	const char *node = slot_view_node(v, s->node), *why = slot_obstacle(x);
+
+	why = why ? why : s->error;
+	if (!why && s->node && !node_id_is_ready(x->store, s->node))
+		why = "the standby's node is not ready";
+	if (!s->taken) {
+		slot_report(x, PROBLEM_STANDBY_MISSING, false, "has no standby copy",
+			    xasprintf("No node has a complete copy: %s.",
+				      why ? why : "the first one is being made"));
+		return;
+	}
+	if (v->standby_age > standby_max_age_ns(&x->svc->spec.labels))
+		slot_report(x, PROBLEM_STANDBY_OUTDATED, false, "has an outdated standby copy",
+			    xasprintf("The copy on node %s is %s old: %s.", node,
+				      age_text(v->standby_age).text,
+				      why ? why : "its update takes too long"));
+	if (s->obstacle)
+		slot_report(x, PROBLEM_STANDBY_BLOCKED, false, "could not start on its standby",
+			    xasprintf("Node %s cannot run the task: %s.", node, s->obstacle));
+	if (label_is(&x->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto"))
+		lease_check(x, &s->lease);
+}
+
+static void failover_check(const struct slot_survey *x, const struct slot_operation *op)
+{
+	char taken[TIME_TEXT_MAX];
+
+	if (!op || op->kind != OPERATION_FAILOVER || op->phase != OPERATION_SUCCEEDED)
+		return;
+	time_format(op->taken / NS_PER_SEC * NS_PER_SEC, taken);
+	slot_report(x, PROBLEM_FAILOVER_LOST_WRITES, false, "may have lost writes in a failover",
+		    xasprintf("%s failover started it on node %s with the copy from %s. Any later "
+			      "writes are only on node %s.",
+			      op->automatic ? "An automatic" : "A", slot_view_node(x->v, op->to),
+			      taken, slot_view_node(x->v, op->from)));
+}
+
+/* ---- Slots ---- */
+
+static void slot_check(void *arg, const struct slot_view *v)
+{
+	struct slot_survey *x = arg;
+
+	x->v = v;
+	if (v->wanted) {
+		backup_check(x);
+		failover_check(x, v->d.operation);
+	}
+	if (v->wanted && strmap_get(&x->svc->spec.labels, STANDBY_LABEL) && !slot_data_holds(&v->d))
+		standby_check(x);
+	LIST_EACH (left, &v->d.leftovers)
+		if (left->error) {
+			slot_report(x, PROBLEM_CLEANUP_FAILING, false,
+				    "has an old copy that cannot be set aside",
+				    xasprintf("Node %s reports: %s.", slot_view_node(v, left->node),
+					      left->error));
+			break;
+		}
+}
+
+void slot_problems(const struct store *s, const struct service *svc, int64_t now_ns,
+		   unsigned *visits, const struct problem_sink *sink)
+{
+	struct slot_survey x = {.store = s, .svc = svc, .sink = sink};
+
+	if (labels_protect_volumes(&svc->spec.labels) || store_slot_data_next(s, svc->o.id, NULL))
+		*visits += service_slots_visit(s, svc, now_ns, slot_check, &x);
+}
+
+static void repository_run_check(const struct repository_run *run, const char *key,
+				 const char *title, const struct problem_sink *sink)
+{
+	const struct problem_draft d = {
+		.code = PROBLEM_REPOSITORY_FAILING, .key = key, .message = run->error};
+
+	if (run->error)
+		problem_report(sink, &d, "%s", title);
+}
+
+void repository_problems(const struct store *s, int64_t now_ns, const struct problem_sink *sink)
+{
+	const struct swarm_repository *r = store_repository(s);
+
+	removed_slots_visit(s, now_ns, slot_check, &(struct slot_survey){.store = s, .sink = sink});
+	if (!r)
+		return;
+	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
+	repository_run_check(&r->prune, "prune", "Old snapshots were not removed", sink);
+}
