@@ -596,11 +596,7 @@ paths:
         another node, that task is replaced. No data is copied, and the response does not wait for the new task.
       parameters:
         - $ref: "#/components/parameters/Service"
-        - name: slot
-          in: query
-          required: true
-          description: The slot's number, from 1.
-          schema: {type: integer}
+        - $ref: "#/components/parameters/Slot"
         - name: node
           in: query
           required: true
@@ -616,6 +612,121 @@ paths:
                 properties:
                   Warnings: {type: array, nullable: true, items: {type: string}}
         "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/move:
+    post:
+      operationId: ServiceMove
+      summary: Move a slot with its volumes to another node
+      description: |
+        Copies the slot's volumes while its task runs, stops the task, sends the rest, and binds the slot to the node. The
+        response does not wait for that; follow the `Operation` with its ID in `GET /slots`.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/Slot"
+        - name: node
+          in: query
+          description: The target's ID, hostname or ID prefix. Without it, the managers choose a node.
+          schema: {type: string}
+        - name: force
+          in: query
+          description: Move even though bind mounts or read-only volumes stay behind.
+          schema: {type: boolean}
+      responses:
+        "200":
+          description: The move has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SlotRequestResult"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/failover:
+    post:
+      operationId: ServiceFailover
+      summary: Start a slot on its standby copy
+      description: |
+        The slot loses all writes since `Standby.TakenAt`. Follow the `Operation` with the response's ID in `GET /slots`.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/Slot"
+        - name: force
+          in: query
+          description: Fail over even though the slot's node is ready.
+          schema: {type: boolean}
+      responses:
+        "200":
+          description: The failover has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SlotRequestResult"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/cancel:
+    post:
+      operationId: ServiceCancel
+      summary: Cancel a slot's operation or backup
+      description: |
+        The move, restore, failover or backup fails, and the task runs where it was. A restore that is already replacing
+        the volumes on the slot's own node cannot be cancelled.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/Slot"
+      responses:
+        "200":
+          description: It is being cancelled.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SlotRequestResult"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /services/{id}/backup:
+    post:
+      operationId: ServiceBackup
+      summary: Start a backup of a service's volumes
+      description: |
+        The response's ID becomes `Backup.RunID` of each such slot in `GET /slots`.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - name: slot
+          in: query
+          description: The slot's number. Without it, all slots that have a node are backed up.
+          schema: {type: integer}
+      responses:
+        "200":
+          description: The backup has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SlotRequestResult"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /slots:
+    get:
+      operationId: SlotList
+      summary: List sticky slots with their copies and operations
+      parameters:
+        - name: service
+          in: query
+          description: Only the slots of the service with this ID or name.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The slots that have a node, an operation, or a copy that a node has yet to set aside.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/Slot"}}
         "404": {$ref: "#/components/responses/NotFound"}
         default: {$ref: "#/components/responses/Error"}
 
@@ -1556,6 +1667,12 @@ components:
       required: true
       description: The ID or name of the service.
       schema: {type: string}
+    Slot:
+      name: slot
+      in: query
+      required: true
+      description: The slot's number, from 1.
+      schema: {type: integer}
     ServiceVersion:
       name: version
       in: query
@@ -2493,6 +2610,94 @@ components:
         Failure: {type: string, description: The reason why the latest attempt failed; see problems.md.}
         Error: {type: string}
         RetryAt: {type: string, format: date-time}
+    SlotRequestResult:
+      type: object
+      required: [ID]
+      properties:
+        ID: {type: string, description: Of the operation or the run of the backup.}
+        Warnings: {type: array, nullable: true, items: {type: string}}
+    Slot:
+      type: object
+      required: [ID, ServiceID, ServiceName, Slot, Bound, Wanted, Volumes, Hostnames, ReadAt]
+      properties:
+        ID: {type: string}
+        ServiceID: {type: string}
+        ServiceName: {type: string}
+        Stack: {type: string}
+        Slot: {type: integer}
+        NodeID: {type: string}
+        Bound: {type: boolean, description: "Its task waits for its node. It is false for the placement `prefer`."}
+        Wanted: {type: boolean, description: It is false if the service was removed or scaled below the slot.}
+        Volumes: {type: array, items: {type: string}, description: The volumes that are copied.}
+        Error: {type: string, description: Why it has no volumes that can be copied.}
+        Operation: {$ref: "#/components/schemas/SlotOperation"}
+        Standby: {$ref: "#/components/schemas/SlotStandby"}
+        StandbyAge: {type: integer, format: int64, description: In nanoseconds. It is absent without a complete copy.}
+        Backup: {$ref: "#/components/schemas/SlotBackup"}
+        NextBackupAt: {type: string, format: date-time}
+        Leftovers:
+          type: array
+          description: Copies that former nodes have yet to rename or delete.
+          items:
+            type: object
+            properties:
+              Kind: {type: string, enum: [stale, diverged, standby]}
+              NodeID: {type: string}
+              Error: {type: string}
+        Hostnames: {$ref: "#/components/schemas/StringMap"}
+        ReadAt: {type: string, format: date-time, description: The time by the manager's clock.}
+    SlotOperation:
+      type: object
+      description: The slot's latest move, restore or failover. It is listed for a day after its end.
+      required: [ID, Kind, Phase, StartedAt, Progress]
+      properties:
+        ID: {type: string}
+        Kind: {type: string, enum: [move, restore, failover]}
+        Phase: {type: string, enum: [copying, stopping, finishing, installing, succeeded, failed]}
+        FromNodeID: {type: string}
+        ToNodeID: {type: string}
+        Snapshot: {type: string}
+        TakenAt: {type: string, format: date-time, description: When the data of a restore or failover was current.}
+        Automatic: {type: boolean}
+        StartedAt: {type: string, format: date-time}
+        StoppedAt: {type: string, format: date-time, description: When the task was told to stop.}
+        EndedAt: {type: string, format: date-time}
+        Progress: {$ref: "#/components/schemas/VolumeProgress"}
+        KeptVolumes: {type: array, items: {type: string}, description: They hold what was replaced on the target.}
+        Waiting: {type: string}
+        Error: {type: string}
+    SlotStandby:
+      type: object
+      properties:
+        NodeID: {type: string}
+        TakenAt: {type: string, format: date-time, description: When the complete copy was current.}
+        Progress: {$ref: "#/components/schemas/VolumeProgress"}
+        Error: {type: string}
+        Obstacle: {type: string, description: Why the node could not run the task.}
+        Lease:
+          type: object
+          description: An automatic failover needs the state `held`.
+          properties:
+            State: {type: string, enum: [none, requested, held]}
+            LapsedAt: {type: string, format: date-time}
+            Error: {type: string}
+    SlotBackup:
+      type: object
+      properties:
+        RunID: {type: string}
+        Running: {type: boolean}
+        StartedAt: {type: string, format: date-time}
+        EndedAt: {type: string, format: date-time}
+        Progress: {$ref: "#/components/schemas/VolumeProgress"}
+        Error: {type: string, description: Why the latest run that has ended failed.}
+        Snapshot: {type: string, description: Of the latest success.}
+        SucceededAt: {type: string, format: date-time, description: When the run of that snapshot started.}
+        Bytes: {type: integer, format: int64}
+    VolumeProgress:
+      type: object
+      properties:
+        Bytes: {type: integer, format: int64}
+        TotalBytes: {type: integer, format: int64, description: It is 0 while it is unknown.}
     Problem:
       type: object
       description: problems.md describes the fields and lists the codes.

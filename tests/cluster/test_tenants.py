@@ -37,7 +37,7 @@ services:
     volumes: ["data:/data"]
     secrets: [key]
     configs: [conf]
-    deploy: {{labels: {{shoal.allow-from: "{stack}_*"}}}}
+    deploy: {{labels: {{shoal.allow-from: "{stack}_*", shoal.standby: 1m}}}}
   db: *task
   open:
     <<: *task
@@ -171,6 +171,13 @@ def removes_volume(a, b):
     return answered
 
 
+def slot_request(a, b, action):
+    """One worker has nowhere to move to, so the owner gets as far as an error about the slot."""
+    answer = a.ask("POST", f"/services/{b.id('services', 'web')}/{action}?slot=1")
+    assert answer.status in (200, 400, 404, 409) and (answer.status != 404 or b.web not in answer.body), answer.body
+    return answer.status != 404
+
+
 def trace_names(a, b):
     """All tenants have containers in the shared network, from which a trace could start."""
     answer = a.ask("POST", f"/networks/trace?target={a.stack}_open:80")
@@ -200,6 +207,7 @@ BLOCKED = {
     "API: list routes": lambda a, b: a.finds("/proxy/routes", b.id("services", "open")),
     "API: events": lambda a, b: a.finds(f"/events?since=1&until={time.time():.6f}", b.web),
     "API: problems": lambda a, b: a.finds("/problems", f"{b.stack}_stuck"),
+    "API: problems of a standby": lambda a, b: a.finds("/problems", f"standby-missing/{b.id('services', 'web')}/1"),
     "API: inspect by ID": lambda a, b: a.may("GET", f"/services/{b.id('services', 'web')}"),
     "API: stack source": lambda a, b: a.may("GET", f"/stacks/{b.stack}"),
     "API: logs": lambda a, b: a.may("GET", f"/services/{b.web}/logs?stdout=1"),
@@ -226,6 +234,12 @@ BLOCKED = {
     "files: mount a config": lambda a, b: mounts_file(a, b, "Config", "conf"),
     "files: mount a secret": lambda a, b: mounts_file(a, b, "Secret", "key"),
     "files: mount a volume": reads_volume,
+    "data: list slots": lambda a, b: a.finds("/slots", b.web),
+    "data: list a service's slots": lambda a, b: a.may("GET", f"/slots?service={b.web}"),
+    "data: move a slot": lambda a, b: slot_request(a, b, "move"),
+    "data: fail a slot over": lambda a, b: slot_request(a, b, "failover"),
+    "data: back a slot up": lambda a, b: slot_request(a, b, "backup"),
+    "data: cancel an operation": lambda a, b: slot_request(a, b, "cancel"),
     "IDs: share a user": lambda a, b: shares_ids(a, b, "uid"),
     "IDs: share a group": lambda a, b: shares_ids(a, b, "gid"),
     "IDs: see a process": lambda a, b: f"-r {b.stack}." in a.swarm.exec_in(a.task("web"), "ps").stdout,
@@ -253,6 +267,9 @@ REFUSED = {
     "trace an address": lambda a: a.may("POST", f"/networks/trace?target={shared_vip(a)}:80"),
     "remove its quota": lambda a: a.may("DELETE", f"/quotas/{a.scope}"),
     "widen its token": lambda a: a.may("POST", f"/tokens/{a.stack}/update", {"AddGrants": ["privileged"]}),
+    "move a slot to a manager": lambda a: a.may("POST", f"/services/{a.web}/move?slot=1&node=m1"),
+    "read the backup repository": lambda a: a.may("GET", "/backup"),
+    "replace the backup repository": lambda a: a.may("PUT", "/backup", {}),
     "read the audit log": lambda a: a.may("GET", "/audit"),
 }
 

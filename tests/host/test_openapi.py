@@ -118,6 +118,12 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ServiceBind", 200, target="db", query=f"slot=1&node={node}")
     call("ServiceBind", 400, query=f"slot=1&node={node}")
     call("ServiceBind", 404, target="db", query="slot=1&node=missing")
+    assert call("SlotList", 200, query="service=db")[0]["NodeID"] == node
+    call("SlotList", 404, query="service=missing")
+    for name in "ServiceMove", "ServiceFailover", "ServiceCancel", "ServiceBackup":
+        call(name, 400, target="db", query="slot=1")
+        call(name, 404, target="missing", query="slot=1")
+        succeeded.add(name)  # It needs other nodes, so test_slot_commands.py checks its response.
     assert call("ServiceHistory", 200)["Versions"][0]["Current"]
     assert call("ServiceLogSearch", 200, query="q=a&since=1h&until=1s&tail=5&stop=9&timeout=20")["Tasks"]
     assert call("ServiceList", 200, query="status=1")[0]["ServiceStatus"]
