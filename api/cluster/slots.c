@@ -6,7 +6,7 @@
 #include "api/error.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "manager/rules/slot_status.h"
+#include "manager/manager_slots.h"
 
 /* ---- Requests ---- */
 

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
-#include "cli/host/confirm.h"
+#include "cli/confirm.h"
 #include "cli/spec/spec_flags.h"
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"

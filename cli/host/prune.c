@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "cli/call.h"
-#include "cli/host/confirm.h"
+#include "cli/confirm.h"
 #include "cli/text.h"
 
 static void report_space(struct cli *c, int64_t bytes)

@@ -13,8 +13,8 @@
 #include "cli/call.h"
 #include "cli/format/template.h"
 #include "cli/inspect/pretty.h"
-#include "cli/service/slots.h"
 #include "cli/service_view.h"
+#include "cli/slot_list.h"
 #include "cli/text.h"
 #include "model/value/labels.h"
 

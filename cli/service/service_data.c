@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
-#include "cli/host/confirm.h"
+#include "cli/confirm.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
 

@@ -1,16 +1,10 @@
 /*
- * Reading sticky slots, and following their operations and backups to the end.
+ * Finding a sticky slot, and following its operations and backups to the end.
  */
 #pragma once
 
-#include "cli/cli.h"
-#include "cli/views.h"
-#include "model/swarm/slot_view.h"
+#include "cli/slot_list.h"
 
-VIEW_LIST(slot_view);
-
-/* Reads the slots of a service, or all for NULL. Free `ret` with table_done(). */
-int slots_get(struct cli *c, const char *service, struct list_slot_view *ret, struct err *e);
 /*
  * Reads the slot that "SERVICE.SLOT" names, or the service's only one. If it has no node yet, only
  * its number and the service's name are set. Free the zeroed `ret` with table_done().

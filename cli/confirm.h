@@ -1,5 +1,5 @@
 /*
- * Asking the user to confirm a removal.
+ * Asking the user to confirm a removal or a loss.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /*
- * Asking the user to confirm a removal. See confirm.h.
+ * Asking the user to confirm a removal or a loss. See confirm.h.
  */
-#include "cli/host/confirm.h"
+#include "cli/confirm.h"
 
 #include <string.h>
 

@@ -1,0 +1,6 @@
+/*
+ * The part of a manager's interface that reads the status of sticky slots.
+ */
+#pragma once
+
+#include "manager/rules/slot_status.h"
