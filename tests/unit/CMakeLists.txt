@@ -44,7 +44,7 @@ if(TARGET unit_api_test_router)
 	target_compile_definitions(unit_api_test_router PRIVATE
 		ROUTES_FILE="${CMAKE_CURRENT_SOURCE_DIR}/api/routes.txt")
 endif()
-foreach(program engine engine_bounds engine_compact runner scrape)
+foreach(program engine engine_bounds engine_compact restic runner scrape tools)
 	if(TARGET unit_agent_test_${program})
 		target_compile_definitions(unit_agent_test_${program} PRIVATE
 			SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim"
@@ -52,6 +52,13 @@ foreach(program engine engine_bounds engine_compact runner scrape)
 		add_dependencies(unit_agent_test_${program} shoal-shim)
 	endif()
 endforeach()
+add_executable(tool-probe agent/tool_probe.c) # Sanitizers cannot start in a jail without /proc.
+target_compile_options(tool-probe PRIVATE -fno-sanitize=all)
+target_link_options(tool-probe PRIVATE -fno-sanitize=all)
+set_target_properties(tool-probe PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+target_compile_definitions(unit_agent_test_tools PRIVATE
+	PROBE_PATH="${CMAKE_CURRENT_BINARY_DIR}/tool-probe")
+add_dependencies(unit_agent_test_tools tool-probe)
 
 # Adds the functions that a file intercepts (wrap.h), and those of its headers in mocked/.
 function(shoal_wrap target file)
@@ -94,7 +101,7 @@ foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net
 	endif()
 endforeach()
 set_tests_properties(unit/net/test_crash unit/builder/cache/test_drafts
-	unit/manager/test_dispatcher_scale PROPERTIES LABELS slow)
+	unit/manager/test_dispatcher_scale unit/agent/test_restic PROPERTIES LABELS slow)
 if(SHOAL_SANITIZE) # Sanitizers make these more than ten times slower.
 	set_tests_properties(unit/net/test_balance unit/net/test_probe unit/net/test_tunnel_filter
 		unit/manager/test_dispatcher_usage unit/base/test_grpc
