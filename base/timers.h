@@ -14,10 +14,11 @@
 #define TIMERS_VARIABLE "SHOAL_TEST_TIMERS"
 
 enum timer_id {
-	TIMER_ACME,       /* delay after the first failed order of a certificate */
-	TIMER_AUTOSCALE,  /* interval of the autoscaler's measurements and decisions */
-	TIMER_BOOT_WAIT,  /* wait for a manager at startup before tasks restart without one */
-	TIMER_CERT_CHECK, /* interval of the check for certificate renewal */
+	TIMER_ACME,           /* delay after the first failed order of a certificate */
+	TIMER_AUTOSCALE,      /* interval of the autoscaler's measurements and decisions */
+	TIMER_BACKUP_COMMAND, /* time that the command before a backup has */
+	TIMER_BOOT_WAIT,      /* wait for a manager at startup before tasks restart without one */
+	TIMER_CERT_CHECK,     /* interval of the check for certificate renewal */
 	/* delay before cluster time follows a system clock that was set back */
 	TIMER_CLOCK_CONFIRM,
 	TIMER_DISK_CHECK,      /* interval at which the data root's disk usage is measured */

@@ -3,6 +3,7 @@
  */
 #include "agent/mover/actions.h"
 
+#include "agent/mover/backup.h"
 #include "agent/mover/handover.h"
 #include "agent/mover/lease.h"
 #include "agent/mover/send.h"
@@ -17,8 +18,8 @@ const struct errand_action *errand_action_of(uint32_t action)
 		[ORDER_SEND_FINAL] = &send_action,
 		[ORDER_REPLICATE] = &replicate_action,
 
-		[ORDER_BACKUP] = NULL,
-		[ORDER_FETCH] = NULL,
+		[ORDER_BACKUP] = &backup_action,
+		[ORDER_FETCH] = &fetch_action,
 
 		[ORDER_INSTALL] = &install_action,
 		[ORDER_RETIRE] = &retire_action,

@@ -18,6 +18,7 @@ struct exec_live {
 	unsigned busy;                        /* pending jobs and requests that refer to it */
 	void (*on_exit)(struct exec_live *x); /* may be NULL */
 	struct exec_probe *waiter;            /* the health probe that waits for it, or NULL */
+	bool owned;                           /* see engine_exec_own() */
 };
 
 /* Returns "EXEC-ROOT/execs/ID". The caller frees it. */

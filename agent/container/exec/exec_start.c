@@ -13,6 +13,7 @@
 #include "agent/container/spec/exec_spec.h"
 #include "agent/container/state/container_op.h"
 #include "agent/container/state/container_paths.h"
+#include "agent/engine/engine_exec_owned.h"
 #include "agent/engine/run_dir.h"
 #include "agent/engine/shim_link.h"
 #include "agent/network/network.h"
@@ -358,6 +359,7 @@ void engine_exec_start(struct engine *engine, struct engine_exec *exec, engine_d
 	network_links_env(engine, x->live->c, &s->container->env);
 	s->record = table_dup(&engine_exec_table, exec);
 	s->record->status = EXEC_RUNNING;
+	s->record->probe |= x->owned;
 	s->rows = x->rows;
 	s->cols = x->cols;
 	shim_client_init(&s->client);
@@ -419,9 +421,9 @@ static void exec_hung_up(void *arg, int status, int exit_code, const struct err 
 	/* A failure means that the process has exited. */
 }
 
-void engine_exec_hang_up(struct engine *engine, const char *id)
+static void exec_signal(struct engine *engine, const char *id, uint32_t signal, bool all)
 {
-	const uint32_t v[] = {SIGHUP, false};
+	const uint32_t v[] = {signal, all};
 	struct engine_exec *exec;
 	struct exec_live *x;
 
@@ -430,4 +432,19 @@ void engine_exec_hang_up(struct engine *engine, const char *id)
 	x = container_of(exec, struct exec_live, x);
 	if (x->link)
 		link_request(x->link, SHIM_KILL, v, ARRAY_LEN(v), exec_hung_up, NULL);
+}
+
+void engine_exec_hang_up(struct engine *engine, const char *id)
+{
+	exec_signal(engine, id, SIGHUP, false);
+}
+
+void engine_exec_kill(struct engine *engine, const char *id)
+{
+	exec_signal(engine, id, SIGKILL, true);
+}
+
+void engine_exec_own(struct engine_exec *exec)
+{
+	container_of(exec, struct exec_live, x)->owned = true;
 }

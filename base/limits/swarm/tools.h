@@ -15,3 +15,8 @@
 #define LIMIT_RESTIC_LOCK_S 2100       /* wait for a lock; to restic, one is stale after 1800 s */
 #define LIMIT_RESTIC_RETRY_S 60        /* the longest delay between two attempts to get it */
 #define LIMIT_RESTIC_CACHE (2LL << 30) /* bytes above which the cache is emptied between runs */
+
+#define LIMIT_BACKUP_COMMAND_S 3600    /* time for the command of shoal.backup.command */
+#define LIMIT_BACKUP_FORGET_MS 30000   /* time for removing an incomplete snapshot */
+#define LIMIT_FETCH_LISTING (1u << 20) /* bytes of restic's description of one snapshot */
+#define LIMIT_FETCH_SPACE_MS 200       /* interval at which a restore checks the free space */

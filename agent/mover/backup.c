@@ -1,0 +1,288 @@
+/*
+ * ORDER_BACKUP: runs the service's command, takes a snapshot, and saves that with restic.
+ *
+ * restic skips a file whose inode and times are those in the parent snapshot. That is sound only
+ * for a parent that was saved from this very directory, so the copy remembers the last one.
+ */
+#include "agent/mover/backup.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+
+#include "agent/mover/backup_command.h"
+#include "agent/mover/files/copy.h"
+#include "agent/mover/snapshot.h"
+#include "agent/mover/tools/restic_cache.h"
+#include "base/clock.h"
+#include "base/crypt/crypto.h"
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/swarm/tools.h"
+#include "base/str.h"
+#include "model/swarm/restic_snapshot.h"
+
+#define PARENT_FILE "parent" /* in the copy */
+#define HISTORY_BYTES 6
+#define SHORT_ID_LEN 8
+
+struct backup {
+	struct repository_work w;
+	struct backup_command *command;
+	struct snapshot *snapshot;
+	char *repository_id;
+	int64_t taken_ns;
+	char history[2 * HISTORY_BYTES + 1];
+	char *parent; /* NULL: restic reads every file */
+	char *saved;  /* the new snapshot's ID, which is abbreviated at first */
+};
+
+static void backup_end(struct backup *b)
+{
+	if (!b->w.err.code)
+		str_set(&b->w.x->result.snapshot, b->saved);
+	errand_end(b->w.x, b->w.err.code, &b->w.err);
+	free(b->w.dir);
+	free(b->repository_id);
+	free(b->parent);
+	free(b->saved);
+	free(b);
+}
+
+/* ---- After restic ---- */
+
+/* Finding the snapshot in this repository's cache also proves that it went to this repository. */
+static void backup_record(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+	auto_free char *path = xasprintf("%s/" PARENT_FILE, b->w.dir);
+	char *id = restic_cache_snapshot(b->w.x->engine, b->repository_id, b->saved);
+
+	if (!id) {
+		j->status = err_set(&j->err, -EIO,
+				    "cannot find snapshot %s in restic's cache; check the free "
+				    "space of the data root",
+				    b->saved);
+		return;
+	}
+	free(b->saved);
+	b->saved = id;
+	(void)file_write_unsynced(AT_FDCWD, path, id, strlen(id), 0600);
+}
+
+static void backup_on_recorded(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+
+	(void)repository_work_fails(&b->w, j->status, &j->err);
+	backup_end(b);
+}
+
+static void backup_on_forgotten(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup *b = arg;
+
+	if (status < 0)
+		(void)err_wrap(&b->w.err, "remove the incomplete snapshot %s with `restic forget`",
+			       b->saved);
+	backup_end(b);
+}
+
+static void backup_save(struct backup *b);
+
+static void backup_on_saved(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup *b = arg;
+	bool complete = status == 0 && b->w.err.code != -ENODATA;
+
+	b->w.restic = NULL;
+	if (status == -EIO && !b->w.err.code && b->parent && strstr(e->msg, b->parent)) {
+		str_set(&b->parent, NULL); /* it has been forgotten */
+		backup_save(b);
+	} else if (complete && b->saved) {
+		b->w.err = ERR_INIT; /* it was too late to stop it */
+		b->w.job = (struct job){.run = backup_record, .done = backup_on_recorded};
+		engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
+	} else {
+		(void)repository_work_fails(&b->w, status, e);
+		if (!b->w.err.code)
+			(void)err_set(&b->w.err, -EPROTO, "restic has not named its snapshot");
+		if (b->saved && b->w.err.code == -ENODATA)
+			repository_work_run(
+				&b->w, &(struct restic_command){
+					       .args = (const char *[]){"forget", b->saved, NULL},
+					       .timeout_ms = LIMIT_BACKUP_FORGET_MS,
+					       .done = backup_on_forgotten});
+		else
+			backup_end(b);
+	}
+}
+
+/* ---- restic ---- */
+
+static void backup_on_line(void *arg, const char *line)
+{
+	struct backup *b = arg;
+	struct volume_progress *progress = &b->w.x->result.progress;
+	json_auto_t *message = json_loads(line, 0, NULL);
+	const char *id = json_string_value(json_object_get(message, "snapshot_id"));
+	json_int_t bytes = json_integer_value(json_object_get(message, "bytes_done"));
+
+	if (id && strlen(id) >= SHORT_ID_LEN && !id[strspn(id, "0123456789abcdef")])
+		str_set(&b->saved, id);
+	progress->bytes = id ? progress->total : MIN_OF((uint64_t)bytes, progress->total);
+	errand_set(b->w.x, ORDER_RUNNING, NULL);
+	errand_report(b->w.x);
+}
+
+/* restic would skip the file and save a snapshot without it, so it is stopped at once. */
+static void backup_on_error_line(void *arg, const char *line)
+{
+	struct backup *b = arg;
+	json_auto_t *message = json_loads(line, 0, NULL);
+	const char *item = json_string_value(json_object_get(message, "item"));
+	struct err e = ERR_INIT;
+
+	if (!item)
+		return;
+	(void)err_set(&e, -ENODATA, "restic cannot read %.200s in the snapshot; check the disk",
+		      item);
+	b->w.err = b->w.err.code == -ENODATA ? b->w.err : e;
+	engine_restic_cancel(b->w.restic);
+}
+
+static void backup_on_waiting(void *arg, const struct err *why)
+{
+	errand_set(((struct backup *)arg)->w.x, ORDER_RUNNING, why);
+}
+
+static void backup_save(struct backup *b)
+{
+	const struct volume_order *o = &b->w.x->order;
+	auto_free char *snapshot = xasprintf("%s/" COPY_SNAPSHOT, b->w.dir);
+	CLEANUP(strs_done) struct strs args = {0};
+	char time[TIME_TEXT_MAX];
+
+	time_format_fixed(b->taken_ns, time); /* the jail's time zone is UTC too */
+	time[strcspn(time, "T")] = ' ';
+	time[strcspn(time, "Z")] = '\0';
+	strs_add(&args, "backup");
+	strs_add(&args, "--json");
+	*LIST_ADD(&args) = xasprintf("--time=%s", time);
+	*LIST_ADD(&args) = xasprintf("--host=%s", errand_context(b->w.x)->cluster);
+	*LIST_ADD(&args) = b->parent ? xasprintf("--parent=%s", b->parent) : xstrdup("--force");
+	*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE
+				     "%s," RESTIC_TAG_SLOT "%" PRIu64 "," RESTIC_TAG_HISTORY "%s",
+				     o->service_name, o->slot, b->history);
+	if (str_is_set(o->stack))
+		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
+	LIST_EACH (volume, &o->volumes)
+		*LIST_ADD(&args) = xasprintf(RESTIC_VOLUMES "/%s", volume->key);
+	*LIST_ADD(&args) = NULL;
+	repository_work_run(&b->w, &(struct restic_command){.args = (const char *const *)args.v,
+							    .background = true,
+							    .dir = snapshot,
+							    .dir_target = RESTIC_VOLUMES,
+							    .line = backup_on_line,
+							    .error_line = backup_on_error_line,
+							    .waiting = backup_on_waiting,
+							    .done = backup_on_saved});
+}
+
+/* ---- Before restic ---- */
+
+/* Finds the history and the parent. */
+static void backup_describe(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+	auto_free char *snapshot = xasprintf("%s/" COPY_SNAPSHOT, b->w.dir);
+	auto_free char *path = xasprintf("%s/" PARENT_FILE, b->w.dir);
+	auto_buf parent = BUF_INIT(RESTIC_ID_LEN), volumes = BUF_INIT(SIZE_MAX);
+	uint8_t hash[SHA256_LEN];
+
+	LIST_EACH (volume, &b->w.x->order.volumes) {
+		struct volume v = {0};
+
+		if (j->status == 0)
+			j->status = volume_read_plain(snapshot, volume->key, &v, &j->err);
+		(void)buf_addf(&volumes, "%s %" PRId64 "\n", volume->key, v.created_ns);
+		table_done(&volume_table, &v);
+	}
+	crypto_sha256(volumes.p, volumes.len, hash);
+	hex_encode(hash, HISTORY_BYTES, b->history);
+	if (file_read_at(AT_FDCWD, path, &parent) == 0 && restic_id_is_valid(parent.p))
+		b->parent = buf_take(&parent);
+}
+
+static void backup_on_described(struct job *j)
+{
+	struct backup *b = container_of(j, struct backup, w.job);
+
+	if (repository_work_fails(&b->w, j->status, &j->err))
+		backup_end(b);
+	else
+		backup_save(b);
+}
+
+static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t bytes,
+			       const struct err *e)
+{
+	struct backup *b = arg;
+
+	b->snapshot = NULL;
+	if (repository_work_fails(&b->w, status, e)) {
+		backup_end(b);
+		return;
+	}
+	b->taken_ns = taken_ns;
+	b->w.x->result.progress.total = bytes;
+	b->w.job = (struct job){.run = backup_describe, .done = backup_on_described};
+	engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
+}
+
+static void backup_on_command(void *arg, int status, const struct err *e)
+{
+	struct backup *b = arg;
+
+	b->command = NULL;
+	if (repository_work_fails(&b->w, status, e))
+		backup_end(b);
+	else
+		b->snapshot = snapshot_take(b->w.x, backup_on_snapshot, b);
+}
+
+static void backup_start(struct errand *x)
+{
+	const struct repository *r = errand_context(x)->repository;
+	struct backup *b = x->state = xcalloc(1, sizeof *b);
+	struct err e = ERR_INIT;
+
+	b->w = (struct repository_work){.x = x, .dir = errand_copy_dir(x)};
+	b->repository_id = xstrdup(r ? r->id : NULL);
+	if (!b->repository_id)
+		(void)err_set(&e, -ENOENT,
+			      "the swarm has no repository; run `shoal backup enable`");
+	else if (!x->order.volumes.n)
+		(void)err_set(&e, -EINVAL, "the slot has no volumes");
+	else if (strchr(str_or_empty(x->order.stack), ','))
+		(void)err_set(&e, -EINVAL,
+			      "restic's tags cannot hold the comma in the stack's name");
+	else if (str_is_set(x->order.command))
+		(void)backup_command_start(x, backup_on_command, b, &b->command, &e);
+	if (!b->command)
+		backup_on_command(b, e.code, &e);
+}
+
+static void backup_stop(struct errand *x)
+{
+	struct backup *b = x->state;
+
+	/* The removal of an incomplete snapshot is left to finish. */
+	if (b->w.err.code != -ENODATA)
+		(void)repository_work_fails(&b->w, -ECANCELED, NULL);
+	if (b->command)
+		backup_command_cancel(b->command);
+	if (b->snapshot)
+		snapshot_cancel(b->snapshot);
+}
+
+const struct errand_action backup_action = {.start = backup_start, .stop = backup_stop};

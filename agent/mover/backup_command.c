@@ -1,0 +1,148 @@
+/*
+ * Runs shoal.backup.command as an exec of the task's container. See backup_command.h.
+ */
+#include "agent/mover/backup_command.h"
+
+#include <inttypes.h>
+
+#include "agent/engine/engine_exec_owned.h"
+#include "agent/worker/task_container.h"
+#include "base/limits/swarm/tools.h"
+#include "base/str.h"
+#include "base/timers.h"
+
+struct backup_command {
+	struct engine *engine;
+	char id[ID_HOST_LEN + 1];
+	struct engine_attach *attach; /* NULL once the result is known */
+	bool starting;
+	uv_timer_t timer;
+	struct buf output; /* its end */
+	struct err err;
+	engine_done done;
+	void *arg;
+};
+
+static void command_on_closed(uv_handle_t *handle)
+{
+	struct backup_command *c = container_of(handle, struct backup_command, timer);
+
+	c->done(c->arg, c->err.code, &c->err);
+	buf_done(&c->output);
+	free(c);
+}
+
+/* Sets the result, unless there is one, and ends the command once its start has completed. */
+static void command_end(struct backup_command *c, int status, const char *how)
+{
+	if (c->attach && status < 0)
+		(void)err_set(&c->err, status, "the command of shoal.backup.command %s%s%s", how,
+			      c->output.len ? ": " : "", buf_text(&c->output));
+	if (c->attach)
+		engine_attach_close(TAKE_PTR(c->attach));
+	if (c->starting || uv_is_closing((uv_handle_t *)&c->timer))
+		return;
+	if (c->err.code)
+		engine_exec_kill(c->engine, c->id);
+	uv_close((uv_handle_t *)&c->timer, command_on_closed);
+}
+
+void backup_command_cancel(struct backup_command *c)
+{
+	command_end(c, -ECANCELED, "was cancelled");
+}
+
+static void command_on_timeout(uv_timer_t *timer)
+{
+	command_end(container_of(timer, struct backup_command, timer), -ETIMEDOUT,
+		    "took too long and was killed");
+}
+
+static bool command_on_output(void *arg, int stream, const void *p, size_t n)
+{
+	struct buf *output = &((struct backup_command *)arg)->output;
+
+	for (size_t i = n - MIN_OF(n, LIMIT_TOOL_ERRORS); i < n; i++) {
+		char byte = ((const char *)p)[i];
+
+		(void)buf_addc(output, byte >= ' ' && byte <= '~' ? byte : ' ');
+	}
+	if (output->len > LIMIT_TOOL_ERRORS)
+		buf_shift(output, output->len - LIMIT_TOOL_ERRORS);
+	return true;
+}
+
+static void command_on_end(void *arg, bool cut)
+{
+	struct backup_command *c = arg;
+	struct engine_exec *exec;
+	bool ended =
+		engine_exec_find(c->engine, c->id, &exec, NULL) == 0 && exec->status == EXEC_ENDED;
+	auto_free char *how = ended ? xasprintf("exited with status %d", exec->exit_code) : NULL;
+
+	command_end(c, ended && exec->exit_code == 0 ? 0 : -EIO, how ? how : "was interrupted");
+}
+
+static void command_on_started(void *arg, int status, const struct err *e)
+{
+	struct backup_command *c = arg;
+
+	c->starting = false;
+	if (status < 0)
+		(void)command_on_output(c, ENGINE_STDERR, e->msg, strlen(e->msg));
+	if (status < 0 || !c->attach)
+		command_end(c, status, "cannot be started");
+}
+
+static struct container *task_find(const struct errand *x)
+{
+	auto_free char *prefix = xasprintf("%s.%" PRIu64 ".", x->order.service_name, x->order.slot);
+
+	for (struct container_entry *at = x->engine->running; at; at = at->next)
+		if (at->c->task &&
+		    str_same(strmap_get(&at->c->config.labels, LABEL_SERVICE_ID),
+			     x->order.service) &&
+		    str_has_prefix(str_or_empty(strmap_get(&at->c->config.labels, LABEL_TASK_NAME)),
+				   prefix))
+			return at->c;
+	return NULL;
+}
+
+int backup_command_start(struct errand *x, engine_done done, void *arg, struct backup_command **ret,
+			 struct err *e)
+{
+	static const struct engine_attach_ops ops = {.output = command_on_output,
+						     .end = command_on_end};
+	struct exec_config config = {.attach_stdout = true, .attach_stderr = true};
+	auto_free struct backup_command *c = xcalloc(1, sizeof *c);
+	struct container *task = task_find(x);
+	struct engine_exec *exec = NULL;
+	int rc;
+
+	strs_add(&config.cmd, "sh");
+	strs_add(&config.cmd, "-c");
+	strs_add(&config.cmd, x->order.command);
+	rc = task ? engine_exec_create(x->engine, task, &config, &exec, e)
+		  : err_set(e, -ESRCH, "the task is not running; see `shoal service ps %s`",
+			    x->order.service_name);
+	table_done(&exec_config_table, &config);
+	if (rc == 0)
+		c->attach = engine_exec_attach(x->engine, exec, ENGINE_STDOUT | ENGINE_STDERR, &ops,
+					       c, e);
+	if (!exec || !c->attach)
+		return err_wrap(e, "cannot run the command of shoal.backup.command");
+	c->engine = x->engine;
+	c->starting = true;
+	c->output = BUF_INIT(2 * LIMIT_TOOL_ERRORS);
+	c->done = done;
+	c->arg = arg;
+	(void)snprintf(c->id, sizeof c->id, "%s", exec->id);
+	(void)uv_timer_init(x->engine->config.loop, &c->timer);
+	(void)uv_timer_start(
+		&c->timer, command_on_timeout,
+		(uint64_t)timer_ms(TIMER_BACKUP_COMMAND, LIMIT_BACKUP_COMMAND_S * 1000), 0);
+	engine_exec_own(exec);
+	engine_exec_start(x->engine, exec, command_on_started, c);
+	*ret = TAKE_PTR(c);
+	return 0;
+}

@@ -1,0 +1,293 @@
+/*
+ * ORDER_FETCH: restores a snapshot with restic, and completes the copy from it.
+ *
+ * The repository is untrusted. restic therefore writes to a scratch directory, from which only each
+ * volume's _data and a checked volume.json reach the copy. It takes no lock, so that neither a full
+ * repository nor the lock of a lost server prevents a restore.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/statvfs.h>
+
+#include "agent/mover/backup.h"
+#include "agent/mover/files/copy.h"
+#include "agent/mover/files/holes.h"
+#include "agent/volume/volume_local.h"
+#include "base/file.h"
+#include "base/fs/below.h"
+#include "base/limits/swarm/tools.h"
+#include "base/str.h"
+#include "model/service/mount.h"
+#include "model/swarm/grant.h"
+#include "model/swarm/restic_snapshot.h"
+#include "model/value/volume_driver.h"
+
+#define SCRATCH "restored" /* in the copy */
+
+struct fetch {
+	struct repository_work w;
+	char *scratch;
+	int scratch_fd;
+	struct cancel cancel;
+	uv_timer_t timer;    /* watches the free space */
+	uint64_t free_bytes; /* before the restore */
+	struct err failure;  /* `w.err` before the last job, which must not read that */
+	int64_t time;        /* of the snapshot */
+};
+
+/* ---- The copy ---- */
+
+/* Writes the checked metadata of a restored volume, and moves its data beside that. */
+static int volume_adopt(const struct fetch *f, const struct strmap_entry *volume, struct volume *v,
+			struct err *e)
+{
+	auto_free char *from = xasprintf("%s" RESTIC_VOLUMES, f->scratch);
+	auto_free char *data = xasprintf("%s/%s/_data", &RESTIC_VOLUMES[1], volume->key);
+	auto_free char *to = xasprintf("%s/" COPY_NEXT "/%s", f->w.dir, volume->key);
+	auto_free char *to_data = xasprintf("%s/_data", to);
+	auto_close int without_links = open_below(f->scratch_fd, data, O_RDONLY | O_DIRECTORY);
+
+	if (without_links < 0)
+		return err_code(e, without_links, "cannot open its directory _data");
+	if (volume_read_plain(from, volume->key, v, e) < 0 ||
+	    volume_options_check(&v->options, e) < 0 || dir_make(to, 0700, e) < 0)
+		return e->code;
+	if (!str_is_set(volume->value) &&
+	    !str_same(strmap_get(&v->labels, LABEL_STACK), f->w.x->order.stack))
+		strmap_remove(&v->labels, LABEL_STACK);
+	if (renameat(f->scratch_fd, data, AT_FDCWD, to_data) < 0)
+		return err_sys(e, "cannot create %s", to_data);
+	return volume_write(to,
+			    &(struct volume){.name = volume->key,
+					     .created_ns = v->created_ns,
+					     .driver = (char[]){VOLUME_DRIVER_LOCAL},
+					     .scope = (char[]){"local"},
+					     .labels = v->labels,
+					     .options = v->options,
+					     .named = true},
+			    e);
+}
+
+static int fetch_complete(struct fetch *f, struct err *e)
+{
+	const struct strmap *volumes = &f->w.x->order.volumes;
+	auto_free char *next = xasprintf("%s/" COPY_NEXT, f->w.dir);
+
+	LIST_EACH (volume, volumes) {
+		struct volume v = {0};
+		int rc = volume_adopt(f, volume, &v, e);
+
+		table_done(&volume_table, &v);
+		if (rc < 0)
+			return err_wrap(e, "cannot use volume %s of the snapshot", volume->key);
+	}
+	if (volumes_check_source(next, volumes, e) < 0 ||
+	    holes_punch(next, volumes, &f->cancel, e) < 0 ||
+	    dir_remove(AT_FDCWD, f->scratch, e) < 0)
+		return e->code;
+	return copy_complete(f->w.dir, MAX_OF(f->time, 1), e);
+}
+
+/* A failure leaves nothing on disk. */
+static void fetch_finish(struct job *j)
+{
+	struct fetch *f = container_of(j, struct fetch, w.job);
+
+	j->err = f->failure;
+	j->status = j->err.code ? j->err.code : fetch_complete(f, &j->err);
+	if (j->status < 0)
+		(void)copy_remove(f->w.dir, NULL);
+}
+
+static void fetch_on_closed(uv_handle_t *handle)
+{
+	struct fetch *f = container_of(handle, struct fetch, timer);
+	struct volume_progress *progress = &f->w.x->result.progress;
+
+	progress->bytes = f->w.job.status == 0 ? progress->total : 0;
+	errand_end(f->w.x, f->w.job.status, &f->w.job.err);
+	cancel_done(&f->cancel);
+	fd_close_at(&f->scratch_fd);
+	free(f->scratch);
+	free(f->w.dir);
+	free(f);
+}
+
+static void fetch_on_finished(struct job *j)
+{
+	uv_close((uv_handle_t *)&container_of(j, struct fetch, w.job)->timer, fetch_on_closed);
+}
+
+/* Ends a step. Returns true if the next may start, and otherwise finishes the errand. */
+static bool fetch_advances(struct fetch *f, int status, const struct err *e, bool last)
+{
+	f->w.restic = NULL;
+	if (!repository_work_fails(&f->w, status, e) && !last)
+		return true;
+	(void)uv_timer_stop(&f->timer);
+	f->w.job = (struct job){.run = fetch_finish, .done = fetch_on_finished};
+	f->failure = f->w.err;
+	engine_job_start(f->w.x->engine, &f->w.job, JOB_THREAD);
+	return false;
+}
+
+/* ---- restic ---- */
+
+static uint64_t free_bytes(const struct fetch *f)
+{
+	struct statvfs disk;
+
+	return fstatvfs(f->scratch_fd, &disk) < 0 ? 0 : (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+/* Checks that `bytes` fit without using the space that is reserved for other writers. */
+static int space_check(const struct fetch *f, uint64_t bytes, struct err *e)
+{
+	int rc = file_check_space(f->scratch_fd, bytes);
+
+	return rc == 0 ? 0
+		       : err_code(e, rc,
+				  "cannot restore %" PRIu64 " MiB, including holes; free some "
+				  "space on this node, or choose another with --node",
+				  f->w.x->result.progress.total >> 20);
+}
+
+/* restic reports no progress of a restore, so the loss of free space stands for it. */
+static void fetch_on_timer(uv_timer_t *timer)
+{
+	struct fetch *f = container_of(timer, struct fetch, timer);
+	struct volume_progress *progress = &f->w.x->result.progress;
+	struct err e = ERR_INIT;
+
+	progress->bytes =
+		MIN_OF(f->free_bytes - MIN_OF(f->free_bytes, free_bytes(f)), progress->total);
+	errand_report(f->w.x);
+	(void)repository_work_fails(&f->w, space_check(f, 0, &e), &e);
+}
+
+static void fetch_on_restored(void *arg, int status, struct buf *output, const struct err *e)
+{
+	(void)fetch_advances(arg, status, e, true);
+}
+
+static void fetch_on_measured(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct fetch *f = arg;
+	json_auto_t *stats = json_loads(buf_text(output), 0, NULL);
+	json_int_t bytes = json_integer_value(json_object_get(stats, "total_size"));
+	CLEANUP(strs_done) struct strs args = {0};
+	struct err failure = *e;
+
+	f->w.x->result.progress.total = (uint64_t)MAX_OF(bytes, 0);
+	if (status == 0)
+		status = space_check(f, f->w.x->result.progress.total, &failure);
+	if (!fetch_advances(f, status, &failure, false))
+		return;
+	strs_add(&args, "restore");
+	strs_add(&args, "--verify");
+	strs_add(&args, "--target=/restore");
+	LIST_EACH (volume, &f->w.x->order.volumes)
+		*LIST_ADD(&args) = xasprintf("--include=" RESTIC_VOLUMES "/%s", volume->key);
+	strs_add(&args, f->w.x->order.snapshot);
+	*LIST_ADD(&args) = NULL;
+	f->free_bytes = free_bytes(f);
+	(void)uv_timer_start(&f->timer, fetch_on_timer, 0, LIMIT_FETCH_SPACE_MS);
+	repository_work_run(&f->w, &(struct restic_command){.args = (const char *const *)args.v,
+							    .read_only = true,
+							    .dir = f->scratch,
+							    .dir_target = "/restore",
+							    .dir_writable = true,
+							    .done = fetch_on_restored});
+}
+
+/* Runs a command that describes the order's snapshot. */
+static void fetch_query(struct fetch *f, const char *command,
+			void (*done)(void *arg, int status, struct buf *output,
+				     const struct err *e))
+{
+	const char *args[] = {command, "--json", f->w.x->order.snapshot, NULL};
+
+	repository_work_run(&f->w, &(struct restic_command){.args = args,
+							    .read_only = true,
+							    .output_max = LIMIT_FETCH_LISTING,
+							    .done = done});
+}
+
+static int snapshot_check(struct fetch *f, const struct buf *listing, struct err *e)
+{
+	const struct volume_order *o = &f->w.x->order;
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+
+	if (restic_snapshots_parse(buf_text(listing), listing->len, &list, e) < 0)
+		return e->code;
+	if (list.n != 1 || !str_same(list.v->id, o->snapshot) || list.v->is_state ||
+	    !str_same(list.v->service, o->service_name) || !str_same(list.v->stack, o->stack))
+		return err_set(e, -ENOENT,
+			       "service %s has no snapshot %.8s; see `shoal backup ls %s`",
+			       o->service_name, o->snapshot, o->service_name);
+	LIST_EACH (volume, &o->volumes)
+		if (!strs_has(&list.v->volumes, volume->key))
+			return err_set(e, -ENOENT,
+				       "snapshot %.8s lacks the volume %s; choose another with "
+				       "--snapshot",
+				       o->snapshot, volume->key);
+	f->time = list.v->time;
+	return 0;
+}
+
+static void fetch_on_listed(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct err failure = *e;
+
+	if (status == 0)
+		status = snapshot_check(arg, output, &failure);
+	if (fetch_advances(arg, status, &failure, false))
+		fetch_query(arg, "stats", fetch_on_measured);
+}
+
+/* ---- Starting ---- */
+
+static void fetch_prepare(struct job *j)
+{
+	struct fetch *f = container_of(j, struct fetch, w.job);
+
+	if (!restic_id_is_valid(f->w.x->order.snapshot) || !f->w.x->order.volumes.n)
+		j->status = err_set(&j->err, -EINVAL, "the order lacks a snapshot or volumes");
+	else if (copy_remove(f->w.dir, &j->err) < 0 || dir_make(f->scratch, 0700, &j->err) < 0)
+		j->status = j->err.code;
+	else if ((f->scratch_fd = open(f->scratch, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
+		j->status = err_sys(&j->err, "cannot open %s", f->scratch);
+}
+
+static void fetch_on_prepared(struct job *j)
+{
+	struct fetch *f = container_of(j, struct fetch, w.job);
+
+	if (fetch_advances(f, j->status, &j->err, false))
+		fetch_query(f, "snapshots", fetch_on_listed);
+}
+
+static void fetch_start(struct errand *x)
+{
+	struct fetch *f = x->state = xcalloc(1, sizeof *f);
+
+	f->w = (struct repository_work){.x = x,
+					.dir = errand_copy_dir(x),
+					.job = {.run = fetch_prepare, .done = fetch_on_prepared}};
+	f->scratch = xasprintf("%s/" SCRATCH, f->w.dir);
+	f->scratch_fd = -1;
+	cancel_init(&f->cancel);
+	(void)uv_timer_init(x->engine->config.loop, &f->timer);
+	engine_job_start(x->engine, &f->w.job, JOB_THREAD);
+}
+
+static void fetch_stop(struct errand *x)
+{
+	struct fetch *f = x->state;
+
+	cancel_signal(&f->cancel);
+	(void)repository_work_fails(&f->w, -ECANCELED, NULL);
+}
+
+const struct errand_action fetch_action = {.start = fetch_start, .stop = fetch_stop};
