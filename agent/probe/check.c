@@ -12,6 +12,7 @@
 
 #include "agent/probe/probe.h"
 #include "base/mem.h"
+#include "base/spawn.h"
 #include "net/firewall/nft.h"
 #include "net/kernel/probe.h"
 #include "runtime/container/cgroup/cgroup.h"
@@ -284,6 +285,25 @@ static void networking_check(const struct host_check *c)
 		    net_forwards() ? "enabled" : "disabled; the daemon will enable it");
 }
 
+/* ---- Moves and backups ---- */
+
+static void tool_check(const struct host_check *c, const char *name, const char *package,
+		       const char *purpose)
+{
+	auto_free char *relative = xasprintf("../libexec/%s", name);
+	auto_free char *bundled = spawn_sibling(relative);
+	auto_free char *subject = xasprintf("%s program", name);
+	auto_free char *remedy = xasprintf("install the %s package", package);
+	auto_free char *path = spawn_find(bundled);
+
+	if (!path)
+		path = spawn_find(name);
+	if (path)
+		finding_add(c, FINDING_OK, subject, NULL, "%s", path);
+	else
+		finding_add(c, FINDING_WARNING, subject, remedy, "not found, so %s fail", purpose);
+}
+
 void host_check_run(const struct host_check *c)
 {
 	const struct host_features *f = engine_host_features();
@@ -293,4 +313,7 @@ void host_check_run(const struct host_check *c)
 	security_check(c, f);
 	storage_check(c);
 	networking_check(c);
+	tool_check(c, "restic", "restic", "backups and restores");
+	tool_check(c, "rsync", "rsync", "moves and standby copies");
+	tool_check(c, "ssh", "openssh-client", "backups over SFTP");
 }

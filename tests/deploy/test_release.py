@@ -18,11 +18,13 @@ from waiting import wait_for
 
 RELEASE = TOP / "deploy/release"
 NOTICES = "share/doc/shoal/third-party"
-LAUNCHERS = {"bin/shoal", "bin/shoald", "libexec/nft", "libexec/haproxy"}
+BUNDLED = ("nft", "haproxy", "restic", "rsync", "ssh")
+LAUNCHERS = {"bin/shoal", "bin/shoald", *(f"libexec/{name}" for name in BUNDLED)}
 STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compose", "bin/shoal-oci"}
-DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", "lib/haproxy"}
+# The programs in C. restic is in Go, and Debian does not build it position-independent.
+DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", "lib/haproxy", "lib/rsync", "lib/ssh"}
 OWN_LIBRARIES = {"lib/libnft-preload.so", "lib/libsystemd.so.0", "lib/libopentracing-c-wrapper.so.0"}
-SIZE_MAX = 20_000_000
+SIZE_MAX = 32_000_000
 
 pytestmark = pytest.mark.skipif(not (BUILD / "release/launcher").exists() or not shutil.which("dpkg-query"),
                                 reason="needs Debian and a build without sanitizers")
@@ -99,8 +101,9 @@ def test_the_programs_run_through_a_symbolic_link(tree, tmp_path):
 @needs_privileges
 def test_the_programs_run_on_a_host_without_any_library_or_proc(tree):
     for name in LAUNCHERS | {"bin/shoal-oci"}:
-        option = "-v" if name == "libexec/haproxy" else "--version"
-        assert re.search(r"\d+\.\d+\.\d+", run("chroot", tree.parent, f"/{tree.name}/{name}", option)), name
+        if name != "libexec/ssh":  # it needs /dev/null; test_backups_use_the_releases_programs() runs it
+            option = {"libexec/haproxy": "-v", "libexec/restic": "version"}.get(name, "--version")
+            assert re.search(r"\d+\.\d+\.\d+", run("chroot", tree.parent, f"/{tree.name}/{name}", option)), name
 
 
 @needs_privileges
@@ -171,7 +174,7 @@ def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf,
 def test_no_gpl2_only_library_is_linked_together_with_openssl(elf, packages):
     restricted = gpl2_only_files(packages)
     assert {"lib/nft", "lib/libnftables.so.1"} <= restricted and "built" not in restricted
-    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", "lib/haproxy")
+    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", "lib/haproxy", "lib/rsync", "lib/ssh")
     assert "lib/libcrypto.so.3" in with_openssl and not with_openssl & restricted
     assert not [name for name in loaded_with(elf, "lib/nft", "lib/libnft-preload.so") if re.search("ssl|crypto", name)]
 
