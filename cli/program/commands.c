@@ -30,7 +30,8 @@ static const struct flag scale_flags[] = {CONVERGE,
 					  {"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag service_history_flags[] = {
 	FORMAT, QUIET, {"no-trunc", 0, FLAG_BOOL, "Do not truncate output"}};
-static const struct flag service_data_flags[] = {FORMAT};
+static const struct flag service_data_flags[] = {
+	FORMAT, {"quiet", 'q', FLAG_BOOL, "Only display the slots' names"}};
 static const struct flag service_move_flags[] = {
 	{"cancel", 0, FLAG_BOOL, "Cancel the slot's move, restore, failover or backup"},
 	{"detach", 'd', FLAG_BOOL, "Start the move, and do not wait for it"},
