@@ -83,9 +83,9 @@ static void writer_check_idle(struct container_live *l, void *arg)
 		busy = "a start, stop or other operation";
 	if (busy)
 		(void)err_set(&f->err, -EBUSY,
-			      "cannot freeze container %s: %s is still in progress; try again "
+			      "cannot freeze container %.12s: %s is still in progress; try again "
 			      "afterwards",
-			      l->c->name, busy);
+			      l->c->id, busy);
 }
 
 static void writer_on_frozen(void *arg, int status, int exit_code, const struct err *e)
@@ -124,8 +124,8 @@ static void writer_check_frozen(struct container_live *l, void *arg)
 	if (l->freeze == f &&
 	    (l->c->phase != PHASE_RUNNING || !cgroup_frozen_at(CGROUP_ROOT, l->group)))
 		(void)err_set(&f->err, -EINTR,
-			      "container %s was killed or thawed during the snapshot; try again",
-			      l->c->name);
+			      "container %.12s was killed or thawed during the snapshot; try again",
+			      l->c->id);
 }
 
 static void writer_on_thawed(void *arg, int status, int exit_code, const struct err *e)

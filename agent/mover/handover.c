@@ -211,8 +211,8 @@ static int install_claim(struct handover *h, struct err *e)
 		if (users.n)
 			return err_set(
 				e, -EBUSY,
-				"container %s on the target node is using volume %s; stop it",
-				container_by_id(h->x->engine, users.v[0])->name, volume->key);
+				"container %.12s on the target node is using volume %s; stop it",
+				users.v[0], volume->key);
 		if (claim_take(h, volume->key, e) < 0)
 			return e->code;
 	}

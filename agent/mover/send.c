@@ -372,8 +372,8 @@ static int volumes_reserve(struct sender *s, struct err *e)
 
 			if (final || !c->task || !str_has_prefix(c->name, own))
 				return err_set(e, PASS_FAILED,
-					       "container %.100s is using volume %s; stop it first",
-					       c->name, name);
+					       "container %.12s is using volume %s; stop it first",
+					       id, name);
 		}
 		if (final && volume_claims_transfer(x->engine->volumes, name, VOLUME_EXPORT, e) < 0)
 			return err_wrap(e, "cannot send volume %s", name);

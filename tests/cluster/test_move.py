@@ -186,8 +186,9 @@ def test_another_container_with_the_volume_prevents_a_move(swarm, mended, late):
         start_reader()
         slot.move("w1", status=1)
     error = slot.assert_stayed("m1", "w1")
+    reader = swarm.get("m1", "/containers/reader/json")["Id"]  # Its name may be another team's.
     shoal(swarm, "rm", "-f", "reader")
-    assert f"container reader is using volume {slot.name}" in error
+    assert f"container {reader[:12]} is using volume {slot.name}" in error
     assert (slot.data("m1") / "stops").exists() == late
 
 

@@ -58,15 +58,16 @@ static int target_check(const struct engine *engine, const struct volume_order *
 			const struct strmap_entry *volume, struct volume *v, struct err *e)
 {
 	auto_free char *volumes_dir = xasprintf("%s/volumes", engine->config.data_root);
-	int rc = volume_read_plain(volumes_dir, volume->key, v, e);
+	struct err why = ERR_INIT; /* a missing volume must leave no error in `e` */
+	int rc = volume_read_plain(volumes_dir, volume->key, v, &why);
 	const char *stack = strmap_get(&v->labels, LABEL_STACK);
 
 	if (rc == -ENOENT && plugin_volume_recorded(engine->plugins, volume->key, v))
 		return err_set(e, -EEXIST, "it belongs to the plugin %.64s", v->driver);
 	if (rc < 0)
-		return rc == -ENOENT ? 0 : rc;
+		return rc == -ENOENT ? 0 : err_set(e, rc, "%s", why.msg);
 	if (stack && !str_same(stack, o->stack) && !str_same(stack, volume->value))
-		return err_set(e, -EPERM, "it belongs to the stack %.64s", stack);
+		return err_set(e, -EPERM, "it belongs to another stack");
 	if (str_is_set(volume->value) && !str_same(stack, volume->value))
 		return err_set(e, -EPERM, "it lacks the label " LABEL_STACK "=%s", volume->value);
 	return 0;

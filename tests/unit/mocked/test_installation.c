@@ -197,7 +197,7 @@ static void what_cannot_be_installed_is_refused(void **state)
 		 "\"device\""},
 		{"echo '{\"Labels\":{\"com.docker.stack.namespace\":\"x\"}}' "
 		 ">volumes/bb/volume.json",
-		 "", "belongs to the stack x"},
+		 "", "belongs to another stack"},
 		{"true", "shop", "the copy cannot be used: volume aa lacks the label"},
 		{"echo '{\"Labels\":{\"com.docker.stack.namespace\":\"shop\"}}' >" COPY
 		 "/current/aa/volume.json",
