@@ -131,7 +131,7 @@ void standby_step(struct slot_step *x)
 	bool ready = node_id_is_ready(x->store, x->d->node);
 	struct slot_data *d = x->d;
 
-	if (!wanted && (ready || !x->svc)) {
+	if (!wanted && (ready || !x->svc || !store_node(x->store, str_or_empty(d->node)))) {
 		standby_reset(x, slot_source_is_intact(x->store, d));
 		table_free(&slot_standby_table, TAKE_PTR(d->standby));
 	} else if (wanted && !d->standby) {
