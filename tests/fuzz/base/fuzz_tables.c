@@ -21,15 +21,17 @@
 #include "model/swarm/service.h"
 #include "model/wire/join.h"
 #include "model/wire/session.h"
+#include "model/wire/volume_order.h"
 
 #define VALUES_MAX 500
 
 static const struct table *table_named(const char *name)
 {
 	static const struct table *const others[] = {
-		&container_table,    &container_config_table, &host_config_table,
-		&service_spec_table, &session_open_table,     &session_assign_table,
-		&join_request_table, &proxy_update_table,
+		&container_table,      &container_config_table, &host_config_table,
+		&service_spec_table,   &session_open_table,     &session_assign_table,
+		&join_request_table,   &proxy_update_table,     &volume_orders_table,
+		&volume_results_table,
 	};
 
 	for (enum object_kind kind = KIND_CLUSTER; kind < KIND_MAX; kind++)

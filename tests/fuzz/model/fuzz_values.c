@@ -18,7 +18,7 @@
  * Covers: builder/files/chmod.c builder/cache/filter.c runtime/registry/policy/proxy.c
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c
- * Covers: model/swarm/task_defaults.c
+ * Covers: model/swarm/task_defaults.c model/value/backup_labels.c:retention_*
  * Options: -max_len=1024
  */
 #include <sys/stat.h>
@@ -46,6 +46,7 @@
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/task_defaults.h"
+#include "model/value/backup_labels.h"
 #include "model/value/external_ca.h"
 #include "model/value/token.h"
 #include "model/wire/frontend.h"
@@ -316,6 +317,15 @@ static void network_try(const char *text)
 	strmap_done(&spec.options);
 }
 
+/* A retention that keeps nothing would delete every snapshot. */
+static void retention_try(const char *text)
+{
+	struct retention r;
+
+	if (fuzz_accepted(retention_parse(text, &r, &e), &e))
+		assert(r.last || r.hourly || r.daily || r.weekly || r.monthly || r.yearly);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct {
@@ -337,6 +347,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		{"ca", external_ca_try},
 		{"network", network_try},
 		{"defaults", task_defaults_try},
+		{"retention", retention_try},
 	};
 	struct fuzz_input in = {(const char *)data, size};
 

@@ -20,6 +20,7 @@
 
 enum which_controller {
 	STICKY,
+	VOLUMES,
 	REPLICATED,
 	REBALANCE,
 	GLOBAL,
@@ -115,12 +116,13 @@ static inline void controllers_reset(struct controllers *c)
 static inline struct controllers *controllers_new(uint64_t seed)
 {
 	struct controller *(*const makers[CONTROLLERS])(void) = {
-		controller_sticky_new,     controller_replicated_new, controller_rebalance_new,
-		controller_global_new,     controller_job_new,        controller_update_new,
-		controller_cron_new,       controller_restart_new,    controller_depends_new,
-		controller_allocator_new,  controller_scheduler_new,  controller_enforcer_new,
-		controller_reaper_new,     controller_autoscale_new,  controller_removed_new,
-		controller_superseded_new, controller_keys_new,       controller_root_rotation_new,
+		controller_sticky_new,        controller_volumes_new,    controller_replicated_new,
+		controller_rebalance_new,     controller_global_new,     controller_job_new,
+		controller_update_new,        controller_cron_new,       controller_restart_new,
+		controller_depends_new,       controller_allocator_new,  controller_scheduler_new,
+		controller_enforcer_new,      controller_reaper_new,     controller_autoscale_new,
+		controller_removed_new,       controller_superseded_new, controller_keys_new,
+		controller_root_rotation_new,
 	};
 	struct controllers *c = xcalloc(1, sizeof *c);
 

@@ -44,11 +44,15 @@ static inline void controllers_ask(struct controllers *c, const struct control_r
 	struct control_answer answer = {0};
 	struct err e = ERR_INIT;
 	struct changes batch;
-	struct control control = {
-		.view = c->store, .now_ns = c->now, .out = &batch, .answer = &answer};
+	struct control control = {.view = c->store,
+				  .now_ns = c->now,
+				  .new_id = controllers_new_id,
+				  .new_id_arg = c,
+				  .out = &batch,
+				  .answer = &answer};
 
 	changes_init(&batch);
-	if (control_build(&control, r, &e) == 0)
+	if (control_build(&control, r, &e) == 0 && batch.n)
 		controllers_apply(c, &batch);
 	changes_done(&batch);
 	table_done(&control_answer_table, &answer);

@@ -2,17 +2,19 @@
  * A property test of all controllers, with random histories.
  *
  * Services are created, changed and removed; nodes fail, drain, leave and return; tasks fail;
- * batches are lost; and leaders change. Controller steps are interleaved at random. The invariants
- * in controllers_rules.h must hold after each batch. Once all nodes are back, every service must
- * converge, after which the controllers must make no further changes.
+ * volumes are moved, restored and failed over; batches are lost; and leaders change. Controller
+ * steps are interleaved at random. The invariants in controllers_rules.h must hold after each
+ * batch. Once all nodes are back, every service must converge, after which the controllers must
+ * make no further changes.
  *
  * The argument FIRST..LAST runs that range of seeds, and lists those that fail. With a single seed
  * in it, the store's changes are printed. The argument SEED runs one longer history.
  */
 #include "model/value/labels.h"
-#include "unit/manager/controllers_sticky.h"
 #include "unit/manager/controllers_trace.h"
+#include "unit/manager/controllers_volumes.h"
 
+#include "base/limits/swarm/volumes.h"
 #include "manager/rules/service_depends.h"
 #include "model/service/depends.h"
 #include "unit/seed.h"
@@ -117,6 +119,8 @@ static struct service *random_service(struct controllers *c, const char *id)
 		strmap_set(&s->spec.labels, REBALANCE_LABEL, "auto");
 	if (s->spec.mode.replicated && controllers_random(c, 3) == 0)
 		random_sticky_start(c, s);
+	if (s->spec.task.container && controllers_random(c, 2))
+		random_protection(c, s);
 	return s;
 }
 
@@ -203,6 +207,8 @@ static void node_op(struct controllers *c)
 
 	if (!n) {
 		node_add(c, id, (int64_t)(1 + controllers_random(c, 4)) * CPU, GIB);
+		if (controllers_random(c, 4))
+			node_upgrade(c, id);
 		return;
 	}
 	switch (controllers_random(c, 10)) {
@@ -340,9 +346,23 @@ static void forked_step(struct controllers *c)
 	changes_done(&batch);
 }
 
+static void some_volumes(struct controllers *c)
+{
+	for (int i = 0; i < SERVICES / 2; i++)
+		random_slot_request(c, pick(c, "svc", SERVICES), pick(c, "node", NODES));
+	for (int i = 0; i < NODES; i++) {
+		orders_answer(c, pick(c, "node", NODES), random_volume_fate);
+		(void)controllers_step(c, VOLUMES, NULL);
+	}
+}
+
 static void one_op(struct controllers *c)
 {
-	switch (controllers_random(c, 17)) {
+	switch (controllers_random(c, 19)) {
+	case 17:
+	case 18:
+		some_volumes(c);
+		break;
 	case 0:
 	case 1:
 		service_op(c);
@@ -383,6 +403,7 @@ static void one_op(struct controllers *c)
 				       NULL);
 	}
 	check_unique_all(c->store);
+	check_slots(c->store);
 }
 
 /* Brings all nodes back, with ample resources and in the zone that every constraint allows. */
@@ -638,6 +659,16 @@ static void check_drain(struct controllers *c)
 			    (t->status.state < TASK_ASSIGNED && !task_is_wanted(t)));
 }
 
+/* Without their labels, no slot may keep any data beyond a day. */
+static void volumes_end(struct controllers *c)
+{
+	for (int i = 0; i < 3 && store_count(c->store, KIND_SLOT_DATA); i++) {
+		volumes_quiet(c, NULL);
+		controllers_pass(c, LIMIT_OPERATION_KEPT_S * NS_PER_SEC);
+	}
+	assert_int_equal(store_count(c->store, KIND_SLOT_DATA), 0);
+}
+
 static void history_limit_set(struct controllers *c, int64_t limit)
 {
 	struct cluster *cluster = object_new(KIND_CLUSTER, "cluster", c->now);
@@ -680,6 +711,7 @@ static void one_life(uint64_t seed, size_t steps)
 	c->advances = seed % 2;
 	c->fate = random_fate;
 	history_limit_set(c, (int64_t)controllers_random(c, 4));
+	repository_add(c);
 	for (int i = 0; i < NETWORKS; i++) {
 		char id[16];
 
@@ -703,6 +735,7 @@ static void one_life(uint64_t seed, size_t steps)
 			service_force(c, id); /* an update may have paused */
 	}
 	controllers_pass(c, 900 * NS_PER_SEC);
+	volumes_end(c);
 	wait_no_more(c);
 	resume(c);
 	controllers_pass(c, 900 * NS_PER_SEC);
