@@ -253,6 +253,7 @@ static void protection_choose(void)
 	struct app *db = app_add(APP_DB, 1);
 
 	db->sticky = true;
+	db->starts_first = false;
 	db->backs_up = chance(60);
 	db->standby = chance(50) ? STANDBY_AUTOMATIC : chance(60) ? STANDBY_MANUAL : STANDBY_NONE;
 }
