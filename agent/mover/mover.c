@@ -267,6 +267,7 @@ static struct errand *order_apply(struct mover_state *m, struct errand *x,
 			x->superseded = true;
 		x = errand_add(m, o);
 		x->confirmed = m->unsaved = true;
+		m->save_after_ms = 0; /* an earlier failure to store must not fail this one */
 		return x;
 	}
 	x->confirmed = true;
