@@ -1,0 +1,43 @@
+"""File systems for a node's volumes, and the snapshots that reach its standby."""
+
+import contextlib
+import subprocess
+import time
+from pathlib import Path
+
+import powerloss
+from faultlib import paused
+
+
+@contextlib.contextmanager
+def volumes_on(swarm, node, kind, megabytes):
+    """Makes DATA-ROOT/volumes of a node without volumes the mount point of a new file system."""
+    powerloss.skip_unless_possible()
+    image, volumes = swarm.base / f"{node}-volumes.img", swarm.dir / node / "data/volumes"
+    with image.open("wb") as file:
+        file.truncate(megabytes << 20)
+    subprocess.run([f"mkfs.{kind}", "-q", image], check=True, stdout=subprocess.DEVNULL)
+    swarm.inside(node, "mount", "-o", "loop", str(image), str(volumes))
+    try:
+        yield image
+    finally:
+        swarm.inside(node, "umount", "--lazy", str(volumes), check=False)
+        image.unlink()
+
+
+@contextlib.contextmanager
+def next_snapshot(slot, standby, seconds=120):
+    """Yields the generation of a snapshot that is taken after this call. It does not change meanwhile."""
+    def stamps():
+        return [int(path.read_text()) for path in slot.volumes(standby).glob(".mover/standby-*/current/.stamp")
+                if (path.parent / slot.name).exists()]
+
+    # A stamp comes from the snapshot's age, so a delay can make it late. The one after it is certainly new.
+    for _ in range(2):
+        now = time.time_ns()
+        slot.wait("a new standby copy", lambda: max(stamps(), default=0) > now, seconds)
+    with paused(pid := slot.swarm.daemon(standby)):
+        slot.wait("the standby's daemon is suspended", lambda: all(
+            (task / "stat").read_text().rpartition(")")[2].split()[0] == "T"
+            for task in Path(f"/proc/{pid}/task").iterdir()))
+        yield slot.copies(standby)[0].parents[1]
