@@ -77,13 +77,15 @@ int installation_check(const struct engine *engine, const struct volume_order *o
 {
 	LIST_EACH (volume, &o->volumes) {
 		struct volume v = {0};
-		int rc = target_check(engine, o, volume, &v, e);
+		struct err why = ERR_INIT;
+		int rc = target_check(engine, o, volume, &v, &why);
 
 		table_done(&volume_table, &v);
 		if (rc < 0)
-			return err_wrap(
-				e, "volume %s exists on the target node and cannot be replaced",
-				volume->key);
+			return err_set(
+				e, rc,
+				"volume %s exists on the target node and cannot be replaced: %s",
+				volume->key, why.msg);
 	}
 	return 0;
 }
