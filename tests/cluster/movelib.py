@@ -50,7 +50,8 @@ def describe(top):
         found[name] = (oct(st.st_mode), st.st_uid, st.st_gid, st.st_mtime_ns, content,
                        first_names.setdefault(st.st_ino, name),
                        {key: os.getxattr(path, key, follow_symlinks=False)
-                        for key in os.listxattr(path, follow_symlinks=False)})
+                        for key in os.listxattr(path, follow_symlinks=False)
+                        if not key.startswith("trusted.SGI_ACL_")})  # XFS lists ACLs twice
     return found
 
 
@@ -91,12 +92,12 @@ def small_disk(swarm, node, megabytes):
 class Slot:
     """The only slot of a new service, with a volume of the service's name at /data. It starts on `node`."""
 
-    def __init__(self, swarm, node, *flags, script=WRITER):
+    def __init__(self, swarm, node, *flags, script=WRITER, image=IMAGE):
         self.swarm, self.name = swarm, f"db{next(NUMBERS)}"
         self.ids = {name: swarm.node_id(name) for name in swarm.nodes}
         shoal(swarm, "service", "create", "--detach", "--no-resolve-image", "--name", self.name, "--replicas=0",
               "--label=shoal.placement.sticky=true", f"--mount=source={self.name},target=/data",
-              "--stop-grace-period=2m", "--restart-delay=0s", *flags, IMAGE, "sh", "-c", script)
+              "--stop-grace-period=2m", "--restart-delay=0s", *flags, image, "sh", "-c", script)
         others = [name for name in swarm.nodes if name != node]
         self.set_availability("pause", *others)
         try:

@@ -2,8 +2,8 @@
 Databases recover from snapshots that were taken under write load, with every commit that they had acknowledged.
 
 One task runs all of them, each with a client that logs its acknowledgements in another volume of the same slot. A
-snapshot thus holds the exact list of the commits that it must have. SHOAL_SNAPSHOTS is their number for each file
-system.
+snapshot thus holds the exact list of the commits that it must have. That volume is copied last, so a snapshot that
+is not of one instant lacks some. SHOAL_SNAPSHOTS is the number of snapshots for each file system.
 """
 
 import os
@@ -101,10 +101,10 @@ def test_every_acknowledged_commit_is_recovered(make_cluster, archive, kind, cou
     swarm.update("m1", "/swarm", {"Dispatcher": {"HeartbeatPeriod": 60 * 10**9}})
     shoal(swarm, "import", archive, IMAGE)
     with volumes_on(swarm, "w1", kind, 2048), volumes_on(swarm, "w2", "ext4", 2048):
-        slot = Slot(swarm, "w1", "--mount=source=acks,target=/acks", "--constraint=node.role==worker",
-                    "--mount=source=postgres,target=/var/lib/postgresql/data", "--restart-condition=none",
+        slot = Slot(swarm, "w1", "--constraint=node.role==worker", "--restart-condition=none",
+                    "--mount=source=postgres,target=/var/lib/postgresql/data", "--mount=source=witness,target=/acks",
                     script="exec /load", image=IMAGE)
-        acks, trial = slot.data("w1", "acks"), swarm.base / "trial"
+        acks, trial = slot.data("w1", "witness"), swarm.base / "trial"
         slot.wait("all clients have committed", lambda: min(acknowledged(acks).values()) > 0, 180)
         slot.label("shoal.snapshot.max-pause", "1m")
         slot.label("shoal.standby", "1s")
@@ -113,7 +113,7 @@ def test_every_acknowledged_commit_is_recovered(make_cluster, archive, kind, cou
             before = acknowledged(acks)
             with next_snapshot(slot, "w2") as generation:
                 subprocess.run(["cp", "-a", generation, trial], check=True)
-            wanted = acknowledged(trial / "acks/_data")
+            wanted = acknowledged(trial / "witness/_data")
             report = shoal(swarm, "run", "--rm", "-v", f"{trial}/{slot.name}/_data:/data",
                            "-v", f"{trial}/postgres/_data:/var/lib/postgresql/data", IMAGE, "/check")
             found = {name: set(numbers) for name, *numbers in map(str.split, report.splitlines())}
