@@ -155,13 +155,14 @@ void api_service_defaults(struct service_spec *ret)
 
 	spec_zeros_drop_service(ret);
 	labels_normalize(&ret->labels);
-	labels_imply_sticky(&ret->labels);
 	if (ret->task.container)
 		labels_normalize(&ret->task.container->labels);
 	if (!m->replicated && !m->global && !m->replicated_job && !m->global_job)
 		m->replicated = xcalloc(1, sizeof *m->replicated);
-	if (m->replicated)
+	if (m->replicated) {
 		default_set(&m->replicated->replicas, 1);
+		labels_imply_sticky(&ret->labels);
+	}
 	if (m->replicated_job) {
 		default_set(&m->replicated_job->max_concurrent, 1);
 		default_set(&m->replicated_job->total_completions,

@@ -14,6 +14,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
+#include "model/value/volume_kept.h"
 
 #define STUCK_NS                                                                        \
 	(10 * NS_PER_SEC) /* for which a slot must lack a placed task to count as stuck \
@@ -159,7 +160,7 @@ static void kept_show(struct follower *x, const struct slot_view *v, const char 
 		follower_print(
 			x, x->c->out,
 			"%s: node %s keeps the old copy as VOLUME.%s-TIME; see `shoal volume "
-			"ls --all-nodes --filter label=shoal.kept`",
+			"ls --all-nodes --filter label=" VOLUME_KEPT_LABEL "`",
 			name, slot_view_node(v, op->from),
 			op->kind == OPERATION_MOVE ? "stale" : "diverged");
 }

@@ -24,6 +24,7 @@
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 #include "model/swarm/stack_record.h"
+#include "model/value/labels.h"
 
 static bool text_begins(const char *text, const char *prefix)
 {
@@ -56,11 +57,12 @@ static void map_facts(struct facts *f, const char *field, const struct strmap *m
 	}
 }
 
-/* The commands and URLs of probes may hold passwords, and so may the labels of other programs. */
+/* Commands and the URLs of probes may hold passwords, and so may the labels of other programs. */
 static bool label_is_public(const char *key)
 {
 	return strcmp(key, LABEL_STACK) == 0 ||
-	       (text_begins(key, "shoal.") && !strstr(key, ".health.") && !strstr(key, ".ready."));
+	       (text_begins(key, "shoal.") && !strstr(key, ".health.") && !strstr(key, ".ready.") &&
+		strcmp(key, BACKUP_COMMAND_LABEL) != 0);
 }
 
 /* Accepts the options of volume, log and network drivers that hold no password. */

@@ -446,7 +446,8 @@ static void service_make(struct compose_project *p, struct stack *s, const struc
 	    !spec->mode.global_job)
 		spec->mode.replicated = xcalloc(1, sizeof *spec->mode.replicated);
 	labels_normalize(&spec->labels);
-	labels_imply_sticky(&spec->labels);
+	if (spec->mode.replicated)
+		labels_imply_sticky(&spec->labels);
 	labels_normalize(&m.c->labels);
 	stack_service_local(p, &m);
 	restart_fill(p, &m);

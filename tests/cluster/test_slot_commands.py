@@ -157,7 +157,11 @@ def test_a_failover_says_what_is_lost_and_asks(swarm):
 
 
 def test_a_backup_can_be_started_and_cancelled(swarm):
-    create_on_w1(swarm, "saved", "--label=shoal.backup=@yearly")
+    create_on_w1(swarm, "saved", "--label=shoal.backup=@yearly", "--label=shoal.backup.command=dump -p hunter2")
+    audit = succeed(swarm, "m1", "audit", "--filter=object=saved", "--format=json")
+    assert "shoal.backup=@yearly" in audit and "hunter2" not in audit
+    assert "only replicated services can have a standby" in fail(
+        swarm, *CREATE, "--mode=global", "--label=shoal.standby=1m", "--mount=source=g,target=/d", IMAGE)
     assert problems(swarm, "saved") == {"backup-failed"}
     password = swarm.base / "password"
     password.write_text("a password for the test")
