@@ -5,9 +5,11 @@
  */
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_nat.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_proxy.h"
+#include "agent/engine/engine_restic.h"
 #include "agent/engine/engine_trace.h"
 #include "agent/session/data_exec.h"
 #include "agent/session/data_logs.h"
@@ -34,6 +36,50 @@ const struct strs *engine_volume_drivers(struct engine *e)
 
 void engine_volume_drivers_watch(struct engine *e, void (*changed)(void *arg), void *arg)
 {
+}
+
+/* ---- Moves and backups, which tests/sim/operator simulates ---- */
+
+void engine_mover_attach(struct engine *engine, const struct engine_mover_link *link)
+{
+}
+
+void engine_mover_detach(struct engine *engine)
+{
+}
+
+void engine_mover_orders(struct engine *engine, const struct volume_orders *orders)
+{
+}
+
+bool engine_mover_is_busy(const struct engine *engine)
+{
+	return false;
+}
+
+void engine_mover_report(struct engine *engine)
+{
+}
+
+int engine_mover_accept(struct engine *engine, struct stream *stream, struct err *e)
+{
+	return err_set(e, -EACCES, "volume transfers are not simulated");
+}
+
+/* No repository passes this check, so restic never runs. */
+int engine_restic_check(const struct repository *r, struct err *e)
+{
+	return err_set(e, -EINVAL, "backup repositories are not simulated");
+}
+
+struct restic *engine_restic_run(struct engine *engine, const struct restic_command *c)
+{
+	abort();
+}
+
+void engine_restic_cancel(struct restic *r)
+{
+	abort();
 }
 
 /* ---- Overlay networks ---- */
