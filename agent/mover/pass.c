@@ -9,6 +9,7 @@
 #include "base/limits/swarm/passes.h"
 #include "base/limits/swarm/stream.h"
 #include "base/str.h"
+#include "base/timers.h"
 
 #define CHUNK (128u << 10) /* bytes of a frame */
 #define MESSAGE_LEN 16
@@ -321,6 +322,7 @@ static void rsync_on_done(void *arg, int status, const char *errors)
 void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args)
 {
 	CLEANUP(strs_done) struct strs all = {0};
+	int64_t stall_ms = timer_ms(TIMER_TRANSFER_IDLE, LIMIT_PASS_STALL_MS);
 	struct err e = ERR_INIT;
 
 	for (size_t i = 0; i < args->n; i++) {
@@ -333,7 +335,7 @@ void pass_rsync(struct pass *p, struct tool_config c, const struct strs *args)
 		strs_add(&all, "--modify-window=-1");
 		strs_add(&all, "--delete");
 		strs_add(&all, "--inplace");
-		*LIST_ADD(&all) = xasprintf("--timeout=%d", LIMIT_PASS_STALL_S);
+		*LIST_ADD(&all) = xasprintf("--timeout=%d", (int)(stall_ms / 1000));
 	}
 	*LIST_ADD(&all) = NULL;
 	c.program = TOOL_RSYNC;

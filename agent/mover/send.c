@@ -22,6 +22,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "base/stream/backoff.h"
+#include "base/timers.h"
 
 #define MOVE_RETRY_MS 10 /* the first delays of the backoff */
 #define STANDBY_RETRY_MS 250
@@ -300,18 +301,19 @@ static void attempt_schedule(struct sender *s, uint64_t delay_ms)
 
 static void attempt_failed(struct sender *s, const struct err *e)
 {
-	uint64_t limit_s =
-		sender_is(s, ORDER_SEND_FINAL) ? LIMIT_FINAL_RETRY_S : LIMIT_LIVE_RETRY_S;
+	int64_t limit_ms = sender_is(s, ORDER_SEND_FINAL)
+				   ? LIMIT_FINAL_RETRY_MS
+				   : timer_ms(TIMER_TRANSFER_IDLE, LIMIT_LIVE_RETRY_MS);
 	bool standing = sender_is(s, ORDER_REPLICATE);
 
 	s->failing_ms = s->failing_ms ? s->failing_ms : clock_mono_ms();
 	if (!standing &&
-	    (e->code == PASS_FAILED || clock_mono_ms() - s->failing_ms >= limit_s * 1000)) {
+	    (e->code == PASS_FAILED || clock_mono_ms() - s->failing_ms >= (uint64_t)limit_ms)) {
 		sender_end(s, e);
 		return;
 	}
 	/* The other node often gets its order a moment later than this one. */
-	if (e->code != -EAGAIN || clock_mono_ms() - s->failing_ms >= LIMIT_MOVE_BACKOFF_S * 1000)
+	if (e->code != -EAGAIN || clock_mono_ms() - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
 		errand_set(s->errand, standing ? ORDER_FAILED : ORDER_RUNNING, e);
 	attempt_schedule(s, backoff_next_ms(&s->backoff, random_u64()));
 }
@@ -416,11 +418,11 @@ static void send_start(struct errand *x)
 		s->source = xasprintf("%s/" COPY_SNAPSHOT, dir);
 		s->backoff.min_ms = STANDBY_RETRY_MS;
 		s->backoff.max_ms =
-			(uint32_t)MIN_OF(x->order.interval_ms, LIMIT_STANDBY_BACKOFF_S * 1000u);
+			(uint32_t)MIN_OF(x->order.interval_ms, LIMIT_STANDBY_BACKOFF_MS);
 	} else {
 		s->source = xasprintf("%s/volumes", x->engine->config.data_root);
 		s->backoff.min_ms = MOVE_RETRY_MS;
-		s->backoff.max_ms = LIMIT_MOVE_BACKOFF_S * 1000;
+		s->backoff.max_ms = LIMIT_MOVE_BACKOFF_MS;
 	}
 	(void)uv_timer_init(x->engine->config.loop, &s->timer);
 	s->timer.data = s;

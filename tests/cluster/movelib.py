@@ -1,6 +1,7 @@
 """A sticky service whose task keeps writing, and what the tests of moves and standby copies observe of it."""
 
 import contextlib
+import filecmp
 import hashlib
 import itertools
 import os
@@ -75,6 +76,18 @@ def slow_link(swarm, node):
         yield
     finally:
         swarm.inside(node, "tc", "qdisc", "del", "dev", "eth0", "root")
+
+
+@contextlib.contextmanager
+def cut_link(swarm, node, other):
+    """Drops what one node receives from another. Both still reach all others."""
+    address = swarm.get(other, "/info")["Swarm"]["NodeAddr"]
+    swarm.inside(node, "nft", "add table ip cut; add chain ip cut in { type filter hook input priority 0; }; "
+                 f"add rule ip cut in ip saddr {address} drop")
+    try:
+        yield
+    finally:
+        swarm.inside(node, "nft", "delete table ip cut")
 
 
 @contextlib.contextmanager
@@ -186,12 +199,34 @@ class Slot:
         finally:
             (self.swarm.dir / source / "data/volumes" / self.name / "_data/linger").unlink(missing_ok=True)
 
+    @contextlib.contextmanager
+    def sending(self, source, target, phase):
+        """Starts a move, and holds it in the middle of a large file in the phase "copying" or "finishing"."""
+        with slow_link(self.swarm, source):
+            with self.stopping(source, target) if phase == "finishing" else contextlib.nullcontext():
+                self.write_large(source)
+            if phase == "copying":
+                self.move(target, "--detach")
+            self.wait_large_arrives(target)
+            assert self.state()["Operation"]["Phase"] == phase
+            yield
+
+    def write_large(self, node):
+        """Writes a file that takes half a minute on a slow link."""
+        (self.data(node) / "large").write_bytes(os.urandom(32 << 20))
+
+    def wait_large_arrives(self, node):
+        self.wait("a part of the large file arrives", lambda: any(
+            path.stat().st_size for path in self.volumes(node).glob(f".mover/*/next/{self.name}/_data/large")))
+
     def assert_moved(self, source, target):
         """The target continues the log that the source had when its task ended."""
         self.wait_phase("succeeded")
         stale = self.wait_kept(source, "stale")
         self.assert_writes_on(target, len((stale / "log").read_text().split()))
         assert (self.data(target) / "stops").read_text() == (stale / "stops").read_text()
+        if (stale / "large").exists():
+            assert filecmp.cmp(stale / "large", self.data(target) / "large", shallow=False)
         return stale
 
     def assert_stayed(self, source, target):

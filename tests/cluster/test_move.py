@@ -105,8 +105,6 @@ def test_changes_that_keep_the_size_and_the_mtime_arrive(swarm, mended, crowded)
         let_pass(SETTLE_S, "only files that are older than the margin can count as unchanged")
         with slot.stopping("m1", "w1"):
             mapping[:3] = b"new"
-            os.utime(top / "mapped", ns=(0, next(slot.volumes("w1").glob(
-                f".mover/*/next/{slot.name}/_data/mapped")).stat().st_mtime_ns))
             write(top / "kept", b"other".ljust(4096))
             os.removexattr(top / "kept", "user.gone")
             for a, b in ("one", "two"), ("blue", "green"):
@@ -158,7 +156,7 @@ def test_a_task_in_a_user_namespace_keeps_its_files(swarm, mended):
 @pytest.mark.slow
 def test_a_move_shows_progress_and_outlives_its_client(swarm, mended):
     slot = Slot(swarm, "m1")
-    write(slot.data("m1") / "large", os.urandom(32 * MB))
+    slot.write_large("m1")
     with slow_link(swarm, "m1"):
         with subprocess.Popen(shoal_argv(swarm, "service", "move", f"{slot.name}.1", "w1")) as client:
             progress = slot.wait("progress", lambda: (p := slot.state().get("Operation", {}).get("Progress"))
@@ -196,11 +194,7 @@ def test_another_container_with_the_volume_prevents_a_move(swarm, mended, late):
 def test_the_last_pass_keeps_containers_out_and_notices_other_writers(swarm, mended):
     slot = Slot(swarm, "m1")
     write(slot.data("m1") / "a", b"old")
-    with slow_link(swarm, "m1"):
-        with slot.stopping("m1", "w1"):
-            write(slot.data("m1") / "large", os.urandom(32 * MB))
-        slot.wait("the last pass sends the large file",
-                  lambda: list(slot.volumes("w1").glob(f".mover/*/next/{slot.name}/_data/large")))
+    with slot.sending("m1", "w1", "finishing"):
         assert "export" in shoal(swarm, "run", "--rm", "--network=none", "-v", f"{slot.name}:/data", IMAGE, "true",
                                  status=125)
         write(slot.data("m1") / "a", b"new")
