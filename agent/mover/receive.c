@@ -23,8 +23,9 @@
 struct receiver {
 	struct errand *errand;
 	char *dir, *next, *current;
-	struct job job;        /* reads the first stamp */
+	struct job job;        /* see copy_tidy() */
 	bool busy, stopping;   /* `busy`: that job or a pass is in progress */
+	bool full;             /* the latest pass has run out of space */
 	int64_t stamp;         /* of COPY_CURRENT */
 	uint64_t scan;         /* 0 if it is unknown */
 	struct buf owed;       /* paths that have yet to be marked */
@@ -110,7 +111,6 @@ static int copy_commit(struct pass *p, struct err *e)
 	rc = volumes_are_unrelated(r) ? copy_keep_stale(r->dir, e) : 0;
 	if (rc == 0)
 		rc = copy_complete(r->dir, r->now.stamp, e);
-	r->stamp = copy_stamp(r->dir);
 	r->owed = r->behind;
 	r->behind = empty;
 	if (rc < 0) /* either generation may be the next one */
@@ -205,6 +205,7 @@ static void space_check(struct pass *p)
 
 	if (rc == 0)
 		return;
+	r->full = true;
 	(void)err_code(&e, rc, "cannot write the copy to %s", p->errand->engine->config.data_root);
 	pass_fail(p, &e);
 }
@@ -229,6 +230,7 @@ static void receiver_idle(struct receiver *r)
 	if (x->result.stamp != r->stamp)
 		errand_report(x);
 	x->result.stamp = r->stamp;
+	errand_set(x, ORDER_SUCCEEDED, NULL);
 	if (!r->stopping)
 		return;
 	buf_done(&r->owed);
@@ -240,10 +242,28 @@ static void receiver_idle(struct receiver *r)
 	errand_end(x, 0, NULL);
 }
 
+/* A generation that does not fit would keep the disk full, also for the next attempt. */
+static void copy_tidy(struct job *j)
+{
+	struct receiver *r = container_of(j, struct receiver, job);
+
+	if (r->full)
+		(void)dir_remove(AT_FDCWD, r->next, &j->err);
+	r->full = false;
+	r->stamp = copy_stamp(r->dir);
+}
+
+static void copy_tidied(struct job *j)
+{
+	receiver_idle(container_of(j, struct receiver, job));
+}
+
 static void reception_on_ended(struct pass *p)
 {
-	fd_close_at(&receiver_of(p)->now.root);
-	receiver_idle(receiver_of(p));
+	struct receiver *r = receiver_of(p);
+
+	fd_close_at(&r->now.root);
+	engine_job_start(p->errand->engine, &r->job, r->full ? JOB_LONG : JOB_POOL);
 }
 
 static void receive_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
@@ -275,28 +295,13 @@ static void receive_accept(struct errand *x, struct stream *s, const struct volu
 	pass_work(&r->now.pass, copy_open, ready_send);
 }
 
-static void stamp_read(struct job *j)
-{
-	struct receiver *r = container_of(j, struct receiver, job);
-
-	r->stamp = copy_stamp(r->dir);
-}
-
-static void stamp_read_done(struct job *j)
-{
-	struct receiver *r = container_of(j, struct receiver, job);
-
-	errand_set(r->errand, ORDER_SUCCEEDED, NULL);
-	receiver_idle(r);
-}
-
 static void receive_start(struct errand *x)
 {
 	struct receiver *r = x->state = xmalloc(sizeof *r);
 
 	*r = (struct receiver){.errand = x,
 			       .dir = errand_copy_dir(x),
-			       .job = {.run = stamp_read, .done = stamp_read_done},
+			       .job = {.run = copy_tidy, .done = copy_tidied},
 			       .busy = true,
 			       .owed = BUF_INIT(LIMIT_PASS_CHANGED),
 			       .behind = BUF_INIT(LIMIT_PASS_CHANGED)};

@@ -26,7 +26,8 @@
 
 #define MOVE_RETRY_MS 10 /* the first delays of the backoff */
 #define STANDBY_RETRY_MS 250
-#define SNAPSHOT_REST 10 /* after a failed snapshot, the task runs this many times as long */
+/* After repeated failures, attempts freeze the task or use the link for one part in this many. */
+#define FAILURE_REST 10
 
 struct sender {
 	struct errand *errand;
@@ -190,8 +191,6 @@ static void snapshot_on_done(void *arg, int status, int64_t taken_ns, uint64_t b
 	s->has_snapshot = status == 0;
 	s->taken_ms = now_ms - MIN_OF((uint64_t)MAX_OF(age_ms, 0), took_ms);
 	if (status < 0) {
-		s->now.next_ms =
-			now_ms + MIN_OF(took_ms * SNAPSHOT_REST, p->errand->order.interval_ms);
 		pass_fail(p, e);
 	} else if (!cancel_is_signaled(&p->cancel)) {
 		pass_work(p, source_scan, rsync_start);
@@ -305,15 +304,18 @@ static void attempt_failed(struct sender *s, const struct err *e)
 				   ? LIMIT_FINAL_RETRY_MS
 				   : timer_ms(TIMER_TRANSFER_IDLE, LIMIT_LIVE_RETRY_MS);
 	bool standing = sender_is(s, ORDER_REPLICATE);
+	uint64_t now_ms = clock_mono_ms();
 
-	s->failing_ms = s->failing_ms ? s->failing_ms : clock_mono_ms();
-	if (!standing &&
-	    (e->code == PASS_FAILED || clock_mono_ms() - s->failing_ms >= (uint64_t)limit_ms)) {
+	s->failing_ms = s->failing_ms ? s->failing_ms : now_ms;
+	if (!standing && (e->code == PASS_FAILED || now_ms - s->failing_ms >= (uint64_t)limit_ms)) {
 		sender_end(s, e);
 		return;
 	}
+	if (e->code == PASS_FAILED && s->backoff.tries)
+		s->now.next_ms = now_ms + MIN_OF((now_ms - s->now.started_ms) * FAILURE_REST,
+						 s->errand->order.interval_ms);
 	/* The other node often gets its order a moment later than this one. */
-	if (e->code != -EAGAIN || clock_mono_ms() - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
+	if (e->code != -EAGAIN || now_ms - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
 		errand_set(s->errand, standing ? ORDER_FAILED : ORDER_RUNNING, e);
 	attempt_schedule(s, backoff_next_ms(&s->backoff, random_u64()));
 }

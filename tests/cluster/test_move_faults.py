@@ -97,20 +97,3 @@ def test_a_slot_leaves_a_full_disk(swarm):
         assert (slot.data("w2") / "file").read_text() == "content"
         (disk / ".filler").unlink()
         assert (slot.wait_kept("w1", "stale") / "file").read_text() == "content"
-
-
-@pytest.mark.parametrize("swarm", [(3, 1)], indirect=True)
-def test_a_move_survives_a_change_of_the_leader_in_each_phase(swarm):
-    source, target = "w1", next(node for node in swarm.managers if node != swarm.leader())
-    slot = Slot(swarm, source)
-    for phase in PHASES:
-        with slot.sending(source, target, phase):
-            leader = swarm.leader()
-            swarm.kill_now(leader)
-            slot.wait("another leader", lambda old=leader: swarm.leader() != old)
-            swarm.tool("start", leader)
-        if slot.wait_phase("succeeded", "failed")["Phase"] == "failed":
-            assert leader == source and "is down" in slot.assert_stayed(source, target)
-        else:
-            slot.assert_moved(source, target)
-        source, target = target, source

@@ -1,4 +1,4 @@
-"""A move waits for a link that is cut, but only for a limited time, and briefly while its task is stopped."""
+"""A move outlasts a cut link and a lost leader, but waits only briefly while its task is stopped."""
 
 import os
 import signal
@@ -31,3 +31,16 @@ def test_a_move_fails_if_rsync_hangs(swarm):
             os.kill(pid, signal.SIGSTOP)
     assert "timeout" in slot.assert_stayed("w1", "w2")
     assert not rsyncs(swarm, "w2")
+
+
+@pytest.mark.parametrize("swarm", [(3, 2)], indirect=True)
+def test_a_move_survives_a_change_of_the_leader_in_each_phase(swarm):
+    slot = Slot(swarm, "w1")
+    for phase, source, target in ("copying", "w1", "w2"), ("finishing", "w2", "w1"):
+        with slot.sending(source, target, phase):
+            leader = swarm.leader()
+            swarm.kill_now(leader)
+            slot.wait("another leader", lambda old=leader: swarm.leader() != old)
+            swarm.tool("start", leader)
+        slot.assert_moved(source, target)
+        (slot.data(target) / "large").unlink()

@@ -24,7 +24,7 @@ def replicated(swarm, interval="1s", **options):
         slot.wait("a standby copy", lambda: slot.standby().get("TakenAt"))
     finally:
         slot.set_availability("active", "m1")
-    assert slot.standby()["NodeID"] == slot.ids["w2"]
+    assert slot.standby()["NodeID"] == slot.ids["w2"] and "Obstacle" not in slot.standby()
     return slot
 
 
