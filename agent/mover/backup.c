@@ -142,6 +142,9 @@ static void backup_on_error_line(void *arg, const char *line)
 	const char *item = json_string_value(json_object_get(message, "item"));
 	struct err e = ERR_INIT;
 
+	/* It does not count these as errors. */
+	if (strstr(line, "can not obtain extended attribute") || strstr(line, "exist, skipping"))
+		item = line;
 	if (!item)
 		return;
 	(void)err_set(&e, -ENODATA, "restic cannot read %.200s in the snapshot; check the disk",
