@@ -186,8 +186,11 @@ struct snapshot *snapshot_take(struct errand *x, snapshot_done done, void *arg)
 			       .from = xasprintf("%s/volumes", x->engine->config.data_root),
 			       .to = xasprintf("%s/" COPY_SNAPSHOT, dir),
 			       .scan_file = xasprintf("%s/" SCAN_FILE, dir)};
-	s->mirror = (struct mirror){
-		.from = s->from, .to = s->to, .volumes = &x->order.volumes, .cancel = &s->cancel};
+	s->mirror = (struct mirror){.for_restic = x->order.action == ORDER_BACKUP,
+				    .from = s->from,
+				    .to = s->to,
+				    .volumes = &x->order.volumes,
+				    .cancel = &s->cancel};
 	cancel_init(&s->cancel);
 	snapshot_work(s, live_run, live_done);
 	return s;

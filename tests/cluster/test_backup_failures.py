@@ -4,11 +4,14 @@ Kills, locks, a full repository and a cut link. A backup then fails or can be re
 
 import json
 import os
+import shutil
 import signal
+import threading
 from datetime import datetime, timedelta, timezone
 
 import pytest
 from faultlib import start_time
+from movelib import small_disk
 from repositorylib import LONG_S, Ledger, fails, ok
 from storagelib import SECRET, RestRepository, lock_add, restics
 from trafficlib import HUB, host, node_address, run
@@ -132,6 +135,24 @@ def test_a_full_repository_fails_a_backup_but_not_a_restore(swarm, repository, d
         assert "507" in error and SECRET not in error and db.slot()["Backup"]["Snapshot"] == snapshot
         ok(swarm, "m1", "backup", "restore", "db")
     assert db.read() == "saved/saved"
+
+
+def test_a_restore_gives_way_when_the_disk_fills_up(swarm, repository):
+    db, ended = Ledger(swarm, "tight", "node.hostname==w1"), threading.Event()
+    db.back_up("saved")
+    swarm.update("m1", "/services/tight", lambda spec: spec["TaskTemplate"].update(Placement={}))
+
+    def fill_and_hold():
+        if list(disk.glob(".mover/*/restored/volumes")):
+            (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - 8192))
+            ended.wait()
+
+    with small_disk(swarm, "m1", 10) as disk, repository.answering("m1", "GET /data/", fill_and_hold):
+        try:
+            assert "No space left" in fails(swarm, "m1", "backup", "restore", "tight", "--node", "m1")
+        finally:
+            ended.set()
+    assert db.node() == "w1"
 
 
 def test_a_cut_link_fails_a_backup(swarm, repository, db):

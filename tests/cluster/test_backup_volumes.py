@@ -86,6 +86,16 @@ def test_a_restore_and_plain_restic_reproduce_the_files(swarm, repository):
 
 
 @pytest.mark.slow
+def test_a_link_that_restic_would_change_fails_every_backup(swarm, repository):
+    db = Ledger(swarm, "latin", ON_M1, YEARLY)
+    (link := volume_path(swarm, "m1", "latin_data") / "link").symlink_to(os.fsdecode(b"caf\xe9"))
+    for _ in range(2):
+        assert "latin_data/_data/link, whose target is not UTF-8" in fails(swarm, "m1", "backup", "run", "latin")
+    link.unlink()
+    db.back_up("saved")
+
+
+@pytest.mark.slow
 def test_the_parent_is_the_last_snapshot_of_this_node_unless_it_is_gone(swarm, repository):
     db = Ledger(swarm, "parent", None, YEARLY)
     first = db.back_up("one")
@@ -97,7 +107,8 @@ def test_the_parent_is_the_last_snapshot_of_this_node_unless_it_is_gone(swarm, r
     fourth = db.back_up("444")
     found = {s["id"]: s for s in saved(repository, "parent")}
     assert "parent" not in found[fourth] and found[fourth]["tags"] == saved(repository, "parent")[0]["tags"]
-    assert third != fourth and repository.restic("dump", "--no-lock", fourth, "/volumes/parent_wal/_data/value") == b"444"
+    assert third != fourth
+    assert repository.restic("dump", "--no-lock", fourth, "/volumes/parent_wal/_data/value") == b"444"
 
 
 @pytest.mark.slow

@@ -277,6 +277,22 @@ def test_the_proxy_runs_the_releases_haproxy(tree, daemon):
         daemon.docker("swarm", "leave", "--force")
 
 
+@needing(needs.ENGINE)
+def test_backups_use_the_releases_programs(tree, daemon, tmp_path):
+    """The daemon has a network of its own, in which nothing listens for ssh."""
+    (any_text := tmp_path / "text").write_text("any\n")
+    enable = (tree / "bin/shoal", "-H", f"unix://{daemon.sock}", "backup", "enable", "--password-file", any_text)
+    daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1")
+    try:
+        refused = attempt(*enable, "--repository=sftp://localhost:9//r", "--ssh-key", any_text,
+                          "--known-hosts", any_text)
+        assert "ssh: connect to host localhost port 9" in refused.stderr
+        run(*enable, "--repository", tmp_path / "repository")
+        assert (tmp_path / "repository/config").exists()
+    finally:
+        daemon.docker("swarm", "leave", "--force")
+
+
 def test_a_program_that_the_client_runs_gets_an_unchanged_environment(tree, tmp_path):
     env = {"PATH": str(tmp_path), "HOME": str(tmp_path)}
     (tmp_path / "ssh").write_text(f"#!/bin/sh\n/bin/cat /proc/$$/environ >{tmp_path}/environ\n")

@@ -149,6 +149,12 @@ def test_check_does_not_blame_the_kernel_for_the_nft_program(tmp_path, replaceme
     assert (status, list(errors(found))) == (1, [subject]) and "kernel modules" not in found[subject][1]
 
 
+def test_check_warns_without_restic(tmp_path):
+    restic = check(tmp_path)[1]["restic program"][1]
+    status, found = check(tmp_path, *after(f"mount --bind /dev/null {restic}"))
+    assert (status, found["restic program"][0]) == (0, "warning") and "restic package" in found["restic program"][1]
+
+
 def test_check_fails_for_root_without_capabilities(tmp_path):
     status, found = check(tmp_path, "setpriv", "--bounding-set=-sys_admin")
     assert status == 1 and "privileged container" in errors(found)["networking"]

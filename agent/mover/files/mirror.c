@@ -19,6 +19,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/snapshot.h"
 #include "base/str.h"
+#include "base/text/utf8.h"
 
 #define FILE_WORK (64u << 10) /* creating a file takes about as long as copying this much */
 
@@ -118,6 +119,11 @@ static int file_mirror(struct mirroring *x, const struct scanned_file *f, struct
 
 	if (link && readlinkat(f->fd, "", link, PATH_MAX - 1) < 0)
 		return err_sys(e, "cannot read the link %.300s", f->path);
+	if (link && x->m->for_restic && !utf8_is_valid(link, strlen(link)))
+		return err_set(e, -EILSEQ,
+			       "restic cannot save the link %.300s, whose target is not UTF-8; "
+			       "change or remove the link",
+			       f->path);
 	meta.link = link;
 	rc = create_entry(&t, &meta, CREATE_REPLACE_TREE, NULL, e);
 	if (rc < 0)

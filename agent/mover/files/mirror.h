@@ -15,6 +15,7 @@ struct mirror {
 	struct cancel *cancel;
 	struct scan_state changes; /* what `to` has */
 	bool lacks_reflinks;
+	bool for_restic; /* it refuses a link whose target restic 0.14 would change silently */
 
 	/* Of the latest pass. Work is in bytes, with a fixed amount for each file. */
 	uint64_t bytes, work_done, work_deferred;

@@ -197,7 +197,7 @@ static void restic_on_error_line(void *arg, char *line)
 		{"already initialized", -EEXIST},
 		{"cannot mount ", -ENOENT},
 	};
-	static const char *const absent[] = {"no such file", "does not exist", "404", NULL};
+	static const char *const absent[] = {"no such file", "does not exist", NULL};
 	struct restic *r = arg;
 	char holder[HOST_BYTES];
 	const char *at;
@@ -207,7 +207,7 @@ static void restic_on_error_line(void *arg, char *line)
 		if (strstr(line, messages[i].text))
 			r->cause = messages[i].cause;
 	for (size_t i = 0; strstr(line, "unable to open config file") && absent[i]; i++)
-		if ((at = strstr(line, absent[i])) && !strstr(line, "dial tcp"))
+		if (strstr(line, absent[i]) && !strstr(line, "Access Key"))
 			r->cause = -ENOENT;
 	if ((at = strstr(line, "by PID ")) && sscanf(at, "by PID %*d on %63s", holder) == 1 &&
 	    strcmp(holder, r->holder) != 0) {

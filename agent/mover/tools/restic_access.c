@@ -70,6 +70,8 @@ int restic_access_init(struct restic_access *a, const struct repository *r, stru
 		return err_set(e, -EINVAL,
 			       "an SFTP repository needs a private key without a passphrase, and "
 			       "the server's entry of a known_hosts file");
+	if (r->password.n && memchr(r->password.p, '\0', r->password.n))
+		return err_set(e, -EINVAL, "the password contains a NUL byte; choose another");
 	if (str_is_set(r->id) && !restic_id_is_valid(r->id))
 		return err_set(e, -EINVAL, "the repository's ID is invalid");
 	return variables_split(a, a->text + r->url.n + 1, e);

@@ -54,7 +54,7 @@ struct tool_config {
 	bool background;      /* low CPU and I/O priority */
 	const char *hostname; /* NULL: "shoal" */
 	bool skip_pid;        /* no process has the PID that other tools have in their jails */
-	unsigned stall_ms; /* if not 0, it is killed once it has read next to nothing this long */
+	unsigned stall_ms; /* if not 0, it is killed once it has been nearly idle for this long */
 
 	/* Either of these replaces `output`. The buffer must outlast the tool. */
 	struct buf *output_buf; /* if it overflows, the tool is killed and fails with -EMSGSIZE */

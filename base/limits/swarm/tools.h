@@ -8,7 +8,9 @@
 #define LIMIT_TOOL_LINE (16u << 10)    /* bytes of a line of output; a longer one is dropped */
 #define LIMIT_TOOL_ERRORS 300u         /* bytes of stderr in an error message */
 #define LIMIT_TOOL_EXIT_MS 3000        /* time between SIGINT and SIGKILL */
-#define LIMIT_TOOL_STALL_BYTES 1024u   /* reading less than this in an interval is a stall */
+/* A tool has stalled if, in an interval, it reads less and uses a smaller part of one CPU. */
+#define LIMIT_TOOL_STALL_BYTES 1024u
+#define LIMIT_TOOL_STALL_PART 100u
 
 #define LIMIT_RESTIC_STALL_S 60        /* that interval for a server */
 #define LIMIT_RESTIC_PATH_STALL_S 900  /* and for a path, where deleting files reads nothing */

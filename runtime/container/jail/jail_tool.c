@@ -21,6 +21,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #include <seccomp.h>
 
@@ -157,24 +158,36 @@ static int tool_execute(const struct buf *settings, char **arguments, struct err
 
 /* ---- The supervisor ---- */
 
-/* Returns whether the process has read something since the last call, or if that is unknown. */
-static bool tool_progresses(pid_t pid, uint64_t *read_bytes)
+struct tool_work {
+	uint64_t read_bytes, cpu_ms;
+};
+
+/* Returns whether the process has read or computed since the last call, or if that is unknown. */
+static bool tool_progresses(pid_t pid, uint32_t interval_ms, struct tool_work *work)
 {
 	auto_free char *path = xasprintf("/proc/%d/io", pid);
+	const struct tool_work before = *work;
 	auto_buf text = BUF_INIT(4096);
-	uint64_t before = *read_bytes;
+	struct timespec cpu;
+	const char *disk;
+	clockid_t clock;
 
-	if (file_read_at(AT_FDCWD, path, &text) < 0 || text.len < sizeof "rchar:")
+	if (file_read_at(AT_FDCWD, path, &text) < 0 ||
+	    !(disk = strstr(buf_text(&text), "read_bytes:")) ||
+	    clock_getcpuclockid(pid, &clock) != 0 || clock_gettime(clock, &cpu) < 0)
 		return true;
-	*read_bytes = strtoull(text.p + strlen("rchar:"), NULL, 10);
-	return *read_bytes - before >= LIMIT_TOOL_STALL_BYTES;
+	work->read_bytes = strtoull(text.p + strlen("rchar:"), NULL, 10) +
+			   strtoull(disk + strlen("read_bytes:"), NULL, 10);
+	work->cpu_ms = (uint64_t)(cpu.tv_sec * 1000 + cpu.tv_nsec / 1000000);
+	return work->read_bytes - before.read_bytes >= LIMIT_TOOL_STALL_BYTES ||
+	       work->cpu_ms - before.cpu_ms > interval_ms / LIMIT_TOOL_STALL_PART;
 }
 
 /* `alive` is the pipe of the init process. */
 static int tool_supervise(pid_t pid, int alive, const sigset_t *signals, uint32_t stall_ms)
 {
 	const struct timespec interval = {stall_ms / 1000, stall_ms % 1000 * 1000000L};
-	uint64_t read_bytes = 0;
+	struct tool_work work = {0};
 	bool stalled = false;
 	int status = 0;
 
@@ -183,7 +196,7 @@ static int tool_supervise(pid_t pid, int alive, const sigset_t *signals, uint32_
 	while (waitpid(pid, &status, WNOHANG) == 0) {
 		int number = sigtimedwait(signals, NULL, stall_ms ? &interval : NULL);
 
-		stalled |= number < 0 && errno == EAGAIN && !tool_progresses(pid, &read_bytes);
+		stalled |= number < 0 && errno == EAGAIN && !tool_progresses(pid, stall_ms, &work);
 		if (number == SIGINT)
 			(void)kill(pid, SIGINT);
 		if (number == SIGTERM || stalled)

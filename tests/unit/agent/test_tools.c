@@ -147,9 +147,10 @@ static void test_a_tool_that_ignores_sigint_is_killed_with_its_children(void **s
 			 -ECANCELED);
 }
 
-static void test_a_stalled_tool_is_killed(void **state)
+static void test_only_a_stalled_tool_is_killed(void **state)
 {
 	assert_int_equal(probe((struct tool_config){.stall_ms = 50}, "linger", ""), -ETIMEDOUT);
+	assert_int_equal(probe((struct tool_config){.stall_ms = 200}, "compute", ""), 0);
 }
 
 static void test_a_tool_dies_with_the_daemon(void **state)
@@ -181,7 +182,7 @@ int main(void)
 		TEST(test_a_background_tool_has_a_low_priority),
 		TEST(test_output_and_settings_are_limited),
 		TEST(test_a_tool_that_ignores_sigint_is_killed_with_its_children),
-		TEST(test_a_stalled_tool_is_killed),
+		TEST(test_only_a_stalled_tool_is_killed),
 		TEST(test_a_tool_dies_with_the_daemon),
 	};
 

@@ -17,6 +17,7 @@
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/xattr.h>
+#include <time.h>
 #include <unistd.h>
 
 static long open_by_handle(const char *path)
@@ -37,6 +38,14 @@ static long linger(void)
 	if (fork() > 0)
 		(void)dprintf(STDOUT_FILENO, "ready\n");
 	return pause();
+}
+
+/* Uses half a second of CPU time, and reads nothing. */
+static long compute(void)
+{
+	while (clock() < CLOCKS_PER_SEC / 2)
+		;
+	return 0;
 }
 
 /* Prints `n` bytes to stdout, and as many to stderr. */
@@ -68,6 +77,7 @@ static long attempt(const char *what, const char *arg)
 	WHEN("pair", socketpair(AF_UNIX, number, 0, pair));
 	WHEN("nice", (errno = getpriority(PRIO_PROCESS, 0)) ? -1 : 0);
 	WHEN("print", print(number));
+	WHEN("compute", compute());
 	WHEN("linger", linger());
 	abort();
 }

@@ -1,0 +1,37 @@
+/*
+ * Fuzzes restic's list of snapshots, and a repository's URL with its variables on further lines.
+ *
+ * Input: The snapshots in a backup repository; its URL and variables
+ * Runs in: `shoald`, as root
+ * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
+ */
+#include <assert.h>
+
+#include "agent/mover/tools/restic_access.h"
+#include "base/str.h"
+#include "model/swarm/restic_snapshot.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	CLEANUP(restic_access_done) struct restic_access access;
+	auto_free char *text = xstrndup((const char *)data, size);
+	size_t len = strlen(text), url_len = strcspn(text, "\n");
+	const struct repository r = {.url = {(uint8_t *)text, url_len},
+				     .environment = {(uint8_t *)text + url_len, len - url_len}};
+
+	(void)restic_snapshots_parse((const char *)data, size, &list, NULL);
+	LIST_EACH (s, &list) {
+		assert(restic_id_is_valid(s->id) && (s == list.v || s[-1].time <= s->time));
+		assert(s->is_state || (str_is_set(s->service) && str_is_set(s->history)));
+		STRS_EACH (volume, &s->volumes)
+			assert(!strchr(volume, '/'));
+	}
+	if (restic_access_init(&access, &r, NULL) == 0) {
+		restic_access_hide(&access, text);
+		assert(strlen(text) == len);
+	}
+	return 0;
+}
