@@ -712,6 +712,153 @@ paths:
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
 
+  /services/{id}/restore:
+    post:
+      operationId: ServiceRestore
+      summary: Restore a slot's volumes from a snapshot
+      description: |
+        The response's ID becomes `Operation.ID` of the slot in `GET /slots`, which also shows the snapshot. Without
+        `snapshot`, it is the newest one of this service, slot and stack. If older ones have another history, or the
+        newest is one of several swarms' and not of this one, the response is 409 and lists the choices.
+      parameters:
+        - $ref: "#/components/parameters/Service"
+        - $ref: "#/components/parameters/Slot"
+        - {name: snapshot, in: query, schema: {type: string}, description: The snapshot's ID or ID prefix.}
+        - name: node
+          in: query
+          description: The node that gets the volumes. By default it is the slot's own, or else any that fits.
+          schema: {type: string}
+      responses:
+        "200":
+          description: The restore has started.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SlotRequestResult"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /backup:
+    get:
+      operationId: BackupInspect
+      summary: Show the backup repository
+      responses:
+        "200":
+          description: The repository, without any credential.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/BackupRepository"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      operationId: BackupEnable
+      summary: Set the backup repository
+      description: |
+        Opens the repository, or creates it if there is none, and adds a key for the swarm's nodes. The password is not
+        stored. The leader then backs up the swarm's state.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RepositoryAccess"}
+      responses:
+        "200":
+          description: Backups are enabled.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ID: {type: string, description: restic's ID of the repository.}
+                  Warnings: {type: array, nullable: true, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: BackupDisable
+      summary: Stop using the backup repository
+      responses:
+        "204": {description: Backups are disabled. The repository is unchanged.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /backup/snapshots:
+    get:
+      operationId: BackupSnapshotList
+      summary: List the repository's snapshots
+      description: |
+        Includes those of removed services and other swarms. A scoped token gets only those of its stacks. A manager
+        runs restic for four requests of admins and four of other callers at once; further ones get 429.
+      parameters:
+        - {name: service, in: query, schema: {type: string}, description: Only those of the service with this name.}
+      responses:
+        "200":
+          description: The snapshots, oldest first.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/BackupSnapshot"}}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /backup/check:
+    post:
+      operationId: BackupCheck
+      summary: Check the repository's integrity
+      description: Responds when the check has ended. Backups wait meanwhile. Disconnecting cancels it.
+      parameters:
+        - name: readData
+          in: query
+          description: Also download and verify all data.
+          schema: {type: boolean, default: false}
+      responses:
+        "204": {description: The repository is intact.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /backup/rebuild:
+    post:
+      operationId: BackupRebuild
+      summary: Rebuild a swarm from the repository
+      description: |
+        Restores the swarm's state as `POST /swarm/restore` does, and enables backups with the given access. The slots
+        in the response wait for their volumes: send `POST /services/{id}/restore` for each that has a snapshot and is
+        not being restored. In a swarm that was rebuilt already, it changes nothing and lists the remaining slots.
+      parameters:
+        - name: snapshot
+          in: query
+          description: The ID or ID prefix of the state's snapshot. It is required if several swarms use the repository.
+          schema: {type: string}
+        - {name: listenAddr, in: query, schema: {type: string}, description: As for `POST /swarm/restore`.}
+        - {name: advertiseAddr, in: query, schema: {type: string}, description: As for `POST /swarm/restore`.}
+        - {name: dataPathAddr, in: query, schema: {type: string}, description: As for `POST /swarm/restore`.}
+        - name: availability
+          in: query
+          description: The availability of this node.
+          schema: {type: string, enum: [active, pause, drain]}
+        - name: takeOver
+          in: query
+          description: Take over the nodes of the old swarm. A slot is then listed only once its node was removed.
+          schema: {type: boolean, default: false}
+        - name: dryRun
+          in: query
+          description: Verify the state and report it, without restoring it.
+          schema: {type: boolean, default: false}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RepositoryAccess"}
+      responses:
+        "200":
+          description: The state is restored.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RebuildReport"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
   /slots:
     get:
       operationId: SlotList
@@ -2610,6 +2757,70 @@ components:
         Failure: {type: string, description: The reason why the latest attempt failed; see problems.md.}
         Error: {type: string}
         RetryAt: {type: string, format: date-time}
+    RepositoryAccess:
+      type: object
+      required: [Repository, Password]
+      properties:
+        Repository: {type: string, description: "An absolute path, or restic's URL with `s3:`, `sftp:` or `rest:`."}
+        Password: {type: string, format: byte, description: The contents of restic's password file.}
+        Env: {type: array, items: {type: string}, description: Variables for restic as `NAME=VALUE`.}
+        SSHKey: {type: string, description: For SFTP. A private key without a passphrase.}
+        KnownHosts: {type: string, description: For SFTP. The server's lines of a known_hosts file.}
+        CACert: {type: string, description: Further roots for HTTPS in PEM.}
+    BackupRepository:
+      type: object
+      required: [Repository, SwarmState, SwarmStatePending, Prune]
+      properties:
+        Repository:
+          type: object
+          properties:
+            Location: {type: string}
+            ID: {type: string}
+        SwarmState: {$ref: "#/components/schemas/RepositoryRun"}
+        SwarmStatePending: {type: boolean, description: The swarm's state is about to be backed up.}
+        Prune: {$ref: "#/components/schemas/RepositoryRun"}
+        PrunedAt: {type: string, format: date-time, description: When the space of removed snapshots was last freed.}
+        RebuiltFrom: {type: array, items: {type: string}, description: The IDs of the swarms that preceded this one.}
+    RepositoryRun:
+      type: object
+      description: The leader's backups of the swarm's state, or its removal of old snapshots.
+      properties:
+        EndedAt: {type: string, format: date-time, description: Of the latest attempt.}
+        SucceededAt: {type: string, format: date-time, description: When the latest successful attempt started.}
+        Error: {type: string, description: Why the latest attempt failed.}
+    BackupSnapshot:
+      type: object
+      required: [ID, CreatedAt, SwarmID]
+      properties:
+        ID: {type: string}
+        CreatedAt: {type: string, format: date-time}
+        SwarmID: {type: string}
+        SwarmState: {type: boolean, description: It has the swarm's state instead of a slot's volumes.}
+        Service: {type: string}
+        Slot: {type: integer}
+        Stack: {type: string}
+        History: {type: string, description: "Moves and restores preserve it, and a new volume changes it."}
+        Volumes: {type: array, items: {type: string}}
+    RebuildReport:
+      type: object
+      required: [Slots, LocalImages, AutoLock]
+      properties:
+        State: {$ref: "#/components/schemas/BackupSnapshot"}
+        Swarm: {$ref: "#/components/schemas/RecoveryReport"}
+        Slots:
+          type: array
+          description: The sticky slots whose nodes are gone.
+          items:
+            type: object
+            required: [Service, Slot]
+            properties:
+              Service: {type: string}
+              Slot: {type: integer}
+              Snapshot: {$ref: "#/components/schemas/BackupSnapshot"}
+              OtherHistory: {type: boolean, description: The slot also has snapshots of other volumes.}
+              Restoring: {type: boolean}
+        LocalImages: {type: array, items: {type: string}, description: The images that came from no registry.}
+        AutoLock: {type: boolean}
     SlotRequestResult:
       type: object
       required: [ID]

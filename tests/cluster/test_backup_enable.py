@@ -28,14 +28,14 @@ def swarm(make_shared_cluster):
 
 @pytest.fixture(scope="module")
 def repository(swarm):
-    repository = Repository(swarm.base)
+    repository = Repository(swarm.base).create()
     assert "backups are not enabled" in fails(swarm, "m1", "backup", "status")
     assert "backups are not enabled" in fails(swarm, "m1", "backup", "ls")
     assert f"Backups go to {repository.path}" in ok(swarm, "m1", "backup", "enable", *repository.flags)
     return repository
 
 
-def test_enable_creates_a_repository_with_the_state_that_plain_restic_opens(swarm, repository):
+def test_enable_saves_the_state_where_plain_restic_finds_it(swarm, repository):
     listed = json.loads(repository.restic("snapshots", "--json"))[0]
     assert (listed["hostname"], sorted(listed["tags"])) == (swarm.get("m1", "/swarm")["ID"], ["shoal", "swarm-state"])
     assert snapshots(swarm, "m1")[0]["ID"] == listed["id"]
@@ -141,14 +141,16 @@ def test_check_finds_damaged_and_missing_data(swarm, repository):
         pack.write_bytes(content)
 
 
-def test_a_password_that_is_not_text_works_and_disable_keeps_the_snapshots(swarm, repository, tmp_path):
+def test_enable_creates_a_repository_with_any_password_and_disable_keeps_it(swarm, repository, tmp_path):
     other = Repository(tmp_path)
     other.password.write_bytes(b"caf\xe9 \x01\nsecond line\n")
     try:
         done = shoal(swarm, "m1", "backup", "enable", *other.flags)
         assert done.returncode == 0 and f"earlier snapshots stay in {repository.path}" in done.stderr
+        ok(swarm, "m1", "backup", "enable", *other.flags)
+        assert len(other.files("keys")) == 2
         ok(swarm, "m1", "backup", "disable")
         assert "backups are not enabled" in fails(swarm, "m1", "backup", "disable")
-        assert len(json.loads(other.restic("snapshots", "--json"))) == 1
+        assert len(json.loads(other.restic("snapshots", "--json"))) == 2
     finally:
         ok(swarm, "m1", "backup", "enable", *repository.flags)

@@ -5,12 +5,14 @@ A probe returns whether the first tenant reaches something of the second. Each p
 both sides, where it must succeed, so that a broken probe cannot pass as isolation.
 """
 
+import functools
 import itertools
 import json
 import time
 from pathlib import Path
 
 import pytest
+from repositorylib import Repository
 from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, shoal, token
 from trafficlib import dial, inside, node_address
@@ -178,6 +180,31 @@ def slot_request(a, b, action):
     return answer.status != 404
 
 
+@functools.cache
+def snapshot_of(b):
+    """Deploys a sticky service, and returns the ID of its snapshot."""
+    name = f"{b.stack}_kept"
+    if not (b.swarm.base / "repository").exists():
+        Repository(b.swarm.base).create().enable(b.swarm)
+    spec = b.spec({"shoal.placement.sticky": "true"}, replicas=1, container={
+        "Mounts": [{"Type": "volume", "Source": name, "Target": "/m"}]})
+    assert b.may("POST", "/services/create", {**spec, "Name": name})
+    b.task("kept")
+    shoal(b.swarm, "m1", "backup", "run", name)
+    b.swarm.scale("m1", name, 0)  # other probes need the quota
+    return b.swarm.get("m1", f"/slots?service={name}")[0]["Backup"]["Snapshot"]
+
+
+def operation_end(a):
+    return wait_for("the end of the restore", lambda: a.swarm.get("m1", f"/slots?service={a.stack}_kept")[0][
+        "Operation"]["Phase"] == "succeeded", 60)
+
+
+def restores_snapshot(a, b):
+    snapshot_of(a)
+    return a.may("POST", f"/services/{a.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(a)
+
+
 def trace_names(a, b):
     """All tenants have containers in the shared network, from which a trace could start."""
     answer = a.ask("POST", f"/networks/trace?target={a.stack}_open:80")
@@ -229,6 +256,10 @@ BLOCKED = {
     "trace: from a service": lambda a, b: a.may("POST", f"/networks/trace?target={a.web}&from={b.stack}_open"),
     "trace: see a client": trace_names,
     "files: list a volume": lambda a, b: a.finds("/nodes/w1/volumes", f"{b.stack}_data"),
+    "backups: list a snapshot": lambda a, b: a.finds("/backup/snapshots", snapshot_of(b)),
+    "backups: restore a snapshot": restores_snapshot,
+    "backups: restore a service": lambda a, b: a.may(
+        "POST", f"/services/{b.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(b),
     "files: remove a volume": removes_volume,
     "files: read a config": lambda a, b: a.may("GET", f"/configs/{b.stack}_conf"),
     "files: mount a config": lambda a, b: mounts_file(a, b, "Config", "conf"),
@@ -270,6 +301,7 @@ REFUSED = {
     "move a slot to a manager": lambda a: a.may("POST", f"/services/{a.web}/move?slot=1&node=m1"),
     "read the backup repository": lambda a: a.may("GET", "/backup"),
     "replace the backup repository": lambda a: a.may("PUT", "/backup", {}),
+    "list the backups of the swarm": lambda a: bool(snapshot_of(a)) and a.finds("/backup/snapshots", "SwarmState"),
     "read the audit log": lambda a: a.may("GET", "/audit"),
 }
 

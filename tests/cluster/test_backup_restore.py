@@ -1,0 +1,122 @@
+"""
+`shoal backup run`, `ls` and `restore`, and the retention of snapshots.
+"""
+
+import json
+
+import pytest
+from repositorylib import LONG_S, Ledger, Repository, fails, ok, snapshots, volume_path
+from waiting import wait_for
+
+pytestmark = pytest.mark.swarm(1, 1)
+KEEP = "shoal.backup.keep"
+
+
+@pytest.fixture(scope="module")
+def repository(shared_swarm):
+    return Repository(shared_swarm.base).create().enable(shared_swarm)
+
+
+def ids(swarm, *argv):
+    return [snapshot["ID"] for snapshot in snapshots(swarm, "m1", *argv)]
+
+
+def test_a_restore_brings_the_data_back_and_keeps_what_it_replaces(swarm, repository):
+    db = Ledger(swarm, "db")
+    snapshot = db.back_up("saved")
+    db.write("newer")
+    said = ok(swarm, "m1", "backup", "restore", "db")
+    assert f"db.1: restoring snapshot {snapshot[:8]} from 20" in said
+    assert wait_for("a start", db.starts) == ["saved/saved"]
+    kept = [line.split()[-1] for line in said.splitlines() if "is kept as volume" in line]
+    assert [(volume_path(swarm, db.node(), name) / "value").read_text() for name in kept] == ["newer", "newer"]
+    assert len(repository.files("keys")) == 2, "the derived password has changed since an earlier release"
+
+
+@pytest.mark.slow
+def test_a_chosen_snapshot_is_restored_on_another_node(swarm, repository):
+    db = Ledger(swarm, "moved")
+    first, _ = db.back_up("first"), db.back_up("second")
+    other, = set(swarm.nodes) - {db.node()}
+    state = next(snapshot["ID"] for snapshot in snapshots(swarm, "m1") if snapshot["Name"] == "(swarm state)")
+    for wrong in ("", "nonsense", state):
+        assert "no snapshot of volumes has the ID" in fails(swarm, "m1", "backup", "restore", "moved", "--snapshot", wrong)
+    assert "no snapshot of this slot" in fails(swarm, "m1", "backup", "restore", "moved.2")
+    ok(swarm, "m1", "backup", "restore", "moved.1", "--snapshot", first[:8], "--node", other)
+    assert db.node() == other and wait_for("a start", db.starts) == ["first/first"]
+    db.back_up("third")
+    assert len({snapshot["History"] for snapshot in snapshots(swarm, "m1", "moved")}) == 1
+
+
+@pytest.mark.slow
+def test_a_snapshot_of_other_volumes_or_a_damaged_one_replaces_nothing(swarm, repository):
+    db, foreign = Ledger(swarm, "safe"), Ledger(swarm, "foreign").back_up("foreign")
+    before = repository.files("data")
+    db.back_up("saved")
+    db.write("current")
+    fails(swarm, "m1", "backup", "restore", "safe", "--snapshot", foreign)
+    packs = {path: path.read_bytes() for path in (repository.path / "data").glob("*/*") if path.name not in before}
+    try:
+        for path, content in packs.items():
+            path.write_bytes(bytes(len(content)))
+        assert "has failed" in fails(swarm, "m1", "backup", "restore", "safe")
+    finally:
+        for path, content in packs.items():
+            path.write_bytes(content)
+    assert (db.read(), db.starts()) == ("current/current", [])
+
+
+def retention_await(swarm, db):
+    def applied():
+        view = swarm.get("m1", "/backup")
+        return view["Prune"].get("SucceededAt", "")[:23] > db.slot()["Backup"]["EndedAt"][:23] and view
+
+    return wait_for("the retention", applied, LONG_S, show=lambda: swarm.get("m1", "/backup"))
+
+
+@pytest.mark.slow
+def test_retention_applies_to_each_history_and_spares_everything_else(swarm, repository):
+    unlabelled, removed = Ledger(swarm, "unlabelled"), Ledger(swarm, "removed", labels={KEEP: "2"})
+    spared = [unlabelled.back_up("a"), unlabelled.back_up("b"), removed.back_up("a"), removed.back_up("b")]
+    removed.remove()
+    pruned = retention_await(swarm, unlabelled)["PrunedAt"]
+
+    old = Ledger(swarm, "kept", labels={KEEP: "2"})
+    good = [old.back_up(value) for value in "abc"]
+    retention_await(swarm, old)
+    assert ids(swarm, "kept") == good[1:]
+    tags = json.loads(repository.restic("snapshots", "--json", good[2]))[0]["tags"]
+    for _ in range(3):
+        repository.restic("backup", "--host=another-swarm", "--tag", ",".join(tags), repository.password)
+    spared += ids(swarm, "kept")
+    old.remove()
+
+    new = Ledger(swarm, "kept", labels={KEEP: "2"})
+    empty = [new.back_up("") for _ in range(3)]
+    assert retention_await(swarm, new)["PrunedAt"] == pruned
+    listed = ids(swarm)
+    assert set(spared + empty[1:]) <= set(listed) and empty[0] not in listed and len(spared) == 9
+    assert sum(snapshot["Name"] == "(swarm state)" for snapshot in snapshots(swarm, "m1")) <= 12
+
+    refusal = fails(swarm, "m1", "backup", "restore", "kept")
+    assert "choose one with --snapshot" in refusal and empty[2][:8] in refusal and new.starts() == []
+    ok(swarm, "m1", "backup", "restore", "kept", "--snapshot", good[2])
+    assert wait_for("a start", new.starts) == ["c/c"]
+
+
+@pytest.mark.slow
+def test_a_slot_of_a_dead_node_is_restored_elsewhere(swarm, repository, mended):
+    swarm.fast_heartbeats("m1")
+    swarm.update("m1", f"/nodes/{swarm.node_id('m1')}", {"Availability": "pause"})
+    db = Ledger(swarm, "orphan")
+    swarm.update("m1", f"/nodes/{swarm.node_id('m1')}", {"Availability": "active"})
+    db.back_up("saved")
+    db.write("lost")
+    swarm.tool("crash", "w1")
+    wait_for("a dead node", lambda: swarm.node_state("m1", "w1") == "down", LONG_S)
+    ok(swarm, "m1", "backup", "restore", "orphan")
+    swarm.tool("start", "w1")
+    diverged = wait_for("the old copy", lambda: [volume["Name"] for volume in swarm.get("w1", "/volumes")["Volumes"]
+                                                 if volume["Name"].startswith("orphan_data.diverged-")], LONG_S)
+    assert (volume_path(swarm, "w1", diverged[0]) / "value").read_text() == "lost"
+    assert (db.node(), db.starts()) == ("m1", ["saved/saved"])
