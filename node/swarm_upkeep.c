@@ -6,17 +6,15 @@
  */
 #include "node/swarm_upkeep.h"
 
+#include <inttypes.h>
+
 #include "agent/engine/engine_restic.h"
 #include "api/cluster/backup.h"
 #include "base/clock.h"
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/repository.h"
 #include "base/log.h"
-#include "manager/rules/upkeep.h"
-#include "model/swarm/grant.h"
-#include "model/swarm/restic_snapshot.h"
-#include "model/value/backup_labels.h"
-#include "model/value/labels.h"
+#include "manager/manager_backup.h"
 #include "node/swarm_impl.h"
 
 #define CHECK_MS 250 /* after a change of the store */
@@ -33,6 +31,7 @@ struct chore {
 	struct buf input;
 	LIST_OF(struct strs) commands;
 	size_t next;
+	bool listing; /* the output of the first command decides on the others */
 	struct restic *restic;
 	struct manager_call *call;
 };
@@ -105,6 +104,81 @@ static void chore_record(struct chore *c, const char *error)
 		c->call = call;
 }
 
+/* Adds a command for this swarm's snapshots with all of the comma-separated `tags`. */
+static struct strs *chore_add(struct chore *c, const char *name, const char *tags)
+{
+	struct strs *args = LIST_ADD(&c->commands);
+
+	strs_add(args, name);
+	*LIST_ADD(args) = xasprintf("--host=%s", swarm_cluster(c->upkeep->swarm)->o.id);
+	*LIST_ADD(args) = xasprintf("--tag=%s", tags);
+	return args;
+}
+
+static void chore_add_forget(struct chore *c, const char *tags, const struct retention *keep)
+{
+	struct strs *args = chore_add(c, "forget", tags);
+
+	strs_add(args, "--group-by=tags");
+	*LIST_ADD(args) = xasprintf("--keep-last=%u", keep->last);
+	*LIST_ADD(args) = xasprintf("--keep-hourly=%u", keep->hourly);
+	*LIST_ADD(args) = xasprintf("--keep-daily=%u", keep->daily);
+	*LIST_ADD(args) = xasprintf("--keep-weekly=%u", keep->weekly);
+	*LIST_ADD(args) = xasprintf("--keep-monthly=%u", keep->monthly);
+	*LIST_ADD(args) = xasprintf("--keep-yearly=%u", keep->yearly);
+}
+
+/*
+ * A retention applies only to the history that has a new snapshot. Earlier ones may be those of a
+ * removed service with the same name, whose retention was longer.
+ */
+static int chore_plan_forget(struct chore *c, const struct buf *json, struct err *e)
+{
+	const struct store *store = manager_store(c->upkeep->swarm->manager);
+	struct restic_snapshots list = {0};
+	struct retention keep;
+
+	if (json && restic_snapshots_parse(buf_text(json), json->len, &list, e) < 0)
+		return e->code;
+	LIST_EACH (s, &list) {
+		const struct service *svc = (const struct service *)store_named(
+			store, KIND_SERVICE, str_or_empty(s->service));
+		auto_free char *tags = NULL;
+
+		if (!upkeep_retention(svc, &keep) || !snapshot_is_of_slot(s, svc, s->slot))
+			continue;
+		tags = xasprintf(RESTIC_TAG_SERVICE "%s," RESTIC_TAG_SLOT "%" PRIu64
+						    "," RESTIC_TAG_HISTORY "%s",
+				 s->service, s->slot, s->history);
+		chore_add_forget(c, tags, &keep);
+	}
+	restic_snapshots_done(&list);
+	chore_add_forget(c, STATE_TAGS, &state_retention);
+	if (c->run->succeeded - store_repository(store)->pruned >=
+	    LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC) {
+		strs_add(LIST_ADD(&c->commands), "prune");
+		c->result.pruned = c->run->succeeded;
+	}
+	return 0;
+}
+
+/* Reads the tags of the new snapshots first, if there are any. */
+static void chore_plan_list(struct chore *c, const struct strs *snapshots)
+{
+	struct strs *args;
+
+	if (!snapshots->n) {
+		(void)chore_plan_forget(c, NULL, NULL);
+		return;
+	}
+	args = LIST_ADD(&c->commands);
+	strs_add(args, "snapshots");
+	strs_add(args, "--json");
+	STRS_EACH (id, snapshots)
+		strs_add(args, id);
+	c->listing = true;
+}
+
 static bool chore_is_current(const struct chore *c)
 {
 	struct manager *m = c->upkeep ? c->upkeep->swarm->manager : NULL;
@@ -116,14 +190,20 @@ static bool chore_is_current(const struct chore *c)
 static void chore_command_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct chore *c = arg;
+	struct err why = *e;
 
 	c->restic = NULL;
 	if (c->upkeep)
 		upkeep_arm(c->upkeep, 0);
-	if (!chore_is_current(c))
+	if (!chore_is_current(c)) {
 		chore_drop(c);
-	else if (status < 0 || c->next == c->commands.n)
-		chore_record(c, status < 0 ? err_text(e) : NULL);
+		return;
+	}
+	if (status == 0 && c->listing)
+		status = chore_plan_forget(c, output, &why);
+	c->listing = false;
+	if (status < 0 || c->next == c->commands.n)
+		chore_record(c, status < 0 ? err_text(&why) : NULL);
 }
 
 /* Encodes a piece of the state, or starts the next command. */
@@ -134,6 +214,8 @@ static void chore_advance(struct chore *c)
 		.repository = &store_repository(manager_store(s->manager))->repository,
 		.input = {(uint8_t *)c->input.p, c->input.len},
 		.background = c->run == &c->result.prune,
+		.read_only = c->listing,
+		.output_max = c->listing ? LIMIT_REPOSITORY_LIST : 0,
 		.done = chore_command_done,
 		.arg = c};
 	auto_buf piece = BUF_INIT(LIMIT_SNAPSHOT);
@@ -154,17 +236,6 @@ static void chore_advance(struct chore *c)
 		upkeep_arm(c->upkeep, 0);
 }
 
-/* Adds a command for this swarm's snapshots with all of the comma-separated `tags`. */
-static struct strs *chore_add(struct chore *c, const char *name, const char *tags)
-{
-	struct strs *args = LIST_ADD(&c->commands);
-
-	strs_add(args, name);
-	*LIST_ADD(args) = xasprintf("--host=%s", swarm_cluster(c->upkeep->swarm)->o.id);
-	*LIST_ADD(args) = xasprintf("--tag=%s", tags);
-	return args;
-}
-
 static void chore_plan_state(struct chore *c, const struct swarm_repository *r)
 {
 	struct strs *args = chore_add(c, "backup", STATE_TAGS);
@@ -178,45 +249,11 @@ static void chore_plan_state(struct chore *c, const struct swarm_repository *r)
 	seal_key_unref(key);
 }
 
-/* The tags include the slot and the history, so each of them is a group with its own retention. */
-static void chore_add_forget(struct chore *c, const char *tags, const struct retention *keep)
-{
-	struct strs *args = chore_add(c, "forget", tags);
-
-	strs_add(args, "--group-by=tags");
-	*LIST_ADD(args) = xasprintf("--keep-last=%u", keep->last);
-	*LIST_ADD(args) = xasprintf("--keep-hourly=%u", keep->hourly);
-	*LIST_ADD(args) = xasprintf("--keep-daily=%u", keep->daily);
-	*LIST_ADD(args) = xasprintf("--keep-weekly=%u", keep->weekly);
-	*LIST_ADD(args) = xasprintf("--keep-monthly=%u", keep->monthly);
-	*LIST_ADD(args) = xasprintf("--keep-yearly=%u", keep->yearly);
-}
-
-static void chore_plan_forget(struct chore *c, const struct store *s, const struct strs *services)
-{
-	STRS_EACH (id, services) {
-		const struct service_spec *spec = &store_service(s, id)->spec;
-		const char *stack = str_or_empty(strmap_get(&spec->labels, LABEL_STACK));
-		auto_free char *tags =
-			xasprintf(RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE "%s%s%s", spec->name,
-				  *stack ? "," RESTIC_TAG_STACK : "", stack);
-		struct retention keep;
-
-		if (retention_parse(strmap_get(&spec->labels, BACKUP_KEEP_LABEL), &keep, NULL) == 0)
-			chore_add_forget(c, tags, &keep);
-	}
-	chore_add_forget(c, STATE_TAGS, &state_retention);
-	if (c->run->succeeded - store_repository(s)->pruned < LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC)
-		return;
-	strs_add(LIST_ADD(&c->commands), "prune");
-	c->result.pruned = c->run->succeeded;
-}
-
 /* Begins the chore that is due, or waits for the next one. */
 static void upkeep_choose(struct swarm_upkeep *u, const struct store *s, int64_t now)
 {
-	struct strs services = {0};
-	int64_t state = upkeep_state_due(s), forget = upkeep_forget_due(s, &services);
+	struct strs snapshots = {0};
+	int64_t state = upkeep_state_due(s), forget = upkeep_forget_due(s, &snapshots);
 	int64_t due = MAX_OF(MIN_OF(state, forget), u->resume_ns);
 	struct chore *c;
 
@@ -234,9 +271,9 @@ static void upkeep_choose(struct swarm_upkeep *u, const struct store *s, int64_t
 		if (state <= now)
 			chore_plan_state(c, store_repository(s));
 		else
-			chore_plan_forget(c, s, &services);
+			chore_plan_list(c, &snapshots);
 	}
-	strs_done(&services);
+	strs_done(&snapshots);
 }
 
 static void upkeep_fire(struct world_timer *t)

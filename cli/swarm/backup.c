@@ -7,12 +7,11 @@
 #include "base/str.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/backup_access.h"
 #include "cli/text.h"
 #include "model/wire/backup_api.h"
-
-#define POLL_MS 100
 
 static int repository_get(struct cli *c, struct repository_view *ret, struct err *e)
 {
@@ -27,10 +26,20 @@ static int repository_get(struct cli *c, struct repository_view *ret, struct err
 /* Waits for the leader's backup of the swarm's state, without which nothing can be rebuilt. */
 static int state_await(struct cli *c, struct repository_view *v, struct err *e)
 {
-	int rc;
+	int64_t outage = 0, ended = -1;
+	int rc, runs = 0;
 
-	while ((rc = repository_get(c, v, e)) == 0 && v->state_pending)
-		(void)poll(NULL, 0, POLL_MS);
+	/* Other slots' backups may keep it pending, but the second one from now is recent enough.
+	 */
+	for (;;) {
+		rc = repository_get(c, v, e);
+		if (progress_outage_wait(c, &outage, rc, e))
+			continue;
+		if (rc < 0 || !v->state_pending || (v->r.state.ended != ended && runs++ == 2))
+			break;
+		ended = v->r.state.ended;
+		(void)poll(NULL, 0, PROGRESS_POLL_MS);
+	}
 	if (rc == 0 && v->r.state.error)
 		return err_set(e, -EIO, "the leader cannot back up the swarm's state: %s",
 			       v->r.state.error);

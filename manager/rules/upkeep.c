@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
+#include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 
@@ -13,7 +14,7 @@
 
 static bool slot_has_snapshot_since(const struct slot_data *d, int64_t at_ns)
 {
-	return d->backup && d->backup->snapshot && d->backup->ended > at_ns;
+	return d->backup && restic_id_is_valid(d->backup->snapshot) && d->backup->ended > at_ns;
 }
 
 bool upkeep_state_is_pending(const struct store *s)
@@ -36,7 +37,14 @@ int64_t upkeep_state_due(const struct store *s)
 	return upkeep_state_is_pending(s) ? 0 : run->ended + (run->error ? RETRY_NS : PERIOD_NS);
 }
 
-int64_t upkeep_forget_due(const struct store *s, struct strs *ret_services)
+bool upkeep_retention(const struct service *svc, struct retention *ret)
+{
+	const char *text = svc ? strmap_get(&svc->spec.labels, BACKUP_KEEP_LABEL) : NULL;
+
+	return text && !svc->pending_delete && retention_parse(text, ret, NULL) == 0;
+}
+
+int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
 {
 	const struct swarm_repository *r = store_repository(s);
 	const struct slot_data *d;
@@ -44,17 +52,14 @@ int64_t upkeep_forget_due(const struct store *s, struct strs *ret_services)
 
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(d);
-		const struct service *svc = store_service(s, d->service);
 
 		if ((d->backup && d->backup->running) || (op && op->kind == OPERATION_RESTORE))
 			return INT64_MAX;
-		if (svc && !svc->pending_delete &&
-		    strmap_get(&svc->spec.labels, BACKUP_KEEP_LABEL) &&
-		    slot_has_snapshot_since(d, r->prune.succeeded) &&
-		    !strs_has(ret_services, d->service))
-			strs_add(ret_services, d->service);
+		if (slot_has_snapshot_since(d, r->prune.succeeded) &&
+		    upkeep_retention(store_service(s, d->service), &(struct retention){0}))
+			strs_add(ret_snapshots, d->backup->snapshot);
 	}
 	if (r->prune.error)
 		return r->prune.ended + RETRY_NS;
-	return ret_services->n ? 0 : MAX_OF(r->prune.ended, r->o.created) + PERIOD_NS;
+	return ret_snapshots->n ? 0 : MAX_OF(r->prune.ended, r->o.created) + PERIOD_NS;
 }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "manager/rules/slot_volumes.h"
+#include "model/value/backup_labels.h"
 
 #define REPOSITORY_MISSING \
 	"backups are not enabled; an admin enables them with `shoal backup enable`"
@@ -17,6 +18,8 @@ bool upkeep_state_is_pending(const struct store *s);
 int64_t upkeep_state_due(const struct store *s);
 /*
  * Returns when snapshots are to be forgotten, or INT64_MAX while a slot uses the repository. Adds
- * the IDs of the services whose retention has new snapshots to consider.
+ * the IDs of the snapshots that slots with a retention have saved since the last time.
  */
-int64_t upkeep_forget_due(const struct store *s, struct strs *ret_services);
+int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots);
+/* Returns false if the service, which may be NULL, is to keep all its snapshots. */
+bool upkeep_retention(const struct service *svc, struct retention *ret);

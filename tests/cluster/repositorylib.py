@@ -64,6 +64,7 @@ class Repository:
     def create(self):
         """Writes an empty repository whose keys are cheap to open, which saves each run of restic a second."""
         master, identifier = os.urandom(64), os.urandom(32).hex()
+        self.master = master
         for name in ("data", "index", "keys", "locks", "snapshots"):
             (self.path / name).mkdir(parents=True)
         config = {"version": 2, "id": identifier, "chunker_polynomial": "25b468838dcb75"}
@@ -105,7 +106,7 @@ class Ledger:
             "Name": name, "Labels": {"shoal.placement.sticky": "true", **(labels or {})},
             "TaskTemplate": {
                 "ContainerSpec": {
-                    "Image": IMAGE, "StopGracePeriod": 0,
+                    "Image": IMAGE, "StopGracePeriod": 200_000_000,
                     "Command": ["sh", "-c", 'echo "$(cat /0/value)/$(cat /1/value)" >>/log; exec sleep 1000000'],
                     "Mounts": [*mounts, {"Type": "bind", "Source": str(self.log), "Target": "/log"}]},
                 "RestartPolicy": {"Condition": "any", "Delay": 0},

@@ -4,20 +4,22 @@
 
 import base64
 import contextlib
+import hashlib
 import json
 import os
 
 import pytest
 from registrylib import listen_in
-from repositorylib import LONG_S, PASSWORD, Repository, fails, ok, shoal, snapshots
+from repositorylib import LONG_S, PASSWORD, Repository, encrypt, fails, ok, shoal, snapshots
 from swarmimages import HUB
-from tokenlib import LISTEN, Client, token
+from tokenlib import LISTEN, Client, answer_of, token
 from trafficlib import node_address
 
 pytestmark = pytest.mark.slow
 
 LIMIT_REPOSITORY_REQUESTS = 4
 LIMIT_REPOSITORY_OPEN_S = 60
+LIMIT_REPOSITORY_LIST = 64 << 20
 LIMIT_REPOSITORY_ACCESS = 128 << 10
 
 
@@ -113,19 +115,42 @@ def test_requests_start_a_limited_number_of_processes_and_end_with_their_clients
     admin, reader = (Client(swarm, token(swarm, f"busy-{role}", role)) for role in ("admin", "read"))
     with listen_in(swarm.dir / "ns/hub.net", HUB, 8000) as silent, contextlib.ExitStack() as clients:
         silent.settimeout(LONG_S)
-        waiting = []
-        for _ in range(LIMIT_REPOSITORY_REQUESTS):
+        patient = admin.connect("m1")
+        admin.send(patient, "PUT", "/backup", body)
+        waiting = [silent.accept()[0]]
+        for _ in range(LIMIT_REPOSITORY_REQUESTS - 1):
             admin.send(clients.enter_context(admin.connect("m1")), "PUT", "/backup", body)
             waiting.append(silent.accept()[0])
         assert admin.ask("m1", "PUT", "/backup", body).status == 429
         assert reader.ask("m1", path="/backup/snapshots").status == 200
         clients.close()
-        for sock in waiting:
+        for sock in waiting[1:]:
             with sock:
                 sock.settimeout(LIMIT_REPOSITORY_OPEN_S / 2)
                 while sock.recv(4096):
                     pass
-    admin.wait_status("m1", 200, "/backup/snapshots")
+        admin.wait_status("m1", 200, "/backup/snapshots")
+        with patient, waiting[0]:
+            patient.settimeout(2 * LIMIT_REPOSITORY_OPEN_S)
+            answer = answer_of(patient)
+        assert answer.status == 503 and "does not respond in time" in answer.body
+
+
+def test_a_list_of_snapshots_has_a_limit(swarm, repository):
+    snapshot = {"time": "2020-01-01T00:00:00Z", "tree": "0" * 64, "tags": ["shoal", "x" * (LIMIT_REPOSITORY_LIST // 64)]}
+    paths = []
+    try:
+        for i in range(64):
+            snapshot["hostname"] = str(i)
+            content = encrypt(repository.master, json.dumps(snapshot).encode())
+            paths.append(repository.path / "snapshots" / hashlib.sha256(content).hexdigest())
+            paths[-1].write_bytes(content)
+        assert "the output is too long" in fails(swarm, "m1", "backup", "ls")
+        paths.pop().unlink()
+        assert snapshots(swarm, "m1")
+    finally:
+        for path in paths:
+            path.unlink()
 
 
 def test_check_finds_damaged_and_missing_data(swarm, repository):

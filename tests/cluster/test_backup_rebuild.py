@@ -154,3 +154,16 @@ def test_a_take_over_keeps_running_slots_and_restores_those_of_removed_nodes(mak
     ok(swarm, "m2", "backup", "rebuild", *repository.flags, "--take-over")
     assert wait_for("a start", lost.starts) == ["saved/saved"]
     assert alive.read() == "newer/newer"
+
+
+def test_a_new_leader_continues_the_backups_of_the_state(make_cluster):
+    swarm = make_cluster(3, 0)
+    leader = swarm.leader()
+    follower = next(node for node in swarm.managers if node != leader)
+    repository = Repository(swarm.base).create().enable(swarm, follower)
+    db = Ledger(swarm, "db", f"node.hostname=={follower}", via=follower)
+    swarm.tool("kill", leader)
+    wait_for("another leader", lambda: swarm.leader() != leader and db.slot(), LONG_S)
+    db.back_up("saved")
+    assert [snapshot["Name"] for snapshot in snapshots(swarm, follower)] == ["(swarm state)", "db.1", "(swarm state)"]
+    assert "1 services" in ok(swarm, follower, "backup", "rebuild", *repository.flags, "--dry-run")

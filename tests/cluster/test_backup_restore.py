@@ -9,7 +9,6 @@ from repositorylib import LONG_S, Ledger, Repository, fails, ok, snapshots, volu
 from waiting import wait_for
 
 pytestmark = pytest.mark.swarm(1, 1)
-KEEP = "shoal.backup.keep"
 
 
 @pytest.fixture(scope="module")
@@ -66,6 +65,10 @@ def test_a_snapshot_of_other_volumes_or_a_damaged_one_replaces_nothing(swarm, re
     assert (db.read(), db.starts()) == ("current/current", [])
 
 
+def keeping(count):
+    return {"shoal.backup": "0 3 1 1 *", "shoal.backup.keep": str(count)}
+
+
 def retention_await(swarm, db):
     def applied():
         view = swarm.get("m1", "/backup")
@@ -76,12 +79,12 @@ def retention_await(swarm, db):
 
 @pytest.mark.slow
 def test_retention_applies_to_each_history_and_spares_everything_else(swarm, repository):
-    unlabelled, removed = Ledger(swarm, "unlabelled"), Ledger(swarm, "removed", labels={KEEP: "2"})
+    unlabelled, removed = Ledger(swarm, "unlabelled"), Ledger(swarm, "removed", labels=keeping(2))
     spared = [unlabelled.back_up("a"), unlabelled.back_up("b"), removed.back_up("a"), removed.back_up("b")]
+    pruned = retention_await(swarm, removed)["PrunedAt"]
     removed.remove()
-    pruned = retention_await(swarm, unlabelled)["PrunedAt"]
 
-    old = Ledger(swarm, "kept", labels={KEEP: "2"})
+    old = Ledger(swarm, "kept", labels=keeping(2))
     good = [old.back_up(value) for value in "abc"]
     retention_await(swarm, old)
     assert ids(swarm, "kept") == good[1:]
@@ -91,11 +94,11 @@ def test_retention_applies_to_each_history_and_spares_everything_else(swarm, rep
     spared += ids(swarm, "kept")
     old.remove()
 
-    new = Ledger(swarm, "kept", labels={KEEP: "2"})
+    new = Ledger(swarm, "kept", labels=keeping(1))
     empty = [new.back_up("") for _ in range(3)]
     assert retention_await(swarm, new)["PrunedAt"] == pruned
     listed = ids(swarm)
-    assert set(spared + empty[1:]) <= set(listed) and empty[0] not in listed and len(spared) == 9
+    assert len(spared) == 9 and set(spared) <= set(listed) and set(empty) & set(listed) == {empty[2]}
     assert sum(snapshot["Name"] == "(swarm state)" for snapshot in snapshots(swarm, "m1")) <= 12
 
     refusal = fails(swarm, "m1", "backup", "restore", "kept")

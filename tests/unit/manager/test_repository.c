@@ -1,0 +1,183 @@
+/*
+ * Tests of the backup repository's requests, the schedule of its upkeep, and the plan of a rebuild.
+ */
+#include "unit/manager/control_rig.h"
+
+#include "base/clock.h"
+#include "base/limits/swarm/repository.h"
+#include "manager/inventory.h"
+#include "manager/manager_backup.h"
+#include "model/value/labels.h"
+
+#define PERIOD (LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC)
+#define RETRY (LIMIT_UPKEEP_RETRY_S * NS_PER_SEC)
+#define SNAPSHOT "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+#define TEXT(s) ((char *)(uintptr_t)(s))
+
+static struct store *store;
+static char *db;
+static uint8_t key[32];
+
+static struct swarm_repository access_of(const char *id)
+{
+	return (struct swarm_repository){.repository = {.id = TEXT(id), .location = TEXT(id)},
+					 .state_key = {key, sizeof key}};
+}
+
+static int enable(const char *id)
+{
+	struct swarm_repository r = access_of(id);
+
+	return ask(store, &(struct control_request){.op = CONTROL_REPOSITORY_SET, .repository = &r},
+		   NULL);
+}
+
+static int record(uint64_t version, struct swarm_repository r)
+{
+	return ask(store,
+		   &(struct control_request){
+			   .op = CONTROL_REPOSITORY_RESULT, .version = version, .repository = &r},
+		   NULL);
+}
+#define RECORD(...)                                                       \
+	assert_int_equal(record(store_repository(store)->o.version.index, \
+				(struct swarm_repository){__VA_ARGS__}),  \
+			 0)
+
+static void object_put(struct object *o)
+{
+	const struct object *old = store_get(store, o->kind, o->id);
+	struct store_result result;
+	struct changes changes;
+
+	changes_init(&changes);
+	if (old)
+		changes_update(&changes, old, o, 1);
+	else
+		changes_create(&changes, o);
+	store_apply_changes(store, &changes, &result);
+	changes_done(&changes);
+}
+
+static void backup_put(struct slot_backup b)
+{
+	struct slot_data *d = slot_data_new(store, store_service(store, db), 1, 1);
+
+	d->backup = table_dup(&slot_backup_table, &b);
+	object_put(&d->o);
+}
+
+static int setup(void **state)
+{
+	store = with_cluster();
+	assert_int_equal(create(store,
+				"{\"Name\":\"db\",\"Labels\":{\"" STICKY_LABEL "\":\"true\","
+				"\"" BACKUP_LABEL "\":\"@daily\",\"" BACKUP_KEEP_LABEL "\":\"2\"},"
+				"\"TaskTemplate\":{\"ContainerSpec\":{\"Image\":\"x\",\"Mounts\":"
+				"[{\"Type\":\"volume\",\"Source\":\"data\",\"Target\":\"/m\"}]}},"
+				"\"Mode\":{\"Replicated\":{\"Replicas\":2}}}",
+				&db),
+			 0);
+	assert_int_equal(enable("first"), 0);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	store_free(store);
+	free(db);
+	return 0;
+}
+
+static void the_state_is_saved_after_enabling_after_backups_and_daily(void **state)
+{
+	assert_int_equal(upkeep_state_due(store), 0);
+	RECORD(.state = {.succeeded = 10, .ended = 20});
+	assert_int_equal(upkeep_state_due(store), 20 + PERIOD);
+	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 15});
+	assert_int_equal(upkeep_state_due(store), 0);
+	RECORD(.state = {.succeeded = 30, .ended = 40, .error = TEXT("no space")});
+	assert_int_equal(store_repository(store)->state.succeeded, 10);
+	assert_int_equal(upkeep_state_due(store), 40 + RETRY);
+	assert_int_equal(enable("first"), 0);
+	assert_int_equal(upkeep_state_due(store), 0);
+}
+
+static int64_t forget_due(size_t expected_snapshots)
+{
+	struct strs snapshots = {0};
+	int64_t due = upkeep_forget_due(store, &snapshots);
+
+	assert_int_equal(snapshots.n, expected_snapshots);
+	strs_done(&snapshots);
+	return due;
+}
+
+static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void **state)
+{
+	struct slot_data *d;
+
+	assert_int_equal(forget_due(0), store_repository(store)->o.created + PERIOD);
+	backup_put(
+		(struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000, .running = true});
+	assert_int_equal(forget_due(0), INT64_MAX);
+	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
+	assert_int_equal(forget_due(1), 0);
+	RECORD(.prune = {.succeeded = 3000, .ended = 4000, .error = TEXT("locked")});
+	assert_int_equal(forget_due(1), 4000 + RETRY);
+	RECORD(.prune = {.succeeded = 5000, .ended = 6000});
+	assert_int_equal(forget_due(0), 6000 + PERIOD);
+	d = object_clone(&store_slot_data(store, db, 1)->o);
+	(void)slot_operation_begin(d, OPERATION_RESTORE, "restore", NULL, 1);
+	object_put(&d->o);
+	assert_int_equal(forget_due(0), INT64_MAX);
+}
+
+static void a_result_is_no_write_of_a_client_and_needs_its_repository(void **state)
+{
+	uint64_t digest = inventory_digest(store), version;
+
+	RECORD(.state = {.succeeded = 10, .ended = 20});
+	assert_true(inventory_digest(store) == digest);
+	version = store_repository(store)->o.version.index;
+	assert_int_equal(enable("second"), 0);
+	assert_true(inventory_digest(store) != digest);
+	assert_int_equal(record(version, (struct swarm_repository){.state.ended = 30}), -ESTALE);
+}
+
+#define SAVED(id_, swarm_, slot_)                                                              \
+	{                                                                                      \
+		.id = TEXT(id_), .swarm = TEXT(swarm_), .service = TEXT("db"), .slot = (slot_) \
+	}
+
+static void a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms(void **state)
+{
+	struct restic_snapshot saved[] = {SAVED("old", "cluster", 1), SAVED("new", "cluster", 1),
+					  SAVED("foreign", "other", 1), SAVED("more", "other", 2)};
+	struct restic_snapshots list = {saved, ARRAY_LEN(saved)};
+	struct swarm_repository access = access_of("moved");
+	struct rebuild_report report = {0};
+
+	assert_int_equal(rebuild_prepare(store, &access, &list, false, &last), 0);
+	assert_non_null(sticky_node(store_service(store, db)->sticky, 1));
+	assert_string_equal(store_repository(store)->repository.location, "moved");
+	rebuild_describe(store, &list, true, &report);
+	assert_int_equal(report.slots.n, 1);
+	assert_string_equal(report.slots.v[0].snapshot->id, "new");
+	table_done(&rebuild_report_table, &report);
+	strs_done(&access.origins);
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(the_state_is_saved_after_enabling_after_backups_and_daily),
+		CASE(snapshots_are_forgotten_after_backups_but_not_during_a_restore),
+		CASE(a_result_is_no_write_of_a_client_and_needs_its_repository),
+		CASE(a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms),
+	};
+
+	return RUN_TESTS(tests);
+}
