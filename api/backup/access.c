@@ -10,7 +10,7 @@
 #include "base/id.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
-#include "base/text/encoding.h"
+#include "model/value/restic_password.h"
 
 /* ---- The body ---- */
 
@@ -25,38 +25,6 @@ static struct bytes secret_take(char **text)
 
 	mem_burn(TAKE_PTR(*text), ret.n);
 	return ret;
-}
-
-/* Returns the length of the white space at one end, as Go's unicode.IsSpace() defines it. */
-static size_t space_length(const char *p, size_t n, bool at_end)
-{
-	static const char spaces[] =
-		"\t\n\v\f\r \xc2\x85\u00a0\u1680\u2000\u2001\u2002\u2003\u2004"
-		"\u2005\u2006\u2007\u2008\u2009\u200a\u2028\u2029\u202f\u205f\u3000";
-
-	for (const char *s = spaces; *s;) {
-		size_t len = (uint8_t)*s < 0x80 ? 1 : (uint8_t)*s < 0xe0 ? 2 : 3;
-
-		if (len <= n && memcmp(at_end ? p + n - len : p, s, len) == 0)
-			return len;
-		s += len;
-	}
-	return 0;
-}
-
-/* restic obeys a byte-order mark, takes any other bytes as they are, and trims white space. */
-static struct bytes password_decode(const struct bytes *file)
-{
-	auto_buf text = BUF_SECRET(2 * LIMIT_REPOSITORY_ACCESS);
-	size_t n;
-
-	(void)buf_add(&text, file->p, file->n);
-	(void)encoding_to_utf8("", &text, NULL);
-	while ((n = space_length(buf_text(&text), text.len, true)))
-		text.len -= n;
-	while ((n = space_length(buf_text(&text), text.len, false)))
-		buf_shift(&text, n);
-	return secret_bytes(text.p, text.len);
 }
 
 /* A password may contain any character, so everything up to the last @ is left out. */
@@ -90,7 +58,7 @@ static int access_read(struct backup_request *b, struct err *e)
 		(void)buf_addf(&environment, "%s\n", line);
 		explicit_bzero(line, strlen(line));
 	}
-	b->password = password_decode(&body.password);
+	b->password = restic_password_decode(&body.password);
 	repository->location = url_without_credentials(str_or_empty(body.url));
 	repository->url = secret_take(&body.url);
 	repository->environment = secret_bytes(environment.p, environment.len);

@@ -28,7 +28,7 @@ static void utf8_add(struct buf *ret, uint32_t c)
 static void from_utf16(struct buf *text)
 {
 	const unsigned char *p = (const unsigned char *)text->p;
-	struct buf out = BUF_INIT(text->len * 2);
+	struct buf out = {.max = text->len * 2, .secret = text->secret};
 	bool little = p[0] == 0xff;
 
 	for (size_t i = 2; i + 1 < text->len; i += 2) {

@@ -84,8 +84,9 @@ class Repository:
         return self
 
     def restic(self, *argv, password=None):
-        done = subprocess.run(["restic", "--no-cache", "--repo", self.path, "--password-file", password or self.password,
-                               *argv], stdin=subprocess.DEVNULL, capture_output=True, timeout=LONG_S, check=False)
+        done = subprocess.run(["restic", "--no-cache", "--repo", self.path, "--password-file",
+                               password or self.password, *argv],
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=LONG_S, check=False)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -152,5 +153,5 @@ def volume_path(swarm, node, volume):
 
 
 def snapshots(swarm, node, *argv):
-    return [json.loads(line) for line in ok(swarm, node, "backup", "ls", "--no-trunc", "--format=json", *argv).split("\n")
-            if line]
+    listing = ok(swarm, node, "backup", "ls", "--no-trunc", "--format=json", *argv)
+    return [json.loads(line) for line in listing.splitlines()]

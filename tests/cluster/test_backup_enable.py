@@ -137,7 +137,8 @@ def test_requests_start_a_limited_number_of_processes_and_end_with_their_clients
 
 
 def test_a_list_of_snapshots_has_a_limit(swarm, repository):
-    snapshot = {"time": "2020-01-01T00:00:00Z", "tree": "0" * 64, "tags": ["shoal", "x" * (LIMIT_REPOSITORY_LIST // 64)]}
+    snapshot = {"time": "2020-01-01T00:00:00Z", "tree": "0" * 64,
+                "tags": ["shoal", "x" * (LIMIT_REPOSITORY_LIST // 64)]}
     paths = []
     try:
         for i in range(64):

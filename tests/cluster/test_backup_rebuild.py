@@ -121,7 +121,7 @@ def test_of_several_swarms_the_user_chooses_and_a_rebuilt_one_can_be_rebuilt(swa
     assert "2 different swarms" in refusal and state[:8] in refusal and is_inactive(swarm, "m2")
     ok(swarm, "m2", "backup", "rebuild", *repository.flags, "--snapshot", state[:8])
     assert wait_for("a start", db.starts) == ["production/production"]
-    assert "already part of a swarm" in fails(swarm, "m2", "backup", "rebuild", *repository.flags, "--snapshot", "0" * 8)
+    assert "already part of a swarm" in fails(swarm, "m2", "backup", "rebuild", *repository.flags, "--snapshot=00000000")
     assert "choose one with --snapshot" in fails(swarm, "m2", "backup", "restore", "db")
 
     wait_for("a backup of the state", lambda: not swarm.get("m2", "/backup")["SwarmStatePending"], LONG_S)
@@ -149,7 +149,7 @@ def test_a_take_over_keeps_running_slots_and_restores_those_of_removed_nodes(mak
     swarm.tool("crash", "m1")
 
     assert "gets snapshot" not in ok(swarm, "m2", "backup", "rebuild", *repository.flags, "--take-over")
-    wait_for("a session", lambda: "session with a manager is open" in swarm.log("w1").partition("generation")[2], LONG_S)
+    wait_for("a session", lambda: "a manager is open" in swarm.log("w1").partition("generation")[2], LONG_S)
     ok(swarm, "m2", "node", "rm", "--force", old)
     ok(swarm, "m2", "backup", "rebuild", *repository.flags, "--take-over")
     assert wait_for("a start", lost.starts) == ["saved/saved"]

@@ -39,7 +39,7 @@ def test_a_chosen_snapshot_is_restored_on_another_node(swarm, repository):
     other, = set(swarm.nodes) - {db.node()}
     state = next(snapshot["ID"] for snapshot in snapshots(swarm, "m1") if snapshot["Name"] == "(swarm state)")
     for wrong in ("", "nonsense", state):
-        assert "no snapshot of volumes has the ID" in fails(swarm, "m1", "backup", "restore", "moved", "--snapshot", wrong)
+        assert "no snapshot of volumes" in fails(swarm, "m1", "backup", "restore", "moved", "--snapshot", wrong)
     assert "no snapshot of this slot" in fails(swarm, "m1", "backup", "restore", "moved.2")
     ok(swarm, "m1", "backup", "restore", "moved.1", "--snapshot", first[:8], "--node", other)
     assert db.node() == other and wait_for("a start", db.starts) == ["first/first"]

@@ -69,7 +69,12 @@ static void backup_put(struct slot_backup b)
 
 static int setup(void **state)
 {
+	struct node *n;
+
 	store = with_cluster();
+	n = object_clone(&store_node(store, "self")->o);
+	n->description.feature_level = FEATURE_LEVEL;
+	object_put(&n->o);
 	assert_int_equal(create(store,
 				"{\"Name\":\"db\",\"Labels\":{\"" STICKY_LABEL "\":\"true\","
 				"\"" BACKUP_LABEL "\":\"@daily\",\"" BACKUP_KEEP_LABEL "\":\"2\"},"
