@@ -34,7 +34,7 @@ static int access_text_read(const char *path, char **ret, struct err *e)
 		return e->code;
 	for (size_t i = 0; i < text.len; i++)
 		if (text.p[i] != '\r' || text.p[i + 1] != '\n')
-			text.p[n++] = text.p[i];
+			text.p[n++] = (char)(text.p[i] == '\r' ? '\n' : text.p[i]);
 	*ret = xasprintf("%.*s%s", (int)n, buf_text(&text), n && text.p[n - 1] != '\n' ? "\n" : "");
 	return 0;
 }

@@ -60,7 +60,7 @@ def test_a_password_file_that_restic_accepts_yields_the_same_keys(swarm, reposit
 
 def test_the_variables_can_name_the_repository_and_no_credential_is_shown(swarm, repository, tmp_path):
     (tmp_path / "env").write_bytes(
-        f'\ufeff# backups\r\nexport RESTIC_REPOSITORY="{repository.path}"\r\n\r\nRESTIC_PASSWORD=\'{PASSWORD}\'\r\n'
+        f'\ufeff# backups\rexport RESTIC_REPOSITORY="{repository.path}"\r\n\r\nRESTIC_PASSWORD=\'{PASSWORD}\'\r\n'
         "export AWS_SECRET_ACCESS_KEY='very$secret' # rotated\r\n".encode())
     ok(swarm, "m1", "backup", "enable", "--env-file", tmp_path / "env")
     shown = json.dumps(swarm.get("m1", "/backup")) + ok(swarm, "m1", "audit", "--format=json") + swarm.log("m1")
@@ -137,8 +137,9 @@ def test_requests_start_a_limited_number_of_processes_and_end_with_their_clients
 
 
 def test_a_list_of_snapshots_has_a_limit(swarm, repository):
+    """restic prints each < as six bytes."""
     snapshot = {"time": "2020-01-01T00:00:00Z", "tree": "0" * 64,
-                "tags": ["shoal", "x" * (LIMIT_REPOSITORY_LIST // 64)]}
+                "tags": ["shoal", "<" * (LIMIT_REPOSITORY_LIST // 64 // 6)]}
     paths = []
     try:
         for i in range(64):
