@@ -10,7 +10,8 @@ import os
 
 import pytest
 from registrylib import listen_in
-from repositorylib import LONG_S, PASSWORD, Repository, encrypt, fails, ok, shoal, snapshots
+from repositorylib import LONG_S, PASSWORD, Repository, fails, ok, shoal, snapshots
+from samplerepository import encrypt
 from swarmimages import HUB
 from tokenlib import LISTEN, Client, answer_of, token
 from trafficlib import node_address

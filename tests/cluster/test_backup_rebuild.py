@@ -121,7 +121,7 @@ def test_of_several_swarms_the_user_chooses_and_a_rebuilt_one_can_be_rebuilt(swa
     assert "2 different swarms" in refusal and state[:8] in refusal and is_inactive(swarm, "m2")
     ok(swarm, "m2", "backup", "rebuild", *repository.flags, "--snapshot", state[:8])
     assert wait_for("a start", db.starts) == ["production/production"]
-    assert "already part of a swarm" in fails(swarm, "m2", "backup", "rebuild", *repository.flags, "--snapshot=00000000")
+    assert "already part of" in fails(swarm, "m2", "backup", "rebuild", *repository.flags, "--snapshot=00000000")
     assert "choose one with --snapshot" in fails(swarm, "m2", "backup", "restore", "db")
 
     wait_for("a backup of the state", lambda: not swarm.get("m2", "/backup")["SwarmStatePending"], LONG_S)

@@ -8,6 +8,7 @@ import subprocess
 import needs
 from enginelib import IMAGE
 from referencelib import DOCS, needs_yaml, operations, resolved, routes
+from samplerepository import write_repository
 from shoaldlib import Connection
 from waiting import wait_for
 
@@ -65,6 +66,26 @@ def call_stack_routes(call):
     call("QuotaInspect", 404)
     call("StackDelete", 200)
     call("StackInspect", 404)
+
+
+def call_backup_routes(call, swarm, directory):
+    access = {"Repository": str(directory), "Password": "cHc="}
+    write_repository(directory, "pw")
+    call("BackupInspect", 404)
+    call("BackupEnable", 400, body={**access, "Password": "eA=="})
+    call("BackupEnable", 200, body=access)
+    swarm.docker("service", "create", "-d", "--no-resolve-image", "--name", "kept", "--stop-grace-period=0s",
+                 "--label", "shoal.placement.sticky=true", "--mount", "src=kept,dst=/m", IMAGE, "sleep", "1000")
+    wait_for("the task runs", lambda: "Running" in swarm.docker("service", "ps", "--format={{.CurrentState}}", "kept"))
+    call("ServiceRestore", 404, target="kept", query="slot=1")
+    call("ServiceBackup", 200, target="kept")
+    wait_for("a snapshot", lambda: call("SlotList", 200, query="service=kept")[0]["Backup"].get("Snapshot"))
+    wait_for("a backup of the state", lambda: not call("BackupInspect", 200)["SwarmStatePending"])
+    assert {snapshot.get("Service") for snapshot in call("BackupSnapshotList", 200)} == {None, "kept"}
+    call("BackupCheck", 204, query="readData=1")
+    assert any(slot.get("Snapshot") for slot in call("BackupRebuild", 200, query="dryRun=1", body=access)["Slots"])
+    call("ServiceRestore", 200, target="kept", query="slot=1")
+    call("BackupDisable", 204)
 
 
 def test_every_extension_responds_as_described(swarm, tmp_path):
@@ -215,6 +236,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ProxyCA", 200)
     call("ProxyDisable", 204)
     call_stack_routes(call)
+    call_backup_routes(call, swarm, tmp_path / "repository")
     assert succeeded == set(operations())
 
 
