@@ -83,12 +83,14 @@ foreach(folder limits mocked)
 		shoal_wrap(unit_${folder}_${name} ${source})
 	endforeach()
 endforeach()
-if(TARGET unit_limits_test_engine)
-	target_compile_definitions(unit_limits_test_engine PRIVATE
-		SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim"
-		MKIMAGE_PATH="${PROJECT_SOURCE_DIR}/deploy/mkimage")
-	add_dependencies(unit_limits_test_engine shoal-shim)
-endif()
+foreach(program engine writers)
+	if(TARGET unit_limits_test_${program})
+		target_compile_definitions(unit_limits_test_${program} PRIVATE
+			SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim"
+			MKIMAGE_PATH="${PROJECT_SOURCE_DIR}/deploy/mkimage")
+		add_dependencies(unit_limits_test_${program} shoal-shim)
+	endif()
+endforeach()
 
 # Start the slowest tests first. They mostly wait, so other tests can use the CPUs meanwhile.
 foreach(test whole/test_three whole/test_data net/test_crash net/test_bridge net/test_overlay
