@@ -5,11 +5,14 @@
  * the order is withdrawn, so neither an interruption nor a restart lets a container write without a
  * grant. The result is ORDER_SUCCEEDED only while the node is bound and every shim has a deadline.
  */
+#include <utlist.h>
+
 #include "agent/engine/engine_writers.h"
 #include "agent/mover/lease.h"
 #include "agent/mover/mover_impl.h"
 #include "base/clock_boot.h"
 #include "base/limits/swarm/volumes.h"
+#include "base/str.h"
 
 #define STEP_MS 250
 #define RENEW_MS 1000
@@ -110,12 +113,27 @@ static void holder_free(uv_handle_t *timer)
 	free(container_of((uv_timer_t *)timer, struct holder, timer));
 }
 
+/*
+ * Returns whether the slot has left volumes here that still have its names. The lease must keep its
+ * former task from starting on them, because a power cut can make the worker forget that it ended.
+ */
+static bool holder_awaits_retirement(const struct errand *x)
+{
+	const struct errand *other;
+
+	DL_FOREACH (x->engine->mover->state->errands, other)
+		if (other->order.action == ORDER_RETIRE && other->order.diverged && !other->withdrawn &&
+		    other->phase != ERRAND_ENDED && str_same(other->order.slot_id, x->order.slot_id))
+			return true;
+	return false;
+}
+
 /* A withdrawn order stays on disk until the shims are released, so the next daemon can finish. */
 static void holder_end_step(uv_timer_t *timer)
 {
 	struct errand *x = container_of(timer, struct holder, timer)->errand;
 
-	if (x->withdrawn && engine_writers_release(x->engine, x->order.id))
+	if (x->withdrawn && !holder_awaits_retirement(x) && engine_writers_release(x->engine, x->order.id))
 		x->binding = ERRAND_UNBOUND;
 	if (x->withdrawn && x->binding != ERRAND_UNBOUND && !x->engine->closing) {
 		(void)uv_timer_start(timer, holder_end_step, STEP_MS, 0);
@@ -158,7 +176,10 @@ static void holder_stop(struct errand *x)
 
 	if (h->stream)
 		stream_leave(TAKE_PTR(h->stream), 0, NULL);
-	holder_end_step(&h->timer);
+	if (x->withdrawn) /* the other new orders may not have been applied yet */
+		(void)uv_timer_start(&h->timer, holder_end_step, 0, 0);
+	else
+		holder_end_step(&h->timer);
 }
 
 const struct errand_action lease_hold_action = {.start = holder_start,

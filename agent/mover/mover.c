@@ -126,8 +126,8 @@ static bool errand_follows_another(const struct mover_state *m, const struct err
 	DL_FOREACH (m->errands, other)
 		if (other->phase == ERRAND_STOPPING &&
 		    str_same(other->order.slot_id, x->order.slot_id) &&
-		    (action->lease ? errand_action_of(other->order.action)->lease
-				   : other->order.action != ORDER_PREPARE))
+		    action->lease == errand_action_of(other->order.action)->lease &&
+		    other->order.action != ORDER_PREPARE)
 			return true;
 	return false;
 }
