@@ -1,0 +1,46 @@
+"""spin checks the model of the lease in docs/design/volumes.md, and finds each safeguard that is removed from it."""
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+MODEL = Path(__file__).resolve().parents[2] / "docs/design/lease.pml"
+SAFEGUARDS = re.findall(r"^ \*   ([A-Z_]+)  ", MODEL.read_text().partition("With ONE_FAILURE")[0], re.M)
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("spin"), reason="needs spin")]
+
+
+def verify(directory, *macros):
+    """Returns the report of an exhaustive search."""
+    subprocess.run(["spin", *(f"-D{macro}" for macro in macros), "-a", MODEL], cwd=directory, check=True)
+    subprocess.run(["gcc", "-O0" if macros else "-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-o", "pan", "pan.c"],
+                   cwd=directory, check=True)
+    return subprocess.run([directory / "pan", "-w22", "-m100000"], cwd=directory, check=True, text=True,
+                          capture_output=True).stdout
+
+
+def assert_holds(report, states):
+    assert "errors: 0" in report and "too small" not in report and "not completed" not in report, report
+    assert int(re.search(r"(\d+) states, stored", report).group(1)) > states, report
+
+
+def test_no_state_has_two_writers(tmp_path):
+    assert_holds(verify(tmp_path), 500_000)
+    assert len(SAFEGUARDS) == 13
+
+
+@pytest.mark.parametrize("fault", SAFEGUARDS)
+def test_a_missing_safeguard_allows_two_writers(tmp_path, fault):
+    report = verify(tmp_path, fault)
+    assert re.search("assertion violated .*writes", report), report
+
+
+def test_losing_the_quorum_or_the_standby_stops_no_task(tmp_path):
+    assert_holds(verify(tmp_path, "ONE_FAILURE"), 100)
+
+
+def test_a_dead_standby_stops_the_task_unless_the_leader_ends_the_lease(tmp_path):
+    report = verify(tmp_path, "ONE_FAILURE", "NEVER_ENDED")
+    assert re.search("assertion violated .*deadline", report), report
