@@ -58,8 +58,8 @@ struct errand_action {
 	bool resumes;  /* after a restart of the daemon, it does not wait for a manager */
 	bool durable;  /* it starts only once the orders are on disk */
 	/*
-	 * It deals with a lease. It and other kinds of errands never wait for each other, and it is started even
-	 * without a link.
+	 * It deals with a lease. It and other kinds of errands never wait for each other, and it is
+	 * started even without a link.
 	 */
 	bool lease;
 };

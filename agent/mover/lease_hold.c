@@ -17,6 +17,7 @@
 #define STEP_MS 250
 #define RENEW_MS 1000
 #define RESPONSE_MS 2000 /* then it connects again, because a stream to a dead host stays open */
+#define REASON_MS 60000  /* between two reasons for one failure; each costs a Raft write */
 
 struct holder {
 	struct errand *errand;
@@ -24,9 +25,10 @@ struct holder {
 	struct stream *stream; /* or NULL */
 	bool awaits_grant;
 	uint64_t started_ms;
-	uint64_t requested_ms; /* when the latest request was sent */
-	uint64_t granted_ms;   /* when the latest one that was granted was sent, or 0 */
-	struct err why;        /* why a request has failed since then */
+	uint64_t requested_ms;  /* when the latest request was sent */
+	uint64_t granted_ms;    /* when the latest one that was granted was sent, or 0 */
+	struct err why;         /* why a request has failed since then */
+	uint64_t reason_due_ms; /* when that may be reported next */
 };
 
 /* ---- Renewing ---- */
@@ -50,6 +52,7 @@ static void holder_recv(struct stream *s, const struct frame_view *f, void *data
 	h->awaits_grant = false;
 	h->granted_ms = h->requested_ms;
 	h->why = ERR_INIT;
+	h->reason_due_ms = 0;
 	if (x->binding == ERRAND_BOUND)
 		holder_renew(h);
 	if (x->binding == ERRAND_UNBOUND) {
@@ -94,6 +97,9 @@ static void holder_report(struct holder *h, uint64_t now)
 	struct err e = ERR_INIT;
 
 	if (now >= MAX_OF(h->granted_ms, h->started_ms) + LIMIT_WRITER_OVERDUE_MS) {
+		if (now < h->reason_due_ms)
+			return;
+		h->reason_due_ms = now + REASON_MS;
 		(void)err_set(&e, -ETIMEDOUT, "cannot get the lease from the standby at %s: %s",
 			      str_or_empty(x->order.peer_addr),
 			      h->why.code ? err_text(&h->why) : "a renewal is overdue");
@@ -122,8 +128,9 @@ static bool holder_awaits_retirement(const struct errand *x)
 	const struct errand *other;
 
 	DL_FOREACH (x->engine->mover->state->errands, other)
-		if (other->order.action == ORDER_RETIRE && other->order.diverged && !other->withdrawn &&
-		    other->phase != ERRAND_ENDED && str_same(other->order.slot_id, x->order.slot_id))
+		if (other->order.action == ORDER_RETIRE && other->order.diverged &&
+		    !other->withdrawn && other->phase != ERRAND_ENDED &&
+		    str_same(other->order.slot_id, x->order.slot_id))
 			return true;
 	return false;
 }
@@ -133,7 +140,8 @@ static void holder_end_step(uv_timer_t *timer)
 {
 	struct errand *x = container_of(timer, struct holder, timer)->errand;
 
-	if (x->withdrawn && !holder_awaits_retirement(x) && engine_writers_release(x->engine, x->order.id))
+	if (x->withdrawn && !holder_awaits_retirement(x) &&
+	    engine_writers_release(x->engine, x->order.id))
 		x->binding = ERRAND_UNBOUND;
 	if (x->withdrawn && x->binding != ERRAND_UNBOUND && !x->engine->closing) {
 		(void)uv_timer_start(timer, holder_end_step, STEP_MS, 0);
@@ -152,6 +160,7 @@ static void holder_step(uv_timer_t *timer)
 
 	if (x->binding == ERRAND_BINDING && !m->unsaved && !m->is_saving) {
 		x->binding = ERRAND_BOUND;
+		h->reason_due_ms = 0;
 		holder_renew(h);
 	}
 	holder_report(h, now);
