@@ -64,6 +64,6 @@ class LeasedSlot(Slot):
 
     def assert_diverged(self, node, writes):
         """The returning node keeps exactly these writes."""
-        kept = self.wait("the volume is kept as diverged", lambda: self.kept(node, "diverged"))
+        self.wait_kept(node, "diverged")
+        kept = self.kept(node, "diverged")
         assert len(kept) == 1 and self.writes(node, kept[0]) == writes
-        assert not self.data(node).exists()

@@ -58,3 +58,16 @@ def test_nothing_writes_after_a_reboot_until_the_standby_responds(swarm):
     assert_stays("nothing writes", lambda: slot.writes("w1") == writes, 5)
     swarm.tool("start", "w2")
     slot.wait("the task writes again, still without a manager", lambda: slot.writes("w1") != writes)
+
+
+def test_a_task_that_outlives_its_lease_fails_with_that_reason_and_is_replaced(swarm):
+    slot = LeasedSlot(swarm, "w1", "w2")
+    task, alive = slot.wait_runs_on("w1")["ID"], slot.process("w1")
+    swarm.tool("pause", "m1", "w2")
+    swarm.tool("kill", "w1")
+    slot.wait("the process is killed", lambda: not alive())
+    swarm.tool("resume", "m1")
+    swarm.tool("start", "w1")
+    slot.wait("the task's error names the lease",
+              lambda: "lease on its volumes has expired" in swarm.get("m1", f"/tasks/{task}")["Status"].get("Err", ""))
+    slot.wait("a new container writes", lambda: len(slot.writes("w1")) == 2)
