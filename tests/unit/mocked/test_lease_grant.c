@@ -1,0 +1,111 @@
+/*
+ * When the standby reports a lapsed lease, and when it may install its copy, on a stopped clock.
+ */
+#include "unit/test.h"
+#include "unit/wrap.h"
+
+#include "agent/mover/lease.h"
+#include "agent/mover/mover_impl.h"
+#include "base/limits/swarm/volumes.h"
+
+#define SAFE_MS (LIMIT_WRITER_LEASE_MS + LIMIT_WRITER_MARGIN_MS)
+
+static uv_loop_t loop;
+static struct mover_state mover_state;
+static struct mover mover = {.state = &mover_state};
+static struct engine engine = {.config.loop = &loop, .mover = &mover};
+static struct errand granter;
+static const struct errand installer = {.engine = &engine, .order.lease = (char *)"lease"};
+static const struct stream_ops *ops;
+static uint64_t now_ms;
+static unsigned grants;
+
+WRAP(clock_gettime);
+int wrap_clock_gettime(clockid_t id, struct timespec *t)
+{
+	if (id != CLOCK_BOOTTIME)
+		return real_clock_gettime(id, t);
+	*t = (struct timespec){(time_t)(now_ms / 1000), (long)(now_ms % 1000) * 1000000};
+	return 0;
+}
+
+STUB(errand_report, void, (struct errand * x), 0);
+STUB(errand_end, void, (struct errand * x, int status, const struct err *e), 0);
+STUB(stream_start, void, (struct stream * s, const struct stream_ops *o, void *data), ops = o);
+STUB(stream_send_copy, int, (struct stream * s, uint16_t type, const void *p, size_t n),
+     !(grants += type == LEASE_FRAME_GRANT));
+
+static void granter_stop(void)
+{
+	lease_grant_action.stop(&granter);
+	(void)uv_run(&loop, UV_RUN_DEFAULT);
+}
+
+/* Interrupts the granter, which must not lose what it knows. */
+static bool has_lapsed_after(uint64_t ms)
+{
+	granter_stop();
+	now_ms += ms;
+	lease_grant_action.start(&granter);
+	return granter.result.lapsed;
+}
+
+static void request(void)
+{
+	lease_grant_action.accept(&granter, NULL, NULL);
+	ops->recv(NULL, &(struct frame_view){.type = LEASE_FRAME_REQUEST}, granter.state);
+}
+
+static void a_new_daemon_assumes_a_grant_at_its_start(void **state)
+{
+	assert_int_equal(lease_remaining_ms(&installer), SAFE_MS);
+	assert_false(has_lapsed_after(SAFE_MS));
+	assert_int_equal(lease_remaining_ms(&installer), 0);
+	assert_false(has_lapsed_after(LIMIT_WRITER_BOOT_MS - SAFE_MS - 1));
+	assert_true(has_lapsed_after(1));
+	assert_int_not_equal(granter.result.outcome, ORDER_RUNNING);
+}
+
+static void a_lease_lapses_after_its_latest_grant_until_the_next(void **state)
+{
+	now_ms += LIMIT_WRITER_BOOT_MS;
+	request();
+	assert_int_equal(grants, 1);
+	assert_false(has_lapsed_after(SAFE_MS - 1));
+	assert_int_equal(lease_remaining_ms(&installer), 1);
+	assert_true(has_lapsed_after(1));
+	assert_int_equal(lease_remaining_ms(&installer), 0);
+	request();
+	assert_false(granter.result.lapsed);
+	assert_int_equal(lease_remaining_ms(&installer), SAFE_MS);
+	assert_true(has_lapsed_after(LIMIT_WRITER_BOOT_MS));
+	assert_int_equal(mover_state.granted_ms.n, 0);
+}
+
+static int setup(void **state)
+{
+	mover_state = (struct mover_state){.opened_ms = now_ms += 1000};
+	granter = (struct errand){.engine = &engine, .order.id = (char *)"lease"};
+	assert_int_equal(uv_loop_init(&loop), 0);
+	lease_grant_action.start(&granter);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	granter_stop();
+	free(mover_state.granted_ms.v);
+	return uv_loop_close(&loop);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_new_daemon_assumes_a_grant_at_its_start, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(
+			a_lease_lapses_after_its_latest_grant_until_the_next, setup, teardown),
+	};
+
+	return RUN_TESTS(tests);
+}
