@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from engines import wait_until
-from measures import FIGURES, NAMES, measure, since_ms, wait_leader
+from measures import FIGURES, MEASURES, NAMES, Measure, since_ms, wait_leader
 
 POLL_S = 0.02
 LABELS = {"shoal.standby": "1m", "shoal.standby.failover": "auto"}
@@ -25,13 +25,12 @@ def runs_on(api: Any, service: str, node: str) -> bool:
     return any(task.get("NodeID") == node and task["Status"]["State"] == "running" for task in api.tasks(service))
 
 
-@measure(hosts=3, rounds=3, alone=True, on_request=True)
 def standby_failover(target: Any) -> Iterator[dict[str, float]]:
     """the host of a task with an automatic failover dies: until the task runs on its standby"""
     hosts, name = target.hosts, next(NAMES)
     nodes = {node.name: node for node in hosts.nodes}
     api = hosts.api(wait_leader(hosts))
-    container = {"Image": target.image, "StopGracePeriod": 0, "Mounts": [{"Type": "volume", "Source": name, "Target": "/d"}]}
+    container = {"Image": target.image, "Mounts": [{"Type": "volume", "Source": name, "Target": "/data"}]}
     service = api.ask("POST", "/services/create",
                       {"Name": name, "Labels": LABELS, "TaskTemplate": {"ContainerSpec": container}})["ID"]
     try:
@@ -51,3 +50,7 @@ def standby_failover(target: Any) -> Iterator[dict[str, float]]:
             yield {"standby_failover": taken}
     finally:
         hosts.api(wait_leader(hosts)).ask("DELETE", f"/services/{service}")
+
+
+MEASURES["standby_failover"] = Measure(standby_failover, hosts=3, rounds=3, alone=True, workers=lambda _: 0,
+                                       balanced=False, on_request=True)

@@ -14,6 +14,7 @@
 #include "agent/volume/volume_claims.h"
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"
+#include "model/value/labels.h"
 #include "runtime/container/cgroup/cgroup.h"
 
 #define POLL_MS 10 /* while it waits for operations in progress */
@@ -45,7 +46,7 @@ static bool freezes_hold(const struct container_live *l)
 		if (l->c->phase != PHASE_RESTORING && l->c->phase != PHASE_REMOVED &&
 		    container_writes_to(l->c, &f->volumes))
 			return true;
-	return l->frozen;
+	return l->frozen_at_ms;
 }
 
 static void freeze_check_claims(struct writers_freeze *f)
@@ -74,7 +75,7 @@ static void writer_check_idle(struct container_live *l, void *arg)
 	struct writers_freeze *f = arg;
 	const char *busy = NULL;
 
-	if (l->freeze || l->frozen)
+	if (l->freeze || l->frozen_at_ms)
 		busy = "another snapshot";
 	else if (l->uploads)
 		busy = "a copy into its files";
@@ -108,11 +109,12 @@ static void writer_freeze(struct container_live *l, void *arg)
 	if (l->freeze || !l->link)
 		return;
 	l->freeze = f;
-	l->frozen = !l->c->paused;
-	f->pending += l->frozen;
-	if (l->frozen)
-		link_request(l->link, SHIM_FREEZE, &(uint32_t){(uint32_t)f->limit_ms}, 1,
-			     writer_on_frozen, l);
+	if (l->c->paused)
+		return;
+	l->frozen_at_ms = f->since_ms;
+	f->pending++;
+	link_request(l->link, SHIM_FREEZE, &(uint32_t){(uint32_t)f->limit_ms}, 1, writer_on_frozen,
+		     l);
 }
 
 /* ---- Thawing ---- */
@@ -132,7 +134,7 @@ static void writer_on_thawed(void *arg, int status, int exit_code, const struct 
 {
 	struct container_live *l = arg;
 
-	l->frozen = false;
+	l->frozen_at_ms = 0;
 	ops_resume(l);
 }
 
@@ -140,11 +142,12 @@ static void writer_thaw(struct container_live *l, void *arg)
 {
 	const struct writers_freeze *f = arg;
 
-	if (l->freeze == f && l->frozen) {
-		l->frozen_ms += clock_mono_ms() - f->since_ms;
-		l->frozen = l->link != NULL;
-		if (l->frozen)
+	if (l->freeze == f && l->frozen_at_ms) {
+		l->frozen_ms += clock_mono_ms() - l->frozen_at_ms;
+		if (l->link)
 			link_request(l->link, SHIM_FREEZE, &(uint32_t){0}, 1, writer_on_thawed, l);
+		else
+			l->frozen_at_ms = 0;
 	}
 	if (l->freeze == f)
 		l->freeze = NULL;
@@ -161,8 +164,8 @@ static void freeze_end(struct writers_freeze *f)
 		writers_each(f->engine, &f->volumes, writer_check_frozen, f);
 	if (f->phase != FREEZE_WAITING && clock_mono_ms() >= f->since_ms + f->limit_ms)
 		(void)err_set(&f->err, -ETIMEDOUT,
-			      "the snapshot needed a longer pause than %llu ms; raise the label "
-			      "shoal.snapshot.max-pause",
+			      "the snapshot needed a longer pause than %llu ms; raise the "
+			      "label " SNAPSHOT_PAUSE_LABEL,
 			      (unsigned long long)f->limit_ms);
 	else if (f->phase != FREEZE_FROZEN && !f->err.code)
 		(void)err_set(&f->err, -ECANCELED, "the snapshot was cancelled");

@@ -51,7 +51,8 @@ def test_nothing_writes_after_a_reboot_until_the_standby_responds(swarm):
     swarm.tool("crash", "w1")
     writes = slot.writes("w1")
     swarm.tool("start", "w1")
-    other = swarm.ask("w1", "POST", "/containers/create", {"Image": IMAGE, "HostConfig": {"Binds": [f"{slot.name}:/d"]}})
+    other = swarm.ask("w1", "POST", "/containers/create",
+                      {"Image": IMAGE, "HostConfig": {"Binds": [f"{slot.name}:/data"]}})
     with pytest.raises(Refused, match="the lease on its volumes has expired"):
         swarm.ask("w1", "POST", f"/containers/{other['Id']}/start")
     swarm.ask("w1", "DELETE", f"/containers/{other['Id']}")

@@ -139,7 +139,7 @@ static void result_record(struct monitor *m, int exit_code)
 static void probe_on_done(struct probe *p, int exit_code)
 {
 	struct monitor *m = container_of(p, struct monitor, probe);
-	bool frozen = m->live->frozen || m->live->frozen_ms != m->frozen_ms;
+	bool frozen = m->live->frozen_at_ms || m->live->frozen_ms != m->frozen_ms;
 
 	/* The command may have had a timeout of its own, which a freeze does not extend. */
 	if (!frozen || m->timed_out || (exit_code == 0 && !p->failed.code))
@@ -155,7 +155,7 @@ static void probe_on_timeout(uv_timer_t *t)
 	uint64_t extra_ms = m->live->frozen_ms - m->extended_ms;
 
 	m->extended_ms = m->live->frozen_ms;
-	if (extra_ms || m->live->frozen) {
+	if (extra_ms || m->live->frozen_at_ms) {
 		(void)uv_timer_start(t, probe_on_timeout, MAX_OF(extra_ms, (uint64_t)HELD_MS), 0);
 		return;
 	}

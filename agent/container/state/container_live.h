@@ -85,8 +85,8 @@ struct container_live {
 	enum freezer_job freezer;
 	unsigned uploads;              /* copies into its files that are in progress */
 	struct writers_freeze *freeze; /* the one that relies on its being frozen, or NULL */
-	bool frozen;                   /* its shim may have frozen it for a snapshot */
-	uint64_t frozen_ms;            /* the total of such freezes that have ended */
+	uint64_t frozen_at_ms; /* when its shim was asked to freeze it; 0 once it is thawed */
+	uint64_t frozen_ms;    /* the total of such freezes that have ended */
 
 	uv_timer_t *timer; /* the restart delay, or a timeout of the running operation; or NULL */
 	int64_t restart_delay_ms;

@@ -290,9 +290,9 @@ static void a_cancelled_freeze_leaves_nothing_frozen(void **state)
 	struct call call = {0};
 	struct writers_freeze *f = freeze_begin(LONG_MS, &call);
 
-	UNTIL(c->live->frozen, uv_run(&rig.loop, UV_RUN_NOWAIT));
+	UNTIL(c->live->frozen_at_ms, uv_run(&rig.loop, UV_RUN_NOWAIT));
 	(void)engine_writers_thaw(f, NULL);
-	LOOP_UNTIL(!c->live->frozen);
+	LOOP_UNTIL(!c->live->frozen_at_ms);
 	assert_false(is_frozen(c));
 }
 
