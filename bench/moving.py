@@ -168,13 +168,14 @@ def standby(target: Any) -> Iterator[dict[str, float]]:
         pgbench = [program, "--host", sockets, "--username=postgres"]
 
         def tps() -> float:
-            said = subprocess.check_output([*pgbench, "--client=4", f"--time={2 * interval_s}"], text=True,
-                                           stderr=subprocess.STDOUT)
+            said = subprocess.check_output([*pgbench, "--client=4", f"--time={2 * interval_s}", "postgres"],
+                                           text=True, stderr=subprocess.STDOUT)
             return float(re.findall(r"tps = ([\d.]+)", said)[0])
 
         scale = f"--scale={max(1, target.sizes.megabytes // 100)}"
-        wait_until("the database is filled", lambda: not subprocess.run(
-            [*pgbench, "--initialize", scale], capture_output=True, check=False).returncode, 0.5)
+        wait_until("the database is ready",
+                   lambda: not subprocess.call([program.with_name("pg_isready"), "--quiet", *pgbench[1:]]), 0.2)
+        subprocess.run([*pgbench, "--initialize", "--quiet", scale, "postgres"], capture_output=True, check=True)
         while True:
             os.sync()
             without = tps()

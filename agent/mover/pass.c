@@ -93,13 +93,13 @@ void pass_send(struct pass *p, enum pass_frame type, uint64_t first, uint64_t se
 	frame_send(p, type, message, sizeof message);
 }
 
-void pass_send_changes(struct pass *p, uint64_t scan)
+void pass_send_changes(struct pass *p, uint64_t scan, uint64_t flags)
 {
 	_Static_assert(LIMIT_PASS_CHANGED <= LIMIT_STREAM_QUEUE / 2, "the list is queued at once");
 
 	for (size_t at = 0; !p->changed.failed && at < p->changed.len; at += CHUNK)
 		frame_send(p, PASS_CHANGED, p->changed.p + at, MIN_OF(p->changed.len - at, CHUNK));
-	pass_send(p, PASS_BEGIN, scan, p->changed.failed);
+	pass_send(p, PASS_BEGIN, scan, flags | (p->changed.failed ? PASS_ALL : 0));
 }
 
 static void pipe_on_alloc(uv_handle_t *handle, size_t size, uv_buf_t *ret)

@@ -23,9 +23,14 @@ enum pass_frame {
 	PASS_DATA = 3,    /* rsync's bytes; an empty one ends them */
 	PASS_CHANGED = 4, /* a piece of a list of paths, each with a NUL */
 	PASS_READY = 5,   /* message: the ID of the last scan that it knows, the copy's age in ms */
-	PASS_BEGIN = 6,   /* message: the ID of this scan, whether all files count as changed */
+	PASS_BEGIN = 6,   /* message: the ID of this scan, a set of enum pass_flag */
 	PASS_FINISH = 7,  /* message: whether rsync has succeeded, the data's age in ms */
 	PASS_DONE = 8,    /* message: two zeros */
+};
+
+enum pass_flag {
+	PASS_ALL = 1,   /* all files count as changed */
+	PASS_HOLES = 2, /* some file has holes; looking for them costs rsync 40% more time */
 };
 
 #define PASS_NO_COPY UINT64_MAX /* as an age */
@@ -90,7 +95,7 @@ void pass_release(struct pass *p);
 
 void pass_send(struct pass *p, enum pass_frame type, uint64_t first, uint64_t second);
 /* Sends `changed` and PASS_BEGIN. */
-void pass_send_changes(struct pass *p, uint64_t scan);
+void pass_send_changes(struct pass *p, uint64_t scan, uint64_t flags);
 /* Calls `run` on a thread, and `then` on the loop unless that fails or the pass has ended. */
 void pass_work(struct pass *p, int (*run)(struct pass *p, struct err *e),
 	       void (*then)(struct pass *p));

@@ -36,7 +36,7 @@ struct receiver {
 		struct pass pass;
 		bool replica; /* the sender has ORDER_REPLICATE */
 		bool usable;  /* COPY_CURRENT has all volumes of the order */
-		bool exited, finished, confirmed;
+		bool holes, exited, finished, confirmed;
 		int root; /* COPY_NEXT */
 		uint64_t scan, started_ms;
 		int64_t stamp;
@@ -141,7 +141,8 @@ static void rsync_start(struct pass *p)
 
 	strs_add(&args, "--server");
 	strs_add(&args, "-e.iLsfxCIvu"); /* the abilities of a client from version 3.2 on */
-	strs_add(&args, "--sparse");
+	if (r->now.holes)
+		strs_add(&args, "--sparse");
 	if (!r->now.replica && r->now.marking.bytes < r->bytes_per_ms * WHOLE_MS)
 		strs_add(&args, "--whole-file");
 	else if (r->now.marking.largest <= BLOCK_FILE_MAX)
@@ -185,7 +186,8 @@ static void reception_on_message(struct pass *p, enum pass_frame type, uint64_t 
 
 	if (type == PASS_BEGIN) {
 		r->now.scan = first;
-		p->changed.failed |= second != 0;
+		p->changed.failed |= (second & PASS_ALL) != 0;
+		r->now.holes = second & PASS_HOLES;
 		p->expected = PASS_FINISH;
 		pass_work(p, changes_mark, rsync_start);
 		return;

@@ -52,6 +52,7 @@ struct sender {
 		uint64_t base, scan;          /* IDs of scans */
 		uint64_t bytes;               /* the size of the changed files */
 		uint64_t fingerprint;         /* of all files' identities and change times */
+		bool holes;
 		char *renamed; /* the directory whose entries are being scanned, and a slash */
 	} now;
 };
@@ -89,6 +90,7 @@ static int file_list(void *arg, const struct scanned_file *f, struct err *e)
 	struct attempt *a = &s->now;
 	bool inside = a->renamed && str_has_prefix(f->path, a->renamed);
 
+	a->holes |= S_ISREG(f->st.st_mode) && f->st.st_blocks * S_BLKSIZE < f->st.st_size;
 	if (!S_ISDIR(f->st.st_mode) && (f->changed || inside)) {
 		(void)buf_add(&a->pass.changed, f->path, strlen(f->path) + 1);
 		a->bytes += (uint64_t)f->st.st_size;
@@ -169,7 +171,7 @@ static void rsync_start(struct pass *p)
 	strs_add(&args, "peer:" PASS_ROOT "/");
 	if (p->live)
 		s->failing_ms = 0;
-	pass_send_changes(p, s->now.scan);
+	pass_send_changes(p, s->now.scan, s->now.holes ? PASS_HOLES : 0);
 	pass_rsync(p,
 		   (struct tool_config){.mounts = mounts,
 					.n_mounts = sources.n,

@@ -130,14 +130,20 @@ def test_changes_that_keep_the_size_and_the_mtime_arrive(swarm, mended, crowded)
 
 
 @pytest.mark.slow
-def test_the_last_pass_leaves_unchanged_files_alone(swarm, mended):
+def test_the_last_pass_skips_unchanged_files_unless_their_directory_was_renamed(swarm, mended):
     slot = Slot(swarm, "m1")
-    write(slot.data("m1") / "old", b"old")
+    top = slot.data("m1")
+    write(top / "old", b"old")
+    write(top / "dir/file", b"right")
     let_pass(SETTLE_S, "only files that are older than the margin can count as unchanged")
     with slot.stopping("m1", "w1"):
         copied, = slot.volumes("w1").glob(f".mover/*/next/{slot.name}/_data/old")
         changed_ns = copied.stat().st_ctime_ns
+        os.rename(top / "dir", top / "away")
+        write(copied.parent / "dir/file", b"wrong")  # as if rsync had read another directory of that name
+        os.rename(top / "away", top / "dir")
     slot.assert_moved("m1", "w1")
+    assert (slot.data("w1") / "dir/file").read_bytes() == b"right"
     assert (slot.data("w1") / "old").stat().st_ctime_ns == changed_ns
 
 

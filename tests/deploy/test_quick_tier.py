@@ -56,6 +56,7 @@ FEATURES = {
     "service history": "host/test_service_history.py::test_a_service_returns_to_a_version_at_its_current_scale",
     "affinity": "host/test_service_history.py::test_a_task_waits_for_its_affinity_rule",
     "sticky placement": "cluster/test_node_loss.py::test_a_sticky_task_waits_for_its_node_until_it_is_released",
+    "moves and standby copies": "cluster/test_move.py::test_a_slot_moves_and_fails_over_to_its_standby",
     "one writer": "cluster/test_data_safety.py::test_a_service_that_is_created_again_waits_for_its_predecessor",
     "node drain": "cluster/test_node_drain.py::test_a_drain_loses_no_request",
     "virtual addresses": "cluster/test_vips.py::test_tasks_take_turns_and_see_their_client",
