@@ -161,3 +161,24 @@ void backup_access_add_key(struct backup_request *b, backup_step *then)
 	b->then = then;
 	config_read(b, (struct bytes){0}, -EKEYREJECTED, key_tried);
 }
+
+static void keys_received(struct backup_request *b)
+{
+	json_auto_t *keys = json_loadb(buf_text(&b->output), b->output.len, 0, NULL);
+
+	for (size_t i = 0; i < json_array_size(keys); i++)
+		if (json_is_true(json_object_get(json_array_get(keys, i), "current")))
+			str_set(&b->access.repository.key,
+				json_string_value(json_object_get(json_array_get(keys, i), "id")));
+	b->then(b);
+}
+
+void backup_access_find_key(struct backup_request *b, backup_step *then)
+{
+	b->then = then;
+	backup_command(
+		b,
+		&(struct restic_command){.args = (const char *[]){"key", "list", "--json", NULL},
+					 .output_max = LIMIT_REPOSITORY_ACCESS},
+		0, keys_received);
+}

@@ -23,9 +23,14 @@ static void enable_send(struct backup_request *b)
 	table_done(&swarm_repository_table, &access);
 }
 
+static void enable_find_key(struct backup_request *b)
+{
+	backup_access_find_key(b, enable_send);
+}
+
 static void enable_opened(struct backup_request *b)
 {
-	backup_access_add_key(b, enable_send);
+	backup_access_add_key(b, enable_find_key);
 }
 
 static void enable_ready(struct api_req *r, struct manager *m)

@@ -13,6 +13,7 @@ static const struct field repository_fields[] = {
 	FIELD_BYTES(T, 6, ssh_key, NULL, FIELD_SECRET),
 	FIELD_STR(T, 7, known_hosts, NULL, 0),
 	FIELD_STR(T, 8, ca, NULL, 0),
+	FIELD_STR(T, 9, key, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(repository, repository_fields, TABLE_REST(repository));

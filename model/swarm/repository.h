@@ -21,6 +21,7 @@ struct repository {
 	struct bytes ssh_key;     /* for SFTP */
 	char *known_hosts;        /* for SFTP */
 	char *ca;                 /* PEM roots of an HTTPS server, besides the system's */
+	char *key; /* restic's ID of the key of `password`, so that it tries no other; or NULL */
 	struct table_rest *rest;
 };
 extern const struct table repository_table;

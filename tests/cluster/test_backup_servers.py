@@ -77,4 +77,4 @@ def test_rest_by_name_with_a_private_root(swarm, directory):
             arrived()
             restic, = restics(swarm, "w1")
             shown = Path(f"/proc/{restic}/cmdline").read_text() + Path(f"/proc/{restic}/environ").read_text()
-            assert "backup" in shown and SECRET not in shown and PASSWORD not in shown
+            assert "--key-hint=" in shown and SECRET not in shown and PASSWORD not in shown

@@ -281,6 +281,8 @@ static int restic_tool_start(struct restic *r, struct tool_config *c)
 	strs_add(&args, "--password-file=/secrets/password");
 	strs_add(&args,
 		 cached && !str_same(c->args[0], "check") ? "--cache-dir=/cache" : "--no-cache");
+	if (str_is_set(repo->key))
+		*LIST_ADD(&args) = xasprintf("--key-hint=%s", repo->key);
 	if (r->command.read_only || r->step == STEP_IDENTIFY)
 		strs_add(&args, "--no-lock");
 	while (*c->args)
@@ -403,8 +405,10 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 			     .step = str_same(c->args[0], "check") ? STEP_IDENTIFY : STEP_COMMAND,
 			     .deadline_ms =
 				     c->timeout_ms ? clock_mono_ms() + c->timeout_ms : UINT64_MAX};
-	if (c->password.n)
+	if (c->password.n) {
 		repository.password = c->password;
+		repository.key = NULL;
+	}
 	table_copy(&repository_table, &r->repository, &repository);
 	if (c->new_password.n)
 		r->new_password = (struct bytes){secret_copy(c->new_password.p, c->new_password.n),

@@ -1,0 +1,79 @@
+"""
+`shoal backup run` of a volume, beside plain restic on the same files and a repository with the same keys.
+"""
+
+import os
+import shutil
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from engines import wait_until
+from measures import FIGURES, MEASURES, POLL_S, Measure, since_ms
+from moving import PATIENCE_S, SETTLE_S, slot_part, sticky_service
+
+FILES = 100
+
+for kind in ("first", "unchanged"):
+    FIGURES.update({f"backup_{kind}{suffix}": (unit, statistics.median)
+                    for suffix, unit in (("", "ms"), ("_restic", "ms"), ("_to_restic", "ratio"))})
+
+
+def shoal_ms(api: Any, service: str) -> float:
+    os.sync()
+    start = time.perf_counter()
+    run = api.ask("POST", f"/services/{service}/backup?slot=1")["ID"]
+    ended = wait_until("the backup ends", lambda: (b := slot_part(api, service, "Backup")).get("RunID") == run
+                       and b.get("EndedAt") and not b["Running"] and b, 10 * POLL_S, PATIENCE_S)
+    if ended.get("Error"):
+        raise RuntimeError(ended["Error"])
+    return float(since_ms(start))
+
+
+def restic_ms(directory: Path, key: str, data: Path) -> float:
+    os.sync()
+    start = time.perf_counter()
+    subprocess.run(["restic", "--quiet", "--repo", directory / "plain", "--password-file", directory / "password",
+                    "--cache-dir", directory / "cache", "--key-hint", key, "backup", data], check=True)
+    return float(since_ms(start))
+
+
+def backup_figures(target: Any, directory: Path) -> dict[str, float]:
+    api = target.api
+    (directory / "password").write_text("benchmark\n")
+    subprocess.run([target.cli, "-H", f"unix://{api.path}", "backup", "enable", "--repository", directory / "shoal",
+                    "--password-file", directory / "password"], capture_output=True, check=True)
+    shutil.copytree(directory / "shoal", directory / "plain")
+    key = min((directory / "shoal/keys").iterdir(), key=lambda path: path.stat().st_mtime).name
+    service, _ = sticky_service(api, target.image, ["sleep", "1000000"], "/data")
+    spec = api.ask("GET", f"/services/{service}")
+    spec["Spec"]["Labels"]["shoal.backup"] = "0 0 1 1 *"  # so that the node keeps its snapshot
+    api.ask("POST", f"/services/{service}/update?version={spec['Version']['Index']}", spec["Spec"])
+    data = Path(api.ask("GET", f"/volumes/{service}")["Mountpoint"])
+    for n in range(FILES):
+        (data / str(n)).write_bytes(os.urandom(target.sizes.megabytes * 1_000_000 // FILES))
+    time.sleep(0 if target.brief else SETTLE_S)
+    figures = {}
+    for name in ("backup_first", "backup_unchanged"):
+        ours, plain = shoal_ms(api, service), restic_ms(directory, key, data)
+        figures.update({name: ours, f"{name}_restic": plain, f"{name}_to_restic": ours / plain})
+    api.remove(service)
+    api.ask("DELETE", "/backup")
+    wait_until("the volume is removed", lambda: not api.ask("DELETE", f"/volumes/{service}"))
+    return figures
+
+
+def backup(target: Any) -> Iterator[dict[str, float]]:
+    """a first and an unchanged backup of a volume, beside plain restic"""
+    while True:
+        with tempfile.TemporaryDirectory(prefix="shoal-bench-backup-", dir="/var/tmp") as directory:
+            figures = backup_figures(target, Path(directory))
+        yield figures
+
+
+MEASURES["backup"] = Measure(backup, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
+                             on_request=True)
