@@ -14,7 +14,7 @@ from typing import Any
 
 from engines import wait_until
 from measures import FIGURES, MEASURES, POLL_S, Measure, since_ms
-from moving import PATIENCE_S, SETTLE_S, slot_part, sticky_service
+from moving import LINGER, PATIENCE_S, SETTLE_S, slot_part, sticky_service
 
 FILES = 100
 
@@ -49,7 +49,7 @@ def backup_figures(target: Any, directory: Path) -> dict[str, float]:
                     "--password-file", directory / "password"], capture_output=True, check=True)
     shutil.copytree(directory / "shoal", directory / "plain")
     key = min((directory / "shoal/keys").iterdir(), key=lambda path: path.stat().st_mtime).name
-    service, _ = sticky_service(api, target.image, ["sleep", "1000000"], "/data")
+    service, _ = sticky_service(api, target.image, ["sh", "-c", LINGER], "/data")
     spec = api.ask("GET", f"/services/{service}")
     spec["Spec"]["Labels"]["shoal.backup"] = "0 0 1 1 *"  # so that the node keeps its snapshot
     api.ask("POST", f"/services/{service}/update?version={spec['Version']['Index']}", spec["Spec"])
@@ -67,7 +67,7 @@ def backup_figures(target: Any, directory: Path) -> dict[str, float]:
     return figures
 
 
-def backup(target: Any) -> Iterator[dict[str, float]]:
+def volume_backup(target: Any) -> Iterator[dict[str, float]]:
     """a first and an unchanged backup of a volume, beside plain restic"""
     while True:
         with tempfile.TemporaryDirectory(prefix="shoal-bench-backup-", dir="/var/tmp") as directory:
@@ -75,5 +75,5 @@ def backup(target: Any) -> Iterator[dict[str, float]]:
         yield figures
 
 
-MEASURES["backup"] = Measure(backup, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
-                             on_request=True)
+MEASURES["volume_backup"] = Measure(volume_backup, hosts=1, rounds=3, alone=True, workers=lambda _: 0, balanced=False,
+                                    on_request=True)

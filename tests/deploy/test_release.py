@@ -174,7 +174,8 @@ def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf,
 def test_no_gpl2_only_library_is_linked_together_with_openssl(elf, packages):
     restricted = gpl2_only_files(packages)
     assert {"lib/nft", "lib/libnftables.so.1"} <= restricted and "built" not in restricted
-    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", "lib/haproxy", "lib/rsync", "lib/ssh")
+    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", "lib/haproxy", "lib/rsync",
+                               "lib/ssh")
     assert "lib/libcrypto.so.3" in with_openssl and not with_openssl & restricted
     assert not [name for name in loaded_with(elf, "lib/nft", "lib/libnft-preload.so") if re.search("ssl|crypto", name)]
 

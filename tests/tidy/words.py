@@ -30,7 +30,8 @@ EXECUTES = re.compile(
     r"(?<![\w.>])(?:(?:posix_spawnp?|uv_spawn|vfork|fexecve|execveat|exec[lv]p?e?)(?=[ \t]*\()|(?:SYS|__NR)_execve\w*)")
 # Besides the spawn helper, these execute a container's or a jail's program, or the runtime's own binary again.
 EXECUTORS = {"base/spawn.c", "runtime/container/process/process.c", "main/shoal-init.c",
-             "runtime/container/launch/self.c", "main/entry_oci.c", "runtime/container/jail/jail.c"}
+             "runtime/container/launch/self.c", "main/entry_oci.c", "runtime/container/jail/jail.c",
+             "runtime/container/jail/jail_tool.c"}
 # This code handles untrusted file names, so it leaves these calls to base/fs.
 UNTRUSTED_NAMES = ("base/tar", "base/filesync", "runtime/image/layer", "runtime/container/root/rootfs_copy",
                    "builder/files", "builder/source/archive")

@@ -19,7 +19,6 @@
 #include "base/timers.h"
 
 #define STATUS_INCOMPLETE 3
-#define HOST_BYTES 64
 #define SSH_CONFIG                                                             \
 	"IdentityFile /secrets/ssh-key\nIdentitiesOnly yes\nBatchMode yes\n"   \
 	"UserKnownHostsFile /secrets/known-hosts\nStrictHostKeyChecking yes\n" \
@@ -56,8 +55,8 @@ struct restic {
 
 	uv_timer_t timer; /* for the next step, or else for the deadline */
 	uint64_t deadline_ms, lock_deadline_ms, delay_ms;
-	char host[HOST_BYTES];   /* the host name in this run's locks */
-	char holder[HOST_BYTES]; /* that in the lock which it has last run into */
+	char host[RESTIC_HOST_BYTES];   /* the host name in this run's locks */
+	char holder[RESTIC_HOST_BYTES]; /* that in the lock which it has last run into */
 	struct restic *prev, *next;
 };
 
@@ -184,33 +183,16 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 
 /* ---- Steps ---- */
 
-/* restic has one exit status for all failures, so only its messages tell them apart. */
 static void restic_on_error_line(void *arg, char *line)
 {
-	static const struct {
-		const char *text;
-		int cause;
-	} messages[] = {
-		{"repository is already locked", -EBUSY},
-		{"wrong password or no key found", -EKEYREJECTED},
-		{"config file already exists", -EEXIST},
-		{"already initialized", -EEXIST},
-		{"cannot mount ", -ENOENT},
-	};
-	static const char *const absent[] = {"no such file", "does not exist", NULL};
 	struct restic *r = arg;
-	char holder[HOST_BYTES];
+	char holder[RESTIC_HOST_BYTES] = "";
+	int cause = restic_message_parse(line, holder);
 	const char *at;
 
 	restic_access_hide(&r->access, line);
-	for (size_t i = 0; i < ARRAY_LEN(messages); i++)
-		if (strstr(line, messages[i].text))
-			r->cause = messages[i].cause;
-	for (size_t i = 0; strstr(line, "unable to open config file") && absent[i]; i++)
-		if (strstr(line, absent[i]) && !strstr(line, "Access Key"))
-			r->cause = -ENOENT;
-	if ((at = strstr(line, "by PID ")) && sscanf(at, "by PID %*d on %63s", holder) == 1 &&
-	    strcmp(holder, r->holder) != 0) {
+	r->cause = cause ? cause : r->cause;
+	if (*holder && strcmp(holder, r->holder) != 0) {
 		memcpy(r->holder, holder, sizeof holder);
 		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
 	}
@@ -368,7 +350,7 @@ static void restic_on_prepared(struct job *j)
 /* A cloned server can have the same engine ID, but not the same boot ID. */
 static void restic_host_choose(struct restic *r)
 {
-	auto_buf boot = BUF_INIT(HOST_BYTES);
+	auto_buf boot = BUF_INIT(RESTIC_HOST_BYTES);
 
 	(void)file_read_at(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &boot);
 	(void)snprintf(r->host, sizeof r->host, "shoal-%.8s%.8s-%016" PRIx64, r->engine->id,

@@ -1,7 +1,9 @@
 /*
- * Checks a repository's URL and environment. See restic_access.h.
+ * Checks a repository's URL and environment, and reads restic's messages. See restic_access.h.
  */
 #include "agent/mover/tools/restic_access.h"
+
+#include <stdio.h>
 
 #include "agent/engine/engine_restic.h"
 #include "base/crypt/secret_memory.h"
@@ -117,4 +119,23 @@ void restic_access_hide(const struct restic_access *a, char *line)
 		else
 			password_hide(line, value);
 	}
+}
+
+/* restic has one exit status for all failures, so only its messages tell them apart. */
+int restic_message_parse(const char *line, char ret_holder[RESTIC_HOST_BYTES])
+{
+	const char *lock = strstr(line, "by PID ");
+
+	if (lock)
+		(void)sscanf(lock, "by PID %*s on %63s", ret_holder);
+	if (strstr(line, "repository is already locked"))
+		return -EBUSY;
+	if (strstr(line, "wrong password or no key found"))
+		return -EKEYREJECTED;
+	if (strstr(line, "config file already exists") || strstr(line, "already initialized"))
+		return -EEXIST;
+	if (strstr(line, "unable to open config file") && !strstr(line, "Access Key") &&
+	    (strstr(line, "no such file") || strstr(line, "does not exist")))
+		return -ENOENT;
+	return str_has_prefix(line, "cannot mount ") ? -ENOENT : 0; /* this one is the jail's */
 }

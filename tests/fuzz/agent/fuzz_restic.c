@@ -1,7 +1,7 @@
 /*
  * Fuzzes restic's list of snapshots, and a repository's URL with its variables on further lines.
  *
- * Input: The snapshots in a backup repository; its URL and variables
+ * Input: A backup repository's snapshots, URL and variables, and restic's messages
  * Runs in: `shoald`, as root
  * Covers: model/swarm/restic_snapshot.c agent/mover/tools/restic_access.c
  */
@@ -22,6 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	const struct repository r = {.url = {(uint8_t *)text, url_len},
 				     .environment = {(uint8_t *)text + url_len, len - url_len}};
 
+	(void)restic_message_parse(text, (char[RESTIC_HOST_BYTES]){0});
 	(void)restic_snapshots_parse((const char *)data, size, &list, NULL);
 	LIST_EACH (s, &list) {
 		assert(restic_id_is_valid(s->id) && (s == list.v || s[-1].time <= s->time));

@@ -106,8 +106,8 @@ static void test_a_second_password_reads_what_the_first_has_saved(void **state)
 	assert_string_equal(output, "the data");
 }
 
-/* Starts a backup that holds its lock until `input` is closed. */
-static void lock_hold(int input)
+/* Starts a backup, and waits for its lock, which it holds until `input` ends. */
+static void wait_for_backup(int input)
 {
 	size_t before = count("repository/locks/*");
 
@@ -123,7 +123,7 @@ static void test_a_live_lock_stays_and_is_waited_for(void **state)
 	int ends[2];
 
 	assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
-	lock_hold(ends[0]);
+	wait_for_backup(ends[0]);
 	assert_ok(timers_configure("restic-lock=1500ms", &err), &err);
 	waits = 0;
 	assert_int_equal(RUN(.args = ARGS("prune")), -EBUSY);
@@ -139,14 +139,13 @@ static void test_a_live_lock_stays_and_is_waited_for(void **state)
 
 static void test_the_lock_of_a_killed_daemon_is_removed_at_once(void **state)
 {
-	pid_t daemon = fork();
 	int ends[2];
+	pid_t daemon;
 
-	if (daemon == 0 && uv_loop_init(&loop) == 0 && pipe2(ends, O_CLOEXEC) == 0) {
-		lock_hold(ends[0]);
-		/* It keeps the pipe open, so that the backup cannot end before it is killed. */
-		if (fork() == 0)
-			_exit((int)sleep(1));
+	assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
+	daemon = fork();
+	if (daemon == 0 && uv_loop_init(&loop) == 0) {
+		wait_for_backup(ends[0]);
 		(void)raise(SIGKILL);
 	}
 	assert_int_equal(waitpid(daemon, NULL, 0), daemon);
@@ -155,6 +154,8 @@ static void test_the_lock_of_a_killed_daemon_is_removed_at_once(void **state)
 	assert_ok(RUN(.args = ARGS("check")), &err);
 	assert_int_equal(waits, 0);
 	assert_int_equal(count("repository/locks/*"), 0);
+	close(ends[0]);
+	close(ends[1]);
 }
 
 static void test_the_cache_is_limited_and_only_for_one_repository(void **state)
