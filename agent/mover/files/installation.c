@@ -49,7 +49,9 @@ static int install_journal_read(const char *dir, struct install_journal *ret, st
 
 	if (rc == 0)
 		rc = tlv_read(&install_journal_table, bytes.p, bytes.len, ret, NULL);
-	return rc == -ENOENT ? 0 : rc < 0 ? err_code(e, rc, "cannot read %s", path) : 1;
+	if (rc == -ENOENT || rc == -ENOTDIR)
+		return 0;
+	return rc < 0 ? err_code(e, rc, "cannot read %s", path) : 1;
 }
 
 /* ---- Checks ---- */

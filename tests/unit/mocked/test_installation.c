@@ -233,6 +233,9 @@ static void the_sweep_deletes_only_other_copies_that_are_not_kept(void **state)
 	CLEANUP(strs_done) struct strs keep = {0};
 
 	shell("cp -a " COPY " " MOVER "/other; : >" MOVER "/.orders");
+	shell(": >" MOVER "/stray");
+	assert_ok(mover_recover(&engine, &e), &e);
+	assert_int_equal(unlink(MOVER "/stray"), 0);
 	strs_add(&keep, "standby-1");
 	copies_sweep(&engine, MOVER, &keep);
 	shell("test \"$(ls -A " MOVER " | sort | xargs)\" = '.orders standby-1'");
