@@ -3,6 +3,7 @@
  * so the page stays dirty and most writes change no timestamp. Used by test_snapshot_databases.py.
  */
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -16,6 +17,6 @@ int main(int argc, char **argv)
 		return 1;
 	count = mmap(NULL, sizeof *count, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	while (count != MAP_FAILED && printf("%u\n", ++*count) > 0 && fflush(stdout) == 0)
-		(void)usleep(20000);
+		(void)poll(NULL, 0, 20); /* the pace of the load */
 	return 1;
 }

@@ -25,8 +25,8 @@ IMAGE = "localhost:1/databases:1"
 SERVERS = """
 mkdir -p /data/mariadb /data/redis
 /start >/tmp/postgres.log 2>&1 &
-mariadbd --no-defaults --user=root --datadir=/data/mariadb --socket=/tmp/mariadb --skip-grant-tables --skip-networking \\
-    --innodb-log-file-size=8M --innodb-buffer-pool-size=8M >/tmp/mariadb.log 2>&1 &
+mariadbd --no-defaults --user=root --datadir=/data/mariadb --socket=/tmp/mariadb --skip-grant-tables \\
+    --skip-networking --innodb-log-file-size=8M --innodb-buffer-pool-size=8M >/tmp/mariadb.log 2>&1 &
 redis-server --dir /data/redis --appendonly yes --appendfsync always --auto-aof-rewrite-min-size 32kb --save '' \\
     >/tmp/redis.log 2>&1 &
 postgres() { psql -h /var/run/postgresql -U postgres -Atq -v ON_ERROR_STOP=1 "$@"; }

@@ -292,10 +292,10 @@ static unsigned seed;
 
 static void random_path(char ret[64])
 {
-	char *end = stpcpy(ret, DATA);
+	char *end = ret + snprintf(ret, 64, DATA);
 
 	for (int depth = 1 + rand_r(&seed) % 3; depth > 0; depth--)
-		end += sprintf(end, "/%c", 'a' + rand_r(&seed) % 3);
+		end += snprintf(end, 3, "/%c", 'a' + rand_r(&seed) % 3);
 }
 
 /* Most operations fail, because their names are missing or have the wrong type. */
@@ -327,7 +327,7 @@ static void *mutator(void *arg)
 {
 	for (int i = 0; i < 40 && mutating; i++) {
 		mutate();
-		(void)usleep(100);
+		(void)ppoll(NULL, 0, &(struct timespec){.tv_nsec = 100000}, NULL);
 	}
 	return NULL;
 }

@@ -3,6 +3,8 @@
  */
 #include "unit/test.h"
 
+#include <stdio.h>
+
 #include "agent/engine/engine_writers.h"
 #include "agent/mover/files/mirror.h"
 #include "agent/mover/snapshot.h"
@@ -27,7 +29,7 @@ static void *on_frozen_arg;
 
 static int note(const char *event)
 {
-	(void)stpcpy(strchr(events, '\0'), event);
+	(void)snprintf(strchr(events, '\0'), 2, "%s", event);
 	return 0;
 }
 
