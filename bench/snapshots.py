@@ -13,6 +13,7 @@ import statistics
 import subprocess
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from engines import TOP, Hosts, wait_until
@@ -42,11 +43,18 @@ class Database:
         self.set_worker("pause")
         self.service, task = sticky_service(self.api, "postgres:bench", ["/start"], "/var/lib/postgresql/data")
         self.set_worker("active")
+        root = Path(f"/proc/{task['Status']['ContainerStatus']['PID']}/root")
         self.pgbench = [outside.debian_program("postgresql", "/usr/lib/postgresql/*/bin/pgbench"), "-U", "postgres",
-                        "--host", f"/proc/{task['Status']['ContainerStatus']['PID']}/root/var/run/postgresql"]
-        fill = [*self.pgbench, "--initialize", f"--scale={max(1, target.sizes.megabytes // SCALE_MB)}"]
-        wait_until("the database is filled",
-                   lambda: not subprocess.run(fill, capture_output=True, check=False).returncode, 0.5)
+                        "--host", root / "var/run/postgresql"]
+        wait_until("the server is ready",
+                   lambda: "ready" in (root / "var/lib/postgresql/data/postmaster.pid").read_text(), 0.1)
+        self.run("--initialize", f"--scale={max(1, target.sizes.megabytes // SCALE_MB)}")
+
+    def run(self, *options: str) -> str:
+        done = subprocess.run([*self.pgbench, *options, "postgres"], capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise RuntimeError(f"pgbench: {done.stderr[-500:]}")
+        return done.stdout
 
     def set_worker(self, availability: str) -> None:
         node = next(node for node in self.api.ask("GET", "/nodes") if node["Spec"]["Role"] == "worker")
@@ -60,9 +68,7 @@ class Database:
 
     def tps(self) -> float:
         os.sync()
-        said = subprocess.check_output([*self.pgbench, "--client=4", f"--time={self.seconds}"], text=True,
-                                       stderr=subprocess.STDOUT)
-        return float(re.findall(r"tps = ([\d.]+)", said)[0])
+        return float(re.findall(r"tps = ([\d.]+)", self.run("--client=4", f"--time={self.seconds}"))[0])
 
     def pause_ms(self) -> float:
         """Returns the longest time for which the ticker stood still during some snapshots."""
@@ -71,18 +77,19 @@ class Database:
         ticker = self.api.ask("POST", "/containers/create", {
             "Image": self.image, "Cmd": ["sh", "-c", TICKER], "Tty": True,
             "HostConfig": {"Binds": [f"{self.service}:/data"], "NetworkMode": "none"}})["Id"]
-        with subprocess.Popen([*self.pgbench, "--client=4", f"--time={PATIENCE_S}"], stdout=subprocess.DEVNULL,
-                              stderr=subprocess.DEVNULL) as load:
+        with subprocess.Popen([*self.pgbench, "--client=4", f"--time={PATIENCE_S}", "postgres"],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as load:
             try:
                 self.api.ask("POST", f"/containers/{ticker}/start")
                 for _ in range(SNAPSHOTS):
                     wait_update(self.api, self.service)
+                if load.poll() is not None:
+                    raise RuntimeError("pgbench ended before the snapshots")
             finally:
                 load.terminate()
         ticks = self.api.ask("GET", f"/containers/{ticker}/logs?stdout=1")
         self.api.ask("DELETE", f"/containers/{ticker}?force=1")
         self.set_interval("24h")
-        wait_update(self.api, self.service)
         return 10.0 * max(map(int, ticks.split()))
 
 

@@ -151,7 +151,7 @@ static int link_mirror(struct mirroring *x, const struct scanned_file *f, struct
 	struct first_link *l;
 	int rc = 0;
 
-	/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): all bytes are set */
+	/* NOLINTNEXTLINE(clang-analyzer-core.*): numbers are hashed byte by byte */
 	HASH_FIND(hh, x->links, key, sizeof key, l);
 	if (!l) {
 		x->link_bytes += sizeof *l + strlen(f->path);
