@@ -84,8 +84,10 @@ int engine_mover_accept(struct engine *engine, struct stream *stream, struct err
 
 void greetings_close(struct mover_state *m)
 {
-	while (m->greetings) {
-		stream_leave(m->greetings->stream, -ESHUTDOWN, "the other node is shutting down");
-		greeting_free(m->greetings);
+	struct greeting *g, *next;
+
+	DL_FOREACH_SAFE (m->greetings, g, next) {
+		stream_leave(g->stream, -ESHUTDOWN, "the other node is shutting down");
+		greeting_free(g);
 	}
 }

@@ -5,6 +5,8 @@
  * slot still has its order, and has given it to that node. If the changes do not fit into one
  * entry, the response has the ID of a slot that was left out, and the request is to be repeated.
  */
+#include <limits.h>
+
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
