@@ -156,7 +156,9 @@ static void kept_show(struct follower *x, const struct slot_view *v, const char 
 	STRS_EACH (volume, &op->kept)
 		follower_print(x, x->c->out, "%s: what they replaced there is kept as volume %s",
 			       name, volume);
-	if (op->from && !str_same(op->from, op->to))
+	/* A node that was removed has only its ID as its name, and renames nothing. */
+	if (op->from && !str_same(op->from, op->to) &&
+	    !str_same(slot_view_node(v, op->from), op->from))
 		follower_print(
 			x, x->c->out,
 			"%s: node %s keeps the old copy as VOLUME.%s-TIME; see `shoal volume "
