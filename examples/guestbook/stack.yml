@@ -24,6 +24,7 @@ services:
     deploy:
       labels:
         shoal.placement.sticky: "true"  # it stays on the node that has its volume
+        # shoal.backup: "0 3 * * *"
 
 secrets:
   db_password: {external: true}

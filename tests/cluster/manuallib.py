@@ -47,10 +47,15 @@ HOST_COMMANDS = {
 }
 
 # These commands change nothing, so they are repeated until the swarm has reached the state that the page shows.
-QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?(ls|ps|logs|services)\b")
+QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?(ls|ps|logs|services|data)\b")
 
 VARYING = [
     (r"\b([0-9a-z]{25}|[0-9a-z]{12})\b", "ID"),
+    (r"(^|snapshot )[0-9a-f]{8}\b", r"\1ID"),
+    (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [+-]\d{4} \w+|\d{8}T\d{6}Z", "TIME"),
+    (r"\([\d.]+[kMGT]?B\)", "(SIZE)"),
+    (r"\b(\d+m)?\d+s\b", "AGE"),
+    (r"(downtime was|failover took) \S+", r"\1 DURATION"),
     (r"\b\d+\.\d+\.\d+\.\d+\b", "ADDRESS"),
     (r"\b\d+\.\d+\.\d+\b", "VERSION"),
     (r"\b(has|needs|up to) [\d.]+[kMGT]?B\b", r"\1 SIZE"),

@@ -1,7 +1,8 @@
 """
 Runs the tutorial in examples/guestbook as it is printed, with pebble as the CA and Chromium as the visitor.
+SeaweedFS is the S3 provider.
 
-The host has no registry or mirror, so its two base images are made from Debian's packages.
+The hosts have no registry or mirror, so the two base images are made from Debian's packages, and loaded on both.
 """
 
 import shutil
@@ -12,9 +13,10 @@ import pytest
 from acmelib import Pebble
 from browserlib import ENTER, Browser, in_hub
 from manuallib import HOST_COMMANDS, steps
+from storagelib import SECRET, s3_server
 from swarmimages import shoal
 from swarmlib import TOOL, TOP
-from trafficlib import node_address
+from trafficlib import HUB, node_address
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers]
 reader = manuallib.reader
@@ -35,21 +37,35 @@ def build_base_images(swarm, directory):
     for tag, text in IMAGES.items():
         (directory / "Dockerfile").write_text(text)
         shoal(swarm, "m1", "build", "--tag", tag, directory)
+    shoal(swarm, "m1", "save", "--output", swarm.base / "base.tar", *IMAGES)
+    shoal(swarm, "m2", "load", "--input", swarm.base / "base.tar")
+
+
+def localized(text):
+    return (text.replace("https://s3.example.com", f"http://{HUB}:8333").replace("YOUR_KEY", "user-of-s3")
+            .replace("YOUR_SECRET", SECRET))
+
+
+def problems(swarm, node):
+    return [p for p in swarm.get(node, "/problems")["Problems"] if p["Code"] != "node-warning"]
 
 
 def test_the_tutorial_works_as_printed(make_cluster, reader, tmp_path):
-    swarm = make_cluster(1, 0, formed=False)
+    swarm = make_cluster(2, 0, formed=False)
     build_base_images(swarm, tmp_path)
+    (bucket := swarm.base / "s3").mkdir()
     shutil.copytree(EXAMPLE, reader.checkout, dirs_exist_ok=True)
     reader.enter = [str(TOOL), "--dir", str(swarm.dir), "in", "m1"]
-    commands = steps(EXAMPLE / "README.md")
+    commands = [tuple(map(localized, step)) for step in steps(EXAMPLE / "README.md")]
+    loss = max(i for i, (command, _) in enumerate(commands) if command in HOST_COMMANDS)  # the second installation
 
     def follow(part):
         for command, expected in part:
             if command not in HOST_COMMANDS:
                 reader.check(" ".join([command, *ca.flags]) if "proxy enable" in command else command, expected)
 
-    with Pebble(swarm) as ca, in_hub(swarm), Browser(tmp_path, {NAME: node_address("m1")}) as page:
+    with (Pebble(swarm) as ca, s3_server(swarm, bucket), in_hub(swarm),
+          Browser(tmp_path, {NAME: node_address("m1")}) as page):
         ca.point(NAME, node_address("m1"))
         reader.env.update(CURL_CA_BUNDLE=str(ca.root), NO_PROXY=NAME)
         follow(commands[:5])
@@ -59,8 +75,16 @@ def test_the_tutorial_works_as_printed(make_cluster, reader, tmp_path):
         page.sees("Hello", "Ada was here")
         assert page.driver.current_url == f"https://{NAME}/"
         assert page.run("return performance.getEntriesByType('navigation')[0].nextHopProtocol") == "h2"
-        follow(commands[5:])
+        follow(commands[5:loss])
         page.driver.refresh()
         page.sees("Ahoy", "Ada was here")
         assert ca.orders() == [NAME] and swarm.tasks("m1", "guestbook_db")[0]["ID"] == database
-        assert [p for p in swarm.get("m1", "/problems")["Problems"] if p["Code"] != "node-warning"] == []
+        assert problems(swarm, "m1") == []
+
+        swarm.tool("crash", "m1")
+        ca.point(NAME, node_address("m2"))
+        reader.enter[-1] = "m2"
+        follow(commands[loss:])
+        assert "Ada was here" in reader.prepare(f"curl -s https://{NAME}")
+        assert ca.orders() == [NAME]
+        assert problems(swarm, "m2") == []
