@@ -1,4 +1,4 @@
-"""A manager reads and writes the volumes of other nodes, and the manual's recipes work with PostgreSQL and restic."""
+"""A manager reads and writes the volumes of other nodes."""
 
 import contextlib
 import http.client
@@ -7,14 +7,10 @@ import shlex
 import signal
 import subprocess
 
-import outside
 import pytest
-from manuallib import blocks, matches, steps
-from swarmlib import BIN, IMAGE, TOP, Connection, Refused
-from waiting import wait_for
+from swarmlib import BIN, IMAGE, Connection, Refused
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 2)]
-PAGE = TOP / "docs/deploying/volumes.md"
 
 
 def sh(swarm, command, node="m1", status=0):
@@ -91,52 +87,3 @@ def test_a_frozen_node_does_not_delay_the_requests_to_others(swarm, mended):
     finally:
         for pid in frozen:
             os.kill(pid, signal.SIGCONT)
-
-
-def test_the_manual_moves_backs_up_and_restores_a_database(swarm, mended):
-    def localized(text):
-        return text.replace("node2", "w1").replace("node3", "w2")
-
-    def follow(commands):
-        for command, expected in commands:
-            output = sh(swarm, localized(command))
-            assert matches(localized(expected), output), (command, output)
-
-    def sql(query, status=0):
-        return sh(swarm, f"shoal task exec shop_db.1 psql -U postgres -Atc {shlex.quote(query)}", status=status)
-
-    def wait_for_database(node):
-        wait_for("the database responds", lambda: sql("select 1", None) == "1\n", 120, every=0.5)
-        assert swarm.wait_running("m1", "shop_db", 1)[0]["NodeID"] == swarm.node_id(node)
-
-    postgres = outside.debian_program("postgresql", "/usr/lib/postgresql/*/bin/postgres").parent
-    outside.postgres_archive(swarm.base / "db.tar")
-    outside.root_archive(swarm.base / "backup.tar", [outside.debian_program("restic", "restic"),
-                                                     postgres / "pg_dump", postgres / "pg_restore"])
-    sh(swarm, "shoal import -c 'CMD [\"/start\"]' db.tar shop-db:1; shoal import backup.tar shop-backup:1; "
-       "echo one >db-password; echo two >restic-password; mkdir repository")
-    stack = localized(blocks(PAGE, "yaml")[0]).replace("/mnt/backup", str(swarm.base / "repository"))
-    (swarm.base / "shop.yaml").write_text(stack.replace("postgres:17", "shop-db:1"))
-    move, deploy, restore = steps(PAGE)[:5], steps(PAGE)[5:7], steps(PAGE)[7:]
-
-    sh(swarm, "for node in m1 w2; do shoal node update --availability pause $node; done")
-    follow((command.replace("--detach", "--detach --resolve-image never"), shown) for command, shown in deploy)
-    wait_for_database("w1")
-    sh(swarm, "for node in m1 w2; do shoal node update --availability active $node; done")
-    sql("create table orders as select generate_series(1, 1000) as id")
-    in_volume(swarm, "w1", "shop_uploads", "echo picture >photo")
-    follow(move)
-    wait_for_database("w2")
-    assert sql("select sum(id) from orders") == "500500\n"
-
-    assert "saved" in sh(swarm, "shoal service run shop_backup")
-    sql("delete from orders where id > 100")
-    sh(swarm, "shoal service update -d --label-add 'shoal.cron=* * * * *' shop_backup")
-    wait_for("a scheduled backup", lambda: [task for task in swarm.tasks("m1", "shop_backup", running=False)
-                                            if task["Status"]["State"] == "complete"], 180, every=0.5)
-    sh(swarm, "shoal service update -d --label-add shoal.cron=@yearly shop_backup")
-    sql("drop table orders")
-    in_volume(swarm, "w1", "shop_uploads", "rm photo")
-    follow(restore)
-    assert sql("select sum(id) from orders") == "5050\n"
-    assert in_volume(swarm, "w1", "shop_uploads", "cat photo") == "picture\n"

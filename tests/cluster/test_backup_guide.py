@@ -1,0 +1,82 @@
+"""
+Runs the guide to moves, backups and standby copies as it is printed, with PostgreSQL and a repository in a directory.
+"""
+
+import re
+import shlex
+
+import manuallib
+import outside
+import pytest
+from manuallib import blocks, steps
+from swarmlib import TOOL, TOP
+from waiting import wait_for
+
+pytestmark = pytest.mark.slow
+reader = manuallib.reader
+PAGE = TOP / "docs/deploying/backups.md"
+
+
+def test_the_guide_works_as_printed(make_cluster, reader):
+    swarm = make_cluster(1, 3)
+
+    def localized(text):
+        return (text.replace("s3:https://s3.example.com/backups", str(swarm.base / "repository"))
+                .replace("node2", "w1").replace("node3", "w2"))
+
+    def use(node):
+        reader.enter = [str(TOOL), "--dir", str(swarm.dir), "in", node]
+
+    def follow(first, count=1):
+        """Runs the page's next commands. With sudo, the reader repeats those that are queries."""
+        assert commands[0][0].startswith(f"shoal {first}"), commands[0]
+        for _ in range(count):
+            command, expected = commands.pop(0)
+            reader.check(f"sudo {localized(command)}", localized(expected))
+
+    def sql(query):
+        ready = "shoal exec db.1 pg_isready -h 127.0.0.1"
+        wait_for("the database", lambda: reader.type(ready).returncode == 0, 120, every=0.5)
+        return reader.prepare(f"shoal exec db.1 psql -h 127.0.0.1 -U postgres -Atc {shlex.quote(query)}")
+
+    commands = steps(PAGE)
+    plain_restic, return_to_kept = map(localized, blocks(PAGE, "sh"))
+    use("m1")
+    reader.prepare(f"""
+        shoal import -c 'CMD ["/start"]' {outside.postgres_archive(swarm.base / "db.tar")} db:1
+        shoal save db:1 | shoal -H unix://{swarm.socket("w3")} load
+        shoal -H unix://{swarm.socket("w3")} swarm leave
+        shoal node rm --force w3
+        echo secret >password
+        touch s3.env
+        for node in m1 w2; do shoal node update --availability pause $node; done
+        shoal service create --quiet --name db --label shoal.placement.sticky=true \\
+            --mount source=data,target=/var/lib/postgresql/data db:1
+        shoal node update --availability active w2""")
+    sql("create table orders as select generate_series(1, 1000) as id")
+    follow("backup enable", 4)
+    sql("drop table orders")
+    follow("backup restore")
+    assert sql("select sum(id) from orders") == "500500"
+    use("w3")
+    follow("backup rebuild")
+    assert sql("select sum(id) from orders") == "500500"
+    use("m1")
+    reader.prepare(f"{plain_restic}test -s out/volumes/data/_data/PG_VERSION")
+
+    sql("delete from orders where id > 100")
+    follow("service update", 2)
+    swarm.tool("crash", "w1")
+    wait_for("w1 is down", lambda: swarm.get("m1", "/nodes/w1")["Status"]["State"] == "down", 90)
+    follow("service failover")
+    assert sql("select sum(id) from orders") == "5050"
+    swarm.tool("start", "w1")
+    wait_for("the diverged volume", lambda: not swarm.get("m1", "/slots?consistent=1")[0].get("Leftovers"), 90)
+    follow("service move")
+    follow("volume ls")
+    assert not commands
+
+    sql("drop table orders")
+    stale = reader.prepare("shoal volume ls --all-nodes --quiet --filter label=shoal.kept=stale")
+    reader.prepare(re.sub(r"data\.stale-\w+", stale, return_to_kept))
+    assert sql("select sum(id) from orders") == "5050"
