@@ -3106,7 +3106,7 @@ components:
         Caller:
           type: object
           properties:
-            Kind: {type: string, enum: [anonymous, socket, read-only-socket, tcp, certificate, token, unknown, oidc]}
+            Kind: {type: string, enum: [anonymous, socket, read-only-socket, tcp, certificate, token, unknown, oidc, swarm]}
             Name: {type: string, description: "The token's name, the certificate's common name, or `uid N`"}
             TokenID: {type: string}
             Identity: {type: string, description: The job that has logged in with an identity token}

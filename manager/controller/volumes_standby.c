@@ -4,9 +4,13 @@
  * Except for a failover, nothing changes while the slot's own node is not ready, because the
  * standby may then have the only copy.
  */
+#include <inttypes.h>
+
 #include "base/clock.h"
+#include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
+#include "manager/audit/audit_log.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/quota/quota.h"
 #include "model/value/backup_labels.h"
@@ -100,6 +104,25 @@ static void lease_step(struct slot_step *x, struct slot_standby *s)
 	}
 }
 
+/* Adds the audit record to the batch of the decision, as a client's request would. */
+static void failover_audit(const struct slot_step *x, const struct slot_standby *s)
+{
+	char id[AUDIT_ID_LEN + 1], taken[TIME_TEXT_MAX], operation[] = "ServiceFailover";
+	int64_t now = x->step->now_ns;
+	struct audit_record r = {.o = {.id = id, .created = now, .updated = now},
+				 .caller = {.kind = CALLER_SWARM, .operation = operation},
+				 .object = x->d->service_name,
+				 .object_id = x->d->o.id,
+				 .status = 200};
+
+	time_format(s->taken - s->taken % NS_PER_SEC, taken);
+	r.detail = xasprintf("automatic, slot %" PRIu64 " to node %s, copy from %s", x->d->slot,
+			     s->node, taken);
+	audit_id(AUDIT_SWARM, now, store_version(x->store) * LIMIT_BATCH + x->step->out->n, id);
+	audit_log_add(x->store, AUDIT_SWARM, &r, 1, now, x->step->out);
+	free(r.detail);
+}
+
 static void failover_step(struct slot_step *x, struct slot_standby *s)
 {
 	auto_free char *id = NULL;
@@ -122,6 +145,7 @@ static void failover_step(struct slot_step *x, struct slot_standby *s)
 	id = slot_step_id(x, "");
 	slot_operation_begin(x->d, OPERATION_FAILOVER, id, s->node, x->step->now_ns)->automatic =
 		true;
+	failover_audit(x, s);
 	decision_log(x->step, &x->svc->o, "fails a slot over to node %s", s->node);
 }
 

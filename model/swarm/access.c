@@ -14,7 +14,7 @@
 static const char *const access_role_names[] = {"", "read", "deploy", "admin"};
 static const char *const caller_kind_names[] = {"anonymous", "socket",      "read-only-socket",
 						"tcp",       "certificate", "token",
-						"unknown",   "oidc"};
+						"unknown",   "oidc",        "swarm"};
 
 #define T struct access_token_spec
 static const struct field access_token_spec_fields[] = {
@@ -96,7 +96,7 @@ const char *access_role_text(enum access_role role)
 
 const char *caller_kind_text(enum caller_kind kind)
 {
-	return (unsigned)kind <= CALLER_OIDC ? caller_kind_names[kind] : "";
+	return (unsigned)kind <= CALLER_SWARM ? caller_kind_names[kind] : "";
 }
 
 bool access_is_scoped(const struct access_token *t)

@@ -88,7 +88,8 @@ enum caller_kind {
 	CALLER_CERTIFICATE, /* a client certificate from the operator's CA (--tlsverify): admin */
 	CALLER_TOKEN,       /* a bearer token, or a token's certificate */
 	CALLER_UNKNOWN,     /* a client of an older manager, which has only admins and names none */
-	CALLER_OIDC, /* an identity token, which can only be exchanged; the name is its rule's */
+	CALLER_OIDC,  /* an identity token, which can only be exchanged; the name is its rule's */
+	CALLER_SWARM, /* only in audit records: the leader's own decision */
 };
 
 /* Who sent a request. It travels with a write to the leader, which authorises and records it. */

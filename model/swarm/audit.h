@@ -2,7 +2,7 @@
  * Records of the audit log.
  *
  * A record describes one API request that changed something, or tried to, or that was refused. It
- * never holds a request's body or credentials.
+ * never holds a request's body or credentials. An automatic failover is recorded like a request.
  *
  * Records fall into classes with separate quotas, so that a flood of one class cannot displace
  * another. A record's ID is its class's letter, a dot, and a key that sorts by time.
