@@ -36,6 +36,7 @@ const SECTIONS = [
   { section: "networks", title: "Networks", list: resources("network", "Networks") },
   { section: "secrets", title: "Secrets", list: resources("secret", "Secrets"), item: content("secret") },
   { section: "configs", title: "Configs", list: resources("config", "Configs"), item: content("config") },
+  { section: "backups", title: "Backups", admin: true, list: onDemand(() => import("./pages/backups.js"), m => m.backups) },
   { section: "tokens", title: "Tokens", admin: true, list: onDemand(() => import("./pages/tokens.js"), m => m.tokens) },
   { section: "activity", title: "Activity", list: activity, item: activity },
   { section: "tasks", item: onDemand(() => import("./pages/task.js"), m => m.task) },

@@ -35,7 +35,8 @@ def populate(swarm):
         "Mounts": [{"Type": "volume", "Source": "shop_data", "Target": "/data"}],
         "Command": ["sh", "-c", "echo listening on port 80; echo ERROR: no database >&2; sleep 3600"]})
     swarm.update("m1", "/services/shop_web", {
-        "Labels": {"com.docker.stack.namespace": "shop"}, "Mode": {"Replicated": {"Replicas": 2}},
+        "Labels": {"com.docker.stack.namespace": "shop", "shoal.placement.sticky": "true"},
+        "Mode": {"Replicated": {"Replicas": 2}},
         "EndpointSpec": {"Ports": [{"TargetPort": 81, "PublishedPort": 8081}]}})
     task = swarm.wait_running("m1", web, 2)[0]
     return [f"#/services/{web}", f"#/tasks/{task['ID']}", f"#/nodes/{task['NodeID']}"]

@@ -98,6 +98,23 @@ interface AuditRecord extends Stored {
   Object?: string; Detail?: string; Changes?: string[]; Message?: string; Status: number;
 }
 
+interface SlotProgress { Bytes: number; TotalBytes: number }
+interface Slot {
+  ID: string; ServiceID: string; ServiceName: string; Stack?: string; Slot: number; NodeID?: string; Wanted: boolean;
+  Volumes?: string[]; Error?: string; StandbyAge?: number; NextBackupAt?: string;
+  Operation?: {
+    ID: string; Kind: string; Phase: string; ToNodeID?: string; Automatic?: boolean; TakenAt?: string; EndedAt?: string;
+    Progress: SlotProgress; KeptVolumes?: string[]; Waiting?: string; Error?: string;
+  };
+  Standby?: {
+    NodeID?: string; TakenAt?: string; Progress: SlotProgress; Error?: string; Obstacle?: string;
+    Lease: { State: "none" | "requested" | "held"; LapsedAt?: string; Error?: string };
+  };
+  Backup?: { RunID?: string; Running: boolean; Progress: SlotProgress; SucceededAt?: string; Bytes?: number; Error?: string };
+  Leftovers?: { Kind: string; NodeID: string; Error?: string }[];
+}
+interface Snapshot { ID: string; CreatedAt: string; SwarmID: string; Slot?: number; Stack?: string; History?: string }
+
 type Tone = "good" | "warn" | "bad" | "busy" | "idle";
 interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string; task?: string; trace?: string }
 interface ReportedProblem {

@@ -96,7 +96,11 @@ function tabView(id, tab, signal) {
   const charts = usageCharts(`services/${id}`, signal);
   const tasks = taskPanel("service", id, signal);
   const addresses = addressLinks(signal);
-  return s => [canaryPanel(s), problemPanel(problemsOf(s.ID)), !s.Deployment?.Canary && progress(s), charts(), tasks(),
+  /** @type {ReturnType<Page> | undefined} */
+  let slotView;
+  const slots = () => (slotView ??= lazy(import("../parts/slots.js"), signal, m => m.slotPanel(id, signal)))();
+  return s => [canaryPanel(s), problemPanel(problemsOf(s.ID)), !s.Deployment?.Canary && progress(s),
+    s.Spec.Labels?.["shoal.placement.sticky"] === "true" && h("div", null, ...slots()), charts(), tasks(),
     details(s, addresses(s))];
 }
 

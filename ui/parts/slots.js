@@ -1,0 +1,160 @@
+/** Sticky slots with their standby copies, backups and operations, and the buttons that start and cancel those. */
+import { get, repeat, request, timeout } from "../api/client.js";
+import { may, state } from "../api/state.js";
+import { h } from "../lib/dom.js";
+import { bytes, duration, errorText, sortedBy } from "../lib/format.js";
+import { nodeName } from "../model/swarm.js";
+import { ask } from "./dialog.js";
+import { ago, badge, button, meter, nodeLink, panel, table } from "./widgets.js";
+
+/** @typedef {import("../lib/dom.js").Leaf} Leaf */
+/** @typedef {(action: string, query?: Labels) => Promise<import("./dialog.js").Question | void>} Send */
+
+const SLOTS_MS = 1000;
+const RESTIC_TIMEOUT_MS = 120000; // a list or a restore waits for the repository
+const LEASES = { none: "No lease", requested: "Lease requested", held: "Lease held" };
+
+/** @param {Slot} slot */
+export const slotName = slot => `${slot.ServiceName}.${slot.Slot}`;
+/** @param {string} time */
+const date = time => new Date(time).toLocaleString();
+/** @param {...Leaf} content */
+const note = (...content) => h("div.muted", null, content);
+/** @param {string | undefined} text */
+export const failure = text => text && h("div.error", null, text);
+/** @param {Slot} slot */
+const activeOperation = ({ Operation: op }) => op && !["succeeded", "failed"].includes(op.Phase) ? op : undefined;
+/** @param {SlotProgress} progress */
+const copied = ({ Bytes, TotalBytes }) =>
+  meter(`${bytes(Bytes)} ${TotalBytes ? `of ${bytes(TotalBytes)}` : "copied"}`, Bytes, TotalBytes, "busy");
+
+/** @param {Slot} slot */
+function nodeCell({ NodeID, Volumes, Error, Leftovers = [] }) {
+  return [nodeLink(NodeID) || note("None"), ...(Volumes ?? []).map(name => note(`Volume ${name}`)), failure(Error),
+    ...Leftovers.map(left => note(`${nodeName(left.NodeID)} still has ${left.Kind === "standby" ? "an old standby copy" : "its former volumes"}`,
+      failure(left.Error)))];
+}
+
+/** @param {Slot} slot */
+function standbyCell({ Standby, StandbyAge }) {
+  if (!Standby) return note("None");
+  const { NodeID, Progress, Lease, Error, Obstacle } = Standby;
+  return [nodeLink(NodeID) || note("No node"), StandbyAge ? note(`${duration(StandbyAge / 1e6)} old`) : NodeID && copied(Progress),
+    note(Lease.LapsedAt ? "Lease lapsed" : LEASES[Lease.State]), ...[Error, Obstacle, Lease.Error].map(failure)];
+}
+
+/** @param {Slot} slot */
+function backupCell({ Backup, NextBackupAt }) {
+  if (!Backup) return note("None");
+  return [Backup.SucceededAt ? h("div", null, ago(Backup.SucceededAt), `, ${bytes(Backup.Bytes ?? 0)}`) : note("Never"),
+    NextBackupAt && note(`Next: ${date(NextBackupAt)}`), failure(Backup.Error && `The latest attempt failed: ${Backup.Error}`)];
+}
+
+/** @param {Slot} slot */
+function operationCell(slot) {
+  const { Operation: op, Backup } = slot;
+  if (Backup?.Running && !activeOperation(slot)) return [badge("busy", "backup"), copied(Backup.Progress)];
+  return op && [badge(activeOperation(slot) ? "busy" : op.Phase === "failed" ? "bad" : "good", `${op.Kind}: ${op.Phase}`),
+    op.ToNodeID && note(`${op.Automatic ? "Automatic, to" : "To"} ${nodeName(op.ToNodeID)}`, op.EndedAt && ", ",
+      op.EndedAt && ago(op.EndedAt)),
+    op.Phase === "copying" && copied(op.Progress), op.TakenAt && note(`Data from ${date(op.TakenAt)}`),
+    op.KeptVolumes && note(`Replaced data: ${op.KeptVolumes.join(", ")}`), op.Waiting && note(`Waiting: ${op.Waiting}`),
+    failure(op.Error)];
+}
+
+/** @param {Slot[]} slots @param {string} whenEmpty @param {Record<string, (slot: Slot) => import("../lib/dom.js").Content>} [columns] */
+export const slotTable = (slots, whenEmpty, columns) => table(sortedBy(slots, slotName), whenEmpty, {
+  Slot: slot => h("span.name", null, slotName(slot)), Node: nodeCell, Standby: standbyCell, "Last backup": backupCell,
+  Operation: operationCell, ...columns,
+}, slot => !slot.Wanted);
+
+/** @param {Slot} slot @param {Send} send */
+function askMove(slot, send) {
+  const nodes = [...state.node.values()]
+    .filter(n => n.ID !== slot.NodeID && n.Spec.Availability === "active" && n.Status.State === "ready").map(n => n.ID);
+  ask({ title: `Move ${slotName(slot)}?`, action: "Move",
+    run: (node, form) => send("move", { ...node && { node }, force: String(form.has("force")) }),
+    body: [h("p", null, "Its volumes are copied while it runs. It then stops until the last changes have arrived, and loses no write."),
+      h("label.field", null, "Node", h("select", { name: "value" }, h("option", { value: "" }, "Any suitable node"),
+        sortedBy(nodes, nodeName).map(value => h("option", { value }, nodeName(value))))),
+      h("label.check", null, h("input", { type: "checkbox", name: "force" }), "Move even if bind mounts or read-only volumes stay behind")],
+  });
+}
+
+/**
+ * Lists the snapshots once, because that runs restic. None is preselected: the newest may be of an empty volume.
+ * @param {Slot} slot @param {Send} send
+ */
+async function askRestore(slot, send) {
+  /** @param {Snapshot[]} snapshots */
+  const choice = snapshots => h("label.field", null, "Snapshot", h("select", { name: "value", required: true },
+    h("option", { value: "" }, "Choose one"), snapshots.map(({ ID, CreatedAt, History, SwarmID }) =>
+      h("option", { value: ID }, `${date(CreatedAt)}: ${ID.slice(0, 8)}, history ${History}, swarm ${SwarmID.slice(0, 8)}`))));
+  /** @type {Leaf[]} */
+  const body = [h("p", null, "The task restarts on the snapshot's data, without any later writes. Its present volumes are " +
+    "kept under other names."), choice([]), h("p", { role: "status" }, "Listing the snapshots…")];
+  const draw = ask({ title: `Restore ${slotName(slot)}?`, action: "Restore", danger: true, body,
+    run: snapshot => send("restore", { snapshot }) });
+  try {
+    /** @type {Snapshot[]} */
+    const all = await get(`/backup/snapshots?service=${encodeURIComponent(slot.ServiceName)}`, timeout(RESTIC_TIMEOUT_MS));
+    const own = all.filter(s => s.Slot === slot.Slot && s.Stack === slot.Stack).reverse();
+    const mixed = new Set(own.map(s => `${s.History} ${s.SwarmID}`)).size > 1;
+    body.splice(1, 2, choice(own), h(mixed ? "p.notice.warn" : "p", { role: "status" }, !own.length ? "This slot has no snapshots."
+      : mixed && "These come from different volumes or swarms, so the newest may not have the data that you want."));
+  } catch (error) {
+    body[2] = h("p.error", { role: "alert" }, errorText(error));
+  }
+  draw();
+}
+
+/** @param {Slot} slot @param {Send} send */
+function askFailOver(slot, send) {
+  const { NodeID = "", StandbyAge = 0, Standby: { NodeID: standby = "", TakenAt = "" } = {} } = slot;
+  const ready = state.node.get(NodeID)?.Status.State === "ready";
+  ask({ title: `Fail over ${slotName(slot)}?`, action: "Fail over", danger: true, run: () => send("failover", { force: String(ready) }),
+    body: [h("p", null, `It starts on ${nodeName(standby)} with the copy from ${date(TakenAt)}, which is ${duration(StandbyAge / 1e6)} ` +
+      `old. It loses all later writes, which remain only on ${nodeName(NodeID)}.`),
+    ready ? h("label.check.notice.warn", null, h("input", { type: "checkbox", required: true }),
+      `Give up those writes, although ${nodeName(NodeID)} is ready and a move would lose nothing`)
+      : h("p.notice.warn", null, `Make sure that ${nodeName(NodeID)} is off. If it is only cut off, its task may still be writing.`)] });
+}
+
+/** @param {Slot} slot @param {() => void} changed */
+function slotActions(slot, changed) {
+  /** @param {Slot} s */
+  const situation = s => [s.ID, s.NodeID, s.Standby?.NodeID, s.Operation?.ID, s.Backup?.Running && s.Backup.RunID].join();
+  /** @type {Send} Refuses if the dialog is outdated, so that it cannot abort an automatic failover, for example. */
+  async function send(action, query = {}) {
+    /** @type {Slot[]} */
+    const slots = await get(`/slots?service=${slot.ServiceID}`);
+    if (!slots.map(situation).includes(situation(slot))) {
+      throw new Error("The slot has changed meanwhile. Close this dialog and check again.");
+    }
+    const path = `/services/${slot.ServiceID}/${action}?${new URLSearchParams({ slot: String(slot.Slot), ...query })}`;
+    /** @type {{Warnings?: string[]}} */
+    const { Warnings } = await (await request("POST", path, { signal: timeout(RESTIC_TIMEOUT_MS) })).json();
+    changed();
+    if (Warnings?.length) return { title: "Started, with a warning", body: Warnings.map(text => h("p", null, text)) };
+  }
+  const op = activeOperation(slot);
+  const busy = op?.Kind ?? (slot.Backup?.Running && "backup");
+  const abort = busy && button(`Abort ${busy}`, () => ask({ title: `Abort the ${busy} of ${slotName(slot)}?`, action: `Abort ${busy}`,
+    body: h("p", null, "The slot keeps its present node and data."), danger: true, run: () => send("cancel") }), "danger");
+  return h("div.row", null, abort, !op && !slot.Error && [
+    button("Move", () => askMove(slot, send)),
+    !busy && button("Back up now", () => ask({ title: `Back up ${slotName(slot)}?`, action: "Back up", run: () => send("backup"),
+      body: h("p", null, "This adds a snapshot to the repository. The task may be frozen briefly.") })),
+    button("Restore", () => askRestore(slot, send)),
+    Boolean(slot.StandbyAge) && button("Fail over", () => askFailOver(slot, send), "danger")]);
+}
+
+/** @param {string} id Of a service. @param {AbortSignal} signal */
+export function slotPanel(id, signal) {
+  /** @type {Slot[] | null} */
+  let slots = null;
+  const loop = repeat(signal, async attempt => { slots = await get(`/slots?service=${id}`, attempt); }, SLOTS_MS);
+  return () => [panel("Data", loop.error && h("p.padded.error", { role: "alert" }, loop.error),
+    slotTable(slots ?? [], slots ? "No slot has a node yet." : "Loading…",
+      may.deploy() ? { "": slot => slotActions(slot, () => loop.interrupt()) } : {}))];
+}
