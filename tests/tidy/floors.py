@@ -115,7 +115,7 @@ ROOMS = {
         "access": ["store", "rules", "quota"],
         "audit": ["store"],
         "control": ["store", "rules", "rules/cluster", "quota", "access", "audit"],
-        "controller": ["store", "rules", "quota"],
+        "controller": ["store", "rules", "quota", "audit"],
         "controller/allocator": ["store", "rules", "controller"],
         "plan": ["store", "world", "rules", "quota", "access", "control", "controller", "member"],
         "replica": ["store", "world", "raft", "control", "controller"],

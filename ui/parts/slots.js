@@ -31,8 +31,8 @@ const copied = ({ Bytes, TotalBytes }) =>
 /** @param {Slot} slot */
 function nodeCell({ NodeID, Volumes, Error, Leftovers = [] }) {
   return [nodeLink(NodeID) || note("None"), ...(Volumes ?? []).map(name => note(`Volume ${name}`)), failure(Error),
-    ...Leftovers.map(left => note(`${nodeName(left.NodeID)} still has ${left.Kind === "standby" ? "an old standby copy" : "its former volumes"}`,
-      failure(left.Error)))];
+    ...Leftovers.map(left => note(`${nodeName(left.NodeID)} still has `,
+      left.Kind === "standby" ? "an old standby copy" : "its former volumes", failure(left.Error)))];
 }
 
 /** @param {Slot} slot */
