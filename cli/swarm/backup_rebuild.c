@@ -41,8 +41,11 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 	(void)fputc('\n', c->out);
 	LIST_EACH (s, &r->slots)
 		rebuild_slot_print(c, s);
-	report_names(
-		c, "Load or build these images again, as they came from no registry: ", &r->images);
+	report_names(c, "These images came from no registry: ", &r->images);
+	if (r->images.n)
+		(void)fputs(
+			"Load them, or build them again and run `shoal service update --force`.\n",
+			c->out);
 	if (flag_true(f, "take-over"))
 		(void)fputs("To restore the slots of a lost node, remove it with `shoal node rm "
 			    "--force`, and repeat this command.\n",

@@ -169,18 +169,12 @@ static const char *copy_choose(const struct controller_step *step, const struct 
 static const char *data_advice(const struct store *s, const struct service *svc,
 			       const struct task *t, const char *node)
 {
-	const struct slot_data *d = store_slot_data(s, svc->o.id, t->slot);
-
 	if (sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS ||
 	    !mounts_local_volume(&svc->spec.task) || !sticky_node(svc->sticky, t->slot))
 		return "";
 	if (node_id_is_ready(s, node))
 		return "`shoal service move` takes it elsewhere with its data. ";
-	if (d && d->standby && d->standby->taken)
-		return "`shoal service failover` starts it on its standby copy. ";
-	return d && d->backup && d->backup->succeeded
-		       ? "`shoal backup restore` starts it from a backup. "
-		       : "";
+	return slot_recovery_advice(store_slot_data(s, svc->o.id, t->slot));
 }
 
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,

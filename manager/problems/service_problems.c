@@ -13,6 +13,7 @@
 #include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
 #include "manager/rules/stack_state.h"
+#include "manager/rules/slot_volumes.h"
 #include "model/problem/reason.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
@@ -187,6 +188,8 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 			    : t == v->stopped ? REASON_NOT_REPLACED
 					      : task_reason(t);
 	ret->draft.task = t->o.id;
+	if (t == v->lost && *slot_recovery_advice(store_slot_data(v->store, t->service, t->slot)))
+		ret->draft.advice = reason_advice(REASON_STICKY_NODE);
 }
 
 /* Returns the task that shows why tasks are waiting, or NULL if they are simply starting. */

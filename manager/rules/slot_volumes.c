@@ -200,6 +200,15 @@ struct slot_operation *slot_operation_begin(struct slot_data *d, enum operation_
 	return d->operation = op;
 }
 
+const char *slot_recovery_advice(const struct slot_data *d)
+{
+	if (d && d->standby && d->standby->taken)
+		return "`shoal service failover` starts it on its standby copy. ";
+	return d && d->backup && d->backup->succeeded
+		       ? "`shoal backup restore` starts it from a backup. "
+		       : "";
+}
+
 bool node_id_is_ready(const struct store *s, const char *id)
 {
 	const struct node *n = id ? store_node(s, id) : NULL;

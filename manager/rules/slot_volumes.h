@@ -35,6 +35,9 @@ int slot_target_check(const struct store *s, const struct service *svc, const st
 struct slot_operation *slot_operation_begin(struct slot_data *d, enum operation_kind kind,
 					    const char *id, const char *to, int64_t now_ns);
 
+/* Returns a sentence, with a space after it, on how the slot can run without its node, or "". */
+const char *slot_recovery_advice(const struct slot_data *d);
+
 /* Returns whether the node exists and is ready. `id` may be NULL. */
 bool node_id_is_ready(const struct store *s, const char *id);
 /* Returns the node's hostname, or else its ID. */

@@ -71,7 +71,8 @@ static uint64_t label_ms(const struct deriving *x, const char *name)
 	return (uint64_t)(label_number(&x->svc->spec.labels, name) / NS_PER_MS);
 }
 
-static void prepare_order(const struct deriving *x, const char *node, const char *id)
+static void prepare_order(const struct deriving *x, const char *node, const char *id,
+			  bool with_image)
 {
 	const struct template *t =
 		store_template(x->store, x->d->service, x->svc->template_version);
@@ -79,7 +80,7 @@ static void prepare_order(const struct deriving *x, const char *node, const char
 	const struct container_spec *from = t ? t->spec.container : NULL;
 	struct container_spec c = {0};
 
-	if (!o || !from)
+	if (!o || !from || !with_image)
 		return;
 	c.image = from->image;
 	c.registry_auth = from->registry_auth;
@@ -104,8 +105,12 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 	const struct slot_standby *standby = x->d->standby;
 	struct volume_order *o;
 
+	/* A missing image keeps a task on a node where it can run, but must not block a recovery.
+	 */
 	if (x->svc && op->kind != OPERATION_FAILOVER)
-		prepare_order(x, op->to, op->id);
+		prepare_order(x, op->to, op->id,
+			      op->kind == OPERATION_MOVE || (node_id_is_ready(x->store, op->from) &&
+							     !str_same(op->from, op->to)));
 	if (str_same(op->to, x->node))
 		strs_add(&x->out->keep, op->copy);
 	if (op->phase == OPERATION_INSTALLING) {
@@ -142,7 +147,7 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 		strs_add(&x->out->keep, s->copy);
 	if (!x->svc)
 		return;
-	prepare_order(x, s->node, s->copy);
+	prepare_order(x, s->node, s->copy, true);
 	if (taken_over)
 		return;
 	order_peer_set(x, order_add(x, s->node, ORDER_RECEIVE, s->copy, s->copy), x->d->node);

@@ -123,3 +123,20 @@ def test_a_slot_of_a_dead_node_is_restored_elsewhere(swarm, repository, mended):
                                                  if volume["Name"].startswith("orphan_data.diverged-")], LONG_S)
     assert (volume_path(swarm, "w1", diverged[0]) / "value").read_text() == "lost"
     assert (db.node(), db.starts()) == ("m1", ["saved/saved"])
+
+
+@pytest.mark.slow
+def test_the_data_of_a_dead_node_is_restored_although_no_node_has_the_image(swarm, repository, mended):
+    swarm.fast_heartbeats("m1")
+    swarm.update("m1", f"/nodes/{swarm.node_id('m1')}", {"Availability": "pause"})
+    db = Ledger(swarm, "unbuilt")
+    swarm.update("m1", f"/nodes/{swarm.node_id('m1')}", {"Availability": "active"})
+    db.back_up("saved")
+    swarm.tool("crash", "w1")
+    down = wait_for("the problem", lambda: [p for p in swarm.get("m1", "/problems")["Problems"]
+                                            if p.get("Reason") == "node-down" and "unbuilt" in json.dumps(p)], LONG_S)
+    assert "shoal backup restore" in down[0]["Advice"]
+    ok(swarm, "m1", "service", "update", "--detach", "--no-resolve-image", "--image", "127.0.0.1:1/none", "unbuilt")
+    ok(swarm, "m1", "backup", "restore", "--detach", "unbuilt")
+    wait_for("the end", lambda: "EndedAt" in db.slot()["Operation"], LONG_S)
+    assert (volume_path(swarm, "m1", "unbuilt_data") / "value").read_text() == "saved"
