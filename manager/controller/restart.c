@@ -39,12 +39,8 @@ static void shutdown_log(const struct controller_step *step, const struct task *
 		     lost ? "" : str_or_empty(t->status.err), next);
 }
 
-/*
- * Returns the mark with which an update monitors the successor of `t`, which has lost its node, or
- * NULL. Otherwise a version that fails could take the position without failing the update.
- */
-static struct update_mark *successor_mark(const struct controller_step *step,
-					  const struct service *svc, const struct task *t)
+struct update_mark *controller_successor_mark(const struct controller_step *step,
+					      const struct service *svc, const struct task *t)
 {
 	const struct update_mark *m = t->update;
 	struct update_mark mark = {0}; /* no run has created it, so the current one adopts it */
@@ -71,7 +67,7 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 	if (t->template_version == made->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
 	if (!task_has_finished(t) && made->template_version == svc->template_version)
-		made->update = successor_mark(step, svc, t);
+		made->update = controller_successor_mark(step, svc, t);
 	if (held)
 		made->not_before = step->now_ns + delay_ns;
 	quota_inherit(step->store, t, made);

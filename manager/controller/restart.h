@@ -58,3 +58,10 @@ void drain_older_step(struct controller_restart *c, struct controller_step *step
 		      const struct slot *slot, const struct service *svc, const struct task *t);
 /* Marks the service's replacements that wait for the budget dirty. */
 void drain_budget_touch(struct controller_restart *c, const struct store *s, const char *service);
+
+/*
+ * Returns the mark with which an update monitors the successor of `t`, which has lost its node, or
+ * NULL. Otherwise a version that fails could take the position without failing the update.
+ */
+struct update_mark *controller_successor_mark(const struct controller_step *step,
+					      const struct service *svc, const struct task *t);

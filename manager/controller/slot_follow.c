@@ -4,12 +4,13 @@
 #include <string.h>
 
 #include "manager/controller/move.h"
+#include "manager/controller/restart.h"
 #include "manager/quota/gate.h"
 
 void controller_slot_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
 			    const char *node)
 {
-	const struct task *t, *any = NULL;
+	const struct task *t, *any = NULL, *stopped = NULL;
 	const struct update_mark *mark = NULL;
 	size_t before = step->out->n;
 	struct store_walk w;
@@ -29,6 +30,8 @@ void controller_slot_follow(struct controller_step *step, const struct service *
 			continue;
 		}
 		controller_task_desire(step, t, TASK_SHUTDOWN);
+		if (!task_has_finished(t))
+			stopped = t;
 		if (task_is_charged(t))
 			charged = t;
 		if (t->update && !t->update->up && !t->update->failed && !task_has_finished(t))
@@ -40,7 +43,10 @@ void controller_slot_follow(struct controller_step *step, const struct service *
 	if (step->out->n == before)
 		changes_update(step->out, &any->o, object_clone(&any->o), step->now_ns);
 	made = controller_task_new(step, svc, slot, TASK_READY);
-	made->update = mark ? table_dup(&update_mark_table, mark) : NULL;
+	if (mark)
+		made->update = table_dup(&update_mark_table, mark);
+	else if (stopped && made->template_version == svc->template_version)
+		made->update = controller_successor_mark(step, svc, stopped);
 	quota_inherit(step->store, charged, made);
 	changes_create(step->out, &made->o);
 	decision_log(step, &made->o, "is created because its slot %s%s",

@@ -41,8 +41,7 @@ static bool slot_has_wanted_task(const struct slot_step *x)
 static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 {
 	bool scheduled = slot_step_reached(x, backup_next_ns(&x->svc->spec.labels, b->since));
-	bool again =
-		b->retries && slot_step_reached(x, b->ended + LIMIT_BACKUP_RETRY_S * NS_PER_SEC);
+	bool again = b->retries && slot_step_elapsed(x, b->ended, LIMIT_BACKUP_RETRY_S);
 	auto_free char *id = NULL;
 
 	if ((!scheduled && !again) || !store_repository(x->store) || slot_operation_of(x->d) ||
@@ -73,6 +72,7 @@ static void backup_step(struct slot_step *x, const char *was)
 	}
 	if (!b)
 		return;
+	b->since = MIN_OF(b->since, now); /* the clock may have been set back */
 	if (b->running && (!x->svc || !store_repository(x->store)))
 		slot_backup_end(b, "the service was removed, or backups were disabled", now);
 	else if (b->running && (slot_data_holds(x->d) || !str_same(was, x->d->node)))
@@ -145,8 +145,7 @@ static void leftovers_step(struct slot_step *x)
 		else if (!renames && ((d->standby && !d->standby->taken) ||
 				      !slot_source_is_intact(x->store, d)))
 			str_set(&left->id, NULL);
-		else if (!left->id &&
-			 slot_step_reached(x, left->failed + LIMIT_ORDER_RETRY_S * NS_PER_SEC))
+		else if (!left->id && slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S))
 			left->id = slot_step_id(x, "");
 	}
 }

@@ -22,6 +22,8 @@ struct slot_step {
 char *slot_step_id(const struct slot_step *x, const char *prefix);
 /* Returns whether the time has come. If not, the slot is examined again then. */
 bool slot_step_reached(struct slot_step *x, int64_t at_ns);
+/* Like slot_step_reached(), for a delay. It has also passed if the clock was set back before it. */
+bool slot_step_elapsed(struct slot_step *x, int64_t since_ns, int64_t seconds);
 /* Returns whether the node was removed, or has been down for `seconds`. */
 bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds);
 /* Like slot_target_check(), and checks that the scheduler would place the task there now. */

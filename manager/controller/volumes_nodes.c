@@ -23,14 +23,19 @@ bool slot_step_reached(struct slot_step *x, int64_t at_ns)
 	return x->step->now_ns >= at_ns;
 }
 
+bool slot_step_elapsed(struct slot_step *x, int64_t since_ns, int64_t seconds)
+{
+	return since_ns > x->step->now_ns ||
+	       slot_step_reached(x, time_after(x->step->gap, since_ns, seconds * NS_PER_SEC));
+}
+
 bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds)
 {
 	const struct node *n = store_node(x->store, str_or_empty(node));
 
 	if (!n || n->status.state != NODE_DOWN)
 		return !n;
-	return !seconds ||
-	       slot_step_reached(x, time_after(x->step->gap, n->o.updated, seconds * NS_PER_SEC));
+	return !seconds || slot_step_elapsed(x, n->o.updated, seconds);
 }
 
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e)

@@ -98,7 +98,7 @@ static void lease_step(struct slot_step *x, struct slot_standby *s)
 					   "standby on workers",
 					   node_id_name(x->store, needed));
 	} else if (!s->lease.id && node_id_is_ready(x->store, s->node) &&
-		   slot_step_reached(x, s->lease.failed + LIMIT_ORDER_RETRY_S * NS_PER_SEC)) {
+		   slot_step_elapsed(x, s->lease.failed, LIMIT_ORDER_RETRY_S)) {
 		s->lease.state = WRITER_LEASE_REQUESTED;
 		s->lease.id = slot_step_id(x, "");
 	}
