@@ -230,6 +230,8 @@ static const char *data_unsettled(const struct store *s)
 	const struct slot_standby *standby = d ? d->standby : NULL;
 	size_t copies = 0;
 
+	if (!owner) /* the slot was released, and the service has no replica */
+		return NULL;
 	if (slot_operation_of(d) || (d && d->leftovers.n))
 		return "an operation or a leftover remains";
 	if (!strmap_get(labels, "shoal.standby") != !(standby && standby->taken))

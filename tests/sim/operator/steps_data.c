@@ -213,7 +213,7 @@ static void step_disaster(struct app *db)
 {
 	struct host *h = data_owner(), *standby = standby_host();
 	bool wipes = chance(40) && is_calm_for(30 * SECOND) && !data_is_unavailable() &&
-		     database_runs_on(h, true) &&
+		     database_runs_on(h, true) && !app_is_unsettled(db) &&
 		     h->containers->started_at + 5 * SECOND < history.sim.now;
 
 	if (standby && chance(30)) { /* the order to delete the standby's copy is still under way */
