@@ -199,6 +199,8 @@ void data_recover(struct app *db)
 
 		operation_await(PATIENCE_US);
 		h = data_owner();
+		if (!h) /* a released slot waits if several hosts have its volume */
+			(void)service_bind(db, host_choose());
 		if (!h || h->has_volume)
 			return;
 		if (tries > 2 ||
