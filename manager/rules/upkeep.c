@@ -39,9 +39,8 @@ int64_t upkeep_state_due(const struct store *s)
 
 bool upkeep_retention(const struct service *svc, struct retention *ret)
 {
-	const char *text = svc ? strmap_get(&svc->spec.labels, BACKUP_KEEP_LABEL) : NULL;
-
-	return text && !svc->pending_delete && retention_parse(text, ret, NULL) == 0;
+	return svc && !svc->pending_delete && strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
+	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 
 int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)

@@ -138,6 +138,27 @@ static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void 
 	assert_int_equal(forget_due(0), INT64_MAX);
 }
 
+static void label_remove(const char *name)
+{
+	struct service *svc = object_clone(&store_service(store, db)->o);
+
+	strmap_remove(&svc->spec.labels, name);
+	object_put(&svc->o);
+}
+
+static void a_schedule_has_a_default_retention_and_manual_backups_have_none(void **state)
+{
+	struct retention keep;
+
+	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
+	label_remove(BACKUP_KEEP_LABEL);
+	assert_int_equal(forget_due(1), 0);
+	assert_true(upkeep_retention(store_service(store, db), &keep));
+	assert_true(keep.last == 3 && keep.daily == 7 && keep.weekly == 4 && keep.monthly == 6);
+	label_remove(BACKUP_LABEL);
+	assert_false(upkeep_retention(store_service(store, db), &keep));
+}
+
 static void a_result_is_no_write_of_a_client_and_needs_its_repository(void **state)
 {
 	uint64_t digest = inventory_digest(store), version;
@@ -180,6 +201,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(the_state_is_saved_after_enabling_after_backups_and_daily),
 		CASE(snapshots_are_forgotten_after_backups_but_not_during_a_restore),
+		CASE(a_schedule_has_a_default_retention_and_manual_backups_have_none),
 		CASE(a_result_is_no_write_of_a_client_and_needs_its_repository),
 		CASE(a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms),
 	};
