@@ -266,9 +266,10 @@ static void backup_start(struct errand *x)
 			      "the swarm has no repository; run `shoal backup enable`");
 	else if (!x->order.volumes.n)
 		(void)err_set(&e, -EINVAL, "the slot has no volumes");
-	else if (strchr(str_or_empty(x->order.stack), ','))
+	else if (strpbrk(str_or_empty(x->order.stack),
+			 ", \t\n\v\f\r")) /* it splits and trims them */
 		(void)err_set(&e, -EINVAL,
-			      "restic's tags cannot hold the comma in the stack's name");
+			      "restic's tags cannot hold the comma or space in the stack's name");
 	else if (str_is_set(x->order.command))
 		(void)backup_command_start(x, backup_on_command, b, &b->command, &e);
 	if (!b->command)

@@ -5,7 +5,7 @@
 import json
 
 import pytest
-from repositorylib import LONG_S, Ledger, Repository, fails, ok, snapshots, volume_path
+from repositorylib import LONG_S, STACK_LABEL, Ledger, Repository, fails, ok, snapshots, volume_path
 from waiting import wait_for
 
 pytestmark = pytest.mark.swarm(1, 1)
@@ -63,6 +63,14 @@ def test_a_snapshot_of_other_volumes_or_a_damaged_one_replaces_nothing(swarm, re
         for path, content in packs.items():
             path.write_bytes(content)
     assert (db.read(), db.starts()) == ("current/current", [])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name, stack", [("comma", "shop,swarm-state"), ("space", "shop ")])
+def test_a_stack_whose_tag_would_name_another_is_not_backed_up(swarm, repository, name, stack):
+    Ledger(swarm, name, labels={STACK_LABEL: stack})
+    assert "in the stack's name" in fails(swarm, "m1", "backup", "run", name)
+    assert not ids(swarm, name)
 
 
 def keeping(count):
