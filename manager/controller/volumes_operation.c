@@ -80,6 +80,11 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 					 node_id_is_ready(x->store, op->from));
 	else if (d->standby)
 		table_done(&writer_lease_table, &d->standby->lease);
+	/* The slot has made no backup yet, as after a rebuild, but its data has one. */
+	if (op->kind == OPERATION_RESTORE && d->backup && !d->backup->succeeded) {
+		d->backup->succeeded = op->taken;
+		d->backup->bytes = op->progress.total;
+	}
 	str_set(&d->node, op->to);
 	if (x->svc)
 		slot_bind(x, op->to);

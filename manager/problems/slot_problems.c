@@ -58,7 +58,8 @@ static const char *slot_obstacle(const struct slot_survey *x)
 static bool backup_is_overdue(const struct strmap *labels, const struct slot_view *v)
 {
 	const struct slot_backup *b = v->d.backup;
-	int64_t last = b->succeeded ? b->succeeded : b->run ? v->d.o.created : b->since;
+	/* A restored snapshot may be older than the slot, which has missed nothing before then. */
+	int64_t last = b->succeeded || b->run ? MAX_OF(b->succeeded, v->d.o.created) : b->since;
 	int64_t due = backup_next_ns(labels, last), grace;
 
 	if (due >= v->now)

@@ -294,6 +294,17 @@ static void a_daily_backup_is_overdue_after_the_longest_grace(void **state)
 	assert_found(limit + 1, "", "");
 }
 
+static void a_restored_old_snapshot_is_not_overdue_before_the_schedule(void **state)
+{
+	int64_t limit = MIDNIGHT + DAY + LIMIT_BACKUP_GRACE_MAX_S * NS_PER_SEC;
+
+	web_protect(DAILY);
+	repository_add();
+	backup_add(MIDNIGHT - 9 * DAY);
+	assert_found(limit, "", "");
+	assert_found(limit + 1, "!backup-overdue", "is 246h0m0s old");
+}
+
 static void a_frequent_backup_gets_the_shortest_grace(void **state)
 {
 	int64_t limit = MIDNIGHT + (60 + LIMIT_BACKUP_GRACE_MIN_S) * NS_PER_SEC;
@@ -421,6 +432,9 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(a_daily_backup_is_overdue_after_the_longest_grace,
 						setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_restored_old_snapshot_is_not_overdue_before_the_schedule, setup,
+			teardown),
 		cmocka_unit_test_setup_teardown(a_frequent_backup_gets_the_shortest_grace, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(a_slot_beyond_the_limit_is_a_problem, setup,
