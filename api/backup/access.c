@@ -35,6 +35,7 @@ static char *url_without_credentials(const char *url)
 	return at ? xasprintf("%.*s%s", (int)(host + 3 - url), url, at + 1) : xstrdup(url);
 }
 
+/* The parser's error is dropped, because it may quote a secret. */
 static int access_read(struct backup_request *b, struct err *e)
 {
 	struct repository *repository = &b->access.repository;
@@ -46,8 +47,7 @@ static int access_read(struct backup_request *b, struct err *e)
 	if (text->len > LIMIT_REPOSITORY_ACCESS)
 		rc = err_set(e, -EMSGSIZE, "the password, variables and keys exceed %u bytes",
 			     LIMIT_REPOSITORY_ACCESS);
-	else if (api_req_read(b->r, &repository_access_table, &body, NULL) <
-		 0) /* it may quote them */
+	else if (api_req_read(b->r, &repository_access_table, &body, NULL) < 0)
 		rc = err_set(e, -EINVAL,
 			     "invalid JSON: it needs Repository, and Password in base64");
 	if (text->len)

@@ -1,6 +1,8 @@
 /*
  * `service move`, `service failover` and `service data`.
  */
+#include <unistd.h>
+
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
@@ -76,12 +78,16 @@ static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, 
 			 name, slot_view_node(v, v->d.standby->node), taken,
 			 age_text(v->standby_age).text, slot_view_node(v, v->d.node));
 	plain = text_plain(text, "");
-	if (yes)
+	if (yes) {
 		(void)fprintf(c->err, "%s\n", plain);
-	else if (!cli_confirmed(c, plain))
-		return err_set(e, -ECANCELED,
-			       "the failover was not confirmed; use --yes in scripts");
-	return 0;
+		return 0;
+	}
+	yes = cli_confirmed(c, plain);
+	if (feof(stdin) || !isatty(STDIN_FILENO)) /* no echo has ended the prompt's line */
+		(void)fputc('\n', c->out);
+	(void)fflush(c->out);
+	return yes ? 0
+		   : err_set(e, -ECANCELED, "the failover was not confirmed; use --yes in scripts");
 }
 
 int cli_service_failover(struct cli *c, const struct flags *f)
@@ -117,9 +123,13 @@ static const struct column data_columns[] = {
 static const char *slot_error(const struct slot_data *d)
 {
 	const struct slot_standby *s = d->standby ? d->standby : &(struct slot_standby){0};
-	const char *all[] = {d->error,       d->backup ? d->backup->error : NULL,
-			     s->error,       s->obstacle,
-			     s->lease.error, d->operation ? d->operation->error : NULL};
+	const char *all[] = {d->error,
+			     slot_operation_of(d) ? d->operation->waiting : NULL,
+			     d->backup ? d->backup->error : NULL,
+			     s->error,
+			     s->obstacle,
+			     s->lease.error,
+			     d->operation ? d->operation->error : NULL};
 
 	for (size_t i = 0; i < ARRAY_LEN(all); i++)
 		if (all[i])
@@ -132,11 +142,13 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 	const struct slot_operation *op = v->d.operation;
 	const struct slot_standby *standby = v->d.standby;
 	const struct slot_backup *backup = v->d.backup;
+	bool restoring = slot_operation_of(&v->d) && op->kind == OPERATION_RESTORE;
 	auto_buf volumes = CALL_PATH;
 	char next[TEXT_SHORT];
 
 	cell_take(row, "Name", slot_data_id(v->d.service_name, v->d.slot));
-	cell_text(row, "Node", slot_view_node(v, v->d.node));
+	cell_text(row, "Node",
+		  slot_node_is_removed(v, v->d.node) ? "(removed)" : slot_view_node(v, v->d.node));
 	STRS_EACH (name, &v->volumes)
 		(void)buf_addf(&volumes, "%s%s", volumes.len ? "," : "", name);
 	cell_text(row, "Volumes", buf_text(&volumes));
@@ -151,12 +163,14 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 		cell_take(row, "StandbyAge", volume_progress_text("copying", &standby->progress));
 	if (backup && backup->succeeded)
 		cell_format(row, "LastBackup", "%s ago", age_text(v->now - backup->succeeded).text);
-	else if (backup)
+	else if (backup && !restoring)
 		cell_text(row, "LastBackup", "never");
 	time_local(v->next_backup, next);
 	cell_text(row, "NextBackup", v->next_backup ? next : NULL);
 	if (backup && backup->running && !slot_operation_of(&v->d)) {
 		cell_take(row, "Operation", volume_progress_text("backup", &backup->progress));
+	} else if (restoring && !op->to) {
+		cell_text(row, "Operation", "restore: waiting for a node");
 	} else if (op) {
 		auto_free char *phase = volume_progress_text(
 			operation_phase_names[op->phase], op->phase == OPERATION_COPYING

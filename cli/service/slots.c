@@ -53,6 +53,11 @@ int slot_request(struct cli *c, const struct buf *path, char **ret_id, struct er
 	return rc;
 }
 
+bool slot_node_is_removed(const struct slot_view *v, const char *id)
+{
+	return id && strcmp(slot_view_node(v, id), id) == 0; /* it has only its ID as its name */
+}
+
 char *volume_progress_text(const char *what, const struct volume_progress *p)
 {
 	char done[TEXT_SHORT], total[TEXT_SHORT];

@@ -28,3 +28,5 @@ int backup_follow(struct cli *c, const char *service, const char *id, bool quiet
 
 /* Returns a phase or a backup with its progress, such as "copying 1.2GB of 5GB". Free it. */
 char *volume_progress_text(const char *what, const struct volume_progress *p);
+/* `id` is a node that the slot names, or NULL. */
+bool slot_node_is_removed(const struct slot_view *v, const char *id);

@@ -16,9 +16,8 @@
 #include "cli/text.h"
 #include "model/value/volume_kept.h"
 
-#define STUCK_NS                                                                        \
-	(10 * NS_PER_SEC) /* for which a slot must lack a placed task to count as stuck \
-			   */
+/* How long a slot must lack a placed task to count as stuck. */
+#define STUCK_NS (10 * NS_PER_SEC)
 
 struct follower {
 	struct cli *c;
@@ -138,8 +137,12 @@ static void phase_show(struct follower *x, const struct slot_view *v, const char
 		[OPERATION_INSTALLING] = "installing the volumes on",
 	};
 	const struct slot_operation *op = v->d.operation;
+	/* The node of a failover is usually down, so that no task is stopped. */
+	const char *phase = op->kind == OPERATION_FAILOVER && op->phase == OPERATION_STOPPING
+				    ? "failing over to"
+				    : phases[op->phase];
 	auto_free char *text =
-		xasprintf("%s node %s%s%s", op->to ? phases[op->phase] : "choosing a",
+		xasprintf("%s node %s%s%s", op->to ? phase : "choosing a",
 			  op->to ? slot_view_node(v, op->to) : "for it",
 			  op->waiting ? "; waiting: " : "", str_or_empty(op->waiting));
 
@@ -156,9 +159,7 @@ static void kept_show(struct follower *x, const struct slot_view *v, const char 
 	STRS_EACH (volume, &op->kept)
 		follower_print(x, x->c->out, "%s: what they replaced there is kept as volume %s",
 			       name, volume);
-	/* A node that was removed has only its ID as its name, and renames nothing. */
-	if (op->from && !str_same(op->from, op->to) &&
-	    !str_same(slot_view_node(v, op->from), op->from))
+	if (op->from && !str_same(op->from, op->to) && !slot_node_is_removed(v, op->from))
 		follower_print(
 			x, x->c->out,
 			"%s: node %s keeps the old copy as VOLUME.%s-TIME; see `shoal volume "

@@ -29,8 +29,7 @@ static int state_await(struct cli *c, struct repository_view *v, struct err *e)
 	int64_t outage = 0, ended = -1;
 	int rc, runs = 0;
 
-	/* Other slots' backups may keep it pending, but the second one from now is recent enough.
-	 */
+	/* Other slots' backups may keep it pending, but the second run from now is enough. */
 	for (;;) {
 		rc = repository_get(c, v, e);
 		if (progress_outage_wait(c, &outage, rc, e))

@@ -78,6 +78,8 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     assert unlock_key in said and "shoal swarm join-token" in said
     assert "scratch.1 has no backup, and waits" in said and f"from no registry: {IMAGE}" in said
     swarm.wait_running("m2", "shop_web", 1, LONG_S)
+    data = ("service", "data", "--format={{.Node}}|{{.LastBackup}}|{{.Operation}}", "shop_db")
+    assert ok(swarm, "m2", *data) == "(removed)||restore: waiting for a node\n"
     assert not any(SECRET.encode() in path.read_bytes() for path in (swarm.dir / "m2").rglob("*")
                    if path.is_file() and "swarm" in path.parts)
     swarm.tool("kill", "m2")
@@ -92,6 +94,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
         finally:
             again.kill()
     assert wait_for("a start", log.read_text) == f"{SECRET}/orders\n"
+    assert ok(swarm, "m2", *data).endswith(" ago|restore to w2: succeeded\n")
     assert_stays("a slot without a backup waits", lambda: not scratch.starts(), 1)
     assert swarm.get("m2", "/backup")["Repository"]["Location"] == str(repository.path)
     ok(swarm, "m2", "backup", "run", "shop_db")

@@ -150,8 +150,10 @@ def test_a_failover_says_what_is_lost_and_asks(swarm):
     assert "--force" in fail(swarm, "service", "failover", "--yes", "db")
     said = fail(swarm, "service", "failover", "--force", "db")
     assert "will start on node w2" in said and "only on node w1" in said and "not confirmed" in said
+    assert "[y/N] \n" in said
     assert "Operation" not in slot(swarm, "db") and not problems(swarm, "db")
-    assert "diverged" in succeed(swarm, "m1", "service", "failover", "--force", "--yes", "db")
+    said = succeed(swarm, "m1", "service", "failover", "--force", "--yes", "db")
+    assert "diverged" in said and "stopping the task" not in said
     assert_runs_with_data(swarm, "db", "w2")
     assert "failover-lost-writes" in problems(swarm, "db")
 
