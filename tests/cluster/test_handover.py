@@ -1,6 +1,8 @@
 """How a node prepares for a slot, installs its volumes and sets old ones aside."""
 
 import contextlib
+import os
+import signal
 from pathlib import Path
 
 import powerloss
@@ -112,6 +114,49 @@ def test_a_power_cut_at_each_rename_is_followed_by_the_rest(make_cluster):
             slot.assert_moved("m1", "w1")
             assert len(slot.state()["Operation"]["KeptVolumes"]) == 2
             shoal(swarm, "service", "rm", slot.name)
+
+
+@pytest.mark.parametrize("victim", ["w1", "m1"], ids=["target", "source-and-leader"])
+def test_a_move_survives_a_daemon_that_is_killed_during_the_installation(make_cluster, victim):
+    swarm = make_cluster(1, 1)
+    swarm.update("m1", "/swarm", {"Dispatcher": {"HeartbeatPeriod": 60 * 10**9}})
+    stop = swarm.base / "stop"
+    swarm.environment("w1", LD_PRELOAD=preload(swarm.base, "install_shim.c"), INSTALL_STOP=stop)
+    swarm.tool("stop", "w1")
+    swarm.tool("start", "w1")
+    slot = Slot(swarm, "m1", "--mount=source=second,target=/second")
+    (slot.data("m1", "second") / "new").touch()
+    stop.write_bytes(b"x")  # one of the two volumes is in place
+    slot.move("w1", "--detach")
+    target = swarm.daemon("w1")
+    slot.wait("the daemon is suspended", lambda: "T (stopped)" in Path(f"/proc/{target}/status").read_text())
+    assert slot.state()["Operation"]["Phase"] == "installing"
+    swarm.kill_now(victim)
+    swarm.wait_ended(victim)
+    if victim != "w1":
+        os.kill(target, signal.SIGCONT)
+    swarm.tool("start", victim)
+    slot.assert_moved("m1", "w1")
+    assert (slot.data("w1", "second") / "new").exists() and names(swarm, "w1") == [slot.name, "second"]
+
+
+def test_a_slot_leaves_a_node_whose_data_root_is_full(make_cluster):
+    powerloss.skip_unless_possible()
+    swarm = make_cluster(1, 1)
+    with contextlib.closing(move_to_disk(swarm, "w1")):
+        slot = Slot(swarm, "w1", script="trap exit TERM; while :; do sleep 0.1; done")
+        (slot.data("w1") / "file").write_text("content")
+        filler = slot.volumes("w1").parent / "filler"
+        with filler.open("wb", buffering=0) as file:
+            for size in 1 << 20, 4096:
+                with pytest.raises(OSError, match="No space"):
+                    while True:
+                        os.posix_fallocate(file.fileno(), filler.stat().st_size, size)
+        slot.move("m1")
+        slot.wait_runs_on("m1")
+        assert (slot.data("m1") / "file").read_text() == "content"
+        filler.unlink()
+        assert (slot.wait_kept("w1", "stale") / "file").read_text() == "content"
 
 
 def test_a_missing_mount_of_the_volumes_costs_no_data(make_cluster):
