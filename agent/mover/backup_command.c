@@ -3,12 +3,8 @@
  */
 #include "agent/mover/backup_command.h"
 
-#include <inttypes.h>
-
 #include "agent/engine/engine_exec_owned.h"
-#include "agent/worker/task_container.h"
 #include "base/limits/swarm/tools.h"
-#include "base/str.h"
 #include "base/timers.h"
 
 struct backup_command {
@@ -96,14 +92,8 @@ static void command_on_started(void *arg, int status, const struct err *e)
 
 static struct container *task_find(const struct errand *x)
 {
-	auto_free char *prefix = xasprintf("%s.%" PRIu64 ".", x->order.service_name, x->order.slot);
-
 	for (struct container_entry *at = x->engine->running; at; at = at->next)
-		if (at->c->task &&
-		    str_same(strmap_get(&at->c->config.labels, LABEL_SERVICE_ID),
-			     x->order.service) &&
-		    str_has_prefix(str_or_empty(strmap_get(&at->c->config.labels, LABEL_TASK_NAME)),
-				   prefix))
+		if (errand_is_for(x, at->c))
 			return at->c;
 	return NULL;
 }

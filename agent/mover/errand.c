@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "agent/mover/mover_impl.h"
+#include "agent/worker/task_container.h"
 #include "base/limits/swarm/stream.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -64,6 +65,16 @@ void errand_end(struct errand *x, int status, const struct err *e)
 char *errand_copy_dir(const struct errand *x)
 {
 	return xasprintf("%s/%s", x->engine->mover->state->dir, x->order.copy);
+}
+
+bool errand_is_for(const struct errand *x, const struct container *c)
+{
+	const struct strmap *labels = &c->config.labels;
+	auto_free char *prefix =
+		xasprintf("%s.%llu.", x->order.service_name, (unsigned long long)x->order.slot);
+
+	return c->task && str_same(strmap_get(labels, LABEL_SERVICE_ID), x->order.service) &&
+	       str_has_prefix(str_or_empty(strmap_get(labels, LABEL_TASK_NAME)), prefix);
 }
 
 const struct volume_orders *errand_context(const struct errand *x)

@@ -78,6 +78,8 @@ void errand_end(struct errand *x, int status, const struct err *e);
 
 /* Returns the directory of the order's copy, which may not exist. The caller frees it. */
 char *errand_copy_dir(const struct errand *x);
+/* Returns whether the container is a task of the order's slot. */
+bool errand_is_for(const struct errand *x, const struct container *c);
 /* Returns the latest orders, without their list: the swarm's ID and the repository. */
 const struct volume_orders *errand_context(const struct errand *x);
 /* Returns the link to the swarm, or NULL. Errands are interrupted when it changes. */

@@ -286,15 +286,6 @@ const struct errand_action install_action = {
 
 /* ---- ORDER_RETIRE ---- */
 
-static bool container_is_of_slot(const struct container *c, const struct volume_order *o)
-{
-	auto_free char *prefix =
-		xasprintf("%s.%llu.", o->service_name, (unsigned long long)o->slot);
-
-	return c->task && str_same(strmap_get(&c->config.labels, LABEL_SERVICE_ID), o->service) &&
-	       str_has_prefix(c->name, prefix);
-}
-
 /* Claims the volumes that no container uses, unless one of the slot's own has yet to stop. */
 static int retire_claim(struct handover *h, struct err *e)
 {
@@ -305,7 +296,7 @@ static int retire_claim(struct handover *h, struct err *e)
 		STRS_EACH (id, &users) {
 			const struct container *c = container_by_id(h->x->engine, id);
 
-			if (container_is_of_slot(c, &h->x->order))
+			if (errand_is_for(h->x, c))
 				return err_set(e, -EBUSY, "waiting for container %s to stop",
 					       c->name);
 		}

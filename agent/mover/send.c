@@ -53,7 +53,6 @@ struct sender {
 		uint64_t bytes;               /* the size of the changed files */
 		uint64_t fingerprint;         /* of all files' identities and change times */
 		bool holes;
-		char *renamed; /* the directory whose entries are being scanned, and a slash */
 	} now;
 };
 
@@ -82,23 +81,18 @@ static int file_fingerprint(void *arg, const struct scanned_file *f, struct err 
 
 /*
  * A directory that was swapped and swapped back may have shown other files to the previous rsync,
- * although its own are unchanged. A rename sets its ctime, but not its mtime.
+ * although its own are unchanged. That cannot happen in a snapshot.
  */
 static int file_list(void *arg, const struct scanned_file *f, struct err *e)
 {
 	struct sender *s = arg;
 	struct attempt *a = &s->now;
-	bool inside = a->renamed && str_has_prefix(f->path, a->renamed);
+	bool displaced = f->displaced && !sender_is(s, ORDER_REPLICATE);
 
 	a->holes |= S_ISREG(f->st.st_mode) && f->st.st_blocks * S_BLKSIZE < f->st.st_size;
-	if (!S_ISDIR(f->st.st_mode) && (f->changed || inside)) {
+	if (!S_ISDIR(f->st.st_mode) && (f->changed || displaced)) {
 		(void)buf_add(&a->pass.changed, f->path, strlen(f->path) + 1);
 		a->bytes += (uint64_t)f->st.st_size;
-	} else if (f->changed && !inside && !sender_is(s, ORDER_REPLICATE) &&
-		   strchr(f->path, '/') != strrchr(f->path, '/') &&
-		   memcmp(&f->st.st_ctim, &f->st.st_mtim, sizeof f->st.st_ctim) != 0) {
-		free(a->renamed);
-		a->renamed = xasprintf("%s/", f->path);
 	}
 	return file_fingerprint(&a->fingerprint, f, e);
 }
@@ -348,7 +342,6 @@ static void attempt_on_ended(struct pass *p)
 	struct sender *s = sender_of(p);
 
 	s->busy = false;
-	free(s->now.renamed);
 	if (p->err.code && p->err.code != PASS_FAILED)
 		(void)err_wrap(&p->err, "cannot reach the node at %s",
 			       str_or_empty(p->errand->order.peer_addr));
@@ -364,8 +357,6 @@ static void attempt_on_ended(struct pass *p)
 static int volumes_reserve(struct sender *s, struct err *e)
 {
 	const struct errand *x = s->errand;
-	auto_free char *own =
-		xasprintf("%s.%" PRIu64 ".", str_or_empty(x->order.service_name), x->order.slot);
 	bool final = sender_is(s, ORDER_SEND_FINAL);
 
 	for (size_t i = s->claimed; i < x->order.volumes.n; i++) {
@@ -374,9 +365,7 @@ static int volumes_reserve(struct sender *s, struct err *e)
 
 		engine_volume_active_users(x->engine, name, &users);
 		STRS_EACH (id, &users) {
-			const struct container *c = container_by_id(x->engine, id);
-
-			if (final || !c->task || !str_has_prefix(c->name, own))
+			if (final || !errand_is_for(x, container_by_id(x->engine, id)))
 				return err_set(e, PASS_FAILED,
 					       "container %.12s is using volume %s; stop it first",
 					       id, name);

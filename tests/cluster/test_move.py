@@ -142,9 +142,21 @@ def test_the_last_pass_skips_unchanged_files_unless_their_directory_was_renamed(
         os.rename(top / "dir", top / "away")
         write(copied.parent / "dir/file", b"wrong")  # as if rsync had read another directory of that name
         os.rename(top / "away", top / "dir")
+        (top / "dir/later").touch()  # its times no longer show the rename
     slot.assert_moved("m1", "w1")
     assert (slot.data("w1") / "dir/file").read_bytes() == b"right"
     assert (slot.data("w1") / "old").stat().st_ctime_ns == changed_ns
+
+
+@pytest.mark.slow
+def test_a_slot_moves_with_as_many_volumes_as_it_may_have(swarm, mended):
+    others = [f"many{n}" for n in range(15)]  # LIMIT_SLOT_VOLUMES, with the slot's first one
+    slot = Slot(swarm, "m1", *(f"--mount=source={name},target=/{name}" for name in others))
+    for name in others:
+        (slot.data("m1", name) / "file").write_text(name)
+    slot.move("w1")
+    slot.assert_moved("m1", "w1")
+    assert [(slot.data("w1", name) / "file").read_text() for name in others] == others
 
 
 @pytest.mark.slow

@@ -120,7 +120,8 @@ static int file_open(int dir, const char *name, struct stat *ret)
 	return fd;
 }
 
-static int file_walk(struct walking *w, int dir, const char *name, struct err *e);
+static int file_walk(struct walking *w, const struct scanned_file *dir, const char *name,
+		     struct err *e);
 
 static int directory_walk(struct walking *w, struct scanned_file *f, struct err *e)
 {
@@ -147,7 +148,7 @@ static int directory_walk(struct walking *w, struct scanned_file *f, struct err 
 				     "the path %.200s... exceeds %u bytes; shorten or remove it",
 				     f->path, LIMIT_SCAN_PATH);
 		else
-			rc = file_walk(w, f->fd, names.v[i], e);
+			rc = file_walk(w, f, names.v[i], e);
 		*end = '\0';
 	}
 	w->name_bytes -= names.text.len;
@@ -167,15 +168,16 @@ static void digest_add(struct walking *w, struct change_digest d)
 }
 
 /* A file is examined before it is read, so a change in between shows in the next scan. */
-static int file_walk(struct walking *w, int dir, const char *name, struct err *e)
+static int file_walk(struct walking *w, const struct scanned_file *dir, const char *name,
+		     struct err *e)
 {
 	struct scanned_file f = {.path = w->key.path, .name = path_last_name(name), .fd = -1};
-	int rc = fstatat(dir, name, &f.st, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
+	int rc = fstatat(dir->fd, name, &f.st, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
 	struct change_digest d = file_compare(w, &f);
 	auto_close int fd = -1;
 
 	if (rc == 0 && (f.changed || S_ISDIR(f.st.st_mode))) {
-		f.fd = fd = file_open(dir, name, &f.st);
+		f.fd = fd = file_open(dir->fd, name, &f.st);
 		rc = MIN_OF(fd, 0);
 		d = file_compare(w, &f);
 	}
@@ -185,6 +187,7 @@ static int file_walk(struct walking *w, int dir, const char *name, struct err *e
 		return err_set(e, rc, "%.300s is a mount point; unmount it", f.path);
 	if (rc < 0)
 		return err_code(e, rc, "cannot read %.300s", f.path);
+	f.displaced = dir->displaced || (dir->changed && f.changed);
 	rc = cancel_check(w->scan->cancel, e);
 	if (rc == 0)
 		rc = S_ISDIR(f.st.st_mode) ? directory_walk(w, &f, e)
@@ -204,7 +207,7 @@ static int volume_walk(struct walking *w, int root, const char *name, struct err
 	if (fstatat(root, top, &before, AT_SYMLINK_NOFOLLOW) < 0)
 		return err_sys(e, "cannot read %s", top);
 	(void)snprintf(w->key.path, sizeof w->key.path, "%s", top);
-	rc = file_walk(w, root, top, e);
+	rc = file_walk(w, &(struct scanned_file){.fd = root}, top, e);
 	if (rc == 0 &&
 	    (fstatat(root, top, &after, AT_SYMLINK_NOFOLLOW) < 0 || after.st_ino != before.st_ino))
 		return err_set(e, -ESTALE, "volume %s was removed or replaced meanwhile", name);

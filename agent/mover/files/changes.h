@@ -29,6 +29,11 @@ struct scanned_file {
 	struct stat st;
 	bool changed, settled;
 	/*
+	 * Its path may have led to another file meanwhile. A rename changes both the entry and its
+	 * directory, which is true of this file or of a directory above it.
+	 */
+	bool displaced;
+	/*
 	 * Open for reading if it is a directory or a changed regular file, and with O_PATH for any
 	 * other changed file. Otherwise -1.
 	 */

@@ -9,7 +9,7 @@
 
 #include "base/err.h"
 
-#define JAIL_MOUNTS 24
+#define JAIL_MOUNTS 32 /* rsync needs up to 9, and one for each of a slot's 16 volumes */
 #define EXIT_NOT_RUN 127
 
 struct jail_mount {
