@@ -127,21 +127,6 @@ int volume_set_aside(const char *from_dir, const char *name, const char *volumes
 
 /* ---- Copies ---- */
 
-int copy_complete(const char *dir, int64_t stamp, struct err *e)
-{
-	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	auto_free char *text = xasprintf("%lld\n", (long long)stamp);
-	int rc = fd < 0 ? -errno
-			: file_write_unsynced(fd, COPY_NEXT "/" STAMP, text, strlen(text), 0600);
-
-	if (rc < 0 || syncfs(fd) < 0)
-		return err_code(e, rc < 0 ? rc : -errno, "cannot write the copy %s", dir);
-	if (renameat2(fd, COPY_NEXT, fd, COPY_CURRENT, RENAME_EXCHANGE) < 0 &&
-	    (errno != ENOENT || renameat2(fd, COPY_NEXT, fd, COPY_CURRENT, RENAME_NOREPLACE) < 0))
-		return err_sys(e, "cannot complete the copy %s", dir);
-	return dir_sync(dir, e);
-}
-
 static int64_t generation_stamp(const char *dir, const char *generation)
 {
 	auto_free char *path = xasprintf("%s/%s/" STAMP, dir, generation);
@@ -155,20 +140,7 @@ int64_t copy_stamp(const char *dir)
 	return generation_stamp(dir, COPY_CURRENT);
 }
 
-int copy_remove(const char *dir, struct err *e)
-{
-	auto_free char *current = xasprintf("%s/" COPY_CURRENT, dir);
-	auto_free char *next = xasprintf("%s/" COPY_NEXT, dir);
-	int rc = dir_remove(AT_FDCWD, next, e);
-
-	if (rc == 0 && rename(current, next) == 0)
-		rc = dir_sync(dir, e);
-	else if (rc == 0 && errno != ENOENT)
-		rc = err_sys(e, "cannot remove %s", current);
-	return rc < 0 ? rc : dir_remove(AT_FDCWD, dir, e);
-}
-
-/* Empties and removes COPY_STALE, if it exists. */
+/* Empties and removes COPY_STALE, if it exists. It may hold the only copy of its volumes. */
 static int stale_drain(const char *dir, struct err *e)
 {
 	auto_free char *stale = xasprintf("%s/" COPY_STALE, dir);
@@ -190,6 +162,38 @@ static int stale_drain(const char *dir, struct err *e)
 			return rc;
 	}
 	return dir_remove(AT_FDCWD, stale, e);
+}
+
+int copy_complete(const char *dir, int64_t stamp, struct err *e)
+{
+	auto_close int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	auto_free char *text = xasprintf("%lld\n", (long long)stamp);
+	int rc = fd < 0 ? -errno
+			: file_write_unsynced(fd, COPY_NEXT "/" STAMP, text, strlen(text), 0600);
+
+	if (stale_drain(dir, e) < 0)
+		return e->code;
+	if (rc < 0 || syncfs(fd) < 0)
+		return err_code(e, rc < 0 ? rc : -errno, "cannot write the copy %s", dir);
+	if (renameat2(fd, COPY_NEXT, fd, COPY_CURRENT, RENAME_EXCHANGE) < 0 &&
+	    (errno != ENOENT || renameat2(fd, COPY_NEXT, fd, COPY_CURRENT, RENAME_NOREPLACE) < 0))
+		return err_sys(e, "cannot complete the copy %s", dir);
+	return dir_sync(dir, e);
+}
+
+int copy_remove(const char *dir, struct err *e)
+{
+	auto_free char *current = xasprintf("%s/" COPY_CURRENT, dir);
+	auto_free char *next = xasprintf("%s/" COPY_NEXT, dir);
+	int rc = dir_remove(AT_FDCWD, next, e);
+
+	if (rc == 0)
+		rc = stale_drain(dir, e);
+	if (rc == 0 && rename(current, next) == 0)
+		rc = dir_sync(dir, e);
+	else if (rc == 0 && errno != ENOENT)
+		rc = err_sys(e, "cannot remove %s", current);
+	return rc < 0 ? rc : dir_remove(AT_FDCWD, dir, e);
 }
 
 int copy_keep_stale(const char *dir, struct err *e)

@@ -24,7 +24,8 @@ int64_t copy_stamp(const char *dir);
 int copy_remove(const char *dir, struct err *e);
 /*
  * Turns the volumes of COPY_CURRENT, if there is one, into stale volumes that are named
- * after its stamp. The copy is then no longer complete. Call it again after a failure.
+ * after its stamp. The copy is then no longer complete. After a failure, the next call of this,
+ * copy_complete() or copy_remove() finishes what has begun.
  */
 int copy_keep_stale(const char *dir, struct err *e);
 

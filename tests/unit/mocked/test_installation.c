@@ -110,6 +110,11 @@ static int discard(void)
 	return copy_remove(COPY, &e);
 }
 
+static int keep_stale(void)
+{
+	return copy_keep_stale(COPY, &e);
+}
+
 /* Returns whether the function had that many steps. */
 static bool killed_at(int step, int (*run)(void))
 {
@@ -228,6 +233,19 @@ static void an_unwanted_standby_copy_becomes_stale_volumes(void **state)
 	assert_int_equal(access(COPY, F_OK), -1);
 }
 
+static void stale_volumes_are_finished_by_the_next_update_or_removal(void **state)
+{
+	for (int removes = 0; removes < 2; removes++) {
+		for (int step = 0; killed_at(step, keep_stale); step++) {
+			if (copy_stamp(COPY)) /* it has not begun */
+				continue;
+			shell("mkdir " COPY "/next");
+			assert_ok(removes ? discard() : copy_complete(COPY, 1, &e), &e);
+			assert_string_equal(volumes_seen(), STALE);
+		}
+	}
+}
+
 static void the_sweep_deletes_only_other_copies_that_are_not_kept(void **state)
 {
 	CLEANUP(strs_done) struct strs keep = {0};
@@ -282,6 +300,7 @@ int main(void)
 		TEST(a_reported_failure_has_changed_nothing),
 		TEST(what_cannot_be_installed_is_refused),
 		TEST(an_unwanted_standby_copy_becomes_stale_volumes),
+		TEST(stale_volumes_are_finished_by_the_next_update_or_removal),
 		cmocka_unit_test_setup(the_sweep_deletes_only_other_copies_that_are_not_kept,
 				       reset),
 		TEST(a_copy_that_is_partly_deleted_is_not_complete),
