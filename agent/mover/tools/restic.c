@@ -197,7 +197,7 @@ static void restic_on_error_line(void *arg, char *line)
 		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
 	}
 	if ((at = strstr(line, "unable to open cache: mkdir /cache/")) &&
-	    !strstr(at, r->repository.id))
+	    !strstr(at, str_or_empty(r->repository.id)))
 		restic_stop(r, -ESTALE);
 	if (r->command.error_line)
 		r->command.error_line(r->command.arg, line);
