@@ -135,8 +135,8 @@ def test_the_command_runs_first_and_its_failure_fails_the_backup(swarm, reposito
     wait_for("the next daemon's backup", lambda: db.slot()["Backup"]["Snapshot"] != snapshot, LONG_S, show=db.slot)
     assert not sleeps()
 
-    swarm.update("m1", "/services/dump", lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(Command=["/none"]))
-    wait_for("no task", lambda: not swarm.tasks("m1", "dump"))
+    ok(swarm, "m1", "service", "scale", "--detach", "dump=0")
+    wait_for("no task", lambda: not swarm.tasks("m1", "dump", running=False))
     assert "shoal.backup.command" in fails(swarm, "m1", "backup", "run", "dump")
     swarm.ask("m1", "DELETE", "/services/dump")
 
