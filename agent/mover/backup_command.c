@@ -6,6 +6,7 @@
 #include "agent/engine/engine_exec_owned.h"
 #include "base/limits/swarm/tools.h"
 #include "base/timers.h"
+#include "model/value/labels.h"
 
 struct backup_command {
 	struct engine *engine;
@@ -32,8 +33,8 @@ static void command_on_closed(uv_handle_t *handle)
 static void command_end(struct backup_command *c, int status, const char *how)
 {
 	if (c->attach && status < 0)
-		(void)err_set(&c->err, status, "the command of shoal.backup.command %s%s%s", how,
-			      c->output.len ? ": " : "", buf_text(&c->output));
+		(void)err_set(&c->err, status, "the command of " BACKUP_COMMAND_LABEL " %s%s%s",
+			      how, c->output.len ? ": " : "", buf_text(&c->output));
 	if (c->attach)
 		engine_attach_close(TAKE_PTR(c->attach));
 	if (c->starting || uv_is_closing((uv_handle_t *)&c->timer))
@@ -120,7 +121,7 @@ int backup_command_start(struct errand *x, engine_done done, void *arg, struct b
 		c->attach = engine_exec_attach(x->engine, exec, ENGINE_STDOUT | ENGINE_STDERR, &ops,
 					       c, e);
 	if (!exec || !c->attach)
-		return err_wrap(e, "cannot run the command of shoal.backup.command");
+		return err_wrap(e, "cannot run the command of " BACKUP_COMMAND_LABEL);
 	c->engine = x->engine;
 	c->starting = true;
 	c->output = BUF_INIT(2 * LIMIT_TOOL_ERRORS);
