@@ -37,14 +37,16 @@ def test_a_replaced_volume_is_kept_and_survives_a_prune(swarm, mended):
 
 def test_a_standby_copy_is_no_volume(swarm, mended):
     slot = Slot(swarm, "w1")
-    slot.label("shoal.standby", "1h")
-    node = slot.wait_standby()
+    slot.label("shoal.standby", "1s")
+    node = slot.wait_standby(3)  # w1 reports its new volume after a second; until then the copy would be kept
     shoal(swarm, "system", "prune", "--force", "--volumes", via=node)
     shoal(swarm, "volume", "prune", "--force", "--all", via=node)
     swarm.tool("stop", node)
     swarm.tool("start", node)
     assert not names(swarm, node) and not swarm.get(node, "/system/df")["Volumes"]
     assert (slot.copies(node)[0] / "log").exists()
+    slot.wait("the slot's node is ready, or the copy would be kept", lambda: all(
+        n["Status"]["State"] == "ready" for n in swarm.get("m1", "/nodes")))
     slot.label("shoal.standby", None)
     slot.wait("the copy is discarded", lambda: not list(slot.volumes(node).glob(".mover/standby-*")))
     assert not names(swarm, node)
