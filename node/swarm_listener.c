@@ -236,4 +236,7 @@ void swarm_listener_close(struct swarm *s)
 {
 	if (s->listener->manager)
 		stream_listener_close(TAKE_PTR(s->listener->manager));
+	if (s->listener->worker) /* it would not outlive the hub */
+		stream_listener_close(TAKE_PTR(s->listener->worker));
+	s->listener->expected_peers = 0;
 }

@@ -159,6 +159,25 @@ def test_a_take_over_keeps_running_slots_and_restores_those_of_removed_nodes(mak
     assert alive.read() == "newer/newer"
 
 
+def test_a_standby_copy_is_updated_again_after_a_take_over(swarm):
+    ok(swarm, "m1", "swarm", "init")
+    for worker in "w1", "w2":
+        join(swarm, worker, "m1")
+    repository = Repository(swarm.base).create().enable(swarm)
+    db = Ledger(swarm, "db", "node.role==worker", {"shoal.standby": "1s"})
+    wait_for("a standby copy", lambda: db.slot().get("Standby", {}).get("TakenAt"), LONG_S)
+    db.back_up("saved")
+    swarm.tool("crash", "m1")
+
+    db.via = "m2"
+    ok(swarm, "m2", "backup", "rebuild", *repository.flags, "--take-over")
+    now = swarm.get("m2", "/info")["SystemTime"]
+    wait_for("a new standby copy", lambda: db.slot()["Standby"].get("TakenAt", "") > now, LONG_S)
+    ok(swarm, "m2", "service", "update", "--detach", "--label-rm", "shoal.standby", "db")
+    ok(swarm, "m2", "service", "move", "--force", "db.1")
+    assert db.read() == "saved/saved"
+
+
 def test_a_new_leader_continues_the_backups_of_the_state(make_cluster):
     swarm = make_cluster(3, 0)
     leader = swarm.leader()
