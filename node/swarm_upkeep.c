@@ -202,6 +202,8 @@ static void chore_command_done(void *arg, int status, struct buf *output, const 
 	if (status == 0 && c->listing)
 		status = chore_plan_forget(c, output, &why);
 	c->listing = false;
+	if (status == -EBUSY && c->run == &c->result.prune)
+		(void)err_wrap(&why, UPKEEP_POSTPONED);
 	if (status < 0 || c->next == c->commands.n)
 		chore_record(c, status < 0 ? err_text(&why) : NULL);
 }
@@ -214,6 +216,7 @@ static void chore_advance(struct chore *c)
 		.repository = &store_repository(manager_store(s->manager))->repository,
 		.input = {(uint8_t *)c->input.p, c->input.len},
 		.background = c->run == &c->result.prune,
+		.lock_wait_ms = c->run == &c->result.prune ? LIMIT_UPKEEP_LOCK_MS : 0,
 		.read_only = c->listing,
 		.output_max = c->listing ? LIMIT_REPOSITORY_LIST : 0,
 		.done = chore_command_done,
@@ -276,13 +279,20 @@ static void upkeep_choose(struct swarm_upkeep *u, const struct store *s, int64_t
 	strs_done(&snapshots);
 }
 
+/* Retention and pruning give way to a backup of the state, and are repeated afterwards. */
+static bool chore_must_yield(const struct chore *c, const struct store *s)
+{
+	return c->run == &c->result.prune && !c->call && upkeep_state_is_pending(s);
+}
+
 static void upkeep_fire(struct world_timer *t)
 {
 	struct swarm_upkeep *u = container_of(t, struct swarm_upkeep, timer);
 	struct manager *m = u->swarm->manager;
 
 	u->soon = false;
-	if (u->chore && !chore_is_current(u->chore))
+	if (u->chore &&
+	    (!chore_is_current(u->chore) || chore_must_yield(u->chore, manager_store(m))))
 		chore_drop(u->chore);
 	if (!u->chore && manager_is_leading(m) && store_repository(manager_store(m)))
 		upkeep_choose(u, manager_store(m), manager_now_ns(m));

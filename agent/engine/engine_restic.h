@@ -22,9 +22,10 @@ struct restic_command {
 	const char *const *args; /* such as {"snapshots", "--json", NULL}; nothing secret */
 	struct bytes password;   /* if not empty, it replaces the repository's */
 	struct bytes new_password;
-	bool read_only;      /* takes no lock, so it neither waits for one nor needs free space */
-	bool background;     /* low CPU and I/O priority */
-	uint64_t timeout_ms; /* for everything, or 0. A run that stalls always fails */
+	bool read_only;        /* takes no lock, so it neither waits for one nor needs free space */
+	bool background;       /* low CPU and I/O priority */
+	uint64_t timeout_ms;   /* for everything, or 0. A run that stalls always fails */
+	uint64_t lock_wait_ms; /* if not 0, it replaces LIMIT_RESTIC_LOCK_S */
 
 	struct bytes input;  /* stdin; it may be secret */
 	const int *input_fd; /* replaces `input`; a file, which each attempt reads from its start */
@@ -36,7 +37,7 @@ struct restic_command {
 	/* For agent/mover: a directory to back up or, if it is writable, to restore into. */
 	const char *dir, *dir_target;
 	bool dir_writable;
-	/* Optional. Receives each line of stderr, without credentials. It may cancel too. */
+	/* Optional. Receives each line of stderr, which may have credentials. It may cancel too. */
 	void (*error_line)(void *arg, const char *line);
 	/* Optional. Reports that the command waits for a lock. */
 	void (*waiting)(void *arg, const struct err *why);

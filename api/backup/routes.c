@@ -7,6 +7,7 @@
 #include "api/backup/rebuild.h"
 #include "api/cluster/slots.h"
 #include "api/error.h"
+#include "base/limits/swarm/repository.h"
 #include "base/str.h"
 
 /* ---- The repository ---- */
@@ -73,8 +74,11 @@ static void repository_check_ready(struct api_req *r, struct manager *m)
 	struct backup_request *b = backup_request_new(r, m);
 
 	if (b)
-		backup_command(b, &(struct restic_command){.args = args, .background = true}, 0,
-			       check_passed);
+		backup_command(b,
+			       &(struct restic_command){.args = args,
+							.background = true,
+							.lock_wait_ms = LIMIT_CHECK_LOCK_MS},
+			       0, check_passed);
 }
 
 /* ---- Snapshots ---- */

@@ -66,5 +66,8 @@ char *volume_progress_text(const char *what, const struct volume_progress *p)
 	size_human((double)p->total, 3, total);
 	if (!p->total)
 		return p->bytes ? xasprintf("%s %s", what, done) : xstrdup(what);
+	if (p->bytes >=
+	    p->total) /* the count is of what was read, which is ahead of the transfer */
+		return xasprintf("%s %s, still in progress", what, total);
 	return xasprintf("%s %s of %s", what, done, total);
 }

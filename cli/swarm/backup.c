@@ -176,6 +176,8 @@ int cli_backup_ls(struct cli *c, const struct flags *f)
 		if (!dot || s->slot == strtoull(dot + 1, NULL, 10))
 			snapshot_row_fill(listing_row(&l), s, flag_true(f, "no-trunc"));
 	status = listing_print(c, &l, f);
+	if (service && !list.all.n)
+		(void)fprintf(c->err, "The repository has no snapshots of %s.\n", service);
 	listing_done(&l);
 	table_done(&snapshot_list_table, &list);
 	return status;

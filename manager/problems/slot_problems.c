@@ -7,10 +7,12 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/problems.h"
+#include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/mem.h"
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/upkeep.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -203,5 +205,7 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 	if (!r)
 		return;
 	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
-	repository_run_check(&r->prune, "prune", "Old snapshots were not removed", sink);
+	if (!upkeep_is_postponed(r) ||
+	    now_ns - MAX_OF(r->prune.succeeded, r->o.created) > LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC)
+		repository_run_check(&r->prune, "prune", "Old snapshots were not removed", sink);
 }

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
+#include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
@@ -43,6 +44,11 @@ bool upkeep_retention(const struct service *svc, struct retention *ret)
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 
+bool upkeep_is_postponed(const struct swarm_repository *r)
+{
+	return str_has_prefix(str_or_empty(r->prune.error), UPKEEP_POSTPONED);
+}
+
 int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
 {
 	const struct swarm_repository *r = store_repository(s);
@@ -51,13 +57,19 @@ int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
 
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(d);
+		bool restoring = op && op->kind == OPERATION_RESTORE;
 
-		if ((d->backup && d->backup->running) || (op && op->kind == OPERATION_RESTORE))
+		if ((d->backup && d->backup->running) ||
+		    (restoring && op->phase == OPERATION_COPYING && op->to && !op->done))
 			return INT64_MAX;
-		if (slot_has_snapshot_since(d, r->prune.succeeded) &&
+		/* A restore that waits for a node still needs its slot's snapshot. */
+		if (!restoring && slot_has_snapshot_since(d, r->prune.succeeded) &&
 		    upkeep_retention(store_service(s, d->service), &(struct retention){0}))
 			strs_add(ret_snapshots, d->backup->snapshot);
 	}
+	/* The lock may have been that of a backup, after which the state is saved. */
+	if (upkeep_is_postponed(r) && r->state.succeeded > r->prune.ended)
+		return 0;
 	if (r->prune.error)
 		return r->prune.ended + RETRY_NS;
 	return ret_snapshots->n ? 0 : MAX_OF(r->prune.ended, r->o.created) + PERIOD_NS;

@@ -12,6 +12,8 @@
 	"backups are not enabled; an admin enables them with `shoal backup enable`"
 /* The only file in a snapshot of the swarm's state. */
 #define REPOSITORY_STATE_FILE "swarm.backup"
+/* The error of a retention that has met a lock begins with this. */
+#define UPKEEP_POSTPONED "it will be repeated"
 
 /* Returns whether a slot's backup is newer than the latest attempt to back up the state. */
 bool upkeep_state_is_pending(const struct store *s);
@@ -21,5 +23,7 @@ int64_t upkeep_state_due(const struct store *s);
  * the IDs of the snapshots that slots with a retention have saved since the last time.
  */
 int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots);
+/* Returns whether only a lock has stopped the latest retention. */
+bool upkeep_is_postponed(const struct swarm_repository *r);
 /* Returns false if the service, which may be NULL, is to keep all its snapshots. */
 bool upkeep_retention(const struct service *svc, struct retention *ret);

@@ -103,7 +103,8 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 		{-EKEYREJECTED, "the password is wrong, or its key has been removed"},
 		{-ESTALE, "it is not the repository for which backups were enabled; check the "
 			  "location, or run `shoal backup enable` again"},
-		{-EBUSY, "it is locked by another restic; try again when that has ended"},
+		{-EBUSY, "it is locked; try again when the lock's holder has ended or, if that has "
+			 "crashed, when the lock is 30 minutes old"},
 		{-ENODATA, "some files could not be read"},
 		{-ETIMEDOUT, "it does not respond in time; check the server and the network"},
 		{-EMSGSIZE, "the output is too long"},
@@ -115,9 +116,8 @@ static void restic_fail(struct restic *r, int code, const char *detail)
 		if (reasons[i].code == code)
 			why = reasons[i].why;
 	if (!r->err.code)
-		(void)err_set(&r->err, code, "restic %s on %.80s: %s%s%s", r->args.v[0],
-			      str_or_empty(r->repository.location), why, *detail ? ": " : "",
-			      detail);
+		(void)err_set(&r->err, code, "restic %s on the repository: %s%s%s", r->args.v[0],
+			      why, *detail ? ": " : "", detail);
 }
 
 static void restic_stop(struct restic *r, int code)
@@ -163,11 +163,12 @@ static void restic_on_timer(uv_timer_t *timer)
 static void restic_lock_wait(struct restic *r, const char *errors)
 {
 	uint64_t now = clock_mono_ms(), delay = r->delay_ms + random_u64() % (r->delay_ms / 4 + 1);
+	uint64_t usual = (uint64_t)timer_ms(TIMER_RESTIC_LOCK, LIMIT_RESTIC_LOCK_S * 1000);
 	struct err why = ERR_INIT;
 
 	if (!r->lock_deadline_ms)
 		r->lock_deadline_ms =
-			now + (uint64_t)timer_ms(TIMER_RESTIC_LOCK, LIMIT_RESTIC_LOCK_S * 1000);
+			now + (r->command.lock_wait_ms ? r->command.lock_wait_ms : usual);
 	if (now + delay > MIN_OF(r->lock_deadline_ms, r->deadline_ms)) {
 		restic_fail(r, -EBUSY, errors);
 		restic_end(r);
@@ -190,7 +191,6 @@ static void restic_on_error_line(void *arg, char *line)
 	int cause = restic_message_parse(line, holder);
 	const char *at;
 
-	restic_access_hide(&r->access, line);
 	r->cause = cause ? cause : r->cause;
 	if (*holder && strcmp(holder, r->holder) != 0) {
 		memcpy(r->holder, holder, sizeof holder);
@@ -205,6 +205,7 @@ static void restic_on_error_line(void *arg, char *line)
 	if (*line == '\t' || !strchr(line, ' ') || str_has_prefix(line, "Is there a repository") ||
 	    str_has_prefix(line, "the `unlock` command"))
 		*line = '\0';
+	restic_access_hide(&r->access, line);
 }
 
 static void restic_on_output_line(void *arg, char *line)

@@ -3,12 +3,15 @@
  */
 #include "agent/mover/tools/restic_access.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "agent/engine/engine_restic.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
+
+#define SHORT_SECRET 8 /* a shorter one may be part of an ordinary word */
 
 /* Many others would make restic or the loader run a program, or read another file. */
 static const char *const credentials[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
@@ -94,8 +97,10 @@ int engine_restic_check(const struct repository *r, struct err *e)
 
 static void text_hide(char *line, const char *secret, size_t n)
 {
-	for (char *at = line; n && (at = memmem(at, strlen(at), secret, n)); at += n)
-		memset(at, '*', n);
+	for (char *at = line; n && (at = memmem(at, strlen(at), secret, n)); at++)
+		if (n >= SHORT_SECRET || !((at > line && isalnum((unsigned char)at[-1])) ||
+					   isalnum((unsigned char)at[n])))
+			memset(at, '*', n);
 }
 
 /* Hides PASSWORD, if `url` is of the form ...//USER:PASSWORD@... */

@@ -54,11 +54,11 @@ static void test_credentials_are_hidden_in_messages(void **state)
 		.environment =
 			BYTES("AWS_SESSION_TOKEN=token\nHTTP_PROXY=http://a:word@b\nGOGC=8")};
 	CLEANUP(restic_access_done) struct restic_access a;
-	char line[] = "user:pa@ss@host:8000 token word token";
+	char line[] = "user:pa@ss@host:8000 token word token password";
 
 	assert_int_equal(restic_access_init(&a, &r, NULL), 0);
 	restic_access_hide(&a, line);
-	assert_string_equal(line, "user:*****@host:8000 ***** **** *****");
+	assert_string_equal(line, "user:*****@host:8000 ***** **** ***** password");
 }
 
 static void test_the_list_has_only_valid_snapshots_and_the_oldest_first(void **state)

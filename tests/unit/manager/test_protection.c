@@ -6,10 +6,12 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/problems.h"
+#include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/problems/scan.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/upkeep.h"
 #include "model/swarm/bindings.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -384,6 +386,17 @@ static void only_admins_see_the_repository_and_removed_services(void **state)
 	assert_string_equal(found_by("ci", MIDNIGHT), "");
 }
 
+static void a_lock_is_a_problem_only_if_it_lasts(void **state)
+{
+	repository_add();
+	EDIT(swarm_repository, r, store_repository(store), {
+		r->prune.succeeded = MIDNIGHT - LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC;
+		r->prune.error = xstrdup(UPKEEP_POSTPONED ": locked");
+	});
+	assert_found(MIDNIGHT, "", "");
+	assert_found(MIDNIGHT + 1, "repository-failing", "locked");
+}
+
 /* ---- Nodes ---- */
 
 static int node_remove(const char *id)
@@ -445,6 +458,8 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(only_admins_see_the_repository_and_removed_services,
 						setup, teardown),
+		cmocka_unit_test_setup_teardown(a_lock_is_a_problem_only_if_it_lasts, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(removing_a_node_warns_about_its_copies, setup,
 						teardown),
 	};

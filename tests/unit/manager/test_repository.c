@@ -130,10 +130,19 @@ static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void 
 	assert_int_equal(forget_due(1), 0);
 	RECORD(.prune = {.succeeded = 3000, .ended = 4000, .error = TEXT("locked")});
 	assert_int_equal(forget_due(1), 4000 + RETRY);
+	RECORD(.prune = {.ended = 4100, .error = TEXT(UPKEEP_POSTPONED)});
+	assert_int_equal(forget_due(1), 4100 + RETRY);
+	RECORD(.state = {.succeeded = 4200, .ended = 4300});
+	assert_int_equal(forget_due(1), 0);
 	RECORD(.prune = {.succeeded = 5000, .ended = 6000});
 	assert_int_equal(forget_due(0), 6000 + PERIOD);
 	d = object_clone(&store_slot_data(store, db, 1)->o);
 	(void)slot_operation_begin(d, OPERATION_RESTORE, "restore", NULL, 1);
+	d->backup->ended = 7000;
+	object_put(&d->o);
+	assert_int_equal(forget_due(0), 6000 + PERIOD); /* it waits for a node */
+	d = object_clone(&store_slot_data(store, db, 1)->o);
+	d->operation->to = xstrdup("node");
 	object_put(&d->o);
 	assert_int_equal(forget_due(0), INT64_MAX);
 }

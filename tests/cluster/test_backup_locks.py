@@ -1,0 +1,92 @@
+"""
+The lock of a node that has crashed, and what the backup commands say.
+"""
+
+import os
+import threading
+from datetime import datetime, timedelta, timezone
+
+import pytest
+from repositorylib import LONG_S, Ledger, Repository, fails, ok, shoal, snapshots
+from storagelib import RestRepository, lock_add
+from trafficlib import node_address
+from waiting import wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1)]
+
+
+@pytest.fixture(scope="module")
+def repository(shared_swarm):
+    with RestRepository(shared_swarm, shared_swarm.base) as repository:
+        repository.create().enable(shared_swarm)
+        yield repository
+
+
+@pytest.fixture(scope="module")
+def db(shared_swarm, repository):
+    return Ledger(shared_swarm, "db", "node.hostname==w1", {"shoal.backup": "@yearly", "shoal.backup.keep": "1"})
+
+
+def test_a_lock_postpones_only_retention_until_it_expires(swarm, repository, db):
+    now = datetime.now(timezone.utc)
+    lock = lock_add(repository, now, exclusive=False)
+    db.back_up("first")
+    wait_for("the reason", lambda: "by PID 7 on elsewhere" in ok(swarm, "m1", "backup", "status"), 30)
+    assert "Old snapshots" not in shoal(swarm, "m1", "status").stdout
+    error = fails(swarm, "m1", "backup", "check")
+    assert "by PID 7 on elsewhere" in error and "s ago" in error and "30 minutes" in error
+
+    stale = lock_add(repository, now - timedelta(minutes=31), exclusive=False)
+    lock.unlink()
+    last = db.back_up("second")
+    wait_for("retention", lambda: [s["ID"] for s in snapshots(swarm, "m1", "db")] == [last], LONG_S)
+    assert not stale.exists()
+    wait_for("its result", lambda: "Error" not in swarm.get("m1", "/backup")["Prune"], LONG_S)
+
+
+def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):
+    arrived, ended = threading.Event(), threading.Event()
+
+    def hold_once():
+        repository.rule = None
+        arrived.set()
+        ended.wait()
+
+    def hold_the_next_command():
+        repository.rule = (node_address("m1"), "GET /keys/", hold_once)
+
+    try:
+        with repository.answering("m1", "POST /snapshots/", hold_the_next_command):
+            db.back_up("first")
+            wait_for("retention", arrived.is_set, LONG_S)
+        before = swarm.get("m1", "/backup")["SwarmState"]
+        ok(swarm, "m1", "backup", "run", "--detach", "db")
+        wait_for("the state", lambda: swarm.get("m1", "/backup")["SwarmState"] != before, 30)
+    finally:
+        ended.set()
+
+
+def test_an_upload_does_not_look_finished(swarm, repository, db):
+    db.write(os.urandom(8).hex())
+    with repository.holding("w1", "POST /data/"):
+        ok(swarm, "m1", "backup", "run", "--detach", "db")
+        wait_for("the progress", lambda: "still in progress" in ok(swarm, "m1", "service", "data"), 30)
+    wait_for("the end", lambda: not db.slot()["Backup"].get("Running"), LONG_S)
+
+
+def test_ls_says_that_a_service_has_no_snapshots(swarm, repository):
+    done = shoal(swarm, "m1", "backup", "ls", "nosuch")
+    assert done.returncode == 0 and "no snapshots of nosuch" in done.stderr
+
+
+def test_short_credentials_do_not_alter_messages(swarm, repository, tmp_path):
+    other = Repository(tmp_path)
+    (tmp_path / "env").write_text("AWS_ACCESS_KEY_ID=k\nAWS_SECRET_ACCESS_KEY=s\n")
+    flags = ("backup", "enable", *other.flags, "--env-file", tmp_path / "env")
+    try:
+        ok(swarm, "m1", *flags)
+        other.password.write_text("wrong")
+        error = fails(swarm, "m1", *flags)
+        assert "wrong password or no key found" in error and str(other.path) not in error
+    finally:
+        repository.enable(swarm)
