@@ -10,9 +10,12 @@
 #include "cli/service/slots.h"
 #include "cli/text.h"
 
-/* Starts the operation, and follows it unless --detach is given. `node` may be NULL. */
+/*
+ * Starts the operation, and follows it unless --detach is given. `warning` is printed once the
+ * request is accepted. It and `node` may be NULL.
+ */
 static int operation_run(struct cli *c, const struct flags *f, const struct slot_view *v,
-			 const char *action, const char *node, struct err *e)
+			 const char *action, const char *node, const char *warning, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	auto_free char *id = NULL;
@@ -24,6 +27,8 @@ static int operation_run(struct cli *c, const struct flags *f, const struct slot
 	if (flag_true(f, "force"))
 		path_query(&path, "force", "1");
 	rc = slot_request(c, &path, &id, e);
+	if (rc == 0 && warning)
+		(void)fprintf(c->err, "%s\n", warning);
 	if (rc == 0 && !flag_true(f, "detach"))
 		return operation_follow(c, v, id, flag_true(f, "quiet"), e);
 	if (rc == 0)
@@ -55,12 +60,14 @@ int cli_service_move(struct cli *c, const struct flags *f)
 
 	if (rc == 0)
 		rc = flag_true(f, "cancel") ? operation_cancel(c, f, &v, &e)
-					    : operation_run(c, f, &v, "move", node, &e);
+					    : operation_run(c, f, &v, "move", node, NULL, &e);
 	table_done(&slot_view_table, &v);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
-static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, struct err *e)
+/* With `yes`, it does not ask, but returns the warning, which the caller frees. */
+static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, char **ret_warning,
+			    struct err *e)
 {
 	auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
 	char taken[TEXT_SHORT];
@@ -79,7 +86,7 @@ static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, 
 			 age_text(v->standby_age).text, slot_view_node(v, v->d.node));
 	plain = text_plain(text, "");
 	if (yes) {
-		(void)fprintf(c->err, "%s\n", plain);
+		*ret_warning = TAKE_PTR(plain);
 		return 0;
 	}
 	yes = cli_confirmed(c, plain);
@@ -92,14 +99,15 @@ static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, 
 
 int cli_service_failover(struct cli *c, const struct flags *f)
 {
+	auto_free char *warning = NULL;
 	struct slot_view v = {0};
 	struct err e = ERR_INIT;
 	int rc = slot_get(c, f->args[0], &v, &e);
 
 	if (rc == 0)
-		rc = failover_confirm(c, &v, flag_true(f, "yes"), &e);
+		rc = failover_confirm(c, &v, flag_true(f, "yes"), &warning, &e);
 	if (rc == 0)
-		rc = operation_run(c, f, &v, "failover", NULL, &e);
+		rc = operation_run(c, f, &v, "failover", NULL, warning, &e);
 	table_done(&slot_view_table, &v);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
@@ -119,22 +127,27 @@ static const struct column data_columns[] = {
 	{"Error", "ERROR", true},
 };
 
-/* Returns the most urgent error, or NULL. `shoal status` lists them all. */
-static const char *slot_error(const struct slot_data *d)
+/* Shows the most urgent error, and what it belongs to. `shoal status` lists them all. */
+static void error_cell(json_t *row, const struct slot_data *d)
 {
 	const struct slot_standby *s = d->standby ? d->standby : &(struct slot_standby){0};
-	const char *all[] = {d->error,
-			     slot_operation_of(d) ? d->operation->waiting : NULL,
-			     d->backup ? d->backup->error : NULL,
-			     s->error,
-			     s->obstacle,
-			     s->lease.error,
-			     d->operation ? d->operation->error : NULL};
+	const struct slot_operation *op = d->operation ? d->operation : &(struct slot_operation){0};
+	const char *all[][2] = {
+		{"volumes", d->error},
+		{operation_kind_names[op->kind], slot_operation_of(d) ? op->waiting : NULL},
+		{"backup", d->backup ? d->backup->error : NULL},
+		{"standby", s->error},
+		{"standby", s->obstacle},
+		{"lease", s->lease.error},
+		{operation_kind_names[op->kind], op->error}};
 
-	for (size_t i = 0; i < ARRAY_LEN(all); i++)
-		if (all[i])
-			return all[i];
-	return NULL;
+	cell_text(row, "Error", NULL);
+	for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+		if (all[i][1]) {
+			cell_format(row, "Error", "%s: %s", all[i][0], all[i][1]);
+			return;
+		}
+	}
 }
 
 static void data_row_fill(json_t *row, const struct slot_view *v)
@@ -180,7 +193,7 @@ static void data_row_fill(json_t *row, const struct slot_view *v)
 		cell_format(row, "Operation", "%s%s%s: %s", operation_kind_names[op->kind],
 			    op->to ? " to " : "", slot_view_node(v, op->to), phase);
 	}
-	cell_text(row, "Error", slot_error(&v->d));
+	error_cell(row, &v->d);
 }
 
 static int slot_order(const void *a, const void *b)

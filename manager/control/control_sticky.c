@@ -477,7 +477,8 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	const struct service *old;
 	const struct node *n;
 	const struct object *o;
-	const struct sticky_slot *slot;
+	struct sticky_slot *slot;
+	struct bytes accepted;
 	struct service *svc;
 	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
 
@@ -513,6 +514,9 @@ int control_service_bind(struct control *c, const struct control_request *r, str
 	slot = sticky_slot_put(svc->sticky, r->slot);
 	service_sticky_bind(c->view, svc->sticky, r->slot, n->o.id,
 			    slot->requested || slot->removed || !str_same(slot->node, n->o.id));
+	accepted = service_slot_data(c->view, old, r->slot, n->o.id);
+	sticky_digest_remove(&slot->left, &accepted);
+	free(accepted.p);
 	changes_update(c->out, o, &svc->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
 	bind_warn(c, old, r->slot, n);

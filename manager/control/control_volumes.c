@@ -18,6 +18,8 @@
 #include "model/service/mount.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
+#include "model/value/one_off.h"
+#include "scheduler/scheduler.h"
 
 /* A request for one slot. */
 struct slot_request {
@@ -207,8 +209,99 @@ static const struct mount *mount_left_behind(const struct slot_request *x, const
 	return NULL;
 }
 
+/* Returns whether the node has reported one of the slot's volumes, or that it has none. */
+static enum volumes_state volumes_on(const struct store *s, const struct slot_data *d,
+				     const char *node)
+{
+	struct bytes names = slot_volumes_digest(d);
+	enum volumes_state ret = node_volumes_state(s, node, &names);
+
+	free(names.p);
+	return ret;
+}
+
+static const char *name_shown(const struct slot_request *x, const struct service *svc)
+{
+	return access_sees(x->c->token, x->c->view, &svc->o) ? svc->spec.name
+							     : "(of another stack)";
+}
+
+/* The node neither sends the last changes nor replaces a volume while a container uses it. */
+static int users_check(const struct slot_request *x, struct err *e)
+{
+	const struct service *user = slot_volumes_user(x->c->view, x->d);
+
+	return user ? err_set(e, -EBUSY,
+			      "a task of service %s uses one of its volumes on node %.64s; stop "
+			      "that task first",
+			      name_shown(x, user), node_id_name(x->c->view, x->d->node))
+		    : 0;
+}
+
+/* Returns another service that may run on the slot's node and mounts one of its volumes, or NULL.
+ */
+static const struct service *sharer_find(const struct slot_request *x)
+{
+	const struct node *n = store_node(x->c->view, str_or_empty(x->d->node));
+	const struct service *svc;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, x->c->view, KIND_SERVICE); n && (svc = store_walk_next(&w));)
+		if (svc != x->svc && !svc->pending_delete &&
+		    !(svc->one_off && svc->one_off->ended) &&
+		    sticky_mode_of(&svc->spec.labels) !=
+			    STICKY_ALWAYS && /* it waits for its own node */
+		    slot_volumes_are_mounted(x->d, svc, &svc->spec.task, x->d->slot) &&
+		    scheduler_allows(&svc->spec.task, n))
+			return svc;
+	return NULL;
+}
+
+/* Warns about what the slot takes from its node, and what it leaves there. */
+static void departure_warn(const struct slot_request *x)
+{
+	const struct sticky_slot *slot = sticky_slot_find(x->svc->sticky, x->d->slot);
+	const char *node = node_id_name(x->c->view, x->d->node);
+	const struct service *sharer = sharer_find(x);
+
+	if (sharer)
+		*LIST_ADD(&x->c->answer->warnings) =
+			xasprintf("service %s mounts one of the volumes too, and will find an "
+				  "empty one on node %s",
+				  name_shown(x, sharer), node);
+	if (slot && slot->node &&
+	    node_volumes_state(x->c->view, slot->node, &slot->earlier) == VOLUMES_PRESENT)
+		*LIST_ADD(&x->c->answer->warnings) =
+			xasprintf("a volume that %s.%" PRIu64
+				  " no longer mounts stays on node %s: if an update or rollback "
+				  "mounts it again, the task waits for it",
+				  x->svc->spec.name, slot->slot, node);
+}
+
+/* Returns whether an open update has yet to give the slot the mounts of the service's spec. */
+static bool mounts_are_changing(const struct slot_request *x)
+{
+	const struct container_spec wanted = {.mounts = x->svc->spec.task.container->mounts};
+	const struct task *t;
+	struct store_walk w;
+
+	if (service_update_is_over(x->svc))
+		return false;
+	for (store_walk_service_tasks(&w, x->c->view, x->svc->o.id); (t = store_walk_next(&w));) {
+		const struct template *made =
+			store_template(x->c->view, t->service, t->template_version);
+
+		if (t->slot == x->d->slot && !task_is_over(t) && made && made->spec.container &&
+		    !table_equal(&container_spec_table, &wanted,
+				 &(struct container_spec){.mounts = made->spec.container->mounts}))
+			return true;
+	}
+	return !slot_source_is_intact(x->c->view, x->d);
+}
+
 static int move_build(struct slot_request *x, struct err *e)
 {
+	const struct service *sharer;
 	const struct mount *left;
 	const char *to = NULL;
 
@@ -217,21 +310,29 @@ static int move_build(struct slot_request *x, struct err *e)
 		return e->code;
 	if (to && str_same(to, x->d->node))
 		return err_set(e, -EINVAL, "it is already on node %.64s", x->r->target);
-	if (!service_update_is_over(x->svc))
-		return err_set(
-			e, -EBUSY,
-			"the service is being updated; wait for the update, or roll it back");
+	if (mounts_are_changing(x))
+		return err_set(e, -EBUSY,
+			       "the service is being updated to other mounts; wait for the update, "
+			       "or roll it back");
 	if (slot_volumes_are_shared(x->c->view, x->d, x->d->node))
 		return err_set(
 			e, -EINVAL,
 			"another sticky slot on node %.64s uses one of its volumes, and would "
 			"lose it",
 			node_id_name(x->c->view, x->d->node));
+	if (users_check(x, e) < 0)
+		return e->code;
+	if (!x->r->force && (sharer = sharer_find(x)))
+		return err_set(e, -EINVAL,
+			       "service %s mounts one of its volumes too, and would find an empty "
+			       "one on node %.64s; to accept that, use --force",
+			       name_shown(x, sharer), node_id_name(x->c->view, x->d->node));
 	if (!x->r->force && (left = mount_left_behind(x, to)))
 		return err_set(e, -EINVAL,
 			       "%.200s is a %s, which is not copied; provide it on the other node, "
 			       "and use --force",
 			       left->source, left->read_only ? "read-only volume" : "bind mount");
+	departure_warn(x);
 	(void)slot_operation_begin(x->d, OPERATION_MOVE, x->id, to, x->c->now_ns);
 	return 0;
 }
@@ -261,6 +362,11 @@ static int restore_build(struct slot_request *x, struct err *e)
 	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || jobs_check(x, e) < 0 ||
 	    target_find(x, &to, e) < 0)
 		return e->code;
+	if (to ? !str_same(to, x->d->node)
+	       : target_check(x, store_node(x->c->view, str_or_empty(x->d->node)), NULL) < 0)
+		departure_warn(x);
+	else if (users_check(x, e) < 0)
+		return e->code;
 	op = slot_operation_begin(x->d, OPERATION_RESTORE, x->id, to, x->c->now_ns);
 	op->snapshot = xstrdup(x->r->snapshot);
 	op->taken = x->r->taken;
@@ -284,12 +390,16 @@ static int failover_build(struct slot_request *x, struct err *e)
 			"can be restored from a backup");
 	if (slot_is_free(x, e) < 0 || target_check(x, store_node(s, standby->node), e) < 0)
 		return e->code;
-	if (node_id_is_ready(s, x->d->node) && !x->r->force)
+	if (node_id_is_ready(s, x->d->node) && !x->r->force &&
+	    volumes_on(s, x->d, x->d->node) != VOLUMES_ABSENT)
 		return err_set(
 			e, -EINVAL,
-			"its node %.64s is ready, so `shoal service move` would lose nothing; "
-			"to give up the newer data, use --force",
-			node_id_name(s, x->d->node));
+			"its node %.64s is ready, %s; to give up the newer data, use --force",
+			node_id_name(s, x->d->node),
+			slot_source_is_intact(s, x->d)
+				? "so `shoal service move` would lose nothing"
+				: "and still has some of the volumes");
+	departure_warn(x);
 	(void)slot_operation_begin(x->d, OPERATION_FAILOVER, x->id, standby->node, x->c->now_ns);
 	return 0;
 }
@@ -362,6 +472,14 @@ int control_slot_rebind(struct control *c, const struct service *svc, uint64_t s
 				? "its volumes are being moved or replaced; wait for that, "
 				  "or end it with `shoal service move --cancel`"
 				: "that node has yet to set aside its old copy of the volumes");
+	if (old->standby && old->standby->taken && str_same(old->standby->node, node) &&
+	    !slot_source_is_intact(c->view, old) &&
+	    volumes_on(c->view, old, node) != VOLUMES_PRESENT)
+		return err_set(e, -EINVAL,
+			       "cannot bind %s.%" PRIu64
+			       " to the node of its standby copy, because the task would start "
+			       "without that copy; use `shoal service failover`",
+			       svc->spec.name, slot);
 	d = object_clone(&old->o);
 	str_set(&d->node, NULL); /* the controller then treats the data as unrelated to the old */
 	changes_update(c->out, &old->o, &d->o, c->now_ns);

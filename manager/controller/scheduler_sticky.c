@@ -67,32 +67,59 @@ static void copies_list(const struct store *s, const struct slot_copies *copies,
 		(void)buf_addf(ret, " and %zu more", copies->nodes.n - NAMED_NODES);
 }
 
-/* Returns whether the node of a bound slot no longer reports a volume that it has had. */
-static bool slot_has_lost_data(const struct store *s, const struct service *svc,
-			       const struct sticky_slot *slot)
+/* Returns those of `had` that a task with `spec` writes to and the slot's node lacks. Free `p`. */
+static struct bytes volumes_missing(const struct store *s, const struct service *svc,
+				    const struct task_spec *spec, const struct sticky_slot *slot,
+				    const struct bytes *had)
 {
 	const struct bytes *has = node_volumes_reported(s, slot->node);
-	struct bytes lost = has ? sticky_digest_select(&slot->seen, has, false) : (struct bytes){0};
-	struct bytes data = service_slot_data(s, svc, slot->slot, slot->node);
-	bool ret = sticky_digests_intersect(&lost, &data);
+	struct service as = {.spec = svc->spec};
+	struct bytes data, ret;
 
-	free(lost.p);
+	as.spec.task = *spec;
+	data = service_slot_data(s, &as, slot->slot, slot->node);
+	ret = sticky_digest_select(&data, had, true);
+	sticky_digest_remove(&ret, has ? has : &data);
 	free(data.p);
 	return ret;
 }
 
+/* Returns true, and says why, if the slot has lost a volume, or left one on a former node. */
+static bool slot_lacks_data(const struct store *s, const struct service *svc,
+			    const struct task_spec *spec, const struct sticky_slot *slot,
+			    struct buf *why)
+{
+	struct bytes lost = volumes_missing(s, svc, spec, slot, &slot->seen);
+	struct bytes left = volumes_missing(s, svc, spec, slot, &slot->left);
+	const struct node *holder =
+		service_volume_holder(s, svc, slot->slot, lost.n ? &lost : &left);
+	const char *name = node_id_name(s, slot->node);
+
+	if (lost.n)
+		(void)buf_addf(why, "node %.64s no longer has a volume that this slot had there",
+			       name);
+	else if (holder)
+		(void)buf_addf(
+			why,
+			"node %.64s lacks a volume that was not mounted when this slot came there",
+			name);
+	if (holder)
+		(void)buf_addf(why, ", but node %.64s has it", node_id_name(s, holder->o.id));
+	free(lost.p);
+	free(left.p);
+	return why->len > 0;
+}
+
 /* Returns true, and says why, if the node of a bound slot may lack its current data. */
 static bool binding_is_doubtful(const struct store *s, const struct service *svc,
-				const struct sticky_slot *slot, struct buf *why)
+				const struct task_spec *spec, const struct sticky_slot *slot,
+				struct buf *why)
 {
 	const char *name = node_id_name(s, slot->node);
 	struct slot_copies copies;
 
-	if (slot_has_lost_data(s, svc, slot)) {
-		(void)buf_addf(why, "node %.64s no longer has a volume that this slot had there",
-			       name);
+	if (slot_lacks_data(s, svc, spec, slot, why))
 		return true;
-	}
 	if (slot->takeover == store_takeover(s))
 		return false;
 	copies = service_slot_copies(s, svc, slot->slot);
@@ -177,6 +204,17 @@ static const char *data_advice(const struct store *s, const struct service *svc,
 	return slot_recovery_advice(store_slot_data(s, svc->o.id, t->slot));
 }
 
+/* Returns how to get back a volume that the slot's node has lost, or "". */
+static const char *slot_loss_advice(const struct store *s, const struct sticky_slot *slot,
+				    const struct slot_data *d)
+{
+	const struct bytes *has = slot && slot->node ? node_volumes_reported(s, slot->node) : NULL;
+	struct bytes lost = has ? sticky_digest_select(&slot->seen, has, false) : (struct bytes){0};
+
+	free(lost.p);
+	return lost.n ? slot_recovery_advice(d) : "";
+}
+
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
 			      const struct service *svc, const struct task *t, const char *id,
 			      const char *why)
@@ -245,13 +283,14 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		task_explain(step, t, REASON_DATA_TRANSFER, text);
 		return true;
 	}
-	if (always && (doubt.len || (n && slot && slot->node &&
-				     binding_is_doubtful(step->store, svc, slot, &doubt)))) {
+	if (always &&
+	    (doubt.len || (n && slot && slot->node &&
+			   binding_is_doubtful(step->store, svc, g->spec, slot, &doubt)))) {
 		auto_free char *text = xasprintf(
-			"waiting for its data: %s. Choose the node whose volumes it is to use, "
-			"even "
-			"if they are empty, with `shoal service bind %s.%" PRIu64 " NODE`",
-			buf_text(&doubt), svc->spec.name, t->slot);
+			"waiting for its data: %s. %sChoose the node whose volumes it is to use, "
+			"even if they are empty, with `shoal service bind %s.%" PRIu64 " NODE`",
+			buf_text(&doubt), slot_loss_advice(step->store, slot, data), svc->spec.name,
+			t->slot);
 
 		task_explain(step, t, REASON_STICKY_DATA, text);
 		return true;

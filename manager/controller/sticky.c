@@ -107,8 +107,11 @@ static void slot_volumes_note(const struct store *s, const struct service *svc,
 	data = service_slot_data(s, svc, slot->slot, slot->node);
 	lacks = sticky_digest_select(&data, has, false);
 	never = sticky_digest_select(&lacks, &slot->seen, false);
+	sticky_digest_remove(&slot->seen, &data);
+	sticky_digest_merge(&slot->earlier, &slot->seen);
 	free(slot->seen.p);
 	slot->seen = sticky_digest_select(&data, &never, false);
+	sticky_digest_remove(&slot->earlier, &slot->seen);
 	free(data.p);
 	free(lacks.p);
 	free(never.p);

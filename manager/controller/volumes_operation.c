@@ -58,10 +58,13 @@ static void operation_fail(struct slot_step *x, struct slot_operation *op)
 static void slot_bind(const struct slot_step *x, const char *node)
 {
 	struct service *edit = object_clone(&x->svc->o);
+	struct bytes installed = slot_volumes_digest(x->d);
 
 	table_free(&sticky_status_table, edit->sticky);
 	edit->sticky = service_sticky_derive(x->store, x->svc);
 	service_sticky_bind(x->store, edit->sticky, x->d->slot, node, true);
+	sticky_digest_remove(&sticky_slot_put(edit->sticky, x->d->slot)->left, &installed);
+	free(installed.p);
 	changes_update(x->step->out, &x->svc->o, &edit->o, x->step->now_ns);
 }
 
@@ -197,6 +200,12 @@ static int operation_advance(struct slot_step *x, struct slot_operation *op, str
 	    node_id_is_ready(x->store, op->to)) {
 		if (slot_target_fits(x, op->to, e) < 0)
 			return e->code;
+		if ((op->kind == OPERATION_MOVE || str_same(op->from, op->to)) &&
+		    slot_volumes_user(x->store, x->d))
+			return err_set(
+				e, -EBUSY,
+				"another task on node %.64s uses one of its volumes; stop it first",
+				node_id_name(x->store, op->from));
 		phase_enter(x, op, OPERATION_STOPPING);
 	}
 	if (op->phase == OPERATION_STOPPING && slot_stop(x))

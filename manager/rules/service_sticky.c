@@ -11,6 +11,7 @@
 #include "base/limits/swarm/problems.h"
 #include "base/limits/swarm/service.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/store/store_index.h"
 #include "scheduler/scheduler.h"
 #include "model/service/mount.h"
@@ -62,6 +63,8 @@ static void binding_set(const struct store *s, struct sticky_slot *slot, const c
 	if (node && strcmp(node, str_or_empty(slot->node)) == 0) {
 		set.seen = (struct bytes){TAKE_PTR(slot->seen.p), slot->seen.n};
 		set.takeover = slot->takeover;
+		sticky_digest_merge(&set.earlier, &slot->earlier);
+		sticky_digest_merge(&set.left, &slot->left);
 	}
 	table_done(&sticky_slot_table, slot);
 	*slot = set;
@@ -97,12 +100,16 @@ void service_sticky_bind(const struct store *s, struct sticky_status *status, ui
 			 const char *node, bool follow)
 {
 	struct sticky_slot *entry = sticky_slot_put(status, slot);
+	struct sticky_slot set = {.slot = slot,
+				  .node = xstrdup(node),
+				  .requested = follow,
+				  .takeover = store_takeover(s)};
 
+	sticky_digest_merge(&set.left, &entry->left);
+	sticky_digest_merge(str_same(node, entry->node) ? &set.earlier : &set.left,
+			    &entry->earlier);
 	table_done(&sticky_slot_table, entry);
-	*entry = (struct sticky_slot){.slot = slot,
-				      .node = xstrdup(node),
-				      .requested = follow,
-				      .takeover = store_takeover(s)};
+	*entry = set;
 }
 
 void service_sticky_keep(struct service *s, struct service_spec *to)
@@ -251,11 +258,9 @@ static void slot_subtract(const struct store *s, const struct service *svc, uint
 			  const char *node, struct bytes *digest)
 {
 	struct bytes theirs = service_slot_data(s, svc, slot, node);
-	struct bytes rest = sticky_digest_select(digest, &theirs, false);
 
+	sticky_digest_remove(digest, &theirs);
 	free(theirs.p);
-	free(digest->p);
-	*digest = rest;
 }
 
 /* Returns whether the node has one of `volumes` that no other sticky slot there writes to. */
@@ -280,6 +285,19 @@ static bool node_has_copy(const struct store *s, const struct service *svc, uint
 	}
 	free(found.p);
 	return found.n > 0;
+}
+
+const struct node *service_volume_holder(const struct store *s, const struct service *svc,
+					 uint64_t slot, const struct bytes *volumes)
+{
+	const struct object *report;
+	struct store_walk w;
+
+	store_walk_kind(&w, s, KIND_NODE_VOLUMES);
+	while (volumes->n && (report = store_walk_next(&w)))
+		if (node_has_copy(s, svc, slot, report->id, volumes))
+			return store_node(s, report->id);
+	return NULL;
 }
 
 struct slot_copies service_slot_copies(const struct store *s, const struct service *svc,

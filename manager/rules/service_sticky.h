@@ -79,6 +79,9 @@ struct slot_copies {
  */
 struct slot_copies service_slot_copies(const struct store *s, const struct service *svc,
 				       uint64_t slot);
+/* Returns a node with one of `volumes` that belongs to no other sticky slot, or NULL. */
+const struct node *service_volume_holder(const struct store *s, const struct service *svc,
+					 uint64_t slot, const struct bytes *volumes);
 
 /*
  * Returns a task of the service's current template that has reported a container, or NULL. It gives

@@ -108,15 +108,22 @@ static bool slot_has_one_of(const struct store *s, const struct service *svc, ui
 	return ret;
 }
 
+struct bytes slot_volumes_digest(const struct slot_data *d)
+{
+	struct bytes ret = {0};
+
+	LIST_EACH (volume, &d->volumes)
+		sticky_digest_add(&ret, volume->key);
+	return ret;
+}
+
 bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node)
 {
-	struct bytes names = {0};
+	struct bytes names = slot_volumes_digest(d);
 	const struct service *svc;
 	struct store_search w;
 	bool ret = false;
 
-	LIST_EACH (volume, &d->volumes)
-		sticky_digest_add(&names, volume->key);
 	store_search_start(&w, s, store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
 	while (!ret && (svc = store_search_next(&w))) {
 		if (!svc->sticky || svc->pending_delete)
@@ -127,6 +134,41 @@ bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, c
 	}
 	free(names.p);
 	return ret;
+}
+
+bool slot_volumes_are_mounted(const struct slot_data *d, const struct service *svc,
+			      const struct task_spec *spec, uint64_t slot)
+{
+	const struct placeholders values = {
+		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
+
+	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++) {
+		const struct mount *m = &spec->container->mounts.v[i];
+		auto_free char *name = NULL;
+
+		if (mount_is_local_volume(m) &&
+		    placeholders_expand(m->source, &values, &name, NULL) == 0 &&
+		    strmap_get(&d->volumes, name))
+			return true;
+	}
+	return false;
+}
+
+const struct service *slot_volumes_user(const struct store *s, const struct slot_data *d)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_node_tasks(&w, s, str_or_empty(d->node)); (t = store_walk_next(&w));) {
+		const struct service *svc = store_service(s, t->service);
+		const struct template *made = store_template(s, t->service, t->template_version);
+
+		if (svc && made && task_is_live(t) &&
+		    (t->slot != d->slot || !str_same(t->service, d->service)) &&
+		    slot_volumes_are_mounted(d, svc, &made->spec, t->slot))
+			return svc;
+	}
+	return NULL;
 }
 
 bool slot_source_is_intact(const struct store *s, const struct slot_data *d)

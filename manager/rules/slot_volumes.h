@@ -23,6 +23,13 @@ struct slot_data *slot_data_new(const struct store *s, const struct service *svc
 int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *ret, struct err *e);
 /* Returns whether another sticky slot on the node, or on its way there, has one of the volumes. */
 bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node);
+/* Returns a digest of the slot's volumes. The caller frees its `p`. */
+struct bytes slot_volumes_digest(const struct slot_data *d);
+/* Returns whether a task of `svc` with `spec`, in `slot`, mounts one of the volumes. */
+bool slot_volumes_are_mounted(const struct slot_data *d, const struct service *svc,
+			      const struct task_spec *spec, uint64_t slot);
+/* Returns the service of another live task that mounts one of them on the slot's node, or NULL. */
+const struct service *slot_volumes_user(const struct store *s, const struct slot_data *d);
 /* Returns whether the slot's node is ready, and has not reported that it lacks the volumes. */
 bool slot_source_is_intact(const struct store *s, const struct slot_data *d);
 /* Returns a one-off job that has not ended and is tied to the slot's present node, or NULL. */

@@ -16,7 +16,8 @@ static const struct field sticky_slot_fields[] = {
 	FIELD_BOOL(T, 3, requested, NULL, 0), FIELD_TIME(T, 4, removed, NULL, 0),
 	FIELD_BYTES(T, 5, volumes, NULL, 0),  FIELD_BOOL(T, 6, reported, NULL, 0),
 	FIELD_BOOL(T, 7, released, NULL, 0),  FIELD_BYTES(T, 8, seen, NULL, 0),
-	FIELD_U64(T, 9, takeover, NULL, 0),
+	FIELD_U64(T, 9, takeover, NULL, 0),   FIELD_BYTES(T, 10, earlier, NULL, 0),
+	FIELD_BYTES(T, 11, left, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_slot, sticky_slot_fields, TABLE_REST(sticky_slot));
@@ -81,6 +82,30 @@ struct bytes sticky_digest_select(const struct bytes *a, const struct bytes *b, 
 		ret.n += STICKY_HASH_LEN;
 	}
 	return ret;
+}
+
+void sticky_digest_merge(struct bytes *digest, const struct bytes *names)
+{
+	size_t max = (size_t)LIMIT_STICKY_VOLUMES * STICKY_HASH_LEN;
+
+	if (!names->n)
+		return;
+	sticky_digest_remove(digest, names);
+	digest->p = xreallocarray(digest->p, digest->n + names->n, 1);
+	memcpy(digest->p + digest->n, names->p, names->n);
+	digest->n += names->n;
+	if (digest->n > max) {
+		memmove(digest->p, digest->p + digest->n - max, max);
+		digest->n = max;
+	}
+}
+
+void sticky_digest_remove(struct bytes *digest, const struct bytes *names)
+{
+	struct bytes rest = sticky_digest_select(digest, names, false);
+
+	free(digest->p);
+	*digest = rest;
 }
 
 bool sticky_volume_is_reported(const char *name)

@@ -19,6 +19,8 @@ struct sticky_slot {
 	bool released;     /* the reset label released it, so it waits for no unavailable node */
 	struct bytes seen; /* a digest of the slot's volumes that the node has ever reported */
 	uint64_t takeover; /* the latest take-over (generation.h) after which the node was right */
+	struct bytes earlier; /* a digest of those that it has had there and stopped mounting */
+	struct bytes left;    /* a digest of those that stayed on its former nodes */
 	/* These are set while the binding comes from a removed service, until a task uses it. */
 	int64_t removed;      /* when that service was removed, in ns */
 	struct bytes volumes; /* a digest of the slot's volumes; empty if they are unknown */
@@ -50,6 +52,9 @@ void sticky_digest_add(struct bytes *digest, const char *name);
 bool sticky_digests_intersect(const struct bytes *a, const struct bytes *b);
 /* Returns the names of `a` that `b` has too, or with !`common`, that it lacks. Free its `p`. */
 struct bytes sticky_digest_select(const struct bytes *a, const struct bytes *b, bool common);
+/* Adds the names that `digest` lacks. Beyond LIMIT_STICKY_VOLUMES, it forgets its oldest ones. */
+void sticky_digest_merge(struct bytes *digest, const struct bytes *names);
+void sticky_digest_remove(struct bytes *digest, const struct bytes *names);
 /* Returns whether nodes report such a volume. They skip names as long as an anonymous volume's. */
 bool sticky_volume_is_reported(const char *name);
 

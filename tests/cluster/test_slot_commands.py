@@ -147,7 +147,8 @@ def test_a_failover_says_what_is_lost_and_asks(swarm):
     assert "Slot 1:\ton w2, " in succeed(swarm, "m1", "service", "inspect", "--pretty", "db")
     metrics = swarm.inside("m1", "curl", "-sf", "--noproxy", "*", f"http://127.0.0.1:{PORT}/metrics")
     assert 'shoal_slot_standby_age_seconds{service="db",slot="1"}' in metrics
-    assert "--force" in fail(swarm, "service", "failover", "--yes", "db")
+    said = fail(swarm, "service", "failover", "--yes", "db")
+    assert "--force" in said and "WARNING" not in said
     said = fail(swarm, "service", "failover", "--force", "db")
     assert "will start on node w2" in said and "only on node w1" in said and "not confirmed" in said
     assert "[y/N] \n" in said
@@ -174,6 +175,7 @@ def test_a_backup_can_be_started_and_cancelled(swarm):
     assert slot(swarm, "saved")["Backup"]["RunID"] == run
     succeed(swarm, "m1", "service", "move", "--cancel", "saved")
     assert slot(swarm, "saved")["Backup"]["Error"] == "it was cancelled"
+    assert "backup: it was cancelled" in succeed(swarm, "m1", "service", "data", "saved")
 
 
 def test_a_stack_keeps_the_placement_that_its_label_implies(swarm):
