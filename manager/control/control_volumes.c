@@ -209,17 +209,6 @@ static const struct mount *mount_left_behind(const struct slot_request *x, const
 	return NULL;
 }
 
-/* Returns whether the node has reported one of the slot's volumes, or that it has none. */
-static enum volumes_state volumes_on(const struct store *s, const struct slot_data *d,
-				     const char *node)
-{
-	struct bytes names = slot_volumes_digest(d);
-	enum volumes_state ret = node_volumes_state(s, node, &names);
-
-	free(names.p);
-	return ret;
-}
-
 static const char *name_shown(const struct slot_request *x, const struct service *svc)
 {
 	return access_sees(x->c->token, x->c->view, &svc->o) ? svc->spec.name
@@ -390,15 +379,14 @@ static int failover_build(struct slot_request *x, struct err *e)
 			"can be restored from a backup");
 	if (slot_is_free(x, e) < 0 || target_check(x, store_node(s, standby->node), e) < 0)
 		return e->code;
-	if (node_id_is_ready(s, x->d->node) && !x->r->force &&
-	    volumes_on(s, x->d, x->d->node) != VOLUMES_ABSENT)
-		return err_set(
-			e, -EINVAL,
-			"its node %.64s is ready, %s; to give up the newer data, use --force",
-			node_id_name(s, x->d->node),
-			slot_source_is_intact(s, x->d)
-				? "so `shoal service move` would lose nothing"
-				: "and still has some of the volumes");
+	if (node_id_is_ready(s, x->d->node) && !x->r->force)
+		return err_set(e, -EINVAL, "its node %.64s is ready, %s, use --force",
+			       node_id_name(s, x->d->node),
+			       slot_has_lost_volume(s, sticky_slot_find(x->svc->sticky, x->d->slot))
+				       ? "but has lost a volume; to use the copy in place of all "
+					 "its volumes"
+				       : "so `shoal service move` would lose nothing; to give up "
+					 "the newer data");
 	departure_warn(x);
 	(void)slot_operation_begin(x->d, OPERATION_FAILOVER, x->id, standby->node, x->c->now_ns);
 	return 0;
@@ -457,6 +445,19 @@ int control_slot_cancel(struct control *c, const struct control_request *r, stru
 	return request_build(c, r, "cancel the operation of", false, cancel_build, e);
 }
 
+/* Returns whether the node has the slot's data only as a standby copy, and no other can give it. */
+static bool standby_is_needed(const struct store *s, const struct service *svc,
+			      const struct slot_data *d, const char *node)
+{
+	struct bytes names = slot_volumes_digest(d);
+	bool present = node_volumes_state(s, node, &names) == VOLUMES_PRESENT;
+
+	free(names.p);
+	return !present && d->standby && d->standby->taken && str_same(d->standby->node, node) &&
+	       (!node_id_is_ready(s, d->node) ||
+		slot_has_lost_volume(s, sticky_slot_find(svc->sticky, d->slot)));
+}
+
 int control_slot_rebind(struct control *c, const struct service *svc, uint64_t slot,
 			const char *node, struct err *e)
 {
@@ -472,9 +473,7 @@ int control_slot_rebind(struct control *c, const struct service *svc, uint64_t s
 				? "its volumes are being moved or replaced; wait for that, "
 				  "or end it with `shoal service move --cancel`"
 				: "that node has yet to set aside its old copy of the volumes");
-	if (old->standby && old->standby->taken && str_same(old->standby->node, node) &&
-	    !slot_source_is_intact(c->view, old) &&
-	    volumes_on(c->view, old, node) != VOLUMES_PRESENT)
+	if (standby_is_needed(c->view, svc, old, node))
 		return err_set(e, -EINVAL,
 			       "cannot bind %s.%" PRIu64
 			       " to the node of its standby copy, because the task would start "

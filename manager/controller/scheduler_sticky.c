@@ -204,17 +204,6 @@ static const char *data_advice(const struct store *s, const struct service *svc,
 	return slot_recovery_advice(store_slot_data(s, svc->o.id, t->slot));
 }
 
-/* Returns how to get back a volume that the slot's node has lost, or "". */
-static const char *slot_loss_advice(const struct store *s, const struct sticky_slot *slot,
-				    const struct slot_data *d)
-{
-	const struct bytes *has = slot && slot->node ? node_volumes_reported(s, slot->node) : NULL;
-	struct bytes lost = has ? sticky_digest_select(&slot->seen, has, false) : (struct bytes){0};
-
-	free(lost.p);
-	return lost.n ? slot_recovery_advice(d) : "";
-}
-
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
 			      const struct service *svc, const struct task *t, const char *id,
 			      const char *why)
@@ -289,8 +278,9 @@ bool task_place_sticky(struct controller_scheduler *c, struct controller_step *s
 		auto_free char *text = xasprintf(
 			"waiting for its data: %s. %sChoose the node whose volumes it is to use, "
 			"even if they are empty, with `shoal service bind %s.%" PRIu64 " NODE`",
-			buf_text(&doubt), slot_loss_advice(step->store, slot, data), svc->spec.name,
-			t->slot);
+			buf_text(&doubt),
+			slot_has_lost_volume(step->store, slot) ? slot_recovery_advice(data) : "",
+			svc->spec.name, t->slot);
 
 		task_explain(step, t, REASON_STICKY_DATA, text);
 		return true;

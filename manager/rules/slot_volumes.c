@@ -171,6 +171,15 @@ const struct service *slot_volumes_user(const struct store *s, const struct slot
 	return NULL;
 }
 
+bool slot_has_lost_volume(const struct store *s, const struct sticky_slot *slot)
+{
+	const struct bytes *has = slot && slot->node ? node_volumes_reported(s, slot->node) : NULL;
+	struct bytes lost = has ? sticky_digest_select(&slot->seen, has, false) : (struct bytes){0};
+
+	free(lost.p);
+	return lost.n > 0;
+}
+
 bool slot_source_is_intact(const struct store *s, const struct slot_data *d)
 {
 	bool ret = node_id_is_ready(s, d->node);

@@ -30,6 +30,8 @@ bool slot_volumes_are_mounted(const struct slot_data *d, const struct service *s
 			      const struct task_spec *spec, uint64_t slot);
 /* Returns the service of another live task that mounts one of them on the slot's node, or NULL. */
 const struct service *slot_volumes_user(const struct store *s, const struct slot_data *d);
+/* Returns whether the slot's node no longer reports a volume that it did. `slot` may be NULL. */
+bool slot_has_lost_volume(const struct store *s, const struct sticky_slot *slot);
 /* Returns whether the slot's node is ready, and has not reported that it lacks the volumes. */
 bool slot_source_is_intact(const struct store *s, const struct slot_data *d);
 /* Returns a one-off job that has not ended and is tied to the slot's present node, or NULL. */

@@ -164,7 +164,11 @@ static void a_lost_volume_leads_to_the_standby(void **state)
 	time_pass(MINUTE);
 	assert_says(db_error(), "but node n3 has it. `shoal service failover`");
 	assert_refused(request(CONTROL_SERVICE_BIND, "n2"), "use `shoal service failover`");
-	operation_start(CONTROL_SLOT_FAILOVER, NULL, 0);
+	assert_refused(request(CONTROL_SLOT_FAILOVER, NULL), "but has lost a volume");
+	assert_ok(ask((struct control_request){
+			  .op = CONTROL_SLOT_FAILOVER, .id = TEXT("db"), .slot = 1, .force = true}),
+		  &last);
+	work();
 	assert_string_equal(db_node(), "n2");
 }
 
