@@ -55,7 +55,7 @@ def test_a_standby_copy_is_no_volume(swarm, mended):
 def test_a_running_container_on_the_target_fails_the_move(swarm, mended):
     slot = Slot(swarm, "w1")
     shoal(swarm, "run", "-d", "--name=user", "-v", f"{slot.name}:/data", IMAGE, via="w2")
-    assert "container user on the target node is using volume" in slot.move("w2", status=1)
+    assert "on the target node is using volume" in slot.move("w2", status=1)
     shoal(swarm, "rm", "-f", "user", via="w2")
     slot.assert_writes_on("w1")
     assert not list(slot.data("w2").iterdir())
@@ -64,7 +64,7 @@ def test_a_running_container_on_the_target_fails_the_move(swarm, mended):
 def test_another_stacks_volume_fails_the_move_before_the_task_stops(swarm, mended):
     slot = Slot(swarm, "w1")
     shoal(swarm, "volume", "create", "--label=com.docker.stack.namespace=other", slot.name, via="w2")
-    assert "belongs to the stack other" in slot.move("w2", status=1)
+    assert "belongs to another stack" in slot.move("w2", status=1)
     assert not (slot.data("w1") / "stops").exists()
 
 

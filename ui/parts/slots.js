@@ -116,7 +116,7 @@ function askFailOver(slot, send) {
     body: [h("p", null, `It starts on ${nodeName(standby)} with the copy from ${date(TakenAt)}, which is ${duration(StandbyAge / 1e6)} ` +
       `old. It loses all later writes, which remain only on ${nodeName(NodeID)}.`),
     ready ? h("label.check.notice.warn", null, h("input", { type: "checkbox", required: true }),
-      `Give up those writes, although ${nodeName(NodeID)} is ready and a move would lose nothing`)
+      `Give up those writes, although ${nodeName(NodeID)} is ready`)
       : h("p.notice.warn", null, `Make sure that ${nodeName(NodeID)} is off. If it is only cut off, its task may still be writing.`)] });
 }
 

@@ -30,7 +30,7 @@
 #define LIMIT_VOLUME_WAIT_MS 15000   /* how long a task with a local volume stays on a down node */
 #define LIMIT_STICKY_SLOTS 1000u     /* replicas of a service with sticky placement */
 #define LIMIT_STICKY_RESETS 256u  /* earlier values of the reset label that a service remembers */
-#define LIMIT_STICKY_VOLUMES 8u   /* volumes that are tracked for a slot of a removed service */
+#define LIMIT_STICKY_VOLUMES 16u  /* volumes that are tracked for a slot */
 #define LIMIT_STICKY_KEPT 256u    /* removed services of one stack whose bindings are kept */
 #define LIMIT_STICKY_KEPT_DAYS 90 /* how long they are kept if no node can confirm the volumes */
 #define LIMIT_STICKY_REPORT_MS 20000 /* wait for a node to report a removed service's volumes */
