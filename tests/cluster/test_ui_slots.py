@@ -119,7 +119,7 @@ def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
     page.sees("s old", "No lease", seconds=90)
     (slot.data("m1") / "value").write_text("lost")
     page.act("Fail over")
-    page.sees("It starts on w1", "loses all later writes, which remain only on m1", "a move would lose nothing")
+    page.sees("It starts on w1", "loses all later writes, which remain only on m1", "although m1 is ready")
     page.audit("slot-failover")
     assert "Operation" not in slot.state()
     page.click("", "input")
