@@ -245,7 +245,7 @@ class SoakCluster(Hosts):
                      for name in item.get("Names") or item.get("RepoTags") or [item.get("Spec", item).get("Name", "")]]
             names = [name for name in names if name.startswith(PREFIX)]
             for name in names:
-                if "." not in name:  # The container of a task must disappear by itself.
+                if "." not in name or kind == "volumes":  # The container of a task must disappear by itself.
                     self.raw(node, "DELETE", f"/{kind}/{name}" + "?force=1&v=1" * (kind == "containers"))
             return not names
 

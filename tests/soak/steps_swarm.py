@@ -5,6 +5,7 @@ import json
 
 from fakeregistry import layer_tar
 from proxylib import fetch, wait_served
+from repositorylib import Repository
 from soaklib import LONG_LIVED, SECOND, SITE, WAIT_S, eventually, step
 from swarmimages import REPOSITORY
 from swarmlib import IMAGE
@@ -99,6 +100,28 @@ def placement(swarm):
     swarm.wait_tasks(scaled, 2)
     swarm.post("m1", f"/services/{scaled}/rebalance")
     swarm.read("m2", f"/services/{scaled}/autoscale")
+
+
+@step("Backups to S3, SFTP, REST or a path", "standby copies with manual or automatic failover", "moves", every=6)
+def data(swarm):
+    def slot():
+        return swarm.get("m1", f"/slots?service={name}&consistent=1")[0]
+
+    name = swarm.name()
+    (swarm.base / name).mkdir()
+    Repository(swarm.base / name).create().enable(swarm)
+    stable = [f"node.hostname!={node}" for node in swarm.nodes if node not in LONG_LIVED]
+    swarm.create_service(name, {"Replicated": {"Replicas": 1}}, "date >/data/started; exec sleep 1000000",
+                         labels={"shoal.backup": "0 0 1 1 *", "shoal.standby": "1s", "shoal.standby.failover": "auto"},
+                         task={"Placement": {"Constraints": stable}},
+                         Mounts=[{"Type": "volume", "Source": name, "Target": "/data"}])
+    swarm.wait_tasks(name, 1)
+    for command in ("backup run", "backup restore", "service move", "service failover --force --yes"):
+        eventually("a standby copy", lambda: slot().get("Standby", {}).get("TakenAt"), show=slot)
+        swarm.shoal("m1", *command.split(), name)
+    swarm.update("m1", f"/services/{name}", {"Labels": {"shoal.placement.sticky": "true"}})
+    eventually("the end of the standby", lambda: not {"Standby", "Leftovers"} & set(slot()), show=slot)
+    swarm.shoal("m1", "backup", "disable")
 
 
 @step("Overlays and virtual IPs", "published ports", "the ingress network", "network policy", "encryption", "DNS",

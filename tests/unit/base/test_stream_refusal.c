@@ -234,7 +234,7 @@ static void hellos_are_checked(void **state)
 	assert_int_equal(why.code, -EPROTO);
 	assert_non_null(strstr(why.msg, "no common protocol version"));
 	assert_int_equal(refused_hello(r, &t, 6, 0).code, -EPROTO); /* only older versions */
-	why = refused_hello(r, &t, 8, STREAM_UI + 1);
+	why = refused_hello(r, &t, 8, STREAM_VOLUME + 1);
 	assert_int_equal(why.code, -EPROTO);
 	assert_non_null(strstr(why.msg, "unknown stream purpose"));
 	assert_int_equal(refused_hello(r, &t, 8, 0).code, -EPROTO);
