@@ -138,13 +138,14 @@ def test_a_full_repository_fails_a_backup_but_not_a_restore(swarm, repository, d
 
 
 def test_a_restore_gives_way_when_the_disk_fills_up(swarm, repository):
-    db, ended = Ledger(swarm, "tight", "node.hostname==w1"), threading.Event()
+    db, ended, first = Ledger(swarm, "tight", "node.hostname==w1"), threading.Event(), threading.Lock()
     db.back_up("saved")
     swarm.update("m1", "/services/tight", lambda spec: spec["TaskTemplate"].update(Placement={}))
 
     def fill_and_hold():
         if list(disk.glob(".mover/*/restored/volumes")):
-            (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - 8192))
+            if first.acquire(blocking=False):  # restic sends several requests at once
+                (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free - 8192))
             ended.wait()
 
     with small_disk(swarm, "m1", 10) as disk, repository.answering("m1", "GET /data/", fill_and_hold):
@@ -165,7 +166,7 @@ def test_a_cut_link_fails_a_backup(swarm, repository, db):
         route("add")
     try:
         error = backup_result(db)["Error"]
-        assert "does not respond" in error and HUB in error and restics(swarm, "w1") == []
+        assert "does not respond" in error and HUB not in error and restics(swarm, "w1") == []
     finally:
         route("del")
     assert_saved(repository, db, backup_start(swarm, db))

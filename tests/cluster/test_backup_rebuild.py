@@ -57,6 +57,7 @@ def test_a_stack_with_a_secret_and_a_database_comes_back(swarm, tmp_path):
     scratch = Ledger(swarm, "scratch")
     (volume_path(swarm, "w1", "shop_data") / "value").write_text("orders")
     ok(swarm, "m1", "backup", "run", "shop_db")
+    wait_for("the end of retention and its lock", lambda: swarm.get("m1", "/backup")["Prune"].get("EndedAt"), LONG_S)
     unlock_key = ok(swarm, "m1", "swarm", "unlock-key", "-q").strip()
     swarm.tool("crash", "m1", "w1")
     log.write_text("")

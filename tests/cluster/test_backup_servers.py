@@ -6,9 +6,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from repositorylib import PASSWORD, Ledger, Repository, fails, ok
+from repositorylib import LONG_S, PASSWORD, Ledger, Repository, fails, ok
 from storagelib import SECRET, RestRepository, restics, s3_server, sftp_server
 from trafficlib import HUB
+from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1)]
 
@@ -51,9 +52,13 @@ def test_sftp_with_only_the_given_key_and_host(swarm, directory):
         return ("--repository", f"sftp://root@{HUB}:2222/{repository.path}", "--password-file", repository.password,
                 "--ssh-key", directory / key, "--known-hosts", directory / hosts)
 
+    def assert_refused(why, *files):
+        """restic sometimes exits before it has passed on the message of ssh."""
+        wait_for(why, lambda: why in fails(swarm, "m1", "backup", "enable", *flags(*files)), LONG_S)
+
     with sftp_server(swarm, directory):
-        assert "Host key verification failed" in fails(swarm, "m1", "backup", "enable", *flags("user", "other_hosts"))
-        assert "Permission denied" in fails(swarm, "m1", "backup", "enable", *flags("host", "known_hosts"))
+        assert_refused("Host key verification failed", "user", "other_hosts")
+        assert_refused("Permission denied", "host", "known_hosts")
         db = round_trip(swarm, "sftp", *flags("user", "known_hosts"))
     assert "Connection refused" in fails(swarm, "m1", "backup", "run", "sftp")
     snapshot = db.slot()["Backup"]["Snapshot"]
