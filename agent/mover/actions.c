@@ -13,20 +13,15 @@ const struct errand_action *errand_action_of(uint32_t action)
 	static const struct errand_action *const actions[ORDER_ACTION_MAX] = {
 		[ORDER_PREPARE] = &prepare_action,
 
-		[ORDER_RECEIVE] = &receive_action,
-		[ORDER_SEND_LIVE] = &send_action,
-		[ORDER_SEND_FINAL] = &send_action,
-		[ORDER_REPLICATE] = &replicate_action,
+		[ORDER_RECEIVE] = &receive_action,       [ORDER_SEND_LIVE] = &send_action,
+		[ORDER_SEND_FINAL] = &send_action,       [ORDER_REPLICATE] = &replicate_action,
 
-		[ORDER_BACKUP] = &backup_action,
-		[ORDER_FETCH] = &fetch_action,
+		[ORDER_BACKUP] = &backup_action,         [ORDER_FETCH] = &fetch_action,
 
-		[ORDER_INSTALL] = &install_action,
-		[ORDER_RETIRE] = &retire_action,
+		[ORDER_INSTALL] = &install_action,       [ORDER_RETIRE] = &retire_action,
 		[ORDER_DISCARD] = &discard_action,
 
-		[ORDER_HOLD_LEASE] = &lease_hold_action,
-		[ORDER_GRANT_LEASE] = &lease_grant_action,
+		[ORDER_HOLD_LEASE] = &lease_hold_action, [ORDER_GRANT_LEASE] = &lease_grant_action,
 	};
 
 	return action < ORDER_ACTION_MAX ? actions[action] : NULL;

@@ -68,14 +68,18 @@ class Run:
         for host in manager, worker:
             host.call("POST", "/images/load", image)
         manager.call("POST", "/swarm/init", {"ListenAddr": MANAGER, "AdvertiseAddr": MANAGER})
+        for number in range(CONTAINERS):
+            manager.call("POST", f"/containers/create?name=old{number}", CONTAINER)
+        manager.call("POST", "/containers/old0/start")
+        # A deployment's status grows when it is five seconds old. So nothing whose duration depends on the host may
+        # advance the clock from here until the lists: neither a container's start nor the daemon's exit.
         for number in range(STOCK):
             manager.post("/services/create", service(f"stock{number:02}", 0))
         manager.call("POST", "/services/create", service("pending", PENDING, constraint="node.labels.absent==1"))
         self.swarm.until("the tasks are pending", lambda: len(self.tasks("pending")) == PENDING)
-        for number in range(CONTAINERS):
-            manager.call("POST", f"/containers/create?name=old{number}", CONTAINER)
-        manager.call("POST", "/containers/old0/start")
+        stopped_ms = self.swarm.time_ms
         manager.stop()
+        self.swarm.time_ms = stopped_ms
 
     def daemon(self):
         """From the loader's first instruction until the manager leads again and its controllers are idle."""

@@ -73,8 +73,9 @@ static int setup(void **state)
 
 static void test_failures_are_told_apart(void **state)
 {
-	struct repository empty = repository, other = repository;
-	char other_id[65];
+	struct repository empty = repository;
+	static struct repository other;
+	static char other_id[65];
 
 	empty.url = BYTES(in_dir("unmounted"));
 	assert_int_equal(mkdir(in_dir("unmounted"), 0700), 0);
@@ -88,6 +89,7 @@ static void test_failures_are_told_apart(void **state)
 	assert_int_equal(finish(), -ECANCELED);
 
 	(void)snprintf(other_id, sizeof other_id, "%064d", 0);
+	other = repository;
 	other.id = other_id;
 	assert_int_equal(RUN(.args = ARGS("snapshots"), .repository = &other, .read_only = true),
 			 -ESTALE);
