@@ -77,7 +77,7 @@ static int changes_mark(struct pass *p, struct err *e)
 	return 0;
 }
 
-/* Returns whether a volume was created anew since COPY_CURRENT, and so may lack its data. */
+/* Returns whether a volume was recreated since COPY_CURRENT, and so may lack its data. */
 static bool volumes_are_unrelated(const struct receiver *r)
 {
 	bool unrelated = false;

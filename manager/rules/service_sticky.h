@@ -10,7 +10,7 @@
 
 /* Returns the service's status, brought up to date with its tasks. The caller frees it. */
 struct sticky_status *service_sticky_derive(const struct store *s, const struct service *svc);
-/* Binds the slot anew. With `follow`, the sticky controller then replaces its task. */
+/* Replaces the slot's binding. With `follow`, the sticky controller then replaces its task. */
 void service_sticky_bind(const struct store *s, struct sticky_status *status, uint64_t slot,
 			 const char *node, bool follow);
 /*

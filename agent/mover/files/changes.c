@@ -99,7 +99,7 @@ static struct change_digest file_compare(struct walking *w, struct scanned_file 
 	return d;
 }
 
-/* The name may lead to a device by now, so the file is opened only once its type is certain. */
+/* The name may have been replaced by a device, so its type is checked before it is opened. */
 static int file_open(int dir, const char *name, struct stat *ret)
 {
 	auto_close int handle = open_below(dir, name, O_PATH);

@@ -15,7 +15,7 @@ struct tool;
 
 enum tool_program { TOOL_RESTIC, TOOL_RSYNC };
 
-/* What the tool may do to files, whoever owns them. */
+/* The access that the tool has to files, regardless of their owners. */
 enum tool_rights {
 	TOOL_CONTENTS, /* read them, and change them in writable mounts */
 	TOOL_READ,     /* also read all of their extended attributes */
