@@ -4,7 +4,6 @@
  * This file turns routes, tasks, certificates and challenges into entries (config_impl.h), assigns
  * backends to services, and decides when HAProxy needs a reload.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "agent/proxy/config/config_impl.h"
@@ -15,13 +14,6 @@
 #include "model/value/labels.h"
 
 #define COMMAND_BYTES (LIMIT_PROXY_PEM + 256)
-#define SERVER_ID_MASK 0x7ffffu /* HAProxy multiplies an ID by 4096 in 32 bits */
-/* These are the defaults, which HAProxy 2.6 does not give to a server that is added at runtime. */
-#define SERVER_POOL "pool-max-conn -1 pool-purge-delay 5s"
-/* A task is probed only after a connection has failed, and excluded after four failed probes. */
-#define SERVER_CHECK                                                                               \
-	"check inter 24h fastinter 1s downinter 500ms rise 1 fall 4 observe layer4 error-limit 1 " \
-	"on-error fastinter"
 
 struct proxy_config *proxy_config_new(void)
 {
@@ -89,72 +81,6 @@ static bool needs_custom_backend(const struct proxy_service *s)
 	return s->route && (s->route->users.n || s->tasks.method != BALANCE_IN_TURN);
 }
 
-/* Derives an ID from the server's name, so that all nodes send a client to the same task. */
-static uint32_t server_id(const struct proxy_service *s, const char *name)
-{
-	uint32_t id = ((uint32_t)strtoul(name + strlen(name) - 8, NULL, 16) & SERVER_ID_MASK) + 1;
-
-	for (const struct entry *x = s->servers; x;) {
-		bool taken = x->id == id;
-
-		id += taken;
-		x = taken ? s->servers : x->owner_next;
-	}
-	return id;
-}
-
-/*
- * A server's name is a digest of all that the runtime API cannot change. It is also the sticky
- * cookie, which must be the same on all nodes, so sticky routes have no backup servers.
- */
-static struct entry *server_claim(struct proxy_config *c, struct proxy_service *s,
-				  const struct engine_backend *task)
-{
-	char ip[NET_IP_TEXT], name[DIGEST_TEXT];
-	auto_free char *fixed = xasprintf("%s:%u%s%s", net_ip_format(&task->ip, ip), task->port,
-					  s->route->protocol == ROUTE_H2C ? " proto h2" : "",
-					  task->backup && !s->route->sticky ? " backup" : "");
-	auto_free char *identity = xasprintf("%s %s", task->task, fixed);
-	auto_free char *key =
-		xasprintf("b%zu/%s", s->backend, proxy_digest(identity, strlen(identity), name));
-	struct entry *x = proxy_entry_claim(c, &s->servers, ENTRY_SERVER, key);
-
-	if (!x->options) {
-		x->id = server_id(s, name);
-		x->options = xasprintf("%s id %u " SERVER_POOL " " SERVER_CHECK, fixed, x->id);
-	}
-	(void)snprintf(x->sample.canary, sizeof x->sample.canary, "%s",
-		       task->canary ? task->task : "");
-	x->sample.counted &= s->has_canary;
-	return x;
-}
-
-static void servers_put(struct proxy_config *c, struct proxy_service *s)
-{
-	enum queue queue = s->servers ? QUEUE_SERVERS : QUEUE_PREPARE;
-	bool has_primary = false;
-
-	c->mark++;
-	s->has_canary = false;
-	LIST_EACH (task, &s->tasks) {
-		has_primary |= task->serving && !task->backup;
-		s->has_canary |= task->canary;
-	}
-	LIST_EACH (task, &s->tasks) {
-		char weight[16];
-		bool only_by_cookie;
-
-		if (!s->route || !s->backend || !task->serving)
-			continue;
-		only_by_cookie = s->route->sticky && task->backup && has_primary;
-		snprintf(weight, sizeof weight, "%u",
-			 only_by_cookie ? 0 : MIN_OF(task->weight, ENGINE_BACKEND_WEIGHT_MAX));
-		proxy_entry_set(c, server_claim(c, s, task), weight,
-				only_by_cookie ? QUEUE_OLD_SERVERS : queue);
-	}
-	proxy_entries_sweep(c, s->servers);
-}
-
 void proxy_config_servers(struct proxy_config *c, const char *service_id,
 			  const struct engine_backends *tasks)
 {
@@ -167,119 +93,7 @@ void proxy_config_servers(struct proxy_config *c, const char *service_id,
 	free(s->tasks.v);
 	s->tasks.v = tasks->n ? xmemdup(tasks->v, tasks->n * sizeof *tasks->v) : NULL;
 	s->tasks.n = tasks->n;
-	servers_put(c, s);
-}
-
-/*
- * Adds a subnet to an address list. All lists share one map of text prefixes, with addresses in
- * hex, so a subnet that ends within a digit takes a line for each value of that digit.
- */
-static void allowed_put(struct proxy_config *c, struct proxy_service *s, const char *list,
-			const char *text)
-{
-	static const char digits[] = "0123456789ABCDEF";
-	struct net_prefix subnet;
-	unsigned n;
-
-	if (net_prefix_parse(text, &subnet) < 0)
-		return;
-	subnet = net_prefix_subnet(&subnet);
-	n = (subnet.len + 3u) / 4;
-	for (unsigned rest = 0; rest < 1u << (4 * n - subnet.len); rest++) {
-		char prefix[2 * sizeof subnet.ip.b + 1] = "";
-		auto_free char *key = NULL;
-
-		for (unsigned i = 0; i < n; i++) {
-			unsigned byte = subnet.ip.b[i / 2], digit = i % 2 ? byte & 15 : byte >> 4;
-
-			prefix[i] = digits[i == n - 1 ? digit | rest : digit];
-		}
-		key = xasprintf("%s/%u/%s", list, 2 * net_ip_size(subnet.ip.family), prefix);
-		proxy_entry_set(c, proxy_entry_claim(c, &s->lines, ENTRY_ALLOW, key), "1",
-				QUEUE_PREPARE);
-	}
-}
-
-/* Names the list after its content, so that a route changes from one whole list to another. */
-static void address_list_put(struct proxy_config *c, struct proxy_service *s,
-			     char ret_name[DIGEST_TEXT])
-{
-	auto_buf content = BUF_INIT(strlen(s->id) + s->route->allow.n * NET_PREFIX_TEXT * 2);
-
-	(void)buf_adds(&content, s->id);
-	STRS_EACH (subnet, &s->route->allow)
-		(void)buf_addf(&content, " %s", subnet);
-	proxy_digest(content.p, content.len, ret_name);
-	STRS_EACH (subnet, &s->route->allow)
-		allowed_put(c, s, ret_name, subnet);
-}
-
-/* Returns a route's value in a map, which the caller frees. README.md has the format. */
-static char *route_value(const struct proxy_config *c, const struct proxy_service *s, bool tls,
-			 bool redirect, const char *list)
-{
-	const struct proxy_route *r = s->route;
-	uint32_t timeout = r->timeout_ms ? r->timeout_ms : c->timeout_ms;
-	uint32_t idle = r->idle_timeout_ms ? r->idle_timeout_ms : c->idle_timeout_ms;
-	bool secure = tls || r->https == ROUTE_HTTPS_REDIRECT;
-	auto_free char *flags = NULL;
-
-	if (tls && r->https == ROUTE_HTTPS_OFF)
-		return xstrdup(":N");
-	if (redirect || secure != tls)
-		return xasprintf(":%s:%s", secure ? "R" : "r", redirect ? r->hosts.v[0] : "-");
-	if (r->auth && !r->users.n)
-		return xstrdup(":U");
-	if (!s->backend)
-		return xstrdup(":-:ui");
-	flags = xasprintf("%s%s%s%s%s", r->allow.n ? "A" : "",
-			  r->strip_path && r->path[1] ? "P" : "", r->sticky ? "C" : "",
-			  r->sticky && r->https == ROUTE_HTTPS_REDIRECT ? "S" : "",
-			  timeout != c->timeout_ms || idle != c->idle_timeout_ms ? "T" : "");
-	if (!flags[0])
-		return xasprintf("b%zu", s->backend);
-	return xasprintf(":%s:b%zu:%s:%s:%u:%u", flags, s->backend, r->path, list, timeout, idle);
-}
-
-static void lines_put(struct proxy_config *c, struct proxy_service *s)
-{
-	const struct proxy_route *r = s->route;
-	char list[DIGEST_TEXT] = "-";
-	const char *host;
-
-	c->mark++;
-	if (r && r->allow.n)
-		address_list_put(c, s, list);
-	for (size_t i = 0; r && (host = proxy_route_host(r, i)); i++) {
-		auto_free char *key = xasprintf("%s%s/", host, r->path[1] ? r->path : "");
-		auto_free char *https = route_value(c, s, true, i >= r->hosts.n, list);
-		auto_free char *http = route_value(c, s, false, i >= r->hosts.n, list);
-
-		proxy_entry_set(c, proxy_entry_claim(c, &s->lines, ENTRY_HTTPS, key), https,
-				QUEUE_ROUTES);
-		proxy_entry_set(c, proxy_entry_claim(c, &s->lines, ENTRY_HTTP, key), http,
-				QUEUE_ROUTES);
-	}
-	proxy_entries_sweep(c, s->lines);
-}
-
-/*
- * Adds or removes a route's references to its hosts in hosts.map, which keeps their other paths
- * from a wildcard route of possibly another stack. A route for "/" leaves no other path.
- */
-static void hosts_count(struct proxy_config *c, const struct proxy_route *r, bool add)
-{
-	const char *host;
-
-	for (size_t i = 0; r && r->path[1] && (host = proxy_route_host(r, i)); i++) {
-		struct entry *x = proxy_entry_claim(c, NULL, ENTRY_HOST, host);
-
-		x->routes = add ? x->routes + 1 : x->routes - 1;
-		if (x->routes)
-			proxy_entry_set(c, x, "1", QUEUE_ROUTES);
-		else
-			proxy_entry_remove(c, x);
-	}
+	proxy_servers_put(c, s);
 }
 
 static bool users_equal(const struct bytes *a, const struct bytes *b)
@@ -300,11 +114,11 @@ static void route_set(struct proxy_config *c, struct proxy_service *s,
 	if (route)
 		c->reload |= old ? !users_equal(&old->users, &route->users)
 				 : s->customized || needs_custom_backend(s);
-	hosts_count(c, old, false);
+	proxy_hosts_count(c, old, false);
 	table_free(&proxy_route_table, old);
-	lines_put(c, s);
-	hosts_count(c, route, true);
-	servers_put(c, s);
+	proxy_lines_put(c, s);
+	proxy_hosts_count(c, route, true);
+	proxy_servers_put(c, s);
 }
 
 static void certificate_set(struct proxy_config *c, const struct proxy_certificate *certificate)

@@ -17,7 +17,7 @@ enum entry_kind {
 	ENTRY_HTTPS,     /* the same for TLS */
 	ENTRY_ALLOW,     /* "LIST/DIGITS/PREFIX" -> "1"; see allowed_put() */
 	ENTRY_CHALLENGE, /* token -> response */
-	ENTRY_HOST,      /* host -> "1"; see hosts_count() */
+	ENTRY_HOST,      /* host -> "1"; see proxy_hosts_count() */
 	ENTRY_MAPS,
 	ENTRY_SERVER = ENTRY_MAPS, /* "BACKEND/NAME" -> weight */
 	ENTRY_CERTIFICATE,         /* host -> digest */
@@ -117,6 +117,17 @@ void proxy_entries_sweep(struct proxy_config *c, struct entry *owner);
 void proxy_entries_loaded(struct proxy_config *c);
 void proxy_entries_collect(struct proxy_config *c);
 void proxy_entries_free(struct proxy_config *c);
+
+/* lines.c */
+
+/* Makes the service's lines in the maps those of its route, which may be NULL. */
+void proxy_lines_put(struct proxy_config *c, struct proxy_service *s);
+void proxy_hosts_count(struct proxy_config *c, const struct proxy_route *r, bool add);
+
+/* servers.c */
+
+/* Makes the service's servers those of its route and tasks. */
+void proxy_servers_put(struct proxy_config *c, struct proxy_service *s);
 
 /* render.c */
 

@@ -1,0 +1,46 @@
+/*
+ * The backends, which pass requests to a service's tasks.
+ */
+#include <string.h>
+
+#include "agent/proxy/config/rules.h"
+
+/* clang-format off */
+static const char task_settings[] =
+	" balance roundrobin\n"
+	" option allbackups\n"
+	" timeout connect 2s\n"
+	" timeout check 2s\n"
+	" retries 3\n"
+	" option redispatch 1\n"
+	" retry-on conn-failure empty-response\n"
+	" http-request disable-l7-retry unless { http_first_req } { method GET HEAD OPTIONS }\n"
+	" http-request set-timeout server " FIELD(6) " if " FLAG("T") "\n"
+	" http-request set-timeout tunnel " FIELD(7) " if " FLAG("T") "\n";
+/* clang-format on */
+
+void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c)
+{
+	(void)buf_addf(b, "defaults tasks from common\n timeout server %u\n timeout tunnel %u\n%s",
+		       c->timeout_ms, c->idle_timeout_ms, task_settings);
+}
+
+void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_service *s)
+{
+	(void)buf_addf(b, "backend b%zu from tasks\n", backend);
+	if (s && s->route && s->route->users.n)
+		proxy_login_rules_render(b, backend, &s->route->users);
+	(void)buf_adds(b, " use-server %[var(txn.task)] if { var(txn.task) -m found }\n");
+	if (!s || !s->route)
+		return;
+	if (s->tasks.method == BALANCE_BY_SOURCE)
+		(void)buf_adds(b, " balance hash var(sess.ip)\n hash-type consistent\n");
+	else if (s->tasks.method == BALANCE_LEAST_USED)
+		(void)buf_adds(b, " balance leastconn\n");
+	for (const struct entry *x = s->servers; x; x = x->owner_next)
+		if (x->desired)
+			(void)buf_addf(b, " server %s %s weight %s\n",
+				       x->key + strcspn(x->key, "/") + 1, x->options, x->desired);
+	if (s->route->users.n)
+		proxy_users_render(b, backend, &s->route->users);
+}

@@ -1,0 +1,42 @@
+/*
+ * The sections of haproxy.cfg, which render.c assembles. README.md has the reasons for the rules.
+ */
+#pragma once
+
+#include "agent/proxy/config/config_impl.h"
+
+/* A field of the route's value in a map, and a test of the flags in that value. */
+#define FIELD(n) "var(txn.route),field(" #n ",:)"
+#define FLAG(letter) "{ var(txn.flags) -m sub " letter " }"
+#define REPLY(status, text) \
+	" http-request return status " #status " content-type text/plain string \"" text "\\n\""
+
+/* frontend.c */
+
+void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls);
+
+/* peers.c */
+
+/* Appends the rules that set sess.ip to the client's address. */
+void proxy_connection_rules_render(struct buf *b);
+/* Appends the rules that replace the headers which describe the client. */
+void proxy_header_rules_render(struct buf *b, const struct proxy_layout *l, bool tls);
+
+/* options.c */
+
+/* Appends a frontend's rules for the routes whose values have flags, and the choice of a backend.
+ */
+void proxy_option_rules_render(struct buf *b);
+
+/* backend.c */
+
+/* Appends the section "defaults tasks". */
+void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c);
+/* `s` is NULL for a spare backend. */
+void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_service *s);
+
+/* login.c */
+
+void proxy_login_tables_render(struct buf *b);
+void proxy_login_rules_render(struct buf *b, size_t backend, const struct bytes *users);
+void proxy_users_render(struct buf *b, size_t backend, const struct bytes *users);
