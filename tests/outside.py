@@ -8,6 +8,7 @@ Debian's packages are installed by deploy/deps. Everything else is downloaded on
 import fcntl
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import tarfile
@@ -16,6 +17,7 @@ from pathlib import Path
 import pytest
 
 CACHE = Path.home() / ".cache/shoal/programs"
+TOP = Path(__file__).resolve().parents[1]
 DOWNLOAD_S = 900
 BUILD_S = 3600
 # Captured on import, because tests/conftest.py points the proxy variables at a closed port.
@@ -72,8 +74,7 @@ def npm_modules(package):
 
 def release_programs(commit):
     """Returns the directory with the programs of an earlier release of Shoal, built from the repository's history."""
-    top = Path(__file__).resolve().parents[1]
-    done = subprocess.run([top / "deploy/build-commit", commit], env=ENVIRONMENT, timeout=BUILD_S, text=True,
+    done = subprocess.run([TOP / "deploy/build-commit", commit], env=ENVIRONMENT, timeout=BUILD_S, text=True,
                           stdin=subprocess.DEVNULL, capture_output=True)
     if "is not a commit of this repository" in done.stderr:
         pytest.skip(done.stderr.strip())
@@ -137,6 +138,61 @@ def debian_13_libraries(*packages):
     """Returns a directory with the packages of Debian 13 and all that they depend on, including the dynamic loader."""
     directory = _cached("-".join(["debian-13", *packages]), lambda into: _unpack_debian_13(into, packages, True))
     return directory / f"usr/lib/{os.uname().machine}-linux-gnu"
+
+
+def haproxy_root():
+    """Returns a directory with the packages of Debian 13's HAProxy, for `deploy/release --haproxy`."""
+    def install(directory):
+        _run(TOP / "deploy/sysroot", "--haproxy", _run("dpkg", "--print-architecture").strip(), directory)
+        shutil.rmtree(directory / "apt")
+
+    return _cached("haproxy-root", install)
+
+
+def _haproxy_3():
+    """Returns a directory with the script `haproxy`, and lib/ with that program, its libraries and their loader."""
+    def install(directory):
+        libraries, program = root / f"usr/lib/{os.uname().machine}-linux-gnu", root / "usr/sbin/haproxy"
+        loader, lib = next(libraries.glob("ld-linux*")), directory / "lib"
+        needed = re.findall(r"=> (/.*) \(0x", _run(loader, "--library-path", libraries, "--list", program))
+        lib.mkdir(parents=True)
+        for file in {program, loader, *map(Path, needed)}:
+            os.link(file.resolve(), lib / file.name)
+        command = shlex.join(map(str, [lib / loader.name, "--library-path", lib, lib / "haproxy"]))
+        (directory / "haproxy").write_text(f'#!/bin/sh\nexec {command} "$@"\n')
+        (directory / "haproxy").chmod(0o755)
+
+    root = haproxy_root()
+    return _cached("haproxy-3", install)
+
+
+# For parametrising a test or fixture; haproxy() takes the values.
+HAPROXIES = ["system", pytest.param("release", marks=pytest.mark.slow)]
+
+
+def haproxy(origin):
+    """Returns the path of the "system" HAProxy (2.6 on Debian 12), or of the 3.0 that a "release" bundles."""
+    return debian_program("haproxy", "haproxy") if origin == "system" else _haproxy_3() / "haproxy"
+
+
+def shoald_with_haproxy(origin, programs, directory):
+    """Returns a shoald that runs this HAProxy in its jail. It may copy a build's `programs` into `directory`."""
+    if origin == "system":
+        return programs / "shoald"
+    launcher = programs.parent / "release/launcher"
+    if not launcher.exists():
+        pytest.skip("needs the target launcher of a build without sanitizers")
+    (directory / "bin").mkdir(parents=True)
+    for program in programs.glob("shoal*"):
+        shutil.copy(program, directory / "bin")
+    (directory / "libexec").mkdir()
+    shutil.copy(launcher, directory / "libexec/haproxy")
+    (directory / "lib").symlink_to(_haproxy_3() / "lib")
+    return directory / "bin/shoald"
+
+
+def traefik():
+    return conda_program("traefik", "traefik")
 
 
 def docker_plugin(name, newest=False):

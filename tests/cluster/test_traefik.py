@@ -38,7 +38,7 @@ print(json.dumps(seen))
 
 
 def test_rolling_updates_lose_no_request(make_cluster):
-    traefik = outside.conda_program("traefik", "traefik")
+    traefik = outside.traefik()
     swarm = make_cluster(1, 1)
     # Traefik needs the dynamic loader, which ldd lists only for a program with libraries.
     root = outside.root_archive(swarm.base / "root.tar", [traefik, "/usr/bin/env"], files={"application": APPLICATION})
