@@ -16,6 +16,7 @@ import threading
 
 import enginelib
 import needs
+import outside
 import pytest
 from netnslib import CLONE_NEWNET, LIBC, network_of, read
 from waiting import wait_for
@@ -99,7 +100,8 @@ class App(http.server.ThreadingHTTPServer):
 
 
 class Proxy:
-    def __init__(self, directory, stack):
+    def __init__(self, directory, stack, program):
+        self.program = program
         self.dir, self.stack, self.processes, self.apps, self.https_port = directory, stack, [], {}, 443
         self.listeners = [stack.enter_context(socket.create_server(("::", port), family=socket.AF_INET6,
                                                                    dualstack_ipv6=True)) for port in (80, 443)]
@@ -122,7 +124,7 @@ class Proxy:
             assert not self.call("render", {"global": f" stats socket fd@{fds[0]} level admin\n maxconn 200\n",
                                             "http": f"fd@{fds[1]}", "https": f"fd@{fds[2]}",
                                             "https_port": self.https_port})
-            process = subprocess.Popen([HAPROXY, "-db", "-f", "haproxy.cfg"], cwd=self.dir, pass_fds=fds)
+            process = subprocess.Popen([self.program, "-db", "-f", "haproxy.cfg"], cwd=self.dir, pass_fds=fds)
             self.stack.callback(self.stack.enter_context(process).kill)
             self.admin = admin.getsockname()
         self.processes.append(process)
@@ -176,12 +178,13 @@ class Proxy:
 
 
 @contextlib.contextmanager
-def running_proxy(directory):
-    """Moves this thread into a new network namespace with a proxy on ports 80 and 443."""
+def running_proxy(directory, haproxy="system"):
+    """Moves this thread into a new network namespace with one of outside.HAPROXIES on ports 80 and 443."""
+    program = HAPROXY if haproxy == "system" else outside.haproxy(haproxy)
     with network_of(os.getpid()), contextlib.ExitStack() as stack:
         assert LIBC.unshare(CLONE_NEWNET) == 0
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-        proxy = Proxy(directory, stack)
+        proxy = Proxy(directory, stack, program)
         yield proxy
         assert proxy.processes[-1].poll() is None
     assert proxy.tool.returncode == 0
