@@ -45,6 +45,23 @@ void proxy_route_done(struct proxy_route *r)
 	table_done(&proxy_route_table, r);
 }
 
+char *route_id_make(const char *service_id, const char *route_name)
+{
+	return xasprintf("%s%s%s", service_id, *route_name ? "." : "", route_name);
+}
+
+char *route_id_service(const char *id)
+{
+	return xstrndup(id, strcspn(id, "."));
+}
+
+const char *route_id_name(const char *id)
+{
+	const char *dot = strchr(id, '.');
+
+	return dot ? dot + 1 : "";
+}
+
 const char *proxy_route_host(const struct proxy_route *r, size_t i)
 {
 	if (i < r->hosts.n)

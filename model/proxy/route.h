@@ -4,6 +4,9 @@
  * A route is what the shoal.http.* labels of one service ask for. It claims one path on each of
  * its hosts. Parsing limits every value to an alphabet without spaces, quotes or control
  * characters, so that none can be read as syntax in the proxy's configuration.
+ *
+ * A service can have further routes, whose labels are shoal.http.NAME.*. The ID of such a named
+ * route is "SERVICE-ID.NAME". The first route has the name "", and the service's ID.
  */
 #pragma once
 
@@ -16,7 +19,8 @@ enum route_https { ROUTE_HTTPS_REDIRECT, ROUTE_HTTPS_OPTIONAL, ROUTE_HTTPS_OFF }
 enum route_protocol { ROUTE_HTTP1, ROUTE_H2C };
 
 struct proxy_route {
-	char *id, *name; /* of the service */
+	char *id;   /* of the route */
+	char *name; /* of the service */
 	/* [a-z0-9.-]. A leading "*." stands for one label, and an exact name takes precedence. */
 	struct strs hosts;
 	struct strs redirects; /* hosts that redirect to hosts.v[0], which is then no wildcard */
@@ -38,6 +42,13 @@ extern const struct table proxy_route_table;
 
 void proxy_route_done(struct proxy_route *r);
 #define auto_route __attribute__((cleanup(proxy_route_done))) struct proxy_route
+
+/* Returns the ID of a service's route. The caller frees it. */
+char *route_id_make(const char *service_id, const char *route_name);
+/* Returns the ID of the route's service, or ROUTE_UI. The caller frees it. */
+char *route_id_service(const char *id);
+/* Returns the route's name, which is part of `id`. */
+const char *route_id_name(const char *id);
 
 /*
  * Parses a service's labels into the zeroed `ret`, except for `id`, `name` and `users`. Returns 1,

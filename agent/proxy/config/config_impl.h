@@ -62,8 +62,9 @@ struct entry {
 	struct entry *unchecked_prev, *unchecked_next;
 };
 
+/* One route of a service, with its own backend. */
 struct proxy_service {
-	char *id;
+	char *id;                  /* of the route; see route_id_service() */
 	struct proxy_route *route; /* NULL while only tasks or entries remain */
 	struct engine_backends tasks;
 	size_t backend; /* from 1; 0 if it has none */
