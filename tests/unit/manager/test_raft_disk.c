@@ -343,6 +343,12 @@ static bool other_leads(struct rig *r)
 	return rig_leader(r) && rig_leader(r)->place != 0;
 }
 
+/* This takes an election timeout, which grows on a slow machine. */
+static bool first_is_unavailable(struct rig *r)
+{
+	return raft_node_available(r->nodes[0].raft, NULL) == -EHOSTUNREACH;
+}
+
 static void a_leader_hands_over_before_it_goes(void **state)
 {
 	struct err e = ERR_INIT;
@@ -367,8 +373,8 @@ static void a_leader_hands_over_before_it_goes(void **state)
 	uint64_t term = raft_node_term(rig_leader(&r)->raft);
 	put_many(&r, 5, 100);
 	(void)rig_until(&r, all_have, 1500);
+	assert_true(rig_until(&r, first_is_unavailable, TEST_DEADLINE_MS));
 	assert_int_equal(raft_node_term(rig_leader(&r)->raft), term);
-	assert_int_equal(raft_node_available(r.nodes[0].raft, NULL), -EHOSTUNREACH);
 	rig_done(&r);
 }
 
