@@ -36,6 +36,7 @@ static const struct field proxy_route_fields[] = {
 	FIELD_BYTES(T, 13, users, NULL, FIELD_SECRET),
 	FIELD_U32(T, 14, timeout_ms, NULL, 0),
 	FIELD_U32(T, 15, idle_timeout_ms, NULL, 0),
+	FIELD_OBJ(T, 16, options, NULL, 0, route_options),
 };
 #undef T
 TABLE_DEFINE(proxy_route, proxy_route_fields, TABLE_REST(proxy_route));
@@ -175,7 +176,8 @@ int proxy_route_read(const struct strmap *labels, struct proxy_route *ret, struc
 	if (labels_check(&own, LABEL_SCOPE_SERVICE, LABEL_MODE_ANY, e) < 0 ||
 	    claims_read(&own, &r, e) < 0 ||
 	    list_read(&own, HTTP_ALLOW_LABEL, LIMIT_ROUTE_ALLOWED, client_subnet_parse, &r.allow,
-		      e) < 0)
+		      e) < 0 ||
+	    route_options_read(&own, &r.options, e) < 0)
 		return -EINVAL;
 	r.auth = xstrdup(label_text(&own, HTTP_AUTH_LABEL));
 	if (r.auth && !is_object_name(r.auth)) /* It is not quoted, since it may be a password. */
@@ -228,7 +230,7 @@ bool proxy_route_is_valid(const struct proxy_route *r)
 	       (size_t)r->https < ARRAY_LEN(https_names) &&
 	       (size_t)r->protocol < ARRAY_LEN(protocol_names) &&
 	       MAX_OF(r->timeout_ms, r->idle_timeout_ms) <= LIMIT_ROUTE_TIMEOUT_S * 1000u &&
-	       (!r->auth || is_object_name(r->auth)) &&
+	       (!r->auth || is_object_name(r->auth)) && route_options_are_valid(&r->options) &&
 	       (!r->users.n || users_are_canonical(&r->users));
 }
 

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/table/table.h"
+#include "model/proxy/options.h"
 
 #define ROUTE_UI "ui" /* the `id` of the web UI's route */
 
@@ -36,6 +37,7 @@ struct proxy_route {
 	struct bytes users;
 	uint32_t timeout_ms;      /* how long a task may be silent during a request */
 	uint32_t idle_timeout_ms; /* how long a WebSocket may be silent */
+	struct route_options options;
 	struct table_rest *rest;
 };
 extern const struct table proxy_route_table;

@@ -55,6 +55,11 @@ static const char *const scope_names[] = {
 	[LABEL_SCOPE_NODE] = "node label",
 };
 
+static bool is_in_family(const struct label *l, const char *name)
+{
+	return l->family && strncmp(name, l->family, strlen(l->family)) == 0;
+}
+
 const struct label *label_find(const char *name)
 {
 	size_t len = strlen(name);
@@ -62,6 +67,9 @@ const struct label *label_find(const char *name)
 	for (size_t i = 0; i < ARRAY_LEN(name_lengths); i++)
 		if (name_lengths[i] == len && strcmp(label_table[i].name, name) == 0)
 			return &label_table[i];
+	for (const struct label *l = label_table; l->name; l++)
+		if (is_in_family(l, name))
+			return l;
 	return NULL;
 }
 
@@ -93,6 +101,9 @@ bool label_is_active(const struct label *l, const struct strmap *labels)
 {
 	const char *text = strmap_get(labels, l->name);
 
+	for (size_t i = 0; l->family && i < labels->n; i++)
+		if (is_in_family(l, labels->v[i].key))
+			return true;
 	return text && !(l->by_default && strcmp(text, l->by_default) == 0);
 }
 

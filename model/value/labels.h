@@ -54,6 +54,7 @@ struct label {
 	const char *by_default; /* the value if the label is absent, or NULL */
 	const char *if_unset;   /* for the reference: the behaviour if there is no default */
 
+	const char *family;     /* a prefix: the row stands for all labels that begin with it */
 	const char *needs;      /* a label without which this one is refused */
 	const char *reserves;   /* a prefix below which unknown labels are refused */
 	const char *mode_error; /* the reason if the label is active in another mode than `mode` */

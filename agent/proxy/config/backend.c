@@ -28,6 +28,8 @@ void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c)
 void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_service *s)
 {
 	(void)buf_addf(b, "backend b%zu from tasks\n", backend);
+	if (s && s->route)
+		proxy_backend_options_render(b, backend, &s->route->options);
 	if (s && s->route && s->route->users.n)
 		proxy_login_rules_render(b, backend, &s->route->users);
 	(void)buf_adds(b, " use-server %[var(txn.task)] if { var(txn.task) -m found }\n");

@@ -78,7 +78,8 @@ static void backend_assign(struct proxy_config *c, struct proxy_service *s)
 
 static bool needs_custom_backend(const struct proxy_service *s)
 {
-	return s->route && (s->route->users.n || s->tasks.method != BALANCE_IN_TURN);
+	return s->route && (s->route->users.n || s->tasks.method != BALANCE_IN_TURN ||
+			    proxy_options_have_rules(&s->route->options));
 }
 
 void proxy_config_servers(struct proxy_config *c, const char *service_id,
@@ -112,8 +113,10 @@ static void route_set(struct proxy_config *c, struct proxy_service *s,
 	if (route && !s->backend && strcmp(s->id, ROUTE_UI) != 0)
 		backend_assign(c, s);
 	if (route)
-		c->reload |= old ? !users_equal(&old->users, &route->users)
-				 : s->customized || needs_custom_backend(s);
+		c->reload |=
+			old ? !users_equal(&old->users, &route->users) ||
+					!proxy_options_share_rules(&old->options, &route->options)
+			    : s->customized || needs_custom_backend(s);
 	proxy_hosts_count(c, old, false);
 	table_free(&proxy_route_table, old);
 	proxy_lines_put(c, s);

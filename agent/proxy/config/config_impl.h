@@ -18,6 +18,7 @@ enum entry_kind {
 	ENTRY_ALLOW,     /* "LIST/DIGITS/PREFIX" -> "1"; see allowed_put() */
 	ENTRY_CHALLENGE, /* token -> response */
 	ENTRY_HOST,      /* host -> "1"; see proxy_hosts_count() */
+	ENTRY_OPTION,    /* "BACKEND/HEADER" -> base64; "BACKEND/" -> its rate limit */
 	ENTRY_MAPS,
 	ENTRY_SERVER = ENTRY_MAPS, /* "BACKEND/NAME" -> weight */
 	ENTRY_CERTIFICATE,         /* host -> digest */
@@ -69,7 +70,7 @@ struct proxy_service {
 	struct engine_backends tasks;
 	size_t backend; /* from 1; 0 if it has none */
 	bool has_canary;
-	bool customized; /* HAProxy's backend has users or a balancing method, unlike a spare one */
+	bool customized; /* HAProxy's backend has rules of its own, unlike a spare one */
 	uint64_t mark;
 	struct entry *lines, *servers;
 	UT_hash_handle hh;
@@ -124,6 +125,14 @@ void proxy_entries_free(struct proxy_config *c);
 /* Makes the service's lines in the maps those of its route, which may be NULL. */
 void proxy_lines_put(struct proxy_config *c, struct proxy_service *s);
 void proxy_hosts_count(struct proxy_config *c, const struct proxy_route *r, bool add);
+
+/* backend_options.c */
+
+/* Returns whether a backend has the same rules for both. Their values may differ. */
+bool proxy_options_share_rules(const struct route_options *a, const struct route_options *b);
+bool proxy_options_have_rules(const struct route_options *o);
+/* Puts the values that those rules look up. */
+void proxy_options_put(struct proxy_config *c, struct proxy_service *s);
 
 /* servers.c */
 

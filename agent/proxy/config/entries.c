@@ -16,8 +16,8 @@
 enum { SERVER_ABSENT, SERVER_DISABLED, SERVER_ENABLED, SERVER_HEALTHY, SERVER_READY };
 enum { CERTIFICATE_STORED = 1, CERTIFICATE_UNCOMMITTED = 2, CERTIFICATE_LISTED = 4 };
 
-const char *const proxy_map_files[ENTRY_MAPS] = {"http.map", "https.map", "allow.map",
-						 "challenges.map", "hosts.map"};
+const char *const proxy_map_files[ENTRY_MAPS] = {"http.map",       "https.map", "allow.map",
+						 "challenges.map", "hosts.map", "options.map"};
 
 char *proxy_digest(const void *data, size_t len, char ret[DIGEST_TEXT])
 {
@@ -127,7 +127,7 @@ void proxy_entry_remove(struct proxy_config *c, struct entry *x)
 		[ENTRY_HTTP] = QUEUE_OLD_ROUTES,    [ENTRY_HTTPS] = QUEUE_OLD_ROUTES,
 		[ENTRY_ALLOW] = QUEUE_UNUSED,       [ENTRY_CHALLENGE] = QUEUE_DELETE,
 		[ENTRY_SERVER] = QUEUE_OLD_SERVERS, [ENTRY_CERTIFICATE] = QUEUE_CERTIFICATES,
-		[ENTRY_HOST] = QUEUE_OLD_ROUTES,
+		[ENTRY_HOST] = QUEUE_OLD_ROUTES,    [ENTRY_OPTION] = QUEUE_UNUSED,
 	};
 
 	if (!x || !entry_is_wanted(x))

@@ -57,23 +57,29 @@ static char *route_value(const struct proxy_config *c, const struct proxy_servic
 	uint32_t timeout = r->timeout_ms ? r->timeout_ms : c->timeout_ms;
 	uint32_t idle = r->idle_timeout_ms ? r->idle_timeout_ms : c->idle_timeout_ms;
 	bool secure = tls || r->https == ROUTE_HTTPS_REDIRECT;
+	const char *hsts =
+		tls && str_is_set(strmap_get(&r->options.headers, ROUTE_HSTS)) ? "H" : "";
+	auto_free char *last = hsts[0] ? xasprintf(":b%zu", s->backend) : xstrdup("");
 	auto_free char *flags = NULL;
 
 	if (tls && r->https == ROUTE_HTTPS_OFF)
 		return xstrdup(":N");
 	if (redirect || secure != tls)
-		return xasprintf(":%s:%s", secure ? "R" : "r", redirect ? r->hosts.v[0] : "-");
+		return xasprintf(":%s%s:%s%s", secure ? "R" : "r", hsts,
+				 redirect ? r->hosts.v[0] : "-", last);
 	if (r->auth && !r->users.n)
-		return xstrdup(":U");
+		return xasprintf(":U%s%s", hsts, last);
 	if (!s->backend)
 		return xstrdup(":-:ui");
-	flags = xasprintf("%s%s%s%s%s", r->allow.n ? "A" : "",
-			  r->strip_path && r->path[1] ? "P" : "", r->sticky ? "C" : "",
+	flags = xasprintf("%s%s%s%s%s%s%s", hsts, r->options.cross_site ? "X" : "",
+			  r->allow.n ? "A" : "", r->strip_path && r->path[1] ? "P" : "",
+			  r->sticky ? "C" : "",
 			  r->sticky && r->https == ROUTE_HTTPS_REDIRECT ? "S" : "",
 			  timeout != c->timeout_ms || idle != c->idle_timeout_ms ? "T" : "");
 	if (!flags[0])
 		return xasprintf("b%zu", s->backend);
-	return xasprintf(":%s:b%zu:%s:%s:%u:%u", flags, s->backend, r->path, list, timeout, idle);
+	return xasprintf(":%s:b%zu:%s:%s:%u:%u%s", flags, s->backend, r->path, list, timeout, idle,
+			 last);
 }
 
 void proxy_lines_put(struct proxy_config *c, struct proxy_service *s)
@@ -85,6 +91,8 @@ void proxy_lines_put(struct proxy_config *c, struct proxy_service *s)
 	c->mark++;
 	if (r && r->allow.n)
 		address_list_put(c, s, list);
+	if (r)
+		proxy_options_put(c, s);
 	for (size_t i = 0; r && (host = proxy_route_host(r, i)); i++) {
 		auto_free char *key = xasprintf("%s%s/", host, r->path[1] ? r->path : "");
 		auto_free char *https = route_value(c, s, true, i >= r->hosts.n, list);

@@ -18,10 +18,13 @@ static const char option_rules[] =
 	/* Of several cookies, the first has the longest path (RFC 6265, section 5.4). */
 	" http-request set-var(txn.task) 'req.fhdr(cookie),regsub(\"^.*?\\b" COOKIE "=(\\w+).*\",\\1)'"
 	" if " FLAG("C") "\n"
-	" http-request set-var(txn.secure) 'str(; Secure)' if " FLAG("S") "\n"
+	" http-request set-var(txn.site) 'str(Lax; Secure)' if " FLAG("S") "\n"
+	" http-request set-var(txn.site) 'str(None; Secure)' if " FLAG("X") "\n"
 	" http-response add-header set-cookie '" COOKIE "=%[srv_name]; Path=%[" FIELD(4) "];"
-	" HttpOnly; SameSite=Lax%[var(txn.secure)]'"
+	" HttpOnly; SameSite=%[var(txn.site,Lax)]'"
 	" if " FLAG("C") " !{ srv_name,strcmp(txn.task) eq 0 }\n"
+	" http-after-response set-header " ROUTE_HSTS
+	" %[" FIELD(-1) ",concat(/" ROUTE_HSTS "),map_str(options.map),b64dec] if " FLAG("H") "\n"
 	" use_backend %[" FIELD(3) "] if { var(txn.flags) -m found }\n"
 	" use_backend %[var(txn.route)]\n";
 /* clang-format on */

@@ -28,6 +28,11 @@ void proxy_header_rules_render(struct buf *b, const struct proxy_layout *l, bool
  */
 void proxy_option_rules_render(struct buf *b);
 
+/* backend_options.c */
+
+/* Appends the rules for the options of the route that has this backend. They precede its login. */
+void proxy_backend_options_render(struct buf *b, size_t backend, const struct route_options *o);
+
 /* backend.c */
 
 /* Appends the section "defaults tasks". */
