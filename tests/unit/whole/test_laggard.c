@@ -51,6 +51,16 @@ static void create_many(struct host *h, unsigned from, unsigned to)
 	}
 }
 
+/* Returns whether the log of `peer` no longer has the next entry for `late`. */
+static bool needs_snapshot(struct host *late, struct host *peer)
+{
+	struct raft_node_stats has, offers;
+
+	raft_node_stats(manager_raft(late->manager), &has);
+	raft_node_stats(manager_raft(peer->manager), &offers);
+	return offers.last_index - offers.log_entries > has.last_index;
+}
+
 /* Returns the third of three managers. Its snapshot restore is blocked until slow_end(). */
 static struct host *rig_laggard(void)
 {
@@ -64,6 +74,8 @@ static struct host *rig_laggard(void)
 	RIG_UNTIL(r, voters_of(&r->hosts[0]) == 3 && manager_readable(late->manager, NULL) == 0);
 	host_cut(late);
 	create_many(&r->hosts[0], 0, 300);
+	/* On a slow disk, the log is shortened long after the writes. */
+	RIG_UNTIL(r, needs_snapshot(late, &r->hosts[0]) && needs_snapshot(late, &r->hosts[1]));
 	slow_begin(r);
 	host_heal(late);
 	RIG_UNTIL(r, slow.n > 0 && manager_readable(late->manager, NULL) == 0 &&
