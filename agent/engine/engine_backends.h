@@ -22,6 +22,7 @@ struct engine_backend {
 	uint16_t port;
 	bool serving; /* otherwise it must get no new request, not even of a sticky session */
 	bool backup;  /* use it only if the others fail; see shoal.balance.local */
+	bool lost;    /* its node is down, so its requests will not finish; it is not serving */
 	bool canary;
 	uint32_t weight; /* from 1 if it is serving; it includes the weight of canaries */
 };

@@ -151,6 +151,7 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 	peer.node_number = netmap_node_number(m, x.node);
 	peer.leaving = !task_is_wanted(t);
 	peer.routed = routed && node_has_paths(x.node);
+	peer.node_down = peer.routed && !netmap_node_lives(x.node);
 	peer.on_trial = routed && task_is_canary(t);
 	peer.route_port = peer.routed ? frontend_route_port(x.service, t->template_version) : 0;
 	LIST_EACH (p, &frontend_kept(x.service, t->template_version)->ports)

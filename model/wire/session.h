@@ -298,6 +298,7 @@ struct session_peer {
 	bool on_trial;          /* it is a routed canary, with or without a weight */
 	bool routed;            /* in the mesh's table: the HTTP proxy has a path to the task */
 	uint32_t route_port;    /* where that leads; 0 for the task's only exposed TCP port */
+	bool node_down;         /* it is routed, and its node is down */
 	/* in a network's table: the service's network policy, or NULL */
 	struct netpolicy *policy;
 	char *origin; /* for a one-off job: the service whose name it has in policies */

@@ -50,7 +50,8 @@ async def websocket_server():
     async def page(_path, headers):
         if "Upgrade" in headers:
             return None
-        return HTTPStatus.OK, [], json.dumps({"task": socket.gethostname(), **headers}).encode()
+        lowered = {name.lower(): value for name, value in headers.raw_items()}
+        return HTTPStatus.OK, [], json.dumps({"task": socket.gethostname(), **lowered}).encode()
 
     async with websockets.serve(echo, "0.0.0.0", 80, process_request=page, ping_interval=None):
         await asyncio.Future()

@@ -145,7 +145,7 @@ def test_a_relay_ends_when_its_client_leaves(swarm):
     with in_hub(swarm), subprocess.Popen(argv, stdout=subprocess.PIPE, text=True) as curl:
         status, during = curl.stdout.readline(), streams()
         curl.kill()
-    assert status.startswith("HTTP/2 200") and during > 1
+    assert status.split()[1] == "200" and during > 1
     wait_for("only the session is left", lambda: streams() == 1, show=streams)
 
 

@@ -46,10 +46,10 @@ def tasks(shared_swarm):
 
 
 def curl(swarm, node, name, *flags):
-    """Requests http://NAME/ and follows the redirect. Returns the body, and the HTTP version with the status."""
+    """Requests http://NAME/ and follows the redirect. Returns the body, and the status."""
     resolve = [word for port in (80, 443) for word in ("--resolve", f"{name}:{port}:{node_address(node)}")]
     return run(host(swarm, "hub"), "curl", "-sSL", "--noproxy", "*", "-m", "30", "--cacert", swarm.base / "ca.pem",
-               "-w", "\n%{http_version} %{http_code}", *resolve, *flags, f"http://{name}/").rsplit("\n", 1)
+               "-w", "\n%{http_code}", *resolve, *flags, f"http://{name}/").rsplit("\n", 1)
 
 
 def client(swarm, node, protocol):
@@ -75,13 +75,13 @@ def protect(swarm, name):
         wait_served(swarm, node, f"{name}.test", status=401)
 
 
-def test_curl_gets_http2_and_one_task_through_all_nodes(swarm, tasks, tmp_path):
+def test_curl_gets_one_task_through_all_nodes(swarm, tasks, tmp_path):
     seen = set()
     for node in [*swarm.nodes] * 3:
         body, result = curl(swarm, node, "websocket.test", "-b", tmp_path / "jar", "-c", tmp_path / "jar",
                             "-H", "X-Forwarded-For: 192.0.2.1")
         page = json.loads(body)
-        assert (result, page["x-forwarded-for"], page["x-forwarded-proto"]) == ("2 200", HUB, "https")
+        assert (result, page["x-forwarded-for"], page["x-forwarded-proto"]) == ("200", HUB, "https")
         seen.add(page["task"])
     assert len(seen) == 1
 
@@ -105,5 +105,5 @@ def test_a_new_password_applies_to_connections_that_were_already_open(swarm, tas
         wait_for("the new route", lambda: request(connection, headers={"Host": "private.test"}).status == 401)
     for node in swarm.nodes:
         wait_for("a login", lambda: curl(swarm, node, "private.test", "--location-trusted", "-u", "ann:secret")[1]
-                 == "2 200")
-        assert curl(swarm, node, "private.test", "--location-trusted", "-u", "ann:wrong")[1] == "2 401"
+                 == "200")
+        assert curl(swarm, node, "private.test", "--location-trusted", "-u", "ann:wrong")[1] == "401"

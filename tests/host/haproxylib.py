@@ -62,7 +62,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return
         if self.path == "/silent":
             self.server.release.wait()
-        body = json.dumps(self.headers.items()).encode()
+        body = json.dumps([(name.lower(), value) for name, value in self.headers.items()]).encode()
         self.send_response_only(200)
         self.send_header("App", self.server.name)
         self.send_header("Target", self.requestline.split()[1])

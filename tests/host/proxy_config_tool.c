@@ -82,6 +82,8 @@ static void servers(struct proxy_config *c, const json_t *from)
 		task->port = (uint16_t)number_of(value, "port");
 		task->weight = number_of(value, "weight");
 		task->serving = task->weight > 0;
+		(void)snprintf(task->task, sizeof task->task, "%u", task->port);
+		task->lost = json_is_true(json_object_get(value, "lost"));
 		task->backup = json_is_true(json_object_get(value, "backup"));
 	}
 	proxy_config_servers(c, text_of(from, "id"), &tasks);

@@ -191,14 +191,14 @@ def test_weights_divide_the_requests(proxy):
     assert 4 <= collections.Counter(outcome("g.test") for _ in range(50))["g1"] <= 6
 
 
-def test_only_safe_requests_are_sent_twice(proxy):
+def test_a_request_goes_to_another_task_only_if_none_has_received_it(proxy):
     proxy.serve("retry", "r.test", [CLOSED, "good"])
     assert {outcome("r.test", method="POST") for _ in range(4)} == {"good"}
     proxy.app("bad").drops = True
     proxy.serve("retry", "r.test", ["bad", "good"])
-    assert {outcome("r.test") for _ in range(4)} == {"good"}
-    posts = [outcome("r.test", method="POST") for _ in range(4)]
-    assert posts.count(502) == proxy.app("bad").methods.count("POST") > 0
+    for method in "GET", "POST":
+        outcomes = [outcome("r.test", method=method) for _ in range(4)]
+        assert outcomes.count(502) == proxy.app("bad").methods.count(method) > 0
     proxy.serve("retry", "r.test", [])
     assert outcome("r.test") == 503
 

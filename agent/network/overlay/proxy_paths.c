@@ -313,6 +313,7 @@ void engine_backends_list(struct engine *engine, const char *service, struct eng
 		b.port = path->address.port;
 		b.weight = balanced_uses(s, *task) ? backend_weight(&totals, *task) : 0;
 		b.serving = b.weight > 0;
+		b.lost = (*task)->node_down && !b.serving && !overlay_is_here(nets, *task);
 		b.canary = (*task)->on_trial;
 		b.backup = local_first && !overlay_is_here(nets, *task);
 		*LIST_ADD(ret) = b;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/proxy/config/rules.h"
+#include "base/limits/network/proxy_config.h"
 
 /* clang-format off */
 static const char task_settings[] =
@@ -13,8 +14,10 @@ static const char task_settings[] =
 	" timeout check 2s\n"
 	" retries 3\n"
 	" option redispatch 1\n"
-	" retry-on conn-failure empty-response\n"
-	" http-request disable-l7-retry unless { http_first_req } { method GET HEAD OPTIONS }\n"
+	" retry-on conn-failure\n"
+	" option abortonclose\n"
+	" option h1-case-adjust-bogus-server\n"
+	" option srvtcpka\n"
 	" http-request set-timeout server " FIELD(6) " if " FLAG("T") "\n"
 	" http-request set-timeout tunnel " FIELD(7) " if " FLAG("T") "\n";
 /* clang-format on */
@@ -23,6 +26,8 @@ void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c)
 {
 	(void)buf_addf(b, "defaults tasks from common\n timeout server %u\n timeout tunnel %u\n%s",
 		       c->timeout_ms, c->idle_timeout_ms, task_settings);
+	(void)buf_addf(b, " srvtcpka-idle %us\n srvtcpka-intvl %us\n srvtcpka-cnt %u\n",
+		       LIMIT_PROXY_PROBE_IDLE_S, LIMIT_PROXY_PROBE_GAP_S, LIMIT_PROXY_PROBES);
 }
 
 void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_service *s)

@@ -57,7 +57,10 @@ struct entry {
 	struct bytes pem; /* of a certificate, in locked memory */
 	char *error;      /* why the latest certificate was refused */
 
-	struct proxy_server_sample sample; /* of a server */
+	/* Of a server. */
+	struct proxy_server_sample sample;
+	char task[ID_CLUSTER_LEN + 1];
+	enum { SESSIONS_KEPT, SESSIONS_TO_END, SESSIONS_ENDED } sessions; /* once it is disabled */
 
 	struct proxy_certificate *unchecked;
 	struct entry *unchecked_prev, *unchecked_next;
@@ -115,6 +118,8 @@ void proxy_entry_set_unchecked(struct proxy_config *c, struct entry *x,
 void proxy_entry_remove(struct proxy_config *c, struct entry *x);
 /* Removes the owner's entries that were not claimed since c->mark changed. */
 void proxy_entries_sweep(struct proxy_config *c, struct entry *owner);
+/* Queues the end of all requests on the removed servers whose tasks are lost. */
+void proxy_lost_servers_abort(struct proxy_config *c, const struct proxy_service *s);
 /* Records that HAProxy has loaded the desired entries, and frees the others. */
 void proxy_entries_loaded(struct proxy_config *c);
 void proxy_entries_collect(struct proxy_config *c);

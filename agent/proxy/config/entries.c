@@ -145,6 +145,26 @@ void proxy_entries_sweep(struct proxy_config *c, struct entry *owner)
 			proxy_entry_remove(c, x);
 }
 
+static bool task_is_lost(const struct engine_backends *tasks, const char *id)
+{
+	LIST_EACH (task, tasks)
+		if (task->lost && strcmp(task->task, id) == 0)
+			return true;
+	return false;
+}
+
+void proxy_lost_servers_abort(struct proxy_config *c, const struct proxy_service *s)
+{
+	for (struct entry *x = s->servers; x; x = x->owner_next) {
+		if (x->desired || !task_is_lost(&s->tasks, x->task)) {
+			x->sessions = SESSIONS_KEPT;
+		} else if (x->sessions == SESSIONS_KEPT) {
+			x->sessions = SESSIONS_TO_END;
+			queue_set(x, &c->queues[QUEUE_OLD_SERVERS]);
+		}
+	}
+}
+
 /* Takes an entry that needs no more commands out of its queue, and frees it if it is absent. */
 static void entry_settle(struct proxy_config *c, struct entry *x)
 {
@@ -231,6 +251,9 @@ static void server_step(struct proxy_config *c, struct entry *x)
 		if (x->stage > SERVER_DISABLED) {
 			issue(c, "", "disable server %s", x->key);
 			x->stage = SERVER_DISABLED;
+		} else if (x->stage == SERVER_DISABLED && x->sessions == SESSIONS_TO_END) {
+			issue(c, "", "shutdown sessions server %s", x->key);
+			x->sessions = SESSIONS_ENDED;
 		} else if (x->stage == SERVER_DISABLED && x->queue == &c->queues[QUEUE_DELETE]) {
 			issue(c, "Server deleted", "del server %s", x->key);
 			c->deleting = x;

@@ -64,7 +64,7 @@ void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls
 
 	(void)buf_addf(b, "frontend %s from clients\n bind %s%s\n", scheme,
 		       tls ? l->https_bind : l->http_bind,
-		       tls ? " ssl crt-list " CERTIFICATE_LIST " strict-sni alpn h2,http/1.1" : "");
+		       tls ? " ssl crt-list " CERTIFICATE_LIST " strict-sni alpn " ALPN : "");
 	(void)buf_addf(b, " bind unix@%s/%s.sock mode 600 accept-proxy\n", l->socket_dir, scheme);
 	proxy_connection_rules_render(b);
 	(void)buf_adds(b, request_acls);

@@ -4,6 +4,7 @@
  * The rules are the same for all routes, and take what differs from maps. No label value appears in
  * haproxy.cfg. README.md has the format of the maps and the reasons for the rules.
  */
+#include <ctype.h>
 #include <string.h>
 
 #include "agent/proxy/config/rules.h"
@@ -26,11 +27,56 @@ static const char client_settings[] =
 	" timeout client-fin 30s\n"
 	" timeout http-request 30s\n"
 	" timeout http-keep-alive 2m\n";
+
+/*
+ * Before 3.0, HAProxy ends a broken HTTP/2 response as if it were complete. It then prefers
+ * HTTP/1.1, and accepts HTTP/2 only for gRPC, whose trailers mark a complete response.
+ */
+static const char alpn_settings[] =
+	".if version_atleast(3.0)\n"
+	" setenv SHOAL_ALPN h2,http/1.1\n"
+	".else\n"
+	" setenv SHOAL_ALPN http/1.1,h2\n"
+	".endif\n";
+
+static const char http2_rules[] =
+	".if version_before(3.0)\n"
+	REPLY(505, "Use HTTP/1.1. HTTP/2 needs HAProxy 3.0 on the server, except for gRPC.")
+	" if { fc_http_major 2 } !{ req.hdr(content-type) -m beg application/grpc }\n"
+	".endif\n";
+
+/* HAProxy sends all other names in lower case, which some servers do not recognise. */
+static const char *const header_names[] = {
+	"Accept", "Accept-Encoding", "Accept-Language", "Authorization", "Cache-Control",
+	"Connection", "Content-Encoding", "Content-Length", "Content-Type", "Cookie", "Expect",
+	"Forwarded", "Host", "If-Match", "If-Modified-Since", "If-None-Match", "If-Range", "Origin",
+	"Range", "Referer", "SOAPAction", "Sec-WebSocket-Extensions", "Sec-WebSocket-Key",
+	"Sec-WebSocket-Protocol", "Sec-WebSocket-Version", "Transfer-Encoding", "Upgrade",
+	"User-Agent", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Port",
+	"X-Forwarded-Prefix", "X-Forwarded-Proto", "X-Forwarded-User", "X-Real-IP",
+	"X-Requested-With",
+};
 /* clang-format on */
 
 size_t proxy_backend_count(const struct proxy_config *c)
 {
 	return c->backends.n + MAX_OF(c->backends.n / 2, LIMIT_PROXY_SPARE_BACKENDS);
+}
+
+static void protocol_settings_render(struct buf *b)
+{
+	(void)buf_adds(b, alpn_settings);
+	/* The second form also applies to a task, until that has announced its own limit. */
+	(void)buf_addf(b,
+		       ".if version_atleast(3.0)\n tune.h2.fe.max-concurrent-streams %u\n"
+		       ".else\n tune.h2.max-concurrent-streams %u\n.endif\n",
+		       LIMIT_PROXY_H2_STREAMS, LIMIT_PROXY_H2_STREAMS);
+	for (size_t i = 0; i < ARRAY_LEN(header_names); i++) {
+		(void)buf_adds(b, " h1-case-adjust ");
+		for (const char *c = header_names[i]; *c; c++)
+			(void)buf_addc(b, (char)tolower((unsigned char)*c));
+		(void)buf_addf(b, " %s\n", header_names[i]);
+	}
 }
 
 static void main_render(struct buf *b, const struct proxy_config *c, const struct proxy_layout *l)
@@ -39,11 +85,13 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 	(void)buf_addf(b,
 		       " tune.bufsize %u\n tune.http.maxhdr %u\n tune.h2.initial-window-size %u\n",
 		       LIMIT_PROXY_HEADER_BYTES, LIMIT_PROXY_HEADERS, LIMIT_PROXY_H2_WINDOW);
+	protocol_settings_render(b);
 	(void)buf_addf(b, "defaults common\n mode http\n%s", str_or_empty(l->defaults));
-	(void)buf_addf(b, "defaults clients from common\n%s", client_settings);
+	(void)buf_addf(b, "defaults clients from common\n%s%s", client_settings, http2_rules);
 	proxy_task_defaults_render(b, c);
 	(void)buf_adds(b, "defaults internal from common\n"
 			  " http-reuse never\n"
+			  " option abortonclose\n"
 			  " timeout connect 10s\n"
 			  " timeout server 1d\n"
 			  " timeout tunnel 1d\n");
@@ -54,8 +102,7 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 	 * A silent stream must not keep its slot after its client has left. HAProxy 2.6 notices
 	 * that only for HTTP/2, so the timeout covers HTTP/1.1.
 	 */
-	(void)buf_adds(b, "backend ui from internal\n retries 0\n option abortonclose\n"
-			  " timeout server 15m\n");
+	(void)buf_adds(b, "backend ui from internal\n retries 0\n timeout server 15m\n");
 	if (l->ui_socket)
 		(void)buf_addf(b, " server ui unix@%s send-proxy maxconn 128\n", l->ui_socket);
 	for (size_t i = 0; i < proxy_backend_count(c); i++)

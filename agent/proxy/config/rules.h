@@ -10,6 +10,8 @@
 #define FLAG(letter) "{ var(txn.flags) -m sub " letter " }"
 #define REPLY(status, text) \
 	" http-request return status " #status " content-type text/plain string \"" text "\\n\""
+/* The protocols for TLS clients, in the order of preference. render.c sets the variable. */
+#define ALPN "\"$SHOAL_ALPN\""
 
 /* frontend.c */
 

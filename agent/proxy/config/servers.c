@@ -13,6 +13,8 @@
 #define SERVER_CHECK                                                                               \
 	"check inter 24h fastinter 1s downinter 500ms rise 1 fall 4 observe layer4 error-limit 1 " \
 	"on-error fastinter"
+/* Most servers that speak HTTP/2 accept WebSockets only over HTTP/1.1. */
+#define SERVER_OPTIONS "ws h1 " SERVER_POOL " " SERVER_CHECK
 
 /* Derives an ID from the server's name, so that all nodes send a client to the same task. */
 static uint32_t server_id(const struct proxy_service *s, const char *name)
@@ -46,7 +48,8 @@ static struct entry *server_claim(struct proxy_config *c, struct proxy_service *
 
 	if (!x->options) {
 		x->id = server_id(s, name);
-		x->options = xasprintf("%s id %u " SERVER_POOL " " SERVER_CHECK, fixed, x->id);
+		memcpy(x->task, task->task, sizeof x->task);
+		x->options = xasprintf("%s id %u " SERVER_OPTIONS, fixed, x->id);
 	}
 	(void)snprintf(x->sample.canary, sizeof x->sample.canary, "%s",
 		       task->canary ? task->task : "");
@@ -78,4 +81,5 @@ void proxy_servers_put(struct proxy_config *c, struct proxy_service *s)
 				only_by_cookie ? QUEUE_OLD_SERVERS : queue);
 	}
 	proxy_entries_sweep(c, s->servers);
+	proxy_lost_servers_abort(c, s);
 }
