@@ -1,13 +1,14 @@
 """
 The built-in HTTP proxy: its request rate, the cost of a route, and the requests that changes lose.
 
-Each measure has hosts of its own. All names end in .localhost, so no CA is contacted.
+Each measure has hosts of its own, with the HAProxy of a release. All names end in .localhost, so no CA is contacted.
 """
 
 import base64
 import collections
 import contextlib
 import http.client
+import importlib
 import itertools
 import json
 import shutil
@@ -17,6 +18,7 @@ import ssl
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -39,8 +41,11 @@ Figures = Iterator[dict[str, float]]
 HAPROXY = """
 global
     maxconn 400
+    log stdout format raw local0
 defaults
     mode http
+    log global
+    option httplog
     option forwardfor
     timeout connect 5s
     timeout client 60s
@@ -65,6 +70,12 @@ for kind in "new", "change":
 FIGURES.update({"route_new_max": ("ms", max), "route_change_growth": ("ratio", statistics.median)})
 
 
+def outside() -> Any:
+    """Returns tests/outside.py, which needs pytest and is therefore imported only for these measures."""
+    sys.path.append(str(Path(__file__).resolve().parents[1] / "tests"))
+    return importlib.import_module("outside")
+
+
 def traefik_program() -> str | None:
     """Returns the Traefik in PATH, or the one that tests/outside.py has installed."""
     return shutil.which("traefik") or shutil.which(f"{Path.home()}/.cache/shoal/programs/conda-traefik/bin/traefik")
@@ -75,7 +86,11 @@ class Swarm(contextlib.ExitStack):
 
     def __init__(self, target: Any, workers: int = 0) -> None:
         super().__init__()
-        self.target, self.hosts = target, engines.Hosts(1, target.daemon, f"--workers={workers}")
+        daemon = Path(target.daemon)
+        if (daemon.parent / "../release/launcher").exists():  # a build, which would use the host's HAProxy
+            copy = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="shoal-programs-", dir="/var/tmp")))
+            daemon = outside().shoald_with_haproxy("release", daemon.parent, copy)
+        self.target, self.hosts = target, engines.Hosts(1, daemon, f"--workers={workers}")
         self.callback(self.hosts.down)
         self.api, self.node = self.hosts.api(), self.hosts.nodes[0]
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -154,7 +169,10 @@ def certificate() -> bytes:
 
 
 def start_peers(swarm: Swarm) -> list[str]:
-    """Starts the other proxies on the node. They reach its tasks directly over the bridge, the fastest path."""
+    """
+    Starts the other proxies on the node. They reach its tasks directly over the bridge, the fastest path, and write
+    their access logs to NAME.log.
+    """
     addresses = [network["IPAddress"] for container in swarm.api.ask("GET", "/containers/json")
                  for network in container["NetworkSettings"]["Networks"].values()]
     pem, haproxy, traefik = (swarm.hosts.base / name for name in ("site.pem", "haproxy.cfg", "traefik.yml"))
@@ -165,19 +183,30 @@ def start_peers(swarm: Swarm) -> list[str]:
         "tls": {"certificates": [{"certFile": str(pem), "keyFile": str(pem)}]},
         "http": {"routers": {"http": router, "https": {**router, "tls": {}}},
                  "services": {"site": {"loadBalancer": {"servers": [{"url": f"http://{a}"} for a in addresses]}}}}}))
-    commands = {"haproxy": ["haproxy", "-db", "-f", str(haproxy)]}
+    bundled = Path(f"/proc/{swarm.hosts.processes(swarm.node, 'haproxy')[0]}/root/lib/haproxy").is_file()
+    commands = {"haproxy": [outside().haproxy("release" if bundled else "system"), "-db", "-f", str(haproxy)]}
     if program := traefik_program():
         commands["traefik"] = ["env", "-i", program, "--global.checknewversion=false",  # without HTTP_PROXY
-                               "--global.sendanonymoususage=false",
+                               "--global.sendanonymoususage=false", "--accesslog=true",
                                "--entrypoints.http.address=:8080", "--entrypoints.https.address=:8443",
                                f"--providers.file.filename={traefik}"]
     else:
         print("bench: Traefik is left out; tests/cluster/test_traefik.py installs it", file=sys.stderr)
     for name, argv in commands.items():
-        with within(f"/proc/{swarm.hosts.processes(swarm.node, 'shoald')[0]}/ns/net"):
-            swarm.callback(swarm.enter_context(subprocess.Popen(argv, stdout=subprocess.DEVNULL)).kill)
+        with within(f"/proc/{swarm.hosts.processes(swarm.node, 'shoald')[0]}/ns/net"), \
+                open(swarm.hosts.base / f"{name}.log", "ab") as log:
+            swarm.callback(swarm.enter_context(subprocess.Popen(argv, stdout=log)).kill)
         swarm.wait_served(SITE, PORTS["https"] + OFFSETS[name])
     return list(commands)
+
+
+def check_log(log: Path, requests: int) -> None:
+    """Checks that a peer has done the work of logging, and empties its log. HAProxy may drop a few lines."""
+    with open(log, "r+b") as file:
+        lines = sum(1 for _ in file)
+        file.truncate(0)
+    if lines < 0.9 * requests - CONNECTIONS:
+        raise RuntimeError(f"{log.name} has only {lines} lines for {requests} requests")
 
 
 def rate(swarm: Swarm, scheme: str, proxy: str) -> float:
@@ -186,12 +215,14 @@ def rate(swarm: Swarm, scheme: str, proxy: str) -> float:
         with swarm.load(scheme, PORTS[scheme] + OFFSETS[proxy], counts):
             time.sleep(seconds)
         if counts["requests"] and not counts["failed"]:
+            if proxy != "shoal":
+                check_log(swarm.hosts.base / f"{proxy}.log", counts["requests"])
             return counts["rate"]
     raise RuntimeError(f"{proxy} failed {counts['failed']} of {counts['requests']} requests over {scheme}")
 
 
 def proxy(target: Any) -> Figures:
-    """requests through the built-in proxy, a hand-configured HAProxy and Traefik, in front of the same two tasks"""
+    """requests through the built-in proxy, a hand-configured HAProxy and Traefik, each with its access log"""
     with Swarm(target) as swarm:
         swarm.enable()
         swarm.service(2, route(SITE, https="optional"))
