@@ -116,9 +116,6 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 	add_library(nft-preload MODULE nft_preload.c)
 	target_compile_definitions(launcher-nft PRIVATE PRELOAD="libnft-preload.so")
 	add_library(haproxy-unused MODULE haproxy_unused.c)
-	file(CONFIGURE OUTPUT haproxy_unused.map CONTENT "LIBSYSTEMD_209 { sd_*; };")
-	target_link_options(haproxy-unused PRIVATE
-		LINKER:--version-script=${CMAKE_CURRENT_BINARY_DIR}/haproxy_unused.map)
 	add_dependencies(launcher launcher-nft nft-preload haproxy-unused)
 
 	# A shim keeps shoal-log open, and may start it after an upgrade has removed its libraries.

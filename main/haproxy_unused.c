@@ -1,8 +1,7 @@
 /*
- * A release's replacement for two libraries that Debian's HAProxy links and Shoal's never calls.
+ * A release's replacement for a library that Debian's HAProxy links and Shoal's never calls.
  *
- * HAProxy calls libsystemd only with the option -Ws, and OpenTracing only for a filter of that
- * name. With their own dependencies, they would add 1.7 MB to the tarball.
+ * HAProxy calls OpenTracing only for a filter of that name.
  */
 #include <stdlib.h>
 
@@ -20,5 +19,3 @@ UNUSED_FUNCTION(otc_text_map_destroy)
 UNUSED_FUNCTION(otc_text_map_new)
 UNUSED_FUNCTION(otc_tracer_load)
 UNUSED_FUNCTION(otc_tracer_start)
-UNUSED_FUNCTION(sd_notify)
-UNUSED_FUNCTION(sd_notifyf)

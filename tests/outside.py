@@ -185,9 +185,9 @@ def shoald_with_haproxy(origin, programs, directory):
     (directory / "bin").mkdir(parents=True)
     for program in programs.glob("shoal*"):
         shutil.copy(program, directory / "bin")
-    (directory / "libexec").mkdir()
-    shutil.copy(launcher, directory / "libexec/haproxy")
-    (directory / "lib").symlink_to(_haproxy_3() / "lib")
+    (directory / "lib/proxy/libexec").mkdir(parents=True)
+    shutil.copy(launcher, directory / "lib/proxy/libexec/haproxy")
+    (directory / "lib/proxy/lib").symlink_to(_haproxy_3() / "lib")
     return directory / "bin/shoald"
 
 

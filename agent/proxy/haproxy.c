@@ -212,7 +212,7 @@ static int haproxy_program_add(struct strs *argv, struct err *e)
 {
 	static const char *const libraries[] = {"/lib",       "/lib64",         "/usr/lib",
 						"/usr/lib64", "/usr/local/lib", "/etc/ld.so.cache"};
-	auto_free char *tree = spawn_sibling("..");
+	auto_free char *tree = spawn_sibling("../lib/proxy");
 	auto_free char *bundled = xasprintf("%s" JAILED_PROGRAM, tree);
 	auto_free char *program = spawn_find(bundled);
 

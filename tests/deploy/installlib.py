@@ -11,6 +11,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import outside
 from waiting import wait_for
 
 HERE = Path(__file__).resolve().parent
@@ -55,7 +56,7 @@ def run(*argv, **options):
 
 def release_tree(directory):
     """Returns the unpacked release of the current build."""
-    run(TOP / "deploy/release", "--build", BUILD, "--tree", "--out", directory)
+    run(TOP / "deploy/release", "--build", BUILD, "--haproxy", outside.haproxy_root(), "--tree", "--out", directory)
     return next(directory.glob("shoal-*-linux-*"))
 
 

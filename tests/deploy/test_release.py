@@ -11,6 +11,7 @@ from pathlib import Path
 
 import enginelib
 import needs
+import outside
 import pytest
 from enginelib import BUILD, IMAGE, TOP
 from privileges import needs_privileges
@@ -18,13 +19,14 @@ from waiting import wait_for
 
 RELEASE = TOP / "deploy/release"
 NOTICES = "share/doc/shoal/third-party"
-BUNDLED = ("nft", "haproxy", "restic", "rsync", "ssh")
-LAUNCHERS = {"bin/shoal", "bin/shoald", *(f"libexec/{name}" for name in BUNDLED)}
+BUNDLED = ("nft", "restic", "rsync", "ssh")
+HAPROXY, PROXY_LIB = "lib/proxy/libexec/haproxy", "lib/proxy/lib"
+LAUNCHERS = {"bin/shoal", "bin/shoald", HAPROXY, *(f"libexec/{name}" for name in BUNDLED)}
 STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compose", "bin/shoal-oci"}
 # The programs in C. restic is in Go, and Debian does not build it position-independent.
-DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", "lib/haproxy", "lib/rsync", "lib/ssh"}
-OWN_LIBRARIES = {"lib/libnft-preload.so", "lib/libsystemd.so.0", "lib/libopentracing-c-wrapper.so.0"}
-SIZE_MAX = 32_000_000
+DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", f"{PROXY_LIB}/haproxy", "lib/rsync", "lib/ssh"}
+OWN_LIBRARIES = {"lib/libnft-preload.so", f"{PROXY_LIB}/libopentracing-c-wrapper.so.0"}
+SIZE_MAX = 36_000_000
 
 pytestmark = pytest.mark.skipif(not (BUILD / "release/launcher").exists() or not shutil.which("dpkg-query"),
                                 reason="needs Debian and a build without sanitizers")
@@ -52,7 +54,7 @@ def needing(marks):
 def tree(tmp_path_factory):
     """The unpacked release, at a path with the characters that separate the loader's search paths."""
     out = tmp_path_factory.mktemp("release") / "a b:c;d"
-    run(RELEASE, "--build", BUILD, "--tree", "--out", out)
+    run(RELEASE, "--build", BUILD, "--haproxy", outside.haproxy_root(), "--tree", "--out", out)
     found, = out.iterdir()
     return found
 
@@ -60,7 +62,7 @@ def tree(tmp_path_factory):
 @pytest.fixture(scope="module")
 def elf(tree):
     """What readelf prints for each program and library of the tree."""
-    names = sorted(LAUNCHERS | STATIC | {f"lib/{p.name}" for p in (tree / "lib").iterdir()})
+    names = sorted(LAUNCHERS | STATIC | {str(p.relative_to(tree)) for p in tree.glob("lib/**/*") if p.is_file()})
     parts = re.split(r"^File: (.*)\n", run("readelf", "-Whld", *names, cwd=tree), flags=re.M)
     return dict(zip(parts[1::2], parts[2::2]))
 
@@ -82,7 +84,7 @@ def loaded_with(elf, *names):
     while todo:
         if (name := todo.pop()) not in found:
             found.add(name)
-            todo += [f"lib/{needed}" for needed in re.findall(r"\(NEEDED\).*\[(.*)\]", elf[name])]
+            todo += [f"{Path(name).parent}/{needed}" for needed in re.findall(r"\(NEEDED\).*\[(.*)\]", elf[name])]
     return found
 
 
@@ -102,7 +104,7 @@ def test_the_programs_run_through_a_symbolic_link(tree, tmp_path):
 def test_the_programs_run_on_a_host_without_any_library_or_proc(tree):
     for name in LAUNCHERS | {"bin/shoal-oci"}:
         if name != "libexec/ssh":  # it needs /dev/null; test_backups_use_the_releases_programs() runs it
-            option = {"libexec/haproxy": "-v", "libexec/restic": "version"}.get(name, "--version")
+            option = {HAPROXY: "-v", "libexec/restic": "version"}.get(name, "--version")
             assert re.search(r"\d+\.\d+\.\d+", run("chroot", tree.parent, f"/{tree.name}/{name}", option)), name
 
 
@@ -166,7 +168,8 @@ def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf,
     assert {"glibc", "raft", "libseccomp", "node-xterm"} <= {p["SOURCE"] for p in packages if p["FILES"] == "built in"}
     for package in packages:
         assert all(package.values()), package
-        notice = (tree / NOTICES / package["PACKAGE"] / "copyright").read_text()
+        directory = tree / NOTICES / ("proxy" if package["FILES"].startswith(PROXY_LIB) else "")
+        notice = (directory / package["PACKAGE"] / "copyright").read_text()
         for name in re.findall(r"common-licenses/([\w.-]*\w)", notice):
             assert not Path("/usr/share/common-licenses", name).exists() or (tree / NOTICES / "common" / name).exists()
 
@@ -174,8 +177,8 @@ def test_every_bundled_file_has_a_package_with_its_source_and_notices(tree, elf,
 def test_no_gpl2_only_library_is_linked_together_with_openssl(elf, packages):
     restricted = gpl2_only_files(packages)
     assert {"lib/nft", "lib/libnftables.so.1"} <= restricted and "built" not in restricted
-    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", "lib/haproxy", "lib/rsync",
-                               "lib/ssh")
+    with_openssl = loaded_with(elf, "lib/shoald", "lib/shoal", "lib/libcurl.so.4", f"{PROXY_LIB}/haproxy",
+                               "lib/rsync", "lib/ssh")
     assert "lib/libcrypto.so.3" in with_openssl and not with_openssl & restricted
     assert not [name for name in loaded_with(elf, "lib/nft", "lib/libnft-preload.so") if re.search("ssl|crypto", name)]
 
@@ -266,14 +269,57 @@ def test_the_daemon_unpacks_while_an_upgrade_has_replaced_the_unpacker(tree, dae
         shutil.copy2(tmp_path / program.name, program)
 
 
+def test_haproxy_is_3_0_or_later_and_listed_with_its_own_openssl(tree, packages):
+    report = run(tree / HAPROXY, "-vv")
+    listed = {p["SOURCE"]: p["VERSION"] for p in packages if p["FILES"].startswith(PROXY_LIB)}
+    assert report.startswith(f"HAProxy version {listed['haproxy']} ") and int(listed["haproxy"].split(".")[0]) >= 3
+    assert f"Running on OpenSSL version : OpenSSL {listed['openssl'].partition('-')[0]} " in report
+
+
+@pytest.mark.parametrize("change, found", [(("Version: .*", "Version: 2.6.12-1"), "2.6.12-1"),
+                                           (("Architecture: .*", "Architecture: riscv64"), "none")])
+def test_an_older_or_foreign_haproxy_is_refused(tmp_path, change, found):
+    status = tmp_path / "root/var/lib/dpkg/status"
+    status.parent.mkdir(parents=True)
+    status.write_text(re.sub(*change, run("dpkg-query", "--admindir", outside.haproxy_root() / "var/lib/dpkg",
+                                          "--status", "haproxy")))
+    done = attempt(RELEASE, "--build", BUILD, "--haproxy", tmp_path / "root", "--out", tmp_path / "out")
+    assert done.returncode == 1 and re.search(f"needs 3.0 or later for .*, and it has {found};", done.stderr)
+    assert not (tmp_path / "out").exists()
+
+
+# Streams one chunk. Only /whole gets the last chunk; other responses wait.
+DOWNLOAD = r"""read -r method path rest; while read -r line && [ ${#line} -gt 1 ]; do :; done
+printf 'HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n4\r\npart\r\n'
+[ "$path" = /whole ] && printf '0\r\n\r\n' || cat >/dev/null"""
+CURLE_HTTP2_STREAM = 92
+
+
 @needing(needs.ENGINE)
-def test_the_proxy_runs_the_releases_haproxy(tree, daemon):
+def test_the_releases_haproxy_runs_in_the_jail_and_resets_a_broken_http2_response(tree, daemon):
+    curl = ("nsenter", f"--net=/proc/{daemon.process.pid}/ns/net", "curl", "-sSkN", "--noproxy", "*", "--max-time",
+            "120", "--resolve", "web.localhost:443:127.0.0.1", "--write-out", " %{http_version} %{exitcode}")
+    whole = (*curl, "https://web.localhost/whole")
+    daemon.load_image()
     daemon.docker("swarm", "init", "--advertise-addr", "127.0.0.1")
     try:
         run(tree / "bin/shoal", "-H", f"unix://{daemon.sock}", "proxy", "enable", "--acme-email", "admin@example.com",
             "--acme-directory", "https://127.0.0.1:9/directory")
-        root = Path("/proc", max((daemon.root / "exec/proxy/processes").iterdir()).read_text().strip(), "root")
-        assert (root / "lib").samefile(tree / "lib") and not (root / "usr").exists()
+        daemon.docker("service", "create", "--detach", "--no-resolve-image", "--init", "--label=shoal.http.port=80",
+                      "--label=shoal.http.host=web.localhost", IMAGE, "nc", "-ll", "-p", "80", "-e", "sh", "-c",
+                      DOWNLOAD)
+        wait_for("a whole response over HTTP/2", lambda: attempt(*whole).stdout == "part 2 0",
+                 show=lambda: attempt(*whole))
+        with subprocess.Popen([*curl, "https://web.localhost/broken"], stdout=subprocess.PIPE, text=True) as download:
+            assert download.stdout.read(4) == "part"
+            daemon.docker("kill", daemon.docker("ps", "-q", "--filter", "label=com.docker.swarm.task.id").strip())
+            assert download.stdout.read() == f" 2 {CURLE_HTTP2_STREAM}"
+
+        process = Path("/proc", max((daemon.root / "exec/proxy/processes").iterdir()).read_text().strip())
+        assert (process / "root/lib").samefile(tree / PROXY_LIB) and not (process / "root/usr").exists()
+        status = dict(re.findall(r"(\w+):\t(\w+)", (process / "status").read_text()))
+        assert (status["Seccomp"], status["NoNewPrivs"], int(status["CapEff"], 16)) == ("2", "1", 0)
+        assert status["Uid"] != "0"
     finally:
         daemon.docker("swarm", "leave", "--force")
 
@@ -319,7 +365,7 @@ def test_wrong_options_write_nothing(tmp_path, options, message):
 @pytest.fixture(scope="module")
 def dist(tmp_path_factory):
     out = tmp_path_factory.mktemp("dist")
-    run(RELEASE, "--build", BUILD, "--out", out)
+    run(RELEASE, "--build", BUILD, "--out", out)  # On Debian 12, this downloads HAProxy.
     return out
 
 

@@ -13,6 +13,7 @@ import subprocess
 import threading
 
 import needs
+import outside
 import pytest
 import systemlib
 from enginelib import BUILD, IMAGE, TOP
@@ -92,7 +93,8 @@ def shared(tmp_path_factory):
     root = tmp_path_factory.mktemp("system")
     if not (BUILD / "release").is_dir():
         pytest.skip("an instrumented build cannot be released")
-    subprocess.run([TOP / "deploy/release", "--build", BUILD, "--out", root, "--tree"], check=True)
+    subprocess.run([TOP / "deploy/release", "--build", BUILD, "--haproxy", outside.haproxy_root(), "--out", root,
+                    "--tree"], check=True)
     with systemlib.running(root, next(root.glob("shoal-*/bin"))) as system:
         subprocess.run(["gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", system.path(MODULE),
                         pathlib.Path(__file__).with_name("nss_module.c")], check=True)
