@@ -188,10 +188,14 @@ static int haproxy_configure(struct proxy *p, struct err *e)
 					    .https_bind = "fd@4",
 					    .http_port = p->listeners[LISTENER_HTTP].port,
 					    .https_port = p->listeners[LISTENER_HTTPS].port,
+					    .connections = (uint32_t)connections,
+					    .front = p->front,
 					    .socket_dir = "/sockets",
 					    .ui_socket = "/" PROXY_UI_SOCKET};
-	int rc = proxy_dir_reset(p, "config", e);
+	int rc = proxy_front_check(&p->front, e);
 
+	if (rc == 0)
+		rc = proxy_dir_reset(p, "config", e);
 	if (rc < 0)
 		return rc;
 	p->usage.connections_max = connections;

@@ -63,6 +63,8 @@ struct proxy {
 	/* The desired state. */
 	struct proxy_config *config;
 	uint16_t ports[LISTENERS]; /* 0 until the state is known */
+	struct proxy_front front;
+	bool draining;
 	uint64_t settings_version;
 	bool serves_ui;
 	struct served_route *routes;

@@ -164,6 +164,12 @@ void proxy_state_apply(struct proxy *p, const struct proxy_update *u)
 	p->ports[LISTENER_HTTP] = (uint16_t)u->http_port;
 	p->ports[LISTENER_HTTPS] = (uint16_t)u->https_port;
 	p->settings_version = u->settings_version;
+	p->draining = u->draining;
+	if (u->complete && !table_equal(&proxy_front_table, &p->front, &u->front)) {
+		table_done(&proxy_front_table, &p->front);
+		table_copy(&proxy_front_table, &p->front, &u->front);
+		p->reload_due = true;
+	}
 	proxy_config_update(p->config, u);
 	for (r = u->complete ? p->routes : NULL; r; r = r->hh.next)
 		r->listed = false;
@@ -183,6 +189,7 @@ void proxy_state_free(struct proxy *p)
 {
 	while (p->routes)
 		served_remove(p, p->routes);
+	table_done(&proxy_front_table, &p->front);
 }
 
 /* ---- The copy ---- */
@@ -222,7 +229,9 @@ void proxy_state_save(struct proxy *p, const struct proxy_update *u)
 					      .enabled = true,
 					      .http_port = u->http_port,
 					      .https_port = u->https_port,
-					      .settings_version = u->settings_version};
+					      .draining = u->draining,
+					      .settings_version = u->settings_version,
+					      .front = p->front};
 	struct err e = ERR_INIT;
 
 	if (unlinkat(p->dir, SETTINGS_FILE, 0) < 0 && !u->complete)

@@ -23,12 +23,32 @@ static const struct field acme_patch_fields[] = {
 #undef T
 static TABLE_DEFINE(acme_patch, acme_patch_fields);
 
+struct front_patch {
+	struct strs trusted, listen;
+	bool *proxy_protocol;
+	uint64_t *public_http_port, *public_https_port, *client_connections;
+	char *access_log;
+};
+#define T struct front_patch
+static const struct field front_patch_fields[] = {
+	FIELD_STRS(T, 0, trusted, "TrustedProxies", FIELD_GIVEN),
+	FIELD_STRS(T, 0, listen, "ListenAddresses", FIELD_GIVEN),
+	FIELD_OPT_BOOL(T, 0, proxy_protocol, "ProxyProtocol", 0),
+	FIELD_OPT_U64(T, 0, public_http_port, "PublicHTTPPort", 0),
+	FIELD_OPT_U64(T, 0, public_https_port, "PublicHTTPSPort", 0),
+	FIELD_OPT_U64(T, 0, client_connections, "MaxClientConnections", 0),
+	FIELD_STR(T, 0, access_log, "AccessLog", 0),
+};
+#undef T
+static TABLE_DEFINE(front_patch, front_patch_fields);
+
 struct proxy_patch {
 	bool *enabled;
 	struct strs constraints, certificates;
 	uint64_t *http_port, *https_port;
 	struct acme_patch acme;
 	char *ui_host;
+	struct front_patch front;
 };
 #define T struct proxy_patch
 static const struct field proxy_patch_fields[] = {
@@ -39,6 +59,7 @@ static const struct field proxy_patch_fields[] = {
 	FIELD_OPT_U64(T, 0, https_port, "HTTPSPort", 0),
 	FIELD_OBJ(T, 0, acme, "ACME", 0, acme_patch),
 	FIELD_STR(T, 0, ui_host, "UIHost", 0),
+	FIELD_OBJ(T, 0, front, "Frontend", 0, front_patch),
 };
 #undef T
 static TABLE_DEFINE(proxy_patch, proxy_patch_fields);
@@ -61,10 +82,35 @@ static void text_patch(char **setting, char *given)
 		*setting = *given ? given : NULL;
 }
 
-static void port_patch(uint32_t *setting, const uint64_t *given)
+static void number_patch(uint32_t *setting, const uint64_t *given)
 {
 	if (given)
 		*setting = (uint32_t)MIN_OF(*given, (uint64_t)UINT32_MAX);
+}
+
+/* Returns a value that proxy_front_check() refuses if the name is unknown. */
+static enum access_log_mode access_log_parse(const char *name)
+{
+	unsigned mode = ACCESS_LOG_ON;
+
+	while (*name && mode <= ACCESS_LOG_OFF && strcmp(name, access_log_mode_names[mode]) != 0)
+		mode++;
+	return (enum access_log_mode)mode;
+}
+
+static void front_patch(struct proxy_front *f, const struct front_patch *p)
+{
+	if (p->trusted.v)
+		f->trusted = p->trusted;
+	if (p->listen.v)
+		f->listen = p->listen;
+	if (p->proxy_protocol)
+		f->proxy_protocol = *p->proxy_protocol;
+	if (p->access_log)
+		f->access_log = access_log_parse(p->access_log);
+	number_patch(&f->public_http_port, p->public_http_port);
+	number_patch(&f->public_https_port, p->public_https_port);
+	number_patch(&f->client_connections, p->client_connections);
 }
 
 /* The leader keeps the stored EAB key unless the request has one. */
@@ -75,8 +121,9 @@ static void settings_patch(struct proxy_settings *s, const struct proxy_patch *p
 		s->constraints = p->constraints;
 	if (p->certificates.v)
 		s->certificates = p->certificates;
-	port_patch(&s->http_port, p->http_port);
-	port_patch(&s->https_port, p->https_port);
+	number_patch(&s->http_port, p->http_port);
+	number_patch(&s->https_port, p->https_port);
+	front_patch(&s->front, &p->front);
 	text_patch(&s->ui_host, p->ui_host);
 	text_patch(&s->acme.email, p->acme.email);
 	text_patch(&s->acme.directory, p->acme.directory);
@@ -95,7 +142,9 @@ static void patch_submit(struct api_req *r, const struct store *s, const struct 
 						.version = stored ? stored->o.version.index : 0};
 
 	settings_patch(&settings, patch);
-	if (control_feature_check(s, FEATURE_PROXY, PROXY_FEATURE, &r->err) < 0)
+	if (control_feature_check(s, FEATURE_PROXY, PROXY_FEATURE, &r->err) < 0 ||
+	    (!proxy_front_is_default(&settings.front) &&
+	     control_feature_check(s, FEATURE_PROXY_FRONT, PROXY_FRONT_FEATURE, &r->err) < 0))
 		api_reply_error(r, &r->err);
 	else
 		api_control(r, &request, 204, NULL);
@@ -140,7 +189,7 @@ static void proxy_inspect_ready(struct api_req *r, struct manager *m)
 
 	if (r->role != ACCESS_ADMIN) {
 		s.acme = (struct acme_settings){0};
-		s.certificates = (struct strs){0};
+		s.certificates = s.front.trusted = s.front.listen = (struct strs){0};
 	}
 	api_reply_table(r, 200, &proxy_settings_table, &s);
 }

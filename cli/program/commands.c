@@ -388,6 +388,8 @@ static const struct flag quota_set_flags[] = {
 static const struct flag quota_inspect_flags[] = {FORMAT_F};
 static const struct flag quota_ls_flags[] = {FORMAT, QUIET};
 static const struct flag proxy_enable_flags[] = {
+	{"access-log", 0, FLAG_STRING,
+	 "Log requests: on (default), query (with query strings) or off"},
 	{"acme-ca", 0, FLAG_STRING, "File with the roots that verify the ACME directory"},
 	{"acme-directory", 0, FLAG_STRING,
 	 "URL of the CA's ACME directory (default Let's Encrypt)"},
@@ -399,6 +401,14 @@ static const struct flag proxy_enable_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Exit without waiting for the proxy to start"},
 	{"http-port", 0, FLAG_UINT, "Port for HTTP (default 80)"},
 	{"https-port", 0, FLAG_UINT, "Port for HTTPS (default 443)"},
+	{"listen-address", 0, FLAG_LIST, "Listen only on the node's address in this subnet"},
+	{"max-client-connections", 0, FLAG_UINT,
+	 "Connections of one client to a node (default 10000, or half of the node's)"},
+	{"proxy-protocol", 0, FLAG_BOOL, "Require the PROXY protocol from the trusted proxies"},
+	{"public-http-port", 0, FLAG_UINT, "Port that clients use for HTTP, if it is forwarded"},
+	{"public-https-port", 0, FLAG_UINT, "Port that clients use for HTTPS, if it is forwarded"},
+	{"trusted-proxy", 0, FLAG_LIST,
+	 "Subnet of a CDN or load balancer that may name its clients"},
 	{"ui-host", 0, FLAG_STRING, "Serve the web UI and the API under this name, for API tokens"},
 };
 static const struct flag proxy_ls_flags[] = {FORMAT,

@@ -27,7 +27,7 @@ int proxy_fetch(struct cli *c, const char *route, json_t **ret, struct err *e)
 
 /* ---- The request ---- */
 
-enum setting_type { SETTING_TEXT, SETTING_FILE, SETTING_LIST, SETTING_NUMBER };
+enum setting_type { SETTING_TEXT, SETTING_FILE, SETTING_LIST, SETTING_NUMBER, SETTING_BOOL };
 
 static const struct setting {
 	const char *flag, *member;
@@ -43,6 +43,16 @@ static const struct setting {
 	{"http-port", "HTTPPort", SETTING_NUMBER},
 	{"https-port", "HTTPSPort", SETTING_NUMBER},
 	{"ui-host", "UIHost", SETTING_TEXT},
+};
+
+static const struct setting front_settings[] = {
+	{"access-log", "AccessLog", SETTING_TEXT},
+	{"listen-address", "ListenAddresses", SETTING_LIST},
+	{"max-client-connections", "MaxClientConnections", SETTING_NUMBER},
+	{"proxy-protocol", "ProxyProtocol", SETTING_BOOL},
+	{"public-http-port", "PublicHTTPPort", SETTING_NUMBER},
+	{"public-https-port", "PublicHTTPSPort", SETTING_NUMBER},
+	{"trusted-proxy", "TrustedProxies", SETTING_LIST},
 };
 
 /* Returns the items that are not empty, or NULL if one is not UTF-8. */
@@ -65,6 +75,8 @@ static int setting_add(const struct setting *s, const struct flags *f, json_t *t
 		value = list_value(flag_list(f, s->flag));
 	} else if (s->type == SETTING_NUMBER) {
 		value = json_integer(flag_get(f, s->flag)->number);
+	} else if (s->type == SETTING_BOOL) {
+		value = json_boolean(flag_true(f, s->flag));
 	} else if (s->type == SETTING_TEXT || !*flag_text(f, s->flag)) {
 		value = json_string(flag_text(f, s->flag));
 	} else {
@@ -85,10 +97,22 @@ static int setting_add(const struct setting *s, const struct flags *f, json_t *t
 	return 0;
 }
 
+/* An older daemon would ignore the members that it does not know. */
+static int front_support_check(struct cli *c, struct err *e)
+{
+	json_auto_t *spec = NULL;
+
+	if (proxy_fetch(c, "/proxy", &spec, e) < 0)
+		return e->code;
+	if (!json_object_get(spec, "Frontend"))
+		return err_set(e, -ENOTSUP, "the daemon is too old for these flags; upgrade it");
+	return 0;
+}
+
 static int settings_send(struct cli *c, const struct flags *f, struct err *e)
 {
-	json_t *acme = json_object();
-	json_auto_t *body = json_pack("{s:o}", "ACME", acme);
+	json_t *acme = json_object(), *front = json_object();
+	json_auto_t *body = json_pack("{s:o,s:o}", "ACME", acme, "Frontend", front);
 	auto_buf path = CALL_PATH;
 
 	for (const struct setting *s = settings; s < settings + ARRAY_LEN(settings); s++) {
@@ -97,6 +121,12 @@ static int settings_send(struct cli *c, const struct flags *f, struct err *e)
 		if (flag_is_set(f, s->flag) && setting_add(s, f, to, e) < 0)
 			return e->code;
 	}
+	for (size_t i = 0; i < ARRAY_LEN(front_settings); i++)
+		if (flag_is_set(f, front_settings[i].flag) &&
+		    setting_add(&front_settings[i], f, front, e) < 0)
+			return e->code;
+	if (json_object_size(front) && front_support_check(c, e) < 0)
+		return e->code;
 	path_add(&path, "/proxy");
 	return call_post_json(c, buf_text(&path), body, NULL, e);
 }
@@ -133,7 +163,8 @@ static void node_report(FILE *out, const json_t *node)
 	if (strcmp(state, "down") == 0)
 		why = "the node is down; the proxy starts when it returns";
 	else if (strcmp(state, "unsupported") == 0)
-		why = "this version of Shoal has no proxy; run `shoal node upgrade`";
+		why = "its version of Shoal has no proxy, or lacks a setting; run `shoal node "
+		      "upgrade`";
 	else if (strcmp(state, "starting") == 0)
 		why = "the proxy has not started yet; see the daemon's log";
 	if (!*why)

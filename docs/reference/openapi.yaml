@@ -2702,6 +2702,16 @@ components:
         HTTPSPort: {type: integer}
         Certificates: {type: array, items: {type: string}, description: The names of secrets with own certificates.}
         UIHost: {type: string}
+        Frontend:
+          type: object
+          properties:
+            TrustedProxies: {type: array, items: {type: string}, description: Addresses and subnets. Only for administrators.}
+            ProxyProtocol: {type: boolean}
+            ListenAddresses: {type: array, items: {type: string}, description: Addresses and subnets. Only for administrators.}
+            PublicHTTPPort: {type: integer}
+            PublicHTTPSPort: {type: integer}
+            MaxClientConnections: {type: integer}
+            AccessLog: {type: string, enum: ["on", query, "off"]}
         ACME:
           type: object
           properties:

@@ -137,11 +137,26 @@ static int listen_port_check(const struct store *view, const struct proxy_settin
 	return 0;
 }
 
+/* A node that cannot apply the settings would stop its proxy. */
+static int front_support_check(const struct proxy_settings *p, const struct node *n, struct err *e)
+{
+	uint32_t level = n->description.feature_level;
+
+	if (!p->enabled || level < FEATURE_PROXY || level >= FEATURE_PROXY_FRONT ||
+	    proxy_front_is_default(&p->front))
+		return 0;
+	return err_set(e, -EINVAL,
+		       "node %s runs a version of Shoal without these settings; upgrade it, or "
+		       "exclude it with --constraint",
+		       n->o.id);
+}
+
 static int selection_check(struct control *c, const struct proxy_settings *p, struct err *e)
 {
 	struct constraints parsed;
 	const struct node *n;
 	struct store_walk w;
+	bool matched = false;
 	int rc = constraints_parse(&p->constraints, &parsed, e);
 
 	if (rc < 0)
@@ -153,10 +168,13 @@ static int selection_check(struct control *c, const struct proxy_settings *p, st
 				"the constraint \"%.200s\" has an unknown key; use one such as "
 				"node.role, node.hostname or node.labels.NAME",
 				p->constraints.v[i]);
-	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));)
-		if (constraints_match(&parsed, n))
-			break;
-	if (!n && p->enabled)
+	for (store_walk_kind(&w, c->view, KIND_NODE); rc == 0 && (n = store_walk_next(&w));) {
+		if (!constraints_match(&parsed, n))
+			continue;
+		matched = true;
+		rc = front_support_check(p, n, e);
+	}
+	if (rc == 0 && !matched && p->enabled)
 		strs_add(&c->answer->warnings,
 			 "no node matches the proxy's constraints, so it runs nowhere");
 	constraints_done(&parsed);
@@ -243,8 +261,8 @@ static int settings_prepare(struct control *c, struct proxy_settings *p, struct 
 			       LIMIT_PROXY_SETTINGS >> 10);
 	if (p->http_port == p->https_port)
 		return err_set(e, -EINVAL, "HTTP and HTTPS cannot share port %u", p->http_port);
-	if (acme_settings_check(&p->acme, e) < 0 || selection_check(c, p, e) < 0 ||
-	    listen_port_check(c->view, p, p->http_port, e) < 0 ||
+	if (proxy_front_check(&p->front, e) < 0 || acme_settings_check(&p->acme, e) < 0 ||
+	    selection_check(c, p, e) < 0 || listen_port_check(c->view, p, p->http_port, e) < 0 ||
 	    listen_port_check(c->view, p, p->https_port, e) < 0 ||
 	    ui_host_prepare(c->view, p, e) < 0)
 		return e->code;
@@ -269,6 +287,8 @@ int control_proxy_set(struct control *c, const struct control_request *r, struct
 	rc = settings_prepare(c, &p->spec, e) < 0
 		     ? err_wrap(e, "cannot configure the proxy")
 		     : control_feature_need(c, FEATURE_PROXY, PROXY_FEATURE, e);
+	if (rc == 0 && !proxy_front_is_default(&p->spec.front))
+		rc = control_feature_need(c, FEATURE_PROXY_FRONT, PROXY_FRONT_FEATURE, e);
 	if (rc < 0) {
 		object_free(&p->o);
 		return rc;

@@ -36,7 +36,10 @@ bool proxy_node_matches(const struct store *s, const struct node *n)
 
 bool proxy_node_selected(const struct store *s, const struct node *n)
 {
-	return n && n->description.feature_level >= FEATURE_PROXY && proxy_node_matches(s, n);
+	if (!n || n->description.feature_level < FEATURE_PROXY || !proxy_node_matches(s, n))
+		return false;
+	return n->description.feature_level >= FEATURE_PROXY_FRONT ||
+	       proxy_front_is_default(&store_proxy(s)->spec.front);
 }
 
 static const char *ui_host(const struct store *s)

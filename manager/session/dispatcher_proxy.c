@@ -23,6 +23,7 @@ struct proxy_feed {
 	struct name *unsent[FEED_PARTS];  /* of that update */
 	struct store *view;               /* the state that it has; NULL once it is sent */
 	uint64_t version;
+	bool draining;
 };
 
 void session_proxy_clear(struct session *s)
@@ -86,12 +87,19 @@ static const char *served_chain(const struct certificate *c)
 	return c && !c->unused_since ? str_or_empty(c->chain) : "";
 }
 
+static bool node_is_drained(const struct node *n)
+{
+	return n->spec.availability == AVAILABILITY_DRAIN;
+}
+
 static void selection_event(struct dispatcher *d, const char *node)
 {
 	const struct store *store = manager_store(d->manager);
 	struct session *s = session_find_open(d, node);
+	const struct node *n = store_node(store, node);
 
-	if (s && proxy_node_selected(store, store_node(store, node)) != (s->proxy != NULL))
+	if (s && (proxy_node_selected(store, n) != (s->proxy != NULL) ||
+		  (s->proxy && s->proxy->draining != node_is_drained(n))))
 		session_schedule(s, DUE_PROXY);
 }
 
@@ -171,7 +179,7 @@ static void feed_challenge_add(const struct store *store, const char *id, struct
 }
 
 /* Returns a feed in which everything has changed. */
-static struct proxy_feed *feed_new(const struct store *store)
+static struct proxy_feed *feed_new(const struct store *store, const struct node *n)
 {
 	struct proxy_feed *f = xcalloc(1, sizeof *f);
 	const struct certificate *c;
@@ -179,6 +187,7 @@ static struct proxy_feed *feed_new(const struct store *store)
 	struct strs routes = {0};
 	struct store_walk w;
 
+	f->draining = node_is_drained(n);
 	proxy_route_ids(store, &routes);
 	STRS_EACH (id, &routes)
 		names_add(&f->changed[FEED_ROUTE], id);
@@ -242,6 +251,9 @@ static void feed_frame_fill(struct proxy_feed *f, const struct store *store, str
 	u->http_port = settings->spec.http_port;
 	u->https_port = settings->spec.https_port;
 	u->settings_version = settings->o.version.index;
+	u->draining = f->draining;
+	if (u->complete)
+		table_copy(&proxy_front_table, &u->front, &settings->spec.front);
 	if (u->more && !f->view)
 		f->view = store_fork(store);
 	else if (!u->more && f->view)
@@ -264,7 +276,7 @@ void session_proxy_send(struct session *s)
 	if (u.complete) {
 		session_proxy_clear(s);
 		if (proxy_node_selected(store, store_node(store, s->node)))
-			s->proxy = feed_new(store);
+			s->proxy = feed_new(store, store_node(store, s->node));
 	}
 	if (s->proxy)
 		feed_frame_fill(s->proxy, store, &u);

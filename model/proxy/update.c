@@ -41,6 +41,8 @@ static const struct field proxy_update_fields[] = {
 	FIELD_STRS(T, 11, gone_routes, NULL, 0),
 	FIELD_STRS(T, 12, gone_certificates, NULL, 0),
 	FIELD_STRS(T, 13, gone_challenges, NULL, 0),
+	FIELD_OBJ(T, 14, front, NULL, 0, proxy_front),
+	FIELD_BOOL(T, 15, draining, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(proxy_update, proxy_update_fields, TABLE_REST(proxy_update));
@@ -67,6 +69,11 @@ size_t proxy_update_append(struct proxy_update *u, const struct proxy_update *fr
 	u->http_port = frame->http_port;
 	u->https_port = frame->https_port;
 	u->settings_version = frame->settings_version;
+	u->draining = frame->draining;
+	if (frame->complete) {
+		table_done(&proxy_front_table, &u->front);
+		table_copy(&proxy_front_table, &u->front, &frame->front);
+	}
 	LIST_EACH (r, &frame->routes) {
 		if (proxy_route_is_valid(r))
 			table_copy(&proxy_route_table, LIST_ADD(&u->routes), r);

@@ -7,6 +7,7 @@
  */
 #pragma once
 
+#include "model/proxy/front.h"
 #include "model/proxy/route.h"
 
 struct proxy_certificate {
@@ -32,7 +33,9 @@ struct proxy_update {
 	/* These are in every update, and change only in a complete one. */
 	bool enabled; /* if false, the node stops its proxy and drops everything */
 	uint32_t http_port, https_port;
+	bool draining;             /* the node's availability is "drain" */
 	uint64_t settings_version; /* for struct proxy_status */
+	struct proxy_front front;  /* only in the first frame of a complete update */
 	LIST_OF(struct proxy_route) routes;
 	LIST_OF(struct proxy_certificate) certificates;
 	LIST_OF(struct proxy_challenge) challenges;

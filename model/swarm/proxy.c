@@ -23,6 +23,7 @@ static const struct field proxy_settings_fields[] = {
 	FIELD_OBJ(T, 5, acme, "ACME", 0, acme_settings),
 	FIELD_STRS(T, 6, certificates, "Certificates", FIELD_OMIT),
 	FIELD_STR(T, 7, ui_host, "UIHost", FIELD_OMIT),
+	FIELD_OBJ(T, 20, front, "Frontend", 0, proxy_front),
 };
 #undef T
 TABLE_DEFINE(proxy_settings, proxy_settings_fields, TABLE_REST(proxy_settings));

@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "model/proxy/front.h"
 #include "model/swarm/object.h"
 
 #define PROXY_ID "proxy" /* of the only object of KIND_PROXY */
@@ -30,6 +31,7 @@ struct proxy_settings {
 	struct acme_settings acme;
 	struct strs certificates; /* the names of secrets with the operator's own certificates */
 	char *ui_host;            /* the host name of the web UI, or NULL */
+	struct proxy_front front;
 	struct table_rest *rest;
 };
 extern const struct table proxy_settings_table;

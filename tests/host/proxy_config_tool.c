@@ -101,17 +101,22 @@ static int save(void *arg, const char *name, const void *data, size_t len, struc
 
 static void render(struct proxy_config *c, const json_t *from, struct err *e)
 {
-	const struct proxy_layout layout = {
+	const char *front = text_of(from, "front");
+	struct proxy_layout layout = {
 		.global = text_of(from, "global"),
 		.http_bind = text_of(from, "http"),
 		.https_bind = text_of(from, "https"),
 		.http_port = 80,
 		.https_port = (uint16_t)number_of(from, "https_port"),
+		.connections = number_of(from, "connections"),
 		.socket_dir = ".",
 		.ui_socket = "./ui.sock",
 	};
 
-	(void)proxy_config_render(c, &layout, save, NULL, e);
+	if (json_read(&proxy_front_table, front, strlen(front), &layout.front, e) == 0 &&
+	    proxy_front_check(&layout.front, e) == 0)
+		(void)proxy_config_render(c, &layout, save, NULL, e);
+	table_done(&proxy_front_table, &layout.front);
 }
 
 static const char *run(struct proxy_config *c, const char *op, const json_t *arg, struct err *e)

@@ -41,7 +41,7 @@ void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_serv
 	if (!s || !s->route)
 		return;
 	if (s->tasks.method == BALANCE_BY_SOURCE)
-		(void)buf_adds(b, " balance hash var(sess.ip)\n hash-type consistent\n");
+		(void)buf_adds(b, " balance hash src\n hash-type consistent\n");
 	else if (s->tasks.method == BALANCE_LEAST_USED)
 		(void)buf_adds(b, " balance leastconn\n");
 	for (const struct entry *x = s->servers; x; x = x->owner_next)

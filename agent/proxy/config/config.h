@@ -46,7 +46,9 @@ struct proxy_layout {
 	uint16_t https_port;
 	const char
 		*socket_dir; /* where each HAProxy creates the sockets that its predecessors use */
-	const char *ui_socket; /* the server of the route ROUTE_UI */
+	const char *ui_socket;    /* the server of the route ROUTE_UI */
+	uint32_t connections;     /* HAProxy's maxconn, or 0 if it is unknown */
+	struct proxy_front front; /* borrowed, and accepted by proxy_front_check() */
 };
 
 /* Receives a file for HAProxy's working directory. It may hold secrets. Returns 0 or -errno. */

@@ -7,6 +7,7 @@
 /* IPv4-mapped addresses are converted as text, because ipmask() also converts 6to4 addresses. */
 static const char connection_rules[] =
 	" tcp-request session set-var(sess.ip) 'src,regsub(\"^::ffff:(?=.*[.])\",)'\n"
+	" tcp-request session set-src var(sess.ip)\n"
 	" tcp-request session set-var(sess.for) var(sess.ip)\n"
 	" tcp-request session set-var-fmt(sess.for) '\"[%[var(sess.ip)]]\"'"
 	" if { var(sess.ip) -m sub : }\n";

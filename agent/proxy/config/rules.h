@@ -17,7 +17,13 @@
 
 void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls);
 
-/* peers.c */
+/*
+ * peers.c
+ *
+ * After these rules, `src` and the log's %ci are the address of the request's client, never in the
+ * IPv4-mapped form, and the header x-forwarded-proto has its scheme; ssl_fc may differ. Each
+ * connection occupies the counter sc0, so a request can track only sc1 and sc2.
+ */
 
 /* Appends the rules that set sess.ip to the client's address. */
 void proxy_connection_rules_render(struct buf *b);

@@ -1,0 +1,10 @@
+/*
+ * Limits of the proxy's clients, and of the peers in front of it.
+ */
+#pragma once
+
+#define LIMIT_PROXY_SUBNETS 1024u /* trusted proxies, and listen addresses */
+#define LIMIT_PROXY_HOPS 8        /* addresses of X-Forwarded-For that are read, from the right */
+/* The default for one client on a node, unless half of the node's connections is less. */
+#define LIMIT_PROXY_CLIENT_CONNECTIONS 10000u
+#define LIMIT_PROXY_REFUSAL_LINES 5 /* clients over that limit that are logged in one minute */

@@ -1,0 +1,33 @@
+/*
+ * The settings of the proxy's frontends: where they listen, and what stands in front of them.
+ *
+ * Zero is the default of each. Only nodes of FEATURE_PROXY_FRONT can apply any other value.
+ */
+#pragma once
+
+#include "base/addr.h"
+#include "base/table/table.h"
+
+#define FEATURE_PROXY_FRONT 8u
+#define PROXY_FRONT_FEATURE "this setting of the proxy" /* its name in errors */
+
+/* These numbers are stored. Never change them. */
+enum access_log_mode { ACCESS_LOG_ON, ACCESS_LOG_QUERY, ACCESS_LOG_OFF };
+extern const char *const access_log_mode_names[ACCESS_LOG_OFF + 1];
+
+struct proxy_front {
+	struct strs trusted; /* the addresses and subnets of peers that may name their clients */
+	bool proxy_protocol; /* those peers begin each connection with a PROXY header */
+	struct strs listen;  /* addresses and subnets, of which a node uses its first match */
+	uint32_t public_http_port, public_https_port; /* 0 to derive them from each request */
+	uint32_t client_connections;
+	enum access_log_mode access_log;
+	struct table_rest *rest;
+};
+extern const struct table proxy_front_table;
+
+/* Parses a subnet or a single address. Returns 0 or -EINVAL. */
+int proxy_subnet_parse(const char *text, struct net_prefix *ret);
+/* Returns 0 or -EINVAL. */
+int proxy_front_check(const struct proxy_front *f, struct err *e);
+bool proxy_front_is_default(const struct proxy_front *f);
