@@ -104,7 +104,6 @@ void haproxy_retire(struct haproxy *h)
 	(void)syscall(SYS_pidfd_send_signal, h->exit->fd, SIGUSR1, NULL, 0);
 	haproxy_unpoll(h);
 	h->retired = true;
-	h->checks = 0;
 }
 
 void haproxy_kill(struct haproxy *h)
@@ -153,13 +152,19 @@ bool haproxy_adopt_all(struct proxy *p)
 
 /* ---- The configuration ---- */
 
+uint64_t haproxy_host_memory(void)
+{
+	uint64_t memory = uv_get_total_memory(), allowed = uv_get_constrained_memory();
+
+	return allowed ? MIN_OF(allowed, memory) : memory;
+}
+
 static uint64_t haproxy_connections_max(void)
 {
-	uint64_t memory = uv_get_total_memory(), allowed = uv_get_constrained_memory(), n;
+	uint64_t n = haproxy_host_memory() / LIMIT_PROXY_CONNECTION_BYTES;
 	struct rlimit files = {0};
 
 	(void)getrlimit(RLIMIT_NOFILE, &files);
-	n = (allowed ? MIN_OF(allowed, memory) : memory) / LIMIT_PROXY_CONNECTION_BYTES;
 	n = MIN_OF(n, files.rlim_max / FDS_PER_CONNECTION);
 	return MIN_OF(n, (uint64_t)LIMIT_PROXY_CONNECTIONS);
 }

@@ -12,6 +12,7 @@
 
 #include "agent/engine/engine_backends.h"
 #include "agent/proxy/proxy_impl.h"
+#include "agent/proxy/replaced.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/timers.h"
@@ -19,8 +20,9 @@
 
 #define CHECK_MS ((uint64_t)timer_ms(TIMER_PROXY_CHECK, LIMIT_PROXY_CHECK_MS))
 #define BIND_RETRY_MS (CHECK_MS / 5)
-#define RETRY_MS 50u                                 /* doubles with each failure */
-#define RELOAD_GAP_MS 100u                           /* between reloads, for each old process */
+#define RETRY_MS 50u                     /* doubles with each failure */
+#define RELOAD_GAP_MS 250u               /* between reloads, for each old process */
+#define RELOAD_GAP_MAX_MS (CHECK_MS / 2) /* a revoked password may be valid for that long */
 #define START_CHECKS (6 * LIMIT_PROXY_SILENT_CHECKS) /* loading many certificates is slow */
 #define STABLE_CHECKS 6  /* after which earlier crashes no longer count */
 #define COLLECT_CHECKS 2 /* between calls of proxy_config_collect() */
@@ -127,16 +129,10 @@ void proxy_on_exit(struct proxy *p, const struct haproxy *h, const char *how)
 	proxy_wake(p);
 }
 
-static void proxy_old_kill(struct haproxy *h, const char *why)
-{
-	log_warn("proxy: closing the remaining connections of a replaced HAProxy process: %s", why);
-	haproxy_kill(h);
-}
-
 /* Without a reply, the process is exiting, or proxy_on_check() will kill it. */
 static void proxy_on_started(struct proxy *p, char *reply) /* NOLINT(*-non-const-parameter) */
 {
-	unsigned old = 0;
+	uint64_t gap_ms = 0;
 
 	if (!reply || renameat(p->dir, PROXY_STARTING_SOCKET, p->dir, PROXY_ADMIN_SOCKET) < 0)
 		return;
@@ -148,10 +144,10 @@ static void proxy_on_started(struct proxy *p, char *reply) /* NOLINT(*-non-const
 	p->backends.n = 0;
 	for (struct haproxy *h = p->current->prev; h != p->current; h = h->prev) {
 		haproxy_retire(h);
-		if (!h->killed && ++old > LIMIT_PROXY_OLD)
-			proxy_old_kill(h, "there are too many such processes");
+		gap_ms += RELOAD_GAP_MS;
 	}
-	p->start_after_ms = clock_mono_ms() + (uint64_t)old * RELOAD_GAP_MS;
+	p->start_after_ms = clock_mono_ms() + MIN_OF(gap_ms, RELOAD_GAP_MAX_MS);
+	proxy_replaced_limit(p);
 }
 
 static void proxy_start(struct proxy *p)
@@ -311,15 +307,12 @@ static void proxy_on_check(uv_timer_t *timer)
 	struct proxy *p = timer->data;
 	struct haproxy *awaited = p->starting ? p->starting : p->admin ? p->current : NULL;
 
-	for (struct haproxy *h = p->processes; h; h = h->next)
-		if (++h->checks > LIMIT_PROXY_OLD_CHECKS && h->retired && !h->killed)
-			proxy_old_kill(h, "its time to finish them has expired");
 	if (awaited &&
 	    ++p->silent_checks > (p->starting ? START_CHECKS : LIMIT_PROXY_SILENT_CHECKS)) {
 		awaited->hung = true;
 		haproxy_kill(awaited);
 	}
-	if (p->current && p->current->checks > STABLE_CHECKS) {
+	if (p->current && ++p->current->checks > STABLE_CHECKS) {
 		p->recent_crashes = 0;
 		p->crash_error = ERR_INIT;
 	}

@@ -33,7 +33,7 @@ struct haproxy {
 	char *pid_file;
 	bool retired; /* it has been told to finish its connections, or killed */
 	bool killed, hung;
-	unsigned checks; /* since it was started or retired */
+	unsigned checks; /* since it became the current one */
 	struct haproxy *prev, *next;
 };
 
@@ -80,6 +80,7 @@ struct proxy {
 	struct haproxy *processes; /* oldest first */
 	struct haproxy *current;   /* the one that takes commands; never an adopted one */
 	struct haproxy *starting;
+	struct replaced_survey *survey;
 	bool reload_due;
 	uint64_t start_after_ms;
 	unsigned failed_starts, recent_crashes;
@@ -164,6 +165,8 @@ void proxy_command_cancel(struct proxy *p);
 
 /* ---- haproxy.c: the processes ---- */
 
+/* Returns the bytes of memory of the host, or of the daemon's cgroup if that has fewer. */
+uint64_t haproxy_host_memory(void);
 /* Renders the configuration and sets `starting`. Returns -ENOPKG if HAProxy is not installed. */
 int haproxy_start(struct proxy *p, struct err *e);
 /* Lists the previous daemon's processes. Returns whether it had any, even if they have exited. */

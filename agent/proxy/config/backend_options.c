@@ -11,13 +11,19 @@
 #include "base/text/base64.h"
 
 /* clang-format off */
-/* The types are prefixes. Those of event streams, JSON lines and gRPC must not match. */
+/*
+ * The types are prefixes. Those of event streams, JSON lines and gRPC must not match. HAProxy 2.6
+ * holds back the last bytes that it has compressed, so it leaves the types of other streams alone.
+ */
 static const char compression_settings[] =
 	" compression algo gzip\n"
-	" compression type text/html text/css text/plain text/xml text/javascript text/csv"
-	" text/markdown application/javascript application/json application/ld+json"
-	" application/manifest+json application/xml application/xhtml+xml application/rss+xml"
-	" application/atom+xml application/wasm image/svg+xml font/ttf font/otf\n";
+	" compression type text/html text/css text/javascript application/javascript"
+	" application/manifest+json application/xhtml+xml application/rss+xml application/atom+xml"
+	" application/wasm image/svg+xml font/ttf font/otf\n"
+	".if version_atleast(3.0)\n"
+	" compression type text/plain text/csv text/markdown text/xml application/xml"
+	" application/json application/ld+json\n"
+	".endif\n";
 
 /*
  * A request can track only three counters, which are taken. The src_ fetches need none, but their

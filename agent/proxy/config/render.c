@@ -9,8 +9,12 @@
 
 #include "agent/proxy/config/rules.h"
 #include "base/limits/network/proxy_config.h"
+#include "base/limits/swarm/route_options.h"
 
 #define FILE_BYTES (1u << 30)
+/* What HAProxy keeps free in a buffer for added headers. Each takes 8 bytes besides its text. */
+#define REWRITE_SPACE 1024u
+#define ROUTE_HEADER_SPACE (LIMIT_ROUTE_HEADER_BYTES + 8 * LIMIT_ROUTE_HEADERS)
 
 /* clang-format off */
 static const char tls_settings[] =
@@ -84,7 +88,9 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 	(void)buf_addf(b, "global\n%s%s", l->global, tls_settings);
 	(void)buf_addf(b,
 		       " tune.bufsize %u\n tune.http.maxhdr %u\n tune.h2.initial-window-size %u\n",
-		       LIMIT_PROXY_HEADER_BYTES, LIMIT_PROXY_HEADERS, LIMIT_PROXY_H2_WINDOW);
+		       LIMIT_PROXY_HEADER_BYTES + ROUTE_HEADER_SPACE, LIMIT_PROXY_HEADERS,
+		       LIMIT_PROXY_H2_WINDOW);
+	(void)buf_addf(b, " tune.maxrewrite %u\n", REWRITE_SPACE + ROUTE_HEADER_SPACE);
 	protocol_settings_render(b);
 	(void)buf_addf(b, "defaults common\n mode http\n%s", str_or_empty(l->defaults));
 	(void)buf_addf(b, "defaults clients from common\n%s%s", client_settings, http2_rules);
