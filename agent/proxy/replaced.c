@@ -81,16 +81,22 @@ static size_t streams_count(pid_t pid, const struct stream_sockets *s)
 	return n;
 }
 
+/* HAProxy's cache of TLS sessions is shared memory, although no other process has it. */
 static uint64_t memory_read(pid_t pid)
 {
+	static const char *const fields[] = {"\nRssAnon:", "\nRssShmem:"};
 	auto_free char *path = xasprintf("/proc/%d/status", pid);
 	auto_buf text = BUF_INIT(LIMIT_FILE_SMALL);
-	const char *line;
+	uint64_t kib = 0;
 
-	if (file_read_at(AT_FDCWD, path, &text) < 0)
-		return 0;
-	line = strstr(buf_text(&text), "\nRssAnon:");
-	return line ? strtoull(strchr(line, ':') + 1, NULL, 10) << 10 : 0;
+	(void)file_read_at(AT_FDCWD, path, &text);
+	for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+		const char *line = strstr(buf_text(&text), fields[i]);
+
+		if (line)
+			kib += strtoull(line + strlen(fields[i]), NULL, 10);
+	}
+	return kib << 10;
 }
 
 void replaced_measure(struct replaced_processes *all, uint16_t http_port, uint16_t https_port)

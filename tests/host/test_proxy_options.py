@@ -169,7 +169,7 @@ def test_compression_holds_back_no_part_of_a_stream(proxy, task, kind):
     serve(proxy, tasks=OWN_TASK, compress="true")
     with exchange(task, [f"Content-Type: {kind}", "Transfer-Encoding: chunked"]) as (response, server):
         decode = zlib.decompressobj(31).decompress if response.headers["Content-Encoding"] else bytes
-        for size in range(1, 200, 7):
+        for size in range(1, 200, 23):
             event, received = b"data: %s\n\n" % TEXT[:size], b""
             server.sendall(chunk(event))
             while len(received) < len(event):

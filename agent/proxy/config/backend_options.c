@@ -31,7 +31,7 @@ static const char compression_settings[] =
  * counted and keep the entry from expiring.
  */
 static const char rate_rules[] =
-	" http-request set-var(req.limit) be_name,concat(/),map_str_int(options.map)\n"
+	" http-request set-var(req.limit) be_name,concat(/),map_str(options.map)\n"
 	" http-request set-var(req.source) src\n"
 	" http-request set-src var(sess.ip),ipmask(32,64)\n"
 	" http-request set-var(req.excess) src_gpc0_rate,sub(req.limit)\n"
