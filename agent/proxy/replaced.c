@@ -151,10 +151,10 @@ static void replaced_kill(struct proxy *p, const struct replaced_process *r)
 		if (h->pid != r->pid || !h->retired)
 			continue;
 		if (r->streams)
-			log_warn("proxy: closing %zu streams of the replaced HAProxy process %d: "
-				 "there are too many such processes for this node, and no other "
-				 "has fewer streams; change routes less often, or add memory",
-				 r->streams, r->pid);
+			log_warn("proxy: killing the replaced HAProxy process %d, which has the "
+				 "fewest streams (%zu): there are too many such processes for this "
+				 "node; change routes less often",
+				 r->pid, r->streams);
 		else
 			log_info("proxy: stopping the idle replaced HAProxy process %d: there are "
 				 "too many such processes for this node",

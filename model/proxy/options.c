@@ -10,6 +10,8 @@
 #include "base/limits/swarm/route_options.h"
 #include "model/value/labels.h"
 
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789_-"
+
 #define T struct route_options
 static const struct field route_options_fields[] = {
 	FIELD_STRMAP(T, 1, headers, NULL, 0),  FIELD_BOOL(T, 2, compress, NULL, 0),
@@ -48,8 +50,7 @@ static const char *header_refusal(const char *name, const char *value)
 {
 	size_t n = strlen(value);
 
-	if (!islower((unsigned char)name[0]) ||
-	    name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_-")])
+	if (!islower((unsigned char)name[0]) || name[strspn(name, NAME_CHARACTERS)])
 		return "a header's name must be a letter followed by letters, digits, - and _";
 	if (is_framing_header(name))
 		return "this header is part of the protocol, and cannot be changed";
@@ -71,8 +72,9 @@ static int headers_check(const struct strmap *headers, struct err *e)
 	LIST_EACH (h, headers) {
 		const char *why = header_refusal(h->key, h->value);
 
-		if (why)
-			return err_set(e, -EINVAL, "label " HTTP_HEADER_PREFIX "%.60s: %s", h->key,
+		if (why) /* The name is quoted only as far as it is valid. */
+			return err_set(e, -EINVAL, "label " HTTP_HEADER_PREFIX "%.*s: %s",
+				       (int)MIN_OF(strspn(h->key, NAME_CHARACTERS), 60u), h->key,
 				       why);
 		bytes += strlen(h->key) + strlen(h->value);
 	}

@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.swarm(1, 1, "--metrics-addr=:9323"), pytest.mark.timer
 NAME = "web.localhost"
 PLAIN = {"shoal.http.https": "optional"}
 UID = 2147484091
-OLD = 8  # LIMIT_PROXY_OLD
+RELOADS = 9
 LOG_LINES = 50  # LIMIT_PROXY_LOG_LINES
 THREADS = 16  # LIMIT_PROXY_THREADS
 CONNECTIONS = 100_000  # LIMIT_PROXY_CONNECTIONS
@@ -312,16 +312,16 @@ def test_a_container_and_the_proxy_never_take_each_others_port(swarm, served):
 
 
 @pytest.mark.slow
-def test_reloads_lose_no_request_and_old_processes_are_limited(swarm, served):
+def test_reloads_lose_no_request_and_keep_busy_processes(swarm, served):
     begin, responses = slow_service(swarm, "w1"), []
     first = only_pid(swarm)
     with steady_requests(swarm):
-        for number in range(OLD + 1):
+        for number in range(RELOADS):
             assert first in haproxy_pids(swarm, "w1")
             responses.append(begin())
             reload(swarm, number)
-    wait_for("the oldest process has exited", lambda: first not in haproxy_pids(swarm, "w1"))
-    wait_for("the others remain", lambda: metric(swarm, "old_processes") == OLD)
+    wait_for("all of them remain", lambda: metric(swarm, "old_processes") == RELOADS)
+    assert first in haproxy_pids(swarm, "w1")
 
 
 @pytest.mark.skipif(not shutil.which("strace"), reason="needs strace")
@@ -355,18 +355,6 @@ def test_an_old_process_does_not_poll_the_listeners(swarm, served):
     reload(swarm, 0)
     wait_for("it no longer is", lambda: not polls(), passing=(FileNotFoundError,))
     assert request(kept).status == 200
-
-
-@pytest.mark.slow
-def test_an_old_process_is_killed_in_the_end(make_cluster, monkeypatch):
-    """That is after LIMIT_PROXY_OLD_CHECKS."""
-    monkeypatch.setenv("SHOAL_TEST_TIMERS", "proxy-check=60ms")
-    swarm = make_cluster(1, 0)
-    enable(swarm)
-    with slow_service(swarm, "m1")():
-        reload(swarm, 0)
-        wait_for("the log", lambda: "its time to finish them has expired" in swarm.log("m1"), 180, every=1)
-        only_pid(swarm, "m1")
 
 
 @pytest.mark.slow

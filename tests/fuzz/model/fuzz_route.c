@@ -7,6 +7,7 @@
  * Runs in: `shoald`, as root
  * Covers: model/proxy/route.c:is_object_name,*_parse,*_read,route_labels,*_is_valid
  * Covers: model/proxy/route.c:users_are_canonical model/proxy/users.c model/value/http_name.c
+ * Covers: model/proxy/options.c
  */
 #include <assert.h>
 #include <string.h>
@@ -37,6 +38,8 @@ static void label_try(const char *name, const char *text, const struct bytes *us
 			assert(!strpbrk(host, SYNTAX));
 		STRS_EACH (subnet, &r.allow)
 			assert(!strpbrk(subnet, SYNTAX));
+		LIST_EACH (header, &r.options.headers)
+			assert(!strpbrk(header->key, SYNTAX) && !strpbrk(header->value, "\r\n"));
 	}
 	strmap_done(&labels);
 }
@@ -44,11 +47,13 @@ static void label_try(const char *name, const char *text, const struct bytes *us
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	auto_free char *text = xstrndup((const char *)data, size);
+	auto_free char *header = xasprintf(HTTP_HEADER_PREFIX "%s", text);
 	const struct bytes users = {(uint8_t *)(uintptr_t)data, size};
 
 	for (const struct label *l = label_table; l->name; l++)
 		if (label_is_below(l->name, HTTP_LABEL))
 			label_try(l->name, text, &users);
 	label_try(HTTP_AUTH_LABEL, "users", &users);
+	label_try(header, "value", &users);
 	return 0;
 }
