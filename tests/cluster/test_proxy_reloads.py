@@ -2,25 +2,39 @@
 
 import base64
 import contextlib
+import re
 import subprocess
+import time
+from pathlib import Path
 
 import pytest
-from proxylib import connect, enable, haproxy_pids, request, wait_served, web_service
+from proxylib import connect, enable, fetch, haproxy_pids, request, wait_served, web_service
 from trafficlib import dial, host, node_address
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.timers("proxy-check=1s")]
 LIMIT_PROXY_OLD = 128
+GAP_S = 0.5  # between reloads while two replaced processes run: half of that timer
 DOWNLOAD = 50_000_000
 PLAIN = {"shoal.http.https": "optional"}
 CHAT = rf"""
 read method path version || exit; while read line && [ ${{#line}} -gt 1 ]; do :; done
 case $path in
-/socket) printf 'HTTP/1.1 101 X\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n'; exec cat;;
+/socket) printf 'HTTP/1.1 101 X\r\nConnection: upgrade\r\nUpgrade: websocket\r\n'
+    printf 'Sec-WebSocket-Accept: ICX+Yqv66kxgM0FcWaLWlFLwTAI=\r\n\r\n'; exec cat;;
 /download) printf 'HTTP/1.1 200 OK\r\nContent-Length: {DOWNLOAD}\r\n\r\n'; exec head -c {DOWNLOAD} /dev/zero;;
 *) printf 'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n';;
 esac
 """
+
+
+def listens(pid):
+    """Returns whether the process has its listener. A replaced one may reuse the descriptor for a connection."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        inode = Path(f"/proc/{pid}/fd/3").stat().st_ino
+        tables = "".join(Path(f"/proc/{pid}/net/{name}").read_text() for name in ("tcp", "tcp6"))
+        return any(row[3] == "0A" and row[9] == str(inode) for row in map(str.split, tables.splitlines()))
+    return False
 
 
 class Site:
@@ -43,11 +57,12 @@ class Site:
         return {"Authorization": "Basic " + base64.b64encode(f"u{self.user}:word".encode()).decode()}
 
     def change_password(self, times=1):
-        revoked = self.login()
+        revoked, replaced = self.login(), haproxy_pids(self.swarm, "m1")[-1]
         for _ in range(times):
             self.user += 1
             self.swarm.update("m1", "/secrets/users", self.users())
         wait_served(self.swarm, "m1", "tool.test", headers=self.login(), tls=False)
+        wait_for("the previous process to stop accepting", lambda: not listens(replaced))
         wait_served(self.swarm, "m1", "tool.test", headers=revoked, status=401, tls=False)
 
     def change_label(self, name, value):
@@ -76,7 +91,7 @@ class Site:
 @pytest.fixture(name="site")
 def fixture_site(make_cluster):
     with contextlib.ExitStack() as stack:
-        yield Site(make_cluster(1, 0), stack)
+        yield Site(make_cluster(1, 0, "--metrics-addr=:9323"), stack)
 
 
 def is_open(websocket):
@@ -106,6 +121,19 @@ def test_no_label_or_password_of_one_route_closes_a_connection_of_another(site):
     wait_for("the replaced processes to exit", lambda: len(haproxy_pids(site.swarm, "m1")) == 1)
 
 
+def test_a_burst_of_changes_shares_its_reloads(site):
+    def reloads():
+        text = fetch(site.swarm, "m1", "m1", "/metrics", tls=False, port=9323).text
+        return int(re.search(r"^shoal_proxy_reloads_total (\d+)", text, re.M)[1])
+
+    for _ in range(2):
+        site.websocket()
+        site.change_password()
+    start, before = time.monotonic(), reloads()
+    site.change_password(times=100)
+    assert reloads() - before <= (time.monotonic() - start) / GAP_S + 1
+
+
 def test_the_limit_ends_idle_processes_first_and_then_the_one_with_the_fewest_streams(site):
     """Half of the processes are adopted. The host needs 6 GB, or else the limit on their memory applies first."""
     swarm, websockets, idle = site.swarm, [], None
@@ -119,7 +147,7 @@ def test_the_limit_ends_idle_processes_first_and_then_the_one_with_the_fewest_st
             swarm.tool("stop", "m1")
             swarm.tool("start", "m1")
             swarm.leader()
-            wait_for("a reload", lambda: haproxy_pids(swarm, "m1")[-1] != current)
+            wait_for("a reload", lambda: not listens(current))
         site.change_password()
         wait_for("the limit", lambda: len(haproxy_pids(swarm, "m1")) <= LIMIT_PROXY_OLD + 1)
         if number == LIMIT_PROXY_OLD:
