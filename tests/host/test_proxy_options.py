@@ -3,6 +3,7 @@
 import contextlib
 import gzip
 import http.client
+import re
 import socket
 import subprocess
 import time
@@ -240,13 +241,14 @@ def test_the_rate_limit_precedes_the_password_and_keeps_the_clients_address(prox
 
 @slow
 def test_a_route_with_too_many_clients_denies_nobody_and_affects_no_other(proxy):
-    serve(proxy, rate="1/m", tasks=[])
+    serve(proxy, rate="1/m")
     serve(proxy, service="other", host="b.test", rate="1/m")
     assert admitted(3, "b.test") == 1
-    for number in range(LIMIT_ROUTE_RATE_CLIENTS + 1000):
-        with connect(source=f"127.1.{number >> 8}.{number & 255}") as connection:
-            connection.sendall(b"GET / HTTP/1.1\r\nHost: a.test\r\n\r\n")
-            assert connection.recv(12) == b"HTTP/1.1 503"
-        if number % 10_000 == 0:
-            assert admitted(2, "b.test", source=f"127.2.0.{number // 10_000 + 1}") == 1
-    assert [outcome("a.test") for _ in range(2)] == [503, 429]
+    # Real clients would need a minute to fill the table of the first backend, and then its entries expire.
+    for first in range(0, LIMIT_ROUTE_RATE_CLIENTS + 1000, 500):
+        proxy.command(";".join(f"set table b1 key fd00:{n:x}:: data.gpc0 1" for n in range(first, first + 500)) + "\n")
+    used = int(re.search(r"table: b1,.* used:(\d+)", proxy.command("show table\n"))[1])
+    assert 0.9 * LIMIT_ROUTE_RATE_CLIENTS < used <= LIMIT_ROUTE_RATE_CLIENTS
+    for number in range(1, 30):
+        assert [outcome("a.test", source=f"127.1.0.{number}") for _ in range(2)] == ["web", 429]
+    assert admitted(3, "b.test") == 0
