@@ -58,7 +58,7 @@ def test_the_table_has_exactly_the_labels_that_the_sources_use():
     table = (TOP / "model/value/labels.def").read_text()
     code = " ".join(path.read_text() for layer in LAYERS for path in (TOP / layer).rglob("*.[ch]"))
     rows = set(re.findall(r"^LABEL_ROW\((\w+)", table, re.M))
-    prefixes = {"AUTOSCALE_LABEL", "HTTP_LABEL"}
+    prefixes = {"AUTOSCALE_LABEL", "HTTP_LABEL", "HTTP_HEADER_PREFIX"}
     assert set(re.findall(r"^#define (\w+)", table, re.M)) - rows == prefixes, "add a row for each name"
     assert not rows - set(re.findall(r"\w+_LABEL\b", code)), "remove these labels from model/value/labels.def"
     assert len(re.findall(r"^\| `shoal\.\S+` \|", (GENERATED / "labels.md").read_text(), re.M)) == len(rows)
