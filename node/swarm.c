@@ -18,6 +18,7 @@
 #include "manager/problems/notifier.h"
 #include "manager/rules/cluster/managers.h"
 #include "manager/world/world_uv.h"
+#include "model/proxy/acme_dns.h"
 #include "node/external_ca.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_call.h"
@@ -222,6 +223,16 @@ static void *fetcher_start(void *arg, const struct http_fetch *f, http_fetch_don
 
 static const struct http_fetcher fetcher = {fetcher_start, engine_post_cancel};
 
+static void *dns_updater_start(void *arg, const struct dns_change *c, dns_change_done done,
+			       void *done_arg)
+{
+	const struct swarm *s = arg;
+
+	return engine_dns_change(s->config.engine, c, done, done_arg);
+}
+
+static const struct dns_updater dns_updater = {dns_updater_start, engine_post_cancel};
+
 void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 {
 	*ret = (struct manager_config){.world = &s->world,
@@ -236,6 +247,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .external_ca = external_ca_transport(s),
 				       .webhook = &webhook_transport,
 				       .fetcher = &fetcher,
+				       .dns_updater = &dns_updater,
 				       .outdated = on_outdated,
 				       .arg = s,
 				       .address = known_address,

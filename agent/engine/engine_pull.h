@@ -60,5 +60,9 @@ void *engine_post(struct engine *engine, const struct bytes *url, const char *he
 /* Implements `start` of struct http_fetcher. */
 void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
 		   void *arg);
-/* Aborts a post or a fetch, and suppresses its `done`. */
+/* Implements `start` of struct dns_updater. */
+struct dns_change;
+void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
+			void *arg);
+/* Aborts a post, a fetch or a change, and suppresses its `done`. */
 void engine_post_cancel(void *handle);

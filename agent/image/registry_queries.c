@@ -3,6 +3,7 @@
  *
  * Each runs on its own thread. See agent/engine/engine_pull.h.
  */
+#include "agent/acme/record.h"
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/job.h"
@@ -25,9 +26,10 @@ struct registry_query {
 	char *ref;
 	bool with_id;
 	struct registry_image image;
-	/* For a post. */
+	/* For a post, or a change of a DNS record. */
 	engine_done posted;
 	struct json_post post;
+	struct dns_change change;
 	/* For a fetch. */
 	http_fetch_done fetched;
 	struct http_fetch fetch;
@@ -56,10 +58,7 @@ static void query_fetch_done(struct registry_query *q)
 	free(q->fetch.body);
 	free(q->fetch.type);
 	free(q->fetch.roots);
-	free(q->response.location);
-	free(q->response.nonce);
-	free(q->response.address);
-	buf_done(&q->response.body);
+	registry_fetched_done(&q->response);
 }
 
 static void query_done(struct job *j)
@@ -85,6 +84,9 @@ static void query_done(struct job *j)
 		secret_free(q->post.url, strlen(q->post.url) + 1);
 	free(q->post.header);
 	free(q->post.json);
+	secret_free(q->change.credentials.p, q->change.credentials.n);
+	free(q->change.host);
+	free(q->change.value);
 	registry_login_done(&q->login);
 	table_done(&registry_image_table, &q->image);
 	cancel_done(&q->cancel);
@@ -160,8 +162,8 @@ static void query_fetch_run(struct job *j)
 {
 	struct registry_query *q = container_of(j, struct registry_query, job);
 
-	j->status =
-		registry_fetch(q->pulls->registry, &q->fetch, &q->cancel, &q->response, &j->err);
+	j->status = registry_fetch(q->pulls->registry, &q->fetch, &(struct fetch_extras){0},
+				   &q->cancel, &q->response, &j->err);
 }
 
 void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
@@ -176,6 +178,29 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 	q->fetch.type = xstrdup(f->type);
 	q->fetch.roots = xstrdup(f->roots);
 	q->job.run = query_fetch_run;
+	engine_job_start(engine, &q->job, JOB_THREAD);
+	return q;
+}
+
+static void query_dns_run(struct job *j)
+{
+	struct registry_query *q = container_of(j, struct registry_query, job);
+
+	j->status = dns_change_apply(q->pulls->registry, &q->change, &q->cancel, &j->err);
+}
+
+void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
+			void *arg)
+{
+	struct registry_query *q = query_new(engine, NULL, arg);
+	const struct bytes *key = &c->credentials;
+
+	q->posted = done;
+	q->change = (struct dns_change){{key->n ? secret_copy(key->p, key->n) : NULL, key->n},
+					xstrdup(c->host),
+					xstrdup(c->value),
+					c->remove};
+	q->job.run = query_dns_run;
 	engine_job_start(engine, &q->job, JOB_THREAD);
 	return q;
 }

@@ -13,12 +13,13 @@
 /* The body of POST /proxy. An absent member keeps its setting, and an empty one resets it. */
 struct acme_patch {
 	char *email, *directory, *ca, *eab_id, *eab_key;
+	struct strs dns;
 };
 #define T struct acme_patch
 static const struct field acme_patch_fields[] = {
 	FIELD_STR(T, 0, email, "Email", 0),    FIELD_STR(T, 0, directory, "Directory", 0),
 	FIELD_STR(T, 0, ca, "CA", 0),          FIELD_STR(T, 0, eab_id, "EABKeyID", 0),
-	FIELD_STR(T, 0, eab_key, "EABKey", 0),
+	FIELD_STR(T, 0, eab_key, "EABKey", 0), FIELD_STRS(T, 0, dns, "DNS", FIELD_GIVEN),
 };
 #undef T
 static TABLE_DEFINE(acme_patch, acme_patch_fields);
@@ -114,6 +115,21 @@ static void front_patch(struct proxy_front *f, const struct front_patch *p)
 }
 
 /* The leader keeps the stored EAB key unless the request has one. */
+static void acme_settings_patch(struct acme_settings *s, const struct acme_patch *p)
+{
+	/* The roots and the external account belong to one CA. */
+	if (p->directory &&
+	    strcmp(*p->directory ? p->directory : ACME_DIRECTORY_DEFAULT, s->directory) != 0)
+		s->ca = s->eab_id = NULL;
+	text_patch(&s->email, p->email);
+	text_patch(&s->directory, p->directory);
+	text_patch(&s->ca, p->ca);
+	text_patch(&s->eab_id, p->eab_id);
+	s->eab_key = (struct bytes){(uint8_t *)p->eab_key, strlen(str_or_empty(p->eab_key))};
+	if (p->dns.v)
+		s->dns = p->dns;
+}
+
 static void settings_patch(struct proxy_settings *s, const struct proxy_patch *p)
 {
 	s->enabled = !p->enabled || *p->enabled;
@@ -125,12 +141,7 @@ static void settings_patch(struct proxy_settings *s, const struct proxy_patch *p
 	number_patch(&s->https_port, p->https_port);
 	front_patch(&s->front, &p->front);
 	text_patch(&s->ui_host, p->ui_host);
-	text_patch(&s->acme.email, p->acme.email);
-	text_patch(&s->acme.directory, p->acme.directory);
-	text_patch(&s->acme.ca, p->acme.ca);
-	text_patch(&s->acme.eab_id, p->acme.eab_id);
-	s->acme.eab_key =
-		(struct bytes){(uint8_t *)p->acme.eab_key, strlen(str_or_empty(p->acme.eab_key))};
+	acme_settings_patch(&s->acme, &p->acme);
 }
 
 static void patch_submit(struct api_req *r, const struct store *s, const struct proxy_patch *patch)

@@ -393,6 +393,8 @@ static const struct flag proxy_enable_flags[] = {
 	{"acme-ca", 0, FLAG_STRING, "File with the roots that verify the ACME directory"},
 	{"acme-directory", 0, FLAG_STRING,
 	 "URL of the CA's ACME directory (default Let's Encrypt)"},
+	{"acme-dns", 0, FLAG_LIST,
+	 "Validate a zone's names by DNS, with a provider's credentials (ZONE=SECRET)"},
 	{"acme-eab-key-file", 0, FLAG_STRING, "File with the MAC key of the external account"},
 	{"acme-eab-kid", 0, FLAG_STRING, "Key ID of the external account, if the CA requires one"},
 	{"acme-email", 0, FLAG_STRING, "Contact address for the CA; turns on Let's Encrypt"},

@@ -35,6 +35,7 @@ static const struct setting {
 } settings[] = {
 	{"acme-ca", "CA", SETTING_FILE},
 	{"acme-directory", "Directory", SETTING_TEXT},
+	{"acme-dns", "DNS", SETTING_LIST},
 	{"acme-eab-key-file", "EABKey", SETTING_FILE},
 	{"acme-eab-kid", "EABKeyID", SETTING_TEXT},
 	{"acme-email", "Email", SETTING_TEXT},

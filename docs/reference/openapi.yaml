@@ -2716,7 +2716,8 @@ components:
           type: object
           properties:
             Email: {type: string}
-            Directory: {type: string}
+            Directory: {type: string, description: Another one resets `CA` and `EABKeyID` unless they are given.}
+            DNS: {type: array, items: {type: string}, description: The zones that use the DNS-01 challenge as `ZONE=SECRET`.}
             CA: {type: string, description: The PEM roots that verify the directory.}
             EABKeyID: {type: string}
             EABKey: {type: string, description: The external account's key in base64url. It is never returned.}

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "manager/quota/quota.h"
+#include "manager/rules/proxy_routes.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
@@ -56,6 +57,8 @@ const char *access_owner(const struct store *s, const struct object *o)
 	if (o->kind == KIND_TASK)
 		return service_stack(s, task->service,
 				     store_template(s, task->service, task->template_version));
+	if (proxy_secret_is_dns(s, o)) /* It controls the names of all stacks. */
+		return NULL;
 	if ((o->kind == KIND_SECRET || o->kind == KIND_CONFIG) && secret_is_superseded(o))
 		return superseded_stack(s, o);
 	return access_stack_of(o);
@@ -118,7 +121,8 @@ bool access_sees(const struct access_token *t, const struct store *s, const stru
 	if (access_is_scoped(t) && o->kind == KIND_QUOTA)
 		return quota_concerns(s, (const struct quota *)o, &t->spec.stacks);
 	return !access_is_scoped(t) ||
-	       access_sees_named(t, o->kind, object_name(o), access_owner(s, o));
+	       (!proxy_secret_is_dns(s, o) &&
+		access_sees_named(t, o->kind, object_name(o), access_owner(s, o)));
 }
 
 const char *access_name(const struct access_token *t, const struct store *s, const struct object *o)

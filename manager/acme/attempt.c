@@ -1,5 +1,6 @@
 /*
- * Attempts: the self-check, and the I/O of the ACME client. See reconcile_impl.h.
+ * Attempts: the self-check, publishing the challenge, and the I/O of the ACME client. See
+ * reconcile_impl.h.
  *
  * The self-check fetches a permanent challenge through the name. Its failure never prevents an
  * order, because the leader may be unable to reach its own public address. Instead, a change of its
@@ -9,6 +10,7 @@
 
 #include "base/log.h"
 #include "base/str.h"
+#include "manager/acme/jws.h"
 #include "manager/acme/reconcile_impl.h"
 
 #define PROBE_TIMEOUT_MS 5000
@@ -30,6 +32,11 @@ struct attempt {
 	/* The wait for the nodes to serve the challenge. */
 	int64_t spread_until;
 	char *spread_after, *spread_node;
+	/* The DNS-01 challenge. */
+	void *change;
+	char *published; /* the record's value */
+	bool visible;    /* all name servers have served it */
+	char *subdomain; /* of the acme-dns account, which this attempt has to itself */
 };
 
 static int64_t attempt_now(const struct attempt *a)
@@ -124,21 +131,76 @@ static bool attempt_spread(struct attempt *a)
 	return true;
 }
 
+/* Publishing records */
+
+static void attempt_published(void *arg, int rc, const struct err *e)
+{
+	struct attempt *a = arg;
+
+	a->change = NULL;
+	a->visible = rc > 0;
+	a->client.deadline_ns += attempt_now(a) - a->resume_at; /* the CA has not used that time */
+	if (rc < 0)
+		acme_client_dns_fail(&a->client, e->msg);
+	attempt_resume(a, 0);
+}
+
+/* Stores the challenge's record, and then adds it. Returns false once the CA may be notified. */
+static bool attempt_publish(struct attempt *a, const struct certificate *c)
+{
+	struct reconciler *r = a->reconciler;
+	const struct secret *secret = zone_secret(r, c->host);
+	auto_free char *value = jws_digest(a->client.key_authorization);
+	const struct dns_change change = {secret ? secret->spec.data : (struct bytes){0}, c->host,
+					  value, false};
+
+	if (str_same(a->published, value))
+		return false;
+	if (!record_store(r, c, value)) {
+		a->resume_at = r->now + SPREAD_RETRY_NS;
+		return true;
+	}
+	str_set(&a->published, value);
+	a->resume_at = r->now;
+	a->change = r->config.updater->start(r->config.fetcher_arg, &change, attempt_published, a);
+	return true;
+}
+
+/* acme-dns drops the older of its two values, so the names of one account take turns. */
+static bool attempt_turn_take(struct attempt *a, const struct secret *secret)
+{
+	auto_dns_credentials k = {0};
+
+	if (!secret || dns_credentials_read(&secret->spec.data, &k, NULL) < 0 || !k.subdomain)
+		return true;
+	IDSET_EACH (entry, &a->reconciler->attempts)
+		if (str_same(((const struct attempt *)entry->pointer)->subdomain, k.subdomain))
+			return false;
+	a->subdomain = xstrdup(k.subdomain);
+	return true;
+}
+
 /* Storing the client's progress */
 
 static void attempt_failure_record(const struct attempt *a, struct certificate_attempts *to,
 				   int64_t not_after)
 {
 	const struct acme_client *c = &a->client;
-	bool validation = a->probe && c->failure <= CERTIFICATE_WRONG_SERVER;
+	const char *seen = a->probe;
+	bool validation = c->failure <= CERTIFICATE_WRONG_SERVER;
 
 	to->failure = c->failure;
 	/* Not every CA has a separate error for a name without an address. */
 	if (c->failure == CERTIFICATE_CONNECTION && str_same(a->probe, PROBE_NO_ADDRESS))
 		to->failure = CERTIFICATE_DNS;
+	if (validation && c->by_dns) {
+		to->failure = CERTIFICATE_DNS_RECORD;
+		seen = a->visible ? "all name servers have the record"
+				  : "the record is not visible";
+	}
 	free(to->error);
-	to->error = validation ? xasprintf("%s (from the leader, %s)", c->error.msg, a->probe)
-			       : xstrdup(c->error.msg);
+	to->error = validation && seen ? xasprintf("%s (from the leader, %s)", c->error, seen)
+				       : xstrdup(c->error);
 	str_set(&to->probe, a->probe);
 	acme_back_off(to, a->reconciler->now, c->retry_after_s, not_after);
 }
@@ -237,15 +299,19 @@ static void attempt_decide(struct attempt *a, const struct certificate *c)
 	struct reconciler *r = a->reconciler;
 	const struct acme *account = reconciler_account(r);
 	int64_t at = acme_paused_until(account), again = INT64_MAX;
+	const struct secret *secret = c ? zone_secret(r, c->host) : NULL;
 
 	if (c) {
 		bool doubtful = c->attempts.orders && !str_same(a->probe, PROBE_PASSED);
-		int64_t due = acme_order_at(&c->attempts, a->probe, r->proxy->o.updated);
+		int64_t configured = MAX_OF(r->proxy->o.updated, secret ? secret->o.created : 0);
+		int64_t due = acme_order_at(&c->attempts, a->probe, configured);
 		int64_t budget = c->order ? 0 : acme_budget_at(r->acme, account, doubtful);
 
 		at = MAX_OF(at, MAX_OF(due, budget));
-		again = acme_probe_at(&c->attempts, r->now);
+		again = a->probe ? acme_probe_at(&c->attempts, r->now) : INT64_MAX;
 	}
+	if (at <= r->now && !attempt_turn_take(a, secret))
+		at = r->now + ACME_MINUTE_NS / 12;
 	if (at > r->now) {
 		attempt_end(a, MIN_OF(at, again));
 		return;
@@ -266,19 +332,22 @@ static void attempt_continue(struct attempt *a, const struct certificate *c)
 	if (c)
 		attempt_certificate_save(a, c);
 	else if (client->state == ACME_FAILED)
-		log_warn("ACME: %s", client->error.msg);
+		log_warn("ACME: %s", client->error);
 	if (client->state >= ACME_DONE) {
 		attempt_end(a, 0);
 		return;
 	}
-	if (client->token)
+	if (client->token && !client->by_dns)
 		attempt_challenge_save(a);
 	if (client->delay_ms) {
 		a->resume_at = r->now + (int64_t)client->delay_ms * NS_PER_MS;
 		client->delay_ms = 0;
 		return;
 	}
-	if (r->out->n || (client->state == ACME_CHALLENGE && attempt_spread(a)))
+	if (r->out->n)
+		return;
+	if (client->by_dns ? c && client->token && attempt_publish(a, c)
+			   : client->state == ACME_CHALLENGE && attempt_spread(a))
 		return;
 	if (acme_client_request(client, &f)) {
 		attempt_fetch(a, &f, attempt_responded);
@@ -291,11 +360,11 @@ int64_t attempt_step(struct attempt *a)
 	const struct reconciler *r = a->reconciler;
 	const struct certificate *c = reconciler_certificate(r, a->id);
 
-	if (a->fetch)
+	if (a->fetch || a->change)
 		return INT64_MAX;
 	if (a->resume_at > r->now)
 		return a->resume_at;
-	if (c && !a->probe)
+	if (c && !a->probe && !acme_dns_secret(r->acme, c->host))
 		challenge_fetch(a, c->host, PROXY_HTTP_PORT,
 				reconciler_challenge(r, PROBE_CHALLENGE_ID)->token,
 				PROBE_TIMEOUT_MS, attempt_probed);
@@ -321,12 +390,16 @@ void attempt_free(struct attempt *a)
 {
 	if (a->fetch)
 		a->reconciler->config.fetcher->cancel(a->fetch);
+	if (a->change)
+		a->reconciler->config.updater->cancel(a->change);
 	(void)idset_remove(&a->reconciler->attempts, a->id);
 	a->lane->running--;
 	acme_client_done(&a->client);
 	object_unref((const struct object *)a->account);
 	free(a->account_saved);
 	free(a->probe);
+	free(a->published);
+	free(a->subdomain);
 	free(a->spread_after);
 	free(a->spread_node);
 	free(a);

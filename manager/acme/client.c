@@ -8,7 +8,9 @@
 #include "base/clock.h"
 #include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/acme.h"
+#include "base/str.h"
 #include "manager/acme/jws.h"
+#include "model/proxy/acme_dns.h"
 
 #define ACME_ERROR_PREFIX "urn:ietf:params:acme:error:"
 #define ACME_TOKEN_MIN 22 /* characters for the 128 bits of section 8.3 */
@@ -49,17 +51,57 @@ int key_bytes_write(struct bytes *key, const struct pkey *k, struct err *e)
 	return rc;
 }
 
-/* Ends the attempt. The reason may quote the CA, so it is reduced to printable ASCII. */
-static void acme_fail(struct acme_client *c, enum certificate_failure failure, const char *why)
+char *acme_error_text(const char *message)
 {
-	if (c->state >= ACME_DONE)
-		return;
-	(void)err_set(&c->error, -EPROTO, "cannot %s: %.450s", acme_actions[c->state], why);
-	for (char *p = c->error.msg; *p; p++)
+	static const char gap[] = " ...";
+	struct buf ret = BUF_INIT(LIMIT_ACME_ERROR);
+	auto_free char *text = xstrdup(message);
+	CLEANUP(strs_done) struct strs words = {0};
+	size_t left = LIMIT_ACME_ERROR - sizeof gap;
+	bool cut = false;
+	char *rest;
+
+	for (char *p = text; *p; p++)
 		if (*p < ' ' || *p > '~')
 			*p = ' ';
+	for (char *word = strtok_r(text, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
+		bool is_url = strstr(word, "://") != NULL, fits = strlen(word) < left;
+
+		left -= is_url && fits ? strlen(word) + 1 : 0;
+		if (!is_url || fits)
+			strs_add(&words, word);
+	}
+	STRS_EACH (word, &words) {
+		bool is_url = strstr(word, "://") != NULL;
+
+		if (is_url || (!cut && strlen(word) < left)) {
+			left -= is_url ? 0 : strlen(word) + 1;
+			(void)buf_addf(&ret, "%s%s", ret.len ? " " : "", word);
+		} else if (!cut) {
+			cut = true;
+			(void)buf_adds(&ret, gap);
+		}
+	}
+	return buf_take(&ret);
+}
+
+static void acme_fail(struct acme_client *c, enum certificate_failure failure, const char *why)
+{
+	auto_free char *message = NULL;
+
+	if (c->state >= ACME_DONE)
+		return;
+	message = failure == CERTIFICATE_DNS_PROVIDER
+			  ? xstrdup(why)
+			  : xasprintf("cannot %s: %s", acme_actions[c->state], why);
+	c->error = acme_error_text(message);
 	c->failure = failure;
 	c->state = ACME_FAILED;
+}
+
+void acme_client_dns_fail(struct acme_client *c, const char *why)
+{
+	acme_fail(c, CERTIFICATE_DNS_PROVIDER, why);
 }
 
 /* Returns a string member, or "". */
@@ -80,14 +122,21 @@ static bool acme_is_base64url(const char *text, size_t min, size_t max)
 	return !text[n] && n >= min && n <= max;
 }
 
-/* Copies a URL from a response, or fails the attempt. Section 6.1 requires HTTPS. */
-static bool acme_url_take(struct acme_client *c, char **to, const char *url)
+bool acme_url_is_valid(const char *url)
 {
 	bool ok = url && strncmp(url, "https://", strlen("https://")) == 0 &&
 		  strlen(url) <= LIMIT_ACME_URL;
 
 	for (const char *p = url; ok && *p; p++)
 		ok = *p > ' ' && *p <= '~';
+	return ok;
+}
+
+/* Copies a URL from a response, or fails the attempt. */
+static bool acme_url_take(struct acme_client *c, char **to, const char *url)
+{
+	bool ok = acme_url_is_valid(url);
+
 	if (ok)
 		str_set(to, url);
 	else
@@ -101,11 +150,16 @@ static void acme_advance(struct acme_client *c, enum acme_state state, const cha
 		c->state = state;
 }
 
-/* Delays the next request, by at least the response's Retry-After (sections 7.4 and 7.5.1). */
+/*
+ * Delays the next request by the response's Retry-After (sections 7.4 and 7.5.1). That is only a
+ * hint: ZeroSSL asks for a day during a validation that takes seconds.
+ */
 static void acme_poll_later(struct acme_client *c)
 {
-	c->polls++;
-	c->delay_ms = MAX_OF((uint64_t)c->retry_after_s * 1000, (uint64_t)c->polls * ACME_POLL_MS);
+	const uint64_t polls = ++c->polls;
+	const uint64_t hint_s = MIN_OF((uint64_t)c->retry_after_s, polls * LIMIT_ACME_POLL_S);
+
+	c->delay_ms = MAX_OF(hint_s * 1000, polls * ACME_POLL_MS);
 }
 
 /* Errors (section 6.7) */
@@ -192,6 +246,11 @@ static void acme_on_error(struct acme_client *c, int status, const json_t *probl
 		acme_retry(c);
 		return;
 	}
+	/* The certificate may have been replaced already, or belong to an earlier account. */
+	if (c->state == ACME_NEW_ORDER && c->replaces && !limited && !transient) {
+		str_set(&c->replaces, NULL);
+		return;
+	}
 	if (limited && status != 503 && !c->retry_after_s)
 		c->retry_after_s = ACME_RATE_LIMIT_S;
 	if (refused)
@@ -235,6 +294,8 @@ static void acme_on_directory(struct acme_client *c, const json_t *directory)
 {
 	const json_t *meta = json_object_get(directory, "meta");
 
+	if (!*acme_member(directory, "renewalInfo"))
+		str_set(&c->replaces, NULL);
 	if (acme_url_take(c, &c->nonce_url, acme_member(directory, "newNonce")) &&
 	    acme_url_take(c, &c->urls[ACME_NEW_ACCOUNT], acme_member(directory, "newAccount")) &&
 	    acme_url_take(c, &c->urls[ACME_NEW_ORDER], acme_member(directory, "newOrder")))
@@ -294,19 +355,20 @@ static void acme_on_new_order(struct acme_client *c, const char *location, const
 		acme_on_order(c, order);
 }
 
-static const json_t *acme_challenge_find(const json_t *authorization)
+static const json_t *acme_challenge_find(const json_t *authorization, const char *type)
 {
 	const json_t *all = json_object_get(authorization, "challenges");
 
 	for (size_t i = 0; i < json_array_size(all); i++)
-		if (strcmp(acme_member(json_array_get(all, i), "type"), "http-01") == 0)
+		if (strcmp(acme_member(json_array_get(all, i), "type"), type) == 0)
 			return json_array_get(all, i);
 	return NULL;
 }
 
 static void acme_on_authorization(struct acme_client *c, const json_t *authorization)
 {
-	const json_t *challenge = acme_challenge_find(authorization);
+	const json_t *challenge =
+		acme_challenge_find(authorization, c->by_dns ? "dns-01" : "http-01");
 	const json_t *problem = json_object_get(challenge, "error");
 	const char *token = acme_member(challenge, "token");
 	bool known = c->token && strcmp(c->token, token) == 0;
@@ -320,7 +382,9 @@ static void acme_on_authorization(struct acme_client *c, const json_t *authoriza
 				  problem ? CERTIFICATE_WRONG_SERVER : CERTIFICATE_CA_FAILED,
 				  "the authorization is invalid");
 	} else if (!challenge) {
-		acme_fail(c, CERTIFICATE_REFUSED, "the CA does not offer the HTTP-01 challenge");
+		acme_fail(c, CERTIFICATE_REFUSED,
+			  c->by_dns ? "the CA does not offer the DNS-01 challenge"
+				    : "the CA does not offer the HTTP-01 challenge");
 	} else if (!acme_is_base64url(token, ACME_TOKEN_MIN, ACME_TOKEN_MAX)) {
 		acme_fail(c, CERTIFICATE_CA_FAILED, "the CA's challenge has an invalid token");
 	} else if (known && problem) { /* this CA keeps the order open for retries (section 8.2) */
@@ -425,9 +489,12 @@ void acme_client_respond(struct acme_client *c, const struct http_fetched *r, co
 		acme_fail(c, CERTIFICATE_CA_FAILED, "the CA's response is not a JSON object");
 	}
 	json_decref(o);
+	if (r->status / 100 == 2 || c->state != ACME_FAILED) /* Only an error holds back orders. */
+		c->retry_after_s = 0;
 	if (c->requests >= LIMIT_ACME_REQUESTS ||
 	    now_ns + (int64_t)c->delay_ms * NS_PER_MS > c->deadline_ns)
-		acme_fail(c, CERTIFICATE_CA_FAILED, "the CA has not finished in time");
+		acme_fail(c, r->status / 100 == 2 ? CERTIFICATE_CA_SLOW : CERTIFICATE_CA_FAILED,
+			  "the CA has not finished in time");
 }
 
 /* Requests */
@@ -470,8 +537,9 @@ static char *acme_payload(const struct acme_client *c, struct err *e)
 	case ACME_CONTACT:
 		return acme_account_payload(c, e);
 	case ACME_NEW_ORDER:
-		return xasprintf("{\"identifiers\":[{\"type\":\"dns\",\"value\":\"%s\"}]}",
-				 c->host);
+		return xasprintf("{\"identifiers\":[{\"type\":\"dns\",\"value\":\"%s\"}]%s%s%s}",
+				 c->host, c->replaces ? ",\"replaces\":\"" : "",
+				 str_or_empty(c->replaces), c->replaces ? "\"" : "");
 	case ACME_CHALLENGE:
 		return xstrdup("{}");
 	case ACME_FINALIZE:
@@ -479,6 +547,14 @@ static char *acme_payload(const struct acme_client *c, struct err *e)
 	default:
 		return xstrdup("");
 	}
+}
+
+struct http_fetch acme_fetch(const struct acme_settings *s, char *url)
+{
+	return (struct http_fetch){.url = url,
+				   .roots = str_is_set(s->ca) ? s->ca : NULL,
+				   .timeout_ms = LIMIT_ACME_REQUEST_MS,
+				   .max = LIMIT_ACME_RESPONSE};
 }
 
 bool acme_client_request(struct acme_client *c, struct http_fetch *ret)
@@ -489,11 +565,8 @@ bool acme_client_request(struct acme_client *c, struct http_fetch *ret)
 	if (c->state >= ACME_DONE)
 		return false;
 	c->requests++;
-	*ret = (struct http_fetch){.url = acme_needs_nonce(c) ? c->nonce_url : c->urls[c->state],
-				   .head = acme_needs_nonce(c),
-				   .roots = str_is_set(c->settings->ca) ? c->settings->ca : NULL,
-				   .timeout_ms = LIMIT_ACME_REQUEST_MS,
-				   .max = LIMIT_ACME_RESPONSE};
+	*ret = acme_fetch(c->settings, acme_needs_nonce(c) ? c->nonce_url : c->urls[c->state]);
+	ret->head = acme_needs_nonce(c);
 	if (ret->head || c->state == ACME_DIRECTORY)
 		return true;
 	payload = acme_payload(c, &e);
@@ -519,6 +592,9 @@ void acme_client_init(struct acme_client *c, const struct acme_settings *setting
 	c->account = xstrdup(account->url);
 	if (certificate) {
 		c->host = xstrdup(certificate->host);
+		c->by_dns = acme_dns_secret(settings, c->host) != NULL;
+		if (str_same(certificate->origin, settings->directory))
+			c->replaces = jws_certificate_id(certificate->chain);
 		c->order = xstrdup(certificate->order);
 		key_bytes_set(&c->order_key, certificate->order_key.p, certificate->order_key.n);
 	}
@@ -530,8 +606,8 @@ void acme_client_init(struct acme_client *c, const struct acme_settings *setting
 
 void acme_client_done(struct acme_client *c)
 {
-	char *const texts[] = {c->account, c->order, c->token, c->key_authorization,
-			       c->host,    c->jwk,   c->nonce, c->nonce_url};
+	char *const texts[] = {c->account, c->order, c->token,     c->key_authorization, c->host,
+			       c->jwk,     c->nonce, c->nonce_url, c->replaces,          c->error};
 
 	for (size_t i = 0; i < ARRAY_LEN(texts); i++)
 		free(texts[i]);

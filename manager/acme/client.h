@@ -1,5 +1,5 @@
 /*
- * The ACME protocol (RFC 8555) for one name and the HTTP-01 challenge.
+ * The ACME protocol (RFC 8555) for one name, with the HTTP-01 or DNS-01 challenge.
  *
  * The client does no I/O and reads no clock. Its owner sends what acme_client_request() returns and
  * passes the response to acme_client_respond(), until the state is ACME_DONE or ACME_FAILED. Before
@@ -30,6 +30,7 @@ enum acme_state {
 
 struct acme_client {
 	enum acme_state state;
+	bool by_dns; /* it uses DNS-01 */
 	uint64_t delay_ms;
 	char *account;     /* its URL; NULL if it has to be registered */
 	bool contact_sent; /* the CA now has the email address of the settings */
@@ -40,7 +41,7 @@ struct acme_client {
 
 	/* These are set in ACME_FAILED. */
 	enum certificate_failure failure;
-	struct err error;
+	char *error;
 	int64_t retry_after_s;
 	bool retry_after_all; /* it applies to all names */
 	bool key_refused;     /* the account needs a new key */
@@ -50,6 +51,7 @@ struct acme_client {
 	char *host;
 	struct pkey *key;
 	char *jwk, *nonce;
+	char *replaces; /* the identifier of the certificate in use (RFC 9773, section 5) */
 	char *urls[ACME_DONE], *nonce_url;
 	unsigned requests, retries, polls, authorized;
 	bool finalized;
@@ -69,6 +71,18 @@ bool acme_client_request(struct acme_client *c, struct http_fetch *ret);
 /* Processes a response, or the failure of a request if `e` is not NULL. */
 void acme_client_respond(struct acme_client *c, const struct http_fetched *r, const struct err *e,
 			 int64_t now_ns);
+/* Ends the attempt because the challenge's record cannot be added. */
+void acme_client_dns_fail(struct acme_client *c, const char *why);
+
+/* Returns a GET request to the CA, which borrows `url`. */
+struct http_fetch acme_fetch(const struct acme_settings *s, char *url);
+/* Returns whether a URL from the CA, or NULL, may be requested. Section 6.1 requires HTTPS. */
+bool acme_url_is_valid(const char *url);
+/*
+ * Reduces a message that quotes a server to printable ASCII and to LIMIT_ACME_ERROR bytes. Other
+ * words give way to its URLs, which are never cut. The caller frees the result.
+ */
+char *acme_error_text(const char *message);
 
 /* Replaces a key in locked memory with a copy of `n` bytes. */
 void key_bytes_set(struct bytes *key, const void *p, size_t n);

@@ -104,6 +104,7 @@ static void issuer_step(struct issuer *i)
 	const struct reconciler_config config = {.store = replica_store(i->replica),
 						 .world = i->config->world,
 						 .fetcher = i->config->fetcher,
+						 .updater = i->config->dns_updater,
 						 .fetcher_arg = i->config->arg,
 						 .now_ns = issuer_now,
 						 .wake = issuer_wake,

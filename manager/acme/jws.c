@@ -5,6 +5,10 @@
 
 #include <string.h>
 
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
 #include "base/crypt/secret_buf.h"
 #include "base/limits/swarm/acme.h"
 #include "base/text/base64.h"
@@ -37,14 +41,39 @@ char *jws_jwk(const struct pkey *k, struct err *e)
 	return xasprintf("{\"crv\":\"P-256\",\"kty\":\"EC\",\"x\":\"%s\",\"y\":\"%s\"}", x, y);
 }
 
-char *jws_key_authorization(const char *jwk, const char *token)
+char *jws_digest(const char *text)
 {
-	auto_free char *thumbprint = NULL;
 	uint8_t sum[SHA256_LEN];
 
-	crypto_sha256(jwk, strlen(jwk), sum);
-	thumbprint = jws_base64(sum, sizeof sum);
+	crypto_sha256(text, strlen(text), sum);
+	return jws_base64(sum, sizeof sum);
+}
+
+char *jws_key_authorization(const char *jwk, const char *token)
+{
+	auto_free char *thumbprint = jws_digest(jwk);
+
 	return xasprintf("%s.%s", token, thumbprint);
+}
+
+char *jws_certificate_id(const char *chain)
+{
+	BIO *bio = BIO_new_mem_buf(str_or_empty(chain), -1);
+	X509 *x = bio ? PEM_read_bio_X509(bio, NULL, NULL, (char[]){""}) : NULL;
+	const ASN1_OCTET_STRING *key = x ? X509_get0_authority_key_id(x) : NULL;
+	auto_free char *issuer = NULL, *serial = NULL;
+	uint8_t *der = NULL;
+	int n = key ? i2d_ASN1_INTEGER(X509_get0_serialNumber(x), &der) : 0;
+
+	if (n > 2 && der[1] == n - 2) { /* The serial number follows its tag and a short length. */
+		issuer = jws_base64(ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
+		serial = jws_base64(der + 2, der[1]);
+	}
+	OPENSSL_free(der);
+	X509_free(x);
+	BIO_free(bio);
+	ERR_clear_error();
+	return serial ? xasprintf("%s.%s", issuer, serial) : NULL;
 }
 
 /* Returns the text that is signed. */

@@ -18,6 +18,10 @@ char *jws_quote(const char *text);
 char *jws_jwk(const struct pkey *k, struct err *e);
 /* Returns the response to a challenge (section 8.1). */
 char *jws_key_authorization(const char *jwk, const char *token);
+/* Returns the value of the TXT record for that response (section 8.4). */
+char *jws_digest(const char *text);
+/* Returns the identifier of a chain's leaf (RFC 9773, section 4.1), or NULL if it has none. */
+char *jws_certificate_id(const char *chain);
 
 struct jws_header {
 	const char *url, *nonce;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/limits/swarm/acme.h"
+#include "model/proxy/acme_dns.h"
 
 #define ACME_SHORT_LIVED_NS (10 * ACME_DAY_NS)
 #define ACME_REFILL_NS (LIMIT_ACME_BUDGET_REFILL_S * NS_PER_SEC)
@@ -33,8 +34,9 @@ bool acme_covers(const struct acme_settings *s, const char *host)
 		".onion",    ".private",  ".test"};
 	const char *top = strrchr(host, '.');
 
-	if (!acme_is_configured(s) || !top || *host == '*' || !top[strspn(top, ".0123456789")] ||
-	    strcmp(top, ".localhost") == 0 || strcmp(top, ".local") == 0)
+	if (!acme_is_configured(s) || !top || (*host == '*' && !acme_dns_secret(s, host)) ||
+	    !top[strspn(top, ".0123456789")] || strcmp(top, ".localhost") == 0 ||
+	    strcmp(top, ".local") == 0)
 		return false;
 	for (size_t i = 0; i < ARRAY_LEN(private_domains); i++)
 		if (strcmp(top, private_domains[i]) == 0)
@@ -50,6 +52,20 @@ int64_t acme_renew_at(int64_t now, int64_t not_after, uint64_t jitter)
 
 	wait -= (int64_t)(jitter % (uint64_t)(life / 50 + 1));
 	return now + MAX_OF(wait, ACME_MINUTE_NS);
+}
+
+/* The bounds keep a faulty CA from causing constant renewals, or none until it is too late. */
+int64_t acme_renew_within(const struct certificate *c, int64_t start, int64_t end)
+{
+	const int64_t life = c->not_after - c->not_before;
+	char digest[CERTIFICATE_ID_MAX];
+	int64_t at;
+
+	certificate_id(c->chain, digest);
+	at = start + (int64_t)(strtoull(digest + CERTIFICATE_ID_MAX / 2, NULL, 16) %
+			       (uint64_t)(end - start));
+	at = MAX_OF(at, c->not_before + life / 100);
+	return MIN_OF(at, c->not_after - life / 6);
 }
 
 static int64_t acme_backoff_minutes(const struct certificate_attempts *a)

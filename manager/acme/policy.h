@@ -23,6 +23,8 @@ bool acme_is_configured(const struct acme_settings *s);
 bool acme_covers(const struct acme_settings *s, const char *host);
 /* Returns when to renew a certificate that has just been issued. `jitter` is any random number. */
 int64_t acme_renew_at(int64_t now, int64_t not_after, uint64_t jitter);
+/* Returns when to renew a certificate for which the CA suggests this window. */
+int64_t acme_renew_within(const struct certificate *c, int64_t start, int64_t end);
 
 /*
  * Counts a failed order, and sets the time of the next one.

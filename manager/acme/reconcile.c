@@ -178,18 +178,55 @@ static void attempt_cancel(struct reconciler *r, const char *id)
 	(void)idset_remove(&r->pauses, id);
 }
 
+bool certificate_is_current(const struct reconciler *r, const struct certificate *c)
+{
+	return c->source == CERTIFICATE_ACME && str_same(c->origin, r->acme->directory) &&
+	       r->now < c->renew_at;
+}
+
+/*
+ * Copies the certificate of a routed wildcard that covers the host. Returns true if it has done so,
+ * or if that certificate is about to arrive, so that the host needs no order.
+ */
+static bool certificate_share(struct reconciler *r, struct certificate *c)
+{
+	auto_free char *host = xasprintf("*%s", c->host + strcspn(c->host, "."));
+	const struct certificate *w;
+	char id[CERTIFICATE_ID_MAX];
+	auto_site_cert copy = {0};
+
+	if (*c->host == '*' || !acme_covers(r->acme, host) ||
+	    !proxy_host_needs_certificate(r->store, host))
+		return false;
+	certificate_id(host, id);
+	w = reconciler_certificate(r, id);
+	if (w && (w->wanted != CERTIFICATE_ACME || w->attempts.failure != CERTIFICATE_OK))
+		return false;
+	if (!w || !certificate_is_current(r, w) || str_same(w->chain, c->chain))
+		return true;
+	if (site_cert_read(w->chain, strlen(w->chain), w->key.p, w->key.n, &copy, NULL) < 0)
+		return false;
+	certificate_install(r, c, &copy, CERTIFICATE_ACME, w->origin);
+	c->renew_at = w->renew_at;
+	return true;
+}
+
 /* Returns when the certificate next needs attention. */
 static int64_t certificate_schedule(struct reconciler *r, struct certificate *c)
 {
 	const struct acme *account = reconciler_account(r);
-	bool current = c->source == CERTIFICATE_ACME && str_same(c->origin, r->acme->directory);
 	int64_t next = c->source == CERTIFICATE_SECRET ? c->not_after : c->renew_at, at;
 
 	next = next > r->now ? next : INT64_MAX;
 	if (c->wanted != CERTIFICATE_ACME || !acme_covers(r->acme, c->host) ||
-	    (current && r->now < c->renew_at)) {
+	    certificate_is_current(r, c)) {
 		attempt_cancel(r, c->o.id);
+		renewal_watch(r, c);
 		return next;
+	}
+	if (certificate_share(r, c)) {
+		attempt_cancel(r, c->o.id);
+		return r->now + ACME_MINUTE_NS / 12;
 	}
 	at = c->order ? 0 : acme_budget_at(r->acme, account, false);
 	if (acme_paused_until(account) > r->now) {
@@ -421,7 +458,7 @@ static int64_t attempts_admit(struct reconciler *r)
 int64_t reconciler_step(struct reconciler *r, struct changes *out)
 {
 	struct err e = ERR_INIT;
-	int64_t next;
+	int64_t next, admit_at;
 	int rc;
 
 	r->out = out;
@@ -436,7 +473,16 @@ int64_t reconciler_step(struct reconciler *r, struct changes *out)
 			break;
 	if (!rc || out->n || r->dirty.head || r->routes.head)
 		return r->now;
-	next = attempts_admit(r);
+	next = records_step(r);
+	if (next > r->now) {
+		int64_t at = renewals_step(r);
+
+		next = MIN_OF(next, at);
+	}
+	if (next <= r->now)
+		return next;
+	admit_at = attempts_admit(r);
+	next = MIN_OF(next, admit_at);
 	IDSET_EACH (entry, &r->attempts) {
 		int64_t at = attempt_step(entry->pointer);
 
@@ -495,6 +541,9 @@ void reconciler_changed(struct reconciler *r, const struct object *old, const st
 	if (o->kind == KIND_SECRET && strs_has(&r->proxy->spec.certificates, object_name(o))) {
 		own_certs_done(r);
 		certificates_mark(r);
+	} else if (proxy_secret_is_dns(r->store, o)) { /* a rotation, which may end the failures */
+		idset_done(&r->pauses);
+		certificates_mark(r);
 	} else if (o->kind == KIND_CERTIFICATE || o->kind == KIND_ACME) {
 		(void)idset_add(&r->dirty, o->id);
 	} else if (o->kind != KIND_SERVICE ||
@@ -530,6 +579,10 @@ void reconciler_free(struct reconciler *r)
 		return;
 	IDSET_EACH (entry, &r->attempts)
 		attempt_free(entry->pointer);
+	if (r->removal.job)
+		r->config.updater->cancel(r->removal.job);
+	free(r->removal.id);
+	renewals_done(r);
 	IDSET_EACH (entry, &r->dirty)
 		free(entry->pointer);
 	for (size_t i = 0; i < ARRAY_LEN(r->lanes); i++)

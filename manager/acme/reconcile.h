@@ -17,7 +17,8 @@ struct reconciler_config {
 	const struct store *store;
 	const struct world *world;          /* only for randomness */
 	const struct http_fetcher *fetcher; /* NULL disables orders */
-	void *fetcher_arg;
+	const struct dns_updater *updater;
+	void *fetcher_arg; /* also for the updater */
 	int64_t (*now_ns)(void *arg);
 	void (*wake)(void *arg); /* requests a step */
 	void *arg;

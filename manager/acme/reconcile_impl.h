@@ -14,6 +14,7 @@
 #include "manager/acme/reconcile.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/store/wakes.h"
+#include "model/proxy/acme_dns.h"
 
 #define PROBE_CHALLENGE_ID "self-check"
 
@@ -27,6 +28,23 @@ struct own_cert {
 struct attempt_lane {
 	struct idset waiting;
 	size_t running;
+};
+
+/* The record that is being removed. */
+struct record_removal {
+	char *id;
+	void *job; /* NULL once it has ended with `error` */
+	struct err error;
+};
+
+/* The polling of renewal information. */
+struct renewals {
+	struct wakes polls; /* by certificate */
+	char *url;          /* the directory's renewalInfo, or NULL */
+	int64_t url_until;  /* when to read the directory again */
+	void *fetch;
+	const struct certificate *subject; /* of the request; kept until its window is applied */
+	int64_t start, end;
 };
 
 struct reconciler {
@@ -43,9 +61,11 @@ struct reconciler {
 	struct idset conflicts; /* routes that wait for another to give up a host */
 	struct idset dirty;     /* certificates; `pointer` is the host, or NULL for a stored one */
 	struct wakes wakes;     /* when certificates become dirty */
-	struct idset pauses;    /* by certificate; no attempt begins before the time in `number` */
+	struct idset pauses;    /* by certificate or record; nothing begins before `number` */
 	struct attempt_lane lanes[2];
 	struct idset attempts; /* by certificate; `pointer` is the attempt */
+	struct record_removal removal;
+	struct renewals renewals;
 	/* These are valid during a step. */
 	struct changes *out;
 	int64_t now;
@@ -67,6 +87,20 @@ void certificate_install(struct reconciler *r, struct certificate *c, const stru
 void certificate_order_set(struct certificate *c, const struct acme_client *client);
 /* Returns the first node after the ID `after` whose proxy should be serving, or NULL. */
 const struct node *serving_node_next(const struct store *s, const char *after);
+/* Returns whether the certificate is from the configured CA and not yet due for renewal. */
+bool certificate_is_current(const struct reconciler *r, const struct certificate *c);
+
+/* Returns the secret with the credentials for the host's zone, or NULL. */
+const struct secret *zone_secret(const struct reconciler *r, const char *host);
+/* Stores the record for the certificate's order. Returns true once it may be added. */
+bool record_store(struct reconciler *r, const struct certificate *c, const char *value);
+/* Removes the records that are no longer needed. Returns when it needs its next step. */
+int64_t records_step(struct reconciler *r);
+
+/* Starts to poll the certificate's renewal information, if that applies to it. */
+void renewal_watch(struct reconciler *r, const struct certificate *c);
+int64_t renewals_step(struct reconciler *r);
+void renewals_done(struct reconciler *r);
 
 struct attempt;
 void attempt_start(struct reconciler *r, struct attempt_lane *lane, const char *id);

@@ -22,3 +22,9 @@ int control_route_rotation_check(const struct control *c, const char *name,
  * incomplete.
  */
 int control_certificate_check(struct control *c, const struct secret_spec *s, struct err *e);
+
+struct acme_settings;
+/* Validates the zones of the DNS-01 challenge, and puts their names into canonical form. */
+int control_acme_dns_prepare(struct control *c, struct acme_settings *a, struct err *e);
+/* Fails unless the secret holds the credentials of a DNS provider. */
+int control_dns_secret_check(const struct secret_spec *s, struct err *e);

@@ -164,6 +164,8 @@ static int secret_rotate(struct control *c, const struct secret *old,
 				       "that is limited to stacks cannot replace",
 				       spec.name)
 			     : control_certificate_check(c, &spec, e);
+	if (rc == 0 && proxy_secret_is_dns(c->view, &old->o))
+		rc = control_dns_secret_check(&spec, e);
 	if (rc == 0 && old->spec.data.n + spec.data.n > LIMIT_ROTATION_DATA)
 		rc = err_set(e, -EMSGSIZE,
 			     "cannot rotate %s %s: its old and new content together exceed %u KiB; "
@@ -314,6 +316,11 @@ static int secret_unused_check(const struct control *c, const struct object *o, 
 		return err_set(e, -EINVAL,
 			       "secret '%s' is in use as a certificate of the proxy; remove it "
 			       "from the proxy's settings first",
+			       object_name(o));
+	if (proxy_secret_is_dns(c->view, o) && !secret_is_superseded(o))
+		return err_set(e, -EINVAL,
+			       "secret '%s' is in use by --acme-dns; remove it from the proxy's "
+			       "settings first",
 			       object_name(o));
 	secret_users_add(c, o, &users, &names);
 	for (predecessors_search(&w, c->view, o); (other = store_search_next(&w));)

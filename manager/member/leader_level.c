@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/rules/node_level.h"
+#include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
@@ -18,6 +19,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 			"changing the swarm's CA or unlock key");
 	feature_use_add(u, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,
 			"an owner claim");
+	feature_use_add(u, r->proxy && r->proxy->acme.dns.n, FEATURE_DNS_CHALLENGE,
+			ACME_DNS_FEATURE);
 	feature_use_add(u, r->drain_order == DRAIN_ORDER_START_FIRST, FEATURE_SAFE_UPDATES,
 			CONTROL_DRAIN_FEATURE);
 	feature_use_add(u, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,

@@ -63,6 +63,7 @@ struct manager_config {
 	struct ca_transport external_ca;         /* may be zero */
 	const struct webhook_transport *webhook; /* gets `arg`; NULL disables deliveries */
 	const struct http_fetcher *fetcher;      /* gets `arg`; NULL disables ACME */
+	const struct dns_updater *dns_updater;   /* gets `arg`; must be set with `fetcher` */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns

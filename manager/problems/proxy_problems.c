@@ -18,8 +18,7 @@
 static const char *const failure_advice[] = {
 	[CERTIFICATE_DNS] = "Create an A or AAAA record that points the name at the proxy's nodes.",
 	[CERTIFICATE_CONNECTION] = "Open port 80 of the proxy's nodes in all firewalls, and check "
-				   "that the name's A and AAAA records point at those nodes. "
-				   "Then run `shoal proxy enable` to retry at once.",
+				   "that the name's A and AAAA records point at those nodes.",
 	[CERTIFICATE_WRONG_SERVER] =
 		"Point all A and AAAA records of the name at the proxy's nodes, or have the server "
 		"in front of them forward /.well-known/acme-challenge/.",
@@ -34,10 +33,43 @@ static const char *const failure_advice[] = {
 	[CERTIFICATE_BAD_SECRET] =
 		"Store the certificate, its chain and its key in a secret in PEM format, and name "
 		"it with `shoal proxy enable --certificate`.",
+	[CERTIFICATE_CA_SLOW] = "Wait for the CA, or see its status page.",
+	[CERTIFICATE_DNS_PROVIDER] =
+		"Check the credentials in the zone's --acme-dns secret, their permissions, and "
+		"that the managers can reach the DNS provider.",
+	[CERTIFICATE_DNS_RECORD] =
+		"Check that the zone's name servers are those of the provider in its --acme-dns "
+		"secret, or that a CNAME record leads from _acme-challenge to that provider.",
 };
 
-static void certificate_problems(const struct certificate *c, const struct object *service,
-				 int64_t now_ns, const struct problem_sink *sink)
+/* Returns what to do about a failure, and when the next attempt is. The caller frees it. */
+static char *failure_advise(const struct store *s, const struct certificate_attempts *a,
+			    int64_t now_ns)
+{
+	const char *advice = a->failure < ARRAY_LEN(failure_advice) ? failure_advice[a->failure]
+								    : "See the leader's log.";
+	char id[CERTIFICATE_ID_MAX], when[TIME_TEXT_MAX];
+	const struct acme *account;
+	int64_t held, next;
+
+	if (a->failure == CERTIFICATE_BAD_SECRET)
+		return xstrdup(advice);
+	certificate_id(str_or_empty(store_proxy(s)->spec.acme.directory), id);
+	account = (const struct acme *)store_get(s, KIND_ACME, id);
+	held = MAX_OF(a->retry_after, account ? account->attempts.retry_after : 0);
+	next = MAX_OF(held, a->retry_at);
+	time_format(next - next % NS_PER_SEC, when);
+	if (next <= now_ns)
+		return xasprintf("%s The next attempt is running or waiting for its turn.", advice);
+	return xasprintf("%s The next attempt is at %s%s.", advice, when,
+			 held <= now_ns ? "; `shoal proxy enable` retries at once"
+			 : held == next ? "; the CA allows none before that"
+					: "");
+}
+
+static void certificate_problems(const struct store *s, const struct certificate *c,
+				 const struct object *service, int64_t now_ns,
+				 const struct problem_sink *sink)
 {
 	enum certificate_failure failure = c->attempts.failure;
 	int64_t margin_ns =
@@ -48,12 +80,12 @@ static void certificate_problems(const struct certificate *c, const struct objec
 				  .key = c->host,
 				  .message = c->attempts.error};
 	const char *title = "cannot be renewed";
-	auto_free char *text = NULL;
+	auto_free char *text = NULL, *advice = NULL;
 	char expiry[TIME_TEXT_MAX];
 
 	if (failure != CERTIFICATE_OK) {
 		d.reason = certificate_failure_name(failure);
-		d.advice = failure < ARRAY_LEN(failure_advice) ? failure_advice[failure] : NULL;
+		d.advice = advice = failure_advise(s, &c->attempts, now_ns);
 	} else if (c->source == CERTIFICATE_SECRET && now_ns >= c->renew_at) {
 		d.code = PROBLEM_OWN_CERTIFICATE_EXPIRING;
 		title = "needs replacing";
@@ -104,7 +136,8 @@ void route_problems(const struct store *s, const struct service *service, int64_
 		certificate_id(host, id);
 		c = store_get(s, KIND_CERTIFICATE, id);
 		if (c)
-			certificate_problems((const struct certificate *)c, d.object, now_ns, sink);
+			certificate_problems(s, (const struct certificate *)c, d.object, now_ns,
+					     sink);
 	}
 }
 

@@ -121,12 +121,8 @@ static const struct {
 	[PROBLEM_ROUTE_UNREACHABLE] = {"route-unreachable", NULL, true},
 	[PROBLEM_ROUTE_FAILING] = {"route-failing", NULL, true},
 	[PROBLEM_CANARY_FAILING] = {"canary-failing", "Abort with `shoal service rollback`.", true},
-	[PROBLEM_CERTIFICATE_MISSING] =
-		{"certificate-missing",
-		 "Shoal keeps trying, and `shoal proxy enable` retries sooner.", false},
-	[PROBLEM_RENEWAL_FAILING] = {"renewal-failing",
-				     "Shoal keeps trying, and `shoal proxy enable` retries sooner.",
-				     false},
+	[PROBLEM_CERTIFICATE_MISSING] = {"certificate-missing", NULL, false},
+	[PROBLEM_RENEWAL_FAILING] = {"renewal-failing", NULL, false},
 	[PROBLEM_OWN_CERTIFICATE_EXPIRING] = {"own-certificate-expiring",
 					      "Store a new one in a secret, and name it with "
 					      "`shoal proxy enable --certificate`.",

@@ -10,6 +10,7 @@
 #include "manager/store/store_index.h"
 #include "model/proxy/users.h"
 #include "model/swarm/grant.h"
+#include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "scheduler/constraint.h"
@@ -47,6 +48,13 @@ static const char *ui_host(const struct store *s)
 	const struct swarm_proxy *p = store_proxy(s);
 
 	return p ? p->spec.ui_host : NULL;
+}
+
+bool proxy_secret_is_dns(const struct store *s, const struct object *o)
+{
+	const struct swarm_proxy *p = o->kind == KIND_SECRET ? store_proxy(s) : NULL;
+
+	return p && acme_dns_uses(&p->spec.acme, object_name(o));
 }
 
 bool proxy_host_is_ui(const struct store *s, const char *host)

@@ -43,6 +43,8 @@ bool proxy_host_needs_certificate(const struct store *s, const char *host);
  */
 const struct service *proxy_claim_owner(const struct store *s, const char *host, const char *path,
 					const char *self);
+/* Returns whether the object is a version of a secret with the credentials of a DNS provider. */
+bool proxy_secret_is_dns(const struct store *s, const struct object *o);
 /* Returns whether the host is the web UI's, which shares it with no service. */
 bool proxy_host_is_ui(const struct store *s, const char *host);
 /* Returns -EINVAL if the spec publishes a port on which the proxy listens. */

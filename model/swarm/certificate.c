@@ -14,8 +14,8 @@
 
 static const char *const source_names[] = {"local", "acme", "secret"};
 static const char *const failure_names[] = {
-	"",          "dns",     "connection", "wrong-server", "rate-limited",
-	"ca-failed", "refused", "account",    "bad-secret",
+	"",        "dns",     "connection", "wrong-server", "rate-limited", "ca-failed",
+	"refused", "account", "bad-secret", "ca-slow",      "dns-provider", "dns-record",
 };
 
 #define T struct certificate_attempts
@@ -63,6 +63,15 @@ static const struct field challenge_fields[] = {
 #undef T
 TABLE_DEFINE(challenge, challenge_fields, TABLE_REST(challenge));
 
+#define T struct dns_record
+static const struct field dns_record_fields[] = {
+	FIELD_STR(T, 1, host, NULL, 0),     FIELD_STR(T, 2, value, NULL, 0),
+	FIELD_STR(T, 3, secret, NULL, 0),   FIELD_STR(T, 4, order, NULL, 0),
+	FIELD_U32(T, 5, failures, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(dns_record, dns_record_fields, TABLE_REST(dns_record));
+
 #define T struct acme
 static const struct field acme_fields[] = {
 	OBJECT_FIELDS(T),
@@ -73,6 +82,7 @@ static const struct field acme_fields[] = {
 	FIELD_STR(T, 14, eab_kid, NULL, 0),
 	FIELD_I64(T, 15, budget_at, NULL, 0),
 	FIELD_OBJ(T, 16, attempts, NULL, 0, certificate_attempts),
+	FIELD_PTR(T, 17, record, NULL, 0, dns_record),
 };
 #undef T
 TABLE_DEFINE(acme, acme_fields, TABLE_REST(acme));

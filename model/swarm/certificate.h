@@ -21,10 +21,13 @@ enum certificate_failure {
 	CERTIFICATE_CONNECTION,   /* port 80 of its address does not respond */
 	CERTIFICATE_WRONG_SERVER, /* another server responds there */
 	CERTIFICATE_RATE_LIMITED,
-	CERTIFICATE_CA_FAILED,  /* the CA is unreachable, or its response is invalid */
-	CERTIFICATE_REFUSED,    /* the CA does not issue for this name */
-	CERTIFICATE_ACCOUNT,    /* the CA does not accept the account */
-	CERTIFICATE_BAD_SECRET, /* the operator's secret is missing or invalid */
+	CERTIFICATE_CA_FAILED,    /* the CA is unreachable, or its response is invalid */
+	CERTIFICATE_REFUSED,      /* the CA does not issue for this name */
+	CERTIFICATE_ACCOUNT,      /* the CA does not accept the account */
+	CERTIFICATE_BAD_SECRET,   /* the operator's secret is missing or invalid */
+	CERTIFICATE_CA_SLOW,      /* the CA is still working on the order */
+	CERTIFICATE_DNS_PROVIDER, /* the challenge's TXT record cannot be added */
+	CERTIFICATE_DNS_RECORD,   /* the CA does not find that record */
 };
 
 /* The attempts since the last success. Times are in ns since the epoch. */
@@ -83,7 +86,20 @@ extern const struct table challenge_table;
 
 #define ACME_LOCAL_CA_ID "local-ca"
 
-/* KIND_ACME: the local CA, or the account whose ID is certificate_id() of its directory. */
+/* The TXT record of a DNS-01 challenge, which may exist at the provider. */
+struct dns_record {
+	char *host, *value;
+	char *secret;      /* the ID of the provider's credentials */
+	char *order;       /* the certificate's `order` when it was added */
+	uint32_t failures; /* and its `attempts.orders` */
+	struct table_rest *rest;
+};
+extern const struct table dns_record_table;
+
+/*
+ * KIND_ACME: the local CA, the account whose ID is certificate_id() of its directory, or a record
+ * whose ID is certificate_id() of its value.
+ */
 struct acme {
 	struct object o;
 	struct bytes key;                     /* PEM */
@@ -93,6 +109,7 @@ struct acme {
 	char *eab_kid;                        /* the external account that it is bound to */
 	int64_t budget_at;                    /* when the budget of orders is full again */
 	struct certificate_attempts attempts; /* failures that concern all names */
+	struct dns_record *record;
 	struct table_rest *rest;
 };
 extern const struct table acme_table;

@@ -10,6 +10,7 @@ static const struct field acme_settings_fields[] = {
 	FIELD_STR(T, 3, ca, "CA", FIELD_OMIT),
 	FIELD_STR(T, 4, eab_id, "EABKeyID", FIELD_OMIT),
 	FIELD_BYTES(T, 5, eab_key, NULL, FIELD_SECRET),
+	FIELD_STRS(T, 6, dns, "DNS", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(acme_settings, acme_settings_fields, TABLE_REST(acme_settings));

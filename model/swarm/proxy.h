@@ -20,6 +20,7 @@ struct acme_settings {
 	char *ca;             /* PEM roots that verify the directory; NULL for the system's */
 	char *eab_id;         /* the key ID of the external account binding */
 	struct bytes eab_key; /* its MAC key in base64url, as the CA gives it; never in JSON */
+	struct strs dns;      /* ZONE=SECRET; see model/proxy/acme_dns.h */
 	struct table_rest *rest;
 };
 extern const struct table acme_settings_table;

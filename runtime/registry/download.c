@@ -326,11 +326,13 @@ static int fetch_error(const struct transfer *t, const struct http_fetch *f, CUR
 		       : code;
 }
 
-int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel *cancel,
+int registry_fetch(struct registry *r, const struct http_fetch *f,
+		   const struct fetch_extras *extras, struct cancel *cancel,
 		   struct http_fetched *ret, struct err *e)
 {
 	auto_free char *type = xasprintf("Content-Type: %s", str_or_empty(f->type)), *proxy = NULL;
 	struct curl_slist expect = {.data = (char *)"Expect:"}, headers = {type, &expect};
+	struct curl_slist more[ARRAY_LEN(extras->headers)], *first = f->body ? &headers : NULL;
 	const struct download d = {0};
 	struct transfer t = {.d = &d, .cancel = cancel, .e = e};
 	struct registry_settings settings = {0};
@@ -350,7 +352,12 @@ int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel
 	ret->body = BUF_INIT(f->max);
 	fetch_options_set(&t, f, ret);
 	(void)curl_easy_setopt(t.easy, CURLOPT_PROXY, str_or_empty(proxy));
-	(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, f->body ? &headers : NULL);
+	for (size_t i = 0; i < ARRAY_LEN(more) && extras->headers[i]; i++) {
+		more[i] = (struct curl_slist){extras->headers[i], first};
+		first = &more[i];
+	}
+	(void)curl_easy_setopt(t.easy, CURLOPT_HTTPHEADER, first);
+	(void)curl_easy_setopt(t.easy, CURLOPT_CUSTOMREQUEST, extras->method);
 	result = curl_easy_perform(t.easy);
 	ret->status = status_of(&t);
 	ret->location = xstrdup(fetch_header(&t, "Location"));
@@ -358,4 +365,12 @@ int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel
 	ret->retry_after_s = fetch_retry_after_s(&t);
 	curl_easy_cleanup(t.easy);
 	return result == CURLE_OK ? 0 : fetch_error(&t, f, result);
+}
+
+void registry_fetched_done(struct http_fetched *r)
+{
+	free(r->location);
+	free(r->nonce);
+	free(r->address);
+	buf_done(&r->body);
 }

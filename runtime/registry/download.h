@@ -44,6 +44,13 @@ struct json_post {
 int registry_post(struct registry *r, const struct json_post *p, struct cancel *cancel,
 		  struct err *e);
 
+struct fetch_extras {
+	const char *method; /* NULL for GET, HEAD or POST, as the request implies */
+	char *headers[2];   /* whole lines, or NULL */
+};
+
 /* Fills the zeroed `ret` even if it fails, with an error of http_fetch_done. */
-int registry_fetch(struct registry *r, const struct http_fetch *f, struct cancel *cancel,
+int registry_fetch(struct registry *r, const struct http_fetch *f,
+		   const struct fetch_extras *extras, struct cancel *cancel,
 		   struct http_fetched *ret, struct err *e);
+void registry_fetched_done(struct http_fetched *r);

@@ -19,16 +19,33 @@ import threading
 
 import pytest
 from calib import Root
+from proxylib import connect
 from registrylib import listen_in
 from trafficlib import HUB, dial, host
 from waiting import wait_for
 
 RELAY_PORT, ACME_PORT, ROOTS_PORT, DNS_CONTROL_PORT = 14000, 14001, 15000, 8055
 DIRECTORY = f"https://{HUB}:{RELAY_PORT}/dir"
+NAME = "www.example.com"
 
 
 def unbase64(text):
     return base64.urlsafe_b64decode(text + "===")
+
+
+def status(swarm, name=NAME, via="m1"):
+    hosts = [host for route in swarm.get(via, "/proxy/routes") for host in route["Hosts"]]
+    return next((host.get("Certificate", {}) for host in hosts if host["Name"] == name), {})
+
+
+def presented(swarm, root, name=NAME, node="m1"):
+    """Waits until the node presents a certificate that the PEM `root` verifies, and returns its serial number."""
+    def serial():
+        with contextlib.closing(connect(swarm, node, name, ca=root)) as connection:
+            return connection.sock.getpeercert()["serialNumber"]
+
+    return wait_for(f"a valid certificate for {name} on {node}", serial, 60, 0.1, passing=OSError,
+                    show=lambda: status(swarm, name, swarm.alive_manager()))
 
 
 @dataclasses.dataclass
@@ -75,14 +92,14 @@ class Pebble:
     `before` and `after` are called with each Exchange. If `before` sets a status, pebble does not see the request.
     """
 
-    def __init__(self, swarm, lifetime=90 * 86400, eab=None):
-        if not shutil.which("pebble"):
+    def __init__(self, swarm, lifetime=90 * 86400, eab=None, program="pebble"):
+        if not shutil.which(program):
             pytest.skip("pebble is not installed")
         self.swarm, self.hub, self.ends = swarm, host(swarm, "hub"), contextlib.ExitStack()
         self.tls = Root(swarm.base)
         self.root = self.tls.dir / "sites.pem"
         self.flags = ["--acme-directory", DIRECTORY, "--acme-ca", str(self.tls.cert_file)]
-        self.exchanges, self.process = [], None
+        self.exchanges, self.process, self.program = [], None, program
         self.before = self.after = lambda exchange: None
         cert, key = map(str, self.tls.server_files())
         self.config = {
@@ -94,8 +111,7 @@ class Pebble:
 
     def __enter__(self):
         with self.ends:
-            self.spawn("pebble-challtestsrv", "-defaultIPv4=", "-defaultIPv6=", f"-dns01={HUB}:53", "-http01=",
-                       "-https01=", "-tlsalpn01=", f"-management={HUB}:{DNS_CONTROL_PORT}")
+            self.start_dns()
             self.restart()
             self.start_relay()
             for node in self.swarm.nodes:
@@ -106,11 +122,15 @@ class Pebble:
     def __exit__(self, *error):
         self.ends.close()
 
+    def start_dns(self):
+        self.spawn("pebble-challtestsrv", "-defaultIPv4=", "-defaultIPv6=", f"-dns01={HUB}:53", "-http01=",
+                   "-https01=", "-tlsalpn01=", f"-management={HUB}:{DNS_CONTROL_PORT}")
+
     def spawn(self, *argv):
         # Pebble rejects a share of valid nonces, and every order needs a new validation.
         env = {"PATH": os.environ["PATH"], "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "15",
                "PEBBLE_AUTHZREUSE": "0"}
-        with open(self.tls.dir / f"{argv[0]}.log", "ab") as log:
+        with open(self.tls.dir / f"{os.path.basename(argv[0])}.log", "ab") as log:
             process = subprocess.Popen(["nsenter", f"--net={self.hub}", *argv], env=env, stdin=subprocess.DEVNULL,
                                        stdout=log, stderr=log)
         self.ends.callback(process.wait)
@@ -124,7 +144,7 @@ class Pebble:
             self.process.wait()
         config = self.tls.dir / "pebble.json"
         config.write_text(json.dumps({"pebble": self.config}))
-        self.process = self.spawn("pebble", "-strict", f"-config={config}", f"-dnsserver={HUB}:53")
+        self.process = self.spawn(self.program, "-strict", f"-config={config}", f"-dnsserver={HUB}:53")
         wait_for("pebble", lambda: self.request(ACME_PORT, "GET", "/dir"), 60, passing=OSError)
         self.root.write_bytes(wait_for("its root", lambda: self.request(ROOTS_PORT, "GET", "/roots/0")[2],
                                        passing=OSError))

@@ -1,7 +1,6 @@
 """The proxy's certificates from pebble, the local CA and secrets, as its clients see them."""
 
 import base64
-import contextlib
 import json
 import os
 import signal
@@ -9,7 +8,7 @@ import ssl
 import threading
 
 import pytest
-from acmelib import Pebble, unbase64
+from acmelib import NAME, Pebble, presented, status, unbase64
 from calib import CA_EXTENSIONS, P256, Root, openssl
 from memlib import places
 from proxylib import NO_CA, connect, enable, fetch, wait_served, web_service
@@ -19,13 +18,7 @@ from trafficlib import HUB, node_address
 from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.timers("acme=1s")]
-NAME = "www.example.com"
 CHALLENGES = "/.well-known/acme-challenge/"
-
-
-def status(swarm, name=NAME, via="m1"):
-    hosts = [host for route in swarm.get(via, "/proxy/routes") for host in route["Hosts"]]
-    return next((host.get("Certificate", {}) for host in hosts if host["Name"] == name), {})
 
 
 def wait_status(swarm, name=NAME, via="m1", **fields):
@@ -35,16 +28,6 @@ def wait_status(swarm, name=NAME, via="m1", **fields):
 
 def wait_error(swarm, text):
     wait_for(text, lambda: text in status(swarm).get("Error", ""), 60, 0.1, show=lambda: status(swarm))
-
-
-def presented(swarm, root, name=NAME, node="m1"):
-    """Waits until the node presents a certificate that the PEM `root` verifies, and returns its serial number."""
-    def serial():
-        with contextlib.closing(connect(swarm, node, name, ca=root)) as connection:
-            return connection.sock.getpeercert()["serialNumber"]
-
-    return wait_for(f"a valid certificate for {name} on {node}", serial, 60, 0.1, passing=OSError,
-                    show=lambda: status(swarm, name, swarm.alive_manager()))
 
 
 def issue(swarm, ca, name=NAME, node="m1"):

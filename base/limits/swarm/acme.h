@@ -20,6 +20,17 @@
 #define LIMIT_ACME_ATTEMPT_MS 300000    /* after which an attempt begins no request */
 #define LIMIT_ACME_RETRY_AFTER_S (8 * 86400LL) /* a longer Retry-After is shortened to this */
 #define LIMIT_ACME_SPREAD_MS 30000 /* that the proxy's nodes have to serve a challenge */
+#define LIMIT_ACME_POLL_S 10 /* of a Retry-After without an error, times the number of the poll */
+#define LIMIT_ACME_ERROR 900 /* bytes of a failure's message; its URLs are kept whole */
+#define LIMIT_ACME_RENEWAL_POLL_MIN 1440 /* minutes between requests for renewal information */
 /* Let's Encrypt allows 300 orders at once, and then one every 36 seconds. */
 #define LIMIT_ACME_BUDGET 250
 #define LIMIT_ACME_BUDGET_REFILL_S 40
+
+#define LIMIT_ACME_DNS_ZONES 64        /* with --acme-dns */
+#define LIMIT_ACME_DNS_SECRET 4096     /* bytes of a DNS provider's credentials */
+#define LIMIT_ACME_DNS_ALIASES 8       /* CNAME records in a row that lead to a challenge */
+#define LIMIT_ACME_DNS_EXCHANGE_S 5    /* for each step of a request to a name server */
+#define LIMIT_ACME_DNS_WAIT_MIN 2      /* minutes that name servers have to serve a challenge */
+#define LIMIT_ACME_DNS_RECORDS 1000    /* stored records above which orders wait for removals */
+#define LIMIT_ACME_DNS_REMOVAL_S 86400 /* after which a record's failed removal is not repeated */

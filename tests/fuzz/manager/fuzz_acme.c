@@ -43,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		assert(!c.token || !c.token[strspn(c.token, BASE64URL_ALPHABET)]);
 	}
 	assert(c.state != ACME_DONE && (c.state == ACME_FAILED) == (c.failure != CERTIFICATE_OK));
-	for (const char *p = c.error.msg; *p; p++)
+	for (const char *p = str_or_empty(c.error); *p; p++)
 		assert(*p >= ' ' && *p <= '~');
 	acme_client_done(&c);
 	return 0;

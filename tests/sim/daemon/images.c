@@ -133,6 +133,12 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 	abort();
 }
 
+void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
+			void *arg)
+{
+	abort();
+}
+
 void engine_post_cancel(void *handle)
 {
 	abort();

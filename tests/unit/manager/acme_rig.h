@@ -5,6 +5,7 @@
 
 #include "unit/test.h"
 
+#include "base/text/base64.h"
 #include "manager/acme/reconcile_impl.h"
 #include "model/swarm/service.h"
 #include "model/value/features.h"
@@ -17,7 +18,16 @@
 
 struct pending {
 	char *url; /* NULL if the slot is free */
+	char *body;
 	http_fetch_done done;
+	void *arg;
+};
+
+/* A change of a record at the DNS provider. */
+struct pending_change {
+	char *value; /* NULL if the slot is free */
+	bool remove, authorized;
+	dns_change_done done;
 	void *arg;
 };
 
@@ -25,7 +35,18 @@ static struct rig {
 	struct store *store;
 	struct reconciler *reconciler;
 	int64_t now;
-	struct pending pending[2 * LIMIT_ACME_ATTEMPTS];
+	struct pending pending[2 * LIMIT_ACME_ATTEMPTS + 1];
+	struct pending_change changes[2 * LIMIT_ACME_ATTEMPTS + 1];
+	struct strmap records; /* the TXT values at the provider */
+	const char *password;  /* that the provider requires in the credentials */
+	bool provider_silent;
+	unsigned record_changes;
+	/* The response about renewal information; NULL if the CA offers none. */
+	const char *window;
+	int64_t window_retry_after_s;
+	bool refuses_replaces;
+	char last_order[512], last_poll[256]; /* the payload, and the URL */
+	unsigned directories, polls;
 	bool wrong_dns, stale_node, silent;
 	const char *host; /* whose certificate the CA issues */
 	bool notified, finalized;
@@ -47,13 +68,47 @@ static inline void *rig_fetch(void *arg, const struct http_fetch *f, http_fetch_
 	assert_true(f->timeout_ms <= LIMIT_ACME_REQUEST_MS && f->max <= LIMIT_ACME_RESPONSE);
 	while (p->url)
 		assert_true(++p < rig.pending + ARRAY_LEN(rig.pending));
-	*p = (struct pending){xstrdup(f->url), done, done_arg};
+	*p = (struct pending){xstrdup(f->url), xstrdup(f->body), done, done_arg};
 	return p;
 }
 
 static inline void rig_cancel(void *handle)
 {
 	str_set(&((struct pending *)handle)->url, NULL);
+	str_set(&((struct pending *)handle)->body, NULL);
+}
+
+static inline void *rig_change(void *arg, const struct dns_change *c, dns_change_done done,
+			       void *done_arg)
+{
+	const char *password = str_or_empty(rig.password);
+	struct pending_change *p = rig.changes;
+
+	while (p->value)
+		assert_true(++p < rig.changes + ARRAY_LEN(rig.changes));
+	*p = (struct pending_change){xstrdup(c->value), c->remove,
+				     c->credentials.n && memmem(c->credentials.p, c->credentials.n,
+								password, strlen(password)),
+				     done, done_arg};
+	rig.record_changes++;
+	if (p->authorized && c->remove)
+		strmap_remove(&rig.records, c->value);
+	else if (p->authorized)
+		strmap_set(&rig.records, c->value, c->host);
+	return p;
+}
+
+static inline void rig_change_cancel(void *handle)
+{
+	str_set(&((struct pending_change *)handle)->value, NULL);
+}
+
+static inline void rig_change_finish(struct pending_change *p)
+{
+	const struct err refusal = {-EPROTO, "the provider reports: invalid token"};
+
+	rig_change_cancel(p);
+	p->done(p->arg, p->authorized ? !p->remove : refusal.code, p->authorized ? NULL : &refusal);
 }
 
 static inline int64_t rig_now(void *arg)
@@ -100,18 +155,25 @@ static inline void rig_ca_respond(const char *path, struct http_fetched *r)
 		rig.notified = rig.finalized = false;
 	}
 	rig.accounts += strcmp(path, "/new-account") == 0;
+	rig.directories += strcmp(path, "/directory") == 0;
 	rig.notified |= strcmp(path, "/challenge") == 0;
+	if (strcmp(path, "/challenge") == 0 && acme_dns_secret(rig.reconciler->acme, rig.host))
+		assert_true(rig.records.n > 0);
 	rig.finalized |= strcmp(path, "/finalize") == 0;
 	r->status = strncmp(path, "/new-", 5) == 0 ? 201 : 200;
 	r->location = (char *)CA "created";
 	if (strcmp(path, "/directory") == 0)
-		buf_adds(&r->body, "{\"newNonce\":\"" CA "nonce\",\"newAccount\":\"" CA
-				   "new-account\",\"newOrder\":\"" CA "new-order\"}");
+		buf_addf(&r->body,
+			 "{\"newNonce\":\"" CA "nonce\",\"newAccount\":\"" CA
+			 "new-account\",\"newOrder\":\"" CA "new-order\"%s}",
+			 rig.window ? ",\"renewalInfo\":\"" CA "renewal\"" : "");
 	else if (strcmp(path, "/authz") == 0)
 		buf_addf(&r->body,
-			 "{\"status\":\"%s\",\"challenges\":[{\"type\":\"http-01\",\"status\":"
+			 "{\"status\":\"%s\",\"challenges\":[{\"type\":\"%s\",\"status\":"
 			 "\"pending\",\"url\":\"" CA "challenge\",\"token\":\"%022u\"%s}]}",
-			 rig.notified ? checked : "pending", rig.orders,
+			 rig.notified ? checked : "pending",
+			 acme_dns_secret(rig.reconciler->acme, rig.host) ? "dns-01" : "http-01",
+			 rig.orders,
 			 rig.notified && rig.wrong_dns ? ",\"error\":" PROBLEM("dns") : "");
 	else if (strcmp(path, "/chain") == 0)
 		rig_issue(&r->body);
@@ -125,18 +187,40 @@ static inline void rig_ca_respond(const char *path, struct http_fetched *r)
 					: "pending");
 }
 
+static inline void rig_order_note(const char *body)
+{
+	json_auto_t *jws = json_loads(body, 0, NULL);
+	size_t n;
+	auto_free char *payload =
+		base64_decode(json_string_value(json_object_get(jws, "payload")), &n);
+
+	(void)snprintf(rig.last_order, sizeof rig.last_order, "%s", payload);
+}
+
 static inline void rig_respond(struct pending *p)
 {
 	struct http_fetched r = {.nonce = (char *)"n", .body = BUF_INIT(LIMIT_ACME_RESPONSE)};
-	auto_free char *url = TAKE_PTR(p->url);
+	auto_free char *url = TAKE_PTR(p->url), *body = TAKE_PTR(p->body);
 	const struct challenge *c;
 	struct store_walk w;
 
 	rig.requests += !strstr(url, CHALLENGE_PATH);
+	if (strstr(url, "/new-order"))
+		rig_order_note(body);
 	if (rig.fault.path && strstr(url, rig.fault.path)) {
 		r.status = rig.fault.status;
 		r.retry_after_s = rig.fault.retry_after_s;
 		buf_adds(&r.body, rig.fault.body);
+	} else if (strstr(url, "/renewal/")) {
+		rig.polls++;
+		(void)snprintf(rig.last_poll, sizeof rig.last_poll, "%s", url);
+		r.status = 200;
+		r.retry_after_s = rig.window_retry_after_s;
+		buf_adds(&r.body, rig.window);
+	} else if (rig.refuses_replaces && strstr(url, "/new-order") &&
+		   strstr(rig.last_order, "replaces")) {
+		r.status = 409;
+		buf_adds(&r.body, PROBLEM("alreadyReplaced"));
 	} else if (!strstr(url, CHALLENGE_PATH)) {
 		rig_ca_respond(strrchr(url, '/'), &r);
 	} else if (!(strstr(url, NODE_ADDRESS) ? rig.stale_node : rig.wrong_dns)) {
@@ -186,12 +270,13 @@ static inline void rig_route(const char *name, const char *host)
 static inline void rig_run(int64_t ns)
 {
 	static const struct http_fetcher fetcher = {rig_fetch, rig_cancel};
+	static const struct dns_updater updater = {rig_change, rig_change_cancel};
 	static const struct world world = {.random = rig_random};
 	const int64_t end = rig.now + ns;
 
 	if (!rig.reconciler)
 		rig.reconciler = reconciler_new(&(struct reconciler_config){
-			rig.store, &world, &fetcher, NULL, rig_now, rig_wake, NULL});
+			rig.store, &world, &fetcher, &updater, NULL, rig_now, rig_wake, NULL});
 	while (rig.now < end) {
 		struct changes c;
 		int64_t next;
@@ -202,6 +287,12 @@ static inline void rig_run(int64_t ns)
 		for (size_t i = 0; i < ARRAY_LEN(rig.pending) && !rig.silent; i++) {
 			if (rig.pending[i].url) {
 				rig_respond(&rig.pending[i]);
+				next = rig.now;
+			}
+		}
+		for (size_t i = 0; i < ARRAY_LEN(rig.changes) && !rig.provider_silent; i++) {
+			if (rig.changes[i].value) {
+				rig_change_finish(&rig.changes[i]);
 				next = rig.now;
 			}
 		}
@@ -248,5 +339,6 @@ static inline int rig_stop(void **state)
 {
 	rig_new_leader();
 	store_free(rig.store);
+	strmap_done(&rig.records);
 	return 0;
 }

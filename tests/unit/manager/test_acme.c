@@ -44,10 +44,12 @@ static void certificates_are_renewed_after_two_thirds_of_their_life(void **state
 	rig_run(MINUTE);
 	assert_true(WWW->source == CERTIFICATE_ACME && !WWW->order && !WWW->order_key.n);
 	assert_int_equal(store_count(rig.store, KIND_CHALLENGE), 1);
-	rig.writes = rig.requests = 0;
+	rig.writes = rig.requests = rig.directories = 0;
 	rig_new_leader();
 	rig_run(58 * ACME_DAY_NS);
-	assert_int_equal(rig.writes + rig.requests, 0);
+	assert_int_equal(rig.writes, 0);
+	/* The CA may begin to offer renewal information. */
+	assert_true(rig.requests == rig.directories && rig.directories <= 58);
 	rig_run(2 * ACME_DAY_NS);
 	assert_true(rig.orders == 2 && rig.accounts == 1);
 	assert_true(certificate_of("a.localhost")->not_after > rig.now + 80 * ACME_DAY_NS);
@@ -131,10 +133,49 @@ static void slow_order_fails_in_time_and_is_resumed(void **state)
 	rig.fault = (struct rig_fault){"created", 200, "{\"status\":\"processing\"}", 100};
 	rig_run(LIMIT_ACME_ATTEMPT_MS * NS_PER_MS);
 	assert_non_null(strstr(WWW->attempts.error, "not finished in time"));
+	assert_true(WWW->attempts.failure == CERTIFICATE_CA_SLOW && !WWW->attempts.retry_after);
 	assert_true(rig.requests < 15);
 	rig.fault.path = NULL;
 	rig_run(2 * MINUTE);
 	assert_true(WWW->source == CERTIFICATE_ACME && rig.orders == 1);
+}
+
+static void polling_hint_of_a_day_delays_the_order_by_seconds(void **state)
+{
+	rig.fault = (struct rig_fault){CA "challenge", 200, "{}", 86400};
+	rig_run(NS_PER_SEC);
+	rig.notified = true;
+	rig_run(LIMIT_ACME_POLL_S * NS_PER_SEC);
+	assert_true(WWW->source == CERTIFICATE_ACME && rig.orders == 1);
+}
+
+static void retry_after_without_an_error_status_holds_back_no_order(void **state)
+{
+	rig.fault = (struct rig_fault){"authz", 200, "{\"status\":\"invalid\"}", 86400};
+	rig_run(NS_PER_SEC);
+	assert_true(WWW->attempts.failure && !WWW->attempts.retry_after);
+	rig.fault.path = NULL;
+	rig_run(MINUTE + 5 * NS_PER_SEC);
+	assert_int_equal(WWW->source, CERTIFICATE_ACME);
+}
+
+static void long_message_keeps_its_url_whole(void **state)
+{
+	auto_free char *url = xasprintf("https://ca.test/unpause?jwt=%0640d", 1);
+	auto_buf body = BUF_INIT(LIMIT_ACME_RESPONSE);
+	auto_free char *huge = xasprintf("see https://%0*d now", LIMIT_ACME_ERROR, 1);
+	auto_free char *without = acme_error_text(huge);
+
+	buf_adds(&body, "{\"detail\":\"Your account is paused.");
+	for (int i = 0; i < 100; i++)
+		buf_adds(&body, " More words.");
+	buf_addf(&body, " Visit: %s\"}", url);
+	rig.fault = (struct rig_fault){"new-order", 429, body.p, 0};
+	rig_run(MINUTE);
+	assert_non_null(strstr(WWW->attempts.error, "Your account is paused."));
+	assert_non_null(strstr(WWW->attempts.error, url));
+	assert_true(strlen(WWW->attempts.error) <= LIMIT_ACME_ERROR);
+	assert_string_equal(without, "see now");
 }
 
 static void invalid_download_is_repeated_before_a_new_order(void **state)
@@ -365,6 +406,9 @@ int main(void)
 		RIG_TEST(overloaded_ca_pauses_all_names),
 		TEST(budget_reserves_half_for_names_that_work),
 		RIG_TEST(slow_order_fails_in_time_and_is_resumed),
+		RIG_TEST(polling_hint_of_a_day_delays_the_order_by_seconds),
+		RIG_TEST(retry_after_without_an_error_status_holds_back_no_order),
+		RIG_TEST(long_message_keeps_its_url_whole),
 		RIG_TEST(invalid_download_is_repeated_before_a_new_order),
 		RIG_TEST(transient_errors_cost_no_order_or_account),
 		RIG_TEST(missing_download_keeps_the_order_and_its_key),

@@ -584,6 +584,46 @@ static void a_failed_certificate_is_listed_long_before_it_expires(void **state)
 	}
 }
 
+static void a_failed_order_shows_when_and_how_it_is_retried(void **state)
+{
+	static const struct {
+		int retry_days, held_days, account_held_days;
+		const char *ending;
+	} cases[] = {
+		{1, 0, 0, "; `shoal proxy enable` retries at once."},
+		{2, 2, 0, "; the CA allows none before that."},
+		{1, 0, 3, "; the CA allows none before that."},
+		{2, 1, 0, "."},
+	};
+	char id[CERTIFICATE_ID_MAX], account_id[CERTIFICATE_ID_MAX], when[TIME_TEXT_MAX];
+	const int64_t now = c->now - c->now % NS_PER_SEC;
+
+	proxy_start();
+	route_add("web", "example.com");
+	certificate_id("example.com", id);
+	certificate_id("", account_id);
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct certificate *cert = object_new(KIND_CERTIFICATE, id, c->now);
+		struct acme *account = object_new(KIND_ACME, account_id, c->now);
+		auto_free char *expected = NULL;
+
+		cert->host = xstrdup("example.com");
+		cert->wanted = CERTIFICATE_ACME;
+		cert->attempts.failure = CERTIFICATE_RATE_LIMITED;
+		cert->attempts.retry_at = now + cases[i].retry_days * DAY;
+		cert->attempts.retry_after = now + cases[i].held_days * DAY;
+		account->attempts.retry_after = now + cases[i].account_held_days * DAY;
+		time_format(MAX_OF(cert->attempts.retry_at, account->attempts.retry_after), when);
+		expected = xasprintf("The next attempt is at %s%s", when, cases[i].ending);
+		object_add(&cert->o);
+		object_add(&account->o);
+		assert_string_equal(found(), "!certificate-missing:rate-limited");
+		assert_string_equal(strstr(list.problems.v[0].advice, "The next"), expected);
+		controllers_delete(c, KIND_CERTIFICATE, id);
+		controllers_delete(c, KIND_ACME, account_id);
+	}
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, swarm_start, swarm_stop)
 
 int main(void)
@@ -617,6 +657,7 @@ int main(void)
 		CASE(a_large_service_takes_several_steps),
 		CASE(a_route_needs_the_proxy_valid_labels_and_a_node),
 		CASE(a_failed_certificate_is_listed_long_before_it_expires),
+		CASE(a_failed_order_shows_when_and_how_it_is_retried),
 	};
 
 	return RUN_TESTS(tests);

@@ -1,0 +1,115 @@
+/*
+ * Tests of the checks on DNS responses. tests/cluster checks the messages with a real server.
+ */
+#include "unit/test.h"
+
+#include <openssl/hmac.h>
+
+#include "agent/acme/message.h"
+
+#define NOW 0x01020304
+#define ADD(b, literal) buf_add(b, literal, sizeof(literal) - 1)
+/* The key's name, the class ANY and the TTL; then the algorithm, NOW and a fudge of 300. */
+#define KEY_NAME "\1k\0"
+#define CLASS_AND_TTL "\0\xff\0\0\0\0"
+#define ALGORITHM_AND_TIME "\x0bhmac-sha256\0\0\0\1\2\3\4\1\x2c"
+
+static const struct dns_credentials key = {
+	.user = "K", .algorithm = "hmac-sha256", .secret = "c2VjcmV0"};
+
+static void request_done(struct dns_request *r)
+{
+	buf_done(&r->wire);
+}
+#define auto_request CLEANUP(request_done) struct dns_request
+
+static struct dns_request request_make(void)
+{
+	struct dns_request r = {.wire = BUF_INIT(DNS_MESSAGE_MAX)};
+
+	dns_request_query(&r, "a.test", DNS_TXT);
+	dns_request_sign(&r, &key, NOW);
+	return r;
+}
+
+/* Builds a response with the TXT value "hi", and signs it as RFC 8945 says. */
+static struct buf response_make(const struct dns_request *r, bool sign)
+{
+	struct buf m = BUF_INIT(DNS_MESSAGE_MAX);
+	auto_buf text = BUF_INIT(DNS_MESSAGE_MAX);
+	uint8_t mac[32];
+
+	buf_add(&m, r->wire.p, 2);
+	ADD(&m, "\x84\0\0\1\0\1\0\0\0\0"
+		"\1a\4test\0\0\x10\0\1"
+		"\xc0\x0c\0\x10\0\1\0\0\0\1\0\3\2hi");
+	if (!sign)
+		return m;
+	ADD(&text, "\0\x20");
+	buf_add(&text, r->mac, sizeof mac);
+	buf_join(&text, &m);
+	ADD(&text, KEY_NAME CLASS_AND_TTL ALGORITHM_AND_TIME "\0\0\0\0");
+	HMAC(EVP_sha256(), "secret", 6, (uint8_t *)text.p, text.len, mac, NULL);
+	ADD(&m, KEY_NAME "\0\xfa" CLASS_AND_TTL "\0\x3d" ALGORITHM_AND_TIME "\0\x20");
+	buf_add(&m, mac, sizeof mac);
+	buf_add(&m, r->wire.p, 2);
+	ADD(&m, "\0\0\0\0");
+	m.p[DNS_HEADER - 1] = 1;
+	return m;
+}
+
+static void a_signed_response_is_valid_for_its_request_and_time(void **state)
+{
+	auto_request r = request_make();
+	auto_buf m = response_make(&r, true);
+	auto_buf plain = response_make(&r, false);
+	struct err e = ERR_INIT;
+
+	assert_ok(dns_response_check(&m, &r, &key, NOW + 300, &e), &e);
+	assert_int_equal(dns_response_check(&m, &r, &key, NOW + 301, &e), -EPROTO);
+	assert_ok(dns_response_check(&plain, &r, NULL, NOW, &e), &e);
+	assert_int_equal(dns_response_check(&plain, &r, &key, NOW, &e), -EPROTO);
+	r.mac[0] ^= 1;
+	assert_int_equal(dns_response_check(&m, &r, &key, NOW, &e), -EPROTO);
+}
+
+static void a_changed_or_cut_response_is_refused(void **state)
+{
+	auto_request r = request_make();
+	auto_buf m = response_make(&r, true);
+	auto_buf plain = response_make(&r, false);
+
+	for (size_t i = 0; i < plain.len; i++) {
+		m.p[i] ^= 1;
+		assert_int_equal(dns_response_check(&m, &r, &key, NOW, NULL), -EPROTO);
+		m.p[i] ^= 1;
+	}
+	while (m.len--)
+		assert_int_equal(dns_response_check(&m, &r, &key, NOW, NULL), -EPROTO);
+	m.len = 0;
+}
+
+static void answers_must_have_the_name_and_type(void **state)
+{
+	auto_request r = request_make();
+	auto_buf m = response_make(&r, false);
+	struct strs values = {0};
+
+	dns_response_answers(&m, "b.test", DNS_TXT, &values);
+	dns_response_answers(&m, "a.test", DNS_CNAME, &values);
+	assert_int_equal(values.n, 0);
+	dns_response_answers(&m, "A.test", DNS_TXT, &values);
+	assert_true(values.n == 1 && strs_has(&values, "hi"));
+	strs_done(&values);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_signed_response_is_valid_for_its_request_and_time),
+		TEST(a_changed_or_cut_response_is_refused),
+		TEST(answers_must_have_the_name_and_type),
+	};
+
+	return RUN_TESTS(tests);
+}

@@ -1,0 +1,197 @@
+/*
+ * Tests of the zones of the DNS-01 challenge: their validation, and the protection of their
+ * secrets.
+ */
+#include "unit/manager/policy_rig.h"
+
+#include "base/limits/swarm/acme.h"
+#include "manager/rules/proxy_routes.h"
+#include "model/proxy/acme_dns.h"
+
+#define TOKEN "provider=cloudflare\ntoken=hunter2"
+#define ROTATING(name, more) "{'Name':'" name "','Labels':{'shoal.rotate':'true'" more "}}"
+#define SHARED ROTATING("dns", "")
+#define OF_SHOP ROTATING("shop_dns", ",'" LABEL_STACK "':'shop'")
+#define RFC2136 "provider=rfc2136\nserver=::1\nkey-name=k\n"
+
+static int setup(void **state)
+{
+	rig_up();
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHARED, TOKEN));
+	return 0;
+}
+
+static int zones_set_with(const char *email, const char *entries)
+{
+	auto_free char *text = xasprintf("{'ACME':{'Email':'%s','DNS':[%s]}}", email, entries);
+	const struct swarm_proxy *old = store_proxy(store);
+	struct proxy_settings p = {0};
+	int rc;
+
+	parse(&proxy_settings_table, text, &p);
+	rc = ask_as(ADMIN, (struct control_request){.op = CONTROL_PROXY_SET,
+						    .proxy = &p,
+						    .version = old ? old->o.version.index : 0});
+	table_done(&proxy_settings_table, &p);
+	return rc;
+}
+#define zones_set(entries) zones_set_with("me@example.com", entries)
+
+static int mount_as(const char *token, const char *id, const char *name)
+{
+	auto_free char *text =
+		xasprintf(SHOP_WEB(CONTAINER("'Secrets':[{'SecretID':'%s','SecretName':'%s','File':"
+					     "{'Name':'f','UID':'0','GID':'0'}}]")),
+			  id, name);
+
+	return deploy(token, text);
+}
+
+static int credentials_read(const char *text, struct dns_credentials *ret)
+{
+	return dns_credentials_read(&(struct bytes){(uint8_t *)unconst(text), strlen(text)}, ret,
+				    &last);
+}
+
+static void credentials_may_be_typed_loosely(void **state)
+{
+	auto_dns_credentials c = {0};
+
+	assert_done(credentials_read("\xef\xbb\xbf# For ACME\r\n\r\nProvider = RFC2136 # BIND\r"
+				     " server=ns.example.com \r\nkey-name='acme.'\r\n"
+				     "secret = \"c2VjcmV0MQ==\"",
+				     &c));
+	assert_int_equal(c.provider, PROVIDER_RFC2136);
+	assert_string_equal(c.server, "ns.example.com");
+	assert_string_equal(c.user, "acme.");
+	assert_string_equal(c.secret, "c2VjcmV0MQ==");
+	assert_string_equal(c.port, "53");
+	assert_string_equal(c.algorithm, "hmac-sha256");
+}
+
+static void invalid_credentials_are_refused_without_quoting_them(void **state)
+{
+	auto_free char *huge = xasprintf(TOKEN "%0*d", LIMIT_ACME_DNS_SECRET, 0);
+	const char *const cases[][2] = {
+		{"hunter2", "line 1: it must begin with the line provider="},
+		{"# hunter2", "must begin with"},
+		{"provider=cloudflare", "lacks token="},
+		{"provider=cloudflare\nhunter2", "line 2: expected KEY=VALUE with token or url"},
+		{TOKEN "\ntoken=hunter2", "line 3: token is set twice"},
+		{TOKEN "\r\n\rX-Header: 1", "line 4: expected"},
+		{TOKEN "\nserver=a", "token or url"},
+		{TOKEN "\nurl=https://u:hunter2@a.test", "url must be"},
+		{TOKEN "\nurl=file:///etc", "url must be"},
+		{"provider=acme-dns\nsubdomain=a\"b", "subdomain must be"},
+		{RFC2136 "secret=hunter2", "base64"},
+		{RFC2136 "algorithm=hmac-md5", "hmac-sha256"},
+		{RFC2136 "port=0", "port must be"},
+		{"provider=rfc2136\nserver=ns.test:53", "without a port"},
+		{huge, "at most"},
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		auto_dns_credentials c = {0};
+
+		assert_fails(credentials_read(cases[i][0], &c), -EINVAL, cases[i][1]);
+		assert_null(strstr(last.msg, "hunter2"));
+	}
+}
+
+static void zones_are_validated(void **state)
+{
+	auto_buf many = BUF_INIT(1 << 16);
+
+	assert_fails(zones_set("'a.com'"), -EINVAL, "ZONE=SECRET");
+	assert_fails(zones_set("'*.a.com=dns'"), -EINVAL, "includes its wildcards");
+	assert_fails(zones_set("'a.com=none'"), -EINVAL, "not found");
+	assert_fails(zones_set("'a.com=shop_key'"), -EINVAL, "credentials");
+	assert_fails(zones_set("'a.com=dns','A.com=dns'"), -EINVAL, "a.com twice");
+	assert_fails(zones_set_with("", "'a.com=dns'"), -EINVAL, "needs a CA");
+	for (int i = 0; i <= LIMIT_ACME_DNS_ZONES; i++)
+		buf_addf(&many, "%s'a%d.com=dns'", i ? "," : "", i);
+	assert_fails(zones_set(many.p), -EINVAL, "at most");
+	assert_done(zones_set("'A.com.=dns','a.com.au=dns'"));
+	assert_string_equal(store_proxy(store)->spec.acme.dns.v[0], "a.com=dns");
+}
+
+static void a_zone_needs_managers_of_this_release(void **state)
+{
+	struct cluster *cluster = object_clone(&store_cluster(store)->o);
+	struct node *n = object_new(KIND_NODE, "old", 1);
+
+	cluster->feature_level = n->description.feature_level = FEATURE_DNS_CHALLENGE - 1;
+	n->spec.role = ROLE_MANAGER;
+	put(&store_cluster(store)->o, &cluster->o);
+	put(NULL, &n->o);
+	assert_done(zones_set(""));
+	assert_fails(zones_set("'a.com=dns'"), -EINVAL, "--acme-dns");
+}
+
+static void the_secret_can_be_rotated_but_not_removed(void **state)
+{
+	assert_done(zones_set("'a.com=dns'"));
+	assert_fails(on_object(ADMIN, CONTROL_SECRET_REMOVE, "dns"), -EINVAL, "--acme-dns");
+	assert_fails(secret_put(ADMIN, KIND_SECRET, SHARED, "junk"), -EINVAL, "provider=");
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHARED, TOKEN "3"));
+	assert_done(zones_set(""));
+	assert_done(on_object(ADMIN, CONTROL_SECRET_REMOVE, "dns"));
+}
+
+static void a_scoped_token_cannot_reach_the_secret(void **state)
+{
+	auto_free char *first = xstrdup(id_of("dns"));
+
+	(void)token_put("ci", ACCESS_DEPLOY, "secret=d*");
+	assert_done(secret_put("ci", KIND_SECRET, OF_SHOP, TOKEN));
+	assert_done(zones_set("'a.com=dns','b.com=shop_dns'"));
+	assert_fails(mount_as("ci", first, "dns"), -EACCES, "dns");
+	assert_fails(mount_as("ci", id_of("shop_dns"), "shop_dns"), -EACCES, "shop_dns");
+	assert_fails(secret_put("ci", KIND_SECRET, OF_SHOP, TOKEN "3"), -ENOENT, "not found");
+	assert_fails(on_object("ci", CONTROL_SECRET_REMOVE, "shop_dns"), -ENOENT, "not found");
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHARED, TOKEN "3"));
+	assert_fails(mount_as("ci", first, "dns"), -EACCES, "dns");
+	assert_done(zones_set(""));
+	assert_done(mount_as("ci", id_of("dns"), "dns"));
+}
+
+static void a_secret_that_a_service_has_is_refused(void **state)
+{
+	assert_done(mount_as(ADMIN, id_of("dns"), "dns"));
+	assert_fails(zones_set("'a.com=dns'"), -EINVAL, "a service uses");
+	assert_done(secret_put(ADMIN, KIND_SECRET, SHARED, TOKEN "3"));
+	assert_fails(zones_set("'a.com=dns'"), -EINVAL, "a service uses");
+}
+
+static void a_wildcard_needs_a_grant_for_all_its_names(void **state)
+{
+	struct node *n = object_clone(&store_node(store, "self")->o);
+
+	n->description.feature_level = FEATURE_LEVEL;
+	put(&store_node(store, "self")->o, &n->o);
+	assert_done(zones_set("'a.com=dns'"));
+	(void)token_put("ci", ACCESS_DEPLOY, "host=x.a.com host=*.shop.a.com");
+	assert_fails(deploy("ci", SHOP_WEB("'Labels':{'shoal.http.host':'*.a.com'}")), -EACCES,
+		     "host=*.a.com");
+	assert_fails(deploy("ci", SHOP_WEB("'Labels':{'shoal.http.host':'*.x.a.com'}")), -EACCES,
+		     "host=*.x.a.com");
+	assert_done(deploy("ci", SHOP_WEB("'Labels':{'shoal.http.host':'*.shop.a.com'}")));
+}
+
+#define RIG_TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, rig_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(credentials_may_be_typed_loosely),
+		TEST(invalid_credentials_are_refused_without_quoting_them),
+		RIG_TEST(zones_are_validated),
+		RIG_TEST(a_zone_needs_managers_of_this_release),
+		RIG_TEST(the_secret_can_be_rotated_but_not_removed),
+		RIG_TEST(a_scoped_token_cannot_reach_the_secret),
+		RIG_TEST(a_secret_that_a_service_has_is_refused),
+		RIG_TEST(a_wildcard_needs_a_grant_for_all_its_names),
+	};
+
+	return RUN_TESTS(tests);
+}
