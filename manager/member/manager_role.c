@@ -100,16 +100,16 @@ bool manager_role_is_suspected(struct manager *m)
 
 /*
  * A leader ignores refusals, because it has a quorum. A follower that is in contact with the leader
- * ignores refusals from other followers, which must be lagging.
+ * ignores refusals from other followers, which must be lagging. The last leader's refusal counts
+ * even after its silence, because a leader stops sending to a member before it removes that.
  */
 void manager_role_refused(struct manager *m, const char *node)
 {
 	struct raft_node *raft = replica_raft(m->replica);
-	const char *leader = raft_node_leader(raft);
 
 	if (m->closing || raft_node_is_leader(raft))
 		return;
-	m->cut_off = m->cut_off || (leader && strcmp(leader, node) == 0);
+	m->cut_off = m->cut_off || raft_node_followed_last(raft, node);
 	if (m->cut_off || raft_node_available(raft, NULL) < 0)
 		suspicion(m, "another manager refuses it");
 }

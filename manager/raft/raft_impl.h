@@ -176,6 +176,7 @@ struct raft_node {
 	uint64_t term;
 	struct raft_node_counters counters;
 	char leader_node[ID_CLUSTER_LEN + 1];
+	char last_leader[ID_CLUSTER_LEN + 1]; /* the same, but kept while no leader is known */
 	uint64_t applied;
 	uint64_t members_index;
 	struct raft_member members[LIMIT_MANAGERS];

@@ -100,6 +100,8 @@ static bool poll_leader(struct raft_node *n)
 	if (strcmp(str_or_empty(leader), n->leader_node) == 0)
 		return false;
 	(void)snprintf(n->leader_node, sizeof(n->leader_node), "%s", str_or_empty(leader));
+	if (leader)
+		(void)snprintf(n->last_leader, sizeof(n->last_leader), "%s", leader);
 	n->counters.leader_changes += leader != NULL;
 	/*
 	 * Drop a partial snapshot only for a different leader; a briefly silent one may finish it.
@@ -395,6 +397,11 @@ const char *raft_node_leader(const struct raft_node *n)
 		return NULL;
 	raft_leader((struct raft *)&n->raft, &id, &address);
 	return id != 0 ? address : NULL;
+}
+
+bool raft_node_followed_last(const struct raft_node *n, const char *node)
+{
+	return strcmp(n->last_leader, node) == 0;
 }
 
 /* Programs match this sentence of Docker's, including its full stop. */

@@ -159,6 +159,8 @@ bool raft_node_is_leader(const struct raft_node *n);
 uint64_t raft_node_term(const struct raft_node *n);
 /* Returns the leader's node ID (possibly our own) or NULL. Valid until the next call. */
 const char *raft_node_leader(const struct raft_node *n);
+/* Returns whether `node` is the leader, or was the last one if none is known now. */
+bool raft_node_followed_last(const struct raft_node *n, const char *node);
 /*
  * Returns 0 if this manager is the leader or is in contact with it. Returns -EHOSTUNREACH if it has
  * not heard from a leader for an election timeout, or if it has just started and may be behind the

@@ -351,6 +351,24 @@ static void test_new_managers_leave(void **state)
 	rig_done(r);
 }
 
+/* The leader sends nothing to a manager without a vote, so that may know no leader by the end. */
+static void test_leave_is_confirmed_by_the_last_leader(void **state)
+{
+	struct rig *r = rig_three();
+	struct host *late = &r->hosts[2];
+	struct asked a;
+
+	(void)state;
+	host_cut(late);
+	RIG_UNTIL(r, !raft_node_leader(manager_raft(late->manager)));
+	RIG_UNTIL(r, (a = host_name(&r->hosts[0], CONTROL_NODE_REMOVE, late->node, true),
+		      a.status == 0));
+	RIG_UNTIL(r, voters_of(&r->hosts[0]) == 2 && voters_of(&r->hosts[1]) == 2);
+	host_heal(late);
+	leave(r, late);
+	rig_done(r);
+}
+
 /* A manager that becomes the last one while leaving must stay, because other nodes remain. */
 static void test_last_one_stays(void **state)
 {
@@ -714,6 +732,7 @@ int main(void)
 		TEST(test_leader_removed),
 		TEST(test_managers_leave),
 		TEST(test_new_managers_leave),
+		TEST(test_leave_is_confirmed_by_the_last_leader),
 		TEST(test_last_one_stays),
 		TEST(test_majority_kept),
 		TEST(test_leave_alone),
