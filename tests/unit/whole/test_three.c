@@ -421,19 +421,26 @@ static void test_a_silent_manager_counts_for_nothing(void **state)
 {
 	struct rig *r = rig_three();
 	struct raft_node *silent = manager_raft(r->hosts[2].manager);
-	const char *other = r->hosts[1].node;
+	const char *other = NULL;
+	struct host *leader;
 	struct asked a;
 
 	(void)state;
 	silent->started = false; /* makes it drop all Raft messages */
-	RIG_RUN_MS(r, 1100);
-	assert_int_equal(manager_reachability(r->hosts[0].manager, r->hosts[2].node),
-			 REACHABILITY_REACHABLE);
-	a = host_name(&r->hosts[0], CONTROL_NODE_REMOVE, other, true);
+	/* With only two that respond, a slow disk is enough to cause an election. */
+	do {
+		RIG_UNTIL(r, (leader = rig_leader(r)) &&
+				     !raft_node_is_responsive(manager_raft(leader->manager),
+							      silent->id));
+		other = r->hosts[leader == &r->hosts[0]].node;
+		assert_int_equal(manager_reachability(leader->manager, r->hosts[2].node),
+				 REACHABILITY_REACHABLE);
+		a = host_name(leader, CONTROL_NODE_REMOVE, other, true);
+	} while (a.status == -EHOSTUNREACH);
 	assert_int_equal(a.status, -EBUSY);
 	assert_non_null(strstr(a.e.msg, "loss of quorum"));
 	silent->started = true;
-	RIG_UNTIL(r, host_name(&r->hosts[0], CONTROL_NODE_REMOVE, other, true).status == 0);
+	RIG_UNTIL(r, host_name(leader, CONTROL_NODE_REMOVE, other, true).status == 0);
 	rig_done(r);
 }
 
