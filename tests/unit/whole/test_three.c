@@ -35,6 +35,15 @@ static struct asked create_anyhow(struct host *h, const char *name, unsigned rep
 	return a;
 }
 
+static struct asked barrier_of(struct host *h)
+{
+	struct asked barrier = {0};
+
+	(void)manager_read_barrier(h->manager, asked_done, &barrier);
+	RIG_UNTIL(h->rig, barrier.done);
+	return barrier;
+}
+
 static void test_followers_serve(void **state)
 {
 	struct rig *r = rig_three();
@@ -55,17 +64,16 @@ static void test_followers_serve(void **state)
 		assert_true(store_version(manager_store(r->hosts[1 + i % 2].manager)) >= a.version);
 	}
 	for (unsigned i = 0; i < 20; i++) {
-		struct asked a, barrier = {0};
+		struct asked a, barrier;
 
 		(void)snprintf(name, sizeof name, "b%u", i);
-		a = host_create(&r->hosts[0], name, 0);
+		a = create_anyhow(&r->hosts[0], name, 0);
 		assert_ok(a.status, &a.e);
-		(void)manager_read_barrier(follower->manager, asked_done, &barrier);
-		RIG_UNTIL(r, barrier.done);
+		RIG_UNTIL(r, (barrier = barrier_of(follower)).status != -EHOSTUNREACH);
 		assert_ok(barrier.status, &barrier.e);
 		assert_non_null(service_of(follower, name));
 	}
-	assert_int_equal(host_create(follower, "b1", 0).status, -EEXIST);
+	assert_int_equal(create_anyhow(follower, "b1", 0).status, -EEXIST);
 	assert_int_equal(manager_reachability(follower->manager, r->hosts[1].node),
 			 REACHABILITY_REACHABLE);
 	rig_done(r);
