@@ -2,6 +2,7 @@
 
 import base64
 import contextlib
+import functools
 import re
 import subprocess
 import time
@@ -44,7 +45,8 @@ class Site:
         self.swarm, self.stack, self.user = swarm, stack, 0
         self.digest = subprocess.check_output(["openssl", "passwd", "-5", "word"], text=True)
         enable(swarm)
-        swarm.ask("m1", "POST", "/secrets/create", {"Name": "users", "Labels": {"shoal.rotate": "true"}, **self.users()})
+        swarm.ask("m1", "POST", "/secrets/create",
+                  {"Name": "users", "Labels": {"shoal.rotate": "true"}, **self.users()})
         web_service(swarm, "chat", "chat.test", labels=PLAIN, command=["nc", "-ll", "-p", "80", "-e", "sh", "-c", CHAT])
         web_service(swarm, "tool", "tool.test", labels={**PLAIN, "shoal.http.auth": "users"})
         wait_served(swarm, "m1", "chat.test", tls=False)
@@ -109,7 +111,8 @@ def test_no_label_or_password_of_one_route_closes_a_connection_of_another(site):
     download = site.visitor()
     download.request("GET", "/download")
     body, websockets = download.getresponse(), []
-    for change in [*[site.change_password] * 36, *(lambda item=item: site.change_label(*item) for item in labels.items())]:
+    label_changes = [functools.partial(site.change_label, *item) for item in labels.items()]
+    for change in [site.change_password] * 36 + label_changes:
         websockets.append(site.websocket())
         visitor = site.visitor()
         change()
