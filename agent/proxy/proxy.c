@@ -61,6 +61,8 @@ static void proxy_status_update(struct proxy *p)
 		now.error = failure->msg;
 	} else {
 		now.error = (char *)proxy_config_error(p->config);
+		if (!now.error)
+			now.error = p->refusal;
 	}
 	if (table_equal(&proxy_status_table, &now, &p->status))
 		return;
@@ -195,12 +197,6 @@ static void proxy_sample(struct proxy *p, proxy_replied *replied)
 	auto_free char *command = proxy_sample_command(p);
 
 	proxy_call(p, command, replied);
-}
-
-static bool proxy_has_its_ports(const struct proxy *p)
-{
-	return p->listeners[LISTENER_HTTP].port == p->ports[LISTENER_HTTP] &&
-	       p->listeners[LISTENER_HTTPS].port == p->ports[LISTENER_HTTPS];
 }
 
 static void proxy_ports_step(struct proxy *p, uint64_t now_ms)

@@ -21,6 +21,7 @@ enum { LISTENER_HTTP, LISTENER_HTTPS, LISTENERS };
 
 struct proxy_listener {
 	int fd;
+	struct net_ip ip;
 	uint16_t port; /* 0 if there is no socket */
 };
 
@@ -64,6 +65,7 @@ struct proxy {
 	struct proxy_config *config;
 	uint16_t ports[LISTENERS]; /* 0 until the state is known */
 	struct proxy_front front;
+	struct net_ip address; /* that front.listen selects on this node, if any */
 	bool draining;
 	uint64_t settings_version;
 	bool serves_ui;
@@ -101,6 +103,8 @@ struct proxy {
 	LIST_OF(struct backend_counters) backends; /* the last sample of `current`, row by row */
 	struct proxy_traffic traffic;
 	struct proxy_usage usage;
+	char *refusal;       /* the first recent warning about a client's limit, or NULL */
+	uint64_t refusal_ms; /* when the last one was logged */
 
 	struct err dir_error, port_error, start_error, crash_error;
 	struct proxy_status status;
@@ -150,6 +154,10 @@ struct fd_watch *fd_watch_new(uv_loop_t *loop, int fd, void (*readable)(void *ar
 void fd_watch_enable(struct fd_watch *w, bool on);
 void fd_watch_free(struct fd_watch *w);
 
+/* Sets `address` from the node's current addresses. */
+void proxy_address_select(struct proxy *p);
+/* Returns whether the listeners have the desired address and ports. */
+bool proxy_has_its_ports(const struct proxy *p);
 /* Moves the listeners to the desired ports. On failure it keeps them, and sets `port_error`. */
 bool proxy_listeners_bind(struct proxy *p);
 /* Copies the listeners of a process. Returns false if it has none, or the kernel refuses. */
@@ -185,6 +193,11 @@ int proxy_log_open(struct proxy *p, struct err *e);
 void proxy_log_read(void *arg);
 /* Begins the next period of the rate limit. */
 void proxy_log_period(struct proxy *p);
+
+/* ---- refusals.c ---- */
+
+/* Takes a sample's reply, which may be NULL. */
+void proxy_refusals_read(struct proxy *p, const char *reply);
 
 /* ---- traffic.c ---- */
 

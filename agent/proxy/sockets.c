@@ -5,6 +5,7 @@
  * in one queue during a reload or after a crash, and HAProxy needs no privilege for low ports.
  */
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <netinet/in.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -97,7 +98,8 @@ static void port_search_done(struct job *j)
 			(void)err_set(
 				&p->port_error, -EADDRINUSE,
 				"cannot listen on port %u: it is %s; free it, or choose other "
-				"ports with `shoal proxy enable --http-port --https-port`",
+				"ports with `shoal proxy enable --http-port --https-port`, or one "
+				"address with --listen-address",
 				s->port,
 				advice ? j->err.msg
 				       : "published by a service or container, or in use by "
@@ -126,44 +128,101 @@ static void listener_failed(struct proxy *p, uint16_t port, int rc)
 	engine_job_start(p->engine, &p->port_search->job, JOB_POOL);
 }
 
+static uint8_t widest_family(void)
+{
+	auto_close int fd = socket(AF_INET6, STREAM_FLAGS, 0);
+
+	return fd < 0 && errno == EAFNOSUPPORT ? AF_INET : AF_INET6;
+}
+
+static bool address_is_any(const struct net_ip *ip)
+{
+	return net_ip_equal(ip, &(struct net_ip){.family = ip->family});
+}
+
+static struct net_ip address_find(const struct ifaddrs *all, const char *text)
+{
+	struct net_prefix subnet;
+	struct net_ip ip;
+
+	if (proxy_subnet_parse(text, &subnet) < 0)
+		return (struct net_ip){0};
+	if (address_is_any(&subnet.ip) && !strchr(text, '/'))
+		return subnet.ip;
+	for (const struct ifaddrs *a = all; a; a = a->ifa_next)
+		if (a->ifa_addr && net_ip_from_sockaddr(a->ifa_addr, &ip, NULL) == 0 &&
+		    net_prefix_contains(&subnet, &ip))
+			return ip;
+	return (struct net_ip){0};
+}
+
+void proxy_address_select(struct proxy *p)
+{
+	struct ifaddrs *all = NULL;
+
+	p->address = (struct net_ip){.family = p->front.listen.n ? 0 : widest_family()};
+	if (!p->front.listen.n || getifaddrs(&all) < 0)
+		return;
+	for (size_t i = 0; !p->address.family && i < p->front.listen.n; i++)
+		p->address = address_find(all, p->front.listen.v[i]);
+	freeifaddrs(all);
+}
+
+static bool listener_matches(const struct proxy *p, const struct proxy_listener *l, uint16_t port)
+{
+	return l->port == port && net_ip_equal(&l->ip, &p->address);
+}
+
+bool proxy_has_its_ports(const struct proxy *p)
+{
+	return listener_matches(p, &p->listeners[LISTENER_HTTP], p->ports[LISTENER_HTTP]) &&
+	       listener_matches(p, &p->listeners[LISTENER_HTTPS], p->ports[LISTENER_HTTPS]);
+}
+
 static bool listener_port_is_claimed(const struct proxy *p, uint16_t port)
 {
 	char tag[NET_TAG_MAX + 1] = "";
 	const struct net_host host = {.netns_fd = -1, .tag = tag};
 
 	net_tag_from(p->engine->config.exec_root, tag);
-	return port_is_claimed(&host, &(struct net_port){.host_port = port}) ||
-	       port_is_claimed(&host,
-			       &(struct net_port){.host_ip = NET_PORT_ANY6, .host_port = port});
+	if (address_is_any(&p->address) &&
+	    port_is_claimed(&host, &(struct net_port){.host_port = port}))
+		return true;
+	return port_is_claimed(&host, &(struct net_port){.host_ip = p->address, .host_port = port});
 }
 
-/* Returns a socket that is bound to the port in all address families, or -errno. */
+/* Returns a socket that is bound to the port, or -errno. The address :: includes IPv4. */
 static int listener_open(const struct proxy *p, uint16_t port)
 {
-	struct net_ip any = {.family = AF_INET6};
 	struct sockaddr_storage at;
+	socklen_t n = net_ip_sockaddr(&p->address, port, &at);
 	auto_close int fd = -1;
-	socklen_t n;
+	bool moves = false;
 
 	for (int i = 0; i < LISTENERS; i++) {
-		if (p->listeners[i].port == port) {
+		if (listener_matches(p, &p->listeners[i], port)) {
 			fd = fcntl(p->listeners[i].fd, F_DUPFD_CLOEXEC, 0);
 			return fd < 0 ? -errno : TAKE_FD(fd);
 		}
+		moves |= p->listeners[i].port == port;
 	}
-	fd = socket(AF_INET6, STREAM_FLAGS, 0);
-	if (fd < 0 && errno == EAFNOSUPPORT) {
-		any.family = AF_INET;
-		fd = socket(AF_INET, STREAM_FLAGS, 0);
-	}
+	fd = socket(p->address.family, STREAM_FLAGS, 0);
 	if (fd < 0)
 		return -errno;
 	(void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
 	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-	n = net_ip_sockaddr(&any, port, &at);
+	(void)setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &(int){moves}, sizeof(int));
 	if (bind(fd, (struct sockaddr *)&at, n) < 0)
 		return -errno;
 	return listener_port_is_claimed(p, port) ? -EADDRINUSE : TAKE_FD(fd);
+}
+
+/* A port can move between one address and all of them only while both sockets share it. */
+static void listeners_share(const struct proxy_listener v[LISTENERS], int on)
+{
+	for (int i = 0; i < LISTENERS; i++)
+		if (v[i].port)
+			(void)setsockopt(v[i].fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
 }
 
 static void listeners_close(struct proxy_listener v[LISTENERS])
@@ -195,7 +254,17 @@ bool proxy_listeners_bind(struct proxy *p)
 	uint16_t port = 0;
 	int rc = 0;
 
+	proxy_address_select(p);
+	if (!p->address.family) {
+		p->busy_port = 0;
+		(void)err_set(&p->port_error, -EADDRNOTAVAIL,
+			      "this node has no address that --listen-address matches; add its "
+			      "address or subnet, or exclude the node with --constraint");
+		return false;
+	}
+	listeners_share(p->listeners, true);
 	for (int i = 0; rc >= 0 && i < LISTENERS; i++) {
+		v[i].ip = p->address;
 		port = v[i].port = p->ports[i];
 		rc = v[i].fd = listener_open(p, port);
 	}
@@ -203,23 +272,24 @@ bool proxy_listeners_bind(struct proxy *p)
 		port = v[i].port;
 		rc = listen(v[i].fd, LIMIT_PROXY_CONNECTIONS) < 0 ? -errno : 0;
 	}
+	listeners_share(p->listeners, false);
+	listeners_share(v, false);
 	if (rc < 0)
 		listener_failed(p, port, rc);
 	return listeners_replace(p, v, rc >= 0);
 }
 
 /* Returns the port on which `fd` listens, or 0. */
-static uint16_t listener_port(int fd)
+static uint16_t listener_port(int fd, struct net_ip *ret_ip)
 {
 	struct sockaddr_storage at;
 	socklen_t n = sizeof at;
-	struct net_ip ip;
 	uint16_t port = 0;
 	int listens = 0;
 
 	(void)getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &(socklen_t){sizeof listens});
 	if (listens && getsockname(fd, (struct sockaddr *)&at, &n) == 0)
-		(void)net_ip_from_sockaddr((struct sockaddr *)&at, &ip, &port);
+		(void)net_ip_from_sockaddr((struct sockaddr *)&at, ret_ip, &port);
 	return port;
 }
 
@@ -230,7 +300,7 @@ bool proxy_listeners_adopt(struct proxy *p, int pidfd)
 	for (int i = 0; i < LISTENERS; i++) {
 		auto_close int fd = (int)syscall(SYS_pidfd_getfd, pidfd, FIRST_LISTENER_FD + i, 0);
 
-		v[i].port = fd < 0 ? 0 : listener_port(fd);
+		v[i].port = fd < 0 ? 0 : listener_port(fd, &v[i].ip);
 		if (v[i].port)
 			v[i].fd = TAKE_FD(fd);
 	}

@@ -141,7 +141,10 @@ void proxy_on_backends(void *arg, const char *service)
 
 void proxy_backends_read(struct proxy *p)
 {
-	if (p->current && !engine_backends_known(p->engine))
+	bool known = engine_backends_known(p->engine);
+
+	proxy_config_health(p->config, !p->draining && (known || !p->routes));
+	if (p->current && !known)
 		return;
 	while (p->outdated) {
 		struct served_route *r = p->outdated;
@@ -168,8 +171,11 @@ void proxy_state_apply(struct proxy *p, const struct proxy_update *u)
 	if (u->complete && !table_equal(&proxy_front_table, &p->front, &u->front)) {
 		table_done(&proxy_front_table, &p->front);
 		table_copy(&proxy_front_table, &p->front, &u->front);
+		str_set(&p->refusal, NULL);
 		p->reload_due = true;
 	}
+	if (u->complete)
+		proxy_address_select(p);
 	proxy_config_update(p->config, u);
 	for (r = u->complete ? p->routes : NULL; r; r = r->hh.next)
 		r->listed = false;
@@ -190,6 +196,7 @@ void proxy_state_free(struct proxy *p)
 	while (p->routes)
 		served_remove(p, p->routes);
 	table_done(&proxy_front_table, &p->front);
+	free(p->refusal);
 }
 
 /* ---- The copy ---- */

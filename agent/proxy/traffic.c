@@ -31,7 +31,7 @@ char *proxy_sample_command(const struct proxy *p)
 	(void)buf_adds(&command, "show stat -1 3 -1"); /* all frontends and backends */
 	STRS_EACH (backend, &trials)
 		(void)buf_addf(&command, ";show stat %s 4 -1", backend); /* its servers */
-	(void)buf_adds(&command, "\n");
+	(void)buf_adds(&command, ";" PROXY_REFUSALS_COMMAND "\n");
 	return buf_take(&command);
 }
 
@@ -109,6 +109,7 @@ void proxy_on_sample(struct proxy *p, char *reply)
 		p->reload_due = true;
 	p->sampled_ms = clock_mono_ms();
 	p->usage.connections = 0;
+	proxy_refusals_read(p, reply);
 	while (reply) {
 		char *line = strsep(&reply, "\n"), *cells[STAT_COLUMNS];
 

@@ -80,7 +80,10 @@ static void hosts_describe(const struct store *s, const struct proxy_route *rout
 	const struct proxy_settings *settings = proxy_enabled(s);
 	bool https = route->https != ROUTE_HTTPS_OFF;
 	uint32_t usual = https ? PROXY_HTTPS_PORT : PROXY_HTTP_PORT;
-	uint32_t port = !settings ? usual : https ? settings->https_port : settings->http_port;
+	uint32_t port =
+		!settings ? usual
+			  : proxy_public_port(&settings->front, https,
+					      https ? settings->https_port : settings->http_port);
 	auto_free char *suffix = port == usual ? xstrdup("") : xasprintf(":%" PRIu32, port);
 	const char *host;
 

@@ -98,16 +98,22 @@ static void attempt_probed(void *arg, int rc, const struct http_fetched *got, co
 	attempt_resume(a, 0);
 }
 
-/* A timeout means that a firewall separates the nodes, so that waiting would reveal nothing. */
+/*
+ * A timeout means that a firewall separates the nodes, so that waiting would reveal nothing. A node
+ * that listens on another address or expects the PROXY protocol gets the same time.
+ */
 static void attempt_node_checked(void *arg, int rc, const struct http_fetched *got,
 				 const struct err *e)
 {
 	struct attempt *a = arg;
+	const struct swarm_proxy *p = store_proxy(a->reconciler->store);
 	bool passed = rc == -ETIMEDOUT || challenge_is_served(a, a->id, got);
+	bool hidden =
+		p && (p->spec.front.listen.n || (p->spec.front.proxy_protocol && !got->status));
 
-	if (passed)
+	if (passed || hidden)
 		str_set(&a->spread_after, a->spread_node);
-	attempt_resume(a, passed ? 0 : SPREAD_RETRY_NS);
+	attempt_resume(a, passed ? 0 : hidden ? SPREAD_TIMEOUT_MS * NS_PER_MS : SPREAD_RETRY_NS);
 }
 
 /* Checks the next node for the challenge. Returns false once the CA may be notified. */

@@ -91,3 +91,12 @@ bool proxy_front_is_default(const struct proxy_front *f)
 {
 	return table_equal(&proxy_front_table, f, &(struct proxy_front){0});
 }
+
+uint32_t proxy_public_port(const struct proxy_front *f, bool tls, uint32_t otherwise)
+{
+	uint32_t port = tls ? f->public_https_port : f->public_http_port;
+
+	if (port || otherwise)
+		return port ? port : otherwise;
+	return tls ? PROXY_HTTPS_PORT : PROXY_HTTP_PORT;
+}

@@ -8,6 +8,8 @@
 #include "base/addr.h"
 #include "base/table/table.h"
 
+#define PROXY_HTTP_PORT 80
+#define PROXY_HTTPS_PORT 443
 #define FEATURE_PROXY_FRONT 8u
 #define PROXY_FRONT_FEATURE "this setting of the proxy" /* its name in errors */
 
@@ -31,3 +33,5 @@ int proxy_subnet_parse(const char *text, struct net_prefix *ret);
 /* Returns 0 or -EINVAL. */
 int proxy_front_check(const struct proxy_front *f, struct err *e);
 bool proxy_front_is_default(const struct proxy_front *f);
+/* Returns the scheme's public port if one is set, or else `otherwise`, or else 80 or 443. */
+uint32_t proxy_public_port(const struct proxy_front *f, bool tls, uint32_t otherwise);

@@ -10,8 +10,6 @@
 #include "model/swarm/object.h"
 
 #define PROXY_ID "proxy" /* of the only object of KIND_PROXY */
-#define PROXY_HTTP_PORT 80
-#define PROXY_HTTPS_PORT 443
 #define ACME_DIRECTORY_DEFAULT "https://acme-v02.api.letsencrypt.org/directory"
 
 struct acme_settings {

@@ -4,7 +4,6 @@ import base64
 import json
 import os
 import signal
-import ssl
 import threading
 
 import pytest
@@ -53,8 +52,8 @@ def test_only_routes_cause_orders_and_certificates_are_reused(make_cluster):
         web_service(swarm, "local", "app.localhost,*.apps.example.com", 0)
         for name in ("app.localhost", "a.apps.example.com"):
             presented(swarm, shoal(swarm, "m1", "proxy", "ca"), name)
-        with pytest.raises(ssl.SSLError):
-            connect(swarm, "m1", "unknown.example.com")
+        with contextlib.closing(connect(swarm, "m1", "unknown.example.com")) as unknown:
+            assert b"unknown-host.invalid" in unknown.sock.getpeercert(True)
 
         swarm.ask("m1", "DELETE", "/services/www")
         wait_served(swarm, "m1", NAME, status=404, tls=False)

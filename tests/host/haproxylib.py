@@ -103,7 +103,7 @@ class Proxy:
     def __init__(self, directory, stack, program):
         self.program = program
         self.dir, self.stack, self.processes, self.apps, self.https_port = directory, stack, [], {}, 443
-        self.front, self.connections = {}, 0  # the API's Frontend, and the layout's member; both need reload()
+        self.front, self.connections, self.http_port = {}, 0, 80  # `front` is the API's Frontend; see reload()
         self.listeners = [stack.enter_context(socket.create_server(("::", port), family=socket.AF_INET6,
                                                                    dualstack_ipv6=True)) for port in (80, 443)]
         self.tool = stack.enter_context(subprocess.Popen([TOOL], cwd=directory, text=True, stdin=subprocess.PIPE,
@@ -125,7 +125,7 @@ class Proxy:
             assert not self.call("render", {"global": f" stats socket fd@{fds[0]} level admin\n maxconn 200\n",
                                             "http": f"fd@{fds[1]}", "https": f"fd@{fds[2]}",
                                             "front": json.dumps(self.front), "connections": self.connections,
-                                            "https_port": self.https_port})
+                                            "http_port": self.http_port, "https_port": self.https_port})
             process = subprocess.Popen([self.program, "-db", "-f", "haproxy.cfg"], cwd=self.dir, pass_fds=fds)
             self.stack.callback(self.stack.enter_context(process).kill)
             self.admin = admin.getsockname()
@@ -222,7 +222,7 @@ def outcome(*request, **how):
 
 
 def presented(name):
-    """Returns the certificate that a client gets for this name, or None."""
-    with contextlib.suppress(ssl.SSLError), connect(name) as connection:
-        return ssl.DER_cert_to_PEM_cert(connection.getpeercert(True))
-    return None
+    """Returns the certificate that a client gets for this name, or None if it is the one for unknown hosts."""
+    with connect(name) as connection:
+        der = connection.getpeercert(True)
+    return None if b"unknown-host.invalid" in der else ssl.DER_cert_to_PEM_cert(der)

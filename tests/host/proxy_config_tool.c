@@ -106,7 +106,7 @@ static void render(struct proxy_config *c, const json_t *from, struct err *e)
 		.global = text_of(from, "global"),
 		.http_bind = text_of(from, "http"),
 		.https_bind = text_of(from, "https"),
-		.http_port = 80,
+		.http_port = (uint16_t)number_of(from, "http_port"),
 		.https_port = (uint16_t)number_of(from, "https_port"),
 		.connections = number_of(from, "connections"),
 		.socket_dir = ".",
@@ -137,6 +137,8 @@ static const char *run(struct proxy_config *c, const char *op, const json_t *arg
 		render(c, arg, e);
 	else if (strcmp(op, "reply") == 0)
 		(void)proxy_config_reply(c, json_string_value(arg), e);
+	else if (strcmp(op, "health") == 0)
+		proxy_config_health(c, json_is_true(arg));
 	else if (strcmp(op, "collect") == 0)
 		proxy_config_collect(c);
 	else

@@ -33,7 +33,7 @@ static const char compression_settings[] =
 static const char rate_rules[] =
 	" http-request set-var(req.limit) be_name,concat(/),map_str(options.map)\n"
 	" http-request set-var(req.source) src\n"
-	" http-request set-src var(sess.ip),ipmask(32,64)\n"
+	" http-request set-src src,ipmask(32,64)\n"
 	" http-request set-var(req.excess) src_gpc0_rate,sub(req.limit)\n"
 	" http-request set-var(req.count) src_inc_gpc0 if { var(req.excess) -m int lt 0 }\n"
 	" http-request set-src var(req.source)\n";

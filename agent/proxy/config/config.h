@@ -3,7 +3,7 @@
  *
  * This module holds the desired state of a node's proxy, and remembers what the running HAProxy
  * has. It renders the whole state as files, and each later change as commands of the runtime API.
- * It has no clock, event loop or I/O. README.md describes the rules that a request passes.
+ * It has no timers, event loop or I/O. README.md describes the rules that a request passes.
  */
 #pragma once
 
@@ -11,6 +11,9 @@
 #include "model/proxy/update.h"
 
 #define PROXY_CONFIG_FILE "haproxy.cfg"
+#define PROXY_CLIENT_TABLE "connections"
+/* The command that lists the clients whose connections were refused in the last ten seconds. */
+#define PROXY_REFUSALS_COMMAND "show table " PROXY_CLIENT_TABLE " data.gpc0_rate gt 0"
 
 struct proxy_config;
 
@@ -36,13 +39,16 @@ const char *proxy_config_error(const struct proxy_config *c);
 void proxy_config_servers(struct proxy_config *c, const char *service_id,
 			  const struct engine_backends *tasks);
 
+/* Sets whether the health URL succeeds, as it does at first. */
+void proxy_config_health(struct proxy_config *c, bool healthy);
+
 /* The parts of the configuration that depend on how HAProxy is run. Changing one needs a reload. */
 struct proxy_layout {
 	const char *global;     /* whole lines for the section "global" */
 	const char *defaults;   /* whole lines for all frontends and backends, or NULL */
 	const char *http_bind;  /* addresses, such as "fd@3,fd@4" */
 	const char *https_bind; /* the same for TLS */
-	uint16_t http_port;     /* as clients see it */
+	uint16_t http_port;     /* on which it listens */
 	uint16_t https_port;
 	const char
 		*socket_dir; /* where each HAProxy creates the sockets that its predecessors use */
@@ -50,6 +56,9 @@ struct proxy_layout {
 	uint32_t connections;     /* HAProxy's maxconn, or 0 if it is unknown */
 	struct proxy_front front; /* borrowed, and accepted by proxy_front_check() */
 };
+
+/* Returns the limit on one client's connections. The arguments are those of the layout. */
+uint32_t proxy_client_connections(const struct proxy_front *f, uint32_t connections);
 
 /* Receives a file for HAProxy's working directory. It may hold secrets. Returns 0 or -errno. */
 typedef int proxy_file_fn(void *arg, const char *name, const void *data, size_t len, struct err *e);

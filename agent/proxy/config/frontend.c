@@ -9,6 +9,8 @@ static const char request_acls[] =
 	" acl plain_host req.fhdr(host) -m reg '^[^/,]+$'\n"
 	" acl valid_host req.fhdr(host) -m reg '^([\\w.-]+|\\[[\\w:.]+\\])(:\\d*)?$'\n"
 	" acl exact_host var(req.host),map_str(hosts.map) -m found\n"
+	" acl host_port req.fhdr(host) -m reg '^[^:]+:[1-9]\\d{0,4}$'\n"
+	" acl health path /.shoal/health\n"
 	" acl routed var(txn.route) -m found\n";
 
 static const char challenge_rules[] =
@@ -19,8 +21,8 @@ static const char challenge_rules[] =
 
 /* req.decoded is the path as the most lenient of servers would read it. */
 static const char name_rules[] =
-	REPLY(400, "The host name is not valid.") " unless valid_host\n"
-	" http-request set-var(req.host) req.fhdr(host),field(1,:),lower,rtrim(.)\n"
+	REPLY(400, "The host name is not valid.") " unless valid_host || health\n"
+	" http-request set-var(req.host) req.fhdr(host),field(1,:),lower,rtrim(.) if valid_host\n"
 	" http-request set-var(req.path) path\n"
 	" http-request set-var(req.decoded) 'path,url_dec,regsub(\"\\x5c\",/,g),regsub(\"[;#][^/]*\",,g),"
 	"regsub(\"/(\\.?/)+\",/,g)' if !plain_path !{ path -m sub %00 }\n"
@@ -33,56 +35,108 @@ static const char route_rules[] =
 	" unless plain_path || { var(req.other),strcmp(txn.route) eq 0 }\n"
 	" http-request allow if { var(txn.route) -m beg b }\n"
 	" http-request set-var(txn.flags) " FIELD(2) "\n"
-	" http-request set-var(req.host) " FIELD(3) " if " FLAG("R r") " !{ " FIELD(3) " -m str -- - }\n";
+	" http-request set-var(req.host) " FIELD(3) " if " FLAG("R r") " !{ " FIELD(3) " -m str -- - }\n"
+	" http-request redirect code 308 location"
+	" 'https://%[var(req.host)]%[var(req.tls_port),regsub(^,:),regsub(^:443$,)]%[pathq]' if " FLAG("R") "\n"
+	" http-request redirect code 308 location"
+	" 'http://%[var(req.host)]%[var(req.port),regsub(^,:),regsub(^:80$,)]%[pathq]' if " FLAG("r") "\n";
 /* clang-format on */
 
+static const char *scheme_map(const struct client_scheme *s)
+{
+	return proxy_map_files[s->tls ? ENTRY_HTTPS : ENTRY_HTTP];
+}
+
+/* Most requests leave the frontend here. None of them has a port in its host. */
+static void fast_path_render(struct buf *b, const struct client_scheme *s)
+{
+	(void)buf_addf(b,
+		       " http-request allow if%s plain_path plain_host"
+		       " { base,concat(/),map_beg(%s),set-var(txn.route) -m beg b }\n",
+		       s->when, scheme_map(s));
+}
+
 /* Sets the variable `result` to the route of the variable `path`, by exact name or by wildcard. */
-static void lookup_render(struct buf *b, const char *map, const char *path, const char *result)
+static void lookup_render(struct buf *b, const struct client_scheme *s, const char *path,
+			  const char *result)
 {
 	static const char *const hosts[] = {"var(req.host)", "var(req.host),regsub(^[^.]+,*)"};
 
 	for (size_t i = 0; i < ARRAY_LEN(hosts); i++)
 		(void)buf_addf(b,
 			       " http-request set-var(%s) %s,concat(,%s,/),map_beg(%s)"
-			       " if { var(%s) -m found } !{ var(%s) -m found }%s\n",
-			       result, hosts[i], path, map, path, result, i ? " !exact_host" : "");
+			       " if%s { var(%s) -m found } !{ var(%s) -m found }%s\n",
+			       result, hosts[i], path, scheme_map(s), s->when, path, result,
+			       i ? " !exact_host" : "");
 }
 
-static void redirect_render(struct buf *b, bool tls, unsigned port)
+/*
+ * Sets req.port to the port that the client has used, and req.tls_port to the one that it should
+ * use for HTTPS. That is the node's own only if nothing seems to forward the client's.
+ */
+static void ports_render(struct buf *b, const struct proxy_layout *l, const struct client_scheme *s)
 {
-	(void)buf_addf(b, " http-request redirect code 308 location %s://%%[var(req.host)]",
-		       tls ? "https" : "http");
-	if (port != (tls ? 443 : 80))
-		(void)buf_addf(b, ":%u", port);
-	(void)buf_addf(b, "%%[pathq] if %s\n", tls ? FLAG("R") : FLAG("r"));
+	const struct proxy_front *f = &l->front;
+
+	(void)buf_addf(b, " http-request set-var(req.port) int(%u) if TRUE%s\n",
+		       proxy_public_port(f, s->tls, 0), s->when);
+	if (!(s->tls ? f->public_https_port : f->public_http_port))
+		(void)buf_addf(b,
+			       " http-request set-header x-forwarded-port"
+			       " %%[req.fhdr(host),field(2,:),set-var(req.port)] if%s host_port\n",
+			       s->when);
+	if (s->tls) {
+		(void)buf_addf(b, " http-request set-var(req.tls_port) var(req.port) if TRUE%s\n",
+			       s->when);
+		return;
+	}
+	(void)buf_addf(b, " http-request set-var(req.tls_port) int(%u) if TRUE%s\n",
+		       proxy_public_port(f, true, 0), s->when);
+	if (!f->public_https_port && l->https_port != PROXY_HTTPS_PORT)
+		(void)buf_addf(b,
+			       " http-request set-var(req.tls_port) int(%u)"
+			       " if%s%s { var(req.port) -m int %u }\n",
+			       l->https_port, s->when, f->trusted.n ? " !forwarded" : "",
+			       l->http_port);
+}
+
+static void request_rules_render(struct buf *b, const struct proxy_layout *l, bool tls)
+{
+	const struct client_scheme schemes[] = {{tls, l->front.trusted.n ? " !other_scheme" : ""},
+						{!tls, " other_scheme"}};
+	const struct client_scheme *end = schemes + (l->front.trusted.n ? 2 : 1);
+
+	(void)buf_adds(b, request_acls);
+	(void)buf_adds(b, " http-request allow if { stopping }\n");
+	proxy_header_rules_render(b, l, tls);
+	for (const struct client_scheme *s = schemes; s < end; s++) {
+		proxy_scheme_headers_render(b, l, s);
+		fast_path_render(b, s);
+	}
+	(void)buf_adds(b, challenge_rules);
+	(void)buf_adds(b, name_rules);
+	for (const struct client_scheme *s = schemes; s < end; s++) {
+		lookup_render(b, s, "req.path", "txn.route");
+		lookup_render(b, s, "req.decoded", "req.other");
+		ports_render(b, l, s);
+	}
+	proxy_health_rules_render(b);
+	(void)buf_adds(b, route_rules);
 }
 
 void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls)
 {
 	const char *scheme = tls ? "https" : "http";
-	const char *map = proxy_map_files[tls ? ENTRY_HTTPS : ENTRY_HTTP];
 
 	(void)buf_addf(b, "frontend %s from clients\n bind %s%s\n", scheme,
 		       tls ? l->https_bind : l->http_bind,
-		       tls ? " ssl crt-list " CERTIFICATE_LIST " strict-sni alpn " ALPN : "");
-	(void)buf_addf(b, " bind unix@%s/%s.sock mode 600 accept-proxy\n", l->socket_dir, scheme);
-	proxy_connection_rules_render(b);
-	(void)buf_adds(b, request_acls);
-	(void)buf_adds(b, " http-request allow if { stopping }\n");
-	proxy_header_rules_render(b, l, tls);
-	/* Most requests leave the frontend here. */
-	(void)buf_addf(b,
-		       " http-request allow if plain_path plain_host"
-		       " { base,concat(/),map_beg(%s),set-var(txn.route) -m beg b }\n",
-		       map);
-	if (!tls)
-		(void)buf_adds(b, challenge_rules);
-	(void)buf_adds(b, name_rules);
-	lookup_render(b, map, "req.path", "txn.route");
-	lookup_render(b, map, "req.decoded", "req.other");
-	(void)buf_adds(b, route_rules);
-	redirect_render(b, true, l->https_port);
-	redirect_render(b, false, l->http_port);
+		       tls ? " ssl crt " FALLBACK_CERTIFICATE " crt-list " CERTIFICATE_LIST
+			     " alpn " ALPN
+			   : "");
+	(void)buf_addf(b, " bind unix@%s/%s.sock name " RELAY " mode 600 accept-proxy\n",
+		       l->socket_dir, scheme);
+	proxy_connection_rules_render(b, l);
+	request_rules_render(b, l, tls);
 	proxy_option_rules_render(b);
 	(void)buf_addf(b,
 		       " default_backend successor_%s\n"

@@ -1,41 +1,163 @@
 /*
- * The client's address and scheme, and the headers that tell them to a task.
+ * The client's address and scheme, the headers that tell them to a task, and the limit on a
+ * client's connections. README.md describes whose word counts.
  */
 #include "agent/proxy/config/rules.h"
+#include "base/limits/network/proxy_front.h"
+#include "base/limits/network/proxy_process.h"
+
+#define TRUSTED_FILE "trusted.lst"
+#define MAPPED_BITS 96 /* of the prefix ::ffff:0:0 */
 
 /* clang-format off */
 /* IPv4-mapped addresses are converted as text, because ipmask() also converts 6to4 addresses. */
-static const char connection_rules[] =
+static const char session_rules[] =
 	" tcp-request session set-var(sess.ip) 'src,regsub(\"^::ffff:(?=.*[.])\",)'\n"
 	" tcp-request session set-src var(sess.ip)\n"
 	" tcp-request session set-var(sess.for) var(sess.ip)\n"
 	" tcp-request session set-var-fmt(sess.for) '\"[%[var(sess.ip)]]\"'"
 	" if { var(sess.ip) -m sub : }\n";
 
+static const char trust_acls[] =
+	" acl trusted src -f " TRUSTED_FILE "\n"
+	" acl trusted_hop var(req.hop) -m ip -f " TRUSTED_FILE "\n"
+	" acl forwarded var(sess.forwarded) -m found\n"
+	" acl other_scheme var(req.other_scheme) -m found\n";
+
+/* HAProxy does not split at commas after a quote, so a client's quote could hide what follows. */
+static const char chain_start_rules[] =
+	" http-request replace-header x-forwarded-for '^.*\"(.*)' '?\\1' if forwarded\n"
+	" http-request set-var(req.hop) src if forwarded\n";
+
+/* Leaves an address without its port and brackets, or nothing. HAProxy's own parser is lenient. */
+#define HOP_ADDRESS \
+	"regsub(\"^(?:(?:\\[?::ffff:)?(\\d+(?:\\.\\d+){3})]?(?::\\d+)?" \
+	"|\\[([\\da-f]*:[\\da-f:.]+)](?::\\d+)?|([\\da-f]*:[\\da-f:.]+)|.*)$\",\\1\\2\\3,i)"
+
+static const char chain_end_rules[] =
+	" http-request set-var(req.from) src\n"
+	" http-request set-var(req.for) src\n"
+	" http-request set-var-fmt(req.for) '\"[%[src]]\"' if { var(req.for) -m sub : }\n";
+
 /* CGI makes no difference between "-" and "_". An upgrade to h2c would bypass all later rules. */
-static const char header_rules[] =
+static const char removal_rules[] =
 	" http-request del-header forwarded -m sub\n"
 	" http-request del-header real-ip -m end\n"
 	" http-request del-header real_ip -m end\n"
-	" http-request del-header upgrade if { req.hdr(upgrade) -i -m beg h2 }\n"
-	" http-request add-header x-forwarded-for %[var(sess.ip)]\n"
-	" http-request add-header x-real-ip %[var(sess.ip)]\n"
-	" http-request add-header x-forwarded-host %[req.fhdr(host)]\n";
+	" http-request del-header upgrade if { req.hdr(upgrade) -i -m beg h2 }\n";
 /* clang-format on */
 
-void proxy_connection_rules_render(struct buf *b)
+/* ---- Connections ---- */
+
+/* IPv4 subnets are written as IPv6, because HAProxy would also match them with 6to4 addresses. */
+int proxy_trusted_render(const struct proxy_layout *l, proxy_file_fn *write_file, void *arg,
+			 struct err *e)
 {
-	(void)buf_adds(b, connection_rules);
+	auto_buf b = BUF_INIT(LIMIT_PROXY_SUBNETS * NET_PREFIX_TEXT);
+	char ip[NET_IP_TEXT];
+	struct net_prefix subnet;
+
+	STRS_EACH (text, &l->front.trusted) {
+		bool v4;
+
+		if (proxy_subnet_parse(text, &subnet) < 0)
+			continue;
+		subnet = net_prefix_subnet(&subnet);
+		v4 = subnet.ip.family == AF_INET;
+		(void)buf_addf(&b, "%s%s/%d\n", v4 ? "::ffff:" : "", net_ip_format(&subnet.ip, ip),
+			       subnet.len + (v4 ? MAPPED_BITS : 0));
+	}
+	return b.len ? write_file(arg, TRUSTED_FILE, b.p, b.len, e) : 0;
+}
+
+uint32_t proxy_client_connections(const struct proxy_front *f, uint32_t connections)
+{
+	if (f->client_connections)
+		return f->client_connections;
+	return MIN_OF(LIMIT_PROXY_CLIENT_CONNECTIONS, connections ? connections / 2 : UINT32_MAX);
+}
+
+/* The table outgrows the connections, so a new client always gets an entry. */
+void proxy_client_table_render(struct buf *b)
+{
+	(void)buf_addf(
+		b,
+		"backend " PROXY_CLIENT_TABLE " from internal\n"
+		" stick-table type ipv6 size %u expire 20s store conn_cur,gpc0,gpc0_rate(10s)\n",
+		2 * LIMIT_PROXY_CONNECTIONS);
+}
+
+/* Counts the connections that meet `when`. The counter gpc0 has the refused ones. */
+static void limit_render(struct buf *b, const struct proxy_layout *l, const char *stage,
+			 const char *when)
+{
+	(void)buf_addf(
+		b,
+		" tcp-request %s track-sc0 src,ipmask(32,64) table " PROXY_CLIENT_TABLE " if %s\n"
+		" tcp-request %s reject if %s { sc0_conn_cur gt %u } { sc0_inc_gpc0 ge 0 }\n",
+		stage, when, stage, when, proxy_client_connections(&l->front, l->connections));
+}
+
+void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l)
+{
+	if (l->front.trusted.n)
+		(void)buf_adds(b, trust_acls);
+	if (l->front.proxy_protocol)
+		(void)buf_adds(b, " tcp-request connection expect-proxy layer4 if trusted\n");
+	limit_render(b, l, "connection", l->front.trusted.n ? "!trusted" : "TRUE");
+	/* From here on, src is the address in the PROXY header, if there was one. */
+	if (l->front.proxy_protocol)
+		limit_render(b, l, "session", "{ fc_rcvd_proxy } !{ so_name " RELAY " } !trusted");
+	(void)buf_adds(b, session_rules);
+	if (l->front.trusted.n)
+		(void)buf_adds(b,
+			       " tcp-request session set-var(sess.forwarded) bool(1) if trusted\n");
+}
+
+/* ---- Requests ---- */
+
+/*
+ * Reads X-Forwarded-For from the right for as long as req.hop is trusted. Anything that is no
+ * address ends that, and leaves the source as it is. set-src affects only the current request.
+ */
+static void chain_render(struct buf *b, bool tls)
+{
+	(void)buf_adds(b, chain_start_rules);
+	for (int hop = 1; hop <= LIMIT_PROXY_HOPS; hop++)
+		(void)buf_addf(b,
+			       " http-request set-src var(req.hop) if trusted_hop"
+			       " { 'req.hdr(x-forwarded-for,-%d),%s,set-var(req.hop)' -m found }\n",
+			       hop, HOP_ADDRESS);
+	(void)buf_adds(b, chain_end_rules);
+	(void)buf_addf(b,
+		       " http-request set-var(req.other_scheme) bool(1) if forwarded"
+		       " { req.fhdr(x-forwarded-proto,-1) -i -m reg '(^|,)\\s*(http|ws)%s$' }\n",
+		       tls ? "" : "s");
 }
 
 void proxy_header_rules_render(struct buf *b, const struct proxy_layout *l, bool tls)
 {
-	const char *scheme = tls ? "https" : "http";
+	const char *client = l->front.trusted.n ? "req.from" : "sess.ip";
 
-	(void)buf_adds(b, header_rules);
+	if (l->front.trusted.n)
+		chain_render(b, tls);
 	(void)buf_addf(b,
-		       " http-request add-header x-forwarded-proto %s\n"
-		       " http-request add-header x-forwarded-port %u\n"
-		       " http-request add-header forwarded for=%%[var(sess.for)];proto=%s\n",
-		       scheme, tls ? l->https_port : l->http_port, scheme);
+		       "%s http-request add-header x-forwarded-for %%[var(%s)]\n"
+		       " http-request add-header x-real-ip %%[var(%s)]\n"
+		       " http-request add-header x-forwarded-host %%[req.fhdr(host)]\n",
+		       removal_rules, client, client);
+}
+
+void proxy_scheme_headers_render(struct buf *b, const struct proxy_layout *l,
+				 const struct client_scheme *s)
+{
+	auto_free char *when = xasprintf("%s%s", *s->when ? " if" : "", s->when);
+	const char *name = s->tls ? "https" : "http";
+
+	(void)buf_addf(b,
+		       " http-request add-header x-forwarded-proto %s%s\n"
+		       " http-request add-header x-forwarded-port %u%s\n"
+		       " http-request add-header forwarded for=%%[var(%s.for)];proto=%s%s\n",
+		       name, when, proxy_public_port(&l->front, s->tls, 0), when,
+		       l->front.trusted.n ? "req" : "sess", name, when);
 }

@@ -103,6 +103,7 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 			  " timeout tunnel 1d\n");
 	proxy_frontend_render(b, l, false);
 	proxy_frontend_render(b, l, true);
+	proxy_client_table_render(b);
 	proxy_login_tables_render(b);
 	/*
 	 * A silent stream must not keep its slot after its client has left. HAProxy 2.6 notices
@@ -151,6 +152,10 @@ int proxy_files_render(const struct proxy_config *c, const struct proxy_layout *
 				(void)buf_addf(&b, "%s %s\n", x->key, x->desired);
 		r = file_flush(&b, proxy_map_files[kind], write_file, arg, e);
 	}
+	if (r >= 0)
+		r = proxy_trusted_render(layout, write_file, arg, e);
+	if (r >= 0)
+		r = proxy_fallback_certificate_render(write_file, arg, e);
 	if (r < 0)
 		return r;
 	main_render(&b, c, layout);

@@ -25,10 +25,31 @@ void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls
  * connection occupies the counter sc0, so a request can track only sc1 and sc2.
  */
 
-/* Appends the rules that set sess.ip to the client's address. */
-void proxy_connection_rules_render(struct buf *b);
-/* Appends the rules that replace the headers which describe the client. */
+#define RELAY "relay" /* the name of the listener for replaced processes */
+
+/* A scheme that the clients of a frontend may have used. */
+struct client_scheme {
+	bool tls;
+	const char *when; /* the ACL that is true for their requests, after a space; "" for all */
+};
+
+int proxy_trusted_render(const struct proxy_layout *l, proxy_file_fn *write_file, void *arg,
+			 struct err *e);
+void proxy_client_table_render(struct buf *b);
+/* With trusted proxies, these define the ACLs `forwarded` and `other_scheme`. */
+void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l);
+/* These two append the rules that replace the headers which describe the client. */
 void proxy_header_rules_render(struct buf *b, const struct proxy_layout *l, bool tls);
+void proxy_scheme_headers_render(struct buf *b, const struct proxy_layout *l,
+				 const struct client_scheme *s);
+
+/* health.c */
+
+#define FALLBACK_CERTIFICATE "fallback.pem"
+
+/* Appends the rules for after the lookup of the route. They need the ACLs `health` and `routed`. */
+void proxy_health_rules_render(struct buf *b);
+int proxy_fallback_certificate_render(proxy_file_fn *write_file, void *arg, struct err *e);
 
 /* options.c */
 

@@ -7,4 +7,5 @@
 #define LIMIT_PROXY_HOPS 8        /* addresses of X-Forwarded-For that are read, from the right */
 /* The default for one client on a node, unless half of the node's connections is less. */
 #define LIMIT_PROXY_CLIENT_CONNECTIONS 10000u
-#define LIMIT_PROXY_REFUSAL_LINES 5 /* clients over that limit that are logged in one minute */
+#define LIMIT_PROXY_REFUSAL_LOG_MS 60000     /* between two warnings about that limit */
+#define LIMIT_PROXY_REFUSAL_STATUS_MS 600000 /* for which the last one stays in the status */

@@ -47,6 +47,21 @@ static void only_selected_nodes_get_the_state(void **state)
 	assert_true(got[1].complete && !got[1].enabled);
 }
 
+static void a_node_runs_the_proxy_only_with_all_its_settings(void **state)
+{
+	strs_add(&((struct swarm_proxy *)edit(KIND_PROXY, PROXY_ID))->spec.front.listen,
+		 "10.0.0.1");
+	(void)deliver();
+	assert_true(got[0].complete && !got[0].enabled);
+	NODE_EDIT(0)->description.feature_level = FEATURE_PROXY_FRONT;
+	(void)deliver();
+	assert_true(got[0].enabled && !got[0].draining &&
+		    strs_has(&got[0].front.listen, "10.0.0.1"));
+	NODE_EDIT(0)->spec.availability = AVAILABILITY_DRAIN;
+	(void)deliver();
+	assert_true(got[0].enabled && got[0].draining && got[0].front.listen.n == 1);
+}
+
 static void unrelated_changes_send_nothing(void **state)
 {
 	strmap_set(&SERVICE_EDIT(0)->spec.labels, "team", "a");
@@ -138,6 +153,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 		RIG_TEST(only_selected_nodes_get_the_state),
+		RIG_TEST(a_node_runs_the_proxy_only_with_all_its_settings),
 		RIG_TEST(unrelated_changes_send_nothing),
 		RIG_TEST(certificates_and_challenges_come_and_go),
 		RIG_TEST(a_route_follows_its_secret),
