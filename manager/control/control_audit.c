@@ -183,6 +183,8 @@ static void proxy_describe(const struct proxy_settings *p, struct buf *ret)
 		(void)buf_addf(item(ret), "DNS zone %s", zone);
 	STRS_EACH (constraint, &p->constraints)
 		(void)buf_addf(item(ret), "constraint %s", constraint);
+	STRS_EACH (subnet, &p->front.trusted)
+		(void)buf_addf(item(ret), "trusted proxy %s", subnet);
 }
 
 /* Lists the services first, because a long detail is truncated. */

@@ -279,6 +279,22 @@ static void settings_keep_their_key_and_do_not_show_it(void **state)
 		     -ESTALE, "try again");
 }
 
+static void frontend_settings_need_nodes_that_know_them(void **state)
+{
+	struct node *n = object_new(KIND_NODE, "old", 0);
+
+	n->description.feature_level = FEATURE_PROXY_FRONT - 1;
+	n->spec.role = ROLE_WORKER;
+	put(NULL, &n->o);
+	assert_done(configure("{'Enabled':true}"));
+	assert_fails(configure("{'Enabled':true,'Frontend':{'TrustedProxies':['10.0.0.1']}}"),
+		     -EINVAL, "node old runs a version");
+	assert_done(configure("{'Enabled':true,'Constraints':['node.id!=old'],"
+			      "'Frontend':{'TrustedProxies':['10.0.0.1']}}"));
+	assert_fails(configure("{'Frontend':{'TrustedProxies':['0.0.0.0/0']}}"), -EINVAL,
+		     "every address");
+}
+
 static void a_scoped_token_cannot_replace_a_certificate(void **state)
 {
 	struct swarm_proxy *p;
@@ -325,6 +341,7 @@ int main(void)
 		RIG_TEST(labels_without_effect_are_reported),
 		RIG_TEST(invalid_settings_are_refused),
 		RIG_TEST(settings_keep_their_key_and_do_not_show_it),
+		RIG_TEST(frontend_settings_need_nodes_that_know_them),
 		RIG_TEST(a_scoped_token_cannot_replace_a_certificate),
 		RIG_TEST(the_proxy_shares_no_port_or_host_with_a_service),
 	};
