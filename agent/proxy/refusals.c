@@ -31,7 +31,8 @@ static char *refused_client(const char *reply)
 
 void proxy_refusals_read(struct proxy *p, const char *reply)
 {
-	auto_free char *client = refused_client(reply), *text = NULL;
+	/* A process that is about to be replaced may have other settings. */
+	auto_free char *client = p->reload_due ? NULL : refused_client(reply), *text = NULL;
 	uint64_t age_ms = p->sampled_ms - p->refusal_ms;
 
 	if (!client && age_ms > LIMIT_PROXY_REFUSAL_STATUS_MS)

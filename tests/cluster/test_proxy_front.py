@@ -51,7 +51,7 @@ def test_the_audit_log_has_the_client_behind_a_trusted_proxy(swarm):
                 response.read()
     callers = [record["Caller"] for record in swarm.get("m1", "/audit?tail=all")]
     assert [c["Address"].split(":")[0] for c in callers if c.get("Name") == "behind"] == ["203.0.113.1", "203.0.113.2"]
-    assert f"trusted proxy {HUB}" in shoal(swarm, "m1", "audit")
+    assert f"trusted proxy {HUB}" in json.dumps(swarm.get("m1", "/audit?tail=all"))
 
 
 def test_the_health_url_fails_while_the_node_is_drained(swarm):
@@ -76,12 +76,13 @@ def test_the_listen_address_moves_and_leaves_other_addresses_free(swarm):
             rival.listen()
         assert refusal.value.errno == errno.EADDRINUSE
         before = haproxy_pids(swarm, "w1")
-        swarm.restart("w1")
+        swarm.tool("stop", "w1")
+        swarm.tool("start", "w1")
         wait_for("the next daemon's HAProxy", lambda: set(haproxy_pids(swarm, "w1")) - set(before))
         enable(swarm)
-        for address, error in ("", "port 80: it is in use"), ("192.0.2.1", "no address that --listen-address matches"):
+        for address, error in ("", "cannot listen on port 80: it is"), ("192.0.2.1", "no address that --listen-address matches"):
             enable(swarm, "-d", "--listen-address", address)
-            wait_for(error, lambda error=error: error in node_error(swarm))
+            wait_for(error, lambda error=error: error in node_error(swarm), show=lambda: node_error(swarm))
             wait_served(swarm, "w1", NAME)
     enable(swarm, "--listen-address=")
     dial(host(swarm, "w1"), "127.0.0.1", 80).close()
