@@ -89,13 +89,9 @@ static int value_take(const struct flag *d, const char *text, struct flag_value 
 		rc = value_bool(text, &v->number);
 		break;
 	case FLAG_STRING:
-		break;
 	case FLAG_LIST:
-		strs_add(&v->list, text);
 		break;
 	case FLAG_FILTER:
-		if (*text)
-			strs_add(&v->list, text);
 		rc = *text && !strchr(text, '=') ? -EINVAL : 0;
 		break;
 	case FLAG_INT:
@@ -117,6 +113,8 @@ static int value_take(const struct flag *d, const char *text, struct flag_value 
 	case FLAG_ABSENT:
 		return flags_absent(d, e);
 	}
+	if (*text || d->type != FLAG_FILTER)
+		strs_add(&v->list, text);
 	v->set = true;
 	v->text = text;
 	if (rc == 0)

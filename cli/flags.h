@@ -40,7 +40,7 @@ struct flag_value {
 	const char *text; /* the last value given; borrowed from argv */
 	int64_t number;   /* BOOL, INT, UINT, DURATION, BYTES, CPUS */
 	double real;      /* FLOAT */
-	struct strs list; /* LIST, FILTER */
+	struct strs list; /* all values given */
 };
 
 struct flags {

@@ -9,7 +9,6 @@
 #include "net/reach.h"
 
 #define CONNECT_MS 100 /* the task is on this host */
-#define TABLE "ip shoal_path"
 
 static bool listener_is_on_path(const struct net_path_probe *p, const struct net_socket *s)
 {
@@ -40,7 +39,7 @@ static int path_extend(int netns_fd, const struct net_path_probe *p, struct err 
 {
 	auto_visit visit = NETNS_VISIT_INIT;
 	char gateway[NET_IP_TEXT], ip[NET_IP_TEXT], listener[NET_IP_TEXT];
-	auto_free char *script = NULL;
+	auto_free char *script = NULL, *table = xasprintf("ip shoal_path_%u", p->port);
 	int rc = netns_enter(&visit, netns_fd, e);
 
 	if (rc < 0)
@@ -48,12 +47,13 @@ static int path_extend(int netns_fd, const struct net_path_probe *p, struct err 
 	net_ip_format(&p->gateway, gateway);
 	net_ip_format(&p->ip, ip);
 	net_ip_format(&p->listener.ip, listener);
-	script = xasprintf("add table " TABLE "\nflush table " TABLE "\ntable " TABLE " {\n"
+	script = xasprintf("add table %s\nflush table %s\ntable %s {\n"
 			   "chain request { type filter hook prerouting priority -400;\n"
 			   "  ip saddr %s ip daddr %s tcp dport %u ip daddr set %s; }\n"
 			   "chain reply { type filter hook postrouting priority 400;\n"
 			   "  ip daddr %s ip saddr %s tcp sport %u ip saddr set %s; }\n}\n",
-			   gateway, ip, p->port, listener, gateway, listener, p->port, ip);
+			   table, table, table, gateway, ip, p->port, listener, gateway, listener,
+			   p->port, ip);
 	return nft_run(script, e);
 }
 

@@ -20,6 +20,8 @@ struct engine_backend {
 	char task[ID_CLUSTER_LEN + 1];
 	struct net_ip ip; /* IPv4; it and `port` never change */
 	uint16_t port;
+	bool has_protocol; /* otherwise the route's applies; older managers send none */
+	enum route_protocol protocol;
 	bool serving; /* otherwise it must get no new request, not even of a sticky session */
 	bool backup;  /* use it only if the others fail; see shoal.balance.local */
 	bool lost;    /* its node is down, so its requests will not finish; it is not serving */
@@ -38,8 +40,8 @@ struct engine_backends {
  * becomes so, `changed` is called with an empty ID.
  */
 bool engine_backends_known(struct engine *engine);
-/* Lists the backends of the service with this ID, which may have none. The caller frees ret->v. */
-void engine_backends_list(struct engine *engine, const char *service, struct engine_backends *ret);
+/* Lists the backends of the route with this ID, which may have none. The caller frees ret->v. */
+void engine_backends_list(struct engine *engine, const char *route, struct engine_backends *ret);
 
 /*
  * Calls `changed` with the ID of each service whose backends may have changed; NULL stops that. The

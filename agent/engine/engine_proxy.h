@@ -33,6 +33,7 @@ enum { RESPONSES_5XX = 4, RESPONSES_OTHER, RESPONSE_CLASSES };
 /* Counted since the daemon's start. */
 struct route_usage {
 	char *service;                        /* its name */
+	const char *route;                    /* its name; "" for a first route */
 	uint64_t responses[RESPONSE_CLASSES]; /* from 1xx on */
 	uint64_t latency_ms;                  /* a moving average */
 };

@@ -7,6 +7,7 @@
 #include "agent/engine/engine_proxy.h"
 #include "agent/proxy/config/config.h"
 #include "base/limits/network/proxy_process.h"
+#include "base/multimap.h"
 #include "model/proxy/update.h"
 #include "model/swarm/proxy.h"
 #include "model/wire/usage.h"
@@ -43,6 +44,7 @@ struct served_route {
 	struct route_usage usage;
 	struct route_sample sample; /* since the last report; without `service` */
 	bool listed;                /* in the complete update that is being applied */
+	struct multimap_links links;
 	UT_hash_handle hh;
 	struct served_route *prev, *next; /* in `outdated`, if `prev` is set */
 };
@@ -70,8 +72,9 @@ struct proxy {
 	uint64_t settings_version;
 	bool serves_ui;
 	struct served_route *routes;
-	struct served_route *outdated; /* routes whose backends must be read again */
-	bool pass_due, in_pass;        /* see engine_backends.h */
+	struct multimap service_routes; /* the same, by the ID of their service */
+	struct served_route *outdated;  /* routes whose backends must be read again */
+	bool pass_due, in_pass;         /* see engine_backends.h */
 
 	struct proxy_listener listeners[LISTENERS];
 	uint64_t bind_after_ms;

@@ -104,8 +104,12 @@ static void served_set(struct proxy *p, const struct proxy_route *route)
 	struct served_route *r = served_find(p, route->id);
 
 	if (!r) {
+		auto_free char *service = route_id_service(route->id);
+
 		r = xcalloc(1, sizeof *r);
 		r->id = xstrdup(route->id);
+		r->usage.route = route_id_name(r->id);
+		multimap_add(&p->service_routes, service, r, &r->links);
 		HASH_ADD_KEYPTR(hh, p->routes, r->id, strlen(r->id), r);
 	}
 	/* A service may have the name of the web UI's route. */
@@ -122,6 +126,7 @@ static void served_remove(struct proxy *p, struct served_route *r)
 	if (r->prev)
 		DL_DELETE(p->outdated, r);
 	HASH_DEL(p->routes, r); /* NOLINT(clang-analyzer-unix.Malloc): not freed yet */
+	multimap_remove(&r->links);
 	table_done(&route_sample_table, &r->sample);
 	free(r->usage.service);
 	free(r->id);
@@ -132,7 +137,8 @@ void proxy_on_backends(void *arg, const char *service)
 {
 	struct proxy *p = arg;
 
-	served_outdate(p, served_find(p, service));
+	MULTIMAP_EACH (link, &p->service_routes, service)
+		served_outdate(p, link->object);
 	for (struct served_route *r = *service ? NULL : p->routes; r; r = r->hh.next)
 		served_outdate(p, r);
 	p->pass_due = true;

@@ -101,7 +101,7 @@ static void hosts_describe(const struct store *s, const struct proxy_route *rout
 
 /* The manager may have stopped since the list began. */
 static void service_describe(const struct route_list *l, const struct store *s,
-			     const struct service *service, struct route_view *v)
+			     const struct service *service, const char *id, struct route_view *v)
 {
 	const struct manager *m = l->swarm->manager(l->swarm->arg);
 	const struct usage *usage = m ? manager_usage(m) : NULL;
@@ -110,7 +110,7 @@ static void service_describe(const struct route_list *l, const struct store *s,
 
 	v->tasks = counts.wanted;
 	v->ready_tasks = counts.running - counts.impaired;
-	if (usage && proxy_enabled(s) && usage_route_traffic(usage, &service->o, &t)) {
+	if (usage && proxy_enabled(s) && usage_route_traffic(usage, id, &t)) {
 		const struct traffic_view traffic = {t.requests_per_s, t.errors_per_s,
 						     t.latency_ms};
 
@@ -118,10 +118,9 @@ static void service_describe(const struct route_list *l, const struct store *s,
 	}
 }
 
-/* Writes the route of the service `o`, or that of the web UI if `o` is NULL. */
-static bool route_write(void *state, const struct store *s, const struct object *o, struct buf *ret)
+static bool route_write(const struct route_list *l, const struct store *s, const struct object *o,
+			const char *id, struct buf *ret)
 {
-	const char *id = o ? o->id : ROUTE_UI;
 	struct route_view v = {0};
 	struct err e = ERR_INIT;
 	auto_route route = {0};
@@ -129,17 +128,34 @@ static bool route_write(void *state, const struct store *s, const struct object 
 
 	if (rc == 0)
 		return false;
-	v.id = xstrdup(id);
+	v.id = route_id_service(id);
+	v.route = *route_id_name(id) ? xstrdup(route_id_name(id)) : NULL;
 	v.name = xstrdup(o ? object_name(o) : "(web UI)");
 	if (rc > 0)
 		hosts_describe(s, &route, &v);
 	if (rc < 0 || proxy_route_users(s, &route, &e) < 0)
 		v.error = xstrdup(err_text(&e));
 	if (o)
-		service_describe(state, s, (const struct service *)o, &v);
+		service_describe(l, s, (const struct service *)o, id, &v);
 	(void)json_write(&route_view_table, &v, ret);
 	table_done(&route_view_table, &v);
 	return true;
+}
+
+/* Writes the routes of the service `o`, or that of the web UI if `o` is NULL. */
+static bool routes_write(void *state, const struct store *s, const struct object *o,
+			 struct buf *ret)
+{
+	CLEANUP(strs_done) struct strs ids = {0};
+
+	proxy_service_routes((const struct service *)o, &ids);
+	for (size_t i = 0; i < ids.n; i++) {
+		if (i)
+			(void)buf_addc(ret, ',');
+		if (!route_write(state, s, o, ids.v[i], ret)) /* the service is being deleted */
+			return false;
+	}
+	return ids.n > 0;
 }
 
 static void route_list_free(void *state)
@@ -154,10 +170,10 @@ void proxy_routes_ready(struct api_req *r, struct manager *m)
 {
 	struct route_list *l = xcalloc(1, sizeof *l);
 	struct api_list list = {
-		.kind = KIND_SERVICE, .write = route_write, .done = route_list_free, .state = l};
+		.kind = KIND_SERVICE, .write = routes_write, .done = route_list_free, .state = l};
 
 	*l = (struct route_list){.swarm = r->ctx, .ui = BUF_INIT(LIMIT_HTTP_ANSWER)};
-	if (!access_is_scoped(r->token) && route_write(l, manager_store(m), NULL, &l->ui))
+	if (!access_is_scoped(r->token) && routes_write(l, manager_store(m), NULL, &l->ui))
 		list.first = buf_text(&l->ui);
 	api_list_reply(r, m, &list);
 }

@@ -42,6 +42,8 @@ void proxy_metrics_collect(struct engine *engine, struct buf *out, struct metric
 		double *values;
 
 		metric_label_add(&labels, "service", r->service);
+		if (*r->route)
+			metric_label_add(&labels, "route", r->route);
 		values = metric_table_add(ret, &labels);
 		for (int k = 0; k < RESPONSE_CLASSES; k++)
 			values[k] = (double)r->responses[k];

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "cli/text.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 
 static void progress_line_add(struct progress *p, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
@@ -107,7 +108,7 @@ enum verdict_result progress_take(struct progress *p, const struct service_view 
 	p->result = verdict_take(&p->verdict, &in);
 	if (s->spec.name)
 		str_set(&p->name, s->spec.name);
-	p->has_route = strmap_get(&s->spec.labels, HTTP_HOST_LABEL) != NULL;
+	p->has_route = labels_have_route(&s->spec.labels);
 	strs_done(&p->lines);
 	if (p->result == VERDICT_SCHEDULED)
 		progress_line_add(p, "job scheduled: %s",

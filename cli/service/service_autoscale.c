@@ -41,12 +41,8 @@ static void labels_drop(struct strmap *labels)
 			strmap_remove(labels, labels->v[i].key);
 }
 
-int service_autoscale(struct strmap *labels, const struct flags *f, struct err *e)
+static int settings_apply(struct strmap *labels, const char *text, struct err *e)
 {
-	const char *text = flag_text(f, "autoscale");
-
-	if (!text)
-		return 0;
 	if (strcmp(text, "off") == 0) {
 		labels_drop(labels);
 		return 0;
@@ -67,6 +63,14 @@ int service_autoscale(struct strmap *labels, const struct flags *f, struct err *
 		text += n;
 		text += *text == ',';
 	}
+	return 0;
+}
+
+int service_autoscale(struct strmap *labels, const struct flags *f, struct err *e)
+{
+	STRS_EACH (text, flag_list(f, "autoscale"))
+		if (settings_apply(labels, text, e) < 0)
+			return -EINVAL;
 	return 0;
 }
 

@@ -7,10 +7,12 @@
 
 #include "base/mem.h"
 #include "cli/spec/spec_flags.h"
-#include "model/proxy/route.h"
 #include "model/service/service_security.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
+
+#define LABEL_FLAG_BYTES (1u << 20) /* more than a service's spec can have */
 
 #define UPDATE_DEADLINE_DEFAULT "5m"
 
@@ -208,6 +210,33 @@ static void service_update_config(struct service_spec *s, const struct flags *f)
 	update_config_apply(&s->rollback, f, rollback);
 }
 
+/* Joins the values of a list's flag. Any other can be repeated only with the same value. */
+static int label_flag_read(const struct label_flag *row, const struct flags *f, struct buf *ret,
+			   struct err *e)
+{
+	const struct strs *values = flag_list(f, row->flag);
+
+	STRS_EACH (value, values) {
+		if (strcmp(value, values->v[0]) != 0 && !(row->is_list && *value && *values->v[0]))
+			return err_set(
+				e, -EINVAL,
+				"--%s is given as both \"%s\" and \"%s\"; remove one of them",
+				row->flag, values->v[0], value);
+		if (!ret->len || row->is_list)
+			(void)buf_addf(ret, "%s%s", ret->len ? "," : "", value);
+	}
+	return ret->failed ? err_set(e, -EINVAL, "the values of --%s are too long", row->flag) : 0;
+}
+
+/* Removes the labels of the first route, which are refused without its host. */
+static void first_route_remove(struct strmap *labels)
+{
+	for (size_t i = labels->n; i-- > 0;)
+		if (label_is_below(labels->v[i].key, HTTP_LABEL) &&
+		    !route_key_is_named(labels->v[i].key))
+			strmap_remove(labels, labels->v[i].key);
+}
+
 /* Applies a flag of model/value/labels.def. An empty text or the default removes the label. */
 static int label_flag_apply(struct service_spec *s, const struct label_flag *row,
 			    const struct flags *f, struct err *e)
@@ -215,16 +244,20 @@ static int label_flag_apply(struct service_spec *s, const struct label_flag *row
 	const struct label *l = label_find(row->label);
 	struct strmap *labels =
 		l->scope == LABEL_SCOPE_SERVICE ? &s->labels : &s->task.container->labels;
-	const char *text = flag_text(f, row->flag);
+	auto_buf value = BUF_INIT(LABEL_FLAG_BYTES);
+	const char *text;
 
 	if (!flag_is_set(f, row->flag))
 		return 0;
+	if (label_flag_read(row, f, &value, e) < 0)
+		return -EINVAL;
+	text = buf_text(&value);
 	if (row->is_bool)
 		text = flag_true(f, row->flag) ? "true" : "false";
 	if (!*text && label_is_below(l->name, HTTP_LABEL)) {
 		strmap_remove(labels, l->name);
-		if (strcmp(l->name, HTTP_HOST_LABEL) == 0) /* the others are refused without it */
-			route_labels_copy(labels, &(struct strmap){0});
+		if (strcmp(l->name, HTTP_HOST_LABEL) == 0)
+			first_route_remove(labels);
 		return 0;
 	}
 	strmap_set(labels, l->name, text);

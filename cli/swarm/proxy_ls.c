@@ -19,7 +19,7 @@ static const struct column columns[] = {
 	{"Tasks", "TASKS", true},     {"Certificate", "CERTIFICATE", true},
 	{"Requests", "REQ/S", true},  {"Errors", "5XX", true},
 	{"Latency", "LATENCY", true}, {"Issuer", "ISSUER", false},
-	{"Error", "ERROR", false},
+	{"Error", "ERROR", false},    {"Route", "ROUTE", false},
 };
 
 static char *certificate_summary(const struct certificate_view *c)
@@ -46,6 +46,7 @@ static bool row_add(struct listing *l, const struct route_view *r,
 
 	cell_text(row, "URL", host ? host->url : "(not served)");
 	cell_text(row, "Service", r->name);
+	cell_text(row, "Route", r->route);
 	cell_text(row, "Error", error);
 	if (host && host->redirect)
 		cell_text(row, "Tasks", "redirect");
@@ -67,8 +68,9 @@ static bool row_add(struct listing *l, const struct route_view *r,
 static int route_order(const void *a, const void *b)
 {
 	const struct route_view *x = a, *y = b;
+	int order = text_natural(str_or_empty(x->name), str_or_empty(y->name));
 
-	return text_natural(str_or_empty(x->name), str_or_empty(y->name));
+	return order ? order : text_natural(str_or_empty(x->route), str_or_empty(y->route));
 }
 
 /* Returns the number of rows with an error, or -errno. */

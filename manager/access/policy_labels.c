@@ -14,6 +14,7 @@
 #include "model/service/affinity.h"
 #include "model/service/depends.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 
 #define SWARM_PREFIX "com.docker.swarm."
 #define NO_SCOPE (-1) /* for objects that have none of Shoal's labels */
@@ -101,14 +102,14 @@ static bool wildcard_matches_others(const struct policy *p, const char *wildcard
 
 	store_search_start(&w, p->store, store_range_all(KIND_SERVICE, INDEX_ROUTED));
 	while ((s = store_search_next(&w))) {
-		auto_route r = {0};
+		auto_routes routes = {0};
 
-		if (access_owns(p->token, p->store, &s->o) ||
-		    proxy_route_read(&s->spec.labels, &r, NULL) <= 0)
-			continue;
-		for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
-			if (strcmp(host + strcspn(host, "."), wildcard + 1) == 0)
-				return true;
+		if (!access_owns(p->token, p->store, &s->o))
+			(void)proxy_routes_read(&s->spec.labels, &routes, NULL);
+		LIST_EACH (r, &routes)
+			for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
+				if (strcmp(host + strcspn(host, "."), wildcard + 1) == 0)
+					return true;
 	}
 	return false;
 }
@@ -149,38 +150,54 @@ static int host_grant_check(struct policy *p, const char *member, const char *ho
 			     host);
 }
 
-static int route_hosts_check(struct policy *p, const struct strmap *labels)
+static int route_hosts_check(struct policy *p, const struct proxy_route *r)
 {
-	auto_route r = {0};
-	int rc = proxy_route_read(labels, &r, p->e);
 	const char *host;
+	int rc = 0;
 
-	for (size_t i = 0; rc >= 0 && (host = proxy_route_host(&r, i)); i++)
-		rc = host_grant_check(
-			p, i < r.hosts.n ? "[" HTTP_HOST_LABEL "]" : "[" HTTP_REDIRECT_LABEL "]",
-			host, r.path);
+	for (size_t i = 0; rc >= 0 && (host = proxy_route_host(r, i)); i++) {
+		auto_free char *key =
+			route_key(route_id_name(r->id),
+				  i < r->hosts.n ? HTTP_HOST_LABEL : HTTP_REDIRECT_LABEL);
+		auto_free char *member = xasprintf("[%s]", key);
+
+		rc = host_grant_check(p, member, host, r->path);
+	}
 	return rc;
 }
 
 /* A route tells its clients whether a password is in the secret. */
-static int route_secret_check(struct policy *p, const struct strmap *labels)
+static int route_secret_check(struct policy *p, const struct strmap *labels, const char *member,
+			      const char *name)
 {
-	const char *name = strmap_get(labels, HTTP_AUTH_LABEL);
+	const struct secret *secret = proxy_route_secret(p->store, labels, name);
 	auto_free char *own = xasprintf("%s_%s", p->stack, name);
 	auto_free char *grant = xasprintf("secret=%s", name);
-	const struct secret *secret;
 
-	if (route_labels_check(labels, p->e) < 0)
-		return -EINVAL;
-	secret = proxy_route_secret(p->store, labels);
 	if ((secret && access_sees(p->token, p->store, &secret->o)) ||
 	    policy_is_planned(p, KIND_SECRET, own) || policy_is_planned(p, KIND_SECRET, name))
 		return 0;
 	return policy_refuse_for(
-		p, "[" HTTP_AUTH_LABEL "]",
-		grants_cover(&p->token->spec, GRANT_SECRET, name) ? NULL : grant,
+		p, member, grants_cover(&p->token->spec, GRANT_SECRET, name) ? NULL : grant,
 		"names a secret that was not found in the token's stacks; a shared "
 		"one needs the grant secret=NAME");
+}
+
+/* Checks a restricted label of any route. The host stands for the path and the redirects too. */
+static int route_label_check(struct policy *p, const struct strmap *labels, const char *key,
+			     const char *member)
+{
+	auto_free char *route = route_key_route(key), *label = route_key_label(key);
+	auto_routes routes = {0};
+
+	if (proxy_routes_read(labels, &routes, p->e) < 0)
+		return -EINVAL;
+	if (strcmp(label, HTTP_AUTH_LABEL) == 0)
+		return route_secret_check(p, labels, member, strmap_get(labels, key));
+	LIST_EACH (r, &routes)
+		if (strcmp(label, HTTP_HOST_LABEL) == 0 && strcmp(route_id_name(r->id), route) == 0)
+			return route_hosts_check(p, r);
+	return policy_admin_only(p, member);
 }
 
 static int backup_command_check(struct policy *p, const struct strmap *labels)
@@ -198,8 +215,6 @@ static const struct {
 	{BACKUP_COMMAND_LABEL, backup_command_check},
 	{DEPENDS_LABEL, dependencies_check},
 	{DEVICES_LABEL, rights_check},
-	{HTTP_AUTH_LABEL, route_secret_check},
-	{HTTP_HOST_LABEL, route_hosts_check}, /* with the path and the redirects */
 	{PRIVILEGED_LABEL, rights_check},
 	{USERNS_LABEL, userns_opt_out_check},
 };
@@ -214,6 +229,8 @@ static int policy_label(struct policy *p, const struct strmap *labels, const cha
 		return 0; /* It has no effect there, and the warning says where it belongs. */
 	if (l && l->scope == LABEL_SCOPE_SERVICE && scope == LABEL_SCOPE_CONTAINER)
 		return policy_refuse(p, entry, "is a service label: use deploy.labels, or --label");
+	if (access == LABEL_TOKEN_CHECKED && label_is_below(name, HTTP_LABEL))
+		return route_label_check(p, labels, name, entry);
 	for (size_t i = 0; access == LABEL_TOKEN_CHECKED && i < ARRAY_LEN(value_checks); i++)
 		if (strcmp(name, value_checks[i].name) == 0)
 			return value_checks[i].check(p, labels);

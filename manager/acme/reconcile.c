@@ -404,6 +404,25 @@ static void route_hosts_mark(struct reconciler *r, const struct proxy_route *rou
 	}
 }
 
+/* `id` is that of a service, or ROUTE_UI. */
+static void service_hosts_mark(struct reconciler *r, const char *id)
+{
+	const struct service *service = store_service(r->store, id);
+	CLEANUP(strs_done) struct strs routes = {0};
+
+	if (service || strcmp(id, ROUTE_UI) == 0)
+		proxy_service_routes(service, &routes);
+	STRS_EACH (route_id, &routes) {
+		auto_route route = {0};
+		int rc = proxy_route_get(r->store, route_id, &route, NULL);
+
+		if (rc > 0)
+			route_hosts_mark(r, &route);
+		else if (rc == -EEXIST)
+			(void)idset_add(&r->conflicts, id);
+	}
+}
+
 /* Handles the next dirty certificate or route. Returns false if there is none for this step. */
 static bool reconciler_visit(struct reconciler *r)
 {
@@ -425,14 +444,7 @@ static bool reconciler_visit(struct reconciler *r)
 	if (due)
 		wakes_clear(&r->wakes, idset_put(&r->dirty, due)->id);
 	for (int i = 0; r->routes.head && i < RECONCILE_CHANGES; i++) {
-		auto_route route = {0};
-		struct err e = ERR_INIT;
-		int rc = proxy_route_get(r->store, r->routes.head->id, &route, &e);
-
-		if (rc > 0)
-			route_hosts_mark(r, &route);
-		else if (rc == -EEXIST)
-			(void)idset_add(&r->conflicts, r->routes.head->id);
+		service_hosts_mark(r, r->routes.head->id);
 		idset_drop(&r->routes, r->routes.head);
 	}
 	return r->dirty.head || r->routes.head;
@@ -519,13 +531,13 @@ static bool reconciler_service_changed(struct reconciler *r, const struct servic
 {
 	static const struct strmap none;
 	const struct strmap *before = old && !old->pending_delete ? &old->spec.labels : &none;
-	auto_route route = {0};
-	struct err e = ERR_INIT;
+	auto_routes routes = {0};
 
 	if (route_labels_equal(before, cur && !cur->pending_delete ? &cur->spec.labels : &none))
 		return false;
-	if (proxy_route_read(before, &route, &e) > 0)
-		route_hosts_mark(r, &route);
+	(void)proxy_routes_read(before, &routes, NULL);
+	LIST_EACH (route, &routes)
+		route_hosts_mark(r, route);
 	if (cur)
 		(void)idset_add(&r->routes, cur->o.id);
 	IDSET_EACH (entry, &r->conflicts)

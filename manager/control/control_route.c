@@ -12,6 +12,7 @@
 #include "model/proxy/users.h"
 #include "model/swarm/stack_record.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 #include "model/wire/frontend.h"
 
 /* Returns the spec that the service has once the whole request is applied. */
@@ -58,15 +59,15 @@ static int claim_check(const struct control *c, const char *host, const char *pa
 static int route_auth_prepare(const struct control *c, struct service_spec *spec,
 			      struct proxy_route *r, struct err *e)
 {
-	const struct secret *secret = proxy_route_secret(c->view, &spec->labels);
+	const struct secret *secret = proxy_route_secret(c->view, &spec->labels, r->auth);
+	auto_free char *key = route_key(route_id_name(r->id), HTTP_AUTH_LABEL);
 
 	if (!secret || !access_sees(c->token, c->view, &secret->o))
 		return err_set(e, -EINVAL,
-			       "label " HTTP_AUTH_LABEL
-			       ": secret %.80s not found; create it from the "
-			       "output of `htpasswd -nB NAME`",
-			       r->auth);
-	strmap_set(&spec->labels, HTTP_AUTH_LABEL, secret->spec.name);
+			       "label %s: secret %.80s not found; create it from the output of "
+			       "`htpasswd -nB NAME`",
+			       key, r->auth);
+	strmap_set(&spec->labels, key, secret->spec.name);
 	str_set(&r->auth, secret->spec.name);
 	/* A stack has an empty placeholder for a secret whose own error it has reported. */
 	return secret->spec.data.n ? proxy_route_users(c->view, r, e) : 0;
@@ -88,27 +89,38 @@ static void hidden_wildcard_warn(struct control *c, const char *host)
 }
 
 static int route_prepare(struct control *c, struct service_spec *spec, const char *self,
-			 struct err *e)
+			 struct proxy_route *r, struct err *e)
 {
-	auto_route r = {0};
-	int rc = proxy_route_read(&spec->labels, &r, e);
+	auto_free char *prefix = route_key(route_id_name(r->id), HTTP_LABEL);
 	const char *host;
+
+	for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
+		if (claim_check(c, host, r->path, self, e) < 0)
+			return err_wrap(e, "label %s.%s", prefix,
+					i < r->hosts.n ? "host" : "redirect-from");
+	if (r->auth && route_auth_prepare(c, spec, r, e) < 0)
+		return -EINVAL;
+	for (size_t i = 0; r->path[1] && (host = proxy_route_host(r, i)); i++)
+		hidden_wildcard_warn(c, host);
+	if (r->auth && r->https != ROUTE_HTTPS_REDIRECT)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("clients can send the passwords of %s.auth without encryption; "
+				  "remove the label %s.https to prevent that",
+				  prefix, prefix);
+	return 0;
+}
+
+static int routes_prepare(struct control *c, struct service_spec *spec, const char *self,
+			  struct err *e)
+{
+	auto_routes routes = {0};
+	int rc = proxy_routes_read(&spec->labels, &routes, e);
 
 	if (rc <= 0)
 		return rc;
-	for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
-		if (claim_check(c, host, r.path, self, e) < 0)
-			return err_wrap(e, "label %s",
-					i < r.hosts.n ? HTTP_HOST_LABEL : HTTP_REDIRECT_LABEL);
-	if (r.auth && route_auth_prepare(c, spec, &r, e) < 0)
-		return -EINVAL;
-	for (size_t i = 0; r.path[1] && (host = proxy_route_host(&r, i)); i++)
-		hidden_wildcard_warn(c, host);
-	if (r.auth && r.https != ROUTE_HTTPS_REDIRECT)
-		strs_add(&c->answer->warnings,
-			 "clients can send the passwords of " HTTP_AUTH_LABEL
-			 " without encryption; "
-			 "remove the label " HTTP_HTTPS_LABEL " to prevent that");
+	LIST_EACH (r, &routes)
+		if (route_prepare(c, spec, self, r, e) < 0)
+			return -EINVAL;
 	if (!proxy_enabled(c->view))
 		strs_add(&c->answer->warnings,
 			 "the label " HTTP_HOST_LABEL " has no effect while the proxy is off; run "
@@ -119,7 +131,7 @@ static int route_prepare(struct control *c, struct service_spec *spec, const cha
 /* Returns why the proxy cannot send requests to the tasks of a service with a route, or NULL. */
 static const char *route_obstacle(const struct service_spec *spec)
 {
-	if (!strmap_get(&spec->labels, HTTP_HOST_LABEL))
+	if (!labels_have_route(&spec->labels))
 		return NULL;
 	if (service_is_job(spec))
 		return "a job cannot have a route; use the mode replicated or global";
@@ -159,7 +171,7 @@ int control_routed_spec_check(struct control *c, struct service_spec *spec, cons
 	if (route_obstacle(spec)) {
 		(void)err_set(&why, -EINVAL, "label " HTTP_HOST_LABEL ": %s", route_obstacle(spec));
 		unchanged = unchanged && route_obstacle(&old->spec);
-	} else if (route_prepare(c, spec, self, &why) == 0) {
+	} else if (routes_prepare(c, spec, self, &why) == 0) {
 		return 0;
 	}
 	if (!unchanged)
@@ -176,7 +188,7 @@ int control_route_rotation_check(const struct control *c, const char *name,
 
 	store_search_start(&w, c->view, store_range_text(KIND_SERVICE, INDEX_ROUTE_SECRET, name));
 	while ((s = store_search_next(&w)))
-		if (label_is(&s->spec.labels, HTTP_AUTH_LABEL, name))
+		if (route_label_exists(&s->spec.labels, HTTP_AUTH_LABEL, name))
 			break;
 	if (s && route_users_parse(data, NULL, e) < 0)
 		return err_wrap(e, "cannot rotate secret %s, which has the users of service %s",

@@ -18,6 +18,7 @@
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
 #include "model/swarm/deployment.h"
+#include "model/value/route_label.h"
 #include "model/wire/compose.h"
 
 static bool secret_name_is_valid(const char *name)
@@ -269,7 +270,7 @@ static bool secret_container_uses(const struct container_spec *c, const struct o
 static bool secret_service_uses(const struct service *s, const struct object *o)
 {
 	if (o->kind == KIND_SECRET && !s->pending_delete &&
-	    label_is(&s->spec.labels, HTTP_AUTH_LABEL, object_name(o)))
+	    route_label_exists(&s->spec.labels, HTTP_AUTH_LABEL, object_name(o)))
 		return true;
 	return !s->pending_delete && (secret_container_uses(s->spec.task.container, o) ||
 				      secret_container_uses(service_regular_task(s)->container, o));

@@ -35,6 +35,7 @@
 #include "model/value/endpoint_options.h"
 #include "model/value/image_ref.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 #include "model/wire/frontend.h"
 #include "scheduler/constraint.h"
 
@@ -196,7 +197,7 @@ static void preferences_warn(struct control *c, const struct service_spec *spec)
 /* The proxy reaches a task through the gateway bridge, which also gives it a default route. */
 static void internal_route_warn(struct control *c, const struct service_spec *spec)
 {
-	if (!spec->task.networks.n || !strmap_get(&spec->labels, HTTP_HOST_LABEL))
+	if (!spec->task.networks.n || !labels_have_route(&spec->labels))
 		return;
 	LIST_EACH (a, &spec->task.networks) {
 		const struct network *network = store_network(c->view, a->target);

@@ -49,6 +49,11 @@ static bool node_has_paths(const struct node *n)
 	return n && n->description.feature_level >= FEATURE_PROXY;
 }
 
+static bool node_has_named_paths(const struct node *n)
+{
+	return n->description.feature_level >= FEATURE_NAMED_ROUTES;
+}
+
 /* A node that would send in plain text is left out of an encrypted mesh. */
 static uint32_t netmap_node_number(const struct netmap *m, const struct node *n)
 {
@@ -107,7 +112,6 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 {
 	const struct container_spec *spec = x->template ? x->template->spec.container : NULL;
 	struct session_peer peer = task_peer(x);
-	struct netpolicy policy;
 
 	peer.tunnel = xstrdup(x->node ? x->node->data_addr : NULL);
 	tunnel_sources_of(x->node, &peer.sources);
@@ -116,8 +120,7 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 	peer.in_dns = task_is_only_in_dns(x->service, x->task, x->node);
 	netmap_names(x->task, x->template, x->node, a, &peer);
 	peer.stack = xstrdup(stack_label_of(x->service));
-	if (service_policy(x->service, x->task->template_version, &policy))
-		peer.policy = table_dup(&netpolicy_table, &policy);
+	peer.policy = service_policy(x->service, x->task->template_version);
 	if (x->service && x->service->one_off)
 		peer.origin = xstrdup(x->service->one_off->origin);
 	if (x->template) {
@@ -128,6 +131,19 @@ static void task_network_put(struct netmap *m, const struct placed_task *x,
 		if (str_is_set(p->name))
 			named_port_add(x, p, &peer);
 	netmap_put(m, a->network, &peer);
+}
+
+static void task_routes_set(const struct placed_task *x, struct session_peer *peer)
+{
+	auto_route_targets targets = frontend_route_targets(x->service, x->task->template_version);
+
+	LIST_EACH (t, &targets) {
+		if (!t->route)
+			peer->route_port = t->port;
+		if (!t->route || node_has_named_paths(x->node))
+			table_copy(&route_target_table, LIST_ADD(&peer->routes), t);
+	}
+	peer->routed = peer->routes.n > 0;
 }
 
 static void task_entries_put(struct netmap *m, const struct task *t)
@@ -150,10 +166,10 @@ static void task_entries_put(struct netmap *m, const struct task *t)
 	peer = task_peer(&x);
 	peer.node_number = netmap_node_number(m, x.node);
 	peer.leaving = !task_is_wanted(t);
-	peer.routed = routed && node_has_paths(x.node);
+	if (routed && node_has_paths(x.node))
+		task_routes_set(&x, &peer);
 	peer.node_down = peer.routed && !netmap_node_lives(x.node);
 	peer.on_trial = routed && task_is_canary(t);
-	peer.route_port = peer.routed ? frontend_route_port(x.service, t->template_version) : 0;
 	LIST_EACH (p, &frontend_kept(x.service, t->template_version)->ports)
 		table_copy(&port_config_table, LIST_ADD(&peer.kept), p);
 	netmap_put(m, SESSION_MESH, &peer);
@@ -312,6 +328,7 @@ static bool node_same_for_tables(const struct node *a, const struct node *b)
 	       node_mesh_number(a) == node_mesh_number(b) &&
 	       node_ignores_ingress(a) == node_ignores_ingress(b) &&
 	       node_has_paths(a) == node_has_paths(b) &&
+	       node_has_named_paths(a) == node_has_named_paths(b) &&
 	       table_equal(&node_spec_table, &a->spec, &b->spec);
 }
 
@@ -455,10 +472,10 @@ static bool targets_are_same(const struct service *old, const struct service *cu
 
 static bool paths_are_same(const struct service *old, const struct service *cur)
 {
-	if (!cur || !service_is_routed(old) || !service_is_routed(cur))
-		return service_is_routed(old) == service_is_routed(cur);
-	return frontend_route_port(old, old->template_version) ==
-	       frontend_route_port(cur, cur->template_version);
+	auto_route_targets before = frontend_route_targets(old, old->template_version);
+	auto_route_targets after = frontend_route_targets(cur, cur ? cur->template_version : 0);
+
+	return route_targets_equal(&before, &after);
 }
 
 /* A new run aborts the canaries of the previous one, even promoted ones that still await a step. */

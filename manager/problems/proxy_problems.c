@@ -7,8 +7,11 @@
 #include "base/mem.h"
 #include "manager/rules/proxy_routes.h"
 #include "manager/session/usage.h"
+#include "manager/store/store_index.h"
 #include "model/problem/reason.h"
 #include "model/swarm/certificate.h"
+#include "model/value/labels.h"
+#include "model/value/route_label.h"
 #include "model/wire/frontend.h"
 
 #define CRITICAL_LIFE_SHARE \
@@ -107,30 +110,79 @@ static void certificate_problems(const struct store *s, const struct certificate
 	problem_report(sink, &d, "The certificate of %s %s", c->host, title);
 }
 
+/* Returns how titles refer to a route. The caller frees it. */
+static char *route_title(const struct service *service, const char *id)
+{
+	if (*route_id_name(id))
+		return xasprintf("%s (%s)", service->spec.name, route_id_name(id));
+	return xstrdup(service ? service->spec.name : "the web UI");
+}
+
+static const char *route_problem_key(const char *id)
+{
+	return *route_id_name(id) ? route_id_name(id) : NULL;
+}
+
+/* Reports a route that is not served, and adds the hosts that need a certificate to `hosts`. */
+static void route_check(const struct store *s, const struct service *service, const char *id,
+			struct strs *hosts, const struct problem_sink *sink)
+{
+	auto_free char *title = route_title(service, id);
+	struct err e = ERR_INIT;
+	auto_route route = {0};
+	int rc = proxy_route_get(s, id, &route, &e);
+	const char *host;
+
+	if (rc < 0 || proxy_route_users(s, &route, &e) < 0)
+		problem_report(sink,
+			       &(struct problem_draft){.code = PROBLEM_ROUTE_INVALID,
+						       .critical = true,
+						       .object = service ? &service->o : NULL,
+						       .key = route_problem_key(id),
+						       .message = err_text(&e)},
+			       "The route of %s is not served", title);
+	for (size_t i = 0; (host = proxy_route_host(&route, i)); i++)
+		if (route.https != ROUTE_HTTPS_OFF && !strs_has(hosts, host))
+			strs_add(hosts, host);
+}
+
+/* A Compose file has such labels under `labels`, where they belong under `deploy.labels`. */
+static void misplaced_labels_report(const struct service *service, const struct problem_sink *sink)
+{
+	const struct container_spec *c = service->spec.task.container;
+	const struct strmap misplaced = c ? route_labels(&c->labels) : (struct strmap){0};
+	struct problem_draft d = {.code = PROBLEM_ROUTE_MISPLACED, .object = &service->o};
+	auto_free char *text = NULL;
+
+	if (!misplaced.n)
+		return;
+	d.message = text = xasprintf("%.100s is a label of its containers, but the proxy reads "
+				     "only the labels of the service.",
+				     misplaced.v[0].key);
+	problem_report(sink, &d, "The route labels of %s have no effect", service->spec.name);
+}
+
 void route_problems(const struct store *s, const struct service *service, int64_t now_ns,
 		    const struct problem_sink *sink)
 {
-	struct problem_draft d = {.code = PROBLEM_PROXY_DISABLED,
-				  .object = service ? &service->o : NULL};
-	const char *name = service ? service->spec.name : "the web UI", *host;
-	char id[CERTIFICATE_ID_MAX];
-	struct err e = ERR_INIT;
-	auto_route route = {0};
-	int rc = proxy_route_get(s, service ? service->o.id : ROUTE_UI, &route, &e);
+	const struct problem_draft d = {.code = PROBLEM_PROXY_DISABLED,
+					.object = service ? &service->o : NULL};
+	CLEANUP(strs_done) struct strs ids = {0}, hosts = {0};
 
-	if (rc != 0 && service && !proxy_enabled(s))
-		problem_report(sink, &d, "%s has a route, but the proxy is disabled", name);
-	if (rc == 0 || !proxy_enabled(s))
+	if (service && service->pending_delete)
 		return;
-	if (rc < 0 || proxy_route_users(s, &route, &e) < 0) {
-		d.code = PROBLEM_ROUTE_INVALID;
-		d.critical = true;
-		d.message = err_text(&e);
-		problem_report(sink, &d, "The route of %s is not served", name);
-	}
-	if (rc < 0 || route.https == ROUTE_HTTPS_OFF)
+	if (service)
+		misplaced_labels_report(service, sink);
+	proxy_service_routes(service, &ids);
+	if (ids.n && service && !proxy_enabled(s))
+		problem_report(sink, &d, "%s has a route, but the proxy is disabled",
+			       service->spec.name);
+	if (!proxy_enabled(s))
 		return;
-	for (size_t i = 0; (host = proxy_route_host(&route, i)); i++) {
+	STRS_EACH (id, &ids)
+		route_check(s, service, id, &hosts, sink);
+	STRS_EACH (host, &hosts) {
+		char id[CERTIFICATE_ID_MAX];
 		const struct object *c;
 
 		certificate_id(host, id);
@@ -142,14 +194,16 @@ void route_problems(const struct store *s, const struct service *service, int64_
 }
 
 /* Names the cause of most of the errors. */
-static void outage_report(const struct store *s, const struct service *service,
+static void outage_report(const struct store *s, const struct service *service, const char *id,
 			  const struct route_outage *o, const struct problem_sink *sink)
 {
+	auto_free char *title = route_title(service, id);
 	const struct task_counts counts = store_service_counts(s, service->o.id);
 	const uint64_t responses = o->errors - MIN_OF(o->errors, o->unconnected + o->unanswered);
 	struct problem_draft d = {.code = PROBLEM_ROUTE_FAILING,
 				  .critical = true,
 				  .object = &service->o,
+				  .key = route_problem_key(id),
 				  .reason = REASON_SERVER_ERRORS,
 				  .message = "Its tasks respond with a status of 500 or above."};
 
@@ -166,21 +220,24 @@ static void outage_report(const struct store *s, const struct service *service,
 		d.reason = REASON_NO_RESPONSE;
 		d.message = "Its tasks accept connections, but send no valid response in time.";
 	}
-	problem_report(sink, &d, "Most requests for %s fail", service->spec.name);
+	problem_report(sink, &d, "Most requests for %s fail", title);
 }
 
 void traffic_problems(const struct store *s, const struct service *service,
 		      const struct usage *usage, int64_t now_ns, const struct problem_sink *sink)
 {
+	CLEANUP(strs_done) struct strs ids = {0};
 	const struct canary_trial *trial;
 	auto_free char *failure = NULL;
 	struct route_traffic traffic;
 
 	if (!usage || !service_is_routed(service) || !proxy_enabled(s))
 		return;
-	if (usage_route_traffic(usage, &service->o, &traffic) &&
-	    route_is_failing(&traffic.outage, now_ns))
-		outage_report(s, service, &traffic.outage, sink);
+	proxy_service_routes(service, &ids);
+	STRS_EACH (id, &ids)
+		if (usage_route_traffic(usage, id, &traffic) &&
+		    route_is_failing(&traffic.outage, now_ns))
+			outage_report(s, service, id, &traffic.outage, sink);
 	trial = usage_canary_trial(usage, service);
 	failure = canary_trial_failure(trial);
 	if (failure)
@@ -192,6 +249,25 @@ void traffic_problems(const struct store *s, const struct service *service,
 						       .task = trial->task},
 			       "The canaries of %s fail more requests than its stable tasks",
 			       service->spec.name);
+}
+
+/* This visits every route, but only for a node of an older release. */
+static bool node_refuses_routes(const struct store *s, const struct node *n)
+{
+	const uint32_t level = n->description.feature_level;
+	const struct service *service;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_ROUTED));
+	while (level < FEATURE_LEVEL && (service = store_search_next(&w))) {
+		auto_routes routes = {0};
+
+		(void)proxy_routes_read(&service->spec.labels, &routes, NULL);
+		LIST_EACH (r, &routes)
+			if (proxy_route_level(r) > level)
+				return true;
+	}
+	return false;
 }
 
 bool proxy_node_problems(const struct store *s, const struct node *n, bool scoped,
@@ -209,6 +285,14 @@ bool proxy_node_problems(const struct store *s, const struct node *n, bool scope
 				       problem_node_name(s, n).text);
 		return false;
 	}
+	if (node_refuses_routes(s, n))
+		problem_report(sink,
+			       &(struct problem_draft){
+				       .code = PROBLEM_PROXY_UNSUPPORTED,
+				       .object = &n->o,
+				       .message = "It responds with status 401 for the routes that "
+						  "use a newer feature."},
+			       "Node %s is too old for some routes", problem_node_name(s, n).text);
 	if (!status || !str_is_set(status->error))
 		return true;
 	if (status->state == PROXY_PORT_BUSY)

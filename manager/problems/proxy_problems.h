@@ -7,7 +7,7 @@
 
 struct usage;
 
-/* Reports the route of a service, or that of the web UI if `service` is NULL. */
+/* Reports the routes of a service, or that of the web UI if `service` is NULL. */
 void route_problems(const struct store *s, const struct service *service, int64_t now_ns,
 		    const struct problem_sink *sink);
 /* Reports a service whose requests mostly fail, and canaries that fail more than other tasks. */

@@ -118,6 +118,12 @@ static const struct {
 				   "Correct the service's " HTTP_LABEL
 				   " labels, or the secret that they name.",
 				   false},
+	[PROBLEM_ROUTE_MISPLACED] =
+		{"route-misplaced",
+		 "In the stack file, move the " HTTP_LABEL " labels from "
+		 "`labels` to `deploy.labels`. Without a stack, use `shoal "
+		 "service update --container-label-rm KEY --label-add KEY=VALUE`.",
+		 false},
 	[PROBLEM_ROUTE_UNREACHABLE] = {"route-unreachable", NULL, true},
 	[PROBLEM_ROUTE_FAILING] = {"route-failing", NULL, true},
 	[PROBLEM_CANARY_FAILING] = {"canary-failing", "Abort with `shoal service rollback`.", true},

@@ -62,7 +62,8 @@ static bool scan_selects(const struct problem_scan *s, const struct service *svc
 
 #define ADVICE_HTTP_PORT                                                                \
 	"Set the port on which the application serves HTTP with `shoal service update " \
-	"--http-port`, or with the label " HTTP_PORT_LABEL "."
+	"--http-port`, or with the label " HTTP_PORT_LABEL " (" HTTP_LABEL              \
+	".NAME.port for a named route)."
 
 static const struct path_problem {
 	const char *cause, *advice;
@@ -91,6 +92,17 @@ static void path_report(struct problem_scan *s, const struct node *n, const stru
 	problem_report(&s->sink, &d, "The proxy cannot reach a task of %s", svc->spec.name);
 }
 
+static bool node_lacks_paths(const struct node *n, const struct service *svc)
+{
+	auto_route_targets targets = frontend_route_targets(svc, svc ? svc->template_version : 0);
+
+	LIST_EACH (t, &targets)
+		if (n->description.feature_level <
+		    (t->route ? FEATURE_NAMED_ROUTES : FEATURE_PROXY))
+			return true;
+	return false;
+}
+
 /* Reports the routed tasks of a node that has no paths for the proxy. */
 static void old_node_report(struct problem_scan *s, const struct node *n)
 {
@@ -100,12 +112,12 @@ static void old_node_report(struct problem_scan *s, const struct node *n)
 	const struct task *t;
 	struct store_walk w;
 
-	if (n->description.feature_level >= FEATURE_PROXY || !proxy_enabled(s->view))
+	if (n->description.feature_level >= FEATURE_NAMED_ROUTES || !proxy_enabled(s->view))
 		return;
 	for (store_walk_node_tasks(&w, s->view, n->o.id); (t = store_walk_next(&w)); s->visits++) {
 		const struct service *svc = store_service(s->view, t->service);
 
-		if (task_is_live(t) && service_is_routed(svc) && scan_selects(s, svc) &&
+		if (task_is_live(t) && node_lacks_paths(n, svc) && scan_selects(s, svc) &&
 		    idset_add(&s->closed, svc->o.id))
 			path_report(s, n, svc, t, &too_old);
 	}

@@ -23,5 +23,7 @@ int labels_validate(const struct strmap *labels, enum label_scope scope, enum la
 		if (strmap_get(labels, checks[i].name) &&
 		    label_find(checks[i].name)->scope == scope)
 			rc = checks[i].check(labels, e);
+	if (rc == 0 && scope == LABEL_SCOPE_SERVICE && !strmap_get(labels, HTTP_HOST_LABEL))
+		rc = route_labels_check(labels, e); /* it may have only named routes */
 	return rc;
 }

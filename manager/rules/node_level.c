@@ -13,6 +13,7 @@
 #include "model/wire/service_policy.h"
 
 #define OLD_NODES_NAMED 5
+#define NEW_ROUTES "a route with a name or with TLS to its tasks"
 
 void feature_use_add(struct feature_use *u, bool used, uint32_t level, const char *what)
 {
@@ -49,6 +50,7 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 	feature_use_add_labels(u, &spec->labels, LABEL_SCOPE_SERVICE);
 	if (spec->task.container)
 		feature_use_add_labels(u, &spec->task.container->labels, LABEL_SCOPE_CONTAINER);
+	feature_use_add(u, route_targets_are_new(&spec->labels), FEATURE_NAMED_ROUTES, NEW_ROUTES);
 	feature_use_add(u, frontend_addresses_name_ports(&spec->labels), FEATURE_PORT_ADDRESSES,
 			"a port in the label " PUBLISH_ON_LABEL);
 }
@@ -96,6 +98,10 @@ int nodes_labels_check(const struct store *view, const char *service,
 {
 	const struct service *old = service ? store_service(view, service) : NULL;
 
+	if (route_targets_are_new(&spec->labels) &&
+	    !(old && route_targets_are_new(&old->spec.labels)) &&
+	    nodes_level_check(view, FEATURE_NAMED_ROUTES, NEW_ROUTES, e) < 0)
+		return -EINVAL;
 	LIST_EACH (entry, &spec->labels) {
 		const struct label *l = label_find(entry->key);
 		auto_free char *what = NULL;

@@ -13,6 +13,7 @@
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 #include "scheduler/constraint.h"
 
 const struct proxy_settings *proxy_enabled(const struct store *s)
@@ -94,32 +95,57 @@ static int ui_route_get(const struct store *s, struct proxy_route *ret)
 	return 1;
 }
 
+static int claims_check(const struct store *s, const struct service *service,
+			const struct proxy_route *r, struct err *e)
+{
+	const char *host;
+
+	for (size_t i = 0; (host = proxy_route_host(r, i)); i++) {
+		const struct service *owner = proxy_claim_owner(s, host, r->path, service->o.id);
+
+		if (proxy_host_is_ui(s, host) || (owner && is_older(&owner->o, &service->o)))
+			return err_set(e, -EEXIST, "%s%s already belongs to %s", host, r->path,
+				       proxy_host_is_ui(s, host) ? "the web UI"
+								 : "an older service");
+	}
+	return 0;
+}
+
 int proxy_route_get(const struct store *s, const char *id, struct proxy_route *ret, struct err *e)
 {
-	const struct service *service = store_service(s, id);
-	const char *host;
-	int rc;
+	auto_free char *service_id = route_id_service(id);
+	const struct service *service = store_service(s, service_id);
+	auto_routes routes = {0};
 
 	if (strcmp(id, ROUTE_UI) == 0)
 		return ui_route_get(s, ret);
 	if (!service || service->pending_delete)
 		return 0;
-	rc = proxy_route_read(&service->spec.labels, ret, e);
-	if (rc <= 0)
-		return rc;
-	for (size_t i = 0; (host = proxy_route_host(ret, i)); i++) {
-		const struct service *owner = proxy_claim_owner(s, host, ret->path, id);
-
-		if (proxy_host_is_ui(s, host) || (owner && is_older(&owner->o, &service->o))) {
-			rc = err_set(e, -EEXIST, "%s%s already belongs to %s", host, ret->path,
-				     proxy_host_is_ui(s, host) ? "the web UI" : "an older service");
-			proxy_route_done(ret);
-			return rc;
-		}
+	if (proxy_routes_read(&service->spec.labels, &routes, e) < 0)
+		return -EINVAL;
+	LIST_EACH (r, &routes) {
+		if (strcmp(route_id_name(r->id), route_id_name(id)) != 0)
+			continue;
+		if (claims_check(s, service, r, e) < 0)
+			return -EEXIST;
+		table_copy(&proxy_route_table, ret, r);
+		str_set(&ret->id, id);
+		ret->name = xstrdup(service->spec.name);
+		return 1;
 	}
-	ret->id = xstrdup(id);
-	ret->name = xstrdup(service->spec.name);
-	return 1;
+	return 0;
+}
+
+void proxy_service_routes(const struct service *service, struct strs *ret)
+{
+	auto_routes routes = {0};
+
+	if (!service)
+		strs_add(ret, ROUTE_UI);
+	else if (proxy_routes_read(&service->spec.labels, &routes, NULL) < 0)
+		strs_add(ret, service->o.id);
+	for (size_t i = 0; service && i < routes.n; i++)
+		*LIST_ADD(ret) = route_id_make(service->o.id, route_id_name(routes.v[i].id));
 }
 
 static bool share_stack(const struct strmap *a, const struct strmap *b)
@@ -128,9 +154,9 @@ static bool share_stack(const struct strmap *a, const struct strmap *b)
 		      str_or_empty(strmap_get(b, LABEL_STACK))) == 0;
 }
 
-const struct secret *proxy_route_secret(const struct store *s, const struct strmap *labels)
+const struct secret *proxy_route_secret(const struct store *s, const struct strmap *labels,
+					const char *name)
 {
-	const char *name = str_or_empty(strmap_get(labels, HTTP_AUTH_LABEL));
 	auto_free char *scoped =
 		xasprintf("%s_%s", str_or_empty(strmap_get(labels, LABEL_STACK)), name);
 	const struct secret *own = (const struct secret *)store_named(s, KIND_SECRET, scoped);
@@ -143,17 +169,17 @@ const struct secret *proxy_route_secret(const struct store *s, const struct strm
 int proxy_route_users(const struct store *s, struct proxy_route *r, struct err *e)
 {
 	struct err why = ERR_INIT;
+	auto_free char *key = NULL;
 	const struct secret *secret;
 
 	if (!r->auth)
 		return 0;
 	secret = (const struct secret *)store_named(s, KIND_SECRET, r->auth);
+	key = route_key(route_id_name(r->id), HTTP_AUTH_LABEL);
 	if (!secret)
-		return err_set(e, -ENOENT, "label " HTTP_AUTH_LABEL ": secret %.80s not found",
-			       r->auth);
+		return err_set(e, -ENOENT, "label %s: secret %.80s not found", key, r->auth);
 	if (route_users_parse(&secret->spec.data, &r->users, &why) < 0)
-		return err_set(e, -EINVAL, "label " HTTP_AUTH_LABEL ": secret %s: %s", r->auth,
-			       why.msg);
+		return err_set(e, -EINVAL, "label %s: secret %s: %s", key, r->auth, why.msg);
 	return 0;
 }
 
@@ -176,11 +202,14 @@ bool proxy_host_needs_certificate(const struct store *s, const char *host)
 
 	store_search_start(&w, s, store_range_route(host, NULL));
 	while ((service = store_search_next(&w))) {
-		auto_route r = {0};
+		auto_routes routes = {0};
 
-		if (proxy_route_get(s, service->o.id, &r, NULL) > 0 && r.https != ROUTE_HTTPS_OFF &&
-		    proxy_route_has_host(&r, host))
-			return true;
+		if (!service->pending_delete)
+			(void)proxy_routes_read(&service->spec.labels, &routes, NULL);
+		LIST_EACH (r, &routes)
+			if (r->https != ROUTE_HTTPS_OFF && proxy_route_has_host(r, host) &&
+			    claims_check(s, service, r, NULL) == 0)
+				return true;
 	}
 	return proxy_host_is_ui(s, host);
 }
@@ -220,39 +249,52 @@ static bool host_has_moved(const struct store *s, const struct service *service,
 	return false;
 }
 
-static bool previous_route_is_lost(const struct store *s, const struct service *service)
+static bool route_is_lost(const struct store *s, const struct service *service,
+			  struct proxy_route *r)
 {
-	const struct strmap *labels = &service->previous_spec->labels;
-	auto_route r = {0};
 	const char *host;
 
-	if (route_labels_equal(labels, &service->spec.labels) ||
-	    proxy_route_read(labels, &r, NULL) <= 0)
-		return false;
-	for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
+	for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
 		if (proxy_host_is_ui(s, host) ||
-		    proxy_claim_owner(s, host, r.path, service->o.id) ||
+		    proxy_claim_owner(s, host, r->path, service->o.id) ||
 		    host_has_moved(s, service, host))
 			return true;
-	return proxy_route_users(s, &r, NULL) < 0;
+	return proxy_route_users(s, r, NULL) < 0;
+}
+
+/* Copies the labels that describe the tasks' version, if both specs have the route. */
+static void target_labels_copy(struct strmap *to, const struct strmap *from, const char *route)
+{
+	static const char *const of_tasks[] = {HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL};
+
+	if (!route_label_get(to, route, HTTP_HOST_LABEL))
+		return;
+	for (size_t i = 0; i < ARRAY_LEN(of_tasks); i++) {
+		auto_free char *key = route_key(route, of_tasks[i]);
+
+		if (strmap_get(from, key))
+			strmap_set(to, key, strmap_get(from, key));
+		else
+			strmap_remove(to, key);
+	}
 }
 
 bool proxy_route_keep(const struct store *s, struct service *service)
 {
-	static const char *const of_tasks[] = {HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL};
 	struct strmap *previous = &service->previous_spec->labels;
-	struct strmap kept = {0};
+	CLEANUP(strmap_done) struct strmap kept = {0};
+	auto_routes routes = {0};
+	bool lost = false;
 
-	if (!previous_route_is_lost(s, service))
+	if (!route_labels_equal(previous, &service->spec.labels))
+		(void)proxy_routes_read(previous, &routes, NULL);
+	LIST_EACH (r, &routes)
+		lost |= route_is_lost(s, service, r);
+	if (!lost)
 		return false;
 	route_labels_copy(&kept, &service->spec.labels);
-	for (size_t i = 0; kept.n && i < ARRAY_LEN(of_tasks); i++) {
-		if (strmap_get(previous, of_tasks[i]))
-			strmap_set(&kept, of_tasks[i], strmap_get(previous, of_tasks[i]));
-		else
-			strmap_remove(&kept, of_tasks[i]);
-	}
+	LIST_EACH (r, &routes)
+		target_labels_copy(&kept, previous, route_id_name(r->id));
 	route_labels_copy(previous, &kept);
-	strmap_done(&kept);
 	return true;
 }

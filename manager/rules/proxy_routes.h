@@ -23,13 +23,16 @@ bool proxy_node_matches(const struct store *s, const struct node *n);
 bool proxy_node_selected(const struct store *s, const struct node *n);
 
 /*
- * Gets the route of a service ID or of ROUTE_UI into the zeroed `ret`, without `users`, whether or
+ * Gets the route with this ID, or ROUTE_UI, into the zeroed `ret`, without `users`, whether or
  * not the proxy is enabled. Returns 1, 0 if there is none, -EINVAL if the labels are invalid, or
  * -EEXIST if one of its claims has another owner. The message names no other service.
  */
 int proxy_route_get(const struct store *s, const char *id, struct proxy_route *ret, struct err *e);
-/* Returns the secret that a request's labels name, or NULL. That of their stack comes first. */
-const struct secret *proxy_route_secret(const struct store *s, const struct strmap *labels);
+/* Appends the IDs of a service's routes, or its own if they are invalid. NULL is the web UI. */
+void proxy_service_routes(const struct service *service, struct strs *ret);
+/* Returns the secret that a service with these labels means, or NULL. Its stack's comes first. */
+const struct secret *proxy_route_secret(const struct store *s, const struct strmap *labels,
+					const char *name);
 /* Fills in `users` if the route has `auth`. Returns 0, -ENOENT or -EINVAL. */
 int proxy_route_users(const struct store *s, struct proxy_route *r, struct err *e);
 /* Appends ROUTE_UI if it is set, and the IDs of all services with route labels, valid or not. */
@@ -50,7 +53,7 @@ bool proxy_host_is_ui(const struct store *s, const char *host);
 /* Returns -EINVAL if the spec publishes a port on which the proxy listens. */
 int proxy_published_check(const struct store *s, const struct service_spec *spec, struct err *e);
 /*
- * Prepares an automatic rollback. If the previous spec's route has lost a claim or its secret, the
- * spec gets the current route, with its own port and protocol, and this returns true.
+ * Prepares an automatic rollback. If a route of the previous spec has lost a claim or its secret,
+ * the spec gets the current routes, with its own ports and protocols, and this returns true.
  */
 bool proxy_route_keep(const struct store *s, struct service *service);

@@ -7,16 +7,19 @@
 #include "manager/rules/service_spec.h"
 #include "model/allocation/port_index.h"
 #include "model/swarm/deployment.h"
-#include "model/value/labels.h"
 #include "model/wire/frontend.h"
+
+static struct route_targets spec_route_targets(const struct service_spec *spec)
+{
+	return task_spec_on_host(&spec->task) ? (struct route_targets){0}
+					      : route_targets_read(&spec->labels);
+}
 
 bool service_route_changes(const struct service *s, const struct service_spec *spec)
 {
-	bool routed = strmap_get(&spec->labels, HTTP_HOST_LABEL) && !task_spec_on_host(&spec->task);
+	auto_route_targets before = spec_route_targets(&s->spec), after = spec_route_targets(spec);
 
-	return routed != service_is_routed(s) ||
-	       (routed && label_number(&spec->labels, HTTP_PORT_LABEL) !=
-				  label_number(&s->spec.labels, HTTP_PORT_LABEL));
+	return !route_ports_equal(&before, &after);
 }
 
 bool service_route_is_on_trial(const struct service *s)
@@ -36,8 +39,10 @@ bool service_route_can_roll_back(const struct service *s)
 
 static bool route_port_is_withheld(const struct service *s)
 {
-	return service_is_routed(s) && frontend_route_port(s, s->template_version) !=
-					       label_number(&s->spec.labels, HTTP_PORT_LABEL);
+	auto_route_targets used = frontend_route_targets(s, s->template_version);
+	auto_route_targets requested = spec_route_targets(&s->spec);
+
+	return service_is_routed(s) && !route_ports_equal(&used, &requested);
 }
 
 bool service_is_paused(const struct service *s)
@@ -59,13 +64,21 @@ static const struct endpoint_spec *endpoint_of(const struct service *s)
 	return s->spec.endpoint ? s->spec.endpoint : &none;
 }
 
-/* Returns whether tasks of this template are routed to another port than `s` asks for. */
-static bool route_port_differs(const struct service *s, const struct service *old,
-			       uint64_t template_version)
+/* Returns the targets of this template's tasks that differ from what `s` asks for. */
+static struct route_targets routes_to_keep(const struct service *s, const struct service *old,
+					   uint64_t template_version)
 {
-	return service_is_routed(old) && service_is_routed(s) &&
-	       frontend_route_port(old, template_version) !=
-		       frontend_route_port(s, s->template_version);
+	auto_route_targets before = frontend_route_targets(old, template_version);
+	auto_route_targets after = frontend_route_targets(s, s->template_version);
+	struct route_targets kept = {0};
+
+	LIST_EACH (had, &before) {
+		const struct route_target *now = route_target_find(&after, had->route);
+
+		if (now && !table_equal(&route_target_table, had, now))
+			table_copy(&route_target_table, LIST_ADD(&kept), had);
+	}
+	return kept;
 }
 
 static void template_keep(struct service *s, const struct service *old, const struct template *t,
@@ -81,8 +94,9 @@ static void template_keep(struct service *s, const struct service *old, const st
 	before = port_index_of(old_kept->ports.v, old_kept->ports.n);
 	published = port_index_of(old->endpoint.ports.v, old->endpoint.ports.n);
 	kept.template_version = t->template_version;
-	kept.route = route_port_differs(s, old, t->template_version);
-	kept.route_port = kept.route ? frontend_route_port(old, t->template_version) : 0;
+	kept.routes = routes_to_keep(s, old, t->template_version);
+	kept.route = kept.routes.n && !kept.routes.v[0].route;
+	kept.route_port = kept.route ? kept.routes.v[0].port : 0;
 	LIST_EACH (p, &endpoint_of(s)->ports) {
 		const struct port_config *had = mesh_port_find(&before, p);
 
@@ -94,7 +108,7 @@ static void template_keep(struct service *s, const struct service *old, const st
 								      .target = had->target};
 	}
 	*remaining -= kept.ports.n;
-	if (kept.ports.n || kept.route)
+	if (kept.ports.n || kept.routes.n)
 		*LIST_ADD(&s->kept) = kept;
 }
 
@@ -102,6 +116,7 @@ void service_targets_change(struct service *s, const struct store *view)
 {
 	const struct service *old = store_service(view, s->o.id);
 	const struct endpoint_spec *requested = endpoint_of(s);
+	auto_route_targets changed = routes_to_keep(s, old, old ? old->template_version : 0);
 	size_t remaining = LIMIT_KEPT_TARGETS;
 	auto_port_index wanted = {0};
 	const struct template *t;
@@ -110,7 +125,7 @@ void service_targets_change(struct service *s, const struct store *view)
 	while (s->kept.n)
 		table_done(&kept_targets_table, &s->kept.v[--s->kept.n]);
 	free(TAKE_PTR(s->kept.v));
-	if (!old || (!old->kept.n && !route_port_differs(s, old, old->template_version) &&
+	if (!old || (!old->kept.n && !changed.n &&
 		     table_equal(&endpoint_spec_table, requested, endpoint_of(old))))
 		return;
 	/*

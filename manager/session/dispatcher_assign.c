@@ -276,9 +276,8 @@ static void assign_task(struct assign *a, const struct task *t)
 {
 	const struct service *service = store_service(a->store, t->service);
 	struct task copy = task_for_agent(a->session, t);
-	struct netpolicy policy;
 
-	copy.policy = service_policy(service, t->template_version, &policy);
+	copy.policy = service_policy(service, t->template_version);
 	copy.overlap = service_task_overlap(service, t);
 	if (proxy_enabled(a->store))
 		copy.route = frontend_task_route(service, t);
@@ -294,6 +293,7 @@ static void assign_task(struct assign *a, const struct task *t)
 		LIST_EACH (at, &t->networks)
 			assign_network(a, at->network);
 	assign_add(a, &(struct session_assign){.tasks = {&copy, 1}});
+	table_free(&netpolicy_table, copy.policy);
 }
 
 /* Adds the networks of the node's leases to the message if the leases are due. */

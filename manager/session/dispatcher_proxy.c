@@ -24,6 +24,7 @@ struct proxy_feed {
 	struct store *view;               /* the state that it has; NULL once it is sent */
 	uint64_t version;
 	bool draining;
+	uint32_t level; /* the node's feature level */
 };
 
 void session_proxy_clear(struct session *s)
@@ -50,26 +51,36 @@ static void feeds_mark(struct dispatcher *d, enum feed_part part, const char *ke
 	}
 }
 
-static void routes_mark(struct dispatcher *d, struct store_range range)
+static void service_mark(struct dispatcher *d, const struct service *s)
 {
-	const struct object *o;
-	struct store_search w;
+	CLEANUP(strs_done) struct strs ids = {0};
 
-	for (store_search_start(&w, manager_store(d->manager), range); (o = store_search_next(&w));)
-		feeds_mark(d, FEED_ROUTE, o->id);
+	proxy_service_routes(s, &ids);
+	STRS_EACH (id, &ids)
+		feeds_mark(d, FEED_ROUTE, id);
 }
 
-/* Marks the service's route, and those that are in conflict with it. */
+static void routes_mark(struct dispatcher *d, struct store_range range)
+{
+	const struct service *s;
+	struct store_search w;
+
+	for (store_search_start(&w, manager_store(d->manager), range); (s = store_search_next(&w));)
+		service_mark(d, s);
+}
+
+/* Marks the service's routes, and those that are in conflict with them. */
 static void claims_mark(struct dispatcher *d, const struct service *s)
 {
-	auto_route r = {0};
+	auto_routes routes = {0};
 	const char *host;
 
-	if (!s || s->pending_delete || proxy_route_read(&s->spec.labels, &r, NULL) <= 0)
+	if (!s || s->pending_delete || proxy_routes_read(&s->spec.labels, &routes, NULL) <= 0)
 		return;
-	feeds_mark(d, FEED_ROUTE, s->o.id);
-	for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
-		routes_mark(d, store_range_route(host, r.path));
+	service_mark(d, s);
+	LIST_EACH (r, &routes)
+		for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
+			routes_mark(d, store_range_route(host, r->path));
 }
 
 static void route_event(struct dispatcher *d, const struct service *old, const struct service *cur)
@@ -97,8 +108,9 @@ static void selection_event(struct dispatcher *d, const char *node)
 	const struct store *store = manager_store(d->manager);
 	struct session *s = session_find_open(d, node);
 	const struct node *n = store_node(store, node);
+	uint32_t level = proxy_node_selected(store, n) ? n->description.feature_level : 0;
 
-	if (s && (proxy_node_selected(store, n) != (s->proxy != NULL) ||
+	if (s && (level != (s->proxy ? s->proxy->level : 0) ||
 		  (s->proxy && s->proxy->draining != node_is_drained(n))))
 		session_schedule(s, DUE_PROXY);
 }
@@ -139,7 +151,8 @@ void proxy_object_changed(struct dispatcher *d, const struct object *old, const 
 
 /* ---- Sending ---- */
 
-static void feed_route_add(const struct store *store, const char *id, struct proxy_update *u)
+static void feed_route_add(const struct store *store, const char *id, uint32_t level,
+			   struct proxy_update *u)
 {
 	struct proxy_route r = {0};
 
@@ -147,7 +160,16 @@ static void feed_route_add(const struct store *store, const char *id, struct pro
 		strs_add(&u->gone_routes, id);
 		return;
 	}
-	(void)proxy_route_users(store, &r, NULL); /* without users, it admits nobody */
+	/*
+	 * With `auth` and without users, a route admits nobody. Leaving out one that the node
+	 * cannot serve would give its requests to a route with a shorter path or a wildcard.
+	 */
+	if (proxy_route_level(&r) <= level) {
+		(void)proxy_route_users(store, &r, NULL);
+	} else {
+		str_set(&r.auth, "unsupported");
+		r.protocol = ROUTE_HTTP1;
+	}
 	*LIST_ADD(&u->routes) = r;
 }
 
@@ -184,14 +206,16 @@ static struct proxy_feed *feed_new(const struct store *store, const struct node 
 	struct proxy_feed *f = xcalloc(1, sizeof *f);
 	const struct certificate *c;
 	const struct object *o;
-	struct strs routes = {0};
+	CLEANUP(strs_done) struct strs services = {0}, routes = {0};
 	struct store_walk w;
 
 	f->draining = node_is_drained(n);
-	proxy_route_ids(store, &routes);
+	f->level = n->description.feature_level;
+	proxy_route_ids(store, &services);
+	STRS_EACH (id, &services)
+		proxy_service_routes(store_service(store, id), &routes);
 	STRS_EACH (id, &routes)
 		names_add(&f->changed[FEED_ROUTE], id);
-	strs_done(&routes);
 	for (store_walk_kind(&w, store, KIND_CERTIFICATE); (c = store_walk_next(&w));)
 		if (served_chain(c)[0])
 			names_add(&f->changed[FEED_CERTIFICATE], c->host);
@@ -220,7 +244,7 @@ static void feed_entries_take(struct proxy_feed *f, const struct store *view,
 			if (n++ == LIMIT_PROXY_FRAME_ENTRIES)
 				return;
 			if (part == FEED_ROUTE)
-				feed_route_add(view, key->text, u);
+				feed_route_add(view, key->text, f->level, u);
 			else if (part == FEED_CERTIFICATE)
 				feed_certificate_add(view, key->text, u);
 			else if (part == FEED_CHALLENGE)

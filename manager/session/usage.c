@@ -16,9 +16,13 @@
 #include "base/limits/network/proxy_process.h"
 #include "base/limits/network/route_health.h"
 #include "base/limits/swarm/problems.h"
+#include "base/limits/swarm/routes.h"
 #include "base/mem.h"
 #include "base/timers.h"
+#include "model/proxy/route.h"
 #include "model/swarm/deployment.h"
+#include "model/value/labels.h"
+#include "model/value/route_label.h"
 
 #define AVERAGE_MIN_MS 200 /* shorter averages are too noisy */
 #define PERIODS_VALID 3    /* periods after which a node's report expires */
@@ -35,17 +39,24 @@ struct route_rates {
 	uint64_t requests, errors, latency_ms;
 };
 
-struct service_traffic {
+#define ROUTE_ID_TEXT (ID_CLUSTER_LEN + 1 + LIMIT_ROUTE_NAME + 1)
+
+struct route_sum {
+	char id[ROUTE_ID_TEXT];
 	struct route_rates rates; /* the sum of the nodes' latest reports */
 	struct route_outage outage;
-	struct canary_trial trial;
 };
 
-/* What one node's report has added to the sums of services. */
+struct service_traffic {
+	LIST_OF(struct route_sum) routes;
+	struct canary_trial trial; /* with the requests of all routes */
+};
+
+/* What one node's report has added to the sums of routes. */
 struct node_traffic {
 	size_t n;
 	struct route_share {
-		char service[ID_CLUSTER_LEN + 1];
+		char route[ROUTE_ID_TEXT];
 		struct route_rates rates;
 	} v[];
 };
@@ -178,6 +189,7 @@ static void usage_entry_free(struct usage *u, enum usage_kind kind, struct usage
 	table_free(&tunnel_report_table, e->tunnels);
 	u->proxies -= slot->traffic != NULL;
 	free(slot->traffic);
+	free(slot->route ? slot->route->routes.v : NULL);
 	free(slot->route);
 	free(slot);
 }
@@ -233,6 +245,39 @@ static struct service_traffic *service_traffic_find(const struct usage *u, const
 	return e ? container_of(e, struct usage_slot, entry)->route : NULL;
 }
 
+static struct route_sum *route_sum_find(const struct usage *u, const char *id)
+{
+	auto_free char *service = route_id_service(id);
+	const struct service_traffic *t = service_traffic_find(u, service);
+
+	for (size_t i = 0; t && i < t->routes.n; i++)
+		if (strcmp(t->routes.v[i].id, id) == 0)
+			return &t->routes.v[i];
+	return NULL;
+}
+
+static bool service_has_route(const struct service *s, const char *id)
+{
+	return !*route_id_name(id) ||
+	       route_label_get(&s->spec.labels, route_id_name(id), HTTP_HOST_LABEL);
+}
+
+/* A new route takes the place of a removed one that no report counts any more. */
+static struct route_sum *route_sum_add(struct service_traffic *t, const struct service *s,
+				       const char *id)
+{
+	struct route_sum *sum = NULL;
+
+	LIST_EACH (old, &t->routes)
+		if (!old->rates.requests && !service_has_route(s, old->id))
+			sum = old;
+	if (!sum)
+		sum = LIST_ADD(&t->routes);
+	*sum = (struct route_sum){0};
+	(void)snprintf(sum->id, sizeof sum->id, "%s", id);
+	return sum;
+}
+
 static void node_traffic_remove(struct usage *u, struct usage_entry *node)
 {
 	struct usage_slot *slot = container_of(node, struct usage_slot, entry);
@@ -240,7 +285,7 @@ static void node_traffic_remove(struct usage *u, struct usage_entry *node)
 
 	u->proxies -= t != NULL;
 	for (size_t i = 0; t && i < t->n; i++) {
-		struct service_traffic *sum = service_traffic_find(u, t->v[i].service);
+		struct route_sum *sum = route_sum_find(u, t->v[i].route);
 
 		if (!sum)
 			continue;
@@ -251,7 +296,7 @@ static void node_traffic_remove(struct usage *u, struct usage_entry *node)
 }
 
 /* Call once `t->rates` includes the sample. The outage lasts while most requests fail. */
-static void outage_count(struct service_traffic *t, const struct route_sample *r, int64_t now_ns)
+static void outage_count(struct route_sum *t, const struct route_sample *r, int64_t now_ns)
 {
 	struct route_outage *o = &t->outage;
 	uint64_t errors = MIN_OF(r->errors, REQUESTS_MAX);
@@ -276,10 +321,9 @@ static void request_counts_add(struct request_counts *sum, const struct request_
 }
 
 /* A sample that names the canary of an earlier update is ignored. */
-static void trial_count(const struct usage *u, struct canary_trial *trial,
+static void trial_count(const struct usage *u, const struct service *s, struct canary_trial *trial,
 			const struct route_sample *r)
 {
-	const struct service *s = store_service(u->store, r->service);
 	const struct task *t = r->canary_task ? store_task(u->store, r->canary_task) : NULL;
 
 	if (!t || strcmp(t->service, s->o.id) != 0 || !task_is_canary(t) ||
@@ -296,7 +340,8 @@ static void trial_count(const struct usage *u, struct canary_trial *trial,
 static void node_traffic_add(struct usage *u, struct usage_entry *node,
 			     const struct proxy_traffic *report)
 {
-	size_t n = MIN_OF(report->routes.n, store_count(u->store, KIND_SERVICE));
+	size_t n = MIN_OF(report->routes.n,
+			  store_count(u->store, KIND_SERVICE) * LIMIT_SERVICE_ROUTES);
 	struct node_traffic *t = xcalloc(1, sizeof *t + n * sizeof t->v[0]);
 	uint64_t period_ms = MAX_OF(report->period_ms, (uint64_t)1);
 
@@ -304,35 +349,41 @@ static void node_traffic_add(struct usage *u, struct usage_entry *node,
 	u->proxies++;
 	LIST_EACH (r, &report->routes) {
 		uint64_t requests = MIN_OF(r->requests, REQUESTS_MAX);
+		auto_free char *service_id = route_id_service(str_or_empty(r->service));
+		const struct service *s = store_service(u->store, service_id);
 		struct usage_slot *service;
 		struct route_share *share;
+		struct route_sum *sum;
 
-		if (t->n == n || !r->service || !store_service(u->store, r->service))
+		if (t->n == n || !s || strlen(r->service) >= ROUTE_ID_TEXT ||
+		    !service_has_route(s, r->service))
 			continue;
 		share = &t->v[t->n++];
-		(void)snprintf(share->service, sizeof share->service, "%s", r->service);
+		(void)snprintf(share->route, sizeof share->route, "%s", r->service);
 		share->rates.requests = requests * 1000000 / period_ms;
 		share->rates.errors = MIN_OF(r->errors, requests) * 1000000 / period_ms;
 		share->rates.latency_ms =
 			share->rates.requests * MIN_OF(r->latency_ms, LATENCY_MS_MAX);
-		service = container_of(usage_entry_get(u, USAGE_SERVICE, r->service),
+		service = container_of(usage_entry_get(u, USAGE_SERVICE, service_id),
 				       struct usage_slot, entry);
 		if (!service->route)
 			service->route = xcalloc(1, sizeof *service->route);
-		service->route->rates.requests += share->rates.requests;
-		service->route->rates.errors += share->rates.errors;
-		service->route->rates.latency_ms += share->rates.latency_ms;
+		sum = route_sum_find(u, r->service);
+		if (!sum)
+			sum = route_sum_add(service->route, s, r->service);
+		sum->rates.requests += share->rates.requests;
+		sum->rates.errors += share->rates.errors;
+		sum->rates.latency_ms += share->rates.latency_ms;
 		if (report->repeated)
 			continue;
-		outage_count(service->route, r, u->now_ns);
-		trial_count(u, &service->route->trial, r);
+		outage_count(sum, r, u->now_ns);
+		trial_count(u, s, &service->route->trial, r);
 	}
 }
 
-bool usage_route_traffic(const struct usage *u, const struct object *service,
-			 struct route_traffic *ret)
+bool usage_route_traffic(const struct usage *u, const char *route, struct route_traffic *ret)
 {
-	const struct service_traffic *t = service_traffic_find(u, service->id);
+	const struct route_sum *t = route_sum_find(u, route);
 	const struct route_rates *sum = t ? &t->rates : NULL;
 
 	*ret = (struct route_traffic){0};

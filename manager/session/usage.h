@@ -54,7 +54,7 @@ const struct tunnel_report *usage_tunnels(const struct usage *u, const struct no
 /* Returns whether any node has recently reported overlay traffic. `u` may be NULL. */
 bool usage_has_overlay_traffic(const struct usage *u);
 
-/* The requests for a service in the latest reports of all proxies. */
+/* The requests for a route in the latest reports of all proxies. */
 struct route_traffic {
 	double requests_per_s;
 	double errors_per_s; /* responses with a 5xx status */
@@ -62,9 +62,8 @@ struct route_traffic {
 	struct route_outage outage;
 };
 
-/* Returns false if no proxy has a current report. */
-bool usage_route_traffic(const struct usage *u, const struct object *service,
-			 struct route_traffic *ret);
+/* Takes a route's ID. Returns false if no proxy has a current report. */
+bool usage_route_traffic(const struct usage *u, const char *route, struct route_traffic *ret);
 
 /* Returns the requests since the service's current canaries began, or NULL if they have had none.
  */

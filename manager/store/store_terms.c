@@ -223,16 +223,17 @@ static void affinity_terms(const struct service_spec *spec, struct store_terms *
 
 static void route_terms(const struct service_spec *spec, struct store_terms *ret)
 {
-	struct proxy_route r = {0};
+	auto_routes routes = {0};
 	const char *host;
 
-	if (proxy_route_read(&spec->labels, &r, NULL) == 0)
+	if (proxy_routes_read(&spec->labels, &routes, NULL) == 0)
 		return;
 	term_add(ret, store_range_all(KIND_SERVICE, INDEX_ROUTED));
-	for (size_t i = 0; (host = proxy_route_host(&r, i)); i++)
-		term_add(ret, store_range_route(host, r.path));
-	text_terms(KIND_SERVICE, INDEX_ROUTE_SECRET, r.auth, ret);
-	proxy_route_done(&r);
+	LIST_EACH (r, &routes) {
+		for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
+			term_add(ret, store_range_route(host, r->path));
+		text_terms(KIND_SERVICE, INDEX_ROUTE_SECRET, r->auth, ret);
+	}
 }
 
 /* A version keeps no secret from being deleted, so only its configs are indexed. */

@@ -22,6 +22,7 @@ static const struct field netpolicy_fields[] = {
 	FIELD_STR(T, 3, stack, "Stack", FIELD_OMIT),
 	FIELD_BOOL(T, 4, routed, "Routed", FIELD_OMIT),
 	FIELD_U32(T, 5, route_port, "RoutePort", FIELD_OMIT),
+	FIELD_LIST(T, 6, named_routes, "NamedRoutes", FIELD_OMIT, route_target),
 };
 #undef T
 TABLE_DEFINE(netpolicy, netpolicy_fields, TABLE_REST(netpolicy));

@@ -8,6 +8,7 @@
 
 #include "base/addr.h"
 #include "base/table/table.h"
+#include "model/value/route_target.h"
 
 enum netpolicy_direction { NETPOLICY_FROM, NETPOLICY_TO, NETPOLICY_DIRECTIONS };
 
@@ -15,8 +16,9 @@ enum netpolicy_direction { NETPOLICY_FROM, NETPOLICY_TO, NETPOLICY_DIRECTIONS };
 struct netpolicy {
 	char *from, *to;     /* the labels' values; NULL if absent */
 	char *stack;         /* the service's stack, or NULL */
-	bool routed;         /* the HTTP proxy is admitted */
+	bool routed;         /* the HTTP proxy is admitted for the first route */
 	uint32_t route_port; /* to this port; 0 for the task's only exposed TCP port */
+	struct route_targets named_routes; /* it is admitted to these ports too */
 	struct table_rest *rest;
 };
 extern const struct table netpolicy_table;

@@ -11,13 +11,15 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/routes.h"
 #include "model/proxy/users.h"
+#include "model/value/features.h"
 #include "model/value/http_name.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 
 #define ACME_PATH "/.well-known/acme-challenge"
 
 static const char *const https_names[] = {"redirect", "optional", "off"};
-static const char *const protocol_names[] = {"http1", "h2c"};
+static const char *const protocol_names[] = {"http1", "h2c", "https", "h2"};
 
 #define T struct proxy_route
 static const struct field proxy_route_fields[] = {
@@ -155,17 +157,6 @@ static int claims_read(const struct strmap *labels, struct proxy_route *r, struc
 	return 0;
 }
 
-/* Returns the shoal.http.* labels, which are adjacent in the sorted map. They are not copied. */
-static struct strmap route_labels(const struct strmap *labels)
-{
-	struct strmap found = {0};
-
-	LIST_EACH (l, labels)
-		if (strncmp(l->key, HTTP_LABEL ".", strlen(HTTP_LABEL ".")) == 0 && found.n++ == 0)
-			found.v = l;
-	return found;
-}
-
 int proxy_route_read(const struct strmap *labels, struct proxy_route *ret, struct err *e)
 {
 	const struct strmap own = route_labels(labels);
@@ -197,11 +188,80 @@ int proxy_route_read(const struct strmap *labels, struct proxy_route *ret, struc
 	return 1;
 }
 
+void proxy_routes_done(struct proxy_routes *routes)
+{
+	LIST_EACH (r, routes)
+		proxy_route_done(r);
+	free(routes->v);
+	*routes = (struct proxy_routes){0};
+}
+
+static bool is_route_name(const char *text)
+{
+	return strlen(text) <= LIMIT_ROUTE_NAME &&
+	       !text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-")];
+}
+
+static int route_add(const struct strmap *labels, const char *name, struct proxy_routes *routes,
+		     struct err *e)
+{
+	CLEANUP(strmap_done) struct strmap own = {0};
+	struct proxy_route *r = LIST_ADD(routes);
+	struct err why = ERR_INIT;
+	const char *host;
+
+	*r = (struct proxy_route){0};
+	if (!is_route_name(name))
+		return err_set(e, -EINVAL,
+			       "labels " HTTP_LABEL ".%.60s.*: a route's name must be up to %u "
+			       "lower-case letters, digits and hyphens",
+			       name, LIMIT_ROUTE_NAME);
+	route_labels_select(labels, name, &own);
+	if (proxy_route_read(&own, r, &why) < 0)
+		return err_set(e, route_error_rename(&why, name), "%s", why.msg);
+	r->id = route_id_make("", name);
+	for (const struct proxy_route *other = routes->v; other < r; other++)
+		for (size_t i = 0; (host = proxy_route_host(r, i)); i++)
+			if (strcmp(other->path, r->path) == 0 && proxy_route_has_host(other, host))
+				return err_set(e, -EINVAL,
+					       "the labels " HTTP_LABEL "%s.* and " HTTP_LABEL
+					       "%s.* both claim %s%s; choose another host or path",
+					       other->id, r->id, host, r->path);
+	return 0;
+}
+
+int proxy_routes_read(const struct strmap *labels, struct proxy_routes *ret, struct err *e)
+{
+	const struct strmap all = route_labels(labels);
+	CLEANUP(strs_done) struct strs names = {0};
+	/* Without its route's name, the unknown shoal.http.a.b.host would look valid. */
+	int rc = labels_check(&all, LABEL_SCOPE_SERVICE, LABEL_MODE_ANY, e);
+
+	route_names(&all, LIMIT_SERVICE_ROUTES + 1, &names);
+	if (rc == 0 && names.n > LIMIT_SERVICE_ROUTES)
+		rc = err_set(e, -EINVAL,
+			     "labels " HTTP_LABEL ".*: a service can have at most %u routes; give "
+			     "several hosts to one route where the other settings are the same",
+			     LIMIT_SERVICE_ROUTES);
+	for (size_t i = 0; rc == 0 && i < names.n; i++)
+		rc = route_add(&all, names.v[i], ret, e);
+	if (rc < 0)
+		proxy_routes_done(ret);
+	return rc < 0 ? rc : (int)ret->n;
+}
+
 int route_labels_check(const struct strmap *labels, struct err *e)
 {
-	auto_route r = {0};
+	auto_routes routes = {0};
 
-	return proxy_route_read(labels, &r, e) < 0 ? -EINVAL : 0;
+	return proxy_routes_read(labels, &routes, e) < 0 ? -EINVAL : 0;
+}
+
+uint32_t proxy_route_level(const struct proxy_route *r)
+{
+	if (*route_id_name(r->id) || r->protocol > ROUTE_H2C)
+		return FEATURE_NAMED_ROUTES;
+	return route_options_are_used(&r->options) ? FEATURE_ROUTE_OPTIONS : FEATURE_PROXY;
 }
 
 static bool users_are_canonical(const struct bytes *users)
@@ -225,9 +285,9 @@ bool proxy_route_is_valid(const struct proxy_route *r)
 	STRS_EACH (text, &r->allow)
 		if (net_prefix_parse(text, &subnet) < 0)
 			return false;
-	return is_object_name(r->id) && is_object_name(r->name) && r->hosts.n &&
-	       http_path_is_canonical(r->path) && r->port <= UINT16_MAX &&
-	       (size_t)r->https < ARRAY_LEN(https_names) &&
+	return is_object_name(r->id) && is_route_name(route_id_name(r->id)) &&
+	       is_object_name(r->name) && r->hosts.n && http_path_is_canonical(r->path) &&
+	       r->port <= UINT16_MAX && (size_t)r->https < ARRAY_LEN(https_names) &&
 	       (size_t)r->protocol < ARRAY_LEN(protocol_names) &&
 	       MAX_OF(r->timeout_ms, r->idle_timeout_ms) <= LIMIT_ROUTE_TIMEOUT_S * 1000u &&
 	       (!r->auth || is_object_name(r->auth)) && route_options_are_valid(&r->options) &&
@@ -236,10 +296,13 @@ bool proxy_route_is_valid(const struct proxy_route *r)
 
 bool route_labels_claim(const struct strmap *labels, const char *host, const char *path)
 {
-	auto_route r = {0};
+	auto_routes routes = {0};
 
-	return proxy_route_read(labels, &r, NULL) > 0 && proxy_route_has_host(&r, host) &&
-	       (!path || strcmp(r.path, path) == 0);
+	(void)proxy_routes_read(labels, &routes, NULL);
+	LIST_EACH (r, &routes)
+		if (proxy_route_has_host(r, host) && (!path || strcmp(r->path, path) == 0))
+			return true;
+	return false;
 }
 
 bool route_labels_equal(const struct strmap *a, const struct strmap *b)

@@ -12,12 +12,12 @@
 
 #include "base/table/table.h"
 #include "model/proxy/options.h"
+#include "model/value/route_target.h"
 
 #define ROUTE_UI "ui" /* the `id` of the web UI's route */
 
 /* In the order of the label's choices. These numbers are on the wire. Never change them. */
 enum route_https { ROUTE_HTTPS_REDIRECT, ROUTE_HTTPS_OPTIONAL, ROUTE_HTTPS_OFF };
-enum route_protocol { ROUTE_HTTP1, ROUTE_H2C };
 
 struct proxy_route {
 	char *id;   /* of the route */
@@ -29,7 +29,7 @@ struct proxy_route {
 	char *path;
 	uint32_t port; /* 0 for the one that the image exposes */
 	enum route_https https;
-	enum route_protocol protocol; /* between the proxy and the tasks */
+	enum route_protocol protocol; /* for tasks that have no struct route_target */
 	bool strip_path, sticky;
 	struct strs allow; /* CIDR; empty for all clients */
 	char *auth;        /* the name of the secret with the users, or NULL */
@@ -53,10 +53,25 @@ char *route_id_service(const char *id);
 const char *route_id_name(const char *id);
 
 /*
- * Parses a service's labels into the zeroed `ret`, except for `id`, `name` and `users`. Returns 1,
- * 0 if they have no route, or -EINVAL.
+ * Parses the labels of one route, with the names of a first route, into the zeroed `ret`, except
+ * for `id`, `name` and `users`. Returns 1, 0 if there are none, or -EINVAL.
  */
 int proxy_route_read(const struct strmap *labels, struct proxy_route *ret, struct err *e);
+
+struct proxy_routes {
+	struct proxy_route *v;
+	size_t n;
+};
+void proxy_routes_done(struct proxy_routes *routes);
+#define auto_routes __attribute__((cleanup(proxy_routes_done))) struct proxy_routes
+
+/*
+ * Parses all routes of a service into the zeroed `ret`, with IDs as if the service's were "".
+ * Returns their number, or -EINVAL and none if any is invalid.
+ */
+int proxy_routes_read(const struct strmap *labels, struct proxy_routes *ret, struct err *e);
+/* Returns the feature level that a node's proxy needs for the route. */
+uint32_t proxy_route_level(const struct proxy_route *r);
 /* Returns whether a route from a message has only values that parsing can produce. */
 bool proxy_route_is_valid(const struct proxy_route *r);
 /* Returns host `i` of `hosts` followed by `redirects`, or NULL after the last one. */
@@ -64,7 +79,7 @@ const char *proxy_route_host(const struct proxy_route *r, size_t i);
 /* Returns whether the host is in `hosts` or `redirects`. */
 bool proxy_route_has_host(const struct proxy_route *r, const char *host);
 
-/* Returns whether the labels are valid and claim `path` on the host. NULL stands for any path. */
+/* Returns whether the labels are valid, and a route claims `path` on the host. NULL is any path. */
 bool route_labels_claim(const struct strmap *labels, const char *host, const char *path);
 /* Returns whether both have the same shoal.http.* labels. */
 bool route_labels_equal(const struct strmap *a, const struct strmap *b);

@@ -51,6 +51,7 @@ TABLE_DEFINE(traffic_view, traffic_view_fields);
 static const struct field route_view_fields[] = {
 	FIELD_STR(T, 0, id, "ID", 0),
 	FIELD_STR(T, 0, name, "Name", 0),
+	FIELD_STR(T, 0, route, "Route", FIELD_OMIT),
 	FIELD_STR(T, 0, path, "Path", FIELD_OMIT),
 	FIELD_U32(T, 0, port, "Port", FIELD_OMIT),
 	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),

@@ -32,6 +32,7 @@ extern const struct table traffic_view_table;
 
 struct route_view {
 	char *id, *name; /* of the service; ROUTE_UI for the web UI */
+	char *route;     /* its name; NULL for a first route */
 	char *path;
 	uint32_t port;
 	char *error; /* why it is not served, or NULL */

@@ -240,6 +240,7 @@ static const struct field kept_targets_fields[] = {
 	FIELD_LIST(T, 2, ports, NULL, 0, port_config),
 	FIELD_BOOL(T, 3, route, NULL, 0),
 	FIELD_U32(T, 4, route_port, NULL, 0),
+	FIELD_LIST(T, 5, routes, NULL, 0, route_target),
 };
 #undef T
 TABLE_DEFINE(kept_targets, kept_targets_fields, TABLE_REST(kept_targets));

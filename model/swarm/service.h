@@ -8,6 +8,7 @@
 #include "model/swarm/task_spec.h"
 #include "model/value/autoscale.h"
 #include "model/value/rebalance.h"
+#include "model/value/route_target.h"
 #include "model/value/sticky.h"
 #include "model/value/update.h"
 
@@ -85,8 +86,10 @@ extern const struct table service_spec_table;
 struct kept_targets {
 	uint64_t template_version;
 	LIST_OF(struct port_config) ports;
-	bool route;          /* the HTTP route had a different port too */
-	uint32_t route_port; /* that port; 0 for the image's */
+	struct route_targets routes; /* those of HTTP routes that differ too */
+	/* Older managers know only this copy of the first route's port. */
+	bool route;
+	uint32_t route_port;
 	struct table_rest *rest;
 };
 extern const struct table kept_targets_table;

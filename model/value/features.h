@@ -41,4 +41,5 @@
 #define FEATURE_SLOT_DATA 8u      /* moves, backups and standby copies of volumes */
 #define FEATURE_ROUTE_OPTIONS 8u  /* response headers, compression and rate limits of routes */
 #define FEATURE_DNS_CHALLENGE 8u  /* acme_settings.dns, and the records of its challenges */
+#define FEATURE_NAMED_ROUTES 8u   /* several routes of a service, and TLS to its tasks */
 #define FEATURE_LEVEL 8u          /* the level of this version */

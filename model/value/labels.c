@@ -41,12 +41,14 @@ static const uint8_t name_lengths[] = {
 #define LABEL_ROW(...)
 
 #undef LABEL_FLAG
-#define IS_BOOL_BOOL true
-#define IS_BOOL_STRING false
-#define IS_BOOL_DURATION false
-#define LABEL_FLAG(name, flag, type, help) {(name), (flag), IS_BOOL_##type},
+#define KIND_BOOL .is_bool = true
+#define KIND_LIST .is_list = true
+#define KIND_STRING
+#define KIND_DURATION
+#define LABEL_FLAG(name, option, type, help) {.label = (name), .flag = (option), KIND_##type},
 const struct label_flag label_flags[] = {
 #include "model/value/labels.def"
+#include "model/value/route_label.h"
 	{0}};
 
 static const char *const scope_names[] = {
@@ -60,7 +62,7 @@ static bool is_in_family(const struct label *l, const char *name)
 	return l->family && strncmp(name, l->family, strlen(l->family)) == 0;
 }
 
-const struct label *label_find(const char *name)
+static const struct label *row_find(const char *name)
 {
 	size_t len = strlen(name);
 
@@ -71,6 +73,13 @@ const struct label *label_find(const char *name)
 		if (is_in_family(l, name))
 			return l;
 	return NULL;
+}
+
+const struct label *label_find(const char *name)
+{
+	auto_free char *unnamed = route_key_is_named(name) ? route_key_label(name) : NULL;
+
+	return row_find(unnamed ? unnamed : name);
 }
 
 static const struct label *label_row(const char *name)
@@ -219,6 +228,7 @@ int64_t label_number(const struct strmap *labels, const char *name)
 static int reserved_check(const char *name, enum label_scope scope, struct err *e)
 {
 	auto_buf valid = BUF_INIT(ERR_MSG_MAX);
+	auto_free char *route = route_key_route(name), *named = route_key(route, HTTP_LABEL);
 	const char *prefix = NULL;
 
 	for (const struct label *l = label_table; l->name; l++)
@@ -229,8 +239,8 @@ static int reserved_check(const char *name, enum label_scope scope, struct err *
 	for (const struct label *l = label_table; l->name; l++)
 		if (label_is_below(l->name, prefix) && l->name[strlen(prefix)])
 			buf_addf(&valid, "%s%s", valid.len ? ", " : "", l->name + strlen(prefix));
-	return err_set(e, -EINVAL, "unknown label %.60s: %s can be followed by %s", name, prefix,
-		       buf_text(&valid));
+	return err_set(e, -EINVAL, "unknown label %.60s: %s can be followed by %s", name,
+		       *route ? named : prefix, buf_text(&valid));
 }
 
 static int label_check(const struct strmap *labels, const struct strmap_entry *entry,
@@ -240,6 +250,8 @@ static int label_check(const struct strmap *labels, const struct strmap_entry *e
 
 	if (!l)
 		return reserved_check(entry->key, scope, e);
+	if (route_key_is_named(entry->key)) /* route_labels_check() checks each route's labels */
+		return 0;
 	if (l->misplaced_is_error && scope == LABEL_SCOPE_SERVICE)
 		return err_set(e, -EINVAL,
 			       "%s is a container label, not a service label: set it with "

@@ -73,6 +73,7 @@ extern const struct label label_table[];
 struct label_flag {
 	const char *label, *flag;
 	bool is_bool; /* it sets "true" or "false" */
+	bool is_list; /* it can be repeated, and sets its values with commas between them */
 };
 /* Ends with a row whose label is NULL. */
 extern const struct label_flag label_flags[];
@@ -85,7 +86,7 @@ extern const struct label_flag label_flags[];
 #undef LABEL_CHECK
 #define LABEL_CHECK(name, function)
 
-/* Returns the row of a label, or NULL. */
+/* Returns the row of a label, or NULL. Named routes share the first route's rows. */
 const struct label *label_find(const char *name);
 /* Returns a phrase that describes the valid values. The caller frees it. */
 char *label_values(const struct label *l);

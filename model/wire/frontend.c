@@ -15,6 +15,7 @@
 #include "model/swarm/cluster.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 
 /* Parses a subnet or a single address. As for a socket, 0.0.0.0 and :: match their whole family. */
 static int on_parse(const char *text, struct net_prefix *ret)
@@ -162,12 +163,12 @@ bool service_in_mesh(const struct service *s)
 
 bool service_is_routed(const struct service *s)
 {
-	return s && !s->pending_delete && strmap_get(&s->spec.labels, HTTP_HOST_LABEL) &&
+	return s && !s->pending_delete && labels_have_route(&s->spec.labels) &&
 	       !task_spec_on_host(&s->spec.task);
 }
 
-/* Returns the previous spec if a new port has failed to reach the same tasks, or else the spec. */
-static const struct service_spec *route_spec_of(const struct service *s)
+/* Returns the previous spec if a new port has failed to reach the same tasks, or NULL. */
+static const struct service_spec *route_fallback(const struct service *s)
 {
 	const struct deployment *d = service_deployment(s);
 	const struct service_spec *before = s->previous_spec;
@@ -175,29 +176,55 @@ static const struct service_spec *route_spec_of(const struct service *s)
 		      d->good_template == s->template_version &&
 		      strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_TASK_UNREADY) == 0;
 
-	if (failed && before && strmap_get(&before->labels, HTTP_HOST_LABEL) &&
-	    table_equal(&task_spec_table, &before->task, &s->spec.task))
-		return before;
-	return &s->spec;
+	return failed && before && table_equal(&task_spec_table, &before->task, &s->spec.task)
+		       ? before
+		       : NULL;
 }
 
-uint32_t frontend_route_port(const struct service *s, uint64_t template_version)
+/* Gives each target the port and protocol that its route has in `from`, if it is there. */
+static void targets_override(struct route_targets *targets, const struct route_targets *from)
+{
+	LIST_EACH (t, targets) {
+		const struct route_target *other = route_target_find(from, t->route);
+
+		if (!other)
+			continue;
+		t->port = other->port;
+		t->protocol = other->protocol;
+	}
+}
+
+struct route_targets frontend_route_targets(const struct service *s, uint64_t template_version)
 {
 	const struct kept_targets *kept = frontend_kept(s, template_version);
+	auto_route_targets before = {0};
+	struct route_targets targets;
 
-	return kept->route ? kept->route_port
-			   : (uint32_t)label_number(&route_spec_of(s)->labels, HTTP_PORT_LABEL);
+	if (!service_is_routed(s))
+		return (struct route_targets){0};
+	targets = route_targets_read(&s->spec.labels);
+	if (route_fallback(s))
+		before = route_targets_read(&route_fallback(s)->labels);
+	targets_override(&targets, &before);
+	targets_override(&targets, &kept->routes);
+	if (kept->route && targets.n && !targets.v[0].route)
+		targets.v[0].port = kept->route_port;
+	return targets;
 }
 
 enum task_route frontend_task_route(const struct service *s, const struct task *t)
 {
 	const struct deployment *d = service_is_routed(s) ? service_deployment(s) : NULL;
+	auto_route_targets targets = {0};
 
 	if (!d || d->rolled_back || t->template_version != s->template_version ||
 	    t->template_version == service_good_template(s))
 		return TASK_ROUTE_OPTIONAL;
-	return frontend_route_port(s, t->template_version) ? TASK_ROUTE_NAMED_PORT
-							   : TASK_ROUTE_EXPOSED_PORT;
+	targets = frontend_route_targets(s, t->template_version);
+	LIST_EACH (target, &targets)
+		if (!target->port)
+			return TASK_ROUTE_EXPOSED_PORT;
+	return TASK_ROUTE_NAMED_PORT;
 }
 
 static void frontend_mesh_fill(const struct service *s, struct session_frontend *f)

@@ -21,8 +21,8 @@ bool frontend_addresses_name_ports(const struct strmap *labels);
 bool service_in_mesh(const struct service *s);
 /* Returns whether the HTTP proxy, if it is enabled, needs paths to the tasks. `s` may be NULL. */
 bool service_is_routed(const struct service *s);
-/* Returns the route's port for tasks of this template, or 0 for the one that they expose. */
-uint32_t frontend_route_port(const struct service *s, uint64_t template_version);
+/* Returns where tasks of this template serve the routes. `s` may be NULL. The caller frees it. */
+struct route_targets frontend_route_targets(const struct service *s, uint64_t template_version);
 /*
  * Returns whether the task must be reachable while the proxy is enabled. Only a version that is
  * being deployed must: the last good one may have other clients, and has to start in any case.

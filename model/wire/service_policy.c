@@ -23,23 +23,38 @@ struct netpolicy service_spec_policy(const struct service_spec *spec)
 				  .stack = label_borrow(spec, LABEL_STACK)};
 }
 
-struct netpolicy *service_policy(const struct service *s, uint64_t template_version,
-				 struct netpolicy *ret)
+struct netpolicy *service_policy(const struct service *s, uint64_t template_version)
 {
-	if (!s)
+	const struct netpolicy rules = s ? service_spec_policy(&s->spec) : (struct netpolicy){0};
+	auto_route_targets targets = {0};
+	struct netpolicy *p;
+
+	if (!netpolicy_restricts(&rules))
 		return NULL;
-	*ret = service_spec_policy(&s->spec);
-	ret->routed = ret->from && service_is_routed(s);
-	ret->route_port = ret->routed ? frontend_route_port(s, template_version) : 0;
-	return netpolicy_restricts(ret) ? ret : NULL;
+	p = table_dup(&netpolicy_table, &rules);
+	if (p->from)
+		targets = frontend_route_targets(s, template_version);
+	LIST_EACH (t, &targets) {
+		if (t->route) {
+			*LIST_ADD(&p->named_routes) =
+				(struct route_target){.route = xstrdup(t->route), .port = t->port};
+		} else {
+			p->routed = true;
+			p->route_port = t->port;
+		}
+	}
+	return p;
 }
 
 bool service_policy_changed(const struct service *old, const struct service *cur)
 {
-	struct netpolicy a, b;
+	struct netpolicy *a = service_policy(old, old ? old->template_version : 0);
+	struct netpolicy *b = service_policy(cur, cur ? cur->template_version : 0);
+	bool changed = !netpolicy_equal(a, b);
 
-	return !netpolicy_equal(service_policy(old, old ? old->template_version : 0, &a),
-				service_policy(cur, cur ? cur->template_version : 0, &b));
+	table_free(&netpolicy_table, a);
+	table_free(&netpolicy_table, b);
+	return changed;
 }
 
 uint32_t service_policy_level(const struct service_spec *spec)

@@ -11,11 +11,10 @@
 /* Returns the policy in the labels, without the proxy's part. It borrows from `spec`. */
 struct netpolicy service_spec_policy(const struct service_spec *spec);
 /*
- * Fills in `ret` for the tasks of one template and returns it, or returns NULL if there is no
- * policy. It borrows from `s`, which may be NULL.
+ * Returns the policy for the tasks of one template, or NULL if there is none. `s` may be NULL. Free
+ * it with table_free().
  */
-struct netpolicy *service_policy(const struct service *s, uint64_t template_version,
-				 struct netpolicy *ret);
+struct netpolicy *service_policy(const struct service *s, uint64_t template_version);
 /* Returns whether the policy of the current tasks differs. Either service may be NULL. */
 bool service_policy_changed(const struct service *old, const struct service *cur);
 /* Returns the feature level that a node needs to enforce the policy, or 0 if there is none. */

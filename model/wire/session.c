@@ -174,6 +174,7 @@ static const struct field session_peer_fields[] = {
 	FIELD_PTR(T, 27, policy, NULL, 0, netpolicy),
 	FIELD_STR(T, 28, origin, NULL, 0),
 	FIELD_BOOL(T, 32, on_trial, NULL, 0),
+	FIELD_LIST(T, 33, routes, NULL, 0, route_target),
 	FIELD_BOOL(T, 40, node_down, NULL, 0),
 };
 #undef T

@@ -36,6 +36,7 @@
 
 #include <errno.h>
 
+#include "model/value/route_target.h"
 #include "model/wire/data.h"
 #include "model/value/generation.h"
 #include "model/swarm/lease.h"
@@ -297,8 +298,9 @@ struct session_peer {
 	uint32_t canary_weight; /* the percentage of connections for all canaries together */
 	bool on_trial;          /* it is a routed canary, with or without a weight */
 	bool routed;            /* in the mesh's table: the HTTP proxy has a path to the task */
-	uint32_t route_port;    /* where that leads; 0 for the task's only exposed TCP port */
-	bool node_down;         /* it is routed, and its node is down */
+	struct route_targets routes; /* one for each such path; older managers send none */
+	uint32_t route_port;         /* the first route's port, for older nodes */
+	bool node_down;              /* it is routed, and its node is down */
 	/* in a network's table: the service's network policy, or NULL */
 	struct netpolicy *policy;
 	char *origin; /* for a one-off job: the service whose name it has in policies */

@@ -65,9 +65,9 @@ struct request_counts {
 };
 extern const struct table request_counts_table;
 
-/* The requests that a node's proxy has completed for a service. */
+/* The requests that a node's proxy has completed for a route. */
 struct route_sample {
-	char *service; /* its ID */
+	char *service; /* the route's ID, which for a first route is its service's */
 	uint64_t requests;
 	uint64_t errors;     /* responses with a 5xx status */
 	uint64_t latency_ms; /* the mean time until the response's header */

@@ -2,9 +2,10 @@
  * Paths from the HTTP proxy to single tasks, through the routing mesh (mesh.h).
  *
  * A task's "path address" is an address in 0.0.0.0/8 with a port. The low bits of the address are
- * the number of the task's node, and the other 26 bits are a hash of the task's ID. No network uses
- * that range, and every node derives the address without allocation. Only the task's node has an
- * element for it, which translates it to the task's gateway endpoint and the route's port.
+ * the number of the task's node, and the other 26 bits are a hash of the task's ID, followed for a
+ * named route by ".NAME". No network uses that range, and every node derives the address without
+ * allocation. Only the task's node has an element for it, which translates it to the task's gateway
+ * endpoint and the route's port.
  */
 #pragma once
 

@@ -23,8 +23,9 @@ export const problemsOf = id => (state.problems?.Problems ?? []).filter(p => p.O
 export const proxyProblems = routed => (state.problems?.Problems ?? [])
   .filter(p => concernsProxy(p) || (breaksRoute(p) && routed.includes(p.ObjectID ?? ""))).map(shown);
 
-/** @param {string} id Of a service. */
-export const routeIsBroken = id => (state.problems?.Problems ?? [])
+/** @param {string} id Of a service. @param {string} [route] Its name. */
+export const routeIsBroken = (id, route) => (state.problems?.Problems ?? [])
+  .filter(p => !["route-failing", "route-invalid"].includes(p.Code) || p.ID.split("/")[2] === route)
   .some(p => p.ObjectID === id && p.Severity === "critical" && (p.Code.startsWith("route-") || breaksRoute(p)));
 
 /**

@@ -10,7 +10,7 @@ import { badge, empty, filterInput, heading, nodeLink, panel, serviceLink, table
 /** @typedef {{Source: "acme" | "local" | "secret", Wanted: string, Issuer: string, NotAfter: string, Failure?: string}} Certificate */
 /** @typedef {{Name: string, URL: string, Redirect?: boolean, Certificate?: Certificate}} Host */
 /** @typedef {{RequestsPerSecond: number, ErrorsPerSecond: number, LatencyMs: number}} Traffic */
-/** @typedef {{ID: string, Name: string, Error?: string, Tasks: number, ReadyTasks: number, Traffic?: Traffic, Hosts: Host[]}} Route */
+/** @typedef {{ID: string, Name: string, Route?: string, Error?: string, Tasks: number, ReadyTasks: number, Traffic?: Traffic, Hosts: Host[]}} Route */
 /** @typedef {{ID: string, Hostname: string, State: string, Error?: string}} ProxyNode */
 /** @typedef {{route: Route, host?: Host, traffic?: Traffic}} Row */
 
@@ -32,9 +32,15 @@ function address({ host }) {
 }
 
 /** @param {Row} row */
-function tasks({ route: { ID, Tasks, ReadyTasks }, host }) {
+function service({ route: { ID, Route } }) {
+  if (ID === UI_ROUTE) return "Web UI";
+  return Route ? h("span", null, serviceLink(ID), " ", h("span.muted", null, Route)) : serviceLink(ID);
+}
+
+/** @param {Row} row */
+function tasks({ route: { ID, Route, Tasks, ReadyTasks }, host }) {
   if (host?.Redirect) return h("span.muted", null, "Redirect");
-  if (ReadyTasks && routeIsBroken(ID)) return badge("bad", `${ReadyTasks}/${Tasks}, failing`);
+  if (ReadyTasks && routeIsBroken(ID, Route)) return badge("bad", `${ReadyTasks}/${Tasks}, failing`);
   return ID !== UI_ROUTE && badge(!ReadyTasks ? "bad" : ReadyTasks < Tasks ? "warn" : "good", `${ReadyTasks}/${Tasks}`);
 }
 
@@ -54,7 +60,7 @@ const ifBusy = text => ({ traffic }) => traffic?.RequestsPerSecond ? text(traffi
 
 /** @type {Record<string, (row: Row) => import("../lib/dom.js").Content>} */
 const COLUMNS = {
-  Address: address, Service: ({ route }) => route.ID === UI_ROUTE ? "Web UI" : serviceLink(route.ID), Tasks: tasks,
+  Address: address, Service: service, Tasks: tasks,
   Certificate: certificate, "Requests/s": ({ traffic }) => traffic?.RequestsPerSecond.toFixed(1),
   "Errors (5xx)": ifBusy(t => `${(100 * t.ErrorsPerSecond / t.RequestsPerSecond).toFixed(1)}%`),
   Latency: ifBusy(t => t.LatencyMs < 1 ? "<1 ms" : `${t.LatencyMs.toFixed(0)} ms`),

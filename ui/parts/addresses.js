@@ -14,11 +14,11 @@ export function addressLinks(signal) {
   /** @type {unknown} */
   let loop;
   return (/** @type {Service} */ service) => {
-    if (!service.Spec.Labels?.["shoal.http.host"]) return [];
+    if (!Object.keys(service.Spec.Labels ?? {}).some(key => key.startsWith("shoal.http."))) return [];
     loop ??= repeat(signal, async attempt => {
       routes = (await get("/proxy", attempt)).Enabled ? await get("/proxy/routes", attempt) : [];
     }, ADDRESSES_MS);
-    return (routes.find(r => r.ID === service.ID && !r.Error)?.Hosts ?? []).filter(host => !host.Redirect).map(({ Name, URL }) =>
+    return routes.filter(r => r.ID === service.ID && !r.Error).flatMap(r => r.Hosts).filter(host => !host.Redirect).map(({ Name, URL }) =>
       h("div", null, Name.startsWith("*") ? URL : h("a", { href: URL, target: "_blank", rel: "noreferrer" }, URL)));
   };
 }

@@ -17,6 +17,7 @@
 #include "base/limits/network/route_health.h"
 #include "base/log.h"
 #include "model/value/labels.h"
+#include "model/value/route_label.h"
 #include "net/bridge/sockets.h"
 
 #define PAUSE_MIN_MS 2
@@ -29,8 +30,8 @@ struct listener_poll {
 	char container[ID_HOST_LEN + 1];
 	int64_t started_ns; /* identifies the container's run */
 	int netns;
-	enum path_fault fault;
-	struct net_path_probe route;
+	struct route_probes probes;
+	struct route_probe route; /* the worst of them, once they have run */
 	struct net_listeners found;
 };
 
@@ -103,11 +104,12 @@ static bool route_is_unknown(const struct net_sandbox *sandbox, const struct con
 
 /* ---- What keeps the proxy from reaching a task ---- */
 
+#define SET_PORT "set " HTTP_PORT_LABEL ", or " HTTP_LABEL ".NAME.port for a named route"
+
 static const char *const fault_texts[] = {
-	[PATH_NO_PORT] =
-		"the task exposes no TCP port, and the route names none: set " HTTP_PORT_LABEL,
-	[PATH_SEVERAL_PORTS] = "the task exposes several TCP ports, and the route names none: "
-			       "set " HTTP_PORT_LABEL,
+	[PATH_NO_PORT] = "the task exposes no TCP port, and the route names none: " SET_PORT,
+	[PATH_SEVERAL_PORTS] =
+		"the task exposes several TCP ports, and the route names none: " SET_PORT,
 	[PATH_NO_GATEWAY] = "the task has no IPv4 default route through its node, which the proxy "
 			    "needs: attach it only to overlay or bridge networks",
 	[PATH_COLLISION] = "the task has by chance the same address for the proxy as another: "
@@ -124,12 +126,14 @@ int engine_route_port_check(const struct container *c, struct err *e)
 /* Returns a text that the caller frees, and for how long the obstacle may be part of a start. */
 static char *obstacle_describe(const struct listener_poll *l, unsigned *ret_grace_ms)
 {
-	const struct net_path_probe *p = &l->route;
+	const struct net_path_probe *p = &l->route.path;
+	auto_free char *key = route_key(l->route.route, HTTP_PORT_LABEL);
 	char ip[NET_IP_TEXT];
 
-	*ret_grace_ms = l->fault && l->fault != PATH_NO_GATEWAY ? 0 : LIMIT_ROUTE_ADDRESS_MS;
-	if (l->fault)
-		return xstrdup(fault_texts[l->fault]);
+	*ret_grace_ms =
+		l->route.fault && l->route.fault != PATH_NO_GATEWAY ? 0 : LIMIT_ROUTE_ADDRESS_MS;
+	if (l->route.fault)
+		return xstrdup(fault_texts[l->route.fault]);
 	if (p->state == NET_PATH_OTHER_ADDRESS)
 		return xasprintf("the task listens on port %u only at %s, where the proxy cannot "
 				 "reach it: make it listen on 0.0.0.0",
@@ -137,8 +141,8 @@ static char *obstacle_describe(const struct listener_poll *l, unsigned *ret_grac
 	*ret_grace_ms = UINT_MAX; /* a slow start may open other ports first */
 	if (p->state == NET_PATH_OTHER_PORT)
 		return xasprintf("the task listens on port %u, but not on the route's port %u: "
-				 "correct " HTTP_PORT_LABEL " or the application",
-				 p->listener.port, p->port);
+				 "correct %s or the application",
+				 p->listener.port, p->port, key);
 	return xasprintf("nothing listens on the route's port %u", p->port);
 }
 
@@ -188,17 +192,18 @@ static uint64_t wait_limit(const struct listener_poll *l, const struct net_sandb
 		return LIMIT_ROUTE_START_MS;
 	if (l->op.job.status < 0)
 		return 0;
-	if (l->fault)
+	if (l->route.fault)
 		return sandbox->route.required ? UINT64_MAX
-		       : l->route.port         ? LIMIT_MESH_LISTEN_MS
+		       : l->route.path.port    ? LIMIT_MESH_LISTEN_MS
 					       : 0;
-	if (l->route.port && l->route.state != NET_PATH_OPEN) {
+	if (l->route.path.port && l->route.path.state != NET_PATH_OPEN) {
 		if (sandbox->route.required)
 			return UINT64_MAX;
-		return l->route.state == NET_PATH_SILENT && !has_probes(c) ? LIMIT_ROUTE_START_MS
-									   : LIMIT_MESH_LISTEN_MS;
+		return l->route.path.state == NET_PATH_SILENT && !has_probes(c)
+			       ? LIMIT_ROUTE_START_MS
+			       : LIMIT_MESH_LISTEN_MS;
 	}
-	if (!l->route.port && route_is_unknown(sandbox, c))
+	if (!l->route.path.port && route_is_unknown(sandbox, c))
 		return LIMIT_MESH_LISTEN_MS;
 	return !has_probes(c) && lacks_listener(s, &l->found) ? LIMIT_MESH_LISTEN_MS : 0;
 }
@@ -211,7 +216,7 @@ static void poll_later(struct net_sandbox *sandbox, uint64_t waited_ms)
 
 static bool poll_has_obstacle(const struct listener_poll *l)
 {
-	return l->fault || (l->route.port && l->route.state != NET_PATH_OPEN);
+	return l->route.fault || (l->route.path.port && l->route.path.state != NET_PATH_OPEN);
 }
 
 /* Sets the obstacle of a task that no longer waits. Returns whether it has changed. */
@@ -272,11 +277,12 @@ static void poll_run(struct net_op *op)
 	op->job.status =
 		netns < 0 ? err_set(&op->job.err, -EBADF, "cannot open its network namespace")
 			  : net_listeners(netns, NULL, &l->found, &op->job.err);
-	if (op->job.status < 0 || !l->route.ip.family)
+	if (op->job.status < 0)
 		return;
-	op->job.status = net_path_probe(op->host.netns_fd, netns, &l->route, &op->job.err);
-	if (l->route.state == NET_PATH_OPEN)
-		net_listeners_set(&l->found, l->route.port, true);
+	op->job.status = route_probes_run(&l->probes, op->host.netns_fd, netns, &op->job.err);
+	LIST_EACH (p, &l->probes)
+		if (p->path.state == NET_PATH_OPEN)
+			net_listeners_set(&l->found, p->path.port, true);
 }
 
 /* Returns the sandbox's container if it is running, or NULL. `sandbox` may be NULL. */
@@ -298,6 +304,7 @@ static void poll_end(struct net_op *op)
 
 	if (!c || c->started_ns != l->started_ns)
 		return;
+	l->route = *route_probes_worst(&l->probes);
 	if (c->awaits_listener)
 		poll_evaluate(l, sandbox, c);
 	else if (ready_obstacle_set(l, sandbox))
@@ -316,9 +323,11 @@ void mesh_await_poll(struct net_sandbox *sandbox)
 	l->op = (struct net_op){.run = poll_run, .end = poll_end};
 	l->started_ns = c->started_ns;
 	l->netns = fcntl(sandbox->netns, F_DUPFD_CLOEXEC, 0);
-	l->fault = proxy_path_probe_init(sandbox, c, &l->route);
-	l->route.connects &= !c->awaits_listener ||
-			     uv_now(sandbox->nets->loop) - sandbox->awaited_ms >= CONNECT_AFTER_MS;
+	route_probes_init(sandbox, c, &l->probes);
+	LIST_EACH (p, &l->probes)
+		p->path.connects &=
+			!c->awaits_listener ||
+			uv_now(sandbox->nets->loop) - sandbox->awaited_ms >= CONNECT_AFTER_MS;
 	memcpy(l->container, sandbox->id, sizeof l->container);
 	net_op_start(sandbox->nets, NULL, &l->op);
 }

@@ -104,7 +104,7 @@ static void self_admit(const struct net_ep *ep, struct net_allowance *ret)
 }
 
 /* The proxy's connections come from the address of the gateway bridge. */
-static void proxy_admit(const struct net_ep *ep, const struct container *c,
+static void proxy_admit(const struct net_ep *ep, const struct container *c, uint32_t port,
 			struct net_allowance *ret)
 {
 	const struct hostnet_subnet *subnet = hostnet_subnet_of(ep->net, &ep->ip[0].ip);
@@ -112,7 +112,7 @@ static void proxy_admit(const struct net_ep *ep, const struct container *c,
 	*ret = (struct net_allowance){.direction = NETPOLICY_FROM,
 				      .ifname = ep->ifname,
 				      .protocol = "tcp",
-				      .first = (uint16_t)c->policy->route_port};
+				      .first = (uint16_t)port};
 	if (subnet && (ret->first || proxy_exposed_port(c, &ret->first) == PATH_OK))
 		allowance_add_ip(ret, &subnet->gateway.ip);
 	ret->last = ret->first;
@@ -134,10 +134,14 @@ void policy_resolve(const struct net_sandbox *sandbox, const struct container *c
 				rule_resolve(*ep, d, r, peers, LIST_ADD(&f.allowances));
 	}
 	LIST_EACH (ep, &sandbox->eps) {
-		if ((*ep)->net->table)
+		if ((*ep)->net->table) {
 			self_admit(*ep, LIST_ADD(&f.allowances));
-		else if (c->policy->routed)
-			proxy_admit(*ep, c, LIST_ADD(&f.allowances));
+			continue;
+		}
+		if (c->policy->routed)
+			proxy_admit(*ep, c, c->policy->route_port, LIST_ADD(&f.allowances));
+		LIST_EACH (t, &c->policy->named_routes)
+			proxy_admit(*ep, c, t->port, LIST_ADD(&f.allowances));
 	}
 	net_filter_script(&f, ret);
 	net_filter_done(&f);

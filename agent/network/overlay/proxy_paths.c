@@ -16,15 +16,23 @@
 #include "base/limits/network/balancer.h"
 #include "base/parse.h"
 #include "model/host/proxy.h"
+#include "model/proxy/route.h"
 
 #define PATH_KEY_MAX (NET_IP_TEXT + sizeof ":65535")
+
+/* One route of one task. */
+struct path_user {
+	const struct session_peer *task; /* owned by the table, like `route` */
+	const char *route;
+	uint32_t port;
+};
 
 struct proxy_path {
 	char key[PATH_KEY_MAX];
 	struct net_path_end address;
-	struct net_path_end target;                 /* what the kernel has, for a local task */
-	LIST_OF(const struct session_peer *) tasks; /* owned by the table */
-	struct proxy_path *prev, *next;             /* in networks.paths_dirty, if `prev` is set */
+	struct net_path_end target; /* what the kernel has, for a local task */
+	LIST_OF(struct path_user) users;
+	struct proxy_path *prev, *next; /* in networks.paths_dirty, if `prev` is set */
 	UT_hash_handle hh;
 };
 
@@ -33,23 +41,39 @@ static bool task_is_routed(const struct session_peer *p)
 	return p->routed && p->node_number && p->service_id;
 }
 
-static struct net_path_end path_key(const struct session_peer *task, char ret[PATH_KEY_MAX])
+static size_t task_route_count(const struct session_peer *p)
 {
-	const struct net_path_end address = net_path_address(task->task, task->node_number);
+	return p->routed ? MIN_OF(MAX_OF(p->routes.n, (size_t)1), (size_t)LIMIT_SERVICE_ROUTES) : 0;
+}
+
+/* An older manager sends only the port of the first route. */
+static struct path_user task_route(const struct session_peer *p, size_t i)
+{
+	if (!p->routes.n)
+		return (struct path_user){p, "", p->route_port};
+	return (struct path_user){p, str_or_empty(p->routes.v[i].route), p->routes.v[i].port};
+}
+
+static struct net_path_end path_key(const struct session_peer *task, const char *route,
+				    char ret[PATH_KEY_MAX])
+{
+	auto_free char *name = route_id_make(task->task, route);
+	const struct net_path_end address = net_path_address(name, task->node_number);
 	char ip[NET_IP_TEXT];
 
 	(void)snprintf(ret, PATH_KEY_MAX, "%s:%u", net_ip_format(&address.ip, ip), address.port);
 	return address;
 }
 
-static struct proxy_path *path_find(const struct networks *nets, const struct session_peer *task)
+static struct proxy_path *path_find(const struct networks *nets, const struct session_peer *task,
+				    const char *route)
 {
 	struct proxy_path *path;
 	char key[PATH_KEY_MAX];
 
 	if (!task_is_routed(task))
 		return NULL;
-	(void)path_key(task, key);
+	(void)path_key(task, route, key);
 	HASH_FIND_STR(nets->paths, key, path);
 	return path;
 }
@@ -59,7 +83,7 @@ static void path_free(struct networks *nets, struct proxy_path *path)
 	HASH_DEL(nets->paths, path); /* NOLINT(clang-analyzer-unix.Malloc): false positive */
 	if (path->prev)
 		DL_DELETE(nets->paths_dirty, path);
-	free(path->tasks.v);
+	free(path->users.v);
 	free(path);
 }
 
@@ -71,35 +95,40 @@ static void path_touch(struct networks *nets, struct proxy_path *path)
 
 void proxy_paths_touch(struct networks *nets, const struct session_peer *task)
 {
-	path_touch(nets, path_find(nets, task));
+	for (size_t i = 0; i < task_route_count(task); i++)
+		path_touch(nets, path_find(nets, task, task_route(task, i).route));
+}
+
+static void path_user_change(struct networks *nets, struct path_user user, bool added)
+{
+	struct proxy_path *path = path_find(nets, user.task, user.route);
+	size_t n = 0;
+
+	if (!path) {
+		path = xcalloc(1, sizeof *path);
+		path->address = path_key(user.task, user.route, path->key);
+		HASH_ADD_STR(nets->paths, key, path);
+	}
+	if (added)
+		*LIST_ADD(&path->users) = user;
+	LIST_EACH (each, &path->users) {
+		proxy_watch_touch(nets, each->task->service_id);
+		if (added || each->task != user.task)
+			path->users.v[n++] = *each;
+	}
+	path->users.n = n;
+	if (!n && !path->target.port)
+		path_free(nets, path);
+	else if (path->target.port || overlay_is_here(nets, user.task))
+		path_touch(nets, path);
 }
 
 void proxy_paths_entry(struct networks *nets, const struct session_peer *p, bool added)
 {
-	struct proxy_path *path = path_find(nets, p);
-	size_t n = 0;
-
 	if (p->frontend && p->frontend->routed)
 		proxy_watch_touch(nets, p->task);
-	if (!task_is_routed(p))
-		return;
-	if (!path) {
-		path = xcalloc(1, sizeof *path);
-		path->address = path_key(p, path->key);
-		HASH_ADD_STR(nets->paths, key, path);
-	}
-	if (added)
-		*LIST_ADD(&path->tasks) = p;
-	LIST_EACH (task, &path->tasks) {
-		proxy_watch_touch(nets, (*task)->service_id);
-		if (added || *task != p)
-			path->tasks.v[n++] = *task;
-	}
-	path->tasks.n = n;
-	if (!n && !path->target.port)
-		path_free(nets, path);
-	else if (path->target.port || overlay_is_here(nets, p))
-		path_touch(nets, path);
+	for (size_t i = 0; task_is_routed(p) && i < task_route_count(p); i++)
+		path_user_change(nets, task_route(p, i), added);
 }
 
 void proxy_paths_routed(struct networks *nets, bool routed)
@@ -108,8 +137,8 @@ void proxy_paths_routed(struct networks *nets, bool routed)
 		return;
 	nets->paths_routed = routed;
 	for (const struct proxy_path *path = nets->paths; path; path = path->hh.next)
-		LIST_EACH (task, &path->tasks)
-			proxy_watch_touch(nets, (*task)->service_id);
+		LIST_EACH (user, &path->users)
+			proxy_watch_touch(nets, user->task->service_id);
 }
 
 void proxy_paths_free(struct networks *nets)
@@ -139,31 +168,26 @@ enum path_fault proxy_exposed_port(const struct container *c, uint16_t *ret)
 	return PATH_OK;
 }
 
-enum path_fault proxy_path_port(const struct networks *nets, const struct session_peer *task,
-				const struct container *c, uint16_t *ret)
+/* Finds the port of a local task's route, or returns why it has no path. */
+static enum path_fault path_port(const struct networks *nets, struct path_user user,
+				 const struct container *c, uint16_t *ret)
 {
-	const struct proxy_path *path = path_find(nets, task);
+	const struct proxy_path *path = path_find(nets, user.task, user.route);
 
-	if (path && path->tasks.n > 1)
+	if (path && path->users.n > 1)
 		return PATH_COLLISION;
-	if (!task->route_port)
+	if (!user.port)
 		return proxy_exposed_port(c, ret);
-	*ret = (uint16_t)task->route_port;
+	*ret = (uint16_t)user.port;
 	return PATH_OK;
 }
 
-enum path_fault proxy_path_probe_init(const struct net_sandbox *sandbox, const struct container *c,
-				      struct net_path_probe *ret)
+static enum path_fault path_probe_init(const struct net_sandbox *sandbox, const struct container *c,
+				       struct path_user user, struct net_path_probe *ret)
 {
-	const struct session_peer *task =
-		overlay_table_find(mesh_network(sandbox->nets)->table, c->task);
+	enum path_fault fault = path_port(sandbox->nets, user, c, &ret->port);
 	struct proxy_ports relayed = {0};
-	enum path_fault fault;
 
-	*ret = (struct net_path_probe){0};
-	if (!task || !task->routed)
-		return PATH_OK;
-	fault = proxy_path_port(sandbox->nets, task, c, &ret->port);
 	if (fault)
 		return fault;
 	(void)proxy_label_read(&c->config.labels, &relayed, NULL);
@@ -183,6 +207,50 @@ enum path_fault proxy_path_probe_init(const struct net_sandbox *sandbox, const s
 	return PATH_NO_GATEWAY;
 }
 
+void route_probes_init(const struct net_sandbox *sandbox, const struct container *c,
+		       struct route_probes *ret)
+{
+	const struct session_peer *task =
+		overlay_table_find(mesh_network(sandbox->nets)->table, c->task);
+
+	*ret = (struct route_probes){0};
+	while (task && ret->n < task_route_count(task)) {
+		const struct path_user user = task_route(task, ret->n);
+		struct route_probe *p = &ret->v[ret->n++];
+
+		(void)snprintf(p->route, sizeof p->route, "%s", user.route);
+		p->fault = path_probe_init(sandbox, c, user, &p->path);
+	}
+}
+
+int route_probes_run(struct route_probes *probes, int host_netns_fd, int netns_fd, struct err *e)
+{
+	int rc = 0;
+
+	for (size_t i = 0; rc >= 0 && i < probes->n; i++)
+		if (probes->v[i].path.ip.family)
+			rc = net_path_probe(host_netns_fd, netns_fd, &probes->v[i].path, e);
+	return rc;
+}
+
+/* A wrong address fails a deployment sooner than a closed port, which may be a slow start. */
+static int obstacle_rank(const struct route_probe *p)
+{
+	if (p->fault)
+		return 3;
+	return p->path.state == NET_PATH_OTHER_ADDRESS ? 2 : p->path.state != NET_PATH_OPEN;
+}
+
+const struct route_probe *route_probes_worst(const struct route_probes *probes)
+{
+	const struct route_probe *worst = &probes->v[0];
+
+	for (size_t i = 1; i < probes->n; i++)
+		if (obstacle_rank(&probes->v[i]) > obstacle_rank(worst))
+			worst = &probes->v[i];
+	return worst;
+}
+
 void proxy_paths_take(struct networks *nets, bool whole,
 		      bool (*address)(struct networks *nets, const char *task, uint8_t family,
 				      struct net_ip *ret),
@@ -191,17 +259,17 @@ void proxy_paths_take(struct networks *nets, bool whole,
 	struct proxy_path *path;
 
 	for (path = nets->paths; whole && path; path = path->hh.next)
-		if (path->tasks.n && overlay_is_here(nets, path->tasks.v[0]))
+		if (path->users.n && overlay_is_here(nets, path->users.v[0].task))
 			path_touch(nets, path);
 	while ((path = nets->paths_dirty)) {
-		const struct session_peer *task = path->tasks.n ? path->tasks.v[0] : NULL;
+		const struct session_peer *task = path->users.n ? path->users.v[0].task : NULL;
 		const struct container *c =
 			task ? engine_container_of_task(nets->engine, task->task) : NULL;
 		struct net_path_end is = {.port = path->target.port};
 
 		DL_DELETE(nets->paths_dirty, path);
 		path->prev = NULL;
-		if (c && proxy_path_port(nets, task, c, &is.port) == PATH_OK)
+		if (c && path_port(nets, path->users.v[0], c, &is.port) == PATH_OK)
 			(void)address(nets, task->task, AF_INET, &is.ip);
 		if (c && (is.port != path->target.port || !is.ip.family || !path->target.ip.family))
 			mesh_route_check(nets, c);
@@ -228,25 +296,28 @@ static uint64_t task_weight(const struct session_peer *task)
 
 /* Returns the task's path if a proxy on this node can use it, or NULL. */
 static const struct proxy_path *backend_path(const struct networks *nets,
-					     const struct session_peer *task)
+					     const struct session_peer *task, const char *route)
 {
-	const struct proxy_path *path = path_find(nets, task);
+	const struct proxy_path *path = path_find(nets, task, route);
 	const struct session_peer *node =
 		overlay_table_find(mesh_network(nets)->table, str_or_empty(task->node));
 
-	return path && path->tasks.n == 1 && (!node || overlay_is_reachable(nets, node)) ? path
-											 : NULL;
+	/* A task that lacks the route could find the path of another. */
+	if (!path || path->users.n != 1 || path->users.v[0].task != task ||
+	    strcmp(path->users.v[0].route, route) != 0)
+		return NULL;
+	return !node || overlay_is_reachable(nets, node) ? path : NULL;
 }
 
 static struct backend_totals backend_totals_of(const struct networks *nets,
-					       const struct balanced *s)
+					       const struct balanced *s, const char *route)
 {
 	struct backend_totals t = {0};
 
 	LIST_EACH (each, &s->tasks) {
 		const struct session_peer *task = *each;
 
-		if (!balanced_uses(s, task) || !backend_path(nets, task))
+		if (!balanced_uses(s, task) || !backend_path(nets, task, route))
 			continue;
 		t.sum[task->canary] += task_weight(task);
 		t.most[task->canary] = MAX_OF(t.most[task->canary], task_weight(task));
@@ -287,8 +358,10 @@ static int backend_task_order(const void *pa, const void *pb)
 	return strcmp(a->task, b->task);
 }
 
-void engine_backends_list(struct engine *engine, const char *service, struct engine_backends *ret)
+void engine_backends_list(struct engine *engine, const char *route, struct engine_backends *ret)
 {
+	auto_free char *service = route_id_service(route);
+	const char *name = route_id_name(route);
 	const struct networks *nets = engine_networks_of(engine);
 	const struct balanced *s = balancer_find(mesh_network(nets)->balancer, service);
 	struct backend_totals totals;
@@ -299,18 +372,21 @@ void engine_backends_list(struct engine *engine, const char *service, struct eng
 		return;
 	if (s->frontend->method <= BALANCE_LEAST_USED)
 		ret->method = (enum balance_method)s->frontend->method;
-	totals = backend_totals_of(nets, s);
+	totals = backend_totals_of(nets, s, name);
 	local_first = s->frontend->local_first && totals.local &&
 		      !(totals.sum[false] && totals.sum[true]);
 	LIST_EACH (task, &s->tasks) {
-		const struct proxy_path *path = backend_path(nets, *task);
+		const struct proxy_path *path = backend_path(nets, *task, name);
+		const struct route_target *target = route_target_find(&(*task)->routes, name);
 		struct engine_backend b = {0};
 
-		if (!path)
+		if (!path || (target && target->protocol >= ROUTE_PROTOCOLS))
 			continue;
 		(void)snprintf(b.task, sizeof b.task, "%s", (*task)->task);
 		b.ip = path->address.ip;
 		b.port = path->address.port;
+		b.has_protocol = target != NULL;
+		b.protocol = target ? (enum route_protocol)target->protocol : ROUTE_HTTP1;
 		b.weight = balanced_uses(s, *task) ? backend_weight(&totals, *task) : 0;
 		b.serving = b.weight > 0;
 		b.lost = (*task)->node_down && !b.serving && !overlay_is_here(nets, *task);

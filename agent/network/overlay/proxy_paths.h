@@ -1,12 +1,14 @@
 /*
  * The HTTP proxy's paths (net/balance/path.h), as they follow from the routing mesh's table.
  *
- * Every node indexes all routed tasks by their path address. If two tasks have the same one, no
- * proxy lists either of them and their node closes the path, so neither gets the other's requests.
+ * A task has one path for each route of its service, and every node indexes them by their address.
+ * If two have the same one, no proxy lists either of them and their node closes the path, so
+ * neither gets the other's requests.
  */
 #pragma once
 
 #include "agent/network/state/state.h"
+#include "base/limits/swarm/routes.h"
 #include "model/wire/usage.h"
 #include "net/balance/path.h"
 #include "net/path_probe.h"
@@ -29,15 +31,26 @@ void proxy_paths_take(struct networks *nets, bool whole,
 		      struct net_paths *ret);
 /* Finds the container's only exposed TCP port, which is a route's default. */
 enum path_fault proxy_exposed_port(const struct container *c, uint16_t *ret);
-/* Finds the port of a routed local task, or returns why it has no path. */
-enum path_fault proxy_path_port(const struct networks *nets, const struct session_peer *task,
-				const struct container *c, uint16_t *ret);
-/*
- * Prepares a probe of the container's path, or returns why it has none. The probe's port is 0 if
- * the task is not routed, or its port is unknown.
- */
-enum path_fault proxy_path_probe_init(const struct net_sandbox *sandbox, const struct container *c,
-				      struct net_path_probe *ret);
+
+struct route_probe {
+	char route[LIMIT_ROUTE_NAME + 1];
+	enum path_fault fault;      /* why the task has no path for it */
+	struct net_path_probe path; /* its port is 0 if that is unknown */
+};
+
+struct route_probes {
+	struct route_probe v[LIMIT_SERVICE_ROUTES];
+	size_t n;
+};
+
+/* Prepares a probe of each of the container's paths. */
+void route_probes_init(const struct net_sandbox *sandbox, const struct container *c,
+		       struct route_probes *ret);
+/* Runs the probes that have a path. It blocks, like net_path_probe(). */
+int route_probes_run(struct route_probes *probes, int host_netns_fd, int netns_fd, struct err *e);
+/* Returns the probe whose obstacle is the most certain, or any. Without a route, it is all zero. */
+const struct route_probe *route_probes_worst(const struct route_probes *probes);
+
 /* Call after the mesh's table is freed. */
 void proxy_paths_free(struct networks *nets);
 

@@ -22,7 +22,7 @@ struct target_poll {
 	char container[ID_HOST_LEN + 1];
 	uint64_t key;
 	int netns;
-	struct net_path_probe route;
+	struct route_probes routes;
 	struct net_ip arrival; /* where published ports lead, if it is known */
 	struct net_listeners found;
 };
@@ -35,7 +35,7 @@ struct target_summary {
 	uint64_t key;
 	size_t ports, open;
 	uint16_t closed;
-	struct net_path_probe route; /* its port is 0 without an HTTP route */
+	struct route_probes routes;
 	enum path_fault fault;
 };
 
@@ -66,13 +66,27 @@ static struct net_service_port port_of_task(const struct session_peer *task,
 	return mesh_port_of(p);
 }
 
-static void route_count(struct target_summary *s, const struct net_sandbox *sandbox)
+static bool is_route_port(const struct target_summary *s, uint16_t port)
 {
-	s->fault = proxy_path_probe_init(sandbox, s->container, &s->route);
-	if (s->route.port && s->poll && s->poll->route.ip.family)
-		port_count(s, s->route.port, s->poll->route.state == NET_PATH_OPEN);
-	else if (s->route.port)
-		target_count(s, NET_PORT_TCP, s->route.port);
+	LIST_EACH (p, &s->routes)
+		if (p->path.port == port)
+			return true;
+	return false;
+}
+
+static void routes_count(struct target_summary *s, const struct net_sandbox *sandbox)
+{
+	route_probes_init(sandbox, s->container, &s->routes);
+	for (size_t i = 0; i < s->routes.n; i++) {
+		const struct net_path_probe *polled = s->poll ? &s->poll->routes.v[i].path : NULL;
+		uint16_t port = s->routes.v[i].path.port;
+
+		if (port && polled && polled->ip.family)
+			port_count(s, port, polled->state == NET_PATH_OPEN);
+		else if (port)
+			target_count(s, NET_PORT_TCP, port);
+	}
+	s->fault = route_probes_worst(&s->routes)->fault;
 	if (s->fault == PATH_NO_GATEWAY && !sandbox->targets.reports)
 		s->fault = PATH_OK; /* it may still be getting one */
 }
@@ -94,7 +108,7 @@ static struct target_summary targets_of(const struct net_sandbox *sandbox,
 	s.container = c;
 	s.service = str_or_empty(strmap_get(&c->config.labels, LABEL_SERVICE_ID));
 	s.key = (uint64_t)c->started_ns;
-	route_count(&s, sandbox);
+	routes_count(&s, sandbox);
 	b = balancer_find(mesh_network(sandbox->nets)->balancer, s.service);
 	for (size_t i = 0; b && b->frontend && i < b->frontend->ports.n; i++) {
 		struct net_service_port p = port_of_task(
@@ -115,8 +129,9 @@ static void target_poll_run(struct net_op *op)
 
 	op->job.status =
 		netns < 0 ? -EBADF : net_listeners(netns, &p->arrival, &p->found, &op->job.err);
-	if (op->job.status >= 0 && p->route.ip.family)
-		op->job.status = net_path_probe(op->host.netns_fd, netns, &p->route, &op->job.err);
+	if (op->job.status >= 0)
+		op->job.status =
+			route_probes_run(&p->routes, op->host.netns_fd, netns, &op->job.err);
 }
 
 static void target_poll_end(struct net_op *op)
@@ -138,14 +153,14 @@ static void target_poll_end(struct net_op *op)
 	sandbox->targets.passed = !sandbox->targets.closed;
 }
 
-static void target_poll_start(struct net_sandbox *sandbox, const struct net_path_probe *route)
+static void target_poll_start(struct net_sandbox *sandbox, const struct route_probes *routes)
 {
 	struct target_poll *p = xcalloc(1, sizeof *p);
 	const struct net_ep *ep = sandbox_gateway_now(sandbox);
 
 	sandbox->targets.polling = true;
 	p->op = (struct net_op){.run = target_poll_run, .end = target_poll_end};
-	p->route = *route;
+	p->routes = *routes;
 	if (ep)
 		p->arrival = ep->ip[0].ip;
 	p->key = sandbox->targets.key;
@@ -171,9 +186,9 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 			continue;
 		early = !s.fault && ++check->reports < GRACE_REPORTS;
 		/* A route gets no grace, because its probe may have to extend the path. */
-		if (!s.fault && (!early || s.route.ip.family) && !check->polling &&
+		if (!s.fault && (!early || s.routes.v[0].path.ip.family) && !check->polling &&
 		    (check->closed ? repeated_polls++ : first_polls++) < POLLS_MAX)
-			target_poll_start(sandbox, &s.route);
+			target_poll_start(sandbox, &s.routes);
 		if (early || !(check->closed || s.fault) || services.n == LIMIT_NODE_FINDINGS ||
 		    strs_has(&services, s.service))
 			continue;
@@ -182,7 +197,7 @@ void target_ports_check(struct engine *engine, struct node_findings *ret)
 			(struct closed_port){.task = xstrdup(s.container->task),
 					     .port = check->closed,
 					     .all = check->all,
-					     .route = s.fault || check->closed == s.route.port,
+					     .route = s.fault || is_route_port(&s, check->closed),
 					     .fault = s.fault};
 	}
 	strs_done(&services);

@@ -82,10 +82,10 @@ static bool needs_custom_backend(const struct proxy_service *s)
 			    proxy_options_have_rules(&s->route->options));
 }
 
-void proxy_config_servers(struct proxy_config *c, const char *service_id,
+void proxy_config_servers(struct proxy_config *c, const char *route_id,
 			  const struct engine_backends *tasks)
 {
-	struct proxy_service *s = service_get(c, service_id);
+	struct proxy_service *s = service_get(c, route_id);
 
 	if (tasks->n && tasks->method != s->tasks.method) {
 		s->tasks.method = tasks->method;

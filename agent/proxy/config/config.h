@@ -35,8 +35,8 @@ int proxy_config_check_certificate(struct proxy_config *c, struct err *e);
 /* Returns why a certificate of the current state was refused, or NULL if none was. */
 const char *proxy_config_error(const struct proxy_config *c);
 
-/* Replaces a service's tasks. Those that no longer serve finish their requests. */
-void proxy_config_servers(struct proxy_config *c, const char *service_id,
+/* Replaces a route's tasks. Those that no longer serve finish their requests. */
+void proxy_config_servers(struct proxy_config *c, const char *route_id,
 			  const struct engine_backends *tasks);
 
 /* Sets whether the health URL succeeds, as it does at first. */

@@ -16,6 +16,16 @@
 /* Most servers that speak HTTP/2 accept WebSockets only over HTTP/1.1. */
 #define SERVER_OPTIONS "ws h1 " SERVER_POOL " " SERVER_CHECK
 
+/* Tasks have self-signed certificates. HAProxy reuses a connection only for the same name. */
+#define SERVER_TLS " ssl verify none sni req.hdr(host),field(1,:)"
+
+static const char *const protocol_options[ROUTE_PROTOCOLS] = {
+	[ROUTE_HTTP1] = "",
+	[ROUTE_H2C] = " proto h2",
+	[ROUTE_HTTP1_TLS] = SERVER_TLS,
+	[ROUTE_H2_TLS] = SERVER_TLS " alpn h2",
+};
+
 /* Derives an ID from the server's name, so that all nodes send a client to the same task. */
 static uint32_t server_id(const struct proxy_service *s, const char *name)
 {
@@ -37,9 +47,11 @@ static uint32_t server_id(const struct proxy_service *s, const char *name)
 static struct entry *server_claim(struct proxy_config *c, struct proxy_service *s,
 				  const struct engine_backend *task)
 {
+	const enum route_protocol protocol =
+		task->has_protocol ? task->protocol : s->route->protocol;
 	char ip[NET_IP_TEXT], name[DIGEST_TEXT];
 	auto_free char *fixed = xasprintf("%s:%u%s%s", net_ip_format(&task->ip, ip), task->port,
-					  s->route->protocol == ROUTE_H2C ? " proto h2" : "",
+					  protocol_options[protocol],
 					  task->backup && !s->route->sticky ? " backup" : "");
 	auto_free char *identity = xasprintf("%s %s", task->task, fixed);
 	auto_free char *key =
@@ -49,7 +61,9 @@ static struct entry *server_claim(struct proxy_config *c, struct proxy_service *
 	if (!x->options) {
 		x->id = server_id(s, name);
 		memcpy(x->task, task->task, sizeof x->task);
-		x->options = xasprintf("%s id %u " SERVER_OPTIONS, fixed, x->id);
+		/* With a port of its own, a probe uses no TLS, for which it would have no name. */
+		x->options =
+			xasprintf("%s id %u " SERVER_OPTIONS " port %u", fixed, x->id, task->port);
 	}
 	(void)snprintf(x->sample.canary, sizeof x->sample.canary, "%s",
 		       task->canary ? task->task : "");

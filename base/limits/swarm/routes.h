@@ -3,6 +3,8 @@
  */
 #pragma once
 
+#define LIMIT_SERVICE_ROUTES 8u     /* routes of one service */
+#define LIMIT_ROUTE_NAME 32u        /* bytes */
 #define LIMIT_ROUTE_HOSTS 32u       /* host names in one label */
 #define LIMIT_ROUTE_PATH 200u       /* bytes */
 #define LIMIT_ROUTE_ALLOWED 64u     /* subnets of allowed clients */

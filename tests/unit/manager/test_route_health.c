@@ -302,7 +302,10 @@ static void a_failed_route_does_not_become_the_target_of_a_rollback(void **state
 
 static uint32_t port_in_use(const char *image)
 {
-	return frontend_route_port(named("web"), newest(image)->template_version);
+	auto_route_targets targets =
+		frontend_route_targets(named("web"), newest(image)->template_version);
+
+	return targets.v[0].port;
 }
 
 static void port_fail(void)

@@ -123,15 +123,15 @@ static void a_routes_traffic_is_the_sum_of_the_latest_reports(void **state)
 	traffic_report("n1", UINT64_MAX, UINT64_MAX);
 	traffic_report("n1", 60, 10);
 	traffic_report("n2", 20, 50);
-	assert_true(usage_route_traffic(usage, service, &t));
+	assert_true(usage_route_traffic(usage, service->id, &t));
 	assert_int_equal(t.requests_per_s, 40);
 	assert_int_equal(t.errors_per_s, 2);
 	assert_int_equal(t.latency_ms, 20);
 	node_state(c, "n1", NODE_DOWN);
-	assert_true(usage_route_traffic(usage, service, &t));
+	assert_true(usage_route_traffic(usage, service->id, &t));
 	assert_int_equal(t.requests_per_s, 10);
 	report("n2", 0, 1000, 0, 0);
-	assert_false(usage_route_traffic(usage, service, &t));
+	assert_false(usage_route_traffic(usage, service->id, &t));
 	swarm_end();
 }
 
