@@ -2734,7 +2734,8 @@ components:
       required: [ID, Name, Tasks, ReadyTasks, Hosts]
       properties:
         ID: {type: string, description: The ID of the service; `ui` for the web UI.}
-        Name: {type: string}
+        Name: {type: string, description: The name of the service.}
+        Route: {type: string, description: The name of the route; absent if it has none. Each route of a service is one item.}
         Path: {type: string}
         Port: {type: integer, description: Absent if the image decides.}
         Error: {type: string, description: Why the route is not served.}

@@ -20,6 +20,7 @@
 #include "base/parse.h"
 #include "base/text/typo.h"
 #include "model/value/features.h"
+#include "model/value/route_label.h"
 
 #undef LABEL_ROW
 #define LABEL_ROW(label, where, kind, text, ...) \
@@ -48,7 +49,6 @@ static const uint8_t name_lengths[] = {
 #define LABEL_FLAG(name, option, type, help) {.label = (name), .flag = (option), KIND_##type},
 const struct label_flag label_flags[] = {
 #include "model/value/labels.def"
-#include "model/value/route_label.h"
 	{0}};
 
 static const char *const scope_names[] = {

@@ -81,6 +81,8 @@ static void servers(struct proxy_config *c, const json_t *from)
 		(void)net_ip_parse("127.0.0.1", &task->ip);
 		task->port = (uint16_t)number_of(value, "port");
 		task->weight = number_of(value, "weight");
+		task->has_protocol = json_object_get(value, "protocol") != NULL;
+		task->protocol = (enum route_protocol)number_of(value, "protocol");
 		task->serving = task->weight > 0;
 		(void)snprintf(task->task, sizeof task->task, "%u", task->port);
 		task->lost = json_is_true(json_object_get(value, "lost"));

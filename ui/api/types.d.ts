@@ -118,7 +118,7 @@ interface Snapshot { ID: string; CreatedAt: string; SwarmID: string; Slot?: numb
 type Tone = "good" | "warn" | "bad" | "busy" | "idle";
 interface Problem { tone: "bad" | "warn"; title: string; reason: string; advice: string; href: string; task?: string; trace?: string }
 interface ReportedProblem {
-  Code: string; Severity: string; Kind: string; ObjectID?: string; Name?: string; TaskID?: string;
+  ID: string; Code: string; Severity: string; Kind: string; ObjectID?: string; Name?: string; TaskID?: string;
   Title: string; Reason?: string; Message: string; Advice: string;
 }
 

@@ -5,9 +5,10 @@
  *
  * Input: The labels and password files of HTTP routes
  * Runs in: `shoald`, as root
- * Covers: model/proxy/route.c:is_object_name,*_parse,*_read,route_labels,*_is_valid
+ * Covers: model/proxy/route.c:is_*_name,*_parse,*_read,route_add,*_is_valid
  * Covers: model/proxy/route.c:users_are_canonical model/proxy/users.c model/value/http_name.c
  * Covers: model/proxy/options.c
+ * Covers: model/value/route_label.c model/value/route_target.c:route_targets_read
  */
 #include <assert.h>
 #include <string.h>
@@ -44,6 +45,34 @@ static void label_try(const char *name, const char *text, const struct bytes *us
 	strmap_done(&labels);
 }
 
+/* Each line of `text` is X=VALUE, for the label shoal.http.X. */
+static void routes_try(const char *text)
+{
+	CLEANUP(strmap_done) struct strmap labels = {0};
+	auto_free char *copy = xstrdup(text);
+	auto_route_targets targets = {0};
+	auto_routes routes = {0};
+	struct err e = ERR_INIT;
+
+	for (char *rest = copy, *value; (value = strsep(&rest, "\n"));) {
+		auto_free char *key = xasprintf(HTTP_LABEL ".%s", strsep(&value, "="));
+
+		strmap_set(&labels, key, value ? value : "example.com");
+	}
+	targets = route_targets_read(&labels);
+	if (proxy_routes_read(&labels, &routes, &e) < 0)
+		return;
+	assert(targets.n == routes.n);
+	LIST_EACH (r, &routes) {
+		const struct route_target *t = route_target_find(&targets, route_id_name(r->id));
+		auto_free char *id = route_id_make("id", route_id_name(r->id));
+
+		str_set(&r->id, id);
+		r->name = xstrdup("web");
+		assert(proxy_route_is_valid(r) && t->port == r->port && t->protocol == r->protocol);
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	auto_free char *text = xstrndup((const char *)data, size);
@@ -55,5 +84,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 			label_try(l->name, text, &users);
 	label_try(HTTP_AUTH_LABEL, "users", &users);
 	label_try(header, "value", &users);
+	routes_try(text);
 	return 0;
 }

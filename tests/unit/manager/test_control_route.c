@@ -11,6 +11,7 @@
 
 #define HOST(name) "'shoal.http.host':'" name "'"
 #define AND(label, value) ",'shoal.http." label "':'" value "'"
+#define NAMED(host) "'shoal.http.ui.host':'" host "'"
 #define WEB_AT(labels) SHOP_WEB("'Labels':{" labels "}")
 #define API_AT(labels) "{'Name':'shop_api','Labels':{" labels "}}"
 #define BLOG_AT(labels) "{'Name':'blog_db','Labels':{'" LABEL_STACK "':'blog'," labels "}}"
@@ -325,6 +326,71 @@ static void the_proxy_shares_no_port_or_host_with_a_service(void **state)
 	assert_done(deploy(ADMIN, PORT_443));
 }
 
+static void a_named_route_owns_its_claims(void **state)
+{
+	assert_done(deploy(ADMIN, WEB_AT(NAMED("a.com") AND("ui.port", "81"))));
+	assert_true(proxy_host_needs_certificate(store, "a.com"));
+	assert_fails(deploy(ADMIN, API_AT(HOST("a.com"))), -EINVAL, "belongs to service shop_web");
+	assert_fails(deploy(ADMIN, API_AT(HOST("b.com") AND("ui.host", "a.com"))), -EINVAL,
+		     "shoal.http.ui.host: a.com/ belongs");
+	assert_fails(configure("{'UIHost':'a.com'}"), -EEXIST, "shop_web");
+	assert_fails(deploy(ADMIN, API_AT("'shoal.http.ui.port':'1'")), -EINVAL, "no effect");
+	assert_done(deploy(ADMIN, WEB_AT(NAMED("c.com") AND("ui.protocol", "https"))));
+	assert_done(deploy(ADMIN, API_AT(HOST("a.com"))));
+	assert_fails(roll_back(ADMIN), -EINVAL, "belongs to service shop_api");
+	assert_true(rollback_gives("shoal.http.ui.host", "c.com") &&
+		    rollback_gives("shoal.http.ui.port", "81") &&
+		    rollback_gives("shoal.http.ui.protocol", "http1"));
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.com");
+	assert_true(stack_changes(WEB_AT(HOST("a.com")), API_AT(NAMED("c.com")), NULL));
+	assert_false(stack_changes(WEB_AT(NAMED("c.com")), API_AT(NAMED("c.com")), NULL));
+}
+
+static void a_named_route_needs_the_same_grants(void **state)
+{
+	(void)token_put("ci", ACCESS_DEPLOY, "host=*.a.com host=b.com/shop");
+	assert_fails(deploy("ci", WEB_AT(NAMED("c.com"))), -EACCES, "host=c.com");
+	assert_fails(deploy("ci", WEB_AT(HOST("x.a.com") AND("ui.host", "b.com"))), -EACCES,
+		     "[shoal.http.ui.host]");
+	assert_fails(deploy("ci", WEB_AT(NAMED("x.a.com") AND("ui.redirect-from", "c.com"))),
+		     -EACCES, "[shoal.http.ui.redirect-from]");
+	assert_done(deploy("ci", WEB_AT(NAMED("b.com") AND("ui.path", "/shop"))));
+	assert_done(deploy(ADMIN, BLOG_AT(NAMED("blog.a.com"))));
+	assert_fails(deploy("ci", WEB_AT(NAMED("*.a.com"))), -EACCES, "matches a host");
+	assert_fails(deploy("ci", WEB_AT(NAMED("blog.a.com") AND("ui.path", "/x"))), -EACCES,
+		     "in use outside");
+}
+
+static void a_named_route_holds_a_valid_secret_of_its_stack(void **state)
+{
+	const char *const web = WEB_AT(NAMED("a.com") AND("ui.auth", "users"));
+
+	(void)token_put("ci", ACCESS_DEPLOY, "host=a.com");
+	assert_done(secret_put(ADMIN, KIND_SECRET, "{'Name':'users'}", USER("root")));
+	assert_fails(deploy("ci", web), -EACCES, "secret=NAME");
+	assert_done(secret_put("ci", KIND_SECRET, SHOP_USERS, USER("ann")));
+	assert_true(stack_changes(web, NULL, NULL));
+	assert_false(stack_changes(web, NULL, NULL));
+	assert_true(
+		label_is(&service_of("shop_web")->spec.labels, "shoal.http.ui.auth", "shop_users"));
+	assert_fails(secret_put("ci", KIND_SECRET, SHOP_USERS, "bob"), -EINVAL,
+		     "users of service shop_web");
+	assert_fails(on_object("ci", CONTROL_SECRET_REMOVE, "shop_users"), -EINVAL,
+		     "service: shop_web");
+}
+
+static void an_older_node_prevents_names_and_tls(void **state)
+{
+	struct node *n = object_clone(&store_node(store, "self")->o);
+
+	n->description.feature_level = FEATURE_PROXY;
+	put(&store_node(store, "self")->o, &n->o);
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com") AND("protocol", "h2c"))));
+	assert_fails(deploy(ADMIN, WEB_AT(NAMED("a.com"))), -EINVAL, "newer version");
+	assert_fails(deploy(ADMIN, WEB_AT(HOST("a.com") AND("protocol", "https"))), -EINVAL,
+		     "newer version");
+}
+
 #define RIG_TEST(f) cmocka_unit_test_setup_teardown(f, setup, rig_down)
 
 int main(void)
@@ -344,6 +410,10 @@ int main(void)
 		RIG_TEST(frontend_settings_need_nodes_that_know_them),
 		RIG_TEST(a_scoped_token_cannot_replace_a_certificate),
 		RIG_TEST(the_proxy_shares_no_port_or_host_with_a_service),
+		RIG_TEST(a_named_route_owns_its_claims),
+		RIG_TEST(a_named_route_needs_the_same_grants),
+		RIG_TEST(a_named_route_holds_a_valid_secret_of_its_stack),
+		RIG_TEST(an_older_node_prevents_names_and_tls),
 	};
 
 	return RUN_TESTS(tests);

@@ -120,6 +120,32 @@ static void the_loser_of_a_conflict_is_served_once_the_owner_is_gone(void **stat
 	assert_string_equal(got[0].routes.v[0].id, SERVICE(1));
 }
 
+static void an_older_node_admits_nobody_to_a_route_that_it_cannot_serve(void **state)
+{
+	auto_free char *id = route_id_make(SERVICE(0), "ui");
+
+	strmap_set(&SERVICE_EDIT(0)->spec.labels, "shoal.http.ui.host", "ui");
+	assert_int_equal(deliver(), 1);
+	assert_string_equal(got[0].routes.v[1].id, id);
+	assert_true(!got[0].routes.v[0].auth && got[0].routes.v[1].auth);
+	NODE_EDIT(0)->description.feature_level = FEATURE_LEVEL;
+	assert_int_equal(deliver(), 1);
+	assert_int_equal(got[0].routes.n, ROUTES + 1);
+	LIST_EACH (r, &got[0].routes)
+		assert_null(r->auth);
+
+	strmap_set(&SERVICE_EDIT(0)->spec.labels, "shoal.http.ui.auth", "users");
+	(void)deliver();
+	users_make("first", USER("ann"));
+	assert_int_equal(deliver(), 1);
+	assert_true(!got[0].routes.v[0].users.n && got[0].routes.v[1].users.n);
+	strmap_remove(&SERVICE_EDIT(0)->spec.labels, "shoal.http.ui.auth");
+	(void)deliver();
+	strmap_remove(&SERVICE_EDIT(0)->spec.labels, "shoal.http.ui.host");
+	assert_int_equal(deliver(), 1);
+	assert_true(got[0].gone_routes.n == 1 && strs_has(&got[0].gone_routes, id));
+}
+
 static void run_until_more_is(bool more)
 {
 	while (got[0].more != more) {
@@ -159,6 +185,7 @@ int main(void)
 		RIG_TEST(a_route_follows_its_secret),
 		RIG_TEST(the_loser_of_a_conflict_is_served_once_the_owner_is_gone),
 		RIG_TEST(an_update_shows_one_version_of_the_store),
+		RIG_TEST(an_older_node_admits_nobody_to_a_route_that_it_cannot_serve),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -7,6 +7,7 @@
 #include "manager/problems/scan.h"
 #include "manager/session/usage.h"
 #include "model/problem/reason.h"
+#include "model/proxy/route.h"
 #include "model/swarm/proxy.h"
 #include "model/wire/frontend.h"
 
@@ -48,7 +49,8 @@ static void report(const char *node, struct route_sample sample, bool repeated)
 	struct proxy_traffic traffic = {
 		.period_ms = 10000, .routes = {&sample, 1}, .repeated = repeated};
 
-	sample.service = named("web")->o.id;
+	if (!sample.service)
+		sample.service = named("web")->o.id;
 	usage_add(usage, &(struct usage_report){.node.id = (char *)node, .traffic = &traffic},
 		  c->now);
 }
@@ -67,7 +69,7 @@ static const char *listed(const char *code)
 	reason[0] = 0;
 	LIST_EACH (p, &list.problems)
 		if (strcmp(p->code, code) == 0)
-			(void)snprintf(reason, sizeof reason, "%s", p->reason);
+			(void)snprintf(reason, sizeof reason, "%s", p->reason ? p->reason : "none");
 	table_done(&problem_list_table, &list);
 	return reason;
 }
@@ -369,6 +371,72 @@ static void the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_versi
 	assert_serving("v1", 2);
 }
 
+static uint32_t protocol_in_use(const char *image, const char *route)
+{
+	auto_route_targets targets =
+		frontend_route_targets(named("web"), newest(image)->template_version);
+
+	return route_target_find(&targets, route)->protocol;
+}
+
+static void a_protocol_stays_with_its_version_in_an_update_and_its_rollback(void **state)
+{
+	struct service *s = edit("web", NULL);
+
+	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
+	strmap_set(&s->spec.labels, HTTP_PROTOCOL_LABEL, "h2c");
+	submit(s);
+	pass(MINUTE);
+	assert_int_equal(protocol_in_use("v1", ""), ROUTE_H2C);
+	s = edit("web", "hang");
+	strmap_set(&s->spec.labels, HTTP_PROTOCOL_LABEL, "h2");
+	strmap_set(&s->spec.labels, "shoal.http.ui.protocol", "https");
+	submit(s);
+	for (int rolled_back = 0; rolled_back < 2; rolled_back++) {
+		pass(NS_PER_SEC);
+		assert_int_equal(named("web")->deployment->rolled_back, rolled_back);
+		assert_int_equal(protocol_in_use("v1", ""), ROUTE_H2C);
+		assert_int_equal(protocol_in_use("v1", "ui"), ROUTE_HTTP1);
+		assert_int_equal(protocol_in_use("hang", ""), ROUTE_H2_TLS);
+		assert_int_equal(protocol_in_use("hang", "ui"), ROUTE_HTTP1_TLS);
+		reason_set("hang", REASON_UNREACHABLE);
+	}
+}
+
+static void a_failing_route_is_not_hidden_by_a_busier_one(void **state)
+{
+	auto_free char *id = route_id_make(named("web")->o.id, "ui");
+	const struct route_sample failing = {.service = id, .requests = 50, .errors = 50};
+	struct service *s = edit("web", NULL);
+
+	report("n1", failing, false);
+	assert_string_equal(listed("route-failing"), "");
+	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
+	submit(s);
+	report("n2", (struct route_sample){.requests = 1000}, false);
+	report("n1", failing, false);
+	assert_string_equal(listed("route-failing"), REASON_SERVER_ERRORS);
+}
+
+static void labels_and_nodes_that_serve_nothing_are_problems(void **state)
+{
+	struct node *n = object_clone(&store_node(c->store, "n1")->o);
+	struct service *s;
+
+	n->description.feature_level = FEATURE_PROXY;
+	controllers_update(c, n);
+	assert_string_equal(listed("route-misplaced"), "");
+	s = edit("web", NULL);
+	strmap_set(&s->spec.task.container->labels, "shoal.http.ui.auth", "users");
+	submit(s);
+	assert_string_equal(listed("route-misplaced"), "none");
+	assert_string_equal(listed("proxy-unsupported"), "");
+	s = edit("web", NULL);
+	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
+	submit(s);
+	assert_string_equal(listed("proxy-unsupported"), "none");
+}
+
 #define SITE_CASE(f) cmocka_unit_test_setup_teardown(f, site_setup, site_teardown)
 
 int main(void)
@@ -390,6 +458,9 @@ int main(void)
 		SITE_CASE(a_failed_port_applies_to_the_next_version_only),
 		SITE_CASE(the_slot_of_an_unreachable_task_gets_the_last_good_version),
 		SITE_CASE(the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_version),
+		SITE_CASE(a_protocol_stays_with_its_version_in_an_update_and_its_rollback),
+		SITE_CASE(a_failing_route_is_not_hidden_by_a_busier_one),
+		SITE_CASE(labels_and_nodes_that_serve_nothing_are_problems),
 	};
 
 	return RUN_TESTS(tests);

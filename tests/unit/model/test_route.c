@@ -166,6 +166,66 @@ static void an_invalid_entry_removes_only_itself(void **state)
 	table_done(&proxy_update_table, &whole);
 }
 
+/* Parses "X=VALUE ..." as the labels shoal.http.X, and returns the number of routes. */
+static int routes_count(const char *text)
+{
+	CLEANUP(strmap_done) struct strmap labels = {0};
+	auto_free char *copy = xstrdup(text);
+	auto_routes routes = {0};
+
+	for (char *rest = copy, *value; (value = strsep(&rest, " "));) {
+		auto_free char *key = xasprintf(HTTP_LABEL ".%s", strsep(&value, "="));
+
+		strmap_set(&labels, key, value);
+	}
+	e = (struct err)ERR_INIT;
+	return proxy_routes_read(&labels, &routes, &e);
+}
+
+static void errors_about_named_routes_have_their_labels(void **state)
+{
+	static const char *const cases[][2] = {
+		{"ui.port=1",
+		 "shoal.http.ui.port has no effect without the label shoal.http.ui.host"},
+		{"host=a ui.port=1", "without the label shoal.http.ui.host"},
+		{"ui.host=a port=1", "without the label shoal.http.host"},
+		{"ui.hots=a",
+		 "unknown label shoal.http.ui.hots: shoal.http.ui can be followed by .host"},
+		{"a.b.host=a", "unknown label shoal.http.a.b.host"},
+		{".host=a", "unknown label shoal.http..host"},
+		{"UI.host=a", "lower-case letters"},
+		{"a;b.host=a", "lower-case letters"},
+		{"header.host=a", "without the label shoal.http.host"},
+		{"ui.host=a ui.protocol=tls", "label shoal.http.ui.protocol:"},
+		{"ui.host=a ui.header.te=x", "label shoal.http.ui.header.te:"},
+		{"host=a ui.host=b ui.redirect-from=A",
+		 "shoal.http.* and shoal.http.ui.* both claim a/"},
+	};
+
+	assert_int_equal(routes_count("host=a header.x=1 ui.host=a ui.path=/ui ui.header.host=1"),
+			 2);
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		assert_int_equal(routes_count(cases[i][0]), -EINVAL);
+		if (!strstr(e.msg, cases[i][1]))
+			fail_msg("%s: %s", cases[i][0], e.msg);
+	}
+}
+
+static void routes_and_their_names_are_limited(void **state)
+{
+	auto_buf text = BUF_INIT(4096);
+
+	(void)buf_adds(&text, "host=a");
+	for (unsigned i = 1; i < LIMIT_SERVICE_ROUTES; i++)
+		(void)buf_addf(&text, " %0*u.host=a%u", (int)LIMIT_ROUTE_NAME, i, i);
+	assert_int_equal(routes_count(buf_text(&text)), LIMIT_SERVICE_ROUTES);
+	(void)buf_adds(&text, " more.host=b");
+	assert_int_equal(routes_count(buf_text(&text)), -EINVAL);
+	buf_reset(&text);
+	(void)buf_addf(&text, "%0*u.host=a", (int)LIMIT_ROUTE_NAME + 1, 1u);
+	assert_int_equal(routes_count(buf_text(&text)), -EINVAL);
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
@@ -174,6 +234,8 @@ int main(void)
 		TEST(limits_are_exact),
 		TEST(users_are_normalized_and_never_quoted),
 		TEST(an_invalid_entry_removes_only_itself),
+		TEST(errors_about_named_routes_have_their_labels),
+		TEST(routes_and_their_names_are_limited),
 	};
 
 	return RUN_TESTS(tests);

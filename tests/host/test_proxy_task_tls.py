@@ -1,0 +1,78 @@
+"""The proxy speaks each task's own protocol, with or without TLS."""
+
+import json
+import select
+import subprocess
+
+import outside
+import pytest
+from haproxylib import NEEDS, certificate, connect, get, outcome, running_proxy, send
+from waiting import wait_for
+
+pytestmark = [*NEEDS, pytest.mark.slow]
+HTTP1, H2C, HTTPS, H2 = range(4)  # enum route_protocol
+PORT = 8443
+# Like many servers, it refuses a handshake without a name.
+SERVER = """
+const [key, cert, port] = process.argv.slice(1);
+const server = require("http2").createSecureServer({allowHTTP1: true, SNICallback: (name, done) =>
+  done(null, require("tls").createSecureContext({key, cert}))}, (q, r) =>
+  r.end(JSON.stringify([q.httpVersion, q.socket.servername, q.socket.remotePort])));
+server.on("upgrade", (q, s) => s.end("HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n"));
+server.listen(+port, "127.0.0.1", () => console.log("listening"));
+"""
+
+
+@pytest.fixture(scope="module", name="node")
+def fixture_node():
+    return outside.conda_program("nodejs", "bin/node")
+
+
+@pytest.fixture(params=outside.HAPROXIES, name="proxy")
+def fixture_proxy(request, tmp_path):
+    with running_proxy(tmp_path, request.param) as proxy:
+        yield proxy
+
+
+def server_start(proxy, node):
+    pem = certificate("unrelated.test")
+    server = proxy.stack.enter_context(subprocess.Popen(
+        [node, "-e", SERVER, "--", pem["key"], pem["chain"], str(PORT)], stdout=subprocess.PIPE))
+    proxy.stack.callback(server.kill)
+    assert select.select([server.stdout], [], [], 60)[0] and server.stdout.readline()
+
+
+def seen(connection, host):
+    with send(connection, host) as response:
+        assert response.status == 200
+        return json.loads(response.read())
+
+
+@pytest.mark.parametrize("protocol, version", [("https", "1.1"), ("h2", "2.0")])
+def test_a_task_gets_tls_with_the_host_as_its_name(node, proxy, protocol, version):
+    server_start(proxy, node)
+    assert "reload" not in proxy.serve("web", "a.test,b.test", [{"port": PORT, "weight": 1}], protocol=protocol)
+    for _ in ("added at run time", "loaded"):
+        with connect() as connection:
+            first = seen(connection, "a.test:80")
+            assert first[:2] == [version, "a.test"]
+            assert seen(connection, "b.test")[:2] == [version, "b.test"]
+            assert seen(connection, "a.test") == first
+        assert get("a.test", headers=["Connection: upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
+                                      "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="]).status == 101
+        proxy.reload()
+
+
+def test_a_task_with_tls_is_used_again_after_it_refused_connections(node, proxy):
+    proxy.serve("web", "a.test", [{"port": PORT, "weight": 1}], protocol="https")
+    assert outcome("a.test") == 503
+    wait_for("the task's exclusion", lambda: ",DOWN" in proxy.command("show stat -1 4 -1\n"))
+    server_start(proxy, node)
+    wait_for("the task's return", lambda: outcome("a.test") == 200)
+
+
+def test_each_task_keeps_its_protocol(node, proxy):
+    server_start(proxy, node)
+    tasks = [{**proxy.app("old").task, "protocol": HTTP1}, {"port": PORT, "weight": 1, "protocol": H2}]
+    proxy.serve("web", "a.test", tasks, protocol="h2")
+    assert {outcome("a.test") for _ in range(8)} == {"old", 200}
