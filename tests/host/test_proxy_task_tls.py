@@ -12,13 +12,14 @@ from waiting import wait_for
 pytestmark = [*NEEDS, pytest.mark.slow]
 HTTP1, H2C, HTTPS, H2 = range(4)  # enum route_protocol
 PORT = 8443
-# Like many servers, it refuses a handshake without a name.
+# If `strict`, it refuses a handshake without a name, as many servers do. Node.js then ignores ALPN.
 SERVER = """
-const [key, cert, port] = process.argv.slice(1);
-const server = require("http2").createSecureServer({allowHTTP1: true, SNICallback: (name, done) =>
-  done(null, require("tls").createSecureContext({key, cert}))}, (q, r) =>
+const [key, cert, port, strict] = process.argv.slice(1);
+const SNICallback = (name, done) => done(null, require("tls").createSecureContext({key, cert}));
+const server = require("http2").createSecureServer({allowHTTP1: true, ...strict ? {SNICallback} : {key, cert}}, (q, r) =>
   r.end(JSON.stringify([q.httpVersion, q.socket.servername, q.socket.remotePort])));
-server.on("upgrade", (q, s) => s.end("HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n\\r\\n"));
+server.on("upgrade", (q, s) => s.end("HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n" +
+  "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n"));
 server.listen(+port, "127.0.0.1", () => console.log("listening"));
 """
 
@@ -34,10 +35,10 @@ def fixture_proxy(request, tmp_path):
         yield proxy
 
 
-def server_start(proxy, node):
+def server_start(proxy, node, strict=""):
     pem = certificate("unrelated.test")
     server = proxy.stack.enter_context(subprocess.Popen(
-        [node, "-e", SERVER, "--", pem["key"], pem["chain"], str(PORT)], stdout=subprocess.PIPE))
+        [node, "-e", SERVER, "--", pem["key"], pem["chain"], str(PORT), strict], stdout=subprocess.PIPE))
     proxy.stack.callback(server.kill)
     assert select.select([server.stdout], [], [], 60)[0] and server.stdout.readline()
 
@@ -67,7 +68,7 @@ def test_a_task_with_tls_is_used_again_after_it_refused_connections(node, proxy)
     proxy.serve("web", "a.test", [{"port": PORT, "weight": 1}], protocol="https")
     assert outcome("a.test") == 503
     wait_for("the task's exclusion", lambda: ",DOWN" in proxy.command("show stat -1 4 -1\n"))
-    server_start(proxy, node)
+    server_start(proxy, node, "strict")
     wait_for("the task's return", lambda: outcome("a.test") == 200)
 
 

@@ -23,7 +23,7 @@ static const char *const protocol_options[ROUTE_PROTOCOLS] = {
 	[ROUTE_HTTP1] = "",
 	[ROUTE_H2C] = " proto h2",
 	[ROUTE_HTTP1_TLS] = SERVER_TLS,
-	[ROUTE_H2_TLS] = SERVER_TLS " alpn h2",
+	[ROUTE_H2_TLS] = SERVER_TLS " alpn h2 proto h2",
 };
 
 /* Derives an ID from the server's name, so that all nodes send a client to the same task. */

@@ -19,6 +19,14 @@ static const struct canary_trial *trial_get(void *arg, const struct service *s, 
 	return usage_canary_trial(usage, s);
 }
 
+static void node_level_set(const char *id, uint32_t level)
+{
+	struct node *n = object_clone(&store_node(c->store, id)->o);
+
+	n->description.feature_level = level;
+	controllers_update(c, n);
+}
+
 static int site_setup(void **state)
 {
 	struct swarm_proxy *proxy = object_new(KIND_PROXY, PROXY_ID, 0);
@@ -26,6 +34,8 @@ static int site_setup(void **state)
 	struct changes batch;
 
 	(void)setup(state);
+	node_level_set("n1", FEATURE_LEVEL);
+	node_level_set("n2", FEATURE_LEVEL);
 	usage = usage_new(c->store);
 	c->canary_trial = trial_get;
 	proxy->spec = (struct proxy_settings){.enabled = true, .http_port = 80, .https_port = 443};
@@ -420,20 +430,20 @@ static void a_failing_route_is_not_hidden_by_a_busier_one(void **state)
 
 static void labels_and_nodes_that_serve_nothing_are_problems(void **state)
 {
-	struct node *n = object_clone(&store_node(c->store, "n1")->o);
 	struct service *s;
 
-	n->description.feature_level = FEATURE_PROXY;
-	controllers_update(c, n);
 	assert_string_equal(listed("route-misplaced"), "");
 	s = edit("web", NULL);
 	strmap_set(&s->spec.task.container->labels, "shoal.http.ui.auth", "users");
 	submit(s);
 	assert_string_equal(listed("route-misplaced"), "none");
+	node_level_set("n1", FEATURE_PROXY);
 	assert_string_equal(listed("proxy-unsupported"), "");
+	node_level_set("n1", FEATURE_LEVEL);
 	s = edit("web", NULL);
 	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
 	submit(s);
+	node_level_set("n1", FEATURE_PROXY);
 	assert_string_equal(listed("proxy-unsupported"), "none");
 }
 
