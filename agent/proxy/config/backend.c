@@ -15,7 +15,6 @@ static const char task_settings[] =
 	" retries 3\n"
 	" option redispatch 1\n"
 	" retry-on conn-failure\n"
-	" option abortonclose\n"
 	" option h1-case-adjust-bogus-server\n"
 	" option srvtcpka\n"
 	" http-request set-timeout server " FIELD(6) " if " FLAG("T") "\n"

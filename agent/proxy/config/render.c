@@ -35,13 +35,18 @@ static const char client_settings[] =
 /*
  * Before 3.0, HAProxy ends a broken HTTP/2 response as if it were complete. It then prefers
  * HTTP/1.1, and accepts HTTP/2 only for gRPC, whose trailers mark a complete response.
+ *
+ * With zero-copy forwarding, a task's timeout would start after the first large chunk of an upload.
  */
-static const char alpn_settings[] =
-	".if version_atleast(3.0)\n"
-	" setenv SHOAL_ALPN h2,http/1.1\n"
-	".else\n"
-	" setenv SHOAL_ALPN http/1.1,h2\n"
-	".endif\n";
+#define VERSION_SETTINGS \
+	".if version_atleast(3.0)\n" \
+	" setenv SHOAL_ALPN h2,http/1.1\n" \
+	" tune.h2.fe.max-concurrent-streams %u\n" \
+	" tune.h1.zero-copy-fwd-recv off\n" \
+	".else\n" \
+	" setenv SHOAL_ALPN http/1.1,h2\n" \
+	" tune.h2.max-concurrent-streams %u\n" \
+	".endif\n"
 
 static const char http2_rules[] =
 	".if version_before(3.0)\n"
@@ -69,12 +74,7 @@ size_t proxy_backend_count(const struct proxy_config *c)
 
 static void protocol_settings_render(struct buf *b)
 {
-	(void)buf_adds(b, alpn_settings);
-	/* The second form also applies to a task, until that has announced its own limit. */
-	(void)buf_addf(b,
-		       ".if version_atleast(3.0)\n tune.h2.fe.max-concurrent-streams %u\n"
-		       ".else\n tune.h2.max-concurrent-streams %u\n.endif\n",
-		       LIMIT_PROXY_H2_STREAMS, LIMIT_PROXY_H2_STREAMS);
+	(void)buf_addf(b, VERSION_SETTINGS, LIMIT_PROXY_H2_STREAMS, LIMIT_PROXY_H2_STREAMS);
 	for (size_t i = 0; i < ARRAY_LEN(header_names); i++) {
 		(void)buf_adds(b, " h1-case-adjust ");
 		for (const char *c = header_names[i]; *c; c++)
@@ -92,12 +92,12 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 		       LIMIT_PROXY_H2_WINDOW);
 	(void)buf_addf(b, " tune.maxrewrite %u\n", REWRITE_SPACE + ROUTE_HEADER_SPACE);
 	protocol_settings_render(b);
-	(void)buf_addf(b, "defaults common\n mode http\n%s", str_or_empty(l->defaults));
+	/* HAProxy 2.6 notices an HTTP/1.1 client's close only if the frontend has the option too. */
+	(void)buf_addf(b, "defaults common\n mode http\n option abortonclose\n%s", str_or_empty(l->defaults));
 	(void)buf_addf(b, "defaults clients from common\n%s%s", client_settings, http2_rules);
 	proxy_task_defaults_render(b, c);
 	(void)buf_adds(b, "defaults internal from common\n"
 			  " http-reuse never\n"
-			  " option abortonclose\n"
 			  " timeout connect 10s\n"
 			  " timeout server 1d\n"
 			  " timeout tunnel 1d\n");
