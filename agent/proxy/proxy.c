@@ -63,6 +63,7 @@ static void proxy_status_update(struct proxy *p)
 		now.error = (char *)proxy_config_error(p->config);
 		if (!now.error)
 			now.error = p->refusal;
+		now.old_haproxy = p->old_haproxy;
 	}
 	if (table_equal(&proxy_status_table, &now, &p->status))
 		return;
@@ -140,6 +141,7 @@ static void proxy_on_started(struct proxy *p, char *reply) /* NOLINT(*-non-const
 		return;
 	p->usage.reloads += p->current != NULL;
 	p->current = TAKE_PTR(p->starting);
+	p->old_haproxy = strtoul(reply, NULL, 10) < 3; /* the reply is its version */
 	p->start_error = ERR_INIT;
 	p->failed_starts = 0;
 	free(TAKE_PTR(p->backends.v));

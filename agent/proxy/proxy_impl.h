@@ -85,6 +85,7 @@ struct proxy {
 	struct haproxy *processes; /* oldest first */
 	struct haproxy *current;   /* the one that takes commands; never an adopted one */
 	struct haproxy *starting;
+	bool old_haproxy; /* see struct proxy_status */
 	struct replaced_survey *survey;
 	bool reload_due;
 	uint64_t start_after_ms;

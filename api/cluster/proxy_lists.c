@@ -13,6 +13,10 @@
 
 /* ---- Nodes ---- */
 
+#define OLD_HAPROXY_WARNING                                                                      \
+	"HAProxy is older than 3.0, so only gRPC clients get HTTP/2; install a newer one, or a " \
+	"release of Shoal, which includes it"
+
 static bool node_write(void *state, const struct store *s, const struct object *o, struct buf *ret)
 {
 	const struct api_req *r = state;
@@ -31,6 +35,7 @@ static bool node_write(void *state, const struct store *s, const struct object *
 		name = proxy_phase_names[MIN_OF((unsigned)status->state, (unsigned)PROXY_FAILING)];
 		/* The error may name the services of any stack. */
 		v.error = access_is_scoped(r->token) ? NULL : status->error;
+		v.warning = status->old_haproxy ? (char *)OLD_HAPROXY_WARNING : NULL;
 	}
 	v.state = (char *)name;
 	(void)json_write(&proxy_node_view_table, &v, ret);

@@ -169,6 +169,8 @@ static void node_report(FILE *out, const json_t *node)
 	else if (strcmp(state, "starting") == 0)
 		why = "the proxy has not started yet; see the daemon's log";
 	if (!*why)
+		why = view_text(node, "Warning");
+	if (!*why)
 		return;
 	line = xasprintf("%s: %s", view_text(node, "Hostname"), why);
 	plain = text_plain(line, "");

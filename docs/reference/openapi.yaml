@@ -2729,6 +2729,7 @@ components:
         Hostname: {type: string}
         State: {type: string, enum: [starting, running, port-busy, missing, failing, down, unsupported]}
         Error: {type: string, description: Hidden from tokens that are limited to stacks.}
+        Warning: {type: string, description: What the node's HAProxy cannot do.}
     ProxyRoute:
       type: object
       required: [ID, Name, Tasks, ReadyTasks, Hosts]

@@ -6,7 +6,7 @@
 #include "base/table/table.h"
 
 struct proxy_node_view {
-	char *id, *hostname, *state, *error;
+	char *id, *hostname, *state, *error, *warning;
 };
 extern const struct table proxy_node_view_table;
 

@@ -44,6 +44,7 @@ static const struct field proxy_status_fields[] = {
 	FIELD_ENUM(T, 1, state, "State", 0, proxy_phase_names),
 	FIELD_STR(T, 2, error, "Error", FIELD_OMIT),
 	FIELD_U64(T, 3, settings_version, NULL, 0),
+	FIELD_BOOL(T, 4, old_haproxy, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(proxy_status, proxy_status_fields, TABLE_REST(proxy_status));

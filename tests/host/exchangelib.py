@@ -134,7 +134,7 @@ class Http1(End):
         self.input = b""
 
     def fail(self):
-        self.write(b"HTTP/1.1 200 OK\r\na b: c\r\n\r\n")
+        self.write(b"HTTP/1.1 200 OK\r\nno colon\r\n\r\n")
 
     def cancel(self):
         self.close()

@@ -1,24 +1,27 @@
 """What real applications need of the proxy: large headers, uploads and event streams."""
 
+import contextlib
 import http.client
 import json
 import socket
 import struct
 import subprocess
 
+import outside
 import pytest
 from haproxylib import NEEDS, certificate, connect, get, outcome, running_proxy
 from waiting import assert_stays
 
 pytestmark = [*NEEDS, pytest.mark.slow]
 LIMIT_PROXY_HEADER_BYTES, LIMIT_PROXY_HEADERS, LIMIT_PROXY_H2_WINDOW = 32 << 10, 256, 512 << 10
+LIMIT_PROXY_H2_STREAMS = 512
 CURL = ["curl", "-fsSk", "--noproxy", "*", "--resolve", "a.test:443:127.0.0.1"]
 VERSIONS = pytest.mark.parametrize("version", ["--http1.1", "--http2"])
 
 
-@pytest.fixture(name="proxy")
-def fixture_proxy(tmp_path):
-    with running_proxy(tmp_path) as proxy:
+@pytest.fixture(name="proxy", params=outside.HAPROXIES)
+def fixture_proxy(request, tmp_path):
+    with running_proxy(tmp_path, request.param) as proxy:
         proxy.update(certificates={"a.test": certificate("a.test")})
         yield proxy
 
@@ -97,10 +100,11 @@ def test_events_arrive_one_by_one_beyond_the_timeout_and_a_reload(proxy, task, v
     assert curl.returncode == 0
 
 
-def test_an_http2_client_may_upload_a_large_window_per_round_trip(proxy):
+def test_an_http2_client_may_open_many_streams_with_large_windows(proxy):
     with connect() as connection, connection.makefile("rb") as stream:
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0]))
         settings = dict(struct.iter_unpack("!HI", stream.read(int.from_bytes(stream.read(9)[:3], "big"))))
+    assert settings.get(3) == LIMIT_PROXY_H2_STREAMS  # SETTINGS_MAX_CONCURRENT_STREAMS
     assert settings.get(4) == LIMIT_PROXY_H2_WINDOW  # SETTINGS_INITIAL_WINDOW_SIZE (RFC 9113, section 6.5.2)
 
 
@@ -115,3 +119,25 @@ def test_a_sticky_client_moves_when_its_task_crashes(proxy):
             response.begin()
     proxy.serve("web", "a.test", [crashed, "one"], sticky="true")
     assert outcome("a.test", "/", ["Cookie: " + response.headers["Set-Cookie"].split(";")[0]]) == "one"
+
+
+def test_common_headers_reach_a_task_in_their_usual_spelling(proxy):
+    sent = [b"Host: a.test", b"Origin: https://a.test", b"Upgrade: websocket", b"Sec-WebSocket-Version: 13",
+            b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==", b"Connection: Upgrade"]
+    with socket.create_server(("127.0.0.1", 81)) as listener, connect() as client:
+        listener.settimeout(30)
+        proxy.serve("web", "a.test", [{"port": 81, "weight": 1}])
+        client.sendall(b"\r\n".join([b"GET / HTTP/1.1", *sent, b"", b""]))
+        head = b""
+        while not head:  # A probe may connect first.
+            with listener.accept()[0] as task, contextlib.suppress(ConnectionError):
+                head = task.recv(4096)
+    names = {line.split(b":")[0] for line in head.splitlines()}
+    assert {line.split(b":")[0] for line in sent} | {b"X-Forwarded-For"} <= names
+
+
+def test_a_request_line_must_be_ascii_and_header_names_tokens(proxy):
+    """The one option with which HAProxy accepts the first would also accept the second."""
+    proxy.serve("web", "a.test")
+    assert outcome("a.test", "/?q=caf%C3%A9") == "web"
+    assert outcome("a.test", "/?q=caf\u00e9") == outcome("a.test", "/", ["Transfer-Encoding : chunked"]) == 400

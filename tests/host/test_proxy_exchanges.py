@@ -6,19 +6,23 @@ DIFFERENCES lists another one. A difference that no longer occurs is a failure t
 """
 
 import collections
+import contextlib
 import itertools
 import re
 import shutil
+import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import outside
 import pytest
-from haproxylib import HAPROXY, NEEDS
+from haproxylib import HAPROXY, NEEDS, connect, running_proxy, send
+from netnslib import read
+from waiting import wait_for
 
 pytest.importorskip("hpack", reason="needs python3-hpack")
 import exchange_proxies  # noqa: E402
-from exchangelib import Exchange  # noqa: E402
+from exchangelib import Exchange, drop_packets  # noqa: E402
 
 pytestmark = NEEDS
 GROUPS = {
@@ -114,7 +118,9 @@ DIFFERENCES = [Difference(*fields) for fields in (
      "It treats every HTTP/2 request like one on a reused connection."),
     ("2.6", ".* request-.* task-(closes|resets|cancels)", "(unanswered|502) -",
      "It may close the client's connection because it cannot pass on the rest of the body."),
-    ("2.6", f".* {EARLY} node-down", "502 -", "It treats the end of the session as the task's close."),
+    ("2.6", f".* {EARLY} node-down", "(502|unanswered) -", "It may take the session's end for the task's close."),
+    ("2.6 3.0", "(http2|h2c|grpc) connect node-vanishes", "(refused|503) -",
+     "It lets an HTTP/2 client repeat a request that reached no task, unless a probe has failed first."),
     ("3.0", f"(http2|h2c|grpc) {EARLY} node-down", "refused -", "This is its only way to end a stream unanswered."),
     ("2.6 3.0", "grpc reused task-.*", "refused -", "As below."),
     ("3.0", "(http2|h2c) reused task-.*", "refused -", "As below."),
@@ -187,3 +193,46 @@ def test_shoal_has_the_outcomes_of_the_table(tmp_path, haproxy):
     pytest.param("nginx", marks=pytest.mark.skipif(not shutil.which("nginx"), reason="needs nginx")), "traefik"])
 def test_other_proxies_have_the_outcomes_of_the_table(tmp_path, name):
     assert not check(tmp_path, name, getattr(exchange_proxies, name)), "these differences no longer occur"
+
+
+def test_only_the_requests_of_a_lost_task_are_ended(tmp_path):
+    with running_proxy(tmp_path) as proxy, connect() as first, connect() as second:
+        proxy.serve("web", "a.test", ["one", "two"])
+        with send(first, "a.test", "/stream") as draining, send(second, "a.test", "/stream") as lost:
+            kept, ended = (proxy.app(response.headers["App"]) for response in (draining, lost))
+            tasks = [{**kept.task, "weight": 0}, {**ended.task, "weight": 0}]
+            proxy.serve("web", "a.test", tasks)
+            tasks[1]["lost"] = True
+            assert len(proxy.serve("web", "a.test", tasks)) == 1 and not proxy.serve("web", "a.test", tasks)
+            assert read(second) in (b"", b"[")
+            kept.release.set()
+            assert draining.read().endswith(b"]")
+
+
+@pytest.mark.slow
+def test_a_replaced_process_closes_the_tunnel_to_a_lost_node_without_a_manager(tmp_path):
+    upgrade = b"Connection: upgrade\r\nUpgrade: test\r\n\r\n"
+    with running_proxy(tmp_path) as proxy, socket.create_server(("127.0.0.1", 81)) as listener, \
+            contextlib.ExitStack() as stack:
+        def open_tunnel():
+            def request():  # A probe may connect first.
+                task = stack.enter_context(listener.accept()[0])
+                return task.recv(4096) and task
+
+            client = stack.enter_context(connect())
+            client.sendall(b"GET / HTTP/1.1\r\nHost: a.test\r\n" + upgrade)
+            task = wait_for("the request", request)
+            task.sendall(b"HTTP/1.1 101 Switching Protocols\r\n" + upgrade)
+            assert client.recv(4096).startswith(b"HTTP/1.1 101")
+            return client, task
+
+        listener.settimeout(30)
+        proxy.serve("web", "a.test", [{"port": 81, "weight": 1}])
+        (idle_client, idle_task), (client, task) = open_tunnel(), open_tunnel()
+        proxy.reload()
+        drop_packets(task)
+        client.settimeout(120)
+        with contextlib.suppress(ConnectionResetError):
+            assert client.recv(1) == b""
+        idle_task.sendall(b"x")
+        assert idle_client.recv(1) == b"x"

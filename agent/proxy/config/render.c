@@ -92,8 +92,9 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 		       LIMIT_PROXY_H2_WINDOW);
 	(void)buf_addf(b, " tune.maxrewrite %u\n", REWRITE_SPACE + ROUTE_HEADER_SPACE);
 	protocol_settings_render(b);
-	/* HAProxy 2.6 notices an HTTP/1.1 client's close only if the frontend has the option too. */
-	(void)buf_addf(b, "defaults common\n mode http\n option abortonclose\n%s", str_or_empty(l->defaults));
+	/* HAProxy 2.6 needs abortonclose in the frontends too, or it misses an HTTP/1.1 close. */
+	(void)buf_addf(b, "defaults common\n mode http\n option abortonclose\n%s",
+		       str_or_empty(l->defaults));
 	(void)buf_addf(b, "defaults clients from common\n%s%s", client_settings, http2_rules);
 	proxy_task_defaults_render(b, c);
 	(void)buf_adds(b, "defaults internal from common\n"
@@ -105,10 +106,7 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 	proxy_frontend_render(b, l, true);
 	proxy_client_table_render(b);
 	proxy_login_tables_render(b);
-	/*
-	 * A silent stream must not keep its slot after its client has left. HAProxy 2.6 notices
-	 * that only for HTTP/2, so the timeout covers HTTP/1.1.
-	 */
+	/* A silent stream must not keep its slot for long if its client has vanished. */
 	(void)buf_adds(b, "backend ui from internal\n retries 0\n timeout server 15m\n");
 	if (l->ui_socket)
 		(void)buf_addf(b, " server ui unix@%s send-proxy maxconn 128\n", l->ui_socket);
