@@ -7,7 +7,7 @@
  */
 #pragma once
 
-#include "model/proxy/front.h"
+#include "model/swarm/proxy_front.h"
 #include "model/proxy/route.h"
 
 struct proxy_certificate {

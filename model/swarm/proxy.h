@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "model/proxy/front.h"
+#include "model/swarm/proxy_front.h"
 #include "model/swarm/object.h"
 
 #define PROXY_ID "proxy" /* of the only object of KIND_PROXY */

@@ -1,6 +1,7 @@
 """The proxy's certificates from pebble, the local CA and secrets, as its clients see them."""
 
 import base64
+import contextlib
 import json
 import os
 import signal

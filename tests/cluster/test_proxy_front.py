@@ -80,7 +80,8 @@ def test_the_listen_address_moves_and_leaves_other_addresses_free(swarm):
         swarm.tool("start", "w1")
         wait_for("the next daemon's HAProxy", lambda: set(haproxy_pids(swarm, "w1")) - set(before))
         enable(swarm)
-        for address, error in ("", "cannot listen on port 80: it is"), ("192.0.2.1", "no address that --listen-address matches"):
+        for address, error in (("", "cannot listen on port 80: it is"),
+                               ("192.0.2.1", "no address that --listen-address matches")):
             enable(swarm, "-d", "--listen-address", address)
             wait_for(error, lambda error=error: error in node_error(swarm), show=lambda: node_error(swarm))
             wait_served(swarm, "w1", NAME)
@@ -109,5 +110,6 @@ def test_a_certificate_is_issued_although_the_leader_cannot_check_the_nodes(swar
         enable(swarm, *ca.flags, "--proxy-protocol", "--trusted-proxy", node_address("m1"))
         ca.point(name, node_address("w1"))
         web_service(swarm, "www", name, 0)
-        wait_for("the certificate", lambda: connect(swarm, "w1", name, ca=ca.root.read_text()), 60, passing=OSError).close()
+        root = ca.root.read_text()
+        wait_for("the certificate", lambda: connect(swarm, "w1", name, ca=root), 60, passing=OSError).close()
     assert "cannot confirm" not in swarm.log("m1")

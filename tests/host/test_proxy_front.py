@@ -110,6 +110,22 @@ def test_the_client_is_the_rightmost_untrusted_address_of_each_request(proxy):
             assert seen(stranger, forwarded(*lines, proto="https")) == (STRANGER, "http"), lines
 
 
+@slow
+def test_each_stream_of_a_connection_has_its_own_client(proxy):
+    configure(proxy, TrustedProxies=TRUSTED)
+    clients, argv = [CLIENT, None, "2001:db8::1", "1.1.1.1", None], []
+    for number, client in enumerate(clients):
+        argv += ["--next", "-sk", "--noproxy", "*", "--http2", "--interface", PEER, "--resolve", "a.test:443:127.0.0.1",
+                 "-H", f"X-Forwarded-For: {client or ''}", "-o", str(number), "-w", "%{num_connects}",
+                 "https://a.test/"]
+    connects = subprocess.run(["curl", "--parallel", "--parallel-max", "5", *argv[1:]], cwd=proxy.dir, check=True,
+                              capture_output=True, text=True).stdout
+    assert [received((proxy.dir / str(n)).read_text())["x-forwarded-for"] for n in range(5)] == [
+        client or PEER for client in clients]
+    if "Version: 2." not in proxy.command("show info\n"):  # which negotiates HTTP/1.1
+        assert sum(map(int, connects)) == 1
+
+
 def test_routes_are_found_by_the_scheme_that_a_trusted_peer_names(proxy):
     proxy.serve("plain", "p.test", https="off")
     assert outcome("s.test", "/", forwarded(proto="https"), source=PEER) == 308
@@ -176,7 +192,8 @@ def test_only_trusted_peers_speak_the_proxy_protocol(proxy):
     configure(proxy, TrustedProxies=TRUSTED, ProxyProtocol=True)
     headers = forwarded("1.1.1.1", proto="https")
     for version in (1, 2):
-        for client, tls, expected in ((CLIENT, False, (CLIENT, "http")), ("2001:db8::1", True, ("2001:db8::1", "https")),
+        for client, tls, expected in ((CLIENT, False, (CLIENT, "http")),
+                                      ("2001:db8::1", True, ("2001:db8::1", "https")),
                                       ("10.0.0.1", False, ("1.1.1.1", "https"))):
             with connect_for(client, version, tls) as connection:
                 assert seen(connection, headers) == expected

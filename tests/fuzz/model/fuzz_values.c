@@ -19,6 +19,7 @@
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c
  * Covers: model/swarm/task_defaults.c model/value/backup_labels.c:retention_*
+ * Covers: model/swarm/proxy_front.c:*_parse
  * Options: -max_len=1024
  */
 #include <sys/stat.h>
@@ -44,6 +45,7 @@
 #include "model/host/userns.h"
 #include "model/netpolicy/netpolicy.h"
 #include "model/service/mount.h"
+#include "model/swarm/proxy_front.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/task_defaults.h"
 #include "model/value/backup_labels.h"
@@ -82,6 +84,8 @@ static void address_try(const char *text)
 		again = net_prefix_subnet(&p);
 		assert(net_prefix_contains(&again, &p.ip));
 	}
+	if (proxy_subnet_parse(text, &p) == 0)
+		assert(p.ip.family && p.len <= 8 * net_ip_size(p.ip.family));
 	if (net_mac_parse(text, &mac) == 0)
 		assert(strcasecmp(net_mac_format(&mac, formatted), text) == 0);
 	if (fuzz_accepted(trace_target_parse(text, &target, &e), &e))

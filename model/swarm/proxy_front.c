@@ -1,7 +1,7 @@
 /*
- * The field table and validation of the frontends' settings. See front.h.
+ * The field table and validation of the frontends' settings. See proxy_front.h.
  */
-#include "model/proxy/front.h"
+#include "model/swarm/proxy_front.h"
 
 #include "base/limits/network/proxy_front.h"
 
