@@ -116,6 +116,10 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|aarch64)$")
 	add_library(nft-preload MODULE nft_preload.c)
 	target_compile_definitions(launcher-nft PRIVATE PRELOAD="libnft-preload.so")
 	add_library(haproxy-unused MODULE haproxy_unused.c)
+	set(versions ${CMAKE_CURRENT_SOURCE_DIR}/haproxy_unused.map)
+	target_compile_options(haproxy-unused PRIVATE -fno-builtin)
+	target_link_options(haproxy-unused PRIVATE LINKER:--version-script=${versions})
+	set_target_properties(haproxy-unused PROPERTIES LINK_DEPENDS ${versions})
 	add_dependencies(launcher launcher-nft nft-preload haproxy-unused)
 
 	# A shim keeps shoal-log open, and may start it after an upgrade has removed its libraries.

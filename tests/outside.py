@@ -158,12 +158,15 @@ def _haproxy_3():
         lib.mkdir(parents=True)
         for file in {program, loader, *map(Path, needed)}:
             os.link(file.resolve(), lib / file.name)
+        # A release's HAProxy uses glibc's allocator. Any library without malloc() can replace jemalloc.
+        (lib / "libjemalloc.so.2").unlink()
+        os.link(lib / "libz.so.1", lib / "libjemalloc.so.2")
         command = shlex.join(map(str, [lib / loader.name, "--library-path", lib, lib / "haproxy"]))
         (directory / "haproxy").write_text(f'#!/bin/sh\nexec {command} "$@"\n')
         (directory / "haproxy").chmod(0o755)
 
     root = haproxy_root()
-    return _cached("haproxy-3", install)
+    return _cached("haproxy-3-glibc", install)
 
 
 # For parametrising a test or fixture; haproxy() takes the values.

@@ -25,8 +25,9 @@ LAUNCHERS = {"bin/shoal", "bin/shoald", HAPROXY, *(f"libexec/{name}" for name in
 STATIC = {"bin/shoal-shim", "bin/shoal-init", "bin/shoal-log", "bin/shoal-compose", "bin/shoal-oci"}
 # The programs in C. restic is in Go, and Debian does not build it position-independent.
 DYNAMIC = {"lib/shoal", "lib/shoald", "lib/shoal-unpack", "lib/nft", f"{PROXY_LIB}/haproxy", "lib/rsync", "lib/ssh"}
-OWN_LIBRARIES = {"lib/libnft-preload.so", f"{PROXY_LIB}/libopentracing-c-wrapper.so.0"}
-SIZE_MAX = 36_000_000
+PLACEHOLDERS = {f"{PROXY_LIB}/{name}" for name in ("libjemalloc.so.2", "libm.so.6", "libopentracing-c-wrapper.so.0")}
+OWN_LIBRARIES = {"lib/libnft-preload.so", *PLACEHOLDERS}
+SIZE_MAX = 32_000_000
 
 pytestmark = pytest.mark.skipif(not (BUILD / "release/launcher").exists() or not shutil.which("dpkg-query"),
                                 reason="needs Debian and a build without sanitizers")
@@ -270,10 +271,34 @@ def test_the_daemon_unpacks_while_an_upgrade_has_replaced_the_unpacker(tree, dae
 
 
 def test_haproxy_is_3_0_or_later_and_listed_with_its_own_openssl(tree, packages):
-    report = run(tree / HAPROXY, "-vv")
+    done = attempt(tree / HAPROXY, "-vv")
+    assert (done.returncode, done.stderr) == (0, "")  # the loader warns of a library without symbol versions
+    report = done.stdout
     listed = {p["SOURCE"]: p["VERSION"] for p in packages if p["FILES"].startswith(PROXY_LIB)}
     assert report.startswith(f"HAProxy version {listed['haproxy']} ") and int(listed["haproxy"].split(".")[0]) >= 3
     assert f"Running on OpenSSL version : OpenSSL {listed['openssl'].partition('-')[0]} " in report
+
+
+def test_no_placeholder_hides_a_function_of_another_library(tree):
+    def defined(*files):
+        return set(re.findall(r" [TWi] (\w+)", run("nm", "--dynamic", "--defined-only", *files)))
+
+    placeholders = {tree / name for name in PLACEHOLDERS}
+    replaced = defined(*placeholders)
+    assert "pow" in replaced and not replaced & defined(*set((tree / PROXY_LIB).iterdir()) - placeholders)
+
+
+@pytest.mark.slow
+def test_a_haproxy_whose_libraries_lack_a_symbol_is_refused(tmp_path):
+    root = tmp_path / "root"
+    shutil.copytree(outside.haproxy_root(), root, symlinks=True, copy_function=os.symlink)
+    lua = next(root.glob("usr/lib/*/liblua5.4.so.0"))
+    code = lua.read_bytes().replace(b"\0tanh\0", b"\0cbrt\0").replace(b"GLIBC_2.29", b"GLIBC_9.99")
+    lua.unlink()
+    lua.write_bytes(code)
+    done = attempt(RELEASE, "--build", BUILD, "--haproxy", root, "--tree", "--out", tmp_path / "out")
+    assert done.returncode == 1 and "cbrt" in done.stderr and "GLIBC_9.99 of libm.so.6" in done.stderr
+    assert not list((tmp_path / "out").iterdir())
 
 
 @pytest.mark.parametrize("change, found", [(("Version: .*", "Version: 2.6.12-1"), "2.6.12-1"),
