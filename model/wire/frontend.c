@@ -181,17 +181,15 @@ static const struct service_spec *route_fallback(const struct service *s)
 		       : NULL;
 }
 
-/* Gives each target the port and protocol that its route has in `from`, if it is there. */
-static void targets_override(struct route_targets *targets, const struct route_targets *from)
+/* Returns the target that replaces `t`, or NULL. A protocol alone never falls back. */
+static const struct route_target *target_override(const struct route_target *t,
+						  const struct kept_targets *kept,
+						  const struct route_targets *fallback)
 {
-	LIST_EACH (t, targets) {
-		const struct route_target *other = route_target_find(from, t->route);
+	const struct route_target *own = route_target_find(&kept->routes, t->route);
+	const struct route_target *before = route_target_find(fallback, t->route);
 
-		if (!other)
-			continue;
-		t->port = other->port;
-		t->protocol = other->protocol;
-	}
+	return own ? own : before && before->port != t->port ? before : NULL;
 }
 
 struct route_targets frontend_route_targets(const struct service *s, uint64_t template_version)
@@ -205,10 +203,16 @@ struct route_targets frontend_route_targets(const struct service *s, uint64_t te
 	targets = route_targets_read(&s->spec.labels);
 	if (route_fallback(s))
 		before = route_targets_read(&route_fallback(s)->labels);
-	targets_override(&targets, &before);
-	targets_override(&targets, &kept->routes);
-	if (kept->route && targets.n && !targets.v[0].route)
-		targets.v[0].port = kept->route_port;
+	LIST_EACH (t, &targets) {
+		const struct route_target *other = target_override(t, kept, &before);
+
+		if (other) {
+			t->port = other->port;
+			t->protocol = other->protocol;
+		}
+		if (kept->route && !t->route)
+			t->port = kept->route_port;
+	}
 	return targets;
 }
 

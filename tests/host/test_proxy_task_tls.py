@@ -53,12 +53,13 @@ def seen(connection, host):
 def test_a_task_gets_tls_with_the_host_as_its_name(node, proxy, protocol, version):
     server_start(proxy, node)
     assert "reload" not in proxy.serve("web", "a.test,b.test", [{"port": PORT, "weight": 1}], protocol=protocol)
-    for _ in ("added at run time", "loaded"):
+    is_old = "Version: 2." in proxy.command("show info\n")
+    for server in ("added at run time", "loaded"):
         with connect() as connection:
-            first = seen(connection, "a.test:80")
-            assert first[:2] == [version, "a.test"]
-            assert seen(connection, "b.test")[:2] == [version, "b.test"]
-            assert seen(connection, "a.test") == first
+            requests = [seen(connection, host) for host in ["a.test:80", "b.test"] * 10]
+        assert [r[:2] for r in requests] == [[version, "a.test"], [version, "b.test"]] * 10
+        if not (is_old and protocol == "h2" and server == "added at run time"):  # see docs/limitations.md
+            assert len({r[2] for r in requests}) <= 6, "connections are not reused"
         assert get("a.test", headers=["Connection: upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
                                       "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="]).status == 101
         proxy.reload()

@@ -16,8 +16,11 @@
 /* Most servers that speak HTTP/2 accept WebSockets only over HTTP/1.1. */
 #define SERVER_OPTIONS "ws h1 " SERVER_POOL " " SERVER_CHECK
 
-/* Tasks have self-signed certificates. HAProxy reuses a connection only for the same name. */
-#define SERVER_TLS " ssl verify none sni req.hdr(host),field(1,:)"
+/*
+ * Tasks have self-signed certificates. HAProxy reuses a connection only for the same name, so it
+ * must keep more idle ones than a route with several hosts has requests at once.
+ */
+#define SERVER_TLS " ssl verify none sni req.hdr(host),field(1,:) pool-low-conn 16"
 
 static const char *const protocol_options[ROUTE_PROTOCOLS] = {
 	[ROUTE_HTTP1] = "",

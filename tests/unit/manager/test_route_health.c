@@ -413,6 +413,24 @@ static void a_protocol_stays_with_its_version_in_an_update_and_its_rollback(void
 	}
 }
 
+static void a_protocol_changes_after_another_route_has_failed(void **state)
+{
+	struct service *s = edit("web", NULL);
+
+	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
+	str_set(&s->spec.update->failure_action, "pause");
+	submit(s);
+	pass(NS_PER_SEC);
+	reason_set("v1", REASON_UNREACHABLE);
+	pass(MINUTE);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_FAILED);
+	s = edit("web", NULL);
+	strmap_set(&s->spec.labels, HTTP_PROTOCOL_LABEL, "h2c");
+	submit(s);
+	pass(MINUTE);
+	assert_int_equal(protocol_in_use("v1", ""), ROUTE_H2C);
+}
+
 static void a_failing_route_is_not_hidden_by_a_busier_one(void **state)
 {
 	auto_free char *id = route_id_make(named("web")->o.id, "ui");
@@ -469,6 +487,7 @@ int main(void)
 		SITE_CASE(the_slot_of_an_unreachable_task_gets_the_last_good_version),
 		SITE_CASE(the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_version),
 		SITE_CASE(a_protocol_stays_with_its_version_in_an_update_and_its_rollback),
+		SITE_CASE(a_protocol_changes_after_another_route_has_failed),
 		SITE_CASE(a_failing_route_is_not_hidden_by_a_busier_one),
 		SITE_CASE(labels_and_nodes_that_serve_nothing_are_problems),
 	};
