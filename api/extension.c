@@ -48,6 +48,7 @@ static const struct route_parameters {
 	 "snapshot, listenAddr, advertiseAddr, dataPathAddr, availability", false},
 	{"ServiceLogSearch", "", "q, since, until, tail, stop, timeout", false},
 	{"TaskLogSearch", "", "q, since, until, tail, stop, timeout", false},
+	{"ProxyLogs", "follow", "service, since, tail", false},
 	{"NetworkTrace", "", "target, from, node", false},
 	{"NodeDataUsage", "", "type", false},
 	{"NodeVolumeList", "", "filters", false},

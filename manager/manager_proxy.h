@@ -3,4 +3,5 @@
  */
 #pragma once
 
+#include "manager/data/proxy_logs.h"
 #include "manager/rules/proxy_routes.h"

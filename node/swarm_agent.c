@@ -286,7 +286,7 @@ static void on_data(void *arg, const struct data_request *r)
 {
 	struct swarm *s = arg;
 
-	if (r->kind == DATA_KIND_LOGS)
+	if (r->kind == DATA_KIND_LOGS || r->kind == DATA_KIND_ACCESS_LOG)
 		data_logs_request(s->agent->logs, r);
 	else if (r->kind == DATA_KIND_EXEC)
 		data_execs_request(s->agent->execs, r);

@@ -96,6 +96,7 @@ void engine_mount_job_start(struct engine *engine, struct job *j, const char *ke
 }
 
 struct engine_work {
+	struct engine *engine;
 	struct job job;
 	void (*run)(void *arg), (*done)(void *arg);
 	void *arg;
@@ -113,6 +114,7 @@ static void engine_work_done(struct job *j)
 	auto_free struct engine_work *w = container_of(j, struct engine_work, job);
 
 	w->done(w->arg);
+	engine_release(w->engine);
 }
 
 void engine_work(struct engine *engine, void (*run)(void *arg), void (*done)(void *arg), void *arg)
@@ -120,8 +122,10 @@ void engine_work(struct engine *engine, void (*run)(void *arg), void (*done)(voi
 	struct engine_work *w = xcalloc(1, sizeof *w);
 
 	*w = (struct engine_work){.job = {.run = engine_work_run, .done = engine_work_done},
+				  .engine = engine,
 				  .run = run,
 				  .done = done,
 				  .arg = arg};
+	engine_hold(engine);
 	engine_job_start(engine, &w->job, JOB_POOL);
 }

@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include <utlist.h>
 
+#include "agent/proxy/access_log.h"
 #include "agent/proxy/proxy_impl.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -182,7 +183,7 @@ static int haproxy_configure(struct proxy *p, struct err *e)
 	uint64_t connections = haproxy_connections_max();
 	auto_free char *global = xasprintf(
 		"\tstats socket fd@5 level admin\n"
-		"\tlog stdout format short daemon info\n"
+		"\tlog stderr format short daemon info\n"
 		"\tno strict-limits\n"
 		"\tmaxconn %" PRIu64 "\n"
 		"\tnbthread %u\n",
@@ -268,14 +269,17 @@ static int haproxy_spawn(struct proxy *p, const struct strs *argv, const char *p
 	auto_close int lock = openat(p->dir, pid_file, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
 	/* As one of the FIFO's readers, HAProxy can also write to it while no daemon runs. */
 	auto_close int log = openat(p->dir, PROXY_LOG, O_RDWR | O_NONBLOCK | O_CLOEXEC);
-	auto_close int admin = lock < 0 || log < 0 || flock(lock, LOCK_EX | LOCK_NB) < 0
-				       ? -errno
-				       : proxy_unix_listen(p, PROXY_STARTING_SOCKET);
+	auto_close int requests =
+		openat(p->dir, PROXY_ACCESS_FIFO, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+	auto_close int admin =
+		lock < 0 || log < 0 || requests < 0 || flock(lock, LOCK_EX | LOCK_NB) < 0
+			? -errno
+			: proxy_unix_listen(p, PROXY_STARTING_SOCKET);
 	const struct spawn s = {
 		.argv = (const char *const *)argv->v,
 		.envp = (const char *[]){"LC_ALL=C", NULL},
 		.program_fd = &p->engine->shim_binary,
-		.stdio = {lock, log, log},
+		.stdio = {lock, requests, log},
 		.extra = {p->listeners[LISTENER_HTTP].fd, p->listeners[LISTENER_HTTPS].fd, admin},
 		.n_extra = 3};
 	int pidfd = -1;
@@ -296,7 +300,7 @@ int haproxy_start(struct proxy *p, struct err *e)
 	int rc;
 
 	if (haproxy_arguments(p, pid_file, &argv, e) < 0 || proxy_log_open(p, e) < 0 ||
-	    proxy_ui_listen(p, e) < 0 || haproxy_configure(p, e) < 0)
+	    access_log_open(p, e) < 0 || proxy_ui_listen(p, e) < 0 || haproxy_configure(p, e) < 0)
 		return e->code;
 	proxy_log_read(p);
 	str_set(&p->alert, NULL);

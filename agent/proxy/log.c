@@ -6,18 +6,20 @@
  * or similar. Any other line is from the jail, the loader or a crash.
  */
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "agent/proxy/proxy_impl.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "model/proxy/access_entry.h"
 
 #define FIFO_BYTES (64u << 10)
 #define PERIOD_BYTES (1u << 20) /* after which the FIFO is left unread until the next check */
 #define REQUEST_PREFIX "<6>request "
 
-/* The path is left out, since it may hold secrets and would be copied for every request. */
+/* Frontends keep this format only while the access log is off. */
 const char proxy_log_defaults[] =
 	"\tlog global\n"
 	"\toption dontlog-normal\n"
@@ -38,6 +40,29 @@ static void proxy_log_request(struct proxy *p, char *text)
 	if (text && proxy_log_admits(p, level))
 		log_line(level, "proxy: service %s: status %s", r ? r->usage.service : "unknown",
 			 text);
+}
+
+static void proxy_log_failure(struct proxy *p, const char *line, size_t n)
+{
+	const struct served_route *r = NULL;
+	auto_free char *id = NULL;
+	struct access_entry x;
+
+	if (!access_entry_parse(line, n, &x))
+		return;
+	id = route_id_make(x.service, x.route);
+	HASH_FIND_STR(p->routes, id, r);
+	log_warn("proxy: service %s: status %d for client %s after %" PRId64
+		 " ms, termination state %s",
+		 r ? r->usage.service : "unknown", x.status, x.client, x.duration_ms, x.state);
+}
+
+void proxy_log_failures(struct proxy *p, const char *lines, size_t n)
+{
+	for (const char *line = lines, *end; (end = memchr(line, '\n', n - (size_t)(line - lines)));
+	     line = end + 1)
+		if (*line == '5' && proxy_log_admits(p, LOG_LEVEL_WARN))
+			proxy_log_failure(p, line, (size_t)(end - line));
 }
 
 /* Returns the route of a message that begins with "Server BACKEND/NAME", or NULL. */

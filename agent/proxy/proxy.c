@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 
 #include "agent/engine/engine_backends.h"
+#include "agent/proxy/access_log.h"
 #include "agent/proxy/proxy_impl.h"
 #include "agent/proxy/replaced.h"
 #include "base/clock.h"
@@ -320,6 +321,7 @@ static void proxy_on_check(uv_timer_t *timer)
 		proxy_config_collect(p->config);
 	p->sample_due = true;
 	proxy_log_period(p);
+	access_log_check(p);
 	fd_watch_enable(p->ui, true);
 	proxy_wake(p);
 }
@@ -373,6 +375,7 @@ void proxy_detach(struct engine *engine)
 		haproxy_release(p->processes);
 	proxy_command_cancel(p);
 	proxy_listeners_close(p);
+	access_log_close(p);
 	fd_watch_free(p->log);
 	fd_watch_free(p->ui);
 	fd_close_at(&p->dir);
@@ -396,6 +399,7 @@ void proxy_adopt(struct engine *engine)
 	if (dir < 0)
 		return;
 	p = proxy_new(engine, dir);
+	(void)access_log_open(p, &(struct err){0}); /* the next start retries, and reports it */
 	/* A container or service that had one of the ports must get it back first. */
 	if (!haproxy_adopt_all(p))
 		p->bind_after_ms = clock_mono_ms() + CHECK_MS;
@@ -413,6 +417,7 @@ void engine_proxy_stop(struct engine *engine)
 	struct proxy *p = engine->proxy;
 	struct err e = ERR_INIT;
 
+	access_log_remove(engine);
 	if (!p)
 		return;
 	for (struct haproxy *h = p->processes; h; h = h->next)

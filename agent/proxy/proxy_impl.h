@@ -97,6 +97,7 @@ struct proxy {
 	struct buf reply;
 	unsigned silent_checks;
 
+	struct access_log *access;
 	struct fd_watch *log;
 	char line[PROXY_LINE_BYTES];
 	size_t line_len, log_bytes, log_lines; /* the last two count in one check period */
@@ -170,6 +171,8 @@ void proxy_listeners_close(struct proxy *p);
 /* Replaces a Unix socket on the tmpfs. Returns its descriptor or -errno. */
 int proxy_unix_listen(const struct proxy *p, const char *name);
 int proxy_ui_listen(struct proxy *p, struct err *e);
+/* Connects to the runtime API and writes a command. Returns the socket, or -errno. */
+int proxy_command_connect(const struct proxy *p, const char *socket_name, const char *command);
 /* Sends a command of the runtime API. Returns 0, or -errno without calling `replied`. */
 int proxy_command_send(struct proxy *p, const char *socket_name, const char *command,
 		       proxy_replied *replied);
@@ -195,6 +198,8 @@ extern const char proxy_log_defaults[]; /* lines of HAProxy's configuration */
 int proxy_log_open(struct proxy *p, struct err *e);
 /* Logs what HAProxy has written so far. */
 void proxy_log_read(void *arg);
+/* Logs the responses with a status of 5xx among these lines of the access log. */
+void proxy_log_failures(struct proxy *p, const char *lines, size_t n);
 /* Begins the next period of the rate limit. */
 void proxy_log_period(struct proxy *p);
 

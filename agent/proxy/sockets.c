@@ -378,8 +378,7 @@ static void proxy_reply_read(void *arg)
 	proxy_wake(p);
 }
 
-int proxy_command_send(struct proxy *p, const char *socket_name, const char *command,
-		       proxy_replied *replied)
+int proxy_command_connect(const struct proxy *p, const char *socket_name, const char *command)
 {
 	struct sockaddr_un at = proxy_unix_address(p, socket_name);
 	auto_close int fd = socket(AF_UNIX, STREAM_FLAGS, 0);
@@ -390,7 +389,17 @@ int proxy_command_send(struct proxy *p, const char *socket_name, const char *com
 	/* A command fits into HAProxy's buffer, which is far smaller than the socket's. */
 	if (send(fd, command, n, MSG_NOSIGNAL) != (ssize_t)n)
 		return -EPIPE;
-	p->admin = fd_watch_new(p->engine->config.loop, TAKE_FD(fd), proxy_reply_read, p);
+	return TAKE_FD(fd);
+}
+
+int proxy_command_send(struct proxy *p, const char *socket_name, const char *command,
+		       proxy_replied *replied)
+{
+	int fd = proxy_command_connect(p, socket_name, command);
+
+	if (fd < 0)
+		return fd;
+	p->admin = fd_watch_new(p->engine->config.loop, fd, proxy_reply_read, p);
 	p->reply = BUF_INIT(REPLY_BYTES);
 	p->replied = replied;
 	p->silent_checks = 0;

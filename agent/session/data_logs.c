@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_log_gaps.h"
+#include "agent/session/data_access.h"
 #include "agent/session/data_stream.h"
 #include "base/limits/swarm/stream.h"
 #include "base/limits/swarm/worker.h"
@@ -57,6 +58,7 @@ struct data_logs {
 	struct engine *engine;
 	struct engine_watch watch;
 	struct data_streams streams;
+	struct data_streams access_streams; /* see data_access.h */
 };
 
 static struct data_call *logs_call_of(struct data_stream *l)
@@ -348,7 +350,9 @@ void data_logs_request(struct data_logs *d, const struct data_request *r)
 					      .closed = logs_on_closed};
 	struct data_call *c;
 
-	if (!data_stream_is_new(&d->streams, r))
+	if (r->kind == DATA_KIND_ACCESS_LOG)
+		data_access_request(&d->access_streams, d->engine, r);
+	if (r->kind != DATA_KIND_LOGS || !data_stream_is_new(&d->streams, r))
 		return;
 	c = xcalloc(1, sizeof *c);
 	c->engine = d->engine;
@@ -382,7 +386,7 @@ struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub)
 	struct data_logs *d = xcalloc(1, sizeof *d);
 
 	d->engine = e;
-	d->streams.hub = hub;
+	d->streams.hub = d->access_streams.hub = hub;
 	d->watch = (struct engine_watch){.event = logs_on_event, .arg = d};
 	engine_watch_add(e, &d->watch);
 	return d;
@@ -391,6 +395,7 @@ struct data_logs *data_logs_new(struct engine *e, struct stream_hub *hub)
 void data_logs_free(struct data_logs *d)
 {
 	engine_watch_remove(d->engine, &d->watch);
+	data_access_done(&d->access_streams);
 	while (d->streams.first) {
 		struct data_call *c = logs_call_of(d->streams.first);
 

@@ -2,7 +2,7 @@
  * The agent's end of log streams (model/wire/data.h).
  *
  * It connects to the requesting manager, presents its ticket, and sends the logs of this node's
- * tasks. The node layer passes it the session's requests.
+ * tasks or of its proxy. The node layer passes it the session's requests.
  */
 #pragma once
 

@@ -44,7 +44,7 @@ bool data_stream_open(struct data_stream *l)
 	return false;
 }
 
-static void data_stream_unlink(struct data_stream *l)
+void data_stream_unlink(struct data_stream *l)
 {
 	if (l->all)
 		DL_DELETE(l->all->first, l);

@@ -31,6 +31,8 @@ int data_stream_dial(struct data_streams *all, struct data_stream *l, const stru
 		     const struct stream_ops *ops);
 /* Sends the ticket. Call it from `open`. Returns false if it had to close the stream. */
 bool data_stream_open(struct data_stream *l);
+/* Removes the stream from its list. data_stream_done() includes this. */
+void data_stream_unlink(struct data_stream *l);
 /* Abandons the stream and closes it with the reason. `closed` is still called. */
 void data_stream_abandon(struct data_stream *l, const char *reason);
 /* Frees the contents, once the stream has closed or if it was never created. */

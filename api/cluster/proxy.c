@@ -229,6 +229,7 @@ static const struct api_route routes[] = {
 	{"DELETE", "/proxy", proxy_write, API_BODY_NONE, proxy_disable_ready},
 	{"GET", "/proxy/nodes", api_swarm_read, API_BODY_NONE, proxy_nodes_ready},
 	{"GET", "/proxy/routes", api_swarm_read, API_BODY_NONE, proxy_routes_ready},
+	{"GET", "/proxy/logs", api_swarm_read, API_BODY_NONE, proxy_logs_ready},
 	{"GET", "/proxy/ca", api_swarm_read, API_BODY_NONE, proxy_ca_ready},
 };
 

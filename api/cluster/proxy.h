@@ -10,3 +10,5 @@ void api_proxy_add(struct api_router *r, struct api_swarm *swarm);
 /* The handlers in proxy_lists.c. */
 void proxy_nodes_ready(struct api_req *r, struct manager *m);
 void proxy_routes_ready(struct api_req *r, struct manager *m);
+/* The handler in proxy_logs.c. */
+void proxy_logs_ready(struct api_req *r, struct manager *m);

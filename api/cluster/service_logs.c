@@ -7,17 +7,10 @@
  */
 #include <string.h>
 
-#include "api/cluster/swarm.h"
+#include "api/cluster/log_reading.h"
 #include "api/container/containers.h"
-#include "api/container/log_out.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
-
-struct reading {
-	struct service_logs *logs;
-	struct log_out out;
-	bool details;
-};
 
 static void reading_free(void *state)
 {
@@ -68,11 +61,17 @@ static bool logs_on_entry(void *arg, const struct service_log_entry *entry)
 	return log_out_flush(&f->out);
 }
 
+void reading_end(struct reading *f)
+{
+	service_logs_close(TAKE_PTR(f->logs));
+	if (log_out_flush(&f->out))
+		log_out_end(&f->out);
+}
+
 static void logs_on_end(void *arg, const char *missing)
 {
 	struct reading *f = arg;
 
-	service_logs_close(TAKE_PTR(f->logs));
 	if (missing) {
 		auto_free char *why =
 			xasprintf("warning: incomplete log stream. some logs could not "
@@ -81,8 +80,7 @@ static void logs_on_end(void *arg, const char *missing)
 
 		log_out_error(&f->out, why);
 	}
-	if (log_out_flush(&f->out))
-		log_out_end(&f->out);
+	reading_end(f);
 }
 
 static void logs_on_drain(struct http_stream *st, void *data)
@@ -95,6 +93,24 @@ static void logs_on_drain(struct http_stream *st, void *data)
 		service_logs_resume(f->logs);
 	else
 		log_out_end(&f->out);
+}
+
+struct reading *reading_new(struct api_req *r, struct manager *m, bool tty)
+{
+	struct reading *f = xcalloc(1, sizeof *f);
+
+	f->manager = m;
+	f->token = r->token;
+	log_out_init(&f->out, tty, query_bool(r->query, "timestamps", false));
+	f->details = query_bool(r->query, "details", false);
+	api_req_own(r, f, reading_gone, reading_free);
+	return f;
+}
+
+void reading_reply(struct api_req *r, struct reading *f, const char *type)
+{
+	f->out.stream = http_reply_stream(r->http, 200, type, 0);
+	http_stream_on_drain(f->out.stream, logs_on_drain, f);
 }
 
 static int options_read(struct api_req *r, struct service_logs_options *ret)
@@ -133,17 +149,13 @@ static void logs_begin(struct api_req *r, struct manager *m, const char *service
 		api_reply_error(r, &r->err);
 		return;
 	}
-	f = xcalloc(1, sizeof *f);
-	log_out_init(&f->out, tty, query_bool(r->query, "timestamps", false));
-	f->details = query_bool(r->query, "details", false);
-	api_req_own(r, f, reading_gone, reading_free);
+	f = reading_new(r, m, tty);
 	f->logs = service_logs(m, service, task, &options, &ops, f, &r->err);
 	if (!f->logs) {
 		api_reply_error(r, &r->err);
 		return;
 	}
-	f->out.stream = http_reply_stream(r->http, 200, containers_stream_type(r, tty), 0);
-	http_stream_on_drain(f->out.stream, logs_on_drain, f);
+	reading_reply(r, f, containers_stream_type(r, tty));
 }
 
 void service_logs_ready(struct api_req *r, struct manager *m)

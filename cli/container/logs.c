@@ -12,6 +12,7 @@
 #include "cli/container/demux.h"
 #include "cli/container/logs.h"
 #include "cli/format/template.h"
+#include "cli/json_lines.h"
 #include "cli/text.h"
 
 struct tty_view {
@@ -91,8 +92,6 @@ int cli_logs(struct cli *c, const struct flags *f)
 struct event_sink {
 	struct cli *c;
 	const char *format;
-	struct buf text; /* incomplete input line */
-	struct err e;
 };
 
 /* Prints "2026-01-02T15:04:05.000000000+01:00 container start ID (image=web:1, name=web)". */
@@ -127,39 +126,17 @@ static void event_line(struct cli *c, const json_t *event)
 	(void)fprintf(c->out, "%s\n", n ? ")" : "");
 }
 
-static int event_print(struct event_sink *s, const json_t *event)
+static int event_print(const json_t *event, void *arg, struct err *e)
 {
+	const struct event_sink *s = arg;
 	auto_buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
 
 	if (!s->format || !*s->format) {
 		event_line(s->c, event);
 	} else {
-		if (template_run(s->format, event, &b, &s->e) < 0)
-			return s->e.code;
+		if (template_run(s->format, event, &b, e) < 0)
+			return e->code;
 		(void)fprintf(s->c->out, "%s\n", buf_text(&b));
-	}
-	return fflush(s->c->out) ? err_set(&s->e, -EPIPE, "cannot write events: %m") : 0;
-}
-
-/* Consumes the stream, which has one JSON event per line. */
-static int event_take(const void *p, size_t n, void *data)
-{
-	struct event_sink *s = data;
-	const char *end;
-
-	if (buf_add(&s->text, p, n) < 0)
-		return err_set(&s->e, -EMSGSIZE, "the daemon sent an event that is too large");
-	while ((end = memchr(s->text.p, '\n', s->text.len)) != NULL) {
-		size_t len = (size_t)(end - s->text.p);
-		json_t *event = json_loadb(s->text.p, len, 0, NULL);
-		int rc = event ? event_print(s, event) : 0;
-
-		if (!event && len > 0)
-			rc = err_set(&s->e, -EPROTO, "cannot parse an event from the daemon");
-		json_decref(event);
-		if (rc < 0)
-			return rc;
-		buf_shift(&s->text, len + 1);
 	}
 	return 0;
 }
@@ -167,10 +144,7 @@ static int event_take(const void *p, size_t n, void *data)
 int cli_events(struct cli *c, const struct flags *f)
 {
 	auto_buf path = CALL_PATH;
-	struct event_sink sink = {.c = c,
-				  .format = flag_text(f, "format"),
-				  .text = BUF_INIT(LIMIT_HTTP_ANSWER),
-				  .e = ERR_INIT};
+	struct event_sink sink = {.c = c, .format = flag_text(f, "format")};
 	struct err e = ERR_INIT;
 	int rc;
 
@@ -183,9 +157,6 @@ int cli_events(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = path_filters(&path, flag_list(f, "filter"), NULL, NULL, &e);
 	if (rc == 0)
-		rc = call_stream(c, buf_text(&path), event_take, &sink, &e);
-	buf_done(&sink.text);
-	if (rc < 0)
-		return cli_fail(c, sink.e.code ? &sink.e : &e);
-	return 0;
+		rc = json_lines_get(c, buf_text(&path), event_print, &sink, &e);
+	return rc < 0 ? cli_fail(c, &e) : 0;
 }

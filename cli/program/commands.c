@@ -413,6 +413,12 @@ static const struct flag proxy_enable_flags[] = {
 	 "Subnet of a CDN or load balancer that may name its clients"},
 	{"ui-host", 0, FLAG_STRING, "Serve the web UI and the API under this name, for API tokens"},
 };
+static const struct flag proxy_logs_flags[] = {
+	{"follow", 'f', FLAG_BOOL, "Follow log output"},
+	{"format", 0, FLAG_STRING, "Format each request with a Go template, or as 'json'"},
+	{"since", 0, FLAG_STRING, "Show requests since a timestamp or a relative time (e.g. 42m)"},
+	{"tail", 'n', FLAG_STRING, "Number of requests to show from the end of each node's log"},
+};
 static const struct flag proxy_ls_flags[] = {FORMAT,
 					     {"quiet", 'q', FLAG_BOOL, "Only display URLs"}};
 static const struct flag webhook_set_flags[] = {
@@ -621,6 +627,8 @@ static const struct command commands[] = {
 	 cli_proxy_enable, F(proxy_enable_flags), 0, 0, false},
 	{"proxy inspect", NULL, "", "Show the proxy's settings and its state on each node",
 	 cli_proxy_inspect, NO_FLAGS, 0, 0, false},
+	{"proxy logs", NULL, "[OPTIONS] [SERVICE]", "Show the requests that the proxy has handled",
+	 cli_proxy_logs, F(proxy_logs_flags), 0, 1, false},
 	{"proxy ls", "proxy list", "[OPTIONS]", "List routes with their certificates and traffic",
 	 cli_proxy_ls, F(proxy_ls_flags), 0, 0, false},
 

@@ -1320,6 +1320,46 @@ paths:
               schema: {type: array, items: {$ref: "#/components/schemas/ProxyRoute"}}
         default: {$ref: "#/components/responses/Error"}
 
+  /proxy/logs:
+    get:
+      operationId: ProxyLogs
+      summary: Stream the proxy's access log
+      parameters:
+        - {name: service, in: query, description: Only the requests to this service., schema: {type: string}}
+        - {name: follow, in: query, description: Keep sending new requests., schema: {type: boolean}}
+        - {name: since, in: query, description: The earliest time., schema: {type: string}}
+        - {name: tail, in: query, description: "The number of requests from the end of each node's log, or `all`.", schema: {type: string}}
+      responses:
+        "200":
+          description: |
+            One object in each line: a request, or a warning with only `Reason` and `Warning`. Existing requests are in
+            order of time. A token that is limited to stacks gets only those to its services.
+          content:
+            application/x-ndjson:
+              schema:
+                type: object
+                properties:
+                  Time: {type: string, description: When the exchange ended.}
+                  Client: {type: string}
+                  Method: {type: string}
+                  Host: {type: string}
+                  Path: {type: string}
+                  Status: {type: integer, description: 0 if there was no response.}
+                  Bytes: {type: integer, description: "Sent to the client, with the headers."}
+                  DurationMs: {type: integer}
+                  Error: {type: string, description: "How the exchange ended badly, or empty."}
+                  ServiceID: {type: string, description: "`ui` for the web UI, and empty if no route matched."}
+                  Service: {type: string}
+                  Route: {type: string, description: The name of a named route.}
+                  TaskID: {type: string}
+                  NodeID: {type: string, description: The node whose proxy took the request.}
+                  Node: {type: string}
+                  Reason: {type: string, enum: [lost, incomplete, "off"]}
+                  Warning: {type: string}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
   /proxy/ca:
     get:
       operationId: ProxyCA

@@ -17,7 +17,7 @@
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
-#include "manager/data/data.h"
+#include "manager/data/service_logs_impl.h"
 #include "manager/member/member.h"
 #include "manager/store/history.h"
 #include "model/swarm/service.h"
@@ -27,44 +27,6 @@
 #define CHECK_MS 250 /* how often unconnected parts are checked */
 #define MISSING_MAX (16u << 10)
 #define TURN_BYTES (256u << 10) /* of queued entries, before yielding to the event loop */
-
-struct queued {
-	struct data_entry entry;
-	struct queued *next;
-};
-
-struct part {
-	struct service_logs *logs;
-	struct data_open_request pending;
-	char node[ID_CLUSTER_LEN + 1];
-	struct stream *stream;
-	struct queued *first, **last;
-	size_t bytes;
-	bool caught_up; /* it has sent its backlog, so merging no longer waits for it */
-	bool ended, missing, paused;
-	bool again; /* its stream broke and must be requested again */
-	uint64_t requested_ms;
-	uint64_t unreadable; /* tasks whose logs the node reports as incomplete */
-	char unreadable_why[128];
-	struct part *next;
-};
-
-struct service_logs {
-	struct manager *manager;
-	char *service, *task;
-	struct service_logs_options options;
-	const struct service_logs_ops *ops;
-	void *arg;
-	struct part *parts;
-	size_t n_tasks;
-	struct world_timer timer, soon;
-	struct store_watch watch;
-	bool paused, failed, gone; /* `gone`: the service has been or is being removed */
-	bool denied;               /* the reader may no longer see the service */
-	bool stopped, timed_out;
-	uint64_t begun_ms;
-	struct service_logs *prev, *next;
-};
 
 static const struct world *world_of(const struct service_logs *l)
 {
@@ -147,7 +109,7 @@ static bool logs_is_over(const struct service_logs *l)
 {
 	if (l->failed || l->stopped)
 		return true;
-	if (l->options.follow && (l->service ? !l->gone : is_awaited(l)))
+	if (l->options.follow && (l->task ? is_awaited(l) : !l->gone))
 		return false;
 	for (const struct part *p = l->parts; p; p = p->next)
 		if (p->first || (!p->ended && !is_hopeless(l, p)))
@@ -164,7 +126,7 @@ static char *missing_text(const struct service_logs *l)
 	for (const struct part *p = l->parts; p; p = p->next) {
 		const char *sign = " (tasks ";
 
-		if (!p->missing || p->ended)
+		if (!p->missing || p->ended || l->on_missing)
 			continue;
 		buf_addf(&text, "%snode %s is not available", text.len ? ", " : "", p->node);
 		LIST_EACH (t, &p->pending.request.tasks) {
@@ -191,7 +153,8 @@ static void logs_pump(struct service_logs *l)
 	}
 	while (!l->paused && !l->stopped && (p = logs_part_next(l))) {
 		const struct data_entry *d = &p->first->entry;
-		const struct task *t = store_task(manager_store(l->manager), d->task);
+		const struct task *t =
+			d->task ? store_task(manager_store(l->manager), d->task) : NULL;
 		const struct service_log_entry entry = {.node = p->node,
 							.service = l->service        ? l->service
 								   : t && t->service ? t->service
@@ -218,7 +181,7 @@ static void logs_pump(struct service_logs *l)
 	}
 }
 
-static void pump_soon(struct service_logs *l)
+void logs_pump_soon(struct service_logs *l)
 {
 	world_timer_start(world_of(l), &l->soon, 0);
 }
@@ -231,13 +194,18 @@ static void logs_soon_fire(struct world_timer *t)
 void service_logs_resume(struct service_logs *l)
 {
 	l->paused = false;
-	pump_soon(l);
+	logs_pump_soon(l);
 }
 
 /* A part's stream */
 
 static bool position_note(struct part *p, const struct data_entry *d)
 {
+	if (p->pending.request.access) {
+		if (d->position)
+			p->pending.request.access->position = d->position;
+		return true;
+	}
 	LIST_EACH (t, &p->pending.request.tasks) {
 		if (strcmp(t->task, str_or_empty(d->task)) != 0)
 			continue;
@@ -248,20 +216,27 @@ static bool position_note(struct part *p, const struct data_entry *d)
 	return false;
 }
 
-static void logs_entry_read(struct part *p, const struct frame_view *f)
+void logs_queue_push(struct part *p, const struct data_entry *entry)
 {
 	struct queued *q = xcalloc(1, sizeof *q);
 
-	if (tlv_read(&data_entry_table, f->payload, f->len, &q->entry, NULL) < 0 ||
-	    !position_note(p, &q->entry)) {
-		table_done(&data_entry_table, &q->entry);
-		free(q);
-		stream_close(p->stream, -EPROTO, "malformed message");
-		return;
-	}
+	q->entry = *entry;
 	*p->last = q;
 	p->last = &q->next;
 	p->bytes += q->entry.text.n + sizeof *q;
+}
+
+static void logs_entry_read(struct part *p, const struct frame_view *f)
+{
+	struct data_entry entry = {0};
+
+	if (tlv_read(&data_entry_table, f->payload, f->len, &entry, NULL) < 0 ||
+	    !position_note(p, &entry)) {
+		table_done(&data_entry_table, &entry);
+		stream_close(p->stream, -EPROTO, "malformed message");
+		return;
+	}
+	logs_queue_push(p, &entry);
 	if (p->bytes >= LIMIT_LOG_QUEUE && !p->paused) {
 		p->paused = true;
 		stream_pause(p->stream);
@@ -293,7 +268,7 @@ static void part_recv(struct stream *s, const struct frame_view *f, void *data)
 	default: /* from a later version */
 		break;
 	}
-	pump_soon(p->logs);
+	logs_pump_soon(p->logs);
 }
 
 static void logs_part_closed(struct stream *s, const struct err *why, void *data)
@@ -306,7 +281,7 @@ static void logs_part_closed(struct stream *s, const struct err *why, void *data
 	p->paused = false;
 	p->again = !p->ended;
 	p->requested_ms = world_mono_ms(world_of(p->logs));
-	pump_soon(p->logs);
+	logs_pump_soon(p->logs);
 }
 
 static void part_taken(struct data_open_request *a, struct stream *s)
@@ -320,7 +295,7 @@ static void part_taken(struct data_open_request *a, struct stream *s)
 	stream_start(s, &ops, p);
 }
 
-static void part_request(struct part *p)
+void logs_part_request(struct part *p)
 {
 	p->again = false;
 	data_open_request(manager_services(p->logs->manager)->data, &p->pending);
@@ -348,7 +323,7 @@ static bool is_read(const struct service_logs *l, const char *task)
 	return false;
 }
 
-static struct part *part_new(struct service_logs *l, const char *node)
+struct part *logs_part_new(struct service_logs *l, const char *node)
 {
 	struct part *p = xcalloc(1, sizeof *p);
 	struct data_request *r = &p->pending.request;
@@ -392,7 +367,7 @@ static void task_final(struct service_logs *l, const char *task)
 			if (p->stream && tlv_write(&data_task_table, t, &bytes) == 0)
 				(void)stream_send_copy(p->stream, DATA_TASK_FINAL, bytes.p,
 						       bytes.len);
-			pump_soon(l);
+			logs_pump_soon(l);
 		}
 }
 
@@ -411,7 +386,7 @@ static void tasks_begin(struct service_logs *l)
 	if (l->task) {
 		t = store_task(store, l->task);
 		if (t && logs_has_node(t))
-			logs_part_add(l, part_new(l, t->node), t);
+			logs_part_add(l, logs_part_new(l, t->node), t);
 		return;
 	}
 	store_walk_service_tasks(&w, store, l->service);
@@ -422,7 +397,7 @@ static void tasks_begin(struct service_logs *l)
 			continue;
 		while (p && strcmp(p->node, t->node) != 0)
 			p = p->next;
-		logs_part_add(l, p ? p : part_new(l, t->node), t);
+		logs_part_add(l, p ? p : logs_part_new(l, t->node), t);
 	}
 }
 
@@ -435,10 +410,10 @@ static void task_later(struct service_logs *l, const struct task *t)
 		return;
 	if (!logs_has_node(t) || l->n_tasks >= LIMIT_LOG_TASKS || is_read(l, t->o.id))
 		return;
-	p = part_new(l, t->node);
+	p = logs_part_new(l, t->node);
 	p->caught_up = true; /* a new task has no backlog to wait for */
 	logs_part_add(l, p, t);
-	part_request(p);
+	logs_part_request(p);
 }
 
 static void logs_on_changed(void *arg, const struct object *old, const struct object *cur)
@@ -457,7 +432,7 @@ static void logs_on_changed(void *arg, const struct object *old, const struct ob
 	if (o->kind == KIND_SERVICE && l->service && strcmp(o->id, l->service) == 0 &&
 	    (!cur || object_is_going(cur))) {
 		l->gone = true;
-		pump_soon(l);
+		logs_pump_soon(l);
 	}
 }
 
@@ -482,7 +457,7 @@ static void logs_on_applied(void *arg, uint64_t version, bool swapped)
 	(void)version;
 	if (logs_is_denied(l)) {
 		l->denied = true;
-		pump_soon(l);
+		logs_pump_soon(l);
 	}
 	if (!swapped || !l->options.follow)
 		return;
@@ -535,10 +510,13 @@ static void logs_check_fire(struct world_timer *timer)
 		if (p->ended || p->stream)
 			continue;
 		if (p->again)
-			part_request(p);
-		if (!n || n->status.state == NODE_DOWN ||
-		    now - p->requested_ms >= LIMIT_LOG_WAIT_MS)
-			p->missing = true;
+			logs_part_request(p);
+		if (p->missing || (n && n->status.state != NODE_DOWN &&
+				   now - p->requested_ms < LIMIT_LOG_WAIT_MS))
+			continue;
+		p->missing = true;
+		if (l->on_missing)
+			l->on_missing(p);
 	}
 	parts_prune(l);
 	if (l->options.timeout_ms && now - l->begun_ms >= l->options.timeout_ms && !l->stopped)
@@ -547,12 +525,35 @@ static void logs_check_fire(struct world_timer *timer)
 	logs_pump(l);
 }
 
+struct service_logs *logs_new(struct manager *m, const struct service_logs_options *options,
+			      const struct service_logs_ops *ops, void *arg,
+			      const struct store_watch *watch)
+{
+	struct service_logs *l = xcalloc(1, sizeof *l);
+
+	l->manager = m;
+	l->options = *options;
+	l->begun_ms = world_mono_ms(world_of(l));
+	l->ops = ops;
+	l->arg = arg;
+	l->timer.fire = logs_check_fire;
+	l->soon.fire = logs_soon_fire;
+	l->watch = *watch;
+	l->watch.arg = l;
+	store_watch_add(manager_store(m), &l->watch);
+	DL_PREPEND(manager_services(m)->logs, l);
+	/* Check immediately, so that nodes known to be down are not waited for. */
+	world_timer_start(world_of(l), &l->timer, 0);
+	return l;
+}
+
 /* Public functions */
 
 struct service_logs *service_logs(struct manager *m, const char *service, const char *task,
 				  const struct service_logs_options *options,
 				  const struct service_logs_ops *ops, void *arg, struct err *e)
 {
+	const struct store_watch watch = {.changed = logs_on_changed, .applied = logs_on_applied};
 	struct service_logs *l;
 
 	if (service && store_service_task_count(manager_store(m), service) > LIMIT_LOG_TASKS) {
@@ -562,25 +563,12 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 			      service, LIMIT_LOG_TASKS);
 		return NULL;
 	}
-	l = xcalloc(1, sizeof *l);
-	l->manager = m;
+	l = logs_new(m, options, ops, arg, &watch);
 	l->service = xstrdup(service);
 	l->task = xstrdup(task);
-	l->options = *options;
-	l->begun_ms = world_mono_ms(world_of(l));
-	l->ops = ops;
-	l->arg = arg;
-	l->timer.fire = logs_check_fire;
-	l->soon.fire = logs_soon_fire;
-	l->watch = (struct store_watch){
-		.changed = logs_on_changed, .applied = logs_on_applied, .arg = l};
-	store_watch_add(manager_store(m), &l->watch);
-	DL_PREPEND(manager_services(m)->logs, l);
 	tasks_begin(l);
 	for (struct part *p = l->parts; p; p = p->next)
-		part_request(p);
-	/* Check immediately, so that nodes known to be down are not waited for. */
-	world_timer_start(world_of(l), &l->timer, 0);
+		logs_part_request(p);
 	return l;
 }
 
@@ -659,6 +647,7 @@ void service_logs_close(struct service_logs *l)
 		l->parts = p->next;
 		part_free(p);
 	}
+	strmap_done(&l->nodes);
 	free(l->service);
 	free(l->task);
 	free(l);

@@ -56,6 +56,7 @@ enum data_kind {
 	DATA_KIND_LOGS = 0,
 	DATA_KIND_EXEC = 1,
 	DATA_KIND_TRANSFER = 2,
+	DATA_KIND_ACCESS_LOG = 3, /* the proxy's; it has the frames of logs */
 };
 
 /* Where to resume a task's log: skip entries before `since`, and the first `skip` at that time. */
@@ -67,6 +68,23 @@ struct data_task {
 	struct table_rest *rest;
 };
 extern const struct table data_task_table;
+
+/* The lines of the proxy's access log that a reader wants. */
+struct data_access {
+	bool limited; /* to the routes of `services` */
+	struct strs services;
+	int64_t since;     /* ns */
+	uint64_t position; /* of the last entry that was received, or 0 */
+	struct table_rest *rest;
+};
+extern const struct table data_access_table;
+
+/* The `stream` of that log's entries. These numbers are on the wire. */
+enum data_access_stream {
+	DATA_ACCESS_POSITION = 0, /* it has only a position */
+	DATA_ACCESS_LINE = 1,     /* see model/proxy/access_entry.h */
+	DATA_ACCESS_WARNING = 2,  /* why entries are missing */
+};
 
 /* A request to a node for the logs of its tasks, or to run a process in one of them. */
 struct data_request {
@@ -81,9 +99,10 @@ struct data_request {
 	bool err;
 	bool all; /* send all entries, not the last `tail` of each task */
 	uint64_t tail;
-	int64_t until; /* in ns; 0 means no limit */
-	uint32_t kind; /* enum data_kind */
-	char *task;    /* DATA_KIND_EXEC: the target task */
+	int64_t until;              /* in ns; 0 means no limit */
+	uint32_t kind;              /* enum data_kind */
+	char *task;                 /* DATA_KIND_EXEC: the target task */
+	struct data_access *access; /* DATA_KIND_ACCESS_LOG */
 	struct table_rest *rest;
 };
 extern const struct table data_request_table;
@@ -100,7 +119,8 @@ struct data_entry {
 	uint32_t stream; /* 1 for stdout, 2 for stderr */
 	int64_t time;    /* ns */
 	struct bytes text;
-	char *details; /* "a=1,b=2" with URL-encoded names and values, or NULL */
+	char *details;     /* "a=1,b=2" with URL-encoded names and values, or NULL */
+	uint64_t position; /* in the access log: where to resume after this entry, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table data_entry_table;

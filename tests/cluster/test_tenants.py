@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import pytest
+from proxylib import enable, wait_served
 from repositorylib import Repository
 from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, shoal, token
@@ -110,6 +111,7 @@ def tenants(make_shared_cluster):
     swarm = make_shared_cluster(1, 1, LISTEN, "--tls-swarm")
     Client(swarm).wait_status("m1", 401)
     shoal(swarm, "m1", "network", "create", "--driver=overlay", "shared")
+    enable(swarm)
     made = [Tenant(swarm, scope, stack, 8000 + i) for i, (scope, stack) in enumerate(TENANTS.items())]
     for tenant, service in itertools.product(made, ("web", "db", "open")):
         tenant.task(service)
@@ -225,6 +227,13 @@ def exhausts_quota(a, b):
     return refused
 
 
+def sees_request(a, b):
+    name = f"t{b.port}.example.test"
+    wait_served(b.swarm, "w1", name, status=308, tls=False)
+    wait_for("the request is logged", lambda: b.finds("/proxy/logs", name))
+    return a.finds("/proxy/logs", name)
+
+
 BLOCKED = {
     "API: list services": lambda a, b: a.finds("/services", b.web),
     "API: list tasks": lambda a, b: a.finds("/tasks", b.task("web")["ID"]),
@@ -232,6 +241,8 @@ BLOCKED = {
     "API: list networks": lambda a, b: a.finds("/networks", f"{b.stack}_default"),
     "API: list secrets": lambda a, b: a.finds("/secrets", f"{b.stack}_key"),
     "API: list routes": lambda a, b: a.finds("/proxy/routes", b.id("services", "open")),
+    "API: read the access log": sees_request,
+    "API: access log of a service": lambda a, b: a.may("GET", f"/proxy/logs?service={b.stack}_open"),
     "API: events": lambda a, b: a.finds(f"/events?since=1&until={time.time():.6f}", b.web),
     "API: problems": lambda a, b: a.finds("/problems", f"{b.stack}_stuck"),
     "API: problems of a standby": lambda a, b: a.finds("/problems", f"standby-missing/{b.id('services', 'web')}/1"),

@@ -126,7 +126,9 @@ class Proxy:
                                             "http": f"fd@{fds[1]}", "https": f"fd@{fds[2]}",
                                             "front": json.dumps(self.front), "connections": self.connections,
                                             "http_port": self.http_port, "https_port": self.https_port})
-            process = subprocess.Popen([self.program, "-db", "-f", "haproxy.cfg"], cwd=self.dir, pass_fds=fds)
+            with open(self.dir / "access.log", "ab") as log:
+                process = subprocess.Popen([self.program, "-db", "-f", "haproxy.cfg"], cwd=self.dir, pass_fds=fds,
+                                           stdout=log)
             self.stack.callback(self.stack.enter_context(process).kill)
             self.admin = admin.getsockname()
         self.processes.append(process)

@@ -9,6 +9,7 @@
 
 #include "agent/proxy/config/config.h"
 #include "base/crypt/secret_memory.h"
+#include "model/proxy/access_entry.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -121,6 +122,23 @@ static void render(struct proxy_config *c, const json_t *from, struct err *e)
 	table_done(&proxy_front_table, &layout.front);
 }
 
+/* Returns a line of the access log as JSON in a static buffer, or "" if it is no request. */
+static const char *parse(const json_t *line)
+{
+	static char text[4 * LIMIT_ACCESS_LINE];
+	json_auto_t *fields = NULL;
+	struct access_entry x;
+
+	if (!access_entry_parse(json_string_value(line), json_string_length(line), &x))
+		return "";
+	fields = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:i}", "client", x.client,
+			   "method", x.method, "host", x.host, "path", x.path, "service", x.service,
+			   "task", x.task, "error", str_or_empty(x.error), "status", x.status,
+			   "bytes", (int)x.bytes, "duration_ms", (int)x.duration_ms);
+	text[json_dumpb(fields, text, sizeof text - 1, 0)] = '\0';
+	return text;
+}
+
 static const char *run(struct proxy_config *c, const char *op, const json_t *arg, struct err *e)
 {
 	const char *command = "";
@@ -129,6 +147,8 @@ static const char *run(struct proxy_config *c, const char *op, const json_t *arg
 		return proxy_config_next(c, &command) == PROXY_STEP_RELOAD ? "reload" : command;
 	if (strcmp(op, "check") == 0)
 		return proxy_config_check_certificate(c, e) > 0 ? "checked" : e->msg;
+	if (strcmp(op, "parse") == 0)
+		return parse(arg);
 	if (strcmp(op, "error") == 0)
 		return str_or_empty(proxy_config_error(c));
 	if (strcmp(op, "update") == 0)

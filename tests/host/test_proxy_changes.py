@@ -120,7 +120,7 @@ def test_backends_are_reused_and_grow_to_a_thousand(proxy):
     assert replace("b", LIMIT_PROXY_SPARE_BACKENDS + 1) == replace("b", 1000) == ["reload"]
     assert replace("b", 1000) == []
     assert all(outcome(f"{n}.test") == f"b{n % 3}" for n in range(1000))
-    assert len(proxy.update(routes={"b7": route("7.test", sticky="true")})) == 2
+    assert len(proxy.update(routes={"b7": route("7.test", timeout="5s")})) == 2
 
 
 @pytest.mark.slow

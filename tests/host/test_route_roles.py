@@ -27,7 +27,7 @@ TABLE = [
         GET /stacks, GET /stacks/{name}, GET /stacks/{name}/versions, GET /quotas, GET /quotas/{name},
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
-        GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/ca,
+        GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/logs, GET /proxy/ca,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json,
         GET /nodes/{id}/volumes, GET /slots, GET /backup/snapshots"""),

@@ -64,6 +64,7 @@ const COLUMNS = {
   Certificate: certificate, "Requests/s": ({ traffic }) => traffic?.RequestsPerSecond.toFixed(1),
   "Errors (5xx)": ifBusy(t => `${(100 * t.ErrorsPerSecond / t.RequestsPerSecond).toFixed(1)}%`),
   Latency: ifBusy(t => t.LatencyMs < 1 ? "<1 ms" : `${t.LatencyMs.toFixed(0)} ms`),
+  Log: ({ route }) => route.ID !== UI_ROUTE && h("a", { href: `#/routes/${route.ID.split(".")[0]}` }, "Requests"),
 };
 
 /** @param {ProxyNode[]} nodes */
@@ -79,7 +80,8 @@ export function routes(id, tab, signal) {
     loaded = await Promise.all([get("/proxy", attempt), get("/proxy/routes", attempt), get("/proxy/nodes", attempt)]);
   }, ROUTES_MS);
   return () => {
-    const top = [heading("Routes", null, filterInput("Filter routes")), loop.error && h("p.error", { role: "alert" }, loop.error)];
+    const top = [heading("Routes", null, h("a", { href: "#/routes/all" }, "Access log"), filterInput("Filter routes")),
+      loop.error && h("p.error", { role: "alert" }, loop.error)];
     if (!loaded) return [...top, panel("", empty("Loading…"))];
     const [{ Enabled }, list, nodes] = loaded;
     const matches = filter();

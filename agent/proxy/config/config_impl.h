@@ -19,6 +19,7 @@ enum entry_kind {
 	ENTRY_CHALLENGE, /* token -> response */
 	ENTRY_HOST,      /* host -> "1"; see proxy_hosts_count() */
 	ENTRY_OPTION,    /* "BACKEND/HEADER" -> base64; "BACKEND/" -> its rate limit */
+	ENTRY_TASK,      /* server -> task; see proxy_server_key() */
 	ENTRY_MAPS,
 	ENTRY_SERVER = ENTRY_MAPS, /* "BACKEND/NAME" -> weight */
 	ENTRY_CERTIFICATE,         /* host -> digest */
@@ -75,7 +76,7 @@ struct proxy_service {
 	bool has_canary;
 	bool customized; /* HAProxy's backend has rules of its own, unlike a spare one */
 	uint64_t mark;
-	struct entry *lines, *servers;
+	struct entry *lines, *servers, *sticky_tasks;
 	UT_hash_handle hh;
 };
 
@@ -143,6 +144,12 @@ void proxy_options_put(struct proxy_config *c, struct proxy_service *s);
 
 /* Makes the service's servers those of its route and tasks. */
 void proxy_servers_put(struct proxy_config *c, struct proxy_service *s);
+
+/* log_format.c */
+
+/* Returns "BACKEND/NAME", with a name that tells the access log the task. The caller frees it. */
+char *proxy_server_key(struct proxy_config *c, struct proxy_service *s, const char *task,
+		       const char *digest);
 
 /* render.c */
 

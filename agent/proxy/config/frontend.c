@@ -30,7 +30,7 @@ static const char name_rules[] =
 	" unless plain_path || { var(req.decoded) -m reg '(?s)^(?!.*/\\.\\.(/|$))/' }\n";
 
 static const char route_rules[] =
-	REPLY(404, "No route matches this host and path.") " if !routed || { var(txn.route) -m str :N }\n"
+	REPLY(404, "No route matches this host and path.") " if !routed || { var(txn.route) -m beg :N@ }\n"
 	REPLY(400, "The path is ambiguous.")
 	" unless plain_path || { var(req.other),strcmp(txn.route) eq 0 }\n"
 	" http-request allow if { var(txn.route) -m beg b }\n"
@@ -136,12 +136,14 @@ void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls
 	(void)buf_addf(b, " bind unix@%s/%s.sock name " RELAY " mode 600 accept-proxy\n",
 		       l->socket_dir, scheme);
 	proxy_connection_rules_render(b, l);
+	proxy_log_rules_render(b, l->front.access_log);
 	request_rules_render(b, l, tls);
 	proxy_option_rules_render(b);
 	(void)buf_addf(b,
 		       " default_backend successor_%s\n"
 		       "backend successor_%s from internal\n"
 		       " http-request deny deny_status 503 unless { stopping }\n"
+		       " http-request set-log-level silent\n" /* the successor logs it */
 		       " server successor unix@%s/%s.sock send-proxy-v2\n",
 		       scheme, scheme, l->socket_dir, scheme);
 }

@@ -49,9 +49,9 @@ static void address_list_put(struct proxy_config *c, struct proxy_service *s,
 		allowed_put(c, s, ret_name, subnet);
 }
 
-/* Returns a route's value in a map, which the caller frees. README.md has the format. */
-static char *route_value(const struct proxy_config *c, const struct proxy_service *s, bool tls,
-			 bool redirect, const char *list)
+/* Returns the part of a route's value before "@", which the caller frees. */
+static char *route_settings(const struct proxy_config *c, const struct proxy_service *s, bool tls,
+			    bool redirect, const char *list)
 {
 	const struct proxy_route *r = s->route;
 	uint32_t timeout = r->timeout_ms ? r->timeout_ms : c->timeout_ms;
@@ -80,6 +80,15 @@ static char *route_value(const struct proxy_config *c, const struct proxy_servic
 		return xasprintf("b%zu", s->backend);
 	return xasprintf(":%s:b%zu:%s:%s:%u:%u%s", flags, s->backend, r->path, list, timeout, idle,
 			 last);
+}
+
+/* Returns a route's value in a map, which the caller frees. README.md has the format. */
+static char *route_value(const struct proxy_config *c, const struct proxy_service *s, bool tls,
+			 bool redirect, const char *list)
+{
+	auto_free char *settings = route_settings(c, s, tls, redirect, list);
+
+	return xasprintf("%s@%s", settings, s->id);
 }
 
 void proxy_lines_put(struct proxy_config *c, struct proxy_service *s)

@@ -26,7 +26,7 @@ static const char option_rules[] =
 	" http-after-response set-header " ROUTE_HSTS
 	" %[" FIELD(-1) ",concat(/" ROUTE_HSTS "),map_str(options.map),b64dec] if " FLAG("H") "\n"
 	" use_backend %[" FIELD(3) "] if { var(txn.flags) -m found }\n"
-	" use_backend %[var(txn.route)]\n";
+	" use_backend %[var(txn.route),field(1,@)]\n";
 /* clang-format on */
 
 void proxy_option_rules_render(struct buf *b)

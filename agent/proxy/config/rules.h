@@ -6,7 +6,7 @@
 #include "agent/proxy/config/config_impl.h"
 
 /* A field of the route's value in a map, and a test of the flags in that value. */
-#define FIELD(n) "var(txn.route),field(" #n ",:)"
+#define FIELD(n) "var(txn.route),field(1,@),field(" #n ",:)"
 #define FLAG(letter) "{ var(txn.flags) -m sub " letter " }"
 #define REPLY(status, text) \
 	" http-request return status " #status " content-type text/plain string \"" text "\\n\""
@@ -68,6 +68,11 @@ void proxy_backend_options_render(struct buf *b, size_t backend, const struct ro
 void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c);
 /* `s` is NULL for a spare backend. */
 void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_service *s);
+
+/* log_format.c */
+
+/* Appends a frontend's settings for the access log. They precede its rules. */
+void proxy_log_rules_render(struct buf *b, enum access_log_mode mode);
 
 /* login.c */
 

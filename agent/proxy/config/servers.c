@@ -58,7 +58,7 @@ static struct entry *server_claim(struct proxy_config *c, struct proxy_service *
 					  task->backup && !s->route->sticky ? " backup" : "");
 	auto_free char *identity = xasprintf("%s %s", task->task, fixed);
 	auto_free char *key =
-		xasprintf("b%zu/%s", s->backend, proxy_digest(identity, strlen(identity), name));
+		proxy_server_key(c, s, task->task, proxy_digest(identity, strlen(identity), name));
 	struct entry *x = proxy_entry_claim(c, &s->servers, ENTRY_SERVER, key);
 
 	if (!x->options) {
@@ -98,5 +98,6 @@ void proxy_servers_put(struct proxy_config *c, struct proxy_service *s)
 				only_by_cookie ? QUEUE_OLD_SERVERS : queue);
 	}
 	proxy_entries_sweep(c, s->servers);
+	proxy_entries_sweep(c, s->sticky_tasks);
 	proxy_lost_servers_abort(c, s);
 }

@@ -1,0 +1,51 @@
+/*
+ * The access log, which the frontends write to HAProxy's standard output. The format is described
+ * in model/proxy/access_entry.h.
+ */
+#include <string.h>
+
+#include "agent/proxy/config/rules.h"
+#include "base/limits/network/proxy_log.h"
+
+/* clang-format off */
+/* No rule is needed, and neither %hr nor %HPO passes a control character or a query. */
+static const char log_format[] =
+	" log-format '%ST %[date(0,us)] %[var(txn.route),field(2,@)] %ci %B %Ta %Tr %ts"
+	" %s %[srv_name,map_str(tasks.map)] %hr %HM %HPO";
+
+/* The web UI's queries are left out, because its clients could put a token there. */
+static const char query_rule[] =
+	" http-request set-var-fmt(txn.query) +%[query,url_enc] if { query -m found }"
+	" !{ req.fhdr(host),field(1,:),lower,rtrim(.),concat(/),map_str(https.map) -m end @" ROUTE_UI " }\n";
+/* clang-format on */
+
+void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
+{
+	if (mode == ACCESS_LOG_OFF)
+		return;
+	(void)buf_addf(b,
+		       " no log\n log stdout len %d format raw local0 info\n"
+		       " no option dontlog-normal\n"
+		       " capture request header host len %d\n%s",
+		       LIMIT_ACCESS_LINE, LIMIT_ACCESS_HOST + 1, log_format);
+	if (mode == ACCESS_LOG_QUERY)
+		(void)buf_addf(b, "?%%[var(txn.query)]'\n%s", query_rule);
+	else
+		(void)buf_adds(b, "'\n");
+}
+
+/*
+ * The name of a sticky route's server is a cookie, which must stay the same across releases and
+ * should not reveal the task. A map has the task of such a server.
+ */
+char *proxy_server_key(struct proxy_config *c, struct proxy_service *s, const char *task,
+		       const char *digest)
+{
+	if (!*task || task[strspn(task, "abcdefghijklmnopqrstuvwxyz0123456789")])
+		return xasprintf("b%zu/%s", s->backend, digest);
+	if (!s->route->sticky)
+		return xasprintf("b%zu/%s_%s", s->backend, task, digest + DIGEST_TEXT / 2);
+	proxy_entry_set(c, proxy_entry_claim(c, &s->sticky_tasks, ENTRY_TASK, digest), task,
+			QUEUE_PREPARE);
+	return xasprintf("b%zu/%s", s->backend, digest);
+}

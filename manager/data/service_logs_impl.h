@@ -1,0 +1,62 @@
+/*
+ * The state of a merged log. service_logs.c merges it, and selects the parts for a service's tasks.
+ * proxy_logs.c selects those for the proxy's access log.
+ */
+#pragma once
+
+#include "manager/world/world.h"
+#include "manager/data/data.h"
+#include "manager/data/service_logs.h"
+#include "manager/store/store.h"
+
+struct queued {
+	struct data_entry entry;
+	struct queued *next;
+};
+
+struct part {
+	struct service_logs *logs;
+	struct data_open_request pending;
+	char node[ID_CLUSTER_LEN + 1];
+	struct stream *stream;
+	struct queued *first, **last;
+	size_t bytes;
+	bool caught_up; /* it has sent its backlog, so merging no longer waits for it */
+	bool ended, missing, paused;
+	bool again; /* its stream broke and must be requested again */
+	uint64_t requested_ms;
+	uint64_t unreadable; /* tasks whose logs the node reports as incomplete */
+	char unreadable_why[128];
+	struct part *next;
+};
+
+struct service_logs {
+	struct manager *manager;
+	char *service, *task;
+	struct service_logs_options options;
+	const struct service_logs_ops *ops;
+	void *arg;
+	struct part *parts;
+	size_t n_tasks;
+	struct world_timer timer, soon;
+	struct store_watch watch;
+	bool paused, failed, gone; /* `gone`: the service has been or is being removed */
+	bool denied;               /* the reader may no longer see the service */
+	bool stopped, timed_out;
+	uint64_t begun_ms;
+	/* These are set only for the access log. */
+	void (*on_missing)(struct part *p);
+	struct strmap nodes; /* that have had a part */
+	struct service_logs *prev, *next;
+};
+
+/* Returns a reader without parts, which is the argument of the callbacks in `watch`. */
+struct service_logs *logs_new(struct manager *m, const struct service_logs_options *options,
+			      const struct service_logs_ops *ops, void *arg,
+			      const struct store_watch *watch);
+/* Adds a part. Complete its request, and then call logs_part_request(). */
+struct part *logs_part_new(struct service_logs *l, const char *node);
+void logs_part_request(struct part *p);
+/* Takes over the contents of `entry`. */
+void logs_queue_push(struct part *p, const struct data_entry *entry);
+void logs_pump_soon(struct service_logs *l);

@@ -1,0 +1,220 @@
+"""`shoal proxy logs`: the access log of all nodes, who may read it, and what happens when it cannot be written."""
+
+import contextlib
+import json
+import re
+import subprocess
+
+import pytest
+from browserlib import ENTER, Browser, axe_source, in_hub
+from faultlib import parent
+from proxylib import connect, enable, fetch, haproxy_pids, request, wait_served, web_service
+from swarmlib import BIN
+from tokenlib import LISTEN, Client, shoal, token, wait_closed
+from trafficlib import HUB, node_address
+from waiting import wait_for
+
+pytestmark = pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")
+NAME = "web.localhost"
+STACK = "com.docker.stack.namespace"
+PLAIN = {"shoal.http.https": "optional"}
+
+
+@pytest.fixture(autouse=True)
+def enabled(swarm, mended):
+    swarm.ask("m1", "DELETE", "/proxy")
+    wait_for("the logs are deleted", lambda: not any(log_dir(swarm, node).exists() for node in ("m1", "w1")))
+    enable(swarm, "--access-log", "on", "--constraint", "", "--ui-host", "")
+
+
+def log_dir(swarm, node):
+    return swarm.dir / node / "data" / "proxy-log"
+
+
+def command(swarm, *argv):
+    return [BIN / "shoal", "-H", f"unix://{swarm.socket('m1')}", "proxy", "logs", *argv]
+
+
+def logs(swarm, *argv):
+    return subprocess.run(command(swarm, *argv), text=True, capture_output=True, timeout=90, check=False)
+
+
+def paths(swarm, *argv):
+    return [path for path in logs(swarm, "--format", "{{.Path}}", *argv).stdout.split() if path != "/"]
+
+
+def visit(swarm, node, path, name=NAME):
+    """Sends a request, and waits until the node has saved it."""
+    fetch(swarm, node, name, path, tls=False)
+    wait_for(f"{path} is saved", lambda: any(path.split("?")[0].encode() in file.read_bytes()
+                                             for file in log_dir(swarm, node).glob("*")))
+
+
+def routed(swarm, name, host, stack=None, nodes=("m1", "w1")):
+    """Creates a service without tasks, whose route responds with 503."""
+    web_service(swarm, name, host, 0, {**PLAIN, **({STACK: stack} if stack else {})})
+    for node in nodes:
+        wait_served(swarm, node, host, status=503, tls=False)
+
+
+@contextlib.contextmanager
+def following(swarm, tmp_path, *argv):
+    """Yields a function that waits until a follower has printed a text, and returns its output."""
+    output = tmp_path / "followed"
+    with output.open("w") as file, subprocess.Popen(command(swarm, "--follow", *argv), stdout=file, stderr=file) as process:
+        try:
+            yield lambda text: wait_for(text, lambda: text in output.read_text() and output.read_text(), 60,
+                                        show=output.read_text)
+        finally:
+            process.kill()
+
+
+def test_requests_of_all_nodes_are_shown_in_order(swarm):
+    task, = web_service(swarm, "web", NAME, labels=PLAIN)
+    for node in "m1", "w1":
+        wait_served(swarm, node, NAME, tls=False)
+    for node, path in ("w1", "/1?secret"), ("m1", "/2"), ("w1", "/3"), ("m1", "/index.html"):
+        visit(swarm, node, path)
+    visit(swarm, "m1", "/unrouted", "other.localhost")
+    assert paths(swarm) == ["/1", "/2", "/3", "/index.html", "/unrouted"]
+    assert paths(swarm, "web", "--tail", "1") == ["/3", "/index.html"]
+    line = logs(swarm, "web").stdout.splitlines()[-1]
+    assert re.fullmatch(rf"[-\d]+T[:\d]+\.\d{{3}}Z {HUB} GET {NAME} /index.html 200 \d+B [\d.]+m?s web.{task['ID'][:12]}@m1", line)
+    row = json.loads(logs(swarm, "web", "--format", "json").stdout.splitlines()[-2])
+    assert (row["Status"], row["TaskID"], row["Node"], row["ServiceID"]) == (404, task["ID"], "w1", task["ServiceID"])
+    assert paths(swarm, "web", "--since", row["Time"]) == ["/3", "/index.html"]
+    assert not any(b"secret" in file.read_bytes() for file in log_dir(swarm, "w1").iterdir())
+    assert "not found" in logs(swarm, "missing").stderr
+
+
+@pytest.mark.slow
+def test_the_setting_adds_queries_or_turns_the_log_off(swarm):
+    routed(swarm, "web", NAME)
+    enable(swarm, "--access-log", "query")
+    visit(swarm, "w1", "/a?b=c")
+    enable(swarm, "--access-log", "off")
+    assert paths(swarm) == ["/a?b=c"] and "the access log is off" in logs(swarm).stderr
+    shoal(swarm, "m1", "proxy", "disable")
+    assert "the proxy is disabled" in logs(swarm).stderr
+
+
+@pytest.mark.slow
+def test_a_team_sees_only_its_services_and_no_earlier_owner(swarm):
+    routed(swarm, "shop_web", NAME, "blog")
+    visit(swarm, "w1", "/earlier")
+    swarm.ask("m1", "DELETE", "/services/shop_web")
+    wait_served(swarm, "w1", NAME, status=404, tls=False)
+    routed(swarm, "shop_web", NAME, "shop")
+    routed(swarm, "blog_web", "blog.localhost", "blog")
+    for path, name in ("/own", NAME), ("/foreign", "blog.localhost"), ("/unrouted", "other.localhost"):
+        visit(swarm, "w1", path, name)
+    team = Client(swarm, token(swarm, "shop", "read", Stacks=["shop"]))
+    team.wait_status("m1", 200)
+    for query in "", "?tail=1", "?service=shop_web":
+        rows = [json.loads(line) for line in team.ask("m1", path=f"/proxy/logs{query}").body.splitlines()]
+        assert [row["Path"] for row in rows if row["Path"] != "/"] == ["/own"]
+        assert {row["Service"] for row in rows} == {"shop_web"}
+    assert team.ask("m1", path="/proxy/logs?service=blog_web").status == 404
+
+    stream, received = team.stream("m1", "GET", "/proxy/logs?follow=1&tail=1"), b""
+    stream.settimeout(60)
+    routed(swarm, "shop_new", "new.localhost", "shop")
+    visit(swarm, "w1", "/foreign", "blog.localhost")
+    visit(swarm, "w1", "/new", "new.localhost")
+    while b"/new" not in received:
+        received += stream.recv(65536) or pytest.fail(received)
+    assert b"/foreign" not in received and received.count(b"/own") == 1
+    swarm.ask("m1", "DELETE", "/tokens/shop")
+    wait_closed({"follower": stream})
+
+
+@pytest.mark.slow
+def test_a_follower_gets_new_nodes_and_outlasts_a_restart(swarm, tmp_path):
+    enable(swarm, "--constraint", "node.role==manager")
+    routed(swarm, "web", NAME, nodes=["m1"])
+    with following(swarm, tmp_path, "--tail", "1") as wait_printed:
+        wait_printed("(no task was ready)")
+        enable(swarm, "--constraint", "")
+        visit(swarm, "w1", "/joined")
+        wait_printed("/joined")
+        swarm.tool("stop", "w1")
+        try:
+            fetch(swarm, "w1", NAME, "/meanwhile", tls=False)
+            wait_printed("node w1: the node does not respond")
+            partial = logs(swarm)
+            assert partial.returncode == 1 and "node w1" in partial.stderr and "@m1" in partial.stdout
+        finally:
+            swarm.tool("start", "w1")
+        assert wait_printed("/meanwhile").count("/joined") == 1
+    assert paths(swarm) == ["/joined", "/meanwhile"]
+
+
+def lost(swarm):
+    return sum(map(int, re.findall(r"node w1: at least (\d+) requests", logs(swarm, "web", "--format", " ").stderr)))
+
+
+@pytest.mark.slow
+def test_what_overflows_without_a_daemon_is_counted_once(swarm):
+    routed(swarm, "web", NAME)
+    visit(swarm, "w1", "/first")
+    count, path = 2600, "/" + '"' * 1000  # two such lines never share a page of the FIFO
+    swarm.tool("stop", "w1")
+    try:
+        with contextlib.closing(connect(swarm, "w1", NAME, tls=False)) as connection:
+            assert {request(connection, path).status for _ in range(count)} == {503}
+    finally:
+        swarm.tool("start", "w1")
+    assert wait_for("the loss is reported", lambda: lost(swarm), 60) + paths(swarm).count("[cut]") == count
+    before, pids = lost(swarm), haproxy_pids(swarm, "w1")
+    swarm.tool("kill", "w1")
+    swarm.tool("start", "w1")
+    wait_for("a new HAProxy", lambda: not set(pids) & set(haproxy_pids(swarm, "w1")), 60)
+    visit(swarm, "w1", "/last")
+    wait_for("the node is read", lambda: "/last" in paths(swarm), 60)
+    assert lost(swarm) == before
+
+
+@pytest.mark.slow
+def test_a_log_that_cannot_be_written_stops_no_request(swarm):
+    routed(swarm, "web", NAME)
+    visit(swarm, "w1", "/first")
+    enter = ["nsenter", "-m", "-t", str(parent(haproxy_pids(swarm, "w1")[-1]))]
+    subprocess.run([*enter, "mount", "-t", "tmpfs", "-o", "nr_inodes=1", "full", log_dir(swarm, "w1")], check=True)
+    try:
+        assert [fetch(swarm, "w1", NAME, "/full", tls=False).status for _ in range(3)] == [503] * 3
+        wait_for("a warning", lambda: "cannot be written: No space left" in logs(swarm).stderr)
+    finally:
+        subprocess.run([*enter, "umount", "--lazy", log_dir(swarm, "w1")], check=True)
+    wait_for("each request is saved or counted", lambda: lost(swarm) + paths(swarm).count("/full") == 3, 60)
+
+
+@pytest.mark.slow
+def test_the_ui_follows_the_requests_of_a_route(swarm, tmp_path):
+    axe_source()
+    enable(swarm, "--ui-host", "ui.localhost")
+    routed(swarm, "web", NAME)
+    wait_served(swarm, "w1", "ui.localhost", "/ui/")
+    markup = "/<img/src=x><b>bold</b>"
+    with in_hub(swarm), Browser(tmp_path, {"ui.localhost": node_address("w1")}) as page:
+        page.driver.get("https://ui.localhost/")
+        page.type("[name=value]", token(swarm, "alice", "read") + ENTER)
+        page.click("Routes")
+        page.click("Requests")
+        page.sees("Requests to web", "no task was ready")
+        fetch(swarm, "m1", NAME, markup, tls=False)
+        page.sees(f"GET {NAME}{markup}", HUB, "503")
+        assert "ui.localhost" not in page.text()
+        assert page.run("return document.querySelectorAll('td img, td b').length") == 0
+        page.audit("requests")
+        page.click("Routes")
+        page.click("Access log")
+        page.sees("GET ui.localhost/ui/", markup)
+
+
+@pytest.mark.slow
+def test_the_log_goes_when_the_node_leaves(make_cluster):
+    swarm = make_cluster(1, 0)
+    enable(swarm)
+    visit(swarm, "m1", "/first")
+    swarm.ask("m1", "POST", "/swarm/leave?force=1")
+    wait_for("the log is deleted", lambda: not log_dir(swarm, "m1").exists())
