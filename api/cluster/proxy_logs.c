@@ -37,8 +37,8 @@ static void loss_add(struct reading *f, const char *node, const struct access_en
 	time_format(x->time - x->time % NS_PER_SEC, when);
 	if (!access_is_scoped(f->token))
 		(void)snprintf(count, sizeof count, "at least %" PRId64, x->lost);
-	text = xasprintf("%s requests before %s were not logged, because the daemon was stopped or "
-			 "too slow, or the disk was full",
+	text = xasprintf("%s requests before %s were not logged, because the node was overloaded, "
+			 "its daemon was stopped, or its disk was full",
 			 count, when);
 	warning_add(&f->out.waiting, "lost", node, text);
 }

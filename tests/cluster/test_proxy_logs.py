@@ -3,8 +3,10 @@
 import contextlib
 import json
 import re
+import shutil
 import subprocess
 
+import outside
 import pytest
 from browserlib import ENTER, Browser, axe_source, in_hub
 from faultlib import parent
@@ -61,7 +63,8 @@ def routed(swarm, name, host, stack=None, nodes=("m1", "w1")):
 def following(swarm, tmp_path, *argv):
     """Yields a function that waits until a follower has printed a text, and returns its output."""
     output = tmp_path / "followed"
-    with output.open("w") as file, subprocess.Popen(command(swarm, "--follow", *argv), stdout=file, stderr=file) as process:
+    argv = command(swarm, "--follow", *argv)
+    with output.open("w") as file, subprocess.Popen(argv, stdout=file, stderr=file) as process:
         try:
             yield lambda text: wait_for(text, lambda: text in output.read_text() and output.read_text(), 60,
                                         show=output.read_text)
@@ -79,7 +82,8 @@ def test_requests_of_all_nodes_are_shown_in_order(swarm):
     assert paths(swarm) == ["/1", "/2", "/3", "/index.html", "/unrouted"]
     assert paths(swarm, "web", "--tail", "1") == ["/3", "/index.html"]
     line = logs(swarm, "web").stdout.splitlines()[-1]
-    assert re.fullmatch(rf"[-\d]+T[:\d]+\.\d{{3}}Z {HUB} GET {NAME} /index.html 200 \d+B [\d.]+m?s web.{task['ID'][:12]}@m1", line)
+    assert re.fullmatch(rf"[-\d]+T[:\d]+\.\d{{3}}Z {HUB} GET {NAME} /index.html 200 \d+B [\d.]+m?s "
+                        f"web.{task['ID'][:12]}@m1", line)
     row = json.loads(logs(swarm, "web", "--format", "json").stdout.splitlines()[-2])
     assert (row["Status"], row["TaskID"], row["Node"], row["ServiceID"]) == (404, task["ID"], "w1", task["ServiceID"])
     assert paths(swarm, "web", "--since", row["Time"]) == ["/3", "/index.html"]
@@ -218,3 +222,28 @@ def test_the_log_goes_when_the_node_leaves(make_cluster):
     visit(swarm, "m1", "/first")
     swarm.ask("m1", "POST", "/swarm/leave?force=1")
     wait_for("the log is deleted", lambda: not log_dir(swarm, "m1").exists())
+
+
+@pytest.mark.slow
+@pytest.mark.peers
+def test_an_old_node_is_named_until_it_is_upgraded(make_cluster, tmp_path):
+    programs = tmp_path / "bin"
+    shutil.copytree(outside.release_programs("3c72b06d"), programs)
+    swarm = make_cluster(1, 1, shoald=programs / "shoald")
+    enable(swarm)
+    web_service(swarm, "web", NAME, 0, PLAIN)
+    shutil.rmtree(programs)
+    shutil.copytree(BIN, programs)
+
+    def upgrade(node):
+        swarm.tool("kill", node)
+        swarm.tool("start", node)
+        swarm.leader()
+
+    upgrade("m1")
+    assert "node w1: its version of Shoal has no access log" in logs(swarm).stderr
+    with following(swarm, tmp_path) as wait_printed:
+        wait_printed("node w1: its version")
+        upgrade("w1")
+        wait_for("a saved request", lambda: fetch(swarm, "w1", NAME, tls=False) and log_dir(swarm, "w1").exists())
+        wait_printed("web@w1")
