@@ -55,12 +55,12 @@ export function requests(id, tab, signal) {
     const matches = filter();
     const found = (paused ?? list).filter(r => matches(r.Client, r.Method, r.Host + r.Path, String(r.Status), r.Error, r.Service, r.Node));
     return [
-      heading(service ? `Requests to ${state.service.get(service)?.Spec.Name ?? service}` : "Requests", null, filterInput("Filter requests"),
-        button(paused ? "Follow" : "Pause", () => { paused = paused ? null : [...list]; redraw(); })),
+      heading(service ? `Requests to ${state.service.get(service)?.Spec.Name ?? service}` : "Requests", null,
+        filterInput("Filter requests"), button(paused ? "Follow" : "Pause", () => { paused = paused ? null : [...list]; redraw(); })),
       stream.error && h("p.error", { role: "alert" }, `${stream.error} Retrying.`),
       ...warnings.map(text => h("p.notice.warn", null, `Warning: ${text}.`)),
       panel("", table(found.reverse(), list.length ? "No recent request matches." : "There are no requests.", COLUMNS)),
-      h("p.muted", null, `This page starts with each node's last ${TAIL} requests, and keeps ${KEPT}. `, h("code", null, "shoal proxy logs"),
-        " shows earlier ones.")];
+      h("p.muted", null, `This page starts with each node's last ${TAIL} requests, and keeps ${KEPT}. `,
+        h("code", null, "shoal proxy logs"), " shows earlier ones.")];
   };
 }

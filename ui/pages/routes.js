@@ -10,7 +10,10 @@ import { badge, empty, filterInput, heading, nodeLink, panel, serviceLink, table
 /** @typedef {{Source: "acme" | "local" | "secret", Wanted: string, Issuer: string, NotAfter: string, Failure?: string}} Certificate */
 /** @typedef {{Name: string, URL: string, Redirect?: boolean, Certificate?: Certificate}} Host */
 /** @typedef {{RequestsPerSecond: number, ErrorsPerSecond: number, LatencyMs: number}} Traffic */
-/** @typedef {{ID: string, Name: string, Route?: string, Error?: string, Tasks: number, ReadyTasks: number, Traffic?: Traffic, Hosts: Host[]}} Route */
+/**
+ * @typedef {{ID: string, Name: string, Route?: string, Error?: string, Tasks: number, ReadyTasks: number, Traffic?: Traffic,
+ *   Hosts: Host[]}} Route
+ */
 /** @typedef {{ID: string, Hostname: string, State: string, Error?: string}} ProxyNode */
 /** @typedef {{route: Route, host?: Host, traffic?: Traffic}} Row */
 
