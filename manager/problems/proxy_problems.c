@@ -113,7 +113,7 @@ static void certificate_problems(const struct store *s, const struct certificate
 /* Returns how titles refer to a route. The caller frees it. */
 static char *route_title(const struct service *service, const char *id)
 {
-	if (*route_id_name(id))
+	if (service && *route_id_name(id))
 		return xasprintf("%s (%s)", service->spec.name, route_id_name(id));
 	return xstrdup(service ? service->spec.name : "the web UI");
 }

@@ -43,7 +43,8 @@ def fixture_swarm(request, make_shared_cluster, tmp_path_factory):
 
 def pages(*ports, address=""):
     """Returns a script that serves each port's number on that port."""
-    return "".join(f"mkdir /{p}; echo {p} >/{p}/index.html; httpd -p {address}{p} -h /{p}; " for p in ports) + "sleep 1d"
+    servers = [f"mkdir /{p}; echo {p} >/{p}/index.html; httpd -p {address}{p} -h /{p}" for p in ports]
+    return "; ".join([*servers, "sleep 1d"])
 
 
 def labels(flag, name, **values):
@@ -56,8 +57,8 @@ def create(swarm, *arguments):
 
 
 def test_each_route_leads_to_its_own_port(swarm):
-    created = succeeds(create(swarm, "--network=net", "--allow-from=other", "--http-host=one.test", "--http-host=two.test",
-                              "--http-port=80", *labels("label", "ui", port=81),
+    created = succeeds(create(swarm, "--network=net", "--allow-from=other", "--http-host=one.test",
+                              "--http-host=two.test", "--http-port=80", *labels("label", "ui", port=81),
                               *labels("label", "closed", port=81, allow="192.0.2.1"),
                               IMAGE, "sh", "-c", pages(80, 81, 82, address='$(hostname -i | cut -d" " -f1):')))
     for node in swarm.nodes:
@@ -67,7 +68,8 @@ def test_each_route_leads_to_its_own_port(swarm):
 
     def busy_routes():
         fetch(swarm, "m1", "ui.test")
-        return [r.get("Route") for r in swarm.get("m1", "/proxy/routes") if r.get("Traffic", {}).get("RequestsPerSecond")]
+        routes = swarm.get("m1", "/proxy/routes")
+        return [r.get("Route") for r in routes if r.get("Traffic", {}).get("RequestsPerSecond")]
 
     wait_for("traffic on the named route alone", lambda: busy_routes() == ["ui"])
     assert succeeds(shoal(swarm, "proxy", "ls", "--format={{.Route}}:{{.URL}}")).stdout.split() == [
@@ -82,8 +84,8 @@ def test_each_route_leads_to_its_own_port(swarm):
 
 
 def test_a_new_version_must_listen_on_every_port(swarm):
-    succeeds(create(swarm, "--update-order=start-first", *labels("label", "api", port=80), *labels("label", "ui", port=81),
-                    IMAGE, "sh", "-c", pages(80, 81)))
+    succeeds(create(swarm, "--update-order=start-first", *labels("label", "api", port=80),
+                    *labels("label", "ui", port=81), IMAGE, "sh", "-c", pages(80, 81)))
     failed = shoal(swarm, "service", "update", "--update-deadline=15s", f"--args=sh -c '{pages(80)}'", "web")
     assert failed.returncode == 1 and "not on the route's port 81" in failed.stderr, failed
     assert wait_served(swarm, "m1", "ui.test").text == "81"

@@ -16,7 +16,8 @@ PORT = 8443
 SERVER = """
 const [key, cert, port, strict] = process.argv.slice(1);
 const SNICallback = (name, done) => done(null, require("tls").createSecureContext({key, cert}));
-const server = require("http2").createSecureServer({allowHTTP1: true, ...strict ? {SNICallback} : {key, cert}}, (q, r) =>
+const options = {allowHTTP1: true, ...strict ? {SNICallback} : {key, cert}};
+const server = require("http2").createSecureServer(options, (q, r) =>
   r.end(JSON.stringify([q.httpVersion, q.socket.servername, q.socket.remotePort])));
 server.on("upgrade", (q, s) => s.end("HTTP/1.1 101 OK\\r\\nConnection: upgrade\\r\\nUpgrade: websocket\\r\\n" +
   "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n"));
