@@ -32,15 +32,15 @@ def shoal(directory, exchanges, haproxy):
 
     def report_lost(x):
         with lock:
-            proxy.set_tasks(x.host, {"port": x.port, "weight": 0, "lost": True})
+            proxy.set_tasks(f"s{x.port}", {"port": x.port, "weight": 0, "lost": True})
             list(proxy.steps())
 
     with running_proxy(directory, haproxy) as proxy, tasks_listening(exchanges):
         for x in exchanges:
-            proxy.set_tasks(x.host, {"port": x.port, "weight": 1})
+            proxy.set_tasks(f"s{x.port}", {"port": x.port, "weight": 1})
         proxy.update(certificates={NAMES: certificate(NAMES)}, routes={
-            x.host: route(x.host, protocol="h2c" if x.h2c else "http1", timeout=f"{x.timeout_s}s",
-                          idle_timeout=f"{x.idle_timeout_s}s") for x in exchanges})
+            f"s{x.port}": route(x.host, protocol="h2c" if x.h2c else "http1", timeout=f"{x.timeout_s}s",
+                                idle_timeout=f"{x.idle_timeout_s}s") for x in exchanges})
         yield report_lost
 
 

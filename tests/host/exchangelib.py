@@ -303,9 +303,12 @@ class Exchange:
 
     def await_request(self):
         """Waits until the task has what the client has sent, and prepares the response."""
-        self.task = self.task or self.accept(PAUSE_S if self.expected[1] == "nothing" else DEADLINE_S)
-        if not self.task:
-            raise NotForwarded
+        deadline = time.monotonic() + DEADLINE_S
+        while not self.task:
+            self.task = self.accept(0.1)
+            if not self.task and (self.client.receive(lambda: self.client.head, 0) or self.client.aborted or
+                                  time.monotonic() > deadline):
+                raise NotForwarded
         is_whole, size = self.client.sent == ALL, len(self.request_half) * (self.client.sent == BODY_BEGUN)
         assert self.task.receive(lambda: self.task.ended if is_whole else self.task.head and self.task.size >= size)
         fields = GRPC if self.protocol == "grpc" else ACCEPT if self.is_websocket else {}
