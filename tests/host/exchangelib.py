@@ -27,7 +27,7 @@ import threading
 import time
 
 import hpack
-from waiting import let_pass
+from waiting import let_pass, wait_for
 
 TIMEOUT_S = 3  # of the routes on which something stalls
 PAUSE_S = TIMEOUT_S + 2  # how long an end stalls, or watches that nothing happens
@@ -303,12 +303,13 @@ class Exchange:
 
     def await_request(self):
         """Waits until the task has what the client has sent, and prepares the response."""
-        deadline = time.monotonic() + DEADLINE_S
-        while not self.task:
-            self.task = self.accept(0.1)
-            if not self.task and (self.client.receive(lambda: self.client.head, 0) or self.client.aborted or
-                                  time.monotonic() > deadline):
-                raise NotForwarded
+        def is_decided():
+            self.task = self.task or self.accept(0.1)
+            return self.task or self.client.receive(lambda: self.client.head, 0) or self.client.aborted
+
+        wait_for(f"the request of {self.name}", is_decided, DEADLINE_S)
+        if not self.task:
+            raise NotForwarded
         is_whole, size = self.client.sent == ALL, len(self.request_half) * (self.client.sent == BODY_BEGUN)
         assert self.task.receive(lambda: self.task.ended if is_whole else self.task.head and self.task.size >= size)
         fields = GRPC if self.protocol == "grpc" else ACCEPT if self.is_websocket else {}
