@@ -8,7 +8,8 @@ UNUSED = {
     "it starts another swarm": ("rebuilding a swarm from its backups",),
     "it changes the profiles of the whole host": ("AppArmor",),
     "only clients implement it": ("SSH", "contexts", "alerting rules", "a Grafana dashboard"),
-    "only HAProxy implements it": ("WebSocket and gRPC",),
+    "only HAProxy implements it": ("WebSocket and gRPC", "trusted CDNs"),
+    "it needs a DNS server with zones, and shares the issuer with HTTP-01": ("wildcards by DNS-01",),
     "these are other clients of the same interfaces": (
         "buildx, bake, Compose", "Tested with Compose, Testcontainers, Ansible, Prometheus and Traefik",
         "podman and containerd"),

@@ -143,7 +143,8 @@ def overlay(swarm):
     swarm.post("m1", "/networks/trace?target=site:80")
 
 
-@step("Routes from labels on every node", "certificates from Let's Encrypt, a local CA or a secret", "HTTP/2", every=3)
+@step("Routes from labels on every node", "certificates from Let's Encrypt, a local CA or a secret", "HTTP/2",
+      "an access log", "headers, compression and rate limits", every=3)
 def proxy(swarm):
     secret = swarm.name()
     own, local = f"{secret}.example.com", "app.localhost"  # An unused local certificate is kept for a day.
@@ -152,9 +153,15 @@ def proxy(swarm):
     settings = swarm.get("m1", "/proxy")
     swarm.post("m1", "/proxy", {**settings, "Certificates": [secret]})
     try:
-        swarm.wait_tasks(swarm.create_service(labels={"shoal.http.host": f"{own},{local}", "shoal.http.port": "80"}), 1)
+        service = swarm.create_service(labels={
+            "shoal.http.host": own, "shoal.http.port": "80", "shoal.http.local.host": local,
+            "shoal.http.local.port": "80", "shoal.http.local.header.X-Frame-Options": "DENY",
+            "shoal.http.local.compress": "true", "shoal.http.local.rate": "1000/s"})
+        swarm.wait_tasks(service, 1)
         wait_served(swarm, "w1", own, ca=swarm.issuer.ca.pem.read_text())
         wait_served(swarm, "w1", local)
+        with swarm.stream("m2", "GET", "/proxy/logs?follow=1&tail=5"):
+            eventually("the request is logged", lambda: own.encode() in swarm.raw("m1", "GET", "/proxy/logs?tail=20"))
     finally:
         swarm.post("m1", "/proxy", {**settings, "Certificates": []})
     # This certificate is valid for only minutes, so it must be renewed throughout the run.

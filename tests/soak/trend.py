@@ -29,6 +29,8 @@ CEILINGS = {
     "* largest WAL bytes": 8 * MIB,  # SQLite reuses a write-ahead log after 1,000 pages
     "* data/audit bytes": 512 * KIB,  # four journals of three files
     "* data/audit files": 16,
+    "* data/proxy-log bytes": 16 * MIB,  # The access log keeps a week, so it grows with the run's requests.
+    "* data/proxy-log files": 32,
 }
 
 
