@@ -276,7 +276,7 @@ static const struct flag audit_flags[] = {
 	{"endpoint-mode", 0, FLAG_STRING, "Endpoint mode (vip or dnsrr)"}, \
 	{"log-driver", 0, FLAG_STRING, "Logging driver for the service"}, \
 	{"log-opt", 0, FLAG_LIST, "Logging driver options"}, \
-	{"autoscale", 0, FLAG_STRING, \
+	{"autoscale", 0, FLAG_LIST, \
 	 "Scale by load (e.g. min=1,max=5,cpu=70), or \"off\"; see the " AUTOSCALE_LABEL " labels"}, \
 	HEALTH_FLAGS, \
 	{"limit-cpu", 0, FLAG_CPUS, "Limit CPUs"}, \

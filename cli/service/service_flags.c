@@ -12,8 +12,6 @@
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
 
-#define LABEL_FLAG_BYTES (1u << 20) /* more than a service's spec can have */
-
 #define UPDATE_DEADLINE_DEFAULT "5m"
 
 static void service_setting(struct container_spec *c, const struct service_setting *s,
@@ -210,22 +208,27 @@ static void service_update_config(struct service_spec *s, const struct flags *f)
 	update_config_apply(&s->rollback, f, rollback);
 }
 
-/* Joins the values of a list's flag. Any other can be repeated only with the same value. */
-static int label_flag_read(const struct label_flag *row, const struct flags *f, struct buf *ret,
-			   struct err *e)
+/* Returns whether the value of a list's flag stands for an empty list. */
+static bool list_value_is_empty(const struct label_flag *row, const char *value)
 {
-	const struct strs *values = flag_list(f, row->flag);
+	return !*value ||
+	       (strcmp(value, "none") == 0 && (strcmp(row->label, ALLOW_FROM_LABEL) == 0 ||
+					       strcmp(row->label, ALLOW_TO_LABEL) == 0));
+}
 
-	STRS_EACH (value, values) {
-		if (strcmp(value, values->v[0]) != 0 && !(row->is_list && *value && *values->v[0]))
-			return err_set(
-				e, -EINVAL,
-				"--%s is given as both \"%s\" and \"%s\"; remove one of them",
-				row->flag, values->v[0], value);
-		if (!ret->len || row->is_list)
-			(void)buf_addf(ret, "%s%s", ret->len ? "," : "", value);
+/* Returns a flag's last value, or those of a list since its last empty one. The caller frees it. */
+static char *label_flag_text(const struct label_flag *row, const struct flags *f)
+{
+	char *text = NULL;
+
+	STRS_EACH (value, flag_list(f, row->flag)) {
+		auto_free char *earlier = text;
+		bool joins = row->is_list && earlier && !list_value_is_empty(row, earlier) &&
+			     !list_value_is_empty(row, value) && strcmp(earlier, value) != 0;
+
+		text = joins ? xasprintf("%s,%s", earlier, value) : xstrdup(value);
 	}
-	return ret->failed ? err_set(e, -EINVAL, "the values of --%s are too long", row->flag) : 0;
+	return text;
 }
 
 /* Removes the labels of the first route, which are refused without its host. */
@@ -244,16 +247,12 @@ static int label_flag_apply(struct service_spec *s, const struct label_flag *row
 	const struct label *l = label_find(row->label);
 	struct strmap *labels =
 		l->scope == LABEL_SCOPE_SERVICE ? &s->labels : &s->task.container->labels;
-	auto_buf value = BUF_INIT(LABEL_FLAG_BYTES);
-	const char *text;
+	auto_free char *text = label_flag_text(row, f);
 
-	if (!flag_is_set(f, row->flag))
+	if (!text)
 		return 0;
-	if (label_flag_read(row, f, &value, e) < 0)
-		return -EINVAL;
-	text = buf_text(&value);
 	if (row->is_bool)
-		text = flag_true(f, row->flag) ? "true" : "false";
+		str_set(&text, flag_true(f, row->flag) ? "true" : "false");
 	if (!*text && label_is_below(l->name, HTTP_LABEL)) {
 		strmap_remove(labels, l->name);
 		if (strcmp(l->name, HTTP_HOST_LABEL) == 0)

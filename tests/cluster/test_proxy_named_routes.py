@@ -1,5 +1,6 @@
 """A service has several routes, each with its own port, protocol and access rules."""
 
+import re
 from pathlib import Path
 
 import outside
@@ -34,8 +35,8 @@ while True:
 
 @pytest.fixture(scope="module", name="swarm", params=outside.HAPROXIES)
 def fixture_swarm(request, make_shared_cluster, tmp_path_factory):
-    cluster = make_shared_cluster(1, 1, shoald=outside.shoald_with_haproxy(request.param, BIN,
-                                                                           tmp_path_factory.mktemp("release")))
+    shoald = outside.shoald_with_haproxy(request.param, BIN, tmp_path_factory.mktemp("release"))
+    cluster = make_shared_cluster(1, 1, "--metrics-addr=:9323", shoald=shoald)
     cluster.ask("m1", "POST", "/networks/create", {"Name": "net", "Driver": "overlay"})
     enable(cluster)
     return cluster
@@ -74,6 +75,13 @@ def test_each_route_leads_to_its_own_port(swarm):
     wait_for("traffic on the named route alone", lambda: busy_routes() == ["ui"])
     assert succeeds(shoal(swarm, "proxy", "ls", "--format={{.Route}}:{{.URL}}")).stdout.split() == [
         ":https://one.test/", ":https://two.test/", "closed:https://closed.test/", "ui:https://ui.test/"]
+
+    def counted_routes():
+        text = fetch(swarm, "m1", "m1", "/metrics", tls=False, port=9323).text
+        return set(re.findall(r'^shoal_proxy_requests_total{(.*),code="2xx"} [1-9]', text, re.M))
+
+    wait_for("a series for each route", lambda: counted_routes() == {'service="web"', 'service="web",route="ui"'},
+             show=counted_routes)
 
     succeeds(shoal(swarm, "service", "update", "--http-host=", "--label-add=shoal.http.ui.port=82", "web"))
     wait_for("the new port", lambda: wait_served(swarm, "m1", "ui.test").text == "82")
@@ -118,7 +126,11 @@ def test_old_tasks_keep_their_protocol_while_new_ones_start_with_tls(swarm, tmp_
     wait_for("plain HTTP to fail", lambda: fetch(swarm, "m1", "web.test").status in (502, 503))
 
 
-@pytest.mark.parametrize("flags", [("--http-port=80", "--http-port=81"), ("--http-allow=10.0.0.1", "--http-allow=")])
-def test_a_repeated_flag_drops_no_value(swarm, flags):
-    refused = create(swarm, "--http-host=web.test", *flags, IMAGE)
-    assert refused.returncode and "is given as both" in refused.stderr, refused
+def test_a_repeated_flag_joins_lists_and_replaces_other_values(swarm):
+    succeeds(create(swarm, "-d", "--replicas=0", "--network=net", "--http-host=a.test", "--http-host=b.test",
+                    "--http-port=80", "--http-port=8080", "--http-sticky=false", "--http-sticky",
+                    "--http-allow=10.0.0.1", "--http-allow=", "--allow-from=none", "--allow-from=a", "--allow-from=b",
+                    "--allow-to=a", "--allow-to=none", IMAGE))
+    assert swarm.get("m1", "/services/web")["Spec"]["Labels"] == {
+        "shoal.http.host": "a.test,b.test", "shoal.http.port": "8080", "shoal.http.sticky": "true",
+        "shoal.allow-from": "a,b", "shoal.allow-to": "none", "shoal.update.deadline": "5m"}

@@ -219,6 +219,11 @@ def test_the_flag_of_shoal(swarm, web):
     labels = web.inspect()["Spec"]["Labels"]
     assert labels["shoal.autoscale.metric"] == 'jobs{a="b,c"}'
     assert labels["shoal.autoscale.max"] == "4" and labels["shoal.autoscale.metric.target"] == "2"
+    done = shoal(swarm, "update", "--detach", "--autoscale", "off", "--autoscale", "max=5,cpu=60",
+                 "--autoscale", "max=3", "web")
+    assert done.returncode == 0, done.stderr
+    assert {k: v for k, v in web.inspect()["Spec"]["Labels"].items() if k.startswith("shoal.autoscale")} == {
+        "shoal.autoscale.max": "3", "shoal.autoscale.cpu": "60"}
     done = shoal(swarm, "update", "--detach", "--autoscale", "max", "web")
     assert done.returncode == 1 and "expected NAME=VALUE" in done.stderr
     done = shoal(swarm, "update", "--detach", "--autoscale", "cpuz=1", "web")
