@@ -470,14 +470,6 @@ static bool targets_are_same(const struct service *old, const struct service *cu
 	       (!cur || !old->kept.n || old->template_version == cur->template_version);
 }
 
-static bool paths_are_same(const struct service *old, const struct service *cur)
-{
-	auto_route_targets before = frontend_route_targets(old, old->template_version);
-	auto_route_targets after = frontend_route_targets(cur, cur ? cur->template_version : 0);
-
-	return route_targets_equal(&before, &after);
-}
-
 /* A new run aborts the canaries of the previous one, even promoted ones that still await a step. */
 static bool canaries_are_same(const struct service *old, const struct service *cur)
 {
@@ -503,7 +495,7 @@ static void netmap_service_event(struct netmap *m, const char *id, const struct 
 		dnsrr_names_put(m, cur);
 	mesh_frontend_renew(m, id, cur);
 	if (!old || (service_in_mesh(old) == service_in_mesh(cur) && targets_are_same(old, cur) &&
-		     canaries_are_same(old, cur) && paths_are_same(old, cur) &&
+		     canaries_are_same(old, cur) && !frontend_routes_changed(old, cur) &&
 		     !service_policy_changed(old, cur) &&
 		     service_names_unready(old) == service_names_unready(cur) &&
 		     strcmp(weight_label_of(old), weight_label_of(cur)) == 0 &&

@@ -11,6 +11,7 @@
 #include "model/proxy/users.h"
 #include "model/swarm/grant.h"
 #include "model/proxy/acme_dns.h"
+#include "model/proxy/route_change.h"
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
@@ -262,18 +263,18 @@ static bool route_is_lost(const struct store *s, const struct service *service,
 	return proxy_route_users(s, r, NULL) < 0;
 }
 
-/* Copies the labels that describe the tasks' version, if both specs have the route. */
-static void target_labels_copy(struct strmap *to, const struct strmap *from, const char *route)
+/* Gives the route `r` in `to` the labels of `old` in `from` that describe the tasks' version. */
+static void target_labels_copy(struct strmap *to, const struct proxy_route *r,
+			       const struct strmap *from, const struct proxy_route *old)
 {
 	static const char *const of_tasks[] = {HTTP_PORT_LABEL, HTTP_PROTOCOL_LABEL};
 
-	if (!route_label_get(to, route, HTTP_HOST_LABEL))
-		return;
 	for (size_t i = 0; i < ARRAY_LEN(of_tasks); i++) {
-		auto_free char *key = route_key(route, of_tasks[i]);
+		const char *value = route_label_get(from, route_id_name(old->id), of_tasks[i]);
+		auto_free char *key = route_key(route_id_name(r->id), of_tasks[i]);
 
-		if (strmap_get(from, key))
-			strmap_set(to, key, strmap_get(from, key));
+		if (value)
+			strmap_set(to, key, value);
 		else
 			strmap_remove(to, key);
 	}
@@ -283,7 +284,7 @@ bool proxy_route_keep(const struct store *s, struct service *service)
 {
 	struct strmap *previous = &service->previous_spec->labels;
 	CLEANUP(strmap_done) struct strmap kept = {0};
-	auto_routes routes = {0};
+	auto_routes routes = {0}, current = {0};
 	bool lost = false;
 
 	if (!route_labels_equal(previous, &service->spec.labels))
@@ -293,8 +294,13 @@ bool proxy_route_keep(const struct store *s, struct service *service)
 	if (!lost)
 		return false;
 	route_labels_copy(&kept, &service->spec.labels);
-	LIST_EACH (r, &routes)
-		target_labels_copy(&kept, previous, route_id_name(r->id));
+	(void)proxy_routes_read(&kept, &current, NULL);
+	LIST_EACH (r, &current) {
+		const struct proxy_route *old = route_predecessor(&routes, &current, r);
+
+		if (old)
+			target_labels_copy(&kept, r, previous, old);
+	}
 	route_labels_copy(previous, &kept);
 	return true;
 }

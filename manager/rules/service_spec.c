@@ -226,8 +226,9 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 		(service_route_can_roll_back(s) && s->deployment->state == DEPLOYMENT_FAILED);
 	struct good_version good = good_version_of(view, s);
 	/* A deployment that is under way checks the new route with its own tasks. */
-	bool reroutes = service_route_changes(s, spec) && good.template == s->template_version &&
-			!open && !service_canary(s) && proxy_enabled(view) &&
+	bool reroutes = service_route_needs_deployment(s, spec) &&
+			good.template == s->template_version && !open && !service_canary(s) &&
+			proxy_enabled(view) &&
 			(service_update_is_over(s) || service_route_is_on_trial(s));
 	struct canary_status status = {.stable_template = service_regular_template(s)};
 

@@ -6,6 +6,7 @@
 #include "base/limits/network/balancer.h"
 #include "manager/rules/service_spec.h"
 #include "model/allocation/port_index.h"
+#include "model/proxy/route_change.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/frontend.h"
 
@@ -15,10 +16,20 @@ static struct route_targets spec_route_targets(const struct service_spec *spec)
 					      : route_targets_read(&spec->labels);
 }
 
-bool service_route_changes(const struct service *s, const struct service_spec *spec)
+static bool service_route_changes(const struct service *s, const struct service_spec *spec)
 {
 	auto_route_targets before = spec_route_targets(&s->spec), after = spec_route_targets(spec);
 
+	return !route_ports_equal(&before, &after);
+}
+
+bool service_route_needs_deployment(const struct service *s, const struct service_spec *spec)
+{
+	auto_route_targets before = spec_route_targets(&s->spec), after = spec_route_targets(spec);
+
+	/* The fault of a remaining route must not bring back a removed one. */
+	if (after.n && route_ports_within(&after, &before) && !service_route_is_on_trial(s))
+		return false;
 	return !route_ports_equal(&before, &after);
 }
 
@@ -68,10 +79,12 @@ static const struct endpoint_spec *endpoint_of(const struct service *s)
 static struct route_targets routes_to_keep(const struct service *s, const struct service *old,
 					   uint64_t template_version)
 {
-	auto_route_targets before = frontend_route_targets(old, template_version);
+	auto_route_targets used = frontend_route_targets(old, template_version), before = {0};
 	auto_route_targets after = frontend_route_targets(s, s->template_version);
 	struct route_targets kept = {0};
 
+	if (used.n)
+		before = route_targets_continue(&used, &old->spec.labels, &s->spec.labels);
 	LIST_EACH (had, &before) {
 		const struct route_target *now = route_target_find(&after, had->route);
 

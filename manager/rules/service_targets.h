@@ -8,8 +8,8 @@
 
 #include "manager/store/store.h"
 
-/* Returns whether `spec` adds or removes the service's HTTP route, or changes its port. */
-bool service_route_changes(const struct service *s, const struct service_spec *spec);
+/* Returns whether `spec` adds a route, changes a port, or removes the last or an unproven route. */
+bool service_route_needs_deployment(const struct service *s, const struct service_spec *spec);
 /*
  * Returns whether the service's deployment replaces no task of the last good version, and has not
  * succeeded. What it has to prove is that the route reaches those tasks.

@@ -54,7 +54,7 @@ const struct route_target *route_target_find(const struct route_targets *t, cons
 	return NULL;
 }
 
-bool route_ports_equal(const struct route_targets *a, const struct route_targets *b)
+bool route_ports_within(const struct route_targets *a, const struct route_targets *b)
 {
 	LIST_EACH (target, a) {
 		const struct route_target *other = route_target_find(b, target->route);
@@ -62,7 +62,12 @@ bool route_ports_equal(const struct route_targets *a, const struct route_targets
 		if (!other || other->port != target->port)
 			return false;
 	}
-	return a->n == b->n;
+	return true;
+}
+
+bool route_ports_equal(const struct route_targets *a, const struct route_targets *b)
+{
+	return a->n == b->n && route_ports_within(a, b);
 }
 
 bool route_targets_equal(const struct route_targets *a, const struct route_targets *b)

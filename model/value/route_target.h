@@ -30,6 +30,8 @@ void route_targets_done(struct route_targets *t);
 struct route_targets route_targets_read(const struct strmap *labels);
 /* Returns the target of a route, or NULL. The first route's name may be NULL or "". */
 const struct route_target *route_target_find(const struct route_targets *t, const char *route);
+/* Returns whether `b` has each route of `a`, with the same port. */
+bool route_ports_within(const struct route_targets *a, const struct route_targets *b);
 /* Returns whether both have the same routes and ports. */
 bool route_ports_equal(const struct route_targets *a, const struct route_targets *b);
 /* Returns whether both have the same routes, ports and protocols. */

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/parse.h"
 #include "base/strset.h"
+#include "model/proxy/route_change.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
@@ -167,18 +168,20 @@ bool service_is_routed(const struct service *s)
 	       !task_spec_on_host(&s->spec.task);
 }
 
-/* Returns the previous spec if a new port has failed to reach the same tasks, or NULL. */
-static const struct service_spec *route_fallback(const struct service *s)
+/* Returns the previous spec's targets if a new port has failed to reach the same tasks. */
+static struct route_targets route_fallback(const struct service *s)
 {
 	const struct deployment *d = service_deployment(s);
 	const struct service_spec *before = s->previous_spec;
 	bool failed = d && d->state == DEPLOYMENT_FAILED && !d->rolled_back && !s->update_status &&
 		      d->good_template == s->template_version &&
 		      strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_TASK_UNREADY) == 0;
+	auto_route_targets previous = {0};
 
-	return failed && before && table_equal(&task_spec_table, &before->task, &s->spec.task)
-		       ? before
-		       : NULL;
+	if (!failed || !before || !table_equal(&task_spec_table, &before->task, &s->spec.task))
+		return (struct route_targets){0};
+	previous = route_targets_read(&before->labels);
+	return route_targets_continue(&previous, &before->labels, &s->spec.labels);
 }
 
 /* Returns the target that replaces `t`, or NULL. A protocol alone never falls back. */
@@ -201,8 +204,7 @@ struct route_targets frontend_route_targets(const struct service *s, uint64_t te
 	if (!service_is_routed(s))
 		return (struct route_targets){0};
 	targets = route_targets_read(&s->spec.labels);
-	if (route_fallback(s))
-		before = route_targets_read(&route_fallback(s)->labels);
+	before = route_fallback(s);
 	LIST_EACH (t, &targets) {
 		const struct route_target *other = target_override(t, kept, &before);
 
@@ -214,6 +216,18 @@ struct route_targets frontend_route_targets(const struct service *s, uint64_t te
 			t->port = kept->route_port;
 	}
 	return targets;
+}
+
+bool frontend_routes_changed(const struct service *old, const struct service *cur)
+{
+	auto_route_targets before = frontend_route_targets(old, old ? old->template_version : 0);
+	auto_route_targets after = frontend_route_targets(cur, cur ? cur->template_version : 0);
+
+	if (!route_targets_equal(&before, &after))
+		return true;
+	/* The targets of earlier templates follow the routes' hosts. */
+	return old && cur && (old->kept.n || cur->kept.n) &&
+	       !route_labels_equal(&old->spec.labels, &cur->spec.labels);
 }
 
 enum task_route frontend_task_route(const struct service *s, const struct task *t)

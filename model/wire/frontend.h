@@ -23,6 +23,8 @@ bool service_in_mesh(const struct service *s);
 bool service_is_routed(const struct service *s);
 /* Returns where tasks of this template serve the routes. `s` may be NULL. The caller frees it. */
 struct route_targets frontend_route_targets(const struct service *s, uint64_t template_version);
+/* Returns whether the targets of any tasks may differ. Either service may be NULL. */
+bool frontend_routes_changed(const struct service *old, const struct service *cur);
 /*
  * Returns whether the task must be reachable while the proxy is enabled. Only a version that is
  * being deployed must: the last good one may have other clients, and has to start in any case.

@@ -50,7 +50,7 @@ bool service_policy_changed(const struct service *old, const struct service *cur
 {
 	struct netpolicy *a = service_policy(old, old ? old->template_version : 0);
 	struct netpolicy *b = service_policy(cur, cur ? cur->template_version : 0);
-	bool changed = !netpolicy_equal(a, b);
+	bool changed = !netpolicy_equal(a, b) || (a && frontend_routes_changed(old, cur));
 
 	table_free(&netpolicy_table, a);
 	table_free(&netpolicy_table, b);

@@ -62,7 +62,7 @@ ROOMS = {
         "allocation": ["value", "swarm"],
         "host": ["value", "swarm"],
         "audit": ["value", "swarm", "host"],
-        "wire": ["value", "netpolicy", "swarm", "host"],
+        "wire": ["value", "netpolicy", "swarm", "proxy", "host"],
         "compose": ["value", "netpolicy", "swarm", "service", "host", "wire"],
         "buildkit": [],
     },

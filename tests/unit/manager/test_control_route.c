@@ -346,6 +346,16 @@ static void a_named_route_owns_its_claims(void **state)
 	assert_false(stack_changes(WEB_AT(NAMED("c.com")), API_AT(NAMED("c.com")), NULL));
 }
 
+static void an_automatic_rollback_gives_no_host_the_port_of_another_route(void **state)
+{
+	assert_done(deploy(ADMIN, WEB_AT(HOST("a.com,old.com") AND("port", "81"))));
+	assert_done(deploy(ADMIN, WEB_AT(HOST("b.com") AND("port", "80") AND("ui.host", "a.com")
+						 AND("ui.port", "82"))));
+	assert_done(deploy(ADMIN, API_AT(HOST("old.com"))));
+	assert_true(rollback_gives(HTTP_PORT_LABEL, "80"));
+	assert_true(rollback_gives("shoal.http.ui.port", "81"));
+}
+
 static void a_named_route_needs_the_same_grants(void **state)
 {
 	(void)token_put("ci", ACCESS_DEPLOY, "host=*.a.com host=b.com/shop");
@@ -411,6 +421,7 @@ int main(void)
 		RIG_TEST(a_scoped_token_cannot_replace_a_certificate),
 		RIG_TEST(the_proxy_shares_no_port_or_host_with_a_service),
 		RIG_TEST(a_named_route_owns_its_claims),
+		RIG_TEST(an_automatic_rollback_gives_no_host_the_port_of_another_route),
 		RIG_TEST(a_named_route_needs_the_same_grants),
 		RIG_TEST(a_named_route_holds_a_valid_secret_of_its_stack),
 		RIG_TEST(an_older_node_prevents_names_and_tls),

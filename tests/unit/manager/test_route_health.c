@@ -312,12 +312,12 @@ static void a_failed_route_does_not_become_the_target_of_a_rollback(void **state
 	assert_string_equal(port_now(), "");
 }
 
-static uint32_t port_in_use(const char *image)
+static uint32_t port_in_use(const char *image, const char *route)
 {
 	auto_route_targets targets =
 		frontend_route_targets(named("web"), newest(image)->template_version);
 
-	return targets.v[0].port;
+	return route_target_find(&targets, route)->port;
 }
 
 static void port_fail(void)
@@ -325,13 +325,13 @@ static void port_fail(void)
 	port_submit("80", "pause");
 	pass(MINUTE);
 	port_submit("81", "pause");
-	assert_int_equal(port_in_use("v1"), 81);
+	assert_int_equal(port_in_use("v1", ""), 81);
 	reason_set("v1", REASON_UNREACHABLE);
 	pass(NS_PER_SEC);
 	reason_set("v1", NULL); /* the previous port reaches it */
 	pass(MINUTE);
 	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_FAILED);
-	assert_int_equal(port_in_use("v1"), 80);
+	assert_int_equal(port_in_use("v1", ""), 80);
 }
 
 static void a_failed_port_is_withheld_until_the_next_update(void **state)
@@ -340,7 +340,7 @@ static void a_failed_port_is_withheld_until_the_next_update(void **state)
 	port_submit("81", "pause");
 	pass(MINUTE);
 	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
-	assert_int_equal(port_in_use("v1"), 81);
+	assert_int_equal(port_in_use("v1", ""), 81);
 }
 
 static void a_failed_port_applies_to_the_next_version_only(void **state)
@@ -348,8 +348,8 @@ static void a_failed_port_applies_to_the_next_version_only(void **state)
 	port_fail();
 	submit(edit("web", "hang"));
 	pass(NS_PER_SEC);
-	assert_int_equal(port_in_use("v1"), 80);
-	assert_int_equal(port_in_use("hang"), 81);
+	assert_int_equal(port_in_use("v1", ""), 80);
+	assert_int_equal(port_in_use("hang", ""), 81);
 }
 
 static void stop_first_deploy(const char *deadline)
@@ -431,6 +431,62 @@ static void a_protocol_changes_after_another_route_has_failed(void **state)
 	assert_int_equal(protocol_in_use("v1", ""), ROUTE_H2C);
 }
 
+/* Gives port 9001 of the first route to a named one, and the first route another host and port. */
+static void console_move(const char *image, const char *host, const char *port)
+{
+	struct service *s;
+
+	port_submit("9001", "pause");
+	pass(MINUTE);
+	s = edit("web", image);
+	strmap_set(&s->spec.labels, HTTP_HOST_LABEL, "public.test");
+	strmap_set(&s->spec.labels, HTTP_PORT_LABEL, "9000");
+	strmap_set(&s->spec.labels, "shoal.http.console.host", host);
+	strmap_set(&s->spec.labels, "shoal.http.console.port", port);
+	submit(s);
+	pass(NS_PER_SEC);
+}
+
+static void an_old_port_follows_its_host_to_another_route(void **state)
+{
+	console_move("hang", "web.test", "9002");
+	assert_int_equal(port_in_use("v1", ""), 9000);
+	assert_int_equal(port_in_use("v1", "console"), 9001);
+	assert_int_equal(port_in_use("hang", "console"), 9002);
+}
+
+static void a_new_host_does_not_get_the_port_of_another_route(void **state)
+{
+	console_move("hang", "console.test", "9001");
+	assert_int_equal(port_in_use("v1", ""), 9000);
+}
+
+static void a_failed_port_falls_back_only_for_its_own_host(void **state)
+{
+	console_move(NULL, "web.test", "9002");
+	reason_set("v1", REASON_UNREACHABLE);
+	pass(MINUTE);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_FAILED);
+	assert_int_equal(port_in_use("v1", ""), 9000);
+	assert_int_equal(port_in_use("v1", "console"), 9001);
+}
+
+static void the_fault_of_another_route_does_not_undo_a_removal(void **state)
+{
+	struct service *s = edit("web", NULL);
+
+	strmap_set(&s->spec.labels, "shoal.http.ui.host", "ui.test");
+	submit(s);
+	pass(MINUTE);
+	reason_set("v1", REASON_UNREACHABLE);
+	s = edit("web", NULL);
+	strmap_remove(&s->spec.labels, "shoal.http.ui.host");
+	submit(s);
+	pass(MINUTE);
+	assert_null(strmap_get(&named("web")->spec.labels, "shoal.http.ui.host"));
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+}
+
 static void a_failing_route_is_not_hidden_by_a_busier_one(void **state)
 {
 	auto_free char *id = route_id_make(named("web")->o.id, "ui");
@@ -488,6 +544,10 @@ int main(void)
 		SITE_CASE(the_slot_of_a_task_that_missed_its_deadline_gets_the_last_good_version),
 		SITE_CASE(a_protocol_stays_with_its_version_in_an_update_and_its_rollback),
 		SITE_CASE(a_protocol_changes_after_another_route_has_failed),
+		SITE_CASE(an_old_port_follows_its_host_to_another_route),
+		SITE_CASE(a_new_host_does_not_get_the_port_of_another_route),
+		SITE_CASE(a_failed_port_falls_back_only_for_its_own_host),
+		SITE_CASE(the_fault_of_another_route_does_not_undo_a_removal),
 		SITE_CASE(a_failing_route_is_not_hidden_by_a_busier_one),
 		SITE_CASE(labels_and_nodes_that_serve_nothing_are_problems),
 	};
