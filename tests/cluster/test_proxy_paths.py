@@ -46,12 +46,12 @@ def update(swarm, *flags):
     shoal(swarm, "m1", "service", "update", "--update-monitor=100ms", *flags, "web")
 
 
-def path_address(swarm, task):
+def path_address(swarm, task, suffix=""):
     """Computes the address independently, because all releases must agree on it."""
     network = host(swarm, swarm.node_name(task["NodeID"]))
     own = wait_for("the mesh", lambda: re.search(r"mesh-\S+\s+inet ([\d.]+)", run(network, "ip", "-o", "address")))
     node = int(ipaddress.ip_address(own[1])) >> 14 & 0x3fff
-    digest = hashlib.sha256(task["ID"].encode()).digest()
+    digest = hashlib.sha256((task["ID"] + suffix).encode()).digest()
     return (str(ipaddress.ip_address(digest[0] << 16 | (digest[1] & 0xc0) << 8 | node)),
             1024 + int.from_bytes(digest[2:5], "big") % 64512)
 
@@ -75,8 +75,8 @@ def path_answer(*where):
     return None
 
 
-def wait_path(swarm, task, port=80):
-    address = path_address(swarm, task)
+def wait_path(swarm, task, port=80, suffix=""):
+    address = path_address(swarm, task, suffix)
     for node in NODES:
         wait_for(f"port {port} at {address} from {node}",
                  lambda: (a := path_answer(host(swarm, node), address)) and (a.task, a.port) == (task["ID"], port))
@@ -134,6 +134,21 @@ def test_only_the_proxy_can_use_a_path(swarm):
     update(swarm, "-d", *(f"--label-rm={label}" for label in ROUTE))
     for node in NODES:
         wait_for("the path to close", lambda: not path_answer(host(swarm, node), address))
+
+
+def test_the_path_of_a_renamed_or_removed_route_closes(swarm):
+    task, = answering(swarm, "web", 1, on=["==w1"],
+                      labels={**ROUTE, "shoal.http.a.host": "a.test", "shoal.http.a.port": "80"})
+    first = wait_path(swarm, task, suffix=".a")
+    update(swarm, "-d", "--label-rm=shoal.http.a.host", "--label-rm=shoal.http.a.port",
+           "--label-add=shoal.http.b.host=a.test", "--label-add=shoal.http.b.port=80")
+    second = wait_path(swarm, task, suffix=".b")
+    wait_for("the first path to close", lambda: not path_answer(host(swarm, "w1"), first))
+    swarm.tool("kill", "w1")
+    update(swarm, "-d", "--label-rm=shoal.http.b.host", "--label-rm=shoal.http.b.port")
+    swarm.tool("start", "w1")
+    wait_for("the second path to close", lambda: not path_answer(host(swarm, "w1"), second))
+    wait_path(swarm, task)
 
 
 def test_a_path_needs_no_daemon_and_returns_after_a_flush(swarm):

@@ -23,6 +23,10 @@ server.on("upgrade", (q, s) => s.end("HTTP/1.1 101 OK\\r\\nConnection: upgrade\\
   "Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\\r\\n\\r\\n"));
 server.listen(+port, "127.0.0.1", () => console.log("listening"));
 """
+H2C_SERVER = """
+require("http2").createServer((q, r) => r.end(JSON.stringify(q.socket.remotePort)))
+  .listen(+process.argv[3], "127.0.0.1", () => console.log("listening"));
+"""
 
 
 @pytest.fixture(scope="module", name="node")
@@ -36,10 +40,10 @@ def fixture_proxy(request, tmp_path):
         yield proxy
 
 
-def server_start(proxy, node, strict=""):
+def server_start(proxy, node, strict="", script=SERVER):
     pem = certificate("unrelated.test")
     server = proxy.stack.enter_context(subprocess.Popen(
-        [node, "-e", SERVER, "--", pem["key"], pem["chain"], str(PORT), strict], stdout=subprocess.PIPE))
+        [node, "-e", script, "--", pem["key"], pem["chain"], str(PORT), strict], stdout=subprocess.PIPE))
     proxy.stack.callback(server.kill)
     assert select.select([server.stdout], [], [], 60)[0] and server.stdout.readline()
 
@@ -64,6 +68,15 @@ def test_a_task_gets_tls_with_the_host_as_its_name(node, proxy, protocol, versio
         assert get("a.test", headers=["Connection: upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
                                       "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="]).status == 101
         proxy.reload()
+
+
+def test_h2c_connections_are_reused(node, proxy):
+    server_start(proxy, node, script=H2C_SERVER)
+    assert "reload" not in proxy.serve("web", "a.test", [{"port": PORT, "weight": 1}], protocol="h2c")
+    if "Version: 2." in proxy.command("show info\n"):  # see docs/limitations.md
+        proxy.reload()
+    with connect() as connection:
+        assert len({seen(connection, "a.test") for _ in range(20)}) <= 3
 
 
 def test_a_task_with_tls_is_used_again_after_it_refused_connections(node, proxy):
