@@ -98,8 +98,8 @@ static int setting_add(const struct setting *s, const struct flags *f, json_t *t
 	return 0;
 }
 
-/* An older daemon would ignore the members that it does not know. */
-static int front_support_check(struct cli *c, struct err *e)
+/* An older daemon would ignore the members that are as new as Frontend. */
+static int daemon_check(struct cli *c, struct err *e)
 {
 	json_auto_t *spec = NULL;
 
@@ -126,7 +126,7 @@ static int settings_send(struct cli *c, const struct flags *f, struct err *e)
 		if (flag_is_set(f, front_settings[i].flag) &&
 		    setting_add(&front_settings[i], f, front, e) < 0)
 			return e->code;
-	if (json_object_size(front) && front_support_check(c, e) < 0)
+	if ((json_object_size(front) || json_object_get(acme, "DNS")) && daemon_check(c, e) < 0)
 		return e->code;
 	path_add(&path, "/proxy");
 	return call_post_json(c, buf_text(&path), body, NULL, e);
