@@ -220,6 +220,15 @@ def test_a_replaced_process_relays_the_peer_and_its_headers(proxy, protocol):
 
 
 @slow
+def test_a_connection_from_before_the_trust_names_no_client(proxy):
+    """A load balancer that forwards TCP has passed on its client's headers, and has sent no PROXY header."""
+    with connect(source=PEER) as early:
+        assert is_served(early)
+        configure(proxy, TrustedProxies=TRUSTED, ProxyProtocol=True)
+        assert seen(early, forwarded(CLIENT, proto="https")) == (PEER, "http")
+
+
+@slow
 def test_redirects_and_tasks_get_the_port_that_clients_use(proxy):
     def location(host, *request, **how):
         return get(host, "/", *request, **how).headers["Location"]

@@ -144,6 +144,8 @@ void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls
 		       "backend successor_%s from internal\n"
 		       " http-request deny deny_status 503 unless { stopping }\n"
 		       " http-request set-log-level silent\n" /* the successor logs it */
+		       " http-request del-header x-forwarded- -m beg"
+		       " unless { var(sess.forwarded) -m found }\n"
 		       " server successor unix@%s/%s.sock send-proxy-v2\n",
 		       scheme, scheme, l->socket_dir, scheme);
 }
