@@ -159,10 +159,15 @@ static bool attempt_publish(struct attempt *a, const struct certificate *c)
 	auto_free char *value = jws_digest(a->client.key_authorization);
 	const struct dns_change change = {secret ? secret->spec.data : (struct bytes){0}, c->host,
 					  value, false};
+	int rc;
 
 	if (str_same(a->published, value))
 		return false;
-	if (!record_store(r, c, value)) {
+	rc = record_store(r, c, value);
+	if (rc == -ENOSPC)
+		acme_client_dns_fail(&a->client, "cannot add the TXT record, because too many "
+						 "earlier ones could not be removed");
+	if (rc < 0) {
 		a->resume_at = r->now + SPREAD_RETRY_NS;
 		return true;
 	}

@@ -13,6 +13,8 @@
 #define RECONCILE_CHANGES 4
 #define OWN_CERT_WARNING_NS (30 * ACME_DAY_NS)
 #define UNUSED_KEPT_NS (90 * ACME_DAY_NS)
+/* In the last twelfth of a wildcard's life, hosts stop waiting for its renewal. */
+#define COPY_LIFE_SHARE 12
 
 void reconciler_put(struct reconciler *r, struct object *o)
 {
@@ -185,8 +187,28 @@ bool certificate_is_current(const struct reconciler *r, const struct certificate
 }
 
 /*
- * Copies the certificate of a routed wildcard that covers the host. Returns true if it has done so,
- * or if that certificate is about to arrive, so that the host needs no order.
+ * Returns whether the host waits for its wildcard's next attempt, and then shows that one's
+ * failure. An order for each host could use up the CA's limit on certificates for the domain.
+ */
+static bool certificate_await(const struct reconciler *r, struct certificate *c,
+			      const struct certificate *w)
+{
+	const int64_t margin = (c->not_after - c->not_before) / COPY_LIFE_SHARE;
+	bool can_wait = str_same(c->chain, w->chain) && r->now < c->not_after - margin;
+
+	if (w->attempts.failure == CERTIFICATE_OK)
+		return true;
+	if (!can_wait && w->attempts.failure != CERTIFICATE_DNS_PROVIDER)
+		return false;
+	c->attempts.failure = w->attempts.failure;
+	c->attempts.first = w->attempts.first;
+	str_set(&c->attempts.error, w->attempts.error);
+	return true;
+}
+
+/*
+ * Copies the certificate of a routed wildcard that covers the host. Returns true if the host
+ * follows that certificate, so that it needs no order and no renewal information of its own.
  */
 static bool certificate_share(struct reconciler *r, struct certificate *c)
 {
@@ -200,15 +222,17 @@ static bool certificate_share(struct reconciler *r, struct certificate *c)
 		return false;
 	certificate_id(host, id);
 	w = reconciler_certificate(r, id);
-	if (w && (w->wanted != CERTIFICATE_ACME || w->attempts.failure != CERTIFICATE_OK))
-		return false;
-	if (!w || !certificate_is_current(r, w) || str_same(w->chain, c->chain))
-		return true;
-	if (site_cert_read(w->chain, strlen(w->chain), w->key.p, w->key.n, &copy, NULL) < 0)
-		return false;
-	certificate_install(r, c, &copy, CERTIFICATE_ACME, w->origin);
-	c->renew_at = w->renew_at;
-	return true;
+	if (!w || w->wanted != CERTIFICATE_ACME)
+		return !w;
+	if (certificate_is_current(r, w) && !str_same(w->chain, c->chain)) {
+		if (site_cert_read(w->chain, strlen(w->chain), w->key.p, w->key.n, &copy, NULL) < 0)
+			return false;
+		certificate_install(r, c, &copy, CERTIFICATE_ACME, w->origin);
+	}
+	if (str_same(w->chain, c->chain))
+		c->renew_at = w->renew_at;
+	return certificate_is_current(r, c) ? str_same(w->chain, c->chain)
+					    : certificate_await(r, c, w);
 }
 
 /* Returns when the certificate next needs attention. */
@@ -216,17 +240,18 @@ static int64_t certificate_schedule(struct reconciler *r, struct certificate *c)
 {
 	const struct acme *account = reconciler_account(r);
 	int64_t next = c->source == CERTIFICATE_SECRET ? c->not_after : c->renew_at, at;
+	bool ordered = c->wanted == CERTIFICATE_ACME && acme_covers(r->acme, c->host);
 
+	if (ordered && certificate_share(r, c)) {
+		attempt_cancel(r, c->o.id);
+		wakes_clear(&r->renewals.polls, c->o.id);
+		return certificate_is_current(r, c) ? c->renew_at : r->now + ACME_MINUTE_NS;
+	}
 	next = next > r->now ? next : INT64_MAX;
-	if (c->wanted != CERTIFICATE_ACME || !acme_covers(r->acme, c->host) ||
-	    certificate_is_current(r, c)) {
+	if (!ordered || certificate_is_current(r, c)) {
 		attempt_cancel(r, c->o.id);
 		renewal_watch(r, c);
 		return next;
-	}
-	if (certificate_share(r, c)) {
-		attempt_cancel(r, c->o.id);
-		return r->now + ACME_MINUTE_NS / 12;
 	}
 	at = c->order ? 0 : acme_budget_at(r->acme, account, false);
 	if (acme_paused_until(account) > r->now) {
@@ -516,13 +541,34 @@ static void own_certs_done(struct reconciler *r)
 	r->own_error = ERR_INIT;
 }
 
-static void certificates_mark(struct reconciler *r)
+/* Marks the certificates of the hosts that `wildcard` covers, or all if it is NULL. */
+static void certificates_mark(struct reconciler *r, const char *wildcard)
 {
-	const struct object *o;
+	const struct certificate *c;
 	struct store_walk w;
 
-	for (store_walk_kind(&w, r->store, KIND_CERTIFICATE); (o = store_walk_next(&w));)
-		(void)idset_add(&r->dirty, o->id);
+	for (store_walk_kind(&w, r->store, KIND_CERTIFICATE); (c = store_walk_next(&w));)
+		if (!wildcard || str_same(wildcard + 1, strchr(c->host, '.')))
+			(void)idset_add(&r->dirty, c->o.id);
+}
+
+/* Aborts the attempts and the removal in progress. Both resume from what is stored. */
+static void reconciler_abort(struct reconciler *r)
+{
+	IDSET_EACH (entry, &r->attempts)
+		attempt_free(entry->pointer);
+	if (r->removal.job)
+		r->config.updater->cancel(TAKE_PTR(r->removal.job));
+	str_set(&r->removal.id, NULL);
+}
+
+/* Work that began with the old credentials would otherwise fail, and then back off. */
+static void credentials_rotated(struct reconciler *r)
+{
+	reconciler_abort(r);
+	idset_done(&r->pauses);
+	(void)idset_add(&r->dirty, r->account_id);
+	certificates_mark(r, NULL);
 }
 
 /* Returns whether the change concerns a route. */
@@ -552,10 +598,11 @@ void reconciler_changed(struct reconciler *r, const struct object *old, const st
 
 	if (o->kind == KIND_SECRET && strs_has(&r->proxy->spec.certificates, object_name(o))) {
 		own_certs_done(r);
-		certificates_mark(r);
-	} else if (proxy_secret_is_dns(r->store, o)) { /* a rotation, which may end the failures */
-		idset_done(&r->pauses);
-		certificates_mark(r);
+		certificates_mark(r, NULL);
+	} else if (!old && proxy_secret_is_dns(r->store, o)) {
+		credentials_rotated(r);
+	} else if (o->kind == KIND_CERTIFICATE && *((const struct certificate *)o)->host == '*') {
+		certificates_mark(r, ((const struct certificate *)o)->host);
 	} else if (o->kind == KIND_CERTIFICATE || o->kind == KIND_ACME) {
 		(void)idset_add(&r->dirty, o->id);
 	} else if (o->kind != KIND_SERVICE ||
@@ -577,7 +624,7 @@ struct reconciler *reconciler_new(const struct reconciler_config *config)
 	certificate_id(r->acme->directory, r->account_id);
 	r->directory = strtoull(r->account_id + CERTIFICATE_ID_MAX / 2, NULL, 16);
 	(void)idset_add(&r->dirty, r->account_id);
-	certificates_mark(r);
+	certificates_mark(r, NULL);
 	proxy_route_ids(r->store, &ids);
 	STRS_EACH (id, &ids)
 		(void)idset_add(&r->routes, id);
@@ -589,11 +636,7 @@ void reconciler_free(struct reconciler *r)
 {
 	if (!r)
 		return;
-	IDSET_EACH (entry, &r->attempts)
-		attempt_free(entry->pointer);
-	if (r->removal.job)
-		r->config.updater->cancel(r->removal.job);
-	free(r->removal.id);
+	reconciler_abort(r);
 	renewals_done(r);
 	IDSET_EACH (entry, &r->dirty)
 		free(entry->pointer);

@@ -92,8 +92,8 @@ bool certificate_is_current(const struct reconciler *r, const struct certificate
 
 /* Returns the secret with the credentials for the host's zone, or NULL. */
 const struct secret *zone_secret(const struct reconciler *r, const char *host);
-/* Stores the record for the certificate's order. Returns true once it may be added. */
-bool record_store(struct reconciler *r, const struct certificate *c, const char *value);
+/* Stores the order's record. Returns 0 once it may be added, -EAGAIN before that, or -ENOSPC. */
+int record_store(struct reconciler *r, const struct certificate *c, const char *value);
 /* Removes the records that are no longer needed. Returns when it needs its next step. */
 int64_t records_step(struct reconciler *r);
 

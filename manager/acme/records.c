@@ -17,7 +17,7 @@ const struct secret *zone_secret(const struct reconciler *r, const char *host)
 	return name ? (const struct secret *)store_named(r->store, KIND_SECRET, name) : NULL;
 }
 
-bool record_store(struct reconciler *r, const struct certificate *c, const char *value)
+int record_store(struct reconciler *r, const struct certificate *c, const char *value)
 {
 	const struct secret *secret = zone_secret(r, c->host);
 	const struct dns_record record = {.host = c->host,
@@ -31,16 +31,18 @@ bool record_store(struct reconciler *r, const struct certificate *c, const char 
 
 	certificate_id(value, id);
 	old = store_get(r->store, KIND_ACME, id);
-	if (str_same(r->removal.id, id) ||
-	    (!old && store_count(r->store, KIND_ACME) >= LIMIT_ACME_DNS_RECORDS))
-		return false;
+	if (str_same(r->removal.id, id))
+		return -EAGAIN;
+	if (!old && store_count(r->store, KIND_ACME) >= LIMIT_ACME_DNS_RECORDS)
+		return -ENOSPC;
 	o = old ? object_clone(old) : object_new(KIND_ACME, id, r->now);
 	table_free(&dns_record_table, o->record);
 	o->record = table_dup(&dns_record_table, &record);
 	reconciler_put(r, &o->o);
-	return r->out->n == 0;
+	return r->out->n ? -EAGAIN : 0;
 }
 
+/* A failed attempt gives up its record, unless the CA may still be about to read it. */
 static bool record_is_needed(const struct reconciler *r, const struct acme *o)
 {
 	const struct certificate *c;
@@ -49,7 +51,8 @@ static bool record_is_needed(const struct reconciler *r, const struct acme *o)
 	certificate_id(o->record->host, id);
 	c = reconciler_certificate(r, id);
 	return c && !c->unused_since && str_same(c->order, o->record->order) &&
-	       c->attempts.orders == o->record->failures &&
+	       (c->attempts.orders == o->record->failures ||
+		c->attempts.failure == CERTIFICATE_CA_SLOW) &&
 	       (idset_has(&r->attempts, id) || r->now < o->o.updated + RECORD_RESUME_NS);
 }
 

@@ -32,5 +32,5 @@
 #define LIMIT_ACME_DNS_ALIASES 8       /* CNAME records in a row that lead to a challenge */
 #define LIMIT_ACME_DNS_EXCHANGE_S 5    /* for each step of a request to a name server */
 #define LIMIT_ACME_DNS_WAIT_MIN 2      /* minutes that name servers have to serve a challenge */
-#define LIMIT_ACME_DNS_RECORDS 1000    /* stored records above which orders wait for removals */
+#define LIMIT_ACME_DNS_RECORDS 1000    /* stored records above which DNS-01 orders fail */
 #define LIMIT_ACME_DNS_REMOVAL_S 86400 /* after which a record's failed removal is not repeated */

@@ -121,6 +121,21 @@ static void a_resumed_order_adds_its_record_again(void **state)
 	assert_true(CERT->source == CERTIFICATE_ACME && rig.orders == 1 && !rig.records.n);
 }
 
+static void the_record_stays_while_a_slow_ca_validates(void **state)
+{
+	rig.fault = (struct rig_fault){
+		"authz", 200,
+		"{\"status\":\"pending\",\"challenges\":[{\"type\":\"dns-01\","
+		"\"status\":\"processing\",\"token\":\"0123456789012345678901\"}]}",
+		0};
+	rig_run(LIMIT_ACME_ATTEMPT_MS * NS_PER_MS + MINUTE / 2);
+	assert_int_equal(CERT->attempts.failure, CERTIFICATE_CA_SLOW);
+	assert_int_equal(rig.records.n, 1);
+	rig_route("www", NULL);
+	rig_run(MINUTE);
+	assert_int_equal(rig.records.n, 0);
+}
+
 static void the_record_goes_with_its_route_or_zone(void **state)
 {
 	record_add_begin();
@@ -146,6 +161,18 @@ static void rotated_credentials_are_tried_at_once(void **state)
 	assert_true(CERT->source == CERTIFICATE_ACME && !rig.records.n && !stored_records());
 }
 
+static void a_rotation_replaces_the_attempt_in_progress(void **state)
+{
+	rig.password = "better";
+	rig_run(20 * MINUTE);
+	rig.provider_silent = true;
+	rig_run(20 * MINUTE);
+	credentials_put("second", CLOUDFLARE("better"));
+	rig.provider_silent = false;
+	rig_run(5 * NS_PER_SEC);
+	assert_true(CERT->source == CERTIFICATE_ACME && !rig.records.n && !stored_records());
+}
+
 static void a_failed_removal_is_repeated_for_a_limited_time(void **state)
 {
 	record_add_begin();
@@ -156,7 +183,7 @@ static void a_failed_removal_is_repeated_for_a_limited_time(void **state)
 	assert_true(!stored_records() && rig.record_changes > 5 && rig.record_changes < 20);
 }
 
-static void orders_wait_while_too_many_records_are_stored(void **state)
+static void orders_fail_while_too_many_records_are_stored(void **state)
 {
 	for (int i = 0; i < LIMIT_ACME_DNS_RECORDS; i++) {
 		auto_free char *id = xasprintf("r%d", i);
@@ -165,6 +192,8 @@ static void orders_wait_while_too_many_records_are_stored(void **state)
 	}
 	rig_run(5 * NS_PER_SEC);
 	assert_true(rig.orders == 1 && !rig.record_changes);
+	assert_int_equal(CERT->attempts.failure, CERTIFICATE_DNS_PROVIDER);
+	assert_int_equal(rig.reconciler->lanes[0].running, 0);
 }
 
 static void names_of_one_acme_dns_account_take_turns(void **state)
@@ -199,6 +228,39 @@ static void a_failing_wildcard_blocks_no_other_name(void **state)
 	rig_route("a", "a.example.com");
 	rig_run(MINUTE / 2);
 	assert_non_null(strstr(rig.last_order, "\"a.example.com\""));
+}
+
+static bool is_shared(const char *host)
+{
+	const struct certificate *c = certificate_of(host);
+
+	return str_same(c->chain, CERT->chain) && c->source == CERTIFICATE_ACME &&
+	       !c->attempts.failure;
+}
+
+static void wrong_credentials_cause_no_order_for_each_name(void **state)
+{
+	rig.password = "better";
+	rig_route("a", "a.example.com");
+	rig_run(5 * MINUTE);
+	assert_string_equal(certificate_of("a.example.com")->attempts.error, CERT->attempts.error);
+	credentials_put("second", CLOUDFLARE("better"));
+	rig_run(5 * NS_PER_SEC);
+	assert_true(rig.orders == 1 && is_shared("a.example.com"));
+}
+
+static void a_failed_renewal_causes_no_order_for_each_name(void **state)
+{
+	const struct certificate *c;
+
+	rig_route("a", "a.example.com");
+	rig_run(MINUTE);
+	rig.wrong_dns = true;
+	rig_run(80 * ACME_DAY_NS);
+	c = certificate_of("a.example.com");
+	assert_true(c->attempts.failure == CERTIFICATE_DNS_RECORD && !c->attempts.orders);
+	rig_run(5 * ACME_DAY_NS);
+	assert_true(certificate_of("a.example.com")->attempts.orders > 0);
 }
 
 /* ---- Renewal information ---- */
@@ -282,6 +344,22 @@ static void a_past_window_renews_with_replaces(void **state)
 	assert_in_range(rig.orders, 3, 14); /* although the window is always past */
 }
 
+static void copies_follow_their_wildcard_without_polls_of_their_own(void **state)
+{
+	rig_route("a", "a.example.com");
+	window_set(rig.now + 60 * ACME_DAY_NS, rig.now + 61 * ACME_DAY_NS);
+	rig_run(10 * ACME_DAY_NS);
+	assert_int_equal(rig.polls, 40);
+	window_set(rig.now - 2 * HOUR, rig.now - HOUR);
+	rig_run(HOUR);
+	assert_true(rig.orders == 2 && is_shared("a.example.com"));
+	rig_route("www", NULL);
+	window_set(rig.now + 60 * ACME_DAY_NS, rig.now + 61 * ACME_DAY_NS);
+	rig.polls = 0;
+	rig_run(HOUR);
+	assert_int_equal(rig.polls, 1);
+}
+
 static void a_late_window_leaves_time_for_failures(void **state)
 {
 	window_set(rig.now + 365 * ACME_DAY_NS, rig.now + 366 * ACME_DAY_NS);
@@ -320,17 +398,22 @@ int main(void)
 		RIG_TEST(a_new_leader_keeps_the_record_for_the_order),
 		RIG_TEST(a_failed_validation_removes_the_record),
 		RIG_TEST(a_resumed_order_adds_its_record_again),
+		RIG_TEST(the_record_stays_while_a_slow_ca_validates),
 		RIG_TEST(the_record_goes_with_its_route_or_zone),
 		RIG_TEST(rotated_credentials_are_tried_at_once),
+		RIG_TEST(a_rotation_replaces_the_attempt_in_progress),
 		RIG_TEST(a_failed_removal_is_repeated_for_a_limited_time),
-		RIG_TEST(orders_wait_while_too_many_records_are_stored),
+		RIG_TEST(orders_fail_while_too_many_records_are_stored),
 		RIG_TEST(names_of_one_acme_dns_account_take_turns),
 		RIG_TEST(names_under_a_wildcard_share_its_certificate),
 		RIG_TEST(a_failing_wildcard_blocks_no_other_name),
+		RIG_TEST(wrong_credentials_cause_no_order_for_each_name),
+		RIG_TEST(a_failed_renewal_causes_no_order_for_each_name),
 		TEST(a_certificate_has_the_identifier_of_the_rfc),
 		RIG_TEST(the_same_window_causes_no_write),
 		RIG_TEST(polls_follow_retry_after_within_bounds),
 		RIG_TEST(a_past_window_renews_with_replaces),
+		RIG_TEST(copies_follow_their_wildcard_without_polls_of_their_own),
 		RIG_TEST(a_late_window_leaves_time_for_failures),
 		RIG_TEST(missing_or_invalid_information_changes_nothing),
 	};
