@@ -334,6 +334,20 @@ class Exchange:
                 assert self.client.receive(lambda: self.client.size >= len(HALF)), "the response did not begin"
             self.task.send(self.response_parts)
 
+    def delay(self):
+        """Returns the shortest time in which a further piece of the stage's body gets through the proxy."""
+        with contextlib.ExitStack() as self.stack:
+            self.advance()
+            sender, receiver = (self.task, self.client) if self.response_parts else (self.client, self.task)
+            sender.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            times = []
+            for _ in range(10):
+                size, start = receiver.size + len(HALF), time.monotonic()
+                sender.write(sender.parts[HEAD])
+                assert receiver.receive(lambda: receiver.size >= size)
+                times.append(time.monotonic() - start)
+            return min(times)
+
     def patience(self, side):
         return PAUSE_S if "waits" in self.expected[side] else DEADLINE_S
 

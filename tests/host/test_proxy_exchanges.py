@@ -195,6 +195,16 @@ def test_other_proxies_have_the_outcomes_of_the_table(tmp_path, name):
     assert not check(tmp_path, name, getattr(exchange_proxies, name)), "these differences no longer occur"
 
 
+@pytest.mark.parametrize("haproxy", outside.HAPROXIES)
+def test_small_pieces_of_a_stream_are_not_held_back(tmp_path, haproxy):
+    rows = [*itertools.product(["http1", "http2", "grpc"], ["request-chunks", "response-chunks"]),
+            ("h2c", "response-chunks"), ("http1", "response-close"), ("ws", "tunnel")]
+    exchanges = [Exchange(number, *row, "none") for number, row in enumerate(rows)]
+    with exchange_proxies.shoal(tmp_path, exchanges, haproxy):
+        delays = {x.name: x.delay() for x in exchanges}
+    assert max(delays.values()) < 0.15, delays  # Linux holds data that is sent with MSG_MORE for 200 ms.
+
+
 def test_only_the_requests_of_a_lost_task_are_ended(tmp_path):
     with running_proxy(tmp_path) as proxy, connect() as first, connect() as second:
         proxy.serve("web", "a.test", ["one", "two"])

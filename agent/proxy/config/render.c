@@ -22,6 +22,15 @@ static const char tls_settings[] =
 	" ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets\n"
 	" ssl-default-bind-ciphers ECDHE+AESGCM:ECDHE+CHACHA20\n";
 
+/*
+ * HAProxy 2.6 needs abortonclose in the frontends too, or it misses an HTTP/1.1 close. Without
+ * http-no-delay, Linux holds back each small piece of an unfinished body for 200 ms.
+ */
+static const char common_settings[] =
+	" mode http\n"
+	" option abortonclose\n"
+	" option http-no-delay\n";
+
 static const char client_settings[] =
 	" option idle-close-on-response\n"
 	" option http-ignore-probes\n"
@@ -92,9 +101,7 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 		       LIMIT_PROXY_H2_WINDOW);
 	(void)buf_addf(b, " tune.maxrewrite %u\n", REWRITE_SPACE + ROUTE_HEADER_SPACE);
 	protocol_settings_render(b);
-	/* HAProxy 2.6 needs abortonclose in the frontends too, or it misses an HTTP/1.1 close. */
-	(void)buf_addf(b, "defaults common\n mode http\n option abortonclose\n%s",
-		       str_or_empty(l->defaults));
+	(void)buf_addf(b, "defaults common\n%s%s", common_settings, str_or_empty(l->defaults));
 	(void)buf_addf(b, "defaults clients from common\n%s%s", client_settings, http2_rules);
 	proxy_task_defaults_render(b, c);
 	(void)buf_adds(b, "defaults internal from common\n"
