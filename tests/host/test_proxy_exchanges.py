@@ -110,10 +110,11 @@ Difference = collections.namedtuple("Difference", "proxies rows outcome reason")
 EARLY = "(request-length|request-chunks|waiting|response-head)"
 DIFFERENCES = [Difference(*fields) for fields in (
     ("2.6", "h2-only .*", "505 nothing", "It would end the broken response as if it were complete."),
-    ("2.6", "(h2c|grpc) request-chunks client-stalls", "504 (truncated|closed)", "Both of the next two apply."),
+    ("2.6", "h2c request-chunks .*", "411 nothing", "It would end a broken upload as if it were complete."),
+    ("2.6", "grpc request-chunks client-stalls", "504 (truncated|closed)", "Both of the next two apply."),
     ("2.6", ".* request-(length|chunks) client-stalls", "504 closed", "The task's timeout runs during an upload."),
-    ("2.6", "(h2c|grpc) request-chunks client-.*", "- (truncated|closed)",
-     "It may end the stream of a broken upload before it resets it."),
+    ("2.6", "grpc request-chunks client-.*", "- (truncated|closed)",
+     "It ends the stream of a broken upload before it resets it, and no gRPC request has a length."),
     ("2.6", f"grpc {EARLY} (task-(closes|resets|fails|cancels)|node-down)", "(refused|502) -",
      "It treats every HTTP/2 request like one on a reused connection."),
     ("2.6", ".* request-.* task-(closes|resets|cancels)", "(unanswered|502) -",
@@ -203,6 +204,15 @@ def test_small_pieces_of_a_stream_are_not_held_back(tmp_path, haproxy):
     with exchange_proxies.shoal(tmp_path, exchanges, haproxy):
         delays = {x.name: x.delay() for x in exchanges}
     assert max(delays.values()) < 0.15, delays  # Linux holds data that is sent with MSG_MORE for 200 ms.
+
+
+@pytest.mark.slow
+def test_chunked_uploads_are_accepted_as_soon_as_the_tasks_speak_http1(tmp_path):
+    with running_proxy(tmp_path) as proxy, connect() as connection:
+        proxy.serve("web", "a.test", protocol="h2c")
+        proxy.serve("web", "a.test")
+        with send(connection, "a.test", headers=["Transfer-Encoding: chunked"], method="POST") as response:
+            assert response.status == 200
 
 
 def test_only_the_requests_of_a_lost_task_are_ended(tmp_path):

@@ -6,6 +6,8 @@
 #include "agent/proxy/config/rules.h"
 #include "base/limits/network/proxy_config.h"
 
+#define HTTP2_KEY ":h2" /* follows a backend's name in options.map */
+
 /* clang-format off */
 static const char task_settings[] =
 	" balance roundrobin\n"
@@ -19,7 +21,25 @@ static const char task_settings[] =
 	" option srvtcpka\n"
 	" http-request set-timeout server " FIELD(6) " if " FLAG("T") "\n"
 	" http-request set-timeout tunnel " FIELD(7) " if " FLAG("T") "\n";
+
+/* HAProxy 2.6 ends a broken upload to an HTTP/2 task as if it were complete. */
+static const char upload_rules[] =
+	".if version_before(3.0)\n"
+	REPLY(411, "Send a Content-Length. Chunked uploads to this service need HAProxy 3.0 on the server.")
+	" if { req.fhdr(transfer-encoding) -m found } !" IS_GRPC
+	" { be_name,concat(" HTTP2_KEY "),map_str(options.map) -m str 1 }\n"
+	".endif\n";
 /* clang-format on */
+
+void proxy_backend_protocol_put(struct proxy_config *c, struct proxy_service *s, bool has_http2)
+{
+	auto_free char *key = xasprintf("b%zu" HTTP2_KEY, s->backend);
+
+	/* A removed line would stay in effect until it is collected. */
+	if (has_http2 || proxy_entry_find(c, ENTRY_OPTION, key))
+		proxy_entry_set(c, proxy_entry_claim(c, &s->task_lines, ENTRY_OPTION, key),
+				has_http2 ? "1" : "0", has_http2 ? QUEUE_PREPARE : QUEUE_DELETE);
+}
 
 void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c)
 {
@@ -27,6 +47,7 @@ void proxy_task_defaults_render(struct buf *b, const struct proxy_config *c)
 		       c->timeout_ms, c->idle_timeout_ms, task_settings);
 	(void)buf_addf(b, " srvtcpka-idle %us\n srvtcpka-intvl %us\n srvtcpka-cnt %u\n",
 		       LIMIT_PROXY_PROBE_IDLE_S, LIMIT_PROXY_PROBE_GAP_S, LIMIT_PROXY_PROBES);
+	(void)buf_adds(b, upload_rules);
 }
 
 void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_service *s)

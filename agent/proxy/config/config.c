@@ -203,7 +203,7 @@ static void services_collect(struct proxy_config *c)
 	struct proxy_service *s, *following;
 
 	HASH_ITER (hh, c->services, s, following) {
-		if (s->route || s->lines || s->servers || s->sticky_tasks || s->customized)
+		if (s->route || s->lines || s->servers || s->task_lines || s->customized)
 			continue;
 		if (s->backend) {
 			c->backends.v[s->backend - 1] = NULL;

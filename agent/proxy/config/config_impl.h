@@ -18,7 +18,7 @@ enum entry_kind {
 	ENTRY_ALLOW,     /* "LIST/DIGITS/PREFIX" -> "1"; see allowed_put() */
 	ENTRY_CHALLENGE, /* token -> response */
 	ENTRY_HOST,      /* host -> "1"; see proxy_hosts_count() */
-	ENTRY_OPTION,    /* "BACKEND/HEADER" -> base64; "BACKEND/" -> its rate limit */
+	ENTRY_OPTION,    /* "BACKEND/HEADER" -> base64; "BACKEND/" -> rate; "BACKEND:h2" -> 0|1 */
 	ENTRY_TASK,      /* server -> task; see proxy_server_key() */
 	ENTRY_MAPS,
 	ENTRY_SERVER = ENTRY_MAPS, /* "BACKEND/NAME" -> weight */
@@ -76,7 +76,7 @@ struct proxy_service {
 	bool has_canary;
 	bool customized; /* HAProxy's backend has rules of its own, unlike a spare one */
 	uint64_t mark;
-	struct entry *lines, *servers, *sticky_tasks;
+	struct entry *lines, *servers, *task_lines;
 	UT_hash_handle hh;
 };
 
@@ -131,6 +131,11 @@ void proxy_entries_free(struct proxy_config *c);
 /* Makes the service's lines in the maps those of its route, which may be NULL. */
 void proxy_lines_put(struct proxy_config *c, struct proxy_service *s);
 void proxy_hosts_count(struct proxy_config *c, const struct proxy_route *r, bool add);
+
+/* backend.c */
+
+/* Records whether any of the backend's servers speaks HTTP/2. */
+void proxy_backend_protocol_put(struct proxy_config *c, struct proxy_service *s, bool has_http2);
 
 /* backend_options.c */
 

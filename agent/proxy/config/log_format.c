@@ -45,7 +45,7 @@ char *proxy_server_key(struct proxy_config *c, struct proxy_service *s, const ch
 		return xasprintf("b%zu/%s", s->backend, digest);
 	if (!s->route->sticky)
 		return xasprintf("b%zu/%s_%s", s->backend, task, digest + DIGEST_TEXT / 2);
-	proxy_entry_set(c, proxy_entry_claim(c, &s->sticky_tasks, ENTRY_TASK, digest), task,
+	proxy_entry_set(c, proxy_entry_claim(c, &s->task_lines, ENTRY_TASK, digest), task,
 			QUEUE_PREPARE);
 	return xasprintf("b%zu/%s", s->backend, digest);
 }

@@ -60,7 +60,7 @@ static const char client_settings[] =
 static const char http2_rules[] =
 	".if version_before(3.0)\n"
 	REPLY(505, "Use HTTP/1.1. HTTP/2 needs HAProxy 3.0 on the server, except for gRPC.")
-	" if { fc_http_major 2 } !{ req.hdr(content-type) -m beg application/grpc }\n"
+	" if { fc_http_major 2 } !" IS_GRPC "\n"
 	".endif\n";
 
 /* HAProxy sends all other names in lower case, which some servers do not recognise. */

@@ -8,6 +8,7 @@
 /* A field of the route's value in a map, and a test of the flags in that value. */
 #define FIELD(n) "var(txn.route),field(1,@),field(" #n ",:)"
 #define FLAG(letter) "{ var(txn.flags) -m sub " letter " }"
+#define IS_GRPC "{ req.hdr(content-type) -m beg application/grpc }"
 #define REPLY(status, text) \
 	" http-request return status " #status " content-type text/plain string \"" text "\\n\""
 /* The protocols for TLS clients, in the order of preference. render.c sets the variable. */

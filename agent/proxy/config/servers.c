@@ -43,6 +43,17 @@ static uint32_t server_id(const struct proxy_service *s, const char *name)
 	return id;
 }
 
+static bool is_http2(enum route_protocol protocol)
+{
+	return protocol == ROUTE_H2C || protocol == ROUTE_H2_TLS;
+}
+
+static enum route_protocol task_protocol(const struct proxy_service *s,
+					 const struct engine_backend *task)
+{
+	return task->has_protocol ? task->protocol : s->route->protocol;
+}
+
 /*
  * A server's name is a digest of all that the runtime API cannot change. It is also the sticky
  * cookie, which must be the same on all nodes, so sticky routes have no backup servers.
@@ -50,8 +61,7 @@ static uint32_t server_id(const struct proxy_service *s, const char *name)
 static struct entry *server_claim(struct proxy_config *c, struct proxy_service *s,
 				  const struct engine_backend *task)
 {
-	const enum route_protocol protocol =
-		task->has_protocol ? task->protocol : s->route->protocol;
+	const enum route_protocol protocol = task_protocol(s, task);
 	char ip[NET_IP_TEXT], name[DIGEST_TEXT];
 	auto_free char *fixed = xasprintf("%s:%u%s%s", net_ip_format(&task->ip, ip), task->port,
 					  protocol_options[protocol],
@@ -77,14 +87,17 @@ static struct entry *server_claim(struct proxy_config *c, struct proxy_service *
 void proxy_servers_put(struct proxy_config *c, struct proxy_service *s)
 {
 	enum queue queue = s->servers ? QUEUE_SERVERS : QUEUE_PREPARE;
-	bool has_primary = false;
+	bool has_primary = false, has_http2 = false;
 
 	c->mark++;
 	s->has_canary = false;
 	LIST_EACH (task, &s->tasks) {
 		has_primary |= task->serving && !task->backup;
 		s->has_canary |= task->canary;
+		has_http2 |= s->route && task->serving && is_http2(task_protocol(s, task));
 	}
+	if (s->route)
+		proxy_backend_protocol_put(c, s, has_http2);
 	LIST_EACH (task, &s->tasks) {
 		char weight[16];
 		bool only_by_cookie;
@@ -98,6 +111,6 @@ void proxy_servers_put(struct proxy_config *c, struct proxy_service *s)
 				only_by_cookie ? QUEUE_OLD_SERVERS : queue);
 	}
 	proxy_entries_sweep(c, s->servers);
-	proxy_entries_sweep(c, s->sticky_tasks);
+	proxy_entries_sweep(c, s->task_lines);
 	proxy_lost_servers_abort(c, s);
 }
