@@ -25,6 +25,5 @@ struct access_cursor {
 	LIST_OF(struct data_entry) entries; /* the caller takes these */
 };
 
-/* Reads a bounded part of the log, and adds the entries that match. It blocks. Returns 0 or -errno.
- */
+/* Reads a bounded part of the log, and adds matching entries. It blocks. Returns 0 or -errno. */
 int access_cursor_step(struct access_cursor *c);

@@ -15,7 +15,7 @@ struct proxy_update;
 
 /* Applies a manager's update, which may start or stop the proxy. */
 void engine_proxy_update(struct engine *engine, const struct proxy_update *u);
-/* Stops HAProxy, and deletes the routes and keys. */
+/* Stops HAProxy, and deletes the routes, the keys and the access log. */
 void engine_proxy_stop(struct engine *engine);
 
 /* Returns the status, which is borrowed, or NULL if this node has no proxy. */

@@ -23,10 +23,11 @@
 #define DROPS_FILE "drops"
 #define DROPS_KEY "\nDroppedLogs: "
 
-/* How many lines a process has dropped. The tmpfs has a copy, so that none is counted twice. */
+/* The tmpfs has a copy, so that the next daemon counts each lost line once. */
 struct drops {
-	uint64_t socket; /* the inode of its runtime API */
-	uint64_t count;
+	uint64_t socket; /* the inode of a process's runtime API */
+	uint64_t count;  /* the lines that this process has dropped */
+	uint64_t lost;   /* lines that no record in the files accounts for yet */
 };
 
 struct access_log {
@@ -34,9 +35,8 @@ struct access_log {
 	struct proxy *proxy; /* NULL once it is closed */
 	struct fd_watch *fifo;
 	uv_timer_t pause;
-	int64_t day;   /* of the last write */
-	uint64_t lost; /* lines that no record in the files accounts for yet */
-	int error;     /* of the last write */
+	int64_t day; /* of the last write */
+	int error;   /* of the last write */
 
 	struct fd_watch *query;
 	uint64_t queried_socket;
@@ -55,6 +55,12 @@ static void batch_start(struct access_log *l);
 
 /* ---- Lines that HAProxy has dropped ---- */
 
+static void drops_save(const struct access_log *l)
+{
+	if (l->proxy)
+		(void)proxy_file_write(l->proxy, DROPS_FILE, &l->drops, sizeof l->drops, NULL);
+}
+
 static void drops_on_reply(void *arg)
 {
 	struct access_log *l = arg;
@@ -67,9 +73,8 @@ static void drops_on_reply(void *arg)
 	fd_watch_free(TAKE_PTR(l->query));
 	if (count <= known)
 		return;
-	l->lost += count - known;
-	l->drops = (struct drops){l->queried_socket, count};
-	(void)proxy_file_write(l->proxy, DROPS_FILE, &l->drops, sizeof l->drops, NULL);
+	l->drops = (struct drops){l->queried_socket, count, l->drops.lost + count - known};
+	drops_save(l);
 	batch_start(l);
 }
 
@@ -115,9 +120,11 @@ static void batch_on_written(void *arg)
 			 l->path, strerror(-l->result));
 	l->error = l->result;
 	for (size_t i = l->written; i < l->batch.len; i++)
-		l->lost += l->batch.p[i] == '\n';
-	if (l->batch_lost && !l->written)
-		l->lost += l->batch_lost - 1;
+		l->drops.lost += l->batch.p[i] == '\n';
+	if (l->batch_lost) /* An unwritten record of a loss is no lost request. */
+		l->drops.lost -= l->written ? l->batch_lost : 1;
+	if (l->batch_lost || l->result < 0)
+		drops_save(l);
 	buf_done(&l->batch);
 	if (l->proxy)
 		(void)uv_timer_start(&l->pause, batch_on_pause_end, PAUSE_MS, 0);
@@ -137,11 +144,10 @@ static void batch_start(struct access_log *l)
 	fd_watch_enable(l->fifo, false);
 	(void)uv_timer_stop(&l->pause);
 	l->batch = BUF_INIT(2 * (size_t)LIMIT_ACCESS_PIPE);
-	if (l->lost)
+	l->batch_lost = l->drops.lost;
+	if (l->batch_lost)
 		(void)buf_addf(&l->batch, ACCESS_LOST " %" PRId64 " %" PRIu64 "\n", now_ns / 1000,
-			       l->lost);
-	l->batch_lost = l->lost;
-	l->lost = 0;
+			       l->batch_lost);
 	if (ioctl(l->fifo->fd, FIONREAD, &waiting) == 0 && waiting &&
 	    buf_reserve(&l->batch, (size_t)waiting) == 0)
 		n = read(l->fifo->fd, l->batch.p + l->batch.len, (size_t)waiting);
@@ -164,7 +170,7 @@ void access_log_check(struct proxy *p)
 {
 	struct access_log *l = p->access;
 
-	if (l && (l->lost || l->day != clock_wall_ns() / NS_PER_SEC / ACCESS_DAY_S))
+	if (l && (l->drops.lost || l->day != clock_wall_ns() / NS_PER_SEC / ACCESS_DAY_S))
 		batch_start(l);
 }
 

@@ -57,11 +57,13 @@ static void proxy_log_failure(struct proxy *p, const char *line, size_t n)
 		 r ? r->usage.service : "unknown", x.status, x.client, x.duration_ms, x.state);
 }
 
+/* HAProxy's lines for failed handshakes begin with the client's address, such as 52.0.0.1. */
 void proxy_log_failures(struct proxy *p, const char *lines, size_t n)
 {
 	for (const char *line = lines, *end; (end = memchr(line, '\n', n - (size_t)(line - lines)));
 	     line = end + 1)
-		if (*line == '5' && proxy_log_admits(p, LOG_LEVEL_WARN))
+		if (*line == '5' && end - line > 3 && line[3] == ' ' &&
+		    proxy_log_admits(p, LOG_LEVEL_WARN))
 			proxy_log_failure(p, line, (size_t)(end - line));
 }
 

@@ -390,6 +390,24 @@ void proxy_detach(struct engine *engine)
 	uv_close((uv_handle_t *)&p->wake, proxy_on_closed);
 }
 
+static void proxy_stop(struct proxy *p)
+{
+	struct engine *engine = p->engine;
+	struct err e = ERR_INIT;
+
+	for (struct haproxy *h = p->processes; h; h = h->next)
+		haproxy_kill(h);
+	for (int i = 0; i < LISTENERS; i++)
+		if (p->listeners[i].port) /* frees the port before the processes have exited */
+			(void)shutdown(p->listeners[i].fd, SHUT_RDWR);
+	if (memory_unmount(p->path, &e) < 0)
+		log_warn("proxy: %s", err_text(&e));
+	(void)rmdir(p->path);
+	log_info("proxy: stopped");
+	proxy_detach(engine);
+	proxy_status_notify(engine);
+}
+
 void proxy_adopt(struct engine *engine)
 {
 	auto_free char *path = proxy_path(engine);
@@ -408,29 +426,15 @@ void proxy_adopt(struct engine *engine)
 	else if (p->processes)
 		log_warn("proxy: the saved routes are incomplete; HAProxy keeps its own until a "
 			 "manager responds");
-	else
-		engine_proxy_stop(engine);
+	else /* as after a reboot, which the access log must outlast */
+		proxy_stop(p);
 }
 
 void engine_proxy_stop(struct engine *engine)
 {
-	struct proxy *p = engine->proxy;
-	struct err e = ERR_INIT;
-
 	access_log_remove(engine);
-	if (!p)
-		return;
-	for (struct haproxy *h = p->processes; h; h = h->next)
-		haproxy_kill(h);
-	for (int i = 0; i < LISTENERS; i++)
-		if (p->listeners[i].port) /* frees the port before the processes have exited */
-			(void)shutdown(p->listeners[i].fd, SHUT_RDWR);
-	if (memory_unmount(p->path, &e) < 0)
-		log_warn("proxy: %s", err_text(&e));
-	(void)rmdir(p->path);
-	log_info("proxy: stopped");
-	proxy_detach(engine);
-	proxy_status_notify(engine);
+	if (engine->proxy)
+		proxy_stop(engine->proxy);
 }
 
 void engine_proxy_update(struct engine *engine, const struct proxy_update *u)

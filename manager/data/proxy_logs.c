@@ -27,12 +27,13 @@ static void services_list(const struct service_logs *l, struct strs *ret)
 				strs_add(ret, o->id);
 }
 
-/* Requests each part again with the current services. It resumes at its position. */
+/* Requests each part again with the current selection. It resumes at its position. */
 static void services_update(struct service_logs *l)
 {
 	for (struct part *p = l->parts; p; p = p->next) {
 		if (p->ended)
 			continue;
+		p->pending.request.follow = l->options.follow;
 		strs_done(&p->pending.request.access->services);
 		services_list(l, &p->pending.request.access->services);
 		if (p->stream)
@@ -116,8 +117,10 @@ static void proxy_logs_on_applied(void *arg, uint64_t version, bool swapped)
 	const struct object *o = l->service ? store_get(s, KIND_SERVICE, l->service) : NULL;
 
 	l->denied |= o && !access_sees(l->options.token, s, o);
-	l->stopped |= l->service && !o;
-	if (swapped && l->options.follow) {
+	if (l->service && !o && l->options.follow) { /* it ends after the remaining entries */
+		l->options.follow = false;
+		services_update(l);
+	} else if (swapped && l->options.follow) {
 		services_update(l);
 		nodes_add(l, true);
 	}

@@ -52,6 +52,8 @@ static const char *header_refusal(const char *name, const char *value)
 
 	if (!islower((unsigned char)name[0]) || name[strspn(name, NAME_CHARACTERS)])
 		return "a header's name must be a letter followed by letters, digits, - and _";
+	if (strlen(name) > LIMIT_ROUTE_HEADER_NAME)
+		return "the header's name is too long";
 	if (is_framing_header(name))
 		return "this header is part of the protocol, and cannot be changed";
 	if (strcmp(name, "set-cookie") == 0)

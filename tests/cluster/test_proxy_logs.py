@@ -2,8 +2,10 @@
 
 import contextlib
 import json
+import os
 import re
 import shutil
+import signal
 import subprocess
 
 import outside
@@ -13,10 +15,11 @@ from faultlib import parent
 from proxylib import connect, enable, fetch, haproxy_pids, request, wait_served, web_service
 from swarmlib import BIN
 from tokenlib import LISTEN, Client, shoal, token, wait_closed
-from trafficlib import HUB, node_address
+from trafficlib import HUB, dial, host, node_address
 from waiting import wait_for
 
 pytestmark = pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")
+LIMIT_PROXY_LOG_LINES = 50
 NAME = "web.localhost"
 STACK = "com.docker.stack.namespace"
 PLAIN = {"shoal.http.https": "optional"}
@@ -52,11 +55,11 @@ def visit(swarm, node, path, name=NAME):
                                              for file in log_dir(swarm, node).glob("*")))
 
 
-def routed(swarm, name, host, stack=None, nodes=("m1", "w1")):
+def routed(swarm, name, hostname, stack=None, nodes=("m1", "w1")):
     """Creates a service without tasks, whose route responds with 503."""
-    web_service(swarm, name, host, 0, {**PLAIN, **({STACK: stack} if stack else {})})
+    web_service(swarm, name, hostname, 0, {**PLAIN, **({STACK: stack} if stack else {})})
     for node in nodes:
-        wait_served(swarm, node, host, status=503, tls=False)
+        wait_served(swarm, node, hostname, status=503, tls=False)
 
 
 @contextlib.contextmanager
@@ -190,6 +193,105 @@ def test_a_log_that_cannot_be_written_stops_no_request(swarm):
     finally:
         subprocess.run([*enter, "umount", "--lazy", log_dir(swarm, "w1")], check=True)
     wait_for("each request is saved or counted", lambda: lost(swarm) + paths(swarm).count("/full") == 3, 60)
+
+
+@pytest.mark.slow
+def test_a_loss_is_reported_although_the_daemon_restarts_before_it_can_write(swarm):
+    routed(swarm, "web", NAME)
+    visit(swarm, "w1", "/first")
+    directory, aside = log_dir(swarm, "w1"), log_dir(swarm, "w1").with_name("aside")
+    warnings = swarm.log("w1").count("cannot write the access log")
+    directory.rename(aside)
+    directory.touch()
+    fetch(swarm, "w1", NAME, "/unsaved", tls=False)
+    wait_for("a warning", lambda: swarm.log("w1").count("cannot write the access log") > warnings)
+    swarm.tool("stop", "w1")
+    directory.unlink()
+    aside.rename(directory)
+    swarm.tool("start", "w1")
+    assert wait_for("the loss is reported", lambda: lost(swarm), 30) == 1
+
+
+@pytest.mark.slow
+def test_the_log_outlasts_a_reboot_that_leaves_the_proxys_directory(swarm):
+    routed(swarm, "web", NAME)
+    visit(swarm, "w1", "/before")
+    pid, = haproxy_pids(swarm, "w1")
+    os.unlink(f"/proc/{parent(pid)}/root{swarm.dir}/w1/run/proxy/settings")
+    swarm.tool("kill", "w1")
+    os.kill(pid, signal.SIGKILL)
+    wait_for("HAProxy to exit", lambda: not haproxy_pids(swarm, "w1"))
+    swarm.tool("start", "w1")
+    wait_served(swarm, "w1", NAME, status=503, tls=False)
+    visit(swarm, "w1", "/after")
+    wait_for("the node is read", lambda: "/after" in paths(swarm), 60)
+    assert paths(swarm) == ["/before", "/after"]
+
+
+@pytest.mark.slow
+def test_named_routes_have_their_own_options_and_appear_in_their_teams_log(make_cluster, tmp_path):
+    swarm = make_cluster(1, 0, LISTEN, "--tls-swarm", shoald=outside.shoald_with_haproxy("release", BIN, tmp_path))
+    enable(swarm)
+    admin = {"host": "admin.localhost", "port": "81", "https": "optional", "rate": "1/m", "header.X-Route": "admin"}
+    web_service(swarm, "shop_web", NAME, 0,
+                {**PLAIN, STACK: "shop", **{f"shoal.http.admin.{key}": value for key, value in admin.items()}})
+    assert wait_served(swarm, "m1", "admin.localhost", status=429, tls=False).headers["X-Route"] == "admin"
+    assert wait_served(swarm, "m1", NAME, status=503, tls=False).headers["X-Route"] is None
+    replaced = haproxy_pids(swarm, "m1")
+    swarm.tool("stop", "m1")
+    swarm.tool("start", "m1")
+    swarm.leader()
+    wait_for("a new HAProxy", lambda: not set(replaced) & set(haproxy_pids(swarm, "m1")), 60)
+    visit(swarm, "m1", "/limited", "admin.localhost")
+    visit(swarm, "m1", "/open")
+
+    def seen(stack):
+        team = Client(swarm, token(swarm, stack, "read", Stacks=[stack]))
+        team.wait_status("m1", 200)
+        rows = map(json.loads, team.ask("m1", path="/proxy/logs").body.splitlines())
+        return [(r["Service"], r["Route"], r["Path"], r["Status"]) for r in rows if r.get("Path", "/") != "/"]
+
+    wait_for("the node is read", lambda: "/open" in paths(swarm), 60)
+    assert seen("shop") == [("shop_web", "admin", "/limited", 429), ("shop_web", "", "/open", 503)]
+    assert seen("blog") == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("follow", [0, 1])
+def test_a_reader_gets_all_requests_of_a_service_that_is_removed_meanwhile(swarm, follow):
+    routed(swarm, "web", NAME)
+    visit(swarm, "m1", "/earlier")
+    reader, received = Client(swarm, token(swarm, f"reader{follow}", "read")), b""
+    reader.wait_status("m1", 200)
+    swarm.tool("pause", "w1")  # The entries of m1 wait for this node's.
+    try:
+        with reader.stream("m1", "GET", f"/proxy/logs?service=web&follow={follow}") as stream:
+            swarm.ask("m1", "DELETE", "/services/web")
+            stream.settimeout(60)
+            while not received.endswith(b"0\r\n\r\n"):
+                received += stream.recv(65536) or pytest.fail(received)
+    finally:
+        swarm.tool("resume", "w1")
+    assert received.count(b"/earlier") == 1 and b"node w1: the node does not respond" in received
+
+
+@pytest.mark.slow
+def test_failed_handshakes_hide_no_failed_request_from_the_daemons_log(make_cluster):
+    swarm = make_cluster(1, 0)
+    enable(swarm, "--trusted-proxy", HUB, "--proxy-protocol")
+    web_service(swarm, "web", NAME, 0, PLAIN)
+
+    def exchange(client, port):
+        with contextlib.suppress(ConnectionError), dial(host(swarm, "hub"), node_address("m1"), port) as connection:
+            connection.sendall(f"PROXY TCP4 {client} {HUB} 1 {port}\r\nGET / HTTP/1.1\r\nHost: {NAME}\r\n\r\n".encode())
+            return connection.recv(4096)
+        return b""
+
+    wait_for("the route", lambda: b" 503 " in exchange("192.0.2.1", 80))
+    for _ in range(3 * LIMIT_PROXY_LOG_LINES):
+        exchange("52.0.0.1", 443)
+    exchange("192.0.2.2", 80)
+    wait_for("a warning", lambda: "status 503 for client 192.0.2.2" in swarm.log("m1"), 10)
 
 
 @pytest.mark.slow

@@ -91,6 +91,42 @@ def test_the_client_behind_a_trusted_proxy_is_logged_and_its_health_checks_are_n
         assert logged(proxy, "client", "status", "service") == ("2001:db8::7", status, "slow")
 
 
+@pytest.mark.slow
+def test_the_client_in_a_proxy_header_is_logged_also_through_a_replaced_process(proxy):
+    proxy.front = {"TrustedProxies": ["127.0.0.9/32"], "ProxyProtocol": True}
+    proxy.reload()
+    header = b"PROXY TCP4 203.0.113.5 127.0.0.1 4000 80\r\n"
+    for probe in b"", header:  # load balancers that only connect
+        with connect(source="127.0.0.9") as connection:
+            connection.sendall(probe)
+    with connect(source="127.0.0.9") as checker, connect(source="127.0.0.9") as visitor:
+        checker.sendall(header)
+        visitor.sendall(header)
+        for _ in range(2):
+            assert send(checker, "127.0.0.1", HEALTH).read() == b"OK\n"
+            send(visitor, HOST, headers=["X-Forwarded-For: 192.0.2.1"]).read()
+            assert logged(proxy, "client", "service") == ("203.0.113.5", "web")
+            proxy.reload()
+    assert HEALTH.encode() not in stored(proxy)
+
+
+@pytest.mark.slow
+def test_a_sticky_route_names_its_task_after_another_route_or_the_task_was_removed(proxy):
+    for name in "web.a", "web.b":
+        proxy.serve(name, f"{name}.test", ["web"], sticky="true")
+    proxy.update(routes={"web.b": None})
+    proxy.collect()
+    get("web.a.test")
+    assert logged(proxy, "service", "task") == ("web", task_of(proxy, "web"))
+    with connect() as connection, send(connection, "web.a.test", "/stream") as response:
+        proxy.set_tasks("web.a")
+        proxy.collect()
+        proxy.app("web").release.set()
+        response.read()
+    assert logged(proxy, "path", "task") == ("/stream", task_of(proxy, "web"))
+    wait_for("the task is forgotten", lambda: any("del map tasks.map" in step for step in proxy.collect()), 90)
+
+
 def test_no_query_is_written_by_default(proxy):
     get(HOST, "/plain?secret")
     assert logged(proxy, "path") == ("/plain",)
@@ -111,6 +147,8 @@ def test_queries_are_written_on_request_except_for_the_ui(proxy):
     for target in "/none", "/a?b=%20+c&d=/?", "/dash?-":
         get(HOST, target)
         assert logged(proxy, "path") == (target,)
+    get(HOST, "/long?" + "=" * 20_000)
+    assert logged(proxy, "path") == ("/long?" + "=" * 694 + " [cut]",)
     for name in "ui.test", "UI.test.:80":
         get(name, "/events?token=secret")
         assert logged(proxy, "service", "path") == ("ui", "/events")

@@ -16,6 +16,7 @@ from waiting import wait_for
 
 pytestmark = NEEDS
 LIMIT_ROUTE_HEADERS, LIMIT_ROUTE_HEADER_BYTES, LIMIT_ROUTE_RATE_CLIENTS = 32, 8 << 10, 50_000
+LIMIT_ROUTE_HEADER_NAME = 255
 HSTS, YEAR = "Strict-Transport-Security", "max-age=31536000; includeSubDomains"
 TEXT = b"".join(b"line %d\n" % number for number in range(20_000))
 GZIP = ["Accept-Encoding: gzip"]
@@ -119,7 +120,7 @@ def test_headers_are_on_the_responses_of_the_proxy_itself(proxy):
 @slow
 def test_a_removed_route_leaves_no_option_to_the_next_one(proxy):
     serve(proxy, {"X-Value": "1", HSTS: YEAR}, rate="1/m")
-    proxy.update(gone_routes=["web"])
+    proxy.update(routes={"web": None})
     proxy.collect()
     serve(proxy, service="next")
     for _ in range(3):
@@ -217,6 +218,32 @@ def test_the_rate_is_limited_for_each_route_and_client(proxy):
 
 
 @slow
+def test_the_counts_of_a_rate_limit_outlast_reloads_and_stay_with_their_route(proxy):
+    serve(proxy, rate="2/m")
+    assert admitted(5) in (2, 3)
+    for number in range(4):
+        assert "reload" in serve(proxy, {f"x-{number}": "1"}, service="other", host="b.test", rate="2/m")
+    wait_for("the replaced processes to exit", lambda: all(old.poll() is not None for old in proxy.processes[:-1]))
+    assert admitted(2, "b.test") == 2
+    if not proxy.command("show version\n").startswith("2."):  # which passes nothing on in its first seconds
+        assert admitted(2) < 2
+    serve(proxy)
+    serve(proxy, service="other", host="b.test")
+    wait_for("the last one with a limit to exit", lambda: proxy.processes[-2].poll() is not None)
+
+
+@slow
+def test_a_header_may_be_named_like_a_keyword_or_be_long(proxy):
+    for value in "1", "":
+        headers = {name: value for name in ("if", "unless", "host", "x" * LIMIT_ROUTE_HEADER_NAME)}
+        serve(proxy, headers)
+        response = get("a.test")
+        assert (response.status, {name: response.headers.get(name, "") for name in headers}) == (200, headers)
+    longer = route("a.test", **{"header." + "x" * (LIMIT_ROUTE_HEADER_NAME + 1): "1"})
+    assert "name is too long" in proxy.call("update", {"routes": {"web": longer}})
+
+
+@slow
 def test_refused_requests_do_not_prolong_the_limit(proxy):
     serve(proxy, rate="1/s")
     wait_for("a refusal", lambda: outcome("a.test") == 429, every=0.01)
@@ -244,10 +271,12 @@ def test_a_route_with_too_many_clients_denies_nobody_and_affects_no_other(proxy)
     serve(proxy, rate="1/m")
     serve(proxy, service="other", host="b.test", rate="1/m")
     assert admitted(3, "b.test") == 1
-    # Real clients would need a minute to fill the table of the first backend, and then its entries expire.
-    for first in range(0, LIMIT_ROUTE_RATE_CLIENTS + 1000, 500):
-        proxy.command(";".join(f"set table b1 key fd00:{n:x}:: data.gpc0 1" for n in range(first, first + 500)) + "\n")
-    used = int(re.search(r"table: b1,.* used:(\d+)", proxy.command("show table\n"))[1])
+    table = re.search(r"table: (rates/\w+),.* used:0", proxy.command("show table\n"))[1]
+    # Real clients would need a minute to fill the table, and then its entries expire.
+    for first in range(0, LIMIT_ROUTE_RATE_CLIENTS + 1000, 250):
+        keys = (f"fd00:{n:x}::" for n in range(first, first + 250))
+        proxy.command(";".join(f"set table {table} key {key} data.gpc0 1" for key in keys) + "\n")
+    used = int(re.search(rf"table: {table},.* used:(\d+)", proxy.command("show table\n"))[1])
     assert 0.9 * LIMIT_ROUTE_RATE_CLIENTS < used <= LIMIT_ROUTE_RATE_CLIENTS
     for number in range(1, 30):
         assert [outcome("a.test", source=f"127.1.0.{number}") for _ in range(2)] == ["web", 429]

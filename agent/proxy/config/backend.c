@@ -54,7 +54,7 @@ void proxy_backend_render(struct buf *b, size_t backend, const struct proxy_serv
 {
 	(void)buf_addf(b, "backend b%zu from tasks\n", backend);
 	if (s && s->route)
-		proxy_backend_options_render(b, backend, &s->route->options);
+		proxy_backend_options_render(b, backend, s->route);
 	if (s && s->route && s->route->users.n)
 		proxy_login_rules_render(b, backend, &s->route->users);
 	(void)buf_adds(b, " use-server %[var(txn.task)] if { var(txn.task) -m found }\n");

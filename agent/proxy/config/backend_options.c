@@ -12,7 +12,7 @@
 
 /* clang-format off */
 /*
- * The types are prefixes. Those of event streams, JSON lines and gRPC must not match. HAProxy 2.6
+ * The types are prefixes. Those of event streams and gRPC must not match. HAProxy 2.6
  * holds back the last bytes that it has compressed, so it leaves the types of other streams alone.
  */
 static const char compression_settings[] =
@@ -30,21 +30,47 @@ static const char compression_settings[] =
  * key is the source address, so that is the client's subnet meanwhile. Only admitted requests are
  * counted and keep the entry from expiring.
  */
-static const char rate_rules[] =
-	" http-request set-var(req.limit) be_name,concat(/),map_str(options.map)\n"
-	" http-request set-var(req.source) src\n"
-	" http-request set-src src,ipmask(32,64)\n"
-	" http-request set-var(req.excess) src_gpc0_rate,sub(req.limit)\n"
-	" http-request set-var(req.count) src_inc_gpc0 if { var(req.excess) -m int lt 0 }\n"
-	" http-request set-src var(req.source)\n";
+#define RATE_RULES \
+	" http-request set-var(req.limit) be_name,concat(/),map_str(options.map)\n" \
+	" http-request set-var(req.source) src\n" \
+	" http-request set-src src,ipmask(32,64)\n" \
+	" http-request set-var(req.excess) src_gpc0_rate(rates/%s),sub(req.limit)\n" \
+	" http-request set-var(req.count) src_inc_gpc0(rates/%s) if { var(req.excess) -m int lt 0 }\n" \
+	" http-request set-src var(req.source)\n" \
+	REPLY(429, "There were too many requests.") \
+	" hdr retry-after %u if { var(req.excess) -m int ge 0 }\n"
 /* clang-format on */
 
-static void rate_render(struct buf *b, unsigned period_s)
+/* A table is named after its route, because the next daemon numbers the backends anew. */
+static char *rate_table_name(const struct proxy_route *r, char ret[DIGEST_TEXT])
 {
-	(void)buf_addf(b, " stick-table type ipv6 size %u expire %us store gpc0,gpc0_rate(%us)\n%s",
-		       LIMIT_ROUTE_RATE_CLIENTS, period_s, period_s, rate_rules);
-	(void)buf_adds(b, REPLY(429, "There were too many requests."));
-	(void)buf_addf(b, " hdr retry-after %u if { var(req.excess) -m int ge 0 }\n", period_s);
+	auto_free char *identity = xasprintf("%s %u", r->id, r->options.rate_period_s);
+
+	return proxy_digest(identity, strlen(identity), ret);
+}
+
+void proxy_rate_tables_render(struct buf *b, const struct proxy_config *c, const char *socket_dir)
+{
+	char table[DIGEST_TEXT];
+	size_t n = 0;
+
+	for (const struct proxy_service *s = c->services; s; s = s->hh.next) {
+		unsigned period_s = s->route ? s->route->options.rate_period_s : 0;
+
+		if (!period_s)
+			continue;
+		if (n++ == 0)
+			(void)buf_addf(b,
+				       " localpeer self\n"
+				       "peers rates\n"
+				       " bind unix@%s/rates.sock mode 600\n"
+				       " server self\n",
+				       socket_dir);
+		(void)buf_addf(b,
+			       " table %s type ipv6 size %u expire %us store gpc0,gpc0_rate(%us)\n",
+			       rate_table_name(s->route, table), LIMIT_ROUTE_RATE_CLIENTS, period_s,
+			       period_s);
+	}
 }
 
 /* Returns whether the frontend sets the header, so that redirects have it too. */
@@ -53,10 +79,15 @@ static bool is_for_frontend(const struct strmap_entry *header)
 	return header->value[0] && strcmp(header->key, ROUTE_HSTS) == 0;
 }
 
-void proxy_backend_options_render(struct buf *b, size_t backend, const struct route_options *o)
+void proxy_backend_options_render(struct buf *b, size_t backend, const struct proxy_route *r)
 {
-	if (o->rate)
-		rate_render(b, o->rate_period_s);
+	const struct route_options *o = &r->options;
+	char table[DIGEST_TEXT];
+
+	if (o->rate) {
+		rate_table_name(r, table);
+		(void)buf_addf(b, RATE_RULES, table, table, o->rate_period_s);
+	}
 	if (o->compress)
 		(void)buf_adds(b, compression_settings);
 	LIST_EACH (h, &o->headers) {

@@ -222,6 +222,7 @@ void proxy_config_collect(struct proxy_config *c)
 		proxy_entries_loaded(c);
 	if (!c->queues[QUEUE_ROUTES] && !c->queues[QUEUE_OLD_ROUTES])
 		services_collect(c);
+	proxy_tasks_collect(c);
 	proxy_entries_collect(c);
 }
 

@@ -85,6 +85,7 @@ struct proxy_config {
 	struct entry *entries[ENTRY_KINDS];
 	struct entry *queues[QUEUES];
 	struct entry *shared;    /* owns the certificates and challenges */
+	struct entry *tasks;     /* owns the lines of tasks.map */
 	struct entry *unchecked; /* those with a certificate that waits for its check */
 	size_t refused;          /* entries with an error */
 	uint64_t mark;
@@ -153,8 +154,10 @@ void proxy_servers_put(struct proxy_config *c, struct proxy_service *s);
 /* log_format.c */
 
 /* Returns "BACKEND/NAME", with a name that tells the access log the task. The caller frees it. */
-char *proxy_server_key(struct proxy_config *c, struct proxy_service *s, const char *task,
+char *proxy_server_key(struct proxy_config *c, const struct proxy_service *s, const char *task,
 		       const char *digest);
+/* Removes the lines of tasks.map whose servers have all been deleted. */
+void proxy_tasks_collect(struct proxy_config *c);
 
 /* render.c */
 

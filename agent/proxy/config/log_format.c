@@ -14,9 +14,9 @@ static const char log_format[] =
 	" %s %[srv_name,map_str(tasks.map)] %hr %HM %HPO";
 
 /* The web UI's queries are left out, because its clients could put a token there. */
-static const char query_rule[] =
-	" http-request set-var-fmt(txn.query) +%[query,url_enc] if { query -m found }"
-	" !{ req.fhdr(host),field(1,:),lower,rtrim(.),concat(/),map_str(https.map) -m end @" ROUTE_UI " }\n";
+#define QUERY_RULE \
+	" http-request set-var-fmt(txn.query) +%%[query,bytes(0,%d),url_enc] if { query -m found }" \
+	" !{ req.fhdr(host),field(1,:),lower,rtrim(.),concat(/),map_str(https.map) -m end @" ROUTE_UI " }\n"
 /* clang-format on */
 
 void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
@@ -29,7 +29,7 @@ void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
 		       " capture request header host len %d\n%s",
 		       LIMIT_ACCESS_LINE, LIMIT_ACCESS_HOST + 1, log_format);
 	if (mode == ACCESS_LOG_QUERY)
-		(void)buf_addf(b, "?%%[var(txn.query)]'\n%s", query_rule);
+		(void)buf_addf(b, "?%%[var(txn.query)]'\n" QUERY_RULE, LIMIT_ACCESS_PATH);
 	else
 		(void)buf_adds(b, "'\n");
 }
@@ -38,14 +38,27 @@ void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
  * The name of a sticky route's server is a cookie, which must stay the same across releases and
  * should not reveal the task. A map has the task of such a server.
  */
-char *proxy_server_key(struct proxy_config *c, struct proxy_service *s, const char *task,
+char *proxy_server_key(struct proxy_config *c, const struct proxy_service *s, const char *task,
 		       const char *digest)
 {
 	if (!*task || task[strspn(task, "abcdefghijklmnopqrstuvwxyz0123456789")])
 		return xasprintf("b%zu/%s", s->backend, digest);
 	if (!s->route->sticky)
 		return xasprintf("b%zu/%s_%s", s->backend, task, digest + DIGEST_TEXT / 2);
-	proxy_entry_set(c, proxy_entry_claim(c, &s->task_lines, ENTRY_TASK, digest), task,
+	proxy_entry_set(c, proxy_entry_claim(c, &c->tasks, ENTRY_TASK, digest), task,
 			QUEUE_PREPARE);
 	return xasprintf("b%zu/%s", s->backend, digest);
+}
+
+/* Routes of one service can share a line, and a disabled server needs it for its last requests. */
+void proxy_tasks_collect(struct proxy_config *c)
+{
+	c->mark++;
+	for (const struct entry *x = c->entries[ENTRY_SERVER]; c->tasks && x; x = x->hh.next) {
+		struct entry *line = proxy_entry_find(c, ENTRY_TASK, strchr(x->key, '/') + 1);
+
+		if (line)
+			line->mark = c->mark;
+	}
+	proxy_entries_sweep(c, c->tasks);
 }

@@ -1,8 +1,9 @@
 /*
  * The files of a whole configuration.
  *
- * The rules are the same for all routes, and take what differs from maps. No label value appears in
- * haproxy.cfg. README.md has the format of the maps and the reasons for the rules.
+ * The rules are the same for all routes, and take what differs from maps. Of the labels, only
+ * validated header names appear in haproxy.cfg. README.md has the format of the maps and the
+ * reasons for the rules.
  */
 #include <ctype.h>
 #include <string.h>
@@ -101,6 +102,7 @@ static void main_render(struct buf *b, const struct proxy_config *c, const struc
 		       LIMIT_PROXY_H2_WINDOW);
 	(void)buf_addf(b, " tune.maxrewrite %u\n", REWRITE_SPACE + ROUTE_HEADER_SPACE);
 	protocol_settings_render(b);
+	proxy_rate_tables_render(b, c, l->socket_dir);
 	(void)buf_addf(b, "defaults common\n%s%s", common_settings, str_or_empty(l->defaults));
 	(void)buf_addf(b, "defaults clients from common\n%s%s", client_settings, http2_rules);
 	proxy_task_defaults_render(b, c);

@@ -54,14 +54,18 @@ int proxy_fallback_certificate_render(proxy_file_fn *write_file, void *arg, stru
 
 /* options.c */
 
-/* Appends a frontend's rules for the routes whose values have flags, and the choice of a backend.
- */
+/* Appends a frontend's rules for routes with flags, and the choice of a backend. */
 void proxy_option_rules_render(struct buf *b);
 
 /* backend_options.c */
 
 /* Appends the rules for the options of the route that has this backend. They precede its login. */
-void proxy_backend_options_render(struct buf *b, size_t backend, const struct route_options *o);
+void proxy_backend_options_render(struct buf *b, size_t backend, const struct proxy_route *r);
+/*
+ * Ends the section "global", and appends the tables of the rate limits. A replaced process passes
+ * their contents to its successor.
+ */
+void proxy_rate_tables_render(struct buf *b, const struct proxy_config *c, const char *socket_dir);
 
 /* backend.c */
 
