@@ -77,9 +77,14 @@ int cli_proxy_logs(struct cli *c, const struct flags *f)
 		path_query(&path, "follow", "1");
 	if (flag_is_set(f, "tail"))
 		path_query(&path, "tail", flag_text(f, "tail"));
-	if (path_time(&path, f, "since", &e) < 0 ||
-	    json_lines_get(c, buf_text(&path), access_print, &sink, &e) < 0)
+	if (path_time(&path, f, "since", &e) < 0)
 		return cli_fail(c, &e);
+	if (json_lines_get(c, buf_text(&path), access_print, &sink, &e) < 0) {
+		if (strstr(e.msg, "page not found"))
+			(void)err_set(&e, -ENOSYS,
+				      "this manager is too old to have an access log; upgrade it");
+		return cli_fail(c, &e);
+	}
 	if (sink.incomplete)
 		(void)err_set(&e, -EREMOTEIO, "the log is incomplete");
 	return sink.incomplete ? cli_fail(c, &e) : 0;

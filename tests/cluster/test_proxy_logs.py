@@ -291,7 +291,7 @@ def test_failed_handshakes_hide_no_failed_request_from_the_daemons_log(make_clus
     for _ in range(3 * LIMIT_PROXY_LOG_LINES):
         exchange("52.0.0.1", 443)
     exchange("192.0.2.2", 80)
-    wait_for("a warning", lambda: "status 503 for client 192.0.2.2" in swarm.log("m1"), 10)
+    wait_for("a warning", lambda: "status 503 for client 192.0.2.2" in swarm.log("m1"))
 
 
 @pytest.mark.slow
@@ -334,6 +334,7 @@ def test_an_old_node_is_named_until_it_is_upgraded(make_cluster, tmp_path):
     swarm = make_cluster(1, 1, shoald=programs / "shoald")
     enable(swarm)
     web_service(swarm, "web", NAME, 0, PLAIN)
+    assert "this manager is too old" in logs(swarm).stderr
     shutil.rmtree(programs)
     shutil.copytree(BIN, programs)
 

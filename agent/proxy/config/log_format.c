@@ -14,9 +14,9 @@ static const char log_format[] =
 	" %s %[srv_name,map_str(tasks.map)] %hr %HM %HPO";
 
 /* The web UI's queries are left out, because its clients could put a token there. */
-#define QUERY_RULE \
-	" http-request set-var-fmt(txn.query) +%%[query,bytes(0,%d),url_enc] if { query -m found }" \
-	" !{ req.fhdr(host),field(1,:),lower,rtrim(.),concat(/),map_str(https.map) -m end @" ROUTE_UI " }\n"
+static const char query_rule[] =
+	" http-request set-var-fmt(txn.query) +%[query,url_enc] if { query -m found }"
+	" !{ req.fhdr(host),field(1,:),lower,rtrim(.),concat(/),map_str(https.map) -m end @" ROUTE_UI " }\n";
 /* clang-format on */
 
 void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
@@ -29,7 +29,7 @@ void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
 		       " capture request header host len %d\n%s",
 		       LIMIT_ACCESS_LINE, LIMIT_ACCESS_HOST + 1, log_format);
 	if (mode == ACCESS_LOG_QUERY)
-		(void)buf_addf(b, "?%%[var(txn.query)]'\n" QUERY_RULE, LIMIT_ACCESS_PATH);
+		(void)buf_addf(b, "?%%[var(txn.query)]'\n%s", query_rule);
 	else
 		(void)buf_adds(b, "'\n");
 }
