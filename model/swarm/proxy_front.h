@@ -7,10 +7,10 @@
 
 #include "base/addr.h"
 #include "base/table/table.h"
+#include "model/value/features.h"
 
 #define PROXY_HTTP_PORT 80
 #define PROXY_HTTPS_PORT 443
-#define FEATURE_PROXY_FRONT 8u
 #define PROXY_FRONT_FEATURE "this setting of the proxy" /* its name in errors */
 
 /* These numbers are stored. Never change them. */

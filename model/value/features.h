@@ -42,4 +42,5 @@
 #define FEATURE_ROUTE_OPTIONS 8u  /* response headers, compression and rate limits of routes */
 #define FEATURE_DNS_CHALLENGE 8u  /* acme_settings.dns, and the records of its challenges */
 #define FEATURE_NAMED_ROUTES 8u   /* several routes of a service, and TLS to its tasks */
+#define FEATURE_PROXY_FRONT 8u    /* trusted proxies and the other settings of the frontends */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -287,8 +287,9 @@ def test_own_chain_is_sorted_and_an_incomplete_one_gets_a_warning(make_cluster):
 
     def use(name, text):
         swarm.ask("m1", "POST", "/secrets/create", {"Name": name, "Data": base64.b64encode(text.encode()).decode()})
-        return swarm.tool("in", "m1", str(BIN / "shoal"), "proxy", "enable", "--acme-directory", NO_CA,
-                          "--certificate", name).stderr
+        printed = swarm.tool("in", "m1", str(BIN / "shoal"), "proxy", "enable", "--acme-directory", NO_CA,
+                             "--certificate", name).stderr
+        return "".join(line for line in printed.splitlines(True) if "HAProxy is older than 3.0" not in line)
 
     for name, layout in {"reversed": "{key}{root}{ca}{leaf}", "repeated": "{leaf}{leaf}{ca}{key}",
                          "joined": "{leaf}{ca}{key}", "joined-key-first": "{key}{ca}{leaf}"}.items():

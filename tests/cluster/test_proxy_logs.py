@@ -125,6 +125,8 @@ def test_a_team_sees_only_its_services_and_no_earlier_owner(swarm):
 
     stream, received = team.stream("m1", "GET", "/proxy/logs?follow=1&tail=1"), b""
     stream.settimeout(60)
+    while b"/own" not in received:
+        received += stream.recv(65536) or pytest.fail(received)
     routed(swarm, "shop_new", "new.localhost", "shop")
     visit(swarm, "w1", "/foreign", "blog.localhost")
     visit(swarm, "w1", "/new", "new.localhost")

@@ -240,6 +240,7 @@ def test_a_hung_haproxy_is_replaced_and_new_connections_wait(swarm, served):
 def test_connections_beyond_the_descriptor_limit_wait(make_cluster):
     swarm = make_cluster(1, 0)
     resource.prlimit(swarm.daemon("m1"), resource.RLIMIT_NOFILE, (600, 600))
+    enable(swarm, "--max-client-connections", "1000")
     serve(swarm, "m1")
     pid = only_pid(swarm, "m1")
     idle = [connect(swarm, "m1", NAME, tls=False) for _ in range(700)]
