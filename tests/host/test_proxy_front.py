@@ -57,18 +57,20 @@ def seen(connection, headers=(), host="a.test"):
     return client, scheme
 
 
-def proxy_header(version, client):
+def proxy_header(version, client, port=80, ssl_flags=None):
     address = ipaddress.ip_address(client)
     if version == 1:
-        return f"PROXY TCP{address.version} {client} {client} 4000 80\r\n".encode()
-    body = 2 * address.packed + struct.pack("!HH", 4000, 80)
+        return f"PROXY TCP{address.version} {client} {client} 4000 {port}\r\n".encode()
+    body = 2 * address.packed + struct.pack("!HH", 4000, port)
+    if ssl_flags is not None:
+        body += struct.pack("!BHBI", 0x20, 5, ssl_flags, 1)
     return b"\r\n\r\n\0\r\nQUIT\n" + struct.pack("!BBH", 0x21, 0x11 if address.version == 4 else 0x21, len(body)) + body
 
 
-def connect_for(client, version=2, tls=False, source=PEER):
+def connect_for(client, version=2, tls=False, source=PEER, **fields):
     """Connects as a load balancer that speaks the PROXY protocol."""
     connection = socket.create_connection(("127.0.0.1", 443 if tls else 80), 30, (source, 0))
-    connection.sendall(proxy_header(version, client))
+    connection.sendall(proxy_header(version, client, **fields))
     return without_sni(connection) if tls else connection
 
 
@@ -219,6 +221,45 @@ def test_a_replaced_process_relays_the_peer_and_its_headers(proxy, protocol):
         assert seen(revoked, forwarded(CLIENT, proto="https")) == ("127.0.1.2", "http")
 
 
+@pytest.mark.parametrize("relayed", [False, pytest.param(True, marks=slow)])
+def test_the_proxy_header_tells_whether_the_load_balancer_has_ended_tls(proxy, relayed):
+    configure(proxy, TrustedProxies=TRUSTED, ProxyProtocol=True)
+    reads_field = not proxy.command("show version\n").startswith("2.")
+    cases = [  # the header's client and other fields, X-Forwarded-Proto, and the scheme
+        (CLIENT, {"port": 443, "version": 1}, None, "https"), ("2001:db8::1", {"port": 443}, "http", "https"),
+        (CLIENT, {"port": 80}, "https", "http"), (CLIENT, {"port": 0}, None, "http"),
+        (CLIENT, {"port": 7443, "ssl_flags": 5}, None, "https" if reads_field else "http"),
+        (CLIENT, {"port": 443, "ssl_flags": 0}, None, "http" if reads_field else "https"),
+        (CLIENT, {"port": 80, "ssl_flags": 4}, None, "http"), (CLIENT, {"port": 80, "tls": True}, None, "https"),
+        ("10.0.0.1", {"port": 443}, None, "https"), ("10.0.0.1", {"port": 443}, "http", "http"),
+    ]
+    connections = [proxy.stack.enter_context(connect_for(client, **fields)) for client, fields, _, _ in cases]
+    if relayed:
+        assert all(map(is_served, connections))
+        proxy.reload()
+        proxy.reload()
+    for connection, (client, fields, proto, scheme) in zip(connections, cases):
+        host = "s.test" if scheme == "https" else "a.test"
+        assert seen(connection, forwarded(proto=proto), host) == (client, scheme), fields
+
+
+@slow
+def test_only_the_public_https_port_in_a_proxy_header_means_tls(proxy):
+    def status(connection):
+        with connection, send(connection, "s.test") as response:
+            return response.status
+
+    configure(proxy, TrustedProxies=TRUSTED, ProxyProtocol=True, PublicHTTPSPort=7443)
+    assert [status(connect_for(CLIENT, port=port)) for port in (7443, 443)] == [200, 308]
+    direct = connect(source=STRANGER)
+    assert is_served(direct)
+    proxy.http_port = 8080  # The port to which `direct` has connected becomes the public one for HTTPS.
+    configure(proxy, TrustedProxies=TRUSTED, ProxyProtocol=True, PublicHTTPPort=81, PublicHTTPSPort=80)
+    assert status(direct) == status(connect(source=STRANGER)) == 308
+    configure(proxy, TrustedProxies=TRUSTED, ProxyProtocol=True, PublicHTTPSPort=8080)
+    assert status(connect_for(CLIENT, port=8080)) == 308  # A load balancer may name the node's own port.
+
+
 @slow
 def test_a_connection_from_before_the_trust_names_no_client(proxy):
     """A load balancer that forwards TCP has passed on its client's headers, and has sent no PROXY header."""
@@ -348,3 +389,32 @@ def test_a_site_works_behind_nginx(proxy, origin):
         with wait_for("nginx", lambda source=source: visit(source)) as visitor:
             assert seen(visitor, forwarded(*forged, proto="http"), "s.test") == (source, "https")
             assert send(visitor, "s.test", CHALLENGE).read() == b"token.key"
+
+
+BALANCER = """
+global
+ maxconn 10
+listen balancer
+ timeout connect 30s
+ timeout client 30s
+ timeout server 30s
+ bind fd@%d ssl crt balancer.pem
+ server node 127.0.0.1:80 send-proxy-v2-ssl source 127.0.1.1
+"""
+
+
+@slow
+def test_a_site_works_behind_a_load_balancer_that_ends_tls(proxy):
+    reads_field = not proxy.command("show version\n").startswith("2.")
+    configure(proxy, TrustedProxies=[PEER], ProxyProtocol=True, PublicHTTPSPort=0 if reads_field else 7443)
+    listener = proxy.stack.enter_context(socket.create_server(("127.0.2.1", 7443)))
+    (proxy.dir / "balancer.pem").write_text("".join(certificate("balancer").values()))
+    (proxy.dir / "balancer.cfg").write_text(BALANCER % listener.fileno())
+    balancer = subprocess.Popen([proxy.program, "-db", "-f", "balancer.cfg"], cwd=proxy.dir,
+                                pass_fds=[listener.fileno()])
+    proxy.stack.callback(proxy.stack.enter_context(balancer).kill)
+    with without_sni(socket.create_connection(listener.getsockname(), 30, (STRANGER, 0))) as visitor:
+        with send(visitor, "s.test", headers=forwarded(CLIENT, proto="http")) as response:
+            assert response.status == 200
+            got = received(response.read())
+    assert (got["x-forwarded-for"], got["x-forwarded-proto"]) == (STRANGER, "https")

@@ -135,7 +135,7 @@ void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls
 			   : "");
 	(void)buf_addf(b, " bind unix@%s/%s.sock name " RELAY " mode 600 accept-proxy\n",
 		       l->socket_dir, scheme);
-	proxy_connection_rules_render(b, l);
+	proxy_connection_rules_render(b, l, tls);
 	proxy_log_rules_render(b, l->front.access_log);
 	request_rules_render(b, l, tls);
 	proxy_option_rules_render(b);
@@ -144,8 +144,7 @@ void proxy_frontend_render(struct buf *b, const struct proxy_layout *l, bool tls
 		       "backend successor_%s from internal\n"
 		       " http-request deny deny_status 503 unless { stopping }\n"
 		       " http-request set-log-level silent\n" /* the successor logs it */
-		       " http-request del-header x-forwarded- -m beg"
-		       " unless { var(sess.forwarded) -m found }\n"
 		       " server successor unix@%s/%s.sock send-proxy-v2\n",
 		       scheme, scheme, l->socket_dir, scheme);
+	proxy_relay_rules_render(b);
 }

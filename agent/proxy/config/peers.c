@@ -24,6 +24,23 @@ static const char trust_acls[] =
 	" acl forwarded var(sess.forwarded) -m found\n"
 	" acl other_scheme var(req.other_scheme) -m found\n";
 
+/* The lowest bit of PP2_TYPE_SSL's first byte is PP2_CLIENT_SSL. It overrides the port. */
+static const char tls_field_rules[] =
+	".if version_atleast(3.0)\n"
+	" tcp-request session set-var(sess.peer_tls) fc_pp_tlv(32),bytes(0,1),hex,hex2i,and(1)\n"
+	".endif\n";
+
+/* A relay's PROXY header has the destination port 0 for TLS, which no direct connection has. */
+static const char tls_from_relay_rules[] =
+	" tcp-request session set-var(sess.peer_tls) int(1) if { so_name " RELAY " }"
+	" { dst -m found } !{ dst_port gt 0 }\n" /* port 0 yields no sample */
+	" acl peer_tls var(sess.peer_tls) -m int 1\n";
+
+static const char relay_rules[] =
+	" http-request del-header x-forwarded- -m beg unless { var(sess.forwarded) -m found }\n"
+	" http-request set-dst-port int(1)\n"
+	" http-request set-dst-port int(0) if { var(sess.peer_tls) -m int 1 }\n";
+
 /* HAProxy does not split at commas after a quote, so a client's quote could hide what follows. */
 static const char chain_start_rules[] =
 	" http-request replace-header x-forwarded-for '^.*\"(.*)' '?\\1' if forwarded\n"
@@ -98,7 +115,26 @@ static void limit_render(struct buf *b, const struct proxy_layout *l, const char
 		stage, when, stage, when, proxy_client_connections(&l->front, l->connections));
 }
 
-void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l)
+/* Defines the ACL peer_tls: the PROXY header shows that its sender has ended the client's TLS. */
+static void peer_tls_render(struct buf *b, const struct proxy_layout *l)
+{
+	uint32_t port = proxy_public_port(&l->front, true, 0);
+
+	if (port != l->http_port && port != proxy_public_port(&l->front, false, 0))
+		(void)buf_addf(b,
+			       " tcp-request session set-var(sess.peer_tls) int(1)"
+			       " if { fc_rcvd_proxy } !{ so_name " RELAY " } { dst_port %u }\n",
+			       port);
+	(void)buf_adds(b, tls_field_rules);
+	(void)buf_adds(b, tls_from_relay_rules);
+}
+
+void proxy_relay_rules_render(struct buf *b)
+{
+	(void)buf_adds(b, relay_rules);
+}
+
+void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l, bool tls)
 {
 	if (l->front.trusted.n)
 		(void)buf_adds(b, trust_acls);
@@ -108,6 +144,8 @@ void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l)
 	/* From here on, src is the address in the PROXY header, if there was one. */
 	if (l->front.proxy_protocol)
 		limit_render(b, l, "session", "{ fc_rcvd_proxy } !{ so_name " RELAY " } !trusted");
+	if (l->front.proxy_protocol && !tls)
+		peer_tls_render(b, l);
 	(void)buf_adds(b, session_rules);
 	if (l->front.trusted.n)
 		(void)buf_adds(b,
@@ -116,11 +154,24 @@ void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l)
 
 /* ---- Requests ---- */
 
+#define PROTO_IS(names) "{ req.fhdr(x-forwarded-proto,-1) -i -m reg '(^|,)\\s*" names "$' }"
+
+/* A trusted X-Forwarded-Proto is from nearer to the client than the PROXY header, so it wins. */
+static void scheme_render(struct buf *b, const struct proxy_layout *l, bool tls)
+{
+	(void)buf_addf(b, " http-request set-var(req.other_scheme) bool(1) if forwarded %s\n",
+		       tls ? PROTO_IS("(http|ws)") : PROTO_IS("(http|ws)s"));
+	if (l->front.proxy_protocol && !tls)
+		(void)buf_adds(b,
+			       " http-request set-var(req.other_scheme) bool(1)"
+			       " if peer_tls !forwarded || peer_tls !" PROTO_IS("(http|ws)") "\n");
+}
+
 /*
  * Reads X-Forwarded-For from the right for as long as req.hop is trusted. Anything that is no
  * address ends that, and leaves the source as it is. set-src affects only the current request.
  */
-static void chain_render(struct buf *b, bool tls)
+static void chain_render(struct buf *b)
 {
 	(void)buf_adds(b, chain_start_rules);
 	for (int hop = 1; hop <= LIMIT_PROXY_HOPS; hop++)
@@ -129,18 +180,16 @@ static void chain_render(struct buf *b, bool tls)
 			       " { 'req.hdr(x-forwarded-for,-%d),%s,set-var(req.hop)' -m found }\n",
 			       hop, HOP_ADDRESS);
 	(void)buf_adds(b, chain_end_rules);
-	(void)buf_addf(b,
-		       " http-request set-var(req.other_scheme) bool(1) if forwarded"
-		       " { req.fhdr(x-forwarded-proto,-1) -i -m reg '(^|,)\\s*(http|ws)%s$' }\n",
-		       tls ? "" : "s");
 }
 
 void proxy_header_rules_render(struct buf *b, const struct proxy_layout *l, bool tls)
 {
 	const char *client = l->front.trusted.n ? "req.from" : "sess.ip";
 
-	if (l->front.trusted.n)
-		chain_render(b, tls);
+	if (l->front.trusted.n) {
+		chain_render(b);
+		scheme_render(b, l, tls);
+	}
 	(void)buf_addf(b,
 		       "%s http-request add-header x-forwarded-for %%[var(%s)]\n"
 		       " http-request add-header x-real-ip %%[var(%s)]\n"

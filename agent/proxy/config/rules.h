@@ -38,7 +38,9 @@ int proxy_trusted_render(const struct proxy_layout *l, proxy_file_fn *write_file
 			 struct err *e);
 void proxy_client_table_render(struct buf *b);
 /* With trusted proxies, these define the ACLs `forwarded` and `other_scheme`. */
-void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l);
+void proxy_connection_rules_render(struct buf *b, const struct proxy_layout *l, bool tls);
+/* Appends the rules of the backend through which a replaced process reaches its successor. */
+void proxy_relay_rules_render(struct buf *b);
 /* These two append the rules that replace the headers which describe the client. */
 void proxy_header_rules_render(struct buf *b, const struct proxy_layout *l, bool tls);
 void proxy_scheme_headers_render(struct buf *b, const struct proxy_layout *l,
