@@ -165,6 +165,44 @@ def test_only_whole_plain_text_is_compressed(proxy, task):
             assert response.read() == body and response.headers["Content-Encoding"] != "gzip", head
 
 
+def test_a_response_that_could_be_compressed_varies_by_encoding(proxy, task):
+    def vary(*head, status=200, request=()):
+        body = b"" if status == 304 else TEXT[:5000]
+        with exchange(task, [*head, f"Content-Length: {len(body)}"], body, status, request) as (response, _):
+            return [name.strip() for line in response.headers.get_all("Vary", []) for name in line.split(",")]
+
+    html, added = "Content-Type: Text/HTML; charset=utf-8", ["Accept-Encoding"]
+    serve(proxy, tasks=OWN_TASK, compress="true")
+    assert vary(html) == vary(html, request=GZIP) == vary(html, request=["Accept-Encoding: br"]) == added
+    assert vary(html, status=206) == vary(status=304) == added
+    assert vary(html, "Vary: Origin") == ["Origin", *added]
+    for own in ("Origin, accept-encoding", "*"):
+        assert vary(html, f"Vary: {own}") == own.split(", ")
+    assert vary() == vary("Content-Type: image/png") == vary("Content-Type: image/png", status=304) == []
+    assert vary(html, status=404) == vary(html, "Cache-Control: public, no-transform") == []
+    serve(proxy, {"Vary": "Cookie"}, tasks=OWN_TASK, compress="true")
+    assert vary(html) == vary(html, request=GZIP) == ["Cookie", *added]
+
+
+@slow
+def test_common_types_are_compressed_with_status_200_to_203(proxy, task):
+    def is_compressed(kind, status=200):
+        head = [f"Content-Type: {kind}", "Content-Length: 5000"]
+        with exchange(task, head, TEXT[:5000], status) as (response, _):
+            compressed = response.headers["Content-Encoding"] == "gzip"
+            assert ("Vary" in response.headers) == compressed
+            return compressed
+
+    serve(proxy, tasks=OWN_TASK, compress="true")
+    flushes = not proxy.command("show version\n").startswith("2.")
+    for kind in ("application/x-javascript", "application/vnd.ms-fontobject", "image/x-icon", "text/calendar"):
+        assert is_compressed(kind), kind
+    for kind in ("json", "vnd.api+json", "problem+json", "ld+json", "graphql-response+json", "soap+xml", "yaml"):
+        assert is_compressed(f"application/{kind}") == flushes, kind
+    assert [status for status in (200, 201, 202, 203, 207, 404, 500) if is_compressed("text/html", status)] == [
+        200, 201, 202, 203]
+
+
 @slow
 @pytest.mark.parametrize("kind", ["text/event-stream", "application/json", "text/plain"])
 def test_compression_holds_back_no_part_of_a_stream(proxy, task, kind):

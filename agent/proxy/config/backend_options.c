@@ -15,15 +15,36 @@
  * The types are prefixes. Those of event streams and gRPC must not match. HAProxy 2.6
  * holds back the last bytes that it has compressed, so it leaves the types of other streams alone.
  */
+#define COMPRESS(types) \
+	" compression type " types "\n" \
+	" acl compressible res.fhdr(content-type) -i -m beg " types "\n"
+
 static const char compression_settings[] =
 	" compression algo gzip\n"
-	" compression type text/html text/css text/javascript application/javascript"
-	" application/manifest+json application/xhtml+xml application/rss+xml application/atom+xml"
-	" application/wasm image/svg+xml font/ttf font/otf\n"
+	COMPRESS("text/html text/css text/javascript text/calendar text/vtt application/javascript"
+		 " application/x-javascript application/ecmascript application/manifest+json"
+		 " application/xhtml+xml application/rss+xml application/atom+xml application/wasm"
+		 " image/svg+xml image/x-icon image/vnd.microsoft.icon font/ttf font/otf"
+		 " application/x-font-ttf application/vnd.ms-fontobject")
 	".if version_atleast(3.0)\n"
-	" compression type text/plain text/csv text/markdown text/xml application/xml"
-	" application/json application/ld+json\n"
+	COMPRESS("text/plain text/csv text/tab-separated-values text/markdown text/x-component"
+		 " text/xml application/xml application/soap+xml application/problem+xml"
+		 " text/yaml application/yaml application/x-yaml application/json application/ld+json"
+		 " application/vnd.api+json application/problem+json application/hal+json"
+		 " application/geo+json application/graphql-response+json application/feed+json"
+		 " application/activity+json application/schema+json application/scim+json")
 	".endif\n";
+
+/*
+ * HAProxy adds Vary only to what it compresses. A cache takes a 304's headers for its stored
+ * response, whose type the 304 seldom names. These rules follow those for the route's own Vary.
+ */
+static const char vary_rules[] =
+	" http-response set-var(txn.varies) bool(1) if compressible { status 200:203 206 304 }"
+	" || { status 304 } !{ res.fhdr(content-type) -m found }\n"
+	" http-after-response add-header vary Accept-Encoding if { var(txn.varies) -m found }"
+	" !{ res.comp } !{ res.hdr(vary) -i accept-encoding * }"
+	" !{ res.hdr(cache-control) -i no-transform }\n";
 
 /*
  * A request can track only three counters, which are taken. The src_ fetches need none, but their
@@ -99,6 +120,8 @@ void proxy_backend_options_render(struct buf *b, size_t backend, const struct pr
 				       " %%[str(b%zu/%s),map_str(options.map),b64dec]\n",
 				       h->key, backend, h->key);
 	}
+	if (o->compress)
+		(void)buf_adds(b, vary_rules);
 }
 
 /* Returns the header at or after `*i` that has a rule in the backend, and advances `*i`. */
