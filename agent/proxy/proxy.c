@@ -52,6 +52,7 @@ static void proxy_status_update(struct proxy *p)
 {
 	struct proxy_status now = {.state = PROXY_RUNNING, .settings_version = p->settings_version};
 	struct err *failure = proxy_failure(p);
+	auto_free char *where = NULL, *error = NULL;
 
 	if (p->port_search || p->starting || (!failure && (p->reload_due || !p->current)))
 		return;
@@ -60,11 +61,18 @@ static void proxy_status_update(struct proxy *p)
 			    : failure->code == -ENOPKG   ? PROXY_MISSING
 							 : PROXY_FAILING;
 		now.error = failure->msg;
+		/* In a crash loop, this would change with each crash. */
+		now.serving = proxy_is_up(p) && !p->crash_error.code;
 	} else {
 		now.error = (char *)proxy_config_error(p->config);
 		if (!now.error)
 			now.error = p->refusal;
 		now.old_haproxy = p->old_haproxy;
+	}
+	if (now.serving) {
+		where = proxy_serving_describe(p);
+		now.error = error =
+			xasprintf("%s; meanwhile the proxy still listens on %s", now.error, where);
 	}
 	if (table_equal(&proxy_status_table, &now, &p->status))
 		return;
@@ -142,6 +150,7 @@ static void proxy_on_started(struct proxy *p, char *reply) /* NOLINT(*-non-const
 		return;
 	p->usage.reloads += p->current != NULL;
 	p->current = TAKE_PTR(p->starting);
+	proxy_serving_record(p);
 	p->old_haproxy = strtoul(reply, NULL, 10) < 3; /* the reply is its version */
 	p->start_error = ERR_INIT;
 	p->failed_starts = 0;
@@ -421,6 +430,7 @@ void proxy_adopt(struct engine *engine)
 	/* A container or service that had one of the ports must get it back first. */
 	if (!haproxy_adopt_all(p))
 		p->bind_after_ms = clock_mono_ms() + CHECK_MS;
+	proxy_serving_record(p);
 	if (proxy_state_load(p) == 0)
 		proxy_wake(p);
 	else if (p->processes)

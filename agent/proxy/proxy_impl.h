@@ -113,6 +113,9 @@ struct proxy {
 
 	struct err dir_error, port_error, start_error, crash_error;
 	struct proxy_status status;
+	/* Where the serving process listens. After a failed start, `listeners` may differ. */
+	struct net_ip serving_address;
+	uint16_t serving_ports[LISTENERS];
 };
 
 /* ---- proxy.c ---- */
@@ -168,6 +171,10 @@ bool proxy_listeners_bind(struct proxy *p);
 /* Copies the listeners of a process. Returns false if it has none, or the kernel refuses. */
 bool proxy_listeners_adopt(struct proxy *p, int pidfd);
 void proxy_listeners_close(struct proxy *p);
+/* Records that the serving process has the present listeners. */
+void proxy_serving_record(struct proxy *p);
+/* Returns a text such as "ports 80 and 443 of all addresses". The caller frees it. */
+char *proxy_serving_describe(const struct proxy *p);
 /* Replaces a Unix socket on the tmpfs. Returns its descriptor or -errno. */
 int proxy_unix_listen(const struct proxy *p, const char *name);
 int proxy_ui_listen(struct proxy *p, struct err *e);

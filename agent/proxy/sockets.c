@@ -279,6 +279,26 @@ bool proxy_listeners_bind(struct proxy *p)
 	return listeners_replace(p, v, rc >= 0);
 }
 
+void proxy_serving_record(struct proxy *p)
+{
+	p->serving_address = p->listeners[LISTENER_HTTP].ip;
+	for (int i = 0; i < LISTENERS; i++)
+		p->serving_ports[i] = p->listeners[i].port;
+}
+
+char *proxy_serving_describe(const struct proxy *p)
+{
+	const struct net_ip *ip = &p->serving_address;
+	char text[NET_IP_TEXT];
+	const char *any = ip->family == AF_INET ? "all IPv4 addresses" : "all addresses";
+
+	if (!p->serving_ports[LISTENER_HTTP]) /* the listeners could not be adopted */
+		return xstrdup("its previous ports");
+	return xasprintf("ports %u and %u of %s", p->serving_ports[LISTENER_HTTP],
+			 p->serving_ports[LISTENER_HTTPS],
+			 address_is_any(ip) ? any : net_ip_format(ip, text));
+}
+
 /* Returns the port on which `fd` listens, or 0. */
 static uint16_t listener_port(int fd, struct net_ip *ret_ip)
 {

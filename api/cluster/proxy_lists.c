@@ -35,6 +35,7 @@ static bool node_write(void *state, const struct store *s, const struct object *
 		name = proxy_phase_names[MIN_OF((unsigned)status->state, (unsigned)PROXY_FAILING)];
 		/* The error may name the services of any stack. */
 		v.error = access_is_scoped(r->token) ? NULL : status->error;
+		v.serving = status->serving;
 		v.warning = status->old_haproxy ? (char *)OLD_HAPROXY_WARNING : NULL;
 	}
 	v.state = (char *)name;

@@ -8,9 +8,11 @@
 #include "base/file.h"
 #include "base/limits/crypt.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/swarm/proxy.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/proxy/acme_names.h"
 #include "model/swarm/proxy.h"
 
 #define POLL_MS 100
@@ -143,6 +145,15 @@ size_t proxy_nodes_count(const json_t *nodes, const char *state)
 	return n;
 }
 
+size_t proxy_nodes_count_serving(const json_t *nodes)
+{
+	size_t n = 0;
+
+	for (size_t i = 0; i < json_array_size(nodes); i++)
+		n += json_is_true(view_at(json_array_get(nodes, i), "Serving"));
+	return n;
+}
+
 static int nodes_await(struct cli *c, json_t **ret, struct err *e)
 {
 	uint64_t end_ms = clock_mono_ms() + START_WAIT_MS;
@@ -180,6 +191,7 @@ static void node_report(FILE *out, const json_t *node)
 static int nodes_report(struct cli *c, const json_t *spec, const json_t *nodes, struct err *e)
 {
 	size_t all = json_array_size(nodes), running = proxy_nodes_count(nodes, "running");
+	size_t serving = proxy_nodes_count_serving(nodes);
 
 	for (size_t i = 0; i < all; i++)
 		node_report(c->err, json_array_get(nodes, i));
@@ -187,6 +199,12 @@ static int nodes_report(struct cli *c, const json_t *spec, const json_t *nodes, 
 		return err_set(e, -ENOENT,
 			       "the proxy is enabled, but its constraints match no node: label a "
 			       "node, or change them with --constraint");
+	if (serving)
+		return err_set(
+			e, -EIO,
+			"the settings are saved, but apply on %zu of %zu nodes, and %zu still "
+			"listen%s as before: fix the cause, or change the settings back",
+			running, all, serving, serving == 1 ? "s" : "");
 	if (running == 0 || running + proxy_nodes_count(nodes, "down") < all)
 		return err_set(e, -EIO,
 			       "the proxy is enabled, but runs on %zu of %zu nodes: it starts on "
@@ -214,6 +232,44 @@ static void issuer_report(FILE *out, const json_t *spec)
 	(void)fflush(out);
 }
 
+/* Returns why no name in the zone is ordered by ACME, or NULL. */
+static const char *zone_obstacle(const json_t *spec, const char *zone)
+{
+	auto_free char *host = xasprintf("host.%s", zone);
+	const struct acme_settings acme = {.email = (char *)view_text(spec, "ACME.Email"),
+					   .directory = (char *)view_text(spec, "ACME.Directory"),
+					   .ca = (char *)view_text(spec, "ACME.CA")};
+	const struct acme_settings private_ca = {.directory = (char *)"private",
+						 .ca = (char *)"roots"};
+	const struct acme_settings public_ca = {.directory = (char *)"public"};
+
+	if (acme_covers(&acme, host))
+		return NULL;
+	if (acme_covers(&public_ca, host))
+		return "no CA is set; add --acme-email or --acme-directory";
+	if (acme_covers(&private_ca, host))
+		return "only a private CA issues for such names; add --acme-directory and "
+		       "--acme-ca";
+	return "such names are never ordered from a CA; use another zone, or --certificate";
+}
+
+static void zones_report(FILE *out, const json_t *spec)
+{
+	const json_t *entries = view_at(spec, "ACME.DNS");
+
+	for (size_t i = 0; i < json_array_size(entries); i++) {
+		auto_free char *zone =
+			text_plain(str_or_empty(json_string_value(json_array_get(entries, i))), "");
+		const char *obstacle;
+
+		zone[strcspn(zone, "=")] = '\0';
+		obstacle = zone_obstacle(spec, zone);
+		if (obstacle)
+			(void)fprintf(out, "WARNING: --acme-dns has no effect for %s: %s\n", zone,
+				      obstacle);
+	}
+}
+
 int cli_proxy_enable(struct cli *c, const struct flags *f)
 {
 	json_auto_t *spec = NULL;
@@ -223,6 +279,7 @@ int cli_proxy_enable(struct cli *c, const struct flags *f)
 	if (settings_send(c, f, &e) < 0 || proxy_fetch(c, "/proxy", &spec, &e) < 0)
 		return cli_fail(c, &e);
 	issuer_report(c->out, spec);
+	zones_report(c->err, spec);
 	if (flag_true(f, "detach"))
 		return 0;
 	if (nodes_await(c, &nodes, &e) < 0 || nodes_report(c, spec, nodes, &e) < 0)

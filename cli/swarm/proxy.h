@@ -9,3 +9,5 @@
 int proxy_fetch(struct cli *c, const char *route, json_t **ret, struct err *e);
 /* Counts the items of GET /proxy/nodes that are in `state`. */
 size_t proxy_nodes_count(const json_t *nodes, const char *state);
+/* Counts those that cannot apply a change, and still listen as before. */
+size_t proxy_nodes_count_serving(const json_t *nodes);

@@ -99,6 +99,11 @@ static void warnings_print(FILE *out, const json_t *spec, const json_t *nodes, i
 
 	if (!json_is_true(view_at(spec, "Enabled")))
 		(void)fputs("The proxy is disabled; start it with `shoal proxy enable`.\n", out);
+	else if (proxy_nodes_count_serving(nodes))
+		(void)fprintf(out,
+			      "The proxy's settings apply on %zu of %zu selected nodes; see `shoal "
+			      "status`.\n",
+			      running, all);
 	else if (running == 0 || running < all)
 		(void)fprintf(out,
 			      "The proxy runs on %zu of %zu selected nodes; see `shoal status`.\n",

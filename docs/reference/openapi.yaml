@@ -2768,6 +2768,7 @@ components:
         ID: {type: string}
         Hostname: {type: string}
         State: {type: string, enum: [starting, running, port-busy, missing, failing, down, unsupported]}
+        Serving: {type: boolean, description: The node cannot apply a change and still listens as before. `Error` says where.}
         Error: {type: string, description: Hidden from tokens that are limited to stacks.}
         Warning: {type: string, description: What the node's HAProxy cannot do.}
     ProxyRoute:

@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/limits/swarm/acme.h"
-#include "model/proxy/acme_dns.h"
 
 #define ACME_SHORT_LIVED_NS (10 * ACME_DAY_NS)
 #define ACME_REFILL_NS (LIMIT_ACME_BUDGET_REFILL_S * NS_PER_SEC)
@@ -20,29 +19,6 @@
 #define ACME_ORDERS_DOUBLING 4
 #define ACME_ORDERS_STEADY 12
 #define ACME_ORDERS_HOURLY 36
-
-bool acme_is_configured(const struct acme_settings *s)
-{
-	return str_is_set(s->email) || strcmp(s->directory, ACME_DIRECTORY_DEFAULT) != 0;
-}
-
-bool acme_covers(const struct acme_settings *s, const char *host)
-{
-	static const char *const private_domains[] = {
-		".alt",      ".arpa",     ".corp",    ".example", ".home",
-		".internal", ".intranet", ".invalid", ".lan",     ".localdomain",
-		".onion",    ".private",  ".test"};
-	const char *top = strrchr(host, '.');
-
-	if (!acme_is_configured(s) || !top || (*host == '*' && !acme_dns_secret(s, host)) ||
-	    !top[strspn(top, ".0123456789")] || strcmp(top, ".localhost") == 0 ||
-	    strcmp(top, ".local") == 0)
-		return false;
-	for (size_t i = 0; i < ARRAY_LEN(private_domains); i++)
-		if (strcmp(top, private_domains[i]) == 0)
-			return str_is_set(s->ca); /* a CA with a root of its own is a private one */
-	return true;
-}
 
 /* The lifetime counts from now, because CAs backdate certificates. */
 int64_t acme_renew_at(int64_t now, int64_t not_after, uint64_t jitter)

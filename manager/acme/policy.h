@@ -1,5 +1,5 @@
 /*
- * Which names get certificates by ACME, and when they are ordered.
+ * When certificates are ordered by ACME.
  *
  * These are pure functions of stored state, so a new leader reaches the same decisions. Times are
  * in nanoseconds since the epoch.
@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/timers.h"
+#include "model/proxy/acme_names.h"
 #include "model/swarm/certificate.h"
 #include "model/swarm/proxy.h"
 
@@ -18,9 +19,6 @@
 #define PROBE_PASSED "the name leads to the proxy"
 #define PROBE_NO_ADDRESS "the name does not resolve"
 
-bool acme_is_configured(const struct acme_settings *s);
-/* Returns whether ACME is configured and its CA may be able to validate the host. */
-bool acme_covers(const struct acme_settings *s, const char *host);
 /* Returns when to renew a certificate that has just been issued. `jitter` is any random number. */
 int64_t acme_renew_at(int64_t now, int64_t not_after, uint64_t jitter);
 /* Returns when to renew a certificate for which the CA suggests this window. */

@@ -300,7 +300,9 @@ bool proxy_node_problems(const struct store *s, const struct node *n, bool scope
 	d.critical = status->state != PROXY_RUNNING;
 	d.message = scoped ? NULL : status->error;
 	problem_report(sink, &d, "The proxy on %s %s", problem_node_name(s, n).text,
-		       d.critical ? "is not running" : "has an error");
+		       status->serving ? "cannot apply a change, and still listens as before"
+		       : d.critical    ? "is not running"
+				       : "has an error");
 	return true;
 }
 

@@ -110,7 +110,7 @@ static const struct {
 		 false},
 	[PROBLEM_PROXY_PORT_BUSY] = {"proxy-port-busy",
 				     "`ss -ltnp` on the node shows which program has the port. The "
-				     "proxy starts once it is free.",
+				     "proxy takes it once it is free.",
 				     false},
 	[PROBLEM_PROXY_FAILING] = {"proxy-failing",
 				   "The daemon's log on the node has HAProxy's messages.", false},

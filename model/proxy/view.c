@@ -8,6 +8,7 @@ static const struct field proxy_node_view_fields[] = {
 	FIELD_STR(T, 0, id, "ID", 0),
 	FIELD_STR(T, 0, hostname, "Hostname", 0),
 	FIELD_STR(T, 0, state, "State", 0),
+	FIELD_BOOL(T, 0, serving, "Serving", FIELD_OMIT),
 	FIELD_STR(T, 0, error, "Error", FIELD_OMIT),
 	FIELD_STR(T, 0, warning, "Warning", FIELD_OMIT),
 };

@@ -7,6 +7,7 @@
 
 struct proxy_node_view {
 	char *id, *hostname, *state, *error, *warning;
+	bool serving;
 };
 extern const struct table proxy_node_view_table;
 

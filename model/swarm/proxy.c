@@ -45,6 +45,7 @@ static const struct field proxy_status_fields[] = {
 	FIELD_STR(T, 2, error, "Error", FIELD_OMIT),
 	FIELD_U64(T, 3, settings_version, NULL, 0),
 	FIELD_BOOL(T, 4, old_haproxy, NULL, 0),
+	FIELD_BOOL(T, 5, serving, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(proxy_status, proxy_status_fields, TABLE_REST(proxy_status));

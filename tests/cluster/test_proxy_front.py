@@ -9,6 +9,7 @@ import pytest
 from acmelib import Pebble
 from proxylib import connect, enable, fetch, haproxy_pids, request, status_of, wait_served, web_service
 from swarmimages import shoal
+from swarmlib import BIN
 from tokenlib import token
 from trafficlib import HUB, dial, host, is_refused, node_address, socket_in
 from waiting import wait_for
@@ -84,9 +85,26 @@ def test_the_listen_address_moves_and_leaves_other_addresses_free(swarm):
                                ("192.0.2.1", "no address that --listen-address matches")):
             enable(swarm, "-d", "--listen-address", address)
             wait_for(error, lambda error=error: error in node_error(swarm), show=lambda: node_error(swarm))
+            assert node_error(swarm).endswith(f"still listens on ports 80 and 443 of {node_address('w1')}")
             wait_served(swarm, "w1", NAME)
     enable(swarm, "--listen-address=")
     dial(host(swarm, "w1"), "127.0.0.1", 80).close()
+
+
+def test_a_node_that_keeps_its_listeners_is_not_reported_as_stopped(swarm):
+    def output(*command):
+        result = swarm.tool("in", "m1", str(BIN / "shoal"), *command, check=False)
+        assert bool(result.returncode) or "enable" not in command
+        return result.stdout + result.stderr
+
+    where = "still listens on ports 80 and 443 of all addresses"
+    enabled = output("proxy", "enable", "--listen-address", "192.0.2.0/24")
+    assert enabled.count(where) == 2 and "apply on 0 of 2 nodes, and 2 still listen as before" in enabled
+    nodes = json.loads(output("proxy", "inspect"))["Nodes"]
+    assert [node["Serving"] and where in node["Error"] for node in nodes] == [True, True]
+    wait_for("both problems", lambda: " ".join(output("status").split()).count(where) == 2)
+    assert "is not running" not in output("status") and "runs on 0" not in output("proxy", "ls")
+    assert status_of(swarm, "w1", NAME) == 200
 
 
 def test_a_client_at_its_limit_is_reported_once(swarm):

@@ -278,7 +278,7 @@ def test_a_failed_reload_leaves_the_previous_process_serving(swarm, served):
     with steady_requests(swarm):
         with program_replaced(swarm, shutil.which("busybox")):
             enable(swarm, "-d", "--https-port=8443")
-            assert "applet not found" in wait_state(swarm, "failing")
+            assert re.search("applet not found.*still listens on ports 80 and 443 ", wait_state(swarm, "failing"))
         wait_state(swarm, "running")
     assert fetch(swarm, "w1", NAME, port=8443).status == 200
 
@@ -291,6 +291,7 @@ def test_a_port_of_another_program_is_reported_and_the_previous_ports_stay(swarm
         other.listen()
         enable(swarm, "-d", "--https-port=8444")
         assert re.search(rf"port 8444: it is in use by .* \(pid {os.getpid()}\)", wait_state(swarm, "port-busy"))
+        assert wait_state(swarm, "port-busy").endswith("still listens on ports 80 and 443 of all addresses")
         web_service(swarm, "meanwhile", "meanwhile.localhost")
         wait_served(swarm, "w1", "meanwhile.localhost")
     wait_served(swarm, "w1", NAME, port=8444)
@@ -305,6 +306,7 @@ def test_a_container_and_the_proxy_never_take_each_others_port(swarm, served):
     container = shoal(swarm, "w1", *run).strip()
     enable(swarm, "-d")
     assert "port 443: it is published by a service or container" in wait_state(swarm, "port-busy")
+    assert "still listens" not in wait_state(swarm, "port-busy")
     swarm.tool("stop", "w1")
     swarm.tool("start", "w1")
     assert_stays("no HAProxy", lambda: not haproxy_pids(swarm, "w1"), 1)
