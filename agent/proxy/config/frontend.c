@@ -31,8 +31,9 @@ static const char name_rules[] =
 
 static const char route_rules[] =
 	REPLY(404, "No route matches this host and path.") " if !routed || { var(txn.route) -m beg :N@ }\n"
-	REPLY(400, "The path is ambiguous.")
-	" unless plain_path || { var(req.other),strcmp(txn.route) eq 0 }\n"
+	/* The access log must not show one route's owner a request that may be for another. */
+	" http-request unset-var(txn.route) unless plain_path || { var(req.other),strcmp(txn.route) eq 0 }\n"
+	REPLY(400, "The path is ambiguous.") " unless routed\n"
 	" http-request allow if { var(txn.route) -m beg b }\n"
 	" http-request set-var(txn.flags) " FIELD(2) "\n"
 	" http-request set-var(req.host) " FIELD(3) " if " FLAG("R r") " !{ " FIELD(3) " -m str -- - }\n"
