@@ -10,6 +10,7 @@
 #include "base/str.h"
 
 #define ID_CHARS "abcdefghijklmnopqrstuvwxyz0123456789"
+#define HANDSHAKE_FAILURE "34" /* see fc_err_str in HAProxy's manual */
 
 enum { STATUS, TIME, ROUTE, CLIENT, BYTES, DURATION, WAIT, STATE, SERVER, TASK, WORDS };
 
@@ -24,7 +25,7 @@ static const struct {
 	{"SC", "the task refused the connection"},
 	{"SH", "the task closed the connection without a response"},
 	{"S", "the task broke off the transfer"},
-	{"sC", "timeout: the task did not accept the connection"},
+	{"sC", "timeout: the task did not accept the connection or its TLS handshake"},
 	{"sD", "timeout: the transfer stalled"},
 	{"s", "timeout: the task did not respond"},
 	{"PH", "the task's response was not valid"},
@@ -35,10 +36,12 @@ static const struct {
 	{"I", "the proxy had an internal error"},
 };
 
-static const char *ending_text(const struct access_entry *x, const char *server)
+static const char *ending_text(const struct access_entry *x, const char *server, const char *code)
 {
 	if (str_same(x->state, "SC") && str_same(server, "<NOSRV>"))
 		return "no task was ready";
+	if (str_same(x->state, "SC") && str_same(code, HANDSHAKE_FAILURE))
+		return "the TLS handshake with the task failed: check shoal.http.protocol";
 	if (x->state[0] == 'C' && x->state[1] != 'R' && !x->status)
 		return "the client left before the response";
 	if (str_same(x->state, "PR") && x->status == 400)
@@ -131,6 +134,23 @@ static void identities_parse(char *const words[WORDS], struct access_entry *x)
 	word_copy(x->client, sizeof x->client, client, "0123456789abcdef.:");
 }
 
+/* Sets the state and the error, and corrects a status that the client has not received. */
+static void ending_parse(char *const words[WORDS], struct access_entry *x)
+{
+	char *rest = words[STATE];
+	const char *state = strsep(&rest, "/");
+	const char *code = str_or_empty(strsep(&rest, "/"));
+	bool has_response = !str_same(words[WAIT], "-1");
+
+	word_copy(x->state, sizeof x->state, state, "-CDHIKLPQRSTUcs");
+	if (x->state[0] == 'C' && x->status == 400 && !has_response)
+		x->bytes = x->status = 0;
+	/* HAProxy 3.0 logs 500 for each exchange that it is told to end, but does not send that. */
+	if (str_same(x->state, "KC") && x->status == 500)
+		x->status = has_response && x->bytes && rest ? (int)number_parse(rest, 999) : 0;
+	x->error = ending_text(x, words[SERVER], code);
+}
+
 bool access_entry_parse(const char *line, size_t n, struct access_entry *ret)
 {
 	char copy[LIMIT_ACCESS_LINE + 1], *rest = copy, *words[WORDS];
@@ -153,11 +173,7 @@ bool access_entry_parse(const char *line, size_t n, struct access_entry *ret)
 	ret->status = (int)number_parse(words[STATUS], 999);
 	ret->bytes = number_parse(words[BYTES], INT64_MAX);
 	ret->duration_ms = number_parse(words[DURATION], INT64_MAX);
-	word_copy(ret->state, sizeof ret->state, words[STATE], "-CDHIKLPQRSTUcs");
-	/* HAProxy logs a response with status 400, which nobody has received. */
-	if (ret->state[0] == 'C' && ret->status == 400 && str_same(words[WAIT], "-1"))
-		ret->bytes = ret->status = 0;
-	ret->error = ending_text(ret, words[SERVER]);
+	ending_parse(words, ret);
 	identities_parse(words, ret);
 	request_parse(rest, ret);
 	return ret->time > 0 && ret->status >= 0 && ret->bytes >= 0 && ret->duration_ms >= 0;

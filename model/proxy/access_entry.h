@@ -6,9 +6,11 @@
  *   STATUS TIME ROUTE CLIENT BYTES DURATION WAIT STATE SERVER TASK {HOST} METHOD PATH?+QUERY
  *
  * TIME is the end of the exchange in microseconds. WAIT is the time until the task's response, or
- * -1, and STATE is HAProxy's termination state. What a client chooses comes last and is escaped, so
- * it cannot move a field. "-" is an absent value. The daemon adds "lost TIME COUNT" for lines that
- * were dropped.
+ * -1. STATE has up to three parts, separated by slashes: HAProxy's termination state, the error
+ * code of its connection to the task, and the status that the task sent.
+ *
+ * What a client chooses comes last and is escaped, so it cannot move a field. "-" is an absent
+ * value. The daemon adds "lost TIME COUNT" for lines that were dropped.
  */
 #pragma once
 

@@ -224,6 +224,45 @@ def test_a_bad_end_is_put_into_words(proxy):
             assert (status, error) == (504, "timeout: the task did not respond") and duration >= 900
 
 
+@pytest.mark.parametrize("response", [
+    b"", b"HTTP/1.1 103 Early Hints\r\n\r\n", b"HTTP/1.1 206 Partial Content\r\nContent-Length: 9\r\n\r\npart",
+    b"HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: chat\r\n\r\n"],
+    ids=["silence", "interim", "stream", "tunnel"])
+def test_the_status_of_a_request_to_a_lost_task_is_the_one_that_the_client_got(proxy, response):
+    with socket.create_server(("127.0.0.1", 0)) as server, connect() as client:
+        server.settimeout(30)
+        task = {"port": server.getsockname()[1], "weight": 1}
+        proxy.serve("raw", "raw.test", [task])
+        client.sendall(b"GET / HTTP/1.1\r\nHost: raw.test\r\nConnection: upgrade\r\nUpgrade: chat\r\n\r\n")
+        with server.accept()[0] as accepted:
+            accepted.recv(4096)
+            accepted.sendall(response)
+            received = client.recv(4096) if response else b""
+            proxy.serve("raw", "raw.test", [{**task, "weight": 0, "lost": True}])
+            with contextlib.suppress(ConnectionError):
+                received += client.recv(4096)
+            final = re.search(rb"HTTP/1.1 (?!103)(\d+)", received)
+            assert logged(proxy, "status", "error") == (
+                int(final[1]) if final else 0, "the proxy closed the connection, because the task was lost")
+
+
+@pytest.mark.slow
+def test_a_failed_handshake_with_a_task_differs_from_a_refused_connection(proxy):
+    proxy.serve("plain", "plain.test", protocol="https")
+    assert get("plain.test").status == 503
+    assert logged(proxy, "error") == ("the TLS handshake with the task failed: check shoal.http.protocol",)
+    proxy.serve("closed", "closed.test", [{"port": 9, "weight": 1}], protocol="https")
+    assert get("closed.test").status == 503
+    assert logged(proxy, "error") == ("the task refused the connection",)
+
+
+def test_a_path_that_could_mean_another_route_belongs_to_no_service(proxy):
+    proxy.serve("admin", HOST, path="/admin")
+    for path in "/x/../admin", "/admin/../x", "//admin/x", "/%61dmin":
+        assert get(HOST, path).status == 400
+        assert logged(proxy, "path", "service") == (path, "")
+
+
 def test_a_relayed_request_is_logged_once(proxy):
     with connect(source="127.0.0.9") as connection:
         send(connection, HOST, "/before").read()

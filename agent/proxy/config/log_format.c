@@ -9,9 +9,9 @@
 
 /* clang-format off */
 /* No rule is needed, and neither %hr nor %HPO passes a control character or a query. */
-static const char log_format[] =
-	" log-format '%ST %[date(0,us)] %[var(txn.route),field(2,@)] %ci %B %Ta %Tr %ts"
-	" %s %[srv_name,map_str(tasks.map)] %hr %HM %HPO";
+static const char log_format_head[] =
+	"%ST %[date(0,us)] %[var(txn.route),field(2,@)] %ci %B %Ta %Tr %ts/%[bc_err]";
+static const char log_format_tail[] = "%s %[srv_name,map_str(tasks.map)] %hr %HM %HPO";
 
 /* The web UI's queries are left out, because its clients could put a token there. */
 static const char query_rule[] =
@@ -21,17 +21,20 @@ static const char query_rule[] =
 
 void proxy_log_rules_render(struct buf *b, enum access_log_mode mode)
 {
+	const char *query = mode == ACCESS_LOG_QUERY ? "?%[var(txn.query)]" : "";
+
 	if (mode == ACCESS_LOG_OFF)
 		return;
 	(void)buf_addf(b,
 		       " no log\n log stdout len %d format raw local0 info\n"
 		       " no option dontlog-normal\n"
-		       " capture request header host len %d\n%s",
-		       LIMIT_ACCESS_LINE, LIMIT_ACCESS_HOST + 1, log_format);
-	if (mode == ACCESS_LOG_QUERY)
-		(void)buf_addf(b, "?%%[var(txn.query)]'\n%s", query_rule);
-	else
-		(void)buf_adds(b, "'\n");
+		       " capture request header host len %d\n",
+		       LIMIT_ACCESS_LINE, LIMIT_ACCESS_HOST + 1);
+	(void)buf_addf(b,
+		       ".if version_atleast(3.0)\n log-format '%s/%%[server_status] %s%s'\n"
+		       ".else\n log-format '%s %s%s'\n.endif\n%s",
+		       log_format_head, log_format_tail, query, log_format_head, log_format_tail,
+		       query, *query ? query_rule : "");
 }
 
 /*
