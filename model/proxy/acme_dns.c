@@ -162,13 +162,22 @@ static int provider_set(struct dns_credentials *c, const char *name, const char 
 		       "provider=rfc2136");
 }
 
-static int key_set(struct dns_credentials *c, const char *name, const char *value, struct err *e)
+/* An algorithm is a domain name (RFC 8945), so its case and a final dot do not matter. */
+static void algorithm_normalize(char *text)
+{
+	for (char *p = text; *p; p++)
+		*p = *p == '.' && !p[1] ? '\0' : (char)tolower((unsigned char)*p);
+}
+
+static int key_set(struct dns_credentials *c, const char *name, char *value, struct err *e)
 {
 	for (const struct key *k = keys; k < keys + ARRAY_LEN(keys); k++) {
 		if (k->provider != c->provider || strcasecmp(name, k->name) != 0)
 			continue;
 		if (*key_value(k, c))
 			return err_set(e, -EINVAL, "%s is set twice", k->name);
+		if (k->offset == AT(algorithm))
+			algorithm_normalize(value);
 		*key_value(k, c) = value;
 		return k->is_valid(value) ? 0
 					  : err_set(e, -EINVAL, "%s must be %s", k->name, k->form);
@@ -190,13 +199,14 @@ int dns_credentials_read(const struct bytes *data, struct dns_credentials *ret, 
 		rest += strlen(BYTE_ORDER_MARK);
 	for (unsigned number = 1; rest; number++) {
 		char *line = line_take(&rest);
-		const char *name, *value;
+		char *name, *value;
 
 		if (!*line)
 			continue;
 		name = text_trim(strsep(&line, "="));
-		value = line ? text_trim(line) : "";
-		if ((begun ? key_set : provider_set)(ret, name, value, e) < 0) {
+		value = line ? text_trim(line) : name + strlen(name);
+		if ((begun ? key_set(ret, name, value, e) : provider_set(ret, name, value, e)) <
+		    0) {
 			(void)err_wrap(e, "line %u", number);
 			return -EINVAL;
 		}

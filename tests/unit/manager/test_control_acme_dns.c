@@ -69,6 +69,19 @@ static void credentials_may_be_typed_loosely(void **state)
 	assert_string_equal(c.algorithm, "hmac-sha256");
 }
 
+static void the_algorithm_may_be_written_as_a_domain_name(void **state)
+{
+	const char *const spellings[] = {"HMAC-SHA512", "hmac-sha512.", "\"Hmac-Sha512.\""};
+
+	for (size_t i = 0; i < ARRAY_LEN(spellings); i++) {
+		auto_free char *text = xasprintf(RFC2136 "secret=YWJj\nalgorithm=%s", spellings[i]);
+		auto_dns_credentials c = {0};
+
+		assert_done(credentials_read(text, &c));
+		assert_string_equal(c.algorithm, "hmac-sha512");
+	}
+}
+
 static void invalid_credentials_are_refused_without_quoting_them(void **state)
 {
 	auto_free char *huge = xasprintf(TOKEN "%0*d", LIMIT_ACME_DNS_SECRET, 0);
@@ -85,6 +98,8 @@ static void invalid_credentials_are_refused_without_quoting_them(void **state)
 		{"provider=acme-dns\nsubdomain=a\"b", "subdomain must be"},
 		{RFC2136 "secret=hunter2", "base64"},
 		{RFC2136 "algorithm=hmac-md5", "hmac-sha256"},
+		{RFC2136 "algorithm=hmac-sha256..", "algorithm must be"},
+		{RFC2136 "algorithm=", "algorithm must be"},
 		{RFC2136 "port=0", "port must be"},
 		{"provider=rfc2136\nserver=ns.test:53", "without a port"},
 		{huge, "at most"},
@@ -184,6 +199,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(credentials_may_be_typed_loosely),
+		TEST(the_algorithm_may_be_written_as_a_domain_name),
 		TEST(invalid_credentials_are_refused_without_quoting_them),
 		RIG_TEST(zones_are_validated),
 		RIG_TEST(a_zone_needs_managers_of_this_release),
