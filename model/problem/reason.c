@@ -57,11 +57,12 @@ static const struct {
 	{REASON_NOT_LISTENING, "Correct the target port, or make the application listen on it on "
 			       "all addresses. `shoal network trace` tests a connection."},
 	{REASON_UNREACHABLE,
-	 "The proxy connects over IPv4 to the port of the route, which --http-port sets. "
+	 "The proxy connects over IPv4 to the port in the label shoal.http.port, or "
+	 "shoal.http.NAME.port for a named route. "
 	 "Correct that port, or make the application listen on it at 0.0.0.0."},
 	{REASON_SERVER_ERRORS, "Read the service's logs, and check the services that it uses."},
 	{REASON_NO_RESPONSE, "Read the service's logs, and check the route's port, protocol and "
-			     "timeout. The proxy does not use TLS towards tasks."},
+			     "timeout. A task that serves TLS needs the protocol https or h2."},
 	{REASON_NO_CONNECTION,
 	 "Check that the application still listens on the route's port with its protocol, and that "
 	 "the nodes' firewalls admit the overlay's traffic."},

@@ -88,6 +88,7 @@ def test_each_route_leads_to_its_own_port(swarm):
     wait_for("the first route's end", lambda: status_of(swarm, "m1", "one.test") == 404)
     failed = shoal(swarm, "service", "update", "--label-add=shoal.http.ui.port=83", "web")
     assert failed.returncode == 1 and "correct shoal.http.ui.port" in failed.stderr, failed
+    assert "listens on ports 80, 81, 82, but not" in failed.stderr and "--http-port" not in failed.stderr
     assert wait_served(swarm, "m1", "ui.test").text == "82"
 
 
@@ -130,7 +131,9 @@ def test_a_repeated_flag_joins_lists_and_replaces_other_values(swarm):
     succeeds(create(swarm, "-d", "--replicas=0", "--network=net", "--http-host=a.test", "--http-host=b.test",
                     "--http-port=80", "--http-port=8080", "--http-sticky=false", "--http-sticky",
                     "--http-allow=10.0.0.1", "--http-allow=", "--allow-from=none", "--allow-from=a", "--allow-from=b",
-                    "--allow-to=a", "--allow-to=none", IMAGE))
+                    "--allow-to=a", "--allow-to=none", "--http-rate=5/s", "--http-compress", "--http-same-site=none",
+                    IMAGE))
     assert swarm.get("m1", "/services/web")["Spec"]["Labels"] == {
         "shoal.http.host": "a.test,b.test", "shoal.http.port": "8080", "shoal.http.sticky": "true",
+        "shoal.http.rate": "5/s", "shoal.http.compress": "true", "shoal.http.same-site": "none",
         "shoal.allow-from": "a,b", "shoal.allow-to": "none", "shoal.update.deadline": "5m"}

@@ -24,6 +24,7 @@
 #define PAUSE_MAX_MS 2000
 #define CONNECT_AFTER_MS 1000 /* most applications listen by then, and get no empty connection */
 #define PAUSE_SHARE 8         /* the poll interval grows by the elapsed time divided by this */
+#define PORTS_SHOWN 8
 
 struct listener_poll {
 	struct net_op op;
@@ -123,6 +124,19 @@ int engine_route_port_check(const struct container *c, struct err *e)
 	return fault ? err_set(e, -EINVAL, "%s", fault_texts[fault]) : 0;
 }
 
+/* Returns a text such as "ports 80, 81" for `found` and `port`. The caller frees it. */
+static char *ports_describe(const struct net_listeners *found, uint16_t port)
+{
+	auto_buf list = BUF_INIT(PORTS_SHOWN * sizeof "65535, ");
+	unsigned n = 0;
+
+	for (unsigned i = 1; i <= UINT16_MAX; i++)
+		if ((i == port || net_listeners_have(found, (uint16_t)i)) && ++n <= PORTS_SHOWN)
+			(void)buf_addf(&list, "%s%u", n > 1 ? ", " : "", i);
+	return xasprintf("port%s %s%s", n > 1 ? "s" : "", buf_text(&list),
+			 n > PORTS_SHOWN ? " and others" : "");
+}
+
 /* Returns a text that the caller frees, and for how long the obstacle may be part of a start. */
 static char *obstacle_describe(const struct listener_poll *l, unsigned *ret_grace_ms)
 {
@@ -139,10 +153,13 @@ static char *obstacle_describe(const struct listener_poll *l, unsigned *ret_grac
 				 "reach it: make it listen on 0.0.0.0",
 				 p->port, net_ip_format(&p->listener.ip, ip));
 	*ret_grace_ms = UINT_MAX; /* a slow start may open other ports first */
-	if (p->state == NET_PATH_OTHER_PORT)
-		return xasprintf("the task listens on port %u, but not on the route's port %u: "
+	if (p->state == NET_PATH_OTHER_PORT) {
+		auto_free char *ports = ports_describe(&l->found, p->listener.port);
+
+		return xasprintf("the task listens on %s, but not on the route's port %u: "
 				 "correct %s or the application",
-				 p->listener.port, p->port, key);
+				 ports, p->port, key);
+	}
 	return xasprintf("nothing listens on the route's port %u", p->port);
 }
 
