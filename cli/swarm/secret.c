@@ -1,9 +1,10 @@
 /*
- * `ls`, `create` and `rm` for secrets and configs.
+ * `ls`, `create`, `update` and `rm` for secrets and configs.
  *
  * The two share their code. They differ only in their routes, their columns and the --driver flag.
  */
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include "cli/spec/spec_parse.h"
 #include "cli/text.h"
 #include "cli/views.h"
+#include "model/value/labels.h"
 
 static const struct column secret_columns[] = {
 	{"ID", "ID", true},
@@ -176,6 +178,75 @@ int cli_secret_create(struct cli *c, const struct flags *f)
 int cli_config_create(struct cli *c, const struct flags *f)
 {
 	return secret_create(c, f, "/configs/create", false);
+}
+
+static int secret_get(struct cli *c, const char *kind, const char *name, struct secret *ret,
+		      struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/%s/%", kind, name);
+	return call_get(c, buf_text(&path), &secret_table, ret, e);
+}
+
+/* Sends `s` back with the content of a file. The API would take empty content as unchanged. */
+static int secret_rotate(struct cli *c, const char *kind, struct secret *s, const char *file,
+			 struct err *e)
+{
+	auto_free char *version = xasprintf("%" PRIu64, s->o.version.index);
+	auto_buf path = CALL_PATH;
+	auto_buf body = BUF_INIT(0);
+	int rc;
+
+	if (!label_is(&s->spec.labels, ROTATE_LABEL, "true"))
+		return err_set(e, -EINVAL,
+			       "cannot update %s %s: it lacks the label " ROTATE_LABEL
+			       "=true; create another with `--label " ROTATE_LABEL
+			       "=true`, or rotate this one in the web UI or its stack",
+			       kind, s->spec.name);
+	free(TAKE_PTR(s->spec.data.p)); /* only a config is returned with its content */
+	s->spec.data.n = 0;
+	rc = secret_data_read(file, &s->spec.data, e);
+	if (rc == 0 && !s->spec.data.n)
+		rc = err_set(e, -EINVAL, "cannot update %s %s: the new content is empty", kind,
+			     s->spec.name);
+	path_add(&path, "/%s/%/update", kind, s->o.id);
+	path_query(&path, "version", version);
+	if (rc == 0)
+		rc = call_body(&upload_table, &s->spec, &body, e);
+	if (rc == 0)
+		rc = call_do(c, "POST", buf_text(&path), &body, e);
+	if (body.p)
+		explicit_bzero(body.p, body.len);
+	return rc;
+}
+
+/* Prints the ID that the name has afterwards, which is new if the content has changed. */
+static int secret_update(struct cli *c, const struct flags *f, const char *kind)
+{
+	struct secret old = {0}, cur = {0};
+	struct err e = ERR_INIT;
+	int rc = secret_get(c, kind, f->args[0], &old, &e);
+
+	if (rc == 0)
+		rc = secret_rotate(c, kind, &old, f->args[1], &e);
+	if (rc == 0)
+		rc = secret_get(c, kind, old.spec.name, &cur, &e);
+	if (rc == 0)
+		(void)fprintf(c->out, "%s\n", cur.o.id);
+	table_done(&secret_table, &old);
+	table_done(&secret_table, &cur);
+	return rc < 0 ? cli_fail(c, &e) : 0;
+}
+
+int cli_secret_update(struct cli *c, const struct flags *f)
+{
+	return secret_update(c, f, "secret");
+}
+
+int cli_config_update(struct cli *c, const struct flags *f)
+{
+	return secret_update(c, f, "config");
 }
 
 int cli_secret_rm(struct cli *c, const struct flags *f)

@@ -91,3 +91,30 @@ def test_deploying_again_rolls_and_a_rollback_restores(swarm, tmp_path, name):
     client("stack", "rm", name)
     assert not stored(used)
     assert client("secret", "ls", "-q") + client("config", "ls", "-q") == ""
+
+
+@pytest.mark.parametrize("kind, path", [("secret", "/run/secrets/key"), ("config", "/key")])
+def test_the_update_command_replaces_only_the_content(swarm, kind, path):
+    def run(*argv, text="", code=0):
+        done = subprocess.run([str(SHOAL), "-H", swarm.host, *argv], input=text, timeout=90, capture_output=True,
+                              text=True, check=False)
+        assert code is None or done.returncode == code, done
+        return done.stderr if code else done.stdout
+
+    def serves(text):
+        wait_for(text, lambda: run("exec", f"{kind}.1", "cat", path, code=None) == text)
+
+    run(kind, "create", "fixed", "-", text="one")
+    assert "lacks the label shoal.rotate=true" in run(kind, "update", "fixed", "-", text="two", code=1)
+    assert "not found" in run(kind, "update", "absent", "-", text="two", code=1)
+    first = run(kind, "create", "-l", "shoal.rotate=true", "-l", "a=b", "--template-driver=golang", "key", "-", text="one")
+    assert "is empty" in run(kind, "update", "key", "-", code=1)
+    assert run(kind, "update", "key", "-", text="one") == first
+    run("service", "create", "-d", f"--name={kind}", f"--{kind}=key", "--stop-grace-period=0s", IMAGE)
+    serves("one")
+
+    second = run(kind, "update", first.strip(), "-", text="two {{.Service.Name}}")
+    assert first != second == run(kind, "inspect", "key", "--format={{.ID}}")
+    assert run(kind, "inspect", "key", "--format={{.Spec.Labels.a}}") == "b\n"
+    run("service", "update", "-d", f"--{kind}-rm=key", f"--{kind}-add=key", kind)
+    serves(f"two {kind}")
