@@ -57,8 +57,7 @@ static const struct {
 	{REASON_NOT_LISTENING, "Correct the target port, or make the application listen on it on "
 			       "all addresses. `shoal network trace` tests a connection."},
 	{REASON_UNREACHABLE,
-	 "The proxy connects over IPv4 to the port in the label shoal.http.port, or "
-	 "shoal.http.NAME.port for a named route. "
+	 "The proxy connects over IPv4 to the port that the route's `port` label sets. "
 	 "Correct that port, or make the application listen on it at 0.0.0.0."},
 	{REASON_SERVER_ERRORS, "Read the service's logs, and check the services that it uses."},
 	{REASON_NO_RESPONSE, "Read the service's logs, and check the route's port, protocol and "

@@ -8,6 +8,7 @@
 
 #include "base/id.h"
 #include "base/str.h"
+#include "model/value/labels.h"
 
 #define ID_CHARS "abcdefghijklmnopqrstuvwxyz0123456789"
 #define HANDSHAKE_FAILURE "34" /* see fc_err_str in HAProxy's manual */
@@ -41,7 +42,7 @@ static const char *ending_text(const struct access_entry *x, const char *server,
 	if (str_same(x->state, "SC") && str_same(server, "<NOSRV>"))
 		return "no task was ready";
 	if (str_same(x->state, "SC") && str_same(code, HANDSHAKE_FAILURE))
-		return "the TLS handshake with the task failed: check shoal.http.protocol";
+		return "the TLS handshake with the task failed: check " HTTP_PROTOCOL_LABEL;
 	if (x->state[0] == 'C' && x->state[1] != 'R' && !x->status)
 		return "the client left before the response";
 	if (str_same(x->state, "PR") && x->status == 400)

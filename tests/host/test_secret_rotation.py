@@ -107,7 +107,8 @@ def test_the_update_command_replaces_only_the_content(swarm, kind, path):
     run(kind, "create", "fixed", "-", text="one")
     assert "lacks the label shoal.rotate=true" in run(kind, "update", "fixed", "-", text="two", code=1)
     assert "not found" in run(kind, "update", "absent", "-", text="two", code=1)
-    first = run(kind, "create", "-l", "shoal.rotate=true", "-l", "a=b", "--template-driver=golang", "key", "-", text="one")
+    first = run(kind, "create", "-l", "shoal.rotate=true", "-l", "a=b", "--template-driver=golang", "key", "-",
+                text="one")
     assert "is empty" in run(kind, "update", "key", "-", code=1)
     assert run(kind, "update", "key", "-", text="one") == first
     run("service", "create", "-d", f"--name={kind}", f"--{kind}=key", "--stop-grace-period=0s", IMAGE)
