@@ -27,6 +27,7 @@
 #include "agent/engine/engine_defaults.h"
 #include "agent/network/network.h"
 #include "agent/volume/volume_claims.h"
+#include "agent/volume/volume_local.h"
 #include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -49,7 +50,8 @@ struct create {
 	struct engine_endpoint *endpoints;
 	size_t n_endpoints;
 	struct strs warnings;
-	struct strs made; /* names of the volumes that it created */
+	struct strs existing; /* see struct engine_create */
+	struct strs made;     /* names of the volumes that it created */
 	char *dir, *volumes;
 	engine_created done;
 	void *arg;
@@ -66,6 +68,7 @@ static void create_free(struct create *cr)
 		strs_done(&cr->endpoints[i].aliases);
 	}
 	free(cr->endpoints);
+	strs_done(&cr->existing);
 	free(cr->platform);
 	free(cr->image_id);
 	free(cr->dir);
@@ -168,6 +171,23 @@ static int claim_volumes(struct create *cr, struct err *err)
 	return rc;
 }
 
+/* The claims keep the volumes from being removed or renamed after this. */
+static int check_existing(const struct create *cr, struct err *err)
+{
+	STRS_EACH (name, &cr->existing) {
+		auto_free char *dir =
+			xasprintf("%s/volumes/%s", cr->engine->config.data_root, name);
+
+		if (volume_data_of(dir) == VOLUME_DATA_MISSING)
+			return err_set(
+				err, -EINVAL,
+				"this node no longer has the slot's volume %s; restore it, or "
+				"accept an empty one with `shoal service bind`",
+				name);
+	}
+	return 0;
+}
+
 static int make_files(struct create *cr, const char *image, struct err *err)
 {
 	struct snapshot snapshot = {0};
@@ -206,6 +226,8 @@ static void container_create_run(struct job *j)
 		rc = use_image(cr, &image, &j->err);
 	if (rc == 0)
 		rc = claim_volumes(cr, &j->err);
+	if (rc == 0)
+		rc = check_existing(cr, &j->err);
 	if (rc == 0)
 		rc = make_files(cr, image.id, &j->err);
 	table_done(&image_table, &image);
@@ -482,6 +504,8 @@ void engine_container_create(struct engine *engine, const struct engine_create *
 	cr->c->task = xstrdup(in->task);
 	cr->c->files = in->files;
 	cr->platform = xstrdup(in->platform);
+	STRS_EACH (volume, &in->existing)
+		strs_add(&cr->existing, volume);
 	cr->image_id = xstrdup(in->image_id);
 	copy_endpoints(cr, in);
 	set_defaults(engine, cr->c);

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "agent/container/container_writers.h"
+#include "agent/container/mounts/container_volumes.h"
 #include "base/clock_boot.h"
 #include "base/str.h"
 
@@ -98,6 +99,10 @@ int engine_writers_may_start(const struct engine *engine, const struct container
 {
 	const struct writers_lease *lease = writers_lease_of(engine, c);
 
+	LIST_EACH (m, &c->mounts)
+		if (engine->writers_doubt && c->task && m->rw && container_mount_is_local_volume(m))
+			return err_set(e, -ENOLCK, "cannot start container %s: %s", c->name,
+				       engine->writers_doubt);
 	if (!lease || lease->deadline_ms > clock_boot_ms())
 		return 0;
 	return err_set(

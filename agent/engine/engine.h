@@ -201,6 +201,7 @@ struct engine_create {
 	bool files;                    /* it can be started only with its secrets and configs */
 	const struct engine_endpoint *endpoints; /* tasks only; copied */
 	size_t n_endpoints;
+	struct strs existing; /* local volumes that it must not create; copied */
 };
 
 /* On success, `c` is the new container. */

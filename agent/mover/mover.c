@@ -165,6 +165,46 @@ static void errand_start(struct mover_state *m, struct errand *x)
 	action->start(x);
 }
 
+/* ---- Doubts ---- */
+
+/*
+ * A node that has lost its file takes itself to be bound by every lease that it is ordered to hold.
+ * It is sure again once those are in force, and the volumes that it has to give up are renamed.
+ */
+static void lost_step(struct mover_state *m)
+{
+	bool sure = m->has_orders;
+	struct errand *x;
+
+	DL_FOREACH (m->errands, x) {
+		if (x->withdrawn || x->phase == ERRAND_ENDED)
+			continue;
+		if (x->order.action == ORDER_HOLD_LEASE && x->binding == ERRAND_UNBOUND) {
+			x->binding = ERRAND_BINDING;
+			m->unsaved = true;
+		}
+		sure &= x->binding != ERRAND_BINDING && x->order.action != ORDER_RETIRE;
+	}
+	m->lost = !sure;
+	m->unsaved |= sure;
+	if (m->lost && m->has_orders)
+		mover_wake(m, RETRY_MS);
+}
+
+static const char *mover_doubt(const struct mover_state *m)
+{
+	if (m->outdated)
+		return "the managers' state is older than this node's, so slots may have moved "
+		       "since; "
+		       "bind each moved slot to its latest node with `shoal service bind`, and "
+		       "then "
+		       "run `shoal swarm recover --force`";
+	return m->lost ? "this node has lost its record of the leases on its volumes; check that "
+			 "it "
+			 "can reach the managers"
+		       : NULL;
+}
+
 /* ---- Reporting ---- */
 
 static void report_step(struct mover_state *m)
@@ -217,6 +257,9 @@ static void mover_step(uv_timer_t *timer)
 			free(TAKE_PTR(x->update));
 		}
 	}
+	if (m->lost)
+		lost_step(m);
+	m->engine->writers_doubt = mover_doubt(m);
 	DL_FOREACH (m->errands, x) {
 		if (x->phase == ERRAND_WAITING && !x->withdrawn)
 			errand_start(m, x);
@@ -322,6 +365,21 @@ static bool strs_are_same(const struct strs *a, const struct strs *b)
 	return a->n == b->n;
 }
 
+/* Returns whether the sender has lost changes that the node has seen. Only a take-over mends that.
+ */
+static bool orders_are_outdated(const struct mover_state *m, const struct volume_orders *o)
+{
+	const struct volume_orders *own = &m->context;
+
+	if (!str_same(o->cluster, own->cluster) || o->takeover != own->takeover)
+		return false;
+	if (m->outdated || !str_same(o->generation, own->generation))
+		return m->outdated;
+	/* An only manager that started from an old copy reaches the same versions again. */
+	return (o->confirmed && o->version < own->version) ||
+	       (o->alone_from && o->sender != own->sender && o->alone_from < own->version);
+}
+
 void engine_mover_orders(struct engine *engine, const struct volume_orders *orders)
 {
 	static const struct volume_orders none = {.confirmed = true};
@@ -333,7 +391,15 @@ void engine_mover_orders(struct engine *engine, const struct volume_orders *orde
 		return;
 	m = m ? m : mover_state_new(engine);
 	orders = orders ? orders : &none;
-	if (orders->orders.n > LIMIT_VOLUME_ORDERS ||
+	if (m->outdated != (orders != &none && orders_are_outdated(m, orders))) {
+		m->outdated = !m->outdated;
+		m->engine->writers_doubt = mover_doubt(m);
+		if (m->outdated)
+			log_error("ignoring orders for volumes: %s", mover_doubt(m));
+		m->unsaved = true;
+		mover_wake(m, 0);
+	}
+	if (m->outdated || orders->orders.n > LIMIT_VOLUME_ORDERS ||
 	    (!orders->confirmed && orders->version < m->context.version &&
 	     str_same(orders->cluster, m->context.cluster) &&
 	     str_same(orders->generation, m->context.generation)))
@@ -354,7 +420,7 @@ bool engine_mover_is_busy(const struct engine *engine)
 {
 	const struct mover_state *m = engine->mover->state;
 
-	return m && (!m->has_orders || m->errands || m->context.keep.n);
+	return m && (!m->has_orders || m->outdated || m->errands || m->context.keep.n);
 }
 
 void engine_mover_report(struct engine *engine)
@@ -399,7 +465,7 @@ void mover_open(struct engine *engine)
 	struct mover_state *m;
 
 	engine->mover = xcalloc(1, sizeof *engine->mover);
-	if (access(dir, F_OK) < 0)
+	if (access(dir, F_OK) < 0 && errno == ENOENT)
 		return;
 	m = mover_state_new(engine);
 	mover_file_read(m);

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "agent/volume/volume_local.h"
+#include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/limits/swarm/stream.h"
 #include "base/limits/swarm/volumes.h"
@@ -21,6 +22,7 @@ struct stored_orders {
 	struct volume_orders orders;
 	struct volume_results ended; /* parallel to the orders; empty for one that has not ended */
 	struct strs bound;           /* the IDs of the leases that bind this node */
+	bool lost, outdated;         /* as in struct mover_state */
 	struct table_rest *rest;
 };
 #define T struct stored_orders
@@ -28,6 +30,8 @@ static const struct field stored_orders_fields[] = {
 	FIELD_OBJ(T, 1, orders, NULL, 0, volume_orders),
 	FIELD_OBJ(T, 2, ended, NULL, 0, volume_results),
 	FIELD_STRS(T, 3, bound, NULL, 0),
+	FIELD_BOOL(T, 4, lost, NULL, 0),
+	FIELD_BOOL(T, 5, outdated, NULL, 0),
 };
 #undef T
 static TABLE_DEFINE(stored_orders, stored_orders_fields, TABLE_REST(stored_orders));
@@ -54,18 +58,34 @@ struct errand *errand_add(struct mover_state *m, const struct volume_order *o)
 	return x;
 }
 
+/* The file ends with its SHA-256, because one that is cut between two fields would decode. */
+static int stored_orders_read(const char *path, struct stored_orders *ret)
+{
+	auto_buf bytes = BUF_INIT(ORDERS_FILE_MAX);
+	int rc = file_read_at(AT_FDCWD, path, &bytes);
+	uint8_t sum[SHA256_LEN];
+	size_t n;
+
+	if (rc < 0 || bytes.len < sizeof sum)
+		return rc < 0 ? rc : -EBADMSG;
+	n = bytes.len - sizeof sum;
+	crypto_sha256(bytes.p, n, sum);
+	if (memcmp(bytes.p + n, sum, sizeof sum) != 0)
+		return -EBADMSG;
+	return tlv_read(&stored_orders_table, bytes.p, n, ret, NULL);
+}
+
 void mover_file_read(struct mover_state *m)
 {
 	auto_free char *path = xasprintf("%s/" ORDERS_FILE, m->dir);
-	auto_buf bytes = BUF_INIT(ORDERS_FILE_MAX);
 	struct stored_orders stored = {0};
-	int rc = file_read_at(AT_FDCWD, path, &bytes);
+	int rc = stored_orders_read(path, &stored);
 
-	if (rc == 0)
-		rc = tlv_read(&stored_orders_table, bytes.p, bytes.len, &stored, NULL);
-	if (rc < 0 && rc != -ENOENT)
-		log_error("cannot read %s: %s; standby copies wait for a manager", path,
+	if (rc < 0)
+		log_error("cannot read %s: %s; tasks with local volumes wait for a manager", path,
 			  strerror(-rc));
+	m->lost = rc < 0 || stored.lost;
+	m->outdated = stored.outdated;
 	for (size_t i = 0; i < MIN_OF(stored.orders.orders.n, stored.ended.results.n); i++) {
 		struct errand *x = errand_add(m, &stored.orders.orders.v[i]);
 
@@ -81,7 +101,9 @@ void mover_file_read(struct mover_state *m)
 	}
 	m->context.cluster = TAKE_PTR(stored.orders.cluster);
 	m->context.generation = TAKE_PTR(stored.orders.generation);
+	m->context.takeover = stored.orders.takeover;
 	m->context.version = stored.orders.version;
+	m->context.sender = stored.orders.sender;
 	table_done(&stored_orders_table, &stored);
 }
 
@@ -89,7 +111,12 @@ void mover_file_encode(struct mover_state *m)
 {
 	struct stored_orders stored = {.orders = {.cluster = m->context.cluster,
 						  .generation = m->context.generation,
-						  .version = m->context.version}};
+						  .takeover = m->context.takeover,
+						  .version = m->context.version,
+						  .sender = m->context.sender},
+				       .lost = m->lost,
+				       .outdated = m->outdated};
+	uint8_t sum[SHA256_LEN];
 	const struct errand *x;
 
 	m->saving = BUF_INIT(ORDERS_FILE_MAX);
@@ -110,6 +137,8 @@ void mover_file_encode(struct mover_state *m)
 	}
 	if (m->context.version)
 		(void)tlv_write(&stored_orders_table, &stored, &m->saving);
+	crypto_sha256(buf_text(&m->saving), m->saving.len, sum);
+	(void)buf_add(&m->saving, sum, sizeof sum);
 	free(stored.orders.orders.v);
 	free(stored.ended.results.v);
 	strs_done(&stored.bound);

@@ -10,7 +10,7 @@ bool order_is_valid(const struct volume_order *o);
 /* Appends a waiting errand with a copy of the order. */
 struct errand *errand_add(struct mover_state *m, const struct volume_order *o);
 
-/* Adds the stored errands and their context. A file that cannot be read is logged and ignored. */
+/* Adds the stored errands and their context. If it cannot, it logs that and sets `lost`. */
 void mover_file_read(struct mover_state *m);
 /* Encodes them into `m->saving`, without secrets. */
 void mover_file_encode(struct mover_state *m);

@@ -11,6 +11,9 @@ struct mover_state {
 	char *dir;                    /* DATA-ROOT/volumes/.mover */
 	struct volume_orders context; /* the latest orders, without their list */
 	bool has_orders;              /* it has had some since the daemon started */
+	/* Both are stored, and keep tasks from starting on local volumes. */
+	bool lost;     /* the file was unreadable, so it may not know all leases that bind it */
+	bool outdated; /* the managers' state is older than `context`, so it ignores their orders */
 	struct errand *errands;
 	size_t stopping;  /* those in ERRAND_STOPPING */
 	uv_timer_t timer; /* runs `step` */

@@ -98,6 +98,9 @@ struct runner_ops {
 	void (*list)(void *arg, struct strs *ret);
 };
 
+/* Returns whether `prepare` must fail if the node lacks this writable local volume of the task. */
+bool task_needs_volume(const struct task *t, const struct template *tpl, const char *name);
+
 struct runner {
 	const struct runner_ops *ops;
 	void *arg;

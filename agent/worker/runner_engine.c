@@ -22,6 +22,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "model/service/mount.h"
 #include "model/host/health.h"
 #include "model/problem/reason.h"
 
@@ -294,7 +295,12 @@ static void runner_create(struct run_op *op, const char *image_id)
 	LIST_EACH (a, &t->networks)
 		endpoints[create.n_endpoints++] = (struct engine_endpoint){
 			.network = a->network, .addresses = a->addresses, .aliases = a->aliases};
+	LIST_EACH (m, &spec.host.mounts)
+		if (mount_is_local_volume(m) && !m->read_only &&
+		    task_needs_volume(t, op->tpl, m->source))
+			strs_add(&create.existing, m->source);
 	engine_container_create(r->engine, &create, op_created, op);
+	strs_done(&create.existing);
 }
 
 static void image_progress(void *arg, const char *text, bool grown)

@@ -70,6 +70,19 @@ static bool overlap_is_requested(const struct work *work, const struct work *oth
 		(work_is_wanted(other) && sticky_mode_of(labels) == STICKY_OFF));
 }
 
+bool task_needs_volume(const struct task *t, const struct template *tpl, const char *name)
+{
+	struct bytes digest = {0};
+	bool listed;
+
+	sticky_digest_add(&digest, name);
+	listed = sticky_digests_intersect(&digest, &t->volumes);
+	free(digest.p);
+	/* A task that has been prepared before has had all of its volumes. */
+	return listed || (t->status.state >= TASK_READY &&
+			  sticky_mode_of(&tpl->service_labels) == STICKY_ALWAYS);
+}
+
 int work_writers_check(const struct work *work, struct err *e)
 {
 	auto_free char *key = work_slot_key(work);

@@ -5,7 +5,8 @@
  * enabled step may happen next or be left out for any time. That covers hanging daemons,
  * partitions, a lost quorum and nodes that are wrongly taken for down. A node may get any list of
  * orders that the store has ever had, and the leader any result that a node has ever reported.
- * Daemons restart and hosts lose power between any two steps. Raft is taken as correct.
+ * Daemons restart and hosts lose power between any two steps. Raft is taken as correct. Once, either
+ * the holder loses its file, or the only manager starts from a copy that lacks the failover.
  *
  * Defining one of these macros removes a safeguard, and spin must then find two writers:
  *
@@ -22,6 +23,9 @@
  *   UNSTORED_INSTALL   the granter installs before it has stored that it grants no more
  *   FORGOTTEN_GRANT    a restarted granter assumes that it has granted nothing
  *   RELEASE_UNRETIRED  the holder releases the shim before the diverged volumes are renamed
+ *   FORGOTTEN_BINDING  a holder that has lost its file starts containers at once
+ *   OBEYED_COPY        the nodes accept orders from a state that lacks what they have seen
+ *   UNHEARD_STANDBY    a restarted only manager ends a lease before it has heard from the standby
  *
  * With ONE_FAILURE, all parties are prompt, but either the quorum or the standby may be lost. The
  * task must then keep running. That fails with:
@@ -60,6 +64,8 @@ byte asked;      /* of the grant that it has requested */
 byte request;    /* the lease of that request, until the response */
 bool granted;    /* the granter has responded to it */
 bool retired;    /* the volumes are renamed */
+bool doubts;     /* it has lost its file, and starts no container */
+bool heard;      /* it has had orders since it lost the file and last started */
 
 /* The shim. */
 bool writes = true, armed;
@@ -68,6 +74,22 @@ byte deadline; /* the ticks until the container is certainly dead */
 /* The granter. */
 byte g_version, g_stored_version;
 byte unsafe; /* until no grant can be valid */
+
+/* The old copy lacks the versions between `copied` and `restored`. */
+byte copied, restored;
+bool vouched;  /* since then, the granter has reported the lease */
+bool mishap;   /* the file or the state has been lost */
+bool promoted; /* the task runs on the standby */
+#ifdef OBEYED_COPY
+#define OBEYS(own, v) true
+#else
+#define OBEYS(own, v) (v < restored || own <= copied || own >= restored)
+#endif
+#ifdef UNHEARD_STANDBY
+#define MAY_END true
+#else
+#define MAY_END (!restored || vouched)
+#endif
 
 /* With ONE_FAILURE: what is lost, and whether nothing more is before the next tick. */
 mtype lost = NONE;
@@ -109,6 +131,10 @@ inline lease_end()
 #define REPORTED(set) (set & BIT(lease))
 #endif
 
+#define RESTORE(v) d_step { ROOM && promoted && !mishap -> \
+	mishap = true; lease = lease_at[v]; state = (lease -> HELD : NONE); operation = NONE; \
+	orders_change(); copied = v; restored = version }
+
 /* The leader: lease_record(), volumes_standby.c and volumes_operation.c. */
 active proctype leader()
 {
@@ -121,11 +147,12 @@ active proctype leader()
 #ifdef END_IN_FAILOVER
 	:: d_step { LEADS && ROOM && lease && REPORTED(failed) -> lease_end() }
 #else
-	:: d_step { LEADS && ROOM && operation == NONE && lease && REPORTED(failed) -> lease_end() }
+	:: d_step { LEADS && ROOM && operation == NONE && lease && REPORTED(failed) && MAY_END ->
+		lease_end() }
 #endif
 #endif
 	/* The label is removed, or the quorum would need one of the nodes. */
-	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease -> lease_end() }
+	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease && !restored -> lease_end() }
 	/* Safety depends neither on `lapsed` nor on the node's state, so both are left out. */
 #ifdef UNHELD_FAILOVER
 	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease ->
@@ -133,13 +160,17 @@ active proctype leader()
 	:: d_step { ANY_FAILURE && ROOM && operation == NONE && state == HELD ->
 #endif
 		operation = INSTALLING; orders_change() }
-	:: d_step { ROOM && operation == INSTALLING -> operation = NONE; lease_end() } /* it fails */
+	:: d_step { ROOM && operation == INSTALLING && MAY_END -> /* it fails */
+		operation = NONE; lease_end() }
 	:: d_step { ROOM && operation == INSTALLING && (installed & BIT(version)) ->
-		operation = COMMITTED; orders_change() }
+		operation = COMMITTED; promoted = true; orders_change() }
+	:: RESTORE(0) :: RESTORE(1)
+	:: d_step { restored && lease && GRANTS(g_version) == lease -> vouched = true }
 	od
 }
 
-#define H_ORDERS(v) d_step { LEADS && v <= version && H_ACCEPTS(v) -> \
+#define H_ORDERS(v) d_step { LEADS && v <= version && H_ACCEPTS(v) && OBEYS(h_version, v) && \
+	(!doubts || heard) -> \
 	h_version = v; request = 0; granted = false; asked = 0 }
 
 /* agent/mover/lease_hold.c, and the starts of agent/container. */
@@ -188,19 +219,34 @@ active proctype holder()
 #ifdef FREE_START
 	:: d_step { !writes && !retired ->
 #else
-	:: d_step { !writes && !retired && (!bound || valid) ->
+	:: d_step { !writes && !retired && !doubts && (!bound || valid) ->
 #endif
 		writes = true; armed = valid && bound; deadline = (armed -> valid + KILL : 0) }
 	:: d_step { ANY_FAILURE && writes -> writes = false; armed = false; deadline = 0 }
 	/* A restart of the daemon. With the step above, it is a reboot. */
 	:: d_step { ANY_FAILURE ->
 		h_version = h_stored_version; binding = stored_bound; bound = stored_bound;
+		valid = 0; request = 0; granted = false; asked = 0; heard = false }
+	:: d_step { ANY_FAILURE && !mishap ->
+		mishap = true; h_version = 0; h_stored_version = 0;
+		binding = 0; bound = 0; stored_bound = 0;
+#ifndef FORGOTTEN_BINDING
+		doubts = true;
+#endif
 		valid = 0; request = 0; granted = false; asked = 0 }
+	/* A daemon's first session follows a read barrier, so its orders are the latest. */
+	:: d_step { doubts && !heard ->
+		heard = true; h_version = version; request = 0; granted = false; asked = 0 }
+	:: d_step { doubts && heard && H_LEASE && !binding -> binding = H_LEASE }
+	:: d_step { doubts && heard && bound == H_LEASE && stored_bound == bound &&
+		    h_stored_version == h_version && (operation_at[h_version] != COMMITTED || retired) ->
+		doubts = false; heard = false }
 	od
 }
 
 #define ALIVE (lost != STANDBY)
-#define G_ORDERS(v) d_step { LEADS && ALIVE && v <= version && v > g_version -> g_version = v }
+#define G_ORDERS(v) d_step { LEADS && ALIVE && v <= version && v > g_version && \
+	OBEYS(g_version, v) -> g_version = v }
 
 /* agent/mover/lease_grant.c, and ORDER_INSTALL. */
 active proctype granter()
@@ -248,6 +294,6 @@ active proctype world()
 	:: d_step { lost == NONE && !calm -> calm = true }
 #endif
 	/* Once the failover is committed, the task runs on the standby. */
-	:: d_step { operation == COMMITTED && writes -> assert(!writes) }
+	:: d_step { promoted && writes -> assert(!writes) }
 	od
 }

@@ -50,6 +50,10 @@ static void standby_node_step(struct slot_step *x, struct slot_standby *s)
 	    (n->status.state == NODE_READY ? slot_target_check(x->store, x->svc, x->d, n, NULL) == 0
 					   : !slot_node_is_lost(x, s->node, LIMIT_STANDBY_DOWN_S)))
 		return;
+	/* Only the holder's failure ends a lease that may bind it; see result_must_wait(). */
+	if (n && n->status.state == NODE_DOWN && s->lease.id &&
+	    (s->lease.state == WRITER_LEASE_HELD || !s->lease.error))
+		return;
 	chosen = slot_target_choose(x, failover_is_automatic(x), &why);
 	if (chosen || !n)
 		standby_reset(x, true);

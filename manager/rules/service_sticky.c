@@ -174,6 +174,23 @@ enum task_overlap service_task_overlap(const struct service *svc, const struct t
 		       : TASK_OVERLAP_FORBIDDEN;
 }
 
+struct bytes service_task_volumes(const struct store *s, const struct task *t)
+{
+	const struct service *svc = store_service(s, t->service);
+	const struct sticky_slot *slot;
+	uint64_t number = t->slot;
+
+	if (svc && svc->one_off) { /* it runs on the volumes of its origin's first slot */
+		svc = (const struct service *)store_named(s, KIND_SERVICE, svc->one_off->origin);
+		number = 1;
+	}
+	slot = svc ? sticky_slot_find(svc->sticky, number) : NULL;
+	if (!slot || !str_same(slot->node, t->node) ||
+	    sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS)
+		return (struct bytes){0};
+	return slot->seen;
+}
+
 bool service_overlap_changed(const struct service *old, const struct service *cur)
 {
 	return old && old->spec_version != cur->spec_version &&

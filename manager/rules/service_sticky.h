@@ -26,7 +26,9 @@ void service_sticky_keep(struct service *s, struct service_spec *to);
 bool service_overlap_is_unsafe(const struct service_spec *spec);
 /* Returns what the task's node is told about overlaps. `svc` may be NULL. */
 enum task_overlap service_task_overlap(const struct service *svc, const struct task *t);
-/* Returns whether that differs for tasks that store data. `old` may be NULL. */
+/* Returns a borrowed digest of the volumes that the task must find on its node. */
+struct bytes service_task_volumes(const struct store *s, const struct task *t);
+/* Returns whether the overlap differs for tasks that store data. `old` may be NULL. */
 bool service_overlap_changed(const struct service *old, const struct service *cur);
 
 /*

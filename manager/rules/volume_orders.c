@@ -199,6 +199,7 @@ void volume_orders_derive(const struct store *s, const char *node, struct volume
 	ret->version = store_version(s);
 	ret->cluster = xstrdup(cluster ? cluster->o.id : NULL);
 	ret->generation = xstrdup(cluster ? cluster->generation.id : NULL);
+	ret->takeover = cluster ? cluster->generation.takeover : 0;
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (x.d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(x.d);
 

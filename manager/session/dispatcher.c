@@ -769,6 +769,7 @@ void dispatcher_free(struct dispatcher *d)
 		session_replace(s, -ESHUTDOWN, "this manager is shutting down");
 	reports_clear(d);
 	loads_clear(d);
+	names_clear(&d->granted);
 	hosts_free(d->hosts);
 	draining_free(d->draining);
 	liveness_free(d->liveness);

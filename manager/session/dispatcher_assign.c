@@ -31,7 +31,7 @@ void names_add(struct name **set, const char *text)
 	HASH_ADD(hh, *set, text, len, n);
 }
 
-static bool names_has(struct name *set, const char *text)
+bool names_has(struct name *set, const char *text)
 {
 	struct name *n;
 
@@ -279,6 +279,7 @@ static void assign_task(struct assign *a, const struct task *t)
 
 	copy.policy = service_policy(service, t->template_version);
 	copy.overlap = service_task_overlap(service, t);
+	copy.volumes = service_task_volumes(a->store, t);
 	if (proxy_enabled(a->store))
 		copy.route = frontend_task_route(service, t);
 	if (a->bytes.len > ASSIGN_BYTES)

@@ -23,6 +23,7 @@ struct name {
 	char text[];
 };
 void names_add(struct name **set, const char *text);
+bool names_has(struct name *set, const char *text);
 void names_clear(struct name **set);
 
 /* A network whose table the agent has been sent up to `version`. */
@@ -209,6 +210,8 @@ struct dispatcher {
 	struct stall_watch stall;
 	struct dispatcher_trust trust;
 	struct dispatcher_origin origin;
+	/* The slots whose standby has reported its lease to this process. */
+	struct name *granted;
 	uint64_t last_serial;
 	struct hosts *hosts; /* hosts being probed (dispatcher_hosts.c) */
 	unsigned host_polls; /* number of host checks so far */

@@ -22,12 +22,24 @@ static bool peer_address_changed(const struct node *old, const struct node *cur)
 			  cur->manager ? cur->manager->addr : NULL));
 }
 
+static void grant_forget(struct dispatcher *d, const char *slot_id)
+{
+	struct name *n;
+
+	HASH_FIND_STR(d->granted, slot_id, n);
+	if (n)
+		HASH_DEL(d->granted, n);
+	free(n);
+}
+
 void volumes_object_changed(struct dispatcher *d, const struct object *old,
 			    const struct object *cur)
 {
 	const struct object *o = cur ? cur : old;
 
 	if (o->kind == KIND_SLOT_DATA) {
+		if (!cur)
+			grant_forget(d, o->id);
 		if (old)
 			slot_data_nodes((const struct slot_data *)old, orders_schedule, d);
 		if (cur)
@@ -62,6 +74,8 @@ void session_volumes_send(struct session *s)
 		return;
 	volume_orders_derive(manager_store(m), s->node, &orders);
 	orders.confirmed = s->confirm.done;
+	orders.sender = s->dispatcher->origin.id;
+	orders.alone_from = s->dispatcher->origin.alone_from;
 	s->volumes.has_orders = orders.orders.n || orders.keep.n;
 	if (tlv_write(&volume_orders_table, &orders, &bytes) < 0)
 		log_error("the orders for the backups, moves and standby copies of node %s exceed "
@@ -84,18 +98,50 @@ static void results_stored(void *arg, int status, const struct control_answer *a
 		session_volumes_forward(s);
 }
 
+/* Notes that a standby still grants the slot's lease, and so has not replaced its holder. */
+static void grant_note(struct session *s, const struct volume_result *r)
+{
+	struct dispatcher *d = s->dispatcher;
+	const struct slot_data *slot = (const struct slot_data *)store_get(
+		manager_store(d->manager), KIND_SLOT_DATA, str_or_empty(r->slot_id));
+	struct session *holder;
+
+	if (!slot || !slot->standby || !str_same(slot->standby->node, s->node) ||
+	    !str_same(slot->standby->lease.id, r->id) || names_has(d->granted, slot->o.id))
+		return;
+	names_add(&d->granted, slot->o.id);
+	holder = session_find_open(d, slot->node);
+	if (holder && holder->volumes.results)
+		holder->volumes.unsent = true; /* for the next periodic check */
+}
+
+/*
+ * A holder's failure ends its lease. An only manager may have been started from a copy that lacks a
+ * failover, so it must first have heard from the standby.
+ */
+static bool result_must_wait(const struct dispatcher *d, const struct volume_result *r)
+{
+	return d->origin.alone_from && r->action == ORDER_HOLD_LEASE &&
+	       r->outcome == ORDER_FAILED && !names_has(d->granted, str_or_empty(r->slot_id));
+}
+
 void session_volumes_forward(struct session *s)
 {
 	struct session_volumes *v = &s->volumes;
+	struct volume_results due = {0};
 
 	if (!v->unsent || v->call)
 		return;
 	v->unsent = false;
+	LIST_EACH (r, &v->results->results)
+		if (!result_must_wait(s->dispatcher, r))
+			*LIST_ADD(&due.results) = *r; /* borrowed */
 	v->call = manager_control(s->dispatcher->manager,
 				  &(struct control_request){.op = CONTROL_VOLUME_RESULTS,
 							    .id = s->node,
-							    .results = v->results},
+							    .results = &due},
 				  results_stored, s);
+	free(due.results.v);
 }
 
 void session_volumes_read(struct session *s, const struct frame_view *f)
@@ -104,6 +150,9 @@ void session_volumes_read(struct session *s, const struct frame_view *f)
 
 	if (!session_is_open(s) || !session_decode(s, f, &volume_results_table, &results))
 		return;
+	LIST_EACH (r, &results.results)
+		if (r->action == ORDER_GRANT_LEASE)
+			grant_note(s, r);
 	table_free(&volume_results_table, s->volumes.results);
 	s->volumes.results = xmemdup(&results, sizeof results);
 	s->volumes.unsent = true;

@@ -122,6 +122,7 @@ static const struct field task_fields[] = {
 	FIELD_PTR(T, 37, quota, "Quota", FIELD_OMIT, task_quota),
 	FIELD_U32(T, 45, overlap, NULL, 0),
 	FIELD_U32(T, 50, route, NULL, 0),
+	FIELD_BYTES(T, 52, volumes, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(task, task_fields, TABLE_REST(task));

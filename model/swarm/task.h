@@ -181,6 +181,9 @@ struct task {
 	struct task_quota *quota;  /* NULL if it has none of that */
 	uint32_t overlap;          /* enum task_overlap; set only in assignments */
 	uint32_t route;            /* enum task_route; set only in assignments */
+	/* A digest (model/value/sticky.h) of the volumes that its node must not create. Likewise.
+	 */
+	struct bytes volumes;
 	struct table_rest *rest;
 };
 extern const struct table task_table;

@@ -27,6 +27,9 @@ static const struct field volume_orders_fields[] = {
 	FIELD_U64(T, 5, version, NULL, 0),
 	FIELD_BOOL(T, 6, confirmed, NULL, 0),
 	FIELD_PTR(T, 7, repository, NULL, 0, repository),
+	FIELD_U64(T, 8, takeover, NULL, 0),
+	FIELD_U64(T, 9, sender, NULL, 0),
+	FIELD_U64(T, 10, alone_from, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(volume_orders, volume_orders_fields, TABLE_REST(volume_orders));

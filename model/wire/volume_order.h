@@ -54,11 +54,13 @@ extern const struct table volume_order_table;
 
 struct volume_orders {
 	LIST_OF(struct volume_order) orders;
-	struct strs keep; /* copies that are to stay although no order names them */
-	char *cluster;    /* the swarm's ID */
-	char *generation; /* the ID of its generation */
-	uint64_t version; /* of the store */
-	bool confirmed;   /* the sender is known not to lag, so a lower version counts too */
+	struct strs keep;  /* copies that are to stay although no order names them */
+	char *cluster;     /* the swarm's ID */
+	char *generation;  /* the ID of its generation */
+	uint64_t takeover; /* the rank of its latest take-over */
+	uint64_t version;  /* of the store */
+	bool confirmed;    /* the sender is known not to lag, so a lower version means a loss */
+	uint64_t sender, alone_from;   /* as in struct session_assign */
 	struct repository *repository; /* set only if an order needs it; never stored on disk */
 	struct table_rest *rest;
 };

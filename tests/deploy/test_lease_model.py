@@ -28,7 +28,7 @@ def assert_holds(report, states):
 
 def test_no_state_has_two_writers(tmp_path):
     assert_holds(verify(tmp_path), 500_000)
-    assert len(SAFEGUARDS) == 13
+    assert len(SAFEGUARDS) == 16
 
 
 @pytest.mark.parametrize("fault", SAFEGUARDS)

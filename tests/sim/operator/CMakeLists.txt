@@ -33,7 +33,8 @@ foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previ
 		update-too-many:budget download-unreported:false-failure no-problems:silent-shortfall
 		failures-ignored:wrong-copy:--data no-hold:lost-write:--data
 		lease-ignored:two-writers:--data always-discard:lost-copy:--data
-		standby-reused:lost-copy:--data no-resume:not-resumed:--data results-once:unsettled:--data)
+		standby-reused:lost-copy:--data no-resume:not-resumed:--data results-once:unsettled:--data
+		volume-created:wrong-copy:--data)
 	string(REPLACE ":" ";" pair ${pair})
 	list(POP_FRONT pair flaw check)
 	add_test(NAME sim/operator-sees-${flaw}

@@ -22,7 +22,7 @@ struct op {
 	char task[TASK_KEPT_ID_MAX], kept[TASK_KEPT_ID_MAX];
 	struct release *release;
 	uint64_t slot, downloaded_us;
-	bool one_off;
+	bool one_off, needs_volume;
 	struct sim_event *event;
 	runner_done done;
 	void *done_arg;
@@ -241,6 +241,10 @@ static void prepare_fire(void *arg)
 		op_end(op, -ENOENT, "no such image");
 		return;
 	}
+	if (!container_find(op->host, op->task) && op->needs_volume && !op->host->has_volume) {
+		op_end(op, -EINVAL, "the volume is missing");
+		return;
+	}
 	if (!container_find(op->host, op->task))
 		container_create(op);
 	op_end(op, 0, NULL);
@@ -254,6 +258,7 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 	op->release = release_of(&tpl->spec);
 	op->slot = t->slot;
 	op->one_off = strcmp(t->service, op->release->app->id) != 0;
+	op->needs_volume = op->release->app->role == APP_DB && task_needs_volume(t, tpl, VOLUME);
 	LL_APPEND(downloads, op);
 }
 
@@ -284,6 +289,10 @@ static void start_fire(void *arg)
 
 	if (!lease_permits(op->host)) {
 		op_end(op, -EAGAIN, "the lease has expired");
+		return;
+	}
+	if (c && !c->running && c->release->app->role == APP_DB && !op->host->has_volume) {
+		op_end(op, -ENOENT, "the volume cannot be mounted");
 		return;
 	}
 	if (c && !c->running)

@@ -32,6 +32,7 @@ bool flaw_select(const char *name)
 		[FLAW_STANDBY_REUSED] = "standby-reused",
 		[FLAW_NO_RESUME] = "no-resume",
 		[FLAW_RESULTS_ONCE] = "results-once",
+		[FLAW_VOLUME_CREATED] = "volume-created",
 	};
 
 	for (size_t i = 1; i < ARRAY_LEN(names); i++)

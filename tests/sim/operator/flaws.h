@@ -20,6 +20,7 @@ enum flaw {
 	FLAW_STANDBY_REUSED,
 	FLAW_NO_RESUME,
 	FLAW_RESULTS_ONCE,
+	FLAW_VOLUME_CREATED,
 };
 
 /* The bug of all histories. */

@@ -136,7 +136,7 @@ static bool label_change(struct app *a, const char *name, const char *value)
 	return service_update(a, flags, label_edit, label);
 }
 
-static void force_edit(struct service_spec *spec, const void *arg)
+void force_edit(struct service_spec *spec, const void *arg)
 {
 	spec->task.force_update++;
 }

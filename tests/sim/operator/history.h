@@ -265,6 +265,7 @@ static inline bool app_is_job(const struct app *a)
 
 bool service_create(struct app *a);
 /* Changes the stored specification with `edit`, as `service update` does. */
+void force_edit(struct service_spec *spec, const void *arg);
 bool service_update(struct app *a, const char *flags,
 		    void (*edit)(struct service_spec *spec, const void *arg), const void *arg);
 bool service_deploy(struct app *a, struct release *r);

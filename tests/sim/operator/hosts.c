@@ -9,6 +9,7 @@
 
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
+#include "manager/rules/service_sticky.h"
 #include "model/value/features.h"
 #include "sim/operator/data.h"
 #include "sim/operator/flaws.h"
@@ -48,6 +49,8 @@ static void assignment_add(const struct store *s, const struct task *t, struct s
 	struct template template;
 
 	*LIST_ADD(&a->tasks) = *t; /* shallow copies */
+	if (flaw != FLAW_VOLUME_CREATED)
+		a->tasks.v[a->tasks.n - 1].volumes = service_task_volumes(s, t);
 	if (service_template_borrow(s, t, &template))
 		*LIST_ADD(&a->templates) = template;
 }

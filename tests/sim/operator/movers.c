@@ -82,6 +82,7 @@ int __wrap_access(const char *path, int mode)
 {
 	if (!site_at(path))
 		return __real_access(path, mode);
+	errno = ENOENT;
 	return site_at(path)->orders_file.p ? 0 : -1;
 }
 

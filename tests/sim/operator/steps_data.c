@@ -215,12 +215,16 @@ static void step_disaster(struct app *db)
 {
 	struct host *h = data_owner(), *standby = standby_host();
 	bool wipes = chance(40) && is_calm_for(30 * SECOND) && !data_is_unavailable() &&
-		     database_runs_on(h, true) && !app_is_unsettled(db) &&
+		     database_runs_on(h, true) &&
 		     h->containers->started_at + 5 * SECOND < history.sim.now;
 
 	if (standby && chance(30)) { /* the order to delete the standby's copy is still under way */
 		host_lose(standby, 20 * SECOND);
 		standby_change(db, STANDBY_NONE);
+	}
+	if (wipes && chance(50)) { /* the next task may be assigned, but not yet prepared */
+		(void)service_update(db, "--force", force_edit, NULL);
+		time_pass(random_in(0, SECOND / 10));
 	}
 	if (wipes && h->worker) {
 		host_kill(h, true, random_in(5 * SECOND, 60 * SECOND));

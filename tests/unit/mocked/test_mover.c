@@ -5,6 +5,7 @@
  */
 #include "unit/limits/rig.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -68,7 +69,9 @@ const struct errand_action *wrap_errand_action_of(uint32_t action)
 						      .standing = true,
 						      .resumes = true};
 
-	return action == ORDER_INSTALL ? &once : action == ORDER_RECEIVE ? &standing : NULL;
+	return action == ORDER_INSTALL || action == ORDER_RETIRE       ? &once
+	       : action == ORDER_RECEIVE || action == ORDER_HOLD_LEASE ? &standing
+								       : NULL;
 }
 
 WRAP(file_write_atomic);
@@ -192,15 +195,105 @@ static void only_a_changed_order_restarts_its_errand(void **state)
 	assert_string_equal(active[ORDER_RECEIVE]->order.peer, "other");
 }
 
-static void older_orders_count_only_if_they_are_confirmed(void **state)
+static void older_orders_are_ignored(void **state)
 {
 	ORDERS_SEND(5, ORDER(ORDER_INSTALL, "a1"));
 	daemon_kill();
 	daemon_start();
 	ORDERS_SEND(4, ORDER(ORDER_INSTALL, "a0"));
 	assert_int_equal(starts, 0);
-	orders_send(4, true, &ORDER(ORDER_INSTALL, "a0"), 1);
-	assert_string_equal(active[ORDER_INSTALL]->order.id, "a0");
+	assert_null(engine.writers_doubt);
+}
+
+static void installation_send(struct volume_orders orders, const char *id)
+{
+	orders.orders.v = &ORDER(ORDER_INSTALL, id);
+	orders.orders.n = 1;
+	engine_mover_orders(&engine, &orders);
+	time_pass(0);
+}
+
+static void a_state_that_has_lost_changes_is_ignored_until_a_take_over(void **state)
+{
+	const struct volume_orders old[] = {{.version = 4, .confirmed = true},
+					    {.version = 9, .sender = 2, .alone_from = 4}};
+
+	for (uint64_t i = 0; i < ARRAY_LEN(old); i++) {
+		struct volume_orders orders = old[i];
+
+		installation_send(
+			(struct volume_orders){
+				.takeover = i, .version = 5, .sender = 1, .confirmed = true},
+			"a1");
+		assert_null(engine.writers_doubt);
+		orders.takeover = i;
+		installation_send(orders, "a0");
+		assert_string_equal(active[ORDER_INSTALL]->order.id, "a1");
+		daemon_kill();
+		daemon_start();
+		installation_send((struct volume_orders){.takeover = i,
+							 .version = 20,
+							 .generation = TEXT("next")},
+				  "a0");
+		assert_int_equal(starts, 0);
+		assert_non_null(engine.writers_doubt);
+	}
+	engine_mover_orders(&engine, NULL); /* it leaves the swarm */
+	time_pass(0);
+	assert_null(engine.writers_doubt);
+}
+
+static void a_restarted_only_manager_is_obeyed(void **state)
+{
+	installation_send((struct volume_orders){.version = 5, .sender = 1, .alone_from = 2}, "a1");
+	daemon_kill();
+	daemon_start();
+	installation_send((struct volume_orders){.version = 6, .sender = 1, .alone_from = 2}, "a2");
+	installation_send((struct volume_orders){.version = 6, .sender = 2, .alone_from = 6}, "a3");
+	assert_string_equal(active[ORDER_INSTALL]->order.id, "a3");
+}
+
+static void any_damage_to_the_file_is_noticed(void **state)
+{
+	static const char path[] = "volumes/.mover/.orders";
+	auto_buf good = BUF_INIT(4096);
+
+	ORDERS_SEND(1, ORDER(ORDER_INSTALL, "a1"));
+	assert_int_equal(file_read_at(AT_FDCWD, path, &good), 0);
+	for (size_t i = 0; i < 2 * good.len; i++) {
+		auto_free char *bad = xmemdup(good.p, good.len);
+
+		daemon_kill();
+		bad[i / 2] ^= 1;
+		assert_int_equal(
+			file_write_atomic(AT_FDCWD, path, bad, i % 2 ? good.len : i / 2, 0600), 0);
+		daemon_start();
+		assert_non_null(engine.writers_doubt);
+	}
+}
+
+static void tasks_wait_for_the_leases_and_retirements_after_the_file_is_lost(void **state)
+{
+	ORDERS_SEND(1, ORDER(ORDER_INSTALL, "a1"));
+	daemon_kill();
+	assert_int_equal(unlink("volumes/.mover/.orders"), 0);
+	daemon_start();
+	ORDERS_SEND(2, ORDER(ORDER_RETIRE, "a2"));
+	daemon_kill();
+	daemon_start();
+	assert_non_null(engine.writers_doubt);
+	ORDERS_SEND(3, ORDER(ORDER_RETIRE, "a2"), ORDER(ORDER_HOLD_LEASE, "a3"));
+	assert_int_equal(active[ORDER_HOLD_LEASE]->binding, ERRAND_BINDING);
+	errand_end(active[ORDER_RETIRE], 0, NULL);
+	time_pass(RETRY_MS);
+	assert_non_null(engine.writers_doubt);
+	active[ORDER_HOLD_LEASE]->binding = ERRAND_BOUND;
+	time_pass(RETRY_MS);
+	assert_null(engine.writers_doubt);
+	daemon_kill();
+	daemon_start();
+	assert_null(engine.writers_doubt);
+	assert_int_equal(active[ORDER_HOLD_LEASE]->binding, ERRAND_BOUND);
 }
 
 static void an_errand_waits_for_the_one_that_it_follows(void **state)
@@ -316,7 +409,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		MOVER_TEST(a_node_without_orders_has_no_state),
 		MOVER_TEST(only_a_changed_order_restarts_its_errand),
-		MOVER_TEST(older_orders_count_only_if_they_are_confirmed),
+		MOVER_TEST(older_orders_are_ignored),
+		MOVER_TEST(a_state_that_has_lost_changes_is_ignored_until_a_take_over),
+		MOVER_TEST(a_restarted_only_manager_is_obeyed),
+		MOVER_TEST(any_damage_to_the_file_is_noticed),
+		MOVER_TEST(tasks_wait_for_the_leases_and_retirements_after_the_file_is_lost),
 		MOVER_TEST(an_errand_waits_for_the_one_that_it_follows),
 		MOVER_TEST(an_order_that_returns_while_it_stops_resumes_once),
 		MOVER_TEST(a_result_is_stored_before_it_is_reported),

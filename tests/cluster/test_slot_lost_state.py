@@ -1,0 +1,83 @@
+"""A node or the only manager has lost a part of its state, and still no task writes to the wrong volume."""
+
+import shutil
+import subprocess
+
+import pytest
+from failoverlib import LeasedSlot
+from movelib import Slot, shoal
+from swarmlib import IMAGE, Refused
+from waiting import assert_stays
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 2), pytest.mark.usefixtures("mended"),
+              pytest.mark.timers("boot-wait=1s")]
+
+
+def errors(slot):
+    return " ".join(t["Status"].get("Err", "") for t in slot.swarm.get("m1", "/tasks") or [])
+
+
+def test_a_node_without_its_orders_starts_no_task_until_it_has_the_lease_again(swarm):
+    slot = LeasedSlot(swarm, "w1", "w2")
+    swarm.tool("kill", "m1", "w2")
+    swarm.tool("crash", "w1")
+    writes = slot.writes("w1")
+    (swarm.dir / "w1/data/volumes/.mover/.orders").unlink()
+    swarm.tool("start", "w1")
+    assert_stays("nothing writes", lambda: slot.writes("w1") == writes, 8)
+    swarm.tool("start", "w2", "m1")
+    slot.wait("the task writes again", lambda: slot.writes("w1") != writes)
+    slot.wait_held("w2")
+
+
+def test_an_assigned_task_does_not_create_a_lost_volume_again(swarm):
+    slot = Slot(swarm, "w1")
+    volume = swarm.dir / "w1/data/volumes" / slot.name
+    slot.move("w2")
+    slot.move("w1")
+    slot.assert_writes_on("w1")
+    slot.wait_kept("w2", "stale")
+    prepared = swarm.ask("w1", "POST", "/containers/create", {
+        "Image": IMAGE, "HostConfig": {"Mounts": [{"Type": "volume", "Source": slot.name, "Target": "/data"}]}})["Id"]
+    swarm.tool("pause", "w1")
+    shoal(swarm, "service", "update", "--detach", "--force", slot.name)
+    slot.wait("a task is assigned", lambda: any(t["Status"]["State"] == "assigned" for t in swarm.get("m1", "/tasks")))
+    swarm.tool("crash", "w1")
+    shutil.rmtree(volume)
+    swarm.tool("start", "w1")
+    slot.wait("the slot waits", lambda: volume.exists() or "waiting for its data" in errors(slot))
+    with pytest.raises(Refused, match=slot.name):
+        swarm.ask("w1", "POST", f"/containers/{prepared}/start")
+    swarm.ask("w1", "DELETE", f"/containers/{prepared}")
+    assert_stays("there is no empty volume", lambda: not volume.exists(), 3)
+    shoal(swarm, "service", "bind", f"{slot.name}.1", "w1")
+    slot.assert_writes_on("w1")
+
+
+def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
+    slot = LeasedSlot(swarm, "w1", "w2")
+    slot.set_availability("pause", "m1")
+    state, copy = swarm.dir / "m1/data/swarm", swarm.base / "copy"
+    swarm.tool("stop", "m1")
+    shutil.copytree(state, copy, symlinks=True)
+    swarm.tool("start", "m1")
+    swarm.tool("crash", "w1")
+    writes = slot.wait_failed_over("w1", "w2")
+
+    swarm.tool("partition", "w2")
+    swarm.tool("stop", "m1")
+    subprocess.run(["rsync", "-aI", "--delete", f"{copy}/", state], check=True)
+    swarm.tool("start", "m1", "w1")
+    assert_stays("only the new task writes", lambda: slot.writes("w1") == writes, 12)
+
+    swarm.tool("heal")
+    slot.wait("the standby notices", lambda: "older than" in swarm.log("w2"))
+    assert_stays("the former node does not write", lambda: slot.writes("w1") == writes, 8)
+
+    newer = slot.writes("w2")
+    shoal(swarm, "service", "bind", f"{slot.name}.1", "w2")
+    slot.wait("the task says what to do", lambda: "swarm recover --force" in errors(slot))
+    shoal(swarm, "swarm", "recover", "--force")
+    slot.wait("a new task continues the newer data", lambda: set(slot.writes("w2")) > set(newer))
+    assert slot.writes("w1") == writes
+    slot.set_availability("active", "m1")
