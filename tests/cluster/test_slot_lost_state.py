@@ -54,6 +54,17 @@ def test_an_assigned_task_does_not_create_a_lost_volume_again(swarm):
     slot.assert_writes_on("w1")
 
 
+def test_a_restarted_only_manager_keeps_the_lease_of_a_lost_standby_until_told(swarm):
+    slot = LeasedSlot(swarm, "w1", "w2")
+    alive = slot.process("w1")
+    swarm.tool("kill", "m1", "w2")
+    swarm.tool("start", "m1")
+    slot.wait("the task is killed", lambda: not alive())
+    writes = slot.writes("w1")
+    slot.label("shoal.standby.failover", "manual")
+    slot.wait("the task writes again", lambda: slot.writes("w1") != writes)
+
+
 def test_an_old_copy_of_the_only_manager_does_not_undo_a_failover(swarm):
     slot = LeasedSlot(swarm, "w1", "w2")
     slot.set_availability("pause", "m1")

@@ -222,7 +222,7 @@ static void step_disaster(struct app *db)
 		host_lose(standby, 20 * SECOND);
 		standby_change(db, STANDBY_NONE);
 	}
-	if (wipes && chance(50)) { /* the next task may be assigned, but not yet prepared */
+	if (wipes && chance(30)) { /* the next task may be prepared already */
 		(void)service_update(db, "--force", force_edit, NULL);
 		time_pass(random_in(0, SECOND / 10));
 	}
@@ -231,6 +231,8 @@ static void step_disaster(struct app *db)
 		trace("FAULT: %s loses its volume", h->node.name);
 		h->has_volume = false;
 		h->data = 0;
+		if (chance(50)) /* the leader has not noticed yet, and assigns a task */
+			(void)service_update(db, "--force", force_edit, NULL);
 	} else {
 		host_lose(h, random_in(20 * SECOND, 80 * SECOND));
 	}

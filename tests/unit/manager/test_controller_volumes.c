@@ -316,6 +316,17 @@ static void a_standby_is_replaced_after_the_limit_and_deleted_last(void **state)
 	assert_false(has_order("n2", ORDER_DISCARD));
 }
 
+static void a_standby_that_is_down_stays_until_its_lease_has_ended(void **state)
+{
+	swarm_start(AUTOMATIC);
+	node_state(c, "n2", NODE_DOWN);
+	time_pass((LIMIT_STANDBY_DOWN_S + 1) * SECOND);
+	assert_string_equal(data()->standby->node, "n2");
+	failing = ORDER_HOLD_LEASE;
+	work();
+	assert_string_equal(data()->standby->node, "n3");
+}
+
 static void a_standby_stays_if_its_source_has_lost_the_volume(void **state)
 {
 	struct node *n;
@@ -576,6 +587,7 @@ int main(void)
 		SWARM_TEST(a_restore_in_place_cannot_be_given_up),
 		SWARM_TEST(a_slot_without_a_node_waits_for_its_restore),
 		SWARM_TEST(a_standby_is_replaced_after_the_limit_and_deleted_last),
+		SWARM_TEST(a_standby_that_is_down_stays_until_its_lease_has_ended),
 		SWARM_TEST(a_standby_stays_if_its_source_has_lost_the_volume),
 		SWARM_TEST(a_quota_limits_standbys_and_failovers),
 		SWARM_TEST(a_failover_needs_a_lapsed_lease_and_a_node_that_is_down),
