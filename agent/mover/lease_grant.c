@@ -92,6 +92,7 @@ static void granter_start(struct errand *x)
 	g->errand = x;
 	(void)uv_timer_init(x->engine->config.loop, &g->timer);
 	granter_step(&g->timer);
+	errand_report(x); /* a restarted only manager waits for that */
 }
 
 static void granter_free(uv_handle_t *timer)

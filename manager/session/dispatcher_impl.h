@@ -210,7 +210,7 @@ struct dispatcher {
 	struct stall_watch stall;
 	struct dispatcher_trust trust;
 	struct dispatcher_origin origin;
-	/* The slots whose standby has reported its lease to this process. */
+	/* The slots whose lease this process has requested, or has had reported by the standby. */
 	struct name *granted;
 	uint64_t last_serial;
 	struct hosts *hosts; /* hosts being probed (dispatcher_hosts.c) */

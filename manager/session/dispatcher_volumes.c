@@ -32,6 +32,13 @@ static void grant_forget(struct dispatcher *d, const char *slot_id)
 	free(n);
 }
 
+static const char *lease_id_of(const struct object *o)
+{
+	const struct slot_data *slot = (const struct slot_data *)o;
+
+	return slot && slot->standby ? slot->standby->lease.id : NULL;
+}
+
 void volumes_object_changed(struct dispatcher *d, const struct object *old,
 			    const struct object *cur)
 {
@@ -40,6 +47,9 @@ void volumes_object_changed(struct dispatcher *d, const struct object *old,
 	if (o->kind == KIND_SLOT_DATA) {
 		if (!cur)
 			grant_forget(d, o->id);
+		else if (d->origin.alone_from && !str_same(lease_id_of(old), lease_id_of(cur)))
+			names_add(&d->granted,
+				  o->id); /* this process knows a new lease's history */
 		if (old)
 			slot_data_nodes((const struct slot_data *)old, orders_schedule, d);
 		if (cur)

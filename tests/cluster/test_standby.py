@@ -187,6 +187,7 @@ def test_a_new_empty_volume_does_not_replace_the_copy(swarm):
     wait_copied(slot)
     swarm.scale("m1", slot.name, 0)
     slot.wait("the volume is removed", lambda: swarm.ask("w1", "DELETE", f"/volumes/{slot.name}") is None)
+    swarm.ask("w1", "POST", "/volumes/create", {"Name": slot.name})
     swarm.scale("m1", slot.name, 1)
     stale, = slot.wait("the copy is kept", lambda: slot.kept("w2", "stale"))
     assert (slot.data("w2", stale) / "precious").read_text() == "data"
