@@ -123,6 +123,8 @@ class Swarm(contextlib.ExitStack):
         def served() -> bool:
             with contextlib.closing(http.client.HTTPConnection(name)) as client:
                 client.sock = self.connect(name, port)
+                if name.encode() not in (client.sock.getpeercert(True) or b""):
+                    return False  # the certificate for unknown names
                 client.request("GET", "/")
                 return client.getresponse().status == status
 
@@ -171,7 +173,7 @@ def certificate() -> bytes:
 def start_peers(swarm: Swarm) -> list[str]:
     """
     Starts the other proxies on the node. They reach its tasks directly over the bridge, the fastest path, and write
-    their access logs to NAME.log.
+    their access logs to NAME.log through a pipe, which is faster for HAProxy than writing the file itself.
     """
     addresses = [network["IPAddress"] for container in swarm.api.ask("GET", "/containers/json")
                  for network in container["NetworkSettings"]["Networks"].values()]
@@ -195,28 +197,34 @@ def start_peers(swarm: Swarm) -> list[str]:
     for name, argv in commands.items():
         with within(f"/proc/{swarm.hosts.processes(swarm.node, 'shoald')[0]}/ns/net"), \
                 open(swarm.hosts.base / f"{name}.log", "ab") as log:
-            swarm.callback(swarm.enter_context(subprocess.Popen(argv, stdout=log)).kill)
+            saver = swarm.enter_context(subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=log))
+            swarm.callback(swarm.enter_context(subprocess.Popen(argv, stdout=saver.stdin)).kill)
         swarm.wait_served(SITE, PORTS["https"] + OFFSETS[name])
     return list(commands)
 
 
-def check_log(log: Path, requests: int) -> None:
-    """Checks that a peer has done the work of logging, and empties its log. HAProxy may drop a few lines."""
-    with open(log, "r+b") as file:
-        lines = sum(1 for _ in file)
-        file.truncate(0)
-    if lines < 0.9 * requests - CONNECTIONS:
-        raise RuntimeError(f"{log.name} has only {lines} lines for {requests} requests")
+def logged(swarm: Swarm, proxy: str) -> collections.Counter[Path]:
+    """Returns the number of lines in each file of a proxy's access log."""
+    own = (swarm.node.dir / "data/proxy-log").glob("*")
+    files = own if proxy == "shoal" else [swarm.hosts.base / f"{proxy}.log"]
+    return collections.Counter({file: file.read_bytes().count(b"\n") for file in files})
+
+
+def check_log(swarm: Swarm, proxy: str, before: collections.Counter[Path], requests: int) -> None:
+    """Checks that a proxy has done the work of logging. HAProxy may drop a few lines, and an older Shoal has no log."""
+    if before:
+        wait_until(f"{proxy} has logged its {requests} requests",
+                   lambda: (logged(swarm, proxy) - before).total() >= 0.95 * requests - CONNECTIONS, 0.2)
 
 
 def rate(swarm: Swarm, scheme: str, proxy: str) -> float:
     counts: collections.Counter[str] = collections.Counter()
+    before = logged(swarm, proxy)
     for seconds in 0.5 if swarm.target.brief else 1.5, 10:  # a busy host may need the first turn for the handshakes
         with swarm.load(scheme, PORTS[scheme] + OFFSETS[proxy], counts):
             time.sleep(seconds)
         if counts["requests"] and not counts["failed"]:
-            if proxy != "shoal":
-                check_log(swarm.hosts.base / f"{proxy}.log", counts["requests"])
+            check_log(swarm, proxy, before, counts["requests"])
             return counts["rate"]
     raise RuntimeError(f"{proxy} failed {counts['failed']} of {counts['requests']} requests over {scheme}")
 
