@@ -68,9 +68,9 @@ def rsyncs(swarm, node):
 
 
 @contextlib.contextmanager
-def slow_link(swarm, node):
-    """Limits what the node sends to 1 MB/s, so that a test can act during a pass."""
-    swarm.inside(node, "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", "8mbit", "burst", "128k",
+def slow_link(swarm, node, rate="8mbit"):
+    """Limits what the node sends, by default to 1 MB/s, so that a test can act during a pass."""
+    swarm.inside(node, "tc", "qdisc", "add", "dev", "eth0", "root", "tbf", "rate", rate, "burst", "128k",
                  "latency", "20ms")
     try:
         yield

@@ -160,12 +160,14 @@ def test_a_move_to_the_standby_sends_only_the_differences(swarm):
         lines = Path(f"/proc/{swarm.daemon('w2')}/net/dev").read_text().splitlines()
         return next(int(line.split()[1]) for line in lines if "eth0:" in line)
 
-    slot = replicated(swarm)
-    slot.write_large("w1")
-    wait_copied(slot)
-    slot.wait_standby()
-    before = received()
-    slot.move("w2")
+    with slow_link(swarm, "w1", "160mbit"):  # A move sends whole files if that takes only half a second.
+        slot = replicated(swarm)
+        slot.write_large("w1")
+        wait_copied(slot)
+        wait_copied(slot)  # the second generation
+        slot.wait_standby()
+        before = received()
+        slot.move("w2")
     assert received() - before < 8 << 20
     slot.assert_moved("w1", "w2")
 
