@@ -57,6 +57,11 @@ static const char *const scope_names[] = {
 	[LABEL_SCOPE_NODE] = "node label",
 };
 
+static bool has_prefix(const char *name)
+{
+	return strncmp(name, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0;
+}
+
 static bool is_in_family(const struct label *l, const char *name)
 {
 	return l->family && strncmp(name, l->family, strlen(l->family)) == 0;
@@ -66,6 +71,8 @@ static const struct label *row_find(const char *name)
 {
 	size_t len = strlen(name);
 
+	if (!has_prefix(name))
+		return NULL;
 	for (size_t i = 0; i < ARRAY_LEN(name_lengths); i++)
 		if (name_lengths[i] == len && strcmp(label_table[i].name, name) == 0)
 			return &label_table[i];
@@ -269,15 +276,10 @@ static int label_check(const struct strmap *labels, const struct strmap_entry *e
 	return 0;
 }
 
-static bool has_prefix(const char *name)
-{
-	return strncmp(name, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0;
-}
-
 void labels_normalize(struct strmap *labels)
 {
 	LIST_EACH (entry, labels) {
-		const struct label *l = has_prefix(entry->key) ? label_find(entry->key) : NULL;
+		const struct label *l = label_find(entry->key);
 		bool value;
 
 		/* Every boolean label is off by default. Single characters may be other values. */
