@@ -60,6 +60,9 @@ def test_a_move_shows_its_progress_and_is_aborted_and_repeated_by_keyboard(swarm
         page.click("Cancel")
         page.done()
 
+        page.click("Routes")  # The row may still be that of the first move, which looks the same.
+        page.loses("Last backup")
+        open_service(page, slot)
         page.act("Abort move")
         page.sees("move: failed", "it was cancelled")
     page.run("document.querySelector('td button').focus()")
