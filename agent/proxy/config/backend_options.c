@@ -62,7 +62,7 @@ static const char vary_rules[] =
 	" hdr retry-after %u if { var(req.excess) -m int ge 0 }\n"
 /* clang-format on */
 
-/* A table is named after its route, because the next daemon numbers the backends anew. */
+/* Names the stick table by the route's ID, because backend numbers change when shoald restarts. */
 static char *rate_table_name(const struct proxy_route *r, char ret[DIGEST_TEXT])
 {
 	auto_free char *identity = xasprintf("%s %u", r->id, r->options.rate_period_s);

@@ -1,6 +1,6 @@
 /*
  * The client's address and scheme, the headers that tell them to a task, and the limit on a
- * client's connections. README.md describes whose word counts.
+ * client's connections. README.md describes which peers are trusted.
  */
 #include "agent/proxy/config/rules.h"
 #include "base/limits/network/proxy_front.h"
