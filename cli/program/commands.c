@@ -1,24 +1,14 @@
 /*
  * The swarm commands and their flags.
  *
- * Names and short options are Docker's. The commands for a single host are in commands_engine.c.
+ * Names and short options are Docker's. Stacks are in commands_stack.c, access control is in
+ * commands_access.c, and the commands for a single host are in commands_engine.c.
  * Regenerate the reference pages after changing a table.
  */
 #include "cli/program/commands.h"
 
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
-
-/* clang-format off */
-#define DETACH \
-	{"detach", 'd', FLAG_BOOL, \
-	 "Exit immediately instead of waiting for the service to converge"}
-/* For commands that wait until a service has converged. */
-#define CONVERGE \
-	DETACH, \
-	{"converge-deadline", 0, FLAG_DURATION, \
-	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"}
-/* clang-format on */
 
 static const struct flag pretty_flags[] = {
 	FORMAT_F, {"pretty", 0, FLAG_BOOL, "Print the information in a human friendly format"}};
@@ -52,8 +42,7 @@ static const struct flag exec_flags[] = {
 	EXEC_FLAGS,
 	{"privileged", 0, FLAG_BOOL,
 	 REFUSED("run 'shoal exec --privileged' on the task's node instead")}};
-static const struct flag task_flags[] = {
-	FILTER, FORMAT, QUIET, NO_TRUNC, {"no-resolve", 0, FLAG_BOOL, "Do not map IDs to names"}};
+static const struct flag task_flags[] = {TASK_FLAGS};
 
 /* clang-format off */
 #define CA_FLAGS \
@@ -196,59 +185,8 @@ static const struct flag ca_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 	{"rotate", 0, FLAG_BOOL, "Rotate the root CA, to a new one unless --ca-cert is given"},
 };
-static const struct flag oidc_login_flags[] = {
-	{"cert-dir", 0, FLAG_STRING,
-	 "Write a client certificate to this directory, and print only the token's name"},
-};
-static const struct flag oidc_set_flags[] = {
-	{"audience", 0, FLAG_STRING,
-	 "Required value of the claim aud, such as this swarm's DNS name"},
-	{"claim", 0, FLAG_LIST, "Require a claim (NAME=VALUE); * matches any text"},
-	{"expires", 0, FLAG_STRING, "Lifetime of the API tokens (default 15m)"},
-	{"grant", 0, FLAG_LIST, "Allow an exception, such as exec or publish=8000-8100"},
-	{"issuer", 0, FLAG_STRING, "URL of the issuer, exactly as in the claim iss"},
-	{"issuer-ca", 0, FLAG_STRING, "Verify the issuer's server with the CAs in this file"},
-	{"keys-url", 0, FLAG_STRING, "URL of the issuer's keys (default from discovery)"},
-	{"owner-claim", 0, FLAG_STRING,
-	 "Claim that only your jobs have, if Shoal does not know it"},
-	{"role", 0, FLAG_STRING, "Role of the API tokens (read, deploy)"},
-	{"stack", 0, FLAG_LIST, "Limit the API tokens to this stack"},
-};
-static const struct flag token_ca_flags[] = {
-	{"rotate", 0, FLAG_BOOL,
-	 "Replace the API CA first, which invalidates all its certificates"},
-};
-static const struct flag token_create_flags[] = {
-	{"cert-dir", 0, FLAG_STRING,
-	 "Also write ca.pem, cert.pem and key.pem to this directory, for DOCKER_CERT_PATH"},
-	{"expires", 0, FLAG_STRING, "Lifetime of the token, such as 90d or 12h (default never)"},
-	{"grant", 0, FLAG_LIST, "Allow an exception, such as exec or publish=8000-8100"},
-	{"role", 0, FLAG_STRING, "Role of the token (read, deploy, admin)"},
-	{"stack", 0, FLAG_LIST, "Limit the token to this stack, or to a pattern such as pr-*"},
-};
-static const struct flag token_update_flags[] = {
-	{"expires", 0, FLAG_STRING, "New lifetime from now, such as 90d, 12h or never"},
-	{"grant-add", 0, FLAG_LIST, "Add a grant"},
-	{"grant-rm", 0, FLAG_LIST, "Remove a grant"},
-	{"stack-add", 0, FLAG_LIST, "Add a stack or a pattern"},
-	{"stack-rm", 0, FLAG_LIST, "Remove a stack or a pattern"},
-};
-static const struct flag token_inspect_flags[] = {FORMAT_F};
-static const struct flag token_ls_flags[] = {FORMAT, QUIET};
-static const struct flag audit_flags[] = {
-	{"filter", 'f', FLAG_FILTER,
-	 "Filter by caller, operation, object, change, node or result (NAME=VALUE)"},
-	FORMAT,
-	NO_TRUNC,
-	{"since", 0, FLAG_STRING, "Show records since a timestamp or relative time (e.g. 42m)"},
-	{"tail", 'n', FLAG_STRING, "Number of records to show from the end (default all)"},
-	{"until", 0, FLAG_STRING, "Show records before a timestamp or relative time (e.g. 42m)"},
-};
 
 /* clang-format off */
-#define WITH_LOGIN \
-	{"with-registry-auth", 0, FLAG_BOOL, \
-	 "Send registry authentication details to swarm agents"}
 /* The flags of `service create` and `update`. Some come from the tables of settings and labels. */
 #define SETTING_FLAG_TEXT FLAG_STRING
 #define SETTING_FLAG_BOOL FLAG_BOOL
@@ -375,18 +313,6 @@ static const struct flag ui_flags[] = {
 };
 static const struct flag usage_flags[] = {FORMAT};
 static const struct flag status_flags[] = {TABLE_OR_JSON};
-static const struct flag quota_set_flags[] = {
-	{"constraint", 0, FLAG_LIST, "Permit only the nodes that match (\"\" permits all)"},
-	{"cpus", 0, FLAG_STRING, "Total of the tasks' CPU limits, or \"unlimited\""},
-	{"default-cpus", 0, FLAG_CPUS, "CPU limit of a task whose service sets none"},
-	{"default-memory", 0, FLAG_BYTES, "Memory limit of a task whose service sets none"},
-	{"default-pids", 0, FLAG_UINT, "Process limit of a task whose service sets none"},
-	{"memory", 0, FLAG_STRING, "Total of the tasks' memory limits, or \"unlimited\""},
-	{"tasks", 0, FLAG_STRING, "Number of tasks, or \"unlimited\""},
-	{"userns", 0, FLAG_BOOL, "Give every task a user namespace"},
-};
-static const struct flag quota_inspect_flags[] = {FORMAT_F};
-static const struct flag quota_ls_flags[] = {FORMAT, QUIET};
 static const struct flag proxy_enable_flags[] = {
 	{"access-log", 0, FLAG_STRING,
 	 "Log requests: on (default), query (with query strings) or off"},
@@ -465,50 +391,6 @@ static const struct flag config_create_flags[] = {
 	{"label", 'l', FLAG_LIST, "Config labels"},
 	{"template-driver", 0, FLAG_STRING, "Template driver (golang)"},
 };
-
-/* clang-format off */
-#define COMPOSE_FILE \
-	{"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\" to read from stdin"}
-#define PROFILE {"profile", 0, FLAG_LIST, "Also deploy the services of this profile"}
-#define RESOLVE_IMAGE \
-	{"resolve-image", 0, FLAG_STRING, \
-	 "Query the registry for image digests (always, changed, never; default always)"}
-/* clang-format on */
-
-static const struct flag stack_config_flags[] = {
-	COMPOSE_FILE,
-	PROFILE,
-	{"skip-interpolation", 0, FLAG_BOOL, "Skip interpolation and output only merged config"},
-};
-static const struct flag stack_deploy_flags[] = {
-	RESOLVE_IMAGE,
-	WITH_LOGIN,
-	COMPOSE_FILE,
-	PROFILE,
-	{"build", 0, FLAG_BOOL, "Build the images of services that have a build section first"},
-	{"converge-deadline", 0, FLAG_DURATION,
-	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"},
-	{"detach", 'd', FLAG_BOOL,
-	 "Exit immediately instead of waiting for the services to converge (default true)"},
-	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
-	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
-	{"rollback-on-failure", 0, FLAG_BOOL,
-	 "Return the stack to its last good version if a service fails; waits unless -d is given"},
-	{"check-index", 0, FLAG_UINT,
-	 "Fail if the swarm has changed since the plan with this check index"},
-};
-static const struct flag stack_grants_flags[] = {
-	COMPOSE_FILE,
-	PROFILE,
-	FORMAT,
-	{"for", 0, FLAG_STRING, "List only the grants that the token of this name lacks"},
-	{"quiet", 'q', FLAG_BOOL, "Only display grants"},
-};
-static const struct flag stack_plan_flags[] = {
-	RESOLVE_IMAGE, COMPOSE_FILE,
-	PROFILE,       {"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
-	TABLE_OR_JSON,
-};
 static const struct flag migrate_flags[] = {
 	{"from", 0, FLAG_LIST,
 	 "Socket, address or context://NAME of a Docker node; give one for each node"},
@@ -525,26 +407,9 @@ static const struct flag migrate_flags[] = {
 	{"timeout", 0, FLAG_DURATION, "Time to wait for a request or a service (default 5m)"},
 	{"with-registry-auth", 0, FLAG_BOOL, "Give the services your registry credentials"},
 };
-static const struct flag stack_ls_flags[] = {FORMAT, QUIET};
-static const struct flag stack_export_flags[] = {
-	{"format", 0, FLAG_STRING, "Print all files and variables in this format (json)"},
-	{"generate", 0, FLAG_BOOL, "Generate the file from the running services"},
-	{"output", 'o', FLAG_STRING, "Write all files to this new directory"},
-	{"version", 0, FLAG_UINT, "Export this version of 'stack history'"},
-};
-static const struct flag stack_rollback_flags[] = {
-	CONVERGE,
-	{"to", 0, FLAG_UINT, "Return to this version of 'stack history'"},
-	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
-};
-static const struct flag stack_rm_flags[] = {
-	{"detach", 'd', FLAG_BOOL, "Do not wait for stack removal"}};
 
 /* clang-format off */
 static const struct command commands[] = {
-	{"audit", NULL, "[OPTIONS]", "Show the swarm's log of writes and refused requests",
-	 cli_audit, F(audit_flags), 0, 0, false},
-
 	{"backup check", NULL, "[OPTIONS]", "Check the integrity of the repository",
 	 cli_backup_check, F(backup_check_flags), 0, 0, false},
 	{"backup disable", NULL, "", "Stop all backups; the repository keeps its snapshots",
@@ -608,19 +473,6 @@ static const struct command commands[] = {
 	 "Upgrade Shoal on all nodes or the given ones over SSH, one at a time",
 	 cli_node_upgrade, F(node_upgrade_flags), 0, -1, false},
 
-	{"oidc inspect", NULL, "[OPTIONS] RULE [RULE...]",
-	 "Display detailed information on one or more OIDC rules",
-	 cli_oidc_inspect, F(token_inspect_flags), 1, -1, false},
-	{"oidc login", NULL, "[OPTIONS] RULE",
-	 "Exchange the identity token on STDIN for an API token, and print that",
-	 cli_oidc_login, F(oidc_login_flags), 1, 1, false},
-	{"oidc ls", "oidc list", "[OPTIONS]", "List OIDC rules",
-	 cli_oidc_ls, F(token_ls_flags), 0, 0, false},
-	{"oidc rm", "oidc remove", "RULE [RULE...]", "Remove OIDC rules, and revoke their tokens",
-	 cli_oidc_rm, NO_FLAGS, 1, -1, false},
-	{"oidc set", NULL, "[OPTIONS] RULE", "Create or replace a rule that trusts an issuer's jobs",
-	 cli_oidc_set, F(oidc_set_flags), 1, 1, false},
-
 	{"proxy ca", NULL, "", "Print the root certificate of the proxy's local CA",
 	 cli_proxy_ca, NO_FLAGS, 0, 0, false},
 	{"proxy disable", NULL, "", "Stop the proxy on all nodes, and keep its settings",
@@ -634,16 +486,6 @@ static const struct command commands[] = {
 	 cli_proxy_logs, F(proxy_logs_flags), 0, 1, false},
 	{"proxy ls", "proxy list", "[OPTIONS]", "List routes with their certificates and traffic",
 	 cli_proxy_ls, F(proxy_ls_flags), 0, 0, false},
-
-	{"quota inspect", NULL, "[OPTIONS] STACK [STACK...]", "Display quotas and their usage in detail",
-	 cli_quota_inspect, F(quota_inspect_flags), 1, -1, false},
-	{"quota ls", "quota list", "[OPTIONS]", "List quotas with their usage",
-	 cli_quota_ls, F(quota_ls_flags), 0, 0, false},
-	{"quota rm", "quota remove", "STACK [STACK...]", "Remove one or more quotas",
-	 cli_quota_rm, NO_FLAGS, 1, -1, false},
-	{"quota set", NULL, "[OPTIONS] STACK",
-	 "Limit a stack, or all stacks of a pattern such as 'pr-*' together",
-	 cli_quota_set, F(quota_set_flags), 1, 1, false},
 
 	{"secret create", NULL, "[OPTIONS] SECRET [file|-]", "Create a secret from a file or STDIN as content",
 	 cli_secret_create, F(secret_create_flags), 1, 2, false},
@@ -705,29 +547,6 @@ static const struct command commands[] = {
 	{"service update", NULL, "[OPTIONS] SERVICE", "Update a service",
 	 cli_service_update, F(update_flags), 1, 1, false},
 
-	{"stack config", NULL, "[OPTIONS]", "Print the merged Compose files",
-	 cli_stack_config, F(stack_config_flags), 0, 0, false},
-	{"stack deploy", "stack up", "[OPTIONS] [STACK]", "Deploy a new stack or update an existing stack",
-	 cli_stack_deploy, F(stack_deploy_flags), 0, 1, false},
-	{"stack export", NULL, "[OPTIONS] STACK", "Print or save the Compose files of a stack",
-	 cli_stack_export, F(stack_export_flags), 1, 1, false},
-	{"stack grants", NULL, "[OPTIONS] [STACK]", "List the grants that a token needs to deploy a stack",
-	 cli_stack_grants, F(stack_grants_flags), 0, 1, false},
-	{"stack history", NULL, "[OPTIONS] STACK", "List the last versions of a stack",
-	 cli_stack_history, F(stack_ls_flags), 1, 1, false},
-	{"stack ls", "stack list", "[OPTIONS]", "List stacks",
-	 cli_stack_ls, F(stack_ls_flags), 0, 0, false},
-	{"stack plan", NULL, "[OPTIONS] [STACK]", "Show what a deploy would do, without doing it",
-	 cli_stack_plan, F(stack_plan_flags), 0, 1, false},
-	{"stack ps", NULL, "[OPTIONS] STACK", "List the tasks of a stack",
-	 cli_stack_ps, F(task_flags), 1, 1, false},
-	{"stack rm", "stack down, stack remove", "[OPTIONS] STACK [STACK...]",
-	 "Remove one or more stacks", cli_stack_rm, F(stack_rm_flags), 1, -1, false},
-	{"stack rollback", NULL, "[OPTIONS] STACK", "Return a stack to its last good version",
-	 cli_stack_rollback, F(stack_rollback_flags), 1, 1, false},
-	{"stack services", NULL, "[OPTIONS] STACK", "List the services of a stack",
-	 cli_stack_services, F(list_flags), 1, 1, false},
-
 	{"status", NULL, "[OPTIONS] [SERVICE]", "List the swarm's problems; exit with 1 if one is critical",
 	 cli_swarm_status, F(status_flags), 0, 1, false},
 
@@ -759,22 +578,6 @@ static const struct command commands[] = {
 	 "Execute a command in a running task, on any node", cli_task_exec, F(exec_flags), 2, -1, true},
 	{"task logs", NULL, "[OPTIONS] TASK", "Fetch the logs of a task",
 	 cli_task_logs, F(service_logs_flags), 1, 1, false},
-
-	{"token ca", NULL, "[OPTIONS]", "Print the certificates with which clients verify the API",
-	 cli_token_ca, F(token_ca_flags), 0, 0, false},
-	{"token cert", NULL, "TOKEN DIRECTORY", "Write a client certificate for a token to a directory",
-	 cli_token_cert, NO_FLAGS, 2, 2, false},
-	{"token create", NULL, "[OPTIONS] NAME", "Create an API token and print it",
-	 cli_token_create, F(token_create_flags), 1, 1, false},
-	{"token inspect", NULL, "[OPTIONS] TOKEN [TOKEN...]",
-	 "Display detailed information on one or more API tokens",
-	 cli_token_inspect, F(token_inspect_flags), 1, -1, false},
-	{"token ls", "token list", "[OPTIONS]", "List API tokens",
-	 cli_token_ls, F(token_ls_flags), 0, 0, false},
-	{"token rm", "token remove", "TOKEN [TOKEN...]", "Revoke one or more API tokens",
-	 cli_token_rm, NO_FLAGS, 1, -1, false},
-	{"token update", NULL, "[OPTIONS] TOKEN", "Change the stacks, grants or expiry of an API token",
-	 cli_token_update, F(token_update_flags), 1, 1, false},
 
 	{"ui", NULL, "[OPTIONS]", "Open the web UI through this connection to a manager", cli_ui,
 	 F(ui_flags), 0, 0, false},

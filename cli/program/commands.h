@@ -1,7 +1,7 @@
 /*
  * Flags that several commands share, and helpers for the command tables.
  *
- * Only commands.c and commands_engine.c include this header.
+ * Only the files commands*.c include this header.
  */
 #pragma once
 
@@ -20,6 +20,19 @@
 #define SIZE {"size", 's', FLAG_BOOL, "Display total file sizes"}
 #define DETACH_KEYS \
 	{"detach-keys", 0, FLAG_STRING, "Key sequence for detaching (default ctrl-p,ctrl-q)"}
+#define WITH_LOGIN \
+	{"with-registry-auth", 0, FLAG_BOOL, \
+	 "Send registry authentication details to swarm agents"}
+#define TASK_FLAGS \
+	FILTER, FORMAT, QUIET, NO_TRUNC, {"no-resolve", 0, FLAG_BOOL, "Do not map IDs to names"}
+#define DETACH \
+	{"detach", 'd', FLAG_BOOL, \
+	 "Exit immediately instead of waiting for the service to converge"}
+/* For commands that wait until a service has converged. */
+#define CONVERGE \
+	DETACH, \
+	{"converge-deadline", 0, FLAG_DURATION, \
+	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"}
 
 /* The health check of a container or a service. */
 #define HEALTH_FLAGS \

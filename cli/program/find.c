@@ -12,7 +12,8 @@
 
 #define PATH_WORDS 2 /* most words in a command's path, as in "service create" */
 
-static const struct command_set *const sets[] = {&cli_engine_commands, &cli_swarm_commands};
+static const struct command_set *const sets[] = {&cli_engine_commands, &cli_access_commands,
+						 &cli_swarm_commands, &cli_stack_commands};
 
 const struct command_group cli_groups[] = {
 	{"builder", "Manage builds and the build cache", false},

@@ -25,8 +25,9 @@ struct command_set {
 	const struct command *v;
 	size_t n;
 };
-/* Defined in commands_engine.c and commands.c. */
-extern const struct command_set cli_engine_commands, cli_swarm_commands;
+/* Defined in the files commands*.c. */
+extern const struct command_set cli_engine_commands, cli_swarm_commands, cli_stack_commands,
+	cli_access_commands;
 /* The flags that come before the command. */
 extern const struct flag cli_global_flags[];
 extern const size_t cli_global_flag_count;

@@ -1,0 +1,94 @@
+/*
+ * The stack commands and their flags.
+ *
+ * Regenerate the reference pages after changing a table.
+ */
+#include "cli/program/commands.h"
+
+/* clang-format off */
+#define COMPOSE_FILE \
+	{"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\" to read from stdin"}
+#define PROFILE {"profile", 0, FLAG_LIST, "Also deploy the services of this profile"}
+#define RESOLVE_IMAGE \
+	{"resolve-image", 0, FLAG_STRING, \
+	 "Query the registry for image digests (always, changed, never; default always)"}
+/* clang-format on */
+
+static const struct flag stack_config_flags[] = {
+	COMPOSE_FILE,
+	PROFILE,
+	{"skip-interpolation", 0, FLAG_BOOL, "Skip interpolation and output only merged config"},
+};
+static const struct flag stack_deploy_flags[] = {
+	RESOLVE_IMAGE,
+	WITH_LOGIN,
+	COMPOSE_FILE,
+	PROFILE,
+	{"build", 0, FLAG_BOOL, "Build the images of services that have a build section first"},
+	{"converge-deadline", 0, FLAG_DURATION,
+	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"},
+	{"detach", 'd', FLAG_BOOL,
+	 "Exit immediately instead of waiting for the services to converge (default true)"},
+	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+	{"rollback-on-failure", 0, FLAG_BOOL,
+	 "Return the stack to its last good version if a service fails; waits unless -d is given"},
+	{"check-index", 0, FLAG_UINT,
+	 "Fail if the swarm has changed since the plan with this check index"},
+};
+static const struct flag stack_grants_flags[] = {
+	COMPOSE_FILE,
+	PROFILE,
+	FORMAT,
+	{"for", 0, FLAG_STRING, "List only the grants that the token of this name lacks"},
+	{"quiet", 'q', FLAG_BOOL, "Only display grants"},
+};
+static const struct flag stack_plan_flags[] = {
+	RESOLVE_IMAGE, COMPOSE_FILE,
+	PROFILE,       {"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
+	TABLE_OR_JSON,
+};
+static const struct flag stack_ps_flags[] = {TASK_FLAGS};
+static const struct flag stack_services_flags[] = {FILTER, FORMAT, QUIET};
+static const struct flag stack_ls_flags[] = {FORMAT, QUIET};
+static const struct flag stack_export_flags[] = {
+	{"format", 0, FLAG_STRING, "Print all files and variables in this format (json)"},
+	{"generate", 0, FLAG_BOOL, "Generate the file from the running services"},
+	{"output", 'o', FLAG_STRING, "Write all files to this new directory"},
+	{"version", 0, FLAG_UINT, "Export this version of 'stack history'"},
+};
+static const struct flag stack_rollback_flags[] = {
+	CONVERGE,
+	{"to", 0, FLAG_UINT, "Return to this version of 'stack history'"},
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
+};
+static const struct flag stack_rm_flags[] = {
+	{"detach", 'd', FLAG_BOOL, "Do not wait for stack removal"}};
+
+/* clang-format off */
+static const struct command commands[] = {
+	{"stack config", NULL, "[OPTIONS]", "Print the merged Compose files",
+	 cli_stack_config, F(stack_config_flags), 0, 0, false},
+	{"stack deploy", "stack up", "[OPTIONS] [STACK]", "Deploy a new stack or update an existing stack",
+	 cli_stack_deploy, F(stack_deploy_flags), 0, 1, false},
+	{"stack export", NULL, "[OPTIONS] STACK", "Print or save the Compose files of a stack",
+	 cli_stack_export, F(stack_export_flags), 1, 1, false},
+	{"stack grants", NULL, "[OPTIONS] [STACK]", "List the grants that a token needs to deploy a stack",
+	 cli_stack_grants, F(stack_grants_flags), 0, 1, false},
+	{"stack history", NULL, "[OPTIONS] STACK", "List the last versions of a stack",
+	 cli_stack_history, F(stack_ls_flags), 1, 1, false},
+	{"stack ls", "stack list", "[OPTIONS]", "List stacks",
+	 cli_stack_ls, F(stack_ls_flags), 0, 0, false},
+	{"stack plan", NULL, "[OPTIONS] [STACK]", "Show what a deploy would do, without doing it",
+	 cli_stack_plan, F(stack_plan_flags), 0, 1, false},
+	{"stack ps", NULL, "[OPTIONS] STACK", "List the tasks of a stack",
+	 cli_stack_ps, F(stack_ps_flags), 1, 1, false},
+	{"stack rm", "stack down, stack remove", "[OPTIONS] STACK [STACK...]",
+	 "Remove one or more stacks", cli_stack_rm, F(stack_rm_flags), 1, -1, false},
+	{"stack rollback", NULL, "[OPTIONS] STACK", "Return a stack to its last good version",
+	 cli_stack_rollback, F(stack_rollback_flags), 1, 1, false},
+	{"stack services", NULL, "[OPTIONS] STACK", "List the services of a stack",
+	 cli_stack_services, F(stack_services_flags), 1, 1, false},
+};
+/* clang-format on */
+const struct command_set cli_stack_commands = {F(commands)};
