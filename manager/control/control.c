@@ -13,6 +13,7 @@
 #include "manager/control/control_stack.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/service.h"
+#include "model/swarm/stack_follow.h"
 #include "model/value/one_off.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
@@ -80,6 +81,7 @@ static const struct field control_request_fields[] = {
 	FIELD_I64(T, 211, taken, NULL, 0),
 	FIELD_PTR(T, 212, results, NULL, 0, volume_results),
 	FIELD_PTR(T, 213, repository, NULL, 0, swarm_repository),
+	FIELD_PTR(T, 214, follow, NULL, 0, stack_follow),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -92,6 +94,7 @@ static const struct field control_answer_fields[] = {
 	FIELD_PTR(T, 46, autoscale, NULL, 0, autoscale_view),
 	FIELD_BOOL(T, 90, recorded, NULL, 0),
 	FIELD_PTR(T, 160, stack, NULL, 0, stack_result),
+	FIELD_LIST(T, 214, polls, NULL, 0, follow_poll),
 };
 #undef T
 TABLE_DEFINE(control_answer, control_answer_fields, TABLE_REST(control_answer));

@@ -83,6 +83,11 @@ enum control_op {
 	CONTROL_REPOSITORY_SET = 106,
 	CONTROL_REPOSITORY_REMOVE = 107,
 	CONTROL_REPOSITORY_RESULT = 108, /* the runs in `repository` whose `ended` is set */
+	CONTROL_FOLLOW_SET = 110,        /* these five are for stack `id` */
+	CONTROL_FOLLOW_REMOVE = 111,
+	CONTROL_FOLLOW_RESUME = 112,
+	CONTROL_FOLLOW_RESULT = 113, /* a failed commit or the fault in `follow`, at `version` */
+	CONTROL_FOLLOW_POLL = 114,   /* no write; returns `polls`, and starts one if `force` */
 	CONTROL_OP_MAX
 };
 
@@ -159,6 +164,7 @@ struct control_request {
 	int64_t taken;                       /* SLOT_RESTORE: the snapshot's time */
 	struct volume_results *results;      /* VOLUME_RESULTS; model/wire/volume_order.h */
 	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */
+	struct stack_follow *follow;         /* FOLLOW_x; model/swarm/stack_follow.h */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -171,9 +177,10 @@ struct control_answer {
 	char *id;         /* the object's ID */
 	uint64_t version; /* store version after the write; reads on other managers wait for it */
 	struct strs warnings;
-	struct autoscale_view *autoscale; /* TASKS_MEASURED */
-	bool recorded;                    /* the write's batch includes its audit record */
-	struct stack_result *stack;       /* STACK_x */
+	struct autoscale_view *autoscale;  /* TASKS_MEASURED */
+	bool recorded;                     /* the write's batch includes its audit record */
+	struct stack_result *stack;        /* STACK_x */
+	LIST_OF(struct follow_poll) polls; /* FOLLOW_POLL; of all stacks if it names none */
 	struct table_rest *rest;
 };
 extern const struct table control_answer_table;

@@ -80,6 +80,8 @@ struct manager_config {
 	void (*suspected)(void *arg, const char *why);
 	/* Called when another manager reports that our state is an old copy. May be NULL. */
 	void (*outdated)(void *arg, const struct err *why);
+	/* Serves CONTROL_FOLLOW_POLL on the leader. May be NULL. */
+	void (*follow_poll)(void *arg, const struct control_request *r, struct control_answer *ret);
 };
 
 /*

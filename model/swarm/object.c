@@ -19,6 +19,7 @@
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
 #include "model/swarm/slot_data.h"
+#include "model/swarm/stack_follow.h"
 #include "model/swarm/stack_record.h"
 #include "model/swarm/task.h"
 #include "model/swarm/version.h"
@@ -68,6 +69,7 @@ static const struct kind {
 	[KIND_OIDC_RULE] = {"OIDC rule", &oidc_rule_table},
 	[KIND_SLOT_DATA] = {"slot data", &slot_data_table},
 	[KIND_REPOSITORY] = {"backup repository", &swarm_repository_table},
+	[KIND_STACK_FOLLOW] = {"followed stack", &stack_follow_table},
 };
 
 const struct table *object_table(enum object_kind kind)

@@ -4,6 +4,7 @@
 #include "model/swarm/stack_record.h"
 
 #include "model/swarm/service.h"
+#include "model/swarm/stack_follow.h"
 
 #define T struct stack_restart
 static const struct field stack_restart_fields[] = {
@@ -63,6 +64,7 @@ static const struct field stack_version_fields[] = {
 	FIELD_MAP(T, 16, previous_logins, NULL, 0, container_spec),
 	FIELD_BOOL(T, 17, automatic, NULL, 0),
 	FIELD_U64(T, 18, index, NULL, 0),
+	FIELD_PTR(T, 19, commit, NULL, 0, stack_commit),
 };
 #undef T
 TABLE_DEFINE(stack_version, stack_version_fields, TABLE_REST(stack_version));

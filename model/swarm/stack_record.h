@@ -82,6 +82,7 @@ struct stack_version {
 	MAP_OF(struct image_pins) previous_images;
 	/* The images and credentials of the predecessor's services that this version lacks. */
 	MAP_OF(struct container_spec) previous_logins;
+	struct stack_commit *commit; /* that it was deployed from, or NULL; see stack_follow.h */
 	struct table_rest *rest;
 };
 extern const struct table stack_version_table;

@@ -4,6 +4,7 @@
 #include "model/wire/stack_request.h"
 
 #include "model/swarm/service.h"
+#include "model/swarm/stack_follow.h"
 
 const char *const stack_action_names[] = {"none", "create", "update", "rotate", "remove"};
 
@@ -21,6 +22,8 @@ static const struct field stack_request_fields[] = {
 	FIELD_U32(T, 10, tags, NULL, 0),
 	FIELD_BOOL(T, 11, rollback_on_failure, NULL, 0),
 	FIELD_U64(T, 12, guarded, NULL, 0),
+	FIELD_PTR(T, 13, commit, NULL, 0, stack_commit),
+	FIELD_U64(T, 14, followed, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_request, stack_request_fields, TABLE_REST(stack_request));

@@ -28,6 +28,13 @@ struct stack_request {
 	struct strs built_images;               /* references whose earlier digest is not kept */
 	bool prune, rollback_on_failure;
 	uint32_t tags; /* enum stack_tags; only the leader sets it */
+	/*
+	 * For a commit of a followed branch (model/swarm/stack_follow.h). The batch records it,
+	 * also if the stack is unchanged. `followed` is the Version.Index of the KIND_STACK_FOLLOW
+	 * object that was read; if that has changed or is gone, the request fails with -ESTALE.
+	 */
+	struct stack_commit *commit;
+	uint64_t followed;
 	struct table_rest *rest;
 };
 extern const struct table stack_request_table;

@@ -1,0 +1,73 @@
+/*
+ * A stack that follows a git branch. docs/design/stacks.md describes the states.
+ *
+ * The object is independent of the stack's record, because it exists before the stack has a member.
+ * It changes only if a user changes it, a commit has an outcome, or a lasting fault begins or ends.
+ * The times of polls are only in the leader's memory.
+ */
+#pragma once
+
+#include "model/swarm/access.h"
+
+#define FOLLOW_FEATURE "following a git branch"
+
+/* Where the commits come from, and how they are deployed. */
+struct follow_spec {
+	char *url;
+	char *branch;     /* NULL for the repository's default branch */
+	char *file;       /* relative to the repository's root; NULL for the usual names */
+	int64_t interval; /* between polls, in ns */
+	char *credential; /* the name of a secret, or NULL */
+	bool build, prune;
+	struct table_rest *rest;
+};
+extern const struct table follow_spec_table;
+
+struct stack_commit {
+	char *id;      /* in hexadecimal */
+	char *subject; /* untrusted text; NULL if the commit could not be read */
+	struct table_rest *rest;
+};
+extern const struct table stack_commit_table;
+
+/* What became of one commit. */
+struct follow_outcome {
+	struct stack_commit commit;
+	int64_t at;
+	uint64_t version; /* the stack's version after its deployment, or 0 */
+	bool unchanged;   /* that version existed before */
+	char *error;      /* why it was not deployed, or NULL */
+	struct table_rest *rest;
+};
+extern const struct table follow_outcome_table;
+
+/* KIND_STACK_FOLLOW. Its ID is the stack's name. */
+struct stack_follow {
+	struct object o;
+	struct follow_spec spec;
+	struct caller caller;  /* who set `spec`; each deployment has this caller's rights */
+	struct bytes hook_key; /* signs the webhook's requests; empty without a webhook */
+	LIST_OF(struct follow_outcome) outcomes; /* of the latest commits, oldest first */
+	bool renewed;                            /* `spec` was set after the last outcome */
+	char *suspended;                         /* why nothing is polled or deployed, or NULL */
+	char *fault;                             /* why polls keep failing, or NULL */
+	struct table_rest *rest;
+};
+extern const struct table stack_follow_table;
+
+/* What the leader knows about the polls of one stack. It is not stored. */
+struct follow_poll {
+	char *stack;
+	int64_t at;      /* when the last poll ended, or 0 */
+	char *error;     /* why it failed, or NULL */
+	char *deploying; /* the commit that is being deployed, or NULL */
+	bool pending;    /* a poll is running, or was requested */
+	struct table_rest *rest;
+};
+extern const struct table follow_poll_table;
+
+/* Returns the outcome of the latest commit, or NULL. */
+static inline const struct follow_outcome *follow_last(const struct stack_follow *f)
+{
+	return f->outcomes.n ? &f->outcomes.v[f->outcomes.n - 1] : NULL;
+}
