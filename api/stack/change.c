@@ -22,10 +22,8 @@ static void logins_wipe(struct stack_change *c)
 		explicit_bzero(login->value, strlen(login->value));
 }
 
-static void change_free(void *state)
+void stack_change_done(struct stack_change *c)
 {
-	struct stack_change *c = state;
-
 	plan_free(c->plan);
 	compose_reading_done(&c->reading);
 	logins_wipe(c);
@@ -37,7 +35,12 @@ static void change_free(void *state)
 	LIST_EACH (s, &c->before)
 		object_unref(&(*s)->o);
 	free(c->before.v);
-	free(c);
+}
+
+static void change_free(void *state)
+{
+	stack_change_done(state);
+	free(state);
 }
 
 /* Image lookups cannot be cancelled, so the last of them responds. */
@@ -119,6 +122,8 @@ static struct stack_change *change_new(struct api_req *r, struct manager *m, enu
 	struct stack_change *c = xcalloc(1, sizeof *c);
 
 	c->r = r;
+	c->engine = ((const struct api_swarm *)r->ctx)->engine;
+	c->token = r->token;
 	c->op = op;
 	c->request.name = xstrdup(r->vars[0]);
 	api_req_own(r, c, change_gone, change_free);
@@ -248,7 +253,7 @@ static void change_send(void *arg, int status, const struct control_answer *answ
 	api_pending_set(r, api_control_send(r, m, &request, change_committed, c));
 }
 
-void stack_change_submit(struct stack_change *c)
+static void change_submit(struct stack_change *c)
 {
 	struct api_req *r = c->r;
 	struct manager *m = api_own_manager(r);
@@ -273,7 +278,25 @@ static void blob_convert(struct compose_blob *b, struct secret_spec *ret)
 	b->data = (struct bytes){0};
 }
 
-static void request_fill(struct stack_change *c)
+/*
+ * Adds the label shoal.rotate where the content changes, unless the file sets that label. It then
+ * stays, because a rollback needs it too.
+ */
+static void rotation_allow(const struct store *store, enum object_kind kind,
+			   struct secret_spec *spec)
+{
+	const struct secret *old = (const struct secret *)store_named(store, kind, spec->name);
+	const struct bytes *data = &spec->data;
+
+	if (!old || strmap_get(&spec->labels, ROTATE_LABEL))
+		return;
+	if (label_is(&old->spec.labels, ROTATE_LABEL, "true") ||
+	    (data->n &&
+	     (data->n != old->spec.data.n || memcmp(data->p, old->spec.data.p, data->n) != 0)))
+		strmap_set(&spec->labels, ROTATE_LABEL, "true");
+}
+
+void stack_request_fill(struct stack_change *c, const struct store *store)
 {
 	struct stack_content *content = &c->request.content;
 	struct compose_reading *from = &c->reading;
@@ -297,24 +320,20 @@ static void request_fill(struct stack_change *c)
 	LIST_MOVE(&c->request.external_networks, &from->external_networks);
 	if (json_write(&compose_source_table, &from->source, &source) == 0)
 		content->source = (struct bytes){xmemdup(source.p, source.len), source.len};
+	if (c->rotate) {
+		LIST_EACH (spec, &content->secrets)
+			rotation_allow(store, KIND_SECRET, spec);
+		LIST_EACH (spec, &content->configs)
+			rotation_allow(store, KIND_CONFIG, spec);
+	}
 }
 
-/*
- * Adds the label shoal.rotate where the content changes, unless the file sets that label. It then
- * stays, because a rollback needs it too.
- */
-static void rotation_allow(const struct store *store, enum object_kind kind,
-			   struct secret_spec *spec)
+static void images_resolved(struct stack_change *c, const struct err *e)
 {
-	const struct secret *old = (const struct secret *)store_named(store, kind, spec->name);
-	const struct bytes *data = &spec->data;
-
-	if (!old || strmap_get(&spec->labels, ROTATE_LABEL))
-		return;
-	if (label_is(&old->spec.labels, ROTATE_LABEL, "true") ||
-	    (data->n &&
-	     (data->n != old->spec.data.n || memcmp(data->p, old->spec.data.p, data->n) != 0)))
-		strmap_set(&spec->labels, ROTATE_LABEL, "true");
+	if (e)
+		api_reply_error(c->r, e);
+	else
+		change_submit(c);
 }
 
 static void source_translated(void *arg, struct compose_reading *reading, const struct err *e)
@@ -335,16 +354,11 @@ static void source_translated(void *arg, struct compose_reading *reading, const 
 		stack_errors_reply(c, 400);
 		return;
 	}
-	request_fill(c);
 	m = api_own_manager(c->r);
 	if (!m)
 		return;
-	if (c->rotate) {
-		LIST_EACH (spec, &c->request.content.secrets)
-			rotation_allow(manager_store(m), KIND_SECRET, spec);
-		LIST_EACH (spec, &c->request.content.configs)
-			rotation_allow(manager_store(m), KIND_CONFIG, spec);
-	}
+	stack_request_fill(c, manager_store(m));
+	c->resolved = images_resolved;
 	stack_images_resolve(c, manager_store(m));
 }
 
@@ -387,13 +401,12 @@ static int source_read(struct stack_change *c, struct compose_source *ret)
 void stack_deploy_ready(struct api_req *r, struct manager *m)
 {
 	CLEANUP(compose_source_done) struct compose_source source = {0};
-	const struct api_swarm *swarm = r->ctx;
 	struct stack_change *c = change_new(r, m, CONTROL_STACK_APPLY);
 
 	if (!c)
 		return;
 	if (source_read(c, &source) < 0 ||
-	    compose_reader_start(engine_loop(swarm->engine), c->request.name, &source,
+	    compose_reader_start(engine_loop(c->engine), c->request.name, &source,
 				 source_translated, c, &c->reader, &r->err) < 0)
 		api_reply_error(r, &r->err);
 	else /* the request may last for minutes */
@@ -409,7 +422,7 @@ void stack_rollback_ready(struct api_req *r, struct manager *m)
 			       "a rollback takes no body: put the version and other parameters "
 			       "into the query");
 	else if (c)
-		stack_change_submit(c);
+		change_submit(c);
 }
 
 void stack_delete_ready(struct api_req *r, struct manager *m)
@@ -417,5 +430,5 @@ void stack_delete_ready(struct api_req *r, struct manager *m)
 	struct stack_change *c = change_new(r, m, CONTROL_STACK_REMOVE);
 
 	if (c)
-		stack_change_submit(c);
+		change_submit(c);
 }

@@ -42,9 +42,11 @@ extern const struct table stack_verdict_table;
 
 enum stack_resolve { STACK_RESOLVE_ALWAYS, STACK_RESOLVE_CHANGED, STACK_RESOLVE_NEVER };
 
-/* The request owns it, so it must not be used after the response. */
+/* A request owns it, so it must not be used after the response. A commit's has no request. */
 struct stack_change {
 	struct api_req *r;
+	struct engine *engine;
+	const struct access_token *token; /* the caller's, or NULL */
 	enum control_op op;
 	bool dry_run, wait, streams, rotate;
 	int64_t check;
@@ -58,6 +60,9 @@ struct stack_change {
 	struct strs resolving; /* the services whose images are looked up */
 	struct strs lookups;   /* those images, each once */
 	size_t lookups_started, lookups_running;
+	bool cancelled; /* no further lookup starts */
+	/* Ends stack_images_resolve(), possibly before that returns. `e` is NULL on success. */
+	void (*resolved)(struct stack_change *c, const struct err *e);
 
 	struct stack_request request;
 	struct stack_result result;
@@ -66,19 +71,23 @@ struct stack_change {
 	struct stack_waiter *waiter;
 };
 
-/* change.c: the handlers, and the step after the images are resolved. */
+/* change.c: the handlers, and the steps that they share with commit.c. */
 void stack_deploy_ready(struct api_req *r, struct manager *m);
 void stack_rollback_ready(struct api_req *r, struct manager *m);
 void stack_delete_ready(struct api_req *r, struct manager *m);
-void stack_change_submit(struct stack_change *c);
+/* Moves the specs of a reading without errors into the request. */
+void stack_request_fill(struct stack_change *c, const struct store *store);
+void stack_change_done(struct stack_change *c);
 
 /* Adds the header X-Registry-Auth to the credentials. Returns 0 or -EINVAL. */
 int stack_login_header_read(struct stack_change *c, struct err *e);
-/* Completes the request's services and calls stack_change_submit(), or responds with an error. */
+/* Completes the request's services, and calls c->resolved. */
 void stack_images_resolve(struct stack_change *c, const struct store *store);
 
 /* Adds an error or a warning, at the position of its object in the source. */
 void stack_message_add(struct stack_change *c, const struct stack_note *note);
+/* Appends the collected errors, one on each line. */
+void stack_errors_write(struct stack_change *c, struct buf *ret);
 /* Responds with the collected errors and warnings. */
 void stack_errors_reply(struct stack_change *c, int status);
 /* Takes a copy of the result. If it is a refusal, responds and returns false. */

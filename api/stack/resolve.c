@@ -9,7 +9,6 @@
 
 #include "agent/engine/engine_pull.h"
 #include "api/cluster/spec_compat.h"
-#include "api/error.h"
 #include "api/stack/change.h"
 #include "api/stack/stacks.h"
 #include "base/crypt/secret_memory.h"
@@ -114,19 +113,20 @@ static size_t service_complete(const struct stack_change *c, struct service_spec
 
 static void services_complete(struct stack_change *c)
 {
+	struct err e = ERR_INIT;
 	size_t size = 0;
 
 	LIST_EACH (spec, &c->request.content.services) {
 		size += service_complete(c, spec);
 		if (size > LIMIT_STACK_REQUEST) {
-			api_reply_fail(c->r, -EMSGSIZE,
+			(void)err_set(&e, -EMSGSIZE,
 				       "the images and credentials of stack %s exceed %u KiB: "
 				       "split the stack",
 				       c->request.name, LIMIT_STACK_REQUEST >> 10);
-			return;
+			break;
 		}
 	}
-	stack_change_submit(c);
+	c->resolved(c, e.code ? &e : NULL);
 }
 
 /* ---- Lookups ---- */
@@ -139,6 +139,11 @@ struct lookup {
 };
 
 static void lookups_advance(struct stack_change *c);
+
+static bool caller_is_gone(const struct stack_change *c)
+{
+	return c->r ? http_req_is_gone(c->r->http) : c->cancelled;
+}
 
 static void lookup_finish(struct lookup *l)
 {
@@ -156,7 +161,7 @@ static void lookup_warn(const struct lookup *l, const struct err *e)
 	struct stack_change *c = l->change;
 	auto_free char *text = xasprintf(
 		"cannot pin %s to a digest, so the swarm will resolve the tag itself: %s", l->image,
-		access_is_scoped(c->r->token) ? "check its name and the credentials, and that the "
+		access_is_scoped(c->token) ? "check its name and the credentials, and that the "
 						"manager can reach the registry"
 					      : err_text(e));
 
@@ -202,7 +207,8 @@ static void lookup_registry(struct lookup *l)
 	struct registry_login login;
 
 	(void)registry_login_read(login_find(l->change, l->image), &login, NULL);
-	registry_login_set_client(&login, http_req_header(l->change->r->http, "User-Agent"));
+	if (l->change->r)
+		registry_login_set_client(&login, http_req_header(l->change->r->http, "User-Agent"));
 	engine_registry_inspect(l->engine, l->image, &login, false, lookup_inspected, l);
 	registry_login_done(&login);
 }
@@ -218,7 +224,7 @@ static void lookup_found_locally(void *arg, int status, const struct image *imag
 
 	for (size_t i = 0; status >= 0 && i < image->repo_digests.n; i++)
 		remote |= strncmp(image->repo_digests.v[i], prefix, strlen(prefix)) == 0;
-	if (remote && !http_req_is_gone(l->change->r->http))
+	if (remote && !caller_is_gone(l->change))
 		lookup_registry(l);
 	else
 		lookup_finish(l);
@@ -227,17 +233,16 @@ static void lookup_found_locally(void *arg, int status, const struct image *imag
 /* Skips image IDs, and references that the leader will refuse. */
 static void lookup_start(struct stack_change *c, const char *image)
 {
-	const struct api_swarm *swarm = c->r->ctx;
-	struct lookup l = {.change = c, .engine = swarm->engine, .image = image};
+	struct lookup l = {.change = c, .engine = c->engine, .image = image};
 	struct err e = ERR_INIT;
 
 	if (image_ref_parse_any(image, &l.ref, &e) < 0 || !l.ref.domain ||
-	    access_image_check(c->r->token, image, &e) < 0) {
+	    access_image_check(c->token, image, &e) < 0) {
 		image_ref_done(&l.ref);
 		return;
 	}
 	c->lookups_running++;
-	if (access_is_scoped(c->r->token))
+	if (access_is_scoped(c->token))
 		lookup_registry(xmemdup(&l, sizeof l));
 	else
 		engine_image_get(l.engine, image, lookup_found_locally, xmemdup(&l, sizeof l));
@@ -245,7 +250,7 @@ static void lookup_start(struct stack_change *c, const char *image)
 
 static void lookups_advance(struct stack_change *c)
 {
-	bool gone = http_req_is_gone(c->r->http);
+	bool gone = caller_is_gone(c);
 
 	while (!gone && c->lookups_running < LIMIT_STACK_LOOKUPS &&
 	       c->lookups_started < c->lookups.n)
@@ -253,7 +258,7 @@ static void lookups_advance(struct stack_change *c)
 	if (c->lookups_running)
 		return;
 	if (gone)
-		api_reply_fail(c->r, -ECANCELED, "the client disconnected");
+		c->resolved(c, &(struct err){-ECANCELED, "the client disconnected"});
 	else
 		services_complete(c);
 }
@@ -264,7 +269,7 @@ static const struct service_spec *spec_stored(const struct stack_change *c,
 {
 	const struct object *o = store_named(store, KIND_SERVICE, name);
 
-	return o && access_sees(c->r->token, store, o) ? &((const struct service *)o)->spec : NULL;
+	return o && access_sees(c->token, store, o) ? &((const struct service *)o)->spec : NULL;
 }
 
 void stack_images_resolve(struct stack_change *c, const struct store *store)

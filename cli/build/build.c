@@ -23,7 +23,7 @@ static int take_build_arg(struct build_spec *s, const char *text, struct err *e)
 
 	if (n == 0)
 		return err_set(e, -EINVAL, "invalid build argument \"%s\": it has no name", text);
-	build_spec_set(s, "build-arg:", name, text[n] ? text + n + 1 : getenv(name));
+	bk_attr_set(&s->request, "build-arg:", name, text[n] ? text + n + 1 : getenv(name));
 	return 0;
 }
 
@@ -34,7 +34,7 @@ static int take_label(struct build_spec *s, const char *text, struct err *e)
 
 	if (n == 0)
 		return err_set(e, -EINVAL, "invalid label \"%s\": it has no name", text);
-	build_spec_set(s, "label:", name, text[n] ? text + n + 1 : "");
+	bk_attr_set(&s->request, "label:", name, text[n] ? text + n + 1 : "");
 	return 0;
 }
 
@@ -55,7 +55,7 @@ static int take_ulimit(struct build_spec *s, const char *text, struct err *e)
 
 	if (ulimit_parse(text, &u, e) < 0)
 		return e->code;
-	build_spec_ulimit(s, &u);
+	bk_ulimit_add(&s->request, u.name, u.soft, u.hard);
 	free(u.name);
 	return 0;
 }
@@ -65,7 +65,7 @@ static int take_allow(struct build_spec *s, const char *text, struct err *e)
 	auto_free char *copy = xstrdup(text);
 
 	for (char *rest = copy; rest;)
-		build_spec_allow(s, strsep(&rest, ","));
+		bk_entitlement_add(&s->request, strsep(&rest, ","));
 	return 0;
 }
 
@@ -131,16 +131,16 @@ static int spec_of_flags(const struct flags *f, struct build_spec *s, struct err
 		strs_add(&s->tags, tag);
 	STRS_EACH (platform, flag_list(f, "platform"))
 		if (*platform)
-			build_spec_append(s, "platform", platform);
+			bk_attr_append(&s->request, "platform", platform);
 	STRS_EACH (stage, flag_list(f, "no-cache-filter"))
 		if (*stage)
-			build_spec_append(s, "no-cache", stage);
-	build_spec_set(s, "", "no-cache", flag_true(f, "no-cache") ? "" : NULL);
-	build_spec_set(s, "", "image-resolve-mode", flag_true(f, "pull") ? "pull" : NULL);
-	build_spec_set(s, "", "target", flag_given(f, "target"));
-	build_spec_set(s, "", "cgroup-parent", flag_given(f, "cgroup-parent"));
-	build_spec_set(s, "", "shm-size", shm);
-	build_spec_network(s, flag_text(f, "network"));
+			bk_attr_append(&s->request, "no-cache", stage);
+	bk_attr_set(&s->request, "", "no-cache", flag_true(f, "no-cache") ? "" : NULL);
+	bk_attr_set(&s->request, "", "image-resolve-mode", flag_true(f, "pull") ? "pull" : NULL);
+	bk_attr_set(&s->request, "", "target", flag_given(f, "target"));
+	bk_attr_set(&s->request, "", "cgroup-parent", flag_given(f, "cgroup-parent"));
+	bk_attr_set(&s->request, "", "shm-size", shm);
+	bk_network_set(&s->request, flag_text(f, "network"));
 	if (build_spec_finish(s, flag_true(f, "load"), flag_true(f, "push"), e) < 0)
 		return e->code;
 	STRS_EACH (text, flag_list(f, "annotation"))

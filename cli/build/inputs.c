@@ -106,8 +106,8 @@ static int dockerfile_offer(struct build_inputs *in, struct build_spec *s, const
 
 	if (dir < 0 || scratch_write(dir, name, text, e) < 0)
 		return e->code;
-	build_spec_set(s, "", "filename", name);
-	build_spec_set(s, "", "dockerfilekey", "dockerfile");
+	bk_attr_set(&s->request, "", "filename", name);
+	bk_attr_set(&s->request, "", "dockerfilekey", "dockerfile");
 	return dir;
 }
 
@@ -163,7 +163,7 @@ static int dockerfile_open(struct build_inputs *in, struct build_spec *s, bool l
 	if (s->dockerfile && (local || s->dockerfile[0] == '/'))
 		return dockerfile_copy(in, s, s->dockerfile, e);
 	if (!local) {
-		build_spec_set(s, "", "filename", s->dockerfile);
+		bk_attr_set(&s->request, "", "filename", s->dockerfile);
 		return 0;
 	}
 	usual = xasprintf("%s/" DOCKERFILE, s->context);
@@ -190,7 +190,7 @@ static int stdin_open(struct build_inputs *in, struct build_spec *s, struct canc
 		id_cluster(id);
 		in->upload_path = xasprintf("/%s", id);
 		url = xasprintf("http://buildkit-session%s", in->upload_path);
-		build_spec_set(s, "", "context", url);
+		bk_attr_set(&s->request, "", "context", url);
 		return dockerfile_open(in, s, false, cancel, e);
 	}
 	if (s->dockerfile)
@@ -216,7 +216,7 @@ int build_inputs_open(struct build_inputs *in, struct build_spec *s, struct canc
 	if (is_stdin(s->context))
 		return stdin_open(in, s, cancel, e);
 	if (remote)
-		build_spec_set(s, "", "context", s->context);
+		bk_attr_set(&s->request, "", "context", s->context);
 	else if (directory_add(in, "context", s->context, e) < 0)
 		return e->code;
 	return dockerfile_open(in, s, !remote, cancel, e);

@@ -160,7 +160,7 @@ static void proxies_add(struct solver *v, struct build_spec *spec)
 		auto_free char *key = xasprintf("build-arg:%s", proxy->key);
 
 		if (!strmap_get(&spec->request.frontend_attrs, key))
-			build_spec_set(spec, "", key, proxy->value);
+			bk_attr_set(&spec->request, "", key, proxy->value);
 	}
 	strmap_done(&proxies);
 }
@@ -222,7 +222,7 @@ static int hosts_resolve(struct solver *v, struct build_spec *spec, struct err *
 				       "an address instead",
 				       host);
 		entry = xasprintf("%.*s%s", name_n, host, address);
-		build_spec_append(spec, "add-hosts", entry);
+		bk_attr_append(&spec->request, "add-hosts", entry);
 	}
 	return 0;
 }

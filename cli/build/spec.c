@@ -3,9 +3,7 @@
  */
 #include "cli/build/spec.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
@@ -53,55 +51,6 @@ bool build_context_is_remote(const char *context)
 	return after(context, "github.com/") && access(context, F_OK) < 0;
 }
 
-void build_spec_set(struct build_spec *s, const char *prefix, const char *key, const char *value)
-{
-	auto_free char *name = xasprintf("%s%s", prefix, key);
-
-	if (value)
-		strmap_set(&s->request.frontend_attrs, name, value);
-}
-
-void build_spec_append(struct build_spec *s, const char *key, const char *value)
-{
-	const char *before = strmap_get(&s->request.frontend_attrs, key);
-	auto_free char *list = before ? xasprintf("%s,%s", before, value) : xstrdup(value);
-
-	build_spec_set(s, "", key, list);
-}
-
-void build_spec_allow(struct build_spec *s, const char *entitlement)
-{
-	if (*entitlement && !strs_has(&s->request.entitlements, entitlement))
-		strs_add(&s->request.entitlements, entitlement);
-}
-
-void build_spec_ulimit(struct build_spec *s, const struct ulimit *u)
-{
-	auto_free char *text = xasprintf("%s=%" PRId64 ":%" PRId64, u->name, u->soft, u->hard);
-
-	build_spec_append(s, "ulimit", text);
-}
-
-void build_spec_network(struct build_spec *s, const char *mode)
-{
-	if (!str_is_set(mode) || strcmp(mode, "default") == 0)
-		return;
-	build_spec_set(s, "", "force-network-mode", mode);
-	if (strcmp(mode, "host") == 0)
-		build_spec_allow(s, "network.host");
-}
-
-/* Shortens an image name to the form under which the builder looks up a named context. */
-static char *context_key(const char *name)
-{
-	const char *hub = after(name, "docker.io/"), *library = after(name, "docker.io/library/");
-	char *key = xstrdup(library ? library : hub ? hub : name), *tag = strrchr(key, ':');
-
-	if (tag && strcmp(tag, ":latest") == 0)
-		*tag = '\0';
-	return key;
-}
-
 void build_context_key(const char *context, char ret[BUILD_CONTEXT_KEY_SIZE])
 {
 	auto_free char *path = realpath(context, NULL), *text = NULL;
@@ -116,7 +65,7 @@ void build_context_key(const char *context, char ret[BUILD_CONTEXT_KEY_SIZE])
 
 int build_spec_context(struct build_spec *s, const char *name, const char *source, struct err *e)
 {
-	auto_free char *key = context_key(name), *mount = NULL, *local = NULL;
+	auto_free char *key = bk_context_key(name), *mount = NULL, *local = NULL;
 	char shared_key[BUILD_CONTEXT_KEY_SIZE];
 
 	if (after(source, "oci-layout://"))
@@ -125,7 +74,7 @@ int build_spec_context(struct build_spec *s, const char *name, const char *sourc
 			       "and use docker-image://NAME",
 			       name);
 	if (after(source, "docker-image://") || build_context_is_remote(source)) {
-		build_spec_set(s, "context:", key, source);
+		bk_attr_set(&s->request, "context:", key, source);
 		return 0;
 	}
 	/* The main context and the Dockerfile use these two names. */
@@ -134,29 +83,15 @@ int build_spec_context(struct build_spec *s, const char *name, const char *sourc
 			  key);
 	local = xasprintf("local:%s", mount);
 	strmap_set(&s->contexts, mount, source);
-	build_spec_set(s, "context:", key, local);
+	bk_attr_set(&s->request, "context:", key, local);
 	build_context_key(source, shared_key);
-	build_spec_set(s, "sharedkey:localdir:", key, shared_key);
+	bk_attr_set(&s->request, "sharedkey:localdir:", key, shared_key);
 	return 0;
 }
 
 int build_spec_add_host(struct build_spec *s, const char *text, struct err *e)
 {
-	size_t n = strcspn(text, strchr(text, '=') ? "=" : ":");
-	const char *given = text[n] ? text + n + 1 : "";
-	bool brackets = given[0] == '[' && given[strlen(given) - 1] == ']';
-	auto_free char *address =
-		brackets ? xstrndup(given + 1, strlen(given) - 2) : xstrdup(given);
-	auto_free char *entry = xasprintf("%.*s=%s", (int)n, text, address);
-	struct in6_addr parsed;
-
-	if (n == 0 || strchr(entry, ',') ||
-	    (strcmp(address, HOST_GATEWAY) != 0 && inet_pton(AF_INET, address, &parsed) != 1 &&
-	     inet_pton(AF_INET6, address, &parsed) != 1))
-		return err_set(e, -EINVAL, "invalid host %s: it must be of the form NAME:ADDRESS",
-			       text);
-	strs_add(&s->hosts, entry);
-	return 0;
+	return bk_host_parse(text, &s->hosts, e);
 }
 
 /* ---- Lists of KEY=VALUE ---- */

@@ -7,10 +7,8 @@
 #pragma once
 
 #include "base/crypt/crypto.h"
-#include "model/buildkit/control.h"
+#include "model/buildkit/attrs.h"
 #include "model/buildkit/session.h"
-
-struct ulimit;
 
 struct build_spec {
 	char *name;             /* shown before each step; may be NULL */
@@ -28,7 +26,6 @@ struct build_spec {
 };
 extern const struct table build_spec_table;
 
-#define HOST_GATEWAY "host-gateway"
 #define EXPORTER_STORE "moby" /* the exporter that writes to the daemon's image store */
 
 /* Returns true if `context` names a Git repository or another URL. */
@@ -38,15 +35,6 @@ bool build_context_is_remote(const char *context);
 /* Derives the key under which the daemon keeps its copy of a directory. */
 void build_context_key(const char *context, char ret[BUILD_CONTEXT_KEY_SIZE]);
 
-/* Sets the frontend option `prefix` + `key`, unless `value` is NULL. */
-void build_spec_set(struct build_spec *s, const char *prefix, const char *key, const char *value);
-/* Adds `value` to the comma-separated list in a frontend option. */
-void build_spec_append(struct build_spec *s, const char *key, const char *value);
-/* Grants an entitlement, such as "network.host". */
-void build_spec_allow(struct build_spec *s, const char *entitlement);
-void build_spec_ulimit(struct build_spec *s, const struct ulimit *u);
-/* Sets the network of RUN steps. "host" implies the entitlement for it. */
-void build_spec_network(struct build_spec *s, const char *mode);
 int build_spec_secret_put(struct build_spec *s, const char *id, const void *p, size_t n,
 			  struct err *e);
 int build_spec_context(struct build_spec *s, const char *name, const char *source, struct err *e);

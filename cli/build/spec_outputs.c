@@ -159,7 +159,7 @@ static void cache_imports_set(struct build_spec *s)
 			all, json_pack("{s:s,s:o}", "Type", t->type, "Attrs", attrs));
 	}
 	text = json_array_size(all) ? json_dumps(all, JSON_COMPACT) : NULL;
-	build_spec_set(s, "", "cache-imports", text);
+	bk_attr_set(&s->request, "", "cache-imports", text);
 	json_decref(all);
 }
 

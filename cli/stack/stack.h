@@ -43,8 +43,6 @@ int stack_build_spec(const struct stack *s, const struct stack_build *b, struct 
 		     struct err *e);
 /* Builds the images of the stack's `build` sections. Returns the exit status. */
 int stack_build_images(struct cli *c, const struct stack *s, bool quiet);
-/* Returns true if one of those builds has this tag. No registry is asked about such an image. */
-bool stack_builds_image(const struct stack *s, const char *image);
 /* Pins the services' images to digests. `when` is the value of --resolve-image, or NULL. */
 int stack_images_pin(struct cli *c, struct stack *s, const char *when, struct err *e);
 /* Checks that an external network exists and has swarm scope, unless it is a built-in one. */

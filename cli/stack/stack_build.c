@@ -4,39 +4,11 @@
  * The images stay on the manager, which pins their tags and shares them with the other nodes. A
  * build that uses another service's image as a context runs in a later round than that service's.
  */
-#include <inttypes.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "cli/build/solve.h"
-#include "cli/image/image_name.h"
 #include "cli/stack/stack.h"
-
-/* Returns "REPOSITORY:TAG" in full. The caller frees it. */
-static char *tag_whole(const char *image)
-{
-	struct image_name name;
-	char *whole;
-
-	image_name_read(image, &name);
-	whole = xasprintf("%s:%s", name.whole, name.tag ? name.tag : "latest");
-	image_name_done(&name);
-	return whole;
-}
-
-bool stack_builds_image(const struct stack *s, const char *image)
-{
-	auto_free char *wanted = tag_whole(image);
-
-	LIST_EACH (b, &s->builds)
-		STRS_EACH (tag, &b->tags) {
-			auto_free char *whole = tag_whole(tag);
-
-			if (!strchr(image, '@') && strcmp(whole, wanted) == 0)
-				return true;
-		}
-	return false;
-}
 
 static int context_add(const struct stack *s, const struct strmap_entry *context,
 		       struct build_spec *spec, struct err *e)
@@ -59,7 +31,6 @@ static int context_add(const struct stack *s, const struct strmap_entry *context
 int stack_build_spec(const struct stack *s, const struct stack_build *b, struct build_spec *spec,
 		     struct err *e)
 {
-	auto_free char *shm = b->shm_bytes > 0 ? xasprintf("%" PRId64, b->shm_bytes) : NULL;
 	int rc = 0;
 
 	*spec = (struct build_spec){.name = xstrdup(b->service),
@@ -69,26 +40,7 @@ int stack_build_spec(const struct stack *s, const struct stack_build *b, struct 
 	STRS_EACH (tag, &b->tags)
 		if (!strs_has(&spec->tags, tag))
 			strs_add(&spec->tags, tag);
-	LIST_EACH (arg, &b->args)
-		build_spec_set(spec, "build-arg:", arg->key, arg->value);
-	LIST_EACH (label, &b->labels)
-		build_spec_set(spec, "label:", label->key, label->value);
-	STRS_EACH (platform, &b->platforms)
-		build_spec_append(spec, "platform", platform);
-	LIST_EACH (u, &b->ulimits)
-		build_spec_ulimit(spec, u);
-	STRS_EACH (name, &b->entitlements)
-		build_spec_allow(spec, name);
-	if (b->privileged)
-		build_spec_allow(spec, "security.insecure");
-	STRS_EACH (stage, &b->no_cache_filter)
-		if (*stage)
-			build_spec_append(spec, "no-cache", stage);
-	build_spec_set(spec, "", "target", str_is_set(b->target) ? b->target : NULL);
-	build_spec_set(spec, "", "no-cache", b->no_cache ? "" : NULL);
-	build_spec_set(spec, "", "image-resolve-mode", b->pull ? "pull" : NULL);
-	build_spec_set(spec, "", "shm-size", shm);
-	build_spec_network(spec, b->network);
+	stack_build_options(b, &spec->request);
 	LIST_EACH (secret, &b->secrets)
 		rc = rc < 0 ? rc
 			    : build_spec_secret_put(spec, secret->name, secret->data.p,
@@ -115,15 +67,6 @@ struct build_rounds {
 	struct strs earlier; /* the services of all rounds but the one being filled */
 };
 
-static bool is_ready(const struct stack_build *b, const struct strs *earlier)
-{
-	LIST_EACH (context, &b->contexts)
-		if (compose_context_service(context->value) &&
-		    !strs_has(earlier, compose_context_service(context->value)))
-			return false;
-	return !strs_has(earlier, b->service);
-}
-
 /* Explains why no further build can start. */
 static int rounds_stuck(const struct stack *s, struct build_rounds *r, struct err *e)
 {
@@ -141,7 +84,7 @@ static int rounds_fill(const struct stack *s, struct build_rounds *r, struct err
 		size_t first = r->specs.n;
 
 		LIST_EACH (b, &s->builds)
-			if (is_ready(b, &r->earlier) &&
+			if (stack_build_is_ready(b, &r->earlier) &&
 			    stack_build_spec(s, b, LIST_ADD(&r->specs), e) < 0)
 				return e->code;
 		if (r->specs.n == first)

@@ -52,3 +52,12 @@ struct stack {
  */
 void stack_make(struct compose_project *p, const char *name, struct stack *ret);
 void stack_done(struct stack *s);
+
+struct bk_solve_request;
+
+/* Returns true if one of the builds has this tag. No registry is asked about such an image. */
+bool stack_builds_image(const struct stack *s, const char *image);
+/* Returns true if the services in `earlier` include those that `b` needs, but not its own. */
+bool stack_build_is_ready(const struct stack_build *b, const struct strs *earlier);
+/* Translates the keys that mean the same wherever the build's files are. */
+void stack_build_options(const struct stack_build *b, struct bk_solve_request *ret);

@@ -63,7 +63,7 @@ ROOMS = {
         "host": ["value", "swarm"],
         "audit": ["value", "swarm", "host"],
         "wire": ["value", "netpolicy", "swarm", "proxy", "host"],
-        "compose": ["value", "netpolicy", "swarm", "service", "host", "wire"],
+        "compose": ["value", "netpolicy", "swarm", "service", "host", "wire", "buildkit"],
         "buildkit": [],
     },
     "net": {
