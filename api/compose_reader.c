@@ -117,7 +117,9 @@ static bool service_is_complete(const char *stack, const struct service_spec *s)
 /* Checks what callers rely on. The managers validate and authorise the specs. */
 static bool reading_is_valid(const char *stack, const struct compose_reading *r)
 {
-	bool ok = (r->errors.n || r->services.n) && r->services.n <= LIMIT_COMPOSE_SERVICES &&
+	bool ok = (r->errors.n || r->services.n || r->missing.n) &&
+		  r->missing.n <= LIMIT_COMPOSE_FILES && r->builds.n <= r->services.n &&
+		  r->services.n <= LIMIT_COMPOSE_SERVICES &&
 		  r->errors.n <= LIMIT_COMPOSE_PROBLEMS + 1 &&
 		  r->warnings.n <= LIMIT_COMPOSE_PROBLEMS + 1;
 
@@ -137,6 +139,11 @@ static bool reading_is_valid(const char *stack, const struct compose_reading *r)
 		ok = ok && service_is_complete(stack, s);
 	LIST_EACH (s, &r->one_shots)
 		ok = ok && s->name;
+	LIST_EACH (b, &r->builds) {
+		ok = ok && b->service && b->tags;
+		LIST_EACH (secret, &b->secrets)
+			ok = ok && secret->name;
+	}
 	return ok;
 }
 
@@ -228,7 +235,7 @@ int compose_reader_start(uv_loop_t *loop, const char *name, const struct compose
 			       "cannot read the Compose files: %u stacks are already waiting to be "
 			       "read; try again",
 			       LIMIT_READERS_WAITING);
-	if (json_write(&compose_source_table, source, &input) < 0)
+	if (json_write(&compose_reader_input_table, source, &input) < 0)
 		return err_set(e, -EMSGSIZE,
 			       "the stack's files are larger than %u MiB; split the stack",
 			       LIMIT_READER_INPUT >> 20);

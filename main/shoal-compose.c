@@ -34,7 +34,8 @@ int main(int argc, char **argv)
 	if (rc == 0)
 		rc = file_read_fd(STDIN_FILENO, &input);
 	if (rc == 0)
-		rc = json_read(&compose_source_table, buf_text(&input), input.len, &source, &e);
+		rc = json_read(&compose_reader_input_table, buf_text(&input), input.len, &source,
+			       &e);
 	if (rc == 0)
 		rc = compose_reading_write(argv[1], &source, &output);
 	if (rc == 0)

@@ -21,7 +21,7 @@ struct commit_order {
 	const char *branch;      /* NULL for the default branch */
 	struct bytes credential; /* the content of the secret; empty if there is none */
 	const char *commit;      /* its full ID */
-	const char *file; /* the Compose file's path in the repository; NULL for the default */
+	const char *file;        /* the Compose file's path in the repository; NULL for the usual */
 	bool build;
 	const struct caller *caller; /* whose rights apply */
 	/*

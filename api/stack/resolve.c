@@ -120,9 +120,9 @@ static void services_complete(struct stack_change *c)
 		size += service_complete(c, spec);
 		if (size > LIMIT_STACK_REQUEST) {
 			(void)err_set(&e, -EMSGSIZE,
-				       "the images and credentials of stack %s exceed %u KiB: "
-				       "split the stack",
-				       c->request.name, LIMIT_STACK_REQUEST >> 10);
+				      "the images and credentials of stack %s exceed %u KiB: "
+				      "split the stack",
+				      c->request.name, LIMIT_STACK_REQUEST >> 10);
 			break;
 		}
 	}
@@ -162,8 +162,8 @@ static void lookup_warn(const struct lookup *l, const struct err *e)
 	auto_free char *text = xasprintf(
 		"cannot pin %s to a digest, so the swarm will resolve the tag itself: %s", l->image,
 		access_is_scoped(c->token) ? "check its name and the credentials, and that the "
-						"manager can reach the registry"
-					      : err_text(e));
+					     "manager can reach the registry"
+					   : err_text(e));
 
 	LIST_EACH (spec, &c->request.content.services)
 		if (strcmp(spec->task.container->image, l->image) == 0) {
@@ -208,7 +208,8 @@ static void lookup_registry(struct lookup *l)
 
 	(void)registry_login_read(login_find(l->change, l->image), &login, NULL);
 	if (l->change->r)
-		registry_login_set_client(&login, http_req_header(l->change->r->http, "User-Agent"));
+		registry_login_set_client(&login,
+					  http_req_header(l->change->r->http, "User-Agent"));
 	engine_registry_inspect(l->engine, l->image, &login, false, lookup_inspected, l);
 	registry_login_done(&login);
 }

@@ -17,7 +17,7 @@ static int open_confined(int root, const char *path, int flags, uint64_t resolve
 {
 	struct open_how how = {
 		.flags = (unsigned)(flags | O_CLOEXEC),
-		.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | resolve,
+		.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS | resolve,
 	};
 	int fd;
 
@@ -29,12 +29,17 @@ static int open_confined(int root, const char *path, int flags, uint64_t resolve
 
 int open_below(int root, const char *path, int flags)
 {
-	return open_confined(root, path, flags | O_NOFOLLOW, RESOLVE_NO_XDEV);
+	return open_confined(root, path, flags | O_NOFOLLOW, RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV);
 }
 
 int open_below_mounts(int root, const char *path, int flags)
 {
-	return open_confined(root, path, flags, 0);
+	return open_confined(root, path, flags, RESOLVE_NO_SYMLINKS);
+}
+
+int open_below_links(int root, const char *path, int flags)
+{
+	return open_confined(root, path, flags, RESOLVE_NO_XDEV);
 }
 
 size_t path_parent_len(const char *path)

@@ -1,20 +1,22 @@
 /*
  * Opening untrusted paths below a directory.
  *
- * The kernel resolves the whole path with openat2(). It follows no symbolic link, and refuses a
- * path that leads out of the directory. The path "" is the directory itself.
+ * The kernel resolves the whole path with openat2(). It refuses a path that leads out of the
+ * directory. The path "" is the directory itself.
  */
 #pragma once
 
 #include "base/buf.h"
 
 /*
- * Opens `path` on the mount of `root`. With O_PATH, the last component may be a symbolic link,
- * which is opened itself. Returns a descriptor or -errno.
+ * Opens `path` on the mount of `root`, and follows no symbolic link. With O_PATH, the last
+ * component may be one, which is opened itself. Returns a descriptor or -errno.
  */
 int open_below(int root, const char *path, int flags);
 /* Like open_below(), but enters other mounts, and never opens a symbolic link. */
 int open_below_mounts(int root, const char *path, int flags);
+/* Like open_below(), but follows the links that stay below `root`. Others give -EXDEV. */
+int open_below_links(int root, const char *path, int flags);
 
 /* Returns the length of a clean, relative path without its last component. */
 size_t path_parent_len(const char *path);

@@ -50,7 +50,8 @@ void bk_network_set(struct bk_solve_request *r, const char *mode)
 char *bk_context_key(const char *name)
 {
 	const char *hub = str_has_prefix(name, "docker.io/library/") ? "docker.io/library/"
-			  : str_has_prefix(name, "docker.io/") ? "docker.io/" : "";
+			  : str_has_prefix(name, "docker.io/")       ? "docker.io/"
+								     : "";
 	char *key = xstrdup(name + strlen(hub)), *tag = strrchr(key, ':');
 
 	if (tag && strcmp(tag, ":latest") == 0)

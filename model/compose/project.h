@@ -26,6 +26,7 @@ struct compose_input {
 	const char *cwd;    /* absolute, or "." if it is unknown; paths then stay relative */
 	bool keeps_secrets; /* a secret whose value is missing keeps the one in the swarm */
 	bool raw;           /* do not interpolate variables */
+	bool checkout;      /* `cwd` is ".", the root of a git checkout on a manager */
 	enum compose_builds builds;
 	/* Appends a file's contents to `ret`. Returns 0, -ENOENT or another -errno. */
 	int (*read)(const char *path, struct buf *ret, void *data, struct err *e);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/limits/compose.h"
+#include "model/compose/checkout_build.h"
 #include "model/compose/source.h"
 #include "model/compose/stack_impl.h"
 
@@ -14,6 +15,7 @@ struct source_files {
 	const struct compose_source *source;
 	const char *cwd;
 	struct strmap names; /* the source's name for each compose_file_key() */
+	struct strs missing; /* of a checkout */
 };
 
 static const char *source_name(const struct source_files *files, const char *path)
@@ -54,13 +56,42 @@ static int source_index(struct source_files *files, struct err *e)
 	return 0;
 }
 
+/* Explains why a checkout's source lacks a file, or notes that the daemon must look for it. */
+static int checkout_file_lacks(struct source_files *files, const char *path, struct err *e)
+{
+	auto_free char *key = compose_file_key(files->cwd, path);
+	const char *why = strmap_get(&files->source->checkout->unreadable, key);
+
+	if (!why && !strs_has(&files->missing, key))
+		strs_add(&files->missing, key);
+	return str_is_set(why) ? err_set(e, -EINVAL, "%s", why)
+			       : err_set(e, -ENOENT, "the commit has no such file");
+}
+
+/* Returns the first of Compose's default names that the checkout has or may have. */
+static const char *checkout_file_default(const struct compose_checkout *checkout)
+{
+	static const char *const names[] = {COMPOSE_DEFAULT_FILE, "compose.yml",
+					    "docker-compose.yml", "docker-compose.yaml"};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		const char *why = strmap_get(&checkout->unreadable, names[i]);
+
+		if (!why || *why)
+			return names[i];
+	}
+	return COMPOSE_DEFAULT_FILE;
+}
+
 static int source_read(const char *path, struct buf *ret, void *data, struct err *e)
 {
-	const struct source_files *files = data;
+	struct source_files *files = data;
 	const char *name = source_name(files, path);
 	const struct compose_binary *binary;
 	int rc;
 
+	if (!name && files->source->checkout)
+		return checkout_file_lacks(files, path, e);
 	if (!name)
 		return err_set(e, -ENOENT, "it is not among the request's files");
 	binary = MAP_GET(&files->source->binary_files, name);
@@ -110,31 +141,38 @@ int compose_reading_write(const char *name, const struct compose_source *source,
 	auto_free char *directory =
 		str_is_set(source->directory) ? compose_file_key("/", source->directory) : NULL;
 	struct source_files files = {.source = source, .cwd = directory ? directory : "."};
+	const struct compose_checkout *checkout = source->checkout;
 	CLEANUP(strs_done) struct strs usual = {0};
-	const struct compose_input in = {
-		.files = source->compose_files.n ? &source->compose_files : &usual,
-		.profiles = &source->profiles,
-		.env = &source->variables,
-		.cwd = files.cwd,
-		.keeps_secrets = true,
-		.builds = source->built ? COMPOSE_BUILDS_DONE : COMPOSE_BUILDS_IGNORED,
-		.read = source_read,
-		.data = &files};
+	const struct compose_input in = {.files = source->compose_files.n ? &source->compose_files
+									  : &usual,
+					 .profiles = &source->profiles,
+					 .env = &source->variables,
+					 .cwd = files.cwd,
+					 .keeps_secrets = !checkout,
+					 .checkout = checkout != NULL,
+					 .builds = checkout && checkout->build ? COMPOSE_BUILDS_READ
+						   : source->built             ? COMPOSE_BUILDS_DONE
+								   : COMPOSE_BUILDS_IGNORED,
+					 .read = source_read,
+					 .data = &files};
 	CLEANUP(compose_project_done) struct compose_project p = {0};
 	CLEANUP(compose_reading_done) struct compose_reading r = {0};
 	CLEANUP(stack_done) struct stack stack = {0};
 	struct err e = ERR_INIT;
 
-	strs_add(&usual, COMPOSE_DEFAULT_FILE);
+	strs_add(&usual, checkout ? checkout_file_default(checkout) : COMPOSE_DEFAULT_FILE);
 	if (source_index(&files, &e) < 0 || compose_load(&in, &p, &e) < 0)
 		compose_problem(&p, NULL, "%s", err_text(&e));
 	else
 		stack_make(&p, name, &stack);
+	if (in.builds == COMPOSE_BUILDS_READ && !p.problems.n)
+		checkout_builds_make(&p, &stack, &r);
+	r.missing = files.missing;
 	STRS_EACH (text, &p.problems)
 		*LIST_ADD(&r.errors) = message_split(&files, text);
 	STRS_EACH (text, &p.warnings)
 		*LIST_ADD(&r.warnings) = message_split(&files, text);
-	if (!r.errors.n) {
+	if (!r.errors.n && !r.missing.n) {
 		compose_source_make(&p, &stack, directory, SOURCE_WITHOUT_SECRETS, &r.source);
 		stack_positions(&p, &stack, &r);
 		LIST_EACH (at, &r.positions)

@@ -62,23 +62,29 @@ static bool is_map(struct compose_project *p, const struct compose_node *n)
 	return n->type == COMPOSE_MAP;
 }
 
-#define SERVICE_CONTEXT "service:"
-
 const char *compose_context_service(const char *text)
 {
-	size_t n = strlen(SERVICE_CONTEXT);
+	size_t n = strlen(COMPOSE_SERVICE_CONTEXT);
 
-	return strncmp(text, SERVICE_CONTEXT, n) == 0 ? text + n : NULL;
+	return strncmp(text, COMPOSE_SERVICE_CONTEXT, n) == 0 ? text + n : NULL;
 }
 
 bool compose_context_is_path(const char *text)
 {
-	static const char *const others[] = {"git@", "github.com/", SERVICE_CONTEXT};
+	static const char *const others[] = {"git@", "github.com/", COMPOSE_SERVICE_CONTEXT};
 
 	for (size_t i = 0; i < ARRAY_LEN(others); i++)
 		if (strncmp(text, others[i], strlen(others[i])) == 0)
 			return false;
 	return !strstr(text, "://");
+}
+
+/* A path that stays relative starts with "./", so that it is not taken for another kind. */
+static char *context_path(struct compose_project *p, const struct compose_node *n, const char *text)
+{
+	auto_free char *path = compose_path(p, n, text);
+
+	return xasprintf("%s%s", *path == '/' ? "" : "./", path);
 }
 
 /* Returns the context that `n` names, with a path made absolute, or NULL. */
@@ -87,7 +93,7 @@ static char *context_read(struct compose_project *p, const struct compose_node *
 	auto_free char *text = NULL;
 
 	compose_text(p, n, &text);
-	return text && compose_context_is_path(text) ? compose_path(p, n, text) : TAKE_PTR(text);
+	return text && compose_context_is_path(text) ? context_path(p, n, text) : TAKE_PTR(text);
 }
 
 static STACK_KEY(key_context)
@@ -231,7 +237,7 @@ static void section_read(struct compose_project *p, const struct compose_node *n
 {
 	compose_keys(p, n, build_keys, ARRAY_LEN(build_keys), b);
 	if (!b->context)
-		b->context = compose_path(p, n, ".");
+		b->context = context_path(p, n, ".");
 	if (b->dockerfile && b->dockerfile_inline)
 		compose_problem(p, n, "build cannot have both dockerfile and dockerfile_inline");
 	/* The builder would request the other service's image from a registry. */

@@ -80,6 +80,12 @@ static char *bind_source(struct compose_project *p, const struct compose_node *n
 	if (lacks_home && *path == '/')
 		compose_warn(p, n, "the variable HOME is not set, so the bind source %s means %s",
 			     text, path);
+	else if (*path != '/' && p->in->checkout)
+		compose_problem(
+			p, n,
+			"cannot mount %s: the nodes do not have the repository's files; use "
+			"a config for a file, or copy the files into an image",
+			text);
 	else if (lacks_home)
 		compose_problem(p, n,
 				"cannot resolve the bind source %s: the variable HOME is not set; "

@@ -13,7 +13,7 @@
 #define STACK_LABEL "com.docker.stack.namespace"
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
-/* A service's `build` section. Local paths are absolute. */
+/* A service's `build` section. Local paths are absolute, or start with "./". */
 struct stack_build {
 	char *service;    /* its key in the file */
 	struct strs tags; /* the first is the service's image */

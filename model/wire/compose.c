@@ -13,6 +13,12 @@ static const struct field compose_binary_fields[] = {
 	FIELD_BYTES(struct compose_binary, 0, data, "Data", 0)};
 static TABLE_DEFINE(compose_binary, compose_binary_fields, .transparent = true);
 
+static const struct field compose_checkout_fields[] = {
+	FIELD_BOOL(struct compose_checkout, 0, build, "Build", 0),
+	FIELD_STRMAP(struct compose_checkout, 0, unreadable, "Unreadable", 0),
+};
+static TABLE_DEFINE(compose_checkout, compose_checkout_fields);
+
 #define T struct compose_source
 static const struct field compose_source_fields[] = {
 	FIELD_STRS(T, 0, compose_files, "ComposeFiles", FIELD_OMIT),
@@ -22,9 +28,17 @@ static const struct field compose_source_fields[] = {
 	FIELD_STRS(T, 0, profiles, "Profiles", FIELD_OMIT),
 	FIELD_STR(T, 0, directory, "Directory", FIELD_OMIT),
 	FIELD_BOOL(T, 0, built, "Built", FIELD_OMIT),
+	FIELD_PTR(T, 0, checkout, "Checkout", FIELD_OMIT, compose_checkout), /* must be last */
 };
 #undef T
-TABLE_DEFINE(compose_source, compose_source_fields);
+const struct table compose_source_table = {.name = "compose_source",
+					   .fields = compose_source_fields,
+					   .n_fields = ARRAY_LEN(compose_source_fields) - 1,
+					   .size = sizeof(struct compose_source)};
+const struct table compose_reader_input_table = {.name = "compose_reader_input",
+						 .fields = compose_source_fields,
+						 .n_fields = ARRAY_LEN(compose_source_fields),
+						 .size = sizeof(struct compose_source)};
 
 #define T struct compose_message
 static const struct field compose_message_fields[] = {
@@ -66,6 +80,18 @@ static const struct field compose_follower_fields[] = {
 };
 static TABLE_DEFINE(compose_follower, compose_follower_fields);
 
+#define T struct compose_build
+static const struct field compose_build_fields[] = {
+	FIELD_STR(T, 0, service, "Service", FIELD_REQUIRED),
+	FIELD_STR(T, 0, tags, "Tags", FIELD_REQUIRED),
+	FIELD_STRMAP(T, 0, options, "Options", 0),
+	FIELD_STRS(T, 0, entitlements, "Entitlements", 0),
+	FIELD_STR(T, 0, dockerfile_inline, "DockerfileInline", FIELD_OMIT),
+	FIELD_LIST(T, 0, secrets, "Secrets", 0, compose_blob),
+};
+#undef T
+static TABLE_DEFINE(compose_build, compose_build_fields);
+
 #define T struct compose_reading
 static const struct field compose_reading_fields[] = {
 	FIELD_LIST(T, 0, errors, "Errors", 0, compose_message),
@@ -80,6 +106,9 @@ static const struct field compose_reading_fields[] = {
 	FIELD_LIST(T, 0, one_shots, "OneShots", 0, service_spec),
 	FIELD_LIST(T, 0, positions, "Positions", 0, compose_position),
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
+	FIELD_STRS(T, 0, missing, "Missing", FIELD_OMIT),
+	FIELD_LIST(T, 0, builds, "Builds", FIELD_OMIT, compose_build),
+	FIELD_STRS(T, 0, built_images, "BuiltImages", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(compose_reading, compose_reading_fields);
@@ -124,6 +153,9 @@ void compose_reading_done(struct compose_reading *r)
 {
 	LIST_EACH (secret, &r->secrets)
 		bytes_wipe(&secret->data);
+	LIST_EACH (b, &r->builds)
+		LIST_EACH (secret, &b->secrets)
+			bytes_wipe(&secret->data);
 	table_done(&compose_reading_table, r);
 }
 

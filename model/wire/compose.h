@@ -18,6 +18,15 @@ struct compose_binary {
 	struct bytes data;
 };
 
+/*
+ * Makes a source a part of a git checkout, with paths relative to its root. The reader has no
+ * files, so it lists those that it lacks, and the daemon runs it again with them.
+ */
+struct compose_checkout {
+	bool build;
+	struct strmap unreadable; /* the reason for each path, or "" if there is no such file */
+};
+
 struct compose_source {
 	struct strs compose_files; /* in merge order; empty means COMPOSE_DEFAULT_FILE */
 	struct strmap files;       /* by path */
@@ -26,8 +35,10 @@ struct compose_source {
 	struct strs profiles;
 	char *directory; /* the base of relative paths; without it, relative binds are errors */
 	bool built;      /* the client builds the images of the `build` sections */
+	struct compose_checkout *checkout; /* borrowed; may be NULL */
 };
-extern const struct table compose_source_table;
+/* Only the second has `checkout`, which is not a part of the API. */
+extern const struct table compose_source_table, compose_reader_input_table;
 
 /* Adds a file: to `files` if it is UTF-8 without NUL bytes, and otherwise to `binary_files`. */
 void compose_source_add(struct compose_source *s, const char *path, const void *p, size_t n);
@@ -68,6 +79,22 @@ struct compose_follower {
 	char *dependency;
 };
 
+/* The name of the builder's directory that has only a build's `dockerfile_inline`. */
+#define COMPOSE_INLINE_DIRECTORY "dockerfile"
+/* An option with this prefix names a context, and a value with the next one a service's image. */
+#define COMPOSE_CONTEXT_OPTION "context:"
+#define COMPOSE_SERVICE_CONTEXT "service:"
+
+/* A build from a checkout. The builder's other directories are named by their paths in it. */
+struct compose_build {
+	char *service;
+	char *tags;            /* separated by commas */
+	struct strmap options; /* the attributes of the Dockerfile frontend */
+	struct strs entitlements;
+	char *dockerfile_inline;
+	LIST_OF(struct compose_blob) secrets;
+};
+
 /* If there are errors, only they and the warnings are set. */
 struct compose_reading {
 	LIST_OF(struct compose_message) errors, warnings;
@@ -80,6 +107,11 @@ struct compose_reading {
 	LIST_OF(struct service_spec) one_shots; /* those that became jobs, as they were before */
 	LIST_OF(struct compose_position) positions;
 	struct compose_source source; /* the parts that are used, without secret values */
+
+	/* These are only for a checkout. */
+	struct strs missing; /* files that the reader needs; if there are any, ignore the rest */
+	LIST_OF(struct compose_build) builds; /* each after those whose images it uses */
+	struct strs built_images;             /* as the services name them */
 };
 extern const struct table compose_reading_table;
 

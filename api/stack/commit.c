@@ -1,0 +1,385 @@
+/*
+ * Deploying one commit. See commit.h.
+ *
+ * Its steps are the checkout, the files, the images and the request, one at a time. Those that
+ * cannot be cancelled at once set `busy`, and free a cancelled deployment when they end.
+ */
+#include "api/stack/commit.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "agent/engine/engine_build.h"
+#include "agent/engine/engine_git.h"
+#include "api/error.h"
+#include "api/stack/change.h"
+#include "api/stack/commit_build.h"
+#include "base/file.h"
+#include "base/fs/below.h"
+#include "base/limits/commit.h"
+#include "base/limits/compose.h"
+#include "base/log.h"
+#include "model/swarm/stack_follow.h"
+
+#define COMMIT_VARIABLE "SHOAL_GIT_COMMIT"
+
+struct commit_deploy {
+	struct stack_change change;
+	struct manager *manager;
+	struct caller caller;
+	commit_done_fn done;
+	void *arg;
+
+	struct git_checkout *checkout;
+	struct compose_source source;
+	struct compose_checkout files;
+	size_t space;       /* bytes that further files may have */
+	unsigned readings;  /* so far */
+	struct err failure; /* of the host, while it read the files */
+
+	bool busy;
+	struct git_run *git;
+	struct commit_builds *builds;
+	struct manager_call *call;
+};
+
+/* ---- The end ---- */
+
+static void deploy_free(struct commit_deploy *d)
+{
+	if (d->change.token)
+		object_unref(&d->change.token->o);
+	stack_change_done(&d->change);
+	table_done(&caller_table, &d->caller);
+	engine_git_release(d->checkout);
+	compose_source_done(&d->source);
+	strmap_done(&d->files.unreadable);
+	free(d);
+}
+
+static void deploy_end(struct commit_deploy *d, enum commit_outcome outcome, int code,
+		       const char *message)
+{
+	const struct stack_result *stack = &d->change.result;
+
+	d->done(d->arg,
+		&(struct commit_result){.outcome = outcome,
+					.subject = d->checkout ? d->checkout->subject : NULL,
+					.code = code,
+					.message = message,
+					.stack = stack->etag || stack->errors.n ? stack : NULL});
+	deploy_free(d);
+}
+
+/* Returns whether an error is due to this host, the swarm or a server, and not to the commit. */
+static bool error_may_pass(int code)
+{
+	static const int codes[] = {ECONNRESET, EDQUOT,    EIO,       EMFILE, ENFILE,
+				    ENOMEM,     EREMOTEIO, ESHUTDOWN, ESTALE};
+
+	for (size_t i = 0; i < ARRAY_LEN(codes); i++)
+		if (codes[i] == -code)
+			return true;
+	return api_error_status(code) == 503;
+}
+
+static void deploy_fail(struct commit_deploy *d, int code, const char *message)
+{
+	deploy_end(d, error_may_pass(code) ? COMMIT_RETRY : COMMIT_FAILED, code, message);
+}
+
+static void deploy_fail_with_errors(struct commit_deploy *d, int code)
+{
+	auto_buf text = BUF_INIT(SIZE_MAX);
+
+	stack_errors_write(&d->change, &text);
+	deploy_fail(d, code, buf_text(&text));
+}
+
+/* Ends a step that has set `busy`. Returns false if the deployment was cancelled, and frees it. */
+static bool deploy_resume(struct commit_deploy *d)
+{
+	d->busy = false;
+	if (!d->change.cancelled)
+		return true;
+	deploy_free(d);
+	return false;
+}
+
+/* ---- The request ---- */
+
+/* Ends the deployment and returns false if the leader has refused the request. */
+static bool result_accept(struct commit_deploy *d, int status, const struct stack_result *result,
+			  const struct err *e)
+{
+	if (status < 0) {
+		deploy_fail(d, status, err_text(e));
+	} else if (!result) {
+		deploy_fail(d, -EINPROGRESS, "the leader has sent no result");
+	} else if (result->errors.n) {
+		table_copy(&stack_result_table, &d->change.result, result);
+		LIST_EACH (note, &result->errors)
+			stack_message_add(&d->change, note);
+		deploy_fail_with_errors(d, result->errors.v[0].code);
+	} else {
+		return true;
+	}
+	return false;
+}
+
+static struct control_request request_of(struct commit_deploy *d)
+{
+	return (struct control_request){
+		.op = CONTROL_STACK_APPLY, .stack = &d->change.request, .caller = &d->caller};
+}
+
+static void request_committed(void *arg, int status, const struct control_answer *answer,
+			      const struct err *e)
+{
+	struct commit_deploy *d = arg;
+	struct stack_change *c = &d->change;
+
+	if (!result_accept(d, status, status < 0 ? NULL : answer->stack, e))
+		return;
+	table_copy(&stack_result_table, &c->result, answer->stack);
+	LIST_EACH (note, &c->result.warnings)
+		stack_message_add(c, note);
+	LIST_EACH (m, &c->reading.warnings)
+		log_warn("stack %s, commit %.12s: %s:%u: %s", c->request.name,
+			 strmap_get(&d->source.variables, COMMIT_VARIABLE), m->file ? m->file : "-",
+			 m->line, m->message);
+	deploy_end(d, COMMIT_DEPLOYED, 0, NULL);
+}
+
+static void request_send(struct commit_deploy *d)
+{
+	const struct control_request request = request_of(d);
+	struct manager_call *call = manager_control(d->manager, &request, request_committed, d);
+
+	if (call)
+		d->call = call;
+}
+
+/* ---- Images ---- */
+
+static void images_built(void *arg, int status, const char *message)
+{
+	struct commit_deploy *d = arg;
+
+	d->builds = NULL;
+	if (!deploy_resume(d))
+		return;
+	if (status < 0)
+		deploy_fail(d, status, message);
+	else
+		request_send(d);
+}
+
+/* Tries the request on a copy of the store, so that one that will be refused moves no tag. */
+static bool request_try(struct commit_deploy *d)
+{
+	const struct control_request request = request_of(d);
+	struct plan *plan = NULL;
+	struct err e = ERR_INIT;
+	int rc = plan_new(manager_store(d->manager), manager_now_ns(d->manager), &plan, &e);
+	bool accepted;
+
+	if (rc == 0) {
+		plan_set_caller(plan, &d->caller);
+		d->change.request.tags = STACK_TAGS_UNKNOWN;
+		rc = plan_request(plan, &request, &e);
+		d->change.request.tags = STACK_TAGS_UNCHECKED;
+	}
+	accepted = result_accept(d, rc, rc < 0 ? NULL : plan_stack_result(plan), &e);
+	plan_free(plan);
+	return accepted;
+}
+
+static void images_resolved(struct stack_change *c, const struct err *e)
+{
+	struct commit_deploy *d = container_of(c, struct commit_deploy, change);
+
+	if (!deploy_resume(d))
+		return;
+	if (e) {
+		deploy_fail(d, e->code, err_text(e));
+	} else if (!c->reading.builds.n) {
+		request_send(d);
+	} else if (c->token && c->token->spec.role != ACCESS_ADMIN) {
+		deploy_fail(d, -EACCES, "cannot build the images: that needs the role admin");
+	} else if (request_try(d)) {
+		d->busy = true;
+		d->builds = commit_builds_start(
+			&(struct commit_builds_config){.loop = engine_loop(c->engine),
+						       .builder = engine_builder(c->engine),
+						       .checkout = d->checkout->dir,
+						       .reading = &c->reading,
+						       .limit_s = LIMIT_COMMIT_BUILD_S,
+						       .done = images_built,
+						       .arg = d});
+	}
+}
+
+static void images_resolve(struct commit_deploy *d)
+{
+	struct stack_change *c = &d->change;
+
+	stack_request_fill(c, manager_store(d->manager));
+	STRS_EACH (image, &c->reading.built_images)
+		strmap_set(&c->images.pinned, image, image);
+	d->busy = true;
+	stack_images_resolve(c, manager_store(d->manager));
+}
+
+/* ---- The files ---- */
+
+static void reader_start(struct commit_deploy *d);
+
+static void file_add(struct commit_deploy *d, const char *path)
+{
+	auto_buf content = BUF_SECRET(d->space);
+	auto_close int fd = open_below_links(d->checkout->dir, path, O_RDONLY);
+	int rc = fd < 0 ? fd : file_read_fd(fd, &content);
+
+	if (rc == 0) {
+		compose_source_add(&d->source, path, content.p, content.len);
+		d->space -= content.len;
+	} else if (error_may_pass(rc)) {
+		(void)err_code(&d->failure, rc, "cannot read %s in the checkout", path);
+	} else {
+		strmap_set(&d->files.unreadable, path,
+			   rc == -ENOENT     ? ""
+			   : rc == -EXDEV    ? "it is outside the repository"
+			   : rc == -EMSGSIZE ? "the stack's files are too large; split the stack"
+					     : strerror(-rc));
+	}
+}
+
+/* Runs on the thread pool. */
+static void files_add(void *arg)
+{
+	struct commit_deploy *d = arg;
+
+	STRS_EACH (path, &d->change.reading.missing)
+		file_add(d, path);
+}
+
+static void files_added(void *arg)
+{
+	struct commit_deploy *d = arg;
+
+	if (deploy_resume(d))
+		reader_start(d);
+}
+
+static void reader_ended(void *arg, struct compose_reading *reading, const struct err *e)
+{
+	struct commit_deploy *d = arg;
+	struct stack_change *c = &d->change;
+
+	c->reader = NULL;
+	if (!reading) {
+		deploy_fail(d, e->code, err_text(e));
+		return;
+	}
+	compose_reading_done(&c->reading);
+	c->reading = *reading;
+	*reading = (struct compose_reading){0};
+	if (c->reading.missing.n) {
+		d->busy = true;
+		engine_work(c->engine, files_add, files_added, d);
+	} else if (c->reading.errors.n) {
+		deploy_fail_with_errors(d, -EINVAL);
+	} else {
+		images_resolve(d);
+	}
+}
+
+static void reader_start(struct commit_deploy *d)
+{
+	struct stack_change *c = &d->change;
+	struct err *e = &d->failure;
+
+	if (d->readings++ == LIMIT_COMMIT_READINGS)
+		(void)err_set(e, -E2BIG,
+			      "cannot read the Compose files: they include or extend about %u or "
+			      "more others; merge some",
+			      LIMIT_COMMIT_READINGS);
+	if (e->code || compose_reader_start(engine_loop(c->engine), c->request.name, &d->source,
+					    reader_ended, d, &c->reader, e) < 0)
+		deploy_fail(d, e->code, err_text(e));
+}
+
+/* ---- The checkout ---- */
+
+static void checked_out(void *arg, const struct git_result *result)
+{
+	struct commit_deploy *d = arg;
+	const struct control_request request = request_of(d);
+	int rc = result->status;
+	struct err e = ERR_INIT;
+
+	d->git = NULL;
+	d->checkout = result->checkout;
+	if (rc < 0) {
+		deploy_end(d, rc == -EFBIG || rc == -ENOTSUP ? COMMIT_FAILED : COMMIT_RETRY, rc,
+			   err_text(result->error));
+		return;
+	}
+	if (d->change.request.commit)
+		str_set(&d->change.request.commit->subject, d->checkout->subject);
+	if (control_caller_check(manager_store(d->manager), &request, manager_now_ns(d->manager),
+				 &e) < 0)
+		deploy_fail(d, e.code, err_text(&e));
+	else
+		reader_start(d);
+}
+
+struct commit_deploy *commit_deploy_start(const struct commit_order *order, commit_done_fn done,
+					  void *arg)
+{
+	const char *token_id = order->caller->token;
+	const struct object *token =
+		store_get(manager_store(order->manager), KIND_TOKEN, str_or_empty(token_id));
+	struct git_request git = {.url = order->url,
+				  .branch = order->branch,
+				  .commit = order->commit,
+				  .credential = order->credential};
+	struct commit_deploy *d = xcalloc(1, sizeof *d);
+
+	/* A commit changes the content of configs, and leaves the images that it does not change.
+	 */
+	d->change = (struct stack_change){
+		.engine = order->engine,
+		.token = token ? (const struct access_token *)object_ref(token) : NULL,
+		.rotate = true,
+		.resolve = STACK_RESOLVE_CHANGED,
+		.resolved = images_resolved};
+	table_copy(&stack_request_table, &d->change.request, order->request);
+	table_copy(&caller_table, &d->caller, order->caller);
+	d->manager = order->manager;
+	d->done = done;
+	d->arg = arg;
+	d->space = LIMIT_READER_INPUT;
+	d->files.build = order->build;
+	d->source.checkout = &d->files;
+	if (str_is_set(order->file))
+		strs_add(&d->source.compose_files, order->file);
+	strmap_set(&d->source.variables, COMMIT_VARIABLE, order->commit);
+	git.scoped = token_id && (!token || access_is_scoped(d->change.token));
+	d->git = engine_git_checkout(order->engine, &git, checked_out, d);
+	return d;
+}
+
+void commit_deploy_cancel(struct commit_deploy *d)
+{
+	if (!d)
+		return;
+	d->change.cancelled = true;
+	engine_git_cancel(d->git);
+	compose_reader_cancel(d->change.reader);
+	commit_builds_cancel(d->builds);
+	manager_cancel(d->call);
+	if (!d->busy)
+		deploy_free(d);
+}

@@ -1,0 +1,283 @@
+/*
+ * Building the images of a commit. See commit_build.h.
+ *
+ * This file is the builder's client: it serves directories from the checkout, and secrets from the
+ * reading.
+ */
+#include "api/stack/commit_build.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <string.h>
+
+#include "base/crypt/secret_memory.h"
+#include "base/file.h"
+#include "base/filesync/loopback.h"
+#include "base/fs/below.h"
+#include "base/limits/commit.h"
+#include "base/str.h"
+#include "base/text/utf8.h"
+#include "builder/buildkit/options.h"
+#include "model/buildkit/attrs.h"
+
+struct service_build {
+	struct commit_builds *all;
+	const struct compose_build *spec;
+	struct build_client client;
+	struct build *build;
+	LIST_OF(struct buf) logs; /* the end of each vertex's output, by its ID */
+	char *failed_step;
+	unsigned failed_id;
+};
+
+struct commit_builds {
+	struct commit_builds_config config;
+	struct cancel cancel;
+	uv_timer_t deadline;
+	uv_async_t finished;
+	bool expired;
+	/* The thread owns these while it runs. */
+	struct err e;
+	struct buf details;
+	struct service_build services[];
+};
+
+/* ---- The client ---- */
+
+static int client_sync(const struct build_client *c, const char *mount,
+		       const struct filesync_filter *filter, const struct filesync_target *target,
+		       struct cancel *cancel, struct err *e)
+{
+	const struct service_build *b = c->arg;
+	const char *text = b->spec->dockerfile_inline;
+	auto_close int dir = -1;
+
+	if (text && strcmp(mount, COMPOSE_INLINE_DIRECTORY) == 0) {
+		int rc = file_write_unsynced(target->dir, "Dockerfile", text, strlen(text), 0600);
+
+		return rc < 0 ? err_code(e, rc, "cannot store dockerfile_inline") : 0;
+	}
+	dir = open_below_links(b->all->config.checkout, mount, O_RDONLY | O_DIRECTORY);
+	if (dir == -EXDEV)
+		return err_set(e, dir, "the context %s leads out of the repository", mount);
+	if (dir < 0)
+		return err_code(e, dir, "cannot open the context %s", mount);
+	return filesync_copy(dir, filter, target, e);
+}
+
+static int client_secret(const struct build_client *c, const char *id, struct cancel *cancel,
+			 struct bytes *ret, struct err *e)
+{
+	const struct service_build *b = c->arg;
+
+	LIST_EACH (secret, &b->spec->secrets)
+		if (strcmp(secret->name, id) == 0) {
+			size_t n = secret->data.n;
+
+			*ret = (struct bytes){n ? secret_copy(secret->data.p, n) : NULL, n};
+			return 0;
+		}
+	return err_set(e, -ENOENT, "secret %.100s: not found", id);
+}
+
+static void sink_vertex(void *arg, const struct build_vertex *v)
+{
+	struct service_build *b = arg;
+
+	if (v->error && !b->failed_step && strcmp(v->error, "context canceled") != 0) {
+		b->failed_step = xstrdup(v->name);
+		b->failed_id = v->id;
+	} else if (v->completed_ns && v->id < b->logs.n) {
+		buf_done(&b->logs.v[v->id]);
+	}
+}
+
+static void sink_log(void *arg, const struct build_vertex *v, enum build_log_stream stream,
+		     const void *p, size_t n)
+{
+	struct service_build *b = arg;
+	const unsigned char *bytes = p;
+	struct buf *log;
+
+	while (b->logs.n <= v->id)
+		*LIST_ADD(&b->logs) = BUF_INIT((size_t)2 * LIMIT_COMMIT_LOG);
+	log = &b->logs.v[v->id];
+	for (size_t i = n - MIN_OF(n, LIMIT_COMMIT_LOG); i < n; i++)
+		(void)buf_addc(log, iscntrl(bytes[i]) && bytes[i] != '\n' ? ' ' : (char)bytes[i]);
+	if (log->len > LIMIT_COMMIT_LOG)
+		buf_shift(log, log->len - LIMIT_COMMIT_LOG);
+}
+
+/* ---- The thread ---- */
+
+/* Stores the image under `tags`, which may be NULL, and adds the exporter's response to `ret`. */
+static int image_store(const struct service_build *b, const char *tags, struct strmap *ret,
+		       struct err *e)
+{
+	struct strmap_entry name = {(char *)"name", (char *)tags};
+	struct build_target store = {(char *)"moby", {&name, tags != NULL}};
+
+	return build_export(b->build, &(struct build_exports){.outputs.list = {&store, 1}}, ret, e);
+}
+
+/* Replaces "service:NAME" with that image's ID, because its tag still names the previous one. */
+static int context_resolve(const struct service_build *b, char **source, struct err *e)
+{
+	CLEANUP(strmap_done) struct strmap response = {0};
+	const struct service_build *other = b->all->services;
+
+	if (!str_has_prefix(*source, COMPOSE_SERVICE_CONTEXT))
+		return 0;
+	while (other < b &&
+	       strcmp(other->spec->service, *source + strlen(COMPOSE_SERVICE_CONTEXT)) != 0)
+		other++;
+	if (other == b)
+		return err_set(e, -EINVAL, "the context %s has not been built", *source);
+	if (image_store(other, NULL, &response, e) < 0)
+		return e->code;
+	free(*source);
+	*source = xasprintf("docker-image://%s",
+			    strmap_get(&response, "containerimage.config.digest"));
+	return 0;
+}
+
+static int service_solve(struct service_build *b, struct err *e)
+{
+	static const struct build_client_ops ops = {.sync = client_sync, .secret = client_secret};
+	const struct bk_solve_request solve = {.frontend = (char *)BK_FRONTEND_DOCKERFILE,
+					       .frontend_attrs = b->spec->options,
+					       .entitlements = b->spec->entitlements};
+	struct build_request request = {0};
+	const struct build_options options = {
+		.request = &request,
+		.client = &b->client,
+		.sink = {.vertex = sink_vertex, .log = sink_log, .arg = b},
+		.cancel = &b->all->cancel};
+	const struct build_result *result;
+	/* This only checks the entitlements, since there are no exports. */
+	int rc = options_read_exports(&solve, &(struct build_exports){0}, e);
+
+	b->client = (struct build_client){.ops = &ops, .arg = b};
+	if (rc == 0)
+		rc = options_read_request(&solve, NULL, &request, e);
+	request.run.allow_insecure = false; /* the reader refuses it, but is not trusted */
+	LIST_EACH (context, &request.contexts)
+		rc = rc < 0 ? rc : context_resolve(b, &context->value, e);
+	if (rc == 0)
+		rc = build_new(b->all->config.builder, &options, &b->build, e);
+	table_done(&build_request_table, &request);
+	return rc < 0 ? rc : build_solve(b->build, &result, e);
+}
+
+/* Describes where a build has failed, and why. */
+static void failure_describe(const struct service_build *b, int rc)
+{
+	const struct build_failure at =
+		b->build ? build_failure(b->build) : (struct build_failure){0};
+	struct buf *ret = &b->all->details;
+	struct err *e = &b->all->e;
+
+	e->code = at.exit_code ? -ENOEXEC : rc;
+	(void)buf_addf(ret, "cannot build the service %.100s: ", b->spec->service);
+	if (at.filename && at.lines.first)
+		(void)buf_addf(ret, "%.200s:%u: ", at.filename, at.lines.first);
+	(void)buf_adds(ret, err_text(e));
+	if (b->failed_step)
+		(void)buf_addf(ret, "\n> %.200s", b->failed_step);
+	if (b->failed_id < b->logs.n && b->logs.v[b->failed_id].len)
+		(void)buf_addf(ret, "\n%s", buf_text(&b->logs.v[b->failed_id]));
+	while (ret->p[ret->len - 1] == '\n')
+		buf_cut(ret, ret->len - 1);
+}
+
+static void builds_thread(void *arg, struct cancel *stopping)
+{
+	CLEANUP(strmap_done) struct strmap response = {0};
+	struct commit_builds *all = arg;
+	struct service_build *b, *end = all->services + all->config.reading->builds.n;
+	int rc = 0;
+
+	for (b = all->services; rc == 0 && b < end; b++)
+		rc = service_solve(b, &all->e);
+	if (rc == 0)
+		for (b = all->services; rc == 0 && b < end; b++)
+			rc = image_store(b, b->spec->tags, &response, &all->e);
+	if (rc < 0)
+		failure_describe(b - 1, rc);
+	else
+		all->e = ERR_INIT;
+	for (b = all->services; b < end; b++) {
+		build_free(b->build);
+		LIST_EACH (log, &b->logs)
+			buf_done(log);
+		free(b->logs.v);
+		free(b->failed_step);
+	}
+	(void)uv_async_send(&all->finished);
+}
+
+/* ---- The event loop ---- */
+
+static void builds_closed(uv_handle_t *handle)
+{
+	struct commit_builds *all = container_of(handle, struct commit_builds, deadline);
+
+	cancel_done(&all->cancel);
+	buf_done(&all->details);
+	free(all);
+}
+
+static void finished_closed(uv_handle_t *handle)
+{
+	struct commit_builds *all = container_of(handle, struct commit_builds, finished);
+
+	uv_close((uv_handle_t *)&all->deadline, builds_closed);
+}
+
+static void builds_finished(uv_async_t *handle)
+{
+	struct commit_builds *all = container_of(handle, struct commit_builds, finished);
+	auto_free char *message =
+		utf8_repair(all->details.len ? buf_text(&all->details) : err_text(&all->e));
+	auto_free char *late = xasprintf("the builds take longer than %u seconds; build the images "
+					 "elsewhere, and push them\n%s",
+					 all->config.limit_s, message);
+	bool expired = all->expired && all->e.code < 0;
+
+	uv_close((uv_handle_t *)handle, finished_closed);
+	all->config.done(all->config.arg, expired ? -ETIME : all->e.code, expired ? late : message);
+}
+
+static void builds_expired(uv_timer_t *timer)
+{
+	struct commit_builds *all = container_of(timer, struct commit_builds, deadline);
+
+	all->expired = true;
+	cancel_signal(&all->cancel);
+}
+
+struct commit_builds *commit_builds_start(const struct commit_builds_config *config)
+{
+	size_t n = config->reading->builds.n;
+	struct commit_builds *all = xcalloc(1, sizeof *all + n * sizeof *all->services);
+
+	all->config = *config;
+	all->details = BUF_INIT(SIZE_MAX);
+	for (size_t i = 0; i < n; i++)
+		all->services[i] =
+			(struct service_build){.all = all, .spec = &config->reading->builds.v[i]};
+	cancel_init(&all->cancel);
+	if (uv_async_init(config->loop, &all->finished, builds_finished) < 0)
+		abort(); /* the loop already has the descriptor that this needs */
+	(void)uv_timer_init(config->loop, &all->deadline);
+	(void)uv_timer_start(&all->deadline, builds_expired, (uint64_t)config->limit_s * 1000, 0);
+	if (builder_spawn(config->builder, builds_thread, all, &all->e) < 0)
+		(void)uv_async_send(&all->finished);
+	return all;
+}
+
+void commit_builds_cancel(struct commit_builds *all)
+{
+	if (all)
+		cancel_signal(&all->cancel);
+}
