@@ -79,7 +79,8 @@ void progress_status(struct build_progress *p, struct build_vertex *v, struct bu
 	if (!s->started_ns)
 		s->started_ns = clock_wall_ns();
 	(void)pthread_mutex_lock(&p->lock);
-	p->sink.status(p->sink.arg, v, s);
+	if (p->sink.status)
+		p->sink.status(p->sink.arg, v, s);
 	(void)pthread_mutex_unlock(&p->lock);
 }
 
@@ -106,6 +107,7 @@ void progress_log(struct build_progress *p, struct build_vertex *v, enum build_l
 void progress_warn(struct build_progress *p, struct build_vertex *v, const struct build_warning *w)
 {
 	(void)pthread_mutex_lock(&p->lock);
-	p->sink.warning(p->sink.arg, v, w);
+	if (p->sink.warning)
+		p->sink.warning(p->sink.arg, v, w);
 	(void)pthread_mutex_unlock(&p->lock);
 }

@@ -47,6 +47,7 @@ struct build_warning {
 	const char *filename, *text; /* of the Dockerfile; may be NULL */
 };
 
+/* `status` and `warning` may be NULL. */
 struct build_sink {
 	/* Called when a vertex is announced, starts and completes. */
 	void (*vertex)(void *arg, const struct build_vertex *v);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/str.h"
 
 void bk_attr_set(struct bk_solve_request *r, const char *prefix, const char *key, const char *value)
 {
