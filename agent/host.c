@@ -18,6 +18,7 @@
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_plugins.h"
 #include "agent/engine/engine_usage.h"
+#include "agent/git/checkout.h"
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"
 #include "agent/mover/mover.h"
@@ -126,7 +127,7 @@ struct sweep {
 	struct job job;
 	struct engine *engine;
 	struct containers_left containers;
-	struct strs volumes; /* directories of volumes that were being created or removed */
+	struct strs dirs; /* checkouts, and volumes that were being created or removed */
 };
 
 static void engine_sweep_run(struct job *j)
@@ -135,12 +136,11 @@ static void engine_sweep_run(struct job *j)
 
 	j->status = image_store_sweep(s->engine->images, &j->err);
 	containers_left_remove(s->engine, &s->containers);
-	STRS_EACH (part, &s->volumes) {
+	STRS_EACH (part, &s->dirs) {
 		struct err err = ERR_INIT;
 
 		if (dir_remove(AT_FDCWD, part, &err) < 0)
-			log_warn("cannot remove leftover volume directory %s: %s", part,
-				 err_text(&err));
+			log_warn("cannot remove leftover directory %s: %s", part, err_text(&err));
 	}
 }
 
@@ -152,7 +152,7 @@ static void sweep_done(struct job *j)
 		log_warn("cannot remove unused layers: %s", err_text(&j->err));
 	engine_release(s->engine);
 	containers_left_done(&s->containers);
-	strs_done(&s->volumes);
+	strs_done(&s->dirs);
 	free(s);
 }
 
@@ -165,7 +165,8 @@ static void sweep_start(struct engine *engine)
 	s->job.run = engine_sweep_run;
 	s->job.done = sweep_done;
 	containers_left_find(engine, &s->containers);
-	volume_parts(volumes, &s->volumes);
+	volume_parts(volumes, &s->dirs);
+	checkouts_left_find(engine, &s->dirs);
 	engine_hold(engine);
 	job_start(engine->config.loop, &s->job);
 }

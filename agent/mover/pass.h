@@ -14,7 +14,7 @@
 #pragma once
 
 #include "agent/mover/errand.h"
-#include "agent/mover/tools/tool.h"
+#include "agent/tool/tool.h"
 #include "base/cancel.h"
 
 /* These numbers are on the wire. Never change them. A *message* holds two 64-bit numbers. */

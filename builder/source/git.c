@@ -15,11 +15,10 @@
 #include "base/limits/build/source.h"
 #include "builder/common/url.h"
 #include "builder/source/git_command.h"
+#include "model/value/git_remote.h"
 #include "runtime/container/root/path.h"
 
 #define WORK_TREE "repository"
-#define SHA1_DIGITS 40
-#define SHA256_DIGITS 64
 
 struct checkout {
 	struct git_url url;
@@ -28,11 +27,6 @@ struct checkout {
 	char *full_ref; /* its name on the server; NULL if the URL names the commit */
 	char *tag;      /* the ID of the annotated tag that names the commit, or NULL */
 };
-
-static bool is_object_id(const char *text, size_t n)
-{
-	return (n == SHA1_DIGITS || n == SHA256_DIGITS) && strspn(text, "0123456789abcdef") >= n;
-}
 
 /* Returns the object ID of a ref in the output of ls-remote, or NULL. */
 static char *ref_find(const char *list, const char *name, const char *suffix)
@@ -44,8 +38,8 @@ static char *ref_find(const char *list, const char *name, const char *suffix)
 		return NULL;
 	while (line > list && line[-1] != '\n')
 		line--;
-	return is_object_id(line, (size_t)(tab - line)) ? xstrndup(line, (size_t)(tab - line))
-							: NULL;
+	return git_is_object_id(line, (size_t)(tab - line)) ? xstrndup(line, (size_t)(tab - line))
+							    : NULL;
 }
 
 static void ref_forget(struct checkout *c)
@@ -63,7 +57,7 @@ static int ref_resolve(struct checkout *c, struct err *e)
 	auto_buf list = BUF_INIT(LIMIT_GIT_OUTPUT);
 	int rc;
 
-	if (is_object_id(ref, strlen(ref))) {
+	if (git_is_object_id(ref, strlen(ref))) {
 		c->commit = xstrdup(ref);
 		return 0;
 	}
@@ -127,8 +121,8 @@ static int work_tree_create(struct checkout *c, const struct cache_dir *cache, s
 	auto_free char *dir = xasprintf("%s/" WORK_TREE, cache->path);
 	auto_free char *modules = xasprintf("%s/.gitmodules", dir);
 	int rc = GIT_RUN(&c->git, cache->path, NULL, e, "init", "--quiet", "--template=",
-			 strlen(c->commit) == SHA1_DIGITS ? "--object-format=sha1"
-							  : "--object-format=sha256",
+			 strlen(c->commit) == GIT_SHA1_DIGITS ? "--object-format=sha1"
+							      : "--object-format=sha256",
 			 WORK_TREE);
 
 	if (rc == 0)

@@ -16,8 +16,6 @@
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define PATH_CHARACTERS NAME_CHARACTERS "/~+=,"
-#define SHA1_DIGITS 40
-#define SHA256_DIGITS 64
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define PEM_DASHES "-----"
@@ -107,7 +105,8 @@ int git_branch_check(const char *branch, struct err *e)
 
 bool git_is_object_id(const char *text, size_t n)
 {
-	return (n == SHA1_DIGITS || n == SHA256_DIGITS) && strspn(text, "0123456789abcdef") >= n;
+	return (n == GIT_SHA1_DIGITS || n == GIT_SHA256_DIGITS) &&
+	       strspn(text, "0123456789abcdef") >= n;
 }
 
 /* ---- Credentials ---- */

@@ -18,6 +18,8 @@
 #include "base/table/table.h"
 
 #define GIT_HOST_BYTES 256
+#define GIT_SHA1_DIGITS 40
+#define GIT_SHA256_DIGITS 64
 
 struct git_remote {
 	bool ssh;

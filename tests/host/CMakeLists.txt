@@ -21,6 +21,13 @@ if(TARGET shoal_agent)
 	add_dependencies(test-programs proxy-config-tool)
 	set_target_properties(proxy-config-tool PROPERTIES
 		RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
+	add_executable(git-tool git_tool.c)
+	target_link_libraries(git-tool PRIVATE shoal_agent)
+	target_link_options(git-tool PRIVATE -Wl,--wrap=engine_registry_settings)
+	target_compile_definitions(git-tool PRIVATE SHIM_PATH="${PROJECT_BINARY_DIR}/bin/shoal-shim")
+	add_dependencies(git-tool shoal-shim)
+	add_dependencies(test-programs git-tool)
+	set_target_properties(git-tool PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 endif()
 # leak-tool must run in any container, so it is linked statically, which rules out sanitizers.
 add_executable(leak-tool leak_tool.c)

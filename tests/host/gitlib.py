@@ -74,7 +74,8 @@ class GitRepository:
         stream += f"from {parent}\n".encode() if parent else b""
         for path, content in files.items():
             mode = {Link: "120000", Executable: "100755"}.get(type(content), "100644")
-            stream += f"D {path}\n".encode() if content is None else f"M {mode} inline {path}\n".encode() + data(content)
+            change = f"D {path}\n" if content is None else f"M {mode} inline {path}\n"
+            stream += change.encode() + (b"" if content is None else data(content))
         self.git("fast-import", "--quiet", "--date-format=now", text=stream)
         return self.tip(branch)
 

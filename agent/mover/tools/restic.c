@@ -8,7 +8,7 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_access.h"
 #include "agent/mover/tools/restic_cache.h"
-#include "agent/mover/tools/tool.h"
+#include "agent/tool/tool.h"
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"

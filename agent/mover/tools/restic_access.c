@@ -3,15 +3,13 @@
  */
 #include "agent/mover/tools/restic_access.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #include "agent/engine/engine_restic.h"
+#include "agent/tool/tool.h"
 #include "base/crypt/secret_memory.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
-
-#define SHORT_SECRET 8 /* a shorter one may be part of an ordinary word */
 
 /* Many others would make restic or the loader run a program, or read another file. */
 static const char *const credentials[] = {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY",
@@ -95,34 +93,16 @@ int engine_restic_check(const struct repository *r, struct err *e)
 	return restic_access_init(&a, r, e);
 }
 
-static void text_hide(char *line, const char *secret, size_t n)
-{
-	for (char *at = line; n && (at = memmem(at, strlen(at), secret, n)); at++)
-		if (n >= SHORT_SECRET || !((at > line && isalnum((unsigned char)at[-1])) ||
-					   isalnum((unsigned char)at[n])))
-			memset(at, '*', n);
-}
-
-/* Hides PASSWORD, if `url` is of the form ...//USER:PASSWORD@... */
-static void password_hide(char *line, const char *url)
-{
-	const char *user = strstr(url, "//"), *colon = user ? strchr(user, ':') : NULL;
-	const char *end = colon ? strrchr(colon, '@') : NULL;
-
-	if (end)
-		text_hide(line, colon + 1, (size_t)(end - colon - 1));
-}
-
 void restic_access_hide(const struct restic_access *a, char *line)
 {
-	password_hide(line, a->url);
+	tool_hide_password(line, a->url);
 	for (const char *const *variable = a->env.v; *variable; variable++) {
 		const char *value = strchr(*variable, '=') + 1;
 
 		if (variable_is_one_of(*variable, credentials))
-			text_hide(line, value, strlen(value));
+			tool_hide(line, value, strlen(value));
 		else
-			password_hide(line, value);
+			tool_hide_password(line, value);
 	}
 }
 

@@ -3,8 +3,9 @@
  */
 #pragma once
 
-#define LIMIT_GIT_URL 500    /* bytes of a URL */
-#define LIMIT_GIT_BRANCH 200 /* bytes of a branch's name */
+#define LIMIT_GIT_URL 500     /* bytes of a URL */
+#define LIMIT_GIT_BRANCH 200  /* bytes of a branch's name */
+#define LIMIT_GIT_HOSTS 16384 /* bytes of the addresses that git may try, as a hosts file */
 
 #define LIMIT_GIT_RESOLVE_S 30        /* time to find a branch's commit */
 #define LIMIT_GIT_CHECKOUT_S 600      /* time to fetch a commit and check it out */

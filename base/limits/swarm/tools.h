@@ -1,5 +1,5 @@
 /*
- * Limits of restic and rsync, and of the backups and restores that use restic.
+ * Limits of jailed tools, and of the backups and restores that use restic.
  */
 #pragma once
 

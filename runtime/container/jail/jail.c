@@ -136,7 +136,7 @@ static int jail_root(char ***arguments, struct err *e)
 	return chdir(at[1]) < 0 ? err_sys(e, "cannot enter %s", at[1]) : 0;
 }
 
-static int jail_user(uid_t uid, struct err *e)
+int jail_user(uid_t uid, struct err *e)
 {
 	const struct cap_sets none = {0};
 

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/err.h"
 
@@ -25,5 +26,7 @@ int jail_source_open(const char *path, uint64_t attrs, bool recursive, struct er
 int jail_pivot(const struct jail_mount *mounts, size_t n, struct err *e);
 /* Makes that root read-only. */
 int jail_seal(struct err *e);
+/* Changes to the user and group `uid`, without any capability. */
+int jail_user(uid_t uid, struct err *e);
 /* Applies the default seccomp filter of a container that has no capabilities. */
 int jail_calls(struct err *e);

@@ -28,6 +28,7 @@
 #include "base/file.h"
 #include "base/limits/swarm/tools.h"
 #include "base/spawn.h"
+#include "runtime/container/jail/jail.h"
 #include "runtime/container/jail/jail_impl.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/root/mount.h"
@@ -37,6 +38,11 @@
 #define BACKGROUND_IO IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, 7) /* the idle class could starve */
 
 /* ---- The tool ---- */
+
+uid_t jail_tool_uid(void)
+{
+	return jail_uid() - 1;
+}
 
 /* Iterates over the entries. The buffer's own NUL and a spare one end a truncated entry. */
 #define ENTRIES_EACH(at, settings)                                \
@@ -48,7 +54,7 @@ static char *entry_second(char *entry)
 	return strchr(entry, 0) + 1;
 }
 
-static int tool_file_write(const char *path, const char *text, struct err *e)
+static int tool_file_write(const char *path, const char *text, uid_t uid, struct err *e)
 {
 	auto_free char *parent = xstrndup(path, (size_t)(strrchr(path, '/') - path) + 1);
 	auto_close int fd = -1;
@@ -56,11 +62,14 @@ static int tool_file_write(const char *path, const char *text, struct err *e)
 	if (dir_make(parent, 0755, e) < 0)
 		return e->code;
 	fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
-	return fd < 0 || dprintf(fd, "%s\n", text) < 0 ? err_sys(e, "cannot write %s", path) : 0;
+	if (fd < 0 || dprintf(fd, "%s\n", text) < 0 || (uid && fchown(fd, uid, uid) < 0))
+		return err_sys(e, "cannot write %s", path);
+	return 0;
 }
 
 static int tool_root(const struct buf *settings, struct err *e)
 {
+	const struct jail_tool *t = (const void *)settings->p;
 	struct jail_mount mounts[JAIL_MOUNTS];
 	size_t n = 0;
 
@@ -86,13 +95,14 @@ static int tool_root(const struct buf *settings, struct err *e)
 		return e->code;
 	ENTRIES_EACH(at, settings)
 	{
-		if (*at == JAIL_FILE && tool_file_write(entry_second(at), at + 1, e) < 0)
+		if (*at == JAIL_FILE && tool_file_write(entry_second(at), at + 1, t->uid, e) < 0)
 			return e->code;
 		if (*at == JAIL_VARIABLE)
 			(void)putenv(at + 1);
 	}
-	if (mkdir("/tmp", 0700) < 0 ||
-	    mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, LIMIT_TOOL_TMP) < 0)
+	if (!t->uid &&
+	    (mkdir("/tmp", 0700) < 0 ||
+	     mount("tmpfs", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, LIMIT_TOOL_TMP) < 0))
 		return err_sys(e, "cannot mount /tmp");
 	return jail_seal(e);
 }
@@ -132,6 +142,11 @@ static int tool_calls(bool network, struct err *e)
 	return rc < 0 ? err_code(e, rc, "cannot load the seccomp filter") : jail_calls(e);
 }
 
+static int tool_limit(int resource, uint64_t bytes)
+{
+	return bytes ? setrlimit(resource, &(struct rlimit){bytes, bytes}) : 0;
+}
+
 /* Returns only after a failure. */
 static int tool_execute(const struct buf *settings, char **arguments, struct err *e)
 {
@@ -149,9 +164,18 @@ static int tool_execute(const struct buf *settings, char **arguments, struct err
 	if (sethostname(t->hostname, strnlen(t->hostname, sizeof t->hostname)) < 0)
 		return err_sys(e, "cannot set the host name");
 	(void)setgroups(0, NULL);
-	if (cap_sets_limit(&caps, e) < 0 || cap_sets_apply(&caps, e) < 0 ||
-	    tool_calls(t->network, e) < 0)
+	if (t->uid && jail_user(t->uid, e) < 0)
 		return e->code;
+	if (!t->uid && (cap_sets_limit(&caps, e) < 0 || cap_sets_apply(&caps, e) < 0))
+		return e->code;
+	if (tool_calls(t->network, e) < 0)
+		return e->code;
+	/* These come last, because compiling a filter writes to a file. */
+	if (tool_limit(RLIMIT_DATA, t->memory_bytes) < 0 ||
+	    tool_limit(RLIMIT_FSIZE, t->file_bytes) < 0)
+		return err_sys(e, "cannot limit the memory and the size of files");
+	if (t->file_bytes)
+		(void)signal(SIGXFSZ, SIG_IGN); /* the tool then reports the failed write */
 	execv(arguments[0], arguments);
 	return err_sys(e, "cannot execute %s", arguments[0]);
 }

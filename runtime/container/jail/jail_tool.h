@@ -1,5 +1,5 @@
 /*
- * Running a program that copies files of any owner, such as restic or rsync.
+ * Running a program to its end: restic or rsync, which copy files of any owner, or git.
  *
  * Its settings may be secret, so they are read from descriptor 3: a struct jail_tool, followed by
  * entries. An entry is one byte of enum jail_entry and two strings, each with its NUL.
@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #define JAIL_TOOL_OPTION "--tool"
 #define JAIL_RELAY_OPTION "--relay"
@@ -16,8 +17,10 @@
 
 struct jail_tool {
 	uint64_t capabilities;
+	uint64_t memory_bytes, file_bytes;
+	uint32_t uid; /* if it is not 0, the tool has no capabilities and no /tmp */
 	uint32_t stall_ms;
-	bool network, background, skip_pid; /* as in agent/mover/tools/tool.h */
+	bool network, background, skip_pid; /* as in agent/tool/tool.h */
 	char hostname[64];
 };
 
@@ -29,6 +32,9 @@ enum jail_entry {
 	JAIL_FILE,       /* text and path of a file */
 	JAIL_VARIABLE,   /* NAME=VALUE, and "" */
 };
+
+/* Returns the ID of unprivileged tools. It is not jail_uid(), so a server cannot trace them. */
+uid_t jail_tool_uid(void);
 
 /*
  * Implements `shoal-shim --tool PROGRAM ARGUMENT...`, and returns the program's exit status once

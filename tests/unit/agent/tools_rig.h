@@ -8,7 +8,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-#include "agent/mover/tools/tool.h"
+#include "agent/tool/tool.h"
 #include "base/file.h"
 
 static uv_loop_t loop;

@@ -1,8 +1,9 @@
 /*
- * Runs restic or rsync in a jail (runtime/container/jail/jail_tool.h). Use it on the event loop.
+ * Runs restic, rsync or git in a jail (runtime/container/jail/jail_tool.h). Use it on the event
+ * loop.
  *
- * The tool runs as root, so that it restores owners, but sees only its own program, its libraries,
- * /dev/null, an empty /tmp in memory, and what is listed here. It dies with the daemon.
+ * The tool sees only its own program, its libraries, /dev/null, and what is listed here. If it runs
+ * as root, it also has an empty /tmp in memory. It dies with the daemon.
  */
 #pragma once
 
@@ -10,16 +11,19 @@
 
 #define TOOL_RELAY "/libexec/shoal-shim --relay" /* a remote shell in a jail with `relay` */
 #define TOOL_SSH "/libexec/ssh"                  /* its path in a jail with `ssh` */
+#define TOOL_HOME "/home"
+#define TOOL_CA_FILE "/etc/ssl/certs/ca-certificates.crt"
 
 struct tool;
 
-enum tool_program { TOOL_RESTIC, TOOL_RSYNC };
+enum tool_program { TOOL_RESTIC, TOOL_RSYNC, TOOL_GIT };
 
 /* The access that the tool has to files, regardless of their owners. */
 enum tool_rights {
 	TOOL_CONTENTS, /* read them, and change them in writable mounts */
 	TOOL_READ,     /* also read all of their extended attributes */
 	TOOL_RESTORE,  /* also set owners, modes and extended attributes, and create device nodes */
+	TOOL_UNPRIVILEGED, /* none: it runs as jail_tool_uid(), whose home directory is TOOL_HOME */
 };
 
 /* A directory of the host without the mounts below it. It is nodev, nosuid and noexec. */
@@ -47,14 +51,17 @@ struct tool_config {
 	const struct tool_file *files;
 	size_t n_files;
 	enum tool_rights rights;
-	int input, output;    /* stdin and stdout, or -1 for /dev/null; they may be one socket */
-	bool network;         /* the host's IP network, resolver settings and CA certificates */
-	bool ssh;             /* adds TOOL_SSH */
-	bool relay;           /* adds TOOL_RELAY, which connects its standard streams to `input` */
-	bool background;      /* low CPU and I/O priority */
+	int input, output; /* stdin and stdout, or -1 for /dev/null; they may be one socket */
+	bool network;      /* the host's IP network, resolver settings and CA certificates */
+	const char *hosts; /* if set, these lines of a hosts file replace the resolver settings */
+	bool ssh;          /* adds TOOL_SSH */
+	bool relay;        /* adds TOOL_RELAY, which connects its standard streams to `input` */
+	bool background;   /* low CPU and I/O priority */
 	const char *hostname; /* NULL: "shoal" */
 	bool skip_pid;        /* no process has the PID that other tools have in their jails */
 	unsigned stall_ms; /* if not 0, it is killed once it has been nearly idle for this long */
+	uint64_t memory_bytes, file_bytes; /* if not 0, limits of each process and of each file */
+	bool cut_lines; /* a line of more than LIMIT_TOOL_LINE is shortened, and not dropped */
 
 	/* Either of these replaces `output`. The buffer must outlast the tool. */
 	struct buf *output_buf; /* if it overflows, the tool is killed and fails with -EMSGSIZE */
@@ -76,3 +83,8 @@ int tool_start(struct engine *engine, const struct tool_config *c, struct tool *
 	       struct err *e);
 /* Sends SIGINT, and SIGKILL after LIMIT_TOOL_EXIT_MS. It is idempotent. `done` is still called. */
 void tool_kill(struct tool *t);
+
+/* Overwrites each occurrence of the secret in a line of output. */
+void tool_hide(char *line, const char *secret, size_t n);
+/* The same for PASSWORD, if `url` is of the form ...//USER:PASSWORD@... */
+void tool_hide_password(char *line, const char *url);

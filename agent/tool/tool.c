@@ -1,8 +1,9 @@
 /*
  * Starting and stopping jailed tools, and reading their output. See tool.h.
  */
-#include "agent/mover/tools/tool.h"
+#include "agent/tool/tool.h"
 
+#include <ctype.h>
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <signal.h>
@@ -18,6 +19,7 @@
 
 /* Only CAP_SYS_ADMIN shows the attributes named trusted.*. The jail denies its other uses. */
 #define READ_CAPABILITIES (CAP_BIT(CAP_DAC_OVERRIDE) | CAP_BIT(CAP_SYS_ADMIN))
+#define SHORT_SECRET 8 /* a shorter one may be part of an ordinary word */
 
 struct tool_pipe {
 	uv_pipe_t pipe;
@@ -42,13 +44,17 @@ static void entry_add(struct buf *b, enum jail_entry kind, const char *first, co
 	(void)buf_addf(b, "%c%s%c%s%c", kind, first, 0, second, 0);
 }
 
-/* Adds the release's program and libraries, or else the host's, as /libexec/NAME. */
-static int program_add(struct buf *b, const char *name, const char *package, struct err *e)
+/*
+ * Adds the release's program and libraries, or else the host's, as /libexec/NAME. A release has no
+ * git, and a jail has one set of libraries, so git also needs the host's ssh.
+ */
+static int program_add(struct buf *b, const struct tool_config *c, const char *name,
+		       const char *package, struct err *e)
 {
 	auto_free char *tree = spawn_sibling("..");
 	auto_free char *target = xasprintf("/libexec/%s", name);
 	auto_free char *bundled = xasprintf("%s%s", tree, target);
-	auto_free char *program = spawn_find(bundled);
+	auto_free char *program = c->program == TOOL_GIT ? NULL : spawn_find(bundled);
 	auto_free char *lib = program ? xasprintf("%s/lib", tree) : NULL;
 	static const char *const libraries[] = {"/lib",       "/lib64",         "/usr/lib",
 						"/usr/lib64", "/usr/local/lib", "/etc/ld.so.cache"};
@@ -56,6 +62,11 @@ static int program_add(struct buf *b, const char *name, const char *package, str
 
 	if (!program)
 		program = spawn_find(name);
+	if (!program && c->program == TOOL_GIT)
+		return err_set(e, -ENOPKG,
+			       "cannot find the program %s on this node; install the package %s on "
+			       "each manager",
+			       name, package);
 	if (!program)
 		return err_set(e, -ENOPKG,
 			       "cannot find the program %s on this node; install the package %s, "
@@ -69,16 +80,30 @@ static int program_add(struct buf *b, const char *name, const char *package, str
 	return 0;
 }
 
-static void network_add(struct buf *b)
+/* Some distributions keep git's helpers outside the directories of libraries. */
+static void git_files_add(struct buf *b)
+{
+	static const char *const paths[] = {"/usr/libexec/git-core", "/usr/libexec/git",
+					    "/usr/local/libexec/git-core", "/dev/urandom"};
+
+	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+		entry_add(b, JAIL_SYSTEM, paths[i], paths[i]);
+}
+
+static void network_add(struct buf *b, const char *hosts)
 {
 	struct ca_store store;
 
-	entry_add(b, JAIL_SYSTEM, "/etc/resolv.conf", "/etc/resolv.conf");
-	entry_add(b, JAIL_SYSTEM, "/etc/hosts", "/etc/hosts");
-	entry_add(b, JAIL_FILE, "hosts: files dns", "/etc/nsswitch.conf");
+	if (hosts) {
+		entry_add(b, JAIL_FILE, hosts, "/etc/hosts");
+	} else {
+		entry_add(b, JAIL_SYSTEM, "/etc/resolv.conf", "/etc/resolv.conf");
+		entry_add(b, JAIL_SYSTEM, "/etc/hosts", "/etc/hosts");
+	}
+	entry_add(b, JAIL_FILE, hosts ? "hosts: files" : "hosts: files dns", "/etc/nsswitch.conf");
 	ca_store_find(&store);
 	if (store.file)
-		entry_add(b, JAIL_SYSTEM, store.file, "/etc/ssl/certs/ca-certificates.crt");
+		entry_add(b, JAIL_SYSTEM, store.file, TOOL_CA_FILE);
 }
 
 static int settings_write(const struct tool_config *c, const char *name, struct buf *b,
@@ -89,8 +114,15 @@ static int settings_write(const struct tool_config *c, const char *name, struct 
 		[TOOL_READ] = READ_CAPABILITIES,
 		[TOOL_RESTORE] = READ_CAPABILITIES | CAP_BIT(CAP_CHOWN) | CAP_BIT(CAP_FOWNER) |
 				 CAP_BIT(CAP_FSETID) | CAP_BIT(CAP_MKNOD) | CAP_BIT(CAP_SETFCAP),
+		[TOOL_UNPRIVILEGED] = 0,
 	};
+	const uid_t uid = c->rights == TOOL_UNPRIVILEGED ? jail_tool_uid() : 0;
+	auto_free char *user = xasprintf("%s:x:%u:%u::%s:", uid ? name : "root", uid, uid,
+					 uid ? TOOL_HOME : "/tmp");
 	struct jail_tool head = {.capabilities = capabilities[c->rights],
+				 .memory_bytes = c->memory_bytes,
+				 .file_bytes = c->file_bytes,
+				 .uid = uid,
 				 .stall_ms = c->stall_ms,
 				 .network = c->network,
 				 .background = c->background,
@@ -99,19 +131,21 @@ static int settings_write(const struct tool_config *c, const char *name, struct 
 	(void)snprintf(head.hostname, sizeof head.hostname, "%s",
 		       c->hostname ? c->hostname : "shoal");
 	(void)buf_add(b, &head, sizeof head);
-	if (program_add(b, name, name, e) < 0 ||
-	    (c->ssh && program_add(b, "ssh", "openssh-client", e) < 0))
+	if (program_add(b, c, name, name, e) < 0 ||
+	    (c->ssh && program_add(b, c, "ssh", "openssh-client", e) < 0))
 		return -ENOPKG;
 	entry_add(b, JAIL_SYSTEM, "/dev/null", "/dev/null");
-	entry_add(b, JAIL_FILE, "root:x:0:0::/tmp:", "/etc/passwd");
+	entry_add(b, JAIL_FILE, user, "/etc/passwd");
 	entry_add(b, JAIL_VARIABLE, "PATH=/libexec", "");
+	if (c->program == TOOL_GIT)
+		git_files_add(b);
 	if (c->relay) {
 		auto_free char *shim = spawn_sibling("shoal-shim");
 
 		entry_add(b, JAIL_SYSTEM, shim, "/libexec/shoal-shim");
 	}
 	if (c->network)
-		network_add(b);
+		network_add(b, c->hosts);
 	for (const struct tool_mount *m = c->mounts; m != c->mounts + c->n_mounts; m++)
 		entry_add(b,
 			  !m->writable ? JAIL_READ
@@ -169,6 +203,23 @@ void tool_kill(struct tool *t)
 
 /* ---- Output ---- */
 
+void tool_hide(char *line, const char *secret, size_t n)
+{
+	for (char *at = line; n && (at = memmem(at, strlen(at), secret, n)); at++)
+		if (n >= SHORT_SECRET || !((at > line && isalnum((unsigned char)at[-1])) ||
+					   isalnum((unsigned char)at[n])))
+			memset(at, '*', n);
+}
+
+void tool_hide_password(char *line, const char *url)
+{
+	const char *user = strstr(url, "//"), *colon = user ? strchr(user, ':') : NULL;
+	const char *end = colon ? strrchr(colon, '@') : NULL;
+
+	if (end)
+		tool_hide(line, colon + 1, (size_t)(end - colon - 1));
+}
+
 static void tool_on_error_line(struct tool *t, char *line)
 {
 	if (t->config.error_line)
@@ -185,9 +236,11 @@ static void tool_on_error_line(struct tool *t, char *line)
 
 static void pipe_line_end(struct tool *t, struct tool_pipe *p)
 {
-	if (p->line.len && !p->line.failed && p == &t->err)
+	bool wanted = p->line.len && (!p->line.failed || t->config.cut_lines);
+
+	if (wanted && p == &t->err)
 		tool_on_error_line(t, p->line.p);
-	else if (p->line.len && !p->line.failed)
+	else if (wanted)
 		t->config.output_line(t->config.arg, p->line.p);
 	buf_reset(&p->line);
 }
@@ -253,7 +306,9 @@ static int pipe_open(int *ret_ours, int *ret_theirs)
 
 int tool_start(struct engine *engine, const struct tool_config *c, struct tool **ret, struct err *e)
 {
-	const char *name = c->program == TOOL_RESTIC ? "restic" : "rsync";
+	static const char *const names[] = {
+		[TOOL_RESTIC] = "restic", [TOOL_RSYNC] = "rsync", [TOOL_GIT] = "git"};
+	const char *name = names[c->program];
 	CLEANUP(secret_buf_done) struct buf settings = secret_buf_make(LIMIT_TOOL_SETTINGS);
 	CLEANUP(strs_done) struct strs argv = {0};
 	auto_close int input = -1, out = -1, their_out = -1, err = -1, their_err = -1;

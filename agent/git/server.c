@@ -1,0 +1,172 @@
+/*
+ * How git reaches a repository's server. See server.h.
+ */
+#include "agent/git/server.h"
+
+#include <strings.h>
+
+#include "agent/engine/engine_pull.h"
+#include "base/crypt/secret_buf.h"
+#include "base/limits/swarm/git.h"
+#include "base/nss/nss.h"
+#include "base/str.h"
+#include "base/text/base64.h"
+#include "runtime/registry/policy/proxy.h"
+
+#define KEY_FILE TOOL_HOME "/.ssh/key"
+#define PRIVATE_CA_FILE TOOL_HOME "/ca/private.pem"
+#define LONG_USER 20 /* bytes from which a user name is taken for a token */
+
+/* A fetch stays one pack, so that the limit on a file's size applies to all of it. */
+static const char git_config[] = "[core]\n"
+				 "hooksPath = /dev/null\n"
+				 "quotePath = false\n"
+				 "bigFileThreshold = 8m\n"
+				 "fsync = none\n"
+				 "[fetch]\n"
+				 "unpackLimit = 1\n"
+				 "[pack]\n"
+				 "threads = 1\n"
+				 "[gc]\n"
+				 "auto = 0\n"
+				 "[maintenance]\n"
+				 "auto = false\n"
+				 "[http]\n"
+				 "followRedirects = false\n";
+
+static const char ssh_config[] = "BatchMode yes\n"
+				 "StrictHostKeyChecking yes\n"
+				 "CheckHostIP no\n"
+				 "UpdateHostKeys no\n"
+				 "LogLevel ERROR\n"
+				 "IdentityFile " KEY_FILE;
+
+int git_server_init(struct git_server *s, struct engine *engine, const struct git_request *request,
+		    struct err *e)
+{
+	const struct buf *login = &s->credential.login;
+	struct registry_settings settings = {0};
+	struct origin origin;
+
+	if (git_remote_parse(request->url, &s->remote, e) < 0 ||
+	    git_credential_parse(&s->remote, request->credential, &s->credential, e) < 0)
+		return -EINVAL;
+	if (login->len) {
+		char *basic = base64_encode(login->p, login->len);
+
+		s->basic = secret_copy(basic, strlen(basic) + 1);
+		mem_burn(basic, strlen(basic));
+	}
+	engine_registry_settings(engine, &settings);
+	if (!s->remote.ssh && origin_parse(request->url, &origin) == 0)
+		s->proxy = proxy_for(&settings.proxies, &origin);
+	table_done(&registry_settings_table, &settings);
+	return 0;
+}
+
+void git_server_done(struct git_server *s)
+{
+	git_credential_done(&s->credential);
+	secret_free(s->basic, strlen(str_or_empty(s->basic)) + 1);
+	free(s->proxy);
+	free(s->hosts);
+}
+
+/* A connection to the unspecified address also reaches this host. */
+static bool address_is_local(struct net_ip ip)
+{
+	static const uint8_t mapped[12] = {[10] = 0xff, 0xff};
+
+	if (ip.family == AF_INET6 && memcmp(ip.b, mapped, sizeof mapped) == 0)
+		ip = (struct net_ip){AF_INET, {ip.b[12], ip.b[13], ip.b[14], ip.b[15]}};
+	return net_ip_is_loopback(&ip) || net_ip_is_link_local(&ip) ||
+	       net_ip_equal(&ip, &(struct net_ip){.family = ip.family});
+}
+
+int git_server_pin(struct git_server *s, struct err *e)
+{
+	const char *host = s->remote.host;
+	auto_free char *dotted = xasprintf(".%s.", host);
+	/* libcurl takes localhost and its subdomains for the loopback address without a look-up. */
+	bool local = strcasestr(dotted, ".localhost.");
+	auto_buf hosts = BUF_INIT(LIMIT_GIT_HOSTS);
+	struct addrinfo *list = NULL;
+	int rc = local ? 0
+		       : nss_getaddrinfo(host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM},
+					 &list);
+
+	if (rc != 0 && !s->proxy)
+		return err_set(e, -EHOSTUNREACH,
+			       "cannot resolve %s: %s; check the URL and this manager's DNS", host,
+			       gai_strerror(rc));
+	for (const struct addrinfo *a = list; a; a = a->ai_next) {
+		char text[NET_IP_TEXT];
+		struct net_ip ip = {0};
+
+		(void)net_ip_from_sockaddr(a->ai_addr, &ip, NULL);
+		local = local || address_is_local(ip);
+		(void)buf_addf(&hosts, "%s %s\n", net_ip_format(&ip, text), host);
+	}
+	if (list)
+		freeaddrinfo(list);
+	if (local)
+		return err_set(e, -EPERM,
+			       "a scoped token cannot use a server at a loopback or link-local "
+			       "address; use another address, or ask an admin");
+	s->hosts = s->proxy ? NULL : buf_take(&hosts);
+	return 0;
+}
+
+int git_server_start(const struct git_server *s, struct engine *engine, struct tool_config c,
+		     struct tool **ret, struct err *e)
+{
+	const struct git_credential *secret = &s->credential;
+	CLEANUP(secret_buf_done)
+	struct buf config = secret_buf_make(2 * (sizeof git_config + secret->login.len));
+	auto_free char *proxy =
+		xasprintf("https_proxy=%s", c.network ? str_or_empty(s->proxy) : "");
+	const char *const env[] = {
+		"HOME=" TOOL_HOME, "GIT_TERMINAL_PROMPT=0", "GIT_SSH=" TOOL_SSH,
+		s->remote.ssh ? "GIT_ALLOW_PROTOCOL=ssh" : "GIT_ALLOW_PROTOCOL=https",
+		secret->authorities.len ? "GIT_SSL_CAINFO=" PRIVATE_CA_FILE
+					: "GIT_SSL_CAINFO=" TOOL_CA_FILE,
+		/* The default directory would add the host's bundle, or load it twice. */
+		"GIT_SSL_CAPATH=" TOOL_HOME "/ca", "GIT_PROXY_SSL_CAINFO=" TOOL_CA_FILE, proxy,
+		c.env ? *c.env : NULL, NULL};
+	const struct tool_file files[] = {
+		{TOOL_HOME "/.gitconfig", config.p, config.max},
+		{PRIVATE_CA_FILE, secret->authorities.p, secret->authorities.len},
+		{TOOL_HOME "/.ssh/config", ssh_config, sizeof ssh_config},
+		{TOOL_HOME "/.ssh/known_hosts", secret->known_hosts.p, secret->known_hosts.len},
+		{KEY_FILE, secret->key.p, secret->key.len},
+	};
+
+	(void)buf_adds(&config, git_config);
+	if (c.network && s->basic)
+		(void)buf_addf(&config, "extraHeader = Authorization: Basic %s", s->basic);
+	c.program = TOOL_GIT;
+	c.rights = TOOL_UNPRIVILEGED;
+	c.memory_bytes = LIMIT_GIT_MEMORY;
+	c.cut_lines = true;
+	c.input = c.output = -1;
+	c.env = env;
+	c.files = files;
+	c.n_files = c.network ? ARRAY_LEN(files) : 1;
+	c.ssh = c.network && s->remote.ssh;
+	c.hosts = s->hosts;
+	return tool_start(engine, &c, ret, e);
+}
+
+void git_server_hide(const struct git_server *s, char *line)
+{
+	const char *login = buf_text(&s->credential.login);
+	size_t user = strcspn(login, ":");
+
+	tool_hide_password(line, str_or_empty(s->proxy));
+	if (!s->basic)
+		return;
+	tool_hide(line, s->basic, strcspn(s->basic, "="));
+	tool_hide(line, login + user + 1, strlen(login + user + 1));
+	if (user >= LONG_USER)
+		tool_hide(line, login, user);
+}
