@@ -34,10 +34,12 @@ static const char git_config[] = "[core]\n"
 				 "[http]\n"
 				 "followRedirects = false\n";
 
+/* The key exchange sntrup761 would multiply the CPU time of a poll. ML-KEM is cheap, and stays. */
 static const char ssh_config[] = "BatchMode yes\n"
 				 "StrictHostKeyChecking yes\n"
 				 "CheckHostIP no\n"
 				 "UpdateHostKeys no\n"
+				 "KexAlgorithms -sntrup*\n"
 				 "LogLevel ERROR\n"
 				 "IdentityFile " KEY_FILE;
 

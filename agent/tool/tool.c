@@ -80,12 +80,17 @@ static int program_add(struct buf *b, const struct tool_config *c, const char *n
 	return 0;
 }
 
-/* Some distributions keep git's helpers outside the directories of libraries. */
-static void git_files_add(struct buf *b)
+/*
+ * Some distributions keep git's helpers outside the directories of libraries. Its runs are short
+ * and frequent, so compiling the seccomp filter for each would double their cost.
+ */
+static void git_files_add(struct buf *b, const struct engine *engine)
 {
 	static const char *const paths[] = {"/usr/libexec/git-core", "/usr/libexec/git",
 					    "/usr/local/libexec/git-core", "/dev/urandom"};
+	auto_free char *filters = xasprintf("%s/seccomp", engine->config.exec_root);
 
+	entry_add(b, JAIL_FILTERS, filters, "");
 	for (size_t i = 0; i < ARRAY_LEN(paths); i++)
 		entry_add(b, JAIL_SYSTEM, paths[i], paths[i]);
 }
@@ -106,8 +111,8 @@ static void network_add(struct buf *b, const char *hosts)
 		entry_add(b, JAIL_SYSTEM, store.file, TOOL_CA_FILE);
 }
 
-static int settings_write(const struct tool_config *c, const char *name, struct buf *b,
-			  struct err *e)
+static int settings_write(const struct engine *engine, const struct tool_config *c,
+			  const char *name, struct buf *b, struct err *e)
 {
 	static const uint64_t capabilities[] = {
 		[TOOL_CONTENTS] = CAP_BIT(CAP_DAC_OVERRIDE),
@@ -138,7 +143,7 @@ static int settings_write(const struct tool_config *c, const char *name, struct 
 	entry_add(b, JAIL_FILE, user, "/etc/passwd");
 	entry_add(b, JAIL_VARIABLE, "PATH=/libexec", "");
 	if (c->program == TOOL_GIT)
-		git_files_add(b);
+		git_files_add(b, engine);
 	if (c->relay) {
 		auto_free char *shim = spawn_sibling("shoal-shim");
 
@@ -312,7 +317,7 @@ int tool_start(struct engine *engine, const struct tool_config *c, struct tool *
 	CLEANUP(secret_buf_done) struct buf settings = secret_buf_make(LIMIT_TOOL_SETTINGS);
 	CLEANUP(strs_done) struct strs argv = {0};
 	auto_close int input = -1, out = -1, their_out = -1, err = -1, their_err = -1;
-	int rc = settings_write(c, name, &settings, e);
+	int rc = settings_write(engine, c, name, &settings, e);
 	struct tool *t;
 
 	if (rc < 0)

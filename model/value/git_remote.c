@@ -13,6 +13,7 @@
 #include "base/limits/swarm/git.h"
 #include "base/str.h"
 #include "base/text/encoding.h"
+#include "base/text/utf8.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define PATH_CHARACTERS NAME_CHARACTERS "/~+=,"
@@ -89,7 +90,8 @@ int git_branch_check(const char *branch, struct err *e)
 {
 	static const char *const forbidden[] = {"..", "//", "/.", "./", "@{", ".lock/"};
 	auto_free char *path = xasprintf("/%s/", branch);
-	bool valid = *branch != '-' && !strpbrk(branch, " ~^:?*[\\");
+	bool valid = *branch != '-' && utf8_is_valid(branch, strlen(branch)) &&
+		     !strpbrk(branch, " ~^:?*[\\");
 
 	for (const char *c = branch; *c; c++)
 		valid = valid && !iscntrl((unsigned char)*c);

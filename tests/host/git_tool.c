@@ -1,7 +1,7 @@
 /*
  * Calls engine_git.h for test_git.py, with as much of an engine as that uses.
  *
- *     git-tool DATA-ROOT REQUEST
+ *     git-tool ROOT REQUEST
  *
  * REQUEST is JSON with the members of struct git_request. `credential` is the path of a file, and
  * a `commit` selects a checkout. `proxy` and `no_proxy` are the daemon's settings, and `repeat`
@@ -74,8 +74,9 @@ int main(int argc, char **argv)
 	if (argc != 3 || !(options = json_loads(argv[2], 0, NULL)) ||
 	    file_read_at(AT_FDCWD, text_of("credential"), &credential) < 0)
 		return 2;
-	engine = (struct engine){.config = {.loop = loop, .data_root = argv[1]},
-				 .shim_binary = open(SHIM_PATH, O_RDONLY | O_CLOEXEC)};
+	engine = (struct engine){
+		.config = {.loop = loop, .data_root = argv[1], .exec_root = argv[1]},
+		.shim_binary = open(SHIM_PATH, O_RDONLY | O_CLOEXEC)};
 	request = (struct git_request){.url = text_of("url"),
 				       .branch = text_of("branch"),
 				       .commit = text_of("commit"),

@@ -89,8 +89,8 @@ class Client:
         credential = request.pop("credential", server.credential)
         self.secret.write_bytes(credential if isinstance(credential, bytes) else credential.encode())
         request = {"url": server.url, "credential": str(self.secret), **request}
-        with subprocess.Popen(["nsenter", "--net", "--mount", f"--target={self.host}", "unshare", "--mount", "sh", "-ec",
-                               f'{self.before}; exec "$@"', "sh", self.program, self.data, json.dumps(request)],
+        shell = ["nsenter", "--net", "--mount", f"--target={self.host}", "unshare", "--mount", "sh", "-ec"]
+        with subprocess.Popen([*shell, f'{self.before}; exec "$@"', "sh", self.program, self.data, json.dumps(request)],
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
             yield process
         if process.returncode != -9:
@@ -318,6 +318,8 @@ def test_the_daemons_proxy_is_used_and_does_not_see_the_credential(git, reposito
     def tunnel(listener, port):
         with listener.accept()[0] as client, contextlib.suppress(OSError):
             heads.append(client.recv(4096).decode())
+            client.sendall(b'HTTP/1.1 407 Log in\r\nProxy-Authenticate: Basic realm="p"\r\nContent-Length: 0\r\n\r\n')
+            heads.append(client.recv(4096).decode())
             with open(network, "rb") as namespace:
                 assert ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0
             with socket.create_connection((ADDRESS, port)) as target:
@@ -332,8 +334,8 @@ def test_the_daemons_proxy_is_used_and_does_not_see_the_credential(git, reposito
         assert not heads
         git.get(far, url=far.url.replace(ADDRESS, "far.test"), proxy=proxy, scoped=True)
     assert heads[0].startswith(f"CONNECT far.test:{far.port} ")
-    assert base64.b64encode(b"me:pr0xy-password").decode() in heads[0]
-    assert "\nAuthorization" not in heads[0]
+    assert base64.b64encode(b"me:pr0xy-password").decode() in heads[1]
+    assert "\nAuthorization" not in "".join(heads)
 
 
 # ---- Confinement ----
@@ -356,7 +358,7 @@ def test_git_has_no_privileges_and_no_host_files_and_dies_with_its_caller(git, h
         root = jailed[0] / "root"
         assert set(os.listdir(root)) <= {"dev", "etc", "git", "home", "lib", "lib64", "libexec", "tree", "usr"}
         assert set(os.listdir(root / "usr")) <= {"lib", "lib64", "libexec", "local"}
-        assert set(os.listdir(root / "etc")) == {"hosts", "ld.so.cache", "nsswitch.conf", "passwd", "resolv.conf", "ssl"}
+        assert set(os.listdir(root / "etc")) == set("hosts ld.so.cache nsswitch.conf passwd resolv.conf ssl".split())
         mounts = [line.split() for line in (jailed[0] / "mounts").read_text().splitlines()]
         assert [m[1] for m in mounts if m[3].startswith("rw")] == ["/git"]
         process.kill()
@@ -392,7 +394,8 @@ def test_links_and_attributes_neither_read_nor_change_host_files(git, https, rep
     git.ask(https, commit=commit_of_tree(repository, f"{link}\tsame", f"040000 tree {inner}\tsame"))
     assert private.read_text() == "* eol=crlf\n"
     for name in (".git", ".."):
-        git.fails(errno.ENOTSUP, "invalid path", https, commit=commit_of_tree(repository, f"040000 tree {inner}\t{name}"))
+        commit = commit_of_tree(repository, f"040000 tree {inner}\t{name}")
+        git.fails(errno.ENOTSUP, "invalid path", https, commit=commit)
 
 
 @slow
@@ -471,7 +474,7 @@ def test_the_cpu_time_of_a_poll(git, server):
         with git.started(server, branch="main", repeat=polls - 1, credential=credential) as process:
             assert [json.loads(process.stdout.readline())["status"] for _ in range(polls)] == [0] * polls
             ticks = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[11:15]
-            assert not git.data.exists()
+            assert not (git.data / "git").exists()
         ms = sum(map(int, ticks)) * 1000 / os.sysconf("SC_CLK_TCK") / polls
         print(f"{ms:.0f} ms of CPU for a poll of {server.url}", "with the host's CAs" * (credential == TOKEN))
         assert ms < 1000

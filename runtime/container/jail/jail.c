@@ -150,17 +150,16 @@ int jail_user(uid_t uid, struct err *e)
 	return cap_sets_apply(&none, e);
 }
 
-int jail_calls(struct err *e)
+int jail_calls(struct buf *code, struct err *e)
 {
-	auto_buf code = BUF_INIT(SECCOMP_BPF_MAX);
 	struct sock_fprog filter;
 
 	if (!seccomp_is_supported())
 		return 0;
-	if (seccomp_default_compile(0, &code, e) < 0)
+	if (!code->len && seccomp_default_compile(0, code, e) < 0)
 		return e->code;
-	filter.len = (unsigned short)(code.len / sizeof *filter.filter);
-	filter.filter = (void *)code.p;
+	filter.len = (unsigned short)(code->len / sizeof *filter.filter);
+	filter.filter = (void *)code->p;
 	if (syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter))
 		return err_sys(e, "cannot load the seccomp filter");
 	return 0;
@@ -169,12 +168,13 @@ int jail_calls(struct err *e)
 int jail_main(char **arguments)
 {
 	struct err e = ERR_INIT;
+	auto_buf filter = BUF_INIT(SECCOMP_BPF_MAX);
 	uid_t uid = jail_uid();
 	auto_free char *pid = xasprintf("%d\n", getpid());
 
 	jail_file_set(*arguments++, pid);
 	if (jail_enter(0, &e) == 0 && jail_root(&arguments, &e) == 0 && jail_user(uid, &e) == 0 &&
-	    jail_calls(&e) == 0) {
+	    jail_calls(&filter, &e) == 0) {
 		/* This comes last, because compiling the filter writes to a file. */
 		(void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
 		execv(arguments[0], arguments);

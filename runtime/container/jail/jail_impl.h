@@ -8,6 +8,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define JAIL_MOUNTS 32 /* rsync needs up to 9, and one for each of a slot's 16 volumes */
@@ -28,5 +29,6 @@ int jail_pivot(const struct jail_mount *mounts, size_t n, struct err *e);
 int jail_seal(struct err *e);
 /* Changes to the user and group `uid`, without any capability. */
 int jail_user(uid_t uid, struct err *e);
-/* Applies the default seccomp filter of a container that has no capabilities. */
-int jail_calls(struct err *e);
+/* Applies the default seccomp filter of a container that has no capabilities. It is compiled into
+ * `code` if that is empty. */
+int jail_calls(struct buf *code, struct err *e);

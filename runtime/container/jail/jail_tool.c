@@ -32,6 +32,7 @@
 #include "runtime/container/jail/jail_impl.h"
 #include "runtime/container/process/caps.h"
 #include "runtime/container/root/mount.h"
+#include "runtime/container/seccomp/seccomp_filter.h"
 
 #define SETTINGS_FD 3
 #define BACKGROUND_NICE 10
@@ -139,7 +140,19 @@ static int tool_calls(bool network, struct err *e)
 	if (rc == 0)
 		rc = seccomp_load(filter); /* this also sets no_new_privs */
 	seccomp_release(filter);
-	return rc < 0 ? err_code(e, rc, "cannot load the seccomp filter") : jail_calls(e);
+	return rc < 0 ? err_code(e, rc, "cannot load the seccomp filter") : 0;
+}
+
+/* Leaves `ret` empty if there is no usable cache. */
+static void tool_filter_load(const struct buf *settings, struct buf *ret)
+{
+	ENTRIES_EACH(at, settings)
+	{
+		auto_free char *path = NULL;
+
+		if (*at == JAIL_FILTERS && seccomp_filter_ensure(at + 1, 0, &path, NULL) == 0)
+			(void)seccomp_filter_load(path, ret, NULL);
+	}
 }
 
 static int tool_limit(int resource, uint64_t bytes)
@@ -154,7 +167,9 @@ static int tool_execute(const struct buf *settings, char **arguments, struct err
 	const struct cap_sets caps = {.bounding = t->capabilities,
 				      .effective = t->capabilities,
 				      .permitted = t->capabilities};
+	auto_buf filter = BUF_INIT(SECCOMP_BPF_MAX);
 
+	tool_filter_load(settings, &filter);
 	if (t->background) {
 		(void)setpriority(PRIO_PROCESS, 0, BACKGROUND_NICE);
 		(void)syscall(SYS_ioprio_set, IOPRIO_WHO_PROCESS, 0, BACKGROUND_IO);
@@ -168,7 +183,7 @@ static int tool_execute(const struct buf *settings, char **arguments, struct err
 		return e->code;
 	if (!t->uid && (cap_sets_limit(&caps, e) < 0 || cap_sets_apply(&caps, e) < 0))
 		return e->code;
-	if (tool_calls(t->network, e) < 0)
+	if (tool_calls(t->network, e) < 0 || jail_calls(&filter, e) < 0)
 		return e->code;
 	/* These come last, because compiling a filter writes to a file. */
 	if (tool_limit(RLIMIT_DATA, t->memory_bytes) < 0 ||

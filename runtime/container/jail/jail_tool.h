@@ -31,6 +31,7 @@ enum jail_entry {
 	JAIL_CREATE,     /* the same, but a missing source is created */
 	JAIL_FILE,       /* text and path of a file */
 	JAIL_VARIABLE,   /* NAME=VALUE, and "" */
+	JAIL_FILTERS,    /* the directory of cached seccomp filters, and "" */
 };
 
 /* Returns the ID of unprivileged tools. It is not jail_uid(), so a server cannot trace them. */

@@ -1,0 +1,38 @@
+/*
+ * Fuzzes the readers of a followed repository's settings. The input is a line with the URL, a line
+ * with the branch, and the credential.
+ *
+ * Input: The URL, branch and credential of a followed repository
+ * Runs in: `shoald`, as root
+ * Covers: model/value/git_remote.c
+ */
+#include "fuzz/input.h"
+#include "model/value/git_remote.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	struct fuzz_input in = {(const char *)data, size};
+	auto_free char *url = fuzz_line(&in), *branch = fuzz_line(&in);
+	struct err e = ERR_INIT;
+	struct git_credential c;
+	struct git_remote remote;
+
+	if (fuzz_accepted(git_branch_check(branch, &e), &e))
+		assert(*branch && *branch != '-' && !strpbrk(branch, "\t *"));
+	assert(!git_is_object_id(branch, strlen(branch)) || strlen(branch) >= GIT_SHA1_DIGITS);
+	if (!fuzz_accepted(git_remote_parse(url, &remote, &e), &e))
+		return 0;
+	assert(*url != '-' && *remote.host != '-' && remote.port && strstr(url, remote.host));
+	assert(remote.ssh || !strchr(url, '@'));
+	if (fuzz_accepted(git_credential_parse(&remote,
+					       (struct bytes){(uint8_t *)(uintptr_t)in.p, in.n}, &c,
+					       &e),
+			  &e)) {
+		assert(!c.login.failed && !c.authorities.failed && !c.key.failed &&
+		       !c.known_hosts.failed);
+		assert(!c.login.len || (strchr(c.login.p, ':') && !strpbrk(c.login.p, "\r\n")));
+		assert(remote.ssh == (c.key.len && c.known_hosts.len));
+	}
+	git_credential_done(&c);
+	return 0;
+}
