@@ -318,7 +318,7 @@ static int role_check(const struct api_req *r, struct err *e)
 					 "permission denied: %s needs an identity token, which "
 					 "only a port with TLS accepts",
 					 r->name->name);
-	if (!needed)
+	if (!needed || r->name->access == API_SIGNED)
 		return 0;
 	if (!r->token)
 		return err_set(e, -EACCES,

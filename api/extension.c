@@ -27,6 +27,7 @@ static const struct route_parameters {
 	{"StackDelete", "dry-run", "", true},
 	{"StackInspect", "generate", "format", false},
 	{"StackVersions", "", "version", false},
+	{"FollowList", "", "stack", false},
 	{"ServiceCreatePlan", "", "check", false},
 	{"ServiceUpdatePlan", "rerun", "version, rollback, check, registryAuthFrom", false},
 	{"PlanGrants", "", "stack, token", false},

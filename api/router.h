@@ -102,6 +102,7 @@ enum api_access {
 	API_READ,      /* every caller; the handler hides what a scoped token may not see */
 	API_DEPLOY,    /* deploy tokens; the handler or the leader checks the object */
 	API_IDENTITY,  /* only callers with an identity token, and not even admins */
+	API_SIGNED,    /* anyone, without credentials; the handler verifies a signature */
 };
 
 /* All routes of API_VERSION and Shoal's extensions. The list ends with a NULL method. */

@@ -29,6 +29,7 @@ static const char *const names[TIMER_COUNT] = {
 	[TIMER_TRANSFER_IDLE] = "transfer-idle",
 	[TIMER_USAGE] = "usage",
 	[TIMER_DISK_CHECK] = "disk-check",
+	[TIMER_FOLLOW] = "follow",
 	[TIMER_OVERLAY_UNMOUNT] = "overlay-unmount",
 	[TIMER_MOUNT_CALL] = "mount-call",
 	[TIMER_POOL_STALL] = "pool-stall",

@@ -13,6 +13,7 @@
 #include "api/cluster/slots.h"
 #include "api/cluster/swarm.h"
 #include "api/engine_api.h"
+#include "api/stack/follow.h"
 #include "api/stack/stacks.h"
 #include "api/host/transfers.h"
 #include "api/cluster/quotas.h"
@@ -41,6 +42,7 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm)
 	api_slots_add(d->router, swarm);
 	api_plans_add(d->router, swarm);
 	api_stacks_add(d->router, swarm);
+	api_follows_add(d->router, swarm);
 	api_secrets_add(d->router, swarm);
 	api_tasks_add(d->router, swarm);
 	api_nodes_add(d->router, swarm);

@@ -14,6 +14,7 @@
 #include "model/swarm/proxy.h"
 #include "model/swarm/repository.h"
 #include "model/swarm/service.h"
+#include "model/swarm/stack_follow.h"
 #include "model/swarm/stack_record.h"
 
 static uint64_t digest_of(const struct buf *bytes)
@@ -84,6 +85,9 @@ static const char *object_describe(const struct store *s, const struct object *o
 	case KIND_QUOTA:
 		(void)tlv_write(&quota_spec_table, &((const struct quota *)o)->spec, bytes);
 		return o->id;
+	case KIND_STACK_FOLLOW:
+		(void)tlv_write(&follow_spec_table, &((const struct stack_follow *)o)->spec, bytes);
+		return o->id;
 	case KIND_PROXY:
 		(void)tlv_write(&proxy_settings_table, &((const struct swarm_proxy *)o)->spec,
 				bytes);
@@ -113,7 +117,7 @@ static const char *kind_name(uint32_t kind)
 		[KIND_TOKEN] = "token",           [KIND_WEBHOOK] = "webhook",
 		[KIND_STACK] = "stack",           [KIND_PROXY] = "proxy",
 		[KIND_QUOTA] = "quota",           [KIND_OIDC_RULE] = "OIDC rule",
-		[KIND_REPOSITORY] = "repository",
+		[KIND_REPOSITORY] = "repository", [KIND_STACK_FOLLOW] = "followed stack",
 	};
 
 	return kind < KIND_MAX ? names[kind] : NULL;

@@ -20,6 +20,7 @@
 #include "manager/world/world_uv.h"
 #include "model/proxy/acme_dns.h"
 #include "node/external_ca.h"
+#include "node/stack_poller.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_call.h"
 #include "node/swarm_cert.h"
@@ -40,6 +41,7 @@ void swarm_manager_set(struct swarm *s, struct manager *m)
 {
 	swarm_lock_watch(s, m);
 	swarm_upkeep_watch(s, m);
+	stack_poller_watch(s, m);
 	s->manager = m;
 	if (s->config.manager_changed)
 		s->config.manager_changed(s->config.arg, m);
@@ -157,6 +159,7 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 static void on_manager_changed(void *arg)
 {
 	swarm_upkeep_poke(arg);
+	stack_poller_poke(arg);
 	swarm_ready_leader_changed(arg);
 }
 
@@ -249,6 +252,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .fetcher = &fetcher,
 				       .dns_updater = &dns_updater,
 				       .outdated = on_outdated,
+				       .follow_poll = stack_poller_serve,
 				       .arg = s,
 				       .address = known_address,
 				       .changed = on_manager_changed,

@@ -47,6 +47,7 @@ struct swarm {
 	struct rollback_marks *rollback_marks;
 	struct manager *manager;
 	struct swarm_upkeep *upkeep;
+	struct stack_poller *poller;
 	struct worker *worker;
 	struct session_client *session;
 

@@ -77,6 +77,11 @@ static bool request_is_exchange(const struct api_req *r)
 	return r->name && r->name->access == API_IDENTITY;
 }
 
+static bool request_is_signed(const struct api_req *r)
+{
+	return r->name && r->name->access == API_SIGNED;
+}
+
 int auth_decide(struct api_auth *a, struct api_req *r, struct err *e)
 {
 	const struct access_token *token;
@@ -146,6 +151,8 @@ static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 		return err_set(e, -EXDEV, "a browser sent the request for another site");
 	if (request_is_exchange(r))
 		return a->manager ? oidc_authenticate(a, r, e) : no_manager(a, e);
+	if (request_is_signed(r)) /* its connection stays on probation */
+		return a->manager ? oidc_source_admit(a, r, e) : no_manager(a, e);
 	rc = credentials_read(a, r, &c, e);
 	if (rc == 0 && pass_has_token(&c.pass))
 		rc = tokens_check(a, r, &c, &token, e);

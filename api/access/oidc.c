@@ -250,10 +250,17 @@ int oidc_decide(struct api_auth *a, struct api_req *r, struct err *e)
 	return identity_decide(a, r, true, e);
 }
 
-int oidc_authenticate(struct api_auth *a, struct api_req *r, struct err *e)
+int oidc_source_admit(struct api_auth *a, const struct api_req *r, struct err *e)
 {
 	if (!bucket_admits(&source_get(oidc_state(a), r)->bucket_ms, LIMIT_OIDC_SOURCE_RATE))
-		return err_set(e, -EUSERS, "too many exchanges from this address");
+		return err_set(e, -EUSERS, "too many requests from this address");
+	return 0;
+}
+
+int oidc_authenticate(struct api_auth *a, struct api_req *r, struct err *e)
+{
+	if (oidc_source_admit(a, r, e) < 0)
+		return -EUSERS;
 	/* In a flood, a follower's own store must do. The leader confirms the rule in any case. */
 	if (manager_readable(a->manager, NULL) == 0 &&
 	    (manager_is_leading(a->manager) || a->waiters_count >= LIMIT_TOKEN_WAITERS / 2))

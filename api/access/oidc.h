@@ -15,6 +15,9 @@ int oidc_authenticate(struct api_auth *a, struct api_req *r, struct err *e);
 /* Continues it after a read barrier. */
 int oidc_decide(struct api_auth *a, struct api_req *r, struct err *e);
 
+/* Counts a request without credentials against the rate of its address. Returns 0 or -EUSERS. */
+int oidc_source_admit(struct api_auth *a, const struct api_req *r, struct err *e);
+
 /* Collects expired tokens and unused keys when that is due. Call it about once a second. */
 void oidc_tick(struct api_auth *a);
 /* Refuses the waiting requests and frees all state. Call it before the manager stops. */

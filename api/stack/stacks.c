@@ -389,6 +389,7 @@ static const struct field stack_version_view_fields[] = {
 	FIELD_STR(T, 0, v.caller, "Author", FIELD_OMIT),
 	FIELD_U64(T, 0, v.restores, "RollbackOf", FIELD_OMIT),
 	FIELD_BOOL(T, 0, v.automatic, "Automatic", FIELD_OMIT),
+	FIELD_PTR(T, 0, v.commit, "Commit", FIELD_OMIT, stack_commit),
 	FIELD_ENUM(T, 0, conclusion.result, "Result", 0, stack_version_result_names),
 	FIELD_STR(T, 0, conclusion.message, "Message", FIELD_OMIT),
 	FIELD_BOOL(T, 0, rolling_back, "RollingBack", FIELD_OMIT),
@@ -402,6 +403,7 @@ static void stack_versions_ready(struct api_req *r, struct manager *m)
 	CLEANUP(compose_source_done) struct compose_source source = {0};
 	const struct store *store = manager_store(m);
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	const struct stack_follow *follow = store_follow(store, r->vars[0]);
 	const struct stack_version *v;
 	int64_t only;
 
@@ -409,7 +411,7 @@ static void stack_versions_ready(struct api_req *r, struct manager *m)
 		api_reply_error(r, &r->err);
 		return;
 	}
-	if (!stack_find(r, store))
+	if (!(follow && access_sees(r->token, store, &follow->o)) && !stack_find(r, store))
 		return;
 	v = stack_version_find(store, r->vars[0], (uint64_t)only);
 	if (only && !v) {

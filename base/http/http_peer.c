@@ -91,6 +91,16 @@ int http_req_admit(struct http_req *req, const char *credential, const char *acc
 	return 0;
 }
 
+void http_req_allow_body(struct http_req *req)
+{
+	struct http_tunnel *t = req->origin->tunnel;
+
+	if (t && t->held) {
+		t->held = false;
+		http_tunnel_settle(t, 0);
+	}
+}
+
 void http_req_on_reply(struct http_req *req, void (*replied)(void *arg, int status), void *arg)
 {
 	req->replied = replied;

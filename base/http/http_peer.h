@@ -56,6 +56,11 @@ const struct http_peer *http_req_peer(const struct http_req *req);
  * not have another connection; the request must then be refused.
  */
 int http_req_admit(struct http_req *req, const char *credential, const char *account);
+/*
+ * Lets the body of a request on probation arrive, within the time that its headers had. The handler
+ * must not buffer it. It does nothing on other connections.
+ */
+void http_req_allow_body(struct http_req *req);
 /* Closes each admitted connection for which `revoked` returns true, whatever it is doing. */
 void http_server_disconnect(struct http_server *s,
 			    bool (*revoked)(void *arg, const char *credential), void *arg);

@@ -5,10 +5,13 @@
  */
 #include "cli/program/commands.h"
 
+#include "cli/stack/stack_follow.h"
+
 /* clang-format off */
 #define COMPOSE_FILE \
 	{"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\" to read from stdin"}
 #define PROFILE {"profile", 0, FLAG_LIST, "Also deploy the services of this profile"}
+#define DETACH_POLL {"detach", 'd', FLAG_BOOL, "Do not wait for the poll and its deployment"}
 #define RESOLVE_IMAGE \
 	{"resolve-image", 0, FLAG_STRING, \
 	 "Query the registry for image digests (always, changed, never; default always)"}
@@ -36,6 +39,17 @@ static const struct flag stack_deploy_flags[] = {
 	{"check-index", 0, FLAG_UINT,
 	 "Fail if the swarm has changed since the plan with this check index"},
 };
+static const struct flag stack_follow_flags[] = {
+	DETACH_POLL,
+	{"branch", 0, FLAG_STRING, "Follow this branch (default: the repository's default branch)"},
+	{"build", 0, FLAG_BOOL, "Build the images of services that have a build section"},
+	{"credential", 0, FLAG_STRING, "Name of the secret with the token or the SSH key"},
+	{"file", 0, FLAG_STRING, "Path of the Compose file in the repository"},
+	{"interval", 0, FLAG_DURATION, "Time between polls (default 3m)"},
+	{"prune", 0, FLAG_BOOL, "Remove the services that a commit no longer has"},
+	{"webhook", 0, FLAG_BOOL, "Create and print a new key for the stack's webhook"},
+};
+static const struct flag stack_poll_flags[] = {DETACH_POLL};
 static const struct flag stack_grants_flags[] = {
 	COMPOSE_FILE,
 	PROFILE,
@@ -73,6 +87,10 @@ static const struct command commands[] = {
 	 cli_stack_deploy, F(stack_deploy_flags), 0, 1, false},
 	{"stack export", NULL, "[OPTIONS] STACK", "Print or save the Compose files of a stack",
 	 cli_stack_export, F(stack_export_flags), 1, 1, false},
+	{"stack follow", NULL, "[OPTIONS] STACK URL", "Deploy each new commit of a git branch",
+	 cli_stack_follow, F(stack_follow_flags), 2, 2, false},
+	{"stack following", NULL, "[OPTIONS] [STACK]", "List the stacks that follow a git branch",
+	 cli_stack_following, F(stack_ls_flags), 0, 1, false},
 	{"stack grants", NULL, "[OPTIONS] [STACK]", "List the grants that a token needs to deploy a stack",
 	 cli_stack_grants, F(stack_grants_flags), 0, 1, false},
 	{"stack history", NULL, "[OPTIONS] STACK", "List the last versions of a stack",
@@ -81,14 +99,20 @@ static const struct command commands[] = {
 	 cli_stack_ls, F(stack_ls_flags), 0, 0, false},
 	{"stack plan", NULL, "[OPTIONS] [STACK]", "Show what a deploy would do, without doing it",
 	 cli_stack_plan, F(stack_plan_flags), 0, 1, false},
+	{"stack poll", NULL, "[OPTIONS] STACK", "Check a followed branch for a new commit now",
+	 cli_stack_poll, F(stack_poll_flags), 1, 1, false},
 	{"stack ps", NULL, "[OPTIONS] STACK", "List the tasks of a stack",
 	 cli_stack_ps, F(stack_ps_flags), 1, 1, false},
+	{"stack resume", NULL, "STACK", "Follow the branch again after a rollback",
+	 cli_stack_resume, NULL, 0, 1, 1, false},
 	{"stack rm", "stack down, stack remove", "[OPTIONS] STACK [STACK...]",
 	 "Remove one or more stacks", cli_stack_rm, F(stack_rm_flags), 1, -1, false},
 	{"stack rollback", NULL, "[OPTIONS] STACK", "Return a stack to its last good version",
 	 cli_stack_rollback, F(stack_rollback_flags), 1, 1, false},
 	{"stack services", NULL, "[OPTIONS] STACK", "List the services of a stack",
 	 cli_stack_services, F(stack_services_flags), 1, 1, false},
+	{"stack unfollow", NULL, "STACK", "Stop following a git branch, and keep the stack",
+	 cli_stack_unfollow, NULL, 0, 1, 1, false},
 };
 /* clang-format on */
 const struct command_set cli_stack_commands = {F(commands)};

@@ -13,6 +13,7 @@
 #include "base/limits/daemon.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
+#include "cli/stack/stack_follow.h"
 #include "cli/stack/stack_remote.h"
 #include "cli/text.h"
 
@@ -35,6 +36,7 @@ struct stored_view {
 	int64_t created;
 	char *author, *result, *message;
 	bool automatic, rolling_back;
+	struct stack_commit commit;
 	struct compose_source source;
 	struct strs unexpressed;
 	bool generated;
@@ -50,6 +52,7 @@ static const struct field stored_view_fields[] = {
 	FIELD_STR(T, 0, message, "Message", 0),
 	FIELD_BOOL(T, 0, automatic, "Automatic", 0),
 	FIELD_BOOL(T, 0, rolling_back, "RollingBack", 0),
+	FIELD_OBJ(T, 0, commit, "Commit", 0, stack_commit),
 	FIELD_OBJ(T, 0, source, "Source", 0, compose_source),
 	FIELD_STRS(T, 0, unexpressed, "Unexpressed", 0),
 	FIELD_BOOL(T, 0, generated, "Generated", 0),
@@ -69,46 +72,83 @@ static const struct column history_columns[] = {
 	{"Version", "VERSION", true},  {"CreatedSince", "CREATED", true},
 	{"Caller", "CALLER", true},    {"Result", "RESULT", true},
 	{"Note", "NOTE", true},        {"CreatedAt", "CREATED AT", false},
-	{"Message", "MESSAGE", false},
+	{"Message", "MESSAGE", false}, {"Commit", "COMMIT", false},
 };
+
+/* A commit without a version of its own has the number 0. */
+static void history_row_add(struct listing *l, const struct stored_view *v)
+{
+	auto_buf note = BUF_INIT(LIMIT_HTTP_ANSWER);
+	json_t *row = listing_row(l);
+	char when[TEXT_SHORT];
+
+	if (v->version)
+		cell_format(row, "Version", "%" PRIu64, v->version);
+	duration_human(clock_wall_ns() - v->created, when);
+	cell_format(row, "CreatedSince", "%s ago", when);
+	time_local(v->created, when);
+	cell_text(row, "CreatedAt", when);
+	cell_text(row, "Caller", v->author);
+	cell_text(row, "Result", v->result);
+	cell_text(row, "Message", v->message);
+	cell_text(row, "Commit", v->commit.id);
+	if (v->commit.id)
+		(void)buf_addf(&note, "commit %.*s: ", COMMIT_SHORT, v->commit.id);
+	if (v->rollback_of)
+		(void)buf_addf(&note, "%srollback to %" PRIu64, v->automatic ? "automatic " : "",
+			       v->rollback_of);
+	else
+		(void)buf_adds(&note, str_or_empty(v->message ? v->message : v->commit.subject));
+	cell_take(row, "Note", text_cut(buf_text(&note), NOTE_WIDTH));
+}
+
+/* Adds the commits from `*next` on that are newer than `after`, and have created no version. */
+static void history_commits_add(struct listing *l, const struct follow_views *follows, size_t *next,
+				int64_t after)
+{
+	LIST_EACH (v, &follows->list)
+		for (; *next < v->commits.n && v->commits.v[*next].at > after; ++*next) {
+			const struct commit_view *at = &v->commits.v[*next];
+
+			if (!at->version)
+				history_row_add(l, &(struct stored_view){.created = at->at,
+									 .result = at->result,
+									 .message = at->message,
+									 .commit = at->commit});
+		}
+}
 
 int cli_stack_history(struct cli *c, const struct flags *f)
 {
+	struct follow_views follows = {0};
 	struct stored_list all = {0};
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
 	struct listing l;
+	size_t next = 0;
 	int status;
 
 	path_add(&path, "/stacks/%/versions", f->args[0]);
 	if (call_get(c, buf_text(&path), &stored_list_table, &all, &e) < 0)
 		return stack_remote_fail(c, &e);
-	if (!all.list.n)
+	if (!flag_true(f, "quiet") && stack_follows_get(c, f->args[0], &follows, &e) < 0 &&
+	    e.code != -ENOENT) /* an older daemon lacks the route */
+		(void)fprintf(c->err, "warning: commits without a version may be missing: %s\n",
+			      err_text(&e));
+	if (!all.list.n && !follows.list.n)
 		(void)fprintf(c->err,
 			      "The stack %s has no versions; `shoal stack deploy` records them.\n",
 			      f->args[0]);
 	listing_init(&l, history_columns, ARRAY_LEN(history_columns), "Version");
 	LIST_EACH (v, &all.list) {
-		json_t *row = listing_row(&l);
-		char when[TEXT_SHORT];
-
-		cell_format(row, "Version", "%" PRIu64, v->version);
-		duration_human(clock_wall_ns() - v->created, when);
-		cell_format(row, "CreatedSince", "%s ago", when);
-		time_local(v->created, when);
-		cell_text(row, "CreatedAt", when);
-		cell_text(row, "Caller", v->author);
-		cell_text(row, "Result", v->result);
-		cell_text(row, "Message", v->message);
-		if (v->rollback_of)
-			cell_format(row, "Note", "%srollback to %" PRIu64,
-				    v->automatic ? "automatic " : "", v->rollback_of);
-		else if (v->message)
-			cell_take(row, "Note", text_cut(v->message, NOTE_WIDTH));
+		history_commits_add(&l, &follows, &next, v->created);
+		history_row_add(&l, v);
 	}
+	history_commits_add(&l, &follows, &next, 0);
 	status = listing_print(c, &l, f);
 	listing_done(&l);
 	table_done(&stored_list_table, &all);
+	table_done(&follow_views_table, &follows);
 	return status;
 }
 

@@ -11,6 +11,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/service_ls.h"
 #include "cli/stack/stack.h"
+#include "cli/stack/stack_follow.h"
 
 static const struct column columns[] = {
 	{"Name", "NAME", true},
@@ -150,12 +151,31 @@ static int tasks_wait(struct cli *c, const char *stack, struct err *e)
 	return rc;
 }
 
+/* A stack may follow a branch without having a member. An older daemon lacks the route. */
+static int following_end(struct cli *c, const char *stack, size_t *count, struct err *e)
+{
+	struct follow_views all = {0};
+	auto_buf path = CALL_PATH;
+	int rc = stack_follows_get(c, stack, &all, e);
+
+	if (rc == 0 && all.list.n) {
+		(void)fprintf(c->out, "Unfollowing the branch of %s\n", stack);
+		++*count;
+		path_add(&path, "/follows/%", stack);
+		rc = call_do(c, "DELETE", buf_text(&path), NULL, e);
+	}
+	table_done(&follow_views_table, &all);
+	return rc == -ENOENT ? 0 : rc;
+}
+
 static int stack_remove(struct cli *c, const char *stack, bool wait, struct err *e)
 {
 	static const char *const families[] = {"secrets", "configs", "networks"};
 	size_t count = 0;
-	int rc = items_remove(c, "services", stack, &count, e);
+	int rc = following_end(c, stack, &count, e);
 
+	if (rc == 0)
+		rc = items_remove(c, "services", stack, &count, e);
 	if (rc == 0 && wait)
 		rc = tasks_wait(c, stack, e);
 	for (size_t i = 0; rc == 0 && i < ARRAY_LEN(families); i++)

@@ -439,6 +439,93 @@ paths:
         "424": {$ref: "#/components/responses/StackChanged"}
         default: {$ref: "#/components/responses/StackRefused"}
 
+  /follows:
+    get:
+      operationId: FollowList
+      summary: List the stacks that follow a git branch
+      parameters:
+        - {name: stack, in: query, description: Selects this stack., schema: {type: string}}
+      responses:
+        "200":
+          description: The followed stacks that the caller may see, by name.
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Follow"}}}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /follows/{name}:
+    put:
+      operationId: FollowSet
+      summary: Make a stack follow a git branch
+      description: The latest commit is deployed, and then each new one, with the rights of this request's caller.
+      parameters:
+        - {name: name, in: path, required: true, description: The stack., schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [Spec]
+              properties:
+                Spec: {$ref: "#/components/schemas/FollowSpec"}
+                WebhookKey: {type: string, description: "16 to 64 bytes. Without it, an earlier key stays."}
+      responses:
+        "200":
+          description: The stack follows the branch. A warning says when the caller's token expires.
+          content:
+            application/json:
+              schema: {type: object, properties: {ID: {type: string}, Warnings: {type: array, items: {type: string}}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: FollowDelete
+      summary: End the following of a branch
+      parameters:
+        - {name: name, in: path, required: true, description: The stack., schema: {type: string}}
+      responses:
+        "204": {description: The stack keeps running.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /follows/{name}/poll:
+    post:
+      operationId: FollowPoll
+      summary: Start a poll of a stack's branch
+      parameters:
+        - {name: name, in: path, required: true, description: The stack., schema: {type: string}}
+      responses:
+        "202": {description: The stack is listed as `Pending` until the poll and its deployment have ended.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {description: Following is suspended.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /follows/{name}/resume:
+    post:
+      operationId: FollowResume
+      summary: Resume following after a rollback
+      parameters:
+        - {name: name, in: path, required: true, description: The stack., schema: {type: string}}
+      responses:
+        "204": {description: The next new commit is deployed.}
+        "404": {$ref: "#/components/responses/NotFound"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /follows/{name}/webhook:
+    post:
+      operationId: FollowWebhook
+      summary: Start a poll on a git server's signed request
+      description: It needs one of the two headers, and no other credentials. The body, of at most 25 MiB, is not parsed.
+      security: []
+      parameters:
+        - {name: name, in: path, required: true, description: The stack., schema: {type: string}}
+        - {name: X-Hub-Signature-256, in: header, description: "`sha256=` and the body's HMAC in hexadecimal.", schema: {type: string}}
+        - {name: X-Gitlab-Token, in: header, description: The key itself., schema: {type: string}}
+      responses:
+        "202": {description: "A poll begins, at least 2 seconds after the previous one."}
+        "401": {description: "The signature is wrong, or the stack has no webhook."}
+        "429": {description: There are more than 20 requests a second from this address.}
+        default: {$ref: "#/components/responses/Error"}
+
   /quotas:
     get:
       operationId: QuotaList
@@ -2568,7 +2655,52 @@ components:
         Result: {type: string, enum: [succeeded, failed, rolled-back, superseded, progressing, holding, unknown]}
         Message: {type: string, description: "Why it has failed, and what became of a rollback on failure."}
         RollingBack: {type: boolean, description: Its rollback on failure is due or in progress.}
+        Commit: {$ref: "#/components/schemas/Commit"}
         Source: {$ref: "#/components/schemas/StackSource"}
+
+    Commit:
+      type: object
+      required: [ID]
+      properties:
+        ID: {type: string}
+        Subject: {type: string}
+
+    FollowSpec:
+      type: object
+      required: [URL]
+      properties:
+        URL: {type: string, description: An HTTPS or SSH URL without a password.}
+        Branch: {type: string, description: By default the repository's default branch.}
+        File: {type: string, description: The Compose file's path from the repository's root.}
+        Interval: {type: integer, format: int64, description: "Nanoseconds between polls, from 10 s to 24 h. By default 3 minutes."}
+        Credential: {type: string, description: The name of a secret.}
+        Build: {type: boolean, description: It needs the role admin.}
+        Prune: {type: boolean}
+
+    Follow:
+      type: object
+      required: [Stack, Spec, Webhook, State, Pending, Commits]
+      properties:
+        Stack: {type: string}
+        Spec: {$ref: "#/components/schemas/FollowSpec"}
+        Author: {type: string, description: Whose rights the deployments have.}
+        Webhook: {type: boolean}
+        State: {type: string, enum: [following, suspended, blocked, failing]}
+        Message: {type: string, description: Why new commits are not deployed.}
+        PolledAt: {type: string, format: date-time, description: It is missing until the current leader has polled.}
+        Pending: {type: boolean, description: "A poll was requested, or it or its deployment is running."}
+        Deploying: {type: string, description: The ID of the commit that is being deployed.}
+        Commits:
+          type: array
+          description: The last 10, newest first.
+          items:
+            type: object
+            properties:
+              Commit: {$ref: "#/components/schemas/Commit"}
+              CreatedAt: {type: string, format: date-time}
+              Version: {type: integer, format: int64, description: The stack's version that it has created.}
+              Result: {type: string, enum: [succeeded, failed, rolled-back, superseded, progressing, holding, unknown, unchanged]}
+              Message: {type: string, description: Why it has failed.}
 
     ServiceVersion:
       type: object
@@ -2971,7 +3103,7 @@ components:
         ID: {type: string}
         Code: {type: string}
         Severity: {type: string, enum: [warning, critical]}
-        Kind: {type: string, enum: [service, node, swarm]}
+        Kind: {type: string, enum: [service, stack, node, swarm]}
         ObjectID: {type: string}
         Name: {type: string}
         Stack: {type: string}

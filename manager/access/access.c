@@ -22,6 +22,8 @@ const char *access_stack_of(const struct object *o)
 	case KIND_SECRET:
 	case KIND_CONFIG:
 		return strmap_get(&((const struct secret *)o)->spec.labels, LABEL_STACK);
+	case KIND_STACK_FOLLOW:
+		return o->id;
 	default:
 		return NULL;
 	}

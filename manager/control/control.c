@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
+#include "manager/control/control_follow.h"
 #include "manager/control/control_quota.h"
 #include "manager/control/control_stack.h"
 #include "model/swarm/proxy.h"
@@ -157,6 +158,10 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_STACK_REMOVE] = control_stack_build,
 	[CONTROL_STACK_DISARM] = control_stack_disarm,
 	[CONTROL_TAGS_CHECK] = control_tags_check,
+	[CONTROL_FOLLOW_SET] = control_follow_set,
+	[CONTROL_FOLLOW_REMOVE] = control_follow_remove,
+	[CONTROL_FOLLOW_RESUME] = control_follow_resume,
+	[CONTROL_FOLLOW_RESULT] = control_follow_result,
 };
 
 int control_build(struct control *c, const struct control_request *r, struct err *e)

@@ -76,6 +76,10 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	case CONTROL_STACK_ROLLBACK:
 	case CONTROL_STACK_REMOVE:
 		return r->stack ? KIND_STACK : KIND_NONE;
+	case CONTROL_FOLLOW_SET:
+	case CONTROL_FOLLOW_REMOVE:
+	case CONTROL_FOLLOW_RESUME:
+		return KIND_STACK_FOLLOW;
 	default:
 		return KIND_NONE;
 	}
@@ -87,6 +91,7 @@ static int request_authorise(const struct store *s, const struct control_request
 	/* An identity token permits only its exchange, whose builder checks the rule. */
 	bool job = r->op == CONTROL_OIDC_EXCHANGE && r->caller && r->caller->kind == CALLER_OIDC;
 	int rc = caller_find(s, job ? NULL : r->caller, now_ns, ret, e);
+	const char *stack;
 
 	if (rc < 0 || !*ret || !access_is_scoped(*ret))
 		return rc;
@@ -94,12 +99,14 @@ static int request_authorise(const struct store *s, const struct control_request
 		return err_set(e, -EACCES,
 			       "token %.64s may not make this request: it needs the role admin",
 			       (*ret)->spec.name);
-	if (scoped_kind(r) == KIND_STACK &&
-	    !access_sees_named(*ret, KIND_STACK, NULL, r->stack->name))
+	if (scoped_kind(r) != KIND_STACK && scoped_kind(r) != KIND_STACK_FOLLOW)
+		return 0;
+	stack = scoped_kind(r) == KIND_STACK ? r->stack->name : r->id;
+	if (!access_sees_named(*ret, KIND_STACK, NULL, stack))
 		return err_set(e, -EACCES,
 			       "token %.64s may not change stack %.80s: it is not one of the "
 			       "token's stacks",
-			       (*ret)->spec.name, str_or_empty(r->stack->name));
+			       (*ret)->spec.name, str_or_empty(stack));
 	return 0;
 }
 
@@ -191,6 +198,8 @@ int control_build_authorised(struct control *c, const struct control_request *r,
 	if (rc < 0)
 		return rc;
 	if (control_is_for_stack(r->op)) /* each of its parts comes through here */
+		return build(c, r, e);
+	if (scoped_kind(r) == KIND_STACK_FOLLOW) /* it changes only the object of that stack */
 		return build(c, r, e);
 	return access_is_scoped(c->token) ? scoped_build(c, r, build, e) : build(c, r, e);
 }

@@ -17,6 +17,7 @@
 #include "model/swarm/proxy.h"
 #include "model/swarm/service.h"
 #include "model/swarm/slot_data.h"
+#include "model/swarm/stack_follow.h"
 #include "model/wire/grants.h"
 #include "model/wire/stack_request.h"
 
@@ -62,6 +63,9 @@ static const struct audited {
 	[CONTROL_STACK_APPLY] = {KIND_STACK, 200, "StackDeploy", NULL},
 	[CONTROL_STACK_ROLLBACK] = {KIND_STACK, 200, "StackRollback", NULL},
 	[CONTROL_STACK_REMOVE] = {KIND_STACK, 200, "StackDelete", NULL},
+	[CONTROL_FOLLOW_SET] = {KIND_STACK_FOLLOW, 200, "FollowSet", NULL},
+	[CONTROL_FOLLOW_REMOVE] = {KIND_STACK_FOLLOW, 204, "FollowDelete", NULL},
+	[CONTROL_FOLLOW_RESUME] = {KIND_STACK_FOLLOW, 204, "FollowResume", NULL},
 };
 
 bool control_is_audited(uint32_t op)
@@ -191,7 +195,7 @@ static void proxy_describe(const struct proxy_settings *p, struct buf *ret)
 static void stack_describe(const struct stack_result *result, struct buf *ret)
 {
 	if (result->version)
-		(void)buf_addf(ret, "version %" PRIu64, result->version);
+		(void)buf_addf(item(ret), "version %" PRIu64, result->version);
 	for (int services = 1; services >= 0; services--)
 		LIST_EACH (o, &result->objects)
 			if (o->action != STACK_KEEP && (o->kind == KIND_SERVICE) == services)
@@ -260,6 +264,8 @@ static const char *subject_name(const struct object *o)
 		return ((const struct node *)o)->description.hostname;
 	if (o->kind == KIND_SLOT_DATA)
 		return ((const struct slot_data *)o)->service_name;
+	if (o->kind == KIND_STACK_FOLLOW)
+		return o->id;
 	return o->kind == KIND_CLUSTER ? NULL : object_name(o);
 }
 
@@ -390,6 +396,8 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 
 		if (r->op != CONTROL_STACK_REMOVE)
 			members_record(&x, r->stack->name);
+		if (r->stack->commit)
+			(void)buf_addf(&detail, "commit %s", r->stack->commit->id);
 		stack_describe(stack, &detail);
 		recorder_add(&x, r->stack->name, NULL, detail.p, &(struct strs){0});
 	} else {

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/control/control.h"
+#include "manager/control/control_follow.h"
 #include "manager/control/control_route.h"
 #include "manager/rules/label_check.h"
 #include "manager/rules/proxy_routes.h"
@@ -362,6 +363,8 @@ int control_secret_remove(struct control *c, const struct control_request *r, st
 	rc = store_resolve(c->view, kind, r->id, &o, e);
 	if (rc == 0)
 		rc = secret_unused_check(c, o, e);
+	if (rc == 0)
+		rc = control_follow_secret_check(c, o, e);
 	if (rc < 0)
 		return rc;
 	secret_delete(c, o);

@@ -12,6 +12,7 @@
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
 #include "manager/access/policy.h"
+#include "manager/control/control_follow.h"
 #include "manager/control/control_netpolicy.h"
 #include "manager/control/control_stack_impl.h"
 #include "manager/quota/admission.h"
@@ -285,6 +286,8 @@ static void stack_members_remove(struct stack_change *x)
 	const struct object *o;
 	struct store_search w;
 
+	x->result->changed |= control_follow_end(x->control, stack);
+	stack_stage(x); /* its credential may be a member */
 	stack_members_start(&w, x->control->view, KIND_SERVICE, stack);
 	while ((s = store_search_next(&w))) /* with the one-off jobs */
 		if (!s->pending_delete && strcmp(str_or_empty(access_stack_of(&s->o)), stack) == 0)
@@ -412,6 +415,27 @@ static void stack_policies_warn(struct stack_change *x)
 	}
 }
 
+/*
+ * A commit is recorded even if it changes nothing. The leader then checks the tags first, as for
+ * any unchanged stack, because a moved one must create a version.
+ */
+static void stack_follow_apply(struct stack_change *x)
+{
+	const struct stack_follow *f = store_follow(x->control->view, x->request->name);
+
+	if (f && !f->suspended && !x->request->commit)
+		stack_note_add(x, KIND_STACK, f->o.id, NULL, 0,
+			       x->target ? "stack %s gets no new commits until `shoal stack resume`"
+					 : "stack %s follows a git branch, whose next commit "
+					   "replaces this deployment",
+			       f->o.id);
+	if (!control_follow_record(x->control, x->request, x->target != NULL))
+		return;
+	x->deferred |= !x->result->changed && x->result->unchecked.n &&
+		       x->request->tags == STACK_TAGS_UNCHECKED;
+	x->result->changed = true;
+}
+
 static void stack_content_apply(struct stack_change *x)
 {
 	const char *stack = x->request->name;
@@ -450,6 +474,7 @@ static void stack_content_apply(struct stack_change *x)
 	} else {
 		stack_record_delete(x->control, stack);
 	}
+	stack_follow_apply(x);
 	stack_stage(x);
 	x->result->etag = xmalloc(STACK_ETAG_SIZE);
 	stack_etag(x->view, stack, x->result->etag);
@@ -671,8 +696,11 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 	x.content = &r->stack->content;
 	rc = stack_request_check(r->stack, e);
 	if (rc == 0 && r->op != CONTROL_STACK_APPLY &&
-	    !stack_has_members(c->view, r->stack->name, NULL))
+	    !stack_has_members(c->view, r->stack->name, NULL) &&
+	    !store_follow(c->view, r->stack->name))
 		rc = err_set(e, -ENOENT, "stack %s not found", r->stack->name);
+	if (rc == 0)
+		rc = control_follow_current_check(c->view, r->stack, e);
 	if (rc == 0 && r->op == CONTROL_STACK_ROLLBACK)
 		rc = stack_target_find(&x, e);
 	if (rc == 0 && r->stack->rollback_on_failure)

@@ -20,6 +20,6 @@ static inline bool control_is_for_stack(uint32_t op)
 
 /*
  * Deletes a stack's record and versions if the changes from index `from` on, which are those of a
- * request for one object, remove its last member.
+ * request for one object, remove its last member. Its last service ends its following.
  */
 void control_stack_collect(struct control *c, size_t from);

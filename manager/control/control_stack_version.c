@@ -6,6 +6,7 @@
 
 #include "base/limits/swarm/stack.h"
 #include "base/mem.h"
+#include "manager/control/control_follow.h"
 #include "manager/control/control_history.h"
 #include "manager/control/control_stack_impl.h"
 
@@ -401,6 +402,8 @@ void stack_version_record(struct stack_change *x)
 	v->caller = control_history_caller(x->caller);
 	v->restores = x->target ? x->target->number : 0;
 	v->automatic = x->request->guarded != 0;
+	if (x->request->commit)
+		v->commit = table_dup(&stack_commit_table, x->request->commit);
 	version_store(x, current, v);
 	record_advance(x, adopted, v);
 	if (x->request->rollback_on_failure && !current)
@@ -422,12 +425,25 @@ void stack_record_delete(struct control *c, const char *stack)
 	changes_delete(c->out, &record->o);
 }
 
+static bool stack_has_other_service(const struct store *s, const char *stack,
+				    const struct object *except)
+{
+	const struct object *o;
+	struct store_search w;
+
+	stack_members_start(&w, s, KIND_SERVICE, stack);
+	while ((o = stack_members_next(&w, stack)) && o == except)
+		continue;
+	return o != NULL;
+}
+
 void control_stack_collect(struct control *c, size_t from)
 {
 	const struct object *changed = NULL;
 	const char *left = NULL, *joined = "";
+	bool emptied;
 
-	if (!store_count(c->view, KIND_STACK))
+	if (!store_count(c->view, KIND_STACK) && !store_count(c->view, KIND_STACK_FOLLOW))
 		return;
 	for (size_t i = from; i < c->out->n; i++) {
 		const struct change *change = &c->out->v[i];
@@ -444,7 +460,13 @@ void control_stack_collect(struct control *c, size_t from)
 		if (change->object && stack_of_member(change->object))
 			joined = stack_of_member(change->object);
 	}
-	if (left && strcmp(left, joined) != 0 && store_stack(c->view, left) &&
-	    !stack_has_members(c->view, left, changed))
+	if (!left || strcmp(left, joined) == 0)
+		return;
+	emptied = store_stack(c->view, left) && !stack_has_members(c->view, left, changed);
+	if (emptied)
 		stack_record_delete(c, left);
+	/* `stack rm` removes the services first, and no commit may bring them back meanwhile. */
+	if (emptied ||
+	    (changed->kind == KIND_SERVICE && !stack_has_other_service(c->view, left, changed)))
+		(void)control_follow_end(c, left);
 }

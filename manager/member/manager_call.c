@@ -496,7 +496,8 @@ void manager_calls_applied(struct manager *m, uint64_t version)
 /* Returns whether the request only updates the leader's memory and stores nothing. */
 static bool request_is_volatile(const struct control_request *r)
 {
-	return r->op == CONTROL_NODES_ALIVE || r->op == CONTROL_TASKS_MEASURED;
+	return r->op == CONTROL_NODES_ALIVE || r->op == CONTROL_TASKS_MEASURED ||
+	       r->op == CONTROL_FOLLOW_POLL;
 }
 
 static int call_volatile(struct manager_call *c, const struct control_request *r, struct err *e)
@@ -507,9 +508,11 @@ static int call_volatile(struct manager_call *c, const struct control_request *r
 
 	if (r->op == CONTROL_NODES_ALIVE)
 		m->alive(m, r);
-	else
+	else if (r->op == CONTROL_TASKS_MEASURED)
 		replica_measured(m->replica, r->loads.v, r->loads.n);
-	if (r->op == CONTROL_NODES_ALIVE || !r->id)
+	else if (m->config.follow_poll)
+		m->config.follow_poll(m->config.arg, r, &c->answer);
+	if (r->op != CONTROL_TASKS_MEASURED || !r->id)
 		return 0;
 	rc = replica_autoscale(m->replica, r->id, &view, e);
 	if (rc == 0)

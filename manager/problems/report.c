@@ -164,6 +164,17 @@ static const struct {
 		 false},
 	[PROBLEM_CLEANUP_FAILING] = {"cleanup-failing", "Fix this on that node. Shoal tries again.",
 				     false},
+	[PROBLEM_COMMIT_FAILED] = {"commit-failed",
+				   "Push a correction. If the cause was elsewhere, repeat `shoal "
+				   "stack follow`, which deploys the commit again.",
+				   false},
+	[PROBLEM_FOLLOW_FAILING] = {"follow-failing",
+				    "Shoal keeps trying. `shoal stack poll` tries at once.", false},
+	[PROBLEM_FOLLOW_BLOCKED] = {"follow-blocked",
+				    "Repeat `shoal stack follow` with a token that has the rights.",
+				    false},
+	[PROBLEM_FOLLOW_SUSPENDED] = {"follow-suspended",
+				      "Correct the branch, and run `shoal stack resume`.", false},
 };
 
 bool problem_needs_usage(const char *code)
@@ -219,13 +230,14 @@ void problem_report(const struct problem_sink *sink, const struct problem_draft 
 		    const char *title, ...)
 {
 	const struct object *o = d->object;
+	bool is_stack = o && o->kind == KIND_STACK_FOLLOW;
 	char text[TITLE_MAX_BYTES];
 	struct problem p = {
 		.id = xasprintf("%s/%s%s%s", codes[d->code].name, o ? o->id : "swarm",
 				d->key ? "/" : "", str_or_empty(d->key)),
 		.code = xstrdup(codes[d->code].name),
 		.severity = d->critical ? SEVERITY_CRITICAL : SEVERITY_WARNING,
-		.kind = xstrdup(o ? object_kind_name(o->kind) : "swarm"),
+		.kind = xstrdup(o ? object_kind_name(is_stack ? KIND_STACK : o->kind) : "swarm"),
 		.reason = text_bounded(d->reason, NAME_MAX_BYTES),
 		.message = text_bounded(str_or_empty(d->message), LIMIT_PROBLEM_TEXT),
 		.advice = advice_join(d->advice ? d->advice : reason_advice(d->reason),
@@ -241,6 +253,7 @@ void problem_report(const struct problem_sink *sink, const struct problem_draft 
 	if (o) {
 		p.object = xstrdup(o->id);
 		p.name = text_bounded(o->kind == KIND_NODE ? hostname_or_id((const struct node *)o)
+				      : is_stack           ? o->id
 							   : object_name(o),
 				      NAME_MAX_BYTES);
 		p.stack = text_bounded(access_stack_of(o), NAME_MAX_BYTES);

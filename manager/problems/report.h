@@ -63,6 +63,10 @@ enum problem_code {
 	PROBLEM_FAILOVER_UNAVAILABLE,
 	PROBLEM_FAILOVER_LOST_WRITES,
 	PROBLEM_CLEANUP_FAILING,
+	PROBLEM_COMMIT_FAILED,
+	PROBLEM_FOLLOW_FAILING,
+	PROBLEM_FOLLOW_BLOCKED,
+	PROBLEM_FOLLOW_SUSPENDED,
 	PROBLEM_CODES,
 };
 
@@ -78,7 +82,7 @@ struct problem_sink problem_list_sink(struct problem_list *list);
 struct problem_draft {
 	enum problem_code code;
 	bool critical;
-	const struct object *object; /* a service or node; NULL for the swarm */
+	const struct object *object; /* a service, node or followed stack; NULL for the swarm */
 	const char *key;             /* distinguishes an object's problems of one code */
 	const char *reason, *message, *task;
 	const char *advice; /* replaces that of the reason */

@@ -1,5 +1,5 @@
 /*
- * Visits the nodes and then the services. See scan.h.
+ * Visits the nodes, the services and the followed stacks. See scan.h.
  */
 #include "manager/problems/scan.h"
 
@@ -9,6 +9,7 @@
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
+#include "manager/problems/follow_problems.h"
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
@@ -229,8 +230,14 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 
 	if (o && s->kind == KIND_NODE) {
 		scan_node(s, o, usage);
-	} else if (o) {
+	} else if (o && s->kind == KIND_SERVICE) {
 		scan_service(s, o, usage);
+	} else if (o) {
+		if (access_sees(s->query.token, s->view, o))
+			follow_problems(s->view, o, s->now_ns, &s->visits, &s->sink);
+	} else if (s->kind == KIND_SERVICE) {
+		s->kind = KIND_STACK_FOLLOW;
+		store_walk_kind(&s->walk, s->view, s->kind);
 	} else if (s->kind == KIND_NODE && !s->query.service) {
 		if (!s->has_proxy_node)
 			proxy_no_node_report(s->view, &s->sink);

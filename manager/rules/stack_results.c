@@ -233,6 +233,18 @@ bool stack_version_describe(const struct store *s, const char *stack, const stru
 	return result == STACK_PROGRESSING;
 }
 
+void stack_commit_conclude(const struct store *s, const char *stack, const struct follow_outcome *o,
+			   struct stack_conclusion *ret)
+{
+	const struct stack_version *v =
+		o->version ? stack_version_find(s, stack, o->version) : NULL;
+
+	*ret = (struct stack_conclusion){.result = o->error ? STACK_FAILED : STACK_UNKNOWN,
+					 .message = xstrdup(o->error)};
+	if (v)
+		stack_version_conclude(s, stack, v, NULL, ret);
+}
+
 /* ---- Rolling back ---- */
 
 bool stack_tasks_have_drifted(const struct store *s, const char *stack,

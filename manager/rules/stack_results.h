@@ -35,6 +35,9 @@ enum stack_version_result stack_version_result(const struct store *s, const char
  */
 bool stack_version_describe(const struct store *s, const char *stack, const struct stack_version *v,
 			    struct stack_conclusion *ret);
+/* Like stack_version_conclude(), for a commit of a followed branch. */
+void stack_commit_conclude(const struct store *s, const char *stack, const struct follow_outcome *o,
+			   struct stack_conclusion *ret);
 
 /* Returns whether a service has tasks that another client has deployed since the version `v`. */
 bool stack_tasks_have_drifted(const struct store *s, const char *stack,

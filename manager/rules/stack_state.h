@@ -4,11 +4,13 @@
 #pragma once
 
 #include "manager/store/store_index.h"
+#include "model/swarm/stack_follow.h"
 #include "model/swarm/stack_record.h"
 
 #define STACK_ETAG_SIZE 19 /* 16 hexadecimal digits in quotes */
 
 #define store_stack(s, name) ((const struct stack_record *)store_get(s, KIND_STACK, name))
+#define store_follow(s, name) ((const struct stack_follow *)store_get(s, KIND_STACK_FOLLOW, name))
 /* Returns a stored version, or NULL. The number 0 means the current one. */
 const struct stack_version *stack_version_find(const struct store *s, const char *stack,
 					       uint64_t number);

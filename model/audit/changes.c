@@ -23,6 +23,7 @@
 #include "model/swarm/repository.h"
 #include "model/swarm/secret.h"
 #include "model/swarm/service.h"
+#include "model/swarm/stack_follow.h"
 #include "model/swarm/stack_record.h"
 #include "model/value/labels.h"
 
@@ -347,6 +348,7 @@ static void object_facts(struct facts *f, const struct object *o)
 	const void *any = o;
 	const struct swarm_proxy *proxy = any;
 	const struct secret *secret = any;
+	const struct stack_follow *follow = any;
 	const struct webhook *webhook = any;
 	const struct swarm_repository *backups = any;
 
@@ -375,6 +377,10 @@ static void object_facts(struct facts *f, const struct object *o)
 		break;
 	case KIND_QUOTA:
 		settings_facts(f, &quota_spec_table, &((const struct quota *)any)->spec);
+		break;
+	case KIND_STACK_FOLLOW:
+		settings_facts(f, &follow_spec_table, &follow->spec);
+		fact_hidden(f, "webhook-key", NULL, follow->hook_key.p, follow->hook_key.n);
 		break;
 	case KIND_CLUSTER:
 		cluster_facts(f, &((const struct cluster *)any)->spec);

@@ -15,8 +15,8 @@ struct problem {
 	char *id; /* stays the same for as long as the problem lasts */
 	char *code;
 	enum problem_severity severity;
-	char *kind;   /* "service", "node" or "swarm" */
-	char *object; /* the ID of the service or node */
+	char *kind;   /* "service", "stack", "node" or "swarm" */
+	char *object; /* the ID of the service or node, or the name of the stack */
 	char *name;
 	char *stack;
 	char *title;

@@ -10,6 +10,9 @@
 #include "model/swarm/access.h"
 
 #define FOLLOW_FEATURE "following a git branch"
+#define FOLLOW_MISSING "stack %.80s follows no git branch"
+#define FOLLOW_INTERVAL_DEFAULT_S 180
+#define COMMIT_SHORT 8 /* digits of a commit's ID in messages and tables */
 
 /* Where the commits come from, and how they are deployed. */
 struct follow_spec {

@@ -234,6 +234,16 @@ def sees_request(a, b):
     return a.finds("/proxy/logs", name)
 
 
+def follows(a, stack, **spec):
+    """Nothing listens at the URL, so the stack stays as it is."""
+    return a.may("PUT", f"/follows/{stack}", {"Spec": {"URL": f"https://{node_address('m1')}:1/x.git", **spec}})
+
+
+def follow_request(a, b, method, suffix=""):
+    assert follows(b, b.stack)
+    return a.may(method, f"/follows/{b.stack}{suffix}")
+
+
 BLOCKED = {
     "API: list services": lambda a, b: a.finds("/services", b.web),
     "API: list tasks": lambda a, b: a.finds("/tasks", b.task("web")["ID"]),
@@ -282,6 +292,12 @@ BLOCKED = {
     "data: fail a slot over": lambda a, b: slot_request(a, b, "failover"),
     "data: back a slot up": lambda a, b: slot_request(a, b, "backup"),
     "data: cancel an operation": lambda a, b: slot_request(a, b, "cancel"),
+    "git: follow a branch": lambda a, b: follows(a, b.stack),
+    "git: send a secret to a server": lambda a, b: follows(a, a.stack, Credential=f"{b.stack}_key"),
+    "git: list a branch": lambda a, b: follows(b, b.stack) and a.finds("/follows", b.stack),
+    "git: poll": lambda a, b: follow_request(a, b, "POST", "/poll"),
+    "git: resume": lambda a, b: follow_request(a, b, "POST", "/resume"),
+    "git: unfollow": lambda a, b: follow_request(a, b, "DELETE"),
     "IDs: share a user": lambda a, b: shares_ids(a, b, "uid"),
     "IDs: share a group": lambda a, b: shares_ids(a, b, "gid"),
     "IDs: see a process": lambda a, b: f"-r {b.stack}." in a.swarm.exec_in(a.task("web"), "ps").stdout,
@@ -313,6 +329,7 @@ REFUSED = {
     "read the backup repository": lambda a: a.may("GET", "/backup"),
     "replace the backup repository": lambda a: a.may("PUT", "/backup", {}),
     "list the backups of the swarm": lambda a: bool(snapshot_of(a)) and a.finds("/backup/snapshots", "SwarmState"),
+    "build from a branch": lambda a: follows(a, a.stack, Build=True),
     "read the audit log": lambda a: a.may("GET", "/audit"),
 }
 

@@ -68,6 +68,20 @@ def call_stack_routes(call):
     call("StackInspect", 404)
 
 
+def call_follow_routes(call):
+    spec, key = {"URL": "https://127.0.0.1:1/web.git", "Branch": "main", "Interval": 60 * 10**9}, "k" * 16
+    call("FollowSet", 400, body={"Spec": {**spec, "Interval": 1}})
+    call("FollowSet", 404, body={"Spec": {**spec, "Credential": "missing"}})
+    call("FollowSet", 200, body={"Spec": spec, "WebhookKey": key})
+    call("FollowPoll", 202)
+    call("FollowWebhook", 401)
+    call("FollowWebhook", 202, headers={"X-Gitlab-Token": key})
+    call("FollowResume", 204)
+    assert call("FollowList", 200, query="stack=web")[0]["Spec"] == spec
+    call("FollowDelete", 204)
+    call("FollowDelete", 404)
+
+
 def call_backup_routes(call, swarm, directory):
     access = {"Repository": str(directory), "Password": "cHc="}
     write_repository(directory, "pw")
@@ -239,6 +253,7 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("ProxyDisable", 204)
     call("ProxyLogs", 404)
     call_stack_routes(call)
+    call_follow_routes(call)
     call_backup_routes(call, swarm, tmp_path / "repository")
     assert succeeded == set(operations())
 

@@ -30,7 +30,7 @@ TABLE = [
         GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/logs, GET /proxy/ca,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json,
-        GET /nodes/{id}/volumes, GET /slots, GET /backup/snapshots"""),
+        GET /nodes/{id}/volumes, GET /follows, GET /slots, GET /backup/snapshots"""),
     (HOST_READERS, """
         GET /containers/json, GET /containers/{id}/json, GET /containers/{id}/top, GET /containers/{id}/logs,
         GET /containers/{id}/changes, GET /containers/{id}/stats, POST /containers/{id}/wait,
@@ -44,6 +44,7 @@ TABLE = [
         POST /services/{id}/promote, POST /plan/grants,
         POST /services/{id}/bind, POST /services/plan, POST /services/{id}/plan, POST /plan, POST /plan/check,
         PUT /stacks/{name}, DELETE /stacks/{name}, POST /stacks/{name}/rollback,
+        PUT /follows/{name}, DELETE /follows/{name}, POST /follows/{name}/poll, POST /follows/{name}/resume,
         POST /networks/create, DELETE /networks/{id}, POST /networks/trace, POST /volumes/{name}/remove,
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},
         POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id},
@@ -76,6 +77,7 @@ TABLE = [
         POST /tokens/{id}/update,
         POST /access/ca/rotate, GET /audit"""),
     (set(), "POST /oidc/rules/{id}/token"),  # only for identity tokens
+    (set(), "POST /follows/{name}/webhook"),  # only with a signature
 ]
 ADMITTED = {route.strip(): callers for callers, routes in TABLE for route in routes.split(",")}
 
@@ -111,12 +113,12 @@ CALLERS = {
 def test_every_route(host, registry, kind):
     caller, wrong = CALLERS[kind](host), []
     for route, admitted in ADMITTED.items():
-        name = "shop" if "/stacks" in route or "/quotas" in route else f"{registry.name}/x"
+        name = "shop" if route.split("/")[1] in ("stacks", "quotas", "follows") else f"{registry.name}/x"
         name = "shop_missing" if route.endswith("/remove") else name
         method, path = route.format(id="missing", name=name).split()
         with caller.open(method, path, None if method in ("GET", "HEAD", "DELETE") else b"{") as response:
             got = response.status if response.status in (401, 403) else "admitted"
-        unknown = kind == "none" or (not admitted and kind != "read-only socket")
+        unknown = kind == "none" or (not admitted and (kind != "read-only socket" or "/follows" in route))
         want = "admitted" if kind in admitted else 401 if unknown else 403
         if got != want:
             wrong.append(f"{route}: {response.status}, not {want}")

@@ -11,7 +11,13 @@ interface Stack {
   Drift?: { Service: string; Network?: string; Volume?: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
 }
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number; Automatic?: boolean;
-  Result: string; Message?: string }
+  Result: string; Message?: string; Commit?: Commit }
+interface Commit { ID: string; Subject?: string }
+interface Follow {
+  Stack: string; Spec: { URL: string; Branch?: string; File?: string }; Author?: string; State: string; Message?: string;
+  PolledAt?: string; Deploying?: string;
+  Commits: { Commit: Commit; CreatedAt: string; Version?: number; Result: string; Message?: string }[];
+}
 interface StackResult { Version: number; RollbackOf?: number; Changed?: boolean;
   Objects?: StackObject[]; Warnings?: Finding[]; Plan?: Plan }
 interface StackProgress { Service: string; State: string; Ready?: number; Wanted?: number; Message?: string; TaskID?: string }

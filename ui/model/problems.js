@@ -13,7 +13,7 @@ const shown = p => ({ tone: p.Severity === "critical" ? "bad" : "warn", title: p
     : concernsProxy(p) ? "#/routes" : p.Code === "repository-failing" ? "#/backups" : "#/nodes",
   task: p.TaskID, trace: p.Reason === "not-listening" ? p.Name : "" });
 
-/** @param {string} id Of a service or node. */
+/** @param {string} id Of a service or node, or the name of a stack. */
 export const problemsOf = id => (state.problems?.Problems ?? []).filter(p => p.ObjectID === id).map(shown);
 
 /**

@@ -13,6 +13,7 @@ import { canaryPanel } from "../parts/canary.js";
 import { isConflict, planDeployment, progressPanel } from "../parts/deployment.js";
 import { ask } from "../parts/dialog.js";
 import { notice, sourceDiff } from "../parts/editor.js";
+import { commitView, followPanel, readFollow } from "../parts/follow.js";
 import { resultBadge } from "../parts/history.js";
 import { problemPanel } from "../parts/problems.js";
 import { quotaPanel, readQuotas } from "../parts/quotas.js";
@@ -76,7 +77,7 @@ function servicesTab(name, signal) {
     const services = sortedBy([...state.service.values()].filter(s => stackOf(s) === name), s => s.Spec.Name);
     const links = (/** @type {string} */ kind) => Objects.filter(o => o.Kind === kind)
       .map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
-    return [progress(), services.map(canaryPanel), problemPanel(services.flatMap(s => problemsOf(s.ID))),
+    return [progress(), services.map(canaryPanel), problemPanel([name, ...services.map(s => s.ID)].flatMap(problemsOf)),
       panel("Services", table(services, "The stack has no services.",
         { Service: s => serviceLink(s.ID), Status: statusBadge, Image: s => h("code", null, imageOf(s)), Ports: ports })),
       quotaPanel("Quota", quotas),
@@ -130,8 +131,9 @@ function versionsTab(name, signal) {
 
   return stack => [panel("Versions", table(versions ?? [], loop.error || (versions ? "The stack has no stored versions." : "Loading…"), {
     Version: v => v.Version, Created: v => ago(v.CreatedAt), Author: v => v.Author, Result: resultBadge,
-    Notes: v => [v.RollbackOf && `${v.Automatic ? "Automatic rollback" : "Rollback"} to ${v.RollbackOf}`, v.Message]
-      .map(text => text ? h("div", null, text) : null),
+    Notes: v => [v.Commit && commitView(v.Commit),
+      [v.RollbackOf && `${v.Automatic ? "Automatic rollback" : "Rollback"} to ${v.RollbackOf}`, v.Message]
+        .map(text => text ? h("div", null, text) : null)],
     Action: v => v === versions?.[0] ? "Current" : may.deploy() && button(`Roll back to ${v.Version}`, () => rollBack(stack, v.Version)),
   })), may.deploy() && versions && versions.length > 1 && comparison(versions)];
 }
@@ -165,13 +167,16 @@ export function stack(id, tab, signal) {
   if (id === NEW || (tab === "edit" && editable)) return lazy(import("./stackeditor.js"), signal, m => m.stackEditor(name, tab, signal));
   /** @type {Stack | null | undefined} Null if it does not exist. */
   let current;
+  /** @type {Follow | undefined} */
+  let follow;
   const loop = refresh(signal, async () => {
-    current = await get(`/${stackPath(name)}`)
-      .catch(error => error instanceof ApiError && error.status === 404 ? null : Promise.reject(error));
+    [current, follow] = await Promise.all([get(`/${stackPath(name)}`)
+      .catch(error => error instanceof ApiError && error.status === 404 ? null : Promise.reject(error)), readFollow(name)]);
   });
   const view = tab === "source" ? sourceTab : tab === "versions" ? versionsTab(name, signal) : servicesTab(name, signal);
   return () => {
     const s = current;
+    if (!s && follow) return [heading(name), problemPanel(problemsOf(name)), followPanel(follow)];
     if (!s) return s === null ? missing("stack") : [heading(name), empty(loop.error || "Loading…")];
     return [heading(name, [s.Version ? badge("idle", `version ${s.Version}`) : null, Boolean(s.Drift?.length) && badge("warn", "drift")],
       may.deploy() && [editable && h("a.action", { href: `#/${stackPath(name)}/edit` }, "Edit"),
@@ -179,6 +184,6 @@ export function stack(id, tab, signal) {
         button("Remove", () => remove(s), "danger")]),
     tabs(stackPath(name), { "": "Status", source: "Source", versions: "Versions" }), loop.error && notice("bad", loop.error),
     !editable && may.deploy() && notice("idle", "This stack cannot be edited, because no service name can begin with its name."),
-    ...view(s)];
+    ...view(s), follow && !tab && followPanel(follow)];
   };
 }

@@ -1,0 +1,22 @@
+/*
+ * Limits of the stacks that follow a git branch.
+ */
+#pragma once
+
+#define LIMIT_FOLLOWS 250u        /* followed stacks in a swarm */
+#define LIMIT_FOLLOW_OUTCOMES 10u /* commits whose outcomes a stack keeps */
+#define LIMIT_FOLLOW_ERROR 2000u  /* bytes of the reason for a failure that are kept */
+#define LIMIT_FOLLOW_FILE 500u    /* bytes of the Compose file's path */
+
+#define LIMIT_FOLLOW_INTERVAL_MIN_S 10 /* time between a stack's polls */
+#define LIMIT_FOLLOW_INTERVAL_MAX_S 86400
+#define LIMIT_FOLLOW_GAP_S 2     /* the same for polls on request */
+#define LIMIT_FOLLOW_FAULT_S 300 /* time for which polls fail before that is a problem */
+
+#define LIMIT_FOLLOW_JOBS 16u       /* polls and deployments at a time */
+#define LIMIT_FOLLOW_SERVER_JOBS 4u /* polls of one server, and again deployments from it */
+#define LIMIT_FOLLOW_BUILDS 2u      /* deployments with builds */
+
+#define LIMIT_FOLLOW_KEY_MIN 16u /* bytes of a webhook's key */
+#define LIMIT_FOLLOW_KEY 64u
+#define LIMIT_FOLLOW_HOOK_BODY (25u << 20) /* bytes of its request, which is GitHub's limit too */

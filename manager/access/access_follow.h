@@ -1,0 +1,21 @@
+/*
+ * The rights of a followed stack, which are those of the caller who has set it up.
+ */
+#pragma once
+
+#include "manager/access/access.h"
+#include "model/swarm/secret.h"
+#include "model/swarm/stack_follow.h"
+
+/* Both members are borrowed from the store, and may be NULL. */
+struct follow_rights {
+	const struct access_token *token;
+	const struct secret *credential;
+};
+
+/*
+ * Checks that f->caller may deploy the stack as f->spec says, with the token and the secret as they
+ * are in `s`. The objects of a commit are checked when it is deployed. `ret` may be NULL.
+ */
+int access_follow_check(const struct store *s, const struct stack_follow *f, int64_t now_ns,
+			struct follow_rights *ret, struct err *e);

@@ -1,0 +1,8 @@
+/*
+ * The part of a manager's interface that reads followed stacks.
+ */
+#pragma once
+
+#include "manager/access/access_follow.h"
+#include "manager/control/control_history.h"
+#include "manager/rules/stack_results.h"

@@ -1,0 +1,41 @@
+/*
+ * Field tables for the routes below /follows. See follow_view.h.
+ */
+#include "model/wire/follow_view.h"
+
+#define T struct follow_body
+static const struct field follow_body_fields[] = {
+	FIELD_OBJ(T, 0, spec, "Spec", 0, follow_spec),
+	FIELD_STR(T, 0, hook_key, "WebhookKey", FIELD_OMIT | FIELD_SECRET),
+};
+#undef T
+TABLE_DEFINE(follow_body, follow_body_fields);
+
+#define T struct commit_view
+static const struct field commit_view_fields[] = {
+	FIELD_OBJ(T, 0, commit, "Commit", 0, stack_commit), FIELD_TIME(T, 0, at, "CreatedAt", 0),
+	FIELD_U64(T, 0, version, "Version", FIELD_OMIT),    FIELD_STR(T, 0, result, "Result", 0),
+	FIELD_STR(T, 0, message, "Message", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(commit_view, commit_view_fields);
+
+#define T struct follow_view
+static const struct field follow_view_fields[] = {
+	FIELD_STR(T, 0, stack, "Stack", 0),
+	FIELD_OBJ(T, 0, spec, "Spec", 0, follow_spec),
+	FIELD_STR(T, 0, author, "Author", FIELD_OMIT),
+	FIELD_BOOL(T, 0, webhook, "Webhook", 0),
+	FIELD_STR(T, 0, state, "State", 0),
+	FIELD_STR(T, 0, message, "Message", FIELD_OMIT),
+	FIELD_TIME(T, 0, polled, "PolledAt", FIELD_OMIT),
+	FIELD_BOOL(T, 0, pending, "Pending", 0),
+	FIELD_STR(T, 0, deploying, "Deploying", FIELD_OMIT),
+	FIELD_LIST(T, 0, commits, "Commits", 0, commit_view),
+};
+#undef T
+TABLE_DEFINE(follow_view, follow_view_fields);
+
+static const struct field follow_views_fields[] = {
+	FIELD_LIST(struct follow_views, 0, list, "list", 0, follow_view)};
+TABLE_DEFINE(follow_views, follow_views_fields, .transparent = true);

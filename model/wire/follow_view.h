@@ -1,0 +1,40 @@
+/*
+ * The request and the response of the routes below /follows.
+ */
+#pragma once
+
+#include "model/swarm/stack_follow.h"
+
+struct follow_body {
+	struct follow_spec spec;
+	char *hook_key; /* NULL keeps the stored one */
+};
+extern const struct table follow_body_table;
+
+struct commit_view {
+	struct stack_commit commit;
+	int64_t at;
+	uint64_t version; /* the stack's version that it has created, or 0 */
+	char *result;     /* that of a version, or "unchanged" */
+	char *message;    /* why it has failed, or NULL */
+};
+extern const struct table commit_view_table;
+
+struct follow_view {
+	char *stack;
+	struct follow_spec spec;
+	char *author;
+	bool webhook;
+	char *state;   /* "following", "suspended", "blocked" or "failing" */
+	char *message; /* the reason for the last three */
+	int64_t polled;
+	bool pending;
+	char *deploying;
+	LIST_OF(struct commit_view) commits; /* newest first */
+};
+extern const struct table follow_view_table;
+
+struct follow_views {
+	LIST_OF(struct follow_view) list;
+};
+extern const struct table follow_views_table;

@@ -1,0 +1,436 @@
+/*
+ * Polls followed branches, and deploys their new commits. See docs/design/stacks.md.
+ *
+ * A branch is the leader's state for one followed stack. It runs at most one job: a poll, or the
+ * deployment of the commit that a poll has found. A job belongs to one version of the stack's
+ * object, and is cancelled when that changes. None of this state needs to survive the leader.
+ */
+#include "node/stack_poller.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "agent/engine/engine_git.h"
+#include "api/stack/commit.h"
+#include "base/clock.h"
+#include "base/limits/swarm/follow.h"
+#include "base/log.h"
+#include "base/text/utf8.h"
+#include "base/timers.h"
+#include "manager/manager_follow.h"
+#include "manager/store/idset.h"
+#include "model/value/git_remote.h"
+#include "node/swarm_impl.h"
+
+#define RETRY_S 5 /* delay after a failure; it doubles up to the interval */
+
+struct branch {
+	struct stack_poller *poller;
+	const struct stack_follow *follow; /* a reference */
+	struct git_remote remote;
+	char *commit;        /* the new commit that is to be deployed, or NULL */
+	struct git_run *run; /* at most one of these three is set */
+	struct commit_deploy *deploy;
+	struct manager_call *call;
+	uint64_t due_ms;   /* of the next poll */
+	uint64_t began_ms; /* of the last one */
+	bool requested;    /* a poll that has not begun was asked for */
+	int64_t polled_ns;
+	char *error;         /* why the last job failed, or NULL */
+	uint64_t failing_ms; /* when the failures in a row began */
+	uint64_t retry_ms;   /* the delay after the last of them */
+};
+
+struct stack_poller {
+	struct swarm *swarm;
+	struct store_watch watch;
+	struct world_timer timer;
+	struct idset branches; /* by stack; the one whose last job is oldest comes first */
+};
+
+/* Converts seconds to milliseconds. Tests shorten all durations of this file alike. */
+static uint64_t scaled_ms(int64_t seconds)
+{
+	return (uint64_t)(seconds * timer_ms(TIMER_FOLLOW, 1000));
+}
+
+static uint64_t poller_now_ms(const struct stack_poller *p)
+{
+	return world_mono_ms(&p->swarm->world);
+}
+
+static void poller_wake(struct stack_poller *p)
+{
+	world_timer_start(&p->swarm->world, &p->timer, 0);
+}
+
+/* ---- One branch ---- */
+
+static uint64_t branch_interval_ms(const struct branch *b)
+{
+	return scaled_ms(b->follow->spec.interval / NS_PER_SEC);
+}
+
+static bool branch_is_busy(const struct branch *b)
+{
+	return b->run || b->deploy || b->call;
+}
+
+static void branch_cancel(struct branch *b)
+{
+	engine_git_cancel(TAKE_PTR(b->run));
+	commit_deploy_cancel(TAKE_PTR(b->deploy));
+	manager_cancel(TAKE_PTR(b->call));
+	free(TAKE_PTR(b->commit));
+}
+
+/* Requests that arrive close together share one poll. */
+static void branch_request(struct branch *b)
+{
+	b->requested = true;
+	b->due_ms =
+		MIN_OF(b->due_ms, b->began_ms ? b->began_ms + scaled_ms(LIMIT_FOLLOW_GAP_S) : 0);
+}
+
+static void branch_schedule(struct branch *b, uint64_t delay_ms)
+{
+	free(TAKE_PTR(b->commit));
+	b->due_ms = poller_now_ms(b->poller) + delay_ms;
+	if (b->requested)
+		branch_request(b);
+	poller_wake(b->poller);
+}
+
+/* If the write has failed, the next poll comes to the same result and repeats it. */
+static void branch_recorded(void *arg, int status, const struct control_answer *answer,
+			    const struct err *e)
+{
+	struct branch *b = arg;
+
+	b->call = NULL;
+	if (status < 0 && !b->error)
+		b->error = xstrdup(err_text(e));
+	poller_wake(b->poller);
+}
+
+/* Stores the fault and the outcome that `result` has. */
+static void branch_record(struct branch *b, struct stack_follow *result)
+{
+	const struct control_request r = {.op = CONTROL_FOLLOW_RESULT,
+					  .id = b->follow->o.id,
+					  .version = b->follow->o.version.index,
+					  .follow = result};
+
+	b->call = manager_control(b->poller->swarm->manager, &r, branch_recorded, b);
+}
+
+/* Returns the part of an error that is stored. The caller frees it. */
+static char *error_bounded(const char *text)
+{
+	auto_free char *cut = xstrndup(text, strnlen(text, LIMIT_FOLLOW_ERROR));
+
+	return utf8_repair(cut);
+}
+
+/* The delay varies by a tenth, so that stacks that were set up together drift apart. */
+static void branch_rest(struct branch *b)
+{
+	uint64_t ms = branch_interval_ms(b);
+
+	free(TAKE_PTR(b->error));
+	b->retry_ms = 0;
+	branch_schedule(b, ms + world_random_u64(&b->poller->swarm->world) % (ms / 10 + 1));
+}
+
+/* Only the beginning of a lasting fault is stored, so a server that stays down causes no writes. */
+static void branch_retry(struct branch *b, const char *why)
+{
+	uint64_t now_ms = poller_now_ms(b->poller);
+
+	if (!b->retry_ms) {
+		log_warn("stack %s cannot follow its branch, and tries again: %s", b->follow->o.id,
+			 why);
+		b->failing_ms = now_ms;
+	}
+	free(b->error);
+	b->error = error_bounded(why);
+	b->retry_ms = MIN_OF(MAX_OF(2 * b->retry_ms, scaled_ms(RETRY_S)), branch_interval_ms(b));
+	branch_schedule(b, b->retry_ms);
+	if (!b->follow->fault && now_ms - b->failing_ms >= scaled_ms(LIMIT_FOLLOW_FAULT_S))
+		branch_record(b, &(struct stack_follow){.fault = b->error});
+}
+
+static void branch_deployed(void *arg, const struct commit_result *result)
+{
+	struct branch *b = arg;
+	struct follow_outcome failure = {0};
+
+	b->deploy = NULL;
+	if (result->outcome == COMMIT_RETRY) {
+		branch_retry(b, result->message);
+		return;
+	}
+	failure.commit.id = TAKE_PTR(b->commit);
+	branch_rest(b);
+	if (result->outcome == COMMIT_FAILED) {
+		log_warn("commit %s of stack %s has failed; see `shoal stack following %s`",
+			 failure.commit.id, b->follow->o.id, b->follow->o.id);
+		failure.commit.subject = xstrdup(result->subject);
+		failure.error = error_bounded(result->message);
+		branch_record(b, &(struct stack_follow){.outcomes = {&failure, 1}});
+	}
+	table_done(&follow_outcome_table, &failure);
+}
+
+static void branch_resolved(void *arg, const struct git_result *result)
+{
+	struct branch *b = arg;
+	const struct follow_outcome *last = follow_last(b->follow);
+
+	b->run = NULL;
+	b->polled_ns = world_wall_ns(&b->poller->swarm->world);
+	if (result->status < 0) {
+		branch_retry(b, err_text(result->error));
+	} else if (b->follow->renewed || !last || strcmp(last->commit.id, result->commit) != 0) {
+		b->commit = xstrdup(result->commit);
+		poller_wake(b->poller);
+	} else {
+		branch_rest(b);
+		if (b->follow->fault)
+			branch_record(b, &(struct stack_follow){0});
+	}
+}
+
+/* Starts a poll, or the deployment of b->commit. Without the rights, it does neither. */
+static void branch_start(struct branch *b)
+{
+	struct swarm *s = b->poller->swarm;
+	const struct stack_follow *f = b->follow;
+	struct bytes credential = {0};
+	struct follow_rights rights;
+
+	if (!b->commit) {
+		b->began_ms = poller_now_ms(b->poller);
+		b->requested = false;
+	}
+	if (access_follow_check(manager_store(s->manager), f, manager_now_ns(s->manager), &rights,
+				NULL) < 0) {
+		branch_rest(b);
+		return;
+	}
+	if (rights.credential)
+		credential = rights.credential->spec.data;
+	if (b->commit) {
+		const struct stack_request request = {
+			.name = f->o.id,
+			.prune = f->spec.prune,
+			.commit = &(struct stack_commit){.id = b->commit},
+			.followed = f->o.version.index};
+		const struct commit_order order = {.engine = s->config.engine,
+						   .manager = s->manager,
+						   .url = f->spec.url,
+						   .branch = f->spec.branch,
+						   .credential = credential,
+						   .commit = b->commit,
+						   .file = f->spec.file,
+						   .build = f->spec.build,
+						   .caller = &f->caller,
+						   .request = &request};
+
+		log_info("deploying commit %s of stack %s", b->commit, f->o.id);
+		b->deploy = commit_deploy_start(&order, branch_deployed, b);
+	} else {
+		const struct git_request request = {.url = f->spec.url,
+						    .branch = f->spec.branch,
+						    .credential = credential,
+						    .scoped = access_is_scoped(rights.token)};
+
+		b->run = engine_git_resolve(s->config.engine, &request, branch_resolved, b);
+	}
+}
+
+/*
+ * Takes the current version of the stack's object. A new leader spreads its first polls over their
+ * intervals. A change by a user, or one that cancels a job, leads to a poll at once.
+ */
+static void branch_update(struct branch *b, const struct stack_follow *f)
+{
+	const struct stack_follow *old = b->follow;
+	bool renewed = f->renewed && !f->fault;
+
+	b->follow = (const struct stack_follow *)object_ref(&f->o);
+	(void)git_remote_parse(f->spec.url, &b->remote, NULL);
+	if (!old)
+		branch_schedule(b,
+				world_random_u64(&b->poller->swarm->world) % branch_interval_ms(b));
+	if (renewed || (old && (old->suspended || b->run || b->commit))) {
+		branch_cancel(b);
+		free(TAKE_PTR(b->error));
+		b->retry_ms = b->began_ms = 0;
+		branch_request(b);
+	}
+	object_unref(old ? &old->o : NULL);
+}
+
+/* ---- All branches ---- */
+
+static void poller_drop(struct stack_poller *p, struct idset_entry *entry)
+{
+	struct branch *b = entry->pointer;
+
+	branch_cancel(b);
+	object_unref(&b->follow->o);
+	free(b->error);
+	free(b);
+	idset_drop(&p->branches, entry);
+}
+
+/* Gives each followed stack a branch, or removes all branches unless this manager leads. */
+static void poller_sync(struct stack_poller *p)
+{
+	const struct store *store = manager_store(p->swarm->manager);
+	bool leads = manager_is_leading(p->swarm->manager);
+	const struct stack_follow *f;
+	struct store_walk w;
+
+	IDSET_EACH (entry, &p->branches)
+		if (!leads || !store_follow(store, entry->id))
+			poller_drop(p, entry);
+	for (store_walk_kind(&w, store, KIND_STACK_FOLLOW); leads && (f = store_walk_next(&w));) {
+		struct idset_entry *entry = idset_put(&p->branches, f->o.id);
+		struct branch *b = entry->pointer;
+
+		if (!b)
+			b = entry->pointer = xmemdup(&(struct branch){.poller = p}, sizeof *b);
+		if (b->follow != f)
+			branch_update(b, f);
+	}
+}
+
+struct jobs {
+	const struct branch *v[LIMIT_FOLLOW_JOBS];
+	size_t n;
+};
+
+static bool job_builds(const struct branch *b)
+{
+	return b->commit && b->follow->spec.build;
+}
+
+/* Builds have one limit. Each server has one for its polls, and one for its other deployments. */
+static bool jobs_admit(const struct jobs *running, const struct branch *b)
+{
+	unsigned alike = 0;
+
+	LIST_EACH (at, running) {
+		const struct branch *other = *at;
+
+		if (job_builds(b) || job_builds(other))
+			alike += job_builds(b) == job_builds(other);
+		else
+			alike += !b->commit == !other->commit &&
+				 b->remote.port == other->remote.port &&
+				 strcasecmp(b->remote.host, other->remote.host) == 0;
+	}
+	return running->n < LIMIT_FOLLOW_JOBS &&
+	       alike < (job_builds(b) ? LIMIT_FOLLOW_BUILDS : LIMIT_FOLLOW_SERVER_JOBS);
+}
+
+/* A job that is due but not admitted needs no timer, because the end of another wakes us. */
+static void poller_run(struct world_timer *t)
+{
+	struct stack_poller *p = container_of(t, struct stack_poller, timer);
+	uint64_t now_ms = poller_now_ms(p), next_ms = UINT64_MAX;
+	struct jobs running = {0};
+
+	poller_sync(p);
+	IDSET_EACH (entry, &p->branches) {
+		const struct branch *b = entry->pointer;
+
+		if (b->run || b->deploy)
+			running.v[running.n++] = b;
+	}
+	IDSET_EACH (entry, &p->branches) {
+		struct branch *b = entry->pointer;
+
+		if (branch_is_busy(b) || b->follow->suspended)
+			continue;
+		if ((b->commit || b->due_ms <= now_ms) && jobs_admit(&running, b))
+			branch_start(b);
+		if (branch_is_busy(b)) {
+			running.v[running.n++] = b;
+			idset_move_last(&p->branches, entry);
+		} else if (!b->commit && b->due_ms > now_ms) {
+			next_ms = MIN_OF(next_ms, b->due_ms);
+		}
+	}
+	if (next_ms != UINT64_MAX)
+		world_timer_start(&p->swarm->world, t, next_ms - now_ms);
+}
+
+void stack_poller_serve(void *arg, const struct control_request *r, struct control_answer *ret)
+{
+	struct stack_poller *p = ((struct swarm *)arg)->poller;
+
+	if (!p)
+		return;
+	poller_sync(p);
+	IDSET_EACH (entry, &p->branches) {
+		struct branch *b = entry->pointer;
+
+		if (r->id && strcmp(r->id, entry->id) != 0)
+			continue;
+		if (r->force) {
+			branch_request(b);
+			poller_wake(p);
+		}
+		*LIST_ADD(&ret->polls) = (struct follow_poll){
+			.stack = xstrdup(entry->id),
+			.at = b->polled_ns,
+			.error = xstrdup(b->error),
+			.deploying = xstrdup(b->commit),
+			.pending = !b->follow->suspended &&
+				   (b->requested || b->commit || branch_is_busy(b))};
+	}
+}
+
+void stack_poller_poke(struct swarm *s)
+{
+	struct stack_poller *p = s->poller;
+
+	if (p && (p->branches.head || store_count(manager_store(s->manager), KIND_STACK_FOLLOW)))
+		poller_wake(p);
+}
+
+static void poller_on_changed(void *arg, const struct object *old, const struct object *cur)
+{
+	if ((cur ? cur : old)->kind == KIND_STACK_FOLLOW)
+		stack_poller_poke(arg);
+}
+
+static void poller_on_applied(void *arg, uint64_t version, bool swapped)
+{
+	if (swapped)
+		stack_poller_poke(arg);
+}
+
+void stack_poller_watch(struct swarm *s, struct manager *m)
+{
+	struct stack_poller *p = TAKE_PTR(s->poller);
+
+	if (p) {
+		IDSET_EACH (entry, &p->branches)
+			poller_drop(p, entry);
+		store_watch_remove(manager_store(s->manager), &p->watch);
+		world_timer_stop(&s->world, &p->timer);
+		free(p);
+	}
+	if (!m)
+		return;
+	p = s->poller = xcalloc(1, sizeof *p);
+	*p = (struct stack_poller){
+		.swarm = s,
+		.watch = {.changed = poller_on_changed, .applied = poller_on_applied, .arg = s},
+		.timer.fire = poller_run};
+	store_watch_add(manager_store(m), &p->watch);
+}

@@ -1,0 +1,269 @@
+"""A stack follows a branch on a real git server."""
+
+import hashlib
+import hmac
+import itertools
+import json
+import re
+
+import pytest
+from followlib import NEVER, NO_PROXY, Followed, compose, secret_create
+from gitlib import GitRepository, HttpsServer, SshServer
+from swarmlib import IMAGE, Refused
+from tokenlib import LISTEN, Client, answer_of, token, wait_closed
+from trafficlib import HUB, host
+from waiting import assert_stays, wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 0, LISTEN, "--tls-swarm", NO_PROXY),
+              pytest.mark.timers("follow=20ms")]
+NUMBERS = itertools.count()
+DOWN = (503, {}, b"")
+
+
+@pytest.fixture
+def shop(swarm, tmp_path, request):
+    repository = GitRepository(tmp_path / "shop.git")
+    repository.commit(compose(1), "Add the shop")
+    Client(swarm).wait_status("m1", 401)
+    with getattr(request, "param", HttpsServer)(repository, host(swarm, "hub"), HUB) as server:
+        made = Followed(swarm, f"shop{next(NUMBERS)}", server, repository)
+        yield made
+        made.shoal("stack", "rm", made.name)
+        assert not made.state()
+
+
+def scoped_client(shop, **fields):
+    return Client(shop.swarm, token(shop.swarm, shop.name, "deploy", Stacks=[shop.name], **fields))
+
+
+def audited(shop, operation):
+    return [line for line in shop.shoal("audit", "--format=json").splitlines()
+            if operation in line and f'"{shop.name}"' in line]
+
+
+@pytest.mark.parametrize("shop", [HttpsServer, SshServer], indirect=True)
+def test_each_new_commit_is_deployed_and_shown(shop):
+    first = shop.repository.tip()
+    assert shop.follow("--interval=1m") == f"Commit {first[:8]} (Add the shop) is version 1 of the stack.\n"
+    second = shop.repository.commit(compose(2, replicas=1), "Start it")
+    shop.swarm.wait_running("m1", f"{shop.name}_web", 1, 120)
+    wait_for("the result", lambda: shop.state()["Commits"][0]["Result"] == "succeeded", 60, show=shop.state)
+    third, said = shop.push({"README.md": "text"}, "Explain it")
+    assert said == f"Commit {third[:8]} (Explain it) does not change the stack.\n"
+    history = shop.shoal("stack", "history", "--format={{.Version}} {{.Commit}} {{.Note}}", shop.name)
+    assert history.splitlines() == [f" {third} commit {third[:8]}: Explain it",
+                                    f"2 {second} commit {second[:8]}: Start it",
+                                    f"1 {first} commit {first[:8]}: Add the shop"]
+    assert re.search(rf"{shop.name} +{shop.server.url} +\(default\) +following +{third[:8]} +unchanged +.* ago",
+                     shop.shoal("stack", "following"))
+    assert not shop.problems()
+
+
+def test_the_branch_and_file_are_chosen_and_services_are_pruned_on_request(shop):
+    def push(*services):
+        shop.repository.commit({"ops/live.yaml": compose("live", *services)["compose.yaml"]}, branch="live")
+
+    push("old")
+    shop.follow(NEVER, "--branch=live", "--file=ops/live.yaml")
+    push()
+    shop.shoal("stack", "poll", shop.name)
+    assert shop.value() == shop.value("old") == "live"
+    shop.follow(NEVER, "--branch=live", "--file=ops/live.yaml", "--prune")
+    assert shop.shoal("stack", "services", "--format={{.Name}}", shop.name).split() == [f"{shop.name}_web"]
+
+
+def test_an_unreadable_commit_is_a_problem_and_is_not_tried_again(shop):
+    shop.follow(NEVER)
+    broken, said = shop.push({"compose.yaml": "services: ["}, "Break it", status=1)
+    assert f"Commit {broken[:8]} of stack {shop.name} has failed: " in said and "compose.yaml" in said
+    assert broken[:8] in shop.problems()["commit-failed"]["Title"]
+    assert f"failed {broken}" in shop.shoal("stack", "history", "--format={{.Result}} {{.Commit}}", shop.name)
+    assert broken in audited(shop, "StackDeploy")[-1]
+    fetches = []
+    shop.server.intercept = lambda handler, request: fetches.append(1) if b"want " in request else None
+    shop.shoal("stack", "poll", shop.name, status=1)
+    assert not fetches and shop.value() == "1"
+    shop.push(compose(2))
+    assert fetches and shop.value() == "2" and not shop.problems()
+
+
+def test_a_failed_rollout_is_a_problem_of_its_commit(shop):
+    shop.repository.commit(compose(1, replicas=1))
+    shop.follow(NEVER)
+    shop.swarm.wait_running("m1", f"{shop.name}_web", 1, 120)
+    crashing = shop.repository.commit(compose(2, replicas=1, script="exit 3"))
+    shop.shoal("stack", "poll", "--detach", shop.name)
+    problem = wait_for("the problem", lambda: shop.problems().get("commit-failed"), 120, show=shop.state)
+    assert crashing[:8] in problem["Title"] and f"{shop.name}_web" in problem["Message"]
+    assert shop.state()["Commits"][0]["Result"] == "failed"
+
+
+def test_a_lasting_fault_is_a_problem_and_its_commit_is_deployed_afterwards(shop):
+    shop.follow("--interval=1m")
+    shop.server.intercept = lambda handler, request: DOWN if b"want " in request else None
+    commit, said = shop.push(compose(2), status=1)
+    assert "keep trying" in said
+    wait_for("the problem", lambda: "follow-failing" in shop.problems(), 120, show=shop.state)
+    assert commit not in shop.commits()
+    shop.server.intercept = lambda handler, request: None
+    shop.wait_commit(commit)
+    assert shop.value() == "2" and not shop.problems()
+
+
+def test_a_rollback_suspends_following_even_during_a_deployment(shop):
+    shop.follow(NEVER)
+    shop.push(compose(2))
+    with shop.server.holding(b"want ") as fetching:
+        shop.repository.commit(compose(3))
+        shop.shoal("stack", "poll", "--detach", shop.name)
+        fetching()
+        assert "shoal stack resume" in shop.shoal("stack", "rollback", "--detach", "--to=1", shop.name)
+    assert "rolled back to version 1" in shop.shoal("stack", "poll", shop.name, status=1)
+    assert list(shop.problems()) == ["follow-suspended"] and shop.state()["State"] == "suspended"
+    assert_stays("the rollback", lambda: shop.value() == "1", 1)
+    shop.shoal("stack", "resume", shop.name)
+    shop.wait_commit(shop.repository.tip())
+    assert shop.value() == "3" and not shop.problems()
+
+
+def test_changes_by_hand_stay_until_the_next_commit(shop, tmp_path):
+    shop.follow(NEVER)
+    (tmp_path / "own.yaml").write_text(compose("own")["compose.yaml"])
+    assert "next commit replaces" in shop.shoal("stack", "deploy", "--resolve-image=never", "-c", tmp_path / "own.yaml",
+                                                shop.name)
+    shop.shoal("stack", "poll", shop.name)
+    assert shop.value() == "own"
+    shop.push({"README.md": "text"})
+    assert shop.value() == "1"
+
+
+@pytest.mark.parametrize("client", ["shoal", "docker", "API"])
+def test_a_removed_stack_is_not_revived(shop, client):
+    shop.follow(NEVER)
+    assert "git credential" in shop.shoal("secret", "rm", shop.credential, status=1)
+    with shop.server.holding(b"want ") as fetching:
+        shop.repository.commit(compose(2))
+        shop.shoal("stack", "poll", "--detach", shop.name)
+        fetching()
+        if client == "API":
+            assert not shop.swarm.ask("m1", "DELETE", f"/stacks/{shop.name}").get("Warnings")
+        else:
+            shop.shoal("stack", "rm", shop.name, **({"program": "docker"} if client == "docker" else {}))
+    assert not shop.state()
+    assert_stays("the stack is gone", lambda: shop.name not in shop.shoal("stack", "ls", "-q").split(), 1)
+
+
+def test_a_new_value_of_the_credential_takes_effect(shop, tmp_path):
+    shop.follow(NEVER)
+    shop.server.token = "another-token"
+    assert "keep trying" in shop.push(compose(2), status=1)[1]
+    (tmp_path / "credential").write_text(f"another-token\n{shop.server.certificate}")
+    shop.shoal("secret", "update", shop.credential, tmp_path / "credential")
+    shop.shoal("stack", "poll", shop.name)
+    assert shop.value() == "2"
+
+
+def test_commits_have_the_current_rights_of_the_token(shop):
+    answer = scoped_client(shop, ExpiresIn=3600 * 10**9).ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec()})
+    assert answer.status == 200 and "expires in" in json.loads(answer.body)["Warnings"][0]
+    shop.wait_commit(shop.repository.tip())
+    record = audited(shop, "StackDeploy")[-1]
+    assert f"commit {shop.repository.tip()}" in record and "token" in record
+    assert "/srv" in shop.push(compose(2, volumes=["/srv:/m"]), status=1)[1]
+    shop.shoal("token", "rm", shop.name)
+    shop.server.requests.clear()
+    assert "revoked" in shop.push(compose(3), status=1)[1]
+    assert "follow-blocked" in shop.problems() and not shop.server.requests and shop.value() == "1"
+    shop.follow(NEVER)
+    assert shop.value() == "3" and not shop.problems()
+
+
+def test_a_token_that_changes_the_source_inherits_nothing(shop):
+    secret_create(shop.swarm, f"admins-{shop.name}", shop.server.credential)
+    shop.repository.commit(compose(1, volumes=["/srv:/m"]))
+    shop.swarm.ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec(Credential=f"admins-{shop.name}")})
+    shop.wait_commit(shop.repository.tip())
+    client, path = scoped_client(shop), f"/follows/{shop.name}"
+    assert client.ask("m1", "PUT", path, {"Spec": shop.spec(Credential=f"admins-{shop.name}")}).status == 403
+    commit = shop.repository.commit(compose(2, volumes=["/srv:/m"]), branch="own")
+    assert client.ask("m1", "PUT", path, {"Spec": shop.spec(Branch="own")}).status == 200
+    shop.wait_commit(commit)
+    assert shop.value() == "1" and "commit-failed" in shop.problems()
+
+
+def test_a_commit_that_changes_only_the_build_context_is_a_new_version(shop):
+    files = {"compose.yaml": json.dumps({"services": {"web": {"build": ".", "stop_grace_period": "0s"}}}),
+             "Dockerfile": f"FROM {IMAGE}\nCOPY page /page\n"}
+
+    def page():
+        task = shop.swarm.wait_running("m1", f"{shop.name}_web", 1, 120)[0]
+        return shop.swarm.exec_in(task, "cat", "/page").stdout
+
+    shop.repository.commit({**files, "page": "one"})
+    shop.follow(NEVER, "--build")
+    assert page() == "one"
+    assert "is version 2" in shop.push({"page": "two"})[1]
+    wait_for("the new page", lambda: page() == "two", 120, passing=(AssertionError,))
+    assert "has failed" in shop.push({"Dockerfile": f"FROM {IMAGE}\nRUN false\n"}, status=1)[1]
+
+
+def hook(shop, name, body, **headers):
+    client = Client(shop.swarm)
+    with client.connect("m1") as sock:
+        client.send(sock, "POST", f"/follows/{name}/webhook", body, **headers)
+        return answer_of(sock)
+
+
+def test_a_signed_webhook_starts_a_poll_and_others_learn_nothing(shop):
+    key = re.search(r"Webhook key: +(\w+)", shop.follow(NEVER, "--webhook"))[1]
+    shop.follow(NEVER)
+    body = {"commits": ["x" * 1000] * 300}
+
+    def signed(secret):
+        return {"X-Hub-Signature-256":
+                "sha256=" + hmac.new(secret.encode(), json.dumps(body).encode(), hashlib.sha256).hexdigest()}
+
+    shop.server.requests.clear()
+    refused = [hook(shop, shop.name, body), hook(shop, shop.name, body, **signed("wrong")),
+               hook(shop, shop.name, {}, **signed(key)), hook(shop, shop.name, body, **{"X-Gitlab-Token": key[:-1]}),
+               hook(shop, "missing", body, **signed(key)), hook(shop, "missing", body, **signed(""))]
+    assert {(answer.status, answer.body, tuple(answer.headers)) for answer in refused} == {
+        (401, refused[0].body, tuple(refused[0].headers))}
+    assert not shop.state()["Pending"] and not shop.server.requests
+    for value, headers in enumerate([signed(key), {"X-Gitlab-Token": key}], 2):
+        commit = shop.repository.commit(compose(value))
+        assert hook(shop, shop.name, body, **headers).status == 202
+        shop.wait_commit(commit)
+    assert key not in shop.shoal("audit", "--format=json") + json.dumps(shop.state())
+
+
+def test_a_webhook_that_never_ends_its_body_is_disconnected(shop):
+    with Client(shop.swarm).connect("m1") as sock:
+        sock.sendall(b"POST /follows/missing/webhook HTTP/1.1\r\nHost: m\r\nContent-Length: 9\r\n\r\n{")
+        wait_closed({"m1": sock})
+
+
+def test_the_body_of_a_webhook_is_limited(shop):
+    def status(size):
+        try:
+            shop.swarm.ask("m1", "POST", "/follows/missing/webhook", "x" * (size - 2))
+        except Refused as refusal:
+            return refusal.status
+        return 202
+
+    assert status(25 << 20) == 401 and status((25 << 20) + 1) == 413
+
+
+def test_a_server_that_hangs_does_not_delay_another(shop):
+    names = [f"{shop.name}-{i}" for i in range(20)]
+    with HttpsServer(shop.repository, host(shop.swarm, "hub"), HUB) as slow, slow.holding():
+        secret_create(shop.swarm, f"slow-{shop.name}", slow.credential)
+        for name in names:
+            shop.swarm.ask("m1", "PUT", f"/follows/{name}",
+                           {"Spec": shop.spec(URL=slow.url, Credential=f"slow-{shop.name}")})
+        wait_for("its polls", lambda: len(slow.requests) >= 4, 120)
+        shop.follow(NEVER)
+        ended = sum("PolledAt" in f for f in shop.swarm.get("m1", "/follows") if f["Stack"] in names)
+        assert len(slow.requests) <= 4 + ended < len(names)
+        for name in names:
+            shop.swarm.ask("m1", "DELETE", f"/follows/{name}")
