@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/acme/issuer.h"
+#include "manager/image_follower.h"
 #include "manager/member/leader_level.h"
 #include "manager/member/manager_impl.h"
 #include "manager/problems/notifier.h"
@@ -159,6 +160,7 @@ static void on_leading(void *arg, bool leading)
 	manager_absent_watch(m, leading);
 	issuer_restart(m->services->issuer);
 	stack_guard_restart(m->services->guard);
+	image_follower_restart(m->services->images);
 	if (leading)
 		manager_calls_retry(m);
 	membership_wake(m->membership);
@@ -324,6 +326,8 @@ static int parts_create(struct manager *m, const struct manager_config *config, 
 		m->services->notifier = notifier_new(m, config->webhook, config->arg);
 	m->services->issuer = issuer_new(m->replica, &m->config);
 	m->services->guard = stack_guard_new(m);
+	if (config->tags)
+		m->services->images = image_follower_new(m, config->tags, config->arg);
 	m->watch = (struct store_watch){
 		.changed = manager_store_changed, .applied = manager_store_applied, .arg = m};
 	store_watch_add(replica_store(m->replica), &m->watch);
@@ -437,6 +441,7 @@ static void parts_close(struct manager *m)
 	store_watch_remove(replica_store(m->replica), &m->watch);
 	notifier_free(TAKE_PTR(m->services->notifier));
 	stack_guard_free(TAKE_PTR(m->services->guard));
+	image_follower_free(TAKE_PTR(m->services->images));
 	issuer_free(TAKE_PTR(m->services->issuer));
 	services_close(m->services, manager_part_closed, m);
 	history_free(m->history);

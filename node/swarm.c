@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
+#include "manager/image_follower.h"
 #include "manager/problems/notifier.h"
 #include "manager/rules/cluster/managers.h"
 #include "manager/world/world_uv.h"
@@ -236,6 +237,16 @@ static void *dns_updater_start(void *arg, const struct dns_change *c, dns_change
 
 static const struct dns_updater dns_updater = {dns_updater_start, engine_post_cancel};
 
+static void *tag_poll(void *arg, const char *tag, const struct bytes *auth, tag_polled done,
+		      void *done_arg)
+{
+	const struct swarm *s = arg;
+
+	return engine_tag_poll(s->config.engine, tag, auth, done, done_arg);
+}
+
+static const struct tag_transport tag_transport = {tag_poll, engine_post_cancel};
+
 void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 {
 	*ret = (struct manager_config){.world = &s->world,
@@ -251,6 +262,7 @@ void swarm_manager_config(struct swarm *s, struct manager_config *ret)
 				       .webhook = &webhook_transport,
 				       .fetcher = &fetcher,
 				       .dns_updater = &dns_updater,
+				       .tags = &tag_transport,
 				       .outdated = on_outdated,
 				       .follow_poll = stack_poller_serve,
 				       .arg = s,

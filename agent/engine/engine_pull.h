@@ -64,5 +64,10 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 struct dns_change;
 void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
 			void *arg);
-/* Aborts a post, a fetch or a change, and suppresses its `done`. */
+/* Implements `poll` of struct tag_transport. */
+typedef void (*engine_tag_polled)(void *arg, const char *digest, int64_t wait_s,
+				  const struct err *e);
+void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
+		      engine_tag_polled done, void *arg);
+/* Aborts a post, a fetch, a change or a poll, and suppresses its `done`. */
 void engine_post_cancel(void *handle);

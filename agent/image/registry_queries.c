@@ -26,6 +26,9 @@ struct registry_query {
 	char *ref;
 	bool with_id;
 	struct registry_image image;
+	/* For a poll of the tag `ref`. */
+	engine_tag_polled polled;
+	struct registry_head head;
 	/* For a post, or a change of a DNS record. */
 	engine_done posted;
 	struct json_post post;
@@ -71,8 +74,10 @@ static void query_done(struct job *j)
 	while (*at != q)
 		at = &(*at)->next;
 	*at = q->next;
-	if (q->ref)
+	if (q->inspected)
 		q->inspected(q->arg, j->status, &q->image, why);
+	else if (q->polled)
+		q->polled(q->arg, why ? NULL : q->head.digest, q->head.wait_s, why);
 	else if (q->logged_in)
 		q->logged_in(q->arg, j->status, q->identity, why);
 	else if (q->posted)
@@ -134,6 +139,27 @@ void engine_registry_inspect(struct engine *engine, const char *ref,
 	q->with_id = with_id;
 	q->ref = xstrdup(ref);
 	engine_job_start(engine, &q->job, JOB_THREAD);
+}
+
+static void query_poll_run(struct job *j)
+{
+	struct registry_query *q = container_of(j, struct registry_query, job);
+
+	j->status =
+		registry_head(q->pulls->registry, q->ref, &q->login, &q->cancel, &q->head, &j->err);
+}
+
+void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
+		      engine_tag_polled done, void *arg)
+{
+	struct registry_query *q = query_new(engine, NULL, arg);
+
+	engine_login_read(auth, &q->login);
+	q->polled = done;
+	q->ref = xstrdup(tag);
+	q->job.run = query_poll_run;
+	engine_job_start(engine, &q->job, JOB_THREAD);
+	return q;
 }
 
 static void post_run(struct job *j)
@@ -211,5 +237,6 @@ void engine_post_cancel(void *handle)
 
 	q->posted = NULL;
 	q->fetched = NULL;
+	q->polled = NULL;
 	cancel_signal(&q->cancel);
 }

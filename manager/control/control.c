@@ -12,6 +12,7 @@
 #include "manager/control/control_follow.h"
 #include "manager/control/control_quota.h"
 #include "manager/control/control_stack.h"
+#include "model/swarm/image_follow.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/service.h"
 #include "model/swarm/stack_follow.h"
@@ -83,6 +84,7 @@ static const struct field control_request_fields[] = {
 	FIELD_PTR(T, 212, results, NULL, 0, volume_results),
 	FIELD_PTR(T, 213, repository, NULL, 0, swarm_repository),
 	FIELD_PTR(T, 214, follow, NULL, 0, stack_follow),
+	FIELD_PTR(T, 219, image_follow, NULL, 0, image_follow),
 };
 #undef T
 TABLE_DEFINE(control_request, control_request_fields, TABLE_REST(control_request));
@@ -105,6 +107,7 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_SERVICE_UPDATE] = control_service_update,
 	[CONTROL_SERVICE_REMOVE] = control_service_remove,
 	[CONTROL_IMAGE_PIN] = control_image_pin,
+	[CONTROL_IMAGE_FOLLOW] = control_image_follow,
 	[CONTROL_AUDIT_APPEND] = control_audit_append,
 	[CONTROL_PLAN_CHECK] = control_plan_check,
 	[CONTROL_SERVICE_REBALANCE] = control_service_rebalance,

@@ -88,6 +88,7 @@ enum control_op {
 	CONTROL_FOLLOW_RESUME = 112,
 	CONTROL_FOLLOW_RESULT = 113, /* a failed commit or the fault in `follow`, at `version` */
 	CONTROL_FOLLOW_POLL = 114,   /* no write; returns `polls`, and starts one if `force` */
+	CONTROL_IMAGE_FOLLOW = 115,  /* replaces `follow` of service `id`, at exactly `version` */
 	CONTROL_OP_MAX
 };
 
@@ -165,6 +166,7 @@ struct control_request {
 	struct volume_results *results;      /* VOLUME_RESULTS; model/wire/volume_order.h */
 	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */
 	struct stack_follow *follow;         /* FOLLOW_x; model/swarm/stack_follow.h */
+	struct image_follow *image_follow;   /* IMAGE_FOLLOW; model/swarm/image_follow.h */
 	struct table_rest *rest;
 };
 extern const struct table control_request_table;
@@ -239,6 +241,7 @@ int control_service_update(struct control *c, const struct control_request *r, s
 int control_service_remove(struct control *c, const struct control_request *r, struct err *e);
 int control_service_run(struct control *c, const struct control_request *r, struct err *e);
 int control_image_pin(struct control *c, const struct control_request *r, struct err *e);
+int control_image_follow(struct control *c, const struct control_request *r, struct err *e);
 int control_plan_check(struct control *c, const struct control_request *r, struct err *e);
 int control_service_rebalance(struct control *c, const struct control_request *r, struct err *e);
 int control_service_promote(struct control *c, const struct control_request *r, struct err *e);

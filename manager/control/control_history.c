@@ -9,8 +9,10 @@
 #include "base/crypt/secret_memory.h"
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_login.h"
+#include "manager/rules/service_follow.h"
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
@@ -28,15 +30,26 @@ char *control_history_caller(const struct caller *caller)
 	return xasprintf("%s %s", caller_kind_text(caller->kind), caller->name);
 }
 
+/* Marks the updates that the leader starts in a user's name. */
+static char *version_caller(const struct caller *caller)
+{
+	auto_free char *name = control_history_caller(caller);
+
+	if (!caller || !str_same(caller->operation, IMAGE_FOLLOW_OPERATION))
+		return TAKE_PTR(name);
+	return xasprintf("followed tag%s%s", name ? ", as " : "", str_or_empty(name));
+}
+
 void control_history_record(struct control *c, const struct control_request *r,
 			    const struct service *old, struct service *s, bool redeploys)
 {
-	auto_free char *caller = control_history_caller(r->caller);
+	auto_free char *caller = version_caller(r->caller);
 	const struct version_cause cause = {.caller = caller,
 					    .now_ns = c->now_ns,
 					    .rollback = r->rollback || c->restored,
 					    .restores = r->to_version};
 
+	service_follow_request(old, s, r->caller, cause.rollback);
 	if (old)
 		service_history_record(c->view, old, s, &cause, c->out);
 	else

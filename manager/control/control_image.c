@@ -1,6 +1,7 @@
 /*
  * Records the image that the leader has resolved a service's tag to (model/value/image_pin.h),
- * and keeps rejected builds (manager/rules/service_images.h) out of updates.
+ * and what its polls of a followed tag have found. Keeps rejected builds
+ * (manager/rules/service_images.h) out of updates.
  */
 #include <string.h>
 
@@ -12,6 +13,7 @@
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_spec.h"
+#include "model/swarm/image_follow.h"
 #include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
@@ -156,6 +158,24 @@ int control_image_pin(struct control *c, const struct control_request *r, struct
 		pin_check_finish(c, t, r);
 	else
 		pin_record(c, t, r->image);
+	return 0;
+}
+
+int control_image_follow(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct service *old = store_service(c->view, str_or_empty(r->id));
+	struct service *s;
+	int rc;
+
+	if (!old || old->o.version.index != r->version)
+		return err_set(e, -ESTALE, "service %s has changed meanwhile", str_or_empty(r->id));
+	rc = control_feature_need(c, FEATURE_FOLLOW, "following a tag", e);
+	if (rc < 0)
+		return rc;
+	s = object_clone(&old->o);
+	table_free(&image_follow_table, s->follow);
+	s->follow = table_dup(&image_follow_table, r->image_follow);
+	changes_update(c->out, &old->o, &s->o, old->o.updated);
 	return 0;
 }
 

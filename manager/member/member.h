@@ -24,9 +24,10 @@ struct services {
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
 	struct usage *usage;
-	struct notifier *notifier; /* manager.c opens and closes these three */
+	struct notifier *notifier; /* manager.c opens and closes these four */
 	struct issuer *issuer;
 	struct stack_guard *guard;
+	struct image_follower *images;
 };
 
 /*
@@ -64,6 +65,7 @@ struct manager_config {
 	const struct webhook_transport *webhook; /* gets `arg`; NULL disables deliveries */
 	const struct http_fetcher *fetcher;      /* gets `arg`; NULL disables ACME */
 	const struct dns_updater *dns_updater;   /* gets `arg`; must be set with `fetcher` */
+	const struct tag_transport *tags;        /* gets `arg`; NULL disables following tags */
 	void *arg;
 	/*
 	 * Looks up the last known address of a manager that is not in the store, or returns

@@ -58,6 +58,9 @@ static const struct {
 				     "Upgrade that node, and replace the task with `shoal service "
 				     "update --force`.",
 				     false},
+	[PROBLEM_IMAGE_OUTDATED] = {"image-outdated", NULL, false},
+	[PROBLEM_IMAGE_SKIPPED] = {"image-skipped", NULL, false},
+	[PROBLEM_IMAGE_FOLLOW_FAILING] = {"image-follow-failing", NULL, false},
 	[PROBLEM_QUOTA_FULL] = {"quota-full", NULL, false},
 	[PROBLEM_QUOTA_NOT_APPLIED] = {"quota-not-applied", NULL, false},
 	[PROBLEM_NODE_DOWN] = {"node-down",

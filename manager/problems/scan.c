@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/problems/follow_problems.h"
+#include "manager/problems/image_problems.h"
 #include "manager/problems/node_problems.h"
 #include "manager/problems/proxy_problems.h"
 #include "manager/problems/service_problems.h"
@@ -218,6 +219,7 @@ static void scan_service(struct problem_scan *s, const struct service *svc,
 		return;
 	route_problems(s->view, svc, s->now_ns, &s->sink);
 	traffic_problems(s->view, svc, usage, s->now_ns, &s->sink);
+	image_problems(s->view, svc, &s->sink);
 	volume_problems(s->view, svc, &s->visits, &s->sink);
 	slot_problems(s->view, svc, s->now_ns, &s->visits, &s->sink);
 	s->survey = (struct service_survey){

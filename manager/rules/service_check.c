@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "manager/rules/service_check.h"
 #include "manager/rules/label_check.h"
+#include "manager/rules/service_follow.h"
 #include "model/allocation/port_index.h"
 #include "model/host/probe_labels.h"
 #include "model/host/userns.h"
@@ -278,6 +279,8 @@ static int service_labels_check(const struct service_spec *spec, struct err *e)
 		rc = labels_validate(&spec->task.container->labels, LABEL_SCOPE_CONTAINER, mode, e);
 	if (rc == 0)
 		rc = canary_check(spec, e);
+	if (rc == 0)
+		rc = service_follow_check(spec, e);
 	if (rc == 0)
 		rc = service_probes_check(spec, e);
 	if (rc == 0)

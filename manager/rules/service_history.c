@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/versions.h"
 #include "base/mem.h"
+#include "manager/rules/service_follow.h"
 #include "manager/rules/service_images.h"
 #include "manager/rules/service_job.h"
 #include "manager/store/store_owned.h"
@@ -337,6 +338,7 @@ void service_history_record(const struct store *view, const struct service *old,
 	s->origin->index = store_version(view);
 	s->origin->rollback = cause->rollback;
 	service_rejected_update(view, old, s);
+	service_follow_record(view, old, s);
 	if (cause->rollback)
 		s->origin->restores = cause->restores ? cause->restores : version_like(view, s);
 	good = version_is_good(replaced) ? NULL : service_version_good(view, s);

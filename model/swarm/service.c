@@ -3,6 +3,7 @@
  */
 #include "model/swarm/service.h"
 
+#include "model/swarm/image_follow.h"
 #include "model/swarm/version.h"
 
 #include <errno.h>
@@ -268,6 +269,7 @@ static const struct field service_fields[] = {
 	FIELD_OBJ(T, 70, previous_images, NULL, 0, image_pins),
 	FIELD_U64(T, 72, repeated_version, NULL, 0),
 	FIELD_PTR(T, 90, origin, NULL, 0, version_origin),
+	FIELD_PTR(T, 96, follow, NULL, 0, image_follow),
 };
 #undef T
 TABLE_DEFINE(service, service_fields, TABLE_REST(service));

@@ -127,6 +127,7 @@ struct service {
 	LIST_OF(struct kept_targets) kept; /* at most LIMIT_KEPT_TARGETS ports in total */
 	struct image_pins previous_images; /* for `previous_spec`, whose template may be deleted */
 	struct version_origin *origin; /* see version.h; NULL if an earlier release created it */
+	struct image_follow *follow; /* see image_follow.h; NULL if it has never followed its tag */
 	struct table_rest *rest;
 };
 extern const struct table service_table;

@@ -32,11 +32,19 @@ static const struct field service_version_fields[] = {
 #undef T
 TABLE_DEFINE(service_version, service_version_fields, TABLE_REST(service_version));
 
+/* Returns the length of a reference without its digest and the default tag. */
+static size_t image_tag_length(const char *image)
+{
+	size_t n = strcspn(image, "@"), latest = strlen(":latest");
+
+	return n > latest && strncmp(image + n - latest, ":latest", latest) == 0 ? n - latest : n;
+}
+
 bool image_tags_equal(const char *a, const char *b)
 {
-	size_t n = strcspn(a, "@");
+	size_t n = image_tag_length(a);
 
-	return n == strcspn(b, "@") && strncmp(a, b, n) == 0;
+	return n == image_tag_length(b) && strncmp(a, b, n) == 0;
 }
 
 uint64_t service_version_number(const struct service *s)

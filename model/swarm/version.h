@@ -51,5 +51,5 @@ struct service_version {
 };
 extern const struct table service_version_table;
 
-/* Returns whether two image references are equal apart from their digests. */
+/* Returns whether two image references are equal apart from their digests and ":latest". */
 bool image_tags_equal(const char *a, const char *b);

@@ -43,5 +43,5 @@
 #define FEATURE_DNS_CHALLENGE 8u  /* acme_settings.dns, and the records of its challenges */
 #define FEATURE_NAMED_ROUTES 8u   /* several routes of a service, and TLS to its tasks */
 #define FEATURE_PROXY_FRONT 8u    /* trusted proxies and the other settings of the frontends */
-#define FEATURE_FOLLOW 8u         /* stacks that follow a git branch */
+#define FEATURE_FOLLOW 8u         /* following a git branch, or an image's tag */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -13,6 +13,7 @@
 #include "base/limits/network/balancer.h"
 #include "base/limits/network/encryption.h"
 #include "base/limits/swarm/autoscale.h"
+#include "base/limits/swarm/image_follow.h"
 #include "base/limits/swarm/routes.h"
 #include "base/limits/swarm/service.h"
 #include "base/limits/swarm/volumes.h"

@@ -111,3 +111,27 @@ int registry_inspect(struct registry *r, const char *text, const struct registry
 		*ret = found;
 	return rc;
 }
+
+int registry_head(struct registry *r, const char *tag, const struct registry_login *creds,
+		  struct cancel *cancel, struct registry_head *ret, struct err *e)
+{
+	auto_ref ref = {0};
+	struct repository repo;
+	struct registry_conn *conn;
+	struct response a = {0};
+	int rc = image_ref_parse(tag, &ref, e);
+
+	if (rc < 0)
+		return rc;
+	image_ref_default_tag(&ref);
+	repository_open(&repo, r, &ref, creds, false);
+	repo.brief = true;
+	conn = repository_conn(&repo, cancel);
+	rc = manifest_head(&repo, conn, ref.tag, &a, ret->digest, e);
+	ret->wait_s = rc < 0 && a.failure.kind == FAILURE_STATUS ? a.failure.wait_s : 0;
+	registry_conn_free(conn);
+	repository_close(&repo);
+	if (rc == 0)
+		return err_set(e, -EINVAL, "the registry's response has no Docker-Content-Digest");
+	return rc < 0 ? rc : 0;
+}

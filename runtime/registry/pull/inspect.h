@@ -22,3 +22,15 @@ extern const struct table registry_image_table;
 int registry_inspect(struct registry *r, const char *ref, const struct registry_login *creds,
 		     bool with_id, struct cancel *cancel, struct registry_image *ret,
 		     struct err *e);
+
+struct registry_head {
+	char digest[DIGEST_TEXT_LEN + 1];
+	int64_t wait_s; /* after an error: the registry's Retry-After, if this is positive */
+};
+
+/*
+ * Gets the digest of a tag with one HEAD request, which Docker Hub does not count as a pull. It
+ * neither retries nor falls back to GET. Errors as for pull_run().
+ */
+int registry_head(struct registry *r, const char *tag, const struct registry_login *creds,
+		  struct cancel *cancel, struct registry_head *ret, struct err *e);

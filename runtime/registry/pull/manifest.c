@@ -109,23 +109,32 @@ int manifest_top(struct repository *repo, struct registry_conn *conn, const char
 	return rc;
 }
 
-int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
-		    char ret[DIGEST_TEXT_LEN + 1], struct err *e)
+int manifest_head(struct repository *repo, struct registry_conn *conn, const char *tag,
+		  struct response *a, char ret[DIGEST_TEXT_LEN + 1], struct err *e)
 {
 	auto_free char *what = xasprintf("manifests/%s", tag);
 	const struct exchange x = {.method = "HEAD", .accept = ACCEPT, .once = true};
+	int rc = repository_request(repo, conn, what, &x, a, e);
+
+	if (rc < 0)
+		return rc;
+	rc = a->digest && digest_valid(a->digest);
+	if (rc)
+		memcpy(ret, a->digest, DIGEST_TEXT_LEN + 1);
+	response_done(a);
+	return rc;
+}
+
+int manifest_digest(struct repository *repo, struct registry_conn *conn, const char *tag,
+		    char ret[DIGEST_TEXT_LEN + 1], struct err *e)
+{
 	struct err why = ERR_INIT;
 	struct response a = {0};
 	struct manifest m;
-	int rc = repository_request(repo, conn, what, &x, &a, &why);
+	int rc = manifest_head(repo, conn, tag, &a, ret, &why);
 
-	if (rc == 0) {
-		rc = a.digest && digest_valid(a.digest);
-		if (rc)
-			memcpy(ret, a.digest, DIGEST_TEXT_LEN + 1);
-		response_done(&a);
+	if (rc >= 0)
 		return rc;
-	}
 	if (a.status == 0 && !policy_is_transient(&a.failure))
 		return err_set(e, rc, "%s", why.msg);
 	/* The GET is the retry. If the policy allows none, it still fetches the reason. */

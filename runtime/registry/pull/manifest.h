@@ -28,6 +28,12 @@ int manifest_digest(struct repository *repo, struct registry_conn *conn, const c
 /* Fetches the index or manifest that `tag` names, without selecting a platform. */
 int manifest_top(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 struct manifest *ret, struct err *e);
+/*
+ * Sends one HEAD request. Returns 1 with the digest, 0 if the response has none, or -errno, which
+ * `a` then describes. `a` needs no cleanup.
+ */
+int manifest_head(struct repository *repo, struct registry_conn *conn, const char *tag,
+		  struct response *a, char ret[DIGEST_TEXT_LEN + 1], struct err *e);
 /* Fetches the image manifest for `platform`, following indexes. Errors as for pull_run(). */
 int manifest_get(struct repository *repo, struct registry_conn *conn, const char *tag,
 		 const struct image_platform *platform, struct manifest *ret, struct err *e);

@@ -120,7 +120,7 @@ void engine_tunnels_stop(struct engine *engine)
 {
 }
 
-/* No simulated swarm has a webhook or uses ACME. */
+/* No simulated swarm has a webhook, uses ACME or follows a tag. */
 void *engine_post(struct engine *engine, const struct bytes *url, const char *header,
 		  const char *json, long timeout_ms, engine_done done, void *arg)
 {
@@ -135,6 +135,12 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 
 void *engine_dns_change(struct engine *engine, const struct dns_change *c, engine_done done,
 			void *arg)
+{
+	abort();
+}
+
+void *engine_tag_poll(struct engine *engine, const char *tag, const struct bytes *auth,
+		      engine_tag_polled done, void *arg)
 {
 	abort();
 }

@@ -1,0 +1,9 @@
+/*
+ * The problems of a service that follows its image's tag (manager/rules/service_follow.h).
+ */
+#pragma once
+
+#include "manager/problems/report.h"
+
+void image_problems(const struct store *s, const struct service *svc,
+		    const struct problem_sink *sink);
