@@ -262,6 +262,7 @@ BLOCKED = {
     "API: exec": lambda a, b: a.may("POST", f"/tasks/{b.task('web')['ID']}/exec", {"Cmd": ["true"]}),
     "API: create a service": lambda a, b: a.creates(b.spec()),
     "API: update a service": updates,
+    "API: follow a tag": lambda a, b: a.creates(b.spec({"shoal.image.follow": "update"})),
     "API: remove a service": removes,
     "API: remove the stack": lambda a, b: a.may("DELETE", f"/stacks/{b.stack}?dry-run=1"),
     "API: depend on a service": lambda a, b: a.creates(a.spec({"shoal.depends_on": f"{b.web}:service_started"})),

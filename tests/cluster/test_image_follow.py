@@ -1,0 +1,289 @@
+"""
+A service with the label shoal.image.follow follows its tag in Debian's docker-registry, whose log shows what the leader
+sends. tests/unit/mocked/test_image_follower.c has the rules that need a clock.
+"""
+
+import base64
+import contextlib
+import http.client
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+from fakeregistry import CONFIG, MANIFEST, FakeRegistry, digest, layer_tar
+from registrylib import HTPASSWD, PASSWORD, USER
+from swarmimages import HUB, LONG_S, NUMBERS, PORT, Hub
+from swarmlib import BIN
+from tokenlib import LISTEN, Client, answer_of, shoal, token
+from trafficlib import dial, host
+from waiting import wait_for
+
+REGISTRY = f"{HUB}:{PORT}"
+BASIC = base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
+FAST = ["--image-follow-interval=1s", "--stop-grace-period=0s", "--update-monitor=3s", "--rollback-monitor=100ms"]
+STACK = """
+services:
+  web:
+    image: {image}
+    stop_grace_period: 0s
+    deploy:
+      labels: {{shoal.image.follow: update, shoal.image.follow.interval: 1s}}
+      update_config: {{monitor: 100ms}}
+      rollback_config: {{monitor: 100ms}}
+"""
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("mended"),
+              pytest.mark.swarm(3, 0, f"--insecure-registry={HUB}/32", f"--no-proxy={HUB}", LISTEN, "--tls-swarm"),
+              pytest.mark.skipif(not shutil.which("docker-registry"), reason="needs docker-registry")]
+
+
+class Registry:
+    """A docker-registry in the hub, which requires a login."""
+
+    def __init__(self, swarm, root):
+        self.swarm, self.root = swarm, root
+        self.layer = layer_tar("busybox", Path(shutil.which("busybox")).read_bytes())
+        (root / "htpasswd").write_text(HTPASSWD)
+        (root / "config.json").write_text(json.dumps({"auths": {REGISTRY: {"auth": BASIC}}}))
+        (root / "config.yml").write_text(json.dumps({
+            "version": 0.1, "log": {"level": "error"}, "http": {"addr": REGISTRY},
+            "storage": {"filesystem": {"rootdirectory": str(root / "data")}},
+            "auth": {"htpasswd": {"realm": "test", "path": str(root / "htpasswd")}}}))
+        with open(root / "log", "wb") as log:
+            self.process = subprocess.Popen(["nsenter", f"--net={host(swarm, 'hub')}", "docker-registry", "serve",
+                                             root / "config.yml"], stdout=log, stderr=log)
+
+    def request(self, method, path, body=b"", media_type="application/octet-stream"):
+        with contextlib.closing(http.client.HTTPConnection(HUB, PORT)) as connection:
+            connection.sock = dial(host(self.swarm, "hub"), HUB, PORT)
+            connection.request(method, path, body, {"Authorization": f"Basic {BASIC}", "Content-Type": media_type})
+            response = connection.getresponse()
+            assert response.status < 300, response.read()
+            return response
+
+    def blob(self, data, media_type):
+        location = self.request("POST", "/v2/x/blobs/uploads/").headers["Location"]
+        self.request("PUT", f"{location}&digest={digest(data)}", data)
+        return {"mediaType": media_type, "digest": digest(data), "size": len(data)}
+
+    def push(self, image, command="sleep 100000"):
+        """Moves the tag to a new image, and returns the reference with its digest."""
+        config = {"architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": [digest(self.layer)]},
+                  "config": {"Cmd": ["/busybox", *command.split()], "Env": [f"BUILD={next(NUMBERS)}"]}}
+        manifest = json.dumps({"schemaVersion": 2, "mediaType": MANIFEST,
+                               "config": self.blob(json.dumps(config).encode(), CONFIG),
+                               "layers": [self.blob(self.layer, "application/vnd.oci.image.layer.v1.tar")]}).encode()
+        self.request("PUT", f"/v2/x/manifests/{image.rpartition(':')[2]}", manifest, MANIFEST)
+        return f"{image}@{digest(manifest)}"
+
+    def requests(self, image):
+        """Returns the method and status of each request for the tag."""
+        return re.findall(rf'"(\w+) /v2/x/manifests/{image.rpartition(":")[2]} HTTP/1.1" (\d+)',
+                          (self.root / "log").read_text())
+
+    def wait_polls(self, image, count=3):
+        """Returns the requests that have arrived meanwhile."""
+        start = len(self.requests(image))
+        wait_for(f"{count} polls", lambda: self.requests(image)[start:].count(("HEAD", "200")) >= count, LONG_S)
+        return self.requests(image)[start:]
+
+    def run(self, *argv, program=BIN / "shoal"):
+        """Runs a client that is logged in."""
+        done = subprocess.run([program, "-H", f"unix://{self.swarm.socket('m1')}", *map(str, argv)], text=True,
+                              env={"PATH": os.environ["PATH"], "DOCKER_CONFIG": str(self.root)},
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=LONG_S, check=False)
+        assert done.returncode == 0, done.stderr
+
+
+@pytest.fixture
+def registry(swarm, tmp_path):
+    made = Registry(swarm, tmp_path)
+    try:
+        wait_for("the registry listens", lambda: made.request("GET", "/v2/"), passing=(OSError,))
+        yield made
+    finally:
+        made.process.terminate()
+        made.process.wait(30)
+
+
+@pytest.fixture
+def image():
+    return f"{REGISTRY}/x:t{next(NUMBERS)}"
+
+
+def create(registry, image, mode, *flags):
+    name = f"s{next(NUMBERS)}"
+    registry.run("service", "create", "-d", "--with-registry-auth", f"--name={name}", f"--image-follow={mode}", *FAST,
+                 *flags, image)
+    return name
+
+
+def history(swarm, service):
+    """Returns the image and the result of each version, oldest first."""
+    versions = swarm.get("m1", f"/services/{service}/history?consistent=1")["Versions"]
+    return [(v["Image"], v.get("Result")) for v in reversed(versions)]
+
+
+def wait_history(swarm, service, *versions):
+    wait_for(f"the versions {versions}", lambda: history(swarm, service)[-len(versions):] == list(versions), LONG_S,
+             show=lambda: (history(swarm, service), swarm.get("m1", "/problems")))
+
+
+def wait_runs(swarm, service, reference):
+    wait_history(swarm, service, (reference, "succeeded"))
+    assert [t["Spec"]["ContainerSpec"]["Image"] for t in swarm.wait_running("m1", service, 1)] == [reference]
+
+
+def problems(swarm, service):
+    return {p["Code"]: p for p in swarm.get("m1", "/problems")["Problems"]
+            if p.get("Name") == service and p["Code"].startswith("image-")}
+
+
+def wait_problem(swarm, service, code):
+    return wait_for(code, lambda: problems(swarm, service).get(code), LONG_S, show=lambda: swarm.get("m1", "/problems"))
+
+
+def raft_version(swarm):
+    """Makes one write, and returns its index."""
+    made = swarm.ask("m1", "POST", "/configs/create", {"Name": f"c{next(NUMBERS)}", "Data": "eA=="})
+    return swarm.get("m1", f"/configs/{made['ID']}")["Version"]["Index"]
+
+
+def test_notify_names_the_digest_and_its_command_closes_the_problem(swarm, registry, image):
+    old = registry.push(image)
+    service = create(registry, image, "notify")
+    wait_runs(swarm, service, old)
+    new = registry.push(image)
+    problem = wait_problem(swarm, service, "image-outdated")
+    assert new.partition("@")[2] in problem["Message"]
+    registry.wait_polls(image, 2)
+    assert history(swarm, service) == [(old, "succeeded")]
+    registry.run(*problem["Advice"].split("`")[1].split()[1:])
+    assert not problems(swarm, service)
+    wait_runs(swarm, service, new)
+
+
+def test_services_share_head_requests_and_an_idle_poll_writes_nothing(swarm, registry, image):
+    pinned = registry.push(image)
+    services = [create(registry, pinned, "update", "--replicas=0") for _ in range(20)]
+
+    def is_idle():
+        before = raft_version(swarm)
+        seen = registry.wait_polls(image)
+        assert {method for method, _ in seen} == {"HEAD"}
+        return raft_version(swarm) == before + 1 and seen.count(("HEAD", "200")) < len(services)
+
+    wait_for("three polls without a write", is_idle, LONG_S)
+
+
+def test_a_service_without_credentials_learns_nothing_from_one_that_has_them(swarm, registry, image):
+    pinned = registry.push(image)
+    owner = create(registry, pinned, "notify", "--replicas=0")
+    shoal(swarm, "m1", "service", "create", "-d", "--name=other", "--replicas=0", "--no-resolve-image",
+          "--image-follow=notify", *FAST, pinned)
+    registry.push(image)
+    wait_problem(swarm, owner, "image-outdated")
+    assert "refuses the service's credentials" in wait_problem(swarm, "other", "image-follow-failing")["Message"]
+    assert list(problems(swarm, "other")) == ["image-follow-failing"]
+
+
+def test_a_failed_digest_is_deployed_once_whoever_leads(swarm, registry, image):
+    good = registry.push(image)
+    service = create(registry, image, "update", "--no-resolve-image", "--update-failure-action=rollback")
+    wait_runs(swarm, service, image)
+    assert good.partition("@")[2] in shoal(swarm, "m1", "service", "history", "--no-trunc", service)
+    bad = registry.push(image, "false")
+    versions = [(image, "succeeded"), (bad, "rolled-back"), (image, "succeeded")]
+    wait_history(swarm, service, *versions)
+    assert bad.partition("@")[2] in wait_problem(swarm, service, "image-skipped")["Message"]
+
+    leader = swarm.leader()
+    swarm.tool("stop", leader)
+    wait_for("another leader", lambda: swarm.leader() != leader, LONG_S)
+    swarm.tool("start", leader)
+    registry.wait_polls(image)
+    wait_history(swarm, service, *versions)
+    assert len(history(swarm, service)) == len(versions)
+
+    fixed = registry.push(image)
+    wait_runs(swarm, service, fixed)
+    assert not problems(swarm, service)
+    assert "followed tag, as uid 0" in shoal(swarm, "m1", "service", "history", service)
+    records = [r for r in swarm.get("m1", "/audit")
+               if r["Caller"].get("Operation") == "ServiceImageFollow" and r["Object"] == service]
+    assert sorted(r["Detail"] for r in records) == sorted([f"image {bad}", f"image {fixed}"])
+
+
+@pytest.mark.parametrize("program", [BIN / "shoal", "docker"], ids=["shoal", "docker"])
+def test_an_unchanged_stack_keeps_the_new_digest_and_a_rollback_stays(swarm, registry, image, program):
+    stack, file = f"s{next(NUMBERS)}", registry.root / "compose.yaml"
+    service = f"{stack}_web"
+
+    def deploy(resolve):
+        registry.run("stack", "deploy", "--with-registry-auth", f"--resolve-image={resolve}", "-c", file, stack,
+                     program=program)
+
+    old = registry.push(image)
+    file.write_text('version: "3.8"' + STACK.format(image=image))
+    deploy("always")
+    wait_runs(swarm, service, old)
+    new = registry.push(image)
+    wait_runs(swarm, service, new)
+    tasks = [t["ID"] for t in swarm.tasks("m1", service)]
+    for resolve in ("never", "changed", "always"):
+        deploy(resolve)
+        assert history(swarm, service)[-1][0] == new
+    assert [t["ID"] for t in swarm.tasks("m1", service)] == tasks
+
+    registry.run("service", "rollback", "-d", "--to=1", service)
+    wait_runs(swarm, service, old)
+    wait_problem(swarm, service, "image-skipped")
+    deploy("changed" if program == "docker" else "always")
+    registry.wait_polls(image)
+    assert history(swarm, service)[-1][0] == old
+
+
+def test_updates_end_with_the_token_that_asked_for_them(swarm, registry, image):
+    client = Client(swarm, token(swarm, "shop", "deploy", Stacks=["shop"], Grants=[f"image={REGISTRY}/x"]))
+    client.wait_status("m1", 200)
+    login = base64.urlsafe_b64encode(json.dumps({"username": USER, "password": PASSWORD,
+                                                 "serveraddress": REGISTRY}).encode()).decode()
+
+    def deploy(reference):
+        body = {"Files": {"compose.yaml": STACK.format(image=reference)}}
+        with client.connect("m1") as sock:
+            client.send(sock, "PUT", "/stacks/shop", body, **{"X-Registry-Auth": login})
+            return answer_of(sock).status
+
+    assert deploy(f"{REGISTRY}/other:1") == 403
+    registry.push(image)
+    assert deploy(image) == 201
+    allowed = registry.push(image)
+    wait_runs(swarm, "shop_web", allowed)
+    swarm.ask("m1", "DELETE", "/tokens/shop")
+    registry.run("service", "update", "-d", "--label-add=note=admin", "shop_web")
+    refused = registry.push(image)
+    assert "revoked" in wait_problem(swarm, "shop_web", "image-follow-failing")["Message"]
+    assert history(swarm, "shop_web")[-1][0] == allowed
+    for mode in ("notify", "update"):
+        registry.run("service", "update", "-d", f"--image-follow={mode}", "shop_web")
+    wait_runs(swarm, "shop_web", refused)
+    assert not problems(swarm, "shop_web")
+
+
+def test_a_rate_limit_is_a_problem_while_it_lasts_and_causes_no_get(swarm):
+    with contextlib.ExitStack() as ends:
+        limited = FakeRegistry(Hub(swarm, ends), PORT + 1)
+        pinned = f"{HUB}:{PORT + 1}/x:1@{limited.document({'layers': []}, MANIFEST, '1')['digest']}"
+        limited.rules.append(lambda request, *_: request.answer(429, Retry_After=1) or True)
+        shoal(swarm, "m1", "service", "create", "-d", "--name=limited", "--replicas=0", "--no-resolve-image",
+              "--image-follow=notify", *FAST, pinned)
+        assert "limits the rate" in wait_problem(swarm, "limited", "image-follow-failing")["Message"]
+        assert len(limited.asked) >= 3
+        limited.rules.clear()
+        wait_for("the problem closes", lambda: not problems(swarm, "limited"), LONG_S)
+        assert {method for method, *_ in limited.asked} == {"HEAD"}
