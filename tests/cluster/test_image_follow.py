@@ -72,7 +72,8 @@ class Registry:
 
     def push(self, image, command="sleep 100000"):
         """Moves the tag to a new image, and returns the reference with its digest."""
-        config = {"architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": [digest(self.layer)]},
+        config = {"architecture": "amd64", "os": "linux",
+                  "rootfs": {"type": "layers", "diff_ids": [digest(self.layer)]},
                   "config": {"Cmd": ["/busybox", *command.split()], "Env": [f"BUILD={next(NUMBERS)}"]}}
         manifest = json.dumps({"schemaVersion": 2, "mediaType": MANIFEST,
                                "config": self.blob(json.dumps(config).encode(), CONFIG),
