@@ -1,16 +1,20 @@
 """A stack that follows a repository whose server is outside of all nodes."""
 
 import base64
+import contextlib
+import itertools
 import json
 import subprocess
 
 from deploylib import service
+from gitlib import GitRepository, HttpsServer
 from swarmlib import BIN
-from trafficlib import HUB
+from trafficlib import HUB, host
 from waiting import wait_for
 
 NO_PROXY = f"--no-proxy={HUB}"
 NEVER = "--interval=24h"
+NUMBERS = itertools.count()
 
 
 def compose(value, *others, replicas=0, **keys):
@@ -68,3 +72,12 @@ class Followed:
     def problems(self):
         return {p["Code"]: p for p in self.swarm.get(self.via, "/problems")["Problems"]
                 if (p["Kind"], p.get("Name")) == ("stack", self.name)}
+
+
+@contextlib.contextmanager
+def served(swarm, directory, kind=HttpsServer, name=None):
+    """Yields a stack that does not follow its repository yet. That has one commit."""
+    repository = GitRepository(directory / "shop.git")
+    repository.commit(compose(1), "Add the shop")
+    with kind(repository, host(swarm, "hub"), HUB) as server:
+        yield Followed(swarm, name or f"shop{next(NUMBERS)}", server, repository)

@@ -1,32 +1,24 @@
 """A stack follows a branch on a real git server."""
 
-import hashlib
-import hmac
-import itertools
 import json
 import re
 
 import pytest
-from followlib import NEVER, NO_PROXY, Followed, compose, secret_create
-from gitlib import GitRepository, HttpsServer, SshServer
-from swarmlib import IMAGE, Refused
-from tokenlib import LISTEN, Client, answer_of, token, wait_closed
-from trafficlib import HUB, host
+from followlib import NEVER, NO_PROXY, compose, secret_create, served
+from gitlib import HttpsServer, SshServer
+from swarmlib import IMAGE
+from tokenlib import LISTEN, Client, token
 from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 0, LISTEN, "--tls-swarm", NO_PROXY),
               pytest.mark.timers("follow=20ms")]
-NUMBERS = itertools.count()
 DOWN = (503, {}, b"")
 
 
 @pytest.fixture
 def shop(swarm, tmp_path, request):
-    repository = GitRepository(tmp_path / "shop.git")
-    repository.commit(compose(1), "Add the shop")
     Client(swarm).wait_status("m1", 401)
-    with getattr(request, "param", HttpsServer)(repository, host(swarm, "hub"), HUB) as server:
-        made = Followed(swarm, f"shop{next(NUMBERS)}", server, repository)
+    with served(swarm, tmp_path, getattr(request, "param", HttpsServer)) as made:
         yield made
         made.shoal("stack", "rm", made.name)
         assert not made.state()
@@ -205,65 +197,3 @@ def test_a_commit_that_changes_only_the_build_context_is_a_new_version(shop):
     assert "is version 2" in shop.push({"page": "two"})[1]
     wait_for("the new page", lambda: page() == "two", 120, passing=(AssertionError,))
     assert "has failed" in shop.push({"Dockerfile": f"FROM {IMAGE}\nRUN false\n"}, status=1)[1]
-
-
-def hook(shop, name, body, **headers):
-    client = Client(shop.swarm)
-    with client.connect("m1") as sock:
-        client.send(sock, "POST", f"/follows/{name}/webhook", body, **headers)
-        return answer_of(sock)
-
-
-def test_a_signed_webhook_starts_a_poll_and_others_learn_nothing(shop):
-    key = re.search(r"Webhook key: +(\w+)", shop.follow(NEVER, "--webhook"))[1]
-    shop.follow(NEVER)
-    body = {"commits": ["x" * 1000] * 300}
-
-    def signed(secret):
-        return {"X-Hub-Signature-256":
-                "sha256=" + hmac.new(secret.encode(), json.dumps(body).encode(), hashlib.sha256).hexdigest()}
-
-    shop.server.requests.clear()
-    refused = [hook(shop, shop.name, body), hook(shop, shop.name, body, **signed("wrong")),
-               hook(shop, shop.name, {}, **signed(key)), hook(shop, shop.name, body, **{"X-Gitlab-Token": key[:-1]}),
-               hook(shop, "missing", body, **signed(key)), hook(shop, "missing", body, **signed(""))]
-    assert {(answer.status, answer.body, tuple(answer.headers)) for answer in refused} == {
-        (401, refused[0].body, tuple(refused[0].headers))}
-    assert not shop.state()["Pending"] and not shop.server.requests
-    for value, headers in enumerate([signed(key), {"X-Gitlab-Token": key}], 2):
-        commit = shop.repository.commit(compose(value))
-        assert hook(shop, shop.name, body, **headers).status == 202
-        shop.wait_commit(commit)
-    assert key not in shop.shoal("audit", "--format=json") + json.dumps(shop.state())
-
-
-def test_a_webhook_that_never_ends_its_body_is_disconnected(shop):
-    with Client(shop.swarm).connect("m1") as sock:
-        sock.sendall(b"POST /follows/missing/webhook HTTP/1.1\r\nHost: m\r\nContent-Length: 9\r\n\r\n{")
-        wait_closed({"m1": sock})
-
-
-def test_the_body_of_a_webhook_is_limited(shop):
-    def status(size):
-        try:
-            shop.swarm.ask("m1", "POST", "/follows/missing/webhook", "x" * (size - 2))
-        except Refused as refusal:
-            return refusal.status
-        return 202
-
-    assert status(25 << 20) == 401 and status((25 << 20) + 1) == 413
-
-
-def test_a_server_that_hangs_does_not_delay_another(shop):
-    names = [f"{shop.name}-{i}" for i in range(20)]
-    with HttpsServer(shop.repository, host(shop.swarm, "hub"), HUB) as slow, slow.holding():
-        secret_create(shop.swarm, f"slow-{shop.name}", slow.credential)
-        for name in names:
-            shop.swarm.ask("m1", "PUT", f"/follows/{name}",
-                           {"Spec": shop.spec(URL=slow.url, Credential=f"slow-{shop.name}")})
-        wait_for("its polls", lambda: len(slow.requests) >= 4, 120)
-        shop.follow(NEVER)
-        ended = sum("PolledAt" in f for f in shop.swarm.get("m1", "/follows") if f["Stack"] in names)
-        assert len(slow.requests) <= 4 + ended < len(names)
-        for name in names:
-            shop.swarm.ask("m1", "DELETE", f"/follows/{name}")

@@ -8,28 +8,18 @@ import contextlib
 import os
 
 import pytest
-from followlib import NEVER, NO_PROXY, Followed, compose
-from gitlib import GitRepository, HttpsServer
+from followlib import NEVER, NO_PROXY, compose, served
 from swarmlib import Connection
 from tokenlib import LISTEN, Client
-from trafficlib import HUB, host
 from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.elections, pytest.mark.timers("follow=20ms")]
 STACKS = int(os.environ.get("SHOAL_FOLLOWS", "10"))
 
 
-@contextlib.contextmanager
-def served(swarm, tmp_path):
-    repository = GitRepository(tmp_path / "shop.git")
-    repository.commit(compose(1))
-    with HttpsServer(repository, host(swarm, "hub"), HUB) as server:
-        yield Followed(swarm, "shop", server, repository)
-
-
 def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_cluster, tmp_path):
     swarm = make_cluster(3, 0, LISTEN, "--tls-swarm", NO_PROXY)
-    with served(swarm, tmp_path) as shop:
+    with served(swarm, tmp_path, name="shop") as shop:
         commits, key = [shop.repository.tip()], "k" * 16
         swarm.ask("m2", "PUT", "/follows/shop", {"Spec": shop.spec(), "WebhookKey": key})
         shop.wait_commit(commits[0])
@@ -61,7 +51,7 @@ def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_clust
 def test_following_survives_a_backup_and_its_restore(make_cluster, tmp_path):
     swarm = make_cluster(2, 0, NO_PROXY, formed=False)
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"}, 60)
-    with served(swarm, tmp_path) as shop:
+    with served(swarm, tmp_path, name="shop") as shop:
         shop.follow(NEVER)
         commits = shop.commits()
         shop.shoal("swarm", "backup", "--key-file", tmp_path / "key", tmp_path / "backup")
@@ -97,7 +87,7 @@ def test_polls_without_a_new_commit_write_nothing(make_cluster, tmp_path):
     def failing():
         return sum(p["Code"] == "follow-failing" for p in swarm.get("m1", "/problems")["Problems"])
 
-    with served(swarm, tmp_path) as shop:
+    with served(swarm, tmp_path, name="shop") as shop:
         for i in range(STACKS):
             swarm.ask("m1", "PUT", f"/follows/s{i}", {"Spec": shop.spec(Interval=STACKS * 10 * 10**9)})
         wait_for("all are deployed", lambda: sum(bool(f["Commits"]) for f in follows()) == STACKS, 600, every=0.2)
