@@ -4,5 +4,4 @@
 #pragma once
 
 #include "manager/access/access_follow.h"
-#include "manager/control/control_history.h"
 #include "manager/rules/stack_results.h"

@@ -56,7 +56,7 @@ static void follow_view_fill(struct manager *m, const struct stack_follow *f,
 		if (strcmp(at->stack, f->o.id) == 0)
 			poll = at;
 	*ret = (struct follow_view){.stack = xstrdup(f->o.id),
-				    .author = control_history_caller(&f->caller),
+				    .author = xstrdup(f->author),
 				    .webhook = f->hook_key.n > 0,
 				    .polled = poll->at,
 				    .pending = poll->pending,

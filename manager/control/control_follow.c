@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "manager/access/access_follow.h"
 #include "manager/audit/audit_log.h"
+#include "manager/control/control_history.h"
 #include "manager/rules/stack_state.h"
 #include "model/swarm/grant.h"
 #include "model/value/git_remote.h"
@@ -98,6 +99,7 @@ static void follow_expiry_warn(struct control *c)
 int control_follow_set(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct stack_follow *old = r->id ? store_follow(c->view, r->id) : NULL;
+	auto_free char *author = control_history_caller(r->caller);
 	struct stack_follow next = {.o = {.kind = KIND_STACK_FOLLOW,
 					  .id = r->id,
 					  .created = c->now_ns,
@@ -114,6 +116,7 @@ int control_follow_set(struct control *c, const struct control_request *r, struc
 		next.hook_key = r->follow->hook_key;
 	next.caller = *r->caller;
 	next.caller.address = next.caller.node = next.caller.operation = NULL;
+	next.author = author;
 	next.renewed = true;
 	next.suspended = next.fault = NULL;
 	if (follow_check(c, &next, e) < 0)

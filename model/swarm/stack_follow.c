@@ -45,6 +45,7 @@ static const struct field stack_follow_fields[] = {
 	FIELD_BOOL(T, 14, renewed, NULL, 0),
 	FIELD_STR(T, 15, suspended, NULL, 0),
 	FIELD_STR(T, 16, fault, NULL, 0),
+	FIELD_STR(T, 17, author, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_follow, stack_follow_fields, TABLE_REST(stack_follow));

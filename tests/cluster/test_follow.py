@@ -156,11 +156,13 @@ def test_a_new_value_of_the_credential_takes_effect(shop, tmp_path):
 
 
 def test_commits_have_the_current_rights_of_the_token(shop):
-    answer = scoped_client(shop, ExpiresIn=3600 * 10**9).ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec()})
+    client = scoped_client(shop, ExpiresIn=3600 * 10**9)
+    answer = client.ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec()})
     assert answer.status == 200 and "expires in" in json.loads(answer.body)["Warnings"][0]
     shop.wait_commit(shop.repository.tip())
     record = audited(shop, "StackDeploy")[-1]
     assert f"commit {shop.repository.tip()}" in record and "token" in record
+    assert shop.state()["Author"] == f"token {shop.name}"
     assert "/srv" in shop.push(compose(2, volumes=["/srv:/m"]), status=1)[1]
     shop.shoal("token", "rm", shop.name)
     shop.server.requests.clear()

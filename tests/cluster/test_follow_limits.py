@@ -101,7 +101,8 @@ def crowd(shop, stack, count, word=b"", **spec):
     server.intercept = lambda handler, request: (word in request and held.append(request)) or hold(handler, request)
     secret_create(shop.swarm, name, server.credential)
     for i in range(count):
-        shop.swarm.ask("m1", "PUT", f"/follows/{name}-{i}", {"Spec": shop.spec(URL=server.url, Credential=name, **spec)})
+        shop.swarm.ask("m1", "PUT", f"/follows/{name}-{i}",
+                       {"Spec": shop.spec(URL=server.url, Credential=name, **spec)})
     return held
 
 
