@@ -43,7 +43,7 @@ int access_follow_check(const struct store *s, const struct stack_follow *f, int
 						     "secret %.80s is not in the stacks of token "
 						     "%.64s; a shared "
 						     "one needs the grant secret=%.80s",
-						     name, t->spec.name, name)
+						     name, str_or_empty(f->caller.name), name)
 					   : err_set(e, -ENOENT, "secret %.80s not found", name);
 	if (ret)
 		*ret = (struct follow_rights){t, (const struct secret *)secret};

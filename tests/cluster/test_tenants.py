@@ -74,7 +74,7 @@ class Tenant:
 
     def may(self, method, path, body=None):
         answer = self.ask(method, path, body)
-        assert answer.status in (200, 201, 204, 403, 404), answer.body
+        assert answer.status in (200, 201, 202, 204, 403, 404), answer.body
         return answer.status < 300
 
     def finds(self, path, name):
