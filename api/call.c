@@ -147,6 +147,11 @@ static bool call_is_exchange(const struct call *c)
 	return c->r.name && c->r.name->access == API_IDENTITY;
 }
 
+static bool call_is_sign_in(const struct call *c)
+{
+	return c->r.name && c->r.name->access == API_SIGN_IN;
+}
+
 /* Responds with `message` and without version headers. Only the observer learns `reason`. */
 static void call_refuse(struct call *c, int status, const char *message, const char *reason)
 {
@@ -162,7 +167,13 @@ static void call_refuse(struct call *c, int status, const char *message, const c
 /* Responds to an error of the authenticator. */
 static void call_reject(struct call *c, int rc, const struct err *e)
 {
-	if (rc == -EKEYREJECTED && call_is_exchange(c))
+	if (call_is_sign_in(c) && (rc == -EINVAL || rc == -EACCES || rc == -EREMOTEIO))
+		call_refuse(c,
+			    rc == -EINVAL   ? 400
+			    : rc == -EACCES ? 403
+					    : 502,
+			    err_text(e), err_text(e));
+	else if (rc == -EKEYREJECTED && call_is_exchange(c))
 		call_refuse(c, 401,
 			    "the identity token was not accepted: check the rule's name, audience "
 			    "and claims; an admin finds the reason with `shoal audit`",
@@ -311,6 +322,11 @@ static int role_check(const struct api_req *r, struct err *e)
 {
 	const char *needed = role_needed(r);
 
+	if (r->name->access == API_SIGN_IN)
+		return http_req_peer(r->http)->transport == HTTP_TLS
+			       ? 0
+			       : err_set(e, -EACCES, "permission denied: %s needs a port with TLS",
+					 r->name->name);
 	if (r->name->access == API_IDENTITY)
 		return r->caller.kind == CALLER_OIDC
 			       ? 0
@@ -348,8 +364,9 @@ static void call_dispatch(struct call *c)
 		api_reply_status(r, 404, "page not found");
 	else if (r->route->body == API_BODY_JSON || r->route->body == API_BODY_ANY ||
 		 extension_wants_body(r))
-		http_req_read_body(r->http, call_is_exchange(c) ? LIMIT_OIDC_BODY : LIMIT_JSON_BODY,
-				   call_on_body, c);
+		http_req_read_body(
+			r->http, r->caller.kind == CALLER_OIDC ? LIMIT_OIDC_BODY : LIMIT_JSON_BODY,
+			call_on_body, c);
 	else
 		call_handle(c);
 }

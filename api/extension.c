@@ -31,6 +31,8 @@ static const struct route_parameters {
 	{"ServiceCreatePlan", "", "check", false},
 	{"ServiceUpdatePlan", "rerun", "version, rollback, check, registryAuthFrom", false},
 	{"PlanGrants", "", "stack, token", false},
+	{"OIDCLoginURL", "", "issuer, redirect_uri, state, code_challenge", false},
+	{"OIDCLogin", "", "issuer, redirect_uri, code, iss, rule", false},
 	{"QuotaList", "", "stack", false},
 	{"QuotaSet", "", "version", false},
 	{"QuotaDelete", "warnings", "", false},

@@ -103,6 +103,7 @@ enum api_access {
 	API_DEPLOY,    /* deploy tokens; the handler or the leader checks the object */
 	API_IDENTITY,  /* only callers with an identity token, and not even admins */
 	API_SIGNED,    /* anyone, without credentials; the handler verifies a signature */
+	API_SIGN_IN,   /* anyone over TLS; credentials are ignored. See access/sso.h */
 };
 
 /* All routes of API_VERSION and Shoal's extensions. The list ends with a NULL method. */

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/http/http_url.h"
+#include "base/limits/client.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/endpoint.h"
@@ -127,7 +128,8 @@ static const char *error_advice(const struct http_answer *a)
 	/* A registry's or an unlock key's 401 has no challenge. */
 	if (a->status == 401 && challenge && !strstr(challenge, "realm=\"oidc\""))
 		return "\nSet SHOAL_TOKEN to a valid token, or DOCKER_CERT_PATH to a directory "
-		       "with a valid client certificate.";
+		       "with a valid client certificate. If you use an identity provider, run "
+		       "`shoal login --sso`.";
 	if (a->status == 400 && strstr(buf_text(&a->body), "HTTP request to an HTTPS server"))
 		return "\nAdd --tlsverify or set DOCKER_TLS_VERIFY=1.";
 	return "";
@@ -343,5 +345,21 @@ int call_warned(struct cli *c, const char *method, const char *path, const struc
 		call_warnings_print(c, &view.warnings);
 	table_done(&id_view_table, &view);
 	http_answer_done(&a);
+	return 0;
+}
+
+int call_bearer_set(struct cli *c, const char *token, struct err *e)
+{
+	auto_buf headers = BUF_SECRET(3 * (size_t)LIMIT_CLIENT_HEADERS);
+	struct http_client *http;
+	const char *line, *end;
+
+	if (call_client(c, &http, e) < 0)
+		return e->code;
+	for (line = str_or_empty(c->endpoint->headers); (end = strchr(line, '\n')); line = end + 1)
+		if (strncasecmp(line, "Authorization:", strlen("Authorization:")) != 0)
+			(void)buf_add(&headers, line, (size_t)(end - line) + 1);
+	(void)buf_addf(&headers, "Authorization: Bearer %s\r\n", token);
+	http_client_set_headers(http, buf_text(&headers));
 	return 0;
 }

@@ -67,6 +67,8 @@ int call_stream(struct cli *c, const char *path, int (*sink)(const void *, size_
 int call_body(const struct table *t, const void *obj, struct buf *ret, struct err *e);
 /* Returns the HTTP client, creating it on first use. `c` owns it. */
 int call_client(struct cli *c, struct http_client **ret, struct err *e);
+/* Creates the client, and makes it send `token` in place of any other bearer token. */
+int call_bearer_set(struct cli *c, const char *token, struct err *e);
 /* Converts an error response as call_send() does. Returns 0 for a status below 400. */
 int call_status_check(const struct http_answer *a, struct err *e);
 /* Appends the API path of a node, given its name, its ID or "self". */

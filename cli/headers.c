@@ -10,6 +10,7 @@
 
 #include "base/limits/client.h"
 #include "cli/config_file.h"
+#include "cli/login_dir.h"
 #include "cli/text.h"
 #include "model/swarm/access.h"
 
@@ -19,7 +20,7 @@
 struct header_set {
 	const struct cli_endpoint *to;
 	struct buf lines;
-	bool has_token; /* SHOAL_TOKEN is set */
+	bool has_token; /* SHOAL_TOKEN is set, or a sign-in is stored */
 };
 
 static bool header_name_is_valid(const char *name)
@@ -161,11 +162,17 @@ static int headers_of_token(struct header_set *s, const char *text, struct err *
 int headers_collect(const struct cli *c, struct cli_endpoint *p, struct err *e)
 {
 	const char *custom = getenv(CUSTOM_HEADERS), *token = getenv("SHOAL_TOKEN");
-	struct header_set s = {p, BUF_SECRET(LIMIT_CLIENT_HEADERS), token && *token};
-	int rc = str_is_set(custom) ? headers_of_variable(&s, custom, e)
-				    : headers_of_config(c, &s, e);
+	struct header_set s = {.to = p, .lines = BUF_SECRET(LIMIT_CLIENT_HEADERS)};
+	auto_buf stored = BUF_SECRET(ACCESS_TOKEN_LEN);
+	int rc;
 
-	if (rc == 0 && token && *token)
+	if (!str_is_set(token) && token_transport_check(p, "", NULL) == 1 &&
+	    login_token_read(c, p, &stored) == 0)
+		token = stored.p;
+	s.has_token = str_is_set(token);
+	rc = str_is_set(custom) ? headers_of_variable(&s, custom, e) : headers_of_config(c, &s, e);
+
+	if (rc == 0 && s.has_token)
 		rc = headers_of_token(&s, token, e);
 	if (rc == 0 && buf_status(&s.lines) < 0)
 		rc = err_set(e, -EMSGSIZE,

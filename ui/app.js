@@ -1,5 +1,6 @@
 /** The entry point: signing in, the frame around the pages, and the choice of the page. */
 import { ApiError, credential, direct, get, redeem, setCredential } from "./api/client.js";
+import * as sso from "./api/sso.js";
 import { follow, forget, may, staleness, state } from "./api/state.js";
 import { h, render } from "./lib/dom.js";
 import { claimDrafts, draftOwner, drafts, dropDrafts } from "./lib/drafts.js";
@@ -49,6 +50,8 @@ const searchInput = () => /** @type {HTMLElement} */ (document.getElementById("s
 /** @type {AbortController | null} Set while the user is signed in. */
 let session = null;
 let loginError = "";
+/** @type {string[]} The identity providers, for the login page. */
+let issuers = [];
 /** @type {{path: string, view: ReturnType<Page>, closer: AbortController} | null} */
 let page = null;
 
@@ -78,9 +81,32 @@ function endSession() {
   forget();
 }
 
+async function loadIssuers() {
+  if (direct) issuers = await sso.providers();
+  redraw();
+}
+
+/** @param {string} issuer @param {string} [rule] */
+function goToProvider(issuer, rule) {
+  sso.begin(issuer, rule).catch(error => {
+    endSession();
+    loginError = errorText(error);
+    loadIssuers();
+  });
+}
+
+/** Lets a person whom several rules admit change to another one. @param {string} current */
+function ruleChoice(current) {
+  const provider = sso.signedIn();
+  return provider && provider.rules.length > 1 && h("select", { "aria-label": "Rule",
+    onchange: (/** @type {any} */ { target }) => goToProvider(provider.issuer, target.value) },
+  provider.rules.sort().map(rule => h("option", { selected: rule === current }, rule)));
+}
+
 function signOut() {
   const run = async () => {
     dropDrafts();
+    await sso.revoke();
     setCredential("");
     location.reload();
   };
@@ -97,7 +123,7 @@ function draftBanner() {
 
 function topbar() {
   const searching = route().section === "search";
-  const { Name, Role } = state.identity;
+  const { Name = "", Role, Identity } = state.identity;
   /** @param {any} event */
   const oninput = ({ target }) => {
     if (route().section !== "search") location.hash = "#/search";
@@ -115,7 +141,7 @@ function topbar() {
     h("form", { role: "search", onsubmit }, h("input", { id: "search", type: "search", autocomplete: "off", oninput,
       placeholder: "Search names and IDs (press /)", "aria-label": "Search", value: searching ? parameter("q") : "" })),
     staleness() ? badge("warn", "Stale") : badge("good", "Live"),
-    h("span.muted", null, Name ? `${Name} (${Role})` : Role),
+    h("span.muted", null, Name ? `${Identity?.split(" ")[0] ?? Name} (${Role})` : Role), Identity && ruleChoice(Name.split(":")[0]),
     button("Theme", switchTheme), direct && credential() && button("Sign out", signOut));
 }
 
@@ -123,8 +149,9 @@ function draw() {
   if (state.failure?.status === 401 && session) {
     endSession();
     loginError = "The session has ended.";
+    loadIssuers();
   }
-  if (!session) return render(root, login(loginError, token => { setCredential(token); signIn(); }));
+  if (!session) return render(root, login(loginError, token => { setCredential(token); signIn(); }, issuers, goToProvider));
   const { path, view } = currentPage();
   const found = problems();
   const stale = staleness();
@@ -171,6 +198,7 @@ async function signIn() {
       history.replaceState(null, "", "#/");
       await redeem(code).catch(error => { loginError = errorText(error); });
     }
+    if (direct) await sso.finish().catch(error => { loginError = errorText(error); });
     // Over TLS, the browser may have a client certificate instead.
     state.identity = await get("/access/self");
     endSession();
@@ -185,6 +213,7 @@ async function signIn() {
     loginError = loginError || (!refused ? errorText(error) : direct && credential() ? "This token is not valid." : "");
     if (refused) setCredential("");
   }
+  if (!session) loadIssuers();
   onRedraw(draw);
   redraw();
 }

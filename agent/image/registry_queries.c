@@ -60,6 +60,8 @@ static void query_fetch_done(struct registry_query *q)
 	free(q->fetch.url);
 	free(q->fetch.body);
 	free(q->fetch.type);
+	if (q->fetch.header)
+		secret_free(q->fetch.header, strlen(q->fetch.header) + 1);
 	free(q->fetch.roots);
 	registry_fetched_done(&q->response);
 }
@@ -188,8 +190,9 @@ static void query_fetch_run(struct job *j)
 {
 	struct registry_query *q = container_of(j, struct registry_query, job);
 
-	j->status = registry_fetch(q->pulls->registry, &q->fetch, &(struct fetch_extras){0},
-				   &q->cancel, &q->response, &j->err);
+	j->status = registry_fetch(q->pulls->registry, &q->fetch,
+				   &(struct fetch_extras){.headers = {q->fetch.header}}, &q->cancel,
+				   &q->response, &j->err);
 }
 
 void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch_done done,
@@ -202,6 +205,7 @@ void *engine_fetch(struct engine *engine, const struct http_fetch *f, http_fetch
 	q->fetch.url = xstrdup(f->url);
 	q->fetch.body = xstrdup(f->body);
 	q->fetch.type = xstrdup(f->type);
+	q->fetch.header = f->header ? secret_copy(f->header, strlen(f->header) + 1) : NULL;
 	q->fetch.roots = xstrdup(f->roots);
 	q->job.run = query_fetch_run;
 	engine_job_start(engine, &q->job, JOB_THREAD);

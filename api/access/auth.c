@@ -7,6 +7,7 @@
 #include "api/access/auth_impl.h"
 #include "api/access/oidc.h"
 #include "api/access/server_cert.h"
+#include "api/access/sso.h"
 #include "base/clock.h"
 #include "base/http/http_peer.h"
 #include "base/limits/token.h"
@@ -153,6 +154,8 @@ static int auth_authenticate(void *arg, struct api_req *r, struct err *e)
 		return a->manager ? oidc_authenticate(a, r, e) : no_manager(a, e);
 	if (request_is_signed(r)) /* its connection stays on probation */
 		return a->manager ? oidc_source_admit(a, r, e) : no_manager(a, e);
+	if (r->name && r->name->access == API_SIGN_IN)
+		return a->manager ? sso_authenticate(a, r, e) : no_manager(a, e);
 	rc = credentials_read(a, r, &c, e);
 	if (rc == 0 && pass_has_token(&c.pass))
 		rc = tokens_check(a, r, &c, &token, e);
@@ -168,6 +171,8 @@ static bool request_may_end_access(const struct api_req *r)
 					    "SwarmInit",   "SwarmRecover",  "NodeUpdate",
 					    "NodeDelete",  "AccessCARotate"};
 
+	if (r->token && strcmp(r->name->name, "OIDCLogout") == 0)
+		return true;
 	if (!r->token || r->name->access != API_ADMIN)
 		return false;
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -180,7 +185,8 @@ static int auth_confirm(void *arg, struct api_req *r, struct err *e)
 {
 	struct api_auth *a = arg;
 
-	if (request_is_exchange(r)) /* the leader confirms its rule */
+	if (request_is_exchange(r) ||
+	    r->name->access == API_SIGN_IN) /* the leader confirms the rule */
 		return 0;
 	if (r->body) { /* otherwise no time has passed since authentication */
 		const struct access_token *token;
@@ -270,6 +276,7 @@ void api_auth_manager(struct api_auth *a, struct manager *m)
 		store_watch_remove(manager_store(a->manager), &a->watch);
 	auth_barrier_stop(a);
 	oidc_stop(a);
+	sso_stop(a);
 	last_use_done(&a->last_use);
 	credentials_forget(a);
 	a->manager = m;

@@ -70,6 +70,7 @@ struct api_auth {
 
 	struct last_use last_use;
 	struct oidc *oidc;               /* NULL until there is a rule or an exchange; see oidc.h */
+	struct sign_in *sign_ins;        /* those that wait for a provider; see sso.h */
 	struct server_cert *server_cert; /* NULL without --tls-swarm */
 };
 

@@ -71,24 +71,31 @@ static bool bucket_admits(uint64_t *empty_ms, unsigned per_second)
 	return true;
 }
 
-/* Returns the client's entry. A new one replaces the entry with the emptiest bucket. */
-static struct oidc_source *source_get(struct oidc *o, const struct api_req *r)
+uint64_t oidc_source_key(const struct api_req *r)
 {
 	const char *address = http_req_peer(r->http)->address;
 	bool v6 = *address == '[';
 	auto_free char *ip = xstrndup(address + v6, strcspn(address + v6, v6 ? "]" : ":"));
-	struct oidc_source *emptiest = o->sources;
 	uint64_t key[2] = {0};
 
 	/* An IPv4 address follows 32 zero bits, with which no routed prefix begins. */
 	(void)inet_pton(v6 ? AF_INET6 : AF_INET, ip, (uint8_t *)key + (v6 ? 0 : 4));
+	return key[0];
+}
+
+/* Returns the client's entry. A new one replaces the entry with the emptiest bucket. */
+static struct oidc_source *source_get(struct oidc *o, const struct api_req *r)
+{
+	struct oidc_source *emptiest = o->sources;
+	uint64_t key = oidc_source_key(r);
+
 	for (struct oidc_source *s = o->sources; s < o->sources + LIMIT_OIDC_SOURCES; s++) {
-		if (s->key == key[0])
+		if (s->key == key)
 			return s;
 		if (s->bucket_ms < emptiest->bucket_ms)
 			emptiest = s;
 	}
-	*emptiest = (struct oidc_source){.key = key[0]};
+	*emptiest = (struct oidc_source){.key = key};
 	return emptiest;
 }
 
@@ -170,14 +177,21 @@ static struct oidc_issuer *issuer_of_rule(struct api_auth *a, const struct oidc_
 
 /* Verification */
 
-static int identity_read(const struct api_req *r, struct jwt *ret, struct err *e)
+const char *oidc_bearer(const struct api_req *r)
 {
 	const char *header = http_req_header(r->http, "Authorization");
 
 	if (!header || strncasecmp(header, BEARER, strlen(BEARER)) != 0)
-		return err_set(e, -EKEYREJECTED, "no identity token was sent");
+		return "";
 	header += strlen(BEARER);
-	return jwt_parse(header + strspn(header, " "), ret, e);
+	return header + strspn(header, " ");
+}
+
+static int identity_read(const struct api_req *r, struct jwt *ret, struct err *e)
+{
+	if (!*oidc_bearer(r))
+		return err_set(e, -EKEYREJECTED, "no identity token was sent");
+	return jwt_parse(oidc_bearer(r), ret, e);
 }
 
 /* Any failure may mean that the issuer has rotated its keys. Returns 1 if `r` waits for new ones;
@@ -205,17 +219,17 @@ static int identity_verify(struct oidc_issuer *issuer, const struct jwt *t, stru
 	return err_set(e, -EKEYREJECTED, "%s", err_text(&why));
 }
 
-/* Admits the connection for this one request, within the share of the rule's tokens. */
-static int identity_admit(struct api_req *r, const struct oidc_rule *rule, const struct jwt *t,
-			  struct err *e)
+int oidc_admit(struct api_req *r, const struct oidc_rule *rule, char *identity, struct err *e)
 {
 	struct pass pass = {.until_ns = clock_wall_ns() + LIMIT_TOKEN_FAREWELL_MS * NS_PER_MS};
 
 	(void)snprintf(pass.rule, sizeof pass.rule, "%s", rule->o.id);
-	if (pass_attach(&pass, r) < 0)
+	if (pass_attach(&pass, r) < 0) {
+		free(identity);
 		return err_set(e, -EMFILE, "too many connections are open");
+	}
 	http_reply_header(r->http, "Connection", "close");
-	api_req_identify_job(r, rule, oidc_identity(t->claims));
+	api_req_identify_job(r, rule, identity);
 	return 0;
 }
 
@@ -231,6 +245,9 @@ static int identity_decide(struct api_auth *a, struct api_req *r, bool may_wait,
 	if (api_resolve(r, a->manager, KIND_OIDC_RULE, r->vars[0], &found) < 0)
 		return err_set(e, -EKEYREJECTED, "the OIDC rule does not exist");
 	rule = (const struct oidc_rule *)found;
+	if (oidc_rule_is_for_people(&rule->spec))
+		return err_set(e, -EKEYREJECTED, "OIDC rule %s is for people, who must sign in",
+			       rule->spec.token.name);
 	rc = oidc_standard_claims_check(&rule->spec, t.claims, auth_now_ns(a), e);
 	if (rc == 0 && may_wait && !source_may_verify(a->oidc, r))
 		rc = err_set(e, -EUSERS, "too many exchanges on this manager");
@@ -240,7 +257,7 @@ static int identity_decide(struct api_auth *a, struct api_req *r, bool may_wait,
 		rc = oidc_conditions_check(&rule->spec, t.claims, e);
 	if (rc == 0) {
 		source_get(a->oidc, r)->failed = false;
-		rc = identity_admit(r, rule, &t, e);
+		rc = oidc_admit(r, rule, oidc_identity(t.claims), e);
 	}
 	return rc < 0 ? err_wrap(e, "OIDC rule %s", rule->spec.token.name) : rc;
 }

@@ -17,6 +17,15 @@ int oidc_decide(struct api_auth *a, struct api_req *r, struct err *e);
 
 /* Counts a request without credentials against the rate of its address. Returns 0 or -EUSERS. */
 int oidc_source_admit(struct api_auth *a, const struct api_req *r, struct err *e);
+/* Returns the request's bearer token, or "". */
+const char *oidc_bearer(const struct api_req *r);
+/* Returns a number for the client's IPv4 address or IPv6 /64 prefix. */
+uint64_t oidc_source_key(const struct api_req *r);
+/*
+ * Identifies the caller, and admits its connection for this one request, within the share of the
+ * rule's tokens. Takes `identity`. Returns 0 or -EMFILE.
+ */
+int oidc_admit(struct api_req *r, const struct oidc_rule *rule, char *identity, struct err *e);
 
 /* Collects expired tokens and unused keys when that is due. Call it about once a second. */
 void oidc_tick(struct api_auth *a);

@@ -55,9 +55,8 @@ static void keys_fetch_end(struct oidc_keys *k, struct err *e)
 	k->fetched(k);
 }
 
-/* Returns the response's JSON object, or NULL with the reason in `e`. */
-static json_t *keys_document(const char *what, const struct http_fetched *got,
-			     const struct err *failure, struct err *e)
+json_t *oidc_document_read(const char *what, const struct http_fetched *got,
+			   const struct err *failure, struct err *e)
 {
 	json_t *document = NULL;
 
@@ -76,7 +75,7 @@ static void keys_set_received(void *arg, int rc, const struct http_fetched *got,
 {
 	struct oidc_keys *k = arg;
 	struct err e = ERR_INIT;
-	json_auto_t *set = keys_document("key set", got, failure, &e);
+	json_auto_t *set = oidc_document_read("key set", got, failure, &e);
 
 	if (json_is_array(json_object_get(set, "keys"))) {
 		json_decref(k->set);
@@ -93,7 +92,7 @@ static void keys_discovered(void *arg, int rc, const struct http_fetched *got,
 {
 	struct oidc_keys *k = arg;
 	struct err e = ERR_INIT;
-	json_auto_t *document = keys_document("discovery document", got, failure, &e);
+	json_auto_t *document = oidc_document_read("discovery document", got, failure, &e);
 	const char *url;
 
 	if (document && oidc_discovery_read(k->rule->spec.issuer, document, &url, &e) == 0)

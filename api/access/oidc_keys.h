@@ -6,6 +6,7 @@
  */
 #pragma once
 
+#include "base/http/http_fetch.h"
 #include "model/oidc/rule.h"
 
 struct engine;
@@ -23,6 +24,10 @@ struct oidc_keys {
 
 /* Returns a duration, scaled by the test timer "oidc". */
 uint64_t oidc_duration_ms(int64_t ms);
+
+/* Returns the JSON object of an issuer's response, or NULL with the reason in `e`. */
+json_t *oidc_document_read(const char *what, const struct http_fetched *got,
+			   const struct err *failure, struct err *e);
 
 /* Returns whether these are the keys for the rule. */
 bool oidc_keys_serve(const struct oidc_keys *k, const struct oidc_rule *rule);

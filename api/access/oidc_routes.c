@@ -1,9 +1,10 @@
 /*
- * Handlers for /oidc/rules: the rules, and the exchange of a verified identity for an API token.
+ * Handlers for /oidc: the rules, and the exchange of a verified identity for an API token.
  */
 #include <stdio.h>
 #include <string.h>
 
+#include "api/access/sso.h"
 #include "api/access/tokens.h"
 #include "api/error.h"
 #include "base/crypt/secret_memory.h"
@@ -36,12 +37,25 @@ static void rule_answer_write(const struct control_answer *answer, struct buf *r
 	(void)json_write(&control_answer_table, answer, ret);
 }
 
+/* Moves the secret to the member that no response contains. */
+static void rule_secret_hide(struct oidc_rule_spec *spec)
+{
+	char *text = TAKE_PTR(spec->client_secret_text);
+	size_t n = strlen(str_or_empty(text));
+
+	if (n)
+		spec->client_secret = (struct bytes){secret_copy(text, n), n};
+	if (text)
+		mem_burn(text, n);
+}
+
 static void rule_set_ready(struct api_req *r, struct manager *m)
 {
 	struct oidc_rule_spec spec = {0};
 	const struct control_request request = {.op = CONTROL_OIDC_SET, .oidc = &spec};
 	int rc = tokens_body_read(r, &oidc_rule_spec_table, &spec);
 
+	rule_secret_hide(&spec);
 	if (rc == 0 && str_is_set(spec.token.name) && strcmp(spec.token.name, r->vars[0]) != 0)
 		rc = err_set(&r->err, -EINVAL, "the rule's Name differs from the one in the path");
 	if (rc == 0) /* an older leader does not know the request */
@@ -73,7 +87,7 @@ static TABLE_DEFINE(exchange_body, exchange_body_fields);
 
 /* The members are borrowed. */
 struct exchange_result {
-	char *id, *name, *text, *certificate, *ca;
+	char *id, *name, *text, *certificate, *ca, *role, *identity;
 	int64_t expires;
 };
 #define T struct exchange_result
@@ -82,6 +96,8 @@ static const struct field exchange_result_fields[] = {
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_STR(T, 0, text, "Token", 0),
 	FIELD_TIME(T, 0, expires, "ExpiresAt", 0),
+	FIELD_STR(T, 0, role, "Role", 0),
+	FIELD_STR(T, 0, identity, "Identity", 0),
 	FIELD_STR(T, 0, certificate, "Certificate", FIELD_OMIT),
 	FIELD_STR(T, 0, ca, "CA", FIELD_OMIT),
 };
@@ -116,6 +132,8 @@ static void oidc_exchange_reply(struct oidc_exchange *x, struct manager *m,
 		api_reply_error(x->r, &x->r->err);
 		return;
 	}
+	result.role = (char *)(uintptr_t)access_role_text(t->spec.role);
+	result.identity = t->identity;
 	result.certificate = pem.p;
 	result.ca = x->csr ? (char *)(uintptr_t)access_server_roots(x->r, m) : NULL;
 	(void)snprintf(x->text, sizeof x->text, ACCESS_TOKEN_PREFIX "%s-%s", t->o.id, x->secret);
@@ -177,6 +195,18 @@ static void oidc_exchange_ready(struct api_req *r, struct manager *m)
 	api_pending_set(r, api_control_send(r, m, &request, oidc_exchange_ended, x));
 }
 
+static void oidc_logout_handler(struct api_req *r)
+{
+	const struct control_request request = {.op = CONTROL_TOKEN_REMOVE, .id = r->caller.token};
+
+	if (r->token && r->token->rule)
+		api_control(r, &request, 204, NULL);
+	else
+		api_reply_fail(r, -EINVAL,
+			       "cannot sign out: no OIDC rule has issued these credentials; an "
+			       "admin revokes other tokens with `shoal token rm`");
+}
+
 void oidc_routes_add(struct api_router *r, struct api_swarm *swarm)
 {
 	static const struct api_route routes[] = {
@@ -186,6 +216,10 @@ void oidc_routes_add(struct api_router *r, struct api_swarm *swarm)
 		{"DELETE", "/oidc/rules/{id}", rule_remove_handler, API_BODY_NONE, NULL},
 		{"POST", "/oidc/rules/{id}/token", api_swarm_read, API_BODY_JSON,
 		 oidc_exchange_ready},
+		{"GET", "/oidc/login/providers", sso_providers_handler, API_BODY_NONE, NULL},
+		{"GET", "/oidc/login/url", sso_url_handler, API_BODY_NONE, NULL},
+		{"POST", "/oidc/login", api_swarm_read, API_BODY_JSON, oidc_exchange_ready},
+		{"POST", "/oidc/logout", oidc_logout_handler, API_BODY_NONE, NULL},
 	};
 
 	api_router_add(r, routes, ARRAY_LEN(routes), swarm);

@@ -95,6 +95,8 @@ int tokens_body_read(struct api_req *r, const struct table *t, void *ret)
 		bool known = false;
 
 		for (size_t i = 0; i < t->n_fields; i++) {
+			if (!t->fields[i].json)
+				continue;
 			known = known || strcasecmp(key, t->fields[i].json) == 0;
 			(void)buf_addf(&names, "%s%s", i ? ", " : "", t->fields[i].json);
 		}
@@ -243,12 +245,29 @@ static const char *own_node(void *arg)
 	return status.node;
 }
 
+/* The response of GET /access/self. The members are borrowed. */
+struct self_view {
+	struct access_token_spec spec;
+	char *identity;
+};
+#define T struct self_view
+static const struct field self_view_fields[] = {
+	FIELD_STR(T, 0, spec.name, "Name", 0),
+	FIELD_ENUM(T, 0, spec.role, "Role", 0, token_body_roles),
+	FIELD_STRS(T, 0, spec.stacks, "Stacks", FIELD_OMIT),
+	FIELD_STRS(T, 0, spec.grants, "Grants", FIELD_OMIT),
+	FIELD_STR(T, 0, identity, "Identity", FIELD_OMIT),
+};
+#undef T
+static TABLE_DEFINE(self_view, self_view_fields);
+
 /* A caller without a token is described like one, with its role and without limits. */
 static void self_inspect(struct api_req *r)
 {
 	const struct access_token_spec own = {.name = r->caller.name, .role = r->role};
+	const struct self_view view = {r->token ? r->token->spec : own, r->caller.identity};
 
-	api_reply_table(r, 200, &access_token_spec_table, r->token ? &r->token->spec : &own);
+	api_reply_table(r, 200, &self_view_table, &view);
 }
 
 void api_tokens_add(struct api_router *r, struct api_swarm *swarm)

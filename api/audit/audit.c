@@ -51,6 +51,9 @@ static bool is_recorded(const struct api_outcome *o)
 {
 	const struct api_route_name *route = o->req->name;
 
+	/* Anybody can start a sign-in, and must not cause a Raft write with it. */
+	if (route && route->access == API_SIGN_IN && !o->req->caller.identity)
+		return false;
 	if (is_refusal(o->status))
 		return true;
 	if (!route || o->req->recorded)

@@ -13,6 +13,7 @@ struct http_fetch {
 	char *url;
 	bool head;
 	char *body, *type; /* for a POST; otherwise NULL */
+	char *header;      /* a whole line with a credential, or NULL */
 	char *roots;       /* PEM certificates to trust instead of the host's, or NULL */
 	bool direct;       /* ignore the daemon's proxy settings */
 	long timeout_ms;

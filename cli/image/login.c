@@ -10,6 +10,7 @@
 #include "cli/image/credentials.h"
 #include "cli/image/image_name.h"
 #include "cli/prompt.h"
+#include "cli/ui/sso.h"
 
 struct login_body {
 	char *username;
@@ -166,7 +167,7 @@ static int login_new(struct cli *c, const char *server, struct credentials *who,
 	return rc;
 }
 
-int cli_login(struct cli *c, const struct flags *f)
+static int registry_login(struct cli *c, const struct flags *f)
 {
 	auto_free char *server = server_of(f);
 	struct credentials who = {0};
@@ -181,12 +182,30 @@ int cli_login(struct cli *c, const struct flags *f)
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
+int cli_login(struct cli *c, const struct flags *f)
+{
+	static const char *const of_registry[] = {"password", "password-stdin", "username", NULL};
+	static const char *const of_sso[] = {"issuer", "no-open", "port", "rule", NULL};
+	bool sso = flag_true(f, "sso");
+	struct err e = ERR_INIT;
+
+	for (const char *const *flag = sso ? of_registry : of_sso; *flag; flag++)
+		if (flag_is_set(f, *flag))
+			(void)err_set(&e, -EINVAL, "--%s %s --sso", *flag,
+				      sso ? "cannot be used with" : "needs");
+	if (e.code)
+		return cli_fail(c, &e);
+	return sso ? sso_login(c, f) : registry_login(c, f);
+}
+
 int cli_logout(struct cli *c, const struct flags *f)
 {
 	auto_free char *server = server_of(f);
 	struct err e = ERR_INIT;
 	int rc;
 
+	if (flag_true(f, "sso"))
+		return sso_logout(c, f);
 	(void)fprintf(c->out, "Removing login credentials for %s\n", server);
 	rc = credentials_remove(c, server, &e);
 	return rc < 0 ? cli_fail(c, &e) : 0;

@@ -13,14 +13,16 @@ static const struct flag oidc_set_flags[] = {
 	{"audience", 0, FLAG_STRING,
 	 "Required value of the claim aud, such as this swarm's DNS name"},
 	{"claim", 0, FLAG_LIST, "Require a claim (NAME=VALUE); * matches any text"},
-	{"expires", 0, FLAG_STRING, "Lifetime of the API tokens (default 15m)"},
+	{"client-id", 0, FLAG_STRING, "Let people sign in through this client of the issuer"},
+	{"client-secret-file", 0, FLAG_STRING, "Read the client's secret from this file, or - for STDIN"},
+	{"expires", 0, FLAG_STRING, "Lifetime of the API tokens (default 15m, or 8h for people)"},
 	{"grant", 0, FLAG_LIST, "Allow an exception, such as exec or publish=8000-8100"},
 	{"issuer", 0, FLAG_STRING, "URL of the issuer, exactly as in the claim iss"},
 	{"issuer-ca", 0, FLAG_STRING, "Verify the issuer's server with the CAs in this file"},
 	{"keys-url", 0, FLAG_STRING, "URL of the issuer's keys (default from discovery)"},
 	{"owner-claim", 0, FLAG_STRING,
 	 "Claim that only your jobs have, if Shoal does not know it"},
-	{"role", 0, FLAG_STRING, "Role of the API tokens (read, deploy)"},
+	{"role", 0, FLAG_STRING, "Role of the API tokens (read, deploy, or admin for people)"},
 	{"stack", 0, FLAG_LIST, "Limit the API tokens to this stack"},
 };
 static const struct flag token_ca_flags[] = {
@@ -81,7 +83,7 @@ static const struct command commands[] = {
 	 cli_oidc_ls, F(token_ls_flags), 0, 0, false},
 	{"oidc rm", "oidc remove", "RULE [RULE...]", "Remove OIDC rules, and revoke their tokens",
 	 cli_oidc_rm, NO_FLAGS, 1, -1, false},
-	{"oidc set", NULL, "[OPTIONS] RULE", "Create or replace a rule that trusts an issuer's jobs",
+	{"oidc set", NULL, "[OPTIONS] RULE", "Create or replace a rule that trusts an issuer's jobs or people",
 	 cli_oidc_set, F(oidc_set_flags), 1, 1, false},
 
 	{"quota inspect", NULL, "[OPTIONS] STACK [STACK...]", "Display quotas and their usage in detail",

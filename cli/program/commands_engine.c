@@ -280,9 +280,17 @@ static const struct flag volume_create_flags[] = {
 	{"opt", 'o', FLAG_LIST, "Set driver specific options"},
 };
 static const struct flag login_flags[] = {
+	{"issuer", 0, FLAG_STRING, "Identity provider for --sso, if the swarm has several"},
+	{"no-open", 0, FLAG_BOOL, "Print the link of --sso without starting a browser"},
 	{"password", 'p', FLAG_STRING, "Password or Personal Access Token (PAT)"},
 	{"password-stdin", 0, FLAG_BOOL, "Take the Password or Personal Access Token from stdin"},
+	{"port", 0, FLAG_INT, "Loopback port of the redirect URI of --sso (default 8250)"},
+	{"rule", 0, FLAG_STRING, "OIDC rule for --sso (default: yours with the highest role)"},
+	{"sso", 0, FLAG_BOOL, "Sign in to the swarm with an identity provider instead"},
 	{"username", 'u', FLAG_STRING, "Username"},
+};
+static const struct flag logout_flags[] = {
+	{"sso", 0, FLAG_BOOL, "Sign out of the swarm instead, and revoke the token"},
 };
 static const struct flag push_flags[] = {
 	{"all-tags", 'a', FLAG_BOOL, "Push all tags of an image to the repository"},
@@ -480,7 +488,7 @@ static const struct command commands[] = {
 	{"load", "image load", "[OPTIONS]", "Load an image from a tar archive or STDIN",
 	 cli_load, F(load_flags), 0, 0, false},
 	{"login", NULL, "[OPTIONS] [SERVER]", "Authenticate to a registry", cli_login, F(login_flags), 0, 1, false},
-	{"logout", NULL, "[SERVER]", "Log out from a registry", cli_logout, NO_FLAGS, 0, 1, false},
+	{"logout", NULL, "[OPTIONS] [SERVER]", "Log out from a registry", cli_logout, F(logout_flags), 0, 1, false},
 	{"logs", "container logs", "[OPTIONS] CONTAINER", "Fetch the logs of a container",
 	 cli_logs, F(logs_flags), 1, 1, false},
 	{"pause", "container pause", "CONTAINER [CONTAINER...]",

@@ -27,7 +27,7 @@ const struct command_group cli_groups[] = {
 	{"backup", "Back up and restore volumes and the swarm", true},
 	{"config", "Manage Swarm configs", true},
 	{"node", "Manage Swarm nodes", true},
-	{"oidc", "Let CI jobs log in with identity tokens", true},
+	{"oidc", "Let CI jobs and people log in through an issuer", true},
 	{"proxy", "Manage the HTTP proxy and its certificates", true},
 	{"quota", "Manage the quotas of stacks", true},
 	{"secret", "Manage Swarm secrets", true},

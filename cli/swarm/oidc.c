@@ -23,24 +23,46 @@
 
 /* Rules */
 
+static int client_secret_read(const char *path, char **ret, struct err *e)
+{
+	auto_buf text = BUF_SECRET(LIMIT_FILE_SMALL);
+	int rc = strcmp(path, "-") == 0 ? file_read_fd(STDIN_FILENO, &text)
+					: file_read_at(AT_FDCWD, path, &text);
+
+	buf_cut(&text, strcspn(buf_text(&text), "\r\n"));
+	if (rc < 0 || !text.len)
+		return err_code(e, rc < 0 ? rc : -ENODATA, "cannot read the client secret from %s",
+				path);
+	*ret = buf_take(&text);
+	return 0;
+}
+
 static int oidc_spec_of_flags(const struct flags *f, struct oidc_rule_spec *ret, struct err *e)
 {
 	const char *role = str_or_empty(flag_text(f, "role")), *ca = flag_text(f, "issuer-ca");
-	const char *lifetime = flag_text(f, "expires");
+	const char *lifetime = flag_text(f, "expires"),
+		   *secret = flag_text(f, "client-secret-file");
 	auto_buf pem = BUF_INIT(LIMIT_PEM);
 	int rc = ca ? file_read_at(AT_FDCWD, ca, &pem) : 0;
 
 	if (rc < 0 || (ca && !pem.len))
 		return err_code(e, rc < 0 ? rc : -ENODATA, "cannot read the issuer's CA from %s",
 				ca);
-	if (strcmp(role, "read") != 0 && strcmp(role, "deploy") != 0)
-		return err_set(e, -EINVAL, "an OIDC rule needs --role read or --role deploy");
+	ret->client_id = xstrdup(flag_text(f, "client-id"));
+	ret->token.role = ret->client_id ? ACCESS_ADMIN : ACCESS_DEPLOY;
+	while (ret->token.role && strcmp(role, access_role_text(ret->token.role)) != 0)
+		ret->token.role--;
+	if (!ret->token.role)
+		return err_set(e, -EINVAL,
+			       "an OIDC rule needs --role read or --role deploy, or with "
+			       "--client-id also --role admin");
+	if (secret && client_secret_read(secret, &ret->client_secret_text, e) < 0)
+		return e->code;
 	if (lifetime && (duration_parse(lifetime, &ret->lifetime) < 0 || ret->lifetime <= 0))
 		return err_set(e, -EINVAL,
 			       "invalid argument \"%s\" for \"--expires\" flag: it must be a "
 			       "positive duration, like 10m or 1h",
 			       lifetime);
-	ret->token.role = strcmp(role, "read") == 0 ? ACCESS_READ : ACCESS_DEPLOY;
 	ret->issuer = xstrdup(flag_text(f, "issuer"));
 	ret->issuer_ca = xstrdup(pem.p);
 	ret->keys_url = xstrdup(flag_text(f, "keys-url"));
@@ -66,6 +88,9 @@ int cli_oidc_set(struct cli *c, const struct flags *f)
 
 	if (rc == 0)
 		rc = call_body(&oidc_rule_spec_table, &spec, &body, &e);
+	body.secret = true;
+	if (spec.client_secret_text)
+		explicit_bzero(spec.client_secret_text, strlen(spec.client_secret_text));
 	table_done(&oidc_rule_spec_table, &spec);
 	path_add(&path, "/oidc/rules/%", f->args[0]);
 	if (rc < 0 || call_send(c, "PUT", buf_text(&path), &body, &answer, &e) < 0 ||
@@ -93,10 +118,11 @@ static int oidc_rule_by_name(const void *a, const void *b)
 int cli_oidc_ls(struct cli *c, const struct flags *f)
 {
 	static const struct column columns[] = {
-		{"Name", "NAME", true},          {"Issuer", "ISSUER", true},
-		{"Claims", "CLAIMS", true},      {"Role", "ROLE", true},
-		{"Stacks", "STACKS", true},      {"Grants", "GRANTS", false},
-		{"Audience", "AUDIENCE", false}, {"ID", "ID", false},
+		{"Name", "NAME", true},           {"Issuer", "ISSUER", true},
+		{"Claims", "CLAIMS", true},       {"Role", "ROLE", true},
+		{"Stacks", "STACKS", true},       {"Grants", "GRANTS", false},
+		{"Audience", "AUDIENCE", false},  {"ID", "ID", false},
+		{"ClientID", "CLIENT ID", false},
 	};
 	struct oidc_rule_list all = {0};
 	auto_buf path = CALL_PATH;
@@ -117,6 +143,7 @@ int cli_oidc_ls(struct cli *c, const struct flags *f)
 		cell_text(row, "Name", rule->spec.token.name);
 		cell_text(row, "Issuer", rule->spec.issuer);
 		cell_text(row, "Audience", rule->spec.audience);
+		cell_text(row, "ClientID", rule->spec.client_id);
 		cell_text(row, "Role", access_role_text(rule->spec.token.role));
 		token_cell_list(row, "Claims", &rule->spec.claims);
 		token_cell_list(row, "Stacks", &rule->spec.token.stacks);
@@ -135,8 +162,8 @@ int cli_oidc_rm(struct cli *c, const struct flags *f)
 
 /* Logging in */
 
-/* Appends the header for the identity token on stdin, which GitHub wraps in {"value": ...}. */
-static int identity_header_add(struct buf *ret, struct err *e)
+/* Appends the identity token on stdin, which GitHub wraps in {"value": ...}. */
+static int identity_read(struct buf *ret, struct err *e)
 {
 	auto_buf input = BUF_SECRET(LIMIT_CLIENT_HEADERS);
 	int rc = file_read_fd(STDIN_FILENO, &input);
@@ -153,17 +180,15 @@ static int identity_header_add(struct buf *ret, struct err *e)
 		return err_set(e, -EINVAL,
 			       "standard input has no identity token; a job needs the permission "
 			       "\"id-token: write\" on GitHub, or \"id_tokens\" on GitLab");
-	(void)buf_addf(ret, "Authorization: Bearer %.*s\r\n", (int)n, text);
+	(void)buf_add(ret, text, n);
 	return 0;
 }
 
 /* Creates the client, and makes it send the identity token in place of any other bearer token. */
 static int oidc_client_prepare(struct cli *c, struct err *e)
 {
-	auto_buf headers = BUF_SECRET(3 * (size_t)LIMIT_CLIENT_HEADERS);
+	auto_buf identity = BUF_SECRET(LIMIT_CLIENT_HEADERS);
 	const struct cli_endpoint *to;
-	struct http_client *http;
-	const char *line, *end;
 
 	if (cli_endpoint_get(c, &to, e) < 0)
 		return e->code;
@@ -173,13 +198,8 @@ static int oidc_client_prepare(struct cli *c, struct err *e)
 			       "DOCKER_HOST=tcp://MANAGER:2376, DOCKER_TLS_VERIFY=1, and "
 			       "DOCKER_CERT_PATH to the directory of ca.pem",
 			       to->url);
-	for (line = str_or_empty(to->headers); (end = strchr(line, '\n')); line = end + 1)
-		if (strncasecmp(line, "Authorization:", strlen("Authorization:")) != 0)
-			(void)buf_add(&headers, line, (size_t)(end - line) + 1);
-	if (identity_header_add(&headers, e) < 0 || call_client(c, &http, e) < 0)
-		return e->code;
-	http_client_set_headers(http, buf_text(&headers));
-	return 0;
+	return identity_read(&identity, e) < 0 ? e->code
+					       : call_bearer_set(c, buf_text(&identity), e);
 }
 
 static int oidc_login(struct cli *c, const char *rule, const char *dir_path, struct err *e)

@@ -10,7 +10,7 @@
  */
 #include "manager/control/control_access.h"
 
-#include "base/mem.h"
+#include "base/str.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_stack.h"
 #include "model/swarm/service.h"
@@ -85,12 +85,22 @@ static enum object_kind scoped_kind(const struct control_request *r)
 	}
 }
 
+/* Returns whether the request only revokes its caller's own token, which a rule has issued. */
+static bool request_is_logout(const struct store *s, const struct control_request *r)
+{
+	const struct access_token *t = NULL;
+
+	if (r->op == CONTROL_TOKEN_REMOVE && r->caller && str_same(r->id, r->caller->token))
+		t = (const struct access_token *)store_get(s, KIND_TOKEN, str_or_empty(r->id));
+	return t && t->rule;
+}
+
 static int request_authorise(const struct store *s, const struct control_request *r, int64_t now_ns,
 			     const struct access_token **ret, struct err *e)
 {
 	/* An identity token permits only its exchange, whose builder checks the rule. */
 	bool job = r->op == CONTROL_OIDC_EXCHANGE && r->caller && r->caller->kind == CALLER_OIDC;
-	int rc = caller_find(s, job ? NULL : r->caller, now_ns, ret, e);
+	int rc = caller_find(s, job || request_is_logout(s, r) ? NULL : r->caller, now_ns, ret, e);
 	const char *stack;
 
 	if (rc < 0 || !*ret || !access_is_scoped(*ret))

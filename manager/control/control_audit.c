@@ -160,7 +160,11 @@ static void token_describe(const struct access_token *t, struct buf *ret)
 static void oidc_rule_describe(const struct oidc_rule *rule, struct buf *ret)
 {
 	token_describe(&(struct access_token){.spec = rule->spec.token}, ret);
-	(void)buf_addf(item(ret), "issuer %s, audience %s", rule->spec.issuer, rule->spec.audience);
+	(void)buf_addf(item(ret), "issuer %s", rule->spec.issuer);
+	if (str_is_set(rule->spec.client_id))
+		(void)buf_addf(item(ret), "client %s", rule->spec.client_id);
+	else
+		(void)buf_addf(item(ret), "audience %s", rule->spec.audience);
 	STRS_EACH (claim, &rule->spec.claims)
 		(void)buf_addf(item(ret), "claim %s", claim);
 }

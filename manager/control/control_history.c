@@ -27,6 +27,8 @@ char *control_history_caller(const struct caller *caller)
 		return xstrdup(caller_kind_text(caller->kind));
 	if (caller->kind == CALLER_SOCKET)
 		return xstrdup(caller->name);
+	if (caller->identity)
+		return xasprintf("token %s (%s)", caller->name, caller->identity);
 	return xasprintf("%s %s", caller_kind_text(caller->kind), caller->name);
 }
 

@@ -9,11 +9,12 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/oidc.h"
-#include "base/mem.h"
+#include "base/str.h"
 #include "manager/control/control_access.h"
-#include "model/oidc/rule.h"
+#include "model/oidc/person.h"
 
 #define DEFAULT_LIFETIME_NS (NS_PER_SEC * 15 * 60)
+#define DEFAULT_PERSON_LIFETIME_NS (NS_PER_SEC * 8 * 3600)
 
 static void oidc_rule_delete(struct control *c, const struct object *rule)
 {
@@ -24,6 +25,68 @@ static void oidc_rule_delete(struct control *c, const struct object *rule)
 	for (store_walk_kind(&w, c->view, KIND_TOKEN); (t = store_walk_next(&w));)
 		if (t->rule && strcmp(t->rule, rule->id) == 0)
 			changes_delete(c->out, &t->o);
+}
+
+static bool client_settings_equal(const struct oidc_rule_spec *a, const struct oidc_rule_spec *b)
+{
+	return str_same(a->issuer_ca, b->issuer_ca) && str_same(a->keys_url, b->keys_url) &&
+	       a->client_secret.n == b->client_secret.n &&
+	       (!a->client_secret.n ||
+		secret_equal(a->client_secret.p, b->client_secret.p, a->client_secret.n));
+}
+
+/* Checks a rule against another one of the same issuer. */
+static int oidc_sibling_check(const struct oidc_rule_spec *spec, const struct oidc_rule_spec *other,
+			      struct err *e)
+{
+	bool people = oidc_rule_is_for_people(spec);
+
+	if (people && oidc_rule_is_for_people(other) &&
+	    !str_same(spec->client_id, other->client_id))
+		return err_set(e, -EINVAL,
+			       "rule %s has another client ID for this issuer; use the same one, "
+			       "or remove that rule",
+			       other->token.name);
+	if (people ? str_same(spec->client_id, other->audience)
+		   : str_same(spec->audience, other->client_id))
+		return err_set(e, -EINVAL,
+			       "together with rule %s, it would accept people's identity tokens as "
+			       "those of jobs; the audience must differ from the client ID",
+			       other->token.name);
+	return 0;
+}
+
+/* Checks a new rule against the others, and warns if it affects how their people sign in. */
+static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *spec, struct err *e)
+{
+	const char *overridden = NULL, *foreign = NULL;
+	const struct oidc_rule *rule;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, c->view, KIND_OIDC_RULE); (rule = store_walk_next(&w));) {
+		const struct oidc_rule_spec *other = &rule->spec;
+		bool people = oidc_rule_is_for_people(spec) && oidc_rule_is_for_people(other);
+
+		if (str_same(spec->token.name, other->token.name))
+			continue;
+		if (!str_same(spec->issuer, other->issuer))
+			foreign = people ? other->issuer : foreign;
+		else if (oidc_sibling_check(spec, other, e) < 0)
+			return err_wrap(e, "invalid OIDC rule %s", spec->token.name);
+		else if (people && !client_settings_equal(spec, other))
+			overridden = other->token.name;
+	}
+	if (overridden)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"rule %s has another client secret, CA or URL of the keys; all sign-ins at "
+			"this issuer use those of its newest rule, which is now %s",
+			overridden, spec->token.name);
+	if (foreign)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"%s is a provider too; with several, people can sign in only at those that "
+			"send the parameter iss (RFC 9207)",
+			foreign);
+	return 0;
 }
 
 int control_oidc_set(struct control *c, const struct control_request *r, struct err *e)
@@ -37,7 +100,8 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 		return err_set(e, -EINVAL, "the OIDC rule's specification is missing");
 	spec = *r->oidc; /* shallow copy */
 	if (!spec.lifetime)
-		spec.lifetime = DEFAULT_LIFETIME_NS;
+		spec.lifetime = oidc_rule_is_for_people(&spec) ? DEFAULT_PERSON_LIFETIME_NS
+							       : DEFAULT_LIFETIME_NS;
 	if (oidc_rule_check(&spec, e) < 0)
 		return e->code;
 	control_token_warn(c, &spec.token);
@@ -51,7 +115,10 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 			       "cannot create OIDC rule %s: a swarm can have at most %d rules; "
 			       "remove unused ones",
 			       spec.token.name, LIMIT_OIDC_RULES);
-	if (control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0 ||
+	if (oidc_siblings_check(c, &spec, e) < 0 ||
+	    control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0 ||
+	    (oidc_rule_is_for_people(&spec) &&
+	     control_feature_need(c, FEATURE_SSO, "a rule for people", e) < 0) ||
 	    (str_is_set(spec.owner_claim) &&
 	     control_feature_need(c, FEATURE_SELF_SERVICE, "an owner claim", e) < 0))
 		return e->code;
@@ -105,6 +172,27 @@ int control_oidc_collect(struct control *c, const struct control_request *r, str
 	return 0;
 }
 
+/* Revokes a person's oldest token at the limit, so that nobody can use up a rule's tokens. */
+static bool person_tokens_trim(struct control *c, const char *rule, const char *identity)
+{
+	const struct access_token *t, *oldest = NULL;
+	struct store_walk w;
+	size_t n = 0;
+
+	for (store_walk_kind(&w, c->view, KIND_TOKEN); (t = store_walk_next(&w));) {
+		if (!str_same(t->rule, rule) || access_token_expired(t, c->now_ns) ||
+		    !oidc_person_is_same(t->identity, identity))
+			continue;
+		n++;
+		if (!oldest || t->o.created < oldest->o.created)
+			oldest = t;
+	}
+	if (!oldest || n < LIMIT_SSO_PERSON_TOKENS)
+		return false;
+	changes_delete(c->out, &oldest->o);
+	return true;
+}
+
 int control_oidc_exchange(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct oidc_rule *rule =
@@ -112,6 +200,7 @@ int control_oidc_exchange(struct control *c, const struct control_request *r, st
 	char id[ID_CLUSTER_LEN + 1];
 	struct oidc_token_count n;
 	struct access_token *t;
+	bool replaces;
 
 	if (!r->caller || r->caller->kind != CALLER_OIDC || !r->token ||
 	    r->token->hash.n != SHA256_LEN)
@@ -119,7 +208,9 @@ int control_oidc_exchange(struct control *c, const struct control_request *r, st
 	if (!rule)
 		return err_set(e, -EKEYREVOKED, "the OIDC rule was changed or removed");
 	n = oidc_tokens_collect(c, rule->o.id);
-	if (n.of_rule >= LIMIT_OIDC_RULE_TOKENS || n.all >= LIMIT_OIDC_TOKENS)
+	replaces = oidc_rule_is_for_people(&rule->spec) &&
+		   person_tokens_trim(c, rule->o.id, r->caller->identity);
+	if (!replaces && (n.of_rule >= LIMIT_OIDC_RULE_TOKENS || n.all >= LIMIT_OIDC_TOKENS))
 		return err_set(e, -EUSERS,
 			       "cannot issue a token: OIDC rule %s has %zu of at most %d, and all "
 			       "rules have %zu of at most %d; try again when some have expired, or "

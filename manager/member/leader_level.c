@@ -19,6 +19,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 			"changing the swarm's CA or unlock key");
 	feature_use_add(u, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,
 			"an owner claim");
+	feature_use_add(u, r->oidc && str_is_set(r->oidc->client_id), FEATURE_SSO,
+			"a rule for people");
 	feature_use_add(u, r->proxy && r->proxy->acme.dns.n, FEATURE_DNS_CHALLENGE,
 			ACME_DNS_FEATURE);
 	feature_use_add(u, r->drain_order == DRAIN_ORDER_START_FIRST, FEATURE_SAFE_UPDATES,

@@ -271,6 +271,8 @@ static void oidc_rule_facts(struct facts *f, const struct oidc_rule_spec *r)
 	fact_digest(f, "issuer-ca", r->issuer_ca, strlen(str_or_empty(r->issuer_ca)));
 	fact_text(f, "keys-url", r->keys_url);
 	fact_text(f, "audience", r->audience);
+	fact_text(f, "client-id", r->client_id);
+	fact_hidden(f, "client-secret", NULL, r->client_secret.p, r->client_secret.n);
 	fact_texts(f, "claim", &r->claims);
 	permission_facts(f, &r->token);
 }

@@ -15,7 +15,6 @@
 
 #define HTTPS "https://"
 #define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
-#define IDENTITY_MAX 255
 
 /* Returns the condition's pattern if it is for this claim, and otherwise NULL. */
 static const char *condition_pattern(const char *condition, const char *claim)
@@ -25,10 +24,22 @@ static const char *condition_pattern(const char *condition, const char *claim)
 	return str_has_prefix(condition, claim) && condition[n] == '=' ? condition + n + 1 : NULL;
 }
 
+bool oidc_rule_is_for_people(const struct oidc_rule_spec *spec)
+{
+	return str_is_set(spec->client_id);
+}
+
+bool oidc_rule_names_claim(const struct oidc_rule_spec *spec, const char *claim)
+{
+	STRS_EACH (condition, &spec->claims)
+		if (condition_pattern(condition, claim))
+			return true;
+	return false;
+}
+
 /* URLs */
 
-/* Returns the length of "https://HOST[:PORT]", or 0 if the URL is malformed or has credentials. */
-static size_t oidc_origin_len(const char *url)
+size_t oidc_origin_len(const char *url)
 {
 	size_t n = strlen(HTTPS);
 
@@ -63,7 +74,32 @@ int oidc_discovery_read(const char *issuer, const json_t *document, const char *
 	return 0;
 }
 
+int oidc_endpoints_check(const char *issuer, const json_t *document, struct err *e)
+{
+	const char *userinfo = jwt_text(document, "userinfo_endpoint");
+
+	if (strcmp(jwt_text(document, "issuer"), issuer) != 0)
+		return err_set(e, -EBADMSG, "the discovery document is for another issuer");
+	if (!oidc_origin_len(jwt_text(document, "authorization_endpoint")) ||
+	    !oidc_origin_len(jwt_text(document, "token_endpoint")) ||
+	    (*userinfo && !oidc_origin_len(userinfo)))
+		return err_set(e, -EBADMSG,
+			       "the discovery document lacks HTTPS endpoints for signing in");
+	return 0;
+}
+
 /* Validation */
+
+/* Returns whether the pattern is one address, or is within a domain that not everybody can join. */
+static bool pattern_names_mailbox(const char *pattern)
+{
+	static const char *const open[] = {"gmail.com",   "googlemail.com", "outlook.com",
+					   "hotmail.com", "live.com",       "icloud.com",
+					   "yahoo.com",   "proton.me",      NULL};
+	const char *at = strrchr(pattern, '@');
+
+	return !strchr(pattern, '*') || (at && !strchr(at, '*') && !str_is_one_of(at + 1, open));
+}
 
 /*
  * Returns whether a whole name precedes the first "*", as in "acme/", "organization:acme:" or
@@ -92,17 +128,33 @@ static bool pattern_names_owner(const char *pattern)
 }
 
 /* Returns whether the claim has a condition, and each of its alternatives names an owner. */
-static bool claim_names_owner(const struct strs *conditions, const char *claim)
+static bool claim_names_owner(const struct oidc_rule_spec *spec, const char *claim)
 {
+	bool address = oidc_rule_is_for_people(spec) && strcmp(claim, "email") == 0;
 	size_t patterns = 0, narrow = 0;
 
-	STRS_EACH (condition, conditions) {
+	STRS_EACH (condition, &spec->claims) {
 		const char *pattern = condition_pattern(condition, claim);
 
 		patterns += pattern != NULL;
-		narrow += pattern && pattern_names_owner(pattern);
+		narrow += pattern &&
+			  (address ? pattern_names_mailbox(pattern) : pattern_names_owner(pattern));
 	}
 	return patterns > 0 && narrow == patterns;
+}
+
+static int people_validate(const struct oidc_rule_spec *spec, struct err *e)
+{
+	static const char *const known[] = {"sub", "email", "groups", "roles", "hd"};
+
+	for (size_t i = 0; i < ARRAY_LEN(known); i++)
+		if (claim_names_owner(spec, known[i]))
+			return 0;
+	return err_set(
+		e, -EINVAL,
+		"it would admit other users of the issuer; add a claim that only your people "
+		"have, such as groups=NAME, email=*@YOUR-DOMAIN or sub=ID, or name such a "
+		"claim with --owner-claim");
 }
 
 static int owner_validate(const struct oidc_rule_spec *spec, struct err *e)
@@ -120,22 +172,30 @@ static int owner_validate(const struct oidc_rule_spec *spec, struct err *e)
 		"oidc.circleci.com/project-id", "oidc.circleci.com/org-id",
 		/* Buildkite */
 		"organization_id", "pipeline_id"};
+	/* Everybody has these claims with the same value, or chooses their value. */
+	static const char *const personal[] = {
+		"iss",         "azp",      "nonce", "email_verified", "name", "given_name",
+		"family_name", "nickname", NULL};
+	bool people = oidc_rule_is_for_people(spec);
 	const char *named = str_is_set(spec->owner_claim) ? spec->owner_claim : NULL;
 
-	if (named && (strcmp(named, "aud") == 0 || strcmp(named, "ref") == 0))
+	if (named && (strcmp(named, "aud") == 0 || strcmp(named, "ref") == 0 ||
+		      (people && str_is_one_of(named, personal))))
 		return err_set(e, -EINVAL,
 			       "the claim %s cannot name the owner, because every user of the "
 			       "issuer can choose it",
 			       named);
-	if (named && !claim_names_owner(&spec->claims, named))
+	if (named && !claim_names_owner(spec, named))
 		return err_set(e, -EINVAL,
 			       "the owner claim \"%.80s\" needs a value with no * before the end "
 			       "of the owner's name; add it with --claim",
 			       named);
 	if (named)
 		return 0;
+	if (people)
+		return people_validate(spec, e);
 	for (size_t i = 0; i < ARRAY_LEN(known); i++)
-		if (claim_names_owner(&spec->claims, known[i]))
+		if (claim_names_owner(spec, known[i]))
 			return 0;
 	return err_set(e, -EINVAL,
 		       "it would admit other users of the issuer, who can choose any audience and "
@@ -183,7 +243,24 @@ static int oidc_issuer_validate(const struct oidc_rule_spec *spec, struct err *e
 	     certs_read(spec->issuer_ca, strlen(spec->issuer_ca), &roots, NULL) < 0))
 		return err_set(e, -EINVAL,
 			       "the issuer's CA must be PEM certificates without a key");
-	if (!oidc_text_is_valid(str_or_empty(spec->audience)))
+	return 0;
+}
+
+static int oidc_client_validate(const struct oidc_rule_spec *spec, struct err *e)
+{
+	const struct bytes *secret = &spec->client_secret;
+	bool people = oidc_rule_is_for_people(spec);
+
+	if (people && (str_is_set(spec->audience) || !oidc_text_is_valid(spec->client_id)))
+		return err_set(e, -EINVAL,
+			       "a rule for people needs a client ID of at most %d bytes, and no "
+			       "audience",
+			       LIMIT_OIDC_TEXT);
+	if (secret->n && (!people || secret->n > LIMIT_OIDC_TEXT))
+		return err_set(e, -EINVAL,
+			       "a client secret needs a client ID, and can have at most %d bytes",
+			       LIMIT_OIDC_TEXT);
+	if (!people && !oidc_text_is_valid(str_or_empty(spec->audience)))
 		return err_set(e, -EINVAL,
 			       "it needs an audience of at most %d bytes that no other service "
 			       "uses, such as this swarm's DNS name",
@@ -193,8 +270,11 @@ static int oidc_issuer_validate(const struct oidc_rule_spec *spec, struct err *e
 
 static int oidc_access_validate(const struct oidc_rule_spec *spec, struct err *e)
 {
-	if (spec->token.role != ACCESS_READ && spec->token.role != ACCESS_DEPLOY)
-		return err_set(e, -EINVAL, "the role must be read or deploy");
+	enum access_role highest = oidc_rule_is_for_people(spec) ? ACCESS_ADMIN : ACCESS_DEPLOY;
+
+	if (spec->token.role < ACCESS_READ || spec->token.role > highest)
+		return err_set(e, -EINVAL,
+			       "the role must be read or deploy, or admin in a rule for people");
 	if (spec->lifetime < NS_PER_SEC ||
 	    spec->lifetime > NS_PER_SEC * 3600 * LIMIT_OIDC_LIFE_HOURS)
 		return err_set(e, -EINVAL,
@@ -213,8 +293,9 @@ int oidc_rule_check(const struct oidc_rule_spec *spec, struct err *e)
 			       "invalid OIDC rule name \"%.80s\": use 1 to %d characters of "
 			       "[a-zA-Z0-9-_.], starting with a letter or digit",
 			       name, LIMIT_OIDC_NAME);
-	if (oidc_issuer_validate(spec, e) < 0 || conditions_validate(&spec->claims, e) < 0 ||
-	    owner_validate(spec, e) < 0 || oidc_access_validate(spec, e) < 0)
+	if (oidc_issuer_validate(spec, e) < 0 || oidc_client_validate(spec, e) < 0 ||
+	    conditions_validate(&spec->claims, e) < 0 || owner_validate(spec, e) < 0 ||
+	    oidc_access_validate(spec, e) < 0)
 		return err_wrap(e, "invalid OIDC rule %s", name);
 	return 0;
 }
@@ -231,7 +312,7 @@ static char *claim_text(const json_t *value)
 	return xstrdup(json_string_value(value));
 }
 
-static char *claim_sanitise(char *text)
+char *oidc_claim_sanitise(char *text)
 {
 	for (char *p = text; *p; p++)
 		if (*p < ' ' || *p > '~')
@@ -294,7 +375,7 @@ int oidc_conditions_check(const struct oidc_rule_spec *spec, const json_t *claim
 			continue;
 		text = claim_text(value);
 		return err_set(e, -EKEYREJECTED, "the claim %s does not match: it is %.120s", name,
-			       text ? claim_sanitise(text) : "not a single value");
+			       text ? oidc_claim_sanitise(text) : "not a single value");
 	}
 	return 0;
 }
@@ -339,7 +420,7 @@ int oidc_standard_claims_check(const struct oidc_rule_spec *spec, const json_t *
 char *oidc_identity(const json_t *claims)
 {
 	static const char *const names[] = {"run_id", "job_id", "actor", "user_login"};
-	auto_buf text = BUF_INIT(2 * IDENTITY_MAX);
+	auto_buf text = BUF_INIT(2 * LIMIT_OIDC_IDENTITY);
 
 	(void)buf_addf(&text, "%.160s", jwt_text(claims, "sub"));
 	/* A job chooses parts of its subject, which must not pass for the claims that follow. */
@@ -352,5 +433,5 @@ char *oidc_identity(const json_t *claims)
 		if (value)
 			(void)buf_addf(&text, " %s=%.40s", names[i], value);
 	}
-	return claim_sanitise(xstrndup(buf_text(&text), IDENTITY_MAX));
+	return oidc_claim_sanitise(xstrndup(buf_text(&text), LIMIT_OIDC_IDENTITY));
 }

@@ -11,6 +11,10 @@
 #include "model/oidc/jwt.h"
 #include "model/swarm/access.h"
 
+/* Returns whether people sign in with the rule. Otherwise jobs exchange identity tokens with it. */
+bool oidc_rule_is_for_people(const struct oidc_rule_spec *spec);
+/* Returns whether the rule has a condition on the claim. */
+bool oidc_rule_names_claim(const struct oidc_rule_spec *spec, const char *claim);
 /* Validates a rule. Returns 0 or -EINVAL. */
 int oidc_rule_check(const struct oidc_rule_spec *spec, struct err *e);
 
@@ -25,7 +29,13 @@ int oidc_conditions_check(const struct oidc_rule_spec *spec, const json_t *claim
 /* Returns the subject, job and user, in at most 255 bytes of printable ASCII. The caller frees it.
  */
 char *oidc_identity(const json_t *claims);
+/* Replaces all but printable ASCII in place, and returns `text`. */
+char *oidc_claim_sanitise(char *text);
 
+/* Returns the length of "https://HOST[:PORT]", or 0 if the URL is malformed or has credentials. */
+size_t oidc_origin_len(const char *url);
+/* Checks a discovery document's issuer and the endpoints of a sign-in. Returns 0 or -EBADMSG. */
+int oidc_endpoints_check(const char *issuer, const json_t *document, struct err *e);
 /* Returns the URL of the discovery document (OpenID Connect Discovery, section 4), to be freed. */
 char *oidc_discovery_url(const char *issuer);
 /*

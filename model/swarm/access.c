@@ -55,6 +55,9 @@ static const struct field oidc_rule_spec_fields[] = {
 	FIELD_I64(T, 9, lifetime, "ExpiresIn", 0),
 	FIELD_STR(T, 10, keys_url, "KeysURL", FIELD_OMIT),
 	FIELD_STR(T, 11, owner_claim, "OwnerClaim", FIELD_OMIT),
+	FIELD_STR(T, 20, client_id, "ClientID", FIELD_OMIT),
+	FIELD_BYTES(T, 21, client_secret, NULL, FIELD_SECRET),
+	FIELD_STR(T, 0, client_secret_text, "ClientSecret", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(oidc_rule_spec, oidc_rule_spec_fields, TABLE_REST(oidc_rule_spec));

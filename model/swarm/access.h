@@ -40,7 +40,7 @@ struct access_token {
 	uint64_t narrowed; /* the last revision that took a permission away */
 	int64_t renewed;   /* when an update last set `expires`, or 0 */
 	char *rule;        /* the ID of the OIDC rule that issued it, or NULL */
-	char *identity;    /* the job that got it from that rule */
+	char *identity;    /* the job or person that got it from that rule */
 	struct table_rest *rest;
 };
 extern const struct table access_token_table;
@@ -55,6 +55,10 @@ struct oidc_rule_spec {
 	char *audience;
 	struct strs claims; /* "NAME=PATTERN" */
 	char *owner_claim;  /* the claim that names the jobs' owner; NULL for any well-known one */
+	/* Only a rule for people has these, and it has no audience. See model/oidc/person.h. */
+	char *client_id;
+	struct bytes client_secret; /* empty for a public client; never in JSON */
+	char *client_secret_text;   /* the same, only in the body of a request */
 	struct table_rest *rest;
 };
 extern const struct table oidc_rule_spec_table;
@@ -100,7 +104,7 @@ struct caller {
 	char *address;   /* "IP:PORT", or "pid 123" on a Unix socket */
 	char *node;      /* the node that received the request, or NULL outside a swarm */
 	char *operation; /* the route's name, such as "ServiceCreate" */
-	char *identity;  /* the job behind an identity token or an exchanged token, or NULL */
+	char *identity;  /* the job or person behind an identity token or a rule's token, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table caller_table;

@@ -44,4 +44,5 @@
 #define FEATURE_NAMED_ROUTES 8u   /* several routes of a service, and TLS to its tasks */
 #define FEATURE_PROXY_FRONT 8u    /* trusted proxies and the other settings of the frontends */
 #define FEATURE_FOLLOW 8u         /* following a git branch, or an image's tag */
+#define FEATURE_SSO 8u            /* OIDC rules for people */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -207,7 +207,7 @@ ROOMS = {
         "format": ["."],
         "spec": ["."],
         "inspect": [".", "format"],
-        "image": [".", "format"],
+        "image": [".", "format", "ui"],
         "container": [".", "format", "spec", "image"],
         "host": [".", "format", "spec", "image", "container"],
         "service": [".", "format", "spec", "image", "container"],

@@ -29,6 +29,7 @@ export class ApiError extends Error {
 
 /** @param {string} credential An empty one signs out. */
 export function setCredential(credential) {
+  if (!credential) storage.removeItem("provider");
   if (credential) storage.setItem("credential", credential);
   else storage.removeItem("credential");
 }
@@ -55,7 +56,7 @@ export async function redeem(code) {
 export async function request(method, path, { body, headers: extra, signal = timeout(TIMEOUT_MS) } = {}) {
   /** @type {Record<string, string>} */
   const headers = { "Content-Type": "application/json", ...extra };
-  if (credential()) headers.Authorization = `Bearer ${credential()}`;
+  if (credential()) headers.Authorization ??= `Bearer ${credential()}`;
   const response = await fetch(PREFIX + path, { method, headers, signal, cache: "no-store", body: JSON.stringify(body) })
     .catch(() => { throw new ApiError(0, "The daemon does not respond."); });
   if (response.ok) return response;

@@ -76,7 +76,7 @@ interface Usage {
   History?: Sample[];
   Host?: { DiskBytes: number; DiskAvailableBytes: number; Certificate: Validity; RootCertificate: Validity };
 }
-interface Identity { Name?: string; Role: string; Stacks?: string[] }
+interface Identity { Name?: string; Role: string; Stacks?: string[]; Identity?: string }
 interface Change { Field: string; From?: string; To?: string }
 interface ServiceVersion {
   Number: number; Current: boolean; CreatedAt: string; Caller?: string; Restores?: number; Result?: string; Message?: string;

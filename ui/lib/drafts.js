@@ -46,8 +46,9 @@ export const draftOwner = () => sessionStorage.getItem("owner") ?? "";
  * Makes the user the owner of the drafts. Returns false if there are drafts of someone else.
  * @param {Identity} identity
  */
-export function claimDrafts({ Name, Role }) {
-  const owner = Name ? `${Name} (${Role})` : Role;
+export function claimDrafts({ Name, Role, Identity }) {
+  const name = Identity ?? Name; // each sign-in gives a person a token with another name
+  const owner = name ? `${name} (${Role})` : Role;
   if (drafts.size && owner !== draftOwner()) return false;
   sessionStorage.setItem("owner", owner);
   return true;

@@ -7,8 +7,8 @@ import { field } from "../parts/dialog.js";
 export const brand = () => h("div.brand", null,
   h("img", { src: new URL("../icon.svg", import.meta.url).href, alt: "", width: 28, height: 28 }), "Shoal");
 
-/** @param {string} error @param {(token: string) => void} signIn */
-export function login(error, signIn) {
+/** @param {string} error @param {(token: string) => void} signIn @param {string[]} issuers @param {(issuer: string) => void} choose */
+export function login(error, signIn, issuers, choose) {
   /** @param {Event} event */
   function onsubmit(event) {
     event.preventDefault();
@@ -19,7 +19,9 @@ export function login(error, signIn) {
   return h("main", null, h("form.panel.login", { onsubmit }, brand(), h("h1.hidden", null, "Sign in"),
     error && h("p.error", { role: "alert" }, error),
     drafts.size > 0 && h("p", null, `Sign in as ${draftOwner()} in this tab to continue with your unsaved changes.`), direct
-    ? [field("API token", { type: "password", required: true, autofocus: true, pattern: "\\s*[\\w\\-]+\\s*" }),
+    ? [h("div.providers", null, issuers.map(issuer => h("button.primary", { type: "button", onclick: () => choose(issuer) },
+      `Sign in with ${issuer.replace("https://", "")}`))),
+      field("API token", { type: "password", required: true, autofocus: true, pattern: "\\s*[\\w\\-]+\\s*" }),
       h("button.primary", null, "Sign in"), h("p.muted", null, "An admin creates one with ", h("code", null, "shoal token create"), ".")]
     : h("p", null, "Press Enter in the terminal that runs ", h("code", null, "shoal ui"), " to get a new login link.")));
 }

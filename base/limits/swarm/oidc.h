@@ -10,6 +10,7 @@
 #define LIMIT_OIDC_LIFE_HOURS 12   /* the longest lifetime of an exchanged token */
 #define LIMIT_OIDC_RULE_TOKENS 256 /* valid tokens of one rule */
 #define LIMIT_OIDC_TOKENS 4096     /* valid tokens of all rules */
+#define LIMIT_OIDC_IDENTITY 255    /* bytes of the text that names a job or a person */
 
 #define LIMIT_OIDC_JWT (12u << 10) /* bytes of an identity token */
 #define LIMIT_OIDC_BODY (8u << 10) /* bytes of an exchange's body */
@@ -25,3 +26,10 @@
 #define LIMIT_OIDC_FRESH_MS 300000  /* how long keys are used without a fetch */
 #define LIMIT_OIDC_STALE_MS 3600000 /* how long they are used if fetches fail */
 #define LIMIT_OIDC_WAITERS 64 /* exchanges that wait for keys; one issuer gets half of the rest */
+
+#define LIMIT_SSO_WAITERS 32       /* sign-ins that wait for a provider on one manager */
+#define LIMIT_SSO_SOURCE_WAITERS 8 /* those from one address */
+#define LIMIT_SSO_PERSON_TOKENS 8  /* of one person and rule; another one revokes the oldest */
+#define LIMIT_SSO_RULE_NAMES 2048  /* bytes of the list of a person's rules */
+#define LIMIT_SSO_WAIT_MS 600000   /* for which the CLI waits for the person */
+#define LIMIT_SSO_REQUEST_MS 2000  /* for a browser's request to the CLI */

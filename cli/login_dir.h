@@ -1,0 +1,16 @@
+/*
+ * Where `shoal login --sso` keeps the credentials for one daemon.
+ *
+ * The directory is in the docker CLI's configuration directory, and is named after the daemon's
+ * address. Besides the token, it has the files that DOCKER_CERT_PATH expects.
+ */
+#pragma once
+
+#include "cli/endpoint.h"
+
+#define LOGIN_TOKEN_FILE "token"
+
+/* Returns the directory's path, which the caller frees. */
+char *login_dir(const struct cli *c, const struct cli_endpoint *to);
+/* Appends the stored token. Returns 0, -ENOENT if there is none, or another -errno. */
+int login_token_read(const struct cli *c, const struct cli_endpoint *to, struct buf *ret);

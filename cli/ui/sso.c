@@ -1,0 +1,274 @@
+/*
+ * Signing in to a swarm with an identity provider, and signing out. See sso.h.
+ *
+ * Only the browser and the manager talk to the provider. model/oidc/person.h has the design.
+ */
+#include "cli/ui/sso.h"
+
+#include <fcntl.h>
+
+#include "base/crypt/x509.h"
+#include "base/file.h"
+#include "base/id.h"
+#include "base/limits/crypt.h"
+#include "base/limits/daemon.h"
+#include "base/str.h"
+#include "cli/call.h"
+#include "cli/login_dir.h"
+#include "cli/text.h"
+#include "cli/ui/loopback.h"
+#include "cli/ui/sso_callback.h"
+#include "cli/views.h"
+#include "model/oidc/person.h"
+
+#define DEFAULT_PORT 8250 /* fixed, because most providers compare the whole redirect URI */
+
+struct sso_attempt {
+	const struct cli_endpoint *to;
+	char *issuer, *redirect_uri;
+	char state[ID_HOST_LEN + 1], verifier[ID_HOST_LEN + 1];
+	struct sso_callback callback;
+};
+
+static void sso_attempt_done(struct sso_attempt *a)
+{
+	sso_callback_done(&a->callback);
+	explicit_bzero(a->verifier, sizeof a->verifier);
+	free(a->redirect_uri);
+	free(a->issuer);
+}
+
+static int sso_endpoint_get(struct cli *c, const struct flags *f, const struct cli_endpoint **ret,
+			    struct err *e)
+{
+	if (f->n_args)
+		return err_set(
+			e, -EINVAL,
+			"--sso takes no registry; select the swarm with --host or --context");
+	if (cli_endpoint_get(c, ret, e) < 0)
+		return e->code;
+	if (cli_endpoint_is_tcp(*ret) && (*ret)->tls && (*ret)->files.verify)
+		return 0;
+	return err_set(e, -EPERM,
+		       "--sso needs verified TLS, which %s does not have; set "
+		       "DOCKER_HOST=tcp://MANAGER:2376, DOCKER_TLS_VERIFY=1, and DOCKER_CERT_PATH "
+		       "to the directory of ca.pem",
+		       (*ret)->url);
+}
+
+/* Prints the daemon's text so that it cannot control the terminal. */
+static void plain_print(FILE *to, const char *before, const char *text, const char *after)
+{
+	auto_free char *plain = text_plain(text, "");
+
+	(void)fprintf(to, "%s%s%s", before, plain, after);
+	(void)fflush(to);
+}
+
+/* Starting */
+
+static int issuer_choose(struct cli *c, char **ret, struct err *e)
+{
+	auto_buf path = CALL_PATH, names = BUF_INIT(ERR_MSG_MAX);
+	json_auto_t *providers = NULL;
+	const json_t *provider;
+	size_t i;
+
+	path_add(&path, "/oidc/login/providers");
+	if (call_json(c, buf_text(&path), 0, &providers, e) < 0)
+		return err_wrap(e, "cannot list the identity providers");
+	json_array_foreach (providers, i, provider)
+		(void)buf_addf(&names, "%s%s", i ? ", " : "", view_text(provider, "Issuer"));
+	if (json_array_size(providers) == 0)
+		return err_set(e, -ENOENT,
+			       "this swarm has no identity provider; an admin adds one with `shoal "
+			       "oidc set --client-id`");
+	if (json_array_size(providers) > 1)
+		return err_set(e, -EINVAL, "choose an identity provider with --issuer: %s",
+			       buf_text(&names));
+	*ret = buf_take(&names);
+	return 0;
+}
+
+static int browser_send(struct cli *c, struct sso_attempt *a, struct err *e)
+{
+	auto_free char *challenge = oidc_challenge(a->verifier);
+	json_auto_t *result = NULL;
+	auto_buf path = CALL_PATH;
+	const char *url;
+
+	path_add(&path, "/oidc/login/url");
+	path_query(&path, "issuer", a->issuer);
+	path_query(&path, "redirect_uri", a->redirect_uri);
+	path_query(&path, "state", a->state);
+	path_query(&path, "code_challenge", challenge);
+	if (call_json(c, buf_text(&path), 0, &result, e) < 0)
+		return e->code;
+	url = view_text(result, "URL");
+	if (!str_has_prefix(url, "https://")) /* xdg-open would also open files and programs */
+		return err_set(e, -EBADMSG, "the daemon's response has no HTTPS link");
+	plain_print(c->err, "Sign in at this link:\n\n", url,
+		    "\n\nA browser on another host ends at an address that it cannot load. Paste "
+		    "that here.\n");
+	if (a->callback.exposed)
+		browser_open(url);
+	return 0;
+}
+
+/* Finishing */
+
+static int login_file_write(const char *dir, const char *name, const char *text, struct err *e)
+{
+	auto_free char *path = xasprintf("%s/%s", dir, name);
+	int rc = file_write_atomic(AT_FDCWD, path, text, strlen(text), 0600);
+
+	return rc < 0 ? err_code(e, rc, "cannot write %s", path) : 0;
+}
+
+static int login_store(const struct sso_attempt *a, const char *dir, const json_t *token,
+		       const char *key, struct err *e)
+{
+	auto_buf ca = BUF_INIT(LIMIT_JSON_BODY);
+
+	if (!str_has_prefix(view_text(token, "Token"), ACCESS_TOKEN_PREFIX))
+		return err_set(e, -EBADMSG, "the daemon's response has no token");
+	/* The docker CLI should trust what this command has trusted. */
+	if (!a->to->files.ca || file_read_at(AT_FDCWD, a->to->files.ca, &ca) < 0)
+		(void)buf_adds(&ca, view_text(token, "CA"));
+	if (dir_make(dir, 0700, e) < 0 || login_file_write(dir, "ca.pem", buf_text(&ca), e) < 0 ||
+	    login_file_write(dir, "key.pem", key, e) < 0 ||
+	    login_file_write(dir, "cert.pem", view_text(token, "Certificate"), e) < 0)
+		return e->code;
+	return login_file_write(dir, LOGIN_TOKEN_FILE, view_text(token, "Token"), e);
+}
+
+static void login_report(struct cli *c, const char *dir, const json_t *token, const char *rules)
+{
+	const char *identity = view_text(token, "Identity"), *name = view_text(token, "Name");
+	auto_free char *text =
+		xasprintf("%.*s with the rule %.*s (%s) until %.19sZ", (int)strcspn(identity, " "),
+			  identity, (int)strcspn(name, ":"), name, view_text(token, "Role"),
+			  view_text(token, "ExpiresAt"));
+
+	plain_print(c->out, "Signed in as ", text, "\n");
+	if (rules && strchr(rules, ','))
+		plain_print(c->out, "You can choose with --rule: ", rules, "\n");
+	plain_print(c->out, "For docker, set DOCKER_CERT_PATH=", dir, "\n");
+	if (str_is_set(getenv("SHOAL_TOKEN")))
+		(void)fputs("WARNING: SHOAL_TOKEN overrides this sign-in; unset it\n", c->err);
+}
+
+static int code_send(struct cli *c, const struct sso_attempt *a, const char *rule,
+		     const struct buf *body, struct http_answer *ret, struct err *e)
+{
+	const struct http_query *response = &a->callback.query;
+	const char *error = http_query_get(response, "error");
+	auto_buf path = CALL_PATH;
+
+	if (error)
+		return err_set(e, -EACCES, "the provider refused the sign-in: %.60s %.200s", error,
+			       str_or_empty(http_query_get(response, "error_description")));
+	path_add(&path, "/oidc/login");
+	path_query(&path, "issuer", a->issuer);
+	path_query(&path, "redirect_uri", a->redirect_uri);
+	path_query(&path, "code", str_or_empty(http_query_get(response, "code")));
+	path_query(&path, "iss", str_or_empty(http_query_get(response, "iss")));
+	path_query(&path, "rule", str_or_empty(rule));
+	if (call_bearer_set(c, a->verifier, e) < 0)
+		return e->code;
+	return call_send(c, "POST", buf_text(&path), body, ret, e);
+}
+
+static int login_finish(struct cli *c, const struct sso_attempt *a, const char *rule, struct err *e)
+{
+	auto_buf csr = BUF_INIT(LIMIT_PEM), body = BUF_INIT(2 * LIMIT_PEM);
+	auto_free char *dir = login_dir(c, a->to), *rules = NULL;
+	auto_buf pem = BUF_SECRET(LIMIT_PEM);
+	json_auto_t *token = NULL;
+	struct http_answer answer;
+	auto_pkey *key = NULL;
+
+	if (pkey_new(&key, e) < 0 || csr_new(key, &csr, e) < 0 || pkey_write(key, &pem, e) < 0)
+		return e->code;
+	(void)buf_adds(&body, "{\"CSR\":");
+	(void)json_quote(&body, csr.p, csr.len);
+	(void)buf_addc(&body, '}');
+	if (code_send(c, a, rule, &body, &answer, e) < 0)
+		return e->code;
+	rules = http_answer_header(&answer, "Shoal-Rules");
+	if (call_answer_json(&answer, 0, &token, e) < 0 ||
+	    login_store(a, dir, token, buf_text(&pem), e) < 0)
+		return e->code;
+	login_report(c, dir, token, rules);
+	return 0;
+}
+
+int sso_login(struct cli *c, const struct flags *f)
+{
+	CLEANUP(sso_attempt_done) struct sso_attempt a = {.callback.listener = -1};
+	int64_t number = flag_is_set(f, "port") ? flag_get(f, "port")->number : DEFAULT_PORT;
+	unsigned port = (unsigned)number;
+	struct err e = ERR_INIT;
+
+	a.issuer = xstrdup(flag_text(f, "issuer"));
+	if (number < 0 || number > UINT16_MAX)
+		(void)err_set(&e, -EINVAL, "invalid --port: use a number from 1 to 65535");
+	else if (sso_endpoint_get(c, f, &a.to, &e) == 0 &&
+		 (a.issuer || issuer_choose(c, &a.issuer, &e) == 0))
+		a.callback.listener = loopback_listen(&port, &e);
+	if (a.callback.listener < 0)
+		return cli_fail(c, &e);
+	a.redirect_uri = xasprintf("http://127.0.0.1:%u" OIDC_CALLBACK_PATH, port);
+	id_host(a.state);
+	id_host(a.verifier);
+	a.callback.state = a.state;
+	a.callback.exposed = browser_is_available() && !flag_true(f, "no-open");
+	if (browser_send(c, &a, &e) < 0 || sso_callback_wait(c, &a.callback, &e) < 0 ||
+	    login_finish(c, &a, flag_text(f, "rule"), &e) < 0)
+		return cli_fail(c, &e);
+	return 0;
+}
+
+/* Signing out */
+
+/* Succeeds also if the token is no longer valid. */
+static int token_revoke(struct cli *c, const char *token, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/oidc/logout");
+	if (call_bearer_set(c, token, e) == 0 && call_do(c, "POST", buf_text(&path), NULL, e) == 0)
+		return 0;
+	if (strstr(err_text(e), "authentication required"))
+		return 0;
+	return err_wrap(e, "the token is removed from this host, but stays valid until it expires");
+}
+
+int sso_logout(struct cli *c, const struct flags *f)
+{
+	static const char *const files[] = {LOGIN_TOKEN_FILE, "cert.pem", "key.pem"};
+	auto_buf token = BUF_SECRET(LIMIT_FILE_SMALL);
+	const struct cli_endpoint *to = NULL;
+	auto_free char *dir = NULL;
+	struct err e = ERR_INIT;
+	int rc;
+
+	if (sso_endpoint_get(c, f, &to, &e) < 0)
+		return cli_fail(c, &e);
+	if (login_token_read(c, to, &token) == -ENOENT) {
+		plain_print(c->out, "Not signed in to ", to->url, "\n");
+		return 0;
+	}
+	rc = token_revoke(c, buf_text(&token), &e);
+	dir = login_dir(c, to);
+	for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+		auto_free char *path = xasprintf("%s/%s", dir, files[i]);
+
+		if (unlink(path) < 0 && errno != ENOENT)
+			rc = err_sys(&e, "cannot remove %s", path);
+	}
+	if (rc < 0)
+		return cli_fail(c, &e);
+	plain_print(c->out, "Signed out of ", to->url, "\n");
+	return 0;
+}

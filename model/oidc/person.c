@@ -1,0 +1,234 @@
+/*
+ * The messages of a sign-in, and the choice of a person's rule. See person.h.
+ */
+#include "model/oidc/person.h"
+
+#include "base/http/http_url.h"
+#include "base/id.h"
+#include "base/limits/swarm/oidc.h"
+#include "base/str.h"
+#include "base/text/base64.h"
+
+#define LOOPBACK "http://127.0.0.1:"
+#define SUBJECT_MARK " sub="
+
+/* The authorization request */
+
+char *oidc_challenge(const char *verifier)
+{
+	uint8_t digest[SHA256_LEN];
+	char *text;
+
+	crypto_sha256(verifier, strlen(verifier), digest);
+	text = base64_url_encode(digest, sizeof digest);
+	text[strcspn(text, "=")] = '\0';
+	return text;
+}
+
+static void nonce_derive(const char *challenge, char ret[2 * SHA256_LEN + 1])
+{
+	uint8_t digest[SHA256_LEN];
+
+	crypto_derive(challenge, strlen(challenge), "OIDC nonce", digest);
+	hex_encode(digest, sizeof digest, ret);
+}
+
+int oidc_redirect_check(const char *uri, struct err *e)
+{
+	const char *port = str_has_prefix(uri, LOOPBACK) ? uri + strlen(LOOPBACK) : "";
+	size_t origin_len = oidc_origin_len(uri);
+
+	if (strcmp(port + strspn(port, "0123456789"), OIDC_CALLBACK_PATH) == 0 ||
+	    (origin_len && strcmp(uri + origin_len, "/ui/") == 0))
+		return 0;
+	return err_set(e, -EINVAL,
+		       "the redirect URI must be " LOOPBACK "PORT" OIDC_CALLBACK_PATH
+		       " or https://HOST/ui/");
+}
+
+void oidc_parameter_add(struct buf *b, const char *name, const char *value)
+{
+	(void)buf_addf(b, "%s%s=", b->len ? "&" : "", name);
+	(void)http_url_encode(b, value);
+}
+
+static bool rules_name_claim(const struct oidc_rules *rules, const char *claim)
+{
+	LIST_EACH (spec, &rules->list)
+		if (oidc_rule_names_claim(*spec, claim))
+			return true;
+	return false;
+}
+
+/* Providers such as Dex and Okta send a claim like `groups` only for the scope of that name. */
+static void scopes_add(const struct oidc_rules *rules, const json_t *discovery, struct buf *ret)
+{
+	static const char *const standard[] = {"openid", "email", "profile", NULL};
+	const json_t *item;
+	size_t i;
+
+	(void)buf_adds(ret, "openid email profile");
+	json_array_foreach (json_object_get(discovery, "scopes_supported"), i, item) {
+		const char *scope = str_or_empty(json_string_value(item));
+
+		if (!str_is_one_of(scope, standard) && rules_name_claim(rules, scope))
+			(void)buf_addf(ret, " %s", scope);
+	}
+}
+
+void oidc_authorization_url(const struct oidc_rules *rules, const json_t *discovery,
+			    const struct oidc_authorization *a, struct buf *ret)
+{
+	const char *endpoint = jwt_text(discovery, "authorization_endpoint");
+	auto_buf scopes = BUF_INIT(LIMIT_OIDC_TEXT);
+	char nonce[2 * SHA256_LEN + 1];
+
+	scopes_add(rules, discovery, &scopes);
+	nonce_derive(a->challenge, nonce);
+	(void)buf_addf(ret, "%s%cresponse_type=code", endpoint, strchr(endpoint, '?') ? '&' : '?');
+	oidc_parameter_add(ret, "client_id", rules->list.v[0]->client_id);
+	oidc_parameter_add(ret, "redirect_uri", a->redirect_uri);
+	oidc_parameter_add(ret, "scope", buf_text(&scopes));
+	oidc_parameter_add(ret, "state", a->state);
+	oidc_parameter_add(ret, "nonce", nonce);
+	oidc_parameter_add(ret, "code_challenge", a->challenge);
+	oidc_parameter_add(ret, "code_challenge_method", "S256");
+}
+
+/* Claims */
+
+int oidc_id_token_check(const struct oidc_rule_spec *spec, const json_t *claims,
+			const char *challenge, int64_t now_ns, struct err *e)
+{
+	const struct oidc_rule_spec expected = {.issuer = spec->issuer,
+						.audience = spec->client_id};
+	bool needs_party = json_object_get(claims, "azp") ||
+			   json_array_size(json_object_get(claims, "aud")) > 1;
+	char nonce[2 * SHA256_LEN + 1];
+
+	if (oidc_standard_claims_check(&expected, claims, now_ns, e) < 0)
+		return -EKEYREJECTED;
+	if (needs_party && strcmp(jwt_text(claims, "azp"), spec->client_id) != 0)
+		return err_set(e, -EKEYREJECTED,
+			       "the identity token's authorized party (azp) is not %s",
+			       spec->client_id);
+	nonce_derive(challenge, nonce);
+	if (strcmp(jwt_text(claims, "nonce"), nonce) != 0)
+		return err_set(e, -EKEYREJECTED,
+			       "the identity token's nonce belongs to another sign-in");
+	return 0;
+}
+
+bool oidc_userinfo_is_needed(const struct oidc_rules *rules, const json_t *claims)
+{
+	LIST_EACH (spec, &rules->list) {
+		STRS_EACH (condition, &(*spec)->claims) {
+			auto_free char *name = xstrndup(condition, strcspn(condition, "="));
+
+			if (!json_object_get(claims, name))
+				return true;
+		}
+	}
+	return !json_object_get(claims, "email") || !json_object_get(claims, "email_verified");
+}
+
+int oidc_userinfo_merge(json_t *claims, json_t *userinfo, struct err *e)
+{
+	if (strcmp(jwt_text(claims, "sub"), jwt_text(userinfo, "sub")) != 0)
+		return err_set(e, -EKEYREJECTED, "the userinfo response is for another subject");
+	/* email_verified holds only for the address that it came with. */
+	if (!json_object_get(claims, "email"))
+		(void)json_object_del(claims, "email_verified");
+	else if (strcmp(jwt_text(claims, "email"), jwt_text(userinfo, "email")) != 0)
+		(void)json_object_del(userinfo, "email_verified");
+	(void)json_object_update_missing(claims, userinfo);
+	return 0;
+}
+
+/* Amazon Cognito sends a string. */
+static bool email_is_verified(const json_t *claims)
+{
+	return json_is_true(json_object_get(claims, "email_verified")) ||
+	       strcmp(jwt_text(claims, "email_verified"), "true") == 0;
+}
+
+/* Choosing a rule */
+
+static int person_check(const struct oidc_rule_spec *spec, const json_t *claims, struct err *e)
+{
+	if (oidc_conditions_check(spec, claims, e) < 0)
+		return -EKEYREJECTED;
+	if (oidc_rule_names_claim(spec, "email") && !email_is_verified(claims))
+		return err_set(e, -EKEYREJECTED, "the claim email_verified is not true");
+	return 0;
+}
+
+static bool rule_precedes(const struct access_token_spec *a, const struct access_token_spec *b)
+{
+	return a->role != b->role ? a->role > b->role : strcmp(a->name, b->name) < 0;
+}
+
+int oidc_person_choose(const struct oidc_rules *rules, const json_t *claims, const char *wanted,
+		       struct buf *ret_names, struct err *e)
+{
+	auto_buf reasons = BUF_INIT(ERR_MSG_MAX);
+	int best = -1;
+
+	for (size_t i = 0; i < rules->list.n; i++) {
+		const struct access_token_spec *token = &rules->list.v[i]->token;
+		struct err why = ERR_INIT;
+
+		if (person_check(rules->list.v[i], claims, &why) < 0) {
+			if (!strstr(buf_text(&reasons), err_text(&why)))
+				(void)buf_addf(&reasons, "; %s", err_text(&why));
+			continue;
+		}
+		(void)buf_addf(ret_names, "%s%s", ret_names->len ? ", " : "", token->name);
+		if (wanted ? strcmp(wanted, token->name) == 0
+			   : best < 0 || rule_precedes(token, &rules->list.v[best]->token))
+			best = (int)i;
+	}
+	if (best >= 0)
+		return best;
+	if (ret_names->len)
+		return err_set(e, -EACCES, "no OIDC rule of that name admits you; choose from %s",
+			       buf_text(ret_names));
+	return err_set(e, -EACCES, "no OIDC rule admits you, so ask an admin for access%s",
+		       buf_text(&reasons));
+}
+
+/* Identities */
+
+/* People choose some of their claims, which must not pass for those that follow. */
+static void identity_part_add(struct buf *b, const char *mark, const char *text, int max)
+{
+	size_t from = b->len + strlen(mark);
+
+	(void)buf_addf(b, "%s%.*s", mark, max, text);
+	for (size_t i = from; i < b->len; i++)
+		if (b->p[i] == ' ')
+			b->p[i] = '+';
+}
+
+char *oidc_person_identity(const json_t *claims)
+{
+	const char *address = email_is_verified(claims) ? jwt_text(claims, "email") : "";
+	const char *name = jwt_text(claims, "preferred_username");
+	auto_buf text = BUF_INIT(2 * LIMIT_OIDC_IDENTITY);
+
+	if (*address)
+		identity_part_add(&text, "", address, 80);
+	else
+		identity_part_add(&text, "name=", *name ? name : jwt_text(claims, "name"), 75);
+	identity_part_add(&text, SUBJECT_MARK, jwt_text(claims, "sub"), 160);
+	identity_part_add(&text, " iss=", jwt_text(claims, "iss"), 160);
+	return oidc_claim_sanitise(xstrndup(buf_text(&text), LIMIT_OIDC_IDENTITY));
+}
+
+/* The issuer may be truncated, so only the subject and the rest's common part are compared. */
+bool oidc_person_is_same(const char *a, const char *b)
+{
+	a = strstr(str_or_empty(a), SUBJECT_MARK);
+	b = strstr(str_or_empty(b), SUBJECT_MARK);
+	return a && b && strncmp(a, b, MIN_OF(strlen(a), strlen(b))) == 0;
+}

@@ -1,0 +1,55 @@
+/*
+ * OIDC rules for people, and the messages of their sign-in (OpenID Connect Core, section 3.1).
+ *
+ * A rule is for people if it has a client ID. A provider is the issuer of such rules. All its rules
+ * name the same client, and the newest one supplies the secret, the CA and the URL of the keys.
+ *
+ * The client's PKCE verifier (RFC 7636) is the only secret of a sign-in, and the nonce is derived
+ * from it. So no manager keeps any state while a person is at the provider, and a stolen code is
+ * useless even if the provider ignores PKCE.
+ */
+#pragma once
+
+#include "model/oidc/rule.h"
+
+#define OIDC_CALLBACK_PATH "/callback" /* of the CLI's redirect URI */
+
+/* The rules of one provider. They are borrowed. */
+struct oidc_rules {
+	LIST_OF(const struct oidc_rule_spec *) list;
+};
+
+/* The request with which a client starts a sign-in. */
+struct oidc_authorization {
+	const char *redirect_uri, *state, *challenge;
+};
+
+/* Returns the S256 challenge of a PKCE verifier. The caller frees it. */
+char *oidc_challenge(const char *verifier);
+/* Checks that the URI is one of the CLI or of the web UI. Returns 0 or -EINVAL. */
+int oidc_redirect_check(const char *uri, struct err *e);
+/* Appends the URL of the provider's sign-in page. The discovery document must be valid. */
+void oidc_authorization_url(const struct oidc_rules *rules, const json_t *discovery,
+			    const struct oidc_authorization *a, struct buf *ret);
+/* Appends "NAME=VALUE" to a form or a query, after a "&" unless it is the first parameter. */
+void oidc_parameter_add(struct buf *b, const char *name, const char *value);
+
+/* Checks an ID token's standard claims, azp and nonce. Returns 0 or -EKEYREJECTED. */
+int oidc_id_token_check(const struct oidc_rule_spec *spec, const json_t *claims,
+			const char *challenge, int64_t now_ns, struct err *e);
+/* Returns whether a claim is missing that a rule needs, or that names the person. */
+bool oidc_userinfo_is_needed(const struct oidc_rules *rules, const json_t *claims);
+/* Adds the claims that the ID token lacks. Returns 0, or -EKEYREJECTED for another subject. */
+int oidc_userinfo_merge(json_t *claims, json_t *userinfo, struct err *e);
+
+/*
+ * Chooses the rule for a person: the one named `wanted` unless that is NULL, and otherwise the
+ * first by name of those with the highest role. Appends the names of all matching rules to
+ * `ret_names`. Returns the rule's index, or -EACCES with a message that reveals no other rule.
+ */
+int oidc_person_choose(const struct oidc_rules *rules, const json_t *claims, const char *wanted,
+		       struct buf *ret_names, struct err *e);
+/* Returns "ADDRESS sub=SUBJECT iss=ISSUER" as oidc_identity() does. The caller frees it. */
+char *oidc_person_identity(const json_t *claims);
+/* Returns whether two results of oidc_person_identity() have the same issuer and subject. */
+bool oidc_person_is_same(const char *a, const char *b);
