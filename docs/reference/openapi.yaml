@@ -1514,7 +1514,10 @@ paths:
           description: The specification of the caller's token. A caller without one has only a name and a role.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/TokenSpec"}
+              schema:
+                allOf:
+                  - $ref: "#/components/schemas/TokenSpec"
+                  - {type: object, properties: {Identity: {type: string, description: The job or person behind a rule's token}}}
         default: {$ref: "#/components/responses/Error"}
 
   /exec/{id}/ws:
@@ -1712,28 +1715,101 @@ paths:
       requestBody:
         content:
           application/json:
-            schema:
-              type: object
-              properties:
-                CSR: {type: string, description: A PEM signing request for an ECDSA P-256 key. Its subject is ignored.}
+            schema: {$ref: "#/components/schemas/OIDCTokenRequest"}
       responses:
         "201":
           description: The token. No other response contains it.
           content:
             application/json:
-              schema:
-                type: object
-                properties:
-                  ID: {type: string}
-                  Name: {type: string}
-                  Token: {type: string}
-                  ExpiresAt: {type: string, format: date-time}
-                  Certificate: {type: string, description: "With a CSR, the token's client certificate."}
-                  CA: {type: string, description: "With a CSR, the certificates that verify the server."}
+              schema: {$ref: "#/components/schemas/OIDCToken"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {description: "The identity token was not accepted, or the rule does not exist."}
         "403": {description: The connection has no TLS.}
         "429": {description: "There are too many requests, or too many valid tokens."}
+        default: {$ref: "#/components/responses/Error"}
+
+  /oidc/login/providers:
+    get:
+      operationId: OIDCProviderList
+      summary: List the identity providers for people
+      security: []
+      responses:
+        "200":
+          description: The issuers of the rules that have a client ID.
+          content:
+            application/json:
+              schema: {type: array, items: {type: object, properties: {Issuer: {type: string}}}}
+        "403": {description: The connection has no TLS.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /oidc/login/url:
+    get:
+      operationId: OIDCLoginURL
+      summary: Get the link to a provider's sign-in page
+      description: The client chooses a random state and PKCE verifier of 43 to 128 characters, and checks the state of the response.
+      security: []
+      parameters:
+        - {name: issuer, in: query, required: true, schema: {type: string}}
+        - name: redirect_uri
+          in: query
+          required: true
+          description: "`http://127.0.0.1:PORT/callback` or `https://HOST/ui/`"
+          schema: {type: string}
+        - {name: state, in: query, required: true, schema: {type: string}}
+        - {name: code_challenge, in: query, required: true, description: The verifier's S256 challenge, schema: {type: string}}
+      responses:
+        "200":
+          description: The link.
+          content:
+            application/json:
+              schema: {type: object, properties: {URL: {type: string}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "403": {description: The connection has no TLS.}
+        "429": {description: There are too many requests.}
+        "502": {description: "The provider cannot be reached, or its response is not valid."}
+        default: {$ref: "#/components/responses/Error"}
+
+  /oidc/login:
+    post:
+      operationId: OIDCLogin
+      summary: Exchange a provider's code for an API token
+      description: Any manager can finish a sign-in that another has begun.
+      security: [{Verifier: []}]
+      parameters:
+        - {name: issuer, in: query, required: true, schema: {type: string}}
+        - name: redirect_uri
+          in: query
+          required: true
+          description: "`http://127.0.0.1:PORT/callback` or `https://HOST/ui/`"
+          schema: {type: string}
+        - {name: code, in: query, required: true, schema: {type: string}}
+        - {name: iss, in: query, description: From the provider's response, schema: {type: string}}
+        - {name: rule, in: query, description: By default the matching rule with the highest role, schema: {type: string}}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/OIDCTokenRequest"}
+      responses:
+        "201":
+          description: The token. No other response contains it.
+          headers:
+            Shoal-Rules: {description: "The rules that admit the person, separated by `, `", schema: {type: string}}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/OIDCToken"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "403": {description: "No rule admits the person, or the connection has no TLS."}
+        "429": {description: "There are too many requests, or too many valid tokens."}
+        "502": {description: "The provider cannot be reached, or its response is not valid."}
+        default: {$ref: "#/components/responses/Error"}
+
+  /oidc/logout:
+    post:
+      operationId: OIDCLogout
+      summary: Revoke the caller's token, if an OIDC rule has issued it
+      responses:
+        "204": {description: The token was revoked.}
+        "400": {$ref: "#/components/responses/Invalid"}
         default: {$ref: "#/components/responses/Error"}
 
   /tokens:
@@ -1920,6 +1996,7 @@ paths:
 components:
   securitySchemes:
     Identity: {type: http, scheme: bearer, bearerFormat: JWT, description: An OIDC identity token over TLS.}
+    Verifier: {type: http, scheme: bearer, description: The PKCE verifier of a sign-in.}
     Token: {type: http, scheme: bearer, description: "Over TLS. A token's client certificate works as well."}
 
   parameters:
@@ -3259,19 +3336,38 @@ components:
 
     OIDCRuleSpec:
       type: object
-      required: [Issuer, Audience, Claims, Role]
+      required: [Issuer, Claims, Role]
       properties:
         Name: {type: string}
         Issuer: {type: string}
         IssuerCA: {type: string, description: PEM certificates to trust instead of the host's.}
         KeysURL: {type: string, description: Replaces discovery.}
-        Audience: {type: string}
+        Audience: {type: string, description: Required in a rule for jobs.}
+        ClientID: {type: string, description: Makes it a rule for people.}
+        ClientSecret: {type: string, writeOnly: true}
         OwnerClaim: {type: string, description: "The claim that only the owner's jobs have, if Shoal does not know it."}
         Claims: {type: array, items: {type: string, example: repository=acme/shop}}
-        Role: {type: string, enum: [read, deploy]}
+        Role: {type: string, enum: [read, deploy, admin], description: Only people can be admins.}
         Stacks: {type: array, items: {type: string}}
         Grants: {type: array, items: {type: string}}
-        ExpiresIn: {type: integer, format: int64, description: The lifetime of its tokens in nanoseconds; 0 is 15 minutes.}
+        ExpiresIn: {type: integer, format: int64, description: "The lifetime of its tokens in nanoseconds; 0 is 15 minutes, or 8 hours for people."}
+
+    OIDCTokenRequest:
+      type: object
+      properties:
+        CSR: {type: string, description: A PEM signing request for an ECDSA P-256 key. Its subject is ignored.}
+
+    OIDCToken:
+      type: object
+      properties:
+        ID: {type: string}
+        Name: {type: string}
+        Token: {type: string}
+        ExpiresAt: {type: string, format: date-time}
+        Role: {type: string}
+        Identity: {type: string}
+        Certificate: {type: string, description: "With a CSR, the token's client certificate."}
+        CA: {type: string, description: "With a CSR, the certificates that verify the server."}
 
     OIDCRule:
       type: object
@@ -3295,7 +3391,7 @@ components:
             Kind: {type: string, enum: [anonymous, socket, read-only-socket, tcp, certificate, token, unknown, oidc, swarm]}
             Name: {type: string, description: "The token's name, the certificate's common name, or `uid N`"}
             TokenID: {type: string}
-            Identity: {type: string, description: The job that has logged in with an identity token}
+            Identity: {type: string, description: The job or person that has logged in through an OIDC rule}
             Address: {type: string, description: "`IP:PORT`, or `pid N` on a Unix socket"}
             NodeID: {type: string, description: The node that answered}
             Operation: {type: string, description: The route's operation ID}

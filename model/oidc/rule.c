@@ -373,7 +373,7 @@ int oidc_conditions_check(const struct oidc_rule_spec *spec, const json_t *claim
 				       name);
 		if (claim_matches(&spec->claims, name, value))
 			continue;
-		text = claim_text(value);
+		text = json_is_array(value) ? json_dumps(value, JSON_COMPACT) : claim_text(value);
 		return err_set(e, -EKEYREJECTED, "the claim %s does not match: it is %.120s", name,
 			       text ? oidc_claim_sanitise(text) : "not a single value");
 	}

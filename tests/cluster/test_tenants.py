@@ -10,13 +10,16 @@ import itertools
 import json
 import time
 from pathlib import Path
+from urllib.parse import urlencode, urlsplit
 
 import pytest
+from accesslib import OperatorCa
 from proxylib import enable, wait_served
 from repositorylib import Repository
+from ssolib import Provider, challenge
 from swarmlib import IMAGE
 from tokenlib import LISTEN, Client, shoal, token
-from trafficlib import dial, inside, node_address
+from trafficlib import TCP, dial, host, inside, node_address, socket_in
 from waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -244,6 +247,24 @@ def follow_request(a, b, method, suffix=""):
     return a.may(method, f"/follows/{b.stack}{suffix}")
 
 
+def signs_in(a, b):
+    """A member of one tenant's group asks for the other tenant's rule."""
+    listener = socket_in(host(a.swarm, "m1"), TCP)
+    listener.bind(("127.0.0.1", 0))
+    listener.listen()
+    with Provider(listener, OperatorCa(a.swarm.base / f"provider{next(NUMBERS)}")) as provider:
+        for tenant in a, b:
+            a.swarm.ask("m1", "PUT", f"/oidc/rules/{tenant.stack}",
+                        provider.rule(Claims=[f"groups={tenant.stack}"], Stacks=[tenant.scope]))
+        verifier = "v" * 43
+        query = urlencode({"issuer": provider.url, "redirect_uri": "http://127.0.0.1:8250/callback"})
+        link = a.ask("GET", f"/oidc/login/url?{query}&state={verifier}&code_challenge={challenge(verifier)}").body
+        response = urlsplit(provider.approve(json.loads(link)["URL"], {"sub": "ann", "groups": [a.stack]})).query
+        answer = Client(a.swarm, verifier).ask("m1", "POST", f"/oidc/login?{query}&{response}&rule={b.stack}")
+    assert answer.status in (201, 403), answer.body
+    return b.stack in json.loads(answer.body).get("Name", "")
+
+
 BLOCKED = {
     "API: list services": lambda a, b: a.finds("/services", b.web),
     "API: list tasks": lambda a, b: a.finds("/tasks", b.task("web")["ID"]),
@@ -258,6 +279,7 @@ BLOCKED = {
     "API: problems of a standby": lambda a, b: a.finds("/problems", f"standby-missing/{b.id('services', 'web')}/1"),
     "API: inspect by ID": lambda a, b: a.may("GET", f"/services/{b.id('services', 'web')}"),
     "API: stack source": lambda a, b: a.may("GET", f"/stacks/{b.stack}"),
+    "API: sign in with its rule": signs_in,
     "API: logs": lambda a, b: a.may("GET", f"/services/{b.web}/logs?stdout=1"),
     "API: exec": lambda a, b: a.may("POST", f"/tasks/{b.task('web')['ID']}/exec", {"Cmd": ["true"]}),
     "API: create a service": lambda a, b: a.creates(b.spec()),

@@ -17,7 +17,7 @@ import pytest
 from enginelib import BUILD, IMAGE
 from netnslib import network_of
 from oidclib import DISCOVERY, IDENTITY, Issuer, Key, encode
-from referencelib import DOCS, needs_yaml, operations
+from referencelib import DOCS, needs_yaml, operations, resolved
 from waiting import wait_for
 
 pytestmark = [*needs.ENGINE, needs_yaml]
@@ -178,7 +178,7 @@ def test_a_certificate_works_until_the_token_expires_and_is_collected(own, trust
     assert own.remote(cert_dir=tmp_path / "c").request("GET", "/_ping").status == 401
     result = exchange(own, issuer.token(), body={"CSR": (issuer.ca.root / "issuer.csr").read_text()}).json
     described = operations()["OIDCExchange"][2]["responses"]["201"]["content"]["application/json"]["schema"]
-    assert set(result) == set(described["properties"])
+    assert set(result) == set(resolved(described)["properties"])
     wait_for("the token is collected", lambda: own.local("GET", "/tokens").json == [])
     assert ping(own, result["Token"]) == 401
 

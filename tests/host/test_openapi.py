@@ -228,6 +228,9 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     assert call("OIDCRuleList", 200) == [call("OIDCRuleInspect", 200)]
     call("OIDCExchange", 403)
     succeeded.add("OIDCExchange")  # It needs TLS, so test_oidc.py checks its response.
+    for operation in "OIDCProviderList", "OIDCLoginURL", "OIDCLogin", "OIDCLogout":
+        call(operation, 400 if operation == "OIDCLogout" else 403)
+        succeeded.add(operation)  # They need TLS, so test_sso.py checks their responses.
     call("OIDCRuleDelete", 204)
     call("TokenDelete", 204)
     call("TokenInspect", 404)

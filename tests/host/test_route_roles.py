@@ -27,6 +27,7 @@ TABLE = [
         GET /stacks, GET /stacks/{name}, GET /stacks/{name}/versions, GET /quotas, GET /quotas/{name},
         GET /usage/nodes, GET /usage/nodes/{id}, GET /usage/services, GET /usage/services/{id},
         GET /usage/tasks, GET /usage/tasks/{id}, GET /problems, GET /access/self, GET /ui/{name},
+        POST /oidc/logout,
         GET /proxy, GET /proxy/nodes, GET /proxy/routes, GET /proxy/logs, GET /proxy/ca,
         GET /tasks, GET /tasks/{id}, GET /tasks/{id}/logs,
         GET /secrets, GET /secrets/{id}, GET /configs, GET /configs/{id}, GET /images/{name}/json,
@@ -78,6 +79,7 @@ TABLE = [
         POST /access/ca/rotate, GET /audit"""),
     (set(), "POST /oidc/rules/{id}/token"),  # only for identity tokens
     (set(), "POST /follows/{name}/webhook"),  # only with a signature
+    (EVERYONE - {"read-only socket"} | {"none"}, "GET /oidc/login/providers, GET /oidc/login/url, POST /oidc/login"),
 ]
 ADMITTED = {route.strip(): callers for callers, routes in TABLE for route in routes.split(",")}
 

@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text/base64.h"
-#include "model/oidc/rule.h"
+#include "model/oidc/person.h"
 
 #define ISSUER "https://issuer.test"
 
@@ -34,6 +34,32 @@ static void assert_printable(const char *text)
 {
 	for (; *text; text++)
 		assert(*text >= ' ' && *text <= '~');
+}
+
+/* The document serves as the userinfo and for discovery. */
+static void person_try(struct oidc_rule_spec rule, json_t *claims, const json_t *document)
+{
+	const struct oidc_rule_spec *spec = &rule;
+	const struct oidc_rules rules = {.list = {.v = &spec, .n = 1}};
+	auto_buf names = BUF_INIT(100), url = BUF_INIT(4096);
+	json_auto_t *userinfo = json_deep_copy(document);
+	auto_free char *identity = NULL;
+	struct err e = ERR_INIT;
+
+	rule.client_id = rule.token.name = (char *)"shoal";
+	(void)oidc_id_token_check(&rule, claims, "challenge", 0, NULL);
+	if (oidc_userinfo_is_needed(&rules, claims))
+		(void)oidc_userinfo_merge(claims, userinfo, NULL);
+	(void)oidc_person_choose(&rules, claims, NULL, &names, &e);
+	assert_printable(e.msg);
+	identity = oidc_person_identity(claims);
+	assert_printable(identity);
+	assert(oidc_person_is_same(identity, identity));
+	(void)oidc_redirect_check(jwt_text(claims, "sub"), NULL);
+	if (oidc_endpoints_check(ISSUER, document, NULL) == 0)
+		oidc_authorization_url(&rules, document,
+				       &(struct oidc_authorization){"a", "b", "c"}, &url);
+	assert_printable(buf_text(&url));
 }
 
 static void token_try(const char *text, const json_t *keys)
@@ -55,6 +81,7 @@ static void token_try(const char *text, const json_t *keys)
 	identity = oidc_identity(t.claims);
 	assert_printable(identity);
 	assert(strlen(identity) <= 255);
+	person_try(rule, t.claims, keys);
 }
 
 static void rule_try(const uint8_t *data, size_t size)

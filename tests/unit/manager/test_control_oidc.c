@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/oidc.h"
-#include "model/oidc/rule.h"
+#include "model/oidc/person.h"
 
 #define ISSUER "https://issuer.test"
 
@@ -277,6 +277,85 @@ static void rules_and_valid_tokens_are_limited(void **state)
 	assert_int_equal(job_request(CONTROL_OIDC_EXCHANGE, id), -EUSERS);
 }
 
+static void rule_make_for_people(void)
+{
+	free(TAKE_PTR(rule.audience));
+	rule.client_id = xstrdup("shoal");
+}
+
+static void a_rule_for_people_needs_managers_that_know_it(void **state)
+{
+	rule_make_for_people();
+	assert_int_equal(rule_set(NULL), -EINVAL);
+	assert_non_null(strstr(err_text(&last), "upgrade all managers"));
+	level_set(FEATURE_SSO);
+	assert_ok(rule_set(NULL), &last);
+	assert_int_equal(store_cluster(store)->feature_level, FEATURE_SSO);
+}
+
+static void a_rule_for_people_that_admits_strangers_is_refused(void **state)
+{
+	static const char *const wide[] = {"",
+					   "email=*",
+					   "email=*@*",
+					   "email=*example.com",
+					   "email=*@example.*",
+					   "email=*@gmail.com",
+					   "email=a/*",
+					   "email_verified=true",
+					   "groups=*",
+					   "groups=a groups=*",
+					   "name=Ann",
+					   "repository=acme/shop"};
+	static const char *const narrow[] = {"email=*@example.com", "email=ann@gmail.com",
+					     "groups=shop", "sub=1", "hd=example.com"};
+
+	level_set(FEATURE_SSO);
+	rule_make_for_people();
+	for (size_t i = 0; i < ARRAY_LEN(wide); i++) {
+		conditions_set(wide[i]);
+		assert_int_equal(rule_set(NULL), -EINVAL);
+	}
+	for (size_t i = 0; i < ARRAY_LEN(narrow); i++) {
+		conditions_set(narrow[i]);
+		assert_ok(rule_set(NULL), &last);
+	}
+	conditions_set("email_verified=true");
+	rule.owner_claim = xstrdup("email_verified");
+	assert_int_equal(rule_set(NULL), -EINVAL);
+}
+
+static void an_issuer_has_one_client_that_is_no_audience(void **state)
+{
+	level_set(FEATURE_SSO);
+	assert_ok(rule_set(NULL), &last);
+	str_set(&rule.token.name, "people");
+	rule_make_for_people();
+	str_set(&rule.client_id, "swarm");
+	assert_int_equal(rule_set(NULL), -EINVAL);
+	str_set(&rule.client_id, "shoal");
+	rule.token.role = ACCESS_ADMIN;
+	assert_ok(rule_set(NULL), &last);
+	str_set(&rule.client_id, "other");
+	assert_ok(rule_set(NULL), &last);
+	str_set(&rule.token.name, "more");
+	str_set(&rule.client_id, "third");
+	assert_int_equal(rule_set(NULL), -EINVAL);
+}
+
+static void the_list_of_a_persons_rules_is_limited(void **state)
+{
+	json_auto_t *claims = json_pack("{s:s}", "sub", "job");
+	auto_buf names = BUF_INIT(LIMIT_SSO_RULE_NAMES);
+	struct oidc_rules rules = {0};
+
+	for (int i = 0; i < LIMIT_SSO_RULE_NAMES; i++)
+		*LIST_ADD(&rules.list) = &rule;
+	assert_int_equal(oidc_person_choose(&rules, claims, NULL, &names, &last), 0);
+	assert_in_range(names.len, LIMIT_SSO_RULE_NAMES - 4, LIMIT_SSO_RULE_NAMES);
+	free(rules.list.v);
+}
+
 #define OIDC_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -289,6 +368,10 @@ int main(void)
 		OIDC_TEST(claims_must_be_current_and_unambiguous),
 		OIDC_TEST(only_a_changed_rule_loses_its_tokens),
 		OIDC_TEST(rules_and_valid_tokens_are_limited),
+		OIDC_TEST(a_rule_for_people_needs_managers_that_know_it),
+		OIDC_TEST(a_rule_for_people_that_admits_strangers_is_refused),
+		OIDC_TEST(an_issuer_has_one_client_that_is_no_audience),
+		OIDC_TEST(the_list_of_a_persons_rules_is_limited),
 	};
 
 	return RUN_TESTS(tests);

@@ -1,0 +1,170 @@
+"""Signing in with a real provider, the npm package oidc-provider, in a real browser."""
+
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import outside
+import pytest
+from accesslib import OperatorCa
+from browserlib import ENTER, Browser, axe_source, in_hub
+from proxylib import NO_CA, enable, wait_served
+from ssolib import CLIENT, cli_login
+from swarmlib import BIN
+from tokenlib import LISTEN, PORT, Client
+from trafficlib import HUB, node_address
+from waiting import wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.peers]
+UI, SECRET = "ui.localhost", "the secret: of/the+client"
+GROUPS = {"ann": ["shop"], "bob": ["shop", "bank"], "eve": ["<b>guests</b>"]}
+
+
+def ui_url(node):
+    return f"https://{node_address(node)}:{PORT}/ui/"
+
+
+@pytest.fixture(scope="module")
+def swarm(make_shared_cluster):
+    return make_shared_cluster(2, 1, LISTEN, "--tls-swarm", "--ui", f"--no-proxy={HUB}")
+
+
+@pytest.fixture(scope="module")
+def provider(swarm, tmp_path_factory):
+    """Yields a function that sets the rule for a group."""
+    node, modules = outside.conda_program("nodejs", "bin/node"), outside.npm_modules("oidc-provider@9")
+    axe_source()
+    ca = OperatorCa(tmp_path_factory.mktemp("sso") / "provider")
+    cert, key = ca.sign("provider", f"subjectAltName=IP:{HUB}")
+    uris = ["http://127.0.0.1:8250/callback", f"https://{UI}/ui/", *map(ui_url, swarm.managers)]
+    (settings := ca.root / "settings.json").write_text(json.dumps({
+        "module": str(modules / "oidc-provider/lib/index.js"), "address": HUB, "cert": str(cert), "key": str(key),
+        "client": {"client_id": CLIENT, "client_secret": SECRET, "redirect_uris": uris}, "groups": GROUPS}))
+    for manager in swarm.managers:
+        Client(swarm).wait_status(manager, 401)
+    with in_hub(swarm):
+        process = subprocess.Popen([node, Path(__file__).with_name("sso_provider.mjs"), settings],
+                                   stdout=subprocess.PIPE, text=True)
+
+    def set_rule(group):
+        swarm.ask("m1", "PUT", f"/oidc/rules/{group}", {
+            "Issuer": issuer, "IssuerCA": ca.pem.read_text(), "ClientID": CLIENT, "ClientSecret": SECRET,
+            "Claims": [f"groups={group}"], "Role": "deploy", "Stacks": [group]})
+        for manager in swarm.managers:
+            swarm.get(manager, f"/oidc/rules/{group}?consistent=1")
+
+    with process:
+        try:
+            issuer = next(line for line in process.stdout if line.startswith("https://")).strip()
+            set_rule("shop")
+            set_rule("bank")
+            yield set_rule
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def page(swarm, provider, tmp_path):
+    with in_hub(swarm), Browser(tmp_path) as browser:
+        yield browser
+
+
+def authenticate(page, person):
+    page.type("[name=login]", person)
+    page.type("[name=password]", "any" + ENTER)
+    page.click("Continue")
+
+
+def choose_provider(page):
+    page.sees("Sign in with")
+    page.run("document.querySelector('.providers button').click()")
+
+
+def follower(swarm):
+    return next(node for node in swarm.managers if node != swarm.leader())
+
+
+def test_the_cli_signs_in_and_docker_uses_its_certificate(swarm, page, tmp_path):
+    (tmp_path / "ca.pem").write_text(swarm.get("m1", "/access/ca")["Certificates"])
+    env = {"PATH": os.environ["PATH"], "DOCKER_CONFIG": str(tmp_path), "DOCKER_TLS_VERIFY": "1",
+           "DOCKER_HOST": f"tcp://{node_address(follower(swarm))}:{PORT}"}
+
+    def run(*argv, **more):
+        return subprocess.run(argv, env={**env, **more}, input="x", text=True, capture_output=True, timeout=60)
+
+    with cli_login([BIN / "shoal"], env) as (process, link):
+        page.driver.get(link)
+        authenticate(page, "ann")
+        page.sees("return to the terminal")
+        out, errors = process.communicate(timeout=60)
+    assert "ann@example.com with the rule shop" in out, errors
+    directory, label = re.search("DOCKER_CERT_PATH=(.*)", out)[1], "--label=com.docker.stack.namespace=shop"
+    for done in (run(BIN / "shoal", "config", "create", label, "shop_a", "-"),
+                 run("docker", "config", "create", label, "shop_b", "-", DOCKER_CERT_PATH=directory)):
+        assert done.returncode == 0, done.stderr
+    assert [r["Caller"]["Identity"].split()[:2] for r in swarm.get("m1", "/audit?tail=all&consistent=1")
+            if r["Caller"].get("Operation") == "ConfigCreate"] == [["ann@example.com", "sub=ann"]] * 2
+    assert run(BIN / "shoal", "logout", "--sso", DOCKER_CERT_PATH=directory).returncode == 0
+    assert "authentication required" in run(BIN / "shoal", "config", "ls").stderr
+
+
+def test_the_ui_signs_in_changes_the_rule_and_signs_out(swarm, provider, page):
+    node = follower(swarm)
+    page.driver.get(ui_url(node) + "#/services")
+    page.sees("Sign in with")
+    page.audit("login with a provider")
+    choose_provider(page)
+    authenticate(page, "bob")
+    page.sees("bob@example.com (deploy)")
+    page.audit("signed in with several rules")
+    assert page.driver.current_url == ui_url(node) + "#/services"
+
+    def token():
+        return page.run("return sessionStorage.credential")
+
+    def stacks():
+        return json.loads(Client(swarm, token()).ask(node, "GET", "/access/self").body).get("Stacks")
+
+    first = token()
+    assert stacks() == ["bank"]
+    page.click("shop", "option")
+    wait_for("the other rule applies", lambda: token() and stacks() == ["shop"], show=page.text)
+    page.sees("bob@example.com (deploy)")
+    Client(swarm, first).wait_status(node, 401)
+    swarm.ask("m1", "DELETE", "/oidc/rules/shop")
+    page.sees("The session has ended")
+    provider("shop")
+    choose_provider(page)
+    page.sees("bob@example.com (deploy)")
+    last = token()
+    page.click("Sign out")
+    page.sees("Sign in with")
+    Client(swarm, last).wait_status(node, 401)
+
+
+def test_the_ui_shows_a_refusal_and_ignores_a_foreign_response(page):
+    page.driver.get(ui_url("m1"))
+    choose_provider(page)
+    page.click("[ Cancel ]")
+    page.sees("The provider refused the sign-in")
+    choose_provider(page)
+    page.sees("Sign-in")
+    page.driver.get(ui_url("m1") + "?code=of-someone-else&state=" + "s" * 43)
+    page.sees("This tab has not started that sign-in")
+    choose_provider(page)
+    authenticate(page, "eve")
+    page.sees("cannot sign in eve@example.com", 'the claim groups does not match: it is ["<b>guests</b>"]')
+    assert "shop" not in page.text() and page.driver.current_url == ui_url("m1")
+
+
+def test_the_ui_signs_in_through_the_proxy_of_a_worker(swarm, provider, tmp_path):
+    swarm.ask("m1", "POST", "/proxy", {"ACME": {"Directory": NO_CA}})
+    enable(swarm, "--ui-host", UI)
+    wait_served(swarm, "w1", UI, "/ui/")
+    with in_hub(swarm), Browser(tmp_path, {UI: node_address("w1")}) as page:
+        page.driver.get(f"https://{UI}/")
+        choose_provider(page)
+        authenticate(page, "ann")
+        page.sees("ann@example.com (deploy)", "Live")

@@ -1,0 +1,275 @@
+"""Signing in people on one manager, with a mock provider. tests/cluster/test_sso_browser.py has a real one."""
+
+import contextlib
+import itertools
+import json
+import re
+import secrets
+import socket
+import time
+from pathlib import Path
+from urllib.parse import parse_qsl, urlencode, urlsplit
+
+import accesslib
+import needs
+import pytest
+from enginelib import BUILD
+from netnslib import network_of
+from oidclib import DISCOVERY, Key
+from ssolib import ANN, CLIENT, SECRET, Provider, challenge, cli_login
+from waiting import assert_stays, wait_for
+
+pytestmark = needs.ENGINE
+slow = pytest.mark.slow
+SHOAL = BUILD / "bin" / "shoal"
+REDIRECT = "http://127.0.0.1:8250/callback"
+PORTS, SOURCES = itertools.count(9000), itertools.count(2)
+
+
+@pytest.fixture(scope="module")
+def manager(tmp_path_factory):
+    with accesslib.tls_daemon(tmp_path_factory.mktemp("sso"), image=False) as made:
+        yield made
+
+
+@pytest.fixture
+def start(manager, tmp_path):
+    """Returns a function that starts a provider and sets a rule for it. All rules are removed afterwards."""
+    ca = accesslib.OperatorCa(tmp_path / "provider")
+    with contextlib.ExitStack() as stack:
+        def started(name="shop", **changes):
+            with network_of(manager.host.pid):
+                made = stack.enter_context(Provider(socket.create_server(("127.0.0.1", next(PORTS))), ca))
+            set_rule(manager, name, made.rule(**changes))
+            return made
+
+        yield started
+    for rule in manager.local("GET", "/oidc/rules").json:
+        manager.local("DELETE", f"/oidc/rules/{rule['ID']}")
+
+
+def set_rule(d, name, spec):
+    r = d.local("PUT", f"/oidc/rules/{name}", spec)
+    assert r.status == 200, r.body
+    return " ".join(r.json.get("Warnings") or [])
+
+
+def connect(d, source=None):
+    """Connects from a new loopback address by default, so that the limits for one address do not apply."""
+    remote, n = d.remote(), next(SOURCES)
+    return remote.context.wrap_socket(remote.tcp(source or f"127.1.{n // 250}.{n % 250 + 1}"),
+                                      server_hostname=remote.address)
+
+
+def url_path(provider, verifier="v" * 43, **changes):
+    return "/oidc/login/url?" + urlencode({"issuer": provider.url, "redirect_uri": REDIRECT, "state": "s" * 43,
+                                           "code_challenge": challenge(verifier), **changes})
+
+
+def begin(d, provider, person=ANN, **changes):
+    """Returns the verifier and the query with which a client would finish the sign-in."""
+    verifier = secrets.token_hex()
+    link = d.remote().request("GET", url_path(provider, verifier)).json["URL"]
+    response = dict(parse_qsl(urlsplit(provider.approve(link, person, **changes)).query))
+    return verifier, {"issuer": provider.url, "redirect_uri": REDIRECT, "code": response["code"], "iss": provider.url}
+
+
+def finish(d, verifier, query, **changes):
+    return d.remote(verifier).request("POST", "/oidc/login?" + urlencode({**query, **changes}))
+
+
+def sign_in(d, provider, person=ANN, **changes):
+    return finish(d, *begin(d, provider, person, **changes))
+
+
+def assert_refused(r, status, reason):
+    assert (r.status, reason in r.json.get("message", "")) == (status, True), r.body
+
+
+def ping(d, token):
+    return d.remote(token).request("GET", "/_ping").status
+
+
+def browse(d, address):
+    """Returns the status with which the CLI's loopback port answers."""
+    url = urlsplit(address)
+    with network_of(d.host.pid), socket.create_connection((url.hostname, url.port), 30) as s:
+        s.sendall(f"GET {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\n\r\n".encode())
+        return int(s.makefile().readline().split()[1])
+
+
+def test_a_person_signs_in_with_the_cli_and_is_named_in_the_records(manager, start, tmp_path):
+    provider, user = start(), manager.remote()
+    with cli_login([*user.enter, SHOAL], user.env()) as (process, link):
+        assert dict(parse_qsl(urlsplit(link).query))["scope"] == "openid email profile groups"
+        address = provider.approve(link)
+        assert browse(manager, provider.approve(link, {**ANN, "sub": "eve"}).replace("state=", "state=0")) == 400
+        assert browse(manager, address) == 200
+        out, errors = process.communicate(timeout=60)
+    assert out.startswith("Signed in as ann@example.com with the rule shop (deploy) until 20"), errors
+    directory = Path(re.search("DOCKER_CERT_PATH=(.*)", out)[1])
+    assert {path.stat().st_mode & 0o77 for path in (directory, *directory.iterdir())} == {0}
+    stack = '{"services": {"web": {"image": "web", "deploy": {"replicas": 0}}}}'
+    user.shoal("stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop", input=stack)
+    identity = f"ann@example.com sub=ann-1 iss={provider.url}"
+    for path in "/stacks/shop/versions", "/services/shop_web/history":
+        assert identity in manager.local("GET", path).body.decode()
+    token = (directory / "token").read_text()
+    assert manager.remote(token).request("GET", "/access/self").json["Stacks"] == ["shop"]
+    assert manager.remote(cert_dir=directory).request("GET", "/access/self").json["Identity"] == identity
+    assert user.shoal("logout", "--sso").startswith("Signed out")
+    assert (ping(manager, token), [path.name for path in directory.iterdir()]) == (401, ["ca.pem"])
+    records = manager.local("GET", "/audit?tail=all").json
+    assert {r["Caller"]["Operation"] for r in records if r["Caller"].get("Identity") == identity} >= {
+        "OIDCLogin", "StackDeploy", "OIDCLogout"}
+    for text in json.dumps(records), manager.local("GET", "/oidc/rules").body.decode(), manager.log.read_text(), link:
+        assert "s3cret" not in text
+
+
+def test_an_id_token_for_another_party_or_sign_in_is_refused(manager, start):
+    provider = start()
+    forged = Key(provider.ca, "forged")
+    forged.jwk["kid"] = provider.key.jwk["kid"]
+    for reason, changes in [("audience", {"aud": "other"}), ("azp", {"azp": "other"}),
+                            ("azp", {"aud": [CLIENT, "other"]}), ("issuer", {"iss": "https://other.test"}),
+                            ("expired", {"exp": int(time.time()) - 1}), ("nonce", {"nonce": None}),
+                            ("signature", {"key": forged})]:
+        assert_refused(sign_in(manager, provider, **changes), 502, reason)
+    assert_refused(finish(manager, "x" * 43, begin(manager, provider)[1]), 502, "nonce")  # a stolen code
+    attempt = begin(manager, provider, aud=[CLIENT, "other"], azp=CLIENT)
+    assert finish(manager, *attempt).status == 201
+    assert_refused(finish(manager, *attempt), 400, "refused the code")
+
+
+@slow
+def test_the_cli_takes_a_pasted_address_and_reports_a_refusal(manager, start):
+    provider, user = start(), manager.remote()
+    argv, secret = [*user.enter, SHOAL], manager.root / "secret"
+    secret.write_text(SECRET + "\n")
+    user.shoal("-H", f"unix://{manager.sock}", "oidc", "set", "ops", "--issuer", provider.url, "--issuer-ca",
+               provider.ca.pem, "--client-id", CLIENT, "--client-secret-file", secret, "--claim", "sub=ann-1", "--role",
+               "admin")
+    for options, rule in ((), "ops (admin)"), (("--rule", "shop", "--port", "0"), "shop (deploy)"):
+        with cli_login(argv, user.env(), *options) as (process, link):
+            out, errors = process.communicate(f"nonsense\n{provider.approve(link)}\n", timeout=60)
+        assert rule in out and "You can choose with --rule" in out and "not the address" in errors, errors
+    with cli_login(argv, user.env()) as (process, link):
+        errors = process.communicate(provider.approve(link) + "&error=denied&error_description=%1B[2J\n", 60)[1]
+    assert process.returncode == 1 and "refused the sign-in: denied" in errors and "\x1b" not in errors
+    user.shoal("service", "ls")
+    assert user.run(SHOAL, "-H", "tcp://localhost:2376", "service", "ls").returncode == 1  # another address
+    manager.local("DELETE", "/oidc/rules/shop")
+    assert "shoal login --sso" in user.run(SHOAL, "service", "ls").stderr
+    assert user.shoal("logout", "--sso").startswith("Signed out")
+    for args, reason in [(["login", "--rule", "x"], "needs --sso"), (["login", "--sso", "-u", "x"], "cannot be used"),
+                         (["login", "--sso", "registry.test"], "takes no registry"),
+                         (["--tlsverify=false", "login", "--sso"], "needs verified TLS")]:
+        assert reason in user.run(SHOAL, *args).stderr
+
+
+@slow
+def test_a_refusal_names_the_claim_but_no_rule(manager, start):
+    provider = start("team-bank", Claims=["groups=hidden-group"])
+    r = sign_in(manager, provider)
+    assert_refused(r, 403, 'the claim groups does not match: it is ["staff","shop"]')
+    assert b"team-bank" not in r.body and b"hidden-group" not in r.body
+    assert any(r["Status"] == 403 and "sub=ann-1" in r["Caller"].get("Identity", "")
+               for r in manager.local("GET", "/audit?tail=all").json)
+    set_rule(manager, "shop", provider.rule())
+    assert len({finish(manager, *begin(manager, provider), rule=name).body for name in ("team-bank", "none")}) == 1
+
+
+@slow
+def test_an_address_counts_only_if_it_is_verified(manager, start):
+    provider, bare = start(Claims=["email=*@example.com"]), {"sub": "ann-1"}
+    unverified = {**bare, "email": ANN["email"]}
+    for person, userinfo in [({**ANN, "email_verified": False}, ANN), (unverified, unverified),
+                             (unverified, {**ANN, "email": "eve@evil.test"}),
+                             ({**bare, "email_verified": True}, unverified)]:
+        assert_refused(sign_in(manager, provider, person, userinfo=userinfo), 403, "email_verified")
+    assert_refused(sign_in(manager, provider, bare, userinfo={**ANN, "sub": "bob"}), 502, "another subject")
+    assert sign_in(manager, provider, bare, userinfo=ANN).status == 201
+    set_rule(manager, "shop", provider.rule())
+    person = {**ANN, "email_verified": False, "name": "x sub=root\n"}
+    assert sign_in(manager, provider, person).json["Identity"] == f"name=x+sub=root? sub=ann-1 iss={provider.url}"
+
+
+@slow
+def test_rules_for_people_and_for_jobs_do_not_mix(manager, start):
+    provider = start()
+    bare = manager.remote(provider.key.sign(provider.claims(ANN, aud=CLIENT)))
+    assert bare.request("POST", "/oidc/rules/shop/token").status == 401
+    job = provider.rule(ClientID="", ClientSecret="", Audience="swarm", Claims=["sub=bob"])
+    set_rule(manager, "ci", job)
+    assert_refused(finish(manager, *begin(manager, provider, {"sub": "bob"}), rule="ci"), 403, "no OIDC rule admits")
+    assert_refused(manager.local("PUT", "/oidc/rules/ci", {**job, "Audience": CLIENT}), 400, "must differ")
+    assert_refused(manager.remote(manager.token("plain", "read")).request("POST", "/oidc/logout"), 400, "token rm")
+
+
+@slow
+def test_a_code_goes_only_to_the_provider_that_issued_it(manager, start):
+    first = start()
+    assert finish(manager, *begin(manager, first), iss="").status == 201
+    first.pages[DISCOVERY]["authorization_response_iss_parameter_supported"] = True
+    assert_refused(finish(manager, *begin(manager, first), iss=""), 400, "lacks")
+    second = start("second", ClientID="public", ClientSecret="", Claims=["sub=ann-1"], Role="admin", Stacks=[])
+    assert_refused(finish(manager, *begin(manager, first), issuer=second.url), 400, "another provider")
+    assert_refused(finish(manager, *begin(manager, first), issuer=second.url, iss=""), 400, "several providers")
+    assert "/token" not in second.requests
+    assert [sign_in(manager, provider).json["Role"] for provider in (first, second)] == ["deploy", "admin"]
+    assert "--issuer" in manager.remote().run(SHOAL, "login", "--sso").stderr
+
+
+@slow
+def test_the_newest_rule_supplies_the_secret(manager, start):
+    provider = start()
+    assert "newest rule" in set_rule(manager, "other", provider.rule(ClientSecret="wrong"))
+    assert_refused(sign_in(manager, provider), 502, "invalid_client")
+    assert "newest rule" not in set_rule(manager, "other", provider.rule())
+    manager.stop()
+    manager.start()
+    manager.await_swarm_certificate()
+    assert sign_in(manager, provider).status == 201
+
+
+@slow
+def test_a_person_cannot_use_up_the_tokens_of_a_rule(manager, start):
+    provider = start()
+    others = sign_in(manager, provider, {**ANN, "sub": "ann-10"}).json["Token"]
+    tokens = [sign_in(manager, provider, {**ANN, "email": f"{n}@example.com"}).json["Token"] for n in range(9)]
+    assert [ping(manager, token) for token in (others, *tokens)] == [200, 401] + [200] * 8
+
+
+@slow
+def test_strangers_are_limited_and_cause_no_record(manager, start):
+    provider, stranger = start(), manager.remote()
+
+    def records():
+        return [r for r in manager.local("GET", "/audit?tail=all").json if "OIDCLogin" in str(r["Caller"])]
+
+    before = records()
+    for uri in "http://evil.test/callback", "http://127.0.0.1:1@evil.test/callback", "https://a.test/ui/../x", "":
+        assert_refused(stranger.request("GET", url_path(provider, redirect_uri=uri)), 400, "redirect URI")
+    assert_refused(stranger.request("GET", url_path(provider, issuer="https://a.test")), 400, "no OIDC rule")
+    assert_refused(finish(manager, *begin(manager, provider), code="guess"), 400, "refused the code")
+    assert_refused(finish(manager, *begin(manager, provider), code="x" * 12289), 400, "longer than")
+    assert stranger.request("POST", "/oidc/login", headers={"Sec-Fetch-Site": "cross-site"}).status == 403
+    assert_stays("nothing is recorded", lambda: len(records()) == len(before), 1)
+    provider.pages[DISCOVERY]["authorization_endpoint"] = "javascript:alert(1)"
+    assert_refused(stranger.request("GET", url_path(provider)), 502, "HTTPS endpoints")
+
+    def send(source=None):
+        s = stack.enter_context(connect(manager, source))
+        s.sendall(f"GET {url_path(provider)} HTTP/1.1\r\nHost: m\r\n\r\n".encode())
+        return s
+
+    provider.responsive.clear()
+    with contextlib.ExitStack() as stack:
+        for source, more in ("127.2.0.1", 8), (None, 24):
+            expected = len(provider.requests) + more
+            for _ in range(more):
+                send(source)
+            wait_for("the requests wait for the provider", lambda n=expected: len(provider.requests) == n)
+            assert send(source).recv(12) == b"HTTP/1.1 429"
+    provider.responsive.set()
+    wait_for("the slots are free", lambda: stranger.request("GET", url_path(provider)).status == 502)
