@@ -3,10 +3,12 @@
 import contextlib
 import itertools
 import json
+import os
 import re
 import secrets
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
@@ -168,6 +170,21 @@ def test_the_cli_takes_a_pasted_address_and_reports_a_refusal(manager, start):
 
 
 @slow
+def test_a_link_that_other_users_can_see_works_only_for_its_own_user(manager, start, tmp_path):
+    provider, user, opener = start(), manager.remote(), tmp_path / "xdg-open"
+    opener.write_text(f'#!/bin/sh\nprintf %s "$1" >{tmp_path}/link\n')
+    opener.chmod(0o755)
+    env = {**user.env(), "DISPLAY": ":0", "PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    with cli_login([*user.enter, SHOAL], env) as (process, link):
+        wait_for("the browser starts", lambda: (tmp_path / "link").read_text() == link, passing=(FileNotFoundError,))
+        foreign = user.run("setpriv", "--reuid=65534", "busybox", "wget", "-Y", "off", "-O-", provider.approve(link))
+        assert "400 Bad Request" in foreign.stderr
+        with network_of(manager.host.pid), socket.create_connection(("127.0.0.1", 8250), 30) as idle:
+            assert (browse(manager, provider.approve(link)), idle.recv(1)) == (200, b"")
+        assert process.wait(60) == 0
+
+
+@slow
 def test_a_refusal_names_the_claim_but_no_rule(manager, start):
     provider = start("team-bank", Claims=["groups=hidden-group"])
     r = sign_in(manager, provider)
@@ -238,6 +255,19 @@ def test_a_person_cannot_use_up_the_tokens_of_a_rule(manager, start):
     others = sign_in(manager, provider, {**ANN, "sub": "ann-10"}).json["Token"]
     tokens = [sign_in(manager, provider, {**ANN, "email": f"{n}@example.com"}).json["Token"] for n in range(9)]
     assert [ping(manager, token) for token in (others, *tokens)] == [200, 401] + [200] * 8
+
+
+@slow
+def test_a_rule_that_is_removed_during_a_sign_in_issues_no_token(manager, start):
+    provider = start()
+    attempt, seen = begin(manager, provider), len(provider.requests)
+    provider.responsive.clear()
+    with ThreadPoolExecutor() as pool:
+        result = pool.submit(finish, manager, *attempt)
+        wait_for("the sign-in waits for the provider", lambda: len(provider.requests) > seen)
+        manager.local("DELETE", "/oidc/rules/shop")
+        provider.responsive.set()
+    assert_refused(result.result(), 400, "removed")
 
 
 @slow
