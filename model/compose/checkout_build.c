@@ -46,15 +46,15 @@ static void keys_check(const struct build_maker *m)
 			   "a privileged step could read the manager's files; remove it");
 }
 
-/* Returns the builder's name for a path. The daemon checks its links. The caller frees it. */
+/* Returns the clean form of a path. The daemon checks its links. The caller frees it. */
 static char *checkout_path(const struct build_maker *m, const char *key, const char *path)
 {
-	auto_free char *clean = compose_file_key(".", path);
+	char *clean = compose_file_key(".", path);
 	auto_free char *why = xasprintf("%s is outside the repository", clean);
 
 	if (*clean == '/' || strcmp(clean, "..") == 0 || str_has_prefix(clean, "../"))
 		key_refuse(m, key, why);
-	return xasprintf("./%s", clean);
+	return clean;
 }
 
 static void main_context_set(struct build_maker *m)
@@ -62,19 +62,19 @@ static void main_context_set(struct build_maker *m)
 	const struct stack_build *b = m->b;
 	bool local = compose_context_is_path(b->context);
 	auto_free char *context = local ? checkout_path(m, "context", b->context) : NULL;
-	auto_free char *usual = xasprintf("%s/Dockerfile", local ? context : ".");
+	auto_free char *directory = local ? xasprintf("./%s", context) : NULL;
 	auto_free char *dockerfile = NULL;
 
 	bk_attr_set(&m->request, "", local ? "contextkey" : "context",
-		    local ? context : b->context);
+		    local ? directory : b->context);
 	if (b->dockerfile_inline) {
 		bk_attr_set(&m->request, "", "dockerfilekey", COMPOSE_INLINE_DIRECTORY);
 		return;
 	}
-	dockerfile = checkout_path(m, b->dockerfile ? "dockerfile" : "context",
-				   b->dockerfile ? b->dockerfile : usual);
+	dockerfile = b->dockerfile ? checkout_path(m, "dockerfile", b->dockerfile)
+				   : compose_file_key(local ? context : ".", "Dockerfile");
 	bk_attr_set(&m->request, "", "dockerfilekey", local ? "./" : NULL);
-	bk_attr_set(&m->request, "", "filename", dockerfile + strlen("./"));
+	bk_attr_set(&m->request, "", "filename", dockerfile);
 }
 
 static void named_contexts_set(struct build_maker *m)
@@ -84,7 +84,7 @@ static void named_contexts_set(struct build_maker *m)
 
 		if (compose_context_is_path(context->value)) {
 			path = checkout_path(m, "additional_contexts", context->value);
-			local = xasprintf("local:%s", path);
+			local = xasprintf("local:./%s", path);
 		} else if (compose_context_service(context->value) && m->b->platforms.n > 1) {
 			key_refuse(m, "platforms", "a service's image is a context for only one");
 		}

@@ -14,6 +14,7 @@
  * Covers: model/compose/service_caps.c model/compose/service_depends.c
  * Covers: model/compose/service_deploy.c model/compose/service_local.c
  * Covers: model/compose/service_mounts.c model/compose/service_ports.c
+ * Covers: model/compose/checkout_build.c
  */
 #include <assert.h>
 #include <errno.h>
@@ -23,7 +24,7 @@
 #include "base/limits/compose.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-#include "model/compose/stack.h"
+#include "model/compose/checkout_build.h"
 #include "model/compose/yaml.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -56,10 +57,10 @@ static void input_split(struct input *in, const char *p, size_t n)
 static int input_read(const char *path, struct buf *ret, void *data, struct err *e)
 {
 	const struct input *in = data;
-	size_t at = strcmp(path, "1.yml") == 0     ? FIRST
-		    : strcmp(path, "2.yml") == 0   ? SECOND
-		    : strcmp(path, "/d/.env") == 0 ? DOT_ENV
-						   : OTHER;
+	size_t at = strcmp(path, "1.yml") == 0                                  ? FIRST
+		    : strcmp(path, "2.yml") == 0                                ? SECOND
+		    : strcmp(path, "/d/.env") == 0 || strcmp(path, ".env") == 0 ? DOT_ENV
+										: OTHER;
 
 	if (at >= in->n)
 		return err_set(e, -ENOENT, "no such file");
@@ -112,7 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct compose_input ci = {.files = &files,
 				   .profiles = &on,
 				   .env = &env,
-				   .cwd = "/d",
+				   .cwd = size % 5 ? "/d" : ".",
+				   .checkout = size % 5 == 0,
 				   .builds =
 					   (enum compose_builds)(size % (COMPOSE_BUILDS_DONE + 1)),
 				   .keeps_secrets = size % 3 == 0,
@@ -120,6 +122,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 				   .data = &in};
 	struct compose_project p;
 	struct stack s = {0};
+	struct compose_reading reading = {0};
 	struct err e = ERR_INIT;
 
 	input_split(&in, (const char *)data, size);
@@ -132,6 +135,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		if (!p.problems.n)
 			LIST_EACH (spec, &s.services)
 				service_again(spec);
+		if (!p.problems.n && ci.checkout && ci.builds == COMPOSE_BUILDS_READ)
+			checkout_builds_make(&p, &s, &reading);
+		compose_reading_done(&reading);
 		stack_done(&s);
 	} else {
 		assert(*err_text(&e));
