@@ -1,0 +1,306 @@
+"""What the leader does with one commit of a followed branch: its files, builds, images and failures."""
+
+import base64
+import contextlib
+import itertools
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from deploylib import service, shoal, succeeds
+from fakeregistry import FakeRegistry
+from faultlib import paused
+from gitlib import Executable, GitRepository, HttpsServer, Link
+from swarmimages import HUB, LONG_S, PORT, Hub, Image
+from swarmlib import IMAGE
+from trafficlib import host
+from waiting import wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(3, 1, f"--insecure-registry={HUB}:{PORT}", f"--no-proxy={HUB}"),
+              pytest.mark.usefixtures("mended")]
+
+LIMIT_COMMIT_READINGS = 100
+NUMBERS = itertools.count()
+BUSYBOX = Path(shutil.which("busybox")).read_bytes()
+SLEEPS = {"command": ["/busybox", "sleep", "100000"], "stop_grace_period": "0s",
+          "deploy": {"update_config": {"parallelism": 0, "monitor": "100ms"}}}
+BASE = "FROM scratch\nCOPY --chmod=755 busybox /\n"
+
+
+def compose(services, **sections):
+    return json.dumps({"services": services, **sections}, indent=1)
+
+
+def run(script, options=""):
+    return f"RUN {options} {json.dumps(['/busybox', 'sh', '-c', script])}\n"
+
+
+class Stack:
+    """A stack with a repository of its own."""
+
+    def __init__(self, swarm, server):
+        self.swarm, self.server, self.name = swarm, server, f"s{next(NUMBERS)}"
+        swarm.ask("m1", "POST", "/secrets/create",
+                  {"Name": f"git-{self.name}", "Data": base64.b64encode(server.credential.encode()).decode()})
+
+    def push(self, files, *flags):
+        """Commits the files, and follows the branch anew, which polls it at once."""
+        self.commit = self.server.repository.commit(files)
+        return shoal(self.swarm, "stack", "follow", f"--credential=git-{self.name}", *flags, self.name, self.server.url)
+
+    def failure(self, files, *flags):
+        """Returns the error that the swarm has recorded for a commit that must fail."""
+        done = self.push(files, *flags)
+        last = self.state()["Commits"][0]
+        assert done.returncode == 1 and (last["Commit"]["ID"], last["Result"]) == (self.commit, "failed"), done.stderr
+        return last["Message"]
+
+    def state(self):
+        return self.swarm.get("m1", f"/follows?stack={self.name}")[0]
+
+    def spec(self, name):
+        return self.swarm.get("m1", f"/services/{self.name}_{name}?consistent=1")["Spec"]["TaskTemplate"]
+
+    def template(self, name):
+        """Returns what changes whenever the service's tasks are replaced."""
+        return self.spec(name), [t["ID"] for t in self.swarm.tasks("m1", f"{self.name}_{name}", False)]
+
+    def wait_file(self, name, path, content):
+        """Waits until the service's only task has this file, and returns the task's root directory."""
+        def found():
+            tasks = self.swarm.tasks("m1", f"{self.name}_{name}")
+            root = len(tasks) == 1 and Path(f"/proc/{tasks[0]['Status']['ContainerStatus']['PID']}/root")
+            return root and (root / path).read_text() == content and root
+
+        return wait_for(f"{name} has {content} in {path}", found, LONG_S, passing=(OSError,),
+                        show=lambda: self.swarm.tasks("m1", f"{self.name}_{name}", False))
+
+    def tags(self):
+        """Maps the stack's tags on all managers to their image IDs."""
+        return {(node, tag): image["Id"] for node in ("m1", "m2", "m3") for image in self.swarm.get(node, "/images/json")
+                for tag in image["RepoTags"] or () if tag.startswith(f"{self.name}_")}
+
+
+@pytest.fixture
+def stack(swarm, tmp_path):
+    with HttpsServer(GitRepository(tmp_path / "shop.git"), host(swarm, "hub"), HUB) as server:
+        made = Stack(swarm, server)
+        yield made
+        shoal(swarm, "stack", "unfollow", made.name)
+
+
+@pytest.fixture
+def registry(swarm):
+    with contextlib.ExitStack() as ends:
+        yield FakeRegistry(Hub(swarm, ends), PORT)
+
+
+def test_files_come_from_the_commit_and_a_changed_config_is_deployed(swarm, stack, tmp_path):
+    web = service(configs=["site"], secrets=["key"], env_file="web.env",
+                  environment={"FROM_DOT_ENV": "$COLOUR", "PATH_OF_DAEMON": "${PATH:-unset}"})
+    text = compose({"web": web}, include=["../db/compose.yaml"], configs={"site": {"file": "site.conf"}},
+                   secrets={"key": {"file": "key"}})
+    flags = ["--file=deploy/stack.yml"]
+    succeeds(stack.push({  # as editors on Windows save them
+        "deploy/stack.yml": "\ufeff" + text.replace("\n", "\r\n"), "deploy/web.env": "A=é\r\n".encode("utf-16"),
+        "deploy/.env": Link("../production.env"), "production.env": "\ufeffCOLOUR=blue\r\n",
+        "deploy/site.conf": "one", "deploy/key": "hidden-one", "db/base.yml": compose({"base": service()}),
+        "db/compose.yaml": compose({"db": {"extends": {"file": "base.yml", "service": "base"}}})}, *flags))
+    stack.wait_file("web", "site", "one")
+    swarm.wait_running("m1", f"{stack.name}_db", 1, LONG_S)
+    assert sorted(stack.spec("web")["ContainerSpec"]["Env"]) == ["A=é", "FROM_DOT_ENV=blue", "PATH_OF_DAEMON=unset"]
+    before = stack.template("web"), stack.template("db")
+
+    assert "does not change the stack" in succeeds(stack.push({"README": "text"}, *flags)).stdout
+    assert (stack.template("web"), stack.template("db")) == before
+    succeeds(stack.push({"deploy/site.conf": "two", "deploy/key": "hidden-two"}, *flags))
+    assert (stack.wait_file("web", "site", "two") / "run/secrets/key").read_text() == "hidden-two"
+    assert stack.template("db") == before[1]
+
+    succeeds(shoal(swarm, "stack", "export", "-o", tmp_path / "out", stack.name))
+    assert (tmp_path / "out/deploy/site.conf").read_text() == "two"
+    assert "hidden" not in (tmp_path / "out/deploy/key").read_text()
+    succeeds(shoal(swarm, "stack", "rollback", "--detach", "--to=1", stack.name))
+    stack.wait_file("web", "site", "one")
+    succeeds(shoal(swarm, "stack", "deploy", "-c", tmp_path / "out/deploy/stack.yml", stack.name))
+    stack.wait_file("web", "site", "two")
+
+
+def test_no_file_outside_the_checkout_is_read(swarm, stack):
+    outside = swarm.base / "outside"
+    outside.mkdir(exist_ok=True)
+    for name, text in {"file": "A=private", "Dockerfile": "FROM scratch\nCOPY file /", "c.yml": compose({})}.items():
+        (outside / name).write_text(text)
+    assert swarm.inside(swarm.leader(), "cat", str(outside / "file")) == "A=private"
+    climb = "../" * 20 + str(outside)[1:]
+    stack.server.repository.commit({"absolute": Link(str(outside)), "relative": Link(climb), "file": "A=1",
+                                    "Dockerfile": "FROM scratch\nCOPY --from=more file /",
+                                    "linked/Dockerfile": Link(str(outside / "Dockerfile")),
+                                    "copies/Dockerfile": "FROM scratch\nCOPY link /",
+                                    "copies/link": Link(str(outside / "file"))})
+
+    places = [str(outside), climb, "absolute", "relative"]
+    message = stack.failure({"compose.yaml": compose(
+        {f"s{n}": service(env_file=f"{place}/file") for n, place in enumerate(places)},
+        configs={f"c{n}": {"file": f"{place}/file"} for n, place in enumerate(places)})})
+    assert message.startswith("compose.yaml:") and message.count("it is outside the repository") == 2 * len(places)
+    assert "outside the repository" in stack.failure({"compose.yaml": compose({}, include=["absolute/c.yml"])})
+    assert "outside the repository" in stack.failure({"README": "a"}, "--file=relative/c.yml")
+    for build, why in [({"context": "absolute", "dockerfile_inline": "FROM scratch\nCOPY file /"}, "out of the repo"),
+                       ({"additional_contexts": {"more": "relative"}}, "out of the repository"),
+                       ({"secrets": ["s"]}, "outside the repository"),
+                       ({"dockerfile": "absolute/Dockerfile"}, "failed to read dockerfile"),
+                       ("linked", "failed to read dockerfile"), ("copies", "not found"),
+                       (f"file://{outside}/Dockerfile", "cannot build the service web")]:
+        secrets = {"s": {"file": "absolute/file"}} if "secrets" in build else {}
+        assert why in stack.failure({"compose.yaml": compose({"web": {"build": build}}, secrets=secrets)}, "--build")
+    assert swarm.get("m1", "/services") == [] and not stack.tags()
+
+
+def test_too_many_or_too_large_files_fail_the_commit(stack):
+    names = [f"{n}.yml" for n in range(LIMIT_COMMIT_READINGS)]
+    files = {**dict.fromkeys(names, "{}"), "compose.yaml": compose({"web": service()}, include=names)}
+    assert "merge some" in stack.failure(files)
+    configs = {name: {"file": name} for name in "ab"}
+    assert "split the stack" in stack.failure({**dict.fromkeys(configs, "x" * (3 << 20)),
+                                               "compose.yaml": compose({"web": service()}, configs=configs)})
+
+
+def test_a_changed_context_is_built_and_only_its_services_roll(swarm, stack):
+    name = stack.name
+    services = {
+        "web": {"build": "web", **SLEEPS}, "worker": {"image": f"{name}_web", **SLEEPS},
+        "base": {"build": {"dockerfile_inline": BASE, "context": "web"}, "deploy": {"replicas": 0}},
+        "api": {**SLEEPS, "build": {
+            "additional_contexts": {"base": "service:base", "docs": "docs"}, "args": ["V=api"], "secrets": ["token"],
+            "dockerfile": "docker/api", "network": "none", "extra_hosts": ["db=10.0.0.9", "gate=host-gateway"]}}}
+    succeeds(stack.push({
+        "docker-compose.yml": compose(services, secrets={"token": {"file": "token"}}), "token": "hidden",
+        "web/busybox": BUSYBOX, "web/version": "one", "web/script": Executable("true"), "web/ignored": "",
+        "web/Dockerfile": BASE + "COPY . /app\n", "web/.dockerignore": "ignored\r\n", "docs/page": "text",
+        "docker/api": "FROM base\nARG V\nCOPY --from=docs page /\n" + run(
+            "/busybox grep -q hidden /run/secrets/token && /busybox grep -q 10.0.0.9 /etc/hosts && "
+            "/busybox grep -q '[0-9].gate' /etc/hosts && echo -n $V >/version", "--mount=type=secret,id=token")},
+        "--build"))
+    root = stack.wait_file("web", "app/version", "one")
+    assert {f.name: (f.stat().st_uid, f.stat().st_mode & 0o777) for f in (root / "app").glob("[isv]*")} == {
+        "script": (0, 0o755), "version": (0, 0o644)}
+    assert (stack.wait_file("api", "version", "api") / "page").read_text() == "text"
+    stack.wait_file("worker", "app/version", "one")
+    web, api = stack.template("web"), stack.template("api")
+
+    assert "does not change the stack" in succeeds(stack.push({"README": "a", "web/ignored": "b"}, "--build")).stdout
+    assert (stack.template("web"), stack.template("api")) == (web, api)
+    succeeds(stack.push({"web/version": "two"}, "--build"))
+    stack.wait_file("web", "app/version", "two")
+    stack.wait_file("worker", "app/version", "two")
+    assert stack.template("api") == api
+    succeeds(shoal(swarm, "stack", "rollback", "--detach", "--to=1", name))
+    stack.wait_file("web", "app/version", "one")
+
+
+def test_the_commit_is_a_variable_and_its_context_lacks_the_git_directory(swarm, stack):
+    web = {"image": stack.name + "_web:${SHOAL_GIT_COMMIT}", "build": {"args": ["SHOAL_GIT_COMMIT"]}, **SLEEPS}
+    succeeds(stack.push({
+        "compose.yaml": compose({"web": web}), "busybox": BUSYBOX, ".env": "SHOAL_GIT_COMMIT=local",
+        "dockerfile": BASE + "COPY . /app\nARG SHOAL_GIT_COMMIT\n" + run("echo -n $SHOAL_GIT_COMMIT >/id")}, "--build"))
+    root = stack.wait_file("web", "id", stack.commit)
+    assert sorted(os.listdir(root / "app")) == [".env", "busybox", "compose.yaml", "dockerfile"]
+    assert stack.spec("web")["ContainerSpec"]["Image"] == f"{stack.name}_web:{stack.commit}"
+    source = json.loads(succeeds(shoal(swarm, "stack", "export", "--format=json", stack.name)).stdout)
+    assert source["Variables"] == {"SHOAL_GIT_COMMIT": stack.commit}
+
+
+def test_a_failed_build_or_a_refused_request_moves_no_tag(stack):
+    services = {"a": {"build": ".", **SLEEPS}, "b": {"build": {"dockerfile": "second"}, "deploy": {"replicas": 0}}}
+    succeeds(stack.push({"compose.yaml": compose(services), "busybox": BUSYBOX, "version": "one", "second": BASE,
+                         "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+    stack.wait_file("a", "version", "one")
+    before = stack.tags(), stack.template("a")
+    assert len(before[0]) == 2
+
+    message = stack.failure({"version": "two", "second": BASE + run("/busybox seq 5000; exit 3")}, "--build")
+    assert message.startswith("cannot build the service b: second:3: ") and "exit code: 3" in message
+    assert "] RUN " in message and message.endswith("\n4999\n5000")
+    assert (stack.tags(), stack.template("a")) == before
+    assert "second:2: " in stack.failure({"second": "FROM scratch\nCOPPY a b\n"}, "--build")
+    refused = compose({**services, "c": service(secrets=["gone"])}, secrets={"gone": {"external": True}})
+    message = stack.failure({"second": BASE, "compose.yaml": refused}, "--build")
+    assert message.startswith("compose.yaml:") and "secret not found: gone" in message
+    assert (stack.tags(), stack.template("a")) == before
+    succeeds(stack.push({"compose.yaml": compose(services)}, "--build"))
+    stack.wait_file("a", "version", "two")
+
+
+def test_a_build_is_retried_while_the_registry_fails(stack, registry):
+    base = Image()
+    base.push(registry, with_config=True)
+    registry.rules.append(lambda request, kind, name: request.answer(503) or True)
+    done = stack.push({"compose.yaml": compose({"web": {"build": ".", **SLEEPS}}), "version": "one",
+                       "Dockerfile": f"FROM {base.name}\nCOPY version /\n"}, "--build")
+    assert "keep trying" in done.stderr and stack.state()["Commits"] == []
+    registry.forget()
+    stack.wait_file("web", "version", "one")
+
+
+def test_a_service_keeps_its_digest_until_a_commit_changes_its_image(stack, registry):
+    first = Image()
+    pinned = first.push(registry)
+    succeeds(stack.push({"compose.yaml": compose({"web": {"image": first.name, "deploy": {"replicas": 0}}})}))
+    assert stack.spec("web")["ContainerSpec"]["Image"] == pinned
+    Image(first.name).push(registry)
+    registry.forget()
+    assert "does not change the stack" in succeeds(stack.push({"README": "a"})).stdout
+    assert stack.spec("web")["ContainerSpec"]["Image"] == pinned and not registry.asked
+
+
+def test_a_service_keeps_its_registry_credentials(swarm, stack, registry):
+    login = base64.b64encode(b"user:password").decode()
+    first, second = Image(), Image()
+    first.push(registry), second.push(registry)
+    registry.rules.append(lambda request, kind, name: request.headers["Authorization"] != f"Basic {login}" and (
+        request.answer(401, WWW_Authenticate='Basic realm="x"') or True))
+    auth = base64.urlsafe_b64encode(json.dumps({"username": "user", "password": "password"}).encode()).decode()
+    swarm.ask("m1", "PUT", f"/stacks/{stack.name}", {
+        "Files": {"compose.yaml": compose({"web": {"image": first.name, **SLEEPS}})},
+        "RegistryAuth": {f"{HUB}:{PORT}": auth}})
+    first.assert_runs(swarm, f"{stack.name}_web", 1)
+    succeeds(stack.push({"compose.yaml": compose({"web": {"image": second.name, **SLEEPS}})}))
+
+    def runs():
+        tasks = swarm.tasks("m1", f"{stack.name}_web")
+        return len(tasks) == 1 and tasks[0]["Spec"]["ContainerSpec"]["Image"].startswith(second.name)
+
+    wait_for("the second image runs", runs, LONG_S, show=lambda: swarm.tasks("m1", f"{stack.name}_web", False))
+    second.assert_runs(swarm, f"{stack.name}_web", 1)
+
+
+def test_a_build_ends_with_the_leadership_the_daemon_and_the_following(swarm, stack):
+    seconds = str(10 ** 8 + os.getpid())
+
+    def steps():
+        found = set()
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if (process / "cmdline").read_bytes() == f"/busybox\0sleep\0{seconds}\0".encode():
+                    found.add(process.name)
+        return found
+
+    def next_step(old):
+        return wait_for("only a new step runs", lambda: (now := steps()) and not now & old and now, LONG_S)
+
+    succeeds(stack.push({"compose.yaml": compose({"web": {"build": "."}, "db": {"image": IMAGE}}), "busybox": BUSYBOX,
+                         "Dockerfile": BASE + f'RUN ["/busybox", "sleep", "{seconds}"]\n'}, "--build", "--detach"))
+    step, leader = next_step(set()), swarm.leader()
+    with paused(swarm.daemon(leader)):
+        wait_for("the next leader builds too", lambda: steps() - step, LONG_S)
+    step, leader = next_step(step), swarm.leader()
+    swarm.tool("stop", leader)
+    swarm.tool("start", leader)
+    next_step(step)
+    wait_for("m1 responds", lambda: stack.state()["Commits"] == [], LONG_S)
+    succeeds(shoal(swarm, "stack", "unfollow", stack.name))
+    wait_for("no step runs", lambda: not steps(), LONG_S)
+    assert swarm.get("m1", "/services") == [] and not stack.tags()
