@@ -79,7 +79,8 @@ class Stack:
 
     def tags(self):
         """Maps the stack's tags on all managers to their image IDs."""
-        return {(node, tag): image["Id"] for node in ("m1", "m2", "m3") for image in self.swarm.get(node, "/images/json")
+        return {(node, tag): image["Id"] for node in ("m1", "m2", "m3")
+                for image in self.swarm.get(node, "/images/json")
                 for tag in image["RepoTags"] or () if tag.startswith(f"{self.name}_")}
 
 

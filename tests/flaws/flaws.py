@@ -18,7 +18,7 @@ FOLLOW = [
 ]
 # So do those of a layer that is unpacked.
 UNPACK = [
-    Edit("base/fs/below.c", "RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS | resolve", "0 & resolve"),
+    Edit("base/fs/below.c", "RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS | resolve", "0 & resolve"),
     Edit("base/fs/below.c", "flags | O_NOFOLLOW", "flags"),
 ]
 
