@@ -14,7 +14,7 @@ from fakeregistry import FakeRegistry
 from faultlib import paused
 from gitlib import Executable, GitRepository, HttpsServer, Link
 from swarmimages import HUB, LONG_S, PORT, Hub, Image
-from swarmlib import IMAGE
+from swarmlib import IMAGE, Refused
 from trafficlib import host
 from waiting import wait_for
 
@@ -74,7 +74,7 @@ class Stack:
             root = len(tasks) == 1 and Path(f"/proc/{tasks[0]['Status']['ContainerStatus']['PID']}/root")
             return root and (root / path).read_text() == content and root
 
-        return wait_for(f"{name} has {content} in {path}", found, LONG_S, passing=(OSError,),
+        return wait_for(f"{name} has {content} in {path}", found, LONG_S, passing=(OSError, Refused),
                         show=lambda: self.swarm.tasks("m1", f"{self.name}_{name}", False))
 
     def tags(self):
@@ -123,10 +123,11 @@ def test_files_come_from_the_commit_and_a_changed_config_is_deployed(swarm, stac
     succeeds(shoal(swarm, "stack", "export", "-o", tmp_path / "out", stack.name))
     assert (tmp_path / "out/deploy/site.conf").read_text() == "two"
     assert "hidden" not in (tmp_path / "out/deploy/key").read_text()
+    exported = stack.spec("web"), stack.spec("db")
+    succeeds(shoal(swarm, "stack", "deploy", "-c", tmp_path / "out/deploy/stack.yml", stack.name))
+    assert (stack.spec("web"), stack.spec("db")) == exported
     succeeds(shoal(swarm, "stack", "rollback", "--detach", "--to=1", stack.name))
     stack.wait_file("web", "site", "one")
-    succeeds(shoal(swarm, "stack", "deploy", "-c", tmp_path / "out/deploy/stack.yml", stack.name))
-    stack.wait_file("web", "site", "two")
 
 
 def test_no_file_outside_the_checkout_is_read(swarm, stack):

@@ -11,7 +11,7 @@
  * Covers: cli/container/container_ports.c cli/container/container_devices.c
  * Covers: cli/container/container_networks.c cli/service/service_flags.c
  * Covers: cli/service/service_lists.c cli/build/spec.c:*_parse cli/build/spec_outputs.c
- * Covers: cli/build/display.c:*_parse
+ * Covers: cli/build/display.c:*_parse model/buildkit/attrs.c:*_parse
  * Dictionary: model/service/service_settings.h cli/program/commands_engine.c
  * Options: -max_len=1024
  */

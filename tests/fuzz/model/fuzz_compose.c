@@ -14,7 +14,7 @@
  * Covers: model/compose/service_caps.c model/compose/service_depends.c
  * Covers: model/compose/service_deploy.c model/compose/service_local.c
  * Covers: model/compose/service_mounts.c model/compose/service_ports.c
- * Covers: model/compose/checkout_build.c model/buildkit/attrs.c
+ * Covers: model/compose/checkout_build.c
  */
 #include <assert.h>
 #include <errno.h>
