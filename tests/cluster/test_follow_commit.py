@@ -99,8 +99,7 @@ def registry(swarm):
 
 
 def test_files_come_from_the_commit_and_a_changed_config_is_deployed(swarm, stack, tmp_path):
-    web = service(configs=["site"], secrets=["key"], env_file="web.env",
-                  environment={"FROM_DOT_ENV": "$COLOUR", "PATH_OF_DAEMON": "${PATH:-unset}"})
+    web = service(configs=["site"], secrets=["key"], env_file="web.env", environment={"FROM_DOT_ENV": "$COLOUR"})
     text = compose({"web": web}, include=["../db/compose.yaml"], configs={"site": {"file": "site.conf"}},
                    secrets={"key": {"file": "key"}})
     flags = ["--file=deploy/stack.yml"]
@@ -111,7 +110,7 @@ def test_files_come_from_the_commit_and_a_changed_config_is_deployed(swarm, stac
         "db/compose.yaml": compose({"db": {"extends": {"file": "base.yml", "service": "base"}}})}, *flags))
     stack.wait_file("web", "site", "one")
     swarm.wait_running("m1", f"{stack.name}_db", 1, LONG_S)
-    assert sorted(stack.spec("web")["ContainerSpec"]["Env"]) == ["A=é", "FROM_DOT_ENV=blue", "PATH_OF_DAEMON=unset"]
+    assert sorted(stack.spec("web")["ContainerSpec"]["Env"]) == ["A=é", "FROM_DOT_ENV=blue"]
     before = stack.template("web"), stack.template("db")
 
     assert "does not change the stack" in succeeds(stack.push({"README": "text"}, *flags)).stdout
@@ -204,13 +203,15 @@ def test_a_changed_context_is_built_and_only_its_services_roll(swarm, stack):
 
 
 def test_the_commit_is_a_variable_and_its_context_lacks_the_git_directory(swarm, stack):
-    web = {"image": stack.name + "_web:${SHOAL_GIT_COMMIT}", "build": {"args": ["SHOAL_GIT_COMMIT"]}, **SLEEPS}
+    web = {"image": stack.name + "_web:${SHOAL_GIT_COMMIT}", "build": {"args": ["SHOAL_GIT_COMMIT"]}, **SLEEPS,
+           "environment": {"OF_THE_DAEMON": "${PATH:-unset}"}}
     succeeds(stack.push({
         "compose.yaml": compose({"web": web}), "busybox": BUSYBOX, ".env": "SHOAL_GIT_COMMIT=local",
         "dockerfile": BASE + "COPY . /app\nARG SHOAL_GIT_COMMIT\n" + run("echo -n $SHOAL_GIT_COMMIT >/id")}, "--build"))
     root = stack.wait_file("web", "id", stack.commit)
     assert sorted(os.listdir(root / "app")) == [".env", "busybox", "compose.yaml", "dockerfile"]
     assert stack.spec("web")["ContainerSpec"]["Image"] == f"{stack.name}_web:{stack.commit}"
+    assert stack.spec("web")["ContainerSpec"]["Env"] == ["OF_THE_DAEMON=unset"]
     source = json.loads(succeeds(shoal(swarm, "stack", "export", "--format=json", stack.name)).stdout)
     assert source["Variables"] == {"SHOAL_GIT_COMMIT": stack.commit}
 
@@ -221,7 +222,7 @@ def test_a_failed_build_or_a_refused_request_moves_no_tag(stack):
                          "Dockerfile": BASE + "COPY version /\n"}, "--build"))
     stack.wait_file("a", "version", "one")
     before = stack.tags(), stack.template("a")
-    assert len(before[0]) == 2
+    assert {tag for _, tag in before[0]} == {f"{stack.name}_{name}:latest" for name in services}
 
     message = stack.failure({"version": "two", "second": BASE + run("/busybox seq 5000; exit 3")}, "--build")
     assert message.startswith("cannot build the service b: second:3: ") and "exit code: 3" in message
