@@ -20,6 +20,7 @@
 #include "base/limits/compose.h"
 #include "base/log.h"
 #include "model/swarm/stack_follow.h"
+#include "model/value/labels.h"
 
 #define COMMIT_VARIABLE "SHOAL_GIT_COMMIT"
 
@@ -220,10 +221,21 @@ static void images_resolved(struct stack_change *c, const struct err *e)
 	}
 }
 
+/* Even the first version has the label, so that a rollback to it can restore the content. */
+static void rotation_default(struct compose_blob *b)
+{
+	if (!strmap_get(&b->labels, ROTATE_LABEL))
+		strmap_set(&b->labels, ROTATE_LABEL, "true");
+}
+
 static void images_resolve(struct commit_deploy *d)
 {
 	struct stack_change *c = &d->change;
 
+	LIST_EACH (secret, &c->reading.secrets)
+		rotation_default(secret);
+	LIST_EACH (config, &c->reading.configs)
+		rotation_default(config);
 	stack_request_fill(c, manager_store(d->manager));
 	STRS_EACH (image, &c->reading.built_images)
 		strmap_set(&c->images.pinned, image, image);
@@ -347,12 +359,10 @@ struct commit_deploy *commit_deploy_start(const struct commit_order *order, comm
 				  .credential = order->credential};
 	struct commit_deploy *d = xcalloc(1, sizeof *d);
 
-	/* A commit changes the content of configs, and leaves the images that it does not change.
-	 */
+	/* A tag that has moved is no part of the commit, so it is not resolved again. */
 	d->change = (struct stack_change){
 		.engine = order->engine,
 		.token = token ? (const struct access_token *)object_ref(token) : NULL,
-		.rotate = true,
 		.resolve = STACK_RESOLVE_CHANGED,
 		.resolved = images_resolved};
 	table_copy(&stack_request_table, &d->change.request, order->request);
