@@ -23,6 +23,7 @@
 #include "agent/image/pulls.h"
 #include "agent/mover/mover.h"
 #include "agent/network/network.h"
+#include "agent/network/network_exposure.h"
 #include "agent/network/overlay/target_ports.h"
 #include "agent/probe/probe.h"
 #include "agent/proxy/proxy.h"
@@ -352,6 +353,7 @@ void engine_info(struct engine *engine, struct engine_info *ret)
 				    .id = engine->id,
 				    .labels = &engine->labels,
 				    .warnings = &engine->warnings,
+				    .bypassed = network_bypassed(engine),
 				    .volume_drivers = engine_volume_drivers(engine),
 				    .generic = engine->config.generic};
 	containers_count(engine, ret);

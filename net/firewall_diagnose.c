@@ -10,6 +10,7 @@
 
 #include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "net/firewall/bypassed.h"
 #include "net/firewall/listing.h"
 #include "net/firewall/verdict.h"
 #include "net/inspect.h"
@@ -246,6 +247,7 @@ int net_firewall_examine(const struct net_host *h, struct net_diagnosis *d, stru
 	s.rules = rules;
 	if (rc == 0)
 		ruleset_survey(&s);
+	d->bypassed = net_bypassed_nftables(rules);
 	json_decref(rules);
 	fd_close_at(&s.nl);
 	return rc < 0 ? err_wrap(e, "cannot read the host's firewall rules") : 0;
@@ -266,5 +268,5 @@ int net_firewall_diagnose(const struct net_host *h, const struct net_bridge *bri
 	}
 	strs_done(&d.drops);
 	strs_done(&d.may_drop);
-	return rc;
+	return rc < 0 ? rc : (int)d.bypassed;
 }

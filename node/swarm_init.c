@@ -15,6 +15,7 @@
 #include "manager/ca/rotate.h"
 #include "model/allocation/default_pools.h"
 #include "model/value/token.h"
+#include "model/wire/publish_on.h"
 #include "node/swarm_address.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_cert.h"
@@ -45,7 +46,7 @@ static int init_check(const struct swarm *s, const struct swarm_init *r, struct 
 			       r->data_path_port);
 	if (default_pools_check(&r->default_addr_pool, (uint32_t)r->subnet_size, e) < 0)
 		return -EINVAL;
-	return cluster_spec_check(&r->spec, e);
+	return publish_default_check(&r->spec, e) < 0 ? -EINVAL : cluster_spec_check(&r->spec, e);
 }
 
 /* Creates the CA, the join tokens, and this node's key and certificate. */
@@ -81,6 +82,8 @@ static struct cluster *cluster_create(const struct swarm_init *r)
 		random_bytes(c->unlock_key.p, UNLOCK_KEY_LEN);
 		c->feature_level = FEATURE_KEY_ROTATION;
 	}
+	if (publish_default(&c->spec))
+		c->feature_level = FEATURE_PUBLISH_ON;
 	return c;
 }
 

@@ -9,7 +9,9 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/revive.h"
+#include "model/wire/publish_on.h"
 #include "node/swarm_address.h"
 #include "node/swarm_agent.h"
 #include "node/swarm_clone.h"
@@ -448,6 +450,8 @@ static const char *changing_flag(const struct swarm *s, const struct swarm_init 
 			 (now.orchestration.progress_deadline ? *now.orchestration.progress_deadline
 							      : 0))
 		flag = "--progress-deadline";
+	else if (want->service_defaults && !str_same(publish_default(want), publish_default(&now)))
+		flag = "--default-publish-on";
 	else if (want->dispatcher.heartbeat_period &&
 		 want->dispatcher.heartbeat_period != now.dispatcher.heartbeat_period)
 		flag = "--dispatcher-heartbeat";

@@ -194,6 +194,11 @@ def shoald_with_haproxy(origin, programs, directory):
     return directory / "bin/shoald"
 
 
+def ufw_root():
+    """Returns a directory with the files of Debian's ufw. Installing the package would change this machine's /etc."""
+    return _cached("debian-ufw", lambda directory: _unpack_debian_13(directory, ["ufw"]))
+
+
 def traefik():
     return conda_program("traefik", "traefik")
 

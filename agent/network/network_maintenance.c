@@ -1,18 +1,23 @@
 /*
  * Maintains the host's settings that follow the operator's changes: the forward guard
- * (net/bridge/forwarding.h) and the limits of the neighbour tables (net/kernel/capacity.h).
+ * (net/bridge/forwarding.h) and the limits of the neighbour tables (net/kernel/capacity.h). It also
+ * polls iptables-legacy, whose changes the kernel does not report.
  */
 #include <string.h>
 
 #include "agent/network/networks.h"
+#include "agent/network/overlay/mesh.h"
 #include "agent/network/state/network_op.h"
+#include "base/limits/network/exposure.h"
 #include "base/log.h"
+#include "net/firewall/bypassed.h"
 #include "net/kernel/capacity.h"
 #include "net/kernel/netns.h"
 
 struct maintenance_op {
 	struct net_op op;
-	bool rules_changed;
+	bool rules_changed, polls_legacy;
+	unsigned legacy;
 	struct strs warnings;
 };
 
@@ -29,6 +34,8 @@ static void maintenance_run(struct net_op *op)
 	struct maintenance_op *u = container_of(op, struct maintenance_op, op);
 	auto_visit visit = NETNS_VISIT_INIT;
 
+	if (u->polls_legacy)
+		u->legacy = net_bypassed_legacy(op->host.netns_fd);
 	op->job.status = netns_enter(&visit, op->host.netns_fd, &op->job.err);
 	if (op->job.status < 0)
 		return;
@@ -53,12 +60,35 @@ static void maintenance_end(struct net_op *op)
 			log_warn("networks: %s", text + strlen("WARNING: "));
 	strs_done(&k->warnings);
 	k->warnings = u->warnings;
+	if (u->polls_legacy)
+		k->legacy = u->legacy;
 	k->running = false;
 	free(u);
 	if (k->forward.fd >= 0 && !nets->closing)
 		(void)uv_poll_start(&k->poll, UV_READABLE, on_sysctl_written);
 	if (k->again)
 		network_maintain(nets, false);
+}
+
+static bool publishes_ports(const struct networks *nets)
+{
+	for (const struct net_sandbox *s = nets->sandboxes; s; s = s->hh.next)
+		if (s->ports.n)
+			return true;
+	return mesh_network(nets)->up;
+}
+
+/* A host that has not used iptables-legacy so far is polled rarely, and only if it matters. */
+static bool legacy_poll_is_due(struct networks *nets)
+{
+	struct maintenance *k = &nets->maintenance;
+
+	if (k->legacy & NET_LEGACY_IN_USE)
+		return true;
+	if (uv_now(nets->loop) - k->legacy_ms < LIMIT_LEGACY_POLL_MS)
+		return false;
+	k->legacy_ms = uv_now(nets->loop);
+	return publishes_ports(nets);
 }
 
 void network_maintain(struct networks *nets, bool rules_changed)
@@ -73,6 +103,7 @@ void network_maintain(struct networks *nets, bool rules_changed)
 	u = xcalloc(1, sizeof *u);
 	u->op = (struct net_op){.run = maintenance_run, .end = maintenance_end};
 	u->rules_changed = k->rules_changed;
+	u->polls_legacy = legacy_poll_is_due(nets);
 	k->rules_changed = false;
 	k->running = true;
 	net_op_start(nets, NULL, &u->op);

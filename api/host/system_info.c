@@ -138,7 +138,7 @@ struct info_view {
 		*version;
 	int64_t n_cpu, memory;
 	struct registry_config registry;
-	char *runtimes, *runtime, *init, *commit, *index, *firewall;
+	char *runtimes, *runtime, *init, *commit, *index, *firewall, *bypassed;
 	bool debug;
 	struct info_swarm swarm;
 };
@@ -189,6 +189,7 @@ static const struct field info_view_fields[] = {
 	FIELD_BOOL(T, 0, no, "ExperimentalBuild", 0),
 	FIELD_STR(T, 0, version, "ServerVersion", 0),
 	FIELD_RAW(T, 0, firewall, "FirewallBackend", FIELD_OMIT),
+	FIELD_STR(T, 0, bypassed, "BypassedFirewall", FIELD_OMIT),
 	FIELD_RAW(T, 0, runtimes, "Runtimes", 0),
 	FIELD_STR(T, 0, runtime, "DefaultRuntime", 0),
 	FIELD_OBJ(T, 0, swarm, "Swarm", 0, info_swarm),
@@ -408,6 +409,7 @@ static void info_reply(void *arg, const struct strs *devices)
 			   engine_file_system_name(i.data_root));
 	v.driver_status = driver;
 	v.firewall = r->minor >= 49 ? (char *)"{\"Driver\":\"nftables\"}" : NULL;
+	v.bypassed = (char *)i.bypassed;
 	v.time = now;
 	v.os = os ? os : (char *)"Linux";
 	v.os_version = os_version;

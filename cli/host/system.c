@@ -133,6 +133,9 @@ static void info_swarm(struct cli *c, const json_t *s)
 			      view_number(s, "Nodes"));
 	if (view_at(s, "Cluster.Spec")) {
 		info_deadline(c, view_number(s, "Cluster.Spec.Orchestration.ProgressDeadline"));
+		if (view_at(s, "Cluster.Spec.ServiceDefaults.PublishOn"))
+			(void)fprintf(c->out, "  Default Publish On: %s\n",
+				      view_text(s, "Cluster.Spec.ServiceDefaults.PublishOn"));
 		info_keys(c, view_at(s, "Cluster"));
 	}
 	(void)fprintf(c->out, "  Node Address: %s\n", view_text(s, "NodeAddr"));

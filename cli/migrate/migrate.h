@@ -125,6 +125,7 @@ int journal_write(struct migration *m, struct err *e);
 #define REPORT_FORMAT __attribute__((format(printf, 2, 3)))
 void report_step(struct migration *m, const char *format, ...) REPORT_FORMAT;
 void report_differs(struct migration *m, const char *format, ...) REPORT_FORMAT;
+void report_warning(struct migration *m, const char *format, ...) REPORT_FORMAT;
 void report_refused(struct migration *m, const char *format, ...) REPORT_FORMAT;
 
 /* The progress of one copy: a line that is redrawn on a terminal, and repeated elsewhere. */
@@ -154,6 +155,7 @@ json_int_t volume_size(const struct host *h, const char *name);
 
 /* check*.c: these report findings. They fail only if a daemon cannot be asked. */
 void check_sockets(struct migration *m);
+void check_exposure(struct migration *m, const struct move *v);
 int check_swarm(struct migration *m, struct err *e);
 int check_services(struct migration *m, struct err *e);
 int check_storage(struct migration *m, struct err *e);

@@ -45,6 +45,15 @@ void report_differs(struct migration *m, const char *format, ...)
 	va_end(args);
 }
 
+void report_warning(struct migration *m, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	(void)report_line(m, "warning: ", true, format, args);
+	va_end(args);
+}
+
 void report_refused(struct migration *m, const char *format, ...)
 {
 	va_list args;

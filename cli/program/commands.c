@@ -53,6 +53,8 @@ static const struct flag task_flags[] = {TASK_FLAGS};
 #define SWARM_FLAGS \
 	CA_FLAGS, \
 	{"autolock", 0, FLAG_BOOL, "Require an unlock key to start a stopped manager"}, \
+	{"default-publish-on", 0, FLAG_STRING, \
+	 "Default node addresses for the routing mesh's ports (\"\" = all)"}, \
 	{"dispatcher-heartbeat", 0, FLAG_DURATION, "Dispatcher heartbeat period (default 5s)"}, \
 	{"max-snapshots", 0, FLAG_UINT, "Stored for compatibility with Docker; has no effect"}, \
 	{"progress-deadline", 0, FLAG_DURATION, \

@@ -150,6 +150,22 @@ static int init_unlock_key(struct cli *c, const struct flags *f, struct err *e)
 		       : 0;
 }
 
+/* A daemon of an earlier release drops the field, which would leave the ports open. */
+static int publish_default_confirm(struct cli *c, const struct flags *f, struct err *e)
+{
+	json_auto_t *swarm = NULL;
+
+	if (!str_is_set(flag_text(f, "default-publish-on")))
+		return 0;
+	if (swarm_read(c, &swarm, e) < 0)
+		return e->code;
+	if (view_at(swarm, "Spec.ServiceDefaults.PublishOn"))
+		return 0;
+	return err_set(e, -ENOSYS,
+		       "the daemon has ignored --default-publish-on: upgrade all nodes, and set it "
+		       "with `shoal swarm update`");
+}
+
 int cli_swarm_init(struct cli *c, const struct flags *f)
 {
 	json_auto_t *spec = json_object();
@@ -177,7 +193,9 @@ int cli_swarm_init(struct cli *c, const struct flags *f)
 	(void)fprintf(c->out,
 		      "To add a manager to this swarm, run 'shoal swarm join-token manager' "
 		      "and follow the instructions.\n\n");
-	return init_unlock_key(c, f, &e) < 0 ? cli_fail(c, &e) : 0;
+	if (init_unlock_key(c, f, &e) < 0 || publish_default_confirm(c, f, &e) < 0)
+		return cli_fail(c, &e);
+	return 0;
 }
 
 int cli_swarm_join(struct cli *c, const struct flags *f)
@@ -250,7 +268,7 @@ int cli_swarm_update(struct cli *c, const struct flags *f)
 	(void)fprintf(c->out, "Swarm updated.\n");
 	if (!was_on && swarm_autolocks(swarm) && unlock_key_print(c, false, &e) < 0)
 		return cli_fail(c, &e);
-	return 0;
+	return publish_default_confirm(c, f, &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 int cli_swarm_join_token(struct cli *c, const struct flags *f)

@@ -124,6 +124,9 @@ int swarm_spec_apply(const struct flags *f, json_t *spec, const char *root, stru
 	spec_number_set(spec, "Dispatcher", "HeartbeatPeriod", f, "dispatcher-heartbeat");
 	spec_number_set(spec, "Raft", "SnapshotInterval", f, "snapshot-interval");
 	spec_number_set(spec, "Raft", "KeepOldSnapshots", f, "max-snapshots");
+	if (flag_is_set(f, "default-publish-on"))
+		swarm_spec_set(spec, "ServiceDefaults", "PublishOn",
+			       json_string(flag_text(f, "default-publish-on")));
 	if (flag_is_set(f, "autolock"))
 		swarm_spec_set(spec, "EncryptionConfig", "AutoLockManagers",
 			       json_boolean(flag_true(f, "autolock")));

@@ -10,6 +10,7 @@
 #include "manager/rules/node_level.h"
 #include "manager/control/control_autolock.h"
 #include "model/swarm/task_defaults.h"
+#include "model/wire/publish_on.h"
 
 static int control_cluster_spec_check(const struct cluster *old, const struct cluster_spec *s,
 				      struct err *e)
@@ -125,6 +126,27 @@ static int progress_deadline_check(const struct control *c, struct cluster *clus
 	return control_feature_need(&raising, FEATURE_DEPLOYMENTS, "the progress deadline", e);
 }
 
+/*
+ * Each manager applies the default to what it sends its agents, so all of them must know it. An
+ * older worker would close the other ports of a service whose label names some.
+ */
+static int publish_default_update(const struct control *c, struct cluster *cluster, struct err *e)
+{
+	const char *now = publish_default(&cluster->spec);
+	struct control raising = *c;
+
+	if (!now)
+		table_free(&service_defaults_table, TAKE_PTR(cluster->spec.service_defaults));
+	if (publish_default_check(&cluster->spec, e) < 0)
+		return -EINVAL;
+	if (!now || publish_default(&store_cluster(c->view)->spec))
+		return 0;
+	if (nodes_level_check(c->view, FEATURE_PUBLISH_ON, PUBLISH_DEFAULT_FEATURE, e) < 0)
+		return -EINVAL;
+	raising.raised = cluster;
+	return control_feature_need(&raising, FEATURE_PUBLISH_ON, PUBLISH_DEFAULT_FEATURE, e);
+}
+
 int control_cluster_update(struct control *c, const struct control_request *r, struct err *e)
 {
 	const struct cluster *old = store_cluster(c->view);
@@ -146,6 +168,8 @@ int control_cluster_update(struct control *c, const struct control_request *r, s
 		rc = cluster_ca_update(c, r, cluster, e);
 	if (rc == 0)
 		rc = progress_deadline_check(c, cluster, e);
+	if (rc == 0)
+		rc = publish_default_update(c, cluster, e);
 	if (rc == 0)
 		rc = control_autolock_update(c, r, cluster, e);
 	if (rc < 0) {

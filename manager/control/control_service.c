@@ -15,6 +15,7 @@
 #include "manager/control/control_isolation.h"
 #include "manager/control/control_login.h"
 #include "manager/control/control_netpolicy.h"
+#include "manager/control/control_ports.h"
 #include "manager/control/control_protection.h"
 #include "manager/control/control_route.h"
 #include "manager/rules/ingress.h"
@@ -212,38 +213,6 @@ static void internal_route_warn(struct control *c, const struct service_spec *sp
 }
 
 /* A task on the host network needs no published ports. Any that are listed are only reserved. */
-static void ports_warn(struct control *c, const struct service_spec *spec)
-{
-	if (spec->endpoint && spec->endpoint->ports.n && task_spec_on_host(&spec->task))
-		strs_add(&c->answer->warnings,
-			 "Published ports are discarded when using host network mode");
-}
-
-/* An older node cannot read per-port addresses, and keeps all the service's ports closed. */
-static void port_addresses_warn(struct control *c, const struct service_spec *spec)
-{
-	const char *example = NULL;
-	const struct node *n;
-	struct store_walk w;
-	size_t count = 0;
-
-	if (!frontend_addresses_name_ports(&spec->labels))
-		return;
-	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));) {
-		if (!node_mesh_number(n) || n->description.feature_level >= FEATURE_PORT_ADDRESSES)
-			continue;
-		count++;
-		if (!example && access_sees(c->token, c->view, &n->o))
-			example = n->description.hostname;
-	}
-	if (count)
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"all ports of service %s stay closed on %zu older node%s%s%.64s: a port in "
-			"the label " PUBLISH_ON_LABEL " requires Shoal 0.3.0; upgrade every node",
-			spec->name, count, count > 1 ? "s" : "", example ? ", including " : "",
-			str_or_empty(example));
-}
-
 static void depends_warn(struct control *c, const struct service_spec *spec)
 {
 	struct depends d = {0};
@@ -330,8 +299,7 @@ static int spec_prepare(struct control *c, struct service_spec *spec, const char
 	constraints_warn(c, spec);
 	internal_route_warn(c, spec);
 	preferences_warn(c, spec);
-	ports_warn(c, spec);
-	port_addresses_warn(c, spec);
+	control_ports_warn(c, spec);
 	ingress_service_warn(c->view, spec, &c->answer->warnings);
 	depends_warn(c, spec);
 	labels_warn(&spec->labels, LABEL_SCOPE_SERVICE, &c->answer->warnings);

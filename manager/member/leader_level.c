@@ -7,6 +7,7 @@
 #include "manager/rules/node_level.h"
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
+#include "model/wire/publish_on.h"
 #include "model/wire/stack_request.h"
 
 /* A new member of a request needs a line here, unless its operation is as new as it is. */
@@ -15,6 +16,8 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	const int64_t *deadline = r->cluster ? r->cluster->orchestration.progress_deadline : NULL;
 
 	feature_use_add(u, deadline && *deadline, FEATURE_DEPLOYMENTS, "the progress deadline");
+	feature_use_add(u, publish_default(r->cluster), FEATURE_PUBLISH_ON,
+			PUBLISH_DEFAULT_FEATURE);
 	feature_use_add(u, r->ca || r->rotate_unlock_key, FEATURE_KEY_ROTATION,
 			"changing the swarm's CA or unlock key");
 	feature_use_add(u, r->oidc && str_is_set(r->oidc->owner_claim), FEATURE_SELF_SERVICE,

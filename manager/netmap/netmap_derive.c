@@ -14,6 +14,7 @@
 #include "model/value/one_off.h"
 #include "model/value/sysctls.h"
 #include "model/wire/frontend.h"
+#include "model/wire/publish_on.h"
 #include "model/wire/service_policy.h"
 #include "model/wire/tunnel_sources.h"
 
@@ -386,10 +387,16 @@ static void netmap_network_event(struct netmap *m, const struct network *old,
 
 /* Services */
 
+static const char *publish_default_of(const struct cluster *c)
+{
+	return c ? publish_default(&c->spec) : NULL;
+}
+
 static void frontend_renew(struct netmap *m, const char *network, const char *id,
 			   const struct service *s)
 {
-	struct session_frontend *frontend = frontend_of(s, network, m->proxy);
+	struct session_frontend *frontend =
+		frontend_of(s, network, m->proxy, publish_default_of(store_cluster(m->store)));
 	const char *stack = strcmp(network, SESSION_MESH) != 0 ? stack_label_of(s) : NULL;
 
 	if (frontend)
@@ -526,6 +533,19 @@ static void netmap_proxy_event(struct netmap *m)
 	strs_done(&ids);
 }
 
+static void netmap_cluster_event(struct netmap *m, const struct cluster *old,
+				 const struct cluster *cur)
+{
+	const struct service *s;
+	struct store_walk w;
+
+	if (str_same(publish_default_of(old), publish_default_of(cur)))
+		return;
+	for (store_walk_kind(&w, m->store, KIND_SERVICE); (s = store_walk_next(&w));)
+		if (service_in_mesh(s))
+			mesh_frontend_renew(m, s->o.id, s);
+}
+
 void netmap_event(struct netmap *m, const struct object *old, const struct object *cur)
 {
 	const struct object *o = old ? old : cur;
@@ -539,6 +559,8 @@ void netmap_event(struct netmap *m, const struct object *old, const struct objec
 	else if (o->kind == KIND_SERVICE)
 		netmap_service_event(m, o->id, (const struct service *)old,
 				     (const struct service *)cur);
+	else if (o->kind == KIND_CLUSTER)
+		netmap_cluster_event(m, (const struct cluster *)old, (const struct cluster *)cur);
 	else if (o->kind == KIND_PROXY)
 		netmap_proxy_event(m);
 	else if (o->kind == KIND_NETWORK)

@@ -24,6 +24,7 @@
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
 #include "model/value/labels.h"
+#include "model/wire/publish_on.h"
 
 #define REPORT_VISITS 10 /* reporting a problem costs as much as this many visits */
 
@@ -153,6 +154,24 @@ static void ignored_settings_report(struct problem_scan *s, const struct node *n
 	}
 }
 
+/* The feature level keeps older managers out, but one may have been downgraded since. */
+static void ignored_default_report(struct problem_scan *s, const struct node *n)
+{
+	const struct cluster *c = store_cluster(s->view);
+	const struct problem_draft d = {
+		.code = PROBLEM_PORTS_EXPOSED,
+		.critical = true,
+		.object = &n->o,
+		.message = "Its version of Shoal is too old, so the nodes that it serves open the "
+			   "routing mesh's ports on all addresses.",
+		.advice = "Upgrade or demote that manager."};
+
+	if (n->manager && n->description.feature_level < FEATURE_PUBLISH_ON && c &&
+	    publish_default(&c->spec) && !s->query.service)
+		problem_report(&s->sink, &d, "Manager %s ignores the default for " PUBLISH_ON_LABEL,
+			       problem_node_name(s->view, n).text);
+}
+
 /* A node is believed only about its own tasks. */
 static void closed_port_report(struct problem_scan *s, const struct node *n,
 			       const struct closed_port *p)
@@ -204,6 +223,7 @@ static void scan_node(struct problem_scan *s, const struct node *n, const struct
 	tunnel_problems(&s->tunnels, s->view, usage, n, &s->sink);
 	old_node_report(s, n);
 	ignored_settings_report(s, n);
+	ignored_default_report(s, n);
 	if (!e || !e->time_ns || !e->findings)
 		return;
 	if (!s->query.service && !access_is_scoped(s->query.token))

@@ -10,6 +10,7 @@
 #include "model/service/task_features.h"
 #include "model/value/features.h"
 #include "model/wire/frontend.h"
+#include "model/wire/publish_on.h"
 #include "model/wire/service_policy.h"
 
 #define OLD_NODES_NAMED 5
@@ -42,6 +43,7 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 {
 	const char *option = task_spec_newer_option(&spec->task);
 	uint32_t level = task_spec_template_level(&spec->task);
+	uint32_t addresses = publish_on_level(&spec->labels);
 
 	feature_use_add(u, option, FEATURE_TASK_OPTIONS, option);
 	feature_use_add(u, true, level,
@@ -51,8 +53,9 @@ void feature_use_add_service(struct feature_use *u, const struct service_spec *s
 	if (spec->task.container)
 		feature_use_add_labels(u, &spec->task.container->labels, LABEL_SCOPE_CONTAINER);
 	feature_use_add(u, route_targets_are_new(&spec->labels), FEATURE_NAMED_ROUTES, NEW_ROUTES);
-	feature_use_add(u, frontend_addresses_name_ports(&spec->labels), FEATURE_PORT_ADDRESSES,
-			"a port in the label " PUBLISH_ON_LABEL);
+	feature_use_add(u, true, addresses,
+			addresses == FEATURE_PUBLISH_ON ? PUBLISH_MIXED_FEATURE
+							: "a port in the label " PUBLISH_ON_LABEL);
 }
 
 int nodes_level_check(const struct store *view, uint32_t level, const char *what, struct err *e)
@@ -101,6 +104,10 @@ int nodes_labels_check(const struct store *view, const char *service,
 	if (route_targets_are_new(&spec->labels) &&
 	    !(old && route_targets_are_new(&old->spec.labels)) &&
 	    nodes_level_check(view, FEATURE_NAMED_ROUTES, NEW_ROUTES, e) < 0)
+		return -EINVAL;
+	if (publish_on_level(&spec->labels) == FEATURE_PUBLISH_ON &&
+	    !(old && publish_on_level(&old->spec.labels) == FEATURE_PUBLISH_ON) &&
+	    nodes_level_check(view, FEATURE_PUBLISH_ON, PUBLISH_MIXED_FEATURE, e) < 0)
 		return -EINVAL;
 	LIST_EACH (entry, &spec->labels) {
 		const struct label *l = label_find(entry->key);

@@ -56,6 +56,13 @@ static const struct field encryption_settings_fields[] = {
 #undef T
 TABLE_DEFINE(encryption_settings, encryption_settings_fields, TABLE_REST(encryption_settings));
 
+#define T struct service_defaults
+static const struct field service_defaults_fields[] = {
+	FIELD_STR(T, 1, publish_on, "PublishOn", FIELD_OMIT),
+};
+#undef T
+TABLE_DEFINE(service_defaults, service_defaults_fields, TABLE_REST(service_defaults));
+
 #define T struct cluster_spec
 static const struct field cluster_spec_fields[] = {
 	FIELD_STR(T, 1, name, "Name", 0),
@@ -66,6 +73,7 @@ static const struct field cluster_spec_fields[] = {
 	FIELD_OBJ(T, 6, ca, "CAConfig", 0, ca_settings),
 	FIELD_RAW(T, 7, task_defaults, "TaskDefaults", FIELD_OMIT),
 	FIELD_OBJ(T, 8, encryption, "EncryptionConfig", 0, encryption_settings),
+	FIELD_PTR(T, 9, service_defaults, "ServiceDefaults", FIELD_OMIT, service_defaults),
 };
 #undef T
 TABLE_DEFINE(cluster_spec, cluster_spec_fields, TABLE_REST(cluster_spec));

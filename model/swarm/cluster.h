@@ -64,6 +64,13 @@ struct encryption_settings {
 };
 extern const struct table encryption_settings_table;
 
+/* What applies to services that do not say otherwise. In an update, an empty one removes it. */
+struct service_defaults {
+	char *publish_on; /* see model/wire/publish_on.h */
+	struct table_rest *rest;
+};
+extern const struct table service_defaults_table;
+
 struct cluster_spec {
 	char *name;
 	struct strmap labels;
@@ -73,6 +80,7 @@ struct cluster_spec {
 	struct ca_settings ca;
 	char *task_defaults; /* raw JSON */
 	struct encryption_settings encryption;
+	struct service_defaults *service_defaults;
 	struct table_rest *rest;
 };
 extern const struct table cluster_spec_table;

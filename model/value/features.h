@@ -45,4 +45,5 @@
 #define FEATURE_PROXY_FRONT 8u    /* trusted proxies and the other settings of the frontends */
 #define FEATURE_FOLLOW 8u         /* following a git branch, or an image's tag */
 #define FEATURE_SSO 8u            /* OIDC rules for people */
+#define FEATURE_PUBLISH_ON 8u     /* the default for shoal.publish.on, and mixed entries */
 #define FEATURE_LEVEL 8u          /* the level of this version */

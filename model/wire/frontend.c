@@ -6,105 +6,17 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/addr.h"
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
 #include "base/mem.h"
-#include "base/parse.h"
 #include "base/strset.h"
 #include "model/proxy/route_change.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/deployment.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
-
-/* Parses a subnet or a single address. As for a socket, 0.0.0.0 and :: match their whole family. */
-static int on_parse(const char *text, struct net_prefix *ret)
-{
-	if (strchr(text, '/'))
-		return net_prefix_parse(text, ret);
-	if (net_ip_parse(text, &ret->ip) < 0)
-		return -EINVAL;
-	ret->len = (uint8_t)(8 * net_ip_size(ret->ip.family));
-	if (net_ip_equal(&ret->ip, &(struct net_ip){.family = ret->ip.family}))
-		ret->len = 0;
-	return 0;
-}
-
-bool publish_address_parse(const char *text, struct publish_address *ret)
-{
-	const bool six = *text == '[';
-	const char *end = strstr(text, six ? "]:" : ":");
-	auto_free char *ip = end ? xstrndup(text + six, (size_t)(end - text - six)) : NULL;
-	enum port_protocol protocol = PORT_TCP;
-
-	if (!end || net_ip_parse(ip, &ret->ip) < 0 ||
-	    net_ip_equal(&ret->ip, &(struct net_ip){.family = ret->ip.family}) ||
-	    port_range_parse(end + six + 1, &end, &ret->first, &ret->last) < 0 || !ret->first ||
-	    (*end && (*end != '/' || port_protocol_parse(end + 1, &protocol) < 0)))
-		return false;
-	ret->protocol = (uint8_t)protocol;
-	return true;
-}
-
-bool frontend_addresses_name_ports(const struct strmap *labels)
-{
-	const char *list = str_or_empty(strmap_get(labels, PUBLISH_ON_LABEL));
-	auto_free char *first = xstrndup(list, strcspn(list, ","));
-
-	return publish_address_parse(first + strspn(first, " "), &(struct publish_address){0});
-}
-
-/*
- * Either all entries name ports, or none. An older node skips those that do, and is then left with
- * no address at all, so it never opens a port too widely.
- */
-static int on_read(const struct strmap *labels, struct strs *ret, struct err *e)
-{
-	auto_free char *list = xstrdup(strmap_get(labels, PUBLISH_ON_LABEL));
-	char text[NET_PREFIX_TEXT], *rest = list;
-	const bool by_port = frontend_addresses_name_ports(labels);
-
-	for (unsigned n = 0; rest; n++) {
-		const char *item = strsep(&rest, ",");
-		struct net_prefix p;
-
-		if (n == LIMIT_PUBLISH_ON)
-			return err_set(e, -EINVAL,
-				       "the label " PUBLISH_ON_LABEL
-				       " has more than %u entries: use subnets instead",
-				       LIMIT_PUBLISH_ON);
-		item += strspn(item, " ");
-		if (publish_address_parse(item, &(struct publish_address){0}) != by_port)
-			return err_set(e, -EINVAL,
-				       "either all entries of the label " PUBLISH_ON_LABEL
-				       " must name a port, like 127.0.0.1:8080, or none: \"%.60s\" "
-				       "differs from the first",
-				       item);
-		if (by_port) {
-			strs_add(ret, item);
-			continue;
-		}
-		if (on_parse(item, &p) < 0)
-			return err_set(e, -EINVAL,
-				       "the label " PUBLISH_ON_LABEL " must list addresses or "
-				       "subnets, like 127.0.0.1,10.1.0.0/16: \"%.60s\" is neither",
-				       item);
-		p = net_prefix_subnet(&p);
-		if (!strs_has(ret, net_prefix_format(&p, text)))
-			strs_add(ret, text);
-	}
-	return 0;
-}
-
-int frontend_addresses_check(const struct strmap *labels, struct err *e)
-{
-	struct strs on = {0};
-	int rc = on_read(labels, &on, e);
-
-	strs_done(&on);
-	return rc;
-}
+#include "model/wire/publish_on.h"
+#include "model/wire/service_policy.h"
 
 int frontend_weight_check(const struct strmap *labels, struct err *e)
 {
@@ -245,13 +157,14 @@ enum task_route frontend_task_route(const struct service *s, const struct task *
 	return TASK_ROUTE_NAMED_PORT;
 }
 
-static void frontend_mesh_fill(const struct service *s, struct session_frontend *f)
+static void frontend_mesh_fill(const struct service *s, const char *publish_on,
+			       struct session_frontend *f)
 {
 	LIST_EACH (p, &s->endpoint.ports)
 		if (port_in_mesh(p))
 			table_copy(&port_config_table, LIST_ADD(&f->ports), p);
-	if (on_read(&s->spec.labels, &f->on, NULL) < 0)
-		strs_done(&f->on);
+	publish_on_resolve(&s->spec.labels, publish_on, &f->on);
+	f->filtered = service_spec_policy(&s->spec).from != NULL;
 	LIST_EACH (vip, &s->endpoint.vips)
 		f->ipv6 |= strchr(str_or_empty(vip->address), ':') != NULL;
 	f->translate = label_is(&s->spec.labels, PUBLISH_CLIENT_LABEL, "translate");
@@ -276,7 +189,8 @@ static void frontend_network_fill(const struct service *s, const char *network,
 	}
 }
 
-struct session_frontend *frontend_of(const struct service *s, const char *network, bool proxy)
+struct session_frontend *frontend_of(const struct service *s, const char *network, bool proxy,
+				     const char *publish_on)
 {
 	struct session_frontend *f;
 
@@ -291,7 +205,7 @@ struct session_frontend *frontend_of(const struct service *s, const char *networ
 	if (strcmp(network, SESSION_MESH) != 0)
 		frontend_network_fill(s, network, f);
 	else if (service_in_mesh(s))
-		frontend_mesh_fill(s, f);
+		frontend_mesh_fill(s, publish_on, f);
 	f->routed = proxy && strcmp(network, SESSION_MESH) == 0 && service_is_routed(s);
 	if (f->vips.n || f->ports.n || f->routed)
 		return f;

@@ -9,13 +9,7 @@
 #pragma once
 
 #include "model/swarm/service.h"
-#include "model/value/publish_address.h"
 #include "model/wire/session.h"
-
-/* Parses "ADDRESS:PORT[-PORT][/PROTOCOL]". Returns false for other text, or a wildcard address. */
-bool publish_address_parse(const char *text, struct publish_address *ret);
-/* Returns whether the entries of a valid label shoal.publish.on name ports. */
-bool frontend_addresses_name_ports(const struct strmap *labels);
 
 /* Returns whether the service publishes ports in the routing mesh. `s` may be NULL. */
 bool service_in_mesh(const struct service *s);
@@ -32,9 +26,11 @@ bool frontend_routes_changed(const struct service *old, const struct service *cu
 enum task_route frontend_task_route(const struct service *s, const struct task *t);
 /*
  * Returns the service's frontend in a network or in SESSION_MESH, or NULL if it has none there.
- * `proxy` says whether the HTTP proxy is enabled. Free it with table_free().
+ * `proxy` says whether the HTTP proxy is enabled, and `publish_on` is the swarm's default for that
+ * label, or NULL. Free it with table_free().
  */
-struct session_frontend *frontend_of(const struct service *s, const char *network, bool proxy);
+struct session_frontend *frontend_of(const struct service *s, const char *network, bool proxy,
+				     const char *publish_on);
 /* Returns session_peer.weight for the service's tasks on node `n`. Either may be NULL. */
 uint32_t frontend_weight(const struct service *s, const struct node *n);
 

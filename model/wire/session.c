@@ -139,6 +139,7 @@ static const struct field session_frontend_fields[] = {
 	FIELD_BOOL(T, 7, translate, NULL, 0),
 	FIELD_BOOL(T, 8, ipv6, NULL, 0),
 	FIELD_BOOL(T, 9, routed, NULL, 0),
+	FIELD_BOOL(T, 10, filtered, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(session_frontend, session_frontend_fields, TABLE_REST(session_frontend));

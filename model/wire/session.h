@@ -252,12 +252,14 @@ struct session_frontend {
 	struct strs names; /* the service's name, then its aliases in this network */
 	struct strs vips;  /* CIDR; only in a network's table */
 	LIST_OF(struct port_config) ports; /* only in the mesh's table */
-	struct strs on;  /* CIDR of the host addresses that serve `ports`; empty means all */
+	struct strs on;  /* the host addresses that serve `ports` (publish_on.h); empty means all */
 	uint32_t method; /* enum balance_method; an unknown value means round-robin */
 	bool local_first;
 	bool translate; /* tasks see the entry node's address instead of the client's */
 	bool ipv6;      /* the tasks have IPv6, so `ports` are served over IPv6 too */
 	bool routed;    /* in the mesh's table: the HTTP proxy serves it; `ports` may be empty */
+	bool filtered;  /* in the mesh's table: the tasks admit only the clients of shoal.allow-from
+			 */
 	struct table_rest *rest;
 };
 extern const struct table session_frontend_table;

@@ -66,8 +66,12 @@ struct net_service {
 	struct net_backends nodes;
 	LIST_OF(struct net_service_port) ports;
 	LIST_OF(struct net_kept_target) kept;
-	/* Host addresses to publish on. Only a final wildcard may overlap others, given `bound`. */
+	/*
+	 * Host addresses to publish on. Those before `general` are the addresses of `bound`, and
+	 * the rest serve the other ports. Items overlap only across that boundary.
+	 */
 	LIST_OF(struct net_prefix) on;
+	size_t general;
 	LIST_OF(struct publish_address)
 	bound;                           /* ports with addresses of their own, in any family */
 	struct net_link_addresses links; /* the host's addresses in `on`, unless that is all */

@@ -41,16 +41,17 @@ void net_service_free(struct net_service *s)
 bool net_service_port_is_on(const struct net_service *s, const struct net_service_port *p,
 			    const struct net_prefix *on)
 {
+	const bool general = on >= s->on.v + s->general;
 	bool is_bound = false;
 
 	LIST_EACH (b, &s->bound) {
 		if (b->protocol != p->protocol || p->published < b->first || p->published > b->last)
 			continue;
-		if (net_ip_equal(&b->ip, &on->ip))
+		if (!general && net_ip_equal(&b->ip, &on->ip))
 			return true;
 		is_bound = true;
 	}
-	return !s->bound.n || (!is_bound && on->len == 0);
+	return general && !is_bound;
 }
 
 const struct net_prefix *net_service_port_at(const struct net_service *s,

@@ -98,6 +98,17 @@ def test_a_client_that_only_the_entry_can_reach(swarm):
         run(host(swarm, "w1"), "ip", "route", "add", "default", "via", HUB)
 
 
+def test_a_default_keeps_ports_private(swarm):
+    change(swarm, "/swarm", ServiceDefaults={"PublishOn": "127.0.0.1"})
+    try:
+        tasks = answering(swarm, "web", 1, ports=published(PORT), on=["==w1"], StopSignal="SIGKILL")
+        wait_reached(tasks, host(swarm, "w1"), "127.0.0.1", PORT)
+        assert is_refused(*outside(swarm, "w1"))
+    finally:
+        change(swarm, "/swarm", ServiceDefaults={})
+    wait_reached(tasks, *outside(swarm, "w1"))
+
+
 @pytest.mark.slow
 def test_labels(swarm):
     tasks = web(swarm)

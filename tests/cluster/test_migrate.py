@@ -13,6 +13,7 @@ import pytest
 from migratelib import SECRET, Killer, describe, fill, migrate
 from pluginlib import SOCKETS, Plugin, plugin_root
 from swarmlib import IMAGE, Refused
+from trafficlib import host, run
 from waiting import let_pass, wait_for
 
 DIGEST = "sha256:" + "ab" * 32
@@ -512,3 +513,34 @@ def test_an_encrypted_mesh_and_a_node_that_is_down(make_cluster):
     wait_for("the node", lambda: "down" in [n["Status"]["State"] for n in old.get("m1", "/nodes")], 90)
     status, output = migrate(swarms.sources[:1], swarms.targets, "down")
     assert status == 1 and "node w1 is down and may have the volume rows" in output, output
+
+
+@pytest.mark.slow
+def test_ports_that_would_bypass_a_firewall_are_named(swarms):
+    old, new = swarms.old, swarms.new
+
+    def warned():
+        lines = swarms.migrate("--dry-run", "bank").splitlines()
+        pattern = r"warning: node (\w+): service (.*) will be open to everyone.* DOCKER-USER.* label ([\w.-]*\w)"
+        return {re.match(pattern, line).groups() for line in lines if line.startswith("warning:")}
+
+    old.ask("m1", "POST", "/networks/create", {"Name": "bank_net", "Driver": "overlay"})
+    for name, port, mode in (("db", 5432, "ingress"), ("cache", 6379, "host")):
+        swarms.service("bank", name, task={"Networks": [{"Target": "bank_net"}]}, EndpointSpec={"Ports": [
+            {"TargetPort": 80, "PublishedPort": port, "PublishMode": mode}]})
+    mesh = ("w1", "bank_db (5432/tcp)", "shoal.publish.on")
+    host_mode = ("w1", "bank_cache (6379/tcp)", "shoal.allow-from")
+    assert not warned()
+    run(host(new, "w1"), "sh", "-ec", "iptables -N DOCKER-USER; iptables -A DOCKER-USER -i eth0 -j DROP")
+    try:
+        wait_for("w1 notices", lambda: "BypassedFirewall" in new.get("w1", "/info"))
+        assert warned() == {mesh, host_mode}
+        new.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1"}})
+        assert warned() == {host_mode}
+        new.update("m1", "/swarm", {"ServiceDefaults": {}})
+        old.update("m1", "/services/bank_cache",
+                   lambda spec: spec["Labels"].update({"shoal.allow-from": "10.9.0.0/16"}))
+        assert "warning: node w1: service bank_db (5432/tcp)" in (output := swarms.migrate("bank"))
+        assert output.count("warning:") == 1
+    finally:
+        run(host(new, "w1"), "sh", "-ec", "iptables -F DOCKER-USER; iptables -X DOCKER-USER")

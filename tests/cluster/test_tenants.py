@@ -353,6 +353,9 @@ REFUSED = {
     "replace the backup repository": lambda a: a.may("PUT", "/backup", {}),
     "list the backups of the swarm": lambda a: bool(snapshot_of(a)) and a.finds("/backup/snapshots", "SwarmState"),
     "build from a branch": lambda a: follows(a, a.stack, Build=True),
+    "change the default for shoal.publish.on": lambda a: a.may(
+        "POST", f"/swarm/update?version={a.swarm.get('m1', '/swarm')['Version']['Index']}",
+        {"ServiceDefaults": {"PublishOn": "0.0.0.0"}}),
     "read the audit log": lambda a: a.may("GET", "/audit"),
 }
 

@@ -12,6 +12,7 @@ FEATURES = {
     "updates and rollbacks": "host/test_service_update.py::test_update_and_rollback_by_the_docker_cli",
     "HTTP probes": "host/test_probes.py::test_an_http_probe_sets_the_health_without_a_process",
     "network policy": "cluster/test_network_policy.py::test_only_named_services_and_ports_are_admitted",
+    "private ports": "cluster/test_mesh.py::test_a_default_keeps_ports_private",
     "readiness": "cluster/test_readiness.py::test_an_unready_task_loses_its_traffic_and_gets_it_back",
     "health checks": "host/test_service_health.py::test_an_unhealthy_one_is_replaced",
     "secrets and configs": "cluster/test_secrets.py::test_the_docker_client_does_it_all",

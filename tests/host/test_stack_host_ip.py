@@ -46,7 +46,7 @@ def test_an_address_that_cannot_be_applied_is_refused(deploy):
             (["80", "127.0.0.1::81"], [], "needs a published number"),
             ([f"127.0.0.{i}:{i}:80" for i in range(1, 34)], [], "at most 32"),
             (["127.0.0.1:80:80"], [f"{LABEL}=::1"], "is also set"),
-            (["80:80"], [f"{LABEL}=127.0.0.1:80,10.0.0.0/8"], "must name a port")]:
+            (["80:80"], [f"{LABEL}=127.0.0.1:80,10.0.0.0/8:81"], "is neither")]:
         with pytest.raises(subprocess.CalledProcessError) as refused:
             deploy(ports, labels=labels)
         assert text in refused.value.stderr

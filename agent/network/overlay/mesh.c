@@ -22,6 +22,7 @@
 #include "base/limits/network/balancer.h"
 #include "base/log.h"
 #include "model/wire/frontend.h"
+#include "model/wire/publish_on.h"
 #include "net/balance/mesh.h"
 #include "net/firewall/foreign_firewall.h"
 #include "runtime/container/jail/jail.h"
@@ -211,17 +212,20 @@ static void nodes_merge(struct net_backends *nodes)
 	nodes->n = n;
 }
 
-/* Adds a prefix to ret->on. Of overlapping prefixes, only the widest is kept. */
+/* Adds a prefix to the current part of ret->on. Of overlapping prefixes, only the widest is kept.
+ */
 static void on_add(const struct net_prefix *p, struct net_service *ret)
 {
-	size_t n = 0;
+	size_t n = ret->general;
 
-	LIST_EACH (had, &ret->on)
-		if (net_prefix_overlap(had, p) && had->len <= p->len)
+	if (p->ip.family != ret->family)
+		return;
+	for (size_t i = ret->general; i < ret->on.n; i++)
+		if (net_prefix_overlap(&ret->on.v[i], p) && ret->on.v[i].len <= p->len)
 			return;
-	LIST_EACH (had, &ret->on)
-		if (!net_prefix_overlap(had, p))
-			ret->on.v[n++] = *had;
+	for (size_t i = ret->general; i < ret->on.n; i++)
+		if (!net_prefix_overlap(&ret->on.v[i], p))
+			ret->on.v[n++] = ret->on.v[i];
 	ret->on.n = n;
 	*LIST_ADD(&ret->on) = net_prefix_subnet(p);
 }
@@ -238,20 +242,23 @@ struct net_service_port mesh_port_of(const struct port_config *p)
 
 static void service_ports_add(const struct session_frontend *f, struct net_service *ret)
 {
+	const size_t skip = strlen(PUBLISH_ON_OTHERS);
+	struct net_prefix on;
+
 	STRS_EACH (text, &f->on) {
 		struct publish_address bound = {0};
-		struct net_prefix on;
 
-		if (publish_address_parse(text, &bound)) {
-			*LIST_ADD(&ret->bound) = bound;
-			on = (struct net_prefix){
-				.ip = bound.ip, .len = (uint8_t)(8 * net_ip_size(bound.ip.family))};
-		} else if (net_prefix_parse(text, &on) < 0) {
+		if (!publish_address_parse(text, &bound))
 			continue;
-		}
-		if (on.ip.family == ret->family)
-			on_add(&on, ret);
+		*LIST_ADD(&ret->bound) = bound;
+		on = (struct net_prefix){bound.ip, (uint8_t)(8 * net_ip_size(bound.ip.family))};
+		on_add(&on, ret);
 	}
+	ret->general = ret->on.n;
+	STRS_EACH (text, &f->on)
+		if (net_prefix_parse(strncmp(text, PUBLISH_ON_OTHERS, skip) ? text : text + skip,
+				     &on) == 0)
+			on_add(&on, ret);
 	if (f->on.n == ret->bound.n)
 		*LIST_ADD(&ret->on) = (struct net_prefix){.ip.family = ret->family};
 	LIST_EACH (p, &f->ports)

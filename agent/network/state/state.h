@@ -212,6 +212,8 @@ struct maintenance {
 	uv_poll_t poll;
 	bool running, again;
 	bool rules_changed; /* since the last run began */
+	unsigned legacy;    /* the result of net_bypassed_legacy() */
+	uint64_t legacy_ms; /* loop time at which it was last called */
 	bool failing;       /* updating the guard fails, and this has been logged */
 	struct strs warnings;
 };
@@ -221,6 +223,7 @@ struct network_warnings {
 	struct net_features features;
 	bool probed; /* `features` is valid */
 	struct strs blocks;
+	unsigned bypassed;         /* the firewalls in nftables that published ports bypass */
 	struct net_prefix *routes; /* the host's routes at the last check */
 	size_t n_routes;
 	bool checking;

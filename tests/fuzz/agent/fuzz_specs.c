@@ -14,7 +14,7 @@
  * Covers: manager/rules/service_check.c manager/rules/container_spec_check.c
  * Covers: agent/container/spec/container_check.c agent/container/spec/container_mounts.c
  * Covers: agent/container/spec/log_attributes.c agent/container/spec/log_tag.c
- * Covers: model/swarm/deployment.c:*_parse model/wire/frontend.c:on_read
+ * Covers: model/swarm/deployment.c:*_parse model/wire/publish_on.c:on_read
  * Covers: agent/container/spec/container_devices.c:container_device_rule
  * Dictionary: model/value/labels.def model/swarm/service.c model/swarm/service_container.c
  * Dictionary: model/host/container.c model/host/health.c

@@ -12,7 +12,7 @@
  * Covers: base/text/encoding.c base/text/pattern.c base/text/utf8.c
  * Covers: model/value/token.c:*_parse,*_format,*_decode model/value/generic.c:*_parse
  * Covers: model/value/external_ca.c model/swarm/grant.c model/netpolicy/netpolicy.c:*_parse
- * Covers: model/host/userns.c:*_parse model/wire/trace.c:*_parse model/wire/frontend.c:*_parse
+ * Covers: model/host/userns.c:*_parse model/wire/trace.c:*_parse model/wire/publish_on.c:*_parse
  * Covers: model/swarm/node.c:*_parse model/swarm/task.c:*_parse model/swarm/service.c:*_parse
  * Covers: scheduler/constraint.c builder/source/git_url.c builder/common/url.c
  * Covers: builder/files/chmod.c builder/cache/filter.c runtime/registry/policy/proxy.c
@@ -52,6 +52,7 @@
 #include "model/value/external_ca.h"
 #include "model/value/token.h"
 #include "model/wire/frontend.h"
+#include "model/wire/publish_on.h"
 #include "model/wire/trace.h"
 #include "runtime/registry/policy/proxy.h"
 #include "scheduler/constraint.h"

@@ -1,0 +1,70 @@
+/*
+ * Writes and recognises the warnings about exposed ports. See exposure.h.
+ */
+#include "model/wire/exposure.h"
+
+#include <string.h>
+
+#include "base/limits/network/exposure.h"
+#include "base/limits/swarm/problems.h"
+#include "base/mem.h"
+#include "model/value/labels.h"
+
+#define PREFIX "WARNING: "
+#define OPENING "These ports are open to everyone, because published ports bypass "
+#define SECOND_LINE "\n         "
+
+const char *const exposure_remedies[EXPOSURE_KINDS] = {
+	[EXPOSURE_MESH] =
+		"Set the service label " PUBLISH_ON_LABEL " to a private address, or list the "
+		"clients in " ALLOW_FROM_LABEL ", which needs an overlay network. If the ports are "
+		"meant to be public, set " PUBLISH_ON_LABEL "=0.0.0.0,::",
+	[EXPOSURE_HOST_MODE] =
+		"List the clients of host-mode ports in the service label " ALLOW_FROM_LABEL
+		", which needs an overlay network. If the ports are meant to be public, include "
+		"0.0.0.0/0 and [::/0].",
+	[EXPOSURE_CONTAINER] = "Publish on a private address, as in --publish 127.0.0.1:8080:80. "
+			       "If the ports are meant to be public, name the address 0.0.0.0.",
+};
+
+void exposure_add(struct exposure *x, enum exposure_kind kind, const char *name,
+		  const struct strs *ports)
+{
+	auto_buf b = BUF_INIT(LIMIT_PROBLEM_TEXT);
+
+	if (!ports->n)
+		return;
+	if (x->text && strlen(x->text) >= LIMIT_EXPOSED_TEXT) {
+		x->omitted++;
+		return;
+	}
+	if (x->text)
+		(void)buf_addf(&b, "%s, ", x->text);
+	(void)buf_addf(&b, "%s %.64s (", kind == EXPOSURE_CONTAINER ? "container" : "service",
+		       name);
+	for (size_t i = 0; i < ports->n && i < LIMIT_EXPOSED_PORTS; i++)
+		(void)buf_addf(&b, "%s%s", i ? ", " : "", ports->v[i]);
+	if (ports->n > LIMIT_EXPOSED_PORTS)
+		(void)buf_addf(&b, " and %zu more", ports->n - LIMIT_EXPOSED_PORTS);
+	(void)buf_addc(&b, ')');
+	str_set(&x->text, buf_text(&b));
+}
+
+char *exposure_warning(const struct exposure *x, enum exposure_kind kind, const char *firewall)
+{
+	auto_free char *more = x->omitted ? xasprintf(" and those of %zu more", x->omitted) : NULL;
+
+	return xasprintf(PREFIX OPENING "%s: %s%s." SECOND_LINE "%s", firewall, x->text,
+			 str_or_empty(more), exposure_remedies[kind]);
+}
+
+const char *exposure_split(const char *warning, char **ret_text)
+{
+	const char *end = strstr(warning, SECOND_LINE);
+
+	if (!end || strncmp(warning, PREFIX OPENING, strlen(PREFIX OPENING)) != 0)
+		return NULL;
+	warning += strlen(PREFIX);
+	*ret_text = xstrndup(warning, (size_t)(end - warning));
+	return end + strlen(SECOND_LINE);
+}

@@ -1,0 +1,31 @@
+/*
+ * The warnings about exposed ports.
+ *
+ * A port is *exposed* if it is published on all addresses, to all clients, although nobody has
+ * asked for that, on a host whose firewall it bypasses (net/firewall/bypassed.h). Nodes report such
+ * ports among the warnings of `info`, from which `shoal status` and `shoald --check` take them.
+ */
+#pragma once
+
+#include "base/table/table.h"
+
+/* Each kind of port has its own remedy. */
+enum exposure_kind { EXPOSURE_MESH, EXPOSURE_HOST_MODE, EXPOSURE_CONTAINER, EXPOSURE_KINDS };
+extern const char *const exposure_remedies[EXPOSURE_KINDS];
+
+/* A list of ports, such as "service db (5432/tcp), service web (80/tcp, 443/tcp)". */
+struct exposure {
+	char *text;     /* NULL while the list is empty; the caller frees it */
+	size_t omitted; /* owners that did not fit */
+};
+
+/* Adds the ports of one service or container, if there are any. */
+void exposure_add(struct exposure *x, enum exposure_kind kind, const char *name,
+		  const struct strs *ports);
+/* Returns the warning of `info` for a list that is not empty. The caller frees it. */
+char *exposure_warning(const struct exposure *x, enum exposure_kind kind, const char *firewall);
+/*
+ * Returns the remedy within a warning of `info`, and sets `*ret_text` to the rest, which the caller
+ * frees. Returns NULL if the warning is about something else.
+ */
+const char *exposure_split(const char *warning, char **ret_text);

@@ -1,0 +1,39 @@
+/*
+ * The node addresses on which the routing mesh serves a service's ports.
+ *
+ * The label shoal.publish.on lists them. An entry either names ports, as 127.0.0.1:8080 does, or is
+ * *general*: an address or subnet for all the ports that no entry names. If the label has no
+ * general entry, the swarm's default supplies them. A port that no entry *covers* is open on all
+ * addresses without anyone having said so.
+ */
+#pragma once
+
+#include "model/swarm/cluster.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+#include "model/value/publish_address.h"
+
+/*
+ * Precedes the general entries of a resolved list in which others name ports. Older nodes skip such
+ * entries and keep those ports closed, so they never open a port too widely.
+ */
+#define PUBLISH_ON_OTHERS "others="
+
+#define PUBLISH_DEFAULT_FEATURE "a default for the label " PUBLISH_ON_LABEL
+#define PUBLISH_MIXED_FEATURE \
+	"the label " PUBLISH_ON_LABEL " with entries both with and without a port"
+
+/* Parses "ADDRESS:PORT[-PORT][/PROTOCOL]". Returns false for other text, or a wildcard address. */
+bool publish_address_parse(const char *text, struct publish_address *ret);
+
+/* Returns the feature level that the label's syntax needs, or 0. */
+uint32_t publish_on_level(const struct strmap *labels);
+/* Returns the swarm's default, or NULL. `spec` may be NULL. */
+const char *publish_default(const struct cluster_spec *spec);
+/* Validates the default in a request. Returns 0 or -EINVAL. */
+int publish_default_check(const struct cluster_spec *spec, struct err *e);
+
+/* Fills the empty `ret` as session_frontend.on. `by_default` may be NULL. */
+void publish_on_resolve(const struct strmap *labels, const char *by_default, struct strs *ret);
+/* Returns whether a resolved list has addresses for this port of the routing mesh. */
+bool publish_on_covers(const struct strs *on, const struct port_config *port);

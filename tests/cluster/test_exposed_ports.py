@@ -1,0 +1,212 @@
+"""The warnings about published ports that bypass a node's ufw or DOCKER-USER chain. Only w1 has a firewall."""
+
+import os
+import re
+import shutil
+import socket
+import subprocess
+
+import outside
+import pytest
+from recoverylib import shoal, succeed
+from swarmlib import BIN, IMAGE
+from trafficlib import answering, ask, change, dial, host, is_refused, node_address, published, run, socket_in
+from waiting import wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.timers("usage=500ms")]
+
+W1 = node_address("w1")
+MESH = "service db (5432/tcp, 5432/udp)"
+HOST_MODE = "service cache (6379/tcp)"
+CONTAINER = "container admin (8081/tcp)"
+NOTICE_S = 120
+
+
+@pytest.fixture(scope="module", name="swarm")
+def fixture_swarm(make_shared_cluster):
+    swarm = make_shared_cluster(1, 1)
+    succeed(swarm, "m1", "network", "create", "--driver=overlay", "net")
+    return swarm
+
+
+def problems(swarm):
+    return [p for p in swarm.get("m1", "/problems")["Problems"] if p["Code"] == "ports-exposed"]
+
+
+def wait_exposed(swarm, *lists):
+    def now():
+        return {(p["Name"], p["Message"].partition(": ")[2].rstrip(".")) for p in problems(swarm)}
+
+    wait_for(f"status lists {lists}", lambda: now() == {("w1", text) for text in lists}, NOTICE_S, show=now, every=0.2)
+
+
+def wait_no_firewall(swarm):
+    wait_for("w1 has no firewall", lambda: "BypassedFirewall" not in swarm.get("w1", "/info"), NOTICE_S, every=0.2)
+
+
+def check(swarm, node="w1"):
+    """Returns the level and the text of each finding of `shoald --check` about firewalls."""
+    directory = swarm.dir / node
+    done = swarm.tool("in", node, BIN / "shoald", "--check", f"--data-root={directory}/data",
+                      f"--config-file={directory}/daemon.json", f"--pidfile={directory}/shoald.pid",
+                      f"--host=unix://{swarm.socket(node)}")
+    return re.findall(r"^(\w+) +firewall +(.*(?:\n +Remedy: .*)?)", done.stdout, re.MULTILINE)
+
+
+def is_dropped(network, port):
+    try:
+        # timing: a firewall drops packets silently, and callers first make a connection that succeeds
+        dial(network, W1, port, seconds=1).close()
+    except TimeoutError:
+        return True
+    return False
+
+
+def admin_start(swarm, publish):
+    shoal(swarm, "w1", "rm", "--force", "admin")
+    succeed(swarm, "w1", "run", "--detach", "--name=admin", f"--publish={publish}",
+            f"--volume={swarm.base}/answer:/answer", IMAGE, "/answer")
+
+
+@pytest.fixture(name="db")
+def fixture_db(swarm):
+    answering(swarm, "db", 1, ["net"], published(5432), StopSignal="SIGKILL")
+    yield
+    shoal(swarm, "w1", "rm", "--force", "admin")
+    for service in swarm.get("m1", "/services"):
+        swarm.ask("m1", "DELETE", f"/services/{service['ID']}")
+    succeed(swarm, "m1", "swarm", "update", "--default-publish-on=")
+    wait_exposed(swarm)
+
+
+@pytest.fixture(name="ufw")
+def fixture_ufw(swarm, tmp_path):
+    """Runs the real ufw in w1's network namespace, with its settings in a temporary directory."""
+    root = outside.ufw_root()
+    shutil.copytree(root / "etc", tmp_path / "etc")
+    for file in (*root.glob("usr/share/ufw/iptables/*.rules"), root / "usr/share/ufw/ufw.conf"):
+        shutil.copy(file, tmp_path / "etc/ufw")
+    with open(tmp_path / "etc/default/ufw", "a") as settings:
+        settings.write('IPT_SYSCTL=""\nIPT_MODULES=""\n')
+    (tmp_path / "lib/ufw").mkdir(parents=True)
+    for script in root.glob("**/lib/ufw/ufw-init*"):
+        shutil.copy(script, tmp_path / "lib/ufw")
+    (tmp_path / "usr").symlink_to(root / "usr")
+
+    def ufw(*argv):
+        done = subprocess.run(
+            ["nsenter", f"--net={host(swarm, 'w1')}", "/usr/bin/python3", "-B", root / "usr/sbin/ufw",
+             f"--rootdir={tmp_path}", f"--datadir={tmp_path}", *argv], capture_output=True, text=True, timeout=300,
+            env={**os.environ, "PYTHONPATH": str(root / "usr/lib/python3/dist-packages")}, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    ufw("logging", "off")
+    ufw("allow", "4789/udp")
+    yield ufw
+    ufw("disable")
+    wait_no_firewall(swarm)
+
+
+@pytest.mark.peers
+def test_ports_that_bypass_ufw_are_reported_until_the_advice_is_followed(swarm, ufw, db):
+    hub = host(swarm, "hub")
+    answering(swarm, "cache", 1, ["net"], [{"PublishedPort": 6379, "TargetPort": 80, "PublishMode": "host"}],
+              on=["==w1"], StopSignal="SIGKILL")
+    admin_start(swarm, "8081:80")
+    assert [level for level, _ in check(swarm)] == ["ok"] and not problems(swarm)
+
+    ufw("--force", "enable")
+    wait_exposed(swarm, MESH, HOST_MODE, CONTAINER)
+    for port in (5432, 6379, 8081):
+        wait_for(f"the hub reaches port {port}", lambda port=port: ask(hub, W1, port))
+    with socket_in(host(swarm, "w1"), socket.SOCK_STREAM) as listener:
+        listener.bind((W1, 9000))
+        listener.listen()
+        assert is_dropped(hub, 9000), "ufw protects the host's own ports"
+    status = " ".join(shoal(swarm, "m1", "status").stdout.split())
+    assert "Published ports bypass the firewall of w1 [ports-exposed]" in status
+    found = check(swarm)
+    assert [level for level, _ in found] == ["warning"] * 3
+    for (_, finding), ports, remedy in zip(found, (MESH, HOST_MODE, CONTAINER),
+                                           ("shoal.publish.on", "shoal.allow-from", "127.0.0.1:")):
+        assert f"bypass ufw: {ports}." in finding and remedy in finding.partition("Remedy:")[2]
+        assert " ".join(finding.replace("Remedy:", "").split()) in status
+
+    change(swarm, "/services/db", Labels={"shoal.publish.on": "127.0.0.1"})
+    wait_exposed(swarm, HOST_MODE, CONTAINER)
+    change(swarm, "/services/cache", Labels={"shoal.allow-from": "192.0.2.0/24"})
+    wait_exposed(swarm, CONTAINER)
+    admin_start(swarm, "127.0.0.1:8081:80")
+    wait_exposed(swarm)
+    for port in (5432, 6379, 8081):
+        wait_for(f"port {port} is closed", lambda port=port: is_dropped(hub, port))
+    assert [level for level, _ in check(swarm)] == ["ok"]
+
+    change(swarm, "/services/db", Labels={})
+    wait_exposed(swarm, MESH)
+    ufw("disable")
+    wait_exposed(swarm)
+
+
+@pytest.fixture(name="docker_user")
+def fixture_docker_user(swarm, request):
+    """Creates the chain as Docker does, and returns a function that runs the parameter's program on w1."""
+    def iptables(arguments):
+        run(host(swarm, "w1"), getattr(request, "param", "iptables-nft"), "-w", *arguments.split())
+
+    iptables("-N DOCKER-USER")
+    iptables("-A DOCKER-USER -j RETURN")
+    yield iptables
+    iptables("-F DOCKER-USER")
+    iptables("-X DOCKER-USER")
+    wait_no_firewall(swarm)
+
+
+@pytest.mark.parametrize("docker_user", ["iptables-nft", "ip6tables-nft", "iptables-legacy"], indirect=True)
+def test_a_rule_in_docker_user_is_noticed(swarm, db, docker_user):
+    assert [level for level, _ in check(swarm)] == ["ok"]
+    docker_user("-I DOCKER-USER -p tcp --dport 5432 -j DROP")
+    assert [level for level, _ in check(swarm)] == ["warning"]
+    wait_exposed(swarm, MESH)
+    assert "bypass the chain DOCKER-USER" in problems(swarm)[0]["Message"]
+
+
+def test_a_port_that_is_declared_public_is_not_reported(swarm, docker_user, db):
+    hub = host(swarm, "hub")
+    docker_user("-I DOCKER-USER -i eth0 -j DROP")
+    admin_start(swarm, "0.0.0.0:8081:80")
+    for labels, reported in (({"shoal.publish.on": "0.0.0.0,::"}, []),
+                             ({"shoal.publish.on": "127.0.0.1:5432/udp"}, ["service db (5432/tcp)"]),
+                             ({"shoal.publish.on": "127.0.0.1:5432/udp,0.0.0.0,::"}, []), ({}, [MESH]),
+                             ({"shoal.allow-from": "0.0.0.0/0, [::/0]"}, []), ({}, [MESH])):
+        change(swarm, "/services/db", Labels=labels)
+        wait_exposed(swarm, *reported)
+        wait_for("the hub reaches both", lambda: ask(hub, W1, 5432) and ask(hub, W1, 8081))
+    succeed(swarm, "m1", "swarm", "update", "--default-publish-on=127.0.0.1")
+    wait_exposed(swarm)
+    wait_for("the port is closed", lambda: is_refused(hub, W1, 5432))
+
+
+def test_the_warning_returns_with_a_restarted_daemon(swarm, docker_user, db):
+    docker_user("-I DOCKER-USER -i eth0 -j DROP")
+    admin_start(swarm, "8081:80")
+    wait_exposed(swarm, MESH, CONTAINER)
+    swarm.tool("stop", "w1")
+    try:
+        [(level, text)] = check(swarm)
+        assert level == "warning" and "bypass the chain DOCKER-USER" in text and "shoal.publish.on" in text
+    finally:
+        swarm.tool("start", "w1")
+    wait_for("both warnings",
+             lambda: all(text in str(swarm.get("w1", "/info")["Warnings"]) for text in (MESH, CONTAINER)))
+
+
+def test_the_check_does_not_wait_for_a_daemon_that_hangs(swarm, docker_user):
+    docker_user("-I DOCKER-USER -i eth0 -j DROP")
+    wait_for("w1 notices", lambda: "BypassedFirewall" in swarm.get("w1", "/info"))
+    assert [level for level, _ in check(swarm)] == ["ok"]
+    swarm.tool("pause", "w1")
+    try:
+        assert [level for level, _ in check(swarm)] == ["warning"]
+    finally:
+        swarm.tool("resume", "w1")

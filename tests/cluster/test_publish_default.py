@@ -1,0 +1,189 @@
+"""The swarm's default for shoal.publish.on, judged by where clients can connect. The hub is the remote client."""
+
+import shutil
+
+import outside
+import pytest
+from calib import docker_ok
+from recoverylib import form, join, shoal, succeed
+from swarmlib import BIN, IMAGE
+from tokenlib import LISTEN, Client, token
+from trafficlib import answering, ask, change, host, ids, is_refused, node_address, published
+from waiting import assert_stays, wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")]
+
+LABEL = "shoal.publish.on"
+PUBLIC = "0.0.0.0,::"
+EVERYWHERE = {"m1", "w1", "lo"}
+
+
+def reached(swarm, port, nodes=("m1", "w1")):
+    """Returns the nodes whose address answers the hub, and "lo" if the last one answers on 127.0.0.1."""
+    places = {node: (host(swarm, "hub"), node_address(node)) for node in nodes}
+    places["lo"] = host(swarm, nodes[-1]), "127.0.0.1"
+    return {name for name, place in places.items() if not is_refused(*place, port)}
+
+
+def wait_open(swarm, expected, nodes=("m1", "w1")):
+    def now():
+        return {port: reached(swarm, port, nodes) for port in expected}
+
+    wait_for(f"the ports are open at {expected}", lambda: now() == expected, 60, show=now)
+
+
+def default_set(swarm, value, via="m1"):
+    succeed(swarm, via, "swarm", "update", f"--default-publish-on={value}")
+
+
+@pytest.fixture(autouse=True)
+def cleaned(request):
+    yield
+    if "swarm" in request.fixturenames:
+        swarm = request.getfixturevalue("shared_swarm")
+        default_set(swarm, "")
+        for service in swarm.get("m1", "/services"):
+            swarm.ask("m1", "DELETE", f"/services/{service['ID']}")
+
+
+def test_the_default_restricts_services_without_the_label(swarm):
+    tasks = answering(swarm, "before", 1, ports=published(8001))
+    wait_open(swarm, {8001: EVERYWHERE})
+    default_set(swarm, "127.0.0.1,10.200.1.0/24")
+    assert "Default Publish On: 127.0.0.1,10.200.1.0/24\n" in succeed(swarm, "m1", "info")
+    answering(swarm, "after", 1, ports=published(8002))
+    wait_open(swarm, {8001: {"w1", "lo"}, 8002: {"w1", "lo"}})
+    change(swarm, "/services/after", Labels={LABEL: PUBLIC})
+    wait_open(swarm, {8001: {"w1", "lo"}, 8002: EVERYWHERE})
+    default_set(swarm, "")
+    wait_open(swarm, {8001: EVERYWHERE})
+    assert "ServiceDefaults" not in swarm.get("m1", "/swarm")["Spec"]
+    assert ids(swarm.tasks("m1", "before", False)) == ids(tasks)
+
+
+def test_general_entries_apply_to_the_ports_that_no_entry_names(swarm):
+    answering(swarm, "two", 1, ports=published(8003) + published(8004), labels={LABEL: "10.200.1.1:8003"})
+    wait_open(swarm, {8003: {"w1"}, 8004: EVERYWHERE})
+    for default, others in (("127.0.0.1", {"lo"}), ("10.200.0.0/16", {"m1", "w1"}), ("10.200.1.1", {"w1"}),
+                            ("::1", set()), (PUBLIC, EVERYWHERE), ("10.200.0.1", {"m1"})):
+        default_set(swarm, default)
+        wait_open(swarm, {8003: {"w1"}, 8004: others})
+    change(swarm, "/services/two", Labels={LABEL: f"{PUBLIC},127.0.0.1:8003"})
+    wait_open(swarm, {8003: {"lo"}, 8004: EVERYWHERE})
+
+
+def test_the_default_survives_other_clients_a_rollback_and_restarts(swarm):
+    default_set(swarm, "127.0.0.1")
+    assert "PublishOn" in succeed(swarm, "m1", "audit", "--format=json")
+    answering(swarm, "kept", 1, ports=published(8005))
+    docker_ok(swarm, "m1", "swarm", "update", "--task-history-limit=3")
+    docker_ok(swarm, "m1", "swarm", "join-token", "--rotate", "worker")
+    change(swarm, "/services/kept", Labels={LABEL: PUBLIC})
+    wait_open(swarm, {8005: EVERYWHERE})
+    succeed(swarm, "m1", "service", "rollback", "--detach", "kept")
+    wait_open(swarm, {8005: {"lo"}})
+    for node in swarm.nodes:
+        swarm.tool("stop", node)
+        swarm.tool("start", node)
+    swarm.leader()
+    answering(swarm, "later", 1, ports=published(8006))
+    wait_open(swarm, {8005: {"lo"}, 8006: {"lo"}})
+
+
+@pytest.mark.parametrize("value, message", [("eth0", '"eth0" is neither'), ("127.0.0.1:80", "remove the port")])
+def test_an_invalid_default_is_refused(swarm, value, message):
+    done = shoal(swarm, "m1", "swarm", "update", f"--default-publish-on={value}")
+    assert done.returncode and message in done.stdout
+    assert "ServiceDefaults" not in swarm.get("m1", "/swarm")["Spec"]
+
+
+def test_a_host_mode_port_gets_a_warning(swarm):
+    def create(name, *flags):
+        return succeed(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--replicas=0",
+                       f"--name={name}", "--publish=mode=host,target=80", *flags, IMAGE)
+
+    succeed(swarm, "m1", "network", "create", "--driver=overlay", "net")
+    assert "host-mode" not in create("without")
+    default_set(swarm, "127.0.0.1")
+    assert "does not apply to the host-mode ports of service open" in create("open")
+    assert "host-mode" not in create("filtered", "--allow-from=10.9.0.0/16", "--network=net")
+
+
+def test_a_token_that_may_publish_a_port_may_override_the_default(swarm):
+    default_set(swarm, "127.0.0.1")
+    client = Client(swarm, token(swarm, "shop", "deploy", Stacks=["shop"], Grants=["publish=8007"]))
+
+    def create(port):
+        return client.ask("m1", "POST", "/services/create", {
+            "Name": f"shop_{port}", "Labels": {"com.docker.stack.namespace": "shop", LABEL: PUBLIC},
+            "TaskTemplate": {"ContainerSpec": {"Image": IMAGE}}, "Mode": {"Replicated": {"Replicas": 0}},
+            "EndpointSpec": {"Ports": published(port)}}).status
+
+    assert (create(8007), create(8008)) == (201, 403)
+
+
+def test_a_follower_and_a_new_leader_apply_the_default(make_cluster):
+    swarm = make_cluster(3, 0)
+    answering(swarm, "db", 3, ports=published(8001))
+    leader = swarm.leader()
+    others = [node for node in swarm.nodes if node != leader]
+    default_set(swarm, "127.0.0.1", others[0])
+    wait_open(swarm, {8001: {"lo"}}, swarm.nodes)
+    swarm.tool("stop", leader)
+    wait_for("another leader", lambda: swarm.leader() in others)
+    assert_stays("the port is private", lambda: reached(swarm, 8001, swarm.nodes) == {"lo"}, 1)
+    default_set(swarm, "", next(node for node in others if node != swarm.leader()))
+    wait_open(swarm, {8001: {*others, "lo"}}, others)
+
+
+def test_the_default_of_swarm_init_is_restored_from_a_backup(make_cluster, tmp_path):
+    swarm = make_cluster(2, 0, formed=False)
+    assert "is neither" in shoal(swarm, "m1", "swarm", "init", "--default-publish-on=eth0").stdout
+    succeed(swarm, "m1", "swarm", "init", "--default-publish-on=127.0.0.1")
+    answering(swarm, "db", 1, ports=published(8001))
+    wait_open(swarm, {8001: {"lo"}}, ["m1"])
+    done = shoal(swarm, "m1", "swarm", "init", "--force-new-cluster", "--default-publish-on=10.0.0.0/8")
+    assert done.returncode and "--default-publish-on" in done.stdout
+    files = f"--key-file={tmp_path}/key", tmp_path / "backup"
+    succeed(swarm, "m1", "swarm", "backup", *files)
+    swarm.tool("crash", "m1")
+    succeed(swarm, "m2", "swarm", "restore", "--take-over", *files)
+    succeed(swarm, "m2", "service", "scale", "--detach", "db=2")
+    wait_open(swarm, {8001: {"lo"}}, ["m2"])
+
+
+@pytest.mark.peers
+@pytest.mark.parametrize("release", ["c94a4e5", "3c72b06d"])
+def test_an_older_node_never_opens_a_port_to_everyone(make_cluster, tmp_path, release):
+    def install(source):
+        for program in source.glob("shoal*"):
+            (tmp_path / program.name).unlink(missing_ok=True)
+            shutil.copy(program, tmp_path)
+
+    install(outside.release_programs(release))
+    swarm = make_cluster(2, 1, formed=False, shoald=tmp_path / "shoald")
+    done = shoal(swarm, "m2", "swarm", "init", "--default-publish-on=127.0.0.1")
+    assert done.returncode and "has ignored --default-publish-on" in done.stdout
+    succeed(swarm, "m2", "swarm", "leave", "--force")
+
+    install(BIN)
+    swarm.tool("stop", "m1")
+    swarm.tool("start", "m1")
+    form(swarm, "m1", "w1")
+    done = shoal(swarm, "m1", "swarm", "update", "--default-publish-on=127.0.0.1")
+    assert done.returncode and "requires a newer version of Shoal on 1 node; upgrade or remove: w1" in done.stdout
+    done = shoal(swarm, "m1", "service", "create", "--detach", f"--label={LABEL}=127.0.0.1:80,{PUBLIC}", IMAGE)
+    assert done.returncode and "with and without a port requires a newer version" in done.stdout
+    succeed(swarm, "w1", "swarm", "leave")
+    succeed(swarm, "m1", "node", "rm", "--force", "w1")
+    default_set(swarm, "127.0.0.1")
+
+    answering(swarm, "one", 1, ports=published(8001))
+    answering(swarm, "two", 1, ports=published(8002) + published(8003), labels={LABEL: "127.0.0.1:8002"})
+    join(swarm, "w1", "m1")
+    wait_for("w1 serves the mesh", lambda: ask(host(swarm, "w1"), "127.0.0.1", 8001))
+    assert_stays("the hub reaches no port",
+                 lambda: all(reached(swarm, port) <= {"lo"} for port in (8001, 8002, 8003)), 2)
+    assert shoal(swarm, "m1", "node", "promote", "w1").returncode
+    manager_token = swarm.get("m1", "/swarm")["JoinTokens"]["Manager"]
+    assert shoal(swarm, "m2", "swarm", "join", f"--token={manager_token}", f"{node_address('m1')}:2377").returncode
