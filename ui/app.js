@@ -95,7 +95,10 @@ function goToProvider(issuer, rule) {
   });
 }
 
-/** Lets a person whom several rules admit change to another one. @param {string} current */
+/**
+ * Lets a person whom several rules admit change to another one.
+ * @param {string} current
+ */
 function ruleChoice(current) {
   const provider = sso.signedIn();
   return provider && provider.rules.length > 1 && h("select", { "aria-label": "Rule",
