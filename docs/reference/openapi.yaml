@@ -1515,9 +1515,13 @@ paths:
           content:
             application/json:
               schema:
-                allOf:
-                  - $ref: "#/components/schemas/TokenSpec"
-                  - {type: object, properties: {Identity: {type: string, description: The job or person behind a rule's token}}}
+                type: object
+                properties:
+                  Name: {type: string}
+                  Role: {type: string, enum: [read, deploy, admin]}
+                  Stacks: {type: array, items: {type: string}}
+                  Grants: {type: array, items: {type: string}}
+                  Identity: {type: string, description: The job or person behind a rule's token}
         default: {$ref: "#/components/responses/Error"}
 
   /exec/{id}/ws:
