@@ -60,6 +60,7 @@ static const struct route_parameters {
 	{"VolumeRemove", "force", "node", false},
 	{"TaskUsageList", "", "filters", false},
 	{"ProblemList", "", "service", false},
+	{"TaskForward", "dry-run", "port", true},
 	{"ExecWebsocket", "", "h, w", false},
 	{"Watch", "", "from, filters", false},
 	{"SwarmRestore", "takeOver, dryRun",

@@ -3,9 +3,12 @@
  */
 #include "agent/session/data_transfer.h"
 
+#include "base/limits/forward.h"
+
 struct data_transfer {
 	struct data_stream link;
 	struct transfer_end end;
+	bool forwards; /* it is a TRANSFER_FORWARD */
 };
 
 static struct stream *relay_stream(struct transfer_end *end)
@@ -34,6 +37,19 @@ static void relay_on_open(struct stream *s, void *data)
 	(void)data_stream_open(data);
 }
 
+static int forward_admit(struct data_transfer *t, struct err *e)
+{
+	unsigned n = 0;
+
+	for (struct data_stream *l = t->link.all->first; l; l = l->next)
+		n += container_of(l, struct data_transfer, link)->forwards;
+	if (n >= LIMIT_NODE_FORWARDS)
+		return err_set(e, -EAGAIN, "it already forwards %d connections; close some of them",
+			       LIMIT_NODE_FORWARDS);
+	t->forwards = true;
+	return 0;
+}
+
 static void relay_on_frame(struct stream *s, const struct frame_view *f, void *data)
 {
 	static const struct transfer_ops ops = {relay_on_data, relay_on_acknowledged,
@@ -49,6 +65,7 @@ static void relay_on_frame(struct stream *s, const struct frame_view *f, void *d
 	}
 	t->end.ops = &ops;
 	if (tlv_read(&transfer_request_table, f->payload, f->len, &request, &e) < 0 ||
+	    (request.kind == TRANSFER_FORWARD && forward_admit(t, &e) < 0) ||
 	    d->serve(d->engine, &request, &t->end, &e) < 0)
 		transfer_write_result(s, &e);
 	table_done(&transfer_request_table, &request);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "api/cluster/swarm.h"
+#include "api/cluster/task_forward.h"
 #include "api/container/containers.h"
 #include "api/container/detach_keys.h"
 #include "api/container/exec.h"
@@ -395,6 +396,7 @@ static void exec_inspect(struct api_req *r)
 
 static const struct api_route routes[] = {
 	{"POST", "/tasks/{id}/exec", api_swarm_read, API_BODY_JSON, create_ready},
+	{"POST", "/tasks/{id}/forward", api_swarm_read, API_BODY_NONE, task_forward_ready},
 	{"POST", "/exec/{id}/start", exec_start, API_BODY_JSON, NULL},
 	{"POST", "/exec/{id}/resize", exec_resize, API_BODY_NONE, NULL},
 	{"GET", "/exec/{id}/ws", exec_websocket, API_BODY_NONE, NULL},

@@ -4,6 +4,7 @@
  * Only a relay requests an inventory, so acknowledgements never arrive synchronously. Each one
  * causes the next piece to be rendered.
  */
+#include "agent/engine/engine_forward.h"
 #include "agent/engine/engine_transfer.h"
 #include "api/host/inventory.h"
 #include "api/host/transfers.h"
@@ -112,6 +113,8 @@ int api_transfer_serve(struct engine *engine, const struct transfer_request *req
 
 	if (request->kind == TRANSFER_VOLUME_EXPORT || request->kind == TRANSFER_VOLUME_IMPORT)
 		return engine_volume_transfer(engine, request, client, e);
+	if (request->kind == TRANSFER_FORWARD)
+		return engine_task_forward(engine, request, client, e);
 	if (request->kind == TRANSFER_VOLUME_REMOVE && !request->volume)
 		return err_set(e, -EINVAL, "the volume's name is missing");
 	if (request->kind < TRANSFER_DISK_USAGE || request->kind > TRANSFER_TRACE)

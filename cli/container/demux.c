@@ -73,6 +73,7 @@ int demux_take(struct demux *d, const void *bytes, size_t n, struct err *e)
 			len = demux_head_take(d, p, n);
 			if (d->head_len == sizeof d->head && demux_head_check(d, e) < 0)
 				return e->code;
+			d->has_empty_frame |= d->head_len == sizeof d->head && !d->left;
 		} else {
 			len = MIN_OF(n, d->left);
 			if (body_take(d, p, len, e) < 0)

@@ -26,6 +26,7 @@ struct demux {
 	size_t system_len;
 	uint64_t seen; /* bytes of output in the frames so far */
 	uint64_t skip; /* how many of the first are not written */
+	bool has_empty_frame; /* which ends the output of a forwarded connection */
 };
 
 /*

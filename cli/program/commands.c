@@ -7,6 +7,7 @@
  */
 #include "cli/program/commands.h"
 
+#include "cli/service/port_forward.h"
 #include "model/service/service_settings.h"
 #include "model/value/labels.h"
 
@@ -581,6 +582,8 @@ static const struct command commands[] = {
 	{"task logs", NULL, "[OPTIONS] TASK", "Fetch the logs of a task",
 	 cli_task_logs, F(service_logs_flags), 1, 1, false},
 
+	{"port-forward", NULL, "SERVICE[.SLOT] [LOCAL:]PORT",
+	 "Forward a local port to a task on any node", cli_port_forward, NO_FLAGS, 2, 2, false},
 	{"ui", NULL, "[OPTIONS]", "Open the web UI through this connection to a manager", cli_ui,
 	 F(ui_flags), 0, 0, false},
 

@@ -150,29 +150,41 @@ static void relay_check(struct world_timer *timer)
 	}
 }
 
+static const char *node_title(const struct node *node)
+{
+	return str_is_set(node->description.hostname) ? node->description.hostname : node->o.id;
+}
+
+int node_transfer_check(const struct node *node, const struct transfer_request *request,
+			struct err *e)
+{
+	if (node->status.state == NODE_DOWN)
+		return err_set(e, -EHOSTUNREACH, "node %.64s is down; try again when it is back",
+			       node_title(node));
+	if (node->description.feature_level < transfer_request_level(request))
+		return err_set(e, -ENOSYS,
+			       "node %.64s runs a version of Shoal that is too old for this "
+			       "request; upgrade it",
+			       node_title(node));
+	return 0;
+}
+
 int node_transfer_start(struct manager *m, const struct node *node,
 			const struct transfer_request *request, struct transfer_end *client,
 			struct err *e)
 {
 	static const struct transfer_ops ops = {relay_on_data, relay_on_acknowledged,
 						relay_on_client_closed};
-	const char *name =
-		str_is_set(node->description.hostname) ? node->description.hostname : node->o.id;
+	int rc = node_transfer_check(node, request, e);
 	struct node_transfer *t;
 
-	if (node->status.state == NODE_DOWN)
-		return err_set(e, -EHOSTUNREACH, "node %.64s is down; try again when it is back",
-			       name);
-	if (node->description.feature_level < transfer_request_level(request))
-		return err_set(e, -ENOSYS,
-			       "node %.64s runs a version of Shoal that is too old for this "
-			       "request; upgrade it",
-			       name);
+	if (rc < 0)
+		return rc;
 	t = xcalloc(1, sizeof *t);
 	t->end.ops = &ops;
 	t->manager = m;
 	t->broker = manager_services(m)->data;
-	t->name = xstrdup(name);
+	t->name = xstrdup(node_title(node));
 	t->check.fire = relay_check;
 	t->pending.request.kind = DATA_KIND_TRANSFER;
 	t->pending.request.node = xstrdup(node->o.id);

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "manager/access/access.h"
 #include "manager/data/task_exec.h"
+#include "manager/data/task_forward.h"
 #include "manager/store/store.h"
 #include "model/swarm/service.h"
 
@@ -134,4 +135,46 @@ int task_exec_target(const struct store *store, const struct access_token *token
 	t.numbered = *t.place >= '0' && *t.place <= '9' && !*end;
 	rc = node_named(store, t.place, &t.node, e);
 	return rc < 0 ? rc : place_find(store, &t, ret, e);
+}
+
+static bool task_is_reachable(const struct store *store, const struct task *t)
+{
+	const struct node *n = store_node(store, str_or_empty(t->node));
+
+	return t->status.state == TASK_RUNNING && n && n->status.state != NODE_DOWN;
+}
+
+/* The choice is stable, so that a client's connections all reach the same task. */
+static const struct task *service_first_task(const struct store *store, const char *service)
+{
+	const struct task *t, *best = NULL;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, store, service); (t = store_walk_next(&w));)
+		if (task_is_reachable(store, t) &&
+		    (!best || (t->slot == best->slot ? target_is_better(t, best)
+						     : t->slot < best->slot)))
+			best = t;
+	return best;
+}
+
+int task_forward_target(const struct store *store, const struct access_token *token,
+			const char *ref, const struct task **ret, struct err *e)
+{
+	const struct object *o;
+	const struct task *t = NULL;
+	int rc = access_resolve(token, store, KIND_SERVICE, ref, &o, e);
+
+	if (rc == 0)
+		t = service_first_task(store, o->id);
+	else if (strchr(ref, '.') || access_resolve(token, store, KIND_TASK, ref, &o, NULL) == 0)
+		rc = task_exec_target(store, token, ref, &t, e);
+	if (rc == 0 && t && access_exec_check(token, store, t, e) < 0)
+		return err_wrap(e, "forwarding a port needs the permission for exec");
+	if (rc < 0)
+		return rc;
+	if (!t || t->status.state != TASK_RUNNING || !store_node(store, str_or_empty(t->node)))
+		return err_set(e, -ESRCH, "%.200s has no running task; see \"service ps\"", ref);
+	*ret = t;
+	return 0;
 }

@@ -8,13 +8,14 @@
  * Manager                            Agent
  *           <----------------------  TICKET
  * TRANSFER  ---------------------->
- *           <--------------------->  INPUT ..., TAKEN ..., INPUT_END (only from the manager)
+ *           <--------------------->  INPUT ..., TAKEN ..., INPUT_END
  *           <----------------------  EXIT
  *
  * At most LIMIT_TRANSFER_WINDOW bytes in each direction are unacknowledged, so an end accepts all
  * that arrives, and always notices that the other one has closed. The client sends no input before
  * the server has acknowledged 0 bytes. The server reports success only after all of its output is
- * acknowledged. Everything here runs on the event loop.
+ * acknowledged. The exception is TRANSFER_FORWARD, whose server may also end its output before its
+ * input. Everything here runs on the event loop.
  */
 #pragma once
 
@@ -29,6 +30,7 @@ enum transfer_kind {
 	TRANSFER_VOLUME_IMPORT = 4,
 	TRANSFER_VOLUME_REMOVE = 5,
 	TRANSFER_TRACE = 6, /* the output is a struct trace_report, as JSON */
+	TRANSFER_FORWARD = 7, /* a TCP connection to `port` of `task` */
 };
 
 struct transfer_request {
@@ -48,6 +50,8 @@ struct transfer_request {
 	char *service;
 	char *from;
 	struct strs scope;
+	char *task;
+	uint32_t port;
 	struct table_rest *rest;
 };
 extern const struct table transfer_request_table;

@@ -19,7 +19,7 @@ static bool is_same_file(int a, int b)
 	       x.st_ino == y.st_ino;
 }
 
-int net_dial_socket(pid_t pid, bool host, int *ret_fd, struct err *e)
+int net_dial_socket_in(int family, pid_t pid, bool host, int *ret_fd, struct err *e)
 {
 	auto_free char *path = xasprintf("/proc/%d/ns/net", (int)pid);
 	auto_close int netns = open(path, O_RDONLY | O_CLOEXEC), own = -1, fd = -1;
@@ -38,9 +38,14 @@ int net_dial_socket(pid_t pid, bool host, int *ret_fd, struct err *e)
 	rc = netns_enter(&visit, netns, e);
 	if (rc < 0)
 		return rc;
-	fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return err_sys(e, "cannot open a socket in the container's network");
 	*ret_fd = TAKE_FD(fd);
 	return 0;
+}
+
+int net_dial_socket(pid_t pid, bool host, int *ret_fd, struct err *e)
+{
+	return net_dial_socket_in(AF_INET, pid, host, ret_fd, e);
 }

@@ -17,3 +17,5 @@
  * means that the PID was reused. Returns -ESRCH then, or if the process has exited.
  */
 int net_dial_socket(pid_t pid, bool host, int *ret_fd, struct err *e);
+/* Like net_dial_socket(), for AF_INET or AF_INET6. */
+int net_dial_socket_in(int family, pid_t pid, bool host, int *ret_fd, struct err *e);
