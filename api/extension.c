@@ -21,8 +21,9 @@ static const struct route_parameters {
 	const char *route, *flags, *others;
 	bool strict; /* unknown parameters are refused, and a flag without a value is set */
 } route_parameters[] = {
-	{"StackDeploy", "dry-run, prune, wait, progress, rollback-on-failure, rotate",
-	 "progress-timeout, resolve-image, check, var, profile", true},
+	{"StackDeploy",
+	 "dry-run, prune, wait, progress, rollback-on-failure, rotate, expire-volumes",
+	 "progress-timeout, resolve-image, check, var, profile, expires", true},
 	{"StackRollback", "dry-run, wait, progress", "version, progress-timeout, check", true},
 	{"StackDelete", "dry-run", "", true},
 	{"StackInspect", "generate", "format", false},

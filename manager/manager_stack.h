@@ -3,4 +3,5 @@
  */
 #pragma once
 
+#include "manager/rules/stack_expiry.h"
 #include "manager/rules/stack_results.h"

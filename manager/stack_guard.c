@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "manager/member/member.h"
 #include "manager/rules/stack_results.h"
+#include "manager/stack_expirer.h"
 #include "manager/store/idset.h"
 #include "model/wire/stack_request.h"
 
@@ -20,6 +21,7 @@ struct stack_guard {
 	struct manager_call *call; /* one request is in flight at a time */
 	char *stack;               /* which that request is about */
 	uint64_t index;            /* the Version.Index of its record */
+	struct stack_expirer expirer;
 };
 
 static void guard_wait(struct stack_guard *g, uint64_t ms)
@@ -122,6 +124,8 @@ static void guard_on_changed(void *arg, const struct object *old, const struct o
 {
 	struct stack_guard *g = arg;
 
+	if ((cur ? cur : old)->kind == KIND_STACK)
+		stack_expirer_note(&g->expirer, old, cur);
 	if (!cur || cur->kind != KIND_STACK || !((const struct stack_record *)cur)->guard ||
 	    !manager_is_leading(g->manager))
 		return;
@@ -144,7 +148,7 @@ struct stack_guard *stack_guard_new(struct manager *m)
 {
 	struct stack_guard *g = xcalloc(1, sizeof *g);
 
-	g->manager = m;
+	g->manager = g->expirer.manager = m;
 	g->timer.fire = guard_poll;
 	g->watch = (struct store_watch){.changed = guard_on_changed, .arg = g};
 	store_watch_add(manager_store(m), &g->watch);
@@ -154,6 +158,7 @@ struct stack_guard *stack_guard_new(struct manager *m)
 void stack_guard_free(struct stack_guard *g)
 {
 	manager_cancel(g->call);
+	stack_expirer_done(&g->expirer);
 	store_watch_remove(manager_store(g->manager), &g->watch);
 	world_timer_stop(manager_world(g->manager), &g->timer);
 	idset_done(&g->stacks);

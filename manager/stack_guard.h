@@ -4,6 +4,8 @@
  * Such a deployment stores its caller in the stack's record, as the guard. The leader polls the
  * guarded stacks. After a failure it sends a rollback as that caller, which replaces the guard with
  * a new version. After any other result, or if the rollback is refused, it removes the guard.
+ *
+ * Its watch of the records also drives the expirer (stack_expirer.h).
  */
 #pragma once
 

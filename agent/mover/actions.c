@@ -19,7 +19,7 @@ const struct errand_action *errand_action_of(uint32_t action)
 		[ORDER_BACKUP] = &backup_action,         [ORDER_FETCH] = &fetch_action,
 
 		[ORDER_INSTALL] = &install_action,       [ORDER_RETIRE] = &retire_action,
-		[ORDER_DISCARD] = &discard_action,
+		[ORDER_DISCARD] = &discard_action,       [ORDER_EXPIRE] = &expire_action,
 
 		[ORDER_HOLD_LEASE] = &lease_hold_action, [ORDER_GRANT_LEASE] = &lease_grant_action,
 	};

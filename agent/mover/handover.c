@@ -1,5 +1,5 @@
 /*
- * ORDER_PREPARE, ORDER_INSTALL, ORDER_RETIRE and ORDER_DISCARD. See handover.h.
+ * ORDER_PREPARE, ORDER_INSTALL, ORDER_RETIRE, ORDER_DISCARD and ORDER_EXPIRE. See handover.h.
  *
  * Each makes *attempts*. An attempt begins on the loop, does its work on a thread, and then ends
  * the errand or schedules the next attempt.
@@ -17,7 +17,10 @@
 #include "agent/worker/task_image.h"
 #include "base/clock.h"
 #include "base/limits/snapshot.h"
+#include "base/log.h"
 #include "base/str.h"
+#include "model/swarm/grant.h"
+#include "model/value/volume_kept.h"
 
 #define POLL_MS 100      /* while it waits for containers or a lease */
 #define RETRY_MS 5000    /* after an error */
@@ -39,6 +42,7 @@ struct handover {
 	struct task_image *getting;
 	struct image_hold hold;
 	bool has_image;
+	size_t expired; /* the number of volumes that this attempt is to delete */
 };
 
 static struct handover *handover_of(struct job *j)
@@ -376,3 +380,78 @@ static void discard_start(struct errand *x)
 }
 
 const struct errand_action discard_action = {.start = discard_start, .stop = handover_stop};
+
+/* ---- ORDER_EXPIRE ---- */
+
+/* A volume that a move or restore has set aside stays, and so does one of a standalone container.
+ */
+static bool volume_has_expired(const struct errand *x, const struct volume *v)
+{
+	auto_free char *prefix = xasprintf("%s_", str_or_empty(x->order.stack));
+	CLEANUP(strs_done) struct strs users = {0};
+
+	if (!str_is_set(x->order.service) ||
+	    !str_same(strmap_get(&v->labels, VOLUME_MARK_LABEL), x->order.service) ||
+	    !str_same(strmap_get(&v->labels, LABEL_STACK), x->order.stack) ||
+	    !str_has_prefix(v->name, prefix) || strmap_get(&v->labels, VOLUME_KEPT_LABEL))
+		return false;
+	(void)engine_volume_users(x->engine, v->name, &users);
+	STRS_EACH (id, &users) {
+		const struct container *c = container_by_id(x->engine, id);
+
+		if (c && !c->task) {
+			log_info("volume %s of the expired stack %s is kept for container %s",
+				 v->name, x->order.stack, c->name);
+			return false;
+		}
+	}
+	return true;
+}
+
+/* The engine skips the volumes that the stack's own containers still have. */
+static void expire_removed(void *arg, int status, const struct volumes_removed *removed,
+			   const struct err *e)
+{
+	struct handover *h = arg;
+
+	STRS_EACH (name, &removed->names)
+		log_info("deleted volume %s, because stack %s has expired", name,
+			 h->x->order.stack);
+	h->job.status = status < 0 ? err_set(&h->job.err, status, "%s", err_text(e)) : 0;
+	if (status == 0 && removed->names.n < h->expired)
+		h->job.status = err_set(&h->job.err, -EBUSY, "a volume is still in use");
+	handover_persist(&h->job);
+}
+
+static void expire_listed(void *arg, int status, const struct volumes *found, const struct err *e)
+{
+	CLEANUP(strs_done) struct strs names = {0};
+	struct handover *h = arg;
+
+	if (status < 0)
+		(void)err_set(&h->job.err, status, "%s", err_text(e));
+	if (status < 0 || h->stopped) {
+		handover_again(h, ORDER_RUNNING, RETRY_MS);
+		return;
+	}
+	LIST_EACH (v, found)
+		if (volume_has_expired(h->x, v))
+			strs_add(&names, v->name);
+	h->expired = names.n;
+	engine_volumes_remove(h->x->engine, &names, expire_removed, h);
+}
+
+static void expire_attempt(uv_timer_t *timer)
+{
+	struct handover *h = timer->data;
+
+	h->working = true;
+	engine_volumes(h->x->engine, expire_listed, h);
+}
+
+static void expire_start(struct errand *x)
+{
+	handover_start(x, expire_attempt);
+}
+
+const struct errand_action expire_action = {.start = expire_start, .stop = handover_stop};

@@ -5,4 +5,5 @@
 
 #include "agent/mover/errand.h"
 
-extern const struct errand_action prepare_action, install_action, retire_action, discard_action;
+extern const struct errand_action prepare_action, install_action, retire_action, discard_action,
+	expire_action;

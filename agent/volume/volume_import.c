@@ -18,6 +18,7 @@
 #include "base/limits/tar.h"
 #include "base/log.h"
 #include "model/swarm/grant.h"
+#include "model/value/volume_kept.h"
 #include "runtime/image/layer/blob.h"
 
 struct importing {
@@ -44,6 +45,7 @@ static int labels_read(struct importing *x, const char *json, struct err *e)
 			       "the archive is corrupt: its labels are not valid JSON");
 	LIST_EACH (label, &source.labels)
 		if (strcmp(label->key, VOLUME_ANONYMOUS) != 0 &&
+		    strcmp(label->key, VOLUME_MARK_LABEL) != 0 &&
 		    !(x->stack && strcmp(label->key, LABEL_STACK) == 0))
 			strmap_set(&x->volume.labels, label->key, label->value);
 	table_done(&volume_archive_table, &source);

@@ -10,8 +10,10 @@
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"
+#include "base/str.h"
 #include "model/swarm/grant.h"
 #include "model/value/volume_driver.h"
+#include "model/value/volume_kept.h"
 
 static bool mounts_the_same(const struct volume *a, const struct volume *b)
 {
@@ -81,4 +83,25 @@ int volume_ensure_owned(const struct engine *engine, const struct volume *spec, 
 	rc = made == 0 ? existing_check(engine, &v, stack, err) : 0;
 	table_done(&volume_table, &v);
 	return rc < 0 ? rc : made;
+}
+
+int volume_unmark_foreign(const struct engine *engine, const struct volume *spec, struct err *err)
+{
+	auto_free char *dir = xasprintf("%s/volumes/%s", engine->config.data_root, spec->name);
+	struct volume found;
+	int rc = volume_read(dir, &found);
+	const char *mark = strmap_get(&found.labels, VOLUME_MARK_LABEL);
+
+	if (rc == -ENOENT || rc == -EUCLEAN) /* without its metadata, it has no mark */
+		return 0;
+	if (rc < 0)
+		return err_code(err, rc, "cannot read volume %s", spec->name);
+	if (mark && !str_same(mark, strmap_get(&spec->labels, VOLUME_MARK_LABEL))) {
+		CLEANUP(volume_unlock) int lock = volume_lock(dir, err);
+
+		strmap_remove(&found.labels, VOLUME_MARK_LABEL);
+		rc = lock < 0 ? lock : volume_write(dir, &found, err);
+	}
+	table_done(&volume_table, &found);
+	return rc;
 }

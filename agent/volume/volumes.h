@@ -18,6 +18,11 @@ int volume_ensure(const struct engine *engine, const struct volume *spec, char *
  */
 int volume_ensure_owned(const struct engine *engine, const struct volume *spec, const char *stack,
 			char **ret_driver, struct err *err);
+/*
+ * Removes the mark (model/service/volume_mark.h) from the existing local volume, unless `spec` has
+ * the same, because something else is about to use it. It blocks.
+ */
+int volume_unmark_foreign(const struct engine *engine, const struct volume *spec, struct err *err);
 /* Emits a volume event. `more` holds attributes besides the driver, and may be NULL. */
 void volume_event_emit(struct engine *engine, const char *name, const char *driver,
 		       const char *action, const struct strmap *more);

@@ -182,7 +182,7 @@ static void port_on_gone(struct api_req *r)
 }
 
 static void port_start(struct api_req *r, struct manager *m, const struct node *node,
-			  const struct transfer_request *request)
+		       const struct transfer_request *request)
 {
 	static const struct transfer_ops ops = {port_on_output, port_on_acknowledged,
 						port_on_closed};

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "manager/manager_stack.h"
 #include "model/value/labels.h"
+#include "model/value/lifetime.h"
 
 #define LIST_MOVE(to, from) ((to)->v = TAKE_PTR((from)->v), (to)->n = (from)->n, (from)->n = 0)
 
@@ -87,6 +88,19 @@ static int preconditions_read(struct api_req *r, struct stack_request *ret)
 	return 0;
 }
 
+static int expiry_read(struct api_req *r, struct stack_request *ret)
+{
+	const char *text = http_query_get(r->query, "expires");
+	int64_t ns;
+
+	ret->expire_volumes = flag_read(r, "expire-volumes", false);
+	if (text && lifetime_parse(text, &ns) < 0)
+		return err_set(&r->err, -EINVAL,
+			       "invalid expires \"%.40s\": it must be " LIFETIME_SYNTAX, text);
+	ret->expires = text ? xmemdup(&ns, sizeof ns) : NULL;
+	return 0;
+}
+
 static int options_read(struct stack_change *c)
 {
 	struct api_req *r = c->r;
@@ -99,7 +113,8 @@ static int options_read(struct stack_change *c)
 	c->rotate = flag_read(r, "rotate", false);
 	c->request.prune = flag_read(r, "prune", false);
 	c->request.rollback_on_failure = flag_read(r, "rollback-on-failure", false);
-	if (query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
+	if (expiry_read(r, &c->request) < 0 ||
+	    query_int(r->query, "check", 0, 0, INT64_MAX, &c->check, &r->err) < 0 ||
 	    query_int(r->query, "version", 0, 1, INT64_MAX, &version, &r->err) < 0 ||
 	    query_int(r->query, "progress-timeout", -1, 0, INT32_MAX, &c->timeout_s, &r->err) < 0)
 		return r->err.code;

@@ -22,12 +22,38 @@
 static const enum object_kind member_kinds[] = {KIND_NETWORK, KIND_SECRET, KIND_CONFIG,
 						KIND_SERVICE};
 
+struct expiry_view {
+	int64_t at;
+	bool volumes, suspended;
+};
+#define T struct expiry_view
+static const struct field expiry_view_fields[] = {
+	FIELD_TIME(T, 0, at, "At", 0),
+	FIELD_BOOL(T, 0, volumes, "Volumes", 0),
+	FIELD_BOOL(T, 0, suspended, "Suspended", 0),
+};
+#undef T
+static TABLE_DEFINE(expiry_view, expiry_view_fields);
+
+/* Returns NULL if the stack has no expiry. The caller frees the result. */
+static struct expiry_view *expiry_view_new(const struct store *store, const char *stack)
+{
+	const struct stack_record *record = store_stack(store, stack);
+	const struct stack_expiry *x = record ? record->expiry : NULL;
+
+	return x ? table_dup(&expiry_view_table,
+			     &(struct expiry_view){stack_expiry_time(x), x->volumes,
+						   stack_expiry_is_suspended(store, x)})
+		 : NULL;
+}
+
 /* ---- The list ---- */
 
 struct stack_summary {
 	char *name;
 	uint64_t version, services, running, desired;
 	int64_t updated;
+	struct expiry_view *expiry;
 };
 #define T struct stack_summary
 static const struct field stack_summary_fields[] = {
@@ -37,6 +63,7 @@ static const struct field stack_summary_fields[] = {
 	FIELD_U64(T, 0, services, "Services", 0),
 	FIELD_U64(T, 0, running, "RunningTasks", 0),
 	FIELD_U64(T, 0, desired, "DesiredTasks", 0),
+	FIELD_PTR(T, 0, expiry, "Expiry", FIELD_OMIT, expiry_view),
 };
 #undef T
 static TABLE_DEFINE(stack_summary, stack_summary_fields);
@@ -92,12 +119,14 @@ static void stacks_list_ready(struct api_req *r, struct manager *m)
 		const struct stack_version *v = stack_version_find(store, entry->key, 0);
 
 		entry->value.name = entry->key;
+		entry->value.expiry = expiry_view_new(store, entry->key);
 		if (v) {
 			entry->value.version = v->number;
 			entry->value.updated = v->o.created;
 		}
 		(void)buf_adds(&json, entry == all.by_name.v ? "" : ",");
 		(void)json_write(&stack_summary_table, &entry->value, &json);
+		free(entry->value.expiry);
 		free(entry->key);
 	}
 	(void)buf_addc(&json, ']');
@@ -135,6 +164,7 @@ struct stack_view {
 	struct strs unexpressed;
 	LIST_OF(struct stack_object_view) objects;
 	LIST_OF(struct stack_drift) drift;
+	struct expiry_view *expiry;
 };
 #define T struct stack_view
 static const struct field stack_view_fields[] = {
@@ -148,6 +178,7 @@ static const struct field stack_view_fields[] = {
 	FIELD_STRS(T, 0, unexpressed, "Unexpressed", 0),
 	FIELD_LIST(T, 0, objects, "Objects", 0, stack_object_view),
 	FIELD_LIST(T, 0, drift, "Drift", 0, stack_drift),
+	FIELD_PTR(T, 0, expiry, "Expiry", FIELD_OMIT, expiry_view),
 };
 #undef T
 static TABLE_DEFINE(stack_view, stack_view_fields);
@@ -352,6 +383,7 @@ static void stack_inspect_ready(struct api_req *r, struct manager *m)
 	stack_etag(store, r->vars[0], etag);
 	view.name = xstrdup(r->vars[0]);
 	view.etag = xstrdup(etag);
+	view.expiry = expiry_view_new(store, view.name);
 	objects_fill(r, store, &view);
 	if (query_bool(r->query, "generate", false) || !source_load(r, v, &view.source))
 		source_generate(r, store, &view);

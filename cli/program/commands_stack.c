@@ -32,6 +32,8 @@ static const struct flag stack_deploy_flags[] = {
 	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"},
 	{"detach", 'd', FLAG_BOOL,
 	 "Exit immediately instead of waiting for the services to converge (default true)"},
+	{"expires", 0, FLAG_STRING, "Remove the stack after this time, such as 3d or 12h, or never"},
+	{"expire-volumes", 0, FLAG_BOOL, "When it expires, also delete the volumes that it creates"},
 	{"prune", 0, FLAG_BOOL, "Prune services that are no longer referenced"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
 	{"rollback-on-failure", 0, FLAG_BOOL,

@@ -13,6 +13,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/service_image.h"
 #include "cli/stack/stack.h"
+#include "model/service/volume_mark.h"
 #include "model/value/labels.h"
 
 #define T struct stack_item_spec
@@ -270,8 +271,10 @@ void stack_service_keep(const struct stack *s, struct service_spec *spec,
 	if (image && old->container && old->container->image &&
 	    strcmp(image, spec->task.container->image) == 0 && !stack_builds_image(s, image))
 		service_image_copy(&spec->task, old);
-	if (old->container)
+	if (old->container) {
 		withheld_secrets_keep(s, spec->task.container, old->container);
+		volume_marks_set(spec, s->name, volume_mark_of(&was->s.spec));
+	}
 	spec->task.force_update = old->force_update;
 	if (written && was->s.spec.mode.replicated && spec->mode.replicated_job) {
 		table_done(&service_mode_table, &spec->mode);

@@ -1,10 +1,12 @@
 /*
  * `stack ls`, `stack services`, `stack ps` and `stack rm`, which select objects by label.
  */
+#include <ctype.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
@@ -17,12 +19,53 @@ static const struct column columns[] = {
 	{"Name", "NAME", true},
 	{"Services", "SERVICES", true},
 	{"Orchestrator", "ORCHESTRATOR", false},
+	{"Expires", "EXPIRES", true}, /* only if a stack expires, since docker lacks it */
 };
+
+/* Returns the cell for a stack of GET /stacks, or NULL if it has no expiry. The caller frees it. */
+static char *expiry_text(const json_t *stack)
+{
+	const json_t *expiry = json_object_get(stack, "Expiry");
+	const char *at = json_string_value(json_object_get(expiry, "At"));
+	const char *volumes =
+		json_is_true(json_object_get(expiry, "Volumes")) ? ", with volumes" : "";
+	char span[DURATION_TEXT_MAX];
+	int64_t at_ns;
+
+	if (!at || time_parse(at, &at_ns) < 0)
+		return NULL;
+	if (json_is_true(json_object_get(expiry, "Suspended")))
+		return xstrdup("suspended by a recovery");
+	if (at_ns <= clock_wall_ns())
+		return xasprintf("overdue%s", volumes);
+	duration_human(at_ns - clock_wall_ns(), span);
+	return xasprintf("in %c%s%s", tolower((unsigned char)*span), span + 1, volumes);
+}
+
+/* Maps stacks to their cells. An older daemon, or a proxy that refuses /stacks, gives none. */
+static void expiries_read(struct cli *c, struct strmap *ret)
+{
+	auto_buf path = CALL_PATH;
+	struct err e = ERR_INIT;
+	json_t *all = NULL;
+
+	path_add(&path, "/stacks");
+	(void)call_json(c, buf_text(&path), 0, &all, &e);
+	for (size_t i = 0; i < json_array_size(all); i++) {
+		const json_t *stack = json_array_get(all, i);
+		const char *name = json_string_value(json_object_get(stack, "Name"));
+		auto_free char *text = expiry_text(stack);
+
+		if (name && text)
+			strmap_set(ret, name, text);
+	}
+	json_decref(all);
+}
 
 int cli_stack_ls(struct cli *c, const struct flags *f)
 {
 	struct list_service_view all = {0};
-	struct strmap counts = {0};
+	struct strmap counts = {0}, expiries = {0};
 	struct err e = ERR_INIT;
 	struct listing l;
 	int status;
@@ -37,17 +80,26 @@ int cli_stack_ls(struct cli *c, const struct flags *f)
 		if (name)
 			strmap_set(&counts, name, count);
 	}
-	listing_init(&l, columns, ARRAY_LEN(columns), "Name");
+	if (counts.n)
+		expiries_read(c, &expiries);
+	listing_init(
+		&l, columns,
+		ARRAY_LEN(columns) -
+			(!expiries.n && !strstr(str_or_empty(flag_text(f, "format")), ".Expires")),
+		"Name");
 	LIST_EACH (v, &counts) {
 		json_t *row = listing_row(&l);
 
 		cell_text(row, "Name", v->key);
 		cell_text(row, "Services", v->value);
 		cell_text(row, "Orchestrator", "Swarm");
+		if (strmap_get(&expiries, v->key))
+			cell_text(row, "Expires", strmap_get(&expiries, v->key));
 	}
 	status = listing_print(c, &l, f);
 	listing_done(&l);
 	strmap_done(&counts);
+	strmap_done(&expiries);
 	table_done(&list_service_view_table, &all);
 	return status;
 }

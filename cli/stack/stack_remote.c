@@ -270,14 +270,17 @@ static const char *request_write(const struct cli *c, struct compose_project *p,
 
 static int deploy_decline(struct cli *c, const struct flags *f, const char *why)
 {
+	const char *needs = flag_true(f, "rollback-on-failure") ? "rollback-on-failure"
+			    : flag_is_set(f, "expires")         ? "expires"
+			    : flag_true(f, "expire-volumes")    ? "expire-volumes"
+								: NULL;
 	struct err e = ERR_INIT;
 
-	if (flag_true(f, "rollback-on-failure")) {
+	if (needs) {
 		(void)err_set(
 			&e, -ENOSYS,
-			"cannot use --rollback-on-failure: the stack cannot be deployed in one "
-			"request, because %s",
-			why ? why : "a manager is too old, or a proxy refuses /stacks");
+			"cannot use --%s: the stack cannot be deployed in one request, because %s",
+			needs, why ? why : "a manager is too old, or a proxy refuses /stacks");
 		return cli_fail(c, &e);
 	}
 	if (!why)
@@ -339,6 +342,10 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 	path_query(&path, "prune", flag_true(f, "prune") ? "1" : "0");
 	if (flag_true(f, "rollback-on-failure"))
 		path_query(&path, "rollback-on-failure", "1");
+	if (flag_is_set(f, "expires"))
+		path_query(&path, "expires", flag_text(f, "expires"));
+	if (flag_true(f, "expire-volumes"))
+		path_query(&path, "expire-volumes", "1");
 	stack_number_query(&path, f, "check-index", "check");
 	rc = stack_get(c, "services", s->name, &list_service_view_table, &before, &e);
 	if (rc == 0)

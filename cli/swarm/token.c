@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "base/limits/daemon.h"
-#include "base/parse.h"
 #include "cli/call.h"
 #include "cli/each.h"
 #include "cli/format/listing.h"
@@ -20,9 +19,8 @@
 #include "cli/text.h"
 #include "cli/views.h"
 #include "model/swarm/access.h"
+#include "model/value/lifetime.h"
 #include "model/wire/grants.h"
-
-#define NS_PER_DAY (24 * 3600 * NS_PER_SEC)
 
 struct token_request {
 	char *name;
@@ -49,25 +47,14 @@ static const struct field token_list_fields[] = {
 	FIELD_LIST(struct token_list, 0, list, "list", 0, access_token)};
 static TABLE_DEFINE(token_list, token_list_fields, .transparent = true);
 
-/* Parses "never", a number of days such as "90d", or a Go duration. The result 0 means never. */
+/* The result 0 means never, which is the default. */
 static int token_lifetime_parse(const char *text, int64_t *ret, struct err *e)
 {
-	const char *unit = "";
-	double days = 0;
-
-	*ret = 0;
-	if (!text || strcmp(text, "never") == 0)
-		return 0;
-	if (decimal_parse(text, &unit, &days) < 0 || strcmp(unit, "d") != 0)
-		(void)duration_parse(text, ret);
-	else if (days <= (double)NS_SPAN_MAX / NS_PER_DAY)
-		*ret = (int64_t)(days * NS_PER_DAY);
-	if (*ret > 0)
+	if (lifetime_parse(text ? text : "never", ret) == 0)
 		return 0;
 	return err_set(
 		e, -EINVAL,
-		"invalid argument \"%s\" for \"--expires\" flag: it must be never, or a positive "
-		"duration of at most 73 years, like 90d or 12h",
+		"invalid argument \"%s\" for \"--expires\" flag: it must be " LIFETIME_SYNTAX,
 		text);
 }
 

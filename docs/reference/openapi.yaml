@@ -371,6 +371,11 @@ paths:
           description: If the version fails, the managers return the stack to its last good version. The verdict is still `failed`.
           schema: {type: boolean}
         - {name: resolve-image, in: query, schema: {type: string, enum: [always, changed, never], default: always}}
+        - name: expires
+          in: query
+          description: Removes the stack after this time, such as `3d` or `12h`. `never` ends an expiry. By default it is unchanged.
+          schema: {type: string}
+        - {name: expire-volumes, in: query, description: "With `expires`, also deletes the volumes that it creates.", schema: {type: boolean}}
         - {name: var, in: query, description: Variables as NAME=VALUE., schema: {type: array, items: {type: string}}}
         - {name: profile, in: query, schema: {type: array, items: {type: string}}}
       requestBody:
@@ -1073,6 +1078,30 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Error"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        default: {$ref: "#/components/responses/Error"}
+
+  /tasks/{id}/forward:
+    post:
+      operationId: TaskForward
+      summary: Connect to a TCP port of a task on any node
+      description: |
+        Needs the permission for exec in the task. The node tries the task's 127.0.0.1, its ::1, and then its addresses in its
+        networks. The connection is hijacked as for `POST /exec/{id}/start`. Input is raw, and a half-close ends it. Output is
+        multiplexed: stream 1 has the data, an empty frame ends it, and stream 3 has an error.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: A task as for exec, or a service, which means its running task with the lowest slot.
+          schema: {type: string}
+        - {name: port, in: query, required: true, schema: {type: integer, minimum: 1, maximum: 65535}}
+        - {name: dry-run, in: query, description: Only checks the task and the permission., schema: {type: boolean}}
+      responses:
+        "101": {description: The task has accepted the connection.}
+        "200": {description: "The same, for a request without `Upgrade: tcp`."}
+        "204": {description: The dry run has succeeded.}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         default: {$ref: "#/components/responses/Error"}
@@ -2701,6 +2730,15 @@ components:
         Services: {type: integer, format: int64}
         RunningTasks: {type: integer, format: int64}
         DesiredTasks: {type: integer, format: int64}
+        Expiry: {$ref: "#/components/schemas/StackExpiry"}
+
+    StackExpiry:
+      type: object
+      description: Absent if the stack does not expire.
+      properties:
+        At: {type: string, format: date-time}
+        Volumes: {type: boolean, description: The volumes that the stack has created are deleted too.}
+        Suspended: {type: boolean, description: "The swarm was recovered or restored since, so the stack stays."}
 
     Stack:
       type: object
@@ -2715,6 +2753,7 @@ components:
         Unexpressed: {type: array, items: {type: string}, description: The settings that a generated source lacks.}
         Objects: {type: array, items: {$ref: "#/components/schemas/StackObject"}}
         Drift: {type: array, items: {$ref: "#/components/schemas/StackDrift"}}
+        Expiry: {$ref: "#/components/schemas/StackExpiry"}
 
     StackDrift:
       type: object
@@ -3119,7 +3158,7 @@ components:
           items:
             type: object
             properties:
-              Kind: {type: string, enum: [stale, diverged, standby]}
+              Kind: {type: string, enum: [stale, diverged, standby, expired]}
               NodeID: {type: string}
               Error: {type: string}
         Hostnames: {$ref: "#/components/schemas/StringMap"}

@@ -15,6 +15,7 @@
 #include "model/service/depends.h"
 #include "model/value/labels.h"
 #include "model/value/route_label.h"
+#include "model/value/volume_kept.h"
 
 #define SWARM_PREFIX "com.docker.swarm."
 #define NO_SCOPE (-1) /* for objects that have none of Shoal's labels */
@@ -225,6 +226,8 @@ static int policy_label(struct policy *p, const struct strmap *labels, const cha
 	enum label_access access = l && (int)l->scope == scope ? l->access : LABEL_ADMIN;
 	auto_free char *entry = xasprintf("[%.80s]", name);
 
+	if (scope == NO_SCOPE && strcmp(name, VOLUME_MARK_LABEL) == 0)
+		return 0; /* It affects only volumes of the token's stack, which it may remove. */
 	if (l && scope == LABEL_SCOPE_CONTAINER && label_is_below(name, HTTP_LABEL))
 		return 0; /* It has no effect there, and the warning says where it belongs. */
 	if (l && l->scope == LABEL_SCOPE_SERVICE && scope == LABEL_SCOPE_CONTAINER)

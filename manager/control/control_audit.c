@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/limits/swarm/audit.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
@@ -196,10 +197,19 @@ static void proxy_describe(const struct proxy_settings *p, struct buf *ret)
 }
 
 /* Lists the services first, because a long detail is truncated. */
-static void stack_describe(const struct stack_result *result, struct buf *ret)
+static void stack_describe(const struct stack_request *r, const struct stack_result *result,
+			   struct buf *ret)
 {
+	char lifetime[DURATION_TEXT_MAX];
+
 	if (result->version)
 		(void)buf_addf(item(ret), "version %" PRIu64, result->version);
+	if (r->expires) {
+		duration_format(*r->expires, lifetime);
+		(void)buf_addf(item(ret), "expires %s", *r->expires ? lifetime : "never");
+	}
+	item_if(ret, r->expired, "expired");
+	item_if(ret, r->expire_volumes || result->volumes_expire, "with volumes");
 	for (int services = 1; services >= 0; services--)
 		LIST_EACH (o, &result->objects)
 			if (o->action != STACK_KEEP && (o->kind == KIND_SERVICE) == services)
@@ -381,17 +391,19 @@ static void members_record(struct recorder *x, const char *stack)
 bool control_audit(struct control *c, const struct control_request *r, size_t from)
 {
 	const struct stack_result *stack = c->answer->stack;
+	static const struct caller swarm = {.kind = CALLER_SWARM};
+	const struct caller *caller = r->stack && r->stack->expired ? &swarm : r->caller;
 	struct recorder x = {.c = c, .from = from};
 
 	if (stack && !stack->errors.n && c->out->n == from)
 		return true; /* an unchanged stack needs no record */
-	if (!r->caller || !control_is_audited(r->op) || c->out->n == from)
+	if (!caller || !control_is_audited(r->op) || c->out->n == from)
 		return false;
 	x.common = (struct audit_record){.o = {.created = c->now_ns, .updated = c->now_ns},
-					 .caller = *r->caller,
+					 .caller = *caller,
 					 .status = stack && stack->created ? 201
 									   : audited[r->op].status};
-	if (!r->caller->operation)
+	if (!caller->operation)
 		x.common.caller.operation =
 			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? audited[r->op].config_operation
 								   : audited[r->op].operation);
@@ -402,7 +414,7 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 			members_record(&x, r->stack->name);
 		if (r->stack->commit)
 			(void)buf_addf(&detail, "commit %s", r->stack->commit->id);
-		stack_describe(stack, &detail);
+		stack_describe(r->stack, stack, &detail);
 		recorder_add(&x, r->stack->name, NULL, detail.p, &(struct strs){0});
 	} else {
 		object_record(&x, r);

@@ -299,6 +299,7 @@ static void stack_members_remove(struct stack_change *x)
 	}
 	x->result->changed |= store_stack(x->control->view, stack) != NULL;
 	stack_record_delete(x->control, stack);
+	stack_volumes_expire(x);
 }
 
 void stack_service_names_add(const struct stack_content *content, struct strset *ret)
@@ -456,6 +457,7 @@ static void stack_content_apply(struct stack_change *x)
 	LIST_EACH (spec, &x->content->configs)
 		stack_secret_apply(x, KIND_CONFIG, spec);
 	stack_services_apply(x);
+	stack_expiry_check(x);
 	stack_repetition_check(x);
 	strs_done(&x->rejecting);
 	if (!x->result->errors.n && quota_totals_admit(x->control->view, x->control->out, first,
@@ -476,6 +478,7 @@ static void stack_content_apply(struct stack_change *x)
 	}
 	stack_follow_apply(x);
 	stack_stage(x);
+	stack_expiry_store(x);
 	x->result->etag = xmalloc(STACK_ETAG_SIZE);
 	stack_etag(x->view, stack, x->result->etag);
 }
@@ -703,6 +706,8 @@ int control_stack_build(struct control *c, const struct control_request *r, stru
 		rc = control_follow_current_check(c->view, r->stack, e);
 	if (rc == 0 && r->op == CONTROL_STACK_ROLLBACK)
 		rc = stack_target_find(&x, e);
+	if (rc == 0)
+		rc = stack_expiry_prepare(&x, e);
 	if (rc == 0 && r->stack->rollback_on_failure)
 		rc = control_feature_need(c, FEATURE_SAFE_UPDATES, CONTROL_GUARD_FEATURE, e);
 	if (rc == 0)

@@ -30,6 +30,8 @@ struct stack_change {
 	bool deferred;          /* nothing is written until the leader has resolved their tags */
 	struct strmap held; /* for each secret without a value, the ID that services have, or "" */
 	struct port_index ports; /* those that `content` publishes */
+	const char *volume_mark; /* the record's, `new_mark` or NULL */
+	char new_mark[ID_CLUSTER_LEN + 1];
 };
 
 /* Adds an error to the result, or a warning if `code` is 0. `field` may be NULL. */
@@ -71,3 +73,14 @@ void stack_record_delete(struct control *c, const char *stack);
 struct image_pins stack_version_pins(const struct store *s, const char *stack,
 				     const struct stack_version *v,
 				     const struct service_spec *spec);
+
+/* Checks what the request says about the expiry, and sets x->volume_mark. */
+int stack_expiry_prepare(struct stack_change *x, struct err *e);
+/* Adds the errors and warnings about the expiry, once the services are staged. */
+void stack_expiry_check(struct stack_change *x);
+/* Writes the requested expiry into the record, once that is staged. */
+void stack_expiry_store(struct stack_change *x);
+/* Orders the nodes to delete the marked volumes, if the stack is removed because they expire. */
+void stack_volumes_expire(struct stack_change *x);
+/* Removes the expiry and the mark from the stack's record, if it has them. */
+void stack_expiry_end(struct control *c, const char *stack);

@@ -16,6 +16,7 @@
 #include "manager/rules/service_spec.h"
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
+#include "model/service/volume_mark.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
@@ -416,6 +417,7 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 
 	if (!spec->task.container)
 		spec->task.container = xcalloc(1, sizeof *spec->task.container);
+	volume_marks_set(spec, x->request->name, x->volume_mark);
 	references_resolve(x, spec);
 	if (old && shown != &old->o)
 		store_branch_replace(x->view, shown, &old->o);

@@ -467,6 +467,9 @@ void control_stack_collect(struct control *c, size_t from)
 		stack_record_delete(c, left);
 	/* `stack rm` removes the services first, and no commit may bring them back meanwhile. */
 	if (emptied ||
-	    (changed->kind == KIND_SERVICE && !stack_has_other_service(c->view, left, changed)))
+	    (changed->kind == KIND_SERVICE && !stack_has_other_service(c->view, left, changed))) {
 		(void)control_follow_end(c, left);
+		if (!emptied)
+			stack_expiry_end(c, left);
+	}
 }

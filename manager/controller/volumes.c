@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/stack_expiry.h"
 #include "model/swarm/grant.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -126,6 +127,19 @@ static void service_follow(struct slot_step *x)
 	str_set(&d->error, slot_volumes_read(x->svc, d->slot, &d->volumes, &e) < 0 ? e.msg : NULL);
 }
 
+/* Returns whether the node must wait before it deletes the volumes of an expired stack. */
+static bool expired_must_wait(struct slot_step *x, struct slot_leftover *left)
+{
+	const struct node *n = store_node(x->store, left->node);
+
+	if (n->description.feature_level < FEATURE_EXPIRY)
+		str_set(&left->error, "its version of Shoal is too old; upgrade it");
+	else if (n->status.state == NODE_READY)
+		return stack_volumes_are_busy(x->store, x->d->stack, left->node) &&
+		       !slot_step_reached(x, x->step->now_ns + NS_PER_SEC);
+	return true;
+}
+
 /*
  * Gives and withdraws the leftovers' orders. Volumes that a sticky slot has begun to use meanwhile
  * keep their names, and a standby copy stays whenever it may be the only one.
@@ -145,7 +159,8 @@ static void leftovers_step(struct slot_step *x)
 		else if (!renames && ((d->standby && !d->standby->taken) ||
 				      !slot_source_is_intact(x->store, d)))
 			str_set(&left->id, NULL);
-		else if (!left->id && slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S))
+		else if (!left->id && slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S) &&
+			 (left->kind != LEFTOVER_EXPIRED || !expired_must_wait(x, left)))
 			left->id = slot_step_id(x, "");
 	}
 }

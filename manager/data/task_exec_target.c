@@ -152,8 +152,8 @@ static const struct task *service_first_task(const struct store *store, const ch
 
 	for (store_walk_service_tasks(&w, store, service); (t = store_walk_next(&w));)
 		if (task_is_reachable(store, t) &&
-		    (!best || (t->slot == best->slot ? target_is_better(t, best)
-						     : t->slot < best->slot)))
+		    (!best ||
+		     (t->slot == best->slot ? target_is_better(t, best) : t->slot < best->slot)))
 			best = t;
 	return best;
 }

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/rules/node_level.h"
+#include "manager/rules/stack_expiry.h"
 #include "model/proxy/acme_dns.h"
 #include "model/swarm/service.h"
 #include "model/wire/publish_on.h"
@@ -30,6 +31,7 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 			CONTROL_DRAIN_FEATURE);
 	feature_use_add(u, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,
 			CONTROL_GUARD_FEATURE);
+	feature_use_add(u, r->stack && r->stack->expires, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE);
 }
 
 int leader_level_check(const struct store *s, const char *leader, const struct control_request *r,

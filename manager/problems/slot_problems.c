@@ -171,7 +171,9 @@ static void slot_check(void *arg, const struct slot_view *v)
 	LIST_EACH (left, &v->d.leftovers)
 		if (left->error) {
 			slot_report(x, PROBLEM_CLEANUP_FAILING, false,
-				    "has an old copy that cannot be set aside",
+				    left->kind == LEFTOVER_EXPIRED
+					    ? "has expired volumes that cannot be deleted"
+					    : "has an old copy that cannot be set aside",
 				    xasprintf("Node %s reports: %s.", slot_view_node(v, left->node),
 					      left->error));
 			break;

@@ -176,9 +176,10 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 
 static void leftover_order(const struct deriving *x, const struct slot_leftover *left)
 {
-	struct volume_order *o = order_add(
-		x, left->node, left->kind == LEFTOVER_STANDBY ? ORDER_DISCARD : ORDER_RETIRE,
-		left->id, left->copy);
+	enum volume_action action = left->kind == LEFTOVER_STANDBY   ? ORDER_DISCARD
+				    : left->kind == LEFTOVER_EXPIRED ? ORDER_EXPIRE
+								     : ORDER_RETIRE;
+	struct volume_order *o = order_add(x, left->node, action, left->id, left->copy);
 
 	if (left->copy && str_same(left->node, x->node))
 		strs_add(&x->out->keep, left->copy);

@@ -12,7 +12,7 @@ const char *const operation_kind_names[] = {"move", "restore", "failover"};
 const char *const operation_phase_names[] = {"copying",    "stopping",  "finishing",
 					     "installing", "succeeded", "failed"};
 const char *const writer_lease_state_names[] = {"none", "requested", "held"};
-const char *const leftover_kind_names[] = {"stale", "diverged", "standby"};
+const char *const leftover_kind_names[] = {"stale", "diverged", "standby", "expired"};
 
 #define T struct volume_progress
 static const struct field volume_progress_fields[] = {

@@ -99,8 +99,9 @@ enum leftover_kind {
 	LEFTOVER_STALE,    /* volumes whose data the slot has */
 	LEFTOVER_DIVERGED, /* volumes that may have writes which the slot lacks */
 	LEFTOVER_STANDBY,  /* a standby copy that is no longer needed */
+	LEFTOVER_EXPIRED,  /* the marked volumes of a stack that has expired */
 };
-extern const char *const leftover_kind_names[LEFTOVER_STANDBY + 1];
+extern const char *const leftover_kind_names[LEFTOVER_EXPIRED + 1];
 
 /* Something that a former node has yet to rename or delete. */
 struct slot_leftover {
@@ -115,7 +116,10 @@ struct slot_leftover {
 };
 extern const struct table slot_leftover_table;
 
-/* KIND_SLOT_DATA. Its ID is "SERVICE-ID.SLOT". It outlives its service while it has leftovers. */
+/*
+ * KIND_SLOT_DATA. Its ID is "SERVICE-ID.SLOT". It outlives its service while it has leftovers. One
+ * for an expired stack has only those: its slot is 0, and its service is the stack's volume mark.
+ */
 struct slot_data {
 	struct object o;
 	char *service, *service_name;

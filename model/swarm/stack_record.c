@@ -39,6 +39,16 @@ static const struct field stack_conclusion_fields[] = {
 #undef T
 TABLE_DEFINE(stack_conclusion, stack_conclusion_fields, TABLE_REST(stack_conclusion));
 
+#define T struct stack_expiry
+static const struct field stack_expiry_fields[] = {
+	FIELD_TIME(T, 1, since, NULL, 0),
+	FIELD_I64(T, 2, lifetime, NULL, 0),
+	FIELD_BOOL(T, 3, volumes, NULL, 0),
+	FIELD_STR(T, 4, generation, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(stack_expiry, stack_expiry_fields, TABLE_REST(stack_expiry));
+
 #define T struct stack_record
 static const struct field stack_record_fields[] = {
 	OBJECT_FIELDS(T),
@@ -48,6 +58,8 @@ static const struct field stack_record_fields[] = {
 	FIELD_U64(T, 13, retried, NULL, 0),
 	FIELD_PTR(T, 14, guard, NULL, 0, caller),
 	FIELD_STR(T, 15, refusal, NULL, 0),
+	FIELD_PTR(T, 27, expiry, NULL, 0, stack_expiry),
+	FIELD_STR(T, 28, volume_mark, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_record, stack_record_fields, TABLE_REST(stack_record));

@@ -52,12 +52,24 @@ struct stack_conclusion {
 };
 extern const struct table stack_conclusion_table;
 
+/* When the leader removes a stack. See manager/rules/stack_expiry.h. */
+struct stack_expiry {
+	int64_t since;    /* when it was set */
+	int64_t lifetime; /* in ns; it is no timestamp, so setting the time back leaves it alone */
+	bool volumes;     /* the marked volumes are deleted too */
+	char *generation; /* the ID of the swarm's generation at `since`; NULL for the first */
+	struct table_rest *rest;
+};
+extern const struct table stack_expiry_table;
+
 /* KIND_STACK. Its ID is the stack's name. */
 struct stack_record {
 	struct object o;
 	uint64_t oldest, current; /* all versions between these numbers are stored */
 	/* Of the replaced versions, oldest first. Those below `oldest` are kept for a rollback. */
 	LIST_OF(struct stack_conclusion) conclusions;
+	struct stack_expiry *expiry; /* NULL if it has none */
+	char *volume_mark; /* see model/service/volume_mark.h; NULL until volumes expire */
 	/* The other members are about the current version. */
 	uint64_t retried;     /* the store version at which it was last tried again, or 0 */
 	struct caller *guard; /* who asked for a rollback on failure, until that is decided */

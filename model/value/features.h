@@ -46,4 +46,5 @@
 #define FEATURE_FOLLOW 8u         /* following a git branch, or an image's tag */
 #define FEATURE_SSO 8u            /* OIDC rules for people */
 #define FEATURE_PUBLISH_ON 8u     /* the default for shoal.publish.on, and mixed entries */
+#define FEATURE_EXPIRY 8u         /* stacks that expire, and the deletion of their volumes */
 #define FEATURE_LEVEL 8u          /* the level of this version */

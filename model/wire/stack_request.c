@@ -24,6 +24,9 @@ static const struct field stack_request_fields[] = {
 	FIELD_U64(T, 12, guarded, NULL, 0),
 	FIELD_PTR(T, 13, commit, NULL, 0, stack_commit),
 	FIELD_U64(T, 14, followed, NULL, 0),
+	FIELD_OPT_I64(T, 24, expires, NULL, 0),
+	FIELD_BOOL(T, 25, expire_volumes, NULL, 0),
+	FIELD_U64(T, 26, expired, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_request, stack_request_fields, TABLE_REST(stack_request));
@@ -69,6 +72,7 @@ static const struct field stack_result_fields[] = {
 	FIELD_LIST(T, 10, findings, NULL, 0, tag_finding),
 	FIELD_U64(T, 11, restores, NULL, 0),
 	FIELD_BOOL(T, 12, failed_before, NULL, 0),
+	FIELD_BOOL(T, 24, volumes_expire, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(stack_result, stack_result_fields, TABLE_REST(stack_result));

@@ -20,6 +20,7 @@ struct stack_request {
 	bool create_only;    /* If-None-Match: * */
 	uint64_t to_version; /* for a rollback; 0 means the last good version */
 	uint64_t guarded;    /* for a rollback on failure, the Version.Index of the record */
+	uint64_t expired;    /* the same for the removal of a stack that has expired */
 
 	/* The other members are only for applying. */
 	struct stack_content content;
@@ -27,6 +28,8 @@ struct stack_request {
 	LIST_OF(struct service_spec) one_shots; /* services that became jobs, as they were before */
 	struct strs built_images;               /* references whose earlier digest is not kept */
 	bool prune, rollback_on_failure;
+	int64_t *expires; /* the lifetime from now in ns; 0 ends an expiry, and NULL keeps it */
+	bool expire_volumes;
 	uint32_t tags; /* enum stack_tags; only the leader sets it */
 	/*
 	 * For a commit of a followed branch (model/swarm/stack_follow.h). The batch records it,
@@ -85,7 +88,8 @@ struct stack_result {
 	struct strs unchecked; /* templates whose tags the leader must check before it responds */
 	LIST_OF(struct tag_finding) findings; /* CONTROL_TAGS_CHECK: one for each resolved pin */
 	uint64_t restores;                    /* the version that a rollback returns to */
-	bool failed_before; /* the error is that the request repeats a failed deployment */
+	bool failed_before;  /* the error is that the request repeats a failed deployment */
+	bool volumes_expire; /* the removal has ordered the deletion of the stack's volumes */
 	struct table_rest *rest;
 };
 extern const struct table stack_result_table;

@@ -18,7 +18,7 @@ static const struct field transfer_request_fields[] = {
 	FIELD_STRS(T, 9, stacks, NULL, 0),  FIELD_STR(T, 10, target, NULL, 0),
 	FIELD_STR(T, 11, service, NULL, 0), FIELD_STR(T, 12, from, NULL, 0),
 	FIELD_STRS(T, 13, scope, NULL, 0),  FIELD_STR(T, 14, node, NULL, 0),
-	FIELD_STR(T, 15, task, NULL, 0), FIELD_U32(T, 16, port, NULL, 0),
+	FIELD_STR(T, 15, task, NULL, 0),    FIELD_U32(T, 16, port, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(transfer_request, transfer_request_fields, TABLE_REST(transfer_request));

@@ -29,7 +29,7 @@ enum transfer_kind {
 	TRANSFER_VOLUME_EXPORT = 3,
 	TRANSFER_VOLUME_IMPORT = 4,
 	TRANSFER_VOLUME_REMOVE = 5,
-	TRANSFER_TRACE = 6, /* the output is a struct trace_report, as JSON */
+	TRANSFER_TRACE = 6,   /* the output is a struct trace_report, as JSON */
 	TRANSFER_FORWARD = 7, /* a TCP connection to `port` of `task` */
 };
 

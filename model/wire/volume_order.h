@@ -28,6 +28,7 @@ enum volume_action {
 	ORDER_DISCARD = 10, /* delete `copy` */
 	ORDER_HOLD_LEASE = 11,  /* standing: let containers write only while `peer` grants it */
 	ORDER_GRANT_LEASE = 12, /* standing: grant that to `peer` */
+	ORDER_EXPIRE = 13,      /* delete the volumes of `stack` whose mark is `service` */
 	ORDER_ACTION_MAX,
 };
 

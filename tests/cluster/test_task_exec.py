@@ -17,6 +17,7 @@ from fcntl import ioctl
 
 import pytest
 from swarmlib import BIN, Refused
+from trafficlib import dial, host, inside, socket_in
 from waiting import assert_stays, check_latency, wait_for
 
 pytestmark = pytest.mark.swarm(3, 1)
@@ -62,6 +63,22 @@ def test_from_any_manager_to_any_node(swarm, box):
     own = next(m for m in swarm.managers if m in box)
     name = f"{slot(box[own])}.{box[own]['ID']}"
     assert shoal(swarm, own, "exec", name, "echo", "here").stdout == "here\n"
+
+
+def test_a_forwarded_port_reaches_the_loopback_of_a_task(swarm, box):
+    with socket_in(inside(box["w1"])) as server:
+        server.bind(("127.0.0.1", 0))
+        server.listen()
+        server.settimeout(60)
+        command = argv(swarm, "m2", "port-forward", slot(box["w1"]), f"0:{server.getsockname()[1]}")
+        with subprocess.Popen(["nsenter", f"--net={host(swarm, 'hub')}", *command], stdout=subprocess.PIPE) as process:
+            try:
+                port = int(re.search(rb":(\d+) ", process.stdout.readline())[1])
+                with dial(host(swarm, "hub"), "127.0.0.1", port) as client, server.accept()[0] as task:
+                    task.sendall(b"x")
+                    assert client.recv(1) == b"x"
+            finally:
+                process.kill()
 
 
 def test_what_is_given_and_how_it_ends(swarm, box):

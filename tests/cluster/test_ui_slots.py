@@ -144,3 +144,13 @@ def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
     assert page.run(BUTTONS) == [] and "Backups" not in page.text()
     page.run("location.hash = '#/backups'")
     page.sees("Only admins")
+
+
+def test_the_list_and_the_page_of_a_stack_show_its_expiry(swarm, page):
+    swarm.ask("m1", "PUT", "/stacks/preview?resolve-image=never&expires=3d&expire-volumes", {
+        "Files": {"compose.yaml": "services: {web: {image: web, deploy: {replicas: 0}}}"}})
+    page.click("Stacks")
+    page.sees(", with volumes")
+    page.click("preview")
+    page.sees("Details")
+    page.sees(", with volumes")

@@ -182,6 +182,8 @@ def test_every_extension_responds_as_described(swarm, tmp_path):
     call("TaskLogSearch", 200, target=swarm.docker("service", "ps", "-q", "web").split()[0])
     assert call("ServiceAutoscale", 200)["Max"] == 1
     created = call("TaskExec", 201, target="web.1", body={"Cmd": ["true"]})["Id"]
+    call("TaskForward", 204, target="web.1", query="port=80&dry-run=1")
+    call("TaskForward", 404, target="missing", query="port=80")
     call("ExecWebsocket", 404, target="missing", query="h=24&w=80")
     with response_to(swarm, "GET", f"/exec/{created}/ws", headers={
             "Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13",

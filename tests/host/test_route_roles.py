@@ -50,7 +50,7 @@ TABLE = [
         POST /secrets/create, POST /secrets/{id}/update, DELETE /secrets/{id},
         POST /configs/create, POST /configs/{id}/update, DELETE /configs/{id},
         POST /tasks/{id}/exec, POST /exec/{id}/start, POST /exec/{id}/resize, GET /exec/{id}/json,
-        GET /exec/{id}/ws, GET /distribution/{name}/json, POST /auth"""),
+        POST /tasks/{id}/forward, GET /exec/{id}/ws, GET /distribution/{name}/json, POST /auth"""),
     (ADMIN, """
         POST /containers/create, POST /containers/prune, DELETE /containers/{id}, POST /containers/{id}/start,
         POST /containers/{id}/stop, POST /containers/{id}/restart, POST /containers/{id}/kill,

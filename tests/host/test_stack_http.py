@@ -344,3 +344,16 @@ def test_a_generated_source_names_what_it_lacks(stack):
     stack.put(compose("a", more="    tmpfs: ['/t:exec']\n"))
     assert stack.get("?generate=1")["Unexpressed"] == [
         f"{stack.name}_a: TaskTemplate.ContainerSpec.Mounts.TmpfsOptions.Options"]
+
+
+def test_a_stack_expires_with_its_volume(stack):
+    def volumes():
+        return [v["Name"] for v in stack.caller.get("/volumes")["Volumes"] if v["Name"].startswith(f"{stack.name}_")]
+
+    text = running("sleep 1000") + "    volumes: ['data:/data']\nvolumes: {data: {}}\n"
+    stack.put(text, 201, "expires=3d&expire-volumes")
+    assert stack.get()["Expiry"]["Volumes"]
+    wait_for("the volume is created", volumes)
+    stack.put(text, query="expires=1ms&expire-volumes")
+    wait_for("the volume is deleted", lambda: not volumes(), 60)
+    stack.get(status=404)

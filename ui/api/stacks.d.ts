@@ -4,10 +4,11 @@ interface Source { ComposeFiles: string[]; Files: Labels; BinaryFiles: Labels; V
   Built?: boolean }
 interface Finding { File?: string; Line?: number; Column?: number; Message: string; warning?: boolean }
 interface StackObject { Kind: string; Name: string; ID?: string; Action?: string }
-interface StackSummary { Name: string; Version?: number; UpdatedAt?: string; Services?: number; RunningTasks?: number; DesiredTasks?: number }
+interface StackSummary { Name: string; Version?: number; UpdatedAt?: string; Services?: number; RunningTasks?: number; DesiredTasks?: number; Expiry?: StackExpiry }
+interface StackExpiry { At?: string; Volumes?: boolean; Suspended?: boolean }
 interface Stack {
   Name: string; Version?: number; ETag: string; UpdatedAt?: string; Author?: string; Source?: Partial<Source>;
-  Generated?: boolean; Unexpressed?: string[]; Objects?: StackObject[];
+  Generated?: boolean; Unexpressed?: string[]; Objects?: StackObject[]; Expiry?: StackExpiry;
   Drift?: { Service: string; Network?: string; Volume?: string; State: "changed" | "missing" | "extra"; Changes?: Change[] }[];
 }
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number; Automatic?: boolean;

@@ -2,7 +2,7 @@
 import { ApiError, get, repeat, request, sleep } from "../api/client.js";
 import { may, state } from "../api/state.js";
 import { h } from "../lib/dom.js";
-import { errorText, sortedBy } from "../lib/format.js";
+import { age, duration, errorText, sortedBy } from "../lib/format.js";
 import { lazy } from "../lib/lazy.js";
 import { NEW, filter, parameter, redraw, setParameter, stackPath } from "../lib/route.js";
 import { problemsOf } from "../model/problems.js";
@@ -47,6 +47,15 @@ async function refused(error) {
   throw isConflict(error) ? new Error("Someone else has changed the stack meanwhile. Close this dialog and check again.") : error;
 }
 
+/** @param {StackExpiry} [expiry] */
+function expiryCell(expiry) {
+  if (!expiry) return null;
+  const { At = "", Volumes, Suspended } = expiry;
+  if (Suspended) return badge("warn", "suspended by a recovery");
+  return h("time", { datetime: At, title: new Date(At).toLocaleString() },
+    age(At) < 0 ? `in ${duration(-age(At))}` : "overdue", Volumes && ", with volumes");
+}
+
 /** @type {Page} */
 export function stacks(id, tab, signal) {
   /** @type {StackSummary[] | undefined} */
@@ -63,6 +72,7 @@ export function stacks(id, tab, signal) {
         Tasks: ({ RunningTasks: has = 0, DesiredTasks: wants = 0 }) =>
           badge(has < wants ? "busy" : wants ? "good" : "idle", `${has}/${wants} running`),
         Version: s => s.Version || "No stored source", Updated: s => s.UpdatedAt && ago(s.UpdatedAt),
+        ...(all?.some(s => s.Expiry) && { Expires: s => expiryCell(s.Expiry) }),
       })), quotaPanel("Quotas", quotas.filter(q => filter()(q.Name)))];
 }
 
@@ -73,7 +83,7 @@ function servicesTab(name, signal) {
   /** @type {Quota[]} */
   let quotas = [];
   refresh(signal, async () => { quotas = await readQuotas(name); });
-  return ({ Drift = [], Objects = [], Author, UpdatedAt }) => {
+  return ({ Drift = [], Objects = [], Author, UpdatedAt, Expiry }) => {
     const services = sortedBy([...state.service.values()].filter(s => stackOf(s) === name), s => s.Spec.Name);
     const links = (/** @type {string} */ kind) => Objects.filter(o => o.Kind === kind)
       .map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
@@ -87,7 +97,7 @@ function servicesTab(name, signal) {
         d.Changes?.length ? table(d.Changes, "", { Field: c => h("code", null, c.Field.replace(/^TaskTemplate\.(ContainerSpec\.)?/, "")),
           Source: c => h("pre", null, c.From ?? "–"), Running: c => h("pre", null, c.To ?? "–") }) : null])),
       panel("Details", facts({ Addresses: services.flatMap(addresses), Updated: UpdatedAt && ago(UpdatedAt), Author,
-        Networks: links("network"), Secrets: links("secret"), Configs: links("config") }))];
+        Expires: expiryCell(Expiry), Networks: links("network"), Secrets: links("secret"), Configs: links("config") }))];
   };
 }
 

@@ -80,6 +80,8 @@ static int make_volume(const struct engine *engine, const struct container *c,
 	rc = requested && requested->owner
 		     ? volume_ensure_owned(engine, &v, requested->owner, &plugin, e)
 		     : volume_ensure(engine, &v, &plugin, e);
+	if (rc == 0 && c->task && !plugin)
+		rc = volume_unmark_foreign(engine, &v, e);
 	strmap_done(&v.labels);
 	if (rc == -ENOENT) /* clients take 404 to mean that the image is missing */
 		return e->code = -EINVAL;

@@ -1,0 +1,11 @@
+/*
+ * Limits of stacks that expire (docs/design/stacks.md).
+ */
+#pragma once
+
+#define LIMIT_EXPIRED_STACKS 250u   /* expired stacks whose volumes some node has yet to delete */
+#define LIMIT_EXPIRY_RETRY_MS 30000 /* delay after a removal has failed */
+/* A new leader waits for the grace period if it finds an expiry that is overdue by more than this.
+ */
+#define LIMIT_EXPIRY_OVERDUE_MS 60000
+#define LIMIT_EXPIRY_GRACE_MS 3600000

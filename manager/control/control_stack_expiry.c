@@ -1,0 +1,200 @@
+/*
+ * Setting and ending the expiry of a stack, and ordering the deletion of its volumes. See
+ * docs/design/stacks.md.
+ */
+#include "base/clock.h"
+#include "base/limits/swarm/expiry.h"
+#include "base/str.h"
+#include "manager/access/policy.h"
+#include "manager/control/control_stack_impl.h"
+#include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_expiry.h"
+#include "model/service/volume_mark.h"
+
+/* ---- Requests ---- */
+
+/* An older node would neither delete volumes, nor unmark one that another service mounts. */
+static int nodes_level_check(const struct store *s, struct err *e)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
+		if (n->description.hostname && n->description.feature_level < FEATURE_EXPIRY)
+			return err_set(e, -EINVAL,
+				       "volumes cannot expire, because node %.64s runs an older "
+				       "version of Shoal: upgrade it first",
+				       n->description.hostname);
+	return 0;
+}
+
+static int expired_check(const struct control *c, const struct stack_request *r, struct err *e)
+{
+	const struct stack_record *record = store_stack(c->view, r->name);
+	const struct stack_expiry *expiry = stack_expiry_active(c->view, record);
+	const struct slot_data *d;
+	struct store_walk w;
+	size_t pending = 0;
+
+	if (!expiry || record->o.version.index != r->expired ||
+	    c->now_ns < stack_expiry_time(expiry))
+		return err_set(e, -ESTALE, "stack %s has changed meanwhile", r->name);
+	for (store_walk_kind(&w, c->view, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		pending += d->slot == 0;
+	if (expiry->volumes && pending >= LIMIT_EXPIRED_STACKS)
+		return err_set(e, -EBUSY,
+			       "nodes have yet to delete the volumes of %zu expired stacks; start "
+			       "or remove the nodes that are down",
+			       pending);
+	return 0;
+}
+
+int stack_expiry_prepare(struct stack_change *x, struct err *e)
+{
+	const struct stack_request *r = x->request;
+	struct control *c = x->control;
+	const struct stack_record *record = store_stack(c->view, r->name);
+	int64_t lifetime = r->expires ? *r->expires : 0;
+
+	x->volume_mark = record ? record->volume_mark : NULL;
+	if (r->expired)
+		return expired_check(c, r, e);
+	if (lifetime < 0 || lifetime > NS_SPAN_MAX || (r->expire_volumes && !lifetime))
+		return err_set(e, -EINVAL,
+			       "volumes can only expire with their stack: also give a duration "
+			       "for expires");
+	if (r->expire_volumes && nodes_level_check(c->view, e) < 0)
+		return e->code;
+	if (r->expire_volumes && !x->volume_mark) {
+		c->new_id(c->new_id_arg, x->new_mark);
+		x->volume_mark = x->new_mark;
+	}
+	return lifetime ? control_feature_need(c, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE, e) : 0;
+}
+
+/* ---- Deploying ---- */
+
+/* The leader removes the stack by its own authority, because the token may expire before then. */
+static void removal_right_check(struct stack_change *x)
+{
+	static const enum object_kind kinds[] = {KIND_SERVICE, KIND_NETWORK, KIND_SECRET,
+						 KIND_CONFIG};
+	struct err e = ERR_INIT;
+	const struct object *o;
+	struct store_search w;
+
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+		stack_members_start(&w, x->view, kinds[i], x->request->name);
+		while ((o = stack_members_next(&w, x->request->name)))
+			if (policy_target_check(x->control->token, x->view, o, &e) < 0)
+				stack_note_add(x, o->kind, object_name(o), NULL, -EACCES,
+					       "the stack cannot expire, because %s", e.msg);
+	}
+}
+
+static void kept_volumes_warn(struct stack_change *x)
+{
+	const char *stack = x->request->name;
+
+	if (x->volume_mark == x->new_mark && stack_has_members(x->control->view, stack, NULL))
+		stack_note_add(x, KIND_STACK, stack, NULL, 0,
+			       "the volumes that stack %s has created so far will not be deleted",
+			       stack);
+	LIST_EACH (spec, &x->content->services)
+		for (size_t i = 0; spec->task.container && i < spec->task.container->mounts.n;
+		     i++) {
+			const struct mount *m = &spec->task.container->mounts.v[i];
+
+			if (mount_is_declared(m, stack) && !mount_can_expire(m, stack))
+				stack_note_add(x, KIND_SERVICE, spec->name, NULL, 0,
+					       "volume %s will not be deleted, because it has a "
+					       "name of its own, a device or a plugin",
+					       m->source);
+		}
+}
+
+void stack_expiry_check(struct stack_change *x)
+{
+	const struct stack_request *r = x->request;
+	const struct stack_record *record = store_stack(x->control->view, r->name);
+	const struct stack_expiry *kept = stack_expiry_active(x->control->view, record);
+	char at[TIME_TEXT_MAX];
+
+	if (r->expires && *r->expires && access_is_scoped(x->control->token))
+		removal_right_check(x);
+	if (r->expire_volumes)
+		kept_volumes_warn(x);
+	x->result->changed |= r->expires && (*r->expires || (record && record->expiry));
+	if (r->expires || !kept)
+		return;
+	time_format(stack_expiry_time(kept) / NS_PER_SEC * NS_PER_SEC, at);
+	stack_note_add(x, KIND_STACK, r->name, NULL, 0,
+		       "stack %s still expires at %s%s; to keep it, deploy with `--expires never`",
+		       r->name, at, kept->volumes ? ", with its volumes" : "");
+}
+
+void stack_expiry_store(struct stack_change *x)
+{
+	const struct stack_request *r = x->request;
+	const struct stack_record *old = store_stack(x->view, r->name);
+	struct control *c = x->control;
+	struct stack_record *record;
+
+	if (!old || !r->expires || (!*r->expires && !old->expiry))
+		return;
+	record = object_clone(&old->o);
+	table_free(&stack_expiry_table, TAKE_PTR(record->expiry));
+	if (*r->expires)
+		record->expiry =
+			table_dup(&stack_expiry_table,
+				  &(struct stack_expiry){
+					  .since = c->now_ns,
+					  .lifetime = *r->expires,
+					  .volumes = r->expire_volumes,
+					  .generation = store_cluster(c->view)->generation.id});
+	str_set(&record->volume_mark, x->volume_mark);
+	changes_update(c->out, &old->o, &record->o, c->now_ns);
+}
+
+/* ---- Removing ---- */
+
+void stack_expiry_end(struct control *c, const char *stack)
+{
+	const struct stack_record *old = store_stack(c->view, stack);
+	struct stack_record *record;
+
+	if (!old || (!old->expiry && !old->volume_mark))
+		return;
+	record = object_clone(&old->o);
+	table_free(&stack_expiry_table, TAKE_PTR(record->expiry));
+	free(TAKE_PTR(record->volume_mark));
+	changes_update(c->out, &old->o, &record->o, c->now_ns);
+}
+
+/* A node reports a new volume a moment late, so its tasks count too. */
+void stack_volumes_expire(struct stack_change *x)
+{
+	struct control *c = x->control;
+	const char *stack = x->request->name;
+	auto_free char *id = NULL;
+	const struct node *n;
+	struct store_walk w;
+	struct slot_data *d;
+
+	if (!x->request->expired || !store_stack(c->view, stack)->expiry->volumes)
+		return;
+	id = slot_data_id(x->volume_mark, 0);
+	d = object_new(KIND_SLOT_DATA, id, c->now_ns);
+	d->service = xstrdup(x->volume_mark);
+	d->service_name = xstrdup(stack);
+	d->stack = xstrdup(stack);
+	d->takeover = store_takeover(c->view);
+	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));)
+		if (store_get(c->view, KIND_NODE_VOLUMES, n->o.id) ||
+		    stack_runs_on(c->view, stack, n->o.id, false))
+			*LIST_ADD(&d->leftovers) = (struct slot_leftover){.kind = LEFTOVER_EXPIRED,
+									  .node = xstrdup(n->o.id)};
+	changes_create(c->out, &d->o);
+	x->result->volumes_expire = true;
+}

@@ -1,0 +1,247 @@
+"""Stacks that expire: when the managers remove them, and which volumes the nodes delete."""
+
+import json
+import subprocess
+
+import pytest
+from clocklib import DAY_S, ClockCluster
+from swarmlib import BIN, IMAGE, Refused
+from tokenlib import LISTEN, Client, shoal, token
+from waiting import assert_stays, wait_for
+
+pytestmark = [pytest.mark.swarm(1, 2, LISTEN, "--tls-swarm"), pytest.mark.slow,
+              pytest.mark.timers("expiry-grace=15s")]
+
+LABEL = "com.docker.stack.namespace"
+VOLUMES = "--expire-volumes"
+ON_WORKERS = {"mode": "global", "placement": {"constraints": ["node.role==worker"]}}
+
+
+def on(node):
+    return {"placement": {"constraints": [f"node.hostname=={node}"]}}
+
+
+def compose(deploy=None, volumes=None, mounts=(), **service):
+    volumes = {"data": {}} if volumes is None else volumes
+    return json.dumps({"volumes": volumes, "services": {"app": {
+        "image": IMAGE, "stop_grace_period": "0s", "volumes": [*(f"{name}:/{name}" for name in volumes), *mounts],
+        "deploy": {"update_config": {"monitor": "1ms"}, **(deploy or on("w1"))}, **service}}})
+
+
+def command(swarm, *argv, text="", status=0, program=BIN / "shoal"):
+    done = subprocess.run([program, "-H", f"unix://{swarm.socket(swarm.alive_manager())}", *argv], input=text,
+                          capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == status, done
+    return done.stdout + done.stderr
+
+
+def deploy(swarm, stack, text, *flags, **options):
+    return command(swarm, "stack", "deploy", "--resolve-image=never", "-c", "-", *flags, stack, text=text, **options)
+
+
+def start(swarm, stack, text, tasks=1):
+    deploy(swarm, stack, text, "--expires=3d", VOLUMES)
+    return swarm.wait_running("m1", f"{stack}_app", tasks, 60)
+
+
+def stacks(swarm):
+    return {stack["Name"]: stack.get("Expiry") for stack in swarm.get(swarm.alive_manager(), "/stacks")}
+
+
+def volumes(swarm, node, prefix):
+    return {path.name for path in (swarm.dir / node).glob(f"*/volumes/{prefix}*")}
+
+
+def pending(swarm, stack):
+    return {swarm.node_name(left["NodeID"]) for slot in swarm.get("m1", "/slots") if slot["ServiceName"] == stack
+            for left in slot.get("Leftovers", [])}
+
+
+def expire(swarm, stack, text, *flags, waiting=()):
+    deploy(swarm, stack, text, "--expires=1ms", *flags)
+    wait_for("the stack is removed", lambda: stack not in stacks(swarm), 60)
+    wait_for("the nodes have finished", lambda: pending(swarm, stack) == set(waiting), 90,
+             show=lambda: swarm.get("m1", "/slots"))
+
+
+def removals(swarm, stack):
+    records = map(json.loads, command(swarm, "audit", "--format=json").splitlines())
+    return [json.dumps(r) for r in records if r["Operation"] == "StackDelete" and r["Object"] == stack]
+
+
+def test_only_the_volumes_that_the_stack_has_created_are_deleted(swarm, tmp_path):
+    swarm.ask("w1", "POST", "/volumes/create", {"Name": "a_before", "Labels": {LABEL: "a"}})
+    (tmp_path / "file").write_text("stays")
+    text = compose(ON_WORKERS, {
+        "data": {}, "before": {}, "borrowed": {}, "held": {}, "outer": {"external": True, "name": "a_outer"},
+        "named": {"name": "a-cache"}, "device": {"driver_opts": {"type": "none", "o": "bind", "device": str(tmp_path)}}},
+        [f"{tmp_path}:/bind"])
+    output = deploy(swarm, "a", text, "--expires=3d", VOLUMES)
+    assert "a-cache will not be deleted" in output and "a_device will not be deleted" in output
+    tasks = swarm.wait_running("m1", "a_app", 2, 60)
+    assert "in 2 days, with volumes" in command(swarm, "stack", "ls").replace("in 3 days", "in 2 days")
+    assert "shoal.expires-with" not in command(swarm, "stack", "plan", "--resolve-image=never", "-c", "-", "a", text=text)
+    common = "--constraint=node.hostname==w1", "--restart-condition=none", "--mode=replicated-job"
+    command(swarm, "service", "create", "--name=other", *common, "--mount=source=a_borrowed,target=/m", IMAGE, "true")
+    command(swarm, "service", "rm", "other")
+    shoal(swarm, "w1", "create", "--volume=a_held:/m", IMAGE)
+    command(swarm, "volume", "export", "--node=w1", "--live", "-o", tmp_path / "saved.tar", "a_data")
+    command(swarm, "volume", "import", "--node=w1", "-i", tmp_path / "saved.tar", "a_saved")
+    deploy(swarm, "a", text, "--expires=4d", VOLUMES)
+    assert {t["ID"] for t in swarm.tasks("m1", "a_app")} == {t["ID"] for t in tasks}
+    expire(swarm, "a", text, VOLUMES)
+    assert volumes(swarm, "w2", "a") == {"a_outer", "a-cache", "a_device"}
+    assert volumes(swarm, "w1", "a") == {"a_outer", "a-cache", "a_device", "a_before", "a_borrowed", "a_held", "a_saved"}
+    assert (tmp_path / "file").read_text() == "stays"
+    record, = removals(swarm, "a")
+    assert "expired, with volumes" in record and "swarm" in record
+    assert "EXPIRES" not in command(swarm, "stack", "ls")
+
+
+def test_a_one_off_job_and_a_pruned_service_do_not_protect_volumes(swarm):
+    start(swarm, "job", compose())
+    command(swarm, "service", "run", "job_app", "true")
+    text = compose(volumes={"next": {}}).replace('"app"', '"next"')
+    deploy(swarm, "job", text, "--prune")
+    swarm.wait_running("m1", "job_next", 1, 60)
+    assert volumes(swarm, "w1", "job_") == {"job_data", "job_next"}
+    expire(swarm, "job", text, VOLUMES)
+    assert not volumes(swarm, "w1", "job_")
+
+
+def test_volumes_stay_unless_the_last_expiry_names_them(swarm):
+    start(swarm, "b", compose())
+    expire(swarm, "b", compose())
+    assert volumes(swarm, "w1", "b_") == {"b_data"}
+    start(swarm, "b", compose())
+    expire(swarm, "b", compose(), VOLUMES)
+    assert volumes(swarm, "w1", "b_") == {"b_data"}
+
+
+def test_only_a_deployment_with_the_flag_changes_an_expiry(swarm):
+    first, second = (compose({"replicas": 0}, hostname=name) for name in ("first", "second"))
+    deploy(swarm, "c", first, "--expires=3d")
+    expiry = stacks(swarm)["c"]
+    assert expiry == swarm.get("m1", "/stacks/c")["Expiry"] and not expiry["Volumes"]
+    assert "still expires" in deploy(swarm, "c", second)
+    command(swarm, "stack", "rollback", "--to=1", "c")
+    assert stacks(swarm)["c"] == expiry
+    deploy(swarm, "c", first, "--expires=3d")
+    assert stacks(swarm)["c"]["At"] > expiry["At"]
+    deploy(swarm, "c", second, "--expires=never")
+    command(swarm, "stack", "rollback", "--to=1", "c")
+    assert stacks(swarm)["c"] is None
+    for flags in [VOLUMES], ["--expires=never", VOLUMES], ["--expires=0"], ["--expires=-1h"], ["--expires="]:
+        assert "expires" in deploy(swarm, "c", first, *flags, status=1)
+    swarm.ask("m1", "PUT", "/stacks/c?dry-run=1&expires=1ms&resolve-image=never", {"Files": {"compose.yaml": first}})
+    assert stacks(swarm)["c"] is None
+
+
+@pytest.mark.parametrize("network_stays", [False, True])
+def test_a_stack_that_the_docker_cli_creates_again_inherits_nothing(swarm, network_stays):
+    name, text = f"d{network_stays:d}", json.dumps({"version": "3.8", **json.loads(compose({"replicas": 0}))})
+    deploy(swarm, name, text, "--expires=3d", VOLUMES)
+    if network_stays:
+        swarm.service("m1", "user", 0, networks=[f"{name}_default"])
+    subprocess.run(["docker", "-H", f"unix://{swarm.socket('m1')}", "stack", "rm", name], capture_output=True,
+                   check=not network_stays)
+    assert (name in stacks(swarm)) == network_stays
+    deploy(swarm, name, text, program="docker")
+    assert stacks(swarm)[name] is None
+
+
+@pytest.mark.parametrize("node", ["w1", "w2"])
+def test_a_node_that_returns_deletes_only_what_no_newer_stack_uses(swarm, node):
+    """The newer stack has a volume of the same name, on another node or on the one that returns."""
+    name = f"e{node}"
+    swarm.fast_heartbeats("m1")
+    start(swarm, name, compose(ON_WORKERS), 2)
+    swarm.tool("kill", "w2")
+    wait_for("w2 is down", lambda: swarm.node_state("m1", "w2") == "down", 60)
+    expire(swarm, name, compose(ON_WORKERS), VOLUMES, waiting=["w2"])
+    assert (volumes(swarm, "w1", name), volumes(swarm, "w2", name)) == (set(), {f"{name}_data"})
+    deploy(swarm, name, compose(on(node), command=["sh", "-c", "echo new >/data/file; exec sleep 1000"]),
+           "--expires=3d", VOLUMES)
+    swarm.tool("start", "w2")
+    wait_for("the new stack has written", lambda: list((swarm.dir / node).glob(f"*/volumes/{name}_data/_data/file")), 90)
+    wait_for("w2 has finished", lambda: not pending(swarm, name), 90, show=lambda: swarm.get("m1", "/slots"))
+    assert [n for n in swarm.workers if volumes(swarm, n, name)] == [node]
+    assert list((swarm.dir / node).glob(f"*/volumes/{name}_data/_data/file"))
+
+
+def test_a_moved_slot_and_its_standby_copy_are_deleted_and_its_binding_ends(swarm):
+    text = compose({"labels": {"shoal.placement.sticky": "true", "shoal.standby": "1s"},
+                    "placement": {"constraints": ["node.role==worker"]}})
+    task, = start(swarm, "f", text)
+    source, target = sorted(swarm.workers, key=lambda n: n != swarm.node_name(task["NodeID"]))
+
+    def copies(node):
+        return list((swarm.dir / node).glob("*/volumes/.mover/standby-*/current/f_data"))
+
+    wait_for("a standby copy", lambda: copies(target), 90)
+    command(swarm, "service", "move", "f_app.1", target)
+    wait_for("a standby copy on the former node", lambda: copies(source), 90)
+    expire(swarm, "f", text, VOLUMES)
+    assert not volumes(swarm, target, "f_") and not copies(source) and not copies(target)
+    stale, = volumes(swarm, source, "f_")
+    assert stale.startswith("f_data.stale-")
+    start(swarm, "f", compose({"labels": {"shoal.placement.sticky": "true"}, **on(source)}))
+
+
+def test_a_token_needs_the_right_to_remove_the_stack_only_when_it_asks(swarm):
+    client = Client(swarm, token(swarm, "ci", "deploy", Stacks=["pr-*"]))
+    client.wait_status("m1", 200)
+
+    def put(stack, lifetime):
+        return client.ask("m1", "PUT", f"/stacks/{stack}?resolve-image=never&expires={lifetime}&expire-volumes",
+                          {"Files": {"compose.yaml": compose()}})
+
+    assert put("production", "1ms").status == 403
+    command(swarm, "service", "create", "-d", "--name=admins", f"--label={LABEL}=pr-1", "--replicas=0", IMAGE)
+    refused = put("pr-1", "1ms")
+    assert refused.status == 403 and "cannot expire" in refused.body and stacks(swarm)["pr-1"] is None
+    assert put("pr-2", "3d").status == 201
+    swarm.wait_running("m1", "pr-2_app", 1, 60)
+    assert put("pr-2", "2s").status == 200
+    shoal(swarm, "m1", "token", "rm", "ci")
+    wait_for("the volume is deleted", lambda: not volumes(swarm, "w1", "pr-2_"), 90)
+
+
+@pytest.mark.elections
+def test_a_new_leader_removes_the_stack_once(make_cluster):
+    swarm = make_cluster(3, 0)
+    deploy(swarm, "g", compose({"replicas": 0}), "--expires=3s")
+    leader = swarm.leader()
+    swarm.tool("kill", leader)
+    wait_for("the stack is removed", lambda: "g" not in stacks(swarm), 90, passing=(AssertionError, Refused))
+    deploy(swarm, "g", compose({"replicas": 0}))
+    swarm.tool("start", leader)
+    assert_stays("the new stack stays", lambda: "g" in stacks(swarm), 2)
+    assert len(removals(swarm, "g")) == 1
+
+
+def test_a_clock_that_jumps_or_a_recovery_removes_nothing(make_cluster):
+    swarm = make_cluster(1, 0, kind=ClockCluster)
+    text = compose({"replicas": 0})
+    swarm.restart("m1")
+    wait_for("m1 leads", swarm.alive_manager, passing=(AssertionError,))
+    deploy(swarm, "h", text, "--expires=1h")
+    swarm.clocks(DAY_S)
+    deploy(swarm, "wakes", text, "--expires=1ms")
+    wait_for("the timer has run", lambda: "wakes" not in stacks(swarm))
+    assert_stays("the stack stays", lambda: "h" in stacks(swarm), 1)
+    swarm.restart("m1")
+    wait_for("the warning", lambda: "and is removed in 15 s" in swarm.log("m1"), 60)
+    assert "stack h has expired" not in swarm.log("m1").partition("and is removed in 15 s")[0]
+    wait_for("the grace period has ended", lambda: "h" not in stacks(swarm), 90)
+
+    deploy(swarm, "i", text, "--expires=1h")
+    shoal(swarm, "m1", "swarm", "recover", "--force")
+    wait_for("it is suspended", lambda: stacks(swarm)["i"]["Suspended"], 60, passing=(AssertionError, Refused))
+    assert "suspended by a recovery" in command(swarm, "stack", "ls")
+    swarm.clocks(2 * DAY_S)
+    swarm.restart("m1")
+    wait_for("m1 leads", swarm.alive_manager, passing=(AssertionError,))
+    assert_stays("the stack stays", lambda: "i" in stacks(swarm), 17)
+    deploy(swarm, "i", text, "--expires=1ms")
+    wait_for("a new expiry counts", lambda: "i" not in stacks(swarm))

@@ -1,0 +1,92 @@
+/*
+ * The requests that set an expiry and remove an expired stack, and what older nodes cause.
+ */
+#include "unit/manager/stack_rig.h"
+
+#include "base/limits/swarm/expiry.h"
+#include "manager/data/node_transfer.h"
+#include "manager/rules/stack_expiry.h"
+
+static int deploy(int64_t lifetime, bool volumes)
+{
+	(void)add("web", "");
+	request.expires = xmemdup(&lifetime, sizeof lifetime);
+	request.expire_volumes = volumes;
+	return apply(ADMIN);
+}
+
+/* The rig's clock stands still, so this makes the expiry due. Returns the record's version. */
+static uint64_t backdate(void)
+{
+	struct stack_record *record = object_clone(&store_stack(store, "shop")->o);
+
+	record->expiry->since -= record->expiry->lifetime;
+	put(&store_stack(store, "shop")->o, &record->o);
+	return store_stack(store, "shop")->o.version.index;
+}
+
+static int expire(uint64_t version)
+{
+	request.expired = version;
+	return submit(NULL, CONTROL_STACK_REMOVE);
+}
+
+static void a_removal_is_valid_only_for_the_due_expiry_that_was_read(void **state)
+{
+	uint64_t read;
+
+	assert_done(deploy(10, false));
+	assert_int_equal(expire(store_stack(store, "shop")->o.version.index), -ESTALE);
+	read = backdate();
+	assert_done(deploy(0, false));
+	assert_int_equal(expire(read), -ESTALE);
+	assert_done(deploy(10, false));
+	(void)backdate();
+	assert_int_equal(expire(read), -ESTALE);
+	assert_done(expire(store_stack(store, "shop")->o.version.index));
+	assert_false(stack_has_members(store, "shop", NULL));
+	assert_int_equal(store_count(store, KIND_SLOT_DATA), 0);
+}
+
+static void stacks_that_wait_for_nodes_are_limited(void **state)
+{
+	for (unsigned i = 0; i < LIMIT_EXPIRED_STACKS; i++) {
+		assert_done(deploy(10, true));
+		assert_done(expire(backdate()));
+	}
+	assert_done(deploy(10, true));
+	assert_int_equal(expire(backdate()), -EBUSY);
+	assert_done(deploy(10, false));
+	assert_done(expire(backdate()));
+}
+
+static void an_older_node_causes_a_refusal(void **state)
+{
+	struct node *n = object_new(KIND_NODE, "old", 1);
+
+	n->description.hostname = xstrdup("old");
+	n->description.feature_level = FEATURE_EXPIRY - 1;
+	n->status.state = NODE_READY;
+	assert_int_equal(
+		node_transfer_check(n, &(struct transfer_request){.kind = TRANSFER_FORWARD}, &last),
+		-ENOSYS);
+	put(NULL, &n->o);
+	assert_int_equal(deploy(10, true), -EINVAL);
+	assert_non_null(strstr(last.msg, "node old runs an older version"));
+	level_set(FEATURE_EXPIRY - 1);
+	assert_int_equal(deploy(10, false), -EINVAL);
+	assert_non_null(strstr(last.msg, STACK_EXPIRY_FEATURE));
+	level_set(FEATURE_EXPIRY);
+	assert_done(deploy(10, false));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		STACK_TEST(a_removal_is_valid_only_for_the_due_expiry_that_was_read),
+		STACK_TEST(stacks_that_wait_for_nodes_are_limited),
+		STACK_TEST(an_older_node_causes_a_refusal),
+	};
+
+	return RUN_TESTS(tests);
+}
