@@ -408,7 +408,7 @@ static bool volume_has_expired(const struct errand *x, const struct volume *v)
 	return true;
 }
 
-/* The engine skips the volumes that the stack's own containers still have. */
+/* The engine skips the volumes that the stack's own containers still have. Those go soon. */
 static void expire_removed(void *arg, int status, const struct volumes_removed *removed,
 			   const struct err *e)
 {
@@ -418,8 +418,13 @@ static void expire_removed(void *arg, int status, const struct volumes_removed *
 		log_info("deleted volume %s, because stack %s has expired", name,
 			 h->x->order.stack);
 	h->job.status = status < 0 ? err_set(&h->job.err, status, "%s", err_text(e)) : 0;
-	if (status == 0 && removed->names.n < h->expired)
+	if (status == 0 && removed->names.n < h->expired) {
+		if (uv_now(h->timer.loop) < h->deadline_ms) {
+			handover_again(h, ORDER_RUNNING, POLL_MS);
+			return;
+		}
 		h->job.status = err_set(&h->job.err, -EBUSY, "a volume is still in use");
+	}
 	handover_persist(&h->job);
 }
 
@@ -445,6 +450,8 @@ static void expire_attempt(uv_timer_t *timer)
 {
 	struct handover *h = timer->data;
 
+	if (!h->deadline_ms)
+		h->deadline_ms = uv_now(timer->loop) + RETRY_MS;
 	h->working = true;
 	engine_volumes(h->x->engine, expire_listed, h);
 }

@@ -174,7 +174,7 @@ def test_a_reader_that_stalls_stops_only_its_own_sender(swarm, db, forward):
         with connected(command, server) as ends:
             sent = [0, 0]
             for i, sock in enumerate(ends):
-                sock.settimeout(1)
+                sock.settimeout(1)  # timing: an early timeout only makes the test send less
                 with contextlib.suppress(TimeoutError):
                     while sent[i] < 200 << 20:
                         sent[i] += sock.send(PAYLOAD)
@@ -196,7 +196,7 @@ def test_connections_are_limited_for_a_command_and_for_a_node(db, forward):
             client.sendall(b"%03d" % i)
             assert task.recv(3) == b"%03d" % i
         held.close()
-        server.settimeout(0.2)
+        server.settimeout(3)  # timing: the attempt is repeated
 
         def accepts():
             with commands[0].connect(), server.accept()[0]:

@@ -12,7 +12,7 @@ from referencelib import DOCS, needs_yaml, openapi, operations, resolved, routes
 GENERATED = BUILD / "reference"
 LAYERS = ("base", "model", "scheduler", "net", "runtime", "manager", "agent", "api", "node", "cli", "main")
 NOT_LABELS = {"shoal.sock", "shoal.slice", "shoal.localhost", "shoal.bash", "shoal.fish", "shoal.zsh",
-              "shoal.namespace", "shoal.kept", "shoal.kept.from"}
+              "shoal.namespace", "shoal.kept", "shoal.kept.from", "shoal.expires-with"}
 MAN_PAGES = {"shoal.1": "--update-parallelism", "shoald.8": "--data-root", "shoal-oci.8": "--console-socket"}
 
 pytestmark = pytest.mark.skipif(not (GENERATED / "cli.md").exists(), reason="needs a build")

@@ -19,7 +19,7 @@
  * Covers: api/container/detach_keys.c cli/container/keys.c
  * Covers: agent/network/endpoint/network_files.c:*_parse agent/network/state/network_options.c
  * Covers: model/swarm/task_defaults.c model/value/backup_labels.c:retention_*
- * Covers: model/swarm/proxy_front.c:*_parse
+ * Covers: model/swarm/proxy_front.c:*_parse model/value/lifetime.c
  * Options: -max_len=1024
  */
 #include <sys/stat.h>
@@ -50,6 +50,7 @@
 #include "model/swarm/task_defaults.h"
 #include "model/value/backup_labels.h"
 #include "model/value/external_ca.h"
+#include "model/value/lifetime.h"
 #include "model/value/token.h"
 #include "model/wire/frontend.h"
 #include "model/wire/publish_on.h"
@@ -107,6 +108,7 @@ static void scalar_try(const char *text)
 
 	assert(size_parse(text, SIZE_INTEGER, &size) < 0 || size >= 0);
 	assert(size_parse(text, SIZE_DECIMAL, &size) < 0 || size >= 0);
+	assert(lifetime_parse(text, &size) < 0 || size >= 0);
 	assert(port_range_parse(text, NULL, &first, &last) < 0 || first <= last);
 	assert(signal_parse(text, &signal) < 0 || (signal >= (*text ? 1 : 0) && signal <= 64));
 	if (id_range_parse(text, &range) == 0)

@@ -7,7 +7,7 @@
 #include "manager/data/node_transfer.h"
 #include "manager/rules/stack_expiry.h"
 
-static int deploy(int64_t lifetime, bool volumes)
+static int deploy_for(int64_t lifetime, bool volumes)
 {
 	(void)add("web", "");
 	request.expires = xmemdup(&lifetime, sizeof lifetime);
@@ -35,12 +35,12 @@ static void a_removal_is_valid_only_for_the_due_expiry_that_was_read(void **stat
 {
 	uint64_t read;
 
-	assert_done(deploy(10, false));
+	assert_done(deploy_for(10, false));
 	assert_int_equal(expire(store_stack(store, "shop")->o.version.index), -ESTALE);
 	read = backdate();
-	assert_done(deploy(0, false));
+	assert_done(deploy_for(0, false));
 	assert_int_equal(expire(read), -ESTALE);
-	assert_done(deploy(10, false));
+	assert_done(deploy_for(10, false));
 	(void)backdate();
 	assert_int_equal(expire(read), -ESTALE);
 	assert_done(expire(store_stack(store, "shop")->o.version.index));
@@ -51,12 +51,12 @@ static void a_removal_is_valid_only_for_the_due_expiry_that_was_read(void **stat
 static void stacks_that_wait_for_nodes_are_limited(void **state)
 {
 	for (unsigned i = 0; i < LIMIT_EXPIRED_STACKS; i++) {
-		assert_done(deploy(10, true));
+		assert_done(deploy_for(10, true));
 		assert_done(expire(backdate()));
 	}
-	assert_done(deploy(10, true));
+	assert_done(deploy_for(10, true));
 	assert_int_equal(expire(backdate()), -EBUSY);
-	assert_done(deploy(10, false));
+	assert_done(deploy_for(10, false));
 	assert_done(expire(backdate()));
 }
 
@@ -71,13 +71,13 @@ static void an_older_node_causes_a_refusal(void **state)
 		node_transfer_check(n, &(struct transfer_request){.kind = TRANSFER_FORWARD}, &last),
 		-ENOSYS);
 	put(NULL, &n->o);
-	assert_int_equal(deploy(10, true), -EINVAL);
+	assert_int_equal(deploy_for(10, true), -EINVAL);
 	assert_non_null(strstr(last.msg, "node old runs an older version"));
 	level_set(FEATURE_EXPIRY - 1);
-	assert_int_equal(deploy(10, false), -EINVAL);
+	assert_int_equal(deploy_for(10, false), -EINVAL);
 	assert_non_null(strstr(last.msg, STACK_EXPIRY_FEATURE));
 	level_set(FEATURE_EXPIRY);
-	assert_done(deploy(10, false));
+	assert_done(deploy_for(10, false));
 }
 
 int main(void)
