@@ -159,7 +159,9 @@ static void leftovers_step(struct slot_step *x)
 		else if (!renames && ((d->standby && !d->standby->taken) ||
 				      !slot_source_is_intact(x->store, d)))
 			str_set(&left->id, NULL);
-		else if (!left->id && slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S) &&
+		else if (!left->id &&
+			 (!left->failed ||
+			  slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S)) &&
 			 (left->kind != LEFTOVER_EXPIRED || !expired_must_wait(x, left)))
 			left->id = slot_step_id(x, "");
 	}

@@ -141,7 +141,8 @@ def test_either_side_can_close_first_and_a_refusal_is_reported(swarm, db, forwar
 
 def test_tls_passes_both_half_closes(swarm, db, forward, tmp_path):
     with listen(db) as server:
-        assert_half_closes(forward("db.1", port_of(server), *over_tls(swarm, tmp_path, "laptop", "--role=admin")), server)
+        endpoint = over_tls(swarm, tmp_path, "laptop", "--role=admin")
+        assert_half_closes(forward("db.1", port_of(server), *endpoint), server)
 
 
 def test_openssh_passes_both_half_closes(swarm, db, forward, tmp_path):

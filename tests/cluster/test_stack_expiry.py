@@ -74,13 +74,14 @@ def test_only_the_volumes_that_the_stack_has_created_are_deleted(swarm, tmp_path
     (tmp_path / "file").write_text("stays")
     text = compose(ON_WORKERS, {
         "data": {}, "before": {}, "borrowed": {}, "held": {}, "outer": {"external": True, "name": "a_outer"},
-        "named": {"name": "a-cache"}, "device": {"driver_opts": {"type": "none", "o": "bind", "device": str(tmp_path)}}},
-        [f"{tmp_path}:/bind"])
+        "named": {"name": "a-cache"},
+        "device": {"driver_opts": {"type": "none", "o": "bind", "device": str(tmp_path)}}}, [f"{tmp_path}:/bind"])
     output = deploy(swarm, "a", text, "--expires=3d", VOLUMES)
     assert "a-cache will not be deleted" in output and "a_device will not be deleted" in output
     tasks = swarm.wait_running("m1", "a_app", 2, 60)
     assert "in 2 days, with volumes" in command(swarm, "stack", "ls").replace("in 3 days", "in 2 days")
-    assert "shoal.expires-with" not in command(swarm, "stack", "plan", "--resolve-image=never", "-c", "-", "a", text=text)
+    plan = command(swarm, "stack", "plan", "--resolve-image=never", "-c", "-", "a", text=text)
+    assert "Mounts" not in plan
     common = "--constraint=node.hostname==w1", "--restart-condition=none", "--mode=replicated-job"
     command(swarm, "service", "create", "--name=other", *common, "--mount=source=a_borrowed,target=/m", IMAGE, "true")
     command(swarm, "service", "rm", "other")
@@ -91,7 +92,7 @@ def test_only_the_volumes_that_the_stack_has_created_are_deleted(swarm, tmp_path
     assert {t["ID"] for t in swarm.tasks("m1", "a_app")} == {t["ID"] for t in tasks}
     expire(swarm, "a", text, VOLUMES)
     assert volumes(swarm, "w2", "a") == {"a_outer", "a-cache", "a_device"}
-    assert volumes(swarm, "w1", "a") == {"a_outer", "a-cache", "a_device", "a_before", "a_borrowed", "a_held", "a_saved"}
+    assert volumes(swarm, "w1", "a") == volumes(swarm, "w2", "a") | {"a_before", "a_borrowed", "a_held", "a_saved"}
     assert (tmp_path / "file").read_text() == "stays"
     record, = removals(swarm, "a")
     assert "expired, with volumes" in record and "swarm" in record
@@ -163,10 +164,11 @@ def test_a_node_that_returns_deletes_only_what_no_newer_stack_uses(swarm, node):
     deploy(swarm, name, compose(on(node), command=["sh", "-c", "echo new >/data/file; exec sleep 1000"]),
            "--expires=3d", VOLUMES)
     swarm.tool("start", "w2")
-    wait_for("the new stack has written", lambda: list((swarm.dir / node).glob(f"*/volumes/{name}_data/_data/file")), 90)
+    file = f"*/volumes/{name}_data/_data/file"
+    wait_for("the new stack has written", lambda: list((swarm.dir / node).glob(file)), 90)
     wait_for("w2 has finished", lambda: not pending(swarm, name), 90, show=lambda: swarm.get("m1", "/slots"))
     assert [n for n in swarm.workers if volumes(swarm, n, name)] == [node]
-    assert list((swarm.dir / node).glob(f"*/volumes/{name}_data/_data/file"))
+    assert list((swarm.dir / node).glob(file))
 
 
 def test_a_moved_slot_and_its_standby_copy_are_deleted_and_its_binding_ends(swarm):

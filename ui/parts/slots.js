@@ -32,7 +32,8 @@ const copied = ({ Bytes, TotalBytes }) =>
 function nodeCell({ NodeID, Volumes, Error, Leftovers = [] }) {
   return [nodeLink(NodeID) || note("None"), ...(Volumes ?? []).map(name => note(`Volume ${name}`)), failure(Error),
     ...Leftovers.map(left => note(`${nodeName(left.NodeID)} still has `,
-      left.Kind === "standby" ? "an old standby copy" : left.Kind === "expired" ? "expired volumes" : "its former volumes", failure(left.Error)))];
+      left.Kind === "standby" ? "an old standby copy" : left.Kind === "expired" ? "expired volumes" : "its former volumes",
+      failure(left.Error)))];
 }
 
 /** @param {Slot} slot */
