@@ -1,13 +1,13 @@
 # The simulation of an operator's work. It links the managers and the worker, and replaces the
 # worker's timers, clock and database with platform.c. See README.md.
-if(NOT TARGET shoal_manager OR NOT TARGET shoal_agent)
+if(NOT TARGET shoal_node)
 	return()
 endif()
 file(GLOB own CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(shoal-sim-operator ${own} ../sim.c ../sim_io.c ../sim_node.c ../sim_net.c)
 target_include_directories(shoal-sim-operator PRIVATE ${PROJECT_SOURCE_DIR}
 	${PROJECT_SOURCE_DIR}/tests)
-target_link_libraries(shoal-sim-operator PRIVATE shoal_manager shoal_agent)
+target_link_libraries(shoal-sim-operator PRIVATE shoal_node shoal_manager shoal_agent)
 shoal_precompile(shoal-sim-operator)
 add_dependencies(unit-tests shoal-sim-operator)
 # movers.c and actions.c replace the rest of the engine, which is therefore not linked.
@@ -19,7 +19,9 @@ endforeach()
 # would silently do nothing.
 foreach(call update_rules_of problem_scan_step manager_control manager_cancel manager_store
 		manager_world manager_is_leading control_volume_results volume_orders_derive
-		task_place_sticky store_slot_data slot_source_is_intact standby_reset)
+		task_place_sticky store_slot_data slot_source_is_intact standby_reset manager_now_ns
+		service_follow_is_due service_follow_request service_follow_observe control_follow_record
+		control_follow_result control_follow_end stack_expiry_store stack_expiry_active)
 	target_link_options(shoal-sim-operator PRIVATE
 		-Wl,--wrap=${call} -Wl,--require-defined=${call})
 endforeach()
@@ -28,13 +30,28 @@ shoal_sim_seeds(sim/operator 1200 60 shoal-sim-operator)
 add_test(NAME sim/operator-replay COMMAND shoal-sim-operator --seeds 1..10 --twice)
 set_tests_properties(sim/operator-replay PROPERTIES TIMEOUT 600)
 
+add_test(NAME sim/operator-sees-no-problems-of-sources
+	COMMAND shoal-sim-operator --seeds 1..400 --follow --fault no-problems --expect silent-source)
+set_tests_properties(sim/operator-sees-no-problems-of-sources PROPERTIES TIMEOUT 600 LABELS slow)
+
 # Inject known bugs, and check that the named check detects each.
 foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previous:rollback-target
 		update-too-many:budget download-unreported:false-failure no-problems:silent-shortfall
 		failures-ignored:wrong-copy:--data no-hold:lost-write:--data
 		lease-ignored:two-writers:--data always-discard:lost-copy:--data
 		standby-reused:lost-copy:--data no-resume:not-resumed:--data results-once:unsettled:--data
-		volume-created:wrong-copy:--data)
+		volume-created:wrong-copy:--data
+		past-forgotten:retried:--follow
+		commit-repeated:deployed-twice:--follow
+		failure-retried:retried:--follow
+		busy-ignored:unwanted-deployment:--follow
+		rollback-unnoticed:unwanted-deployment:--follow
+		not-suspended:unwanted-deployment:--follow
+		follow-stays:unwanted-deployment:--follow
+		never-due:not-followed:--follow
+		sight-renewed:idle-write:--follow
+		expiry-kept:early-expiry:--follow
+		expiry-ignored:late-expiry:--follow)
 	string(REPLACE ":" ";" pair ${pair})
 	list(POP_FRONT pair flaw check)
 	add_test(NAME sim/operator-sees-${flaw}

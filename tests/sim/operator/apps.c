@@ -9,6 +9,7 @@
 #include "model/swarm/grant.h"
 #include "model/value/labels.h"
 #include "sim/operator/data.h"
+#include "sim/operator/follow.h"
 
 /* ---- Releases ---- */
 
@@ -41,13 +42,18 @@ const char *release_name(const struct release *r)
 
 struct release *release_of(const struct task_spec *spec)
 {
-	return &history.releases[strtoul(strchr(spec->container->image, ':') + 1, NULL, 10)];
+	return &history.releases[strtoul(strrchr(spec->container->image, ':') + 1, NULL, 10)];
 }
 
 void release_apply(const struct release *r, struct service_spec *spec)
 {
 	free(spec->task.container->image);
-	spec->task.container->image = xasprintf("app:%u", r->number);
+	if (following.kind != FOLLOWS_TAG)
+		spec->task.container->image = xasprintf("app:%u", r->number);
+	else if (following.unresolved)
+		spec->task.container->image = xstrdup(TAG);
+	else
+		spec->task.container->image = xasprintf(TAG "@sha256:%064u", r->number);
 }
 
 /* ---- Specifications ---- */
@@ -109,12 +115,24 @@ void standby_labels_set(const struct app *a, struct strmap *labels)
 		strmap_set(labels, STANDBY_FAILOVER_LABEL, "auto");
 }
 
+static void tag_labels_set(struct strmap *labels)
+{
+	strmap_set(labels, IMAGE_FOLLOW_LABEL, "update");
+	seconds_label_set(labels, IMAGE_FOLLOW_INTERVAL_LABEL, POLL_S);
+	if (following.has_min_age)
+		seconds_label_set(labels, IMAGE_FOLLOW_AGE_LABEL, MIN_AGE_S);
+	if (history.is_stack)
+		strmap_set(labels, "com.docker.stack.image", TAG);
+}
+
 static void labels_fill(const struct app *a, struct strmap *labels)
 {
 	char text[80];
 
 	if (history.is_stack)
 		strmap_set(labels, LABEL_STACK, STACK);
+	if (following.kind == FOLLOWS_TAG)
+		tag_labels_set(labels);
 	if (a->canary)
 		strmap_set(labels, CANARY_LABEL, a->canary);
 	if (a->canary_weight)
@@ -291,7 +309,7 @@ static void app_trace(const struct app *a)
 			a->fills_host ? " that fill their hosts" : "", (unsigned)a->parallelism,
 			a->delay_s, spec.update->order, a->failure_action);
 	for (size_t i = 0; i < spec.labels.n; i++)
-		if (strcmp(spec.labels.v[i].key, LABEL_STACK) != 0)
+		if (strncmp(spec.labels.v[i].key, LABEL_PREFIX, strlen(LABEL_PREFIX)) == 0)
 			(void)buf_addf(&text, " %s=%s", spec.labels.v[i].key + strlen("shoal."),
 				       spec.labels.v[i].value);
 	trace("%s:%s", a->name, str_or_empty(text.p));
@@ -306,6 +324,10 @@ void apps_choose(void)
 	history.is_stack = chance(50);
 	if (history.protects) {
 		protection_choose();
+	} else if (following.kind) {
+		history.is_stack |= following.kind == FOLLOWS_BRANCH;
+		following.has_min_age = chance(25);
+		web_choose();
 	} else if (kind < 35) {
 		web_choose();
 	} else if (kind < 57) {

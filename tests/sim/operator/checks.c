@@ -45,6 +45,14 @@ static const struct {
 	[CHECK_LOST_COPY] = {"lost-copy", 0},
 	[CHECK_NOT_RESUMED] = {"not-resumed", 0},
 	[CHECK_UNSETTLED] = {"unsettled", 0},
+	[CHECK_DEPLOYED_TWICE] = {"deployed-twice", 0},
+	[CHECK_RETRIED] = {"retried", 0},
+	[CHECK_UNWANTED_DEPLOYMENT] = {"unwanted-deployment", 0},
+	[CHECK_NOT_FOLLOWED] = {"not-followed", 0},
+	[CHECK_IDLE_WRITE] = {"idle-write", 0},
+	[CHECK_SILENT_SOURCE] = {"silent-source", 0},
+	[CHECK_EARLY_EXPIRY] = {"early-expiry", 0},
+	[CHECK_LATE_EXPIRY] = {"late-expiry", 0},
 	[CHECK_SIMULATION] = {"simulation", 0},
 };
 

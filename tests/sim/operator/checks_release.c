@@ -9,6 +9,7 @@
 
 #include "model/value/labels.h"
 #include "sim/operator/data.h"
+#include "sim/operator/follow.h"
 
 #define SETTLE_US (30 * SECOND) /* after which a fault no longer explains a failure */
 
@@ -171,6 +172,7 @@ void stack_drift(void)
 void check_stack_rollback(void)
 {
 	trace("  the stack is rolled back");
+	following.suspended = true;
 	EACH_APP (a) {
 		a->requested = a->shown;
 		a->shown->needs = NULL;

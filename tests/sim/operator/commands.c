@@ -7,10 +7,11 @@
 #include <string.h>
 
 #include "manager/rules/service_spec.h"
+#include "model/swarm/stack_follow.h"
 #include "model/value/one_off.h"
 #include "model/wire/stack_request.h"
 #include "sim/operator/flaws.h"
-#include "sim/operator/history.h"
+#include "sim/operator/follow.h"
 
 #define POLL_US (500 * SIM_MS)
 #define GUARD_US (10 * SECOND) /* for a rollback on failure to begin */
@@ -371,6 +372,8 @@ bool stack_deploy(bool rollback_on_failure)
 	auto_buf text = BUF_INIT(1024);
 	bool repeats, differs = false;
 
+	if (following.lifetime)
+		r.expires = xmemdup(following.lifetime, sizeof *r.expires);
 	EACH_APP (a) {
 		app_spec(a, LIST_ADD(&r.content.services));
 		if (a->role == APP_MIGRATE) {
@@ -381,7 +384,7 @@ bool stack_deploy(bool rollback_on_failure)
 	}
 	command_begin("stack deploy%s%s", rollback_on_failure ? " --rollback-on-failure" : "",
 		      text.p);
-	repeats = !rollback_on_failure && stack_is_paused(leader_store());
+	repeats = !rollback_on_failure && !following.lifetime && stack_is_paused(leader_store());
 	stack_good_note();
 	memcpy(good, history.stack_good, sizeof good);
 	EACH_APP (a) {
@@ -419,6 +422,42 @@ bool stack_rollback(void)
 	EACH_APP (a)
 		if (app_is_job(a))
 			a->result = VERDICT_SUCCEEDED;
+	return true;
+}
+
+bool stack_remove(void)
+{
+	char name[] = STACK;
+	int rc;
+
+	command_begin("stack rm");
+	following.removing = true;
+	rc = command_send(&(struct control_request){
+		.op = CONTROL_STACK_REMOVE, .stack = &(struct stack_request){.name = name}});
+	following.removing = false;
+	if (rc < 0 && !following.removed)
+		check_refusal(command, refusal.msg);
+	return rc == 0;
+}
+
+bool follow_command(enum control_op op)
+{
+	static const char *const verbs[] = {"follow", "unfollow", "resume"};
+	char name[] = STACK, url[] = "https://git.example.test/shop", user[] = GIT_CALLER;
+	struct stack_follow source = {.spec = {.url = url, .interval = POLL_S * NS_PER_SEC}};
+	struct caller caller = {.kind = CALLER_SOCKET, .name = user};
+
+	command_begin("stack %s", verbs[op - CONTROL_FOLLOW_SET]);
+	if (command_send(&(struct control_request){
+		    .op = op, .id = name, .follow = &source, .caller = &caller}) < 0) {
+		if (op == CONTROL_FOLLOW_SET || !following.ended)
+			check_refusal(command, refusal.msg);
+		return false;
+	}
+	following.suspended = false;
+	following.ended = op == CONTROL_FOLLOW_REMOVE;
+	for (unsigned i = 0; op == CONTROL_FOLLOW_SET && i < following.n_revisions; i++)
+		following.revisions[i].has_outcome = false;
 	return true;
 }
 

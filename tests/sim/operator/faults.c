@@ -3,6 +3,7 @@
  * unready may stay so.
  */
 #include "sim/operator/data.h"
+#include "sim/operator/follow.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
 
@@ -112,6 +113,8 @@ static void fault_fire(void *arg)
 		fault_schedule(SECOND);
 	else if (history.protects && chance(60))
 		data_fault();
+	else if (following.kind && chance(40))
+		leader_fault();
 	else if (kind < 35)
 		host_fault();
 	else if (kind < 55)

@@ -33,6 +33,17 @@ bool flaw_select(const char *name)
 		[FLAW_NO_RESUME] = "no-resume",
 		[FLAW_RESULTS_ONCE] = "results-once",
 		[FLAW_VOLUME_CREATED] = "volume-created",
+		[FLAW_PAST_FORGOTTEN] = "past-forgotten",
+		[FLAW_COMMIT_REPEATED] = "commit-repeated",
+		[FLAW_FAILURE_RETRIED] = "failure-retried",
+		[FLAW_BUSY_IGNORED] = "busy-ignored",
+		[FLAW_ROLLBACK_UNNOTICED] = "rollback-unnoticed",
+		[FLAW_NOT_SUSPENDED] = "not-suspended",
+		[FLAW_FOLLOW_STAYS] = "follow-stays",
+		[FLAW_NEVER_DUE] = "never-due",
+		[FLAW_SIGHT_RENEWED] = "sight-renewed",
+		[FLAW_EXPIRY_KEPT] = "expiry-kept",
+		[FLAW_EXPIRY_IGNORED] = "expiry-ignored",
 	};
 
 	for (size_t i = 1; i < ARRAY_LEN(names); i++)

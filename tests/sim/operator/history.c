@@ -12,10 +12,12 @@
 
 #include "model/value/labels.h"
 #include "sim/operator/data.h"
+#include "sim/operator/follow.h"
 
 #define PATIENCE_US (400 * SECOND) /* for a verdict */
 #define IDLE_US (500 * SECOND)
 #define PROTECTS_EVERY 7 /* seeds; see data.h */
+#define FOLLOWS_AT 3     /* the remainder of the seeds that follow.h describes */
 
 struct history history;
 static jmp_buf failed;
@@ -60,19 +62,19 @@ static void tick(void *arg)
 		if (history.protects && c->running)
 			data_write(c);
 	check_state();
+	check_expiry();
 	(void)sim_after(&history.sim, SECOND, NULL, tick, NULL, NULL);
 }
 
 /* ---- Steps that concern any app ---- */
 
-/* Usually waits for the verdict, and sometimes continues before it. */
-static void command_follow(bool accepted)
+void command_follow(bool accepted)
 {
 	if (accepted)
 		(void)verdict_await(chance(80) ? 150 * SECOND : random_in(0, 15 * SECOND));
 }
 
-static enum behaviour behaviour_choose(const struct app *a)
+enum behaviour behaviour_choose(const struct app *a)
 {
 	static const enum behaviour services[] = {
 		WORKS,   WORKS,   WORKS,       WORKS,         DOWNLOADS_SLOWLY, STARTS_SLOWLY,
@@ -126,8 +128,7 @@ static void label_edit(struct service_spec *spec, const void *arg)
 		strmap_remove(&spec->labels, label[0]);
 }
 
-/* Removes the label if `value` is NULL. */
-static bool label_change(struct app *a, const char *name, const char *value)
+bool label_change(struct app *a, const char *name, const char *value)
 {
 	const char *const label[] = {name, value};
 	auto_free char *flags = value ? xasprintf("--label-add %s=%s", name, value)
@@ -161,7 +162,7 @@ static void step_drain(void)
 
 /* ---- Steps of each role ---- */
 
-static bool canaries_hold(const struct app *a)
+bool canaries_hold(const struct app *a)
 {
 	const struct deployment *d = app_service(leader_await(), a)->deployment;
 
@@ -282,7 +283,9 @@ static void step(void)
 
 	if (history.faulty && chance(50))
 		fault_schedule(chance(50) ? 8 * SECOND : 30 * SECOND);
-	if (history.protects && chance(75))
+	if (following.kind)
+		step_follow(&apps[APP_WEB]);
+	else if (history.protects && chance(75))
 		step_data(&apps[APP_DB]);
 	else if (apps[APP_DB].used)
 		step_database(&apps[APP_DB]);
@@ -362,6 +365,8 @@ static void setup(void)
 	tick(NULL);
 	time_pass(3 * SECOND);
 	apps_choose();
+	if (following.kind)
+		source_push(history.apps[APP_WEB].in_file);
 	history.load = 1;
 	if (history.has_quota)
 		(void)quota_set(4);
@@ -374,6 +379,7 @@ static void setup(void)
 	}
 	if (!all_deploy(history.data < 2))
 		check_fail(CHECK_RECOVERY, "the first deployment has not succeeded");
+	follow_start(&history.apps[APP_WEB]);
 }
 
 static void idle(void)
@@ -399,6 +405,10 @@ static void recover(void)
 		time_pass(SECOND);
 	if (history.protects)
 		data_recover(&history.apps[APP_DB]);
+	if (following.kind) {
+		follow_recover(&history.apps[APP_WEB]);
+		return;
+	}
 	EACH_APP (a) {
 		if (a->role == APP_CRON || a->role == APP_ONCE)
 			return;
@@ -419,8 +429,12 @@ static void recover(void)
 
 static void history_play(void)
 {
-	history.protects = history.options->data || history.options->seed % PROTECTS_EVERY == 0;
-	history.managers = chance(12) ? 3 : 1;
+	const struct history_options *o = history.options;
+
+	history.protects = o->data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
+	if (!history.protects && (o->follow || o->seed % PROTECTS_EVERY == FOLLOWS_AT))
+		following.kind = chance(50) ? FOLLOWS_TAG : FOLLOWS_BRANCH;
+	history.managers = chance(following.kind ? 25 : 12) ? 3 : 1;
 	setup();
 	history.faulty = chance(65);
 	for (uint64_t steps = random_in(3, 14); steps; steps--)

@@ -177,6 +177,12 @@ void trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 uint64_t random_in(uint64_t low, uint64_t high);
 bool chance(unsigned percent);
 void time_pass(uint64_t us);
+/* Usually waits for the verdict of an accepted command, and sometimes continues before it. */
+void command_follow(bool accepted);
+enum behaviour behaviour_choose(const struct app *a);
+/* Removes the label if `value` is NULL. */
+bool label_change(struct app *a, const char *name, const char *value);
+bool canaries_hold(const struct app *a);
 
 static inline bool history_has_failed(void)
 {

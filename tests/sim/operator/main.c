@@ -24,12 +24,12 @@
 struct args {
 	uint64_t first, last;
 	const char *expect; /* exit with 0 at the first seed that fails this check */
-	bool trace, keep_going, twice, inside, data;
+	bool trace, keep_going, twice, inside, data, follow;
 };
 
 static const char usage[] =
 	"usage: shoal-sim-operator --seeds A..B [--keep-going] [--fault NAME] [--expect CHECK]\n"
-	"                          [--trace] [--twice] [--inside] [--data]\n";
+	"                          [--trace] [--twice] [--inside] [--data] [--follow]\n";
 
 static int parse_seeds(const char *text, struct args *a)
 {
@@ -47,15 +47,11 @@ static int parse_seeds(const char *text, struct args *a)
 static int parse(int argc, char **argv, struct args *a)
 {
 	static const struct option options[] = {
-		{"seeds", required_argument, NULL, 's'},
-		{"fault", required_argument, NULL, 'f'},
-		{"expect", required_argument, NULL, 'e'},
-		{"keep-going", no_argument, NULL, 'k'},
-		{"trace", no_argument, NULL, 't'},
-		{"twice", no_argument, NULL, '2'},
-		{"inside", no_argument, NULL, 'i'},
-		{"data", no_argument, NULL, 'd'},
-		{0},
+		{"seeds", required_argument, NULL, 's'},  {"fault", required_argument, NULL, 'f'},
+		{"expect", required_argument, NULL, 'e'}, {"keep-going", no_argument, NULL, 'k'},
+		{"trace", no_argument, NULL, 't'},        {"twice", no_argument, NULL, '2'},
+		{"inside", no_argument, NULL, 'i'},       {"data", no_argument, NULL, 'd'},
+		{"follow", no_argument, NULL, 'w'},       {0},
 	};
 	int c, rc = -EINVAL;
 
@@ -69,6 +65,7 @@ static int parse(int argc, char **argv, struct args *a)
 		a->keep_going = a->keep_going || c == 'k' || c == 'e';
 		a->trace = a->trace || c == 't';
 		a->data = a->data || c == 'd';
+		a->follow = a->follow || c == 'w';
 		a->twice = a->twice || c == '2';
 		a->inside = a->inside || c == 'i';
 	}
@@ -77,8 +74,11 @@ static int parse(int argc, char **argv, struct args *a)
 
 static void run_once(const struct args *a, uint64_t seed, struct history_result *shared)
 {
-	const struct history_options options = {
-		.seed = seed, .trace = a->trace, .data = a->data, .keep_going = a->keep_going};
+	const struct history_options options = {.seed = seed,
+						.trace = a->trace,
+						.data = a->data,
+						.follow = a->follow,
+						.keep_going = a->keep_going};
 	char *failure = shared->failures[CHECK_SIMULATION];
 	const size_t size = sizeof shared->failures[0];
 	int status;

@@ -12,7 +12,10 @@
 #include "manager/stack_guard.h"
 #include "model/swarm/cluster.h"
 #include "model/value/features.h"
+#include "node/stack_poller.h"
+#include "node/swarm_impl.h"
 #include "sim/operator/data.h"
+#include "sim/operator/follow.h"
 
 #define START_NS (1767312000 * NS_PER_SEC) /* 2026-01-02 */
 #define LEADER_WAIT_US (300 * SECOND)
@@ -26,6 +29,8 @@ struct manager_life {
 	struct sim_node *node;
 	struct replica *replica;
 	struct stack_guard *guard; /* NULL once the life has ended */
+	struct image_follower *images;
+	struct swarm swarm; /* only what the poller of branches uses */
 	struct store_watch watch;
 	LIST_OF(struct change_seen) batch;
 };
@@ -66,7 +71,8 @@ static void on_changed(void *arg, const struct object *old, const struct object 
 	struct manager_life *m = arg;
 	enum object_kind kind = (cur ? cur : old)->kind;
 
-	if (kind != KIND_TASK && kind != KIND_SERVICE && kind != KIND_SLOT_DATA)
+	if (kind != KIND_TASK && kind != KIND_SERVICE && kind != KIND_SLOT_DATA &&
+	    kind != KIND_STACK_FOLLOW)
 		return;
 	if (old)
 		(void)object_ref(old);
@@ -96,6 +102,8 @@ static void batch_check(const struct manager_life *m)
 		data_changes_check(m, KIND_SLOT_DATA);
 		data_changes_check(m, KIND_SERVICE);
 	}
+	LIST_EACH (c, &m->batch)
+		check_follow_change(s, c->old, c->cur);
 	LIST_EACH (c, &m->batch)
 		if (c->cur && c->cur->kind == KIND_SERVICE)
 			check_service_change(s, (const void *)c->old, (const void *)c->cur);
@@ -223,7 +231,7 @@ int request_call(const struct control_request *r, struct control_answer *ret, st
 	return call.status;
 }
 
-/* ---- The rollback on failure, which takes a life for its `struct manager` ---- */
+/* ---- The leader's own requests, whose senders take a life for their `struct manager` ---- */
 
 struct manager_call {
 	struct replica_op op;
@@ -240,6 +248,9 @@ static int guard_build(struct replica_op *op, struct control *c, struct err *e)
 
 	history.applying = history.rolling_back =
 		rc == 0 && c->out->n && r->op == CONTROL_STACK_ROLLBACK;
+	following.writes +=
+		c->out->n && (r->op == CONTROL_IMAGE_FOLLOW || r->op == CONTROL_FOLLOW_RESULT ||
+			      r->op == CONTROL_STACK_APPLY);
 	if (r->op == CONTROL_STACK_DISARM && r->target)
 		trace("  the stack is not rolled back: %s", r->target);
 	return rc;
@@ -269,7 +280,7 @@ struct manager_call *__wrap_manager_control(struct manager_life *m, const struct
 				      .done = done,
 				      .arg = arg};
 	if (replica_write(m->replica, &call->op, &e) < 0)
-		sim_fail(&history.sim, "cannot send the request of a stack's guard: %s", e.msg);
+		sim_fail(&history.sim, "cannot send a request of the leader: %s", e.msg);
 	return call;
 }
 
@@ -298,16 +309,24 @@ bool __wrap_manager_is_leading(const struct manager_life *m)
 	return replica_is_leading(m->replica);
 }
 
+int64_t __wrap_manager_now_ns(struct manager_life *m);
+int64_t __wrap_manager_now_ns(struct manager_life *m)
+{
+	return replica_now_ns(m->replica);
+}
+
 /* ---- Lives ---- */
 
 static void on_leading(void *arg, bool leading)
 {
-	const struct manager_life *m = arg;
+	struct manager_life *m = arg;
 
 	trace("the leader %s", leading ? "is ready" : "steps down");
 	history.leading_since = leading ? history.sim.now : 0;
 	if (m->guard)
 		stack_guard_restart(m->guard);
+	image_follower_restart(m->images);
+	stack_poller_poke(&m->swarm);
 	if (!leading)
 		hosts_leader_lost();
 }
@@ -319,7 +338,7 @@ static bool is_absent(void *arg, const char *node)
 	return h && !h->connected && h->lost_at <= history.leading_since;
 }
 
-static void manager_open(struct sim_node *n, bool bootstrap)
+static void life_open(struct sim_node *n, bool bootstrap)
 {
 	struct manager_life *m = xcalloc(1, sizeof *m);
 	const struct replica_config config = {
@@ -341,18 +360,24 @@ static void manager_open(struct sim_node *n, bool bootstrap)
 	}
 	store_watch_add(replica_store(m->replica), &m->watch);
 	m->guard = stack_guard_new((struct manager *)m);
+	m->images = image_follower_new((struct manager *)m, &registry_transport, NULL);
+	m->swarm.world = n->world.world;
+	m->swarm.manager = (struct manager *)m;
+	stack_poller_watch(&m->swarm, m->swarm.manager);
 	n->raft = replica_raft(m->replica);
 	if ((bootstrap && replica_bootstrap(m->replica, &e) < 0) ||
 	    replica_start(m->replica, &e) < 0)
 		sim_fail(n->sim, "%s cannot load its log: %s", n->name, e.msg);
 }
 
-static void manager_close(struct sim_node *n)
+static void life_close(struct sim_node *n)
 {
 	struct manager_life *m = n->self;
 
 	store_watch_remove(replica_store(m->replica), &m->watch);
 	stack_guard_free(TAKE_PTR(m->guard));
+	image_follower_free(TAKE_PTR(m->images));
+	stack_poller_watch(&m->swarm, NULL);
 	history.applying = history.rolling_back = false;
 	replica_close(m->replica, NULL, NULL);
 }
@@ -407,7 +432,7 @@ static void voter_add(const struct sim_node *n)
 
 void managers_start(void)
 {
-	static const struct sim_program program = {.open = manager_open, .close = manager_close};
+	static const struct sim_program program = {.open = life_open, .close = life_close};
 	const struct raft_node_options options = {.election_ms = 3000, .heartbeat_ms = 500};
 	struct control_answer answer = {0};
 	struct err e = ERR_INIT;

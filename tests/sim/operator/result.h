@@ -34,6 +34,14 @@ enum check {
 	CHECK_LOST_COPY,
 	CHECK_NOT_RESUMED,
 	CHECK_UNSETTLED,
+	CHECK_DEPLOYED_TWICE,
+	CHECK_RETRIED,
+	CHECK_UNWANTED_DEPLOYMENT,
+	CHECK_NOT_FOLLOWED,
+	CHECK_IDLE_WRITE,
+	CHECK_SILENT_SOURCE,
+	CHECK_EARLY_EXPIRY,
+	CHECK_LATE_EXPIRY,
 	CHECK_SIMULATION, /* a crash, or a failed check of Raft */
 	CHECKS
 };
@@ -42,6 +50,7 @@ struct history_options {
 	uint64_t seed;
 	bool trace;
 	bool data;       /* the history is one of those that data.h describes, whatever its seed */
+	bool follow;     /* the same for follow.h */
 	bool keep_going; /* continue after a failed check */
 };
 

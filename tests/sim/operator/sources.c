@@ -1,0 +1,171 @@
+/*
+ * The registry and the git server, behind the functions that the real pollers call.
+ *
+ * A digest is the number of its release, and a commit's ID that of its revision. The deployment of
+ * a commit sends the request that api/stack/commit.c would send.
+ */
+#include <errno.h>
+#include <stdio.h>
+
+#include "agent/engine/engine_git.h"
+#include "api/stack/commit.h"
+#include "manager/member/member.h"
+#include "model/swarm/stack_follow.h"
+#include "sim/operator/follow.h"
+
+struct following following;
+
+void source_push(struct release *r)
+{
+	following.tip = &following.revisions[following.n_revisions++];
+	*following.tip = (struct revision){.release = r, .pushed_at = history.sim.now};
+	following.held = NULL;
+	trace("$ push revision %u [%s]", following.n_revisions - 1, release_name(r));
+}
+
+static void source_restart(void *arg)
+{
+	trace("the source responds again");
+	following.down = false;
+}
+
+void source_stop(uint64_t us)
+{
+	if (following.down)
+		return;
+	trace("FAULT: the source is down for %u s", (unsigned)(us / SECOND));
+	following.down = true;
+	(void)sim_after(&history.sim, us, NULL, source_restart, NULL, NULL);
+}
+
+struct revision *revision_of_commit(const char *id)
+{
+	return &following.revisions[strtoul(id, NULL, 10)];
+}
+
+/* ---- Polls ---- */
+
+struct git_run {
+	tag_polled polled; /* one of these two is set, until it is cancelled */
+	git_done_fn resolved;
+	void *arg;
+};
+
+static void poll_respond(void *arg)
+{
+	auto_free struct git_run *run = arg;
+	struct err e = ERR_INIT;
+	int rc = following.down ? err_set(&e, -EHOSTUNREACH, "the source is down") : 0;
+	char id[80];
+
+	following.polls += rc == 0 && (run->polled || run->resolved);
+	if (run->polled) {
+		(void)snprintf(id, sizeof id, "sha256:%064u", following.tip->release->number);
+		run->polled(run->arg, rc ? NULL : id, 0, &e);
+	} else if (run->resolved) {
+		(void)snprintf(id, sizeof id, "%040td", following.tip - following.revisions);
+		run->resolved(run->arg,
+			      &(struct git_result){.status = rc, .error = &e, .commit = id});
+	}
+}
+
+static struct git_run *poll_start(struct git_run run)
+{
+	struct git_run *ret = xmemdup(&run, sizeof run);
+
+	(void)sim_after(&history.sim, random_in(20 * SIM_MS, SECOND), NULL, poll_respond, NULL,
+			ret);
+	return ret;
+}
+
+static void *registry_poll(void *arg, const char *tag, const struct bytes *auth, tag_polled done,
+			   void *done_arg)
+{
+	return poll_start((struct git_run){.polled = done, .arg = done_arg});
+}
+
+static void poll_cancel(void *run)
+{
+	if (run)
+		*(struct git_run *)run = (struct git_run){0};
+}
+
+const struct tag_transport registry_transport = {registry_poll, poll_cancel};
+
+struct git_run *engine_git_resolve(struct engine *engine, const struct git_request *request,
+				   git_done_fn done, void *arg)
+{
+	return poll_start((struct git_run){.resolved = done, .arg = arg});
+}
+
+void engine_git_cancel(struct git_run *run)
+{
+	poll_cancel(run);
+}
+
+/* ---- Deploying a commit ---- */
+
+struct commit_deploy {
+	struct manager *manager;
+	struct stack_request request;
+	struct caller caller;
+	commit_done_fn done; /* NULL once it is cancelled */
+	void *arg;
+};
+
+static void deploy_end(const struct commit_deploy *d, enum commit_outcome outcome, const char *why)
+{
+	if (d->done)
+		d->done(d->arg, &(struct commit_result){.outcome = outcome, .message = why});
+}
+
+static void deploy_responded(void *arg, int status, const struct control_answer *answer,
+			     const struct err *e)
+{
+	if (status == 0 && answer->stack->errors.n)
+		check_refusal("stack deploy of a commit", answer->stack->errors.v[0].message);
+	deploy_end(arg, status < 0 ? COMMIT_RETRY : COMMIT_DEPLOYED,
+		   status < 0 ? err_text(e) : NULL);
+}
+
+static void deploy_checked_out(void *arg)
+{
+	struct commit_deploy *d = arg;
+	struct release *r = revision_of_commit(d->request.commit->id)->release;
+	struct app web = history.apps[APP_WEB]; /* shallow copy */
+
+	if (!d->done)
+		return;
+	if (following.down || !r) {
+		deploy_end(d, following.down ? COMMIT_RETRY : COMMIT_FAILED, "cannot read it");
+		return;
+	}
+	if (leader_replica())
+		stack_good_note();
+	web.in_file = r;
+	app_spec(&web, LIST_ADD(&d->request.content.services));
+	(void)manager_control(d->manager,
+			      &(struct control_request){.op = CONTROL_STACK_APPLY,
+							.stack = &d->request,
+							.caller = &d->caller},
+			      deploy_responded, d);
+}
+
+struct commit_deploy *commit_deploy_start(const struct commit_order *order, commit_done_fn done,
+					  void *arg)
+{
+	struct commit_deploy *d = xcalloc(1, sizeof *d);
+
+	*d = (struct commit_deploy){.manager = order->manager, .done = done, .arg = arg};
+	table_copy(&stack_request_table, &d->request, order->request);
+	table_copy(&caller_table, &d->caller, order->caller);
+	(void)sim_after(&history.sim, random_in(100 * SIM_MS, 8 * SECOND), NULL, deploy_checked_out,
+			NULL, d);
+	return d;
+}
+
+void commit_deploy_cancel(struct commit_deploy *d)
+{
+	if (d)
+		d->done = NULL;
+}
