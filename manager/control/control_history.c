@@ -51,7 +51,11 @@ void control_history_record(struct control *c, const struct control_request *r,
 					    .rollback = r->rollback || c->restored,
 					    .restores = r->to_version};
 
-	service_follow_request(old, s, r->caller, cause.rollback);
+	if (service_follow_request(old, s, r->caller, cause.rollback) && c->token &&
+	    c->token->expires)
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("service %s gets new images only until token %s expires",
+				  s->spec.name, c->token->spec.name);
 	if (old)
 		service_history_record(c->view, old, s, &cause, c->out);
 	else

@@ -13,10 +13,10 @@
 	"label " IMAGE_FOLLOW_LABEL " to notify, and then to update."
 
 /* Each digest is a problem of its own, so that the webhook reports each. */
-static void digest_report(const struct service *svc, bool past, const struct problem_sink *sink)
+static void digest_report(const struct service *svc, const char *digest, bool past,
+			  const struct problem_sink *sink)
 {
 	auto_free char *tag = image_follow_tag(svc->spec.task.container->image);
-	const char *digest = svc->follow->digest;
 	auto_free char *message =
 		xasprintf("%s now names %s%s.", tag, digest,
 			  past ? ", which has failed, was rolled back or was replaced" : "");
@@ -49,7 +49,7 @@ void image_problems(const struct store *s, const struct service *svc,
 		return;
 	state = service_image_state(s, svc);
 	if (state == IMAGE_PAST || (state == IMAGE_NEW && mode == IMAGE_FOLLOW_NOTIFY))
-		digest_report(svc, state == IMAGE_PAST, sink);
+		digest_report(svc, f->digest, state == IMAGE_PAST, sink);
 	if (state == IMAGE_LOCAL) {
 		d.message = "Its image is not known to come from the tag's registry.";
 		d.advice = "Push the image and run `shoal service update --image TAG`, or remove "

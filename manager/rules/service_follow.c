@@ -31,7 +31,10 @@ enum image_follow_mode service_follow_mode(const struct service *s)
 
 int service_follow_check(const struct service_spec *spec, struct err *e)
 {
-	int64_t mode = label_number(&spec->labels, IMAGE_FOLLOW_LABEL);
+	const struct strmap *labels = &spec->labels;
+	int64_t mode = strmap_get(labels, IMAGE_FOLLOW_LABEL)
+			       ? label_number(labels, IMAGE_FOLLOW_LABEL)
+			       : 0;
 	const char *image = spec->task.container ? str_or_empty(spec->task.container->image) : "";
 	auto_free char *tag = mode ? image_follow_tag(image) : NULL;
 
@@ -131,7 +134,7 @@ void service_follow_record(const struct store *view, const struct service *old, 
 	f->rolled_back &= s->origin->rollback;
 }
 
-void service_follow_request(const struct service *old, struct service *s,
+bool service_follow_request(const struct service *old, struct service *s,
 			    const struct caller *caller, bool rollback)
 {
 	static const struct caller unknown = {.kind = CALLER_UNKNOWN};
@@ -139,18 +142,19 @@ void service_follow_request(const struct service *old, struct service *s,
 	struct image_follow *f;
 
 	if (mode == IMAGE_FOLLOW_OFF)
-		return;
+		return false;
 	f = s->follow = s->follow ? s->follow : xcalloc(1, sizeof *s->follow);
 	if (mode != IMAGE_FOLLOW_UPDATE)
-		return;
+		return false;
 	f->rolled_back |= old && rollback && image_may_differ(old, s);
 	/* Other changes keep the owner, so that an admin's scaling does not undo a revocation. */
 	if (f->owner && old && service_follow_mode(old) == mode &&
 	    image_tags_equal(service_image(old), service_image(s)))
-		return;
+		return false;
 	table_free(&caller_table, f->owner);
 	f->owner = table_dup(&caller_table, caller ? caller : &unknown);
 	str_set(&f->refusal, NULL);
+	return true;
 }
 
 /* ---- Polls ---- */

@@ -27,8 +27,11 @@ int service_follow_check(const struct service_spec *spec, struct err *e);
 
 /* Notes that `s` has just got a new version in place of that of `old`. */
 void service_follow_record(const struct store *view, const struct service *old, struct service *s);
-/* Notes that a user's request has created `s`, or has changed `old` into it. */
-void service_follow_request(const struct service *old, struct service *s,
+/*
+ * Notes that a user's request has created `s`, or has changed `old` into it. Returns true if the
+ * caller has become the owner.
+ */
+bool service_follow_request(const struct service *old, struct service *s,
 			    const struct caller *caller, bool rollback);
 
 /* Applies a poll that has found `digest` to `f`, which is a copy of the state of `s`. */

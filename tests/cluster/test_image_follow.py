@@ -249,7 +249,8 @@ def test_an_unchanged_stack_keeps_the_new_digest_and_a_rollback_stays(swarm, reg
 
 
 def test_updates_end_with_the_token_that_asked_for_them(swarm, registry, image):
-    client = Client(swarm, token(swarm, "shop", "deploy", Stacks=["shop"], Grants=[f"image={REGISTRY}/x"]))
+    client = Client(swarm, token(swarm, "shop", "deploy", Stacks=["shop"], Grants=[f"image={REGISTRY}/x"],
+                                 ExpiresIn=3600 * 10**9))
     client.wait_status("m1", 200)
     login = base64.urlsafe_b64encode(json.dumps({"username": USER, "password": PASSWORD,
                                                  "serveraddress": REGISTRY}).encode()).decode()
@@ -258,11 +259,12 @@ def test_updates_end_with_the_token_that_asked_for_them(swarm, registry, image):
         body = {"Files": {"compose.yaml": STACK.format(image=reference)}}
         with client.connect("m1") as sock:
             client.send(sock, "PUT", "/stacks/shop", body, **{"X-Registry-Auth": login})
-            return answer_of(sock).status
+            return answer_of(sock)
 
-    assert deploy(f"{REGISTRY}/other:1") == 403
+    assert deploy(f"{REGISTRY}/other:1").status == 403
     registry.push(image)
-    assert deploy(image) == 201
+    answer = deploy(image)
+    assert answer.status == 201 and "only until token shop expires" in answer.body
     allowed = registry.push(image)
     wait_runs(swarm, "shop_web", allowed)
     swarm.ask("m1", "DELETE", "/tokens/shop")

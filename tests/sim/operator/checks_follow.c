@@ -125,7 +125,7 @@ static void version_check(const struct store *s, struct app *web, const struct s
 	following.versions++;
 	if (strcmp(cur->spec.task.container->image, TAG) == 0)
 		check_fail(CHECK_REPEAT, "deploying the unchanged stack has dropped the digest");
-	if (from_tag)
+	if (from_tag && old)
 		tag_deployment_check(s, old, r);
 	if (from_git)
 		branch_permission_check("a commit changes the service");

@@ -21,10 +21,11 @@ bool wrap_service_follow_is_due(const struct store *view, const struct service *
 }
 
 WRAP(service_follow_request);
-void wrap_service_follow_request(const struct service *old, struct service *s,
+bool wrap_service_follow_request(const struct service *old, struct service *s,
 				 const struct caller *caller, bool rollback)
 {
-	real_service_follow_request(old, s, caller, rollback && flaw != FLAW_ROLLBACK_UNNOTICED);
+	return real_service_follow_request(old, s, caller,
+					   rollback && flaw != FLAW_ROLLBACK_UNNOTICED);
 }
 
 /* The step of five seconds lets each poll's writes come to an end. */
