@@ -89,7 +89,10 @@ static int sign_in_rules(const struct sign_in *s, struct oidc_rules *ret, struct
 		if (str_same(rule->spec.issuer, client->issuer) &&
 		    str_same(rule->spec.client_id, client->client_id))
 			*LIST_ADD(&ret->list) = &rule->spec;
-	return ret->list.n ? 0 : err_set(e, -EINVAL, "the provider's rules have been removed");
+	if (ret->list.v)
+		return 0;
+	(void)err_set(e, -EINVAL, "the provider's rules have been removed");
+	return -EINVAL;
 }
 
 /* The life of a sign-in */

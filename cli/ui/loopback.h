@@ -3,6 +3,8 @@
  */
 #pragma once
 
+#include <stdbool.h>
+
 #include "base/err.h"
 
 /* Returns the listening socket or -errno. A `*port` of 0 is replaced by a free one. */

@@ -253,7 +253,7 @@ int sso_logout(struct cli *c, const struct flags *f)
 	struct err e = ERR_INIT;
 	int rc;
 
-	if (sso_endpoint_get(c, f, &to, &e) < 0)
+	if (sso_endpoint_get(c, f, &to, &e) < 0 || !to)
 		return cli_fail(c, &e);
 	if (login_token_read(c, to, &token) == -ENOENT) {
 		plain_print(c->out, "Not signed in to ", to->url, "\n");
