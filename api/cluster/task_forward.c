@@ -205,13 +205,15 @@ void task_forward_ready(struct api_req *r, struct manager *m)
 	int64_t port;
 	int rc = query_int(r->query, "port", 0, 1, UINT16_MAX, &port, &r->err);
 
-	if (rc == 0 && !port)
-		rc = err_set(&r->err, -EINVAL, "the query parameter port is missing");
+	if (rc == 0 && !port) {
+		api_reply_fail(r, -EINVAL, "the query parameter port is missing");
+		return;
+	}
 	if (rc == 0)
 		rc = task_forward_target(store, r->token, r->vars[0], &t, &r->err);
 	if (rc == 0)
 		rc = node_transfer_check(store_node(store, t->node), &request, &r->err);
-	if (rc < 0) {
+	if (rc != 0) {
 		api_reply_error(r, &r->err);
 	} else if (dry_run && (!*dry_run || query_bool(r->query, "dry-run", false))) {
 		r->recorded = true; /* the audit log omits it */

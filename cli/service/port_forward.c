@@ -87,7 +87,7 @@ static int forwarded_relay(struct forwarded *x, const struct buf *early, struct 
 	pthread_t input;
 	int rc = out ? -pthread_create(&input, NULL, input_run, x) : -errno;
 
-	if (rc < 0) {
+	if (!out || rc != 0) {
 		(void)err_code(e, rc, "cannot relay a connection");
 		local_abort(x->local);
 	} else {
