@@ -20,6 +20,7 @@
 #include "manager/manager_follow.h"
 #include "manager/store/idset.h"
 #include "model/value/git_remote.h"
+#include "model/wire/follow_view.h"
 #include "node/swarm_impl.h"
 
 #define RETRY_S 5 /* delay after a failure; it doubles up to the interval */
@@ -39,6 +40,8 @@ struct branch {
 	char *error;         /* why the last job failed, or NULL */
 	uint64_t failing_ms; /* when the failures in a row began */
 	uint64_t retry_ms;   /* the delay after the last of them */
+	uint64_t failed_ms;  /* when the last one was */
+	unsigned faults;     /* stored since polls last succeeded for LIMIT_FOLLOW_CALM_S */
 };
 
 struct stack_poller {
@@ -142,22 +145,36 @@ static void branch_rest(struct branch *b)
 	branch_schedule(b, ms + world_random_u64(&b->poller->swarm->world) % (ms / 10 + 1));
 }
 
-/* Only the beginning of a lasting fault is stored, so a server that stays down causes no writes. */
-static void branch_retry(struct branch *b, const char *why)
+/*
+ * Only the beginning of a lasting fault is stored, so a server that stays down causes no writes.
+ * Every role sees it, so it omits a reason that may quote the commit's files.
+ */
+static void branch_retry(struct branch *b, const char *why, bool quotes)
 {
 	uint64_t now_ms = poller_now_ms(b->poller);
+	char withheld[] = FOLLOW_WITHHELD;
 
 	if (!b->retry_ms) {
 		log_warn("stack %s cannot follow its branch, and tries again: %s", b->follow->o.id,
 			 why);
 		b->failing_ms = now_ms;
 	}
+	b->failed_ms = now_ms;
 	free(b->error);
 	b->error = error_bounded(why);
 	b->retry_ms = MIN_OF(MAX_OF(2 * b->retry_ms, scaled_ms(RETRY_S)), branch_interval_ms(b));
 	branch_schedule(b, b->retry_ms);
 	if (!b->follow->fault && now_ms - b->failing_ms >= scaled_ms(LIMIT_FOLLOW_FAULT_S))
-		branch_record(b, &(struct stack_follow){.fault = b->error});
+		branch_record(b, &(struct stack_follow){.fault = quotes ? withheld : b->error});
+}
+
+/* A fault that has recurred stays stored for a while, so a server that flaps causes no writes. */
+static void branch_recover(struct branch *b)
+{
+	if (poller_now_ms(b->poller) - b->failed_ms >= scaled_ms(LIMIT_FOLLOW_CALM_S))
+		b->faults = 0;
+	if (b->follow->fault && b->faults <= 1)
+		branch_record(b, &(struct stack_follow){0});
 }
 
 static void branch_deployed(void *arg, const struct commit_result *result)
@@ -167,7 +184,7 @@ static void branch_deployed(void *arg, const struct commit_result *result)
 
 	b->deploy = NULL;
 	if (result->outcome == COMMIT_RETRY) {
-		branch_retry(b, result->message);
+		branch_retry(b, result->message, result->subject != NULL);
 		return;
 	}
 	failure.commit.id = TAKE_PTR(b->commit);
@@ -190,14 +207,13 @@ static void branch_resolved(void *arg, const struct git_result *result)
 	b->run = NULL;
 	b->polled_ns = world_wall_ns(&b->poller->swarm->world);
 	if (result->status < 0) {
-		branch_retry(b, err_text(result->error));
+		branch_retry(b, err_text(result->error), false);
 	} else if (b->follow->renewed || !last || strcmp(last->commit.id, result->commit) != 0) {
 		b->commit = xstrdup(result->commit);
 		poller_wake(b->poller);
 	} else {
 		branch_rest(b);
-		if (b->follow->fault)
-			branch_record(b, &(struct stack_follow){0});
+		branch_recover(b);
 	}
 }
 
@@ -250,19 +266,22 @@ static void branch_start(struct branch *b)
 }
 
 /*
- * Takes the current version of the stack's object. A new leader spreads its first polls over their
- * intervals. A change by a user, or one that cancels a job, leads to a poll at once.
+ * Takes the current version of the stack's object. A new leader spreads its first polls, but not
+ * over a long interval, because its predecessor may have taken a webhook's request with it. A
+ * change by a user, or one that cancels a job, leads to a poll at once.
  */
 static void branch_update(struct branch *b, const struct stack_follow *f)
 {
 	const struct stack_follow *old = b->follow;
 	bool renewed = f->renewed && !f->fault;
+	uint64_t spread_ms =
+		scaled_ms(MIN_OF(f->spec.interval / NS_PER_SEC, FOLLOW_INTERVAL_DEFAULT_S));
 
 	b->follow = (const struct stack_follow *)object_ref(&f->o);
 	(void)git_remote_parse(f->spec.url, &b->remote, NULL);
 	if (!old)
-		branch_schedule(b,
-				world_random_u64(&b->poller->swarm->world) % branch_interval_ms(b));
+		branch_schedule(b, world_random_u64(&b->poller->swarm->world) % spread_ms);
+	b->faults += old && f->fault && !old->fault;
 	if (renewed || (old && (old->suspended || b->run || b->commit))) {
 		branch_cancel(b);
 		free(TAKE_PTR(b->error));

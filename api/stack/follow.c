@@ -8,12 +8,18 @@
 #include "api/error.h"
 #include "api/stack/follow_hook.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/manager_follow.h"
 #include "model/wire/follow_view.h"
 
 /* ---- The list ---- */
 
-static void commit_view_fill(const struct store *store, const char *stack,
+static bool caller_reads_sources(const struct api_req *r)
+{
+	return r->role == ACCESS_ADMIN || r->role == ACCESS_DEPLOY;
+}
+
+static void commit_view_fill(const struct api_req *r, const struct store *store, const char *stack,
 			     const struct follow_outcome *o, struct commit_view *ret)
 {
 	struct stack_conclusion c;
@@ -26,14 +32,19 @@ static void commit_view_fill(const struct store *store, const char *stack,
 				      ? "unchanged"
 				      : stack_version_result_names[c.result]);
 	ret->message = c.message;
+	if (o->error && !caller_reads_sources(r))
+		str_set(&ret->message, FOLLOW_WITHHELD);
 }
 
-static void follow_state_fill(struct manager *m, const struct stack_follow *f,
-			      const struct follow_poll *poll, struct follow_view *ret)
+static void follow_state_fill(const struct api_req *r, struct manager *m,
+			      const struct stack_follow *f, const struct follow_poll *poll,
+			      struct follow_view *ret)
 {
-	const char *state = "failing", *message = poll->error ? poll->error : f->fault;
+	const char *state = "failing", *message = poll->at ? poll->error : f->fault;
 	struct err e = ERR_INIT;
 
+	if (message && !caller_reads_sources(r))
+		message = f->fault ? f->fault : FOLLOW_WITHHELD;
 	if (f->suspended) {
 		state = "suspended";
 		message = f->suspended;
@@ -47,8 +58,9 @@ static void follow_state_fill(struct manager *m, const struct stack_follow *f,
 }
 
 /* A leader that is still catching up has no state of the stack, and is about to poll. */
-static void follow_view_fill(struct manager *m, const struct stack_follow *f,
-			     const struct control_answer *answer, struct follow_view *ret)
+static void follow_view_fill(const struct api_req *r, struct manager *m,
+			     const struct stack_follow *f, const struct control_answer *answer,
+			     struct follow_view *ret)
 {
 	const struct follow_poll *poll = &(struct follow_poll){.pending = true};
 
@@ -62,9 +74,9 @@ static void follow_view_fill(struct manager *m, const struct stack_follow *f,
 				    .pending = poll->pending,
 				    .deploying = xstrdup(poll->deploying)};
 	table_copy(&follow_spec_table, &ret->spec, &f->spec);
-	follow_state_fill(m, f, poll, ret);
+	follow_state_fill(r, m, f, poll, ret);
 	for (size_t i = f->outcomes.n; i-- > 0;)
-		commit_view_fill(manager_store(m), f->o.id, &f->outcomes.v[i],
+		commit_view_fill(r, manager_store(m), f->o.id, &f->outcomes.v[i],
 				 LIST_ADD(&ret->commits));
 }
 
@@ -84,7 +96,7 @@ static void follows_reply(void *arg, int status, const struct control_answer *an
 	for (store_walk_kind(&w, manager_store(m), KIND_STACK_FOLLOW); (f = store_walk_next(&w));)
 		if ((!only || strcmp(only, f->o.id) == 0) &&
 		    access_sees(r->token, manager_store(m), &f->o))
-			follow_view_fill(m, f, answer, LIST_ADD(&all.list));
+			follow_view_fill(r, m, f, answer, LIST_ADD(&all.list));
 	api_reply_table(r, 200, &follow_views_table, &all);
 	table_done(&follow_views_table, &all);
 }

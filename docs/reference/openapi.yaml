@@ -2820,7 +2820,7 @@ components:
               CreatedAt: {type: string, format: date-time}
               Version: {type: integer, format: int64, description: The stack's version that it has created.}
               Result: {type: string, enum: [succeeded, failed, rolled-back, superseded, progressing, holding, unknown, unchanged]}
-              Message: {type: string, description: Why it has failed.}
+              Message: {type: string, description: Why it has failed. The role `read` does not get a reason that may quote its files.}
 
     ServiceVersion:
       type: object

@@ -5,6 +5,11 @@
 
 #include "model/swarm/stack_follow.h"
 
+/* Replaces a message that may quote a commit's files or a build's output, which readers may not
+ * see. */
+#define FOLLOW_WITHHELD \
+	"`shoal stack following STACK` shows the reason to the roles deploy and admin"
+
 struct follow_body {
 	struct follow_spec spec;
 	char *hook_key; /* NULL keeps the stored one */

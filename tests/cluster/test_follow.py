@@ -4,6 +4,7 @@ import json
 import re
 
 import pytest
+from deploylib import service
 from followlib import NEVER, NO_PROXY, compose, secret_create, served
 from gitlib import HttpsServer, SshServer
 from swarmlib import IMAGE
@@ -77,6 +78,58 @@ def test_an_unreadable_commit_is_a_problem_and_is_not_tried_again(shop):
     assert not fetches and shop.value() == "1"
     shop.push(compose(2))
     assert fetches and shop.value() == "2" and not shop.problems()
+
+
+def test_a_reader_sees_that_a_commit_has_failed_but_no_quote_of_its_files(shop):
+    def seen_by(role, **fields):
+        client = Client(shop.swarm, token(shop.swarm, f"{shop.name}-{role}{len(fields)}", role, **fields))
+        return "".join(str(client.ask("m1", "GET", path).body) for path in (
+            "/follows", "/problems", f"/stacks/{shop.name}", f"/stacks/{shop.name}/versions"))
+
+    shop.follow(NEVER)
+    broken, said = shop.push(compose(2, stop_grace_period="hunter2"), status=1)
+    assert "hunter2" in said and "hunter2" in seen_by("deploy", Stacks=[shop.name])
+    for seen in seen_by("read"), seen_by("read", Stacks=[shop.name]):
+        assert broken in seen and "commit-failed" in seen and "hunter2" not in seen
+
+
+def test_a_forced_push_returns_to_an_older_commit(shop):
+    shop.follow(NEVER)
+    first = shop.repository.tip()
+    for files, status, outcome in (compose(2), 0, "is version 3"), ({"compose.yaml": "["}, 1, "does not change"):
+        shop.push(files, status=status)
+        shop.repository.reset(first)
+        assert outcome in shop.shoal("stack", "poll", shop.name)
+        assert shop.value() == "1" and shop.commits()[-1] == first and not shop.problems()
+
+
+@pytest.mark.parametrize("state, deploy", [("holding", {"labels": {"shoal.canary": "1"}}),
+                                           ("progressing", {"update_config": {"monitor": "1h"}})])
+def test_a_commit_supersedes_an_unfinished_one(shop, state, deploy):
+    def files(value, **settings):
+        web = service(environment={"V": str(value)}, deploy={"update_config": {"monitor": "1s"}, **settings})
+        return {"compose.yaml": json.dumps({"services": {"web": web}})}
+
+    def wait_deployment(wanted):
+        wait_for(wanted, lambda: shop.swarm.get("m1", f"/services/{shop.name}_web")["Deployment"]["State"] == wanted,
+                 120, show=shop.state)
+
+    def running():
+        return sorted(task["Spec"]["ContainerSpec"]["Env"][0] for task in shop.swarm.tasks("m1", f"{shop.name}_web"))
+
+    shop.repository.commit(files(1))
+    shop.follow(NEVER)
+    wait_deployment("succeeded")
+    for value in 2, 3:
+        shop.push(files(value, **deploy))
+        expected = ["V=1"] * (state == "holding") + [f"V={value}"]
+        wait_for("its task", lambda: running() == expected, 120, show=running)
+        wait_deployment(state)
+    assert "does not change" in shop.push({"README.md": "text"})[1]
+    wait_deployment(state)
+    assert running() == expected
+    assert [c["Result"] for c in shop.state()["Commits"]] == ["unchanged", state, "superseded", "succeeded"]
+    assert not shop.problems()
 
 
 def test_a_failed_rollout_is_a_problem_of_its_commit(shop):
@@ -153,6 +206,30 @@ def test_a_new_value_of_the_credential_takes_effect(shop, tmp_path):
     shop.shoal("secret", "update", shop.credential, tmp_path / "credential")
     shop.shoal("stack", "poll", shop.name)
     assert shop.value() == "2"
+
+
+def test_a_credential_outlasts_its_own_stack_and_is_checked_before_each_poll(shop):
+    owner, name = f"{shop.name}-keys", f"{shop.name}-keys_git"
+    secret_create(shop.swarm, name, shop.server.credential, **{"com.docker.stack.namespace": owner})
+    client = scoped_client(shop, Grants=[f"secret={name}"])
+    assert client.ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec(Credential=name)}).status == 200
+    shop.wait_commit(shop.repository.tip())
+    assert "git credential" in str(shop.swarm.ask("m1", "DELETE", f"/stacks/{owner}")["Warnings"])
+    shop.push(compose(2))
+    shop.shoal("token", "update", shop.name, f"--grant-rm=secret={name}")
+    shop.server.requests.clear()
+    assert f"secret={name}" in shop.push(compose(3), status=1)[1] and not shop.server.requests
+    shop.shoal("token", "update", shop.name, f"--grant-add=secret={name}")
+    shop.shoal("stack", "poll", shop.name)
+    assert shop.value() == "3"
+
+
+def test_a_new_token_of_the_same_name_does_not_revive_following(shop):
+    assert scoped_client(shop).ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec()}).status == 200
+    shop.wait_commit(shop.repository.tip())
+    shop.shoal("token", "rm", shop.name)
+    scoped_client(shop)
+    assert "revoked" in shop.push(compose(2), status=1)[1]
 
 
 def test_commits_have_the_current_rights_of_the_token(shop):

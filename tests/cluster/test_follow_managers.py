@@ -11,7 +11,7 @@ import pytest
 from followlib import NEVER, NO_PROXY, compose, served
 from swarmlib import Connection
 from tokenlib import LISTEN, Client
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.elections, pytest.mark.timers("follow=20ms")]
 STACKS = int(os.environ.get("SHOAL_FOLLOWS", "10"))
@@ -30,11 +30,10 @@ def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_clust
             commits.append(shop.repository.commit(compose(node)))
             assert client.ask(node, "POST", "/follows/shop/webhook").status == 202
             shop.wait_commit(commits[-1])
-        shop.follow("--interval=1m")
-        commits.append(commits[-1])
         leader = swarm.leader()
         with shop.server.holding(b"want ") as fetching:
             commits.append(shop.repository.commit(compose("last")))
+            shop.shoal("stack", "poll", "--detach", "shop")
             fetching()
             swarm.tool("kill", leader)
         shop.via = next(node for node in swarm.managers if node != leader)
@@ -63,22 +62,49 @@ def test_following_survives_a_backup_and_its_restore(make_cluster, tmp_path):
         assert shop.commits() == commits and shop.value() == "2"
 
 
+def store_version(swarm):
+    with contextlib.closing(Connection(swarm.socket("m1"), 30)) as connection:
+        connection.request("GET", "/stacks")
+        return connection.getresponse().headers["X-Shoal-Version"]
+
+
+@pytest.mark.timers("follow=5ms")
+def test_a_server_that_keeps_failing_and_returning_causes_no_more_writes(make_cluster, tmp_path):
+    swarm = make_cluster(1, 0, NO_PROXY)
+
+    def outage():
+        shop.server.intercept = lambda handler, request: (503, {}, b"")
+        wait_for("the failure", lambda: shop.state()["State"] == "failing", 120)
+        wait_for("the problem", shop.problems, 120)
+        assert_stays("the problem", shop.problems, 2)
+        shop.server.intercept = lambda handler, request: None
+        wait_for("a poll succeeds", lambda: shop.state()["State"] == "following", 120)
+
+    def outage_writes_nothing():
+        version = store_version(swarm)
+        outage()
+        return store_version(swarm) == version
+
+    with served(swarm, tmp_path, name="shop") as shop:
+        shop.follow("--interval=1m")
+        outage()
+        wait_for("the first problem ends", lambda: not shop.problems(), 120)
+        assert any(outage_writes_nothing() for _ in range(5))
+        shop.shoal("stack", "poll", "shop")
+        wait_for("the problem ends", lambda: not shop.problems(), 120, every=0.5)
+
+
 def test_polls_without_a_new_commit_write_nothing(make_cluster, tmp_path):
     swarm = make_cluster(1, 0, NO_PROXY)
 
     def follows():
         return swarm.get("m1", "/follows")
 
-    def store_version():
-        with contextlib.closing(Connection(swarm.socket("m1"), 30)) as connection:
-            connection.request("GET", "/stacks")
-            return connection.getresponse().headers["X-Shoal-Version"]
-
     def round_writes_nothing():
-        version, before = store_version(), [f.get("PolledAt") for f in follows()]
+        version, before = store_version(swarm), [f.get("PolledAt") for f in follows()]
         wait_for("each stack is polled", lambda: all(f.get("PolledAt") != at
                                                      for f, at in zip(follows(), before)), 600, every=0.2)
-        return store_version() == version
+        return store_version(swarm) == version
 
     def assert_no_writes():
         wait_for("other writes have ended", round_writes_nothing, 60)

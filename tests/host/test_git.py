@@ -34,13 +34,17 @@ slow = pytest.mark.slow
 TOOL = BUILD / "bin" / "git-tool"
 ADDRESS, LINK_LOCAL = "192.0.2.1", "169.254.7.7"
 MIB = 1 << 20
+LIMIT_GIT_HOSTS = 16384
+MANY, MANY_AND_LOOPBACK = "m" * 58 + ".test", "l" * 58 + ".test"  # each has 254 addresses
 
 
 @pytest.fixture(scope="module")
 def host(tmp_path_factory):
     """The ID of a process in the namespaces of these tests."""
     etc = tmp_path_factory.mktemp("etc")
-    (etc / "hosts").write_text(f"{ADDRESS} git.test\n127.0.0.1 inner.test\n{ADDRESS} both.test\n127.0.0.1 both.test\n")
+    many = "".join(f"192.0.2.{n} {MANY} {MANY_AND_LOOPBACK}\n" for n in range(1, 255))
+    (etc / "hosts").write_text(f"{ADDRESS} git.test\n127.0.0.1 inner.test\n{ADDRESS} both.test\n127.0.0.1 both.test\n"
+                               f"{many}127.0.0.1 {MANY_AND_LOOPBACK}\n")
     (etc / "resolv.conf").write_text("nameserver 127.0.0.1\n")
     script = (f"ip link set lo up; ip address add {ADDRESS} dev lo; ip address add {LINK_LOCAL} dev lo; "
               "mount --bind hosts /etc/hosts; mount --bind resolv.conf /etc/resolv.conf; echo up; exec cat")
@@ -309,6 +313,18 @@ def test_git_resolves_only_the_checked_addresses_for_a_scoped_token(git, https):
         etc = Path(f"/proc/{descendants(process.pid)[-1]}/root/etc")
         assert (etc / "hosts").read_text().split() == [ADDRESS, "git.test"]
         assert (etc / "nsswitch.conf").read_text() == "hosts: files\n"
+
+
+@slow
+def test_the_addresses_that_git_may_try_are_limited(git, repository, network):
+    with HttpsServer(repository, network, ADDRESS, name=MANY) as https:
+        url = https.url.replace(ADDRESS, MANY)
+        git.fails(errno.EPERM, "scoped token", https, url=url.replace(MANY, MANY_AND_LOOPBACK), scoped=True)
+        with https.holding() as arrived, git.started(https, url=url, scoped=True) as process:
+            arrived()
+            hosts = Path(f"/proc/{descendants(process.pid)[-1]}/root/etc/hosts").read_text().strip()
+    assert LIMIT_GIT_HOSTS - 100 < len(hosts) <= LIMIT_GIT_HOSTS
+    assert {line.split()[1] for line in hosts.splitlines()} == {MANY}
 
 
 @slow

@@ -4,6 +4,7 @@ import base64
 import json
 
 from fakeregistry import layer_tar
+from followlib import NEVER, compose, served
 from proxylib import fetch, wait_served
 from repositorylib import Repository
 from soaklib import LONG_LIVED, SECOND, SITE, WAIT_S, eventually, step
@@ -65,6 +66,21 @@ def stack(swarm):
         wait_deployment(swarm, f"{name}_db", "succeeded")
     swarm.wait_tasks(f"{name}_web", 1)
     swarm.read(via, f"/stacks/{name}", f"/stacks/{name}/versions", f"/quotas/{name}")
+
+
+@step("following a git branch", every=3)
+def follow(swarm):
+    name = swarm.name()
+    with served(swarm, swarm.base / name, name=name) as shop:
+        shop.via = swarm.alternate("follow", "m1", "m2")
+        shop.follow(NEVER)
+        shop.push({"compose.yaml": "services: ["}, status=1)
+        shop.push(compose(2))
+        with shop.server.holding(b"want ") as fetching:
+            shop.repository.commit(compose(3))
+            shop.shoal("stack", "poll", "--detach", name)
+            fetching()
+            shop.shoal("stack", "unfollow", name)
 
 
 @step("built and deployed without a registry", "transfer between nodes", "garbage collection")

@@ -12,6 +12,7 @@
 #define LIMIT_FOLLOW_INTERVAL_MAX_S 86400
 #define LIMIT_FOLLOW_GAP_S 2     /* the same for polls on request */
 #define LIMIT_FOLLOW_FAULT_S 300 /* time for which polls fail before that is a problem */
+#define LIMIT_FOLLOW_CALM_S 3600 /* time for which they succeed before a repeated one ends */
 
 #define LIMIT_FOLLOW_JOBS 16u       /* polls and deployments at a time */
 #define LIMIT_FOLLOW_SERVER_JOBS 4u /* polls of one server, and again deployments from it */

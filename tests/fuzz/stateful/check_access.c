@@ -37,7 +37,7 @@ static char *stack_of(const struct store *s, const struct object *o)
 {
 	const struct strmap *labels = NULL;
 
-	if (o->kind == KIND_STACK)
+	if (o->kind == KIND_STACK || o->kind == KIND_STACK_FOLLOW)
 		return xstrdup(o->id);
 	if (o->kind == KIND_STACK_VERSION)
 		return xstrndup(o->id, (size_t)(strrchr(o->id, '.') - o->id));

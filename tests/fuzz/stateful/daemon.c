@@ -13,6 +13,7 @@
 #include "api/host/transfers.h"
 #include "api/cluster/quotas.h"
 #include "api/cluster/slots.h"
+#include "api/stack/follow.h"
 #include "api/stack/stacks.h"
 #include "base/file.h"
 #include "fuzz/stateful/stateful.h"
@@ -135,7 +136,8 @@ static void routes_add(struct api_router *r, struct engine *engine, struct api_s
 		api_transfers_add, api_swarm_add,  api_recovery_add, api_services_add,
 		api_plans_add,     api_stacks_add, api_secrets_add,  api_tasks_add,
 		api_nodes_add,     api_usage_add,  api_problems_add, api_proxy_add,
-		api_quotas_add,    api_watch_add,  api_tokens_add,   api_slots_add};
+		api_quotas_add,    api_watch_add,  api_tokens_add,   api_slots_add,
+		api_follows_add};
 
 	api_containers_add(r, engine);
 	api_exec_add(r, engine, swarm);

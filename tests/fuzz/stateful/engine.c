@@ -4,6 +4,7 @@
  */
 #include <utlist.h>
 
+#include "agent/engine/engine_git.h"
 #include "fuzz/stateful/stateful.h"
 
 /* The simulation defines this function too. */
@@ -100,6 +101,7 @@ struct pending {
 	http_fetch_done fetched;
 	engine_registry_cb inspected;
 	engine_image_got got;
+	git_done_fn resolved;
 	void *arg;
 };
 
@@ -115,6 +117,9 @@ static void pending_fire(void *arg)
 		p->inspected(p->arg, failure.code, NULL, &failure);
 	else if (p->got)
 		p->got(p->arg, -ENOENT, NULL, &failure);
+	else if (p->resolved)
+		p->resolved(p->arg,
+			    &(struct git_result){.status = failure.code, .error = &failure});
 }
 
 static void *pending_start(struct pending p)
@@ -163,4 +168,18 @@ WRAPS(engine_post_cancel);
 void __wrap_engine_post_cancel(void *handle)
 {
 	*(struct pending *)handle = (struct pending){0};
+}
+
+WRAPS(engine_git_resolve);
+struct git_run *__wrap_engine_git_resolve(struct engine *e, const struct git_request *request,
+					  git_done_fn done, void *arg)
+{
+	return pending_start((struct pending){.resolved = done, .arg = arg});
+}
+
+WRAPS(engine_git_cancel);
+void __wrap_engine_git_cancel(struct git_run *run)
+{
+	if (run)
+		__wrap_engine_post_cancel(run);
 }

@@ -1,0 +1,13 @@
+"""The common case of a followed branch, for the quick tier. test_follow.py has the others."""
+
+import pytest
+from followlib import NO_PROXY, compose, served
+
+pytestmark = [pytest.mark.swarm(1, 0, NO_PROXY), pytest.mark.timers("follow=20ms")]
+
+
+def test_a_new_commit_is_deployed(swarm, tmp_path):
+    with served(swarm, tmp_path) as shop:
+        assert "is version 1 of the stack" in shop.follow("--interval=10s")
+        shop.wait_commit(shop.repository.commit(compose(2)))
+        assert shop.value() == "2"
