@@ -5,6 +5,7 @@
  */
 #include "agent/engine/engine_lease.h"
 #include "agent/engine/engine_encryption.h"
+#include "agent/engine/engine_git.h"
 #include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_nat.h"
 #include "agent/engine/engine_plugins.h"
@@ -16,6 +17,7 @@
 #include "agent/session/measure.h"
 #include "agent/session/usage_reporter.h"
 #include "api/host/transfers.h"
+#include "api/stack/commit.h"
 #include "base/mem.h"
 #include "sim/daemon/host.h"
 
@@ -250,4 +252,26 @@ void data_execs_request(struct data_execs *d, const struct data_request *r)
 void data_execs_free(struct data_execs *d)
 {
 	free(d);
+}
+
+/* ---- Followed stacks, which the simulation never has. A fuzzer's polls fail. ---- */
+
+struct git_run *engine_git_resolve(struct engine *e, const struct git_request *request,
+				   git_done_fn done, void *arg)
+{
+	abort();
+}
+
+void engine_git_cancel(struct git_run *run)
+{
+}
+
+struct commit_deploy *commit_deploy_start(const struct commit_order *order, commit_done_fn done,
+					  void *arg)
+{
+	abort();
+}
+
+void commit_deploy_cancel(struct commit_deploy *d)
+{
 }
