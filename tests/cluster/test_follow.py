@@ -198,6 +198,30 @@ def test_a_removed_stack_is_not_revived(shop, client):
     assert_stays("the stack is gone", lambda: shop.name not in shop.shoal("stack", "ls", "-q").split(), 1)
 
 
+def test_commits_leave_an_expiry_alone_and_it_ends_following(shop, tmp_path):
+    def expire_in(lifetime):
+        shop.shoal("stack", "deploy", "--resolve-image=never", f"--expires={lifetime}", "-c", own, shop.name)
+
+    def expiry():
+        return shop.swarm.get("m1", f"/stacks/{shop.name}")["Expiry"]
+
+    own = tmp_path / "own.yaml"
+    own.write_text(compose("own")["compose.yaml"])
+    expire_in("3d")
+    before = expiry()
+    shop.follow(NEVER)
+    shop.push(compose(2, "more"))
+    shop.push({"README.md": "text"})
+    assert expiry() == before
+    with shop.server.holding(b"want ") as fetching:
+        shop.repository.commit(compose(3))
+        shop.shoal("stack", "poll", "--detach", shop.name)
+        fetching()
+        expire_in("2s")
+        wait_for("following ends", lambda: not shop.state(), 120)
+    assert_stays("the stack is gone", lambda: shop.name not in shop.shoal("stack", "ls", "-q").split(), 1)
+
+
 def test_a_new_value_of_the_credential_takes_effect(shop, tmp_path):
     shop.follow(NEVER)
     shop.server.token = "another-token"

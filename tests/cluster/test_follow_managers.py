@@ -13,10 +13,11 @@ from swarmlib import Connection
 from tokenlib import LISTEN, Client
 from waiting import assert_stays, wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.elections, pytest.mark.timers("follow=20ms")]
+pytestmark = [pytest.mark.slow, pytest.mark.elections]
 STACKS = int(os.environ.get("SHOAL_FOLLOWS", "10"))
 
 
+@pytest.mark.timers("follow=20ms")
 def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_cluster, tmp_path):
     swarm = make_cluster(3, 0, LISTEN, "--tls-swarm", NO_PROXY)
     with served(swarm, tmp_path, name="shop") as shop:
@@ -47,6 +48,7 @@ def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_clust
         assert shop.shoal("stack", "history", "-q", "shop").split() == list("54321")
 
 
+@pytest.mark.timers("follow=20ms")
 def test_following_survives_a_backup_and_its_restore(make_cluster, tmp_path):
     swarm = make_cluster(2, 0, NO_PROXY, formed=False)
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"}, 60)
@@ -94,6 +96,7 @@ def test_a_server_that_keeps_failing_and_returning_causes_no_more_writes(make_cl
         wait_for("the problem ends", lambda: not shop.problems(), 120, every=0.5)
 
 
+@pytest.mark.timers("follow=20ms")
 def test_polls_without_a_new_commit_write_nothing(make_cluster, tmp_path):
     swarm = make_cluster(1, 0, NO_PROXY)
 
