@@ -8,7 +8,7 @@ import subprocess
 
 from deploylib import service
 from gitlib import GitRepository, HttpsServer
-from swarmlib import BIN
+from swarmlib import BIN, Connection
 from trafficlib import HUB, host
 from waiting import wait_for
 
@@ -27,6 +27,12 @@ def compose(value, *others, replicas=0, **keys):
 def secret_create(swarm, name, text, **labels):
     swarm.ask("m1", "POST", "/secrets/create", {"Name": name, "Data": base64.b64encode(text.encode()).decode(),
                                                 "Labels": {"shoal.rotate": "true", **labels}})
+
+
+def store_version(swarm):
+    with contextlib.closing(Connection(swarm.socket("m1"), 30)) as connection:
+        connection.request("GET", "/stacks")
+        return connection.getresponse().headers["X-Shoal-Version"]
 
 
 class Followed:

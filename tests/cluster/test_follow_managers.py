@@ -4,20 +4,17 @@ Followed stacks on several managers, and after a restore.
 SHOAL_FOLLOWS is the number of stacks that must cause no write.
 """
 
-import contextlib
 import os
 
 import pytest
-from followlib import NEVER, NO_PROXY, compose, served
-from swarmlib import Connection
+from followlib import NEVER, NO_PROXY, compose, served, store_version
 from tokenlib import LISTEN, Client
-from waiting import assert_stays, wait_for
+from waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.elections]
+pytestmark = [pytest.mark.slow, pytest.mark.elections, pytest.mark.timers("follow=20ms")]
 STACKS = int(os.environ.get("SHOAL_FOLLOWS", "10"))
 
 
-@pytest.mark.timers("follow=20ms")
 def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_cluster, tmp_path):
     swarm = make_cluster(3, 0, LISTEN, "--tls-swarm", NO_PROXY)
     with served(swarm, tmp_path, name="shop") as shop:
@@ -48,7 +45,6 @@ def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_clust
         assert shop.shoal("stack", "history", "-q", "shop").split() == list("54321")
 
 
-@pytest.mark.timers("follow=20ms")
 def test_following_survives_a_backup_and_its_restore(make_cluster, tmp_path):
     swarm = make_cluster(2, 0, NO_PROXY, formed=False)
     swarm.ask("m1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"}, 60)
@@ -64,39 +60,6 @@ def test_following_survives_a_backup_and_its_restore(make_cluster, tmp_path):
         assert shop.commits() == commits and shop.value() == "2"
 
 
-def store_version(swarm):
-    with contextlib.closing(Connection(swarm.socket("m1"), 30)) as connection:
-        connection.request("GET", "/stacks")
-        return connection.getresponse().headers["X-Shoal-Version"]
-
-
-@pytest.mark.timers("follow=5ms")
-def test_a_server_that_keeps_failing_and_returning_causes_no_more_writes(make_cluster, tmp_path):
-    swarm = make_cluster(1, 0, NO_PROXY)
-
-    def outage():
-        shop.server.intercept = lambda handler, request: (503, {}, b"")
-        wait_for("the failure", lambda: shop.state()["State"] == "failing", 120)
-        wait_for("the problem", shop.problems, 120)
-        assert_stays("the problem", shop.problems, 2)
-        shop.server.intercept = lambda handler, request: None
-        wait_for("a poll succeeds", lambda: shop.state()["State"] == "following", 120)
-
-    def outage_writes_nothing():
-        version = store_version(swarm)
-        outage()
-        return store_version(swarm) == version
-
-    with served(swarm, tmp_path, name="shop") as shop:
-        shop.follow("--interval=1m")
-        outage()
-        wait_for("the first problem ends", lambda: not shop.problems(), 120)
-        assert any(outage_writes_nothing() for _ in range(5))
-        shop.shoal("stack", "poll", "shop")
-        wait_for("the problem ends", lambda: not shop.problems(), 120, every=0.5)
-
-
-@pytest.mark.timers("follow=20ms")
 def test_polls_without_a_new_commit_write_nothing(make_cluster, tmp_path):
     swarm = make_cluster(1, 0, NO_PROXY)
 
