@@ -53,7 +53,8 @@ static void reply_image_got(void *arg, int status, const struct image *image, co
 						   image->config.os, image->config.architecture),
 					   .id = xstrdup(image->id),
 					   .digest = reply_digest(s, image),
-					   .tagged_ns = image->named_ns};
+					   .tagged_ns = image->named_ns,
+					   .released = image->released};
 	}
 	reply_send(s);
 }

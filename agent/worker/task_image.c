@@ -154,7 +154,7 @@ static void image_tag_run(struct job *j)
 {
 	const struct task_image *i = container_of(j, struct task_image, tagging);
 
-	j->status = image_tag_copy(i->engine->images, i->id, i->ref, &j->err);
+	j->status = image_tag_copy(i->engine->images, i->id, i->ref, i->pin->released, &j->err);
 }
 
 static void image_tag_done(struct job *j)

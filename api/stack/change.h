@@ -86,8 +86,8 @@ void stack_images_resolve(struct stack_change *c, const struct store *store);
 
 /* Adds an error or a warning, at the position of its object in the source. */
 void stack_message_add(struct stack_change *c, const struct stack_note *note);
-/* Appends the collected errors, one on each line. */
-void stack_errors_write(struct stack_change *c, struct buf *ret);
+/* Appends an error or a warning, on a line of its own. */
+void stack_message_write(struct compose_message *m, struct buf *ret);
 /* Responds with the collected errors and warnings. */
 void stack_errors_reply(struct stack_change *c, int status);
 /* Takes a copy of the result. If it is a refusal, responds and returns false. */

@@ -18,7 +18,7 @@
 #include "base/fs/below.h"
 #include "base/limits/commit.h"
 #include "base/limits/compose.h"
-#include "base/log.h"
+#include "base/text/utf8.h"
 #include "model/swarm/stack_follow.h"
 #include "model/value/labels.h"
 
@@ -58,17 +58,12 @@ static void deploy_free(struct commit_deploy *d)
 	free(d);
 }
 
-static void deploy_end(struct commit_deploy *d, enum commit_outcome outcome, int code,
-		       const char *message)
+static void deploy_end(struct commit_deploy *d, enum commit_outcome outcome, const char *message)
 {
-	const struct stack_result *stack = &d->change.result;
-
 	d->done(d->arg,
 		&(struct commit_result){.outcome = outcome,
 					.subject = d->checkout ? d->checkout->subject : NULL,
-					.code = code,
-					.message = message,
-					.stack = stack->etag || stack->errors.n ? stack : NULL});
+					.message = message});
 	deploy_free(d);
 }
 
@@ -84,17 +79,20 @@ static bool error_may_pass(int code)
 	return api_error_status(code) == 503;
 }
 
+/* Reports the collected errors and the warnings, which may explain them, or else `message`. */
 static void deploy_fail(struct commit_deploy *d, int code, const char *message)
-{
-	deploy_end(d, error_may_pass(code) ? COMMIT_RETRY : COMMIT_FAILED, code, message);
-}
-
-static void deploy_fail_with_errors(struct commit_deploy *d, int code)
 {
 	auto_buf text = BUF_INIT(SIZE_MAX);
 
-	stack_errors_write(&d->change, &text);
-	deploy_fail(d, code, buf_text(&text));
+	LIST_EACH (m, &d->change.reading.errors)
+		stack_message_write(m, &text);
+	if (text.len && d->change.reading.warnings.n) {
+		(void)buf_adds(&text, "\nWarnings:");
+		LIST_EACH (m, &d->change.reading.warnings)
+			stack_message_write(m, &text);
+	}
+	deploy_end(d, error_may_pass(code) ? COMMIT_RETRY : COMMIT_FAILED,
+		   text.len ? buf_text(&text) : message);
 }
 
 /* Ends a step that has set `busy`. Returns false if the deployment was cancelled, and frees it. */
@@ -109,23 +107,36 @@ static bool deploy_resume(struct commit_deploy *d)
 
 /* ---- The request ---- */
 
-/* Ends the deployment and returns false if the leader has refused the request. */
-static bool result_accept(struct commit_deploy *d, int status, const struct stack_result *result,
-			  const struct err *e)
+/* Collects the errors in the leader's result. Returns the code of the first, or 0. */
+static int result_check(struct commit_deploy *d, const struct stack_result *result)
 {
-	if (status < 0) {
-		deploy_fail(d, status, err_text(e));
-	} else if (!result) {
-		deploy_fail(d, -EINPROGRESS, "the leader has sent no result");
-	} else if (result->errors.n) {
-		table_copy(&stack_result_table, &d->change.result, result);
-		LIST_EACH (note, &result->errors)
-			stack_message_add(&d->change, note);
-		deploy_fail_with_errors(d, result->errors.v[0].code);
-	} else {
-		return true;
+	LIST_EACH (note, &result->errors)
+		stack_message_add(&d->change, note);
+	return result->errors.n ? result->errors.v[0].code : 0;
+}
+
+/* The leader's warnings come first, because those about lost data must not be left out. */
+static void warnings_keep(struct commit_deploy *d, const struct stack_result *result)
+{
+	struct stack_change *c = &d->change;
+	const size_t of_reader = c->reading.warnings.n;
+	auto_buf text = BUF_INIT(SIZE_MAX);
+
+	LIST_EACH (note, &result->warnings)
+		stack_message_add(c, note);
+	for (size_t i = 0, n = c->reading.warnings.n; i < n; i++) {
+		size_t before = text.len;
+
+		stack_message_write(&c->reading.warnings.v[(of_reader + i) % n], &text);
+		if (text.len > LIMIT_COMMIT_WARNINGS) {
+			buf_cut(&text, before);
+			(void)buf_addf(&text, "\n%zu more; see `shoal stack plan` in a checkout",
+				       n - i);
+			break;
+		}
 	}
-	return false;
+	if (text.len)
+		c->request.commit->warnings = utf8_repair(buf_text(&text));
 }
 
 static struct control_request request_of(struct commit_deploy *d)
@@ -134,22 +145,40 @@ static struct control_request request_of(struct commit_deploy *d)
 		.op = CONTROL_STACK_APPLY, .stack = &d->change.request, .caller = &d->caller};
 }
 
+/* Tries the request on a copy of the store. The first try also finds the warnings. */
+static int request_try(struct commit_deploy *d, struct err *e)
+{
+	const struct control_request request = request_of(d);
+	struct plan *plan = NULL;
+	int rc = plan_new(manager_store(d->manager), manager_now_ns(d->manager), &plan, e);
+
+	if (rc == 0) {
+		plan_set_caller(plan, &d->caller);
+		d->change.request.tags = STACK_TAGS_UNKNOWN;
+		rc = plan_request(plan, &request, e);
+		d->change.request.tags = STACK_TAGS_UNCHECKED;
+	}
+	if (rc == 0)
+		rc = result_check(d, plan_stack_result(plan));
+	if (rc == 0 && !d->builds)
+		warnings_keep(d, plan_stack_result(plan));
+	plan_free(plan);
+	return rc;
+}
+
 static void request_committed(void *arg, int status, const struct control_answer *answer,
 			      const struct err *e)
 {
 	struct commit_deploy *d = arg;
-	struct stack_change *c = &d->change;
 
-	if (!result_accept(d, status, status < 0 ? NULL : answer->stack, e))
-		return;
-	table_copy(&stack_result_table, &c->result, answer->stack);
-	LIST_EACH (note, &c->result.warnings)
-		stack_message_add(c, note);
-	LIST_EACH (m, &c->reading.warnings)
-		log_warn("stack %s, commit %.12s: %s:%u: %s", c->request.name,
-			 strmap_get(&d->source.variables, COMMIT_VARIABLE), m->file ? m->file : "-",
-			 m->line, m->message);
-	deploy_end(d, COMMIT_DEPLOYED, 0, NULL);
+	if (status < 0)
+		deploy_fail(d, status, err_text(e));
+	else if (!answer->stack)
+		deploy_end(d, COMMIT_RETRY, "the leader has sent no result");
+	else if ((status = result_check(d, answer->stack)) < 0)
+		deploy_fail(d, status, NULL);
+	else
+		deploy_end(d, COMMIT_DEPLOYED, NULL);
 }
 
 static void request_send(struct commit_deploy *d)
@@ -176,39 +205,31 @@ static void images_built(void *arg, int status, const char *message)
 		request_send(d);
 }
 
-/* Tries the request on a copy of the store, so that one that will be refused moves no tag. */
-static bool request_try(struct commit_deploy *d)
+/* The swarm may have changed during the builds, and a request that it refuses must move no tag. */
+static int images_approve(void *arg, struct err *e)
 {
-	const struct control_request request = request_of(d);
-	struct plan *plan = NULL;
-	struct err e = ERR_INIT;
-	int rc = plan_new(manager_store(d->manager), manager_now_ns(d->manager), &plan, &e);
-	bool accepted;
+	struct commit_deploy *d = arg;
 
-	if (rc == 0) {
-		plan_set_caller(plan, &d->caller);
-		d->change.request.tags = STACK_TAGS_UNKNOWN;
-		rc = plan_request(plan, &request, &e);
-		d->change.request.tags = STACK_TAGS_UNCHECKED;
-	}
-	accepted = result_accept(d, rc, rc < 0 ? NULL : plan_stack_result(plan), &e);
-	plan_free(plan);
-	return accepted;
+	return d->change.cancelled ? -ECANCELED : request_try(d, e);
 }
 
 static void images_resolved(struct stack_change *c, const struct err *e)
 {
 	struct commit_deploy *d = container_of(c, struct commit_deploy, change);
+	struct err refusal = ERR_INIT;
+	int rc;
 
 	if (!deploy_resume(d))
 		return;
 	if (e) {
 		deploy_fail(d, e->code, err_text(e));
+	} else if (c->reading.builds.n && c->token && c->token->spec.role != ACCESS_ADMIN) {
+		deploy_fail(d, -EACCES, "cannot build the images: that needs the role admin");
+	} else if ((rc = request_try(d, &refusal)) < 0) {
+		deploy_fail(d, rc, err_text(&refusal));
 	} else if (!c->reading.builds.n) {
 		request_send(d);
-	} else if (c->token && c->token->spec.role != ACCESS_ADMIN) {
-		deploy_fail(d, -EACCES, "cannot build the images: that needs the role admin");
-	} else if (request_try(d)) {
+	} else {
 		d->busy = true;
 		d->builds = commit_builds_start(
 			&(struct commit_builds_config){.loop = engine_loop(c->engine),
@@ -216,6 +237,7 @@ static void images_resolved(struct stack_change *c, const struct err *e)
 						       .checkout = d->checkout->dir,
 						       .reading = &c->reading,
 						       .limit_s = LIMIT_COMMIT_BUILD_S,
+						       .approve = images_approve,
 						       .done = images_built,
 						       .arg = d});
 	}
@@ -294,14 +316,13 @@ static void reader_ended(void *arg, struct compose_reading *reading, const struc
 		deploy_fail(d, e->code, err_text(e));
 		return;
 	}
-	compose_reading_done(&c->reading);
 	c->reading = *reading;
 	*reading = (struct compose_reading){0};
 	if (c->reading.missing.n) {
 		d->busy = true;
 		engine_work(c->engine, files_add, files_added, d);
 	} else if (c->reading.errors.n) {
-		deploy_fail_with_errors(d, -EINVAL);
+		deploy_fail(d, -EINVAL, NULL);
 	} else {
 		images_resolve(d);
 	}
@@ -317,6 +338,7 @@ static void reader_start(struct commit_deploy *d)
 			      "cannot read the Compose files: they include or extend about %u or "
 			      "more others; merge some",
 			      LIMIT_COMMIT_READINGS);
+	compose_reading_done(&c->reading); /* its errors are about the files that it lacked */
 	if (e->code || compose_reader_start(engine_loop(c->engine), c->request.name, &d->source,
 					    reader_ended, d, &c->reader, e) < 0)
 		deploy_fail(d, e->code, err_text(e));
@@ -334,12 +356,11 @@ static void checked_out(void *arg, const struct git_result *result)
 	d->git = NULL;
 	d->checkout = result->checkout;
 	if (rc < 0) {
-		deploy_end(d, rc == -EFBIG || rc == -ENOTSUP ? COMMIT_FAILED : COMMIT_RETRY, rc,
+		deploy_end(d, rc == -EFBIG || rc == -ENOTSUP ? COMMIT_FAILED : COMMIT_RETRY,
 			   err_text(result->error));
 		return;
 	}
-	if (d->change.request.commit)
-		str_set(&d->change.request.commit->subject, d->checkout->subject);
+	str_set(&d->change.request.commit->subject, d->checkout->subject);
 	if (control_caller_check(manager_store(d->manager), &request, manager_now_ns(d->manager),
 				 &e) < 0)
 		deploy_fail(d, e.code, err_text(&e));

@@ -26,7 +26,7 @@ struct commit_order {
 	const struct caller *caller; /* whose rights apply */
 	/*
 	 * The request without its content: the stack's name, options such as `prune`, and the
-	 * member that names the commit. The commit's subject is added after the checkout.
+	 * member that names the commit. The commit's subject and warnings are added later.
 	 */
 	const struct stack_request *request;
 };
@@ -41,10 +41,7 @@ enum commit_outcome {
 struct commit_result {
 	enum commit_outcome outcome;
 	const char *subject; /* the commit's; NULL if it was not checked out */
-	/* These say why it was not deployed. The message may have several lines. */
-	int code; /* -errno */
-	const char *message;
-	const struct stack_result *stack; /* the leader's response, or NULL if there is none */
+	const char *message; /* why it was not deployed; it may have several lines */
 };
 
 typedef void (*commit_done_fn)(void *arg, const struct commit_result *result);

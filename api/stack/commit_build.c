@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
 #include "base/filesync/loopback.h"
@@ -19,6 +20,9 @@
 #include "base/text/utf8.h"
 #include "builder/buildkit/options.h"
 #include "model/buildkit/attrs.h"
+#include "runtime/image/store/store_task.h"
+
+#define RESPONSE_ID "containerimage.config.digest"
 
 struct service_build {
 	struct commit_builds *all;
@@ -35,8 +39,10 @@ struct commit_builds {
 	struct cancel cancel;
 	uv_timer_t deadline;
 	uv_async_t finished;
+	uv_sem_t answered;
 	bool expired;
-	/* The thread owns these while it runs. */
+	/* The thread owns these, except while it waits for `answered`. */
+	bool asks; /* `finished` is a request for approval */
 	struct err e;
 	struct buf details;
 	struct service_build services[];
@@ -116,8 +122,13 @@ static int image_store(const struct service_build *b, const char *tags, struct s
 {
 	struct strmap_entry name = {(char *)"name", (char *)tags};
 	struct build_target store = {(char *)"moby", {&name, tags != NULL}};
+	const int64_t before_ns = clock_wall_ns();
+	int rc = build_export(b->build, &(struct build_exports){.outputs.list = {&store, 1}}, ret,
+			      e);
 
-	return build_export(b->build, &(struct build_exports){.outputs.list = {&store, 1}}, ret, e);
+	return rc < 0 ? rc
+		      : image_build_release(builder_host(b->all->config.builder)->store,
+					    strmap_get(ret, RESPONSE_ID), before_ns, e);
 }
 
 /* Replaces "service:NAME" with that image's ID, because its tag still names the previous one. */
@@ -136,8 +147,7 @@ static int context_resolve(const struct service_build *b, char **source, struct 
 	if (image_store(other, NULL, &response, e) < 0)
 		return e->code;
 	free(*source);
-	*source = xasprintf("docker-image://%s",
-			    strmap_get(&response, "containerimage.config.digest"));
+	*source = xasprintf("docker-image://%s", strmap_get(&response, RESPONSE_ID));
 	return 0;
 }
 
@@ -190,22 +200,32 @@ static void failure_describe(const struct service_build *b, int rc)
 		buf_cut(ret, ret->len - 1);
 }
 
+/* Waits for the event loop's answer, and returns its code. */
+static int approval_get(struct commit_builds *all)
+{
+	all->asks = true;
+	(void)uv_async_send(&all->finished);
+	uv_sem_wait(&all->answered);
+	return all->e.code;
+}
+
 static void builds_thread(void *arg, struct cancel *stopping)
 {
 	CLEANUP(strmap_done) struct strmap response = {0};
 	struct commit_builds *all = arg;
 	struct service_build *b, *end = all->services + all->config.reading->builds.n;
-	int rc = 0;
+	int rc = 0, refusal;
 
 	for (b = all->services; rc == 0 && b < end; b++)
 		rc = service_solve(b, &all->e);
-	if (rc == 0)
+	refusal = rc == 0 ? approval_get(all) : 0;
+	if (rc == 0 && !refusal)
 		for (b = all->services; rc == 0 && b < end; b++)
 			rc = image_store(b, b->spec->tags, &response, &all->e);
 	if (rc < 0)
 		failure_describe(b - 1, rc);
 	else
-		all->e = ERR_INIT;
+		all->e.code = refusal;
 	for (b = all->services; b < end; b++) {
 		build_free(b->build);
 		LIST_EACH (log, &b->logs)
@@ -223,6 +243,7 @@ static void builds_closed(uv_handle_t *handle)
 	struct commit_builds *all = container_of(handle, struct commit_builds, deadline);
 
 	cancel_done(&all->cancel);
+	uv_sem_destroy(&all->answered);
 	buf_done(&all->details);
 	free(all);
 }
@@ -234,9 +255,8 @@ static void finished_closed(uv_handle_t *handle)
 	uv_close((uv_handle_t *)&all->deadline, builds_closed);
 }
 
-static void builds_finished(uv_async_t *handle)
+static void builds_report(struct commit_builds *all)
 {
-	struct commit_builds *all = container_of(handle, struct commit_builds, finished);
 	auto_free char *message =
 		utf8_repair(all->details.len ? buf_text(&all->details) : err_text(&all->e));
 	auto_free char *late = xasprintf("the builds take longer than %u seconds; build the images "
@@ -244,8 +264,22 @@ static void builds_finished(uv_async_t *handle)
 					 all->config.limit_s, message);
 	bool expired = all->expired && all->e.code < 0;
 
-	uv_close((uv_handle_t *)handle, finished_closed);
+	uv_close((uv_handle_t *)&all->finished, finished_closed);
 	all->config.done(all->config.arg, expired ? -ETIME : all->e.code, expired ? late : message);
+}
+
+static void builds_finished(uv_async_t *handle)
+{
+	struct commit_builds *all = container_of(handle, struct commit_builds, finished);
+
+	if (!all->asks) {
+		builds_report(all);
+		return;
+	}
+	all->asks = false;
+	(void)uv_timer_stop(&all->deadline);
+	all->e.code = all->expired ? -ETIME : all->config.approve(all->config.arg, &all->e);
+	uv_sem_post(&all->answered);
 }
 
 static void builds_expired(uv_timer_t *timer)
@@ -267,7 +301,8 @@ struct commit_builds *commit_builds_start(const struct commit_builds_config *con
 		all->services[i] =
 			(struct service_build){.all = all, .spec = &config->reading->builds.v[i]};
 	cancel_init(&all->cancel);
-	if (uv_async_init(config->loop, &all->finished, builds_finished) < 0)
+	if (uv_sem_init(&all->answered, 0) < 0 ||
+	    uv_async_init(config->loop, &all->finished, builds_finished) < 0)
 		abort(); /* the loop already has the descriptor that this needs */
 	(void)uv_timer_init(config->loop, &all->deadline);
 	(void)uv_timer_start(&all->deadline, builds_expired, (uint64_t)config->limit_s * 1000, 0);

@@ -2,7 +2,8 @@
  * Building the images of a commit from its checkout. This header is private to the module.
  *
  * The builds run one after another on a thread of the builder. No tag moves before all have
- * succeeded.
+ * succeeded. The images may be garbage-collected in spite of their tags, since each commit can have
+ * new ones.
  */
 #pragma once
 
@@ -23,6 +24,8 @@ struct commit_builds_config {
 	int checkout;
 	const struct compose_reading *reading;
 	unsigned limit_s; /* beyond it, the builds fail with -ETIME */
+	/* Called from the event loop after the builds. If it fails, no tag moves. */
+	int (*approve)(void *arg, struct err *e);
 	commit_built_fn done;
 	void *arg;
 };

@@ -99,15 +99,13 @@ void stack_message_add(struct stack_change *c, const struct stack_note *note)
 			     : xstrdup(text);
 }
 
-void stack_errors_write(struct stack_change *c, struct buf *ret)
+void stack_message_write(struct compose_message *m, struct buf *ret)
 {
-	LIST_EACH (m, &c->reading.errors) {
-		access_token_redact(m->message);
-		(void)buf_adds(ret, ret->len ? "\n" : "");
-		if (m->file)
-			(void)buf_addf(ret, "%s:%u:%u: ", m->file, m->line, m->column);
-		(void)buf_adds(ret, m->message);
-	}
+	access_token_redact(m->message);
+	(void)buf_adds(ret, ret->len ? "\n" : "");
+	if (m->file)
+		(void)buf_addf(ret, "%s:%u:%u: ", m->file, m->line, m->column);
+	(void)buf_adds(ret, m->message);
 }
 
 void stack_errors_reply(struct stack_change *c, int status)
@@ -115,7 +113,8 @@ void stack_errors_reply(struct stack_change *c, int status)
 	auto_buf all = BUF_INIT(LIMIT_HTTP_ANSWER);
 	struct refusal_view view = {.reading = c->reading}; /* borrowed */
 
-	stack_errors_write(c, &all);
+	LIST_EACH (m, &c->reading.errors)
+		stack_message_write(m, &all);
 	view.message = all.p;
 	/* The reader's messages quote the source, which must stay out of the audit log. */
 	call_explain(c->r, c->result.errors.n ? all.p : "the Compose files are invalid");

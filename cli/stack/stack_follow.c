@@ -35,13 +35,26 @@ int stack_follows_get(struct cli *c, const char *stack, struct follow_views *ret
 	return call_get(c, buf_text(&path), &follow_views_table, ret, e);
 }
 
-/* Prints why the stack gets no commits, or why its latest one has failed. Returns whether it has.
+static void commit_warnings_print(struct cli *c, const struct stack_commit *commit)
+{
+	auto_free char *plain = text_plain_lines(str_or_empty(commit->warnings));
+
+	if (*plain)
+		(void)fprintf(c->err, "Commit %.*s has warnings:\n%s\n", COMMIT_SHORT, commit->id,
+			      plain);
+}
+
+/*
+ * Prints the latest commit's warnings, and why it has failed or the stack gets no commits. Returns
+ * whether there is such a reason.
  */
 static bool follow_trouble_print(struct cli *c, const struct follow_view *v)
 {
 	const struct commit_view *last = v->commits.n ? v->commits.v : NULL;
 	auto_free char *text = NULL, *plain = NULL;
 
+	if (last)
+		commit_warnings_print(c, &last->commit);
 	if (v->message)
 		text = xasprintf("New commits of stack %s are not deployed%s: %s", v->stack,
 				 strcmp(str_or_empty(v->state), "failing") == 0

@@ -2784,6 +2784,7 @@ components:
       properties:
         ID: {type: string}
         Subject: {type: string}
+        Warnings: {type: string, description: "Those of its deployment, one on each line. Only in /follows, and not for the role read."}
 
     FollowSpec:
       type: object

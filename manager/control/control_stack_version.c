@@ -402,8 +402,10 @@ void stack_version_record(struct stack_change *x)
 	v->caller = control_history_caller(x->caller);
 	v->restores = x->target ? x->target->number : 0;
 	v->automatic = x->request->guarded != 0;
-	if (x->request->commit)
+	if (x->request->commit) {
 		v->commit = table_dup(&stack_commit_table, x->request->commit);
+		free(TAKE_PTR(v->commit->warnings)); /* they may quote the source */
+	}
 	version_store(x, current, v);
 	record_advance(x, adopted, v);
 	if (x->request->rollback_on_failure && !current)

@@ -20,6 +20,7 @@ TABLE_DEFINE(follow_spec, follow_spec_fields, TABLE_REST(follow_spec));
 static const struct field stack_commit_fields[] = {
 	FIELD_STR(T, 1, id, "ID", 0),
 	FIELD_STR(T, 2, subject, "Subject", FIELD_OMIT),
+	FIELD_STR(T, 3, warnings, "Warnings", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(stack_commit, stack_commit_fields, TABLE_REST(stack_commit));

@@ -27,8 +27,9 @@ struct follow_spec {
 extern const struct table follow_spec_table;
 
 struct stack_commit {
-	char *id;      /* in hexadecimal */
-	char *subject; /* untrusted text; NULL if the commit could not be read */
+	char *id;       /* in hexadecimal */
+	char *subject;  /* untrusted text; NULL if the commit could not be read */
+	char *warnings; /* of its deployment, one on each line; or NULL */
 	struct table_rest *rest;
 };
 extern const struct table stack_commit_table;

@@ -17,6 +17,7 @@ static const struct field image_pin_fields[] = {
 	FIELD_STR(T, 3, digest, "Digest", FIELD_OMIT),
 	FIELD_I64(T, 4, tagged_ns, NULL, 0),
 	FIELD_STR(T, 5, loaded_id, NULL, 0),
+	FIELD_BOOL(T, 6, released, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(image_pin, image_pin_fields, TABLE_REST(image_pin));

@@ -17,6 +17,7 @@ struct image_pin {
 	char *digest;      /* of the index or manifest in the tag's repository */
 	char *loaded_id;   /* without `id`: the ID that `digest` has on one of its platforms */
 	int64_t tagged_ns; /* when the tag was set; 0 for a copy that the swarm distributed */
+	bool released;     /* the tag does not protect the image from garbage collection */
 	struct table_rest *rest;
 };
 extern const struct table image_pin_table;

@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
@@ -16,12 +17,13 @@ from gitlib import Executable, GitRepository, HttpsServer, Link
 from swarmimages import HUB, LONG_S, PORT, Hub, Image
 from swarmlib import IMAGE, Refused
 from trafficlib import host
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(3, 1, f"--insecure-registry={HUB}:{PORT}", f"--no-proxy={HUB}"),
-              pytest.mark.usefixtures("mended")]
+              pytest.mark.timers("disk-check=100ms"), pytest.mark.usefixtures("mended")]
 
 LIMIT_COMMIT_READINGS = 100
+LIMIT_COMMIT_WARNINGS = 2000
 NUMBERS = itertools.count()
 BUSYBOX = Path(shutil.which("busybox")).read_bytes()
 SLEEPS = {"command": ["/busybox", "sleep", "100000"], "stop_grace_period": "0s",
@@ -37,8 +39,20 @@ def run(script, options=""):
     return f"RUN {options} {json.dumps(['/busybox', 'sh', '-c', script])}\n"
 
 
+def processes(*argv):
+    """Returns the directories in /proc of the processes with these arguments."""
+    found = set()
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if (process / "cmdline").read_bytes() == "\0".join([*argv, ""]).encode():
+                found.add(process)
+    return found
+
+
 class Stack:
     """A stack with a repository of its own."""
+
+    nodes = ("m1", "m2", "m3", "w1")
 
     def __init__(self, swarm, server):
         self.swarm, self.server, self.name = swarm, server, f"s{next(NUMBERS)}"
@@ -78,8 +92,8 @@ class Stack:
                         show=lambda: self.swarm.tasks("m1", f"{self.name}_{name}", False))
 
     def tags(self):
-        """Maps the stack's tags on all managers to their image IDs."""
-        return {(node, tag): image["Id"] for node in ("m1", "m2", "m3")
+        """Maps the stack's tags on all nodes to their image IDs."""
+        return {(node, tag): image["Id"] for node in self.nodes
                 for image in self.swarm.get(node, "/images/json")
                 for tag in image["RepoTags"] or () if tag.startswith(f"{self.name}_")}
 
@@ -140,7 +154,9 @@ def test_no_file_outside_the_checkout_is_read(swarm, stack):
                                     "Dockerfile": "FROM scratch\nCOPY --from=more file /",
                                     "linked/Dockerfile": Link(str(outside / "Dockerfile")),
                                     "copies/Dockerfile": "FROM scratch\nCOPY link /",
-                                    "copies/link": Link(str(outside / "file"))})
+                                    "copies/link": Link(str(outside / "file")), "copies/dir": Link(climb),
+                                    "ignores/.dockerignore": Link(str(outside / "file")), "ignores/A=private": "",
+                                    "env/.env": Link(str(outside / "file")), "env/c.yml": compose({})})
 
     places = [str(outside), climb, "absolute", "relative"]
     message = stack.failure({"compose.yaml": compose(
@@ -149,7 +165,31 @@ def test_no_file_outside_the_checkout_is_read(swarm, stack):
     assert message.startswith("compose.yaml:") and message.count("it is outside the repository") == 2 * len(places)
     assert "outside the repository" in stack.failure({"compose.yaml": compose({}, include=["absolute/c.yml"])})
     assert "outside the repository" in stack.failure({"README": "a"}, "--file=relative/c.yml")
-    for build, why in [({"context": "absolute", "dockerfile_inline": "FROM scratch\nCOPY file /"}, "out of the repo"),
+    assert "outside the repository" in stack.failure({"README": "b"}, "--file=env/c.yml")
+    for keys in [{"extends": {"file": "relative/c.yml", "service": "a"}}, {"label_file": "absolute/file"},
+                 {"security_opt": ["seccomp=absolute/file"]}, {"env_file": "~/file"},
+                 {"env_file": [{"path": "relative/file", "required": False}]}]:
+        message = stack.failure({"compose.yaml": compose({"web": service(**keys)}), ".env": f"HOME={outside}"})
+        assert "outside the repository" in message, keys
+    for keys in [{"env_file": "absolute/file", "path": "env/c.yml"},
+                 {"project_directory": "relative", "path": "uses.yml"}]:
+        assert "outside the repository" in stack.failure({"compose.yaml": compose({}, include=[keys]),
+                                                          "uses.yml": compose({"web": service(env_file="file")})})
+
+    def inline(step, **keys):
+        return {"dockerfile_inline": f"FROM scratch\n{step}", **keys}
+
+    for build, why in [(inline(f"COPY {climb}/file /"), "not found"), (inline(f"ADD {outside}/file /"), "not found"),
+                       (inline("COPY dir/file /", context="copies"), "not found"),
+                       (inline(f"ADD file://{outside}/file /"), "not found"),
+                       (inline('RUN --mount=source=absolute/file,target=/f ["/f"]'), "not found"),
+                       (inline(f'RUN --mount=type=secret,id={outside}/file,required ["/f"]'), "not found"),
+                       (inline('RUN --security=insecure ["/f"]'), "security.insecure"),
+                       (inline("COPY A=private /\nCOPY last /", context="ignores"), '/last": not found'),
+                       ({"additional_contexts": {"more": f"local:/{outside}"}}, "out of the repository"),
+                       ({"additional_contexts": {"more": f"oci-layout://{outside}"}}, "is not supported"),
+                       ({"additional_contexts": {"more": f"file://{outside}"}}, "is not supported"),
+                       ({"context": "absolute", "dockerfile_inline": "FROM scratch\nCOPY file /"}, "out of the repo"),
                        ({"additional_contexts": {"more": "relative"}}, "out of the repository"),
                        ({"secrets": ["s"]}, "outside the repository"),
                        ({"dockerfile": "absolute/Dockerfile"}, "failed to read dockerfile"),
@@ -237,6 +277,83 @@ def test_a_failed_build_or_a_refused_request_moves_no_tag(stack):
     stack.wait_file("a", "version", "two")
 
 
+def test_a_request_that_becomes_invalid_during_the_build_moves_no_tag(swarm, stack):
+    secret = f"{stack.name}-key"
+    waits = f"until [ -e /go ]; do /busybox sleep 0.1; done # {os.getpid()}"
+    succeeds(stack.push({"compose.yaml": compose({"web": {"build": ".", **SLEEPS}}), "busybox": BUSYBOX,
+                         "version": "one", "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+    stack.wait_file("web", "version", "one")
+    before = stack.tags()
+    swarm.ask("m1", "POST", "/secrets/create", {"Name": secret, "Data": "YQ=="})
+    text = compose({"web": {"build": ".", "secrets": [secret], **SLEEPS}}, secrets={secret: {"external": True}})
+    succeeds(stack.push({"compose.yaml": text, "version": "two", "Dockerfile": BASE + "COPY version /\n" + run(waits)},
+                        "--build", "--detach"))
+    step = min(wait_for("the step runs", lambda: processes("/busybox", "sh", "-c", waits), LONG_S),
+               key=lambda process: int(process.name))
+    swarm.ask("m1", "DELETE", f"/secrets/{secret}")
+    (step / "root/go").touch()
+    wait_for("the commit fails", lambda: "secret not found" in stack.state()["Commits"][0].get("Message", ""), LONG_S)
+    assert stack.tags() == before
+    succeeds(shoal(swarm, "service", "update", "--force", f"{stack.name}_web"))
+    stack.wait_file("web", "version", "one")
+
+
+def test_the_warnings_of_a_commit_are_shown_and_bounded(swarm, stack):
+    web = service(environment={"A": "$UNSET"}, volumes=["/data"])
+    shown = succeeds(stack.push({"compose.yaml": compose({"web": web})})).stderr
+    assert "UNSET" in shown and "/data" in shown and "\ncompose.yaml:" in shown
+    assert succeeds(shoal(swarm, "stack", "following", stack.name)).stderr == shown
+    web["environment"] = {f"A{n}": f"$UNSET{n}" for n in range(200)}
+    shown = succeeds(stack.push({"compose.yaml": compose({"web": web})})).stderr
+    assert "/data" in shown and " more; " in shown and len(shown) < LIMIT_COMMIT_WARNINGS + 100
+    assert succeeds(stack.push({"compose.yaml": compose({"web": service()})})).stderr == ""
+    assert "UNSET" in stack.failure({"compose.yaml": compose({"web": {"image": "$UNSET"}})}).split("Warnings:")[1]
+
+
+def test_the_images_of_commits_are_collected_on_all_nodes_once_no_version_needs_them(swarm, stack):
+    def collect(nodes, settings='{"image-gc-min-age": "0s", "image-gc-max-age": "1s"}'):
+        for node in nodes:
+            (swarm.dir / node / "daemon.json").write_text(settings)
+            os.kill(swarm.daemon(node), signal.SIGHUP)
+
+    web = {"image": stack.name + "_web:${SHOAL_GIT_COMMIT}", "build": ".", **SLEEPS}
+    web["deploy"] = {**web["deploy"], "placement": {"constraints": ["node.role==worker"]}}
+    for version in ("one", "two", "three"):
+        succeeds(stack.push({"compose.yaml": compose({"web": web}), "busybox": BUSYBOX, "version": version,
+                             "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+        stack.wait_file("web", "version", version)
+    before = stack.tags()
+    assert len(before) == 6
+    try:
+        collect(stack.nodes[:3])
+        assert_stays("the versions keep their images", lambda: stack.tags() == before, 3)
+        succeeds(shoal(swarm, "stack", "rm", stack.name))
+        wait_for("the originals go", lambda: {node for node, _ in stack.tags()} == {"w1"}, LONG_S, show=stack.tags)
+        collect(["w1"])
+        wait_for("the copies go", lambda: not stack.tags(), LONG_S, show=stack.tags)
+    finally:
+        collect(stack.nodes, "{}")
+
+
+def test_the_next_commit_replaces_a_build_that_was_lost_with_its_leader(swarm, stack):
+    web = {"build": ".", **SLEEPS, "deploy": {"replicas": 0}}
+    succeeds(stack.push({"compose.yaml": compose({"web": web}), "busybox": BUSYBOX, "version": "one",
+                         "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+    leader = swarm.leader()
+    swarm.tool("stop", leader)
+    assert swarm.leader() != leader
+    swarm.tool("start", leader)
+    swarm.ask(leader, "DELETE", f"/images/{stack.name}_web?force=1")
+    web["deploy"]["replicas"] = 1
+    wait_for("m1 responds", stack.state, LONG_S)
+    swarm.scale("m1", f"{stack.name}_web", 1)
+    wait_for("the task says why it cannot start", lambda: any(
+        "cannot get image" in t["Status"].get("Err", "") for t in swarm.tasks("m1", f"{stack.name}_web", False)),
+        LONG_S, show=lambda: swarm.tasks("m1", f"{stack.name}_web", False))
+    succeeds(stack.push({"compose.yaml": compose({"web": web})}, "--build"))
+    stack.wait_file("web", "version", "one")
+
+
 def test_a_build_is_retried_while_the_registry_fails(stack, registry):
     base = Image()
     base.push(registry, with_config=True)
@@ -284,12 +401,7 @@ def test_a_build_ends_with_the_leadership_the_daemon_and_the_following(swarm, st
     seconds = str(10 ** 8 + os.getpid())
 
     def steps():
-        found = set()
-        for process in Path("/proc").glob("[0-9]*"):
-            with contextlib.suppress(OSError):
-                if (process / "cmdline").read_bytes() == f"/busybox\0sleep\0{seconds}\0".encode():
-                    found.add(process.name)
-        return found
+        return processes("/busybox", "sleep", seconds)
 
     def next_step(old):
         return wait_for("only a new step runs", lambda: (now := steps()) and not now & old and now, LONG_S)

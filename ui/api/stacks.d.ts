@@ -13,7 +13,7 @@ interface Stack {
 }
 interface StackVersion { Version: number; CreatedAt: string; Author?: string; RollbackOf?: number; Automatic?: boolean;
   Result: string; Message?: string; Commit?: Commit }
-interface Commit { ID: string; Subject?: string }
+interface Commit { ID: string; Subject?: string; Warnings?: string }
 interface Follow {
   Stack: string; Spec: { URL: string; Branch?: string; File?: string }; Author?: string; State: string; Message?: string;
   PolledAt?: string; Deploying?: string;

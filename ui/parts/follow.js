@@ -24,7 +24,7 @@ export function followPanel({ Stack, Spec, Author, State, Message, PolledAt, Dep
     facts({ URL: Spec.URL, Branch: Spec.Branch ?? "The default branch", File: Spec.File, "Deploys as": Author,
       State: [state, Message && ` ${Message}`], "Last poll": PolledAt && ago(PolledAt) }),
     table(Commits, "No commit has been deployed yet.", { Commit: c => commitView(c.Commit), Seen: c => ago(c.CreatedAt),
-      Version: c => c.Version, Result: resultBadge, Notes: c => c.Message }),
+      Version: c => c.Version, Result: resultBadge, Notes: c => c.Message ?? c.Commit.Warnings }),
     may.deploy() && h("div.padded.row", null,
       State === "suspended" ? followButton(Stack, "Resume", "The next new commit is deployed.", "POST", "/resume")
         : followButton(Stack, "Poll now", "A new commit is deployed at once.", "POST", "/poll"),

@@ -102,7 +102,13 @@ static const char store_extras[] =
 	" BEGIN DELETE FROM builds WHERE id = new.id; END;"
 	"CREATE TRIGGER IF NOT EXISTS build_replaced AFTER UPDATE OF image ON names"
 	" BEGIN UPDATE builds SET used_ns = max(used_ns, new.tagged_ns)"
-	" WHERE id = old.image; END;";
+	" WHERE id = old.image; END;"
+	/* The names that do not protect their image, until they are assigned again. */
+	"CREATE TABLE IF NOT EXISTS released_names ("
+	" ref TEXT NOT NULL PRIMARY KEY REFERENCES names (ref) ON DELETE CASCADE,"
+	" image TEXT NOT NULL,"
+	" tagged_ns INTEGER NOT NULL"
+	") STRICT, WITHOUT ROWID;";
 
 static const char store_damage_advice[] = "then restore a backup, or start without one. Running "
 					  "containers and all files are kept, but "

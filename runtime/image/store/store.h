@@ -63,6 +63,7 @@ struct image {
 	int64_t created_ns;       /* 0 if the configuration has no time */
 	int64_t tagged_ns;        /* when it was last tagged here; 0 if never */
 	int64_t named_ns;         /* image_get() only: when the requested tag was set */
+	bool released;            /* likewise: that tag is released (store_task.h) */
 	int64_t size;             /* total bytes of the files in all layers */
 	int64_t blob_size;        /* lists only: bytes of the original blobs that its layers keep */
 	int64_t shared_size;      /* bytes of both shared with other images; -1 if not computed */
@@ -114,9 +115,11 @@ int image_list(struct image_store *store, const struct image_filters *filters,
 int image_tag(struct image_store *store, const char *source, const char *target, struct err *e);
 /*
  * Tags an image that was fetched for a task, and leaves its `tagged_ns` at 0 to mark it as a copy.
- * Does nothing if the tag is in use, unless it names another such copy.
+ * Does nothing if the tag is in use, unless it names another such copy. If `released`, the tag
+ * does not protect the copy (store_task.h).
  */
-int image_tag_copy(struct image_store *store, const char *id, const char *tag, struct err *e);
+int image_tag_copy(struct image_store *store, const char *id, const char *tag, bool released,
+		   struct err *e);
 
 struct image_remove_options {
 	bool force;

@@ -3,7 +3,8 @@
  */
 #include "runtime/image/store/store_impl.h"
 
-int image_tag_copy(struct image_store *store, const char *id, const char *tag, struct err *e)
+int image_tag_copy(struct image_store *store, const char *id, const char *tag, bool released,
+		   struct err *e)
 {
 	/* Naming the image by digest has set tagged_ns. Reset it, unless the image has a tag. */
 	static const char mark[] =
@@ -13,6 +14,7 @@ int image_tag_copy(struct image_store *store, const char *id, const char *tag, s
 		"INSERT INTO names (ref, by_digest, image) SELECT ?2, 0, id FROM images"
 		" WHERE id = ?1 AND tagged_ns = 0 ON CONFLICT (ref) DO UPDATE SET image = ?1"
 		" WHERE names.tagged_ns = 0";
+	static const char release[] = STORE_RELEASE_NAMES " AND ref = ?2 AND tagged_ns = 0";
 	auto_store_lock *held = store_lock(store);
 	auto_free char *text = NULL;
 	auto_ref ref = {0};
@@ -28,5 +30,7 @@ int image_tag_copy(struct image_store *store, const char *id, const char *tag, s
 		rc = db_write(held->db, e, mark, DB_TEXT(id), DB_TEXT(text));
 	if (rc == 0)
 		rc = db_write(held->db, e, name, DB_TEXT(id), DB_TEXT(text));
+	if (rc == 0 && released)
+		rc = db_write(held->db, e, release, DB_TEXT(id), DB_TEXT(text));
 	return rc < 0 ? rc : db_commit(&tx, e);
 }

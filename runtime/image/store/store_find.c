@@ -17,6 +17,7 @@ static const struct field image_fields[] = {
 	FIELD_TIME(struct image, 0, created_ns, "Created", 0),
 	FIELD_TIME(struct image, 0, tagged_ns, "Tagged", 0),
 	FIELD_I64(struct image, 0, named_ns, NULL, 0),
+	FIELD_BOOL(struct image, 0, released, NULL, 0),
 	FIELD_I64(struct image, 0, size, "Size", 0),
 	FIELD_I64(struct image, 0, blob_size, NULL, 0),
 	FIELD_I64(struct image, 0, shared_size, "SharedSize", 0),
@@ -238,10 +239,13 @@ static int fill_named_time(struct image_store *store, const char *text, struct i
 		return 0;
 	image_ref_default_tag(&ref);
 	name = image_ref_text(&ref);
-	rc = db_query(store->db, &st, e, "SELECT tagged_ns FROM names WHERE ref = ?1",
+	rc = db_query(store->db, &st, e,
+		      "SELECT tagged_ns, " NAME_IS_RELEASED " FROM names WHERE ref = ?1",
 		      DB_TEXT(name));
-	if (rc == DB_ROW)
+	if (rc == DB_ROW) {
 		ret->named_ns = db_int(st, 0);
+		ret->released = db_int(st, 1);
+	}
 	return rc < 0 ? rc : 0;
 }
 

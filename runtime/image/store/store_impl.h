@@ -175,6 +175,14 @@ int store_layers_discard(struct image_store *store, const struct layer_numbers *
 /* Deletes a container's row, which pins its layers and marks its image as in use. */
 int store_snapshot_delete(struct image_store *store, const char *container, struct err *e);
 
+/* SQL for released names (store_task.h). The first is for the names of the image ?1. */
+#define STORE_RELEASE_NAMES                                                             \
+	"INSERT OR REPLACE INTO released_names SELECT ref, image, tagged_ns FROM names" \
+	" WHERE image = ?1"
+#define NAME_IS_RELEASED                                                    \
+	"EXISTS (SELECT 1 FROM released_names AS r WHERE r.ref = names.ref" \
+	" AND r.image = names.image AND r.tagged_ns = names.tagged_ns)"
+
 /* ---- Recovery (store_recover.c, which defines "disposable") ---- */
 
 /*

@@ -13,11 +13,12 @@
 #include "base/clock.h"
 #include "runtime/image/store/store_impl.h"
 
-/* The task images and unnamed builds that no container uses, as the table `unused`. */
+/* The task images and replaced builds that no container uses, as the table `unused`. */
 #define WITH_UNUSED                                                                      \
 	"WITH unused AS (SELECT * FROM (SELECT id, used_ns, 0 AS built FROM task_images" \
 	" UNION ALL SELECT id, used_ns, 1 FROM builds"                                   \
-	" WHERE NOT EXISTS (SELECT 1 FROM names WHERE image = builds.id)) AS candidate"  \
+	" WHERE NOT EXISTS (SELECT 1 FROM names"                                         \
+	" WHERE image = builds.id AND NOT " NAME_IS_RELEASED ")) AS candidate"           \
 	" WHERE NOT EXISTS (SELECT 1 FROM snapshots WHERE image = candidate.id)) "
 #define USED_BY_CONTAINER                                                                          \
 	" SET used_ns = ?2 WHERE id IN (SELECT image FROM snapshots WHERE " SNAPSHOTS_OF_CONTAINER \
@@ -114,6 +115,19 @@ int image_name_for_task(struct image_store *store, const char *id, const char *n
 	return rc < 0 ? rc : db_commit(&tx, e);
 }
 
+int image_build_release(struct image_store *store, const char *id, int64_t since_ns, struct err *e)
+{
+	auto_store_lock *held = store_lock(store);
+	auto_tx tx = {0};
+	int rc = db_begin_durable(held->db, &tx, e);
+
+	if (rc == 0)
+		rc = store_build_put(held, id, e);
+	if (rc == 0)
+		rc = task_step(held, STORE_RELEASE_NAMES " AND tagged_ns >= ?2", id, &since_ns, e);
+	return rc < 0 ? rc : db_commit(&tx, e);
+}
+
 int image_originals(struct image_store *store, const struct strs *ids, struct strs *ret,
 		    struct err *e)
 {
@@ -148,7 +162,8 @@ int image_list_unused(struct image_store *store, const struct strs *keep,
 			WITH_UNUSED
 			"SELECT id, used_ns, built,"
 			" EXISTS (SELECT 1 FROM names WHERE image = unused.id AND by_digest),"
-			" EXISTS (SELECT 1 FROM names WHERE image = unused.id)"
+			" EXISTS (SELECT 1 FROM names WHERE image = unused.id"
+			" AND NOT " NAME_IS_RELEASED ")"
 			" FROM unused ORDER BY used_ns, id",
 			&st, e);
 	while (rc >= 0 && (rc = db_step(st, e)) == DB_ROW) {

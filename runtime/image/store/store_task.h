@@ -7,6 +7,9 @@
  *
  * A replaced build was built here under a name, has no name any more, and has not been loaded or
  * pulled since. An image that was built without a name is none, because its user relies on its ID.
+ *
+ * A released name counts as none, for builds and for task images. The names of images that a
+ * manager builds from git are released, because nobody else would ever remove them.
  */
 #pragma once
 
@@ -16,6 +19,11 @@
 int image_claim(struct image_store *store, const char *id, struct err *e);
 /* Adds the full name `name` to an image for a task's pull. A task image stays one. */
 int image_name_for_task(struct image_store *store, const char *id, const char *name, struct err *e);
+/*
+ * Lets a build that no user has asked for count as replaced. It releases the names that the image
+ * got since `since_ns`.
+ */
+int image_build_release(struct image_store *store, const char *id, int64_t since_ns, struct err *e);
 /* Adds those of `ids` that are users' images to `ret`. */
 int image_originals(struct image_store *store, const struct strs *ids, struct strs *ret,
 		    struct err *e);

@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/limits/commit.h"
 #include "builder/builder.h"
+#include "runtime/image/store/store_task.h"
 
 struct build {
 	struct build_options options;
@@ -23,7 +24,7 @@ static struct {
 	pthread_t thread;
 	void (*run)(void *arg, struct cancel *stopping);
 	void *arg;
-	bool full, cancels;
+	bool full, cancels, refuses;
 	int checkout, copy;
 	struct strs tagged;
 	int status;
@@ -107,6 +108,18 @@ int build_export(struct build *b, const struct build_exports *exports, struct st
 	return 0;
 }
 
+const struct build_host *builder_host(struct builder *builder)
+{
+	static const struct build_host host;
+
+	return &host;
+}
+
+int image_build_release(struct image_store *store, const char *id, int64_t since_ns, struct err *e)
+{
+	return 0;
+}
+
 struct build_failure build_failure(const struct build *b)
 {
 	if (strcmp(b->target, "fail") != 0)
@@ -115,6 +128,11 @@ struct build_failure build_failure(const struct build *b)
 }
 
 /* ---- Tests ---- */
+
+static int on_approve(void *arg, struct err *e)
+{
+	return rig.refuses ? err_set(e, -EACCES, "the token was revoked") : 0;
+}
 
 static void on_built(void *arg, int status, const char *message)
 {
@@ -143,6 +161,7 @@ static int builds_run(const char *target, const char *context, unsigned limit_s)
 								 .checkout = rig.checkout,
 								 .reading = &reading,
 								 .limit_s = limit_s,
+								 .approve = on_approve,
 								 .done = on_built});
 	if (rig.cancels)
 		commit_builds_cancel(all);
@@ -151,7 +170,7 @@ static int builds_run(const char *target, const char *context, unsigned limit_s)
 	if (!rig.full)
 		assert_int_equal(pthread_join(rig.thread, NULL), 0);
 	compose_reading_done(&reading);
-	rig.full = rig.cancels = false;
+	rig.full = rig.cancels = rig.refuses = false;
 	return rig.status;
 }
 
@@ -188,6 +207,14 @@ static void test_cancelled_builds_move_no_tag(void **state)
 {
 	rig.cancels = true;
 	assert_int_equal(builds_run("wait", "./.", LIMIT_COMMIT_BUILD_S), -ECANCELED);
+	assert_int_equal(rig.tagged.n, 0);
+}
+
+static void test_a_refusal_after_the_builds_moves_no_tag(void **state)
+{
+	rig.refuses = true;
+	assert_int_equal(builds_run("good", "./.", LIMIT_COMMIT_BUILD_S), -EACCES);
+	assert_string_equal(rig.message, "the token was revoked");
 	assert_int_equal(rig.tagged.n, 0);
 }
 
@@ -230,6 +257,7 @@ int main(void)
 		cmocka_unit_test(test_a_failure_has_the_step_and_the_end_of_its_output_as_text),
 		cmocka_unit_test(test_builds_end_at_the_time_limit),
 		cmocka_unit_test(test_cancelled_builds_move_no_tag),
+		cmocka_unit_test(test_a_refusal_after_the_builds_moves_no_tag),
 		cmocka_unit_test(test_a_busy_builder_is_reported),
 		cmocka_unit_test(test_a_context_cannot_leave_the_checkout),
 	};

@@ -78,7 +78,7 @@ static void whatever_a_user_does_claims_the_image(void **state)
 	store = store_ok(&p);
 	for (int action = 0; action < ACTIONS; action++) {
 		pull(store, s, NULL, true);
-		assert_ok(image_tag_copy(store, s->id, "a:1", &e), &e);
+		assert_ok(image_tag_copy(store, s->id, "a:1", false, &e), &e);
 		assert_ok(image_name_for_task(store, s->id, "docker.io/library/a:2", &e), &e);
 		assert_int_equal(n_unused(store, &listed), 1);
 		assert_false(listed.in_registry);
@@ -206,6 +206,38 @@ static void a_build_is_obsolete_without_a_name_and_a_history(void **state)
 	image_store_close(store);
 }
 
+static void a_released_name_protects_nothing_until_it_is_assigned_again(void **state)
+{
+	char id[DIGEST_TEXT_LEN + 1];
+	auto_place p;
+	struct image_store *store;
+	struct image_removed removed;
+	struct unused_image listed;
+	struct err e = ERR_INIT;
+	int64_t since_ns;
+
+	skip_unless_privileged();
+	place_init(&p);
+	store = store_ok(&p);
+	build(store, "first", "docker.io/library/mine:1", id);
+	since_ns = clock_wall_ns();
+	build(store, "first", NAME, id);
+	assert_ok(image_build_release(store, id, since_ns, &e), &e);
+	assert_false(is_obsolete(store, id, NULL, &listed)); /* it has a user's name too */
+	assert_ok(image_remove(store, "mine:1", NULL, &removed, &e), &e);
+	table_done(&image_removed_table, &removed);
+	assert_false(is_obsolete(store, id, id, &listed));
+	assert_true(is_obsolete(store, id, NULL, &listed));
+
+	assert_ok(image_tag(store, id, NAME, &e), &e);
+	assert_int_equal(image_collect(store, &listed, &removed, &e), -EBUSY);
+	assert_ok(image_build_release(store, id, since_ns, &e), &e);
+	assert_true(is_obsolete(store, id, NULL, &listed));
+	assert_ok(image_collect(store, &listed, &removed, &e), &e);
+	table_done(&image_removed_table, &removed);
+	image_store_close(store);
+}
+
 static void an_older_database_has_users_images_and_gets_blob_sizes(void **state)
 {
 	static const char *const downgrades[] = {
@@ -228,7 +260,7 @@ static void an_older_database_has_users_images_and_gets_blob_sizes(void **state)
 				  "DROP TRIGGER image_added_again; DROP TRIGGER image_named;"
 				  "DROP TRIGGER build_added_again; DROP TRIGGER build_replaced;"
 				  "DROP TABLE task_images; DROP TABLE builds;"
-				  "DROP TABLE layer_blobs;",
+				  "DROP TABLE layer_blobs; DROP TABLE released_names;",
 				  &e),
 			  &e);
 		assert_ok(db_exec(store->db, downgrades[i], &e), &e);
@@ -249,6 +281,7 @@ int main(void)
 		TEST(whatever_a_user_does_claims_the_image),
 		TEST(a_hold_or_a_container_protects_the_image),
 		TEST(a_build_is_obsolete_without_a_name_and_a_history),
+		TEST(a_released_name_protects_nothing_until_it_is_assigned_again),
 		TEST(an_older_database_has_users_images_and_gets_blob_sizes),
 	};
 
