@@ -34,6 +34,8 @@ static void commit_view_fill(const struct api_req *r, const struct store *store,
 	ret->message = c.message;
 	if (o->error && !caller_reads_sources(r))
 		str_set(&ret->message, FOLLOW_WITHHELD);
+	if (!caller_reads_sources(r))
+		free(TAKE_PTR(ret->commit.warnings));
 }
 
 static void follow_state_fill(const struct api_req *r, struct manager *m,

@@ -87,10 +87,11 @@ def test_a_reader_sees_that_a_commit_has_failed_but_no_quote_of_its_files(shop):
             "/follows", "/problems", f"/stacks/{shop.name}", f"/stacks/{shop.name}/versions"))
 
     shop.follow(NEVER)
+    assert "hunter3" in shop.push(compose(2, hostname="a$hunter3"))[1]  # a warning
     broken, said = shop.push(compose(2, stop_grace_period="hunter2"), status=1)
     assert "hunter2" in said and "hunter2" in seen_by("deploy", Stacks=[shop.name])
     for seen in seen_by("read"), seen_by("read", Stacks=[shop.name]):
-        assert broken in seen and "commit-failed" in seen and "hunter2" not in seen
+        assert broken in seen and "commit-failed" in seen and "hunter" not in seen
 
 
 def test_a_forced_push_returns_to_an_older_commit(shop):
