@@ -7,6 +7,7 @@
 
 #include "base/limits/build/build.h"
 #include "builder/run/run.h"
+#include "runtime/image/store/store_task.h"
 
 struct builder_thread {
 	struct builder *builder;
@@ -65,6 +66,11 @@ const struct build_counters *builder_counters(const struct builder *builder)
 struct build_cache *builder_cache(struct builder *builder)
 {
 	return builder->cache;
+}
+
+int builder_image_release(struct builder *builder, const char *id, int64_t since_ns, struct err *e)
+{
+	return image_build_release(builder_host(builder)->store, id, since_ns, e);
 }
 
 const struct build_host *builder_host(struct builder *builder)

@@ -31,6 +31,8 @@ const struct build_counters *builder_counters(const struct builder *builder);
 
 struct build_cache *builder_cache(struct builder *builder);
 const struct build_host *builder_host(struct builder *builder);
+/* Lets a stored result be garbage-collected, in spite of the tags that it got since `since_ns`. */
+int builder_image_release(struct builder *builder, const char *id, int64_t since_ns, struct err *e);
 /* Appends the platforms for which RUN works here, starting with the host's. */
 void builder_platforms(struct strs *ret);
 

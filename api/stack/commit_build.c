@@ -20,7 +20,6 @@
 #include "base/text/utf8.h"
 #include "builder/buildkit/options.h"
 #include "model/buildkit/attrs.h"
-#include "runtime/image/store/store_task.h"
 
 #define RESPONSE_ID "containerimage.config.digest"
 
@@ -127,8 +126,8 @@ static int image_store(const struct service_build *b, const char *tags, struct s
 			      e);
 
 	return rc < 0 ? rc
-		      : image_build_release(builder_host(b->all->config.builder)->store,
-					    strmap_get(ret, RESPONSE_ID), before_ns, e);
+		      : builder_image_release(b->all->config.builder, strmap_get(ret, RESPONSE_ID),
+					      before_ns, e);
 }
 
 /* Replaces "service:NAME" with that image's ID, because its tag still names the previous one. */

@@ -13,7 +13,6 @@
 #include "base/file.h"
 #include "base/limits/commit.h"
 #include "builder/builder.h"
-#include "runtime/image/store/store_task.h"
 
 struct build {
 	struct build_options options;
@@ -108,14 +107,7 @@ int build_export(struct build *b, const struct build_exports *exports, struct st
 	return 0;
 }
 
-const struct build_host *builder_host(struct builder *builder)
-{
-	static const struct build_host host;
-
-	return &host;
-}
-
-int image_build_release(struct image_store *store, const char *id, int64_t since_ns, struct err *e)
+int builder_image_release(struct builder *builder, const char *id, int64_t since_ns, struct err *e)
 {
 	return 0;
 }
