@@ -20,7 +20,8 @@
 struct header_set {
 	const struct cli_endpoint *to;
 	struct buf lines;
-	bool has_token; /* SHOAL_TOKEN is set, or a sign-in is stored */
+	bool has_token;         /* SHOAL_TOKEN is set */
+	bool has_authorization; /* `lines` has that header from another source */
 };
 
 static bool header_name_is_valid(const char *name)
@@ -86,6 +87,7 @@ static int header_add(struct header_set *s, const char *source, const char *name
 	rc = strstr(value, ACCESS_TOKEN_PREFIX) ? token_transport_check(s->to, source, e) : 1;
 	if (rc == 1)
 		buf_addf(&s->lines, "%s: %s\r\n", name, value);
+	s->has_authorization |= strcasecmp(name, "Authorization") == 0;
 	return rc < 0 ? rc : 0;
 }
 
@@ -162,17 +164,16 @@ static int headers_of_token(struct header_set *s, const char *text, struct err *
 int headers_collect(const struct cli *c, struct cli_endpoint *p, struct err *e)
 {
 	const char *custom = getenv(CUSTOM_HEADERS), *token = getenv("SHOAL_TOKEN");
-	struct header_set s = {.to = p, .lines = BUF_SECRET(LIMIT_CLIENT_HEADERS)};
+	struct header_set s = {p, BUF_SECRET(LIMIT_CLIENT_HEADERS), str_is_set(token), false};
 	auto_buf stored = BUF_SECRET(ACCESS_TOKEN_LEN);
-	int rc;
+	int rc = str_is_set(custom) ? headers_of_variable(&s, custom, e)
+				    : headers_of_config(c, &s, e);
 
-	if (!str_is_set(token) && token_transport_check(p, "", NULL) == 1 &&
-	    login_token_read(c, p, &stored) == 0)
+	/* A sign-in must not widen other credentials, or lock them out once it has ended. */
+	if (!s.has_token && !s.has_authorization && token_transport_check(p, "", NULL) == 1 &&
+	    login_token_read(c, p, &stored) == 0 && !login_cert_differs(c, p))
 		token = stored.p;
-	s.has_token = str_is_set(token);
-	rc = str_is_set(custom) ? headers_of_variable(&s, custom, e) : headers_of_config(c, &s, e);
-
-	if (rc == 0 && s.has_token)
+	if (rc == 0 && str_is_set(token))
 		rc = headers_of_token(&s, token, e);
 	if (rc == 0 && buf_status(&s.lines) < 0)
 		rc = err_set(e, -EMSGSIZE,

@@ -12,5 +12,10 @@
 
 /* Returns the directory's path, which the caller frees. */
 char *login_dir(const struct cli *c, const struct cli_endpoint *to);
-/* Appends the stored token. Returns 0, -ENOENT if there is none, or another -errno. */
+/* Returns whether the endpoint has a client certificate that is not the stored one. */
+bool login_cert_differs(const struct cli *c, const struct cli_endpoint *to);
+/*
+ * Appends the stored token. Returns 0, -ENOENT if there is none, or another -errno. Two swarms can
+ * have the same address, so a token counts only with the CA that the sign-in has trusted.
+ */
 int login_token_read(const struct cli *c, const struct cli_endpoint *to, struct buf *ret);

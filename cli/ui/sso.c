@@ -14,6 +14,7 @@
 #include "base/limits/daemon.h"
 #include "base/str.h"
 #include "cli/call.h"
+#include "cli/headers.h"
 #include "cli/login_dir.h"
 #include "cli/text.h"
 #include "cli/ui/loopback.h"
@@ -154,8 +155,21 @@ static void login_report(struct cli *c, const char *dir, const json_t *token, co
 	if (rules && strchr(rules, ','))
 		plain_print(c->out, "You can choose with --rule: ", rules, "\n");
 	plain_print(c->out, "For docker, set DOCKER_CERT_PATH=", dir, "\n");
-	if (str_is_set(getenv("SHOAL_TOKEN")))
-		(void)fputs("WARNING: SHOAL_TOKEN overrides this sign-in; unset it\n", c->err);
+}
+
+/* Warns if later commands will not send the new token. */
+static void login_override_warn(struct cli *c, const struct cli_endpoint *to, const char *token)
+{
+	struct cli_endpoint later = *to; /* shallow copy */
+
+	later.headers = NULL;
+	(void)headers_collect(c, &later, NULL);
+	if (!strstr(str_or_empty(later.headers), token))
+		(void)fputs("WARNING: other credentials override this sign-in; remove SHOAL_TOKEN, "
+			    "your Authorization header or your client certificate\n",
+			    c->err);
+	if (later.headers)
+		mem_burn(later.headers, strlen(later.headers));
 }
 
 static int code_send(struct cli *c, const struct sso_attempt *a, const char *rule,
@@ -200,6 +214,7 @@ static int login_finish(struct cli *c, const struct sso_attempt *a, const char *
 	    login_store(a, dir, token, buf_text(&pem), e) < 0)
 		return e->code;
 	login_report(c, dir, token, rules);
+	login_override_warn(c, a->to, view_text(token, "Token"));
 	return 0;
 }
 

@@ -17,6 +17,7 @@
 #include "model/swarm/grant.h"
 #include "model/value/git_remote.h"
 #include "model/wire/stack_request.h"
+#include "model/oidc/person.h"
 
 /* ---- Users' requests ---- */
 
@@ -90,9 +91,10 @@ static void follow_expiry_warn(struct control *c)
 	if (!c->token || !c->token->expires)
 		return;
 	duration_format((c->token->expires - c->now_ns) / NS_PER_SEC * NS_PER_SEC, left);
-	*LIST_ADD(&c->answer->warnings) =
-		xasprintf("token %s expires in %s, and no commit is deployed after that",
-			  c->token->spec.name, left);
+	*LIST_ADD(&c->answer->warnings) = xasprintf(
+		"token %s expires in %s, and no commit is deployed after that%s",
+		c->token->spec.name, left,
+		oidc_identity_is_person(c->token->identity) ? " or after you sign out" : "");
 }
 
 /* The spec and the caller are replaced together, so nobody inherits rights or a credential. */

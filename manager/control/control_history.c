@@ -16,6 +16,7 @@
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_history.h"
 #include "manager/rules/service_images.h"
+#include "model/oidc/person.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/grant.h"
 
@@ -27,7 +28,7 @@ char *control_history_caller(const struct caller *caller)
 		return xstrdup(caller_kind_text(caller->kind));
 	if (caller->kind == CALLER_SOCKET)
 		return xstrdup(caller->name);
-	if (caller->identity)
+	if (oidc_identity_is_person(caller->identity))
 		return xasprintf("token %s (%s)", caller->name, caller->identity);
 	return xasprintf("%s %s", caller_kind_text(caller->kind), caller->name);
 }
@@ -53,9 +54,10 @@ void control_history_record(struct control *c, const struct control_request *r,
 
 	if (service_follow_request(old, s, r->caller, cause.rollback) && c->token &&
 	    c->token->expires)
-		*LIST_ADD(&c->answer->warnings) =
-			xasprintf("service %s gets new images only until token %s expires",
-				  s->spec.name, c->token->spec.name);
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s gets new images only until token %s expires%s", s->spec.name,
+			c->token->spec.name,
+			oidc_identity_is_person(c->token->identity) ? " or you sign out" : "");
 	if (old)
 		service_history_record(c->view, old, s, &cause, c->out);
 	else

@@ -56,10 +56,11 @@ static int oidc_sibling_check(const struct oidc_rule_spec *spec, const struct oi
 	return 0;
 }
 
-/* Checks a new rule against the others, and warns if it affects how their people sign in. */
-static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *spec, struct err *e)
+/* Checks a rule against the others, and warns if that affects how people sign in. */
+static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *spec,
+			       int64_t created, struct err *e)
 {
-	const char *overridden = NULL, *foreign = NULL;
+	const char *differing = NULL, *foreign = NULL, *newest = spec->token.name;
 	const struct oidc_rule *rule;
 	struct store_walk w;
 
@@ -69,18 +70,24 @@ static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *s
 
 		if (str_same(spec->token.name, other->token.name))
 			continue;
-		if (!str_same(spec->issuer, other->issuer))
+		if (!str_same(spec->issuer, other->issuer)) {
 			foreign = people ? other->issuer : foreign;
-		else if (oidc_sibling_check(spec, other, e) < 0)
+			continue;
+		}
+		if (oidc_sibling_check(spec, other, e) < 0)
 			return err_wrap(e, "invalid OIDC rule %s", spec->token.name);
-		else if (people && !client_settings_equal(spec, other))
-			overridden = other->token.name;
+		if (people && !client_settings_equal(spec, other))
+			differing = other->token.name;
+		if (people && rule->o.created > created) {
+			created = rule->o.created;
+			newest = other->token.name;
+		}
 	}
-	if (overridden)
+	if (differing)
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"rule %s has another client secret, CA or URL of the keys; all sign-ins at "
-			"this issuer use those of its newest rule, which is now %s",
-			overridden, spec->token.name);
+			"this issuer use those of its newest rule, which is %s",
+			differing, newest);
 	if (foreign)
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"%s is a provider too; with several, people can sign in only at those that "
@@ -108,14 +115,14 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 	old = (const struct oidc_rule *)store_named(c->view, KIND_OIDC_RULE, spec.token.name);
 	if (old && table_equal(&oidc_rule_spec_table, &old->spec, &spec)) {
 		str_set(&c->answer->id, old->o.id);
-		return 0;
+		return oidc_siblings_check(c, &spec, old->o.created, e);
 	}
 	if (!old && store_count(c->view, KIND_OIDC_RULE) >= LIMIT_OIDC_RULES)
 		return err_set(e, -EINVAL,
 			       "cannot create OIDC rule %s: a swarm can have at most %d rules; "
 			       "remove unused ones",
 			       spec.token.name, LIMIT_OIDC_RULES);
-	if (oidc_siblings_check(c, &spec, e) < 0 ||
+	if (oidc_siblings_check(c, &spec, c->now_ns, e) < 0 ||
 	    control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0 ||
 	    (oidc_rule_is_for_people(&spec) &&
 	     control_feature_need(c, FEATURE_SSO, "a rule for people", e) < 0) ||

@@ -225,6 +225,11 @@ char *oidc_person_identity(const json_t *claims)
 	return oidc_claim_sanitise(xstrndup(buf_text(&text), LIMIT_OIDC_IDENTITY));
 }
 
+bool oidc_identity_is_person(const char *identity)
+{
+	return identity && str_has_prefix(identity + strcspn(identity, " "), SUBJECT_MARK);
+}
+
 /* The issuer may be truncated, so only the subject and the rest's common part are compared. */
 bool oidc_person_is_same(const char *a, const char *b)
 {

@@ -12,6 +12,7 @@ from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 from oidclib import DISCOVERY, Handler, Issuer, encode
 
 CLIENT, SECRET = "shoal", "s3cret:/+ %of-the-client"
+REDIRECT = "http://127.0.0.1:8250/callback"
 ANN = {"sub": "ann-1", "email": "ann@example.com", "email_verified": True, "groups": ["staff", "shop"]}
 
 
@@ -62,6 +63,13 @@ class Provider(Issuer):
         claims = self.claims(person, **{"aud": request["client_id"], "nonce": request["nonce"], **changes})
         self.codes[code], self.userinfo[code] = (key or self.key).sign(claims), userinfo or person
         return f"{request['redirect_uri']}?{urlencode({'code': code, 'state': request['state'], 'iss': self.url})}"
+
+    def login_path(self, get, verifier):
+        """Returns the path that finishes a sign-in. `get` returns the body of a manager's response to a path."""
+        query = {"issuer": self.url, "redirect_uri": REDIRECT}
+        link = get("/oidc/login/url?" + urlencode({**query, "state": "s" * 43, "code_challenge": challenge(verifier)}))
+        code = dict(parse_qsl(urlsplit(self.approve(json.loads(link)["URL"])).query))["code"]
+        return "/oidc/login?" + urlencode({**query, "code": code})
 
 
 @contextlib.contextmanager

@@ -18,13 +18,12 @@ import pytest
 from enginelib import BUILD
 from netnslib import network_of
 from oidclib import DISCOVERY, Key
-from ssolib import ANN, CLIENT, SECRET, Provider, challenge, cli_login
+from ssolib import ANN, CLIENT, REDIRECT, SECRET, Provider, challenge, cli_login
 from waiting import assert_stays, wait_for
 
 pytestmark = needs.ENGINE
 slow = pytest.mark.slow
 SHOAL = BUILD / "bin" / "shoal"
-REDIRECT = "http://127.0.0.1:8250/callback"
 PORTS, SOURCES = itertools.count(9000), itertools.count(2)
 
 
@@ -170,6 +169,64 @@ def test_the_cli_takes_a_pasted_address_and_reports_a_refusal(manager, start):
 
 
 @slow
+def test_a_stored_sign_in_yields_to_other_credentials_and_goes_only_to_its_swarm(manager, start, tmp_path):
+    provider, user = start(), manager.remote()
+    token, certs = manager.token("viewer", "read"), manager.cert_dir("viewer")
+    header = {"DOCKER_CUSTOM_HEADERS": f"Authorization=Bearer {token}"}
+    for env in {}, {"SHOAL_TOKEN": token}, header, {"DOCKER_CERT_PATH": str(certs)}:
+        with cli_login([*user.enter, SHOAL], {**user.env(), **env}) as (process, link):
+            out, errors = process.communicate(provider.approve(link) + "\n", timeout=60)
+        assert (process.returncode, "override this sign-in" in errors) == (0, bool(env)), errors
+        refusal = user.run(SHOAL, "token", "ls", env=env).stderr
+        assert ("token viewer " if env else "token shop:") in refusal, env
+    # Another swarm can have the same address, for example at the end of a tunnel. This one trusts a further CA.
+    (tmp_path / "ca.pem").write_text(provider.ca.pem.read_text() + user.ca.read_text())
+    other = {"DOCKER_CERT_PATH": str(tmp_path)}
+    assert "authentication required" in user.run(SHOAL, "service", "ls", env=other).stderr
+    assert user.shoal("logout", "--sso", env=other).startswith("Not signed in")
+    own = {"DOCKER_CERT_PATH": re.search("DOCKER_CERT_PATH=(.*)", out)[1]}
+    manager.local("DELETE", "/oidc/rules/shop")
+    user.shoal("service", "ls", env={"DOCKER_CERT_PATH": str(certs)})  # although the stored token is revoked
+    assert user.shoal("logout", "--sso", env=own).startswith("Signed out")
+
+
+@slow
+def test_an_admin_gets_the_response_when_changing_their_own_rule(manager, start):
+    provider = start(Role="admin", Stacks=[])
+    changed = provider.rule(Role="admin", Stacks=[], Claims=["groups=staff"])
+    for method, body, status in ("PUT", changed, 200), ("DELETE", None, 204):
+        token = sign_in(manager, provider).json["Token"]
+        assert manager.remote(token).request(method, "/oidc/rules/shop", body).status == status
+        assert ping(manager, token) == 401
+
+
+@slow
+def test_following_ends_with_the_sign_in_and_an_expiry_does_not(manager, start):
+    provider = start(Stacks=["shop", "preview"])
+    person = manager.remote(sign_in(manager, provider).json["Token"])
+    stack = '{"services": {"web": {"image": "web", "deploy": {"replicas": 0}}}}'
+    person.shoal("stack", "deploy", "-d", "--resolve-image", "never", "--expires", "10s", "-c", "-", "preview",
+                 input=stack)
+    r = person.request("PUT", "/follows/shop", {"Spec": {"URL": f"{provider.url}/shop.git"}})
+    assert b"or after you sign out" in r.body, r.body
+    assert person.request("POST", "/oidc/logout").status == 204
+    wait_for("the problem appears", lambda: b"was revoked" in manager.local("GET", "/problems").body)
+    wait_for("the stack expires", lambda: manager.local("GET", "/services/preview_web").status == 404, 90)
+    assert manager.local("DELETE", "/follows/shop").status == 204
+
+
+@slow
+def test_the_history_names_a_job_by_its_token_alone(manager, start):
+    provider = start("ci", ClientID="", ClientSecret="", Audience="swarm", Claims=["repository=acme/shop"],
+                     Stacks=["job"])
+    issued = manager.remote(provider.token(aud="swarm")).request("POST", "/oidc/rules/ci/token").json
+    manager.remote(issued["Token"]).shoal("stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "job",
+                                          input='{"services": {"web": {"image": "web", "deploy": {"replicas": 0}}}}')
+    for path in "/stacks/job/versions", "/services/job_web/history":
+        assert f'"token {issued["Name"]}"' in manager.local("GET", path).body.decode()
+
+
+@slow
 def test_a_link_that_other_users_can_see_works_only_for_its_own_user(manager, start, tmp_path):
     provider, user, opener = start(), manager.remote(), tmp_path / "xdg-open"
     opener.write_text(f'#!/bin/sh\nprintf %s "$1" >{tmp_path}/link\n')
@@ -242,6 +299,7 @@ def test_the_newest_rule_supplies_the_secret(manager, start):
     provider = start()
     assert "newest rule" in set_rule(manager, "other", provider.rule(ClientSecret="wrong"))
     assert_refused(sign_in(manager, provider), 502, "invalid_client")
+    assert "newest rule, which is other" in set_rule(manager, "shop", provider.rule())  # it is unchanged
     assert "newest rule" not in set_rule(manager, "other", provider.rule())
     manager.stop()
     manager.start()

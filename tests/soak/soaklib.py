@@ -25,6 +25,7 @@ from pluginlib import SOCKETS, Plugin, plugin_root
 from provisionlib import Hosts
 from proxylib import SERVE, enable
 from registrylib import listen_in
+from ssolib import Provider
 from swarmimages import PORT, Hub
 from swarmlib import BIN, IMAGE, Connection, Refused
 from tokenlib import LISTEN
@@ -37,7 +38,7 @@ WAIT_S = 120
 SECOND = 10**9
 PREFIX = "tmp"
 SITE = "www.example.com"
-METRICS_PORT, WEBHOOK_PORT, ISSUER_PORT = 9323, 8000, 8443
+METRICS_PORT, WEBHOOK_PORT, ISSUER_PORT, PROVIDER_PORT = 9323, 8000, 8443, 8444
 SYSLOG = f"udp://{HUB}:514"
 FLAGS = (LISTEN, "--tls-swarm", "--ui", f"--metrics-addr=127.0.0.1:{METRICS_PORT}",
          "--election-ms=2000", "--heartbeat-ms=250", f"--insecure-registry={HUB}:{PORT}",
@@ -115,6 +116,7 @@ class SoakCluster(Hosts):
         hub, enter = host(self, "hub"), self.ends.enter_context
         self.registry = FakeRegistry(Hub(self, self.ends), PORT)
         self.issuer = enter(Issuer(listen_in(hub, HUB, ISSUER_PORT), OperatorCa(self.base / "issuer")))
+        self.provider = enter(Provider(listen_in(hub, HUB, PROVIDER_PORT), OperatorCa(self.base / "provider")))
         self.acme = enter(Pebble(self, lifetime=240))
         self.acme.point(SITE, node_address("w1"))
         self.plugin = Plugin(plugin_root(self.dir / "w1/run") / SOCKETS / "disks.sock", self.base / "disks").start()

@@ -203,6 +203,17 @@ def access(swarm):
     assert name.encode() in swarm.raw(via, "GET", "/audit?tail=100")
 
 
+@step("single sign-on")
+def sign_in(swarm):
+    name, via, verifier = swarm.name(), swarm.alternate("sign-in", "m1", "m2"), "v" * 43
+    swarm.raw(via, "PUT", f"/oidc/rules/{name}", swarm.provider.rule())
+    path = swarm.provider.login_path(lambda path: Client(swarm).ask(via, path=path).body, verifier)
+    issued = Client(swarm, verifier).ask(via, "POST", path)
+    assert issued.status == 201, issued
+    assert Client(swarm, json.loads(issued.body)["Token"]).ask(via, "POST", "/oidc/logout").status == 204
+    swarm.raw(via, "DELETE", f"/oidc/rules/{name}")
+
+
 @step("Prometheus metrics with the names of dockerd and cAdvisor", "service stats and node stats")
 def monitoring(swarm):
     for via in "m1", "m2":
