@@ -23,9 +23,9 @@ struct tag_poll {
 	struct image_follower *follower;
 	struct idset_entry *entry; /* in the follower's `polls` */
 	char *tag;
-	struct idset services;
-	void *query;          /* the open request, or NULL */
-	uint64_t interval_ms; /* the shortest of its services */
+	struct idset services; /* `number` is 1 if it is unchanged since the request began */
+	void *query;           /* the open request, or NULL */
+	uint64_t interval_ms;  /* the shortest of its services */
 	uint64_t ended_ms, retry_after_ms;
 	bool urgent;       /* it does not wait for the interval */
 	unsigned failures; /* in a row */
@@ -115,7 +115,7 @@ static void follower_assign(struct image_follower *f, const char *id, const stru
 		idset_drop(&f->services, entry);
 		return;
 	}
-	(void)idset_add(&p->services, id);
+	idset_put(&p->services, id)->number = 0;
 	p->interval_ms = MIN_OF(p->interval_ms, follow_interval_ms(s));
 	/* What is pushed after a rollback must not count as having been there before it. */
 	p->urgent |= s->follow && s->follow->rolled_back && !p->failures;
@@ -168,7 +168,8 @@ static void tag_poll_done(void *arg, const char *digest, int64_t wait_s, const s
 		p->urgent = false;
 	}
 	IDSET_EACH (service, &p->services)
-		(void)idset_add(&f->pending, service->id);
+		if (service->number)
+			(void)idset_add(&f->pending, service->id);
 	follower_wake(f);
 }
 
@@ -194,6 +195,7 @@ static void tag_poll_start(struct tag_poll *p, uint64_t now_ms)
 	IDSET_EACH (entry, &p->services) {
 		const struct service *s = store_service(store, entry->id);
 
+		entry->number = 1;
 		p->interval_ms = MIN_OF(p->interval_ms, follow_interval_ms(s));
 		if (!auth && service_image_state(store, s) >= IMAGE_CURRENT)
 			auth = &s->spec.task.container->registry_auth;
@@ -273,7 +275,7 @@ static void follower_written(void *arg, int status, const struct control_answer 
 
 	f->call = NULL;
 	follower_wake(f);
-	if (!f->deploying && (status == 0 || status == -ESTALE))
+	if (status == -ESTALE || (status == 0 && !f->deploying))
 		return;
 	/* A service that is no longer pending has changed, perhaps through this update. */
 	if (!idset_remove(&f->pending, f->service) || !f->deploying || status == 0 ||

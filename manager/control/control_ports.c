@@ -58,6 +58,7 @@ void control_ports_warn(struct control *c, const struct service_spec *spec)
 {
 	const bool publishes = spec->endpoint && spec->endpoint->ports.n;
 
+	/* Any ports of a task on the host network are only reserved. */
 	if (publishes && task_spec_on_host(&spec->task))
 		strs_add(&c->answer->warnings,
 			 "Published ports are discarded when using host network mode");

@@ -212,7 +212,6 @@ static void internal_route_warn(struct control *c, const struct service_spec *sp
 		 "them");
 }
 
-/* A task on the host network needs no published ports. Any that are listed are only reserved. */
 static void depends_warn(struct control *c, const struct service_spec *spec)
 {
 	struct depends d = {0};

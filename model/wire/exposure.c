@@ -13,18 +13,20 @@
 #define PREFIX "WARNING: "
 #define OPENING "These ports are open to everyone, because published ports bypass "
 #define SECOND_LINE "\n         "
+#define IF_PUBLIC " To mark ports as public, even if the firewall allows them, "
 
+/* The label may already restrict other ports, so the advice must not replace it. */
 const char *const exposure_remedies[EXPOSURE_KINDS] = {
-	[EXPOSURE_MESH] =
-		"Set the service label " PUBLISH_ON_LABEL " to a private address, or list the "
-		"clients in " ALLOW_FROM_LABEL ", which needs an overlay network. If the ports are "
-		"meant to be public, set " PUBLISH_ON_LABEL "=0.0.0.0,::",
+	[EXPOSURE_MESH] = "Add a private address to the service label " PUBLISH_ON_LABEL
+			  ", or list the clients in " ALLOW_FROM_LABEL
+			  ", which needs an overlay network." IF_PUBLIC
+			  "add 0.0.0.0,:: to the entries of " PUBLISH_ON_LABEL ".",
 	[EXPOSURE_HOST_MODE] =
 		"List the clients of host-mode ports in the service label " ALLOW_FROM_LABEL
-		", which needs an overlay network. If the ports are meant to be public, include "
-		"0.0.0.0/0 and [::/0].",
-	[EXPOSURE_CONTAINER] = "Publish on a private address, as in --publish 127.0.0.1:8080:80. "
-			       "If the ports are meant to be public, name the address 0.0.0.0.",
+		", which needs an overlay network." IF_PUBLIC "include 0.0.0.0/0 and [::/0].",
+	[EXPOSURE_CONTAINER] =
+		"Publish on a private address, as in --publish 127.0.0.1:8080:80." IF_PUBLIC
+		"name the address 0.0.0.0.",
 };
 
 void exposure_add(struct exposure *x, enum exposure_kind kind, const char *name,

@@ -115,6 +115,7 @@ def test_ports_that_bypass_ufw_are_reported_until_the_advice_is_followed(swarm, 
     admin_start(swarm, "8081:80")
     assert [level for level, _ in check(swarm)] == ["ok"] and not problems(swarm)
 
+    ufw("allow", "5432")
     ufw("--force", "enable")
     wait_exposed(swarm, MESH, HOST_MODE, CONTAINER)
     for port in (5432, 6379, 8081):
@@ -125,6 +126,8 @@ def test_ports_that_bypass_ufw_are_reported_until_the_advice_is_followed(swarm, 
         assert is_dropped(hub, 9000), "ufw protects the host's own ports"
     status = " ".join(shoal(swarm, "m1", "status").stdout.split())
     assert "Published ports bypass the firewall of w1 [ports-exposed]" in status
+    assert "even if the firewall allows them, add 0.0.0.0,:: to the entries of shoal.publish.on" in status
+    ufw("delete", "allow", "5432")
     found = check(swarm)
     assert [level for level, _ in found] == ["warning"] * 3
     for (_, finding), ports, remedy in zip(found, (MESH, HOST_MODE, CONTAINER),

@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 from fakeregistry import CONFIG, MANIFEST, FakeRegistry, digest, layer_tar
+from gitlib import GitRepository, HttpsServer
 from registrylib import HTPASSWD, PASSWORD, USER
 from swarmimages import HUB, LONG_S, NUMBERS, PORT, Hub
 from swarmlib import BIN
@@ -246,6 +247,31 @@ def test_an_unchanged_stack_keeps_the_new_digest_and_a_rollback_stays(swarm, reg
     deploy("changed" if program == "docker" else "always")
     registry.wait_polls(image)
     assert history(swarm, service)[-1][0] == old
+
+
+@pytest.mark.parametrize("resolve", ["always", "never"])
+def test_a_commit_does_not_bring_a_failed_digest_back(swarm, registry, image, resolve):
+    stack, file = f"s{next(NUMBERS)}", registry.root / "compose.yaml"
+    service = f"{stack}_web"
+    text = STACK.format(image=image).replace("{monitor: 100ms}", "{monitor: 3s, failure_action: rollback}", 1)
+    good = registry.push(image)
+    first = good if resolve == "always" else image
+    file.write_text(text)
+    registry.run("stack", "deploy", "--with-registry-auth", f"--resolve-image={resolve}", "-c", file, stack)
+    wait_runs(swarm, service, first)
+    bad = registry.push(image, "false")
+    wait_history(swarm, service, (bad, "rolled-back"), (first, "succeeded"))
+
+    with HttpsServer(GitRepository(registry.root / "shop.git"), host(swarm, "hub"), HUB) as server:
+        swarm.ask("m1", "POST", "/secrets/create",
+                  {"Name": stack, "Data": base64.b64encode(server.credential.encode()).decode()})
+        server.repository.commit({"compose.yaml": text + "    environment: [CHANGED=1]\n"})
+        registry.run("stack", "follow", f"--credential={stack}", stack, server.url)
+        registry.run("stack", "unfollow", stack)
+    wait_history(swarm, service, (bad, "rolled-back"), (first, "succeeded"), (first, "succeeded"))
+    [task] = swarm.wait_running("m1", service, 1)
+    assert task["Spec"]["ContainerSpec"]["Env"] == ["CHANGED=1"]
+    assert bad.partition("@")[2] in wait_problem(swarm, service, "image-skipped")["Message"]
 
 
 def test_updates_end_with_the_token_that_asked_for_them(swarm, registry, image):

@@ -8,7 +8,7 @@ import json
 import urllib.parse
 
 import pytest
-from fakeregistry import FakeRegistry, digest
+from fakeregistry import MANIFEST, FakeRegistry, digest
 from swarmimages import HUB, LONG_S, NUMBERS, PORT, Hub, Image, shoal
 from waiting import assert_stays, wait_for
 
@@ -94,6 +94,19 @@ def test_a_forced_update_runs_the_image_that_was_loaded_last(swarm, first, secon
     wait_image(swarm, service, new, 3, tasks)
     assert swarm.get("m1", f"/services/{service}")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] == old.name
     assert {c["Image"] for c in swarm.get("w2", "/containers/json")} <= {old.name, digest(new.config)}
+
+
+def test_a_followed_tag_is_deployed_when_it_moves(swarm, registry):
+    name, tag = f"s{next(NUMBERS)}", f"{HUB}:{PORT}/x:followed"
+
+    def push():
+        return f"{tag}@{registry.document({'layers': [], 'number': next(NUMBERS)}, MANIFEST, 'followed')['digest']}"
+
+    old, new = push(), push()
+    shoal(swarm, "m1", "service", "create", "-d", "--no-resolve-image", f"--name={name}", "--mode=replicated-job",
+          "--label=shoal.cron=@yearly", "--image-follow=update", old)
+    wait_for("the service has the new digest", lambda: swarm.get(
+        "m1", f"/services/{name}")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] == new)
 
 
 @pytest.mark.slow

@@ -109,6 +109,15 @@ def test_a_default_keeps_ports_private(swarm):
     wait_reached(tasks, *outside(swarm, "w1"))
 
 
+def test_a_port_that_bypasses_the_firewall_is_named(swarm):
+    run(host(swarm, "w1"), "nft", "add table ip filter; add chain ip filter DOCKER-USER { drop; }")
+    try:
+        answering(swarm, "web", 0, ports=published(PORT))
+        wait_for("the warning", lambda: f"service web ({PORT}/tcp" in str(swarm.get("w1", "/info")["Warnings"]))
+    finally:
+        run(host(swarm, "w1"), "nft", "delete chain ip filter DOCKER-USER")
+
+
 @pytest.mark.slow
 def test_labels(swarm):
     tasks = web(swarm)

@@ -1,14 +1,18 @@
 """The swarm's default for shoal.publish.on, judged by where clients can connect. The hub is the remote client."""
 
+import concurrent.futures
+import contextlib
 import shutil
+import threading
 
 import outside
 import pytest
 from calib import docker_ok
+from proxylib import enable, wait_served, web_service
 from recoverylib import form, join, shoal, succeed
 from swarmlib import BIN, IMAGE
 from tokenlib import LISTEN, Client, token
-from trafficlib import answering, ask, change, host, ids, is_refused, node_address, published
+from trafficlib import answering, ask, change, dial, host, ids, is_refused, node_address, published
 from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")]
@@ -88,6 +92,69 @@ def test_the_default_survives_other_clients_a_rollback_and_restarts(swarm):
     swarm.leader()
     answering(swarm, "later", 1, ports=published(8006))
     wait_open(swarm, {8005: {"lo"}, 8006: {"lo"}})
+
+
+@contextlib.contextmanager
+def never_open(swarm, port):
+    """Connects from the hub to each node throughout the block, and fails if any attempt succeeds."""
+    done = threading.Event()
+
+    def knock(node):
+        refusals = 0
+        while not done.wait(0.002):
+            try:
+                # timing: one attempt of a poll
+                dial(host(swarm, "hub"), node_address(node), port, seconds=0.2).close()
+            except OSError as error:
+                refusals += isinstance(error, ConnectionRefusedError)
+            else:
+                pytest.fail(f"port {port} was open on {node}")
+        return refusals
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        refusals = pool.map(knock, swarm.nodes)
+        try:
+            yield
+        finally:
+            done.set()
+        assert all(list(refusals))
+
+
+def test_a_port_is_never_open_while_nodes_join_or_start(make_cluster):
+    swarm = make_cluster(1, 1, formed=False)
+
+    def wait_private():
+        for node in swarm.nodes:
+            wait_for(f"{node} serves the port", lambda node=node: ask(host(swarm, node), "127.0.0.1", 8001), 120)
+
+    form(swarm, "m1")
+    answering(swarm, "db", 1, ports=published(8001), on=["==m1"])
+    default_set(swarm, "127.0.0.1")  # The log that a restart replays has the port open at first.
+    wait_open(swarm, {8001: {"lo"}}, ["m1"])
+    with never_open(swarm, 8001):
+        join(swarm, "w1", "m1")
+        wait_private()
+        for end in ("stop", "crash"):
+            swarm.tool(end, *swarm.nodes)
+            swarm.tool("start", "w1")  # It has no session.
+            swarm.tool("start", "m1")
+            swarm.leader()
+            wait_private()
+
+
+def test_the_proxy_stays_public_and_reaches_tasks_on_other_nodes(swarm):
+    default_set(swarm, "127.0.0.1")
+    web_service(swarm, "routed", "routed.localhost", on=["==m1"])
+    web_service(swarm, "both", "both.localhost", on=["==w1"], EndpointSpec={"Ports": published(8009)})
+    enable(swarm)
+    try:
+        ca = succeed(swarm, "m1", "proxy", "ca")
+        for node in swarm.nodes:
+            for name in ("routed.localhost", "both.localhost"):
+                wait_served(swarm, node, name, ca=ca)
+            assert is_refused(host(swarm, "hub"), node_address(node), 8009)
+    finally:
+        swarm.ask("m1", "POST", "/proxy", {"Enabled": False})
 
 
 @pytest.mark.parametrize("value, message", [("eth0", '"eth0" is neither'), ("127.0.0.1:80", "remove the port")])

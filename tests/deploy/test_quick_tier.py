@@ -13,6 +13,7 @@ FEATURES = {
     "HTTP probes": "host/test_probes.py::test_an_http_probe_sets_the_health_without_a_process",
     "network policy": "cluster/test_network_policy.py::test_only_named_services_and_ports_are_admitted",
     "private ports": "cluster/test_mesh.py::test_a_default_keeps_ports_private",
+    "firewall warnings": "cluster/test_mesh.py::test_a_port_that_bypasses_the_firewall_is_named",
     "readiness": "cluster/test_readiness.py::test_an_unready_task_loses_its_traffic_and_gets_it_back",
     "health checks": "host/test_service_health.py::test_an_unhealthy_one_is_replaced",
     "secrets and configs": "cluster/test_secrets.py::test_the_docker_client_does_it_all",
@@ -110,6 +111,7 @@ FEATURES = {
     "registry logins": "host/test_registry.py::test_a_login_opens",
     "image transfer between nodes": "cluster/test_image_sharing.py::test_what_one_node_has_runs_on_all",
     "image pins": "cluster/test_image_pins.py::test_a_forced_update_runs_the_image_that_was_loaded_last",
+    "following a tag": "cluster/test_image_pins.py::test_a_followed_tag_is_deployed_when_it_moves",
     "builds": "host/test_build_solver.py::test_a_rebuild_comes_from_the_cache_until_a_file_changes",
     "builds of stacks": "cluster/test_stack_build.py::test_every_node_runs_the_build_and_only_changed_services_roll",
     "node add and node upgrade":

@@ -11,6 +11,6 @@ UNUSED = {
     "only HAProxy implements it": ("WebSocket and gRPC", "trusted CDNs"),
     "it needs a DNS server with zones, and shares the issuer with HTTP-01": ("wildcards by DNS-01",),
     "these are other clients of the same interfaces": (
-        "buildx, bake, Compose", "Tested with Compose, Testcontainers, Ansible, Prometheus and Traefik",
+        "buildx, bake, Compose", "Tested with Compose, Testcontainers, Ansible, Terraform, Prometheus and Traefik",
         "podman and containerd"),
 }

@@ -3,7 +3,7 @@
 import base64
 import json
 
-from fakeregistry import layer_tar
+from fakeregistry import MANIFEST, layer_tar
 from followlib import NEVER, compose, served
 from proxylib import fetch, wait_served
 from repositorylib import Repository
@@ -157,6 +157,37 @@ def overlay(swarm):
         eventually(f"a response through {node}", lambda: swarm.http_get("hub", node_address(node), port))
     swarm.run_container("w1", f"nslookup {swarm.name()}.example.com; nslookup -type=a tasks.site.", NetworkMode="back")
     swarm.post("m1", "/networks/trace?target=site:80")
+
+
+@step("private defaults and firewall warnings", every=3)
+def exposure(swarm):
+    def is_reported():
+        return "service app (" in str(swarm.get("w1", "/info")["Warnings"])
+
+    run(host(swarm, "w1"), "nft", "add table ip filter; add chain ip filter DOCKER-USER { drop; }")
+    try:
+        eventually("a warning about the port", is_reported)
+        swarm.update("m1", "/swarm", {"ServiceDefaults": {"PublishOn": "127.0.0.1,10.200.0.0/16"}})
+        eventually("the end of the warning", lambda: not is_reported())
+    finally:
+        swarm.update("m1", "/swarm", {"ServiceDefaults": {}})
+        run(host(swarm, "w1"), "nft", "delete chain ip filter DOCKER-USER")
+
+
+@step("following a tag", every=3)
+def followed_tag(swarm):
+    tag = swarm.name()
+
+    def push():
+        return f"{REPOSITORY}:{tag}@{swarm.registry.document({'name': swarm.name()}, MANIFEST, tag)['digest']}"
+
+    def image():
+        return swarm.get("m1", f"/services/{service}")["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]
+
+    service = swarm.create_service(mode={"ReplicatedJob": {}}, Image=push(), labels={
+        "shoal.cron": "@yearly", "shoal.image.follow": "update", "shoal.image.follow.interval": "1s"})
+    moved = push()
+    eventually("the new digest", lambda: image() == moved)
 
 
 @step("Routes from labels on every node", "certificates from Let's Encrypt, a local CA or a secret", "HTTP/2",

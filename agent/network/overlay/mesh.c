@@ -212,8 +212,7 @@ static void nodes_merge(struct net_backends *nodes)
 	nodes->n = n;
 }
 
-/* Adds a prefix to the current part of ret->on. Of overlapping prefixes, only the widest is kept.
- */
+/* Adds a prefix to the current part of ret->on. Of those that overlap, only the widest stays. */
 static void on_add(const struct net_prefix *p, struct net_service *ret)
 {
 	size_t n = ret->general;

@@ -512,6 +512,28 @@ static void a_downgraded_manager_ignores_the_default_for_ports(void **state)
 	assert_string_equal(found(), "!ports-exposed:");
 }
 
+static void a_downgraded_manager_ignores_a_label_with_mixed_entries(void **state)
+{
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+	struct service *s = object_new(KIND_SERVICE, "db", c->now);
+	struct changes batch;
+
+	n->manager = xcalloc(1, sizeof *n->manager);
+	n->description.feature_level = FEATURE_PUBLISH_ON - 1;
+	controllers_update(c, n);
+	s->spec.name = xstrdup("db");
+	s->spec.task.container = xcalloc(1, sizeof *s->spec.task.container);
+	strmap_set(&s->spec.labels, PUBLISH_ON_LABEL, "127.0.0.1:5432");
+	changes_init(&batch);
+	changes_create(&batch, &s->o);
+	controllers_apply(c, &batch);
+	assert_null(strstr(found(), "ports-exposed"));
+	s = controllers_edit(c, KIND_SERVICE, "db");
+	strmap_set(&s->spec.labels, PUBLISH_ON_LABEL, "127.0.0.1:5432,10.0.0.0/8");
+	controllers_update(c, s);
+	assert_non_null(strstr(found(), "!ports-exposed:"));
+}
+
 static void a_flood_of_warnings_is_bounded_and_hides_nothing_critical(void **state)
 {
 	const unsigned nodes = LIMIT_PROBLEMS / LIMIT_NODE_FINDINGS + 1;
@@ -699,6 +721,7 @@ int main(void)
 		CASE(the_lines_of_a_warning_become_sentences),
 		CASE(the_longest_list_of_exposed_ports_keeps_its_remedy),
 		CASE(a_downgraded_manager_ignores_the_default_for_ports),
+		CASE(a_downgraded_manager_ignores_a_label_with_mixed_entries),
 		CASE(a_flood_of_warnings_is_bounded_and_hides_nothing_critical),
 		CASE(a_large_service_takes_several_steps),
 		CASE(a_route_needs_the_proxy_valid_labels_and_a_node),

@@ -29,7 +29,8 @@ static struct image_follower *follower;
 static struct world_timer *timer; /* NULL unless it is running */
 static uint64_t timer_ms;
 static struct err last;
-static unsigned writes; /* the follower's batches */
+static unsigned writes;    /* the follower's batches */
+static unsigned conflicts; /* its next updates that find the service changed */
 static struct {
 	unsigned build, requests;
 	int error;
@@ -92,8 +93,14 @@ WRAP(manager_control);
 struct manager_call *wrap_manager_control(struct manager *m, const struct control_request *r,
 					  control_done done, void *arg)
 {
-	int rc = request(r);
+	struct control_request sent = *r;
+	int rc;
 
+	if (conflicts && r->op == CONTROL_SERVICE_UPDATE) {
+		conflicts--;
+		sent.version = 1;
+	}
+	rc = request(&sent);
 	writes += rc == 0;
 	done(arg, rc, NULL, &last);
 	return NULL;
@@ -459,6 +466,31 @@ static void an_older_digest_that_a_user_deploys_stays(void **state)
 	assert_build(2);
 }
 
+static void a_response_from_before_a_deployment_does_not_undo_it(void **state)
+{
+	web_start(UPDATES, "");
+	registry.silent = true;
+	(void)request_await();
+	web_deploy("app:1", 3);
+	pass(3 * INTERVAL_S);
+	registry.silent = false;
+	registry.build = 2;
+	registry_respond();
+	push(3);
+	assert_build(3);
+}
+
+static void an_update_that_meets_another_write_is_repeated_at_once(void **state)
+{
+	web_start(UPDATES, "");
+	conflicts = 1;
+	registry.build = 2;
+	(void)request_await();
+	assert_int_equal(conflicts, 0);
+	assert_string_equal(problem(), "");
+	assert_build(2);
+}
+
 static void a_later_digest_that_a_user_deploys_closes_the_problem(void **state)
 {
 	web_start(FOLLOW("notify"), "");
@@ -561,6 +593,8 @@ int main(void)
 		CASE(only_the_latest_digests_are_remembered),
 		CASE(a_rollback_to_a_tag_that_has_moved_stays),
 		CASE(an_older_digest_that_a_user_deploys_stays),
+		CASE(a_response_from_before_a_deployment_does_not_undo_it),
+		CASE(an_update_that_meets_another_write_is_repeated_at_once),
 		CASE(a_later_digest_that_a_user_deploys_closes_the_problem),
 		CASE(a_bare_name_follows_latest_and_its_rollback_stays),
 		CASE(a_loaded_image_is_not_replaced_by_the_registry),
