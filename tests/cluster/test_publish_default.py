@@ -101,7 +101,7 @@ def never_open(swarm, port):
 
     def knock(node):
         refusals = 0
-        while not done.wait(0.002):
+        while not done.wait(0.002):  # timing: the pause between two attempts
             try:
                 # timing: one attempt of a poll
                 dial(host(swarm, "hub"), node_address(node), port, seconds=0.2).close()

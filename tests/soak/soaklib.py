@@ -42,6 +42,7 @@ METRICS_PORT, WEBHOOK_PORT, ISSUER_PORT, PROVIDER_PORT = 9323, 8000, 8443, 8444
 SYSLOG = f"udp://{HUB}:514"
 FLAGS = (LISTEN, "--tls-swarm", "--ui", f"--metrics-addr=127.0.0.1:{METRICS_PORT}",
          "--election-ms=2000", "--heartbeat-ms=250", f"--insecure-registry={HUB}:{PORT}",
+         f"--no-proxy={HUB}",
          "--log-opt=max-size=8k", "--log-opt=max-file=2", "--build-cache-max=4m",
          "--image-gc-min-age=5s", "--image-gc-max-age=10s", "--cdi-spec-dir=/run/cdi",
          "--audit-log-driver=syslog", f"--audit-log-opt=syslog-address={SYSLOG}",
