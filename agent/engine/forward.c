@@ -224,8 +224,8 @@ static void connect_done(struct job *j)
 		(void)setsockopt(t->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 		t->poll.data = t;
 		t->connected = true;
-		transfer_acknowledge(&t->end, 0);
 		port_watch(t);
+		transfer_acknowledge(&t->end, 0); /* last, because the client may close at once */
 	}
 	engine_release(engine);
 }

@@ -383,8 +383,16 @@ const struct errand_action discard_action = {.start = discard_start, .stop = han
 
 /* ---- ORDER_EXPIRE ---- */
 
-/* A volume that a move or restore has set aside stays, and so does one of a standalone container.
- */
+/* A volume keeps its mark when a standalone container or an older release mounts it. */
+static bool container_is_foreign(const struct container *c, const char *mark)
+{
+	LIST_EACH (m, &c->host.mounts)
+		if (m->volume && str_same(strmap_get(&m->volume->labels, VOLUME_MARK_LABEL), mark))
+			return !c->task;
+	return true;
+}
+
+/* A volume that a move or restore has set aside stays, and so does one of a foreign container. */
 static bool volume_has_expired(const struct errand *x, const struct volume *v)
 {
 	auto_free char *prefix = xasprintf("%s_", str_or_empty(x->order.stack));
@@ -399,7 +407,7 @@ static bool volume_has_expired(const struct errand *x, const struct volume *v)
 	STRS_EACH (id, &users) {
 		const struct container *c = container_by_id(x->engine, id);
 
-		if (c && !c->task) {
+		if (c && container_is_foreign(c, x->order.service)) {
 			log_info("volume %s of the expired stack %s is kept for container %s",
 				 v->name, x->order.stack, c->name);
 			return false;

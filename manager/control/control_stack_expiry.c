@@ -99,7 +99,8 @@ static void kept_volumes_warn(struct stack_change *x)
 
 	if (x->volume_mark == x->new_mark && stack_has_members(x->control->view, stack, NULL))
 		stack_note_add(x, KIND_STACK, stack, NULL, 0,
-			       "the volumes that stack %s has created so far will not be deleted",
+			       "the volumes that stack %s has created so far will not be deleted, "
+			       "and its tasks with volumes are replaced this once",
 			       stack);
 	LIST_EACH (spec, &x->content->services)
 		for (size_t i = 0; spec->task.container && i < spec->task.container->mounts.n;

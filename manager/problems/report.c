@@ -179,6 +179,13 @@ static const struct {
 				    false},
 	[PROBLEM_FOLLOW_SUSPENDED] = {"follow-suspended",
 				      "Correct the branch, and run `shoal stack resume`.", false},
+	[PROBLEM_EXPIRY_SUSPENDED] = {"expiry-suspended",
+				      "Deploy it with a new --expires, or with `--expires never`.",
+				      false},
+	[PROBLEM_EXPIRY_OVERDUE] = {"expiry-overdue",
+				    "The leader's log has the cause. To keep the stack, deploy it "
+				    "with `--expires never`.",
+				    false},
 };
 
 bool problem_needs_usage(const char *code)
@@ -234,7 +241,7 @@ void problem_report(const struct problem_sink *sink, const struct problem_draft 
 		    const char *title, ...)
 {
 	const struct object *o = d->object;
-	bool is_stack = o && o->kind == KIND_STACK_FOLLOW;
+	bool is_stack = o && (o->kind == KIND_STACK || o->kind == KIND_STACK_FOLLOW);
 	char text[TITLE_MAX_BYTES];
 	struct problem p = {
 		.id = xasprintf("%s/%s%s%s", codes[d->code].name, o ? o->id : "swarm",

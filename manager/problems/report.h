@@ -71,6 +71,8 @@ enum problem_code {
 	PROBLEM_FOLLOW_FAILING,
 	PROBLEM_FOLLOW_BLOCKED,
 	PROBLEM_FOLLOW_SUSPENDED,
+	PROBLEM_EXPIRY_SUSPENDED,
+	PROBLEM_EXPIRY_OVERDUE,
 	PROBLEM_CODES,
 };
 
@@ -86,7 +88,7 @@ struct problem_sink problem_list_sink(struct problem_list *list);
 struct problem_draft {
 	enum problem_code code;
 	bool critical;
-	const struct object *object; /* a service, node or followed stack; NULL for the swarm */
+	const struct object *object; /* a service, node or stack; NULL for the swarm */
 	const char *key;             /* distinguishes an object's problems of one code */
 	const char *reason, *message, *task;
 	const char *advice; /* replaces that of the reason */

@@ -1,11 +1,13 @@
 /*
- * Visits the nodes, the services and the followed stacks. See scan.h.
+ * Visits the nodes, the services and the stacks. See scan.h.
  */
 #include "manager/problems/scan.h"
 
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/limits/swarm/expiry.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
 #include "manager/access/access.h"
@@ -18,6 +20,7 @@
 #include "manager/problems/tunnel_problems.h"
 #include "manager/problems/volume_problems.h"
 #include "manager/rules/proxy_routes.h"
+#include "manager/rules/stack_expiry.h"
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
 #include "model/problem/reason.h"
@@ -261,6 +264,25 @@ static void scan_service(struct problem_scan *s, const struct service *svc,
 		.store = s->view, .service = svc, .now_ns = s->now_ns, .nodes_lost = s->nodes_lost};
 }
 
+static void scan_stack(struct problem_scan *s, const struct stack_record *record)
+{
+	const struct stack_expiry *x = record->expiry;
+	struct problem_draft d = {.object = &record->o};
+
+	if (!x || !access_sees_named(s->query.token, KIND_STACK, record->o.id, record->o.id))
+		return;
+	if (stack_expiry_is_suspended(s->view, x)) {
+		d.code = PROBLEM_EXPIRY_SUSPENDED;
+		d.message = "The swarm was recovered or restored after its expiry was set.";
+		problem_report(&s->sink, &d, "Stack %s no longer expires", record->o.id);
+	} else if (s->now_ns - stack_expiry_time(x) > LIMIT_EXPIRY_OVERDUE_MS * NS_PER_MS) {
+		d.code = PROBLEM_EXPIRY_OVERDUE;
+		d.message = "Its removal fails, or the leader waits because a clock may be wrong.";
+		problem_report(&s->sink, &d, "Stack %s has expired, but still exists",
+			       record->o.id);
+	}
+}
+
 static void scan_advance(struct problem_scan *s, const struct usage *usage)
 {
 	const void *o = store_walk_next(&s->walk);
@@ -269,11 +291,13 @@ static void scan_advance(struct problem_scan *s, const struct usage *usage)
 		scan_node(s, o, usage);
 	} else if (o && s->kind == KIND_SERVICE) {
 		scan_service(s, o, usage);
+	} else if (o && s->kind == KIND_STACK) {
+		scan_stack(s, o);
 	} else if (o) {
 		if (access_sees(s->query.token, s->view, o))
 			follow_problems(s->view, o, s->now_ns, &s->visits, &s->sink);
-	} else if (s->kind == KIND_SERVICE) {
-		s->kind = KIND_STACK_FOLLOW;
+	} else if (s->kind == KIND_SERVICE || s->kind == KIND_STACK) {
+		s->kind = s->kind == KIND_SERVICE ? KIND_STACK : KIND_STACK_FOLLOW;
 		store_walk_kind(&s->walk, s->view, s->kind);
 	} else if (s->kind == KIND_NODE && !s->query.service) {
 		if (!s->has_proxy_node)

@@ -5,63 +5,17 @@ import subprocess
 
 import pytest
 from clocklib import DAY_S, ClockCluster
-from swarmlib import BIN, IMAGE, Refused
+from expirylib import VOLUMES, command, compose, deploy, expire, on, pending, problems, stacks, start, volumes
+from followlib import NO_PROXY, served
+from swarmlib import IMAGE, Refused
 from tokenlib import LISTEN, Client, shoal, token
 from waiting import assert_stays, wait_for
 
-pytestmark = [pytest.mark.swarm(1, 2, LISTEN, "--tls-swarm"), pytest.mark.slow,
+pytestmark = [pytest.mark.swarm(1, 2, LISTEN, "--tls-swarm", NO_PROXY), pytest.mark.slow,
               pytest.mark.timers("expiry-grace=15s")]
 
 LABEL = "com.docker.stack.namespace"
-VOLUMES = "--expire-volumes"
 ON_WORKERS = {"mode": "global", "placement": {"constraints": ["node.role==worker"]}}
-
-
-def on(node):
-    return {"placement": {"constraints": [f"node.hostname=={node}"]}}
-
-
-def compose(deploy=None, volumes=None, mounts=(), **service):
-    volumes = {"data": {}} if volumes is None else volumes
-    return json.dumps({"volumes": volumes, "services": {"app": {
-        "image": IMAGE, "stop_grace_period": "0s", "volumes": [*(f"{name}:/{name}" for name in volumes), *mounts],
-        "deploy": {"update_config": {"monitor": "1ms"}, **(deploy or on("w1"))}, **service}}})
-
-
-def command(swarm, *argv, text="", status=0, program=BIN / "shoal"):
-    done = subprocess.run([program, "-H", f"unix://{swarm.socket(swarm.alive_manager())}", *argv], input=text,
-                          capture_output=True, text=True, timeout=120, check=False)
-    assert done.returncode == status, done
-    return done.stdout + done.stderr
-
-
-def deploy(swarm, stack, text, *flags, **options):
-    return command(swarm, "stack", "deploy", "--resolve-image=never", "-c", "-", *flags, stack, text=text, **options)
-
-
-def start(swarm, stack, text, tasks=1):
-    deploy(swarm, stack, text, "--expires=3d", VOLUMES)
-    return swarm.wait_running("m1", f"{stack}_app", tasks, 60)
-
-
-def stacks(swarm):
-    return {stack["Name"]: stack.get("Expiry") for stack in swarm.get(swarm.alive_manager(), "/stacks")}
-
-
-def volumes(swarm, node, prefix):
-    return {path.name for path in (swarm.dir / node).glob(f"*/volumes/{prefix}*")}
-
-
-def pending(swarm, stack):
-    return {swarm.node_name(left["NodeID"]) for slot in swarm.get("m1", "/slots") if slot["ServiceName"] == stack
-            for left in slot.get("Leftovers", [])}
-
-
-def expire(swarm, stack, text, *flags, waiting=()):
-    deploy(swarm, stack, text, "--expires=1ms", *flags)
-    wait_for("the stack is removed", lambda: stack not in stacks(swarm), 60)
-    wait_for("the nodes have finished", lambda: pending(swarm, stack) == set(waiting), 90,
-             show=lambda: swarm.get("m1", "/slots"))
 
 
 def removals(swarm, stack):
@@ -108,6 +62,72 @@ def test_a_one_off_job_and_a_pruned_service_do_not_protect_volumes(swarm):
     assert volumes(swarm, "w1", "job_") == {"job_data", "job_next"}
     expire(swarm, "job", text, VOLUMES)
     assert not volumes(swarm, "w1", "job_")
+
+
+def test_only_the_first_flag_and_other_clients_replace_tasks(swarm):
+    def replaces(*flags, **options):
+        def template():
+            return swarm.get("m1", "/services/r_app")["Spec"]["TaskTemplate"]["ContainerSpec"]
+
+        before = template()
+        output = deploy(swarm, "r", text, *flags, **options)
+        wait_for("the task is current", lambda: [t["Spec"]["ContainerSpec"]["Mounts"] for t in swarm.tasks(
+            "m1", "r_app")] == [template()["Mounts"]], 60)
+        return template()["Mounts"] != before["Mounts"] and output
+
+    deploy(swarm, "r", compose(volumes={"old": {}}))
+    swarm.wait_running("m1", "r_app", 1, 60)
+    text = json.dumps({"version": "3.8", **json.loads(compose(volumes={"old": {}, "new": {}}))})
+    assert "are replaced this once" in replaces("--expires=3d", VOLUMES)
+    assert not replaces() and not replaces("--expires=never") and not replaces("--expires=3d", VOLUMES)
+    assert replaces(program="docker") and stacks(swarm)["r"]["Volumes"]
+    assert replaces()
+    expire(swarm, "r", text, VOLUMES)
+    assert volumes(swarm, "w1", "r_") == {"r_old", "r_new"}
+
+
+def test_a_rollback_to_before_the_flag_replaces_no_task(swarm):
+    deploy(swarm, "s", compose({"replicas": 0}))
+    start(swarm, "s", compose())
+    mounts = swarm.get("m1", "/services/s_app")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]
+    command(swarm, "stack", "rollback", "--to=1", "s")
+    assert swarm.get("m1", "/services/s_app")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] == mounts
+    expire(swarm, "s", compose({"replicas": 0}), VOLUMES)
+    assert not volumes(swarm, "w1", "s_")
+
+
+def test_a_commit_keeps_the_expiry_and_the_tasks(swarm, tmp_path):
+    with served(swarm, tmp_path, name="git") as followed:
+        task, = start(swarm, "git", compose())
+        expiry = stacks(swarm)["git"]
+        commit = followed.repository.commit({"compose.yaml": compose()}, "Add the volume")
+        followed.follow("--interval=24h")
+        followed.wait_commit(commit)
+        assert stacks(swarm)["git"] == expiry and [t["ID"] for t in swarm.tasks("m1", "git_app", False)] == [task["ID"]]
+        expire(swarm, "git", compose(), VOLUMES)
+        assert not followed.state() and not volumes(swarm, "w1", "git_")
+
+
+def test_a_token_that_sets_the_label_reaches_no_other_stack(swarm):
+    """The names of the other stack's volumes begin with the token's stack, and a grant lets it mount one."""
+    client = Client(swarm, token(swarm, "shop", "deploy", Stacks=["t"], Grants=["volume=t_x_data"]))
+    client.wait_status("m1", 200)
+    start(swarm, "t_x", compose(volumes={"data": {}, "more": {}}))
+    start(swarm, "t", compose())
+    mount, = swarm.get("m1", "/services/t_app")["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]
+    assert "shoal.expires-with" in mount["VolumeOptions"]["Labels"]
+    for name, state in ("data", "running"), ("more", "rejected"):
+        task = {
+            "ContainerSpec": {"Image": IMAGE, "StopGracePeriod": 0, "Mounts": [{**mount, "Source": f"t_x_{name}"}]},
+            "Placement": {"Constraints": ["node.hostname==w1"]}}
+        made = client.ask("m1", "POST", "/services/create",
+                          {"Name": f"t_{name}", "Labels": {LABEL: "t"}, "TaskTemplate": task})
+        assert made.status == 201, made
+        wait_for(state, lambda: state in [t["Status"]["State"] for t in swarm.tasks("m1", f"t_{name}", False)], 60,
+                 show=lambda: swarm.tasks("m1", f"t_{name}", False))
+    command(swarm, "stack", "rm", "t_x")
+    expire(swarm, "t", compose(), VOLUMES)
+    assert volumes(swarm, "w1", "t_") == {"t_x_data", "t_x_more"}
 
 
 def test_volumes_stay_unless_the_last_expiry_names_them(swarm):
@@ -232,6 +252,7 @@ def test_a_clock_that_jumps_or_a_recovery_removes_nothing(make_cluster):
     deploy(swarm, "wakes", text, "--expires=1ms")
     wait_for("the timer has run", lambda: "wakes" not in stacks(swarm))
     assert_stays("the stack stays", lambda: "h" in stacks(swarm), 1)
+    assert problems(swarm) == {("expiry-overdue", "h")}
     swarm.restart("m1")
     wait_for("the warning", lambda: "and is removed in 15 s" in swarm.log("m1"), 60)
     assert "stack h has expired" not in swarm.log("m1").partition("and is removed in 15 s")[0]
@@ -241,6 +262,7 @@ def test_a_clock_that_jumps_or_a_recovery_removes_nothing(make_cluster):
     shoal(swarm, "m1", "swarm", "recover", "--force")
     wait_for("it is suspended", lambda: stacks(swarm)["i"]["Suspended"], 60, passing=(AssertionError, Refused))
     assert "suspended by a recovery" in command(swarm, "stack", "ls")
+    assert problems(swarm) == {("expiry-suspended", "i")}
     swarm.clocks(2 * DAY_S)
     swarm.restart("m1")
     wait_for("m1 leads", swarm.alive_manager, passing=(AssertionError,))

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import socket
 
 from fakeregistry import MANIFEST, layer_tar
 from followlib import NEVER, compose, served
@@ -29,6 +30,9 @@ services:
 secrets: {key: {file: key, labels: {shoal.rotate: "true"}}}
 configs: {settings: {file: settings}}
 """ % {"image": IMAGE}
+PREVIEW = json.dumps({"volumes": {"data": {}}, "services": {"db": {
+    "image": IMAGE, "init": True, "volumes": ["data:/data"],
+    "deploy": {"placement": {"constraints": ["node.hostname==w1"]}}}}})
 
 
 def wait_deployment(swarm, service, state):
@@ -81,6 +85,35 @@ def follow(swarm):
             shop.shoal("stack", "poll", "--detach", name)
             fetching()
             shop.shoal("stack", "unfollow", name)
+
+
+@step("previews that expire", every=2)
+def expiry(swarm):
+    def deploy(lifetime):
+        swarm.raw(via, "PUT", f"/stacks/{name}?resolve-image=never&expires={lifetime}&expire-volumes",
+                  {"Files": {"compose.yaml": PREVIEW}})
+
+    name, via = swarm.name(), swarm.alternate("expiry", "m1", "m2")
+    deploy("1h")
+    swarm.wait_tasks(f"{name}_db", 1)
+    deploy("1s")
+    eventually("the volume is deleted", lambda: not swarm.get("w1", "/volumes", name=name)["Volumes"])
+
+
+@step("port-forward")
+def port_forward(swarm):
+    via = swarm.alternate("port-forward", "m1", "m2")
+    for service in "site", "app":
+        with socket.socket(socket.AF_UNIX) as client:
+            client.settimeout(WAIT_S)
+            client.connect(str(swarm.socket(via)))
+            client.sendall(f"POST /tasks/{service}/forward?port=80 HTTP/1.1\r\nHost: shoal\r\n"
+                           "Connection: Upgrade\r\nUpgrade: tcp\r\n\r\n".encode())
+            assert client.recv(4096).startswith(b"HTTP/1.1 101")
+            if service == "site":  # The other connection is abandoned.
+                client.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                client.shutdown(socket.SHUT_WR)
+                assert b"HTTP/1." in b"".join(iter(lambda: client.recv(4096), b""))
 
 
 @step("built and deployed without a registry", "transfer between nodes", "garbage collection")
