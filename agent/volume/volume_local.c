@@ -235,12 +235,16 @@ int volume_remove(const char *root, const char *name, struct err *e)
 {
 	auto_free char *dir = xasprintf("%s/%s", root, name);
 	auto_free char *part = part_path(root);
+	auto_close int fd = open(dir, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	int rc;
 
 	if (rename(dir, part) < 0)
 		return dir_remove(AT_FDCWD, dir, e);
 	/* Power loss must not bring the volume back with some of its files missing. */
 	rc = root_sync(root, e);
+	/* The labels go last, because a retry selects the volume by them. */
+	if (rc == 0 && fd >= 0 && volume_data_of(part) == VOLUME_DATA_PLAIN)
+		rc = dir_remove(fd, "_data", e);
 	if (rc == 0)
 		rc = dir_remove(AT_FDCWD, part, e);
 	if (rc < 0)
