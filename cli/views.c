@@ -127,6 +127,7 @@ static const struct field task_view_fields[] = {
 	FIELD_TIME(T, 0, created, "CreatedAt", 0),
 	FIELD_STR(T, 0, name, "Name", 0),
 	FIELD_STR(T, 0, service, "ServiceID", 0),
+	FIELD_STR(T, 0, service_name, "ServiceName", FIELD_OMIT),
 	FIELD_U64(T, 0, slot, "Slot", 0),
 	FIELD_STR(T, 0, node, "NodeID", 0),
 	FIELD_OBJ(T, 0, spec, "Spec", 0, task_spec),

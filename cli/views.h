@@ -92,6 +92,7 @@ struct task_view {
 	int64_t created;
 	char *name;
 	char *service;
+	char *service_name; /* only of a removed task */
 	uint64_t slot;
 	char *node;
 	struct task_spec spec;

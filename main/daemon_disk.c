@@ -1,10 +1,13 @@
 /*
- * Parsing of the daemon's settings for image garbage collection. See daemon_disk.h.
+ * Parsing of the daemon's settings for image garbage collection and the log archive.
+ * See daemon_disk.h.
  */
 #include "main/daemon_disk.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+
+#include "base/parse.h"
 
 /* Raises the default high threshold to 100%, so that tests do not depend on the host's disk. */
 #define FULL_OK_VARIABLE "SHOAL_TEST_DISK_FULL_OK"
@@ -39,12 +42,30 @@ static int thresholds_read(const struct daemon_options *o, struct disk_settings 
 	return 0;
 }
 
+static int archive_read(const struct daemon_options *o, struct archive_settings *s, struct err *e)
+{
+	const char *size = o->log_archive_max_size;
+
+	if (size && size_parse(size, SIZE_DECIMAL, &s->max_bytes) < 0)
+		return err_set(
+			e, -EINVAL,
+			"--log-archive-max-size takes a size such as 500m or 2g, not \"%.64s\"",
+			size);
+	if (o->log_archive_max_logs)
+		s->max_logs = *o->log_archive_max_logs;
+	if (s->max_logs < 0 || s->max_logs > LIMIT_ARCHIVE_LOGS_MAX)
+		return err_set(e, -EINVAL,
+			       "--log-archive-max-logs takes a number from 0 to %d, not %" PRId64,
+			       LIMIT_ARCHIVE_LOGS_MAX, s->max_logs);
+	return age_read("--log-archive-max-age", o->log_archive_max_age, &s->max_age_ns, e);
+}
+
 int daemon_disk_read(const struct daemon_options *o, struct disk_settings *ret, struct err *e)
 {
 	struct disk_settings s = DISK_SETTINGS_DEFAULT;
 	int on = share_setting_read("--image-gc", o->image_gc, e);
 
-	if (on < 0 || thresholds_read(o, &s, e) < 0 ||
+	if (on < 0 || thresholds_read(o, &s, e) < 0 || archive_read(o, &s.archive, e) < 0 ||
 	    age_read("--image-gc-min-age", o->image_gc_min_age, &s.min_age_ns, e) < 0 ||
 	    age_read("--image-gc-max-age", o->image_gc_max_age, &s.max_age_ns, e) < 0)
 		return -EINVAL;

@@ -1,5 +1,5 @@
 /*
- * Parsing of the daemon's settings for image garbage collection.
+ * Parsing of the daemon's settings for image garbage collection and the log archive.
  */
 #pragma once
 

@@ -88,6 +88,15 @@
 	X(STR, image_gc_max_age, "image-gc-max-age", "image-gc-max-age", .arg = "DURATION", \
 	  .by_default = "none", .reloads = true, \
 	  .help = "Time after which an unused image is garbage-collected at any disk usage") \
+	X(STR, log_archive_max_age, "log-archive-max-age", "log-archive-max-age", \
+	  .arg = "DURATION", .by_default = "168h", .reloads = true, \
+	  .help = "Time for which the log of a removed task is kept; 0 keeps none") \
+	X(STR, log_archive_max_size, "log-archive-max-size", "log-archive-max-size", \
+	  .arg = "SIZE", .by_default = "1g", .reloads = true, \
+	  .help = "Disk space for the logs of removed tasks; 0 keeps none") \
+	X(OPT_I64, log_archive_max_logs, "log-archive-max-logs", "log-archive-max-logs", \
+	  .arg = "NUMBER", .by_default = "2000", .reloads = true, \
+	  .help = "Number of logs of removed tasks that are kept, up to 10000; 0 keeps none") \
 	X(BOOL, init, "init", "init", \
 	  .help = "Run an init process in containers that do not specify otherwise") \
 	X(STR, init_path, "init-path", "init-path", .arg = "PROGRAM", \

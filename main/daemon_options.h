@@ -72,6 +72,9 @@ struct daemon_options {
 	char *image_gc;
 	int64_t *image_gc_high, *image_gc_low;
 	char *image_gc_min_age, *image_gc_max_age;
+	/* The logs of removed tasks, likewise. */
+	char *log_archive_max_age, *log_archive_max_size;
+	int64_t *log_archive_max_logs;
 	struct dns_config dns;
 	struct network_config network;
 	struct registry_settings registry;

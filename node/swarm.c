@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_pull.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -577,6 +578,7 @@ void swarm_resume(struct swarm *s)
 	if (rc == -ENOENT) { /* the daemon may have crashed while leaving */
 		swarm_phase_apply(&s->phase, SWARM_ON_NO_STATE);
 		swarm_agent_forget(s);
+		engine_log_archive_drop(s->config.engine, "this node is in no swarm", NULL, NULL);
 		return;
 	}
 	if (swarm_lock_enter(s))

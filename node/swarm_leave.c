@@ -1,7 +1,7 @@
 /*
  * `swarm leave`.
  *
- * Leave stops the node's tasks, gives up its vote and deletes its swarm state.
+ * Leave stops the node's tasks, gives up its vote and deletes its logs and its swarm state.
  *
  * It first waits for a pending demotion. `node demote` returns once the new role is committed. The
  * node then still needs a certificate and restarts its components, and a leave would be refused in
@@ -9,6 +9,7 @@
  */
 #include <string.h>
 
+#include "agent/engine/engine_log_archive.h"
 #include "base/limits/swarm/leave.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -29,7 +30,7 @@ struct leave_wait {
 	void *done_arg;
 };
 
-static void leave_stopped(void *arg)
+static void leave_archive_dropped(void *arg)
 {
 	struct swarm *s = arg;
 	struct err e = ERR_INIT;
@@ -42,6 +43,14 @@ static void leave_stopped(void *arg)
 	log_info("this node has left its swarm");
 	if (swarm_busy_end(s, SWARM_ON_NO_STATE))
 		swarm_complete(s, rc, &e);
+}
+
+static void leave_stopped(void *arg)
+{
+	struct swarm *s = arg;
+
+	engine_log_archive_drop(s->config.engine, "this node is leaving its swarm",
+				leave_archive_dropped, s);
 }
 
 static void leave_vote_removed(void *arg, int status, const struct control_answer *answer,

@@ -7,6 +7,8 @@
 
 #include "agent/container/container_run.h"
 #include "agent/container/exec/exec_live.h"
+#include "agent/container/logs/archive.h"
+#include "agent/container/logs/archive_files.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_view.h"
 #include "agent/container/mounts/container_volumes.h"
@@ -24,6 +26,8 @@ struct removal {
 	struct job job;
 	bool force, volumes;
 	char *id, *dir;
+	char *log_name;      /* in the archive, or NULL if the log is to be deleted */
+	int64_t archived;    /* the result of archive_put() */
 	const char *db_path; /* to be synced first, or NULL; borrowed */
 	struct strs claimed; /* names of the volumes claimed for removal */
 };
@@ -35,9 +39,23 @@ static void removal_free(struct op *op)
 	op->live->forced_removals -= r->force;
 	free(r->id);
 	free(r->dir);
+	free(r->log_name);
 	STRS_EACH (name, &r->claimed)
 		volume_claims_removed(op->live->engine->volumes, name);
 	strs_done(&r->claimed);
+}
+
+/* A log that cannot be archived is deleted, because the removal must free its space. */
+static int removal_remove_dir(struct removal *r, struct err *e)
+{
+	auto_free char *root = r->log_name ? archive_root(r->op.live->engine) : NULL;
+
+	if (root)
+		r->archived = archive_put(root, r->log_name, r->dir);
+	if (r->archived < 0)
+		log_warn("cannot move the log of container %s to %s, so it is deleted: %s", r->id,
+			 root, strerror((int)-r->archived));
+	return r->archived > 0 ? 0 : dir_remove(AT_FDCWD, r->dir, e);
 }
 
 static void removal_remove(struct job *j)
@@ -54,7 +72,7 @@ static void removal_remove(struct job *j)
 		log_warn("removing container %s: %s", r->id, err_text(&err));
 	j->status = snapshot_remove(images, r->id, &j->err);
 	if (j->status == 0)
-		j->status = dir_remove(AT_FDCWD, r->dir, &j->err);
+		j->status = removal_remove_dir(r, &j->err);
 	if (j->status == 0)
 		j->status =
 			container_volumes_remove(r->op.live->engine, r->id, &r->claimed, &j->err);
@@ -65,6 +83,8 @@ static void removal_done(struct job *j)
 	struct removal *r = container_of(j, struct removal, job);
 	struct container_live *l = r->op.live;
 
+	if (r->archived > 0)
+		archive_added(l->engine, r->log_name, r->archived);
 	if (j->status < 0) {
 		container_phase_apply(l->c, PHASE_ON_FAILED);
 		container_save(l);
@@ -102,6 +122,7 @@ static void removal_cleaned(void *arg)
 
 	r->id = xstrdup(l->c->id);
 	r->dir = container_data_dir(engine, l->c->id);
+	r->log_name = archive_accepts(engine) ? archive_name(l->c) : NULL;
 	r->db_path = container_is_durable(l->c) ? db_path(engine->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
 		if (!r->volumes || !container_mount_is_disposable(l->c, m) ||

@@ -12,6 +12,7 @@
 #include "agent/container/container_writers.h"
 #include "agent/container/exec/exec_live.h"
 #include "agent/container/health/container_health.h"
+#include "agent/container/logs/archive.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/mounts/container_images.h"
 #include "agent/container/state/container_compact.h"
@@ -113,6 +114,7 @@ int containers_open(struct engine *engine, struct err *err)
 	engine->containers->leaving.engine = engine;
 	engine->containers->overlays = overlay_holds_new(engine);
 	engine->containers->spares = spares_new(engine);
+	engine->containers->archive = archive_new();
 	rc = db_open(path, &options, &engine->containers->db, err);
 	return rc < 0 ? rc : containers_load_pinned(engine, err);
 }
@@ -295,6 +297,7 @@ void containers_free(struct engine *engine)
 	}
 	volume_gates_free(engine->gates);
 	free(engine->containers->spares);
+	archive_free(engine->containers->archive);
 	overlay_holds_free(engine->containers->overlays);
 	db_close(engine->containers->db);
 	free(engine->containers);

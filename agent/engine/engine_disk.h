@@ -8,6 +8,7 @@
 #pragma once
 
 #include "agent/engine/engine.h"
+#include "agent/engine/engine_log_archive.h"
 #include "base/clock.h"
 #include "base/limits/ids.h"
 
@@ -16,10 +17,14 @@ struct disk_settings {
 	int64_t high, low; /* percent of the bytes or inodes at which collection starts, and ends */
 	int64_t min_age_ns; /* an image that was used more recently is never collected */
 	int64_t max_age_ns; /* an image that was unused for longer is always collected; 0: none */
+	struct archive_settings archive;
 };
-#define DISK_SETTINGS_DEFAULT    \
-	((struct disk_settings){ \
-		.collect = true, .high = 85, .low = 80, .min_age_ns = 120 * NS_PER_SEC})
+#define DISK_SETTINGS_DEFAULT                                   \
+	((struct disk_settings){.collect = true,                \
+				.high = 85,                     \
+				.low = 80,                      \
+				.min_age_ns = 120 * NS_PER_SEC, \
+				.archive = ARCHIVE_SETTINGS_DEFAULT})
 
 /* Replaces the settings, starting with the next measurement. */
 void engine_disk_set(struct engine *engine, const struct disk_settings *settings);
@@ -31,6 +36,8 @@ const char *engine_disk_pressure(const struct engine *engine);
 bool engine_disk_is_unwritable(const struct engine *engine);
 /* Returns whether the disk has almost no free space, or a task's image has just not fitted. */
 bool engine_disk_is_full(const struct engine *engine);
+/* Returns whether it is full in that sense, or its usage calls for garbage collection. */
+bool engine_disk_is_short(const struct engine *engine);
 /* Returns whether the disk has almost no free space at this moment, by a new measurement. */
 bool engine_disk_is_exhausted(const struct engine *engine);
 

@@ -164,6 +164,11 @@ bool engine_disk_is_full(const struct engine *engine)
 	return engine->disk->exhausted;
 }
 
+bool engine_disk_is_short(const struct engine *engine)
+{
+	return engine->disk->full || engine->disk->exhausted;
+}
+
 /* ---- Pressure ---- */
 
 /* Returns the pressure according to this sample alone. */
@@ -227,7 +232,8 @@ static void disk_check(uv_timer_t *timer)
 	if (changed)
 		d->logs_due_ms = 0;
 	disk_logs_update(d);
-	if (d->settings.collect && (d->full || d->settings.max_age_ns))
+	engine_log_archive_poll(d->engine);
+	if ((d->settings.collect && (d->full || d->settings.max_age_ns)) || disk_drops_archive(d))
 		disk_collect(d);
 	d->streak = pressure == d->pressure ? 0 : d->streak + 1;
 	if (d->streak < (d->pressure ? CHECKS_TO_END : CHECKS_TO_BEGIN))
@@ -276,6 +282,7 @@ void engine_disk_watch(struct engine *engine, void (*changed)(void *arg), void *
 void engine_disk_set(struct engine *engine, const struct disk_settings *settings)
 {
 	engine->disk->settings = *settings;
+	engine_log_archive_set(engine, &settings->archive);
 }
 
 struct disk *disk_new(struct engine *engine)

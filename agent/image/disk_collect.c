@@ -1,6 +1,8 @@
 /*
  * Garbage collection of task images and replaced builds.
  *
+ * If space is short, a collection first drops the log archive.
+ *
  * A collection lists the candidates, which are the unused ones of at least the minimum age. It
  * asks a manager which images services name, and removes the others one at a time, least recently
  * used first, for as long as there is a reason. An image without a registry's digest is removed
@@ -258,8 +260,22 @@ static void collection_candidates_listed(struct job *j)
 		collection_end(c);
 }
 
+static void collection_list_candidates(void *arg)
+{
+	collection_job(arg, JOB_POOL, collection_list_run, collection_candidates_listed);
+}
+
+bool disk_drops_archive(const struct disk *d)
+{
+	int64_t bytes;
+
+	return (engine_disk_is_short(d->engine) || d->demand.bytes) &&
+	       engine_log_archive_usage(d->engine, &bytes) != 0;
+}
+
 void disk_collect(struct disk *d)
 {
+	bool drops = disk_drops_archive(d);
 	struct collection *c;
 
 	if (d->collecting)
@@ -270,5 +286,9 @@ void disk_collect(struct disk *d)
 	c->demand = d->demand;
 	d->demand = (struct disk_demand){0};
 	engine_hold(d->engine);
-	collection_job(c, JOB_POOL, collection_list_run, collection_candidates_listed);
+	if (drops)
+		engine_log_archive_drop(d->engine, "the disk is nearly full",
+					collection_list_candidates, c);
+	else
+		collection_list_candidates(c);
 }

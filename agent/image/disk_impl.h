@@ -74,6 +74,8 @@ void disk_logs_update(struct disk *d);
 
 /* ---- disk_collect.c ---- */
 
+/* Returns whether the log archive takes space that is needed, so that a collection drops it. */
+bool disk_drops_archive(const struct disk *d);
 /* Starts a collection for `d->demand`, unless one is running. That one then starts the next. */
 void disk_collect(struct disk *d);
 

@@ -7,6 +7,9 @@
  * not ordered by time. A feed waits for a container that does not exist yet. Each container that a
  * task has kept from a local restart has a feed of its own.
  *
+ * The logs of removed tasks come from the archive. There may be thousands, so each gets a feed only
+ * when the merge reaches the time of its creation, and that feed is used again afterwards.
+ *
  * For each task whose log is incomplete, one DATA_STDERR frame gives the reason as text.
  */
 #include "agent/session/data_logs.h"
@@ -14,6 +17,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_log_gaps.h"
 #include "agent/session/data_access.h"
 #include "agent/session/data_stream.h"
@@ -21,6 +25,10 @@
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
 #include "model/swarm/task.h"
+
+#define ARCHIVED_BATCH                                                            \
+	16 /* archived logs that are opened together, so that their reads overlap \
+	    */
 
 enum feed_state {
 	FEED_WAITING, /* waiting for the task's container */
@@ -32,12 +40,15 @@ enum feed_state {
 struct feed {
 	struct data_call *call;
 	char *task;
-	unsigned kept; /* the number of a kept container, or 0 for the task's current one */
-	int64_t since; /* as in struct data_task */
-	uint64_t skip; /* entries that are still to be skipped */
-	bool tail;     /* send only the last lines */
-	bool final;    /* the task has ended, so no container will appear */
+	unsigned kept;       /* the number of a kept container, or 0 for the task's current one */
+	int64_t since;       /* as in struct data_task */
+	uint64_t skip;       /* entries that are still to be skipped */
+	uint64_t skip_first; /* its initial value */
+	int64_t tail;        /* how many of the last lines to send; negative for all */
+	bool final;          /* the task has ended, so no container will appear */
 	enum feed_state state;
+	int64_t created_ns;            /* of the container that it reads, or 0 */
+	struct archive_origin *origin; /* to be sent with its first entry, or NULL */
 	struct engine_logs *logs;
 	char *details;          /* of the entry that is read next, or NULL */
 	struct data_entry head; /* the next entry to send, if any */
@@ -51,6 +62,10 @@ struct data_call {
 	struct engine *engine;
 	struct feed *feeds;
 	size_t n;
+	size_t named; /* the first feeds, for the request's tasks; the others read the archive */
+	struct archive_listing *listing; /* while it is in progress */
+	struct archived_logs archived;
+	size_t archived_begun;
 	bool open, caught_up, over;
 };
 
@@ -67,6 +82,7 @@ static struct data_call *logs_call_of(struct data_stream *l)
 }
 
 static void call_pump(struct data_call *c);
+static bool archived_begin_next(struct data_call *c);
 
 /* ---- Sending ---- */
 
@@ -96,6 +112,10 @@ static struct feed *feed_next(struct data_call *c)
 		if (f->head.task && (!found || f->head.time < found->head.time))
 			found = f;
 	}
+	if (c->archived_begun < c->archived.n &&
+	    (!found || c->archived.v[c->archived_begun].created_ns <= found->head.time) &&
+	    archived_begin_next(c))
+		return NULL;
 	return found;
 }
 
@@ -104,14 +124,14 @@ static bool all_past(const struct data_call *c, bool ended)
 	for (const struct feed *f = c->feeds; f < c->feeds + c->n; f++)
 		if (f->head.task || f->state == FEED_HISTORY || (ended && f->state != FEED_ENDED))
 			return false;
-	return true;
+	return c->archived_begun == c->archived.n;
 }
 
 static void call_pump(struct data_call *c)
 {
 	struct feed *f;
 
-	if (!c->open || c->over)
+	if (!c->open || c->over || c->listing)
 		return;
 	while (stream_writable(c->base.stream) && (f = feed_next(c)))
 		head_send(f);
@@ -158,7 +178,8 @@ static bool logs_on_entry(void *arg, int stream, int64_t time_ns, const char *p,
 				      .stream = stream == ENGINE_STDERR ? 2 : 1,
 				      .time = time_ns,
 				      .text = {xmemdup(p, n), n},
-				      .details = TAKE_PTR(f->details)};
+				      .details = TAKE_PTR(f->details),
+				      .origin = TAKE_PTR(f->origin)};
 	call_pump(f->call);
 	f->stopped = f->head.task != NULL;
 	return !f->stopped;
@@ -198,23 +219,26 @@ static void logs_on_end(void *arg, const struct err *e)
 	call_pump(f->call);
 }
 
-static void feed_begin(struct feed *f, struct container *c)
+/* Starts reading the container's log, or else the archived one. */
+static void feed_begin(struct feed *f, struct container *c, const struct archived_log *log)
 {
 	static const struct engine_logs_ops ops = {.details = feed_on_details,
 						   .entry = logs_on_entry,
 						   .end = logs_on_end,
 						   .caught_up = on_caught_up};
 	const struct data_request *r = &f->call->base.request;
-	struct engine_logs_options options = {.follow = r->follow && c->started_ns,
+	struct engine_logs_options options = {.follow = r->follow && c && c->started_ns,
 					      .out = r->out,
 					      .err = r->err,
-					      .tail = f->tail ? (int64_t)r->tail : -1,
+					      .tail = f->tail,
 					      .since_ns = f->skip ? 0 : f->since,
 					      .until_ns = r->until};
 	struct err e = ERR_INIT;
 
 	f->state = FEED_HISTORY;
-	f->logs = engine_logs(f->call->engine, c, &options, &ops, f, &e);
+	f->created_ns = c ? c->created_ns : log->created_ns;
+	f->logs = c ? engine_logs(f->call->engine, c, &options, &ops, f, &e)
+		    : engine_logs_archived(f->call->engine, log, &options, &ops, f, &e);
 	if (!f->logs) {
 		feed_report_gap(f, e.code);
 		f->state = FEED_ENDED;
@@ -237,9 +261,87 @@ static void feed_poll(struct feed *f)
 	bool waits = f->call->base.request.follow && !f->final && !f->kept;
 
 	if (c && (c->started_ns || !waits))
-		feed_begin(f, c);
+		feed_begin(f, c, NULL);
 	else if (!waits)
 		f->state = FEED_ENDED;
+}
+
+static void feed_done(struct feed *f)
+{
+	if (f->logs)
+		engine_logs_close(TAKE_PTR(f->logs));
+	f->state = FEED_ENDED;
+	table_done(&data_entry_table, &f->head);
+	table_free(&archive_origin_table, TAKE_PTR(f->origin));
+	free(TAKE_PTR(f->task));
+	free(TAKE_PTR(f->details));
+}
+
+/* ---- The archive ---- */
+
+/* Returns a feed for an archived log, or NULL if LIMIT_ARCHIVE_OPEN are in use. */
+static struct feed *feed_unused(struct data_call *c)
+{
+	for (struct feed *f = c->feeds + c->named; f < c->feeds + c->n; f++)
+		if (f->state == FEED_ENDED && !f->head.task)
+			return f;
+	return c->n < c->named + LIMIT_ARCHIVE_OPEN ? &c->feeds[c->n++] : NULL;
+}
+
+/*
+ * Sets up the feed, with the position of its task if the request names that. Returns false if
+ * another feed opened the log before it was archived.
+ */
+static bool archived_feed_init(struct data_call *c, struct feed *f, const struct archived_log *log)
+{
+	const struct data_request *r = &c->base.request;
+
+	feed_done(f);
+	*f = (struct feed){.call = c,
+			   .task = xstrdup(log->task),
+			   .origin = table_dup(&archive_origin_table, &log->origin),
+			   .since = r->archive->since,
+			   .tail = log->tail,
+			   .state = FEED_ENDED};
+	for (const struct feed *named = c->feeds; named < c->feeds + c->named; named++) {
+		if (strcmp(named->task, log->task) != 0)
+			continue;
+		if (named->created_ns == log->created_ns)
+			return false;
+		f->since = named->since;
+		f->skip = named->skip_first;
+		f->tail = named->tail;
+	}
+	return true;
+}
+
+/* Starts the next few archived logs. Returns false if there is none, or no feed for it. */
+static bool archived_begin_next(struct data_call *c)
+{
+	unsigned begun = 0;
+	struct feed *f;
+
+	while (begun < ARCHIVED_BATCH && c->archived_begun < c->archived.n &&
+	       (f = feed_unused(c))) {
+		const struct archived_log *log = &c->archived.v[c->archived_begun++];
+
+		if (archived_feed_init(c, f, log))
+			feed_begin(f, NULL, log);
+		begun += f->state == FEED_HISTORY;
+	}
+	return begun > 0;
+}
+
+static void archive_listed(void *arg, int status, struct archived_logs *logs)
+{
+	struct data_call *c = arg;
+	const char *why = strerror(-status);
+
+	c->listing = NULL;
+	c->archived = *logs;
+	if (status < 0)
+		(void)stream_send_copy(c->base.stream, DATA_STDERR, why, strlen(why));
+	call_pump(c);
 }
 
 /* ---- Streams ---- */
@@ -253,14 +355,11 @@ static void logs_call_free(struct data_call *c)
 
 static void feeds_stop(struct data_call *c)
 {
-	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++) {
-		if (f->logs)
-			engine_logs_close(TAKE_PTR(f->logs));
-		f->state = FEED_ENDED;
-		table_done(&data_entry_table, &f->head);
-		free(TAKE_PTR(f->task));
-		free(TAKE_PTR(f->details));
-	}
+	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++)
+		feed_done(f);
+	if (c->listing)
+		engine_log_archive_list_cancel(TAKE_PTR(c->listing));
+	archived_logs_done(&c->archived);
 }
 
 static void logs_on_open(struct stream *s, void *data)
@@ -273,6 +372,9 @@ static void logs_on_open(struct stream *s, void *data)
 	c->open = true;
 	for (struct feed *f = c->feeds; f < c->feeds + c->n; f++)
 		feed_poll(f);
+	if (c->base.request.archive)
+		c->listing =
+			engine_log_archive_list(c->engine, &c->base.request, archive_listed, c);
 	call_pump(c);
 }
 
@@ -329,17 +431,22 @@ static void feeds_create(struct data_call *c, const struct data_request *r)
 		for (unsigned kept = 0; kept <= LIMIT_TASK_KEPT; kept++) {
 			if (kept && !logs_container(c->engine, str_or_empty(t->task), kept))
 				continue;
-			*LIST_ADD(&feeds) = (struct feed){.call = c,
-							  .task = xstrdup(str_or_empty(t->task)),
-							  .kept = kept,
-							  .since = t->since,
-							  .skip = t->skip,
-							  .final = t->final,
-							  .tail = !r->all && t->skip == 0};
+			*LIST_ADD(&feeds) =
+				(struct feed){.call = c,
+					      .task = xstrdup(str_or_empty(t->task)),
+					      .kept = kept,
+					      .since = t->since,
+					      .skip = t->skip,
+					      .skip_first = t->skip,
+					      .final = t->final,
+					      .tail = r->all || t->skip ? -1 : (int64_t)r->tail};
 		}
 	}
-	c->feeds = feeds.n ? feeds.v : xcalloc(1, sizeof *c->feeds);
-	c->n = feeds.n;
+	c->feeds = xcalloc(feeds.n + LIMIT_ARCHIVE_OPEN, sizeof *c->feeds);
+	LIST_EACH (f, &feeds)
+		c->feeds[c->n++] = *f;
+	c->named = c->n;
+	free(feeds.v);
 }
 
 void data_logs_request(struct data_logs *d, const struct data_request *r)

@@ -3,6 +3,7 @@
  */
 #include "agent/session/usage_reporter.h"
 
+#include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_usage.h"
 #include "base/clock.h"
 #include "base/limits/monitoring.h"
@@ -23,7 +24,8 @@ static void reporter_on_usage(void *arg, const struct engine_usage *usage)
 		.node = {.age_ms = host->total_ns / host->cpus / NS_PER_MS,
 			 .cpu_ns = host->busy_ns,
 			 .memory = host->memory - MIN_OF(host->memory, host->memory_available)},
-		.host = {.disk = host->disk, .disk_available = host->disk_available}};
+		.host = {.disk = host->disk, .disk_available = host->disk_available},
+		.archive = engine_log_archive_summary(r->engine)};
 
 	r->job = NULL;
 	LIST_EACH (use, &usage->containers) {

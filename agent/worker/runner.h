@@ -81,8 +81,8 @@ struct runner_ops {
 	void (*keep)(void *arg, const char *task, const char *kept, runner_done done,
 		     void *done_arg);
 	/*
-	 * Removes the container with its log and anonymous volumes, killing it first if necessary.
-	 * It is idempotent.
+	 * Removes the container with its anonymous volumes, killing it first if necessary, and
+	 * archives its log. It is idempotent.
 	 */
 	void (*remove)(void *arg, const char *task, runner_done done, void *done_arg);
 	/* Gets the container's current state, synchronously. */

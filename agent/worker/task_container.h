@@ -7,8 +7,6 @@
 #include "model/service/placeholder.h"
 #include "model/swarm/task.h"
 
-#define LABEL_TASK_NAME "com.docker.swarm.task.name"
-
 /* What this node's operator allows tasks to do, regardless of what the managers assign. */
 struct task_permit {
 	bool privileged;

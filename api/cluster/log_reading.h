@@ -1,5 +1,6 @@
 /*
- * A response that streams a merged log. service_logs.c implements it, and proxy_logs.c shares it.
+ * A response that streams a merged log. service_logs.c implements it, and proxy_logs.c and
+ * log_search.c share it.
  */
 #pragma once
 
@@ -7,13 +8,29 @@
 #include "api/container/log_out.h"
 
 struct reading {
+	struct api_req *request;
 	struct manager *manager;
 	const struct access_token *token;
 	struct service_logs *logs;
 	struct log_out out;
-	bool details;
+	bool details, warned;
 };
 
+/* Whose logs a request wants. The strings are borrowed. */
+struct log_source {
+	const char *service, *task; /* as for service_logs() */
+	bool tty;
+};
+
+/*
+ * Finds the service or task in the path. If it may have been removed, it sets that in `options`
+ * instead, and leaves the error for the case that it has no logs in r->err. Returns false after
+ * responding with an error.
+ */
+bool log_source_find(struct api_req *r, struct manager *m, enum object_kind kind,
+		     struct log_source *ret, struct service_logs_options *options);
+/* Responds with that error. `warned` says whether a node could not be asked. */
+void log_source_missing(struct api_req *r, bool warned);
 /* Returns a state that the request owns. */
 struct reading *reading_new(struct api_req *r, struct manager *m, bool tty);
 /* Begins the response. `logs` must be set. */

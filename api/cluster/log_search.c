@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "api/cluster/swarm.h"
+#include "api/cluster/log_reading.h"
 #include "api/error.h"
 #include "base/clock.h"
 #include "base/limits/swarm/activity.h"
@@ -19,6 +19,7 @@
 struct search {
 	struct api_req *request;
 	struct service_logs *logs;
+	bool removed; /* the service or task was not found in the store */
 	struct strs words;
 	int64_t limit, stop_after;
 	struct log_search result;
@@ -99,6 +100,11 @@ static bool search_on_entry(void *arg, const struct service_log_entry *entry)
 	return true;
 }
 
+static void search_on_warning(void *arg, const char *text)
+{
+	strs_add(&((struct search *)arg)->result.warnings, text);
+}
+
 static void search_on_end(void *arg, const char *missing)
 {
 	struct search *s = arg;
@@ -109,6 +115,10 @@ static void search_on_end(void *arg, const char *missing)
 	service_logs_close(TAKE_PTR(s->logs));
 	if (rc < 0) {
 		api_reply_error(r, &r->err);
+		return;
+	}
+	if (s->removed && !s->result.searched && !s->result.gaps.n) {
+		log_source_missing(r, s->result.warnings.n > 0);
 		return;
 	}
 	for (uint64_t i = s->dropped; i < s->result.matches; i++) {
@@ -152,34 +162,33 @@ static int search_read(struct api_req *r, struct search *s, struct service_logs_
 	return 0;
 }
 
-static void search_begin(struct api_req *r, struct manager *m, const char *service,
-			 const char *task)
+static void search_begin(struct api_req *r, struct manager *m, enum object_kind kind)
 {
-	static const struct service_logs_ops ops = {.entry = search_on_entry, .end = search_on_end};
+	static const struct service_logs_ops ops = {
+		.entry = search_on_entry, .end = search_on_end, .warning = search_on_warning};
 	struct service_logs_options options = {
-		.out = true, .err = true, .tail = -1, .token = r->token};
-	struct search *s = xcalloc(1, sizeof *s);
+		.out = true, .err = true, .tail = -1, .token = r->token, .inspects = true};
+	struct log_source source;
+	struct search *s;
 
+	if (!log_source_find(r, m, kind, &source, &options))
+		return;
+	s = xcalloc(1, sizeof *s);
 	s->request = r;
+	s->removed = options.removed;
 	api_req_own(r, s, search_gone, search_free);
 	if (search_read(r, s, &options) == 0)
-		s->logs = service_logs(m, service, task, &options, &ops, s, &r->err);
+		s->logs = service_logs(m, source.service, source.task, &options, &ops, s, &r->err);
 	if (!s->logs)
 		api_reply_error(r, &r->err);
 }
 
 void service_log_search_ready(struct api_req *r, struct manager *m)
 {
-	const struct service *s = api_find(r, m, KIND_SERVICE);
-
-	if (s)
-		search_begin(r, m, s->o.id, NULL);
+	search_begin(r, m, KIND_SERVICE);
 }
 
 void task_log_search_ready(struct api_req *r, struct manager *m)
 {
-	const struct task *t = api_find(r, m, KIND_TASK);
-
-	if (t)
-		search_begin(r, m, NULL, t->o.id);
+	search_begin(r, m, KIND_TASK);
 }

@@ -9,8 +9,10 @@
 
 #include "api/cluster/log_reading.h"
 #include "api/container/containers.h"
+#include "api/error.h"
 #include "base/limits/container.h"
 #include "base/mem.h"
+#include "model/wire/log_search.h"
 
 static void reading_free(void *state)
 {
@@ -23,10 +25,14 @@ static void reading_free(void *state)
 static void reading_gone(struct api_req *r)
 {
 	struct reading *f = api_req_state(r);
+	bool waits = f->logs && !f->out.stream;
 
 	if (f->logs)
 		service_logs_close(TAKE_PTR(f->logs));
-	log_out_abort(&f->out);
+	if (waits)
+		api_reply_fail(r, -ECANCELED, "the client has disconnected");
+	else
+		log_out_abort(&f->out);
 }
 
 /* Returns the sorted attributes. Neither a label nor a node can replace the IDs among them. */
@@ -52,11 +58,32 @@ static char *entry_details(const struct service_log_entry *entry)
 	return buf_take(&ret);
 }
 
+static void reply_begin(struct reading *f)
+{
+	if (!f->out.stream)
+		reading_reply(f->request, f, containers_stream_type(f->request, f->out.raw));
+}
+
+/* Docker's client fails on a line without a task, so only a client that asks gets these. */
+static void logs_on_warning(void *arg, const char *text)
+{
+	struct reading *f = arg;
+	auto_free char *line = xasprintf("warning: %s\n", text);
+
+	f->warned = true;
+	if (!query_bool(f->request->query, "warnings", false))
+		return;
+	containers_frame_add(&f->out.waiting, f->out.raw, ENGINE_STDERR, line, strlen(line));
+	if (f->out.stream)
+		(void)log_out_flush(&f->out);
+}
+
 static bool logs_on_entry(void *arg, const struct service_log_entry *entry)
 {
 	struct reading *f = arg;
 	auto_free char *details = f->details ? entry_details(entry) : NULL;
 
+	reply_begin(f);
 	log_out_entry(&f->out, entry->stream, entry->time_ns, details, entry->text, entry->n);
 	return log_out_flush(&f->out);
 }
@@ -68,10 +95,24 @@ void reading_end(struct reading *f)
 		log_out_end(&f->out);
 }
 
+void log_source_missing(struct api_req *r, bool warned)
+{
+	struct err e = ERR_INIT;
+
+	(void)err_set(&e, -ENOENT, "%s%s", r->err.msg, warned ? LOG_SEARCH_UNSURE : "");
+	api_reply_error(r, &e);
+}
+
 static void logs_on_end(void *arg, const char *missing)
 {
 	struct reading *f = arg;
 
+	if (!f->out.stream && !missing) {
+		service_logs_close(TAKE_PTR(f->logs));
+		log_source_missing(f->request, f->warned);
+		return;
+	}
+	reply_begin(f);
 	if (missing) {
 		auto_free char *why =
 			xasprintf("warning: incomplete log stream. some logs could not "
@@ -99,6 +140,7 @@ struct reading *reading_new(struct api_req *r, struct manager *m, bool tty)
 {
 	struct reading *f = xcalloc(1, sizeof *f);
 
+	f->request = r;
 	f->manager = m;
 	f->token = r->token;
 	log_out_init(&f->out, tty, query_bool(r->query, "timestamps", false));
@@ -123,13 +165,14 @@ static int options_read(struct api_req *r, struct service_logs_options *ret)
 			     "Bad parameters: you must choose at least one stream");
 	if (rc < 0)
 		return rc;
-	*ret = (struct service_logs_options){.follow = query_bool(r->query, "follow", false),
-					     .out = o.out,
-					     .err = o.err,
-					     .tail = o.tail,
-					     .since_ns = o.since_ns,
-					     .until_ns = o.until_ns,
-					     .token = r->token};
+	ret->follow = !ret->removed && query_bool(r->query, "follow", false);
+	ret->out = o.out;
+	ret->err = o.err;
+	ret->tail = o.tail;
+	ret->since_ns = o.since_ns;
+	ret->until_ns = o.until_ns;
+	ret->token = r->token;
+	ret->inspects = query_bool(r->query, "details", false);
 	return 0;
 }
 
@@ -138,42 +181,62 @@ static bool is_tty(const struct task_spec *t)
 	return t && t->container && t->container->tty;
 }
 
-static void logs_begin(struct api_req *r, struct manager *m, const char *service, const char *task,
-		       bool tty)
+bool log_source_find(struct api_req *r, struct manager *m, enum object_kind kind,
+		     struct log_source *ret, struct service_logs_options *options)
 {
-	static const struct service_logs_ops ops = {.entry = logs_on_entry, .end = logs_on_end};
-	struct service_logs_options options;
+	const struct object *o;
+	int rc = api_resolve(r, m, kind, r->vars[0], &o);
+
+	*ret = (struct log_source){0};
+	if (rc == 0 && kind == KIND_SERVICE) {
+		*ret = (struct log_source){.service = o->id,
+					   .tty = is_tty(&((const struct service *)o)->spec.task)};
+	} else if (rc == 0) {
+		const struct task *t = (const struct task *)o;
+		const struct template *tpl =
+			store_template(manager_store(m), t->service, t->template_version);
+
+		*ret = (struct log_source){.task = o->id, .tty = tpl && is_tty(&tpl->spec)};
+	} else if (rc == -ENOENT &&
+		   (query_bool(r->query, "removed", false) ||
+		    (kind == KIND_TASK && manager_known_task(m, r->vars[0], r->token)))) {
+		options->removed = r->vars[0];
+		options->removed_service = kind == KIND_SERVICE;
+	} else {
+		api_reply_error(r, &r->err);
+		return false;
+	}
+	return true;
+}
+
+static void logs_begin(struct api_req *r, struct manager *m, enum object_kind kind)
+{
+	static const struct service_logs_ops ops = {
+		.entry = logs_on_entry, .end = logs_on_end, .warning = logs_on_warning};
+	struct service_logs_options options = {0};
+	struct log_source source;
 	struct reading *f;
 
+	if (!log_source_find(r, m, kind, &source, &options))
+		return;
 	if (options_read(r, &options) < 0) {
 		api_reply_error(r, &r->err);
 		return;
 	}
-	f = reading_new(r, m, tty);
-	f->logs = service_logs(m, service, task, &options, &ops, f, &r->err);
-	if (!f->logs) {
+	f = reading_new(r, m, source.tty);
+	f->logs = service_logs(m, source.service, source.task, &options, &ops, f, &r->err);
+	if (!f->logs)
 		api_reply_error(r, &r->err);
-		return;
-	}
-	reading_reply(r, f, containers_stream_type(r, tty));
+	else if (!options.removed) /* whether that exists is known only from its first line */
+		reply_begin(f);
 }
 
 void service_logs_ready(struct api_req *r, struct manager *m)
 {
-	const struct service *s = api_find(r, m, KIND_SERVICE);
-
-	if (s)
-		logs_begin(r, m, s->o.id, NULL, is_tty(&s->spec.task));
+	logs_begin(r, m, KIND_SERVICE);
 }
 
 void task_logs_ready(struct api_req *r, struct manager *m)
 {
-	const struct store *store = manager_store(m);
-	const struct template *tpl;
-	const struct task *t = api_find(r, m, KIND_TASK);
-
-	if (!t)
-		return;
-	tpl = store_template(store, t->service, t->template_version);
-	logs_begin(r, m, NULL, t->o.id, tpl && is_tty(&tpl->spec));
+	logs_begin(r, m, KIND_TASK);
 }

@@ -17,6 +17,7 @@
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 #include "model/wire/frontend.h"
+#include "model/wire/log_archive.h"
 
 /* Networks within a task use swarmkit's format, in which drivers are objects. All is borrowed. */
 struct ipam_view {
@@ -90,7 +91,8 @@ static TABLE_DEFINE(attachment_view, attachment_view_fields);
 /* A task in a response. All members but `spec` are borrowed from the store. */
 struct task_view {
 	struct task t;
-	char *spec; /* JSON */
+	char *spec;         /* JSON */
+	char *service_name; /* only of a removed task */
 	char *no_traffic;
 	bool canary;
 	char *image_id, *image_digest;
@@ -107,6 +109,7 @@ static const struct field task_view_fields[] = {
 	FIELD_STRMAP(T, 0, labels, "Labels", 0),
 	FIELD_RAW(T, 0, spec, "Spec", 0),
 	FIELD_STR(T, 0, t.service, "ServiceID", FIELD_OMIT),
+	FIELD_STR(T, 0, service_name, "ServiceName", FIELD_OMIT),
 	FIELD_U64(T, 0, t.slot, "Slot", FIELD_OMIT),
 	FIELD_STR(T, 0, t.node, "NodeID", FIELD_OMIT),
 	FIELD_OBJ(T, 0, t.status, "Status", 0, task_status),
@@ -229,15 +232,36 @@ static void task_write_cached(struct json_cache *c, const struct store *store, c
 	json_cache_put(c, &t->o, stamp, ret, start);
 }
 
+/* Docker's client needs the slot of each task in a log, and a ContainerSpec. */
+static void known_task_write(const struct known_task *known, struct buf *ret)
+{
+	struct task_view view = {.t = {.service = known->origin.service,
+				       .slot = known->origin.slot,
+				       .node = known->node,
+				       .status.state = TASK_REMOVE,
+				       .desired = TASK_REMOVE},
+				 .service_name = known->origin.service_name,
+				 .spec = (char *)"{\"ContainerSpec\":{}}"};
+
+	view.t.o.id = known->id;
+	(void)json_write(&task_view_table, &view, ret);
+}
+
 static void tasks_inspect_ready(struct api_req *r, struct manager *m)
 {
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	const struct task *t = api_find(r, m, KIND_TASK);
+	const struct store *store = manager_store(m);
+	const struct known_task *known =
+		store_task(store, r->vars[0]) ? NULL : manager_known_task(m, r->vars[0], r->token);
+	const struct task *t = known ? NULL : api_find(r, m, KIND_TASK);
 
-	if (!t)
+	if (known)
+		known_task_write(known, &json);
+	else if (t)
+		api_task_write(store, t, store_template(store, t->service, t->template_version),
+			       &json);
+	else
 		return;
-	api_task_write(manager_store(m), t,
-		       store_template(manager_store(m), t->service, t->template_version), &json);
 	api_reply_json(r, 200, &json);
 }
 

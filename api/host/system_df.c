@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_build.h"
+#include "agent/engine/engine_log_archive.h"
 #include "api/container/containers.h"
 #include "api/error.h"
 #include "api/images.h"
@@ -184,6 +185,17 @@ static bool df_section_open(struct df *d, struct buf *out)
 	return d->verbose;
 }
 
+/* Ends the response. The logs of removed tasks are listed only if there are any. */
+static void df_close(const struct df *d, struct buf *out)
+{
+	int64_t bytes, logs = engine_log_archive_usage(d->engine, &bytes);
+
+	if (logs > 0 && d->wanted[DF_CONTAINERS])
+		(void)buf_addf(out, ",\"ArchivedLogs\":%" PRId64 ",\"ArchivedLogsSize\":%" PRId64,
+			       logs, bytes);
+	(void)buf_adds(out, "}\n");
+}
+
 static int df_more(void *data, struct buf *out)
 {
 	struct df *d = data;
@@ -203,7 +215,7 @@ static int df_more(void *data, struct buf *out)
 		d->summary = !d->summary;
 	}
 	if (d->part == DF_PARTS)
-		(void)buf_adds(out, "}\n");
+		df_close(d, out);
 	return buf_status(out) < 0 ? -EMSGSIZE : 1;
 }
 

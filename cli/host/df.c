@@ -66,6 +66,8 @@ static TABLE_DEFINE(df_cache, df_cache_fields);
 
 struct df_view {
 	int64_t layers_size;
+	uint64_t archived_logs;
+	int64_t archived_logs_size;
 	LIST_OF(struct image_view) images;
 	LIST_OF(struct container_view) containers;
 	LIST_OF(struct df_volume) volumes;
@@ -78,6 +80,8 @@ static const struct field df_view_fields[] = {
 	FIELD_LIST(T, 0, containers, "Containers", 0, container_view),
 	FIELD_LIST(T, 0, volumes, "Volumes", 0, df_volume),
 	FIELD_LIST(T, 0, cache, "BuildCache", 0, df_cache),
+	FIELD_U64(T, 0, archived_logs, "ArchivedLogs", 0),
+	FIELD_I64(T, 0, archived_logs_size, "ArchivedLogsSize", 0),
 };
 #undef T
 static TABLE_DEFINE(df_view, df_view_fields);
@@ -147,7 +151,8 @@ static bool container_is_active(const struct container_view *c)
 
 static struct df_sum logs_sum(const struct df_view *v)
 {
-	struct df_sum s = {.type = "Container Logs"};
+	struct df_sum s = {
+		.type = "Container Logs", .total = v->archived_logs, .size = v->archived_logs_size};
 
 	LIST_EACH (c, &v->containers) {
 		s.total += c->size_log > 0;

@@ -30,8 +30,17 @@ struct task_sink {
 	struct demux demux;  /* used for --raw */
 	struct buf frame;
 	bool raw, times;
+	bool removed; /* the swarm has no such service or task, but nodes may have its logs */
 	struct err e;
 };
+
+/* Returns the name of the task's service, which may have been removed. The caller frees it. */
+static char *task_service_name(struct task_sink *s, const struct task_view *t)
+{
+	if (t->service_name && !s->names.off)
+		return text_plain(t->service_name, "");
+	return xstrdup(names_service(&s->names, t->service));
+}
 
 /* Returns a task's prefix, such as "web.1.ID@host". Each task is looked up only once. */
 static const char *task_label(struct task_sink *s, const char *id, const char *node)
@@ -40,16 +49,18 @@ static const char *task_label(struct task_sink *s, const char *id, const char *n
 	struct task_view t = {0};
 	bool whole = flag_true(s->f, "no-trunc");
 	auto_free char *shown = id_short(id, whole);
-	auto_free char *label = NULL;
+	auto_free char *label = NULL, *service = NULL;
 
 	if (strmap_get(&s->tasks, id))
 		return strmap_get(&s->tasks, id);
 	path_add(&path, "/tasks/%", id);
-	if (call_get(&s->side, buf_text(&path), &task_view_table, &t, NULL) < 0)
+	if (call_get(&s->side, buf_text(&path), &task_view_table, &t, NULL) == 0)
+		service = task_service_name(s, &t);
+	if (!service)
 		label = xasprintf("%s@%s", shown, names_node(&s->names, node));
 	else
-		label = xasprintf("%s.%" PRIu64 "%s%s@%s", names_service(&s->names, t.service),
-				  t.slot, flag_true(s->f, "no-task-ids") ? "" : ".",
+		label = xasprintf("%s.%" PRIu64 "%s%s@%s", service, t.slot,
+				  flag_true(s->f, "no-task-ids") ? "" : ".",
 				  flag_true(s->f, "no-task-ids") ? "" : shown,
 				  names_node(&s->names, node));
 	table_done(&task_view_table, &t);
@@ -91,6 +102,11 @@ static int entry_print(struct task_sink *s, int stream, char *text, size_t n)
 	if (stream == SYSTEM_FRAME)
 		return err_set(&s->e, -EREMOTEIO, "Error from daemon in stream: %.*s",
 			       (int)MIN_OF(n, (size_t)512), text);
+	if (stream == 2 && strncmp(text, "warning: ", strlen("warning: ")) == 0) {
+		own = text_plain_lines(text);
+		(void)fputs(own, out);
+		return 0;
+	}
 	if (s->times)
 		details = strchr(text, ' ') ? strchr(text, ' ') + 1 : text;
 	rest = strchr(details, ' ');
@@ -169,6 +185,11 @@ static int search_print(struct task_sink *s, const struct log_search *found, str
 	if (found->lines.n < found->matches)
 		(void)fprintf(notes, "; showing the last %zu", found->lines.n);
 	(void)fputs(".\n", notes);
+	STRS_EACH (warning, &found->warnings) {
+		auto_free char *message = text_plain(warning, "");
+
+		(void)fprintf(notes, "warning: %s\n", message);
+	}
 	LIST_EACH (gap, &found->gaps) {
 		auto_free char *message = text_plain(str_or_empty(gap->message), "");
 
@@ -188,10 +209,12 @@ static int search_run(struct task_sink *s, const char *kind, const char *id, str
 			       "--search cannot be combined with --follow or --details");
 	path_add(&path, "/%/%/logs/search", kind, id);
 	path_query(&path, "q", flag_text(s->f, "search"));
+	if (s->removed)
+		path_query(&path, "removed", "1");
 	rc = logs_query(&path, s->f, e);
 	if (rc == 0)
 		rc = call_get(s->c, buf_text(&path), &log_search_table, &found, e);
-	if (rc == -ENOENT)
+	if (rc == -ENOENT && !s->removed)
 		rc = err_set(e, -ENOSYS,
 			     "cannot search the logs of %s: it was removed, or the daemon is not "
 			     "Shoal 0.3.0 or later",
@@ -210,7 +233,9 @@ static int logs_stream(struct task_sink *s, const char *kind, const char *id, st
 		return err_set(
 			e, -EINVAL,
 			"the tasks use a terminal, so their logs can only be shown with --raw");
-	path_add(&path, "/%/%/logs?stdout=1&stderr=1", kind, id);
+	path_add(&path, "/%/%/logs?stdout=1&stderr=1&warnings=1", kind, id);
+	if (s->removed)
+		path_query(&path, "removed", "1");
 	if (!s->raw || flag_true(s->f, "details"))
 		path_query(&path, "details", "1");
 	if (logs_query(&path, s->f, e) < 0)
@@ -218,6 +243,7 @@ static int logs_stream(struct task_sink *s, const char *kind, const char *id, st
 	return call_stream(s->c, buf_text(&path), logs_take, s, e);
 }
 
+/* `id` is NULL for a service or task that was not found. */
 static int logs_run(struct cli *c, const struct flags *f, const char *kind, const char *id,
 		    bool tty, struct err *e)
 {
@@ -228,9 +254,12 @@ static int logs_run(struct cli *c, const struct flags *f, const char *kind, cons
 			      .demux = {.out = c->out, .err = c->err, .raw = tty},
 			      .raw = tty || flag_true(f, "raw"),
 			      .times = flag_true(f, "timestamps"),
+			      .removed = !id,
 			      .e = ERR_INIT};
 	int rc;
 
+	if (!id)
+		id = f->args[0];
 	s.names.c = &s.side;
 	s.frame = BUF_INIT(4u << 20);
 	rc = flag_is_set(f, "search") ? search_run(&s, kind, id, e) : logs_stream(&s, kind, id, e);
@@ -251,8 +280,11 @@ static bool has_tty(const struct task_spec *t)
 	return t->container && t->container->tty;
 }
 
-/* Prints a task's logs. Returns -ENOENT if there is no such task. */
-static int task_run(struct cli *c, const struct flags *f, struct err *e)
+/*
+ * Prints a task's logs, or else those of a removed object of the kind `removed`. Returns -ENOENT if
+ * there are none.
+ */
+static int task_run(struct cli *c, const struct flags *f, const char *removed, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	struct task_view t = {0};
@@ -262,6 +294,10 @@ static int task_run(struct cli *c, const struct flags *f, struct err *e)
 	rc = call_get(c, buf_text(&path), &task_view_table, &t, e);
 	if (rc == 0)
 		rc = logs_run(c, f, "tasks", t.id, has_tty(&t.spec), e);
+	else if (rc == -ENOENT) {
+		*e = ERR_INIT;
+		rc = logs_run(c, f, removed, NULL, false, e);
+	}
 	table_done(&task_view_table, &t);
 	return rc;
 }
@@ -270,7 +306,7 @@ int cli_task_logs(struct cli *c, const struct flags *f)
 {
 	struct err e = ERR_INIT;
 
-	return task_run(c, f, &e) < 0 ? cli_fail(c, &e) : 0;
+	return task_run(c, f, "tasks", &e) < 0 ? cli_fail(c, &e) : 0;
 }
 
 /* As in docker, the argument may be a service or a task. */
@@ -286,9 +322,10 @@ int cli_service_logs(struct cli *c, const struct flags *f)
 	if (rc == 0)
 		rc = logs_run(c, f, "services", s.o.id, has_tty(&s.spec.task), &e);
 	else if (rc == -ENOENT) {
-		rc = task_run(c, f, &e);
+		rc = task_run(c, f, "services", &e);
 		if (rc == -ENOENT)
-			(void)err_set(&e, -ENOENT, "no such task or service: %s", f->args[0]);
+			(void)err_set(&e, -ENOENT, "no such task or service: %s%s", f->args[0],
+				      strstr(e.msg, LOG_SEARCH_UNSURE) ? LOG_SEARCH_UNSURE : "");
 	}
 	table_done(&service_table, &s);
 	return rc < 0 ? cli_fail(c, &e) : 0;

@@ -148,6 +148,8 @@ paths:
         - $ref: "#/components/parameters/LogsTail"
         - $ref: "#/components/parameters/LogsTimestamps"
         - $ref: "#/components/parameters/LogsDetails"
+        - $ref: "#/components/parameters/LogsRemoved"
+        - $ref: "#/components/parameters/LogsWarnings"
       responses:
         "200": {$ref: "#/components/responses/Logs"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -178,6 +180,9 @@ paths:
     get:
       operationId: TaskInspect
       summary: Show a task
+      description: >-
+        For an hour after a manager has sent a task's lines with `details`, or searched them, it also shows the task once
+        that is removed, in the state `remove` and with only its IDs, `Slot` and `ServiceName`.
       parameters:
         - $ref: "#/components/parameters/Task"
       responses:
@@ -202,6 +207,8 @@ paths:
         - $ref: "#/components/parameters/LogsTail"
         - $ref: "#/components/parameters/LogsTimestamps"
         - $ref: "#/components/parameters/LogsDetails"
+        - $ref: "#/components/parameters/LogsRemoved"
+        - $ref: "#/components/parameters/LogsWarnings"
       responses:
         "200": {$ref: "#/components/responses/Logs"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -981,6 +988,7 @@ paths:
         - $ref: "#/components/parameters/SearchTail"
         - $ref: "#/components/parameters/SearchStop"
         - $ref: "#/components/parameters/SearchTimeout"
+        - $ref: "#/components/parameters/LogsRemoved"
       responses:
         "200":
           description: The result, even if it is incomplete.
@@ -1003,6 +1011,7 @@ paths:
         - $ref: "#/components/parameters/SearchTail"
         - $ref: "#/components/parameters/SearchStop"
         - $ref: "#/components/parameters/SearchTimeout"
+        - $ref: "#/components/parameters/LogsRemoved"
       responses:
         "200":
           description: The result, even if it is incomplete.
@@ -2078,9 +2087,23 @@ components:
     LogsStderr: {name: stderr, in: query, schema: {type: boolean}}
     LogsFollow: {name: follow, in: query, description: Keeps sending new lines., schema: {type: boolean}}
     LogsSince: {name: since, in: query, description: The start in Unix seconds., schema: {type: integer, format: int64}}
-    LogsTail: {name: tail, in: query, description: The number of last lines of each task., schema: {type: string, default: all}}
+    LogsTail: {name: tail, in: query, description: The number of last lines of each task. The removed tasks of a slot on one node count as one., schema: {type: string, default: all}}
     LogsTimestamps: {name: timestamps, in: query, description: Starts each line with its time., schema: {type: boolean}}
     LogsDetails: {name: details, in: query, description: Adds the IDs of the task and its node., schema: {type: boolean}}
+    LogsRemoved:
+      name: removed
+      in: query
+      description: >-
+        If there is no such service or task, reads the logs that the nodes have kept of it, without following. `id` may
+        then have 12 or more characters of its ID, or be a service's name. The status is 404 if no line matches.
+      schema: {type: boolean}
+    LogsWarnings:
+      name: warnings
+      in: query
+      description: >-
+        Adds a line to standard error for each unavailable node that may have logs of removed tasks. It starts with
+        `warning:`, and has neither a time nor details.
+      schema: {type: boolean}
     SearchWords:
       name: q
       in: query
@@ -2976,6 +2999,10 @@ components:
               Tasks: {type: integer}
               Reason: {type: string, enum: [unreachable, timeout, unreadable, no-log]}
               Message: {type: string}
+        Warnings:
+          type: array
+          description: Names each unavailable node of which it is unknown whether it has logs of removed tasks.
+          items: {type: string}
 
     TraceHop:
       type: object

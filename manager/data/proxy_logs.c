@@ -13,20 +13,6 @@
 #include "manager/rules/proxy_routes.h"
 #include "model/swarm/proxy_front.h"
 
-static void services_list(const struct service_logs *l, struct strs *ret)
-{
-	const struct store *s = manager_store(l->manager);
-	const struct object *o;
-	struct store_walk w;
-
-	if (l->service)
-		strs_add(ret, l->service);
-	else if (access_is_scoped(l->options.token))
-		for (store_walk_kind(&w, s, KIND_SERVICE); (o = store_walk_next(&w));)
-			if (access_sees(l->options.token, s, o))
-				strs_add(ret, o->id);
-}
-
 /* Requests each part again with the current selection. It resumes at its position. */
 static void services_update(struct service_logs *l)
 {
@@ -35,7 +21,7 @@ static void services_update(struct service_logs *l)
 			continue;
 		p->pending.request.follow = l->options.follow;
 		strs_done(&p->pending.request.access->services);
-		services_list(l, &p->pending.request.access->services);
+		logs_services_list(l, &p->pending.request.access->services);
 		if (p->stream)
 			stream_close(p->stream, 0, NULL);
 		else
@@ -80,7 +66,7 @@ static void node_add(struct service_logs *l, const struct node *n, bool late)
 	r->access = xcalloc(1, sizeof *r->access);
 	r->access->since = l->options.since_ns;
 	r->access->limited = l->service || access_is_scoped(l->options.token);
-	services_list(l, &r->access->services);
+	logs_services_list(l, &r->access->services);
 	logs_part_request(p);
 }
 

@@ -22,6 +22,7 @@
 #include "manager/store/history.h"
 #include "model/swarm/service.h"
 #include "model/value/log_driver.h"
+#include "model/wire/log_archive.h"
 #include "model/wire/log_search.h"
 
 #define CHECK_MS 250 /* how often unconnected parts are checked */
@@ -117,6 +118,11 @@ static bool logs_is_over(const struct service_logs *l)
 	return true;
 }
 
+static bool is_optional(const struct part *p)
+{
+	return p->unsure && !p->pending.request.tasks.n;
+}
+
 static char *missing_text(const struct service_logs *l)
 {
 	struct buf text = BUF_INIT(MISSING_MAX);
@@ -126,14 +132,14 @@ static char *missing_text(const struct service_logs *l)
 	for (const struct part *p = l->parts; p; p = p->next) {
 		const char *sign = " (tasks ";
 
-		if (!p->missing || p->ended || l->on_missing)
+		if (!p->missing || p->ended || is_optional(p) || p->pending.request.access)
 			continue;
 		buf_addf(&text, "%snode %s is not available", text.len ? ", " : "", p->node);
 		LIST_EACH (t, &p->pending.request.tasks) {
 			buf_addf(&text, "%s%s", sign, t->task);
 			sign = ", ";
 		}
-		buf_adds(&text, ")");
+		buf_adds(&text, p->pending.request.tasks.n ? ")" : " (removed tasks)");
 	}
 	if (!text.len) {
 		buf_done(&text);
@@ -153,18 +159,17 @@ static void logs_pump(struct service_logs *l)
 	}
 	while (!l->paused && !l->stopped && (p = logs_part_next(l))) {
 		const struct data_entry *d = &p->first->entry;
-		const struct task *t =
-			d->task ? store_task(manager_store(l->manager), d->task) : NULL;
-		const struct service_log_entry entry = {.node = p->node,
-							.service = l->service        ? l->service
-								   : t && t->service ? t->service
-										     : "",
-							.task = d->task,
-							.details = d->details,
-							.stream = (int)d->stream,
-							.time_ns = d->time,
-							.text = (const char *)d->text.p,
-							.n = d->text.n};
+		const char *service =
+			d->task && l->options.inspects ? removed_task_remember(p, d) : NULL;
+		const struct service_log_entry entry = {
+			.node = p->node,
+			.service = l->service ? l->service : str_or_empty(service),
+			.task = d->task,
+			.details = d->details,
+			.stream = (int)d->stream,
+			.time_ns = d->time,
+			.text = (const char *)d->text.p,
+			.n = d->text.n};
 
 		l->paused = !l->ops->entry(l->arg, &entry);
 		logs_queue_pop(p);
@@ -199,21 +204,33 @@ void service_logs_resume(struct service_logs *l)
 
 /* A part's stream */
 
+/* It searches backwards, because entries tend to belong to the task that was discovered last. */
+struct data_task *logs_part_task(const struct part *p, const char *task)
+{
+	for (size_t i = p->pending.request.tasks.n; i-- > 0;)
+		if (strcmp(p->pending.request.tasks.v[i].task, task) == 0)
+			return &p->pending.request.tasks.v[i];
+	return NULL;
+}
+
+/* Returns false if the entry is not one that the part should deliver. */
 static bool position_note(struct part *p, const struct data_entry *d)
 {
+	struct data_task *t;
+
 	if (p->pending.request.access) {
 		if (d->position)
 			p->pending.request.access->position = d->position;
 		return true;
 	}
-	LIST_EACH (t, &p->pending.request.tasks) {
-		if (strcmp(t->task, str_or_empty(d->task)) != 0)
-			continue;
-		t->skip = t->since == d->time ? t->skip + 1 : 1;
-		t->since = d->time;
-		return true;
-	}
-	return false;
+	t = logs_part_task(p, str_or_empty(d->task));
+	if (!t)
+		t = removed_task_add(p, d);
+	if (!t)
+		return false;
+	t->skip = t->since == d->time ? t->skip + 1 : 1;
+	t->since = d->time;
+	return true;
 }
 
 void logs_queue_push(struct part *p, const struct data_entry *entry)
@@ -230,10 +247,12 @@ static void logs_entry_read(struct part *p, const struct frame_view *f)
 {
 	struct data_entry entry = {0};
 
-	if (tlv_read(&data_entry_table, f->payload, f->len, &entry, NULL) < 0 ||
-	    !position_note(p, &entry)) {
-		table_done(&data_entry_table, &entry);
+	if (tlv_read(&data_entry_table, f->payload, f->len, &entry, NULL) < 0) {
 		stream_close(p->stream, -EPROTO, "malformed message");
+		return;
+	}
+	if (!position_note(p, &entry)) {
+		table_done(&data_entry_table, &entry);
 		return;
 	}
 	logs_queue_push(p, &entry);
@@ -253,6 +272,8 @@ static void part_recv(struct stream *s, const struct frame_view *f, void *data)
 		break;
 	case DATA_CAUGHT_UP:
 		p->caught_up = true;
+		if (p->pending.request.archive) /* later tasks get parts of their own */
+			p->pending.request.archive->discover = false;
 		break;
 	case DATA_STDERR:
 		p->unreadable++;
@@ -314,12 +335,34 @@ static void part_free(struct part *p)
 
 /* Selecting tasks */
 
+void logs_services_list(const struct service_logs *l, struct strs *ret)
+{
+	const struct store *s = manager_store(l->manager);
+	const struct object *o;
+	struct store_walk w;
+
+	if (l->service)
+		strs_add(ret, l->service);
+	else if (access_is_scoped(l->options.token))
+		for (store_walk_kind(&w, s, KIND_SERVICE); (o = store_walk_next(&w));)
+			if (access_sees(l->options.token, s, o))
+				strs_add(ret, o->id);
+}
+
+struct part *logs_part_of(const struct service_logs *l, const char *node)
+{
+	struct part *p = l->parts;
+
+	while (p && strcmp(p->node, node) != 0)
+		p = p->next;
+	return p;
+}
+
 static bool is_read(const struct service_logs *l, const char *task)
 {
 	for (const struct part *p = l->parts; p; p = p->next)
-		LIST_EACH (t, &p->pending.request.tasks)
-			if (strcmp(t->task, task) == 0)
-				return true;
+		if (logs_part_task(p, task))
+			return true;
 	return false;
 }
 
@@ -348,6 +391,8 @@ static void logs_part_add(struct service_logs *l, struct part *p, const struct t
 {
 	struct data_task *t = LIST_ADD(&p->pending.request.tasks);
 
+	if (!p->pending.request.archive) /* the node may have removed the task by then */
+		p->pending.request.archive = xcalloc(1, sizeof(struct archive_query));
 	t->task = xstrdup(task->o.id);
 	t->since = l->options.since_ns;
 	t->final = task_state_final(task->status.state);
@@ -391,12 +436,11 @@ static void tasks_begin(struct service_logs *l)
 	}
 	store_walk_service_tasks(&w, store, l->service);
 	while ((t = store_walk_next(&w))) {
-		struct part *p = l->parts;
+		struct part *p;
 
 		if (!logs_has_node(t))
 			continue;
-		while (p && strcmp(p->node, t->node) != 0)
-			p = p->next;
+		p = logs_part_of(l, t->node);
 		logs_part_add(l, p ? p : logs_part_new(l, t->node), t);
 	}
 }
@@ -441,7 +485,7 @@ static bool logs_is_denied(const struct service_logs *l)
 	const struct store *store = manager_store(l->manager);
 	const struct object *o;
 
-	if (!access_is_scoped(l->options.token))
+	if (!access_is_scoped(l->options.token) || l->options.removed)
 		return false;
 	o = l->service ? store_get(store, KIND_SERVICE, l->service)
 		       : store_get(store, KIND_TASK, l->task);
@@ -476,7 +520,15 @@ static void logs_on_applied(void *arg, uint64_t version, bool swapped)
 		task_later(l, t);
 }
 
-/* Frees the parts that have been fully delivered and whose tasks have been deleted. */
+static bool is_discovering(const struct part *p)
+{
+	return !p->ended && p->pending.request.archive && p->pending.request.archive->discover;
+}
+
+/*
+ * Frees the parts that have been fully delivered and whose tasks have been deleted, unless their
+ * node could still discover those tasks in its archive.
+ */
 static void parts_prune(struct service_logs *l)
 {
 	struct part **at = &l->parts, *p;
@@ -486,12 +538,12 @@ static void parts_prune(struct service_logs *l)
 
 		LIST_EACH (t, &p->pending.request.tasks)
 			kept = kept || store_task(manager_store(l->manager), t->task);
-		if (kept) {
+		if (kept || is_discovering(logs_part_of(l, p->node))) {
 			at = &p->next;
 			continue;
 		}
 		*at = p->next;
-		l->n_tasks -= p->pending.request.tasks.n;
+		l->n_tasks -= p->pending.request.tasks.n - p->discovered;
 		part_free(p);
 	}
 }
@@ -518,7 +570,8 @@ static void logs_check_fire(struct world_timer *timer)
 		if (l->on_missing)
 			l->on_missing(p);
 	}
-	parts_prune(l);
+	if (l->options.follow)
+		parts_prune(l);
 	if (l->options.timeout_ms && now - l->begun_ms >= l->options.timeout_ms && !l->stopped)
 		l->stopped = l->timed_out = true;
 	world_timer_start(world_of(l), &l->timer, CHECK_MS);
@@ -566,7 +619,11 @@ struct service_logs *service_logs(struct manager *m, const char *service, const 
 	l = logs_new(m, options, ops, arg, &watch);
 	l->service = xstrdup(service);
 	l->task = xstrdup(task);
-	tasks_begin(l);
+	l->on_missing = removed_part_on_missing;
+	if (!options->removed)
+		tasks_begin(l);
+	if (!task)
+		removed_parts_add(l);
 	for (struct part *p = l->parts; p; p = p->next)
 		logs_part_request(p);
 	return l;
@@ -601,13 +658,14 @@ static void logs_gap_add(const struct part *p, uint64_t tasks, const char *reaso
 	const struct node *n = store_node(manager_store(p->logs->manager), p->node);
 	const char *name =
 		n && str_is_set(n->description.hostname) ? n->description.hostname : p->node;
+	auto_free char *what = tasks ? xasprintf("%" PRIu64 " task%s", tasks, tasks == 1 ? "" : "s")
+				     : xstrdup("removed tasks");
 
 	*LIST_ADD(&ret->gaps) =
 		(struct log_gap){.node = xstrdup(p->node),
 				 .tasks = tasks,
 				 .reason = xstrdup(reason),
-				 .message = xasprintf("%" PRIu64 " task%s on node %s: %s", tasks,
-						      tasks == 1 ? "" : "s", name, why)};
+				 .message = xasprintf("%s on node %s: %s", what, name, why)};
 }
 
 int service_logs_coverage(const struct service_logs *l, struct log_search *ret, struct err *e)
@@ -622,6 +680,9 @@ int service_logs_coverage(const struct service_logs *l, struct log_search *ret, 
 
 		LIST_EACH (t, &p->pending.request.tasks)
 			discarded += logs_are_discarded(manager_store(l->manager), t->task);
+		ret->tasks += p->discovered;
+		if (p->missing && is_optional(p))
+			continue;
 		if (p->missing && !p->ended)
 			logs_gap_add(p, all, "unreachable", "the node is not reachable", ret);
 		else if (l->timed_out && (p->first || !p->ended))

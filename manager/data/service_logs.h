@@ -14,6 +14,7 @@
 #include "base/err.h"
 
 struct access_token;
+struct known_task;
 struct log_search;
 struct manager;
 struct service_logs;
@@ -29,6 +30,13 @@ struct service_logs_options {
 	 * to a stack that the token does not see.
 	 */
 	const struct access_token *token;
+	/*
+	 * Selects a removed task instead, by its ID or a prefix, or with `removed_service` also a
+	 * removed service, by that or its name. It must outlive the stream, which cannot follow.
+	 */
+	const char *removed;
+	bool removed_service;
+	bool inspects; /* the client looks up the entries' tasks; see log_archives.h */
 };
 
 struct service_log_entry {
@@ -49,11 +57,13 @@ struct service_logs_ops {
 	 * could not be retrieved, or is NULL.
 	 */
 	void (*end)(void *arg, const char *missing);
+	/* Reports, as text, a node whose absence `end` will not report soon. It may be NULL. */
+	void (*warning)(void *arg, const char *text);
 };
 
 /*
- * Starts reading logs. Exactly one of the IDs `service` and `task` must be set. Returns NULL, with
- * -E2BIG in `e`, if the service has more than LIMIT_LOG_TASKS tasks.
+ * Starts reading logs. Exactly one of the IDs `service` and `task`, or `options->removed`, must be
+ * set. Returns NULL, with -E2BIG in `e`, if the service has more than LIMIT_LOG_TASKS tasks.
  */
 struct service_logs *service_logs(struct manager *m, const char *service, const char *task,
 				  const struct service_logs_options *options,
@@ -66,6 +76,9 @@ void service_logs_stop(struct service_logs *l);
  * shutting down or the reader may no longer see the service.
  */
 int service_logs_coverage(const struct service_logs *l, struct log_search *ret, struct err *e);
+/* Returns a task whose lines were read recently, as log_archives_task() does. */
+const struct known_task *manager_known_task(struct manager *m, const char *id,
+					    const struct access_token *token);
 /* Frees the reader. No callbacks follow. */
 void service_logs_close(struct service_logs *l);
 /* Ends `l` and all readers after it in the list, at manager shutdown. */

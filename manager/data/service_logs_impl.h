@@ -1,6 +1,6 @@
 /*
  * The state of a merged log. service_logs.c merges it, and selects the parts for a service's tasks.
- * proxy_logs.c selects those for the proxy's access log.
+ * proxy_logs.c selects those for the proxy's access log, and removed_logs.c for removed tasks.
  */
 #pragma once
 
@@ -23,7 +23,9 @@ struct part {
 	size_t bytes;
 	bool caught_up; /* it has sent its backlog, so merging no longer waits for it */
 	bool ended, missing, paused;
-	bool again; /* its stream broke and must be requested again */
+	bool again;        /* its stream broke and must be requested again */
+	bool unsure;       /* its node may have nothing to send, so its absence is only a warning */
+	size_t discovered; /* the request's tasks that the node has added */
 	uint64_t requested_ms;
 	uint64_t unreadable; /* tasks whose logs the node reports as incomplete */
 	char unreadable_why[128];
@@ -44,9 +46,8 @@ struct service_logs {
 	bool denied;               /* the reader may no longer see the service */
 	bool stopped, timed_out;
 	uint64_t begun_ms;
-	/* These are set only for the access log. */
 	void (*on_missing)(struct part *p);
-	struct strmap nodes; /* that have had a part */
+	struct strmap nodes; /* that have had a part; only for the access log */
 	struct service_logs *prev, *next;
 };
 
@@ -60,3 +61,20 @@ void logs_part_request(struct part *p);
 /* Takes over the contents of `entry`. */
 void logs_queue_push(struct part *p, const struct data_entry *entry);
 void logs_pump_soon(struct service_logs *l);
+/* Returns the first part of the node, or NULL. */
+struct part *logs_part_of(const struct service_logs *l, const char *node);
+/* Returns the position of one of the part's tasks, or NULL. */
+struct data_task *logs_part_task(const struct part *p, const char *task);
+/* Lists the IDs of the services that the reader is limited to. It adds none if there is no limit.
+ */
+void logs_services_list(const struct service_logs *l, struct strs *ret);
+
+/* ---- removed_logs.c ---- */
+
+/* Makes the parts look for removed tasks, and adds one for each other node that may have any. */
+void removed_parts_add(struct service_logs *l);
+/* Adds the entry's task to the part. Returns NULL if the entry is to be dropped. */
+struct data_task *removed_task_add(struct part *p, const struct data_entry *d);
+/* Lets clients inspect the entry's task after its removal. Returns its service's ID, or NULL. */
+const char *removed_task_remember(const struct part *p, const struct data_entry *d);
+void removed_part_on_missing(struct part *p);

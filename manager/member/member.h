@@ -21,6 +21,7 @@ struct services {
 	struct join_service *joins;
 	struct data_broker *data;
 	struct service_logs *logs; /* list of active log readers */
+	struct log_archives *archives;
 	struct task_execs *execs;
 	struct sharing *sharing; /* image sharing */
 	struct usage *usage;

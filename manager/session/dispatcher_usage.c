@@ -7,6 +7,7 @@
 
 #include "base/limits/swarm/stream.h"
 #include "base/mem.h"
+#include "manager/data/log_archives.h"
 #include "manager/session/dispatcher_impl.h"
 #include "manager/session/usage.h"
 
@@ -31,6 +32,8 @@ void session_usage_check(struct session *s, uint64_t now_ms, uint64_t period_ms)
 static void usage_report_keep(struct manager *m, const struct usage_report *report)
 {
 	usage_add(manager_services(m)->usage, report, world_wall_ns(manager_world(m)));
+	log_archives_report(manager_services(m)->archives, report->node.id, report->archive,
+			    world_mono_ms(manager_world(m)));
 }
 
 /* A report that was not requested is ignored, which limits the rate of a node's reports. */

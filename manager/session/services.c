@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "manager/data/data.h"
+#include "manager/data/log_archives.h"
 #include "manager/session/dispatcher.h"
 #include "manager/join/join.h"
 #include "manager/data/service_logs.h"
@@ -17,6 +18,7 @@ struct services *services_open(struct manager *m)
 	struct services *s = xcalloc(1, sizeof *s);
 
 	s->usage = usage_new(manager_store(m));
+	s->archives = log_archives_new(manager_store(m));
 	s->dispatcher = dispatcher_new(m);
 	s->joins = join_service_new(m);
 	s->data = data_broker_new(m, dispatcher_data);
@@ -34,4 +36,5 @@ void services_close(struct services *s, void (*done)(void *arg), void *arg)
 	data_broker_close(s->data, done, arg);
 	dispatcher_free(s->dispatcher);
 	usage_free(TAKE_PTR(s->usage));
+	log_archives_free(TAKE_PTR(s->archives));
 }

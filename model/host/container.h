@@ -76,6 +76,7 @@ extern const struct table device_request_table;
 bool device_name_is_cdi(const char *text);
 
 #define LABEL_SERVICE_ID "com.docker.swarm.service.id" /* set on the containers of tasks */
+#define LABEL_TASK_NAME "com.docker.swarm.task.name"   /* likewise */
 
 /* The result of one health check probe. */
 struct health_result {

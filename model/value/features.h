@@ -47,4 +47,5 @@
 #define FEATURE_SSO 8u            /* OIDC rules for people */
 #define FEATURE_PUBLISH_ON 8u     /* the default for shoal.publish.on, and mixed entries */
 #define FEATURE_EXPIRY 8u         /* stacks that expire, and the deletion of their volumes */
+#define FEATURE_LOG_ARCHIVE 8u    /* a node keeps the logs of removed tasks */
 #define FEATURE_LEVEL 8u          /* the level of this version */

@@ -3,6 +3,8 @@
  */
 #include "model/wire/data.h"
 
+#include "model/wire/log_archive.h"
+
 #define T struct data_task
 static const struct field data_task_fields[] = {
 	FIELD_STR(T, 1, task, NULL, 0),
@@ -40,6 +42,7 @@ static const struct field data_request_fields[] = {
 	FIELD_U32(T, 13, kind, NULL, 0),
 	FIELD_STR(T, 14, task, NULL, 0),
 	FIELD_PTR(T, 15, access, NULL, 0, data_access),
+	FIELD_PTR(T, 20, archive, NULL, 0, archive_query),
 };
 #undef T
 TABLE_DEFINE(data_request, data_request_fields, TABLE_REST(data_request));
@@ -53,9 +56,13 @@ TABLE_DEFINE(data_ticket, data_ticket_fields, TABLE_REST(data_ticket));
 
 #define T struct data_entry
 static const struct field data_entry_fields[] = {
-	FIELD_STR(T, 1, task, NULL, 0),    FIELD_U32(T, 2, stream, NULL, 0),
-	FIELD_I64(T, 3, time, NULL, 0),    FIELD_BYTES(T, 4, text, NULL, 0),
-	FIELD_STR(T, 5, details, NULL, 0), FIELD_U64(T, 6, position, NULL, 0),
+	FIELD_STR(T, 1, task, NULL, 0),
+	FIELD_U32(T, 2, stream, NULL, 0),
+	FIELD_I64(T, 3, time, NULL, 0),
+	FIELD_BYTES(T, 4, text, NULL, 0),
+	FIELD_STR(T, 5, details, NULL, 0),
+	FIELD_U64(T, 6, position, NULL, 0),
+	FIELD_PTR(T, 7, origin, NULL, 0, archive_origin),
 };
 #undef T
 TABLE_DEFINE(data_entry, data_entry_fields, TABLE_REST(data_entry));

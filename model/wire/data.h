@@ -103,6 +103,8 @@ struct data_request {
 	uint32_t kind;              /* enum data_kind */
 	char *task;                 /* DATA_KIND_EXEC: the target task */
 	struct data_access *access; /* DATA_KIND_ACCESS_LOG */
+	struct archive_query
+		*archive; /* DATA_KIND_LOGS (log_archive.h); NULL from older managers */
 	struct table_rest *rest;
 };
 extern const struct table data_request_table;
@@ -121,6 +123,7 @@ struct data_entry {
 	struct bytes text;
 	char *details;     /* "a=1,b=2" with URL-encoded names and values, or NULL */
 	uint64_t position; /* in the access log: where to resume after this entry, or 0 */
+	struct archive_origin *origin; /* log_archive.h; usually NULL */
 	struct table_rest *rest;
 };
 extern const struct table data_entry_table;

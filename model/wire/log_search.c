@@ -31,6 +31,7 @@ static const struct field log_search_fields[] = {
 	FIELD_TIME(T, 0, first, "First", FIELD_OMIT),
 	FIELD_TIME(T, 0, last, "Last", FIELD_OMIT),
 	FIELD_LIST(T, 0, gaps, "Gaps", FIELD_OMIT, log_gap),
+	FIELD_STRS(T, 0, warnings, "Warnings", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(log_search, log_search_fields);

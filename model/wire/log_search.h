@@ -5,6 +5,9 @@
 
 #include "base/table/table.h"
 
+/* Ends the error for a removed service or task without logs, if not every node could be asked. */
+#define LOG_SEARCH_UNSURE "; a node that is not available may have its logs"
+
 struct log_match {
 	int64_t time;
 	char *task, *node;
@@ -28,5 +31,6 @@ struct log_search {
 	uint64_t tasks;                  /* including those in `gaps` */
 	int64_t first, last;             /* the times of the lines that were searched, or 0 */
 	LIST_OF(struct log_gap) gaps;
+	struct strs warnings; /* about nodes that are not available, and may have no lines */
 };
 extern const struct table log_search_table;

@@ -9,6 +9,7 @@
 #include "base/limits/ids.h"
 #include "base/limits/network/tunnel.h"
 #include "base/mem.h"
+#include "model/wire/log_archive.h"
 
 #define T struct usage_sample
 static const struct field usage_sample_fields[] = {
@@ -97,6 +98,7 @@ static const struct field usage_report_fields[] = {
 	FIELD_OBJ(T, 5, findings, NULL, 0, node_findings),
 	FIELD_PTR(T, 6, traffic, NULL, 0, proxy_traffic),
 	FIELD_PTR(T, 7, tunnels, NULL, 0, tunnel_report),
+	FIELD_PTR(T, 8, archive, NULL, 0, archive_summary),
 };
 #undef T
 TABLE_DEFINE(usage_report, usage_report_fields, TABLE_REST(usage_report));

@@ -152,8 +152,9 @@ struct usage_report {
 	LIST_OF(struct usage_sample) tasks; /* at most LIMIT_USAGE_TASKS */
 	char *manager;                      /* the ID of the agent's manager, which sets it */
 	struct node_findings findings;
-	struct proxy_traffic *traffic; /* NULL without a proxy */
-	struct tunnel_report *tunnels; /* NULL from earlier releases */
+	struct proxy_traffic *traffic;   /* NULL without a proxy */
+	struct tunnel_report *tunnels;   /* NULL from earlier releases */
+	struct archive_summary *archive; /* log_archive.h; NULL if it is unknown */
 	struct table_rest *rest;
 };
 extern const struct table usage_report_table;

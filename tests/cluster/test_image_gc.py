@@ -397,6 +397,19 @@ def test_builds_go_once_no_version_of_a_service_or_stack_needs_them(w1, tmp_path
 
 
 @pytest.mark.slow
+def test_the_log_archive_goes_before_any_image(w1):
+    image, archive = w1.publish(1), w1.disk / "log-archive"
+    shoal(w1.swarm, "m1", "service", "create", "-d", "--no-resolve-image", "--name=verbose", "--restart-condition=none",
+          "--constraint=node.hostname==w1", image, "/busybox", "seq", "150000")  # 9% of the disk
+    wait_for("its end", lambda: [t["Status"]["State"] for t in w1.swarm.tasks("m1", "verbose", False)] == ["complete"])
+    w1.remove_services("verbose")
+    assert len(list(archive.iterdir())) == 1
+    w1.fill(85.5)
+    wait_for("the archive is dropped", lambda: not archive.exists())
+    w1.assert_has([image], [True])
+
+
+@pytest.mark.slow
 def test_a_log_is_rotated_by_default_and_otherwise_named_when_it_fills_the_disk(w1):
     swarm, image = w1.swarm, w1.publish(0)
 

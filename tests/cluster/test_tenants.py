@@ -265,6 +265,18 @@ def signs_in(a, b):
     return b.stack in json.loads(answer.body).get("Name", "")
 
 
+@functools.cache
+def removed_task(b):
+    """Returns the ID of a task that has printed a line and was removed, and the name of its service."""
+    spec = b.spec(container={"Command": ["sh", "-c", "echo secret; exec sleep 1000"]}, replicas=1)
+    assert b.may("POST", "/services/create", spec)
+    task, = b.swarm.wait_running("m1", spec["Name"], 1, 60)
+    wait_for("its line", lambda: b.finds(f"/tasks/{task['ID']}/logs/search", "secret"))
+    b.swarm.scale("m1", spec["Name"], 0)
+    wait_for("it is removed", lambda: not b.swarm.tasks("m1", spec["Name"], running=False), 60)
+    return task["ID"], spec["Name"]
+
+
 BLOCKED = {
     "API: list services": lambda a, b: a.finds("/services", b.web),
     "API: list tasks": lambda a, b: a.finds("/tasks", b.task("web")["ID"]),
@@ -281,6 +293,10 @@ BLOCKED = {
     "API: stack source": lambda a, b: a.may("GET", f"/stacks/{b.stack}"),
     "API: sign in with its rule": signs_in,
     "API: logs": lambda a, b: a.may("GET", f"/services/{b.web}/logs?stdout=1"),
+    "API: logs of a removed task":
+        lambda a, b: a.may("GET", f"/tasks/{removed_task(b)[0][:12]}/logs?stdout=1&removed=1"),
+    "API: search removed tasks": lambda a, b: a.may("GET", f"/services/{removed_task(b)[1]}/logs/search?removed=1"),
+    "API: inspect a removed task": lambda a, b: a.may("GET", f"/tasks/{removed_task(b)[0]}"),
     "API: exec": lambda a, b: a.may("POST", f"/tasks/{b.task('web')['ID']}/exec", {"Cmd": ["true"]}),
     "API: forward a port": lambda a, b: a.may("POST", f"/tasks/{b.web}/forward?port=80&dry-run=1"),
     "API: forward to a task's ID": lambda a, b: a.may("POST", f"/tasks/{b.task('db')['ID']}/forward?port=80&dry-run=1"),

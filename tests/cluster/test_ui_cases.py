@@ -239,6 +239,20 @@ def test_logs_say_what_they_lack(swarm, page):
     page.sees("Lines are missing here", "chatty.1300")
 
 
+def test_logs_show_removed_tasks(swarm, page):
+    swarm.service("m1", "gone", 1, ["sh", "-c", "echo farewell; trap exit TERM; sleep 600 & wait"])
+    task, = swarm.wait_running("m1", "gone", 1)
+    wait_for("its line", lambda: swarm.get("m1", "/services/gone/logs/search")["Matches"])
+    swarm.scale("m1", "gone", 0)
+    wait_for("no tasks", lambda: not swarm.tasks("m1", "gone", running=False))
+    line = f"gone.1.{task['ID'][:12]}@{swarm.node_name(task['NodeID'])}farewell"
+    open_service(page, "gone")
+    page.click("Logs")
+    page.sees(line)
+    page.click("Search")
+    page.sees("Searched 1 line of 1 task", line)
+
+
 def test_a_terminal_survives_a_flood_and_its_shell_ends_with_the_page(swarm, page):
     swarm.service("m1", "web", 1)
     task, = swarm.wait_running("m1", "web", 1)

@@ -89,6 +89,7 @@ FEATURES = {
     "exec": "host/test_exec.py::test_output_status_and_input",
     "attach": "host/test_cli_attached.py::test_attach",
     "logs": "host/test_cli_daemon.py::test_logs_follow",
+    "logs of removed tasks": "host/test_log_archive.py::test_logs_outlive_scaling_to_zero",
     "log drivers": "host/test_log_drivers.py::test_logs_reads_the_cache",
     "stats": "host/test_stats.py::test_one_answer_has_two_readings",
     "limits": "host/test_update.py::test_a_running_one_at_once_and_at_its_next_start",

@@ -44,6 +44,7 @@ FLAGS = (LISTEN, "--tls-swarm", "--ui", f"--metrics-addr=127.0.0.1:{METRICS_PORT
          "--election-ms=2000", "--heartbeat-ms=250", f"--insecure-registry={HUB}:{PORT}",
          f"--no-proxy={HUB}",
          "--log-opt=max-size=8k", "--log-opt=max-file=2", "--build-cache-max=4m",
+         "--log-archive-max-logs=50", "--log-archive-max-size=1m",
          "--image-gc-min-age=5s", "--image-gc-max-age=10s", "--cdi-spec-dir=/run/cdi",
          "--audit-log-driver=syslog", f"--audit-log-opt=syslog-address={SYSLOG}",
          "--node-generic-resource=SSD=4", "--allow-task-device=/dev/zero", f"--add-runtime=oci={BIN}/shoal-oci")

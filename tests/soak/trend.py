@@ -31,6 +31,8 @@ CEILINGS = {
     "* data/audit files": 16,
     "* data/proxy-log bytes": 16 * MIB,  # The access log keeps a week, so it grows with the run's requests.
     "* data/proxy-log files": 32,
+    "* data/log-archive bytes": 2 * MIB,  # It keeps a week too, within the limits that soaklib.FLAGS sets.
+    "* data/log-archive files": 200,
 }
 
 

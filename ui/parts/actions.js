@@ -141,7 +141,7 @@ export function serviceActions(service) {
       body: text("This moves tasks until they are spread evenly. Each replacement starts before the old task stops."),
       run: () => write(`${path}/rebalance`, undefined) })),
     button("Remove", () => ask({ title: `Remove service ${Name}?`, action: "Remove", danger: true,
-      body: text("Its tasks stop, and their logs are deleted. This cannot be undone."),
+      body: text("Its tasks stop, and this page no longer shows their logs. This cannot be undone."),
       run: () => request("DELETE", path).then(() => { location.hash = "#/services"; }) }), "danger"),
   ];
 }

@@ -7,13 +7,14 @@ import { count } from "../lib/format.js";
 import { lazy } from "../lib/lazy.js";
 import { filter, parameter, redraw, route, setParameter } from "../lib/route.js";
 import { isLive, nodeName, tasksOf } from "../model/swarm.js";
-import { download, logView, nameOf } from "./loglines.js";
+import { download, logView, writerName } from "./loglines.js";
 import { button, filterInput } from "./widgets.js";
 
 const TAIL = 200; // lines of each task, at the start
-const QUERY = `follow=1&stdout=1&stderr=1&timestamps=1&details=1&tail=${TAIL}`;
+const QUERY = `follow=1&stdout=1&stderr=1&timestamps=1&details=1&warnings=1&tail=${TAIL}`;
 const KEPT = 5000;
 const SHOWN = 500;
+const TASKS_KEPT = 20000; // whose positions a reconnection keeps; it also repeats the lines of removed tasks
 /** The value is the number of minutes, if it is one. */
 const RANGES = [["", "Latest lines"], ["15", "Last 15 minutes"], ["60", "Last hour"], ["1440", "Last 24 hours"], ["10080", "Last 7 days"],
   ["all", "Any time"], ["custom", "Custom range"]];
@@ -48,20 +49,21 @@ function liveLog(kind, id, signal) {
     const before = seen;
     const resumed = new Set();
     const response = await request("GET", `/${kind}s/${id}/logs?${QUERY}`, { signal: attempt });
-    seen = new Map([...before].filter(([task]) => !task || state.task.has(task)));
+    seen = new Map([...before].slice(-TASKS_KEPT));
     stream.error = "";
     for await (const batch of entries(response)) {
       for (const entry of batch) {
         const mark = entry.time || entry.text;
-        const name = nameOf(entry.task);
-        const last = before.get(entry.task) ?? "";
+        const source = entry.task || entry.text; // Each notice is shown once.
+        const last = before.get(source) ?? "";
         if (entry.task && last && mark > last && !resumed.has(entry.task)) {
-          lines.push({ ...entry, key: key++, name, stderr: true, text: "[Lines are missing here: the page was hidden or disconnected.]" });
+          lines.push({ ...entry, key: key++, stderr: true, text: "[Lines are missing here: the page was hidden or disconnected.]" });
         }
         resumed.add(entry.task);
         if (mark <= last) continue;
-        seen.set(entry.task, mark);
-        lines.push({ ...entry, key: key++, name });
+        seen.delete(source);
+        seen.set(source, mark);
+        lines.push({ ...entry, key: key++ });
       }
       if (lines.length > KEPT) lines = lines.slice(-KEPT);
       redraw();
@@ -69,7 +71,7 @@ function liveLog(kind, id, signal) {
   }, 3000);
   return () => {
     const matches = filter();
-    const found = (paused ?? lines).filter(line => matches(line.name, line.text));
+    const found = (paused ?? lines).filter(line => matches(writerName(line.task), line.text));
     return [
       h("p.muted", null, `The filter covers only the ${count((paused ?? lines).length, "line")} on this page, which starts with ` +
         `each task's last ${TAIL}. Search covers the earlier ones too.`),

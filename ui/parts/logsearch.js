@@ -4,7 +4,7 @@ import { plainText } from "../api/logs.js";
 import { h } from "../lib/dom.js";
 import { count, errorText } from "../lib/format.js";
 import { redraw } from "../lib/route.js";
-import { dateTime, download, logView, nameOf } from "./loglines.js";
+import { dateTime, download, logView } from "./loglines.js";
 import { button } from "./widgets.js";
 
 /**
@@ -16,6 +16,7 @@ import { button } from "./widgets.js";
  * @property {string} [First]
  * @property {string} [Last]
  * @property {{Reason: string, Message: string}[]} [Gaps]
+ * @property {string[]} [Warnings]
  */
 
 const GAPS = 10; // that are listed
@@ -66,9 +67,10 @@ export function logSearch(path, query, signal) {
     const failure = error && h("p.error", { role: "alert" }, error);
     if (busy || !page) return [failure || h("p.muted", { role: "status" }, "Searching…")];
     const lines = (page.Lines ?? []).map((line, key) =>
-      ({ key, time: line.Time, task: line.TaskID, name: nameOf(line.TaskID), stderr: line.Stderr, text: line.Text }));
+      ({ key, time: line.Time, task: line.TaskID, stderr: line.Stderr, text: line.Text }));
     const earlier = page.Matches - lines.length;
-    return [h("p.muted", { role: "status" }, coverage(pages[0], query.q), " Removed tasks and deleted log files are not covered."),
+    return [h("p.muted", { role: "status" }, coverage(pages[0], query.q), " Deleted log files are not covered."),
+      page.Warnings?.slice(0, GAPS).map(text => h("p.muted", null, `Warning: ${text}.`)),
       failure, gapsView(page),
       lines.length > 0 && h("div.row", null, earlier > 0 && button("Earlier", () => load(earlier)),
         pages.length > 1 && button("Later", () => { pages.pop(); redraw(); }),

@@ -27,6 +27,14 @@ void container_log_report(struct container_live *l, uint64_t dropped, const char
 /* Does the same for a container that has exited while the daemon was down. */
 void container_log_report_exit(struct container_live *l, const struct shim_exit *exit);
 
+/* ---- log_usage.c ---- */
+
+/*
+ * Returns the length of a log file's name without the suffix from a rotation, or 0 if
+ * container_log_path() returns no such name.
+ */
+size_t log_file_base_len(const char *name);
+
 /* ---- container_logs.c ---- */
 
 void logs_ended(struct container_live *l);

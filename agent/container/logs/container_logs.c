@@ -11,6 +11,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "agent/container/logs/archive_files.h"
 #include "agent/container/logs/container_log.h"
 #include "agent/container/logs/log_cursor.h"
 #include "agent/container/state/container_compact.h"
@@ -30,7 +31,7 @@ struct engine_logs {
 	struct engine_logs_options options;
 	const struct engine_logs_ops *ops; /* NULL once closed */
 	void *arg;
-	char *dir;
+	char *dir; /* the container's; NULL for an archived log */
 
 	/* The job owns these while it runs. */
 	struct log_cursor cursor;
@@ -49,18 +50,20 @@ struct engine_logs {
 static void logs_read_run(struct job *j)
 {
 	struct engine_logs *l = container_of(j, struct engine_logs, job);
+	size_t space = PIECE;
 	ssize_t n;
 
 	if (!l->opened)
-		log_cursor_start(&l->cursor, l->options.tail);
+		(void)log_cursor_start(&l->cursor, l->options.tail);
 	l->opened = true;
 	if (buf_reserve(&l->text, PIECE) < 0)
 		return;
-	n = log_cursor_read(&l->cursor, l->text.p + l->text.len, PIECE);
+	do { /* Most archived logs are short, so one job also finds their end. */
+		n = log_cursor_read(&l->cursor, l->text.p + l->text.len, space);
+		l->text.len += (size_t)MAX_OF(n, 0);
+	} while (n > 0 && !l->dir && (space -= (size_t)n));
 	if (n < 0)
 		j->status = err_code(&j->err, (int)n, "cannot read the log %s", l->cursor.path);
-	else
-		l->text.len += (size_t)n;
 	l->all_read = n == 0;
 }
 
@@ -349,11 +352,34 @@ static void watch_dir(struct engine_logs *l)
 	(void)uv_fs_event_start(&l->watch, logs_on_change, l->dir, 0);
 }
 
+/* Returns a reader without a cursor, which starts in the next turn. */
+static struct engine_logs *reader_new(struct engine *engine,
+				      const struct engine_logs_options *options,
+				      const struct engine_logs_ops *ops, void *arg, struct err *err)
+{
+	struct engine_logs *l;
+
+	if (engine->closing) {
+		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
+		return NULL;
+	}
+	l = xcalloc(1, sizeof *l);
+	l->engine = engine;
+	l->options = *options;
+	l->ops = ops;
+	l->arg = arg;
+	buf_init(&l->text, LINE_MAX_LEN + 2 * PIECE);
+	engine_hold(engine);
+	defer(l);
+	return l;
+}
+
 struct engine_logs *engine_logs(struct engine *engine, struct container *c,
 				const struct engine_logs_options *options,
 				const struct engine_logs_ops *ops, void *arg, struct err *err)
 {
-	auto_free char *path = container_log_path(engine, c);
+	auto_free char *path = container_log_path(engine, c), *name = archive_name(c);
+	auto_free char *root = name ? archive_root(engine) : NULL;
 	struct engine_logs *l;
 
 	if (!path) {
@@ -363,26 +389,31 @@ struct engine_logs *engine_logs(struct engine *engine, struct container *c,
 			      c->id);
 		return NULL;
 	}
-	if (engine->closing) {
-		(void)err_set(err, -ESHUTDOWN, "the daemon is shutting down");
+	l = reader_new(engine, options, ops, arg, err);
+	if (!l)
 		return NULL;
-	}
-	l = xcalloc(1, sizeof *l);
-	l->engine = engine;
 	l->live = c->live;
-	l->options = *options;
-	l->ops = ops;
-	l->arg = arg;
 	log_cursor_init(&l->cursor, path);
+	if (name)
+		l->cursor.moved = xasprintf("%s/%s/%s", root, name, basename(path));
 	l->dir = container_data_dir(engine, c->id);
-	buf_init(&l->text, LINE_MAX_LEN + 2 * PIECE);
 	DL_PREPEND(c->live->logs, l);
 	/* A container that was never started may still be started, so followers wait. */
 	l->ended = !container_is_running(c) && c->status != CONTAINER_CREATED;
-	engine_hold(engine);
 	if (options->follow)
 		watch_dir(l);
-	defer(l);
+	return l;
+}
+
+struct engine_logs *engine_logs_archived(struct engine *engine, const struct archived_log *log,
+					 const struct engine_logs_options *options,
+					 const struct engine_logs_ops *ops, void *arg,
+					 struct err *err)
+{
+	struct engine_logs *l = reader_new(engine, options, ops, arg, err);
+
+	if (l)
+		archived_log_cursor_init(engine, log, &l->cursor);
 	return l;
 }
 

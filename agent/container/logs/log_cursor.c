@@ -21,16 +21,24 @@
 
 /* ---- Finding files ---- */
 
-static struct log_part part_open_as(struct log_cursor *c, int number, bool compressed)
+static int part_file_open(const char *base, int number, bool compressed)
 {
 	auto_free char *path =
-		number ? xasprintf("%s.%d%s", c->path, number, compressed ? LOG_GZIP_SUFFIX : "")
-		       : xstrdup(c->path);
-	auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+		number ? xasprintf("%s.%d%s", base, number, compressed ? LOG_GZIP_SUFFIX : "")
+		       : xstrdup(base);
+
+	return open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+}
+
+static struct log_part part_open_as(struct log_cursor *c, int number, bool compressed)
+{
+	auto_close int fd = part_file_open(c->path, number, compressed);
 	struct log_part part = {.compressed = compressed};
 	struct log_gzip_header header;
 	struct stat st;
 
+	if (fd < 0 && errno == ENOENT && c->moved)
+		fd = part_file_open(c->moved, number, compressed);
 	if (fd < 0 || fstat(fd, &st) < 0) {
 		if (errno != ENOENT)
 			c->skipped = -errno;
@@ -204,28 +212,32 @@ void log_cursor_done(struct log_cursor *c)
 {
 	cursor_set_part(c, NO_PART);
 	free(TAKE_PTR(c->path));
+	free(TAKE_PTR(c->moved));
 }
 
-void log_cursor_start(struct log_cursor *c, int64_t tail)
+int64_t log_cursor_start(struct log_cursor *c, int64_t tail)
 {
+	int64_t found = 0;
+
 	if (tail < 0) {
 		cursor_set_part(c, part_open_oldest(c));
-		return;
+		return 0;
 	}
 	for (int number = 0; number < LIMIT_LOG_FILES; number++) {
 		struct log_part part = part_open_from(c, &number);
 
 		if (part.fd < 0) /* no more files: begin with the oldest */
-			return;
+			break;
 		if (part_is_ours(c, &part)) {
 			close(part.fd); /* rotated in the meantime, and already counted */
 			continue;
 		}
 		cursor_set_part(c, part);
-		tail -= cursor_tail(c, tail);
-		if (tail == 0)
-			return;
+		found += cursor_tail(c, tail - found);
+		if (found == tail)
+			break;
 	}
+	return found;
 }
 
 /* Starts over if the current file is shorter than what was read. Returns whether it is. */

@@ -19,7 +19,8 @@ struct log_part {
 };
 
 struct log_cursor {
-	char *path; /* of the current file */
+	char *path;  /* of the current file */
+	char *moved; /* its path once its directory is archived, or NULL; the cursor owns it */
 	struct log_part part;
 	struct gzFile_s *gzip; /* decompresses `part`; NULL before the first read */
 	int64_t at;            /* the offset in the uncompressed data */
@@ -29,7 +30,10 @@ struct log_cursor {
 
 void log_cursor_init(struct log_cursor *c, const char *path);
 void log_cursor_done(struct log_cursor *c);
-/* Moves to the last `tail` lines, or to the beginning if `tail` is negative. */
-void log_cursor_start(struct log_cursor *c, int64_t tail);
+/*
+ * Moves to the last `tail` lines and returns their number, which is less if the log has fewer. If
+ * `tail` is negative, it moves to the beginning and returns 0.
+ */
+int64_t log_cursor_start(struct log_cursor *c, int64_t tail);
 /* Reads up to `n` bytes. Returns their number, 0 at the end of the log so far, or -errno. */
 ssize_t log_cursor_read(struct log_cursor *c, char *p, size_t n);

@@ -9,10 +9,13 @@
 #include "agent/container/logs/container_log.h"
 #include "agent/engine/engine_disk.h"
 
-/* Matches the names that container_log_path() returns, with any suffix from a rotation. */
-static bool is_log_file(const char *name)
+size_t log_file_base_len(const char *name)
 {
-	return strstr(name, "-json.log") || strncmp(name, "log-", strlen("log-")) == 0;
+	const char *json = strstr(name, "-json.log");
+
+	if (json)
+		return (size_t)(json - name) + strlen("-json.log");
+	return strncmp(name, "log-", strlen("log-")) == 0 ? strcspn(name, ".") : 0;
 }
 
 int64_t engine_log_size(const struct engine *engine, const char *container)
@@ -26,7 +29,7 @@ int64_t engine_log_size(const struct engine *engine, const char *container)
 	if (!dir)
 		return 0;
 	while ((entry = readdir(dir)))
-		if (is_log_file(entry->d_name) &&
+		if (log_file_base_len(entry->d_name) &&
 		    fstatat(dirfd(dir), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0)
 			bytes += MIN_OF(st.st_size, st.st_blocks * S_BLKSIZE); /* without holes */
 	closedir(dir);

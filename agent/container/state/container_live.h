@@ -48,7 +48,8 @@ struct containers {
 	unsigned n_copies;       /* copies in progress */
 	struct overlay_holds *overlays;
 	struct spares *spares;
-	_Atomic uint64_t starts; /* counts container starts */
+	struct log_archive *archive; /* of the logs of removed tasks */
+	_Atomic uint64_t starts;     /* counts container starts */
 
 	struct container_live
 		*recent; /* stopped containers to compact, least recently used first */

@@ -8,11 +8,13 @@
  * Runs in: `shoald` and `shoal-shim`, as root
  * Covers: agent/container/logs/log_cursor.c runtime/container/shim/log_split.c
  * Covers: agent/container/logs/container_logs.c:*deliver*,line_is_before,details_add
+ * Covers: agent/container/logs/archive_files.c:archive_name_parse
  * Covers: api/audit/journal.c runtime/image/layer/recipe_read.c
  */
 #include <sys/stat.h>
 #include <zstd.h>
 
+#include "agent/container/logs/archive_files.h"
 #include "agent/container/state/container_live.h"
 #include "api/audit/journal.h"
 #include "base/text/utf8.h"
@@ -183,12 +185,25 @@ static void recipe_try(struct fuzz_input in)
 		assert(recipe_length(dir.fd, &length, &e) == 0 && length == total);
 }
 
+/* The name of an archived log begins with its service's ID. */
+static void archived_try(struct fuzz_input in)
+{
+	auto_free char *name = xstrndup((const char *)in.p, in.n);
+	struct archived_log log = {0};
+
+	if (archive_name_parse(name, &log))
+		assert(strncmp(name, log.origin.service, ID_CLUSTER_LEN) == 0 &&
+		       strstr(name, log.task));
+	archived_log_done(&log);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	static const struct fuzz_case cases[] = {{"log", log_try},
 						 {"output", output_try},
 						 {"journal", journal_try},
-						 {"recipe", recipe_try}};
+						 {"recipe", recipe_try},
+						 {"archived", archived_try}};
 
 	return fuzz_dispatch(cases, ARRAY_LEN(cases), data, size);
 }

@@ -156,3 +156,9 @@ const char *engine_disk_pressure(const struct engine *e)
 
 	return names[((const struct host *)e)->disk_fault];
 }
+
+void engine_log_archive_drop(struct engine *e, const char *why, void (*done)(void *arg), void *arg)
+{
+	if (done)
+		done(arg);
+}

@@ -13,6 +13,7 @@
 #include "base/crypt/crypto.h"
 #include "base/limits/network/network.h"
 #include "base/limits/swarm/stream.h"
+#include "manager/data/log_archives.h"
 #include "manager/session/usage.h"
 #include "model/wire/frontend.h"
 
@@ -429,6 +430,7 @@ static inline void rig_start(unsigned nodes)
 	for (size_t i = 0; i < RIG_MANAGERS; i++) {
 		rig.managers[i].store = store_new();
 		rig.managers[i].services.usage = usage_new(rig.managers[i].store);
+		rig.managers[i].services.archives = log_archives_new(rig.managers[i].store);
 		rig.managers[i].dispatcher = dispatcher_new(&rig.managers[i]);
 	}
 	agents = xcalloc(nodes, sizeof *agents);
@@ -453,6 +455,7 @@ static inline void rig_stop(void)
 	for (size_t i = 0; i < RIG_MANAGERS; i++) {
 		dispatcher_free(rig.managers[i].dispatcher);
 		usage_free(rig.managers[i].services.usage);
+		log_archives_free(rig.managers[i].services.archives);
 		store_free(rig.managers[i].store);
 	}
 	pool_run();

@@ -1,0 +1,37 @@
+/*
+ * The files of the log archive. README.md describes their layout.
+ *
+ * `root` is the archive's directory. These functions may be called on any thread, and those that
+ * take a path block.
+ */
+#pragma once
+
+#include "agent/container/logs/log_cursor.h"
+#include "agent/engine/engine_log_archive.h"
+
+/* Returns `root`. The caller frees it. */
+char *archive_root(const struct engine *engine);
+/* Returns the name of the container's log in the archive, or NULL if it belongs to no task. */
+char *archive_name(const struct container *c);
+/* Fills the zeroed `ret` from a name. Returns false, and leaves it zeroed, if that is invalid. */
+bool archive_name_parse(const char *name, struct archived_log *ret);
+void archived_log_done(struct archived_log *log);
+/* Like log_cursor_init(), for a log that has been measured. */
+void archived_log_cursor_init(const struct engine *engine, const struct archived_log *log,
+			      struct log_cursor *ret);
+
+/*
+ * Moves the container's directory `dir` into the archive, without the files that are not logs.
+ * Returns the bytes that it takes, 0 if it has no lines and was not moved, or -errno.
+ */
+int64_t archive_put(const char *root, const char *name, const char *dir);
+/* Appends the names in the archive. Returns 0, also if there is no archive, or -errno. */
+int archive_names(const char *root, struct strs *ret);
+/* Sets `file`, `bytes` and `removed_ns` from the directory. Returns 0 or -errno. */
+int archive_measure(const char *dir, struct archived_log *log);
+/*
+ * Deletes the logs that exceed the settings, and whatever a crash has left. Fills the zeroed `ret`
+ * with the remaining logs. Returns 0 or -errno.
+ */
+int archive_trim(const char *root, const struct archive_settings *settings, int64_t now_ns,
+		 struct archived_logs *ret);

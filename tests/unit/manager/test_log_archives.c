@@ -1,0 +1,128 @@
+/*
+ * Tests which nodes a manager asks for archived logs, and how long it remembers tasks.
+ */
+#include "base/limits/log_archive.h"
+#include "manager/data/log_archives.h"
+#include "model/value/features.h"
+#include "unit/manager/controllers.h"
+
+#define WEB "webwebwebweb"
+
+static struct controllers *c;
+static struct log_archives *archives;
+
+static void node_level_set(uint32_t level)
+{
+	struct node *n = controllers_edit(c, KIND_NODE, "n1");
+
+	n->description.feature_level = level;
+	controllers_update(c, n);
+}
+
+static int swarm_start(void **state)
+{
+	c = controllers_new(1);
+	archives = log_archives_new(c->store);
+	node_add(c, "n1", 0, 0);
+	node_level_set(FEATURE_LOG_ARCHIVE);
+	return 0;
+}
+
+static int swarm_end(void **state)
+{
+	log_archives_free(archives);
+	controllers_free(c);
+	return 0;
+}
+
+/* Reports the services with the numbers from 0 to `n` - 1. */
+static void report(unsigned n)
+{
+	struct archive_summary summary = {0};
+
+	for (unsigned i = 0; i < n; i++)
+		*LIST_ADD(&summary.services) = xasprintf("%0*u", ARCHIVE_KEY_LEN, i);
+	log_archives_report(archives, "n1", &summary, 0);
+	strs_done(&summary.services);
+}
+
+static enum archive_holding holding(const char *service)
+{
+	return log_archives_holding(archives, store_node(c->store, "n1"), service);
+}
+
+static void a_node_is_asked_until_its_reports_rule_a_service_out(void **state)
+{
+	assert_int_equal(holding(WEB), ARCHIVE_UNKNOWN);
+	report(1);
+	report(1);
+	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	assert_int_equal(holding("00000000abc"), ARCHIVE_HOLDS);
+	assert_int_equal(holding(NULL), ARCHIVE_HOLDS);
+	report(0);
+	assert_int_equal(holding(NULL), ARCHIVE_LACKS);
+	log_archives_report(archives, "n1", NULL, 0);
+	assert_int_equal(holding(WEB), ARCHIVE_UNKNOWN);
+	node_level_set(FEATURE_LOG_ARCHIVE - 1);
+	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+}
+
+static void a_node_with_too_many_services_is_always_asked(void **state)
+{
+	report(LIMIT_ARCHIVE_SERVICES);
+	report(LIMIT_ARCHIVE_SERVICES);
+	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	report(LIMIT_ARCHIVE_SERVICES + 1);
+	report(LIMIT_ARCHIVE_SERVICES + 1);
+	assert_int_equal(holding(WEB), ARCHIVE_UNKNOWN);
+}
+
+static void a_deleted_task_counts_before_its_node_reports_it(void **state)
+{
+	service_simple(c, WEB, 1);
+	(void)controllers_quiet(c);
+	report(0);
+	report(0);
+	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	service_scale(c, WEB, 0);
+	controllers_pass(c, NS_PER_SEC);
+	assert_int_equal(tasks_count(c, WEB, is_any), 0);
+	report(0);
+	report(0);
+	assert_int_equal(holding(WEB), ARCHIVE_HOLDS);
+	for (int i = 0; i < 100; i++) /* its log was empty */
+		report(0);
+	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+}
+
+static void tasks_are_remembered_within_limits(void **state)
+{
+	const struct archive_origin origin = {.service = (char *)WEB};
+	const uint64_t life_ms = (uint64_t)LIMIT_ARCHIVE_TASK_S * 1000;
+
+	for (unsigned i = 0; i <= LIMIT_ARCHIVE_TASKS; i++) {
+		auto_free char *id = xasprintf("%u", i);
+
+		log_archives_remember(archives, id, "n1", &origin, 0);
+	}
+	assert_null(log_archives_task(archives, "0", NULL));
+	log_archives_remember(archives, "1", "n1", &origin, life_ms - 1);
+	assert_non_null(log_archives_task(archives, "2", NULL));
+	log_archives_report(archives, "n1", NULL, life_ms);
+	assert_non_null(log_archives_task(archives, "1", NULL));
+	assert_null(log_archives_task(archives, "2", NULL));
+}
+
+#define SWARM_TEST(fn) cmocka_unit_test_setup_teardown(fn, swarm_start, swarm_end)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		SWARM_TEST(a_node_is_asked_until_its_reports_rule_a_service_out),
+		SWARM_TEST(a_node_with_too_many_services_is_always_asked),
+		SWARM_TEST(a_deleted_task_counts_before_its_node_reports_it),
+		SWARM_TEST(tasks_are_remembered_within_limits),
+	};
+
+	return RUN_TESTS(tests);
+}
