@@ -122,7 +122,7 @@ static void removal_cleaned(void *arg)
 
 	r->id = xstrdup(l->c->id);
 	r->dir = container_data_dir(engine, l->c->id);
-	r->log_name = archive_accepts(engine) ? archive_name(l->c) : NULL;
+	r->log_name = l->c->task && archive_accepts(engine) ? archive_name(l->c) : NULL;
 	r->db_path = container_is_durable(l->c) ? db_path(engine->containers->db) : NULL;
 	LIST_EACH (m, &l->c->mounts) {
 		if (!r->volumes || !container_mount_is_disposable(l->c, m) ||

@@ -3,6 +3,7 @@
  */
 #pragma once
 
+#include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_build.h"
 #include "builder/cache/cache.h"
 #include "unit/api/fake_engine.h"
@@ -225,6 +226,12 @@ void engine_image_save(struct engine *e, const struct strs *names, const char *p
 	snprintf(E.asked, sizeof E.asked, "save %zu %s %s", names->n, names->v[0],
 		 platform ? platform : "-");
 	done(arg, E.status, (struct engine_archive *)&E, fake_failure());
+}
+
+int64_t engine_log_archive_usage(const struct engine *engine, int64_t *ret_bytes)
+{
+	*ret_bytes = 0;
+	return 0;
 }
 
 int engine_build_cache_usage(struct engine *e, struct build_prune *which, engine_cache_listed done,
