@@ -19,6 +19,7 @@
 #include "base/limits/snapshot.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "model/service/volume_mark.h"
 #include "model/swarm/grant.h"
 #include "model/value/volume_kept.h"
 
@@ -387,7 +388,7 @@ const struct errand_action discard_action = {.start = discard_start, .stop = han
 static bool container_is_foreign(const struct container *c, const char *mark)
 {
 	LIST_EACH (m, &c->host.mounts)
-		if (m->volume && str_same(strmap_get(&m->volume->labels, VOLUME_MARK_LABEL), mark))
+		if (str_same(mount_mark(m), mark))
 			return !c->task;
 	return true;
 }
@@ -401,7 +402,8 @@ static bool volume_has_expired(const struct errand *x, const struct volume *v)
 	if (!str_is_set(x->order.service) ||
 	    !str_same(strmap_get(&v->labels, VOLUME_MARK_LABEL), x->order.service) ||
 	    !str_same(strmap_get(&v->labels, LABEL_STACK), x->order.stack) ||
-	    !str_has_prefix(v->name, prefix) || strmap_get(&v->labels, VOLUME_KEPT_LABEL))
+	    !str_has_prefix(v->name, prefix) || strmap_get(&v->labels, VOLUME_KEPT_LABEL) ||
+	    strs_has(&x->order.spared, v->name))
 		return false;
 	(void)engine_volume_users(x->engine, v->name, &users);
 	STRS_EACH (id, &users) {

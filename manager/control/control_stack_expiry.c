@@ -10,6 +10,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_expiry.h"
+#include "model/service/mount.h"
 #include "model/service/volume_mark.h"
 
 /* ---- Requests ---- */
@@ -173,6 +174,26 @@ void stack_expiry_end(struct control *c, const char *stack)
 	changes_update(c->out, &old->o, &record->o, c->now_ns);
 }
 
+/*
+ * Lists the stack's volumes that any service mounts without the mark, for example as external. Only
+ * a node that has since started such a task has removed the mark from its volume.
+ */
+static void spared_list(const struct stack_change *x, struct strs *out)
+{
+	auto_free char *prefix = xasprintf("%s_", x->request->name);
+	const struct service *svc;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, x->control->view, KIND_SERVICE); (svc = store_walk_next(&w));) {
+		if (!svc->spec.task.container || svc->pending_delete)
+			continue;
+		LIST_EACH (m, &svc->spec.task.container->mounts)
+			if (mount_is_local_volume(m) && str_has_prefix(m->source, prefix) &&
+			    !str_same(mount_mark(m), x->volume_mark) && !strs_has(out, m->source))
+				strs_add(out, m->source);
+	}
+}
+
 /* A node reports a new volume a moment late, so its tasks count too. */
 void stack_volumes_expire(struct stack_change *x)
 {
@@ -191,6 +212,7 @@ void stack_volumes_expire(struct stack_change *x)
 	d->service_name = xstrdup(stack);
 	d->stack = xstrdup(stack);
 	d->takeover = store_takeover(c->view);
+	spared_list(x, &d->spared);
 	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));)
 		if (store_get(c->view, KIND_NODE_VOLUMES, n->o.id) ||
 		    stack_runs_on(c->view, stack, n->o.id, false))

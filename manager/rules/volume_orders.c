@@ -31,6 +31,7 @@ static struct volume_order *order_add(const struct deriving *x, const char *node
 					    .stack = x->d->stack,
 					    .slot = x->d->slot,
 					    .volumes = x->d->volumes,
+					    .spared = x->d->spared,
 					    .copy = (char *)(uintptr_t)copy};
 	struct volume_order *o;
 

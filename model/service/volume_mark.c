@@ -34,10 +34,15 @@ void volume_marks_set(struct service_spec *spec, const char *stack, const char *
 	}
 }
 
+const char *mount_mark(const struct mount *m)
+{
+	return m->volume ? strmap_get(&m->volume->labels, VOLUME_MARK_LABEL) : NULL;
+}
+
 const char *volume_mark_of(const struct service_spec *spec)
 {
 	LIST_EACH (m, &spec->task.container->mounts)
-		if (m->volume && strmap_get(&m->volume->labels, VOLUME_MARK_LABEL))
-			return strmap_get(&m->volume->labels, VOLUME_MARK_LABEL);
+		if (mount_mark(m))
+			return mount_mark(m);
 	return NULL;
 }

@@ -14,5 +14,7 @@ bool mount_is_declared(const struct mount *m, const char *stack);
 bool mount_can_expire(const struct mount *m, const char *stack);
 /* Gives `mark` to the mounts that can expire, and removes any other. `mark` may be NULL. */
 void volume_marks_set(struct service_spec *spec, const char *stack, const char *mark);
+/* Returns the mount's mark, or NULL. */
+const char *mount_mark(const struct mount *m);
 /* Returns the mark that a mount of the service has, or NULL. */
 const char *volume_mark_of(const struct service_spec *spec);

@@ -114,6 +114,7 @@ static const struct field slot_data_fields[] = {
 	FIELD_PTR(T, 19, standby, "Standby", FIELD_OMIT, slot_standby),
 	FIELD_PTR(T, 20, backup, "Backup", FIELD_OMIT, slot_backup),
 	FIELD_LIST(T, 21, leftovers, "Leftovers", FIELD_OMIT, slot_leftover),
+	FIELD_STRS(T, 22, spared, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_data, slot_data_fields, TABLE_REST(slot_data));

@@ -134,6 +134,7 @@ struct slot_data {
 	struct slot_standby *standby;     /* NULL without the label */
 	struct slot_backup *backup;       /* NULL without the label or a run */
 	LIST_OF(struct slot_leftover) leftovers;
+	struct strs spared; /* of an expired stack: the volumes that stay despite their mark */
 	struct table_rest *rest;
 };
 extern const struct table slot_data_table;

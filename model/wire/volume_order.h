@@ -39,6 +39,7 @@ struct volume_order {
 	char *service, *service_name, *stack;
 	uint64_t slot;
 	struct strmap volumes; /* as in struct slot_data */
+	struct strs spared;    /* likewise */
 	char *copy;            /* a name for a directory */
 	char *peer;            /* a node's ID */
 	char *peer_addr;       /* its "IP:PORT", if this node connects */

@@ -53,6 +53,16 @@ def test_only_the_volumes_that_the_stack_has_created_are_deleted(swarm, tmp_path
     assert "EXPIRES" not in command(swarm, "stack", "ls")
 
 
+def test_a_volume_that_is_declared_external_later_stays_where_no_task_has_mounted_it_since(swarm):
+    volume_names = {"data": {}, "kept": {}, "wanted": {}}
+    start(swarm, "ext", compose(ON_WORKERS, volume_names), 2)
+    command(swarm, "service", "create", "--name=idle", "--replicas=0", "--mount=source=ext_wanted,target=/m", IMAGE)
+    nowhere = {**ON_WORKERS, **on("none")}
+    expire(swarm, "ext", compose(nowhere, {**volume_names, "kept": {"external": True, "name": "ext_kept"}}), VOLUMES)
+    command(swarm, "service", "rm", "idle")
+    assert volumes(swarm, "w1", "ext_") == volumes(swarm, "w2", "ext_") == {"ext_kept", "ext_wanted"}
+
+
 def test_a_one_off_job_and_a_pruned_service_do_not_protect_volumes(swarm):
     start(swarm, "job", compose())
     command(swarm, "service", "run", "job_app", "true")
