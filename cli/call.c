@@ -12,6 +12,7 @@
 #include "base/limits/daemon.h"
 #include "base/mem.h"
 #include "cli/endpoint.h"
+#include "cli/login_dir.h"
 #include "cli/text.h"
 #include "cli/views.h"
 
@@ -121,12 +122,16 @@ static int status_code(int status)
 }
 
 /* Returns what to do about a response that concerns the connection's settings, or "". */
-static const char *error_advice(const struct http_answer *a)
+static const char *error_advice(const struct http_answer *a, bool signed_in)
 {
 	auto_free char *challenge = http_answer_header(a, "WWW-Authenticate");
-
 	/* A registry's or an unlock key's 401 has no challenge. */
-	if (a->status == 401 && challenge && !strstr(challenge, "realm=\"oidc\""))
+	bool refused = a->status == 401 && challenge && !strstr(challenge, "realm=\"oidc\"");
+
+	if (refused && signed_in)
+		return "\nYour sign-in has expired or was revoked. Run `shoal login --sso`, or "
+		       "remove it with `shoal logout --sso`.";
+	if (refused)
 		return "\nSet SHOAL_TOKEN to a valid token, or DOCKER_CERT_PATH to a directory "
 		       "with a valid client certificate. If you use an identity provider, run "
 		       "`shoal login --sso`.";
@@ -135,7 +140,7 @@ static const char *error_advice(const struct http_answer *a)
 	return "";
 }
 
-int call_status_check(const struct http_answer *a, struct err *e)
+static int status_check(const struct http_answer *a, bool signed_in, struct err *e)
 {
 	const char *body = buf_text(&a->body);
 	int code = status_code(a->status);
@@ -149,12 +154,17 @@ int call_status_check(const struct http_answer *a, struct err *e)
 		r.message = xstrndup(body, strcspn(body, "\r\n"));
 	if (r.message)
 		(void)err_set(e, code, "Error response from daemon: %s%s", r.message,
-			      error_advice(a));
+			      error_advice(a, signed_in));
 	else
 		(void)err_set(e, code, "Error response from daemon: status %d without a message%s",
-			      a->status, error_advice(a));
+			      a->status, error_advice(a, signed_in));
 	table_done(&error_body_table, &r);
 	return code;
+}
+
+int call_status_check(const struct http_answer *a, struct err *e)
+{
+	return status_check(a, false, e);
 }
 
 int call_client(struct cli *c, struct http_client **ret, struct err *e)
@@ -179,7 +189,8 @@ int call_perform(struct cli *c, const struct http_call *call, struct http_answer
 		rc = http_client_call(http, call, answer, e);
 	if (rc < 0)
 		return rc;
-	rc = call_status_check(answer, e);
+	rc = status_check(answer,
+			  answer->status == 401 && c->endpoint && login_is_sent(c, c->endpoint), e);
 	if (rc < 0 || !ret)
 		http_answer_done(answer);
 	return rc;

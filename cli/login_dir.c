@@ -46,3 +46,11 @@ int login_token_read(const struct cli *c, const struct cli_endpoint *to, struct 
 
 	return rc == 0 && login_file_differs(dir, "ca.pem", to->files.ca) ? -ENOENT : rc;
 }
+
+bool login_is_sent(const struct cli *c, const struct cli_endpoint *to)
+{
+	auto_buf token = BUF_SECRET(LIMIT_FILE_SMALL);
+
+	return to->tls && to->headers && login_token_read(c, to, &token) == 0 && token.len &&
+	       strstr(to->headers, buf_text(&token));
+}

@@ -19,3 +19,5 @@ bool login_cert_differs(const struct cli *c, const struct cli_endpoint *to);
  * have the same address, so a token counts only with the CA that the sign-in has trusted.
  */
 int login_token_read(const struct cli *c, const struct cli_endpoint *to, struct buf *ret);
+/* Returns whether the endpoint's headers have the stored token. */
+bool login_is_sent(const struct cli *c, const struct cli_endpoint *to);

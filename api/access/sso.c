@@ -16,6 +16,7 @@
 #include "base/http/http_url.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/oidc.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "base/text/base64.h"
 #include "model/oidc/person.h"
@@ -122,7 +123,7 @@ static void sign_in_gone(struct api_req *r)
 }
 
 /* Returns the error of an OAuth response (RFC 6749, section 5.2), or 0 if it has none. */
-static int provider_error(const struct http_fetched *got, struct err *e)
+static int provider_error(const struct sign_in *s, const struct http_fetched *got, struct err *e)
 {
 	json_auto_t *body = jwt_object_parse(buf_text(&got->body), got->body.len);
 	const char *code = jwt_text(body, "error");
@@ -133,9 +134,13 @@ static int provider_error(const struct http_fetched *got, struct err *e)
 			       "used; sign in again");
 	if (!*code || code[strspn(code, PKCE_CHARACTERS)])
 		return 0;
+	/* Anybody can cause this response, so only the log names the rule. */
+	log_warn("cannot sign in at %s: it responded with %.40s; check the client ID and secret of "
+		 "OIDC rule %s",
+		 s->provider->spec.issuer, code, s->provider->spec.token.name);
 	return err_set(e, -EREMOTEIO,
 		       "the provider responded with %.40s; an admin should check the client ID and "
-		       "secret of its newest rule",
+		       "secret of the rule that the manager's log names",
 		       code);
 }
 
@@ -148,7 +153,7 @@ static void sign_in_fetched(void *arg, int status, const struct http_fetched *go
 	int rc;
 
 	s->fetch = NULL;
-	rc = document ? s->step(s, document, &r->err) : provider_error(got, &r->err);
+	rc = document ? s->step(s, document, &r->err) : provider_error(s, got, &r->err);
 	if (!document && rc == 0)
 		rc = err_wrap(&r->err, "cannot get the provider's %s", s->what);
 	if (rc < 0 && rc != -EINVAL && rc != -EACCES && rc != -EMFILE)

@@ -66,6 +66,26 @@ static void plain_print(FILE *to, const char *before, const char *text, const ch
 	(void)fflush(to);
 }
 
+/* Succeeds also if the token is no longer valid. */
+static int token_revoke(struct cli *c, const char *token, struct err *e)
+{
+	const char *id = str_has_prefix(token, ACCESS_TOKEN_PREFIX)
+				 ? token + strlen(ACCESS_TOKEN_PREFIX)
+				 : "";
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/oidc/logout");
+	if (call_bearer_set(c, token, e) == 0 && call_do(c, "POST", buf_text(&path), NULL, e) == 0)
+		return 0;
+	if (strstr(err_text(e), "authentication required"))
+		return 0;
+	return err_wrap(
+		e,
+		"token %.*s is removed from this host, but stays valid until it expires or an "
+		"admin runs `shoal token rm %.*s`",
+		ID_CLUSTER_LEN, id, ID_CLUSTER_LEN, id);
+}
+
 /* Starting */
 
 static int issuer_choose(struct cli *c, char **ret, struct err *e)
@@ -85,7 +105,9 @@ static int issuer_choose(struct cli *c, char **ret, struct err *e)
 			       "this swarm has no identity provider; an admin adds one with `shoal "
 			       "oidc set --client-id`");
 	if (json_array_size(providers) > 1)
-		return err_set(e, -EINVAL, "choose an identity provider with --issuer: %s",
+		return err_set(e, -EINVAL,
+			       "this swarm has several identity providers, and --rule applies only "
+			       "after you have signed in at one; choose it with --issuer: %s",
 			       buf_text(&names));
 	*ret = buf_take(&names);
 	return 0;
@@ -158,18 +180,27 @@ static void login_report(struct cli *c, const char *dir, const json_t *token, co
 }
 
 /* Warns if later commands will not send the new token. */
-static void login_override_warn(struct cli *c, const struct cli_endpoint *to, const char *token)
+static void login_override_warn(struct cli *c, const struct cli_endpoint *to)
 {
 	struct cli_endpoint later = *to; /* shallow copy */
 
 	later.headers = NULL;
 	(void)headers_collect(c, &later, NULL);
-	if (!strstr(str_or_empty(later.headers), token))
+	if (!login_is_sent(c, &later))
 		(void)fputs("WARNING: other credentials override this sign-in; remove SHOAL_TOKEN, "
 			    "your Authorization header or your client certificate\n",
 			    c->err);
 	if (later.headers)
 		mem_burn(later.headers, strlen(later.headers));
+}
+
+/* The new sign-in is stored by now, so a failure is only a warning. */
+static void previous_revoke(struct cli *c, const char *token)
+{
+	struct err e = ERR_INIT;
+
+	if (token_revoke(c, token, &e) < 0)
+		plain_print(c->err, "WARNING: the previous ", err_text(&e), "\n");
 }
 
 static int code_send(struct cli *c, const struct sso_attempt *a, const char *rule,
@@ -197,10 +228,11 @@ static int login_finish(struct cli *c, const struct sso_attempt *a, const char *
 {
 	auto_buf csr = BUF_INIT(LIMIT_PEM), body = BUF_INIT(2 * LIMIT_PEM);
 	auto_free char *dir = login_dir(c, a->to), *rules = NULL;
-	auto_buf pem = BUF_SECRET(LIMIT_PEM);
+	auto_buf pem = BUF_SECRET(LIMIT_PEM), previous = BUF_SECRET(LIMIT_FILE_SMALL);
 	json_auto_t *token = NULL;
 	struct http_answer answer;
 	auto_pkey *key = NULL;
+	bool replaces;
 
 	if (pkey_new(&key, e) < 0 || csr_new(key, &csr, e) < 0 || pkey_write(key, &pem, e) < 0)
 		return e->code;
@@ -210,11 +242,14 @@ static int login_finish(struct cli *c, const struct sso_attempt *a, const char *
 	if (code_send(c, a, rule, &body, &answer, e) < 0)
 		return e->code;
 	rules = http_answer_header(&answer, "Shoal-Rules");
+	replaces = login_token_read(c, a->to, &previous) == 0;
 	if (call_answer_json(&answer, 0, &token, e) < 0 ||
 	    login_store(a, dir, token, buf_text(&pem), e) < 0)
 		return e->code;
+	if (replaces)
+		previous_revoke(c, buf_text(&previous));
 	login_report(c, dir, token, rules);
-	login_override_warn(c, a->to, view_text(token, "Token"));
+	login_override_warn(c, a->to);
 	return 0;
 }
 
@@ -245,19 +280,6 @@ int sso_login(struct cli *c, const struct flags *f)
 }
 
 /* Signing out */
-
-/* Succeeds also if the token is no longer valid. */
-static int token_revoke(struct cli *c, const char *token, struct err *e)
-{
-	auto_buf path = CALL_PATH;
-
-	path_add(&path, "/oidc/logout");
-	if (call_bearer_set(c, token, e) == 0 && call_do(c, "POST", buf_text(&path), NULL, e) == 0)
-		return 0;
-	if (strstr(err_text(e), "authentication required"))
-		return 0;
-	return err_wrap(e, "the token is removed from this host, but stays valid until it expires");
-}
 
 int sso_logout(struct cli *c, const struct flags *f)
 {

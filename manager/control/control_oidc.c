@@ -57,10 +57,9 @@ static int oidc_sibling_check(const struct oidc_rule_spec *spec, const struct oi
 }
 
 /* Checks a rule against the others, and warns if that affects how people sign in. */
-static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *spec,
-			       int64_t created, struct err *e)
+static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *spec, struct err *e)
 {
-	const char *differing = NULL, *foreign = NULL, *newest = spec->token.name;
+	const char *foreign = NULL;
 	const struct oidc_rule *rule;
 	struct store_walk w;
 
@@ -76,24 +75,42 @@ static int oidc_siblings_check(struct control *c, const struct oidc_rule_spec *s
 		}
 		if (oidc_sibling_check(spec, other, e) < 0)
 			return err_wrap(e, "invalid OIDC rule %s", spec->token.name);
-		if (people && !client_settings_equal(spec, other))
-			differing = other->token.name;
-		if (people && rule->o.created > created) {
-			created = rule->o.created;
-			newest = other->token.name;
-		}
 	}
-	if (differing)
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"rule %s has another client secret, CA or URL of the keys; all sign-ins at "
-			"this issuer use those of its newest rule, which is %s",
-			differing, newest);
 	if (foreign)
 		*LIST_ADD(&c->answer->warnings) = xasprintf(
 			"%s is a provider too; with several, people can sign in only at those that "
 			"send the parameter iss (RFC 9207)",
 			foreign);
 	return 0;
+}
+
+/* Gives a rule's client settings to the provider's other rules, which keep their IDs and tokens. */
+static void client_settings_share(struct control *c, const struct oidc_rule_spec *spec)
+{
+	const struct bytes *secret = &spec->client_secret;
+	const struct oidc_rule *old;
+	const char *changed = NULL;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, c->view, KIND_OIDC_RULE); (old = store_walk_next(&w));) {
+		struct oidc_rule shared = *old; /* shallow copy */
+
+		if (!oidc_rule_is_for_people(&old->spec) ||
+		    !str_same(spec->issuer, old->spec.issuer) ||
+		    str_same(spec->token.name, old->spec.token.name) ||
+		    client_settings_equal(spec, &old->spec))
+			continue;
+		shared.spec.client_secret = *secret;
+		shared.spec.issuer_ca = spec->issuer_ca;
+		shared.spec.keys_url = spec->keys_url;
+		changes_update(c->out, &old->o, object_clone(&shared.o), c->now_ns);
+		changed = old->spec.token.name;
+	}
+	if (changed)
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"rule %s had another client secret, CA or URL of the keys; all rules for "
+			"people at this issuer now have those of rule %s%s",
+			changed, spec->token.name, secret->n ? "" : ", which has no secret");
 }
 
 int control_oidc_set(struct control *c, const struct control_request *r, struct err *e)
@@ -115,14 +132,14 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 	old = (const struct oidc_rule *)store_named(c->view, KIND_OIDC_RULE, spec.token.name);
 	if (old && table_equal(&oidc_rule_spec_table, &old->spec, &spec)) {
 		str_set(&c->answer->id, old->o.id);
-		return oidc_siblings_check(c, &spec, old->o.created, e);
+		return oidc_siblings_check(c, &spec, e);
 	}
 	if (!old && store_count(c->view, KIND_OIDC_RULE) >= LIMIT_OIDC_RULES)
 		return err_set(e, -EINVAL,
 			       "cannot create OIDC rule %s: a swarm can have at most %d rules; "
 			       "remove unused ones",
 			       spec.token.name, LIMIT_OIDC_RULES);
-	if (oidc_siblings_check(c, &spec, c->now_ns, e) < 0 ||
+	if (oidc_siblings_check(c, &spec, e) < 0 ||
 	    control_feature_need(c, FEATURE_OIDC, "an OIDC rule", e) < 0 ||
 	    (oidc_rule_is_for_people(&spec) &&
 	     control_feature_need(c, FEATURE_SSO, "a rule for people", e) < 0) ||
@@ -135,6 +152,8 @@ int control_oidc_set(struct control *c, const struct control_request *r, struct 
 	rule = object_new(KIND_OIDC_RULE, id, c->now_ns);
 	table_copy(&oidc_rule_spec_table, &rule->spec, &spec);
 	changes_create(c->out, &rule->o);
+	if (oidc_rule_is_for_people(&spec))
+		client_settings_share(c, &spec);
 	str_set(&c->answer->id, id);
 	return 0;
 }

@@ -2,7 +2,7 @@
  * OIDC rules for people, and the messages of their sign-in (OpenID Connect Core, section 3.1).
  *
  * A rule is for people if it has a client ID. A provider is the issuer of such rules. All its rules
- * name the same client, and the newest one supplies the secret, the CA and the URL of the keys.
+ * have the same client, secret, CA and URL of the keys: setting one copies the last three to all.
  *
  * The client's PKCE verifier (RFC 7636) is the only secret of a sign-in, and the nonce is derived
  * from it. So no manager keeps any state while a person is at the provider, and a stolen code is

@@ -56,13 +56,27 @@ char *oidc_discovery_url(const char *issuer)
 			 issuer[strlen(issuer) - 1] == '/' ? "" : "/");
 }
 
+static int discovery_issuer_check(const char *issuer, const json_t *document, struct err *e)
+{
+	auto_free char *stated = xstrdup(jwt_text(document, "issuer"));
+
+	if (strcmp(stated, issuer) == 0)
+		return 0;
+	return err_set(
+		e, -EBADMSG,
+		"the discovery document is for another issuer: it has \"%.120s\", and the rule "
+		"has \"%.120s\"; an admin must set the rule with the provider's exact --issuer, "
+		"including any trailing slash",
+		oidc_claim_sanitise(stated), issuer);
+}
+
 int oidc_discovery_read(const char *issuer, const json_t *document, const char **ret, struct err *e)
 {
 	const char *url = jwt_text(document, "jwks_uri");
 	size_t n = oidc_origin_len(url);
 
-	if (strcmp(jwt_text(document, "issuer"), issuer) != 0)
-		return err_set(e, -EBADMSG, "the discovery document is for another issuer");
+	if (discovery_issuer_check(issuer, document, e) < 0)
+		return -EBADMSG;
 	if (n == 0)
 		return err_set(e, -EBADMSG, "the discovery document has no HTTPS URL in jwks_uri");
 	if (n != oidc_origin_len(issuer) || strncmp(url, issuer, n) != 0)
@@ -78,8 +92,8 @@ int oidc_endpoints_check(const char *issuer, const json_t *document, struct err 
 {
 	const char *userinfo = jwt_text(document, "userinfo_endpoint");
 
-	if (strcmp(jwt_text(document, "issuer"), issuer) != 0)
-		return err_set(e, -EBADMSG, "the discovery document is for another issuer");
+	if (discovery_issuer_check(issuer, document, e) < 0)
+		return -EBADMSG;
 	if (!oidc_origin_len(jwt_text(document, "authorization_endpoint")) ||
 	    !oidc_origin_len(jwt_text(document, "token_endpoint")) ||
 	    (*userinfo && !oidc_origin_len(userinfo)))

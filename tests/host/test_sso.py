@@ -99,6 +99,19 @@ def browse(d, address):
         return int(s.makefile().readline().split()[1])
 
 
+def cli_sign_in(user, provider, env=None):
+    """Returns the directory of the stored sign-in."""
+    with cli_login([*user.enter, SHOAL], {**user.env(), **(env or {})}) as (process, link):
+        out, errors = process.communicate(provider.approve(link) + "\n", timeout=60)
+    assert process.returncode == 0 and "WARNING" not in errors, errors
+    return Path(re.search("DOCKER_CERT_PATH=(.*)", out)[1])
+
+
+def assert_advises_signing_in(done):
+    assert "shoal login --sso" in done.stderr and "shoal logout --sso" in done.stderr, done
+    assert "DOCKER_CERT_PATH" not in done.stderr, done
+
+
 def test_a_person_signs_in_with_the_cli_and_is_named_in_the_records(manager, start, tmp_path):
     provider, user = start(), manager.remote()
     with cli_login([*user.enter, SHOAL], user.env()) as (process, link):
@@ -160,7 +173,7 @@ def test_the_cli_takes_a_pasted_address_and_reports_a_refusal(manager, start):
     user.shoal("service", "ls")
     assert user.run(SHOAL, "-H", "tcp://localhost:2376", "service", "ls").returncode == 1  # another address
     manager.local("DELETE", "/oidc/rules/shop")
-    assert "shoal login --sso" in user.run(SHOAL, "service", "ls").stderr
+    assert_advises_signing_in(user.run(SHOAL, "service", "ls"))
     assert user.shoal("logout", "--sso").startswith("Signed out")
     for args, reason in [(["login", "--rule", "x"], "needs --sso"), (["login", "--sso", "-u", "x"], "cannot be used"),
                          (["login", "--sso", "registry.test"], "takes no registry"),
@@ -188,6 +201,45 @@ def test_a_stored_sign_in_yields_to_other_credentials_and_goes_only_to_its_swarm
     manager.local("DELETE", "/oidc/rules/shop")
     user.shoal("service", "ls", env={"DOCKER_CERT_PATH": str(certs)})  # although the stored token is revoked
     assert user.shoal("logout", "--sso", env=own).startswith("Signed out")
+
+
+@slow
+def test_a_sign_in_revokes_the_one_that_it_replaces(manager, start):
+    provider, user = start(), manager.remote()
+    directory = cli_sign_in(user, provider)
+    for env in {}, {"DOCKER_CERT_PATH": str(directory)}:
+        previous = (directory / "token").read_text()
+        cli_sign_in(user, provider, env)
+        assert [ping(manager, token) for token in (previous, (directory / "token").read_text())] == [401, 200]
+
+
+@slow
+def test_an_expired_sign_in_says_how_to_renew_it(manager, start):
+    provider, user = start(Lifetime=2 * 10**9), manager.remote()
+    directory = cli_sign_in(user, provider)
+    own = {"DOCKER_CERT_PATH": str(directory)}
+    wait_for("the token expires", lambda: ping(manager, (directory / "token").read_text()) == 401)
+    stack = '{"services": {"web": {"image": "web"}}}'
+    for env in {}, own:
+        for args in ["service", "ls"], ["stack", "deploy", "-c", "-", "shop"]:
+            assert_advises_signing_in(user.run(SHOAL, *args, env=env, input=stack))
+    set_rule(manager, "shop", provider.rule())
+    cli_sign_in(user, provider, own)
+    user.shoal("service", "ls", env=own)
+
+
+@slow
+def test_signing_out_without_the_manager_says_how_to_revoke_the_token(manager, start):
+    user = manager.remote()
+    token = (cli_sign_in(user, start()) / "token").read_text()
+    manager.stop()
+    done = user.run(SHOAL, "logout", "--sso")
+    manager.start()
+    manager.await_swarm_certificate()
+    wait_for("the token works", lambda: ping(manager, token) == 200)
+    assert done.returncode == 1 and token.rpartition("-")[2] not in done.stderr
+    user.shoal("-H", f"unix://{manager.sock}", *re.search("`shoal (token rm .*?)`", done.stderr)[1].split())
+    assert ping(manager, token) == 401
 
 
 @slow
@@ -291,16 +343,35 @@ def test_a_code_goes_only_to_the_provider_that_issued_it(manager, start):
     assert_refused(finish(manager, *begin(manager, first), issuer=second.url, iss=""), 400, "several providers")
     assert "/token" not in second.requests
     assert [sign_in(manager, provider).json["Role"] for provider in (first, second)] == ["deploy", "admin"]
-    assert "--issuer" in manager.remote().run(SHOAL, "login", "--sso").stderr
+    errors, = {manager.remote().run(SHOAL, "login", "--sso", "--rule", name).stderr for name in ("shop", "none")}
+    assert "--rule applies only after" in errors and "--issuer" in errors and second.url in errors
 
 
 @slow
-def test_the_newest_rule_supplies_the_secret(manager, start):
+def test_an_issuer_without_its_trailing_slash_is_explained(manager, start):
     provider = start()
-    assert "newest rule" in set_rule(manager, "other", provider.rule(ClientSecret="wrong"))
-    assert_refused(sign_in(manager, provider), 502, "invalid_client")
-    assert "newest rule, which is other" in set_rule(manager, "shop", provider.rule())  # it is unchanged
-    assert "newest rule" not in set_rule(manager, "other", provider.rule())
+    provider.pages[DISCOVERY]["issuer"] = provider.url + "/"
+    errors = manager.remote().run(SHOAL, "login", "--sso").stderr
+    assert f'it has "{provider.url}/", and the rule has "{provider.url}"' in errors and "trailing slash" in errors
+
+
+@slow
+def test_setting_a_rule_gives_its_client_settings_to_the_provider(manager, start):
+    provider = start()
+    token = sign_in(manager, provider).json["Token"]
+    assert "rule shop had another" in set_rule(manager, "other", provider.rule(ClientSecret="wrong"))
+    r = sign_in(manager, provider)
+    assert_refused(r, 502, "invalid_client")
+    assert b"other" not in r.body and re.search("invalid_client.* OIDC rule other", manager.log.read_text())
+    assert ping(manager, token) == 200
+    assert "now have those of rule shop" in set_rule(manager, "shop", provider.rule())
+    assert sign_in(manager, provider).status == 201
+    assert "no secret" in set_rule(manager, "other", provider.rule(ClientSecret="", IssuerCA=""))
+    set_rule(manager, "newest", provider.rule())
+    assert set_rule(manager, "shop", provider.rule()) == ""
+    for name in "newest", "shop":
+        assert manager.local("DELETE", f"/oidc/rules/{name}").status == 204
+    assert "s3cret" not in manager.local("GET", "/audit?tail=all").body.decode()
     manager.stop()
     manager.start()
     manager.await_swarm_certificate()
