@@ -6,6 +6,7 @@
  */
 #include "cli/service/port_forward.h"
 
+#include <ctype.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -24,6 +25,8 @@
 
 #define BLOCK (64u << 10)
 #define ACCEPT_RETRY_MS 100 /* after a lack of descriptors */
+/* Part of the error for a task's socket, from agent/engine/forward.c. */
+#define FORWARD_BROKE " broke: "
 
 struct forwarder {
 	struct cli *cli;
@@ -81,6 +84,17 @@ static int output_relay(const struct forwarded *x, const struct buf *early, FILE
 	return rc;
 }
 
+/* Returns whether the local client's own close has caused the failure. */
+static bool local_has_left(int fd, const struct err *e)
+{
+	struct pollfd state = {.fd = fd, .events = POLLRDHUP};
+
+	if (poll(&state, 1, 0) <= 0)
+		return false;
+	/* A server may respond to a close with a reset, as PostgreSQL does with TLS. */
+	return state.revents & POLLHUP || strstr(err_text(e), FORWARD_BROKE);
+}
+
 static int forwarded_relay(struct forwarded *x, const struct buf *early, struct err *e)
 {
 	FILE *out = fdopen(x->local, "w");
@@ -93,6 +107,8 @@ static int forwarded_relay(struct forwarded *x, const struct buf *early, struct 
 	} else {
 		(void)setvbuf(out, NULL, _IONBF, 0);
 		rc = output_relay(x, early, out, e);
+		if (rc < 0 && local_has_left(x->local, e))
+			rc = -EPIPE;
 		(void)shutdown(x->daemon, SHUT_RDWR);
 		if (rc < 0)
 			local_abort(x->local);
@@ -220,6 +236,12 @@ static int forwarder_init(struct forwarder *all, const char *task, uint16_t port
 	auto_buf path = CALL_PATH;
 	int rc = cli_endpoint_get(all->cli, &all->endpoint, e);
 
+	/* Such a name matches no route, which would look like an old daemon. */
+	if (!isalnum((unsigned char)*task) || strchr(task, '/'))
+		return err_set(e, -ENOENT,
+			       "no service or task is named \"%.80s\"; write SERVICE, SERVICE.SLOT "
+			       "or a task's ID",
+			       task);
 	path_add(&path, "/tasks/%/forward", task);
 	all->path = xasprintf("%s?port=%u", buf_text(&path), port);
 	all->check_path = xasprintf("%s&dry-run=1", all->path);

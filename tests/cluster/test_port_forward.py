@@ -139,6 +139,23 @@ def test_either_side_can_close_first_and_a_refusal_is_reported(swarm, db, forwar
     assert [line.split()[3] for line in listening.splitlines()] == [f"127.0.0.1:{command.port}"]
 
 
+def test_a_local_client_that_closes_is_no_error(db, forward):
+    with listen(db) as server:
+        command = forward("db", port_of(server))
+        with connected(command, server) as (client, task):  # the client leaves a response unread
+            task.sendall(b"+PONG")
+            assert client.recv(1) == b"+"
+            client.close()
+            with contextlib.suppress(ConnectionResetError):
+                assert task.recv(1) == b""
+        with connected(command, server) as (client, task):  # the server responds to the close with a reset
+            client.close()
+            assert task.recv(1) == b""
+            task.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        wait_for("both connections have ended", lambda: len(os.listdir(f"/proc/{command.process.pid}/task")) == 1)
+    assert command.log.read_text() == ""
+
+
 def test_tls_passes_both_half_closes(swarm, db, forward, tmp_path):
     with listen(db) as server:
         endpoint = over_tls(swarm, tmp_path, "laptop", "--role=admin")
@@ -215,10 +232,13 @@ def test_a_failure_resets_the_other_end(swarm, db, forward):
     with listen(db) as server:
         command = forward("db", port_of(server))
         with connected(command, server) as (client, task):
+            client.sendall(b"x")
+            assert task.recv(1) == b"x"
             task.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             task.close()
             with pytest.raises(ConnectionResetError):
                 client.recv(1)
+        command.wait_reported("broke: Connection reset by peer")
         for node, message in ("w1", "lost the connection to node w1"), ("m2", "lost the connection to the daemon"):
             with connected(command, server) as (client, task):
                 client.sendall(b"x")
@@ -269,6 +289,7 @@ def test_mistakes_end_the_command_at_once(swarm, db):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         for name, ports, message in [
                 ("missing", "80", "service missing not found"), ("db.2", "80", "has no slot 2"),
+                *((name, "80", f'no service or task is named "{name}"') for name in ("svc/db", "", "..")),
                 ("idle", "80", "idle has no running task"), ("db", f"{port_of(taken)}:80", "cannot listen on"),
                 *(("db", ports, "invalid ports") for ports in ("0", "1:0", "65536", "1-2", "1:db:80", "80/udp", ""))]:
             done = subprocess.run([BIN / "shoal", "-H", f"unix://{swarm.socket('m1')}", "port-forward", name, ports],

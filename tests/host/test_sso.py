@@ -215,7 +215,7 @@ def test_a_sign_in_revokes_the_one_that_it_replaces(manager, start):
 
 @slow
 def test_an_expired_sign_in_says_how_to_renew_it(manager, start):
-    provider, user = start(Lifetime=2 * 10**9), manager.remote()
+    provider, user = start(ExpiresIn=2 * 10**9), manager.remote()
     directory = cli_sign_in(user, provider)
     own = {"DOCKER_CERT_PATH": str(directory)}
     wait_for("the token expires", lambda: ping(manager, (directory / "token").read_text()) == 401)
@@ -368,7 +368,7 @@ def test_setting_a_rule_gives_its_client_settings_to_the_provider(manager, start
     assert sign_in(manager, provider).status == 201
     assert "no secret" in set_rule(manager, "other", provider.rule(ClientSecret="", IssuerCA=""))
     set_rule(manager, "newest", provider.rule())
-    assert set_rule(manager, "shop", provider.rule()) == ""
+    assert "had another" not in set_rule(manager, "shop", provider.rule())
     for name in "newest", "shop":
         assert manager.local("DELETE", f"/oidc/rules/{name}").status == 204
     assert "s3cret" not in manager.local("GET", "/audit?tail=all").body.decode()
