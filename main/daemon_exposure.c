@@ -55,7 +55,8 @@ static json_t *daemon_info(const struct daemon_options *o)
 static void ports_report(const struct daemon_options *o, const struct host_check *c,
 			 const char *firewall)
 {
-	auto_free char *summary = xasprintf("published ports bypass %s", firewall);
+	auto_free char *summary =
+		xasprintf("published ports can bypass %s. " EXPOSURE_CAVEAT, firewall);
 	json_auto_t *info = daemon_info(o);
 	const json_t *warning;
 	size_t i, count = 0;

@@ -152,12 +152,27 @@ static int standbys_show(struct cli *c, const char *service, struct buf *ret, st
 	return rc;
 }
 
+/* GET /swarm has the default too, but also the join tokens, and is therefore audited. */
+static int publish_default_get(struct cli *c, char **ret, struct err *e)
+{
+	auto_buf path = CALL_PATH;
+	json_auto_t *info = NULL;
+	int rc;
+
+	path_add(&path, "/info");
+	rc = call_json(c, buf_text(&path), 0, &info, e);
+	str_set(ret,
+		json_string_value(view_at(info, "Swarm.Cluster.Spec.ServiceDefaults.PublishOn")));
+	return rc;
+}
+
 /* Fetches a service, resolves the names of its networks and formats it. */
 static int service_show(struct cli *c, const char *name, struct buf *ret, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	struct service_view v = {0};
 	struct strs networks = {0};
+	auto_free char *publish_on = NULL;
 	int rc;
 
 	path_add(&path, "/services/%", name);
@@ -174,8 +189,10 @@ static int service_show(struct cli *c, const char *name, struct buf *ret, struct
 			strs_add(&networks, a->target); /* removed since; show the ID */
 		table_done(&network_view_table, &n);
 	}
+	if (rc == 0 && v.s.endpoint.ports.n)
+		rc = publish_default_get(c, &publish_on, e);
 	if (rc == 0)
-		pretty_service(&v.s, &networks, clock_wall_ns(), ret);
+		pretty_service(&v.s, &networks, publish_on, clock_wall_ns(), ret);
 	if (rc == 0 && strmap_get(&v.s.spec.labels, STANDBY_LABEL))
 		rc = standbys_show(c, v.s.o.id, ret, e);
 	strs_done(&networks);

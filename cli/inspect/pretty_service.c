@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "cli/text.h"
+#include "model/wire/publish_on.h"
 
 static const char *or_else(const char *text, const char *other)
 {
@@ -227,7 +228,31 @@ static void pretty_resources(const struct resource_needs *r, struct buf *b)
 		buf_addf(b, "\n  PIDs:\t\t%" PRId64, r->limits->pids);
 }
 
-static void pretty_endpoint(const struct service *s, struct buf *b)
+/* Docker has no such lines, so they appear only if a label or the default applies to the port. */
+static void port_restrictions(const struct strmap *labels, const char *by_default,
+			      const struct port_config *port, struct buf *b)
+{
+	struct publish_prefixes own = publish_on_port(labels, NULL, port);
+	struct publish_prefixes on = publish_on_port(labels, by_default, port);
+	const char *from = strmap_get(labels, ALLOW_FROM_LABEL);
+	char text[NET_PREFIX_TEXT];
+
+	if (on.n && port->mode != PUBLISH_HOST) {
+		LIST_EACH (p, &on)
+			buf_addf(b, "%s%s", p == on.v ? "\n  PublishOn = " : ", ",
+				 p->len == 8 * net_ip_size(p->ip.family)
+					 ? net_ip_format(&p->ip, text)
+					 : net_prefix_format(p, text));
+		if (!own.n)
+			buf_adds(b, " (the swarm's default)");
+	}
+	if (from)
+		buf_addf(b, "\n  AllowFrom = %s", from);
+	free(own.v);
+	free(on.v);
+}
+
+static void pretty_endpoint(const struct service *s, const char *publish_on, struct buf *b)
 {
 	const struct endpoint *e = &s->endpoint;
 
@@ -237,12 +262,14 @@ static void pretty_endpoint(const struct service *s, struct buf *b)
 							    : "vip");
 	if (e->ports.n)
 		buf_adds(b, "\nPorts:");
-	LIST_EACH (p, &e->ports)
+	LIST_EACH (p, &e->ports) {
 		buf_addf(b,
 			 "\n PublishedPort = %" PRIu32 "\n  Protocol = %s\n  TargetPort = %" PRIu32
 			 "\n  PublishMode = %s",
 			 p->published, port_protocol_name(p->protocol), p->target,
 			 p->mode == PUBLISH_HOST ? "host" : "ingress");
+		port_restrictions(&s->spec.labels, publish_on, p, b);
+	}
 	if (e->ports.n)
 		buf_addc(b, ' ');
 }
@@ -264,8 +291,8 @@ static void pretty_health(const struct healthcheck *h, struct buf *b)
 	buf_addc(b, ' ');
 }
 
-void pretty_service(const struct service *s, const struct strs *networks, int64_t now_ns,
-		    struct buf *ret)
+void pretty_service(const struct service *s, const struct strs *networks, const char *publish_on,
+		    int64_t now_ns, struct buf *ret)
 {
 	const struct container_spec *c = s->spec.task.container;
 
@@ -288,7 +315,7 @@ void pretty_service(const struct service *s, const struct strs *networks, int64_
 		buf_addf(ret, " %s", name);
 	if (networks->n)
 		buf_addc(ret, ' ');
-	pretty_endpoint(s, ret);
+	pretty_endpoint(s, publish_on, ret);
 	pretty_health(c ? c->healthcheck : NULL, ret);
 	buf_adds(ret, "\n\n");
 }

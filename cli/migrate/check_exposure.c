@@ -18,8 +18,8 @@ static void ports_warn(struct migration *m, const char *name, enum exposure_kind
 	LIST_EACH (h, &m->shoal.hosts)
 		if (x.text && h->daemon && doc_at(h->daemon->info, "BypassedFirewall"))
 			report_warning(m,
-				       "node %s: %s will be open to everyone, because Shoal's "
-				       "published ports bypass %s. %s",
+				       "node %s: %s may be open to everyone, because Shoal's "
+				       "published ports can bypass %s. " EXPOSURE_CAVEAT " %s",
 				       h->name, x.text,
 				       doc_text(h->daemon->info, "BypassedFirewall"),
 				       exposure_remedies[kind]);

@@ -9,6 +9,7 @@
 #include "cli/swarm/swarm_spec.h"
 #include "cli/swarm/swarm_unlock.h"
 #include "cli/views.h"
+#include "model/wire/publish_on.h"
 
 #define LISTEN_DEFAULT "0.0.0.0:2377"
 
@@ -150,6 +151,46 @@ static int init_unlock_key(struct cli *c, const struct flags *f, struct err *e)
 		       : 0;
 }
 
+static bool contains_node(const struct net_prefix *subnet, const struct list_node *nodes)
+{
+	struct publish_address a;
+
+	LIST_EACH (n, &nodes->list) {
+		if (net_ip_parse(str_or_empty(n->status.addr), &a.ip) == 0 &&
+		    net_prefix_contains(subnet, &a.ip))
+			return true;
+		if (n->manager && publish_address_parse(str_or_empty(n->manager->addr), &a) &&
+		    net_prefix_contains(subnet, &a.ip))
+			return true;
+	}
+	return false;
+}
+
+/* Managers do not know a node's other addresses, so an unknown one is not an error. */
+static void publish_default_warn(struct cli *c, const char *value)
+{
+	struct publish_prefixes on =
+		publish_on_port(&(struct strmap){0}, value, &(struct port_config){0});
+	struct list_node nodes = {0};
+	char text[NET_PREFIX_TEXT];
+	auto_buf path = CALL_PATH;
+
+	path_add(&path, "/nodes");
+	if (call_get(c, buf_text(&path), &list_node_table, &nodes, NULL) < 0)
+		on.n = 0;
+	(void)fflush(c->out);
+	LIST_EACH (p, &on)
+		if (p->len && !net_ip_is_loopback(&p->ip) && !contains_node(p, &nodes))
+			(void)fprintf(
+				c->err,
+				"warning: no node is known to have an address in %s. Unless one "
+				"has it on another interface, the ports that use the default "
+				"are closed %s; check --default-publish-on\n",
+				net_prefix_format(p, text), on.n > 1 ? "there" : "on all nodes");
+	table_done(&list_node_table, &nodes);
+	free(on.v);
+}
+
 /* A daemon of an earlier release drops the field, which would leave the ports open. */
 static int publish_default_confirm(struct cli *c, const struct flags *f, struct err *e)
 {
@@ -159,11 +200,13 @@ static int publish_default_confirm(struct cli *c, const struct flags *f, struct 
 		return 0;
 	if (swarm_read(c, &swarm, e) < 0)
 		return e->code;
-	if (view_at(swarm, "Spec.ServiceDefaults.PublishOn"))
-		return 0;
-	return err_set(e, -ENOSYS,
-		       "the daemon has ignored --default-publish-on: upgrade all nodes, and set it "
-		       "with `shoal swarm update`");
+	if (!view_at(swarm, "Spec.ServiceDefaults.PublishOn"))
+		return err_set(e, -ENOSYS,
+			       "the daemon has ignored --default-publish-on: upgrade all nodes, "
+			       "and set it "
+			       "with `shoal swarm update`");
+	publish_default_warn(c, flag_text(f, "default-publish-on"));
+	return 0;
 }
 
 int cli_swarm_init(struct cli *c, const struct flags *f)

@@ -695,6 +695,7 @@ int control_service_update(struct control *c, const struct control_request *r, s
 	}
 	changes_update(c->out, o, &s->o, c->now_ns);
 	str_set(&c->answer->id, o->id);
+	control_ports_opened_warn(c, (const struct service *)o, &s->spec);
 	service_spec_warn(&s->spec, &c->answer->warnings);
 	return 0;
 }

@@ -188,7 +188,7 @@ void node_warnings_report(const struct store *s, const struct node *n, const str
 			alike += hashes[j] == hashes[i];
 		(void)snprintf(key, sizeof key, "%08" PRIx32 "-%u", hashes[i], alike);
 		problem_report(sink, &d,
-			       remedy ? "Published ports bypass the firewall of %s"
+			       remedy ? "Published ports can bypass the firewall of %s"
 				      : "Node %s has a warning",
 			       problem_node_name(s, n).text);
 	}

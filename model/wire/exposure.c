@@ -11,7 +11,7 @@
 #include "model/value/labels.h"
 
 #define PREFIX "WARNING: "
-#define OPENING "These ports are open to everyone, because published ports bypass "
+#define OPENING "These ports may be open to everyone, because published ports can bypass "
 #define SECOND_LINE "\n         "
 #define IF_PUBLIC " To mark ports as public, even if the firewall allows them, "
 
@@ -56,8 +56,8 @@ char *exposure_warning(const struct exposure *x, enum exposure_kind kind, const 
 {
 	auto_free char *more = x->omitted ? xasprintf(" and those of %zu more", x->omitted) : NULL;
 
-	return xasprintf(PREFIX OPENING "%s: %s%s." SECOND_LINE "%s", firewall, x->text,
-			 str_or_empty(more), exposure_remedies[kind]);
+	return xasprintf(PREFIX OPENING "%s: %s%s. " EXPOSURE_CAVEAT SECOND_LINE "%s", firewall,
+			 x->text, str_or_empty(more), exposure_remedies[kind]);
 }
 
 const char *exposure_split(const char *warning, char **ret_text)

@@ -9,6 +9,11 @@
 
 #include "base/table/table.h"
 
+/* A rule that was inserted above Shoal's works at first, which would seem to refute the warning. */
+#define EXPOSURE_CAVEAT                                                                     \
+	"Do not rely on a rule that blocks them now: after a firewall reload or a reboot, " \
+	"Shoal inserts its accept rules above it."
+
 /* Each kind of port has its own remedy. */
 enum exposure_kind { EXPOSURE_MESH, EXPOSURE_HOST_MODE, EXPOSURE_CONTAINER, EXPOSURE_KINDS };
 extern const char *const exposure_remedies[EXPOSURE_KINDS];

@@ -142,15 +142,42 @@ void publish_on_resolve(const struct strmap *labels, const char *by_default, str
 		*LIST_ADD(ret) = xasprintf("%s%s", l.by_port.n ? PUBLISH_ON_OTHERS : "", entry);
 }
 
+static bool names_port(const struct publish_address *a, const struct port_config *port)
+{
+	return a->protocol == port->protocol && a->first <= port->published &&
+	       port->published <= a->last;
+}
+
 bool publish_on_covers(const struct strs *on, const struct port_config *port)
 {
 	STRS_EACH (entry, on) {
 		struct publish_address a;
 
-		if (!publish_address_parse(entry, &a) ||
-		    (a.protocol == port->protocol && a.first <= port->published &&
-		     port->published <= a.last))
+		if (!publish_address_parse(entry, &a) || names_port(&a, port))
 			return true;
 	}
 	return false;
+}
+
+struct publish_prefixes publish_on_port(const struct strmap *labels, const char *by_default,
+					const struct port_config *port)
+{
+	struct publish_prefixes found = {0};
+	auto_on_list l = {0};
+	struct publish_address a;
+	struct net_prefix p;
+
+	(void)on_label_read(labels, &l, NULL);
+	STRS_EACH (entry, &l.by_port)
+		if (publish_address_parse(entry, &a) && names_port(&a, port))
+			*LIST_ADD(&found) =
+				(struct net_prefix){a.ip, (uint8_t)(8 * net_ip_size(a.ip.family))};
+	if (found.n)
+		return found;
+	if (!l.general.n)
+		(void)on_read(by_default, "", &l, NULL);
+	STRS_EACH (entry, &l.general)
+		if (net_prefix_parse(entry, &p) == 0)
+			*LIST_ADD(&found) = p;
+	return found;
 }

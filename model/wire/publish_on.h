@@ -37,3 +37,11 @@ int publish_default_check(const struct cluster_spec *spec, struct err *e);
 void publish_on_resolve(const struct strmap *labels, const char *by_default, struct strs *ret);
 /* Returns whether a resolved list has addresses for this port of the routing mesh. */
 bool publish_on_covers(const struct strs *on, const struct port_config *port);
+
+struct publish_prefixes {
+	struct net_prefix *v;
+	size_t n;
+};
+/* Returns the addresses and subnets that cover the port, if any. The caller frees `v`. */
+struct publish_prefixes publish_on_port(const struct strmap *labels, const char *by_default,
+					const struct port_config *port);

@@ -1,8 +1,9 @@
 /*
- * Detects firewalls that an operator may expect to filter published ports, which they do not.
+ * Detects firewalls that an operator may expect to filter published ports, but cannot rely on.
  *
- * Shoal's accept rules precede ufw's, and it has no jump to the chain DOCKER-USER. Both live in the
- * table "filter" of iptables and ip6tables, with either backend.
+ * Shoal inserts its accept rules above ufw's and above any jump to the chain DOCKER-USER. A rule
+ * that is inserted later takes effect only until the next reload or reboot. Both firewalls live in
+ * the table "filter" of iptables and ip6tables, with either backend.
  */
 #pragma once
 

@@ -19,6 +19,7 @@ W1 = node_address("w1")
 MESH = "service db (5432/tcp, 5432/udp)"
 HOST_MODE = "service cache (6379/tcp)"
 CONTAINER = "container admin (8081/tcp)"
+CAVEAT = "Do not rely on a rule that blocks them now: after a firewall reload or a reboot"
 NOTICE_S = 120
 
 
@@ -35,7 +36,7 @@ def problems(swarm):
 
 def wait_exposed(swarm, *lists):
     def now():
-        return {(p["Name"], p["Message"].partition(": ")[2].rstrip(".")) for p in problems(swarm)}
+        return {(p["Name"], p["Message"].partition(": ")[2].partition(". ")[0]) for p in problems(swarm)}
 
     wait_for(f"status lists {lists}", lambda: now() == {("w1", text) for text in lists}, NOTICE_S, show=now, every=0.2)
 
@@ -125,7 +126,7 @@ def test_ports_that_bypass_ufw_are_reported_until_the_advice_is_followed(swarm, 
         listener.listen()
         assert is_dropped(hub, 9000), "ufw protects the host's own ports"
     status = " ".join(shoal(swarm, "m1", "status").stdout.split())
-    assert "Published ports bypass the firewall of w1 [ports-exposed]" in status
+    assert "Published ports can bypass the firewall of w1 [ports-exposed]" in status
     assert "even if the firewall allows them, add 0.0.0.0,:: to the entries of shoal.publish.on" in status
     ufw("delete", "allow", "5432")
     found = check(swarm)
@@ -174,6 +175,26 @@ def test_a_rule_in_docker_user_is_noticed(swarm, db, docker_user):
     assert "bypass the chain DOCKER-USER" in problems(swarm)[0]["Message"]
 
 
+def test_the_warning_explains_a_rule_that_blocks_only_until_a_reload(swarm, db, docker_user, tmp_path):
+    hub, w1 = host(swarm, "hub"), host(swarm, "w1")
+    admin_start(swarm, "8081:80")
+    wait_for("the hub reaches both", lambda: ask(hub, W1, 5432) and ask(hub, W1, 8081))
+    docker_user("-I DOCKER-USER -i eth0 -j DROP")
+    docker_user("-I FORWARD -j DOCKER-USER")
+    try:
+        assert is_dropped(hub, 5432) and is_dropped(hub, 8081)
+        wait_exposed(swarm, MESH, CONTAINER)
+        for text in (shoal(swarm, "m1", "status").stdout, str(check(swarm))):
+            assert " ".join(text.split()).count(CAVEAT) == 2 and "are open" not in text
+        (tmp_path / "rules").write_text("*filter\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\n"
+                                        "-A DOCKER-USER -i eth0 -j DROP\nCOMMIT\n")
+        run(w1, "iptables-nft-restore", tmp_path / "rules")
+        wait_for("the reload opens both", lambda: not is_dropped(hub, 5432) and not is_dropped(hub, 8081))
+        wait_exposed(swarm, MESH, CONTAINER)
+    finally:
+        docker_user("-D FORWARD -j DOCKER-USER")
+
+
 def test_a_port_that_is_declared_public_is_not_reported(swarm, docker_user, db):
     hub = host(swarm, "hub")
     docker_user("-I DOCKER-USER -i eth0 -j DROP")
@@ -198,6 +219,7 @@ def test_the_warning_returns_with_a_restarted_daemon(swarm, docker_user, db):
     try:
         [(level, text)] = check(swarm)
         assert level == "warning" and "bypass the chain DOCKER-USER" in text and "shoal.publish.on" in text
+        assert CAVEAT in text
     finally:
         swarm.tool("start", "w1")
     wait_for("both warnings",

@@ -521,7 +521,7 @@ def test_ports_that_would_bypass_a_firewall_are_named(swarms):
 
     def warned():
         lines = swarms.migrate("--dry-run", "bank").splitlines()
-        pattern = r"warning: node (\w+): service (.*) will be open to everyone.* DOCKER-USER.* label ([\w.-]*\w)"
+        pattern = r"warning: node (\w+): service (.*) may be open to everyone.* DOCKER-USER.* label ([\w.-]*\w)"
         return {re.match(pattern, line).groups() for line in lines if line.startswith("warning:")}
 
     old.ask("m1", "POST", "/networks/create", {"Name": "bank_net", "Driver": "overlay"})

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import re
 import shutil
 import threading
 
@@ -19,6 +20,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1, LISTEN, "--tls-swarm")]
 
 LABEL = "shoal.publish.on"
 PUBLIC = "0.0.0.0,::"
+OPENS = "this update opens restricted ports to everyone"
 EVERYWHERE = {"m1", "w1", "lo"}
 
 
@@ -174,6 +176,85 @@ def test_a_host_mode_port_gets_a_warning(swarm):
     default_set(swarm, "127.0.0.1")
     assert "does not apply to the host-mode ports of service open" in create("open")
     assert "host-mode" not in create("filtered", "--allow-from=10.9.0.0/16", "--network=net")
+
+
+def idle_create(swarm, name, *flags):
+    """Creates a service without tasks, waits until it has its ports, and returns the command's output."""
+    output = succeed(swarm, "m1", "service", "create", "--detach", "--no-resolve-image", "--replicas=0",
+                     f"--name={name}", *flags, IMAGE)
+    wait_for(f"{name} has ports", lambda: swarm.get("m1", f"/services/{name}")["Endpoint"].get("Ports"))
+    return output
+
+
+def test_the_label_gets_a_warning_if_it_seems_to_restrict_a_host_mode_port(swarm):
+    for i, (label, mesh, warned) in enumerate((("127.0.0.1", False, True), ("127.0.0.1:9", False, True),
+                                               ("127.0.0.1", True, True), ("127.0.0.1:8013", True, False))):
+        output = idle_create(swarm, f"host{i}", f"--label={LABEL}={label}",
+                             f"--publish=mode=host,published={8020 + i},target=80",
+                             *[f"--publish={8010 + i}:81"] * mesh)
+        assert (f"label {LABEL} does not apply to the host-mode ports of service host{i}" in output) == warned
+        assert ("shoal.allow-from" in output) == warned
+
+
+@pytest.mark.parametrize("value, unknown", [
+    ("10.9.9.9", ["10.9.9.9/32"]), ("127.0.0.1,10.9.0.0/16,fd09::1", ["10.9.0.0/16", "fd09::1/128"]),
+    (f"127.0.0.1,::1,10.200.0.1,10.200.1.0/24,{PUBLIC}", []), ("", [])])
+def test_a_default_that_no_node_has_gets_a_warning(swarm, value, unknown):
+    output = succeed(swarm, "m1", "swarm", "update", f"--default-publish-on={value}")
+    assert re.findall(r"warning: no node is known to have an address in (\S+)\. ", output) == unknown
+    assert ("closed on all nodes" in output) == (value == "10.9.9.9")
+
+
+def test_docker_stack_deploy_warns_when_it_opens_a_port(swarm, tmp_path):
+    def deploy():
+        return docker_ok(swarm, "m1", "stack", "deploy", "--resolve-image=never", "-c", file, "site")
+
+    file = tmp_path / "stack.yml"
+    file.write_text(f'version: "3.8"\nservices:\n  web:\n    image: {IMAGE}\n    deploy: {{replicas: 0}}\n'
+                    '    ports: ["127.0.0.1:8090:80", "8091:81"]\n')
+    succeed(swarm, "m1", "stack", "deploy", "--detach", "--resolve-image=never", "-c", file, "site")
+    wait_for("the ports", lambda: swarm.get("m1", "/services/site_web")["Endpoint"].get("Ports"))
+    assert f"{OPENS}: service site_web (8090/tcp)." in deploy()
+    assert OPENS not in deploy()
+
+
+def test_only_an_update_that_opens_a_restricted_port_gets_a_warning(swarm):
+    def warns(*flags):
+        return OPENS in docker_ok(swarm, "m1", "service", "update", "--detach", "--no-resolve-image", *flags, "db")
+
+    private, unlabel = f"--label-add={LABEL}=127.0.0.1", f"--label-rm={LABEL}"
+    clients, anyone = "--label-add=shoal.allow-from=10.9.0.0/16", "--label-rm=shoal.allow-from"
+    succeed(swarm, "m1", "network", "create", "--driver=overlay", "back")
+    idle_create(swarm, "db", "--publish=target=80", "--network=back")
+    assert not warns(private) and warns(unlabel)
+    assert not warns(private) and OPENS in succeed(swarm, "m1", "service", "rollback", "--detach", "db")
+    assert not warns(private, clients) and not warns(unlabel) and warns(anyone)
+    assert not warns(f"--label-add={LABEL}={PUBLIC}", "--label-add=shoal.allow-from=0.0.0.0/0")
+    assert not warns(unlabel, anyone)
+    default_set(swarm, "127.0.0.1")
+    assert not warns(private) and not warns(unlabel)
+    default_set(swarm, PUBLIC)
+    assert not warns(private) and warns(unlabel)
+    assert not warns(private) and not warns(unlabel, "--publish-rm=80")
+
+
+def test_inspect_shows_what_restricts_each_port(swarm):
+    def shown():
+        ports = succeed(swarm, "m1", "service", "inspect", "--pretty", "web").split("PublishedPort = ")[1:]
+        return {int(text[:4]): re.findall(r"(?:PublishOn|AllowFrom) = .*\S", text) for text in ports}
+
+    named = "PublishOn = 127.0.0.1, ::1"
+    succeed(swarm, "m1", "network", "create", "--driver=overlay", "front")
+    idle_create(swarm, "web", "--publish=8030:80", "--publish=8031:81", "--publish=mode=host,published=8032,target=82",
+                f"--label={LABEL}=127.0.0.1:8030,[::1]:8030", "--network=front")
+    assert shown() == {8030: [named], 8031: [], 8032: []}
+    default_set(swarm, "10.200.0.0/16")
+    assert shown() == {8030: [named], 8031: ["PublishOn = 10.200.0.0/16 (the swarm's default)"], 8032: []}
+    client = Client(swarm, token(swarm, "viewer", "deploy", Stacks=["shop"]))
+    assert "10.200.0.0/16" in str(client.ask("m1", "GET", "/info")), "a scoped token's CLI can read the default"
+    change(swarm, "/services/web", Labels={LABEL: "127.0.0.1", "shoal.allow-from": "10.9.0.0/16"})
+    both = ["PublishOn = 127.0.0.1", "AllowFrom = 10.9.0.0/16"]
+    assert shown() == {8030: both, 8031: both, 8032: both[1:]}
 
 
 def test_a_token_that_may_publish_a_port_may_override_the_default(swarm):

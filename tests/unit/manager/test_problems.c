@@ -487,7 +487,7 @@ static void the_longest_list_of_exposed_ports_keeps_its_remedy(void **state)
 		c->now);
 	assert_string_equal(found(), "ports-exposed:");
 	assert_non_null(
-		strstr(list.problems.v[0].message, "sctp and 1 more) and those of 397 more."));
+		strstr(list.problems.v[0].message, "sctp and 1 more) and those of 248 more."));
 	assert_string_equal(list.problems.v[0].advice, exposure_remedies[EXPOSURE_MESH]);
 	strs_done(&ports);
 	free(x.text);
