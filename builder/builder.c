@@ -7,6 +7,7 @@
 
 #include "base/limits/build/build.h"
 #include "builder/run/run.h"
+#include "model/value/image_pin.h"
 #include "runtime/image/store/store_task.h"
 
 struct builder_thread {
@@ -71,6 +72,17 @@ struct build_cache *builder_cache(struct builder *builder)
 int builder_image_release(struct builder *builder, const char *id, int64_t since_ns, struct err *e)
 {
 	return image_build_release(builder_host(builder)->store, id, since_ns, e);
+}
+
+int builder_image_platform(struct builder *builder, const char *id, char **ret, struct err *e)
+{
+	struct image image = {0};
+	int rc = image_get(builder_host(builder)->store, id, &image, e);
+
+	if (rc == 0)
+		*ret = image_pin_platform(image.config.os, image.config.architecture);
+	table_done(&image_table, &image);
+	return rc;
 }
 
 const struct build_host *builder_host(struct builder *builder)

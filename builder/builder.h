@@ -33,6 +33,8 @@ struct build_cache *builder_cache(struct builder *builder);
 const struct build_host *builder_host(struct builder *builder);
 /* Lets a stored result be garbage-collected, in spite of the tags that it got since `since_ns`. */
 int builder_image_release(struct builder *builder, const char *id, int64_t since_ns, struct err *e);
+/* Sets `ret` to the platform of a stored result, as a pin names it. The caller frees it. */
+int builder_image_platform(struct builder *builder, const char *id, char **ret, struct err *e);
 /* Appends the platforms for which RUN works here, starting with the host's. */
 void builder_platforms(struct strs *ret);
 

@@ -79,6 +79,18 @@ static bool branch_is_busy(const struct branch *b)
 	return b->run || b->deploy || b->call;
 }
 
+static bool branch_has_rights(const struct branch *b, struct follow_rights *ret)
+{
+	struct manager *m = b->poller->swarm->manager;
+
+	return access_follow_check(manager_store(m), b->follow, manager_now_ns(m), ret, NULL) == 0;
+}
+
+static bool follow_has_outcome(const struct stack_follow *f, const char *commit)
+{
+	return !f->renewed && follow_last(f) && strcmp(follow_last(f)->commit.id, commit) == 0;
+}
+
 static void branch_cancel(struct branch *b)
 {
 	engine_git_cancel(TAKE_PTR(b->run));
@@ -189,7 +201,8 @@ static void branch_deployed(void *arg, const struct commit_result *result)
 	}
 	failure.commit.id = TAKE_PTR(b->commit);
 	branch_rest(b);
-	if (result->outcome == COMMIT_FAILED) {
+	/* If the caller has lost its rights meanwhile, the commit waits for them to return. */
+	if (result->outcome == COMMIT_FAILED && branch_has_rights(b, NULL)) {
 		log_warn("commit %s of stack %s has failed; see `shoal stack following %s`",
 			 failure.commit.id, b->follow->o.id, b->follow->o.id);
 		failure.commit.subject = xstrdup(result->subject);
@@ -202,13 +215,12 @@ static void branch_deployed(void *arg, const struct commit_result *result)
 static void branch_resolved(void *arg, const struct git_result *result)
 {
 	struct branch *b = arg;
-	const struct follow_outcome *last = follow_last(b->follow);
 
 	b->run = NULL;
 	b->polled_ns = world_wall_ns(&b->poller->swarm->world);
 	if (result->status < 0) {
 		branch_retry(b, err_text(result->error), false);
-	} else if (b->follow->renewed || !last || strcmp(last->commit.id, result->commit) != 0) {
+	} else if (!follow_has_outcome(b->follow, result->commit)) {
 		b->commit = xstrdup(result->commit);
 		poller_wake(b->poller);
 	} else {
@@ -229,8 +241,7 @@ static void branch_start(struct branch *b)
 		b->began_ms = poller_now_ms(b->poller);
 		b->requested = false;
 	}
-	if (access_follow_check(manager_store(s->manager), f, manager_now_ns(s->manager), &rights,
-				NULL) < 0) {
+	if (!branch_has_rights(b, &rights)) {
 		branch_rest(b);
 		return;
 	}
@@ -274,6 +285,8 @@ static void branch_update(struct branch *b, const struct stack_follow *f)
 {
 	const struct stack_follow *old = b->follow;
 	bool renewed = f->renewed && !f->fault;
+	/* A deployment that has stored its commit goes on to tag its images. */
+	bool stale = b->run || (b->commit && !(b->deploy && follow_has_outcome(f, b->commit)));
 	uint64_t spread_ms =
 		scaled_ms(MIN_OF(f->spec.interval / NS_PER_SEC, FOLLOW_INTERVAL_DEFAULT_S));
 
@@ -282,7 +295,7 @@ static void branch_update(struct branch *b, const struct stack_follow *f)
 	if (!old)
 		branch_schedule(b, world_random_u64(&b->poller->swarm->world) % spread_ms);
 	b->faults += old && f->fault && !old->fault;
-	if (renewed || (old && (old->suspended || b->run || b->commit))) {
+	if (renewed || (old && (old->suspended || stale))) {
 		branch_cancel(b);
 		free(TAKE_PTR(b->error));
 		b->retry_ms = b->began_ms = 0;

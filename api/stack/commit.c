@@ -18,6 +18,7 @@
 #include "base/fs/below.h"
 #include "base/limits/commit.h"
 #include "base/limits/compose.h"
+#include "base/log.h"
 #include "base/text/utf8.h"
 #include "model/swarm/stack_follow.h"
 #include "model/value/labels.h"
@@ -42,6 +43,11 @@ struct commit_deploy {
 	struct git_run *git;
 	struct commit_builds *builds;
 	struct manager_call *call;
+
+	/* The result, while it waits for the end of `builds`. */
+	bool concluded;
+	enum commit_outcome outcome;
+	char *message;
 };
 
 /* ---- The end ---- */
@@ -55,11 +61,19 @@ static void deploy_free(struct commit_deploy *d)
 	engine_git_release(d->checkout);
 	compose_source_done(&d->source);
 	strmap_done(&d->files.unreadable);
+	free(d->message);
 	free(d);
 }
 
 static void deploy_end(struct commit_deploy *d, enum commit_outcome outcome, const char *message)
 {
+	if (d->builds) {
+		d->concluded = true;
+		d->outcome = outcome;
+		d->message = xstrdup(message);
+		commit_builds_conclude(d->builds, outcome == COMMIT_DEPLOYED);
+		return;
+	}
 	d->done(d->arg,
 		&(struct commit_result){.outcome = outcome,
 					.subject = d->checkout ? d->checkout->subject : NULL,
@@ -145,8 +159,8 @@ static struct control_request request_of(struct commit_deploy *d)
 		.op = CONTROL_STACK_APPLY, .stack = &d->change.request, .caller = &d->caller};
 }
 
-/* Tries the request on a copy of the store. The first try also finds the warnings. */
-static int request_try(struct commit_deploy *d, struct err *e)
+/* Tries the request on a copy of the store. The `last` try also finds the warnings. */
+static int request_try(struct commit_deploy *d, bool last, struct err *e)
 {
 	const struct control_request request = request_of(d);
 	struct plan *plan = NULL;
@@ -160,7 +174,7 @@ static int request_try(struct commit_deploy *d, struct err *e)
 	}
 	if (rc == 0)
 		rc = result_check(d, plan_stack_result(plan));
-	if (rc == 0 && !d->builds)
+	if (rc == 0 && last)
 		warnings_keep(d, plan_stack_result(plan));
 	plan_free(plan);
 	return rc;
@@ -171,6 +185,7 @@ static void request_committed(void *arg, int status, const struct control_answer
 {
 	struct commit_deploy *d = arg;
 
+	d->call = NULL;
 	if (status < 0)
 		deploy_fail(d, status, err_text(e));
 	else if (!answer->stack)
@@ -181,36 +196,36 @@ static void request_committed(void *arg, int status, const struct control_answer
 		deploy_end(d, COMMIT_DEPLOYED, NULL);
 }
 
-static void request_send(struct commit_deploy *d)
+static void request_send(void *arg)
 {
+	struct commit_deploy *d = arg;
 	const struct control_request request = request_of(d);
-	struct manager_call *call = manager_control(d->manager, &request, request_committed, d);
+	struct err refusal = ERR_INIT;
+	struct manager_call *call;
+	int rc = request_try(d, true, &refusal);
 
-	if (call)
+	if (rc < 0)
+		deploy_fail(d, rc, err_text(&refusal));
+	else if ((call = manager_control(d->manager, &request, request_committed, d)))
 		d->call = call;
 }
 
 /* ---- Images ---- */
 
-static void images_built(void *arg, int status, const char *message)
+static void builds_ended(void *arg, int status, const char *message)
 {
 	struct commit_deploy *d = arg;
 
 	d->builds = NULL;
+	if (status < 0 && d->concluded)
+		log_warn("stack %s runs the images of its commit, but they cannot be tagged: %s",
+			 d->change.request.name, message);
 	if (!deploy_resume(d))
 		return;
-	if (status < 0)
-		deploy_fail(d, status, message);
+	if (d->concluded)
+		deploy_end(d, d->outcome, d->message);
 	else
-		request_send(d);
-}
-
-/* The swarm may have changed during the builds, and a request that it refuses must move no tag. */
-static int images_approve(void *arg, struct err *e)
-{
-	struct commit_deploy *d = arg;
-
-	return d->change.cancelled ? -ECANCELED : request_try(d, e);
+		deploy_fail(d, status, message);
 }
 
 static void images_resolved(struct stack_change *c, const struct err *e)
@@ -225,10 +240,10 @@ static void images_resolved(struct stack_change *c, const struct err *e)
 		deploy_fail(d, e->code, err_text(e));
 	} else if (c->reading.builds.n && c->token && c->token->spec.role != ACCESS_ADMIN) {
 		deploy_fail(d, -EACCES, "cannot build the images: that needs the role admin");
-	} else if ((rc = request_try(d, &refusal)) < 0) {
-		deploy_fail(d, rc, err_text(&refusal));
 	} else if (!c->reading.builds.n) {
 		request_send(d);
+	} else if ((rc = request_try(d, false, &refusal)) < 0) {
+		deploy_fail(d, rc, err_text(&refusal));
 	} else {
 		d->busy = true;
 		d->builds = commit_builds_start(
@@ -237,8 +252,9 @@ static void images_resolved(struct stack_change *c, const struct err *e)
 						       .checkout = d->checkout->dir,
 						       .reading = &c->reading,
 						       .limit_s = LIMIT_COMMIT_BUILD_S,
-						       .approve = images_approve,
-						       .done = images_built,
+						       .request = &c->request,
+						       .ready = request_send,
+						       .done = builds_ended,
 						       .arg = d});
 	}
 }
@@ -410,7 +426,7 @@ void commit_deploy_cancel(struct commit_deploy *d)
 	engine_git_cancel(d->git);
 	compose_reader_cancel(d->change.reader);
 	commit_builds_cancel(d->builds);
-	manager_cancel(d->call);
+	manager_cancel(TAKE_PTR(d->call));
 	if (!d->busy)
 		deploy_free(d);
 }

@@ -20,6 +20,8 @@
 #include "base/text/utf8.h"
 #include "builder/buildkit/options.h"
 #include "model/buildkit/attrs.h"
+#include "model/value/image_ref.h"
+#include "model/wire/stack_request.h"
 
 #define RESPONSE_ID "containerimage.config.digest"
 
@@ -28,6 +30,7 @@ struct service_build {
 	const struct compose_build *spec;
 	struct build_client client;
 	struct build *build;
+	struct image_pin pin;     /* of its stored image */
 	LIST_OF(struct buf) logs; /* the end of each vertex's output, by its ID */
 	char *failed_step;
 	unsigned failed_id;
@@ -39,9 +42,11 @@ struct commit_builds {
 	uv_timer_t deadline;
 	uv_async_t finished;
 	uv_sem_t answered;
-	bool expired;
+	bool expired, cancelled;
+	bool waits; /* the thread waits for commit_builds_conclude() */
 	/* The thread owns these, except while it waits for `answered`. */
-	bool asks; /* `finished` is a request for approval */
+	bool asks; /* `finished` means that the images are ready */
+	bool deployed;
 	struct err e;
 	struct buf details;
 	struct service_build services[];
@@ -115,25 +120,25 @@ static void sink_log(void *arg, const struct build_vertex *v, enum build_log_str
 
 /* ---- The thread ---- */
 
-/* Stores the image under `tags`, which may be NULL, and adds the exporter's response to `ret`. */
-static int image_store(const struct service_build *b, const char *tags, struct strmap *ret,
-		       struct err *e)
+/* Stores the image under `tags`, which may be NULL, and sets its ID. */
+static int image_store(struct service_build *b, const char *tags, struct err *e)
 {
+	CLEANUP(strmap_done) struct strmap response = {0};
 	struct strmap_entry name = {(char *)"name", (char *)tags};
 	struct build_target store = {(char *)"moby", {&name, tags != NULL}};
 	const int64_t before_ns = clock_wall_ns();
-	int rc = build_export(b->build, &(struct build_exports){.outputs.list = {&store, 1}}, ret,
-			      e);
+	int rc = build_export(b->build, &(struct build_exports){.outputs.list = {&store, 1}},
+			      &response, e);
 
-	return rc < 0 ? rc
-		      : builder_image_release(b->all->config.builder, strmap_get(ret, RESPONSE_ID),
-					      before_ns, e);
+	if (rc < 0)
+		return rc;
+	str_set(&b->pin.id, strmap_get(&response, RESPONSE_ID));
+	return builder_image_release(b->all->config.builder, b->pin.id, before_ns, e);
 }
 
 /* Replaces "service:NAME" with that image's ID, because its tag still names the previous one. */
 static int context_resolve(const struct service_build *b, char **source, struct err *e)
 {
-	CLEANUP(strmap_done) struct strmap response = {0};
 	const struct service_build *other = b->all->services;
 
 	if (!str_has_prefix(*source, COMPOSE_SERVICE_CONTEXT))
@@ -143,10 +148,8 @@ static int context_resolve(const struct service_build *b, char **source, struct 
 		other++;
 	if (other == b)
 		return err_set(e, -EINVAL, "the context %s has not been built", *source);
-	if (image_store(other, NULL, &response, e) < 0)
-		return e->code;
 	free(*source);
-	*source = xasprintf("docker-image://%s", strmap_get(&response, RESPONSE_ID));
+	*source = xasprintf("docker-image://%s", other->pin.id);
 	return 0;
 }
 
@@ -175,7 +178,13 @@ static int service_solve(struct service_build *b, struct err *e)
 	if (rc == 0)
 		rc = build_new(b->all->config.builder, &options, &b->build, e);
 	table_done(&build_request_table, &request);
-	return rc < 0 ? rc : build_solve(b->build, &result, e);
+	if (rc == 0)
+		rc = build_solve(b->build, &result, e);
+	if (rc == 0)
+		rc = image_store(b, NULL, e);
+	return rc < 0 ? rc
+		      : builder_image_platform(b->all->config.builder, b->pin.id, &b->pin.platform,
+					       e);
 }
 
 /* Describes where a build has failed, and why. */
@@ -199,38 +208,37 @@ static void failure_describe(const struct service_build *b, int rc)
 		buf_cut(ret, ret->len - 1);
 }
 
-/* Waits for the event loop's answer, and returns its code. */
-static int approval_get(struct commit_builds *all)
+/* Waits until the event loop knows whether the swarm has accepted the images. */
+static bool deployment_wait(struct commit_builds *all)
 {
 	all->asks = true;
 	(void)uv_async_send(&all->finished);
 	uv_sem_wait(&all->answered);
-	return all->e.code;
+	return all->deployed;
 }
 
 static void builds_thread(void *arg, struct cancel *stopping)
 {
-	CLEANUP(strmap_done) struct strmap response = {0};
 	struct commit_builds *all = arg;
 	struct service_build *b, *end = all->services + all->config.reading->builds.n;
-	int rc = 0, refusal;
+	int rc = 0;
 
 	for (b = all->services; rc == 0 && b < end; b++)
 		rc = service_solve(b, &all->e);
-	refusal = rc == 0 ? approval_get(all) : 0;
-	if (rc == 0 && !refusal)
-		for (b = all->services; rc == 0 && b < end; b++)
-			rc = image_store(b, b->spec->tags, &response, &all->e);
 	if (rc < 0)
 		failure_describe(b - 1, rc);
-	else
-		all->e.code = refusal;
+	else if (deployment_wait(all))
+		for (b = all->services; rc == 0 && b < end; b++)
+			rc = image_store(b, b->spec->tags, &all->e);
+	if (rc == 0)
+		all->e.code = 0;
 	for (b = all->services; b < end; b++) {
 		build_free(b->build);
 		LIST_EACH (log, &b->logs)
 			buf_done(log);
 		free(b->logs.v);
 		free(b->failed_step);
+		table_done(&image_pin_table, &b->pin);
 	}
 	(void)uv_async_send(&all->finished);
 }
@@ -261,10 +269,41 @@ static void builds_report(struct commit_builds *all)
 	auto_free char *late = xasprintf("the builds take longer than %u seconds; build the images "
 					 "elsewhere, and push them\n%s",
 					 all->config.limit_s, message);
-	bool expired = all->expired && all->e.code < 0;
 
 	uv_close((uv_handle_t *)&all->finished, finished_closed);
-	all->config.done(all->config.arg, expired ? -ETIME : all->e.code, expired ? late : message);
+	all->config.done(all->config.arg, all->expired ? -ETIME : all->e.code,
+			 all->expired ? late : message);
+}
+
+static bool names_equal(const char *a, const char *b)
+{
+	auto_ref x = {0};
+	auto_ref y = {0};
+
+	if (image_ref_parse(a, &x, NULL) < 0 || image_ref_parse(b, &y, NULL) < 0)
+		return false;
+	image_ref_default_tag(&x);
+	image_ref_default_tag(&y);
+	return str_same(x.domain, y.domain) && str_same(x.path, y.path) && str_same(x.tag, y.tag);
+}
+
+/* Gives the request this build for each of its tags that a service names. The last one wins. */
+static void pins_add(struct service_build *b)
+{
+	const struct commit_builds_config *config = &b->all->config;
+	auto_free char *tags = xstrdup(str_or_empty(b->spec->tags));
+	char *save = NULL;
+
+	b->pin.tagged_ns = clock_wall_ns(); /* so that an older tag counts as stale */
+	b->pin.released = true;
+	for (char *tag = strtok_r(tags, ",", &save); tag; tag = strtok_r(NULL, ",", &save))
+		STRS_EACH (image, &config->reading->built_images)
+			if (names_equal(image, tag)) {
+				struct image_pin *pin = MAP_PUT(&config->request->builds, image);
+
+				table_done(&image_pin_table, pin);
+				table_copy(&image_pin_table, pin, &b->pin);
+			}
 }
 
 static void builds_finished(uv_async_t *handle)
@@ -277,8 +316,14 @@ static void builds_finished(uv_async_t *handle)
 	}
 	all->asks = false;
 	(void)uv_timer_stop(&all->deadline);
-	all->e.code = all->expired ? -ETIME : all->config.approve(all->config.arg, &all->e);
-	uv_sem_post(&all->answered);
+	all->waits = true;
+	if (all->cancelled) {
+		commit_builds_conclude(all, false);
+		return;
+	}
+	for (size_t i = 0; i < all->config.reading->builds.n; i++)
+		pins_add(&all->services[i]);
+	all->config.ready(all->config.arg);
 }
 
 static void builds_expired(uv_timer_t *timer)
@@ -286,7 +331,7 @@ static void builds_expired(uv_timer_t *timer)
 	struct commit_builds *all = container_of(timer, struct commit_builds, deadline);
 
 	all->expired = true;
-	cancel_signal(&all->cancel);
+	commit_builds_cancel(all);
 }
 
 struct commit_builds *commit_builds_start(const struct commit_builds_config *config)
@@ -310,8 +355,20 @@ struct commit_builds *commit_builds_start(const struct commit_builds_config *con
 	return all;
 }
 
+void commit_builds_conclude(struct commit_builds *all, bool deployed)
+{
+	if (!all->waits)
+		return;
+	all->waits = false;
+	all->deployed = deployed;
+	uv_sem_post(&all->answered);
+}
+
 void commit_builds_cancel(struct commit_builds *all)
 {
-	if (all)
-		cancel_signal(&all->cancel);
+	if (!all || all->deployed)
+		return;
+	all->cancelled = true;
+	cancel_signal(&all->cancel);
+	commit_builds_conclude(all, false);
 }

@@ -1,9 +1,9 @@
 /*
  * Building the images of a commit from its checkout. This header is private to the module.
  *
- * The builds run one after another on a thread of the builder. No tag moves before all have
- * succeeded. The images may be garbage-collected in spite of their tags, since each commit can have
- * new ones.
+ * The builds run one after another on a thread of the builder. Their images are stored without
+ * tags, and the request names their IDs. The tags move only after the swarm has accepted it. The
+ * images may be garbage-collected in spite of their tags, since each commit can have new ones.
  */
 #pragma once
 
@@ -13,6 +13,7 @@
 
 struct builder;
 struct commit_builds;
+struct stack_request;
 
 /* `message` explains a failure, and may have several lines. A failed RUN step gives -ENOEXEC. */
 typedef void (*commit_built_fn)(void *arg, int status, const char *message);
@@ -23,14 +24,17 @@ struct commit_builds_config {
 	struct builder *builder;
 	int checkout;
 	const struct compose_reading *reading;
-	unsigned limit_s; /* beyond it, the builds fail with -ETIME */
-	/* Called from the event loop after the builds. If it fails, no tag moves. */
-	int (*approve)(void *arg, struct err *e);
+	unsigned limit_s;              /* beyond it, the builds fail with -ETIME */
+	struct stack_request *request; /* gets `builds` if all succeed */
+	/* Is then called from the event loop. The builds wait for commit_builds_conclude(). */
+	void (*ready)(void *arg);
 	commit_built_fn done;
 	void *arg;
 };
 
 /* Starts the builds, which are valid until `done` is called from the event loop. */
 struct commit_builds *commit_builds_start(const struct commit_builds_config *config);
-/* Makes the builds end soon. `done` is still called. Accepts NULL. */
+/* Ends the wait after `ready`, and tags the images if they are `deployed`. */
+void commit_builds_conclude(struct commit_builds *all, bool deployed);
+/* Makes the builds end soon, unless they are being tagged. `done` is still called. Accepts NULL. */
 void commit_builds_cancel(struct commit_builds *all);

@@ -13,6 +13,7 @@
 #include "manager/access/access_follow.h"
 #include "manager/audit/audit_log.h"
 #include "manager/control/control_history.h"
+#include "manager/rules/stack_expiry.h"
 #include "manager/rules/stack_state.h"
 #include "model/swarm/grant.h"
 #include "model/value/git_remote.h"
@@ -58,6 +59,23 @@ static int follow_settings_check(const struct stack_follow *f, struct err *e)
 	return 0;
 }
 
+/* Other tokens' stacks count too, because a rule issues a new token for each job. */
+static int follow_share_check(const struct control *c, struct err *e)
+{
+	const struct stack_follow *f;
+	struct store_walk w;
+	unsigned n = 0;
+
+	for (store_walk_kind(&w, c->view, KIND_STACK_FOLLOW); (f = store_walk_next(&w));)
+		n += f->caller.token && access_sees_named(c->token, KIND_STACK, NULL, f->o.id);
+	if (n >= LIMIT_FOLLOWS_SCOPED)
+		return err_set(e, -EINVAL,
+			       "%u stacks of token %.64s follow a branch, and the limit is %u; end "
+			       "one with `shoal stack unfollow`",
+			       n, c->token->spec.name, LIMIT_FOLLOWS_SCOPED);
+	return 0;
+}
+
 static int follow_check(struct control *c, const struct stack_follow *f, struct err *e)
 {
 	struct git_credential parts;
@@ -81,10 +99,28 @@ static int follow_check(struct control *c, const struct stack_follow *f, struct 
 			       "%u stacks follow a branch, which is the limit; end one with `shoal "
 			       "stack unfollow`",
 			       LIMIT_FOLLOWS);
+	if (!store_follow(c->view, f->o.id) && access_is_scoped(c->token) &&
+	    follow_share_check(c, e) < 0)
+		return e->code;
 	return control_feature_need(c, FEATURE_FOLLOW, FOLLOW_FEATURE, e);
 }
 
-static void follow_expiry_warn(struct control *c)
+static void stack_expiry_warn(struct control *c, const char *stack)
+{
+	const struct stack_expiry *expiry =
+		stack_expiry_active(c->view, store_stack(c->view, stack));
+	char at[TIME_TEXT_MAX];
+
+	if (!expiry)
+		return;
+	time_format(stack_expiry_time(expiry) / NS_PER_SEC * NS_PER_SEC, at);
+	*LIST_ADD(&c->answer->warnings) = xasprintf(
+		"stack %s still expires at %s%s, and following ends then; to keep it, deploy with "
+		"`--expires never`",
+		stack, at, expiry->volumes ? ", with its volumes" : "");
+}
+
+static void token_expiry_warn(struct control *c)
 {
 	char left[DURATION_TEXT_MAX];
 
@@ -127,7 +163,8 @@ int control_follow_set(struct control *c, const struct control_request *r, struc
 		changes_update(c->out, &old->o, object_clone(&next.o), c->now_ns);
 	else
 		changes_create(c->out, object_clone(&next.o));
-	follow_expiry_warn(c);
+	stack_expiry_warn(c, r->id);
+	token_expiry_warn(c);
 	str_set(&c->answer->id, r->id);
 	return 0;
 }

@@ -604,7 +604,11 @@ static int service_spec_update(struct control *c, struct service *s,
 		service_image_revision_set(c->view, s, &spec.task);
 		if (c->restored)
 			control_history_keep_build(c->view, s, c->restored, &spec.task);
-		*ret_redeployed = !c->restored && service_is_redeployed(s, &spec, r->no_rerun);
+		if (r->image) /* the request has the build, so the tag does not matter */
+			control_history_keep_build(
+				c->view, s, &(struct image_pins){.all = {r->image, 1}}, &spec.task);
+		*ret_redeployed =
+			!c->restored && !r->image && service_is_redeployed(s, &spec, r->no_rerun);
 		repeated = table_equal(&service_spec_table, &s->spec, &spec);
 		control_service_spec_change(c, s, &spec, r);
 		if (repeated)

@@ -128,7 +128,7 @@ void stack_expiry_check(struct stack_change *x)
 	if (r->expire_volumes)
 		kept_volumes_warn(x);
 	x->result->changed |= r->expires && (*r->expires || (record && record->expiry));
-	if (r->expires || !kept)
+	if (r->expires || !kept || r->commit) /* `stack follow` has warned */
 		return;
 	time_format(stack_expiry_time(kept) / NS_PER_SEC * NS_PER_SEC, at);
 	stack_note_add(x, KIND_STACK, r->name, NULL, 0,

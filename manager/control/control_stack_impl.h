@@ -27,6 +27,7 @@ struct stack_change {
 	struct strset retried;  /* those whose waiting dependents resume */
 	struct strs rejecting;  /* the templates of the services that have rejected builds */
 	bool withheld;          /* a service keeps its digest in place of a rejected one */
+	bool rebuilt;           /* a service gets another image from the request's `builds` */
 	bool deferred;          /* nothing is written until the leader has resolved their tags */
 	struct strmap held; /* for each secret without a value, the ID that services have, or "" */
 	struct port_index ports; /* those that `content` publishes */

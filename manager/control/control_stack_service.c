@@ -362,7 +362,7 @@ static enum stack_action stack_update_finish(struct stack_change *x, const struc
 	    (checks && (!rejects || x->request->tags == STACK_TAGS_MOVED ||
 			strs_has(&x->request->built_images, image))))
 		(void)strset_add(&x->retried, name, strlen(name));
-	if (rejects && image_is_tag(image))
+	if (rejects && image_is_tag(image) && !MAP_GET(&x->request->builds, image))
 		*LIST_ADD(&x->rejecting) =
 			xasprintf("%s.%" PRIu64, old->o.id, old->template_version);
 	if (resumes)
@@ -403,20 +403,55 @@ static void job_restore(struct stack_change *x, const struct service *old, struc
 		       s->spec.name, s->spec.name);
 }
 
+/* Notes whether `s` gets another build. Like any new build, it may be one that was rolled back. */
+static void build_replace(struct stack_change *x, const struct service *old, struct service *s,
+			  struct image_pin *build)
+{
+	const struct store *before = x->control->view;
+	const struct stack_version *v = stack_version_find(before, x->request->name, 0);
+	struct image_pins versioned = {0}; /* borrowed */
+	const struct template *t = store_template(x->view, old->o.id, old->template_version);
+	const struct image_pin *has = t ? image_pins_find(&t->images, build->platform) : NULL;
+	const struct image_pins *rejected = service_rejected(old, s->spec.task.container->image);
+
+	for (size_t i = 0; v && i < v->content.services.n; i++)
+		if (strcmp(v->content.services.v[i].name, s->spec.name) == 0)
+			versioned = stack_version_pins(before, x->request->name, v,
+						       &v->content.services.v[i]);
+	/* After a rollback of the service, the stack's version has a build that it does not run. */
+	x->rebuilt |= image_pins_differ(&(struct image_pins){.all = {build, 1}}, &versioned);
+	if (has && image_pin_same(has, build))
+		return;
+	x->rebuilt = true;
+	if (!rejected)
+		return;
+	LIST_EACH (pin, &rejected->all)
+		if (image_pin_same(pin, build))
+			stack_note_add(
+				x, KIND_SERVICE, s->spec.name, NULL, 0,
+				"service %s gets the build %.12s again, which was rolled back",
+				s->spec.name, build->id + strlen("sha256:"));
+	table_done(&image_pins_table, &s->origin->rejected);
+	s->origin->rejected = (struct image_pins){0};
+}
+
 static void stack_service_apply(struct stack_change *x, struct service_spec *spec)
 {
 	const struct service *old = stack_service_before(x, spec->name);
 	const struct object *shown = store_named(x->view, KIND_SERVICE, spec->name);
-	const struct image_pins pins =
-		x->target ? stack_version_pins(x->control->view, x->request->name, x->target, spec)
-			  : (struct image_pins){0};
 	struct control_request part = {.op = CONTROL_SERVICE_CREATE, .service = spec};
+	struct image_pins pins = {0}; /* borrowed */
 	struct template *t;
 	struct service *s;
 	bool idle;
 
 	if (!spec->task.container)
 		spec->task.container = xcalloc(1, sizeof *spec->task.container);
+	if (x->target)
+		pins = stack_version_pins(x->control->view, x->request->name, x->target, spec);
+	else if ((part.image =
+			  MAP_GET(&x->request->builds, str_or_empty(spec->task.container->image))))
+		pins = (struct image_pins){.all = {part.image, 1}};
 	volume_marks_set(spec, x->request->name, x->volume_mark);
 	references_resolve(x, spec);
 	if (old && shown != &old->o)
@@ -432,6 +467,8 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 	if (t && !t->images.all.n)
 		LIST_EACH (pin, &pins.all)
 			table_copy(&image_pin_table, LIST_ADD(&t->images.all), pin);
+	if (old && part.image)
+		build_replace(x, old, s, part.image);
 	if (x->target)
 		job_restore(x, old, s);
 	idle = s->job && (x->target || service_job_is_restored(s));

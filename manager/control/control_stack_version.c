@@ -87,7 +87,7 @@ static bool version_is_new(const struct stack_change *x, const struct stack_vers
 	bool writes = x->result->changed || r->tags >= STACK_TAGS_UNKNOWN;
 	enum stack_version_result result;
 
-	if (!current || r->tags == STACK_TAGS_MOVED || r->guarded ||
+	if (!current || r->tags == STACK_TAGS_MOVED || x->rebuilt || r->guarded ||
 	    !table_equal(&stack_content_table, &current->content, content))
 		return true;
 	result = stack_version_result(view, r->name, current);

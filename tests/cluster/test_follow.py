@@ -210,7 +210,7 @@ def test_commits_leave_an_expiry_alone_and_it_ends_following(shop, tmp_path):
     own.write_text(compose("own")["compose.yaml"])
     expire_in("3d")
     before = expiry()
-    shop.follow(NEVER)
+    assert "still expires at" in shop.follow(NEVER, "--detach")
     shop.push(compose(2, "more"))
     shop.push({"README.md": "text"})
     assert expiry() == before
@@ -272,6 +272,24 @@ def test_commits_have_the_current_rights_of_the_token(shop):
     assert "follow-blocked" in shop.problems() and not shop.server.requests and shop.value() == "1"
     shop.follow(NEVER)
     assert shop.value() == "3" and not shop.problems()
+
+
+def test_a_commit_waits_for_rights_that_are_lost_during_its_checkout(shop):
+    client = scoped_client(shop)
+    shop.shoal("token", "update", shop.name, "--stack-add", "other")
+    assert client.ask("m1", "PUT", f"/follows/{shop.name}", {"Spec": shop.spec()}).status == 200
+    shop.wait_commit(shop.repository.tip())
+    with shop.server.holding(b"want ") as fetching:
+        commit = shop.repository.commit(compose(2))
+        shop.shoal("stack", "poll", "--detach", shop.name)
+        fetching()
+        shop.shoal("token", "update", shop.name, "--stack-rm", shop.name)
+    assert "not one of the stacks" in shop.shoal("stack", "poll", shop.name, status=1)
+    wait_for("the deployment ends", lambda: not shop.state().get("Deploying"), 120)
+    assert commit not in shop.commits() and shop.value() == "1"
+    shop.shoal("token", "update", shop.name, "--stack-add", shop.name)
+    shop.shoal("stack", "poll", shop.name)
+    assert shop.value() == "2"
 
 
 def test_a_token_that_changes_the_source_inherits_nothing(shop):

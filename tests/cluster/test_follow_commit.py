@@ -298,6 +298,45 @@ def test_a_request_that_becomes_invalid_during_the_build_moves_no_tag(swarm, sta
     stack.wait_file("web", "version", "one")
 
 
+def test_a_commit_deploys_a_build_that_was_rolled_back_and_says_so(swarm, stack):
+    def deploy(files, version):
+        done = succeeds(stack.push(files, "--build"))
+        stack.wait_file("web", "version", version)
+        wait_for("the commit succeeds", lambda: stack.state()["Commits"][0]["Result"] == "succeeded", LONG_S,
+                 show=stack.state)
+        return done.stderr
+
+    def roll_back():
+        succeeds(shoal(swarm, "service", "rollback", f"{stack.name}_web"))
+        stack.wait_file("web", "version", "one")
+
+    deploy({"compose.yaml": compose({"web": {"build": ".", **SLEEPS}}), "busybox": BUSYBOX, "version": "one",
+            "Dockerfile": BASE + "COPY version /\n"}, "one")
+    assert deploy({"version": "two"}, "two") == ""
+    roll_back()
+    assert "which was rolled back" in deploy({"README": "unrelated"}, "two")
+    roll_back()
+    tasks = stack.template("web")
+    assert deploy({"version": "one"}, "one") == "" and stack.template("web") == tasks
+    assert "which was rolled back" in deploy({"version": "two"}, "two")
+    succeeds(shoal(swarm, "service", "update", "--force", f"{stack.name}_web"))
+    stack.wait_file("web", "version", "two")
+
+
+def test_a_build_does_not_depend_on_its_tag(swarm, stack):
+    """The tag is as a leader leaves it that dies after the commit's entry."""
+    succeeds(stack.push({"compose.yaml": compose({"web": {"build": {"no_cache": True}, **SLEEPS}}), "busybox": BUSYBOX,
+                         "version": "one", "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+    pinned = swarm.get("m1", f"/services/{stack.name}_web?consistent=1")["Images"]
+    leader, tag = swarm.leader(), f"{stack.name}_web:latest"
+    assert [pin["ID"] for pin in pinned] == [stack.tags()[leader, tag]]
+    stack.wait_file("web", "version", "one")
+    swarm.ask(leader, "POST", f"/images/{tag}/tag?repo=kept-{stack.name}")
+    swarm.ask(leader, "DELETE", f"/images/{tag}")
+    succeeds(shoal(swarm, "service", "update", "--force", f"{stack.name}_web"))
+    stack.wait_file("web", "version", "one")
+
+
 def test_the_warnings_of_a_commit_are_shown_and_bounded(swarm, stack):
     web = service(environment={"A": "$UNSET"}, volumes=["/data"])
     shown = succeeds(stack.push({"compose.yaml": compose({"web": web})})).stderr

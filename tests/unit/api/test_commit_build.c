@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/limits/commit.h"
 #include "builder/builder.h"
+#include "model/wire/stack_request.h"
 
 struct build {
 	struct build_options options;
@@ -23,7 +24,9 @@ static struct {
 	pthread_t thread;
 	void (*run)(void *arg, struct cancel *stopping);
 	void *arg;
-	bool full, cancels, refuses;
+	bool full, cancels, refuses, leaves, no_space;
+	struct commit_builds *all;
+	struct stack_request request;
 	int checkout, copy;
 	struct strs tagged;
 	int status;
@@ -103,7 +106,19 @@ int build_solve(struct build *b, const struct build_result **ret, struct err *e)
 int build_export(struct build *b, const struct build_exports *exports, struct strmap *ret,
 		 struct err *e)
 {
-	strs_add(&rig.tagged, strmap_get(&exports->outputs.list.v->attrs, "name"));
+	const char *tags = strmap_get(&exports->outputs.list.v->attrs, "name");
+
+	if (rig.no_space && strcmp(b->target, "last") == 0)
+		return err_set(e, -ENOSPC, "no space left");
+	if (tags)
+		strs_add(&rig.tagged, tags);
+	strmap_set(ret, "containerimage.config.digest", b->target);
+	return 0;
+}
+
+int builder_image_platform(struct builder *builder, const char *id, char **ret, struct err *e)
+{
+	*ret = xstrdup("linux/amd64");
 	return 0;
 }
 
@@ -121,9 +136,13 @@ struct build_failure build_failure(const struct build *b)
 
 /* ---- Tests ---- */
 
-static int on_approve(void *arg, struct err *e)
+static void on_ready(void *arg)
 {
-	return rig.refuses ? err_set(e, -EACCES, "the token was revoked") : 0;
+	assert_int_equal(rig.tagged.n, 0);
+	if (rig.leaves)
+		commit_builds_cancel(rig.all);
+	else
+		commit_builds_conclude(rig.all, !rig.refuses);
 }
 
 static void on_built(void *arg, int status, const char *message)
@@ -136,7 +155,6 @@ static void on_built(void *arg, int status, const char *message)
 static int builds_run(const char *target, const char *context, unsigned limit_s)
 {
 	struct compose_reading reading = {0};
-	struct commit_builds *all;
 	uv_loop_t loop;
 
 	for (int web = 0; web <= 1; web++) {
@@ -147,22 +165,26 @@ static int builds_run(const char *target, const char *context, unsigned limit_s)
 		strmap_set(&b->options, "target", web ? target : "good");
 		strmap_set(&b->options, "contextkey", context);
 	}
+	strs_add(&reading.built_images, "docker.io/library/web:1");
+	table_done(&stack_request_table, &rig.request);
+	rig.request = (struct stack_request){0};
 	strs_done(&rig.tagged);
 	assert_int_equal(uv_loop_init(&loop), 0);
-	all = commit_builds_start(&(struct commit_builds_config){.loop = &loop,
-								 .checkout = rig.checkout,
-								 .reading = &reading,
-								 .limit_s = limit_s,
-								 .approve = on_approve,
-								 .done = on_built});
+	rig.all = commit_builds_start(&(struct commit_builds_config){.loop = &loop,
+								     .checkout = rig.checkout,
+								     .reading = &reading,
+								     .limit_s = limit_s,
+								     .request = &rig.request,
+								     .ready = on_ready,
+								     .done = on_built});
 	if (rig.cancels)
-		commit_builds_cancel(all);
+		commit_builds_cancel(rig.all);
 	(void)uv_run(&loop, UV_RUN_DEFAULT);
 	assert_int_equal(uv_loop_close(&loop), 0);
 	if (!rig.full)
 		assert_int_equal(pthread_join(rig.thread, NULL), 0);
 	compose_reading_done(&reading);
-	rig.full = rig.cancels = rig.refuses = false;
+	rig.full = rig.cancels = rig.refuses = rig.leaves = rig.no_space = false;
 	return rig.status;
 }
 
@@ -171,6 +193,7 @@ static void test_tags_move_only_if_all_builds_succeed(void **state)
 	assert_int_equal(builds_run("good", "./.", LIMIT_COMMIT_BUILD_S), 0);
 	assert_int_equal(rig.tagged.n, 2);
 	assert_string_equal(rig.tagged.v[1], "web:1");
+	assert_string_equal(MAP_GET(&rig.request.builds, "docker.io/library/web:1")->id, "good");
 	assert_int_equal(builds_run("fail", "./.", LIMIT_COMMIT_BUILD_S), -ENOEXEC);
 	assert_int_equal(rig.tagged.n, 0);
 }
@@ -200,13 +223,22 @@ static void test_cancelled_builds_move_no_tag(void **state)
 	rig.cancels = true;
 	assert_int_equal(builds_run("wait", "./.", LIMIT_COMMIT_BUILD_S), -ECANCELED);
 	assert_int_equal(rig.tagged.n, 0);
+	rig.leaves = true; /* while the request is under way */
+	(void)builds_run("good", "./.", LIMIT_COMMIT_BUILD_S);
+	assert_int_equal(rig.tagged.n, 0);
+}
+
+static void test_a_full_disk_moves_no_tag(void **state)
+{
+	rig.no_space = true;
+	assert_int_equal(builds_run("last", "./.", LIMIT_COMMIT_BUILD_S), -ENOSPC);
+	assert_int_equal(rig.tagged.n, 0);
 }
 
 static void test_a_refusal_after_the_builds_moves_no_tag(void **state)
 {
 	rig.refuses = true;
-	assert_int_equal(builds_run("good", "./.", LIMIT_COMMIT_BUILD_S), -EACCES);
-	assert_string_equal(rig.message, "the token was revoked");
+	assert_int_equal(builds_run("good", "./.", LIMIT_COMMIT_BUILD_S), 0);
 	assert_int_equal(rig.tagged.n, 0);
 }
 
@@ -249,6 +281,7 @@ int main(void)
 		cmocka_unit_test(test_a_failure_has_the_step_and_the_end_of_its_output_as_text),
 		cmocka_unit_test(test_builds_end_at_the_time_limit),
 		cmocka_unit_test(test_cancelled_builds_move_no_tag),
+		cmocka_unit_test(test_a_full_disk_moves_no_tag),
 		cmocka_unit_test(test_a_refusal_after_the_builds_moves_no_tag),
 		cmocka_unit_test(test_a_busy_builder_is_reported),
 		cmocka_unit_test(test_a_context_cannot_leave_the_checkout),

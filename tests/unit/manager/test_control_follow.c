@@ -77,6 +77,70 @@ static void the_number_of_followed_stacks_is_limited(void **state)
 	assert_done(follow_named(ADMIN, "s0", (struct stack_follow){.spec = SPEC()}));
 }
 
+static void a_scoped_token_has_a_share_of_the_followed_stacks(void **state)
+{
+	const struct stack_follow f = {.spec = SPEC()};
+
+	for (const char *const *name = (const char *const[]){"job1", "job2", NULL}; *name; name++) {
+		const struct access_token *old = token_put(*name, ACCESS_DEPLOY, "");
+		struct access_token *t = object_clone(&old->o);
+
+		str_set(&t->spec.stacks.v[0], "pr-*");
+		put(&old->o, &t->o);
+	}
+	assert_done(follow_named(ADMIN, "pr-admin", f));
+	for (unsigned i = 0; i <= LIMIT_FOLLOWS_SCOPED; i++) {
+		auto_free char *name = xasprintf("pr-%u", i);
+
+		assert_int_equal(follow_named(i % 2 ? "job1" : "job2", name, f),
+				 i < LIMIT_FOLLOWS_SCOPED ? 0 : -EINVAL);
+	}
+	assert_done(follow_named("job1", "pr-0", f));
+	assert_done(follow_named(ADMIN, "pr-more", f));
+	assert_done(follow("ci", SPEC()));
+}
+
+static int commit_built(const char *id, const char *build)
+{
+	add("web", "");
+	strs_add(&request.built_images, "nginx");
+	*MAP_PUT(&request.builds, "nginx") =
+		(struct image_pin){.platform = xstrdup("linux/amd64"), .id = xstrdup(build)};
+	request.commit = table_dup(&stack_commit_table, &(struct stack_commit){.id = unconst(id)});
+	request.followed = followed()->o.version.index;
+	return apply(ADMIN);
+}
+
+/* A new leader must have nothing left to resolve. */
+static void assert_built(const char *build, uint64_t version)
+{
+	const struct template *t = template_of("shop_web");
+
+	assert_int_equal(t->images.all.n, 1);
+	assert_string_equal(t->images.all.v->id, build);
+	assert_int_equal(t->image_check + result->unchecked.n, 0);
+	assert_int_equal(follow_last(followed())->version, version);
+}
+
+static void the_batch_of_a_commit_pins_its_build(void **state)
+{
+	uint64_t template;
+
+	assert_done(follow(ADMIN, SPEC(.build = true)));
+	assert_done(commit_built("a", BUILD_A));
+	assert_built(BUILD_A, 1);
+	assert_done(commit_built("b", BUILD_B));
+	assert_built(BUILD_B, 2);
+	template = service_of("shop_web")->template_version;
+	assert_done(commit_built("c", BUILD_B));
+	assert_built(BUILD_B, 2);
+	assert_int_equal(service_of("shop_web")->template_version, template);
+	assert_done(commit_built("d", BUILD_A));
+	assert_built(BUILD_A, 3);
+	assert_done(restore(ADMIN, 2));
+	assert_string_equal(template_of("shop_web")->images.all.v->id, BUILD_B);
+}
+
 static void following_needs_its_feature_level(void **state)
 {
 	level_set(FEATURE_FOLLOW - 1);
@@ -165,6 +229,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		STACK_TEST(settings_are_limited),
 		STACK_TEST(the_number_of_followed_stacks_is_limited),
+		STACK_TEST(a_scoped_token_has_a_share_of_the_followed_stacks),
+		STACK_TEST(the_batch_of_a_commit_pins_its_build),
 		STACK_TEST(following_needs_its_feature_level),
 		STACK_TEST(a_scoped_token_is_confined_to_its_stacks),
 		STACK_TEST(a_commit_is_refused_after_any_change_of_the_follow_object),
