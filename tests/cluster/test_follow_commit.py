@@ -326,15 +326,15 @@ def test_a_commit_deploys_a_build_that_was_rolled_back_and_says_so(swarm, stack)
 def test_a_build_does_not_depend_on_its_tag(swarm, stack):
     """The tag is as a leader leaves it that dies after the commit's entry."""
     succeeds(stack.push({"compose.yaml": compose({"web": {"build": {"no_cache": True}, **SLEEPS}}), "busybox": BUSYBOX,
-                         "version": "one", "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+                         "version": stack.name, "Dockerfile": BASE + "COPY version /\n"}, "--build"))
     pinned = swarm.get("m1", f"/services/{stack.name}_web?consistent=1")["Images"]
     leader, tag = swarm.leader(), f"{stack.name}_web:latest"
     assert [pin["ID"] for pin in pinned] == [stack.tags()[leader, tag]]
-    stack.wait_file("web", "version", "one")
+    stack.wait_file("web", "version", stack.name)
     swarm.ask(leader, "POST", f"/images/{tag}/tag?repo=kept-{stack.name}")
     swarm.ask(leader, "DELETE", f"/images/{tag}")
     succeeds(shoal(swarm, "service", "update", "--force", f"{stack.name}_web"))
-    stack.wait_file("web", "version", "one")
+    stack.wait_file("web", "version", stack.name)
 
 
 def test_the_warnings_of_a_commit_are_shown_and_bounded(swarm, stack):
@@ -359,7 +359,7 @@ def test_the_images_of_commits_are_collected_on_all_nodes_once_no_version_needs_
     web["deploy"] = {**web["deploy"], "placement": {"constraints": ["node.role==worker"]}}
     for version in ("one", "two", "three"):
         succeeds(stack.push({"compose.yaml": compose({"web": web}), "busybox": BUSYBOX, "version": version,
-                             "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+                             "Dockerfile": BASE + f"COPY version /\nLABEL only={stack.name}\n"}, "--build"))
         stack.wait_file("web", "version", version)
     before = stack.tags()
     assert len(before) == 6
@@ -377,7 +377,7 @@ def test_the_images_of_commits_are_collected_on_all_nodes_once_no_version_needs_
 def test_the_next_commit_replaces_a_build_that_was_lost_with_its_leader(swarm, stack):
     web = {"build": ".", **SLEEPS, "deploy": {"replicas": 0}}
     succeeds(stack.push({"compose.yaml": compose({"web": web}), "busybox": BUSYBOX, "version": "one",
-                         "Dockerfile": BASE + "COPY version /\n"}, "--build"))
+                         "Dockerfile": BASE + f"COPY version /\nLABEL only={stack.name}\n"}, "--build"))
     leader = swarm.leader()
     swarm.tool("stop", leader)
     assert swarm.leader() != leader
