@@ -26,9 +26,7 @@
 #include "base/mem.h"
 #include "model/swarm/task.h"
 
-#define ARCHIVED_BATCH                                                            \
-	16 /* archived logs that are opened together, so that their reads overlap \
-	    */
+#define ARCHIVED_BATCH 16 /* logs that are opened together, so that their reads overlap */
 
 enum feed_state {
 	FEED_WAITING, /* waiting for the task's container */

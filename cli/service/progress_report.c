@@ -126,6 +126,10 @@ void progress_report(struct cli *c, const struct progress *p)
 	path_add(&path, "/tasks/%", str_or_empty(id));
 	if (id)
 		(void)call_get(c, buf_text(&path), &task_view_table, &task, &e);
+	if (task.status.state == TASK_REMOVE) { /* it was deleted, and only its IDs are known */
+		table_done(&task_view_table, &task);
+		task = (struct task_view){0};
+	}
 	report_task(c, p, d, &task);
 	table_done(&task_view_table, &task);
 	if (p->result == VERDICT_STALLED)

@@ -2101,8 +2101,8 @@ components:
       name: warnings
       in: query
       description: >-
-        Adds a line to standard error for each unavailable node that may have logs of removed tasks. It starts with
-        `warning:`, and has neither a time nor details.
+        Adds a line to standard error for each unavailable node that may have logs of removed tasks, and one if
+        several removed services have the name. It starts with `warning:`, and has neither a time nor details.
       schema: {type: boolean}
     SearchWords:
       name: q
@@ -3001,7 +3001,7 @@ components:
               Message: {type: string}
         Warnings:
           type: array
-          description: Names each unavailable node of which it is unknown whether it has logs of removed tasks.
+          description: Names each unavailable node that may have logs of removed tasks, and removed services that share the name.
           items: {type: string}
 
     TraceHop:

@@ -7,6 +7,7 @@
  */
 #include "manager/data/log_archives.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -107,16 +108,14 @@ static void holders_clear(struct log_archives *a)
 		holder_free(a, h);
 }
 
-enum archive_holding log_archives_holding(const struct log_archives *a, const struct node *n,
-					  const char *service)
+bool log_archives_may_hold(const struct log_archives *a, const struct node *n, const char *service)
 {
 	const struct holder *h = holder_find(a, n->o.id);
 
 	if (n->description.feature_level < FEATURE_LOG_ARCHIVE)
-		return ARCHIVE_LACKS;
-	if (h && (service ? held_find(h, service) != NULL : h->services.n > 0))
-		return ARCHIVE_HOLDS;
-	return h && h->reports == REPORTS_TO_TRUST ? ARCHIVE_LACKS : ARCHIVE_UNKNOWN;
+		return false;
+	return !h || h->reports < REPORTS_TO_TRUST ||
+	       (service ? held_find(h, service) != NULL : h->services.n > 0);
 }
 
 static void archives_on_changed(void *arg, const struct object *old, const struct object *cur)
@@ -168,6 +167,7 @@ static void tasks_expire(struct log_archives *a, uint64_t now_ms)
 void log_archives_remember(struct log_archives *a, const char *task, const char *node,
 			   const struct archive_origin *origin, uint64_t now_ms)
 {
+	bool stack_fits = strlen(str_or_empty(origin->stack)) <= LIMIT_ARCHIVE_STACK;
 	struct remembered *r;
 
 	HASH_FIND_STR(a->tasks, task, r);
@@ -181,8 +181,9 @@ void log_archives_remember(struct log_archives *a, const char *task, const char 
 			.id = xstrdup(task),
 			.node = xstrdup(node),
 			.origin = {.service = xstrdup(origin->service),
-				   .service_name = xstrdup(origin->service_name),
-				   .stack = xstrdup(origin->stack),
+				   .service_name =
+					   xstrndup(str_or_empty(origin->service_name), NAME_MAX),
+				   .stack = stack_fits ? xstrdup(origin->stack) : NULL,
 				   .slot = origin->slot}};
 	}
 	r->read_ms = now_ms;

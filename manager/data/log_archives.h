@@ -13,12 +13,6 @@
 
 struct log_archives;
 
-enum archive_holding {
-	ARCHIVE_LACKS,
-	ARCHIVE_HOLDS,
-	ARCHIVE_UNKNOWN, /* the node has not reported since this manager started */
-};
-
 /* Creates an empty table, which follows the store until it is freed. */
 struct log_archives *log_archives_new(struct store *s);
 void log_archives_free(struct log_archives *a);
@@ -26,11 +20,10 @@ void log_archives_free(struct log_archives *a);
 /* Records a node's report. `summary` is NULL if it has none. */
 void log_archives_report(struct log_archives *a, const char *node,
 			 const struct archive_summary *summary, uint64_t now_ms);
-/* Returns whether the node has logs of the service with this ID, or of any if that is NULL. */
-enum archive_holding log_archives_holding(const struct log_archives *a, const struct node *n,
-					  const char *service);
+/* Returns whether the node may have logs of the service with this ID, or of any if it is NULL. */
+bool log_archives_may_hold(const struct log_archives *a, const struct node *n, const char *service);
 
-/* Remembers a task for LIMIT_ARCHIVE_TASK_S. The strings are copied. */
+/* Remembers a task for LIMIT_ARCHIVE_TASK_S. The strings are copied, with bounded lengths. */
 void log_archives_remember(struct log_archives *a, const char *task, const char *node,
 			   const struct archive_origin *origin, uint64_t now_ms);
 /*

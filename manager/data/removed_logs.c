@@ -14,6 +14,8 @@
 #include "manager/data/service_logs_impl.h"
 #include "manager/member/member.h"
 
+#define FOUND_MAX 10 /* services that a warning names */
+
 static struct log_archives *archives_of(const struct service_logs *l)
 {
 	return manager_services(l->manager)->archives;
@@ -52,15 +54,13 @@ void removed_parts_add(struct service_logs *l)
 
 	store_walk_kind(&w, manager_store(l->manager), KIND_NODE);
 	while (any && (n = store_walk_next(&w))) {
-		enum archive_holding holding = log_archives_holding(archives_of(l), n, l->service);
 		struct part *p = logs_part_of(l, n->o.id);
 
-		if (known ? strcmp(known->node, n->o.id) != 0 : !p && holding == ARCHIVE_LACKS)
+		if (known ? strcmp(known->node, n->o.id) != 0
+			  : !p && !log_archives_may_hold(archives_of(l), n, l->service))
 			continue;
-		if (!p) {
+		if (!p)
 			p = logs_part_new(l, n->o.id);
-			p->unsure = !l->service || holding == ARCHIVE_UNKNOWN;
-		}
 		table_free(&archive_query_table, p->pending.request.archive);
 		p->pending.request.archive = table_dup(&archive_query_table, &query);
 	}
@@ -91,6 +91,8 @@ struct data_task *removed_task_add(struct part *p, const struct data_entry *d)
 	    p->discovered >= LIMIT_ARCHIVE_TASKS)
 		return NULL;
 	p->discovered++;
+	if (p->logs->found.n < FOUND_MAX && !strs_has(&p->logs->found, origin->service))
+		strs_add(&p->logs->found, origin->service);
 	t = LIST_ADD(&p->pending.request.tasks);
 	*t = (struct data_task){.task = xstrdup(d->task), .final = true};
 	return t;
@@ -121,6 +123,13 @@ const char *removed_task_remember(const struct part *p, const struct data_entry 
 	return known ? known->origin.service : NULL;
 }
 
+/* A reader that asked for a removed service or task must learn that its log was cut short. */
+bool removed_part_is_optional(const struct part *p)
+{
+	return p->pending.request.archive &&
+	       p->pending.request.tasks.n == (p->logs->options.removed ? 0 : p->discovered);
+}
+
 void removed_part_on_missing(struct part *p)
 {
 	const struct service_logs *l = p->logs;
@@ -128,13 +137,25 @@ void removed_part_on_missing(struct part *p)
 	auto_free char *text = NULL;
 
 	/* Otherwise the end of the stream reports it. */
-	if (!l->ops->warning || !(p->unsure || (l->options.follow && !p->pending.request.tasks.n)))
+	if (!l->ops->warning || !removed_part_is_optional(p))
 		return;
-	text = xasprintf("node %s is not available, so lines of removed tasks %s missing",
+	text = xasprintf("node %s is not available, so lines of removed tasks may be missing",
 			 n && str_is_set(n->description.hostname) ? n->description.hostname
-								  : p->node,
-			 p->unsure ? "may be" : "are");
+								  : p->node);
 	l->ops->warning(l->arg, text);
+}
+
+void removed_services_note(const struct service_logs *l)
+{
+	auto_buf text = BUF_INIT(1024);
+
+	if (l->found.n < 2 || !l->ops->warning)
+		return;
+	buf_adds(&text, "the lines come from several removed services of this name; to read only "
+			"one, use its ID:");
+	STRS_EACH (service, &l->found)
+		buf_addf(&text, " %s", service);
+	l->ops->warning(l->arg, buf_text(&text));
 }
 
 const struct known_task *manager_known_task(struct manager *m, const char *id,

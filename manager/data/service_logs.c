@@ -118,11 +118,6 @@ static bool logs_is_over(const struct service_logs *l)
 	return true;
 }
 
-static bool is_optional(const struct part *p)
-{
-	return p->unsure && !p->pending.request.tasks.n;
-}
-
 static char *missing_text(const struct service_logs *l)
 {
 	struct buf text = BUF_INIT(MISSING_MAX);
@@ -132,14 +127,15 @@ static char *missing_text(const struct service_logs *l)
 	for (const struct part *p = l->parts; p; p = p->next) {
 		const char *sign = " (tasks ";
 
-		if (!p->missing || p->ended || is_optional(p) || p->pending.request.access)
+		if (!p->missing || p->ended || removed_part_is_optional(p) ||
+		    p->pending.request.access)
 			continue;
 		buf_addf(&text, "%snode %s is not available", text.len ? ", " : "", p->node);
 		LIST_EACH (t, &p->pending.request.tasks) {
 			buf_addf(&text, "%s%s", sign, t->task);
 			sign = ", ";
 		}
-		buf_adds(&text, p->pending.request.tasks.n ? ")" : " (removed tasks)");
+		buf_adds(&text, ")");
 	}
 	if (!text.len) {
 		buf_done(&text);
@@ -182,6 +178,7 @@ static void logs_pump(struct service_logs *l)
 	if (!l->paused && logs_is_over(l)) {
 		auto_free char *missing = missing_text(l);
 
+		removed_services_note(l);
 		l->ops->end(l->arg, missing);
 	}
 }
@@ -681,7 +678,7 @@ int service_logs_coverage(const struct service_logs *l, struct log_search *ret, 
 		LIST_EACH (t, &p->pending.request.tasks)
 			discarded += logs_are_discarded(manager_store(l->manager), t->task);
 		ret->tasks += p->discovered;
-		if (p->missing && is_optional(p))
+		if (p->missing && removed_part_is_optional(p))
 			continue;
 		if (p->missing && !p->ended)
 			logs_gap_add(p, all, "unreachable", "the node is not reachable", ret);
@@ -709,6 +706,7 @@ void service_logs_close(struct service_logs *l)
 		part_free(p);
 	}
 	strmap_done(&l->nodes);
+	strs_done(&l->found);
 	free(l->service);
 	free(l->task);
 	free(l);

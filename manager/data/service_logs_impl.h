@@ -24,7 +24,6 @@ struct part {
 	bool caught_up; /* it has sent its backlog, so merging no longer waits for it */
 	bool ended, missing, paused;
 	bool again;        /* its stream broke and must be requested again */
-	bool unsure;       /* its node may have nothing to send, so its absence is only a warning */
 	size_t discovered; /* the request's tasks that the node has added */
 	uint64_t requested_ms;
 	uint64_t unreadable; /* tasks whose logs the node reports as incomplete */
@@ -48,6 +47,7 @@ struct service_logs {
 	uint64_t begun_ms;
 	void (*on_missing)(struct part *p);
 	struct strmap nodes; /* that have had a part; only for the access log */
+	struct strs found;   /* the IDs of the first few services that nodes have discovered */
 	struct service_logs *prev, *next;
 };
 
@@ -65,8 +65,7 @@ void logs_pump_soon(struct service_logs *l);
 struct part *logs_part_of(const struct service_logs *l, const char *node);
 /* Returns the position of one of the part's tasks, or NULL. */
 struct data_task *logs_part_task(const struct part *p, const char *task);
-/* Lists the IDs of the services that the reader is limited to. It adds none if there is no limit.
- */
+/* Lists the IDs of the services that the reader is limited to, if it is limited. */
 void logs_services_list(const struct service_logs *l, struct strs *ret);
 
 /* ---- removed_logs.c ---- */
@@ -77,4 +76,8 @@ void removed_parts_add(struct service_logs *l);
 struct data_task *removed_task_add(struct part *p, const struct data_entry *d);
 /* Lets clients inspect the entry's task after its removal. Returns its service's ID, or NULL. */
 const char *removed_task_remember(const struct part *p, const struct data_entry *d);
+/* Returns whether the absence of the part's node causes only a warning. */
+bool removed_part_is_optional(const struct part *p);
 void removed_part_on_missing(struct part *p);
+/* Warns if the lines came from several services. Call it once, before the end. */
+void removed_services_note(const struct service_logs *l);

@@ -81,25 +81,32 @@ def test_each_manager_merges_the_archives_of_all_nodes(swarm, mended):
     assert logs(swarm, "m3", ids[2][:12])[1] == expected[2:3]
 
 
-def test_a_node_that_is_down_fails_only_the_reads_that_need_it(swarm, mended):
+def test_a_node_that_is_down_causes_a_warning_if_it_may_have_lines(swarm, mended):
     run_once(swarm, "near", "near", "w1")
-    run_once(swarm, "both", "here", "w1")
-    run_once(swarm, "both", "there", "w2")
+    for name in "both", "ending":
+        run_once(swarm, name, "here", "w1")
+        run_once(swarm, name, "there", "w2")
     node_id = swarm.node_id("w2")
     for _ in range(4):  # Then m2 knows the node's archive.
         last = report_time(swarm, "m2", node_id)
         wait_for("another report", lambda last=last: report_time(swarm, "m2", node_id) not in (last, None))
     wait_down(swarm, "w2")
     assert logs(swarm, "m2", "--raw", "near") == (0, ["near"], "")
-    for program in BIN / "shoal", "docker":
-        status, lines, errors = logs(swarm, "m2", "--raw", "both", program=program)
-        assert (status, lines) == (1, ["here"])
-        assert f"node {swarm.node_id('w2')} is not available (removed tasks)" in errors
+    warning = "warning: node w2 is not available, so lines of removed tasks may be missing\n"
+    assert logs(swarm, "m2", "--raw", "both") == (0, ["here"], warning)
+    assert logs(swarm, "m2", "--raw", "both", program="docker") == (0, ["here"], "")
     status, lines, errors = logs(swarm, "m2", "--raw", "--search=here", "both")
-    assert (status, lines) == (1, ["here"]) and "missing from removed tasks on node w2: the node is not" in errors
+    assert (status, lines) == (0, ["here"]) and warning in errors
+    with subprocess.Popen(["docker", "-H", f"unix://{swarm.socket('m2')}", "service", "logs", "-f", "--raw", "ending"],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as follower:
+        try:
+            assert follower.stdout.readline() == "here\n"
+            swarm.ask("m1", "DELETE", "/services/ending")
+            assert (follower.wait(60), follower.stdout.read()) == (0, "")
+        finally:
+            follower.kill()
 
     restart_manager(swarm, "m2")  # It cannot know any more what w2 has.
-    warning = "warning: node w2 is not available, so lines of removed tasks may be missing\n"
     wait_for("a warning", lambda: logs(swarm, "m2", "--raw", "near") == (0, ["near"], warning),
              show=lambda: logs(swarm, "m2", "--raw", "near"))
     assert logs(swarm, "m2", "--raw", "near", program="docker") == (0, ["near"], "")
@@ -110,7 +117,7 @@ def test_a_node_that_is_down_fails_only_the_reads_that_need_it(swarm, mended):
     command = [BIN / "shoal", "-H", f"unix://{swarm.socket('m1')}", "service", "logs", "-f", "--raw", "both"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as follower:
         try:
-            assert sorted(follower.stdout.readline() for _ in range(2)) == ["here\n", warning.replace("may be", "are")]
+            assert sorted(follower.stdout.readline() for _ in range(2)) == ["here\n", warning]
             swarm.tool("start", "w2")
             assert follower.stdout.readline() == "there\n"
             for node in "w2", "w1":  # A stream that reconnects repeats nothing.
@@ -149,22 +156,52 @@ def test_access_follows_the_stack_that_wrote_the_log(swarm, mended):
     heir = Client(swarm, token(swarm, "heir", "read", Stacks=["shop", "blog"]))
     wait_for("the service is gone", lambda: not swarm.get("m1", "/services"))
     assert reads(reader, "shop_web") == ["text-shop", "text-blog"]
-    assert reads(heir, "shop_web") == 404
+    assert reads(heir, "shop_web") == heir.ask("m1", "GET", f"/tasks/{old['ID']}").status == 404
     run_once(swarm, "shop_web", "text-heir", "w1", "shop")
     assert reads(heir, "shop_web") == ["text-heir"]
     assert reads(heir, old["ServiceID"]) == reads(heir, old["ID"]) == reads(heir, old["ID"], "tasks") == 404
     assert reads(reader, old["ServiceID"]) == ["text-shop", "text-blog"]
 
 
-def test_a_node_of_an_earlier_release_breaks_no_read(make_cluster, tmp_path):
-    link = tmp_path / "shoald"
+def test_a_node_of_an_earlier_release_is_upgraded_and_downgraded(make_cluster, tmp_path):
+    def install(programs):
+        swarm.kill_now("w1")
+        swarm.wait_ended("w1")
+        link.unlink()
+        link.symlink_to(programs / "shoald")
+        swarm.tool("start", "w1")
+
+    def wait_lines(*expected):
+        wait_for(f"{expected}", lambda: logs(swarm, "m1", "--raw", "web") == (0, list(expected), ""), 60,
+                 show=lambda: logs(swarm, "m1", "--raw", "web"))
+
+    link, release = tmp_path / "shoald", outside.release_programs("3c72b06d")
     link.symlink_to(BIN / "shoald")
     swarm = make_cluster(1, 1, shoald=link)
-    swarm.tool("stop", "w1")
-    link.unlink()
-    link.symlink_to(outside.release_programs("3c72b06d") / "shoald")
-    swarm.tool("start", "w1")
+    install(release)
     run_once(swarm, "web", "lost", "w1")
     run_once(swarm, "web", "kept", "m1")
     swarm.update("m1", "/services/web", spec("web", "live", "w1"))
-    wait_for("both nodes' lines", lambda: logs(swarm, "m1", "--raw", "web") == (0, ["kept", "live"], ""))
+    wait_lines("kept", "live")
+
+    tasks = swarm.wait_running("m1", "web", 1, 60)
+    install(BIN)  # The release's shim still runs the task.
+    run_once(swarm, "other", "upgraded", "w1")
+    assert [task["ID"] for task in swarm.wait_running("m1", "web", 1, 60)] == [tasks[0]["ID"]]
+    swarm.scale("m1", "web", 0)
+    wait_for("no containers", lambda: not swarm.containers("w1", everything=True), 60)
+    wait_lines("kept", "live")
+    files = sorted((swarm.dir / "w1/data/log-archive").glob("*/*"))
+    assert len(files) == 2 and all(file.name.endswith("-json.log") for file in files)
+
+    install(release)
+    run_once(swarm, "other", "downgraded", "w1")
+    wait_lines("kept")
+    assert all(file.exists() for file in files)
+
+    install(BIN)
+    wait_lines("kept", "live")
+    swarm.ask("w1", "POST", "/swarm/leave")
+    wait_for("a warning", lambda: "node w1 is not available" in logs(swarm, "m1", "web")[2], 90)
+    for program in BIN / "shoal", "docker":
+        assert logs(swarm, "m1", "--raw", "web", program=program)[:2] == (0, ["kept"])

@@ -142,9 +142,39 @@ def test_a_removed_task_or_service_is_read_by_id_or_name(daemon, name):
     for ref in "nothing", task[:11]:
         assert shoal(daemon, "logs", ref).stderr.endswith(f"no such task or service: {ref}\n")
 
-    create(daemon, name, f"echo second; {STAY}")
+    second = create(daemon, name, f"echo second; {STAY}")
     wait_lines(daemon, name, 1)
     assert (lines(daemon, name), lines(daemon, service)) == (["second"], ["first"])
+    daemon.call("DELETE", f"/services/{name}")
+    wait_no_containers(daemon)
+    for flags in (), ("--search=s",):
+        both = shoal(daemon, "logs", "--raw", *flags, name)
+        assert (both.returncode, both.stdout) == (0, "first\nsecond\n")
+        assert f"several removed services of this name; to read only one, use its ID: {service} {second}" in both.stderr
+    assert lines(daemon, second) == ["second"]
+
+
+@pytest.mark.slow
+def test_only_the_log_is_kept_and_clients_that_wait_for_the_removal_end(daemon, name, tmp_path):
+    (tmp_path / "value").write_text("private")
+    (tmp_path / "stack.yml").write_text(json.dumps({
+        "services": {"web": {"image": IMAGE, "command": ["sh", "-c", f"echo line; {STAY}"], "stop_grace_period": "0s",
+                             "environment": {"KEY": "private"}, "secrets": ["s"], "configs": ["c"],
+                             "volumes": ["/anonymous"]}},
+        "secrets": {"s": {"file": "value"}}, "configs": {"c": {"file": "value"}}}))
+    daemon.docker("stack", "deploy", "-d", "--resolve-image=never", "-c", str(tmp_path / "stack.yml"), name)
+    wait_lines(daemon, f"{name}_web", 1)  # From now on, the manager knows the task by its ID.
+    task = tasks(daemon, f"{name}_web")[0]["ID"]
+    daemon.docker("stack", "rm", "--detach=false", name)
+    wait_no_containers(daemon)
+    wait_for("no tasks", lambda: not daemon.call("GET", "/tasks"))
+    known = daemon.call("GET", f"/tasks/{task}")
+    assert known["Status"]["State"] == "remove" and "private" not in json.dumps(known)
+    entry, = archived(daemon)
+    log, = entry.iterdir()
+    assert [json.loads(line)["log"] for line in log.read_text().splitlines()] == ["line\n"]
+    assert "private" not in log.read_text() and entry.parent.stat().st_mode & 0o077 == 0
+    assert "log-archive" not in Path(f"/proc/{daemon.process.pid}/mounts").read_text()
 
 
 @pytest.mark.slow
@@ -171,7 +201,7 @@ def test_every_read_during_a_crash_loop_has_each_line_once(daemon, name):
             assert sorted((follower.stdout.readline().split()[-1] for _ in expected), key=int) == expected
         finally:
             follower.kill()
-    assert len(archived(daemon)) >= 9
+    wait_for("the old tasks are archived", lambda: len(archived(daemon)) >= 9, 60)
     known, last = len(tasks(daemon, name)), lines(daemon, name, "--tail=3")
     assert 4 <= len(last) <= known + 3 < 12 and last == expected[-len(last):]
     times = [line.split()[0] for line in lines(daemon, name, "--timestamps")]

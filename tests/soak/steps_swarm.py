@@ -100,6 +100,18 @@ def expiry(swarm):
     eventually("the volume is deleted", lambda: not swarm.get("w1", "/volumes", name=name)["Volumes"])
 
 
+@step("logs of removed tasks")
+def removed_logs(swarm):
+    via = swarm.alternate("removed logs", "m1", "m2")
+    name = swarm.create_service(command="echo kept; exec sleep 1000", on="w1")
+    swarm.wait_tasks(name, 1)
+    eventually("its line", lambda: b"kept" in swarm.raw("m1", "GET", f"/services/{name}/logs?stdout=1"))
+    swarm.raw("m1", "DELETE", f"/services/{name}")
+    eventually("its container is removed",
+               lambda: name not in json.dumps(swarm.containers("w1", everything=True)))
+    assert b"kept" in swarm.raw(via, "GET", f"/services/{name}/logs?stdout=1&removed=1")
+
+
 @step("port-forward")
 def port_forward(swarm):
     via = swarm.alternate("port-forward", "m1", "m2")

@@ -46,35 +46,35 @@ static void report(unsigned n)
 	strs_done(&summary.services);
 }
 
-static enum archive_holding holding(const char *service)
+static bool may_hold(const char *service)
 {
-	return log_archives_holding(archives, store_node(c->store, "n1"), service);
+	return log_archives_may_hold(archives, store_node(c->store, "n1"), service);
 }
 
 static void a_node_is_asked_until_its_reports_rule_a_service_out(void **state)
 {
-	assert_int_equal(holding(WEB), ARCHIVE_UNKNOWN);
+	assert_true(may_hold(WEB));
 	report(1);
 	report(1);
-	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
-	assert_int_equal(holding("00000000abc"), ARCHIVE_HOLDS);
-	assert_int_equal(holding(NULL), ARCHIVE_HOLDS);
+	assert_false(may_hold(WEB));
+	assert_true(may_hold("00000000abc"));
+	assert_true(may_hold(NULL));
 	report(0);
-	assert_int_equal(holding(NULL), ARCHIVE_LACKS);
+	assert_false(may_hold(NULL));
 	log_archives_report(archives, "n1", NULL, 0);
-	assert_int_equal(holding(WEB), ARCHIVE_UNKNOWN);
+	assert_true(may_hold(WEB));
 	node_level_set(FEATURE_LOG_ARCHIVE - 1);
-	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	assert_false(may_hold(WEB));
 }
 
 static void a_node_with_too_many_services_is_always_asked(void **state)
 {
 	report(LIMIT_ARCHIVE_SERVICES);
 	report(LIMIT_ARCHIVE_SERVICES);
-	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	assert_false(may_hold(WEB));
 	report(LIMIT_ARCHIVE_SERVICES + 1);
 	report(LIMIT_ARCHIVE_SERVICES + 1);
-	assert_int_equal(holding(WEB), ARCHIVE_UNKNOWN);
+	assert_true(may_hold(WEB));
 }
 
 static void a_deleted_task_counts_before_its_node_reports_it(void **state)
@@ -83,16 +83,16 @@ static void a_deleted_task_counts_before_its_node_reports_it(void **state)
 	(void)controllers_quiet(c);
 	report(0);
 	report(0);
-	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	assert_false(may_hold(WEB));
 	service_scale(c, WEB, 0);
 	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(tasks_count(c, WEB, is_any), 0);
 	report(0);
 	report(0);
-	assert_int_equal(holding(WEB), ARCHIVE_HOLDS);
+	assert_true(may_hold(WEB));
 	for (int i = 0; i < 100; i++) /* its log was empty */
 		report(0);
-	assert_int_equal(holding(WEB), ARCHIVE_LACKS);
+	assert_false(may_hold(WEB));
 }
 
 static void tasks_are_remembered_within_limits(void **state)
@@ -113,6 +113,19 @@ static void tasks_are_remembered_within_limits(void **state)
 	assert_null(log_archives_task(archives, "2", NULL));
 }
 
+static void long_names_are_not_remembered(void **state)
+{
+	auto_free char *name = xasprintf("%0100000d", 0);
+	const struct archive_origin origin = {
+		.service = (char *)WEB, .service_name = name, .stack = name};
+	const struct known_task *known;
+
+	log_archives_remember(archives, "1", "n1", &origin, 0);
+	known = log_archives_task(archives, "1", NULL);
+	assert_in_range(strlen(known->origin.service_name), 63, 255);
+	assert_null(known->origin.stack); /* a part of it could be another stack's name */
+}
+
 #define SWARM_TEST(fn) cmocka_unit_test_setup_teardown(fn, swarm_start, swarm_end)
 
 int main(void)
@@ -122,6 +135,7 @@ int main(void)
 		SWARM_TEST(a_node_with_too_many_services_is_always_asked),
 		SWARM_TEST(a_deleted_task_counts_before_its_node_reports_it),
 		SWARM_TEST(tasks_are_remembered_within_limits),
+		SWARM_TEST(long_names_are_not_remembered),
 	};
 
 	return RUN_TESTS(tests);
