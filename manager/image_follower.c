@@ -282,7 +282,12 @@ static void follower_written(void *arg, int status, const struct control_answer 
 	    !manager_is_leading(f->manager))
 		return;
 	state = follow_state_copy(s);
-	str_set(&state->refusal, err_text(e));
+	free(state->refusal);
+	state->refusal =
+		status == -EKEYREVOKED && state->owner
+			? xasprintf("token %.64s, which set the label, was revoked or has expired",
+				    str_or_empty(state->owner->name))
+			: xstrdup(err_text(e));
 	(void)follow_state_write(f, s, state);
 }
 

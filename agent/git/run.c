@@ -189,6 +189,15 @@ static int disk_full(struct git_run *r)
 		       r->engine->config.data_root);
 }
 
+static const char *branch_advice(const char *missing)
+{
+	if (!missing)
+		return "push it, or name another with --branch";
+	if (str_has_prefix(missing, "refs/heads/"))
+		return "give its name without \"refs/heads/\"";
+	return "push it, or name another with --branch; a tag cannot be followed";
+}
+
 /* Sets `error` if the step's outcome ends the run. */
 static int step_check(struct git_run *r, int status, const char *errors)
 {
@@ -198,9 +207,9 @@ static int step_check(struct git_run *r, int status, const char *errors)
 	if (rc == -EFBIG && r->step == STEP_FETCH && r->pack_bytes < r->max_bytes)
 		return disk_full(r);
 	if (rc == 0 && r->step == STEP_RESOLVE && !r->commit)
-		return err_set(&r->error, -ENOENT,
-			       "the repository has no %s%s; push it, or name another with --branch",
-			       r->branch ? "branch " : "default branch", str_or_empty(r->branch));
+		return err_set(&r->error, -ENOENT, "the repository has no %s%s; %s",
+			       r->branch ? "branch " : "default branch", str_or_empty(r->branch),
+			       branch_advice(r->branch));
 	if (rc == 0 && r->step == STEP_MEASURE &&
 	    file_check_space(r->checkout->shown.dir, r->bytes + r->files * BLOCK_BYTES) == -ENOSPC)
 		return disk_full(r);

@@ -11,7 +11,11 @@
 #define COMPOSE_FILE \
 	{"compose-file", 'c', FLAG_LIST, "Path to a Compose file, or \"-\" to read from stdin"}
 #define PROFILE {"profile", 0, FLAG_LIST, "Also deploy the services of this profile"}
-#define DETACH_POLL {"detach", 'd', FLAG_BOOL, "Do not wait for the poll and its deployment"}
+#define WAIT_POLL \
+	{"converge-deadline", 0, FLAG_DURATION, \
+	 "Stop waiting after this long without progress (default 12m or more, 0 = never)"}, \
+	{"detach", 'd', FLAG_BOOL, "Do not wait for the poll, and for the services to converge"}, \
+	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}
 #define RESOLVE_IMAGE \
 	{"resolve-image", 0, FLAG_STRING, \
 	 "Query the registry for image digests (always, changed, never; default always)"}
@@ -44,16 +48,16 @@ static const struct flag stack_deploy_flags[] = {
 	 "Fail if the swarm has changed since the plan with this check index"},
 };
 static const struct flag stack_follow_flags[] = {
-	DETACH_POLL,
+	WAIT_POLL,
 	{"branch", 0, FLAG_STRING, "Follow this branch (default: the repository's default branch)"},
 	{"build", 0, FLAG_BOOL, "Build the images of services that have a build section"},
 	{"credential", 0, FLAG_STRING, "Name of the secret with the token or the SSH key"},
 	{"file", 0, FLAG_STRING, "Path of the Compose file in the repository"},
-	{"interval", 0, FLAG_DURATION, "Time between polls (default 3m)"},
+	{"interval", 0, FLAG_DURATION, "Time between polls, at least 10s (default 3m)"},
 	{"prune", 0, FLAG_BOOL, "Remove the services that a commit no longer has"},
 	{"webhook", 0, FLAG_BOOL, "Create and print a new key for the stack's webhook"},
 };
-static const struct flag stack_poll_flags[] = {DETACH_POLL};
+static const struct flag stack_poll_flags[] = {WAIT_POLL};
 static const struct flag stack_grants_flags[] = {
 	COMPOSE_FILE,
 	PROFILE,

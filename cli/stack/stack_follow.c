@@ -9,10 +9,13 @@
 
 #include "base/id.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
 #include "cli/service/progress.h"
+#include "cli/stack/stack_remote.h"
 #include "cli/text.h"
+#include "model/service/schedule.h"
 
 #define KEY_BYTES 32
 
@@ -44,17 +47,12 @@ static void commit_warnings_print(struct cli *c, const struct stack_commit *comm
 			      plain);
 }
 
-/*
- * Prints the latest commit's warnings, and why it has failed or the stack gets no commits. Returns
- * whether there is such a reason.
- */
+/* Prints why the latest commit has failed or the stack gets none, if there is such a reason. */
 static bool follow_trouble_print(struct cli *c, const struct follow_view *v)
 {
 	const struct commit_view *last = v->commits.n ? v->commits.v : NULL;
 	auto_free char *text = NULL, *plain = NULL;
 
-	if (last)
-		commit_warnings_print(c, &last->commit);
 	if (v->message)
 		text = xasprintf("New commits of stack %s are not deployed%s: %s", v->stack,
 				 strcmp(str_or_empty(v->state), "failing") == 0
@@ -82,36 +80,181 @@ static void follow_commit_print(struct cli *c, const struct commit_view *last)
 		(void)fputs("does not change the stack.\n", c->out);
 }
 
-/* Waits for the poll and its deployment, but not for the services. Returns the exit status. */
-static int follow_wait(struct cli *c, const struct flags *f)
+/* ---- Waiting ---- */
+
+/* A new leader knows nothing of the request to its predecessor, and may not poll for minutes. */
+static bool poll_is_lost(const struct follow_view *v)
 {
-	bool waits = !flag_true(f, "detach");
+	return !v->pending && !v->polled &&
+	       (str_same(v->state, "following") || str_same(v->state, "failing"));
+}
+
+/* Waits for the poll and the request of its commit. `ret` then has the stack as its only entry. */
+static int poll_wait(struct cli *c, const char *stack, struct follow_views *ret, struct err *e)
+{
+	auto_buf path = CALL_PATH;
 	int64_t outage = 0;
-	int status = 0;
 
-	while (waits) {
-		struct follow_views all = {0};
-		struct err e = ERR_INIT;
-		int rc = stack_follows_get(c, f->args[0], &all, &e);
+	path_add(&path, "/follows/%/poll", stack);
+	for (;;) {
+		int rc = stack_follows_get(c, stack, ret, e);
 
-		if (rc == 0 && !all.list.n)
-			rc = err_set(&e, -ENOENT, FOLLOW_MISSING, f->args[0]);
-		waits = progress_outage_wait(c, &outage, rc, &e) ||
-			(rc == 0 && all.list.v->pending);
-		if (waits)
-			(void)poll(NULL, 0, PROGRESS_POLL_MS);
-		else if (rc < 0)
-			status = cli_fail(c, &e);
-		else if (follow_trouble_print(c, all.list.v))
-			status = 1;
-		else if (all.list.v->commits.n)
-			follow_commit_print(c, all.list.v->commits.v);
-		table_done(&follow_views_table, &all);
+		if (rc == 0 && !ret->list.n)
+			return err_set(e, -ENOENT, FOLLOW_MISSING, stack);
+		if (rc == 0 && poll_is_lost(ret->list.v))
+			rc = call_do(c, "POST", buf_text(&path), NULL, e);
+		else if (rc == 0 && !ret->list.v->pending)
+			return 0;
+		if (!progress_outage_wait(c, &outage, rc, e) && rc < 0)
+			return rc;
+		table_done(&follow_views_table, ret);
+		*ret = (struct follow_views){0};
+		(void)poll(NULL, 0, PROGRESS_POLL_MS);
 	}
+}
+
+/* Adds a service, unless it has been at rest since before the commit's time `at`. */
+static void rollout_add(struct progress_set *set, const struct list_service_view *all,
+			const struct service *s, int64_t at)
+{
+	const struct deployment *d = s->deployment;
+	bool rolls = d && (d->started >= at || d->state <= DEPLOYMENT_HOLDING);
+	struct progress *p;
+
+	if (!rolls && s->o.updated < at)
+		return;
+	p = progress_add(set, s->o.id, VERDICT_OF_UPDATE, NULL, NULL);
+	str_set(&p->name, s->spec.name);
+	p->verdict.completes = stack_service_is_awaited(all, s->spec.name);
+	if (!rolls && (!s->job || schedule_is_set(&s->spec))) {
+		/* An earlier rollback or scheduled run is not the commit's. */
+		verdict_begin(&p->verdict, s, NULL);
+		verdict_begin_stack(&p->verdict, s, true);
+	} else {
+		p->verdict.before.known = false;
+	}
+}
+
+/* Waits for the services as `stack deploy` does. Returns the exit status. */
+static int rollout_wait(struct cli *c, const struct flags *f, const struct commit_view *commit)
+{
+	const struct progress_options options = progress_options_of(f);
+	struct list_service_view all = {0};
+	struct progress_set services = {0};
+	struct err e = ERR_INIT;
+	int64_t outage = 0;
+	int status;
+
+	do
+		status = stack_get(c, "services", f->args[0], &list_service_view_table, &all, &e);
+	while (progress_outage_wait(c, &outage, status, &e));
+	LIST_EACH (v, &all.list)
+		rollout_add(&services, &all, &v->s, commit->at);
+	status = status < 0 ? cli_fail(c, &e) : progress_wait(c, &services, &options);
+	progress_set_done(&services);
+	table_done(&list_service_view_table, &all);
 	return status;
 }
 
-int cli_stack_follow(struct cli *c, const struct flags *f)
+/* Returns 1, and says why, if the managers have recorded that `commit` has not succeeded. */
+static int commit_result_check(struct cli *c, const char *stack, const struct commit_view *commit)
+{
+	struct follow_views all = {0};
+	struct err e = ERR_INIT;
+	int status = stack_follows_get(c, stack, &all, &e) < 0 ? cli_fail(c, &e) : 0;
+
+	for (size_t i = 0; all.list.n && i < all.list.v->commits.n; i++) {
+		const struct commit_view *now = &all.list.v->commits.v[i];
+		auto_free char *why = NULL;
+
+		if (now->at != commit->at ||
+		    !(now->message || str_same(now->result, "superseded") ||
+		      str_same(now->result, "rolled-back")))
+			continue;
+		why = text_plain_lines(now->message ? now->message
+						    : "another change has replaced it");
+		(void)fprintf(c->err, "Commit %.*s of stack %s has failed: %s\n", COMMIT_SHORT,
+			      commit->commit.id, stack, why);
+		status = 1;
+	}
+	table_done(&follow_views_table, &all);
+	return status;
+}
+
+/* Reports the latest commit, and waits for its rollout unless that had ended `before`. */
+static int commit_wait(struct cli *c, const struct flags *f, const struct commit_view *last,
+		       const struct follow_view *before)
+{
+	bool is_new = !before || !before->commits.n || before->commits.v->at != last->at;
+	int status;
+
+	follow_commit_print(c, last);
+	if (!last->version || !(is_new || str_same(last->result, "progressing")))
+		return 0;
+	status = rollout_wait(c, f, last);
+	return commit_result_check(c, f->args[0], last) ? 1 : status;
+}
+
+static void replacement_print(struct cli *c, const struct follow_view *before,
+			      const struct follow_view *v)
+{
+	auto_free char *url = text_plain(str_or_empty(before->spec.url), "");
+
+	if (!table_equal(&follow_spec_table, &before->spec, &v->spec))
+		(void)fprintf(
+			c->err,
+			"The new settings have replaced those for %s. If they are wrong, repeat "
+			"`shoal stack follow`.\n",
+			url);
+}
+
+/* `before` is the stack's state before the request, or NULL. Returns the exit status. */
+static int follow_wait(struct cli *c, const struct flags *f, const struct follow_view *before)
+{
+	struct follow_views all = {0};
+	struct err e = ERR_INIT;
+	int status = 0;
+
+	if (flag_true(f, "detach"))
+		return 0;
+	if (poll_wait(c, f->args[0], &all, &e) < 0) {
+		status = cli_fail(c, &e);
+	} else {
+		const struct follow_view *v = all.list.v;
+
+		if (v->commits.n)
+			commit_warnings_print(c, &v->commits.v->commit);
+		status = follow_trouble_print(c, v);
+		if (status && before)
+			replacement_print(c, before, v);
+		if (!status && v->commits.n)
+			status = commit_wait(c, f, v->commits.v, before);
+	}
+	table_done(&follow_views_table, &all);
+	return status;
+}
+
+/* ---- The commands ---- */
+
+static void follow_views_done(struct follow_views *all)
+{
+	table_done(&follow_views_table, all);
+}
+
+/* HOST:2222/PATH is valid, since a directory can have such a name, but is probably a mistake. */
+static void port_hint_print(struct cli *c, const char *url)
+{
+	const char *colon = strstr(url, "://") ? NULL : strrchr(url, ':');
+	size_t digits = colon ? strspn(colon + 1, "0123456789") : 0;
+
+	if (digits && colon[1 + digits] == '/')
+		(void)fprintf(c->err,
+			      "In this form of URL, %.*s is a directory. For a port, use "
+			      "ssh://USER@HOST:PORT/PATH.\n",
+			      (int)digits, colon + 1);
+}
+
+static int follow_set(struct cli *c, const struct flags *f)
 {
 	struct follow_body body = {.spec = {.url = f->args[1],
 					    .branch = (char *)flag_text(f, "branch"),
@@ -120,6 +263,7 @@ int cli_stack_follow(struct cli *c, const struct flags *f)
 					    .credential = (char *)flag_text(f, "credential"),
 					    .build = flag_true(f, "build"),
 					    .prune = flag_true(f, "prune")}};
+	CLEANUP(follow_views_done) struct follow_views before = {0};
 	char key[2 * KEY_BYTES + 1];
 	uint8_t bytes[KEY_BYTES];
 	auto_buf path = CALL_PATH;
@@ -134,14 +278,24 @@ int cli_stack_follow(struct cli *c, const struct flags *f)
 		body.hook_key = key;
 	}
 	path_add(&path, "/follows/%", f->args[0]);
-	if (call_body(&follow_body_table, &body, &json, &e) < 0 ||
+	if (stack_follows_get(c, f->args[0], &before, &e) < 0 ||
+	    call_body(&follow_body_table, &body, &json, &e) < 0 ||
 	    call_warned(c, "PUT", buf_text(&path), &json, &e) < 0)
 		return follow_fail(c, &e);
 	if (body.hook_key)
 		(void)fprintf(c->out, "Webhook path: /follows/%s/webhook\nWebhook key:  %s\n",
 			      f->args[0], key);
 	(void)fflush(c->out);
-	return follow_wait(c, f);
+	return follow_wait(c, f, before.list.n ? before.list.v : NULL);
+}
+
+int cli_stack_follow(struct cli *c, const struct flags *f)
+{
+	int status = follow_set(c, f);
+
+	if (status)
+		port_hint_print(c, f->args[1]);
+	return status;
 }
 
 /* Returns the exit status. */
@@ -157,9 +311,14 @@ static int follow_call(struct cli *c, const struct flags *f, const char *method,
 
 int cli_stack_poll(struct cli *c, const struct flags *f)
 {
-	int status = follow_call(c, f, "POST", "/follows/%/poll");
+	CLEANUP(follow_views_done) struct follow_views before = {0};
+	struct err e = ERR_INIT;
+	int status;
 
-	return status ? status : follow_wait(c, f);
+	if (stack_follows_get(c, f->args[0], &before, &e) < 0)
+		return follow_fail(c, &e);
+	status = follow_call(c, f, "POST", "/follows/%/poll");
+	return status ? status : follow_wait(c, f, before.list.n ? before.list.v : NULL);
 }
 
 int cli_stack_resume(struct cli *c, const struct flags *f)
@@ -213,6 +372,8 @@ int cli_stack_following(struct cli *c, const struct flags *f)
 	LIST_EACH (v, &all.list)
 		following_row_fill(listing_row(&l), v);
 	status = listing_print(c, &l, f);
+	if (only && all.list.v->commits.n)
+		commit_warnings_print(c, &all.list.v->commits.v->commit);
 	if (only)
 		(void)follow_trouble_print(c, all.list.v);
 	listing_done(&l);

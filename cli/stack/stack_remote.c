@@ -370,8 +370,7 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 
 /* ---- Rolling back ---- */
 
-/* Returns true if one of the services waits for the completion of `name`. */
-static bool is_awaited(const struct list_service_view *all, const char *name)
+bool stack_service_is_awaited(const struct list_service_view *all, const char *name)
 {
 	auto_free char *wanted = xasprintf(",%s:service_completed_successfully", name);
 
@@ -408,7 +407,7 @@ int cli_stack_rollback(struct cli *c, const struct flags *f)
 	LIST_EACH (o, &r.objects)
 		if (is_deployed_service(o))
 			wait_add(&services, o, stack_service_find(&before, o->name), NULL)
-				->verdict.completes = is_awaited(&after, o->name);
+				->verdict.completes = stack_service_is_awaited(&after, o->name);
 	if (status == 0)
 		status = progress_wait(c, &services, &options);
 	progress_set_done(&services);

@@ -17,6 +17,8 @@ int stack_remote_deploy(struct cli *c, const struct flags *f, struct compose_pro
 /* Waits for the rollback on failure of this version, if one is due. Returns 1 if it has failed. */
 int stack_rollback_wait(struct cli *c, const char *stack, uint64_t version,
 			const struct progress_options *o);
+/* Returns true if one of the services waits for the completion of `name`. */
+bool stack_service_is_awaited(const struct list_service_view *all, const char *name);
 /* Prints the error of a request to /stacks, or that the daemon lacks it. Returns the exit status.
  */
 int stack_remote_fail(struct cli *c, struct err *e);

@@ -208,14 +208,14 @@ int control_follow_secret_check(const struct control *c, const struct object *o,
 	for (store_walk_kind(&w, c->view, KIND_STACK_FOLLOW); (f = store_walk_next(&w));)
 		if (o->kind == KIND_SECRET &&
 		    strcmp(str_or_empty(f->spec.credential), object_name(o)) == 0)
-			return err_set(
-				e, -EINVAL,
-				"secret '%s' is in use as the git credential of stack %s; run "
-				"`shoal stack unfollow` first",
-				object_name(o),
-				access_sees(c->token, c->view, &f->o)
-					? f->o.id
-					: access_name(c->token, c->view, &f->o));
+			return err_set(e, -EINVAL,
+				       "secret '%s' is in use as the git credential of stack %s; "
+				       "first repeat "
+				       "`shoal stack follow` with another --credential",
+				       object_name(o),
+				       access_sees(c->token, c->view, &f->o)
+					       ? f->o.id
+					       : access_name(c->token, c->view, &f->o));
 	return 0;
 }
 

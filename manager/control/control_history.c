@@ -43,6 +43,19 @@ static char *version_caller(const struct caller *caller)
 	return xasprintf("followed tag%s%s", name ? ", as " : "", str_or_empty(name));
 }
 
+/* A stack's deployment states the label anew, so its caller replaces an owner whose token is gone.
+ */
+static void dead_owner_drop(const struct control *c, struct image_follow *f)
+{
+	const struct access_token *t;
+
+	if (!c->stack || c->restored || !f || !f->owner || !f->owner->token)
+		return;
+	t = (const struct access_token *)store_get(c->view, KIND_TOKEN, f->owner->token);
+	if (!t || access_token_expired(t, c->now_ns))
+		table_free(&caller_table, TAKE_PTR(f->owner));
+}
+
 void control_history_record(struct control *c, const struct control_request *r,
 			    const struct service *old, struct service *s, bool redeploys)
 {
@@ -52,6 +65,7 @@ void control_history_record(struct control *c, const struct control_request *r,
 					    .rollback = r->rollback || c->restored,
 					    .restores = r->to_version};
 
+	dead_owner_drop(c, s->follow);
 	if (service_follow_request(old, s, r->caller, cause.rollback) && c->token &&
 	    c->token->expires)
 		*LIST_ADD(&c->answer->warnings) = xasprintf(

@@ -17,6 +17,7 @@
 #include "model/service/depends.h"
 #include "model/service/schedule.h"
 #include "model/service/volume_mark.h"
+#include "model/swarm/image_follow.h"
 
 #define STACK_IMAGE_LABEL "com.docker.stack.image"
 
@@ -338,6 +339,14 @@ static void wait_resume(const struct stack_change *x, struct service *s)
 	deployment_progress(d, 0, now_ns);
 }
 
+static bool owner_has_changed(const struct service *old, const struct service *s)
+{
+	const struct caller *was = old->follow ? old->follow->owner : NULL;
+
+	return s->follow && s->follow->owner &&
+	       (!was || !table_equal(&caller_table, was, s->follow->owner));
+}
+
 /*
  * Completes the update of `old`, and drops it if it changes nothing and asks for no tag check. A
  * service that only resumes is no change in itself, because its dependency's tag may not have
@@ -373,11 +382,15 @@ static enum stack_action stack_update_finish(struct stack_change *x, const struc
 			       "service, or resume it with `shoal service update %s`",
 			       name, name);
 	if ((s->spec_version != old->spec_version && (!same || !resumes || x->result->changed)) ||
+	    owner_has_changed(old, s) ||
 	    (s->autoscale && old->autoscale &&
 	     s->autoscale->requested != old->autoscale->requested)) {
 		/* The allocator would leave two services that swap ports waiting for each other. */
 		s->endpoint.ports.n = moved_ports_drop(x, &old->spec, &s->spec, s->endpoint.ports.v,
 						       s->endpoint.ports.n);
+		if (checks)
+			*LIST_ADD(&x->result->unchecked) =
+				xasprintf("%s.%" PRIu64, old->o.id, old->template_version);
 		return STACK_UPDATE;
 	}
 	if (t && t->images.all.n)

@@ -78,7 +78,10 @@ static void version_content_limit(struct stack_change *x, struct stack_content *
 		x->request->name, LIMIT_STACK_VERSION >> 10);
 }
 
-/* New credentials, a retry and a corrected scale must not push versions out of the history. */
+/*
+ * New credentials, a retry and a corrected scale must not push versions out of the history. A
+ * commit without a version is reported as unchanged, so it gets one whatever it changes.
+ */
 static bool version_is_new(const struct stack_change *x, const struct stack_version *current,
 			   const struct stack_content *content)
 {
@@ -89,6 +92,8 @@ static bool version_is_new(const struct stack_change *x, const struct stack_vers
 
 	if (!current || r->tags == STACK_TAGS_MOVED || x->rebuilt || r->guarded ||
 	    !table_equal(&stack_content_table, &current->content, content))
+		return true;
+	if (r->commit && x->result->changed)
 		return true;
 	result = stack_version_result(view, r->name, current);
 	if (x->target && x->target != current)
@@ -388,6 +393,9 @@ void stack_version_record(struct stack_change *x)
 	if (!version_is_new(x, current, &wanted.content)) {
 		x->result->version = current->number;
 		record_retry(x, current);
+		/* A moved tag would need a version, so the leader checks before it writes. */
+		x->deferred |= x->result->changed && x->result->unchecked.n &&
+			       x->request->tags == STACK_TAGS_UNCHECKED;
 		table_done(&stack_version_table, &wanted);
 		return;
 	}

@@ -53,6 +53,9 @@ static inline bool tag_check_apply(struct tag_check *check, struct stack_request
 
 	if (!request || (found == STACK_TAGS_UNCHECKED && !result->changed))
 		return false;
+	/* If in doubt, a build or a commit gets a version, so that its result is recorded. */
+	if (found == STACK_TAGS_UNKNOWN && (request->built_images.n || request->commit))
+		found = STACK_TAGS_MOVED;
 	request->tags = found == STACK_TAGS_UNCHECKED ? STACK_TAGS_UNKNOWN : found;
 	return true;
 }

@@ -37,7 +37,7 @@ def audited(shop, operation):
 @pytest.mark.parametrize("shop", [HttpsServer, SshServer], indirect=True)
 def test_each_new_commit_is_deployed_and_shown(shop):
     first = shop.repository.tip()
-    assert shop.follow("--interval=1m") == f"Commit {first[:8]} (Add the shop) is version 1 of the stack.\n"
+    assert shop.follow("--interval=1m", "--quiet") == f"Commit {first[:8]} (Add the shop) is version 1 of the stack.\n"
     second = shop.repository.commit(compose(2, replicas=1), "Start it")
     shop.swarm.wait_running("m1", f"{shop.name}_web", 1, 120)
     wait_for("the result", lambda: shop.state()["Commits"][0]["Result"] == "succeeded", 60, show=shop.state)
@@ -122,7 +122,9 @@ def test_a_commit_supersedes_an_unfinished_one(shop, state, deploy):
     shop.follow(NEVER)
     wait_deployment("succeeded")
     for value in 2, 3:
-        shop.push(files(value, **deploy))
+        commit = shop.repository.commit(files(value, **deploy))
+        shop.shoal("stack", "poll", f"--detach={str(state == 'progressing').lower()}", shop.name)
+        shop.wait_commit(commit)
         expected = ["V=1"] * (state == "holding") + [f"V={value}"]
         wait_for("its task", lambda: running() == expected, 120, show=running)
         wait_deployment(state)

@@ -5,6 +5,7 @@ SHOAL_FOLLOWS is the number of stacks that must cause no write.
 """
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from followlib import NEVER, NO_PROXY, compose, served, store_version
@@ -43,6 +44,20 @@ def test_a_commit_is_deployed_once_although_the_leader_dies_meanwhile(make_clust
         wait_for("the third leader polls", lambda: shop.state().get("PolledAt") and not shop.state()["Pending"], 120)
         assert shop.commits() == commits and shop.value() == "last"
         assert shop.shoal("stack", "history", "-q", "shop").split() == list("54321")
+
+
+def test_a_poll_reports_its_own_commit_although_the_leader_dies_meanwhile(make_cluster, tmp_path):
+    swarm = make_cluster(3, 0, NO_PROXY)
+    with served(swarm, tmp_path, name="shop") as shop, ThreadPoolExecutor() as pool:
+        leader = swarm.leader()
+        shop.via = next(node for node in swarm.managers if node != leader)
+        shop.follow(NEVER)
+        with shop.server.holding(b"want ") as fetching:
+            pushed = pool.submit(shop.push, compose(2))
+            fetching()
+            swarm.tool("kill", leader)
+        commit, said = pushed.result()
+        assert f"Commit {commit[:8]} (Change the files) is version 2" in said and shop.value() == "2"
 
 
 def test_following_survives_a_backup_and_its_restore(make_cluster, tmp_path):

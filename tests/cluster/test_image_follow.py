@@ -296,12 +296,36 @@ def test_updates_end_with_the_token_that_asked_for_them(swarm, registry, image):
     swarm.ask("m1", "DELETE", "/tokens/shop")
     registry.run("service", "update", "-d", "--label-add=note=admin", "shop_web")
     refused = registry.push(image)
-    assert "revoked" in wait_problem(swarm, "shop_web", "image-follow-failing")["Message"]
+    problem = wait_problem(swarm, "shop_web", "image-follow-failing")
+    assert "token shop, which set the label, was revoked" in problem["Message"] and "stack deploy" in str(problem)
     assert history(swarm, "shop_web")[-1][0] == allowed
     for mode in ("notify", "update"):
         registry.run("service", "update", "-d", f"--image-follow={mode}", "shop_web")
     wait_runs(swarm, "shop_web", refused)
     assert not problems(swarm, "shop_web")
+
+
+def test_a_deployment_of_the_same_files_takes_over_only_from_a_dead_token(swarm, registry, image):
+    login = base64.urlsafe_b64encode(json.dumps({"username": USER, "password": PASSWORD}).encode()).decode()
+
+    def deploy_as(name):
+        client = Client(swarm, token(swarm, name, "deploy", Stacks=["heir"], Grants=[f"image={REGISTRY}/x"]))
+        client.wait_status("m1", 200)
+        with client.connect("m1") as sock:
+            client.send(sock, "PUT", "/stacks/heir?resolve-image=changed",
+                        {"Files": {"compose.yaml": STACK.format(image=image)}}, **{"X-Registry-Auth": login})
+            assert answer_of(sock).status < 300
+
+    first = registry.push(image)
+    deploy_as("first")
+    wait_runs(swarm, "heir_web", first)
+    deploy_as("second")
+    swarm.ask("m1", "DELETE", "/tokens/first")
+    refused = registry.push(image)
+    assert "token first" in wait_problem(swarm, "heir_web", "image-follow-failing")["Message"]
+    deploy_as("third")
+    wait_runs(swarm, "heir_web", refused)
+    assert not problems(swarm, "heir_web")
 
 
 def test_a_rate_limit_is_a_problem_while_it_lasts_and_causes_no_get(swarm):

@@ -243,7 +243,7 @@ static void stack_applied(void *arg, int status, const struct control_answer *an
 }
 
 /* Deploys three services with one tag, and waits for the survey. */
-static struct manager_call *stack_deploy(void)
+static struct manager_call *stack_deploy_as(bool built)
 {
 	struct stack_request stack = {.name = xstrdup("shop")};
 	unsigned before = surveys;
@@ -256,6 +256,8 @@ static struct manager_call *stack_deploy(void)
 		strmap_set(&spec->labels, STACK_IMAGE_LABEL, "busybox");
 		strmap_set(&spec->labels, LABEL_STACK, "shop");
 	}
+	if (built)
+		strs_add(&stack.built_images, stack.content.services.v->task.container->image);
 	pending = 1;
 	host->manager->tags_check = tags_check;
 	call = manager_control(
@@ -266,6 +268,21 @@ static struct manager_call *stack_deploy(void)
 	RIG_UNTIL(rig, surveys > before);
 	assert_int_equal(surveys, before + 1);
 	return call;
+}
+
+static struct manager_call *stack_deploy(void)
+{
+	return stack_deploy_as(false);
+}
+
+static void test_a_slow_check_of_a_build_gives_a_version(void **state)
+{
+	(void)stack_deploy();
+	survey_answer_with(0, OLD_ID);
+	RIG_UNTIL(rig, pinned_to(OLD_ID) == 3);
+	(void)stack_deploy_as(true);
+	RIG_UNTIL(rig, pending == 0);
+	assert_int_equal(stack_version, 2);
 }
 
 static void test_an_unchanged_stack_is_written_only_if_its_tag_has_moved(void **state)
@@ -307,6 +324,8 @@ int main(void)
 			teardown),
 		cmocka_unit_test_setup_teardown(
 			test_a_slow_check_of_a_stack_is_recorded_in_the_store, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_a_slow_check_of_a_build_gives_a_version, setup,
+						teardown),
 		cmocka_unit_test_setup_teardown(test_services_with_one_tag_share_a_survey, setup,
 						teardown),
 		cmocka_unit_test_setup_teardown(test_a_tag_that_is_not_found_is_not_surveyed_again,
