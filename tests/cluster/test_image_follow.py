@@ -306,7 +306,8 @@ def test_updates_end_with_the_token_that_asked_for_them(swarm, registry, image):
 
 
 def test_a_deployment_of_the_same_files_takes_over_only_from_a_dead_token(swarm, registry, image):
-    login = base64.urlsafe_b64encode(json.dumps({"username": USER, "password": PASSWORD}).encode()).decode()
+    login = base64.urlsafe_b64encode(json.dumps({"username": USER, "password": PASSWORD,
+                                                 "serveraddress": REGISTRY}).encode()).decode()
 
     def deploy_as(name):
         client = Client(swarm, token(swarm, name, "deploy", Stacks=["heir"], Grants=[f"image={REGISTRY}/x"]))
