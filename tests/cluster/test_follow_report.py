@@ -64,8 +64,9 @@ def test_a_commit_that_only_restores_the_scale_is_a_version(shop):
 
 def test_the_exit_status_is_the_verdict_of_the_rollout(shop):
     def files(job="true", **keys):
+        once = {"mode": "replicated-job", "restart_policy": {"condition": "none"}}
         return files_of(web=service(update={"failure_action": "rollback", "monitor": "2s"}, **keys),
-                        job={**service(job), "deploy": {"mode": "replicated-job", "restart_policy": {"condition": "none"}}})
+                        job={**service(job), "deploy": once})
 
     shop.repository.commit(files())
     shop.follow(NEVER)
