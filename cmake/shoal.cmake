@@ -41,6 +41,8 @@ else()
 endif()
 # The layers are linked only into programs, so nothing can replace their functions at run time.
 add_compile_options(-ffunction-sections -fdata-sections -fno-semantic-interposition)
+# Padding before the targets of jumps would add 2 % to the code.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fno-align-jumps>)
 add_link_options(-Wl,--as-needed -Wl,--gc-sections -Wl,-z,relro -Wl,-z,now)
 
 # The layers' archives are never installed, so they can refer to their objects instead of copying them.
@@ -82,6 +84,26 @@ endfunction()
 set(SHOAL_TEST_OPTIONS -O0 -U_FORTIFY_SOURCE
 	"$<$<C_COMPILER_ID:GNU>:-Wno-format-truncation;-Wno-restrict>")
 
+# The daemon's code is half of its idle memory, so modules are optimized for size if they run rarely,
+# or spend their time in the kernel and in other programs.
+set(SHOAL_SMALL_MODULES builder node runtime/registry
+	agent/acme agent/audit agent/build agent/git agent/image agent/mover agent/probe agent/proxy
+	agent/share agent/tool agent/volume api/backup api/build api/host api/stack api/ui
+	manager/acme manager/ca manager/data manager/join manager/plan manager/share
+	model/buildkit model/compose model/oidc net/overlay net/policy
+	runtime/image/archive runtime/image/export)
+
+function(shoal_optimize_for_size)
+	list(JOIN SHOAL_SMALL_MODULES "|" modules)
+	foreach(source ${ARGN})
+		file(RELATIVE_PATH path ${PROJECT_SOURCE_DIR} ${source})
+		if(path MATCHES "^(${modules})/" AND CMAKE_C_FLAGS_RELEASE MATCHES "-O2")
+			set_source_files_properties(${source} PROPERTIES
+				COMPILE_OPTIONS $<$<CONFIG:Release>:-Os> SKIP_PRECOMPILE_HEADERS ON)
+		endif()
+	endforeach()
+endfunction()
+
 # shoal_library(NAME DEPS lib...) builds a static library from all .c files below this directory.
 # tests/tidy/floors.py defines which layers it may depend on.
 function(shoal_library name)
@@ -91,6 +113,7 @@ function(shoal_library name)
 		return()
 	endif()
 	add_library(shoal_${name} STATIC ${sources})
+	shoal_optimize_for_size(${sources})
 	set_property(GLOBAL APPEND PROPERTY SHOAL_LAYERS shoal_${name})
 	target_include_directories(shoal_${name} PUBLIC ${PROJECT_SOURCE_DIR})
 	if(NOT SHOAL_SANITIZE)

@@ -27,6 +27,15 @@ static const char db_settings[] = "PRAGMA journal_mode = WAL;"
 				  "PRAGMA cache_size = -1024;"
 				  "PRAGMA journal_size_limit = 4194304;";
 
+/*
+ * By default each connection begins with a block for 20 pages, most of which an idle node never
+ * uses. The setting is accepted only before SQLite's first use.
+ */
+__attribute__((constructor)) static void db_pages_allocate_singly(void)
+{
+	(void)sqlite3_config(SQLITE_CONFIG_PAGECACHE, NULL, 0, 0);
+}
+
 static int db_errno(struct db *db, int rc)
 {
 	int system = db->sq ? sqlite3_system_errno(db->sq) : 0;

@@ -19,8 +19,8 @@ LIBRARIES = {
               "yaml-0 z zstd",
     "shoal": "c crypto jansson nghttp2 yaml-0",
 }
-IDLE_KB = 8000  # a manager has about 6,700
-USED_KB = 10000  # and about 8,500 after it has run containers
+IDLE_KB = 8000  # a manager has about 7,700
+USED_KB = 10000  # after it has run containers
 
 
 def own_kb(daemon):
