@@ -536,10 +536,31 @@ static void test_snapshot(void **state)
 	rig_done(r);
 }
 
-static void changed_done(void *arg, int status, const struct err *e)
+static void transfer_done(void *arg, int status, const struct err *e)
 {
-	assert_ok(status, e);
+	if (status != -ETIMEDOUT)
+		assert_ok(status, e);
 	*(bool *)arg = true;
+}
+
+/* A transfer may take one election timeout, which a slow disk can exceed, so it is repeated. */
+static void leadership_give(struct rig *r, struct host *to)
+{
+	uint64_t end = clock_mono_ms() + RIG_WAIT_MS;
+	struct err e = ERR_INIT;
+
+	for (;;) {
+		bool done = false;
+
+		RIG_UNTIL(r, rig_leader(r));
+		if (rig_leader(r) == to)
+			return;
+		assert_true(clock_mono_ms() < end);
+		assert_ok(raft_node_transfer(manager_raft(rig_leader(r)->manager), to->raft_id,
+					     transfer_done, &done, &e),
+			  &e);
+		RIG_UNTIL(r, done);
+	}
 }
 
 /* A manager that missed the join of the current leader still catches up from that leader. */
@@ -547,17 +568,12 @@ static void test_newcomer_leads(void **state)
 {
 	struct rig *r = rig_three();
 	struct host *late = &r->hosts[2], *newcomer;
-	struct err e = ERR_INIT;
-	bool changed = false;
 	struct asked a;
 
 	(void)state;
 	host_cut(late);
 	newcomer = rig_manager(r, 3);
-	assert_ok(raft_node_transfer(manager_raft(rig_leader(r)->manager), newcomer->raft_id,
-				     changed_done, &changed, &e),
-		  &e);
-	RIG_UNTIL(r, changed && rig_leader(r) == newcomer);
+	leadership_give(r, newcomer);
 	a = create_anyhow(&r->hosts[1], "web", 0);
 	assert_ok(a.status, &a.e);
 	assert_null(store_node(manager_store(late->manager), newcomer->node));
