@@ -144,14 +144,15 @@ def test_misspelt_names_cause_warnings(stack):
 
 @needs_yaml
 def test_the_documented_parameters_are_known(stack):
-    extensions = {route[2] for route in routes(DOCS / "api-coverage.md", "Shoal's routes")} - {"UIFile", "OIDCExchange"}
+    only_with_tls = {"OIDCExchange", "OIDCLogin", "OIDCLoginURL", "OIDCProviderList"}
+    extensions = {route[2] for route in routes(DOCS / "api-coverage.md", "Shoal's routes")} - {"UIFile", *only_with_tls}
     for name in sorted(extensions):
         method, path, operation = operations()[name]
         known = [resolved(p)["name"] for p in operation.get("parameters", []) if resolved(p)["in"] == "query"]
         query = "".join(f"{parameter}=0&" for parameter in known) + "last=1&Dry_Run=1"  # no write gets to run
         with stack.caller.open(method, f"{path.format(id='none', name='none')}?{query}") as response:
             text = response.headers.get("Warning") or json.load(response)["message"]
-        assert re.search(r'unknown query parameter "?([\w-]+)', text)[1] == "last", (name, text)
+        assert re.findall(r'unknown query parameter "?([\w-]+)', text)[:1] == ["last"], (name, text)
 
 
 def test_a_changed_network_is_a_warning_in_plans_and_deployments_and_is_drift(stack):

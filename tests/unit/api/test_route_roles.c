@@ -17,8 +17,10 @@ static void every_route_declares_its_role(void **state)
 static void readers_have_only_safe_methods(void **state)
 {
 	for (const struct api_route_name *r = api_all_routes; r->method; r++) {
-		bool safe = strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0 ||
-			    strcmp(r->name, "ContainerWait") == 0;
+		bool safe =
+			strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0 ||
+			strcmp(r->name, "ContainerWait") == 0 ||
+			strcmp(r->name, "OIDCLogout") == 0; /* it revokes the caller's own token */
 
 		if (!safe && (r->access == API_READ || r->access == API_READ_HOST))
 			fail_msg("%s %s is open to the role read", r->method, r->pattern);
