@@ -147,6 +147,19 @@ static void build_make(struct compose_project *p, struct stack_build *b, struct 
 	b->secrets.n = 0;
 }
 
+/* Only a service's own image is pinned to its build, so a mount could show the previous commit's.
+ */
+static void image_mounts_check(struct compose_project *p, const struct stack *s,
+			       const struct service_spec *spec)
+{
+	LIST_EACH (m, &spec->task.container->mounts)
+		if (str_same(m->type, "image") && m->source && stack_builds_image(s, m->source))
+			compose_problem(p, compose_get(p->root, "services"),
+					"%s cannot mount the image %s, which this commit builds; "
+					"copy its files with additional_contexts",
+					spec->name, m->source);
+}
+
 void checkout_builds_make(struct compose_project *p, struct stack *s, struct compose_reading *ret)
 {
 	CLEANUP(strs_done) struct strs made = {0};
@@ -166,7 +179,9 @@ void checkout_builds_make(struct compose_project *p, struct stack *s, struct com
 					"cannot build %s: its additional_contexts form a cycle, or "
 					"name a service without a build section",
 					b->service);
-	LIST_EACH (spec, &s->services)
+	LIST_EACH (spec, &s->services) {
+		image_mounts_check(p, s, spec);
 		if (stack_builds_image(s, spec->task.container->image))
 			strs_add(&ret->built_images, spec->task.container->image);
+	}
 }

@@ -70,6 +70,13 @@ def test_what_cannot_work_is_refused_at_its_line(text, message):
     assert len(found) == 1 and found[0].startswith("compose.yaml:4: ") and message in found[0], found
 
 
+def test_an_image_that_the_commit_builds_cannot_be_mounted():
+    text = "    build: .\n  b: {image: b, volumes: [{type: image, source: '%s', target: /m}]}\n  c: {image: c, build: .}"
+    found, = errors(WEB + text % "c:latest")
+    assert "app_b cannot mount the image c:latest, which this commit builds" in found
+    assert not errors(WEB + text % "other")
+
+
 def test_builds_follow_those_that_they_use_and_have_their_options():
     reading, _ = read({"compose.yaml": json.dumps({"services": {
         "api": {"image": "api:$C", "build": {
