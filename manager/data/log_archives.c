@@ -14,6 +14,7 @@
 #include "base/limits/log_archive.h"
 #include "manager/access/access.h"
 #include "model/swarm/grant.h"
+#include "model/swarm/service.h"
 #include "model/value/features.h"
 
 #define REPORTS_AFTER_DELETION 30
@@ -194,14 +195,14 @@ void log_archives_remember(struct log_archives *a, const char *task, const char 
 const struct known_task *log_archives_task(const struct log_archives *a, const char *id,
 					   const struct access_token *token)
 {
-	const struct object *service;
+	const struct service *service;
 	struct remembered *r;
 
 	HASH_FIND_STR(a->tasks, id, r);
 	if (!r || !access_is_scoped(token))
 		return r ? &r->task : NULL;
-	service = store_get(a->store, KIND_SERVICE, r->task.origin.service);
-	if (service && access_sees(token, a->store, service) &&
+	service = store_service(a->store, r->task.origin.service);
+	if (service && !service->pending_delete && access_sees(token, a->store, &service->o) &&
 	    stack_patterns_match(&token->spec.stacks, r->task.origin.stack))
 		return &r->task;
 	return NULL;
