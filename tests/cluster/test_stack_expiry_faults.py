@@ -18,6 +18,10 @@ def test_a_removal_that_has_failed_is_repeated(make_cluster):
     swarm = make_cluster(1, 1)
     swarm.fast_heartbeats("m1")
     start(swarm, "a", compose())
+    # The other stacks wait for w1 only if it has reported a volume.
+    probe = compose(volumes={"data": {"external": True, "name": "a_data"}})
+    wait_for("the report of w1", lambda: "no node reports" not in command(
+        swarm, "stack", "plan", "--resolve-image=never", "-c", "-", "probe", text=probe), 60)
     swarm.tool("kill", "w1")
     wait_for("w1 is down", lambda: swarm.node_state("m1", "w1") == "down", 60)
     text = compose({"replicas": 0})
