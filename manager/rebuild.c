@@ -135,4 +135,6 @@ void rebuild_describe(const struct store *s, const struct restic_snapshots *list
 			if (slot->node && (all_gone || !store_node(s, slot->node)))
 				slot_describe(s, list, svc, slot->slot, LIST_ADD(&ret->slots));
 	}
+	if (ret->images.n)
+		qsort(ret->images.v, ret->images.n, sizeof *ret->images.v, str_order);
 }

@@ -15,7 +15,7 @@ from browserlib import ENTER, Browser, in_hub
 from manuallib import HOST_COMMANDS, steps
 from storagelib import SECRET, s3_server
 from swarmimages import shoal
-from swarmlib import TOOL, TOP
+from swarmlib import BIN, TOOL, TOP
 from trafficlib import HUB, node_address
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers]
@@ -50,8 +50,9 @@ def problems(swarm, node):
     return [p for p in swarm.get(node, "/problems")["Problems"] if p["Code"] != "node-warning"]
 
 
-def test_the_tutorial_works_as_printed(make_cluster, reader, tmp_path):
-    swarm = make_cluster(2, 0, formed=False)
+def test_the_tutorial_works_as_printed(make_cluster, reader, tmp_path, tmp_path_factory):
+    shoald = outside.shoald_with_haproxy("release", BIN, tmp_path_factory.mktemp("release"))  # as in the package
+    swarm = make_cluster(2, 0, formed=False, shoald=shoald)
     build_base_images(swarm, tmp_path)
     (bucket := swarm.base / "s3").mkdir()
     shutil.copytree(EXAMPLE, reader.checkout, dirs_exist_ok=True)
