@@ -3,6 +3,7 @@
  */
 #include "manager/image_follower.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -127,6 +128,7 @@ static void follower_on_changed(void *arg, const struct object *old, const struc
 	const struct object *o = cur ? cur : old;
 	struct image_follower *f = arg;
 
+	assert(o);
 	if (o->kind != KIND_SERVICE || !manager_is_leading(f->manager) ||
 	    (was && s && was->spec_version == s->spec_version && !s->pending_delete))
 		return;

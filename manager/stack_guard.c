@@ -3,6 +3,8 @@
  */
 #include "manager/stack_guard.h"
 
+#include <assert.h>
+
 #include "base/log.h"
 #include "base/mem.h"
 #include "manager/member/member.h"
@@ -122,9 +124,11 @@ static void guard_poll(struct world_timer *timer)
 
 static void guard_on_changed(void *arg, const struct object *old, const struct object *cur)
 {
+	const struct object *o = cur ? cur : old;
 	struct stack_guard *g = arg;
 
-	if ((cur ? cur : old)->kind == KIND_STACK)
+	assert(o);
+	if (o->kind == KIND_STACK)
 		stack_expirer_note(&g->expirer, old, cur);
 	if (!cur || cur->kind != KIND_STACK || !((const struct stack_record *)cur)->guard ||
 	    !manager_is_leading(g->manager))

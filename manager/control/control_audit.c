@@ -407,7 +407,7 @@ bool control_audit(struct control *c, const struct control_request *r, size_t fr
 		x.common.caller.operation =
 			(char *)(uintptr_t)(r->kind == KIND_CONFIG ? audited[r->op].config_operation
 								   : audited[r->op].operation);
-	if (stack) {
+	if (stack && r->stack) {
 		auto_buf detail = BUF_INIT(LIMIT_ENTRY);
 
 		if (r->op != CONTROL_STACK_REMOVE)

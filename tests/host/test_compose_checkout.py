@@ -71,7 +71,8 @@ def test_what_cannot_work_is_refused_at_its_line(text, message):
 
 
 def test_an_image_that_the_commit_builds_cannot_be_mounted():
-    text = "    build: .\n  b: {image: b, volumes: [{type: image, source: '%s', target: /m}]}\n  c: {image: c, build: .}"
+    text = "    build: .\n  b: {image: b, volumes: [{type: image, source: '%s', target: /m}]}\n"
+    text += "  c: {image: c, build: .}"
     found, = errors(WEB + text % "c:latest")
     assert "app_b cannot mount the image c:latest, which this commit builds" in found
     assert not errors(WEB + text % "other")

@@ -3,9 +3,9 @@
  */
 #pragma once
 
-#define LIMIT_FOLLOWS 250u        /* followed stacks in a swarm */
-#define LIMIT_FOLLOWS_SCOPED 50u  /* those that tokens have set up among one scoped token's stacks \
-				   */
+#define LIMIT_FOLLOWS 250u /* followed stacks in a swarm */
+/* Those that tokens have set up among one scoped token's stacks. */
+#define LIMIT_FOLLOWS_SCOPED 50u
 #define LIMIT_FOLLOW_OUTCOMES 10u /* commits whose outcomes a stack keeps */
 #define LIMIT_FOLLOW_ERROR 2000u  /* bytes of the reason for a failure that are kept */
 #define LIMIT_FOLLOW_FILE 500u    /* bytes of the Compose file's path */

@@ -121,7 +121,10 @@ static inline struct container_spec *web(void)
 
 static inline const struct template *template_of(const char *name)
 {
-	return store_template(store, id_of(name), service_of(name)->template_version);
+	const struct template *found =
+		store_template(store, id_of(name), service_of(name)->template_version);
+
+	return found;
 }
 
 static inline void pin(const char *name, const char *id)
