@@ -194,7 +194,7 @@ static void login_override_warn(struct cli *c, const struct cli_endpoint *to)
 		mem_burn(later.headers, strlen(later.headers));
 }
 
-/* The new sign-in is stored by now, so a failure is only a warning. */
+/* The new token is already stored, so a failure is only a warning. */
 static void previous_revoke(struct cli *c, const char *token)
 {
 	struct err e = ERR_INIT;

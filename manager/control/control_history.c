@@ -43,8 +43,7 @@ static char *version_caller(const struct caller *caller)
 	return xasprintf("followed tag%s%s", name ? ", as " : "", str_or_empty(name));
 }
 
-/* A stack's deployment states the label anew, so its caller replaces an owner whose token is gone.
- */
+/* A stack's deployment sets the label again, so its caller replaces an owner without a token. */
 static void dead_owner_drop(const struct control *c, struct image_follow *f)
 {
 	const struct access_token *t;
