@@ -1,6 +1,6 @@
 """
-The rules for fuzzers: each parser has one, the manual lists them, and their corpora stay small.
-Run as a program, it updates the table in the manual. See tests/fuzz/README.md.
+The rules for fuzzers: each parser has one, a table lists them, and their corpora stay small.
+Run as a program, it updates that table in tests/fuzz/README.md.
 """
 
 import re
@@ -13,7 +13,7 @@ from source import FLOORS, c_files, code_of
 PARSER_WORDS = ("parse", "parser", "decode", "unescape", "unquote")
 SPLITTERS = ("sscanf(", "fscanf(", "strsep(", "strtok_r(", "strptime(")
 EXEMPT = "tests/fuzz/exempt.txt"
-MANUAL = "docs/security.md"
+README = "tests/fuzz/README.md"
 TABLE_HEAD = "| Input | Parsed by | Fuzzer |\n|---|---|---|\n"
 TABLE = re.compile(re.escape(TABLE_HEAD) + r"(\|.*\n)*")
 
@@ -100,14 +100,14 @@ def parser_table(root):
 
 
 def outdated_parser_table(root):
-    table = TABLE.search((root / MANUAL).read_text())
+    table = TABLE.search((root / README).read_text())
     if table and table[0] == parser_table(root):
         return []
-    return [f"{MANUAL}:1: the table of parsers is out of date; run python3 tests/tidy/fuzz_rules.py"]
+    return [f"{README}:1: the table of parsers is out of date; run python3 tests/tidy/fuzz_rules.py"]
 
 
 def update_parser_table(root):
-    (root / MANUAL).write_text(TABLE.sub(lambda _: parser_table(root), (root / MANUAL).read_text()))
+    (root / README).write_text(TABLE.sub(lambda _: parser_table(root), (root / README).read_text()))
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ OPENING = "/*\n * Input: URLs\n * Runs in: `shoald`\n * Covers: base/url.c:url_*
 PARSER = "int url_parse(void)\n{\n}\nint is_sparse(void)\n{\n\treturn url_parse(); /* strsep() */\n}\n"
 TREE = {FUZZER: OPENING, "base/url.c": PARSER, "base/proc.c": "int stat_parse(void)\n{\n}\n",
         "tests/fuzz/corpus/url/seed": "a", fuzz_rules.EXEMPT: "# The kernel writes it.\nbase/proc.c\n",
-        fuzz_rules.MANUAL: fuzz_rules.TABLE_HEAD + "| URLs | `shoald` | `url` |\n\nMore text.\n"}
+        fuzz_rules.README: fuzz_rules.TABLE_HEAD + "| URLs | `shoald` | `url` |\n\nMore text.\n"}
 
 
 def findings_with(root, changes):
@@ -43,4 +43,4 @@ def test_a_violation_is_the_only_finding(tmp_path, changes, expected):
 def test_an_update_replaces_only_the_table(tmp_path):
     findings_with(tmp_path, {FUZZER: OPENING.replace("URLs", "Names")})
     fuzz_rules.update_parser_table(tmp_path)
-    assert (tmp_path / fuzz_rules.MANUAL).read_text() == TREE[fuzz_rules.MANUAL].replace("URLs", "Names")
+    assert (tmp_path / fuzz_rules.README).read_text() == TREE[fuzz_rules.README].replace("URLs", "Names")
