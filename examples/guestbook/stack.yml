@@ -1,4 +1,4 @@
-# A web application with PostgreSQL, served over HTTPS. README.md is the tutorial.
+# A web application with PostgreSQL, served over HTTPS. The guide in docs/guide follows it.
 services:
   web:
     build: ./app
@@ -25,6 +25,7 @@ services:
       labels:
         shoal.placement.sticky: "true"  # it stays on the node that has its volume
         # shoal.backup: "0 3 * * *"
+        # shoal.standby: 1m
 
 secrets:
   db_password: {external: true}
