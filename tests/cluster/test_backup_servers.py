@@ -6,10 +6,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from repositorylib import LONG_S, PASSWORD, Ledger, Repository, fails, ok
+from repositorylib import PASSWORD, Ledger, Repository, fails, ok
 from storagelib import SECRET, RestRepository, restics, s3_server, sftp_server
 from trafficlib import HUB
-from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.swarm(1, 1)]
 
@@ -53,8 +52,9 @@ def test_sftp_with_only_the_given_key_and_host(swarm, directory):
                 "--ssh-key", directory / key, "--known-hosts", directory / hosts)
 
     def assert_refused(why, *files):
-        """restic sometimes exits before it has passed on the message of ssh."""
-        wait_for(why, lambda: why in fails(swarm, "m1", "backup", "enable", *flags(*files)), LONG_S)
+        """restic sometimes loses the message of ssh, so one attempt would not show that the user always gets it."""
+        for _ in range(20):
+            assert why in fails(swarm, "m1", "backup", "enable", *flags(*files))
 
     with sftp_server(swarm, directory):
         assert_refused("Host key verification failed", "user", "other_hosts")

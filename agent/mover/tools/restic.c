@@ -53,6 +53,10 @@ struct restic {
 	int cause;      /* what the step's stderr has revealed, or 0 */
 	struct err err; /* once it is set, no further step starts */
 
+	bool ssh_failed;      /* the step could not start its SFTP session */
+	bool ssh_reported;    /* the step has relayed a message of ssh */
+	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
+
 	uv_timer_t timer; /* for the next step, or else for the deadline */
 	uint64_t deadline_ms, lock_deadline_ms, delay_ms;
 	char host[RESTIC_HOST_BYTES];   /* the host name in this run's locks */
@@ -192,6 +196,8 @@ static void restic_on_error_line(void *arg, char *line)
 	const char *at;
 
 	r->cause = cause ? cause : r->cause;
+	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
+	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ");
 	if (*holder && strcmp(holder, r->holder) != 0) {
 		memcpy(r->holder, holder, sizeof holder);
 		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
@@ -230,6 +236,10 @@ static void restic_on_exit(void *arg, int status, const char *errors)
 		restic_step_start(r);
 	} else if (status > 0 && r->cause == -EBUSY) {
 		restic_lock_wait(r, errors);
+	} else if (status > 0 && r->ssh_failed && !r->ssh_reported &&
+		   r->ssh_repeats++ < LIMIT_RESTIC_SSH_REPEATS) {
+		/* restic closes ssh's stderr when ssh exits, sometimes before it has read why. */
+		restic_step_start(r);
 	} else {
 		auto_free char *how = xasprintf("exit status %d", status);
 		int code = status == STATUS_INCOMPLETE ? -ENODATA : r->cause ? r->cause : -EIO;
@@ -312,6 +322,7 @@ static void restic_step_start(struct restic *r)
 	uint64_t now = clock_mono_ms();
 
 	r->cause = 0;
+	r->ssh_failed = r->ssh_reported = false;
 	if (r->step == STEP_COMMAND) {
 		buf_reset(&r->collected);
 		(void)lseek(r->input, 0, SEEK_SET);

@@ -16,6 +16,7 @@
 #define LIMIT_RESTIC_PATH_STALL_S 900  /* and for a path, where deleting files reads nothing */
 #define LIMIT_RESTIC_LOCK_S 2100       /* wait for a lock; to restic, one is stale after 1800 s */
 #define LIMIT_RESTIC_RETRY_S 60        /* the longest delay between two attempts to get it */
+#define LIMIT_RESTIC_SSH_REPEATS 4u    /* attempts to learn why ssh has failed */
 #define LIMIT_RESTIC_CACHE (2LL << 30) /* bytes above which the cache is emptied between runs */
 
 #define LIMIT_BACKUP_COMMAND_S 3600    /* time for the command of shoal.backup.command */
