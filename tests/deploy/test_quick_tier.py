@@ -1,4 +1,4 @@
-"""Every feature that README.md lists has a test with real daemons and clients in the quick tier."""
+"""Every feature that docs/features.md lists has a test with real daemons and clients in the quick tier."""
 
 import subprocess
 

@@ -1,4 +1,4 @@
-"""The soak uses every feature that README.md lists, and its check of trends tells leaks from noise."""
+"""The soak uses every feature that docs/features.md lists, and its check of trends tells leaks from noise."""
 
 import random
 import re
@@ -18,13 +18,13 @@ CONNECTIVES = {"and", "with", "from", "over", "for"}
 
 
 def test_every_feature_has_a_step_or_a_reason():
-    section = (TOP / "README.md").read_text().partition("## Features")[2].partition("\n## ")[0]
+    section = (TOP / "docs/features.md").read_text()
     rows = [line.split("|")[2] for line in section.splitlines() if line.startswith("| ")][1:]
     text = re.sub(r"\]\(.*?\)|[\[`]", "", "\n".join(rows))
     phrases = {phrase for group in (*(step.features for step in STEPS), *UNUSED.values()) for phrase in group}
     for phrase in sorted(phrases, key=lambda phrase: (-len(phrase), phrase)):
         text, count = re.subn(rf"\b{re.escape(phrase)}\b", ",", text)
-        assert count, f"README.md no longer lists {phrase!r}"
+        assert count, f"docs/features.md no longer lists {phrase!r}"
     assert not set(re.findall(r"\w+", text)) - CONNECTIVES, "add a step for these features to tests/soak"
 
 

@@ -56,7 +56,7 @@ STEPS = []
 
 
 def step(*features, every=1):
-    """Registers a step that runs once in `every` rounds. `features` are phrases of the table in README.md."""
+    """Registers a step that runs once in `every` rounds. `features` are phrases of docs/features.md."""
     assert CYCLE % every == 0
 
     def register(function):

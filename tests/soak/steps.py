@@ -1,4 +1,4 @@
-"""All steps of the soak, and the features of README.md that none of them uses."""
+"""All steps of the soak, and the features of docs/features.md that none of them uses."""
 
 import steps_host, steps_swarm, steps_faults  # noqa: E401, F401; importing them registers their steps
 from soaklib import STEPS  # noqa: F401
