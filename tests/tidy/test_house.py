@@ -12,6 +12,7 @@ import documents
 import floors
 import fuzz_rules
 import libraft
+import manual
 import phases
 import pytests
 import sizes
@@ -28,7 +29,7 @@ CHECKERS = [
     words.unused_limits,
     fuzz_rules.parsers_without_fuzzer, fuzz_rules.invalid_fuzzers, fuzz_rules.outdated_parser_table,
     phases.phase_assignments, phases.live_booleans,
-    documents.astray, documents.same_names,
+    documents.astray, documents.same_names, manual.long_manual, manual.unreachable_pages,
     pytests.own_waits, pytests.imported_tests, timing.wall_time_bounds,
 ]
 
