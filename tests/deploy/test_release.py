@@ -95,6 +95,17 @@ def code_of(pid):
     return {Path(row[5]) for row in rows if "x" in row[1] and len(row) == 6 and row[5].startswith("/")}
 
 
+def test_the_release_has_the_manual_and_the_tutorial_with_working_links(tree):
+    doc = tree / "share/doc/shoal"
+    for directory in "docs", "examples/guestbook":
+        assert ({str(path.relative_to(doc)) for path in (doc / directory).rglob("*") if path.is_file()}
+                == set(run("git", "ls-files", directory, cwd=TOP).split()))
+    links = {(page, target) for page in (doc / "README.md", *doc.glob("docs/**/*.md"), *doc.glob("examples/*/*.md"))
+             for target in re.findall(r"\]\(([^):#\s]+)[)#]", page.read_text())}
+    assert (doc / "docs/README.md", "guide/first-application.md") in links
+    assert not [(page, target) for page, target in links if not (page.parent / target).exists()]
+
+
 def test_the_programs_run_through_a_symbolic_link(tree, tmp_path):
     for name in ("shoal", "shoald"):
         (tmp_path / f"my-{name}").symlink_to(tree / "bin" / name)
