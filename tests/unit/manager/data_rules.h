@@ -2,8 +2,8 @@
  * Invariants that protect users' data, shared by the controllers' tests and the simulation.
  *
  * Each function examines one change, and returns NULL or the rule that it breaks. `s` is the store
- * after the whole batch, so objects that the same batch changed are no evidence. The README of
- * manager/controller gives the reason for each exception.
+ * after the whole batch, so objects that the same batch changed are no evidence. Invariants 8 to
+ * 10 in docs/design/tasks.md give the reason for each exception.
  */
 #pragma once
 
