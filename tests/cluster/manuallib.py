@@ -40,6 +40,8 @@ HOST_COMMANDS = {
     "sudo /opt/shoal/current/install.sh --uninstall":
         ("tests/vm/guest/check_tarball.py", '"/opt/shoal/current/install.sh", "--uninstall"'),
     "sudo rpm --upgrade shoal-*.rpm": ("tests/deploy/test_install.py", "rpm --upgrade"),
+    "sudo systemctl restart shoald": ("tests/vm/guest/check_unit.py", "systemctl restart shoald.service"),
+    "sudo journalctl -u shoald": ("tests/vm/guest/check_debian_again.py", '"journalctl", "-b", "-1", "-u", "shoald"'),
     "sudo groupadd --system shoal": ("deploy/setup.sh", "groupadd --system shoal"),
     "sudo systemctl daemon-reload": ("deploy/setup.sh", "systemctl daemon-reload"),
     "sudo systemctl enable shoald.socket shoald.service": ("deploy/setup.sh", "enable shoald.socket shoald.service"),
@@ -47,7 +49,8 @@ HOST_COMMANDS = {
 }
 
 # These commands change nothing, so they are repeated until the swarm has reached the state that the page shows.
-QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?(ls|ps|logs|services|data)\b")
+QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ )?"
+                   r"(ls|ps|logs|services|data|status|stats|history)\b")
 
 VARYING = [
     (r"\b([0-9a-z]{25}|[0-9a-z]{12})\b", "ID"),
@@ -121,13 +124,13 @@ class Reader:
         assert done.returncode == 0, f"{command}\n{done.stdout}"
         return done.stdout.strip()
 
-    def check(self, command, expected):
-        outputs = []
+    def check(self, command, expected, status=0):
+        outputs, fails = [], bool(status) or expected.startswith("Error")
 
         def as_shown():
             done = self.type(command)
             outputs.append(f"exit status {done.returncode}:\n{done.stdout}")
-            return bool(done.returncode) == expected.startswith("Error") and matches(expected, done.stdout)
+            return bool(done.returncode) == fails and matches(expected, done.stdout)
 
         if QUERY.match(command):
             wait_for(f"the output of `{command}`", as_shown, 90, every=0.2, show=lambda: outputs[-1])

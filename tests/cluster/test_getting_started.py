@@ -1,17 +1,22 @@
-"""Runs the commands of README.md and docs/getting-started as they are printed, and compares their output."""
+"""
+Runs the commands of README.md and of the pages on installing, the local cluster and migrating as they are printed, and
+compares their output. test_tutorial.py runs those of docs/guide.
+"""
 
 import re
 import shutil
 
 import manuallib
 import pytest
+from guidelib import PAGES as GUIDE
 from manuallib import HOST_COMMANDS, blocks, matches, steps
 from swarmlib import TOOL, TOP
 from waiting import wait_for
 
-PAGES = TOP / "docs/getting-started"
 README = TOP / "README.md"
-TUTORIAL = [command for command, _ in steps(TOP / "examples/guestbook/README.md")]  # test_tutorial.py runs these
+INSTALLATION = TOP / "docs/operating/installation.md"
+LOCAL_CLUSTER = TOP / "docs/operating/local-cluster.md"
+MIGRATING = TOP / "docs/migrating-from-swarm.md"
 reader = manuallib.reader
 
 
@@ -34,19 +39,28 @@ def cgroup_of(host):
 
 
 def test_every_command_is_covered():
-    pages = sorted(PAGES.iterdir())
-    assert [page.stem for page in pages] == ["first-service", "install", "local-cluster", "migrating-from-swarm"]
-    for page in (README, *pages):
-        languages = re.findall(r"^```(.*)", page.read_text(), re.M)[::2]
+    assert sorted((TOP / "docs/guide").iterdir()) == sorted(GUIDE)
+    pages = [README, INSTALLATION, LOCAL_CLUSTER, MIGRATING, *GUIDE]
+    for page in pages:
+        languages = re.findall(r"^ *```(.*)", page.read_text(), re.M)[::2]
         assert steps(page) and set(languages) <= {"console", "yaml"}, page
-    shown = {command for page in (README, *pages) for command, _ in steps(page)}
+        assert len(steps(page)) == len(re.findall(r"^ *\$ ", page.read_text(), re.M)), page
+    shown = {command for page in pages for command, _ in steps(page)}
     for command, (file, text) in HOST_COMMANDS.items():
         assert command in shown, f"no page shows `{command}`"
         assert text in (TOP / file).read_text(), f"{file} no longer runs `{command}`"
 
 
-def test_the_readme_opens_with_the_tutorial_s_five_commands():
-    assert [command for command, _ in steps(README)][:5] == TUTORIAL[:5] and "stack deploy" in TUTORIAL[4]
+def test_the_text_of_the_guide_names_only_commands_that_it_runs():
+    run = [command for page in GUIDE for command, _ in steps(page)]
+    for page in GUIDE:
+        for command in re.findall(r"`(?:sudo )?(shoal [^`]+)`", page.read_text()):
+            assert any(" ".join(command.split()) in line for line in run), f"{page.name} names `{command}`"
+
+
+def test_each_page_of_the_guide_ends_with_a_link_to_the_next():
+    for page, following in zip(GUIDE, GUIDE[1:]):
+        assert page.read_text().endswith(f"]({following.name}).\n"), page
 
 
 def test_output_is_compared_loosely():
@@ -64,25 +78,20 @@ def test_quick_start(host):
     script.write_text(text)
     host.prepare(f"{TOOL} stop m1")
     host.enter += ["env", "-u", "SHOAL_HOST", "-u", "DOCKER_HOST"]
-    host.follow(README, skip=TUTORIAL)
-    host.follow(PAGES / "install.md")
-
-
-@pytest.mark.slow
-def test_first_service(host):
-    host.follow(PAGES / "first-service.md")
+    host.follow(README)
+    host.follow(INSTALLATION)
 
 
 @pytest.mark.slow
 def test_local_cluster(reader):
-    reader.follow(PAGES / "local-cluster.md")
+    reader.follow(LOCAL_CLUSTER)
 
 
 @pytest.mark.slow
 @pytest.mark.peers
 @pytest.mark.skipif(not (shutil.which("dockerd") and shutil.which("docker")), reason="needs dockerd")
 def test_migrating_from_swarm(host):
-    page = PAGES / "migrating-from-swarm.md"
+    page = MIGRATING
     (host.checkout / "stack.yml").write_text(blocks(page, "yaml")[0])
     host.enter += ["env", "DOCKER_HOST=unix:///run/docker.sock"]
     host.prepare(f"""

@@ -1,27 +1,28 @@
 """
-Runs the tutorial in examples/guestbook as it is printed, with pebble as the CA and Chromium as the visitor.
-SeaweedFS is the S3 provider.
+Runs the eight pages of docs/guide as they are printed, with pebble as the CA and Chromium as the visitor.
+SeaweedFS is the S3 provider. Between the servers, only the ports that the guide lists are open.
 
-The hosts have no registry or mirror, so the two base images are made from Debian's packages, and loaded on both.
+The hosts have no registry or mirror, so the two base images are made from Debian's packages, and loaded on the two
+servers that build the application.
 """
 
-import shutil
+import json
 
-import manuallib
 import outside
 import pytest
 from acmelib import Pebble
 from browserlib import ENTER, Browser, in_hub
-from manuallib import HOST_COMMANDS, steps
-from storagelib import SECRET, s3_server
+from guidelib import Admin, Servers, chat_server, closed_ports
+from manuallib import matches
+from storagelib import s3_server
 from swarmimages import shoal
-from swarmlib import BIN, TOOL, TOP
 from trafficlib import HUB, node_address
+from tunnellib import cloud_firewall
+from waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.peers]
-reader = manuallib.reader
-EXAMPLE = TOP / "examples/guestbook"
 NAME = "guestbook.example.com"
+ENTRY, LATER_ENTRY = "Ada was here", "Grace came after the first backup"
 
 # The packages are installed already, so apt needs no source. PostgreSQL requires the password, as its real image does.
 IMAGES = {
@@ -38,54 +39,132 @@ def build_base_images(swarm, directory):
         (directory / "Dockerfile").write_text(text)
         shoal(swarm, "m1", "build", "--tag", tag, directory)
     shoal(swarm, "m1", "save", "--output", swarm.base / "base.tar", *IMAGES)
-    shoal(swarm, "m2", "load", "--input", swarm.base / "base.tar")
-
-
-def localized(text):
-    return (text.replace("https://s3.example.com", f"http://{HUB}:8333").replace("YOUR_KEY", "user-of-s3")
-            .replace("YOUR_SECRET", SECRET))
+    shoal(swarm, "m5", "load", "--input", swarm.base / "base.tar")
 
 
 def problems(swarm, node):
     return [p for p in swarm.get(node, "/problems")["Problems"] if p["Code"] != "node-warning"]
 
 
-def test_the_tutorial_works_as_printed(make_cluster, reader, tmp_path, tmp_path_factory):
-    shoald = outside.shoald_with_haproxy("release", BIN, tmp_path_factory.mktemp("release"))  # as in the package
-    swarm = make_cluster(2, 0, formed=False, shoald=shoald)
+def point(ca, *nodes):
+    ca.point(NAME, *map(node_address, nodes))
+
+
+def entries(admin):
+    """Returns the site's page, once it has the visitor's entry."""
+    return wait_for("the entry", lambda: ENTRY in (text := admin.type(f"curl -s https://{NAME}").stdout) and text, 90)
+
+
+def slot(swarm):
+    return swarm.get("m1", "/slots?consistent=1")[0]
+
+
+def install_and_deploy(admin, ca, page):
+    point(ca, "m1")
+    admin.run_next("proxy enable", *ca.flags)
+    admin.follow("curl")
+    wait_for("the certificate", lambda: admin.type(f"curl -sf https://{NAME}").returncode == 0, 90)
+    page.driver.get(f"http://{NAME}/")
+    page.type("[name=body]", ENTRY + ENTER)
+    page.sees("Hello", ENTRY)
+    assert page.driver.current_url == f"https://{NAME}/"
+    assert page.run("return performance.getEntriesByType('navigation')[0].nextHopProtocol") == "h2"
+
+
+def add_servers_and_update(swarm, admin, ca, page):
+    database = swarm.tasks("m1", "guestbook_db")[0]["ID"]
+    admin.run_next("curl -s --resolve")
+    point(ca, "m1", "m2", "m3")
+    admin.follow("import flsak/' app")
+    serving = swarm.running("m1", "guestbook_web")
+    admin.follow("stack history")
+    assert swarm.running("m1", "guestbook_web") == serving
+    admin.follow("psql")
+    page.driver.refresh()
+    page.sees("Ahoy", ENTRY)
+    assert swarm.tasks("m1", "guestbook_db")[0]["ID"] == database
+
+
+def restore_and_move(admin):
+    admin.run_next("psql")
+    assert ENTRY not in admin.prepare(f"curl -sf https://{NAME}")
+    admin.follow("shoal.standby")
+    admin.prepare(f"curl -sf --data 'body={LATER_ENTRY}' https://{NAME}")
+    admin.follow("shoal status")
+    assert LATER_ENTRY in entries(admin)
+
+
+def watch_and_upgrade(swarm, admin):
+    admin.follow("shoal ui")
+    admin.log_in("m5")  # as the reader's own computer
+    with admin.running_next() as (expected, output):
+        assert matches(expected, output), output
+        assert "<html" in admin.prepare("curl -sf http://127.0.0.1:8000/ui/")
+    admin.log_in("m1", "/home/admin/guestbook")
+
+    admin.follow("systemctl restart")
+    settings = swarm.dir / "m1/daemon.json"  # The page has replaced it, with Pebble's exception from the tests' proxy.
+    settings.write_text(json.dumps({**json.loads(settings.read_text()), "no-proxy": HUB}))
+    for verb in "stop", "start":
+        swarm.tool(verb, "m1")
+    admin.follow("deploy/release")
+    swarm.copy_home(swarm.dist(swarm.newer), "m1", "dist")
+    admin.follow("journalctl")
+    assert set(swarm.versions().values()) == {swarm.newer}
+    assert problems(swarm, "m1") == []
+
+
+def lose_the_database_s_server(swarm, admin, ca, chat):
+    swarm.switch_off("m2")
+    point(ca, "m1", "m3")
+    admin.follow("service failover")
+    wait_for("a notification", lambda: any("node-down" in message for message in chat), 90, show=lambda: chat)
+    admin.follow("node rm")
+    assert LATER_ENTRY in entries(admin)
+    admin.follow("shoal status")
+    point(ca, "m1", "m3", "m4")
+    wait_for("a new standby copy", lambda: "StandbyAge" in slot(swarm), 120, show=lambda: slot(swarm))
+
+
+def lose_the_quorum(swarm, admin, ca):
+    """The page supposes that the database is on a lost server, but its standby copy may have been on any."""
+    if swarm.tasks("m1", "guestbook_db")[0]["NodeID"] == swarm.listed()["m1"]["ID"]:
+        admin.prepare("sudo shoal service move guestbook_db.1 m3")
+    swarm.switch_off("m3", "m4")
+    point(ca, "m1")
+    admin.follow("dpkg")
+    assert LATER_ENTRY in entries(admin), "the backup before the upgrade has it"
+
+
+def lose_everything(swarm, admin, ca):
+    swarm.switch_off("m1")
+    point(ca, "m5")
+    swarm.install("m5", swarm.newer)
+    swarm.copy_home(swarm.base / "home-m1/admin/guestbook", "m5", "guestbook")
+    admin.log_in("m5")
+    admin.follow()
+    assert LATER_ENTRY in entries(admin)
+    wait_for("only the standby copy is missing",
+             lambda: [p["Code"] for p in problems(swarm, "m5")] == ["standby-missing"], 120,
+             show=lambda: problems(swarm, "m5"))
+
+
+def test_the_guide_works_as_printed(make_cluster, tmp_path):
+    swarm = make_cluster(5, 0, formed=False, kind=Servers)
+    swarm.prepare()
+    swarm.install("m1", swarm.version)
     build_base_images(swarm, tmp_path)
     (bucket := swarm.base / "s3").mkdir()
-    shutil.copytree(EXAMPLE, reader.checkout, dirs_exist_ok=True)
-    reader.enter = [str(TOOL), "--dir", str(swarm.dir), "in", "m1"]
-    commands = [tuple(map(localized, step)) for step in steps(EXAMPLE / "README.md")]
-    loss = max(i for i, (command, _) in enumerate(commands) if command in HOST_COMMANDS)  # the second installation
-
-    def follow(part):
-        for command, expected in part:
-            if command not in HOST_COMMANDS:
-                reader.check(" ".join([command, *ca.flags]) if "proxy enable" in command else command, expected)
-
-    with (Pebble(swarm) as ca, s3_server(swarm, bucket), in_hub(swarm),
-          Browser(tmp_path, {NAME: node_address("m1")}) as page):
-        ca.point(NAME, node_address("m1"))
-        reader.env.update(CURL_CA_BUNDLE=str(ca.root), NO_PROXY=NAME)
-        follow(commands[:5])
-        database = swarm.tasks("m1", "guestbook_db")[0]["ID"]
-        page.driver.get(f"http://{NAME}/")
-        page.type("[name=body]", "Ada was here" + ENTER)
-        page.sees("Hello", "Ada was here")
-        assert page.driver.current_url == f"https://{NAME}/"
-        assert page.run("return performance.getEntriesByType('navigation')[0].nextHopProtocol") == "h2"
-        follow(commands[5:loss])
-        page.driver.refresh()
-        page.sees("Ahoy", "Ada was here")
-        assert ca.orders() == [NAME] and swarm.tasks("m1", "guestbook_db")[0]["ID"] == database
-        assert problems(swarm, "m1") == []
-
-        swarm.tool("crash", "m1")
-        ca.point(NAME, node_address("m2"))
-        reader.enter[-1] = "m2"
-        follow(commands[loss:])
-        assert "Ada was here" in reader.prepare(f"curl -s https://{NAME}")
+    with (Pebble(swarm) as ca, s3_server(swarm, bucket), chat_server(swarm) as chat,
+          cloud_firewall(swarm, closed_ports())):
+        (roots := swarm.base / "roots.pem").write_bytes(ca.root.read_bytes())
+        admin = Admin(swarm, {"CURL_CA_BUNDLE": str(roots)})
+        with in_hub(swarm), Browser(tmp_path, {NAME: node_address("m1")}) as page:
+            install_and_deploy(admin, ca, page)
+            add_servers_and_update(swarm, admin, ca, page)
+        restore_and_move(admin)
+        watch_and_upgrade(swarm, admin)
+        lose_the_database_s_server(swarm, admin, ca, chat)
+        lose_the_quorum(swarm, admin, ca)
+        lose_everything(swarm, admin, ca)
         assert ca.orders() == [NAME]
-        assert problems(swarm, "m2") == []
