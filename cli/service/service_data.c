@@ -65,13 +65,26 @@ int cli_service_move(struct cli *c, const struct flags *f)
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
+/* Says where the writes are that the standby copy lacks. The caller must free the text. */
+static char *later_writes_describe(const struct slot_view *v, const char *name)
+{
+	const struct slot_backup *backup = v->d.backup;
+	char taken[TEXT_SHORT];
+
+	if (!backup || !backup->snapshot || backup->succeeded <= v->d.standby->taken)
+		return xasprintf(", which remain only on node %s.", slot_view_node(v, v->d.node));
+	time_local(backup->succeeded, taken);
+	return xasprintf(". The backup from %s is newer, so `shoal backup restore %s` loses less.",
+			 taken, name);
+}
+
 /* With `yes`, it does not ask, but returns the warning, which the caller frees. */
 static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, char **ret_warning,
 			    struct err *e)
 {
 	auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
 	char taken[TEXT_SHORT];
-	auto_free char *text = NULL, *plain = NULL;
+	auto_free char *later = NULL, *text = NULL, *plain = NULL;
 
 	if (!v->standby_age)
 		return err_set(
@@ -80,10 +93,11 @@ static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, 
 			"ls` shows whether it can be restored from a backup",
 			name);
 	time_local(v->d.standby->taken, taken);
+	later = later_writes_describe(v, name);
 	text = xasprintf("WARNING! %s will start on node %s with the copy from %s (%s old). It "
-			 "loses all later writes, which remain only on node %s.",
+			 "loses all later writes%s",
 			 name, slot_view_node(v, v->d.standby->node), taken,
-			 age_text(v->standby_age).text, slot_view_node(v, v->d.node));
+			 age_text(v->standby_age).text, later);
 	plain = text_plain(text, "");
 	if (yes) {
 		*ret_warning = TAKE_PTR(plain);

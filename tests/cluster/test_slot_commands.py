@@ -7,6 +7,7 @@ import time
 
 import pytest
 from recoverylib import shoal, succeed
+from repositorylib import Repository
 from swarmlib import BIN, IMAGE
 from waiting import wait_for
 
@@ -199,3 +200,15 @@ def test_a_stack_keeps_the_placement_that_its_label_implies(swarm):
     assert not [label for label in swarm.get("m1", f"/services/{job}")["Spec"]["Labels"] if "backup" in label]
     succeed(swarm, "m1", "service", "rm", job)
     assert stack("deploy", {"shoal.placement.sticky": "true"}).returncode == 0
+
+
+def test_a_failover_names_a_backup_that_is_newer_than_the_copy(swarm, tmp_path):
+    Repository(tmp_path).enable(swarm)
+    create_on_w1(swarm, "newer", "--label=shoal.backup=@yearly")
+    succeed(swarm, "m1", "backup", "run", "newer")
+    succeed(swarm, "m1", "service", "update", "--detach", "--label-add=shoal.standby=1h", "newer")
+    wait_for("a standby copy", lambda: slot(swarm, "newer").get("StandbyAge"), show=lambda: slot(swarm, "newer"))
+    assert "only on node w1" in fail(swarm, "service", "failover", "--force", "newer")
+    succeed(swarm, "m1", "backup", "run", "newer")
+    said = fail(swarm, "service", "failover", "--force", "newer")
+    assert "`shoal backup restore newer.1` loses less" in said and "only on node" not in said

@@ -113,9 +113,12 @@ async function askRestore(slot, send) {
 function askFailOver(slot, send) {
   const { NodeID = "", StandbyAge = 0, Standby: { NodeID: standby = "", TakenAt = "" } = {} } = slot;
   const ready = state.node.get(NodeID)?.Status.State === "ready";
+  const backedUp = slot.Backup?.SucceededAt;
+  const later = backedUp && Date.parse(backedUp) > Date.parse(TakenAt)
+    ? `. The backup from ${date(backedUp)} is newer, so restoring it loses less.` : `, which remain only on ${nodeName(NodeID)}.`;
   ask({ title: `Fail over ${slotName(slot)}?`, action: "Fail over", danger: true, run: () => send("failover", { force: String(ready) }),
     body: [h("p", null, `It starts on ${nodeName(standby)} with the copy from ${date(TakenAt)}, which is ${duration(StandbyAge / 1e6)} ` +
-      `old. It loses all later writes, which remain only on ${nodeName(NodeID)}.`),
+      `old. It loses all later writes${later}`),
     ready ? h("label.check.notice.warn", null, h("input", { type: "checkbox", required: true }),
       `Give up those writes, although ${nodeName(NodeID)} is ready`)
       : h("p.notice.warn", null, `Make sure that ${nodeName(NodeID)} is off. If it is only cut off, its task may still be writing.`)] });
