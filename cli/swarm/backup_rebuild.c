@@ -47,8 +47,8 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 			"Load them, or build them again and run `shoal service update --force`.\n",
 			c->out);
 	if (flag_true(f, "take-over"))
-		(void)fputs("To restore the slots of a lost node, remove it with `shoal node rm "
-			    "--force`, and repeat this command.\n",
+		(void)fputs("If a slot is still on a lost node, remove that node with `shoal node "
+			    "rm --force`, and repeat this command to restore the slot.\n",
 			    c->out);
 	(void)fflush(c->out);
 }

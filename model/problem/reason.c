@@ -63,8 +63,9 @@ static const struct {
 	{REASON_NO_RESPONSE, "Read the service's logs, and check the route's port, protocol and "
 			     "timeout. A task that serves TLS needs the protocol https or h2."},
 	{REASON_NO_CONNECTION,
-	 "Check that the application still listens on the route's port with its protocol, and that "
-	 "the nodes' firewalls admit the overlay's traffic."},
+	 "Read the service's logs, and check the services that it uses. Then check that it still "
+	 "listens on the route's port with its protocol, and that the nodes' firewalls admit the "
+	 "overlay's traffic."},
 	{REASON_NO_READY_TASK, "`shoal service ps` shows why the service has none."},
 	{REASON_UNREADY, "Fix what the readiness probe reports, and read the service's logs."},
 	{REASON_PAUSED, "Unpause the task's container on its node."},
