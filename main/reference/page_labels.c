@@ -47,8 +47,24 @@ static void label_row_write(struct page *p, const struct label *l)
 	page_row(p, CELLS(name, values, by_default, tokens[l->access], help));
 }
 
+/* Returns the prefixes below which unknown labels are refused. The caller must free the list. */
+static char *reserved_prefixes(void)
+{
+	char *list = xstrdup("");
+
+	for (const struct label *l = label_table; l->name; l++)
+		if (l->reserves) {
+			auto_free char *before = list;
+
+			list = xasprintf("%s%s`%s`", before, *before ? ", " : "", l->reserves);
+		}
+	return list;
+}
+
 void page_labels(struct page *p)
 {
+	auto_free char *reserved = reserved_prefixes();
+
 	page_title(p, "Label reference", "model/value/labels.def");
 	page_text(p,
 		  "Shoal's extensions are configured with labels, so they work with the Docker "
@@ -56,10 +72,10 @@ void page_labels(struct page *p)
 	page_text(p,
 		  "Creating or updating a service, or creating a container, with an unknown "
 		  "`" LABEL_PREFIX "` label gives a warning with the nearest name. Unknown service "
-		  "labels below `" AUTOSCALE_LABEL "` and `" SCHEDULE_LABEL
-		  "` are refused. The column Tokens shows whether a token that is limited to "
-		  "stacks may set the label; a restricted label needs a grant, or may name only "
-		  "the token's own services.");
+		  "labels below these prefixes are refused: %s. The column Tokens shows whether a "
+		  "token that is limited to stacks may set the label; a restricted label needs a "
+		  "grant, or may name only the token's own services.",
+		  reserved);
 	for (size_t i = 0; i < ARRAY_LEN(scopes); i++) {
 		page_section(p, scopes[i].title);
 		page_text(p, "%s", scopes[i].text);
