@@ -114,6 +114,17 @@ def test_a_chosen_snapshot_is_restored_and_listed_only_once(swarm, page, tmp_pat
     shoal(swarm, "backup", "disable")
 
 
+def test_a_failover_names_a_backup_that_is_newer_than_the_copy(swarm, page, tmp_path):
+    shoal(swarm, "backup", "enable", *Repository(tmp_path).flags)
+    slot = Slot(swarm, "m1", "--label=shoal.backup=0 3 1 1 *", script=IDLE)
+    slot.label("shoal.standby", "1h")
+    slot.wait("a standby copy", lambda: slot.state().get("StandbyAge"))
+    shoal(swarm, "backup", "run", slot.name)
+    open_service(page, slot)
+    page.act("Fail over")
+    page.sees("is newer, so restoring it loses less")
+
+
 def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
     slot = Slot(swarm, "m1", script=IDLE)
     (slot.data("m1") / "value").write_text("copied")
