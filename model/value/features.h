@@ -48,4 +48,8 @@
 #define FEATURE_PUBLISH_ON 8u     /* the default for shoal.publish.on, and mixed entries */
 #define FEATURE_EXPIRY 8u         /* stacks that expire, and the deletion of their volumes */
 #define FEATURE_LOG_ARCHIVE 8u    /* a node keeps the logs of removed tasks */
-#define FEATURE_LEVEL 8u          /* the level of this version */
+#define FEATURE_VOLUME_GROUPS 9u  /* slots that share volumes are moved and replaced together */
+#define FEATURE_LAST_COPY 9u      /* the standby copy that follows a clean stop */
+#define FEATURE_KEPT_RESTORE 9u   /* restoring a slot from its kept volumes */
+#define FEATURE_KEEP_DELAY 9u     /* a shorter retention of backups that waits */
+#define FEATURE_LEVEL 9u          /* the level of this version */
