@@ -1,5 +1,6 @@
 /*
- * Requests that start and cancel a slot's moves, restores, failovers and backups.
+ * Requests that start a slot's moves and backups or cancel its operation, and the checks that
+ * they share with control_recovery.c.
  *
  * They only record what is wanted; manager/controller/volumes.c carries it out. The response's ID
  * is that of the operation or run. See docs/design/volumes.md.
@@ -10,7 +11,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/access/policy.h"
-#include "manager/control/control.h"
+#include "manager/control/control_volumes_impl.h"
 #include "manager/quota/quota.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
@@ -20,16 +21,6 @@
 #include "model/value/labels.h"
 #include "model/value/one_off.h"
 #include "scheduler/scheduler.h"
-
-/* A request for one slot. */
-struct slot_request {
-	struct control *c;
-	const struct control_request *r;
-	const struct service *svc;
-	struct slot_data *d; /* a copy for the builder to edit */
-	const char *id;      /* for the operation or run */
-};
-typedef int slot_builder(struct slot_request *x, struct err *e);
 
 static int service_find(struct control *c, const struct control_request *r,
 			const struct service **ret, struct err *e)
@@ -88,9 +79,8 @@ static int slot_build(struct slot_request *x, uint64_t slot, slot_builder *build
 	return rc;
 }
 
-/* Runs `build` for the request's slot. With `all`, slot 0 stands for every bound slot. */
-static int request_build(struct control *c, const struct control_request *r, const char *verb,
-			 bool all, slot_builder *build, struct err *e)
+int request_build(struct control *c, const struct control_request *r, const char *verb, bool all,
+		  slot_builder *build, struct err *e)
 {
 	char id[ID_CLUSTER_LEN + 1];
 	struct slot_request x = {.c = c, .r = r, .id = id};
@@ -114,8 +104,7 @@ static int request_build(struct control *c, const struct control_request *r, con
 	return 0;
 }
 
-/* Checks that the slot has volumes to copy, and that nothing else is being done with them. */
-static int slot_is_free(const struct slot_request *x, struct err *e)
+int slot_is_free(const struct slot_request *x, struct err *e)
 {
 	const struct slot_operation *op = slot_operation_of(x->d);
 
@@ -154,7 +143,7 @@ static int source_check(const struct slot_request *x, struct err *e)
 	return 0;
 }
 
-static int jobs_check(const struct slot_request *x, struct err *e)
+int jobs_check(const struct slot_request *x, struct err *e)
 {
 	const struct service *job = slot_one_off_job(x->c->view, x->d);
 
@@ -164,7 +153,7 @@ static int jobs_check(const struct slot_request *x, struct err *e)
 		   : 0;
 }
 
-static int target_check(const struct slot_request *x, const struct node *n, struct err *e)
+int target_check(const struct slot_request *x, const struct node *n, struct err *e)
 {
 	if (n && !quota_permits_node(quota_of_service(x->c->view, x->svc), n))
 		return err_set(e, -EPERM,
@@ -173,8 +162,7 @@ static int target_check(const struct slot_request *x, const struct node *n, stru
 	return slot_target_check(x->c->view, x->svc, x->d, n, e);
 }
 
-/* Sets `*ret` to the ID of the node that the request names, if it names one. */
-static int target_find(const struct slot_request *x, const char **ret, struct err *e)
+int target_find(const struct slot_request *x, const char **ret, struct err *e)
 {
 	const struct node *n;
 	int rc;
@@ -216,7 +204,7 @@ static const char *name_shown(const struct slot_request *x, const struct service
 }
 
 /* The node neither sends the last changes nor replaces a volume while a container uses it. */
-static int users_check(const struct slot_request *x, struct err *e)
+int users_check(const struct slot_request *x, struct err *e)
 {
 	const struct service *user = slot_volumes_user(x->c->view, x->d);
 
@@ -246,8 +234,7 @@ static const struct service *sharer_find(const struct slot_request *x)
 	return NULL;
 }
 
-/* Warns about what the slot takes from its node, and what it leaves there. */
-static void departure_warn(const struct slot_request *x)
+void departure_warn(const struct slot_request *x)
 {
 	const struct sticky_slot *slot = sticky_slot_find(x->svc->sticky, x->d->slot);
 	const char *node = node_id_name(x->c->view, x->d->node);
@@ -331,70 +318,13 @@ int control_slot_move(struct control *c, const struct control_request *r, struct
 	return request_build(c, r, "move", false, move_build, e);
 }
 
-static int repository_need(const struct store *s, struct err *e)
+int repository_need(const struct store *s, struct err *e)
 {
 	return store_repository(s)
 		       ? 0
 		       : err_set(e, -EINVAL,
 				 "the swarm has no backup repository; an admin sets one "
 				 "with `shoal backup enable`");
-}
-
-static int restore_build(struct slot_request *x, struct err *e)
-{
-	struct slot_operation *op;
-	const char *to = NULL;
-
-	if (!str_is_set(x->r->snapshot) || strlen(x->r->snapshot) != ID_HOST_LEN ||
-	    strspn(x->r->snapshot, "0123456789abcdef") != ID_HOST_LEN)
-		return err_set(e, -EINVAL, "the request lacks the full ID of a snapshot");
-	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || jobs_check(x, e) < 0 ||
-	    target_find(x, &to, e) < 0)
-		return e->code;
-	if (to ? !str_same(to, x->d->node)
-	       : target_check(x, store_node(x->c->view, str_or_empty(x->d->node)), NULL) < 0)
-		departure_warn(x);
-	else if (users_check(x, e) < 0)
-		return e->code;
-	op = slot_operation_begin(x->d, OPERATION_RESTORE, x->id, to, x->c->now_ns);
-	op->snapshot = xstrdup(x->r->snapshot);
-	op->taken = x->r->taken;
-	return 0;
-}
-
-int control_slot_restore(struct control *c, const struct control_request *r, struct err *e)
-{
-	return request_build(c, r, "restore", false, restore_build, e);
-}
-
-static int failover_build(struct slot_request *x, struct err *e)
-{
-	const struct slot_standby *standby = x->d->standby;
-	const struct store *s = x->c->view;
-
-	if (!standby || !standby->node || !standby->taken)
-		return err_set(
-			e, -EINVAL,
-			"it has no complete standby copy; `shoal backup ls` shows whether it "
-			"can be restored from a backup");
-	if (slot_is_free(x, e) < 0 || target_check(x, store_node(s, standby->node), e) < 0)
-		return e->code;
-	if (node_id_is_ready(s, x->d->node) && !x->r->force)
-		return err_set(e, -EINVAL, "its node %.64s is ready, %s, use --force",
-			       node_id_name(s, x->d->node),
-			       slot_has_lost_volume(s, sticky_slot_find(x->svc->sticky, x->d->slot))
-				       ? "but has lost a volume; to use the copy in place of all "
-					 "its volumes"
-				       : "so `shoal service move` would lose nothing; to give up "
-					 "the newer data");
-	departure_warn(x);
-	(void)slot_operation_begin(x->d, OPERATION_FAILOVER, x->id, standby->node, x->c->now_ns);
-	return 0;
-}
-
-int control_slot_failover(struct control *c, const struct control_request *r, struct err *e)
-{
-	return request_build(c, r, "fail over", false, failover_build, e);
 }
 
 static int backup_build(struct slot_request *x, struct err *e)
