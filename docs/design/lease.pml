@@ -135,7 +135,7 @@ inline lease_end()
 	mishap = true; lease = lease_at[v]; state = (lease -> HELD : NONE); operation = NONE; \
 	orders_change(); copied = v; restored = version }
 
-/* The leader: lease_record(), volumes_standby.c and volumes_operation.c. */
+/* The leader: lease_record(), volumes_failover.c and volumes_operation.c. */
 active proctype leader()
 {
 	do

@@ -2,8 +2,9 @@
  * Moves, backups and standby copies of slots' volumes. See docs/design/volumes.md.
  *
  * This controller keeps an object (model/swarm/slot_data.h) for each slot that needs one, and
- * schedules its backups. volumes_operation.c advances its operation, and volumes_standby.c keeps
- * its standby. A step changes only one slot, so that each choice of a node sees all earlier ones.
+ * schedules its backups. volumes_operation.c advances its operation, volumes_standby.c keeps its
+ * standby, and volumes_failover.c fails it over. A step changes only one slot, so that each choice
+ * of a node sees all earlier ones.
  */
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"

@@ -3,9 +3,12 @@
  */
 #pragma once
 
+#include "base/clock.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/slot_volumes.h"
 #include "model/swarm/service.h"
+
+#define STANDBY_RETRY_NS (30 * NS_PER_SEC) /* other tasks may have made room by then */
 
 /* The examination of one slot. */
 struct slot_step {
@@ -42,6 +45,17 @@ const char *slot_target_choose(const struct slot_step *x, bool workers_first, st
  */
 void standby_reset(struct slot_step *x, bool discard);
 void standby_step(struct slot_step *x);
+
+/* ---- volumes_failover.c ---- */
+
+/* Returns whether the slot's service, which must exist, asks for automatic failover. */
+bool failover_is_automatic(const struct slot_step *x);
+/* Returns whether the other managers that are up could not elect a leader without the node. */
+bool quorum_needs_node(const struct store *s, const char *node);
+/* Requests or withdraws the writer lease. The slot's node is ready. */
+void lease_step(struct slot_step *x, struct slot_standby *s);
+/* Begins an automatic failover if it is safe. The slot's node is not ready. */
+void failover_step(struct slot_step *x, struct slot_standby *s);
 
 /* ---- volumes_operation.c ---- */
 
