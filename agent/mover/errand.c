@@ -3,6 +3,7 @@
  */
 #include <assert.h>
 
+#include "agent/mover/actions.h"
 #include "agent/mover/mover_impl.h"
 #include "agent/worker/task_container.h"
 #include "base/limits/swarm/stream.h"
@@ -18,12 +19,59 @@ void mover_wake(struct mover_state *m, uint64_t ms)
 		(void)uv_timer_start(t, m->step, ms, 0);
 }
 
+bool errand_is_stopping(const struct errand *x)
+{
+	return x->phase == ERRAND_STOPPING || x->phase == ERRAND_WITHDRAWING;
+}
+
+bool errand_is_withdrawn(const struct errand *x)
+{
+	return x->phase == ERRAND_WITHDRAWING || x->phase == ERRAND_WITHDRAWN ||
+	       x->phase == ERRAND_OBSOLETE;
+}
+
+bool errand_is_unfinished(const struct errand *x)
+{
+	return !errand_is_withdrawn(x) && x->phase != ERRAND_ENDED;
+}
+
+void errand_advance(struct errand *x, enum errand_event event)
+{
+	struct mover_state *m = x->engine->mover->state;
+
+	m->stopping -= errand_is_stopping(x);
+	errand_phase_apply(&x->phase, event);
+	m->stopping += errand_is_stopping(x);
+}
+
+void errand_save(struct errand *x)
+{
+	struct mover_state *m = x->engine->mover->state;
+
+	save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
+	mover_wake(m, 0);
+}
+
+bool errand_is_saved(const struct errand *x)
+{
+	return x->engine->mover->state->save_phase == SAVE_DONE;
+}
+
+const struct err *errand_save_error(const struct errand *x)
+{
+	const struct mover_state *m = x->engine->mover->state;
+
+	return m->save_phase == SAVE_FAILED ? &m->save.err : NULL;
+}
+
 void errand_report(struct errand *x)
 {
 	struct mover_state *m = x->engine->mover->state;
 
-	m->report_due = true;
-	m->report_urgent |= x->result.outcome != ORDER_RUNNING;
+	if (x->result.outcome != ORDER_RUNNING)
+		m->report = REPORT_OUTCOME;
+	else if (m->report == REPORT_NOTHING)
+		m->report = REPORT_PROGRESS;
 	mover_wake(m, 0);
 }
 
@@ -45,13 +93,12 @@ void errand_end(struct errand *x, int status, const struct err *e)
 {
 	struct mover_state *m = x->engine->mover->state;
 
-	assert(x->phase == ERRAND_ACTIVE || x->phase == ERRAND_STOPPING);
-	m->stopping -= x->phase == ERRAND_STOPPING;
-	if (x->phase == ERRAND_STOPPING && (status < 0 || x->standing)) {
-		x->phase = ERRAND_WAITING;
+	assert(x->phase == ERRAND_ACTIVE || errand_is_stopping(x));
+	if (errand_is_stopping(x) && (status < 0 || errand_action_of(x->order.action)->standing)) {
+		errand_advance(x, ERRAND_ON_STOPPED);
 	} else {
-		x->phase = ERRAND_ENDED;
-		m->unsaved = true;
+		errand_advance(x, ERRAND_ON_RESULT);
+		errand_save(x);
 		errand_set(x, status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED,
 			   status == 0    ? NULL
 			   : e && e->code ? e

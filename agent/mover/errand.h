@@ -8,16 +8,10 @@
 
 #include "agent/engine/engine_impl.h"
 #include "agent/engine/engine_mover.h"
+#include "agent/mover/mover_phase.h"
 
 /* The first frame of a STREAM_VOLUME: the connecting node's order. Actions number theirs from 2. */
 #define ERRAND_FRAME_ORDER 1
-
-enum errand_phase {
-	ERRAND_WAITING,  /* for a manager, the link, the disk, or a withdrawn errand of its slot */
-	ERRAND_ACTIVE,   /* between start() and errand_end() */
-	ERRAND_STOPPING, /* likewise, after stop() */
-	ERRAND_ENDED,    /* its result is final */
-};
 
 /* Whether an ORDER_HOLD_LEASE restricts the node's containers. BINDING waits for the disk. */
 enum errand_binding { ERRAND_UNBOUND, ERRAND_BINDING, ERRAND_BOUND };
@@ -26,17 +20,11 @@ struct errand {
 	struct engine *engine;
 	struct volume_order order;   /* constant while it is active or stopping */
 	struct volume_result result; /* the action fills it in, and calls errand_report() */
-	bool withdrawn;              /* it is no longer ordered, as opposed to interrupted */
 	void *state;                 /* the action's own */
 	enum errand_binding binding; /* it is stored with the order, and outlasts `state` */
 
 	/* Private to mover.c. */
 	enum errand_phase phase;
-	bool standing;               /* as in its action */
-	bool stored;                 /* its order has been on disk, if that was necessary */
-	bool loaded;                 /* an earlier daemon may have carried it out */
-	bool superseded;             /* it was withdrawn, and a newer errand has the same order */
-	bool confirmed;              /* a manager has sent the order since the daemon started */
 	struct volume_order *update; /* replaces `order` once it has stopped */
 	struct errand *prev, *next;
 };
@@ -46,7 +34,7 @@ struct errand_action {
 	void (*start)(struct errand *x);
 	/*
 	 * Asks an active errand to call errand_end() soon, which it may do itself. Unless
-	 * `withdrawn` is set, it will be started again, possibly by the next daemon.
+	 * errand_is_withdrawn(), it will be started again, possibly by the next daemon.
 	 */
 	void (*stop)(struct errand *x);
 	/*
@@ -75,6 +63,18 @@ void errand_set(struct errand *x, enum volume_outcome outcome, const struct err 
  * reported. The result is stored first, so that the order is not carried out twice.
  */
 void errand_end(struct errand *x, int status, const struct err *e);
+
+/* Returns whether the errand is no longer ordered, as opposed to interrupted. */
+bool errand_is_withdrawn(const struct errand *x);
+/* Returns whether the errand is still ordered, and has no final result. */
+bool errand_is_unfinished(const struct errand *x);
+
+/* Has the file of orders written again, because the errand's `binding` has changed. */
+void errand_save(struct errand *x);
+/* Returns whether every change so far is on disk. */
+bool errand_is_saved(const struct errand *x);
+/* Returns why the file of orders could not be written, or NULL. It is NULL during a retry. */
+const struct err *errand_save_error(const struct errand *x);
 
 /* Returns the directory of the order's copy, which may not exist. The caller frees it. */
 char *errand_copy_dir(const struct errand *x);

@@ -45,7 +45,6 @@ static void holder_recv(struct stream *s, const struct frame_view *f, void *data
 {
 	struct holder *h = data;
 	struct errand *x = h->errand;
-	struct mover_state *m = x->engine->mover->state;
 
 	if (f->type != LEASE_FRAME_GRANT || !h->awaits_grant)
 		return;
@@ -57,8 +56,7 @@ static void holder_recv(struct stream *s, const struct frame_view *f, void *data
 		holder_renew(h);
 	if (x->binding == ERRAND_UNBOUND) {
 		x->binding = ERRAND_BINDING;
-		m->unsaved = true;
-		mover_wake(m, 0);
+		errand_save(x);
 	}
 }
 
@@ -92,7 +90,6 @@ static void holder_request(struct holder *h, uint64_t now)
 static void holder_report(struct holder *h, uint64_t now)
 {
 	struct errand *x = h->errand;
-	const struct mover_state *m = x->engine->mover->state;
 	bool bound = x->binding == ERRAND_BOUND;
 	struct err e = ERR_INIT;
 
@@ -104,8 +101,8 @@ static void holder_report(struct holder *h, uint64_t now)
 			      str_or_empty(x->order.peer_addr),
 			      h->why.code ? err_text(&h->why) : "a renewal is overdue");
 		errand_set(x, bound ? ORDER_FAILED : ORDER_RUNNING, &e);
-	} else if (!bound && m->save_after_ms && !m->is_saving) {
-		errand_set(x, ORDER_RUNNING, &m->save.err);
+	} else if (!bound && errand_save_error(x)) {
+		errand_set(x, ORDER_RUNNING, errand_save_error(x));
 	} else if (bound && h->granted_ms &&
 		   engine_writers_lease_status(x->engine, x->order.id, &e) != -EINPROGRESS) {
 		errand_set(x, e.code ? ORDER_RUNNING : ORDER_SUCCEEDED, &e);
@@ -129,8 +126,7 @@ static bool holder_awaits_retirement(const struct errand *x)
 
 	DL_FOREACH (x->engine->mover->state->errands, other)
 		if (other->order.action == ORDER_RETIRE && other->order.diverged &&
-		    !other->withdrawn && other->phase != ERRAND_ENDED &&
-		    str_same(other->order.slot_id, x->order.slot_id))
+		    errand_is_unfinished(other) && str_same(other->order.slot_id, x->order.slot_id))
 			return true;
 	return false;
 }
@@ -140,10 +136,10 @@ static void holder_end_step(uv_timer_t *timer)
 {
 	struct errand *x = container_of(timer, struct holder, timer)->errand;
 
-	if (x->withdrawn && !holder_awaits_retirement(x) &&
+	if (errand_is_withdrawn(x) && !holder_awaits_retirement(x) &&
 	    engine_writers_release(x->engine, x->order.id))
 		x->binding = ERRAND_UNBOUND;
-	if (x->withdrawn && x->binding != ERRAND_UNBOUND && !x->engine->closing) {
+	if (errand_is_withdrawn(x) && x->binding != ERRAND_UNBOUND && !x->engine->closing) {
 		(void)uv_timer_start(timer, holder_end_step, STEP_MS, 0);
 		return;
 	}
@@ -155,10 +151,9 @@ static void holder_step(uv_timer_t *timer)
 {
 	struct holder *h = container_of(timer, struct holder, timer);
 	struct errand *x = h->errand;
-	const struct mover_state *m = x->engine->mover->state;
 	uint64_t now = clock_boot_ms();
 
-	if (x->binding == ERRAND_BINDING && !m->unsaved && !m->is_saving) {
+	if (x->binding == ERRAND_BINDING && errand_is_saved(x)) {
 		x->binding = ERRAND_BOUND;
 		h->reason_due_ms = 0;
 		holder_renew(h);
@@ -185,7 +180,7 @@ static void holder_stop(struct errand *x)
 
 	if (h->stream)
 		stream_leave(TAKE_PTR(h->stream), 0, NULL);
-	if (x->withdrawn) /* the other new orders may not have been applied yet */
+	if (errand_is_withdrawn(x)) /* the other new orders may not have been applied yet */
 		(void)uv_timer_start(&h->timer, holder_end_step, 0, 0);
 	else
 		holder_end_step(&h->timer);

@@ -31,19 +31,39 @@ static void errand_free(struct mover_state *m, struct errand *x)
 
 static bool errand_is_working(const struct errand *x)
 {
-	return x->phase == ERRAND_ACTIVE || x->phase == ERRAND_STOPPING;
+	return x->phase == ERRAND_ACTIVE || errand_is_stopping(x);
 }
 
 static void errand_stop(struct errand *x)
 {
 	if (x->phase != ERRAND_ACTIVE)
 		return;
-	x->phase = ERRAND_STOPPING;
-	x->engine->mover->state->stopping++;
+	errand_advance(x, ERRAND_ON_STOP);
 	errand_action_of(x->order.action)->stop(x);
 }
 
+static void errand_withdraw(struct errand *x)
+{
+	bool was_active = x->phase == ERRAND_ACTIVE;
+
+	errand_advance(x, ERRAND_ON_WITHDRAW);
+	if (was_active)
+		errand_action_of(x->order.action)->stop(x);
+}
+
+/* Returns whether the node has accepted orders since the daemon started. */
+static bool mover_has_orders(const struct mover_state *m)
+{
+	return m->sweep_phase != SWEEP_AWAITING_ORDERS;
+}
+
 /* ---- Storing and sweeping ---- */
+
+/* Returns whether the file is being written, other than to retry a failure. */
+static bool save_is_first_attempt(const struct mover_state *m)
+{
+	return m->save_phase == SAVE_WRITING || m->save_phase == SAVE_WRITING_DUE;
+}
 
 static void save_run(struct job *j)
 {
@@ -54,11 +74,10 @@ static void save_done(struct job *j)
 {
 	struct mover_state *m = container_of(j, struct mover_state, save);
 
-	if (j->status < 0 && !m->save_after_ms)
+	if (j->status < 0 && save_is_first_attempt(m))
 		log_warn("%s; retrying", err_text(&j->err));
-	m->save_after_ms = j->status < 0 ? uv_now(m->timer.loop) + RETRY_MS : 0;
-	m->unsaved |= j->status < 0;
-	m->is_saving = false;
+	m->save_after_ms = uv_now(m->timer.loop) + RETRY_MS;
+	save_phase_apply(&m->save_phase, j->status < 0 ? SAVE_ON_FAILURE : SAVE_ON_SUCCESS);
 	buf_done(&m->saving);
 	mover_wake(m, 0);
 	engine_release(m->engine);
@@ -66,14 +85,13 @@ static void save_done(struct job *j)
 
 static void save_step(struct mover_state *m)
 {
-	if (!m->unsaved || m->is_saving)
+	if (m->save_phase != SAVE_DUE && m->save_phase != SAVE_FAILED)
 		return;
-	if (uv_now(m->timer.loop) < m->save_after_ms) {
+	if (m->save_phase == SAVE_FAILED && uv_now(m->timer.loop) < m->save_after_ms) {
 		mover_wake(m, RETRY_MS);
 		return;
 	}
-	m->unsaved = false;
-	m->is_saving = true;
+	save_phase_apply(&m->save_phase, SAVE_ON_START);
 	mover_file_encode(m);
 	m->save = (struct job){.run = save_run, .done = save_done};
 	engine_hold(m->engine);
@@ -91,7 +109,7 @@ static void sweep_done(struct job *j)
 {
 	struct mover_state *m = container_of(j, struct mover_state, sweep);
 
-	m->is_sweeping = false;
+	sweep_phase_apply(&m->sweep_phase, SWEEP_ON_END);
 	strs_done(&m->sweep_keep);
 	mover_wake(m, 0);
 	engine_release(m->engine);
@@ -101,18 +119,24 @@ static void sweep_step(struct mover_state *m)
 {
 	const struct errand *x;
 
-	if (!m->sweep_due || m->is_sweeping)
+	if (m->sweep_phase != SWEEP_DUE)
 		return;
 	STRS_EACH (copy, &m->context.keep)
 		strs_add(&m->sweep_keep, copy);
 	DL_FOREACH (m->errands, x)
 		if (x->order.copy)
 			strs_add(&m->sweep_keep, x->order.copy);
-	m->sweep_due = false;
-	m->is_sweeping = true;
+	sweep_phase_apply(&m->sweep_phase, SWEEP_ON_START);
 	m->sweep = (struct job){.run = sweep_run, .done = sweep_done};
 	engine_hold(m->engine);
 	engine_job_start(m->engine, &m->sweep, JOB_THREAD);
+}
+
+/* Returns whether a running sweep may delete the copy. */
+static bool sweep_may_remove(const struct mover_state *m, const char *copy)
+{
+	return (m->sweep_phase == SWEEP_RUNNING || m->sweep_phase == SWEEP_RUNNING_DUE) &&
+	       !strs_has(&m->sweep_keep, copy);
 }
 
 /* ---- Starting ---- */
@@ -124,8 +148,7 @@ static bool errand_follows_another(const struct mover_state *m, const struct err
 	const struct errand *other;
 
 	DL_FOREACH (m->errands, other)
-		if (other->phase == ERRAND_STOPPING &&
-		    str_same(other->order.slot_id, x->order.slot_id) &&
+		if (errand_is_stopping(other) && str_same(other->order.slot_id, x->order.slot_id) &&
 		    action->lease == errand_action_of(other->order.action)->lease &&
 		    other->order.action != ORDER_PREPARE)
 			return true;
@@ -134,10 +157,24 @@ static bool errand_follows_another(const struct mover_state *m, const struct err
 
 static void errand_refuse(struct errand *x, const struct err *why)
 {
-	x->phase = ERRAND_ENDED;
+	errand_advance(x, ERRAND_ON_RESULT);
 	errand_set(x, ORDER_FAILED, why);
 }
 
+/* Returns whether the errand waits for a manager, the link, another errand or the sweep. */
+static bool errand_is_blocked(const struct mover_state *m, const struct errand *x,
+			      const struct errand_action *action)
+{
+	if (x->phase == ERRAND_LOADED && !action->resumes)
+		return true;
+	if (!action->lease && !errand_link(x))
+		return true;
+	if (m->stopping && errand_follows_another(m, x, action))
+		return true;
+	return x->order.copy && sweep_may_remove(m, x->order.copy);
+}
+
+/* Starts an errand that is not working and has no result, unless it has to wait. */
 static void errand_start(struct mover_state *m, struct errand *x)
 {
 	const struct errand_action *action = errand_action_of(x->order.action);
@@ -148,21 +185,20 @@ static void errand_start(struct mover_state *m, struct errand *x)
 		errand_refuse(x, &e);
 		return;
 	}
-	if ((!x->confirmed && !action->resumes) || (!action->lease && !errand_link(x)) ||
-	    (m->stopping && errand_follows_another(m, x, action)))
+	if (errand_is_blocked(m, x, action))
 		return;
-	if (x->order.copy && m->is_sweeping && !strs_has(&m->sweep_keep, x->order.copy))
-		return;
-	if (action->durable && x->confirmed && !x->stored && (m->unsaved || m->is_saving)) {
-		if (m->save_after_ms && !m->is_saving && !action->standing && !x->loaded)
-			errand_refuse(x, &m->save.err);
+	if (action->durable && !errand_is_saved(x) &&
+	    (x->phase == ERRAND_NEW || x->phase == ERRAND_CONFIRMED)) {
+		/* A failure means that nothing has changed, which is known only of a new errand. */
+		if (x->phase == ERRAND_NEW && !action->standing && errand_save_error(x))
+			errand_refuse(x, errand_save_error(x));
 		return;
 	}
-	x->stored = true;
-	x->standing = action->standing;
-	x->phase = ERRAND_ACTIVE;
+	errand_advance(x, ERRAND_ON_START);
 	engine_hold(m->engine);
 	action->start(x);
+	if (x->phase == ERRAND_WITHDRAWING)
+		action->stop(x);
 }
 
 /* ---- Doubts ---- */
@@ -173,36 +209,36 @@ static void errand_start(struct mover_state *m, struct errand *x)
  */
 static void lost_step(struct mover_state *m)
 {
-	bool sure = m->has_orders;
+	bool sure = mover_has_orders(m);
 	struct errand *x;
 
 	DL_FOREACH (m->errands, x) {
-		if (x->withdrawn || x->phase == ERRAND_ENDED)
+		if (!errand_is_unfinished(x))
 			continue;
 		if (x->order.action == ORDER_HOLD_LEASE && x->binding == ERRAND_UNBOUND) {
 			x->binding = ERRAND_BINDING;
-			m->unsaved = true;
+			save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 		}
 		sure &= x->binding != ERRAND_BINDING && x->order.action != ORDER_RETIRE;
 	}
-	m->lost = !sure;
-	m->unsaved |= sure;
-	if (m->lost && m->has_orders)
+	if (sure) {
+		trust_phase_apply(&m->trust, TRUST_ON_RECOVERED);
+		save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
+	} else if (mover_has_orders(m)) {
 		mover_wake(m, RETRY_MS);
+	}
 }
 
 static const char *mover_doubt(const struct mover_state *m)
 {
-	if (m->outdated)
+	if (mover_is_outdated(m))
 		return "the managers' state is older than this node's, so slots may have moved "
-		       "since; "
-		       "bind each moved slot to its latest node with `shoal service bind`, and "
-		       "then "
-		       "run `shoal swarm recover --force`";
-	return m->lost ? "this node has lost its record of the leases on its volumes; check that "
-			 "it "
-			 "can reach the managers"
-		       : NULL;
+		       "since; bind each moved slot to its latest node with `shoal service bind`, "
+		       "and then run `shoal swarm recover --force`";
+	if (mover_is_lost(m))
+		return "this node has lost its record of the leases on its volumes; check that it "
+		       "can reach the managers";
+	return NULL;
 }
 
 /* ---- Reporting ---- */
@@ -214,21 +250,21 @@ static void report_step(struct mover_state *m)
 	struct volume_results all = {0};
 	struct errand *x;
 
-	if (!m->report_due || !link->hub)
+	if (m->report == REPORT_NOTHING || !link->hub)
 		return;
-	if (!m->report_urgent && now < m->reported_ms + PROGRESS_MS) {
+	if (m->report == REPORT_PROGRESS && now < m->reported_ms + PROGRESS_MS) {
 		mover_wake(m, m->reported_ms + PROGRESS_MS - now);
 		return;
 	}
-	if (m->is_saving && !m->save_after_ms) /* a final result is stored first */
+	if (save_is_first_attempt(m)) /* a final result is stored first */
 		return;
-	m->report_due = m->report_urgent = false;
+	m->report = REPORT_NOTHING;
 	m->reported_ms = now;
 	DL_FOREACH (m->errands, x) {
 		int64_t age_ns = x->result.stamp ? clock_wall_ns() - x->result.stamp : 0;
 
 		x->result.age_ms = (uint64_t)(MAX_OF(age_ns, 0) / NS_PER_MS);
-		if (!x->withdrawn)
+		if (!errand_is_withdrawn(x))
 			*LIST_ADD(&all.results) = x->result; /* borrowed */
 	}
 	if (all.results.n)
@@ -244,12 +280,12 @@ static void mover_step(uv_timer_t *timer)
 	bool expects = false;
 
 	DL_FOREACH_SAFE (m->errands, x, next) {
-		if (x->withdrawn && x->binding && x->phase == ERRAND_WAITING) {
+		if (x->phase == ERRAND_WITHDRAWN && x->binding != ERRAND_UNBOUND) {
 			errand_start(m, x); /* only its action can release the containers */
-			errand_stop(x);
-		} else if (x->withdrawn && !errand_is_working(x)) {
-			m->unsaved = true;
-			m->sweep_due |= x->order.copy != NULL;
+		} else if (x->phase == ERRAND_WITHDRAWN || x->phase == ERRAND_OBSOLETE) {
+			save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
+			if (x->order.copy)
+				sweep_phase_apply(&m->sweep_phase, SWEEP_ON_CHANGE);
 			errand_free(m, x);
 		} else if (x->update && !errand_is_working(x)) {
 			table_done(&volume_order_table, &x->order);
@@ -257,11 +293,11 @@ static void mover_step(uv_timer_t *timer)
 			free(TAKE_PTR(x->update));
 		}
 	}
-	if (m->lost)
+	if (mover_is_lost(m))
 		lost_step(m);
 	m->engine->writers_doubt = mover_doubt(m);
 	DL_FOREACH (m->errands, x) {
-		if (x->phase == ERRAND_WAITING && !x->withdrawn)
+		if (errand_is_unfinished(x) && !errand_is_working(x))
 			errand_start(m, x);
 		expects |= x->phase == ERRAND_ACTIVE && errand_action_of(x->order.action)->accept;
 	}
@@ -305,21 +341,17 @@ static char *order_key(const struct volume_order *o)
 static struct errand *order_apply(struct mover_state *m, struct errand *x,
 				  const struct volume_order *o, bool new_repository)
 {
-	if (!x || x->withdrawn) {
-		if (x)
-			x->superseded = true;
-		x = errand_add(m, o);
-		x->confirmed = m->unsaved = true;
-		m->save_after_ms = 0; /* an earlier failure to store must not fail this one */
-		return x;
+	if (!x || errand_is_withdrawn(x)) {
+		save_phase_apply(&m->save_phase, SAVE_ON_NEW_ORDER);
+		return errand_add(m, o, ERRAND_NEW);
 	}
-	x->confirmed = true;
+	errand_advance(x, ERRAND_ON_ORDER);
 	if (table_equal(&volume_order_table, x->update ? x->update : &x->order, o) &&
 	    !(new_repository && (o->action == ORDER_BACKUP || o->action == ORDER_FETCH)))
 		return x;
 	table_free(&volume_order_table, x->update);
 	x->update = table_dup(&volume_order_table, o);
-	m->unsaved = true;
+	save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 	errand_stop(x);
 	return x;
 }
@@ -339,12 +371,10 @@ static void orders_apply(struct mover_state *m, const struct volume_orders *orde
 		auto_free char *key = order_key(&x->order);
 		struct errand **entry = MAP_GET(&ordered, key);
 
-		if (entry) {
+		if (entry)
 			*entry = x;
-		} else {
-			x->withdrawn = true;
-			errand_stop(x);
-		}
+		else if (!errand_is_withdrawn(x))
+			errand_withdraw(x);
 	}
 	LIST_EACH (o, &orders->orders) {
 		auto_free char *key = order_key(o);
@@ -373,8 +403,8 @@ static bool orders_are_outdated(const struct mover_state *m, const struct volume
 
 	if (!str_same(o->cluster, own->cluster) || o->takeover != own->takeover)
 		return false;
-	if (m->outdated || !str_same(o->generation, own->generation))
-		return m->outdated;
+	if (mover_is_outdated(m) || !str_same(o->generation, own->generation))
+		return mover_is_outdated(m);
 	/* An only manager that started from an old copy reaches the same versions again. */
 	return (o->confirmed && o->version < own->version) ||
 	       (o->alone_from && o->sender != own->sender && o->alone_from < own->version);
@@ -391,23 +421,25 @@ void engine_mover_orders(struct engine *engine, const struct volume_orders *orde
 		return;
 	m = m ? m : mover_state_new(engine);
 	orders = orders ? orders : &none;
-	if (m->outdated != (orders != &none && orders_are_outdated(m, orders))) {
-		m->outdated = !m->outdated;
+	if (mover_is_outdated(m) != (orders != &none && orders_are_outdated(m, orders))) {
+		trust_phase_apply(&m->trust,
+				  mover_is_outdated(m) ? TRUST_ON_TAKEOVER : TRUST_ON_OLD_ORDERS);
 		m->engine->writers_doubt = mover_doubt(m);
-		if (m->outdated)
+		if (mover_is_outdated(m))
 			log_error("ignoring orders for volumes: %s", mover_doubt(m));
-		m->unsaved = true;
+		save_phase_apply(&m->save_phase, SAVE_ON_CHANGE);
 		mover_wake(m, 0);
 	}
-	if (m->outdated || orders->orders.n > LIMIT_VOLUME_ORDERS ||
+	if (mover_is_outdated(m) || orders->orders.n > LIMIT_VOLUME_ORDERS ||
 	    (!orders->confirmed && orders->version < m->context.version &&
 	     str_same(orders->cluster, m->context.cluster) &&
 	     str_same(orders->generation, m->context.generation)))
 		return;
 	new_repository = orders->repository && m->context.repository &&
 			 !table_equal(&repository_table, orders->repository, m->context.repository);
-	m->sweep_due |= !m->has_orders || !strs_are_same(&orders->keep, &m->context.keep);
-	m->has_orders = true;
+	sweep_phase_apply(&m->sweep_phase, SWEEP_ON_ORDERS);
+	if (!strs_are_same(&orders->keep, &m->context.keep))
+		sweep_phase_apply(&m->sweep_phase, SWEEP_ON_CHANGE);
 	context = *orders; /* shallow copy */
 	context.orders.n = 0;
 	table_done(&volume_orders_table, &m->context);
@@ -420,7 +452,8 @@ bool engine_mover_is_busy(const struct engine *engine)
 {
 	const struct mover_state *m = engine->mover->state;
 
-	return m && (!m->has_orders || m->outdated || m->errands || m->context.keep.n);
+	return m &&
+	       (!mover_has_orders(m) || mover_is_outdated(m) || m->errands || m->context.keep.n);
 }
 
 void engine_mover_report(struct engine *engine)
@@ -429,7 +462,7 @@ void engine_mover_report(struct engine *engine)
 
 	if (!m)
 		return;
-	m->report_due = m->report_urgent = true;
+	m->report = REPORT_OUTCOME;
 	mover_wake(m, 0);
 }
 

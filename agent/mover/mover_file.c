@@ -22,7 +22,7 @@ struct stored_orders {
 	struct volume_orders orders;
 	struct volume_results ended; /* parallel to the orders; empty for one that has not ended */
 	struct strs bound;           /* the IDs of the leases that bind this node */
-	bool lost, outdated;         /* as in struct mover_state */
+	bool lost, outdated;         /* see enum trust_phase */
 	struct table_rest *rest;
 };
 #define T struct stored_orders
@@ -46,11 +46,13 @@ bool order_is_valid(const struct volume_order *o)
 	       (!o->copy || volume_name_check(o->copy, NULL) == 0);
 }
 
-struct errand *errand_add(struct mover_state *m, const struct volume_order *o)
+struct errand *errand_add(struct mover_state *m, const struct volume_order *o,
+			  enum errand_phase phase)
 {
 	struct errand *x = xcalloc(1, sizeof *x);
 
 	x->engine = m->engine;
+	x->phase = phase;
 	table_copy(&volume_order_table, &x->order, o);
 	x->result = (struct volume_result){
 		.id = xstrdup(o->id), .action = o->action, .slot_id = xstrdup(o->slot_id)};
@@ -84,12 +86,13 @@ void mover_file_read(struct mover_state *m)
 	if (rc < 0)
 		log_error("cannot read %s: %s; tasks with local volumes wait for a manager", path,
 			  strerror(-rc));
-	m->lost = rc < 0 || stored.lost;
-	m->outdated = stored.outdated;
+	if (rc < 0 || stored.lost)
+		trust_phase_apply(&m->trust, TRUST_ON_FILE_LOST);
+	if (stored.outdated)
+		trust_phase_apply(&m->trust, TRUST_ON_OLD_ORDERS);
 	for (size_t i = 0; i < MIN_OF(stored.orders.orders.n, stored.ended.results.n); i++) {
-		struct errand *x = errand_add(m, &stored.orders.orders.v[i]);
+		struct errand *x = errand_add(m, &stored.orders.orders.v[i], ERRAND_LOADED);
 
-		x->loaded = true;
 		if (x->order.action == ORDER_HOLD_LEASE &&
 		    strs_has(&stored.bound, str_or_empty(x->order.id)))
 			x->binding = ERRAND_BOUND;
@@ -97,7 +100,7 @@ void mover_file_read(struct mover_state *m)
 			continue;
 		table_done(&volume_result_table, &x->result);
 		table_copy(&volume_result_table, &x->result, &stored.ended.results.v[i]);
-		x->phase = ERRAND_ENDED;
+		errand_advance(x, ERRAND_ON_RESULT);
 	}
 	m->context.cluster = TAKE_PTR(stored.orders.cluster);
 	m->context.generation = TAKE_PTR(stored.orders.generation);
@@ -107,6 +110,19 @@ void mover_file_read(struct mover_state *m)
 	table_done(&stored_orders_table, &stored);
 }
 
+/* Returns whether the order was withdrawn and has returned, so that a newer errand has it. */
+static bool errand_is_superseded(const struct errand *x)
+{
+	if (!errand_is_withdrawn(x))
+		return false;
+	for (const struct errand *newer = x->next; newer; newer = newer->next)
+		if (newer->order.action == x->order.action &&
+		    str_same(newer->order.id, x->order.id) &&
+		    str_same(newer->order.slot_id, x->order.slot_id))
+			return true;
+	return false;
+}
+
 void mover_file_encode(struct mover_state *m)
 {
 	struct stored_orders stored = {.orders = {.cluster = m->context.cluster,
@@ -114,8 +130,8 @@ void mover_file_encode(struct mover_state *m)
 						  .takeover = m->context.takeover,
 						  .version = m->context.version,
 						  .sender = m->context.sender},
-				       .lost = m->lost,
-				       .outdated = m->outdated};
+				       .lost = mover_is_lost(m),
+				       .outdated = mover_is_outdated(m)};
 	uint8_t sum[SHA256_LEN];
 	const struct errand *x;
 
@@ -124,7 +140,7 @@ void mover_file_encode(struct mover_state *m)
 		struct volume_order *o;
 		struct volume_result *r;
 
-		if (x->superseded)
+		if (errand_is_superseded(x))
 			continue;
 		o = LIST_ADD(&stored.orders.orders);
 		r = LIST_ADD(&stored.ended.results);

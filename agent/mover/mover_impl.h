@@ -5,30 +5,30 @@
 
 #include "agent/mover/errand.h"
 
+/* What has changed since the latest report. A later value includes the earlier ones. */
+enum report_need { REPORT_NOTHING, REPORT_PROGRESS, REPORT_OUTCOME };
+
 /* It exists only once the node has had orders. */
 struct mover_state {
 	struct engine *engine;
 	char *dir;                    /* DATA-ROOT/volumes/.mover */
 	struct volume_orders context; /* the latest orders, without their list */
-	bool has_orders;              /* it has had some since the daemon started */
-	/* Both are stored, and keep tasks from starting on local volumes. */
-	bool lost;     /* the file was unreadable, so it may not know all leases that bind it */
-	bool outdated; /* the managers' state is older than `context`, so it ignores their orders */
+	enum trust_phase trust;
 	struct errand *errands;
-	size_t stopping;  /* those in ERRAND_STOPPING */
+	size_t stopping;  /* those for which errand_is_stopping() */
 	uv_timer_t timer; /* runs `step` */
 	uv_timer_cb step;
 	uint64_t reported_ms;
-	bool report_due, report_urgent;
+	enum report_need report;
 
 	struct job save; /* writes `saving` */
 	struct buf saving;
-	bool is_saving, unsaved;
-	uint64_t save_after_ms; /* set after a failure, which `save.err` describes */
+	enum save_phase save_phase;
+	uint64_t save_after_ms; /* when SAVE_FAILED ends; `save.err` describes the failure */
 
 	struct job sweep; /* removes the copies that `sweep_keep` does not name */
 	struct strs sweep_keep;
-	bool is_sweeping, sweep_due;
+	enum sweep_phase sweep_phase;
 
 	/* By clock_boot_ms(): no earlier than the daemon's start, and each lease's latest grant. */
 	uint64_t opened_ms;
@@ -42,6 +42,20 @@ struct mover {
 	struct mover_state *state;
 };
 
+static inline bool mover_is_lost(const struct mover_state *m)
+{
+	return m->trust == TRUST_LOST || m->trust == TRUST_LOST_OUTDATED;
+}
+
+static inline bool mover_is_outdated(const struct mover_state *m)
+{
+	return m->trust == TRUST_OUTDATED || m->trust == TRUST_LOST_OUTDATED;
+}
+
+/* Returns whether the action was asked to stop, and has not called errand_end() yet. */
+bool errand_is_stopping(const struct errand *x);
+/* Advances the errand's phase. It does not call the action. */
+void errand_advance(struct errand *x, enum errand_event event);
 /* Runs mover.c's next step from the event loop, within `ms`. */
 void mover_wake(struct mover_state *m, uint64_t ms);
 /* Closes the streams that no errand has taken yet (mover_accept.c). */

@@ -274,8 +274,9 @@ static void lease_expire(void *arg)
 
 static uint64_t grant_step(struct action *a)
 {
-	uint64_t due =
-		a->since + (a->working || !a->x->loaded ? LAPSE_US : LIMIT_WRITER_BOOT_MS * SIM_MS);
+	uint64_t due = a->since + (a->working || a->since > a->site->started_at
+					   ? LAPSE_US
+					   : LIMIT_WRITER_BOOT_MS * SIM_MS);
 	bool lapsed = history.sim.now >= due;
 
 	if (lapsed != a->x->result.lapsed)
@@ -336,7 +337,7 @@ static void action_stopped(void *arg)
 {
 	struct action *a = arg;
 
-	if (a->x->order.action == ORDER_HOLD_LEASE && a->x->withdrawn)
+	if (a->x->order.action == ORDER_HOLD_LEASE && errand_is_withdrawn(a->x))
 		a->site->leased = false;
 	(void)action_end(a, "it was stopped");
 }

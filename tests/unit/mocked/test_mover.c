@@ -50,7 +50,7 @@ static void action_start(struct errand *x)
 static void action_stop(struct errand *x)
 {
 	stops++;
-	if (!x->standing || engine.closing)
+	if (!errand_action_of(x->order.action)->standing || engine.closing)
 		errand_end(x, -ECANCELED, NULL);
 }
 
