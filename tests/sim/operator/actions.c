@@ -80,19 +80,22 @@ static void copy_remove(struct site *site, struct copy *c)
 	*c = site->copies.v[--site->copies.n];
 }
 
-static bool volume_is_used(const struct host *h)
+static unsigned order_volumes(const struct action *a)
 {
-	for (const struct sim_container *c = h->containers; c; c = c->next)
-		if (c->running)
-			return true;
-	return false;
+	return volumes_named(&a->x->order.volumes);
 }
 
-static void volume_set(struct host *h, bool exists, unsigned data)
+static bool volumes_exist(const struct action *a)
 {
-	h->has_volume = exists;
-	h->data = data;
-	host_describe_later(h);
+	return !(order_volumes(a) & ~host_volumes(a->host));
+}
+
+/* Replaces the order's volumes with the copy, or removes them if that is NULL. */
+static void volumes_set(const struct action *a, const struct copy *c)
+{
+	EACH_VOLUME (v, order_volumes(a))
+		a->host->volumes[v] = (struct sim_volume){c != NULL, c ? c->data[v] : 0};
+	host_describe_later(a->host);
 }
 
 /* Returns the peer's action that would accept a stream, as engine_mover_accept() finds it. */
@@ -132,7 +135,9 @@ static uint64_t receive_step(struct action *a)
 static uint64_t volume_read(struct action *a, uint64_t us)
 {
 	a->working = true;
-	a->read = (struct copy){.data = a->host->data, .stamp = wall_ns()};
+	a->read = (struct copy){.stamp = wall_ns()};
+	EACH_VOLUME (v, order_volumes(a))
+		a->read.data[v] = a->host->volumes[v].data;
 	return random_in(1, us);
 }
 
@@ -148,8 +153,8 @@ static const char *transfer_end(struct action *a)
 	if (a->x->order.action == ORDER_SEND_LIVE)
 		return NULL;
 	if (c->stamp)
-		check_copy_update(peer->host, c, a->read.data);
-	c->data = a->read.data;
+		check_copy_update(peer->host, c, a->read.data[VOLUME_DATA]);
+	memcpy(c->data, a->read.data, sizeof c->data);
 	c->stamp = a->read.stamp;
 	(void)receive_step(peer);
 	return NULL;
@@ -161,7 +166,7 @@ static uint64_t send_step(struct action *a)
 
 	if (a->working)
 		return action_end(a, transfer_end(a));
-	if (!a->host->has_volume || (!live && volume_is_used(a->host)))
+	if (!volumes_exist(a) || (!live && volumes_are_used(a->host, order_volumes(a))))
 		return action_end(a, "the volume is missing or in use");
 	if (peer_find(a, ORDER_RECEIVE, a->x->order.copy))
 		return volume_read(a, live ? 12 * SECOND : 4 * SECOND);
@@ -173,7 +178,7 @@ static uint64_t replicate_step(struct action *a)
 {
 	const char *error;
 
-	if (!a->working && a->host->has_volume)
+	if (!a->working && volumes_exist(a))
 		return volume_read(a, 2 * SECOND);
 	error = a->working ? transfer_end(a) : "the volume is missing";
 	action_set(a, error ? ORDER_FAILED : ORDER_SUCCEEDED, error);
@@ -182,13 +187,13 @@ static uint64_t replicate_step(struct action *a)
 
 static uint64_t backup_step(struct action *a)
 {
-	if (!a->host->has_volume || !errand_context(a->x)->repository)
+	if (!volumes_exist(a) || !errand_context(a->x)->repository)
 		return action_end(a, "the volume or the repository is missing");
 	if (!a->working)
 		return volume_read(a, 8 * SECOND);
 	if (action_fails(a))
 		return action_end(a, "the upload has failed");
-	a->x->result.snapshot = xasprintf("%064x", a->read.data);
+	a->x->result.snapshot = snapshot_id(a->read.data);
 	return action_end(a, NULL);
 }
 
@@ -200,7 +205,8 @@ static uint64_t fetch_step(struct action *a)
 		return volume_read(a, 8 * SECOND);
 	if (action_fails(a) || !errand_context(a->x)->repository)
 		return action_end(a, "the download has failed");
-	c->data = snapshot_contents(a->x->order.snapshot);
+	EACH_VOLUME (v, order_volumes(a))
+		c->data[v] = snapshot_contents(a->x->order.snapshot, v);
 	c->stamp = wall_ns();
 	return action_end(a, NULL);
 }
@@ -215,22 +221,22 @@ static uint64_t install_step(struct action *a)
 		return action_end(a, NULL);
 	if (a->x->order.lease && history.sim.now < a->site->granted_at + LAPSE_US)
 		return POLL_US;
-	if (!c->stamp || volume_is_used(a->host) || action_fails(a))
+	if (!c->stamp || volumes_are_used(a->host, order_volumes(a)) || action_fails(a))
 		return action_end(a, "the copy cannot be installed");
-	trace("    %s installs write %u", a->host->node.name, c->data);
-	volume_set(a->host, true, c->data);
+	trace("    %s installs write %u", a->host->node.name, c->data[VOLUME_DATA]);
+	volumes_set(a, c);
 	c->installed = true;
 	return random_in(1, 3 * SECOND);
 }
 
 static uint64_t retire_step(struct action *a)
 {
-	if (volume_is_used(a->host))
+	if (volumes_are_used(a->host, order_volumes(a)))
 		return POLL_US;
 	if (action_fails(a))
 		return action_end(a, "the volume cannot be renamed");
 	if (!a->x->order.copy || copy_get(a->site, a->x->order.copy)->installed)
-		volume_set(a->host, false, 0);
+		volumes_set(a, NULL);
 	return action_end(a, NULL);
 }
 
@@ -268,7 +274,7 @@ static void lease_expire(void *arg)
 	struct host *h = arg;
 
 	for (struct sim_container *c = h->containers; c && !lease_permits(h); c = c->next)
-		if (c->running)
+		if (c->running && c->mounts)
 			container_exit(c, 137);
 }
 

@@ -170,8 +170,10 @@ static void labels_fill(const struct app *a, struct strmap *labels)
 /* A database that is not sticky is constrained to one host instead. */
 static void database_fill(const struct app *a, struct task_spec *task)
 {
-	*LIST_ADD(&task->container->mounts) = (struct mount){
-		.type = xstrdup("volume"), .source = xstrdup(VOLUME), .target = xstrdup("/data")};
+	*LIST_ADD(&task->container->mounts) =
+		(struct mount){.type = xstrdup("volume"),
+			       .source = xstrdup(volume_names[VOLUME_DATA]),
+			       .target = xstrdup("/data")};
 	if (a->sticky)
 		return;
 	task->placement = xcalloc(1, sizeof *task->placement);

@@ -104,10 +104,10 @@ static void volume_write(const struct sim_container *c)
 	}
 	if (!h->connected && history.chosen && h != history.chosen)
 		return; /* it cannot know that the operator has abandoned its copy */
-	if (h->data != history.data && h != history.chosen)
+	if (h->volumes[VOLUME_DATA].data != history.data && h != history.chosen)
 		check_fail(CHECK_WRONG_COPY, "%s starts on %s volume", container_name(c),
-			   h->data ? "a stale" : "an empty");
-	h->data = ++history.data;
+			   h->volumes[VOLUME_DATA].data ? "a stale" : "an empty");
+	h->volumes[VOLUME_DATA].data = ++history.data;
 	if (h == history.chosen)
 		c->release->app->rebound = false;
 }
@@ -134,10 +134,10 @@ void check_drain_warnings(const struct host *h, const struct strs *warnings)
 /* The operator has chosen this copy, so it is the right one from now on. */
 void check_bind_warnings(const struct host *h, const struct strs *warnings)
 {
-	if (h->data != history.data && h != history.chosen && !warnings->n)
+	if (h->volumes[VOLUME_DATA].data != history.data && h != history.chosen && !warnings->n)
 		check_fail(CHECK_NO_WARNING,
 			   "the slot is bound to the %s copy on %s without a warning",
-			   h->data ? "stale" : "empty", h->node.name);
+			   h->volumes[VOLUME_DATA].data ? "stale" : "empty", h->node.name);
 	history.chosen = h;
 }
 

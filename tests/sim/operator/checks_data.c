@@ -38,15 +38,20 @@ const char *data_snapshot(void)
 	return snapshot;
 }
 
-unsigned snapshot_contents(const char *id)
+char *snapshot_id(const unsigned data[VOLUMES])
 {
-	return (unsigned)strtoul(id, NULL, 16);
+	return xasprintf("%056x%08x", data[VOLUME_FILES], data[VOLUME_DATA]);
+}
+
+unsigned snapshot_contents(const char *id, enum volume_index v)
+{
+	return (unsigned)(strtoull(id, NULL, 16) >> 32 * v);
 }
 
 bool data_is_unavailable(void)
 {
-	return operation_since ||
-	       (owner && (site_of(owner)->paused || owner->data != history.data));
+	return operation_since || (owner && (site_of(owner)->paused ||
+					     owner->volumes[VOLUME_DATA].data != history.data));
 }
 
 static bool descends_from(unsigned data, unsigned ancestor)
@@ -61,12 +66,12 @@ static bool descends_from(unsigned data, unsigned ancestor)
 void data_write(const struct sim_container *c)
 {
 	struct host *h = c->host;
-	bool current = h == owner && h->data == history.data;
+	bool current = h == owner && h->volumes[VOLUME_DATA].data == history.data;
 
-	*LIST_ADD(&parents) = h->data;
-	h->data = (unsigned)parents.n;
+	*LIST_ADD(&parents) = h->volumes[VOLUME_DATA].data;
+	h->volumes[VOLUME_DATA].data = (unsigned)parents.n;
 	if (current)
-		history.data = h->data;
+		history.data = h->volumes[VOLUME_DATA].data;
 	else if (h != owner && !abandoned[h->node.place])
 		check_fail(CHECK_TWO_WRITERS, "%s writes, although the slot has left that host",
 			   container_name(c));
@@ -78,11 +83,11 @@ void check_data_start(const struct sim_container *c)
 
 	if (!owner && h->connected) { /* the binding may be stored a moment later */
 		owner = h;
-		history.data = h->data;
+		history.data = h->volumes[VOLUME_DATA].data;
 	}
-	if (h == owner && h->data != history.data)
+	if (h == owner && h->volumes[VOLUME_DATA].data != history.data)
 		check_fail(CHECK_WRONG_COPY, "%s starts on write %u instead of %u",
-			   container_name(c), h->data, history.data);
+			   container_name(c), h->volumes[VOLUME_DATA].data, history.data);
 	if (h == owner)
 		c->release->app->rebound = false;
 	data_write(c);
@@ -104,12 +109,12 @@ static void failover_check(const struct slot_operation *op, struct host *to)
 	LIST_EACH (c, &site_of(to)->copies) {
 		if (!str_same(c->name, op->copy) || !c->installed)
 			continue;
-		if (!descends_from(history.data, c->data) ||
+		if (!descends_from(history.data, c->data[VOLUME_DATA]) ||
 		    (!history.clocks_jumped && c->stamp < op->taken - AGE_SLACK_NS))
 			check_fail(CHECK_WRONG_COPY,
 				   "the failover installs write %u, which is unrelated or too old",
-				   c->data);
-		owner_set(to, c->data, op->automatic);
+				   c->data[VOLUME_DATA]);
+		owner_set(to, c->data[VOLUME_DATA], op->automatic);
 		return;
 	}
 	check_fail(CHECK_WRONG_COPY, "the failover has succeeded without a copy");
@@ -122,11 +127,12 @@ static void success_check(const struct slot_operation *op)
 	if (op->kind == OPERATION_FAILOVER) {
 		failover_check(op, to);
 	} else if (op->kind == OPERATION_RESTORE) {
-		owner_set(to, snapshot_contents(op->snapshot), false);
+		owner_set(to, snapshot_contents(op->snapshot, VOLUME_DATA), false);
 	} else {
-		if (to->has_volume && to->data != history.data)
+		if (to->volumes[VOLUME_DATA].exists &&
+		    to->volumes[VOLUME_DATA].data != history.data)
 			check_fail(CHECK_LOST_WRITE, "the move has brought write %u instead of %u",
-				   to->data, history.data);
+				   to->volumes[VOLUME_DATA].data, history.data);
 		owner_set(to, history.data, true);
 	}
 }
@@ -180,23 +186,23 @@ void check_binding_change(const struct service *cur)
 	struct host *h = host_find(sticky_node(cur->sticky, 1));
 
 	if (app_of(cur) && (!h || !owner || (history.applying && h == history.chosen)))
-		owner_set(h, h ? h->data : 0, false);
+		owner_set(h, h ? h->volumes[VOLUME_DATA].data : 0, false);
 }
 
 /* ---- Standby copies ---- */
 
 void check_copy_update(const struct host *h, const struct copy *c, unsigned data)
 {
-	if (!descends_from(data, c->data))
+	if (!descends_from(data, c->data[VOLUME_DATA]))
 		check_fail(CHECK_LOST_COPY, "the unrelated write %u replaces the copy of %u on %s",
-			   data, c->data, h->node.name);
+			   data, c->data[VOLUME_DATA], h->node.name);
 }
 
 static bool source_is_lost(const struct store *s)
 {
 	return s && owner &&
 	       (store_node(s, owner->id)->status.state == NODE_DOWN ||
-		(owner->connected && !owner->has_volume));
+		(owner->connected && !owner->volumes[VOLUME_DATA].exists));
 }
 
 void check_copy_discard(const struct host *h, const struct copy *c)
@@ -243,7 +249,7 @@ static const char *data_unsettled(const struct store *s)
 	    !(d && d->backup && d->backup->snapshot && !d->backup->error))
 		return "no backup has succeeded";
 	EACH_HOST (h) {
-		if (h != owner && h->has_volume && !abandoned[h->node.place])
+		if (h != owner && h->volumes[VOLUME_DATA].exists && !abandoned[h->node.place])
 			return "a former host has not renamed its volume";
 		if (site_of(h)->leased && (h != owner || !standby || !standby->lease.id))
 			return "a host is bound by an old lease";

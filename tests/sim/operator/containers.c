@@ -9,6 +9,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "base/str.h"
 #include "sim/operator/data.h"
 #include "sim/operator/flaws.h"
 
@@ -22,7 +23,8 @@ struct op {
 	char task[TASK_KEPT_ID_MAX], kept[TASK_KEPT_ID_MAX];
 	struct release *release;
 	uint64_t slot, downloaded_us;
-	bool one_off, needs_volume;
+	unsigned mounts, needs; /* sets of volumes; it must not create the latter */
+	bool one_off, lacks_bind_source;
 	struct sim_event *event;
 	runner_done done;
 	void *done_arg;
@@ -65,6 +67,49 @@ static struct runner_state state_of(const struct sim_container *c)
 		.pid = c->running,
 		.exit_code = c->exit_code,
 		.finished_ns = c->finished_ns};
+}
+
+/* ---- Mounts ---- */
+
+const char *const volume_names[VOLUMES] = {"data", "files"};
+
+unsigned host_volumes(const struct host *h)
+{
+	unsigned set = 0;
+
+	EACH_VOLUME (v, ALL_VOLUMES)
+		set |= (unsigned)h->volumes[v].exists << v;
+	return set;
+}
+
+unsigned volumes_named(const struct strmap *names)
+{
+	unsigned set = 0;
+
+	EACH_VOLUME (v, ALL_VOLUMES)
+		set |= (unsigned)(strmap_get(names, volume_names[v]) != NULL) << v;
+	return set;
+}
+
+bool volumes_are_used(const struct host *h, unsigned set)
+{
+	for (const struct sim_container *c = h->containers; c; c = c->next)
+		if (c->running && (c->mounts & set))
+			return true;
+	return false;
+}
+
+static bool spec_mounts(const struct task_spec *spec, const char *source)
+{
+	LIST_EACH (m, &spec->container->mounts)
+		if (str_same(m->source, source))
+			return true;
+	return false;
+}
+
+bool bind_source_is_missing(const struct host *h, const struct task_spec *spec)
+{
+	return h->lacks_bind_source && spec_mounts(spec, BIND_SOURCE);
 }
 
 /* ---- What a container does by itself ---- */
@@ -191,16 +236,19 @@ static void container_create(const struct op *op)
 	struct sim_container *c = xcalloc(1, sizeof *c);
 	struct host *h = op->host;
 
-	*c = (struct sim_container){
-		.host = h, .release = op->release, .slot = op->slot, .one_off = op->one_off};
+	*c = (struct sim_container){.host = h,
+				    .release = op->release,
+				    .slot = op->slot,
+				    .mounts = op->mounts,
+				    .one_off = op->one_off};
 	memcpy(c->task, op->task, sizeof c->task);
 	(void)snprintf(c->id, sizeof c->id, "c%u", ++created);
 	LL_APPEND(h->containers, c);
-	if (c->release->app->role != APP_DB || h->has_volume)
-		return;
-	trace("    %s creates an empty volume", container_name(c));
-	h->has_volume = true;
-	host_describe_later(h);
+	EACH_VOLUME (v, c->mounts & ~host_volumes(h)) {
+		trace("    %s creates the empty volume %s", container_name(c), volume_names[v]);
+		h->volumes[v].exists = true;
+		host_describe_later(h);
+	}
 }
 
 /* Tasks of one host share a download. Returns whether it is still in progress. */
@@ -241,8 +289,12 @@ static void prepare_fire(void *arg)
 		op_end(op, -ENOENT, "no such image");
 		return;
 	}
-	if (!container_find(op->host, op->task) && op->needs_volume && !op->host->has_volume) {
+	if (!container_find(op->host, op->task) && (op->needs & ~host_volumes(op->host))) {
 		op_end(op, -EINVAL, "the volume is missing");
+		return;
+	}
+	if (op->lacks_bind_source) {
+		op_end(op, -EINVAL, "the bind source does not exist");
 		return;
 	}
 	if (!container_find(op->host, op->task))
@@ -258,7 +310,13 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 	op->release = release_of(&tpl->spec);
 	op->slot = t->slot;
 	op->one_off = strcmp(t->service, op->release->app->id) != 0;
-	op->needs_volume = op->release->app->role == APP_DB && task_needs_volume(t, tpl, VOLUME);
+	op->lacks_bind_source = bind_source_is_missing(arg, &tpl->spec);
+	EACH_VOLUME (v, ALL_VOLUMES) {
+		if (!spec_mounts(&tpl->spec, volume_names[v]))
+			continue;
+		op->mounts |= 1u << v;
+		op->needs |= (unsigned)task_needs_volume(t, tpl, volume_names[v]) << v;
+	}
 	LL_APPEND(downloads, op);
 }
 
@@ -287,11 +345,11 @@ static void start_fire(void *arg)
 	struct op *op = arg;
 	struct sim_container *c = container_find(op->host, op->task);
 
-	if (!lease_permits(op->host)) {
+	if (c && c->mounts && !lease_permits(op->host)) {
 		op_end(op, -EAGAIN, "the lease has expired");
 		return;
 	}
-	if (c && !c->running && c->release->app->role == APP_DB && !op->host->has_volume) {
+	if (c && !c->running && (c->mounts & ~host_volumes(op->host))) {
 		op_end(op, -ENOENT, "the volume cannot be mounted");
 		return;
 	}

@@ -14,7 +14,7 @@
 
 struct copy {
 	char *name;
-	unsigned data;
+	unsigned data[VOLUMES];
 	int64_t stamp; /* when `data` was current; 0 until the copy is complete */
 	bool installed;
 };
@@ -63,8 +63,10 @@ bool data_is_unavailable(void);
 /* Return NULL if there is none. */
 struct host *data_owner(void);
 const char *data_snapshot(void);
-/* Returns the contents of the snapshot with this ID. */
-unsigned snapshot_contents(const char *id);
+/* Returns the ID of a snapshot with these contents. The caller frees it. */
+char *snapshot_id(const unsigned data[VOLUMES]);
+/* Returns the contents of a volume in the snapshot with this ID. */
+unsigned snapshot_contents(const char *id, enum volume_index v);
 void data_write(const struct sim_container *c);
 void check_data_start(const struct sim_container *c);
 void check_data_change(const struct slot_data *old, const struct slot_data *cur);

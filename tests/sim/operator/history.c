@@ -209,8 +209,8 @@ static void step_server(struct app *a)
 static void volume_copy(struct host *to, unsigned data)
 {
 	trace("$ volume import on %s, with write %u", to->node.name, data);
-	to->has_volume = true;
-	to->data = data;
+	to->volumes[VOLUME_DATA].exists = true;
+	to->volumes[VOLUME_DATA].data = data;
 	host_describe(to);
 	time_pass(SECOND);
 }
@@ -347,12 +347,13 @@ static void data_settle(void)
 	unsigned copies = 0;
 
 	EACH_HOST (h)
-		copies += h->has_volume;
+		copies += h->volumes[VOLUME_DATA].exists;
 	EACH_CONTAINER (c)
 		if (c->release->app == db && c->running)
 			return;
 	EACH_HOST (h)
-		if (db->sticky && copies > 1 && h->has_volume && h->data == history.data) {
+		if (db->sticky && copies > 1 && h->volumes[VOLUME_DATA].exists &&
+		    h->volumes[VOLUME_DATA].data == history.data) {
 			(void)service_bind(db, h);
 			return;
 		}

@@ -22,7 +22,7 @@
 #define HOST_CPUS 4
 #define RELEASES 64
 #define STACK "shop"
-#define VOLUME "data"
+#define BIND_SOURCE "/etc/shop.conf"
 #define MONITOR_S 5      /* the monitor period of every update */
 #define DEADLINE_S 40    /* the swarm's progress deadline */
 #define CANARY_AUTO_S 30 /* until canaries are promoted automatically, if they are */
@@ -40,6 +40,14 @@ enum behaviour {
 	NEVER_READY,
 	TURNS_UNREADY, /* within the monitor period */
 	HAS_NO_IMAGE,
+};
+
+/* The named volumes. A *set* of them has the bit 1 << VOLUME_x for each. */
+enum volume_index { VOLUME_DATA, VOLUME_FILES, VOLUMES };
+
+struct sim_volume {
+	bool exists;
+	unsigned data; /* its latest write; 0 if it is empty or does not exist */
 };
 
 enum standby_kind { STANDBY_NONE, STANDBY_MANUAL, STANDBY_AUTOMATIC };
@@ -99,6 +107,7 @@ struct sim_container {
 	struct release *release;
 	char task[TASK_KEPT_ID_MAX], id[16];
 	uint64_t slot;
+	unsigned mounts; /* a set of volumes */
 	bool one_off, started, running, stopping;
 	bool was_ready, ready;
 	bool sick; /* a fault has made it unready */
@@ -119,8 +128,8 @@ struct host {
 	struct sim_container *containers;
 	uint64_t downloaded_us[RELEASES];
 	bool has_image[RELEASES];
-	unsigned data; /* the latest write in its copy of the volume; 0 without a copy */
-	bool has_volume;
+	struct sim_volume volumes[VOLUMES];
+	bool lacks_bind_source;
 	bool cut, connected, connecting, flushing, complete_due;
 	uint64_t lost_at, drained_at;
 	uint64_t progress_at; /* when a container last obeyed its stop signal, or a deployment began
@@ -166,6 +175,10 @@ extern struct history history;
 	for (struct app *a = history.apps; a < history.apps + APPS; a++) \
 		if (a->used)
 #define EACH_HOST(h) for (struct host *h = history.hosts; h < history.hosts + HOSTS; h++)
+#define EACH_VOLUME(v, set)                             \
+	for (enum volume_index v = 0; v < VOLUMES; v++) \
+		if ((set)&1u << v)
+#define ALL_VOLUMES ((1u << VOLUMES) - 1)
 #define EACH_CONTAINER(c)    \
 	EACH_HOST (c##_host) \
 		for (struct sim_container *c = c##_host->containers; c; c = c->next)
@@ -227,6 +240,15 @@ struct sim_event *host_after(struct host *h, uint64_t us, void (*fire)(void *arg
 
 /* ---- containers.c ---- */
 
+extern const char *const volume_names[VOLUMES];
+
+/* Return sets of volumes: those that the host has, and those that are keys of the map. */
+unsigned host_volumes(const struct host *h);
+unsigned volumes_named(const struct strmap *names);
+/* Returns whether a running container on the host mounts a volume of the set. */
+bool volumes_are_used(const struct host *h, unsigned set);
+/* Returns whether the task has a bind mount whose source the host lacks. */
+bool bind_source_is_missing(const struct host *h, const struct task_spec *spec);
 struct runner host_runner(struct host *h);
 void container_exit(struct sim_container *c, int exit_code);
 void container_ready_set(struct sim_container *c, bool ready);

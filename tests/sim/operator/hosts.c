@@ -156,8 +156,8 @@ void host_describe(struct host *h)
 	r->description = xcalloc(1, sizeof *r->description);
 	description_fill(h, r->description);
 	r->description->volumes = xcalloc(1, sizeof *r->description->volumes);
-	if (h->has_volume && flaw != FLAW_VOLUMES_UNREPORTED)
-		sticky_digest_add(&r->description->volumes->names, VOLUME);
+	EACH_VOLUME (v, flaw == FLAW_VOLUMES_UNREPORTED ? 0 : host_volumes(h))
+		sticky_digest_add(&r->description->volumes->names, volume_names[v]);
 	request_post(r);
 }
 

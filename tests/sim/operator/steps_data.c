@@ -201,7 +201,7 @@ void data_recover(struct app *db)
 		h = data_owner();
 		if (!h) /* a released slot waits if several hosts have its volume */
 			(void)service_bind(db, host_choose());
-		if (!h || h->has_volume)
+		if (!h || h->volumes[VOLUME_DATA].exists)
 			return;
 		if (tries > 2 ||
 		    (!slot_command(db, CONTROL_SLOT_FAILOVER, NULL, NULL) && !slot_restore(db)))
@@ -229,8 +229,8 @@ static void step_disaster(struct app *db)
 	if (wipes && h->worker) {
 		host_kill(h, true, random_in(5 * SECOND, 60 * SECOND));
 		trace("FAULT: %s loses its volume", h->node.name);
-		h->has_volume = false;
-		h->data = 0;
+		h->volumes[VOLUME_DATA].exists = false;
+		h->volumes[VOLUME_DATA].data = 0;
 		if (chance(50)) /* the leader has not noticed yet, and assigns a task */
 			(void)service_update(db, "--force", force_edit, NULL);
 	} else {
