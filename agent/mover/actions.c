@@ -4,6 +4,7 @@
 #include "agent/mover/actions.h"
 
 #include "agent/mover/backup.h"
+#include "agent/mover/copy_kept.h"
 #include "agent/mover/handover.h"
 #include "agent/mover/lease.h"
 #include "agent/mover/send.h"
@@ -17,6 +18,7 @@ const struct errand_action *errand_action_of(uint32_t action)
 		[ORDER_SEND_FINAL] = &send_action,       [ORDER_REPLICATE] = &replicate_action,
 
 		[ORDER_BACKUP] = &backup_action,         [ORDER_FETCH] = &fetch_action,
+		[ORDER_COPY_KEPT] = &copy_kept_action,
 
 		[ORDER_INSTALL] = &install_action,       [ORDER_RETIRE] = &retire_action,
 		[ORDER_DISCARD] = &discard_action,       [ORDER_EXPIRE] = &expire_action,

@@ -132,25 +132,30 @@ static void restore_send(struct backup_request *b)
 		return;
 	}
 	id = xstrdup(chosen->id);
-	api_control(r,
-		    &(struct control_request){
-			    .op = CONTROL_SLOT_RESTORE,
-			    .id = w.svc->o.id,
-			    .slot = w.slot,
-			    .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
-			    .snapshot = id,
-			    .taken = chosen->time},
-		    200, api_created_write);
+	api_slot_request(
+		r, m,
+		(struct control_request){.op = CONTROL_SLOT_RESTORE,
+					 .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
+					 .snapshot = id,
+					 .taken = chosen->time});
 }
 
 static void slot_restore_ready(struct api_req *r, struct manager *m)
 {
+	const struct control_request kept = {
+		.op = CONTROL_SLOT_RESTORE,
+		.target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
+		.kept = (char *)(uintptr_t)http_req_arg(r->http, "kept")};
 	struct backup_request *b;
 	const struct object *o;
 
 	if (api_resolve(r, m, KIND_SERVICE, r->vars[0], &o) < 0 ||
 	    api_slot_arg(r, &(uint64_t){0}) < 0)
 		api_reply_error(r, &r->err);
+	else if (kept.kept && (!*kept.kept || http_req_arg(r->http, "snapshot")))
+		api_reply_fail(r, -EINVAL, "kept needs a volume's name, and excludes a snapshot");
+	else if (kept.kept)
+		api_slot_request(r, m, kept);
 	else if ((b = backup_request_new(r, m)))
 		backup_list(b, restore_send);
 }

@@ -10,8 +10,26 @@
 
 /* ---- Requests ---- */
 
+/* Responds with the request's warnings. This manager builds it, so the leader may be older. */
+static void dry_run_reply(struct api_req *r, struct manager *m, struct control_request request)
+{
+	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct control_answer answer = {0};
+
+	request.caller = &r->caller;
+	r->recorded = true; /* the audit log omits dry runs */
+	if (control_recovery_dry_run(manager_store(m), &request, world_wall_ns(manager_world(m)),
+				     &answer, &r->err) < 0) {
+		api_reply_error(r, &r->err);
+	} else {
+		api_created_write(&answer, &json);
+		api_reply_json(r, 200, &json);
+	}
+	table_done(&control_answer_table, &answer);
+}
+
 /* The feature level is checked here too, because an older leader does not know the request. */
-static void slot_request_send(struct api_req *r, struct manager *m, struct control_request request)
+void api_slot_request(struct api_req *r, struct manager *m, struct control_request request)
 {
 	bool all = request.op == CONTROL_SLOT_BACKUP && !http_req_arg(r->http, "slot");
 	const struct object *o;
@@ -22,6 +40,8 @@ static void slot_request_send(struct api_req *r, struct manager *m, struct contr
 	    control_feature_check(manager_store(m), FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE,
 				  &r->err) < 0)
 		api_reply_error(r, &r->err);
+	else if (query_bool(r->query, "dry-run", false)) /* api/extension.c has checked the route */
+		dry_run_reply(r, m, request);
 	else
 		api_control(r, &request, 200, api_created_write);
 }
@@ -30,27 +50,27 @@ static void slot_move_ready(struct api_req *r, struct manager *m)
 {
 	const char *node = http_req_arg(r->http, "node");
 
-	slot_request_send(r, m,
-			  (struct control_request){.op = CONTROL_SLOT_MOVE,
-						   .target = (char *)(uintptr_t)node,
-						   .force = query_bool(r->query, "force", false)});
+	api_slot_request(r, m,
+			 (struct control_request){.op = CONTROL_SLOT_MOVE,
+						  .target = (char *)(uintptr_t)node,
+						  .force = query_bool(r->query, "force", false)});
 }
 
 static void slot_failover_ready(struct api_req *r, struct manager *m)
 {
-	slot_request_send(r, m,
-			  (struct control_request){.op = CONTROL_SLOT_FAILOVER,
-						   .force = query_bool(r->query, "force", false)});
+	api_slot_request(r, m,
+			 (struct control_request){.op = CONTROL_SLOT_FAILOVER,
+						  .force = query_bool(r->query, "force", false)});
 }
 
 static void slot_cancel_ready(struct api_req *r, struct manager *m)
 {
-	slot_request_send(r, m, (struct control_request){.op = CONTROL_SLOT_CANCEL});
+	api_slot_request(r, m, (struct control_request){.op = CONTROL_SLOT_CANCEL});
 }
 
 static void slot_backup_ready(struct api_req *r, struct manager *m)
 {
-	slot_request_send(r, m, (struct control_request){.op = CONTROL_SLOT_BACKUP});
+	api_slot_request(r, m, (struct control_request){.op = CONTROL_SLOT_BACKUP});
 }
 
 /* ---- The list ---- */

@@ -167,10 +167,13 @@ static const struct flag backup_run_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"}};
 static const struct flag backup_restore_flags[] = {
 	{"detach", 'd', FLAG_BOOL, "Start the restore, and do not wait for it"},
+	{"kept", 0, FLAG_STRING,
+	 "Kept volume to use instead of a snapshot, on the node that has it"},
 	{"node", 0, FLAG_STRING,
 	 "Node that gets the volumes (default: the slot's own, if it is up)"},
 	{"quiet", 'q', FLAG_BOOL, "Suppress progress output"},
-	{"snapshot", 0, FLAG_STRING, "ID of the snapshot (default: the slot's newest)"}};
+	{"snapshot", 0, FLAG_STRING, "ID of the snapshot (default: the slot's newest)"},
+	{"yes", 'y', FLAG_BOOL, "Do not prompt for confirmation on a terminal"}};
 static const struct flag join_token_flags[] = {
 	{"quiet", 'q', FLAG_BOOL, "Only display token"},
 	{"rotate", 0, FLAG_BOOL, "Rotate join token"},
@@ -423,7 +426,7 @@ static const struct command commands[] = {
 	 cli_backup_ls, F(backup_ls_flags), 0, 1, false},
 	{"backup rebuild", NULL, "[OPTIONS]", "Rebuild a swarm and its volumes from a repository on this node",
 	 cli_backup_rebuild, F(backup_rebuild_flags), 0, 0, false},
-	{"backup restore", NULL, "[OPTIONS] SERVICE[.SLOT]", "Replace a slot's volumes with a snapshot",
+	{"backup restore", NULL, "[OPTIONS] SERVICE[.SLOT]", "Replace a slot's volumes with a snapshot or a kept volume",
 	 cli_backup_restore, F(backup_restore_flags), 1, 1, false},
 	{"backup run", NULL, "[OPTIONS] SERVICE[.SLOT]", "Back up a service's volumes now",
 	 cli_backup_run, F(backup_run_flags), 1, 1, false},

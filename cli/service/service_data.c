@@ -1,34 +1,28 @@
 /*
  * `service move`, `service failover` and `service data`.
  */
-#include <unistd.h>
-
 #include "base/mem.h"
 #include "cli/call.h"
 #include "cli/format/listing.h"
-#include "cli/confirm.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
 
-/*
- * Starts the operation, and follows it unless --detach is given. `warning` is printed once the
- * request is accepted. It and `node` may be NULL.
+/* Starts a move, or else `failover`, and follows it unless --detach is given. `node` may be NULL.
  */
 static int operation_run(struct cli *c, const struct flags *f, const struct slot_view *v,
-			 const char *action, const char *node, const char *warning, struct err *e)
+			 const char *node, const struct recovery *failover, struct err *e)
 {
 	auto_buf path = CALL_PATH;
 	auto_free char *id = NULL;
 	int rc;
 
-	slot_path(&path, v, action);
+	slot_path(&path, v, failover ? "failover" : "move");
 	if (node)
 		path_query(&path, "node", node);
 	if (flag_true(f, "force"))
 		path_query(&path, "force", "1");
-	rc = slot_request(c, &path, &id, e);
-	if (rc == 0 && warning)
-		(void)fprintf(c->err, "%s\n", warning);
+	rc = failover ? recovery_request(c, failover, &path, &id, e)
+		      : slot_request(c, &path, &id, e);
 	if (rc == 0 && !flag_true(f, "detach"))
 		return operation_follow(c, v, id, flag_true(f, "quiet"), e);
 	if (rc == 0)
@@ -60,68 +54,20 @@ int cli_service_move(struct cli *c, const struct flags *f)
 
 	if (rc == 0)
 		rc = flag_true(f, "cancel") ? operation_cancel(c, f, &v, &e)
-					    : operation_run(c, f, &v, "move", node, NULL, &e);
+					    : operation_run(c, f, &v, node, NULL, &e);
 	table_done(&slot_view_table, &v);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }
 
-/* Says where the writes are that the standby copy lacks. The caller must free the text. */
-static char *later_writes_describe(const struct slot_view *v, const char *name)
-{
-	const struct slot_backup *backup = v->d.backup;
-	char taken[TEXT_SHORT];
-
-	if (!backup || !backup->snapshot || backup->succeeded <= v->d.standby->taken)
-		return xasprintf(", which remain only on node %s.", slot_view_node(v, v->d.node));
-	time_local(backup->succeeded, taken);
-	return xasprintf(". The backup from %s is newer, so `shoal backup restore %s` loses less.",
-			 taken, name);
-}
-
-/* With `yes`, it does not ask, but returns the warning, which the caller frees. */
-static int failover_confirm(struct cli *c, const struct slot_view *v, bool yes, char **ret_warning,
-			    struct err *e)
-{
-	auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
-	char taken[TEXT_SHORT];
-	auto_free char *later = NULL, *text = NULL, *plain = NULL;
-
-	if (!v->standby_age)
-		return err_set(
-			e, -EINVAL,
-			"cannot fail over %s: it has no complete standby copy; `shoal backup "
-			"ls` shows whether it can be restored from a backup",
-			name);
-	time_local(v->d.standby->taken, taken);
-	later = later_writes_describe(v, name);
-	text = xasprintf("WARNING! %s will start on node %s with the copy from %s (%s old). It "
-			 "loses all later writes%s",
-			 name, slot_view_node(v, v->d.standby->node), taken,
-			 age_text(v->standby_age).text, later);
-	plain = text_plain(text, "");
-	if (yes) {
-		*ret_warning = TAKE_PTR(plain);
-		return 0;
-	}
-	yes = cli_confirmed(c, plain);
-	if (feof(stdin) || !isatty(STDIN_FILENO)) /* no echo has ended the prompt's line */
-		(void)fputc('\n', c->out);
-	(void)fflush(c->out);
-	return yes ? 0
-		   : err_set(e, -ECANCELED, "the failover was not confirmed; use --yes in scripts");
-}
-
 int cli_service_failover(struct cli *c, const struct flags *f)
 {
-	auto_free char *warning = NULL;
 	struct slot_view v = {0};
+	const struct recovery r = {.slot = &v, .verb = "fail over", .asks = !flag_true(f, "yes")};
 	struct err e = ERR_INIT;
 	int rc = slot_get(c, f->args[0], &v, &e);
 
 	if (rc == 0)
-		rc = failover_confirm(c, &v, flag_true(f, "yes"), &warning, &e);
-	if (rc == 0)
-		rc = operation_run(c, f, &v, "failover", NULL, warning, &e);
+		rc = operation_run(c, f, &v, NULL, &r, &e);
 	table_done(&slot_view_table, &v);
 	return rc < 0 ? cli_fail(c, &e) : 0;
 }

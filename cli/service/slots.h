@@ -15,6 +15,17 @@ void slot_path(struct buf *path, const struct slot_view *v, const char *action);
 /* POSTs to `path` and prints the warnings. The caller frees the ID of the operation or run. */
 int slot_request(struct cli *c, const struct buf *path, char **ret_id, struct err *e);
 
+/* A restore or failover. */
+struct recovery {
+	const struct slot_view *slot;
+	const char *verb;            /* for errors */
+	const char *snapshot, *kept; /* as in the request's path, or NULL */
+	bool asks;                   /* the user must confirm the warnings */
+};
+/* Like slot_request(), but shows the warnings before anything starts. It may extend `path`. */
+int recovery_request(struct cli *c, const struct recovery *r, struct buf *path, char **ret_id,
+		     struct err *e);
+
 /*
  * These show the progress and the result on c->out, and outlast a leader change or a restart of
  * the daemon. After SIGINT they return -EINTR, and the work continues.

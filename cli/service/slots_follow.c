@@ -160,11 +160,12 @@ static void kept_show(struct follower *x, const struct slot_view *v, const char 
 		follower_print(x, x->c->out, "%s: what they replaced there is kept as volume %s",
 			       name, volume);
 	if (op->from && !str_same(op->from, op->to) && !slot_node_is_removed(v, op->from))
-		follower_print(x, x->c->out,
-			       "%s: node %s keeps the old copy as a %s volume; see `shoal volume "
-			       "ls --all-nodes --filter label=" VOLUME_KEPT_LABEL "`",
-			       name, slot_view_node(v, op->from),
-			       op->kind == OPERATION_MOVE ? "stale" : "diverged");
+		follower_print(
+			x, x->c->out,
+			"%s: node %s keeps the old copy as a %s volume; see `" VOLUME_KEPT_LIST
+			"` and `shoal backup restore --kept`",
+			name, slot_view_node(v, op->from),
+			op->kind == OPERATION_MOVE ? "stale" : "diverged");
 }
 
 /* Returns 1 and sets `*ret` if the slot's task runs, 0 while it may yet, or -EIO and says why. */

@@ -3,6 +3,7 @@
  */
 #include <inttypes.h>
 #include <poll.h>
+#include <unistd.h>
 
 #include "base/str.h"
 #include "cli/call.h"
@@ -236,21 +237,32 @@ int cli_backup_restore(struct cli *c, const struct flags *f)
 {
 	auto_free char *id = NULL;
 	struct slot_view v = {0};
+	const struct recovery r = {.slot = &v,
+				   .verb = "restore",
+				   .snapshot = flag_text(f, "snapshot"),
+				   .kept = flag_text(f, "kept"),
+				   .asks = !flag_true(f, "yes") && isatty(STDIN_FILENO) &&
+					   isatty(fileno(c->out))};
 	auto_buf path = CALL_PATH;
 	struct err e = ERR_INIT;
 	int rc = flag_is_set(f, "node") && !*flag_text(f, "node")
 			 ? err_set(&e, -EINVAL, "the node's name is empty")
 			 : slot_get(c, f->args[0], &v, &e);
 
+	if (rc == 0 && flag_is_set(f, "kept") &&
+	    (!str_is_set(r.kept) || flag_is_set(f, "snapshot")))
+		rc = err_set(&e, -EINVAL, "--kept needs a volume's name, and excludes --snapshot");
 	if (rc == 0) {
 		slot_path(&path, &v, "restore");
-		if (flag_text(f, "snapshot"))
-			path_query(&path, "snapshot", flag_text(f, "snapshot"));
+		if (r.snapshot)
+			path_query(&path, "snapshot", r.snapshot);
+		if (r.kept)
+			path_query(&path, "kept", r.kept);
 		if (flag_text(f, "node"))
 			path_query(&path, "node", flag_text(f, "node"));
-		rc = slot_request(c, &path, &id, &e);
+		rc = recovery_request(c, &r, &path, &id, &e);
 	}
-	if (rc == 0 && !flag_true(f, "quiet"))
+	if (rc == 0 && !r.kept && !flag_true(f, "quiet"))
 		restore_announce(c, f->args[0], id);
 	if (rc == 0 && !flag_true(f, "detach"))
 		rc = operation_follow(c, &v, id, flag_true(f, "quiet"), &e);

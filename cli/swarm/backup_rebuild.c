@@ -57,7 +57,7 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 static int rebuild_slot_restore(struct cli *c, const struct rebuild_slot *s, bool follow,
 				struct err *e)
 {
-	auto_free char *name = slot_data_id(s->service, s->slot), *id = NULL;
+	auto_free char *name = slot_data_id(s->service, s->slot);
 	struct slot_view v = {0};
 	auto_buf path = CALL_PATH;
 	int rc = slot_get(c, name, &v, e);
@@ -67,7 +67,8 @@ static int rebuild_slot_restore(struct cli *c, const struct rebuild_slot *s, boo
 	} else if (rc == 0 && !follow && !s->restoring) {
 		slot_path(&path, &v, "restore");
 		path_query(&path, "snapshot", s->snapshot->id);
-		rc = slot_request(c, &path, &id, e);
+		/* Its warnings are about the lost node, which the user has already given up. */
+		rc = call_do(c, "POST", buf_text(&path), NULL, e);
 	}
 	table_done(&slot_view_table, &v);
 	return rc;

@@ -756,6 +756,10 @@ paths:
           in: query
           description: Fail over even though the slot's node is ready.
           schema: {type: boolean}
+        - name: dry-run
+          in: query
+          description: Start nothing, and only return the warnings, which say what the slot would lose.
+          schema: {type: boolean}
       responses:
         "200":
           description: The failover has started.
@@ -814,7 +818,7 @@ paths:
   /services/{id}/restore:
     post:
       operationId: ServiceRestore
-      summary: Restore a slot's volumes from a snapshot
+      summary: Restore a slot's volumes from a snapshot or from kept volumes
       description: |
         The response's ID becomes `Operation.ID` of the slot in `GET /slots`, which also shows the snapshot. Without
         `snapshot`, it is the newest one of this service, slot and stack. If older ones have another history, or the
@@ -823,10 +827,23 @@ paths:
         - $ref: "#/components/parameters/Service"
         - $ref: "#/components/parameters/Slot"
         - {name: snapshot, in: query, schema: {type: string}, description: The snapshot's ID or ID prefix.}
+        - name: kept
+          in: query
+          description: |
+            A kept volume, such as `data.diverged-TIME`, to copy in place of a snapshot. The slot's other volumes need
+            kept ones of the same kind and time. An older daemon ignores this parameter but refuses `dry-run`, so send
+            a dry run first.
+          schema: {type: string}
         - name: node
           in: query
-          description: The node that gets the volumes. By default it is the slot's own, or else any that fits.
+          description: |
+            The node that gets the volumes. By default it is the one that has `kept`, or the slot's own, or else any
+            that fits.
           schema: {type: string}
+        - name: dry-run
+          in: query
+          description: Start nothing, and only return the warnings. The response's ID is that of the snapshot, if any.
+          schema: {type: boolean}
       responses:
         "200":
           description: The restore has started.
@@ -3202,6 +3219,7 @@ components:
         FromNodeID: {type: string}
         ToNodeID: {type: string}
         Snapshot: {type: string}
+        SourceVolume: {type: string, description: The kept volume that a restore copies in place of a snapshot.}
         TakenAt: {type: string, format: date-time, description: When the data of a restore or failover was current.}
         Automatic: {type: boolean}
         StartedAt: {type: string, format: date-time}

@@ -156,14 +156,15 @@ struct control_request {
 	uint64_t to_version;  /* SERVICE_UPDATE without `service`: the version to return to */
 	bool to_good;         /* with `rollback`: skip versions that have not succeeded */
 	bool resumes;         /* with `no_rerun`: an unchanged spec resumes a paused update */
-	struct token_edit *token_edit;       /* TOKEN_UPDATE; model/wire/grants.h */
-	struct stack_request *stack;         /* STACK_x; model/wire/stack_request.h */
-	struct proxy_settings *proxy;        /* PROXY_SET; model/swarm/proxy.h */
-	struct quota_spec *quota;            /* QUOTA_SET; model/swarm/stack_record.h */
-	struct oidc_rule_spec *oidc;         /* OIDC_SET */
-	char *snapshot;                      /* SLOT_RESTORE: restic's full ID */
-	int64_t taken;                       /* SLOT_RESTORE: the snapshot's time */
-	struct volume_results *results;      /* VOLUME_RESULTS; model/wire/volume_order.h */
+	struct token_edit *token_edit;  /* TOKEN_UPDATE; model/wire/grants.h */
+	struct stack_request *stack;    /* STACK_x; model/wire/stack_request.h */
+	struct proxy_settings *proxy;   /* PROXY_SET; model/swarm/proxy.h */
+	struct quota_spec *quota;       /* QUOTA_SET; model/swarm/stack_record.h */
+	struct oidc_rule_spec *oidc;    /* OIDC_SET */
+	char *snapshot;                 /* SLOT_RESTORE: restic's full ID */
+	int64_t taken;                  /* SLOT_RESTORE: the snapshot's time */
+	char *kept;                     /* SLOT_RESTORE: a kept volume, in place of `snapshot` */
+	struct volume_results *results; /* VOLUME_RESULTS; model/wire/volume_order.h */
 	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */
 	struct stack_follow *follow;         /* FOLLOW_x; model/swarm/stack_follow.h */
 	struct image_follow *image_follow;   /* IMAGE_FOLLOW; model/swarm/image_follow.h */
@@ -234,6 +235,14 @@ int control_feature_check(const struct store *s, uint32_t level, const char *wha
 #define CONTROL_BIND_FEATURE "binding a sticky slot to a node"
 #define CONTROL_SLOT_DATA_FEATURE "moving or backing up volumes"
 #define CONTROL_DRAIN_FEATURE "a drain without --keep-order"
+#define CONTROL_KEPT_FEATURE "restoring a kept volume"
+
+/*
+ * Builds a restore or failover on any manager, and discards its changes. It fills the zeroed `ret`,
+ * which the caller always frees, with the warnings. The ID is that of the request's snapshot.
+ */
+int control_recovery_dry_run(const struct store *s, const struct control_request *r, int64_t now_ns,
+			     struct control_answer *ret, struct err *e);
 
 /* The builders. Only control_build() calls them. */
 int control_service_create(struct control *c, const struct control_request *r, struct err *e);

@@ -117,6 +117,8 @@ static void slot_describe(const struct control_request *r, const struct slot_dat
 		(void)buf_addf(ret, " to node %s", d->operation->to);
 	if (begins && d->operation->snapshot)
 		(void)buf_addf(item(ret), "snapshot %s", d->operation->snapshot);
+	if (begins && d->operation->source)
+		(void)buf_addf(item(ret), "kept volume %s", d->operation->source);
 }
 
 static void node_describe(const struct node *old, const struct node *cur, struct buf *ret)

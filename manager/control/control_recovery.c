@@ -1,33 +1,203 @@
 /*
  * Requests that replace a slot's data with an earlier copy: restores and failovers.
  *
- * They only record what is wanted; manager/controller/volumes.c carries it out. See
- * docs/design/volumes.md.
+ * They only record what is wanted; manager/controller/volumes.c carries it out. Their warnings say
+ * what the slot loses and what may go wrong, and a client shows those of a dry run before it asks
+ * for confirmation. See docs/design/volumes.md.
  */
+#include <inttypes.h>
+
+#include "base/clock.h"
 #include "base/str.h"
 #include "manager/control/control_volumes_impl.h"
 #include "manager/rules/service_sticky.h"
 #include "model/swarm/service.h"
+#include "model/swarm/slot_view.h"
+#include "model/value/volume_kept.h"
 
-static int restore_build(struct slot_request *x, struct err *e)
+/* ---- Warnings ---- */
+
+#define WARN(x, ...) (*LIST_ADD(&(x)->c->answer->warnings) = xasprintf(__VA_ARGS__))
+
+/* Returns a copy's time and age. The caller frees the text. */
+static char *taken_describe(const struct slot_request *x, int64_t taken)
 {
-	struct slot_operation *op;
-	const char *to = NULL;
+	char time[TIME_TEXT_MAX];
 
+	time_format(taken - taken % NS_PER_SEC, time);
+	return xasprintf("%s (%s old)", time, age_text(MAX_OF(x->c->now_ns - taken, 0)).text);
+}
+
+/* Returns the end of a sentence about lost writes, which says where they are. The caller frees it.
+ */
+static char *lost_writes_locate(const struct slot_request *x, const struct slot_operation *op,
+				const char *slot)
+{
+	const struct slot_standby *standby = x->d->standby;
+	const struct slot_backup *backup = x->d->backup;
+	const struct store *s = x->c->view;
+	auto_free char *taken = NULL;
+
+	if (op->kind == OPERATION_FAILOVER && backup && backup->snapshot &&
+	    backup->succeeded > op->taken) {
+		taken = taken_describe(x, backup->succeeded);
+		return xasprintf(
+			". The backup from %s is newer, so `shoal backup restore %s` loses less.",
+			taken, slot);
+	}
+	/* Whoever restores a slot that still has its data wants the older state. */
+	if (op->kind == OPERATION_RESTORE && standby && standby->taken > op->taken &&
+	    !slot_source_is_intact(s, x->d)) {
+		taken = taken_describe(x, standby->taken);
+		return xasprintf(". The standby copy from %s %s newer, so `shoal service failover "
+				 "%s` %s less.",
+				 taken, op->source ? "may be" : "is", slot,
+				 op->source ? "may lose" : "loses");
+	}
+	return xasprintf(", which remain only on node %s.", node_id_name(s, op->from));
+}
+
+/* Warns about the writes that the slot gives up. */
+static void loss_warn(const struct slot_request *x, const struct slot_operation *op,
+		      const char *slot)
+{
+	auto_free char *where = lost_writes_locate(x, op, slot);
+	auto_free char *taken = taken_describe(x, op->taken);
+	const char *node = node_id_name(x->c->view, op->to);
+
+	if (op->source)
+		WARN(x,
+		     "%s will start on node %s with a copy of volume %s. It loses all writes that "
+		     "this volume lacks%s",
+		     slot, node, op->source, where);
+	else if (op->snapshot)
+		WARN(x, "%s will start with snapshot %.8s from %s. It loses all later writes%s",
+		     slot, op->snapshot, taken, where);
+	else
+		WARN(x,
+		     "%s will start on node %s with the copy from %s. It loses all later writes%s",
+		     slot, node, taken, where);
+}
+
+/* Warns if the old task may still be writing when the new one starts. */
+static void second_writer_warn(const struct slot_request *x, const struct slot_operation *op,
+			       const char *slot)
+{
+	const struct slot_standby *standby = x->d->standby;
+	const struct store *s = x->c->view;
+	/* An older leader lets only a failover wait for the lease. */
+	bool leased = standby && standby->lease.state == WRITER_LEASE_HELD &&
+		      (op->kind == OPERATION_FAILOVER ||
+		       control_feature_check(s, FEATURE_KEPT_RESTORE, "", NULL) == 0);
+	auto_free char *unless = NULL;
+
+	if (node_id_is_ready(s, op->from) || (leased && str_same(op->to, standby->node)))
+		return;
+	if (leased && !op->source)
+		unless =
+			xasprintf(" A restore on node %s avoids that, because it waits for the old "
+				  "task's lease to expire.",
+				  node_id_name(s, standby->node));
+	WARN(x,
+	     "Make sure that node %s is off. If it is only cut off, the old task of %s still runs "
+	     "there, and both tasks accept writes.%s",
+	     node_id_name(s, op->from), slot, str_or_empty(unless));
+}
+
+/* Adds the warnings about the operation that has just begun. */
+static void recovery_warn(const struct slot_request *x)
+{
+	const struct slot_operation *op = x->d->operation;
+	auto_free char *slot = slot_data_id(x->svc->spec.name, x->d->slot);
+
+	if (!op->from) /* it has neither data nor a task */
+		return;
+	loss_warn(x, op, slot);
+	second_writer_warn(x, op, slot);
+	if (op->kind == OPERATION_FAILOVER && x->d->standby->obstacle)
+		WARN(x, "%s may not be able to start on node %s: %s.", slot,
+		     node_id_name(x->c->view, op->to), x->d->standby->obstacle);
+}
+
+/* ---- Restores ---- */
+
+static int snapshot_check(const struct slot_request *x, struct err *e)
+{
 	if (!str_is_set(x->r->snapshot) || strlen(x->r->snapshot) != ID_HOST_LEN ||
 	    strspn(x->r->snapshot, "0123456789abcdef") != ID_HOST_LEN)
 		return err_set(e, -EINVAL, "the request lacks the full ID of a snapshot");
-	if (repository_need(x->c->view, e) < 0 || slot_is_free(x, e) < 0 || jobs_check(x, e) < 0 ||
-	    target_find(x, &to, e) < 0)
+	return repository_need(x->c->view, e);
+}
+
+/* Sets `*ret` to the only node that has reported the kept volume. */
+static int kept_node_find(const struct slot_request *x, const char **ret, struct err *e)
+{
+	const struct store *s = x->c->view;
+	const struct node *n, *found = NULL;
+	struct bytes name = {0};
+	struct store_walk w;
+	size_t count = 0;
+
+	sticky_digest_add(&name, x->r->kept);
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));) {
+		if (node_volumes_state(s, n->o.id, &name) == VOLUMES_PRESENT) {
+			found = n;
+			count++;
+		}
+	}
+	free(name.p);
+	if (count != 1)
+		return err_set(e, -EINVAL,
+			       "%s reported volume %s; find it with `" VOLUME_KEPT_LIST
+			       "`, and name its node with --node",
+			       count ? "several nodes have" : "no node has", x->r->kept);
+	*ret = found->o.id;
+	return target_check(x, found, e);
+}
+
+/* Checks the request's kept volume, and sets `*to` if that is NULL. Its node checks the owner. */
+static int kept_check(const struct slot_request *x, const char **to, struct err *e)
+{
+	const char *suffix = volume_kept_suffix(x->r->kept);
+	auto_free char *name = suffix ? xstrndup(x->r->kept, (size_t)(suffix - x->r->kept)) : NULL;
+
+	if (!name || !strmap_get(&x->d->volumes, name))
+		return err_set(e, -EINVAL,
+			       "\"%.200s\" is not a kept copy of one of its volumes, such as "
+			       "%.200s.diverged-TIME; see `" VOLUME_KEPT_LIST "`",
+			       x->r->kept, x->d->volumes.v[0].key);
+	if (!*to && kept_node_find(x, to, e) < 0)
 		return e->code;
-	if (to ? !str_same(to, x->d->node)
-	       : target_check(x, store_node(x->c->view, str_or_empty(x->d->node)), NULL) < 0)
-		departure_warn(x);
-	else if (users_check(x, e) < 0)
+	if (store_node(x->c->view, *to)->description.feature_level < FEATURE_KEPT_RESTORE)
+		return err_set(e, -EINVAL,
+			       "node %.64s runs a version of Shoal that cannot restore a kept "
+			       "volume; upgrade it",
+			       node_id_name(x->c->view, *to));
+	return control_feature_need(x->c, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE, e);
+}
+
+static int restore_build(struct slot_request *x, struct err *e)
+{
+	const struct control_request *r = x->r;
+	struct slot_operation *op;
+	const char *to = NULL;
+	bool departs;
+
+	if ((!r->kept && snapshot_check(x, e) < 0) || slot_is_free(x, e) < 0 ||
+	    jobs_check(x, e) < 0 || target_find(x, &to, e) < 0 ||
+	    (r->kept && kept_check(x, &to, e) < 0))
+		return e->code;
+	departs = to ? !str_same(to, x->d->node)
+		     : target_check(x, store_node(x->c->view, str_or_empty(x->d->node)), NULL) < 0;
+	if (!departs && users_check(x, e) < 0)
 		return e->code;
 	op = slot_operation_begin(x->d, OPERATION_RESTORE, x->id, to, x->c->now_ns);
-	op->snapshot = xstrdup(x->r->snapshot);
-	op->taken = x->r->taken;
+	op->source = xstrdup(r->kept);
+	op->snapshot = r->kept ? NULL : xstrdup(r->snapshot);
+	op->taken = r->taken;
+	recovery_warn(x);
+	if (departs)
+		departure_warn(x);
 	return 0;
 }
 
@@ -35,6 +205,8 @@ int control_slot_restore(struct control *c, const struct control_request *r, str
 {
 	return request_build(c, r, "restore", false, restore_build, e);
 }
+
+/* ---- Failovers ---- */
 
 static int failover_build(struct slot_request *x, struct err *e)
 {
@@ -44,8 +216,8 @@ static int failover_build(struct slot_request *x, struct err *e)
 	if (!standby || !standby->node || !standby->taken)
 		return err_set(
 			e, -EINVAL,
-			"it has no complete standby copy; `shoal backup ls` shows whether it "
-			"can be restored from a backup");
+			"it has no complete standby copy; `shoal backup restore` starts it from a "
+			"backup, or with --kept from a kept volume");
 	if (slot_is_free(x, e) < 0 || target_check(x, store_node(s, standby->node), e) < 0)
 		return e->code;
 	if (node_id_is_ready(s, x->d->node) && !x->r->force)
@@ -56,12 +228,40 @@ static int failover_build(struct slot_request *x, struct err *e)
 					 "its volumes"
 				       : "so `shoal service move` would lose nothing; to give up "
 					 "the newer data");
-	departure_warn(x);
 	(void)slot_operation_begin(x->d, OPERATION_FAILOVER, x->id, standby->node, x->c->now_ns);
+	recovery_warn(x);
+	departure_warn(x);
 	return 0;
 }
 
 int control_slot_failover(struct control *c, const struct control_request *r, struct err *e)
 {
 	return request_build(c, r, "fail over", false, failover_build, e);
+}
+
+/* ---- Dry runs ---- */
+
+static void dry_run_id(void *arg, char ret[ID_CLUSTER_LEN + 1])
+{
+	memset(ret, '0', ID_CLUSTER_LEN);
+	ret[ID_CLUSTER_LEN] = '\0';
+}
+
+int control_recovery_dry_run(const struct store *s, const struct control_request *r, int64_t now_ns,
+			     struct control_answer *ret, struct err *e)
+{
+	struct changes discarded;
+	struct control c = {.view = s,
+			    .now_ns = now_ns,
+			    .new_id = dry_run_id,
+			    .self = "",
+			    .out = &discarded,
+			    .answer = ret};
+	int rc;
+
+	changes_init(&discarded);
+	rc = control_build(&c, r, e);
+	changes_done(&discarded);
+	str_set(&ret->id, r->snapshot);
+	return rc;
 }

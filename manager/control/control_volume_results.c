@@ -70,7 +70,7 @@ static void lease_record(const struct recording *x, const struct slot_data *d)
 		l->lapsed = !x->r->lapsed ? 0 : l->lapsed ? l->lapsed : x->now_ns;
 	/* A failover relies on the lease, so nothing may end it any more. */
 	if (x->r->action != ORDER_HOLD_LEASE || !result_is_for(x, l->id, d->node) ||
-	    (op && op->kind == OPERATION_FAILOVER))
+	    operation_revokes_lease(op))
 		return;
 	if (x->r->outcome == ORDER_FAILED) {
 		table_done(&writer_lease_table, l);

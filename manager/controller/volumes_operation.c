@@ -22,6 +22,10 @@ static void phase_enter(struct slot_step *x, struct slot_operation *op, enum ope
 	op->step = has_order ? slot_step_id(x, "") : NULL;
 	if (phase == OPERATION_STOPPING)
 		op->stopped = x->step->now_ns;
+	/* A task on a node that is down may still run, but not beyond its lease. */
+	if (phase == OPERATION_INSTALLING && op->kind == OPERATION_RESTORE && x->d->standby)
+		op->fences = x->d->standby->lease.id && str_same(x->d->standby->node, op->to) &&
+			     !node_id_is_ready(x->store, op->from);
 	if (phase >= OPERATION_SUCCEEDED)
 		op->ended = x->step->now_ns;
 }
@@ -50,7 +54,7 @@ static void operation_fail(struct slot_step *x, struct slot_operation *op)
 		if (uses_standby(x, op))
 			standby_reset(x, false);
 	}
-	if (op->kind == OPERATION_FAILOVER && x->d->standby)
+	if (operation_revokes_lease(op) && x->d->standby)
 		table_done(&writer_lease_table, &x->d->standby->lease);
 	phase_enter(x, op, OPERATION_FAILED);
 }
@@ -84,7 +88,7 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 	else if (d->standby)
 		table_done(&writer_lease_table, &d->standby->lease);
 	/* The slot has made no backup yet, as after a rebuild, but its data has one. */
-	if (op->kind == OPERATION_RESTORE && d->backup && !d->backup->succeeded) {
+	if (op->snapshot && d->backup && !d->backup->succeeded) {
 		d->backup->succeeded = op->taken;
 		d->backup->bytes = op->progress.total;
 	}
@@ -126,12 +130,15 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 	if (op->to && slot_node_is_lost(x, op->to, patience) &&
 	    (op->kind != OPERATION_FAILOVER || node_id_is_ready(x->store, op->from)))
 		return err_set(e, -EHOSTDOWN, "node %.64s is down", node_id_name(x->store, op->to));
-	if (op->kind == OPERATION_RESTORE && copying && !store_repository(x->store))
+	if (op->snapshot && copying && !store_repository(x->store))
 		return err_set(e, -ENOENT, "backups were disabled");
 	return 0;
 }
 
-/* Prefers a node that has the data already: the slot's own for a restore, and the standby. */
+/*
+ * Prefers a node that has the data already: the slot's own for a restore, and the standby for a
+ * move. A restore's next choice is a standby that can end the old task's lease.
+ */
 static const char *target_choose(const struct slot_step *x, const struct slot_operation *op,
 				 struct err *e)
 {
@@ -140,7 +147,8 @@ static const char *target_choose(const struct slot_step *x, const struct slot_op
 
 	if (own && slot_target_fits(x, own, NULL) == 0)
 		return own;
-	if (op->kind == OPERATION_MOVE && standby && slot_target_fits(x, standby, NULL) == 0)
+	if (standby && (op->kind == OPERATION_MOVE || x->d->standby->lease.id) &&
+	    slot_target_fits(x, standby, NULL) == 0)
 		return standby;
 	return slot_target_choose(x, false, e);
 }

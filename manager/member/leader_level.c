@@ -32,6 +32,7 @@ static void members_need(struct feature_use *u, const struct control_request *r)
 	feature_use_add(u, r->stack && r->stack->rollback_on_failure, FEATURE_SAFE_UPDATES,
 			CONTROL_GUARD_FEATURE);
 	feature_use_add(u, r->stack && r->stack->expires, FEATURE_EXPIRY, STACK_EXPIRY_FEATURE);
+	feature_use_add(u, r->kept, FEATURE_KEPT_RESTORE, CONTROL_KEPT_FEATURE);
 }
 
 int leader_level_check(const struct store *s, const char *leader, const struct control_request *r,

@@ -164,7 +164,8 @@ static const struct {
 	[PROBLEM_FAILOVER_LOST_WRITES] =
 		{"failover-lost-writes",
 		 "When that node is back, it keeps its volumes as NAME.diverged-TIME. Recover what "
-		 "you need from them, and then remove them.",
+		 "you need from them, and then remove them. `shoal backup restore --kept` returns "
+		 "to them.",
 		 false},
 	[PROBLEM_CLEANUP_FAILING] = {"cleanup-failing", "Fix this on that node. Shoal tries again.",
 				     false},

@@ -255,9 +255,12 @@ const char *slot_recovery_advice(const struct slot_data *d)
 {
 	if (d && d->standby && d->standby->taken)
 		return "`shoal service failover` starts it on its standby copy. ";
-	return d && d->backup && d->backup->succeeded
-		       ? "`shoal backup restore` starts it from a backup. "
-		       : "";
+	if (d && d->backup && d->backup->succeeded)
+		return "`shoal backup restore` starts it from a backup, or with --kept from a kept "
+		       "volume. ";
+	return d && d->operation ? "`shoal backup restore --kept` starts it from a volume that a "
+				   "node has kept. "
+				 : "";
 }
 
 bool node_id_is_ready(const struct store *s, const char *id)

@@ -116,7 +116,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 		strs_add(&x->out->keep, op->copy);
 	if (op->phase == OPERATION_INSTALLING) {
 		o = order_add(x, op->to, ORDER_INSTALL, op->step, op->copy);
-		if (o && op->kind == OPERATION_FAILOVER && standby)
+		if (o && operation_revokes_lease(op) && standby)
 			o->lease = xstrdup(standby->lease.id);
 	} else if (op->kind == OPERATION_MOVE) {
 		order_peer_set(x, order_add(x, op->to, ORDER_RECEIVE, op->copy, op->copy),
@@ -127,6 +127,10 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 		order_peer_set(x, o, op->to);
 		if (str_same(op->from, x->node)) /* what it knows about the first pass */
 			strs_add(&x->out->keep, op->copy);
+	} else if (op->source) {
+		o = order_add(x, op->to, ORDER_COPY_KEPT, op->step, op->copy);
+		if (o)
+			o->kept = xstrdup(op->source);
 	} else if (op->kind == OPERATION_RESTORE &&
 		   (o = order_add(x, op->to, ORDER_FETCH, op->step, op->copy))) {
 		o->snapshot = xstrdup(op->snapshot);
@@ -141,7 +145,7 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 	struct volume_order *o;
 
 	order_peer_set(x, order_add(x, x->d->node, ORDER_HOLD_LEASE, s->lease.id, NULL), s->node);
-	if (!op || op->kind != OPERATION_FAILOVER)
+	if (!operation_revokes_lease(op))
 		order_peer_set(x, order_add(x, s->node, ORDER_GRANT_LEASE, s->lease.id, NULL),
 			       x->d->node);
 	if (str_same(x->node, s->node) || str_same(x->node, x->d->node))

@@ -23,7 +23,8 @@ static const struct {
 	{REASON_AFFINITY, "Check where the other service runs, or change the placement rule."},
 	{REASON_STICKY_NODE,
 	 "Make the slot's node available. `shoal service move` takes the slot and its data "
-	 "elsewhere; if the node is lost, use `shoal service failover` or `shoal backup restore`."},
+	 "elsewhere; if the node is lost, use `shoal service failover` or `shoal backup restore`, "
+	 "which takes a kept volume with --kept."},
 	{REASON_STICKY_DATA, "Find the current data with `shoal volume ls --all-nodes`, and choose "
 			     "its node with `shoal service bind`, or use `shoal backup restore`."},
 	{REASON_DATA_TRANSFER,

@@ -43,6 +43,8 @@ static const struct field slot_operation_fields[] = {
 	FIELD_STR(T, 17, step, NULL, 0),
 	FIELD_BOOL(T, 18, done, NULL, 0),
 	FIELD_BOOL(T, 19, prepared, NULL, 0),
+	FIELD_STR(T, 30, source, "SourceVolume", FIELD_OMIT),
+	FIELD_BOOL(T, 31, fences, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_operation, slot_operation_fields, TABLE_REST(slot_operation));
@@ -150,6 +152,11 @@ void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left)
 bool operation_is_irrevocable(const struct slot_operation *op)
 {
 	return op->phase == OPERATION_INSTALLING && str_same(op->from, op->to);
+}
+
+bool operation_revokes_lease(const struct slot_operation *op)
+{
+	return op && (op->kind == OPERATION_FAILOVER || op->fences);
 }
 
 bool slot_data_retires_on(const struct slot_data *d, const char *node)

@@ -38,7 +38,8 @@ struct slot_operation {
 	char *to;       /* NULL until the controller has chosen it */
 	char *copy;     /* the copy on `to` */
 	char *snapshot; /* for a restore: restic's full ID */
-	int64_t taken;  /* for a restore or failover: when the data was current */
+	char *source;   /* for a restore without a snapshot: one of the kept volumes on `to` */
+	int64_t taken;  /* for a snapshot or failover: when the data was current */
 	bool automatic;
 	int64_t started, stopped, ended; /* `stopped` is when the hold began */
 	struct volume_progress progress;
@@ -50,6 +51,7 @@ struct slot_operation {
 	char *step;    /* the ID of this phase's order */
 	bool done;     /* that order has ended */
 	bool prepared; /* `to` has the image, and no volume is in the way */
+	bool fences;   /* of a restore: `to` is the standby, and waits for the lease to expire */
 	struct table_rest *rest;
 };
 extern const struct table slot_operation_table;
@@ -165,5 +167,7 @@ void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left);
 
 /* Returns whether the operation may already have replaced the volumes that the slot uses. */
 bool operation_is_irrevocable(const struct slot_operation *op);
+/* Returns whether the operation, which may be NULL, relies on the lease to stop the old task. */
+bool operation_revokes_lease(const struct slot_operation *op);
 /* Returns whether the node has yet to rename the slot's former volumes. */
 bool slot_data_retires_on(const struct slot_data *d, const char *node);

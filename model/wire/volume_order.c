@@ -14,7 +14,7 @@ static const struct field volume_order_fields[] = {
 	FIELD_U64(T, 13, pause_ms, NULL, 0),    FIELD_STR(T, 14, command, NULL, 0),
 	FIELD_STR(T, 15, snapshot, NULL, 0),    FIELD_STR(T, 16, lease, NULL, 0),
 	FIELD_BOOL(T, 17, diverged, NULL, 0),   FIELD_PTR(T, 18, image, NULL, 0, template),
-	FIELD_STRS(T, 19, spared, NULL, 0),
+	FIELD_STRS(T, 19, spared, NULL, 0),     FIELD_STR(T, 30, kept, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(volume_order, volume_order_fields, TABLE_REST(volume_order));

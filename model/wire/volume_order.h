@@ -29,6 +29,7 @@ enum volume_action {
 	ORDER_HOLD_LEASE = 11,  /* standing: let containers write only while `peer` grants it */
 	ORDER_GRANT_LEASE = 12, /* standing: grant that to `peer` */
 	ORDER_EXPIRE = 13,      /* delete the volumes of `stack` whose mark is `service` */
+	ORDER_COPY_KEPT = 14,   /* complete `copy` from `kept`, and those set aside with it */
 	ORDER_ACTION_MAX,
 };
 
@@ -47,6 +48,7 @@ struct volume_order {
 	uint64_t pause_ms; /* how long a snapshot may freeze containers */
 	char *command;     /* for `sh -c` in the slot's task, or NULL */
 	char *snapshot;
+	char *kept;  /* the name of a kept volume */
 	char *lease; /* the ID of an ORDER_GRANT_LEASE that this node may have had, or NULL */
 	bool diverged;
 	struct template *image; /* only what is needed to get the image; never stored on disk */

@@ -55,7 +55,7 @@ QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ 
 VARYING = [
     (r"\b([0-9a-z]{25}|[0-9a-z]{12})\b", "ID"),
     (r"(^|snapshot )[0-9a-f]{8}\b", r"\1ID"),
-    (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [+-]\d{4} \w+|\d{8}T\d{6}Z", "TIME"),
+    (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [+-]\d{4} \w+|[\d-]{8,10}T[\d:]{6,8}Z", "TIME"),
     (r"\([\d.]+[kMGT]?B\)", "(SIZE)"),
     (r"\b(\d+m)?\d+s\b", "AGE"),
     (r"(downtime was|failover took) \S+", r"\1 DURATION"),

@@ -40,7 +40,7 @@ def test_the_guide_works_as_printed(make_cluster, reader):
         return reader.prepare(f"shoal exec db.1 psql -h 127.0.0.1 -U postgres -Atc {shlex.quote(query)}")
 
     commands = steps(PAGE)
-    plain_restic, return_to_kept = map(localized, blocks(PAGE, "sh"))
+    plain_restic, = map(localized, blocks(PAGE, "sh"))
     use("m1")
     reader.prepare(f"""
         shoal import -c 'CMD ["/start"]' {outside.postgres_archive(swarm.base / "db.tar")} db:1
@@ -74,9 +74,10 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     wait_for("the diverged volume", lambda: not swarm.get("m1", "/slots?consistent=1")[0].get("Leftovers"), 90)
     follow("service move")
     follow("volume ls")
-    assert not commands
 
     sql("drop table orders")
     stale = reader.prepare("shoal volume ls --all-nodes --quiet --filter label=shoal.kept=stale")
-    reader.prepare(re.sub(r"data\.stale-\w+", stale, return_to_kept))
+    commands = [tuple(re.sub(r"data\.stale-\w+", stale, text) for text in step) for step in commands]
+    follow("backup restore --yes --kept")
+    assert not commands
     assert sql("select sum(id) from orders") == "5050"

@@ -210,6 +210,15 @@ def restores_snapshot(a, b):
     return a.may("POST", f"/services/{a.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(a)
 
 
+def plans_kept_restore(a, service, volume):
+    """Returns whether `a` may give the first tenant's slot a kept volume of the second."""
+    snapshot_of(service)
+    answer = a.ask("POST", f"/services/{service.stack}_kept/restore?slot=1&node=w1&dry-run=1"
+                           f"&kept={volume.stack}_kept.stale-20270102T062026Z")
+    assert answer.status in (200, 400, 404), answer.body
+    return answer.status == 200
+
+
 def trace_names(a, b):
     """All tenants have containers in the shared network, from which a trace could start."""
     answer = a.ask("POST", f"/networks/trace?target={a.stack}_open:80")
@@ -325,6 +334,8 @@ BLOCKED = {
     "backups: restore a snapshot": restores_snapshot,
     "backups: restore a service": lambda a, b: a.may(
         "POST", f"/services/{b.stack}_kept/restore?slot=1&snapshot={snapshot_of(b)}") and operation_end(b),
+    "backups: restore a kept volume": lambda a, b: plans_kept_restore(a, a, b),
+    "backups: plan a service's restore": lambda a, b: plans_kept_restore(a, b, b),
     "files: remove a volume": removes_volume,
     "files: read a config": lambda a, b: a.may("GET", f"/configs/{b.stack}_conf"),
     "files: mount a config": lambda a, b: mounts_file(a, b, "Config", "conf"),
