@@ -20,6 +20,8 @@ struct release *release_new(struct app *a, enum behaviour behaviour)
 	static const char *const texts[] = {[WORKS] = "works",
 					    [DOWNLOADS_SLOWLY] = "downloads slowly",
 					    [STARTS_SLOWLY] = "starts slowly",
+					    [EXITS_ONCE] = "exits once",
+					    [CONVERTS] = "converts and exits once",
 					    [CRASHES] = "crashes",
 					    [NEVER_READY] = "hangs",
 					    [TURNS_UNREADY] = "turns unready",

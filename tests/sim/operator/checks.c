@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "sim/operator/data.h"
+#include "sim/operator/life.h"
 
 /* After these times a drain may exceed the budget: if the successor has no node, and at all. */
 #define DRAIN_PENDING_US (9 * SECOND)
@@ -53,6 +53,18 @@ static const struct {
 	[CHECK_SILENT_SOURCE] = {"silent-source", 0},
 	[CHECK_EARLY_EXPIRY] = {"early-expiry", 0},
 	[CHECK_LATE_EXPIRY] = {"late-expiry", 0},
+	[CHECK_SPLIT_VOLUME] = {"split-volume", 0},
+	[CHECK_SILENT_SPLIT] = {"silent-split", 0},
+	[CHECK_NOT_RUNNING] = {"not-running", 0},
+	[CHECK_NOT_MOVED] = {"not-moved", 0},
+	[CHECK_UNPROTECTED] = {"unprotected", 0},
+	[CHECK_LOST_BACKUP] = {"lost-backup", 0},
+	[CHECK_NO_LAST_COPY] = {"no-last-copy", 0},
+	[CHECK_SILENT_STANDBY] = {"silent-standby", 0},
+	[CHECK_UNFIT_TARGET] = {"unfit-target", 0},
+	[CHECK_NO_RECOVERY] = {"no-recovery", 0},
+	[CHECK_OLD_RELEASE] = {"old-release", 0},
+	[CHECK_HALF_DONE] = {"half-done", 0},
 	[CHECK_SIMULATION] = {"simulation", 0},
 };
 
@@ -114,7 +126,9 @@ static void volume_write(const struct sim_container *c)
 
 void check_container_start(const struct sim_container *c)
 {
-	if (c->release->app->role == APP_DB)
+	if (life.active)
+		check_life_start(c);
+	else if (c->release->app->role == APP_DB)
 		volume_write(c);
 	if (!c->one_off)
 		check_release_start(c);
@@ -123,9 +137,9 @@ void check_container_start(const struct sim_container *c)
 void check_drain_warnings(const struct host *h, const struct strs *warnings)
 {
 	for (const struct sim_container *c = h->containers; c; c = c->next)
-		if (c->ready && c->release->app->sticky && !c->release->app->rebound &&
-		    h->connected && !warnings->n && !data_is_unavailable() &&
-		    (!history.protects || h == data_owner()))
+		if (!life.active && c->ready && c->release->app->sticky &&
+		    !c->release->app->rebound && h->connected && !warnings->n &&
+		    !data_is_unavailable() && (!history.protects || h == data_owner()))
 			check_fail(CHECK_NO_WARNING,
 				   "the drain stops %s for good without a warning",
 				   container_name(c));
@@ -208,8 +222,8 @@ static void stop_check(const struct store *s, struct app *a, const struct task *
 			a->name, (unsigned)stopped->slot, stopped->o.id);
 }
 
-static void task_trace(const struct store *s, const struct app *a, const struct task *old,
-		       const struct task *t)
+void task_trace(const struct store *s, const char *service, const struct task *old,
+		const struct task *t)
 {
 	const struct template *template = store_template(s, t->service, t->template_version);
 	const struct host *h = host_find(t->node);
@@ -217,7 +231,7 @@ static void task_trace(const struct store *s, const struct app *a, const struct 
 	if (old && old->desired == t->desired && !old->node == !t->node &&
 	    strcmp(str_or_empty(old->status.err), str_or_empty(t->status.err)) == 0)
 		return;
-	trace("  task %s.%u.%.4s [%s]%s on %s: %s%s, desired %s %s", a->name, (unsigned)t->slot,
+	trace("  task %s.%u.%.4s [%s]%s on %s: %s%s, desired %s %s", service, (unsigned)t->slot,
 	      t->o.id, release_name(template ? release_of(&template->spec) : NULL),
 	      task_is_canary(t) ? " (canary)" : "", h ? h->node.name : "no node",
 	      old ? "" : "created, ", task_state_name(t->status.state), task_state_name(t->desired),
@@ -230,7 +244,7 @@ void check_task_change(const struct store *s, const struct task *old, const stru
 
 	if (!a)
 		return;
-	task_trace(s, a, old, cur);
+	task_trace(s, a->name, old, cur);
 	if (!old)
 		check_task_created(s, a, cur);
 	if (app_is_job(a) && cur->status.state == TASK_COMPLETE)

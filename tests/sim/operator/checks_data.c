@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "sim/operator/data.h"
+#include "sim/operator/life.h"
 
 #define OPERATION_US (120 * SECOND) /* for an operation to end, without faults */
 #define SETTLE_US (150 * SECOND)
@@ -54,7 +54,7 @@ bool data_is_unavailable(void)
 					     owner->volumes[VOLUME_DATA].data != history.data));
 }
 
-static bool descends_from(unsigned data, unsigned ancestor)
+bool write_descends_from(unsigned data, unsigned ancestor)
 {
 	while (data > ancestor)
 		data = parents.v[data - 1];
@@ -63,13 +63,22 @@ static bool descends_from(unsigned data, unsigned ancestor)
 
 /* ---- Writes ---- */
 
+void volume_write_next(struct host *h, enum volume_index v)
+{
+	*LIST_ADD(&parents) = h->volumes[v].data;
+	h->volumes[v].data = (unsigned)parents.n;
+}
+
 void data_write(const struct sim_container *c)
 {
 	struct host *h = c->host;
 	bool current = h == owner && h->volumes[VOLUME_DATA].data == history.data;
 
-	*LIST_ADD(&parents) = h->volumes[VOLUME_DATA].data;
-	h->volumes[VOLUME_DATA].data = (unsigned)parents.n;
+	if (life.active) {
+		life_write(c);
+		return;
+	}
+	volume_write_next(h, VOLUME_DATA);
 	if (current)
 		history.data = h->volumes[VOLUME_DATA].data;
 	else if (h != owner && !abandoned[h->node.place])
@@ -109,7 +118,7 @@ static void failover_check(const struct slot_operation *op, struct host *to)
 	LIST_EACH (c, &site_of(to)->copies) {
 		if (!str_same(c->name, op->copy) || !c->installed)
 			continue;
-		if (!descends_from(history.data, c->data[VOLUME_DATA]) ||
+		if (!write_descends_from(history.data, c->data[VOLUME_DATA]) ||
 		    (!history.clocks_jumped && c->stamp < op->taken - AGE_SLACK_NS))
 			check_fail(CHECK_WRONG_COPY,
 				   "the failover installs write %u, which is unrelated or too old",
@@ -142,7 +151,7 @@ static const char *host_name(const char *node)
 	return host_find(node) ? host_find(node)->node.name : "none";
 }
 
-static void data_trace(const struct slot_data *d)
+void data_trace(const struct slot_data *d)
 {
 	static char last[400];
 	const struct slot_operation *op = d->operation;
@@ -150,8 +159,9 @@ static void data_trace(const struct slot_data *d)
 	char text[sizeof last];
 
 	(void)snprintf(text, sizeof text,
-		       "on %s; %s to %s %s %s; standby %s%s, lease %s%s; %zu leftovers",
-		       host_name(d->node), op ? operation_kind_names[op->kind] : "nothing",
+		       "of %s on %s; %s to %s %s %s; standby %s%s, lease %s%s; %zu leftovers",
+		       d->service_name, host_name(d->node),
+		       op ? operation_kind_names[op->kind] : "nothing",
 		       host_name(op ? op->to : NULL), op ? operation_phase_names[op->phase] : "",
 		       op ? str_or_empty(op->error) : "", host_name(s ? s->node : NULL),
 		       s && s->taken ? " complete" : "",
@@ -193,7 +203,7 @@ void check_binding_change(const struct service *cur)
 
 void check_copy_update(const struct host *h, const struct copy *c, unsigned data)
 {
-	if (!descends_from(data, c->data[VOLUME_DATA]))
+	if (!write_descends_from(data, c->data[VOLUME_DATA]))
 		check_fail(CHECK_LOST_COPY, "the unrelated write %u replaces the copy of %u on %s",
 			   data, c->data[VOLUME_DATA], h->node.name);
 }

@@ -199,7 +199,7 @@ static const char *service_summary(const struct service *s, char ret[160])
 	return ret;
 }
 
-static void service_trace(const struct service *old, const struct service *cur)
+void service_trace(const struct service *old, const struct service *cur)
 {
 	char before[160], after[160];
 
@@ -326,7 +326,7 @@ void check_container_ready(const struct sim_container *c)
 		a->canary_ready_at = history.sim.now;
 	/* An update that advances may keep a service below its replicas, and the autoscaler waits.
 	 */
-	if (c->release->behaviour < CRASHES && leader_store() &&
+	if (a->used && c->release->behaviour < CRASHES && leader_store() &&
 	    update_is_in_progress(app_service(leader_store(), a)->update_status))
 		a->shortfall.reported_at = a->overload.reported_at = history.sim.now;
 }

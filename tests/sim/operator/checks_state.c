@@ -5,7 +5,7 @@
 
 #include "manager/problems/scan.h"
 #include "model/value/labels.h"
-#include "sim/operator/data.h"
+#include "sim/operator/life.h"
 
 #define NOTICE_US (10 * SECOND)  /* for the managers to act on a failure */
 #define REPLACE_US (30 * SECOND) /* for a missing task to get a container */
@@ -180,7 +180,10 @@ void check_state(void)
 
 	if (!s)
 		return;
-	check_data_state(s);
+	if (life.active)
+		check_life_state();
+	else
+		check_data_state(s);
 	EACH_APP (a) {
 		const struct service *service = app_service(s, a);
 

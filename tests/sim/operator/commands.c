@@ -16,13 +16,12 @@
 #define POLL_US (500 * SIM_MS)
 #define GUARD_US (10 * SECOND) /* for a rollback on failure to begin */
 
-static char command[160];
+static char command[256];
 /* The response to the latest command. */
 static struct control_answer answer;
 static struct err refusal;
 
-static void command_begin(const char *format, ...) __attribute__((format(printf, 1, 2)));
-static void command_begin(const char *format, ...)
+void command_begin(const char *format, ...)
 {
 	va_list args;
 
@@ -36,7 +35,7 @@ static void command_begin(const char *format, ...)
 		a->result = VERDICT_SUCCEEDED;
 }
 
-static int command_send(const struct control_request *r)
+int command_send(const struct control_request *r)
 {
 	int rc;
 
@@ -52,6 +51,22 @@ static int command_send(const struct control_request *r)
 	for (size_t i = 0; answer.stack && i < answer.stack->warnings.n; i++)
 		trace("  warning: %s", answer.stack->warnings.v[i].message);
 	return rc;
+}
+
+bool command_has_warned(const char *text)
+{
+	STRS_EACH (warning, &answer.warnings)
+		if (strstr(warning, text))
+			return true;
+	for (size_t i = 0; answer.stack && i < answer.stack->warnings.n; i++)
+		if (strstr(answer.stack->warnings.v[i].message, text))
+			return true;
+	return false;
+}
+
+void check_command_refused(void)
+{
+	check_refusal(command, refusal.msg);
 }
 
 /* ---- Verdicts ---- */

@@ -10,9 +10,10 @@
 #include <utlist.h>
 
 #include "base/str.h"
-#include "sim/operator/data.h"
 #include "sim/operator/flaws.h"
+#include "sim/operator/life.h"
 
+#define STOPPED 143 /* the exit code after SIGTERM */
 #define OP_US (30 * SIM_MS)
 #define PROGRESS_US (5 * SECOND) /* between two reports of a download */
 
@@ -21,6 +22,7 @@ struct op {
 	struct host *host;
 	unsigned life;
 	char task[TASK_KEPT_ID_MAX], kept[TASK_KEPT_ID_MAX];
+	char service[32], service_id[ID_CLUSTER_LEN + 1];
 	struct release *release;
 	uint64_t slot, downloaded_us;
 	unsigned mounts, needs; /* sets of volumes; it must not create the latter */
@@ -43,10 +45,10 @@ static struct sim_container *container_find(const struct host *h, const char *ta
 
 const char *container_name(const struct sim_container *c)
 {
-	static char text[96];
+	static char text[128];
 
-	(void)snprintf(text, sizeof text, "%s.%u.%.4s [%s] on %s", c->release->app->name,
-		       (unsigned)c->slot, c->task, release_name(c->release), c->host->node.name);
+	(void)snprintf(text, sizeof text, "%s.%u.%.4s [%s] on %s", c->service, (unsigned)c->slot,
+		       c->task, release_name(c->release), c->host->node.name);
 	return text;
 }
 
@@ -135,6 +137,8 @@ void container_exit(struct sim_container *c, int exit_code)
 	container_after(c, 0, NULL);
 	if (history.protects && c->stopping)
 		data_write(c);
+	if (life.active && c->stopping && exit_code == STOPPED)
+		life_clean_stop(c);
 	if (exit_code && !c->stopping)
 		check_container_failure(c);
 	if (c->stopping)
@@ -162,7 +166,7 @@ static void on_exit_due(void *arg)
 	struct sim_container *c = arg;
 
 	c->event = NULL;
-	container_exit(c, c->stopping ? 143 : c->release->behaviour == CRASHES);
+	container_exit(c, c->stopping ? STOPPED : c->exits);
 }
 
 static void on_unready_due(void *arg)
@@ -178,7 +182,7 @@ static void on_ready_due(void *arg)
 	struct sim_container *c = arg;
 
 	c->event = NULL;
-	if (c->release->behaviour == CRASHES)
+	if (c->exits)
 		container_after(c, random_in(SECOND / 2, 2 * SECOND), on_exit_due);
 	if (c->release->behaviour == TURNS_UNREADY)
 		container_after(c, random_in(SECOND / 2, 2 * SECOND), on_unready_due);
@@ -190,14 +194,16 @@ static void container_start(struct sim_container *c)
 	enum behaviour behaviour = c->release->behaviour;
 
 	trace("    %s starts", container_name(c));
+	c->exits = behaviour == CRASHES ||
+		   ((behaviour == EXITS_ONCE || behaviour == CONVERTS) && !c->release->started);
+	c->superseded = 0;
 	check_container_start(c);
 	c->started = c->running = true;
 	c->was_ready = false;
 	c->started_at = history.sim.now;
 	if (behaviour == NEVER_READY)
 		return;
-	if (app_is_job(c->release->app) || c->one_off ||
-	    (behaviour == CRASHES && c->release->number % 2))
+	if (app_is_job(c->release->app) || c->one_off || (c->exits && c->release->number % 2))
 		container_after(c, random_in(SECOND / 2, 3 * SECOND), on_exit_due);
 	else
 		container_after(c,
@@ -242,6 +248,8 @@ static void container_create(const struct op *op)
 				    .mounts = op->mounts,
 				    .one_off = op->one_off};
 	memcpy(c->task, op->task, sizeof c->task);
+	memcpy(c->service, op->service, sizeof c->service);
+	memcpy(c->service_id, op->service_id, sizeof c->service_id);
 	(void)snprintf(c->id, sizeof c->id, "c%u", ++created);
 	LL_APPEND(h->containers, c);
 	EACH_VOLUME (v, c->mounts & ~host_volumes(h)) {
@@ -309,7 +317,9 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 
 	op->release = release_of(&tpl->spec);
 	op->slot = t->slot;
-	op->one_off = strcmp(t->service, op->release->app->id) != 0;
+	op->one_off = strstr(tpl->service_name, "-run-") != NULL;
+	(void)snprintf(op->service, sizeof op->service, "%s", tpl->service_name);
+	(void)snprintf(op->service_id, sizeof op->service_id, "%s", t->service);
 	op->lacks_bind_source = bind_source_is_missing(arg, &tpl->spec);
 	EACH_VOLUME (v, ALL_VOLUMES) {
 		if (!spec_mounts(&tpl->spec, volume_names[v]))
@@ -364,7 +374,21 @@ static void run_start(void *arg, const struct task *t, const struct template *tp
 	(void)op_new(arg, t->o.id, start_fire, done, done_arg);
 }
 
-/* A database takes several seconds to exit, and writes until then. */
+/* A container with a volume takes several seconds to exit, and writes until then. */
+void container_signal(struct sim_container *c)
+{
+	uint64_t us;
+
+	if (c->stopping)
+		return;
+	trace("    %s gets its stop signal", container_name(c));
+	us = random_in(1, c->mounts ? 8 * SECOND : SECOND / 2);
+	c->stopping = true;
+	c->ready = false;
+	c->exit_at = history.sim.now + us;
+	container_after(c, us, on_exit_due);
+}
+
 static void stop_fire(void *arg)
 {
 	struct op *op = arg;
@@ -375,14 +399,7 @@ static void stop_fire(void *arg)
 		op_end(op, 0, NULL);
 		return;
 	}
-	if (!c->stopping) {
-		trace("    %s gets its stop signal", container_name(c));
-		us = random_in(1, c->release->app->role == APP_DB ? 8 * SECOND : SECOND / 2);
-		c->stopping = true;
-		c->ready = false;
-		c->exit_at = history.sim.now + us;
-		container_after(c, us, on_exit_due);
-	}
+	container_signal(c);
 	us = flaw == FLAW_EARLY_STOP ? 0 : c->exit_at - history.sim.now;
 	(void)host_after(op->host, us + 1, stop_fire, op);
 }

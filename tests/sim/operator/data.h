@@ -67,6 +67,11 @@ const char *data_snapshot(void);
 char *snapshot_id(const unsigned data[VOLUMES]);
 /* Returns the contents of a volume in the snapshot with this ID. */
 unsigned snapshot_contents(const char *id, enum volume_index v);
+/* Gives the host's volume the next write. */
+void volume_write_next(struct host *h, enum volume_index v);
+/* Returns whether the contents `data` are `ancestor`, or have come from it by writes. */
+bool write_descends_from(unsigned data, unsigned ancestor);
+void data_trace(const struct slot_data *d);
 void data_write(const struct sim_container *c);
 void check_data_start(const struct sim_container *c);
 void check_data_change(const struct slot_data *old, const struct slot_data *cur);

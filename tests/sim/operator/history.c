@@ -11,8 +11,8 @@
 #include <string.h>
 
 #include "model/value/labels.h"
-#include "sim/operator/data.h"
 #include "sim/operator/follow.h"
+#include "sim/operator/life.h"
 
 #define PATIENCE_US (400 * SECOND) /* for a verdict */
 #define IDLE_US (500 * SECOND)
@@ -361,10 +361,6 @@ static void data_settle(void)
 
 static void setup(void)
 {
-	managers_start();
-	hosts_start();
-	tick(NULL);
-	time_pass(3 * SECOND);
 	apps_choose();
 	if (following.kind)
 		source_push(history.apps[APP_WEB].in_file);
@@ -432,10 +428,19 @@ static void history_play(void)
 {
 	const struct history_options *o = history.options;
 
-	history.protects = o->data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
+	life.active = o->life;
+	history.protects = life.active || o->data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
 	if (!history.protects && (o->follow || o->seed % PROTECTS_EVERY == FOLLOWS_AT))
 		following.kind = chance(50) ? FOLLOWS_TAG : FOLLOWS_BRANCH;
 	history.managers = chance(following.kind ? 25 : 12) ? 3 : 1;
+	managers_start();
+	hosts_start();
+	tick(NULL);
+	time_pass(3 * SECOND);
+	if (life.active) {
+		life_play();
+		return;
+	}
 	setup();
 	history.faulty = chance(65);
 	for (uint64_t steps = random_in(3, 14); steps; steps--)

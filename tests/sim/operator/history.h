@@ -30,13 +30,27 @@
 #define JOB_TIMEOUT_S 20
 
 /* Dependencies come first, as a stack request requires. */
-enum role { APP_DB, APP_MIGRATE, APP_API, APP_WEB, APP_AVOIDER, APP_ONCE, APP_CRON, APPS };
+enum role {
+	APP_DB,
+	APP_MIGRATE,
+	APP_API,
+	APP_WEB,
+	APP_AVOIDER,
+	APP_ONCE,
+	APP_CRON,
+	APP_WORKER, /* this and the following are those of life.h */
+	APP_REPORT,
+	APP_HOG,
+	APPS
+};
 
 enum behaviour {
 	WORKS,
 	DOWNLOADS_SLOWLY, /* for longer than the progress deadline, in some cases */
 	STARTS_SLOWLY,
-	CRASHES, /* this and the following are defects */
+	EXITS_ONCE, /* in its first container, within the monitor period */
+	CONVERTS,   /* the same, after it has converted the files on its volume */
+	CRASHES,    /* this and the following are defects */
 	NEVER_READY,
 	TURNS_UNREADY, /* within the monitor period */
 	HAS_NO_IMAGE,
@@ -107,10 +121,13 @@ struct sim_container {
 	struct release *release;
 	char task[TASK_KEPT_ID_MAX], id[16];
 	uint64_t slot;
-	unsigned mounts; /* a set of volumes */
+	char service[32], service_id[ID_CLUSTER_LEN + 1];
+	unsigned mounts;     /* a set of volumes */
+	unsigned superseded; /* those that the operator has recovered elsewhere while it ran */
 	bool one_off, started, running, stopping;
 	bool was_ready, ready;
-	bool sick; /* a fault has made it unready */
+	bool exits; /* by itself, with an error */
+	bool sick;  /* a fault has made it unready */
 	int exit_code;
 	int64_t finished_ns;
 	uint64_t started_at, exit_at;
@@ -130,6 +147,7 @@ struct host {
 	bool has_image[RELEASES];
 	struct sim_volume volumes[VOLUMES];
 	bool lacks_bind_source;
+	bool withdrawn; /* it is shutting down */
 	bool cut, connected, connecting, flushing, complete_due;
 	uint64_t lost_at, drained_at;
 	uint64_t progress_at; /* when a container last obeyed its stop signal, or a deployment began
@@ -232,6 +250,13 @@ void hosts_task_changed(const struct task *old, const struct task *cur);
 void host_describe(struct host *h);
 void host_describe_later(struct host *h);
 void assignments_schedule(struct host *h);
+/* Each pair begins and ends a fault. With `power`, the host's containers die with its daemon. */
+void host_disconnect(struct host *h);
+void host_reconnect(struct host *h);
+void host_stop(struct host *h, bool power);
+void host_start(struct host *h);
+/* Shuts the host down as systemd does, and waits until it is off. host_start() boots it. */
+void host_shut_down(struct host *h);
 /* Each of these faults is repaired after `us`. */
 void host_cut(struct host *h, uint64_t us);
 void host_kill(struct host *h, bool power, uint64_t us);
@@ -250,6 +275,8 @@ bool volumes_are_used(const struct host *h, unsigned set);
 /* Returns whether the task has a bind mount whose source the host lacks. */
 bool bind_source_is_missing(const struct host *h, const struct task_spec *spec);
 struct runner host_runner(struct host *h);
+/* Sends the stop signal, unless the container has had it. */
+void container_signal(struct sim_container *c);
 void container_exit(struct sim_container *c, int exit_code);
 void container_ready_set(struct sim_container *c, bool ready);
 const char *container_name(const struct sim_container *c);
@@ -291,6 +318,14 @@ static inline bool app_is_job(const struct app *a)
 
 /* ---- commands.c: each returns whether the managers have accepted the request ---- */
 
+/* Traces and counts a command. */
+void command_begin(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Sends the command's request, and waits for the response. Returns 0 or -errno. */
+int command_send(const struct control_request *r);
+/* Returns whether a warning in the latest response contains the text. */
+bool command_has_warned(const char *text);
+/* Fails the check of refusals for the latest command. */
+void check_command_refused(void);
 bool service_create(struct app *a);
 /* Changes the stored specification with `edit`, as `service update` does. */
 void force_edit(struct service_spec *spec, const void *arg);
@@ -328,6 +363,10 @@ bool is_calm_for(uint64_t us);
 /* ---- checks.c, checks_release.c, checks_state.c ---- */
 
 void check_fail(enum check check, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Trace a change, unless it is a minor one. */
+void task_trace(const struct store *s, const char *service, const struct task *old,
+		const struct task *t);
+void service_trace(const struct service *old, const struct service *cur);
 /* These are called for each change of a batch, once the whole batch has been applied. */
 void check_service_change(const struct store *s, const struct service *old,
 			  const struct service *cur);

@@ -142,6 +142,7 @@ static void description_fill(const struct host *h, struct node_description *d)
 	d->platform.architecture = xstrdup("x86_64");
 	d->resources.nano_cpus = HOST_CPUS * NS_PER_SEC;
 	d->resources.memory = 1LL << 33;
+	d->withdrawn = h->withdrawn;
 	d->feature_level = FEATURE_LEVEL;
 }
 
@@ -262,21 +263,29 @@ void hosts_tick(void)
 
 /* ---- Faults ---- */
 
-static void cut_repair(void *arg)
+void host_disconnect(struct host *h)
 {
-	struct host *h = arg;
+	fault_begin();
+	h->cut = true;
+	session_close(h);
+}
 
+void host_reconnect(struct host *h)
+{
 	trace("%s is reachable again", h->node.name);
 	h->cut = false;
 	fault_end();
 }
 
+static void cut_repair(void *h)
+{
+	host_reconnect(h);
+}
+
 void host_cut(struct host *h, uint64_t us)
 {
 	trace("FAULT: %s is cut off for %u s", h->node.name, (unsigned)(us / SECOND));
-	fault_begin();
-	h->cut = true;
-	session_close(h);
+	host_disconnect(h);
 	(void)sim_after(&history.sim, us, NULL, cut_repair, NULL, h);
 }
 
@@ -292,31 +301,54 @@ static void daemon_start(struct host *h)
 		sim_fail(&history.sim, "cannot open the worker of %s: %s", h->node.name, e.msg);
 }
 
-static void daemon_restart(void *arg)
+void host_start(struct host *h)
 {
-	struct host *h = arg;
-
 	trace("%s starts again", h->node.name);
 	daemon_start(h);
 	fault_end();
+}
+
+void host_stop(struct host *h, bool power)
+{
+	fault_begin();
+	worker_save(h);
+	h->worker = NULL;
+	h->changed = NULL;
+	h->node.life++;
+	h->connecting = h->flushing = h->withdrawn = false;
+	memset(h->downloaded_us, 0, sizeof h->downloaded_us);
+	session_close(h);
+	for (struct sim_container *c = h->containers; c && power; c = c->next)
+		if (c->running)
+			container_exit(c, 255);
+}
+
+static void daemon_restart(void *h)
+{
+	host_start(h);
 }
 
 void host_kill(struct host *h, bool power, uint64_t us)
 {
 	trace("FAULT: %s loses its %s for %u s", h->node.name, power ? "power" : "daemon",
 	      (unsigned)(us / SECOND));
-	fault_begin();
-	worker_save(h);
-	h->worker = NULL;
-	h->changed = NULL;
-	h->node.life++;
-	h->connecting = h->flushing = false;
-	memset(h->downloaded_us, 0, sizeof h->downloaded_us);
-	session_close(h);
-	for (struct sim_container *c = h->containers; c && power; c = c->next)
-		if (c->running)
-			container_exit(c, 255);
+	host_stop(h, power);
 	(void)sim_after(&history.sim, us, NULL, daemon_restart, NULL, h);
+}
+
+void host_shut_down(struct host *h)
+{
+	trace("$ systemctl reboot, on %s", h->node.name);
+	h->withdrawn = true;
+	host_describe(h);
+	time_pass(random_in(SECOND / 2, 2 * SECOND));
+	host_stop(h, false);
+	for (struct sim_container *c = h->containers; c; c = c->next)
+		if (c->running)
+			container_signal(c);
+	for (const struct sim_container *c = h->containers; c; c = c->next)
+		while (c->running)
+			time_pass(SECOND / 10);
 }
 
 void hosts_start(void)

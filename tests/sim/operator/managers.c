@@ -14,8 +14,8 @@
 #include "model/value/features.h"
 #include "node/stack_poller.h"
 #include "node/swarm_impl.h"
-#include "sim/operator/data.h"
 #include "sim/operator/follow.h"
+#include "sim/operator/life.h"
 
 #define START_NS (1767312000 * NS_PER_SEC) /* 2026-01-02 */
 #define LEADER_WAIT_US (300 * SECOND)
@@ -87,6 +87,8 @@ static void data_changes_check(const struct manager_life *m, enum object_kind ki
 		if ((c->cur ? c->cur : c->old)->kind != kind)
 			continue;
 		movers_object_changed(c->old, c->cur);
+		if (life.active)
+			continue;
 		if (kind == KIND_SLOT_DATA)
 			check_data_change((const void *)c->old, (const void *)c->cur);
 		else if (c->cur)
@@ -103,7 +105,10 @@ static void batch_check(const struct manager_life *m)
 		data_changes_check(m, KIND_SERVICE);
 	}
 	LIST_EACH (c, &m->batch)
-		check_follow_change(s, c->old, c->cur);
+		if (life.active)
+			check_life_change(s, c->old, c->cur);
+		else
+			check_follow_change(s, c->old, c->cur);
 	LIST_EACH (c, &m->batch)
 		if (c->cur && c->cur->kind == KIND_SERVICE)
 			check_service_change(s, (const void *)c->old, (const void *)c->cur);

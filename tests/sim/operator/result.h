@@ -42,6 +42,18 @@ enum check {
 	CHECK_SILENT_SOURCE,
 	CHECK_EARLY_EXPIRY,
 	CHECK_LATE_EXPIRY,
+	CHECK_SPLIT_VOLUME,
+	CHECK_SILENT_SPLIT,
+	CHECK_NOT_RUNNING,
+	CHECK_NOT_MOVED,
+	CHECK_UNPROTECTED,
+	CHECK_LOST_BACKUP,
+	CHECK_NO_LAST_COPY,
+	CHECK_SILENT_STANDBY,
+	CHECK_UNFIT_TARGET,
+	CHECK_NO_RECOVERY,
+	CHECK_OLD_RELEASE,
+	CHECK_HALF_DONE,
 	CHECK_SIMULATION, /* a crash, or a failed check of Raft */
 	CHECKS
 };
@@ -51,6 +63,7 @@ struct history_options {
 	bool trace;
 	bool data;       /* the history is one of those that data.h describes, whatever its seed */
 	bool follow;     /* the same for follow.h */
+	bool life;       /* the same for life.h */
 	bool keep_going; /* continue after a failed check */
 };
 

@@ -1,0 +1,313 @@
+/*
+ * The checks of the histories of ordinary life. See life.h.
+ *
+ * They keep their own record of each volume's latest acknowledged write. Every write must continue
+ * from it. Only a restore or failover that the operator has asked for, and an automatic failover
+ * after the loss of a host, may set it back.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/str.h"
+#include "manager/problems/scan.h"
+#include "model/value/labels.h"
+#include "sim/operator/life.h"
+
+#define REPORT_US (75 * SECOND) /* for a condition to be listed as a problem */
+#define SCAN_S 5                /* between two requests for the problems */
+
+static unsigned acknowledged[VOLUMES];
+/* What each writer has left at its clean stop, until it starts again. */
+static unsigned stopped_with[APPS][VOLUMES];
+
+/* ---- What the operator sees ---- */
+
+const struct service *life_service(const struct app *a)
+{
+	const struct service *s = (const void *)store_named(leader_await(), KIND_SERVICE, a->name);
+
+	return s && !s->pending_delete ? s : NULL;
+}
+
+const struct slot_data *life_data(void)
+{
+	const struct store *s = leader_store();
+	const struct slot_data *d, *found = NULL;
+	struct store_walk w;
+
+	if (!s)
+		return NULL;
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (slot_operation_of(d))
+			return d;
+		else if (store_service(s, d->service) &&
+			 (!found || (d->standby && !found->standby)))
+			found = d;
+	return found;
+}
+
+struct host *volume_home(enum volume_index v)
+{
+	EACH_HOST (h)
+		if (acknowledged[v] && h->volumes[v].data == acknowledged[v])
+			return h;
+	return NULL;
+}
+
+struct host *life_standby(void)
+{
+	const struct slot_data *d = life_data();
+
+	return d && d->standby && d->standby->taken ? host_find(d->standby->node) : NULL;
+}
+
+const struct sim_container *life_container(const struct app *a, const struct host *h)
+{
+	EACH_CONTAINER (c)
+		if (c->running && c->release->app == a && (!h || c->host == h))
+			return c;
+	return NULL;
+}
+
+bool host_fits(const struct host *h)
+{
+	unsigned cpus = life.reserves ? DB_CPUS + life.has_worker * WORKER_CPUS : 0;
+
+	return !h->drained_at && !site_of(h)->paused && !(life.has_bind && h->lacks_bind_source) &&
+	       (h != life.hog || cpus + life.hog_cpus <= HOST_CPUS);
+}
+
+bool problem_is_listed(const char *code, const char *text)
+{
+	struct problem_list list = {0};
+	const struct problem_query query = {.sink = problem_list_sink(&list)};
+	struct problem_scan *scan = problem_scan_new(leader_store(), &query, wall_ns());
+	static char last[200];
+	bool found = false;
+
+	while (!problem_scan_step(scan, NULL))
+		;
+	problem_scan_free(scan);
+	LIST_EACH (p, &list.problems) {
+		if (found || !strstr(p->code, code) ||
+		    (!strstr(p->title, text) && !strstr(str_or_empty(p->message), text)))
+			continue;
+		if (strcmp(last, p->title) != 0)
+			trace("  problem %s: %s: %s", p->code, p->title, p->message);
+		(void)snprintf(last, sizeof last, "%s", p->title);
+		found = true;
+	}
+	table_done(&problem_list_table, &list);
+	return found;
+}
+
+/* ---- Writes ---- */
+
+static void write_check(const struct sim_container *c, enum volume_index v)
+{
+	const struct host *home = volume_home(v);
+	unsigned data = c->host->volumes[v].data;
+
+	if (data == acknowledged[v])
+		return;
+	if (home && volumes_are_used(home, 1u << v))
+		check_fail(CHECK_SPLIT_VOLUME, "%s writes to another copy of %s than the one on %s",
+			   container_name(c), volume_names[v], home->node.name);
+	else
+		check_fail(CHECK_LOST_WRITE, "%s has write %u of %s, but %u was acknowledged",
+			   container_name(c), data, volume_names[v], acknowledged[v]);
+}
+
+void life_write(const struct sim_container *c)
+{
+	EACH_VOLUME (v, app_writes(c->release->app) ? c->mounts : 0) {
+		bool counts = !(c->superseded & 1u << v);
+
+		if (counts)
+			write_check(c, v);
+		volume_write_next(c->host, v);
+		if (counts)
+			acknowledged[v] = c->host->volumes[v].data;
+	}
+}
+
+void check_life_start(const struct sim_container *c)
+{
+	const struct release *r = c->release;
+	const struct sim_container *other = life_container(r->app, c->host);
+
+	if (!app_writes(r->app))
+		return;
+	if (other)
+		check_fail(CHECK_TWO_WRITERS, "%s starts while task %.4s of %s still writes there",
+			   container_name(c), other->task, other->service);
+	if (r->app->role == APP_DB && life.converted && r->number < life.converted->number)
+		check_fail(CHECK_OLD_RELEASE, "%s starts on the files that [%s] has converted",
+			   container_name(c), release_name(life.converted));
+	if (r->behaviour == CONVERTS && !r->started && r == r->app->in_file)
+		life.converted = r;
+	memset(stopped_with[r->app->role], 0, sizeof stopped_with[0]);
+	life_write(c);
+}
+
+void life_clean_stop(const struct sim_container *c)
+{
+	EACH_VOLUME (v, app_writes(c->release->app) ? c->mounts & ~c->superseded : 0)
+		stopped_with[c->release->app->role][v] = acknowledged[v];
+}
+
+/* ---- Restores and failovers ---- */
+
+static void failover_check(const struct slot_operation *op, enum volume_index v, unsigned data)
+{
+	if (op->automatic && host_find(op->from) != life.lost && data != acknowledged[v])
+		check_fail(CHECK_LOST_WRITE,
+			   "without a crash, an automatic failover installs write %u of %s instead "
+			   "of %u",
+			   data, volume_names[v], acknowledged[v]);
+	if (!write_descends_from(acknowledged[v], data))
+		check_fail(CHECK_WRONG_COPY, "the failover installs the unrelated write %u of %s",
+			   data, volume_names[v]);
+	for (enum role role = 0; role < APPS; role++)
+		if ((op->automatic || life.last_copy_is_due) && data < stopped_with[role][v])
+			check_fail(
+				CHECK_NO_LAST_COPY,
+				"%s failover installs write %u of %s, but %s has stopped with %u",
+				op->automatic ? "an automatic" : "the", data, volume_names[v],
+				history.apps[role].name, stopped_with[role][v]);
+}
+
+/* The operator has accepted the loss, so the installed contents are the acknowledged ones now. */
+static void recovery_check(const struct slot_data *d, const struct slot_operation *op)
+{
+	const struct host *from = host_find(op->from), *to = host_find(op->to);
+
+	EACH_VOLUME (v, volumes_named(&d->volumes)) {
+		unsigned data = to->volumes[v].data;
+
+		if (op->kind == OPERATION_FAILOVER)
+			failover_check(op, v, data);
+		else if (data != snapshot_contents(op->snapshot, v))
+			check_fail(CHECK_WRONG_COPY, "the restore installs write %u of %s", data,
+				   volume_names[v]);
+		acknowledged[v] = data;
+		for (enum role role = 0; role < APPS; role++)
+			stopped_with[role][v] = 0;
+		EACH_CONTAINER (c)
+			if (c->host == from && from->cut && c->running && !op->automatic)
+				c->superseded |= 1u << v;
+	}
+}
+
+/* ---- Protection ---- */
+
+static void protection_add(struct protection *p, const struct service *s)
+{
+	const struct strmap *labels = &s->spec.labels;
+	const char *keep = strmap_get(labels, BACKUP_KEEP_LABEL);
+
+	p->backs_up |= strmap_get(labels, BACKUP_LABEL) != NULL;
+	if (keep)
+		p->keep = MAX_OF(p->keep, (unsigned)strtoul(keep, NULL, 10));
+	if (label_is(labels, STANDBY_FAILOVER_LABEL, "auto"))
+		p->standby = STANDBY_AUTOMATIC;
+	else if (strmap_get(labels, STANDBY_LABEL) && p->standby == STANDBY_NONE)
+		p->standby = STANDBY_MANUAL;
+}
+
+struct protection volume_protection(void)
+{
+	struct protection p = {0};
+	const struct service *s;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, leader_await(), KIND_SERVICE); (s = store_walk_next(&w));)
+		if (!s->pending_delete)
+			protection_add(&p, s);
+	return p;
+}
+
+/* Returns the label that has become weaker, or NULL. */
+static const char *weakened_label(const struct protection *old, const struct protection *cur)
+{
+	if (cur->backs_up < old->backs_up || cur->keep < old->keep)
+		return BACKUP_LABEL;
+	return cur->standby < old->standby ? STANDBY_LABEL : NULL;
+}
+
+void check_protection_warning(const struct protection *before)
+{
+	const struct protection now = volume_protection();
+	const char *label = weakened_label(before, &now);
+
+	if (label && !command_has_warned(label + strlen(LABEL_PREFIX)))
+		check_fail(CHECK_UNPROTECTED, "the command weakens %s without a warning", label);
+}
+
+static void weakening_check(const struct service *old, const struct service *cur)
+{
+	struct protection before = {0}, now = {0};
+	const char *label;
+
+	protection_add(&before, old);
+	protection_add(&now, cur);
+	label = weakened_label(&before, &now);
+	if (label && !life.changing)
+		check_fail(CHECK_UNPROTECTED, "a rollback of %s weakens %s", cur->spec.name, label);
+}
+
+void check_life_change(const struct store *s, const struct object *old, const struct object *cur)
+{
+	const struct slot_data *d = (const void *)cur;
+	const struct service *service;
+
+	if (!cur)
+		return;
+	if (cur->kind == KIND_TASK) {
+		service = store_service(s, ((const struct task *)cur)->service);
+		task_trace(s, service ? service->spec.name : "(removed)", (const void *)old,
+			   (const void *)cur);
+	} else if (cur->kind == KIND_SERVICE) {
+		service_trace((const void *)old, (const void *)cur);
+		if (old)
+			weakening_check((const void *)old, (const void *)cur);
+	} else if (cur->kind == KIND_SLOT_DATA) {
+		data_trace(d);
+		if (slot_operation_of((const void *)old) && d->operation &&
+		    d->operation->phase == OPERATION_SUCCEEDED &&
+		    d->operation->kind != OPERATION_MOVE)
+			recovery_check(d, d->operation);
+	}
+}
+
+/* ---- Conditions that must be listed as problems ---- */
+
+/* Returns whether the condition has held for too long without such a problem. */
+static bool is_silent(struct condition *c, bool holds, const char *code, const char *text)
+{
+	if (!holds || !c->since || problem_is_listed(code, text))
+		c->since = history.sim.now;
+	return history.sim.now > c->since + REPORT_US && is_calm_for(REPORT_US);
+}
+
+void check_life_state(void)
+{
+	static struct condition standby_unfit, report_apart;
+	const struct app *report = &history.apps[APP_REPORT];
+	const struct sim_container *reader = life_container(report, NULL);
+	const struct sim_container *db = life_container(&history.apps[APP_DB], NULL);
+	const struct host *standby = life_standby();
+
+	if (history.sim.now / SECOND % SCAN_S)
+		return;
+	if (is_silent(&standby_unfit, db && standby && !host_fits(standby), "standby", ""))
+		check_fail(
+			CHECK_SILENT_STANDBY,
+			"the tasks could not run on the standby's node, which %s, and no problem "
+			"says so",
+			standby == life.hog ? "is full" : "is inactive or lacks the bind source");
+	if (is_silent(&report_apart, db && reader && reader->host != db->host, "", report->name))
+		check_fail(CHECK_SILENT_SPLIT,
+			   "%s runs on another copy of the volume, and no problem says so",
+			   report->name);
+}

@@ -1,0 +1,558 @@
+/*
+ * The operator's steps in the histories of ordinary life, with the checks of their results.
+ *
+ * No fault occurs by chance here. A host is lost only where a step says so, to find out whether the
+ * recovery that the operator counts on would work.
+ */
+#include <string.h>
+
+#include "base/str.h"
+#include "manager/rules/upkeep.h"
+#include "model/value/labels.h"
+#include "sim/operator/life.h"
+
+#define SETTLE_US (150 * SECOND)   /* for the services to run, or an operation to end */
+#define FAILOVER_US (45 * SECOND)  /* for an automatic failover to end */
+#define LAST_COPY_US (20 * SECOND) /* for the standby to copy a clean stop */
+#define NOTICE_US (90 * SECOND)    /* after which a lasting condition has been checked */
+
+static struct app *const db = &history.apps[APP_DB];
+static struct app *const worker = &history.apps[APP_WORKER];
+
+static void pause_up_to(unsigned seconds)
+{
+	time_pass(random_in(0, seconds * SECOND));
+}
+
+/* Returns whether the condition has become true within `us`. */
+static bool await(bool (*condition)(void), uint64_t us)
+{
+	for (uint64_t until = history.sim.now + us; !condition(); time_pass(SECOND / 2))
+		if (history.sim.now >= until)
+			return false;
+	return true;
+}
+
+static struct host *host_other_than(const struct host *h)
+{
+	return &history.hosts[((h ? h->node.place : 0) + random_in(1, HOSTS - 1)) % HOSTS];
+}
+
+/* Returns the writer that a command for the volume names. Its ID is set for slot_command(). */
+static struct app *writer_choose(void)
+{
+	struct app *a = life.has_worker && chance(30) ? worker : db;
+	const struct service *s = life_service(a);
+
+	if (s)
+		memcpy(a->id, s->o.id, sizeof a->id);
+	return a;
+}
+
+/* ---- Waiting ---- */
+
+static bool app_runs(const struct app *a)
+{
+	const struct service *s = life_service(a);
+	uint64_t ready = 0;
+
+	if (!s)
+		return true;
+	EACH_CONTAINER (c) {
+		if (!c->running || c->release->app != a || c->host->cut)
+			continue;
+		if (!c->ready || c->release != release_of(&s->spec.task) ||
+		    !str_same(c->service_id, s->o.id) ||
+		    history.sim.now < c->started_at + (MONITOR_S + 2) * SECOND)
+			return false;
+		ready++;
+	}
+	return ready == *s->spec.mode.replicated->replicas;
+}
+
+static bool operation_is_over(void)
+{
+	return !slot_operation_of(life_data());
+}
+
+static bool writers_run(void)
+{
+	return operation_is_over() && app_runs(db) && app_runs(worker);
+}
+
+static bool all_run(void)
+{
+	return writers_run() && app_runs(&history.apps[APP_WEB]);
+}
+
+/* Does what the manual says about a task that waits for its data, if the wait is justified. */
+static void volumes_gather(void)
+{
+	struct host *home = volume_home(VOLUME_DATA), *files = volume_home(VOLUME_FILES);
+	bool several = false;
+
+	if (!home || !problem_is_listed("", "service bind"))
+		return;
+	if (life.has_worker && files && files != home) {
+		trace("$ volume export files on %s, import on %s", files->node.name,
+		      home->node.name);
+		home->volumes[VOLUME_FILES] = files->volumes[VOLUME_FILES];
+		files->volumes[VOLUME_FILES] = (struct sim_volume){0};
+		host_describe(home);
+		host_describe(files);
+		time_pass(5 * SECOND);
+	}
+	EACH_HOST (h)
+		several |= h != home && h->volumes[VOLUME_DATA].exists;
+	for (struct app *a = db; several && a; a = a == db ? worker : NULL) {
+		if (app_runs(a))
+			continue;
+		memcpy(a->id, life_service(a)->o.id, sizeof a->id);
+		(void)service_bind(a, home);
+	}
+}
+
+/* Waits until each service runs what its specification says. All hosts are up and active. */
+static void settle(void)
+{
+	const struct app *a;
+
+	if (await(all_run, SETTLE_US / 2))
+		return;
+	volumes_gather();
+	if (await(all_run, SETTLE_US))
+		return;
+	a = !app_runs(db) ? db : !app_runs(worker) ? worker : &history.apps[APP_WEB];
+	if (!operation_is_over())
+		check_fail(CHECK_UNSETTLED, "the operation has not ended");
+	else if (life_container(a, NULL) && a->in_file->behaviour != WORKS)
+		check_fail(CHECK_HALF_DONE, "[%s] would stay up, but %s does not run it everywhere",
+			   release_name(a->in_file), a->name);
+	else
+		check_fail(CHECK_NOT_RUNNING, "%s does not run, although nothing is in its way",
+			   a->name);
+}
+
+static bool standby_is_ready(void)
+{
+	const struct slot_data *d = life_data();
+	enum standby_kind kind = volume_protection().standby;
+
+	return kind == STANDBY_NONE ||
+	       (life_standby() && !d->leftovers.n &&
+		(kind == STANDBY_MANUAL || d->standby->lease.state == WRITER_LEASE_HELD));
+}
+
+/* Also waits for the standby, and returns its host, or NULL. */
+static struct host *settle_fully(void)
+{
+	settle();
+	(void)await(standby_is_ready, NOTICE_US);
+	return life_standby();
+}
+
+/* ---- Names ---- */
+
+static void step_rename(void)
+{
+	auto_free char *old = xstrdup(db->name);
+	bool prune = chance(60);
+
+	if (chance(70))
+		settle();
+	life_rename();
+	(void)life_deploy(prune, false);
+	pause_up_to(chance(50) ? 5 : 40);
+	if (chance(35) && life_rollback(NULL))
+		(void)life_deploy(true, false);
+	else if (!prune)
+		(void)(chance(50) ? life_deploy(true, false) : life_remove(old));
+}
+
+static void step_recreate(void)
+{
+	(void)life_remove(chance(50) ? NULL : writer_choose()->name);
+	pause_up_to(chance(60) ? 2 : 30);
+	if (chance(30))
+		life_rename();
+	(void)life_deploy(true, false);
+}
+
+/* ---- Versions ---- */
+
+static void step_deploy(void)
+{
+	struct app *a = chance(60) ? db : chance(50) ? worker : &history.apps[APP_WEB];
+
+	if (chance(15))
+		life.has_worker = !life.has_worker;
+	else if (chance(70))
+		a->in_file = release_new(a, WORKS);
+	(void)life_deploy(true, false);
+	if (chance(30)) {
+		settle();
+		(void)life_rollback(chance(50) ? NULL : writer_choose());
+	}
+}
+
+static void step_exit_once(void)
+{
+	struct app *a = life.has_web && chance(70) ? &history.apps[APP_WEB] : db;
+
+	if (!str_same(a->failure_action, "pause"))
+		return;
+	settle();
+	a->in_file = release_new(a, a == db && chance(60) ? CONVERTS : EXITS_ONCE);
+	(void)life_deploy(true, false);
+	settle();
+}
+
+/* Changes the protection, perhaps together with a release, and often rolls that back. */
+static void step_protection(void)
+{
+	struct release *good;
+	uint64_t kind = random_in(0, 99);
+
+	settle();
+	good = db->in_file;
+	if (kind < 10) {
+		(void)life_label_remove(db, chance(50) ? BACKUP_LABEL : STANDBY_LABEL);
+		return;
+	}
+	if (kind < 40)
+		db->backs_up = !db->backs_up;
+	else if (kind < 80)
+		db->standby = (db->standby + random_in(1, 2)) % (STANDBY_AUTOMATIC + 1);
+	else
+		life.keep = (unsigned)random_in(2, 20);
+	if (chance(50))
+		db->in_file =
+			release_new(db, str_same(db->failure_action, "rollback") ? CRASHES : WORKS);
+	(void)life_deploy(true, false);
+	if (db->in_file->behaviour == CRASHES) {
+		time_pass(30 * SECOND);
+		db->in_file = good;
+		settle();
+		(void)life_deploy(true, false);
+	} else if (chance(60)) {
+		settle();
+		(void)life_rollback(chance(50) ? NULL : db);
+	}
+}
+
+/* Returns how many of the database's latest snapshots the leader's next retention would keep. */
+static unsigned snapshots_kept(void)
+{
+	struct retention keep;
+
+	return upkeep_retention(life_service(db), &keep) ? keep.last : UINT32_MAX;
+}
+
+/* A pipeline deploys a shorter retention, at once or after a file without backups. */
+static void step_retention(void)
+{
+	unsigned keep = life.keep;
+
+	if (!db->backs_up || life.has_bind || !life_deploy(true, false))
+		return;
+	settle();
+	time_pass(70 * SECOND); /* for a scheduled backup */
+	db->backs_up = chance(70);
+	if (!db->backs_up)
+		(void)life_deploy(true, true);
+	db->backs_up = true;
+	life.keep = 1;
+	(void)life_deploy(true, true);
+	pause_up_to(90);
+	if (snapshots_kept() < keep)
+		check_fail(CHECK_LOST_BACKUP, "a token makes the retention keep %u of %u snapshots",
+			   snapshots_kept(), keep);
+	else if (!problem_is_listed("retention", ""))
+		check_fail(CHECK_LOST_BACKUP, "no problem shows the token's shorter retention");
+	life.keep = keep;
+	(void)life_deploy(true, false);
+}
+
+/* ---- Moves and recoveries ---- */
+
+static bool report_runs_on(const struct host *h)
+{
+	return life_container(&history.apps[APP_REPORT], h) != NULL;
+}
+
+static void step_move(void)
+{
+	const struct sim_container *c;
+	struct host *from, *to;
+	char container[sizeof c->id];
+	bool accepted;
+
+	(void)settle_fully();
+	time_pass(5 * SECOND); /* a former node renames its volumes */
+	c = life_container(db, NULL);
+	if (!c)
+		return;
+	memcpy(container, c->id, sizeof container);
+	from = c->host;
+	to = life.hog ? life.hog : host_other_than(from);
+	accepted = slot_command(writer_choose(), CONTROL_SLOT_MOVE, to, NULL);
+	if (accepted && host_fits(to) && !life.hog && chance(30)) {
+		pause_up_to(20); /* the next step does not wait for the move */
+		return;
+	}
+	(void)await(operation_is_over, SETTLE_US);
+	c = life_container(db, from);
+	if (!host_fits(to) && (!c || !str_same(c->id, container)))
+		check_fail(CHECK_UNFIT_TARGET, "the move stops the database, but %s cannot run it",
+			   to->node.name);
+	if (host_fits(to) && c && !report_runs_on(from) && !report_runs_on(to))
+		check_fail(CHECK_NOT_MOVED, "the move to %s has %s", to->node.name,
+			   accepted ? "failed" : "been refused");
+}
+
+static bool lost_host_is_down(void)
+{
+	return store_node(leader_await(), life.lost->id)->status.state == NODE_DOWN;
+}
+
+static bool slot_has_left(void)
+{
+	const struct slot_data *d = life_data();
+
+	return d && operation_is_over() && host_find(d->node) != life.lost;
+}
+
+static void host_lose(struct host *h, bool crash)
+{
+	trace("FAULT: %s %s", h->node.name, crash ? "loses its power" : "is cut off");
+	life.lost = h;
+	if (crash)
+		host_stop(h, true);
+	else
+		host_disconnect(h);
+	site_of(h)->unreachable = !crash;
+}
+
+static void host_return(void)
+{
+	struct host *h = TAKE_PTR(life.lost);
+
+	site_of(h)->unreachable = false;
+	if (h->cut)
+		host_reconnect(h);
+	else
+		host_start(h);
+	time_pass(10 * SECOND);
+}
+
+static void hosts_activate(void)
+{
+	EACH_HOST (h) {
+		if (h->drained_at || site_of(h)->paused)
+			(void)node_activate(h);
+		site_of(h)->paused = false;
+	}
+}
+
+/* Returns whether `shoal status` lets the operator count on a failover. */
+static bool failover_is_promised(void)
+{
+	return life_standby() && !problem_is_listed("standby", "") &&
+	       !problem_is_listed("failover-unavailable", "");
+}
+
+/* Loses the database's host, and fails over. With `promised`, that must bring the writers back. */
+static void home_lose(bool promised, bool automatic)
+{
+	struct host *home = volume_home(VOLUME_DATA);
+
+	if (!home)
+		return;
+	host_lose(home, chance(70));
+	(void)await(lost_host_is_down, SETTLE_US);
+	hosts_activate();
+	if (!await(slot_has_left,
+		   volume_protection().standby == STANDBY_AUTOMATIC ? FAILOVER_US : 0)) {
+		if (promised && automatic)
+			check_fail(CHECK_NO_RECOVERY, "the automatic failover has not happened");
+		if (promised && slot_command(writer_choose(), CONTROL_SLOT_FAILOVER, NULL, NULL))
+			(void)await(operation_is_over, SETTLE_US);
+	}
+	if (promised && !(slot_has_left() && await(writers_run, SETTLE_US)))
+		check_fail(CHECK_NO_RECOVERY, "the failover has not brought the writers back%s",
+			   life.has_report ? ", with a report on their volume" : "");
+	host_return();
+}
+
+static void step_loss(void)
+{
+	(void)settle_fully();
+	home_lose(failover_is_promised(), volume_protection().standby == STANDBY_AUTOMATIC);
+}
+
+static const struct slot_backup *backup_shown(void)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, leader_await(), KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (d->backup && store_service(leader_store(), d->service) &&
+		    (!life.has_worker || !life_data() || d == life_data() || !life_data()->backup))
+			return d->backup;
+	return NULL;
+}
+
+static bool backup_is_over(void)
+{
+	return !backup_shown() || !backup_shown()->running;
+}
+
+/* Takes a backup, and restores it later: in place, or while the host is lost. */
+static void step_restore(void)
+{
+	auto_free char *snapshot = NULL;
+	struct app *a;
+	bool accepted;
+
+	(void)settle_fully();
+	a = writer_choose();
+	if (!await(backup_is_over, SETTLE_US) ||
+	    !slot_command(a, CONTROL_SLOT_BACKUP, NULL, NULL) ||
+	    !await(backup_is_over, SETTLE_US) || !backup_shown() || backup_shown()->error)
+		return;
+	snapshot = xstrdup(backup_shown()->snapshot);
+	pause_up_to(20);
+	if (!life.has_bind && volume_protection().standby != STANDBY_AUTOMATIC && chance(70)) {
+		host_lose(volume_home(VOLUME_DATA), chance(40));
+		(void)await(lost_host_is_down, SETTLE_US);
+	}
+	accepted = slot_command(a, CONTROL_SLOT_RESTORE, NULL, snapshot);
+	if (accepted && life.lost && life.lost->cut && !command_has_warned("cut off"))
+		check_fail(CHECK_NO_WARNING,
+			   "the restore starts a second writer without a warning");
+	(void)await(operation_is_over, SETTLE_US);
+	if (!life.lost)
+		return;
+	if (!slot_has_left() || !await(writers_run, SETTLE_US))
+		check_fail(CHECK_NO_RECOVERY, "the restore has not brought the writers back%s",
+			   life.has_report ? ", with a report on their volume" : "");
+	host_return();
+}
+
+/* ---- Hosts ---- */
+
+static bool writers_have_stopped(void)
+{
+	return !life_container(db, NULL) && !life_container(worker, NULL);
+}
+
+static void step_reboot(void)
+{
+	struct host *h;
+
+	if (chance(75))
+		(void)settle_fully();
+	h = volume_home(VOLUME_DATA);
+	if (!h || chance(25))
+		h = host_other_than(h);
+	if (chance(50) && node_drain(h, chance(50)))
+		(void)await(writers_have_stopped, random_in(0, 30 * SECOND));
+	host_shut_down(h);
+	time_pass(random_in(5 * SECOND, 90 * SECOND));
+	host_start(h);
+	pause_up_to(10);
+	hosts_activate();
+}
+
+static bool database_has_stopped(void)
+{
+	return !life_container(db, NULL);
+}
+
+static void step_scale_to_zero(void)
+{
+	bool promised = settle_fully() && failover_is_promised();
+	bool both = life.has_worker && chance(70);
+
+	(void)life_scale(db, 0);
+	if (both)
+		(void)life_scale(worker, 0);
+	(void)await(both ? writers_have_stopped : database_has_stopped, SETTLE_US);
+	life.last_copy_is_due = promised && chance(60);
+	time_pass(life.last_copy_is_due ? LAST_COPY_US : random_in(SECOND, 3 * SECOND));
+	if (chance(70))
+		home_lose(life.last_copy_is_due, false);
+	life.last_copy_is_due = false;
+	(void)life_scale(db, 1);
+	if (both)
+		(void)life_scale(worker, 1);
+}
+
+/* The standby's copy must stay usable until another one is complete. */
+static void step_standby_drain(void)
+{
+	struct host *h = settle_fully();
+	bool promised = failover_is_promised();
+
+	if (!h)
+		return;
+	site_of(h)->paused = chance(50);
+	(void)(site_of(h)->paused ? node_pause(h) : node_drain(h, chance(50)));
+	if (chance(60)) {
+		time_pass(random_in(0, 2 * SECOND));
+		home_lose(promised && !life.has_bind, false);
+	} else {
+		time_pass(random_in(0, NOTICE_US));
+	}
+	hosts_activate();
+}
+
+static void step_crowd(void)
+{
+	struct host *h = settle_fully();
+
+	if (!h || !life.reserves || !hog_create(h, (unsigned)random_in(2, HOST_CPUS)))
+		return;
+	time_pass(NOTICE_US);
+	if (chance(30))
+		step_move();
+	else if (chance(60))
+		step_loss();
+	(void)hog_remove();
+	time_pass(2 * SECOND);
+}
+
+/* ---- The history ---- */
+
+/* Deploys the stack. If a host lacks the bind source, the first task goes to one that has it. */
+static void life_begin(void)
+{
+	struct host *first = &history.hosts[random_in(0, HOSTS - 1)];
+
+	life_choose();
+	host_other_than(first)->lacks_bind_source = life.has_bind;
+	EACH_HOST (h)
+		if (life.has_bind && h != first)
+			site_of(h)->paused = node_pause(h);
+	(void)life_deploy(false, false);
+	settle();
+	hosts_activate();
+}
+
+void life_play(void)
+{
+	static void (*const steps[])(void) = {
+		step_rename,        step_rename,     step_recreate,     step_deploy,    step_deploy,
+		step_exit_once,     step_protection, step_protection,   step_retention, step_move,
+		step_move,          step_loss,       step_restore,      step_reboot,    step_reboot,
+		step_scale_to_zero, step_crowd,      step_standby_drain};
+
+	life_begin();
+	for (uint64_t n = random_in(3, 8); n; n--) {
+		steps[random_in(0, ARRAY_LEN(steps) - 1)]();
+		pause_up_to(chance(70) ? 3 : 30);
+	}
+	if (!settle_fully() && volume_protection().standby != STANDBY_NONE &&
+	    !problem_is_listed("standby", ""))
+		check_fail(CHECK_SILENT_STANDBY, "there is no standby, and no problem says so");
+}
