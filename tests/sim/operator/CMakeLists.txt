@@ -1,5 +1,5 @@
-# The simulation of an operator's work. It links the managers and the worker, and replaces the
-# worker's timers, clock and database with platform.c. See README.md.
+# The simulation of an operator's work. It links the managers, the worker and the mover, and
+# replaces what lies beneath them. See README.md.
 if(NOT TARGET shoal_node)
 	return()
 endif()
@@ -10,10 +10,14 @@ target_include_directories(shoal-sim-operator PRIVATE ${PROJECT_SOURCE_DIR}
 target_link_libraries(shoal-sim-operator PRIVATE shoal_node shoal_manager shoal_agent)
 shoal_precompile(shoal-sim-operator)
 add_dependencies(unit-tests shoal-sim-operator)
-# movers.c and actions.c replace the rest of the engine, which is therefore not linked.
-foreach(call clock_gettime getrandom access file_read_at file_write_atomic dir_make engine_hold
-		engine_release engine_job_start errand_action_of copies_sweep)
-	target_link_options(shoal-sim-operator PRIVATE -Wl,--wrap=${call})
+target_link_options(shoal-sim-operator PRIVATE -Wl,--wrap=clock_gettime -Wl,--wrap=getrandom)
+# Each WRAP() and STUB() (tests/unit/wrap.h) needs an option of the linker.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${own})
+foreach(file ${own})
+	file(READ ${file} text)
+	string(REGEX MATCHALL "\n(WRAP|STUB)\\([a-z0-9_]+" wraps "${text}")
+	list(TRANSFORM wraps REPLACE ".*\\(" "-Wl,--wrap=")
+	target_link_options(shoal-sim-operator PRIVATE ${wraps})
 endforeach()
 # Wrapped functions of the product. --require-defined fails the link if one is renamed; --wrap alone
 # would silently do nothing.
@@ -41,6 +45,8 @@ foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previ
 		lease-ignored:two-writers:--data always-discard:lost-copy:--data
 		standby-reused:lost-copy:--data no-resume:not-resumed:--data results-once:unsettled:--data
 		volume-created:wrong-copy:--data
+		no-freeze:torn-copy:--data thaw-ignored:torn-copy:--data
+		copy-unsynced:torn-copy:--data marks-skipped:torn-copy:--data
 		past-forgotten:retried:--follow
 		commit-repeated:deployed-twice:--follow
 		failure-retried:retried:--follow

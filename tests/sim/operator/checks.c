@@ -43,6 +43,7 @@ static const struct {
 	[CHECK_JOB_TIMEOUT] = {"job-timeout", 5},
 	[CHECK_LOST_WRITE] = {"lost-write", 0},
 	[CHECK_LOST_COPY] = {"lost-copy", 0},
+	[CHECK_TORN_COPY] = {"torn-copy", 0},
 	[CHECK_NOT_RESUMED] = {"not-resumed", 0},
 	[CHECK_UNSETTLED] = {"unsettled", 0},
 	[CHECK_DEPLOYED_TWICE] = {"deployed-twice", 0},

@@ -261,7 +261,7 @@ static const char *data_unsettled(const struct store *s)
 	EACH_HOST (h) {
 		if (h != owner && h->volumes[VOLUME_DATA].exists && !abandoned[h->node.place])
 			return "a former host has not renamed its volume";
-		if (site_of(h)->leased && (h != owner || !standby || !standby->lease.id))
+		if (host_is_leased(h) && (h != owner || !standby || !standby->lease.id))
 			return "a host is bound by an old lease";
 		copies += site_of(h)->copies.n;
 	}

@@ -143,6 +143,7 @@ void container_exit(struct sim_container *c, int exit_code)
 		check_container_failure(c);
 	if (c->stopping)
 		c->host->progress_at = history.sim.now;
+	shim_exit(c);
 	c->running = c->ready = c->stopping = c->sick = false;
 	c->exit_code = exit_code;
 	c->finished_ns = wall_ns();
@@ -354,15 +355,20 @@ static void start_fire(void *arg)
 {
 	struct op *op = arg;
 	struct sim_container *c = container_find(op->host, op->task);
+	struct err e = ERR_INIT;
+	int rc;
 
-	if (c && c->mounts && !lease_permits(op->host)) {
-		op_end(op, -EAGAIN, "the lease has expired");
-		return;
-	}
 	if (c && !c->running && (c->mounts & ~host_volumes(op->host))) {
 		op_end(op, -ENOENT, "the volume cannot be mounted");
 		return;
 	}
+	rc = c && !c->running ? shim_launch(c, &e) : 0;
+	if (rc == SHIM_DELAYED)
+		(void)host_after(op->host, SHIM_RETRY_US, start_fire, op);
+	else if (rc < 0)
+		op_end(op, rc, e.msg);
+	if (rc != 0)
+		return;
 	if (c && !c->running)
 		container_start(c);
 	op_end(op, c ? 0 : -ENOENT, "the container is gone");
@@ -399,6 +405,10 @@ static void stop_fire(void *arg)
 		op_end(op, 0, NULL);
 		return;
 	}
+	if (!shim_stop_begin(c)) {
+		(void)host_after(op->host, SHIM_RETRY_US, stop_fire, op);
+		return;
+	}
 	container_signal(c);
 	us = flaw == FLAW_EARLY_STOP ? 0 : c->exit_at - history.sim.now;
 	(void)host_after(op->host, us + 1, stop_fire, op);
@@ -415,6 +425,10 @@ static void remove_fire(void *arg)
 	struct op *op = arg;
 	struct sim_container *c = container_find(op->host, op->task);
 
+	if (c && !shim_stop_begin(c)) {
+		(void)host_after(op->host, SHIM_RETRY_US, remove_fire, op);
+		return;
+	}
 	if (c && c->running) {
 		c->stopping = true;
 		container_exit(c, 137);

@@ -22,17 +22,13 @@ struct copy {
 /* What a host has for moves, backups and standby copies. */
 struct site {
 	/* These outlive the daemon. */
-	LIST_OF(struct copy) copies;
-	struct bytes orders_file;
-	bool leased; /* its containers may write only until `lease_until` */
-	uint64_t lease_until;
+	LIST_OF(struct copy) copies; /* as disk.c finds them */
+	bool has_reflinks, powerless;
 	bool unreachable; /* by other hosts */
 	bool disk_full, paused;
 	unsigned failing; /* the action whose next attempt fails, or 0 */
 	/* These are the daemon's. */
-	struct engine *engine; /* only the mover's part of it */
-	struct action *actions;
-	uint64_t started_at, granted_at;
+	struct engine *engine; /* only what the mover needs; NULL while the daemon is down */
 	bool orders_due;
 	struct volume_orders *earlier;  /* orders that a lagging manager may send again */
 	struct volume_results *results; /* that have not been sent yet */
@@ -43,16 +39,26 @@ struct site *site_of(const struct host *h);
 /* ---- movers.c ---- */
 
 void mover_start(struct host *h);
+void mover_kill(struct host *h, bool power);
 struct host *engine_host(const struct engine *engine);
 /* Call these when a session has opened, and after its assignments. */
 void mover_connected(struct host *h);
 void mover_orders_send(struct host *h);
 void movers_object_changed(const struct object *old, const struct object *cur);
 
-/* ---- actions.c ---- */
+/* ---- shims.c ---- */
 
-/* Returns whether no expired lease keeps the host's containers from writing. */
-bool lease_permits(const struct host *h);
+#define SHIM_DELAYED 1 /* a freeze holds the container, so the operation must be repeated */
+#define SHIM_RETRY_US (20 * SIM_MS)
+
+/* Call this just before the container starts. Returns 0, SHIM_DELAYED, or why it may not start. */
+int shim_launch(struct sim_container *c, struct err *e);
+/* Call this before a stop or a removal. Returns false if that has to wait for a freeze. */
+bool shim_stop_begin(const struct sim_container *c);
+void shim_exit(const struct sim_container *c);
+bool container_is_frozen(const struct sim_container *c);
+/* Returns whether the host's daemon or one of its shims enforces a lease. */
+bool host_is_leased(const struct host *h);
 
 /* ---- checks_data.c ---- */
 

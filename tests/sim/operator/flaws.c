@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "agent/engine/engine_writers.h"
+#include "agent/mover/files/marks.h"
 #include "base/mem.h"
 #include "manager/control/control.h"
 #include "manager/controller/scheduler_impl.h"
@@ -30,6 +32,10 @@ bool flaw_select(const char *name)
 		[FLAW_LEASE_IGNORED] = "lease-ignored",
 		[FLAW_ALWAYS_DISCARD] = "always-discard",
 		[FLAW_STANDBY_REUSED] = "standby-reused",
+		[FLAW_NO_FREEZE] = "no-freeze",
+		[FLAW_THAW_IGNORED] = "thaw-ignored",
+		[FLAW_COPY_UNSYNCED] = "copy-unsynced",
+		[FLAW_MARKS_SKIPPED] = "marks-skipped",
 		[FLAW_NO_RESUME] = "no-resume",
 		[FLAW_RESULTS_ONCE] = "results-once",
 		[FLAW_VOLUME_CREATED] = "volume-created",
@@ -87,6 +93,32 @@ void wrap_volume_orders_derive(const struct store *s, const char *node, struct v
 	LIST_EACH (o, &ret->orders)
 		if (flaw == FLAW_LEASE_IGNORED)
 			free(TAKE_PTR(o->lease));
+}
+
+WRAP(engine_writers_freeze);
+struct writers_freeze *wrap_engine_writers_freeze(struct engine *engine,
+						  const struct strmap *volumes, uint64_t limit_ms,
+						  engine_done done, void *arg)
+{
+	static const struct strmap none;
+
+	return real_engine_writers_freeze(engine, flaw == FLAW_NO_FREEZE ? &none : volumes,
+					  limit_ms, done, arg);
+}
+
+WRAP(engine_writers_thaw);
+int wrap_engine_writers_thaw(struct writers_freeze *f, struct err *e)
+{
+	int rc = real_engine_writers_thaw(f, e);
+
+	return flaw == FLAW_THAW_IGNORED ? 0 : rc;
+}
+
+/* With FLAW_MARKS_SKIPPED, only a list that stands for all files is marked. */
+WRAP(marks_set);
+int wrap_marks_set(struct marking *m, const struct buf *paths, struct err *e)
+{
+	return flaw == FLAW_MARKS_SKIPPED && !paths->failed ? 0 : real_marks_set(m, paths, e);
 }
 
 static bool placing; /* the scheduler is placing a sticky task */

@@ -59,7 +59,7 @@ static void tick(void *arg)
 {
 	hosts_tick();
 	EACH_CONTAINER (c)
-		if (history.protects && c->running)
+		if (history.protects && c->running && !container_is_frozen(c))
 			data_write(c);
 	check_state();
 	check_expiry();

@@ -315,6 +315,7 @@ void host_stop(struct host *h, bool power)
 	h->worker = NULL;
 	h->changed = NULL;
 	h->node.life++;
+	mover_kill(h, power);
 	h->connecting = h->flushing = h->withdrawn = false;
 	memset(h->downloaded_us, 0, sizeof h->downloaded_us);
 	session_close(h);

@@ -189,8 +189,13 @@ static void cluster_create(struct control *c)
 	cluster->feature_level = FEATURE_LEVEL;
 	cluster->ingress_created = true;
 	changes_create(c->out, &cluster->o);
-	if (history.protects)
-		changes_create(c->out, object_new(KIND_REPOSITORY, REPOSITORY_ID, c->now_ns));
+	if (history.protects) {
+		struct swarm_repository *r =
+			(void *)object_new(KIND_REPOSITORY, REPOSITORY_ID, c->now_ns);
+
+		r->repository.id = xstrdup("simulated");
+		changes_create(c->out, &r->o);
+	}
 }
 
 static int call_build(struct replica_op *op, struct control *c, struct err *e)

@@ -1,17 +1,23 @@
 /*
- * The real mover on each host, with a model of its threads, its file and its part of the session.
+ * The real mover on each host, with a model of its engine and its part of the session.
+ * daemon.h has the other models beneath it.
  */
 #include <errno.h>
 #include <string.h>
+#include <sys/utsname.h>
 
-#include "agent/mover/actions.h"
+#include "agent/container/state/container_live.h"
 #include "agent/mover/mover.h"
+#include "agent/mover/mover_impl.h"
+#include "agent/volume/volume_claims.h"
+#include "agent/volume/volume_plugin.h"
+#include "agent/volume/volumes.h"
+#include "agent/worker/task_image.h"
 #include "base/str.h"
 #include "manager/rules/volume_orders.h"
-#include "sim/operator/data.h"
+#include "sim/operator/daemon.h"
 #include "sim/operator/flaws.h"
 
-#define ROOT "/simulated/" /* the data root of host N is ROOT N */
 #define LATENCY_US (20 * SIM_MS)
 
 struct site *site_of(const struct host *h)
@@ -26,94 +32,107 @@ struct host *engine_host(const struct engine *engine)
 	return container_of(engine->config.loop, struct host, loop);
 }
 
-/* ---- Threads ---- */
+struct host *host_running(void)
+{
+	EACH_HOST (h)
+		if (history.sim.running == &h->node)
+			return h;
+	return NULL;
+}
 
-struct thread {
-	struct host *host;
-	struct job *job;
+bool action_fails(const struct host *h, enum volume_action action)
+{
+	struct site *site = site_of(h);
+
+	if (site->failing != action || !site->engine->mover)
+		return false;
+	for (const struct errand *x = site->engine->mover->state->errands; x; x = x->next) {
+		if (x->order.action != action || x->phase != ERRAND_ACTIVE)
+			continue;
+		site->failing = 0;
+		return true;
+	}
+	return false;
+}
+
+/* ---- The engine ---- */
+
+STUB(engine_hold, void, (struct engine * engine), engine->holds++);
+STUB(engine_release, void, (struct engine * engine), engine->holds--);
+STUB(plugin_volume_recorded, bool,
+     (struct volume_plugins * p, const char *name, struct volume *ret), false);
+STUB(volume_event_emit, void,
+     (struct engine * engine, const char *name, const char *driver, const char *action,
+      const struct strmap *more),
+     host_describe_later(engine_host(engine)));
+
+WRAP(uname);
+int wrap_uname(struct utsname *ret)
+{
+	*ret = (struct utsname){.machine = "x86_64"};
+	(void)snprintf(ret->nodename, sizeof ret->nodename, "%s",
+		       host_running() ? host_running()->node.name : "");
+	return 0;
+}
+
+static void errand_trace(const struct errand *x, const char *text)
+{
+	static const char *const names[ORDER_ACTION_MAX] = {
+		"",          "prepare",    "receive",     "send live", "send final",
+		"replicate", "back up",    "fetch",       "install",   "retire",
+		"discard",   "hold lease", "grant lease", "expire",    "copy kept"};
+
+	trace("    %s: %s: %s", engine_host(x->engine)->node.name,
+	      str_or_empty(names[x->order.action]), text);
+}
+
+WRAP(errand_set);
+void wrap_errand_set(struct errand *x, enum volume_outcome outcome, const struct err *e)
+{
+	if (e && e->code && !str_same(x->result.error, err_text(e)))
+		errand_trace(x, err_text(e));
+	real_errand_set(x, outcome, e);
+}
+
+WRAP(errand_end);
+void wrap_errand_end(struct errand *x, int status, const struct err *e)
+{
+	if (x->phase == ERRAND_ACTIVE)
+		errand_trace(x, status == 0 ? "succeeded" : e ? err_text(e) : strerror(-status));
+	real_errand_end(x, status, e);
+}
+
+/* ---- Images. They arrive at once, so that a slow download does not delay an operation ---- */
+
+struct task_image {
+	const struct task_image_ops *ops;
+	void *arg;
+	int status;
 };
 
-static void thread_done(void *arg)
+static void image_on_done(void *arg)
 {
-	auto_free struct thread *t = arg;
+	auto_free struct task_image *i = arg;
 
-	t->job->done(t->job);
+	i->ops->done(i->arg, i->status, "", &(struct err){.code = i->status});
 }
 
-static void thread_run(void *arg)
+WRAP(task_image_need);
+struct task_image *wrap_task_image_need(struct engine *engine, const struct task *t,
+					const struct template *tpl, const struct task_node *node,
+					struct image_hold *hold, const struct task_image_ops *ops,
+					void *arg)
 {
-	struct thread *t = arg;
+	struct task_image *i = xmalloc(sizeof *i);
 
-	t->job->run(t->job);
-	(void)host_after(t->host, random_in(1, LATENCY_US), thread_done, t);
+	*i = (struct task_image){ops, arg,
+				 release_of(&tpl->spec)->behaviour == HAS_NO_IMAGE ? -ENOENT : 0};
+	(void)host_after(engine_host(engine), random_in(1, SECOND / 2), image_on_done, i);
+	return i;
 }
 
-void __wrap_engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode);
-void __wrap_engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode)
-{
-	const struct thread t = {engine_host(engine), j};
-
-	(void)host_after(t.host, random_in(1, chance(5) ? SECOND : LATENCY_US), thread_run,
-			 xmemdup(&t, sizeof t));
-}
-
-void __wrap_engine_hold(struct engine *engine);
-void __wrap_engine_hold(struct engine *engine)
-{
-}
-
-void __wrap_engine_release(struct engine *engine);
-void __wrap_engine_release(struct engine *engine)
-{
-}
-
-/* ---- The file of orders ---- */
-
-/* Returns NULL for a path of the real host. */
-static struct site *site_at(const char *path)
-{
-	return str_has_prefix(path, ROOT) ? site_of(&history.hosts[path[strlen(ROOT)] - '0'])
-					  : NULL;
-}
-
-int __real_access(const char *path, int mode);
-int __wrap_access(const char *path, int mode);
-int __wrap_access(const char *path, int mode)
-{
-	if (!site_at(path))
-		return __real_access(path, mode);
-	errno = ENOENT;
-	return site_at(path)->orders_file.p ? 0 : -1;
-}
-
-int __real_file_read_at(int dirfd, const char *path, struct buf *ret);
-int __wrap_file_read_at(int dirfd, const char *path, struct buf *ret);
-int __wrap_file_read_at(int dirfd, const char *path, struct buf *ret)
-{
-	const struct site *site = site_at(path);
-
-	if (!site)
-		return __real_file_read_at(dirfd, path, ret);
-	return buf_add(ret, site->orders_file.p, site->orders_file.n);
-}
-
-int __wrap_dir_make(const char *path, mode_t mode, struct err *e);
-int __wrap_dir_make(const char *path, mode_t mode, struct err *e)
-{
-	return 0;
-}
-
-int __wrap_file_write_atomic(int dirfd, const char *path, const void *p, size_t n, mode_t mode);
-int __wrap_file_write_atomic(int dirfd, const char *path, const void *p, size_t n, mode_t mode)
-{
-	struct site *site = site_at(path);
-
-	if (site->disk_full)
-		return -ENOSPC;
-	free(site->orders_file.p);
-	site->orders_file = (struct bytes){xmemdup(p, n), n};
-	return 0;
-}
+STUB(task_image_give_up, void, (struct task_image * i), i->status = -ECANCELED);
+STUB(image_hold_release, void, (struct image_store * store, struct image_hold *hold), 0);
 
 /* ---- The session ---- */
 
@@ -150,20 +169,44 @@ static void on_expected(void *arg, bool expected)
 void mover_start(struct host *h)
 {
 	struct site *site = site_of(h);
+	struct err e = ERR_INIT;
 
 	site->engine = xcalloc(1, sizeof *site->engine);
 	site->engine->config.loop = &h->loop;
-	site->engine->config.data_root = xasprintf(ROOT "%u", h->node.place);
-	site->actions = NULL;
+	site->engine->config.data_root = xasprintf(DISK_ROOT "%u", h->node.place);
+	site->engine->volumes = volume_claims_new();
+	site->engine->containers = xcalloc(1, sizeof *site->engine->containers);
 	site->results = NULL;
 	site->earlier = NULL;
-	site->started_at = site->granted_at = history.sim.now;
+	if (!h->node.life)
+		site->has_reflinks = chance(50);
+	if (site->powerless)
+		streams_reset(h);
+	site->powerless = false;
+	if (mover_recover(site->engine, &e) < 0)
+		sim_fail(&history.sim, "cannot start the daemon of %s: %s", h->node.name, e.msg);
+	shims_restore(h);
 	mover_open(site->engine);
 	engine_mover_attach(site->engine, &(struct engine_mover_link){.hub = (struct stream_hub *)h,
 								      .node = h->id,
 								      .arg = h,
 								      .report = on_results,
 								      .expected = on_expected});
+}
+
+void mover_kill(struct host *h, bool power)
+{
+	struct site *site = site_of(h);
+
+	if (!history.protects)
+		return;
+	site->engine = NULL;
+	site->powerless = power;
+	shims_disconnect(h);
+	if (power)
+		disk_lose_power(h);
+	else
+		streams_reset(h);
 }
 
 void mover_connected(struct host *h)

@@ -1,9 +1,11 @@
 /*
- * Replacements for what the worker gets from its host: timers, the clock and its database.
+ * Replacements for what the worker and the mover get from their host: timers, the clock and a
+ * database.
  *
  * The linker prefers these definitions to those of libuv and agent/worker/worker_store.c. The
  * database loses nothing; tests/sim/daemon simulates one that does.
  */
+#include <assert.h>
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
@@ -32,7 +34,8 @@ ssize_t __wrap_getrandom(void *p, size_t n, unsigned flags)
 	return (ssize_t)n;
 }
 
-/* ---- Timers. A handle's first reserved field is its event ---- */
+/* ---- Timers. A handle's first reserved field is its event, and the second is set when it closes
+ * ---- */
 
 uint64_t uv_now(const uv_loop_t *loop)
 {
@@ -41,8 +44,7 @@ uint64_t uv_now(const uv_loop_t *loop)
 
 int uv_timer_init(uv_loop_t *loop, uv_timer_t *t)
 {
-	t->loop = loop;
-	t->u.reserved[0] = NULL;
+	*t = (uv_timer_t){.loop = loop, .type = UV_TIMER, .data = t->data};
 	return 0;
 }
 
@@ -63,13 +65,18 @@ static void timer_fire(void *arg)
 	uv_timer_t *t = arg;
 
 	t->u.reserved[0] = NULL;
+	if (t->repeat)
+		(void)uv_timer_start(t, t->timer_cb, t->repeat, t->repeat);
 	t->timer_cb(t);
 }
 
-/* The worker has no repeating timer. A zero delay still takes time. */
+/* A zero delay still takes time. */
 int uv_timer_start(uv_timer_t *t, uv_timer_cb cb, uint64_t timeout_ms, uint64_t repeat_ms)
 {
+	if (uv_is_closing((uv_handle_t *)t))
+		return UV_EINVAL;
 	(void)uv_timer_stop(t);
+	t->repeat = repeat_ms;
 	t->timer_cb = cb;
 	t->timeout = uv_now(t->loop) + timeout_ms;
 	t->u.reserved[0] = host_after(container_of(t->loop, struct host, loop),
@@ -82,6 +89,32 @@ uint64_t uv_timer_get_due_in(const uv_timer_t *t)
 	uint64_t now = uv_now(t->loop);
 
 	return t->timeout > now ? t->timeout - now : 0;
+}
+
+int uv_is_closing(const uv_handle_t *h)
+{
+	return h->u.reserved[1] != NULL;
+}
+
+static void handle_closed(void *arg)
+{
+	uv_handle_t *h = arg;
+
+	if (h->close_cb)
+		h->close_cb(h);
+}
+
+/* The only other handles are the pipes of rsync.c. */
+void uv_close(uv_handle_t *h, uv_close_cb closed)
+{
+	assert(!uv_is_closing(h));
+	if (h->type == UV_TIMER)
+		(void)uv_timer_stop((uv_timer_t *)h);
+	else
+		(void)uv_read_stop((uv_stream_t *)h);
+	h->close_cb = closed;
+	h->u.reserved[1] =
+		host_after(container_of(h->loop, struct host, loop), 1, handle_closed, h);
 }
 
 /* ---- The database ---- */

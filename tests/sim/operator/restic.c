@@ -1,0 +1,149 @@
+/*
+ * A model of restic and its repository, with the commands that backups and restores use.
+ */
+#include <string.h>
+
+#include "agent/engine/engine_restic.h"
+#include "agent/mover/tools/restic_cache.h"
+#include "base/str.h"
+#include "model/swarm/restic_snapshot.h"
+#include "sim/operator/daemon.h"
+
+struct saved_snapshot {
+	char *id;
+	json_t *listing;    /* as `restic snapshots` prints it */
+	struct file *files; /* a generation */
+};
+
+struct restic {
+	struct host *host;
+	struct restic_command command; /* without its pointers to data */
+	struct strs args;
+	struct file *dir;
+	struct thread *thread;
+	bool canceled;
+	struct buf output;
+	struct err err;
+};
+
+static LIST_OF(struct saved_snapshot) repository;
+
+/* Returns the snapshot that the last argument names, or NULL. */
+static const struct saved_snapshot *snapshot_find(const struct restic *r)
+{
+	for (size_t i = repository.n; i-- > 0;)
+		if (str_same(repository.v[i].id, r->args.v[r->args.n - 1]))
+			return &repository.v[i];
+	return NULL;
+}
+
+static json_t *listing_make(const struct restic *r, const char *id)
+{
+	json_t *listing = json_pack("{ss s[] s[]}", "id", id, "tags", "paths");
+
+	STRS_EACH (arg, &r->args) {
+		const char *value = strchr(arg, '=') ? strchr(arg, '=') + 1 : arg;
+
+		if (str_has_prefix(arg, "--host="))
+			(void)json_object_set_new(listing, "hostname", json_string(value));
+		if (str_has_prefix(arg, "--time="))
+			(void)json_object_set_new(
+				listing, "time",
+				json_sprintf("%.10sT%sZ", value, strchr(value, ' ') + 1));
+		if (str_has_prefix(arg, RESTIC_VOLUMES))
+			(void)json_array_append_new(json_object_get(listing, "paths"),
+						    json_string(arg));
+		while (str_has_prefix(arg, "--tag=") && *value) {
+			size_t n = strcspn(value, ",");
+
+			(void)json_array_append_new(json_object_get(listing, "tags"),
+						    json_stringn(value, n));
+			value += n + (value[n] == ',');
+		}
+	}
+	return listing;
+}
+
+static void backup_run(struct restic *r)
+{
+	struct saved_snapshot s = {
+		.files = xmemdup(&(struct file){.host = r->host, .is_dir = true}, sizeof *s.files)};
+	auto_free char *line = NULL;
+	unsigned data[VOLUMES];
+
+	files_copy(r->dir, s.files);
+	generation_read(s.files, "a backup", data);
+	s.id = snapshot_id(data);
+	s.listing = listing_make(r, s.id);
+	*LIST_ADD(&repository) = s;
+	trace("    %s has backed up write %u", r->host->node.name, data[VOLUME_DATA]);
+	line = xasprintf("{\"snapshot_id\":\"%s\"}", s.id);
+	r->command.line(r->command.arg, line);
+}
+
+static void command_run(void *arg)
+{
+	struct restic *r = arg;
+	const char *name = r->args.v[0];
+	bool saves = str_same(name, "backup"), restores = str_same(name, "restore");
+	const struct saved_snapshot *s;
+
+	if (!r->canceled)
+		thread_sleep(random_in(1, saves || restores ? 7 * SECOND : SECOND / 2));
+	s = snapshot_find(r);
+	if (r->canceled) {
+		(void)err_set(&r->err, -ECANCELED, "restic was cancelled");
+	} else if ((saves && (!r->dir || action_fails(r->host, ORDER_BACKUP))) ||
+		   (restores && (!r->dir || !s || site_of(r->host)->disk_full ||
+				 action_fails(r->host, ORDER_FETCH)))) {
+		(void)err_set(&r->err, -EIO, "restic %s has failed", name);
+	} else if (saves) {
+		backup_run(r);
+	} else if (restores) {
+		files_copy(s->files, file_make(r->dir, &RESTIC_VOLUMES[1], true));
+	} else if (str_same(name, "snapshots")) {
+		auto_free char *text = s ? json_dumps(s->listing, 0) : NULL;
+
+		(void)buf_addf(&r->output, "[%s]", str_or_empty(text));
+	} else {
+		(void)buf_addf(&r->output, "{\"total_size\":4096}");
+	}
+}
+
+static void command_on_done(void *arg)
+{
+	auto_free struct restic *r = arg;
+
+	r->command.done(r->command.arg, r->err.code, &r->output, &r->err);
+	buf_done(&r->output);
+	strs_done(&r->args);
+}
+
+WRAP(engine_restic_run);
+struct restic *wrap_engine_restic_run(struct engine *engine, const struct restic_command *c)
+{
+	struct restic *r = xmalloc(sizeof *r);
+
+	*r = (struct restic){.host = engine_host(engine),
+			     .command = *c,
+			     .dir = c->dir ? file_at(c->dir) : NULL,
+			     .output = BUF_INIT(SIZE_MAX)};
+	for (const char *const *arg = c->args; *arg; arg++)
+		strs_add(&r->args, *arg);
+	if (!c->repository->id)
+		check_fail(CHECK_SIMULATION, "%s runs restic without a repository",
+			   r->host->node.name);
+	r->thread = thread_start(r->host, command_run, command_on_done, r);
+	return r;
+}
+
+WRAP(engine_restic_cancel);
+void wrap_engine_restic_cancel(struct restic *r)
+{
+	r->canceled = true;
+	thread_wake(r->thread);
+}
+
+/* The model prints the full ID. */
+STUB(restic_cache_snapshot, char *,
+     (const struct engine *engine, const char *id, const char *prefix), xstrdup(prefix));
