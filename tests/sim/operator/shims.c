@@ -40,7 +40,6 @@ struct record {
 struct sim_shim {
 	struct sim_shim *next;
 	struct sim_container *c; /* NULL once it has exited */
-	char *service, *name;
 	uint64_t thaw_at;
 	struct sim_event *kill; /* at its lease's deadline */
 	struct record *record;  /* NULL while the daemon is down */
@@ -162,11 +161,11 @@ static struct record *record_new(struct sim_shim *s)
 
 	r->shim = s;
 	r->c.id = xasprintf("%u", ++count);
-	r->c.name = xstrdup(s->name);
+	r->c.name = xasprintf("%s.%u.%s", s->c->service, (unsigned)s->c->slot, s->c->task);
 	r->c.task = xstrdup(s->c->task);
 	r->c.live = &r->live;
-	strmap_set(&r->c.config.labels, LABEL_SERVICE_ID, s->service);
-	strmap_set(&r->c.config.labels, LABEL_TASK_NAME, s->name);
+	strmap_set(&r->c.config.labels, LABEL_SERVICE_ID, s->c->service_id);
+	strmap_set(&r->c.config.labels, LABEL_TASK_NAME, r->c.name);
 	EACH_VOLUME (v, s->c->mounts)
 		*LIST_ADD(&r->c.mounts) = (struct container_mount){
 			.type = xstrdup("volume"), .name = xstrdup(volume_names[v]), .rw = true};
@@ -261,7 +260,6 @@ static int start_check(const struct record *r, struct err *e)
 
 int shim_launch(struct sim_container *c, struct err *e)
 {
-	const struct app *a = c->release->app;
 	struct sim_shim *s;
 	struct record *r;
 	int rc;
@@ -270,14 +268,10 @@ int shim_launch(struct sim_container *c, struct err *e)
 		return 0;
 	s = xcalloc(1, sizeof *s);
 	s->c = c;
-	s->service = xstrdup(c->one_off ? "one-off" : a->id);
-	s->name = xasprintf("%s.%u.%s", a->name, (unsigned)c->slot, c->task);
 	r = record_new(s);
 	rc = start_check(r, e);
 	if (rc != 0) {
 		record_free(r);
-		free(s->service);
-		free(s->name);
 		free(s);
 		return rc;
 	}

@@ -378,7 +378,7 @@ int wrap_content_copy_file(const struct content_copy *c, const struct stat *st)
 
 	if (rc < 0)
 		return rc;
-	thread_sleep(random_in(1, history.faulty && chance(1) ? 15 * SECOND : 100 * SIM_MS));
+	thread_sleep(random_in(1, history.faulty && chance(5) ? 15 * SECOND : 100 * SIM_MS));
 	from = file_of(c->in);
 	file_fill(file_of(c->out), from->text.p, from->text.n);
 	return 0;
