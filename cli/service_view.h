@@ -11,6 +11,8 @@ struct service_count {
 	uint64_t running;
 	uint64_t desired;
 	uint64_t completed;
+	uint64_t outdated; /* running tasks of another version */
+	struct strs outdated_images;
 };
 extern const struct table service_count_table;
 

@@ -97,6 +97,8 @@ static const struct field service_count_fields[] = {
 	FIELD_U64(T, 0, running, "RunningTasks", 0),
 	FIELD_U64(T, 0, desired, "DesiredTasks", 0),
 	FIELD_U64(T, 0, completed, "CompletedTasks", 0),
+	FIELD_U64(T, 0, outdated, "OutdatedTasks", FIELD_OMIT),
+	FIELD_STRS(T, 0, outdated_images, "OutdatedImages", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(service_count, service_count_fields);
@@ -136,6 +138,7 @@ static const struct field task_view_fields[] = {
 	FIELD_PTR(T, 0, iteration, "JobIteration", FIELD_OMIT, job_iteration),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
 	FIELD_BOOL(T, 0, canary, "Canary", FIELD_OMIT),
+	FIELD_BOOL(T, 0, outdated, "Outdated", FIELD_OMIT),
 	FIELD_STR(T, 0, image_id, "ImageID", FIELD_OMIT),
 	FIELD_STR(T, 0, image_digest, "ImageDigest", FIELD_OMIT),
 };

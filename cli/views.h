@@ -100,6 +100,7 @@ struct task_view {
 	enum task_state desired;
 	struct job_iteration *iteration;
 	bool canary;
+	bool outdated;                 /* it has another version than its service */
 	char *no_traffic;              /* why load balancers send the task no traffic */
 	char *image_id, *image_digest; /* what the tag was pinned to */
 };

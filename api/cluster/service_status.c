@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/limits/swarm/versions.h"
 #include "base/mem.h"
 
 #define COUNTED_AT_ONCE 100 /* tasks visited in one step */
@@ -16,6 +17,8 @@ static const struct field service_status_fields[] = {
 	FIELD_U64(T, 0, running, "RunningTasks", 0),
 	FIELD_U64(T, 0, desired, "DesiredTasks", 0),
 	FIELD_U64(T, 0, completed, "CompletedTasks", 0),
+	FIELD_U64(T, 0, outdated, "OutdatedTasks", FIELD_OMIT),
+	FIELD_STRS(T, 0, outdated_images, "OutdatedImages", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(service_status, service_status_fields);
@@ -83,6 +86,7 @@ void status_counter_done(struct status_counter *c)
 		free(d);
 	}
 	free(TAKE_PTR(c->completed));
+	strs_done(&c->found.outdated_images);
 }
 
 /* ---- Services ---- */
@@ -114,6 +118,25 @@ static bool completion_counts(struct status_counter *c, const struct store *stor
 	return true;
 }
 
+/* Counts the running task if it has another version than its service. */
+static void outdated_count(struct status_counter *c, const struct store *store,
+			   const struct task *t)
+{
+	const struct template *template = store_template(store, t->service, t->template_version);
+	const struct container_spec *container = template ? template->spec.container : NULL;
+	struct strs *images = &c->found.outdated_images;
+
+	if (template != c->compared)
+		c->differs = service_template_fit(c->service, template) == TEMPLATE_DIFFERS;
+	c->compared = template;
+	if (!template || !c->differs)
+		return;
+	c->found.outdated++;
+	if (container && container->image && images->n < LIMIT_VERSIONS &&
+	    !strs_has(images, container->image))
+		strs_add(images, container->image);
+}
+
 /* Counts only a job's current iteration. A global service's desired count is its wanted tasks. */
 static void status_task_count(struct status_counter *c, const struct store *store,
 			      const struct task *t)
@@ -125,8 +148,11 @@ static void status_task_count(struct status_counter *c, const struct store *stor
 		return;
 	if (status_task_runs(t)) {
 		const struct node *n = t->node ? store_node(store, t->node) : NULL;
+		bool runs = !n || n->status.state != NODE_DOWN;
 
-		ret->running += !n || n->status.state != NODE_DOWN;
+		ret->running += runs;
+		if (runs && t->template_version != s->template_version)
+			outdated_count(c, store, t);
 	}
 	if (service_is_job(&s->spec) && t->status.state == TASK_COMPLETE)
 		ret->completed += completion_counts(c, store, t);
@@ -140,13 +166,18 @@ static void status_start(struct status_counter *c, const struct store *store,
 	struct task_counts counts = store_service_counts(store, s->o.id);
 
 	c->service = s;
+	c->compared = NULL;
+	strs_done(&c->found.outdated_images);
 	c->found = (struct service_status){.desired = s->spec.mode.replicated_job
 							      ? job_concurrency(&s->spec)
 							      : service_replicas(&s->spec)};
 	free(TAKE_PTR(c->completed));
 	if (s->spec.mode.replicated_job)
 		c->completed = xcalloc(job_completions(&s->spec) + 1, sizeof *c->completed);
-	c->visiting = service_is_job(&s->spec) || counts.tasks <= VISITED_MAX;
+	c->visiting = service_is_job(&s->spec) || counts.tasks <= VISITED_MAX ||
+		      (s->update.number &&
+		       counts.running !=
+			       store_template_counts(store, s->o.id, s->template_version).running);
 	if (c->visiting) {
 		store_walk_service_tasks(&c->tasks, store, s->o.id);
 		return;

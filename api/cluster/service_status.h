@@ -2,8 +2,9 @@
  * Counting the tasks of services for GET /services?status=true.
  *
  * The store counts each service's wanted and running tasks, so a large service needs only a
- * correction for the tasks on nodes that are down. The tasks of jobs and of small services are
- * visited instead. All visits happen in steps, so that the event loop is never blocked.
+ * correction for the tasks on nodes that are down. The tasks of jobs, of small services and of
+ * those that run several versions are visited instead. All visits happen in steps, so that the
+ * event loop is never blocked.
  */
 #pragma once
 
@@ -13,6 +14,8 @@ struct service_status {
 	uint64_t running;
 	uint64_t desired;
 	uint64_t completed;
+	uint64_t outdated;           /* running tasks of another version than the service's */
+	struct strs outdated_images; /* their images, at most LIMIT_VERSIONS */
 };
 extern const struct table service_status_table;
 
@@ -22,6 +25,8 @@ struct status_counter {
 	bool visiting;                 /* its tasks are being visited */
 	struct service_status found;
 	struct store_walk tasks;
+	const struct template *compared; /* the last one that was compared with the service */
+	bool differs;
 	bool *completed; /* for a replicated job: the slots that were counted as completed */
 
 	enum { DOWN_UNREAD, DOWN_NEXT_NODE, DOWN_IN_NODE, DOWN_READ } down;

@@ -94,7 +94,7 @@ struct task_view {
 	char *spec;         /* JSON */
 	char *service_name; /* only of a removed task */
 	char *no_traffic;
-	bool canary;
+	bool canary, outdated;
 	char *image_id, *image_digest;
 	char *volumes; /* always null, because Shoal has no cluster volumes */
 	struct strmap labels;
@@ -121,6 +121,7 @@ static const struct field task_view_fields[] = {
 	FIELD_RAW(T, 0, volumes, "Volumes", 0),
 	FIELD_STR(T, 0, no_traffic, "NoTraffic", FIELD_OMIT),
 	FIELD_BOOL(T, 0, canary, "Canary", FIELD_OMIT),
+	FIELD_BOOL(T, 0, outdated, "Outdated", FIELD_OMIT),
 	FIELD_STR(T, 0, image_id, "ImageID", FIELD_OMIT),
 	FIELD_STR(T, 0, image_digest, "ImageDigest", FIELD_OMIT),
 };
@@ -181,9 +182,13 @@ static void task_write(const struct store *store, const struct task *t, const st
 	view.canary = task_is_canary(t);
 	if (t->status.container && !t->status.ports)
 		view.t.status.ports = &no_ports;
-	if (t->node && !task_is_over(t))
-		view.no_traffic = (char *)(uintptr_t)task_no_traffic(
-			store_service(store, str_or_empty(t->service)), t, node);
+	if (t->node && !task_is_over(t)) {
+		const struct service *s = store_service(store, str_or_empty(t->service));
+
+		view.no_traffic = (char *)(uintptr_t)task_no_traffic(s, t, node);
+		view.outdated = s && t->template_version != s->template_version &&
+				service_template_fit(s, tpl) == TEMPLATE_DIFFERS;
+	}
 	if (t->status.container) /* a task that failed earlier may predate the pin */
 		task_image_fill(tpl, node, &view);
 	LIST_EACH (a, &t->networks)

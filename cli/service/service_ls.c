@@ -13,9 +13,14 @@
 #include "cli/text.h"
 
 static const struct column columns[] = {
-	{"ID", "ID", true},       {"Name", "NAME", true},
-	{"Mode", "MODE", true},   {"Replicas", "REPLICAS", true},
-	{"Image", "IMAGE", true}, {"Ports", "PORTS", true},
+	{"ID", "ID", true},
+	{"Name", "NAME", true},
+	{"Mode", "MODE", true},
+	{"Replicas", "REPLICAS", true},
+	{"Image", "IMAGE", true},
+	{"Ports", "PORTS", true},
+	{"Outdated", "OUTDATED",
+	 true}, /* docker lacks it, so it appears only if needed or requested */
 };
 
 static const char *mode_of(const struct service_spec *s)
@@ -64,6 +69,25 @@ static void services_replicas_add(const struct service_view *v, struct buf *b)
 	buf_addf(b, " (next in %s)", next);
 }
 
+/* Formats the tasks that run another version, such as "2 running web:1". */
+static char *services_outdated_text(const struct service_count *n)
+{
+	struct buf b = BUF_INIT(LIMIT_HTTP_ANSWER);
+	struct strs names = {0};
+
+	buf_addf(&b, "%" PRIu64 " running", n->outdated);
+	STRS_EACH (image, &n->outdated_images) {
+		auto_free char *name = xstrndup(image, strcspn(image, "@"));
+
+		if (strs_has(&names, name))
+			continue;
+		buf_addf(&b, "%s %s", names.n ? "," : "", name);
+		strs_add(&names, name);
+	}
+	strs_done(&names);
+	return buf_take(&b);
+}
+
 static void services_row_fill(json_t *row, const struct service_view *v)
 {
 	const struct service_spec *s = &v->s.spec;
@@ -82,6 +106,8 @@ static void services_row_fill(json_t *row, const struct service_view *v)
 	cell_text(row, "Replicas", buf_text(&replicas));
 	cell_take(row, "Image", xstrndup(image, strcspn(image, "@")));
 	cell_take(row, "Ports", services_ports_text(&v->s.endpoint));
+	if (v->count && v->count->outdated)
+		cell_take(row, "Outdated", services_outdated_text(v->count));
 }
 
 static int services_by_name(const void *a, const void *b)
@@ -97,6 +123,7 @@ int service_list(struct cli *c, const struct flags *f, const char *label)
 	auto_buf path = CALL_PATH;
 	struct list_service_view all = {0};
 	struct err e = ERR_INIT;
+	bool outdated = strstr(str_or_empty(flag_text(f, "format")), ".Outdated");
 	struct listing l;
 	int status;
 
@@ -107,7 +134,9 @@ int service_list(struct cli *c, const struct flags *f, const char *label)
 		return cli_fail(c, &e);
 	if (all.list.n)
 		qsort(all.list.v, all.list.n, sizeof *all.list.v, services_by_name);
-	listing_init(&l, columns, ARRAY_LEN(columns), "ID");
+	LIST_EACH (v, &all.list)
+		outdated |= v->count && v->count->outdated;
+	listing_init(&l, columns, ARRAY_LEN(columns) - !outdated, "ID");
 	LIST_EACH (v, &all.list)
 		services_row_fill(listing_row(&l), v);
 	status = listing_print(c, &l, f);

@@ -34,6 +34,7 @@ static const struct column columns[] = {
 /* docker lacks these, so they appear only if they are needed or requested. */
 static const struct column traffic_column = {"NoTraffic", "NO TRAFFIC", true};
 static const struct column build_column = {"ImageID", "IMAGE ID", true};
+static const struct column outdated_column = {"Outdated", "OUTDATED", true};
 
 static const char *task_image(const struct task_view *t)
 {
@@ -115,6 +116,8 @@ static void tasks_row_fill(json_t *row, const struct task_view *t, const char *n
 	cell_take(row, "Ports", tasks_ports_text(t->status.ports));
 	if (json_object_get(row, "ImageID"))
 		cell_take(row, "ImageID", id_short(task_build(t), whole));
+	if (t->outdated && json_object_get(row, "Outdated"))
+		cell_text(row, "Outdated", "yes");
 	if (t->no_traffic)
 		cell_take(row, "NoTraffic", no_traffic_text(t, whole));
 }
@@ -168,17 +171,21 @@ static size_t tasks_columns(const struct flags *f, const struct list_task_view *
 			    struct column *ret)
 {
 	const char *format = str_or_empty(flag_text(f, "format"));
-	bool traffic = strstr(format, ".NoTraffic");
+	bool traffic = strstr(format, ".NoTraffic"), outdated = strstr(format, ".Outdated");
 	size_t n = ARRAY_LEN(columns);
 
 	memcpy(ret, columns, sizeof columns);
-	LIST_EACH (t, &all->list)
+	LIST_EACH (t, &all->list) {
 		traffic |= t->no_traffic != NULL;
+		outdated |= terminal && t->outdated;
+	}
 	if (traffic)
 		ret[n++] = traffic_column;
 	/* Builds differ after most deployments, and scripts expect PORTS to be the last column. */
 	if (strstr(format, ".ImageID") || (terminal && tasks_builds_differ(all)))
 		ret[n++] = build_column;
+	if (outdated)
+		ret[n++] = outdated_column;
 	return n;
 }
 
@@ -187,7 +194,7 @@ static int tasks_print(struct cli *c, const struct flags *f, const struct list_t
 {
 	struct names names = {.c = c, .off = flag_true(f, "no-resolve")};
 	auto_free struct titled *titled = xcalloc(all->list.n, sizeof *titled);
-	struct column shown[ARRAY_LEN(columns) + 2];
+	struct column shown[ARRAY_LEN(columns) + 3];
 	struct listing l;
 	int status;
 

@@ -2330,6 +2330,8 @@ components:
             RunningTasks: {type: integer, format: int64}
             DesiredTasks: {type: integer, format: int64}
             CompletedTasks: {type: integer, format: int64}
+            OutdatedTasks: {type: integer, format: int64, description: Running tasks of another version than the service's.}
+            OutdatedImages: {type: array, items: {type: string}, description: The images of those tasks.}
 
     Task:
       type: object

@@ -41,6 +41,20 @@ export const stackOf = service => service.Spec.Labels?.["com.docker.stack.namesp
 /** @param {Service} service */
 export const imageOf = service => imageName(service.Spec.TaskTemplate.ContainerSpec.Image);
 
+/** @param {TaskSpec} spec */
+const versionOf = ({ ContainerSpec, Resources, ForceUpdate }) => JSON.stringify([ContainerSpec, Resources, ForceUpdate]);
+
+/**
+ * Returns whether an unfinished update has left the task running another version. The task's own field `Outdated` is of
+ * no use here, because a change of the service causes no event for the task.
+ * @param {Task} task
+ */
+export function isOutdated(task) {
+  const service = state.service.get(task.ServiceID);
+  return Boolean(service?.UpdateStatus && !service.UpdateStatus.State.endsWith("completed") && isRunning(task)
+    && versionOf(task.Spec) !== versionOf(service.Spec.TaskTemplate));
+}
+
 /** @param {string | undefined} id */
 export const nodeName = id => state.node.get(id ?? "")?.Description?.Hostname ?? id ?? "";
 

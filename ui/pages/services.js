@@ -2,12 +2,12 @@
 import { state } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { drafts } from "../lib/drafts.js";
-import { bytes, cpu, sortedBy } from "../lib/format.js";
+import { bytes, cpu, imageName, sortedBy } from "../lib/format.js";
 import { lazy } from "../lib/lazy.js";
 import { filter, parameter, stackPath } from "../lib/route.js";
 import { differences } from "../model/diff.js";
 import { problemsOf } from "../model/problems.js";
-import { imageOf, isRunning, isUpdating, replicas, resourcesOf, stackOf } from "../model/swarm.js";
+import { imageOf, isOutdated, isRunning, isUpdating, replicas, resourcesOf, stackOf, tasksOf } from "../model/swarm.js";
 import { serviceActions } from "../parts/actions.js";
 import { addressLinks } from "../parts/addresses.js";
 import { canaryPanel } from "../parts/canary.js";
@@ -29,6 +29,16 @@ export function statusBadge(service) {
   return badge(tone, `${has}/${wants} ${job ? "completed" : isUpdating(service) ? "updating" : "running"}`);
 }
 
+/**
+ * Shows the service's image, and the tasks that run another version.
+ * @param {Service} service
+ */
+export function imageCell(service) {
+  const outdated = tasksOf(service.ID).filter(isOutdated);
+  const images = [...new Set(outdated.map(t => imageName(t.Spec.ContainerSpec?.Image ?? "")))].join(", ");
+  return [h("code", null, imageOf(service)), " ", outdated.length > 0 && badge("warn", `${outdated.length} outdated: ${images}`)];
+}
+
 /** @param {Service} service */
 export const ports = service => (service.Endpoint?.Ports ?? [])
   .map(p => `${p.PublishedPort ?? "*"}:${p.TargetPort}${p.Protocol === "tcp" ? "" : `/${p.Protocol}`}`).join(", ");
@@ -44,7 +54,7 @@ export const services = () => () => {
   return [heading("Services", null, filterInput("Filter services")), panel("", table(sorted,
     state.service.size ? "No service matches." : "There are no services. Deploy some under Stacks.", {
       Stack: s => stackLink(stackOf(s)), Service: s => serviceLink(s.ID), Status: statusBadge,
-      Image: s => h("code", null, imageOf(s)), Ports: ports,
+      Image: imageCell, Ports: ports,
       CPU: s => cpu(state.usage.get(s.ID)?.Current?.NanoCPUs), Memory: s => bytes(state.usage.get(s.ID)?.Current?.MemoryBytes),
     }))];
 };

@@ -7,7 +7,7 @@ import { lazy } from "../lib/lazy.js";
 import { NEW, filter, parameter, redraw, setParameter, stackPath } from "../lib/route.js";
 import { problemsOf } from "../model/problems.js";
 import { completeSource, sourceTexts } from "../model/source.js";
-import { imageOf, stackOf } from "../model/swarm.js";
+import { stackOf } from "../model/swarm.js";
 import { addressLinks } from "../parts/addresses.js";
 import { canaryPanel } from "../parts/canary.js";
 import { isConflict, planDeployment, progressPanel } from "../parts/deployment.js";
@@ -18,7 +18,7 @@ import { resultBadge } from "../parts/history.js";
 import { problemPanel } from "../parts/problems.js";
 import { quotaPanel, readQuotas } from "../parts/quotas.js";
 import { ago, badge, button, empty, facts, filterInput, heading, missing, panel, serviceLink, table, tabs } from "../parts/widgets.js";
-import { ports, statusBadge } from "./services.js";
+import { imageCell, ports, statusBadge } from "./services.js";
 
 /** @typedef {(stack: Stack) => import("../lib/dom.js").Content[]} Tab */
 
@@ -89,7 +89,7 @@ function servicesTab(name, signal) {
       .map(o => h("div", null, h("a", { href: `#/${kind}s?q=${o.ID}` }, o.Name)));
     return [progress(), services.map(canaryPanel), problemPanel([name, ...services.map(s => s.ID)].flatMap(problemsOf)),
       panel("Services", table(services, "The stack has no services.",
-        { Service: s => serviceLink(s.ID), Status: statusBadge, Image: s => h("code", null, imageOf(s)), Ports: ports })),
+        { Service: s => serviceLink(s.ID), Status: statusBadge, Image: imageCell, Ports: ports })),
       quotaPanel("Quota", quotas),
       Drift.length > 0 && panel("Drift from the source", Drift.map(d => [
         h("p.padded", null, h("strong", null, d.Network ?? d.Volume ?? d.Service),

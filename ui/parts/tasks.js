@@ -3,7 +3,7 @@ import { filters, get, repeat } from "../api/client.js";
 import { USAGE_MS } from "../api/state.js";
 import { h } from "../lib/dom.js";
 import { buildName, bytes, cpu, sortedBy } from "../lib/format.js";
-import { isLive, taskName, taskTone, tasksOf } from "../model/swarm.js";
+import { isLive, isOutdated, taskName, taskTone, tasksOf } from "../model/swarm.js";
 import { ago, badge, nodeLink, panel, table } from "./widgets.js";
 
 /**
@@ -20,7 +20,7 @@ export function taskPanel(kind, id, signal) {
     const newestFirst = [...tasksOf(id)].sort((a, b) => Date.parse(b.CreatedAt) - Date.parse(a.CreatedAt));
     return panel("Tasks", table(sortedBy(newestFirst, taskName), "There are no tasks.", {
       Task: t => h("a", { href: `#/tasks/${t.ID}` }, isLive(t) ? "" : "↳ ", taskName(t)),
-      State: t => badge(taskTone(t), t.Status.State),
+      State: t => [badge(taskTone(t), t.Status.State), " ", isOutdated(t) && badge("warn", "outdated")],
       Since: t => ago(t.Status.Timestamp),
       ...kind === "service" && { Node: (/** @type {Task} */ t) => nodeLink(t.NodeID) },
       "Image ID": t => h("code", null, buildName(t.ImageID ?? t.ImageDigest ?? t.Spec.ContainerSpec?.Image)),
