@@ -4,11 +4,13 @@
 #include "manager/controller/controller_impl.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/limits/network/balancer.h"
 #include "manager/quota/quota.h"
 #include "manager/rules/service_good.h"
+#include "manager/rules/service_successor.h"
 #include "model/service/schedule.h"
 #include "model/swarm/task_defaults.h"
 #include "model/wire/frontend.h"
@@ -85,13 +87,6 @@ static const struct template *older_regular_find(const struct store *s, const st
 		       : service_regular_find(s, svc);
 }
 
-uint64_t controller_regular_template(const struct store *s, const struct service *svc)
-{
-	const struct template *t = older_regular_find(s, svc);
-
-	return t ? t->template_version : svc->template_version;
-}
-
 const struct task_spec *controller_regular_task(const struct store *s, const struct service *svc)
 {
 	const struct template *t = older_regular_find(s, svc);
@@ -99,8 +94,8 @@ const struct task_spec *controller_regular_task(const struct store *s, const str
 	return t ? &t->spec : &svc->spec.task;
 }
 
-void controller_task_template_set(const struct store *s, struct task *task, uint64_t version,
-				  const struct task_spec *spec)
+static void task_template_set(const struct store *s, struct task *task, uint64_t version,
+			      const struct task_spec *spec)
 {
 	const struct cluster *cluster = store_cluster(s);
 
@@ -113,18 +108,16 @@ void controller_task_template_set(const struct store *s, struct task *task, uint
 }
 
 static struct task *task_new(struct controller_step *step, const struct service *svc, uint64_t slot,
-			     enum task_state desired, bool canary)
+			     enum task_state desired, const struct template *older)
 {
-	const struct template *older = canary ? NULL : older_regular_find(step->store, svc);
 	char id[ID_CLUSTER_LEN + 1];
 	struct task *t;
 
 	step->new_id(step->new_id_arg, id);
 	t = object_new(KIND_TASK, id, step->now_ns);
 	t->service = xstrdup(svc->o.id);
-	controller_task_template_set(step->store, t,
-				     older ? older->template_version : svc->template_version,
-				     older ? &older->spec : &svc->spec.task);
+	task_template_set(step->store, t, older ? older->template_version : svc->template_version,
+			  older ? &older->spec : &svc->spec.task);
 	t->slot = slot;
 	t->desired = desired == TASK_RUNNING ? controller_task_goal(svc) : desired;
 	if (svc->job)
@@ -138,19 +131,39 @@ static struct task *task_new(struct controller_step *step, const struct service 
 struct task *controller_task_new(struct controller_step *step, const struct service *svc,
 				 uint64_t slot, enum task_state desired)
 {
-	return task_new(step, svc, slot, desired, false);
+	return task_new(step, svc, slot, desired,
+			service_successor_find(step->store, svc, NULL, false));
+}
+
+struct task *controller_task_new_at(struct controller_step *step, const struct service *svc,
+				    const struct task *at, const struct template *older,
+				    enum task_state desired)
+{
+	struct task *t = task_new(step, svc, at->slot, desired, older);
+
+	t->global = at->global;
+	if (t->global)
+		t->node = xstrdup(at->node);
+	return t;
+}
+
+const struct template *controller_successor_find(const struct store *s, const struct service *svc,
+						 const struct task *t, bool exhausted)
+{
+	const struct template *older = service_successor_find(s, svc, t, exhausted);
+	const struct node *n = older && t->global ? store_node(s, t->node) : NULL;
+
+	/* The current version may have brought a global service to this node. */
+	return n && !service_canary(svc) && !scheduler_allows(&older->spec, n) ? NULL : older;
 }
 
 struct task *controller_canary_new(struct controller_step *step, const struct service *svc,
 				   const struct task *beside)
 {
-	struct task *t = task_new(step, svc, beside->slot, TASK_RUNNING, true);
+	struct task *t = controller_task_new_at(step, svc, beside, NULL, TASK_RUNNING);
 	struct update_mark mark = {.run = svc->update.number, .canary = true};
 
 	t->update = xmemdup(&mark, sizeof mark);
-	t->global = beside->global;
-	if (t->global)
-		t->node = xstrdup(beside->node);
 	return t;
 }
 
@@ -269,12 +282,16 @@ static bool attempts_are_left(const struct restart_rules *rules, const struct sl
 bool controller_may_restart(const struct store *s, const struct slot *slot,
 			    const struct service *svc, const struct task *t)
 {
+	const struct template *older;
 	struct restart_rules rules;
 
 	controller_restart_rules(s, svc, t, &rules);
-	return condition_holds(&rules, t) &&
-	       (t->template_version != controller_regular_template(s, svc) ||
-		attempts_are_left(&rules, slot, t));
+	if (!condition_holds(&rules, t))
+		return false;
+	if (attempts_are_left(&rules, slot, t))
+		return true;
+	older = controller_successor_find(s, svc, t, true); /* another version starts afresh */
+	return t->template_version != (older ? older->template_version : svc->template_version);
 }
 
 bool controller_has_given_up(const struct store *s, const struct slot *slot,
@@ -287,9 +304,27 @@ bool controller_has_given_up(const struct store *s, const struct slot *slot,
 	       !(condition_holds(&rules, t) && attempts_are_left(&rules, slot, t));
 }
 
+/* Returns true if a paused update has given the node a task, which its constraints allow. */
+static bool node_is_updated(const struct store *s, const struct service *svc, const struct node *n)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	if (!update_is_paused(svc->update_status) || service_canary(svc) ||
+	    !scheduler_allows(&svc->spec.task, n))
+		return false;
+	for (store_walk_node_tasks(&w, s, n->o.id); (t = store_walk_next(&w));)
+		if (t->template_version == svc->template_version &&
+		    strcmp(t->service, svc->o.id) == 0)
+			return true;
+	return false;
+}
+
 bool controller_global_fits(const struct store *s, const struct service *svc, const struct node *n)
 {
-	return node_keeps_tasks(n) && scheduler_allows(controller_regular_task(s, svc), n) &&
+	return node_keeps_tasks(n) &&
+	       (scheduler_allows(controller_regular_task(s, svc), n) ||
+		node_is_updated(s, svc, n)) &&
 	       quota_permits_node(quota_of_service(s, svc), n);
 }
 

@@ -88,7 +88,7 @@ struct task *controller_task_status(struct controller_step *step, const struct t
 				    enum task_writer writer, enum task_state state,
 				    const char *message, const char *err);
 /*
- * These return a new task with the service's regular template and job iteration, for passing to
+ * These return a new task for an empty position, with the service's job iteration, for passing to
  * changes_create(). The first puts it in a slot, the second on a node. `desired` is TASK_RUNNING or
  * TASK_READY. For a job, TASK_RUNNING becomes TASK_COMPLETE.
  */
@@ -96,13 +96,15 @@ struct task *controller_task_new(struct controller_step *step, const struct serv
 				 uint64_t slot, enum task_state desired);
 struct task *controller_task_new_on(struct controller_step *step, const struct service *svc,
 				    const char *node, enum task_state desired);
-/* Returns the template version that those give a new task. */
-uint64_t controller_regular_template(const struct store *s, const struct service *svc);
-/* Returns the task spec of that template. */
+/* Returns such a task for the position of `at`, with the template `older` or the current one. */
+struct task *controller_task_new_at(struct controller_step *step, const struct service *svc,
+				    const struct task *at, const struct template *older,
+				    enum task_state desired);
+/* Returns the template for the successor of `t`, like service_successor_find(). */
+const struct template *controller_successor_find(const struct store *s, const struct service *svc,
+						 const struct task *t, bool exhausted);
+/* Returns the task spec of the service's regular template. */
 const struct task_spec *controller_regular_task(const struct store *s, const struct service *svc);
-/* Gives a task that is not stored yet the template `version`, whose task spec is `spec`. */
-void controller_task_template_set(const struct store *s, struct task *task, uint64_t version,
-				  const struct task_spec *spec);
 /* Returns a new canary for the position of `beside`. */
 struct task *controller_canary_new(struct controller_step *step, const struct service *svc,
 				   const struct task *beside);

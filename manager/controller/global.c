@@ -56,7 +56,12 @@ static void task_make(struct controller_step *step, const struct service *svc,
 		      const struct slot *slot, const char *node)
 {
 	bool busy = slot && controller_slot_wait(step, svc, slot, NULL);
-	struct task *t = controller_task_new_on(step, svc, node, busy ? TASK_READY : TASK_RUNNING);
+	enum task_state desired = busy ? TASK_READY : TASK_RUNNING;
+	const struct task *last = slot ? slot_newest(slot) : NULL;
+	const struct template *older =
+		last ? controller_successor_find(step->store, svc, last, false) : NULL;
+	struct task *t = last ? controller_task_new_at(step, svc, last, older, desired)
+			      : controller_task_new_on(step, svc, node, desired);
 
 	/* The update adopts and monitors the task, which may be the first of its version. */
 	if (!service_update_is_over(svc) && t->template_version == svc->template_version &&

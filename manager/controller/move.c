@@ -11,6 +11,7 @@
 #include "manager/controller/budget.h"
 #include "manager/quota/gate.h"
 #include "manager/rules/service_good.h"
+#include "manager/rules/service_successor.h"
 #include "manager/rules/service_spec.h"
 #include "model/value/labels.h"
 #include "model/wire/frontend.h"
@@ -118,7 +119,7 @@ const struct template *move_good_template(const struct store *s, const struct se
 
 	return good && !service_update_is_over(svc) && !service_task_is_current(s, svc, old) &&
 			       task_spec_references_check(s, &good->spec, NULL) == 0
-		       ? good
+		       ? service_older_find(s, svc, old, good)
 		       : NULL;
 }
 
@@ -127,12 +128,10 @@ void move_begin(struct controller_step *step, const struct service *svc, const s
 {
 	const struct template *good = move_good_template(step->store, svc, old);
 	bool held = !run && !drain_starts_first(step->store, svc, old);
-	struct task *made =
-		controller_task_new(step, svc, old->slot, held ? TASK_READY : TASK_RUNNING);
+	const struct template *older = controller_successor_find(step->store, svc, old, false);
+	struct task *made = controller_task_new_at(step, svc, old, older ? older : good,
+						   held ? TASK_READY : TASK_RUNNING);
 
-	if (good && made->template_version == svc->template_version)
-		controller_task_template_set(step->store, made, good->template_version,
-					     &good->spec);
 	made->move = xcalloc(1, sizeof *made->move);
 	made->move->run = run;
 	made->move->of = xstrdup(old->o.id);

@@ -55,19 +55,23 @@ struct update_mark *controller_successor_mark(const struct controller_step *step
 	return table_dup(&update_mark_table, &mark);
 }
 
+/* Creates the successor of `t`, with the template `older` or else the current one. */
 static void successor_add(struct controller_step *step, const struct slot *slot,
-			  const struct service *svc, const struct task *t, int64_t delay_ns)
+			  const struct service *svc, const struct task *t,
+			  const struct template *older, int64_t delay_ns)
 {
 	bool held = delay_ns > 0 || controller_slot_wait(step, svc, slot, NULL) > 0 ||
 		    controller_job_is_in_doubt(svc, slot, NULL);
 	enum task_state desired = held ? TASK_READY : TASK_RUNNING;
-	struct task *made = t->global ? controller_task_new_on(step, svc, t->node, desired)
-				      : controller_task_new(step, svc, t->slot, desired);
+	struct task *made = controller_task_new_at(step, svc, t, older, desired);
 
 	if (t->template_version == made->template_version)
 		made->restarts = t->restarts + task_has_finished(t);
 	if (!task_has_finished(t) && made->template_version == svc->template_version)
 		made->update = controller_successor_mark(step, svc, t);
+	/* The run that ends the pause adopts a retry, and so can pause again. */
+	if (!made->update && made->restarts && !older && update_is_paused(svc->update_status))
+		made->update = xcalloc(1, sizeof *made->update);
 	if (held)
 		made->not_before = step->now_ns + delay_ns;
 	quota_inherit(step->store, t, made);
@@ -100,6 +104,7 @@ static void restart(struct controller_step *step, const struct slot *slot,
 {
 	const struct node *node = t->node ? store_node(step->store, t->node) : NULL;
 	struct restart_rules rules;
+	bool exhausted;
 
 	/* If an older task is still wanted, there will be no successor: the updater retries. */
 	for (size_t i = 0; i < slot->n && slot->wanted > 1; i++)
@@ -122,7 +127,8 @@ static void restart(struct controller_step *step, const struct slot *slot,
 		shutdown_log(step, t, "its restart policy allows no replacement");
 		return;
 	}
-	successor_add(step, slot, svc, t,
+	exhausted = controller_has_given_up(step->store, slot, svc, t);
+	successor_add(step, slot, svc, t, controller_successor_find(step->store, svc, t, exhausted),
 		      restart_node_is_lost(step, t) ? held_ns(step, t) : rules.delay);
 }
 
@@ -201,18 +207,18 @@ static bool volume_wait(struct controller_restart *c, const struct controller_st
 	return true;
 }
 
-/* Returns true if a started task of a paused update is unreachable, or has missed a deadline. */
+/* Returns true if a task of a paused update is unreachable, held back, or has missed a deadline. */
 static bool start_has_failed(struct controller_restart *c, const struct controller_step *step,
 			     const struct service *svc, const struct task *t)
 {
 	const struct deployment *d = service_deployment(svc);
 	int64_t deadline, due;
 
-	if (!update_is_paused(svc->update_status) || t->status.state != TASK_STARTING ||
-	    t->template_version != svc->template_version)
+	if (!d || t->status.state > TASK_STARTING)
 		return false;
-	if (task_is_unreachable(t) ||
-	    (d && strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_PROGRESS_DEADLINE) == 0))
+	if (task_is_unreachable(t) || service_is_held(svc) ||
+	    (strcmp(str_or_empty(d->reason), DEPLOYMENT_REASON_PROGRESS_DEADLINE) == 0 &&
+	     t->o.created <= d->completed))
 		return true;
 	deadline = label_number(&svc->spec.labels, UPDATE_DEADLINE_LABEL);
 	if (!deadline)
@@ -224,22 +230,29 @@ static bool start_has_failed(struct controller_restart *c, const struct controll
 }
 
 /*
- * Keeps a task of a paused update from starting, and returns true. If the slot has no other task,
- * it gets the last good version, whatever the restart policy, also if the task has failed to start.
+ * Stops a task of a paused update, and returns true, if it has yet to start beside an older one. If
+ * it is its slot's only task and fails to start in time, the last good version fills in, whatever
+ * the restart policy.
  */
 static bool withheld_replace(struct controller_restart *c, struct controller_step *step,
 			     const struct slot *slot, const struct service *svc,
 			     const struct task *t)
 {
-	if (!restart_task_is_withheld(svc, t) &&
-	    !(slot->wanted == 1 && start_has_failed(c, step, svc, t)))
+	const struct template *older;
+
+	if (!update_is_paused(svc->update_status) || t->template_version != svc->template_version)
 		return false;
-	if (slot->wanted > 1 ? !t->update
-			     : controller_regular_template(step->store, svc) == t->template_version)
+	if (slot->wanted > 1) {
+		if (!t->update || !restart_task_is_withheld(svc, t))
+			return false;
+		controller_task_desire(step, t, TASK_SHUTDOWN);
+		return true;
+	}
+	older = controller_successor_find(step->store, svc, t, true);
+	if (!older || !start_has_failed(c, step, svc, t))
 		return false;
 	controller_task_desire(step, t, TASK_SHUTDOWN);
-	if (slot->wanted == 1)
-		successor_add(step, slot, svc, t, held_ns(step, t));
+	successor_add(step, slot, svc, t, older, held_ns(step, t));
 	return true;
 }
 
@@ -367,7 +380,7 @@ static bool task_needs_check(const struct store *s, const struct task *old, cons
 	if (!task_is_wanted(t))
 		return false;
 	if (task_state_final(t->status.state) || t->desired == TASK_READY || is_drain_move(t) ||
-	    task_is_unreachable(t))
+	    task_is_unreachable(t) || (!old && t->restarts))
 		return true;
 	return t->node && (!old || !old->node || task_is_canary(old)) &&
 	       !node_keeps_tasks(store_node(s, t->node));

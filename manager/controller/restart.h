@@ -26,11 +26,12 @@ static inline bool restart_node_is_lost(const struct controller_step *step, cons
 	return t->node && !node_keeps_tasks(store_node(step->store, t->node));
 }
 
-/* Returns true if the task belongs to a paused update and has not started. */
+/* Returns true if the task belongs to a paused update and has not started. A retry may. */
 static inline bool restart_task_is_withheld(const struct service *svc, const struct task *t)
 {
 	return update_is_paused(svc->update_status) &&
-	       t->template_version == svc->template_version && t->status.state < TASK_STARTING;
+	       t->template_version == svc->template_version && t->status.state < TASK_STARTING &&
+	       (!t->restarts || task_replaces(t));
 }
 
 /* ---- restart_drain.c ---- */

@@ -7,6 +7,16 @@
 #include "manager/controller/restart.h"
 #include "manager/quota/gate.h"
 
+/* Returns true if `a` rather than `b` shows which version their slot has. */
+static bool task_represents(const struct task *a, const struct task *b)
+{
+	if (task_is_wanted(a) != task_is_wanted(b))
+		return task_is_wanted(a);
+	if (!task_replaces(a) != !task_replaces(b))
+		return !task_replaces(a);
+	return a->o.created > b->o.created;
+}
+
 void controller_slot_follow(struct controller_step *step, const struct service *svc, uint64_t slot,
 			    const char *node)
 {
@@ -21,7 +31,8 @@ void controller_slot_follow(struct controller_step *step, const struct service *
 	for (store_walk_service_tasks(&w, step->store, svc->o.id); (t = store_walk_next(&w));) {
 		if (t->slot != slot || t->desired == TASK_REMOVE)
 			continue;
-		any = t;
+		if (!any || task_represents(t, any))
+			any = t;
 		if (!task_is_wanted(t))
 			continue;
 		if (task_is_live(t) && !move_is_unsettled(t) &&
@@ -42,7 +53,9 @@ void controller_slot_follow(struct controller_step *step, const struct service *
 	/* Change a task in any case, so that the other controllers wait for the slot's events. */
 	if (step->out->n == before)
 		changes_update(step->out, &any->o, object_clone(&any->o), step->now_ns);
-	made = controller_task_new(step, svc, slot, TASK_READY);
+	made = controller_task_new_at(step, svc, any,
+				      controller_successor_find(step->store, svc, any, false),
+				      TASK_READY);
 	if (mark)
 		made->update = table_dup(&update_mark_table, mark);
 	else if (stopped && made->template_version == svc->template_version)

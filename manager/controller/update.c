@@ -36,7 +36,7 @@ static void update_drop(struct controller_update *c, struct update *u)
 /* Returns true if nothing is left to replace or monitor. */
 static bool update_is_quiet(const struct update *u)
 {
-	bool ret = u->searched && !u->tracks && !u->canary && !u->open &&
+	bool ret = u->searched && !u->tracks && !u->canary && !u->paused && !u->open &&
 		   !idset_count(&u->touched) && !idset_count(&u->abandoned);
 
 	for (size_t i = 0; i < QUEUES; i++)
@@ -76,11 +76,13 @@ static struct update *update_get(struct controller_update *c, const struct servi
 static void update_phase_set(struct update_step *s)
 {
 	bool tracks = verdict_needs_tracking(s), canary = service_canary(s->svc);
+	bool paused = !s->step->planning && pause_may_end(s->svc);
 
-	if ((tracks && !s->u->tracks) || canary != s->u->canary)
+	if ((tracks && !s->u->tracks) || canary != s->u->canary || paused != s->u->paused)
 		update_clear(s->u);
 	s->u->tracks = tracks;
 	s->u->canary = canary;
+	s->u->paused = paused;
 }
 
 static void update_run_step(struct update_step *s)

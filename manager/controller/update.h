@@ -129,8 +129,10 @@ struct update {
 	struct fits fits;
 	bool tracks; /* it keeps `readiness` current for a verdict */
 	bool canary; /* the run is in its canary phase */
+	bool paused; /* the run is paused, and `readiness` shows whether it may resume */
 	struct readiness readiness;
 	struct idset candidates; /* positions that could have a canary, and have none */
+	struct idset retries;    /* positions that a paused run is due to try again */
 	int64_t since;           /* when this leader first saw the run, or the last jump */
 	int64_t ready_at;        /* the time of the last step if all were ready in it, or 0 */
 	int64_t ready_for;       /* how long all have been ready since the last progress */
@@ -185,6 +187,8 @@ bool update_search(struct update_step *s);
 bool update_touched(struct update_step *s);
 /* Advances the run: starts it, replaces the next positions, or completes it. */
 void update_advance(struct update_step *s);
+/* Replaces a queued position. It stays touched, so it is rechecked even if the batch is lost. */
+void update_queue_step(struct update_step *s, const char *queued_key);
 void update_clear(struct update *u);
 
 /* Pauses or rolls back the update if the failure ratio has been exceeded. */
@@ -207,11 +211,23 @@ bool canary_base_is_stable(const struct update_step *s);
 /* Adjusts the number of canaries, reports on them, and promotes them when that is due. */
 void canary_advance(struct update_step *s);
 
+/* ---- update_pause.c ---- */
+
+/* Returns true if the service's run is paused, and may resume by itself. */
+bool pause_may_end(const struct service *svc);
+/* Adjusts the evaluated position `p` to the pause, and records whether it has recovered. */
+void pause_record(struct update_step *s, const char *key, const struct slot *slot,
+		  struct position *p);
+/* Retries failed positions, and resumes the run once they have recovered. */
+void pause_advance(struct update_step *s);
+
 /* ---- update_verdict.c ---- */
 
 /* Returns true if the deployment's state may still change, or its rollback is in progress. */
 bool verdict_is_outstanding(const struct service *svc);
 bool verdict_needs_tracking(struct update_step *s);
+/* Returns true if the service needs a task in the position. `slot` may be NULL. */
+bool position_is_required(const struct update_step *s, const char *key, const struct slot *slot);
 /* Records whether the position is ready. */
 void verdict_record(struct update_step *s, const char *key, const struct slot *slot);
 /* Counts a growing download of the new task `t`, which may be NULL, as progress. */

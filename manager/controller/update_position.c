@@ -155,7 +155,7 @@ static const struct task *monitored_task(const struct position_context *ctx,
 static bool has_failed_before(const struct position_context *ctx, const struct slot *slot,
 			      const struct task *monitored)
 {
-	bool ret = monitored->restarts > 0;
+	bool ret = monitored->restarts > 0 && ctx->svc->update.failed > 0;
 
 	for (size_t i = 0; i < slot->n; i++) {
 		const struct update_mark *m = slot_task(slot, i)->update;
@@ -241,7 +241,9 @@ static void retry_evaluate(const struct position_context *ctx, const struct slot
 {
 	struct restart_rules rules;
 
-	if (!controller_may_restart(ctx->store, slot, ctx->svc, monitored))
+	if (!controller_may_restart(ctx->store, slot, ctx->svc, monitored) ||
+	    (update_is_paused(ctx->svc->update_status) &&
+	     controller_has_given_up(ctx->store, slot, ctx->svc, monitored)))
 		return;
 	restart_rules_of(&ctx->svc->spec.task, &rules);
 	if (!rules.max_attempts && monitored->restarts + 1 >= LIMIT_UPDATE_ATTEMPTS)
@@ -504,8 +506,7 @@ const struct task *position_replace(const struct position_context *ctx, const st
 		    (slot_task(slot, i) != old || !(beside || held)))
 			controller_task_desire(step, slot_task(slot, i), TASK_SHUTDOWN);
 	desired = (idle && !held) || beside ? TASK_RUNNING : TASK_READY;
-	t = model->global ? controller_task_new_on(step, ctx->svc, model->node, desired)
-			  : controller_task_new(step, ctx->svc, model->slot, desired);
+	t = controller_task_new_at(step, ctx->svc, model, NULL, desired);
 	t->update = xcalloc(1, sizeof *t->update);
 	t->update->run = ctx->svc->update.number;
 	t->update->of = held ? xstrdup(old->o.id) : NULL;

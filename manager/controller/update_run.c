@@ -260,6 +260,8 @@ static void position_step(struct update_step *s, const char *key)
 	if (s->u->canary) {
 		canary_record(s, key, slot);
 	} else {
+		if (s->u->paused)
+			pause_record(s, key, slot, &p);
 		position_record(s->u, key, &p);
 		if (s->u->tracks)
 			verdict_record(s, key, slot);
@@ -272,7 +274,8 @@ static void position_step(struct update_step *s, const char *key)
 		 !update_is_paused(s->svc->update_status))
 		position_hand_over(slot, p.task, s->step);
 	else if (p.state == POSITION_FAILED && !s->u->canary &&
-		 !update_is_paused(s->svc->update_status))
+		 (!update_is_paused(s->svc->update_status) || task_has_finished(p.task) ||
+		  p.task->restarts))
 		run_failure_count(s, &p);
 }
 
@@ -293,7 +296,7 @@ static bool slots_search(struct update_step *s, const struct slot_service *tasks
 		if (++*s->visits > CONTROLLER_VISITS)
 			return false;
 		position_evaluate(&s->context, slot, &p);
-		settled = p.state == POSITION_SETTLED && !s->u->canary &&
+		settled = p.state == POSITION_SETTLED && !s->u->canary && !s->u->paused &&
 			  !(canaries && at < canaries->n && canaries->v[at].kept);
 		if (settled && !s->u->tracks)
 			continue;
@@ -418,8 +421,7 @@ static void run_give_up(struct update_step *s)
 	run_pause(s, why);
 }
 
-/* Replaces a queued position. It stays touched, so it is rechecked even if the batch is lost. */
-static void queue_step(struct update_step *s, const char *queued_key)
+void update_queue_step(struct update_step *s, const char *queued_key)
 {
 	auto_free char *key = xstrdup(queued_key); /* the queue entry is about to be freed */
 	const struct slot *slot = position_slot(&s->c->slots, s->svc, key);
@@ -499,7 +501,7 @@ static void replace_next(struct update_step *s)
 				s->step->behind = true;
 				return;
 			}
-			queue_step(s, entry->id);
+			update_queue_step(s, entry->id);
 		}
 	}
 }
@@ -558,6 +560,8 @@ static void run_skip(struct update_step *s)
 
 void update_advance(struct update_step *s)
 {
+	if (s->u->paused)
+		pause_advance(s);
 	if (update_is_paused(s->svc->update_status))
 		return;
 	if (s->u->canary) {
@@ -659,6 +663,7 @@ void update_clear(struct update *u)
 	idset_done(&u->touched);
 	idset_done(&u->abandoned);
 	idset_done(&u->candidates);
+	idset_done(&u->retries);
 	idset_done(&u->readiness.ready);
 	idset_done(&u->readiness.lagging);
 	idset_done(&u->readiness.lost);

@@ -72,8 +72,7 @@ static const struct task *verdict_task(const struct update_step *s, const struct
 	return ret;
 }
 
-static bool position_is_required(const struct update_step *s, const char *key,
-				 const struct slot *slot)
+bool position_is_required(const struct update_step *s, const char *key, const struct slot *slot)
 {
 	if (s->svc->spec.mode.global)
 		return position_node_is_open(s->step->store, s->svc,

@@ -31,7 +31,8 @@ static const struct {
 	[PROBLEM_DATA_NOT_KEPT] = {"data-not-kept", NULL, false},
 	[PROBLEM_UPDATE_BLOCKED] = {"update-blocked", NULL, false},
 	[PROBLEM_UPDATE_PAUSED] = {"update-paused",
-				   "Update the service again, or return to a version that works.",
+				   "It resumes if its failed tasks recover. Otherwise update the "
+				   "service again, or return to a version that works.",
 				   false},
 	[PROBLEM_UPDATE_ROLLED_BACK] = {"update-rolled-back",
 					"Fix the cause before updating again.", false},

@@ -11,8 +11,8 @@
 /* Returns the template of the last good version if that is not the current one, or else NULL. */
 const struct template *service_good_find(const struct store *view, const struct service *s);
 /*
- * Returns the template for a new task other than a canary, or NULL if it is not stored. It is that
- * of service_regular_template(), unless a secret, config or network that it needs has been removed.
+ * Returns the template of service_regular_template(), or the current one if a secret, config or
+ * network that the former needs has been removed. Returns NULL if it is not stored.
  */
 const struct template *service_regular_find(const struct store *view, const struct service *s);
 /*

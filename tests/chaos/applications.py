@@ -75,6 +75,7 @@ class Web:
         self.id = None
         self.good = None  # The version that the regular tasks must have.
         self.canary = None  # The version of the canary that is held.
+        self.retried = None  # The version that a paused update may try again.
         self.held_at = 0.0
         self.slack = 0  # How many slots a paused update may have left without a ready task.
         self.samples, self.responses = [], []
@@ -112,7 +113,7 @@ class Web:
         self.before = self.world.tasks(self.name)
         self.since = time.monotonic()
         self.samples, self.responses = [], []
-        self.allowed = {self.good}  # The versions of new regular tasks.
+        self.allowed = {self.good, self.retried}  # The versions of new regular tasks.
         self.canaries = {self.canary}  # The versions of new canaries.
         self.spends = self.order == "stop-first"  # Whether the operation may give up a ready task.
         self.breaks = False  # Whether tasks stop being ready by themselves.
@@ -223,7 +224,7 @@ class Application(Actor):
         self.succeeded.append(version)
         self.failed = self.held = None
         for web in self.webs.values():
-            web.good, web.canary, web.slack = version, None, 0
+            web.good, web.canary, web.retried, web.slack = version, None, None, 0
             web.await_verdict("succeeded")
 
     def reject_held(self):
@@ -292,13 +293,14 @@ class Application(Actor):
         elif culprit:
             culprit.await_verdict("failed")
             if not release.canary:
+                culprit.retried = release.version if release.action == "pause" else None
                 culprit.slack = PARALLELISM * (release.action == "pause" and culprit.order == "stop-first")
             self.world.require_problem(culprit.name, "a failed deployment")
 
     def restored(self, version):
         for web in self.webs.values():
             web.allowed.add(version)
-            web.good, web.canary, web.slack = version, None, 0
+            web.good, web.canary, web.retried, web.slack = version, None, None, 0
         self.succeeded.append(version)
         self.failed = self.held = None
         self.recorded = False

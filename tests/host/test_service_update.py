@@ -72,10 +72,15 @@ def test_a_failing_update_pauses_and_goes_on(swarm, web):
     assert inspect(swarm)["UpdateStatus"]["State"] == "paused"
     wait_for("two run the last good version", lambda: [
         t["Spec"]["ContainerSpec"]["Args"] for t in swarm.client().api.tasks({"service": web})
-        if t["Status"]["State"] == "running"] == [GOOD.split()] * 2)
+        if t["Status"]["State"] == "running"] == [GOOD.split()] * 2, seconds=60)
+    listed = shoal(swarm, "ls").stdout.splitlines()
+    assert listed[0].endswith("OUTDATED") and f"2 running {IMAGE}" in listed[1]
+    assert shoal(swarm, "ls", "--format", "{{.Replicas}}|{{.Image}}").stdout.startswith(f"2/2|{IMAGE}")
+    assert shoal(swarm, "ps", "-f", "desired-state=running", "--format", "{{.Outdated}}", web).stdout == "yes\n" * 2
     assert update(swarm, "--args", GOOD, "--env-add", "FIXED=1", "--update-delay", "0s").returncode == 0
     assert inspect(swarm)["UpdateStatus"]["State"] == "completed"
     assert running(swarm) == 2
+    assert "OUTDATED" not in shoal(swarm, "ls").stdout
 
 
 @pytest.mark.parametrize("order", [pytest.param("stop-first", marks=pytest.mark.slow), "start-first"])

@@ -20,7 +20,8 @@
 #define LIMIT_DEPENDS_WALK 1000u /* services visited in the search for a dependency cycle */
 #define LIMIT_ZONE_NAME 64       /* bytes of a time zone name, including the NUL */
 #define LIMIT_ZONE_BYTES (256u << 10) /* bytes of a time zone file */
-#define LIMIT_UPDATE_ATTEMPTS 5       /* failed start-first replacements of one task in an update */
+#define LIMIT_UPDATE_ATTEMPTS 5       /* failures of a new version before a slot keeps an old one */
+#define LIMIT_UPDATE_RESUME_MS 10000  /* least time that tasks stay up before a pause ends */
 #define LIMIT_MOVE_FAILURES 3         /* failed replacements before a move is abandoned */
 #define LIMIT_MOVE_WAIT_MS 300000     /* default wait for a replacement to be running */
 #define LIMIT_DRAIN_WAIT_MS 30000     /* wait for a replacement to be scheduled during a drain */

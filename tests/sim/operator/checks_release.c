@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits/swarm/service.h"
 #include "model/value/labels.h"
 #include "sim/operator/data.h"
 #include "sim/operator/follow.h"
@@ -278,11 +279,45 @@ static bool run_has_begun(const struct store *s, const struct task *t)
 	return false;
 }
 
+/* Returns the newest other task of the position of `t` that has the release, or NULL. */
+static const struct task *earlier_task(const struct store *s, const struct task *t,
+				       const struct release *r)
+{
+	const struct task *other, *ret = NULL;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, t->service); (other = store_walk_next(&w));)
+		if (other != t && task_same_place(other, t) && !task_is_canary(other) &&
+		    release_of(&store_template(s, t->service, other->template_version)->spec) ==
+			    r &&
+		    (!ret || other->o.created > ret->o.created))
+			ret = other;
+	return ret;
+}
+
+/* Returns why a paused update must not give `t` the last good release, or NULL. */
+static const char *fill_in_fault(const struct store *s, const struct app *a, const struct task *t)
+{
+	const struct task *tried = earlier_task(s, t, a->shown),
+			  *good = earlier_task(s, t, a->good);
+
+	/* Only a task that was stopped together with this one's creation is its predecessor. */
+	if (!tried || tried->o.version.index != t->o.version.index ||
+	    (good && (task_is_wanted(good) || good->o.version.index == t->o.version.index)))
+		return NULL;
+	if (a->role == APP_DB)
+		return "is older than what the volume has had";
+	return tried->status.state == TASK_FAILED && tried->restarts + 1 < LIMIT_UPDATE_ATTEMPTS
+		       ? "fills in before the new release has failed repeatedly"
+		       : NULL;
+}
+
 void check_task_created(const struct store *s, struct app *a, const struct task *t)
 {
 	const struct service *service = app_service(s, a);
 	const struct release *r =
 		release_of(&store_template(s, t->service, t->template_version)->spec);
+	bool forward_only = a->role == APP_DB || a->role == APP_ONCE;
 	const char *why = NULL;
 
 	if (app_is_job(a)) {
@@ -290,11 +325,18 @@ void check_task_created(const struct store *s, struct app *a, const struct task 
 			run_check(service, a);
 		return;
 	}
-	if (r == a->good || !a->good)
+	if (!a->good || (r == a->good && (r == a->shown || !is_paused(service))))
 		return;
-	if (r != a->shown)
-		why = "is neither requested nor the last good one";
-	else if (is_paused(service))
+	if (r == a->shown && t->restarts && is_paused(service))
+		a->empty_since = 0; /* the retries are limited below */
+	if (r == a->good)
+		why = fill_in_fault(s, a, t);
+	else if (r != a->shown)
+		why = forward_only && earlier_task(s, t, r)
+			      ? NULL
+			      : "is neither requested nor the last good one";
+	else if (is_paused(service) && !forward_only &&
+		 (!earlier_task(s, t, r) || t->restarts >= LIMIT_UPDATE_ATTEMPTS))
 		why = "has failed, and its update is paused";
 	else if (service->deployment && service->deployment->canary && !task_is_canary(t))
 		why = "has not been promoted";

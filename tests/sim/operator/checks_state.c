@@ -89,7 +89,8 @@ static bool can_be_replaced(const struct app *a)
 {
 	if (!a->good || a->good->behaviour >= CRASHES || a->role == APP_ONCE ||
 	    data_is_unavailable() ||
-	    (strcmp(a->failure_action, "continue") == 0 && a->shown != a->good))
+	    ((strcmp(a->failure_action, "continue") == 0 || a->role == APP_DB) &&
+	     a->shown != a->good))
 		return false;
 	EACH_HOST (h)
 		if (h->drained_at && app_needs_each_host(a))

@@ -307,7 +307,7 @@ static void an_update_takes_what_had_given_up_in_turn(void **state)
 		c->fate = good ? NULL : always_fails;
 		controllers_pass(c, 60 * NS_PER_SEC);
 		assert_running(c, "agent", good ? 3 : 0);
-		assert_int_equal(c->ids, 9); /* or one, and the last good version with its retry */
+		assert_int_equal(c->ids, good ? 9 : 8); /* or one, with its retry */
 		assert_int_equal(store_service(c->store, "agent")->update_status->state,
 				 good ? UPDATE_COMPLETED : UPDATE_PAUSED);
 		controllers_free(c);

@@ -229,11 +229,11 @@ static void a_paused_dependency_holds_later_deployments(void **state)
 	for (store_walk_service_tasks(&w, c->store, "api"); !is_serving(t = store_walk_next(&w));)
 		;
 	status_set(t, (struct task_status){.restarts = &(struct local_restarts){.count = 1}});
-	pass(MINUTE);
+	pass(NS_PER_SEC);
+	submit(edit("web", "v2"));
+	pass(5 * NS_PER_SEC);
 	assert_update("api", PAUSED);
-	deploy("v2");
 	assert_serving("v1", 2);
-	submit(edit("api", NULL));
 	pass(MINUTE);
 	assert_serving("v2", 2);
 }

@@ -72,7 +72,7 @@ static enum task_state bad_fail_late(struct controllers *c, const struct task *t
 /* One task of the update fails after starting, and all tasks of the rollback fail immediately. */
 static enum task_state both_fail(struct controllers *c, const struct task *t)
 {
-	if (!t->update || obey(t) != TASK_RUNNING)
+	if (!(t->update || t->restarts) || obey(t) != TASK_RUNNING)
 		return obey(t);
 	if (is_bad(c, t))
 		return t->slot == 1 && t->status.state == TASK_RUNNING ? TASK_FAILED : TASK_RUNNING;
@@ -110,11 +110,11 @@ static const struct row rows[] = {
 	{"rollback", "stop-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	{"rollback", "start-first", bad_fail, "pause", UPDATE_ROLLBACK_COMPLETED, 4, 0},
 	/* The rollback fails too. It is never rolled back itself. */
-	{"rollback", "stop-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, 4, 1},
+	{"rollback", "stop-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, 3, 1},
 	{"rollback", "start-first", both_fail, "pause", UPDATE_ROLLBACK_PAUSED, -1, 1},
-	{"rollback", "stop-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, 4, 1},
+	{"rollback", "stop-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, 3, 1},
 	{"rollback", "start-first", both_fail, "rollback", UPDATE_ROLLBACK_PAUSED, -1, 1},
-	{"rollback", "stop-first", both_fail, "continue", UPDATE_ROLLBACK_COMPLETED, 4, 1},
+	{"rollback", "stop-first", both_fail, "continue", UPDATE_ROLLBACK_COMPLETED, 3, 1},
 	{"rollback", "start-first", both_fail, "continue", UPDATE_ROLLBACK_PAUSED, -1, 1},
 };
 
@@ -266,7 +266,8 @@ static void the_ratio_decides(void **state)
 		c->fate = first_fail;
 		fail_n = n;
 		service_force(c, "web");
-		for (int i = 0; i < 60; i++) { /* the failure count survives leader changes */
+		/* The failure count survives leader changes. A pause lasts only until the retry. */
+		for (int i = 0; i < 60 && !update_is_paused(web(c)->update_status); i++) {
 			controllers_reset(c);
 			controllers_pass(c, NS_PER_SEC);
 		}

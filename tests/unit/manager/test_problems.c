@@ -140,13 +140,15 @@ static void update_fail(const char *action)
 	service_force(c, "web");
 	(void)controllers_quiet(c);
 	web_crash();
-	controllers_pass(c, SLOW);
+	controllers_pass(c, 6 * NS_PER_SEC);
 }
 
 static void a_paused_update_is_critical(void **state)
 {
 	update_fail("pause");
 	assert_string_equal(found(), "!update-paused:exited");
+	controllers_pass(c, SLOW); /* the retry stays up, so the update completes */
+	assert_string_equal(found(), "");
 }
 
 static void an_automatic_rollback_is_reported_for_a_while(void **state)

@@ -401,10 +401,11 @@ static void a_rollback_that_does_not_fit_pauses_the_update(void **state)
 	admitted(create(c, limited(service_make(c, "shop_db", 1), 3 * GIB)));
 	controllers_pass(c, NS_PER_SEC / 2); /* shop_db starts once the old task has stopped */
 	task_report(c, first_task("shop_web"), TASK_FAILED);
-	assert_int_equal(running("shop_db"), 1);
+	controllers_pass(c, NS_PER_SEC);
 	assert_int_equal(stored("shop_web")->update_status->state, UPDATE_PAUSED);
 	assert_non_null(strstr(stored("shop_web")->update_status->message, "needs 7GiB"));
 	refused(roll_back("shop_web"), "needs 7GiB");
+	assert_int_equal(running("shop_db"), 1);
 	assert_int_equal(peak_memory, 4 * GIB);
 }
 

@@ -1,0 +1,438 @@
+/*
+ * Tests of paused updates: which version a new task gets, and when the update resumes.
+ */
+#include "base/limits/swarm/service.h"
+#include "unit/manager/deployments.h"
+
+#define SECOND NS_PER_SEC
+#define ALWAYS 1000000u
+
+static unsigned failures;   /* how many more starts of the image "flaky" fail */
+static unsigned old_starts; /* of the image "v1" */
+static bool completes;      /* a task that does not fail exits with 0 */
+
+static enum task_state flaky(struct controllers *unused, const struct task *t)
+{
+	if (t->desired != TASK_RUNNING || t->status.state == TASK_RUNNING)
+		return by_image(c, t);
+	old_starts += has_image(t, "v1");
+	if (has_image(t, "flaky") && failures) {
+		failures--;
+		return TASK_FAILED;
+	}
+	return completes ? TASK_COMPLETE : by_image(c, t);
+}
+
+/* Submits a version whose first `n` starts fail, and lets the update pause. */
+static void flaky_submit(const char *name, unsigned n)
+{
+	c->fate = flaky;
+	failures = n;
+	old_starts = 0;
+	submit(edit(name, "flaky"));
+	pass(SECOND);
+	assert_update(name, PAUSED);
+}
+
+static struct service *with_volume(struct service *s, const char *source)
+{
+	*LIST_ADD(&s->spec.task.container->mounts) = (struct mount){
+		.type = xstrdup("volume"), .source = xstrdup(source), .target = xstrdup("/data")};
+	return s;
+}
+
+static void scale(uint64_t replicas)
+{
+	struct service *s = edit("web", NULL);
+
+	*s->spec.mode.replicated->replicas = replicas;
+	submit(s);
+	pass(SECOND);
+}
+
+/* Lets the serving task of the image exit, and waits for its successor. */
+static void crash(const char *image)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	store_walk_service_tasks(&w, c->store, "web");
+	while ((t = store_walk_next(&w)) && !(is_serving(t) && has_image(t, image)))
+		;
+	task_report(c, t, TASK_FAILED);
+	pass(6 * SECOND);
+}
+
+static void assert_succeeded(const char *image, size_t replicas)
+{
+	assert_serving(image, replicas);
+	assert_int_equal(tasks_count(c, "web", task_is_wanted), replicas);
+	assert_update("web", COMPLETED);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+	assert_null(named("web")->deployment->reason);
+}
+
+/* ---- Retrying and resuming ---- */
+
+static void an_update_completes_after_failures_below_the_limit(void **state)
+{
+	uint64_t version;
+
+	c->many_leaders = true;
+	create(web_make(3, "pause", "stop-first"));
+	flaky_submit("web", LIMIT_UPDATE_ATTEMPTS - 1);
+	version = named("web")->deployment->version;
+	pass(MINUTE);
+	assert_succeeded("flaky", 3);
+	assert_int_equal(named("web")->deployment->version, version);
+	assert_int_equal(old_starts, 0);
+	assert_int_equal(fewest_ready, 2);
+}
+
+static void the_last_good_version_fills_in_at_the_limit(void **state)
+{
+	create(web_make(3, "pause", "stop-first"));
+	flaky_submit("web", LIMIT_UPDATE_ATTEMPTS);
+	pass(60 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_int_equal(failures, 0);
+	assert_serving("v1", 3);
+}
+
+static void the_last_good_version_fills_in_when_the_restart_policy_gives_up(void **state)
+{
+	struct service *s = web_make(1, "pause", "stop-first");
+
+	service_restart(s, RESTART_ANY, 5 * SECOND, 1, 0);
+	create(s);
+	flaky_submit("web", 3);
+	pass(MINUTE);
+	assert_int_equal(failures, 1);
+	assert_serving("v1", 1);
+}
+
+static void an_update_resumes_only_after_its_tasks_have_stayed_up(void **state)
+{
+	create(web_make(2, "pause", "stop-first"));
+	flaky_submit("web", 1);
+	pass(5 * SECOND);
+	crash("flaky");
+	pass(newest("flaky")->o.updated + (LIMIT_UPDATE_RESUME_MS - 1) * NS_PER_MS - c->now);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 1);
+	pass(2 * NS_PER_MS);
+	assert_serving("flaky", 2);
+}
+
+static void an_update_that_is_resumed_during_its_retries_pauses_again(void **state)
+{
+	create(web_make(1, "pause", "stop-first"));
+	flaky_submit("web", 1);
+	for (int is_up = 1; is_up >= 0; is_up--) {
+		pass(is_up * 5 * SECOND);
+		failures = ALWAYS;
+		submit(edit("web", NULL));
+		(void)controllers_quiet(c);
+		if (is_up)
+			task_report(c, newest("flaky"), TASK_FAILED);
+		pass(6 * SECOND);
+		assert_update("web", PAUSED);
+	}
+	pass(MINUTE);
+	assert_serving("v1", 1);
+}
+
+static void a_slot_that_keeps_failing_keeps_the_update_paused(void **state)
+{
+	struct service *s = web_make(4, "pause", "stop-first");
+
+	s->spec.update->parallelism = 2;
+	create(s);
+	flaky_submit("web", 2 * LIMIT_UPDATE_ATTEMPTS - 1);
+	pass(60 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_serving("flaky", 1);
+	assert_serving("v1", 3);
+}
+
+static void a_deleted_history_does_not_resume_an_update_again_and_again(void **state)
+{
+	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
+	uint64_t run;
+
+	cluster->spec.orchestration.task_history = xcalloc(1, sizeof(int64_t));
+	controllers_update(c, cluster);
+	create(web_make(2, "pause", "stop-first"));
+	flaky_submit("web", 1);
+	pass(6 * SECOND);
+	failures = ALWAYS;
+	pass(2 * MINUTE);
+	run = named("web")->update.number;
+	pass(60 * MINUTE);
+	assert_int_equal(named("web")->update.number, run);
+	assert_serving("flaky", 1);
+	assert_serving("v1", 1);
+}
+
+static void start_first_retries_beside_the_old_task(void **state)
+{
+	c->many_leaders = true;
+	create(web_make(2, "pause", "start-first"));
+	flaky_submit("web", 2);
+	pass(12 * SECOND);
+	assert_serving("flaky", 1);
+	assert_serving("v1", 2);
+	crash("flaky");
+	pass(MINUTE);
+	assert_succeeded("flaky", 2);
+	assert_int_equal(fewest_ready, 2);
+}
+
+static void start_first_gives_up_at_the_limit(void **state)
+{
+	create(web_make(2, "pause", "start-first"));
+	flaky_submit("web", LIMIT_UPDATE_ATTEMPTS);
+	pass(60 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_int_equal(failures, 0);
+	assert_serving("flaky", 0);
+	assert_int_equal(old_starts, 0);
+}
+
+static void a_global_update_resumes_on_a_node_that_only_the_new_version_allows(void **state)
+{
+	struct service *s = with_image(service_global_make(c, "web"), "pause", "stop-first");
+
+	service_constrain(s, "node.id==n1");
+	create(s);
+	c->fate = flaky;
+	failures = 2;
+	s = edit("web", "flaky");
+	service_constrain(s, NULL);
+	submit(s);
+	pass(SECOND);
+	assert_update("web", PAUSED);
+	pass(MINUTE);
+	assert_succeeded("flaky", 2);
+}
+
+static void a_paused_rollback_resumes(void **state)
+{
+	struct service *s = web_make(2, "pause", "stop-first");
+
+	str_set(&s->spec.task.container->image, "flaky");
+	create(s);
+	deploy("v2");
+	c->fate = flaky;
+	failures = 1;
+	assert_ok(request("web", (struct control_request){.rollback = true}), &error);
+	pass(SECOND);
+	assert_update("web", ROLLBACK_PAUSED);
+	pass(MINUTE);
+	assert_update("web", ROLLBACK_COMPLETED);
+	assert_serving("flaky", 2);
+}
+
+static void a_lost_node_and_added_replicas_do_not_keep_an_update_paused(void **state)
+{
+	create(web_make(2, "pause", "stop-first"));
+	flaky_submit("web", 1);
+	scale(3);
+	assert_serving("v1", 2);
+	pass(5 * SECOND);
+	node_state(c, newest("flaky")->node, NODE_DOWN);
+	pass(SECOND);
+	assert_serving("flaky", 1);
+	pass(MINUTE);
+	assert_succeeded("flaky", 3);
+}
+
+static void a_dependent_resumes_with_its_dependency(void **state)
+{
+	dependent_create("pause");
+	c->fate = flaky;
+	failures = 1;
+	submit(edit("api", "flaky"));
+	submit(edit("web", "v2"));
+	pass(SECOND);
+	assert_update("web", PAUSED);
+	pass(MINUTE);
+	assert_succeeded("v2", 2);
+}
+
+static void a_dependent_stays_paused_if_its_dependency_gets_another_version(void **state)
+{
+	dependent_create("pause");
+	submit(edit("api", "crash"));
+	deploy("v2");
+	submit(edit("api", "v1"));
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 2);
+}
+
+static void a_dependent_stays_paused_if_its_dependency_was_rolled_back(void **state)
+{
+	struct service *s;
+
+	dependent_create("pause");
+	s = edit("api", "crash");
+	str_set(&s->spec.update->failure_action, "rollback");
+	submit(s);
+	deploy("v2");
+	s = edit("api", NULL);
+	strmap_set(&s->spec.labels, "team", "shop");
+	submit(s);
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 2);
+}
+
+/* ---- Tasks that write to a volume, or are meant to complete ---- */
+
+static void the_old_version_never_starts_on_a_volume_that_the_new_one_has_had(void **state)
+{
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	flaky_submit("web", ALWAYS);
+	pass(10 * MINUTE);
+	node_availability(c, newest("flaky")->node, AVAILABILITY_DRAIN);
+	pass(MINUTE);
+	scale(0);
+	scale(2);
+	pass(MINUTE);
+	assert_update("web", PAUSED);
+	failures = 0;
+	pass(MINUTE);
+	assert_succeeded("flaky", 2);
+	assert_int_equal(old_starts, 0);
+}
+
+static void a_task_with_a_volume_may_outlast_its_deadline(void **state)
+{
+	const struct task *t;
+
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	deploy("hang");
+	pass(20 * MINUTE);
+	assert_update("web", PAUSED);
+	t = task_in(c, "web", 1);
+	assert_true(has_image(t, "hang"));
+	task_report(c, t, TASK_RUNNING);
+	pass(MINUTE);
+	assert_succeeded("hang", 1);
+}
+
+static void a_shared_volume_takes_the_other_slots_forward(void **state)
+{
+	create(with_volume(web_make(2, "pause", "stop-first"), "data"));
+	flaky_submit("web", ALWAYS);
+	crash("v1");
+	assert_int_equal(old_starts, 0);
+}
+
+static void a_slot_with_its_own_volume_keeps_its_version(void **state)
+{
+	create(with_volume(web_make(3, "pause", "stop-first"), "data-{{.Task.Slot}}"));
+	flaky_submit("web", ALWAYS);
+	crash("v1");
+	assert_serving("v1", 2);
+}
+
+static void a_global_service_keeps_each_nodes_version(void **state)
+{
+	create(with_volume(with_image(service_global_make(c, "web"), "pause", "stop-first"), "d"));
+	flaky_submit("web", ALWAYS);
+	node_state(c, "n1", NODE_DOWN);
+	node_state(c, "n2", NODE_DOWN);
+	pass(10 * MINUTE);
+	node_state(c, "n1", NODE_READY);
+	node_state(c, "n2", NODE_READY);
+	pass(10 * MINUTE);
+	assert_serving("v1", 1);
+	assert_int_equal(old_starts, 1);
+}
+
+static void a_version_that_never_started_leaves_a_volume_to_the_old_one(void **state)
+{
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	deploy("missing");
+	assert_update("web", PAUSED);
+	crash("v1");
+	assert_serving("v1", 1);
+}
+
+static void a_later_failed_update_does_not_bring_the_last_good_version_back(void **state)
+{
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	flaky_submit("web", 1);
+	pass(6 * SECOND);
+	deploy("missing");
+	crash("flaky");
+	node_availability(c, newest("flaky")->node, AVAILABILITY_DRAIN);
+	pass(MINUTE);
+	assert_serving("flaky", 1);
+	assert_int_equal(old_starts, 0);
+}
+
+static void a_migration_is_retried_with_the_new_version_until_it_completes(void **state)
+{
+	struct service *s = web_make(1, "pause", "stop-first");
+
+	service_restart(s, RESTART_ON_FAILURE, 5 * SECOND, 0, 0);
+	completes = true;
+	c->fate = flaky;
+	create(s);
+	flaky_submit("web", 2 * LIMIT_UPDATE_ATTEMPTS);
+	pass(2 * MINUTE);
+	completes = false;
+	assert_int_equal(old_starts, 0);
+	assert_int_equal(newest("flaky")->status.state, TASK_COMPLETE);
+	assert_update("web", COMPLETED);
+	assert_int_equal(named("web")->deployment->state, DEPLOYMENT_SUCCEEDED);
+}
+
+static void a_server_that_exits_with_0_does_not_resume_its_update(void **state)
+{
+	struct service *s = web_make(2, "pause", "stop-first");
+
+	service_restart(s, RESTART_ON_FAILURE, 5 * SECOND, 0, 0);
+	create(s);
+	flaky_submit("web", 1);
+	completes = true;
+	pass(10 * MINUTE);
+	completes = false;
+	assert_update("web", PAUSED);
+	assert_serving("v1", 1);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(an_update_completes_after_failures_below_the_limit),
+		CASE(the_last_good_version_fills_in_at_the_limit),
+		CASE(the_last_good_version_fills_in_when_the_restart_policy_gives_up),
+		CASE(an_update_resumes_only_after_its_tasks_have_stayed_up),
+		CASE(an_update_that_is_resumed_during_its_retries_pauses_again),
+		CASE(a_slot_that_keeps_failing_keeps_the_update_paused),
+		CASE(a_deleted_history_does_not_resume_an_update_again_and_again),
+		CASE(start_first_retries_beside_the_old_task),
+		CASE(start_first_gives_up_at_the_limit),
+		CASE(a_global_update_resumes_on_a_node_that_only_the_new_version_allows),
+		CASE(a_paused_rollback_resumes),
+		CASE(a_lost_node_and_added_replicas_do_not_keep_an_update_paused),
+		CASE(a_dependent_resumes_with_its_dependency),
+		CASE(a_dependent_stays_paused_if_its_dependency_gets_another_version),
+		CASE(a_dependent_stays_paused_if_its_dependency_was_rolled_back),
+		CASE(the_old_version_never_starts_on_a_volume_that_the_new_one_has_had),
+		CASE(a_task_with_a_volume_may_outlast_its_deadline),
+		CASE(a_shared_volume_takes_the_other_slots_forward),
+		CASE(a_slot_with_its_own_volume_keeps_its_version),
+		CASE(a_global_service_keeps_each_nodes_version),
+		CASE(a_version_that_never_started_leaves_a_volume_to_the_old_one),
+		CASE(a_later_failed_update_does_not_bring_the_last_good_version_back),
+		CASE(a_migration_is_retried_with_the_new_version_until_it_completes),
+		CASE(a_server_that_exits_with_0_does_not_resume_its_update),
+	};
+
+	return RUN_TESTS(tests);
+}
