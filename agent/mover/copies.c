@@ -37,12 +37,13 @@ int mover_recover(const struct engine *engine, struct err *e)
 	return rc;
 }
 
-void copies_sweep(struct engine *engine, const char *dir, const struct strs *keep)
+int copies_sweep(struct engine *engine, const char *dir, const struct strs *keep)
 {
 	CLEANUP(strs_done) struct strs copies = {0};
 	struct err e = ERR_INIT;
+	int rc = copies_list(dir, &copies, &e);
 
-	if (copies_list(dir, &copies, &e) < 0)
+	if (rc < 0)
 		log_warn("%s", err_text(&e));
 	STRS_EACH (copy, &copies) {
 		const char *name = path_last_name(copy);
@@ -50,7 +51,10 @@ void copies_sweep(struct engine *engine, const char *dir, const struct strs *kee
 		if (strs_has(keep, name))
 			continue;
 		if ((str_has_prefix(name, STANDBY_COPY_PREFIX) && copy_keep_stale(copy, &e) < 0) ||
-		    copy_remove(copy, &e) < 0)
-			log_warn("cannot clear away the copy %s: %s", copy, err_text(&e));
+		    copy_remove(copy, &e) < 0) {
+			log_warn("cannot clear away the copy %s: %s; retrying", copy, err_text(&e));
+			rc = e.code;
+		}
 	}
+	return rc;
 }

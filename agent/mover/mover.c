@@ -13,6 +13,7 @@
 #include "agent/mover/mover_file.h"
 #include "base/clock.h"
 #include "base/clock_boot.h"
+#include "base/limits/snapshot.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/log.h"
 #include "base/str.h"
@@ -102,14 +103,15 @@ static void sweep_run(struct job *j)
 {
 	struct mover_state *m = container_of(j, struct mover_state, sweep);
 
-	copies_sweep(m->engine, m->dir, &m->sweep_keep);
+	j->status = copies_sweep(m->engine, m->dir, &m->sweep_keep);
 }
 
 static void sweep_done(struct job *j)
 {
 	struct mover_state *m = container_of(j, struct mover_state, sweep);
 
-	sweep_phase_apply(&m->sweep_phase, SWEEP_ON_END);
+	m->sweep_after_ms = uv_now(m->timer.loop) + LIMIT_SWEEP_RETRY_MS;
+	sweep_phase_apply(&m->sweep_phase, j->status < 0 ? SWEEP_ON_FAILURE : SWEEP_ON_SUCCESS);
 	strs_done(&m->sweep_keep);
 	mover_wake(m, 0);
 	engine_release(m->engine);
@@ -117,10 +119,15 @@ static void sweep_done(struct job *j)
 
 static void sweep_step(struct mover_state *m)
 {
+	uint64_t now = uv_now(m->timer.loop);
 	const struct errand *x;
 
-	if (m->sweep_phase != SWEEP_DUE)
+	if (m->sweep_phase != SWEEP_DUE && m->sweep_phase != SWEEP_FAILED)
 		return;
+	if (m->sweep_phase == SWEEP_FAILED && now < m->sweep_after_ms) {
+		mover_wake(m, m->sweep_after_ms - now);
+		return;
+	}
 	STRS_EACH (copy, &m->context.keep)
 		strs_add(&m->sweep_keep, copy);
 	DL_FOREACH (m->errands, x)

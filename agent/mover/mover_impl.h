@@ -29,6 +29,7 @@ struct mover_state {
 	struct job sweep; /* removes the copies that `sweep_keep` does not name */
 	struct strs sweep_keep;
 	enum sweep_phase sweep_phase;
+	uint64_t sweep_after_ms; /* when SWEEP_FAILED ends */
 
 	/* By clock_boot_ms(): no earlier than the daemon's start, and each lease's latest grant. */
 	uint64_t opened_ms;

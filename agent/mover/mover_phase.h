@@ -71,6 +71,7 @@ enum sweep_phase {
 	SWEEP_DUE,
 	SWEEP_RUNNING,
 	SWEEP_RUNNING_DUE, /* another one must follow */
+	SWEEP_FAILED,      /* it waits to retry */
 	SWEEP_PHASES
 };
 
@@ -78,7 +79,8 @@ enum sweep_event {
 	SWEEP_ON_ORDERS,
 	SWEEP_ON_CHANGE, /* a copy may have become unused */
 	SWEEP_ON_START,
-	SWEEP_ON_END,
+	SWEEP_ON_SUCCESS,
+	SWEEP_ON_FAILURE,
 	SWEEP_EVENTS
 };
 

@@ -14,4 +14,5 @@
 #define LIMIT_MIRROR_SPARE (1ul << 30) /* bytes that copying leaves free; see LIMIT_BULK_PART */
 #define LIMIT_SNAPSHOT_PASSES 4        /* live passes before the freeze */
 
+#define LIMIT_SWEEP_RETRY_MS 60000  /* after unused copies could not be removed or set aside */
 #define LIMIT_INSTALL_WAIT_MS 10000 /* how long an installation waits for the volumes' users */

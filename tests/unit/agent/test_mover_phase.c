@@ -91,7 +91,8 @@ static void a_change_during_a_sweep_needs_another_sweep(void **state)
 {
 	enum sweep_phase changed = sweep_phase_next(SWEEP_RUNNING, SWEEP_ON_CHANGE);
 
-	assert_int_equal(sweep_phase_next(changed, SWEEP_ON_END), SWEEP_DUE);
+	assert_int_equal(sweep_phase_next(changed, SWEEP_ON_SUCCESS), SWEEP_DUE);
+	assert_int_equal(sweep_phase_next(changed, SWEEP_ON_FAILURE), SWEEP_DUE);
 }
 
 static void each_doubt_needs_its_own_remedy(void **state)

@@ -13,6 +13,7 @@
 #include "agent/mover/actions.h"
 #include "agent/mover/mover.h"
 #include "base/file.h"
+#include "base/limits/snapshot.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 
@@ -35,7 +36,7 @@ static char root[32];
 static LIST_OF(struct job *) jobs; /* that have yet to run */
 static bool disk_full, disk_hangs;
 static struct errand *active[ORDER_ACTION_MAX]; /* the latest of each action */
-static unsigned starts, stops, rejections;
+static unsigned starts, stops, rejections, sweeps;
 static int reported[ORDER_ACTION_MAX]; /* the latest outcome of each action, or -1 */
 
 /* ---- Stand-ins ---- */
@@ -90,7 +91,8 @@ static const struct stream_peer peer = {.node_id = "peer"};
 STUB(stream_peer, const struct stream_peer *, (const struct stream *s), &peer);
 STUB(stream_start, void, (struct stream * s, const struct stream_ops *ops, void *data), 0);
 STUB(stream_leave, void, (struct stream * s, int code, const char *reason), rejections++);
-STUB(copies_sweep, void, (struct engine * e, const char *dir, const struct strs *keep), 0);
+STUB(copies_sweep, int, (struct engine * e, const char *dir, const struct strs *keep),
+     (sweeps++, disk_full ? -ENOSPC : 0));
 STUB(engine_hold, void, (struct engine * e), 0);
 STUB(engine_release, void, (struct engine * e), 0);
 
@@ -122,7 +124,7 @@ static void daemon_start(void)
 {
 	memset(active, 0, sizeof active);
 	memset(reported, -1, sizeof reported);
-	starts = stops = rejections = 0;
+	starts = stops = rejections = sweeps = 0;
 	engine = (struct engine){.config = {.loop = &loop, .data_root = root}};
 	mover_open(&engine);
 	engine_mover_attach(&engine, &(struct engine_mover_link){.hub = (struct stream_hub *)&loop,
@@ -357,6 +359,19 @@ static void a_full_disk_fails_only_an_installation_that_cannot_have_begun(void *
 	assert_non_null(active[ORDER_INSTALL]);
 }
 
+static void a_failed_sweep_is_repeated_until_it_succeeds(void **state)
+{
+	disk_full = true;
+	orders_send(1, false, NULL, 0);
+	time_pass(LIMIT_SWEEP_RETRY_MS - 1);
+	assert_int_equal(sweeps, 1);
+	disk_full = false;
+	time_pass(1);
+	assert_int_equal(sweeps, 2);
+	time_pass(2 * LIMIT_SWEEP_RETRY_MS);
+	assert_int_equal(sweeps, 2);
+}
+
 static void unknown_and_unsafe_orders_fail(void **state)
 {
 	struct volume_order escapes = ORDER(ORDER_INSTALL, "a1");
@@ -418,6 +433,7 @@ int main(void)
 		MOVER_TEST(an_order_that_returns_while_it_stops_resumes_once),
 		MOVER_TEST(a_result_is_stored_before_it_is_reported),
 		MOVER_TEST(a_full_disk_fails_only_an_installation_that_cannot_have_begun),
+		MOVER_TEST(a_failed_sweep_is_repeated_until_it_succeeds),
 		MOVER_TEST(unknown_and_unsafe_orders_fail),
 		MOVER_TEST(orders_are_limited),
 		MOVER_TEST(only_the_peer_that_an_order_names_is_accepted),
