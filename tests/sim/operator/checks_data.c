@@ -12,12 +12,13 @@
 
 #define OPERATION_US (120 * SECOND) /* for an operation to end, without faults */
 #define SETTLE_US (150 * SECOND)
-#define NOTICE_US (3 * SECOND) /* for an order to be withdrawn */
+#define NOTICE_US (3 * SECOND) /* for an order to be withdrawn, or volumes to be reported */
 #define AGE_SLACK_NS (3 * NS_PER_SEC)
 
 static LIST_OF(unsigned) parents; /* for write N + 1, the contents that it has changed */
 static struct host *owner;
 static bool abandoned[HOSTS]; /* the operator has given up the host's volume without fencing it */
+static bool bound_blindly;    /* to a host that had not yet reported the loss of its volume */
 static char *snapshot;
 static uint64_t operation_since, source_lost_since;
 
@@ -50,8 +51,10 @@ unsigned snapshot_contents(const char *id, enum volume_index v)
 
 bool data_is_unavailable(void)
 {
-	return operation_since || (owner && (site_of(owner)->paused ||
-					     owner->volumes[VOLUME_DATA].data != history.data));
+	return operation_since ||
+	       (owner &&
+		(site_of(owner)->paused || (bound_blindly && !owner->volumes[VOLUME_DATA].exists) ||
+		 owner->volumes[VOLUME_DATA].data != history.data));
 }
 
 bool write_descends_from(unsigned data, unsigned ancestor)
@@ -109,6 +112,8 @@ static void owner_set(struct host *h, unsigned data, bool fenced)
 	if (owner && owner != h)
 		abandoned[owner->node.place] = !fenced;
 	owner = h;
+	bound_blindly =
+		h && (!h->connected || history.sim.now < site_of(h)->retired_at + NOTICE_US);
 	history.data = data;
 }
 
@@ -136,7 +141,10 @@ static void success_check(const struct slot_operation *op)
 	if (op->kind == OPERATION_FAILOVER) {
 		failover_check(op, to);
 	} else if (op->kind == OPERATION_RESTORE) {
-		owner_set(to, snapshot_contents(op->snapshot, VOLUME_DATA), false);
+		owner_set(to,
+			  op->source ? kept_contents(to, op->source)
+				     : snapshot_contents(op->snapshot, VOLUME_DATA),
+			  false);
 	} else {
 		if (to->volumes[VOLUME_DATA].exists &&
 		    to->volumes[VOLUME_DATA].data != history.data)
@@ -246,7 +254,8 @@ static const char *data_unsettled(const struct store *s)
 	const struct slot_standby *standby = d ? d->standby : NULL;
 	size_t copies = 0;
 
-	if (!owner) /* the slot was released, and the service has no replica */
+	/* The service has no replica, and its slot was released or has nothing to protect. */
+	if (!owner || (!owner->volumes[VOLUME_DATA].exists && !app_wanted(s, service)))
 		return NULL;
 	if (slot_operation_of(d) || (d && d->leftovers.n))
 		return "an operation or a leftover remains";

@@ -329,6 +329,19 @@ bool slot_command(struct app *a, enum control_op op, struct host *to, const char
 						      .snapshot = id}) == 0;
 }
 
+bool slot_restore_kept(struct app *a, struct host *h, const char *kept)
+{
+	auto_free char *name = xstrdup(kept);
+
+	command_begin("backup restore --kept %s --node %s %s.1", kept, h->node.name, a->name);
+	return command_send(&(struct control_request){.op = CONTROL_SLOT_RESTORE,
+						      .id = a->id,
+						      .slot = 1,
+						      .force = true,
+						      .target = h->id,
+						      .kept = name}) == 0;
+}
+
 /* ---- Stacks ---- */
 
 static int stack_write(enum control_op op, struct stack_request *r)

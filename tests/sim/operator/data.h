@@ -24,7 +24,8 @@ struct site {
 	/* These outlive the daemon. */
 	LIST_OF(struct copy) copies; /* as disk.c finds them */
 	bool has_reflinks, powerless;
-	bool unreachable; /* by other hosts */
+	uint64_t retired_at; /* when it last set a volume aside */
+	bool unreachable;    /* by other hosts */
 	bool disk_full, paused;
 	unsigned failing; /* the action whose next attempt fails, or 0 */
 	/* These are the daemon's. */
@@ -40,11 +41,22 @@ struct site *site_of(const struct host *h);
 
 void mover_start(struct host *h);
 void mover_kill(struct host *h, bool power);
+/* These faults stop the daemon for `us`: gracefully, or with damage to its file of orders. */
+void mover_restart(struct host *h, uint64_t us);
+void mover_lose_orders(struct host *h, uint64_t us);
+/* Gives the mover a new link, as a change of the node's role does. It interrupts all errands. */
+void mover_attach(struct host *h);
 struct host *engine_host(const struct engine *engine);
 /* Call these when a session has opened, and after its assignments. */
 void mover_connected(struct host *h);
 void mover_orders_send(struct host *h);
 void movers_object_changed(const struct object *old, const struct object *cur);
+
+/* ---- disk.c ---- */
+
+/* Returns the name of a random kept copy of the database's volume on the host, or NULL. */
+const char *kept_choose(struct host *h);
+unsigned kept_contents(struct host *h, const char *name);
 
 /* ---- shims.c ---- */
 

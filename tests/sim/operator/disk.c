@@ -224,6 +224,25 @@ struct file *disk_root(struct host *h)
 	return d->root;
 }
 
+const char *kept_choose(struct host *h)
+{
+	auto_free char *prefix = xasprintf("%s.", volume_names[VOLUME_DATA]);
+	const char *found = NULL;
+	unsigned n = 0;
+
+	for (const struct file *f = file_find(disk_root(h), "volumes")->children; f; f = f->next)
+		if (str_has_prefix(f->name, prefix) && sim_once_in(&history.sim, ++n))
+			found = f->name;
+	return found;
+}
+
+unsigned kept_contents(struct host *h, const char *name)
+{
+	struct file *volumes = file_find(disk_root(h), "volumes");
+
+	return number_read(file_find(file_find(volumes, name), written_files[1]));
+}
+
 /* ---- Copies ---- */
 
 static bool instant_exists(const unsigned data[VOLUMES], unsigned set)
@@ -336,6 +355,8 @@ void disk_changed(struct host *h)
 		if (h->volumes[v].exists != (dir != NULL))
 			trace("    %s %s volume %s", h->node.name, dir ? "gets" : "sets aside",
 			      volume_names[v]);
+		if (h->volumes[v].exists && !dir)
+			site_of(h)->retired_at = history.sim.now;
 		h->volumes[v].exists = dir != NULL;
 		h->volumes[v].data = dir ? number_read(file_find(dir, written_files[1])) : 0;
 		disks[h->node.place].volumes[v] = h->volumes[v];

@@ -341,6 +341,7 @@ bool service_run(struct app *a);
 bool service_bind(struct app *a, struct host *h);
 /* Sends a CONTROL_SLOT_x, with --force. `to` and `snapshot` may be NULL. */
 bool slot_command(struct app *a, enum control_op op, struct host *to, const char *snapshot);
+bool slot_restore_kept(struct app *a, struct host *h, const char *kept);
 bool stack_deploy(bool rollback_on_failure);
 bool stack_rollback(void);
 /* With `starts_first`, this is `shoal node drain`, and otherwise `docker node update`. */

@@ -3,6 +3,8 @@
  * daemon.h has the other models beneath it.
  */
 #include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/utsname.h>
 
@@ -13,12 +15,16 @@
 #include "agent/volume/volume_plugin.h"
 #include "agent/volume/volumes.h"
 #include "agent/worker/task_image.h"
+#include "base/log.h"
 #include "base/str.h"
 #include "manager/rules/volume_orders.h"
 #include "sim/operator/daemon.h"
 #include "sim/operator/flaws.h"
 
 #define LATENCY_US (20 * SIM_MS)
+#define EXIT_US (30 * SECOND) /* for the errands to end when the daemon exits */
+
+static bool starting; /* a daemon, outside its own events */
 
 struct site *site_of(const struct host *h)
 {
@@ -73,6 +79,25 @@ int wrap_uname(struct utsname *ret)
 	(void)snprintf(ret->nodename, sizeof ret->nodename, "%s",
 		       host_running() ? host_running()->node.name : "");
 	return 0;
+}
+
+/* Moves the daemons' warnings and errors into the trace. */
+WRAP(log_line);
+void wrap_log_line(enum log_level level, const char *format, ...)
+{
+	bool traced = history.protects && (starting || host_running()) && level >= LOG_LEVEL_WARN;
+	char text[1024];
+	va_list args;
+
+	if (!traced && level < log_get_level())
+		return;
+	va_start(args, format);
+	(void)vsnprintf(text, sizeof text, format, args);
+	va_end(args);
+	if (traced)
+		trace("    log: %s", text);
+	else
+		real_log_line(level, "%s", text);
 }
 
 static void errand_trace(const struct errand *x, const char *text)
@@ -166,6 +191,21 @@ static void on_expected(void *arg, bool expected)
 {
 }
 
+void mover_attach(struct host *h)
+{
+	struct site *site = site_of(h);
+
+	if (site->engine->closing)
+		return;
+	if (site->engine->mover->link.hub)
+		trace("FAULT: the mover of %s gets a new link", h->node.name);
+	engine_mover_attach(site->engine, &(struct engine_mover_link){.hub = (struct stream_hub *)h,
+								      .node = h->id,
+								      .arg = h,
+								      .report = on_results,
+								      .expected = on_expected});
+}
+
 void mover_start(struct host *h)
 {
 	struct site *site = site_of(h);
@@ -183,15 +223,13 @@ void mover_start(struct host *h)
 	if (site->powerless)
 		streams_reset(h);
 	site->powerless = false;
+	starting = true;
 	if (mover_recover(site->engine, &e) < 0)
 		sim_fail(&history.sim, "cannot start the daemon of %s: %s", h->node.name, e.msg);
 	shims_restore(h);
 	mover_open(site->engine);
-	engine_mover_attach(site->engine, &(struct engine_mover_link){.hub = (struct stream_hub *)h,
-								      .node = h->id,
-								      .arg = h,
-								      .report = on_results,
-								      .expected = on_expected});
+	starting = false;
+	mover_attach(h);
 }
 
 void mover_kill(struct host *h, bool power)
@@ -207,6 +245,55 @@ void mover_kill(struct host *h, bool power)
 		disk_lose_power(h);
 	else
 		streams_reset(h);
+}
+
+struct daemon_exit {
+	struct host *host;
+	uint64_t deadline, down_us;
+};
+
+static void exit_poll(void *arg)
+{
+	struct daemon_exit *x = arg;
+	struct engine *engine = site_of(x->host)->engine;
+
+	if (engine->holds && history.sim.now > x->deadline) {
+		check_fail(CHECK_UNSETTLED, "the daemon of %s cannot exit", x->host->node.name);
+	} else if (engine->holds || history.requesting) {
+		(void)host_after(x->host, LATENCY_US, exit_poll, x);
+		return;
+	}
+	mover_free(engine);
+	host_kill(x->host, false, x->down_us);
+	free(x);
+}
+
+void mover_restart(struct host *h, uint64_t us)
+{
+	const struct daemon_exit x = {h, history.sim.now + EXIT_US, us};
+	struct engine *engine = site_of(h)->engine;
+
+	if (engine->closing)
+		return;
+	trace("FAULT: the daemon of %s begins to exit", h->node.name);
+	fault_begin();
+	fault_end();
+	engine_mover_detach(engine);
+	engine->closing = true;
+	mover_close(engine);
+	(void)host_after(h, LATENCY_US, exit_poll, xmemdup(&x, sizeof x));
+}
+
+void mover_lose_orders(struct host *h, uint64_t us)
+{
+	struct file *orders = file_find(disk_root(h), "volumes/.mover/.orders");
+
+	host_kill(h, chance(50), us);
+	if (!orders)
+		return;
+	trace("FAULT: the file of orders on %s is damaged", h->node.name);
+	file_fill(orders, orders->text.p, orders->text.n / 2);
+	file_sync(orders);
 }
 
 void mover_connected(struct host *h)

@@ -55,6 +55,10 @@ static void host_lose(struct host *h, uint64_t us)
 {
 	if (h->cut || !h->worker)
 		return;
+	if (chance(20)) {
+		(chance(60) ? mover_restart : mover_lose_orders)(h, us);
+		return;
+	}
 	if (chance(40)) {
 		host_kill(h, chance(60), us);
 		return;
@@ -79,7 +83,9 @@ void data_fault(void)
 	enum volume_action action = actions[random_in(0, ARRAY_LEN(actions) - 1)];
 	struct host *h = host_choose();
 
-	if (kind < 55)
+	if (kind < 5 && h->worker)
+		mover_attach(h);
+	else if (kind < 55)
 		host_lose(h, us);
 	else if (kind < 70)
 		host_isolate(h, us);
@@ -119,6 +125,11 @@ static bool slot_move(struct app *db)
 
 static bool slot_restore(struct app *db)
 {
+	struct host *h = host_choose();
+	const char *kept = chance(40) ? kept_choose(h) : NULL;
+
+	if (kept)
+		return slot_restore_kept(db, h, kept);
 	return data_snapshot() && slot_command(db, CONTROL_SLOT_RESTORE,
 					       chance(50) ? host_choose() : NULL, data_snapshot());
 }
