@@ -31,7 +31,7 @@ struct record {
 	struct container c;
 	struct container_live live;
 	struct container_entry entry;
-	struct op stop;
+	struct op restore, stop;
 	struct sim_shim *shim;
 	struct shim_request *requests; /* which are answered in order */
 	struct record *next;
@@ -211,6 +211,7 @@ static void record_connect(void *arg)
 		return;
 	r->c.phase = PHASE_RUNNING;
 	r->live.link = (struct link *)r;
+	r->live.ops = NULL;
 }
 
 void shims_restore(struct host *h)
@@ -219,6 +220,7 @@ void shims_restore(struct host *h)
 		if (s->c->host != h)
 			continue;
 		record_add(record_new(s), PHASE_RESTORING);
+		s->record->live.ops = &s->record->restore;
 		(void)host_after(h, random_in(1, 50 * SIM_MS), record_connect, s->record);
 	}
 }
@@ -287,7 +289,7 @@ bool shim_stop_begin(const struct sim_container *c)
 {
 	const struct sim_shim *s = shim_of(c);
 
-	if (!s || (s->record->live.ops && !s->record->stop.delayed))
+	if (!s || (s->record->live.ops == &s->record->stop && !s->record->stop.delayed))
 		return true;
 	if (s->record->c.phase == PHASE_RESTORING || container_is_held(&s->record->live))
 		return false;
