@@ -1,10 +1,11 @@
 /*
- * One writer for each slot.
+ * One writer for each slot, and for each sticky volume that passes to another service.
  *
- * The managers wait for a slot's old task only as long as they know of it. After a partition, a
+ * The managers wait for an old task only as long as they know of it. After a partition, a
  * take-over, or the removal of a service, that task may still be stopping when its successor is
- * assigned. So the worker itself delays a start while a rival runs: another task with the same
- * service name and slot that writes to one of the same local volumes or bind mounts.
+ * assigned. So the worker itself delays a start while a rival runs that writes to one of the same
+ * local volumes or bind mounts. A rival is another task with the same service name and slot, or any
+ * task that is being stopped if either of the two is sticky.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -83,6 +84,41 @@ bool task_needs_volume(const struct task *t, const struct template *tpl, const c
 			  sticky_mode_of(&tpl->service_labels) == STICKY_ALWAYS);
 }
 
+/* Returns a source that `other` still writes to and `work` would too, or NULL. Free it. */
+static char *source_in_use(const struct work *work, const struct work *other)
+{
+	if (other->op != OP_START && other->op != OP_STOP &&
+	    !work_inspect(other, other->id).running)
+		return NULL;
+	return common_source(work, other);
+}
+
+static bool work_is_sticky(const struct work *work)
+{
+	return sticky_mode_of(&work->record.template.service_labels) != STICKY_OFF;
+}
+
+static int stopping_writers_check(const struct work *work, const char *key, struct err *e)
+{
+	if (label_is(&work->record.template.service_labels, STICKY_OVERLAP_LABEL, "true"))
+		return 0;
+	MULTIMAP_EACH (link, &work->worker->by_slot, WORK_STOPPING_KEY) {
+		const struct work *other = link->object;
+		auto_free char *other_key = NULL, *source = NULL;
+
+		if (!work_is_sticky(work) && !work_is_sticky(other))
+			continue;
+		other_key = work_slot_key(other);
+		source = strcmp(key, other_key) != 0 ? source_in_use(work, other) : NULL;
+		if (source)
+			return err_set(e, -EBUSY,
+				       "waiting for task %s to exit: it is being stopped, and "
+				       "still writes to %.200s",
+				       other->id, source);
+	}
+	return 0;
+}
+
 int work_writers_check(const struct work *work, struct err *e)
 {
 	auto_free char *key = work_slot_key(work);
@@ -93,11 +129,9 @@ int work_writers_check(const struct work *work, struct err *e)
 		const struct work *other = link->object;
 		auto_free char *source = NULL;
 
-		if (other == work || overlap_is_requested(work, other) ||
-		    (other->op != OP_START && other->op != OP_STOP &&
-		     !work_inspect(other, other->id).running))
+		if (other == work || overlap_is_requested(work, other))
 			continue;
-		source = common_source(work, other);
+		source = source_in_use(work, other);
 		if (source)
 			return err_set(e, -EBUSY,
 				       "waiting for task %s of the same slot to exit: it still "
@@ -105,5 +139,5 @@ int work_writers_check(const struct work *work, struct err *e)
 				       "=true allows two writers",
 				       other->id, source);
 	}
-	return 0;
+	return stopping_writers_check(work, key, e);
 }

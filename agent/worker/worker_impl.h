@@ -154,6 +154,9 @@ char *work_history_error(const struct task_status *s, const char *err);
 
 /* ---- work_writers.c ---- */
 
+/* The key in `by_slot` of all tasks that store data, and are no longer wanted but have not ended.
+ */
+#define WORK_STOPPING_KEY "stopping"
 /* Returns the task's key in `by_slot`, or NULL if it stores no data. The caller frees it. */
 char *work_slot_key(const struct work *work);
 /* Returns -EBUSY if the task must not start yet, because another one writes to its data. */

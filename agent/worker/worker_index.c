@@ -28,6 +28,8 @@ void work_index(struct work *work)
 		multimap_add(&w->by_slot, slot, work, &work->links);
 	if (task_state_final(t->status.state))
 		return;
+	if (slot && !work_is_wanted(work))
+		multimap_add(&w->by_slot, WORK_STOPPING_KEY, work, &work->links);
 	LIST_EACH (a, &t->networks)
 		multimap_add(&w->by_network, a->network, work, &work->links);
 	if (!c || work->record.gone)

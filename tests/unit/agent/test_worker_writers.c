@@ -11,6 +11,7 @@ struct writer {
 	uint64_t slot;
 	bool read_only, sticky, canary;
 	enum task_overlap overlap;
+	const char *name; /* of its service; "db" by default */
 };
 
 static const struct writer first = {ONE,    "old", "volume",
@@ -27,7 +28,7 @@ static void writer_assign(const struct writer *w, enum task_state desired, bool 
 	struct container_spec container = {.image = (char *)"img", .mounts = {&m, 1}};
 	struct restart_policy policy = {.delay = &(int64_t){1000000}};
 	struct template tpl = {.service = (char *)(uintptr_t)w->service,
-			       .service_name = (char *)"db",
+			       .service_name = (char *)(uintptr_t)(w->name ? w->name : "db"),
 			       .spec = {.container = &container, .restart = &policy}};
 	struct task t = {.o.id = (char *)(uintptr_t)w->id,
 			 .service = tpl.service,
@@ -83,6 +84,35 @@ static void a_task_waits_for_one_that_the_managers_no_longer_know(void **state)
 	writer_run(&first);
 	writer_assign(&second, TASK_RUNNING, true);
 	assert_waits_for_the_stop();
+}
+
+static void a_renamed_service_waits_for_a_task_that_stops_on_its_sticky_volume(void **state)
+{
+	for (int sticky = 1; sticky <= 3; sticky++) {
+		struct writer old = first, renamed = second;
+
+		old.sticky = sticky & 1;
+		renamed.sticky = sticky & 2;
+		renamed.name = "postgres";
+		writer_run(&old);
+		writer_assign(&renamed, TASK_RUNNING, true);
+		assert_waits_for_the_stop();
+		(void)teardown(NULL);
+		(void)setup(NULL);
+	}
+}
+
+static void services_that_are_not_sticky_do_not_wait_for_each_other(void **state)
+{
+	struct writer renamed = second;
+
+	renamed.name = "postgres";
+	writer_run(&first);
+	writer_assign(&renamed, TASK_RUNNING, true);
+	prepared();
+	assert_int_equal(fake.starts, 2);
+	while (fake.n_ops)
+		answer(fake.ops[0].kind, 0);
 }
 
 static void a_local_restart_waits_for_the_other_writer(void **state)
@@ -196,6 +226,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		WORKER_TEST(a_task_waits_for_one_that_the_managers_no_longer_know),
+		WORKER_TEST(a_renamed_service_waits_for_a_task_that_stops_on_its_sticky_volume),
+		WORKER_TEST(services_that_are_not_sticky_do_not_wait_for_each_other),
 		WORKER_TEST(a_local_restart_waits_for_the_other_writer),
 		WORKER_TEST(only_one_of_two_tasks_is_revived_after_a_reboot),
 		WORKER_TEST(only_common_writable_data_of_a_slot_counts),
