@@ -110,6 +110,32 @@ static void slot_describe(const struct store *s, const struct restic_snapshots *
 				      !str_same(other->history, newest->history);
 }
 
+/* Returns whether the slot has no backup, but gets all of its volumes with another member's. */
+static bool slot_is_covered(const struct store *s, const struct restic_snapshots *list,
+			    const struct service *svc, uint64_t slot)
+{
+	struct strmap needed = {0};
+	struct slot_set group;
+	bool restored = false;
+
+	slot_group_find(s, svc, slot, &group);
+	(void)slot_volumes_read(svc, slot, &needed, NULL);
+	LIST_EACH (r, &group) {
+		const struct restic_snapshot *newest =
+			slot_newest(list, store_cluster(s)->o.id, &store_repository(s)->origins,
+				    r->svc, r->slot);
+
+		if (newest && r == group.v)
+			break;
+		restored |= newest != NULL;
+		for (size_t i = 0; newest && i < newest->volumes.n; i++)
+			strmap_remove(&needed, newest->volumes.v[i]);
+	}
+	restored &= !needed.n;
+	strmap_done(&needed);
+	return restored;
+}
+
 static void image_describe(const struct template *t, struct strs *ret)
 {
 	LIST_EACH (pin, &t->images.all)
@@ -132,7 +158,8 @@ void rebuild_describe(const struct store *s, const struct restic_snapshots *list
 		if (!svc->sticky || !service_keeps_nodes(svc))
 			continue;
 		LIST_EACH (slot, &svc->sticky->slots)
-			if (slot->node && (all_gone || !store_node(s, slot->node)))
+			if (slot->node && (all_gone || !store_node(s, slot->node)) &&
+			    !slot_is_covered(s, list, svc, slot->slot))
 				slot_describe(s, list, svc, slot->slot, LIST_ADD(&ret->slots));
 	}
 	if (ret->images.n)

@@ -124,6 +124,13 @@ bool errand_is_for(const struct errand *x, const struct container *c)
 	       str_has_prefix(str_or_empty(strmap_get(labels, LABEL_TASK_NAME)), prefix);
 }
 
+bool errand_is_for_group(const struct errand *x, const struct container *c)
+{
+	const char *service = strmap_get(&c->config.labels, LABEL_SERVICE_ID);
+
+	return errand_is_for(x, c) || (c->task && service && strs_has(&x->order.members, service));
+}
+
 const struct volume_orders *errand_context(const struct errand *x)
 {
 	return &x->engine->mover->state->context;

@@ -80,6 +80,8 @@ const struct err *errand_save_error(const struct errand *x);
 char *errand_copy_dir(const struct errand *x);
 /* Returns whether the container is a task of the order's slot. */
 bool errand_is_for(const struct errand *x, const struct container *c);
+/* Likewise, or a task of another service of the slot's group. */
+bool errand_is_for_group(const struct errand *x, const struct container *c);
 /* Returns the latest orders, without their list: the swarm's ID and the repository. */
 const struct volume_orders *errand_context(const struct errand *x);
 /* Returns the link to the swarm, or NULL. Errands are interrupted when it changes. */

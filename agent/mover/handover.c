@@ -9,6 +9,7 @@
 #include <sys/utsname.h>
 
 #include "agent/engine/engine_transfer.h"
+#include "agent/mover/files/binds.h"
 #include "agent/mover/files/copy.h"
 #include "agent/mover/files/installation.h"
 #include "agent/mover/lease.h"
@@ -42,7 +43,7 @@ struct handover {
 	bool unfinished;       /* see INSTALLATION_UNFINISHED */
 	struct task_image *getting;
 	struct image_hold hold;
-	bool has_image;
+	size_t images;  /* the number of templates whose images it holds */
 	size_t expired; /* the number of volumes that this attempt is to delete */
 };
 
@@ -150,46 +151,72 @@ static void prepare_progress(void *arg, const char *text, bool grown)
 {
 }
 
+/* Returns the template of the order's slot or of a member of its group, or NULL after the last. */
+static const struct template *prepare_template(const struct volume_order *o, size_t i)
+{
+	if (!o->image || i > o->member_images.n)
+		return NULL;
+	return i ? &o->member_images.v[i - 1] : o->image;
+}
+
+static void prepare_image_get(struct handover *h);
+
 static void prepare_got(void *arg, int status, const char *id, const struct err *e)
 {
 	struct handover *h = arg;
+	const struct template *t = prepare_template(&h->x->order, h->images);
 
 	h->getting = NULL;
-	h->has_image = status == 0;
-	if (status < 0)
-		(void)err_set(&h->job.err, status, "the target node cannot get the image: %s",
-			      err_text(e));
+	if (status == 0) {
+		h->images++;
+		prepare_image_get(h);
+		return;
+	}
+	(void)err_set(&h->job.err, status, "the target node cannot get the image%s%s: %s",
+		      h->images ? " of service " : "",
+		      h->images ? str_or_empty(t->service_name) : "", err_text(e));
+	image_hold_release(h->x->engine->images, &h->hold);
+	h->images = 0;
 	if (status == -EAGAIN)
 		handover_again(h, ORDER_RUNNING, RETRY_MS);
 	else
-		handover_again(h, status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED, RECHECK_MS);
+		handover_again(h, ORDER_FAILED, RECHECK_MS);
+}
+
+/* Gets the images of the next template, or ends the attempt after the last one. */
+static void prepare_image_get(struct handover *h)
+{
+	static const struct task_image_ops ops = {.progress = prepare_progress,
+						  .done = prepare_got};
+	const struct template *t = prepare_template(&h->x->order, h->images);
+	struct utsname uts = {0};
+
+	if (h->stopped || !t || !t->spec.container || !t->spec.container->image) {
+		handover_again(h, ORDER_SUCCEEDED, RECHECK_MS);
+		return;
+	}
+	(void)uname(&uts);
+	h->getting = task_image_need(
+		h->x->engine, &(struct task){0}, t,
+		&(struct task_node){.os = "linux", .architecture = uts.machine}, &h->hold, &ops, h);
 }
 
 static void prepare_run(struct job *j)
 {
 	const struct errand *x = handover_of(j)->x;
+	const struct template *t;
 
 	j->status = installation_check(x->engine, &x->order, &j->err);
+	for (size_t i = 0; j->status == 0 && (t = prepare_template(&x->order, i)); i++)
+		j->status = bind_sources_check(t, &j->err);
 }
 
 static void prepare_checked(struct job *j)
 {
-	static const struct task_image_ops ops = {.progress = prepare_progress,
-						  .done = prepare_got};
-	struct handover *h = handover_of(j);
-	const struct template *t = h->x->order.image;
-	struct utsname uts = {0};
-
-	if (j->status < 0 || h->stopped || h->has_image || !t || !t->spec.container ||
-	    !t->spec.container->image) {
-		handover_again(h, j->status < 0 ? ORDER_FAILED : ORDER_SUCCEEDED, RECHECK_MS);
-		return;
-	}
-	(void)uname(&uts);
-	image_hold_release(h->x->engine->images, &h->hold);
-	h->getting = task_image_need(
-		h->x->engine, &(struct task){0}, t,
-		&(struct task_node){.os = "linux", .architecture = uts.machine}, &h->hold, &ops, h);
+	if (j->status < 0)
+		handover_again(handover_of(j), ORDER_FAILED, RETRY_MS);
+	else
+		prepare_image_get(handover_of(j));
 }
 
 static void prepare_attempt(uv_timer_t *timer)
@@ -301,7 +328,7 @@ static int retire_claim(struct handover *h, struct err *e)
 		STRS_EACH (id, &users) {
 			const struct container *c = container_by_id(h->x->engine, id);
 
-			if (errand_is_for(h->x, c))
+			if (errand_is_for_group(h->x, c))
 				return err_set(e, -EBUSY, "waiting for container %s to stop",
 					       c->name);
 		}

@@ -116,6 +116,14 @@ static void holder_free(uv_handle_t *timer)
 	free(container_of((uv_timer_t *)timer, struct holder, timer));
 }
 
+static bool orders_overlap(const struct volume_order *a, const struct volume_order *b)
+{
+	LIST_EACH (volume, &a->volumes)
+		if (strmap_get(&b->volumes, volume->key))
+			return true;
+	return str_same(a->slot_id, b->slot_id);
+}
+
 /*
  * Returns whether the slot has left volumes here that still have its names. The lease must keep its
  * former task from starting on them, because a power cut can make the worker forget that it ended.
@@ -126,7 +134,7 @@ static bool holder_awaits_retirement(const struct errand *x)
 
 	DL_FOREACH (x->engine->mover->state->errands, other)
 		if (other->order.action == ORDER_RETIRE && other->order.diverged &&
-		    errand_is_unfinished(other) && str_same(other->order.slot_id, x->order.slot_id))
+		    errand_is_unfinished(other) && orders_overlap(&other->order, &x->order))
 			return true;
 	return false;
 }

@@ -155,7 +155,9 @@ static bool errand_follows_another(const struct mover_state *m, const struct err
 	const struct errand *other;
 
 	DL_FOREACH (m->errands, other)
-		if (errand_is_stopping(other) && str_same(other->order.slot_id, x->order.slot_id) &&
+		if (errand_is_stopping(other) &&
+		    (str_same(other->order.slot_id, x->order.slot_id) ||
+		     (x->order.copy && str_same(other->order.copy, x->order.copy))) &&
 		    action->lease == errand_action_of(other->order.action)->lease &&
 		    other->order.action != ORDER_PREPARE)
 			return true;

@@ -146,6 +146,7 @@ void mover_file_encode(struct mover_state *m)
 		r = LIST_ADD(&stored.ended.results);
 		*o = x->update ? *x->update : x->order;
 		o->image = NULL;
+		o->member_images.n = 0;
 		if (x->binding != ERRAND_UNBOUND)
 			strs_add(&stored.bound, o->id);
 		if (x->phase == ERRAND_ENDED)

@@ -365,7 +365,7 @@ static int volumes_reserve(struct sender *s, struct err *e)
 
 		engine_volume_active_users(x->engine, name, &users);
 		STRS_EACH (id, &users) {
-			if (final || !errand_is_for(x, container_by_id(x->engine, id)))
+			if (final || !errand_is_for_group(x, container_by_id(x->engine, id)))
 				return err_set(e, PASS_FAILED,
 					       "container %.12s is using volume %s; stop it first",
 					       id, name);

@@ -90,6 +90,16 @@ static int rebuild_slots_restore(struct cli *c, const struct rebuild_report *r, 
 	return status;
 }
 
+/* Slots that share a volume are restored in turn, and the newest snapshot must come last. */
+static int snapshot_order(const void *a, const void *b)
+{
+	const struct rebuild_slot *x = a, *y = b;
+	int64_t first = x->snapshot ? x->snapshot->time : 0,
+		second = y->snapshot ? y->snapshot->time : 0;
+
+	return (first > second) - (first < second);
+}
+
 int cli_backup_rebuild(struct cli *c, const struct flags *f)
 {
 	struct rebuild_report report = {0};
@@ -106,7 +116,8 @@ int cli_backup_rebuild(struct cli *c, const struct flags *f)
 	if (report_unlock_key(c, f, &(struct recovery_report){.auto_lock = report.auto_lock}, &e) <
 	    0)
 		status = cli_fail(c, &e);
-	if (!flag_true(f, "dry-run")) {
+	if (!flag_true(f, "dry-run") && report.slots.n) {
+		qsort(report.slots.v, report.slots.n, sizeof *report.slots.v, snapshot_order);
 		status |= rebuild_slots_restore(c, &report, false);
 		if (!flag_true(f, "detach"))
 			status |= rebuild_slots_restore(c, &report, true);

@@ -33,7 +33,7 @@ static char *taken_describe(const struct slot_request *x, int64_t taken)
 static char *lost_writes_locate(const struct slot_request *x, const struct slot_operation *op,
 				const char *slot)
 {
-	const struct slot_standby *standby = x->d->standby;
+	const struct slot_standby *standby = slot_group_standby(x->c->view, &x->group);
 	const struct slot_backup *backup = x->d->backup;
 	const struct store *s = x->c->view;
 	auto_free char *taken = NULL;
@@ -109,14 +109,20 @@ static void recovery_warn(const struct slot_request *x)
 {
 	const struct slot_operation *op = x->d->operation;
 	auto_free char *slot = slot_data_id(x->svc->spec.name, x->d->slot);
+	const struct service *user;
 
 	if (!op->from) /* it has neither data nor a task */
 		return;
 	loss_warn(x, op, slot);
 	second_writer_warn(x, op, slot);
-	if (op->kind == OPERATION_FAILOVER && x->d->standby->obstacle)
+	user = slot_volumes_user(x->c->view, x->d, op->to ? op->to : op->from, false);
+	if (user && service_yields_to(user, x->d) &&
+	    (op->to || node_id_is_ready(x->c->view, op->from)))
+		WARN(x, "Service %s mounts one of the volumes too, so its task is restarted.",
+		     user->spec.name);
+	if (op->kind == OPERATION_FAILOVER && slot_standby_obstacle(x->d->standby))
 		WARN(x, "%s may not be able to start on node %s: %s.", slot,
-		     node_id_name(x->c->view, op->to), x->d->standby->obstacle);
+		     node_id_name(x->c->view, op->to), slot_standby_obstacle(x->d->standby));
 }
 
 /* ---- Restores ---- */

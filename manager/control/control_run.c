@@ -200,9 +200,11 @@ static int run_slot_follow(struct control *c, const struct service *origin, stru
 				 .steps = &steps};
 	const char *volume = mounts_local_volume(t);
 	const char *node = volume ? run_volume_node(c->view, origin, &p.slot) : NULL;
-	const struct slot_operation *op =
-		slot_operation_of(store_slot_data(c->view, origin->o.id, p.slot));
+	const struct slot_operation *op;
+	struct slot_set group;
 
+	slot_group_find(c->view, origin, p.slot, &group);
+	op = slot_operation_of(slot_set_busy(c->view, &group));
 	if (op)
 		return err_set(e, -EBUSY,
 			       "cannot run a task of service %s: a %s of its volumes is in "

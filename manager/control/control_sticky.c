@@ -255,8 +255,10 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 	const struct mount *m = mounts_storing_data(&svc->spec.task);
 	const char *name = svc->spec.name, *host = hostname_of(n);
 	bool absent = node_volumes_state(s, n->o.id, &data) == VOLUMES_ABSENT;
+	struct slot_set group;
 
 	free(data.p);
+	slot_group_find(s, svc, slot, &group);
 	if (waits && !removed)
 		return xasprintf(
 			"%s.%" PRIu64 " stops and does not move, because its slot is bound "
@@ -272,7 +274,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 			"node %s has the only current data of %s.%" PRIu64 " (%.200s), which "
 			"cannot run without it. Keep the host's disk until you have %s",
 			host, name, slot, m->source,
-			d && d->standby && d->standby->taken ? "run `shoal service failover`"
+			slot_group_standby(s, &group) ? "run `shoal service failover`"
 			: d && d->backup && d->backup->succeeded
 				? "run `shoal backup restore`"
 				: "copied the data to another node and run `shoal service bind`");
@@ -294,7 +296,7 @@ static void slot_warn(struct control *c, const struct service *svc, uint64_t slo
 		strs_add(&c->answer->warnings, text);
 }
 
-static void standbys_warn(struct control *c, const struct node *n, size_t *count)
+static void standbys_warn(struct control *c, const struct node *n, bool removed, size_t *count)
 {
 	const struct slot_data *d;
 	struct store_walk w;
@@ -305,7 +307,10 @@ static void standbys_warn(struct control *c, const struct node *n, size_t *count
 			*LIST_ADD(&c->answer->warnings) = xasprintf(
 				"node %s has the standby copy of %s.%" PRIu64 ", %s",
 				hostname_of(n), d->service_name, d->slot,
-				node_id_is_ready(c->view, d->node)
+				!removed ? "which cannot fail over until this node is active again "
+					   "or another "
+					   "has a new one; the copy is kept until then"
+				: node_id_is_ready(c->view, d->node)
 					? "which cannot fail over until another node has a new one"
 					: "whose own node is not ready: keep the host's disk, "
 					  "which may have the only data");
@@ -333,8 +338,7 @@ void control_node_data_warn(struct control *c, const struct node *n, bool remove
 		    (removed ? !svc->sticky && !task_is_over(t) : task_is_live(t)))
 			slot_warn(c, svc, t->slot, n, removed, &count);
 	}
-	if (removed)
-		standbys_warn(c, n, &count);
+	standbys_warn(c, n, removed, &count);
 	if (count > LIMIT_NODE_WARNINGS)
 		*LIST_ADD(&c->answer->warnings) =
 			xasprintf("%zu more tasks have data on node %s",

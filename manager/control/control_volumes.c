@@ -26,7 +26,6 @@ static int service_find(struct control *c, const struct control_request *r,
 			const struct service **ret, struct err *e)
 {
 	const struct object *o;
-	const char *unclaimed;
 	int rc = store_resolve(c->view, KIND_SERVICE, r->id, &o, e);
 
 	if (rc < 0)
@@ -40,26 +39,71 @@ static int service_find(struct control *c, const struct control_request *r,
 			"the volumes of service %s cannot be copied: it must be a replicated "
 			"service with the label " STICKY_LABEL "=true",
 			(*ret)->spec.name);
-	unclaimed = access_is_scoped(c->token)
-			    ? policy_volume_unclaimed(c->token, &(*ret)->spec.task)
-			    : NULL;
-	if (unclaimed)
-		return err_set(e, -EACCES,
-			       "an admin deployed service %s, so no node has checked that volume "
-			       "%.100s belongs to the stack: run `service update --force %s` with "
-			       "this token first",
-			       (*ret)->spec.name, unclaimed, (*ret)->spec.name);
 	return control_feature_need(c, FEATURE_SLOT_DATA, CONTROL_SLOT_DATA_FEATURE, e);
+}
+
+/* Checks that the caller may handle the volumes of all of the group's services. */
+static int group_check(const struct slot_request *x, struct err *e)
+{
+	struct control *c = x->c;
+
+	LIST_EACH (r, &x->group) {
+		const char *unclaimed =
+			access_is_scoped(c->token)
+				? policy_volume_unclaimed(c->token, &r->svc->spec.task)
+				: NULL;
+
+		if (unclaimed)
+			return err_set(
+				e, -EACCES,
+				"an admin deployed service %s, so no node has checked that volume "
+				"%.100s belongs to the stack: run `service update --force %s` with "
+				"this token first",
+				r->svc->spec.name, unclaimed, r->svc->spec.name);
+	}
+	return x->group.n > 1
+		       ? control_feature_need(c, FEATURE_VOLUME_GROUPS, "sharing a volume", e)
+		       : 0;
+}
+
+static bool request_is_about_backups(const struct control_request *r)
+{
+	return r->op == CONTROL_SLOT_BACKUP || (r->op == CONTROL_SLOT_RESTORE && !r->kept);
+}
+
+/* Returns the slot of the group that a request for its first one is carried out on. */
+static struct slot_ref request_subject(const struct store *s, const struct control_request *r,
+				       const struct slot_set *group)
+{
+	const struct slot_ref *lead = slot_group_lead(s, group);
+	const struct slot_data *own = store_slot_data(s, group->v[0].svc->o.id, group->v[0].slot);
+	const struct slot_data *busy = slot_set_busy(s, group);
+
+	if (r->op == CONTROL_SLOT_CANCEL && busy && !slot_operation_of(own))
+		return (struct slot_ref){store_service(s, busy->service), busy->slot};
+	/* A backup has only the volumes of its own service. */
+	if (!lead || r->op == CONTROL_SLOT_CANCEL || request_is_about_backups(r))
+		return group->v[0];
+	return *lead;
 }
 
 static int slot_build(struct slot_request *x, uint64_t slot, slot_builder *build, struct err *e)
 {
 	struct control *c = x->c;
-	const struct slot_data *old = store_slot_data(c->view, x->svc->o.id, slot);
+	const struct slot_data *old;
+	struct slot_ref subject;
 	int rc;
 
 	if (slot < 1 || slot > LIMIT_STICKY_SLOTS)
 		return err_set(e, -EINVAL, "there is no such slot");
+	slot_group_find(c->view, x->svc, slot, &x->group);
+	subject = request_subject(c->view, x->r, &x->group);
+	x->svc = subject.svc;
+	slot = subject.slot;
+	slot_group_find(c->view, x->svc, slot, &x->group);
+	if (group_check(x, e) < 0)
+		return e->code;
+	old = store_slot_data(c->view, x->svc->o.id, slot);
 	if (!old && store_count(c->view, KIND_SLOT_DATA) >= LIMIT_DATA_SLOTS)
 		return err_set(e, -EINVAL,
 			       "%u slots of the swarm already have backups, standby copies or "
@@ -83,32 +127,35 @@ int request_build(struct control *c, const struct control_request *r, const char
 		  slot_builder *build, struct err *e)
 {
 	char id[ID_CLUSTER_LEN + 1];
-	struct slot_request x = {.c = c, .r = r, .id = id};
-	int rc = service_find(c, r, &x.svc, e);
+	const struct service *svc;
+	int rc = service_find(c, r, &svc, e);
 	size_t built = 0;
 
 	if (rc < 0)
 		return rc;
 	c->new_id(c->new_id_arg, id);
 	for (uint64_t slot = 0; slot <= LIMIT_STICKY_SLOTS; slot++) {
-		if (all && !r->slot ? !sticky_node(x.svc->sticky, slot) : slot != r->slot)
+		if (all && !r->slot ? !sticky_node(svc->sticky, slot) : slot != r->slot)
 			continue;
-		if (slot_build(&x, slot, build, e) < 0)
-			return err_wrap(e, "cannot %s %s.%" PRIu64, verb, x.svc->spec.name, slot);
+		if (slot_build(&(struct slot_request){.c = c, .r = r, .svc = svc, .id = id}, slot,
+			       build, e) < 0)
+			return err_wrap(e, "cannot %s %s.%" PRIu64, verb, svc->spec.name, slot);
 		built++;
 	}
 	if (!built)
 		return err_set(e, -EINVAL, "cannot %s %s: it has no such slot with a node", verb,
-			       x.svc->spec.name);
+			       svc->spec.name);
 	str_set(&c->answer->id, id);
 	return 0;
 }
 
 int slot_is_free(const struct slot_request *x, struct err *e)
 {
-	const struct slot_operation *op = slot_operation_of(x->d);
+	const struct slot_operation *op = slot_operation_of(slot_set_busy(x->c->view, &x->group));
 
-	if (op)
+	/* A rebuild restores all members at once. The controller takes them in turn. */
+	if (op && (slot_operation_of(x->d) || !op->snapshot || x->r->op != CONTROL_SLOT_RESTORE ||
+		   x->r->kept))
 		return err_set(e, -EBUSY,
 			       "a %s is in progress; wait for it, or end it with `shoal service "
 			       "move --cancel`",
@@ -119,8 +166,12 @@ int slot_is_free(const struct slot_request *x, struct err *e)
 			"%u of its former nodes have yet to set their copies aside; start or "
 			"remove those nodes",
 			LIMIT_SLOT_LEFTOVERS);
-	strmap_done(&x->d->volumes);
-	return slot_volumes_read(x->svc, x->d->slot, &x->d->volumes, e);
+	if (slot_group_apply(&x->group, x->d, e) < 0)
+		return e->code;
+	if (request_is_about_backups(x->r) && x->d->volumes.n == x->d->borrowed.n)
+		return err_set(e, -EINVAL,
+			       "it only reads its volumes; name the service that writes to them");
+	return 0;
 }
 
 static int source_check(const struct slot_request *x, struct err *e)
@@ -177,18 +228,20 @@ int target_find(const struct slot_request *x, const char **ret, struct err *e)
 }
 
 /* Returns a mount whose files a task on the node `to`, which may be NULL, would not find there. */
-static const struct mount *mount_left_behind(const struct slot_request *x, const char *to)
+static const struct mount *mount_left_behind(const struct slot_request *x, const struct slot_ref *r,
+					     const char *to)
 {
-	LIST_EACH (m, &x->svc->spec.task.container->mounts) {
+	LIST_EACH (m, &r->svc->spec.task.container->mounts) {
+		auto_free char *volume = slot_volume_name(r->svc, r->slot, m);
 		struct bytes name = {0};
 		bool present;
 
 		if (!mount_is_local_volume(m) && mount_stores_data(m))
 			return m;
 		if (!mount_is_local_volume(m) || !m->read_only ||
-		    strmap_get(&x->d->volumes, m->source))
+		    (volume && strmap_get(&x->d->volumes, volume)))
 			continue;
-		sticky_digest_add(&name, m->source);
+		sticky_digest_add(&name, volume ? volume : m->source);
 		present = to && node_volumes_state(x->c->view, to, &name) == VOLUMES_PRESENT;
 		free(name.p);
 		if (!present)
@@ -206,7 +259,8 @@ static const char *name_shown(const struct slot_request *x, const struct service
 /* The node neither sends the last changes nor replaces a volume while a container uses it. */
 int users_check(const struct slot_request *x, struct err *e)
 {
-	const struct service *user = slot_volumes_user(x->c->view, x->d);
+	const struct service *user =
+		slot_volumes_user(x->c->view, x->d, x->d->node, x->r->op != CONTROL_SLOT_MOVE);
 
 	return user ? err_set(e, -EBUSY,
 			      "a task of service %s uses one of its volumes on node %.64s; stop "
@@ -234,12 +288,34 @@ static const struct service *sharer_find(const struct slot_request *x)
 	return NULL;
 }
 
+/* Says what the operation does to another slot of the group. The caller frees the text. */
+static char *member_departure_describe(const struct slot_request *x, const struct slot_ref *r)
+{
+	bool partial = request_is_about_backups(x->r);
+	const char *left = NULL;
+
+	STRS_EACH (name, &x->d->borrowed)
+		if (partial && slot_mounts_volume(r->svc, &r->svc->spec.task, r->slot, name))
+			left = name;
+	if (!left)
+		return xasprintf("%s.%" PRIu64 " and %s.%" PRIu64
+				 " share a volume, so both change nodes",
+				 x->svc->spec.name, x->d->slot, r->svc->spec.name, r->slot);
+	return xasprintf("%s.%" PRIu64
+			 " shares a volume and changes nodes too, but the backup lacks "
+			 "its volume %s: it waits until you restore its own backup, or run `shoal "
+			 "service bind`",
+			 r->svc->spec.name, r->slot, left);
+}
+
 void departure_warn(const struct slot_request *x)
 {
 	const struct sticky_slot *slot = sticky_slot_find(x->svc->sticky, x->d->slot);
 	const char *node = node_id_name(x->c->view, x->d->node);
 	const struct service *sharer = sharer_find(x);
 
+	for (size_t i = 1; i < x->group.n; i++)
+		*LIST_ADD(&x->c->answer->warnings) = member_departure_describe(x, &x->group.v[i]);
 	if (sharer)
 		*LIST_ADD(&x->c->answer->warnings) =
 			xasprintf("service %s mounts one of the volumes too, and will find an "
@@ -255,19 +331,19 @@ void departure_warn(const struct slot_request *x)
 }
 
 /* Returns whether an open update has yet to give the slot the mounts of the service's spec. */
-static bool mounts_are_changing(const struct slot_request *x)
+static bool mounts_are_changing(const struct slot_request *x, const struct slot_ref *r)
 {
-	const struct container_spec wanted = {.mounts = x->svc->spec.task.container->mounts};
+	const struct container_spec wanted = {.mounts = r->svc->spec.task.container->mounts};
 	const struct task *t;
 	struct store_walk w;
 
-	if (service_update_is_over(x->svc))
+	if (service_update_is_over(r->svc))
 		return false;
-	for (store_walk_service_tasks(&w, x->c->view, x->svc->o.id); (t = store_walk_next(&w));) {
+	for (store_walk_service_tasks(&w, x->c->view, r->svc->o.id); (t = store_walk_next(&w));) {
 		const struct template *made =
 			store_template(x->c->view, t->service, t->template_version);
 
-		if (t->slot == x->d->slot && !task_is_over(t) && made && made->spec.container &&
+		if (t->slot == r->slot && !task_is_over(t) && made && made->spec.container &&
 		    !table_equal(&container_spec_table, &wanted,
 				 &(struct container_spec){.mounts = made->spec.container->mounts}))
 			return true;
@@ -278,7 +354,7 @@ static bool mounts_are_changing(const struct slot_request *x)
 static int move_build(struct slot_request *x, struct err *e)
 {
 	const struct service *sharer;
-	const struct mount *left;
+	const struct mount *left = NULL;
 	const char *to = NULL;
 
 	if (slot_is_free(x, e) < 0 || source_check(x, e) < 0 || jobs_check(x, e) < 0 ||
@@ -286,10 +362,17 @@ static int move_build(struct slot_request *x, struct err *e)
 		return e->code;
 	if (to && str_same(to, x->d->node))
 		return err_set(e, -EINVAL, "it is already on node %.64s", x->r->target);
-	if (mounts_are_changing(x))
-		return err_set(e, -EBUSY,
-			       "the service is being updated to other mounts; wait for the update, "
-			       "or roll it back");
+	LIST_EACH (r, &x->group) {
+		if (mounts_are_changing(x, r))
+			return err_set(
+				e, -EBUSY,
+				"service %s is being updated to other mounts; wait for the update, "
+				"or roll it back",
+				r->svc->spec.name);
+		left = left ? left : mount_left_behind(x, r, to);
+	}
+	if (slot_group_volumes_check(&x->group, x->d, e) < 0)
+		return e->code;
 	if (slot_volumes_are_shared(x->c->view, x->d, x->d->node))
 		return err_set(
 			e, -EINVAL,
@@ -303,7 +386,7 @@ static int move_build(struct slot_request *x, struct err *e)
 			       "service %s mounts one of its volumes too, and would find an empty "
 			       "one on node %.64s; to accept that, use --force",
 			       name_shown(x, sharer), node_id_name(x->c->view, x->d->node));
-	if (!x->r->force && (left = mount_left_behind(x, to)))
+	if (!x->r->force && left)
 		return err_set(e, -EINVAL,
 			       "%.200s is a %s, which is not copied; provide it on the other node, "
 			       "and use --force",
@@ -379,7 +462,7 @@ int control_slot_cancel(struct control *c, const struct control_request *r, stru
 static bool standby_is_needed(const struct store *s, const struct service *svc,
 			      const struct slot_data *d, const char *node)
 {
-	struct bytes names = slot_volumes_digest(d);
+	struct bytes names = volumes_digest(&d->volumes);
 	bool present = node_volumes_state(s, node, &names) == VOLUMES_PRESENT;
 
 	free(names.p);
@@ -391,24 +474,37 @@ static bool standby_is_needed(const struct store *s, const struct service *svc,
 int control_slot_rebind(struct control *c, const struct service *svc, uint64_t slot,
 			const char *node, struct err *e)
 {
-	const struct slot_data *old = store_slot_data(c->view, svc->o.id, slot);
+	const struct slot_data *old = store_slot_data(c->view, svc->o.id, slot), *busy;
+	struct slot_set group;
 	struct slot_data *d;
 
+	slot_group_find(c->view, svc, slot, &group);
+	busy = slot_set_busy(c->view, &group);
+	LIST_EACH (r, &group) {
+		const struct slot_data *member = store_slot_data(c->view, r->svc->o.id, r->slot);
+
+		if (busy || (member && node_retires_slot(c->view, node, member)))
+			return err_set(
+				e, -EBUSY, "cannot bind %s.%" PRIu64 ": %s", svc->spec.name, slot,
+				busy ? "its volumes are being moved or replaced; wait for that, "
+				       "or end it with `shoal service move --cancel`"
+				     : "that node has yet to set aside its old copy of the "
+				       "volumes");
+		if (member && standby_is_needed(c->view, r->svc, member, node))
+			return err_set(
+				e, -EINVAL,
+				"cannot bind %s.%" PRIu64
+				" to the node of its standby copy, because the task would start "
+				"without that copy; use `shoal service failover`",
+				svc->spec.name, slot);
+	}
+	if (group.n > 1 && !str_same(node, sticky_node(svc->sticky, slot)))
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"%s.%" PRIu64 " shares a volume with this slot, and stays on its node; "
+			"bind it too, or the two use different copies",
+			group.v[1].svc->spec.name, group.v[1].slot);
 	if (!old)
 		return 0;
-	if (slot_operation_of(old) || slot_data_retires_on(old, node))
-		return err_set(
-			e, -EBUSY, "cannot bind %s.%" PRIu64 ": %s", svc->spec.name, slot,
-			slot_operation_of(old)
-				? "its volumes are being moved or replaced; wait for that, "
-				  "or end it with `shoal service move --cancel`"
-				: "that node has yet to set aside its old copy of the volumes");
-	if (standby_is_needed(c->view, svc, old, node))
-		return err_set(e, -EINVAL,
-			       "cannot bind %s.%" PRIu64
-			       " to the node of its standby copy, because the task would start "
-			       "without that copy; use `shoal service failover`",
-			       svc->spec.name, slot);
 	d = object_clone(&old->o);
 	str_set(&d->node, NULL); /* the controller then treats the data as unrelated to the old */
 	changes_update(c->out, &old->o, &d->o, c->now_ns);

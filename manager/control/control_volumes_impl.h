@@ -8,7 +8,9 @@
 struct slot_request {
 	struct control *c;
 	const struct control_request *r;
-	const struct service *svc;
+	const struct service
+		*svc; /* of the slot that it is carried out on; see request_subject() */
+	struct slot_set group;
 	struct slot_data *d; /* a copy for the builder to edit */
 	const char *id;      /* for the operation or run */
 };

@@ -33,7 +33,7 @@ struct pending_group {
 	char *explanation; /* the explanation that the tasks before `unexplained` have, or NULL */
 	struct idset_entry *unexplained; /* NULL if all have it */
 	bool has_rules;                  /* affinity rules applied to the latest attempt */
-	bool has_held;                   /* the latest attempt left tasks waiting for a quota */
+	bool has_held; /* the latest attempt left tasks waiting for a quota or volume */
 	UT_hash_handle hh;
 };
 
@@ -305,6 +305,7 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	bool sticky = svc && service_is_sticky(svc);
 	struct sched_group g;
 	size_t n = 0, uncharged = 0;
+	bool recovery = svc && recovery_is_installing(step->store, &template->spec);
 
 	if (!template || group_is_held(step, p, template, start) ||
 	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
@@ -320,6 +321,11 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 
 		if (n == some || !controller_fits(step, start))
 			break;
+		if (task_is_pending(t) && recovery && task_awaits_recovery(step, svc, g.spec, t)) {
+			p->has_held = true;
+			str_set(&p->explanation, NULL);
+			continue;
+		}
 		if (!task_is_pending(t) || (g.quota && task_is_held(c, step, p, t, uncharged)))
 			continue;
 		successor_lend(c, step->store, t, true);
@@ -421,7 +427,7 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	size_t placed;
 
 	if (!svc || !template || service_holds(svc, first->template_version) ||
-	    service_is_sticky(svc))
+	    service_is_sticky(svc) || recovery_is_installing(step->store, &template->spec))
 		return;
 	quota_gate_select(&c->gate, step->store, svc, template);
 	if (quota_gate_check(&c->gate, first, n - 1, NULL) < 0)
@@ -536,8 +542,10 @@ static void scheduler_volumes_event(struct controller *controller, const struct 
 static void scheduler_data_event(struct controller *controller, const struct store *s,
 				 const struct slot_data *old, const struct slot_data *cur)
 {
-	if (slot_data_holds(old) != slot_data_holds(cur))
-		scheduler_volumes_event(controller, s, NULL, NULL);
+	if (slot_data_holds(old) == slot_data_holds(cur))
+		return;
+	scheduler_volumes_event(controller, s, NULL, NULL);
+	container_of(controller, struct controller_scheduler, controller)->freed = true;
 }
 
 static void scheduler_begin(struct controller *controller)

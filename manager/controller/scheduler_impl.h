@@ -6,6 +6,7 @@
 #include "manager/controller/controller_impl.h"
 #include "manager/controller/holds.h"
 #include "manager/quota/gate.h"
+#include "manager/rules/slot_group.h"
 
 struct controller_scheduler {
 	struct controller controller;
@@ -40,6 +41,29 @@ void successors_count(struct controller_scheduler *c, const struct store *s);
 /* Releases what the task that `t` replaces holds, if any; or takes it back after placing `t`. */
 void successor_lend(struct controller_scheduler *c, const struct store *s, const struct task *t,
 		    bool lends);
+
+/* ---- scheduler_partners.c ---- */
+
+/*
+ * Returns the node on which the stack's services have the volumes of the set's first slot, or NULL.
+ * Sets `why` if there are several.
+ */
+const char *slot_node_claim(const struct controller_step *step, const struct slot_set *partners,
+			    struct buf *why);
+/* Places the task, preferably on a node that its partners can follow it to, or says why not. */
+void task_place_first(struct controller_scheduler *c, struct controller_step *step,
+		      const struct sched_group *g, const struct slot_set *partners,
+		      const struct task *t);
+/*
+ * Returns why the slot must wait for another service's task on `node`, or NULL. `node` is NULL if
+ * the slot may go anywhere. The caller frees the text.
+ */
+char *slot_writer_describe(const struct store *s, struct slot_ref r, const char *node);
+/* Returns whether task_awaits_recovery() can be true for any task with `spec`. */
+bool recovery_is_installing(const struct store *s, const struct task_spec *spec);
+/* Returns true, and says why, if a restore or failover is replacing a volume of the task. */
+bool task_awaits_recovery(struct controller_step *step, const struct service *svc,
+			  const struct task_spec *spec, const struct task *t);
 
 /* ---- scheduler_sticky.c ---- */
 

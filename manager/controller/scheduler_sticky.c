@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/str.h"
 #include "manager/controller/scheduler_impl.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
@@ -25,11 +26,17 @@ bool service_is_sticky(const struct service *svc)
 bool task_is_tied(const struct controller_step *step, const struct task *t)
 {
 	const struct service *svc = store_service(step->store, t->service);
+	auto_free char *writer = NULL;
 	struct slot_copies copies;
+	struct slot_set partners;
 
 	if (!svc || !service_is_sticky(svc))
 		return false;
 	if (sticky_node(svc->sticky, t->slot) || store_slot_data(step->store, t->service, t->slot))
+		return true;
+	slot_partners_find(step->store, svc, t->slot, &partners);
+	writer = slot_writer_describe(step->store, partners.v[0], NULL);
+	if (partners.n > 1 || writer || service_binding_by_volume(step->store, svc, t->slot))
 		return true;
 	copies = service_slot_copies(step->store, svc, t->slot);
 	free(copies.nodes.v);
@@ -167,13 +174,12 @@ static bool copy_is_taken(const struct controller_step *step, const struct servi
 static const char *copy_choose(const struct controller_step *step, const struct service *svc,
 			       const struct task *t, struct buf *why)
 {
-	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
 	struct slot_copies copies = service_slot_copies(step->store, svc, t->slot);
 	const char *ret = NULL;
 	size_t n = 0;
 
 	LIST_EACH (node, &copies.nodes)
-		if ((!slot || !slot->released || node_keeps_tasks(*node)) &&
+		if (slot_may_use_node(step->store, svc, t->slot, (*node)->o.id) &&
 		    !copy_is_taken(step, svc, t, (*node)->o.id))
 			copies.nodes.v[n++] = *node;
 	copies.nodes.n = n;
@@ -201,7 +207,7 @@ static const char *data_advice(const struct store *s, const struct service *svc,
 		return "";
 	if (node_id_is_ready(s, node))
 		return "`shoal service move` takes it elsewhere with its data. ";
-	return slot_recovery_advice(store_slot_data(s, svc->o.id, t->slot));
+	return slot_recovery_advice(s, svc, t->slot);
 }
 
 static void node_wait_explain(const struct controller_scheduler *c, struct controller_step *step,
@@ -244,57 +250,152 @@ static bool exclusive_job_await(struct controller_step *step, const struct servi
 	return job != NULL;
 }
 
-/* Returns whether the task succeeds one that was stopped for an operation which has then failed. */
-static bool task_resumes(const struct task *t, const struct slot_data *data)
+/* Returns true, and says why, if the task has to wait for another service's writer. */
+static bool writer_await(struct controller_step *step, const struct service *svc,
+			 const struct task *t, const char *node)
 {
-	const struct slot_operation *op = data ? data->operation : NULL;
+	auto_free char *text =
+		slot_writer_describe(step->store, (struct slot_ref){svc, t->slot}, node);
 
-	return op && op->phase == OPERATION_FAILED && op->stopped && t->o.created >= op->stopped &&
-	       t->o.created <= op->ended;
+	if (text)
+		task_explain(step, t, REASON_VOLUME_IN_USE, text);
+	return text != NULL;
+}
+
+/* Returns whether the task succeeds one that was stopped for an operation which has then failed. */
+static bool task_resumes(const struct store *s, const struct task *t, const struct slot_set *group)
+{
+	LIST_EACH (r, group) {
+		const struct slot_data *d = store_slot_data(s, r->svc->o.id, r->slot);
+		const struct slot_operation *op = d ? d->operation : NULL;
+
+		if (op && op->phase == OPERATION_FAILED && op->stopped &&
+		    t->o.created >= op->stopped && t->o.created <= op->ended)
+			return true;
+	}
+	return false;
+}
+
+/*
+ * Returns another slot that has lost a volume on the node, which the task would create empty, or
+ * NULL. The task's own binding covers the volumes that it writes to.
+ */
+static const struct slot_ref *sharer_without_data(const struct store *s, const struct slot_set *set,
+						  const char *node, bool bound)
+{
+	struct bytes mounted = service_slot_volumes(s, set->v[0].svc, set->v[0].slot, node);
+	struct bytes written = service_slot_data(s, set->v[0].svc, set->v[0].slot, node);
+	const struct bytes *has = node_volumes_reported(s, node);
+	const struct slot_ref *ret = NULL;
+
+	sticky_digest_remove(&mounted, has ? has : &written);
+	if (bound)
+		sticky_digest_remove(&mounted, &written);
+	for (const struct slot_ref *r = set->v + 1; has && !ret && r < set->v + set->n; r++) {
+		const struct sticky_slot *other = sticky_slot_find(r->svc->sticky, r->slot);
+
+		if (other && str_same(other->node, node) &&
+		    sticky_digests_intersect(&mounted, &other->seen))
+			ret = r;
+	}
+	free(mounted.p);
+	free(written.p);
+	return ret;
+}
+
+/* Returns the node of the slot's data, or NULL. Sets `why` if the user must choose one. */
+static const char *slot_node_choose(const struct controller_step *step, const struct slot_set *set,
+				    const struct task_spec *spec, const struct task *t,
+				    struct buf *why)
+{
+	const struct service *svc = set->v[0].svc;
+	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
+	const char *id = slot ? slot->node : NULL;
+	const char *claimed = !id || slot->removed ? slot_node_claim(step, set, why) : NULL;
+
+	if (why->len)
+		return id;
+	if (!id)
+		return claimed ? claimed : copy_choose(step, svc, t, why);
+	if (store_node(step->store, id) && sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS)
+		(void)binding_is_doubtful(step->store, svc, spec, slot, why);
+	return id;
+}
+
+static void data_wait_explain(struct controller_step *step, const struct slot_ref *r,
+			      const struct task *t, const char *why)
+{
+	bool lost = slot_has_lost_volume(step->store, sticky_slot_find(r->svc->sticky, r->slot));
+	auto_free char *text = xasprintf(
+		"waiting for its data: %s. %sChoose the node whose volumes it is to use, even if "
+		"they are empty, with `shoal service bind %s.%" PRIu64 " NODE`",
+		why, lost ? slot_recovery_advice(step->store, r->svc, r->slot) : "",
+		r->svc->spec.name, r->slot);
+
+	task_explain(step, t, REASON_STICKY_DATA, text);
+}
+
+/* Returns true, and says why, if an operation holds a slot of the set. */
+static bool operation_await(struct controller_step *step, const struct slot_set *set,
+			    const struct task *t)
+{
+	const struct slot_data *holder = slot_set_holder(step->store, set);
+	auto_free char *text = holder ? xasprintf("waiting for the %s of its volumes",
+						  operation_kind_names[holder->operation->kind])
+				      : NULL;
+
+	if (holder)
+		task_explain(step, t, REASON_DATA_TRANSFER, text);
+	return holder != NULL;
 }
 
 bool task_place_sticky(struct controller_scheduler *c, struct controller_step *step,
 		       const struct sched_group *g, const struct service *svc, const struct task *t)
 {
 	const struct sticky_slot *slot = sticky_slot_find(svc->sticky, t->slot);
-	const struct slot_data *data = store_slot_data(step->store, svc->o.id, t->slot);
 	bool always = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+	bool bound = slot && slot->node && !slot->removed;
 	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
 	auto_buf doubt = BUF_INIT(SCHED_WHY_MAX);
-	const char *id = slot && slot->node ? slot->node : copy_choose(step, svc, t, &doubt);
-	const struct node *n = id ? store_node(step->store, id) : NULL;
 	struct sched_group own = *g;
+	const struct slot_ref *lacking;
+	const struct node *n;
+	struct slot_set set;
+	const char *id;
 
-	if (slot_data_holds(data)) {
-		auto_free char *text = xasprintf("waiting for the %s of its volumes",
-						 operation_kind_names[data->operation->kind]);
-
-		task_explain(step, t, REASON_DATA_TRANSFER, text);
+	(bound ? slot_group_find : slot_partners_find)(step->store, svc, t->slot, &set);
+	if (operation_await(step, &set, t))
+		return true;
+	if (slot && slot->node && slot->removed &&
+	    node_retires_volumes(step->store, slot->node, &slot->volumes))
+		return true; /* the sticky controller is about to release it */
+	id = slot_node_choose(step, &set, g->spec, t, &doubt);
+	lacking = id && !doubt.len && set.n > 1 ? sharer_without_data(step->store, &set, id, bound)
+						: NULL;
+	if (lacking)
+		(void)buf_addf(&doubt,
+			       "node %.64s no longer has a volume that it shares with service %s",
+			       node_id_name(step->store, id), lacking->svc->spec.name);
+	if (always && doubt.len) {
+		data_wait_explain(step, lacking ? lacking : set.v, t, buf_text(&doubt));
 		return true;
 	}
-	if (always &&
-	    (doubt.len || (n && slot && slot->node &&
-			   binding_is_doubtful(step->store, svc, g->spec, slot, &doubt)))) {
-		auto_free char *text = xasprintf(
-			"waiting for its data: %s. %sChoose the node whose volumes it is to use, "
-			"even if they are empty, with `shoal service bind %s.%" PRIu64 " NODE`",
-			buf_text(&doubt),
-			slot_has_lost_volume(step->store, slot) ? slot_recovery_advice(data) : "",
-			svc->spec.name, t->slot);
-
-		task_explain(step, t, REASON_STICKY_DATA, text);
+	if (writer_await(step, svc, t, id))
 		return true;
-	}
+	if (!id && set.n > 1)
+		task_place_first(c, step, g, &set, t);
 	if (!id)
-		return false;
+		return set.n > 1;
 	if (exclusive_job_await(step, svc, t, id))
 		return true;
-	own.ignores_pause = task_resumes(t, data);
+	n = store_node(step->store, id);
+	own.ignores_pause = task_resumes(step->store, t, &set);
 	if (n && scheduler_place_on(c->s, &own, id, &why)) {
 		task_assign(c, step, t, id, scheduler_given(c->s, 0));
 		decision_log(step, &t->o, "is assigned to node %s, %s", id,
-			     slot && slot->node ? "to which its slot is bound"
-						: "which has its volumes");
+			     str_same(id, sticky_node(svc->sticky, t->slot))
+				     ? "to which its slot is bound"
+				     : "which has its volumes");
 		return true;
 	}
 	if (!always && (!node_keeps_tasks(n) || !slot_is_stopping_on(step->store, t, id)))

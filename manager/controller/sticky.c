@@ -7,7 +7,7 @@
  * this controller replaces its task.
  *
  * A binding from a removed service (model/swarm/bindings.h) is released once its node reports that
- * it has none of the slot's volumes.
+ * it has none of the slot's volumes, or another service has taken them to another node.
  *
  * It also records what the scheduler needs to tell whether a node has a slot's data: the volumes
  * that the node has had, and whether the binding has held since the latest take-over.
@@ -16,9 +16,12 @@
 
 #include "base/clock.h"
 #include "base/limits/swarm/service.h"
+#include "base/str.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/problem/reason.h"
 
 #define KEPT_NS (LIMIT_STICKY_KEPT_DAYS * 24LL * 3600 * NS_PER_SEC)
 
@@ -42,7 +45,8 @@ static bool binding_is_obsolete(const struct controller_step *step, struct stick
 	int64_t at = INT64_MAX;
 
 	slot->reported |= state == VOLUMES_PRESENT;
-	if (state == VOLUMES_ABSENT && slot->reported)
+	if ((state == VOLUMES_ABSENT && slot->reported) ||
+	    node_retires_volumes(step->store, slot->node, &slot->volumes))
 		return true;
 	/* A volume that was never reported may be newer than the node's last report. */
 	if (state == VOLUMES_ABSENT && n->status.state == NODE_READY)
@@ -166,6 +170,42 @@ static bool service_is_fresh(const struct store *s, const struct service *svc,
 	return !copies.nodes.n && !copies.silent;
 }
 
+/*
+ * Binds the slots of a renamed service whose tasks cannot get to their volumes' node. They can then
+ * be failed over, restored or moved like those of the removed service.
+ */
+static void bindings_inherit(const struct store *s, const struct service *svc,
+			     struct sticky_status *status)
+{
+	if (!store_count(s, KIND_BINDINGS) || sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS)
+		return;
+	for (uint64_t slot = 1;
+	     slot <= MIN_OF(service_replicas(&svc->spec), (uint64_t)LIMIT_STICKY_SLOTS); slot++) {
+		const struct sticky_slot *own = sticky_slot_find(status, slot);
+		const struct sticky_slot *kept = own && (own->node || own->released)
+							 ? NULL
+							 : service_binding_by_volume(s, svc, slot);
+		struct sticky_slot *entry;
+		struct slot_set partners;
+		bool alone = true;
+
+		if (!kept || node_keeps_tasks(store_node(s, kept->node)) ||
+		    !slot_may_use_node(s, svc, slot, kept->node))
+			continue;
+		slot_partners_find(s, svc, slot, &partners);
+		LIST_EACH (r, &partners) {
+			const char *node = sticky_node(r->svc->sticky, r->slot);
+
+			alone &= !node || str_same(node, kept->node);
+		}
+		if (!alone)
+			continue;
+		entry = sticky_slot_put(status, slot);
+		table_done(&sticky_slot_table, entry);
+		table_copy(&sticky_slot_table, entry, kept);
+	}
+}
+
 /* An update that removes the label keeps the bindings until it ends, because it may roll back. */
 static bool service_is_bound(const struct service *svc)
 {
@@ -181,6 +221,7 @@ static void sticky_service_step(struct controller_sticky *c, struct controller_s
 
 	if (service_is_bound(svc)) {
 		status = service_sticky_derive(step->store, svc);
+		bindings_inherit(step->store, svc, status);
 		status->fresh = service_is_fresh(step->store, svc, status);
 		(void)bindings_prune(c, step, svc->o.id, status, false,
 				     bindings_confirm(step, svc, status));
@@ -308,10 +349,18 @@ static void sticky_volumes_event(struct controller *controller, const struct sto
 		node_services_touch(controller, s, cur->o.id);
 }
 
+static void sticky_data_event(struct controller *controller, const struct store *s,
+			      const struct slot_data *old, const struct slot_data *cur)
+{
+	container_of(controller, struct controller_sticky, controller)->reports |=
+		cur && cur->leftovers.n > (old ? old->leftovers.n : 0);
+}
+
 static void sticky_task_event(struct controller *controller, const struct store *s,
 			      const struct task *old, const struct task *cur)
 {
-	if (cur && cur->node && !cur->global && (!old || !old->node))
+	if (cur && !cur->global && (!old || !old->node) &&
+	    (cur->node || str_same(cur->status.reason, REASON_STICKY_NODE)))
 		service_touch(controller, store_service(s, cur->service));
 }
 
@@ -352,6 +401,7 @@ static const struct controller_class sticky_class = {
 	.task = sticky_task_event,
 	.bindings = sticky_bindings_event,
 	.node_volumes = sticky_volumes_event,
+	.slot_data = sticky_data_event,
 	.step = sticky_step,
 };
 

@@ -16,15 +16,28 @@
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
-#define STEP_SLOTS 50 /* slots that a step examines; each may try several nodes */
+#define STEP_SLOTS 50         /* slots that a step examines; each may try several nodes */
+#define RECHECK_NS NS_PER_SEC /* between two checks whether standbys still fit on their nodes */
 
 struct controller_volumes {
 	struct controller controller;
 	struct idset dirty;  /* IDs of slot data, which need not exist yet */
 	struct idset excess; /* those that LIMIT_DATA_SLOTS has kept from being created */
 	bool all;            /* a node, a quota or the repository has changed */
+	struct idset held;   /* those whose operation waits for tasks to stop */
+	struct idset hosts;  /* nodes that have had a standby */
+	struct idset loaded; /* those of them whose tasks have changed since `recheck_ns` */
+	int64_t recheck_ns;  /* when their standbys may be examined next */
 	struct wakes wakes;
 };
+
+/* Returns whether another slot of the group has an operation in progress. */
+static bool member_is_busy(const struct slot_step *x)
+{
+	const struct slot_data *busy = slot_set_busy(x->store, &x->group);
+
+	return busy && !str_same(busy->o.id, x->d->o.id);
+}
 
 /* ---- Backups ---- */
 
@@ -47,7 +60,8 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	auto_free char *id = NULL;
 
 	if ((!scheduled && !again) || !store_repository(x->store) || slot_operation_of(x->d) ||
-	    !node_id_is_ready(x->store, x->d->node) || !x->d->volumes.n ||
+	    member_is_busy(x) || !node_id_is_ready(x->store, x->d->node) ||
+	    x->d->volumes.n == x->d->borrowed.n ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
 		return;
 	if (scheduled)
@@ -78,7 +92,7 @@ static void backup_step(struct slot_step *x, const char *was)
 	if (b->running && (!x->svc || !store_repository(x->store)))
 		slot_backup_end(b, "the service was removed, or backups were disabled", now);
 	else if (b->running && (slot_data_holds(x->d) || !str_same(was, x->d->node)))
-		slot_backup_end(b, "the slot's volumes were moved or replaced meanwhile", now);
+		slot_backup_end(b, BACKUP_OVERTAKEN, now);
 	else if (b->running && slot_node_is_lost(x, x->d->node, LIMIT_COPYING_DOWN_S))
 		slot_backup_end(b, "its node is down", now);
 	if (b->running)
@@ -124,8 +138,7 @@ static void service_follow(struct slot_step *x)
 		str_set(&d->node, bound);
 	}
 	str_set(&d->stack, strmap_get(&x->svc->spec.labels, LABEL_STACK));
-	strmap_done(&d->volumes);
-	str_set(&d->error, slot_volumes_read(x->svc, d->slot, &d->volumes, &e) < 0 ? e.msg : NULL);
+	str_set(&d->error, slot_group_apply(&x->group, d, &e) < 0 ? e.msg : NULL);
 }
 
 /* Returns whether the node must wait before it deletes the volumes of an expired stack. */
@@ -139,6 +152,12 @@ static bool expired_must_wait(struct slot_step *x, struct slot_leftover *left)
 		return stack_volumes_are_busy(x->store, x->d->stack, left->node) &&
 		       !slot_step_reached(x, x->step->now_ns + NS_PER_SEC);
 	return true;
+}
+
+static void leftover_order(const struct slot_step *x, struct slot_leftover *left)
+{
+	left->id = slot_step_id(x, "");
+	left->taken = 0; /* a standby copy may be gone from now on */
 }
 
 /*
@@ -164,7 +183,7 @@ static void leftovers_step(struct slot_step *x)
 			 (!left->failed ||
 			  slot_step_elapsed(x, left->failed, LIMIT_ORDER_RETRY_S)) &&
 			 (left->kind != LEFTOVER_EXPIRED || !expired_must_wait(x, left)))
-			left->id = slot_step_id(x, "");
+			leftover_order(x, left);
 	}
 }
 
@@ -173,6 +192,8 @@ static void slot_examine(struct slot_step *x)
 	auto_free char *was = xstrdup(x->d->node);
 	struct slot_data *d = x->d;
 
+	if (x->svc)
+		slot_group_find(x->store, x->svc, d->slot, &x->group);
 	takeover_step(x);
 	if (slot_operation_of(d)) {
 		operation_step(x, d->operation);
@@ -183,7 +204,8 @@ static void slot_examine(struct slot_step *x)
 		    (!x->svc || slot_step_reached(x, d->operation->ended +
 							     LIMIT_OPERATION_KEPT_S * NS_PER_SEC)))
 			table_free(&slot_operation_table, TAKE_PTR(d->operation));
-		standby_step(x);
+		if (!member_is_busy(x))
+			standby_step(x);
 	}
 	backup_step(x, was);
 	leftovers_step(x);
@@ -240,11 +262,30 @@ static void volumes_slot_step(struct controller_volumes *c, struct controller_st
 	}
 }
 
+/* Marks the slots whose standby may no longer fit, or fit again. Returns when to call it next. */
+static int64_t standbys_recheck(struct controller_volumes *c, const struct controller_step *step)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	if (!idset_count(&c->loaded))
+		return CONTROLLER_IDLE;
+	if (step->now_ns < c->recheck_ns)
+		return c->recheck_ns;
+	for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (d->standby && d->standby->node && idset_has(&c->loaded, d->standby->node))
+			(void)idset_add(&c->dirty, d->o.id);
+	idset_done(&c->loaded);
+	c->recheck_ns = step->now_ns + RECHECK_NS;
+	return CONTROLLER_IDLE;
+}
+
 static int64_t volumes_step(struct controller *controller, struct controller_step *step)
 {
 	struct controller_volumes *c =
 		container_of(controller, struct controller_volumes, controller);
 	size_t before = step->out->n, visits = 0;
+	int64_t recheck_ns = standbys_recheck(c, step);
 	const struct object *o;
 	struct store_walk w;
 
@@ -263,7 +304,7 @@ static int64_t volumes_step(struct controller *controller, struct controller_ste
 		}
 		idset_drop(&c->dirty, entry);
 	}
-	return wakes_next(&c->wakes);
+	return MIN_OF(wakes_next(&c->wakes), recheck_ns);
 }
 
 /* ---- Events ---- */
@@ -273,13 +314,34 @@ static struct controller_volumes *volumes_of(struct controller *controller)
 	return container_of(controller, struct controller_volumes, controller);
 }
 
+static void service_slots_touch(struct controller_volumes *c, const struct store *s,
+				const char *service)
+{
+	for (const struct slot_data *d = NULL; (d = store_slot_data_next(s, service, d));)
+		(void)idset_add(&c->dirty, d->o.id);
+}
+
+/* Marks the slots whose group the service may have joined or left. `svc` may be NULL. */
+static void stack_slots_touch(struct controller_volumes *c, const struct store *s,
+			      const struct service *svc)
+{
+	const char *stack = svc && svc->sticky ? strmap_get(&svc->spec.labels, LABEL_STACK) : NULL;
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); stack && (d = store_walk_next(&w));)
+		if (str_same(d->stack, stack))
+			(void)idset_add(&c->dirty, d->o.id);
+}
+
 static void volumes_service_event(struct controller *controller, const struct store *s,
 				  const struct service *old, const struct service *cur)
 {
 	const char *service = (cur ? cur : old)->o.id;
 
-	for (const struct slot_data *d = NULL; (d = store_slot_data_next(s, service, d));)
-		(void)idset_add(&volumes_of(controller)->dirty, d->o.id);
+	service_slots_touch(volumes_of(controller), s, service);
+	if (old) /* a new service has no bindings in use, and a new leader examines all slots */
+		stack_slots_touch(volumes_of(controller), s, cur && cur->sticky ? cur : old);
 	if (!cur || !cur->sticky || !labels_protect_volumes(&cur->spec.labels))
 		return;
 	LIST_EACH (slot, &cur->sticky->slots) {
@@ -292,18 +354,33 @@ static void volumes_service_event(struct controller *controller, const struct st
 static void volumes_task_event(struct controller *controller, const struct store *s,
 			       const struct task *old, const struct task *cur)
 {
+	struct controller_volumes *c = volumes_of(controller);
 	const struct task *t = cur ? cur : old;
-	const struct slot_data *d = store_slot_data(s, t->service, t->slot);
 
-	if (slot_data_holds(d))
-		(void)idset_add(&volumes_of(controller)->dirty, d->o.id);
+	if (!t->node)
+		return;
+	IDSET_EACH (entry, &c->held)
+		(void)idset_add(&c->dirty, entry->id);
+	if (idset_has(&c->hosts, t->node) &&
+	    (!old || !cur || !old->node || task_is_over(old) != task_is_over(cur) ||
+	     task_is_live(old) != task_is_live(cur)))
+		(void)idset_add(&c->loaded, t->node);
 }
 
 static void volumes_data_event(struct controller *controller, const struct store *s,
 			       const struct slot_data *old, const struct slot_data *cur)
 {
 	struct controller_volumes *c = volumes_of(controller);
+	const struct slot_data *d = cur ? cur : old;
 
+	if (slot_operation_of(cur) && cur->operation->phase == OPERATION_STOPPING)
+		(void)idset_add(&c->held, d->o.id);
+	else
+		(void)idset_remove(&c->held, d->o.id);
+	if (d->standby && d->standby->node)
+		(void)idset_add(&c->hosts, d->standby->node);
+	LIST_EACH (m, &d->members)
+		service_slots_touch(c, s, m->service);
 	if (cur)
 		(void)idset_add(&c->dirty, cur->o.id);
 	else
@@ -314,6 +391,8 @@ static void volumes_data_event(struct controller *controller, const struct store
 static void volumes_node_event(struct controller *controller, const struct store *s,
 			       const struct node *old, const struct node *cur)
 {
+	if (!cur)
+		(void)idset_remove(&volumes_of(controller)->hosts, old->o.id);
 	volumes_of(controller)->all = true;
 }
 
@@ -340,6 +419,9 @@ static void volumes_end(struct controller *controller)
 {
 	idset_done(&volumes_of(controller)->dirty);
 	idset_done(&volumes_of(controller)->excess);
+	idset_done(&volumes_of(controller)->held);
+	idset_done(&volumes_of(controller)->hosts);
+	idset_done(&volumes_of(controller)->loaded);
 	wakes_done(&volumes_of(controller)->wakes);
 }
 

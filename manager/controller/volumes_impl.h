@@ -9,6 +9,7 @@
 #include "model/swarm/service.h"
 
 #define STANDBY_RETRY_NS (30 * NS_PER_SEC) /* other tasks may have made room by then */
+#define BACKUP_OVERTAKEN "the slot's volumes were moved or replaced meanwhile"
 
 /* The examination of one slot. */
 struct slot_step {
@@ -16,6 +17,7 @@ struct slot_step {
 	const struct store *store;
 	const struct service *svc; /* NULL if it was removed */
 	struct slot_data *d;       /* a copy to edit, which is stored if it then differs */
+	struct slot_set group;     /* empty if the service was removed */
 	int64_t wake_ns;           /* when to examine the slot again even without events */
 };
 
@@ -31,11 +33,17 @@ bool slot_step_elapsed(struct slot_step *x, int64_t since_ns, int64_t seconds);
 bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds);
 /* Like slot_target_check(), and checks that the scheduler would place the task there now. */
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e);
+
+enum target_purpose { TARGET_MOVE, TARGET_RESTORE, TARGET_STANDBY };
+/* Likewise for the slot's whole group, and checks the volumes that its tasks would find there. */
+int group_target_fits(const struct slot_step *x, const char *node, enum target_purpose purpose,
+		      struct err *e);
 /*
  * Returns the best node for the slot or its standby other than its own, or NULL with the reason.
- * With `workers_first`, a manager is chosen only if no worker fits.
+ * Except for a move, that may be one on which only the slot itself fits, without its group.
  */
-const char *slot_target_choose(const struct slot_step *x, bool workers_first, struct err *e);
+const char *slot_target_choose(const struct slot_step *x, enum target_purpose purpose,
+			       struct err *e);
 
 /* ---- volumes_standby.c ---- */
 
@@ -56,6 +64,15 @@ bool quorum_needs_node(const struct store *s, const char *node);
 void lease_step(struct slot_step *x, struct slot_standby *s);
 /* Begins an automatic failover if it is safe. The slot's node is not ready. */
 void failover_step(struct slot_step *x, struct slot_standby *s);
+
+/* ---- volumes_group.c ---- */
+
+/* Stops the group's tasks. Returns true once all have ended, except on nodes that are down. */
+bool group_stop(struct slot_step *x);
+/* Likewise for the tasks on the operation's target that yield their volumes to a recovery. */
+bool target_users_stop(struct slot_step *x, const struct slot_operation *op);
+/* Binds the group's slots to the operation's target, which has installed their volumes. */
+void group_bind(const struct slot_step *x, const struct slot_operation *op);
 
 /* ---- volumes_operation.c ---- */
 

@@ -3,10 +3,11 @@
  */
 #include "base/clock.h"
 #include "base/str.h"
-#include "manager/controller/holds.h"
+#include "manager/controller/slot_fit.h"
 #include "manager/controller/volumes_impl.h"
-#include "manager/rules/service_affinity.h"
+#include "manager/rules/service_sticky.h"
 #include "manager/rules/volume_orders.h"
+#include "model/swarm/grant.h"
 
 char *slot_step_id(const struct slot_step *x, const char *prefix)
 {
@@ -41,27 +42,61 @@ bool slot_node_is_lost(struct slot_step *x, const char *node, int64_t seconds)
 int slot_target_fits(const struct slot_step *x, const char *node, struct err *e)
 {
 	const struct node *n = store_node(x->store, node);
-	auto_buf why = BUF_INIT(SCHED_WHY_MAX);
-	struct scheduler *sched;
-	const struct task *t;
-	struct sched_group g;
-	struct store_walk w;
 	int rc = slot_target_check(x->store, x->svc, x->d, n, e);
 
-	if (rc < 0 || str_same(node, x->d->node) || !controller_service_group(x->store, x->svc, &g))
+	if (rc < 0 || str_same(node, x->d->node))
 		return rc;
-	sched = scheduler_new();
-	scheduler_node_set(sched, n);
-	for (store_walk_node_tasks(&w, x->store, node); (t = store_walk_next(&w));)
-		(void)controller_holds_event(sched, x->store, NULL, t);
-	service_affinity_rules(x->store, x->svc, &g.rules);
-	if (!scheduler_place_on(sched, &g, node, &why))
-		rc = err_set(e, -EINVAL, "the task does not fit on node %.64s: %s",
-			     node_id_name(x->store, node), buf_text(&why));
-	scheduler_rollback(sched);
-	scheduler_free(sched);
-	service_affinity_done(&g.rules);
-	return rc;
+	return slots_fit(x->store, &(struct slot_set){.v = {{x->svc, x->d->slot}}, .n = 1}, n, e);
+}
+
+/* Returns -ENOENT if the slot reads a volume that is not copied, and that the node lacks. */
+static int uncopied_volumes_check(const struct slot_step *x, const struct slot_ref *r,
+				  const char *node, struct err *e)
+{
+	for (size_t i = 0; r->svc->spec.task.container && i < r->svc->spec.task.container->mounts.n;
+	     i++) {
+		auto_free char *name = slot_volume_name(r->svc, r->slot,
+							&r->svc->spec.task.container->mounts.v[i]);
+		struct bytes digest = {0};
+		bool missing;
+
+		if (!name || strmap_get(&x->d->volumes, name) || !slot_is_wanted(*r))
+			continue;
+		sticky_digest_add(&digest, name);
+		missing = node_volumes_state(x->store, x->d->node, &digest) == VOLUMES_PRESENT &&
+			  node_volumes_state(x->store, node, &digest) == VOLUMES_ABSENT;
+		free(digest.p);
+		if (missing)
+			return err_set(e, -ENOENT,
+				       "node %.64s lacks the volume %.200s, which is not copied; "
+				       "provide it there with `shoal volume import`",
+				       node_id_name(x->store, node), name);
+	}
+	return 0;
+}
+
+int group_target_fits(const struct slot_step *x, const char *node, enum target_purpose purpose,
+		      struct err *e)
+{
+	const struct node *n = store_node(x->store, node);
+	const struct service *user;
+	int rc = slot_target_check(x->store, x->svc, x->d, n, e);
+
+	if (rc < 0)
+		return rc;
+	user = slot_volumes_user(x->store, x->d, node, purpose != TARGET_MOVE);
+	if (user)
+		return err_set(e, -EBUSY,
+			       "a task of service %s on node %.64s uses a volume of the same name; "
+			       "stop it first",
+			       str_same(strmap_get(&user->spec.labels, LABEL_STACK), x->d->stack)
+				       ? user->spec.name
+				       : "(of another stack)",
+			       node_id_name(x->store, node));
+	LIST_EACH (r, &x->group)
+		if (purpose == TARGET_STANDBY && uncopied_volumes_check(x, r, node, e) < 0)
+			return -ENOENT;
+	return str_same(node, x->d->node) ? 0 : slots_fit(x->store, &x->group, n, e);
 }
 
 static void copy_count(void *counts, const char *node)
@@ -69,8 +104,10 @@ static void copy_count(void *counts, const char *node)
 	idset_put(counts, node)->number++;
 }
 
-const char *slot_target_choose(const struct slot_step *x, bool workers_first, struct err *e)
+const char *slot_target_choose(const struct slot_step *x, enum target_purpose purpose,
+			       struct err *e)
 {
+	bool workers_first = purpose == TARGET_STANDBY && failover_is_automatic(x);
 	struct err why = ERR_INIT;
 	uint64_t best_rank = UINT64_MAX;
 	struct idset copies = {0}; /* how many each node has, or is about to get */
@@ -87,9 +124,14 @@ const char *slot_target_choose(const struct slot_step *x, bool workers_first, st
 				(uint64_t)idset_put(&copies, n->o.id)->number << 32 |
 				store_node_counts(x->store, n->o.id).live;
 
-		if (rank >= best_rank || str_same(n->o.id, x->d->node) ||
-		    slot_target_fits(x, n->o.id, &why) < 0)
+		if (rank >= best_rank || str_same(n->o.id, x->d->node))
 			continue;
+		if (group_target_fits(x, n->o.id, purpose, &why) < 0) {
+			rank |= (uint64_t)1 << 50;
+			if (purpose == TARGET_MOVE || rank >= best_rank ||
+			    slot_target_fits(x, n->o.id, NULL) < 0)
+				continue;
+		}
 		best = n->o.id;
 		best_rank = rank;
 	}

@@ -4,10 +4,8 @@
 #include "base/clock.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
-#include "manager/controller/job_one_off.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
-#include "model/value/one_off.h"
 
 #define CHOOSE_AGAIN_NS (5 * NS_PER_SEC)
 
@@ -37,8 +35,7 @@ static void leftover_add(struct slot_step *x, enum leftover_kind kind, const cha
 	struct slot_leftover *left = LIST_ADD(&x->d->leftovers);
 
 	*left = (struct slot_leftover){.kind = kind, .node = xstrdup(node), .copy = xstrdup(copy)};
-	LIST_EACH (volume, &x->d->volumes)
-		strmap_set(&left->volumes, volume->key, volume->value);
+	slot_operation_volumes(x->d, &left->volumes);
 }
 
 static bool uses_standby(const struct slot_step *x, const struct slot_operation *op)
@@ -57,19 +54,6 @@ static void operation_fail(struct slot_step *x, struct slot_operation *op)
 	if (operation_revokes_lease(op) && x->d->standby)
 		table_done(&writer_lease_table, &x->d->standby->lease);
 	phase_enter(x, op, OPERATION_FAILED);
-}
-
-static void slot_bind(const struct slot_step *x, const char *node)
-{
-	struct service *edit = object_clone(&x->svc->o);
-	struct bytes installed = slot_volumes_digest(x->d);
-
-	table_free(&sticky_status_table, edit->sticky);
-	edit->sticky = service_sticky_derive(x->store, x->svc);
-	service_sticky_bind(x->store, edit->sticky, x->d->slot, node, true);
-	sticky_digest_remove(&sticky_slot_put(edit->sticky, x->d->slot)->left, &installed);
-	free(installed.p);
-	changes_update(x->step->out, &x->svc->o, &edit->o, x->step->now_ns);
 }
 
 /* The binding and the end of the hold are in one batch, so no task sees one without the other. */
@@ -93,9 +77,30 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 		d->backup->bytes = op->progress.total;
 	}
 	str_set(&d->node, op->to);
-	if (x->svc)
-		slot_bind(x, op->to);
+	group_bind(x, op);
 	phase_enter(x, op, OPERATION_SUCCEEDED);
+}
+
+/* Follows the group's members. Returns false if their volumes differ from the operation's. */
+static bool group_follow(struct slot_step *x)
+{
+	struct slot_data *now = slot_data_new(x->store, x->svc, x->d->slot, x->step->now_ns);
+	struct strmap needed = {0}, copied = {0};
+	bool same;
+
+	now->operation = x->d->operation; /* borrowed */
+	slot_operation_volumes(now, &needed);
+	now->operation = NULL;
+	slot_operation_volumes(x->d, &copied);
+	same = needed.n == copied.n;
+	LIST_EACH (volume, &needed)
+		same = same && strmap_get(&copied, volume->key);
+	if (same)
+		(void)slot_group_apply(&x->group, x->d, NULL);
+	strmap_done(&needed);
+	strmap_done(&copied);
+	object_free(&now->o);
+	return same;
 }
 
 /* Returns an error if the operation cannot go on. */
@@ -104,8 +109,6 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 	bool copying = op->phase == OPERATION_COPYING;
 	int64_t patience = copying ? LIMIT_COPYING_DOWN_S : 0;
 	bool lapsed = x->d->standby && x->d->standby->lease.lapsed; /* so a failover is waiting */
-	struct strmap volumes = {0};
-	bool same;
 
 	if (op->to && !store_node(x->store, op->to))
 		return err_set(e, -ENOENT, "the target node was removed");
@@ -115,12 +118,7 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 		return err_set(e, -ENOENT, "the service was removed, or is no longer sticky");
 	if (!str_same(op->from, sticky_node(x->svc->sticky, x->d->slot)))
 		return err_set(e, -ESTALE, "the slot was released or bound to another node");
-	(void)slot_volumes_read(x->svc, x->d->slot, &volumes, NULL);
-	same = volumes.n == x->d->volumes.n;
-	LIST_EACH (volume, &volumes)
-		same = same && strmap_get(&x->d->volumes, volume->key);
-	strmap_done(&volumes);
-	if (!same)
+	if (!group_follow(x))
 		return err_set(e, -ESTALE, "an update has changed the service's volumes");
 	if (op->kind == OPERATION_MOVE && op->phase != OPERATION_INSTALLING &&
 	    slot_node_is_lost(x, op->from, lapsed ? 0 : patience))
@@ -133,6 +131,14 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 	if (op->snapshot && copying && !store_repository(x->store))
 		return err_set(e, -ENOENT, "backups were disabled");
 	return 0;
+}
+
+/* A recovery goes ahead even if other members of the group then have to wait. */
+static int target_fits(const struct slot_step *x, const struct slot_operation *op, const char *node,
+		       struct err *e)
+{
+	return op->kind == OPERATION_MOVE ? group_target_fits(x, node, TARGET_MOVE, e)
+					  : slot_target_fits(x, node, e);
 }
 
 /*
@@ -148,9 +154,25 @@ static const char *target_choose(const struct slot_step *x, const struct slot_op
 	if (own && slot_target_fits(x, own, NULL) == 0)
 		return own;
 	if (standby && (op->kind == OPERATION_MOVE || x->d->standby->lease.id) &&
-	    slot_target_fits(x, standby, NULL) == 0)
+	    target_fits(x, op, standby, NULL) == 0)
 		return standby;
-	return slot_target_choose(x, false, e);
+	return slot_target_choose(x, op->kind == OPERATION_MOVE ? TARGET_MOVE : TARGET_RESTORE, e);
+}
+
+/*
+ * Returns whether another member's restore goes first. The newest snapshot goes last, so that the
+ * volumes that they share end up with its contents.
+ */
+static bool restore_must_wait(const struct slot_step *x, const struct slot_operation *op)
+{
+	LIST_EACH (m, &x->d->members) {
+		const struct slot_operation *other =
+			slot_operation_of(store_slot_data(x->store, m->service, m->slot));
+
+		if (other && (other->copy || other->taken < op->taken))
+			return true;
+	}
+	return false;
 }
 
 /* Chooses the target and gives the first order. A restore waits for a node that can take it. */
@@ -158,7 +180,11 @@ static int copying_begin(struct slot_step *x, struct slot_operation *op, struct 
 {
 	const struct slot_standby *standby = x->d->standby;
 
-	if (op->to && slot_target_fits(x, op->to, e) < 0)
+	if (op->kind == OPERATION_RESTORE && restore_must_wait(x, op)) {
+		str_set(&op->waiting, "a slot that shares its volumes is being restored");
+		return 0;
+	}
+	if (op->to && target_fits(x, op, op->to, e) < 0)
 		return e->code;
 	if (!op->to)
 		op->to = xstrdup(target_choose(x, op, e));
@@ -176,28 +202,11 @@ static int copying_begin(struct slot_step *x, struct slot_operation *op, struct 
 	return 0;
 }
 
-/* Stops the slot's tasks. Returns true once all have ended, except on nodes that are down. */
-static bool slot_stop(struct slot_step *x)
+static bool tasks_stop(struct slot_step *x, const struct slot_operation *op)
 {
-	const struct service *job = slot_one_off_job(x->store, x->d);
-	bool wanted = false, runs = false;
-	const struct task *t;
-	struct store_walk w;
+	bool stopped = group_stop(x);
 
-	for (store_walk_service_tasks(&w, x->store, x->d->service); (t = store_walk_next(&w));) {
-		if (t->slot != x->d->slot || !t->node)
-			continue;
-		wanted |= task_is_live(t);
-		runs |= !task_is_over(t) && controller_task_node_up(x->store, t);
-	}
-	if (wanted)
-		controller_slot_follow(x->step, x->svc, x->d->slot, NULL);
-	/* Only a failover begins despite a job, which must not run on the former node later. */
-	if (job && job->one_off->task)
-		job_one_off_stop(x->step, job, "its volumes were failed over to another node");
-	else if (job)
-		(void)slot_step_reached(x, x->step->now_ns + NS_PER_SEC);
-	return !wanted && !runs && !job;
+	return target_users_stop(x, op) && stopped;
 }
 
 static int operation_advance(struct slot_step *x, struct slot_operation *op, struct err *e)
@@ -206,22 +215,22 @@ static int operation_advance(struct slot_step *x, struct slot_operation *op, str
 		return copying_begin(x, op, e);
 	if (op->phase == OPERATION_COPYING && op->done && op->prepared &&
 	    node_id_is_ready(x->store, op->to)) {
-		if (slot_target_fits(x, op->to, e) < 0)
+		if (target_fits(x, op, op->to, e) < 0)
 			return e->code;
 		if ((op->kind == OPERATION_MOVE || str_same(op->from, op->to)) &&
-		    slot_volumes_user(x->store, x->d))
+		    slot_volumes_user(x->store, x->d, op->from, op->kind != OPERATION_MOVE))
 			return err_set(
 				e, -EBUSY,
 				"another task on node %.64s uses one of its volumes; stop it first",
 				node_id_name(x->store, op->from));
 		phase_enter(x, op, OPERATION_STOPPING);
 	}
-	if (op->phase == OPERATION_STOPPING && slot_stop(x))
+	if (op->phase == OPERATION_STOPPING && tasks_stop(x, op))
 		phase_enter(x, op,
 			    op->kind == OPERATION_MOVE ? OPERATION_FINISHING
 						       : OPERATION_INSTALLING);
 	if (op->phase == OPERATION_FINISHING && op->done) {
-		if (slot_target_fits(x, op->to, e) < 0)
+		if (target_fits(x, op, op->to, e) < 0)
 			return e->code;
 		phase_enter(x, op, OPERATION_INSTALLING);
 	}
@@ -235,10 +244,13 @@ void operation_step(struct slot_step *x, struct slot_operation *op)
 	struct err e = ERR_INIT;
 	bool reported = op->error != NULL;
 
-	/* A task may have been assigned just before the restore, and bound the slot only then. */
-	if (op->kind == OPERATION_RESTORE && op->phase == OPERATION_COPYING && !op->from &&
-	    x->svc) {
-		op->from = xstrdup(sticky_node(x->svc->sticky, x->d->slot));
+	/*
+	 * A task may have been assigned just before the restore, and bound the slot only then. A
+	 * restore that has waited for another member's finds the slot on that one's target.
+	 */
+	if (op->kind == OPERATION_RESTORE && op->phase == OPERATION_COPYING && x->svc &&
+	    (!op->from || (!op->copy && x->d->members.n))) {
+		str_set(&op->from, sticky_node(x->svc->sticky, x->d->slot));
 		str_set(&x->d->node, op->from);
 	}
 	if (!reported && operation_check(x, op, &e) == 0 && operation_advance(x, op, &e) == 0)

@@ -1,6 +1,8 @@
 /*
  * The volumes controller's care of a slot's standby: its node and its copy.
  *
+ * A group (manager/rules/slot_group.h) has one standby, which belongs to its lead.
+ *
  * Except for a failover, nothing changes while the slot's own node is not ready, because the
  * standby may then have the only copy.
  */
@@ -9,43 +11,123 @@
 #include "base/str.h"
 #include "manager/controller/volumes_impl.h"
 #include "manager/quota/quota.h"
+#include "manager/rules/stack_state.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
-void standby_reset(struct slot_step *x, bool discard)
+/* Gives up the standby's node. Its copy stays usable until the next one is complete. */
+static void standby_release(struct slot_data *d)
 {
-	struct slot_standby *s = x->d->standby;
+	struct slot_standby *s = d->standby;
 
-	for (size_t i = x->d->leftovers.n; !discard && i-- > 0;)
-		if (x->d->leftovers.v[i].kind == LEFTOVER_STANDBY)
-			slot_leftover_remove(x->d, &x->d->leftovers.v[i]);
-	if (!s)
-		return;
-	if (discard && s->node && x->d->leftovers.n < LIMIT_SLOT_LEFTOVERS)
-		*LIST_ADD(&x->d->leftovers) = (struct slot_leftover){.kind = LEFTOVER_STANDBY,
-								     .node = TAKE_PTR(s->node),
-								     .copy = TAKE_PTR(s->copy)};
+	if (s->node && d->leftovers.n < LIMIT_SLOT_LEFTOVERS)
+		*LIST_ADD(&d->leftovers) = (struct slot_leftover){.kind = LEFTOVER_STANDBY,
+								  .node = TAKE_PTR(s->node),
+								  .copy = TAKE_PTR(s->copy),
+								  .taken = s->taken};
 	table_done(&slot_standby_table, s);
 }
 
-/* An unsuitable node keeps its copy for as long as there is no better one. */
+void standby_reset(struct slot_step *x, bool discard)
+{
+	struct slot_data *d = x->d;
+
+	if (d->standby && discard)
+		standby_release(d);
+	else if (d->standby)
+		table_done(&slot_standby_table, d->standby);
+	for (size_t i = d->leftovers.n; i-- > 0;) {
+		d->leftovers.v[i].taken = 0;
+		if (!discard && d->leftovers.v[i].kind == LEFTOVER_STANDBY)
+			slot_leftover_remove(d, &d->leftovers.v[i]);
+	}
+}
+
+/* Returns to the newest earlier copy if the slot's data is lost before the present one is made. */
+static void standby_return(struct slot_step *x, struct slot_standby *s)
+{
+	struct slot_leftover *newest = NULL, earlier;
+	struct slot_data *d = x->d;
+
+	LIST_EACH (left, &d->leftovers)
+		if (left->taken > (newest ? newest->taken : 0) && store_node(x->store, left->node))
+			newest = left;
+	if (s->taken || !newest ||
+	    !(node_id_is_ready(x->store, d->node) ? !slot_source_is_intact(x->store, d)
+						  : slot_node_is_lost(x, d->node, 0)))
+		return;
+	earlier = (struct slot_leftover){.node = TAKE_PTR(newest->node),
+					 .copy = TAKE_PTR(newest->copy),
+					 .taken = newest->taken};
+	slot_leftover_remove(d, newest);
+	standby_release(d);
+	/* No generation has this stamp, so the node's next report replaces `taken`. */
+	*s = (struct slot_standby){
+		.node = earlier.node, .copy = earlier.copy, .taken = earlier.taken, .stamp = -1};
+}
+
+/* ---- The standby's node ---- */
+
+/* Records why the group's tasks could not run on the standby's node now, if that is so. */
+static void standby_fit_step(struct slot_step *x, struct slot_standby *s)
+{
+	struct err why = ERR_INIT;
+
+	if (!node_id_is_ready(x->store, s->node))
+		return;
+	if (group_target_fits(x, s->node, TARGET_STANDBY, &why) == 0)
+		s->unfit_since = 0;
+	else if (!s->unfit_since)
+		s->unfit_since = x->step->now_ns;
+	if (!why.code)
+		(void)slot_group_volumes_check(&x->group, x->d, &why);
+	str_set(&s->unfit, why.code ? why.msg : NULL);
+}
+
+/* Returns whether any other node that qualifies would be better than the standby's. */
+static bool standby_is_unsuitable(struct slot_step *x, const struct slot_standby *s)
+{
+	const struct node *n = s->node ? store_node(x->store, s->node) : NULL;
+
+	if (!n || !quota_permits_node(quota_of_service(x->store, x->svc), n))
+		return true;
+	return n->status.state == NODE_READY
+		       ? slot_target_check(x->store, x->svc, x->d, n, NULL) < 0
+		       : slot_node_is_lost(x, s->node, LIMIT_STANDBY_DOWN_S);
+}
+
+/* Returns whether the slot could not fail over by itself to the node, but could to a worker. */
+static bool node_prevents_lease(const struct slot_step *x, const char *node)
+{
+	return failover_is_automatic(x) && quorum_needs_node(x->store, node) &&
+	       !quorum_needs_node(x->store, x->d->node);
+}
+
+/* A node keeps its copy for as long as there is no better one. */
 static void standby_node_step(struct slot_step *x, struct slot_standby *s)
 {
 	const struct node *n = s->node ? store_node(x->store, s->node) : NULL;
+	bool unsuitable = standby_is_unsuitable(x, s);
+	bool unfit = s->unfit_since && slot_step_elapsed(x, s->unfit_since, LIMIT_STANDBY_UNFIT_S);
 	struct err why = ERR_INIT;
 	const char *chosen;
 
-	if (n && quota_permits_node(quota_of_service(x->store, x->svc), n) &&
-	    (n->status.state == NODE_READY ? slot_target_check(x->store, x->svc, x->d, n, NULL) == 0
-					   : !slot_node_is_lost(x, s->node, LIMIT_STANDBY_DOWN_S)))
+	if (!unsuitable &&
+	    (n->status.state != NODE_READY || (!unfit && !node_prevents_lease(x, s->node))))
+		return;
+	if (n && s->taken && !slot_source_is_intact(x->store, x->d))
 		return;
 	/* Only the holder's failure ends a lease that may bind it; see result_must_wait(). */
 	if (n && n->status.state == NODE_DOWN && s->lease.id &&
 	    (s->lease.state == WRITER_LEASE_HELD || !s->lease.error))
 		return;
-	chosen = slot_target_choose(x, failover_is_automatic(x), &why);
+	chosen = slot_target_choose(x, TARGET_STANDBY, &why);
+	if (chosen && !unsuitable &&
+	    (group_target_fits(x, chosen, TARGET_STANDBY, NULL) < 0 ||
+	     (!unfit && node_prevents_lease(x, chosen))))
+		chosen = NULL;
 	if (chosen || !n)
-		standby_reset(x, true);
+		standby_release(x->d);
 	if (!chosen) {
 		if (!n)
 			s->error = xstrdup(why.msg);
@@ -56,29 +138,121 @@ static void standby_node_step(struct slot_step *x, struct slot_standby *s)
 	s->copy = slot_step_id(x, STANDBY_COPY_PREFIX);
 }
 
-void standby_step(struct slot_step *x)
+/* ---- Passing a copy to another slot ---- */
+
+static bool has_complete_copy(const struct slot_data *d)
 {
-	bool wanted = x->svc && strmap_get(&x->svc->spec.labels, STANDBY_LABEL);
-	bool ready = node_id_is_ready(x->store, x->d->node);
+	return d && d->standby && d->standby->taken;
+}
+
+/* Returns whether a slot that needs a copy of the same volumes has none yet, as after a rename. */
+static bool standby_is_awaited(const struct slot_step *x, const struct slot_ref *lead)
+{
+	const struct slot_data *d = x->d;
+	const struct service *other;
+	struct store_search w;
+
+	if (x->svc || !d->stack)
+		return lead &&
+		       !has_complete_copy(store_slot_data(x->store, lead->svc->o.id, lead->slot));
+	stack_members_start(&w, x->store, KIND_SERVICE, d->stack);
+	while ((other = stack_members_next(&w, d->stack))) {
+		const char *node = sticky_node(other->sticky, d->slot);
+
+		if (strmap_get(&other->spec.labels, STANDBY_LABEL) &&
+		    (!node || str_same(node, d->node)) &&
+		    slot_volumes_are_mounted(d, other, &other->spec.task, d->slot) &&
+		    !has_complete_copy(store_slot_data(x->store, other->o.id, d->slot)))
+			return true;
+	}
+	return false;
+}
+
+static bool node_knows_groups(const struct store *s, const char *id)
+{
+	const struct node *n = store_node(s, str_or_empty(id));
+
+	return !n || n->description.feature_level >= FEATURE_VOLUME_GROUPS;
+}
+
+/* Returns whether `from`, another member or a removed service's slot, has a copy for this one. */
+static bool standby_is_offered(const struct slot_step *x, const struct slot_data *from)
+{
+	const struct service *svc = store_service(x->store, from->service);
+	const struct slot_data *d = x->d;
+
+	if (!has_complete_copy(from) || slot_operation_of(from) || from->takeover != d->takeover ||
+	    !str_same(from->stack, d->stack) || !str_same(from->node, d->node) ||
+	    !node_knows_groups(x->store, d->node) ||
+	    !node_knows_groups(x->store, from->standby->node))
+		return false;
+	return svc && !svc->pending_delete
+		       ? slot_data_covers(d, from->service, from->slot) &&
+				 !str_same(from->o.id, d->o.id)
+		       : slot_volumes_are_mounted(from, x->svc, &x->svc->spec.task, d->slot);
+}
+
+/* Takes over a complete copy of the slot's volumes. The lease is requested again. */
+static void standby_inherit(struct slot_step *x)
+{
+	const struct slot_data *from;
+	struct slot_data *edit;
+	struct store_walk w;
+
+	if (!x->d->stack || !x->d->node || has_complete_copy(x->d))
+		return;
+	store_walk_kind(&w, x->store, KIND_SLOT_DATA);
+	while ((from = store_walk_next(&w)) && !standby_is_offered(x, from))
+		continue;
+	if (!from)
+		return;
+	edit = object_clone(&from->o);
+	standby_release(x->d);
+	free(x->d->standby);
+	x->d->standby = TAKE_PTR(edit->standby);
+	table_done(&writer_lease_table, &x->d->standby->lease);
+	changes_update(x->step->out, &from->o, &edit->o, x->step->now_ns);
+}
+
+/* ---- The step ---- */
+
+/* Gives up the standby of a slot that no longer keeps one. */
+static void standby_end_step(struct slot_step *x, const struct slot_ref *lead)
+{
 	struct slot_data *d = x->d;
 
-	if (!wanted && (ready || !x->svc || !store_node(x->store, str_or_empty(d->node)))) {
+	if (has_complete_copy(d) && standby_is_awaited(x, lead)) {
+		table_done(&writer_lease_table, &d->standby->lease);
+		(void)slot_step_reached(x, x->step->now_ns + STANDBY_RETRY_NS);
+	} else if (!x->svc || node_id_is_ready(x->store, d->node) ||
+		   !store_node(x->store, str_or_empty(d->node))) {
 		standby_reset(x, slot_source_is_intact(x->store, d));
 		table_free(&slot_standby_table, TAKE_PTR(d->standby));
-	} else if (wanted && !d->standby) {
-		d->standby = xcalloc(1, sizeof *d->standby);
 	}
-	if (!ready) {
-		if (wanted)
-			failover_step(x, d->standby);
+}
+
+void standby_step(struct slot_step *x)
+{
+	const struct slot_ref *lead = slot_group_lead(x->store, &x->group);
+	struct slot_data *d = x->d;
+
+	if (lead != x->group.v) {
+		standby_end_step(x, lead);
 		return;
 	}
-	if (d->standby &&
-	    store_node(x->store, d->node)->description.feature_level < FEATURE_SLOT_DATA)
+	if (!d->standby)
+		d->standby = xcalloc(1, sizeof *d->standby);
+	standby_inherit(x);
+	standby_return(x, d->standby);
+	standby_fit_step(x, d->standby);
+	if (!node_id_is_ready(x->store, d->node)) {
+		failover_step(x, d->standby);
+		return;
+	}
+	if (store_node(x->store, d->node)->description.feature_level < FEATURE_SLOT_DATA)
 		str_set(&d->standby->error, "its node runs a version of Shoal that cannot copy "
 					    "volumes; upgrade it");
-	else if (d->standby && (d->volumes.n || d->standby->node))
+	else if (d->volumes.n || d->standby->node)
 		standby_node_step(x, d->standby);
-	if (d->standby)
-		lease_step(x, d->standby);
+	lease_step(x, d->standby);
 }

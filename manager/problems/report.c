@@ -29,6 +29,7 @@ static const struct {
 	[PROBLEM_NO_ELIGIBLE_NODE] = {"no-eligible-node", NULL, false},
 	[PROBLEM_PORT_NOT_LISTENING] = {"port-not-listening", NULL, true},
 	[PROBLEM_DATA_NOT_KEPT] = {"data-not-kept", NULL, false},
+	[PROBLEM_VOLUME_SPLIT] = {"volume-split", NULL, false},
 	[PROBLEM_UPDATE_BLOCKED] = {"update-blocked", NULL, false},
 	[PROBLEM_UPDATE_PAUSED] = {"update-paused",
 				   "It resumes if its failed tasks recover. Otherwise update the "
@@ -157,7 +158,9 @@ static const struct {
 		 "service failover` starts the task on this copy.",
 		 false},
 	[PROBLEM_STANDBY_BLOCKED] = {"standby-blocked",
-				     "Fix this on that node, or a failover will fail.", false},
+				     "Fix this, or a failover will fail. To get a standby on "
+				     "another node, pause that one.",
+				     false},
 	[PROBLEM_FAILOVER_UNAVAILABLE] = {"failover-unavailable",
 					  "Fix the cause. If the slot's node is lost, make sure "
 					  "that it is off, and run `shoal service failover`.",

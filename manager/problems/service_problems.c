@@ -188,7 +188,7 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 			    : t == v->stopped ? REASON_NOT_REPLACED
 					      : task_reason(t);
 	ret->draft.task = t->o.id;
-	if (t == v->lost && *slot_recovery_advice(store_slot_data(v->store, t->service, t->slot)))
+	if (t == v->lost && *slot_recovery_advice(v->store, v->service, t->slot))
 		ret->draft.advice = reason_advice(REASON_STICKY_NODE);
 }
 

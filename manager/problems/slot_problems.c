@@ -123,6 +123,17 @@ static void standby_check(const struct slot_survey *x)
 	why = why ? why : s->error;
 	if (!why && s->node && !node_id_is_ready(x->store, s->node))
 		why = "the standby's node is not ready";
+	LIST_EACH (left, &v->d.leftovers)
+		if (!s->taken && left->taken) {
+			slot_report(
+				x, PROBLEM_STANDBY_MISSING, false, "has no current standby copy",
+				xasprintf(
+					"Node %s is getting a new copy%s%s. Until then, a failover "
+					"uses the one on node %s, which is no longer updated.",
+					node, why ? ", but " : "", str_or_empty(why),
+					slot_view_node(v, left->node)));
+			return;
+		}
 	if (!s->taken) {
 		slot_report(x, PROBLEM_STANDBY_MISSING, false, "has no standby copy",
 			    xasprintf("No node has a complete copy: %s.",
@@ -134,9 +145,10 @@ static void standby_check(const struct slot_survey *x)
 			    xasprintf("The copy on node %s is %s old: %s.", node,
 				      age_text(v->standby_age).text,
 				      why ? why : "its update takes too long"));
-	if (s->obstacle)
+	if (slot_standby_obstacle(s))
 		slot_report(x, PROBLEM_STANDBY_BLOCKED, false, "could not start on its standby",
-			    xasprintf("Node %s cannot run the task: %s.", node, s->obstacle));
+			    xasprintf("Node %s cannot run the task: %s.", node,
+				      slot_standby_obstacle(s)));
 	if (label_is(&x->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto"))
 		lease_check(x, &s->lease);
 }

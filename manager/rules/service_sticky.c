@@ -465,6 +465,33 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 	changes_create(out, &kept->o);
 }
 
+const struct sticky_slot *service_binding_by_volume(const struct store *s,
+						    const struct service *svc, uint64_t slot)
+{
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+	const struct sticky_slot *ret = NULL;
+	const struct bindings *kept;
+	char id[HALF_ID_LEN + 1];
+	struct store_walk w;
+
+	if (!stack || !store_count(s, KIND_BINDINGS))
+		return NULL;
+	half_id(stack, id);
+	store_walk_kind_after(&w, s, KIND_BINDINGS, id);
+	while ((kept = store_walk_next(&w)) && str_has_prefix(kept->o.id, id)) {
+		const struct sticky_slot *other = sticky_slot_find(&kept->status, slot);
+		struct bytes data;
+
+		if (!other || !other->node || (ret && ret->removed >= other->removed))
+			continue;
+		data = service_slot_data(s, svc, slot, other->node);
+		if (sticky_digests_intersect(&data, &other->volumes))
+			ret = other;
+		free(data.p);
+	}
+	return ret;
+}
+
 /* The reset value of a new service releases nothing, because it may come from an older file. */
 void service_bindings_inherit(const struct store *s, struct service *svc, struct changes *out)
 {

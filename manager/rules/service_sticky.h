@@ -50,6 +50,12 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 			   struct changes *out);
 /* Moves the bindings of an earlier service, if there are any, to the new service `svc`. */
 void service_bindings_inherit(const struct store *s, struct service *svc, struct changes *out);
+/*
+ * Returns the latest binding that a removed service of the same stack has left for one of the
+ * volumes that the slot writes to, or NULL.
+ */
+const struct sticky_slot *service_binding_by_volume(const struct store *s,
+						    const struct service *svc, uint64_t slot);
 
 enum volumes_state { VOLUMES_UNKNOWN, VOLUMES_PRESENT, VOLUMES_ABSENT };
 /* Returns what the node last reported about the volumes in the digest. One of them suffices. */

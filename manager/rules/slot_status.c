@@ -35,6 +35,26 @@ static void view_visit(const struct store *s, struct slot_view v, slot_visitor *
 	strmap_done(&v.hostnames);
 }
 
+/* Restores of a group's slots can be requested together, so each slot shows its own. */
+static bool operation_supersedes(const struct slot_operation *op, const struct slot_operation *own)
+{
+	return !own || (op->started > own->started &&
+			(op->kind != OPERATION_RESTORE || own->kind != OPERATION_RESTORE));
+}
+
+/* Shows the group's standby, and its latest operation, whichever slot they belong to. */
+static void group_state_borrow(const struct store *s, struct slot_data *shown)
+{
+	LIST_EACH (m, &shown->members) {
+		const struct slot_data *d = store_slot_data(s, m->service, m->slot);
+
+		if (d && d->standby && !(shown->standby && shown->standby->node))
+			shown->standby = d->standby;
+		if (d && d->operation && operation_supersedes(d->operation, shown->operation))
+			shown->operation = d->operation;
+	}
+}
+
 unsigned service_slots_visit(const struct store *s, const struct service *svc, int64_t now_ns,
 			     slot_visitor *visit, void *arg)
 {
@@ -54,27 +74,22 @@ unsigned service_slots_visit(const struct store *s, const struct service *svc, i
 			wanted[t->slot] = true;
 	for (uint64_t slot = 1; slot <= LIMIT_STICKY_SLOTS; slot++) {
 		struct slot_data *made = NULL;
-		struct err why = ERR_INIT;
+		struct slot_view v;
 		int64_t next;
 
 		if (!stored[slot] && !sticky_node(svc->sticky, slot))
 			continue;
-		if (!stored[slot]) {
+		if (!stored[slot])
 			made = slot_data_new(s, svc, slot, now_ns);
-			if (!made->volumes.n &&
-			    slot_volumes_read(svc, slot, &made->volumes, &why) < 0)
-				str_set(&made->error, why.msg);
-		}
 		d = made ? made : store_slot_data(s, svc->o.id, slot);
 		next = d->backup ? backup_next_ns(&svc->spec.labels, d->backup->since) : INT64_MAX;
-		view_visit(s,
-			   (struct slot_view){
-				   .d = *d,
-				   .bound = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS,
-				   .wanted = wanted[slot],
-				   .now = now_ns,
-				   .next_backup = wanted[slot] && next != INT64_MAX ? next : 0},
-			   visit, arg);
+		v = (struct slot_view){.d = *d,
+				       .bound = sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS,
+				       .wanted = wanted[slot],
+				       .now = now_ns,
+				       .next_backup = wanted[slot] && next != INT64_MAX ? next : 0};
+		group_state_borrow(s, &v.d);
+		view_visit(s, v, visit, arg);
 		if (made)
 			object_free(&made->o);
 	}

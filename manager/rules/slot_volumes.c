@@ -40,6 +40,8 @@ struct slot_data *slot_data_new(const struct store *s, const struct service *svc
 {
 	auto_free char *id = slot_data_id(svc->o.id, slot);
 	struct slot_data *d = object_new(KIND_SLOT_DATA, id, now_ns);
+	struct err why = ERR_INIT;
+	struct slot_set group;
 
 	d->service = xstrdup(svc->o.id);
 	d->service_name = xstrdup(svc->spec.name);
@@ -47,16 +49,52 @@ struct slot_data *slot_data_new(const struct store *s, const struct service *svc
 	d->slot = slot;
 	d->node = xstrdup(sticky_node(svc->sticky, slot));
 	d->takeover = store_takeover(s);
-	(void)slot_volumes_read(svc, slot, &d->volumes, NULL);
+	slot_group_find(s, svc, slot, &group);
+	if (slot_group_apply(&group, d, &why) < 0)
+		d->error = xstrdup(why.msg);
 	return d;
 }
 
-static int volume_add(const struct mount *m, const struct placeholders *values, struct strmap *ret,
-		      struct err *e)
+char *slot_volume_name(const struct service *svc, uint64_t slot, const struct mount *m)
 {
-	auto_free char *name = NULL;
+	const struct placeholders values = {
+		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
+	char *ret = NULL;
 
-	if (placeholders_expand(m->source, values, &name, NULL) < 0)
+	if (!mount_is_local_volume(m) || placeholders_expand(m->source, &values, &ret, NULL) < 0)
+		return NULL;
+	return ret;
+}
+
+bool slot_mounts_volume(const struct service *svc, const struct task_spec *spec, uint64_t slot,
+			const char *name)
+{
+	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++) {
+		auto_free char *mounted =
+			slot_volume_name(svc, slot, &spec->container->mounts.v[i]);
+
+		if (str_same(mounted, name))
+			return true;
+	}
+	return false;
+}
+
+bool slot_writes_volumes(const struct service *svc)
+{
+	const struct container_spec *c = svc->spec.task.container;
+
+	for (size_t i = 0; c && i < c->mounts.n; i++)
+		if (mount_is_local_volume(&c->mounts.v[i]) && !c->mounts.v[i].read_only)
+			return true;
+	return false;
+}
+
+static int volume_add(const struct service *svc, uint64_t slot, const struct mount *m,
+		      struct strmap *ret, struct err *e)
+{
+	auto_free char *name = slot_volume_name(svc, slot, m);
+
+	if (!name)
 		return err_set(e, -EINVAL,
 			       "the name of its volume %.200s differs between nodes or tasks; use "
 			       "only .Service.Name and .Task.Slot in it",
@@ -74,15 +112,13 @@ static int volume_add(const struct mount *m, const struct placeholders *values, 
 
 int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *ret, struct err *e)
 {
-	const struct placeholders values = {
-		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
 	const struct container_spec *c = svc->spec.task.container;
 
 	for (size_t i = 0; c && i < c->mounts.n; i++) {
 		const struct mount *m = &c->mounts.v[i];
 
 		if (mount_is_local_volume(m) && !m->read_only &&
-		    volume_add(m, &values, ret, e) < 0) {
+		    volume_add(svc, slot, m, ret, e) < 0) {
 			strmap_done(ret);
 			return -EINVAL;
 		}
@@ -108,18 +144,18 @@ static bool slot_has_one_of(const struct store *s, const struct service *svc, ui
 	return ret;
 }
 
-struct bytes slot_volumes_digest(const struct slot_data *d)
+struct bytes volumes_digest(const struct strmap *volumes)
 {
 	struct bytes ret = {0};
 
-	LIST_EACH (volume, &d->volumes)
+	LIST_EACH (volume, volumes)
 		sticky_digest_add(&ret, volume->key);
 	return ret;
 }
 
 bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node)
 {
-	struct bytes names = slot_volumes_digest(d);
+	struct bytes names = volumes_digest(&d->volumes);
 	const struct service *svc;
 	struct store_search w;
 	bool ret = false;
@@ -128,46 +164,96 @@ bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, c
 	while (!ret && (svc = store_search_next(&w))) {
 		if (!svc->sticky || svc->pending_delete)
 			continue;
+		/* A binding from a removed service may date from before the volumes left. */
 		LIST_EACH (other, &svc->sticky->slots)
-			if (other->slot != d->slot || !str_same(svc->o.id, d->service))
+			if (!slot_data_covers(d, svc->o.id, other->slot) &&
+			    (!other->removed || str_same(node, d->node)))
 				ret = ret || slot_has_one_of(s, svc, other->slot, node, &names);
 	}
 	free(names.p);
 	return ret;
 }
 
+bool node_retires_volumes(const struct store *s, const char *node, const struct bytes *digest)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+	bool ret = false;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); !ret && (d = store_walk_next(&w));)
+		LIST_EACH (left, &d->leftovers) {
+			struct bytes theirs;
+
+			if (!str_same(left->node, node))
+				continue;
+			theirs = volumes_digest(&left->volumes);
+			ret |= sticky_digests_intersect(digest, &theirs);
+			free(theirs.p);
+		}
+	return ret;
+}
+
+bool node_retires_slot(const struct store *s, const char *node, const struct slot_data *d)
+{
+	struct bytes names = volumes_digest(&d->volumes);
+	bool ret = node_retires_volumes(s, node, &names);
+
+	LIST_EACH (left, &d->leftovers)
+		ret |= left->kind != LEFTOVER_STANDBY && str_same(left->node, node);
+	free(names.p);
+	return ret;
+}
+
+bool slot_may_use_node(const struct store *s, const struct service *svc, uint64_t slot,
+		       const char *node)
+{
+	const struct sticky_slot *bound = sticky_slot_find(svc->sticky, slot);
+	struct bytes data = service_slot_data(s, svc, slot, node);
+	bool outdated = node_retires_volumes(s, node, &data);
+	const struct node *n = store_node(s, node);
+
+	free(data.p);
+	return !outdated && (!n || scheduler_allows(&svc->spec.task, n)) &&
+	       (!bound || !bound->released || node_keeps_tasks(n));
+}
+
 bool slot_volumes_are_mounted(const struct slot_data *d, const struct service *svc,
 			      const struct task_spec *spec, uint64_t slot)
 {
-	const struct placeholders values = {
-		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
-
 	for (size_t i = 0; spec->container && i < spec->container->mounts.n; i++) {
-		const struct mount *m = &spec->container->mounts.v[i];
-		auto_free char *name = NULL;
+		auto_free char *name = slot_volume_name(svc, slot, &spec->container->mounts.v[i]);
 
-		if (mount_is_local_volume(m) &&
-		    placeholders_expand(m->source, &values, &name, NULL) == 0 &&
-		    strmap_get(&d->volumes, name))
+		if (name && strmap_get(&d->volumes, name))
 			return true;
 	}
 	return false;
 }
 
-const struct service *slot_volumes_user(const struct store *s, const struct slot_data *d)
+bool task_uses_slot_volumes(const struct store *s, const struct slot_data *d, const struct task *t)
+{
+	const struct service *svc = store_service(s, t->service);
+	const struct template *made = store_template(s, t->service, t->template_version);
+
+	return svc && made && !slot_data_covers(d, t->service, t->slot) &&
+	       slot_volumes_are_mounted(d, svc, &made->spec, t->slot);
+}
+
+bool service_yields_to(const struct service *svc, const struct slot_data *d)
+{
+	return sticky_mode_of(&svc->spec.labels) != STICKY_ALWAYS &&
+	       str_same(strmap_get(&svc->spec.labels, LABEL_STACK), d->stack);
+}
+
+const struct service *slot_volumes_user(const struct store *s, const struct slot_data *d,
+					const char *node, bool recovery)
 {
 	const struct task *t;
 	struct store_walk w;
 
-	for (store_walk_node_tasks(&w, s, str_or_empty(d->node)); (t = store_walk_next(&w));) {
-		const struct service *svc = store_service(s, t->service);
-		const struct template *made = store_template(s, t->service, t->template_version);
-
-		if (svc && made && task_is_live(t) &&
-		    (t->slot != d->slot || !str_same(t->service, d->service)) &&
-		    slot_volumes_are_mounted(d, svc, &made->spec, t->slot))
-			return svc;
-	}
+	for (store_walk_node_tasks(&w, s, str_or_empty(node)); (t = store_walk_next(&w));)
+		if (task_is_live(t) && task_uses_slot_volumes(s, d, t) &&
+		    !(recovery && service_yields_to(store_service(s, t->service), d)))
+			return store_service(s, t->service);
 	return NULL;
 }
 
@@ -194,18 +280,26 @@ bool slot_source_is_intact(const struct store *s, const struct slot_data *d)
 	return ret;
 }
 
-const struct service *slot_one_off_job(const struct store *s, const struct slot_data *d)
+static const struct service *one_off_job_of(const struct store *s, const char *name, uint64_t slot)
 {
-	auto_free char *prefix = xasprintf("%.50s-run-", d->service_name);
+	auto_free char *prefix = xasprintf("%.50s-run-", name);
 	const struct service *job;
 	struct store_search w;
 
 	store_search_start(&w, s, store_range_prefix(KIND_SERVICE, INDEX_NAME, prefix));
-	while (d->slot == 1 && (job = store_search_next(&w))) /* jobs use no other slot */
-		if (job->one_off && !job->one_off->ended &&
-		    str_same(job->one_off->origin, d->service_name))
+	while (slot == 1 && (job = store_search_next(&w))) /* jobs use no other slot */
+		if (job->one_off && !job->one_off->ended && str_same(job->one_off->origin, name))
 			return job;
 	return NULL;
+}
+
+const struct service *slot_one_off_job(const struct store *s, const struct slot_data *d)
+{
+	const struct service *job = one_off_job_of(s, d->service_name, d->slot);
+
+	for (size_t i = 0; !job && i < d->members.n; i++)
+		job = one_off_job_of(s, d->members.v[i].service_name, d->members.v[i].slot);
+	return job;
 }
 
 int slot_target_check(const struct store *s, const struct service *svc, const struct slot_data *d,
@@ -221,7 +315,7 @@ int slot_target_check(const struct store *s, const struct service *svc, const st
 		why = "is drained or paused";
 	else if (!scheduler_allows(&svc->spec.task, n))
 		why = "is excluded by the service's constraints or platforms";
-	else if (slot_data_retires_on(d, n->o.id))
+	else if (node_retires_slot(s, n->o.id, d))
 		why = "has yet to set aside its old copy of the volumes";
 	else if (!str_same(n->o.id, d->node) && slot_volumes_are_shared(s, d, n->o.id))
 		why = "has another sticky slot with a volume of the same name; put {{.Task.Slot}} "
@@ -251,16 +345,27 @@ struct slot_operation *slot_operation_begin(struct slot_data *d, enum operation_
 	return d->operation = op;
 }
 
-const char *slot_recovery_advice(const struct slot_data *d)
+const char *slot_recovery_advice(const struct store *s, const struct service *svc, uint64_t slot)
 {
-	if (d && d->standby && d->standby->taken)
+	const struct slot_data *own = store_slot_data(s, svc->o.id, slot);
+	const char *ret = "";
+	struct slot_set group;
+
+	slot_group_find(s, svc, slot, &group);
+	if (slot_group_standby(s, &group))
 		return "`shoal service failover` starts it on its standby copy. ";
-	if (d && d->backup && d->backup->succeeded)
-		return "`shoal backup restore` starts it from a backup, or with --kept from a kept "
-		       "volume. ";
-	return d && d->operation ? "`shoal backup restore --kept` starts it from a volume that a "
-				   "node has kept. "
-				 : "";
+	LIST_EACH (r, &group) {
+		const struct slot_data *d = store_slot_data(s, r->svc->o.id, r->slot);
+
+		if (d && d->backup && d->backup->succeeded && !*ret)
+			ret = d == own ? "`shoal backup restore` starts it from a backup, or with "
+					 "--kept from a kept volume. "
+				       : "`shoal backup restore` of the service that shares its "
+					 "volume starts both from a backup. ";
+	}
+	return !*ret && own && own->operation ? "`shoal backup restore --kept` starts it from a "
+						"volume that a node has kept. "
+					      : ret;
 }
 
 bool node_id_is_ready(const struct store *s, const char *id)

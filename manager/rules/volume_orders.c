@@ -67,9 +67,69 @@ static void order_peer_set(const struct deriving *x, struct volume_order *o, con
 		o->peer_addr = node_peer_address(n);
 }
 
-static uint64_t label_ms(const struct deriving *x, const char *name)
+static uint64_t label_ms(const struct service *svc, const char *name)
 {
-	return (uint64_t)(label_number(&x->svc->spec.labels, name) / NS_PER_MS);
+	return (uint64_t)(label_number(&svc->spec.labels, name) / NS_PER_MS);
+}
+
+/* Returns the shortest interval that a service of the group asks for, or 0. */
+static uint64_t standby_interval_ms(const struct deriving *x)
+{
+	uint64_t ret = label_ms(x->svc, STANDBY_LABEL);
+
+	LIST_EACH (m, &x->d->members) {
+		const struct service *svc = store_service(x->store, m->service);
+		uint64_t ms = svc ? label_ms(svc, STANDBY_LABEL) : 0;
+
+		ret = ms ? MIN_OF(ret, ms) : ret;
+	}
+	return ret;
+}
+
+static bool group_is_held(const struct deriving *x)
+{
+	LIST_EACH (m, &x->d->members)
+		if (slot_data_holds(store_slot_data(x->store, m->service, m->slot)))
+			return true;
+	return slot_data_holds(x->d);
+}
+
+/* Replaces the order's volumes with those that `select` gives. `o` may be NULL. */
+static void order_volumes_set(const struct deriving *x, struct volume_order *o,
+			      void (*select)(const struct slot_data *d, struct strmap *ret))
+{
+	if (!o)
+		return;
+	strmap_done(&o->volumes);
+	select(x->d, &o->volumes);
+}
+
+/* `o` may be NULL. */
+static void order_members_set(const struct deriving *x, struct volume_order *o)
+{
+	LIST_EACH (m, &x->d->members)
+		if (o && !strs_has(&o->members, m->service))
+			strs_add(&o->members, m->service);
+}
+
+/* Copies what a node needs to get the template's images, and to check its bind mounts. */
+static void template_needs_copy(const struct template *t, struct template *ret)
+{
+	const struct container_spec *from = t->spec.container;
+	struct container_spec c = {.image = from->image, .registry_auth = from->registry_auth};
+
+	strmap_set(&c.labels, SHARE_LABEL, label_text(&from->labels, SHARE_LABEL));
+	LIST_EACH (m, &from->mounts)
+		if ((str_same(m->type, "bind") || str_same(m->type, "image")) &&
+		    !strstr(str_or_empty(m->source), "{{"))
+			*LIST_ADD(&c.mounts) = *m; /* borrowed */
+	table_copy(&template_table, ret,
+		   &(struct template){.o.id = t->o.id,
+				      .service_name = t->service_name,
+				      .spec.container = &c,
+				      .images = t->images});
+	strmap_done(&c.labels);
+	free(c.mounts.v);
 }
 
 static void prepare_order(const struct deriving *x, const char *node, const char *id,
@@ -78,19 +138,17 @@ static void prepare_order(const struct deriving *x, const char *node, const char
 	const struct template *t =
 		store_template(x->store, x->d->service, x->svc->template_version);
 	struct volume_order *o = order_add(x, node, ORDER_PREPARE, id, NULL);
-	const struct container_spec *from = t ? t->spec.container : NULL;
-	struct container_spec c = {0};
 
-	if (!o || !from || !with_image)
+	if (!o || !t || !t->spec.container || !with_image)
 		return;
-	c.image = from->image;
-	c.registry_auth = from->registry_auth;
-	strmap_set(&c.labels, SHARE_LABEL, label_text(&from->labels, SHARE_LABEL));
-	o->image = table_dup(&template_table, &(struct template){.o.id = t->o.id,
-								 .service_name = t->service_name,
-								 .spec.container = &c,
-								 .images = t->images});
-	strmap_done(&c.labels);
+	o->image = xcalloc(1, sizeof *o->image);
+	template_needs_copy(t, o->image);
+	LIST_EACH (m, &x->d->members) {
+		t = store_template(x->store, m->service, m->template_version);
+		if (t && t->spec.container &&
+		    (m == x->d->members.v || !str_same(m[-1].service, m->service)))
+			template_needs_copy(t, LIST_ADD(&o->member_images));
+	}
 }
 
 static void repository_add(const struct deriving *x)
@@ -116,6 +174,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 		strs_add(&x->out->keep, op->copy);
 	if (op->phase == OPERATION_INSTALLING) {
 		o = order_add(x, op->to, ORDER_INSTALL, op->step, op->copy);
+		order_volumes_set(x, o, slot_operation_volumes);
 		if (o && operation_revokes_lease(op) && standby)
 			o->lease = xstrdup(standby->lease.id);
 	} else if (op->kind == OPERATION_MOVE) {
@@ -125,6 +184,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 			      op->phase == OPERATION_FINISHING ? ORDER_SEND_FINAL : ORDER_SEND_LIVE,
 			      op->step, op->copy);
 		order_peer_set(x, o, op->to);
+		order_members_set(x, o);
 		if (str_same(op->from, x->node)) /* what it knows about the first pass */
 			strs_add(&x->out->keep, op->copy);
 	} else if (op->source) {
@@ -133,6 +193,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 			o->kept = xstrdup(op->source);
 	} else if (op->kind == OPERATION_RESTORE &&
 		   (o = order_add(x, op->to, ORDER_FETCH, op->step, op->copy))) {
+		order_volumes_set(x, o, slot_operation_volumes);
 		o->snapshot = xstrdup(op->snapshot);
 		repository_add(x);
 	}
@@ -156,12 +217,12 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 	if (taken_over)
 		return;
 	order_peer_set(x, order_add(x, s->node, ORDER_RECEIVE, s->copy, s->copy), x->d->node);
-	if (slot_data_holds(x->d) || !x->d->volumes.n || !label_ms(x, STANDBY_LABEL) ||
+	if (group_is_held(x) || !x->d->volumes.n || !standby_interval_ms(x) ||
 	    !(o = order_add(x, x->d->node, ORDER_REPLICATE, s->copy, s->copy)))
 		return;
 	order_peer_set(x, o, s->node);
-	o->interval_ms = label_ms(x, STANDBY_LABEL);
-	o->pause_ms = label_ms(x, SNAPSHOT_PAUSE_LABEL);
+	o->interval_ms = standby_interval_ms(x);
+	o->pause_ms = label_ms(x->svc, SNAPSHOT_PAUSE_LABEL);
 }
 
 /* The snapshot stays between scheduled runs, so that the next one copies only what has changed. */
@@ -172,9 +233,11 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 
 	if (str_same(x->node, x->d->node) && strmap_get(&x->svc->spec.labels, BACKUP_LABEL))
 		strs_add(&x->out->keep, copy);
-	if (!b->running || !(o = order_add(x, x->d->node, ORDER_BACKUP, b->run, copy)))
+	if (!b->running || group_is_held(x) ||
+	    !(o = order_add(x, x->d->node, ORDER_BACKUP, b->run, copy)))
 		return;
-	o->pause_ms = label_ms(x, SNAPSHOT_PAUSE_LABEL);
+	order_volumes_set(x, o, slot_own_volumes);
+	o->pause_ms = label_ms(x->svc, SNAPSHOT_PAUSE_LABEL);
 	o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
 	repository_add(x);
 }
@@ -190,6 +253,7 @@ static void leftover_order(const struct deriving *x, const struct slot_leftover 
 		strs_add(&x->out->keep, left->copy);
 	if (!o)
 		return;
+	order_members_set(x, o);
 	o->diverged = left->kind == LEFTOVER_DIVERGED;
 	strmap_done(&o->volumes);
 	LIST_EACH (volume, &left->volumes)

@@ -136,11 +136,15 @@ static bool node_prepares(const struct store *store, const char *node, const cha
 		const struct slot_operation *op = slot_operation_of(d);
 		const struct service *svc = store_service(store, d->service);
 
-		if (svc &&
-		    ((op && str_same(op->to, node)) ||
-		     (d->standby && str_same(d->standby->node, node))) &&
-		    template_shares(store_template(store, d->service, svc->template_version), ref))
+		if (!svc || !((op && str_same(op->to, node)) ||
+			      (d->standby && str_same(d->standby->node, node))))
+			continue;
+		if (template_shares(store_template(store, d->service, svc->template_version), ref))
 			return true;
+		LIST_EACH (m, &d->members)
+			if (template_shares(store_template(store, m->service, m->template_version),
+					    ref))
+				return true;
 	}
 	return false;
 }

@@ -70,6 +70,8 @@ static const struct field slot_standby_fields[] = {
 	FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
 	FIELD_STR(T, 7, obstacle, "Obstacle", FIELD_OMIT),
 	FIELD_OBJ(T, 8, lease, "Lease", 0, writer_lease),
+	FIELD_STR(T, 20, unfit, "Unfit", FIELD_OMIT),
+	FIELD_I64(T, 21, unfit_since, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_standby, slot_standby_fields, TABLE_REST(slot_standby));
@@ -96,10 +98,20 @@ static const struct field slot_leftover_fields[] = {
 	FIELD_STR(T, 1, id, NULL, 0),       FIELD_ENUM(T, 2, kind, "Kind", 0, leftover_kind_names),
 	FIELD_STR(T, 3, node, "NodeID", 0), FIELD_STRMAP(T, 4, volumes, NULL, 0),
 	FIELD_STR(T, 5, copy, NULL, 0),     FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
-	FIELD_I64(T, 7, failed, NULL, 0),
+	FIELD_I64(T, 7, failed, NULL, 0),   FIELD_TIME(T, 8, taken, "TakenAt", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(slot_leftover, slot_leftover_fields, TABLE_REST(slot_leftover));
+
+#define T struct slot_member
+static const struct field slot_member_fields[] = {
+	FIELD_STR(T, 1, service, "ServiceID", 0),
+	FIELD_STR(T, 2, service_name, "ServiceName", 0),
+	FIELD_U64(T, 3, slot, "Slot", 0),
+	FIELD_U64(T, 4, template_version, NULL, 0),
+};
+#undef T
+TABLE_DEFINE(slot_member, slot_member_fields, TABLE_REST(slot_member));
 
 #define T struct slot_data
 static const struct field slot_data_fields[] = {
@@ -117,6 +129,8 @@ static const struct field slot_data_fields[] = {
 	FIELD_PTR(T, 20, backup, "Backup", FIELD_OMIT, slot_backup),
 	FIELD_LIST(T, 21, leftovers, "Leftovers", FIELD_OMIT, slot_leftover),
 	FIELD_STRS(T, 22, spared, NULL, 0),
+	FIELD_STRS(T, 30, borrowed, NULL, 0),
+	FIELD_LIST(T, 31, members, "SharedWith", FIELD_OMIT, slot_member),
 };
 #undef T
 TABLE_DEFINE(slot_data, slot_data_fields, TABLE_REST(slot_data));
@@ -124,6 +138,33 @@ TABLE_DEFINE(slot_data, slot_data_fields, TABLE_REST(slot_data));
 char *slot_data_id(const char *service, uint64_t slot)
 {
 	return xasprintf("%s.%" PRIu64, service, slot);
+}
+
+bool slot_data_covers(const struct slot_data *d, const char *service, uint64_t slot)
+{
+	LIST_EACH (m, &d->members)
+		if (m->slot == slot && str_same(m->service, service))
+			return true;
+	return d->slot == slot && str_same(d->service, service);
+}
+
+void slot_own_volumes(const struct slot_data *d, struct strmap *ret)
+{
+	LIST_EACH (volume, &d->volumes)
+		if (!strs_has(&d->borrowed, volume->key))
+			strmap_set(ret, volume->key, volume->value);
+}
+
+void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
+{
+	LIST_EACH (volume, &d->volumes)
+		if (!d->operation->snapshot || !strs_has(&d->borrowed, volume->key))
+			strmap_set(ret, volume->key, volume->value);
+}
+
+const char *slot_standby_obstacle(const struct slot_standby *s)
+{
+	return s->obstacle ? s->obstacle : s->unfit;
 }
 
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
@@ -157,12 +198,4 @@ bool operation_is_irrevocable(const struct slot_operation *op)
 bool operation_revokes_lease(const struct slot_operation *op)
 {
 	return op && (op->kind == OPERATION_FAILOVER || op->fences);
-}
-
-bool slot_data_retires_on(const struct slot_data *d, const char *node)
-{
-	LIST_EACH (left, &d->leftovers)
-		if (left->kind != LEFTOVER_STANDBY && str_same(left->node, node))
-			return true;
-	return false;
 }

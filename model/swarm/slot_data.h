@@ -77,6 +77,8 @@ struct slot_standby {
 	struct volume_progress progress; /* of the first copy */
 	char *error;                     /* why the latest update failed, or no node qualifies */
 	char *obstacle;                  /* why the node could not run the task */
+	char *unfit;                     /* the same, as far as the managers can tell */
+	int64_t unfit_since;
 	struct writer_lease lease;
 	struct table_rest *rest;
 };
@@ -114,9 +116,19 @@ struct slot_leftover {
 	char *copy; /* the standby copy, or the copy whose installation was given up */
 	char *error;
 	int64_t failed; /* when the latest attempt failed, or 0 */
+	int64_t taken;  /* of a standby copy that is complete and may be used again, or 0 */
 	struct table_rest *rest;
 };
 extern const struct table slot_leftover_table;
+
+/* Another slot of a slot's group (manager/rules/slot_group.h). */
+struct slot_member {
+	char *service, *service_name;
+	uint64_t slot;
+	uint64_t template_version; /* the service's current one */
+	struct table_rest *rest;
+};
+extern const struct table slot_member_table;
 
 /*
  * KIND_SLOT_DATA. Its ID is "SERVICE-ID.SLOT". It outlives its service while it has leftovers. One
@@ -128,8 +140,10 @@ struct slot_data {
 	char *stack; /* NULL if the service has none */
 	uint64_t slot;
 	char *node; /* the node whose volumes the standby copies; NULL if the slot has none */
-	/* The names of its volumes, each with the stack that must own it, or "". */
+	/* The names of its group's volumes, each with the stack that must own it, or "". */
 	struct strmap volumes;
+	struct strs borrowed; /* those that only other members write to; its backups lack them */
+	LIST_OF(struct slot_member) members;
 	char *error;                      /* why it has no volumes that can be copied */
 	uint64_t takeover;                /* the latest one (generation.h) that it has seen */
 	struct slot_operation *operation; /* the latest one, or NULL */
@@ -160,6 +174,15 @@ static inline bool slot_data_holds(const struct slot_data *d)
 	       (d->operation->phase != OPERATION_COPYING || !d->operation->from);
 }
 
+/* Returns whether the slot is the one of `d` or another member of its group. */
+bool slot_data_covers(const struct slot_data *d, const char *service, uint64_t slot);
+/* Fills the empty `ret` with the volumes that the slot's backups have. */
+void slot_own_volumes(const struct slot_data *d, struct strmap *ret);
+/* Fills the empty `ret` with the volumes that the slot's operation installs. */
+void slot_operation_volumes(const struct slot_data *d, struct strmap *ret);
+/* Returns why the standby's node could not run the task, or NULL. */
+const char *slot_standby_obstacle(const struct slot_standby *s);
+
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns);
 /* Ends the run. `error` is NULL if it has succeeded. */
 void slot_backup_end(struct slot_backup *b, const char *error, int64_t now_ns);
@@ -169,5 +192,3 @@ void slot_leftover_remove(struct slot_data *d, struct slot_leftover *left);
 bool operation_is_irrevocable(const struct slot_operation *op);
 /* Returns whether the operation, which may be NULL, relies on the lease to stop the old task. */
 bool operation_revokes_lease(const struct slot_operation *op);
-/* Returns whether the node has yet to rename the slot's former volumes. */
-bool slot_data_retires_on(const struct slot_data *d, const char *node);

@@ -16,6 +16,7 @@ static const struct field slot_view_fields[] = {
 	FIELD_BOOL(T, 0, bound, "Bound", 0),
 	FIELD_BOOL(T, 0, wanted, "Wanted", 0),
 	FIELD_STRS(T, 0, volumes, "Volumes", 0),
+	FIELD_LIST(T, 0, d.members, "SharedWith", FIELD_OMIT, slot_member),
 	FIELD_STR(T, 0, d.error, "Error", FIELD_OMIT),
 	FIELD_PTR(T, 0, d.operation, "Operation", FIELD_OMIT, slot_operation),
 	FIELD_PTR(T, 0, d.standby, "Standby", FIELD_OMIT, slot_standby),

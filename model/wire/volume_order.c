@@ -5,16 +5,28 @@
 
 #define T struct volume_order
 static const struct field volume_order_fields[] = {
-	FIELD_STR(T, 1, id, NULL, 0),           FIELD_U32(T, 2, action, NULL, 0),
-	FIELD_STR(T, 3, slot_id, NULL, 0),      FIELD_STR(T, 4, service, NULL, 0),
-	FIELD_STR(T, 5, service_name, NULL, 0), FIELD_STR(T, 6, stack, NULL, 0),
-	FIELD_U64(T, 7, slot, NULL, 0),         FIELD_STRMAP(T, 8, volumes, NULL, 0),
-	FIELD_STR(T, 9, copy, NULL, 0),         FIELD_STR(T, 10, peer, NULL, 0),
-	FIELD_STR(T, 11, peer_addr, NULL, 0),   FIELD_U64(T, 12, interval_ms, NULL, 0),
-	FIELD_U64(T, 13, pause_ms, NULL, 0),    FIELD_STR(T, 14, command, NULL, 0),
-	FIELD_STR(T, 15, snapshot, NULL, 0),    FIELD_STR(T, 16, lease, NULL, 0),
-	FIELD_BOOL(T, 17, diverged, NULL, 0),   FIELD_PTR(T, 18, image, NULL, 0, template),
-	FIELD_STRS(T, 19, spared, NULL, 0),     FIELD_STR(T, 30, kept, NULL, 0),
+	FIELD_STR(T, 1, id, NULL, 0),
+	FIELD_U32(T, 2, action, NULL, 0),
+	FIELD_STR(T, 3, slot_id, NULL, 0),
+	FIELD_STR(T, 4, service, NULL, 0),
+	FIELD_STR(T, 5, service_name, NULL, 0),
+	FIELD_STR(T, 6, stack, NULL, 0),
+	FIELD_U64(T, 7, slot, NULL, 0),
+	FIELD_STRMAP(T, 8, volumes, NULL, 0),
+	FIELD_STR(T, 9, copy, NULL, 0),
+	FIELD_STR(T, 10, peer, NULL, 0),
+	FIELD_STR(T, 11, peer_addr, NULL, 0),
+	FIELD_U64(T, 12, interval_ms, NULL, 0),
+	FIELD_U64(T, 13, pause_ms, NULL, 0),
+	FIELD_STR(T, 14, command, NULL, 0),
+	FIELD_STR(T, 15, snapshot, NULL, 0),
+	FIELD_STR(T, 16, lease, NULL, 0),
+	FIELD_BOOL(T, 17, diverged, NULL, 0),
+	FIELD_PTR(T, 18, image, NULL, 0, template),
+	FIELD_STRS(T, 19, spared, NULL, 0),
+	FIELD_STR(T, 30, kept, NULL, 0),
+	FIELD_LIST(T, 31, member_images, NULL, 0, template),
+	FIELD_STRS(T, 32, members, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(volume_order, volume_order_fields, TABLE_REST(volume_order));

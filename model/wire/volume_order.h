@@ -15,8 +15,8 @@
  * These numbers are on the wire and on disk. Never change them.
  */
 enum volume_action {
-	ORDER_PREPARE = 1, /* standing: hold `image`, and check that `volumes` could be installed */
-	ORDER_RECEIVE = 2, /* standing: let `peer` update `copy` */
+	ORDER_PREPARE = 1,   /* standing: hold the images, and check the mounts and `volumes` */
+	ORDER_RECEIVE = 2,   /* standing: let `peer` update `copy` */
 	ORDER_SEND_LIVE = 3, /* send the volumes to `peer` as they are, without completing `copy` */
 	ORDER_SEND_FINAL = 4, /* send the volumes, which nothing may use, and complete `copy` */
 	ORDER_REPLICATE = 5,  /* standing: complete `copy` from a snapshot every `interval_ms` */
@@ -51,7 +51,9 @@ struct volume_order {
 	char *kept;  /* the name of a kept volume */
 	char *lease; /* the ID of an ORDER_GRANT_LEASE that this node may have had, or NULL */
 	bool diverged;
-	struct template *image; /* only what is needed to get the image; never stored on disk */
+	struct template *image; /* only its images and bind mounts; never stored on disk */
+	LIST_OF(struct template) member_images; /* likewise, for the rest of the slot's group */
+	struct strs members;                    /* the IDs of the group's other services */
 	struct table_rest *rest;
 };
 extern const struct table volume_order_table;

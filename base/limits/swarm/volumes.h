@@ -7,6 +7,7 @@
 #define LIMIT_SLOT_VOLUMES 16u      /* volumes of one such slot */
 #define LIMIT_SLOT_VOLUME_NAME 200  /* bytes of their names, which leaves room for a suffix */
 #define LIMIT_SLOT_LEFTOVERS 16u    /* unfinished cleanups of one slot on its former nodes */
+#define LIMIT_GROUP_SLOTS 32u       /* slots that share volumes, and are treated as one */
 #define LIMIT_VOLUME_ORDERS 8192u   /* orders of one node, and results in one report */
 #define LIMIT_VOLUME_GREETINGS 256u /* streams from other nodes that have not named an order */
 
@@ -23,6 +24,7 @@
 #define LIMIT_FREEZE_WAIT_MS 5000
 
 #define LIMIT_STANDBY_DOWN_S 600 /* how long a standby's node is down before another is chosen */
+#define LIMIT_STANDBY_UNFIT_S 60 /* the same, for a node on which the task does not fit */
 /* A copy is outdated after this many intervals, but not before the time below. */
 #define LIMIT_STANDBY_INTERVALS 3
 #define LIMIT_STANDBY_AGE_S 300

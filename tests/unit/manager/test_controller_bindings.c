@@ -313,6 +313,7 @@ static void a_token_affects_only_the_bindings_of_its_stack(void **state)
 
 		deploy(c, "other", name, 1);
 		service_rm(c, name);
+		(void)controllers_quiet(c); /* the next one waits for its task */
 	}
 	assert_int_equal(store_count(c->store, KIND_BINDINGS), LIMIT_STICKY_KEPT + 1);
 	caller->token = (char *)"shop";

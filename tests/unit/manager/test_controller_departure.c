@@ -4,29 +4,6 @@
  */
 #include "unit/manager/volumes_rig.h"
 
-#define REPORT(node, ...) report(node, LABELS(__VA_ARGS__))
-
-static void report(const char *id, const char *const *names)
-{
-	struct node *n = controllers_edit(c, KIND_NODE, id);
-	struct node_volumes *cur = object_new(KIND_NODE_VOLUMES, id, c->now);
-	const struct object *old;
-	struct changes batch;
-
-	table_free(&sticky_volumes_table, TAKE_PTR(n->description.volumes));
-	controllers_update(c, n);
-	for (; *names; names++)
-		sticky_digest_add(&cur->volumes.names, *names);
-	changes_init(&batch);
-	old = store_get(c->store, KIND_NODE_VOLUMES, id);
-	if (old)
-		changes_update(&batch, old, &cur->o, c->now);
-	else
-		changes_create(&batch, &cur->o);
-	controllers_apply(c, &batch);
-	work();
-}
-
 /* Returns why a task waits, or NULL. During an update, its predecessor runs meanwhile. */
 static const char *db_error(void)
 {
@@ -97,18 +74,18 @@ static void a_slot_that_never_moved_ignores_volumes_elsewhere(void **state)
 	assert_string_equal(db_node(), "n1");
 }
 
-static void side_deploy(uint64_t replicas)
+static void side_deploy(uint64_t replicas, const char *stack)
 {
 	node_availability(c, "n2", AVAILABILITY_PAUSE);
 	node_availability(c, "n3", AVAILABILITY_PAUSE);
-	deploy("side", replicas, "data", LABELS(STICKY_LABEL, "false"));
+	deploy("side", replicas, "data", LABELS(STICKY_LABEL, "false", LABEL_STACK, stack));
 	node_availability(c, "n2", AVAILABILITY_ACTIVE);
 }
 
 static void taking_the_volume_of_another_service_needs_force(void **state)
 {
 	swarm_start(NULL);
-	side_deploy(0);
+	side_deploy(0, "shop");
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "service side mounts");
 	assert_ok(ask((struct control_request){
 			  .op = CONTROL_SLOT_MOVE, .id = TEXT("db"), .slot = 1, .force = true}),
@@ -116,7 +93,7 @@ static void taking_the_volume_of_another_service_needs_force(void **state)
 	assert_says(warned, "service side mounts");
 }
 
-static void a_volume_in_use_is_not_replaced(void **state)
+static void a_volume_that_another_stack_uses_is_not_replaced(void **state)
 {
 	const struct task *t;
 	auto_free char *id = NULL;
@@ -125,7 +102,7 @@ static void a_volume_in_use_is_not_replaced(void **state)
 	repository_add(c);
 	id = xstrdup(task_in(c, db()->o.id, 1)->o.id);
 	operation_start(CONTROL_SLOT_RESTORE, NULL, ORDER_FETCH);
-	side_deploy(1);
+	side_deploy(1, "blog");
 	stalled = 0;
 	assert_failed("another task on node n1 uses", "n1");
 	t = task_in(c, db()->o.id, 1);
@@ -179,7 +156,7 @@ int main(void)
 		SWARM_TEST(a_task_waits_for_a_volume_that_stayed_behind),
 		SWARM_TEST(a_slot_that_never_moved_ignores_volumes_elsewhere),
 		SWARM_TEST(taking_the_volume_of_another_service_needs_force),
-		SWARM_TEST(a_volume_in_use_is_not_replaced),
+		SWARM_TEST(a_volume_that_another_stack_uses_is_not_replaced),
 		SWARM_TEST(a_move_completes_an_update_that_excludes_the_node),
 		SWARM_TEST(a_lost_volume_leads_to_the_standby),
 	};

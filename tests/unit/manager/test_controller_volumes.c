@@ -207,7 +207,7 @@ static void unsuitable_sources_are_refused(void **state)
 	s = db_edit();
 	mount_add(&s->spec, "bind", "/srv");
 	service_change(c, s);
-	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "the service is being updated");
+	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "service db is being updated");
 	time_pass(MINUTE);
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "/srv is a bind mount");
 	node_downgrade("n1");
@@ -218,12 +218,12 @@ static void unsuitable_sources_are_refused(void **state)
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), STICKY_LABEL "=true");
 }
 
-static void a_shared_volume_is_neither_taken_nor_replaced(void **state)
+static void a_volume_shared_between_stacks_is_neither_taken_nor_replaced(void **state)
 {
 	swarm_start(NULL);
 	node_availability(c, "n1", AVAILABILITY_PAUSE);
 	node_availability(c, "n3", AVAILABILITY_PAUSE);
-	deploy("other", 1, "data", NULL);
+	deploy("other", 1, "data", LABELS(LABEL_STACK, "blog"));
 	assert_refused(request(CONTROL_SLOT_MOVE, "n2"), "a volume of the same name");
 	node_availability(c, "n1", AVAILABILITY_ACTIVE);
 	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_BIND,
@@ -424,12 +424,17 @@ static void no_lease_depends_on_the_only_manager(void **state)
 	struct node *n;
 
 	swarm_start(AUTOMATIC);
+	node_availability(c, "n3", AVAILABILITY_PAUSE);
 	n = controllers_edit(c, KIND_NODE, "n2");
 	n->manager = xcalloc(1, sizeof *n->manager);
 	controllers_update(c, n);
 	work();
 	assert_false(has_order("n1", ORDER_HOLD_LEASE));
 	assert_says(data()->standby->lease.error, "would lose its quorum together with node n2");
+	node_availability(c, "n3", AVAILABILITY_ACTIVE);
+	work();
+	assert_string_equal(data()->standby->node, "n3");
+	assert_int_equal(data()->standby->lease.state, WRITER_LEASE_HELD);
 }
 
 /* ---- Backups ---- */
@@ -582,7 +587,7 @@ int main(void)
 		SWARM_TEST(a_takeover_ends_the_operation_and_renews_the_standby),
 		SWARM_TEST(unsuitable_targets_are_refused),
 		SWARM_TEST(unsuitable_sources_are_refused),
-		SWARM_TEST(a_shared_volume_is_neither_taken_nor_replaced),
+		SWARM_TEST(a_volume_shared_between_stacks_is_neither_taken_nor_replaced),
 		SWARM_TEST(operations_and_jobs_exclude_each_other),
 		SWARM_TEST(a_restore_in_place_cannot_be_given_up),
 		SWARM_TEST(a_slot_without_a_node_waits_for_its_restore),

@@ -161,10 +161,10 @@ static void an_older_node_or_leader_gets_no_kept_restore(void **state)
 static void a_slot_that_loses_its_new_node_is_told_of_kept_volumes(void **state)
 {
 	swarm_start(NULL);
-	assert_string_equal(slot_recovery_advice(data()), "");
+	assert_string_equal(slot_recovery_advice(c->store, db(), 1), "");
 	operation_start(CONTROL_SLOT_MOVE, "n2", 0);
 	node_state(c, "n2", NODE_DOWN);
-	assert_says(slot_recovery_advice(data()), "--kept");
+	assert_says(slot_recovery_advice(c->store, db(), 1), "--kept");
 	assert_refused(ask(failover_request()), "--kept");
 }
 

@@ -5,6 +5,7 @@
 
 #include "unit/manager/controllers_volumes.h"
 
+#include "manager/problems/scan.h"
 #include "model/swarm/grant.h"
 
 #define SECOND NS_PER_SEC
@@ -85,6 +86,30 @@ static inline void time_pass(int64_t ns)
 	work();
 }
 
+#define REPORT(node, ...) report(node, LABELS(__VA_ARGS__))
+
+/* Lets the node report exactly these volumes. */
+static inline void report(const char *id, const char *const *names)
+{
+	struct node *n = controllers_edit(c, KIND_NODE, id);
+	struct node_volumes *cur = object_new(KIND_NODE_VOLUMES, id, c->now);
+	const struct object *old;
+	struct changes batch;
+
+	table_free(&sticky_volumes_table, TAKE_PTR(n->description.volumes));
+	controllers_update(c, n);
+	for (; *names; names++)
+		sticky_digest_add(&cur->volumes.names, *names);
+	changes_init(&batch);
+	old = store_get(c->store, KIND_NODE_VOLUMES, id);
+	if (old)
+		changes_update(&batch, old, &cur->o, c->now);
+	else
+		changes_create(&batch, &cur->o);
+	controllers_apply(c, &batch);
+	work();
+}
+
 static inline void node_join(const char *id)
 {
 	node_add(c, id, 4 * CPU, 8 * GIB);
@@ -101,8 +126,9 @@ static inline void mount_add(struct service_spec *spec, const char *type, const 
 			       .target = xasprintf("/data%zu", n)};
 }
 
-static inline void deploy(const char *name, uint64_t replicas, const char *volume,
-			  const char *const *labels)
+/* Returns a sticky service of the stack "shop", for passing to service_create(). */
+static inline struct service *service_describe(const char *name, uint64_t replicas,
+					       const char *volume, const char *const *labels)
 {
 	struct service *s = service_make(c, name, replicas);
 
@@ -113,9 +139,21 @@ static inline void deploy(const char *name, uint64_t replicas, const char *volum
 	strmap_set(&s->spec.labels, STICKY_LABEL, "true");
 	for (; labels && *labels; labels += 2)
 		strmap_set(&s->spec.labels, labels[0], labels[1]);
+	return s;
+}
+
+/* Creates the service without running the controllers, and frees `s`. */
+static inline void service_create(struct service *s)
+{
 	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_CREATE, .service = &s->spec}),
 		  &last);
 	object_free(&s->o);
+}
+
+static inline void deploy(const char *name, uint64_t replicas, const char *volume,
+			  const char *const *labels)
+{
+	service_create(service_describe(name, replicas, volume, labels));
 	(void)controllers_quiet(c);
 }
 
@@ -182,6 +220,38 @@ static inline const char *db_node(void)
 	const struct task *t = task_in(c, db()->o.id, 1);
 
 	return t && is_running(t) ? t->node : "";
+}
+
+static inline const struct service *named(const char *name)
+{
+	return (const struct service *)store_named(c->store, KIND_SERVICE, name);
+}
+
+/* Likewise for any slot. */
+static inline const char *runs_on(const char *name, uint64_t slot)
+{
+	const struct task *t = task_in(c, named(name)->o.id, slot);
+
+	return t && is_running(t) ? t->node : "";
+}
+
+/* Returns the message of a problem with this code, or NULL. It is valid until the next call. */
+static inline const char *problem_message(const char *code)
+{
+	static char text[ERR_MSG_MAX];
+	struct problem_list all = {0};
+	struct problem_scan *scan = problem_scan_new(
+		c->store, &(struct problem_query){.sink = problem_list_sink(&all)}, c->now);
+
+	while (!problem_scan_step(scan, NULL))
+		continue;
+	problem_scan_free(scan);
+	text[0] = '\0';
+	LIST_EACH (p, &all.problems)
+		if (str_same(p->code, code))
+			(void)snprintf(text, sizeof text, "%s: %s", p->title, p->message);
+	table_done(&problem_list_table, &all);
+	return text[0] ? text : NULL;
 }
 
 static inline bool has_order(const char *node, enum volume_action action)

@@ -1,0 +1,325 @@
+/*
+ * Finding the sticky slots that share volumes. See slot_group.h.
+ */
+#include "manager/rules/slot_group.h"
+
+#include "base/str.h"
+#include "manager/rules/service_sticky.h"
+#include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_state.h"
+#include "model/service/affinity.h"
+#include "model/service/mount.h"
+#include "model/swarm/service.h"
+#include "model/value/labels.h"
+
+/* ---- Sharing ---- */
+
+static bool service_can_share(const struct service *svc)
+{
+	return svc->spec.mode.replicated && mounts_local_volume(&svc->spec.task) &&
+	       sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS;
+}
+
+bool slot_writes_for(struct slot_ref a, struct slot_ref b)
+{
+	LIST_EACH (m, &a.svc->spec.task.container->mounts) {
+		auto_free char *name = m->read_only ? NULL : slot_volume_name(a.svc, a.slot, m);
+
+		if (name && slot_mounts_volume(b.svc, &b.svc->spec.task, b.slot, name))
+			return true;
+	}
+	return false;
+}
+
+static bool slots_share_volume(struct slot_ref a, struct slot_ref b)
+{
+	return slot_writes_for(a, b) || slot_writes_for(b, a);
+}
+
+bool slot_is_wanted(struct slot_ref r)
+{
+	return r.slot <= service_replicas(&r.svc->spec);
+}
+
+static bool slot_set_has(const struct slot_set *set, struct slot_ref r)
+{
+	for (size_t i = 0; i < set->n; i++)
+		if (set->v[i].slot == r.slot && str_same(set->v[i].svc->o.id, r.svc->o.id))
+			return true;
+	return false;
+}
+
+/* Returns false if the slot does not fit. */
+static bool slot_set_add(struct slot_set *set, struct slot_ref r)
+{
+	if (slot_set_has(set, r))
+		return true;
+	if (set->n == LIMIT_GROUP_SLOTS)
+		return false;
+	set->v[set->n++] = r;
+	return true;
+}
+
+/* Adds the slots of `other` that are related to `from`. Returns false if one does not fit. */
+typedef bool slot_relation(struct slot_set *set, struct slot_ref from, const struct service *other);
+
+/* Collects the slots that the relation leads to. Returns false if there are too many. */
+static bool slot_set_find(const struct store *s, struct slot_ref first, slot_relation *add,
+			  struct slot_set *ret)
+{
+	const char *stack = stack_of_member(&first.svc->o);
+
+	ret->v[0] = first;
+	ret->n = 1;
+	for (size_t i = 0; stack && service_can_share(first.svc) && i < ret->n; i++) {
+		const struct service *other;
+		struct store_search w;
+
+		stack_members_start(&w, s, KIND_SERVICE, stack);
+		while ((other = stack_members_next(&w, stack)))
+			if (!str_same(other->o.id, ret->v[i].svc->o.id) &&
+			    service_can_share(other) && !add(ret, ret->v[i], other))
+				return false;
+	}
+	return true;
+}
+
+/* ---- Groups ---- */
+
+static bool neighbours_add(struct slot_set *set, struct slot_ref from, const struct service *other)
+{
+	const char *node = sticky_node(from.svc->sticky, from.slot);
+
+	for (size_t i = 0; node && other->sticky && i < other->sticky->slots.n; i++) {
+		struct slot_ref r = {other, other->sticky->slots.v[i].slot};
+
+		if (str_same(other->sticky->slots.v[i].node, node) && slots_share_volume(from, r) &&
+		    !slot_set_add(set, r))
+			return false;
+	}
+	return true;
+}
+
+static bool managers_know_groups(const struct store *s)
+{
+	const struct cluster *cluster = store_cluster(s);
+	const struct node *n;
+	struct store_search w;
+
+	if (cluster && cluster->feature_level >= FEATURE_VOLUME_GROUPS)
+		return true;
+	store_search_start(&w, s, store_range_all(KIND_NODE, INDEX_MANAGER));
+	while ((n = store_search_next(&w)))
+		if (n->description.feature_level < FEATURE_VOLUME_GROUPS)
+			return false;
+	return true;
+}
+
+void slot_group_find(const struct store *s, const struct service *svc, uint64_t slot,
+		     struct slot_set *ret)
+{
+	if (!slot_set_find(s, (struct slot_ref){svc, slot}, neighbours_add, ret) ||
+	    (ret->n > 1 && !managers_know_groups(s)))
+		ret->n = 1;
+}
+
+/* ---- Partners ---- */
+
+static bool service_avoids(const struct service *svc, const struct service *other)
+{
+	struct affinity rules = {0};
+	bool ret = false;
+
+	(void)affinity_read(&svc->spec, &rules, NULL);
+	LIST_EACH (rule, &rules)
+		ret |= rule->avoid && affinity_matches(rule, &svc->spec, &other->spec);
+	affinity_done(&rules);
+	return ret;
+}
+
+bool services_avoid_each_other(const struct service *a, const struct service *b)
+{
+	return service_avoids(a, b) || service_avoids(b, a);
+}
+
+/* Returns whether the service's tasks are meant for different nodes, with a volume on each. */
+static bool service_is_spread(const struct service *svc)
+{
+	if (svc->spec.task.placement && svc->spec.task.placement->max_replicas)
+		return true;
+	for (size_t i = 0; svc->spec.endpoint && i < svc->spec.endpoint->ports.n; i++)
+		if (svc->spec.endpoint->ports.v[i].mode == PUBLISH_HOST &&
+		    svc->spec.endpoint->ports.v[i].published)
+			return true;
+	return false;
+}
+
+/*
+ * Returns the slot of `other` that `r` belongs with, or 0. That is the one with the same number.
+ * Further slots are dealt out to those of `other` in turn, if those write to the volume.
+ */
+static uint64_t partner_of(struct slot_ref r, const struct service *other)
+{
+	uint64_t replicas = MAX_OF(service_replicas(&other->spec), (uint64_t)1);
+	struct slot_ref partner = {other, (r.slot - 1) % replicas + 1};
+
+	if (partner.slot == r.slot)
+		return slots_share_volume(r, partner) ? partner.slot : 0;
+	return !service_is_spread(r.svc) && slot_writes_for(partner, r) ? partner.slot : 0;
+}
+
+static bool partners_add(struct slot_set *set, struct slot_ref from, const struct service *other)
+{
+	uint64_t stride = MAX_OF(service_replicas(&from.svc->spec), (uint64_t)1);
+	struct slot_ref r = {other, partner_of(from, other)};
+
+	if (services_avoid_each_other(from.svc, other))
+		return true;
+	if (r.slot && !slot_set_add(set, r))
+		return false;
+	for (r.slot = from.slot + stride; slot_is_wanted(r) && partner_of(r, from.svc) == from.slot;
+	     r.slot += stride)
+		if (!slot_set_add(set, r))
+			return false;
+	return true;
+}
+
+void slot_partners_find(const struct store *s, const struct service *svc, uint64_t slot,
+			struct slot_set *ret)
+{
+	(void)slot_set_find(s, (struct slot_ref){svc, slot}, partners_add, ret);
+}
+
+/* ---- Operations and the standby ---- */
+
+static const struct slot_data *data_of(const struct store *s, const struct slot_ref *r)
+{
+	return store_slot_data(s, r->svc->o.id, r->slot);
+}
+
+const struct slot_data *slot_set_busy(const struct store *s, const struct slot_set *set)
+{
+	const struct slot_data *ret = NULL;
+
+	for (size_t i = 0; i < set->n; i++) {
+		const struct slot_data *d = data_of(s, &set->v[i]);
+
+		if (slot_operation_of(d) && (!ret || d->operation->copy))
+			ret = d;
+	}
+	return ret;
+}
+
+const struct slot_data *slot_set_holder(const struct store *s, const struct slot_set *set)
+{
+	for (size_t i = 0; i < set->n; i++)
+		if (slot_data_holds(data_of(s, &set->v[i])))
+			return data_of(s, &set->v[i]);
+	return NULL;
+}
+
+/* Automatic failover counts most, so that it takes effect. Otherwise the lead stays the same. */
+static int lead_rank(const struct store *s, const struct slot_ref *r)
+{
+	const struct slot_data *d = data_of(s, r);
+
+	return 4 * label_is(&r->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto") +
+	       2 * (d && d->standby && d->standby->node) + slot_is_wanted(*r);
+}
+
+static bool lead_precedes(const struct store *s, const struct slot_ref *a, const struct slot_ref *b)
+{
+	int rank = lead_rank(s, a) - lead_rank(s, b);
+	int order = strcmp(a->svc->spec.name, b->svc->spec.name);
+
+	return rank ? rank > 0 : order ? order < 0 : a->slot < b->slot;
+}
+
+const struct slot_ref *slot_group_lead(const struct store *s, const struct slot_set *group)
+{
+	const struct slot_ref *ret = NULL;
+
+	for (const struct slot_ref *r = group->v; r < group->v + group->n; r++)
+		if (strmap_get(&r->svc->spec.labels, STANDBY_LABEL) &&
+		    (!ret || lead_precedes(s, r, ret)))
+			ret = r;
+	return ret;
+}
+
+const struct slot_standby *slot_group_standby(const struct store *s, const struct slot_set *group)
+{
+	LIST_EACH (r, group) {
+		const struct slot_data *d = data_of(s, r);
+
+		if (d && d->standby && d->standby->taken)
+			return d->standby;
+	}
+	return NULL;
+}
+
+/* ---- Volumes ---- */
+
+/* Returns whether the slot has data to take along. Its volumes exist only once it has had a task.
+ */
+static bool member_has_data(struct slot_ref r)
+{
+	const struct sticky_slot *bound = sticky_slot_find(r.svc->sticky, r.slot);
+
+	return slot_writes_volumes(r.svc) && (slot_is_wanted(r) || (bound && bound->seen.n));
+}
+
+static void member_add(struct slot_data *d, struct slot_ref r)
+{
+	struct strmap theirs = {0};
+
+	*LIST_ADD(&d->members) = (struct slot_member){.service = xstrdup(r.svc->o.id),
+						      .service_name = xstrdup(r.svc->spec.name),
+						      .slot = r.slot,
+						      .template_version = r.svc->template_version};
+	if (member_has_data(r))
+		(void)slot_volumes_read(r.svc, r.slot, &theirs, NULL);
+	LIST_EACH (volume, &theirs) {
+		const char *owner = strmap_get(&d->volumes, volume->key);
+
+		if (!owner && d->volumes.n == LIMIT_SLOT_VOLUMES)
+			continue;
+		if (!owner)
+			strs_add(&d->borrowed, volume->key);
+		if (!str_is_set(owner))
+			strmap_set(&d->volumes, volume->key, volume->value);
+	}
+	strmap_done(&theirs);
+}
+
+int slot_group_apply(const struct slot_set *group, struct slot_data *d, struct err *e)
+{
+	const struct service *svc = group->v[0].svc;
+	struct err why = ERR_INIT;
+
+	strmap_done(&d->volumes);
+	strs_done(&d->borrowed);
+	while (d->members.n)
+		table_done(&slot_member_table, &d->members.v[--d->members.n]);
+	if (slot_volumes_read(svc, d->slot, &d->volumes, &why) == 0 || !slot_writes_volumes(svc))
+		for (size_t i = 1; i < group->n; i++)
+			member_add(d, group->v[i]);
+	return d->volumes.n ? 0 : err_set(e, -EINVAL, "%s", why.msg);
+}
+
+int slot_group_volumes_check(const struct slot_set *group, const struct slot_data *d, struct err *e)
+{
+	for (const struct slot_ref *r = group->v + 1; r < group->v + group->n; r++) {
+		struct strmap theirs = {0};
+		int rc = member_has_data(*r) ? slot_volumes_read(r->svc, r->slot, &theirs, e) : 0;
+
+		LIST_EACH (volume, &theirs)
+			if (!strmap_get(&d->volumes, volume->key))
+				rc = err_set(e, -EINVAL,
+					     "together they write to more than %u local volumes",
+					     LIMIT_SLOT_VOLUMES);
+		strmap_done(&theirs);
+		if (rc < 0)
+			return err_wrap(e, "it shares a volume with service %s", r->svc->spec.name);
+	}
+	return 0;
+}

@@ -1,0 +1,526 @@
+/*
+ * Tests of volumes that several services use: renamed services, sticky services that share a
+ * volume, and services that are not sticky.
+ */
+#include "unit/manager/volumes_rig.h"
+
+#include "model/problem/reason.h"
+#include "model/swarm/stack_record.h"
+
+/* Returns a service that runs another command than the database, and mounts its volume. */
+static struct service *worker_describe(const char *name, uint64_t replicas,
+				       const char *const *labels)
+{
+	struct service *s = service_describe(name, replicas, "data", labels);
+
+	strs_add(&s->spec.task.container->args, name);
+	return s;
+}
+
+/* Adds a worker that has a volume of its own too. */
+static void worker_deploy(const char *const *labels)
+{
+	struct service *s = worker_describe("worker", 1, labels);
+
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	work();
+	REPORT("n1", "data", "cache");
+}
+
+static int request_for(const char *name, enum control_op op, const char *node)
+{
+	return ask((struct control_request){.op = op,
+					    .id = TEXT(name),
+					    .slot = 1,
+					    .target = TEXT(node),
+					    .snapshot = TEXT(SNAPSHOT_ID),
+					    .taken = c->now});
+}
+
+static void remove_service(const char *name)
+{
+	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_REMOVE, .id = TEXT(name)}),
+		  &last);
+}
+
+static const char *why_waits(const char *name)
+{
+	return task_in(c, named(name)->o.id, 1)->status.err;
+}
+
+/* Returns the volumes of the node's order, separated by commas, or "" if it has no such order. */
+static const char *order_volumes(const char *node, enum volume_action action)
+{
+	static char text[256];
+	struct volume_orders orders = {0};
+	size_t n = 0;
+
+	text[0] = '\0';
+	volume_orders_derive(c->store, node, &orders);
+	LIST_EACH (o, &orders.orders)
+		LIST_EACH (volume, &o->volumes)
+			if (o->action == action)
+				n += (size_t)snprintf(text + n, sizeof text - n, "%s%s",
+						      n ? "," : "", volume->key);
+	table_done(&volume_orders_table, &orders);
+	return text;
+}
+
+/* Stores a version of the stack whose file has these services. */
+static void stack_file_set(const char *const *names)
+{
+	struct stack_version *v = object_new(KIND_STACK_VERSION, "shop.1", c->now);
+	struct stack_record *record = object_new(KIND_STACK, "shop", c->now);
+	struct changes batch;
+
+	record->oldest = record->current = v->number = 1;
+	for (; *names; names++)
+		LIST_ADD(&v->content.services)->name = xstrdup(*names);
+	changes_init(&batch);
+	changes_create(&batch, &record->o);
+	changes_create(&batch, &v->o);
+	controllers_apply(c, &batch);
+}
+
+static void node_lose(const char *id)
+{
+	node_state(c, id, NODE_DOWN);
+	lapsed = true;
+	time_pass(MINUTE);
+	lapsed = false;
+}
+
+/* ---- Renaming ---- */
+
+static void a_renamed_service_starts_on_its_node_after_the_old_task(void **state)
+{
+	swarm_start(NULL);
+	service_simple(c, "filler", 1);
+	remove_service("db");
+	service_create(service_describe("postgres", 1, "data", NULL));
+	(void)controllers_settle(c);
+	assert_says(why_waits("postgres"), "a task of a removed service to exit");
+	work();
+	assert_string_equal(runs_on("postgres", 1), "n1");
+}
+
+static void a_renamed_service_waits_until_the_old_one_is_removed(void **state)
+{
+	swarm_start(NULL);
+	deploy("postgres", 1, "data", NULL);
+	time_pass(HOUR);
+	assert_says(why_waits("postgres"), "`shoal service rm db`");
+	remove_service("db");
+	time_pass(SECOND);
+	assert_string_equal(runs_on("postgres", 1), "n1");
+}
+
+static void a_service_that_the_file_has_dropped_counts_as_renamed(void **state)
+{
+	swarm_start(NULL);
+	stack_file_set(LABELS("timescale"));
+	service_create(worker_describe("timescale", 1, NULL));
+	time_pass(HOUR);
+	assert_says(why_waits("timescale"), "waiting for service db");
+}
+
+static void services_of_one_file_share_even_if_they_are_alike(void **state)
+{
+	swarm_start(NULL);
+	stack_file_set(LABELS("db", "twin"));
+	deploy("twin", 1, "data", NULL);
+	assert_string_equal(runs_on("twin", 1), "n1");
+}
+
+static void a_renamed_service_waits_for_a_node_that_was_removed(void **state)
+{
+	swarm_start(NULL);
+	REPORT("n1", "data");
+	node_lose("n1");
+	controllers_delete(c, KIND_NODE, "n1");
+	remove_service("db");
+	deploy("postgres", 1, "data", NULL);
+	time_pass(HOUR);
+	assert_says(why_waits("postgres"), "it was removed");
+}
+
+static void a_renamed_service_inherits_the_standby_copy(void **state)
+{
+	auto_free char *copy = NULL;
+
+	swarm_start(AUTOMATIC);
+	REPORT("n1", "data");
+	copy = xstrdup(data()->standby->copy);
+	node_state(c, "n1", NODE_DOWN);
+	remove_service("db");
+	deploy("postgres", 1, "data", AUTOMATIC);
+	time_pass(MINUTE);
+	assert_string_equal(store_slot_data(c->store, named("postgres")->o.id, 1)->standby->copy,
+			    copy);
+	assert_ok(request_for("postgres", CONTROL_SLOT_FAILOVER, NULL), &last);
+	work();
+	assert_string_equal(runs_on("postgres", 1), "n2");
+}
+
+static void the_old_name_does_not_return_to_the_volume_from_before_a_failover(void **state)
+{
+	swarm_start(AUTOMATIC);
+	REPORT("n1", "data");
+	remove_service("db");
+	deploy("postgres", 1, "data", AUTOMATIC);
+	time_pass(MINUTE);
+	node_lose("n1");
+	REPORT("n2", "data");
+	assert_string_equal(runs_on("postgres", 1), "n2");
+	remove_service("postgres");
+	deploy("db", 1, "data", AUTOMATIC);
+	stalled = ORDER_RETIRE;
+	node_state(c, "n1", NODE_READY);
+	time_pass(MINUTE);
+	assert_string_equal(db_node(), "n2");
+	assert_true(has_order("n1", ORDER_RETIRE));
+}
+
+/* ---- Placement ---- */
+
+static void all_replicas_of_a_worker_join_the_application(void **state)
+{
+	swarm_start(NULL);
+	service_create(worker_describe("worker", 3, NULL));
+	work();
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_string_equal(runs_on("worker", slot), "n1");
+	assert_null(problem_message("volume-split"));
+}
+
+static void the_first_node_suits_the_constraints_and_reservations_of_all(void **state)
+{
+	struct service *a, *b;
+
+	swarm_start(NULL);
+	remove_service("db");
+	node_add(c, "big", 16 * CPU, 8 * GIB);
+	service_simple(c, "filler", 8);
+	time_pass(MINUTE);
+	a = service_describe("a", 1, "files", NULL);
+	b = service_describe("b", 1, "files", NULL);
+	strs_add(&b->spec.task.container->args, "work");
+	service_reserve(a, 3 * CPU, GIB);
+	service_reserve(b, 3 * CPU, GIB);
+	service_create(a);
+	service_create(b);
+	work();
+	assert_string_equal(runs_on("a", 1), "big");
+	assert_string_equal(runs_on("b", 1), "big");
+}
+
+static void slots_with_the_same_number_pair_up(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	service_scale(c, db()->o.id, 3);
+	s = worker_describe("exporter", 3, NULL);
+	service_create(s);
+	work();
+	for (uint64_t slot = 1; slot <= 3; slot++)
+		assert_string_equal(runs_on("exporter", slot), runs_on("db", slot));
+	assert_string_not_equal(runs_on("db", 1), runs_on("db", 2));
+	assert_string_not_equal(runs_on("db", 2), "");
+}
+
+static void constraints_keep_services_apart_on_purpose(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	s = db_edit();
+	service_constrain(s, "node.hostname==n1");
+	service_change(c, s);
+	s = service_describe("db2", 1, "data", NULL);
+	service_constrain(s, "node.hostname==n2");
+	service_create(s);
+	time_pass(MINUTE);
+	assert_string_equal(runs_on("db2", 1), "n2");
+	assert_null(problem_message("volume-split"));
+}
+
+static void a_new_member_waits_if_its_own_volume_is_elsewhere(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	REPORT("n1", "data");
+	REPORT("n2", "cache");
+	s = worker_describe("worker", 1, NULL);
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	work();
+	assert_says(why_waits("worker"), "both on node n1 and on node n2");
+}
+
+static void a_reader_does_not_recreate_a_volume_that_was_lost(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	s = worker_describe("web", 1, NULL);
+	s->spec.task.container->mounts.v[0].read_only = true;
+	service_create(s);
+	REPORT("n1", "data");
+	assert_string_equal(runs_on("web", 1), "n1");
+	REPORT("n1", "other");
+	task_report(c, task_in(c, named("web")->o.id, 1), TASK_FAILED);
+	time_pass(MINUTE);
+	assert_says(why_waits("web"), "shares with service db");
+}
+
+/* ---- Operations ---- */
+
+static void a_move_takes_the_group_and_all_of_its_volumes(void **state)
+{
+	swarm_start(NULL);
+	worker_deploy(NULL);
+	operation_start(CONTROL_SLOT_MOVE, "n2", ORDER_SEND_FINAL);
+	assert_string_equal(order_volumes("n1", ORDER_SEND_FINAL), "cache,data");
+	assert_string_equal(runs_on("worker", 1), "");
+	assert_refused(request_for("worker", CONTROL_SLOT_MOVE, "n3"), "a move is in progress");
+	assert_refused(request_for("worker", CONTROL_SERVICE_BIND, "n3"), "being moved");
+	stalled = ORDER_RETIRE;
+	work();
+	assert_string_equal(db_node(), "n2");
+	assert_string_equal(runs_on("worker", 1), "n2");
+	assert_string_equal(order_volumes("n1", ORDER_RETIRE), "cache,data");
+	assert_refused(request_for("worker", CONTROL_SLOT_MOVE, "n1"), "has yet to set aside");
+}
+
+static void a_cancelled_move_returns_all_members_to_a_paused_node(void **state)
+{
+	swarm_start(NULL);
+	worker_deploy(NULL);
+	node_availability(c, "n1", AVAILABILITY_PAUSE);
+	operation_start(CONTROL_SLOT_MOVE, "n2", ORDER_SEND_FINAL);
+	assert_ok(request_for("worker", CONTROL_SLOT_CANCEL, NULL), &last);
+	assert_failed("cancelled", "n1");
+	assert_string_equal(runs_on("worker", 1), "n1");
+}
+
+static void a_move_stops_nothing_if_a_member_does_not_fit(void **state)
+{
+	auto_free char *id = NULL;
+	struct service *s;
+
+	swarm_start(NULL);
+	s = worker_describe("worker", 1, NULL);
+	service_constrain(s, "node.hostname!=n2");
+	service_create(s);
+	work();
+	id = xstrdup(task_in(c, db()->o.id, 1)->o.id);
+	assert_ok(request(CONTROL_SLOT_MOVE, "n2"), &last);
+	assert_failed("service worker, which shares a volume, does not fit", "n1");
+	assert_string_equal(task_in(c, db()->o.id, 1)->o.id, id);
+	operation_start(CONTROL_SLOT_MOVE, NULL, 0);
+	assert_string_equal(runs_on("worker", 1), "n3");
+}
+
+static void a_group_has_one_standby_and_fails_over_together(void **state)
+{
+	swarm_start(MANUAL);
+	worker_deploy(AUTOMATIC);
+	time_pass(MINUTE);
+	assert_string_equal(order_volumes("n1", ORDER_REPLICATE), "cache,data");
+	assert_string_equal(order_volumes("n1", ORDER_HOLD_LEASE), "cache,data");
+	assert_null(problem_message("standby-missing"));
+	node_lose("n1");
+	assert_string_equal(db_node(), "n2");
+	assert_string_equal(runs_on("worker", 1), "n2");
+}
+
+static void any_member_can_ask_for_the_failover(void **state)
+{
+	swarm_start(MANUAL);
+	worker_deploy(NULL);
+	node_lose("n1");
+	assert_says(why_waits("worker"), "`shoal service failover`");
+	assert_ok(request_for("worker", CONTROL_SLOT_FAILOVER, NULL), &last);
+	work();
+	assert_string_equal(db_node(), "n2");
+	assert_string_equal(runs_on("worker", 1), "n2");
+}
+
+static void a_backup_has_only_the_volumes_of_its_service(void **state)
+{
+	swarm_start(NULL);
+	repository_add(c);
+	worker_deploy(NULL);
+	operation_start(CONTROL_SLOT_BACKUP, NULL, ORDER_BACKUP);
+	assert_string_equal(order_volumes("n1", ORDER_BACKUP), "data");
+}
+
+static void a_restore_in_place_stops_all_members_and_renews_the_standby(void **state)
+{
+	auto_free char *copy = NULL;
+
+	swarm_start(MANUAL);
+	repository_add(c);
+	worker_deploy(NULL);
+	copy = xstrdup(data()->standby->copy);
+	stalled = ORDER_INSTALL;
+	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
+	work();
+	assert_string_equal(db_node(), "");
+	assert_false(has_order("n1", ORDER_REPLICATE));
+	stalled = 0;
+	work();
+	assert_string_equal(db_node(), "n1");
+	assert_string_not_equal(data()->standby->copy, copy);
+}
+
+static void a_member_waits_for_a_volume_that_the_restored_backup_lacks(void **state)
+{
+	swarm_start(NULL);
+	repository_add(c);
+	worker_deploy(NULL);
+	node_lose("n1");
+	assert_ok(request(CONTROL_SLOT_RESTORE, "n2"), &last);
+	assert_says(warned, "the backup lacks its volume cache");
+	REPORT("n2", "data");
+	assert_string_equal(db_node(), "n2");
+	assert_string_equal(order_volumes("n2", ORDER_INSTALL), "");
+	assert_string_equal(task_in(c, named("worker")->o.id, 1)->status.reason,
+			    REASON_STICKY_DATA);
+	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
+	REPORT("n2", "data", "cache");
+	assert_string_equal(runs_on("worker", 1), "n2");
+}
+
+static void restores_of_two_members_run_in_turn_with_the_newest_last(void **state)
+{
+	swarm_start(NULL);
+	repository_add(c);
+	worker_deploy(NULL);
+	node_lose("n1");
+	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
+	operation_start(CONTROL_SLOT_RESTORE, NULL, ORDER_FETCH); /* its snapshot is older */
+	assert_true(has_order(data()->operation->to, ORDER_FETCH));
+	assert_null(store_slot_data(c->store, named("worker")->o.id, 1)->operation->to);
+	stalled = 0;
+	work();
+	assert_int_equal(store_slot_data(c->store, named("worker")->o.id, 1)->operation->phase,
+			 OPERATION_SUCCEEDED);
+	assert_string_equal(db_node(), data()->operation->to);
+	assert_string_equal(runs_on("worker", 1), db_node());
+}
+
+static void a_group_beyond_the_limit_is_placed_together_but_not_moved(void **state)
+{
+	swarm_start(NULL);
+	service_create(worker_describe("worker", LIMIT_GROUP_SLOTS - 1, NULL));
+	work();
+	operation_start(CONTROL_SLOT_MOVE, "n2", 0);
+	assert_string_equal(runs_on("worker", LIMIT_GROUP_SLOTS - 1), "n2");
+	service_scale(c, named("worker")->o.id, LIMIT_GROUP_SLOTS);
+	work();
+	assert_string_equal(runs_on("worker", LIMIT_GROUP_SLOTS), "n2");
+	assert_refused(request(CONTROL_SLOT_MOVE, "n3"), "and would lose it");
+}
+
+/* ---- Services that are not sticky ---- */
+
+static void another_copy_is_a_problem(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	s = worker_describe("side", 1, NULL);
+	strmap_remove(&s->spec.labels, STICKY_LABEL);
+	service_constrain(s, "node.hostname==n3");
+	service_create(s);
+	work();
+	assert_says(problem_message("volume-split"), "side uses another copy of a volume than db");
+	s = object_clone(&named("side")->o);
+	strmap_set(&s->spec.labels, STICKY_LABEL, "false");
+	service_change(c, s);
+	assert_null(problem_message("volume-split"));
+}
+
+static void a_bind_that_splits_a_group_warns_and_is_a_problem(void **state)
+{
+	swarm_start(NULL);
+	service_create(worker_describe("worker", 1, NULL));
+	work();
+	assert_ok(request_for("worker", CONTROL_SERVICE_BIND, "n3"), &last);
+	work();
+	assert_non_null(problem_message("volume-split"));
+	assert_ok(request(CONTROL_SERVICE_BIND, "n3"), &last);
+	work();
+	assert_null(problem_message("volume-split"));
+}
+
+static void a_recovery_stops_and_starts_the_other_users_on_its_target(void **state)
+{
+	for (int global = 0; global <= 1; global++) {
+		struct service *s;
+
+		swarm_start(MANUAL);
+		s = worker_describe("side", 1, NULL);
+		strmap_remove(&s->spec.labels, STICKY_LABEL);
+		service_constrain(s, "node.hostname==n2");
+		if (global) {
+			table_done(&service_mode_table, &s->spec.mode);
+			s->spec.mode.global = xcalloc(1, sizeof *s->spec.mode.global);
+		}
+		service_create(s);
+		work();
+		assert_ok(request(CONTROL_SLOT_MOVE, "n2"), &last);
+		assert_failed("service side on node n2 uses", "n1");
+		node_lose("n1");
+		operation_start(CONTROL_SLOT_FAILOVER, NULL, ORDER_INSTALL);
+		time_pass(MINUTE);
+		assert_true(has_order("n2", ORDER_INSTALL));
+		assert_int_equal(tasks_count(c, named("side")->o.id, is_running), 0);
+		stalled = 0;
+		work();
+		time_pass(SECOND);
+		assert_string_equal(db_node(), "n2");
+		assert_int_equal(tasks_count(c, named("side")->o.id, is_running), 1);
+		if (!global)
+			(void)swarm_end(NULL);
+	}
+}
+
+int main(void)
+{
+#define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
+	const struct CMUnitTest tests[] = {
+		SWARM_TEST(a_renamed_service_starts_on_its_node_after_the_old_task),
+		SWARM_TEST(a_renamed_service_waits_until_the_old_one_is_removed),
+		SWARM_TEST(a_service_that_the_file_has_dropped_counts_as_renamed),
+		SWARM_TEST(services_of_one_file_share_even_if_they_are_alike),
+		SWARM_TEST(a_renamed_service_waits_for_a_node_that_was_removed),
+		SWARM_TEST(a_renamed_service_inherits_the_standby_copy),
+		SWARM_TEST(the_old_name_does_not_return_to_the_volume_from_before_a_failover),
+		SWARM_TEST(all_replicas_of_a_worker_join_the_application),
+		SWARM_TEST(the_first_node_suits_the_constraints_and_reservations_of_all),
+		SWARM_TEST(slots_with_the_same_number_pair_up),
+		SWARM_TEST(constraints_keep_services_apart_on_purpose),
+		SWARM_TEST(a_new_member_waits_if_its_own_volume_is_elsewhere),
+		SWARM_TEST(a_reader_does_not_recreate_a_volume_that_was_lost),
+		SWARM_TEST(a_move_takes_the_group_and_all_of_its_volumes),
+		SWARM_TEST(a_cancelled_move_returns_all_members_to_a_paused_node),
+		SWARM_TEST(a_move_stops_nothing_if_a_member_does_not_fit),
+		SWARM_TEST(a_group_has_one_standby_and_fails_over_together),
+		SWARM_TEST(any_member_can_ask_for_the_failover),
+		SWARM_TEST(a_backup_has_only_the_volumes_of_its_service),
+		SWARM_TEST(a_restore_in_place_stops_all_members_and_renews_the_standby),
+		SWARM_TEST(a_member_waits_for_a_volume_that_the_restored_backup_lacks),
+		SWARM_TEST(restores_of_two_members_run_in_turn_with_the_newest_last),
+		SWARM_TEST(a_group_beyond_the_limit_is_placed_together_but_not_moved),
+		SWARM_TEST(another_copy_is_a_problem),
+		SWARM_TEST(a_bind_that_splits_a_group_warns_and_is_a_problem),
+		SWARM_TEST(a_recovery_stops_and_starts_the_other_users_on_its_target),
+	};
+
+	return RUN_TESTS(tests);
+}
