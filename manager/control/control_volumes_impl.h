@@ -1,4 +1,6 @@
-/* Private definitions shared by the files that build requests about a slot's volumes. */
+/*
+ * Private definitions shared by the files that build requests about a slot's volumes.
+ */
 #pragma once
 
 #include "manager/control/control.h"

@@ -98,12 +98,15 @@ def test_a_chosen_snapshot_is_restored_and_listed_only_once(swarm, page, tmp_pat
     page.run("performance.clearResourceTimings()")
     page.click("Restore")
     wait_for("two snapshots", lambda: page.run("return document.querySelectorAll('dialog option').length") == 3, 90)
-    page.click("Restore")  # none is chosen yet
+    page.click("Continue")  # none is chosen yet
     page.audit("slot-restore")
     polls = page.run(REQUESTS, "/slots")
     wait_for("more polls", lambda: page.run(REQUESTS, "/slots") > polls + 5)
     assert (page.run(REQUESTS, "/snapshots"), page.run(REQUESTS, "/restore")) == (1, 0)
     page.click(page.run("return document.querySelector('dialog option:last-child').textContent"), "option")
+    page.click("Continue")
+    page.sees(f"will start with snapshot {first[:8]}", "loses all later writes", seconds=90)
+    assert "Operation" not in slot.state() or slot.state()["Operation"]["Kind"] != "restore"
     page.click("Restore")
     page.sees("restore: succeeded", f"Replaced data: {slot.name}.replaced-", seconds=90)
     assert (slot.state()["Operation"]["Snapshot"], value.read_text()) == (first, "first")
@@ -122,7 +125,7 @@ def test_a_failover_names_a_backup_that_is_newer_than_the_copy(swarm, page, tmp_
     shoal(swarm, "backup", "run", slot.name)
     open_service(page, slot)
     page.act("Fail over")
-    page.sees("is newer, so restoring it loses less")
+    page.sees("is newer, so", "loses less")
 
 
 def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
@@ -133,7 +136,7 @@ def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
     page.sees("s old", "No lease", seconds=90)
     (slot.data("m1") / "value").write_text("lost")
     page.act("Fail over")
-    page.sees("It starts on w1", "loses all later writes, which remain only on m1", "although m1 is ready")
+    page.sees("will start on node w1", "loses all later writes, which remain only on node m1", "although m1 is ready")
     page.audit("slot-failover")
     assert "Operation" not in slot.state()
     page.click("", "input")
@@ -144,7 +147,7 @@ def test_a_failover_names_its_loss_and_is_not_offered_to_a_reader(swarm, page):
     swarm.tool("kill", "w1")
     page.sees("0/1 running", seconds=90)
     page.click("Fail over")
-    page.sees("Make sure that w1 is off")
+    page.sees("Make sure that node w1 is off")
     page.click("Fail over")
     page.sees("To m1", "w1 still has its former volumes", seconds=90)
     assert (slot.data("m1") / "value").read_text() == "copied"

@@ -83,6 +83,23 @@ function askMove(slot, send) {
 }
 
 /**
+ * Sends a request for the slot, and returns its warnings as paragraphs.
+ * @param {Slot} slot @param {string} action @param {Record<string, string>} query
+ */
+async function post(slot, action, query) {
+  const path = `/services/${slot.ServiceID}/${action}?${new URLSearchParams({ slot: String(slot.Slot), ...query })}`;
+  /** @type {{Warnings?: string[]}} */
+  const { Warnings } = await (await request("POST", path, { signal: timeout(RESTIC_TIMEOUT_MS) })).json();
+  return (Warnings ?? []).map(text => h("p", null, text));
+}
+
+/**
+ * Returns the warnings of a restore or failover without starting it. They need not be shown again afterwards.
+ * @param {Slot} slot @param {string} action @param {Record<string, string>} query
+ */
+const dryRun = (slot, action, query) => post(slot, action, { ...query, "dry-run": "1" });
+
+/**
  * Lists the snapshots once, because that runs restic. None is preselected: the newest may be of an empty volume.
  * @param {Slot} slot @param {Send} send
  */
@@ -94,8 +111,9 @@ async function askRestore(slot, send) {
   /** @type {Leaf[]} */
   const body = [h("p", null, "The task restarts on the snapshot's data, without any later writes. Its present volumes are " +
     "kept under other names."), choice([]), h("p", { role: "status" }, "Listing the snapshots…")];
-  const draw = ask({ title: `Restore ${slotName(slot)}?`, action: "Restore", danger: true, body,
-    run: snapshot => send("restore", { snapshot }) });
+  const title = `Restore ${slotName(slot)}?`;
+  const draw = ask({ title, action: "Continue", body, run: async snapshot => ({ title, action: "Restore", danger: true,
+    body: await dryRun(slot, "restore", { snapshot }), run: async () => void await send("restore", { snapshot }) }) });
   try {
     /** @type {Snapshot[]} */
     const all = await get(`/backup/snapshots?service=${encodeURIComponent(slot.ServiceName)}`, timeout(RESTIC_TIMEOUT_MS));
@@ -110,18 +128,19 @@ async function askRestore(slot, send) {
 }
 
 /** @param {Slot} slot @param {Send} send */
-function askFailOver(slot, send) {
-  const { NodeID = "", StandbyAge = 0, Standby: { NodeID: standby = "", TakenAt = "" } = {} } = slot;
+async function askFailOver(slot, send) {
+  const { NodeID = "" } = slot;
   const ready = state.node.get(NodeID)?.Status.State === "ready";
-  const backedUp = slot.Backup?.SucceededAt;
-  const later = backedUp && Date.parse(backedUp) > Date.parse(TakenAt)
-    ? `. The backup from ${date(backedUp)} is newer, so restoring it loses less.` : `, which remain only on ${nodeName(NodeID)}.`;
-  ask({ title: `Fail over ${slotName(slot)}?`, action: "Fail over", danger: true, run: () => send("failover", { force: String(ready) }),
-    body: [h("p", null, `It starts on ${nodeName(standby)} with the copy from ${date(TakenAt)}, which is ${duration(StandbyAge / 1e6)} ` +
-      `old. It loses all later writes${later}`),
-    ready ? h("label.check.notice.warn", null, h("input", { type: "checkbox", required: true }),
-      `Give up those writes, although ${nodeName(NodeID)} is ready`)
-      : h("p.notice.warn", null, `Make sure that ${nodeName(NodeID)} is off. If it is only cut off, its task may still be writing.`)] });
+  const query = { force: String(ready) };
+  const title = `Fail over ${slotName(slot)}?`;
+  try {
+    ask({ title, action: "Fail over", danger: true, run: async () => void await send("failover", query),
+      body: [...await dryRun(slot, "failover", query),
+        ready && h("label.check.notice.warn", null, h("input", { type: "checkbox", required: true }),
+          `Fail over although ${nodeName(NodeID)} is ready`)] });
+  } catch (error) {
+    ask({ title, body: h("p.error", { role: "alert" }, errorText(error)) });
+  }
 }
 
 /** @param {Slot} slot @param {() => void} changed */
@@ -135,11 +154,9 @@ function slotActions(slot, changed) {
     if (!slots.map(situation).includes(situation(slot))) {
       throw new Error("The slot has changed meanwhile. Close this dialog and check again.");
     }
-    const path = `/services/${slot.ServiceID}/${action}?${new URLSearchParams({ slot: String(slot.Slot), ...query })}`;
-    /** @type {{Warnings?: string[]}} */
-    const { Warnings } = await (await request("POST", path, { signal: timeout(RESTIC_TIMEOUT_MS) })).json();
+    const warnings = await post(slot, action, query);
     changed();
-    if (Warnings?.length) return { title: "Started, with a warning", body: Warnings.map(text => h("p", null, text)) };
+    if (warnings.length) return { title: "Started, with a warning", body: warnings };
   }
   const op = activeOperation(slot);
   const busy = op?.Kind ?? (slot.Backup?.Running && "backup");
