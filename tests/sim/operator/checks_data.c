@@ -51,10 +51,16 @@ unsigned snapshot_contents(const char *id, enum volume_index v)
 
 bool data_is_unavailable(void)
 {
-	return operation_since ||
-	       (owner &&
-		(site_of(owner)->paused || (bound_blindly && !owner->volumes[VOLUME_DATA].exists) ||
-		 owner->volumes[VOLUME_DATA].data != history.data));
+	unsigned copies = 0;
+
+	if (operation_since)
+		return true;
+	if (owner)
+		return site_of(owner)->paused || owner->volumes[VOLUME_DATA].data != history.data ||
+		       (bound_blindly && !owner->volumes[VOLUME_DATA].exists);
+	EACH_HOST (h)
+		copies += h->volumes[VOLUME_DATA].exists;
+	return history.protects && copies > 1; /* a released slot waits for `service bind` */
 }
 
 bool write_descends_from(unsigned data, unsigned ancestor)

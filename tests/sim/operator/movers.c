@@ -67,10 +67,17 @@ STUB(engine_hold, void, (struct engine * engine), engine->holds++);
 STUB(engine_release, void, (struct engine * engine), engine->holds--);
 STUB(plugin_volume_recorded, bool,
      (struct volume_plugins * p, const char *name, struct volume *ret), false);
-STUB(volume_event_emit, void,
-     (struct engine * engine, const char *name, const char *driver, const char *action,
-      const struct strmap *more),
-     host_describe_later(engine_host(engine)));
+
+/* As in the daemon, only an import is reported at once. */
+WRAP(volume_event_emit);
+void wrap_volume_event_emit(struct engine *engine, const char *name, const char *driver,
+			    const char *action, const struct strmap *more)
+{
+	if (str_same(action, "import"))
+		host_describe(engine_host(engine));
+	else
+		host_describe_later(engine_host(engine));
+}
 
 WRAP(uname);
 int wrap_uname(struct utsname *ret)
@@ -132,6 +139,7 @@ void wrap_errand_end(struct errand *x, int status, const struct err *e)
 struct task_image {
 	const struct task_image_ops *ops;
 	void *arg;
+	bool *has_image;
 	int status;
 };
 
@@ -139,6 +147,7 @@ static void image_on_done(void *arg)
 {
 	auto_free struct task_image *i = arg;
 
+	*i->has_image |= i->status == 0;
 	i->ops->done(i->arg, i->status, "", &(struct err){.code = i->status});
 }
 
@@ -148,10 +157,11 @@ struct task_image *wrap_task_image_need(struct engine *engine, const struct task
 					struct image_hold *hold, const struct task_image_ops *ops,
 					void *arg)
 {
+	const struct release *r = release_of(&tpl->spec);
 	struct task_image *i = xmalloc(sizeof *i);
 
-	*i = (struct task_image){ops, arg,
-				 release_of(&tpl->spec)->behaviour == HAS_NO_IMAGE ? -ENOENT : 0};
+	*i = (struct task_image){ops, arg, &engine_host(engine)->has_image[r - history.releases],
+				 r->behaviour == HAS_NO_IMAGE ? -ENOENT : 0};
 	(void)host_after(engine_host(engine), random_in(1, SECOND / 2), image_on_done, i);
 	return i;
 }

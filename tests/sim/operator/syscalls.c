@@ -15,6 +15,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "agent/volume/mount_call.h"
 #include "agent/volume/volume_local.h"
 #include "base/file.h"
 #include "base/fs/below.h"
@@ -65,6 +66,10 @@ static struct file *path_start(int dirfd, const char **path)
 		return file_of(dirfd);
 	if (host_running() && str_same(all, BOOT_ID)) {
 		*path = "boot_id";
+		return disk_root(host_running());
+	}
+	if (host_running() && str_same(all, BIND_SOURCE)) {
+		*path = host_running()->lacks_bind_source ? "missing" : ".";
 		return disk_root(host_running());
 	}
 	if (!str_has_prefix(all, DISK_ROOT) && !str_has_prefix(all, FD_PATH))
@@ -284,6 +289,14 @@ STUB(create_set_meta, int,
       struct err *e),
      mtime_set(file_of(fd), m->mtime));
 STUB(file_check_space, int, (int fd, uint64_t n), space_check(file_of(fd)));
+
+/* The real one makes the call in a child process. */
+WRAP(mount_call);
+int wrap_mount_call(const struct mount_request *r, struct err *e)
+{
+	disk_wait(SIM_MS);
+	return r->run((char *const *)(uintptr_t)r->args, e);
+}
 
 WRAP(fstatfs);
 int wrap_fstatfs(int fd, struct statfs *ret)
