@@ -19,6 +19,7 @@ static LIST_OF(unsigned) parents; /* for write N + 1, the contents that it has c
 static struct host *owner;
 static bool abandoned[HOSTS]; /* the operator has given up the host's volume without fencing it */
 static bool bound_blindly;    /* to a host that had not yet reported the loss of its volume */
+static bool provisional;      /* a released slot has got the owner, and no task has run there yet */
 static char *snapshot;
 static uint64_t operation_since, source_lost_since;
 
@@ -107,7 +108,7 @@ void check_data_start(const struct sim_container *c)
 		check_fail(CHECK_WRONG_COPY, "%s starts on write %u instead of %u",
 			   container_name(c), h->volumes[VOLUME_DATA].data, history.data);
 	if (h == owner)
-		c->release->app->rebound = false;
+		c->release->app->rebound = provisional = false;
 	data_write(c);
 }
 
@@ -118,6 +119,7 @@ static void owner_set(struct host *h, unsigned data, bool fenced)
 	if (owner && owner != h)
 		abandoned[owner->node.place] = !fenced;
 	owner = h;
+	provisional = false;
 	bound_blindly =
 		h && (!h->connected || history.sim.now < site_of(h)->retired_at + NOTICE_US);
 	history.data = data;
@@ -204,13 +206,20 @@ void check_data_change(const struct slot_data *old, const struct slot_data *cur)
 		str_set(&snapshot, cur->backup->snapshot);
 }
 
-/* Follows `service bind`, the reset label, and the first placement. */
+/*
+ * Follows `service bind`, the reset label, and the first placement. After the reset label, the slot
+ * also returns to a host whose task is still running, until a task has started elsewhere.
+ */
 void check_binding_change(const struct service *cur)
 {
 	struct host *h = host_find(sticky_node(cur->sticky, 1));
+	bool released = !owner, returns = provisional && h && volumes_are_used(h, ALL_VOLUMES);
 
-	if (app_of(cur) && (!h || !owner || (history.applying && h == history.chosen)))
+	if (!app_of(cur))
+		return;
+	if (!h || !owner || (history.applying && h == history.chosen) || (returns && h != owner))
 		owner_set(h, h ? h->volumes[VOLUME_DATA].data : 0, false);
+	provisional |= released && h;
 }
 
 /* ---- Standby copies ---- */
