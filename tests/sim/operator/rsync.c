@@ -177,12 +177,14 @@ static int client_run(struct tool *t)
 	int status = 0;
 
 	LIST_EACH (mount, &t->mounts) {
-		auto_free char *name = xstrdup(*mount ? (*mount)->name : NULL);
+		auto_free char *name = NULL;
 
-		if (name)
-			file_send(t, *mount, name);
-		else
+		if (!*mount) {
 			status = EXIT_VANISHED;
+			continue;
+		}
+		name = xstrdup((*mount)->name); /* the volume may be renamed meanwhile */
+		file_send(t, *mount, name);
 	}
 	if (!t->config.background && action_fails(t->host, ORDER_SEND_FINAL))
 		return failure_report(t, EIO);

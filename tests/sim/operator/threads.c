@@ -19,7 +19,8 @@ struct thread {
 	ucontext_t context, caller;
 	void *stack;
 	struct host *host;
-	void (*run)(void *arg); /* NULL once it has returned */
+	bool returned;
+	void (*run)(void *arg);
 	void (*done)(void *arg);
 	void *arg;
 	struct sim_event *alarm; /* ends its sleep */
@@ -32,7 +33,7 @@ static void thread_main(void)
 {
 	for (;;) {
 		current->run(current->arg);
-		current->run = NULL;
+		current->returned = true;
 		(void)swapcontext(&current->context, &current->caller);
 	}
 }
@@ -52,7 +53,7 @@ static void thread_resume(void *arg)
 	t->alarm = NULL;
 	(void)swapcontext(&t->caller, &t->context);
 	current = NULL;
-	if (!t->run)
+	if (t->returned)
 		(void)host_after(t->host, random_in(1, LATENCY_US), thread_end, t);
 }
 
@@ -79,6 +80,7 @@ struct thread *thread_start(struct host *h, void (*run)(void *arg), void (*done)
 		context_init(t);
 	}
 	t->host = h;
+	t->returned = false;
 	t->run = run;
 	t->done = done;
 	t->arg = arg;
