@@ -307,7 +307,8 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	size_t n = 0, uncharged = 0;
 	bool recovery = svc && recovery_is_installing(step->store, &template->spec);
 
-	if (!template || group_is_held(step, p, template, start) ||
+	/* A removed service's task could start before its removal, and without its volumes. */
+	if (!template || (svc && svc->pending_delete) || group_is_held(step, p, template, start) ||
 	    (sticky && sticky_is_outdated(svc->sticky, &svc->spec.labels)))
 		return;
 	controller_template_group(step->store, template, &g);

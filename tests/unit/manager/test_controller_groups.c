@@ -116,6 +116,23 @@ static void a_renamed_service_waits_until_the_old_one_is_removed(void **state)
 	assert_string_equal(runs_on("postgres", 1), "n1");
 }
 
+static void a_waiting_task_is_not_placed_when_its_service_is_removed(void **state)
+{
+	auto_free char *id = NULL;
+	const struct task *t;
+	struct store_walk w;
+
+	swarm_start(NULL);
+	deploy("postgres", 1, "data", NULL);
+	time_pass(HOUR);
+	id = xstrdup(named("postgres")->o.id);
+	remove_service("postgres");
+	(void)controllers_step(c, SCHEDULER, &(int64_t){0}); /* before the task is removed */
+	store_walk_service_tasks(&w, c->store, id);
+	t = store_walk_next(&w);
+	assert_null(t->node);
+}
+
 static void a_service_that_the_file_has_dropped_counts_as_renamed(void **state)
 {
 	swarm_start(NULL);
@@ -496,6 +513,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_renamed_service_starts_on_its_node_after_the_old_task),
 		SWARM_TEST(a_renamed_service_waits_until_the_old_one_is_removed),
+		SWARM_TEST(a_waiting_task_is_not_placed_when_its_service_is_removed),
 		SWARM_TEST(a_service_that_the_file_has_dropped_counts_as_renamed),
 		SWARM_TEST(services_of_one_file_share_even_if_they_are_alike),
 		SWARM_TEST(a_renamed_service_waits_for_a_node_that_was_removed),
