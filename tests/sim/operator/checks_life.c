@@ -177,17 +177,27 @@ static void failover_check(const struct slot_operation *op, enum volume_index v,
 				history.apps[role].name, stopped_with[role][v]);
 }
 
+static unsigned restored_contents(const struct slot_operation *op, enum volume_index v)
+{
+	auto_free char *kept =
+		op->source ? xasprintf("%s%s", volume_names[v], strchr(op->source, '.')) : NULL;
+
+	return kept ? kept_contents(host_find(op->to), kept) : snapshot_contents(op->snapshot, v);
+}
+
 /* The operator has accepted the loss, so the installed contents are the acknowledged ones now. */
 static void recovery_check(const struct slot_data *d, const struct slot_operation *op)
 {
 	const struct host *from = host_find(op->from), *to = host_find(op->to);
+	struct strmap installed = {0};
 
-	EACH_VOLUME (v, volumes_named(&d->volumes)) {
+	slot_operation_volumes(d, &installed);
+	EACH_VOLUME (v, volumes_named(&installed)) {
 		unsigned data = to->volumes[v].data;
 
 		if (op->kind == OPERATION_FAILOVER)
 			failover_check(op, v, data);
-		else if (data != snapshot_contents(op->snapshot, v))
+		else if (data != restored_contents(op, v))
 			check_fail(CHECK_WRONG_COPY, "the restore installs write %u of %s", data,
 				   volume_names[v]);
 		acknowledged[v] = data;
@@ -197,6 +207,7 @@ static void recovery_check(const struct slot_data *d, const struct slot_operatio
 			if (c->host == from && from->cut && c->running && !op->automatic)
 				c->superseded |= 1u << v;
 	}
+	strmap_done(&installed);
 }
 
 /* ---- Protection ---- */

@@ -9,6 +9,7 @@
 #include "base/str.h"
 #include "manager/rules/upkeep.h"
 #include "model/value/labels.h"
+#include "sim/operator/daemon.h"
 #include "sim/operator/life.h"
 
 #define SETTLE_US (150 * SECOND)   /* for the services to run, or an operation to end */
@@ -390,16 +391,48 @@ static void step_loss(void)
 	home_lose(failover_is_promised(), volume_protection().standby == STANDBY_AUTOMATIC);
 }
 
+/* Returns the name of the newest kept copy of the shared volume on the host, or NULL. */
+static const char *kept_find(struct host *h)
+{
+	const char *newest = NULL;
+
+	for (struct file *f = file_find(disk_root(h), "volumes")->children; f; f = f->next)
+		if (str_has_prefix(f->name, "data.") && !strstr(f->name, ".replaced-") &&
+		    (!newest || strcmp(strchr(f->name, '-'), strchr(newest, '-')) > 0))
+			newest = f->name;
+	return newest;
+}
+
+/* The new host is lost after a failover, and the slot returns to what the old one has kept. */
+static void step_return_to_kept(void)
+{
+	struct host *first;
+
+	if (!settle_fully() || !failover_is_promised() || !(first = volume_home(VOLUME_DATA)))
+		return;
+	home_lose(true, false);
+	time_pass(10 * SECOND); /* the old tasks exit, and their volumes are renamed */
+	host_lose(volume_home(VOLUME_DATA), true);
+	(void)await(lost_host_is_down, SETTLE_US);
+	if (slot_has_left() || !kept_find(first)) {
+		host_return();
+		return;
+	}
+	if (slot_restore_kept(writer_choose(), first, kept_find(first)))
+		(void)await(operation_is_over, SETTLE_US);
+	if (!slot_has_left() || !await(writers_run, SETTLE_US))
+		check_fail(CHECK_NO_RECOVERY, "the writers do not run on the kept volumes");
+	host_return();
+}
+
+static const struct app *backed_up;
+
 static const struct slot_backup *backup_shown(void)
 {
-	const struct slot_data *d;
-	struct store_walk w;
+	auto_free char *id = slot_data_id(backed_up->id, 1);
+	const struct slot_data *d = (const void *)store_get(leader_await(), KIND_SLOT_DATA, id);
 
-	for (store_walk_kind(&w, leader_await(), KIND_SLOT_DATA); (d = store_walk_next(&w));)
-		if (d->backup && store_service(leader_store(), d->service) &&
-		    (!life.has_worker || !life_data() || d == life_data() || !life_data()->backup))
-			return d->backup;
-	return NULL;
+	return d ? d->backup : NULL;
 }
 
 static bool backup_is_over(void)
@@ -407,20 +440,34 @@ static bool backup_is_over(void)
 	return !backup_shown() || !backup_shown()->running;
 }
 
+/* Returns the ID of a new snapshot of the app, or NULL. The caller frees it. */
+static char *backup_take(struct app *a)
+{
+	backed_up = a;
+	if (!await(backup_is_over, SETTLE_US) ||
+	    !slot_command(a, CONTROL_SLOT_BACKUP, NULL, NULL) ||
+	    !await(backup_is_over, SETTLE_US) || !backup_shown() || backup_shown()->error)
+		return NULL;
+	return xstrdup(backup_shown()->snapshot);
+}
+
+static bool database_runs(void)
+{
+	return app_runs(db);
+}
+
 /* Takes a backup, and restores it later: in place, or while the host is lost. */
 static void step_restore(void)
 {
 	auto_free char *snapshot = NULL;
+	bool accepted, partial;
 	struct app *a;
-	bool accepted;
 
 	(void)settle_fully();
 	a = writer_choose();
-	if (!await(backup_is_over, SETTLE_US) ||
-	    !slot_command(a, CONTROL_SLOT_BACKUP, NULL, NULL) ||
-	    !await(backup_is_over, SETTLE_US) || !backup_shown() || backup_shown()->error)
+	snapshot = backup_take(a);
+	if (!snapshot)
 		return;
-	snapshot = xstrdup(backup_shown()->snapshot);
 	pause_up_to(20);
 	if (!life.has_bind && volume_protection().standby != STANDBY_AUTOMATIC && chance(70)) {
 		host_lose(volume_home(VOLUME_DATA), chance(40));
@@ -430,10 +477,12 @@ static void step_restore(void)
 	if (accepted && life.lost && life.lost->cut && !command_has_warned("cut off"))
 		check_fail(CHECK_NO_WARNING,
 			   "the restore starts a second writer without a warning");
+	partial = a == db && life.has_worker && life.worker_has_files &&
+		  command_has_warned(volume_names[VOLUME_FILES]);
 	(void)await(operation_is_over, SETTLE_US);
 	if (!life.lost)
 		return;
-	if (!slot_has_left() || !await(writers_run, SETTLE_US))
+	if (!slot_has_left() || !await(partial ? database_runs : writers_run, SETTLE_US))
 		check_fail(CHECK_NO_RECOVERY, "the restore has not brought the writers back%s",
 			   life.has_report ? ", with a report on their volume" : "");
 	host_return();
@@ -542,10 +591,11 @@ static void life_begin(void)
 void life_play(void)
 {
 	static void (*const steps[])(void) = {
-		step_rename,        step_rename,     step_recreate,     step_deploy,    step_deploy,
-		step_exit_once,     step_protection, step_protection,   step_retention, step_move,
-		step_move,          step_loss,       step_restore,      step_reboot,    step_reboot,
-		step_scale_to_zero, step_crowd,      step_standby_drain};
+		step_rename,    step_rename,        step_recreate,      step_deploy,
+		step_deploy,    step_exit_once,     step_protection,    step_protection,
+		step_retention, step_move,          step_move,          step_loss,
+		step_restore,   step_reboot,        step_reboot,        step_scale_to_zero,
+		step_crowd,     step_standby_drain, step_return_to_kept};
 
 	life_begin();
 	for (uint64_t n = random_in(3, 8); n; n--) {
