@@ -114,6 +114,11 @@ static void recovery_warn(const struct slot_request *x)
 	if (!op->from) /* it has neither data nor a task */
 		return;
 	loss_warn(x, op, slot);
+	if (op->partial)
+		WARN(x,
+		     "The volumes that only other services write to, such as %s, have no kept copy "
+		     "from that time, and are not restored.",
+		     x->d->borrowed.v[0]);
 	second_writer_warn(x, op, slot);
 	user = slot_volumes_user(x->c->view, x->d, op->to ? op->to : op->from, false);
 	if (user && service_yields_to(user, x->d) &&
@@ -135,46 +140,78 @@ static int snapshot_check(const struct slot_request *x, struct err *e)
 	return repository_need(x->c->view, e);
 }
 
-/* Sets `*ret` to the only node that has reported the kept volume. */
-static int kept_node_find(const struct slot_request *x, const char **ret, struct err *e)
+static bool node_reports_volume(const struct store *s, const struct node *n, const char *name)
 {
-	const struct store *s = x->c->view;
-	const struct node *n, *found = NULL;
-	struct bytes name = {0};
+	struct bytes digest = {0};
+	bool ret;
+
+	sticky_digest_add(&digest, name);
+	ret = node_volumes_state(s, n->o.id, &digest) == VOLUMES_PRESENT;
+	free(digest.p);
+	return ret;
+}
+
+/* Sets `*ret` to the node that the request names, or else the only one that has its kept volume. */
+static int kept_node_find(const struct slot_request *x, const struct node **ret, struct err *e)
+{
+	const struct node *n;
 	struct store_walk w;
 	size_t count = 0;
 
-	sticky_digest_add(&name, x->r->kept);
-	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));) {
-		if (node_volumes_state(s, n->o.id, &name) == VOLUMES_PRESENT) {
-			found = n;
+	if (str_is_set(x->r->target))
+		return control_node_resolve(x->c->view, x->r->target, ret, e);
+	for (store_walk_kind(&w, x->c->view, KIND_NODE); (n = store_walk_next(&w));) {
+		if (node_reports_volume(x->c->view, n, x->r->kept)) {
+			*ret = n;
 			count++;
 		}
 	}
-	free(name.p);
-	if (count != 1)
-		return err_set(e, -EINVAL,
-			       "%s reported volume %s; find it with `" VOLUME_KEPT_LIST
-			       "`, and name its node with --node",
-			       count ? "several nodes have" : "no node has", x->r->kept);
-	*ret = found->o.id;
-	return target_check(x, found, e);
+	return count == 1 ? 0
+			  : err_set(e, -EINVAL,
+				    "%s reported volume %s; find it with `" VOLUME_KEPT_LIST
+				    "`, and name its node with --node",
+				    count ? "several nodes have" : "no node has", x->r->kept);
 }
 
-/* Checks the request's kept volume, and sets `*to` if that is NULL. Its node checks the owner. */
+bool request_is_partial(const struct slot_request *x, uint64_t slot)
+{
+	const char *suffix = volume_kept_suffix(str_or_empty(x->r->kept));
+	const struct store *s = x->c->view;
+	const struct node *n = NULL;
+	struct slot_data *d;
+	bool ret;
+
+	if (!x->r->kept)
+		return x->r->op == CONTROL_SLOT_BACKUP || x->r->op == CONTROL_SLOT_RESTORE;
+	if (!suffix || kept_node_find(x, &n, NULL) < 0 || !node_reports_volume(s, n, x->r->kept))
+		return false;
+	d = slot_data_new(s, x->svc, slot, x->c->now_ns);
+	ret = d->borrowed.n > 0;
+	STRS_EACH (name, &d->borrowed) {
+		auto_free char *kept = xasprintf("%s%s", name, suffix);
+
+		ret = ret && !node_reports_volume(s, n, kept);
+	}
+	object_free(&d->o);
+	return ret;
+}
+
+/* Checks the request's kept volume, and sets `*to` to its node, which checks the owner. */
 static int kept_check(const struct slot_request *x, const char **to, struct err *e)
 {
 	const char *suffix = volume_kept_suffix(x->r->kept);
 	auto_free char *name = suffix ? xstrndup(x->r->kept, (size_t)(suffix - x->r->kept)) : NULL;
+	const struct node *n = NULL;
 
 	if (!name || !strmap_get(&x->d->volumes, name))
 		return err_set(e, -EINVAL,
 			       "\"%.200s\" is not a kept copy of one of its volumes, such as "
 			       "%.200s.diverged-TIME; see `" VOLUME_KEPT_LIST "`",
 			       x->r->kept, x->d->volumes.v[0].key);
-	if (!*to && kept_node_find(x, to, e) < 0)
+	if (kept_node_find(x, &n, e) < 0 || target_check(x, n, e) < 0)
 		return e->code;
-	if (store_node(x->c->view, *to)->description.feature_level < FEATURE_KEPT_RESTORE)
+	*to = n->o.id;
+	if (n->description.feature_level < FEATURE_KEPT_RESTORE)
 		return err_set(e, -EINVAL,
 			       "node %.64s runs a version of Shoal that cannot restore a kept "
 			       "volume; upgrade it",
@@ -190,8 +227,7 @@ static int restore_build(struct slot_request *x, struct err *e)
 	bool departs;
 
 	if ((!r->kept && snapshot_check(x, e) < 0) || slot_is_free(x, e) < 0 ||
-	    jobs_check(x, e) < 0 || target_find(x, &to, e) < 0 ||
-	    (r->kept && kept_check(x, &to, e) < 0))
+	    jobs_check(x, e) < 0 || (r->kept ? kept_check(x, &to, e) : target_find(x, &to, e)) < 0)
 		return e->code;
 	departs = to ? !str_same(to, x->d->node)
 		     : target_check(x, store_node(x->c->view, str_or_empty(x->d->node)), NULL) < 0;
@@ -201,6 +237,7 @@ static int restore_build(struct slot_request *x, struct err *e)
 	op->source = xstrdup(r->kept);
 	op->snapshot = r->kept ? NULL : xstrdup(r->snapshot);
 	op->taken = r->taken;
+	op->partial = r->kept && x->partial;
 	recovery_warn(x);
 	if (departs)
 		departure_warn(x);

@@ -66,14 +66,9 @@ static int group_check(const struct slot_request *x, struct err *e)
 		       : 0;
 }
 
-static bool request_is_about_backups(const struct control_request *r)
-{
-	return r->op == CONTROL_SLOT_BACKUP || (r->op == CONTROL_SLOT_RESTORE && !r->kept);
-}
-
 /* Returns the slot of the group that a request for its first one is carried out on. */
 static struct slot_ref request_subject(const struct store *s, const struct control_request *r,
-				       const struct slot_set *group)
+				       const struct slot_set *group, bool partial)
 {
 	const struct slot_ref *lead = slot_group_lead(s, group);
 	const struct slot_data *own = store_slot_data(s, group->v[0].svc->o.id, group->v[0].slot);
@@ -81,8 +76,7 @@ static struct slot_ref request_subject(const struct store *s, const struct contr
 
 	if (r->op == CONTROL_SLOT_CANCEL && busy && !slot_operation_of(own))
 		return (struct slot_ref){store_service(s, busy->service), busy->slot};
-	/* A backup has only the volumes of its own service. */
-	if (!lead || r->op == CONTROL_SLOT_CANCEL || request_is_about_backups(r))
+	if (!lead || r->op == CONTROL_SLOT_CANCEL || partial)
 		return group->v[0];
 	return *lead;
 }
@@ -97,7 +91,8 @@ static int slot_build(struct slot_request *x, uint64_t slot, slot_builder *build
 	if (slot < 1 || slot > LIMIT_STICKY_SLOTS)
 		return err_set(e, -EINVAL, "there is no such slot");
 	slot_group_find(c->view, x->svc, slot, &x->group);
-	subject = request_subject(c->view, x->r, &x->group);
+	x->partial = request_is_partial(x, slot);
+	subject = request_subject(c->view, x->r, &x->group, x->partial);
 	x->svc = subject.svc;
 	slot = subject.slot;
 	slot_group_find(c->view, x->svc, slot, &x->group);
@@ -168,7 +163,7 @@ int slot_is_free(const struct slot_request *x, struct err *e)
 			LIMIT_SLOT_LEFTOVERS);
 	if (slot_group_apply(&x->group, x->d, e) < 0)
 		return e->code;
-	if (request_is_about_backups(x->r) && x->d->volumes.n == x->d->borrowed.n)
+	if (x->partial && x->d->volumes.n == x->d->borrowed.n)
 		return err_set(e, -EINVAL,
 			       "it only reads its volumes; name the service that writes to them");
 	return 0;
@@ -291,11 +286,10 @@ static const struct service *sharer_find(const struct slot_request *x)
 /* Says what the operation does to another slot of the group. The caller frees the text. */
 static char *member_departure_describe(const struct slot_request *x, const struct slot_ref *r)
 {
-	bool partial = request_is_about_backups(x->r);
 	const char *left = NULL;
 
 	STRS_EACH (name, &x->d->borrowed)
-		if (partial && slot_mounts_volume(r->svc, &r->svc->spec.task, r->slot, name))
+		if (x->partial && slot_mounts_volume(r->svc, &r->svc->spec.task, r->slot, name))
 			left = name;
 	if (!left)
 		return xasprintf("%s.%" PRIu64 " and %s.%" PRIu64

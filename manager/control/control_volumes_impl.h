@@ -13,6 +13,7 @@ struct slot_request {
 	const struct service
 		*svc; /* of the slot that it is carried out on; see request_subject() */
 	struct slot_set group;
+	bool partial;        /* it leaves out the volumes that only other members write to */
 	struct slot_data *d; /* a copy for the builder to edit */
 	const char *id;      /* for the operation or run */
 };
@@ -21,6 +22,12 @@ typedef int slot_builder(struct slot_request *x, struct err *e);
 /* Runs `build` for the request's slot. With `all`, slot 0 stands for every bound slot. */
 int request_build(struct control *c, const struct control_request *r, const char *verb, bool all,
 		  slot_builder *build, struct err *e);
+
+/*
+ * From control_recovery.c. Returns whether the request leaves out the other members' volumes. A
+ * backup does, and so do the kept volumes that the restore of one has set aside.
+ */
+bool request_is_partial(const struct slot_request *x, uint64_t slot);
 
 /* Checks that the slot has volumes to copy, and that nothing else is being done with them. */
 int slot_is_free(const struct slot_request *x, struct err *e);

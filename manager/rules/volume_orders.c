@@ -189,6 +189,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 			strs_add(&x->out->keep, op->copy);
 	} else if (op->source) {
 		o = order_add(x, op->to, ORDER_COPY_KEPT, op->step, op->copy);
+		order_volumes_set(x, o, slot_operation_volumes);
 		if (o)
 			o->kept = xstrdup(op->source);
 	} else if (op->kind == OPERATION_RESTORE &&

@@ -45,6 +45,7 @@ static const struct field slot_operation_fields[] = {
 	FIELD_BOOL(T, 19, prepared, NULL, 0),
 	FIELD_STR(T, 30, source, "SourceVolume", FIELD_OMIT),
 	FIELD_BOOL(T, 31, fences, NULL, 0),
+	FIELD_BOOL(T, 32, partial, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_operation, slot_operation_fields, TABLE_REST(slot_operation));
@@ -157,8 +158,10 @@ void slot_own_volumes(const struct slot_data *d, struct strmap *ret)
 
 void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
 {
+	bool partial = d->operation->snapshot || d->operation->partial;
+
 	LIST_EACH (volume, &d->volumes)
-		if (!d->operation->snapshot || !strs_has(&d->borrowed, volume->key))
+		if (!partial || !strs_has(&d->borrowed, volume->key))
 			strmap_set(ret, volume->key, volume->value);
 }
 

@@ -51,6 +51,8 @@ struct slot_operation {
 	char *step;    /* the ID of this phase's order */
 	bool done;     /* that order has ended */
 	bool prepared; /* `to` has the image, and no volume is in the way */
+	bool partial;  /* of a restore of kept volumes: they lack the borrowed ones, as a snapshot
+			  does */
 	bool fences;   /* of a restore: `to` is the standby, and waits for the lease to expire */
 	struct table_rest *rest;
 };

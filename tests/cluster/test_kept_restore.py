@@ -76,6 +76,42 @@ def test_a_restore_is_undone_with_all_volumes_and_their_history(swarm, mended):
     assert f"kept volume {kept[1]}" in shoal(swarm, "audit", "--filter=object=undone", "--format=json")
 
 
+def test_a_group_returns_to_the_volumes_that_were_set_aside_together(swarm, mended, tmp_path):
+    def values():
+        return [(volume_path(swarm, app.node(), name) / "value").read_text() for name in volumes]
+
+    def write(value):
+        for name in volumes:
+            (volume_path(swarm, app.node(), name) / "value").write_text(value)
+
+    def wait_reported(name):
+        wait_for("the node's report", lambda: swarm.ask(
+            "m1", "POST", f"/services/app/restore?slot=1&kept={name}&dry-run=1")["Warnings"], 60)
+        return name
+
+    Repository(tmp_path).create().enable(swarm)
+    app = Ledger(swarm, "app", labels={STACK_LABEL: "shop"})
+    volumes, first = [*app.volumes, "cache"], app.node()
+    shoal(swarm, "service", "create", "--quiet", "--no-resolve-image", "--name=worker", f"--label={STACK_LABEL}=shop",
+          "--label=shoal.placement.sticky=true", "--stop-grace-period=0s", "--mount=source=app_data,target=/data",
+          "--mount=source=cache,target=/cache", IMAGE)
+    write("saved")
+    shoal(swarm, "backup", "run", "app")
+    write("newer")
+    kept = replaced(shoal(swarm, "backup", "restore", "app"))
+    write("third")
+    assert "such as cache, have no kept copy" in restore(swarm, "app", wait_reported(kept[0]))
+    assert values() == ["newer", "newer", "third"]
+
+    shoal(swarm, "service", "move", "--force", "app")
+    write("fourth")
+    stale, = wait_for("the stale volume", lambda: [v["Name"] for v in swarm.get(first, "/volumes")["Volumes"]
+                                                   if v["Name"].startswith("cache.stale-")], 60)
+    assert "no kept copy" not in restore(swarm, "worker", wait_reported(stale))
+    assert (app.node(), values()) == (first, ["newer", "newer", "third"])
+    assert swarm.wait_running("m1", "worker", 1)[0]["NodeID"] == swarm.node_id(first)
+
+
 def test_unsuitable_volumes_replace_nothing(swarm, mended):
     def refusal():
         return restore(swarm, "safe", data, "--node=w1", status=1)
