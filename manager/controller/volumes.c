@@ -321,6 +321,16 @@ static void service_slots_touch(struct controller_volumes *c, const struct store
 		(void)idset_add(&c->dirty, d->o.id);
 }
 
+/* Marks the other slots of the group, also those without an object: one may become its lead. */
+static void members_touch(struct controller_volumes *c, const struct slot_data *d)
+{
+	LIST_EACH (m, &d->members) {
+		auto_free char *id = slot_data_id(m->service, m->slot);
+
+		(void)idset_add(&c->dirty, id);
+	}
+}
+
 /* Marks the slots whose group the service may have joined or left. `svc` may be NULL. */
 static void stack_slots_touch(struct controller_volumes *c, const struct store *s,
 			      const struct service *svc)
@@ -329,9 +339,12 @@ static void stack_slots_touch(struct controller_volumes *c, const struct store *
 	const struct slot_data *d;
 	struct store_walk w;
 
-	for (store_walk_kind(&w, s, KIND_SLOT_DATA); stack && (d = store_walk_next(&w));)
-		if (str_same(d->stack, stack))
-			(void)idset_add(&c->dirty, d->o.id);
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); stack && (d = store_walk_next(&w));) {
+		if (!str_same(d->stack, stack))
+			continue;
+		(void)idset_add(&c->dirty, d->o.id);
+		members_touch(c, d);
+	}
 }
 
 static void volumes_service_event(struct controller *controller, const struct store *s,
@@ -379,8 +392,7 @@ static void volumes_data_event(struct controller *controller, const struct store
 		(void)idset_remove(&c->held, d->o.id);
 	if (d->standby && d->standby->node)
 		(void)idset_add(&c->hosts, d->standby->node);
-	LIST_EACH (m, &d->members)
-		service_slots_touch(c, s, m->service);
+	members_touch(c, d);
 	if (cur)
 		(void)idset_add(&c->dirty, cur->o.id);
 	else

@@ -58,7 +58,7 @@ static bool app_runs(const struct app *a)
 	uint64_t ready = 0;
 
 	if (!s)
-		return true;
+		return !life_container(a, NULL);
 	EACH_CONTAINER (c) {
 		if (!c->running || c->release->app != a || c->host->cut)
 			continue;
@@ -106,7 +106,7 @@ static void volumes_gather(void)
 	EACH_HOST (h)
 		several |= h != home && h->volumes[VOLUME_DATA].exists;
 	for (struct app *a = db; several && a; a = a == db ? worker : NULL) {
-		if (app_runs(a))
+		if (app_runs(a) || !life_service(a))
 			continue;
 		memcpy(a->id, life_service(a)->o.id, sizeof a->id);
 		(void)service_bind(a, home);

@@ -354,6 +354,16 @@ static void a_group_has_one_standby_and_fails_over_together(void **state)
 	assert_string_equal(runs_on("worker", 1), "n2");
 }
 
+static void a_member_takes_over_the_standby_when_its_lead_drops_the_label(void **state)
+{
+	swarm_start(MANUAL);
+	worker_deploy(MANUAL);
+	time_pass(MINUTE);
+	label_set(STANDBY_LABEL, NULL);
+	work();
+	assert_string_equal(order_volumes("n1", ORDER_REPLICATE), "cache,data");
+}
+
 static void any_member_can_ask_for_the_failover(void **state)
 {
 	swarm_start(MANUAL);
@@ -529,6 +539,7 @@ int main(void)
 		SWARM_TEST(a_cancelled_move_returns_all_members_to_a_paused_node),
 		SWARM_TEST(a_move_stops_nothing_if_a_member_does_not_fit),
 		SWARM_TEST(a_group_has_one_standby_and_fails_over_together),
+		SWARM_TEST(a_member_takes_over_the_standby_when_its_lead_drops_the_label),
 		SWARM_TEST(any_member_can_ask_for_the_failover),
 		SWARM_TEST(a_backup_has_only_the_volumes_of_its_service),
 		SWARM_TEST(a_restore_in_place_stops_all_members_and_renews_the_standby),
