@@ -23,6 +23,8 @@ static void expirer_removed(void *arg, int status, const struct control_answer *
 	else if (status != -ESTALE)
 		log_warn("cannot remove stack %s, which has expired: %s; retrying", x->stack,
 			 status < 0 ? err_text(e) : answer->stack->errors.v[0].message);
+	for (size_t i = 0; status == 0 && i < answer->stack->warnings.n; i++)
+		log_warn("%s", answer->stack->warnings.v[i].message);
 	if (entry && entry->number)
 		entry->number = world_mono_ms(manager_world(x->manager)) + LIMIT_EXPIRY_RETRY_MS;
 	world_timer_start(manager_world(x->manager), &x->timer, 0);

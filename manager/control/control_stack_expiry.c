@@ -11,6 +11,7 @@
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_expiry.h"
 #include "model/service/mount.h"
+#include "model/service/placeholder.h"
 #include "model/service/volume_mark.h"
 
 /* ---- Requests ---- */
@@ -174,11 +175,52 @@ void stack_expiry_end(struct control *c, const char *stack)
 	changes_update(c->out, &old->o, &record->o, c->now_ns);
 }
 
+/* Adds the volume that `source` names for these values, if it begins with `prefix`. */
+static bool spared_add(const char *source, const struct placeholders *values, const char *prefix,
+		       struct strs *out)
+{
+	auto_free char *name = NULL;
+
+	if (placeholders_expand(source, values, &name, NULL) < 0 || !str_has_prefix(name, prefix))
+		return false;
+	if (!strs_has(out, name))
+		strs_add(out, name);
+	return true;
+}
+
+/*
+ * Adds the volumes of a mount for each slot, and for each node if its name depends on that. A
+ * service that is scaled to 0 keeps its first slot's. Names with a task's ID belong to no stack.
+ */
+static void spared_mount_add(const struct store *s, const struct service *svc, const char *source,
+			     const char *prefix, struct strs *out)
+{
+	struct placeholders values = {.service_name = svc->spec.name,
+				      .service_labels = &svc->spec.labels};
+	uint64_t first = svc->spec.mode.replicated ? 1 : 0, last = first;
+	const struct node *n;
+	struct store_walk w;
+
+	if (strstr(source, ".Task"))
+		last = MAX_OF(last,
+			      MAX_OF(service_replicas(&svc->spec), job_completions(&svc->spec)));
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));) {
+		placeholders_set_node(&values, n);
+		values.slot = first;
+		while (out->n <= LIMIT_EXPIRY_SPARED && spared_add(source, &values, prefix, out) &&
+		       values.slot < last)
+			values.slot++;
+		if (!strstr(source, ".Node"))
+			break;
+	}
+}
+
 /*
  * Lists the stack's volumes that any service mounts without the mark, for example as external. Only
- * a node that has since started such a task has removed the mark from its volume.
+ * a node that has since started such a task has removed the mark from its volume. Returns false if
+ * there are too many.
  */
-static void spared_list(const struct stack_change *x, struct strs *out)
+static bool spared_list(const struct stack_change *x, struct strs *out)
 {
 	auto_free char *prefix = xasprintf("%s_", x->request->name);
 	const struct service *svc;
@@ -188,10 +230,10 @@ static void spared_list(const struct stack_change *x, struct strs *out)
 		if (!svc->spec.task.container || svc->pending_delete)
 			continue;
 		LIST_EACH (m, &svc->spec.task.container->mounts)
-			if (mount_is_local_volume(m) && str_has_prefix(m->source, prefix) &&
-			    !str_same(mount_mark(m), x->volume_mark) && !strs_has(out, m->source))
-				strs_add(out, m->source);
+			if (mount_is_local_volume(m) && !str_same(mount_mark(m), x->volume_mark))
+				spared_mount_add(x->control->view, svc, m->source, prefix, out);
 	}
+	return out->n <= LIMIT_EXPIRY_SPARED;
 }
 
 /* A node reports a new volume a moment late, so its tasks count too. */
@@ -212,7 +254,15 @@ void stack_volumes_expire(struct stack_change *x)
 	d->service_name = xstrdup(stack);
 	d->stack = xstrdup(stack);
 	d->takeover = store_takeover(c->view);
-	spared_list(x, &d->spared);
+	if (!spared_list(x, &d->spared)) {
+		stack_note_add(
+			x, KIND_STACK, stack, NULL, 0,
+			"no volume of stack %s is deleted, because other services mount more "
+			"than %u volumes with its prefix; remove the unused ones by hand",
+			stack, LIMIT_EXPIRY_SPARED);
+		object_free(&d->o);
+		return;
+	}
 	for (store_walk_kind(&w, c->view, KIND_NODE); (n = store_walk_next(&w));)
 		if (store_get(c->view, KIND_NODE_VOLUMES, n->o.id) ||
 		    stack_runs_on(c->view, stack, n->o.id, false))

@@ -5,6 +5,7 @@
 
 #include "base/limits/swarm/expiry.h"
 #include "manager/data/node_transfer.h"
+#include "manager/rules/slot_volumes.h"
 #include "manager/rules/stack_expiry.h"
 
 static int deploy_for(int64_t lifetime, bool volumes)
@@ -80,12 +81,52 @@ static void an_older_node_causes_a_refusal(void **state)
 	assert_done(deploy_for(10, false));
 }
 
+/* Expires the stack while a service outside it mounts `source`. Returns the nodes' order or NULL.
+ */
+static const struct slot_data *expire_beside(const char *source, unsigned replicas)
+{
+	auto_free char *text = xasprintf(
+		"{'Name':'other'," IN("blog") ",'Mode':{'Replicated':{'Replicas':%u}}," VOLUME(
+			"%s") "}",
+		replicas, source);
+	auto_free char *mark = NULL;
+
+	assert_done(deploy(ADMIN, text));
+	assert_done(deploy_for(10, true));
+	mark = xstrdup(store_stack(store, "shop")->volume_mark);
+	assert_done(expire(backdate()));
+	return store_slot_data(store, mark, 0);
+}
+
+static void volumes_that_others_mount_through_placeholders_are_spared(void **state)
+{
+	const struct slot_data *d = expire_beside("shop_data{{.Task.Slot}}", 2);
+
+	assert_true(strs_has(&d->spared, "shop_data1") && strs_has(&d->spared, "shop_data2"));
+	assert_true(strs_has(&expire_beside("shop_data{{.Task.Slot}}", 0)->spared, "shop_data1"));
+	assert_true(strs_has(&expire_beside("shop_{{.Node.Hostname}}", 1)->spared, "shop_alpha"));
+	assert_true(strs_has(&expire_beside("{{\\\"shop\\\"}}_{{.Service.Name}}", 1)->spared,
+			     "shop_other"));
+	assert_int_equal(expire_beside("blog{{.Task.Slot}}", 5000)->spared.n, 0);
+	assert_int_equal(expire_beside("shop_{{.Task.ID}}", 1)->spared.n, 0);
+}
+
+static void no_volume_is_deleted_if_the_spared_ones_exceed_the_limit(void **state)
+{
+	assert_int_equal(expire_beside("shop_{{.Task.Slot}}", LIMIT_EXPIRY_SPARED)->spared.n,
+			 LIMIT_EXPIRY_SPARED);
+	assert_null(expire_beside("shop_{{.Task.Slot}}", LIMIT_EXPIRY_SPARED + 1));
+	assert_false(stack_has_members(store, "shop", NULL));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		STACK_TEST(a_removal_is_valid_only_for_the_due_expiry_that_was_read),
 		STACK_TEST(stacks_that_wait_for_nodes_are_limited),
 		STACK_TEST(an_older_node_causes_a_refusal),
+		STACK_TEST(volumes_that_others_mount_through_placeholders_are_spared),
+		STACK_TEST(no_volume_is_deleted_if_the_spared_ones_exceed_the_limit),
 	};
 
 	return RUN_TESTS(tests);
