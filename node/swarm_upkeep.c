@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "manager/manager_backup.h"
 #include "node/swarm_impl.h"
+#include "node/swarm_retention.h"
 
 #define CHECK_MS 250 /* after a change of the store */
 #define STATE_TAGS RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE
@@ -43,6 +44,7 @@ struct swarm_upkeep {
 	bool soon;         /* the timer fires within CHECK_MS */
 	int64_t resume_ns; /* no chore begins earlier */
 	struct chore *chore;
+	struct swarm_retention *delays;
 };
 
 static void upkeep_arm(struct swarm_upkeep *u, uint64_t delay_ms)
@@ -304,6 +306,8 @@ void swarm_upkeep_poke(struct swarm *s)
 {
 	struct swarm_upkeep *u = s->upkeep;
 
+	if (u)
+		swarm_retention_poke(u->delays);
 	if (u && !u->soon &&
 	    (u->chore || (store_count(manager_store(s->manager), KIND_REPOSITORY) &&
 			  manager_is_leading(s->manager))))
@@ -324,6 +328,7 @@ void swarm_upkeep_watch(struct swarm *s, struct manager *m)
 			chore_drop(u->chore);
 		store_watch_remove(manager_store(s->manager), &u->watch);
 		world_timer_stop(&s->world, &u->timer);
+		swarm_retention_free(u->delays);
 		free(u);
 	}
 	if (!m)
@@ -331,6 +336,7 @@ void swarm_upkeep_watch(struct swarm *s, struct manager *m)
 	u = s->upkeep = xcalloc(1, sizeof *u);
 	*u = (struct swarm_upkeep){.swarm = s,
 				   .watch = {.applied = upkeep_on_applied, .arg = s},
-				   .timer.fire = upkeep_fire};
+				   .timer.fire = upkeep_fire,
+				   .delays = swarm_retention_new(s, m)};
 	store_watch_add(manager_store(m), &u->watch);
 }

@@ -178,6 +178,8 @@ static void backup_save(struct backup *b)
 				     o->service_name, o->slot, b->history);
 	if (str_is_set(o->stack))
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
+	if (o->by_token)
+		strs_add(&args, "--tag=" RESTIC_TAG_BY_TOKEN);
 	LIST_EACH (volume, &o->volumes)
 		*LIST_ADD(&args) = xasprintf(RESTIC_VOLUMES "/%s", volume->key);
 	*LIST_ADD(&args) = NULL;

@@ -169,6 +169,26 @@ static int protection_change_check(const struct access_token *t, const struct st
 	return 0;
 }
 
+/*
+ * Checks the new spec. A rollback keeps the backup command, which needs no grant because the token
+ * has not chosen it. A request that names the command was checked before its builder ran.
+ */
+static int changed_spec_check(const struct access_token *t, const struct store *s,
+			      const struct service *old, const struct service *svc, struct err *e)
+{
+	CLEANUP(strmap_done) struct strmap labels = {0};
+	struct service_spec spec = svc->spec; /* shallow copy */
+
+	if (old && strmap_get(&spec.labels, BACKUP_COMMAND_LABEL) &&
+	    !label_is_new(old, svc, BACKUP_COMMAND_LABEL)) {
+		LIST_EACH (label, &svc->spec.labels)
+			if (!str_same(label->key, BACKUP_COMMAND_LABEL))
+				strmap_set(&labels, label->key, label->value);
+		spec.labels = labels;
+	}
+	return policy_service_check(t, s, &spec, e);
+}
+
 static int service_change_check(const struct access_token *t, const struct store *s,
 				const struct service *old, const struct service *svc, bool rollback,
 				struct err *e)
@@ -177,7 +197,7 @@ static int service_change_check(const struct access_token *t, const struct store
 
 	if (old && svc->pending_delete)
 		return 0; /* removing a service gives nothing away, whatever it had */
-	rc = policy_service_check(t, s, &svc->spec, e);
+	rc = changed_spec_check(t, s, old, svc, e);
 	if (rc < 0)
 		return rc;
 	if (!rollback && policy_volume_unclaimed(t, &svc->spec.task) &&

@@ -10,6 +10,7 @@
 #include "manager/control/control_access.h"
 #include "manager/control/control_audit.h"
 #include "manager/control/control_follow.h"
+#include "manager/control/control_protection.h"
 #include "manager/control/control_quota.h"
 #include "manager/control/control_stack.h"
 #include "model/swarm/image_follow.h"
@@ -124,6 +125,8 @@ static control_builder *const builders[CONTROL_OP_MAX] = {
 	[CONTROL_REPOSITORY_SET] = control_repository_set,
 	[CONTROL_REPOSITORY_REMOVE] = control_repository_remove,
 	[CONTROL_REPOSITORY_RESULT] = control_repository_result,
+	[CONTROL_RETENTION_FOUND] = control_retention_found,
+	[CONTROL_RETENTION_HOUR] = control_retention_hour,
 	[CONTROL_NODE_UPDATE] = control_node_update,
 	[CONTROL_NODE_REMOVE] = control_node_remove,
 	[CONTROL_NETWORK_CREATE] = control_network_create,

@@ -86,9 +86,11 @@ enum control_op {
 	CONTROL_FOLLOW_SET = 110,        /* these five are for stack `id` */
 	CONTROL_FOLLOW_REMOVE = 111,
 	CONTROL_FOLLOW_RESUME = 112,
-	CONTROL_FOLLOW_RESULT = 113, /* a failed commit or the fault in `follow`, at `version` */
-	CONTROL_FOLLOW_POLL = 114,   /* no write; returns `polls`, and starts one if `force` */
-	CONTROL_IMAGE_FOLLOW = 115,  /* replaces `follow` of service `id`, at exactly `version` */
+	CONTROL_FOLLOW_RESULT = 113,   /* a failed commit or the fault in `follow`, at `version` */
+	CONTROL_FOLLOW_POLL = 114,     /* no write; returns `polls`, and starts one if `force` */
+	CONTROL_IMAGE_FOLLOW = 115,    /* replaces `follow` of service `id`, at exactly `version` */
+	CONTROL_RETENTION_FOUND = 120, /* `force`: service `id` has snapshots from before it */
+	CONTROL_RETENTION_HOUR = 121,  /* the leader has counted an hour of all delays */
 	CONTROL_OP_MAX
 };
 
@@ -204,6 +206,7 @@ struct control {
 	const struct image_pins
 		*restored; /* in a rollback, the service's pins; they may be empty */
 	bool rebuilt;      /* the client has just built the service's image */
+	bool commit;       /* it deploys a commit of a followed branch */
 };
 
 /*

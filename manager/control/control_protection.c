@@ -1,16 +1,24 @@
 /*
- * Validating the labels shoal.backup and shoal.standby against a service. See control_protection.h.
+ * The labels shoal.backup and shoal.standby in requests for services. See control_protection.h.
  */
 #include "manager/control/control_protection.h"
 
+#include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
+#include "manager/access/access.h"
+#include "manager/rules/service_protection.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_state.h"
 #include "model/service/mount.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
-#include "model/value/labels.h"
+#include "model/value/protection.h"
+
+#define STACK_IMAGE_LABEL "com.docker.stack.image"
+
+/* ---- Validation ---- */
 
 static const char *protection_label(const struct service_spec *spec)
 {
@@ -94,5 +102,209 @@ int control_protection_check(struct control *c, const struct service *old,
 			xasprintf("service %s is not backed up until an admin sets the swarm's "
 				  "repository with `shoal backup enable`",
 				  spec->name);
+	return 0;
+}
+
+/* ---- Rollbacks ---- */
+
+/* Returns whether the specs are equal, apart from what the leader adds to a request. */
+static bool specs_match(const struct store *view, const struct service_spec *a,
+			const struct service_spec *b)
+{
+	struct service_spec left, right;
+	bool ret;
+
+	stack_service_declared(view, &(struct service){.spec = *a}, &left);
+	stack_service_declared(view, &(struct service){.spec = *b}, &right);
+	ret = table_equal(&service_spec_table, &left, &right);
+	table_done(&service_spec_table, &left);
+	table_done(&service_spec_table, &right);
+	return ret;
+}
+
+/*
+ * Clients before API 1.28 and some SDKs roll back by sending the previous spec. Docker's also asks
+ * for that spec's credentials. Without this mark, an update that changes only labels or that may
+ * come from a stack's file counts as deliberate.
+ */
+bool control_protection_is_undone(const struct control *c, const struct service *s,
+				  const struct control_request *r)
+{
+	const struct service_spec *spec = r->service;
+
+	if (c->stack || !spec || !spec->task.container || !s->previous_spec ||
+	    !labels_are_weaker(&s->spec.labels, &spec->labels))
+		return false;
+	if (!r->auth_before &&
+	    (strmap_get(&spec->labels, STACK_IMAGE_LABEL) ||
+	     table_equal(&task_spec_table, &s->spec.task, &s->previous_spec->task)))
+		return false;
+	return specs_match(c->view, spec, s->previous_spec);
+}
+
+void control_protection_keep(const struct service_spec *from, struct service_spec *to,
+			     struct strs *warnings)
+{
+	auto_buf names = BUF_INIT(SIZE_MAX);
+
+	for (const struct label *l = label_table; l->name; l++)
+		if (label_is_weaker(l, &from->labels, &to->labels))
+			(void)buf_addf(&names, "%s%s", names.len ? ", " : "", l->name);
+	if (service_protection_keep(from, to))
+		*LIST_ADD(warnings) = xasprintf(
+			"service %s keeps its protection (%s), because a rollback never weakens "
+			"backups or standby copies: change the labels with an update",
+			to->name, buf_text(&names));
+}
+
+/* ---- Weaker labels ---- */
+
+/* Returns how a weaker label has changed, as the predicate of a sentence. The caller frees it. */
+static char *weakening_describe(const struct label *l, const struct strmap *from,
+				const struct strmap *to)
+{
+	const char *was = label_text(from, l->name), *is = label_text(to, l->name);
+
+	if (!is)
+		return xstrdup("is removed");
+	if (str_same(was, is))
+		return xstrdup("covers less time with the new schedule");
+	return xasprintf("changes from \"%.80s\" to \"%.80s\"%s", was, is,
+			 strmap_get(to, l->name) ? "" : ", its default");
+}
+
+static void weakening_warn(const struct strmap *from, const struct service *s,
+			   struct strs *warnings)
+{
+	for (const struct label *l = label_table; l->name; l++) {
+		auto_free char *how = NULL, *effect = NULL;
+
+		if (!label_is_weaker(l, from, &s->spec.labels))
+			continue;
+		how = weakening_describe(l, from, &s->spec.labels);
+		if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
+			effect = s->retention_delay
+					 ? xasprintf("; its snapshots are kept for %u more days",
+						     LIMIT_RETENTION_DELAY_H / 24)
+					 : xstrdup("; older snapshots are removed from now on");
+		*LIST_ADD(warnings) =
+			xasprintf("the volumes of service %s lose protection: the label %s %s%s",
+				  s->spec.name, l->name, how, str_or_empty(effect));
+	}
+}
+
+static void successor_warn(const struct service_spec *removed, const struct service_spec *user,
+			   struct strs *warnings)
+{
+	for (const struct label *l = label_table; l->name; l++)
+		if (label_is_weaker(l, &removed->labels, &user->labels))
+			*LIST_ADD(warnings) =
+				xasprintf("the volumes of service %s lose protection: the label %s "
+					  "is missing "
+					  "or weaker than on the removed service that used them",
+					  user->name, l->name);
+}
+
+void control_protection_removed_warn(const struct store *view, const struct access_token *token,
+				     const struct service_spec *removed, struct strs *warnings)
+{
+	const struct service *svc, *user = NULL;
+	struct store_walk w;
+
+	if (!labels_protect_volumes(&removed->labels))
+		return;
+	for (store_walk_kind(&w, view, KIND_SERVICE); (svc = store_walk_next(&w));) {
+		if (svc->pending_delete || svc->one_off || !access_sees(token, view, &svc->o) ||
+		    !services_share_volume(removed, &svc->spec))
+			continue;
+		if (!labels_are_weaker(&removed->labels, &svc->spec.labels))
+			return;
+		if (!user || labels_protect_volumes(&svc->spec.labels))
+			user = svc;
+	}
+	if (user)
+		successor_warn(removed, &user->spec, warnings);
+}
+
+/* Docker's client renames a service with two requests. The old one remains while its tasks stop. */
+static void predecessors_warn(struct control *c, const struct service_spec *spec, const char *label)
+{
+	const struct service *svc;
+	struct store_search w;
+
+	store_search_start(&w, c->view, store_range_label(KIND_SERVICE, INDEX_LABEL, label));
+	while ((svc = store_search_next(&w)))
+		if (svc->pending_delete && str_same(protection_label(&svc->spec), label) &&
+		    access_sees(c->token, c->view, &svc->o) &&
+		    services_share_volume(&svc->spec, spec))
+			successor_warn(&svc->spec, spec, &c->answer->warnings);
+}
+
+void control_protection_changed(struct control *c, const struct service *old, struct service *s,
+				bool rollback)
+{
+	const struct strmap *before = old ? &old->spec.labels : &(struct strmap){0};
+	const struct retention_delay *was = old ? old->retention_delay : NULL;
+
+	retention_delay_update(&s->retention_delay, before, &s->spec.labels,
+			       !rollback && !c->commit && !access_is_scoped(c->token));
+	/* An admin's change also puts into force what has waited. */
+	if (was && !s->retention_delay && retention_is_shorter(&was->before, &s->spec.labels) &&
+	    !retention_is_shorter(before, &s->spec.labels))
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("the shorter retention of service %s is no longer delayed: older "
+				  "snapshots are removed from now on",
+				  s->spec.name);
+	if (labels_protect_volumes(before))
+		weakening_warn(before, s, &c->answer->warnings);
+	if (s->retention_delay && retention_is_shorter(before, &s->spec.labels) &&
+	    control_feature_need(c, FEATURE_KEEP_DELAY, "", NULL) < 0)
+		strs_add(&c->answer->warnings,
+			 "a manager runs an older version of Shoal, and would apply the shorter "
+			 "retention at once if it became the leader: upgrade it");
+	if (old || c->stack || !mounts_local_volume(&s->spec.task))
+		return;
+	predecessors_warn(c, &s->spec, BACKUP_LABEL);
+	predecessors_warn(c, &s->spec, STANDBY_LABEL);
+}
+
+/* ---- The leader's requests about delays ---- */
+
+int control_retention_found(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct service *old = store_service(c->view, str_or_empty(r->id));
+	struct service *s;
+
+	if (!old || !old->retention_delay || old->retention_delay->hours ||
+	    old->spec_version != r->version)
+		return err_set(e, -ESTALE, "service %s has changed meanwhile", str_or_empty(r->id));
+	s = object_clone(&old->o);
+	if (r->force) {
+		retention_delay_begin(s->retention_delay);
+		(void)control_feature_need(c, FEATURE_KEEP_DELAY, "", NULL);
+	} else {
+		table_free(&retention_delay_table, TAKE_PTR(s->retention_delay));
+	}
+	changes_update(c->out, &old->o, &s->o, c->now_ns);
+	return 0;
+}
+
+/* The services that do not fit into the entry wait an hour longer. */
+int control_retention_hour(struct control *c, const struct control_request *r, struct err *e)
+{
+	const struct service *old;
+	struct store_search w;
+
+	retention_delayed_start(&w, c->view);
+	while (changes_fit(c->out) && (old = retention_delayed_next(&w))) {
+		struct service *s;
+
+		if (!old->retention_delay->hours)
+			continue;
+		s = object_clone(&old->o);
+		if (!--s->retention_delay->hours)
+			table_free(&retention_delay_table, TAKE_PTR(s->retention_delay));
+		changes_update(c->out, &old->o, &s->o, c->now_ns);
+	}
 	return 0;
 }

@@ -1,5 +1,6 @@
 /*
- * The checks that backups and standby copies add to requests for services.
+ * What backups and standby copies add to requests for services: checks, the protection that a
+ * rollback keeps, warnings about weaker labels, and the delay of a shorter retention.
  */
 #pragma once
 
@@ -8,3 +9,23 @@
 /* Validates a spec that is valid otherwise, and adds warnings. `old` is NULL for a new service. */
 int control_protection_check(struct control *c, const struct service *old,
 			     const struct service_spec *spec, struct err *e);
+
+/* Returns whether the update `r` of `s` is a client's own rollback that weakens its labels. */
+bool control_protection_is_undone(const struct control *c, const struct service *s,
+				  const struct control_request *r);
+/* Calls service_protection_keep(), and adds a warning if that has changed `to`. */
+void control_protection_keep(const struct service_spec *from, struct service_spec *to,
+			     struct strs *warnings);
+/*
+ * Updates the delay of the retention of `s`, and warns about labels that are weaker than those of
+ * `old`, which is NULL for a new service.
+ */
+void control_protection_changed(struct control *c, const struct service *old, struct service *s,
+				bool rollback);
+/* Warns if a service in `view` uses a volume of the `removed` one, and none protects it as well. */
+void control_protection_removed_warn(const struct store *view, const struct access_token *token,
+				     const struct service_spec *removed, struct strs *warnings);
+
+/* The builders of CONTROL_RETENTION_FOUND and CONTROL_RETENTION_HOUR. */
+int control_retention_found(struct control *c, const struct control_request *r, struct err *e);
+int control_retention_hour(struct control *c, const struct control_request *r, struct err *e);

@@ -378,6 +378,7 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 		table_copy(&endpoint_spec_table, &s->endpoint.spec, s->spec.endpoint);
 	if (c->restored)
 		service_gate_open(s);
+	control_protection_changed(c, NULL, s, c->restored != NULL);
 	service_bindings_inherit(c->view, s, c->out);
 	changes_create(c->out, &s->o);
 	changes_create(c->out, service_template_make(s, c->now_ns));
@@ -474,6 +475,7 @@ static int control_service_roll_back(struct control *c, struct service *s, struc
 	if (control_netpolicy_check(c, &s->spec, s->previous_spec, e) < 0)
 		return -EINVAL;
 	control_history_keep_build(c->view, s, &s->previous_images, &s->previous_spec->task);
+	control_protection_keep(&s->spec, s->previous_spec, &c->answer->warnings);
 	service_spec_roll_back(s, true, c->view, c->now_ns, c->out);
 	if (service_is_job(&s->spec))
 		return 0; /* a job is rerun, so there is no rolling update to report */
@@ -580,6 +582,8 @@ static int service_spec_update(struct control *c, struct service *s,
 	auth_keep(c, s, r->auth_before, &spec);
 	if (c->restored)
 		service_sticky_keep(s, &spec);
+	if (c->restored || control_protection_is_undone(c, s, r))
+		control_protection_keep(&s->spec, &spec, &c->answer->warnings);
 	rc = spec_prepare(c, &spec, s->o.id, e);
 	policy_volumes_claim(c->token, &s->spec, &spec);
 	control_isolation_update(c, &s->spec, &spec);
@@ -644,6 +648,8 @@ static int service_change(struct control *c, const struct service *old, struct s
 			true);
 	else
 		control_sticky_warn(c, old, s, r->rollback);
+	control_protection_changed(
+		c, old, s, r->rollback || c->restored || control_protection_is_undone(c, old, r));
 	service_job_warn(c->view, old, s, r->rollback, &c->answer->warnings);
 	control_history_record(c, r, old, s, redeployed);
 	control_history_good_limit(c, old, s);

@@ -70,6 +70,7 @@ static int part_try(struct stack_change *x, enum object_kind kind, const char *n
 	c.answer = &answer;
 	c.stack = x->content;
 	c.restored = restored;
+	c.commit = x->request->commit != NULL;
 	c.rebuilt = part->service && strs_has(&x->request->built_images,
 					      str_or_empty(part->service->task.container->image));
 	part->caller = x->caller;
@@ -470,6 +471,7 @@ static void stack_content_apply(struct stack_change *x)
 	if (x->result->errors.n)
 		return;
 	stack_policies_warn(x);
+	stack_protection_warn(x);
 	if (stack_has_members(x->view, stack, NULL)) {
 		x->result->created = !stack_has_members(x->control->view, stack, NULL);
 		stack_version_record(x);

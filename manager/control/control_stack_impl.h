@@ -64,6 +64,11 @@ void stack_service_names_add(const struct stack_content *content, struct strset 
 /* Creates or updates all services of x->content. */
 void stack_services_apply(struct stack_change *x);
 
+/* Gives a service of a rollback the protection that a removed service gave its volumes. */
+void stack_protection_inherit(struct stack_change *x, struct service_spec *spec);
+/* Warns about the volumes of pruned services that stay in use with weaker protection. */
+void stack_protection_warn(struct stack_change *x);
+
 /* Returns the version that has failed last, if the request has its source; otherwise NULL. */
 const struct stack_version *stack_failure_repeated(const struct stack_change *x);
 /* Stores what has been applied as a new version, unless the current version is the same. */

@@ -469,6 +469,8 @@ static void stack_service_apply(struct stack_change *x, struct service_spec *spe
 	references_resolve(x, spec);
 	if (old && shown != &old->o)
 		store_branch_replace(x->view, shown, &old->o);
+	if (x->target)
+		stack_protection_inherit(x, spec);
 	if (old)
 		stack_update_prepare(x, old, &part);
 	else if (x->target)

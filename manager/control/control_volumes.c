@@ -417,6 +417,7 @@ static int backup_build(struct slot_request *x, struct err *e)
 		b->since = x->c->now_ns;
 	}
 	slot_backup_begin(b, x->id, x->c->now_ns);
+	b->by_token = access_is_scoped(x->c->token);
 	return 0;
 }
 

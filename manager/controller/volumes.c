@@ -12,6 +12,7 @@
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/stack_expiry.h"
+#include "manager/rules/upkeep.h"
 #include "model/swarm/grant.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -63,6 +64,8 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	    member_is_busy(x) || !node_id_is_ready(x->store, x->d->node) ||
 	    x->d->volumes.n == x->d->borrowed.n ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
+		return;
+	if (!slot_step_reached(x, upkeep_backup_resumes(x->store, x->svc, b, x->step->now_ns)))
 		return;
 	if (scheduled)
 		b->since = x->step->now_ns;
@@ -424,7 +427,7 @@ static void volumes_repository_event(struct controller *controller, const struct
 				     const struct swarm_repository *old,
 				     const struct swarm_repository *cur)
 {
-	volumes_of(controller)->all |= !old || !cur;
+	volumes_of(controller)->all |= !old || !cur || old->prune.ended != cur->prune.ended;
 }
 
 static void volumes_end(struct controller *controller)

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_netpolicy.h"
+#include "manager/control/control_protection.h"
 #include "manager/plan/plan_impl.h"
 #include "manager/quota/admission.h"
 #include "model/swarm/grant.h"
@@ -140,6 +141,19 @@ static int plan_quotas_check(struct plan *p, struct err *e)
 	return rc;
 }
 
+/* Warns about the volumes of removed services that stay in use with weaker protection. */
+static void plan_removals_warn(struct plan *p)
+{
+	STRS_EACH (id, &p->services) {
+		const struct service *was = store_service(p->before, id);
+		const struct service *is = store_service(p->store, id);
+
+		if (was && is && is->pending_delete)
+			control_protection_removed_warn(p->store, plan_token(p), &was->spec,
+							&p->warnings);
+	}
+}
+
 int plan_request_all(struct plan *p, const struct plan_request *request, struct err *e)
 {
 	static const struct stack_content whole;
@@ -164,6 +178,8 @@ int plan_request_all(struct plan *p, const struct plan_request *request, struct 
 	LIST_EACH (s, &request->services)
 		if (rc == 0 && s->name)
 			control_netpolicy_peers_warn(p->store, plan_token(p), s, &p->warnings);
+	if (rc == 0)
+		plan_removals_warn(p);
 	rc = rc < 0 ? rc : plan_quotas_check(p, e);
 	if (rc == -EACCES && access_is_scoped(plan_token(p))) {
 		struct grant_report report = {0};

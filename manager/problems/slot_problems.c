@@ -13,6 +13,7 @@
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
 #include "manager/rules/upkeep.h"
+#include "model/swarm/retention_delay.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -192,11 +193,35 @@ static void slot_check(void *arg, const struct slot_view *v)
 		}
 }
 
+static void retention_check(const struct service *svc, const struct problem_sink *sink)
+{
+	const struct retention_delay *d = svc->retention_delay;
+	struct problem_draft draft = {.code = PROBLEM_RETENTION_DELAYED, .object = &svc->o};
+	auto_free char *cause = NULL, *message = NULL;
+	uint32_t hours = MIN_OF(d->hours, LIMIT_RETENTION_DELAY_H);
+
+	if (d->before.n)
+		cause = xasprintf("A token or a commit has shortened its retention, which was "
+				  "\"%.80s\" with the schedule \"%.80s\"",
+				  label_text(&d->before, BACKUP_KEEP_LABEL),
+				  label_text(&d->before, BACKUP_LABEL));
+	else
+		cause = xstrdup("A token, a commit or a rollback has turned on its backups, and it "
+				"has earlier snapshots");
+	draft.message = message = xasprintf(
+		"%s. In %u h, Shoal begins to remove the snapshots that \"%.80s\" does not keep.",
+		cause, hours, label_text(&svc->spec.labels, BACKUP_KEEP_LABEL));
+	problem_report(sink, &draft, "%s may soon lose old snapshots", svc->spec.name);
+}
+
 void slot_problems(const struct store *s, const struct service *svc, int64_t now_ns,
 		   unsigned *visits, const struct problem_sink *sink)
 {
 	struct slot_survey x = {.store = s, .svc = svc, .sink = sink};
 
+	if (svc->retention_delay && svc->retention_delay->hours && store_repository(s) &&
+	    strmap_get(&svc->spec.labels, BACKUP_LABEL))
+		retention_check(svc, sink);
 	if (labels_protect_volumes(&svc->spec.labels) || store_slot_data_next(s, svc->o.id, NULL))
 		*visits += service_slots_visit(s, svc, now_ns, slot_check, &x);
 }
@@ -214,6 +239,7 @@ static void repository_run_check(const struct repository_run *run, const char *k
 void repository_problems(const struct store *s, int64_t now_ns, const struct problem_sink *sink)
 {
 	const struct swarm_repository *r = store_repository(s);
+	int64_t attempted;
 
 	removed_slots_visit(s, now_ns, slot_check, &(struct slot_survey){.store = s, .sink = sink});
 	if (!r)
@@ -222,4 +248,17 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 	if (!upkeep_is_postponed(r) ||
 	    now_ns - MAX_OF(r->prune.succeeded, r->o.created) > LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC)
 		repository_run_check(&r->prune, "prune", "Old snapshots were not removed", sink);
+	/* Enabling the repository again clears the runs, but not the time of the last prune. */
+	attempted = r->prune.ended ? r->prune.ended : MAX_OF(r->pruned, r->o.created);
+	if (!r->prune.error && upkeep_repository_is_busy(s) &&
+	    now_ns - attempted > LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC)
+		problem_report(sink,
+			       &(struct problem_draft){
+				       .code = PROBLEM_REPOSITORY_FAILING,
+				       .key = "prune",
+				       .message = "Backups or restores have used the repository "
+						  "without a pause.",
+				       .advice = "Choose schedules that leave a time at which no "
+						 "backup runs."},
+			       "Old snapshots were not removed");
 }

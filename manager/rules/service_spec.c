@@ -14,6 +14,7 @@
 #include "manager/rules/service_autoscale.h"
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_images.h"
+#include "manager/rules/service_protection.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
@@ -301,6 +302,8 @@ void service_spec_roll_back(struct service *s, bool swap, const struct store *vi
 	service_autoscale_keep(s, to);
 	service_sticky_keep(s, to);
 	canary_labels_keep(s, to);
+	(void)service_protection_keep(&s->spec, to);
+	retention_delay_update(&s->retention_delay, &s->spec.labels, &to->labels, false);
 	spec_set(s, to, &saved, view, now_ns, out);
 	run_begin(s);
 	if (swap)

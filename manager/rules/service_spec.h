@@ -22,7 +22,8 @@ void service_spec_change(struct service *s, const struct service_spec *spec,
 /*
  * Restores the previous spec, which must exist, and starts a new run. `swap` is for a requested
  * rollback: it is a new deployment, and the replaced spec becomes the previous one. Sticky slots
- * keep their nodes (service_sticky_keep()). The caller sets the update status.
+ * keep their nodes (service_sticky_keep()), and volumes their protection
+ * (service_protection_keep()). The caller sets the update status.
  */
 void service_spec_roll_back(struct service *s, bool swap, const struct store *view, int64_t now_ns,
 			    struct changes *out);

@@ -40,7 +40,8 @@ int64_t upkeep_state_due(const struct store *s)
 
 bool upkeep_retention(const struct service *svc, struct retention *ret)
 {
-	return svc && !svc->pending_delete && strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
+	return svc && !svc->pending_delete && !svc->retention_delay &&
+	       strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 
@@ -49,7 +50,24 @@ bool upkeep_is_postponed(const struct swarm_repository *r)
 	return str_has_prefix(str_or_empty(r->prune.error), UPKEEP_POSTPONED);
 }
 
-int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
+bool upkeep_repository_is_busy(const struct store *s)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct slot_operation *op = slot_operation_of(d);
+
+		if ((d->backup && d->backup->running) ||
+		    (op && op->kind == OPERATION_RESTORE && op->phase == OPERATION_COPYING &&
+		     op->to && !op->done))
+			return true;
+	}
+	return false;
+}
+
+/* Returns when snapshots would be forgotten if no slot used the repository. */
+static int64_t forget_time(const struct store *s, struct strs *ret_snapshots)
 {
 	const struct swarm_repository *r = store_repository(s);
 	const struct slot_data *d;
@@ -57,13 +75,10 @@ int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
 
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
 		const struct slot_operation *op = slot_operation_of(d);
-		bool restoring = op && op->kind == OPERATION_RESTORE;
 
-		if ((d->backup && d->backup->running) ||
-		    (restoring && op->phase == OPERATION_COPYING && op->to && !op->done))
-			return INT64_MAX;
 		/* A restore that waits for a node still needs its slot's snapshot. */
-		if (!restoring && slot_has_snapshot_since(d, r->prune.succeeded) &&
+		if (!(op && op->kind == OPERATION_RESTORE) &&
+		    slot_has_snapshot_since(d, r->prune.succeeded) &&
 		    upkeep_retention(store_service(s, d->service), &(struct retention){0}))
 			strs_add(ret_snapshots, d->backup->snapshot);
 	}
@@ -73,4 +88,25 @@ int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
 	if (r->prune.error)
 		return r->prune.ended + RETRY_NS;
 	return ret_snapshots->n ? 0 : MAX_OF(r->prune.ended, r->o.created) + PERIOD_NS;
+}
+
+int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
+{
+	return upkeep_repository_is_busy(s) ? INT64_MAX : forget_time(s, ret_snapshots);
+}
+
+/*
+ * A wait as long as the run itself lets every shorter run end, and those that have outlasted their
+ * interval then wait too.
+ */
+int64_t upkeep_backup_resumes(const struct store *s, const struct service *svc,
+			      const struct slot_backup *b, int64_t now_ns)
+{
+	CLEANUP(strs_done) struct strs snapshots = {0};
+
+	if (!b->run || b->ended > now_ns || b->ended <= store_repository(s)->prune.ended ||
+	    backup_next_ns(&svc->spec.labels, b->started) > b->ended ||
+	    forget_time(s, &snapshots) > b->ended)
+		return 0;
+	return b->ended + MAX_OF(b->ended - b->started, RETRY_NS);
 }

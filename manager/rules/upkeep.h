@@ -23,6 +23,14 @@ int64_t upkeep_state_due(const struct store *s);
  * the IDs of the snapshots that slots with a retention have saved since the last time.
  */
 int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots);
+/* Returns whether a slot's backup or restore holds a lock that retention would meet. */
+bool upkeep_repository_is_busy(const struct store *s);
+/*
+ * Returns the time before which the slot starts no scheduled backup, or 0. After a run that has
+ * outlasted its interval, the next one waits for retention, which would otherwise never run.
+ */
+int64_t upkeep_backup_resumes(const struct store *s, const struct service *svc,
+			      const struct slot_backup *b, int64_t now_ns);
 /* Returns whether only a lock has stopped the latest retention. */
 bool upkeep_is_postponed(const struct swarm_repository *r);
 /* Returns false if the service, which may be NULL, is to keep all its snapshots. */

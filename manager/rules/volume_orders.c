@@ -240,6 +240,7 @@ static void backup_orders(const struct deriving *x, const struct slot_backup *b)
 	order_volumes_set(x, o, slot_own_volumes);
 	o->pause_ms = label_ms(x->svc, SNAPSHOT_PAUSE_LABEL);
 	o->command = xstrdup(strmap_get(&x->svc->spec.labels, BACKUP_COMMAND_LABEL));
+	o->by_token = b->by_token;
 	repository_add(x);
 }
 

@@ -15,6 +15,11 @@
 #define RESTIC_TAG_STACK "stack="
 /* A hash of the volumes' names and creation times, which a new, empty volume changes. */
 #define RESTIC_TAG_HISTORY "history="
+/*
+ * A scoped token has requested the backup. Retention groups snapshots by their tags, so these
+ * cannot displace the others.
+ */
+#define RESTIC_TAG_BY_TOKEN "by-token"
 /* A slot's snapshot has one path for each volume: RESTIC_VOLUMES/NAME. */
 #define RESTIC_VOLUMES "/volumes"
 #define RESTIC_ID_LEN 64

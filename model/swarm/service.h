@@ -128,6 +128,7 @@ struct service {
 	struct image_pins previous_images; /* for `previous_spec`, whose template may be deleted */
 	struct version_origin *origin; /* see version.h; NULL if an earlier release created it */
 	struct image_follow *follow; /* see image_follow.h; NULL if it has never followed its tag */
+	struct retention_delay *retention_delay; /* see retention_delay.h; usually NULL */
 	struct table_rest *rest;
 };
 extern const struct table service_table;

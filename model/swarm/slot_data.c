@@ -90,6 +90,7 @@ static const struct field slot_backup_fields[] = {
 	FIELD_U64(T, 9, bytes, "Bytes", FIELD_OMIT),
 	FIELD_TIME(T, 10, since, NULL, 0),
 	FIELD_U32(T, 11, retries, NULL, 0),
+	FIELD_BOOL(T, 20, by_token, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));
@@ -174,6 +175,7 @@ void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
 {
 	str_set(&b->run, run);
 	b->running = true;
+	b->by_token = false;
 	b->started = now_ns;
 	b->progress.bytes = b->progress.total = 0;
 }

@@ -97,6 +97,7 @@ struct slot_backup {
 	uint64_t bytes;    /* the size of its files */
 	int64_t since;     /* the schedule counts from here */
 	uint32_t retries;  /* attempts that remain for the latest scheduled time */
+	bool by_token;     /* a scoped token has requested the latest run */
 	struct table_rest *rest;
 };
 extern const struct table slot_backup_table;

@@ -41,6 +41,16 @@ enum label_access {
 
 enum label_mode { LABEL_MODE_ANY, LABEL_MODE_REPLICATED, LABEL_MODE_JOB };
 
+/* Which values of a label protect a service's volumes better. See protection.h. */
+enum label_protects {
+	LABEL_PROTECTS_NOTHING,
+	LABEL_PROTECTS_IF_SET,
+	LABEL_PROTECTS_IF_HIGHER, /* by label_number() */
+	LABEL_PROTECTS_IF_LOWER,  /* likewise, but any value is better than none */
+	LABEL_PROTECTS_IF_MORE_OFTEN,
+	LABEL_PROTECTS_IF_KEPT_LONGER,
+};
+
 struct label {
 	const char *name;
 	enum label_scope scope;
@@ -61,6 +71,7 @@ struct label {
 	enum label_mode mode;
 	bool misplaced_is_error; /* a container label that is refused as a service label */
 
+	enum label_protects protects; /* no rollback weakens such a label */
 	enum label_access access;
 	uint32_t manager_level; /* the feature level that an active label needs on all managers */
 	/* The level that it needs on a task's node, or on all nodes if it is a service label. */

@@ -47,6 +47,7 @@ struct volume_order {
 	uint64_t interval_ms;
 	uint64_t pause_ms; /* how long a snapshot may freeze containers */
 	char *command;     /* for `sh -c` in the slot's task, or NULL */
+	bool by_token;     /* the backup gets RESTIC_TAG_BY_TOKEN */
 	char *snapshot;
 	char *kept;  /* the name of a kept volume */
 	char *lease; /* the ID of an ORDER_GRANT_LEASE that this node may have had, or NULL */

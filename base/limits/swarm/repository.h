@@ -9,6 +9,7 @@
 #define LIMIT_REPOSITORY_OPEN_MS 60000       /* how long its server has for the first response */
 #define LIMIT_UPKEEP_PERIOD_S 86400          /* between two prunes, and backups of an idle swarm */
 #define LIMIT_UPKEEP_RETRY_S 600             /* delay after a failure of the leader's upkeep */
-#define LIMIT_UPKEEP_LOCK_MS 1      /* retention only removes stale locks, and tries once more */
-#define LIMIT_UPKEEP_LOCKED_S 93600 /* time without retention after which a lock is a problem */
-#define LIMIT_CHECK_LOCK_MS 20000   /* how long `backup check` waits for a lock */
+#define LIMIT_UPKEEP_LOCK_MS 1       /* retention only removes stale locks, and tries once more */
+#define LIMIT_UPKEEP_LOCKED_S 93600  /* time without retention after which a lock is a problem */
+#define LIMIT_RETENTION_DELAY_H 168u /* until a token's or a commit's shorter retention applies */
+#define LIMIT_CHECK_LOCK_MS 20000    /* how long `backup check` waits for a lock */

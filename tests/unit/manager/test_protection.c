@@ -95,7 +95,10 @@ static void web_protect(const char *labels)
 
 static void repository_add(void)
 {
-	put(NULL, object_new(KIND_REPOSITORY, REPOSITORY_ID, 1));
+	struct swarm_repository *r = object_new(KIND_REPOSITORY, REPOSITORY_ID, 1);
+
+	r->prune.ended = MIDNIGHT;
+	put(NULL, &r->o);
 }
 
 static void slots_fill(unsigned count)
@@ -165,7 +168,7 @@ static void a_rollback_to_before_the_label_stays_sticky(void **state)
 	assert_done(web_deploy(ADMIN, "", MOUNTS(DATA)));
 	web_protect(DAILY);
 	assert_done(roll_back(ADMIN));
-	assert_false(labels_protect_volumes(&service_of("shop_web")->spec.labels));
+	assert_true(labels_protect_volumes(&service_of("shop_web")->spec.labels));
 	assert_true(label_is(&service_of("shop_web")->spec.labels, STICKY_LABEL, "true"));
 }
 
@@ -397,6 +400,19 @@ static void a_lock_is_a_problem_only_if_it_lasts(void **state)
 	assert_found(MIDNIGHT + 1, "repository-failing", "locked");
 }
 
+static void backups_without_a_pause_for_retention_are_a_problem(void **state)
+{
+	repository_add();
+	web_protect(DAILY);
+	backup_add(MIDNIGHT);
+	EDIT(swarm_repository, r, store_repository(store),
+	     r->prune.ended = MIDNIGHT - LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC);
+	assert_found(MIDNIGHT + 1, "", "");
+	SLOT_EDIT(d->backup->running = true);
+	assert_found(MIDNIGHT, "", "");
+	assert_found(MIDNIGHT + 1, "repository-failing", "without a pause");
+}
+
 /* ---- Nodes ---- */
 
 static int node_remove(const char *id)
@@ -460,6 +476,8 @@ int main(void)
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(a_lock_is_a_problem_only_if_it_lasts, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(backups_without_a_pause_for_retention_are_a_problem,
+						setup, teardown),
 		cmocka_unit_test_setup_teardown(removing_a_node_warns_about_its_copies, setup,
 						teardown),
 	};

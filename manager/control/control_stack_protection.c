@@ -1,0 +1,118 @@
+/*
+ * The protection of volumes whose service a request for a stack removes, renames or creates again.
+ *
+ * A service that a rollback only updates keeps its own labels (control_protection.h). Those of one
+ * that it removes, or that was removed earlier, go to the service that uses the volume afterwards.
+ */
+#include "base/str.h"
+#include "manager/control/control_protection.h"
+#include "manager/control/control_stack_impl.h"
+#include "manager/rules/service_protection.h"
+#include "model/service/mount.h"
+#include "model/value/backup_labels.h"
+
+/* Returns the next service with protected volumes that the request has removed, or NULL. */
+static const struct service *pruned_next(const struct stack_change *x, struct store_search *w)
+{
+	const struct service *s;
+
+	while ((s = stack_members_next(w, x->request->name)))
+		if (labels_protect_volumes(&s->spec.labels) &&
+		    !stack_service_find(x->view, x->request->name, s->spec.name))
+			break;
+	return s;
+}
+
+static void warnings_note(struct stack_change *x, const char *service, const struct strs *warnings)
+{
+	STRS_EACH (text, warnings)
+		stack_note_add(x, KIND_SERVICE, service, NULL, 0, "%s", text);
+}
+
+void stack_protection_warn(struct stack_change *x)
+{
+	const struct service *s;
+	struct store_search w;
+
+	if (!x->target && !x->request->prune)
+		return;
+	stack_members_start(&w, x->control->view, KIND_SERVICE, x->request->name);
+	while ((s = pruned_next(x, &w))) {
+		CLEANUP(strs_done) struct strs warnings = {0};
+
+		control_protection_removed_warn(x->view, x->control->token, &s->spec, &warnings);
+		warnings_note(x, s->spec.name, &warnings);
+	}
+}
+
+/*
+ * Returns the name of the target's service that takes over from `from`, or NULL. Among the users of
+ * its volumes, it prefers the same name, then one that has protection, then one that is recreated.
+ */
+static const char *successor_find(const struct stack_change *x, const struct service_spec *from)
+{
+	const char *ret = NULL;
+	int best = -1;
+
+	LIST_EACH (spec, &x->content->services) {
+		const struct service *old = stack_service_before(x, spec->name);
+		bool protects = labels_protect_volumes(&spec->labels) ||
+				(old && labels_protect_volumes(&old->spec.labels));
+		int rank = str_same(spec->name, from->name) ? 3 : protects ? 2 : !old;
+
+		if (rank > best && spec->mode.replicated && services_share_volume(from, spec)) {
+			best = rank;
+			ret = spec->name;
+		}
+	}
+	return ret;
+}
+
+static bool version_uses_volume(const struct stack_version *v, const struct service_spec *spec,
+				bool protected)
+{
+	LIST_EACH (other, &v->content.services)
+		if ((!protected || labels_protect_volumes(&other->labels)) &&
+		    services_share_volume(spec, other))
+			return true;
+	return false;
+}
+
+/* Returns the last version after the target that used a volume of `spec`, if it protected one. */
+static const struct stack_version *last_protector(const struct stack_change *x,
+						  const struct service_spec *spec)
+{
+	const struct stack_version *v = x->target, *ret = NULL;
+
+	while ((v = stack_version_after(x->control->view, x->request->name, v->number)))
+		if (version_uses_volume(v, spec, true))
+			ret = v;
+		else if (ret && version_uses_volume(v, spec, false))
+			ret = NULL;
+	return ret;
+}
+
+void stack_protection_inherit(struct stack_change *x, struct service_spec *spec)
+{
+	CLEANUP(strs_done) struct strs warnings = {0};
+	const struct stack_version *v;
+	const struct service *s;
+	struct store_search w;
+
+	if (!mounts_local_volume(&spec->task))
+		return;
+	stack_members_start(&w, x->control->view, KIND_SERVICE, x->request->name);
+	while ((s = pruned_next(x, &w)))
+		if (services_share_volume(&s->spec, spec) &&
+		    str_same(successor_find(x, &s->spec), spec->name))
+			control_protection_keep(&s->spec, spec, &warnings);
+	v = stack_service_before(x, spec->name) ? NULL : last_protector(x, spec);
+	for (size_t i = 0; v && i < v->content.services.n; i++) {
+		const struct service_spec *from = &v->content.services.v[i];
+
+		if (labels_protect_volumes(&from->labels) && !stack_service_before(x, from->name) &&
+		    str_same(successor_find(x, from), spec->name))
+			control_protection_keep(from, spec, &warnings);
+	}
+	warnings_note(x, spec->name, &warnings);
+}

@@ -1,0 +1,110 @@
+/*
+ * Keeping protection across rollbacks, and delaying a shorter retention. See service_protection.h.
+ */
+#include "manager/rules/service_protection.h"
+
+#include "base/limits/swarm/repository.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/swarm/deployment.h"
+#include "model/value/backup_labels.h"
+#include "model/value/protection.h"
+
+/* ---- Rollbacks ---- */
+
+static bool spec_volumes_read(const struct service_spec *spec, struct strmap *ret)
+{
+	return slot_volumes_read(&(struct service){.spec = *spec}, 1, ret, NULL) == 0;
+}
+
+static void order_stop_first(struct update_config *config)
+{
+	if (config && update_starts_first(config))
+		str_set(&config->order, "stop-first");
+}
+
+bool service_protection_keep(const struct service_spec *from, struct service_spec *to)
+{
+	CLEANUP(strmap_done) struct strmap volumes = {0};
+
+	if (!labels_are_weaker(&from->labels, &to->labels) || !to->mode.replicated ||
+	    !spec_volumes_read(to, &volumes))
+		return false;
+	labels_protection_keep(&from->labels, &to->labels);
+	strmap_set(&to->labels, STICKY_LABEL, "true");
+	if (canary_count(&to->labels, 1))
+		label_remove_with_dependents(&to->labels, CANARY_LABEL);
+	if (label_is(&to->labels, STANDBY_FAILOVER_LABEL, "auto")) {
+		strmap_remove(&to->labels, STICKY_OVERLAP_LABEL);
+		order_stop_first(to->update);
+		order_stop_first(to->rollback);
+	}
+	return true;
+}
+
+bool services_share_volume(const struct service_spec *a, const struct service_spec *b)
+{
+	CLEANUP(strmap_done) struct strmap ours = {0}, theirs = {0};
+
+	if (spec_volumes_read(b, &theirs) && spec_volumes_read(a, &ours))
+		LIST_EACH (volume, &ours)
+			if (strmap_get(&theirs, volume->key))
+				return true;
+	return false;
+}
+
+/* ---- Delays ---- */
+
+/* The leader counts the hours of all delays together, so the first one may be incomplete. */
+void retention_delay_begin(struct retention_delay *d)
+{
+	d->hours = LIMIT_RETENTION_DELAY_H + 1;
+}
+
+/* Returns whether the labels, which have backups, need the delay `d` no longer. */
+static bool delay_is_over(const struct retention_delay *d, const struct strmap *old,
+			  const struct strmap *labels, bool by_admin)
+{
+	if (by_admin &&
+	    !str_same(strmap_get(old, BACKUP_KEEP_LABEL), strmap_get(labels, BACKUP_KEEP_LABEL)))
+		return true;
+	return d->before.n && !retention_is_shorter(&d->before, labels);
+}
+
+void retention_delay_update(struct retention_delay **delay, const struct strmap *old,
+			    const struct strmap *labels, bool by_admin)
+{
+	bool had = strmap_get(old, BACKUP_LABEL), has = strmap_get(labels, BACKUP_LABEL);
+	struct retention_delay *d = *delay;
+
+	if (!had || !has || (d && delay_is_over(d, old, labels, by_admin))) {
+		table_free(&retention_delay_table, d);
+		/* Such a delay begins only if the leader finds earlier snapshots. */
+		*delay = has && !had && !by_admin ? xcalloc(1, sizeof **delay) : NULL;
+		return;
+	}
+	if (by_admin || !retention_is_shorter(old, labels))
+		return;
+	if (!d) {
+		d = *delay = xcalloc(1, sizeof *d);
+		strmap_set(&d->before, BACKUP_LABEL, strmap_get(old, BACKUP_LABEL));
+		strmap_set(&d->before, BACKUP_KEEP_LABEL, label_text(old, BACKUP_KEEP_LABEL));
+	}
+	if (d->before.n || d->hours)
+		retention_delay_begin(d);
+}
+
+void retention_delayed_start(struct store_search *w, const struct store *s)
+{
+	store_search_start(w, s, store_range_label(KIND_SERVICE, INDEX_LABEL, BACKUP_LABEL));
+}
+
+const struct service *retention_delayed_next(struct store_search *w)
+{
+	const struct service *svc;
+
+	while ((svc = store_search_next(w)) && (!svc->retention_delay || svc->pending_delete))
+		continue;
+	return svc;
+}

@@ -1,0 +1,207 @@
+/*
+ * Comparing and merging the labels that protect volumes. See protection.h.
+ */
+#include "model/value/protection.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/str.h"
+#include "model/value/backup_labels.h"
+
+#define HOUR_S ((int64_t)3600)
+#define DAY_S (24 * HOUR_S)
+#define YEAR_S (366 * DAY_S)
+#define RULES 6
+
+/* ---- Schedules ---- */
+
+/* The times between two consecutive backups, in seconds. */
+struct gaps {
+	int64_t shortest, longest;
+};
+
+/* Measures the schedule's gaps over four years of UTC, so the result does not depend on today. */
+static struct gaps schedule_gaps(const struct strmap *labels)
+{
+	struct gaps ret = {.shortest = INT64_MAX};
+	int64_t first, at, last_of_day = 0;
+	const struct zone *utc;
+	struct cron cron;
+
+	if (cron_parse(strmap_get(labels, BACKUP_LABEL), &cron, NULL) < 0 ||
+	    zone_find(NULL, &utc, NULL) < 0)
+		return (struct gaps){0};
+	first = at = cron_next(&cron, utc, -1);
+	while (at != CRON_NEVER && at - first < 4 * YEAR_S) {
+		int64_t next = cron_next(&cron, utc, at);
+
+		if (next == CRON_NEVER)
+			break;
+		ret.shortest = MIN_OF(ret.shortest, next - at);
+		ret.longest = MAX_OF(ret.longest, next - at);
+		/* All days have the same times, so later ones matter only for their last. */
+		if (at / DAY_S == first / DAY_S)
+			last_of_day = at % DAY_S;
+		at = next / DAY_S == first / DAY_S ? next : next - next % DAY_S + last_of_day;
+	}
+	return ret.longest ? ret : (struct gaps){0};
+}
+
+static bool schedules_differ(const struct strmap *a, const struct strmap *b)
+{
+	return !str_same(strmap_get(a, BACKUP_LABEL), strmap_get(b, BACKUP_LABEL));
+}
+
+/* ---- Retentions ---- */
+
+static const struct {
+	const char *name;
+	int64_t period_s;
+} rules[RULES] = {{"last", 0},           {"hourly", HOUR_S},      {"daily", DAY_S},
+		  {"weekly", 7 * DAY_S}, {"monthly", 31 * DAY_S}, {"yearly", YEAR_S}};
+
+/* The counts of a retention, in the order of `rules`. */
+struct counts {
+	uint32_t of[RULES];
+};
+
+static struct counts counts_read(const struct strmap *labels)
+{
+	struct retention r = {0};
+
+	(void)retention_parse(label_text(labels, BACKUP_KEEP_LABEL), &r, NULL);
+	return (struct counts){{r.last, r.hourly, r.daily, r.weekly, r.monthly, r.yearly}};
+}
+
+/* Returns the seconds that the kept snapshots span if one is taken every `gap_s`. */
+static int64_t counts_span(const struct counts *c, int64_t gap_s)
+{
+	int64_t ret = 0;
+
+	for (size_t i = 0; i < RULES; i++)
+		ret = MAX_OF(ret, c->of[i] * MAX_OF(rules[i].period_s, gap_s));
+	return ret;
+}
+
+static bool counts_cover(const struct counts *a, const struct counts *b)
+{
+	for (size_t i = 0; i < RULES; i++)
+		if (a->of[i] < b->of[i])
+			return false;
+	return true;
+}
+
+bool retention_is_shorter(const struct strmap *from, const struct strmap *to)
+{
+	struct counts was, is;
+	struct gaps before, after;
+
+	if (!strmap_get(from, BACKUP_LABEL) || !strmap_get(to, BACKUP_LABEL))
+		return false;
+	was = counts_read(from);
+	is = counts_read(to);
+	if (!counts_cover(&is, &was))
+		return true;
+	if (!schedules_differ(from, to))
+		return false;
+	before = schedule_gaps(from);
+	after = schedule_gaps(to);
+	return counts_span(&is, after.shortest) < counts_span(&was, before.shortest) ||
+	       counts_span(&is, after.longest) < counts_span(&was, before.longest);
+}
+
+/* ---- Labels ---- */
+
+bool label_is_weaker(const struct label *l, const struct strmap *from, const struct strmap *to)
+{
+	bool had, has;
+
+	if (!l->protects || !labels_protect_volumes(from) ||
+	    (l->needs && !(strmap_get(from, l->needs) && strmap_get(to, l->needs))))
+		return false;
+	had = strmap_get(from, l->name) != NULL;
+	has = strmap_get(to, l->name) != NULL;
+	switch (l->protects) {
+	case LABEL_PROTECTS_IF_HIGHER:
+		return labels_protect_volumes(to) &&
+		       label_number(to, l->name) < label_number(from, l->name);
+	case LABEL_PROTECTS_IF_LOWER:
+		return had && (!has || label_number(to, l->name) > label_number(from, l->name));
+	case LABEL_PROTECTS_IF_MORE_OFTEN:
+		return had && (!has || (schedules_differ(from, to) &&
+					schedule_gaps(to).longest > schedule_gaps(from).longest));
+	case LABEL_PROTECTS_IF_KEPT_LONGER:
+		return retention_is_shorter(from, to);
+	default:
+		return had && !has;
+	}
+}
+
+bool labels_are_weaker(const struct strmap *from, const struct strmap *to)
+{
+	if (!labels_protect_volumes(from))
+		return false;
+	for (const struct label *l = label_table; l->name; l++)
+		if (label_is_weaker(l, from, to))
+			return true;
+	return false;
+}
+
+static void label_copy(const struct strmap *from, struct strmap *to, const char *name)
+{
+	if (strmap_get(from, name))
+		strmap_set(to, name, strmap_get(from, name));
+	else
+		strmap_remove(to, name);
+}
+
+/* Copies a label with those that need it, except the ones that `to` may have a better value for. */
+static void label_keep(const struct strmap *from, struct strmap *to, const char *name)
+{
+	bool absent = !strmap_get(to, name);
+
+	label_copy(from, to, name);
+	for (const struct label *l = label_table; l->name; l++)
+		if (str_same(l->needs, name) && (absent || !l->protects))
+			label_copy(from, to, l->name);
+}
+
+/* Takes the higher count of each rule, and the schedule of `from` if that is not enough. */
+static void retention_keep(const struct strmap *from, struct strmap *to)
+{
+	struct counts was = counts_read(from), is = counts_read(to);
+	auto_buf text = BUF_INIT(SIZE_MAX);
+
+	if (counts_cover(&was, &is)) {
+		label_copy(from, to, BACKUP_KEEP_LABEL);
+	} else if (!counts_cover(&is, &was)) {
+		for (size_t i = 0; i < RULES; i++)
+			if (was.of[i] || is.of[i])
+				(void)buf_addf(&text, "%s%s=%u", text.len ? "," : "", rules[i].name,
+					       MAX_OF(was.of[i], is.of[i]));
+		strmap_set(to, BACKUP_KEEP_LABEL, buf_text(&text));
+	}
+	if (retention_is_shorter(from, to))
+		label_keep(from, to, BACKUP_LABEL);
+}
+
+/* A label comes after the one that it needs in the table, so one pass is enough. */
+void labels_protection_keep(const struct strmap *from, struct strmap *to)
+{
+	for (const struct label *l = label_table; l->name; l++) {
+		if (!label_is_weaker(l, from, to))
+			continue;
+		if (l->protects == LABEL_PROTECTS_IF_KEPT_LONGER)
+			retention_keep(from, to);
+		else
+			label_keep(from, to, l->name);
+	}
+}
+
+void label_remove_with_dependents(struct strmap *labels, const char *name)
+{
+	strmap_remove(labels, name);
+	for (const struct label *l = label_table; l->name; l++)
+		if (str_same(l->needs, name))
+			strmap_remove(labels, l->name);
+}

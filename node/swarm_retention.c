@@ -1,0 +1,204 @@
+/*
+ * The leader begins and counts down the delays of retentions (manager/rules/service_protection.h).
+ *
+ * When a service gets backups from someone other than an admin, only the repository shows whether
+ * it has snapshots from before, so the leader lists them. It counts the hours of a delay on its
+ * monotonic clock, so neither a wrong date nor a new leader can shorten one.
+ */
+#include "node/swarm_retention.h"
+
+#include "agent/engine/engine_restic.h"
+#include "base/limits/swarm/repository.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "base/timers.h"
+#include "manager/rules/service_protection.h"
+#include "manager/rules/slot_volumes.h"
+#include "model/swarm/restic_snapshot.h"
+#include "node/swarm_impl.h"
+
+#define POLL_MS 250 /* after a change of the store */
+#define HOUR_MS 3600000
+
+struct swarm_retention {
+	struct swarm *swarm; /* NULL if it was freed while restic was running */
+	struct manager *manager;
+	struct world_timer poll, hour;
+	bool polling, counting; /* those timers are running */
+	struct manager_call *counted;
+
+	/* The search for one service's snapshots. */
+	char *service, *repository; /* their IDs */
+	uint64_t spec_version;
+	struct restic *restic;
+	struct manager_call *found;
+	uint64_t retry_ms; /* after a failure, no search starts before this monotonic time */
+};
+
+static void retention_release(struct swarm_retention *r)
+{
+	free(r->service);
+	free(r->repository);
+	free(r);
+}
+
+static void poll_arm(struct swarm_retention *r, uint64_t delay_ms)
+{
+	r->polling = true;
+	world_timer_start(&r->swarm->world, &r->poll, delay_ms);
+}
+
+/* ---- Searching for earlier snapshots ---- */
+
+/* Postpones all searches. They resume with a change of the store, such as the next backup. */
+static void search_fail(struct swarm_retention *r, const struct err *e)
+{
+	log_warn("cannot list the earlier snapshots of service %s: %s; none is removed until "
+		 "that succeeds",
+		 r->service, err_text(e));
+	r->retry_ms = world_mono_ms(&r->swarm->world) + (uint64_t)LIMIT_UPKEEP_RETRY_S * 1000;
+}
+
+static void search_recorded(void *arg, int status, const struct control_answer *answer,
+			    const struct err *e)
+{
+	struct swarm_retention *r = arg;
+
+	r->found = NULL;
+	if (status < 0 && status != -ESTALE)
+		search_fail(r, e);
+	else
+		poll_arm(r, 0);
+}
+
+static void search_done(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct swarm_retention *r = arg;
+	struct control_request request = {
+		.op = CONTROL_RETENTION_FOUND, .id = r->service, .version = r->spec_version};
+	const struct swarm_repository *now;
+	struct restic_snapshots list = {0};
+	struct err why = *e;
+
+	r->restic = NULL;
+	if (!r->swarm) {
+		retention_release(r);
+		return;
+	}
+	now = store_repository(manager_store(r->manager));
+	if (!now || !str_same(now->repository.id, r->repository) ||
+	    !manager_is_leading(r->manager)) {
+		poll_arm(r, 0);
+		return;
+	}
+	if (status < 0 || restic_snapshots_parse(buf_text(output), output->len, &list, &why) < 0) {
+		search_fail(r, &why);
+		return;
+	}
+	request.force = list.n > 0;
+	restic_snapshots_done(&list);
+	r->found = manager_control(r->manager, &request, search_recorded, r);
+}
+
+static void search_start(struct swarm_retention *r, const struct service *svc)
+{
+	const struct store *s = manager_store(r->manager);
+	auto_free char *host = xasprintf("--host=%s", store_cluster(s)->o.id);
+	auto_free char *tag = xasprintf("--tag=" RESTIC_TAG_SERVICE "%s", svc->spec.name);
+	const char *args[] = {"snapshots", "--json", "--latest=1", host, tag, NULL};
+	const struct restic_command command = {.repository = &store_repository(s)->repository,
+					       .args = args,
+					       .read_only = true,
+					       .output_max = LIMIT_REPOSITORY_LIST,
+					       .done = search_done,
+					       .arg = r};
+
+	str_set(&r->service, svc->o.id);
+	str_set(&r->repository, command.repository->id);
+	r->spec_version = svc->spec_version;
+	r->restic = engine_restic_run(r->swarm->config.engine, &command);
+}
+
+/* ---- Counting ---- */
+
+static bool retention_is_active(struct swarm_retention *r)
+{
+	return store_count(manager_store(r->manager), KIND_REPOSITORY) &&
+	       manager_is_leading(r->manager);
+}
+
+/* An hour that could not be recorded is not counted. */
+static void hour_recorded(void *arg, int status, const struct control_answer *answer,
+			  const struct err *e)
+{
+	struct swarm_retention *r = arg;
+
+	r->counted = NULL;
+	swarm_retention_poke(r);
+}
+
+static void hour_fire(struct world_timer *t)
+{
+	struct swarm_retention *r = container_of(t, struct swarm_retention, hour);
+
+	r->counting = false;
+	if (retention_is_active(r))
+		r->counted = manager_control(
+			r->manager, &(struct control_request){.op = CONTROL_RETENTION_HOUR},
+			hour_recorded, r);
+}
+
+static void poll_fire(struct world_timer *t)
+{
+	struct swarm_retention *r = container_of(t, struct swarm_retention, poll);
+	const struct service *svc;
+	struct store_search w;
+
+	r->polling = false;
+	if (!retention_is_active(r))
+		return;
+	for (retention_delayed_start(&w, manager_store(r->manager));
+	     (svc = retention_delayed_next(&w));) {
+		if (!svc->retention_delay->hours) {
+			if (!r->restic && !r->found &&
+			    world_mono_ms(&r->swarm->world) >= r->retry_ms)
+				search_start(r, svc);
+		} else if (!r->counting && !r->counted) {
+			r->counting = true;
+			world_timer_start(&r->swarm->world, &r->hour,
+					  (uint64_t)timer_ms(TIMER_RETENTION_HOUR, HOUR_MS));
+		}
+	}
+}
+
+void swarm_retention_poke(struct swarm_retention *r)
+{
+	if (r->counting && !retention_is_active(r)) { /* the next leader counts this hour */
+		r->counting = false;
+		world_timer_stop(&r->swarm->world, &r->hour);
+	}
+	if (!r->polling && retention_is_active(r))
+		poll_arm(r, (uint64_t)MIN_OF(POLL_MS, timer_ms(TIMER_RETENTION_HOUR, HOUR_MS)));
+}
+
+struct swarm_retention *swarm_retention_new(struct swarm *s, struct manager *m)
+{
+	struct swarm_retention *r = xcalloc(1, sizeof *r);
+
+	*r = (struct swarm_retention){
+		.swarm = s, .manager = m, .poll.fire = poll_fire, .hour.fire = hour_fire};
+	return r;
+}
+
+void swarm_retention_free(struct swarm_retention *r)
+{
+	manager_cancel(r->found);
+	manager_cancel(r->counted);
+	world_timer_stop(&r->swarm->world, &r->poll);
+	world_timer_stop(&r->swarm->world, &r->hour);
+	r->swarm = NULL;
+	if (r->restic)
+		engine_restic_cancel(r->restic);
+	else
+		retention_release(r);
+}

@@ -1,0 +1,123 @@
+/*
+ * Tests of what the controllers do for backups: automatic rollbacks, and time for retention.
+ */
+#include "unit/manager/volumes_rig.h"
+
+#include "manager/rules/upkeep.h"
+
+static enum task_state forced_fail(struct controllers *all, const struct task *t)
+{
+	return store_template(all->store, t->service, t->template_version)->spec.force_update
+		       ? TASK_FAILED
+		       : TASK_RUNNING;
+}
+
+/* Applies `s` with tasks that fail, and waits for the automatic rollback. */
+static void update_fail(struct service *s)
+{
+	c->fate = forced_fail;
+	s->spec.task.force_update++;
+	s->spec.update = update_make(1, "rollback", "stop-first");
+	service_change(c, s);
+	time_pass(MINUTE);
+	assert_int_equal(db()->update_status->state, UPDATE_ROLLBACK_COMPLETED);
+}
+
+static void an_automatic_rollback_keeps_backups_and_the_standby(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	repository_add(c);
+	time_pass(MINUTE);
+	s = db_edit();
+	strmap_set(&s->spec.labels, BACKUP_LABEL, "@hourly");
+	strmap_set(&s->spec.labels, STANDBY_LABEL, "1m");
+	update_fail(s);
+	time_pass(2 * HOUR);
+	assert_non_null(data()->backup->snapshot);
+	assert_true(data()->standby->taken);
+}
+
+static void an_automatic_rollback_that_turns_on_backups_removes_nothing_at_once(void **state)
+{
+	struct service *s;
+
+	swarm_start(LABELS(BACKUP_LABEL, "@hourly"));
+	time_pass(MINUTE);
+	s = db_edit();
+	strmap_remove(&s->spec.labels, BACKUP_LABEL);
+	update_fail(s);
+	assert_true(label_is(&db()->spec.labels, BACKUP_LABEL, "@hourly"));
+	assert_false(upkeep_retention(db(), &(struct retention){0}));
+}
+
+static bool retention_is_due(void)
+{
+	CLEANUP(strs_done) struct strs snapshots = {0};
+
+	return upkeep_forget_due(c->store, &snapshots) <= c->now;
+}
+
+/* Lets a scheduled backup run for `ns`, and leaves the next one running if it starts. */
+static void backup_take(int64_t ns)
+{
+	stalled = ORDER_BACKUP;
+	while (!data()->backup->running)
+		time_pass(MINUTE);
+	time_pass(ns);
+	orders_answer(c, "n1", NULL);
+	work();
+}
+
+static void a_backup_that_outlasts_its_interval_leaves_time_for_retention(void **state)
+{
+	struct swarm_repository *r;
+
+	swarm_start(LABELS(BACKUP_LABEL, "@hourly"));
+	repository_add(c);
+	backup_take(90 * MINUTE);
+	assert_true(retention_is_due());
+	r = controllers_edit(c, KIND_REPOSITORY, REPOSITORY_ID);
+	r->prune.ended = r->prune.succeeded = c->now;
+	c->many_leaders = false; /* a new leader would examine the slot anyway */
+	work();
+	controllers_update(c, r);
+	work();
+	assert_true(data()->backup->running);
+}
+
+static void a_backup_waits_for_retention_only_as_long_as_it_ran(void **state)
+{
+	swarm_start(LABELS(BACKUP_LABEL, "@hourly"));
+	repository_add(c);
+	backup_take(90 * MINUTE);
+	time_pass(89 * MINUTE);
+	assert_false(data()->backup->running);
+	time_pass(3 * MINUTE);
+	assert_true(data()->backup->running);
+}
+
+static void a_backup_within_its_interval_does_not_wait(void **state)
+{
+	swarm_start(LABELS(BACKUP_LABEL, "@hourly"));
+	repository_add(c);
+	backup_take(50 * MINUTE);
+	time_pass(11 * MINUTE);
+	assert_true(data()->backup->running);
+}
+
+#define CASE(name) cmocka_unit_test_teardown(name, swarm_end)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(an_automatic_rollback_keeps_backups_and_the_standby),
+		CASE(an_automatic_rollback_that_turns_on_backups_removes_nothing_at_once),
+		CASE(a_backup_that_outlasts_its_interval_leaves_time_for_retention),
+		CASE(a_backup_waits_for_retention_only_as_long_as_it_ran),
+		CASE(a_backup_within_its_interval_does_not_wait),
+	};
+
+	return RUN_TESTS(tests);
+}

@@ -1,0 +1,537 @@
+/*
+ * Tests that no rollback weakens the backup and standby labels, that other changes warn, and that a
+ * shorter retention from a token or a commit waits.
+ */
+#include "unit/manager/stack_rig.h"
+
+#include "base/limits/swarm/repository.h"
+#include "base/str.h"
+#include "manager/problems/scan.h"
+#include "manager/rules/service_protection.h"
+#include "manager/rules/upkeep.h"
+#include "model/swarm/stack_follow.h"
+#include "model/value/protection.h"
+
+#define STICKY "'" STICKY_LABEL "':'true'"
+#define DAILY "'" BACKUP_LABEL "':'@daily'"
+#define KEEP(rules) DAILY ",'" BACKUP_KEEP_LABEL "':'" rules "'"
+#define AUTO "'" STANDBY_LABEL "':'5s','" STANDBY_FAILOVER_LABEL "':'auto'"
+#define ALL KEEP("10") "," AUTO
+#define RELEASE(n) CONTAINER("'Env':['V=" #n "'],'Mounts':[" DATA "]")
+#define DATA "{'Target':'/m','Type':'volume','Source':'shop_data'}"
+#define LOSES "lose protection"
+
+static int protection_setup(void **state)
+{
+	(void)setup(state);
+	put(NULL, object_new(KIND_REPOSITORY, REPOSITORY_ID, 1));
+	return 0;
+}
+
+static const struct strmap *labels_of(const char *name)
+{
+	return &service_of(name)->spec.labels;
+}
+
+static void assert_protected(const char *name)
+{
+	assert_true(label_is(labels_of(name), BACKUP_LABEL, "@daily"));
+	assert_true(label_is(labels_of(name), BACKUP_KEEP_LABEL, "10"));
+	assert_true(label_is(labels_of(name), STANDBY_LABEL, "5s"));
+	assert_true(label_is(labels_of(name), STANDBY_FAILOVER_LABEL, "auto"));
+	assert_true(label_is(labels_of(name), STICKY_LABEL, "true"));
+}
+
+/* Counts the warnings of the latest request that have these words. */
+static size_t warned(const char *words)
+{
+	size_t n = 0;
+
+	STRS_EACH (text, &answer.warnings)
+		n += strstr(text, words) != NULL;
+	for (size_t i = 0; answer.stack && i < answer.stack->warnings.n; i++)
+		n += strstr(answer.stack->warnings.v[i].message, words) != NULL;
+	return n;
+}
+
+/* Sends a request for shop_web, and keeps all of its warnings in `answer`. */
+static int web_ask(const char *token, struct control_request r)
+{
+	const struct service *old = service_of("shop_web");
+	struct caller caller = {.kind = token ? CALLER_TOKEN : CALLER_SOCKET,
+				.token = unconst(token)};
+	struct store *fork = store_fork(store);
+	struct store_result applied;
+	struct changes out;
+	struct control c = {
+		.view = fork, .now_ns = 1000, .new_id = next_id, .out = &out, .answer = &answer};
+	int rc;
+
+	r.op = old ? CONTROL_SERVICE_UPDATE : CONTROL_SERVICE_CREATE;
+	r.id = unconst("shop_web");
+	r.version = old ? old->o.version.index : 0;
+	r.caller = &caller;
+	table_done(&control_answer_table, &answer);
+	changes_init(&out);
+	rc = control_build(&c, &r, &last);
+	if (rc == 0)
+		store_apply_changes(store, &out, &applied);
+	changes_done(&out);
+	store_free(fork);
+	return rc;
+}
+
+static struct service_spec *spec_of(const char *name, const char *labels, const char *members)
+{
+	auto_free char *text =
+		xasprintf("{'Name':'shop_%s','Labels':{%s},%s}", name, labels, members);
+	struct service_spec *spec = service_parse(text);
+
+	labels_imply_sticky(&spec->labels);
+	return spec;
+}
+
+static void web_deploy(const char *token, const char *labels, const char *members)
+{
+	struct service_spec *spec = spec_of("web", labels, members);
+
+	assert_done(web_ask(token, (struct control_request){.service = spec}));
+	table_free(&service_spec_table, spec);
+}
+
+static void web_roll_back(const char *token)
+{
+	assert_done(web_ask(token, (struct control_request){.rollback = true}));
+}
+
+/* Sends a copy of a stored spec, as a client that has read it does. */
+static void web_send(const struct service_spec *stored, bool auth_before)
+{
+	struct service_spec *spec = table_dup(&service_spec_table, stored);
+
+	assert_done(web_ask(ADMIN,
+			    (struct control_request){.service = spec, .auth_before = auth_before}));
+	table_free(&service_spec_table, spec);
+}
+
+static void web_conclude(enum deployment_state verdict)
+{
+	struct service *s = object_clone(&service_of("shop_web")->o);
+
+	deployment_finish(s, verdict, 1000);
+	put(&service_of("shop_web")->o, &s->o);
+}
+
+static void member_add(const char *name, const char *labels, const char *members)
+{
+	auto_free char *text = xasprintf("'Labels':{%s},%s", labels, members);
+
+	labels_imply_sticky(&add(name, text)->labels);
+}
+
+static void stack_deploy(const char *token, const char *name, const char *labels)
+{
+	member_add("cache", "", ENV("1"));
+	if (name)
+		member_add(name, labels, RELEASE(1));
+	request.prune = true;
+	assert_done(apply(token));
+}
+
+/* ---- Rollbacks of a service ---- */
+
+static void each_requested_rollback_keeps_the_labels_and_says_so(void **state)
+{
+	static const struct control_request kinds[] = {
+		{.rollback = true}, {.rollback = true, .to_good = true}, {.to_version = 1}};
+
+	for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+		web_deploy(ADMIN, "", RELEASE(1));
+		web_conclude(DEPLOYMENT_SUCCEEDED);
+		web_deploy(ADMIN, ALL, RELEASE(2));
+		assert_done(web_ask(ADMIN, kinds[i]));
+		assert_string_equal(web()->env.v[0], "V=1");
+		assert_protected("shop_web");
+		assert_true(warned("keeps its protection (shoal.backup, shoal.standby)"));
+		assert_false(warned(LOSES) || service_of("shop_web")->retention_delay);
+		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+	}
+}
+
+static void a_rollback_brings_back_stronger_labels(void **state)
+{
+	web_deploy(ADMIN, ALL, RELEASE(1));
+	web_deploy(ADMIN, KEEP("1"), RELEASE(2));
+	web_roll_back(ADMIN);
+	assert_protected("shop_web");
+	assert_false(warned("protection"));
+}
+
+static void a_rollback_that_a_client_sends_as_an_update_is_recognised(void **state)
+{
+	web_deploy(ADMIN, STICKY, RELEASE(1));
+	web_deploy(ADMIN, ALL, RELEASE(2));
+	web_send(service_of("shop_web")->previous_spec, false);
+	assert_string_equal(web()->env.v[0], "V=1");
+	assert_protected("shop_web");
+
+	web_deploy(ADMIN, STICKY, RELEASE(1));
+	web_deploy(ADMIN, ALL, RELEASE(1));
+	web_send(service_of("shop_web")->previous_spec, true);
+	assert_protected("shop_web");
+}
+
+static void removing_a_label_that_was_just_added_is_no_rollback(void **state)
+{
+	web_deploy(ADMIN, STICKY, RELEASE(1));
+	web_deploy(ADMIN, DAILY, RELEASE(1));
+	web_deploy(ADMIN, STICKY, RELEASE(1));
+	assert_false(labels_protect_volumes(labels_of("shop_web")));
+	assert_true(warned("the label shoal.backup is removed"));
+}
+
+static void the_result_of_a_rollback_is_a_valid_spec(void **state)
+{
+	static const char *const targets[][2] = {
+		{"", "'UpdateConfig':{'Order':'start-first'}," RELEASE(1)},
+		{"'" STICKY_LABEL "':'false'",
+		 "'RollbackConfig':{'Order':'start-first'}," RELEASE(1)},
+		{"'" STICKY_LABEL "':'prefer','" STICKY_OVERLAP_LABEL "':'true'", RELEASE(1)},
+		{"'" CANARY_LABEL "':'1','" CANARY_WEIGHT_LABEL "':'5'", RELEASE(1)}};
+
+	for (size_t i = 0; i < ARRAY_LEN(targets); i++) {
+		web_deploy(ADMIN, targets[i][0], targets[i][1]);
+		web_deploy(ADMIN, ALL, RELEASE(2));
+		web_roll_back(ADMIN);
+		assert_protected("shop_web");
+		web_send(&service_of("shop_web")->spec, false);
+		assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_web"));
+	}
+}
+
+static void a_rollback_to_a_version_without_volumes_warns(void **state)
+{
+	web_deploy(ADMIN, "", ENV("1"));
+	web_deploy(ADMIN, ALL, RELEASE(2));
+	web_roll_back(ADMIN);
+	assert_int_equal(warned(LOSES), 2);
+	assert_false(warned("keeps its protection"));
+	web_send(&service_of("shop_web")->spec, false);
+}
+
+static void a_token_without_exec_rolls_back_and_keeps_the_command(void **state)
+{
+	struct service_spec *named =
+		spec_of("web", DAILY ",'" BACKUP_COMMAND_LABEL "':'dump'", RELEASE(3));
+
+	(void)token_put("ops", ACCESS_DEPLOY, "exec");
+	web_deploy("ci", DAILY, RELEASE(1));
+	web_deploy("ops", DAILY ",'" BACKUP_COMMAND_LABEL "':'dump'", RELEASE(2));
+	assert_fails(web_ask("ci", (struct control_request){.service = named}), -EACCES, "exec");
+	web_roll_back("ci");
+	assert_string_equal(web()->env.v[0], "V=1");
+	assert_true(label_is(labels_of("shop_web"), BACKUP_COMMAND_LABEL, "dump"));
+	table_free(&service_spec_table, named);
+}
+
+/* ---- Rollbacks of a stack ---- */
+
+static void a_stack_rollback_keeps_the_labels_and_can_be_repeated(void **state)
+{
+	stack_deploy("ci", "web", KEEP("1"));
+	stack_deploy("ci", "web", ALL);
+	assert_done(restore("ci", 1));
+	assert_protected("shop_web");
+	assert_true(warned("keeps its protection (shoal.backup.keep, shoal.standby)"));
+	assert_done(restore("ci", 1));
+	assert_protected("shop_web");
+}
+
+static void a_rollback_on_failure_keeps_the_labels(void **state)
+{
+	member_add("web", STICKY, RELEASE(1));
+	assert_done(apply("ci"));
+	web_conclude(DEPLOYMENT_SUCCEEDED);
+	member_add("web", ALL, RELEASE(2));
+	request.rollback_on_failure = true;
+	assert_done(apply("ci"));
+	web_conclude(DEPLOYMENT_FAILED);
+	request.guarded = store_stack(store, "shop")->o.version.index;
+	assert_done(restore("ci", 0));
+	assert_string_equal(web()->env.v[0], "V=1");
+	assert_protected("shop_web");
+}
+
+static void a_rollback_of_a_rename_gives_the_labels_to_the_old_name(void **state)
+{
+	stack_deploy(ADMIN, "web", STICKY);
+	stack_deploy(ADMIN, "db", ALL);
+	assert_done(restore(ADMIN, 1));
+	assert_null(service_of("shop_db"));
+	assert_protected("shop_web");
+	assert_false(warned(LOSES) || labels_protect_volumes(labels_of("shop_cache")));
+}
+
+static void a_recreated_service_gets_the_labels_that_its_volume_last_had(void **state)
+{
+	stack_deploy(ADMIN, "web", STICKY);
+	stack_deploy(ADMIN, "db", ALL);
+	stack_deploy(ADMIN, NULL, NULL);
+	assert_done(restore(ADMIN, 1));
+	assert_protected("shop_web");
+
+	stack_deploy(ADMIN, "web", STICKY);
+	stack_deploy(ADMIN, NULL, NULL);
+	assert_done(restore(ADMIN, 1));
+	assert_false(labels_protect_volumes(labels_of("shop_web")));
+}
+
+static void only_one_user_of_a_volume_inherits_the_labels(void **state)
+{
+	member_add("worker", STICKY, RELEASE(1));
+	stack_deploy(ADMIN, "web", STICKY);
+	member_add("worker", STICKY, RELEASE(1));
+	stack_deploy(ADMIN, "db", ALL);
+	assert_done(restore(ADMIN, 1));
+	assert_protected("shop_web");
+	assert_false(labels_protect_volumes(labels_of("shop_worker")) || warned(LOSES));
+}
+
+/* ---- Warnings ---- */
+
+static void an_update_warns_about_each_weaker_label(void **state)
+{
+	web_deploy(ADMIN, ALL, RELEASE(1));
+	web_deploy(ADMIN, ALL, RELEASE(2));
+	assert_false(warned(LOSES));
+	web_deploy(ADMIN, "'" BACKUP_LABEL "':'@weekly','" STANDBY_LABEL "':'1h'", RELEASE(2));
+	assert_int_equal(warned(LOSES), 4);
+	assert_true(warned("shoal.backup changes from \"@daily\" to \"@weekly\""));
+	assert_true(warned("its default; older snapshots are removed from now on"));
+}
+
+static void a_rename_warns_only_if_the_volume_stays_in_use_with_less(void **state)
+{
+	stack_deploy(ADMIN, "web", ALL);
+	member_add("worker", STICKY, RELEASE(1));
+	stack_deploy(ADMIN, "db", ALL);
+	assert_false(warned(LOSES));
+	stack_deploy(ADMIN, "worker", STICKY);
+	assert_int_equal(warned("service shop_worker " LOSES), 2);
+	stack_deploy(ADMIN, "worker", ALL);
+	stack_deploy(ADMIN, NULL, NULL);
+	assert_false(warned(LOSES));
+}
+
+static void a_rename_in_two_requests_warns(void **state)
+{
+	assert_done(deploy_spec(ADMIN, spec_of("db", ALL, RELEASE(1))));
+	assert_done(on_object(ADMIN, CONTROL_SERVICE_REMOVE, "shop_db"));
+	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	assert_int_equal(warned(LOSES), 1);
+	assert_true(warned("shoal.standby is missing"));
+}
+
+/* Plans a service, and the removal of `removed` unless it is NULL. Counts the warnings. */
+static size_t plan_warned(const char *name, const char *labels, const char *removed)
+{
+	struct service_spec *spec = spec_of(name, labels, RELEASE(1));
+	struct plan_request r = {.services = {spec, 1}};
+	struct plan_report report = {0};
+	struct plan *p;
+	size_t n = 0;
+
+	if (removed)
+		strs_add(&r.remove, removed);
+	assert_done(plan_new(store, 1000, &p, &last));
+	assert_done(plan_request_all(p, &r, &last));
+	while (plan_step(p))
+		continue;
+	plan_report_make(p, &report);
+	STRS_EACH (text, &report.warnings)
+		n += strstr(text, LOSES) != NULL;
+	table_done(&plan_report_table, &report);
+	plan_free(p);
+	strs_done(&r.remove);
+	table_free(&service_spec_table, spec);
+	return n;
+}
+
+static void a_plan_has_the_warnings(void **state)
+{
+	web_deploy(ADMIN, DAILY, RELEASE(1));
+	assert_int_equal(plan_warned("web", STICKY, NULL), 1);
+	assert_int_equal(plan_warned("db", STICKY, "shop_web"), 1);
+	assert_int_equal(plan_warned("db", DAILY, "shop_web"), 0);
+}
+
+/* ---- Delayed retentions ---- */
+
+static bool web_is_delayed(void)
+{
+	return !upkeep_retention(service_of("shop_web"), &(struct retention){0});
+}
+
+/* Returns whether the problems have a delayed retention whose message has these words. */
+static bool status_shows(const char *words)
+{
+	struct problem_list all = {0};
+	const struct problem_query q = {.sink = problem_list_sink(&all)};
+	struct problem_scan *s = problem_scan_new(store, &q, 1000);
+	bool ret = false;
+
+	while (!problem_scan_step(s, NULL))
+		continue;
+	problem_scan_free(s);
+	LIST_EACH (p, &all.problems)
+		ret |= str_same(p->code, "retention-delayed") && strstr(p->message, words);
+	table_done(&problem_list_table, &all);
+	return ret;
+}
+
+static void hours_pass(unsigned n)
+{
+	while (n--)
+		assert_done(
+			ask(store, &(struct control_request){.op = CONTROL_RETENTION_HOUR}, NULL));
+}
+
+static int snapshots_found(bool found, uint64_t version)
+{
+	return ask(store,
+		   &(struct control_request){.op = CONTROL_RETENTION_FOUND,
+					     .id = service_of("shop_web")->o.id,
+					     .version = version,
+					     .force = found},
+		   NULL);
+}
+
+static void a_tokens_shorter_retention_waits_until_the_limit(void **state)
+{
+	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	web_deploy("ci", KEEP("5"), RELEASE(2));
+	assert_true(warned("its snapshots are kept for 7 more days"));
+	assert_true(status_shows("was \"10\"") && status_shows("In 168 h"));
+	hours_pass(100);
+	web_deploy("ci", KEEP("1"), RELEASE(2)); /* begins again */
+	hours_pass(100);
+	web_deploy("ci", KEEP("2"), RELEASE(3)); /* continues */
+	web_deploy(ADMIN, KEEP("2"), RELEASE(4));
+	hours_pass(LIMIT_RETENTION_DELAY_H - 100);
+	assert_true(web_is_delayed() && status_shows("was \"10\"") && status_shows("In 1 h"));
+	hours_pass(1);
+	assert_false(web_is_delayed() || status_shows(""));
+}
+
+static void the_default_and_a_denser_schedule_are_shorter_too(void **state)
+{
+	static const char *const shorter[] = {DAILY, "'" BACKUP_LABEL
+						     "':'* * * * *','" BACKUP_KEEP_LABEL "':'10'"};
+
+	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	for (size_t i = 0; i < ARRAY_LEN(shorter); i++) {
+		web_deploy("ci", shorter[i], RELEASE(2));
+		assert_true(web_is_delayed() && warned(LOSES));
+		web_deploy("ci", KEEP("10"), RELEASE(2));
+		assert_false(web_is_delayed());
+	}
+}
+
+static void a_rollback_or_an_admins_value_ends_the_delay(void **state)
+{
+	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	web_deploy("ci", KEEP("1"), RELEASE(2));
+	web_roll_back(ADMIN);
+	assert_true(!web_is_delayed() && label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "10"));
+	web_deploy("ci", KEEP("1"), RELEASE(3));
+	web_deploy("ci", KEEP("last=1"), RELEASE(3));
+	assert_true(web_is_delayed());
+	web_deploy(ADMIN, KEEP("1"), RELEASE(3));
+	assert_true(!web_is_delayed() && warned("is no longer delayed"));
+}
+
+static void an_admins_commit_is_delayed(void **state)
+{
+	struct stack_follow f = {.spec.url = unconst("https://git.example.test/shop.git")};
+
+	stack_deploy(ADMIN, "web", KEEP("10"));
+	assert_false(web_is_delayed());
+	assert_done(ask_as(ADMIN, (struct control_request){.op = CONTROL_FOLLOW_SET,
+							   .id = unconst("shop"),
+							   .follow = &f}));
+	request.commit = table_dup(&stack_commit_table, &(struct stack_commit){.id = unconst("a")});
+	request.followed = store_follow(store, "shop")->o.version.index;
+	stack_deploy(ADMIN, "web", KEEP("1"));
+	assert_true(web_is_delayed() && status_shows("In 168 h"));
+}
+
+static void backups_that_a_token_turns_on_wait_for_the_search_of_snapshots(void **state)
+{
+	web_deploy("ci", KEEP("10"), RELEASE(1));
+	hours_pass(LIMIT_RETENTION_DELAY_H + 1);
+	assert_true(web_is_delayed() && !status_shows(""));
+	assert_int_equal(snapshots_found(false, 0), -ESTALE);
+	assert_done(snapshots_found(false, service_of("shop_web")->spec_version));
+	assert_false(web_is_delayed());
+
+	web_deploy("ci", STICKY, RELEASE(1));
+	web_deploy("ci", KEEP("1"), RELEASE(1));
+	assert_done(snapshots_found(true, service_of("shop_web")->spec_version));
+	assert_int_equal(snapshots_found(false, service_of("shop_web")->spec_version), -ESTALE);
+	web_deploy("ci", KEEP("2"), RELEASE(1));
+	assert_true(web_is_delayed() && status_shows("has earlier snapshots"));
+}
+
+static void a_rollback_that_turns_on_backups_waits_too(void **state)
+{
+	web_deploy(ADMIN, KEEP("1"), RELEASE(1));
+	web_deploy(ADMIN, KEEP("10"), RELEASE(2));
+	web_deploy(ADMIN, STICKY, RELEASE(3));
+	assert_done(web_ask(ADMIN, (struct control_request){.to_version = 1}));
+	assert_true(label_is(labels_of("shop_web"), BACKUP_KEEP_LABEL, "1") && web_is_delayed());
+}
+
+static void an_older_manager_causes_a_warning_but_no_refusal(void **state)
+{
+	level_set(FEATURE_KEEP_DELAY - 1);
+	web_deploy(ADMIN, KEEP("10"), RELEASE(1));
+	web_deploy("ci", KEEP("5"), RELEASE(2));
+	assert_true(web_is_delayed() && warned("older version"));
+	level_set(FEATURE_LEVEL);
+	web_deploy("ci", KEEP("1"), RELEASE(2));
+	assert_false(warned("older version"));
+	assert_int_equal(store_cluster(store)->feature_level, FEATURE_KEEP_DELAY);
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, protection_setup, teardown)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		CASE(each_requested_rollback_keeps_the_labels_and_says_so),
+		CASE(a_rollback_brings_back_stronger_labels),
+		CASE(a_rollback_that_a_client_sends_as_an_update_is_recognised),
+		CASE(removing_a_label_that_was_just_added_is_no_rollback),
+		CASE(the_result_of_a_rollback_is_a_valid_spec),
+		CASE(a_rollback_to_a_version_without_volumes_warns),
+		CASE(a_token_without_exec_rolls_back_and_keeps_the_command),
+		CASE(a_stack_rollback_keeps_the_labels_and_can_be_repeated),
+		CASE(a_rollback_on_failure_keeps_the_labels),
+		CASE(a_rollback_of_a_rename_gives_the_labels_to_the_old_name),
+		CASE(a_recreated_service_gets_the_labels_that_its_volume_last_had),
+		CASE(only_one_user_of_a_volume_inherits_the_labels),
+		CASE(an_update_warns_about_each_weaker_label),
+		CASE(a_rename_warns_only_if_the_volume_stays_in_use_with_less),
+		CASE(a_rename_in_two_requests_warns),
+		CASE(a_plan_has_the_warnings),
+		CASE(a_tokens_shorter_retention_waits_until_the_limit),
+		CASE(the_default_and_a_denser_schedule_are_shorter_too),
+		CASE(a_rollback_or_an_admins_value_ends_the_delay),
+		CASE(an_admins_commit_is_delayed),
+		CASE(backups_that_a_token_turns_on_wait_for_the_search_of_snapshots),
+		CASE(a_rollback_that_turns_on_backups_waits_too),
+		CASE(an_older_manager_causes_a_warning_but_no_refusal),
+	};
+
+	return RUN_TESTS(tests);
+}
