@@ -305,7 +305,7 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 	bool sticky = svc && service_is_sticky(svc);
 	struct sched_group g;
 	size_t n = 0, uncharged = 0;
-	bool recovery = svc && recovery_is_installing(step->store, &template->spec);
+	bool recovery = svc && recovery_may_concern(step, &template->spec);
 
 	/* A removed service's task could start before its removal, and without its volumes. */
 	if (!template || (svc && svc->pending_delete) || group_is_held(step, p, template, start) ||
@@ -322,15 +322,13 @@ static void group_place(struct controller_scheduler *c, struct controller_step *
 
 		if (n == some || !controller_fits(step, start))
 			break;
-		if (task_is_pending(t) && recovery && task_awaits_recovery(step, svc, g.spec, t)) {
-			p->has_held = true;
-			str_set(&p->explanation, NULL);
-			continue;
-		}
 		if (!task_is_pending(t) || (g.quota && task_is_held(c, step, p, t, uncharged)))
 			continue;
 		successor_lend(c, step->store, t, true);
-		if (t->node) {
+		if (recovery && task_follow_recovery(c, step, &g, svc, t)) {
+			p->has_held = true;
+			str_set(&p->explanation, NULL);
+		} else if (t->node) {
 			task_place_on(c, step, &g, t);
 		} else if (!sticky || !task_place_sticky(c, step, &g, svc, t)) {
 			if (task_replaces(t))
@@ -428,7 +426,7 @@ static void created_place(struct controller_scheduler *c, struct controller_step
 	size_t placed;
 
 	if (!svc || !template || service_holds(svc, first->template_version) ||
-	    service_is_sticky(svc) || recovery_is_installing(step->store, &template->spec))
+	    service_is_sticky(svc) || recovery_may_concern(step, &template->spec))
 		return;
 	quota_gate_select(&c->gate, step->store, svc, template);
 	if (quota_gate_check(&c->gate, first, n - 1, NULL) < 0)

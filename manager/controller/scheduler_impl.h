@@ -54,16 +54,23 @@ const char *slot_node_claim(const struct controller_step *step, const struct slo
 void task_place_first(struct controller_scheduler *c, struct controller_step *step,
 		      const struct sched_group *g, const struct slot_set *partners,
 		      const struct task *t);
+
+/* ---- scheduler_writers.c ---- */
+
 /*
  * Returns why the slot must wait for another service's task on `node`, or NULL. `node` is NULL if
  * the slot may go anywhere. The caller frees the text.
  */
 char *slot_writer_describe(const struct store *s, struct slot_ref r, const char *node);
-/* Returns whether task_awaits_recovery() can be true for any task with `spec`. */
-bool recovery_is_installing(const struct store *s, const struct task_spec *spec);
-/* Returns true, and says why, if a restore or failover is replacing a volume of the task. */
-bool task_awaits_recovery(struct controller_step *step, const struct service *svc,
-			  const struct task_spec *spec, const struct task *t);
+/* Returns whether task_follow_recovery() can be true for any task with `spec`. */
+bool recovery_may_concern(const struct controller_step *step, const struct task_spec *spec);
+/*
+ * Makes the task wait while a restore or failover replaces one of its volumes, and then places it
+ * on that node if it fits. Returns false if it has done neither.
+ */
+bool task_follow_recovery(struct controller_scheduler *c, struct controller_step *step,
+			  const struct sched_group *g, const struct service *svc,
+			  const struct task *t);
 
 /* ---- scheduler_sticky.c ---- */
 

@@ -345,6 +345,16 @@ struct slot_operation *slot_operation_begin(struct slot_data *d, enum operation_
 	return d->operation = op;
 }
 
+/* Returns whether the backups of `d`, a slot of the same group, have all volumes of this one. */
+static bool backup_covers(const struct slot_data *d, const struct service *svc, uint64_t slot)
+{
+	STRS_EACH (name, &d->borrowed)
+		if (!str_same(d->service, svc->o.id) &&
+		    slot_mounts_volume(svc, &svc->spec.task, slot, name))
+			return false;
+	return true;
+}
+
 const char *slot_recovery_advice(const struct store *s, const struct service *svc, uint64_t slot)
 {
 	const struct slot_data *own = store_slot_data(s, svc->o.id, slot);
@@ -357,7 +367,7 @@ const char *slot_recovery_advice(const struct store *s, const struct service *sv
 	LIST_EACH (r, &group) {
 		const struct slot_data *d = store_slot_data(s, r->svc->o.id, r->slot);
 
-		if (d && d->backup && d->backup->succeeded && !*ret)
+		if (d && d->backup && d->backup->succeeded && !*ret && backup_covers(d, svc, slot))
 			ret = d == own ? "`shoal backup restore` starts it from a backup, or with "
 					 "--kept from a kept volume. "
 				       : "`shoal backup restore` of the service that shares its "

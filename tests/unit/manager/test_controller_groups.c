@@ -417,6 +417,7 @@ static void a_member_waits_for_a_volume_that_the_restored_backup_lacks(void **st
 	assert_string_equal(order_volumes("n2", ORDER_INSTALL), "");
 	assert_string_equal(task_in(c, named("worker")->o.id, 1)->status.reason,
 			    REASON_STICKY_DATA);
+	assert_null(strstr(why_waits("worker"), "starts both"));
 	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
 	REPORT("n2", "data", "cache");
 	assert_string_equal(runs_on("worker", 1), "n2");
@@ -485,6 +486,27 @@ static void a_bind_that_splits_a_group_warns_and_is_a_problem(void **state)
 	assert_null(problem_message("volume-split"));
 }
 
+static void a_restore_in_place_returns_the_other_user_to_its_node(void **state)
+{
+	struct service *s;
+
+	swarm_start(NULL);
+	repository_add(c);
+	node_availability(c, "n2", AVAILABILITY_PAUSE);
+	node_availability(c, "n3", AVAILABILITY_PAUSE);
+	s = worker_describe("side", 1, NULL);
+	strmap_remove(&s->spec.labels, STICKY_LABEL);
+	service_create(s);
+	work();
+	node_availability(c, "n2", AVAILABILITY_ACTIVE);
+	operation_start(CONTROL_SLOT_RESTORE, NULL, ORDER_INSTALL);
+	assert_says(warned, "Service side mounts one of the volumes too");
+	assert_string_equal(runs_on("side", 1), "");
+	stalled = 0;
+	work();
+	assert_string_equal(runs_on("side", 1), "n1");
+}
+
 static void a_recovery_stops_and_starts_the_other_users_on_its_target(void **state)
 {
 	for (int global = 0; global <= 1; global++) {
@@ -548,6 +570,7 @@ int main(void)
 		SWARM_TEST(a_group_beyond_the_limit_is_placed_together_but_not_moved),
 		SWARM_TEST(another_copy_is_a_problem),
 		SWARM_TEST(a_bind_that_splits_a_group_warns_and_is_a_problem),
+		SWARM_TEST(a_restore_in_place_returns_the_other_user_to_its_node),
 		SWARM_TEST(a_recovery_stops_and_starts_the_other_users_on_its_target),
 	};
 

@@ -1,0 +1,234 @@
+/*
+ * The scheduler controller's care for tasks of different services on the same data.
+ *
+ * A sticky task waits while the service that it replaces under another name still writes to its
+ * data. Any other task waits while a restore or failover replaces one of its volumes.
+ */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "base/str.h"
+#include "manager/controller/scheduler_impl.h"
+#include "manager/rules/slot_volumes.h"
+#include "manager/rules/stack_state.h"
+#include "model/problem/reason.h"
+#include "model/service/mount.h"
+#include "model/service/placeholder.h"
+#include "model/value/image_ref.h"
+#include "model/value/labels.h"
+
+#define RETURN_NS \
+	(60 * NS_PER_SEC) /* after a recovery, for placing the tasks that it has stopped */
+
+/* ---- Renamed services ---- */
+
+/* Returns the expanded source of a mount, or a copy of its template. The caller frees it. */
+static char *source_expand(const struct service *svc, uint64_t slot, const struct mount *m)
+{
+	const struct placeholders values = {
+		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
+	char *ret = NULL;
+
+	if (!m->source || placeholders_expand(m->source, &values, &ret, NULL) < 0)
+		return xstrdup(m->source);
+	return ret;
+}
+
+/* Returns a volume or directory that both slots write to, or NULL. The caller frees it. */
+static char *common_source(struct slot_ref a, struct slot_ref b)
+{
+	LIST_EACH (m, &a.svc->spec.task.container->mounts) {
+		auto_free char *source = source_expand(a.svc, a.slot, m);
+		struct mount own = *m; /* shallow copy */
+
+		own.source = source;
+		LIST_EACH (o, &b.svc->spec.task.container->mounts) {
+			auto_free char *other_source = source_expand(b.svc, b.slot, o);
+			struct mount theirs = *o;
+
+			theirs.source = other_source;
+			if (mounts_share_data(&own, &theirs))
+				return TAKE_PTR(source);
+		}
+	}
+	return NULL;
+}
+
+/* Returns whether the services run the same program in the same way, in any version. */
+static bool services_are_alike(const struct service *a, const struct service *b)
+{
+	const struct container_spec *x = a->spec.task.container, *y = b->spec.task.container;
+	auto_ref first = {0};
+	auto_ref second = {0};
+
+	return image_ref_parse(str_or_empty(x->image), &first, NULL) == 0 &&
+	       image_ref_parse(str_or_empty(y->image), &second, NULL) == 0 &&
+	       str_same(first.path, second.path) &&
+	       table_equal(&container_spec_table,
+			   &(struct container_spec){
+				   .command = x->command, .args = x->args, .env = x->env},
+			   &(struct container_spec){
+				   .command = y->command, .args = y->args, .env = y->env});
+}
+
+static bool version_lists(const struct stack_version *v, const struct service *svc)
+{
+	for (size_t i = 0; v && i < v->content.services.n; i++)
+		if (str_same(v->content.services.v[i].name, svc->spec.name))
+			return true;
+	return false;
+}
+
+/*
+ * Returns whether one service may be the other under a new name. A stack's file that has both says
+ * that they belong together. Docker's client stores no file, so then only their likeness shows it.
+ * A slot that has used its node has been accepted before, and needs both signs.
+ */
+static bool service_is_renamed(const struct stack_version *v, const struct service *svc,
+			       const struct service *other, bool bound)
+{
+	int listed = version_lists(v, svc) + version_lists(v, other);
+
+	if (listed == 2 || label_is(&svc->spec.labels, STICKY_OVERLAP_LABEL, "true"))
+		return false;
+	return bound ? listed && services_are_alike(svc, other)
+		     : listed || services_are_alike(svc, other);
+}
+
+/* Returns a source of the slot that a task of `other` writes to on `node`, which may be NULL. */
+static char *source_in_use(const struct store *s, struct slot_ref r, const struct service *other,
+			   const char *node, bool bound)
+{
+	const struct task *t;
+	struct store_walk w;
+
+	for (store_walk_service_tasks(&w, s, other->o.id); (t = store_walk_next(&w));) {
+		const char *at = t->node || bound ? t->node : sticky_node(other->sticky, t->slot);
+		char *source;
+
+		if (!at || task_is_over(t) ||
+		    !(node ? str_same(at, node) : slot_may_use_node(s, r.svc, r.slot, at)) ||
+		    (other->pending_delete && !controller_task_node_up(s, t)))
+			continue;
+		source = common_source(r, (struct slot_ref){other, t->slot});
+		if (source)
+			return source;
+	}
+	return NULL;
+}
+
+/* The node waits for a stopping task too, but may get this one before the order to stop that. */
+static char *removed_writer_describe(const struct store *s, struct slot_ref r, const char *node)
+{
+	const struct service *other;
+	struct store_search w;
+
+	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_REMOVED));
+	while (node && (other = store_search_next(&w))) {
+		auto_free char *source = mounts_storing_data(&other->spec.task)
+						 ? source_in_use(s, r, other, node, true)
+						 : NULL;
+
+		if (source)
+			return xasprintf(
+				"waiting for a task of a removed service to exit: it still "
+				"writes to %.200s",
+				source);
+	}
+	return NULL;
+}
+
+char *slot_writer_describe(const struct store *s, struct slot_ref r, const char *node)
+{
+	const struct sticky_slot *slot = sticky_slot_find(r.svc->sticky, r.slot);
+	const char *stack = stack_of_member(&r.svc->o);
+	const struct stack_version *v = stack ? stack_version_find(s, stack, 0) : NULL;
+	bool bound = slot && slot->node && !slot->removed;
+	const struct service *other;
+	struct store_search w;
+
+	if (!mounts_storing_data(&r.svc->spec.task))
+		return NULL;
+	if (stack)
+		stack_members_start(&w, s, KIND_SERVICE, stack);
+	while (stack && (other = stack_members_next(&w, stack))) {
+		auto_free char *source = NULL;
+
+		if (other == r.svc || !other->spec.mode.replicated ||
+		    !mounts_storing_data(&other->spec.task) ||
+		    !service_is_renamed(v, r.svc, other, bound))
+			continue;
+		source = source_in_use(s, r, other, node, bound);
+		if (source)
+			return xasprintf("waiting for service %s, which writes to %.200s and may "
+					 "be this one "
+					 "under another name. If it is, remove it with `shoal "
+					 "service rm %s`, "
+					 "or deploy with --prune. To run both on that data, list "
+					 "both in the "
+					 "stack's file, or set the label " STICKY_OVERLAP_LABEL
+					 "=true",
+					 other->spec.name, source, other->spec.name);
+	}
+	return removed_writer_describe(s, r, node);
+}
+
+/* ---- Services that are not sticky ---- */
+
+/* Returns the slot's restore or failover if it may have stopped tasks on its target, or NULL. */
+static const struct slot_operation *recovery_of(const struct controller_step *step,
+						const struct slot_data *d)
+{
+	const struct slot_operation *op = d->operation;
+
+	if (!op || op->kind == OPERATION_MOVE || !op->stopped ||
+	    !node_id_is_ready(step->store, op->to))
+		return NULL;
+	return slot_operation_of(d) || step->now_ns < op->ended + RETURN_NS ? op : NULL;
+}
+
+bool recovery_may_concern(const struct controller_step *step, const struct task_spec *spec)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	if (!store_count(step->store, KIND_SLOT_DATA) || !mounts_local_volume(spec))
+		return false;
+	for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (d = store_walk_next(&w));)
+		if (recovery_of(step, d))
+			return true;
+	return false;
+}
+
+bool task_follow_recovery(struct controller_scheduler *c, struct controller_step *step,
+			  const struct sched_group *g, const struct service *svc,
+			  const struct task *t)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, step->store, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct slot_operation *op = recovery_of(step, d);
+		auto_buf why = BUF_INIT(SCHED_WHY_MAX);
+
+		if (!op || !service_yields_to(svc, d) || (t->node && !str_same(t->node, op->to)) ||
+		    !slot_volumes_are_mounted(d, svc, g->spec, t->slot))
+			continue;
+		if (slot_operation_of(d)) {
+			(void)buf_addf(&why,
+				       "waiting for the %s of %s.%" PRIu64
+				       ", whose volume it mounts",
+				       operation_kind_names[op->kind], d->service_name, d->slot);
+			task_explain(step, t, REASON_DATA_TRANSFER, buf_text(&why));
+			return true;
+		}
+		if (t->o.created >= op->stopped && t->o.created <= op->ended &&
+		    !service_is_sticky(svc) && scheduler_place_on(c->s, g, op->to, &why)) {
+			task_assign(c, step, t, op->to, scheduler_given(c->s, 0));
+			decision_log(step, &t->o, "is assigned to node %s, which has its volume",
+				     op->to);
+			return true;
+		}
+	}
+	return false;
+}
