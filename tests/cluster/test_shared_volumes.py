@@ -5,7 +5,7 @@ import json
 
 import pytest
 from movelib import shoal
-from repositorylib import LONG_S, Repository, ok, volume_path
+from repositorylib import LONG_S, Repository, ok
 from swarmlib import IMAGE
 from waiting import assert_stays, wait_for
 
@@ -49,7 +49,7 @@ class Stack:
         return " ".join(t["Status"].get("Err", "") for t in self.swarm.tasks("m1", f"{self.name}_{name}", False))
 
     def path(self, node, volume="data"):
-        return volume_path(self.swarm, node, f"{self.name}_{volume}")
+        return self.swarm.dir / node / f"data/volumes/{self.name}_{volume}/_data"
 
     def log(self, node):
         log = self.path(node) / "log"
