@@ -97,7 +97,7 @@ static void error_cell(json_t *row, const struct slot_data *d)
 		{operation_kind_names[op->kind], slot_operation_of(d) ? op->waiting : NULL},
 		{"backup", d->backup ? d->backup->error : NULL},
 		{"standby", s->error},
-		{"standby", slot_standby_obstacle(s)},
+		{"standby", s->obstacle},
 		{"lease", s->lease.error},
 		{operation_kind_names[op->kind], op->error}};
 

@@ -3192,7 +3192,16 @@ components:
         NodeID: {type: string}
         Bound: {type: boolean, description: "Its task waits for its node. It is false for the placement `prefer`."}
         Wanted: {type: boolean, description: It is false if the service was removed or scaled below the slot.}
-        Volumes: {type: array, items: {type: string}, description: The volumes that are copied.}
+        Volumes: {type: array, items: {type: string}, description: The volumes that are moved and copied to the standby.}
+        SharedWith:
+          type: array
+          description: The other slots of its group. They have one standby and one operation, which each of them shows.
+          items:
+            type: object
+            properties:
+              ServiceID: {type: string}
+              ServiceName: {type: string}
+              Slot: {type: integer}
         Error: {type: string, description: Why it has no volumes that can be copied.}
         Operation: {$ref: "#/components/schemas/SlotOperation"}
         Standby: {$ref: "#/components/schemas/SlotStandby"}
@@ -3208,6 +3217,7 @@ components:
               Kind: {type: string, enum: [stale, diverged, standby, expired]}
               NodeID: {type: string}
               Error: {type: string}
+              TakenAt: {type: string, format: date-time, description: Of a standby copy that a failover could still use.}
         Hostnames: {$ref: "#/components/schemas/StringMap"}
         ReadAt: {type: string, format: date-time, description: The time by the manager's clock.}
     SlotOperation:

@@ -73,6 +73,34 @@ static void excluded_copy_warn(struct control *c, const struct service_spec *spe
 	free(copies.nodes.v);
 }
 
+/* Only the services of one stack are kept together, so a new slot may get either copy or none. */
+static void foreign_writer_warn(struct control *c, const struct service_spec *spec)
+{
+	const struct service added = {.spec = *spec};
+	const char *stack = strmap_get(&spec->labels, LABEL_STACK);
+	const struct service *other;
+	struct store_search w;
+
+	store_search_start(&w, c->view, store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
+	while (mounts_local_volume(&spec->task) && (other = store_search_next(&w))) {
+		const struct node *n =
+			store_node(c->view, str_or_empty(sticky_node(other->sticky, 1)));
+
+		if (!n || other->pending_delete || !other->spec.task.container ||
+		    (stack && str_same(stack, strmap_get(&other->spec.labels, LABEL_STACK))) ||
+		    !slot_writes_for((struct slot_ref){other, 1}, (struct slot_ref){&added, 1}) ||
+		    !scheduler_allows(&spec->task, n) || !access_sees(c->token, c->view, &other->o))
+			continue;
+		*LIST_ADD(&c->answer->warnings) = xasprintf(
+			"service %s mounts a volume that service %s writes to on node %s, but they "
+			"are not in one stack: it shares that volume if it is placed there, and "
+			"gets "
+			"another one elsewhere. Put both into a stack, or use two volume names",
+			spec->name, other->spec.name, hostname_of(n));
+		return;
+	}
+}
+
 /* Returns the key of a volume's declaration that `m` changes and that a copy may lack, or NULL. */
 static const char *volume_change(const struct store *s, const struct mount_volume *a,
 				 const struct mount *m)
@@ -155,8 +183,10 @@ void control_volume_warn(struct control *c, const struct service_spec *spec)
 	text = t ? image_volumes_warning(spec, &t->status.container->image_volumes) : NULL;
 	if (text)
 		*LIST_ADD(&c->answer->warnings) = text;
-	if (sticky_mode_of(&spec->labels) != STICKY_OFF && !(old && sticky_node(old->sticky, 1)))
+	if (sticky_mode_of(&spec->labels) != STICKY_OFF && !(old && sticky_node(old->sticky, 1))) {
 		excluded_copy_warn(c, spec);
+		foreign_writer_warn(c, spec);
+	}
 	if (service_overlap_is_unsafe(spec) &&
 	    (update_starts_first(spec->update) || update_starts_first(spec->rollback)))
 		*LIST_ADD(&c->answer->warnings) = xasprintf(

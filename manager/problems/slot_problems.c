@@ -146,10 +146,9 @@ static void standby_check(const struct slot_survey *x)
 			    xasprintf("The copy on node %s is %s old: %s.", node,
 				      age_text(v->standby_age).text,
 				      why ? why : "its update takes too long"));
-	if (slot_standby_obstacle(s))
+	if (s->obstacle)
 		slot_report(x, PROBLEM_STANDBY_BLOCKED, false, "could not start on its standby",
-			    xasprintf("Node %s cannot run the task: %s.", node,
-				      slot_standby_obstacle(s)));
+			    xasprintf("Node %s cannot run the task: %s.", node, s->obstacle));
 	if (label_is(&x->svc->spec.labels, STANDBY_FAILOVER_LABEL, "auto"))
 		lease_check(x, &s->lease);
 }

@@ -434,6 +434,26 @@ static void oldest_evict(const struct store *s, const char *id, struct changes *
 		changes_delete(out, oldest);
 }
 
+/* Returns a digest of the bind mounts that the slot stores data in. The caller frees its `p`. */
+static struct bytes slot_binds(const struct service *svc, uint64_t slot)
+{
+	const struct placeholders values = {
+		.service_name = svc->spec.name, .service_labels = &svc->spec.labels, .slot = slot};
+	const struct container_spec *c = svc->spec.task.container;
+	struct bytes ret = {0};
+
+	for (size_t i = 0;
+	     c && i < c->mounts.n && ret.n < (size_t)LIMIT_STICKY_VOLUMES * STICKY_HASH_LEN; i++) {
+		const struct mount *m = &c->mounts.v[i];
+		auto_free char *path = NULL;
+
+		if (mount_stores_data(m) && !mount_is_local_volume(m) &&
+		    placeholders_expand(m->source, &values, &path, NULL) == 0)
+			sticky_digest_add(&ret, path);
+	}
+	return ret;
+}
+
 void service_bindings_keep(const struct store *s, const struct service *svc, int64_t now_ns,
 			   struct changes *out)
 {
@@ -450,6 +470,7 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 		free(TAKE_PTR(slot->seen.p)); /* removing the volumes now means starting afresh */
 		slot->seen.n = 0;
 		slot->volumes = service_slot_volumes(s, svc, slot->slot, slot->node);
+		slot->binds = slot_binds(svc, slot->slot);
 		slot->reported =
 			node_volumes_state(s, slot->node, &slot->volumes) == VOLUMES_PRESENT;
 	}
@@ -472,10 +493,12 @@ const struct sticky_slot *service_binding_by_volume(const struct store *s,
 	const struct sticky_slot *ret = NULL;
 	const struct bindings *kept;
 	char id[HALF_ID_LEN + 1];
+	struct bytes binds;
 	struct store_walk w;
 
 	if (!stack || !store_count(s, KIND_BINDINGS))
 		return NULL;
+	binds = slot_binds(svc, slot);
 	half_id(stack, id);
 	store_walk_kind_after(&w, s, KIND_BINDINGS, id);
 	while ((kept = store_walk_next(&w)) && str_has_prefix(kept->o.id, id)) {
@@ -485,10 +508,12 @@ const struct sticky_slot *service_binding_by_volume(const struct store *s,
 		if (!other || !other->node || (ret && ret->removed >= other->removed))
 			continue;
 		data = service_slot_data(s, svc, slot, other->node);
-		if (sticky_digests_intersect(&data, &other->volumes))
+		if (sticky_digests_intersect(&data, &other->volumes) ||
+		    sticky_digests_intersect(&binds, &other->binds))
 			ret = other;
 		free(data.p);
 	}
+	free(binds.p);
 	return ret;
 }
 

@@ -52,7 +52,7 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 void service_bindings_inherit(const struct store *s, struct service *svc, struct changes *out);
 /*
  * Returns the latest binding that a removed service of the same stack has left for one of the
- * volumes that the slot writes to, or NULL.
+ * volumes or bind mounts that the slot writes to, or NULL.
  */
 const struct sticky_slot *service_binding_by_volume(const struct store *s,
 						    const struct service *svc, uint64_t slot);

@@ -19,7 +19,13 @@ static void hostname_add(const struct store *s, struct slot_view *v, const char 
 static void view_visit(const struct store *s, struct slot_view v, slot_visitor *visit, void *arg)
 {
 	const struct slot_operation *op = v.d.operation;
+	struct slot_standby standby;
 
+	if (v.d.standby) { /* clients see one obstacle, whoever has found it */
+		standby = *v.d.standby;
+		standby.obstacle = slot_standby_obstacle(&standby);
+		v.d.standby = &standby;
+	}
 	hostname_add(s, &v, v.d.node);
 	hostname_add(s, &v, op ? op->from : NULL);
 	hostname_add(s, &v, op ? op->to : NULL);

@@ -71,7 +71,7 @@ static const struct field slot_standby_fields[] = {
 	FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
 	FIELD_STR(T, 7, obstacle, "Obstacle", FIELD_OMIT),
 	FIELD_OBJ(T, 8, lease, "Lease", 0, writer_lease),
-	FIELD_STR(T, 20, unfit, "Unfit", FIELD_OMIT),
+	FIELD_STR(T, 20, unfit, NULL, 0),
 	FIELD_I64(T, 21, unfit_since, NULL, 0),
 };
 #undef T
@@ -166,7 +166,7 @@ void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
 			strmap_set(ret, volume->key, volume->value);
 }
 
-const char *slot_standby_obstacle(const struct slot_standby *s)
+char *slot_standby_obstacle(const struct slot_standby *s)
 {
 	return s->obstacle ? s->obstacle : s->unfit;
 }

@@ -183,8 +183,8 @@ bool slot_data_covers(const struct slot_data *d, const char *service, uint64_t s
 void slot_own_volumes(const struct slot_data *d, struct strmap *ret);
 /* Fills the empty `ret` with the volumes that the slot's operation installs. */
 void slot_operation_volumes(const struct slot_data *d, struct strmap *ret);
-/* Returns why the standby's node could not run the task, or NULL. */
-const char *slot_standby_obstacle(const struct slot_standby *s);
+/* Returns why the standby's node could not run the task, or NULL. The text is borrowed. */
+char *slot_standby_obstacle(const struct slot_standby *s);
 
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns);
 /* Ends the run. `error` is NULL if it has succeeded. */

@@ -17,7 +17,7 @@ static const struct field sticky_slot_fields[] = {
 	FIELD_BYTES(T, 5, volumes, NULL, 0),  FIELD_BOOL(T, 6, reported, NULL, 0),
 	FIELD_BOOL(T, 7, released, NULL, 0),  FIELD_BYTES(T, 8, seen, NULL, 0),
 	FIELD_U64(T, 9, takeover, NULL, 0),   FIELD_BYTES(T, 10, earlier, NULL, 0),
-	FIELD_BYTES(T, 11, left, NULL, 0),
+	FIELD_BYTES(T, 11, left, NULL, 0),    FIELD_BYTES(T, 20, binds, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(sticky_slot, sticky_slot_fields, TABLE_REST(sticky_slot));

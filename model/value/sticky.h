@@ -25,6 +25,7 @@ struct sticky_slot {
 	int64_t removed;      /* when that service was removed, in ns */
 	struct bytes volumes; /* a digest of the slot's volumes; empty if they are unknown */
 	bool reported;        /* the node has reported one of them */
+	struct bytes binds;   /* a digest of the bind mounts that it stores data in */
 	struct table_rest *rest;
 };
 extern const struct table sticky_slot_table;

@@ -162,6 +162,35 @@ static void a_renamed_service_waits_for_a_node_that_was_removed(void **state)
 	assert_says(why_waits("postgres"), "it was removed");
 }
 
+static void a_renamed_service_finds_its_bind_mount(void **state)
+{
+	static const char *const names[] = {"files", "documents"};
+
+	swarm_start(NULL);
+	node_availability(c, "n2", AVAILABILITY_PAUSE);
+	node_availability(c, "n3", AVAILABILITY_PAUSE);
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		struct service *s = service_describe(names[i], 1, "/srv/files", NULL);
+
+		str_set(&s->spec.task.container->mounts.v[0].type, "bind");
+		service_create(s);
+		work();
+		assert_string_equal(runs_on(names[i], 1), "n1");
+		node_availability(c, "n2", AVAILABILITY_ACTIVE);
+		remove_service(names[i]);
+		work();
+	}
+}
+
+static void a_volume_of_another_stack_causes_a_warning(void **state)
+{
+	swarm_start(NULL);
+	service_create(service_describe("other", 1, "data", LABELS(LABEL_STACK, "blog")));
+	assert_says(warned, "that service db writes to on node n1, but they are not in one stack");
+	service_create(worker_describe("worker", 1, NULL));
+	assert_string_equal(warned, "");
+}
+
 static void a_renamed_service_inherits_the_standby_copy(void **state)
 {
 	auto_free char *copy = NULL;
@@ -549,6 +578,8 @@ int main(void)
 		SWARM_TEST(a_service_that_the_file_has_dropped_counts_as_renamed),
 		SWARM_TEST(services_of_one_file_share_even_if_they_are_alike),
 		SWARM_TEST(a_renamed_service_waits_for_a_node_that_was_removed),
+		SWARM_TEST(a_renamed_service_finds_its_bind_mount),
+		SWARM_TEST(a_volume_of_another_stack_causes_a_warning),
 		SWARM_TEST(a_renamed_service_inherits_the_standby_copy),
 		SWARM_TEST(the_old_name_does_not_return_to_the_volume_from_before_a_failover),
 		SWARM_TEST(all_replicas_of_a_worker_join_the_application),
