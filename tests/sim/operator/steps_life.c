@@ -8,6 +8,7 @@
 
 #include "base/str.h"
 #include "manager/rules/upkeep.h"
+#include "model/swarm/retention_delay.h"
 #include "model/value/labels.h"
 #include "sim/operator/daemon.h"
 #include "sim/operator/life.h"
@@ -249,6 +250,19 @@ static unsigned snapshots_kept(void)
 	return upkeep_retention(life_service(db), &keep) ? keep.last : UINT32_MAX;
 }
 
+/* Stands in for node/swarm_retention.c, whose search finds the database's earlier snapshots. */
+static void earlier_snapshots_report(void)
+{
+	const struct service *s = life_service(db);
+
+	if (s && s->retention_delay && !s->retention_delay->hours)
+		request_post(table_dup(&control_request_table,
+				       &(struct control_request){.op = CONTROL_RETENTION_FOUND,
+								 .id = s->o.id,
+								 .version = s->spec_version,
+								 .force = true}));
+}
+
 /* A pipeline deploys a shorter retention, at once or after a file without backups. */
 static void step_retention(void)
 {
@@ -264,6 +278,7 @@ static void step_retention(void)
 	db->backs_up = true;
 	life.keep = 1;
 	(void)life_deploy(true, true);
+	earlier_snapshots_report();
 	pause_up_to(90);
 	if (snapshots_kept() < keep)
 		check_fail(CHECK_LOST_BACKUP, "a token makes the retention keep %u of %u snapshots",
