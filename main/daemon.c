@@ -10,6 +10,7 @@
 
 #include "agent/audit/forwarder.h"
 #include "agent/engine/engine_build.h"
+#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
@@ -297,12 +298,22 @@ static void open_metrics(struct daemon *d)
 	log_info("serving metrics on %s", d->options.metrics_addr);
 }
 
-static void daemon_withdrawn(void *arg)
+static void daemon_copied(void *arg)
 {
 	struct daemon *d = arg;
 
 	if (!d->stopping) /* a second signal may have started the shutdown already */
 		daemon_stop(d);
+}
+
+static void daemon_withdrawn(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (d->stopping)
+		return;
+	swarm_ignore_exits(d->swarm);
+	engine_mover_shutdown(d->engine, daemon_copied, d);
 }
 
 static void daemon_on_signal(uv_signal_t *s, int number)

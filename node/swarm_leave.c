@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/engine/engine_log_archive.h"
+#include "agent/engine/engine_mover.h"
 #include "base/limits/swarm/leave.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -118,7 +119,7 @@ static void leave_stuck(struct swarm *s)
 
 static void tasks_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 {
-	if (s->session && worker_task_count(s->worker))
+	if (s->session && (worker_task_count(s->worker) || engine_mover_is_busy(s->config.engine)))
 		session_client_withdraw(s->session, done, arg);
 	else
 		done(arg);
@@ -132,6 +133,12 @@ void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 	}
 	swarm_phase_apply(&s->phase, SWARM_ON_WITHDRAW);
 	tasks_withdraw(s, done, arg);
+}
+
+void swarm_ignore_exits(struct swarm *s)
+{
+	if (s->worker)
+		worker_ignore_exits(s->worker);
 }
 
 static void leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg)

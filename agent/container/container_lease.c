@@ -47,6 +47,8 @@ void volume_gates_free(struct volume_gates *gates)
 {
 	while (gates && gates->leases)
 		writers_lease_free(gates, gates->leases);
+	if (gates)
+		strs_done(&gates->stopped);
 	free(gates);
 }
 
@@ -103,6 +105,11 @@ int engine_writers_may_start(const struct engine *engine, const struct container
 		if (engine->writers_doubt && c->task && m->rw && container_mount_is_local_volume(m))
 			return err_set(e, -ENOLCK, "cannot start container %s: %s", c->name,
 				       engine->writers_doubt);
+	if (engine->gates && container_writes_to(c, &engine->gates->stopped))
+		return err_set(e, -ENOLCK,
+			       "cannot start container %s: the host is shutting down, and its "
+			       "volumes are being copied to their standby",
+			       c->name);
 	if (!lease || lease->deadline_ms > clock_boot_ms())
 		return 0;
 	return err_set(

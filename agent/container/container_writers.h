@@ -8,10 +8,11 @@
 #include "agent/engine/engine_writers.h"
 #include "agent/engine/shim_link.h"
 
-/* It exists only once there has been a freeze or a lease. */
+/* It exists only once there has been a freeze, a lease or a stop. */
 struct volume_gates {
 	struct writers_freeze *freezes;
 	struct writers_lease *leases;
+	struct strs stopped; /* the volumes of engine_writers_stop() */
 };
 
 /* ---- container_lease.c ---- */

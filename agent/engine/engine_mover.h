@@ -31,3 +31,10 @@ bool engine_mover_is_busy(const struct engine *engine);
 void engine_mover_report(struct engine *engine);
 /* Accepts an incoming STREAM_VOLUME, or returns -errno with the reason for rejecting it. */
 int engine_mover_accept(struct engine *engine, struct stream *stream, struct err *e);
+
+/*
+ * Prepares for the host's shutdown: stops the writers of all volumes that have a standby, sends
+ * their last copies, and returns their leases. Calls `done` within LIMIT_SHUTDOWN_COPY_MS, unless
+ * the engine closes first, and synchronously if there is nothing to do or this is the second call.
+ */
+void engine_mover_shutdown(struct engine *engine, void (*done)(void *arg), void *arg);

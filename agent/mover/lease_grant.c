@@ -1,7 +1,8 @@
 /*
  * ORDER_GRANT_LEASE: the standby's side of a writer lease. See lease.h.
  *
- * Grants are not stored. The daemon assumes instead that it made one just before it started.
+ * Grants are not stored. The daemon assumes instead that it made one just before it started. What
+ * it knows about shutdowns is stored, and a lease does not outlast the shutdown of either node.
  */
 #include "agent/mover/lease.h"
 #include "agent/mover/mover_impl.h"
@@ -9,11 +10,14 @@
 #include "base/limits/swarm/volumes.h"
 
 #define SAFE_MS (LIMIT_WRITER_LEASE_MS + LIMIT_WRITER_MARGIN_MS)
+#define SAVE_POLL_MS 10
 
 struct granter {
 	struct errand *errand;
 	struct stream *stream; /* or NULL */
 	uv_timer_t timer;      /* until the lease has lapsed */
+	bool announced;        /* the holder has announced its shutdown on this stream */
+	bool requested;        /* it waits for a grant */
 };
 
 /* Returns the time that remains of `known_ms` after the latest grant, or of `unknown_ms`. */
@@ -33,35 +37,94 @@ uint64_t lease_remaining_ms(const struct errand *x)
 	return x->order.lease ? grant_remaining_ms(x, x->order.lease, SAFE_MS, SAFE_MS) : 0;
 }
 
+bool lease_shutdown_raise(struct errand *x, enum lease_shutdown shutdown)
+{
+	if (x->result.shutdown >= shutdown)
+		return false;
+	x->result.shutdown = shutdown;
+	errand_save(x);
+	return true;
+}
+
+/* Responds to a request. A grant also tells the holder that its announcement is on disk. */
+static void request_answer(struct granter *g)
+{
+	struct errand *x = g->errand;
+	bool refused =
+		x->result.shutdown == LEASE_RETURNED || (x->result.shutdown && !g->announced);
+
+	if (!refused && g->announced && !errand_is_saved(x) && !errand_save_error(x))
+		return;
+	g->requested = false;
+	if (refused)
+		return;
+	*MAP_PUT(&x->engine->mover->state->granted_ms, x->order.id) = clock_boot_ms();
+	(void)stream_send_copy(g->stream, LEASE_FRAME_GRANT, "", 0);
+}
+
 static void granter_step(uv_timer_t *timer)
 {
-	struct errand *x = container_of(timer, struct granter, timer)->errand;
-	uint64_t left_ms = grant_remaining_ms(x, x->order.id, SAFE_MS, LIMIT_WRITER_BOOT_MS);
+	struct granter *g = container_of(timer, struct granter, timer);
+	struct errand *x = g->errand;
+	uint64_t left_ms;
+	bool lapsed;
 
-	if (left_ms)
+	if (g->requested)
+		request_answer(g);
+	left_ms = grant_remaining_ms(x, x->order.id, SAFE_MS, LIMIT_WRITER_BOOT_MS);
+	if (g->requested)
+		(void)uv_timer_start(timer, granter_step, SAVE_POLL_MS, 0);
+	else if (left_ms)
 		(void)uv_timer_start(timer, granter_step, left_ms, 0);
-	if (x->result.lapsed == !left_ms)
+	/* No leader, of whatever version, fails over unless the lease has lapsed. */
+	lapsed = x->result.shutdown ? x->result.shutdown == LEASE_RETURNED : !left_ms;
+	if (x->result.lapsed == lapsed)
 		return;
-	x->result.lapsed = !left_ms;
+	x->result.lapsed = lapsed;
 	x->result.outcome = ORDER_SUCCEEDED;
 	errand_report(x);
+}
+
+static void granter_shutdown_note(struct granter *g, enum lease_shutdown shutdown)
+{
+	struct errand *x = g->errand;
+
+	if (!lease_shutdown_raise(x, shutdown))
+		return;
+	if (shutdown == LEASE_RETURNED) /* as if the latest grant had just expired */
+		*MAP_PUT(&x->engine->mover->state->granted_ms, x->order.id) =
+			clock_boot_ms() - SAFE_MS;
+	x->result.outcome = ORDER_SUCCEEDED;
+	errand_report(x);
+	granter_step(&g->timer);
+}
+
+void lease_grant_shutdown(struct errand *x)
+{
+	granter_shutdown_note(x->state, LEASE_STANDBY_SHUTDOWN);
 }
 
 static void granter_recv(struct stream *s, const struct frame_view *f, void *data)
 {
 	struct granter *g = data;
-	struct mover_state *m = g->errand->engine->mover->state;
 
-	if (f->type != LEASE_FRAME_REQUEST)
-		return;
-	*MAP_PUT(&m->granted_ms, g->errand->order.id) = clock_boot_ms();
-	(void)stream_send_copy(s, LEASE_FRAME_GRANT, "", 0);
-	granter_step(&g->timer);
+	if (f->type == LEASE_FRAME_REQUEST) {
+		g->requested = true;
+		granter_step(&g->timer);
+	} else if (f->type == LEASE_FRAME_SHUTDOWN) {
+		g->announced = true;
+		granter_shutdown_note(g, LEASE_HOLDER_SHUTDOWN);
+	} else if (f->type == LEASE_FRAME_RETURN) {
+		granter_shutdown_note(g, LEASE_RETURNED);
+	}
 }
 
 static void granter_on_closed(struct stream *s, const struct err *why, void *data)
 {
-	((struct granter *)data)->stream = NULL;
+	struct granter *g = data;
+
+	g->stream = NULL;
+	g->requested = false;
 }
 
 static void granter_accept(struct errand *x, struct stream *s, const struct volume_order *theirs)
@@ -72,6 +135,7 @@ static void granter_accept(struct errand *x, struct stream *s, const struct volu
 	if (g->stream)
 		stream_leave(g->stream, -ECONNRESET, "the holder has connected again");
 	g->stream = s;
+	g->announced = g->requested = false;
 	stream_start(s, &ops, g);
 }
 

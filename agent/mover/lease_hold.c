@@ -4,6 +4,9 @@
  * The first grant *binds* the node. That is stored before any shim gets a deadline, and lasts until
  * the order is withdrawn, so neither an interruption nor a restart lets a container write without a
  * grant. The result is ORDER_SUCCEEDED only while the node is bound and every shim has a deadline.
+ *
+ * A shutdown of the host is stored and announced before the writers stop. The next daemon requests
+ * no grant of that lease, and fails, so that only the leader can let the writers start again.
  */
 #include <utlist.h>
 
@@ -24,6 +27,8 @@ struct holder {
 	uv_timer_t timer;
 	struct stream *stream; /* or NULL */
 	bool awaits_grant;
+	uint64_t announced_ms; /* when the first request that followed an announcement was sent, or
+				  0 */
 	uint64_t started_ms;
 	uint64_t requested_ms;  /* when the latest request was sent */
 	uint64_t granted_ms;    /* when the latest one that was granted was sent, or 0 */
@@ -71,8 +76,10 @@ static void holder_on_closed(struct stream *s, const struct err *why, void *data
 static void holder_request(struct holder *h, uint64_t now)
 {
 	static const struct stream_ops ops = {.recv = holder_recv, .closed = holder_on_closed};
+	uint32_t shutdown = h->errand->result.shutdown;
+	uint64_t pause_ms = shutdown && !h->announced_ms ? 1 : RENEW_MS;
 
-	if (now < h->requested_ms + (h->stream && h->awaits_grant ? RESPONSE_MS : RENEW_MS))
+	if (now < h->requested_ms + (h->stream && h->awaits_grant ? RESPONSE_MS : pause_ms))
 		return;
 	if (h->stream && h->awaits_grant) {
 		stream_leave(TAKE_PTR(h->stream), -ETIMEDOUT, "the standby has not responded");
@@ -82,7 +89,33 @@ static void holder_request(struct holder *h, uint64_t now)
 		return;
 	h->awaits_grant = true;
 	h->requested_ms = now;
+	if (shutdown && !h->announced_ms)
+		h->announced_ms = now;
+	if (shutdown)
+		(void)stream_send_copy(h->stream,
+				       shutdown == LEASE_RETURNED ? LEASE_FRAME_RETURN
+								  : LEASE_FRAME_SHUTDOWN,
+				       "", 0);
 	(void)stream_send_copy(h->stream, LEASE_FRAME_REQUEST, "", 0);
+}
+
+/* ---- A shutdown of the host ---- */
+
+bool lease_hold_announce(struct errand *x)
+{
+	struct holder *h = x->state;
+
+	(void)lease_shutdown_raise(x, LEASE_HOLDER_SHUTDOWN);
+	holder_request(h, clock_boot_ms());
+	return h->announced_ms && h->granted_ms >= h->announced_ms && errand_is_saved(x);
+}
+
+void lease_hold_return(struct errand *x)
+{
+	struct holder *h = x->state;
+
+	if (lease_shutdown_raise(x, LEASE_RETURNED) && h->stream)
+		(void)stream_send_copy(h->stream, LEASE_FRAME_RETURN, "", 0);
 }
 
 /* ---- Reporting ---- */
@@ -133,8 +166,9 @@ static bool holder_awaits_retirement(const struct errand *x)
 	const struct errand *other;
 
 	DL_FOREACH (x->engine->mover->state->errands, other)
-		if (other->order.action == ORDER_RETIRE && other->order.diverged &&
-		    errand_is_unfinished(other) && orders_overlap(&other->order, &x->order))
+		if (other->order.action == ORDER_RETIRE &&
+		    (other->order.diverged || x->result.shutdown) && errand_is_unfinished(other) &&
+		    orders_overlap(&other->order, &x->order))
 			return true;
 	return false;
 }
@@ -166,7 +200,14 @@ static void holder_step(uv_timer_t *timer)
 		h->reason_due_ms = 0;
 		holder_renew(h);
 	}
-	holder_report(h, now);
+	if (x->result.shutdown && !x->engine->mover->state->shutdown) {
+		errand_set(
+			x, ORDER_FAILED,
+			&(struct err){-ESHUTDOWN, "the lease has ended with the host's shutdown"});
+		return;
+	}
+	if (x->result.shutdown != LEASE_RETURNED) /* a failure would end it before the failover */
+		holder_report(h, now);
 	holder_request(h, now);
 }
 
@@ -176,6 +217,8 @@ static void holder_start(struct errand *x)
 
 	h->errand = x;
 	h->started_ms = clock_boot_ms();
+	if (x->engine->mover->state->shutdown)
+		(void)lease_shutdown_raise(x, LEASE_HOLDER_SHUTDOWN);
 	if (x->binding == ERRAND_BOUND)
 		holder_renew(h);
 	(void)uv_timer_init(x->engine->config.loop, &h->timer);

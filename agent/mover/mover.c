@@ -519,6 +519,11 @@ static void mover_closed(uv_handle_t *timer)
 	engine_release(container_of((uv_timer_t *)timer, struct mover_state, timer)->engine);
 }
 
+static void shutdown_closed(uv_handle_t *timer)
+{
+	engine_release(((struct mover_state *)timer->data)->engine);
+}
+
 void mover_close(struct engine *engine)
 {
 	struct mover_state *m = engine->mover->state;
@@ -527,6 +532,10 @@ void mover_close(struct engine *engine)
 		return;
 	engine_hold(engine);
 	uv_close((uv_handle_t *)&m->timer, mover_closed);
+	if (m->shutdown) {
+		engine_hold(engine);
+		uv_close((uv_handle_t *)&m->shutdown->timer, shutdown_closed);
+	}
 	errands_interrupt(m);
 }
 
@@ -541,6 +550,7 @@ void mover_free(struct engine *engine)
 		LIST_EACH (grant, &m->granted_ms)
 			free(grant->key);
 		free(m->granted_ms.v);
+		free(m->shutdown);
 		free(m->dir);
 	}
 	free(m);

@@ -20,9 +20,10 @@
 
 struct stored_orders {
 	struct volume_orders orders;
-	struct volume_results ended; /* parallel to the orders; empty for one that has not ended */
-	struct strs bound;           /* the IDs of the leases that bind this node */
-	bool lost, outdated;         /* see enum trust_phase */
+	/* Parallel to the orders. One that has not ended has only its `shutdown`. */
+	struct volume_results ended;
+	struct strs bound;   /* the IDs of the leases that bind this node */
+	bool lost, outdated; /* see enum trust_phase */
 	struct table_rest *rest;
 };
 #define T struct stored_orders
@@ -96,6 +97,7 @@ void mover_file_read(struct mover_state *m)
 		if (x->order.action == ORDER_HOLD_LEASE &&
 		    strs_has(&stored.bound, str_or_empty(x->order.id)))
 			x->binding = ERRAND_BOUND;
+		x->result.shutdown = stored.ended.results.v[i].shutdown;
 		if (stored.ended.results.v[i].outcome == ORDER_RUNNING)
 			continue;
 		table_done(&volume_result_table, &x->result);
@@ -151,6 +153,7 @@ void mover_file_encode(struct mover_state *m)
 			strs_add(&stored.bound, o->id);
 		if (x->phase == ERRAND_ENDED)
 			*r = x->result;
+		r->shutdown = x->result.shutdown;
 	}
 	if (m->context.version)
 		(void)tlv_write(&stored_orders_table, &stored, &m->saving);

@@ -35,6 +35,14 @@ struct mover_state {
 	uint64_t opened_ms;
 	MAP_OF(uint64_t) granted_ms;
 
+	/* A shutdown of the host (shutdown.c). It never ends, except with the daemon. */
+	struct mover_shutdown {
+		uv_timer_t timer;
+		uint64_t began_ms, busy_ms; /* `busy_ms`: when a copy was last in progress */
+		void (*done)(void *arg);
+		void *arg;
+	} * shutdown;
+
 	struct greeting *greetings; /* accepted streams that have not named their order yet */
 };
 

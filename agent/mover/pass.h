@@ -31,6 +31,7 @@ enum pass_frame {
 enum pass_flag {
 	PASS_ALL = 1,   /* all files count as changed */
 	PASS_HOLES = 2, /* some file has holes; looking for them costs rsync 40% more time */
+	PASS_LAST = 4,  /* a standby's last copy, which does not run in the background */
 };
 
 #define PASS_NO_COPY UINT64_MAX /* as an age */

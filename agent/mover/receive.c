@@ -36,7 +36,7 @@ struct receiver {
 		struct pass pass;
 		bool replica; /* the sender has ORDER_REPLICATE */
 		bool usable;  /* COPY_CURRENT has all volumes of the order */
-		bool holes, exited, finished, confirmed;
+		bool holes, last, exited, finished, confirmed;
 		int root; /* COPY_NEXT */
 		uint64_t scan, started_ms;
 		int64_t stamp;
@@ -154,7 +154,7 @@ static void rsync_start(struct pass *p)
 		   (struct tool_config){.mounts = &next,
 					.n_mounts = 1,
 					.rights = TOOL_RESTORE,
-					.background = r->now.replica},
+					.background = r->now.replica && !r->now.last},
 		   &args);
 }
 
@@ -188,6 +188,7 @@ static void reception_on_message(struct pass *p, enum pass_frame type, uint64_t 
 		r->now.scan = first;
 		p->changed.failed |= (second & PASS_ALL) != 0;
 		r->now.holes = second & PASS_HOLES;
+		r->now.last = second & PASS_LAST;
 		p->expected = PASS_FINISH;
 		pass_work(p, changes_mark, rsync_start);
 		return;

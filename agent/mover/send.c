@@ -29,6 +29,14 @@
 /* After repeated failures, attempts freeze the task or use the link for one part in this many. */
 #define FAILURE_REST 10
 
+/* The final copy of a host's shutdown. */
+enum final_phase {
+	FINAL_NONE,
+	FINAL_DUE,   /* the snapshot, if any, may be older than the writers' exit */
+	FINAL_TAKEN, /* it is newer */
+	FINAL_OVER,  /* it was sent or given up */
+};
+
 struct sender {
 	struct errand *errand;
 	char *source; /* DATA-ROOT/volumes, or the snapshot */
@@ -43,6 +51,8 @@ struct sender {
 	uint64_t bytes;      /* the size of their changed files */
 	struct snapshot *snapshot;
 	bool has_snapshot;
+	enum final_phase final;
+	void (*final_sent)(struct errand *x);
 	uint64_t taken_ms; /* when the snapshot was current */
 	struct err err;    /* the errand's result */
 
@@ -64,6 +74,19 @@ static struct sender *sender_of(struct pass *p)
 static bool sender_is(const struct sender *s, enum volume_action action)
 {
 	return s->errand->order.action == action;
+}
+
+/* Returns whether the standby waits for a last copy. Any snapshot of this sender is new enough. */
+static bool last_copy_is_ordered(const struct sender *s)
+{
+	const struct errand *x = s->errand;
+
+	return x->order.last_copy && !str_same(x->order.last_copy, x->result.last_copy);
+}
+
+static bool sender_is_urgent(const struct sender *s)
+{
+	return s->final != FINAL_NONE || last_copy_is_ordered(s);
 }
 
 /* ---- Blocking steps ---- */
@@ -165,13 +188,15 @@ static void rsync_start(struct pass *p)
 	strs_add(&args, "peer:" PASS_ROOT "/");
 	if (p->live)
 		s->failing_ms = 0;
-	pass_send_changes(p, s->now.scan, s->now.holes ? PASS_HOLES : 0);
+	pass_send_changes(p, s->now.scan,
+			  (s->now.holes ? PASS_HOLES : 0) | (sender_is_urgent(s) ? PASS_LAST : 0));
 	pass_rsync(p,
 		   (struct tool_config){.mounts = mounts,
 					.n_mounts = sources.n,
 					.rights = TOOL_READ,
 					.relay = true,
-					.background = sender_is(s, ORDER_REPLICATE)},
+					.background = sender_is(s, ORDER_REPLICATE) &&
+						      !sender_is_urgent(s)},
 		   &args);
 }
 
@@ -200,7 +225,11 @@ static void replica_begin(struct sender *s, uint64_t copy_age_ms)
 	uint64_t now_ms = clock_mono_ms(), interval_ms = s->errand->order.interval_ms;
 	struct pass *p = &s->now.pass;
 
-	if (!s->passes && copy_age_ms < interval_ms) {
+	if (s->final == FINAL_DUE) {
+		s->final = FINAL_TAKEN;
+		s->has_snapshot = false;
+	}
+	if (!s->passes && copy_age_ms < interval_ms && !sender_is_urgent(s)) {
 		s->now.next_ms = now_ms + interval_ms - copy_age_ms;
 		pass_end(p, NULL);
 	} else if (s->has_snapshot && now_ms < s->taken_ms + interval_ms) {
@@ -289,7 +318,7 @@ static void attempt_schedule(struct sender *s, uint64_t delay_ms)
 {
 	uint64_t now_ms = clock_mono_ms();
 
-	if (s->now.next_ms > now_ms)
+	if (s->now.next_ms > now_ms && s->final == FINAL_NONE)
 		delay_ms = MAX_OF(delay_ms, s->now.next_ms - now_ms);
 	(void)uv_timer_start(&s->timer, attempt_start, delay_ms, 0);
 }
@@ -307,6 +336,11 @@ static void attempt_failed(struct sender *s, const struct err *e)
 		sender_end(s, e);
 		return;
 	}
+	if (s->final != FINAL_NONE && now_ms - s->failing_ms >= LIMIT_FINAL_RETRY_MS) {
+		s->final = FINAL_OVER;
+		errand_set(s->errand, ORDER_FAILED, e);
+		return;
+	}
 	if (e->code == PASS_FAILED && s->backoff.tries)
 		s->now.next_ms = now_ms + MIN_OF((now_ms - s->now.started_ms) * FAILURE_REST,
 						 s->errand->order.interval_ms);
@@ -314,6 +348,25 @@ static void attempt_failed(struct sender *s, const struct err *e)
 	if (e->code != -EAGAIN || now_ms - s->failing_ms >= LIMIT_MOVE_BACKOFF_MS)
 		errand_set(s->errand, standing ? ORDER_FAILED : ORDER_RUNNING, e);
 	attempt_schedule(s, backoff_next_ms(&s->backoff, random_u64()));
+}
+
+/* Reports which requests the standby's new generation satisfies, and schedules the next one. */
+static void replica_succeeded(struct sender *s)
+{
+	struct errand *x = s->errand;
+
+	if (sender_is_urgent(s))
+		errand_report(x);
+	if (x->order.last_copy)
+		str_set(&x->result.last_copy, x->order.last_copy);
+	errand_set(x, ORDER_SUCCEEDED, NULL);
+	if (s->final == FINAL_TAKEN) {
+		s->final = FINAL_OVER;
+		x->result.final = true;
+		s->final_sent(x);
+	} else {
+		attempt_schedule(s, 0);
+	}
 }
 
 /* A live pass is repeated while it becomes clearly shorter, because the last one is downtime. */
@@ -329,9 +382,8 @@ static void attempt_succeeded(struct sender *s)
 	s->errand->result.progress.bytes = s->errand->result.progress.total;
 	backoff_reset(&s->backoff);
 	if (sender_is(s, ORDER_REPLICATE))
-		errand_set(s->errand, ORDER_SUCCEEDED, NULL);
-	if (sender_is(s, ORDER_REPLICATE) ||
-	    (s->now.pass.live && shorter && s->passes < LIMIT_LIVE_PASSES))
+		replica_succeeded(s);
+	else if (s->now.pass.live && shorter && s->passes < LIMIT_LIVE_PASSES)
 		attempt_schedule(s, 0);
 	else
 		sender_end(s, &ERR_INIT);
@@ -406,6 +458,7 @@ static void send_start(struct errand *x)
 	auto_free char *dir = errand_copy_dir(x);
 
 	s->errand = x;
+	x->result.final = false; /* the order may name other volumes now */
 	s->scans = xasprintf("%s/scans", dir);
 	if (sender_is(s, ORDER_REPLICATE)) {
 		s->source = xasprintf("%s/" COPY_SNAPSHOT, dir);
@@ -436,6 +489,23 @@ static void send_stop(struct errand *x)
 		pass_end(&s->now.pass, &why);
 	else
 		sender_end(s, &why);
+}
+
+/* A pass in progress continues, because the next one then has only the rest to send. */
+bool replicate_finish(struct errand *x, void (*sent)(struct errand *x))
+{
+	struct sender *s = x->state;
+
+	if (s->final == FINAL_NONE) {
+		s->final = FINAL_DUE;
+		s->final_sent = sent;
+		s->failing_ms = 0;
+		backoff_reset(&s->backoff);
+		s->backoff.max_ms = LIMIT_MOVE_BACKOFF_MS;
+		if (!s->busy)
+			attempt_schedule(s, 0);
+	}
+	return s->final == FINAL_OVER;
 }
 
 const struct errand_action send_action = {.start = send_start, .stop = send_stop};

@@ -301,11 +301,11 @@ static void left_soon(struct session_client *c)
 
 void session_client_withdraw(struct session_client *c, void (*done)(void *arg), void *arg)
 {
+	c->departure = DEPARTURE_WITHDRAWING; /* a later session reports it too */
 	if (c->state != CLIENT_OPEN || !c->may_withdraw) {
 		done(arg);
 		return;
 	}
-	c->departure = DEPARTURE_WITHDRAWING;
 	c->left = done;
 	c->left_arg = arg;
 	(void)uv_timer_start(&c->leave, left_fire, LIMIT_WITHDRAW_MS, 0);

@@ -244,7 +244,7 @@ void work_exited(struct work *work, const struct runner_state *state)
 	int64_t delay;
 
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
-	    work->restart != RESTART_NO)
+	    work->restart != RESTART_NO || (work->worker->ignores_exits && work_is_wanted(work)))
 		return;
 	if (!state->exists)
 		state = &gone;
@@ -335,7 +335,8 @@ void work_health(struct work *work, const struct runner_state *state)
 		op_stop(work);
 	/* During a start, the start's result reports the health. */
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
-	    work->restart != RESTART_NO || work->op == OP_START)
+	    work->restart != RESTART_NO || work->op == OP_START ||
+	    (work->worker->ignores_exits && work_is_wanted(work)))
 		return;
 	if (state->releasing) {
 		release_note(work);

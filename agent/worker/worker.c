@@ -492,6 +492,11 @@ void worker_leave(struct worker *w, void (*done)(void *arg), void *arg)
 	leave_check(w);
 }
 
+void worker_ignore_exits(struct worker *w)
+{
+	w->ignores_exits = true;
+}
+
 size_t worker_task_count(const struct worker *w)
 {
 	return HASH_COUNT(w->works);

@@ -48,6 +48,11 @@ void worker_connected(struct worker *w, bool connected);
 void worker_report_all(struct worker *w);
 /* Stops all tasks, because the managers refuse this host. Their containers are not removed. */
 void worker_drop_tasks(struct worker *w);
+/*
+ * Ignores what happens to the containers of wanted tasks from now on, because the host shuts down.
+ * The next daemon reports it, so that no restart policy takes a stop for the task's own exit.
+ */
+void worker_ignore_exits(struct worker *w);
 /* Stops and removes all tasks because the node is leaving the swarm, then calls `done`. */
 void worker_leave(struct worker *w, void (*done)(void *arg), void *arg);
 

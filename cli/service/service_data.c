@@ -87,18 +87,22 @@ static const struct column data_columns[] = {
 	{"Error", "ERROR", true},
 };
 
+#define PREDATES_STOP "the copy is older than the task's clean stop"
+
 /* Shows the most urgent error, and what it belongs to. `shoal status` lists them all. */
 static void error_cell(json_t *row, const struct slot_data *d)
 {
 	const struct slot_standby *s = d->standby ? d->standby : &(struct slot_standby){0};
 	const struct slot_operation *op = d->operation ? d->operation : &(struct slot_operation){0};
+	auto_free char *late = xasprintf(PREDATES_STOP ": %s", str_or_empty(s->error));
 	const char *all[][2] = {
 		{"volumes", d->error},
 		{operation_kind_names[op->kind], slot_operation_of(d) ? op->waiting : NULL},
 		{"backup", d->backup ? d->backup->error : NULL},
-		{"standby", s->error},
+		{"standby", s->error && standby_predates_stop(s) ? late : s->error},
 		{"standby", s->obstacle},
 		{"lease", s->lease.error},
+		{"standby", standby_predates_stop(s) ? PREDATES_STOP : NULL},
 		{operation_kind_names[op->kind], op->error}};
 
 	cell_text(row, "Error", NULL);

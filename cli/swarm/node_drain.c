@@ -3,7 +3,7 @@
  *
  * The managers do the work, so the drain continues if the command ends. The command follows each
  * task that it finds on the node: first until it has ended, and then until its slot has a ready
- * task elsewhere, or clearly gets none.
+ * task elsewhere, or clearly gets none. It then waits for the last copies of the slots that stay.
  *
  * With --move-data, the command itself first moves the node's sticky slots, one at a time.
  */
@@ -199,20 +199,88 @@ static size_t drain_count(const struct drain *d, enum departure_result result)
 	return n;
 }
 
+/* ---- Last copies ---- */
+
+/* Returns the slot's standby if the drain has stopped its task, and otherwise NULL. */
+static const struct slot_standby *stopped_standby(const struct drain *d, const struct slot_view *v)
+{
+	const struct slot_standby *s = v->d.standby;
+
+	return s && s->last_copy != LAST_COPY_NONE && str_same(v->d.node, d->node.o.id) ? s : NULL;
+}
+
+/* Returns why the last copy is not making progress, or NULL. */
+static const char *last_copy_obstacle(const struct drain *d, const struct slot_standby *s)
+{
+	if (s->last_copy == LAST_COPY_UNAVAILABLE)
+		return "the node or a manager runs an older version of Shoal";
+	return d->node.status.state == NODE_DOWN ? "the node is down" : s->error;
+}
+
+/* Prints the state of the slot's last copy, and what happens if the node goes down now. */
+static void last_copy_print(const struct drain *d, const struct slot_view *v)
+{
+	const struct slot_standby *s = v->d.standby;
+	const char *standby = slot_view_node(v, s->node), *why = last_copy_obstacle(d, s);
+	auto_free char *text = NULL, *plain = NULL;
+	bool missing = standby_predates_stop(s);
+
+	if (missing)
+		text = xasprintf("warning: %s.%" PRIu64
+				 " has no last copy on node %s: %s. It does not "
+				 "fail over by itself, and `shoal service failover` would lose its "
+				 "latest writes",
+				 v->d.service_name, v->d.slot, standby,
+				 why ? why : "it is still being sent");
+	else
+		text = xasprintf(
+			"%s.%" PRIu64 ": node %s has its last copy; %s", v->d.service_name,
+			v->d.slot, standby,
+			s->lease.state == WRITER_LEASE_HELD && !s->obstacle
+				? "it fails over when this node goes down"
+				: "it waits for this node, or for `shoal service failover`");
+	plain = text_plain(text, "");
+	if (missing || !d->quiet)
+		(void)fprintf(missing ? d->c->err : d->c->out, "%s\n", plain);
+}
+
+/*
+ * Returns 1 while a last copy is being sent, unless the time is `up`. Otherwise prints them all.
+ * Managers that know no slots have none.
+ */
+static int last_copies_poll(struct drain *d, bool up, struct err *e)
+{
+	struct list_slot_view slots = {0};
+	int rc = slots_get(d->c, NULL, &slots, e);
+
+	LIST_EACH (v, &slots.list)
+		if (rc == 0 && !up && standby_predates_stop(stopped_standby(d, v)) &&
+		    !last_copy_obstacle(d, v->d.standby))
+			rc = 1;
+	LIST_EACH (v, &slots.list)
+		if (rc == 0 && stopped_standby(d, v))
+			last_copy_print(d, v);
+	table_done(&list_slot_view_table, &slots);
+	return rc == -ENOSYS ? 0 : rc;
+}
+
 static int drain_wait(struct drain *d, const char *name, int64_t timeout, struct err *e)
 {
 	int64_t began = clock_mono_ns(), outage = 0;
 
 	for (;;) {
+		bool up = timeout && clock_mono_ns() - began >= timeout;
 		int rc = drain_poll(d, true, e);
 
+		if (rc == 0 && !drain_count(d, DEPARTURE_OPEN))
+			rc = last_copies_poll(d, up, e);
 		if (progress_outage_wait(d->c, &outage, rc, e))
 			continue;
 		if (rc < 0)
 			return rc;
-		if (!drain_count(d, DEPARTURE_OPEN))
+		if (rc == 0 && !drain_count(d, DEPARTURE_OPEN))
 			break;
-		if (timeout && clock_mono_ns() - began >= timeout) {
+		if (up) {
 			LIST_EACH (p, &d->all) {
 				auto_free char *plain = text_plain(p->state, "");
 

@@ -31,6 +31,34 @@
  * task must then keep running. That fails with:
  *
  *   NEVER_ENDED        the leader ignores the holder's failure
+ *
+ * With SHUTDOWNS, either host may shut down, and with DRAINS the leader may stop the task; see "The
+ * last copy". There is one lease, and no file or state is lost. The holder's own record of its
+ * shutdown is left out, so the granter's must suffice. No automatic failover may begin with a copy
+ * that is older than a clean stop. A shutdown counts until the next boot, if the granter has
+ * acknowledged it or is off, and had not reported a lapse before. Anything else is a partition.
+ *
+ * With SHUTDOWNS, these allow two writers:
+ *
+ *   EARLY_RETURN       the holder returns the lease while a writer runs
+ *   START_IN_SHUTDOWN  a container starts during the shutdown
+ *
+ * With SHUTDOWNS, these lose writes:
+ *
+ *   UNANNOUNCED        the writers stop before the granter has heard of the shutdown
+ *   UNSTORED_NOTICE    the granter acknowledges that before it has stored it
+ *   UNSTORED_ABSENCE   the granter shuts down without storing that
+ *   LAPSE_IN_SHUTDOWN  it reports a lapse although it knows of a shutdown
+ *   RETURN_WITHOUT_COPY  the holder returns the lease as soon as the writers have exited
+ *   OLD_FINAL_PASS     a pass that began before they exited counts as the final copy
+ *   REGRANTED          the granter grants a lease that was returned
+ *   UNSTORED_RETURN    it reports a return before it has stored it
+ *
+ * With DRAINS, these lose writes:
+ *
+ *   REPORTED_STOP      a stop counts only once the node has reported it
+ *   EARLY_LAST_COPY    the leader orders the last copy before the task has ended
+ *   OLD_LAST_PASS      a pass that began before that order counts as the last copy
  */
 #define LEASE 3   /* LIMIT_WRITER_LEASE_MS */
 #define KILL 1    /* the longest time from a deadline until the container is dead */
@@ -40,11 +68,17 @@
 #else
 #define SAFE (LEASE + KILL)
 #endif
+#if defined(SHUTDOWNS) || defined(DRAINS)
+#define PLANNED
+#define LEASES 1
+#define VERSIONS 4
+#else
 #define LEASES 2
 #define VERSIONS 6
+#endif
 #define BIT(n) (1 << (n))
 
-mtype = { NONE, REQUESTED, HELD, INSTALLING, COMMITTED, QUORUM, STANDBY };
+mtype = { NONE, REQUESTED, HELD, INSTALLING, COMMITTED, QUORUM, STANDBY, STOPPING, COPYING, COPIED };
 
 /* The store. Each change of the orders has a new version. */
 mtype state = NONE, operation = NONE;
@@ -78,7 +112,11 @@ byte unsafe; /* until no grant can be valid */
 /* The old copy lacks the versions between `copied` and `restored`. */
 byte copied, restored;
 bool vouched;  /* since then, the granter has reported the lease */
+#ifdef PLANNED
+bool mishap = true;
+#else
 bool mishap;   /* the file or the state has been lost */
+#endif
 bool promoted; /* the task runs on the standby */
 #ifdef OBEYED_COPY
 #define OBEYS(own, v) true
@@ -94,6 +132,49 @@ bool promoted; /* the task runs on the standby */
 /* With ONE_FAILURE: what is lost, and whether nothing more is before the next tick. */
 mtype lost = NONE;
 bool calm;
+
+/* The granter's sets of leases: those with a shutdown, and those that were returned. */
+byte noticed, stored_noticed, returned, stored_returned;
+byte lapse_reports, return_reports;
+bool h_leaving, g_off; /* the holder's host shuts down; the granter's has done so */
+bool acknowledged;     /* the granter has acknowledged the shutdown */
+mtype last_copy = NONE; /* in the store */
+bool stop_reported, last_reported;
+/* The pass in progress: whether it is the last copy, the final one, or older than some write. */
+bool pass, pass_last, pass_final, pass_old;
+bool pass_before_stop; /* it began before the latest clean stop */
+bool final_sent;
+/* Only for the assertions: the copy lacks a write, and that write preceded a clean stop. */
+bool unsent = true, predates_stop, lossless;
+
+#ifdef PLANNED
+#define WRITTEN unsent = true; pass_old = pass
+#define MAY_FAIL_OVER ((lapse_reports | return_reports) & BIT(lease) && !OWED)
+#else
+#define WRITTEN skip
+#define MAY_FAIL_OVER true
+#endif
+#ifdef REPORTED_STOP
+#define OWED (last_copy == COPYING)
+#else
+#define OWED (last_copy == STOPPING || last_copy == COPYING)
+#endif
+#ifdef START_IN_SHUTDOWN
+#define MAY_START true
+#else
+#define MAY_START (!h_leaving)
+#endif
+#ifdef REGRANTED
+#define MAY_GRANT (!g_off)
+#else
+#define MAY_GRANT (!g_off && !(returned & BIT(request)) && (h_leaving || !(noticed & BIT(request))))
+#endif
+
+inline pass_end()
+{
+	pass = false; pass_last = false; pass_final = false; pass_old = false;
+	pass_before_stop = false
+}
 
 inline orders_change()
 {
@@ -153,16 +234,21 @@ active proctype leader()
 #endif
 	/* The label is removed, or the quorum would need one of the nodes. */
 	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease && !restored -> lease_end() }
-	/* Safety depends neither on `lapsed` nor on the node's state, so both are left out. */
+	/* One writer depends neither on `lapsed` nor on the node's state. The latter is left out. */
 #ifdef UNHELD_FAILOVER
 	:: d_step { ANY_FAILURE && ROOM && operation == NONE && lease ->
 #else
-	:: d_step { ANY_FAILURE && ROOM && operation == NONE && state == HELD ->
+	:: d_step { ANY_FAILURE && ROOM && operation == NONE && state == HELD && MAY_FAIL_OVER ->
+#endif
+#if !defined(EARLY_RETURN) && !defined(START_IN_SHUTDOWN) /* or this would fail first */
+		assert(!predates_stop);
+		lossless = (return_reports & BIT(lease)) != 0;
 #endif
 		operation = INSTALLING; orders_change() }
 	:: d_step { ROOM && operation == INSTALLING && MAY_END -> /* it fails */
-		operation = NONE; lease_end() }
+		operation = NONE; lossless = false; lease_end() }
 	:: d_step { ROOM && operation == INSTALLING && (installed & BIT(version)) ->
+		assert(!lossless || !unsent);
 		operation = COMMITTED; promoted = true; orders_change() }
 	:: RESTORE(0) :: RESTORE(1)
 	:: d_step { restored && lease && GRANTS(g_version) == lease -> vouched = true }
@@ -219,12 +305,17 @@ active proctype holder()
 #ifdef FREE_START
 	:: d_step { !writes && !retired ->
 #else
-	:: d_step { !writes && !retired && !doubts && (!bound || valid) ->
+	:: d_step { !writes && !retired && !doubts && (!bound || valid) && MAY_START ->
 #endif
+		WRITTEN;
 		writes = true; armed = valid && bound; deadline = (armed -> valid + KILL : 0) }
 	:: d_step { ANY_FAILURE && writes -> writes = false; armed = false; deadline = 0 }
 	/* A restart of the daemon. With the step above, it is a reboot. */
 	:: d_step { ANY_FAILURE ->
+#ifdef SHUTDOWNS
+		h_leaving = false; acknowledged = false; final_sent = false; predates_stop = false;
+#endif
+		pass_end();
 		h_version = h_stored_version; binding = stored_bound; bound = stored_bound;
 		valid = 0; request = 0; granted = false; asked = 0; heard = false }
 	:: d_step { ANY_FAILURE && !mishap ->
@@ -254,7 +345,7 @@ active proctype granter()
 	do
 	:: G_ORDERS(0) :: G_ORDERS(1) :: G_ORDERS(2) :: G_ORDERS(3) :: G_ORDERS(4) :: G_ORDERS(5)
 	:: d_step { ALIVE && g_stored_version != g_version -> g_stored_version = g_version }
-	:: d_step { ALIVE && request && request == GRANTS(g_version) && !granted ->
+	:: d_step { ALIVE && request && request == GRANTS(g_version) && !granted && MAY_GRANT ->
 		granted = true; unsafe = SAFE }
 	:: d_step { operation_at[g_version] == INSTALLING && !(installed & BIT(g_version)) &&
 #ifndef UNSTORED_INSTALL
@@ -263,7 +354,8 @@ active proctype granter()
 		    (!unsafe || !lease_at[g_version]) ->
 		installed = installed | BIT(g_version) }
 	:: d_step { ANY_FAILURE ->
-		g_version = g_stored_version;
+		g_version = g_stored_version; noticed = stored_noticed; returned = stored_returned;
+		g_off = false;
 #ifdef FORGOTTEN_GRANT
 		unsafe = 0
 #else
@@ -272,6 +364,83 @@ active proctype granter()
 	}
 	od
 }
+
+#ifdef PLANNED
+#define G_LEASE GRANTS(g_version)
+#define CONNECTED (!g_off && H_LEASE && H_LEASE == G_LEASE)
+
+/* agent/mover/shutdown.c and send.c, the granter's part in them, and last_copy_step(). */
+active proctype planned()
+{
+	do
+	:: d_step { !pass -> pass = true; pass_old = writes;
+		pass_last = (last_copy == COPYING); pass_final = (h_leaving && !writes) }
+	:: d_step { pass && !g_off && operation_at[g_version] == NONE ->
+#ifdef OLD_FINAL_PASS
+		pass_final = (h_leaving && !writes);
+#endif
+#ifdef OLD_LAST_PASS
+		pass_last = (last_copy == COPYING);
+#endif
+#ifdef EARLY_RETURN
+		pass_final = h_leaving;
+#endif
+		unsent = pass_old; predates_stop = predates_stop && pass_before_stop;
+		last_reported = last_reported || pass_last; final_sent = final_sent || pass_final;
+		pass_end() }
+#ifdef LAPSE_IN_SHUTDOWN
+	:: d_step { !g_off && G_LEASE && !unsafe ->
+#else
+	:: d_step { !g_off && G_LEASE && !unsafe && !(noticed & BIT(G_LEASE)) ->
+#endif
+		lapse_reports = lapse_reports | BIT(G_LEASE) }
+#ifdef SHUTDOWNS
+	:: d_step { !h_leaving -> h_leaving = true }
+	:: d_step { h_leaving && CONNECTED -> noticed = noticed | BIT(G_LEASE) }
+	:: d_step { !g_off -> stored_noticed = noticed; stored_returned = returned }
+#ifdef UNSTORED_NOTICE
+	:: d_step { h_leaving && CONNECTED && noticed & BIT(G_LEASE) -> acknowledged = true }
+#else
+	:: d_step { h_leaving && CONNECTED && stored_noticed & BIT(G_LEASE) -> acknowledged = true }
+#endif
+#ifdef UNANNOUNCED
+	:: d_step { h_leaving && writes && CONNECTED ->
+#else
+	:: d_step { h_leaving && writes && (acknowledged || g_off) ->
+#endif
+		writes = false; armed = false; deadline = 0; pass_before_stop = pass;
+		predates_stop = lease && lease == G_LEASE && lease == H_LEASE && !(lapse_reports & BIT(lease)) }
+#ifdef RETURN_WITHOUT_COPY
+	:: d_step { h_leaving && !writes && CONNECTED ->
+#else
+	:: d_step { final_sent && CONNECTED ->
+#endif
+		noticed = noticed | BIT(G_LEASE); returned = returned | BIT(G_LEASE); unsafe = 0 }
+#ifdef UNSTORED_RETURN
+	:: d_step { !g_off -> return_reports = return_reports | returned }
+#else
+	:: d_step { !g_off -> return_reports = return_reports | stored_returned }
+#endif
+	:: d_step { !g_off && G_LEASE && g_stored_version == g_version -> g_off = true;
+#ifndef UNSTORED_ABSENCE
+		noticed = noticed | BIT(G_LEASE); stored_noticed = noticed; stored_returned = returned
+#endif
+	}
+#else
+	:: d_step { last_copy == NONE && operation == NONE -> last_copy = STOPPING }
+	:: d_step { last_copy != NONE && !stop_reported ->
+		predates_stop = writes; pass_before_stop = pass; stop_reported = true;
+		writes = false; armed = false; deadline = 0 }
+#ifdef EARLY_LAST_COPY
+	:: d_step { last_copy == STOPPING -> last_copy = COPYING }
+#else
+	:: d_step { last_copy == STOPPING && stop_reported -> last_copy = COPYING }
+#endif
+	:: d_step { last_copy == COPYING && last_reported -> last_copy = COPIED }
+#endif
+	od
+}
+#endif
 
 #define COUNT_DOWN(t) t = (t -> t - 1 : 0)
 

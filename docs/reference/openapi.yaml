@@ -3234,6 +3234,7 @@ components:
         SourceVolume: {type: string, description: The kept volume that a restore copies in place of a snapshot.}
         TakenAt: {type: string, format: date-time, description: When the data of a restore or failover was current.}
         Automatic: {type: boolean}
+        Lossless: {type: boolean, description: The failover followed a shutdown and lost no write.}
         StartedAt: {type: string, format: date-time}
         StoppedAt: {type: string, format: date-time, description: When the task was told to stop.}
         EndedAt: {type: string, format: date-time}
@@ -3249,12 +3250,19 @@ components:
         Progress: {$ref: "#/components/schemas/VolumeProgress"}
         Error: {type: string}
         Obstacle: {type: string, description: Why the node could not run the task.}
+        LastCopy:
+          type: string
+          enum: [stopping, copying, unavailable, complete, final]
+          description: >-
+            The state of the copy that follows a clean stop. With the first three values, the standby's copy may be older
+            than the stop, and no automatic failover begins.
         Lease:
           type: object
           description: An automatic failover needs the state `held`.
           properties:
             State: {type: string, enum: [none, requested, held]}
             LapsedAt: {type: string, format: date-time}
+            Shutdown: {type: string, enum: [standby, holder, returned], description: Which node has shut down.}
             Error: {type: string}
     SlotBackup:
       type: object

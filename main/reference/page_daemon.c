@@ -89,8 +89,9 @@ static void signals_write(struct page *p)
 						 "the next daemon adopts them."));
 	page_row(p,
 		 CELLS("`SIGPWR`",
-		       "Withdraws this node's tasks from the swarm's load balancers, then stops "
-		       "the daemon. The systemd unit sends this signal when the host shuts down."));
+		       "Withdraws this node's tasks from the swarm's load balancers, stops those "
+		       "with a standby and sends their last copies, then stops the daemon. The "
+		       "systemd unit sends this signal when the host shuts down."));
 }
 
 static void page_daemon(struct page *p)

@@ -114,6 +114,11 @@ static void recovery_warn(const struct slot_request *x)
 	if (!op->from) /* it has neither data nor a task */
 		return;
 	loss_warn(x, op, slot);
+	if (op->kind == OPERATION_FAILOVER && standby_predates_stop(x->d->standby))
+		WARN(x,
+		     "That copy is older than the clean stop of %s. Waiting for node %s loses "
+		     "nothing.",
+		     slot, node_id_name(x->c->view, op->from));
 	if (op->partial)
 		WARN(x,
 		     "The volumes that only other services write to, such as %s, have no kept copy "

@@ -285,10 +285,18 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 	const struct mount *m = mounts_storing_data(&svc->spec.task);
 	const char *name = svc->spec.name, *host = hostname_of(n);
 	bool absent = node_volumes_state(s, n->o.id, &data) == VOLUMES_ABSENT;
+	const struct slot_standby *standby;
 	struct slot_set group;
 
 	free(data.p);
 	slot_group_find(s, svc, slot, &group);
+	standby = slot_group_standby(s, &group);
+	if (waits && !removed && standby && standby->lease.id)
+		return xasprintf("%s.%" PRIu64 " stops, because its slot is bound to node %s. It "
+				 "waits until the node is active again, or fails over if the node "
+				 "goes down after its standby has a last copy; to move it now, run "
+				 "`shoal service move`, or drain with --move-data",
+				 name, slot, host);
 	if (waits && !removed)
 		return xasprintf(
 			"%s.%" PRIu64 " stops and does not move, because its slot is bound "
@@ -304,7 +312,7 @@ static char *slot_warning(const struct store *s, const struct service *svc, uint
 			"node %s has the only current data of %s.%" PRIu64 " (%.200s), which "
 			"cannot run without it. Keep the host's disk until you have %s",
 			host, name, slot, m->source,
-			slot_group_standby(s, &group) ? "run `shoal service failover`"
+			standby ? "run `shoal service failover`"
 			: d && d->backup && d->backup->succeeded
 				? "run `shoal backup restore`"
 				: "copied the data to another node and run `shoal service bind`");

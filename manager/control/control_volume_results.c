@@ -61,13 +61,29 @@ static void operation_record(const struct recording *x, struct slot_operation *o
 		*LIST_ADD(&op->kept) = xstrndup(r->kept.v[i], NAME_MAX);
 }
 
+/* Records what the standby knows about shutdowns. A returned lease makes its copy current. */
+static void shutdown_record(const struct recording *x, struct slot_standby *s)
+{
+	if (x->r->shutdown <= s->lease.shutdown || x->r->shutdown > LEASE_RETURNED)
+		return;
+	s->lease.shutdown = x->r->shutdown;
+	if (s->lease.shutdown == LEASE_RETURNED) {
+		standby_last_copy_set(s, LAST_COPY_FINAL);
+		s->taken = x->now_ns;
+	} else if (s->lease.shutdown == LEASE_HOLDER_SHUTDOWN && s->last_copy != LAST_COPY_FINAL) {
+		standby_last_copy_set(s, LAST_COPY_STOPPING);
+	}
+}
+
 static void lease_record(const struct recording *x, const struct slot_data *d)
 {
 	const struct slot_operation *op = slot_operation_of(d);
 	struct writer_lease *l = &d->standby->lease;
 
-	if (x->r->action == ORDER_GRANT_LEASE && result_is_for(x, l->id, d->standby->node))
+	if (x->r->action == ORDER_GRANT_LEASE && result_is_for(x, l->id, d->standby->node)) {
 		l->lapsed = !x->r->lapsed ? 0 : l->lapsed ? l->lapsed : x->now_ns;
+		shutdown_record(x, d->standby);
+	}
 	/* A failover relies on the lease, so nothing may end it any more. */
 	if (x->r->action != ORDER_HOLD_LEASE || !result_is_for(x, l->id, d->node) ||
 	    operation_revokes_lease(op))
@@ -75,6 +91,9 @@ static void lease_record(const struct recording *x, const struct slot_data *d)
 	if (x->r->outcome == ORDER_FAILED) {
 		table_done(&writer_lease_table, l);
 		l->failed = x->now_ns;
+		/* The node may be the only one that knows of its shutdown. */
+		if (x->r->shutdown == LEASE_HOLDER_SHUTDOWN)
+			standby_last_copy_set(d->standby, LAST_COPY_STOPPING);
 	} else if (x->r->outcome == ORDER_SUCCEEDED) {
 		l->state = WRITER_LEASE_HELD;
 	} else if (str_is_set(x->r->error)) { /* a shim may have no deadline */
@@ -93,6 +112,10 @@ static void standby_record(const struct recording *x, const struct slot_data *d)
 			progress_record(x, &s->progress);
 		if (r->outcome != ORDER_RUNNING)
 			error_record(x, &s->error);
+		if (r->final)
+			standby_last_copy_set(s, LAST_COPY_FINAL);
+		else if (s->last_copy_id && str_same(r->last_copy, s->last_copy_id))
+			standby_last_copy_set(s, LAST_COPY_COMPLETE);
 	}
 	if (r->outcome == ORDER_RUNNING || !result_is_for(x, s->copy, s->node))
 		return;

@@ -207,9 +207,11 @@ static void slot_examine(struct slot_step *x)
 		    (!x->svc || slot_step_reached(x, d->operation->ended +
 							     LIMIT_OPERATION_KEPT_S * NS_PER_SEC)))
 			table_free(&slot_operation_table, TAKE_PTR(d->operation));
+		last_copy_step(x);
 		if (!member_is_busy(x))
 			standby_step(x);
 	}
+	last_copy_step(x);
 	backup_step(x, was);
 	leftovers_step(x);
 }
@@ -377,6 +379,10 @@ static void volumes_task_event(struct controller *controller, const struct store
 		return;
 	IDSET_EACH (entry, &c->held)
 		(void)idset_add(&c->dirty, entry->id);
+	if (idset_count(&c->hosts)) { /* the last copies depend on the states of the writers */
+		service_slots_touch(c, s, t->service);
+		stack_slots_touch(c, s, store_service(s, t->service));
+	}
 	if (idset_has(&c->hosts, t->node) &&
 	    (!old || !cur || !old->node || task_is_over(old) != task_is_over(cur) ||
 	     task_is_live(old) != task_is_live(cur)))

@@ -1,6 +1,7 @@
 /*
- * Automatic failover: when the leader requests a slot's writer lease, and when it starts the slot
- * on its standby's copy. docs/design/volumes.md describes the protocol, and lease.pml models it.
+ * Automatic failover: when the leader requests a slot's writer lease, when the standby needs a last
+ * copy, and when the slot starts on the standby's copy. docs/design/volumes.md describes the
+ * protocol, and lease.pml models it.
  */
 #include <inttypes.h>
 
@@ -12,6 +13,120 @@
 #include "manager/controller/volumes_impl.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
+
+/* ---- The last copy ---- */
+
+/* What the store says about the tasks of the slot's group on its node. */
+struct writers {
+	bool stopping;            /* one was told to stop, and has not ended */
+	bool running;             /* one has started, and has not ended */
+	bool waiting;             /* one has yet to start */
+	const struct task *ended; /* the newest that has ended, or NULL */
+};
+
+static void writers_add(struct writers *w, const struct task *t)
+{
+	if (task_is_over(t)) {
+		if (!w->ended || t->o.created > w->ended->o.created)
+			w->ended = t;
+		return;
+	}
+	w->stopping |= !task_is_wanted(t);
+	w->running |= t->status.state >= TASK_STARTING;
+	w->waiting |= t->status.state < TASK_STARTING;
+}
+
+static struct writers slot_writers(const struct slot_step *x)
+{
+	struct writers ret = {0};
+	const struct task *t;
+	struct store_walk w;
+
+	for (size_t i = 0; i < x->group.n; i++)
+		for (store_walk_service_tasks(&w, x->store, x->group.v[i].svc->o.id);
+		     (t = store_walk_next(&w));)
+			if (t->slot == x->group.v[i].slot && str_same(t->node, x->d->node))
+				writers_add(&ret, t);
+	return ret;
+}
+
+/* Returns whether the newest task that has ended did so cleanly, and none has started since. */
+static bool writers_ended_cleanly(const struct writers *w)
+{
+	return !w->running && w->ended &&
+	       (w->ended->status.state == TASK_SHUTDOWN || w->ended->status.state == TASK_COMPLETE);
+}
+
+/*
+ * Returns whether the node would get and understand an order for a last copy. Older managers only
+ * ignore its state, so the swarm's feature level is not raised for it.
+ */
+static bool last_copy_is_supported(const struct store *s, const struct node *own)
+{
+	const struct node *n;
+	struct store_walk w;
+
+	for (store_walk_kind(&w, s, KIND_NODE); (n = store_walk_next(&w));)
+		if ((n == own || n->manager) && n->description.feature_level < FEATURE_LAST_COPY)
+			return false;
+	return true;
+}
+
+/*
+ * Returns the last copy's next state, which may lead to another one. An order to stop counts as a
+ * stop, because the node may carry it out and be switched off before it reports that.
+ */
+static enum last_copy_state last_copy_next(const struct slot_step *x, const struct node *n,
+					   const struct writers *w)
+{
+	const struct slot_standby *s = x->d->standby;
+	bool ready = n->status.state == NODE_READY, withdrawn = ready && n->description.withdrawn;
+	bool announced = s->lease.shutdown >= LEASE_HOLDER_SHUTDOWN;
+
+	if (s->last_copy == LAST_COPY_FINAL)
+		return ready && !withdrawn && !announced ? LAST_COPY_COMPLETE : LAST_COPY_FINAL;
+	/* The managers also shut down the tasks of a node that has crashed. */
+	if (n->status.state == NODE_DOWN)
+		return s->last_copy == LAST_COPY_NONE && writers_ended_cleanly(w)
+			       ? LAST_COPY_STOPPING
+			       : s->last_copy;
+	if (w->stopping || announced || (withdrawn && w->running))
+		return LAST_COPY_STOPPING;
+	if (!ready && s->last_copy != LAST_COPY_NONE)
+		return s->last_copy;
+	switch (s->last_copy) {
+	case LAST_COPY_NONE: /* scaling to 0 deletes the tasks */
+		return writers_ended_cleanly(w) || (!w->ended && !w->running && !w->waiting)
+			       ? LAST_COPY_STOPPING
+			       : LAST_COPY_NONE;
+	case LAST_COPY_COMPLETE:
+		return w->running ? LAST_COPY_NONE : LAST_COPY_COMPLETE;
+	default:
+		if (last_copy_is_supported(x->store, n))
+			return LAST_COPY_COPYING;
+		return w->running ? LAST_COPY_NONE : LAST_COPY_UNAVAILABLE;
+	}
+}
+
+void last_copy_step(struct slot_step *x)
+{
+	const struct node *n = store_node(x->store, str_or_empty(x->d->node));
+	const struct slot_operation *op = slot_operation_of(x->d);
+	struct slot_standby *s = x->d->standby;
+	enum last_copy_state next;
+	struct writers w;
+
+	if (!s || !s->node || !n || !x->svc || (op && op->kind == OPERATION_FAILOVER))
+		return;
+	w = slot_writers(x);
+	while ((next = last_copy_next(x, n, &w)) != s->last_copy) {
+		standby_last_copy_set(s, next);
+		if (next == LAST_COPY_COPYING)
+			s->last_copy_id = slot_step_id(x, "");
+	}
+}
+
+/* ---- The lease and the failover ---- */
 
 bool failover_is_automatic(const struct slot_step *x)
 {
@@ -39,6 +154,10 @@ void lease_step(struct slot_step *x, struct slot_standby *s)
 
 	if (!failover_is_automatic(x) || !s->taken) {
 		table_done(&writer_lease_table, &s->lease);
+		return;
+	}
+	if (s->lease.shutdown == LEASE_RETURNED) { /* it lasts until the node has booted */
+		failover_step(x, s);
 		return;
 	}
 	if (quorum_needs_node(x->store, s->node))
@@ -77,28 +196,61 @@ static void failover_audit(const struct slot_step *x, const struct slot_standby 
 	free(r.detail);
 }
 
+/* Returns -EAGAIN, and says why, while a copy from before a clean stop cannot be ruled out. */
+static int stop_check(const struct slot_standby *s, struct err *e)
+{
+	if (standby_predates_stop(s))
+		return err_set(e, -EAGAIN,
+			       "the standby copy is older than the task's clean stop, so the slot "
+			       "waits for its node");
+	if (s->lease.shutdown == LEASE_STANDBY_SHUTDOWN)
+		return err_set(e, -EAGAIN,
+			       "the standby's node was shut down and may have missed a clean stop "
+			       "of the task, so the slot waits for its node");
+	if (s->lease.shutdown == LEASE_HOLDER_SHUTDOWN)
+		return err_set(e, -EAGAIN,
+			       "its node was shut down before it returned the lease, so the slot "
+			       "waits for it");
+	return 0;
+}
+
+/* Returns an error, and says why, if the task cannot start on the standby's copy. */
+static int failover_check(const struct slot_step *x, const struct slot_standby *s, struct err *e)
+{
+	const struct node *n = store_node(x->store, s->node);
+
+	if (s->lease.shutdown != LEASE_RETURNED &&
+	    s->lease.lapsed - s->taken > standby_max_age_ns(&x->svc->spec.labels))
+		return err_set(e, -ESTALE, "the standby copy is too old");
+	if (s->obstacle)
+		return err_set(e, -EINVAL, "%s", s->obstacle);
+	if (n && n->description.withdrawn)
+		return err_set(e, -EHOSTDOWN, "the standby's node is shutting down");
+	return slot_target_fits(x, s->node, e);
+}
+
 void failover_step(struct slot_step *x, struct slot_standby *s)
 {
+	bool returned = s->lease.shutdown == LEASE_RETURNED;
+	struct slot_operation *op;
 	auto_free char *id = NULL;
 	struct err why = ERR_INIT;
 
-	if (!failover_is_automatic(x) || s->lease.state != WRITER_LEASE_HELD || !s->lease.lapsed ||
-	    !slot_node_is_lost(x, x->d->node, 0))
+	if (!failover_is_automatic(x) || (!returned && !slot_node_is_lost(x, x->d->node, 0)))
 		return;
-	if (s->lease.lapsed - s->taken > standby_max_age_ns(&x->svc->spec.labels))
-		(void)err_set(&why, -ESTALE, "the standby copy is too old");
-	else if (s->obstacle)
-		(void)err_set(&why, -EINVAL, "%s", s->obstacle);
-	else
-		(void)slot_target_fits(x, s->node, &why);
+	if (stop_check(s, &why) == 0 && (s->lease.state != WRITER_LEASE_HELD || !s->lease.lapsed))
+		return;
+	if (!why.code)
+		(void)failover_check(x, s, &why);
 	str_set(&s->lease.error, why.code ? why.msg : NULL);
 	if (why.code) {
 		(void)slot_step_reached(x, x->step->now_ns + STANDBY_RETRY_NS);
 		return;
 	}
 	id = slot_step_id(x, "");
-	slot_operation_begin(x->d, OPERATION_FAILOVER, id, s->node, x->step->now_ns)->automatic =
-		true;
+	op = slot_operation_begin(x->d, OPERATION_FAILOVER, id, s->node, x->step->now_ns);
+	op->automatic = true;
+	op->lossless = returned;
 	failover_audit(x, s);
 	decision_log(x->step, &x->svc->o, "fails a slot over to node %s", s->node);
 }

@@ -60,9 +60,12 @@ void standby_step(struct slot_step *x);
 bool failover_is_automatic(const struct slot_step *x);
 /* Returns whether the other managers that are up could not elect a leader without the node. */
 bool quorum_needs_node(const struct store *s, const char *node);
+/* Advances the state of the standby's last copy, if the slot has a standby. It is idempotent. */
+void last_copy_step(struct slot_step *x);
 /* Requests or withdraws the writer lease. The slot's node is ready. */
 void lease_step(struct slot_step *x, struct slot_standby *s);
-/* Begins an automatic failover if it is safe. The slot's node is not ready. */
+/* Begins an automatic failover if it is safe. The slot's node is not ready, or has returned its
+ * lease. */
 void failover_step(struct slot_step *x, struct slot_standby *s);
 
 /* ---- volumes_group.c ---- */

@@ -63,7 +63,8 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 	bool moved = op->kind == OPERATION_MOVE;
 
 	if (op->from && !str_same(op->from, op->to))
-		leftover_add(x, moved ? LEFTOVER_STALE : LEFTOVER_DIVERGED, op->from, NULL);
+		leftover_add(x, moved || op->lossless ? LEFTOVER_STALE : LEFTOVER_DIVERGED,
+			     op->from, NULL);
 	if (uses_standby(x, op))
 		table_done(&slot_standby_table, d->standby);
 	if (!moved || (d->standby && str_same(d->standby->node, op->to)))

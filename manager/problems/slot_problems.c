@@ -141,7 +141,15 @@ static void standby_check(const struct slot_survey *x)
 				      why ? why : "the first one is being made"));
 		return;
 	}
-	if (v->standby_age > standby_max_age_ns(&x->svc->spec.labels))
+	if (standby_predates_stop(s) && (why || s->last_copy == LAST_COPY_UNAVAILABLE))
+		slot_report(
+			x, PROBLEM_STANDBY_OUTDATED, false, "has an outdated standby copy",
+			xasprintf("The copy on node %s is older than the task's clean stop: %s.",
+				  node,
+				  why ? why
+				      : "its node or a manager runs a version of Shoal without "
+					"last copies"));
+	else if (v->standby_age > standby_max_age_ns(&x->svc->spec.labels))
 		slot_report(x, PROBLEM_STANDBY_OUTDATED, false, "has an outdated standby copy",
 			    xasprintf("The copy on node %s is %s old: %s.", node,
 				      age_text(v->standby_age).text,
@@ -157,7 +165,8 @@ static void failover_check(const struct slot_survey *x, const struct slot_operat
 {
 	char taken[TIME_TEXT_MAX];
 
-	if (!op || op->kind != OPERATION_FAILOVER || op->phase != OPERATION_SUCCEEDED)
+	if (!op || op->kind != OPERATION_FAILOVER || op->phase != OPERATION_SUCCEEDED ||
+	    op->lossless)
 		return;
 	time_format(op->taken / NS_PER_SEC * NS_PER_SEC, taken);
 	slot_report(x, PROBLEM_FAILOVER_LOST_WRITES, false, "may have lost writes in a failover",

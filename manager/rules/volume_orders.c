@@ -219,10 +219,12 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 		return;
 	order_peer_set(x, order_add(x, s->node, ORDER_RECEIVE, s->copy, s->copy), x->d->node);
 	if (group_is_held(x) || !x->d->volumes.n || !standby_interval_ms(x) ||
+	    s->last_copy == LAST_COPY_FINAL || /* the node waits for this before it exits */
 	    !(o = order_add(x, x->d->node, ORDER_REPLICATE, s->copy, s->copy)))
 		return;
 	order_peer_set(x, o, s->node);
 	o->interval_ms = standby_interval_ms(x);
+	o->last_copy = xstrdup(s->last_copy_id);
 	o->pause_ms = label_ms(x->svc, SNAPSHOT_PAUSE_LABEL);
 }
 

@@ -12,6 +12,9 @@ const char *const operation_kind_names[] = {"move", "restore", "failover"};
 const char *const operation_phase_names[] = {"copying",    "stopping",  "finishing",
 					     "installing", "succeeded", "failed"};
 const char *const writer_lease_state_names[] = {"none", "requested", "held"};
+const char *const lease_shutdown_names[] = {"none", "standby", "holder", "returned"};
+const char *const last_copy_state_names[] = {"none",     "stopping", "copying",
+					     "complete", "final",    "unavailable"};
 const char *const leftover_kind_names[] = {"stale", "diverged", "standby", "expired"};
 
 #define T struct volume_progress
@@ -43,6 +46,7 @@ static const struct field slot_operation_fields[] = {
 	FIELD_STR(T, 17, step, NULL, 0),
 	FIELD_BOOL(T, 18, done, NULL, 0),
 	FIELD_BOOL(T, 19, prepared, NULL, 0),
+	FIELD_BOOL(T, 25, lossless, "Lossless", FIELD_OMIT),
 	FIELD_STR(T, 30, source, "SourceVolume", FIELD_OMIT),
 	FIELD_BOOL(T, 31, fences, NULL, 0),
 	FIELD_BOOL(T, 32, partial, NULL, 0),
@@ -57,6 +61,7 @@ static const struct field writer_lease_fields[] = {
 	FIELD_TIME(T, 3, lapsed, "LapsedAt", FIELD_OMIT),
 	FIELD_STR(T, 4, error, "Error", FIELD_OMIT),
 	FIELD_I64(T, 5, failed, NULL, 0),
+	FIELD_ENUM(T, 6, shutdown, "Shutdown", FIELD_OMIT, lease_shutdown_names),
 };
 #undef T
 TABLE_DEFINE(writer_lease, writer_lease_fields, TABLE_REST(writer_lease));
@@ -71,6 +76,8 @@ static const struct field slot_standby_fields[] = {
 	FIELD_STR(T, 6, error, "Error", FIELD_OMIT),
 	FIELD_STR(T, 7, obstacle, "Obstacle", FIELD_OMIT),
 	FIELD_OBJ(T, 8, lease, "Lease", 0, writer_lease),
+	FIELD_ENUM(T, 9, last_copy, "LastCopy", FIELD_OMIT, last_copy_state_names),
+	FIELD_STR(T, 10, last_copy_id, NULL, 0),
 	FIELD_STR(T, 20, unfit, NULL, 0),
 	FIELD_I64(T, 21, unfit_since, NULL, 0),
 };
@@ -169,6 +176,18 @@ void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
 char *slot_standby_obstacle(const struct slot_standby *s)
 {
 	return s->obstacle ? s->obstacle : s->unfit;
+}
+
+bool standby_predates_stop(const struct slot_standby *s)
+{
+	return s && s->last_copy != LAST_COPY_NONE && s->last_copy != LAST_COPY_COMPLETE &&
+	       s->last_copy != LAST_COPY_FINAL;
+}
+
+void standby_last_copy_set(struct slot_standby *s, enum last_copy_state state)
+{
+	s->last_copy = state;
+	str_set(&s->last_copy_id, NULL);
 }
 
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)

@@ -41,6 +41,7 @@ struct slot_operation {
 	char *source;   /* for a restore without a snapshot: one of the kept volumes on `to` */
 	int64_t taken;  /* for a snapshot or failover: when the data was current */
 	bool automatic;
+	bool lossless; /* a failover to a copy that has every write; see LEASE_RETURNED */
 	int64_t started, stopped, ended; /* `stopped` is when the hold began */
 	struct volume_progress progress;
 	struct strs kept; /* the volumes on `to` that hold what the installation replaced */
@@ -61,15 +62,36 @@ extern const struct table slot_operation_table;
 enum writer_lease_state { WRITER_LEASE_NONE, WRITER_LEASE_REQUESTED, WRITER_LEASE_HELD };
 extern const char *const writer_lease_state_names[WRITER_LEASE_HELD + 1];
 
+/* What a host's shutdown has done to a lease. It only rises, and the lease then has to end. */
+enum lease_shutdown {
+	LEASE_NO_SHUTDOWN,
+	LEASE_STANDBY_SHUTDOWN, /* the standby may have missed a shutdown of the slot's node */
+	LEASE_HOLDER_SHUTDOWN,  /* the slot's node stops the writers */
+	LEASE_RETURNED,         /* they have exited, and the standby has all that they wrote */
+};
+extern const char *const lease_shutdown_names[LEASE_RETURNED + 1];
+
 struct writer_lease {
 	enum writer_lease_state state;
 	char *id;
 	int64_t lapsed; /* when the standby reported that requests have stopped, or 0 */
 	char *error;    /* why it is not held */
 	int64_t failed; /* when the slot's node gave up the previous one, or 0 */
+	enum lease_shutdown shutdown; /* as the standby has reported it */
 	struct table_rest *rest;
 };
 extern const struct table writer_lease_table;
+
+/* The state of the *last copy*: the first one that is taken after a clean stop of the writers. */
+enum last_copy_state {
+	LAST_COPY_NONE,        /* a writer runs, or has failed */
+	LAST_COPY_STOPPING,    /* a writer was told to stop */
+	LAST_COPY_COPYING,     /* it has stopped, and the copy is ordered */
+	LAST_COPY_COMPLETE,    /* until a writer runs again */
+	LAST_COPY_FINAL,       /* complete, and the node starts no writer before its next boot */
+	LAST_COPY_UNAVAILABLE, /* the slot's node or a manager is too old for one */
+};
+extern const char *const last_copy_state_names[LAST_COPY_UNAVAILABLE + 1];
 
 struct slot_standby {
 	char *node; /* NULL while no node qualifies */
@@ -82,6 +104,8 @@ struct slot_standby {
 	char *unfit;                     /* the same, as far as the managers can tell */
 	int64_t unfit_since;
 	struct writer_lease lease;
+	enum last_copy_state last_copy;
+	char *last_copy_id; /* set only in LAST_COPY_COPYING */
 	struct table_rest *rest;
 };
 extern const struct table slot_standby_table;
@@ -185,6 +209,10 @@ void slot_own_volumes(const struct slot_data *d, struct strmap *ret);
 void slot_operation_volumes(const struct slot_data *d, struct strmap *ret);
 /* Returns why the standby's node could not run the task, or NULL. The text is borrowed. */
 char *slot_standby_obstacle(const struct slot_standby *s);
+/* Returns whether the copy may lack writes from before a clean stop. `s` may be NULL. */
+bool standby_predates_stop(const struct slot_standby *s);
+/* Sets the state of the last copy, and forgets the ID of its order. */
+void standby_last_copy_set(struct slot_standby *s, enum last_copy_state state);
 
 void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns);
 /* Ends the run. `error` is NULL if it has succeeded. */

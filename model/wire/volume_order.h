@@ -52,6 +52,7 @@ struct volume_order {
 	char *kept;  /* the name of a kept volume */
 	char *lease; /* the ID of an ORDER_GRANT_LEASE that this node may have had, or NULL */
 	bool diverged;
+	char *last_copy; /* ORDER_REPLICATE: asks for a new snapshot at once, under this ID */
 	struct template *image; /* only its images and bind mounts; never stored on disk */
 	LIST_OF(struct template) member_images; /* likewise, for the rest of the slot's group */
 	struct strs members;                    /* the IDs of the group's other services */
@@ -89,9 +90,12 @@ struct volume_result {
 	 */
 	int64_t stamp;
 	uint64_t age_ms;
-	char *snapshot;   /* ORDER_BACKUP: the full ID; `progress.total` is the size */
-	struct strs kept; /* ORDER_INSTALL: the volumes that hold what it replaced */
-	bool lapsed;      /* ORDER_GRANT_LEASE: every grant has expired, and no request has come */
+	char *snapshot;    /* ORDER_BACKUP: the full ID; `progress.total` is the size */
+	struct strs kept;  /* ORDER_INSTALL: the volumes that hold what it replaced */
+	bool lapsed;       /* ORDER_GRANT_LEASE: every grant has expired, and no request has come */
+	uint32_t shutdown; /* of a lease: enum lease_shutdown. The node stores it with the order */
+	char *last_copy;   /* ORDER_REPLICATE: the ID of the latest such copy that is complete */
+	bool final;        /* ORDER_REPLICATE: see LAST_COPY_FINAL */
 	struct table_rest *rest;
 };
 extern const struct table volume_result_table;

@@ -32,6 +32,7 @@ static inline void orders_answer(struct controllers *c, const char *node, volume
 					    .slot_id = xstrdup(o->slot_id),
 					    .outcome = ORDER_SUCCEEDED,
 					    .stamp = 1,
+					    .last_copy = xstrdup(o->last_copy),
 					    .snapshot = xstrdup(SNAPSHOT_ID)};
 		if (fate)
 			fate(c, r);

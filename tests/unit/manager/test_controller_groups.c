@@ -393,6 +393,19 @@ static void a_member_takes_over_the_standby_when_its_lead_drops_the_label(void *
 	assert_string_equal(order_volumes("n1", ORDER_REPLICATE), "cache,data");
 }
 
+static void the_stop_of_any_member_orders_a_last_copy(void **state)
+{
+	swarm_start(AUTOMATIC);
+	worker_deploy(NULL);
+	time_pass(MINUTE);
+	assert_int_equal(data()->standby->last_copy, LAST_COPY_NONE);
+	service_scale(c, data()->members.v[0].service, 0);
+	(void)controllers_quiet(c);
+	assert_int_equal(data()->standby->last_copy, LAST_COPY_COPYING);
+	work();
+	assert_int_equal(data()->standby->last_copy, LAST_COPY_NONE);
+}
+
 static void any_member_can_ask_for_the_failover(void **state)
 {
 	swarm_start(MANUAL);
@@ -593,6 +606,7 @@ int main(void)
 		SWARM_TEST(a_move_stops_nothing_if_a_member_does_not_fit),
 		SWARM_TEST(a_group_has_one_standby_and_fails_over_together),
 		SWARM_TEST(a_member_takes_over_the_standby_when_its_lead_drops_the_label),
+		SWARM_TEST(the_stop_of_any_member_orders_a_last_copy),
 		SWARM_TEST(any_member_can_ask_for_the_failover),
 		SWARM_TEST(a_backup_has_only_the_volumes_of_its_service),
 		SWARM_TEST(a_restore_in_place_stops_all_members_and_renews_the_standby),

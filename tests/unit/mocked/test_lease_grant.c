@@ -19,6 +19,7 @@ static const struct errand installer = {.engine = &engine, .order.lease = (char 
 static const struct stream_ops *ops;
 static uint64_t now_ms;
 static unsigned grants;
+static bool saved;
 
 WRAP(clock_gettime);
 int wrap_clock_gettime(clockid_t id, struct timespec *t)
@@ -30,6 +31,9 @@ int wrap_clock_gettime(clockid_t id, struct timespec *t)
 }
 
 STUB(errand_report, void, (struct errand * x), 0);
+STUB(errand_save, void, (struct errand * x), saved = false);
+STUB(errand_is_saved, bool, (const struct errand *x), saved);
+STUB(errand_save_error, const struct err *, (const struct errand *x), NULL);
 STUB(errand_end, void, (struct errand * x, int status, const struct err *e), 0);
 STUB(stream_start, void, (struct stream * s, const struct stream_ops *o, void *data), ops = o);
 STUB(stream_send_copy, int, (struct stream * s, uint16_t type, const void *p, size_t n),
@@ -50,10 +54,15 @@ static bool has_lapsed_after(uint64_t ms)
 	return granter.result.lapsed;
 }
 
+static void receive(uint16_t type)
+{
+	ops->recv(NULL, &(struct frame_view){.type = type}, granter.state);
+}
+
 static void request(void)
 {
 	lease_grant_action.accept(&granter, NULL, NULL);
-	ops->recv(NULL, &(struct frame_view){.type = LEASE_FRAME_REQUEST}, granter.state);
+	receive(LEASE_FRAME_REQUEST);
 }
 
 static void a_new_daemon_assumes_a_grant_at_its_start(void **state)
@@ -82,9 +91,47 @@ static void a_lease_lapses_after_its_latest_grant_until_the_next(void **state)
 	assert_int_equal(mover_state.granted_ms.n, 0);
 }
 
+static void an_announced_shutdown_is_stored_before_the_next_grant(void **state)
+{
+	request();
+	receive(LEASE_FRAME_SHUTDOWN);
+	receive(LEASE_FRAME_REQUEST);
+	assert_int_equal(grants, 1);
+	saved = true;
+	(void)uv_run(&loop, UV_RUN_ONCE);
+	assert_int_equal(grants, 2);
+	request(); /* of a holder that has lost its file */
+	assert_int_equal(grants, 2);
+	assert_false(has_lapsed_after(LIMIT_WRITER_BOOT_MS));
+}
+
+static void a_returned_lease_lapses_at_once_and_is_never_granted_again(void **state)
+{
+	request();
+	receive(LEASE_FRAME_SHUTDOWN);
+	receive(LEASE_FRAME_RETURN);
+	saved = true;
+	receive(LEASE_FRAME_REQUEST);
+	request();
+	assert_int_equal(grants, 1);
+	assert_true(granter.result.lapsed);
+	assert_int_equal(lease_remaining_ms(&installer), 0);
+}
+
+static void a_lease_never_lapses_after_the_standby_has_shut_down(void **state)
+{
+	lease_grant_shutdown(&granter);
+	assert_false(saved);
+	request();
+	assert_int_equal(grants, 0);
+	assert_false(has_lapsed_after(LIMIT_WRITER_BOOT_MS));
+}
+
 static int setup(void **state)
 {
 	mover_state = (struct mover_state){.opened_ms = now_ms += 1000};
+	grants = 0;
+	saved = true;
 	granter = (struct errand){.engine = &engine, .order.id = (char *)"lease"};
 	assert_int_equal(uv_loop_init(&loop), 0);
 	lease_grant_action.start(&granter);
@@ -94,6 +141,8 @@ static int setup(void **state)
 static int teardown(void **state)
 {
 	granter_stop();
+	LIST_EACH (grant, &mover_state.granted_ms)
+		free(grant->key);
 	free(mover_state.granted_ms.v);
 	return uv_loop_close(&loop);
 }
@@ -105,6 +154,13 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(
 			a_lease_lapses_after_its_latest_grant_until_the_next, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			an_announced_shutdown_is_stored_before_the_next_grant, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+			a_returned_lease_lapses_at_once_and_is_never_granted_again, setup,
+			teardown),
+		cmocka_unit_test_setup_teardown(
+			a_lease_never_lapses_after_the_standby_has_shut_down, setup, teardown),
 	};
 
 	return RUN_TESTS(tests);

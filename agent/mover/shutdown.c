@@ -1,0 +1,131 @@
+/*
+ * The mover's part of a host's shutdown. See "The last copy" in docs/design/volumes.md.
+ *
+ * For each slot with a standby, it announces the shutdown, stops the writers, sends a final copy
+ * and returns the lease, in that order. Only the standby has to be reachable. Every step looks at
+ * all errands again, so orders may change meanwhile.
+ */
+#include <utlist.h>
+
+#include "agent/engine/engine_writers.h"
+#include "agent/mover/lease.h"
+#include "agent/mover/mover_impl.h"
+#include "agent/mover/send.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/log.h"
+#include "base/str.h"
+
+#define STEP_MS 20
+
+/* What an errand keeps the shutdown waiting for. A later value is more important. */
+enum shutdown_wait { WAIT_NOTHING, WAIT_MANAGERS, WAIT_COPY };
+
+/* Returns the slot's active errand with the action and the same peer as `x`, or NULL. */
+static struct errand *errand_beside(const struct errand *x, enum volume_action action)
+{
+	struct errand *other;
+
+	DL_FOREACH (x->engine->mover->state->errands, other)
+		if (other->phase == ERRAND_ACTIVE && other->order.action == action &&
+		    str_same(other->order.slot_id, x->order.slot_id) &&
+		    str_same(other->order.peer, x->order.peer))
+			break;
+	return other;
+}
+
+/* Returns whether the standby has stored the announcement, or has had its time to. */
+static bool holder_has_announced(struct errand *x)
+{
+	const struct mover_shutdown *s = x->engine->mover->state->shutdown;
+
+	return lease_hold_announce(x) ||
+	       uv_now(s->timer.loop) >= s->began_ms + LIMIT_SHUTDOWN_ANNOUNCE_MS;
+}
+
+/* Returns the lease at once, before the leader can withdraw the order of the copy. */
+static void replica_on_final(struct errand *x)
+{
+	struct errand *holder = errand_beside(x, ORDER_HOLD_LEASE);
+
+	if (holder)
+		lease_hold_return(holder);
+}
+
+/* Advances an ORDER_REPLICATE, which the leader withdraws once it has recorded the final copy. */
+static enum shutdown_wait replica_step(struct errand *x)
+{
+	struct errand *holder = errand_beside(x, ORDER_HOLD_LEASE);
+
+	if (x->phase != ERRAND_ACTIVE) /* it is being restarted, unless it has no link */
+		return errand_is_unfinished(x) && errand_link(x) ? WAIT_COPY : WAIT_NOTHING;
+	if ((holder && !holder_has_announced(holder)) ||
+	    !engine_writers_stop(x->engine, &x->order.volumes) ||
+	    !replicate_finish(x, replica_on_final))
+		return WAIT_COPY;
+	return x->result.final ? WAIT_MANAGERS : WAIT_NOTHING;
+}
+
+/* Advances an ORDER_HOLD_LEASE, which is gone once the failover has ended. */
+static enum shutdown_wait holder_step(struct errand *x)
+{
+	if (x->result.shutdown == LEASE_RETURNED)
+		return WAIT_MANAGERS;
+	return x->phase != ERRAND_ACTIVE || holder_has_announced(x) ? WAIT_NOTHING : WAIT_COPY;
+}
+
+static enum shutdown_wait errand_step(struct errand *x)
+{
+	if (x->order.action == ORDER_REPLICATE)
+		return replica_step(x);
+	if (x->order.action == ORDER_HOLD_LEASE)
+		return holder_step(x);
+	if (x->order.action == ORDER_GRANT_LEASE && x->phase == ERRAND_ACTIVE)
+		lease_grant_shutdown(x);
+	return errand_is_saved(x) ? WAIT_NOTHING : WAIT_MANAGERS;
+}
+
+static void shutdown_step(uv_timer_t *timer)
+{
+	struct mover_state *m = timer->data;
+	struct mover_shutdown *s = m->shutdown;
+	enum shutdown_wait wait = WAIT_NOTHING;
+	uint64_t now = uv_now(s->timer.loop);
+	struct errand *x;
+
+	DL_FOREACH (m->errands, x) {
+		enum shutdown_wait own = errand_step(x);
+
+		wait = MAX_OF(wait, own);
+	}
+	if (wait == WAIT_COPY)
+		s->busy_ms = now;
+	if (wait != WAIT_NOTHING && now < s->busy_ms + LIMIT_SHUTDOWN_REPORT_MS &&
+	    now < s->began_ms + LIMIT_SHUTDOWN_COPY_MS)
+		return;
+	DL_FOREACH (m->errands, x)
+		if (x->order.action == ORDER_REPLICATE && errand_is_unfinished(x) &&
+		    !x->result.final)
+			log_warn("the standby of %s.%llu has no last copy, so the slot will wait "
+				 "for "
+				 "this node",
+				 x->order.service_name, (unsigned long long)x->order.slot);
+	(void)uv_timer_stop(&s->timer);
+	s->done(s->arg);
+}
+
+void engine_mover_shutdown(struct engine *engine, void (*done)(void *arg), void *arg)
+{
+	struct mover_state *m = engine->mover->state;
+	uint64_t now = uv_now(engine->config.loop);
+
+	if (!m || m->shutdown) {
+		done(arg);
+		return;
+	}
+	m->shutdown = xmalloc(sizeof *m->shutdown);
+	*m->shutdown =
+		(struct mover_shutdown){.began_ms = now, .busy_ms = now, .done = done, .arg = arg};
+	(void)uv_timer_init(engine->config.loop, &m->shutdown->timer);
+	m->shutdown->timer.data = m;
+	(void)uv_timer_start(&m->shutdown->timer, shutdown_step, 0, STEP_MS);
+}
