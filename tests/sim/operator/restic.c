@@ -6,6 +6,7 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_cache.h"
 #include "base/str.h"
+#include "manager/rules/upkeep.h"
 #include "model/swarm/restic_snapshot.h"
 #include "sim/operator/daemon.h"
 
@@ -147,3 +148,18 @@ void wrap_engine_restic_cancel(struct restic *r)
 /* The model prints the full ID. */
 STUB(restic_cache_snapshot, char *,
      (const struct engine *engine, const char *id, const char *prefix), xstrdup(prefix));
+
+/* Stands in for node/swarm_upkeep.c. A backup that has outlasted its interval waits for this. */
+void retention_tick(const struct store *s)
+{
+	CLEANUP(strs_done) struct strs snapshots = {0};
+	struct swarm_repository result = {.prune = {.ended = wall_ns(), .succeeded = wall_ns()}};
+
+	if (!store_repository(s) || upkeep_forget_due(s, &snapshots) > wall_ns())
+		return;
+	request_post(
+		table_dup(&control_request_table,
+			  &(struct control_request){.op = CONTROL_REPOSITORY_RESULT,
+						    .version = store_repository(s)->o.version.index,
+						    .repository = &result}));
+}
