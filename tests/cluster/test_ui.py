@@ -175,7 +175,7 @@ def test_every_page_and_action_while_nodes_die(make_cluster, tmp_path):
         page.click("shop_cache")
         swarm.update(via, "/services/shop_cache",
                      lambda spec: spec["TaskTemplate"]["ContainerSpec"].update(Command=["false"]))
-        page.sees("The update of shop_cache is paused", "non-zero exit (1)")
+        page.sees("The update of shop_cache is paused", "non-zero exit (1)", "outdated", seconds=90)
         page.act("Roll back")
         page.sees("2/2 running", seconds=90)
         page.done()

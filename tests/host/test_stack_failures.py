@@ -90,6 +90,35 @@ def test_a_rollback_on_failure_obeys_the_quota_and_reports_its_refusal(stack):
 
 
 @pytest.mark.slow
+def test_a_stack_succeeds_after_its_migration_and_its_api_have_each_failed_once(stack):
+    def failing_once(value, then, **more):
+        script = f"echo $$V >>/data/log; [ $$V = 1 -o $$(grep -c $$V /data/log) -gt 1 ] || exit 1; {then}"
+        return {**service(value, **more), "command": ["sh", "-c", script], "restart": "on-failure"}
+
+    def release(value):
+        return {"migrate": {**failing_once(value, "true"), "volumes": [f"{stack.name}_migrate:/data"]},
+                "api": {**failing_once(value, "exec sleep 1000",
+                                       after={"migrate": {"condition": "service_completed_successfully"}}),
+                        "volumes": [f"{stack.name}_api:/data"]},
+                "web": service(value, after=["api"], replicas=2)}
+
+    def deploy(value, code):
+        volumes = {f"{stack.name}_{name}": {"name": f"{stack.name}_{name}"} for name in ("migrate", "api")}
+        stack.run("stack", "deploy", "-q", "--detach=false", "--resolve-image=never", "-c", "-", stack.name, code=code,
+                  stdin=json.dumps({"services": release(value), "volumes": volumes}))
+
+    deploy("1", 0)
+    deploy("2", 1)
+    wait_for("the stack succeeds", lambda: stack.results() == ["succeeded"] * 2, seconds=90,
+             show=lambda: stack.run("stack", "ps", stack.name))
+    assert stack.serves("web") == ["2", "2"]
+    for name in ("migrate", "api"):
+        log = stack.shoal.lines("run", "--rm", "-v", f"{stack.name}_{name}:/data", IMAGE, "cat", "/data/log")
+        assert log == ["1", "2", "2"]
+    assert "paused" not in stack.run("status", f"{stack.name}_api")
+
+
+@pytest.mark.slow
 def test_repeating_a_failed_deployment_changes_nothing(stack):
     stack.deploy(web=service("1", replicas=3), other=service("1"))
     stack.deploy(web=service("bad", replicas=3), other=service("1"), code=1)

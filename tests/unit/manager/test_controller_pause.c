@@ -374,6 +374,49 @@ static void a_later_failed_update_does_not_bring_the_last_good_version_back(void
 	assert_int_equal(old_starts, 0);
 }
 
+/* An earlier release gave the slot the last good version after one exit. */
+static void a_slot_that_an_earlier_release_took_back_goes_forward_at_its_next_start(void **state)
+{
+	struct task *old, *retry;
+	struct changes batch;
+
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	old = object_new(KIND_TASK, "filled", c->now + 2 * SECOND);
+	old->service = xstrdup("web");
+	old->slot = 1;
+	old->template_version = named("web")->template_version;
+	old->desired = TASK_RUNNING;
+	flaky_submit("web", 1);
+	retry = object_clone(&task_in(c, "web", 1)->o);
+	retry->desired = TASK_SHUTDOWN;
+	controllers_update(c, retry);
+	changes_init(&batch);
+	changes_create(&batch, &old->o);
+	controllers_apply(c, &batch);
+	controllers_reset(c);
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	crash("v1");
+	pass(MINUTE);
+	assert_succeeded("flaky", 1);
+}
+
+static void canaries_do_not_bring_the_last_good_version_back_to_a_volume(void **state)
+{
+	struct service *s;
+
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	flaky_submit("web", 1);
+	pass(6 * SECOND);
+	s = edit("web", "v3");
+	strmap_set(&s->spec.labels, CANARY_LABEL, "1");
+	submit(s);
+	pass(MINUTE);
+	crash("flaky");
+	assert_serving("flaky", 1);
+	assert_int_equal(old_starts, 0);
+}
+
 static void a_migration_is_retried_with_the_new_version_until_it_completes(void **state)
 {
 	struct service *s = web_make(1, "pause", "stop-first");
@@ -430,6 +473,8 @@ int main(void)
 		CASE(a_global_service_keeps_each_nodes_version),
 		CASE(a_version_that_never_started_leaves_a_volume_to_the_old_one),
 		CASE(a_later_failed_update_does_not_bring_the_last_good_version_back),
+		CASE(a_slot_that_an_earlier_release_took_back_goes_forward_at_its_next_start),
+		CASE(canaries_do_not_bring_the_last_good_version_back_to_a_volume),
 		CASE(a_migration_is_retried_with_the_new_version_until_it_completes),
 		CASE(a_server_that_exits_with_0_does_not_resume_its_update),
 	};
