@@ -243,6 +243,8 @@ def test_status_names_the_cause(swarm, name):
 def test_status_names_a_cause_whenever_most_requests_fail(swarm, visitors, name):
     requests = visitors.requests[name]
     wait_for("enough requests", lambda: requests and requests[-1][0] - requests[0][0] > OUTAGE_S, 2 * OUTAGE_S)
+    if name == "update-pauses":  # Its only slot retries the new version first.
+        wait_for("the last good version", lambda: not visitors.mostly_fail(name, requests[-1][0]), 90)
     if CASES[name].serves:
         assert not visitors.mostly_fail(name, requests[-1][0])
         wait_for("the route to count as working", lambda: "route-failing" not in str(problems(swarm, name)))
