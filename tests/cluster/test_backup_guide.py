@@ -79,5 +79,6 @@ def test_the_guide_works_as_printed(make_cluster, reader):
     stale = reader.prepare("shoal volume ls --all-nodes --quiet --filter label=shoal.kept=stale")
     commands = [tuple(re.sub(r"data\.stale-\w+", stale, text) for text in step) for step in commands]
     follow("backup restore --yes --kept")
+    follow("service update")
     assert not commands
     assert sql("select sum(id) from orders") == "5050"
