@@ -57,7 +57,17 @@ foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previ
 		never-due:not-followed:--follow
 		sight-renewed:idle-write:--follow
 		expiry-kept:early-expiry:--follow
-		expiry-ignored:late-expiry:--follow)
+		expiry-ignored:late-expiry:--follow
+		rename-ignored:two-writers:--life
+		partners-ignored:split-volume:--life
+		protection-reverted:unprotected:--life
+		retention-at-once:lost-backup:--life
+		no-final-copy:lost-write:--life
+		no-last-copy:no-last-copy:--life
+		room-ignored:silent-standby:--life
+		binds-ignored:unfit-target:--life
+		copy-abandoned:no-recovery:--life
+		pause-falls-back:old-release:--life)
 	string(REPLACE ":" ";" pair ${pair})
 	list(POP_FRONT pair flaw check)
 	add_test(NAME sim/operator-sees-${flaw}

@@ -31,12 +31,10 @@ const struct service *life_service(const struct app *a)
 
 const struct slot_data *life_data(void)
 {
-	const struct store *s = leader_store();
+	const struct store *s = leader_await();
 	const struct slot_data *d, *found = NULL;
 	struct store_walk w;
 
-	if (!s)
-		return NULL;
 	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		if (slot_operation_of(d))
 			return d;
@@ -81,7 +79,7 @@ bool problem_is_listed(const char *code, const char *text)
 {
 	struct problem_list list = {0};
 	const struct problem_query query = {.sink = problem_list_sink(&list)};
-	struct problem_scan *scan = problem_scan_new(leader_store(), &query, wall_ns());
+	struct problem_scan *scan = problem_scan_new(leader_await(), &query, wall_ns());
 	static char last[200];
 	bool found = false;
 

@@ -83,10 +83,7 @@ static void leader_fault(void)
 {
 	uint64_t us = random_in(SECOND, 30 * SECOND);
 
-	for (unsigned i = 0; i < history.managers; i++)
-		if (!history.sim.nodes[i]->raft)
-			return;
-	if (!leader_replica())
+	if (!managers_are_up() || !leader_replica())
 		return;
 	leader_kill(us);
 	if (chance(40))

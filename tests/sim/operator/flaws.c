@@ -50,6 +50,16 @@ bool flaw_select(const char *name)
 		[FLAW_SIGHT_RENEWED] = "sight-renewed",
 		[FLAW_EXPIRY_KEPT] = "expiry-kept",
 		[FLAW_EXPIRY_IGNORED] = "expiry-ignored",
+		[FLAW_RENAME_IGNORED] = "rename-ignored",
+		[FLAW_PARTNERS_IGNORED] = "partners-ignored",
+		[FLAW_PROTECTION_REVERTED] = "protection-reverted",
+		[FLAW_RETENTION_AT_ONCE] = "retention-at-once",
+		[FLAW_NO_FINAL_COPY] = "no-final-copy",
+		[FLAW_NO_LAST_COPY] = "no-last-copy",
+		[FLAW_ROOM_IGNORED] = "room-ignored",
+		[FLAW_BINDS_IGNORED] = "binds-ignored",
+		[FLAW_COPY_ABANDONED] = "copy-abandoned",
+		[FLAW_PAUSE_FALLS_BACK] = "pause-falls-back",
 	};
 
 	for (size_t i = 1; i < ARRAY_LEN(names); i++)
@@ -90,9 +100,14 @@ WRAP(volume_orders_derive);
 void wrap_volume_orders_derive(const struct store *s, const char *node, struct volume_orders *ret)
 {
 	real_volume_orders_derive(s, node, ret);
-	LIST_EACH (o, &ret->orders)
+	LIST_EACH (o, &ret->orders) {
 		if (flaw == FLAW_LEASE_IGNORED)
 			free(TAKE_PTR(o->lease));
+		if (flaw == FLAW_NO_LAST_COPY)
+			free(TAKE_PTR(o->last_copy));
+		if (flaw == FLAW_BINDS_IGNORED)
+			table_free(&template_table, TAKE_PTR(o->image));
+	}
 }
 
 WRAP(engine_writers_freeze);

@@ -147,7 +147,7 @@ struct host {
 	bool has_image[RELEASES];
 	struct sim_volume volumes[VOLUMES];
 	bool lacks_bind_source;
-	bool withdrawn; /* it is shutting down */
+	bool withdrawn, may_exit; /* it is shutting down, and its daemon has finished with that */
 	bool cut, connected, connecting, flushing, complete_due;
 	uint64_t lost_at, drained_at;
 	uint64_t progress_at; /* when a container last obeyed its stop signal, or a deployment began
@@ -232,6 +232,7 @@ const struct store *leader_await(void);
 void request_post(struct control_request *r);
 /* Sends a command's request, and waits for the response. The caller frees `ret`. */
 int request_call(const struct control_request *r, struct control_answer *ret, struct err *e);
+bool managers_are_up(void);
 /* Kills the leader, and starts it again after `us`. */
 void leader_kill(uint64_t us);
 void clocks_jump(int64_t by_ns);

@@ -7,11 +7,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/engine/engine_mover.h"
 #include "manager/rules/secret_use.h"
 #include "manager/rules/service_spec.h"
 #include "manager/rules/service_sticky.h"
 #include "model/value/features.h"
-#include "sim/operator/data.h"
+#include "sim/operator/daemon.h"
 #include "sim/operator/flaws.h"
 
 #define LATENCY_US (20 * SIM_MS)
@@ -338,12 +339,34 @@ void host_kill(struct host *h, bool power, uint64_t us)
 	(void)sim_after(&history.sim, us, NULL, daemon_restart, NULL, h);
 }
 
+static void shutdown_on_done(void *arg)
+{
+	struct host *h = arg;
+
+	h->may_exit = true;
+}
+
+/* Continues as main/daemon.c does once the node has withdrawn its tasks. */
+static void shutdown_on_withdrawn(void *arg)
+{
+	struct host *h = arg;
+
+	worker_ignore_exits(h->worker);
+	if (flaw == FLAW_NO_FINAL_COPY)
+		shutdown_on_done(h);
+	else
+		engine_mover_shutdown(site_of(h)->engine, shutdown_on_done, h);
+}
+
 void host_shut_down(struct host *h)
 {
 	trace("$ systemctl reboot, on %s", h->node.name);
-	h->withdrawn = true;
+	h->withdrawn = flaw != FLAW_NO_FINAL_COPY;
 	host_describe(h);
-	time_pass(random_in(SECOND / 2, 2 * SECOND));
+	(void)host_after(h, random_in(SECOND / 10, 2 * SECOND), shutdown_on_withdrawn, h);
+	for (h->may_exit = false; !h->may_exit;)
+		time_pass(SECOND / 10);
+	trace("the daemon of %s exits", h->node.name);
 	host_stop(h, false);
 	for (struct sim_container *c = h->containers; c; c = c->next)
 		if (c->running)
@@ -351,6 +374,8 @@ void host_shut_down(struct host *h)
 	for (const struct sim_container *c = h->containers; c; c = c->next)
 		while (c->running)
 			time_pass(SECOND / 10);
+	file_sync(disk_root(h));
+	mover_kill(h, true);
 }
 
 void hosts_start(void)

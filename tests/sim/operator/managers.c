@@ -392,6 +392,14 @@ static void life_close(struct sim_node *n)
 	replica_close(m->replica, NULL, NULL);
 }
 
+bool managers_are_up(void)
+{
+	for (unsigned i = 0; i < history.managers; i++)
+		if (!history.sim.nodes[i]->raft)
+			return false;
+	return true;
+}
+
 static void manager_restart(void *arg)
 {
 	sim_node_start(arg, false);

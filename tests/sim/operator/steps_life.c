@@ -603,6 +603,14 @@ static void life_begin(void)
 	hosts_activate();
 }
 
+static void leader_reboot(void *arg)
+{
+	if (history.requesting) /* the operator always learns whether a request was accepted */
+		(void)sim_after(&history.sim, SECOND, NULL, leader_reboot, NULL, NULL);
+	else if (leader_replica() && managers_are_up())
+		leader_kill(random_in(SECOND, 20 * SECOND));
+}
+
 void life_play(void)
 {
 	static void (*const steps[])(void) = {
@@ -611,9 +619,13 @@ void life_play(void)
 		step_retention, step_move,          step_move,          step_loss,
 		step_restore,   step_reboot,        step_reboot,        step_scale_to_zero,
 		step_crowd,     step_standby_drain, step_return_to_kept};
+	bool reboots_managers = chance(25);
 
 	life_begin();
 	for (uint64_t n = random_in(3, 8); n; n--) {
+		if (reboots_managers && chance(50))
+			(void)sim_after(&history.sim, random_in(1, 40 * SECOND), NULL,
+					leader_reboot, NULL, NULL);
 		steps[random_in(0, ARRAY_LEN(steps) - 1)]();
 		pause_up_to(chance(70) ? 3 : 30);
 	}
