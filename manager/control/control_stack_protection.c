@@ -10,6 +10,7 @@
 #include "manager/rules/service_protection.h"
 #include "model/service/mount.h"
 #include "model/value/backup_labels.h"
+#include "model/value/sticky.h"
 
 /* Returns the next service with protected volumes that the request has removed, or NULL. */
 static const struct service *pruned_next(const struct stack_change *x, struct store_search *w)
@@ -48,6 +49,7 @@ void stack_protection_warn(struct stack_change *x)
 /*
  * Returns the name of the target's service that takes over from `from`, or NULL. Among the users of
  * its volumes, it prefers the same name, then one that has protection, then one that is recreated.
+ * A running service that is not sticky may have another copy of them, and does not count.
  */
 static const char *successor_find(const struct stack_change *x, const struct service_spec *from)
 {
@@ -59,8 +61,11 @@ static const char *successor_find(const struct stack_change *x, const struct ser
 		bool protects = labels_protect_volumes(&spec->labels) ||
 				(old && labels_protect_volumes(&old->spec.labels));
 		int rank = str_same(spec->name, from->name) ? 3 : protects ? 2 : !old;
+		bool apart = old && sticky_mode_of(&old->spec.labels) != STICKY_ALWAYS &&
+			     sticky_mode_of(&spec->labels) != STICKY_ALWAYS;
 
-		if (rank > best && spec->mode.replicated && services_share_volume(from, spec)) {
+		if (rank > best && !apart && spec->mode.replicated &&
+		    services_share_volume(from, spec)) {
 			best = rank;
 			ret = spec->name;
 		}

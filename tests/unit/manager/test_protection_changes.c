@@ -297,6 +297,17 @@ static void only_one_user_of_a_volume_inherits_the_labels(void **state)
 	assert_false(labels_protect_volumes(labels_of("shop_worker")) || warned(LOSES));
 }
 
+/* It may run on another copy of the volume, whose backups would protect nothing. */
+static void a_user_that_is_not_sticky_does_not_inherit_the_labels(void **state)
+{
+	stack_deploy(ADMIN, "report", "");
+	member_add("report", "", RELEASE(1));
+	stack_deploy(ADMIN, "db", ALL);
+	assert_done(restore(ADMIN, 1));
+	assert_false(labels_protect_volumes(labels_of("shop_report")));
+	assert_true(warned(LOSES));
+}
+
 /* ---- Warnings ---- */
 
 static void an_update_warns_about_each_weaker_label(void **state)
@@ -520,6 +531,7 @@ int main(void)
 		CASE(a_rollback_of_a_rename_gives_the_labels_to_the_old_name),
 		CASE(a_recreated_service_gets_the_labels_that_its_volume_last_had),
 		CASE(only_one_user_of_a_volume_inherits_the_labels),
+		CASE(a_user_that_is_not_sticky_does_not_inherit_the_labels),
 		CASE(an_update_warns_about_each_weaker_label),
 		CASE(a_rename_warns_only_if_the_volume_stays_in_use_with_less),
 		CASE(a_rename_in_two_requests_warns),
