@@ -61,7 +61,7 @@ void task_place_first(struct controller_scheduler *c, struct controller_step *st
  * Returns why the slot must wait for another service's task on `node`, or NULL. `node` is NULL if
  * the slot may go anywhere. The caller frees the text.
  */
-char *slot_writer_describe(const struct store *s, struct slot_ref r, const char *node);
+char *slot_writer_describe(const struct controller_step *step, struct slot_ref r, const char *node);
 /* Returns whether task_follow_recovery() can be true for any task with `spec`. */
 bool recovery_may_concern(const struct controller_step *step, const struct task_spec *spec);
 /*

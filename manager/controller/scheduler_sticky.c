@@ -35,7 +35,7 @@ bool task_is_tied(const struct controller_step *step, const struct task *t)
 	if (sticky_node(svc->sticky, t->slot) || store_slot_data(step->store, t->service, t->slot))
 		return true;
 	slot_partners_find(step->store, svc, t->slot, &partners);
-	writer = slot_writer_describe(step->store, partners.v[0], NULL);
+	writer = slot_writer_describe(step, partners.v[0], NULL);
 	if (partners.n > 1 || writer || service_binding_by_volume(step->store, svc, t->slot))
 		return true;
 	copies = service_slot_copies(step->store, svc, t->slot);
@@ -254,8 +254,7 @@ static bool exclusive_job_await(struct controller_step *step, const struct servi
 static bool writer_await(struct controller_step *step, const struct service *svc,
 			 const struct task *t, const char *node)
 {
-	auto_free char *text =
-		slot_writer_describe(step->store, (struct slot_ref){svc, t->slot}, node);
+	auto_free char *text = slot_writer_describe(step, (struct slot_ref){svc, t->slot}, node);
 
 	if (text)
 		task_explain(step, t, REASON_VOLUME_IN_USE, text);

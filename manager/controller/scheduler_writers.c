@@ -95,17 +95,33 @@ static bool service_is_renamed(const struct stack_version *v, const struct servi
 		     : listed || services_are_alike(svc, other);
 }
 
-/* Returns a source of the slot that a task of `other` writes to on `node`, which may be NULL. */
-static char *source_in_use(const struct store *s, struct slot_ref r, const struct service *other,
-			   const char *node, bool bound)
+/* Returns the task's node, even if only this step has assigned it; or NULL. */
+static const char *task_node_now(const struct controller_step *step, const struct task *t)
 {
+	for (size_t i = 0; !t->node && i < step->out->n; i++) {
+		const struct task *changed = (const struct task *)step->out->v[i].object;
+
+		if (step->out->v[i].kind == KIND_TASK && changed &&
+		    str_same(changed->o.id, t->o.id))
+			return changed->node;
+	}
+	return t->node;
+}
+
+/* Returns a source of the slot that a task of `other` writes to on `node`, which may be NULL. */
+static char *source_in_use(const struct controller_step *step, struct slot_ref r,
+			   const struct service *other, const char *node, bool bound)
+{
+	const struct store *s = step->store;
 	const struct task *t;
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, s, other->o.id); (t = store_walk_next(&w));) {
-		const char *at = t->node || bound ? t->node : sticky_node(other->sticky, t->slot);
+		const char *at = task_node_now(step, t);
 		char *source;
 
+		if (!at && !bound)
+			at = sticky_node(other->sticky, t->slot);
 		if (!at || task_is_over(t) ||
 		    !(node ? str_same(at, node) : slot_may_use_node(s, r.svc, r.slot, at)) ||
 		    (other->pending_delete && !controller_task_node_up(s, t)))
@@ -118,15 +134,16 @@ static char *source_in_use(const struct store *s, struct slot_ref r, const struc
 }
 
 /* The node waits for a stopping task too, but may get this one before the order to stop that. */
-static char *removed_writer_describe(const struct store *s, struct slot_ref r, const char *node)
+static char *removed_writer_describe(const struct controller_step *step, struct slot_ref r,
+				     const char *node)
 {
 	const struct service *other;
 	struct store_search w;
 
-	store_search_start(&w, s, store_range_all(KIND_SERVICE, INDEX_REMOVED));
+	store_search_start(&w, step->store, store_range_all(KIND_SERVICE, INDEX_REMOVED));
 	while (node && (other = store_search_next(&w))) {
 		auto_free char *source = mounts_storing_data(&other->spec.task)
-						 ? source_in_use(s, r, other, node, true)
+						 ? source_in_use(step, r, other, node, true)
 						 : NULL;
 
 		if (source)
@@ -138,8 +155,9 @@ static char *removed_writer_describe(const struct store *s, struct slot_ref r, c
 	return NULL;
 }
 
-char *slot_writer_describe(const struct store *s, struct slot_ref r, const char *node)
+char *slot_writer_describe(const struct controller_step *step, struct slot_ref r, const char *node)
 {
+	const struct store *s = step->store;
 	const struct sticky_slot *slot = sticky_slot_find(r.svc->sticky, r.slot);
 	const char *stack = stack_of_member(&r.svc->o);
 	const struct stack_version *v = stack ? stack_version_find(s, stack, 0) : NULL;
@@ -158,7 +176,7 @@ char *slot_writer_describe(const struct store *s, struct slot_ref r, const char 
 		    !mounts_storing_data(&other->spec.task) ||
 		    !service_is_renamed(v, r.svc, other, bound))
 			continue;
-		source = source_in_use(s, r, other, node, bound);
+		source = source_in_use(step, r, other, node, bound);
 		if (source)
 			return xasprintf("waiting for service %s, which writes to %.200s and may "
 					 "be this one "
@@ -170,7 +188,7 @@ char *slot_writer_describe(const struct store *s, struct slot_ref r, const char 
 					 "=true",
 					 other->spec.name, source, other->spec.name);
 	}
-	return removed_writer_describe(s, r, node);
+	return removed_writer_describe(step, r, node);
 }
 
 /* ---- Services that are not sticky ---- */

@@ -11,9 +11,10 @@
 #include "unit/wrap.h"
 
 WRAP(slot_writer_describe);
-char *wrap_slot_writer_describe(const struct store *s, struct slot_ref r, const char *node)
+char *wrap_slot_writer_describe(const struct controller_step *step, struct slot_ref r,
+				const char *node)
 {
-	return flaw == FLAW_RENAME_IGNORED ? NULL : real_slot_writer_describe(s, r, node);
+	return flaw == FLAW_RENAME_IGNORED ? NULL : real_slot_writer_describe(step, r, node);
 }
 
 WRAP(slot_partners_find);

@@ -116,6 +116,20 @@ static void a_renamed_service_waits_until_the_old_one_is_removed(void **state)
 	assert_string_equal(runs_on("postgres", 1), "n1");
 }
 
+static void only_one_of_two_waiting_names_starts(void **state)
+{
+	swarm_start(NULL);
+	remove_service("db");
+	service_create(service_describe("postgres", 1, "data", NULL));
+	service_create(service_describe("timescale", 1, "data", NULL));
+	(void)controllers_settle(c);
+	work();
+	time_pass(MINUTE);
+	assert_int_equal(tasks_count(c, named("postgres")->o.id, is_running) +
+				 tasks_count(c, named("timescale")->o.id, is_running),
+			 1);
+}
+
 static void a_waiting_task_is_not_placed_when_its_service_is_removed(void **state)
 {
 	auto_free char *id = NULL;
@@ -587,6 +601,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		SWARM_TEST(a_renamed_service_starts_on_its_node_after_the_old_task),
 		SWARM_TEST(a_renamed_service_waits_until_the_old_one_is_removed),
+		SWARM_TEST(only_one_of_two_waiting_names_starts),
 		SWARM_TEST(a_waiting_task_is_not_placed_when_its_service_is_removed),
 		SWARM_TEST(a_service_that_the_file_has_dropped_counts_as_renamed),
 		SWARM_TEST(services_of_one_file_share_even_if_they_are_alike),
