@@ -18,6 +18,7 @@
 #define IDLE_US (500 * SECOND)
 #define PROTECTS_EVERY 7 /* seeds; see data.h */
 #define FOLLOWS_AT 3     /* the remainder of the seeds that follow.h describes */
+#define LIFE_AT 5        /* the same for life.h */
 
 struct history history;
 static jmp_buf failed;
@@ -428,7 +429,7 @@ static void history_play(void)
 {
 	const struct history_options *o = history.options;
 
-	life.active = o->life;
+	life.active = o->life || (!o->data && !o->follow && o->seed % PROTECTS_EVERY == LIFE_AT);
 	history.protects = life.active || o->data || (!o->follow && o->seed % PROTECTS_EVERY == 0);
 	if (!history.protects && (o->follow || o->seed % PROTECTS_EVERY == FOLLOWS_AT))
 		following.kind = chance(50) ? FOLLOWS_TAG : FOLLOWS_BRANCH;

@@ -26,11 +26,12 @@ static void pause_up_to(unsigned seconds)
 	time_pass(random_in(0, seconds * SECOND));
 }
 
-/* Returns whether the condition has become true within `us`. */
+/* Returns whether the condition has become true within `us`, which a new leader counts again. */
 static bool await(bool (*condition)(void), uint64_t us)
 {
-	for (uint64_t until = history.sim.now + us; !condition(); time_pass(SECOND / 2))
-		if (history.sim.now >= until)
+	for (uint64_t since = history.sim.now; !condition(); time_pass(SECOND / 2))
+		if (history.leading_since &&
+		    history.sim.now >= MAX_OF(since, history.leading_since) + us)
 			return false;
 	return true;
 }
@@ -141,7 +142,7 @@ static bool standby_is_ready(void)
 	enum standby_kind kind = volume_protection().standby;
 
 	return kind == STANDBY_NONE ||
-	       (life_standby() && !d->leftovers.n &&
+	       (life_standby() && !d->leftovers.n && !standby_predates_stop(d->standby) &&
 		(kind == STANDBY_MANUAL || d->standby->lease.state == WRITER_LEASE_HELD));
 }
 
@@ -629,6 +630,8 @@ void life_play(void)
 		steps[random_in(0, ARRAY_LEN(steps) - 1)]();
 		pause_up_to(chance(70) ? 3 : 30);
 	}
+	if (!life_service(db)) /* a rollback has returned to the stack without it */
+		(void)life_deploy(true, false);
 	if (!settle_fully() && volume_protection().standby != STANDBY_NONE &&
 	    !problem_is_listed("standby", ""))
 		check_fail(CHECK_SILENT_STANDBY, "there is no standby, and no problem says so");
