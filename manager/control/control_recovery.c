@@ -57,6 +57,11 @@ static char *lost_writes_locate(const struct slot_request *x, const struct slot_
 	return xasprintf(", which remain only on node %s.", node_id_name(s, op->from));
 }
 
+static bool standby_has_last_copy(const struct slot_standby *s)
+{
+	return s->last_copy == LAST_COPY_COMPLETE || s->last_copy == LAST_COPY_FINAL;
+}
+
 /* Warns about the writes that the slot gives up. */
 static void loss_warn(const struct slot_request *x, const struct slot_operation *op,
 		      const char *slot)
@@ -73,6 +78,11 @@ static void loss_warn(const struct slot_request *x, const struct slot_operation 
 	else if (op->snapshot)
 		WARN(x, "%s will start with snapshot %.8s from %s. It loses all later writes%s",
 		     slot, op->snapshot, taken, where);
+	else if (standby_has_last_copy(x->d->standby))
+		WARN(x,
+		     "%s will start on node %s with the copy from %s. That copy follows its clean "
+		     "stop, so nothing is lost unless it has run on node %s since.",
+		     slot, node, taken, node_id_name(x->c->view, op->from));
 	else
 		WARN(x,
 		     "%s will start on node %s with the copy from %s. It loses all later writes%s",
@@ -99,8 +109,8 @@ static void second_writer_warn(const struct slot_request *x, const struct slot_o
 				  "task's lease to expire.",
 				  node_id_name(s, standby->node));
 	WARN(x,
-	     "Make sure that node %s is off. If it is only cut off, the old task of %s still runs "
-	     "there, and both tasks accept writes.%s",
+	     "Make sure that node %s is off. If it is only cut off, the old task of %s may still "
+	     "run there, and both tasks then accept writes.%s",
 	     node_id_name(s, op->from), slot, str_or_empty(unless));
 }
 

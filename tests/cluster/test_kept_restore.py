@@ -29,9 +29,10 @@ def test_a_slot_returns_to_its_diverged_volume_when_its_new_node_dies(make_clust
     slot.set_availability("pause", "m1")
     slot.label("shoal.standby", "1h")
     slot.wait("a standby copy", lambda: slot.standby().get("TakenAt"))
-    (slot.data("w1") / "late").write_text("only on w1")
-    os.link(slot.data("w1") / "late", slot.data("w1") / "link")
-    os.chown(slot.data("w1") / "late", 70, 71)
+    (late := slot.data("w1") / "late").mkdir()
+    (late / "file").write_text("only on w1")
+    os.link(late / "file", late / "link")
+    os.chown(late / "file", 70, 71)
     swarm.tool("crash", "w1")
     slot.wait("w1 is down", lambda: swarm.node_state("m1", "w1") == "down")
     shoal(swarm, "service", "failover", "--yes", slot.name)
@@ -50,8 +51,7 @@ def test_a_slot_returns_to_its_diverged_volume_when_its_new_node_dies(make_clust
 
     assert "runs on node w1" in restore(swarm, slot.name, name)
     slot.assert_writes_on("w1", len((diverged / "log").read_text().split()))
-    now = describe(slot.data("w1"))
-    assert (now["late"], now["link"]) == (before["late"], before["link"]) and describe(diverged) == before
+    assert describe(slot.data("w1") / "late") == describe(diverged / "late") and describe(diverged) == before
     assert "shoal.kept" not in (swarm.get("w1", f"/volumes/{slot.name}")["Labels"] or {})
     if not removed:
         swarm.tool("start", "w2")

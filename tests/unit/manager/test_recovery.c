@@ -217,6 +217,19 @@ static void a_failover_names_the_standbys_obstacle(void **state)
 		    "may not be able to start on node n2: the disk is full");
 }
 
+static void a_failover_says_whether_the_copy_follows_a_clean_stop(void **state)
+{
+	swarm_start(MANUAL);
+	assert_null(strstr(preview(failover_request()), "clean stop"));
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	controllers_pass(c, MINUTE);
+	assert_says(preview(failover_request()), "older than the clean stop");
+	assert_says(preview_text, "loses all later writes");
+	work();
+	assert_says(preview(failover_request()), "follows its clean stop, so nothing is lost");
+	assert_null(strstr(preview_text, "loses"));
+}
+
 /* ---- The lease ---- */
 
 static void a_restore_on_the_standby_waits_for_the_lease(void **state)
@@ -264,6 +277,7 @@ int main(void)
 		SWARM_TEST(a_node_that_is_down_may_have_a_second_writer),
 		SWARM_TEST(a_restore_names_a_newer_standby_copy),
 		SWARM_TEST(a_failover_names_the_standbys_obstacle),
+		SWARM_TEST(a_failover_says_whether_the_copy_follows_a_clean_stop),
 		SWARM_TEST(a_restore_on_the_standby_waits_for_the_lease),
 		SWARM_TEST(a_restore_that_has_stopped_the_task_ignores_the_lease),
 	};
