@@ -148,6 +148,17 @@ bool quorum_needs_node(const struct store *s, const char *node)
 	return others <= managers / 2;
 }
 
+/*
+ * Returns whether a shutdown has ended the lease before it was held. The standby grants it no more,
+ * and a holder without a first grant reports no failure.
+ */
+static bool lease_is_stuck(const struct slot_step *x, const struct writer_lease *l)
+{
+	return l->shutdown && l->state == WRITER_LEASE_REQUESTED &&
+	       node_id_is_ready(x->store, x->d->node) &&
+	       !store_node(x->store, x->d->node)->description.withdrawn;
+}
+
 void lease_step(struct slot_step *x, struct slot_standby *s)
 {
 	const char *needed = NULL;
@@ -159,6 +170,10 @@ void lease_step(struct slot_step *x, struct slot_standby *s)
 	if (s->lease.shutdown == LEASE_RETURNED) { /* it lasts until the node has booted */
 		failover_step(x, s);
 		return;
+	}
+	if (lease_is_stuck(x, &s->lease)) {
+		table_done(&writer_lease_table, &s->lease);
+		s->lease.failed = x->step->now_ns;
 	}
 	if (quorum_needs_node(x->store, s->node))
 		needed = s->node;

@@ -244,6 +244,28 @@ static void a_standby_that_was_shut_down_cannot_rule_out_a_stop(void **state)
 	assert_false(standby_predates_stop(data()->standby));
 }
 
+static void a_lease_that_was_never_granted_before_a_shutdown_is_replaced(void **state)
+{
+	static const enum lease_shutdown shutdowns[] = {LEASE_STANDBY_SHUTDOWN,
+							LEASE_HOLDER_SHUTDOWN};
+
+	swarm_start(AUTOMATIC);
+	failing = ORDER_HOLD_LEASE;
+	work();
+	failing = 0;
+	stalled = ORDER_HOLD_LEASE;
+	time_pass(MINUTE);
+	for (size_t i = 0; i < ARRAY_LEN(shutdowns); i++) {
+		auto_free char *id = xstrdup(data()->standby->lease.id);
+
+		assert_int_equal(data()->standby->lease.state, WRITER_LEASE_REQUESTED);
+		standby_reports(shutdowns[i]);
+		time_pass(MINUTE);
+		assert_string_not_equal(data()->standby->lease.id, id);
+		assert_int_equal(data()->standby->lease.shutdown, 0);
+	}
+}
+
 /* An older standby ignores the return. */
 static void a_final_copy_permits_a_failover_once_the_lease_has_lapsed(void **state)
 {
@@ -323,6 +345,7 @@ int main(void)
 		SWARM_TEST(a_shutdown_that_only_the_standby_knows_of_prevents_a_failover),
 		SWARM_TEST(a_shutdown_that_only_the_node_knows_of_orders_a_copy),
 		SWARM_TEST(a_standby_that_was_shut_down_cannot_rule_out_a_stop),
+		SWARM_TEST(a_lease_that_was_never_granted_before_a_shutdown_is_replaced),
 		SWARM_TEST(a_final_copy_permits_a_failover_once_the_lease_has_lapsed),
 		SWARM_TEST(copies_resume_after_the_boot),
 		SWARM_TEST(an_older_node_is_waited_for_until_its_task_runs_again),
