@@ -38,6 +38,10 @@ add_test(NAME sim/operator-sees-no-problems-of-sources
 	COMMAND shoal-sim-operator --seeds 1..400 --follow --fault no-problems --expect silent-source)
 set_tests_properties(sim/operator-sees-no-problems-of-sources PROPERTIES TIMEOUT 600 LABELS slow)
 
+add_test(NAME sim/operator-sees-no-final-copy-with-faults
+	COMMAND shoal-sim-operator --seeds 1..400 --data --fault no-final-copy --expect no-last-copy)
+set_tests_properties(sim/operator-sees-no-final-copy-with-faults PROPERTIES TIMEOUT 600 LABELS slow)
+
 # Inject known bugs, and check that the named check detects each.
 foreach(pair early-stop:two-writers volumes-unreported:wrong-copy rollback-previous:rollback-target
 		update-too-many:budget download-unreported:false-failure no-problems:silent-shortfall

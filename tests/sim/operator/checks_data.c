@@ -125,17 +125,25 @@ static void owner_set(struct host *h, unsigned data, bool fenced)
 	history.data = data;
 }
 
-/* The standby's copy must be an earlier state of the database, and no older than was announced. */
+/* The standby's copy must be an earlier state of the database, and no older than was announced
+ * unless nothing was written since. */
 static void failover_check(const struct slot_operation *op, struct host *to)
 {
 	LIST_EACH (c, &site_of(to)->copies) {
 		if (!str_same(c->name, op->copy) || !c->installed)
 			continue;
 		if (!write_descends_from(history.data, c->data[VOLUME_DATA]) ||
-		    (!history.clocks_jumped && c->stamp < op->taken - AGE_SLACK_NS))
+		    (!history.clocks_jumped && c->data[VOLUME_DATA] != history.data &&
+		     c->stamp < op->taken - AGE_SLACK_NS))
 			check_fail(CHECK_WRONG_COPY,
 				   "the failover installs write %u, which is unrelated or too old",
 				   c->data[VOLUME_DATA]);
+		if (op->automatic && owner && site_of(owner)->announced &&
+		    c->data[VOLUME_DATA] != history.data)
+			check_fail(
+				CHECK_NO_LAST_COPY,
+				"an automatic failover installs write %u after a shutdown with %u",
+				c->data[VOLUME_DATA], history.data);
 		owner_set(to, c->data[VOLUME_DATA], op->automatic);
 		return;
 	}

@@ -24,6 +24,7 @@ struct site {
 	/* These outlive the daemon. */
 	LIST_OF(struct copy) copies; /* as disk.c finds them */
 	bool has_reflinks, powerless;
+	bool announced;      /* it is shutting down or off, and could tell the others so */
 	uint64_t retired_at; /* when it last set a volume aside */
 	bool unreachable;    /* by other hosts */
 	bool disk_full, paused;
@@ -46,6 +47,7 @@ void mover_restart(struct host *h, uint64_t us);
 void mover_lose_orders(struct host *h, uint64_t us);
 /* Gives the mover a new link, as a change of the node's role does. It interrupts all errands. */
 void mover_attach(struct host *h);
+bool mover_is_closing(const struct host *h);
 struct host *engine_host(const struct engine *engine);
 /* Call these when a session has opened, and after its assignments. */
 void mover_connected(struct host *h);

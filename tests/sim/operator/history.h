@@ -257,7 +257,7 @@ void host_reconnect(struct host *h);
 void host_stop(struct host *h, bool power);
 void host_start(struct host *h);
 /* Shuts the host down as systemd does, and waits until it is off. host_start() boots it. */
-void host_shut_down(struct host *h);
+bool host_shut_down(struct host *h); /* false: a fault has killed the daemon first */
 /* Each of these faults is repaired after `us`. */
 void host_cut(struct host *h, uint64_t us);
 void host_kill(struct host *h, bool power, uint64_t us);

@@ -351,6 +351,8 @@ static void shutdown_on_withdrawn(void *arg)
 {
 	struct host *h = arg;
 
+	if (mover_is_closing(h))
+		return;
 	worker_ignore_exits(h->worker);
 	if (flaw == FLAW_NO_FINAL_COPY)
 		shutdown_on_done(h);
@@ -358,14 +360,18 @@ static void shutdown_on_withdrawn(void *arg)
 		engine_mover_shutdown(site_of(h)->engine, shutdown_on_done, h);
 }
 
-void host_shut_down(struct host *h)
+bool host_shut_down(struct host *h)
 {
+	unsigned life = h->node.life;
+
 	trace("$ systemctl reboot, on %s", h->node.name);
 	h->withdrawn = flaw != FLAW_NO_FINAL_COPY;
 	host_describe(h);
 	(void)host_after(h, random_in(SECOND / 10, 2 * SECOND), shutdown_on_withdrawn, h);
-	for (h->may_exit = false; !h->may_exit;)
+	for (h->may_exit = false; !h->may_exit && h->node.life == life;)
 		time_pass(SECOND / 10);
+	if (h->node.life != life)
+		return false;
 	trace("the daemon of %s exits", h->node.name);
 	host_stop(h, false);
 	for (struct sim_container *c = h->containers; c; c = c->next)
@@ -376,6 +382,7 @@ void host_shut_down(struct host *h)
 			time_pass(SECOND / 10);
 	file_sync(disk_root(h));
 	mover_kill(h, true);
+	return true;
 }
 
 void hosts_start(void)

@@ -232,7 +232,7 @@ void mover_start(struct host *h)
 		site->has_reflinks = chance(50);
 	if (site->powerless)
 		streams_reset(h);
-	site->powerless = false;
+	site->powerless = site->announced = false;
 	starting = true;
 	if (mover_recover(site->engine, &e) < 0)
 		sim_fail(&history.sim, "cannot start the daemon of %s: %s", h->node.name, e.msg);
@@ -292,6 +292,11 @@ void mover_restart(struct host *h, uint64_t us)
 	engine->closing = true;
 	mover_close(engine);
 	(void)host_after(h, LATENCY_US, exit_poll, xmemdup(&x, sizeof x));
+}
+
+bool mover_is_closing(const struct host *h)
+{
+	return site_of(h)->engine->closing;
 }
 
 void mover_lose_orders(struct host *h, uint64_t us)

@@ -6,7 +6,8 @@
 #include "sim/operator/data.h"
 
 #define PATIENCE_US (300 * SECOND)
-#define RESUME_US (60 * SECOND) /* for the task to run again after a failed move */
+#define ANNOUNCE_US (3 * SECOND) /* for a shutdown to become known */
+#define RESUME_US (60 * SECOND)  /* for the task to run again after a failed move */
 
 static struct host *host_choose(void)
 {
@@ -258,6 +259,43 @@ static void step_disaster(struct app *db)
 		data_recover(db);
 }
 
+static void reboot_fire(void *h)
+{
+	host_start(h);
+}
+
+static bool rebooting; /* step_reboot() has a fault open, as has a host that is off */
+
+static void announcement_fire(void *arg)
+{
+	struct host *h = arg;
+
+	site_of(h)->announced &= history.open_faults == (unsigned)rebooting + !h->worker;
+}
+
+/* Reboots the host of the database or of its standby, often with a fault during the shutdown. */
+static void step_reboot(void)
+{
+	struct host *h = chance(25) && standby_host() ? standby_host() : data_owner();
+
+	if (!h->worker || mover_is_closing(h))
+		return;
+	if (history.faulty && chance(70))
+		fault_schedule(10 * SECOND);
+	site_of(h)->announced = is_calm_for(20 * SECOND);
+	(void)sim_after(&history.sim, ANNOUNCE_US, NULL, announcement_fire, NULL, h);
+	fault_begin();
+	rebooting = true;
+	if (host_shut_down(h))
+		(void)sim_after(&history.sim, random_in(5 * SECOND, 60 * SECOND), NULL, reboot_fire,
+				NULL, h);
+	else
+		site_of(h)->announced = false;
+	rebooting = false;
+	fault_end();
+	time_pass(random_in(0, 40 * SECOND));
+}
+
 void step_data(struct app *db)
 {
 	uint64_t kind = random_in(0, 99);
@@ -278,6 +316,8 @@ void step_data(struct app *db)
 		step_maintain(db);
 	else if (kind < 81)
 		(void)service_bind(db, host_choose());
+	else if (kind < 87)
+		step_reboot();
 	else
 		step_disaster(db);
 }

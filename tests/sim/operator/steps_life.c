@@ -522,7 +522,7 @@ static void step_reboot(void)
 		h = host_other_than(h);
 	if (chance(50) && node_drain(h, chance(50)))
 		(void)await(writers_have_stopped, random_in(0, 30 * SECOND));
-	host_shut_down(h);
+	(void)host_shut_down(h);
 	time_pass(random_in(5 * SECOND, 90 * SECOND));
 	host_start(h);
 	pause_up_to(10);
