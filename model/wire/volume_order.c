@@ -16,8 +16,7 @@ static const struct field volume_order_fields[] = {
 	FIELD_BOOL(T, 17, diverged, NULL, 0),   FIELD_PTR(T, 18, image, NULL, 0, template),
 	FIELD_STRS(T, 19, spared, NULL, 0),     FIELD_STR(T, 25, last_copy, NULL, 0),
 	FIELD_STR(T, 30, kept, NULL, 0),        FIELD_LIST(T, 31, member_images, NULL, 0, template),
-	FIELD_STRS(T, 32, members, NULL, 0),
-	FIELD_BOOL(T, 40, by_token, NULL, 0),
+	FIELD_STRS(T, 32, members, NULL, 0),    FIELD_BOOL(T, 40, by_token, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(volume_order, volume_order_fields, TABLE_REST(volume_order));
