@@ -2,16 +2,20 @@
 
 import base64
 import itertools
+import os
 import shutil
+import signal
 import subprocess
 
 import outside
 import pytest
 from managerlib import set_raft, set_role, snapshot, wait_worker
+from repositorylib import Repository
 from swarmlib import BIN, IMAGE, Refused
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
-PREVIOUS_RELEASE = "3c72b06d"  # 0.3.0
+PREVIOUS_RELEASE = "e6cdb6cd"
+RELEASE_0_3 = "3c72b06d"
 RELEASE_0_2 = "4b21d13e"
 RELEASE_0_1 = "c94a4e5"
 
@@ -41,8 +45,76 @@ def run_client(swarm, *args, node="m3"):
     return swarm.tool("in", node, str(BIN / "shoal"), *args, check=False)
 
 
-def test_from_the_previous_release_open_deployments_continue(make_cluster, tmp_path):
+def test_from_the_previous_release_a_protected_volume_stays_protected(make_cluster, tmp_path):
     install(outside.release_programs(PREVIOUS_RELEASE), tmp_path)
+    swarm = make_cluster(1, 2, shoald=tmp_path / "shoald")
+    Repository(swarm.base).create().enable(swarm)
+
+    def succeed(*args):
+        done = run_client(swarm, *args, node="m1")
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def standby():
+        return swarm.get("m1", "/slots?service=shop_db")[0].get("Standby") or {}
+
+    def value(node):
+        return swarm.dir / node / "data/volumes/shop_data/_data/value"
+
+    def nodes():
+        return {swarm.node_name(task["NodeID"]) for name in ("shop_db", "shop_worker")
+                for task in swarm.wait_running("m1", name, 1, 120)}
+
+    (tmp_path / "stack.yml").write_text(f"""
+services:
+  db:
+    image: {IMAGE}
+    volumes: ["data:/data"]
+    stop_grace_period: 0s
+    deploy:
+      labels: {{shoal.backup: "0 3 1 1 *", shoal.standby: 1h, shoal.standby.failover: auto}}
+      placement: {{constraints: [node.role == worker]}}
+  worker:
+    image: {IMAGE}
+    volumes: ["data:/data"]
+    stop_grace_period: 0s
+    deploy:
+      labels: {{shoal.placement.sticky: "true"}}
+      placement: {{constraints: [node.role == worker]}}
+volumes: {{data: {{}}}}
+""")
+    succeed("node", "update", "--availability", "pause", "w2")
+    succeed("stack", "deploy", "-q", "--resolve-image", "never", "-c", str(tmp_path / "stack.yml"), "shop")
+    succeed("node", "update", "--availability", "active", "w2")
+    wait_for("the lease", lambda: standby().get("Lease", {}).get("State") == "held", 120)
+    value("w1").write_text("backed up")
+    succeed("backup", "run", "shop_db")
+    tasks = {name: swarm.running("m1", name) for name in ("shop_db", "shop_worker")}
+    copies = list((swarm.dir / "w2/data/volumes/.mover").glob("standby-*"))
+
+    install(BIN, tmp_path)
+    for node in ("m1", "w2", "w1"):
+        swarm.kill_now(node)
+        swarm.wait_ended(node)
+        swarm.tool("start", node)
+        wait_for("the nodes", lambda: run_client(swarm, "node", "ls", "--format", "{{.Status}}",
+                                                 node="m1").stdout.split() == ["Ready"] * 3)
+    assert_stays("the tasks outlast a lease", lambda: {name: swarm.running("m1", name) for name in tasks} == tasks, 16)
+    wait_for("the lease again", lambda: standby()["Lease"]["State"] == "held", 120)
+    assert list((swarm.dir / "w2/data/volumes/.mover").glob("standby-*")) == copies
+
+    value("w1").write_text("written last")
+    os.kill(swarm.daemon("w1"), signal.SIGPWR)
+    swarm.wait_ended("w1", 150)
+    swarm.tool("crash", "w1")
+    wait_for("the failover of both", lambda: nodes() == {"w2"}, 120)
+    assert value("w2").read_text() == "written last"
+    succeed("backup", "restore", "shop_db.1")
+    assert value("w2").read_text() == "backed up" and nodes() == {"w2"}
+
+
+def test_from_0_3_open_deployments_continue(make_cluster, tmp_path):
+    install(outside.release_programs(RELEASE_0_3), tmp_path)
     swarm = make_cluster(1, 1, shoald=tmp_path / "shoald")
 
     def succeed(*args):
