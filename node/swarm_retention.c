@@ -31,6 +31,7 @@ struct swarm_retention {
 	char *service, *repository; /* their IDs */
 	uint64_t spec_version;
 	struct restic *restic;
+	bool incomplete; /* restic has skipped a snapshot, or could not list them */
 	struct manager_call *found;
 	uint64_t retry_ms; /* after a failure, no search starts before this monotonic time */
 };
@@ -71,6 +72,15 @@ static void search_recorded(void *arg, int status, const struct control_answer *
 		poll_arm(r, 0);
 }
 
+/* restic only warns about these, and exits with 0. */
+static void search_on_error_line(void *arg, const char *line)
+{
+	struct swarm_retention *r = arg;
+
+	r->incomplete |= strstr(line, "could not load snapshot") || strstr(line, "Ignoring") ||
+			 strstr(line, "failed to load snapshot");
+}
+
 static void search_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct swarm_retention *r = arg;
@@ -97,6 +107,11 @@ static void search_done(void *arg, int status, struct buf *output, const struct 
 	}
 	request.force = list.n > 0;
 	restic_snapshots_done(&list);
+	if (!request.force && r->incomplete) {
+		(void)err_set(&why, -EIO, "restic could not read all snapshots");
+		search_fail(r, &why);
+		return;
+	}
 	r->found = manager_control(r->manager, &request, search_recorded, r);
 }
 
@@ -110,11 +125,13 @@ static void search_start(struct swarm_retention *r, const struct service *svc)
 					       .args = args,
 					       .read_only = true,
 					       .output_max = LIMIT_REPOSITORY_LIST,
+					       .error_line = search_on_error_line,
 					       .done = search_done,
 					       .arg = r};
 
 	str_set(&r->service, svc->o.id);
 	str_set(&r->repository, command.repository->id);
+	r->incomplete = false;
 	r->spec_version = svc->spec_version;
 	r->restic = engine_restic_run(r->swarm->config.engine, &command);
 }

@@ -186,6 +186,28 @@ def test_a_token_removes_no_snapshot_until_an_admin_confirms(swarm):
     assert stack.snapshots() == set(last) and not stack.delayed()
 
 
+def test_snapshots_that_restic_cannot_read_do_not_count_as_absent(make_cluster):
+    swarm = prepare(make_cluster(1, 0, LISTEN, "--tls-swarm"))
+    stack = Stack(swarm, "i")
+    stack.token_create(keeping(10))
+    saved = stack.back_up(2)
+    retention_run(swarm)
+    stack.ask("DELETE", f"/services/{stack.service}")
+    files = {path: path.read_bytes() for path in (swarm.repository.path / "snapshots" / name for name in saved)}
+    for path in files:
+        path.write_bytes(b"damaged" * 20)
+    for cached in (swarm.dir / "m1/data/restic").rglob("snapshots/*/*"):
+        cached.unlink()
+
+    stack.token_create(keeping(1))
+    wait_for("the failed search", lambda: "cannot list the earlier snapshots" in swarm.log("m1"), LONG_S)
+    for path, content in files.items():
+        path.write_bytes(content)
+    saved += stack.back_up()
+    retention_run(swarm)
+    assert stack.snapshots() == set(saved)
+
+
 def test_the_backups_of_a_token_displace_only_each_other(swarm):
     stack = Stack(swarm, "g")
     stack.token_create(keeping(2))
