@@ -165,6 +165,7 @@ static void prepare_got(void *arg, int status, const char *id, const struct err 
 {
 	struct handover *h = arg;
 	const struct template *t = prepare_template(&h->x->order, h->images);
+	bool own = str_same(t->service_name, h->x->order.service_name);
 
 	h->getting = NULL;
 	if (status == 0) {
@@ -173,8 +174,8 @@ static void prepare_got(void *arg, int status, const char *id, const struct err 
 		return;
 	}
 	(void)err_set(&h->job.err, status, "the target node cannot get the image%s%s: %s",
-		      h->images ? " of service " : "",
-		      h->images ? str_or_empty(t->service_name) : "", err_text(e));
+		      own ? "" : " of service ", own ? "" : str_or_empty(t->service_name),
+		      err_text(e));
 	image_hold_release(h->x->engine->images, &h->hold);
 	h->images = 0;
 	if (status == -EAGAIN)

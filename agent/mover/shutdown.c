@@ -106,8 +106,7 @@ static void shutdown_step(uv_timer_t *timer)
 		if (x->order.action == ORDER_REPLICATE && errand_is_unfinished(x) &&
 		    !x->result.final)
 			log_warn("the standby of %s.%llu has no last copy, so the slot will wait "
-				 "for "
-				 "this node",
+				 "for this node",
 				 x->order.service_name, (unsigned long long)x->order.slot);
 	(void)uv_timer_stop(&s->timer);
 	s->done(s->arg);

@@ -14,6 +14,7 @@
 #include "cli/service/progress.h"
 #include "cli/service/slots.h"
 #include "cli/text.h"
+#include "model/problem/reason.h"
 #include "model/value/volume_kept.h"
 
 /* How long a slot must lack a placed task to count as stuck. */
@@ -193,6 +194,9 @@ static int task_check(struct follower *x, const struct slot_view *v,
 		str_set(&x->task, next->id);
 	if (next && (next->node || !str_is_set(next->status.err)))
 		x->placed_ns = now;
+	/* A slot that shares its volumes may be restored next. */
+	if (next && str_same(next->status.reason, REASON_DATA_TRANSFER))
+		x->ended_ns = x->placed_ns = now;
 	if (now - x->placed_ns < STUCK_NS && now - x->ended_ns < PROGRESS_STALL_NS)
 		return 0;
 	if (!next)

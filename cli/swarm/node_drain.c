@@ -233,12 +233,12 @@ static void last_copy_print(const struct drain *d, const struct slot_view *v)
 				 v->d.service_name, v->d.slot, standby,
 				 why ? why : "it is still being sent");
 	else
-		text = xasprintf(
-			"%s.%" PRIu64 ": node %s has its last copy; %s", v->d.service_name,
-			v->d.slot, standby,
-			s->lease.state == WRITER_LEASE_HELD && !s->obstacle
-				? "it fails over when this node goes down"
-				: "it waits for this node, or for `shoal service failover`");
+		text = xasprintf("%s.%" PRIu64 ": node %s has its last copy; %s", v->d.service_name,
+				 v->d.slot, standby,
+				 s->lease.state == WRITER_LEASE_HELD && !s->obstacle
+					 ? "it fails over when this node goes down"
+					 : "it waits for this node; `shoal service move` starts it "
+					   "elsewhere");
 	plain = text_plain(text, "");
 	if (missing || !d->quiet)
 		(void)fprintf(missing ? d->c->err : d->c->out, "%s\n", plain);

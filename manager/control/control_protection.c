@@ -198,11 +198,10 @@ static void successor_warn(const struct service_spec *removed, const struct serv
 {
 	for (const struct label *l = label_table; l->name; l++)
 		if (label_is_weaker(l, &removed->labels, &user->labels))
-			*LIST_ADD(warnings) =
-				xasprintf("the volumes of service %s lose protection: the label %s "
-					  "is missing "
-					  "or weaker than on the removed service that used them",
-					  user->name, l->name);
+			*LIST_ADD(warnings) = xasprintf(
+				"the volumes of service %s lose protection: the label %s is "
+				"missing or weaker than on the removed service that used them",
+				user->name, l->name);
 }
 
 void control_protection_removed_warn(const struct store *view, const struct access_token *token,

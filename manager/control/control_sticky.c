@@ -91,12 +91,12 @@ static void foreign_writer_warn(struct control *c, const struct service_spec *sp
 		    !slot_writes_for((struct slot_ref){other, 1}, (struct slot_ref){&added, 1}) ||
 		    !scheduler_allows(&spec->task, n) || !access_sees(c->token, c->view, &other->o))
 			continue;
-		*LIST_ADD(&c->answer->warnings) = xasprintf(
-			"service %s mounts a volume that service %s writes to on node %s, but they "
-			"are not in one stack: it shares that volume if it is placed there, and "
-			"gets "
-			"another one elsewhere. Put both into a stack, or use two volume names",
-			spec->name, other->spec.name, hostname_of(n));
+		*LIST_ADD(&c->answer->warnings) =
+			xasprintf("service %s mounts a volume that service %s writes to on node "
+				  "%s, but they are not in one stack: it shares that volume if it "
+				  "is placed there, and gets another one elsewhere. Put both into "
+				  "a stack, or use two volume names",
+				  spec->name, other->spec.name, hostname_of(n));
 		return;
 	}
 }
@@ -346,8 +346,7 @@ static void standbys_warn(struct control *c, const struct node *n, bool removed,
 				"node %s has the standby copy of %s.%" PRIu64 ", %s",
 				hostname_of(n), d->service_name, d->slot,
 				!removed ? "which cannot fail over until this node is active again "
-					   "or another "
-					   "has a new one; the copy is kept until then"
+					   "or another has a new one; the copy is kept until then"
 				: node_id_is_ready(c->view, d->node)
 					? "which cannot fail over until another node has a new one"
 					: "whose own node is not ready: keep the host's disk, "

@@ -117,6 +117,12 @@ static void standby_record(const struct recording *x, const struct slot_data *d)
 		else if (s->last_copy_id && str_same(r->last_copy, s->last_copy_id))
 			standby_last_copy_set(s, LAST_COPY_COMPLETE);
 	}
+	if (r->action == ORDER_PREPARE && r->outcome != ORDER_RUNNING && s->copy && d->members.n) {
+		auto_free char *id = xasprintf("%s" STANDBY_MEMBERS_SUFFIX, s->copy);
+
+		if (result_is_for(x, id, s->node))
+			error_record(x, &s->member_obstacle);
+	}
 	if (r->outcome == ORDER_RUNNING || !result_is_for(x, s->copy, s->node))
 		return;
 	if (r->action == ORDER_PREPARE)

@@ -161,7 +161,7 @@ int slot_is_free(const struct slot_request *x, struct err *e)
 			"%u of its former nodes have yet to set their copies aside; start or "
 			"remove those nodes",
 			LIMIT_SLOT_LEFTOVERS);
-	if (slot_group_apply(&x->group, x->d, e) < 0)
+	if (slot_group_apply(x->c->view, &x->group, x->d, e) < 0)
 		return e->code;
 	if (x->partial && x->d->volumes.n == x->d->borrowed.n)
 		return err_set(e, -EINVAL,
@@ -306,11 +306,13 @@ void departure_warn(const struct slot_request *x)
 {
 	const struct sticky_slot *slot = sticky_slot_find(x->svc->sticky, x->d->slot);
 	const char *node = node_id_name(x->c->view, x->d->node);
+	const struct slot_operation *op = slot_operation_of(x->d);
 	const struct service *sharer = sharer_find(x);
 
 	for (size_t i = 1; i < x->group.n; i++)
 		*LIST_ADD(&x->c->answer->warnings) = member_departure_describe(x, &x->group.v[i]);
-	if (sharer)
+	/* One that runs on the target gets the real volume there. */
+	if (sharer && sharer != slot_volumes_user(x->c->view, x->d, op ? op->to : NULL, false))
 		*LIST_ADD(&x->c->answer->warnings) =
 			xasprintf("service %s mounts one of the volumes too, and will find an "
 				  "empty one on node %s",
@@ -365,7 +367,7 @@ static int move_build(struct slot_request *x, struct err *e)
 				r->svc->spec.name);
 		left = left ? left : mount_left_behind(x, r, to);
 	}
-	if (slot_group_volumes_check(&x->group, x->d, e) < 0)
+	if (slot_group_volumes_check(x->c->view, &x->group, x->d, e) < 0)
 		return e->code;
 	if (slot_volumes_are_shared(x->c->view, x->d, x->d->node))
 		return err_set(

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "base/limits/swarm/service.h"
 #include "base/str.h"
 #include "manager/controller/scheduler_impl.h"
 #include "manager/rules/slot_volumes.h"
@@ -54,21 +55,26 @@ static char *common_source(struct slot_ref a, struct slot_ref b)
 	return NULL;
 }
 
-/* Returns whether the services run the same program in the same way, in any version. */
+/*
+ * Returns whether the services run the same program in the same way, in any version. Another
+ * environment makes another role only among services that were created together.
+ */
 static bool services_are_alike(const struct service *a, const struct service *b)
 {
 	const struct container_spec *x = a->spec.task.container, *y = b->spec.task.container;
+	struct container_spec left = {.command = x->command, .args = x->args},
+			      right = {.command = y->command, .args = y->args};
 	auto_ref first = {0};
 	auto_ref second = {0};
 
+	if (llabs(a->o.created - b->o.created) <= LIMIT_STICKY_TOGETHER_S * NS_PER_SEC) {
+		left.env = x->env;
+		right.env = y->env;
+	}
 	return image_ref_parse(str_or_empty(x->image), &first, NULL) == 0 &&
 	       image_ref_parse(str_or_empty(y->image), &second, NULL) == 0 &&
 	       str_same(first.path, second.path) &&
-	       table_equal(&container_spec_table,
-			   &(struct container_spec){
-				   .command = x->command, .args = x->args, .env = x->env},
-			   &(struct container_spec){
-				   .command = y->command, .args = y->args, .env = y->env});
+	       table_equal(&container_spec_table, &left, &right);
 }
 
 static bool version_lists(const struct stack_version *v, const struct service *svc)
@@ -80,19 +86,22 @@ static bool version_lists(const struct stack_version *v, const struct service *s
 }
 
 /*
- * Returns whether one service may be the other under a new name. A stack's file that has both says
- * that they belong together. Docker's client stores no file, so then only their likeness shows it.
- * A slot that has used its node has been accepted before, and needs both signs.
+ * Returns whether one service may be the other under a new name. The stack's latest file shows that
+ * they belong together if it has both, and the opposite if it has dropped one. Docker's client
+ * stores no file, so then only their likeness shows it. A slot that has used its node has been
+ * accepted before, and needs both signs.
  */
 static bool service_is_renamed(const struct stack_version *v, const struct service *svc,
 			       const struct service *other, bool bound)
 {
 	int listed = version_lists(v, svc) + version_lists(v, other);
+	bool dropped = listed == 1 && (strs_has(&v->unlisted, svc->spec.name) ||
+				       strs_has(&v->unlisted, other->spec.name));
 
 	if (listed == 2 || label_is(&svc->spec.labels, STICKY_OVERLAP_LABEL, "true"))
 		return false;
-	return bound ? listed && services_are_alike(svc, other)
-		     : listed || services_are_alike(svc, other);
+	return bound ? dropped && services_are_alike(svc, other)
+		     : dropped || services_are_alike(svc, other);
 }
 
 /* Returns the task's node, even if only this step has assigned it; or NULL. */
@@ -117,11 +126,12 @@ static char *source_in_use(const struct controller_step *step, struct slot_ref r
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, s, other->o.id); (t = store_walk_next(&w));) {
+		const struct sticky_slot *slot = sticky_slot_find(other->sticky, t->slot);
 		const char *at = task_node_now(step, t);
 		char *source;
 
-		if (!at && !bound)
-			at = sticky_node(other->sticky, t->slot);
+		if (!at && !bound && slot && !slot->removed)
+			at = slot->node;
 		if (!at || task_is_over(t) ||
 		    !(node ? str_same(at, node) : slot_may_use_node(s, r.svc, r.slot, at)) ||
 		    (other->pending_delete && !controller_task_node_up(s, t)))
@@ -178,15 +188,13 @@ char *slot_writer_describe(const struct controller_step *step, struct slot_ref r
 			continue;
 		source = source_in_use(step, r, other, node, bound);
 		if (source)
-			return xasprintf("waiting for service %s, which writes to %.200s and may "
-					 "be this one "
-					 "under another name. If it is, remove it with `shoal "
-					 "service rm %s`, "
-					 "or deploy with --prune. To run both on that data, list "
-					 "both in the "
-					 "stack's file, or set the label " STICKY_OVERLAP_LABEL
-					 "=true",
-					 other->spec.name, source, other->spec.name);
+			return xasprintf(
+				"waiting for service %s, which writes to %.200s and may be this "
+				"one under another name. If it is, remove it with `shoal service "
+				"rm %s`, or deploy with --prune. To run both on that data, give "
+				"this one the label " STICKY_OVERLAP_LABEL
+				"=true, or deploy a file with both by `shoal stack deploy`",
+				other->spec.name, source, other->spec.name);
 	}
 	return removed_writer_describe(step, r, node);
 }

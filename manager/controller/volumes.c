@@ -141,7 +141,7 @@ static void service_follow(struct slot_step *x)
 		str_set(&d->node, bound);
 	}
 	str_set(&d->stack, strmap_get(&x->svc->spec.labels, LABEL_STACK));
-	str_set(&d->error, slot_group_apply(&x->group, d, &e) < 0 ? e.msg : NULL);
+	str_set(&d->error, slot_group_apply(x->store, &x->group, d, &e) < 0 ? e.msg : NULL);
 }
 
 /* Returns whether the node must wait before it deletes the volumes of an expired stack. */
@@ -369,6 +369,23 @@ static void volumes_service_event(struct controller *controller, const struct st
 	}
 }
 
+/* Marks the objects of the task's group, whose last copy and volumes depend on its state. */
+static void group_touch(struct controller_volumes *c, const struct store *s, const struct task *t)
+{
+	const struct service *svc = store_service(s, t->service);
+	struct slot_set group;
+
+	if (!svc || !svc->sticky)
+		return;
+	slot_group_find(s, svc, t->slot, &group);
+	LIST_EACH (r, &group) {
+		const struct slot_data *d = store_slot_data(s, r->svc->o.id, r->slot);
+
+		if (d)
+			(void)idset_add(&c->dirty, d->o.id);
+	}
+}
+
 static void volumes_task_event(struct controller *controller, const struct store *s,
 			       const struct task *old, const struct task *cur)
 {
@@ -379,10 +396,8 @@ static void volumes_task_event(struct controller *controller, const struct store
 		return;
 	IDSET_EACH (entry, &c->held)
 		(void)idset_add(&c->dirty, entry->id);
-	if (idset_count(&c->hosts)) { /* the last copies depend on the states of the writers */
-		service_slots_touch(c, s, t->service);
-		stack_slots_touch(c, s, store_service(s, t->service));
-	}
+	if (store_count(s, KIND_SLOT_DATA))
+		group_touch(c, s, t);
 	if (idset_has(&c->hosts, t->node) &&
 	    (!old || !cur || !old->node || task_is_over(old) != task_is_over(cur) ||
 	     task_is_live(old) != task_is_live(cur)))

@@ -99,6 +99,10 @@ static void service_bind(const struct slot_step *x, const struct service *svc, c
 
 	table_free(&sticky_status_table, edit->sticky);
 	edit->sticky = service_sticky_derive(x->store, svc);
+	LIST_EACH (slot, &edit->sticky->slots)
+		if (str_same(slot->node, x->d->node) && slot_follows_group(x->d, svc, slot) &&
+		    !slot_data_covers(x->d, svc->o.id, slot->slot))
+			slot_bind(x->store, edit->sticky, slot->slot, node, installed);
 	LIST_EACH (r, &x->group)
 		if (r->svc == svc)
 			slot_bind(x->store, edit->sticky, r->slot, node, installed);

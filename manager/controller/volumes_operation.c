@@ -77,16 +77,20 @@ static void operation_commit(struct slot_step *x, struct slot_operation *op)
 		d->backup->succeeded = op->taken;
 		d->backup->bytes = op->progress.total;
 	}
-	str_set(&d->node, op->to);
 	group_bind(x, op);
+	str_set(&d->node, op->to);
 	phase_enter(x, op, OPERATION_SUCCEEDED);
 }
 
-/* Follows the group's members. Returns false if their volumes differ from the operation's. */
-static bool group_follow(struct slot_step *x)
+/*
+ * Follows the group's members. Returns false if their volumes differ from the operation's. A
+ * failover goes on with the volumes that it has, because giving it up would leave no node at all.
+ */
+static bool group_follow(struct slot_step *x, const struct slot_operation *op)
 {
 	struct slot_data *now = slot_data_new(x->store, x->svc, x->d->slot, x->step->now_ns);
-	struct strmap needed = {0}, copied = {0};
+	CLEANUP(strmap_done) struct strmap needed = {0}, copied = {0};
+	__typeof__(now->members) before = x->d->members;
 	bool same;
 
 	now->operation = x->d->operation; /* borrowed */
@@ -96,12 +100,42 @@ static bool group_follow(struct slot_step *x)
 	same = needed.n == copied.n;
 	LIST_EACH (volume, &needed)
 		same = same && strmap_get(&copied, volume->key);
-	if (same)
-		(void)slot_group_apply(&x->group, x->d, NULL);
-	strmap_done(&needed);
-	strmap_done(&copied);
+	if (op->kind == OPERATION_FAILOVER) {
+		x->d->members = now->members;
+		now->members = before;
+	} else if (same) {
+		(void)slot_group_apply(x->store, &x->group, x->d, NULL);
+	}
 	object_free(&now->o);
-	return same;
+	return same || op->kind == OPERATION_FAILOVER;
+}
+
+/* Leaves out the volumes that an update has added but no task has created, which no copy has. */
+static void uncreated_volumes_drop(struct slot_step *x)
+{
+	struct strmap created = {0};
+
+	LIST_EACH (volume, &x->d->volumes) {
+		struct bytes name = {0};
+		bool exists;
+
+		sticky_digest_add(&name, volume->key);
+		exists = !sticky_volume_is_reported(volume->key) ||
+			 node_volumes_state(x->store, str_or_empty(x->d->node), &name) ==
+				 VOLUMES_PRESENT;
+		LIST_EACH (r, &x->group) {
+			const struct sticky_slot *bound = sticky_slot_find(r->svc->sticky, r->slot);
+
+			exists |= bound && sticky_digests_intersect(&name, &bound->seen);
+		}
+		if (exists)
+			strmap_set(&created, volume->key, volume->value);
+		free(name.p);
+	}
+	if (!created.n) /* the node's volumes are unknown */
+		return;
+	strmap_done(&x->d->volumes);
+	x->d->volumes = created;
 }
 
 /* Returns an error if the operation cannot go on. */
@@ -119,7 +153,7 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 		return err_set(e, -ENOENT, "the service was removed, or is no longer sticky");
 	if (!str_same(op->from, sticky_node(x->svc->sticky, x->d->slot)))
 		return err_set(e, -ESTALE, "the slot was released or bound to another node");
-	if (!group_follow(x))
+	if (!group_follow(x, op))
 		return err_set(e, -ESTALE, "an update has changed the service's volumes");
 	if (op->kind == OPERATION_MOVE && op->phase != OPERATION_INSTALLING &&
 	    slot_node_is_lost(x, op->from, lapsed ? 0 : patience))
@@ -183,6 +217,7 @@ static int copying_begin(struct slot_step *x, struct slot_operation *op, struct 
 
 	if (op->kind == OPERATION_RESTORE && restore_must_wait(x, op)) {
 		str_set(&op->waiting, "a slot that shares its volumes is being restored");
+		op->queued = true;
 		return 0;
 	}
 	if (op->to && target_fits(x, op, op->to, e) < 0)
@@ -226,6 +261,8 @@ static int operation_advance(struct slot_step *x, struct slot_operation *op, str
 				node_id_name(x->store, op->from));
 		phase_enter(x, op, OPERATION_STOPPING);
 	}
+	if (op->phase == OPERATION_STOPPING && op->kind == OPERATION_FAILOVER)
+		uncreated_volumes_drop(x);
 	if (op->phase == OPERATION_STOPPING && tasks_stop(x, op))
 		phase_enter(x, op,
 			    op->kind == OPERATION_MOVE ? OPERATION_FINISHING

@@ -15,6 +15,10 @@
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
 
+#define SUCCESSOR_POLL_NS                                                      \
+	(5 * NS_PER_SEC) /* while a copy waits for the slot that takes it over \
+			  */
+
 /* Gives up the standby's node. Its copy stays usable until the next one is complete. */
 static void standby_release(struct slot_data *d)
 {
@@ -43,8 +47,8 @@ void standby_reset(struct slot_step *x, bool discard)
 	}
 }
 
-/* Returns to the newest earlier copy if the slot's data is lost before the present one is made. */
-static void standby_return(struct slot_step *x, struct slot_standby *s)
+/* Makes the newest earlier copy the standby again, if the present one is incomplete. */
+static void standby_return(const struct slot_step *x, struct slot_standby *s)
 {
 	struct slot_leftover *newest = NULL, earlier;
 	struct slot_data *d = x->d;
@@ -52,9 +56,7 @@ static void standby_return(struct slot_step *x, struct slot_standby *s)
 	LIST_EACH (left, &d->leftovers)
 		if (left->taken > (newest ? newest->taken : 0) && store_node(x->store, left->node))
 			newest = left;
-	if (s->taken || !newest ||
-	    !(node_id_is_ready(x->store, d->node) ? !slot_source_is_intact(x->store, d)
-						  : slot_node_is_lost(x, d->node, 0)))
+	if (s->taken || !newest)
 		return;
 	earlier = (struct slot_leftover){.node = TAKE_PTR(newest->node),
 					 .copy = TAKE_PTR(newest->copy),
@@ -66,6 +68,13 @@ static void standby_return(struct slot_step *x, struct slot_standby *s)
 		.node = earlier.node, .copy = earlier.copy, .taken = earlier.taken, .stamp = -1};
 }
 
+/* Returns whether the slot's node is down or removed, or has lost a volume. */
+static bool source_is_lost(struct slot_step *x)
+{
+	return node_id_is_ready(x->store, x->d->node) ? !slot_source_is_intact(x->store, x->d)
+						      : slot_node_is_lost(x, x->d->node, 0);
+}
+
 /* ---- The standby's node ---- */
 
 /* Records why the group's tasks could not run on the standby's node now, if that is so. */
@@ -73,6 +82,8 @@ static void standby_fit_step(struct slot_step *x, struct slot_standby *s)
 {
 	struct err why = ERR_INIT;
 
+	if (!x->d->members.n)
+		str_set(&s->member_obstacle, NULL);
 	if (!node_id_is_ready(x->store, s->node))
 		return;
 	if (group_target_fits(x, s->node, TARGET_STANDBY, &why) == 0)
@@ -80,7 +91,11 @@ static void standby_fit_step(struct slot_step *x, struct slot_standby *s)
 	else if (!s->unfit_since)
 		s->unfit_since = x->step->now_ns;
 	if (!why.code)
-		(void)slot_group_volumes_check(&x->group, x->d, &why);
+		(void)slot_group_volumes_check(x->store, &x->group, x->d, &why);
+	if (!why.code && slot_volumes_are_shared(x->store, x->d, x->d->node))
+		(void)err_set(&why, -EINVAL,
+			      "a sticky slot outside its group uses one of its volumes, and would "
+			      "stay behind");
 	str_set(&s->unfit, why.code ? why.msg : NULL);
 }
 
@@ -211,21 +226,43 @@ static void standby_inherit(struct slot_step *x)
 	free(x->d->standby);
 	x->d->standby = TAKE_PTR(edit->standby);
 	table_done(&writer_lease_table, &x->d->standby->lease);
+	x->d->standby->orphaned = 0;
+	/* A removed service's task has stopped cleanly, and no last copy was ordered for it. */
+	if (!slot_data_covers(x->d, from->service, from->slot) &&
+	    x->d->standby->last_copy == LAST_COPY_NONE && node_id_is_ready(x->store, x->d->node))
+		standby_last_copy_set(x->d->standby, LAST_COPY_STOPPING);
 	changes_update(x->step->out, &from->o, &edit->o, x->step->now_ns);
 }
 
 /* ---- The step ---- */
+
+/* Docker's client renames a service by removing it, and creating the new one some time later. */
+static bool successor_may_come(struct slot_step *x)
+{
+	struct slot_standby *s = x->d->standby;
+
+	if (x->svc || !x->d->stack || !stack_has_members(x->store, x->d->stack, NULL))
+		return false;
+	if (!s->orphaned)
+		s->orphaned = x->step->now_ns;
+	return !slot_step_elapsed(x, s->orphaned, LIMIT_STANDBY_ORPHANED_S);
+}
 
 /* Gives up the standby of a slot that no longer keeps one. */
 static void standby_end_step(struct slot_step *x, const struct slot_ref *lead)
 {
 	struct slot_data *d = x->d;
 
-	if (has_complete_copy(d) && standby_is_awaited(x, lead)) {
+	if (d->standby && (standby_is_awaited(x, lead) || successor_may_come(x))) {
+		standby_return(x, d->standby);
 		table_done(&writer_lease_table, &d->standby->lease);
-		(void)slot_step_reached(x, x->step->now_ns + STANDBY_RETRY_NS);
-	} else if (!x->svc || node_id_is_ready(x->store, d->node) ||
-		   !store_node(x->store, str_or_empty(d->node))) {
+		if (d->standby->taken) {
+			(void)slot_step_reached(x, x->step->now_ns + SUCCESSOR_POLL_NS);
+			return;
+		}
+	}
+	if (!x->svc || node_id_is_ready(x->store, d->node) ||
+	    !store_node(x->store, str_or_empty(d->node))) {
 		standby_reset(x, slot_source_is_intact(x->store, d));
 		table_free(&slot_standby_table, TAKE_PTR(d->standby));
 	}
@@ -243,7 +280,8 @@ void standby_step(struct slot_step *x)
 	if (!d->standby)
 		d->standby = xcalloc(1, sizeof *d->standby);
 	standby_inherit(x);
-	standby_return(x, d->standby);
+	if (source_is_lost(x))
+		standby_return(x, d->standby);
 	standby_fit_step(x, d->standby);
 	if (!node_id_is_ready(x->store, d->node)) {
 		failover_step(x, d->standby);

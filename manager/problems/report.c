@@ -150,8 +150,8 @@ static const struct {
 		 "Shoal tries again. `shoal backup check` examines the repository.", false},
 	[PROBLEM_RETENTION_DELAYED] = {"retention-delayed",
 				       "To keep the snapshots, restore the earlier labels. To "
-				       "remove them sooner, an admin "
-				       "changes shoal.backup.keep, if only from 5 to last=5.",
+				       "remove them sooner, an admin changes " BACKUP_KEEP_LABEL
+				       ", if only from 5 to last=5.",
 				       false},
 	[PROBLEM_STANDBY_MISSING] = {"standby-missing",
 				     "`shoal service data` shows the progress. A standby needs "

@@ -117,14 +117,13 @@ static void split_report(const struct store *s, const struct service *svc, const
 	auto_free char *advice =
 		sticky_mode_of(&svc->spec.labels) == STICKY_ALWAYS
 			? xstrdup("Merge the two copies, and then bind both slots to the node of "
-				  "the "
-				  "result with `shoal service bind`.")
+				  "the result with `shoal service bind`.")
 			: xasprintf(
 				  "Copy what you need to node %s. Then add the label " STICKY_LABEL
 				  "=true and `shoal service bind` it there, or keep it there with "
-				  "the "
-				  "label shoal.placement.with. If separate copies are intended, "
-				  "set the label " STICKY_LABEL " to false, or use two names.",
+				  "the label " AFFINITY_WITH_LABEL
+				  ". If separate copies are intended, set the label " STICKY_LABEL
+				  " to false, or use two names.",
 				  there);
 	const struct problem_draft d = {.code = PROBLEM_VOLUME_SPLIT,
 					.object = &svc->o,

@@ -86,18 +86,31 @@ static bool slot_set_find(const struct store *s, struct slot_ref first, slot_rel
 
 /* ---- Groups ---- */
 
-static bool neighbours_add(struct slot_set *set, struct slot_ref from, const struct service *other)
+static bool neighbours_select(struct slot_set *set, struct slot_ref from,
+			      const struct service *other, bool all)
 {
 	const char *node = sticky_node(from.svc->sticky, from.slot);
 
 	for (size_t i = 0; node && other->sticky && i < other->sticky->slots.n; i++) {
 		struct slot_ref r = {other, other->sticky->slots.v[i].slot};
 
-		if (str_same(other->sticky->slots.v[i].node, node) && slots_share_volume(from, r) &&
+		if ((all || r.slot == 1 || slot_is_wanted(r)) &&
+		    str_same(other->sticky->slots.v[i].node, node) && slots_share_volume(from, r) &&
 		    !slot_set_add(set, r))
 			return false;
 	}
 	return true;
+}
+
+static bool neighbours_add(struct slot_set *set, struct slot_ref from, const struct service *other)
+{
+	return neighbours_select(set, from, other, true);
+}
+
+static bool wanted_neighbours_add(struct slot_set *set, struct slot_ref from,
+				  const struct service *other)
+{
+	return neighbours_select(set, from, other, false);
 }
 
 static bool managers_know_groups(const struct store *s)
@@ -118,7 +131,10 @@ static bool managers_know_groups(const struct store *s)
 void slot_group_find(const struct store *s, const struct service *svc, uint64_t slot,
 		     struct slot_set *ret)
 {
-	if (!slot_set_find(s, (struct slot_ref){svc, slot}, neighbours_add, ret) ||
+	struct slot_ref first = {svc, slot};
+
+	if ((!slot_set_find(s, first, neighbours_add, ret) &&
+	     !slot_set_find(s, first, wanted_neighbours_add, ret)) ||
 	    (ret->n > 1 && !managers_know_groups(s)))
 		ret->n = 1;
 }
@@ -259,25 +275,57 @@ const struct slot_standby *slot_group_standby(const struct store *s, const struc
 
 /* ---- Volumes ---- */
 
-/* Returns whether the slot has data to take along. Its volumes exist only once it has had a task.
- */
-static bool member_has_data(struct slot_ref r)
+/* Returns whether the slot has a task whose container exists, and with it its volumes. */
+static bool slot_has_container(const struct store *s, struct slot_ref r)
 {
-	const struct sticky_slot *bound = sticky_slot_find(r.svc->sticky, r.slot);
+	const struct task *t;
+	struct store_walk w;
 
-	return slot_writes_volumes(r.svc) && (slot_is_wanted(r) || (bound && bound->seen.n));
+	for (store_walk_service_tasks(&w, s, r.svc->o.id); (t = store_walk_next(&w));)
+		if (t->slot == r.slot && t->template_version == r.svc->template_version &&
+		    t->status.state >= TASK_READY && t->status.state <= TASK_RUNNING)
+			return true;
+	return false;
 }
 
-static void member_add(struct slot_data *d, struct slot_ref r)
+/*
+ * Fills the empty `ret` with the member's volumes that exist or have existed on its node. One that
+ * no task has created yet would make every copy fail.
+ */
+static int member_volumes_read(const struct store *s, struct slot_ref r, struct strmap *ret,
+			       struct err *e)
 {
-	struct strmap theirs = {0};
+	const struct sticky_slot *bound = sticky_slot_find(r.svc->sticky, r.slot);
+	CLEANUP(strmap_done) struct strmap all = {0};
 
-	*LIST_ADD(&d->members) = (struct slot_member){.service = xstrdup(r.svc->o.id),
-						      .service_name = xstrdup(r.svc->spec.name),
-						      .slot = r.slot,
-						      .template_version = r.svc->template_version};
-	if (member_has_data(r))
-		(void)slot_volumes_read(r.svc, r.slot, &theirs, NULL);
+	if (!slot_writes_volumes(r.svc))
+		return 0;
+	if (slot_volumes_read(r.svc, r.slot, &all, e) < 0)
+		return -EINVAL;
+	LIST_EACH (volume, &all) {
+		struct bytes name = {0};
+
+		sticky_digest_add(&name, volume->key);
+		if (sticky_digests_intersect(&name, &bound->seen) ||
+		    !sticky_volume_is_reported(volume->key) ||
+		    node_volumes_state(s, bound->node, &name) != VOLUMES_ABSENT ||
+		    slot_has_container(s, r))
+			strmap_set(ret, volume->key, volume->value);
+		free(name.p);
+	}
+	return 0;
+}
+
+static void member_add(const struct store *s, struct slot_data *d, struct slot_ref r)
+{
+	CLEANUP(strmap_done) struct strmap theirs = {0};
+
+	*LIST_ADD(&d->members) = (struct slot_member){
+		.service = xstrdup(r.svc->o.id),
+		.service_name = xstrdup(r.svc->spec.name),
+		.slot = r.slot,
+		.template_version = slot_is_wanted(r) ? r.svc->template_version : 0};
+	(void)member_volumes_read(s, r, &theirs, NULL);
 	LIST_EACH (volume, &theirs) {
 		const char *owner = strmap_get(&d->volumes, volume->key);
 
@@ -288,10 +336,10 @@ static void member_add(struct slot_data *d, struct slot_ref r)
 		if (!str_is_set(owner))
 			strmap_set(&d->volumes, volume->key, volume->value);
 	}
-	strmap_done(&theirs);
 }
 
-int slot_group_apply(const struct slot_set *group, struct slot_data *d, struct err *e)
+int slot_group_apply(const struct store *s, const struct slot_set *group, struct slot_data *d,
+		     struct err *e)
 {
 	const struct service *svc = group->v[0].svc;
 	struct err why = ERR_INIT;
@@ -302,15 +350,16 @@ int slot_group_apply(const struct slot_set *group, struct slot_data *d, struct e
 		table_done(&slot_member_table, &d->members.v[--d->members.n]);
 	if (slot_volumes_read(svc, d->slot, &d->volumes, &why) == 0 || !slot_writes_volumes(svc))
 		for (size_t i = 1; i < group->n; i++)
-			member_add(d, group->v[i]);
+			member_add(s, d, group->v[i]);
 	return d->volumes.n ? 0 : err_set(e, -EINVAL, "%s", why.msg);
 }
 
-int slot_group_volumes_check(const struct slot_set *group, const struct slot_data *d, struct err *e)
+int slot_group_volumes_check(const struct store *s, const struct slot_set *group,
+			     const struct slot_data *d, struct err *e)
 {
 	for (const struct slot_ref *r = group->v + 1; r < group->v + group->n; r++) {
 		struct strmap theirs = {0};
-		int rc = member_has_data(*r) ? slot_volumes_read(r->svc, r->slot, &theirs, e) : 0;
+		int rc = member_volumes_read(s, *r, &theirs, e);
 
 		LIST_EACH (volume, &theirs)
 			if (!strmap_get(&d->volumes, volume->key))

@@ -24,8 +24,9 @@ struct slot_set {
 };
 
 /*
- * Finds the slot's group. It has only the slot itself if it would exceed LIMIT_GROUP_SLOTS, or if a
- * manager is too old to treat it as one.
+ * Finds the slot's group. Beyond LIMIT_GROUP_SLOTS it leaves out the slots that services were
+ * scaled below. It has only the slot itself if that is not enough, or if a manager is too old for
+ * groups.
  */
 void slot_group_find(const struct store *s, const struct service *svc, uint64_t slot,
 		     struct slot_set *ret);
@@ -52,7 +53,8 @@ const struct slot_standby *slot_group_standby(const struct store *s, const struc
  * Sets the volumes and members of `d` from its group. Returns -EINVAL, and leaves it without
  * volumes, if none can be copied. Members' volumes that cannot be copied are left out.
  */
-int slot_group_apply(const struct slot_set *group, struct slot_data *d, struct err *e);
+int slot_group_apply(const struct store *s, const struct slot_set *group, struct slot_data *d,
+		     struct err *e);
 /* Returns -EINVAL, and says why, if slot_group_apply() has left out a volume. */
-int slot_group_volumes_check(const struct slot_set *group, const struct slot_data *d,
-			     struct err *e);
+int slot_group_volumes_check(const struct store *s, const struct slot_set *group,
+			     const struct slot_data *d, struct err *e);

@@ -50,7 +50,7 @@ struct slot_data *slot_data_new(const struct store *s, const struct service *svc
 	d->node = xstrdup(sticky_node(svc->sticky, slot));
 	d->takeover = store_takeover(s);
 	slot_group_find(s, svc, slot, &group);
-	if (slot_group_apply(&group, d, &why) < 0)
+	if (slot_group_apply(s, &group, d, &why) < 0)
 		d->error = xstrdup(why.msg);
 	return d;
 }
@@ -153,6 +153,19 @@ struct bytes volumes_digest(const struct strmap *volumes)
 	return ret;
 }
 
+bool slot_follows_group(const struct slot_data *d, const struct service *svc,
+			const struct sticky_slot *slot)
+{
+	/* The step that ends an operation still sees the bindings from before it. */
+	bool beside = str_same(slot->node, d->node) ||
+		      (d->operation && str_same(slot->node, d->operation->from));
+
+	return d->members.n && beside && slot->slot > 1 &&
+	       !slot_is_wanted((struct slot_ref){svc, slot->slot}) &&
+	       slot_data_covers(d, svc->o.id, 1) &&
+	       slot_volumes_are_mounted(d, svc, &svc->spec.task, slot->slot);
+}
+
 bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node)
 {
 	struct bytes names = volumes_digest(&d->volumes);
@@ -162,11 +175,13 @@ bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, c
 
 	store_search_start(&w, s, store_range_label(KIND_SERVICE, INDEX_LABEL, STICKY_LABEL));
 	while (!ret && (svc = store_search_next(&w))) {
-		if (!svc->sticky || svc->pending_delete)
+		if (!svc->sticky || svc->pending_delete ||
+		    (service_yields_to(svc, d) && !str_same(svc->o.id, d->service)))
 			continue;
 		/* A binding from a removed service may date from before the volumes left. */
 		LIST_EACH (other, &svc->sticky->slots)
 			if (!slot_data_covers(d, svc->o.id, other->slot) &&
+			    !slot_follows_group(d, svc, other) &&
 			    (!other->removed || str_same(node, d->node)))
 				ret = ret || slot_has_one_of(s, svc, other->slot, node, &names);
 	}

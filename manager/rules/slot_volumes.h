@@ -30,9 +30,12 @@ bool slot_writes_volumes(const struct service *svc);
 /* Fills the empty `ret` with the volumes that the slot writes to. -EINVAL: they cannot be copied.
  */
 int slot_volumes_read(const struct service *svc, uint64_t slot, struct strmap *ret, struct err *e);
+/* Returns whether a scaled-down slot of a member's service changes nodes with the group. */
+bool slot_follows_group(const struct slot_data *d, const struct service *svc,
+			const struct sticky_slot *slot);
 /*
  * Returns whether a sticky slot outside the group, on the node or on its way there, has one of the
- * volumes.
+ * volumes. Those of services that yield do not count.
  */
 bool slot_volumes_are_shared(const struct store *s, const struct slot_data *d, const char *node);
 /* Returns a digest of the volumes. The caller frees its `p`. */

@@ -132,22 +132,38 @@ static void template_needs_copy(const struct template *t, struct template *ret)
 	free(c.mounts.v);
 }
 
-static void prepare_order(const struct deriving *x, const char *node, const char *id,
-			  bool with_image)
+/* Adds the template to those of the order. `t` may be NULL. */
+static void order_template_add(struct volume_order *o, const struct template *t)
 {
-	const struct template *t =
-		store_template(x->store, x->d->service, x->svc->template_version);
-	struct volume_order *o = order_add(x, node, ORDER_PREPARE, id, NULL);
-
-	if (!o || !t || !t->spec.container || !with_image)
+	if (!t || !t->spec.container)
 		return;
+	if (o->image) {
+		template_needs_copy(t, LIST_ADD(&o->member_images));
+		return;
+	}
 	o->image = xcalloc(1, sizeof *o->image);
 	template_needs_copy(t, o->image);
-	LIST_EACH (m, &x->d->members) {
-		t = store_template(x->store, m->service, m->template_version);
-		if (t && t->spec.container &&
-		    (m == x->d->members.v || !str_same(m[-1].service, m->service)))
-			template_needs_copy(t, LIST_ADD(&o->member_images));
+}
+
+enum prepare_scope { PREPARE_SLOT = 1, PREPARE_MEMBERS = 2 };
+
+/* `scope` says whose images and bind mounts the node is to check. */
+static void prepare_order(const struct deriving *x, const char *node, const char *id,
+			  unsigned scope)
+{
+	struct volume_order *o = order_add(x, node, ORDER_PREPARE, id, NULL);
+	const char *last = x->d->service;
+
+	if (o && (scope & PREPARE_SLOT))
+		order_template_add(
+			o, store_template(x->store, x->d->service, x->svc->template_version));
+	for (size_t i = 0; o && (scope & PREPARE_MEMBERS) && i < x->d->members.n; i++) {
+		const struct slot_member *m = &x->d->members.v[i];
+
+		if (m->template_version && !str_same(m->service, last))
+			order_template_add(
+				o, store_template(x->store, m->service, m->template_version));
+		last = m->service;
 	}
 }
 
@@ -161,15 +177,16 @@ static void repository_add(const struct deriving *x)
 
 static void operation_orders(const struct deriving *x, const struct slot_operation *op)
 {
+	bool leaves_ready_node =
+		op->kind == OPERATION_MOVE ||
+		(node_id_is_ready(x->store, op->from) && !str_same(op->from, op->to));
 	const struct slot_standby *standby = x->d->standby;
 	struct volume_order *o;
 
-	/* A missing image keeps a task on a node where it can run, but must not block a recovery.
-	 */
+	/* A missing image keeps a task where it can run, but must not block a recovery. */
 	if (x->svc && op->kind != OPERATION_FAILOVER)
 		prepare_order(x, op->to, op->id,
-			      op->kind == OPERATION_MOVE || (node_id_is_ready(x->store, op->from) &&
-							     !str_same(op->from, op->to)));
+			      leaves_ready_node ? PREPARE_SLOT | PREPARE_MEMBERS : 0);
 	if (str_same(op->to, x->node))
 		strs_add(&x->out->keep, op->copy);
 	if (op->phase == OPERATION_INSTALLING) {
@@ -214,7 +231,12 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 		strs_add(&x->out->keep, s->copy);
 	if (!x->svc)
 		return;
-	prepare_order(x, s->node, s->copy, true);
+	prepare_order(x, s->node, s->copy, PREPARE_SLOT);
+	if (x->d->members.n) { /* their obstacles do not keep the slot from failing over */
+		auto_free char *id = xasprintf("%s" STANDBY_MEMBERS_SUFFIX, s->copy);
+
+		prepare_order(x, s->node, id, PREPARE_MEMBERS);
+	}
 	if (taken_over)
 		return;
 	order_peer_set(x, order_add(x, s->node, ORDER_RECEIVE, s->copy, s->copy), x->d->node);

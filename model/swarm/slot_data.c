@@ -50,6 +50,7 @@ static const struct field slot_operation_fields[] = {
 	FIELD_STR(T, 30, source, "SourceVolume", FIELD_OMIT),
 	FIELD_BOOL(T, 31, fences, NULL, 0),
 	FIELD_BOOL(T, 32, partial, NULL, 0),
+	FIELD_BOOL(T, 33, queued, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_operation, slot_operation_fields, TABLE_REST(slot_operation));
@@ -80,6 +81,8 @@ static const struct field slot_standby_fields[] = {
 	FIELD_STR(T, 10, last_copy_id, NULL, 0),
 	FIELD_STR(T, 20, unfit, NULL, 0),
 	FIELD_I64(T, 21, unfit_since, NULL, 0),
+	FIELD_STR(T, 22, member_obstacle, NULL, 0),
+	FIELD_I64(T, 23, orphaned, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_standby, slot_standby_fields, TABLE_REST(slot_standby));
@@ -175,7 +178,7 @@ void slot_operation_volumes(const struct slot_data *d, struct strmap *ret)
 
 char *slot_standby_obstacle(const struct slot_standby *s)
 {
-	return s->obstacle ? s->obstacle : s->unfit;
+	return s->obstacle ? s->obstacle : s->unfit ? s->unfit : s->member_obstacle;
 }
 
 bool standby_predates_stop(const struct slot_standby *s)

@@ -10,6 +10,8 @@
 
 /* The name of a standby's copy begins with this, so that its node never deletes it unasked. */
 #define STANDBY_COPY_PREFIX "standby-"
+/* The ID of the order that prepares a standby for the rest of a group is the copy's with this. */
+#define STANDBY_MEMBERS_SUFFIX "-members"
 
 struct volume_progress {
 	uint64_t bytes, total; /* `total` is 0 while it is unknown */
@@ -51,6 +53,7 @@ struct slot_operation {
 
 	char *step;    /* the ID of this phase's order */
 	bool done;     /* that order has ended */
+	bool queued;   /* of a restore: it has waited for another member's */
 	bool prepared; /* `to` has the image, and no volume is in the way */
 	bool partial;  /* of a restore of kept volumes: they lack the borrowed ones, as a snapshot
 			  does */
@@ -103,6 +106,8 @@ struct slot_standby {
 	char *obstacle;                  /* why the node could not run the task */
 	char *unfit;                     /* the same, as far as the managers can tell */
 	int64_t unfit_since;
+	char *member_obstacle; /* why it could not run another member's task */
+	int64_t orphaned;      /* when the slot's service was found removed, or 0 */
 	struct writer_lease lease;
 	enum last_copy_state last_copy;
 	char *last_copy_id; /* set only in LAST_COPY_COPYING */
@@ -152,7 +157,8 @@ extern const struct table slot_leftover_table;
 struct slot_member {
 	char *service, *service_name;
 	uint64_t slot;
-	uint64_t template_version; /* the service's current one */
+	uint64_t
+		template_version; /* the service's current one; 0 if it was scaled below the slot */
 	struct table_rest *rest;
 };
 extern const struct table slot_member_table;
@@ -193,12 +199,13 @@ static inline struct slot_operation *slot_operation_of(const struct slot_data *d
 
 /*
  * Returns whether no task of the slot may run. `d` may be NULL. A slot without a node waits for the
- * whole restore, because its task would start on empty volumes.
+ * whole restore, because its task would start on empty volumes. After another member's restore, its
+ * task would write to volumes that are about to be replaced.
  */
 static inline bool slot_data_holds(const struct slot_data *d)
 {
-	return slot_operation_of(d) &&
-	       (d->operation->phase != OPERATION_COPYING || !d->operation->from);
+	return slot_operation_of(d) && (d->operation->phase != OPERATION_COPYING ||
+					!d->operation->from || d->operation->queued);
 }
 
 /* Returns whether the slot is the one of `d` or another member of its group. */
@@ -207,7 +214,7 @@ bool slot_data_covers(const struct slot_data *d, const char *service, uint64_t s
 void slot_own_volumes(const struct slot_data *d, struct strmap *ret);
 /* Fills the empty `ret` with the volumes that the slot's operation installs. */
 void slot_operation_volumes(const struct slot_data *d, struct strmap *ret);
-/* Returns why the standby's node could not run the task, or NULL. The text is borrowed. */
+/* Returns why the standby's node could not run the group's tasks, or NULL. The text is borrowed. */
 char *slot_standby_obstacle(const struct slot_standby *s);
 /* Returns whether the copy may lack writes from before a clean stop. `s` may be NULL. */
 bool standby_predates_stop(const struct slot_standby *s);

@@ -34,6 +34,8 @@
 #define LIMIT_STICKY_VOLUMES 16u  /* volumes that are tracked for a slot */
 #define LIMIT_STICKY_KEPT 256u    /* removed services of one stack whose bindings are kept */
 #define LIMIT_STICKY_KEPT_DAYS 90 /* how long they are kept if no node can confirm the volumes */
+#define LIMIT_STICKY_TOGETHER_S \
+	60 /* services created within this time count as deployed together */
 #define LIMIT_STICKY_REPORT_MS 20000 /* wait for a node to report a removed service's volumes */
 #define LIMIT_NODE_WARNINGS                                                  \
 	32u /* tasks that the drain or removal of a node warns about by name \

@@ -25,6 +25,7 @@
 
 #define LIMIT_STANDBY_DOWN_S 600 /* how long a standby's node is down before another is chosen */
 #define LIMIT_STANDBY_UNFIT_S 60 /* the same, for a node on which the task does not fit */
+#define LIMIT_STANDBY_ORPHANED_S 600 /* how long a removed service's copy waits for a new name */
 /* A copy is outdated after this many intervals, but not before the time below. */
 #define LIMIT_STANDBY_INTERVALS 3
 #define LIMIT_STANDBY_AGE_S 300

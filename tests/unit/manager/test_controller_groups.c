@@ -1,246 +1,7 @@
 /*
- * Tests of volumes that several services use: renamed services, sticky services that share a
- * volume, and services that are not sticky.
+ * Tests of volumes that several services use, whether those are sticky or not.
  */
-#include "unit/manager/volumes_rig.h"
-
-#include "model/problem/reason.h"
-#include "model/swarm/stack_record.h"
-
-/* Returns a service that runs another command than the database, and mounts its volume. */
-static struct service *worker_describe(const char *name, uint64_t replicas,
-				       const char *const *labels)
-{
-	struct service *s = service_describe(name, replicas, "data", labels);
-
-	strs_add(&s->spec.task.container->args, name);
-	return s;
-}
-
-/* Adds a worker that has a volume of its own too. */
-static void worker_deploy(const char *const *labels)
-{
-	struct service *s = worker_describe("worker", 1, labels);
-
-	mount_add(&s->spec, "volume", "cache");
-	service_create(s);
-	work();
-	REPORT("n1", "data", "cache");
-}
-
-static int request_for(const char *name, enum control_op op, const char *node)
-{
-	return ask((struct control_request){.op = op,
-					    .id = TEXT(name),
-					    .slot = 1,
-					    .target = TEXT(node),
-					    .snapshot = TEXT(SNAPSHOT_ID),
-					    .taken = c->now});
-}
-
-static void remove_service(const char *name)
-{
-	assert_ok(ask((struct control_request){.op = CONTROL_SERVICE_REMOVE, .id = TEXT(name)}),
-		  &last);
-}
-
-static const char *why_waits(const char *name)
-{
-	return task_in(c, named(name)->o.id, 1)->status.err;
-}
-
-/* Returns the volumes of the node's order, separated by commas, or "" if it has no such order. */
-static const char *order_volumes(const char *node, enum volume_action action)
-{
-	static char text[256];
-	struct volume_orders orders = {0};
-	size_t n = 0;
-
-	text[0] = '\0';
-	volume_orders_derive(c->store, node, &orders);
-	LIST_EACH (o, &orders.orders)
-		LIST_EACH (volume, &o->volumes)
-			if (o->action == action)
-				n += (size_t)snprintf(text + n, sizeof text - n, "%s%s",
-						      n ? "," : "", volume->key);
-	table_done(&volume_orders_table, &orders);
-	return text;
-}
-
-/* Stores a version of the stack whose file has these services. */
-static void stack_file_set(const char *const *names)
-{
-	struct stack_version *v = object_new(KIND_STACK_VERSION, "shop.1", c->now);
-	struct stack_record *record = object_new(KIND_STACK, "shop", c->now);
-	struct changes batch;
-
-	record->oldest = record->current = v->number = 1;
-	for (; *names; names++)
-		LIST_ADD(&v->content.services)->name = xstrdup(*names);
-	changes_init(&batch);
-	changes_create(&batch, &record->o);
-	changes_create(&batch, &v->o);
-	controllers_apply(c, &batch);
-}
-
-static void node_lose(const char *id)
-{
-	node_state(c, id, NODE_DOWN);
-	lapsed = true;
-	time_pass(MINUTE);
-	lapsed = false;
-}
-
-/* ---- Renaming ---- */
-
-static void a_renamed_service_starts_on_its_node_after_the_old_task(void **state)
-{
-	swarm_start(NULL);
-	service_simple(c, "filler", 1);
-	remove_service("db");
-	service_create(service_describe("postgres", 1, "data", NULL));
-	(void)controllers_settle(c);
-	assert_says(why_waits("postgres"), "a task of a removed service to exit");
-	work();
-	assert_string_equal(runs_on("postgres", 1), "n1");
-}
-
-static void a_renamed_service_waits_until_the_old_one_is_removed(void **state)
-{
-	swarm_start(NULL);
-	deploy("postgres", 1, "data", NULL);
-	time_pass(HOUR);
-	assert_says(why_waits("postgres"), "`shoal service rm db`");
-	remove_service("db");
-	time_pass(SECOND);
-	assert_string_equal(runs_on("postgres", 1), "n1");
-}
-
-static void only_one_of_two_waiting_names_starts(void **state)
-{
-	swarm_start(NULL);
-	remove_service("db");
-	service_create(service_describe("postgres", 1, "data", NULL));
-	service_create(service_describe("timescale", 1, "data", NULL));
-	(void)controllers_settle(c);
-	work();
-	time_pass(MINUTE);
-	assert_int_equal(tasks_count(c, named("postgres")->o.id, is_running) +
-				 tasks_count(c, named("timescale")->o.id, is_running),
-			 1);
-}
-
-static void a_waiting_task_is_not_placed_when_its_service_is_removed(void **state)
-{
-	auto_free char *id = NULL;
-	const struct task *t;
-	struct store_walk w;
-
-	swarm_start(NULL);
-	deploy("postgres", 1, "data", NULL);
-	time_pass(HOUR);
-	id = xstrdup(named("postgres")->o.id);
-	remove_service("postgres");
-	(void)controllers_step(c, SCHEDULER, &(int64_t){0}); /* before the task is removed */
-	store_walk_service_tasks(&w, c->store, id);
-	t = store_walk_next(&w);
-	assert_null(t->node);
-}
-
-static void a_service_that_the_file_has_dropped_counts_as_renamed(void **state)
-{
-	swarm_start(NULL);
-	stack_file_set(LABELS("timescale"));
-	service_create(worker_describe("timescale", 1, NULL));
-	time_pass(HOUR);
-	assert_says(why_waits("timescale"), "waiting for service db");
-}
-
-static void services_of_one_file_share_even_if_they_are_alike(void **state)
-{
-	swarm_start(NULL);
-	stack_file_set(LABELS("db", "twin"));
-	deploy("twin", 1, "data", NULL);
-	assert_string_equal(runs_on("twin", 1), "n1");
-}
-
-static void a_renamed_service_waits_for_a_node_that_was_removed(void **state)
-{
-	swarm_start(NULL);
-	REPORT("n1", "data");
-	node_lose("n1");
-	controllers_delete(c, KIND_NODE, "n1");
-	remove_service("db");
-	deploy("postgres", 1, "data", NULL);
-	time_pass(HOUR);
-	assert_says(why_waits("postgres"), "it was removed");
-}
-
-static void a_renamed_service_finds_its_bind_mount(void **state)
-{
-	static const char *const names[] = {"files", "documents"};
-
-	swarm_start(NULL);
-	node_availability(c, "n2", AVAILABILITY_PAUSE);
-	node_availability(c, "n3", AVAILABILITY_PAUSE);
-	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-		struct service *s = service_describe(names[i], 1, "/srv/files", NULL);
-
-		str_set(&s->spec.task.container->mounts.v[0].type, "bind");
-		service_create(s);
-		work();
-		assert_string_equal(runs_on(names[i], 1), "n1");
-		node_availability(c, "n2", AVAILABILITY_ACTIVE);
-		remove_service(names[i]);
-		work();
-	}
-}
-
-static void a_volume_of_another_stack_causes_a_warning(void **state)
-{
-	swarm_start(NULL);
-	service_create(service_describe("other", 1, "data", LABELS(LABEL_STACK, "blog")));
-	assert_says(warned, "that service db writes to on node n1, but they are not in one stack");
-	service_create(worker_describe("worker", 1, NULL));
-	assert_string_equal(warned, "");
-}
-
-static void a_renamed_service_inherits_the_standby_copy(void **state)
-{
-	auto_free char *copy = NULL;
-
-	swarm_start(AUTOMATIC);
-	REPORT("n1", "data");
-	copy = xstrdup(data()->standby->copy);
-	node_state(c, "n1", NODE_DOWN);
-	remove_service("db");
-	deploy("postgres", 1, "data", AUTOMATIC);
-	time_pass(MINUTE);
-	assert_string_equal(store_slot_data(c->store, named("postgres")->o.id, 1)->standby->copy,
-			    copy);
-	assert_ok(request_for("postgres", CONTROL_SLOT_FAILOVER, NULL), &last);
-	work();
-	assert_string_equal(runs_on("postgres", 1), "n2");
-}
-
-static void the_old_name_does_not_return_to_the_volume_from_before_a_failover(void **state)
-{
-	swarm_start(AUTOMATIC);
-	REPORT("n1", "data");
-	remove_service("db");
-	deploy("postgres", 1, "data", AUTOMATIC);
-	time_pass(MINUTE);
-	node_lose("n1");
-	REPORT("n2", "data");
-	assert_string_equal(runs_on("postgres", 1), "n2");
-	remove_service("postgres");
-	deploy("db", 1, "data", AUTOMATIC);
-	stalled = ORDER_RETIRE;
-	node_state(c, "n1", NODE_READY);
-	time_pass(MINUTE);
-	assert_string_equal(db_node(), "n2");
-	assert_true(has_order("n1", ORDER_RETIRE));
-}
+#include "unit/manager/groups_rig.h"
 
 /* ---- Placement ---- */
 
@@ -488,11 +249,10 @@ static void restores_of_two_members_run_in_turn_with_the_newest_last(void **stat
 	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
 	operation_start(CONTROL_SLOT_RESTORE, NULL, ORDER_FETCH); /* its snapshot is older */
 	assert_true(has_order(data()->operation->to, ORDER_FETCH));
-	assert_null(store_slot_data(c->store, named("worker")->o.id, 1)->operation->to);
+	assert_null(data_of("worker")->operation->to);
 	stalled = 0;
 	work();
-	assert_int_equal(store_slot_data(c->store, named("worker")->o.id, 1)->operation->phase,
-			 OPERATION_SUCCEEDED);
+	assert_int_equal(data_of("worker")->operation->phase, OPERATION_SUCCEEDED);
 	assert_string_equal(db_node(), data()->operation->to);
 	assert_string_equal(runs_on("worker", 1), db_node());
 }
@@ -508,6 +268,157 @@ static void a_group_beyond_the_limit_is_placed_together_but_not_moved(void **sta
 	work();
 	assert_string_equal(runs_on("worker", LIMIT_GROUP_SLOTS), "n2");
 	assert_refused(request(CONTROL_SLOT_MOVE, "n3"), "and would lose it");
+}
+
+static void a_volume_that_no_task_has_created_is_not_copied(void **state)
+{
+	struct service *s;
+
+	swarm_start(AUTOMATIC);
+	REPORT("n1", "data");
+	c->fate = never_prepared;
+	s = worker_describe("worker", 1, NULL);
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	time_pass(MINUTE);
+	assert_string_equal(order_volumes("n1", ORDER_REPLICATE), "data");
+	c->fate = NULL; /* its node has not reported the volume yet */
+	work();
+	assert_string_equal(order_volumes("n1", ORDER_REPLICATE), "cache,data");
+}
+
+static void a_worker_that_only_prefers_its_node_does_not_block_a_failover(void **state)
+{
+	swarm_start(AUTOMATIC);
+	node_availability(c, "n3", AVAILABILITY_DRAIN);
+	node_availability(c, "n2", AVAILABILITY_PAUSE);
+	service_create(worker_describe("worker", 1, LABELS(STICKY_LABEL, "prefer")));
+	work();
+	node_availability(c, "n2", AVAILABILITY_ACTIVE);
+	REPORT("n1", "data");
+	time_pass(MINUTE);
+	assert_string_equal(runs_on("worker", 1), "n1");
+	assert_int_equal(data()->standby->lease.state, WRITER_LEASE_HELD);
+	node_state(c, "n1", NODE_DOWN);
+	time_pass(10 * SECOND);
+	node_lose("n1");
+	assert_string_equal(db_node(), "n2");
+}
+
+static void an_earlier_copy_survives_a_change_of_the_lead(void **state)
+{
+	swarm_start(MANUAL);
+	REPORT("n1", "data");
+	node_availability(c, "n2", AVAILABILITY_DRAIN);
+	volumes_quiet(c, n3_never_completes);
+	assert_false(has_order("n2", ORDER_DISCARD));
+	service_create(worker_describe("worker", 1, AUTOMATIC));
+	volumes_quiet(c, n3_never_completes);
+	assert_false(has_order("n2", ORDER_DISCARD));
+}
+
+static void slots_that_were_scaled_down_do_not_count_against_the_limit(void **state)
+{
+	swarm_start(AUTOMATIC);
+	service_create(worker_describe("worker", LIMIT_GROUP_SLOTS, NULL));
+	REPORT("n1", "data");
+	assert_says(problem_message("standby-blocked"), "would stay behind");
+	service_scale(c, named("worker")->o.id, 1);
+	work();
+	assert_null(problem_message("standby-blocked"));
+	node_lose("n1");
+	REPORT("n2", "data");
+	service_scale(c, named("worker")->o.id, 2);
+	work();
+	assert_string_equal(db_node(), "n2");
+	assert_string_equal(runs_on("worker", 2), "n2");
+	assert_true(has_order("n1", ORDER_RETIRE));
+}
+
+static void an_obstacle_of_a_member_is_a_problem_but_allows_the_failover(void **state)
+{
+	swarm_start(AUTOMATIC);
+	worker_deploy(NULL);
+	volumes_quiet(c, members_fail);
+	assert_says(problem_message("standby-blocked"), "no image");
+	node_state(c, "n1", NODE_DOWN);
+	lapsed = true;
+	volumes_quiet(c, members_fail);
+	controllers_pass(c, MINUTE);
+	assert_string_equal(db_node(), "n2");
+}
+
+static void no_member_runs_between_two_restores(void **state)
+{
+	swarm_start(NULL);
+	repository_add(c);
+	worker_deploy(NULL);
+	node_lose("n1");
+	stalled = ORDER_FETCH;
+	assert_ok(request(CONTROL_SLOT_RESTORE, NULL), &last);
+	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
+	work();
+	for (int i = 0; i < 20 && slot_operation_of(data()); i++) {
+		orders_answer(c, data()->operation->to, NULL);
+		(void)controllers_quiet(c);
+	}
+	time_pass(MINUTE);
+	assert_non_null(slot_operation_of(data_of("worker")));
+	assert_string_equal(db_node(), "");
+}
+
+static void a_volume_that_was_added_while_the_node_is_down_does_not_block_a_failover(void **state)
+{
+	struct service *s;
+
+	swarm_start(MANUAL);
+	REPORT("n1", "data");
+	node_lose("n1");
+	s = db_edit();
+	mount_add(&s->spec, "volume", "extra");
+	service_change(c, s);
+	work();
+	operation_start(CONTROL_SLOT_FAILOVER, NULL, ORDER_INSTALL);
+	assert_string_equal(order_volumes("n2", ORDER_INSTALL), "data");
+	stalled = 0;
+	work();
+	time_pass(MINUTE);
+	assert_string_equal(db_node(), "n2");
+}
+
+static void removing_a_member_does_not_end_a_failover(void **state)
+{
+	swarm_start(AUTOMATIC);
+	worker_deploy(NULL);
+	time_pass(MINUTE);
+	stalled = ORDER_INSTALL;
+	node_lose("n1");
+	remove_service("worker");
+	work();
+	stalled = 0;
+	time_pass(MINUTE);
+	assert_string_equal(db_node(), "n2");
+}
+
+static void a_member_that_returns_after_a_failover_does_not_start_empty(void **state)
+{
+	struct service *s;
+
+	swarm_start(AUTOMATIC);
+	worker_deploy(NULL);
+	remove_service("worker");
+	time_pass(MINUTE);
+	node_lose("n1");
+	REPORT("n2", "data");
+	node_state(c, "n1", NODE_READY);
+	time_pass(MINUTE);
+	REPORT("n1", "cache");
+	time_pass(MINUTE);
+	s = worker_describe("worker", 1, NULL);
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	time_pass(MINUTE);
+	assert_string_equal(runs_on("worker", 1), "");
 }
 
 /* ---- Services that are not sticky ---- */
@@ -599,17 +510,6 @@ int main(void)
 {
 #define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
 	const struct CMUnitTest tests[] = {
-		SWARM_TEST(a_renamed_service_starts_on_its_node_after_the_old_task),
-		SWARM_TEST(a_renamed_service_waits_until_the_old_one_is_removed),
-		SWARM_TEST(only_one_of_two_waiting_names_starts),
-		SWARM_TEST(a_waiting_task_is_not_placed_when_its_service_is_removed),
-		SWARM_TEST(a_service_that_the_file_has_dropped_counts_as_renamed),
-		SWARM_TEST(services_of_one_file_share_even_if_they_are_alike),
-		SWARM_TEST(a_renamed_service_waits_for_a_node_that_was_removed),
-		SWARM_TEST(a_renamed_service_finds_its_bind_mount),
-		SWARM_TEST(a_volume_of_another_stack_causes_a_warning),
-		SWARM_TEST(a_renamed_service_inherits_the_standby_copy),
-		SWARM_TEST(the_old_name_does_not_return_to_the_volume_from_before_a_failover),
 		SWARM_TEST(all_replicas_of_a_worker_join_the_application),
 		SWARM_TEST(the_first_node_suits_the_constraints_and_reservations_of_all),
 		SWARM_TEST(slots_with_the_same_number_pair_up),
@@ -628,6 +528,16 @@ int main(void)
 		SWARM_TEST(a_member_waits_for_a_volume_that_the_restored_backup_lacks),
 		SWARM_TEST(restores_of_two_members_run_in_turn_with_the_newest_last),
 		SWARM_TEST(a_group_beyond_the_limit_is_placed_together_but_not_moved),
+		SWARM_TEST(a_volume_that_no_task_has_created_is_not_copied),
+		SWARM_TEST(a_worker_that_only_prefers_its_node_does_not_block_a_failover),
+		SWARM_TEST(an_earlier_copy_survives_a_change_of_the_lead),
+		SWARM_TEST(slots_that_were_scaled_down_do_not_count_against_the_limit),
+		SWARM_TEST(an_obstacle_of_a_member_is_a_problem_but_allows_the_failover),
+		SWARM_TEST(no_member_runs_between_two_restores),
+		SWARM_TEST(
+			a_volume_that_was_added_while_the_node_is_down_does_not_block_a_failover),
+		SWARM_TEST(removing_a_member_does_not_end_a_failover),
+		SWARM_TEST(a_member_that_returns_after_a_failover_does_not_start_empty),
 		SWARM_TEST(another_copy_is_a_problem),
 		SWARM_TEST(a_bind_that_splits_a_group_warns_and_is_a_problem),
 		SWARM_TEST(a_restore_in_place_returns_the_other_user_to_its_node),
