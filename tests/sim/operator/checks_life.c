@@ -167,7 +167,8 @@ static void failover_check(const struct slot_operation *op, enum volume_index v,
 		check_fail(CHECK_WRONG_COPY, "the failover installs the unrelated write %u of %s",
 			   data, volume_names[v]);
 	for (enum role role = 0; role < APPS; role++)
-		if ((op->automatic || life.last_copy_is_due) && data < stopped_with[role][v])
+		if ((op->automatic || life.last_copy_is_due) && data < stopped_with[role][v] &&
+		    (role == APP_DB || life.has_worker))
 			check_fail(
 				CHECK_NO_LAST_COPY,
 				"%s failover installs write %u of %s, but %s has stopped with %u",

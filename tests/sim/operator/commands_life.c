@@ -275,6 +275,12 @@ bool life_label_remove(struct app *a, const char *label)
 	return rc == 0;
 }
 
+bool life_force(struct app *a)
+{
+	command_begin("service update --force %s", a->name);
+	return update_send(a, &(struct control_request){0}, force_edit, NULL) == 0;
+}
+
 static void replicas_set(struct service_spec *spec, const void *replicas)
 {
 	*spec->mode.replicated->replicas = *(const uint64_t *)replicas;

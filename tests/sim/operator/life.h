@@ -34,6 +34,7 @@ struct life {
 	struct host *lost; /* it has crashed or is cut off */
 	struct host *hog;  /* another service has reserved `hog_cpus` there */
 	unsigned hog_cpus;
+	bool ran_pipeline;     /* since the operator last waited for the services */
 	bool last_copy_is_due; /* the standby has had the time to copy the latest clean stops */
 	const struct release *converted; /* has converted the files, and was not rolled back */
 };
@@ -58,6 +59,7 @@ bool life_rollback(struct app *a);
 /* Removes the service with this name, or the stack if that is NULL. */
 bool life_remove(const char *name);
 bool life_label_remove(struct app *a, const char *label);
+bool life_force(struct app *a);
 bool life_scale(struct app *a, uint64_t replicas);
 /* Creates a service outside the stack that reserves CPUs on the host, or removes it. */
 bool hog_create(struct host *h, unsigned cpus);

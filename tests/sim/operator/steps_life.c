@@ -115,13 +115,29 @@ static void volumes_gather(void)
 	}
 }
 
+/* Repeats the updates that have missed their deadline because their host was away. */
+static void updates_retry(void)
+{
+	for (struct app *a = db; a; a = a == db ? worker : NULL) {
+		const struct service *s = life_service(a);
+
+		if (s && s->deployment && s->deployment->state == DEPLOYMENT_FAILED &&
+		    life_container(a, NULL))
+			(void)life_force(a);
+	}
+}
+
 /* Waits until each service runs what its specification says. All hosts are up and active. */
 static void settle(void)
 {
+	bool ran_pipeline = life.ran_pipeline;
 	const struct app *a;
 
+	life.ran_pipeline = false;
 	if (await(all_run, SETTLE_US / 2))
 		return;
+	if (ran_pipeline)
+		updates_retry();
 	volumes_gather();
 	if (await(all_run, SETTLE_US))
 		return;
@@ -210,6 +226,28 @@ static void step_exit_once(void)
 	settle();
 }
 
+/* A pipeline changes the stack at a bad moment, and waits for nothing. */
+static void pipeline_run(void)
+{
+	uint64_t kind = random_in(0, 99);
+
+	life.ran_pipeline = true;
+	if (kind < 25) {
+		step_recreate();
+		return;
+	}
+	if (kind < 60)
+		life_rename();
+	else if (kind < 75)
+		life.has_worker = !life.has_worker;
+	else
+		db->in_file = release_new(db, WORKS);
+	(void)life_deploy(true, false);
+	pause_up_to(chance(50) ? 1 : 20);
+	if (chance(25))
+		(void)life_rollback(NULL);
+}
+
 /* Changes the protection, perhaps together with a release, and often rolls that back. */
 static void step_protection(void)
 {
@@ -228,7 +266,7 @@ static void step_protection(void)
 		db->standby = (db->standby + random_in(1, 2)) % (STANDBY_AUTOMATIC + 1);
 	else
 		life.keep = (unsigned)random_in(2, 20);
-	if (chance(50))
+	if (chance(50) && life_container(db, NULL)) /* without a task, nothing would roll back */
 		db->in_file =
 			release_new(db, str_same(db->failure_action, "rollback") ? CRASHES : WORKS);
 	(void)life_deploy(true, false);
@@ -315,6 +353,8 @@ static void step_move(void)
 	accepted = slot_command(writer_choose(), CONTROL_SLOT_MOVE, to, NULL);
 	if (accepted && host_fits(to) && !life.hog && chance(30)) {
 		pause_up_to(20); /* the next step does not wait for the move */
+		if (chance(40))
+			pipeline_run();
 		return;
 	}
 	(void)await(operation_is_over, SETTLE_US);
@@ -407,6 +447,19 @@ static void step_loss(void)
 	home_lose(failover_is_promised(), volume_protection().standby == STANDBY_AUTOMATIC);
 }
 
+/* The stack is changed while the database's host is lost, and nobody asks for a recovery. */
+static void step_change_during_loss(void)
+{
+	(void)settle_fully();
+	if (!volume_home(VOLUME_DATA))
+		return;
+	host_lose(volume_home(VOLUME_DATA), chance(50));
+	pause_up_to(20);
+	pipeline_run();
+	pause_up_to(60);
+	host_return();
+}
+
 /* Returns the name of the newest kept copy of the shared volume on the host, or NULL. */
 static const char *kept_find(struct host *h)
 {
@@ -434,8 +487,8 @@ static void step_return_to_kept(void)
 		host_return();
 		return;
 	}
-	if (slot_restore_kept(writer_choose(), first, kept_find(first)))
-		(void)await(operation_is_over, SETTLE_US);
+	(void)slot_restore_kept(writer_choose(), first, kept_find(first));
+	(void)await(operation_is_over, SETTLE_US); /* an automatic failover may have come first */
 	if (!slot_has_left() || !await(writers_run, SETTLE_US))
 		check_fail(CHECK_NO_RECOVERY, "the writers do not run on the kept volumes");
 	host_return();
@@ -522,8 +575,13 @@ static void step_reboot(void)
 		h = host_other_than(h);
 	if (chance(50) && node_drain(h, chance(50)))
 		(void)await(writers_have_stopped, random_in(0, 30 * SECOND));
+	if (chance(15))
+		pipeline_run();
 	(void)host_shut_down(h);
-	time_pass(random_in(5 * SECOND, 90 * SECOND));
+	pause_up_to(chance(50) ? 2 : 30);
+	if (chance(35))
+		pipeline_run();
+	time_pass(random_in(5 * SECOND, 60 * SECOND));
 	host_start(h);
 	pause_up_to(10);
 	hosts_activate();
@@ -615,11 +673,11 @@ static void leader_reboot(void *arg)
 void life_play(void)
 {
 	static void (*const steps[])(void) = {
-		step_rename,    step_rename,        step_recreate,      step_deploy,
-		step_deploy,    step_exit_once,     step_protection,    step_protection,
-		step_retention, step_move,          step_move,          step_loss,
-		step_restore,   step_reboot,        step_reboot,        step_scale_to_zero,
-		step_crowd,     step_standby_drain, step_return_to_kept};
+		step_rename,    step_rename,        step_recreate,       step_deploy,
+		step_deploy,    step_exit_once,     step_protection,     step_protection,
+		step_retention, step_move,          step_move,           step_loss,
+		step_restore,   step_reboot,        step_reboot,         step_scale_to_zero,
+		step_crowd,     step_standby_drain, step_return_to_kept, step_change_during_loss};
 	bool reboots_managers = chance(25);
 
 	life_begin();
