@@ -72,10 +72,10 @@ def load_image(cluster, run):
 
 
 class Database:
-    """The evidence about one volume's life."""
+    """The evidence about one volume's life. The client tries the published ports in turn."""
 
-    def __init__(self, world):
-        self.world = world
+    def __init__(self, world, ports=(PORT,)):
+        self.world, self.ports = world, itertools.cycle(ports)
         self.lock = threading.Lock()
         self.session = self.volume = self.journal = self.loss = None
         self.acknowledged = 0
@@ -99,7 +99,7 @@ class Database:
         self.session = None
 
     def connect(self):
-        self.session = Session(dial(host(self.world.cluster, "hub"), node_address(self.world.gateway), PORT,
+        self.session = Session(dial(host(self.world.cluster, "hub"), node_address(self.world.gateway), next(self.ports),
                                     seconds=QUERY_S))
         self.session.log_in()
         self.session.query("create table if not exists rows (number integer primary key)")

@@ -4,10 +4,7 @@ An operator's life: deployments of good and bad releases, among drains, partitio
 The checks are the five promises of docs/design/tasks.md. world.py explains the terms, and README.md the variables.
 """
 
-import collections
-import concurrent.futures
 import contextlib
-import os
 import random
 import shutil
 
@@ -18,8 +15,6 @@ from clocklib import ClockCluster
 from incidents import Administrator
 from schedules import ScheduledJob
 from world import SAMPLE_S, World
-
-DEFAULT_S = 90  # Setting up, and finishing the last operations, take about half a minute more.
 
 
 def make_actors(world, chance):
@@ -39,24 +34,11 @@ def make_actors(world, chance):
 @pytest.mark.skipif(not shutil.which("docker"), reason="needs the docker CLI")
 @pytest.mark.docker_cli(26)
 def test_deployments_keep_their_promises(make_cluster, chance, seconds):
-    minutes = os.environ.get("SHOAL_OPERATOR_MINUTES")
     cluster = make_cluster(3, 2, kind=ClockCluster)
-    with contextlib.closing(World(cluster, bool(os.environ.get("SHOAL_OPERATOR_KEEP_GOING")))) as world:
+    with contextlib.closing(World(cluster)) as world:
         database.load_image(cluster, world.run)
         cluster.restart(*cluster.managers)  # From now on, their clocks can be set.
         actors = make_actors(world, chance)
         actors[0].mend()
         world.repeat(world.sample, SAMPLE_S)
-        with concurrent.futures.ThreadPoolExecutor(len(actors)) as pool:
-            lives = [pool.submit(actor.live) for actor in actors]
-            try:
-                world.stopping.wait(float(minutes) * 60 if minutes else max(seconds, DEFAULT_S))
-            finally:
-                world.stopping.set()
-        for life in lives:
-            life.result()
-
-    print(f"operations: {dict(sorted(world.counts.items()))}")
-    counts = collections.Counter(f"promise {found.promise}: {found.check}" for found, _ in world.violations)
-    summary = "".join(f"{count:4} {check}\n" for check, count in sorted(counts.items()))
-    assert not world.violations, f"{len(world.violations)} violations:\n{summary}The first:\n{world.violations[0][1]}"
+        world.play(actors, seconds)

@@ -1,5 +1,5 @@
 """
-The cluster of test_deployments.py, as its operator sees it.
+The cluster of test_deployments.py and test_ordinary_life.py, as its operator sees it.
 
 Several *actors* work on the cluster at once, each on objects of its own. They use the commands `shoal` and `docker`,
 and read only the public API. A *violation* is an observation that breaks one of the five promises of
@@ -10,9 +10,11 @@ when a node is lost. The world records when each kind of incident last happened.
 """
 
 import collections
+import concurrent.futures
 import contextlib
 import http.client
 import math
+import os
 import re
 import subprocess
 import threading
@@ -28,6 +30,7 @@ LOSS = "loss"  # A node is cut off, has crashed, or is marked down.
 RESTART = "restart"  # A daemon restarts, or the managers have no leader.
 DRAIN = "drain"
 
+DEFAULT_S = 90  # Setting up, and finishing the last operations, take about half a minute more.
 PATIENCE_S = 40  # for a state that must be reached, outside incidents
 PATIENCE_ROUNDS = 4  # how often incidents may restart that time
 COMMAND_S = 150
@@ -61,8 +64,8 @@ def output(done):
 
 
 class World:
-    def __init__(self, cluster, keep_going):
-        self.cluster, self.keep_going = cluster, keep_going
+    def __init__(self, cluster):
+        self.cluster, self.keep_going = cluster, bool(os.environ.get("SHOAL_OPERATOR_KEEP_GOING"))
         self.begun = time.monotonic()
         self.stopping = threading.Event()  # The actors finish their operations.
         self.stopped = threading.Event()  # The clients exit.
@@ -87,6 +90,23 @@ class World:
 
         self.threads.append(threading.Thread(target=loop))
         self.threads[-1].start()
+
+    def play(self, actors, seconds):
+        """Lets the actors work for the time that README.md describes, and fails if one has met a violation."""
+        minutes = os.environ.get("SHOAL_OPERATOR_MINUTES")
+        with concurrent.futures.ThreadPoolExecutor(len(actors)) as pool:
+            lives = [pool.submit(actor.live) for actor in actors]
+            try:
+                self.stopping.wait(float(minutes) * 60 if minutes else max(seconds, DEFAULT_S))
+            finally:
+                self.stopping.set()
+        for life in lives:
+            life.result()
+
+        print(f"operations: {dict(sorted(self.counts.items()))}")
+        counts = collections.Counter(f"promise {found.promise}: {found.check}" for found, _ in self.violations)
+        summary = "".join(f"{count:4} {check}\n" for check, count in sorted(counts.items()))
+        assert not self.violations, f"{len(self.violations)} violations:\n{summary}The first:\n{self.violations[0][1]}"
 
     def close(self):
         self.stopping.set()
