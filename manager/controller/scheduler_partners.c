@@ -74,7 +74,8 @@ static const struct sticky_slot *binding_latest(const struct store *s, const str
 /* Adds a node with a volume of the slot that no partner mounts, unless the claimed one has it. */
 static void own_volumes_claim(struct claim *c, const struct slot_set *partners)
 {
-	struct bytes own = service_slot_data(c->store, c->slot.svc, c->slot.slot, c->node);
+	struct bytes all = service_slot_data(c->store, c->slot.svc, c->slot.slot, c->node);
+	struct bytes own = sticky_digest_select(&all, &all, true);
 	const struct bytes *has = node_volumes_reported(c->store, c->node);
 	const struct node *holder;
 
@@ -88,7 +89,13 @@ static void own_volumes_claim(struct claim *c, const struct slot_set *partners)
 	if (has)
 		sticky_digest_remove(&own, has);
 	holder = has ? service_volume_holder(c->store, c->slot.svc, c->slot.slot, &own) : NULL;
-	claim_add(c, holder ? holder->o.id : NULL);
+	/* A former node renames only the volumes that have left it, so the others still count. */
+	if (holder && node_retires_volumes(c->store, holder->o.id, &all) &&
+	    !node_retires_volumes(c->store, holder->o.id, &own))
+		c->other = holder->o.id;
+	else if (holder)
+		claim_add(c, holder->o.id);
+	free(all.p);
 	free(own.p);
 }
 

@@ -81,6 +81,22 @@ static void a_new_member_waits_if_its_own_volume_is_elsewhere(void **state)
 	assert_says(why_waits("worker"), "both on node n1 and on node n2");
 }
 
+static void a_new_member_waits_for_its_own_volume_on_the_node_of_a_failover(void **state)
+{
+	struct service *s;
+
+	swarm_start(AUTOMATIC);
+	REPORT("n1", "data", "cache");
+	time_pass(MINUTE);
+	node_lose("n1");
+	REPORT("n2", "data");
+	s = worker_describe("worker", 1, NULL);
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	work();
+	assert_says(str_or_empty(why_waits("worker")), "both on node n2 and on node n1");
+}
+
 static void a_reader_does_not_recreate_a_volume_that_was_lost(void **state)
 {
 	struct service *s;
@@ -515,6 +531,7 @@ int main(void)
 		SWARM_TEST(slots_with_the_same_number_pair_up),
 		SWARM_TEST(constraints_keep_services_apart_on_purpose),
 		SWARM_TEST(a_new_member_waits_if_its_own_volume_is_elsewhere),
+		SWARM_TEST(a_new_member_waits_for_its_own_volume_on_the_node_of_a_failover),
 		SWARM_TEST(a_reader_does_not_recreate_a_volume_that_was_lost),
 		SWARM_TEST(a_move_takes_the_group_and_all_of_its_volumes),
 		SWARM_TEST(a_cancelled_move_returns_all_members_to_a_paused_node),
