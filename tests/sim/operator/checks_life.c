@@ -19,6 +19,7 @@
 static unsigned acknowledged[VOLUMES];
 /* What each writer has left at its clean stop, until it starts again. */
 static unsigned stopped_with[APPS][VOLUMES];
+static bool follows_loss; /* the latest operation began while its source was lost */
 
 /* ---- What the operator sees ---- */
 
@@ -150,6 +151,11 @@ void check_life_start(const struct sim_container *c)
 
 void life_clean_stop(const struct sim_container *c)
 {
+	const struct store *s = leader_store();
+	const struct service *service = s ? store_service(s, c->service_id) : NULL;
+
+	if (c->release->app->role == APP_WORKER && (!service || service->pending_delete))
+		return;
 	EACH_VOLUME (v, app_writes(c->release->app) ? c->mounts & ~c->superseded : 0)
 		stopped_with[c->release->app->role][v] = acknowledged[v];
 }
@@ -158,7 +164,7 @@ void life_clean_stop(const struct sim_container *c)
 
 static void failover_check(const struct slot_operation *op, enum volume_index v, unsigned data)
 {
-	if (op->automatic && host_find(op->from) != life.lost && data != acknowledged[v])
+	if (op->automatic && !follows_loss && data != acknowledged[v])
 		check_fail(CHECK_LOST_WRITE,
 			   "without a crash, an automatic failover installs write %u of %s instead "
 			   "of %u",
@@ -167,8 +173,7 @@ static void failover_check(const struct slot_operation *op, enum volume_index v,
 		check_fail(CHECK_WRONG_COPY, "the failover installs the unrelated write %u of %s",
 			   data, volume_names[v]);
 	for (enum role role = 0; role < APPS; role++)
-		if ((op->automatic || life.last_copy_is_due) && data < stopped_with[role][v] &&
-		    (role == APP_DB || life.has_worker))
+		if ((op->automatic || life.last_copy_is_due) && data < stopped_with[role][v])
 			check_fail(
 				CHECK_NO_LAST_COPY,
 				"%s failover installs write %u of %s, but %s has stopped with %u",
@@ -216,6 +221,7 @@ static void protection_add(struct protection *p, const struct service *s)
 	const struct strmap *labels = &s->spec.labels;
 	const char *keep = strmap_get(labels, BACKUP_KEEP_LABEL);
 
+	p->has_writer |= app_writes(release_of(&s->spec.task)->app);
 	p->backs_up |= strmap_get(labels, BACKUP_LABEL) != NULL;
 	if (keep)
 		p->keep = MAX_OF(p->keep, (unsigned)strtoul(keep, NULL, 10));
@@ -250,7 +256,7 @@ void check_protection_warning(const struct protection *before)
 	const struct protection now = volume_protection();
 	const char *label = weakened_label(before, &now);
 
-	if (label && !command_has_warned(label + strlen(LABEL_PREFIX)))
+	if (label && now.has_writer && !command_has_warned(label + strlen(LABEL_PREFIX)))
 		check_fail(CHECK_UNPROTECTED, "the command weakens %s without a warning", label);
 }
 
@@ -283,6 +289,8 @@ void check_life_change(const struct store *s, const struct object *old, const st
 			weakening_check((const void *)old, (const void *)cur);
 	} else if (cur->kind == KIND_SLOT_DATA) {
 		data_trace(d);
+		if (slot_operation_of(d) && !slot_operation_of((const void *)old))
+			follows_loss = life.lost && host_find(d->operation->from) == life.lost;
 		if (slot_operation_of((const void *)old) && d->operation &&
 		    d->operation->phase == OPERATION_SUCCEEDED &&
 		    d->operation->kind != OPERATION_MOVE)

@@ -16,7 +16,7 @@
 
 /* What the labels of one or more services promise. Greater values protect better. */
 struct protection {
-	bool backs_up;
+	bool has_writer, backs_up;
 	enum standby_kind standby;
 	unsigned keep; /* snapshots */
 };

@@ -115,9 +115,15 @@ static void volumes_gather(void)
 	}
 }
 
-/* Repeats the updates that have missed their deadline because their host was away. */
-static void updates_retry(void)
+/* Follows the advice of the problems that a pipeline's changes at a bad moment may leave. */
+static void pipeline_repair(void)
 {
+	struct host *home = volume_home(VOLUME_DATA);
+
+	if (home && problem_is_listed("", "bind source"))
+		home->lacks_bind_source = false;
+	if (problem_is_listed("", "under another name"))
+		(void)life_deploy(true, false);
 	for (struct app *a = db; a; a = a == db ? worker : NULL) {
 		const struct service *s = life_service(a);
 
@@ -137,7 +143,7 @@ static void settle(void)
 	if (await(all_run, SETTLE_US / 2))
 		return;
 	if (ran_pipeline)
-		updates_retry();
+		pipeline_repair();
 	volumes_gather();
 	if (await(all_run, SETTLE_US))
 		return;
