@@ -10,6 +10,7 @@
 #include "base/limits/swarm/volumes.h"
 #include "base/str.h"
 #include "manager/audit/audit_log.h"
+#include "manager/controller/slot_fit.h"
 #include "manager/controller/volumes_impl.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -233,6 +234,7 @@ static int stop_check(const struct slot_standby *s, struct err *e)
 static int failover_check(const struct slot_step *x, const struct slot_standby *s, struct err *e)
 {
 	const struct node *n = store_node(x->store, s->node);
+	struct slot_set needed = {0};
 
 	if (s->lease.shutdown != LEASE_RETURNED &&
 	    s->lease.lapsed - s->taken > standby_max_age_ns(&x->svc->spec.labels))
@@ -241,7 +243,16 @@ static int failover_check(const struct slot_step *x, const struct slot_standby *
 		return err_set(e, -EINVAL, "%s", s->obstacle);
 	if (n && n->description.withdrawn)
 		return err_set(e, -EHOSTDOWN, "the standby's node is shutting down");
-	return slot_target_fits(x, s->node, e);
+	/* After a shutdown the node is expected back, so waiting is better than losing a member. */
+	if (s->lease.shutdown == LEASE_RETURNED && s->member_obstacle)
+		return err_set(e, -EINVAL, "%s", s->member_obstacle);
+	if (slot_target_check(x->store, x->svc, x->d, n, e) < 0)
+		return e->code;
+	LIST_EACH (r, &x->group)
+		if (s->lease.shutdown == LEASE_RETURNED ||
+		    strmap_get(&r->svc->spec.labels, STANDBY_LABEL))
+			needed.v[needed.n++] = *r;
+	return slots_fit(x->store, &needed, n, e);
 }
 
 void failover_step(struct slot_step *x, struct slot_standby *s)

@@ -324,7 +324,8 @@ static void member_add(const struct store *s, struct slot_data *d, struct slot_r
 		.service = xstrdup(r.svc->o.id),
 		.service_name = xstrdup(r.svc->spec.name),
 		.slot = r.slot,
-		.template_version = slot_is_wanted(r) ? r.svc->template_version : 0};
+		.template_version = slot_is_wanted(r) ? r.svc->template_version : 0,
+		.essential = strmap_get(&r.svc->spec.labels, STANDBY_LABEL) != NULL};
 	(void)member_volumes_read(s, r, &theirs, NULL);
 	LIST_EACH (volume, &theirs) {
 		const char *owner = strmap_get(&d->volumes, volume->key);

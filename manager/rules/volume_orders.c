@@ -145,7 +145,10 @@ static void order_template_add(struct volume_order *o, const struct template *t)
 	template_needs_copy(t, o->image);
 }
 
-enum prepare_scope { PREPARE_SLOT = 1, PREPARE_MEMBERS = 2 };
+enum prepare_scope {
+	PREPARE_ESSENTIAL = 1, /* the slot and the essential members */
+	PREPARE_OTHERS = 2,
+};
 
 /* `scope` says whose images and bind mounts the node is to check. */
 static void prepare_order(const struct deriving *x, const char *node, const char *id,
@@ -154,13 +157,14 @@ static void prepare_order(const struct deriving *x, const char *node, const char
 	struct volume_order *o = order_add(x, node, ORDER_PREPARE, id, NULL);
 	const char *last = x->d->service;
 
-	if (o && (scope & PREPARE_SLOT))
+	if (o && (scope & PREPARE_ESSENTIAL))
 		order_template_add(
 			o, store_template(x->store, x->d->service, x->svc->template_version));
-	for (size_t i = 0; o && (scope & PREPARE_MEMBERS) && i < x->d->members.n; i++) {
+	for (size_t i = 0; o && i < x->d->members.n; i++) {
 		const struct slot_member *m = &x->d->members.v[i];
 
-		if (m->template_version && !str_same(m->service, last))
+		if ((scope & (m->essential ? PREPARE_ESSENTIAL : PREPARE_OTHERS)) &&
+		    m->template_version && !str_same(m->service, last))
 			order_template_add(
 				o, store_template(x->store, m->service, m->template_version));
 		last = m->service;
@@ -186,7 +190,7 @@ static void operation_orders(const struct deriving *x, const struct slot_operati
 	/* A missing image keeps a task where it can run, but must not block a recovery. */
 	if (x->svc && op->kind != OPERATION_FAILOVER)
 		prepare_order(x, op->to, op->id,
-			      leaves_ready_node ? PREPARE_SLOT | PREPARE_MEMBERS : 0);
+			      leaves_ready_node ? PREPARE_ESSENTIAL | PREPARE_OTHERS : 0);
 	if (str_same(op->to, x->node))
 		strs_add(&x->out->keep, op->copy);
 	if (op->phase == OPERATION_INSTALLING) {
@@ -231,11 +235,11 @@ static void standby_orders(const struct deriving *x, const struct slot_standby *
 		strs_add(&x->out->keep, s->copy);
 	if (!x->svc)
 		return;
-	prepare_order(x, s->node, s->copy, PREPARE_SLOT);
-	if (x->d->members.n) { /* their obstacles do not keep the slot from failing over */
+	prepare_order(x, s->node, s->copy, PREPARE_ESSENTIAL);
+	if (x->d->members.n) { /* only the first order's obstacles prevent every failover */
 		auto_free char *id = xasprintf("%s" STANDBY_MEMBERS_SUFFIX, s->copy);
 
-		prepare_order(x, s->node, id, PREPARE_MEMBERS);
+		prepare_order(x, s->node, id, PREPARE_OTHERS);
 	}
 	if (taken_over)
 		return;

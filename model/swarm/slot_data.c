@@ -117,10 +117,9 @@ TABLE_DEFINE(slot_leftover, slot_leftover_fields, TABLE_REST(slot_leftover));
 
 #define T struct slot_member
 static const struct field slot_member_fields[] = {
-	FIELD_STR(T, 1, service, "ServiceID", 0),
-	FIELD_STR(T, 2, service_name, "ServiceName", 0),
-	FIELD_U64(T, 3, slot, "Slot", 0),
-	FIELD_U64(T, 4, template_version, NULL, 0),
+	FIELD_STR(T, 1, service, "ServiceID", 0), FIELD_STR(T, 2, service_name, "ServiceName", 0),
+	FIELD_U64(T, 3, slot, "Slot", 0),         FIELD_U64(T, 4, template_version, NULL, 0),
+	FIELD_BOOL(T, 5, essential, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_member, slot_member_fields, TABLE_REST(slot_member));

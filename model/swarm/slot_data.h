@@ -10,7 +10,7 @@
 
 /* The name of a standby's copy begins with this, so that its node never deletes it unasked. */
 #define STANDBY_COPY_PREFIX "standby-"
-/* The ID of the order that prepares a standby for the rest of a group is the copy's with this. */
+/* The ID of the order that prepares a standby for further members is the copy's with this. */
 #define STANDBY_MEMBERS_SUFFIX "-members"
 
 struct volume_progress {
@@ -106,7 +106,7 @@ struct slot_standby {
 	char *obstacle;                  /* why the node could not run the task */
 	char *unfit;                     /* the same, as far as the managers can tell */
 	int64_t unfit_since;
-	char *member_obstacle; /* why it could not run another member's task */
+	char *member_obstacle; /* the same for a member that is not essential */
 	int64_t orphaned;      /* when the slot's service was found removed, or 0 */
 	struct writer_lease lease;
 	enum last_copy_state last_copy;
@@ -159,6 +159,7 @@ struct slot_member {
 	uint64_t slot;
 	uint64_t
 		template_version; /* the service's current one; 0 if it was scaled below the slot */
+	bool essential; /* its service asks for a standby too, so it must be able to run there */
 	struct table_rest *rest;
 };
 extern const struct table slot_member_table;

@@ -402,6 +402,24 @@ static void a_volume_that_was_added_while_the_node_is_down_does_not_block_a_fail
 	assert_string_equal(db_node(), "n2");
 }
 
+static void a_member_that_asks_for_a_standby_must_fit_for_an_automatic_failover(void **state)
+{
+	for (int labelled = 0; labelled <= 1; labelled++) {
+		struct service *s;
+
+		swarm_start(AUTOMATIC);
+		s = worker_describe("worker", 1, labelled ? MANUAL : NULL);
+		service_constrain(s, "node.hostname==n1");
+		service_create(s);
+		work();
+		assert_says(problem_message("standby-blocked"), "service worker");
+		node_lose("n1");
+		assert_string_equal(db_node(), labelled ? "" : "n2");
+		if (!labelled)
+			(void)swarm_end(NULL);
+	}
+}
+
 static void removing_a_member_does_not_end_a_failover(void **state)
 {
 	swarm_start(AUTOMATIC);
@@ -553,6 +571,7 @@ int main(void)
 		SWARM_TEST(no_member_runs_between_two_restores),
 		SWARM_TEST(
 			a_volume_that_was_added_while_the_node_is_down_does_not_block_a_failover),
+		SWARM_TEST(a_member_that_asks_for_a_standby_must_fit_for_an_automatic_failover),
 		SWARM_TEST(removing_a_member_does_not_end_a_failover),
 		SWARM_TEST(a_member_that_returns_after_a_failover_does_not_start_empty),
 		SWARM_TEST(another_copy_is_a_problem),
