@@ -80,16 +80,23 @@ bool target_users_stop(struct slot_step *x, const struct slot_operation *op)
 
 /* ---- Binding ---- */
 
-/* A volume that the slot has had and that was not installed stays missing, so its task waits. */
-static void slot_bind(const struct store *s, struct sticky_status *status, uint64_t slot,
-		      const char *node, const struct bytes *installed)
+/*
+ * A volume that the slot has had and that was not installed stays missing, so its task waits. For
+ * any other that was not installed, it waits while another node has it.
+ */
+static void slot_bind(const struct store *s, const struct service *svc,
+		      struct sticky_status *status, uint64_t slot, const char *node,
+		      const struct bytes *installed)
 {
 	struct bytes missing =
 		sticky_digest_select(&sticky_slot_put(status, slot)->seen, installed, false);
+	struct bytes mounted = service_slot_data(s, svc, slot, node);
 
 	service_sticky_bind(s, status, slot, node, true);
 	sticky_slot_put(status, slot)->seen = missing;
+	sticky_digest_merge(&sticky_slot_put(status, slot)->left, &mounted);
 	sticky_digest_remove(&sticky_slot_put(status, slot)->left, installed);
+	free(mounted.p);
 }
 
 static void service_bind(const struct slot_step *x, const struct service *svc, const char *node,
@@ -102,10 +109,10 @@ static void service_bind(const struct slot_step *x, const struct service *svc, c
 	LIST_EACH (slot, &edit->sticky->slots)
 		if (str_same(slot->node, x->d->node) && slot_follows_group(x->d, svc, slot) &&
 		    !slot_data_covers(x->d, svc->o.id, slot->slot))
-			slot_bind(x->store, edit->sticky, slot->slot, node, installed);
+			slot_bind(x->store, svc, edit->sticky, slot->slot, node, installed);
 	LIST_EACH (r, &x->group)
 		if (r->svc == svc)
-			slot_bind(x->store, edit->sticky, r->slot, node, installed);
+			slot_bind(x->store, svc, edit->sticky, r->slot, node, installed);
 	changes_update(x->step->out, &svc->o, &edit->o, x->step->now_ns);
 }
 

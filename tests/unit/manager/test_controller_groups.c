@@ -97,6 +97,30 @@ static void a_new_member_waits_for_its_own_volume_on_the_node_of_a_failover(void
 	assert_says(str_or_empty(why_waits("worker")), "both on node n2 and on node n1");
 }
 
+static void a_member_that_returns_during_a_failover_waits_for_its_own_volume(void **state)
+{
+	struct service *s;
+
+	swarm_start(MANUAL);
+	worker_deploy(NULL);
+	remove_service("worker");
+	work();
+	REPORT("n2", "other");
+	time_pass(MINUTE);
+	node_lose("n1");
+	operation_start(CONTROL_SLOT_FAILOVER, NULL, ORDER_INSTALL);
+	s = worker_describe("worker", 1, NULL);
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	work();
+	stalled = 0;
+	work();
+	REPORT("n2", "data");
+	time_pass(SECOND);
+	assert_string_equal(db_node(), "n2");
+	assert_says(str_or_empty(why_waits("worker")), "node n1");
+}
+
 static void a_reader_does_not_recreate_a_volume_that_was_lost(void **state)
 {
 	struct service *s;
@@ -550,6 +574,7 @@ int main(void)
 		SWARM_TEST(constraints_keep_services_apart_on_purpose),
 		SWARM_TEST(a_new_member_waits_if_its_own_volume_is_elsewhere),
 		SWARM_TEST(a_new_member_waits_for_its_own_volume_on_the_node_of_a_failover),
+		SWARM_TEST(a_member_that_returns_during_a_failover_waits_for_its_own_volume),
 		SWARM_TEST(a_reader_does_not_recreate_a_volume_that_was_lost),
 		SWARM_TEST(a_move_takes_the_group_and_all_of_its_volumes),
 		SWARM_TEST(a_cancelled_move_returns_all_members_to_a_paused_node),
