@@ -115,6 +115,17 @@ static void volumes_gather(void)
 	}
 }
 
+static unsigned database_count(void)
+{
+	const struct service *s;
+	struct store_walk w;
+	unsigned n = 0;
+
+	for (store_walk_kind(&w, leader_await(), KIND_SERVICE); (s = store_walk_next(&w));)
+		n += !s->pending_delete && release_of(&s->spec.task)->app == db;
+	return n;
+}
+
 /* Follows the advice of the problems that a pipeline's changes at a bad moment may leave. */
 static void pipeline_repair(void)
 {
@@ -122,8 +133,6 @@ static void pipeline_repair(void)
 
 	if (home && problem_is_listed("", "bind source"))
 		home->lacks_bind_source = false;
-	if (problem_is_listed("", "under another name"))
-		(void)life_deploy(true, false);
 	for (struct app *a = db; a; a = a == db ? worker : NULL) {
 		const struct service *s = life_service(a);
 
@@ -144,6 +153,8 @@ static void settle(void)
 		return;
 	if (ran_pipeline)
 		pipeline_repair();
+	if (database_count() > 1 && problem_is_listed("", "under another name"))
+		(void)life_deploy(true, false);
 	volumes_gather();
 	if (await(all_run, SETTLE_US))
 		return;
