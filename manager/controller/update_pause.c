@@ -103,6 +103,21 @@ static bool retry_is_due(const struct update_step *s, const struct slot *slot,
 	       slot->wanted;
 }
 
+/* Lets the next run adopt a retry that was created just before the pause, and so has no mark. */
+static void retry_mark(struct update_step *s, const struct slot *slot)
+{
+	const struct task *t = slot ? slot_newest(slot) : NULL;
+	struct task *edit;
+
+	if (!t || t->update || !t->restarts || !task_is_live(t) || task_is_ready(t) ||
+	    t->template_version != s->svc->template_version ||
+	    !controller_is_current(s->step, &t->o))
+		return;
+	edit = object_clone(&t->o);
+	edit->update = xcalloc(1, sizeof *edit->update);
+	changes_update(s->step->out, &t->o, &edit->o, s->step->now_ns);
+}
+
 void pause_record(struct update_step *s, const char *key, const struct slot *slot,
 		  struct position *p)
 {
@@ -118,6 +133,8 @@ void pause_record(struct update_step *s, const char *key, const struct slot *slo
 	}
 	update_key_set(&s->u->retries, key, retry_is_due(s, slot, p));
 	recovery_record(s, key, slot);
+	if (p->state == POSITION_SETTLED || p->state == POSITION_DELAYED)
+		retry_mark(s, slot);
 }
 
 /* ---- Resuming ---- */

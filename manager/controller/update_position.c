@@ -103,11 +103,15 @@ static size_t count_moving(const struct position_context *ctx, const struct slot
 static bool run_monitors(const struct position_context *ctx, const struct task *t)
 {
 	const struct update_mark *m = t->update;
+	const struct update_status *run = ctx->svc->update_status;
 
-	return m &&
-	       (m->run == ctx->svc->update.number ||
-		(!m->up && !m->failed && (task_is_wanted(t) || (!m->run && task_has_finished(t))) &&
-		 position_fits(ctx, t)));
+	if (!m || m->run == ctx->svc->update.number)
+		return m;
+	if (m->up || m->failed || !position_fits(ctx, t))
+		return false;
+	/* The restart supervisor may see an adopted task's failure first, and shut it down. */
+	return task_is_wanted(t) ||
+	       (task_has_finished(t) && (!m->run || (run && task_ended_ns(t) > run->started)));
 }
 
 /* Finds the best wanted task that is up to date, and the best one that is outdated. */

@@ -119,9 +119,12 @@ static void server_check(const struct store *s, const struct service *service, s
 		       !(service->gate && service->gate->waits) &&
 		       !(service->deployment && service->deployment->canary);
 
+	/* Like a new service, one that had no task gets no update that could fail. */
+	if (!replicas || updates || a->shown == a->good)
+		a->had_no_task = !replicas;
 	condition_note(&a->shortfall.since, ready < replicas);
-	condition_note(&a->empty_since,
-		       !updates && can_be_replaced(a) && placed_count(s, a) < replicas);
+	condition_note(&a->empty_since, !updates && !a->had_no_task && can_be_replaced(a) &&
+						placed_count(s, a) < replicas);
 	condition_note(&a->overload.since, a->autoscales && history.load > AUTOSCALE_MAX &&
 						   replicas < AUTOSCALE_MAX && ready &&
 						   replicas == a->replicas_seen);

@@ -113,6 +113,7 @@ struct app {
 	struct condition shortfall; /* too few tasks are ready, or a scheduled job hangs */
 	struct condition overload;
 	unsigned replicas_seen; /* a second ago */
+	bool had_no_task;       /* its release was deployed while it was scaled to 0 */
 };
 
 struct sim_container {

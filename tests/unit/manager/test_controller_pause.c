@@ -142,6 +142,59 @@ static void an_update_that_is_resumed_during_its_retries_pauses_again(void **sta
 	assert_serving("v1", 1);
 }
 
+/* Fails the newest task, which the restart supervisor replaces before the update has seen that. */
+static void fail_unnoticed(void)
+{
+	task_report(c, newest("flaky"), TASK_FAILED);
+	assert_true(controllers_step(c, RESTART, NULL));
+}
+
+static enum task_state never_starts(struct controllers *unused, const struct task *t)
+{
+	return has_image(t, "flaky") ? TASK_READY : by_image(c, t);
+}
+
+static void an_update_that_is_resumed_before_its_first_retry_pauses_again(void **state)
+{
+	create(web_make(1, "pause", "stop-first"));
+	c->fate = never_starts;
+	submit(edit("web", "flaky"));
+	pass(SECOND);
+	fail_unnoticed();
+	c->fate = flaky;
+	failures = ALWAYS;
+	pass(SECOND);
+	assert_update("web", PAUSED);
+	submit(edit("web", NULL));
+	pass(6 * SECOND);
+	assert_update("web", PAUSED);
+	pass(MINUTE);
+	assert_serving("v1", 1);
+}
+
+static void an_adopted_task_that_fails_before_it_is_up_pauses_the_update(void **state)
+{
+	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
+
+	cluster->spec.orchestration.progress_deadline =
+		xmemdup(&(int64_t){MINUTE}, sizeof(int64_t));
+	controllers_update(c, cluster);
+	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
+	c->fate = never_starts;
+	submit(edit("web", "flaky"));
+	pass(SECOND);
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	node_availability(c, "n2", AVAILABILITY_DRAIN);
+	pass(2 * MINUTE);
+	assert_update("web", PAUSED);
+	submit(edit("web", NULL));
+	node_availability(c, "n1", AVAILABILITY_ACTIVE);
+	pass(SECOND);
+	fail_unnoticed();
+	pass(SECOND);
+	assert_update("web", PAUSED);
+}
+
 static void a_slot_that_keeps_failing_keeps_the_update_paused(void **state)
 {
 	struct service *s = web_make(4, "pause", "stop-first");
@@ -456,6 +509,8 @@ int main(void)
 		CASE(the_last_good_version_fills_in_when_the_restart_policy_gives_up),
 		CASE(an_update_resumes_only_after_its_tasks_have_stayed_up),
 		CASE(an_update_that_is_resumed_during_its_retries_pauses_again),
+		CASE(an_update_that_is_resumed_before_its_first_retry_pauses_again),
+		CASE(an_adopted_task_that_fails_before_it_is_up_pauses_the_update),
 		CASE(a_slot_that_keeps_failing_keeps_the_update_paused),
 		CASE(a_deleted_history_does_not_resume_an_update_again_and_again),
 		CASE(start_first_retries_beside_the_old_task),
