@@ -19,6 +19,12 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 /* Reports the slots whose nodes are gone and the local images. `all_gone` counts every node. */
 void rebuild_describe(const struct store *s, const struct restic_snapshots *list, bool all_gone,
 		      struct rebuild_report *ret);
+/*
+ * Returns whether the slot can be restored from the snapshot: it is the slot's, or a removed
+ * service of the same stack took it of the same volumes, as before a rename.
+ */
+bool snapshot_suits_slot(const struct store *s, const struct restic_snapshot *snapshot,
+			 const struct service *svc, uint64_t slot);
 /* Returns whether the snapshot has the names of the service and its stack, and the slot. */
 bool snapshot_is_of_slot(const struct restic_snapshot *snapshot, const struct service *svc,
 			 uint64_t slot);

@@ -5,6 +5,7 @@
 #include "base/str.h"
 #include "manager/manager_backup.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/rules/stack_state.h"
 #include "model/swarm/grant.h"
 #include "model/swarm/service.h"
 
@@ -13,6 +14,24 @@ bool snapshot_is_of_slot(const struct restic_snapshot *snapshot, const struct se
 {
 	return snapshot->slot == slot && str_same(snapshot->service, svc->spec.name) &&
 	       str_same(snapshot->stack, strmap_get(&svc->spec.labels, LABEL_STACK));
+}
+
+bool snapshot_suits_slot(const struct store *s, const struct restic_snapshot *snapshot,
+			 const struct service *svc, uint64_t slot)
+{
+	const char *stack = strmap_get(&svc->spec.labels, LABEL_STACK);
+	CLEANUP(strmap_done) struct strmap volumes = {0};
+
+	if (snapshot_is_of_slot(snapshot, svc, slot))
+		return true;
+	if (!stack || !str_same(snapshot->stack, stack) || snapshot->slot != slot ||
+	    stack_service_find(s, stack, snapshot->service) ||
+	    slot_volumes_read(svc, slot, &volumes, NULL) < 0 || volumes.n != snapshot->volumes.n)
+		return false;
+	LIST_EACH (volume, &volumes)
+		if (!strs_has(&snapshot->volumes, volume->key))
+			return false;
+	return true;
 }
 
 static bool service_keeps_nodes(const struct service *svc)
@@ -24,15 +43,17 @@ static bool service_keeps_nodes(const struct service *svc)
  * Returns the slot's newest snapshot, or NULL. A swarm that this one was rebuilt from counts only
  * if no later one has a snapshot, because it may have run on. Other swarms never count.
  */
-static const struct restic_snapshot *slot_newest(const struct restic_snapshots *list,
-						 const char *cluster, const struct strs *origins,
+static const struct restic_snapshot *slot_newest(const struct store *s,
+						 const struct restic_snapshots *list,
 						 const struct service *svc, uint64_t slot)
 {
+	const struct strs *origins = &store_repository(s)->origins;
+	const char *cluster = store_cluster(s)->o.id;
 	const struct restic_snapshot *ret = NULL;
 
 	for (size_t i = origins->n + 1; !ret && i-- > 0;)
 		LIST_EACH (snapshot, list)
-			if (snapshot_is_of_slot(snapshot, svc, slot) &&
+			if (snapshot_suits_slot(s, snapshot, svc, slot) &&
 			    str_same(snapshot->swarm, i < origins->n ? origins->v[i] : cluster))
 				ret = snapshot;
 	return ret;
@@ -55,7 +76,7 @@ static void service_bind_lost(const struct store *s, const struct service *svc,
 		const struct sticky_slot *slot = sticky_slot_find(edit->sticky, snapshot->slot);
 
 		if (lost && snapshot->slot <= LIMIT_STICKY_SLOTS &&
-		    snapshot_is_of_slot(snapshot, svc, snapshot->slot) &&
+		    snapshot_suits_slot(s, snapshot, svc, snapshot->slot) &&
 		    strs_has(origins, snapshot->swarm) && (!slot || !slot->node || slot->removed))
 			service_sticky_bind(s, edit->sticky, snapshot->slot, lost->id, false);
 	}
@@ -97,8 +118,7 @@ int rebuild_prepare(struct store *s, struct swarm_repository *repository,
 static void slot_describe(const struct store *s, const struct restic_snapshots *list,
 			  const struct service *svc, uint64_t slot, struct rebuild_slot *ret)
 {
-	const struct restic_snapshot *newest =
-		slot_newest(list, store_cluster(s)->o.id, &store_repository(s)->origins, svc, slot);
+	const struct restic_snapshot *newest = slot_newest(s, list, svc, slot);
 	const struct slot_operation *op = slot_operation_of(store_slot_data(s, svc->o.id, slot));
 
 	*ret = (struct rebuild_slot){.service = xstrdup(svc->spec.name),
@@ -106,7 +126,7 @@ static void slot_describe(const struct store *s, const struct restic_snapshots *
 				     .snapshot = table_dup(&restic_snapshot_table, newest),
 				     .restoring = op && op->kind == OPERATION_RESTORE};
 	LIST_EACH (other, list)
-		ret->other_history |= newest && snapshot_is_of_slot(other, svc, slot) &&
+		ret->other_history |= newest && snapshot_suits_slot(s, other, svc, slot) &&
 				      !str_same(other->history, newest->history);
 }
 
@@ -121,9 +141,7 @@ static bool slot_is_covered(const struct store *s, const struct restic_snapshots
 	slot_group_find(s, svc, slot, &group);
 	(void)slot_volumes_read(svc, slot, &needed, NULL);
 	LIST_EACH (r, &group) {
-		const struct restic_snapshot *newest =
-			slot_newest(list, store_cluster(s)->o.id, &store_repository(s)->origins,
-				    r->svc, r->slot);
+		const struct restic_snapshot *newest = slot_newest(s, list, r->svc, r->slot);
 
 		if (newest && r == group.v)
 			break;

@@ -214,6 +214,7 @@ static void fetch_query(struct fetch *f, const char *command,
 							    .done = done});
 }
 
+/* Within a stack, the snapshot may be from before the service was renamed. */
 static int snapshot_check(struct fetch *f, const struct buf *listing, struct err *e)
 {
 	const struct volume_order *o = &f->w.x->order;
@@ -222,7 +223,8 @@ static int snapshot_check(struct fetch *f, const struct buf *listing, struct err
 	if (restic_snapshots_parse(buf_text(listing), listing->len, &list, e) < 0)
 		return e->code;
 	if (list.n != 1 || !str_same(list.v->id, o->snapshot) || list.v->is_state ||
-	    !str_same(list.v->service, o->service_name) || !str_same(list.v->stack, o->stack))
+	    (!o->stack && !str_same(list.v->service, o->service_name)) ||
+	    !str_same(list.v->stack, o->stack))
 		return err_set(e, -ENOENT,
 			       "service %s has no snapshot %.8s; see `shoal backup ls %s`",
 			       o->service_name, o->snapshot, o->service_name);

@@ -103,6 +103,7 @@ static void snapshots_ready(struct api_req *r, struct manager *m)
 }
 
 struct wanted_slot {
+	const struct store *store;
 	const struct service *svc;
 	uint64_t slot;
 };
@@ -111,7 +112,7 @@ static bool snapshot_is_wanted(const struct restic_snapshot *s, const void *arg)
 {
 	const struct wanted_slot *w = arg;
 
-	return snapshot_is_of_slot(s, w->svc, w->slot);
+	return snapshot_suits_slot(w->store, s, w->svc, w->slot);
 }
 
 static void restore_send(struct backup_request *b)
@@ -124,6 +125,7 @@ static void restore_send(struct backup_request *b)
 
 	if (!w.svc)
 		return;
+	w.store = manager_store(m);
 	(void)api_slot_arg(r, &w.slot);
 	chosen = backup_snapshot_choose(b, store_cluster(manager_store(m))->o.id,
 					snapshot_is_wanted, &w);

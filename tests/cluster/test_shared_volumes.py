@@ -199,3 +199,33 @@ def test_a_rebuild_brings_back_all_services_of_a_volume_on_one_node(make_cluster
         swarm.wait_running("m2", f"{stack.name}_{name}", 1, LONG_S)
     assert (stack.path("m2") / "value").read_text() == "newer"
     assert (stack.path("m2", "cache") / "queued").read_text() == "jobs"
+
+
+def test_a_renamed_service_is_restored_and_rebuilt_from_the_backup_of_its_old_name(make_cluster, tmp_path):
+    swarm = make_cluster(2, 0, formed=False)
+    ok(swarm, "m1", "swarm", "init")
+    repository = Repository(swarm.base).create().enable(swarm)
+    stack = Stack(swarm, tmp_path)
+    other_volume = {**service("cache", BACKUP, constraints=[]), "volumes": ["cache:/data"]}
+    stack.deploy(db=service("db", BACKUP, constraints=[]), cache=other_volume)
+    stack.wait_on("m1", "db", "cache")
+    (stack.path("m1") / "value").write_text("orders")
+    ok(swarm, "m1", "backup", "run", f"{stack.name}_db")
+    stack.deploy("--prune", postgres=service("postgres", BACKUP, constraints=[]), cache=other_volume)
+    stack.wait_on("m1", "postgres")
+    (stack.path("m1") / "value").write_text("deleted")
+    ok(swarm, "m1", "backup", "restore", f"{stack.name}_postgres.1")
+    assert (stack.path("m1") / "value").read_text() == "orders"
+    assert "no snapshot" in shoal(swarm, "backup", "restore", f"{stack.name}_cache.1", status=1)
+
+    def state():
+        return swarm.get("m1", "/backup")
+
+    saved = state()["State"].get("SucceededAt")
+    ok(swarm, "m1", "backup", "run", f"{stack.name}_cache")
+    ended = swarm.get("m1", f"/slots?service={stack.name}_cache")[0]["Backup"]["EndedAt"]
+    wait_for("a state with the new name", lambda: state()["State"].get("SucceededAt") != saved, LONG_S)
+    wait_for("the end of retention and its lock", lambda: state()["Prune"].get("EndedAt", "") > ended, LONG_S)
+    swarm.tool("crash", "m1")
+    assert f"{stack.name}_postgres.1 gets snapshot" in ok(swarm, "m2", "backup", "rebuild", *repository.flags)
+    assert (stack.path("m2") / "value").read_text() == "orders"
