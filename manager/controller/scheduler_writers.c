@@ -55,26 +55,36 @@ static char *common_source(struct slot_ref a, struct slot_ref b)
 	return NULL;
 }
 
+static bool images_have_one_name(const char *a, const char *b)
+{
+	auto_ref first = {0};
+	auto_ref second = {0};
+
+	return image_ref_parse(str_or_empty(a), &first, NULL) == 0 &&
+	       image_ref_parse(str_or_empty(b), &second, NULL) == 0 &&
+	       str_same(first.path, second.path);
+}
+
+#define SPECS_AGREE(x, y, member)                                                           \
+	table_equal(&container_spec_table, &(struct container_spec){.member = (x)->member}, \
+		    &(struct container_spec){.member = (y)->member})
+
 /*
- * Returns whether the services run the same program in the same way, in any version. Another
- * environment makes another role only among services that were created together.
+ * Returns whether the services seem to run the same program in the same role: with one command, and
+ * with the same image name or else the same settings. Among services that were created together,
+ * another environment makes another role.
  */
 static bool services_are_alike(const struct service *a, const struct service *b)
 {
 	const struct container_spec *x = a->spec.task.container, *y = b->spec.task.container;
-	struct container_spec left = {.command = x->command, .args = x->args},
-			      right = {.command = y->command, .args = y->args};
-	auto_ref first = {0};
-	auto_ref second = {0};
+	bool together = llabs(a->o.created - b->o.created) <= LIMIT_STICKY_TOGETHER_S * NS_PER_SEC;
+	bool env = SPECS_AGREE(x, y, env);
 
-	if (llabs(a->o.created - b->o.created) <= LIMIT_STICKY_TOGETHER_S * NS_PER_SEC) {
-		left.env = x->env;
-		right.env = y->env;
-	}
-	return image_ref_parse(str_or_empty(x->image), &first, NULL) == 0 &&
-	       image_ref_parse(str_or_empty(y->image), &second, NULL) == 0 &&
-	       str_same(first.path, second.path) &&
-	       table_equal(&container_spec_table, &left, &right);
+	if (!SPECS_AGREE(x, y, command) || !SPECS_AGREE(x, y, args))
+		return false;
+	return images_have_one_name(x->image, y->image)
+		       ? env || !together
+		       : env && x->env.n && SPECS_AGREE(x, y, mounts);
 }
 
 static bool version_lists(const struct stack_version *v, const struct service *svc)

@@ -1,7 +1,7 @@
 """
 An operator's life: deployments of good and bad releases, among drains, partitions, restarts and clock jumps.
 
-The checks are the five promises of docs/design/tasks.md. world.py explains the terms, and README.md the variables.
+The checks are the promises of docs/design/tasks.md. world.py explains the terms, and README.md the variables.
 """
 
 import contextlib

@@ -2,7 +2,7 @@
 The cluster of test_deployments.py and test_ordinary_life.py, as its operator sees it.
 
 Several *actors* work on the cluster at once, each on objects of its own. They use the commands `shoal` and `docker`,
-and read only the public API. A *violation* is an observation that breaks one of the five promises of
+and read only the public API. A *violation* is an observation that breaks one of the promises of
 docs/design/tasks.md.
 
 Some checks do not apply while an *incident* lasts. For example, a service has fewer ready tasks than its budget allows

@@ -217,6 +217,26 @@ static void services_that_are_created_together_may_differ_only_in_their_environm
 	assert_string_equal(runs_on("worker", 1), "n1");
 }
 
+static void another_image_counts_as_a_new_name_only_with_the_same_settings(void **state)
+{
+	static const char *const names[] = {"db", "proxy", "postgis"};
+
+	swarm_start(NULL);
+	remove_service("db");
+	work();
+	for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+		struct service *s = service_describe(names[i], 1, "data", NULL);
+
+		str_set(&s->spec.task.container->image, names[i]);
+		if (i != 1)
+			strs_add(&s->spec.task.container->env, "PASSWORD=1");
+		service_create(s);
+		work();
+	}
+	assert_string_equal(runs_on("proxy", 1), "n1");
+	assert_says(why_waits("postgis"), "waiting for service db,");
+}
+
 int main(void)
 {
 #define SWARM_TEST(name) cmocka_unit_test_teardown(name, swarm_end)
@@ -236,6 +256,7 @@ int main(void)
 		SWARM_TEST(one_of_two_alike_services_starts_after_both_were_removed),
 		SWARM_TEST(a_service_from_another_client_waits_only_for_its_like),
 		SWARM_TEST(services_that_are_created_together_may_differ_only_in_their_environment),
+		SWARM_TEST(another_image_counts_as_a_new_name_only_with_the_same_settings),
 	};
 
 	return RUN_TESTS(tests);
