@@ -322,9 +322,12 @@ static void stack_prune(struct stack_change *x)
 	struct store_search w;
 
 	stack_service_names_add(x->content, &kept);
-	if (v)
-		STRS_EACH (name, &v->unlisted)
-			(void)strset_add(&kept, name, strlen(name));
+	for (size_t i = 0; v && i < v->unlisted.n; i++) {
+		/* A later prune adds no version, so the name may belong to a new service now. */
+		s = stack_service_before(x, v->unlisted.v[i]);
+		if (s && s->o.created <= v->o.created)
+			(void)strset_add(&kept, s->spec.name, strlen(s->spec.name));
+	}
 	while (v && (v = stack_version_after(before, stack, v->number)))
 		stack_service_names_add(&v->content, &later);
 	stack_members_start(&w, before, KIND_SERVICE, stack);

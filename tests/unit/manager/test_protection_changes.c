@@ -272,6 +272,25 @@ static void a_rollback_of_a_rename_gives_the_labels_to_the_old_name(void **state
 	assert_false(warned(LOSES) || labels_protect_volumes(labels_of("shop_cache")));
 }
 
+static void a_rollback_removes_a_name_that_was_pruned_late_and_used_again(void **state)
+{
+	struct service *s;
+
+	stack_deploy(ADMIN, "web", ALL);
+	member_add("cache", "", ENV("1"));
+	member_add("db", ALL, RELEASE(1));
+	request.prune = false;
+	assert_done(apply(ADMIN));
+	stack_deploy(ADMIN, "db", ALL);
+	stack_deploy(ADMIN, "web", ALL);
+	s = object_clone(&service_of("shop_web")->o);
+	s->o.created++; /* the clock of these requests stands still */
+	put(&service_of("shop_web")->o, &s->o);
+	assert_done(restore(ADMIN, 2));
+	assert_null(service_of("shop_web"));
+	assert_protected("shop_db");
+}
+
 static void a_recreated_service_gets_the_labels_that_its_volume_last_had(void **state)
 {
 	stack_deploy(ADMIN, "web", STICKY);
@@ -529,6 +548,7 @@ int main(void)
 		CASE(a_stack_rollback_keeps_the_labels_and_can_be_repeated),
 		CASE(a_rollback_on_failure_keeps_the_labels),
 		CASE(a_rollback_of_a_rename_gives_the_labels_to_the_old_name),
+		CASE(a_rollback_removes_a_name_that_was_pruned_late_and_used_again),
 		CASE(a_recreated_service_gets_the_labels_that_its_volume_last_had),
 		CASE(only_one_user_of_a_volume_inherits_the_labels),
 		CASE(a_user_that_is_not_sticky_does_not_inherit_the_labels),
