@@ -181,6 +181,20 @@ static void failover_check(const struct slot_operation *op, enum volume_index v,
 				history.apps[role].name, stopped_with[role][v]);
 }
 
+/* An automatic failover must not take a database that has asked for it where it cannot run. */
+static void beginning_check(const struct store *s, const struct slot_operation *op)
+{
+	const struct service *db =
+		(const void *)store_named(s, KIND_SERVICE, history.apps[APP_DB].name);
+
+	follows_loss = life.lost && host_find(op->from) == life.lost;
+	if (op->automatic && host_find(op->to)->lacks_bind_source && db && !life.ran_pipeline &&
+	    *db->spec.mode.replicated->replicas && strmap_get(&db->spec.labels, STANDBY_LABEL))
+		check_fail(CHECK_UNFIT_TARGET,
+			   "an automatic failover goes to %s, which lacks the bind source",
+			   host_find(op->to)->node.name);
+}
+
 static unsigned restored_contents(const struct slot_operation *op, enum volume_index v)
 {
 	auto_free char *kept =
@@ -290,7 +304,7 @@ void check_life_change(const struct store *s, const struct object *old, const st
 	} else if (cur->kind == KIND_SLOT_DATA) {
 		data_trace(d);
 		if (slot_operation_of(d) && !slot_operation_of((const void *)old))
-			follows_loss = life.lost && host_find(d->operation->from) == life.lost;
+			beginning_check(s, d->operation);
 		if (slot_operation_of((const void *)old) && d->operation &&
 		    d->operation->phase == OPERATION_SUCCEEDED &&
 		    d->operation->kind != OPERATION_MOVE)

@@ -115,24 +115,9 @@ static void volumes_gather(void)
 	}
 }
 
-static unsigned database_count(void)
+/* Repeats the updates that have missed their deadline because their host was away. */
+static void updates_retry(void)
 {
-	const struct service *s;
-	struct store_walk w;
-	unsigned n = 0;
-
-	for (store_walk_kind(&w, leader_await(), KIND_SERVICE); (s = store_walk_next(&w));)
-		n += !s->pending_delete && release_of(&s->spec.task)->app == db;
-	return n;
-}
-
-/* Follows the advice of the problems that a pipeline's changes at a bad moment may leave. */
-static void pipeline_repair(void)
-{
-	struct host *home = volume_home(VOLUME_DATA);
-
-	if (home && problem_is_listed("", "bind source"))
-		home->lacks_bind_source = false;
 	for (struct app *a = db; a; a = a == db ? worker : NULL) {
 		const struct service *s = life_service(a);
 
@@ -146,15 +131,17 @@ static void pipeline_repair(void)
 static void settle(void)
 {
 	bool ran_pipeline = life.ran_pipeline;
+	struct host *home;
 	const struct app *a;
 
 	life.ran_pipeline = false;
 	if (await(all_run, SETTLE_US / 2))
 		return;
 	if (ran_pipeline)
-		pipeline_repair();
-	if (database_count() > 1 && problem_is_listed("", "under another name"))
-		(void)life_deploy(true, false);
+		updates_retry();
+	home = volume_home(VOLUME_DATA);
+	if (home && problem_is_listed("", "bind source")) /* after a failover for the worker */
+		home->lacks_bind_source = false;
 	volumes_gather();
 	if (await(all_run, SETTLE_US))
 		return;
