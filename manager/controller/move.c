@@ -55,30 +55,32 @@ static bool move_is_blocked(const struct task *t)
 	return t->move->run && t->status.state < TASK_ASSIGNED && str_is_set(t->status.err);
 }
 
-static enum move_state starting_move_evaluate(const struct store *s, const struct move_rules *rules,
-					      const struct task *t, int64_t now_ns,
+static enum move_state starting_move_evaluate(const struct controller_step *step,
+					      const struct move_rules *rules, const struct task *t,
 					      int64_t *ret_until)
 {
 	if (has_failed(t))
 		return MOVE_FAILED;
 	if (!task_is_wanted(t))
-		return t->node && !controller_task_node_up(s, t) ? MOVE_FAILED : MOVE_DROPPED;
+		return t->node && !controller_task_node_up(step->store, t) ? MOVE_FAILED
+									   : MOVE_DROPPED;
 	if (task_is_ready(t))
 		return MOVE_RUNS;
-	*ret_until = task_start_ns(t) + rules->deadline;
-	return now_ns >= *ret_until || move_is_blocked(t) ? MOVE_FAILED : MOVE_STARTING;
+	*ret_until = time_after(step->gap, task_start_ns(t), rules->deadline);
+	return step->now_ns >= *ret_until || move_is_blocked(t) ? MOVE_FAILED : MOVE_STARTING;
 }
 
-enum move_state move_evaluate(const struct store *s, const struct move_rules *rules,
-			      const struct task *t, int64_t now_ns, int64_t *ret_until)
+enum move_state move_evaluate(const struct controller_step *step, const struct move_rules *rules,
+			      const struct task *t, int64_t *ret_until)
 {
 	const struct move_mark *m = t ? t->move : NULL;
+	int64_t now_ns = step->now_ns;
 
 	*ret_until = INT64_MAX;
 	if (!m || !m->of || t->desired == TASK_REMOVE)
 		return MOVE_OVER;
 	if (!m->up && !m->failed)
-		return starting_move_evaluate(s, rules, t, now_ns, ret_until);
+		return starting_move_evaluate(step, rules, t, ret_until);
 	if (m->failed) {
 		*ret_until = m->failed + rules->again;
 		return now_ns < *ret_until ? MOVE_DELAYED : MOVE_OVER;
@@ -187,13 +189,14 @@ bool move_drains(const struct store *s, const struct service *svc, const struct 
 	       (rules.condition != RESTART_NONE && successors_may_be_held(s));
 }
 
-bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_due)
+bool move_is_unschedulable(const struct controller_step *step, const struct task *cur,
+			   int64_t *ret_due)
 {
 	bool now = cur->status.state < TASK_ASSIGNED && str_is_set(cur->status.err);
 	int64_t wait_ms = task_replaces(cur) ? LIMIT_DRAIN_HOLD_MS : LIMIT_DRAIN_WAIT_MS;
 
-	*ret_due = now ? cur->o.created + wait_ms * NS_PER_MS : INT64_MAX;
-	return now_ns >= *ret_due;
+	*ret_due = now ? time_after(step->gap, cur->o.created, wait_ms * NS_PER_MS) : INT64_MAX;
+	return step->now_ns >= *ret_due;
 }
 
 void move_count_failure(struct controller_step *step, const struct task *cur,

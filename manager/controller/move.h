@@ -34,8 +34,8 @@ void move_rules_of(const struct service *svc, struct move_rules *ret);
  * Returns the state of the move whose new task is `t`, which may be NULL. Sets *ret_until to the
  * time at which the state expires, or INT64_MAX.
  */
-enum move_state move_evaluate(const struct store *s, const struct move_rules *rules,
-			      const struct task *t, int64_t now_ns, int64_t *ret_until);
+enum move_state move_evaluate(const struct controller_step *step, const struct move_rules *rules,
+			      const struct task *t, int64_t *ret_until);
 /* Returns true if the task is a replacement that is still starting. */
 bool move_is_starting(const struct task *t);
 /* Like move_is_starting(), but also true for a failure that has not been recorded yet. */
@@ -62,7 +62,8 @@ bool move_drains(const struct store *s, const struct service *svc, const struct 
  * LIMIT_DRAIN_HOLD_MS if it is held. Sets *ret_due to that deadline if it is unschedulable now, and
  * otherwise to INT64_MAX.
  */
-bool move_is_unschedulable(const struct task *cur, int64_t now_ns, int64_t *ret_due);
+bool move_is_unschedulable(const struct controller_step *step, const struct task *cur,
+			   int64_t *ret_due);
 /* Abandons a failed move and counts the attempt on the old task, which must still be wanted. */
 void move_count_failure(struct controller_step *step, const struct task *cur,
 			const struct task *old);

@@ -145,8 +145,7 @@ static int64_t move_step(struct balance_step *s, const char *id)
 	bool monitored = rebalance_is_moving(s->svc) && t && t->move &&
 			 t->move->run == s->svc->rebalance->number;
 	int64_t until;
-	enum move_state state =
-		move_evaluate(s->step->store, &s->rules, t, s->step->now_ns, &until);
+	enum move_state state = move_evaluate(s->step, &s->rules, t, &until);
 
 	/* An update takes precedence, unless the replacement is already running. */
 	if (state == MOVE_STARTING && (!monitored || update_is_open(s->svc->update_status)))

@@ -70,7 +70,9 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 	if (!task_has_finished(t) && made->template_version == svc->template_version)
 		made->update = controller_successor_mark(step, svc, t);
 	/* The run that ends the pause adopts a retry, and so can pause again. */
-	if (!made->update && made->restarts && !older && update_is_paused(svc->update_status))
+	if (!made->update && made->restarts && !older &&
+	    (svc->update_status ? update_is_paused(svc->update_status)
+				: !service_update_is_over(svc)))
 		made->update = xcalloc(1, sizeof *made->update);
 	if (held)
 		made->not_before = step->now_ns + delay_ns;

@@ -30,7 +30,7 @@ static bool task_is_stuck(const struct controller_step *step, const struct servi
 	*ret_due = INT64_MAX;
 	if (cur->status.state == TASK_RUNNING)
 		return false;
-	if (move_is_unschedulable(cur, step->now_ns, ret_due))
+	if (move_is_unschedulable(step, cur, ret_due))
 		return true;
 	move_rules_of(svc, &rules);
 	due = time_after(step->gap, task_start_ns(cur), rules.deadline);
@@ -179,7 +179,7 @@ bool drain_move_step(struct controller_restart *c, struct controller_step *step,
 	enum move_state state;
 
 	move_rules_of(svc, &rules);
-	state = move_evaluate(step->store, &rules, t, step->now_ns, &until);
+	state = move_evaluate(step, &rules, t, &until);
 	if (state == MOVE_RUNS) {
 		move_settle(step, t);
 		return true;
@@ -192,7 +192,7 @@ bool drain_move_step(struct controller_restart *c, struct controller_step *step,
 		drain_hand_over(c, step, svc, t, old);
 	else if (state != MOVE_STARTING || restart_node_is_lost(step, t))
 		move_count_failure(step, t, old);
-	else if (move_is_unschedulable(t, step->now_ns, &due))
+	else if (move_is_unschedulable(step, t, &due))
 		move_settle(step, t); /* stop the old task; the new one stays pending */
 	else
 		wakes_set(&c->wakes, t->o.id, MIN_OF(until, due));

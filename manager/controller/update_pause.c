@@ -98,6 +98,11 @@ static bool retry_is_due(const struct update_step *s, const struct slot *slot,
 	    p->until != INT64_MAX || !successor_starts_first(s->svc, &s->rules))
 		return false;
 	last = slot_newest(slot);
+	/* Once the old task has exited, the limit is that of the restart supervisor. */
+	if (p->state == POSITION_OUTDATED &&
+	    controller_successor_find(s->step->store, s->svc, last,
+				      controller_has_given_up(s->step->store, slot, s->svc, last)))
+		return false;
 	return last->update && last->update->run == s->svc->update.number &&
 	       (last->restarts || (task_has_finished(last) && task_may_have_run(last))) &&
 	       slot->wanted;
@@ -141,7 +146,8 @@ void pause_record(struct update_step *s, const char *key, const struct slot *slo
 
 /*
  * Returns true if the run was paused because of a dependency, whose deployment has since recovered.
- * A later deployment of the dependency may be of a version that this one was not meant for.
+ * A deployment of the dependency that began after this one, such as a rollback by hand, may be of a
+ * version that this one was not meant for.
  */
 static bool dependencies_have_recovered(const struct update_step *s)
 {
@@ -159,7 +165,7 @@ static bool dependencies_have_recovered(const struct update_step *s)
 
 		if (svc && svc->deployment)
 			ret &= !svc->deployment->rolled_back &&
-			       svc->deployment->started <= d->completed;
+			       svc->deployment->started <= d->started;
 		else if (svc && svc->origin)
 			ret &= svc->origin->at <= d->completed;
 	}

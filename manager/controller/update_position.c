@@ -96,6 +96,14 @@ static size_t count_moving(const struct position_context *ctx, const struct slot
 	return n;
 }
 
+/* Returns true if the task had finished when this run began, or if the run has yet to begin. */
+static bool finished_before_run(const struct position_context *ctx, const struct task *t)
+{
+	const struct update_status *run = ctx->svc->update_status;
+
+	return task_has_finished(t) && (!run || task_ended_ns(t) < run->started);
+}
+
 /*
  * Returns true if this run monitors the task. It does if it created the task, or if an earlier run
  * did and was superseded before the task came up, or if the task has replaced a lost one.
@@ -103,15 +111,13 @@ static size_t count_moving(const struct position_context *ctx, const struct slot
 static bool run_monitors(const struct position_context *ctx, const struct task *t)
 {
 	const struct update_mark *m = t->update;
-	const struct update_status *run = ctx->svc->update_status;
 
 	if (!m || m->run == ctx->svc->update.number)
 		return m;
-	if (m->up || m->failed || !position_fits(ctx, t))
+	if (m->up || m->failed || !position_fits(ctx, t) || finished_before_run(ctx, t))
 		return false;
 	/* The restart supervisor may see an adopted task's failure first, and shut it down. */
-	return task_is_wanted(t) ||
-	       (task_has_finished(t) && (!m->run || (run && task_ended_ns(t) > run->started)));
+	return task_is_wanted(t) || task_has_finished(t);
 }
 
 /* Finds the best wanted task that is up to date, and the best one that is outdated. */
@@ -196,7 +202,7 @@ static bool starting_evaluate(const struct position_context *ctx, const struct t
 		ret->state = POSITION_UP;
 	else if (old && task_is_wanted(old) && successor_is_prepared(ctx->store, t))
 		ret->state = POSITION_PREPARED;
-	else if (ctx->now_ns >= due)
+	else if (ctx->now_ns >= due || t->status.unready) /* it was up while no leader watched */
 		ret->state = POSITION_FAILED;
 	else
 		*ret = (struct position){.state = POSITION_STARTING, .until = due, .task = t};
@@ -319,8 +325,8 @@ static bool succeeds_failed_task(const struct position_context *ctx, const struc
 }
 
 /*
- * Returns true if an earlier run has left the position down with the current template, and nothing
- * else will try again. A resumed update starts there, instead of with a task that works.
+ * Returns true if an earlier run has left the position down with the current template. A resumed
+ * update starts there, instead of with a task that works, and so monitors the next attempt.
  */
 static bool failed_earlier(const struct position_context *ctx, const struct slot *slot,
 			   const struct task *monitored, const struct task *newer)
@@ -329,7 +335,7 @@ static bool failed_earlier(const struct position_context *ctx, const struct slot
 
 	if (monitored || service_update_is_over(ctx->svc) || service_canary(ctx->svc))
 		return false;
-	if (newer)
+	if (newer && !finished_before_run(ctx, newer))
 		return newer->update && newer->update->failed && task_is_live(newer) &&
 		       !task_is_ready(newer);
 	return task_has_finished(last) && last->status.state != TASK_COMPLETE;

@@ -235,7 +235,8 @@ static void run_failure_count(struct update_step *s, const struct position *p)
 	if (!controller_is_current(s->step, &p->task->o))
 		return;
 	edit = object_clone(&p->task->o);
-	if (!edit->update->run)
+	/* A run that has yet to begin cannot count the failure, so it replaces the task instead. */
+	if (!edit->update->run && (s->svc->update_status || service_update_is_over(s->svc)))
 		edit->update->run = s->svc->update.number;
 	edit->update->failed = s->step->now_ns;
 	changes_update(s->step->out, &p->task->o, &edit->o, s->step->now_ns);

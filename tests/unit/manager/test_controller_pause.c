@@ -195,6 +195,82 @@ static void an_adopted_task_that_fails_before_it_is_up_pauses_the_update(void **
 	assert_update("web", PAUSED);
 }
 
+/* Leaves a failed retry of "flaky" that the updater has not marked, and returns to "v1". */
+static void unnoticed_retry_roll_back(void)
+{
+	create(web_make(1, "pause", "stop-first"));
+	flaky_submit("web", 1);
+	pass(6 * SECOND);
+	fail_unnoticed();
+	assert_ok(roll_back(true), &error);
+	assert_serving("v1", 1);
+}
+
+static void a_version_that_is_deployed_again_can_fail_again(void **state)
+{
+	unnoticed_retry_roll_back();
+	flaky_submit("web", ALWAYS);
+}
+
+static void an_earlier_retry_does_not_fail_a_rollback_to_its_version(void **state)
+{
+	unnoticed_retry_roll_back();
+	assert_ok(roll_back(false), &error);
+	assert_update("web", ROLLBACK_COMPLETED);
+	assert_serving("flaky", 1);
+}
+
+static void an_update_that_is_resumed_after_a_rejected_retry_pauses_again(void **state)
+{
+	create(web_make(1, "pause", "stop-first"));
+	flaky_submit("web", ALWAYS);
+	for (int supervisor_first = 0; supervisor_first <= 1; supervisor_first++) {
+		task_report(c, newest("flaky"), TASK_REJECTED);
+		pass(SECOND);
+		submit(edit("web", NULL));
+		if (supervisor_first) {
+			c->now += 5 * SECOND;
+			assert_true(controllers_step(c, RESTART, NULL));
+		}
+		pass(6 * SECOND);
+		assert_non_null(named("web")->update_status);
+		assert_update("web", PAUSED);
+	}
+	pass(MINUTE);
+	assert_serving("v1", 1);
+}
+
+/* Reports that the newest task has been ready and no longer is, as a node does after an outage. */
+static void turn_unready_unnoticed(void)
+{
+	task_report(c, newest("flaky"), TASK_RUNNING);
+	status_set(newest("flaky"), (struct task_status){.unready = true});
+}
+
+static void a_task_that_turns_unready_before_it_is_seen_up_pauses_the_update(void **state)
+{
+	create(web_make(2, "pause", "stop-first"));
+	c->fate = never_starts;
+	submit(edit("web", "flaky"));
+	pass(SECOND);
+	c->fate = by_image;
+	turn_unready_unnoticed();
+	pass(SECOND);
+	assert_update("web", PAUSED);
+}
+
+static void a_resumed_update_replaces_a_retry_that_has_just_turned_unready(void **state)
+{
+	create(web_make(1, "pause", "stop-first"));
+	flaky_submit("web", 1);
+	pass(6 * SECOND);
+	turn_unready_unnoticed();
+	submit(edit("web", NULL));
+	pass(MINUTE);
+	assert_non_null(named("web")->update_status);
+	assert_succeeded("flaky", 1);
+}
+
 static void a_slot_that_keeps_failing_keeps_the_update_paused(void **state)
 {
 	struct service *s = web_make(4, "pause", "stop-first");
@@ -250,6 +326,18 @@ static void start_first_gives_up_at_the_limit(void **state)
 	assert_int_equal(failures, 0);
 	assert_serving("flaky", 0);
 	assert_int_equal(old_starts, 0);
+}
+
+static void start_first_does_not_retry_beyond_the_limit_when_the_old_task_exits(void **state)
+{
+	create(web_make(1, "pause", "start-first"));
+	flaky_submit("web", LIMIT_UPDATE_ATTEMPTS + 1);
+	pass(10 * MINUTE);
+	task_report(c, newest("v1"), TASK_FAILED);
+	(void)controllers_step(c, UPDATE, NULL);
+	pass(MINUTE);
+	assert_int_equal(failures, 1);
+	assert_serving("v1", 1);
 }
 
 static void a_global_update_resumes_on_a_node_that_only_the_new_version_allows(void **state)
@@ -333,6 +421,24 @@ static void a_dependent_stays_paused_if_its_dependency_was_rolled_back(void **st
 	str_set(&s->spec.update->failure_action, "rollback");
 	submit(s);
 	deploy("v2");
+	s = edit("api", NULL);
+	strmap_set(&s->spec.labels, "team", "shop");
+	submit(s);
+	pass(10 * MINUTE);
+	assert_update("web", PAUSED);
+	assert_serving("v1", 2);
+}
+
+static void a_dependent_stays_paused_if_its_dependency_was_rolled_back_by_hand(void **state)
+{
+	struct service *s;
+
+	dependent_create("pause");
+	submit(edit("api", "hang"));
+	deploy("v2");
+	assert_ok(request("api", (struct control_request){.rollback = true}), &error);
+	pass(MINUTE);
+	assert_update("web", PAUSED);
 	s = edit("api", NULL);
 	strmap_set(&s->spec.labels, "team", "shop");
 	submit(s);
@@ -511,16 +617,23 @@ int main(void)
 		CASE(an_update_that_is_resumed_during_its_retries_pauses_again),
 		CASE(an_update_that_is_resumed_before_its_first_retry_pauses_again),
 		CASE(an_adopted_task_that_fails_before_it_is_up_pauses_the_update),
+		CASE(a_version_that_is_deployed_again_can_fail_again),
+		CASE(an_earlier_retry_does_not_fail_a_rollback_to_its_version),
+		CASE(an_update_that_is_resumed_after_a_rejected_retry_pauses_again),
+		CASE(a_task_that_turns_unready_before_it_is_seen_up_pauses_the_update),
+		CASE(a_resumed_update_replaces_a_retry_that_has_just_turned_unready),
 		CASE(a_slot_that_keeps_failing_keeps_the_update_paused),
 		CASE(a_deleted_history_does_not_resume_an_update_again_and_again),
 		CASE(start_first_retries_beside_the_old_task),
 		CASE(start_first_gives_up_at_the_limit),
+		CASE(start_first_does_not_retry_beyond_the_limit_when_the_old_task_exits),
 		CASE(a_global_update_resumes_on_a_node_that_only_the_new_version_allows),
 		CASE(a_paused_rollback_resumes),
 		CASE(a_lost_node_and_added_replicas_do_not_keep_an_update_paused),
 		CASE(a_dependent_resumes_with_its_dependency),
 		CASE(a_dependent_stays_paused_if_its_dependency_gets_another_version),
 		CASE(a_dependent_stays_paused_if_its_dependency_was_rolled_back),
+		CASE(a_dependent_stays_paused_if_its_dependency_was_rolled_back_by_hand),
 		CASE(the_old_version_never_starts_on_a_volume_that_the_new_one_has_had),
 		CASE(a_task_with_a_volume_may_outlast_its_deadline),
 		CASE(a_shared_volume_takes_the_other_slots_forward),

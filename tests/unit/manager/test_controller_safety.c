@@ -561,6 +561,21 @@ static void a_clock_jump_does_not_fail_an_update(void **state)
 	assert_update("web", ROLLBACK_COMPLETED);
 }
 
+static void a_clock_jump_does_not_end_a_drains_wait_for_a_node(void **state)
+{
+	create(web_make(1, "pause", "stop-first"));
+	node_availability(c, "n1", AVAILABILITY_DRAIN);
+	node_availability(c, "n2", AVAILABILITY_DRAIN);
+	pass(NS_PER_SEC);
+	clock_jump(120 * MINUTE);
+	pass(5 * NS_PER_SEC);
+	assert_serving("v1", 1);
+	assert_null(newest("v1")->node);
+	assert_int_equal(store_service_task_count(c->store, "web"), 2);
+	pass(6 * NS_PER_SEC);
+	assert_serving("v1", 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -599,6 +614,7 @@ int main(void)
 		CASE(a_clock_jump_does_not_promote_a_canary),
 		CASE(a_promotion_waits_for_reports_after_an_election),
 		CASE(a_clock_jump_does_not_fail_an_update),
+		CASE(a_clock_jump_does_not_end_a_drains_wait_for_a_node),
 	};
 
 	return RUN_TESTS(tests);
