@@ -87,6 +87,9 @@ static void outcome_check(const struct stack_follow *old, const struct stack_fol
 		check_fail(is->error ? CHECK_RETRIED : CHECK_DEPLOYED_TWICE,
 			   "revision %td is deployed again", commit - following.revisions);
 	commit->has_outcome = true;
+	/* It replaces a deployment by hand, even if the service has already rolled itself back. */
+	if (!is->error && commit->release != history.apps[APP_WEB].in_file)
+		stack_drift();
 	branch_permission_check("a commit has an outcome");
 }
 

@@ -312,6 +312,13 @@ static const char *fill_in_fault(const struct store *s, const struct app *a, con
 		       : NULL;
 }
 
+/* Returns whether `t` may follow `tried` in a paused update. Moving an attempt is not a new one. */
+static bool may_retry(const struct task *tried, const struct task *t)
+{
+	return tried && (t->restarts < LIMIT_UPDATE_ATTEMPTS ||
+			 (t->restarts == tried->restarts && !task_has_finished(tried)));
+}
+
 void check_task_created(const struct store *s, struct app *a, const struct task *t)
 {
 	const struct service *service = app_service(s, a);
@@ -335,8 +342,7 @@ void check_task_created(const struct store *s, struct app *a, const struct task 
 		why = forward_only && earlier_task(s, t, r)
 			      ? NULL
 			      : "is neither requested nor the last good one";
-	else if (is_paused(service) && !forward_only &&
-		 (!earlier_task(s, t, r) || t->restarts >= LIMIT_UPDATE_ATTEMPTS))
+	else if (is_paused(service) && !forward_only && !may_retry(earlier_task(s, t, r), t))
 		why = "has failed, and its update is paused";
 	else if (service->deployment && service->deployment->canary && !task_is_canary(t))
 		why = "has not been promoted";
@@ -395,6 +401,7 @@ void check_container_failure(const struct sim_container *c)
 	a->canary_crashed |=
 		!c->sick && c->host->worker && !c->host->cut && (!t || t->desired <= TASK_RUNNING);
 	if (c->release->behaviour >= CRASHES && !a->failed_at && a->good && t && t->update &&
-	    t->desired <= TASK_RUNNING && c->host->connected)
+	    t->desired <= TASK_RUNNING && c->host->connected &&
+	    history.earlier_jump_at < c->started_at)
 		a->failed_at = history.sim.now;
 }

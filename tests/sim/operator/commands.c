@@ -416,7 +416,11 @@ bool stack_deploy(bool rollback_on_failure)
 	stack_good_note();
 	memcpy(good, history.stack_good, sizeof good);
 	EACH_APP (a) {
-		a->in_file->needs = a->dependency ? a->dependency->in_file : NULL;
+		const struct release *needs = a->in_file->needs;
+
+		/* An unchanged service whose dependency has succeeded does not wait again. */
+		if (a->shown != a->in_file || !needs || !needs->good)
+			a->in_file->needs = a->dependency ? a->dependency->in_file : NULL;
 		a->may_run |= a->role == APP_MIGRATE;
 		differs |= a->in_file != good[a->role];
 	}
@@ -424,6 +428,8 @@ bool stack_deploy(bool rollback_on_failure)
 		check_refusal(command, refusal.msg);
 		return false;
 	}
+	if (following.kind == FOLLOWS_TAG && history.apps[APP_WEB].shown == good[APP_WEB])
+		differs = false; /* the service has kept its image instead of a rejected build */
 	if (repeats && answer.stack->changed)
 		check_fail(CHECK_REPEAT, "repeating `%s` has changed the stack", command);
 	if (answer.stack->changed && differs)

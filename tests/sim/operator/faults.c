@@ -97,6 +97,10 @@ static void clock_fault(void)
 
 	trace("FAULT: all clocks jump by %d hours", (int)hours);
 	history.clocks_jumped = true;
+	if (hours > 0) {
+		history.earlier_jump_at = history.jump_at;
+		history.jump_at = history.sim.now;
+	}
 	clocks_jump(hours * HOUR_NS);
 }
 

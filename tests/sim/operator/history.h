@@ -171,6 +171,8 @@ struct history {
 	bool is_stack, has_quota;
 	bool protects; /* it is one of the histories that data.h describes */
 	bool clocks_jumped;
+	uint64_t jump_at,
+		earlier_jump_at;   /* when the clocks last jumped forward, and before that */
 	bool faulty;               /* the history has faults */
 	unsigned open_faults;      /* that have not been repaired yet */
 	uint64_t fault_at;         /* when a fault last began or ended */
