@@ -245,6 +245,8 @@ bool life_remove(const char *name)
 {
 	auto_free char *id = xstrdup(name ? name : STACK);
 
+	if (name && !store_named(leader_await(), KIND_SERVICE, name))
+		return false; /* a rollback has removed it */
 	command_begin("%s rm %s", name ? "service" : "stack", id);
 	if (name)
 		return valid_send(
