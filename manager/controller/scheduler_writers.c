@@ -127,6 +127,14 @@ static const char *task_node_now(const struct controller_step *step, const struc
 	return t->node;
 }
 
+/* Returns whether a removed service's task is left to its node, which delays any other writer. */
+static bool node_awaits_task(const struct store *s, const struct task *t)
+{
+	return !controller_task_node_up(s, t) ||
+	       (!task_is_wanted(t) &&
+		store_node(s, t->node)->description.feature_level >= FEATURE_VOLUME_GROUPS);
+}
+
 /* Returns a source of the slot that a task of `other` writes to on `node`, which may be NULL. */
 static char *source_in_use(const struct controller_step *step, struct slot_ref r,
 			   const struct service *other, const char *node, bool bound)
@@ -144,7 +152,7 @@ static char *source_in_use(const struct controller_step *step, struct slot_ref r
 			at = slot->node;
 		if (!at || task_is_over(t) ||
 		    !(node ? str_same(at, node) : slot_may_use_node(s, r.svc, r.slot, at)) ||
-		    (other->pending_delete && !controller_task_node_up(s, t)))
+		    (other->pending_delete && node_awaits_task(s, t)))
 			continue;
 		source = common_source(r, (struct slot_ref){other, t->slot});
 		if (source)
@@ -153,7 +161,8 @@ static char *source_in_use(const struct controller_step *step, struct slot_ref r
 	return NULL;
 }
 
-/* The node waits for a stopping task too, but may get this one before the order to stop that. */
+/* A node waits for a stopping task by itself, unless it is too old or lacks the order to stop it.
+ */
 static char *removed_writer_describe(const struct controller_step *step, struct slot_ref r,
 				     const char *node)
 {
