@@ -45,7 +45,7 @@ static char *lost_writes_locate(const struct slot_request *x, const struct slot_
 			". The backup from %s is newer, so `shoal backup restore %s` loses less.",
 			taken, slot);
 	}
-	/* Whoever restores a slot that still has its data wants the older state. */
+	/* A user who restores a slot that still has its data wants the older state. */
 	if (op->kind == OPERATION_RESTORE && standby && standby->taken > op->taken &&
 	    !slot_source_is_intact(s, x->d)) {
 		taken = taken_describe(x, standby->taken);

@@ -67,8 +67,11 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 		return;
 	if (!slot_step_reached(x, upkeep_backup_resumes(x->store, x->svc, b, x->step->now_ns)))
 		return;
-	if (scheduled)
+	if (scheduled) {
 		b->since = x->step->now_ns;
+		b->early = b->since < b->expected ? b->early + 1 : 0;
+		b->expected = backup_next_ns(&x->svc->spec.labels, b->since);
+	}
 	b->retries = scheduled ? LIMIT_BACKUP_RETRIES : b->retries - 1;
 	if (!slot_has_wanted_task(x)) { /* the service was scaled down, so nothing changes */
 		b->retries = 0;
@@ -76,6 +79,8 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	}
 	id = slot_step_id(x, "");
 	slot_backup_begin(b, id, x->step->now_ns);
+	/* A token that keeps moving the schedule's time must not displace older snapshots. */
+	b->by_token = b->early > 1;
 }
 
 /* `was` is the slot's node before this step. */

@@ -21,7 +21,7 @@ static void view_visit(const struct store *s, struct slot_view v, slot_visitor *
 	const struct slot_operation *op = v.d.operation;
 	struct slot_standby standby;
 
-	if (v.d.standby) { /* clients see one obstacle, whoever has found it */
+	if (v.d.standby) { /* clients see the node's or else the managers' obstacle */
 		standby = *v.d.standby;
 		standby.obstacle = slot_standby_obstacle(&standby);
 		v.d.standby = &standby;

@@ -101,6 +101,8 @@ static const struct field slot_backup_fields[] = {
 	FIELD_TIME(T, 10, since, NULL, 0),
 	FIELD_U32(T, 11, retries, NULL, 0),
 	FIELD_BOOL(T, 20, by_token, NULL, 0),
+	FIELD_I64(T, 21, expected, NULL, 0),
+	FIELD_U32(T, 22, early, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));

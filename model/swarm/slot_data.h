@@ -126,7 +126,9 @@ struct slot_backup {
 	uint64_t bytes;    /* the size of its files */
 	int64_t since;     /* the schedule counts from here */
 	uint32_t retries;  /* attempts that remain for the latest scheduled time */
-	bool by_token;     /* a scoped token has requested the latest run */
+	bool by_token;     /* a scoped token has requested the latest run, or may have caused it */
+	int64_t expected;  /* when the next run was due, as of the latest scheduled one; or 0 */
+	uint32_t early;    /* the consecutive scheduled runs that have come before that time */
 	struct table_rest *rest;
 };
 extern const struct table slot_backup_table;

@@ -109,6 +109,28 @@ static void a_backup_within_its_interval_does_not_wait(void **state)
 
 #define CASE(name) cmocka_unit_test_teardown(name, swarm_end)
 
+static void backups_from_a_schedule_that_keeps_moving_displace_no_others(void **state)
+{
+	swarm_start(LABELS(BACKUP_LABEL, "0 3 * * *"));
+	repository_add(c);
+	time_pass(24 * HOUR);
+	assert_false(data()->backup->by_token);
+	for (int i = 0; i < 3; i++) {
+		auto_free char *run = xstrdup(data()->backup->run);
+		int64_t minute = c->now / MINUTE + 2;
+		auto_free char *schedule =
+			xasprintf("%d %d * * *", (int)(minute % 60), (int)(minute / 60 % 24));
+
+		label_set(BACKUP_LABEL, schedule);
+		time_pass(3 * MINUTE);
+		assert_string_not_equal(data()->backup->run, run);
+		assert_true(i < 2 || data()->backup->by_token);
+		assert_true(i > 0 || !data()->backup->by_token);
+	}
+	time_pass(24 * HOUR);
+	assert_false(data()->backup->by_token);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -117,6 +139,7 @@ int main(void)
 		CASE(a_backup_that_outlasts_its_interval_leaves_time_for_retention),
 		CASE(a_backup_waits_for_retention_only_as_long_as_it_ran),
 		CASE(a_backup_within_its_interval_does_not_wait),
+		CASE(backups_from_a_schedule_that_keeps_moving_displace_no_others),
 	};
 
 	return RUN_TESTS(tests);
