@@ -114,7 +114,7 @@ const char *slot_node_claim(const struct controller_step *step, const struct slo
 		return NULL;
 	if (inherited && !str_same(inherited, c.node))
 		c.other = inherited;
-	if (!c.other && partners->n > 1)
+	if (!c.other)
 		own_volumes_claim(&c, partners);
 	if (!c.other)
 		return c.node;

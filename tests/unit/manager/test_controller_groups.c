@@ -81,6 +81,14 @@ static void a_new_member_waits_if_its_own_volume_is_elsewhere(void **state)
 	assert_says(why_waits("worker"), "both on node n1 and on node n2");
 }
 
+static void a_new_member_still_waits_for_its_own_volume_once_its_partner_is_removed(void **state)
+{
+	a_new_member_waits_if_its_own_volume_is_elsewhere(state);
+	remove_service("db");
+	time_pass(MINUTE);
+	assert_says(str_or_empty(why_waits("worker")), "both on node n1 and on node n2");
+}
+
 static void a_new_member_waits_for_its_own_volume_on_the_node_of_a_failover(void **state)
 {
 	struct service *s;
@@ -573,6 +581,7 @@ int main(void)
 		SWARM_TEST(slots_with_the_same_number_pair_up),
 		SWARM_TEST(constraints_keep_services_apart_on_purpose),
 		SWARM_TEST(a_new_member_waits_if_its_own_volume_is_elsewhere),
+		SWARM_TEST(a_new_member_still_waits_for_its_own_volume_once_its_partner_is_removed),
 		SWARM_TEST(a_new_member_waits_for_its_own_volume_on_the_node_of_a_failover),
 		SWARM_TEST(a_member_that_returns_during_a_failover_waits_for_its_own_volume),
 		SWARM_TEST(a_reader_does_not_recreate_a_volume_that_was_lost),
