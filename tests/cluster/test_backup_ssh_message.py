@@ -60,3 +60,6 @@ def test_a_silent_failure_of_ssh_is_repeated_up_to_the_limit(make_cluster, tmp_p
 
         messages[:] = [b"the real cause\n", b"one too many\n"]
         assert "the real cause" in fails(swarm, "m1", *enable) and len(messages) == 1
+
+        messages[:] = [b"@@@@\nIt is also possible that\n", b"@@@@\nHost key verification failed.\n", b"one too many\n"]
+        assert "Host key verification failed" in fails(swarm, "m1", *enable) and len(messages) == 1

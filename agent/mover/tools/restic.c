@@ -54,7 +54,8 @@ struct restic {
 	struct err err; /* once it is set, no further step starts */
 
 	bool ssh_failed;      /* the step could not start its SFTP session */
-	bool ssh_reported;    /* the step has relayed a message of ssh */
+	bool ssh_warned;      /* ssh has begun its long warning about a changed host key */
+	bool ssh_reported;    /* the step has relayed a whole message of ssh */
 	unsigned ssh_repeats; /* of steps whose ssh has failed without a message */
 
 	uv_timer_t timer; /* for the next step, or else for the deadline */
@@ -197,7 +198,9 @@ static void restic_on_error_line(void *arg, char *line)
 
 	r->cause = cause ? cause : r->cause;
 	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
-	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ");
+	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
+	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&
+			   (!r->ssh_warned || strstr(line, "verification failed"));
 	if (*holder && strcmp(holder, r->holder) != 0) {
 		memcpy(r->holder, holder, sizeof holder);
 		r->delay_ms = holder_has_ended(r) ? 0 : r->delay_ms;
@@ -322,7 +325,7 @@ static void restic_step_start(struct restic *r)
 	uint64_t now = clock_mono_ms();
 
 	r->cause = 0;
-	r->ssh_failed = r->ssh_reported = false;
+	r->ssh_failed = r->ssh_warned = r->ssh_reported = false;
 	if (r->step == STEP_COMMAND) {
 		buf_reset(&r->collected);
 		(void)lseek(r->input, 0, SEEK_SET);
