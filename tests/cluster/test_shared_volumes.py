@@ -221,10 +221,10 @@ def test_a_renamed_service_is_restored_and_rebuilt_from_the_backup_of_its_old_na
     def state():
         return swarm.get("m1", "/backup")
 
-    saved = state()["State"].get("SucceededAt")
+    saved = state()["SwarmState"].get("SucceededAt")
     ok(swarm, "m1", "backup", "run", f"{stack.name}_cache")
     ended = swarm.get("m1", f"/slots?service={stack.name}_cache")[0]["Backup"]["EndedAt"]
-    wait_for("a state with the new name", lambda: state()["State"].get("SucceededAt") != saved, LONG_S)
+    wait_for("a state with the new name", lambda: state()["SwarmState"].get("SucceededAt") != saved, LONG_S)
     wait_for("the end of retention and its lock", lambda: state()["Prune"].get("EndedAt", "") > ended, LONG_S)
     swarm.tool("crash", "m1")
     assert f"{stack.name}_postgres.1 gets snapshot" in ok(swarm, "m2", "backup", "rebuild", *repository.flags)
