@@ -119,9 +119,13 @@ static void write_check(const struct sim_container *c, enum volume_index v)
 
 void life_write(const struct sim_container *c)
 {
-	EACH_VOLUME (v, app_writes(c->release->app) ? c->mounts : 0) {
+	if (!app_writes(c->release->app))
+		return;
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		bool counts = !(c->superseded & 1u << v);
 
+		if (!(c->mounts & 1u << v))
+			continue;
 		if (counts)
 			write_check(c, v);
 		volume_write_next(c->host, v);
@@ -156,8 +160,9 @@ void life_clean_stop(const struct sim_container *c)
 
 	if (c->release->app->role == APP_WORKER && (!service || service->pending_delete))
 		return;
-	EACH_VOLUME (v, app_writes(c->release->app) ? c->mounts & ~c->superseded : 0)
-		stopped_with[c->release->app->role][v] = acknowledged[v];
+	for (enum volume_index v = 0; v < VOLUMES; v++)
+		if (app_writes(c->release->app) && c->mounts & ~c->superseded & 1u << v)
+			stopped_with[c->release->app->role][v] = acknowledged[v];
 }
 
 /* ---- Restores and failovers ---- */
@@ -210,9 +215,11 @@ static void recovery_check(const struct slot_data *d, const struct slot_operatio
 	struct strmap installed = {0};
 
 	slot_operation_volumes(d, &installed);
-	EACH_VOLUME (v, volumes_named(&installed)) {
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		unsigned data = to->volumes[v].data;
 
+		if (!(volumes_named(&installed) & 1u << v))
+			continue;
 		if (op->kind == OPERATION_FAILOVER)
 			failover_check(op, v, data);
 		else if (data != restored_contents(op, v))

@@ -135,7 +135,7 @@ static struct caller *token_caller(void)
 	if (caller.token)
 		return &caller;
 	strs_add(&token.spec.stacks, STACK);
-	EACH_VOLUME (v, ALL_VOLUMES)
+	for (enum volume_index v = 0; v < VOLUMES; v++)
 		*LIST_ADD(&token.spec.grants) = xasprintf("volume=%s", volume_names[v]);
 	command_begin("token create --role deploy --stack " STACK " %s", name);
 	if (valid_send(&(struct control_request){.op = CONTROL_TOKEN_CREATE, .token = &token}))

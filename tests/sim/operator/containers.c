@@ -79,7 +79,7 @@ unsigned host_volumes(const struct host *h)
 {
 	unsigned set = 0;
 
-	EACH_VOLUME (v, ALL_VOLUMES)
+	for (enum volume_index v = 0; v < VOLUMES; v++)
 		set |= (unsigned)h->volumes[v].exists << v;
 	return set;
 }
@@ -88,7 +88,7 @@ unsigned volumes_named(const struct strmap *names)
 {
 	unsigned set = 0;
 
-	EACH_VOLUME (v, ALL_VOLUMES)
+	for (enum volume_index v = 0; v < VOLUMES; v++)
 		set |= (unsigned)(strmap_get(names, volume_names[v]) != NULL) << v;
 	return set;
 }
@@ -253,7 +253,9 @@ static void container_create(const struct op *op)
 	memcpy(c->service_id, op->service_id, sizeof c->service_id);
 	(void)snprintf(c->id, sizeof c->id, "c%u", ++created);
 	LL_APPEND(h->containers, c);
-	EACH_VOLUME (v, c->mounts & ~host_volumes(h)) {
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
+		if (!(c->mounts & ~host_volumes(h) & 1u << v))
+			continue;
 		trace("    %s creates the empty volume %s", container_name(c), volume_names[v]);
 		h->volumes[v].exists = true;
 		host_describe_later(h);
@@ -322,7 +324,7 @@ static void run_prepare(void *arg, const struct task *t, const struct template *
 	(void)snprintf(op->service, sizeof op->service, "%s", tpl->service_name);
 	(void)snprintf(op->service_id, sizeof op->service_id, "%s", t->service);
 	op->lacks_bind_source = bind_source_is_missing(arg, &tpl->spec);
-	EACH_VOLUME (v, ALL_VOLUMES) {
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		if (!spec_mounts(&tpl->spec, volume_names[v]))
 			continue;
 		op->mounts |= 1u << v;

@@ -197,7 +197,7 @@ static void instant_add(const struct host *h)
 {
 	struct instant *now = LIST_ADD(&instants);
 
-	EACH_VOLUME (v, ALL_VOLUMES)
+	for (enum volume_index v = 0; v < VOLUMES; v++)
 		now->data[v] = h->volumes[v].data;
 }
 
@@ -211,7 +211,7 @@ struct file *disk_root(struct host *h)
 		(void)file_make(d->root, "volumes", true);
 		number_write(file_make(d->root, "boot_id", false), 0);
 	}
-	EACH_VOLUME (v, ALL_VOLUMES) {
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		if (d->volumes[v].exists == h->volumes[v].exists &&
 		    d->volumes[v].data == h->volumes[v].data)
 			continue;
@@ -250,8 +250,9 @@ static bool instant_exists(const unsigned data[VOLUMES], unsigned set)
 	for (size_t i = instants.n; i-- > 0;) {
 		bool same = true;
 
-		EACH_VOLUME (v, set)
-			same = same && instants.v[i].data[v] == data[v];
+		for (enum volume_index v = 0; v < VOLUMES; v++)
+			if (set & 1u << v)
+				same = same && instants.v[i].data[v] == data[v];
 		if (same)
 			return true;
 	}
@@ -263,7 +264,7 @@ void generation_read(struct file *generation, const char *what, unsigned ret[VOL
 	const char *host = generation->host->node.name;
 	unsigned set = 0;
 
-	EACH_VOLUME (v, ALL_VOLUMES) {
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		struct file *dir = file_find(generation, volume_names[v]);
 		unsigned log = number_read(file_find(dir, written_files[0]));
 		unsigned table = number_read(file_find(dir, written_files[1]));
@@ -349,7 +350,7 @@ void disk_changed(struct host *h)
 {
 	struct file *volumes = file_find(disk_root(h), "volumes");
 
-	EACH_VOLUME (v, ALL_VOLUMES) {
+	for (enum volume_index v = 0; v < VOLUMES; v++) {
 		struct file *dir = file_find(volumes, volume_names[v]);
 
 		if (h->volumes[v].exists != (dir != NULL))

@@ -196,9 +196,6 @@ extern struct history history;
 	for (struct app *a = history.apps; a < history.apps + APPS; a++) \
 		if (a->used)
 #define EACH_HOST(h) for (struct host *h = history.hosts; h < history.hosts + HOSTS; h++)
-#define EACH_VOLUME(v, set)                             \
-	for (enum volume_index v = 0; v < VOLUMES; v++) \
-		if ((set)&1u << v)
 #define ALL_VOLUMES ((1u << VOLUMES) - 1)
 #define EACH_CONTAINER(c)    \
 	EACH_HOST (c##_host) \

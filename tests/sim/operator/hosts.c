@@ -158,8 +158,9 @@ void host_describe(struct host *h)
 	r->description = xcalloc(1, sizeof *r->description);
 	description_fill(h, r->description);
 	r->description->volumes = xcalloc(1, sizeof *r->description->volumes);
-	EACH_VOLUME (v, flaw == FLAW_VOLUMES_UNREPORTED ? 0 : host_volumes(h))
-		sticky_digest_add(&r->description->volumes->names, volume_names[v]);
+	for (enum volume_index v = 0; v < VOLUMES; v++)
+		if (flaw != FLAW_VOLUMES_UNREPORTED && host_volumes(h) & 1u << v)
+			sticky_digest_add(&r->description->volumes->names, volume_names[v]);
 	request_post(r);
 }
 

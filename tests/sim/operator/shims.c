@@ -166,9 +166,12 @@ static struct record *record_new(struct sim_shim *s)
 	r->c.live = &r->live;
 	strmap_set(&r->c.config.labels, LABEL_SERVICE_ID, s->c->service_id);
 	strmap_set(&r->c.config.labels, LABEL_TASK_NAME, r->c.name);
-	EACH_VOLUME (v, s->c->mounts)
-		*LIST_ADD(&r->c.mounts) = (struct container_mount){
-			.type = xstrdup("volume"), .name = xstrdup(volume_names[v]), .rw = true};
+	for (enum volume_index v = 0; v < VOLUMES; v++)
+		if (s->c->mounts & 1u << v)
+			*LIST_ADD(&r->c.mounts) =
+				(struct container_mount){.type = xstrdup("volume"),
+							 .name = xstrdup(volume_names[v]),
+							 .rw = true};
 	r->live = (struct container_live){
 		.engine = site_of(s->c->host)->engine, .c = &r->c, .group = r->c.id, .pidfd = -1};
 	r->entry.c = &r->c;

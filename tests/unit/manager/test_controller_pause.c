@@ -176,8 +176,7 @@ static void an_adopted_task_that_fails_before_it_is_up_pauses_the_update(void **
 {
 	struct cluster *cluster = controllers_edit(c, KIND_CLUSTER, "cluster");
 
-	cluster->spec.orchestration.progress_deadline =
-		xmemdup(&(int64_t){MINUTE}, sizeof(int64_t));
+	*cluster->spec.orchestration.progress_deadline = MINUTE;
 	controllers_update(c, cluster);
 	create(with_volume(web_make(1, "pause", "stop-first"), "data"));
 	c->fate = never_starts;
