@@ -274,6 +274,7 @@ static void a_slot_that_keeps_failing_keeps_the_update_paused(void **state)
 {
 	struct service *s = web_make(4, "pause", "stop-first");
 
+	assert_non_null(s->spec.update);
 	s->spec.update->parallelism = 2;
 	create(s);
 	flaky_submit("web", 2 * LIMIT_UPDATE_ATTEMPTS - 1);
