@@ -11,6 +11,8 @@ const struct errand_action *errand_action_of(uint32_t action);
 /*
  * Deletes the copies under `dir` that `keep` does not name, but turns a complete standby copy into
  * stale volumes. It blocks. No errand uses one of those copies meanwhile. It logs each failure,
- * continues with the next copy, and returns 0 or the last -errno.
+ * continues with the next copy, and returns 0 or the last -errno. Adds the names of the stale
+ * volumes to `created`.
  */
-int copies_sweep(struct engine *engine, const char *dir, const struct strs *keep);
+int copies_sweep(struct engine *engine, const char *dir, const struct strs *keep,
+		 struct strs *created);

@@ -37,7 +37,8 @@ int mover_recover(const struct engine *engine, struct err *e)
 	return rc;
 }
 
-int copies_sweep(struct engine *engine, const char *dir, const struct strs *keep)
+int copies_sweep(struct engine *engine, const char *dir, const struct strs *keep,
+		 struct strs *created)
 {
 	CLEANUP(strs_done) struct strs copies = {0};
 	struct err e = ERR_INIT;
@@ -50,7 +51,8 @@ int copies_sweep(struct engine *engine, const char *dir, const struct strs *keep
 
 		if (strs_has(keep, name))
 			continue;
-		if ((str_has_prefix(name, STANDBY_COPY_PREFIX) && copy_keep_stale(copy, &e) < 0) ||
+		if ((str_has_prefix(name, STANDBY_COPY_PREFIX) &&
+		     copy_keep_stale(copy, created, &e) < 0) ||
 		    copy_remove(copy, &e) < 0) {
 			log_warn("cannot clear away the copy %s: %s; retrying", copy, err_text(&e));
 			rc = e.code;

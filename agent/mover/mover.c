@@ -11,6 +11,7 @@
 
 #include "agent/mover/actions.h"
 #include "agent/mover/mover_file.h"
+#include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/clock_boot.h"
 #include "base/limits/snapshot.h"
@@ -103,7 +104,7 @@ static void sweep_run(struct job *j)
 {
 	struct mover_state *m = container_of(j, struct mover_state, sweep);
 
-	j->status = copies_sweep(m->engine, m->dir, &m->sweep_keep);
+	j->status = copies_sweep(m->engine, m->dir, &m->sweep_keep, &m->sweep_created);
 }
 
 static void sweep_done(struct job *j)
@@ -113,6 +114,9 @@ static void sweep_done(struct job *j)
 	m->sweep_after_ms = uv_now(m->timer.loop) + LIMIT_SWEEP_RETRY_MS;
 	sweep_phase_apply(&m->sweep_phase, j->status < 0 ? SWEEP_ON_FAILURE : SWEEP_ON_SUCCESS);
 	strs_done(&m->sweep_keep);
+	STRS_EACH (name, &m->sweep_created)
+		volume_event_emit(m->engine, name, NULL, "create", NULL);
+	strs_done(&m->sweep_created);
 	mover_wake(m, 0);
 	engine_release(m->engine);
 }

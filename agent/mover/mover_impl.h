@@ -28,6 +28,7 @@ struct mover_state {
 
 	struct job sweep; /* removes the copies that `sweep_keep` does not name */
 	struct strs sweep_keep;
+	struct strs sweep_created; /* the stale volumes that it has set aside */
 	enum sweep_phase sweep_phase;
 	uint64_t sweep_after_ms; /* when SWEEP_FAILED ends */
 

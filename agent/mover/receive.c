@@ -10,6 +10,7 @@
 #include "agent/mover/files/marks.h"
 #include "agent/mover/pass.h"
 #include "agent/mover/send.h"
+#include "agent/volume/volumes.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/limits/swarm/passes.h"
@@ -31,6 +32,7 @@ struct receiver {
 	struct buf owed;       /* paths that have yet to be marked */
 	struct buf behind;     /* paths that have changed since COPY_CURRENT */
 	uint64_t bytes_per_ms; /* of the fastest pass */
+	struct strs created;   /* the stale volumes that the latest pass has set aside */
 
 	struct reception {
 		struct pass pass;
@@ -108,7 +110,7 @@ static int copy_commit(struct pass *p, struct err *e)
 	if (generation_prune(r->next, volumes, e) < 0 ||
 	    volumes_check_source(r->next, volumes, e) < 0)
 		return e->code;
-	rc = volumes_are_unrelated(r) ? copy_keep_stale(r->dir, e) : 0;
+	rc = volumes_are_unrelated(r) ? copy_keep_stale(r->dir, &r->created, e) : 0;
 	if (rc == 0)
 		rc = copy_complete(r->dir, r->now.stamp, e);
 	r->owed = r->behind;
@@ -230,6 +232,9 @@ static void receiver_idle(struct receiver *r)
 	struct errand *x = r->errand;
 
 	r->busy = false;
+	STRS_EACH (name, &r->created)
+		volume_event_emit(x->engine, name, NULL, "create", NULL);
+	strs_done(&r->created);
 	if (x->result.stamp != r->stamp)
 		errand_report(x);
 	x->result.stamp = r->stamp;

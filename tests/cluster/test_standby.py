@@ -193,6 +193,8 @@ def test_a_new_empty_volume_does_not_replace_the_copy(swarm):
     swarm.scale("m1", slot.name, 1)
     stale, = slot.wait("the copy is kept", lambda: slot.kept("w2", "stale"))
     assert (slot.data("w2", stale) / "precious").read_text() == "data"
+    slot.wait("a restore finds its node", lambda: swarm.ask(
+        "m1", "POST", f"/services/{slot.name}/restore?slot=1&kept={stale}&dry-run=1")["Warnings"], 20)
     slot.wait("a copy of the new volume", lambda: [c for c in slot.copies("w2") if not (c / "precious").exists()])
 
 

@@ -140,8 +140,11 @@ int64_t copy_stamp(const char *dir)
 	return generation_stamp(dir, COPY_CURRENT);
 }
 
-/* Empties and removes COPY_STALE, if it exists. It may hold the only copy of its volumes. */
-static int stale_drain(const char *dir, struct err *e)
+/*
+ * Empties and removes COPY_STALE, if it exists. It may hold the only copy of its volumes. Adds
+ * their new names to `created`, unless that is NULL.
+ */
+static int stale_drain(const char *dir, struct strs *created, struct err *e)
 {
 	auto_free char *stale = xasprintf("%s/" COPY_STALE, dir);
 	auto_free char *volumes_dir = xasprintf("%s/../..", dir);
@@ -158,6 +161,8 @@ static int stale_drain(const char *dir, struct err *e)
 			continue;
 		rc = volume_set_aside(stale, names.v[i], volumes_dir, "stale",
 				      generation_stamp(dir, COPY_STALE), &kept, e);
+		if (kept && created)
+			strs_add(created, kept);
 		if (rc < 0)
 			return rc;
 	}
@@ -171,7 +176,7 @@ int copy_complete(const char *dir, int64_t stamp, struct err *e)
 	int rc = fd < 0 ? -errno
 			: file_write_unsynced(fd, COPY_NEXT "/" STAMP, text, strlen(text), 0600);
 
-	if (stale_drain(dir, e) < 0)
+	if (stale_drain(dir, NULL, e) < 0)
 		return e->code;
 	if (rc < 0 || syncfs(fd) < 0)
 		return err_code(e, rc < 0 ? rc : -errno, "cannot write the copy %s", dir);
@@ -188,7 +193,7 @@ int copy_remove(const char *dir, struct err *e)
 	int rc = dir_remove(AT_FDCWD, next, e);
 
 	if (rc == 0)
-		rc = stale_drain(dir, e);
+		rc = stale_drain(dir, NULL, e);
 	if (rc == 0 && rename(current, next) == 0)
 		rc = dir_sync(dir, e);
 	else if (rc == 0 && errno != ENOENT)
@@ -196,16 +201,16 @@ int copy_remove(const char *dir, struct err *e)
 	return rc < 0 ? rc : dir_remove(AT_FDCWD, dir, e);
 }
 
-int copy_keep_stale(const char *dir, struct err *e)
+int copy_keep_stale(const char *dir, struct strs *created, struct err *e)
 {
 	auto_free char *current = xasprintf("%s/" COPY_CURRENT, dir);
 	auto_free char *stale = xasprintf("%s/" COPY_STALE, dir);
-	int rc = stale_drain(dir, e);
+	int rc = stale_drain(dir, created, e);
 
 	if (rc < 0)
 		return rc;
 	if (rename(current, stale) < 0)
 		return errno == ENOENT ? 0 : err_sys(e, "cannot rename %s", current);
 	rc = dir_sync(dir, e);
-	return rc < 0 ? rc : stale_drain(dir, e);
+	return rc < 0 ? rc : stale_drain(dir, created, e);
 }

@@ -25,9 +25,10 @@ int copy_remove(const char *dir, struct err *e);
 /*
  * Turns the volumes of COPY_CURRENT, if there is one, into stale volumes that are named
  * after its stamp. The copy is then no longer complete. After a failure, the next call of this,
- * copy_complete() or copy_remove() finishes what has begun.
+ * copy_complete() or copy_remove() finishes what has begun. Adds the new volumes' names to
+ * `created`. The caller emits their events, without which the node does not report them.
  */
-int copy_keep_stale(const char *dir, struct err *e);
+int copy_keep_stale(const char *dir, struct strs *created, struct err *e);
 
 /* Returns an unused name NAME.KIND-TIME for a volume that is set aside. The caller frees it. */
 char *kept_name(const char *volumes_dir, const char *name, const char *kind, int64_t wall_ns);

@@ -101,7 +101,9 @@ static int install(void)
 
 static int sweep(void)
 {
-	copies_sweep(&engine, MOVER, &(struct strs){0});
+	CLEANUP(strs_done) struct strs created = {0};
+
+	copies_sweep(&engine, MOVER, &(struct strs){0}, &created);
 	return 0;
 }
 
@@ -112,7 +114,9 @@ static int discard(void)
 
 static int keep_stale(void)
 {
-	return copy_keep_stale(COPY, &e);
+	CLEANUP(strs_done) struct strs created = {0};
+
+	return copy_keep_stale(COPY, &created, &e);
 }
 
 /* Returns whether the function had that many steps. */
@@ -249,15 +253,21 @@ static void stale_volumes_are_finished_by_the_next_update_or_removal(void **stat
 static void the_sweep_deletes_only_other_copies_that_are_not_kept(void **state)
 {
 	CLEANUP(strs_done) struct strs keep = {0};
+	CLEANUP(strs_done) struct strs created = {0};
 
 	shell("cp -a " COPY " " MOVER "/other; : >" MOVER "/.orders");
 	shell(": >" MOVER "/stray");
 	assert_ok(mover_recover(&engine, &e), &e);
 	assert_int_equal(unlink(MOVER "/stray"), 0);
 	strs_add(&keep, "standby-1");
-	copies_sweep(&engine, MOVER, &keep);
+	copies_sweep(&engine, MOVER, &keep, &created);
 	shell("test \"$(ls -A " MOVER " | sort | xargs)\" = '.orders standby-1'");
 	assert_string_equal(volumes_seen(), OLD);
+	assert_int_equal(created.n, 0);
+	copies_sweep(&engine, MOVER, &(struct strs){0}, &created);
+	assert_int_not_equal(created.n, 0);
+	STRS_EACH (name, &created)
+		assert_non_null(strstr(name, ".stale-"));
 }
 
 static void a_copy_that_is_partly_deleted_is_not_complete(void **state)

@@ -12,6 +12,7 @@
 
 #include "agent/mover/actions.h"
 #include "agent/mover/mover.h"
+#include "agent/volume/volumes.h"
 #include "base/file.h"
 #include "base/limits/snapshot.h"
 #include "base/limits/swarm/volumes.h"
@@ -36,7 +37,7 @@ static char root[32];
 static LIST_OF(struct job *) jobs; /* that have yet to run */
 static bool disk_full, disk_hangs;
 static struct errand *active[ORDER_ACTION_MAX]; /* the latest of each action */
-static unsigned starts, stops, rejections, sweeps;
+static unsigned starts, stops, rejections, sweeps, volume_events;
 static int reported[ORDER_ACTION_MAX]; /* the latest outcome of each action, or -1 */
 
 /* ---- Stand-ins ---- */
@@ -91,8 +92,13 @@ static const struct stream_peer peer = {.node_id = "peer"};
 STUB(stream_peer, const struct stream_peer *, (const struct stream *s), &peer);
 STUB(stream_start, void, (struct stream * s, const struct stream_ops *ops, void *data), 0);
 STUB(stream_leave, void, (struct stream * s, int code, const char *reason), rejections++);
-STUB(copies_sweep, int, (struct engine * e, const char *dir, const struct strs *keep),
-     (sweeps++, disk_full ? -ENOSPC : 0));
+STUB(copies_sweep, int,
+     (struct engine * e, const char *dir, const struct strs *keep, struct strs *created),
+     (sweeps++, strs_add(created, "data.stale-20270102T062101Z"), disk_full ? -ENOSPC : 0));
+STUB(volume_event_emit, void,
+     (struct engine * e, const char *name, const char *driver, const char *action,
+      const struct strmap *more),
+     volume_events++);
 STUB(engine_hold, void, (struct engine * e), 0);
 STUB(engine_release, void, (struct engine * e), 0);
 
@@ -124,7 +130,7 @@ static void daemon_start(void)
 {
 	memset(active, 0, sizeof active);
 	memset(reported, -1, sizeof reported);
-	starts = stops = rejections = sweeps = 0;
+	starts = stops = rejections = sweeps = volume_events = 0;
 	engine = (struct engine){.config = {.loop = &loop, .data_root = root}};
 	mover_open(&engine);
 	engine_mover_attach(&engine, &(struct engine_mover_link){.hub = (struct stream_hub *)&loop,
@@ -370,6 +376,7 @@ static void a_failed_sweep_is_repeated_until_it_succeeds(void **state)
 	assert_int_equal(sweeps, 2);
 	time_pass(2 * LIMIT_SWEEP_RETRY_MS);
 	assert_int_equal(sweeps, 2);
+	assert_int_equal(volume_events, 2); /* even the failed one has set a volume aside */
 }
 
 static void unknown_and_unsafe_orders_fail(void **state)
