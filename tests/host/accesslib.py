@@ -234,4 +234,6 @@ def tls_daemon(root, *flags, operator=False, swarm=True, image=True):
             d.start()
         d.run("swarm", "leave", "--force")
         wait_for("no containers", lambda: not (ids := d.run("ps", "-aq").stdout.split()) or not d.run("rm", "-f", *ids))
+        # `swarm leave` returns before their namespaces, which are named by network ID, are removed.
+        wait_for("no overlay networks", lambda: not list(d.root.glob("exec/netns/" + "?" * 25)))
         d.close()

@@ -3,6 +3,7 @@ A reboot of the host as its services see it: the daemon is stopped, what is moun
 the next daemon finds none of what was in memory.
 """
 
+import contextlib
 import os
 import shutil
 import signal
@@ -36,7 +37,8 @@ def shut_down(daemon, sig=signal.SIGTERM):
     unmount_all(daemon.root)
     begin = time.monotonic()
     for pid in running:
-        os.kill(pid, sig)
+        with contextlib.suppress(ProcessLookupError):  # the shim of a finished exec ends by itself
+            os.kill(pid, sig)
     assert all(is_gone(pid, 60) for pid in running)
     return time.monotonic() - begin
 
