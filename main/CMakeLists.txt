@@ -81,6 +81,17 @@ add_dependencies(shoald shoal-unpack)
 
 shoal_program(shoal shoal.c shoal_cli shoal_model shoal_base)
 
+# Every build checks the version. Only these programs link it; the others get base/version.c.
+set(version_source ${CMAKE_CURRENT_BINARY_DIR}/version.c)
+add_custom_target(version-check BYPRODUCTS ${version_source} VERBATIM
+	COMMAND ${CMAKE_COMMAND} -DOUTPUT=${version_source} -P ${PROJECT_SOURCE_DIR}/cmake/version.cmake)
+add_library(build-version OBJECT ${version_source})
+add_dependencies(build-version version-check)
+target_include_directories(build-version PRIVATE ${PROJECT_SOURCE_DIR})
+foreach(program shoald shoal shoal-shim shoal-oci)
+	target_sources(${program} PRIVATE $<TARGET_OBJECTS:build-version>)
+endforeach()
+
 # Packing the relocations of the tables saves the loader from reading 24 bytes for each pointer.
 include(CheckLinkerFlag)
 check_linker_flag(C "LINKER:--fatal-warnings,-z,pack-relative-relocs" SHOAL_HAS_RELR)

@@ -24,6 +24,7 @@
 #include "base/log.h"
 #include "base/spawn.h"
 #include "base/time/retention.h"
+#include "base/version.h"
 #include "builder/builder.h"
 #include "main/daemon_disk.h"
 #include "main/daemon_flags.h"
@@ -457,10 +458,10 @@ int daemon_start(struct daemon *d, struct err *e)
 	open_metrics(d);
 	daemon_notify("READY=1");
 	STRS_EACH (host, &d->options.hosts)
-		log_info("shoald %s serves the API on %s%s", SHOAL_VERSION, host,
+		log_info("shoald %s serves the API on %s%s", build_version, host,
 			 d->tls && strncmp(host, "tcp://", 6) == 0 ? " with TLS" : "");
 	if (d->options.read_only_socket)
-		log_info("shoald %s serves the read-only API on unix://%s", SHOAL_VERSION,
+		log_info("shoald %s serves the read-only API on unix://%s", build_version,
 			 d->options.read_only_socket);
 	return 0;
 }

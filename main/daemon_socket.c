@@ -10,6 +10,7 @@
 
 #include "base/log.h"
 #include "base/nss/nss.h"
+#include "base/version.h"
 #include "main/daemon.h"
 
 #define DOCKER_PIDFILE "/var/run/docker.pid"
@@ -70,5 +71,5 @@ void daemon_docker_socket_listen(struct daemon *d)
 		log_warn("the group " DOCKER_GROUP
 			 " does not exist; to give its members access to " DAEMON_DOCKER_SOCKET
 			 ", run \"groupadd --system " DOCKER_GROUP "\" and restart shoald");
-	log_info("shoald %s serves the API on unix://" DAEMON_DOCKER_SOCKET, SHOAL_VERSION);
+	log_info("shoald %s serves the API on unix://" DAEMON_DOCKER_SOCKET, build_version);
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "runtime/container/jail/jail.h"
 #include "runtime/container/jail/jail_tool.h"
 #include "runtime/container/shim/shim.h"
@@ -11,7 +12,7 @@
 int main(int argc, char **argv)
 {
 	if (argc == 2 && strcmp(argv[1], "--version") == 0) {
-		printf("shoal-shim %s\n", SHOAL_VERSION);
+		printf("shoal-shim %s\n", build_version);
 		return 0;
 	}
 	if (argc > 2 && strcmp(argv[1], JAIL_OPTION) == 0)

@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/spawn.h"
 #include "base/timers.h"
+#include "base/version.h"
 #include "main/daemon.h"
 #include "main/daemon_check.h"
 #include "main/daemon_flags.h"
@@ -131,7 +132,7 @@ int main(int argc, char **argv)
 		return shoald_run(&d);
 	}
 	if (request == DAEMON_VERSION) {
-		printf("shoald %s\n", SHOAL_VERSION);
+		printf("shoald %s\n", build_version);
 	} else if (request == DAEMON_VALIDATE) {
 		puts("configuration OK");
 	} else {

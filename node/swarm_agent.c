@@ -27,6 +27,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/timers.h"
+#include "base/version.h"
 #include "model/swarm/proxy.h"
 #include "model/swarm/trust.h"
 #include "model/value/log_driver.h"
@@ -119,7 +120,7 @@ void swarm_describe(struct swarm *s, struct session_open *ret)
 	for (size_t i = 0; s->config.permit && i < s->config.permit->devices.n; i++)
 		strs_add(&d->task_devices, s->config.permit->devices.v[i]);
 	d->userns = engine_has_userns(s->config.engine);
-	d->engine.version = xstrdup(SHOAL_VERSION);
+	d->engine.version = xstrdup(build_version);
 	for (size_t i = 0; s->config.labels && i < s->config.labels->n; i++) {
 		const char *label = s->config.labels->v[i], *equals = strchr(label, '=');
 		auto_free char *key =

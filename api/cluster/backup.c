@@ -17,6 +17,7 @@
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/raft.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "model/value/token.h"
 #include "model/wire/backup.h"
 
@@ -91,7 +92,7 @@ static void head_fill(const struct store *s, const char *self, struct backup_hea
 	const struct node *n = self ? store_node(s, self) : NULL;
 
 	*ret = (struct backup_head){.created = clock_wall_ns(),
-				    .release = (char *)(uintptr_t)SHOAL_VERSION,
+				    .release = (char *)(uintptr_t)build_version,
 				    .cluster = c ? c->o.id : NULL,
 				    .name = n ? n->description.hostname : NULL,
 				    .version = store_version(s),

@@ -10,14 +10,7 @@
 #include "api/error.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
-
-/* The build defines these if it knows the Git commit. */
-#ifndef SHOAL_GIT_COMMIT
-#define SHOAL_GIT_COMMIT ""
-#endif
-#ifndef SHOAL_BUILD_TIME
-#define SHOAL_BUILD_TIME ""
-#endif
+#include "base/version.h"
 
 struct version_name {
 	char *name;
@@ -111,7 +104,7 @@ static void version_handler(struct api_req *r)
 {
 	struct version_component parts[] = {
 		{.name = (char *)"Engine", .version = (char *)SYSTEM_DOCKER_VERSION},
-		{.name = (char *)"Shoal", .version = (char *)SHOAL_VERSION},
+		{.name = (char *)"Shoal", .version = (char *)build_version},
 	};
 	struct utsname uts;
 	struct version_view v = {
@@ -119,10 +112,10 @@ static void version_handler(struct api_req *r)
 		.version = parts[0].version,
 		.api = (char *)(adopts_any_version(r) ? API_VERSION_DEFAULT : API_VERSION),
 		.api_min = (char *)API_VERSION_MIN,
-		.commit = (char *)SHOAL_GIT_COMMIT,
+		.commit = (char *)build_commit,
 		.os = (char *)"linux",
 		.kernel = uts.release,
-		.built = (char *)SHOAL_BUILD_TIME,
+		.built = (char *)build_time,
 	};
 
 	(void)uname(&uts);

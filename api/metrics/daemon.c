@@ -15,6 +15,7 @@
 #include "api/metrics/metrics_impl.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "builder/builder.h"
 
 static void process_metrics_write(const struct api_metrics *m, uint64_t fds, struct buf *out)
@@ -54,7 +55,7 @@ static void engine_info_write(const struct engine_info *info, struct buf *out)
 	metric_label_add(&labels, "kernel", uts.release);
 	metric_label_add(&labels, "os", os);
 	metric_label_add(&labels, "os_type", "linux");
-	metric_label_add(&labels, "version", SHOAL_VERSION);
+	metric_label_add(&labels, "version", build_version);
 	metric_header_write(out, &m);
 	metric_value_write(out, &m, buf_text(&labels), 1);
 }

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "cli/call.h"
 #include "cli/format/template.h"
 #include "cli/text.h"
@@ -65,7 +66,7 @@ int cli_version(struct cli *c, const struct flags *f)
 
 	if (format && *format) {
 		json_t *all = json_pack("{s:{s:s,s:s,s:s,s:s},s:o?}", "Client", "Version",
-					SHOAL_VERSION, "ApiVersion", "1.51", "DefaultAPIVersion",
+					build_version, "ApiVersion", "1.51", "DefaultAPIVersion",
 					"1.51", "Os", "linux", "Server", server);
 
 		status = print_formatted(c, all, format);
@@ -73,7 +74,7 @@ int cli_version(struct cli *c, const struct flags *f)
 	} else {
 		(void)fprintf(c->out,
 			      "Client: Shoal\n Version:           %s\n API version:       1.51\n",
-			      SHOAL_VERSION);
+			      build_version);
 		if (server)
 			print_server(c, server);
 		json_decref(server);
@@ -155,7 +156,7 @@ static void info_print(struct cli *c, const json_t *i)
 	const json_t *item;
 	size_t n;
 
-	(void)fprintf(c->out, "Client:\n Version:    %s\n\nServer:\n", SHOAL_VERSION);
+	(void)fprintf(c->out, "Client:\n Version:    %s\n\nServer:\n", build_version);
 	(void)fprintf(c->out,
 		      " Containers: %" PRId64 "\n  Running: %" PRId64 "\n  Paused: %" PRId64
 		      "\n  Stopped: %" PRId64 "\n Images: %" PRId64 "\n",

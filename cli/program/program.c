@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/version.h"
 #include "cli/program/completion.h"
 #include "cli/program/find.h"
 #include "cli/program/help.h"
@@ -136,7 +137,7 @@ static int run_words(struct cli *c, const struct flags *global)
 	size_t used;
 
 	if (flag_true(global, "version")) {
-		(void)fprintf(c->out, "Shoal version %s\n", SHOAL_VERSION);
+		(void)fprintf(c->out, "Shoal version %s\n", build_version);
 		return 0;
 	}
 	if (global->help || global->n_args == 0) {

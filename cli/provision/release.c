@@ -13,6 +13,7 @@
 #include "base/file.h"
 #include "base/limits/provision.h"
 #include "base/spawn.h"
+#include "base/version.h"
 
 #define TARBALL_NAME "shoal-%s-linux-%s.tar.gz"
 #define CHECKSUMS "SHA256SUMS"
@@ -84,7 +85,7 @@ static int own_tree_open(struct release *r, struct err *e)
 		return err_sys(e, "cannot find this program's release");
 	r->dir = xstrdup(dirname(dirname(program)));
 	r->is_tree = true;
-	r->version = xstrdup(SHOAL_VERSION);
+	r->version = xstrdup(build_version);
 	installer = xasprintf("%s/install.sh", r->dir);
 	if (access(installer, F_OK) < 0)
 		return err_set(e, -ENOENT,

@@ -18,6 +18,7 @@
 #include "base/limits/container.h"
 #include "base/limits/daemon.h"
 #include "base/mem.h"
+#include "base/version.h"
 #include "runtime/container/launch/self.h"
 #include "runtime/container/spec/jtable.h"
 #include "runtime/oci/oci.h"
@@ -359,7 +360,7 @@ int oci_main(int argc, char **argv)
 	if (argc > 0)
 		self_args_record(argv);
 	if (rc == 0 && o.version) {
-		printf("shoal-oci version %s\nspec: %s\n", SHOAL_VERSION, SPEC_OCI_VERSION);
+		printf("shoal-oci version %s\nspec: %s\n", build_version, SPEC_OCI_VERSION);
 		return 0;
 	}
 	if (rc == 0 && (o.help || !*rest)) {

@@ -53,6 +53,7 @@ QUERY = re.compile(r"curl |sudo (deploy/cluster in \w+ )?\S*(shoal|docker) (\w+ 
                    r"(ls|ps|logs|services|data|status|stats|history)\b")
 
 VARYING = [
+    (r"\+git\d{14}(\.[0-9a-z]+)+", ""),  # the build's part of a version
     (r"\b([0-9a-z]{25}|[0-9a-z]{12})\b", "ID"),
     (r"(^|snapshot )[0-9a-f]{8}\b", r"\1ID"),
     (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d [+-]\d{4} \w+|[\d-]{8,10}T[\d:]{6,8}Z", "TIME"),

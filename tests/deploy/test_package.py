@@ -98,7 +98,7 @@ def test_a_later_build_is_an_upgrade(package, tmp_path):
     file, _, _ = package
     built = time.gmtime((BUILD / "bin/shoald").stat().st_mtime)
     version = run(BUILD / "bin/shoald", "--version").split()[1]
-    assert run("dpkg-deb", "-f", file, "Version").strip() == version + time.strftime("+%Y%m%d%H%M%S", built)
+    assert run("dpkg-deb", "-f", file, "Version").strip() == version + time.strftime("-%Y%m%d%H%M%S", built)
     # The same programs, built one second later.
     for name in "CMakeCache.txt", "release", "reference":
         (tmp_path / name).symlink_to(BUILD / name)
