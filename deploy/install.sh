@@ -3,8 +3,9 @@
 # installed, also from a package, it upgrades it while the containers keep running. Run it as root. It never prompts,
 # and can be run again after an interruption.
 #
-# usage: install.sh [--no-start | --uninstall]
+# usage: install.sh [--no-start | --package FILE | --uninstall]
 #   --no-start   do not start or restart the daemon; for system images, and hosts without systemd
+#   --package    upgrade the installed package with this release's .deb or .rpm instead, as shoal node upgrade does
 #   --uninstall  stop all containers and remove Shoal, but keep /etc/shoal and /var/lib/shoal
 set -eu
 
@@ -155,8 +156,12 @@ daemon_start() {
 	daemon_answers
 }
 
-start_failed() {
+log_print() {
 	journalctl --quiet --no-pager --output=cat --lines=15 --unit=shoald.service --since="@$began" >&2 || true
+}
+
+start_failed() {
+	log_print
 	roll_back "Shoal $version did not start"
 }
 
@@ -207,6 +212,57 @@ install_release() {
 	echo "Shoal $version is installed and running."
 }
 
+# Runs the package manager on the file `package`. The package's scripts take the lock themselves, and refuse a downgrade.
+package_unpack() {
+	flock --unlock 9
+	case $manager in
+	dpkg) set -- dpkg --install ;;
+	rpm) set -- rpm --upgrade --force ;; # also over another build of the same version
+	esac
+	output=$("$@" "$package" 2>&1 </dev/null 9>&-) || { printf '%s\n' "$output" >&2 && return 1; }
+	setup_begin
+}
+
+# Runs the daemon of the saved tree again, and fails. The previous package's file is gone, so that tree is installed as
+# a tarball's, whose units take precedence. The next installation of a package removes it.
+package_roll_back() {
+	log_print
+	failure="Shoal $version did not start"
+	release=$saved/tree
+	[ -d "$release" ] || die "$failure; containers keep running. Correct the cause, and run systemctl restart shoald"
+	version=$(tree_fact "$release" VERSION)
+	tree_copy
+	{ tree_activate "$tree" && units_relink && daemon_restart; } ||
+		die "$failure, and the previous version does not start either; containers keep running. Correct the cause," \
+			"and install the package again"
+	die "$failure; the previous version is in use again, from $OPT. Correct the cause, and install the package again"
+}
+
+install_package() {
+	version=$(tree_fact "$release" VERSION)
+	[ -n "$manager" ] || die "this host has no package of Shoal to upgrade; install it with the package manager"
+	host_check
+	downgrade_refuse "$version"
+	tree=$release
+	tree_check
+	saved=$(mktemp -d /var/tmp/shoal-previous.XXXXXX)
+	trap 'rm -rf "$saved"' EXIT
+	trap 'exit 1' HUP INT TERM
+	tree=/usr/lib/shoal
+	previous=$tree
+	[ ! -d "$OPT/current" ] || previous=$OPT/current
+	[ ! -r "$previous/share/release" ] || cp -RP "$previous/." "$saved/tree" ||
+		die "cannot save the installed version in /var/tmp; it needs $(du -sm "$previous/" | cut -f 1) MB of free space there"
+	began=$(date +%s)
+	old_pid=$(daemon_pid)
+	package_unpack || die "$manager cannot install Shoal $version; correct the error above, and try again"
+	# The package restarts a daemon that was running, and leaves a stopped one alone.
+	{ { [ "$old_pid" = 0 ] || systemctl --quiet is-active shoald.service; } && daemon_start; } || package_roll_back
+	daemon_is_new || die "Shoal $version is installed, but shoald.service runs another program. Remove its ExecStart" \
+		"from the files that systemctl cat shoald shows, and restart it"
+	echo "Shoal $version is installed and running."
+}
+
 uninstall() {
 	if [ -n "$manager" ] && [ -L "$OPT/current" ]; then
 		package_forget || die "$manager cannot remove the package shoal; run install.sh --uninstall again"
@@ -228,6 +284,7 @@ start=yes
 case $#:${1:-} in
 0:) ;;
 1:--no-start) start=no ;;
+2:--package) action=install_package package=$(realpath -- "$2") ;;
 1:--uninstall) action=uninstall ;;
 1:-h | 1:--help)
 	sed -n 's/^# \{0,1\}//; 2,/^set/{ /^set/d; p; }' "$0"

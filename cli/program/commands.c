@@ -89,7 +89,7 @@ static const struct flag swarm_update_flags[] = {SWARM_FLAGS};
 #define PROVISION_FLAGS \
 	{"identity", 'i', FLAG_STRING, "File of the private key for SSH"}, \
 	{"release", 0, FLAG_STRING, \
-	 "Directory of release tarballs (default: the release that this program is part of)"}, \
+	 "Directory of tarballs and packages (default: the release that this program is part of)"}, \
 	{"timeout", 0, FLAG_DURATION, "Time limit for each step and each wait (default 5m)"}
 /* clang-format on */
 

@@ -114,6 +114,12 @@ static int addition_install(struct addition *a, struct err *e)
 			       "the release %s is newer than the manager %s; run `shoal node "
 			       "upgrade` first",
 			       a->p.release.version, provision_node_name(older));
+	if (a->host.format != RELEASE_TARBALL &&
+	    release_compare(&a->p.release, a->host.version) == 0) {
+		provision_print(&a->p, "  The host already has the package of Shoal %s",
+				a->host.version);
+		return a->host.swarm ? 0 : host_start(&a->host, e);
+	}
 	return host_upload(&a->host, e) < 0 ? e->code : host_install(&a->host, "", e);
 }
 

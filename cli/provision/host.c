@@ -13,12 +13,12 @@
 /* /tmp and /var/tmp are often mounted noexec, and install.sh runs the release's programs. */
 #define UPLOAD_PARENT "/opt"
 #define UPLOAD_PREFIX ".shoal-upload."
-#define UPLOAD_FILE "$upload/release.tar.gz"
+#define UPLOAD_FILE "$upload/archive"
 
 /* sudo's PATH may lack /usr/local, and root's environment may select another daemon. */
 static const char prepare_command[] =
 	"export PATH=\"$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\" "
-	"SHOAL_HOST=" CLI_HOST_DEFAULT "; unset SHOAL_TOKEN upload; umask 022; cd /; "
+	"SHOAL_HOST=" CLI_HOST_DEFAULT "; unset SHOAL_TOKEN package upload; umask 022; cd /; "
 	"for tool in flock gzip tar; do command -v $tool >/dev/null || "
 	"{ echo \"install $tool on the host first\"; exit 1; }; done; "
 	"(umask 077; flock " INSTALL_LOCK " true)";
@@ -30,16 +30,41 @@ static const char upload_dir_command[] =
 	"mkdir -p " UPLOAD_PARENT " && upload=$(mktemp -d " UPLOAD_PARENT "/" UPLOAD_PREFIX
 	"XXXXXX)";
 
-static const char unpack_command[] =
-	"mkdir \"$upload/release\" && tar -xzf \"" UPLOAD_FILE "\" -C \"$upload/release\" "
-	"--strip-components=1 --no-same-owner --no-same-permissions && rm \"" UPLOAD_FILE "\"";
+/* Prints the name of the format. A package that was removed but not purged does not count. */
+static const char format_command[] =
+	"case $(dpkg-query --show --showformat='${db:Status-Status}' shoal 2>/dev/null) in "
+	"''|not-installed|config-files) [ -d /usr/lib/shoal ] && rpm --query shoal >/dev/null 2>&1 "
+	"&& echo .rpm || echo tarball;; *) echo .deb;; esac";
+
+#define PACKAGE_UNPACKED \
+	" && mv \"$upload/usr/lib/shoal\" \"$upload/release\" && package=\"" UPLOAD_FILE "\""
+
+/* Each command leaves the tree in $upload/release, and the package, if any, in $package. */
+static const struct {
+	const char *name, *unpack_command;
+} formats[RELEASE_FORMATS] = {
+	[RELEASE_TARBALL] =
+		{"tarball",
+		 "mkdir \"$upload/release\" && tar -xzf \"" UPLOAD_FILE "\" -C \"$upload/release\" "
+		 "--strip-components=1 --no-same-owner --no-same-permissions && rm \"" UPLOAD_FILE
+		 "\""},
+	[RELEASE_DEB] = {".deb", "dpkg-deb --fsys-tarfile \"" UPLOAD_FILE
+				 "\" | tar -x -C \"$upload\"" PACKAGE_UNPACKED},
+	[RELEASE_RPM] = {".rpm", "rpm2archive - <\"" UPLOAD_FILE
+				 "\" | tar -xz -C \"$upload\"" PACKAGE_UNPACKED},
+};
+
+/* Prints a checksum of the tree in the current directory. */
+#define TREE_CHECKSUM \
+	"find install.sh bin lib libexec share -type f -exec cksum {} + | LC_ALL=C sort | cksum"
 
 /*
  * The output goes to a file, because a write to a lost connection would kill the installer. The
  * same command unlocks a manager, even after a failure, so that no interruption leaves it locked.
  */
 static const char install_command[] =
-	"; (flock 9 || exit; sh \"$upload/release/install.sh\" 9>&-; status=$?; "
+	"; (flock 9 || exit; sh \"$upload/release/install.sh\" "
+	"${package:+--package \"$package\"} 9>&-; status=$?; "
 	"if [ -n \"$1\" ] && [ \"$(shoal info --format '{{.Swarm.LocalNodeState}}')\" = locked ]; "
 	"then echo \"$1\" | shoal swarm unlock || status=1; fi; exit $status) "
 	"9>" INSTALL_LOCK " >\"$upload/log\" 2>&1; "
@@ -55,17 +80,42 @@ static int host_run(struct host *h, const char *what, const char *line, struct e
 	return rc < 0 ? err_wrap(e, "cannot %s", what) : 0;
 }
 
+/* Sets `format`, `version` and `machine`. */
+static int host_inspect(struct host *h, struct err *e)
+{
+	int rc = shell_run(&h->shell, "shoald --version", e);
+	const char *version = strrchr(buf_text(&h->shell.output), ' ');
+
+	if (rc == 0 && version)
+		h->version = xstrdup(version + 1);
+	if (rc < 0 || host_run(h, "run uname", "uname -m", e) < 0)
+		return e->code;
+	h->machine = xstrdup(buf_text(&h->shell.output));
+	if (!release_installs_packages(&h->p->release))
+		return 0;
+	if (host_run(h, "query the package manager", format_command, e) < 0)
+		return e->code;
+	for (enum release_format i = 0; i < RELEASE_FORMATS; i++)
+		if (strcmp(buf_text(&h->shell.output), formats[i].name) == 0)
+			h->format = i;
+	return 0;
+}
+
 int host_open(struct host *h, struct provision *p, const char *destination, struct err *e)
 {
 	int rc = shell_open(&h->shell, destination, p->identity, p->timeout_ms, e);
 
 	h->p = p;
-	return rc < 0 ? rc : host_run(h, "prepare the host", prepare_command, e);
+	if (rc < 0 || host_run(h, "prepare the host", prepare_command, e) < 0)
+		return e->code;
+	return host_inspect(h, e);
 }
 
 void host_close(struct host *h)
 {
 	shell_close(&h->shell);
+	free(TAKE_PTR(h->version));
+	free(TAKE_PTR(h->machine));
 	json_decref(TAKE_PTR(h->swarm));
 }
 
@@ -107,34 +157,85 @@ int host_check_health(struct host *h, bool manager, struct err *e)
 	return 0;
 }
 
-static int host_check_not_newer(struct host *h, struct err *e)
+int host_archive(struct host *h, const struct buf **ret, struct err *e)
 {
-	const struct release *release = &h->p->release;
-	int rc = shell_run(&h->shell, "shoald --version", e);
-	const char *version = strrchr(buf_text(&h->shell.output), ' ');
+	struct release *release = &h->p->release;
+	int rc;
 
-	if (rc == 0 && version && release_compare(release, version + 1) < 0)
-		return err_set(e, -EINVAL,
-			       "the host has Shoal %s, and %s would be a downgrade; use a newer "
-			       "release",
-			       version + 1, release->version);
-	return rc < 0 ? rc : 0;
+	if (release_compare(release, h->version) < 0) {
+		(void)err_set(e, -EINVAL,
+			      "the host has Shoal %s, and %s would be a downgrade; use a newer "
+			      "release",
+			      h->version, release->version);
+		return -EINVAL;
+	}
+	rc = release_archive(release, h->machine, h->format, ret, e);
+	if (rc < 0 && h->format != RELEASE_TARBALL)
+		(void)err_wrap(e, "it was installed from the %s, and is upgraded only with one",
+			       formats[h->format].name);
+	return rc;
+}
+
+static int host_send(struct host *h, enum release_format format, const struct buf *archive,
+		     struct err *e)
+{
+	if (host_run(h, "create a directory for the release", upload_dir_command, e) < 0)
+		return e->code;
+	if (shell_upload(&h->shell, archive, UPLOAD_FILE, e) < 0)
+		return err_wrap(e, "cannot send the release");
+	return host_run(h, "unpack the release", formats[format].unpack_command, e);
 }
 
 int host_upload(struct host *h, struct err *e)
 {
 	const struct buf *archive;
 	char size[TEXT_SHORT];
+	int rc = host_archive(h, &archive, e);
 
-	if (host_check_not_newer(h, e) < 0 || host_run(h, "run uname", "uname -m", e) < 0 ||
-	    release_archive(&h->p->release, buf_text(&h->shell.output), &archive, e) < 0 ||
-	    host_run(h, "create a directory for the release", upload_dir_command, e) < 0)
-		return e->code;
+	if (rc < 0)
+		return rc;
 	size_human((double)archive->len, 3, size);
 	provision_print(h->p, "  Sending Shoal %s (%s)", h->p->release.version, size);
-	if (shell_upload(&h->shell, archive, UPLOAD_FILE, e) < 0)
-		return err_wrap(e, "cannot send the release");
-	return host_run(h, "unpack the release", unpack_command, e);
+	return host_send(h, h->format, archive, e);
+}
+
+/* Computes the release's checksum on the host. All formats contain the same tree. */
+static int host_checksum_release(struct host *h, struct strmap *checksums, struct err *e)
+{
+	enum release_format format = h->format;
+	struct err ignored = ERR_INIT;
+	const struct buf *archive;
+
+	if (release_archive(&h->p->release, h->machine, format, &archive, &ignored) < 0)
+		format = RELEASE_TARBALL;
+	if (release_archive(&h->p->release, h->machine, format, &archive, e) < 0 ||
+	    host_send(h, format, archive, e) < 0 ||
+	    host_run(h, "read the release", "(cd \"$upload/release\" && " TREE_CHECKSUM ")", e) < 0)
+		return e->code;
+	strmap_set(checksums, h->machine, buf_text(&h->shell.output));
+	return 0;
+}
+
+int host_differs(struct host *h, struct strmap *checksums, struct err *e)
+{
+	auto_free char *installed = NULL;
+
+	if (host_run(h, "read the installed files",
+		     "(cd /opt/shoal/current 2>/dev/null || cd /usr/lib/shoal 2>/dev/null || exit "
+		     "0; " TREE_CHECKSUM ")",
+		     e) < 0)
+		return e->code;
+	installed = xstrdup(buf_text(&h->shell.output));
+	if (!*installed)
+		return 0;
+	if (!strmap_get(checksums, h->machine) && host_checksum_release(h, checksums, e) < 0)
+		return e->code;
+	return strcmp(installed, str_or_empty(strmap_get(checksums, h->machine))) != 0;
+}
+
+int host_start(struct host *h, struct err *e)
+{
+	return host_run(h, "start the daemon", "systemctl start shoald.service", e);
 }
 
 int host_install(struct host *h, const char *unlock_key, struct err *e)

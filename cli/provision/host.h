@@ -15,6 +15,10 @@ struct host {
 	struct provision *p;
 	struct shell shell;
 	json_t *swarm; /* "Swarm" in the daemon's `info`; NULL if it has not responded */
+	/* The host's installation, as host_open() has found it: */
+	enum release_format format; /* in which it gets the release */
+	char *version;              /* NULL if there is none */
+	char *machine;              /* as `uname -m` prints it */
 };
 
 #define HOST_INIT ((struct host){.shell = SHELL_INIT})
@@ -36,8 +40,17 @@ bool host_state_is(const struct host *h, const char *state);
  */
 int host_check_health(struct host *h, bool manager, struct err *e);
 
-/* Unpacks the release on the host. Refuses one that is older than the installed version. */
+/* Gets the archive that the host needs, which the release owns. Refuses a downgrade. */
+int host_archive(struct host *h, const struct buf **ret, struct err *e);
+/* Unpacks that archive on the host. */
 int host_upload(struct host *h, struct err *e);
+/*
+ * Returns 1 if the files that are installed on the host differ from the release's, and 0 if they
+ * are the same or not those of a release. `checksums` caches the release's by architecture.
+ */
+int host_differs(struct host *h, struct strmap *checksums, struct err *e);
+/* Starts the installed daemon. */
+int host_start(struct host *h, struct err *e);
 /*
  * Runs the uploaded install.sh, which restarts the daemon, and prints its output. Unless
  * `unlock_key` is empty, it then unlocks the daemon.

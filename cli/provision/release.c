@@ -15,9 +15,8 @@
 #include "base/spawn.h"
 #include "base/version.h"
 
-#define TARBALL_NAME "shoal-%s-linux-%s.tar.gz"
 #define CHECKSUMS "SHA256SUMS"
-#define USE_TARBALLS "name a directory of release tarballs with --release"
+#define USE_RELEASE "name a directory of release files with --release"
 
 #if defined(__aarch64__)
 #define OWN_ARCH RELEASE_ARM64
@@ -37,34 +36,53 @@ int release_compare(const struct release *r, const char *version)
 	return strverscmp(r->version, str_or_empty(version));
 }
 
-/* Returns the version in the name of a server's tarball, or NULL. The caller frees it. */
-static char *tarball_version(const char *name)
+bool release_installs_packages(const struct release *r)
 {
-	const char *prefix = "shoal-", *end = strstr(name, "-linux-");
+	return strchr(r->version, '+') != NULL; /* the versions of builds came with the option */
+}
+
+/* Returns the name that deploy/release gives to a file. The caller frees it. */
+static char *file_name(const char *version, enum release_format format, enum release_arch arch)
+{
+	if (format == RELEASE_DEB)
+		return xasprintf("shoal_%s_%s.deb", version, arches[arch].name);
+	if (format == RELEASE_RPM)
+		return xasprintf("shoal-%s-1.%s.rpm", version, arches[arch].machine);
+	return xasprintf("shoal-%s-linux-%s.tar.gz", version, arches[arch].name);
+}
+
+/* Returns the version in the name of a server's tarball or package, or NULL. The caller frees it.
+ */
+static char *file_version(const char *name)
+{
+	const char *start = strpbrk(name, "-_");
 	auto_free char *version = NULL;
-	size_t n = strlen(prefix);
 
-	if (strncmp(name, prefix, n) != 0 || name[n] < '0' || name[n] > '9' || !end)
+	if (!start || start[1] < '0' || start[1] > '9')
 		return NULL;
-	version = xstrndup(name + n, (size_t)(end - name) - n);
-	for (size_t i = 0; i < RELEASE_ARCHES; i++) {
-		auto_free char *expected = xasprintf(TARBALL_NAME, version, arches[i].name);
+	for (const char *end = start; (end = strpbrk(end + 1, "-_"));) {
+		free(version);
+		version = xstrndup(start + 1, (size_t)(end - start) - 1);
+		for (unsigned i = 0; i < RELEASE_FORMATS * RELEASE_ARCHES; i++) {
+			auto_free char *expected =
+				file_name(version, i / RELEASE_ARCHES, i % RELEASE_ARCHES);
 
-		if (strcmp(name, expected) == 0)
-			return TAKE_PTR(version);
+			if (strcmp(name, expected) == 0)
+				return TAKE_PTR(version);
+		}
 	}
 	return NULL;
 }
 
-static int tarballs_open(struct release *r, const char *path, struct err *e)
+static int directory_open(struct release *r, const char *path, struct err *e)
 {
 	DIR *dir = opendir(path);
 	const struct dirent *entry;
 
 	if (!dir)
-		return err_sys(e, "cannot read the directory of release tarballs %s", path);
+		return err_sys(e, "cannot read the directory of release files %s", path);
 	while ((entry = readdir(dir))) {
-		auto_free char *version = tarball_version(entry->d_name);
+		auto_free char *version = file_version(entry->d_name);
 
 		if (version && (!r->version || release_compare(r, version) < 0))
 			str_set(&r->version, version);
@@ -72,41 +90,56 @@ static int tarballs_open(struct release *r, const char *path, struct err *e)
 	(void)closedir(dir);
 	r->dir = xstrdup(path);
 	if (!r->version)
-		return err_set(e, -ENOENT, "%s has no file named " TARBALL_NAME "; " USE_TARBALLS,
-			       path, "VERSION", "ARCH");
+		return err_set(
+			e, -ENOENT,
+			"%s has no file named shoal-VERSION-linux-ARCH.tar.gz, and no package "
+			"of Shoal; " USE_RELEASE,
+			path);
 	return 0;
 }
 
 static int own_tree_open(struct release *r, struct err *e)
 {
 	auto_free char *program = realpath("/proc/self/exe", NULL), *installer = NULL;
+	const char *tree;
 
 	if (!program)
 		return err_sys(e, "cannot find this program's release");
-	r->dir = xstrdup(dirname(dirname(program)));
-	r->is_tree = true;
-	r->version = xstrdup(build_version);
-	installer = xasprintf("%s/install.sh", r->dir);
+	tree = dirname(dirname(program));
+	installer = xasprintf("%s/install.sh", tree);
 	if (access(installer, F_OK) < 0)
 		return err_set(e, -ENOENT,
 			       "cannot find a release to send: this program is not part of one, "
-			       "because %s does not exist; " USE_TARBALLS,
+			       "because %s does not exist; " USE_RELEASE,
 			       installer);
+	r->tree = xstrdup(tree);
 	return 0;
 }
 
 int release_open(struct release *r, const char *dir, struct err *e)
 {
+	struct err ignored = ERR_INIT;
+
 	*r = (struct release){0};
-	return dir ? tarballs_open(r, dir, e) : own_tree_open(r, e);
+	if (!dir) {
+		r->version = xstrdup(build_version);
+		return own_tree_open(r, e);
+	}
+	if (directory_open(r, dir, e) < 0)
+		return e->code;
+	if (release_compare(r, build_version) == 0)
+		(void)own_tree_open(r, &ignored);
+	return 0;
 }
 
 void release_done(struct release *r)
 {
 	free(r->dir);
+	free(r->tree);
 	free(r->version);
-	for (size_t i = 0; i < RELEASE_ARCHES; i++)
-		buf_done(&r->archives[i]);
+	for (size_t format = 0; format < RELEASE_FORMATS; format++)
+		for (size_t arch = 0; arch < RELEASE_ARCHES; arch++)
+			buf_done(&r->archives[format][arch]);
 	*r = (struct release){0};
 }
 
@@ -130,10 +163,10 @@ static bool checksums_have(char *lines, const char *name, const struct buf *cont
 	return false;
 }
 
-static int tarball_read(const struct release *r, enum release_arch arch, struct buf *ret,
-			struct err *e)
+static int archive_read(const struct release *r, enum release_format format, enum release_arch arch,
+			struct buf *ret, struct err *e)
 {
-	auto_free char *name = xasprintf(TARBALL_NAME, r->version, arches[arch].name);
+	auto_free char *name = file_name(r->version, format, arch);
 	auto_free char *path = xasprintf("%s/%s", r->dir, name);
 	auto_free char *sums_path = xasprintf("%s/" CHECKSUMS, r->dir);
 	auto_buf sums = BUF_INIT(LIMIT_PROVISION_OUTPUT);
@@ -159,42 +192,53 @@ static int tarball_read(const struct release *r, enum release_arch arch, struct 
 static int own_tree_pack(const struct release *r, struct buf *ret, struct err *e)
 {
 	const struct spawn s = {
-		.argv = (const char *[]){"tar", "-czf", "-", "-C", r->dir, ".", NULL},
+		.argv = (const char *[]){"tar", "-czf", "-", "-C", r->tree, ".", NULL},
 		.stdio = {SPAWN_KEEP, SPAWN_NULL, SPAWN_KEEP},
 		.flags = SPAWN_INHERIT};
 	int rc = spawn_run(&s, SPAWN_NO_TIMEOUT, ret, NULL);
 
 	if (rc != 0)
 		return err_set(e, rc < 0 ? rc : -EIO,
-			       "cannot pack the release in %s with tar and gzip: %s; " USE_TARBALLS,
-			       r->dir, rc < 0 ? strerror(-rc) : "tar failed");
+			       "cannot pack the release in %s with tar and gzip: %s; " USE_RELEASE,
+			       r->tree, rc < 0 ? strerror(-rc) : "tar failed");
 	return 0;
 }
 
-static int archive_load(struct release *r, enum release_arch arch, struct err *e)
+static int archive_load(struct release *r, enum release_format format, enum release_arch arch,
+			struct err *e)
 {
-	struct buf *archive = &r->archives[arch];
-	int rc;
+	struct buf *archive = &r->archives[format][arch];
+	struct err missing = ERR_INIT;
+	int rc = -ENOENT;
 
-	if (r->is_tree && arch != OWN_ARCH)
-		return err_set(e, -ENOEXEC,
-			       "the host needs the release for %s, but this program's is for "
-			       "%s; " USE_TARBALLS,
-			       arches[arch].name, arches[OWN_ARCH].name);
 	*archive = BUF_INIT(LIMIT_PROVISION_RELEASE);
-	rc = r->is_tree ? own_tree_pack(r, archive, e) : tarball_read(r, arch, archive, e);
+	if (r->dir)
+		rc = archive_read(r, format, arch, archive, &missing);
+	if (rc == -ENOENT && r->tree && format == RELEASE_TARBALL && arch == OWN_ARCH) {
+		rc = own_tree_pack(r, archive, e);
+	} else if (!r->dir) {
+		auto_free char *name = file_name(r->version, format, arch);
+
+		rc = err_set(e, -ENOENT,
+			     "the host needs %s, but this program can send only the tarball for "
+			     "%s; " USE_RELEASE,
+			     name, arches[OWN_ARCH].name);
+	} else if (rc < 0) {
+		*e = missing;
+	}
 	if (rc < 0)
 		buf_done(archive);
 	return rc;
 }
 
-int release_archive(struct release *r, const char *machine, const struct buf **ret, struct err *e)
+int release_archive(struct release *r, const char *machine, enum release_format format,
+		    const struct buf **ret, struct err *e)
 {
 	for (enum release_arch i = 0; i < RELEASE_ARCHES; i++) {
 		if (strcmp(machine, arches[i].machine) != 0 && strcmp(machine, arches[i].name) != 0)
 			continue;
-		*ret = &r->archives[i];
-		return r->archives[i].len ? 0 : archive_load(r, i, e);
+		*ret = &r->archives[format][i];
+		return (*ret)->len ? 0 : archive_load(r, format, i, e);
 	}
 	return err_set(
 		e, -ENOEXEC,

@@ -1,9 +1,10 @@
 /*
  * The release files that are sent to hosts.
  *
- * They are either the tarballs in a directory, one for each architecture, or the release tree that
- * this program runs from. An archive is read into memory once, so every host gets the bytes that
- * were verified, even if the upgrade of this host replaces the files.
+ * They are either the tarballs and packages in a directory, or the release tree that this program
+ * runs from. That tree also stands in for a missing tarball of its version. An archive is read into
+ * memory once, so every host gets the bytes that were verified, even if the upgrade of this host
+ * replaces the files.
  */
 #pragma once
 
@@ -11,12 +12,14 @@
 #include "base/err.h"
 
 enum release_arch { RELEASE_AMD64, RELEASE_ARM64, RELEASE_ARCHES };
+/* A tarball is a gzipped tar file with one top directory. */
+enum release_format { RELEASE_TARBALL, RELEASE_DEB, RELEASE_RPM, RELEASE_FORMATS };
 
 struct release {
-	char *dir;
-	bool is_tree; /* `dir` is an unpacked release, and not a directory of tarballs */
+	char *dir;  /* of the tarballs and packages, or NULL */
+	char *tree; /* this program's unpacked release if it has `version`, or NULL */
 	char *version;
-	struct buf archives[RELEASE_ARCHES]; /* gzipped tar with one top directory */
+	struct buf archives[RELEASE_FORMATS][RELEASE_ARCHES];
 };
 
 /*
@@ -26,6 +29,9 @@ struct release {
 int release_open(struct release *r, const char *dir, struct err *e);
 void release_done(struct release *r);
 /* Gets the archive for an architecture as `uname -m` or a node names it. `r` owns it. */
-int release_archive(struct release *r, const char *machine, const struct buf **ret, struct err *e);
+int release_archive(struct release *r, const char *machine, enum release_format format,
+		    const struct buf **ret, struct err *e);
+/* Returns whether the release's install.sh has --package. Releases up to 0.3.0 lack it. */
+bool release_installs_packages(const struct release *r);
 /* Compares the release with `version`, which may be NULL. A positive result means it is newer. */
 int release_compare(const struct release *r, const char *version);

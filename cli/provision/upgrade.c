@@ -131,20 +131,82 @@ static char *upgrade_destination(const struct upgrade *u, const struct node *n)
 	return user && !strchr(host, '@') ? xasprintf("%s@%s", user, host) : TAKE_PTR(host);
 }
 
-/* Finds, before any node changes, the faults that need no login to be found. */
+/* Logs in to a node, and checks that the release has the format in which the node was installed. */
+static int upgrade_check_format(struct upgrade *u, const char *destination, struct err *e)
+{
+	CLEANUP(host_close) struct host host = HOST_INIT;
+	const struct buf *archive;
+
+	return host_open(&host, &u->p, destination, e) < 0 ? e->code
+							   : host_archive(&host, &archive, e);
+}
+
+/* Checks that the release suits a node. That needs a login only if the release lacks a format. */
+static int upgrade_check_release(struct upgrade *u, const struct node *n, const char *destination,
+				 struct err *e)
+{
+	const char *arch = n->description.platform.architecture;
+	const struct buf *archive;
+	unsigned found = 0;
+
+	for (enum release_format format = 0; format < RELEASE_FORMATS; format++) {
+		struct err ignored = ERR_INIT;
+
+		found += release_archive(&u->p.release, arch, format, &archive, &ignored) == 0;
+	}
+	if (!found)
+		return release_archive(&u->p.release, arch, RELEASE_TARBALL, &archive, e);
+	/* A node that is down stops the upgrade before it begins, with a better message. */
+	return found == RELEASE_FORMATS || provision_node_fault(n)
+		       ? 0
+		       : upgrade_check_format(u, destination, e);
+}
+
+/* Finds faults of the arguments and of the release before any node changes. */
 static int upgrade_check_node(struct upgrade *u, const struct node *n, struct err *e)
 {
 	auto_free char *destination = upgrade_destination(u, n);
-	const char *arch = n->description.platform.architecture;
-	const struct buf *archive;
 
 	/* A node that has never had a session has reported nothing, and is found to be down. */
-	if (!str_is_set(arch))
+	if (!str_is_set(n->description.platform.architecture))
 		return 0;
 	if ((destination && ssh_destination_check(destination, e) < 0) ||
-	    release_archive(&u->p.release, arch, &archive, e) < 0)
+	    upgrade_check_release(u, n, destination, e) < 0)
 		return err_wrap(e, "cannot upgrade %s", provision_node_name(n));
 	return 0;
+}
+
+/*
+ * Makes a node with the release's version pending if it has another build. The version identifies
+ * the sources, but not the libraries that a release brings with it.
+ */
+static void upgrade_compare_build(struct upgrade *u, const struct node *n, struct strmap *checksums)
+{
+	auto_free char *destination = upgrade_destination(u, n);
+	CLEANUP(host_close) struct host host = HOST_INIT;
+	struct err e = ERR_INIT;
+	int rc = host_open(&host, &u->p, destination, &e);
+
+	if (rc == 0)
+		rc = host_differs(&host, checksums, &e);
+	if (rc > 0)
+		strmap_set(&u->pending, n->o.id, "");
+	else if (rc < 0)
+		provision_print(
+			&u->p, "warning: %s has this version, but may have another build of it: %s",
+			provision_node_name(n), e.msg);
+}
+
+static void upgrade_compare_builds(struct upgrade *u)
+{
+	CLEANUP(strmap_done) struct strmap checksums = {0};
+
+	STRS_EACH (id, &u->selected) {
+		const struct node *n = provision_node(&u->p, id);
+
+		if (n && !provision_node_fault(n))
+			upgrade_compare_build(u, n, &checksums);
+	}
 }
 
 static int upgrade_prepare(struct upgrade *u, struct cli *c, struct err *e)
@@ -152,6 +214,8 @@ static int upgrade_prepare(struct upgrade *u, struct cli *c, struct err *e)
 	if (provision_init(&u->p, c, u->f, e) < 0 || upgrade_select(u, e) < 0 ||
 	    upgrade_read_destinations(u, e) < 0)
 		return e->code;
+	if (!u->pending.n)
+		upgrade_compare_builds(u);
 	LIST_EACH (n, &u->p.nodes.list)
 		if (strmap_get(&u->pending, n->o.id) && upgrade_check_node(u, n, e) < 0)
 			return e->code;

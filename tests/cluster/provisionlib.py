@@ -22,7 +22,7 @@ SSHD = "/usr/sbin/sshd"
 # A hook can delay the installation, or fail it. The daemon restarts if its programs change.
 INSTALLER = """set -e
 host=$(uname -n)
-echo "$host" >>{base}/installed
+echo "$host${{1:+:package}}" >>{base}/installed
 [ ! -e {base}/hook ] || . {base}/hook
 echo "the installer prints a line"
 before=$(readlink /opt/bin || echo {built})
@@ -112,12 +112,27 @@ class Hosts(FaultCluster):
         (dist / "SHA256SUMS").write_text(f"{hashlib.sha256(tarball.read_bytes()).hexdigest()}  {tarball.name}\n")
         return dist
 
+    def deb(self, version):
+        """Returns a directory with only the .deb of a release."""
+        directory, root = self.base / f"deb-{version}", self.base / f"root-{version}"
+        shutil.copytree(self.tree(version), root / "usr/lib/shoal")
+        (root / "DEBIAN").mkdir(mode=0o755)
+        (root / "DEBIAN/control").write_text(f"Package: shoal\nVersion: {version}\nArchitecture: {ARCH}\n")
+        directory.mkdir()
+        subprocess.run(["dpkg-deb", "-Znone", "--build", root, directory], capture_output=True, check=True)
+        return directory
+
+    def register_deb(self, node, status="install ok installed"):
+        """Makes dpkg on one host list the package shoal."""
+        self.sh(node, f"printf 'Package: shoal\\nStatus: {status}\\nVersion: 1\\nArchitecture: {ARCH}\\n' "
+                ">/run/status; mount --bind /run/status /var/lib/dpkg/status")
+
     def hook(self, text):
         """Sets shell commands that the installer runs first, with the node's name in $host."""
         (self.base / "hook").write_text(text + "\n")
 
     def installed(self):
-        """Returns the hosts on which an installer has started since the last call."""
+        """Returns the hosts on which an installer has started since the last call, as HOST or HOST:package."""
         hosts = (self.base / "installed").read_text().split()
         (self.base / "installed").write_text("")
         return hosts

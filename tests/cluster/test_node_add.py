@@ -62,6 +62,20 @@ def test_an_interrupted_addition_is_resumed(make_cluster):
 
 
 @pytest.mark.slow
+def test_a_host_that_has_the_package_keeps_it(make_cluster):
+    hosts = make_cluster(1, 2, formed=False, kind=Hosts)
+    words = "add", "--release", hosts.dist(hosts.version)
+    for node, version in ("w1", hosts.version), ("w2", hosts.version.replace("+git2", "+git1")):
+        hosts.register_deb(node)
+        hosts.sh(node, f"ln -s {hosts.programs(version)} /opt/bin")
+    assert "already has the package" in hosts.node_command(*words, "w1")
+    assert "it was installed from the .deb" in hosts.node_command(*words, "w2", code=1)
+    assert not hosts.installed()
+    hosts.node_command("add", "--release", hosts.deb(hosts.version), "w2")
+    assert hosts.installed() == ["w2:package"] and hosts.versions() == dict.fromkeys(hosts.nodes, hosts.version)
+
+
+@pytest.mark.slow
 def test_a_host_with_several_addresses_advertises_the_given_one(make_cluster):
     hosts = make_cluster(2, 0, formed=False, kind=Hosts)
     hosts.sh("m2", "ip address add 10.200.0.77/16 dev eth0")

@@ -1,6 +1,7 @@
 """`shoal node upgrade` through a real sshd, on the hosts of provisionlib.py."""
 
 import contextlib
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,6 +15,7 @@ from waiting import wait_for
 pytestmark = pytest.mark.slow
 PORT = 8080
 RELEASE_WITHOUT_NODE_UPGRADE = "4b21d13e"  # 0.2.0
+RELEASE_WITHOUT_BUILD_VERSION = "e6cdb6cd"  # 0.3.0
 
 
 @pytest.fixture(name="make_hosts")
@@ -93,6 +95,26 @@ def test_an_earlier_release_is_upgraded_from_a_client_that_uses_ssh(make_hosts):
                        hosts.dist(hosts.version))
     assert "m1 (root@m1) from 0.2.0" in output and "the swarm accepts no changes" in output
     assert set(hosts.versions().values()) == {hosts.version}
+
+
+def test_each_node_gets_its_own_format_and_a_missing_one_changes_nothing(make_hosts):
+    hosts = make_hosts(1, 2, first=outside.release_programs(RELEASE_WITHOUT_BUILD_VERSION))
+    hosts.register_deb("w1", "deinstall ok config-files")
+    hosts.register_deb("w2")
+    output = hosts.node_command("upgrade", "--release", hosts.dist(hosts.version), code=1)
+    assert "cannot upgrade w2: it was installed from the .deb" in output and f"shoal_{hosts.version}_" in output
+    deb = hosts.deb(hosts.version)
+    assert f"shoal-{hosts.version}-linux-" in hosts.node_command("upgrade", "--release", deb, code=1)
+    assert not hosts.installed()
+
+    # A client that is part of the release sends its own files instead of the tarball.
+    client = hosts.tree(hosts.version) / "bin/shoal"
+    client.parent.mkdir()
+    shutil.copy(BIN / "shoal", client)
+    assert "from 0.3.0\n" in hosts.run("m1", client, "node", "upgrade", "--release", deb)
+    assert hosts.installed() == ["m1", "w1", "w2:package"]
+    assert set(hosts.versions().values()) == {hosts.version}
+    hosts.wait_clean()
 
 
 def test_no_manager_restarts_while_the_quorum_depends_on_it(make_hosts):
