@@ -72,13 +72,11 @@ static void search_recorded(void *arg, int status, const struct control_answer *
 		poll_arm(r, 0);
 }
 
-/* restic only warns about these, and exits with 0. */
 static void search_on_error_line(void *arg, const char *line)
 {
 	struct swarm_retention *r = arg;
 
-	r->incomplete |= strstr(line, "could not load snapshot") || strstr(line, "Ignoring") ||
-			 strstr(line, "failed to load snapshot");
+	r->incomplete |= restic_line_reports_omission(line);
 }
 
 static void search_done(void *arg, int status, struct buf *output, const struct err *e)

@@ -3,25 +3,23 @@
  *
  * A chore is a series of restic commands whose result is recorded in the store. One runs at a time,
  * and a new leader repeats one that was interrupted. manager/rules/upkeep.h has the schedule.
+ * Each begins with a listing, which gives the number of a new snapshot or the IDs to remove.
  */
 #include "node/swarm_upkeep.h"
 
-#include <inttypes.h>
-
+#include "agent/engine/engine.h"
 #include "agent/engine/engine_restic.h"
 #include "api/cluster/backup.h"
 #include "base/clock.h"
 #include "base/limits/swarm/raft.h"
 #include "base/limits/swarm/repository.h"
 #include "base/log.h"
-#include "manager/manager_backup.h"
+#include "base/str.h"
+#include "manager/rules/forget_plan.h"
 #include "node/swarm_impl.h"
 #include "node/swarm_retention.h"
 
 #define CHECK_MS 250 /* after a change of the store */
-#define STATE_TAGS RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE
-
-static const struct retention state_retention = {.last = 10, .daily = 14, .monthly = 6};
 
 struct chore {
 	struct swarm_upkeep *upkeep; /* NULL once the chore was abandoned */
@@ -32,7 +30,16 @@ struct chore {
 	struct buf input;
 	LIST_OF(struct strs) commands;
 	size_t next;
-	bool listing; /* the output of the first command decides on the others */
+	struct strs snapshots; /* the slots' new ones, whose retention is due */
+
+	/* The first command lists the snapshots, and another thread evaluates its output. */
+	bool listing, evaluating;
+	struct buf listed;
+	struct err listing_error; /* why the list is incomplete */
+	struct forget_plan plan;
+	struct strs forgotten; /* the IDs that the plan removes */
+	char *sequence;        /* the argument with the next snapshot's number */
+
 	struct restic *restic;
 	struct manager_call *call;
 };
@@ -53,7 +60,7 @@ static void upkeep_arm(struct swarm_upkeep *u, uint64_t delay_ms)
 	world_timer_start(&u->swarm->world, &u->timer, delay_ms);
 }
 
-/* Frees the chore, or leaves that to restic's callback. */
+/* Frees the chore, or leaves that to the callback of restic or of the evaluation. */
 static void chore_drop(struct chore *c)
 {
 	if (c->upkeep)
@@ -62,6 +69,8 @@ static void chore_drop(struct chore *c)
 		engine_restic_cancel(c->restic);
 		return;
 	}
+	if (c->evaluating)
+		return;
 	if (c->saving.data)
 		c->saving.done(c->saving.data);
 	manager_cancel(c->call);
@@ -69,6 +78,12 @@ static void chore_drop(struct chore *c)
 		strs_done(args);
 	free(c->commands.v);
 	free(c->run->error);
+	free(c->result.highest_dated);
+	free(c->sequence);
+	strs_done(&c->snapshots);
+	strs_done(&c->forgotten);
+	forget_plan_done(&c->plan);
+	buf_done(&c->listed);
 	buf_done(&c->input);
 	free(c);
 }
@@ -106,79 +121,55 @@ static void chore_record(struct chore *c, const char *error)
 		c->call = call;
 }
 
-/* Adds a command for this swarm's snapshots with all of the comma-separated `tags`. */
-static struct strs *chore_add(struct chore *c, const char *name, const char *tags)
+static struct strs *chore_add(struct chore *c, const char *name)
 {
 	struct strs *args = LIST_ADD(&c->commands);
 
 	strs_add(args, name);
-	*LIST_ADD(args) = xasprintf("--host=%s", swarm_cluster(c->upkeep->swarm)->o.id);
-	*LIST_ADD(args) = xasprintf("--tag=%s", tags);
 	return args;
 }
 
-static void chore_add_forget(struct chore *c, const char *tags, const struct retention *keep)
+/* Plans the removal of the chosen snapshots, unless the listing may have lacked a later one. */
+static void chore_plan_forget(struct chore *c)
 {
-	struct strs *args = chore_add(c, "forget", tags);
+	int64_t pruned = store_repository(manager_store(c->upkeep->swarm->manager))->pruned;
+	struct strs *args = NULL;
 
-	strs_add(args, "--group-by=tags");
-	*LIST_ADD(args) = xasprintf("--keep-last=%u", keep->last);
-	*LIST_ADD(args) = xasprintf("--keep-hourly=%u", keep->hourly);
-	*LIST_ADD(args) = xasprintf("--keep-daily=%u", keep->daily);
-	*LIST_ADD(args) = xasprintf("--keep-weekly=%u", keep->weekly);
-	*LIST_ADD(args) = xasprintf("--keep-monthly=%u", keep->monthly);
-	*LIST_ADD(args) = xasprintf("--keep-yearly=%u", keep->yearly);
-}
-
-/*
- * A retention applies only to the history that has a new snapshot. Earlier ones may be those of a
- * removed service with the same name, whose retention was longer.
- */
-static int chore_plan_forget(struct chore *c, const struct buf *json, struct err *e)
-{
-	const struct store *store = manager_store(c->upkeep->swarm->manager);
-	struct restic_snapshots list = {0};
-	struct retention keep;
-
-	if (json && restic_snapshots_parse(buf_text(json), json->len, &list, e) < 0)
-		return e->code;
-	LIST_EACH (s, &list) {
-		const struct service *svc = (const struct service *)store_named(
-			store, KIND_SERVICE, str_or_empty(s->service));
-		auto_free char *tags = NULL;
-
-		if (!upkeep_retention(svc, &keep) || !snapshot_is_of_slot(s, svc, s->slot))
-			continue;
-		tags = xasprintf(RESTIC_TAG_SERVICE "%s," RESTIC_TAG_SLOT "%" PRIu64
-						    "," RESTIC_TAG_HISTORY "%s",
-				 s->service, s->slot, s->history);
-		chore_add_forget(c, tags, &keep);
-	}
-	restic_snapshots_done(&list);
-	chore_add_forget(c, STATE_TAGS, &state_retention);
-	if (c->run->succeeded - store_repository(store)->pruned >=
-	    LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC) {
-		strs_add(LIST_ADD(&c->commands), "prune");
-		c->result.pruned = c->run->succeeded;
-	}
-	return 0;
-}
-
-/* Reads the tags of the new snapshots first, if there are any. */
-static void chore_plan_list(struct chore *c, const struct strs *snapshots)
-{
-	struct strs *args;
-
-	if (!snapshots->n) {
-		(void)chore_plan_forget(c, NULL, NULL);
+	if (c->listing_error.code) {
+		chore_record(c, err_text(&c->listing_error));
 		return;
 	}
-	args = LIST_ADD(&c->commands);
-	strs_add(args, "snapshots");
-	strs_add(args, "--json");
-	STRS_EACH (id, snapshots)
-		strs_add(args, id);
-	c->listing = true;
+	for (size_t i = 0; i < c->forgotten.n; i++) {
+		if (i % LIMIT_FORGET_IDS == 0)
+			args = chore_add(c, "forget");
+		strs_add(args, c->forgotten.v[i]);
+	}
+	if (llabs(c->run->succeeded - pruned) >= LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC) {
+		(void)chore_add(c, "prune");
+		c->result.pruned = c->run->succeeded;
+	}
+	if (c->next == c->commands.n)
+		chore_record(c, NULL);
+}
+
+/* Plans the backup of the state. After an incomplete listing, it gets no number. */
+static void chore_plan_state(struct chore *c)
+{
+	struct manager *m = c->upkeep->swarm->manager;
+	struct seal_key *key = seal_key_from(store_repository(manager_store(m))->state_key.p);
+	struct strs *args = chore_add(c, "backup");
+	struct err e = ERR_INIT;
+
+	*LIST_ADD(args) = xasprintf("--host=%s", c->plan.swarm);
+	strs_add(args, "--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE);
+	if (c->sequence)
+		strs_add(args, c->sequence);
+	engine_restic_date_add(args, world_wall_ns(&c->upkeep->swarm->world));
+	strs_add(args, "--stdin");
+	strs_add(args, "--stdin-filename=" REPOSITORY_STATE_FILE);
+	if (api_state_save(m, key, &c->saving, &e) < 0)
+		chore_record(c, err_text(&e));
+	seal_key_unref(key);
 }
 
 static bool chore_is_current(const struct chore *c)
@@ -189,21 +180,100 @@ static bool chore_is_current(const struct chore *c)
 	return r && r->o.version.index == c->version && manager_is_leading(m);
 }
 
+/* Evaluates the listing. It runs on another thread. */
+static void chore_evaluate(void *arg)
+{
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	struct chore *c = arg;
+	struct swarm_repository *result = &c->result;
+
+	if (c->listing_error.code || restic_snapshots_parse(buf_text(&c->listed), c->listed.len,
+							    &list, &c->listing_error) < 0)
+		return;
+	c->sequence = restic_sequence_argument(&list, c->plan.now_ns);
+	if (c->run == &result->prune)
+		forget_plan_apply(&c->plan, &list, &c->forgotten);
+	result->highest_date = 1; /* the result is valid even if there is no snapshot */
+	for (size_t i = list.n; i-- > 0;) {
+		const struct restic_snapshot *s = &list.v[i];
+
+		if (s->time > result->highest_date && str_same(s->swarm, c->plan.swarm) &&
+		    !strs_has(&c->forgotten, s->id)) {
+			result->highest_date = s->time;
+			str_set(&result->highest_dated, s->id);
+		}
+	}
+	buf_done(&c->listed);
+}
+
+/* Returns whether the chore continues after a step, and otherwise frees it. */
+static bool chore_resumes(struct chore *c)
+{
+	if (c->upkeep)
+		upkeep_arm(c->upkeep, 0);
+	if (chore_is_current(c))
+		return true;
+	chore_drop(c);
+	return false;
+}
+
+static void chore_evaluated(void *arg)
+{
+	struct chore *c = arg;
+
+	c->evaluating = false;
+	if (!chore_resumes(c))
+		return;
+	if (c->run == &c->result.state)
+		chore_plan_state(c);
+	else
+		chore_plan_forget(c);
+}
+
+static void chore_on_listing_error(void *arg, const char *line)
+{
+	struct chore *c = arg;
+
+	if (restic_line_reports_omission(line))
+		(void)err_set(&c->listing_error, -EIO,
+			      "restic cannot read all snapshots, so none is removed; `restic "
+			      "snapshots` names the damaged ones");
+}
+
+static void chore_listed(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct chore *c = arg;
+	struct swarm *s;
+
+	c->restic = NULL;
+	c->listing = false;
+	if (!chore_resumes(c))
+		return;
+	if (status < 0 && !restic_listing_is_dispensable(status)) {
+		chore_record(c, err_text(e));
+		return;
+	}
+	if (status < 0)
+		c->listing_error = *e;
+	s = c->upkeep->swarm;
+	c->listed = *output;
+	*output = BUF_INIT(0);
+	forget_plan_init(&c->plan, manager_store(s->manager), &c->snapshots,
+			 manager_now_ns(s->manager));
+	c->evaluating = true;
+	engine_work(s->config.engine, chore_evaluate, chore_evaluated, c);
+}
+
 static void chore_command_done(void *arg, int status, struct buf *output, const struct err *e)
 {
 	struct chore *c = arg;
 	struct err why = *e;
 
 	c->restic = NULL;
-	if (c->upkeep)
-		upkeep_arm(c->upkeep, 0);
-	if (!chore_is_current(c)) {
-		chore_drop(c);
+	if (!chore_resumes(c))
 		return;
-	}
-	if (status == 0 && c->listing)
-		status = chore_plan_forget(c, output, &why);
-	c->listing = false;
+	if (status < 0 && c->forgotten.n) /* it may have left the one with the highest date */
+		c->result.highest_date = 0;
 	if (status == -EBUSY && c->run == &c->result.prune)
 		(void)err_wrap(&why, UPKEEP_POSTPONED);
 	if (status < 0 || c->next == c->commands.n)
@@ -221,7 +291,8 @@ static void chore_advance(struct chore *c)
 		.lock_wait_ms = c->run == &c->result.prune ? LIMIT_UPKEEP_LOCK_MS : 0,
 		.read_only = c->listing,
 		.output_max = c->listing ? LIMIT_REPOSITORY_LIST : 0,
-		.done = chore_command_done,
+		.error_line = c->listing ? chore_on_listing_error : NULL,
+		.done = c->listing ? chore_listed : chore_command_done,
 		.arg = c};
 	auto_buf piece = BUF_INIT(LIMIT_SNAPSHOT);
 	int more;
@@ -241,44 +312,36 @@ static void chore_advance(struct chore *c)
 		upkeep_arm(c->upkeep, 0);
 }
 
-static void chore_plan_state(struct chore *c, const struct swarm_repository *r)
-{
-	struct strs *args = chore_add(c, "backup", STATE_TAGS);
-	struct seal_key *key = seal_key_from(r->state_key.p);
-	struct err e = ERR_INIT;
-
-	strs_add(args, "--stdin");
-	strs_add(args, "--stdin-filename=" REPOSITORY_STATE_FILE);
-	if (api_state_save(c->upkeep->swarm->manager, key, &c->saving, &e) < 0)
-		chore_record(c, err_text(&e));
-	seal_key_unref(key);
-}
-
 /* Begins the chore that is due, or waits for the next one. */
 static void upkeep_choose(struct swarm_upkeep *u, const struct store *s, int64_t now)
 {
 	struct strs snapshots = {0};
-	int64_t state = upkeep_state_due(s), forget = upkeep_forget_due(s, &snapshots);
-	int64_t due = MAX_OF(MIN_OF(state, forget), u->resume_ns);
+	int64_t state = upkeep_state_due(s, now), forget = upkeep_forget_due(s, now, &snapshots);
+	int64_t due = MIN_OF(state, forget);
+	struct strs *args;
 	struct chore *c;
 
+	if (u->resume_ns - now <= LIMIT_UPKEEP_RETRY_S * NS_PER_SEC) /* or the clock was set back */
+		due = MAX_OF(due, u->resume_ns);
 	/* The wait is bounded, because the clock may be set meanwhile. */
 	upkeep_arm(u, due > now ? (uint64_t)MIN_OF((due - now) / NS_PER_MS + 1,
 						   LIMIT_UPKEEP_RETRY_S * 1000)
 				: 0);
-	if (due <= now) {
-		c = u->chore = xcalloc(1, sizeof *c);
-		*c = (struct chore){.upkeep = u,
-				    .version = store_repository(s)->o.version.index,
-				    .run = state <= now ? &c->result.state : &c->result.prune,
-				    .input = BUF_INIT(LIMIT_SNAPSHOT)};
-		c->run->succeeded = now;
-		if (state <= now)
-			chore_plan_state(c, store_repository(s));
-		else
-			chore_plan_list(c, &snapshots);
+	if (due > now) {
+		strs_done(&snapshots);
+		return;
 	}
-	strs_done(&snapshots);
+	c = u->chore = xcalloc(1, sizeof *c);
+	*c = (struct chore){.upkeep = u,
+			    .version = store_repository(s)->o.version.index,
+			    .run = state <= now ? &c->result.state : &c->result.prune,
+			    .input = BUF_INIT(LIMIT_SNAPSHOT),
+			    .snapshots = snapshots,
+			    .listing = true};
+	c->run->succeeded = now;
+	args = chore_add(c, "snapshots");
+	strs_add(args, "--json");
+	strs_add(args, "--tag=" RESTIC_TAG_SHOAL);
 }
 
 /* Retention and pruning give way to a backup of the state, and are repeated afterwards. */
@@ -298,7 +361,7 @@ static void upkeep_fire(struct world_timer *t)
 		chore_drop(u->chore);
 	if (!u->chore && manager_is_leading(m) && store_repository(manager_store(m)))
 		upkeep_choose(u, manager_store(m), manager_now_ns(m));
-	else if (u->chore && !u->chore->restic && !u->chore->call)
+	else if (u->chore && !u->chore->restic && !u->chore->evaluating && !u->chore->call)
 		chore_advance(u->chore);
 }
 

@@ -3,6 +3,9 @@
  *
  * restic skips a file whose inode and times are those in the parent snapshot. That is sound only
  * for a parent that was saved from this very directory, so the copy remembers the last one.
+ *
+ * The snapshot's number comes from a listing of the repository. If that is incomplete, it gets
+ * none.
  */
 #include "agent/mover/backup.h"
 
@@ -17,6 +20,7 @@
 #include "base/crypt/crypto.h"
 #include "base/file.h"
 #include "base/id.h"
+#include "base/limits/swarm/repository.h"
 #include "base/limits/swarm/tools.h"
 #include "base/str.h"
 #include "model/swarm/restic_snapshot.h"
@@ -30,7 +34,9 @@ struct backup {
 	struct backup_command *command;
 	struct snapshot *snapshot;
 	char *repository_id;
-	int64_t taken_ns;
+	struct strs stamp; /* the arguments with the snapshot's date and number */
+	struct buf listed;
+	bool omitted; /* the listing lacks a snapshot */
 	char history[2 * HISTORY_BYTES + 1];
 	char *parent; /* NULL: restic reads every file */
 	char *saved;  /* the new snapshot's ID, which is abbreviated at first */
@@ -45,6 +51,8 @@ static void backup_end(struct backup *b)
 	free(b->repository_id);
 	free(b->parent);
 	free(b->saved);
+	strs_done(&b->stamp);
+	buf_done(&b->listed);
 	free(b);
 }
 
@@ -163,14 +171,11 @@ static void backup_save(struct backup *b)
 	const struct volume_order *o = &b->w.x->order;
 	auto_free char *snapshot = xasprintf("%s/" COPY_SNAPSHOT, b->w.dir);
 	CLEANUP(strs_done) struct strs args = {0};
-	char time[TIME_TEXT_MAX];
 
-	time_format_fixed(b->taken_ns, time); /* the jail's time zone is UTC too */
-	time[strcspn(time, "T")] = ' ';
-	time[strcspn(time, "Z")] = '\0';
 	strs_add(&args, "backup");
 	strs_add(&args, "--json");
-	*LIST_ADD(&args) = xasprintf("--time=%s", time);
+	STRS_EACH (arg, &b->stamp)
+		strs_add(&args, arg);
 	*LIST_ADD(&args) = xasprintf("--host=%s", errand_context(b->w.x)->cluster);
 	*LIST_ADD(&args) = b->parent ? xasprintf("--parent=%s", b->parent) : xstrdup("--force");
 	*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE
@@ -195,7 +200,17 @@ static void backup_save(struct backup *b)
 
 /* ---- Before restic ---- */
 
-/* Finds the history and the parent. */
+static void backup_number(struct backup *b)
+{
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+
+	if (!b->omitted &&
+	    restic_snapshots_parse(buf_text(&b->listed), b->listed.len, &list, NULL) == 0)
+		*LIST_ADD(&b->stamp) = restic_sequence_argument(&list, clock_wall_ns());
+	buf_done(&b->listed);
+}
+
+/* Finds the history, the parent and the number. */
 static void backup_describe(struct job *j)
 {
 	struct backup *b = container_of(j, struct backup, w.job);
@@ -216,6 +231,7 @@ static void backup_describe(struct job *j)
 	hex_encode(hash, HISTORY_BYTES, b->history);
 	if (file_read_at(AT_FDCWD, path, &parent) == 0 && restic_id_is_valid(parent.p))
 		b->parent = buf_take(&parent);
+	backup_number(b);
 }
 
 static void backup_on_described(struct job *j)
@@ -228,9 +244,31 @@ static void backup_on_described(struct job *j)
 		backup_save(b);
 }
 
+static void backup_on_listing_error(void *arg, const char *line)
+{
+	((struct backup *)arg)->omitted |= restic_line_reports_omission(line);
+}
+
+static void backup_on_listed(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct backup *b = arg;
+
+	b->w.restic = NULL;
+	if (repository_work_fails(&b->w, restic_listing_is_dispensable(status) ? 0 : status, e)) {
+		backup_end(b);
+		return;
+	}
+	b->omitted |= status < 0;
+	b->listed = *output;
+	*output = BUF_INIT(0);
+	b->w.job = (struct job){.run = backup_describe, .done = backup_on_described};
+	engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
+}
+
 static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t bytes,
 			       const struct err *e)
 {
+	static const char *const args[] = {"snapshots", "--json", "--tag=" RESTIC_TAG_SHOAL, NULL};
 	struct backup *b = arg;
 
 	b->snapshot = NULL;
@@ -238,10 +276,14 @@ static void backup_on_snapshot(void *arg, int status, int64_t taken_ns, uint64_t
 		backup_end(b);
 		return;
 	}
-	b->taken_ns = taken_ns;
+	engine_restic_date_add(&b->stamp, taken_ns);
 	b->w.x->result.progress.total = bytes;
-	b->w.job = (struct job){.run = backup_describe, .done = backup_on_described};
-	engine_job_start(b->w.x->engine, &b->w.job, JOB_POOL);
+	repository_work_run(&b->w, &(struct restic_command){.args = args,
+							    .read_only = true,
+							    .background = true,
+							    .output_max = LIMIT_REPOSITORY_LIST,
+							    .error_line = backup_on_listing_error,
+							    .done = backup_on_listed});
 }
 
 static void backup_on_command(void *arg, int status, const struct err *e)

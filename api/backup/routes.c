@@ -139,7 +139,8 @@ static void restore_send(struct backup_request *b)
 		(struct control_request){.op = CONTROL_SLOT_RESTORE,
 					 .target = (char *)(uintptr_t)http_req_arg(r->http, "node"),
 					 .snapshot = id,
-					 .taken = chosen->time});
+					 .taken = chosen->time,
+					 .sequence = chosen->sequence});
 }
 
 static void slot_restore_ready(struct api_req *r, struct manager *m)

@@ -94,10 +94,10 @@ static int rebuild_slots_restore(struct cli *c, const struct rebuild_report *r, 
 static int snapshot_order(const void *a, const void *b)
 {
 	const struct rebuild_slot *x = a, *y = b;
-	int64_t first = x->snapshot ? x->snapshot->time : 0,
-		second = y->snapshot ? y->snapshot->time : 0;
 
-	return (first > second) - (first < second);
+	if (!x->snapshot || !y->snapshot)
+		return !y->snapshot - !x->snapshot;
+	return restic_snapshot_order(x->snapshot, y->snapshot);
 }
 
 int cli_backup_rebuild(struct cli *c, const struct flags *f)

@@ -3153,6 +3153,7 @@ components:
         Slot: {type: integer}
         Stack: {type: string}
         History: {type: string, description: "Moves and restores preserve it, and a new volume changes it."}
+        Sequence: {type: integer, description: "A snapshot that was taken later has a higher number, whatever its date."}
         Volumes: {type: array, items: {type: string}}
     RebuildReport:
       type: object

@@ -86,6 +86,7 @@ static const struct field control_request_fields[] = {
 	FIELD_PTR(T, 213, repository, NULL, 0, swarm_repository),
 	FIELD_PTR(T, 214, follow, NULL, 0, stack_follow),
 	FIELD_STR(T, 215, kept, NULL, 0),
+	FIELD_U64(T, 216, sequence, NULL, 0),
 	FIELD_PTR(T, 219, image_follow, NULL, 0, image_follow),
 };
 #undef T

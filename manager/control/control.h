@@ -165,6 +165,7 @@ struct control_request {
 	struct oidc_rule_spec *oidc;    /* OIDC_SET */
 	char *snapshot;                 /* SLOT_RESTORE: restic's full ID */
 	int64_t taken;                  /* SLOT_RESTORE: the snapshot's time */
+	uint64_t sequence;              /* SLOT_RESTORE: its number; an older leader uses `taken` */
 	char *kept;                     /* SLOT_RESTORE: a kept volume, in place of `snapshot` */
 	struct volume_results *results; /* VOLUME_RESULTS; model/wire/volume_order.h */
 	struct swarm_repository *repository; /* REPOSITORY_x; model/swarm/repository.h */

@@ -252,6 +252,7 @@ static int restore_build(struct slot_request *x, struct err *e)
 	op->source = xstrdup(r->kept);
 	op->snapshot = r->kept ? NULL : xstrdup(r->snapshot);
 	op->taken = r->taken;
+	op->sequence = r->sequence;
 	op->partial = r->kept && x->partial;
 	recovery_warn(x);
 	if (departs)

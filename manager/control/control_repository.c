@@ -56,6 +56,7 @@ static void run_record(struct repository_run *run, const struct repository_run *
 	str_set(&run->error, given->error);
 	if (!given->error)
 		run->succeeded = given->succeeded;
+	run->succeeded = MIN_OF(run->succeeded, run->ended); /* the clock may have been set back */
 }
 
 int control_repository_result(struct control *c, const struct control_request *r, struct err *e)
@@ -70,6 +71,10 @@ int control_repository_result(struct control *c, const struct control_request *r
 	run_record(&next->prune, &r->repository->prune);
 	if (r->repository->pruned)
 		next->pruned = r->repository->pruned;
+	if (r->repository->highest_date) {
+		next->highest_date = r->repository->highest_date;
+		str_set(&next->highest_dated, r->repository->highest_dated);
+	}
 	changes_update(c->out, &old->o, &next->o, c->now_ns);
 	return 0;
 }

@@ -53,6 +53,18 @@ static bool slot_has_wanted_task(const struct slot_step *x)
 	return false;
 }
 
+/*
+ * Returns whether the time has jumped over the slot's next run, but only to the interval of its
+ * latest one. That happens when a clock that was behind is corrected, and no run was missed.
+ */
+static bool clock_has_returned(const struct slot_step *x, const struct slot_backup *b)
+{
+	const struct strmap *labels = &x->svc->spec.labels;
+
+	return b->since < x->step->gap.to && backup_next_ns(labels, b->since) <= x->step->gap.to &&
+	       backup_next_ns(labels, x->step->now_ns) == b->expected;
+}
+
 /* A run that is due waits for the repository, the node and any operation, and is then made once. */
 static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 {
@@ -96,7 +108,11 @@ static void backup_step(struct slot_step *x, const char *was)
 	}
 	if (!b)
 		return;
-	b->since = MIN_OF(b->since, now); /* the clock may have been set back */
+	/* The clock may have been set back, or a restored snapshot be dated in the future. */
+	b->since = MIN_OF(b->since, now);
+	b->started = MIN_OF(b->started, now);
+	b->ended = MIN_OF(b->ended, now);
+	b->succeeded = MIN_OF(b->succeeded, now);
 	if (b->running && (!x->svc || !store_repository(x->store)))
 		slot_backup_end(b, "the service was removed, or backups were disabled", now);
 	else if (b->running && (slot_data_holds(x->d) || !str_same(was, x->d->node)))
@@ -105,6 +121,8 @@ static void backup_step(struct slot_step *x, const char *was)
 		slot_backup_end(b, "its node is down", now);
 	if (b->running)
 		return;
+	if (scheduled && clock_has_returned(x, b))
+		b->since = now;
 	if (scheduled)
 		backup_schedule(x, b);
 	else if (!x->svc || slot_step_reached(x, b->ended + LIMIT_OPERATION_KEPT_S * NS_PER_SEC))

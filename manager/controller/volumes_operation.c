@@ -194,6 +194,12 @@ static const char *target_choose(const struct slot_step *x, const struct slot_op
 	return slot_target_choose(x, op->kind == OPERATION_MOVE ? TARGET_MOVE : TARGET_RESTORE, e);
 }
 
+/* Returns whether `a` restores earlier data than `b`. One without a number counts as the oldest. */
+static bool restore_is_older(const struct slot_operation *a, const struct slot_operation *b)
+{
+	return a->sequence != b->sequence ? a->sequence < b->sequence : a->taken < b->taken;
+}
+
 /*
  * Returns whether another member's restore goes first. The newest snapshot goes last, so that the
  * volumes that they share end up with its contents.
@@ -204,7 +210,7 @@ static bool restore_must_wait(const struct slot_step *x, const struct slot_opera
 		const struct slot_operation *other =
 			slot_operation_of(store_slot_data(x->store, m->service, m->slot));
 
-		if (other && (other->copy || other->taken < op->taken))
+		if (other && (other->copy || restore_is_older(other, op)))
 			return true;
 	}
 	return false;

@@ -153,6 +153,12 @@ static const struct {
 				       "remove them sooner, an admin changes " BACKUP_KEEP_LABEL
 				       ", if only from 5 to last=5.",
 				       false},
+	[PROBLEM_SNAPSHOT_POSTDATED] =
+		{"snapshot-postdated",
+		 "Correct the nodes' clocks. Then remove the snapshots with future dates in `shoal "
+		 "backup ls` with `restic forget ID`, and run `shoal backup run` for their "
+		 "services.",
+		 false},
 	[PROBLEM_STANDBY_MISSING] = {"standby-missing",
 				     "`shoal service data` shows the progress. A standby needs "
 				     "another active node that could run the task.",

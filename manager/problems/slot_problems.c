@@ -62,7 +62,8 @@ static bool backup_is_overdue(const struct strmap *labels, const struct slot_vie
 {
 	const struct slot_backup *b = v->d.backup;
 	/* A restored snapshot may be older than the slot, which has missed nothing before then. */
-	int64_t last = b->succeeded || b->run ? MAX_OF(b->succeeded, v->d.o.created) : b->since;
+	int64_t created = v->d.o.created <= v->now ? v->d.o.created : 0;
+	int64_t last = b->succeeded || b->run ? MAX_OF(b->succeeded, created) : b->since;
 	int64_t due = backup_next_ns(labels, last), grace;
 
 	if (due >= v->now)
@@ -244,6 +245,23 @@ static void repository_run_check(const struct repository_run *run, const char *k
 		problem_report(sink, &d, "%s", title);
 }
 
+static void postdated_check(const struct swarm_repository *r, int64_t now_ns,
+			    const struct problem_sink *sink)
+{
+	struct problem_draft draft = {.code = PROBLEM_SNAPSHOT_POSTDATED};
+	auto_free char *message = NULL;
+	char date[TIME_TEXT_MAX];
+
+	if (!r->highest_dated || r->highest_date <= now_ns + LIMIT_DATE_FUTURE_S * NS_PER_SEC)
+		return;
+	time_format(r->highest_date / NS_PER_SEC * NS_PER_SEC, date);
+	draft.message = message = xasprintf(
+		"Snapshot %.8s is dated %s, so a clock is or was wrong. Shoal goes by the order of "
+		"the snapshots, but `restic restore latest` would choose this one.",
+		r->highest_dated, date);
+	problem_report(sink, &draft, "A snapshot is dated in the future");
+}
+
 void repository_problems(const struct store *s, int64_t now_ns, const struct problem_sink *sink)
 {
 	const struct swarm_repository *r = store_repository(s);
@@ -252,6 +270,7 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 	removed_slots_visit(s, now_ns, slot_check, &(struct slot_survey){.store = s, .sink = sink});
 	if (!r)
 		return;
+	postdated_check(r, now_ns, sink);
 	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
 	if (!upkeep_is_postponed(r) ||
 	    now_ns - MAX_OF(r->prune.succeeded, r->o.created) > LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC)

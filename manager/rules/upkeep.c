@@ -31,11 +31,13 @@ bool upkeep_state_is_pending(const struct store *s)
 	return !run->ended;
 }
 
-int64_t upkeep_state_due(const struct store *s)
+int64_t upkeep_state_due(const struct store *s, int64_t now_ns)
 {
 	const struct repository_run *run = &store_repository(s)->state;
 
-	return upkeep_state_is_pending(s) ? 0 : run->ended + (run->error ? RETRY_NS : PERIOD_NS);
+	if (run->ended > now_ns || upkeep_state_is_pending(s))
+		return 0;
+	return run->ended + (run->error ? RETRY_NS : PERIOD_NS);
 }
 
 bool upkeep_retention(const struct service *svc, struct retention *ret)
@@ -67,7 +69,7 @@ bool upkeep_repository_is_busy(const struct store *s)
 }
 
 /* Returns when snapshots would be forgotten if no slot used the repository. */
-static int64_t forget_time(const struct store *s, struct strs *ret_snapshots)
+static int64_t forget_time(const struct store *s, int64_t now_ns, struct strs *ret_snapshots)
 {
 	const struct swarm_repository *r = store_repository(s);
 	const struct slot_data *d;
@@ -82,17 +84,19 @@ static int64_t forget_time(const struct store *s, struct strs *ret_snapshots)
 		    upkeep_retention(store_service(s, d->service), &(struct retention){0}))
 			strs_add(ret_snapshots, d->backup->snapshot);
 	}
+	if (r->prune.ended > now_ns)
+		return 0;
 	/* The lock may have been that of a backup, after which the state is saved. */
 	if (upkeep_is_postponed(r) && r->state.succeeded > r->prune.ended)
 		return 0;
 	if (r->prune.error)
 		return r->prune.ended + RETRY_NS;
-	return ret_snapshots->n ? 0 : MAX_OF(r->prune.ended, r->o.created) + PERIOD_NS;
+	return ret_snapshots->n ? 0 : (r->prune.ended ? r->prune.ended : r->o.created) + PERIOD_NS;
 }
 
-int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots)
+int64_t upkeep_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots)
 {
-	return upkeep_repository_is_busy(s) ? INT64_MAX : forget_time(s, ret_snapshots);
+	return upkeep_repository_is_busy(s) ? INT64_MAX : forget_time(s, now_ns, ret_snapshots);
 }
 
 /*
@@ -106,7 +110,7 @@ int64_t upkeep_backup_resumes(const struct store *s, const struct service *svc,
 
 	if (!b->run || b->ended > now_ns || b->ended <= store_repository(s)->prune.ended ||
 	    backup_next_ns(&svc->spec.labels, b->started) > b->ended ||
-	    forget_time(s, &snapshots) > b->ended)
+	    forget_time(s, now_ns, &snapshots) > b->ended)
 		return 0;
 	return b->ended + MAX_OF(b->ended - b->started, RETRY_NS);
 }

@@ -2,6 +2,7 @@
  * When the leader's work on the backup repository is due. node/swarm_upkeep.c carries it out.
  *
  * It follows from the store alone, which must have a repository. Times are the leader's, in ns.
+ * Work whose latest run is dated in the future is due at once.
  */
 #pragma once
 
@@ -17,12 +18,12 @@
 
 /* Returns whether a slot's backup is newer than the latest attempt to back up the state. */
 bool upkeep_state_is_pending(const struct store *s);
-int64_t upkeep_state_due(const struct store *s);
+int64_t upkeep_state_due(const struct store *s, int64_t now_ns);
 /*
  * Returns when snapshots are to be forgotten, or INT64_MAX while a slot uses the repository. Adds
  * the IDs of the snapshots that slots with a retention have saved since the last time.
  */
-int64_t upkeep_forget_due(const struct store *s, struct strs *ret_snapshots);
+int64_t upkeep_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots);
 /* Returns whether a slot's backup or restore holds a lock that retention would meet. */
 bool upkeep_repository_is_busy(const struct store *s);
 /*

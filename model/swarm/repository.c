@@ -37,6 +37,8 @@ static const struct field swarm_repository_fields[] = {
 	FIELD_TIME(T, 14, pruned, "PrunedAt", FIELD_OMIT),
 	FIELD_STRS(T, 15, origins, "RebuiltFrom", FIELD_OMIT),
 	FIELD_STR(T, 16, rebuilt_from, NULL, 0),
+	FIELD_STR(T, 17, highest_dated, NULL, 0),
+	FIELD_I64(T, 18, highest_date, NULL, 0), /* not a time that follows the swarm's clock */
 };
 #undef T
 TABLE_DEFINE(swarm_repository, swarm_repository_fields, TABLE_REST(swarm_repository));

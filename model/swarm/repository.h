@@ -45,6 +45,9 @@ struct swarm_repository {
 	int64_t pruned;              /* when such a run last freed their space */
 	struct strs origins;         /* the swarms that this one was rebuilt from, oldest first */
 	char *rebuilt_from; /* the snapshot of the state that the latest rebuild restored */
+	/* This swarm's snapshot with the highest date as of the latest listing, and that date. */
+	char *highest_dated;
+	int64_t highest_date;
 	struct table_rest *rest;
 };
 extern const struct table swarm_repository_table;

@@ -3,14 +3,19 @@
  */
 #include "model/swarm/restic_snapshot.h"
 
+#include <inttypes.h>
+
+#include "base/clock.h"
 #include "base/str.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
-#define SLOT_DIGITS 18
+#define NUMBER_DIGITS 18
+#define BOOT_DIGITS 8
+#define UPTIME_DIGITS 9
 
 /* One snapshot as restic prints it. */
 struct listed {
-	char *id, *host;
+	char *id, *host, *parent;
 	int64_t time;
 	struct strs tags, paths;
 };
@@ -18,6 +23,7 @@ struct listed {
 static const struct field listed_fields[] = {
 	FIELD_STR(struct listed, 0, id, "id", 0),
 	FIELD_STR(struct listed, 0, host, "hostname", 0),
+	FIELD_STR(struct listed, 0, parent, "parent", 0),
 	FIELD_TIME(struct listed, 0, time, "time", 0),
 	FIELD_STRS(struct listed, 0, tags, "tags", 0),
 	FIELD_STRS(struct listed, 0, paths, "paths", 0),
@@ -27,6 +33,11 @@ static TABLE_DEFINE(listed, listed_fields);
 static bool consists_of(const char *text, const char *characters)
 {
 	return str_is_set(text) && !text[strspn(text, characters)];
+}
+
+static bool is_number(const char *text, size_t digits)
+{
+	return consists_of(text, "0123456789") && strlen(text) <= digits;
 }
 
 bool restic_id_is_valid(const char *id)
@@ -45,6 +56,28 @@ static const char *tag_value(const struct listed *l, const char *prefix)
 	return value;
 }
 
+/* Reads the tags that differ for each snapshot, and joins the others. It ignores invalid ones. */
+static void series_read(struct restic_snapshot *s, struct listed *l)
+{
+	const char *sequence = tag_value(l, RESTIC_TAG_SEQUENCE);
+	const char *uptime = str_or_empty(tag_value(l, RESTIC_TAG_UPTIME));
+	auto_buf series = BUF_INIT(SIZE_MAX);
+
+	if (is_number(sequence, NUMBER_DIGITS))
+		s->sequence = strtoull(sequence, NULL, 10);
+	if (strspn(uptime, "0123456789abcdef") == BOOT_DIGITS && uptime[BOOT_DIGITS] == '-' &&
+	    is_number(uptime + BOOT_DIGITS + 1, UPTIME_DIGITS)) {
+		s->boot = (uint32_t)strtoul(uptime, NULL, 16);
+		s->uptime_s = (uint32_t)strtoul(uptime + BOOT_DIGITS + 1, NULL, 10);
+	}
+	qsort(l->tags.v, l->tags.n, sizeof *l->tags.v, str_order);
+	STRS_EACH (tag, &l->tags)
+		if (!str_has_prefix(tag, RESTIC_TAG_SEQUENCE) &&
+		    !str_has_prefix(tag, RESTIC_TAG_UPTIME))
+			(void)buf_addf(&series, "%s,", tag);
+	s->series = xstrdup(buf_text(&series));
+}
+
 static void snapshot_add(struct restic_snapshots *list, struct listed *l)
 {
 	const char *service = tag_value(l, RESTIC_TAG_SERVICE),
@@ -59,13 +92,14 @@ static void snapshot_add(struct restic_snapshots *list, struct listed *l)
 		return;
 	if (!is_state &&
 	    (!consists_of(service, NAME_CHARACTERS) || !consists_of(history, NAME_CHARACTERS) ||
-	     !consists_of(slot, "0123456789") || strlen(slot) > SLOT_DIGITS || (stack && !*stack)))
+	     !is_number(slot, NUMBER_DIGITS) || (stack && !*stack)))
 		return;
 	s = LIST_ADD(list);
 	*s = (struct restic_snapshot){.id = TAKE_PTR(l->id),
 				      .time = l->time,
 				      .swarm = TAKE_PTR(l->host),
 				      .is_state = is_state};
+	series_read(s, l);
 	if (is_state)
 		return;
 	s->service = xstrdup(service);
@@ -78,17 +112,80 @@ static void snapshot_add(struct restic_snapshots *list, struct listed *l)
 			strs_add(&s->volumes, path + sizeof RESTIC_VOLUMES);
 }
 
-static int snapshot_order(const void *left, const void *right)
+/* ---- The order ---- */
+
+/* A snapshot's ID, and what its number is derived from if it has none. */
+struct ancestry {
+	const char *id; /* first, for str_order() */
+	struct restic_snapshot *s;
+	const char *parent;
+	struct ancestry *child; /* the one that waits for this one's number */
+};
+
+static uint64_t sequence_of_date(int64_t time)
+{
+	return (uint64_t)MAX_OF(time / NS_PER_MS, 1);
+}
+
+/*
+ * Numbers the snapshots that lack the tag with their dates in ms, but after their parents.
+ * `parents` has an item, which may be NULL, for each snapshot.
+ */
+static void sequences_derive(struct restic_snapshots *list, const struct strs *parents)
+{
+	auto_free struct ancestry *all = xcalloc(list->n, sizeof *all);
+
+	for (size_t i = 0; i < list->n; i++)
+		all[i] = (struct ancestry){list->v[i].id, &list->v[i], parents->v[i], NULL};
+	qsort(all, list->n, sizeof *all, str_order);
+	for (size_t i = 0; i < list->n; i++) {
+		struct ancestry *a = &all[i], *child = NULL;
+		uint64_t before;
+
+		/* Setting the number on the way up also ends a cycle. */
+		while (a && !a->s->sequence) {
+			a->s->sequence = sequence_of_date(a->s->time);
+			a->child = child;
+			child = a;
+			a = a->parent ? bsearch(&a->parent, all, list->n, sizeof *all, str_order)
+				      : NULL;
+		}
+		for (before = a ? a->s->sequence : 0; child; child = child->child)
+			before = child->s->sequence = MAX_OF(child->s->sequence, before + 1);
+	}
+}
+
+int restic_snapshot_order(const void *left, const void *right)
 {
 	const struct restic_snapshot *a = left, *b = right;
 
+	if (a->sequence != b->sequence)
+		return a->sequence < b->sequence ? -1 : 1;
 	return a->time == b->time ? strcmp(a->id, b->id) : a->time < b->time ? -1 : 1;
+}
+
+/* A new repository starts from the date, so that snapshots copied from its predecessor come first.
+ */
+char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_ns)
+{
+	return xasprintf("--tag=" RESTIC_TAG_SEQUENCE "%" PRIu64,
+			 list->n ? list->v[list->n - 1].sequence + 1 : sequence_of_date(now_ns));
+}
+
+/* ---- The list ---- */
+
+/* restic only warns about these, and exits with 0. */
+bool restic_line_reports_omission(const char *line)
+{
+	return strstr(line, "could not load snapshot") || strstr(line, "Ignoring") ||
+	       strstr(line, "failed to load snapshot");
 }
 
 int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots *ret,
 			   struct err *e)
 {
 	json_auto_t *array = json_loadb(json, len, JSON_DECODE_ANY, NULL);
+	CLEANUP(strs_done) struct strs parents = {0};
 
 	if (!json_is_array(array) && !json_is_null(array))
 		return err_set(e, -EBADMSG, "restic has printed an invalid list of snapshots");
@@ -98,10 +195,14 @@ int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots
 
 		if (json_read_value(&listed_table, json_array_get(array, i), &l, NULL) == 0)
 			snapshot_add(ret, &l);
+		if (parents.n < ret->n)
+			*LIST_ADD(&parents) = TAKE_PTR(l.parent);
 		table_done(&listed_table, &l);
 	}
-	if (ret->n)
-		qsort(ret->v, ret->n, sizeof *ret->v, snapshot_order);
+	if (!ret->n)
+		return 0;
+	sequences_derive(ret, &parents);
+	qsort(ret->v, ret->n, sizeof *ret->v, restic_snapshot_order);
 	return 0;
 }
 
@@ -113,6 +214,7 @@ void restic_snapshots_done(struct restic_snapshots *list)
 		free(s->service);
 		free(s->stack);
 		free(s->history);
+		free(s->series);
 		strs_done(&s->volumes);
 	}
 	free(list->v);

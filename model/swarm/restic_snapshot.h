@@ -3,6 +3,8 @@
  *
  * A snapshot's host is the swarm's ID. One of a slot has the tags shoal, service=NAME, slot=N,
  * history=HASH and possibly stack=STACK. One of the swarm's state has shoal and swarm-state.
+ * Unless an older release took them, both kinds also have sequence=N and uptime=BOOT-SECONDS.
+ * docs/design/volumes.md explains the order.
  */
 #pragma once
 
@@ -20,6 +22,10 @@
  * cannot displace the others.
  */
 #define RESTIC_TAG_BY_TOKEN "by-token"
+/* One more than the highest number in the repository when the snapshot was taken. */
+#define RESTIC_TAG_SEQUENCE "sequence="
+/* The start of the host's boot ID, and the seconds since that boot. They reveal a clock's steps. */
+#define RESTIC_TAG_UPTIME "uptime="
 /* A slot's snapshot has one path for each volume: RESTIC_VOLUMES/NAME. */
 #define RESTIC_VOLUMES "/volumes"
 #define RESTIC_ID_LEN 64
@@ -32,10 +38,14 @@ struct restic_snapshot {
 	char *service, *stack, *history; /* `stack` may be NULL */
 	uint64_t slot;
 	struct strs volumes;
+	uint64_t sequence; /* its number; without the tag, one derived from its date and parent */
+	char *series;      /* its other tags; a retention applies to each series separately */
+	uint32_t boot;     /* 0 if it and the uptime are unknown */
+	uint32_t uptime_s;
 };
 
 struct restic_snapshots {
-	struct restic_snapshot *v; /* the oldest first */
+	struct restic_snapshot *v; /* in the order in which they were taken */
 	size_t n;
 };
 
@@ -43,5 +53,14 @@ struct restic_snapshots {
 int restic_snapshots_parse(const char *json, size_t len, struct restic_snapshots *ret,
 			   struct err *e);
 void restic_snapshots_done(struct restic_snapshots *list);
+/* Compares two snapshots by the order in which they were taken, for qsort(). */
+int restic_snapshot_order(const void *left, const void *right);
+/*
+ * Returns the tag with the number of the next snapshot, as an argument of `restic backup`. `list`
+ * must have all snapshots of the repository. The caller frees it.
+ */
+char *restic_sequence_argument(const struct restic_snapshots *list, int64_t now_ns);
+/* Returns whether a line of restic's stderr reports that its listing lacks a snapshot. */
+bool restic_line_reports_omission(const char *line);
 /* Returns whether `id` is the full ID of a snapshot or repository. It accepts NULL. */
 bool restic_id_is_valid(const char *id);

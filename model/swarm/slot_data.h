@@ -36,12 +36,13 @@ struct slot_operation {
 	char *id;
 	enum operation_kind kind;
 	enum operation_phase phase;
-	char *from;     /* the slot's node at the start; NULL if it had none */
-	char *to;       /* NULL until the controller has chosen it */
-	char *copy;     /* the copy on `to` */
-	char *snapshot; /* for a restore: restic's full ID */
-	char *source;   /* for a restore without a snapshot: one of the kept volumes on `to` */
-	int64_t taken;  /* for a snapshot or failover: when the data was current */
+	char *from;        /* the slot's node at the start; NULL if it had none */
+	char *to;          /* NULL until the controller has chosen it */
+	char *copy;        /* the copy on `to` */
+	char *snapshot;    /* for a restore: restic's full ID */
+	char *source;      /* for a restore without a snapshot: one of the kept volumes on `to` */
+	int64_t taken;     /* for a snapshot or failover: when the data was current */
+	uint64_t sequence; /* for a snapshot: its position in the repository's order, or 0 */
 	bool automatic;
 	bool lossless; /* a failover to a copy that has every write; see LEASE_RETURNED */
 	int64_t started, stopped, ended; /* `stopped` is when the hold began */

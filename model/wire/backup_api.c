@@ -38,6 +38,8 @@ static const struct field restic_snapshot_fields[] = {
 	FIELD_STR(T, 0, stack, "Stack", FIELD_OMIT),
 	FIELD_STR(T, 0, history, "History", FIELD_OMIT),
 	FIELD_STRS(T, 0, volumes, "Volumes", FIELD_OMIT),
+	FIELD_U64(T, 0, sequence, "Sequence", FIELD_OMIT),
+	FIELD_STR(T, 0, series, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(restic_snapshot, restic_snapshot_fields);

@@ -13,3 +13,9 @@
 #define LIMIT_UPKEEP_LOCKED_S 93600  /* time without retention after which a lock is a problem */
 #define LIMIT_RETENTION_DELAY_H 168u /* until a token's or a commit's shorter retention applies */
 #define LIMIT_CHECK_LOCK_MS 20000    /* how long `backup check` waits for a lock */
+
+#define LIMIT_FORGET_IDS 500u       /* snapshots that one `restic forget` removes */
+#define LIMIT_DATE_TOLERANCE_S 30   /* retention ignores a smaller step of a clock */
+#define LIMIT_DATE_ERROR_S 172800   /* it trusts a clock that has run for longer without a step */
+#define LIMIT_DATE_DOWNTIME_S 86400 /* it suspects the clock of a boot after a longer pause */
+#define LIMIT_DATE_FUTURE_S 600     /* a snapshot that is dated further ahead is a problem */

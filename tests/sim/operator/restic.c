@@ -82,6 +82,17 @@ static void backup_run(struct restic *r)
 	r->command.line(r->command.arg, line);
 }
 
+static void listing_print(struct buf *out)
+{
+	json_auto_t *all = json_array();
+	auto_free char *text = NULL;
+
+	LIST_EACH (s, &repository)
+		(void)json_array_append(all, s->listing);
+	text = json_dumps(all, 0);
+	(void)buf_addf(out, "%s", text);
+}
+
 static void command_run(void *arg)
 {
 	struct restic *r = arg;
@@ -102,6 +113,8 @@ static void command_run(void *arg)
 		backup_run(r);
 	} else if (restores) {
 		files_copy(s->files, file_make(r->dir, &RESTIC_VOLUMES[1], true));
+	} else if (str_same(name, "snapshots") && str_has_prefix(r->args.v[r->args.n - 1], "--")) {
+		listing_print(&r->output);
 	} else if (str_same(name, "snapshots")) {
 		auto_free char *text = s ? json_dumps(s->listing, 0) : NULL;
 
@@ -155,7 +168,7 @@ void retention_tick(const struct store *s)
 	CLEANUP(strs_done) struct strs snapshots = {0};
 	struct swarm_repository result = {.prune = {.ended = wall_ns(), .succeeded = wall_ns()}};
 
-	if (!store_repository(s) || upkeep_forget_due(s, &snapshots) > wall_ns())
+	if (!store_repository(s) || upkeep_forget_due(s, wall_ns(), &snapshots) > wall_ns())
 		return;
 	request_post(
 		table_dup(&control_request_table,

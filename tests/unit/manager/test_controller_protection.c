@@ -56,7 +56,7 @@ static bool retention_is_due(void)
 {
 	CLEANUP(strs_done) struct strs snapshots = {0};
 
-	return upkeep_forget_due(c->store, &snapshots) <= c->now;
+	return upkeep_forget_due(c->store, c->now, &snapshots) <= c->now;
 }
 
 /* Lets a scheduled backup run for `ns`, and leaves the next one running if it starts. */
@@ -107,6 +107,43 @@ static void a_backup_within_its_interval_does_not_wait(void **state)
 	assert_true(data()->backup->running);
 }
 
+/* Sets the clock as a new leader finds it, without moving the stored times. */
+static void clock_step(int64_t ns)
+{
+	c->gap = (struct time_gap){MIN_OF(c->now, c->now + ns), c->now + ns};
+	c->now += ns;
+	controllers_reset(c);
+	work();
+}
+
+static void backups_resume_on_schedule_after_a_clock_was_ahead(void **state)
+{
+	swarm_start(LABELS(BACKUP_LABEL, "0 3 * * *"));
+	repository_add(c);
+	clock_step(2400 * HOUR);
+	assert_int_equal(data()->backup->succeeded / SECOND, c->now / SECOND);
+	clock_step(-2400 * HOUR);
+	assert_true(data()->backup->succeeded <= c->now && data()->backup->ended <= c->now);
+	time_pass(24 * HOUR);
+	assert_int_equal(data()->backup->succeeded / SECOND % 86400, 3 * 3600);
+}
+
+static void a_clock_that_was_behind_starts_no_further_backup(void **state)
+{
+	auto_free char *run = NULL;
+
+	swarm_start(LABELS(BACKUP_LABEL, "0 3 * * *"));
+	repository_add(c);
+	time_pass(24 * HOUR);
+	run = xstrdup(data()->backup->run);
+	clock_step(-240 * HOUR);
+	clock_step(240 * HOUR);
+	assert_string_equal(data()->backup->run, run);
+	time_pass(24 * HOUR);
+	assert_string_not_equal(data()->backup->run, run);
+	assert_int_equal(data()->backup->succeeded / SECOND % 86400, 3 * 3600);
+}
+
 #define CASE(name) cmocka_unit_test_teardown(name, swarm_end)
 
 static void backups_from_a_schedule_that_keeps_moving_displace_no_others(void **state)
@@ -139,6 +176,8 @@ int main(void)
 		CASE(a_backup_that_outlasts_its_interval_leaves_time_for_retention),
 		CASE(a_backup_waits_for_retention_only_as_long_as_it_ran),
 		CASE(a_backup_within_its_interval_does_not_wait),
+		CASE(backups_resume_on_schedule_after_a_clock_was_ahead),
+		CASE(a_clock_that_was_behind_starts_no_further_backup),
 		CASE(backups_from_a_schedule_that_keeps_moving_displace_no_others),
 	};
 

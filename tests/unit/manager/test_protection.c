@@ -232,8 +232,8 @@ static void a_token_moves_only_what_it_could_deploy(void **state)
 
 static bool code_is_about_copies(const char *code)
 {
-	static const char *const subjects[] = {"backup",   "repository", "standby",
-					       "failover", "cleanup",    NULL};
+	static const char *const subjects[] = {"backup",  "repository", "standby", "failover",
+					       "cleanup", "snapshot",   NULL};
 	auto_free char *subject = xstrndup(code, strcspn(code, "-"));
 
 	return str_is_one_of(subject, subjects);
@@ -400,6 +400,17 @@ static void a_lock_is_a_problem_only_if_it_lasts(void **state)
 	assert_found(MIDNIGHT + 1, "repository-failing", "locked");
 }
 
+static void a_postdated_snapshot_is_a_problem_until_its_date_is_near(void **state)
+{
+	repository_add();
+	EDIT(swarm_repository, r, store_repository(store), {
+		r->highest_dated = xstrdup("0123456789");
+		r->highest_date = MIDNIGHT + LIMIT_DATE_FUTURE_S * NS_PER_SEC;
+	});
+	assert_found(MIDNIGHT - 1, "snapshot-postdated", "Snapshot 01234567 is dated");
+	assert_found(MIDNIGHT, "", "");
+}
+
 static void backups_without_a_pause_for_retention_are_a_problem(void **state)
 {
 	repository_add();
@@ -476,6 +487,8 @@ int main(void)
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(a_lock_is_a_problem_only_if_it_lasts, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(
+			a_postdated_snapshot_is_a_problem_until_its_date_is_near, setup, teardown),
 		cmocka_unit_test_setup_teardown(backups_without_a_pause_for_retention_are_a_problem,
 						setup, teardown),
 		cmocka_unit_test_setup_teardown(removing_a_node_warns_about_its_copies, setup,

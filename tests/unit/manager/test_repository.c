@@ -7,10 +7,12 @@
 #include "base/limits/swarm/repository.h"
 #include "manager/inventory.h"
 #include "manager/manager_backup.h"
+#include "manager/rules/forget_plan.h"
 #include "model/value/labels.h"
 
 #define PERIOD (LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC)
 #define RETRY (LIMIT_UPKEEP_RETRY_S * NS_PER_SEC)
+#define NOW 10000
 #define SNAPSHOT "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define TEXT(s) ((char *)(uintptr_t)(s))
 
@@ -96,22 +98,22 @@ static int teardown(void **state)
 
 static void the_state_is_saved_after_enabling_after_backups_and_daily(void **state)
 {
-	assert_int_equal(upkeep_state_due(store), 0);
+	assert_int_equal(upkeep_state_due(store, NOW), 0);
 	RECORD(.state = {.succeeded = 10, .ended = 20});
-	assert_int_equal(upkeep_state_due(store), 20 + PERIOD);
+	assert_int_equal(upkeep_state_due(store, NOW), 20 + PERIOD);
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 15});
-	assert_int_equal(upkeep_state_due(store), 0);
+	assert_int_equal(upkeep_state_due(store, NOW), 0);
 	RECORD(.state = {.succeeded = 30, .ended = 40, .error = TEXT("no space")});
 	assert_int_equal(store_repository(store)->state.succeeded, 10);
-	assert_int_equal(upkeep_state_due(store), 40 + RETRY);
+	assert_int_equal(upkeep_state_due(store, NOW), 40 + RETRY);
 	assert_int_equal(enable("first"), 0);
-	assert_int_equal(upkeep_state_due(store), 0);
+	assert_int_equal(upkeep_state_due(store, NOW), 0);
 }
 
 static int64_t forget_due(size_t expected_snapshots)
 {
 	struct strs snapshots = {0};
-	int64_t due = upkeep_forget_due(store, &snapshots);
+	int64_t due = upkeep_forget_due(store, NOW, &snapshots);
 
 	assert_int_equal(snapshots.n, expected_snapshots);
 	strs_done(&snapshots);
@@ -145,6 +147,43 @@ static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void 
 	d->operation->to = xstrdup("node");
 	object_put(&d->o);
 	assert_int_equal(forget_due(0), INT64_MAX);
+}
+
+static void runs_that_are_dated_in_the_future_are_repeated_at_once(void **state)
+{
+	RECORD(.state = {.succeeded = NOW + 1, .ended = NOW + 2},
+	       .prune = {.succeeded = NOW + 1, .ended = NOW + 2});
+	assert_int_equal(upkeep_state_due(store, NOW), 0);
+	assert_int_equal(forget_due(0), 0);
+	RECORD(.state = {.ended = 20, .error = TEXT("no space")},
+	       .prune = {.succeeded = NOW + 1, .ended = 20});
+	assert_int_equal(upkeep_state_due(store, NOW), 20 + RETRY);
+	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
+	assert_int_equal(forget_due(1), 0);
+}
+
+#define TAKEN(id_, swarm_, history_, series_)                                             \
+	{                                                                                 \
+		.id = TEXT(id_), .swarm = TEXT(swarm_), .service = TEXT("db"), .slot = 1, \
+		.history = TEXT(history_), .series = TEXT(series_)                        \
+	}
+
+static void retention_spares_other_series_and_the_latest_recorded_snapshot(void **state)
+{
+	struct restic_snapshot saved[] = {
+		TAKEN(SNAPSHOT, "cluster", "h", ""),  TAKEN("earlier", "cluster", "g", ""),
+		TAKEN("foreign", "other", "h", ""),   TAKEN("token", "cluster", "h", "by-token,"),
+		TAKEN("removed", "cluster", "h", ""), TAKEN("second", "cluster", "h", ""),
+		TAKEN("last", "cluster", "h", "")};
+	CLEANUP(strs_done) struct strs due = {0}, forgotten = {0};
+	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
+
+	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
+	(void)upkeep_forget_due(store, NOW, &due);
+	forget_plan_init(&plan, store, &due, NOW);
+	forget_plan_apply(&plan, &(struct restic_snapshots){saved, ARRAY_LEN(saved)}, &forgotten);
+	assert_int_equal(forgotten.n, 1);
+	assert_string_equal(forgotten.v[0], "removed");
 }
 
 static void label_remove(const char *name)
@@ -210,6 +249,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		CASE(the_state_is_saved_after_enabling_after_backups_and_daily),
 		CASE(snapshots_are_forgotten_after_backups_but_not_during_a_restore),
+		CASE(runs_that_are_dated_in_the_future_are_repeated_at_once),
+		CASE(retention_spares_other_series_and_the_latest_recorded_snapshot),
 		CASE(a_schedule_has_a_default_retention_and_manual_backups_have_none),
 		CASE(a_result_is_no_write_of_a_client_and_needs_its_repository),
 		CASE(a_rebuild_holds_an_unplaced_slot_and_ignores_other_swarms),

@@ -1,0 +1,141 @@
+/*
+ * Chooses the snapshots that the leader removes from the repository. See forget_plan.h.
+ */
+#include "manager/rules/forget_plan.h"
+
+#include "base/str.h"
+#include "model/swarm/snapshot_retention.h"
+
+static const struct retention state_retention = {.last = 10, .daily = 14, .monthly = 6};
+
+static void ids_sort(struct strs *ids)
+{
+	if (ids->n)
+		qsort(ids->v, ids->n, sizeof *ids->v, str_order);
+}
+
+/* Returns whether the sorted `ids` have `id`. */
+static bool ids_have(const struct strs *ids, const char *id)
+{
+	return ids->n && bsearch(&id, ids->v, ids->n, sizeof *ids->v, str_order);
+}
+
+void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,
+		      int64_t now_ns)
+{
+	const struct slot_data *d;
+	struct store_walk w;
+	struct retention keep;
+
+	*p = (struct forget_plan){.swarm = xstrdup(store_cluster(s)->o.id), .now_ns = now_ns};
+	for (store_walk_kind(&w, s, KIND_SLOT_DATA); (d = store_walk_next(&w));) {
+		const struct slot_operation *op = slot_operation_of(d);
+		const char *latest = d->backup ? d->backup->snapshot : NULL;
+
+		if (op && op->snapshot)
+			strs_add(&p->spared, op->snapshot);
+		if (!latest)
+			continue;
+		strs_add(&p->spared, latest);
+		if (strs_has(snapshots, latest) &&
+		    upkeep_retention(store_service(s, d->service), &keep))
+			*LIST_ADD(&p->slots) =
+				(struct forget_slot){xstrdup(latest), xstrdup(d->service_name),
+						     xstrdup(d->stack), d->slot, keep};
+	}
+	ids_sort(&p->spared);
+	if (p->slots.n)
+		qsort(p->slots.v, p->slots.n, sizeof *p->slots.v, str_order);
+}
+
+void forget_plan_done(struct forget_plan *p)
+{
+	LIST_EACH (slot, &p->slots) {
+		free(slot->snapshot);
+		free(slot->service);
+		free(slot->stack);
+	}
+	free(p->slots.v);
+	free(p->swarm);
+	strs_done(&p->spared);
+	*p = (struct forget_plan){0};
+}
+
+/* Returns the retention that the snapshot brings to its history, or NULL. */
+static const struct retention *retention_of(const struct forget_plan *p,
+					    const struct restic_snapshot *s)
+{
+	const struct forget_slot *slot =
+		p->slots.n ? bsearch(&s->id, p->slots.v, p->slots.n, sizeof *p->slots.v, str_order)
+			   : NULL;
+
+	if (s->is_state)
+		return &state_retention;
+	return slot && slot->slot == s->slot && str_same(slot->service, s->service) &&
+			       str_same(slot->stack, s->stack)
+		       ? &slot->keep
+		       : NULL;
+}
+
+/* Compares the slots and histories of two snapshots. Those of the swarm's state have none. */
+static int history_order(const struct restic_snapshot *a, const struct restic_snapshot *b)
+{
+	int order = strcmp(str_or_empty(a->service), str_or_empty(b->service));
+
+	if (!order)
+		order = (a->slot > b->slot) - (a->slot < b->slot);
+	return order ? order : strcmp(str_or_empty(a->history), str_or_empty(b->history));
+}
+
+/* Compares pointers into a sorted list by history, series and position. */
+static int series_order(const void *left, const void *right)
+{
+	const struct restic_snapshot *a = *(const struct restic_snapshot *const *)left;
+	const struct restic_snapshot *b = *(const struct restic_snapshot *const *)right;
+	int order = history_order(a, b);
+
+	if (!order)
+		order = strcmp(a->series, b->series);
+	return order ? order : (a > b) - (a < b);
+}
+
+/* Applies the retention to each series of one history. */
+static void history_forget(const struct forget_plan *p, const struct restic_snapshot *const *v,
+			   size_t n, const struct retention *keep, struct strs *ret)
+{
+	auto_free bool *kept = xcalloc(n, sizeof *kept);
+
+	for (size_t first = 0, end = 0; first < n; first = end) {
+		while (end < n && str_same(v[first]->series, v[end]->series))
+			end++;
+		retention_select(v + first, end - first, keep, p->now_ns, kept + first);
+	}
+	for (size_t i = 0; i < n; i++)
+		if (!kept[i] && !ids_have(&p->spared, v[i]->id))
+			strs_add(ret, v[i]->id);
+}
+
+/*
+ * A retention applies only to the history that has a new snapshot. Earlier ones may be those of a
+ * removed service with the same name, whose retention was longer.
+ */
+void forget_plan_apply(const struct forget_plan *p, const struct restic_snapshots *list,
+		       struct strs *ret)
+{
+	auto_free const struct restic_snapshot **own = xcalloc(list->n + 1, sizeof(void *));
+	size_t n = 0;
+
+	LIST_EACH (s, list)
+		if (str_same(s->swarm, p->swarm))
+			own[n++] = s;
+	qsort(own, n, sizeof(void *), series_order);
+	for (size_t first = 0, end = 0; first < n; first = end) {
+		const struct retention *keep = NULL;
+
+		for (; end < n && history_order(own[first], own[end]) == 0; end++)
+			keep = keep ? keep : retention_of(p, own[end]);
+		if (keep)
+			history_forget(p, own + first, end - first, keep, ret);
+	}
+	ids_sort(ret);
+}

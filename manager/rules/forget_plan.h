@@ -1,0 +1,33 @@
+/*
+ * Chooses the snapshots that the leader removes from the repository.
+ *
+ * The plan copies what it needs from the store, so that another thread can apply it to a listing.
+ */
+#pragma once
+
+#include "manager/rules/upkeep.h"
+#include "model/swarm/restic_snapshot.h"
+
+/* A slot's new snapshot, whose history gets the slot's retention. */
+struct forget_slot {
+	char *snapshot; /* first, for str_order() */
+	char *service, *stack;
+	uint64_t slot;
+	struct retention keep;
+};
+
+struct forget_plan {
+	char *swarm;
+	int64_t now_ns;
+	LIST_OF(struct forget_slot) slots;
+	struct strs spared; /* the slots' latest snapshots, and those that restores need */
+};
+
+/* `snapshots` are the IDs from upkeep_forget_due(). */
+void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,
+		      int64_t now_ns);
+void forget_plan_done(struct forget_plan *p);
+/* Adds the IDs of the snapshots to remove, in sorted order. `list` must lack none of the swarm's.
+ */
+void forget_plan_apply(const struct forget_plan *p, const struct restic_snapshots *list,
+		       struct strs *ret);
