@@ -15,12 +15,28 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file_guard.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 
 #define FILE_READ_FIRST (8u << 10) /* bytes; a buffer then doubles as needed */
 #define FILE_READ_LEAST 512        /* free bytes below which it grows before a read */
 #define DIR_REMOVE_DEPTH 64        /* directories open at once during a removal */
+
+static void (*_Atomic file_guard)(void);
+
+void file_guard_set(void (*guard)(void))
+{
+	file_guard = guard;
+}
+
+void file_guard_run(void)
+{
+	void (*guard)(void) = file_guard;
+
+	if (guard)
+		guard();
+}
 
 int file_read_fd(int fd, struct buf *ret)
 {
@@ -176,6 +192,7 @@ static int file_replace(int dirfd, const char *path, const void *p, size_t n, mo
 
 int file_write_atomic(int dirfd, const char *path, const void *p, size_t n, mode_t mode)
 {
+	file_guard_run();
 	return file_replace(dirfd, path, p, n, mode, true);
 }
 
@@ -310,8 +327,10 @@ static int dir_remove_all(int dirfd, const char *path)
 
 int dir_remove(int dirfd, const char *path, struct err *e)
 {
-	int rc = dir_remove_all(dirfd, path);
+	int rc;
 
+	file_guard_run();
+	rc = dir_remove_all(dirfd, path);
 	return rc < 0 ? err_code(e, rc, "cannot remove %s", path) : 0;
 }
 

@@ -151,8 +151,7 @@ static int init_run(struct swarm *s, const struct swarm_init *r,
 	s->state.forming = true;
 	swarm_wrap_set(&s->state.wrap, &cluster->unlock_key);
 	swarm_state_sole_manager_set(&s->state);
-	/* swarm_state_remove() clears the remains of an interrupted leave or join. */
-	if (identity_create(&s->state, cluster, e) < 0 || swarm_state_remove(s->dir, e) < 0 ||
+	if (identity_create(&s->state, cluster, e) < 0 ||
 	    swarm_state_store(s->dir, &s->state, e) < 0 || swarm_hub_start(s, e) < 0 ||
 	    swarm_disk_open(s, e) < 0) {
 		object_free(&cluster->o);
@@ -185,6 +184,8 @@ void swarm_init_begin(void *arg, const struct swarm_init *r, swarm_done done, vo
 		rc = swarm_addresses_find(&s->state, r->listen_addr, r->advertise_addr,
 					  r->data_path_addr, &e);
 	}
+	if (rc == 0) /* before any failure that removes the directory */
+		rc = swarm_state_set_aside(s->dir, &e);
 	if (rc < 0) {
 		done(done_arg, rc, NULL, &e);
 		return;

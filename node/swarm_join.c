@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/file_guard.h"
 #include "base/limits/crypt.h"
 #include "base/limits/daemon.h"
 #include "base/limits/swarm/stream.h"
@@ -115,12 +116,14 @@ static void join_finish(struct joining *j)
 {
 	struct swarm *s = j->swarm;
 	struct err e = ERR_INIT;
-	int rc = 0;
+	int rc = swarm_state_set_aside(s->dir, &e);
 
+	if (rc < 0) { /* swarm_abort() would remove the directory */
+		join_fail(j, &e);
+		return;
+	}
 	if (!s->state.data_addr)
 		rc = swarm_address_towards(j->address, &s->state.data_addr, &e);
-	if (rc == 0) /* clear the remains of an interrupted leave or join */
-		rc = swarm_state_remove(s->dir, &e);
 	if (rc == 0)
 		rc = swarm_state_store(s->dir, &s->state, &e);
 	joining_close(j);
@@ -318,6 +321,7 @@ void swarm_join_begin(void *arg, const struct swarm_join *r, swarm_done done, vo
 	struct err e = ERR_INIT;
 	int rc = join_check(s, r, &j->token, &e);
 
+	file_guard_run(); /* before the managers record a new node */
 	j->swarm = s;
 	swarm_ref(s);
 	if (rc == 0) {

@@ -11,6 +11,7 @@
 
 #include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_mover.h"
+#include "base/file_guard.h"
 #include "base/limits/swarm/leave.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -147,6 +148,7 @@ static void leave_now(struct swarm *s, bool force, swarm_done done, void *done_a
 	struct err e = ERR_INIT;
 	int rc = 0;
 
+	file_guard_run(); /* before the tasks are stopped */
 	if (s->phase == SWARM_INACTIVE)
 		rc = err_set(&e, -EAGAIN, "This node is not part of a swarm");
 	else if (!active && !swarm_is_stuck(s))

@@ -80,7 +80,8 @@ static void restore_decide(struct swarm_preflight *p)
 	STRS_EACH (id, &p->rejecting)
 		strs_add(&r->report.rejecting, swarm_node_name(r->what.store, id));
 	swarm_preflight_number(p, !r->what.separate);
-	if (restore_check(r, &r->err) < 0 || r->dry_run) {
+	if (restore_check(r, &r->err) < 0 || r->dry_run ||
+	    swarm_state_set_aside(s->dir, &r->err) < 0) {
 		restoring_end(r);
 	} else {
 		r->what.state.old_log =

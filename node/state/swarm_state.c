@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/file_guard.h"
 #include "base/fs/lookup.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
@@ -350,6 +351,7 @@ int swarm_state_remove(const char *dir, struct err *e)
 
 	if (rc < 0)
 		return rc;
+	file_guard_run();
 	if (renameat(AT_FDCWD, dir, AT_FDCWD, gone) == 0)
 		return gone_remove(dir, e);
 	if (errno == EBUSY)

@@ -84,6 +84,11 @@ bool swarm_state_log_is_aside(const char *dir);
 int swarm_state_log_forget(const char *dir, struct err *e);
 /* Removes the directory atomically. After a crash, swarm_state_load() deletes what remains. */
 int swarm_state_remove(const char *dir, struct err *e);
+/*
+ * Prepares the directory for a new membership. If it has node.json or a Raft log, it is renamed to
+ * DIR.old-N, and only the newest LIMIT_OLD_STATES of those are kept. Anything else is removed.
+ */
+int swarm_state_set_aside(const char *dir, struct err *e);
 /* Creates an empty DIR/raft.new for a new Raft log and returns its path. The caller frees *ret. */
 int swarm_log_prepare(const char *dir, char **ret, struct err *e);
 /*

@@ -12,6 +12,7 @@
 #define LIMIT_BATCH 10000               /* changes in a Raft entry */
 #define LIMIT_ENTRY_WRITES 1000         /* changes by writes after which no more join the entry */
 #define LIMIT_PROPOSALS 10000           /* writes waiting to be proposed */
+#define LIMIT_OLD_STATES 3              /* swarm states that init, join and restore keep */
 #define LIMIT_OLD_LOGS 3                /* archived Raft logs kept after a recovery */
 #define LIMIT_ANCESTORS 16              /* earlier generations that a swarm remembers */
 #define LIMIT_SURVEY_MS 1500            /* wait for other managers to respond before a recovery */
