@@ -15,6 +15,7 @@
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
 #include "agent/probe/probe.h"
+#include "api/error.h"
 #include "api/events/swarm_events.h"
 #include "api/ui/ui.h"
 #include "base/clock.h"
@@ -111,14 +112,27 @@ static int listen_metrics(struct daemon *d, struct err *e)
 	return 0;
 }
 
+static void daemon_on_request(struct http_req *req, void *arg)
+{
+	struct daemon *d = arg;
+
+	/* Nothing can authenticate a remote client yet, so it is not told any paths. */
+	if (d->root.wait.code && http_req_peer(req)->transport == HTTP_TLS)
+		http_reply_error(req, 503, "the daemon is waiting for its data root; see its log");
+	else if (d->root.wait.code)
+		http_reply_error(req, 503, d->root.wait.msg);
+	else if (d->options.ui)
+		api_ui_request(req, d->router);
+	else
+		api_ui_request_proxied(req, d->router);
+}
+
 static int listen_all(struct daemon *d, struct err *e)
 {
-	struct http_server_opts opts = {.request = d->options.ui ? api_ui_request
-								 : api_ui_request_proxied};
+	struct http_server_opts opts = {.request = daemon_on_request, .data = d};
 	int rc;
 
 	d->router = api_router_new();
-	opts.data = d->router;
 	rc = http_server_new(&d->loop, &opts, &d->server, e);
 	if (rc == 0)
 		rc = daemon_tls_open(&d->loop, d->server, &d->options.tls, &d->tls, e);
@@ -419,28 +433,11 @@ static void watch_signals(struct daemon *d)
 	uv_unref((uv_handle_t *)&d->deadline);
 }
 
-int daemon_start(struct daemon *d, struct err *e)
+/* Starts everything that uses the data root. */
+static int open_components(struct daemon *d, struct err *e)
 {
-	int rc;
+	int rc = daemon_root_claim(&d->root, e);
 
-	watch_signals(d); /* first, because daemon_stop() uses its handles after any failure */
-	if (geteuid() != 0)
-		return err_set(e, -EPERM,
-			       "creating containers requires root: run shoald as root (sudo)");
-	if (getenv(RETENTION_VARIABLE)) {
-		log_warn("%s discards most of the audit log, for tests; unset it in production",
-			 RETENTION_VARIABLE);
-		retention_shorten();
-	}
-	rc = probe_kernel(e);
-	if (rc == 0)
-		rc = dir_make(d->options.exec_root, 0711, e);
-	if (rc == 0)
-		rc = daemon_pidfile_write(d->options.pidfile, e);
-	if (rc < 0)
-		return rc;
-	d->has_pidfile = true;
-	rc = listen_all(d, e);
 	if (rc == 0)
 		rc = open_engine(d, e);
 	if (rc < 0)
@@ -464,6 +461,48 @@ int daemon_start(struct daemon *d, struct err *e)
 		log_info("shoald %s serves the read-only API on unix://%s", build_version,
 			 d->options.read_only_socket);
 	return 0;
+}
+
+static void daemon_on_root(void *arg)
+{
+	struct daemon *d = arg;
+	struct err e = ERR_INIT;
+
+	spawn_waits_forbidden = false; /* as during an immediate start */
+	if (open_components(d, &e) < 0) {
+		log_error("cannot start: %s", err_text(&e));
+		d->exit_code = 1;
+		daemon_stop(d);
+	}
+	spawn_waits_forbidden = true;
+}
+
+int daemon_start(struct daemon *d, struct err *e)
+{
+	int rc;
+
+	watch_signals(d); /* first, because daemon_stop() uses its handles after any failure */
+	if (geteuid() != 0)
+		return err_set(e, -EPERM,
+			       "creating containers requires root: run shoald as root (sudo)");
+	if (getenv(RETENTION_VARIABLE)) {
+		log_warn("%s discards most of the audit log, for tests; unset it in production",
+			 RETENTION_VARIABLE);
+		retention_shorten();
+	}
+	rc = probe_kernel(e);
+	if (rc == 0)
+		rc = dir_make(d->options.exec_root, 0711, e);
+	if (rc == 0)
+		rc = daemon_pidfile_write(d->options.pidfile, e);
+	if (rc < 0)
+		return rc;
+	d->has_pidfile = true;
+	rc = listen_all(d, e);
+	if (rc < 0 || !daemon_root_await(&d->root, &d->loop, d->options.data_root,
+					 d->options.exec_root, daemon_on_root, d))
+		return rc;
+	return open_components(d, e);
 }
 
 /* ---- Stopping ---- */
@@ -531,6 +570,7 @@ static void on_deadline(uv_timer_t *t)
 void daemon_stop(struct daemon *d)
 {
 	d->stopping = true;
+	daemon_root_close(&d->root);
 	daemon_tls_close(TAKE_PTR(d->tls));
 	api_metrics_close(TAKE_PTR(d->metrics));
 	(void)uv_timer_start(&d->deadline, on_deadline,

@@ -16,6 +16,7 @@
 #include "api/router.h"
 #include "main/daemon_defaults.h"
 #include "main/daemon_options.h"
+#include "main/daemon_root.h"
 #include "main/daemon_tls.h"
 #include "main/daemon_turns.h"
 #include "node/swarm.h"
@@ -40,6 +41,7 @@ struct daemon {
 	struct daemon_tls *tls;      /* NULL unless TCP listeners speak TLS */
 	struct api_auth *auth;       /* likewise, until a proxy passes on a connection */
 	struct api_metrics *metrics; /* NULL without --metrics-addr */
+	struct daemon_root root;
 	struct turns turns;
 	struct api_ping ping;
 	struct engine *engine;
@@ -53,7 +55,8 @@ struct daemon {
 
 /*
  * Opens the API sockets, starts all components and notifies systemd. It blocks meanwhile, so early
- * clients wait in the listen backlog. The caller must call daemon_stop() even if this fails.
+ * clients wait in the listen backlog. If a disk of the data root is missing, the components start
+ * later, from the event loop. The caller must call daemon_stop() even if this fails.
  */
 int daemon_start(struct daemon *d, struct err *e);
 /* Starts an asynchronous shutdown. The event loop exits once the last component has closed. */

@@ -262,6 +262,8 @@ static void auth_update(const struct daemon_tls *t)
 	auto_buf pem = BUF_INIT(2 * (size_t)LIMIT_PEM);
 	struct err e = ERR_INIT;
 
+	if (!t->auth) /* the daemon is waiting for its data root */
+		return;
 	api_auth_client_roots(t->auth, is_true(t->options->verify) ? &t->roots : NULL);
 	if (t->chain.n == 0)
 		return;

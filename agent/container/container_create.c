@@ -178,12 +178,14 @@ static int check_existing(const struct create *cr, struct err *err)
 		auto_free char *dir =
 			xasprintf("%s/volumes/%s", cr->engine->config.data_root, name);
 
-		if (volume_data_of(dir) == VOLUME_DATA_MISSING)
-			return err_set(
-				err, -EINVAL,
-				"this node no longer has the slot's volume %s; restore it, or "
-				"accept an empty one with `shoal service bind`",
-				name);
+		if (volume_data_of(dir) != VOLUME_DATA_MISSING)
+			continue;
+		if (volume_disk_check(dir, err) < 0)
+			return -EAGAIN;
+		return err_set(err, -EINVAL,
+			       "this node no longer has the slot's volume %s; restore it, or "
+			       "accept an empty one with `shoal service bind`",
+			       name);
 	}
 	return 0;
 }

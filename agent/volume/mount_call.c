@@ -20,6 +20,7 @@
 #include <utlist.h>
 
 #include "base/clock.h"
+#include "base/disks.h"
 #include "base/limits/volume.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -31,6 +32,8 @@
 
 struct call {
 	char *path, *given_share, *args[MOUNT_CALL_ARGS];
+	char *fstab; /* read by the caller, which has the descriptors; NULL if `given_share` is set
+		      */
 	int (*run)(char *const *args, struct err *e);
 	bool opens;
 	int64_t timeout_ms;
@@ -64,6 +67,7 @@ static void call_free(struct call *c)
 	(void)pthread_cond_destroy(&c->changed);
 	free(c->path);
 	free(c->given_share);
+	free(c->fstab);
 	free(c->share);
 	free(c);
 }
@@ -148,6 +152,7 @@ struct lookup {
 	char *at;   /* the path of `fd` */
 	char *left; /* the components that are still to resolve */
 	unsigned links;
+	bool listed; /* the path may cross a mount point of /etc/fstab */
 };
 
 enum { LOOKUP_FAILED = 1 }; /* the file system responded with an error */
@@ -205,6 +210,7 @@ static int lookup_next(struct lookup *l)
 	if (n == 0)
 		return lookup_cross(l, "/", "/");
 	at = xasprintf("%s/%s", l->at[1] ? l->at : "", name);
+	l->listed = l->listed || name[0] == '.' || fstab_has(l->call->fstab, at);
 	fd = lookup_open(l->fd, name, RESOLVE_NO_XDEV);
 	if (fd < 0)
 		return errno == EXDEV ? lookup_cross(l, name, at) : LOOKUP_FAILED;
@@ -239,6 +245,9 @@ static int call_look_up(struct call *c)
 			      &st);
 	lookup_move(&l, -1, NULL);
 	free(l.left);
+	/* The check looks the path up again, which most paths can be spared. */
+	if ((rc == LOOKUP_FAILED || (rc == 0 && l.listed)) && call_step(c) == 0)
+		rc = disk_check(c->fstab, c->path, &c->err);
 	return MIN_OF(rc, 0);
 }
 
@@ -286,6 +295,7 @@ static struct call *call_new(const struct mount_request *r)
 
 	c->path = xstrdup(r->path);
 	c->given_share = xstrdup(r->share);
+	c->fstab = r->share ? NULL : fstab_read();
 	for (size_t i = 0; i < MOUNT_CALL_ARGS; i++)
 		c->args[i] = xstrdup(r->args[i]);
 	c->run = r->run;

@@ -36,9 +36,13 @@ struct mount_request {
 	int64_t timeout_ms; /* of each step; 0 means mount_call_ms() */
 };
 
-/* Returns the result of run(), or -EAGAIN if the file system does not respond. */
+/*
+ * Returns the result of run(), or -EAGAIN if the file system does not respond. Without a `share`,
+ * it also returns -EAGAIN if the path is on a disk of /etc/fstab that is not mounted.
+ */
 int mount_call(const struct mount_request *request, struct err *e);
-/* Returns 0 if the file system of `path` responds, even with an error, and otherwise -EAGAIN. */
+/* Returns 0 if the file system of `path` is mounted and responds, even with an error, or -EAGAIN.
+ */
 int mount_probe(const char *path, struct err *e);
 
 /* Returns the time that a file system has for one operation, in milliseconds. */

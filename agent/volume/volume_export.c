@@ -59,6 +59,8 @@ int volume_archive_open(const struct engine *engine, const char *name, struct vo
 	if (volume_data_of(dir) != VOLUME_DATA_PLAIN)
 		return err_set(e, -EOPNOTSUPP, "%s is missing, a link or a mount point; " USE_CP,
 			       data);
+	if (volume_disk_check(dir, e) < 0)
+		return -EAGAIN;
 	rc = open(data, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	return rc < 0 ? err_sys(e, "cannot open %s", data) : rc;
 }

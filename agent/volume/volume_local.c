@@ -18,12 +18,15 @@
 
 #include "agent/volume/mount_call.h"
 #include "agent/volume/volume_quota.h"
+#include "base/disks.h"
 #include "base/file.h"
+#include "base/file_guard.h"
 #include "base/id.h"
 #include "base/limits/daemon.h"
 #include "base/limits/ids.h"
 #include "base/limits/volume.h"
 #include "base/parse.h"
+#include "base/str.h"
 #include "base/timers.h"
 #include "model/service/mount.h"
 #include "runtime/container/root/mount.h"
@@ -59,6 +62,37 @@ enum volume_data volume_data_of(const char *dir)
 	if (errno == EXDEV)
 		return VOLUME_DATA_MOUNTED;
 	return parent < 0 || errno == ENOENT ? VOLUME_DATA_MISSING : VOLUME_DATA_OTHER;
+}
+
+static int data_check(char *const *args, struct err *e)
+{
+	return disk_check(args[0], args[1], e);
+}
+
+int volume_disk_check(const char *dir, struct err *e)
+{
+	auto_free char *data = xasprintf("%s/_data", dir), *fstab = fstab_read();
+	const struct mount_request request = {
+		.path = data, .run = data_check, .args = {fstab, data}};
+	enum volume_data kind = volume_data_of(dir);
+
+	if (kind == VOLUME_DATA_MOUNTED)
+		return mount_probe(data, e);
+	return kind == VOLUME_DATA_OTHER ? mount_call(&request, e) : disk_check(fstab, data, e);
+}
+
+static int data_mark(char *const *args, struct err *e)
+{
+	disk_mark(args[0]);
+	return 0;
+}
+
+/* Marks a disk that an administrator has mounted at _data, or has linked it to. */
+static int volume_disk_mark(const char *dir, const char *data, struct err *e)
+{
+	const struct mount_request request = {.path = data, .run = data_mark, .args = {data}};
+
+	return volume_data_of(dir) == VOLUME_DATA_PLAIN ? 0 : mount_call(&request, e);
 }
 
 int volume_lock(const char *dir, struct err *e)
@@ -203,6 +237,8 @@ int volume_make(const char *root, const struct volume *v, struct err *e)
 
 	if (volume_data_of(dir) != VOLUME_DATA_MISSING)
 		return 0;
+	if (volume_disk_check(dir, e) < 0)
+		return -EAGAIN;
 	rc = volume_options_check(&v->options, e);
 	if (rc == 0)
 		rc = directory_fill(part, v, e);
@@ -238,6 +274,7 @@ int volume_remove(const char *root, const char *name, struct err *e)
 	auto_close int fd = open(dir, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	int rc;
 
+	file_guard_run(); /* the next start deletes whatever has this name */
 	if (rename(dir, part) < 0)
 		return dir_remove(AT_FDCWD, dir, e);
 	/* Power loss must not bring the volume back with some of its files missing. */
@@ -287,6 +324,9 @@ static int mount_make(char *const *args, struct err *e)
 
 	if (rc < 0)
 		return rc;
+	if (!o.bind && str_has_prefix(args[1], "/dev/") && access(args[1], F_OK) < 0)
+		return err_set(e, -EAGAIN, "the device %.255s does not exist; attach its disk",
+			       args[1]);
 	if (o.recursive) /* the volume's restrictions also hold for its submounts */
 		o.rec_set |= o.set & MOUNT_RESTRICTIONS;
 	fd = o.bind ? mount_clone_path(args[1], o.recursive, e)
@@ -358,6 +398,8 @@ int volume_mount(const char *dir, struct err *e)
 	rc = size_apply(data, &v.options, e); /* a volume restored from a backup has no quota yet */
 	if (rc == 0 && strmap_get(&v.options, "device"))
 		rc = mount_over(dir, data, &v.options, e);
+	else if (rc == 0)
+		rc = volume_disk_mark(dir, data, e);
 	table_done(&volume_table, &v);
 	return rc < 0 ? err_wrap(e, "error while mounting volume '%.255s'", name ? name + 1 : dir)
 		      : 0;

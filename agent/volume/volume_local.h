@@ -25,6 +25,11 @@ enum volume_data {
  * event loop may call it.
  */
 enum volume_data volume_data_of(const char *dir);
+/*
+ * Returns -EAGAIN if the volume's files are on a disk that is not mounted or does not respond, and
+ * otherwise 0. The volume need not exist.
+ */
+int volume_disk_check(const char *dir, struct err *e);
 /* Waits for the volume's lock. Returns a descriptor for volume_unlock(), or -errno. */
 int volume_lock(const char *dir, struct err *e);
 void volume_unlock(int *fd);

@@ -138,7 +138,7 @@ static void metrics_on_request(struct http_req *req, void *data)
 		http_reply_header(req, "Allow", "GET");
 		metrics_refuse(req, 405, "method not allowed; use GET");
 	} else if (!m->config.engine) {
-		metrics_refuse(req, 503, "the daemon is shutting down");
+		metrics_refuse(req, 503, "the daemon is starting or shutting down");
 	} else {
 		scrape_request_begin(m, req);
 	}

@@ -57,6 +57,27 @@ static char *requested_driver(const struct container *c, const struct container_
 	return m->driver; /* it comes from another container */
 }
 
+/*
+ * Checks that the volume's disk is mounted. A task waits for that before it has a container, and so
+ * uses up none of its restart attempts.
+ */
+static int local_check(const struct container_mount *m, struct err *e)
+{
+	auto_free char *dir = container_volume_dir(m);
+	const char *device;
+	struct volume v;
+	int rc;
+
+	(void)volume_read(dir, &v);
+	device = strmap_get(&v.options, "device");
+	if (!device)
+		rc = volume_disk_check(dir, e);
+	else
+		rc = device[0] == '/' && device[1] != '/' ? mount_probe(device, e) : 0;
+	table_done(&volume_table, &v);
+	return rc;
+}
+
 static int make_volume(const struct engine *engine, const struct container *c,
 		       struct container_mount *m, struct strs *ret_made, struct err *e)
 {
@@ -87,6 +108,8 @@ static int make_volume(const struct engine *engine, const struct container *c,
 		return e->code = -EINVAL;
 	if (rc > 0)
 		strs_add(ret_made, m->name);
+	if (rc >= 0 && !plugin && (rc == 0 || v.options.n))
+		rc = local_check(m, e);
 	if (plugin) {
 		str_set(&m->driver, plugin);
 		str_set(&m->source, ""); /* unknown until it is mounted */
@@ -424,7 +447,7 @@ static int local_acquire(const struct engine *engine, const struct container_mou
 
 	if (rc == 0)
 		rc = volume_mount(dir, e);
-	return rc < 0 || volume_data_of(dir) == VOLUME_DATA_PLAIN ? rc : mount_probe(m->source, e);
+	return rc < 0 ? rc : volume_disk_check(dir, e);
 }
 
 static int plugin_acquire(const struct volume_plugins *p, struct container_mount *m,

@@ -2,7 +2,7 @@
  * Creating, populating and mounting a container's volumes.
  *
  * These functions block unless stated otherwise, and belong in a job that container_job_start()
- * has started. They return -EAGAIN if a file system does not respond.
+ * has started. They return -EAGAIN if a file system is not mounted or does not respond.
  */
 #pragma once
 

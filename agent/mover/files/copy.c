@@ -34,6 +34,7 @@ int volume_read_plain(const char *volumes_dir, const char *name, struct volume *
 {
 	auto_free char *dir = xasprintf("%s/%s", volumes_dir, name);
 	auto_free char *about = xasprintf("%s/" VOLUME_ABOUT, dir);
+	struct err why = ERR_INIT;
 	struct stat st;
 	int rc = 0;
 
@@ -45,6 +46,8 @@ int volume_read_plain(const char *volumes_dir, const char *name, struct volume *
 			e, -EOPNOTSUPP,
 			"the directory _data of volume %s is missing, a link or a mount point",
 			name);
+	if (volume_disk_check(dir, &why) < 0) /* waiting would not help: it is a mount point */
+		return err_set(e, -EOPNOTSUPP, "volume %s: %s", name, why.msg);
 	if (lstat(about, &st) < 0)
 		rc = errno == ENOENT ? 0 : -errno;
 	else /* another node or a repository may have supplied a link or a FIFO */

@@ -9,6 +9,7 @@
 #include "agent/mover/tools/restic_access.h"
 #include "agent/mover/tools/restic_cache.h"
 #include "agent/tool/tool.h"
+#include "agent/volume/mount_call.h"
 #include "base/clock.h"
 #include "base/crypt/secret_memory.h"
 #include "base/file.h"
@@ -348,7 +349,9 @@ static void restic_prepare(struct job *j)
 {
 	const struct restic *r = container_of(j, struct restic, job);
 
-	if (str_is_set(r->repository.id))
+	if (r->access.path)
+		j->status = mount_probe(r->access.path, &j->err);
+	if (j->status == 0 && str_is_set(r->repository.id))
 		j->status = restic_cache_prepare(r->engine, r->repository.id, r->alone, &j->err);
 }
 

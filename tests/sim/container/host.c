@@ -240,6 +240,7 @@ STUB(volume_has_device, bool, (const char *dir), true);
 STUB(volume_ensure, int,
      (const struct engine *engine, const struct volume *v, char **ret, struct err *e), 0);
 STUB(mount_probe, int, (const char *path, struct err *e), 0);
+STUB(volume_disk_check, int, (const char *dir, struct err *e), 0);
 STUB(plugin_journal_release, void,
      (struct plugin_journal * j, struct plugin_client *c, const char *holder), 0);
 

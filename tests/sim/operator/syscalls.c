@@ -276,6 +276,7 @@ STUB(fstat, int, (int fd, struct stat *ret),
 STUB(lseek, off_t, (int fd, off_t offset, int whence),
      file_of(fd) ? 0 : real_lseek(fd, offset, whence));
 STUB(file_exists, int, (int dir, const char *path), file_below(dir, path) != NULL);
+STUB(volume_disk_check, int, (const char *dir, struct err *e), 0);
 STUB(volume_data_of, enum volume_data, (const char *dir),
      file_find(file_at(dir), "_data") ? VOLUME_DATA_PLAIN : VOLUME_DATA_MISSING);
 STUB(xattrs_read, int,

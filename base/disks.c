@@ -1,0 +1,199 @@
+/*
+ * Telling whether the disk of a path is mounted. See disks.h.
+ */
+#include "base/disks.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/magic.h>
+#include <mntent.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/limits/daemon.h"
+#include "base/mem.h"
+
+#define FSTAB "/etc/fstab"
+#define LINKS_MAX 40 /* symbolic links in one lookup, as in Linux */
+
+static const char marker_text[] =
+	"Shoal's data is on a disk that belongs at this directory, and that is not mounted.\n"
+	"If you have moved the data off that disk on purpose, delete this file.\n";
+
+/* The result has each mount point between two newlines, without repeated or trailing slashes. */
+char *fstab_read(void)
+{
+	auto_buf points = BUF_INIT(LIMIT_FILE_SMALL);
+	FILE *f = setmntent(FSTAB, "re");
+	char line[2 * PATH_MAX];
+	struct mntent m;
+
+	(void)buf_adds(&points, "\n");
+	while (f && getmntent_r(f, &m, line, sizeof line)) {
+		char *rest = m.mnt_dir;
+		const char *name;
+
+		if (m.mnt_dir[0] != '/' || strcmp(m.mnt_type, "ignore") == 0)
+			continue;
+		while ((name = strsep(&rest, "/")))
+			if (*name)
+				(void)buf_addf(&points, "/%s", name);
+		(void)buf_adds(&points, "\n");
+	}
+	if (f)
+		(void)endmntent(f);
+	return xstrdup(buf_text(&points));
+}
+
+bool fstab_has(const char *fstab, const char *path)
+{
+	auto_free char *line = xasprintf("\n%s\n", path);
+
+	return strstr(fstab, line) != NULL;
+}
+
+/* Returns whether `dir` is a mount point. An automount point counts once it has been mounted. */
+static bool is_mounted(const char *dir)
+{
+	struct statfs fs;
+	struct statx st;
+
+	/* Unlike stat(), statfs() triggers an automount. */
+	if (statfs(dir, &fs) < 0)
+		return errno != ENOENT && errno != ENOTDIR && errno != ENODEV;
+	return fs.f_type != AUTOFS_SUPER_MAGIC &&
+	       (statx(AT_FDCWD, dir, AT_STATX_DONT_SYNC, 0, &st) < 0 ||
+		st.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+}
+
+/* The text is the same for every attempt, so that a waiting task's status does not change. */
+static int mount_point_check(const char *fstab, const char *dir, struct err *e)
+{
+	auto_free char *marker = xasprintf("%s/" DISK_MARKER, dir);
+	bool listed = fstab_has(fstab, dir);
+	struct stat st;
+
+	if ((!listed && (lstat(marker, &st) < 0 || !S_ISREG(st.st_mode))) || is_mounted(dir))
+		return 0;
+	if (listed)
+		return err_set(e, -EAGAIN,
+			       "the disk at %.200s is not mounted; mount it, or remove its line "
+			       "from " FSTAB " if it is no longer used",
+			       dir);
+	return err_set(e, -EAGAIN,
+		       "the disk at %.150s is not mounted; mount it, or delete %.170s if you have "
+		       "moved its data on purpose",
+		       dir, marker);
+}
+
+int disk_check(const char *fstab, const char *path, struct err *e)
+{
+	auto_free char *left = xstrdup(path); /* holds `rest` */
+	auto_free char *at = xstrdup("");     /* the resolved part; empty for the root directory */
+	char *rest = left, target[PATH_MAX];
+	const char *name;
+	unsigned links = 0;
+
+	while (links <= LINKS_MAX && (name = strsep(&rest, "/"))) {
+		auto_free char *next = xasprintf("%s/%s", at, name);
+		char *expanded;
+		ssize_t n;
+
+		if (strcmp(name, "..") == 0 && *at)
+			*strrchr(at, '/') = '\0';
+		if (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
+			continue;
+		if (mount_point_check(fstab, next, e) < 0)
+			return -EAGAIN;
+		n = readlink(next, target, sizeof target);
+		if (n <= 0) {
+			str_set(&at, next);
+			continue;
+		}
+		if (target[0] == '/')
+			*at = '\0';
+		expanded = xasprintf("%.*s/%s", (int)n, target, str_or_empty(rest));
+		free(left);
+		rest = left = expanded;
+		links++;
+	}
+	return 0;
+}
+
+static bool dir_is_empty(int dir)
+{
+	int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	unsigned n = 0;
+
+	if (!d) {
+		fd_close_at(&fd);
+		return false;
+	}
+	while (n < 3 && readdir(d))
+		n++;
+	(void)closedir(d);
+	return n < 3; /* "." and ".." */
+}
+
+/*
+ * Opens the directory that the mount at `path` covers, through a copy of its parent's mount that
+ * has no submounts. Returns a descriptor, or -1.
+ */
+static int covered_open(const char *path)
+{
+	const char *name = strrchr(path, '/') + 1;
+	auto_free char *parent = xstrndup(path, (size_t)(name - path));
+	auto_close int tree = open_tree(AT_FDCWD, parent, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+
+	return tree < 0 ? -1 : openat(tree, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+}
+
+/*
+ * Marks `path` if it is a mount point. A directory that is not the daemon's `own` must be empty,
+ * because it may otherwise be in use in another mount namespace.
+ */
+static void mount_point_mark(const char *path, bool own)
+{
+	auto_close int covered = -1, fd = -1;
+	struct statx top, under;
+	struct statfs fs;
+
+	if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &top) < 0 ||
+	    !(top.stx_attributes & STATX_ATTR_MOUNT_ROOT))
+		return;
+	/* Nothing in memory survives a reboot, and FUSE programs may refuse a directory with a
+	 * file. */
+	if (statfs(path, &fs) < 0 || fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC ||
+	    fs.f_type == FUSE_SUPER_MAGIC)
+		return;
+	covered = covered_open(path);
+	if (covered < 0 || statx(covered, "", AT_EMPTY_PATH, STATX_INO, &under) < 0)
+		return;
+	/* A directory that is mounted on itself hides nothing. */
+	if ((top.stx_ino == under.stx_ino && top.stx_dev_major == under.stx_dev_major &&
+	     top.stx_dev_minor == under.stx_dev_minor) ||
+	    (!own && !dir_is_empty(covered)))
+		return;
+	fd = openat(covered, DISK_MARKER, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+	if (fd < 0)
+		return;
+	(void)file_write_fd(fd, marker_text, sizeof marker_text - 1);
+	(void)fsync(covered);
+}
+
+void disk_mark(const char *path)
+{
+	auto_free char *dir = realpath(path, NULL);
+
+	for (bool own = true; dir && dir[0] && dir[1]; own = false) {
+		mount_point_mark(dir, own);
+		*strrchr(dir, '/') = '\0';
+	}
+}
