@@ -107,8 +107,9 @@ def watch_and_upgrade(swarm, admin):
     settings.write_text(json.dumps({**json.loads(settings.read_text()), "no-proxy": HUB}))
     for verb in "stop", "start":
         swarm.tool(verb, "m1")
-    admin.follow("deploy/release")
-    swarm.copy_home(swarm.dist(swarm.newer), "m1", "dist")
+    admin.follow("apt install")
+    swarm.copy_home(f"{swarm.deb(swarm.newer)}/*.deb", "m1", "")
+    swarm.install("m1", swarm.newer)
     admin.follow("journalctl")
     assert set(swarm.versions().values()) == {swarm.newer}
     assert problems(swarm, "m1") == []

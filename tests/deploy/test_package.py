@@ -110,6 +110,14 @@ def test_a_later_build_is_an_upgrade(package, tmp_path):
     assert subprocess.run(["dpkg", "--compare-versions", new, "gt", old], check=False).returncode == 0, (old, new)
 
 
+def test_the_guide_s_pattern_matches_only_the_new_package(package, tmp_path):
+    arch = run("dpkg-deb", "-f", package[0], "Architecture").strip()
+    version = run(BUILD / "bin/shoald", "--version").split()[1]
+    (tmp_path / f"shoal_0.3.0_{arch}.deb").touch()
+    run(TOP / "deploy/package", "--build", BUILD, cwd=tmp_path)
+    assert sorted(os.listdir(tmp_path)) == [f"shoal_{version}_{arch}.deb", f"shoal_0.3.0_{arch}.deb.old"]
+
+
 @pytest.mark.parametrize("name", ["preinst", "postinst", "prerm", "postrm"])
 def test_what_runs_around_it_is_sound(package, name):
     _, _, control = package

@@ -68,3 +68,15 @@ def test_a_node_keeps_its_package_through_failed_and_successful_upgrades(release
         assert "No node was upgraded" not in host.sh(f"{upgrade}/rebuilt; ls /usr/lib/shoal/lib/libfixed.so")
         assert host.daemon() != second and (host.sh(QUERY[kind]), host.container()) == (newer, container)
         assert "/opt/shoal" not in host.files()
+
+
+def test_apt_takes_a_later_build_as_an_upgrade(releases, tmp_path):
+    base, _, newer = releases
+    with installlib.Host(tmp_path) as host:
+        host.sh(f"dpkg --install {base}/current/*.deb")
+        container = host.start_container()
+        # The PATH has the stand-in for systemctl.
+        assert "1 upgraded" in host.sh(f"cd {base}/newer; apt install ./shoal_*.deb --yes --no-install-recommends "
+                                       "--option DPkg::Path=$PATH")
+        assert host.sh("shoal version --format '{{(index .Server.Components 1).Version}}'") == newer
+        assert host.container() == container
