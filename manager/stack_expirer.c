@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/limits/swarm/expiry.h"
 #include "base/log.h"
-#include "base/timers.h"
 #include "manager/rules/stack_expiry.h"
 #include "manager/rules/stack_results.h"
 #include "model/wire/stack_request.h"
@@ -25,7 +24,7 @@ static void expirer_removed(void *arg, int status, const struct control_answer *
 			 status < 0 ? err_text(e) : answer->stack->errors.v[0].message);
 	for (size_t i = 0; status == 0 && i < answer->stack->warnings.n; i++)
 		log_warn("%s", answer->stack->warnings.v[i].message);
-	if (entry && entry->number)
+	if (entry && (status < 0 || answer->stack->errors.n))
 		entry->number = world_mono_ms(manager_world(x->manager)) + LIMIT_EXPIRY_RETRY_MS;
 	world_timer_start(manager_world(x->manager), &x->timer, 0);
 }
@@ -39,27 +38,18 @@ static void expirer_remove(struct stack_expirer *x, const struct stack_record *r
 	x->call = manager_control(x->manager, &r, expirer_removed, x);
 }
 
-/* An expiry that is long overdue may mean that this manager has started with a wrong clock. */
-static int64_t first_wait_ms(const char *stack, int64_t left_ms)
-{
-	int64_t grace_ms = timer_ms(TIMER_EXPIRY_GRACE, LIMIT_EXPIRY_GRACE_MS);
-
-	if (left_ms >= -LIMIT_EXPIRY_OVERDUE_MS)
-		return MAX_OF(left_ms, 0);
-	log_warn("stack %s expired %lld s ago, and is removed in %lld s; if that is too early, "
-		 "correct the managers' clocks",
-		 stack, (long long)-left_ms / 1000, (long long)grace_ms / 1000);
-	return grace_ms;
-}
-
 static void expirer_poll(struct world_timer *timer)
 {
 	struct stack_expirer *x = container_of(timer, struct stack_expirer, timer);
 	const struct store *store = manager_store(x->manager);
 	int64_t mono_ms = (int64_t)world_mono_ms(manager_world(x->manager)), next_ms = INT64_MAX;
+	struct clock_mark clock;
+	int64_t now_ns;
 
 	if (x->call || !manager_is_leading(x->manager))
 		return;
+	now_ns = manager_now_ns(x->manager);
+	clock = manager_clock_mark(x->manager, now_ns);
 	IDSET_EACH (entry, &x->stacks) {
 		const struct stack_record *record = store_stack(store, entry->id);
 		const struct stack_expiry *expiry = stack_expiry_active(store, record);
@@ -69,9 +59,7 @@ static void expirer_poll(struct world_timer *timer)
 			idset_drop(&x->stacks, entry);
 			continue;
 		}
-		left_ms = (stack_expiry_time(expiry) - manager_now_ns(x->manager)) / NS_PER_MS + 1;
-		if (!entry->number)
-			entry->number = (size_t)(mono_ms + first_wait_ms(entry->id, left_ms));
+		left_ms = (stack_expiry_time(expiry, clock) - now_ns) / NS_PER_MS + 1;
 		left_ms = MAX_OF(left_ms, (int64_t)entry->number - mono_ms);
 		if (left_ms <= 0) {
 			expirer_remove(x, record);

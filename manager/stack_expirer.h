@@ -1,8 +1,8 @@
 /*
  * Removing the stacks that have expired.
  *
- * The leader sends a removal that is valid only for the record that it has read. It waits both for
- * cluster time and for its monotonic clock, so that a jump of the wall clock removes nothing early.
+ * The leader sends a removal that is valid only for the record that it has read. The lifetime is
+ * measured in uptime, so a step of the clocks does not change the time that is left.
  */
 #pragma once
 
@@ -13,7 +13,7 @@
 struct stack_expirer {
 	struct manager *manager;
 	struct world_timer timer;
-	struct idset stacks;       /* `number` is the monotonic deadline in ms, or 0 if it is new */
+	struct idset stacks;       /* `number` is the monotonic time of a retry in ms, or 0 */
 	struct manager_call *call; /* one request is in flight at a time */
 	char *stack;               /* which that request is about */
 };

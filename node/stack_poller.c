@@ -82,8 +82,10 @@ static bool branch_is_busy(const struct branch *b)
 static bool branch_has_rights(const struct branch *b, struct follow_rights *ret)
 {
 	struct manager *m = b->poller->swarm->manager;
+	int64_t now_ns = manager_now_ns(m);
 
-	return access_follow_check(manager_store(m), b->follow, manager_now_ns(m), ret, NULL) == 0;
+	return access_follow_check(manager_store(m), b->follow, now_ns,
+				   manager_clock_mark(m, now_ns), ret, NULL) == 0;
 }
 
 static bool follow_has_outcome(const struct stack_follow *f, const char *commit)

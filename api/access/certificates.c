@@ -95,10 +95,11 @@ static int body_csr_read(struct api_req *r, struct csr **ret)
 int token_certificate_issue(struct manager *m, const struct access_token *t, const struct csr *csr,
 			    struct buf *ret, struct err *e)
 {
+	const struct token_time now = tokens_now(m);
 	const struct api_cert_token token = {.id = t->o.id,
 					     .name = t->spec.name,
-					     .expires_ns = t->expires,
-					     .now_ns = tokens_now_ns(m)};
+					     .expires_ns = access_token_expiry(t, now.clock),
+					     .now_ns = now.ns};
 	const struct api_ca *ca = api_ca_get(manager_store(m));
 	CLEANUP(api_signer_done) struct api_signer signer = {0};
 	auto_cert *cert = NULL;
@@ -112,13 +113,14 @@ int token_certificate_issue(struct manager *m, const struct access_token *t, con
 static void token_certificate_ready(struct api_req *r, struct manager *m)
 {
 	const struct access_token *t = tokens_resolve(r, m);
+	const struct token_time now = tokens_now(m);
 	auto_buf pem = BUF_INIT(LIMIT_PEM);
 	auto_csr *csr = NULL;
 
 	if (!t)
 		return;
 	str_set(&r->subject, t->spec.name);
-	if (access_token_expired(t, tokens_now_ns(m))) {
+	if (access_token_expired(t, now.ns, now.clock)) {
 		api_reply_fail(r, -EINVAL, "token %s has expired: create a new one", t->spec.name);
 		return;
 	}

@@ -156,6 +156,13 @@ int credentials_read(struct api_auth *a, struct api_req *r, struct credentials *
 	return rc;
 }
 
+static bool token_has_expired(struct api_auth *a, const struct access_token *t)
+{
+	int64_t now_ns = auth_now_ns(a);
+
+	return access_token_expired(t, now_ns, manager_clock_mark(a->manager, now_ns));
+}
+
 /* Returns the token, or NULL with the reason in `e` if it is unknown or has expired. */
 static const struct access_token *token_live(struct api_auth *a, const char *id, struct err *e)
 {
@@ -165,7 +172,7 @@ static const struct access_token *token_live(struct api_auth *a, const char *id,
 	if (!t)
 		(void)err_set(e, -EKEYREJECTED,
 			      "the token with the ID %s is unknown or was revoked", id);
-	else if (t->expires && access_token_expired(t, auth_now_ns(a)))
+	else if (t->expires && token_has_expired(a, t))
 		(void)err_set(e, -EKEYREJECTED, "token %s has expired", t->spec.name);
 	else
 		return t;

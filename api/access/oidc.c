@@ -320,13 +320,15 @@ static void issuers_collect(struct oidc *o, const struct store *s)
 	}
 }
 
-static bool exchanged_tokens_have_expired(const struct store *s, int64_t now_ns)
+static bool exchanged_tokens_have_expired(struct api_auth *a, const struct store *s)
 {
+	int64_t now_ns = auth_now_ns(a);
+	const struct clock_mark clock = manager_clock_mark(a->manager, now_ns);
 	const struct access_token *t;
 	struct store_walk w;
 
 	for (store_walk_kind(&w, s, KIND_TOKEN); (t = store_walk_next(&w));)
-		if (t->rule && access_token_expired(t, now_ns))
+		if (t->rule && access_token_is_obsolete(t, now_ns, clock))
 			return true;
 	return false;
 }
@@ -353,7 +355,7 @@ void oidc_tick(struct api_auth *a)
 		return;
 	o->collect_ms = clock_mono_ms() + oidc_duration_ms(COLLECT_MS);
 	issuers_collect(o, s);
-	if (exchanged_tokens_have_expired(s, auth_now_ns(a)))
+	if (exchanged_tokens_have_expired(a, s))
 		o->collection = manager_control(a->manager, &request, collection_ended, o);
 }
 

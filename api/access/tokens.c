@@ -57,9 +57,11 @@ struct creation {
 	char text[ACCESS_TOKEN_LEN + 1];
 };
 
-int64_t tokens_now_ns(struct manager *m)
+struct token_time tokens_now(struct manager *m)
 {
-	return manager_is_leading(m) ? manager_now_ns(m) : clock_wall_ns();
+	int64_t now_ns = manager_is_leading(m) ? manager_now_ns(m) : clock_wall_ns();
+
+	return (struct token_time){now_ns, manager_clock_mark(m, now_ns)};
 }
 
 /* Accepts the token's text in place of its name, so that an admin can revoke a leaked one. */
@@ -189,25 +191,27 @@ static void token_update(struct api_req *r)
 /* Reading and removing */
 
 /* Appends the token's JSON, with the computed member Expired. */
-static bool token_write(void *now_ns, const struct store *s, const struct object *o,
-			struct buf *ret)
+static bool token_write(void *arg, const struct store *s, const struct object *o, struct buf *ret)
 {
 	const struct access_token *t = (const struct access_token *)o;
+	const struct token_time *now = arg;
+	struct access_token shown = *t;
 
-	if (json_write(&access_token_table, t, ret) == 0)
+	shown.expires = access_token_expiry(t, now->clock);
+	if (json_write(&access_token_table, &shown, ret) == 0)
 		buf_cut(ret, ret->len - 1);
 	(void)buf_addf(ret, ",\"Expired\":%s}",
-		       access_token_expired(t, *(int64_t *)now_ns) ? "true" : "false");
+		       access_token_expired(t, now->ns, now->clock) ? "true" : "false");
 	return true;
 }
 
 static void token_list_ready(struct api_req *r, struct manager *m)
 {
-	int64_t now_ns = tokens_now_ns(m);
+	struct token_time now = tokens_now(m);
 	const struct api_list list = {.kind = KIND_TOKEN,
 				      .write = token_write,
 				      .done = free,
-				      .state = xmemdup(&now_ns, sizeof now_ns)};
+				      .state = xmemdup(&now, sizeof now)};
 
 	api_list_reply(r, m, &list);
 }
@@ -216,11 +220,11 @@ static void token_inspect_ready(struct api_req *r, struct manager *m)
 {
 	const struct access_token *t = tokens_resolve(r, m);
 	struct buf json = BUF_INIT(LIMIT_HTTP_ANSWER);
-	int64_t now_ns = tokens_now_ns(m);
+	struct token_time now = tokens_now(m);
 
 	if (!t)
 		return;
-	(void)token_write(&now_ns, manager_store(m), &t->o, &json);
+	(void)token_write(&now, manager_store(m), &t->o, &json);
 	api_reply_json(r, 200, &json);
 }
 

@@ -6,8 +6,12 @@
 #include "api/cluster/swarm.h"
 #include "base/crypt/x509.h"
 
+struct token_time {
+	int64_t ns;
+	struct clock_mark clock;
+};
 /* Returns the cluster time on the leader, and this host's time on a follower. */
-int64_t tokens_now_ns(struct manager *m);
+struct token_time tokens_now(struct manager *m);
 /* Returns the token that the request's path names. Otherwise responds, and returns NULL. */
 const struct access_token *tokens_resolve(struct api_req *r, struct manager *m);
 

@@ -43,6 +43,7 @@ static void follow_state_fill(const struct api_req *r, struct manager *m,
 			      struct follow_view *ret)
 {
 	const char *state = "failing", *message = poll->at ? poll->error : f->fault;
+	int64_t now_ns = world_wall_ns(manager_world(m));
 	struct err e = ERR_INIT;
 
 	if (message && !caller_reads_sources(r))
@@ -50,8 +51,8 @@ static void follow_state_fill(const struct api_req *r, struct manager *m,
 	if (f->suspended) {
 		state = "suspended";
 		message = f->suspended;
-	} else if (access_follow_check(manager_store(m), f, world_wall_ns(manager_world(m)), NULL,
-				       &e) < 0) {
+	} else if (access_follow_check(manager_store(m), f, now_ns, manager_clock_mark(m, now_ns),
+				       NULL, &e) < 0) {
 		state = "blocked";
 		message = err_text(&e);
 	}

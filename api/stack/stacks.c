@@ -36,13 +36,15 @@ static const struct field expiry_view_fields[] = {
 static TABLE_DEFINE(expiry_view, expiry_view_fields);
 
 /* Returns NULL if the stack has no expiry. The caller frees the result. */
-static struct expiry_view *expiry_view_new(const struct store *store, const char *stack)
+static struct expiry_view *expiry_view_new(struct manager *m, const char *stack)
 {
+	const struct store *store = manager_store(m);
+	const struct clock_mark clock = manager_clock_mark(m, world_wall_ns(manager_world(m)));
 	const struct stack_record *record = store_stack(store, stack);
 	const struct stack_expiry *x = record ? record->expiry : NULL;
 
 	return x ? table_dup(&expiry_view_table,
-			     &(struct expiry_view){stack_expiry_time(x), x->volumes,
+			     &(struct expiry_view){stack_expiry_time(x, clock), x->volumes,
 						   stack_expiry_is_suspended(store, x)})
 		 : NULL;
 }
@@ -119,7 +121,7 @@ static void stacks_list_ready(struct api_req *r, struct manager *m)
 		const struct stack_version *v = stack_version_find(store, entry->key, 0);
 
 		entry->value.name = entry->key;
-		entry->value.expiry = expiry_view_new(store, entry->key);
+		entry->value.expiry = expiry_view_new(m, entry->key);
 		if (v) {
 			entry->value.version = v->number;
 			entry->value.updated = v->o.created;
@@ -383,7 +385,7 @@ static void stack_inspect_ready(struct api_req *r, struct manager *m)
 	stack_etag(store, r->vars[0], etag);
 	view.name = xstrdup(r->vars[0]);
 	view.etag = xstrdup(etag);
-	view.expiry = expiry_view_new(store, view.name);
+	view.expiry = expiry_view_new(m, view.name);
 	objects_fill(r, store, &view);
 	if (query_bool(r->query, "generate", false) || !source_load(r, v, &view.source))
 		source_generate(r, store, &view);

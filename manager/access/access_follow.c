@@ -6,11 +6,11 @@
 #include "base/mem.h"
 
 static int follow_token_check(const struct access_token *t, const struct stack_follow *f,
-			      int64_t now_ns, struct err *e)
+			      int64_t now_ns, struct clock_mark clock, struct err *e)
 {
 	const char *name = str_or_empty(f->caller.name);
 
-	if (!t || access_token_expired(t, now_ns))
+	if (!t || access_token_expired(t, now_ns, clock))
 		return err_set(e, -EKEYREVOKED, "token %.64s %s", name,
 			       t ? "has expired" : "was revoked or has expired");
 	if (!access_sees_named(t, KIND_STACK, NULL, f->o.id))
@@ -23,7 +23,7 @@ static int follow_token_check(const struct access_token *t, const struct stack_f
 }
 
 int access_follow_check(const struct store *s, const struct stack_follow *f, int64_t now_ns,
-			struct follow_rights *ret, struct err *e)
+			struct clock_mark clock, struct follow_rights *ret, struct err *e)
 {
 	const char *name = f->spec.credential;
 	const struct object *secret = name ? store_named(s, KIND_SECRET, name) : NULL;
@@ -33,7 +33,7 @@ int access_follow_check(const struct store *s, const struct stack_follow *f, int
 		int rc;
 
 		t = (const struct access_token *)store_get(s, KIND_TOKEN, f->caller.token);
-		rc = follow_token_check(t, f, now_ns, e);
+		rc = follow_token_check(t, f, now_ns, clock, e);
 		if (rc < 0)
 			return rc;
 	}

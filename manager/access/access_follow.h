@@ -18,4 +18,4 @@ struct follow_rights {
  * are in `s`. The objects of a commit are checked when it is deployed. `ret` may be NULL.
  */
 int access_follow_check(const struct store *s, const struct stack_follow *f, int64_t now_ns,
-			struct follow_rights *ret, struct err *e);
+			struct clock_mark clock, struct follow_rights *ret, struct err *e);

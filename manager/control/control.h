@@ -195,6 +195,7 @@ extern const struct table control_answer_table;
 struct control {
 	const struct store *view; /* a fork that includes the entry's earlier changes */
 	int64_t now_ns;
+	struct clock_mark clock; /* of `now_ns` */
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;
 	const char *self;                 /* ID of this node, which is the leader */

@@ -13,16 +13,17 @@
 #include "base/str.h"
 #include "manager/access/policy.h"
 #include "manager/control/control_stack.h"
+#include "manager/store/store_time.h"
 #include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
 static int token_find(const struct store *s, const struct caller *caller, int64_t now_ns,
-		      const struct access_token **ret, struct err *e)
+		      struct clock_mark clock, const struct access_token **ret, struct err *e)
 {
 	const struct access_token *t =
 		(const struct access_token *)store_get(s, KIND_TOKEN, str_or_empty(caller->token));
 
-	if (!t || access_token_expired(t, now_ns))
+	if (!t || access_token_expired(t, now_ns, clock))
 		return err_set(e, -EKEYREVOKED, "the credentials are invalid, expired or revoked");
 	if (t->spec.role != ACCESS_DEPLOY && t->spec.role != ACCESS_ADMIN)
 		return err_set(e, -EACCES, "token %.64s has the role read, and may change nothing",
@@ -32,13 +33,13 @@ static int token_find(const struct store *s, const struct caller *caller, int64_
 }
 
 static int caller_find(const struct store *s, const struct caller *caller, int64_t now_ns,
-		       const struct access_token **ret, struct err *e)
+		       struct clock_mark clock, const struct access_token **ret, struct err *e)
 {
 	*ret = NULL;
 	if (!caller)
 		return 0;
 	if (caller->kind == CALLER_TOKEN || caller->token)
-		return token_find(s, caller, now_ns, ret, e);
+		return token_find(s, caller, now_ns, clock, ret, e);
 	if (caller->kind == CALLER_SOCKET || caller->kind == CALLER_PLAIN_TCP ||
 	    caller->kind == CALLER_CERTIFICATE || caller->kind == CALLER_UNKNOWN)
 		return 0;
@@ -96,11 +97,13 @@ static bool request_is_logout(const struct store *s, const struct control_reques
 }
 
 static int request_authorise(const struct store *s, const struct control_request *r, int64_t now_ns,
-			     const struct access_token **ret, struct err *e)
+			     struct clock_mark clock, const struct access_token **ret,
+			     struct err *e)
 {
 	/* An identity token permits only its exchange, whose builder checks the rule. */
 	bool job = r->op == CONTROL_OIDC_EXCHANGE && r->caller && r->caller->kind == CALLER_OIDC;
-	int rc = caller_find(s, job || request_is_logout(s, r) ? NULL : r->caller, now_ns, ret, e);
+	int rc = caller_find(s, job || request_is_logout(s, r) ? NULL : r->caller, now_ns, clock,
+			     ret, e);
 	const char *stack;
 
 	if (rc < 0 || !*ret || !access_is_scoped(*ret))
@@ -125,7 +128,7 @@ int control_caller_check(const struct store *s, const struct control_request *r,
 {
 	const struct access_token *t;
 
-	return request_authorise(s, r, now_ns, &t, e);
+	return request_authorise(s, r, now_ns, store_clock_mark(s), &t, e);
 }
 
 static int service_update_precheck(const struct control *c, const struct control_request *r,
@@ -203,7 +206,7 @@ static int scoped_build(struct control *c, const struct control_request *r, cont
 int control_build_authorised(struct control *c, const struct control_request *r,
 			     control_builder *build, struct err *e)
 {
-	int rc = request_authorise(c->view, r, c->now_ns, &c->token, e);
+	int rc = request_authorise(c->view, r, c->now_ns, c->clock, &c->token, e);
 
 	if (rc < 0)
 		return rc;

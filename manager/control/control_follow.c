@@ -85,7 +85,7 @@ static int follow_check(struct control *c, const struct stack_follow *f, struct 
 
 	if (follow_settings_check(f, e) < 0 ||
 	    git_remote_parse(str_or_empty(f->spec.url), &remote, e) < 0 ||
-	    access_follow_check(c->view, f, c->now_ns, &rights, e) < 0)
+	    access_follow_check(c->view, f, c->now_ns, c->clock, &rights, e) < 0)
 		return e->code;
 	rc = git_credential_parse(
 		&remote, rights.credential ? rights.credential->spec.data : (struct bytes){0},
@@ -113,7 +113,7 @@ static void stack_expiry_warn(struct control *c, const char *stack)
 
 	if (!expiry)
 		return;
-	time_format(stack_expiry_time(expiry) / NS_PER_SEC * NS_PER_SEC, at);
+	time_format(stack_expiry_time(expiry, c->clock) / NS_PER_SEC * NS_PER_SEC, at);
 	*LIST_ADD(&c->answer->warnings) = xasprintf(
 		"stack %s still expires at %s%s, and following ends then; to keep it, deploy with "
 		"`--expires never`",
@@ -126,7 +126,9 @@ static void token_expiry_warn(struct control *c)
 
 	if (!c->token || !c->token->expires)
 		return;
-	duration_format((c->token->expires - c->now_ns) / NS_PER_SEC * NS_PER_SEC, left);
+	duration_format((access_token_expiry(c->token, c->clock) - c->now_ns) / NS_PER_SEC *
+				NS_PER_SEC,
+			left);
 	*LIST_ADD(&c->answer->warnings) = xasprintf(
 		"token %s expires in %s, and no commit is deployed after that%s",
 		c->token->spec.name, left,

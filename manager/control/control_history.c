@@ -51,7 +51,7 @@ static void dead_owner_drop(const struct control *c, struct image_follow *f)
 	if (!c->stack || c->restored || !f || !f->owner || !f->owner->token)
 		return;
 	t = (const struct access_token *)store_get(c->view, KIND_TOKEN, f->owner->token);
-	if (!t || access_token_expired(t, c->now_ns))
+	if (!t || access_token_expired(t, c->now_ns, c->clock))
 		table_free(&caller_table, TAKE_PTR(f->owner));
 }
 

@@ -210,6 +210,7 @@ static void certificate_block(struct control *c, const char *node)
 	}
 	removed = object_new(KIND_REMOVED_NODE, node, c->now_ns);
 	removed->expiry = expiry;
+	removed->clock = c->clock;
 	changes_create(c->out, &removed->o);
 }
 

@@ -174,7 +174,7 @@ struct oidc_token_count {
 	size_t all, of_rule;
 };
 
-/* Deletes the exchanged tokens that have expired, and counts the others. */
+/* Deletes the exchanged tokens that have expired, and counts the valid ones. */
 static struct oidc_token_count oidc_tokens_collect(struct control *c, const char *rule)
 {
 	struct oidc_token_count n = {0};
@@ -182,9 +182,9 @@ static struct oidc_token_count oidc_tokens_collect(struct control *c, const char
 	struct store_walk w;
 
 	for (store_walk_kind(&w, c->view, KIND_TOKEN); (t = store_walk_next(&w));) {
-		if (t->rule && access_token_expired(t, c->now_ns)) {
+		if (t->rule && access_token_is_obsolete(t, c->now_ns, c->clock)) {
 			changes_delete(c->out, &t->o);
-		} else if (t->rule) {
+		} else if (t->rule && !access_token_expired(t, c->now_ns, c->clock)) {
 			n.all++;
 			n.of_rule += strcmp(t->rule, rule) == 0;
 		}
@@ -206,7 +206,7 @@ static bool person_tokens_trim(struct control *c, const char *rule, const char *
 	size_t n = 0;
 
 	for (store_walk_kind(&w, c->view, KIND_TOKEN); (t = store_walk_next(&w));) {
-		if (!str_same(t->rule, rule) || access_token_expired(t, c->now_ns) ||
+		if (!str_same(t->rule, rule) || access_token_expired(t, c->now_ns, c->clock) ||
 		    !oidc_person_is_same(t->identity, identity))
 			continue;
 		n++;
@@ -251,6 +251,7 @@ int control_oidc_exchange(struct control *c, const struct control_request *r, st
 	t->spec.name = xasprintf("%s:%s", rule->spec.token.name, id + ID_CLUSTER_LEN - 10);
 	t->hash = (struct bytes){xmemdup(r->token->hash.p, SHA256_LEN), SHA256_LEN};
 	t->expires = c->now_ns + rule->spec.lifetime;
+	t->clock = c->clock;
 	t->rule = xstrdup(rule->o.id);
 	t->identity = xstrdup(r->caller->identity);
 	changes_create(c->out, &t->o);

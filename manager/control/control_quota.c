@@ -237,7 +237,7 @@ static void quota_removal_warn(struct control *c, const struct quota *q)
 		if (!svc->pending_delete)
 			name_note(&stacks, strmap_get(&svc->spec.labels, LABEL_STACK));
 	for (store_walk_kind(&w, c->view, KIND_TOKEN); (t = store_walk_next(&w));)
-		if (!t->rule && !access_token_expired(t, c->now_ns) &&
+		if (!t->rule && !access_token_expired(t, c->now_ns, c->clock) &&
 		    token_deploys_under(c->view, q, &t->spec))
 			name_note(&tokens, t->spec.name);
 	for (store_walk_kind(&w, c->view, KIND_OIDC_RULE); (rule = store_walk_next(&w));)

@@ -11,6 +11,7 @@
 #include "base/str.h"
 #include "manager/control/control_volumes_impl.h"
 #include "manager/rules/service_sticky.h"
+#include "manager/store/store_time.h"
 #include "model/swarm/service.h"
 #include "model/swarm/slot_view.h"
 #include "model/value/volume_kept.h"
@@ -312,6 +313,7 @@ int control_recovery_dry_run(const struct store *s, const struct control_request
 	struct changes discarded;
 	struct control c = {.view = s,
 			    .now_ns = now_ns,
+			    .clock = store_clock_mark(s),
 			    .new_id = dry_run_id,
 			    .self = "",
 			    .out = &discarded,

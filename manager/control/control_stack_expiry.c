@@ -40,7 +40,7 @@ static int expired_check(const struct control *c, const struct stack_request *r,
 	size_t pending = 0;
 
 	if (!expiry || record->o.version.index != r->expired ||
-	    c->now_ns < stack_expiry_time(expiry))
+	    c->now_ns < stack_expiry_time(expiry, c->clock))
 		return err_set(e, -ESTALE, "stack %s has changed meanwhile", r->name);
 	for (store_walk_kind(&w, c->view, KIND_SLOT_DATA); (d = store_walk_next(&w));)
 		pending += d->slot == 0;
@@ -131,7 +131,7 @@ void stack_expiry_check(struct stack_change *x)
 	x->result->changed |= r->expires && (*r->expires || (record && record->expiry));
 	if (r->expires || !kept || r->commit) /* `stack follow` has warned */
 		return;
-	time_format(stack_expiry_time(kept) / NS_PER_SEC * NS_PER_SEC, at);
+	time_format(stack_expiry_time(kept, x->control->clock) / NS_PER_SEC * NS_PER_SEC, at);
 	stack_note_add(x, KIND_STACK, r->name, NULL, 0,
 		       "stack %s still expires at %s%s; to keep it, deploy with `--expires never`",
 		       r->name, at, kept->volumes ? ", with its volumes" : "");
@@ -153,6 +153,7 @@ void stack_expiry_store(struct stack_change *x)
 			table_dup(&stack_expiry_table,
 				  &(struct stack_expiry){
 					  .since = c->now_ns,
+					  .clock = c->clock,
 					  .lifetime = *r->expires,
 					  .volumes = r->expire_volumes,
 					  .generation = store_cluster(c->view)->generation.id});

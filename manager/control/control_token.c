@@ -69,7 +69,7 @@ static size_t tokens_prune(struct control *c)
 	while ((t = store_walk_next(&w))) {
 		if (t->rule) /* those of OIDC rules have their own limit */
 			continue;
-		if (access_token_expired(t, before_ns) && pruned++ < PRUNE_MAX)
+		if (access_token_is_obsolete(t, before_ns, c->clock) && pruned++ < PRUNE_MAX)
 			changes_delete(c->out, &t->o);
 		else
 			kept++;
@@ -152,6 +152,7 @@ int control_token_create(struct control *c, const struct control_request *r, str
 	table_copy(&access_token_spec_table, &t->spec, &r->token->spec);
 	t->hash = (struct bytes){xmemdup(r->token->hash.p, SHA256_LEN), SHA256_LEN};
 	t->expires = r->token->expires ? c->now_ns + r->token->expires : 0;
+	t->clock = c->clock;
 	changes_create(c->out, &t->o);
 	control_token_warn(c, &t->spec);
 	str_set(&c->answer->id, id);
@@ -185,8 +186,8 @@ static int items_edit(struct strs *items, const struct strs *add, const struct s
 	return 0;
 }
 
-static int token_edit_apply(struct access_token *t, const struct token_edit *edit, int64_t now_ns,
-			    struct err *e)
+static int token_edit_apply(const struct control *c, struct access_token *t,
+			    const struct token_edit *edit, struct err *e)
 {
 	if (edit->rest)
 		return err_set(e, -ENOSYS,
@@ -195,7 +196,7 @@ static int token_edit_apply(struct access_token *t, const struct token_edit *edi
 	if (t->rule)
 		return err_set(e, -EINVAL,
 			       "an OIDC rule issued it; change the rule with `shoal oidc set`");
-	if (access_token_expired(t, now_ns))
+	if (access_token_expired(t, c->now_ns, c->clock))
 		return err_set(e, -EINVAL, "it has expired; create a new one");
 	if (MAX_OF(edit->add_stacks.n, edit->remove_stacks.n) > LIMIT_SCOPE_STACKS ||
 	    MAX_OF(edit->add_grants.n, edit->remove_grants.n) > LIMIT_SCOPE_GRANTS)
@@ -210,8 +211,9 @@ static int token_edit_apply(struct access_token *t, const struct token_edit *edi
 	if (edit->expires_in) {
 		if (lifetime_check(t->spec.name, *edit->expires_in, e) < 0)
 			return -EINVAL;
-		t->expires = *edit->expires_in ? now_ns + *edit->expires_in : 0;
-		t->renewed = now_ns;
+		t->expires = *edit->expires_in ? c->now_ns + *edit->expires_in : 0;
+		t->clock = c->clock;
+		t->renewed = c->now_ns;
 	}
 	return grants_check(&t->spec, e);
 }
@@ -240,7 +242,7 @@ int control_token_update(struct control *c, const struct control_request *r, str
 		return err_set(e, -EINVAL, "the token's changes are missing");
 	old = (const struct access_token *)o;
 	t = object_clone(o);
-	if (token_edit_apply(t, edit, c->now_ns, e) < 0 ||
+	if (token_edit_apply(c, t, edit, e) < 0 ||
 	    control_feature_need(c, FEATURE_TOKEN_UPDATES, "updating a token", e) < 0) {
 		object_unref(&t->o);
 		return err_wrap(e, "cannot update token %s", old->spec.name);

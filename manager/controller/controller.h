@@ -17,6 +17,7 @@
 #include "manager/store/store.h"
 #include "model/swarm/bindings.h"
 #include "model/swarm/secret.h"
+#include "model/value/clock_mark.h"
 
 #define CONTROLLER_IDLE INT64_MAX
 
@@ -35,8 +36,9 @@ struct time_gap {
 /* The inputs and output of one step. */
 struct controller_step {
 	const struct store *store;
-	int64_t now_ns;      /* the leader's wall clock; never decreases between steps */
-	struct time_gap gap; /* the latest one, or zero */
+	int64_t now_ns;          /* the leader's wall clock; never decreases between steps */
+	struct clock_mark clock; /* of `now_ns` */
+	struct time_gap gap;     /* the latest one, or zero */
 	/* Generates an object ID from the proposer's source of randomness. */
 	void (*new_id)(void *arg, char ret[ID_CLUSTER_LEN + 1]);
 	void *new_id_arg;

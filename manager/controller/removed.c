@@ -44,16 +44,28 @@ static int64_t removed_until(int64_t expiry)
 
 /* ---- Records as objects ---- */
 
+static int64_t record_until(const struct removed_node *r, struct clock_mark clock)
+{
+	int64_t until = removed_until(r->expiry);
+
+	/* The certificates hold dates, so the date must have passed too. */
+	return MAX_OF(until, lifetime_measured_end(until, r->clock, clock));
+}
+
 static void objects_reap(struct controller_removed *c, struct controller_step *step)
 {
 	size_t start = step->out->n;
 
 	IDSET_EACH (entry, &c->due) {
 		const struct object *o = store_get(step->store, KIND_REMOVED_NODE, entry->id);
+		int64_t until;
 
 		if (!controller_fits(step, start))
 			return;
-		if (!o) {
+		until = o ? record_until((const struct removed_node *)o, step->clock) : 0;
+		if (until > step->now_ns)
+			wakes_set(&c->wakes, entry->id, until);
+		if (!o || until > step->now_ns) {
 			(void)idset_remove(&c->due, entry->id);
 			continue;
 		}

@@ -42,6 +42,7 @@ static bool binding_is_obsolete(const struct controller_step *step, struct stick
 {
 	enum volumes_state state = node_volumes_state(step->store, slot->node, &slot->volumes);
 	const struct node *n = store_node(step->store, slot->node);
+	int64_t removed = lifetime_measured_end(slot->removed, slot->clock, step->clock);
 	int64_t at = INT64_MAX;
 
 	slot->reported |= state == VOLUMES_PRESENT;
@@ -50,9 +51,9 @@ static bool binding_is_obsolete(const struct controller_step *step, struct stick
 		return true;
 	/* A volume that was never reported may be newer than the node's last report. */
 	if (state == VOLUMES_ABSENT && n->status.state == NODE_READY)
-		at = slot->removed + LIMIT_STICKY_REPORT_MS * NS_PER_MS;
+		at = removed + LIMIT_STICKY_REPORT_MS * NS_PER_MS;
 	else if (state != VOLUMES_PRESENT && expires)
-		at = slot->removed + KEPT_NS;
+		at = removed + KEPT_NS;
 	if (step->now_ns >= at)
 		return true;
 	*due = MIN_OF(*due, at);

@@ -48,6 +48,11 @@ int64_t manager_now_ns(struct manager *m)
 	return replica_now_ns(m->replica);
 }
 
+struct clock_mark manager_clock_mark(const struct manager *m, int64_t now_ns)
+{
+	return replica_clock_mark(m->replica, now_ns);
+}
+
 struct raft_node *manager_raft(struct manager *m)
 {
 	return replica_raft(m->replica);

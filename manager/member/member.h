@@ -157,6 +157,8 @@ const struct ca_transport *manager_ca_transport(const struct manager *m);
 struct stream_hub *manager_hub(const struct manager *m);
 /* Returns the cluster time. Call only on the leader. */
 int64_t manager_now_ns(struct manager *m);
+/* See replica_clock_mark(). */
+struct clock_mark manager_clock_mark(const struct manager *m, int64_t now_ns);
 struct raft_node *manager_raft(struct manager *m);
 /* See proposer_write_latency(). */
 const struct histogram *manager_write_latency(const struct manager *m);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "manager/member/member.h"
 #include "manager/plan/plan_impl.h"
+#include "manager/store/store_time.h"
 #include "model/swarm/service.h"
 #include "model/wire/stack_request.h"
 
@@ -135,6 +136,7 @@ int plan_request(struct plan *p, const struct control_request *r, struct err *e)
 	struct store *fork = r->stack ? store_fork(p->store) : NULL;
 	struct control c = {.view = fork ? fork : p->store,
 			    .now_ns = p->now,
+			    .clock = store_clock_mark(p->store),
 			    .new_id = new_id,
 			    .new_id_arg = p,
 			    .self = "",
@@ -260,6 +262,7 @@ static bool plan_controllers_step(struct plan *p, int64_t *ret_next)
 		struct changes c;
 		struct controller_step step = {.store = p->store,
 					       .now_ns = p->now,
+					       .clock = store_clock_mark(p->store),
 					       .new_id = new_id,
 					       .new_id_arg = p,
 					       .out = &c,

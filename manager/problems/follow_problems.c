@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "manager/access/access_follow.h"
 #include "manager/rules/stack_results.h"
+#include "manager/store/store_time.h"
 #include "model/wire/follow_view.h"
 
 static void commit_check(const struct store *s, const struct stack_follow *f, unsigned *visits,
@@ -38,7 +39,7 @@ void follow_problems(const struct store *s, const struct stack_follow *f, int64_
 	if (f->suspended) {
 		d.code = PROBLEM_FOLLOW_SUSPENDED;
 		d.message = f->suspended;
-	} else if (access_follow_check(s, f, now_ns, NULL, &e) < 0) {
+	} else if (access_follow_check(s, f, now_ns, store_clock_mark(s), NULL, &e) < 0) {
 		d.code = PROBLEM_FOLLOW_BLOCKED;
 		d.message = err_text(&e);
 	} else {

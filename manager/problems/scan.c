@@ -23,6 +23,7 @@
 #include "manager/rules/stack_expiry.h"
 #include "manager/store/idset.h"
 #include "manager/store/store_index.h"
+#include "manager/store/store_time.h"
 #include "model/problem/reason.h"
 #include "model/service/task_features.h"
 #include "model/value/features.h"
@@ -275,9 +276,10 @@ static void scan_stack(struct problem_scan *s, const struct stack_record *record
 		d.code = PROBLEM_EXPIRY_SUSPENDED;
 		d.message = "The swarm was recovered or restored after its expiry was set.";
 		problem_report(&s->sink, &d, "Stack %s no longer expires", record->o.id);
-	} else if (s->now_ns - stack_expiry_time(x) > LIMIT_EXPIRY_OVERDUE_MS * NS_PER_MS) {
+	} else if (s->now_ns - stack_expiry_time(x, store_clock_mark(s->view)) >
+		   LIMIT_EXPIRY_OVERDUE_MS * NS_PER_MS) {
 		d.code = PROBLEM_EXPIRY_OVERDUE;
-		d.message = "Its removal fails, or the leader waits because a clock may be wrong.";
+		d.message = "Its removal fails.";
 		problem_report(&s->sink, &d, "Stack %s has expired, but still exists",
 			       record->o.id);
 	}

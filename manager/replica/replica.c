@@ -23,6 +23,7 @@
 #include "manager/controller/measures.h"
 #include "manager/replica/catchup.h"
 #include "manager/replica/timekeeper.h"
+#include "manager/store/store_time.h"
 
 #define COLLECT_MS 5                   /* interval between rounds of incremental freeing */
 #define TOO_LARGE_NS (60 * NS_PER_SEC) /* rate limit for the "too large" error */
@@ -142,6 +143,11 @@ int64_t replica_now_ns(struct replica *r)
 	return timekeeper_now(&r->time, r->store);
 }
 
+struct clock_mark replica_clock_mark(const struct replica *r, int64_t now_ns)
+{
+	return timekeeper_mark(&r->time, now_ns);
+}
+
 static int op_build(struct proposer_write *w, struct proposal *p, struct err *e)
 {
 	struct replica_op *op = container_of(w, struct replica_op, write);
@@ -156,6 +162,7 @@ static int op_build(struct proposer_write *w, struct proposal *p, struct err *e)
 			    .answer = op->answer};
 	int rc;
 
+	c.clock = replica_clock_mark(r, c.now_ns);
 	store_mark(p->view);
 	if (op->answer)
 		table_done(&control_answer_table, op->answer);
@@ -306,12 +313,13 @@ static void clock_fire(struct world_timer *t)
 	if (!r->leading)
 		return;
 	(void)replica_now_ns(r);
-	if (r->time.ahead_ms)
+	if (timekeeper_is_due(&r->time, r->store))
 		proposer_wake(r->proposer);
 	world_timer_start(r->world, t, CLOCK_MS);
 }
 
-/* Returns false while the cluster time is being corrected. No controller may run until then. */
+/* Returns false while the cluster time is being corrected or stored. No controller may run until
+ * then. */
 static bool time_is_right(struct replica *r, struct controller_step *step)
 {
 	enum timekeeper_verdict verdict = timekeeper_check(&r->time, step);
@@ -391,6 +399,7 @@ static uint64_t replica_controllers_step(void *arg, struct proposal *p, uint64_t
 	store_mark(p->view);
 	right = time_is_right(r, &step);
 	step.gap = r->time.gap;
+	step.clock = replica_clock_mark(r, step.now_ns);
 	if (!right)
 		next = step.now_ns;
 	for (size_t i = 0; right && i < CONTROLLER_COUNT && r->proposed.n == from; i++) {
@@ -425,6 +434,8 @@ static void replica_store_changed(void *arg, const struct object *old, const str
 
 	if (cur && cur->kind == KIND_CLUSTER)
 		snapshots_set(r);
+	if (cur && cur->kind == KIND_CLOCK)
+		timekeeper_checkpoint_applied(&r->time, (const struct clock_checkpoint *)cur);
 	if (!r->controlling || (cur ? cur : old)->kind == KIND_AUDIT)
 		return;
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
@@ -454,8 +465,10 @@ static void replica_store_applied(void *arg, uint64_t version, bool swapped)
 	struct replica *r = arg;
 
 	(void)version;
-	if (swapped)
-		snapshots_set(r);
+	if (!swapped)
+		return;
+	snapshots_set(r);
+	timekeeper_checkpoint_applied(&r->time, store_clock_checkpoint(r->store));
 }
 
 /* The state machine */

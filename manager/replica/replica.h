@@ -63,6 +63,8 @@ struct raft_node *replica_raft(struct replica *r);
 const struct histogram *replica_write_latency(const struct replica *r);
 /* Returns the cluster time (manager/replica/timekeeper.h). Call only on the leader. */
 int64_t replica_now_ns(struct replica *r);
+/* Returns the mark of `now_ns`, which is the current time by any clock. Works on followers too. */
+struct clock_mark replica_clock_mark(const struct replica *r, int64_t now_ns);
 /* Records another manager's wall clock. */
 void replica_clock(struct replica *r, uint64_t member, int64_t wall_ns);
 /* Returns whether this is the leader, and accepts writes. The controllers may start later. */

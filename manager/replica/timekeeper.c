@@ -21,6 +21,26 @@ void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall
 	clocks_record(&t->clocks, member, wall_ns, world_mono_ms(t->world));
 }
 
+void timekeeper_checkpoint_applied(struct timekeeper *t, const struct clock_checkpoint *c)
+{
+	uint64_t mono_ms = world_mono_ms(t->world);
+
+	if (c)
+		uptime_resume(&t->uptime, c, t->timed,
+			      clocks_time(&t->clocks, world_wall_ns(t->world), c->date, mono_ms),
+			      mono_ms);
+}
+
+struct clock_mark timekeeper_mark(const struct timekeeper *t, int64_t now_ns)
+{
+	return uptime_mark(&t->uptime, now_ns, world_mono_ms(t->world));
+}
+
+bool timekeeper_is_due(const struct timekeeper *t, const struct store *s)
+{
+	return t->ahead_ms || uptime_checkpoint_is_due(&t->uptime, s, t->now_ns, t->mono_ms);
+}
+
 void timekeeper_reset(struct timekeeper *t)
 {
 	t->timed = false;
@@ -91,6 +111,10 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 			;
 		t->mono_ms = mono_ms;
 		t->timed = true;
+		/* An earlier release has measured nothing, but was running at its last write. */
+		if (!t->uptime.started && uptime_is_needed(s))
+			timekeeper_checkpoint_applied(
+				t, &(struct clock_checkpoint){.date = store_updated_bound(s)});
 	}
 	elapsed_ns = (int64_t)(mono_ms - t->mono_ms) * NS_PER_MS;
 	t->now_ns += elapsed_ns;
@@ -110,8 +134,8 @@ static void back_begin(struct timekeeper *t)
 	char by[DURATION_TEXT_MAX];
 
 	duration_format(t->ahead_ns / NS_PER_SEC * NS_PER_SEC, by);
-	log_warn("the swarm's time is %s ahead of the managers' clocks because a leader's clock "
-		 "was wrong; setting it back, along with the timestamps based on it",
+	log_warn("the swarm's time is %s ahead of the managers' clocks; setting it back, along "
+		 "with the timestamps based on it; lifetimes are not affected",
 		 by);
 	t->back_ns = t->ahead_ns;
 	t->now_ns -= t->back_ns;
@@ -138,8 +162,7 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 		return true;
 	edit = object_clone(old);
 	table_times_rewind(table, edit, step->now_ns, t->back_ns);
-	/* A token's expiry is meant to be in the future. It is wrong only if it was set there. */
-	if (token && MAX_OF(old->created, token->renewed) <= step->now_ns)
+	if (token) /* its mark accounts for the step */
 		((struct access_token *)edit)->expires = token->expires;
 	changes_update(step->out, old, edit, step->now_ns);
 	if (!changes_overflow(step->out))
@@ -149,13 +172,13 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 }
 
 /*
- * These kinds hold certificate expiry times, which are meant to be in the future, or audit records,
- * which are never rewritten.
+ * These kinds hold certificate expiry times, which are meant to be in the future, audit records,
+ * which are never rewritten, or the uptime.
  */
 static bool kind_stays(int kind)
 {
 	return kind == KIND_NONE || kind == KIND_CLUSTER || kind == KIND_REMOVED_NODE ||
-	       kind == KIND_AUDIT;
+	       kind == KIND_AUDIT || kind == KIND_CLOCK;
 }
 
 static bool back_step(struct timekeeper *t, struct controller_step *step)
@@ -183,14 +206,18 @@ static bool back_step(struct timekeeper *t, struct controller_step *step)
 
 enum timekeeper_verdict timekeeper_check(struct timekeeper *t, struct controller_step *step)
 {
-	if (!t->back_ns) {
-		if (!t->ahead_ms ||
-		    t->mono_ms - t->ahead_ms <
-			    (uint64_t)timer_ms(TIMER_CLOCK_CONFIRM, TIMEKEEPER_CONFIRM_MS))
-			return TIMEKEEPER_RIGHT;
+	if (!t->back_ns && t->ahead_ms &&
+	    t->mono_ms - t->ahead_ms >=
+		    (uint64_t)timer_ms(TIMER_CLOCK_CONFIRM, TIMEKEEPER_CONFIRM_MS)) {
 		back_begin(t);
 		step->now_ns = t->now_ns;
 	}
+	if (uptime_checkpoint_is_due(&t->uptime, step->store, t->now_ns, t->mono_ms)) {
+		uptime_checkpoint_add(&t->uptime, step->store, t->now_ns, t->mono_ms, step->out);
+		return TIMEKEEPER_WRONG;
+	}
+	if (!t->back_ns)
+		return TIMEKEEPER_RIGHT;
 	if (!back_step(t, step))
 		return TIMEKEEPER_WRONG;
 	t->back_ns = 0;

@@ -4,6 +4,7 @@
  * It advances with the monotonic clock, whatever this host's wall clock does, and stays close to
  * the median of the managers' clocks. While it is ahead of them, it runs slower. It goes backwards
  * only if it is found to be far ahead, and the timestamps in the store are then moved back with it.
+ * Lifetimes do not depend on it, because they are measured in uptime (uptime.h).
  * The replica calls this on the event loop.
  */
 #pragma once
@@ -12,6 +13,7 @@
 
 #include "manager/controller/controller.h"
 #include "manager/replica/clocks.h"
+#include "manager/replica/uptime.h"
 #include "manager/world/world.h"
 
 /* While the cluster time is ahead, it loses one second in this many. */
@@ -28,6 +30,7 @@
 struct timekeeper {
 	const struct world *world;
 	struct clocks clocks;
+	struct uptime uptime;
 	bool timed;          /* `now_ns` has been initialised in this term */
 	size_t read_kinds;   /* until then: how many kinds of object have been read */
 	char read_after[64]; /* the ID of the last object read of the next kind */
@@ -43,6 +46,12 @@ struct timekeeper {
 
 /* Records another manager's wall clock. */
 void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall_ns);
+/* Call on every manager when it has applied a checkpoint of the uptime. Accepts NULL. */
+void timekeeper_checkpoint_applied(struct timekeeper *t, const struct clock_checkpoint *c);
+/* Returns the mark of `now_ns`, which is the current time. */
+struct clock_mark timekeeper_mark(const struct timekeeper *t, int64_t now_ns);
+/* Returns whether timekeeper_check() has work to do. Call timekeeper_now() first. */
+bool timekeeper_is_due(const struct timekeeper *t, const struct store *s);
 /* Call when leadership changes. The next timekeeper_now() starts from the store's timestamps. */
 void timekeeper_reset(struct timekeeper *t);
 /*
@@ -56,8 +65,8 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s);
 /* The result of timekeeper_check(). */
 enum timekeeper_verdict {
 	TIMEKEEPER_RIGHT,
-	TIMEKEEPER_WRONG,    /* a correction is in progress */
+	TIMEKEEPER_WRONG,    /* a correction or a checkpoint is in progress */
 	TIMEKEEPER_CORRECTED /* it is complete; the controllers must recompute their deadlines */
 };
-/* Checks the time before the controllers run, and adds any corrections to `step`. */
+/* Checks the time before the controllers run, and adds corrections and checkpoints to `step`. */
 enum timekeeper_verdict timekeeper_check(struct timekeeper *t, struct controller_step *step);

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "manager/store/store_index.h"
+#include "manager/store/store_time.h"
 #include "scheduler/scheduler.h"
 #include "model/service/mount.h"
 #include "model/swarm/grant.h"
@@ -467,6 +468,7 @@ void service_bindings_keep(const struct store *s, const struct service *svc, int
 		if (!slot->node || slot->removed)
 			continue;
 		slot->removed = now_ns;
+		slot->clock = store_clock_mark(s);
 		free(TAKE_PTR(slot->seen.p)); /* removing the volumes now means starting afresh */
 		slot->seen.n = 0;
 		slot->volumes = service_slot_volumes(s, svc, slot->slot, slot->node);

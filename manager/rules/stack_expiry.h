@@ -9,9 +9,10 @@
 
 #define STACK_EXPIRY_FEATURE "the expiry of a stack"
 
-static inline int64_t stack_expiry_time(const struct stack_expiry *x)
+/* Returns the cluster time of the removal, given the current mark. */
+static inline int64_t stack_expiry_time(const struct stack_expiry *x, struct clock_mark clock)
 {
-	return x->since + x->lifetime;
+	return lifetime_measured_end(x->since + x->lifetime, x->clock, clock);
 }
 
 /* Returns whether it predates a recovery or restore, whose state may lack its cancellation. */

@@ -38,6 +38,7 @@ static const struct field access_token_fields[] = {
 	FIELD_TIME(T, 16, renewed, NULL, 0),
 	FIELD_STR(T, 20, rule, "RuleID", FIELD_OMIT),
 	FIELD_STR(T, 21, identity, "Identity", FIELD_OMIT),
+	CLOCK_MARK_FIELDS(T, 22, clock),
 };
 #undef T
 TABLE_DEFINE(access_token, access_token_fields, TABLE_REST(access_token));
@@ -107,9 +108,19 @@ bool access_is_scoped(const struct access_token *t)
 	return t && (t->spec.role == ACCESS_DEPLOY || t->spec.stacks.n > 0);
 }
 
-bool access_token_expired(const struct access_token *t, int64_t now_ns)
+int64_t access_token_expiry(const struct access_token *t, struct clock_mark clock)
 {
-	return t->expires != 0 && now_ns >= t->expires;
+	return t->expires ? lifetime_end(t->expires, t->clock, clock) : 0;
+}
+
+bool access_token_expired(const struct access_token *t, int64_t now_ns, struct clock_mark clock)
+{
+	return t->expires != 0 && now_ns >= access_token_expiry(t, clock);
+}
+
+bool access_token_is_obsolete(const struct access_token *t, int64_t now_ns, struct clock_mark clock)
+{
+	return t->expires != 0 && now_ns >= lifetime_measured_end(t->expires, t->clock, clock);
 }
 
 /* A fast hash is enough, because the secret is random and too long to guess. */

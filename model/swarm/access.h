@@ -11,6 +11,7 @@
 #include "base/crypt/crypto.h"
 #include "base/limits/ids.h"
 #include "model/swarm/object.h"
+#include "model/value/clock_mark.h"
 
 /* A token's text is this prefix, its ID, "-" and 256 random bits in base 36. */
 #define ACCESS_TOKEN_PREFIX "SHLTKN-1-"
@@ -33,14 +34,15 @@ extern const struct table access_token_spec_table;
 struct access_token {
 	struct object o;
 	struct access_token_spec spec;
-	int64_t expires;   /* in ns since the epoch; 0 means never */
-	struct bytes hash; /* SHA-256 of the secret; never in an API response */
-	int64_t last_used; /* 0 if no use was recorded */
-	uint64_t revision; /* counts the updates by admins */
-	uint64_t narrowed; /* the last revision that took a permission away */
-	int64_t renewed;   /* when an update last set `expires`, or 0 */
-	char *rule;        /* the ID of the OIDC rule that issued it, or NULL */
-	char *identity;    /* the job or person that got it from that rule */
+	int64_t expires;         /* in ns since the epoch; 0 means never */
+	struct clock_mark clock; /* when `expires` was set */
+	struct bytes hash;       /* SHA-256 of the secret; never in an API response */
+	int64_t last_used;       /* 0 if no use was recorded */
+	uint64_t revision;       /* counts the updates by admins */
+	uint64_t narrowed;       /* the last revision that took a permission away */
+	int64_t renewed;         /* when an update last set `expires`, or 0 */
+	char *rule;              /* the ID of the OIDC rule that issued it, or NULL */
+	char *identity;          /* the job or person that got it from that rule */
 	struct table_rest *rest;
 };
 extern const struct table access_token_table;
@@ -115,8 +117,13 @@ const char *access_role_text(enum access_role role);
 const char *caller_kind_text(enum caller_kind kind);
 /* Returns whether the token is limited to stacks. NULL, which stands for no token, is not. */
 bool access_is_scoped(const struct access_token *t);
-/* Returns whether the token has expired at `now_ns`. */
-bool access_token_expired(const struct access_token *t, int64_t now_ns);
+/* Returns the cluster time at which the token expires, given the current mark; 0 means never. */
+int64_t access_token_expiry(const struct access_token *t, struct clock_mark clock);
+/* Returns whether the token has expired at `now_ns`, whose mark is `clock`. */
+bool access_token_expired(const struct access_token *t, int64_t now_ns, struct clock_mark clock);
+/* Like access_token_expired(), but only by measured time, so that the token may be deleted. */
+bool access_token_is_obsolete(const struct access_token *t, int64_t now_ns,
+			      struct clock_mark clock);
 
 /* Generates the secret of a token, and the hash that is stored in its place. */
 void access_secret_new(char ret[ACCESS_SECRET_LEN + 1], uint8_t ret_hash[SHA256_LEN]);

@@ -115,6 +115,7 @@ TABLE_DEFINE(blocked_node, blocked_node_fields, TABLE_REST(blocked_node));
 static const struct field removed_node_fields[] = {
 	OBJECT_FIELDS(T),
 	FIELD_TIME(T, 10, expiry, NULL, 0),
+	CLOCK_MARK_FIELDS(T, 11, clock),
 };
 #undef T
 TABLE_DEFINE(removed_node, removed_node_fields, TABLE_REST(removed_node));

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "model/swarm/encryption.h"
+#include "model/value/clock_mark.h"
 #include "model/value/features.h"
 #include "model/value/generation.h"
 #include "model/swarm/object.h"
@@ -121,6 +122,7 @@ extern const struct table blocked_node_table;
 struct removed_node {
 	struct object o;
 	int64_t expiry;
+	struct clock_mark clock; /* when the node was removed */
 	struct table_rest *rest;
 };
 extern const struct table removed_node_table;

@@ -10,6 +10,7 @@
 #include "model/swarm/audit.h"
 #include "model/swarm/bindings.h"
 #include "model/swarm/certificate.h"
+#include "model/swarm/clock_checkpoint.h"
 #include "model/swarm/cluster.h"
 #include "model/swarm/lease.h"
 #include "model/swarm/network.h"
@@ -70,6 +71,7 @@ static const struct kind {
 	[KIND_SLOT_DATA] = {"slot data", &slot_data_table},
 	[KIND_REPOSITORY] = {"backup repository", &swarm_repository_table},
 	[KIND_STACK_FOLLOW] = {"followed stack", &stack_follow_table},
+	[KIND_CLOCK] = {"clock checkpoint", &clock_checkpoint_table},
 };
 
 const struct table *object_table(enum object_kind kind)

@@ -39,6 +39,7 @@ enum object_kind {
 	KIND_SLOT_DATA = 26, /* these two only from FEATURE_SLOT_DATA on */
 	KIND_REPOSITORY = 27,
 	KIND_STACK_FOLLOW = 28, /* only from FEATURE_FOLLOW on */
+	KIND_CLOCK = 29,
 	KIND_MAX, /* kinds from here to KIND_LIMIT belong to later versions and are preserved */
 	KIND_LIMIT = 64
 };

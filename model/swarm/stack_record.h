@@ -54,9 +54,10 @@ extern const struct table stack_conclusion_table;
 
 /* When the leader removes a stack. See manager/rules/stack_expiry.h. */
 struct stack_expiry {
-	int64_t since;    /* when it was set */
-	int64_t lifetime; /* in ns; it is no timestamp, so setting the time back leaves it alone */
-	bool volumes;     /* the marked volumes are deleted too */
+	int64_t since;           /* when it was set; setting the time back leaves it alone */
+	struct clock_mark clock; /* at that time */
+	int64_t lifetime;        /* in ns */
+	bool volumes;            /* the marked volumes are deleted too */
 	char *generation; /* the ID of the swarm's generation at `since`; NULL for the first */
 	struct table_rest *rest;
 };

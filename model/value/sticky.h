@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/table/table.h"
+#include "model/value/clock_mark.h"
 
 enum sticky_mode { STICKY_OFF, STICKY_PREFER, STICKY_ALWAYS };
 
@@ -22,10 +23,11 @@ struct sticky_slot {
 	struct bytes earlier; /* a digest of those that it has had there and stopped mounting */
 	struct bytes left;    /* a digest of those that stayed on its former nodes */
 	/* These are set while the binding comes from a removed service, until a task uses it. */
-	int64_t removed;      /* when that service was removed, in ns */
-	struct bytes volumes; /* a digest of the slot's volumes; empty if they are unknown */
-	bool reported;        /* the node has reported one of them */
-	struct bytes binds;   /* a digest of the bind mounts that it stores data in */
+	int64_t removed;         /* when that service was removed, in ns; it is never set back */
+	struct clock_mark clock; /* at that time */
+	struct bytes volumes;    /* a digest of the slot's volumes; empty if they are unknown */
+	bool reported;           /* the node has reported one of them */
+	struct bytes binds;      /* a digest of the bind mounts that it stores data in */
 	struct table_rest *rest;
 };
 extern const struct table sticky_slot_table;

@@ -3,10 +3,7 @@
  */
 #pragma once
 
-#define LIMIT_EXPIRED_STACKS 250u   /* expired stacks whose volumes some node has yet to delete */
-#define LIMIT_EXPIRY_SPARED 1000u   /* names of an expired stack's volumes that others mount */
-#define LIMIT_EXPIRY_RETRY_MS 30000 /* delay after a removal has failed */
-/* A new leader waits for the grace period if it finds an expiry that is overdue by more than this.
- */
-#define LIMIT_EXPIRY_OVERDUE_MS 60000
-#define LIMIT_EXPIRY_GRACE_MS 3600000
+#define LIMIT_EXPIRED_STACKS 250u     /* expired stacks whose volumes some node has yet to delete */
+#define LIMIT_EXPIRY_SPARED 1000u     /* names of an expired stack's volumes that others mount */
+#define LIMIT_EXPIRY_RETRY_MS 30000   /* delay after a removal has failed */
+#define LIMIT_EXPIRY_OVERDUE_MS 60000 /* after which a stack that still exists is a problem */

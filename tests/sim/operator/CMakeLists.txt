@@ -24,6 +24,7 @@ endforeach()
 foreach(call update_rules_of problem_scan_step manager_control manager_cancel manager_store
 		manager_world manager_is_leading control_volume_results volume_orders_derive
 		task_place_sticky store_slot_data slot_source_is_intact standby_reset manager_now_ns
+		manager_clock_mark
 		service_follow_is_due service_follow_request service_follow_observe control_follow_record
 		control_follow_result control_follow_end stack_expiry_store stack_expiry_active)
 	target_link_options(shoal-sim-operator PRIVATE

@@ -325,6 +325,12 @@ int64_t __wrap_manager_now_ns(struct manager_life *m)
 	return replica_now_ns(m->replica);
 }
 
+struct clock_mark __wrap_manager_clock_mark(const struct manager_life *m, int64_t now_ns);
+struct clock_mark __wrap_manager_clock_mark(const struct manager_life *m, int64_t now_ns)
+{
+	return replica_clock_mark(m->replica, now_ns);
+}
+
 /* ---- Lives ---- */
 
 static void on_leading(void *arg, bool leading)

@@ -58,8 +58,8 @@ static void a_token_is_created_and_removed(void **state)
 
 	assert_int_equal(token_create(s, "ci", ACCESS_READ, 500), 0);
 	t = (const struct access_token *)store_named(s, KIND_TOKEN, "ci");
-	assert_false(access_token_expired(t, NOW_NS + 499));
-	assert_true(access_token_expired(t, NOW_NS + 500));
+	assert_false(access_token_expired(t, NOW_NS + 499, t->clock));
+	assert_true(access_token_expired(t, NOW_NS + 500, t->clock));
 	assert_int_equal(store_cluster(s)->feature_level, FEATURE_ACCESS);
 	assert_int_equal(token_create(s, "ci", ACCESS_ADMIN, 0), -EEXIST);
 	assert_int_equal(ask(s, &remove, NULL), 0);

@@ -34,6 +34,8 @@ STUB(manager_raft, struct raft_node *, (struct manager * m), NULL);
 STUB(manager_readable, int, (struct manager * m, struct err *e), 0);
 STUB(manager_is_leading, bool, (const struct manager *m), leading);
 STUB(manager_now_ns, int64_t, (struct manager * m), clock_wall_ns());
+STUB(manager_clock_mark, struct clock_mark, (const struct manager *m, int64_t now_ns),
+     (struct clock_mark){0});
 STUB(manager_cancel, void, (struct manager_call * call), call &&event("cancel"));
 STUB(manager_await, struct manager_call *, (struct manager * m, control_done done, void *arg),
      (done(arg, 0, NULL, NULL), NULL));

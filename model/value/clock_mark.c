@@ -1,0 +1,34 @@
+/*
+ * The end of a lifetime. See clock_mark.h.
+ */
+#include "model/value/clock_mark.h"
+
+#include "base/clock.h"
+#include "base/limits/clock.h"
+#include "base/mem.h"
+
+/* Adds the shift, unless it is only the imprecision of two steps that cancel each other. */
+static int64_t date_shift(int64_t date_ns, int64_t by_ns)
+{
+	int64_t sum;
+
+	if (by_ns > -LIMIT_CLOCK_STEP_S * NS_PER_SEC && by_ns < LIMIT_CLOCK_STEP_S * NS_PER_SEC)
+		return date_ns;
+	return __builtin_add_overflow(date_ns, by_ns, &sum) ? date_ns : sum;
+}
+
+/* The date holds if it implies an age between the uptime, and the uptime plus the downtime. */
+int64_t lifetime_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
+{
+	int64_t latest = now.offset - then.offset;
+	int64_t earliest = latest - MAX_OF(now.downtime - then.downtime, (int64_t)0);
+
+	return date_shift(date_ns, latest < 0 ? latest : MAX_OF(earliest, (int64_t)0));
+}
+
+int64_t lifetime_measured_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
+{
+	if (now.downtime - then.downtime > LIMIT_CLOCK_DOWNTIME_S * NS_PER_SEC)
+		now.downtime = then.downtime;
+	return lifetime_end(date_ns, then, now);
+}
