@@ -22,7 +22,6 @@ enum timer_id {
 	/* delay before cluster time follows a system clock that was set back */
 	TIMER_CLOCK_CONFIRM,
 	TIMER_DISK_CHECK,      /* interval at which the data root's disk usage is measured */
-	TIMER_EXPIRY_GRACE,    /* delay before a new leader removes a stack that is long overdue */
 	TIMER_FOLLOW,          /* one second of the intervals of followed stacks */
 	TIMER_MANAGER_CALL,    /* interval of a manager's attempts to reach lost nodes */
 	TIMER_MANAGER_RETRY,   /* time until a manager that failed to start tries again */

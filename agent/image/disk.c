@@ -231,6 +231,7 @@ static void disk_check(uv_timer_t *timer)
 		d->changed(d->changed_arg);
 	if (changed)
 		d->logs_due_ms = 0;
+	disk_ages_update(d);
 	disk_logs_update(d);
 	engine_log_archive_poll(d->engine);
 	if ((d->settings.collect && (d->full || d->settings.max_age_ns)) || disk_drops_archive(d))
@@ -299,6 +300,7 @@ void disk_free(struct disk *d)
 	if (!d)
 		return;
 	disk_failed_pulls_free(d);
+	free(d->ages);
 	free(d->logs);
 	free(d);
 }

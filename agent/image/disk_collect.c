@@ -11,6 +11,7 @@
  */
 #include <inttypes.h>
 
+#include "agent/engine/engine_age.h"
 #include "agent/engine/image_event.h"
 #include "agent/image/disk_impl.h"
 #include "agent/share/share.h"
@@ -81,10 +82,11 @@ static void collection_rest(struct collection *c)
 static const char *collection_reason(struct collection *c, const struct unused_image *image)
 {
 	struct disk *d = c->disk;
-	int64_t age_ns = clock_wall_ns() - image->used_ns;
+	int64_t max_age_ns = d->settings.max_age_ns;
 	struct disk_sample s = disk_measure(d);
 
-	if (d->engine->closing || !d->settings.collect || age_ns < d->settings.min_age_ns)
+	if (d->engine->closing || !d->settings.collect ||
+	    image->used_ns > engine_age_cutoff(d->engine, d->settings.min_age_ns))
 		return NULL;
 	/* Some file systems free blocks in the background, so the measurement may lag. */
 	if (c->expected.free.bytes > s.free.bytes) {
@@ -95,7 +97,8 @@ static const char *collection_reason(struct collection *c, const struct unused_i
 		return "disk-usage";
 	if (s.free.bytes < c->demand.bytes)
 		return "pull";
-	return d->settings.max_age_ns && age_ns >= d->settings.max_age_ns ? "max-age" : NULL;
+	return max_age_ns && image->used_ns <= engine_age_cutoff(d->engine, max_age_ns) ? "max-age"
+											: NULL;
 }
 
 /* ---- Removing ---- */
@@ -199,7 +202,7 @@ static void collection_list_run(struct job *j)
 /* Drops the images below the minimum age, or all of them after an error. */
 static void collection_list_narrow(struct collection *c)
 {
-	int64_t latest_ns = clock_wall_ns() - c->disk->settings.min_age_ns;
+	int64_t latest_ns = engine_age_cutoff(c->disk->engine, c->disk->settings.min_age_ns);
 
 	if (c->job.status < 0) {
 		log_warn("cannot list the images to garbage-collect: %s", err_text(&c->job.err));

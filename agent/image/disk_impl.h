@@ -44,6 +44,8 @@ struct disk {
 	unsigned streak;   /* consecutive measurements that contradict `pressure` */
 	unsigned fault_streak; /* and those that contradict `fault` */
 	bool exhausted;        /* as reported; see engine_disk_is_full() */
+	/* disk_age.c */
+	struct disk_ages *ages; /* NULL until it is first needed */
 	/* disk_logs.c */
 	char *logs;           /* see disk_logs_text() */
 	bool measures_logs;   /* a job is running */
@@ -66,6 +68,11 @@ struct disk_sample disk_measure(struct disk *d);
 const char *disk_reaches(const struct disk_sample *s, int64_t percent);
 /* Returns how long to wait before repeating something that failed under the same conditions. */
 uint64_t disk_pause_ms(void);
+
+/* ---- disk_age.c ---- */
+
+/* Records the current date, and stores the history from time to time. */
+void disk_ages_update(struct disk *d);
 
 /* ---- disk_logs.c ---- */
 

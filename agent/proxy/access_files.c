@@ -100,7 +100,8 @@ static int segment_append(int dir, const struct segment *s, const char *lines, s
 	return rc;
 }
 
-int access_files_append(const char *path, const char *lines, size_t n, size_t *ret_written)
+int access_files_append(const char *path, const char *lines, size_t n, int64_t first_day,
+			size_t *ret_written)
 {
 	CLEANUP(segments_done) struct segments s = {.dir = -1};
 	time_t now = clock_wall_ns() / NS_PER_SEC;
@@ -120,7 +121,7 @@ int access_files_append(const char *path, const char *lines, size_t n, size_t *r
 	}
 	for (size_t i = 0; i < s.all.n; i++)
 		if (s.all.n - i > LIMIT_ACCESS_SEGMENTS ||
-		    now / ACCESS_DAY_S - s.all.v[i].written / ACCESS_DAY_S >= LIMIT_ACCESS_DAYS)
+		    s.all.v[i].written / ACCESS_DAY_S < first_day)
 			(void)unlinkat(s.dir, s.all.v[i].name, 0);
 	return n ? segment_append(s.dir, &s.all.v[s.all.n - 1], lines, n, ret_written) : 0;
 }

@@ -12,7 +12,9 @@
 #define ACCESS_DAY_S 86400
 
 /*
- * Deletes the segments that exceed the limits, and appends whole lines, if there are any. Returns 0
- * or -errno. Even after an error, the first `*ret_written` bytes were appended.
+ * Deletes the segments that exceed the limit or precede `first_day` (since the epoch), and appends
+ * whole lines, if there are any. Returns 0 or -errno. Even after an error, the first `*ret_written`
+ * bytes were appended.
  */
-int access_files_append(const char *path, const char *lines, size_t n, size_t *ret_written);
+int access_files_append(const char *path, const char *lines, size_t n, int64_t first_day,
+			size_t *ret_written);

@@ -12,6 +12,7 @@
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 
+#include "agent/engine/engine_age.h"
 #include "agent/proxy/access_files.h"
 #include "agent/proxy/proxy_impl.h"
 #include "base/clock.h"
@@ -35,7 +36,7 @@ struct access_log {
 	struct proxy *proxy; /* NULL once it is closed */
 	struct fd_watch *fifo;
 	uv_timer_t pause;
-	int64_t day; /* of the last write */
+	int64_t day; /* the first that the last write has kept */
 	int error;   /* of the last write */
 
 	struct fd_watch *query;
@@ -97,7 +98,7 @@ static void batch_write(void *arg)
 {
 	struct access_log *l = arg;
 
-	l->result = access_files_append(l->path, l->batch.p, l->batch.len, &l->written);
+	l->result = access_files_append(l->path, l->batch.p, l->batch.len, l->day, &l->written);
 }
 
 static void batch_on_pause_end(uv_timer_t *timer)
@@ -132,6 +133,13 @@ static void batch_on_written(void *arg)
 		uv_close((uv_handle_t *)&l->pause, access_log_free);
 }
 
+static int64_t first_kept_day(const struct access_log *l)
+{
+	const int64_t day_ns = ACCESS_DAY_S * NS_PER_SEC;
+
+	return engine_age_cutoff(l->engine, (LIMIT_ACCESS_DAYS - 1) * day_ns) / day_ns;
+}
+
 /* Each write to the FIFO is atomic, so what it holds ends with a whole line. */
 static void batch_start(struct access_log *l)
 {
@@ -156,7 +164,7 @@ static void batch_start(struct access_log *l)
 		proxy_log_failures(l->proxy, l->batch.p, l->batch.len);
 		drops_query(l);
 	}
-	l->day = now_ns / NS_PER_SEC / ACCESS_DAY_S;
+	l->day = first_kept_day(l);
 	l->writing = true;
 	engine_work(l->engine, batch_write, batch_on_written, l);
 }
@@ -170,7 +178,7 @@ void access_log_check(struct proxy *p)
 {
 	struct access_log *l = p->access;
 
-	if (l && (l->drops.lost || l->day != clock_wall_ns() / NS_PER_SEC / ACCESS_DAY_S))
+	if (l && (l->drops.lost || l->day != first_kept_day(l)))
 		batch_start(l);
 }
 

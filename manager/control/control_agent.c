@@ -213,6 +213,8 @@ static void node_state_set(struct control *c, const struct node *old, enum node_
 
 	n->status.state = state;
 	str_set(&n->status.message, message);
+	if (state == NODE_DOWN)
+		n->down = (struct clock_stamp){c->now_ns, c->clock};
 	changes_update(c->out, &old->o, &n->o, c->now_ns);
 }
 
@@ -296,6 +298,7 @@ int control_node_left(struct control *c, const struct control_request *r, struct
 		struct node *left = object_clone(&n->o);
 
 		left->status.state = NODE_DOWN;
+		left->down = (struct clock_stamp){c->now_ns, c->clock};
 		str_set(&left->status.message, NODE_HAS_LEFT);
 		table_free(&tunnel_end_table, TAKE_PTR(left->description.tunnel));
 		changes_update(c->out, &n->o, &left->o, c->now_ns);

@@ -337,11 +337,14 @@ static void service_spec_warn(const struct service_spec *spec, struct strs *warn
 }
 
 /* A job starts at once, unless it has a schedule. */
-static void job_create(struct service *s, int64_t now_ns)
+static void job_create(const struct control *c, struct service *s)
 {
+	int64_t now_ns = c->now_ns;
+
 	s->job = xcalloc(1, sizeof *s->job);
 	if (!schedule_is_set(&s->spec)) {
 		s->job->last_execution = now_ns;
+		s->job->started = (struct clock_stamp){now_ns, c->clock};
 		return;
 	}
 	s->job->schedule = xcalloc(1, sizeof *s->job->schedule);
@@ -369,7 +372,7 @@ int control_service_add(struct control *c, struct service *s, const struct servi
 	}
 	s->spec_version = s->template_version = store_version(c->view);
 	if (service_is_job(&s->spec))
-		job_create(s, c->now_ns);
+		job_create(c, s);
 	deployment_begin(s, c->now_ns);
 	service_autoscale_fit(s, true, &s->spec, &c->answer->warnings);
 	if (s->spec.mode.replicated && !service_replicas(&s->spec))
@@ -509,6 +512,7 @@ static void control_service_spec_change(struct control *c, struct service *s,
 		return;
 	s->job->iteration.index = before.iteration.index;
 	s->job->last_execution = before.last_execution;
+	s->job->started = before.started;
 }
 
 /* If the update has no registry credentials, keeps those of the current or previous spec. */

@@ -63,11 +63,13 @@ static bool cron_is_due(const struct schedule *s, int64_t since_ns, int64_t now_
 	return next != CRON_NEVER && next <= now_ns / NS_PER_SEC;
 }
 
-static void iteration_start(struct job_status *job, int64_t now_ns, const char *why)
+static void iteration_start(const struct controller_step *step, struct job_status *job,
+			    const char *why)
 {
 	if (job->last_execution)
 		job->iteration.index++;
-	job->last_execution = now_ns;
+	job->last_execution = step->now_ns;
+	job->started = (struct clock_stamp){step->now_ns, step->clock};
 	free(job->schedule->decision);
 	job->schedule->decision =
 		xasprintf("iteration %" PRIu64 " was started%s", job->iteration.index, why);
@@ -93,7 +95,7 @@ static void cron_decide(struct controller_step *step, const struct service *svc,
 	} else {
 		if (in_time && !s->run_missed && cron_is_due(s, since, now - SCHEDULE_LATE_NS))
 			state->missed = now;
-		iteration_start(edit->job, now,
+		iteration_start(step, edit->job,
 				in_time ? ""
 					: " late: no manager was available at the scheduled time");
 	}
@@ -175,8 +177,10 @@ static int64_t timeout_step(struct controller_step *step, const struct service *
 			    bool run_is_due, size_t start)
 {
 	int64_t limit = label_number(&svc->spec.labels, SCHEDULE_TIMEOUT_LABEL);
-	int64_t end =
-		limit && job_starts_tasks(svc->job) ? svc->job->last_execution + limit : INT64_MAX;
+	int64_t end = limit && job_starts_tasks(svc->job)
+			      ? clock_stamp_after(&svc->job->started, svc->job->last_execution,
+						  limit, step->clock)
+			      : INT64_MAX;
 	int64_t earlier;
 
 	if (end <= step->now_ns + (run_is_due ? NS_PER_SEC : 0)) {

@@ -434,7 +434,9 @@ static bool node_is_given_up(struct liveness *l, const struct node *n, struct se
 	}
 	if (!s->down_ns)
 		s->down_ns = n->o.updated;
-	return now_ns - s->down_ns > ORPHAN_NS && node_has_live_tasks(l, n->o.id);
+	return now_ns > clock_stamp_after(&n->down, s->down_ns, ORPHAN_NS,
+					  manager_clock_mark(l->manager, now_ns)) &&
+	       node_has_live_tasks(l, n->o.id);
 }
 
 static void scan_clear(struct scan *scan)

@@ -111,10 +111,12 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 			;
 		t->mono_ms = mono_ms;
 		t->timed = true;
-		/* An earlier release has measured nothing, but was running at its last write. */
-		if (!t->uptime.started && uptime_is_needed(s))
+		/* Without a checkpoint, only the time of the last write is known. */
+		if (!t->uptime.started)
 			timekeeper_checkpoint_applied(
-				t, &(struct clock_checkpoint){.date = store_updated_bound(s)});
+				t, &(struct clock_checkpoint){
+					   .date = t->now_ns ? store_updated_bound(s)
+							     : world_wall_ns(t->world)});
 	}
 	elapsed_ns = (int64_t)(mono_ms - t->mono_ms) * NS_PER_MS;
 	t->now_ns += elapsed_ns;

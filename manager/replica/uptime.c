@@ -47,7 +47,8 @@ struct clock_mark uptime_mark(const struct uptime *u, int64_t now_ns, uint64_t m
 				   u->mark.downtime + u->downtime_ns};
 }
 
-bool uptime_is_needed(const struct store *s)
+/* Timeouts are measured too, but they can do without a checkpoint until the date steps. */
+static bool has_lifetimes(const struct store *s)
 {
 	return store_count(s, KIND_TOKEN) || store_count(s, KIND_STACK) ||
 	       store_count(s, KIND_BINDINGS) || store_count(s, KIND_REMOVED_NODE);
@@ -56,10 +57,12 @@ bool uptime_is_needed(const struct store *s)
 bool uptime_checkpoint_is_due(const struct uptime *u, const struct store *s, int64_t now_ns,
 			      uint64_t mono_ms)
 {
+	int64_t offset = uptime_mark(u, now_ns, mono_ms).offset;
+
 	if (!store_count(s, KIND_CLOCK))
-		return uptime_is_needed(s);
+		return has_lifetimes(s) || llabs(offset) > LIMIT_CLOCK_DOWNTIME_S * NS_PER_SEC;
 	return mono_ms - u->mono_ms >= LIMIT_CLOCK_CHECKPOINT_S * 1000ull ||
-	       uptime_mark(u, now_ns, mono_ms).offset != u->mark.offset;
+	       offset != u->mark.offset;
 }
 
 void uptime_checkpoint_add(const struct uptime *u, const struct store *s, int64_t now_ns,

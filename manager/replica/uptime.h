@@ -28,8 +28,6 @@ void uptime_resume(struct uptime *u, const struct clock_checkpoint *from, bool o
 		   uint64_t mono_ms);
 /* Returns the mark of the current time. */
 struct clock_mark uptime_mark(const struct uptime *u, int64_t now_ns, uint64_t mono_ms);
-/* Returns whether the store has objects of a kind that can have a lifetime. */
-bool uptime_is_needed(const struct store *s);
 /* Returns whether the leader should store a checkpoint. */
 bool uptime_checkpoint_is_due(const struct uptime *u, const struct store *s, int64_t now_ns,
 			      uint64_t mono_ms);

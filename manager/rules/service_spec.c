@@ -18,6 +18,7 @@
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/service_targets.h"
 #include "manager/store/store_index.h"
+#include "manager/store/store_time.h"
 #include "model/service/schedule.h"
 #include "model/swarm/deployment.h"
 #include "model/swarm/version.h"
@@ -65,7 +66,7 @@ static const struct template *template_like(const struct store *view, const stru
  * a rollback never has.
  */
 static void job_update(const struct service_spec *old, struct service *s, bool rollback,
-		       int64_t now_ns)
+		       int64_t now_ns, struct clock_mark clock)
 {
 	bool scheduled = schedule_is_set(&s->spec);
 	bool forced = !rollback && s->spec.task.force_update > old->task.force_update;
@@ -83,6 +84,7 @@ static void job_update(const struct service_spec *old, struct service *s, bool r
 	if (s->job->last_execution)
 		s->job->iteration.index++;
 	s->job->last_execution = now_ns;
+	s->job->started = (struct clock_stamp){now_ns, clock};
 }
 
 static bool tasks_are_equal(const struct service_spec *a, const struct service_spec *b)
@@ -102,7 +104,7 @@ static void spec_set(struct service *s, const struct service_spec *spec,
 	s->spec = (struct service_spec){0};
 	table_copy(&service_spec_table, &s->spec, spec);
 	if (s->job)
-		job_update(&old, s, saved != NULL, now_ns);
+		job_update(&old, s, saved != NULL, now_ns, store_clock_mark(view));
 	table_done(&service_spec_table, &old);
 	s->spec_version = store_version(view);
 	s->repeated_version = 0;

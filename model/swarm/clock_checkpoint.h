@@ -8,7 +8,7 @@
 
 #define CLOCK_CHECKPOINT_ID "clock" /* of the only object of KIND_CLOCK */
 
-/* KIND_CLOCK. A swarm has it from its first lifetime on; until then its mark is zero. */
+/* KIND_CLOCK. A swarm has it from its first lifetime or step of the date on. */
 struct clock_checkpoint {
 	struct object o;
 	int64_t date;           /* the cluster time of the checkpoint */

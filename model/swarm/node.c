@@ -111,6 +111,7 @@ static const struct field node_fields[] = {
 	FIELD_U64(T, 43, host, NULL, 0),
 	FIELD_BOOL(T, 44, foreign, NULL, 0),
 	FIELD_BOOL(T, 45, drain_starts_first, "DrainStartsFirst", FIELD_OMIT),
+	CLOCK_STAMP_FIELDS(T, 50, down),
 };
 #undef T
 TABLE_DEFINE(node, node_fields, TABLE_REST(node));

@@ -9,6 +9,7 @@
 #include "model/swarm/encryption.h"
 #include "model/swarm/object.h"
 #include "model/swarm/task.h"
+#include "model/value/clock_mark.h"
 #include "model/value/sticky.h"
 
 enum node_role { ROLE_WORKER, ROLE_MANAGER };
@@ -110,6 +111,7 @@ struct node {
 	bool foreign; /* it belongs to the swarm that this one was copied from, and is not called */
 	bool drain_starts_first; /* its drain overlaps tasks where that is safe, whatever their
 				    order */
+	struct clock_stamp down; /* when it last went down */
 	struct table_rest *rest;
 };
 extern const struct table node_table;

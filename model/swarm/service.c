@@ -163,6 +163,7 @@ static const struct field job_status_fields[] = {
 	FIELD_U64(T, 4, expired, NULL, 0),
 	FIELD_TIME(T, 5, timed_out, "TimedOutAt", FIELD_OMIT),
 	FIELD_U64(T, 6, timed_out_iteration, "TimedOutIteration", FIELD_OMIT),
+	CLOCK_STAMP_FIELDS(T, 7, started),
 };
 #undef T
 TABLE_DEFINE(job_status, job_status_fields, TABLE_REST(job_status));

@@ -7,6 +7,7 @@
 
 #include "model/swarm/task_spec.h"
 #include "model/value/autoscale.h"
+#include "model/value/clock_mark.h"
 #include "model/value/rebalance.h"
 #include "model/value/route_target.h"
 #include "model/value/sticky.h"
@@ -42,6 +43,7 @@ struct job_status {
 	uint64_t expired;  /* the time limit of all lower iterations has passed */
 	int64_t timed_out; /* when a run was last stopped at its time limit, or 0 */
 	uint64_t timed_out_iteration;
+	struct clock_stamp started; /* of `last_execution`, for the time limit */
 	struct table_rest *rest;
 };
 extern const struct table job_status_table;

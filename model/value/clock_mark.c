@@ -32,3 +32,13 @@ int64_t lifetime_measured_end(int64_t date_ns, struct clock_mark then, struct cl
 		now.downtime = then.downtime;
 	return lifetime_end(date_ns, then, now);
 }
+
+int64_t clock_stamp_after(const struct clock_stamp *stamp, int64_t since_ns, int64_t span_ns,
+			  struct clock_mark now)
+{
+	int64_t end_ns = since_ns + span_ns;
+
+	if (!stamp->date)
+		return end_ns;
+	return MAX_OF(end_ns, lifetime_measured_end(stamp->date + span_ns, stamp->mark, now));
+}

@@ -30,3 +30,20 @@ int64_t lifetime_end(int64_t date_ns, struct clock_mark then, struct clock_mark 
  * because a host may have started with a wrong clock. Use it for deletions.
  */
 int64_t lifetime_measured_end(int64_t date_ns, struct clock_mark then, struct clock_mark now);
+
+/* A moment with its mark, for an object whose own timestamp is moved when the time is set back. */
+struct clock_stamp {
+	int64_t date; /* 0 if it was not recorded */
+	struct clock_mark mark;
+};
+
+/* The rows for the stamp `m`. They take three numbers from `num` on. */
+#define CLOCK_STAMP_FIELDS(T, num, m) \
+	FIELD_I64(T, num, m.date, NULL, 0), CLOCK_MARK_FIELDS(T, (num) + 1, m.mark)
+
+/*
+ * Returns the cluster time at which `span_ns` has passed both since the timestamp `since_ns`, and
+ * by measured time since `stamp`. A stamp that an earlier release has not renewed has no effect.
+ */
+int64_t clock_stamp_after(const struct clock_stamp *stamp, int64_t since_ns, int64_t span_ns,
+			  struct clock_mark now);

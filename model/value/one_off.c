@@ -11,6 +11,7 @@ static const struct field one_off_fields[] = {
 	FIELD_STR(T, 4, stopped, "Stopped", FIELD_OMIT),
 	FIELD_TIME(T, 5, ended, "EndedAt", FIELD_OMIT),
 	FIELD_BOOL(T, 6, exclusive, NULL, 0),
+	CLOCK_STAMP_FIELDS(T, 7, since),
 };
 #undef T
 TABLE_DEFINE(one_off, one_off_fields, TABLE_REST(one_off));

@@ -9,6 +9,7 @@
 #pragma once
 
 #include "base/table/table.h"
+#include "model/value/clock_mark.h"
 
 /* The name of the feature in the error about an older manager. */
 #define ONE_OFF_FEATURE "running a one-off task"
@@ -20,6 +21,7 @@ struct one_off {
 	char *stopped;   /* why the leader has stopped the task, or NULL */
 	int64_t ended;   /* when the leader found the task ended or stopped it; 0 until then */
 	bool exclusive; /* its sticky origin had no task, and starts none until the job has ended */
+	struct clock_stamp since; /* when its task was created, and later when it ended */
 	struct table_rest *rest;
 };
 extern const struct table one_off_table;

@@ -10,6 +10,7 @@
 
 #include "agent/container/logs/archive_files.h"
 #include "agent/container/state/container_live.h"
+#include "agent/engine/engine_age.h"
 #include "agent/engine/engine_disk.h"
 #include "base/log.h"
 
@@ -35,6 +36,7 @@ struct trim {
 	struct job job;
 	struct engine *engine;
 	struct archive_settings settings;
+	int64_t cutoff_ns; /* logs that were archived up to this date have expired */
 	struct totals left;
 	void (*done)(void *arg);
 	void *arg;
@@ -75,7 +77,7 @@ static void trim_run(struct job *j)
 	CLEANUP(archived_logs_done) struct archived_logs logs = {0};
 	auto_free char *root = archive_root(t->engine);
 
-	j->status = archive_trim(root, &t->settings, clock_wall_ns(), &logs);
+	j->status = archive_trim(root, &t->settings, t->cutoff_ns, &logs);
 	if (j->status < 0)
 		log_warn("cannot read the log archive %s: %s", root, strerror(-j->status));
 	LIST_EACH (log, &logs) {
@@ -109,22 +111,25 @@ static void trim_start(const struct trim *what)
 	struct trim *t = xmemdup(what, sizeof *what);
 
 	t->job.run = trim_run;
+	t->cutoff_ns = engine_age_cutoff(t->engine, t->settings.max_age_ns);
 	engine_hold(t->engine);
 	engine_job_start(t->engine, &t->job, JOB_LONG);
 }
 
-static bool trim_is_due(const struct log_archive *a)
+static bool trim_is_due(struct engine *engine, const struct log_archive *a)
 {
 	return !a->measured || a->stale || a->all.bytes > a->settings.max_bytes ||
 	       a->all.logs > a->settings.max_logs ||
-	       (a->all.logs && clock_wall_ns() - a->all.oldest_ns >= a->settings.max_age_ns);
+	       (a->all.logs &&
+		a->all.oldest_ns <= engine_age_cutoff(engine, a->settings.max_age_ns));
 }
 
 void engine_log_archive_poll(struct engine *engine)
 {
 	struct log_archive *a = archive_of(engine);
 
-	if (a->trimming || engine->closing || !trim_is_due(a) || clock_mono_ms() < a->retry_ms)
+	if (a->trimming || engine->closing || !trim_is_due(engine, a) ||
+	    clock_mono_ms() < a->retry_ms)
 		return;
 	a->trimming = true;
 	a->stale = false;

@@ -271,13 +271,13 @@ static void logs_evict(const char *root, const struct archive_settings *s,
 
 /* Returns whether the settings rule the log out, whatever else the archive holds. */
 static bool log_is_unwanted(const struct archived_log *log, const struct archive_settings *s,
-			    int64_t now_ns)
+			    int64_t cutoff_ns)
 {
 	return !log->file || !s->max_logs || !s->max_age_ns || log->bytes > s->max_bytes ||
-	       now_ns - log->removed_ns >= s->max_age_ns;
+	       log->removed_ns <= cutoff_ns;
 }
 
-int archive_trim(const char *root, const struct archive_settings *settings, int64_t now_ns,
+int archive_trim(const char *root, const struct archive_settings *settings, int64_t cutoff_ns,
 		 struct archived_logs *ret)
 {
 	CLEANUP(strs_done) struct strs names = {0};
@@ -290,7 +290,7 @@ int archive_trim(const char *root, const struct archive_settings *settings, int6
 
 		if (rc < 0 && rc != -ENOENT && rc != -ENOTDIR) {
 			status = rc;
-		} else if (log_is_unwanted(&log, settings, now_ns)) {
+		} else if (log_is_unwanted(&log, settings, cutoff_ns)) {
 			entry_delete(root, name);
 		} else {
 			*LIST_ADD(ret) = log;

@@ -30,8 +30,8 @@ int archive_names(const char *root, struct strs *ret);
 /* Sets `file`, `bytes` and `removed_ns` from the directory. Returns 0 or -errno. */
 int archive_measure(const char *dir, struct archived_log *log);
 /*
- * Deletes the logs that exceed the settings, and whatever a crash has left. Fills the zeroed `ret`
- * with the remaining logs. Returns 0 or -errno.
+ * Deletes the logs that exceed the settings, those archived up to `cutoff_ns`, and whatever a crash
+ * has left. Fills the zeroed `ret` with the remaining logs. Returns 0 or -errno.
  */
-int archive_trim(const char *root, const struct archive_settings *settings, int64_t now_ns,
+int archive_trim(const char *root, const struct archive_settings *settings, int64_t cutoff_ns,
 		 struct archived_logs *ret);

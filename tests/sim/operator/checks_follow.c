@@ -95,13 +95,11 @@ static void outcome_check(const struct stack_follow *old, const struct stack_fol
 
 /* ---- Removal ---- */
 
-/* After a jump of the clocks, a new leader cannot know how much time has passed. */
 static void removal_check(struct app *web)
 {
 	trace("  the stack is removed");
 	if (!following.removing &&
-	    (!following.expires_at ||
-	     (history.sim.now + SECOND < following.expires_at && !history.clocks_jumped)))
+	    (!following.expires_at || history.sim.now + SECOND < following.expires_at))
 		check_fail(CHECK_EARLY_EXPIRY, "the stack is removed, although it has not expired");
 	following.removed = following.ended = true;
 	following.expires_at = 0;
@@ -112,7 +110,7 @@ static void removal_check(struct app *web)
 void check_expiry(void)
 {
 	if (following.expires_at && history.sim.now > following.expires_at + EXPIRY_US &&
-	    is_calm_for(EXPIRY_US) && !history.clocks_jumped)
+	    is_calm_for(EXPIRY_US))
 		check_fail(CHECK_LATE_EXPIRY, "the stack has expired, and still exists");
 }
 

@@ -40,7 +40,10 @@ static int append(int first, int last, size_t *ret_written)
 
 	for (int i = first; i <= last; i++)
 		(void)buf_addf(&b, LINE, i, i % 2 ? "odd" : "even", i);
-	return access_files_append(path, b.p, b.len, ret_written ? ret_written : &written);
+	return access_files_append(path, b.p, b.len,
+				   clock_wall_ns() / NS_PER_SEC / ACCESS_DAY_S -
+					   (LIMIT_ACCESS_DAYS - 1),
+				   ret_written ? ret_written : &written);
 }
 
 static size_t segment_count(char ret_newest[128])

@@ -59,7 +59,8 @@ static size_t trimmed(int64_t max_bytes, int64_t max_logs, unsigned service)
 	CLEANUP(strs_done) struct strs names = {0};
 	size_t n = 0;
 
-	assert_int_equal(archive_trim(root, &settings, NOW_S * NS_PER_SEC, &left), 0);
+	assert_int_equal(
+		archive_trim(root, &settings, NOW_S * NS_PER_SEC - settings.max_age_ns, &left), 0);
 	assert_int_equal(archive_names(root, &names), 0);
 	assert_int_equal(names.n, left.n);
 	assert_true((int64_t)left.n <= max_logs);

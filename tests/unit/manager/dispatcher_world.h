@@ -103,6 +103,11 @@ struct stream_hub *manager_hub(const struct manager *m)
 	return NULL;
 }
 
+struct clock_mark manager_clock_mark(const struct manager *m, int64_t now_ns)
+{
+	return (struct clock_mark){0};
+}
+
 int64_t manager_now_ns(struct manager *m)
 {
 	return (int64_t)rig.now_ms * 1000000;

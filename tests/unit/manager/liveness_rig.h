@@ -27,6 +27,7 @@ struct manager {
 	struct store *store;
 	uint64_t mono_ms;
 	int64_t wall_ns;
+	struct clock_mark clock;
 	int64_t leader_ns; /* the swarm's time */
 	struct world_timer *timer;
 	uint64_t due_ms;
@@ -53,6 +54,11 @@ const char *manager_self(const struct manager *m)
 {
 	(void)m;
 	return SELF;
+}
+
+struct clock_mark manager_clock_mark(const struct manager *m, int64_t now_ns)
+{
+	return m->clock;
 }
 
 int64_t manager_now_ns(struct manager *m)

@@ -7,7 +7,6 @@
 #include "unit/manager/controllers.h"
 
 #include "manager/replica/timekeeper.h"
-#include "model/swarm/access.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
 #define START_NS (TIMEKEEPER_EARLIEST_NS + 1000 * HOUR_NS)
@@ -195,35 +194,6 @@ static void what_was_written_for_later_comes_back(void **state)
 	controllers_free(c);
 }
 
-static void a_token_s_expiry_moves_back_only_if_it_was_set_ahead(void **state)
-{
-	for (int renewed = 0; renewed <= 1; renewed++) {
-		struct timekeeper t = begin();
-		struct controllers *c = controllers_new(1);
-		struct access_token *token = object_new(KIND_TOKEN, "ci", START_NS - HOUR_NS);
-		const struct access_token *after;
-		struct changes batch;
-
-		token->spec.name = xstrdup("ci");
-		token->o.updated = token->last_used = START_NS + 5 * HOUR_NS;
-		token->renewed = renewed ? token->o.updated : 0;
-		token->expires = START_NS + 9 * HOUR_NS;
-		changes_init(&batch);
-		changes_create(&batch, &token->o);
-		controllers_apply(c, &batch);
-		c->now = START_NS + 5 * HOUR_NS;
-		node_add(c, "ahead", CPU, GIB);
-		(void)look(&t, c);
-		pass(TIMEKEEPER_CONFIRM_MS * NS_PER_MS);
-		while (look(&t, c) == TIMEKEEPER_WRONG)
-			continue;
-		after = (const struct access_token *)store_get(c->store, KIND_TOKEN, "ci");
-		assert_true(after->last_used <= wall_ns + NS_PER_SEC);
-		assert_int_equal((after->expires - START_NS) / HOUR_NS, renewed ? 4 : 9);
-		controllers_free(c);
-	}
-}
-
 static void the_latest_timestamp_is_found_in_slices(void **state)
 {
 	struct timekeeper t = begin();
@@ -279,7 +249,6 @@ int main(void)
 		cmocka_unit_test(a_small_lead_is_given_up_without_going_back),
 		cmocka_unit_test(alone_it_follows_its_clock),
 		cmocka_unit_test(what_was_written_for_later_comes_back),
-		cmocka_unit_test(a_token_s_expiry_moves_back_only_if_it_was_set_ahead),
 		cmocka_unit_test(the_latest_timestamp_is_found_in_slices),
 		cmocka_unit_test(a_clock_that_was_never_set_is_not_believed),
 	};
