@@ -11,8 +11,7 @@ from swarmlib import IMAGE, Refused
 from tokenlib import LISTEN, Client, shoal, token
 from waiting import assert_stays, wait_for
 
-pytestmark = [pytest.mark.swarm(1, 2, LISTEN, "--tls-swarm", NO_PROXY), pytest.mark.slow,
-              pytest.mark.timers("expiry-grace=15s")]
+pytestmark = [pytest.mark.swarm(1, 2, LISTEN, "--tls-swarm", NO_PROXY), pytest.mark.slow]
 
 LABEL = "com.docker.stack.namespace"
 ON_WORKERS = {"mode": "global", "placement": {"constraints": ["node.role==worker"]}}
@@ -252,23 +251,12 @@ def test_a_new_leader_removes_the_stack_once(make_cluster):
     assert len(removals(swarm, "g")) == 1
 
 
-def test_a_clock_that_jumps_or_a_recovery_removes_nothing(make_cluster):
+def test_a_recovery_suspends_the_expiry(make_cluster):
     swarm = make_cluster(1, 0, kind=ClockCluster)
     text = compose({"replicas": 0})
     swarm.restart("m1")
     wait_for("m1 leads", swarm.alive_manager, passing=(AssertionError,))
-    deploy(swarm, "h", text, "--expires=1h")
-    swarm.clocks(DAY_S)
-    deploy(swarm, "wakes", text, "--expires=1ms")
-    wait_for("the timer has run", lambda: "wakes" not in stacks(swarm))
-    assert_stays("the stack stays", lambda: "h" in stacks(swarm), 1)
-    assert problems(swarm) == {("expiry-overdue", "h")}
-    swarm.restart("m1")
-    wait_for("the warning", lambda: "and is removed in 15 s" in swarm.log("m1"), 60)
-    assert "stack h has expired" not in swarm.log("m1").partition("and is removed in 15 s")[0]
-    wait_for("the grace period has ended", lambda: "h" not in stacks(swarm), 90)
-
-    deploy(swarm, "i", text, "--expires=1h")
+    deploy(swarm, "i", text, "--expires=15s")
     shoal(swarm, "m1", "swarm", "recover", "--force")
     wait_for("it is suspended", lambda: stacks(swarm)["i"]["Suspended"], 60, passing=(AssertionError, Refused))
     assert "suspended by a recovery" in command(swarm, "stack", "ls")

@@ -141,7 +141,7 @@ static void step_expire(struct app *web)
 		(void)lifetime_set(web, chance(70) ? 0 : 90);
 	while (!following.removed && history.sim.now < until)
 		time_pass(SECOND);
-	if (!following.removed && following.expires_at) /* the clocks have jumped back */
+	if (!following.removed && following.expires_at) /* no manager was available */
 		(void)stack_remove();
 }
 

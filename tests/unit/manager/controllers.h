@@ -54,6 +54,7 @@ struct controllers {
 	struct store_watch watch;
 	int64_t now;
 	struct time_gap gap;
+	struct clock_mark clock;
 	uint64_t ids;
 	uint64_t versions; /* the last spec and template version */
 	uint64_t random;
@@ -171,6 +172,7 @@ static inline bool controllers_step(struct controllers *c, enum which_controller
 	struct controller_step step = {.store = c->store,
 				       .now_ns = c->now,
 				       .gap = c->gap,
+				       .clock = c->clock,
 				       .new_id = controllers_new_id,
 				       .new_id_arg = c,
 				       .measures = &c->measures,
@@ -597,6 +599,14 @@ static inline void controllers_pass(struct controllers *c, int64_t span_ns)
 	while ((next = controllers_quiet(c)) <= end)
 		c->now = MAX_OF(c->now, next);
 	c->now = MAX_OF(c->now, end);
+	(void)controllers_quiet(c);
+}
+
+/* Steps the date forward, without any time passing. */
+static inline void controllers_clock_step(struct controllers *c, int64_t ns)
+{
+	c->now += ns;
+	c->clock.offset += ns;
 	(void)controllers_quiet(c);
 }
 

@@ -284,6 +284,7 @@ static void bindings_that_no_report_can_confirm_expire(void **state)
 
 		volumes_report(c, "n1", "shop_data-1", LIMIT_NODE_VOLUMES + (i == 1));
 		service_rm(c, DB);
+		controllers_clock_step(c, 100 * DAY); /* does not count */
 		controllers_pass(c, LIMIT_STICKY_KEPT_DAYS * DAY - 1);
 		assert_int_equal(store_count(c->store, KIND_BINDINGS), 1);
 		controllers_pass(c, 1);

@@ -359,6 +359,21 @@ static void a_run_that_finds_no_node_times_out(void **state)
 	controllers_free(c);
 }
 
+static void a_step_of_the_clocks_stops_no_run(void **state)
+{
+	struct controllers *c = two_nodes();
+
+	c->fate = fate_runs;
+	service_add(c, job(c, "@hourly", LABELS(SCHEDULE_TIMEOUT_LABEL, "5m")));
+	controllers_pass(c, 61 * MINUTE);
+	controllers_clock_step(c, 30 * MINUTE);
+	controllers_pass(c, 4 * MINUTE - NS_PER_SEC);
+	assert_running(c, "job", 1);
+	controllers_pass(c, NS_PER_SEC);
+	assert_running(c, "job", 0);
+	controllers_free(c);
+}
+
 static void a_timeout_of_one_period_skips_no_run(void **state)
 {
 	struct controllers *c = two_nodes();
@@ -430,6 +445,7 @@ int main(void)
 		TEST(missed_runs_are_listed_although_the_latest_was_on_time),
 		TEST(a_run_is_stopped_at_its_timeout_and_not_retried),
 		TEST(a_run_that_finds_no_node_times_out),
+		TEST(a_step_of_the_clocks_stops_no_run),
 		TEST(a_timeout_of_one_period_skips_no_run),
 		TEST(overlapping_runs_time_out_one_by_one),
 		TEST(a_suspended_schedule_starts_nothing_and_makes_up_for_nothing),

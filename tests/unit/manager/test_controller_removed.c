@@ -85,6 +85,24 @@ static void a_wrong_clock_forgets_nobody(void **state)
 	controllers_free(c);
 }
 
+static void a_clock_that_stays_ahead_forgets_no_record(void **state)
+{
+	struct controllers *c = controllers_new(1);
+	struct removed_node *removed = object_new(KIND_REMOVED_NODE, "object", c->now);
+	struct changes batch;
+
+	removed->expiry = c->now + 80 * DAY_NS;
+	changes_init(&batch);
+	changes_create(&batch, &removed->o);
+	controllers_apply(c, &batch);
+	controllers_clock_step(c, 200 * DAY_NS);
+	controllers_pass(c, 80 * DAY_NS);
+	assert_true(is_object(c, "object"));
+	controllers_pass(c, DAY_NS + SURE_NS);
+	assert_false(is_object(c, "object"));
+	controllers_free(c);
+}
+
 /* The length of a list that has grown too large for one log entry. */
 #define MANY 40000
 
@@ -230,6 +248,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(ids_of_removed_nodes),
+		cmocka_unit_test(a_clock_that_stays_ahead_forgets_no_record),
 		cmocka_unit_test(a_wrong_clock_forgets_nobody),
 		cmocka_unit_test(a_long_list_becomes_objects),
 		cmocka_unit_test(a_list_becomes_objects_only_above_the_limit),

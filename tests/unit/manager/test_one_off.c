@@ -76,6 +76,16 @@ static void a_task_that_never_ends_is_stopped(void **state)
 	assert_removed_later(c);
 }
 
+static void a_step_of_the_clocks_neither_stops_nor_removes_the_job(void **state)
+{
+	struct controllers *c = job_start(NULL);
+
+	controllers_clock_step(c, 100LL * LIMIT_ONE_OFF_RUN_S * NS_PER_SEC);
+	assert_stopped_after(c, LIMIT_ONE_OFF_RUN_S, "timeout");
+	controllers_clock_step(c, 100LL * LIMIT_ONE_OFF_RUN_S * NS_PER_SEC);
+	assert_removed_later(c);
+}
+
 static void a_task_without_a_node_is_given_up(void **state)
 {
 	struct controllers *c = job_start("node.id==none");
@@ -108,6 +118,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_failed_task_is_not_replaced),
 		TEST(a_task_that_never_ends_is_stopped),
+		TEST(a_step_of_the_clocks_neither_stops_nor_removes_the_job),
 		TEST(a_task_without_a_node_is_given_up),
 		TEST(a_lost_node_is_waited_for_and_its_task_is_not_replaced),
 		TEST(a_drain_stops_the_task),
