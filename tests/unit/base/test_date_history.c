@@ -4,6 +4,7 @@
 #include "unit/test.h"
 
 #include "base/clock.h"
+#include "base/mem.h"
 #include "base/time/date_history.h"
 
 #define HOUR (3600 * NS_PER_SEC)

@@ -281,9 +281,9 @@ static void test_orphans_after_a_day(void **state)
 	pass(f, 7 * BEAT_MS, NULL);
 	assert_int_equal(state_of(f, NODE), NODE_DOWN);
 	pass_long(f, DAY_MS / 2);
-	relabel(f);                                 /* does not restart the day */
-	f->m.leader_ns += 100 * DAY_MS * NS_PER_MS; /* nor does a step of the clocks end it */
-	f->m.clock.offset += 100 * DAY_MS * NS_PER_MS;
+	relabel(f);                               /* does not restart the day */
+	f->m.leader_ns += 100 * DAY_MS * 1000000; /* nor does a step of the clocks end it */
+	f->m.clock.offset += 100 * DAY_MS * 1000000;
 	pass_long(f, DAY_MS / 2 - 10 * BEAT_MS);
 	assert_int_equal(f->m.asked[CONTROL_TASKS_ORPHANED], 0);
 	assert_int_equal(store_task(f->m.store, "a")->status.state, TASK_RUNNING);

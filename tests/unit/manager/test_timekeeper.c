@@ -7,6 +7,7 @@
 #include "unit/manager/controllers.h"
 
 #include "manager/replica/timekeeper.h"
+#include "manager/store/store_time.h"
 
 #define HOUR_NS (3600 * NS_PER_SEC)
 #define START_NS (TIMEKEEPER_EARLIEST_NS + 1000 * HOUR_NS)
@@ -134,16 +135,20 @@ static void alone_it_follows_its_clock(void **state)
 static enum timekeeper_verdict look(struct timekeeper *t, struct controllers *c)
 {
 	enum timekeeper_verdict verdict;
+	bool checkpoint;
 	struct changes batch;
 	struct controller_step step = {
 		.store = c->store, .now_ns = timekeeper_now(t, c->store), .out = &batch};
 
 	changes_init(&batch);
 	verdict = timekeeper_check(t, &step);
+	checkpoint = batch.n && batch.v[0].kind == KIND_CLOCK;
 	if (batch.n)
 		controllers_apply(c, &batch);
 	else
 		changes_done(&batch);
+	if (checkpoint)
+		timekeeper_checkpoint_applied(t, store_clock_checkpoint(c->store));
 	return verdict;
 }
 

@@ -9,6 +9,7 @@
 #include "base/limits/clock.h"
 #include "manager/replica/timekeeper.h"
 #include "manager/rules/stack_expiry.h"
+#include "manager/rules/stack_state.h"
 #include "manager/store/store_time.h"
 #include "model/swarm/access.h"
 #include "unit/seed.h"
