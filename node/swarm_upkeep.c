@@ -249,12 +249,12 @@ static void chore_listed(void *arg, int status, struct buf *output, const struct
 	c->listing = false;
 	if (!chore_resumes(c))
 		return;
-	if (status < 0 && !restic_listing_is_dispensable(status)) {
+	if (status == -EMSGSIZE)
+		c->listing_error = *e;
+	if (status < 0 && !c->listing_error.code) {
 		chore_record(c, err_text(e));
 		return;
 	}
-	if (status < 0)
-		c->listing_error = *e;
 	s = c->upkeep->swarm;
 	c->listed = *output;
 	*output = BUF_INIT(0);

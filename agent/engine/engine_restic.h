@@ -61,12 +61,6 @@ struct restic_command {
 
 /* Checks the kind of the URL, the environment, and that SFTP has its key and known hosts. */
 int engine_restic_check(const struct repository *r, struct err *e);
-/* Returns whether a backup may still succeed after the listing of snapshots has failed like this.
- */
-static inline bool restic_listing_is_dispensable(int status)
-{
-	return status == -EIO || status == -EMSGSIZE;
-}
 /* Adds the arguments of `backup` that record a recent time by this host's clock and uptime. */
 void engine_restic_date_add(struct strs *args, int64_t taken_ns);
 /* Starts the command, and holds the engine until `done`. Cancel it before closing the engine. */

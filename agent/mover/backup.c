@@ -174,8 +174,6 @@ static void backup_save(struct backup *b)
 
 	strs_add(&args, "backup");
 	strs_add(&args, "--json");
-	STRS_EACH (arg, &b->stamp)
-		strs_add(&args, arg);
 	*LIST_ADD(&args) = xasprintf("--host=%s", errand_context(b->w.x)->cluster);
 	*LIST_ADD(&args) = b->parent ? xasprintf("--parent=%s", b->parent) : xstrdup("--force");
 	*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_SERVICE
@@ -185,6 +183,8 @@ static void backup_save(struct backup *b)
 		*LIST_ADD(&args) = xasprintf("--tag=" RESTIC_TAG_STACK "%s", o->stack);
 	if (o->by_token)
 		strs_add(&args, "--tag=" RESTIC_TAG_BY_TOKEN);
+	STRS_EACH (arg, &b->stamp)
+		strs_add(&args, arg);
 	LIST_EACH (volume, &o->volumes)
 		*LIST_ADD(&args) = xasprintf(RESTIC_VOLUMES "/%s", volume->key);
 	*LIST_ADD(&args) = NULL;
@@ -254,11 +254,11 @@ static void backup_on_listed(void *arg, int status, struct buf *output, const st
 	struct backup *b = arg;
 
 	b->w.restic = NULL;
-	if (repository_work_fails(&b->w, restic_listing_is_dispensable(status) ? 0 : status, e)) {
+	b->omitted |= status == -EMSGSIZE;
+	if (repository_work_fails(&b->w, b->omitted ? 0 : status, e)) {
 		backup_end(b);
 		return;
 	}
-	b->omitted |= status < 0;
 	b->listed = *output;
 	*output = BUF_INIT(0);
 	b->w.job = (struct job){.run = backup_describe, .done = backup_on_described};

@@ -7,6 +7,7 @@
 #include "api/backup/rebuild.h"
 #include "api/cluster/slots.h"
 #include "api/error.h"
+#include "base/clock.h"
 #include "base/limits/swarm/repository.h"
 #include "base/str.h"
 
@@ -115,6 +116,25 @@ static bool snapshot_is_wanted(const struct restic_snapshot *s, const void *arg)
 	return snapshot_suits_slot(w->store, s, w->svc, w->slot);
 }
 
+/*
+ * Returns the snapshot that the slot has recorded as its latest, if `newest` comes last only
+ * because an older release has dated it in the future. Otherwise returns `newest`.
+ */
+static const struct restic_snapshot *postdated_pass_over(const struct backup_request *b,
+							 const struct wanted_slot *w,
+							 const struct restic_snapshot *newest,
+							 int64_t now_ns)
+{
+	const struct slot_data *d = store_slot_data(w->store, w->svc->o.id, w->slot);
+
+	if (newest->numbered || newest->time <= now_ns || !d || !d->backup)
+		return newest;
+	LIST_EACH (s, &b->snapshots)
+		if (str_same(s->id, d->backup->snapshot) && snapshot_is_wanted(s, w))
+			return s;
+	return newest;
+}
+
 static void restore_send(struct backup_request *b)
 {
 	struct api_req *r = b->r;
@@ -133,6 +153,8 @@ static void restore_send(struct backup_request *b)
 		api_reply_error(r, &r->err);
 		return;
 	}
+	if (!http_req_arg(r->http, "snapshot"))
+		chosen = postdated_pass_over(b, &w, chosen, clock_wall_ns());
 	id = xstrdup(chosen->id);
 	api_slot_request(
 		r, m,

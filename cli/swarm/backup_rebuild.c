@@ -1,12 +1,25 @@
 /*
  * `backup rebuild`: restores the swarm's state from the repository, and then the slots' volumes.
  */
+#include "base/clock.h"
+#include "base/limits/swarm/repository.h"
 #include "cli/call.h"
 #include "cli/service/slots.h"
 #include "cli/swarm/backup_access.h"
 #include "cli/swarm/swarm_report.h"
 #include "cli/text.h"
 #include "model/wire/backup_api.h"
+
+/* Warns if the snapshot is dated in the future. */
+static void postdated_warn(struct cli *c, const struct restic_snapshot *s)
+{
+	if (s->time > clock_wall_ns() + LIMIT_DATE_FUTURE_S * NS_PER_SEC)
+		(void)fprintf(
+			c->err,
+			"WARNING! Snapshot %.8s is dated in the future. If an older version of "
+			"Shoal took it, it may not be the last one; see `shoal backup ls`.\n",
+			s->id);
+}
 
 static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
 {
@@ -21,6 +34,7 @@ static void rebuild_slot_print(struct cli *c, const struct rebuild_slot *s)
 			name, name);
 		return;
 	}
+	postdated_warn(c, s->snapshot);
 	time_local(s->snapshot->time, time);
 	(void)fprintf(c->out, "%s gets snapshot %.8s from %s%s\n", name, s->snapshot->id, time,
 		      s->other_history ? "; `shoal backup ls` also has snapshots of other volumes"
@@ -32,6 +46,7 @@ static void rebuild_print(struct cli *c, const struct flags *f, const struct reb
 	char time[TEXT_SHORT];
 
 	if (r->state) {
+		postdated_warn(c, r->state);
 		time_local(r->state->time, time);
 		(void)fprintf(c->out, "Snapshot:     %.8s from %s\n", r->state->id, time);
 		report_restore(c, f, r->swarm);

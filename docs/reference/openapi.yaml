@@ -909,7 +909,7 @@ paths:
         - {name: service, in: query, schema: {type: string}, description: Only those of the service with this name.}
       responses:
         "200":
-          description: The snapshots, oldest first.
+          description: The snapshots, in the order in which they were taken.
           content:
             application/json:
               schema: {type: array, items: {$ref: "#/components/schemas/BackupSnapshot"}}

@@ -65,6 +65,7 @@ static void series_read(struct restic_snapshot *s, struct listed *l)
 
 	if (is_number(sequence, NUMBER_DIGITS))
 		s->sequence = strtoull(sequence, NULL, 10);
+	s->numbered = s->sequence;
 	if (strspn(uptime, "0123456789abcdef") == BOOT_DIGITS && uptime[BOOT_DIGITS] == '-' &&
 	    is_number(uptime + BOOT_DIGITS + 1, UPTIME_DIGITS)) {
 		s->boot = (uint32_t)strtoul(uptime, NULL, 16);

@@ -39,6 +39,7 @@ struct restic_snapshot {
 	uint64_t slot;
 	struct strs volumes;
 	uint64_t sequence; /* its number; without the tag, one derived from its date and parent */
+	bool numbered;     /* it has that tag */
 	char *series;      /* its other tags; a retention applies to each series separately */
 	uint32_t boot;     /* 0 if it and the uptime are unknown */
 	uint32_t uptime_s;

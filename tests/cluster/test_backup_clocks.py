@@ -84,6 +84,18 @@ def test_a_restore_takes_the_last_snapshot_and_a_future_date_is_a_problem(swarm,
     wait_for("the problem's end", lambda: "is dated" not in status(swarm), LONG_S)
 
 
+def test_a_restore_passes_over_a_later_date_that_an_older_release_has_given(swarm, repository):
+    db = Ledger(swarm, "older", labels=keeping("5"))
+    first = back_up(swarm, db, "ahead")
+    back_up(swarm, db, "last")
+    ahead = redate(repository, first, 100, numbered=False)
+    ok(swarm, "m1", "backup", "restore", "older")
+    assert db.read() == "last/last"
+    warnings = shoal(swarm, "m1", "backup", "rebuild", "--dry-run", *repository.flags).stderr
+    assert f"Snapshot {ahead[:8]} is dated in the future" in warnings
+    repository.restic("forget", ahead)
+
+
 def test_retention_keeps_the_last_snapshot_after_a_postdated_one(swarm, repository):
     db = Ledger(swarm, "single", labels=keeping("1"))
     redate(repository, back_up(swarm, db, "ahead"), 100)

@@ -27,6 +27,11 @@ def repository(shared_swarm):
     return repository
 
 
+def series(snapshot):
+    """Returns the tags without those that differ for each snapshot."""
+    return [tag for tag in snapshot["tags"] if not tag.startswith(("sequence=", "uptime="))]
+
+
 def saved(repository, service):
     return json.loads(repository.restic("snapshots", "--no-lock", "--json", "--tag", f"service={service}"))
 
@@ -80,8 +85,8 @@ def test_a_restore_and_plain_restic_reproduce_the_files(swarm, repository):
     assert describe(data) == before and (data / "sparse").stat().st_blocks * 512 < MIB
     db.back_up("again")
     first, second = saved(repository, "exact")
-    assert first["hostname"] == swarm.get("m1", "/swarm")["ID"] and first["tags"] == second["tags"]
-    assert {tag.partition("history=")[0] for tag in first["tags"]} == {"shoal", "service=exact", "slot=1",
+    assert first["hostname"] == swarm.get("m1", "/swarm")["ID"] and series(first) == series(second)
+    assert {tag.partition("history=")[0] for tag in series(first)} == {"shoal", "service=exact", "slot=1",
                                                                        "stack=shop", ""}
 
 
@@ -106,7 +111,7 @@ def test_the_parent_is_the_last_snapshot_of_this_node_unless_it_is_gone(swarm, r
     ok(swarm, "m1", "service", "move", "--force", "parent.1", "w1" if db.node() == "m1" else "m1")
     fourth = db.back_up("444")
     found = {s["id"]: s for s in saved(repository, "parent")}
-    assert "parent" not in found[fourth] and found[fourth]["tags"] == saved(repository, "parent")[0]["tags"]
+    assert "parent" not in found[fourth] and series(found[fourth]) == series(saved(repository, "parent")[0])
     assert third != fourth
     assert repository.restic("dump", "--no-lock", fourth, "/volumes/parent_wal/_data/value") == b"444"
 
