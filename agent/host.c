@@ -22,6 +22,7 @@
 #include "agent/image/disk.h"
 #include "agent/image/pulls.h"
 #include "agent/mover/mover.h"
+#include "agent/engine/engine_proxy.h"
 #include "agent/network/network.h"
 #include "agent/network/network_exposure.h"
 #include "agent/network/overlay/target_ports.h"
@@ -37,6 +38,8 @@
 #include "base/log.h"
 #include "net/firewall/nft.h"
 #include "runtime/container/shim/shim_client.h"
+#include "model/swarm/proxy.h"
+#include "model/wire/exposure.h"
 
 #define ID_FILE_MAX 128
 
@@ -338,6 +341,7 @@ int engine_open(struct engine **ret, const struct engine_config *config, struct 
 void engine_findings(struct engine *engine, struct node_findings *ret)
 {
 	network_warnings(engine, &ret->warnings);
+	containers_warn(engine, &ret->warnings);
 	probe_cgroups_warn(&engine_host_features()->cgroups, &ret->warnings);
 	target_ports_check(engine, ret);
 	ret->logs = xstrdup(disk_logs_text(engine->disk));
@@ -345,9 +349,14 @@ void engine_findings(struct engine *engine, struct node_findings *ret)
 
 void engine_info(struct engine *engine, struct engine_info *ret)
 {
+	const struct proxy_status *proxy = engine_proxy_status(engine);
+
 	strs_done(&engine->warnings);
 	probe_cgroups_warn(&engine_host_features()->cgroups, &engine->warnings);
 	network_warnings(engine, &engine->warnings);
+	containers_warn(engine, &engine->warnings);
+	if (proxy && proxy->blocked) /* the managers have this from the proxy's status */
+		*LIST_ADD(&engine->warnings) = blocked_proxy_warning(proxy->blocked, proxy->remedy);
 	disk_warnings(engine->disk, &engine->warnings);
 	*ret = (struct engine_info){.data_root = engine->config.data_root,
 				    .id = engine->id,

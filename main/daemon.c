@@ -29,6 +29,7 @@
 #include "builder/builder.h"
 #include "main/daemon_disk.h"
 #include "main/daemon_flags.h"
+#include "main/daemon_listen.h"
 #include "main/daemon_programs.h"
 
 #define SERVER_GRACE_MS 1000 /* time for requests in progress to finish at shutdown */
@@ -57,13 +58,6 @@ static void on_manager(void *arg, struct manager *m)
 	api_metrics_manager(d->metrics, m);
 }
 
-static void plain_tcp_log(void *unused, const char *address)
-{
-	log_warn("the API on tcp://%s has no TLS or authentication: anyone who can reach it has "
-		 "root access to this host; use --tls-swarm or --tlsverify",
-		 address);
-}
-
 /* Security scanners match the first line, which is dockerd's. */
 static void plain_tcp_warn(void *warnings, const char *address)
 {
@@ -87,6 +81,7 @@ static void info_warnings(void *arg, struct strs *ret)
 				  secret_loose());
 	if (d->server)
 		http_server_plain_tcp(d->server, plain_tcp_warn, ret);
+	daemon_listen_warnings(d, ret);
 	daemon_tls_warnings(d->tls, ret);
 	api_audit_warnings(d->audit, ret);
 }
@@ -106,10 +101,16 @@ static int listen_read_only(struct daemon *d, struct err *e)
 static int listen_metrics(struct daemon *d, struct err *e)
 {
 	const char *address = d->options.metrics_addr;
+	auto_free char *url = NULL, *setting = NULL;
 
-	if (str_is_set(address) && api_metrics_listen(&d->loop, address, &d->metrics, e) < 0)
-		return err_wrap(e, "--metrics-addr %s", address);
-	return 0;
+	if (!str_is_set(address))
+		return 0;
+	/* As in dockerd, an empty host means all addresses. */
+	url = xasprintf("tcp://%s%s", address[0] == ':' ? "0.0.0.0" : "", address);
+	setting = xasprintf("--metrics-addr %s", address);
+	if (api_metrics_new(&d->loop, &d->metrics, e) < 0)
+		return err_wrap(e, "%s", setting);
+	return daemon_listen(d, api_metrics_server(d->metrics), url, setting, e);
 }
 
 static void daemon_on_request(struct http_req *req, void *arg)
@@ -142,11 +143,13 @@ static int listen_all(struct daemon *d, struct err *e)
 	if (strs_has(&d->options.hosts, DAEMON_SOCKET) && dir_make(DAEMON_EXEC_ROOT, 0711, e) < 0)
 		return e->code;
 	STRS_EACH (host, &d->options.hosts) {
-		rc = http_server_listen(d->server, host, d->options.group, e);
+		auto_free char *setting = xasprintf("--host %s", host);
+
+		rc = daemon_listen(d, d->server, host, setting, e);
 		if (rc < 0)
-			return err_wrap(e, "--host %s", host);
+			return rc;
 	}
-	http_server_plain_tcp(d->server, plain_tcp_log, NULL);
+	http_server_plain_tcp(d->server, daemon_plain_tcp_log, NULL);
 	rc = listen_read_only(d, e);
 	if (rc == 0 && d->options.docker_socket)
 		daemon_docker_socket_listen(d);
@@ -571,6 +574,7 @@ void daemon_stop(struct daemon *d)
 {
 	d->stopping = true;
 	daemon_root_close(&d->root);
+	daemon_listen_cancel(d);
 	daemon_tls_close(TAKE_PTR(d->tls));
 	api_metrics_close(TAKE_PTR(d->metrics));
 	(void)uv_timer_start(&d->deadline, on_deadline,

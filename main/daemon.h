@@ -42,6 +42,7 @@ struct daemon {
 	struct api_auth *auth;       /* likewise, until a proxy passes on a connection */
 	struct api_metrics *metrics; /* NULL without --metrics-addr */
 	struct daemon_root root;
+	struct pending_listener *pending_listeners;
 	struct turns turns;
 	struct api_ping ping;
 	struct engine *engine;

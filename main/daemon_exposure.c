@@ -1,5 +1,5 @@
 /*
- * Reports exposed ports (model/wire/exposure.h) for `shoald --check`.
+ * Reports exposed ports and blocked proxy ports (model/wire/exposure.h) for `shoald --check`.
  */
 #include "main/daemon_exposure.h"
 
@@ -52,12 +52,25 @@ static json_t *daemon_info(const struct daemon_options *o)
 	return info;
 }
 
-static void ports_report(const struct daemon_options *o, const struct host_check *c,
-			 const char *firewall)
+static void blocked_proxy_report(const json_t *info, const struct host_check *c)
+{
+	const json_t *warning;
+	size_t i;
+
+	json_array_foreach (json_object_get(info, "Warnings"), i, warning) {
+		auto_free char *text = NULL;
+		const char *remedy =
+			blocked_proxy_split(str_or_empty(json_string_value(warning)), &text);
+
+		if (remedy)
+			report(c, FINDING_WARNING, text, remedy);
+	}
+}
+
+static void ports_report(const json_t *info, const struct host_check *c, const char *firewall)
 {
 	auto_free char *summary =
 		xasprintf("published ports can bypass %s. " EXPOSURE_CAVEAT, firewall);
-	json_auto_t *info = daemon_info(o);
 	const json_t *warning;
 	size_t i, count = 0;
 
@@ -83,6 +96,7 @@ static void ports_report(const struct daemon_options *o, const struct host_check
 void daemon_exposure_check(const struct daemon_options *o, const struct host_check *c)
 {
 	json_auto_t *rules = json_array();
+	json_auto_t *info = NULL;
 	struct err e = ERR_INIT;
 	const char *firewall;
 	int rc;
@@ -94,8 +108,10 @@ void daemon_exposure_check(const struct daemon_options *o, const struct host_che
 	}
 	rc = listing_foreign_rules(rules, &e);
 	firewall = net_bypassed_name(net_bypassed_nftables(rules) | net_bypassed_legacy(-1));
+	info = daemon_info(o);
+	blocked_proxy_report(info, c);
 	if (firewall)
-		ports_report(o, c, firewall);
+		ports_report(info, c, firewall);
 	else if (rc < 0)
 		report(c, FINDING_SKIPPED, err_text(&e), NULL);
 	else

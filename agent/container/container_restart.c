@@ -9,6 +9,8 @@
 #include "agent/container/container_run.h"
 #include "agent/container/logs/container_log.h"
 #include "base/clock.h"
+#include "base/limits/network/listeners.h"
+#include "base/log.h"
 
 #define DELAY_MIN_MS 100
 #define DELAY_MAX_MS 60000
@@ -52,6 +54,16 @@ int64_t restart_delay_next(struct container_live *l, int64_t ran_ns)
 	else
 		l->restart_delay_ms = MIN_OF(l->restart_delay_ms * 2, (int64_t)DELAY_MAX_MS);
 	return l->restart_delay_ms;
+}
+
+void restart_await_address(struct container_live *l, bool counted)
+{
+	if (!l->awaits_address)
+		log_warn("container %s waits for an address of this host", l->c->name);
+	l->awaits_address = true;
+	l->restart_delay_ms = MIN_OF(l->restart_delay_ms, (int64_t)LIMIT_PUBLISH_RETRY_MS / 2);
+	if (counted && l->c->restart_count > 0)
+		l->c->restart_count--;
 }
 
 bool restart_abandon(struct container_live *l)

@@ -516,6 +516,7 @@ static void start_succeeded(struct start *s)
 	container_save(l);
 	container_oom_begin(l, &s->oom);
 	container_event(l, "start", NULL, NULL);
+	l->awaits_address = false;
 	if (s->cause == START_RESTART)
 		container_event(l, "restart", NULL, NULL);
 	op_end(&s->op, 0, NULL);
@@ -523,7 +524,7 @@ static void start_succeeded(struct start *s)
 
 /*
  * Reports the failure after the cleanup. A start that no client has requested is retried if it is
- * waiting for a copy, a lease, another container or the managers, as after a reboot.
+ * waiting for a copy, a lease, another container, the managers or an address, as after a reboot.
  */
 static void failure_report(void *arg)
 {
@@ -531,9 +532,11 @@ static void failure_report(void *arg)
 	struct container_live *l = s->op.live;
 	struct container *c = l->c;
 	bool was_restarting = c->status == CONTAINER_RESTARTING;
-	bool retry =
-		s->err.code == -EAGAIN && (s->cause == START_DELAYED || s->cause == START_AT_BOOT);
+	bool retry = (s->err.code == -EAGAIN || s->err.code == -EADDRNOTAVAIL) &&
+		     (s->cause == START_DELAYED || s->cause == START_AT_BOOT);
 
+	if (retry && s->err.code == -EADDRNOTAVAIL)
+		restart_await_address(l, s->cause == START_DELAYED);
 	str_set(&c->error, err_text(&s->err));
 	c->starts_again = false;
 	container_phase_apply(c, retry ? PHASE_ON_RESTART : PHASE_ON_STOP);

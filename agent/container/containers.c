@@ -181,6 +181,19 @@ void containers_count(const struct engine *engine, struct engine_info *ret)
 	}
 }
 
+void containers_warn(const struct engine *engine, struct strs *ret)
+{
+	for (const struct container_entry *entry = engine->running; entry; entry = entry->next) {
+		const struct container *c = entry->c;
+
+		if (c->status != CONTAINER_RESTARTING || !c->live || !c->live->awaits_address)
+			continue;
+		*LIST_ADD(ret) =
+			xasprintf("WARNING: container %s starts once its address exists: %s",
+				  c->name, str_or_empty(c->error));
+	}
+}
+
 /* ---- Leftovers from a crash ---- */
 
 static void run_dirs_unknown(const struct engine *engine, struct strs *ret)

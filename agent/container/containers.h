@@ -22,6 +22,8 @@ void containers_left_done(struct containers_left *left);
 
 /* Adds the container counts to `ret`. */
 void containers_count(const struct engine *engine, struct engine_info *ret);
+/* Appends a warning of `info` for each container that waits for an address of the host. */
+void containers_warn(const struct engine *engine, struct strs *ret);
 
 /* Shutdown, step 1: ends log and statistics streams, and operations that wait for an exit. */
 void containers_close(struct engine *engine);

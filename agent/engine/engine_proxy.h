@@ -18,6 +18,9 @@ void engine_proxy_update(struct engine *engine, const struct proxy_update *u);
 /* Stops HAProxy, and deletes the routes, the keys and the access log. */
 void engine_proxy_stop(struct engine *engine);
 
+/* Returns a number that changes after the host's nftables rules have. agent/network has it. */
+unsigned engine_firewall_checks(struct engine *engine);
+
 /* Returns the status, which is borrowed, or NULL if this node has no proxy. */
 const struct proxy_status *engine_proxy_status(struct engine *engine);
 /* Calls `changed` after each change of the status; NULL stops that. */

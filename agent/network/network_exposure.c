@@ -22,14 +22,24 @@ const char *network_bypassed(struct engine *engine)
 	return net_bypassed_name(nets->warnings.bypassed | nets->maintenance.legacy);
 }
 
-static void frontend_add(const struct session_frontend *f, struct exposure *all)
+static bool frontend_exposes(const struct session_frontend *f, const struct port_config *p,
+			     const struct net_ips *uplink)
+{
+	LIST_EACH (ip, uplink)
+		if (publish_on_restricts_to(&f->on, p, ip))
+			return true;
+	return !publish_on_covers(&f->on, p);
+}
+
+static void frontend_add(const struct session_frontend *f, const struct net_ips *uplink,
+			 struct exposure *all)
 {
 	struct strs ports = {0};
 
 	if (!f || f->filtered || !f->names.n)
 		return;
 	LIST_EACH (p, &f->ports)
-		if (!publish_on_covers(&f->on, p))
+		if (frontend_exposes(f, p, uplink))
 			*LIST_ADD(&ports) = xasprintf("%" PRIu32 "/%s", p->published,
 						      port_protocol_name(p->protocol));
 	exposure_add(&all[EXPOSURE_MESH], EXPOSURE_MESH, f->names.v[0], &ports);
@@ -53,6 +63,30 @@ static bool address_is_explicit(const struct container *c, const struct net_port
 	return given->list.n > 0;
 }
 
+/*
+ * Returns whether `ip` is the uplink's only address of its family. Containers on different
+ * addresses of one uplink may share a port number, so they could not be marked as public.
+ */
+static bool is_whole_uplink(const struct net_ips *uplink, const struct net_ip *ip)
+{
+	bool found = false;
+
+	LIST_EACH (each, uplink) {
+		if (each->family == ip->family && !net_ip_equal(each, ip))
+			return false;
+		found |= each->family == ip->family;
+	}
+	return found;
+}
+
+static bool container_exposes(const struct net_sandbox *sandbox, const struct container *c,
+			      const struct net_port *p)
+{
+	if (!net_port_is_everywhere(p))
+		return is_whole_uplink(&sandbox->nets->maintenance.uplink, &p->host_ip);
+	return c->task || !address_is_explicit(c, p);
+}
+
 static void sandbox_add(const struct net_sandbox *sandbox, struct exposure *all)
 {
 	struct strs ports = {0};
@@ -67,8 +101,7 @@ static void sandbox_add(const struct net_sandbox *sandbox, struct exposure *all)
 		const struct net_port *p = &held->port;
 		char *text;
 
-		if (!p->host_port || !net_port_is_everywhere(p) ||
-		    (!c->task && address_is_explicit(c, p)))
+		if (!p->host_port || !container_exposes(sandbox, c, p))
 			continue;
 		text = xasprintf("%u/%s", p->host_port, net_port_protocol_name(p->protocol));
 		/* The two address families of a port are adjacent. */
@@ -94,7 +127,7 @@ void network_exposure_warnings(struct engine *engine, struct strs *ret)
 	if (!firewall)
 		return;
 	for (const struct balanced *s = mesh_network(nets)->balancer->services; s; s = s->hh.next)
-		frontend_add(s->frontend, all);
+		frontend_add(s->frontend, &nets->maintenance.uplink, all);
 	for (const struct net_sandbox *s = nets->sandboxes; s; s = s->hh.next)
 		sandbox_add(s, all);
 	for (enum exposure_kind kind = 0; kind < EXPOSURE_KINDS; kind++) {

@@ -1,7 +1,7 @@
 /*
  * Maintains the host's settings that follow the operator's changes: the forward guard
  * (net/bridge/forwarding.h) and the limits of the neighbour tables (net/kernel/capacity.h). It also
- * polls iptables-legacy, whose changes the kernel does not report.
+ * polls iptables-legacy, whose changes the kernel does not report, and the uplink's addresses.
  */
 #include <string.h>
 
@@ -16,8 +16,9 @@
 
 struct maintenance_op {
 	struct net_op op;
-	bool rules_changed, polls_legacy;
+	bool rules_changed, polls_legacy, reads_uplink;
 	unsigned legacy;
+	struct net_ips uplink;
 	struct strs warnings;
 };
 
@@ -27,6 +28,19 @@ static void on_sysctl_written(uv_poll_t *poll, int status, int events)
 	(void)events;
 	(void)uv_poll_stop(poll); /* until the operation has read the events */
 	network_maintain(poll->data, false);
+}
+
+/* Appends the addresses of the default route's interface. */
+static void uplink_read(struct net_ips *ret)
+{
+	struct net_link_addresses all = {0};
+	char name[NET_IFNAME_MAX];
+
+	(void)net_external_addresses(&all, name, NULL);
+	LIST_EACH (a, &all)
+		if (strcmp(a->device, name) == 0)
+			*LIST_ADD(ret) = a->ip;
+	free(all.v);
 }
 
 static void maintenance_run(struct net_op *op)
@@ -39,6 +53,8 @@ static void maintenance_run(struct net_op *op)
 	op->job.status = netns_enter(&visit, op->host.netns_fd, &op->job.err);
 	if (op->job.status < 0)
 		return;
+	if (u->reads_uplink || net_bypassed_name(u->legacy))
+		uplink_read(&u->uplink);
 	op->job.status = net_guard_update(&op->host, u->rules_changed, &op->job.err);
 	if (net_neighbour_limits_raise(NET_SYSCTL_DIR))
 		log_info("networks: raised the limits of the kernel's neighbour tables");
@@ -60,6 +76,8 @@ static void maintenance_end(struct net_op *op)
 			log_warn("networks: %s", text + strlen("WARNING: "));
 	strs_done(&k->warnings);
 	k->warnings = u->warnings;
+	free(k->uplink.v);
+	k->uplink = u->uplink;
 	if (u->polls_legacy)
 		k->legacy = u->legacy;
 	k->running = false;
@@ -103,6 +121,7 @@ void network_maintain(struct networks *nets, bool rules_changed)
 	u = xcalloc(1, sizeof *u);
 	u->op = (struct net_op){.run = maintenance_run, .end = maintenance_end};
 	u->rules_changed = k->rules_changed;
+	u->reads_uplink = k->rules_changed || nets->warnings.bypassed;
 	u->polls_legacy = legacy_poll_is_due(nets);
 	k->rules_changed = false;
 	k->running = true;
@@ -130,5 +149,7 @@ void network_maintenance_close(struct networks *nets, uv_close_cb closed)
 	if (k->forward.fd >= 0)
 		uv_close((uv_handle_t *)&k->poll, closed);
 	net_forward_watch_close(&k->forward);
+	free(k->uplink.v);
+	k->uplink = (struct net_ips){0};
 	strs_done(&k->warnings);
 }

@@ -273,6 +273,8 @@ void network_rules_schedule(struct networks *nets)
 
 void network_rules_retry(struct networks *nets)
 {
+	if (nets->warnings.has_peers != mesh_has_other_nodes(nets))
+		network_rules_schedule(nets);
 	/* Nothing else repeats some changes after a fault of nft, such as a port's removal. */
 	if (nets->rules.faults != nft_faults() && !nets->rules.failing)
 		network_rules_renew(nets);

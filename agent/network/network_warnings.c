@@ -5,6 +5,7 @@
  * traffic. The checks run on the thread pool after our bridges are created and after another
  * program changes the ruleset.
  */
+#include "agent/engine/engine_proxy.h"
 #include "agent/network/network_exposure.h"
 #include "agent/network/networks.h"
 #include "agent/network/overlay/balancer.h"
@@ -74,6 +75,7 @@ static void diagnosis_end(struct net_op *op)
 		w->blocks = l->found;
 		w->bypassed = (unsigned)op->job.status;
 	}
+	w->checks++;
 	free(l->bridges);
 	strs_done(&l->texts);
 	free(l);
@@ -108,6 +110,9 @@ bool network_warnings_refresh(struct networks *nets)
 			l->tunnels.family = nets->data_ip.family;
 	if (mesh_network(nets)->balancer->frontends > 0)
 		l->tunnels.family = nets->data_ip.family;
+	w->has_peers = mesh_has_other_nodes(nets);
+	if (!w->has_peers) /* a single node uses no tunnels */
+		l->tunnels.family = 0;
 	l->tunnels.local = nets->data_ip;
 	l->tunnels.wireguard = encryption_uses(nets, NET_WIREGUARD);
 	l->tunnels.esp = encryption_uses(nets, NET_ESP);
@@ -117,6 +122,11 @@ bool network_warnings_refresh(struct networks *nets)
 	l->op.end = diagnosis_end;
 	net_op_start(nets, NULL, &l->op);
 	return true;
+}
+
+unsigned engine_firewall_checks(struct engine *engine)
+{
+	return engine_networks_of(engine)->warnings.checks;
 }
 
 static void balancers_warn(const struct networks *nets, struct strs *ret)

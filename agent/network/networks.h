@@ -20,7 +20,10 @@ struct net_port *network_ports_copy(const struct networks *nets, size_t *ret_n);
 /* Starts and stops watching for firewall rules that other programs remove. */
 void network_rules_open(struct networks *nets);
 void network_rules_close(struct networks *nets, uv_close_cb closed);
-/* Rewrites our table if nft has failed, and adds the bridges to firewalld again if that has. */
+/*
+ * Rewrites our table if nft has failed, and adds the bridges to firewalld again if that has. Checks
+ * the firewall again when the swarm has gained its second node, or lost it.
+ */
 void network_rules_retry(struct networks *nets);
 /* These implement the hooks of the same names in struct networks_hooks. */
 void network_rules_schedule(struct networks *nets);

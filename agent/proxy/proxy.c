@@ -15,6 +15,7 @@
 #include "agent/proxy/proxy_impl.h"
 #include "agent/proxy/replaced.h"
 #include "base/clock.h"
+#include "base/limits/network/listeners.h"
 #include "base/log.h"
 #include "base/timers.h"
 #include "runtime/container/root/memory_mount.h"
@@ -53,8 +54,10 @@ static void proxy_status_update(struct proxy *p)
 	struct proxy_status now = {.state = PROXY_RUNNING, .settings_version = p->settings_version};
 	struct err *failure = proxy_failure(p);
 	auto_free char *where = NULL, *error = NULL;
+	const bool checked = proxy_firewall_step(p);
 
-	if (p->port_search || p->starting || (!failure && (p->reload_due || !p->current)))
+	if (p->port_search || p->starting ||
+	    (!failure && (p->reload_due || !p->current || !checked)))
 		return;
 	if (failure) {
 		now.state = failure->code == -EADDRINUSE ? PROXY_PORT_BUSY
@@ -68,6 +71,8 @@ static void proxy_status_update(struct proxy *p)
 		if (!now.error)
 			now.error = p->refusal;
 		now.old_haproxy = p->old_haproxy;
+		now.blocked = p->firewall.text;
+		now.remedy = p->firewall.remedy;
 	}
 	if (now.serving) {
 		where = proxy_serving_describe(p);
@@ -214,7 +219,10 @@ static void proxy_sample(struct proxy *p, proxy_replied *replied)
 static void proxy_ports_step(struct proxy *p, uint64_t now_ms)
 {
 	if (!proxy_has_its_ports(p) && now_ms >= p->bind_after_ms) {
-		p->reload_due |= proxy_listeners_bind(p);
+		const bool bound = proxy_listeners_bind(p);
+
+		p->reload_due |= bound;
+		p->firewall.due |= bound;
 		p->bind_after_ms = now_ms + BIND_RETRY_MS;
 	}
 	if (proxy_has_its_ports(p)) {
@@ -328,6 +336,8 @@ static void proxy_on_check(uv_timer_t *timer)
 		p->dir_error = ERR_INIT;
 	if (++p->checks % COLLECT_CHECKS == 0)
 		proxy_config_collect(p->config);
+	p->firewall.due |= p->checks % LIMIT_PROXY_FIREWALL_CHECKS == 0;
+	proxy_address_prefer(p);
 	p->sample_due = true;
 	proxy_log_period(p);
 	access_log_check(p);
@@ -393,6 +403,8 @@ void proxy_detach(struct engine *engine)
 	table_done(&proxy_traffic_table, &p->traffic);
 	table_done(&proxy_status_table, &p->status);
 	free(p->backends.v);
+	free(p->firewall.text);
+	free(p->firewall.remedy);
 	free(p->alert);
 	free(p->path);
 	(void)uv_timer_stop(&p->check);

@@ -56,6 +56,15 @@ struct backend_counters {
 /* `reply` is NULL if HAProxy gave none. The callee may modify it. */
 typedef void proxy_replied(struct proxy *p, char *reply);
 
+/* The check of the host's firewall. */
+struct proxy_firewall {
+	struct firewall_check *check; /* in progress, or NULL */
+	bool due;
+	unsigned host_checks;      /* engine_firewall_checks() when the last check began */
+	uint64_t settings_version; /* for which the last check ran */
+	char *text, *remedy;       /* as in struct net_blocked */
+};
+
 struct proxy {
 	struct engine *engine;
 	char *path; /* of the tmpfs */
@@ -80,6 +89,7 @@ struct proxy {
 	uint64_t bind_after_ms;
 	struct port_search *port_search;
 	uint16_t busy_port;
+	struct proxy_firewall firewall;
 	struct fd_watch *ui;
 
 	struct haproxy *processes; /* oldest first */
@@ -147,6 +157,11 @@ void proxy_backends_read(struct proxy *p);
 /* Returns the route that has HAProxy's backend of this name, or NULL. */
 struct served_route *proxy_backend_route(const struct proxy *p, const char *backend);
 
+/* ---- firewall.c ---- */
+
+/* Starts a check if one is due. Returns false until the present settings have a result. */
+bool proxy_firewall_step(struct proxy *p);
+
 /* ---- sockets.c ---- */
 
 struct fd_watch {
@@ -164,6 +179,8 @@ void fd_watch_free(struct fd_watch *w);
 
 /* Sets `address` from the node's current addresses. */
 void proxy_address_select(struct proxy *p);
+/* Changes `address` only if one has appeared that an earlier --listen-address matches. */
+void proxy_address_prefer(struct proxy *p);
 /* Returns whether the listeners have the desired address and ports. */
 bool proxy_has_its_ports(const struct proxy *p);
 /* Moves the listeners to the desired ports. On failure it keeps them, and sets `port_error`. */

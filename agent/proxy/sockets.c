@@ -168,6 +168,29 @@ void proxy_address_select(struct proxy *p)
 	freeifaddrs(all);
 }
 
+/* Returns the index of the first --listen-address that matches, or their number. */
+static size_t address_rank(const struct proxy *p, const struct net_ip *ip)
+{
+	struct net_prefix subnet;
+
+	for (size_t i = 0; i < p->front.listen.n; i++)
+		if (proxy_subnet_parse(p->front.listen.v[i], &subnet) == 0 &&
+		    (net_prefix_contains(&subnet, ip) || net_ip_equal(&subnet.ip, ip)))
+			return i;
+	return p->front.listen.n;
+}
+
+void proxy_address_prefer(struct proxy *p)
+{
+	const struct net_ip before = p->address;
+
+	if (address_rank(p, &before) == 0 || !proxy_has_its_ports(p))
+		return;
+	proxy_address_select(p);
+	if (address_rank(p, &p->address) >= address_rank(p, &before))
+		p->address = before;
+}
+
 static bool listener_matches(const struct proxy *p, const struct proxy_listener *l, uint16_t port)
 {
 	return l->port == port && net_ip_equal(&l->ip, &p->address);

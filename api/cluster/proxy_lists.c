@@ -24,6 +24,7 @@ static bool node_write(void *state, const struct store *s, const struct object *
 	const struct proxy_status *status = n->description.proxy;
 	struct proxy_node_view v = {.id = o->id, .hostname = n->description.hostname};
 	const char *name = proxy_phase_names[PROXY_STARTING];
+	auto_free char *blocked = NULL;
 
 	if (!proxy_node_matches(s, n))
 		return false;
@@ -37,6 +38,9 @@ static bool node_write(void *state, const struct store *s, const struct object *
 		v.error = access_is_scoped(r->token) ? NULL : status->error;
 		v.serving = status->serving;
 		v.warning = status->old_haproxy ? (char *)OLD_HAPROXY_WARNING : NULL;
+		if (str_is_set(status->blocked) && !access_is_scoped(r->token))
+			v.warning = blocked =
+				xasprintf("%s %s", status->blocked, str_or_empty(status->remedy));
 	}
 	v.state = (char *)name;
 	(void)json_write(&proxy_node_view_table, &v, ret);

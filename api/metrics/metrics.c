@@ -144,28 +144,25 @@ static void metrics_on_request(struct http_req *req, void *data)
 	}
 }
 
-int api_metrics_listen(uv_loop_t *loop, const char *address, struct api_metrics **ret,
-		       struct err *e)
+int api_metrics_new(uv_loop_t *loop, struct api_metrics **ret, struct err *e)
 {
 	struct api_metrics *m = xcalloc(1, sizeof *m);
 	const struct http_server_opts opts = {.request = metrics_on_request,
 					      .data = m,
 					      .clients_max = LIMIT_METRICS_CLIENTS,
 					      .idle_ms = LIMIT_METRICS_IDLE_MS};
-	/* As in dockerd, an empty host means all addresses. */
-	auto_free char *url = xasprintf("tcp://%s%s", address[0] == ':' ? "0.0.0.0" : "", address);
 	int rc = http_server_new(loop, &opts, &m->server, e);
 
-	if (rc < 0) {
-		free(m);
-		return rc;
-	}
-	rc = http_server_listen(m->server, url, NULL, e);
 	if (rc < 0)
-		api_metrics_close(m);
+		free(m);
 	else
 		*ret = m;
 	return rc;
+}
+
+struct http_server *api_metrics_server(const struct api_metrics *m)
+{
+	return m->server;
 }
 
 void api_metrics_start(struct api_metrics *m, const struct api_metrics_config *config)

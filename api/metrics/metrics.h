@@ -21,9 +21,10 @@ struct api_metrics_config {
 	void *arg;
 };
 
-/* Listens at "HOST:PORT". Call api_metrics_start() before the event loop runs. */
-int api_metrics_listen(uv_loop_t *loop, const char *address, struct api_metrics **ret,
-		       struct err *e);
+/* Creates the endpoint without a listener. Call api_metrics_start() before the event loop runs. */
+int api_metrics_new(uv_loop_t *loop, struct api_metrics **ret, struct err *e);
+/* Returns the server, to which the caller adds a listener. */
+struct http_server *api_metrics_server(const struct api_metrics *m);
 void api_metrics_start(struct api_metrics *m, const struct api_metrics_config *config);
 /* Tells `m`, which may be NULL, that the manager has started or is stopping (`manager` is NULL). */
 void api_metrics_manager(struct api_metrics *m, struct manager *manager);

@@ -133,23 +133,51 @@ static int split_host(char *text, char **ret_host, char **ret_port)
 	return 0;
 }
 
-static int listen_tcp(const struct http_server *s, const char *where, int *ret_fd, struct err *e)
+/* Resolves "host:port". Returns -EADDRNOTAVAIL if the host has no address yet. It may block. */
+static int tcp_resolve(const char *where, struct addrinfo **ret, struct err *e)
 {
 	struct addrinfo hints = {.ai_flags = AI_PASSIVE | AI_NUMERICSERV,
 				 .ai_socktype = SOCK_STREAM};
 	auto_free char *text = xstrdup(where);
-	auto_close int fd = -1;
-	struct addrinfo *list = NULL;
 	char *host, *port;
-	int one = 1, rc;
+	int rc;
 
-	if (split_host(text, &host, &port) < 0)
+	if (split_host(text, &host, &port) < 0 || port[strspn(port, "0123456789")])
 		return err_set(e, -EINVAL, "cannot listen at tcp://%s: it must be address:port",
 			       where);
-	rc = getaddrinfo(*host ? host : NULL, port, &hints, &list);
+	rc = getaddrinfo(*host ? host : NULL, port, &hints, ret);
 	if (rc != 0)
-		return err_set(e, -EINVAL, "cannot listen at tcp://%s: %s", where,
-			       gai_strerror(rc));
+		return err_set(e, rc == EAI_SERVICE ? -EINVAL : -EADDRNOTAVAIL,
+			       "cannot listen at tcp://%s: %s", where, gai_strerror(rc));
+	return 0;
+}
+
+int http_listen_resolve(const char *url, char **ret, struct err *e)
+{
+	char host[NI_MAXHOST], port[NI_MAXSERV];
+	struct addrinfo *list = NULL;
+	int rc = tcp_resolve(url + strlen("tcp://"), &list, e);
+
+	if (rc < 0 || !list)
+		return rc;
+	rc = getnameinfo(list->ai_addr, list->ai_addrlen, host, sizeof host, port, sizeof port,
+			 NI_NUMERICHOST | NI_NUMERICSERV);
+	freeaddrinfo(list);
+	if (rc != 0)
+		return err_set(e, -EINVAL, "cannot listen at %s: %s", url, gai_strerror(rc));
+	*ret = strchr(host, ':') ? xasprintf("tcp://[%s]:%s", host, port)
+				 : xasprintf("tcp://%s:%s", host, port);
+	return 0;
+}
+
+static int listen_tcp(const struct http_server *s, const char *where, int *ret_fd, struct err *e)
+{
+	auto_close int fd = -1;
+	struct addrinfo *list = NULL;
+	int one = 1, rc = tcp_resolve(where, &list, e);
+
+	if (rc < 0 || !list)
+		return rc;
 	*ret_fd = http_given_find(s, list->ai_addr);
 	if (*ret_fd >= 0) {
 		freeaddrinfo(list);
@@ -159,6 +187,10 @@ static int listen_tcp(const struct http_server *s, const char *where, int *ret_f
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) < 0 ||
 	    bind(fd, list->ai_addr, list->ai_addrlen) < 0 || listen(fd, LISTEN_BACKLOG) < 0)
 		rc = err_sys(e, "cannot listen at tcp://%s", where);
+	if (rc == -EADDRNOTAVAIL)
+		(void)err_set(e, rc,
+			      "cannot listen at tcp://%s: this host does not have the address",
+			      where);
 	freeaddrinfo(list);
 	if (rc == 0)
 		*ret_fd = TAKE_FD(fd);

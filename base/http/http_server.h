@@ -41,8 +41,11 @@ int http_server_new(uv_loop_t *loop, const struct http_server_opts *opts, struct
  * Adds a listener at "unix:///path", "tcp://address:port" (port 0 picks one) or "fd://" (all
  * sockets passed by systemd). A Unix socket gets mode 0660 and `group`, which is a name, a number,
  * or NULL for the daemon's group. A stale socket file is replaced; a live one gives -EADDRINUSE.
+ * Returns -EADDRNOTAVAIL if the host lacks the address, or if a name does not resolve.
  */
 int http_server_listen(struct http_server *s, const char *url, const char *group, struct err *e);
+/* Resolves the host of a "tcp://" URL, so that listening cannot block. The caller frees `*ret`. */
+int http_listen_resolve(const char *url, char **ret, struct err *e);
 /* Adds a listening descriptor. The server takes ownership of it, even on failure. */
 int http_server_listen_fd(struct http_server *s, int fd, struct err *e);
 /* Returns the port of the last TCP listener, or 0 if there is none. */

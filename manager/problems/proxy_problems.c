@@ -293,6 +293,15 @@ bool proxy_node_problems(const struct store *s, const struct node *n, bool scope
 				       .message = "It responds with status 401 for the routes that "
 						  "use a newer feature."},
 			       "Node %s is too old for some routes", problem_node_name(s, n).text);
+	if (status && str_is_set(status->blocked))
+		problem_report(
+			sink,
+			&(struct problem_draft){.code = PROBLEM_PROXY_PORT_BLOCKED,
+						.object = &n->o,
+						.message = status->blocked,
+						.advice = scoped ? "Ask an admin to open the ports."
+								 : status->remedy},
+			"The firewall of %s blocks the proxy", problem_node_name(s, n).text);
 	if (!status || !str_is_set(status->error))
 		return true;
 	if (status->state == PROXY_PORT_BUSY)

@@ -118,6 +118,7 @@ static const struct {
 				     "`ss -ltnp` on the node shows which program has the port. The "
 				     "proxy takes it once it is free.",
 				     false},
+	[PROBLEM_PROXY_PORT_BLOCKED] = {"proxy-port-blocked", NULL, true},
 	[PROBLEM_PROXY_FAILING] = {"proxy-failing",
 				   "The daemon's log on the node has HAProxy's messages.", false},
 	[PROBLEM_ROUTE_INVALID] = {"route-invalid",

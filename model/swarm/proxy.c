@@ -46,6 +46,8 @@ static const struct field proxy_status_fields[] = {
 	FIELD_U64(T, 3, settings_version, NULL, 0),
 	FIELD_BOOL(T, 4, old_haproxy, NULL, 0),
 	FIELD_BOOL(T, 5, serving, NULL, 0),
+	FIELD_STR(T, 6, blocked, NULL, 0),
+	FIELD_STR(T, 7, remedy, NULL, 0),
 };
 #undef T
 TABLE_DEFINE(proxy_status, proxy_status_fields, TABLE_REST(proxy_status));

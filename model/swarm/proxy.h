@@ -53,7 +53,8 @@ struct proxy_status {
 	char *error; /* why the proxy failed, or does not have the latest configuration */
 	uint64_t settings_version; /* of the KIND_PROXY object that this status is for */
 	bool old_haproxy;          /* it is older than 3.0, so it serves HTTP/2 only for gRPC */
-	bool serving; /* despite a failure, an earlier process or listener still does */
+	bool serving;           /* despite a failure, an earlier process or listener still does */
+	char *blocked, *remedy; /* which ports the host's firewall blocks, and how to open them */
 	struct table_rest *rest;
 };
 extern const struct table proxy_status_table;

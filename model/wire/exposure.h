@@ -1,8 +1,9 @@
 /*
  * The warnings about exposed ports.
  *
- * A port is *exposed* if it is published on all addresses, to all clients, although nobody has
- * asked for that, on a host whose firewall it bypasses (net/firewall/bypassed.h). Nodes report such
+ * A port is *exposed* if it is published on the uplink, to all clients, although nobody has marked
+ * it as public, on a host whose firewall it bypasses (net/firewall/bypassed.h). The uplink is the
+ * default route's interface. Even its private addresses may be behind 1:1 NAT. Nodes report such
  * ports among the warnings of `info`, from which `shoal status` and `shoald --check` take them.
  */
 #pragma once
@@ -34,3 +35,7 @@ char *exposure_warning(const struct exposure *x, enum exposure_kind kind, const 
  * frees. Returns NULL if the warning is about something else.
  */
 const char *exposure_split(const char *warning, char **ret_text);
+
+/* These are the same for the opposite case, in which the firewall blocks the proxy's ports. */
+char *blocked_proxy_warning(const char *text, const char *remedy);
+const char *blocked_proxy_split(const char *warning, char **ret_text);

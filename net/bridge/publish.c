@@ -64,7 +64,8 @@ static int port_bind(int fd, const struct net_port *p, const struct sockaddr_sto
 	return rc;
 }
 
-int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e)
+static int port_hold(const struct net_host *h, struct net_port *p, bool freebind, int *ret_fd,
+		     struct err *e)
 {
 	static const int types[] = {SOCK_STREAM, SOCK_DGRAM, SOCK_STREAM};
 	struct net_ip ip = p->host_ip.family ? p->host_ip : (struct net_ip){.family = AF_INET};
@@ -85,6 +86,8 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 		       setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on) < 0))
 		return err_sys(e, "cannot create a socket for a published %s port",
 			       protocols[p->protocol]);
+	if (freebind)
+		(void)setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof on);
 	/* Binding is enough to reserve the port; the socket does not listen. */
 	rc = port_bind(fd, p, &at, n);
 	if (rc < 0)
@@ -96,6 +99,16 @@ int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, str
 		return bind_failed(&ip, p, -EADDRINUSE, e);
 	*ret_fd = TAKE_FD(fd);
 	return 0;
+}
+
+int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e)
+{
+	return port_hold(h, p, false, ret_fd, e);
+}
+
+int net_port_hold_again(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e)
+{
+	return port_hold(h, p, true, ret_fd, e);
 }
 
 int ports_loopback_close(const char *device, struct err *e)

@@ -50,6 +50,8 @@ static inline bool net_port_is_everywhere(const struct net_port *p)
  * message, or -EAFNOSUPPORT if the kernel has no IPv6. Does not block.
  */
 int net_port_hold(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e);
+/* Likewise for a port that is published already, whose address the host may lack for now. */
+int net_port_hold_again(const struct net_host *h, struct net_port *p, int *ret_fd, struct err *e);
 
 /*
  * After -EADDRINUSE, appends the process that uses the port to the message in `e`, if it is found

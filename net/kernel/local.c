@@ -25,6 +25,7 @@ struct local_route {
 	int index; /* outgoing link; 0: multipath or none */
 	struct net_prefix to;
 	uint32_t priority;
+	bool in_main; /* the table */
 };
 
 struct local {
@@ -109,6 +110,7 @@ static int take_route(void *arg, const struct nlmsghdr *m)
 	r.to.ip.family = rt->rtm_family;
 	r.to.len = rt->rtm_dst_len;
 	r.priority = nl_u32(a[RTA_PRIORITY]);
+	r.in_main = rt->rtm_table == RT_TABLE_MAIN;
 	reader->take(reader->arg, &r);
 	return 0;
 }
@@ -424,6 +426,43 @@ static bool is_for_containers(const struct link *link)
 	return strncmp(link->alias, "shoal:", 6) == 0 || strcmp(link->name, "docker0") == 0 ||
 	       strcmp(link->name, "docker_gwbridge") == 0 ||
 	       (strcmp(link->kind, "bridge") == 0 && strncmp(link->name, "br-", 3) == 0);
+}
+
+/* The routing mesh and VPNs have default routes in tables of their own. */
+static void main_default_take_route(void *arg, const struct local_route *r)
+{
+	if (r == NULL || r->in_main)
+		default_take_route(arg, r);
+}
+
+int net_external_addresses(struct net_link_addresses *ret, char ret_uplink[NET_IFNAME_MAX],
+			   struct err *e)
+{
+	struct local_route uplink = {0};
+	auto_close int nl = -1;
+	auto_local l = {0};
+	struct link link = {0};
+	int rc = read_routes(&(struct net_host){.netns_fd = -1},
+			     (struct route_reader){main_default_take_route, &uplink}, e);
+
+	*ret_uplink = '\0';
+	if (rc == 0)
+		rc = nl_open(-1, NETLINK_ROUTE, &nl, e);
+	if (rc == 0)
+		rc = read_addrs(nl, &l, e);
+	LIST_EACH (a, &l.addrs) {
+		struct net_link_address found = {.ip = a->p.ip, .index = a->index};
+
+		if (a->scope != RT_SCOPE_UNIVERSE ||
+		    (link.index != a->index && link_get_index(nl, a->index, &link, NULL) < 0) ||
+		    !receives(&link) || (a->index != uplink.index && is_for_containers(&link)))
+			continue;
+		memcpy(found.device, link.name, sizeof found.device);
+		if (a->index == uplink.index)
+			memcpy(ret_uplink, link.name, NET_IFNAME_MAX);
+		*LIST_ADD(ret) = found;
+	}
+	return rc;
 }
 
 /*

@@ -99,6 +99,13 @@ struct net_link_addresses {
 int net_link_addresses(struct net_link_addresses *ret, struct err *e);
 
 /*
+ * Likewise, but only those at which other hosts can reach this one: not link-local ones, nor those
+ * of containers' bridges. Also gets the name of the default route's interface, or "".
+ */
+int net_external_addresses(struct net_link_addresses *ret, char ret_uplink[NET_IFNAME_MAX],
+			   struct err *e);
+
+/*
  * Returns whether the conntrack table is at least 90% full in this thread's namespace. It is cheap.
  */
 bool net_is_crowded(void);

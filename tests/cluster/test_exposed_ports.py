@@ -1,15 +1,11 @@
 """The warnings about published ports that bypass a node's ufw or DOCKER-USER chain. Only w1 has a firewall."""
 
-import os
-import re
-import shutil
 import socket
-import subprocess
 
-import outside
 import pytest
+from firewalllib import check, real_ufw
 from recoverylib import shoal, succeed
-from swarmlib import BIN, IMAGE
+from swarmlib import IMAGE
 from trafficlib import answering, ask, change, dial, host, is_refused, node_address, published, run, socket_in
 from waiting import wait_for
 
@@ -45,15 +41,6 @@ def wait_no_firewall(swarm):
     wait_for("w1 has no firewall", lambda: "BypassedFirewall" not in swarm.get("w1", "/info"), NOTICE_S, every=0.2)
 
 
-def check(swarm, node="w1"):
-    """Returns the level and the text of each finding of `shoald --check` about firewalls."""
-    directory = swarm.dir / node
-    done = swarm.tool("in", node, BIN / "shoald", "--check", f"--data-root={directory}/data",
-                      f"--config-file={directory}/daemon.json", f"--pidfile={directory}/shoald.pid",
-                      f"--host=unix://{swarm.socket(node)}")
-    return re.findall(r"^(\w+) +firewall +(.*(?:\n +Remedy: .*)?)", done.stdout, re.MULTILINE)
-
-
 def is_dropped(network, port):
     try:
         # timing: a firewall drops packets silently, and callers first make a connection that succeeds
@@ -82,25 +69,7 @@ def fixture_db(swarm):
 
 @pytest.fixture(name="ufw")
 def fixture_ufw(swarm, tmp_path):
-    """Runs the real ufw in w1's network namespace, with its settings in a temporary directory."""
-    root = outside.ufw_root()
-    shutil.copytree(root / "etc", tmp_path / "etc")
-    for file in (*root.glob("usr/share/ufw/iptables/*.rules"), root / "usr/share/ufw/ufw.conf"):
-        shutil.copy(file, tmp_path / "etc/ufw")
-    with open(tmp_path / "etc/default/ufw", "a") as settings:
-        settings.write('IPT_SYSCTL=""\nIPT_MODULES=""\n')
-    (tmp_path / "lib/ufw").mkdir(parents=True)
-    for script in root.glob("**/lib/ufw/ufw-init*"):
-        shutil.copy(script, tmp_path / "lib/ufw")
-    (tmp_path / "usr").symlink_to(root / "usr")
-
-    def ufw(*argv):
-        done = subprocess.run(
-            ["nsenter", f"--net={host(swarm, 'w1')}", "/usr/bin/python3", "-B", root / "usr/sbin/ufw",
-             f"--rootdir={tmp_path}", f"--datadir={tmp_path}", *argv], capture_output=True, text=True, timeout=300,
-            env={**os.environ, "PYTHONPATH": str(root / "usr/lib/python3/dist-packages")}, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-
+    ufw = real_ufw(host(swarm, "w1"), tmp_path)
     ufw("logging", "off")
     ufw("allow", "4789/udp")
     yield ufw
@@ -209,6 +178,28 @@ def test_a_port_that_is_declared_public_is_not_reported(swarm, docker_user, db):
     succeed(swarm, "m1", "swarm", "update", "--default-publish-on=127.0.0.1")
     wait_exposed(swarm)
     wait_for("the port is closed", lambda: is_refused(hub, W1, 5432))
+
+
+def test_the_address_of_the_uplink_counts_as_public(swarm, docker_user, db):
+    """A provider's 1:1 NAT delivers everybody's connections to that address, even if it is private."""
+    hub, w1 = host(swarm, "hub"), host(swarm, "w1")
+    run(w1, "sh", "-ec", "ip link add vpn type veth peer name peer; ip address add 10.9.0.1/24 dev vpn")
+    try:
+        docker_user("-I DOCKER-USER -i eth0 -j DROP")
+        for on, reported in ((W1, [MESH]), ("10.9.0.1", []), (f"127.0.0.1,{W1}/24", [MESH]),
+                             (f"{W1}:5432,0.0.0.0,::", []), (f"{W1}:5432/udp,127.0.0.1", ["service db (5432/udp)"])):
+            change(swarm, "/services/db", Labels={"shoal.publish.on": on})
+            wait_exposed(swarm, *reported)
+        assert problems(swarm)[0]["Advice"].startswith("Add 127.0.0.1 ")
+        change(swarm, "/services/db", Labels={"shoal.publish.on": W1, "shoal.allow-from": "192.0.2.0/24"})
+        wait_exposed(swarm)
+        admin_start(swarm, f"{W1}:8081:80")
+        wait_for("the hub reaches the container", lambda: ask(hub, W1, 8081))
+        wait_exposed(swarm, CONTAINER)
+        admin_start(swarm, "10.9.0.1:8081:80")
+        wait_exposed(swarm)
+    finally:
+        run(w1, "ip", "link", "delete", "vpn")
 
 
 def test_the_warning_returns_with_a_restarted_daemon(swarm, docker_user, db):

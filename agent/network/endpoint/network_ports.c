@@ -328,8 +328,11 @@ static bool is_held_already(const struct net_sandbox *sandbox, const struct net_
 	return false;
 }
 
-/* Reserves one port, and fills in p->host_port if it is 0. A routed network uses no host port. */
-static int hold_at(struct net_sandbox *sandbox, struct net_port *p, struct err *e)
+/*
+ * Reserves one port, and fills in p->host_port if it is 0. A routed network uses no host port. Set
+ * `again` for a port that a previous daemon has published.
+ */
+static int hold_at(struct net_sandbox *sandbox, struct net_port *p, bool again, struct err *e)
 {
 	const struct net_ep *ep = sandbox_ports_endpoint(sandbox);
 	bool routed = ep && ep->net->settings.access.mode[FAMILY_AT(p->host_ip.family)] ==
@@ -343,6 +346,8 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, struct err *
 	if (!routed)
 		implicit_relay_yield(sandbox->nets, p);
 	rc = routed ? 0 : net_port_hold(&host, p, &taken.fd, e);
+	if (rc == -EADDRNOTAVAIL && again)
+		rc = net_port_hold_again(&host, p, &taken.fd, e);
 	if (rc == -EADDRINUSE && p->host_ip.family == AF_INET6 && is_held_already(sandbox, p))
 		return 0;
 	if (rc == -EADDRINUSE)
@@ -369,12 +374,12 @@ static int hold_at(struct net_sandbox *sandbox, struct net_port *p, struct err *
 /* If `both` is set, reserves the same port number on IPv4 and IPv6, or on neither. */
 static int hold_number(struct net_sandbox *sandbox, struct net_port p, bool both, struct err *e)
 {
-	int rc = hold_at(sandbox, &p, e);
+	int rc = hold_at(sandbox, &p, false, e);
 
 	if (rc < 0 || !both)
 		return rc;
 	p.host_ip = NET_PORT_ANY6;
-	rc = hold_at(sandbox, &p, e);
+	rc = hold_at(sandbox, &p, false, e);
 	if (rc < 0)
 		published_port_release(sandbox, &sandbox->ports.v[--sandbox->ports.n]);
 	return rc;
@@ -454,7 +459,7 @@ static int hold_again(void *arg, struct port_request *w, struct err *e)
 
 	if (!port_needs_relay6to4(ep, &w->port) || ep_binding(ep).family == AF_INET6 ||
 	    (given && each_binding(h->key, given, request_names, &w->port, NULL) > 0))
-		return hold_at(h->sandbox, &w->port, e);
+		return hold_at(h->sandbox, &w->port, true, e);
 	if (last && !last->port.host_ip.family && last->port.host_port == w->port.host_port)
 		last->implicit6 = true;
 	return 0;

@@ -53,6 +53,16 @@ struct net_mesh mesh_self(const struct networks *nets)
 	return self;
 }
 
+bool mesh_has_other_nodes(const struct networks *nets)
+{
+	const struct mesh *m = nets->mesh;
+
+	for (size_t number = 1; number < m->nodes.n; number++)
+		if (m->nodes.v[number].entries && number != m->self.number)
+			return true;
+	return false;
+}
+
 static bool is_node(const struct session_peer *p)
 {
 	return !p->node && p->node_number && p->node_number <= LIMIT_MESH_NODES;

@@ -15,6 +15,8 @@
 void mesh_open(struct networks *nets);
 void mesh_free(struct networks *nets);
 struct net_mesh mesh_self(const struct networks *nets);
+/* Returns whether the table lists a node besides this one. */
+bool mesh_has_other_nodes(const struct networks *nets);
 /* Returns the drift check of the mesh's interface and routing, or NULL if they are not set up. */
 struct net_check *mesh_check_new(struct engine_network_live *net);
 

@@ -211,10 +211,11 @@ struct maintenance {
 	struct net_forward_watch forward;
 	uv_poll_t poll;
 	bool running, again;
-	bool rules_changed; /* since the last run began */
-	unsigned legacy;    /* the result of net_bypassed_legacy() */
-	uint64_t legacy_ms; /* loop time at which it was last called */
-	bool failing;       /* updating the guard fails, and this has been logged */
+	bool rules_changed;    /* since the last run began */
+	unsigned legacy;       /* the result of net_bypassed_legacy() */
+	uint64_t legacy_ms;    /* loop time at which it was last called */
+	bool failing;          /* updating the guard fails, and this has been logged */
+	struct net_ips uplink; /* the uplink's addresses, while published ports bypass a firewall */
 	struct strs warnings;
 };
 
@@ -226,7 +227,9 @@ struct network_warnings {
 	unsigned bypassed;         /* the firewalls in nftables that published ports bypass */
 	struct net_prefix *routes; /* the host's routes at the last check */
 	size_t n_routes;
+	bool has_peers; /* the swarm had other nodes at the last check */
 	bool checking;
+	unsigned checks;     /* that have ended */
 	uint64_t checked_ms; /* loop time of the last check; 0 if none */
 };
 

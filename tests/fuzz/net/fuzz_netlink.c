@@ -13,6 +13,7 @@
  * Covers: net/overlay/neigh_flush.c net/overlay/wireguard.c:*_take net/overlay/peers.c:read_*
  * Covers: net/policy/table.c:*_note net/balance/chain_upgrade.c net/firewall/watch.c:take,is_*
  * Covers: net/firewall/listing.c net/firewall/verdict.c net/firewall/exemptions.c
+ * Covers: net/firewall/iptables_rules.c
  * Covers: net/firewall/bypassed.c:*_nftables,*_entries,*_returns,is_*
  */
 #include <linux/rtnetlink.h>
@@ -24,6 +25,7 @@
 #include "net/bridge/sockets.h"
 #include "net/firewall/bypassed.h"
 #include "net/firewall/exemptions.h"
+#include "net/firewall/iptables_rules.h"
 #include "net/firewall/listing.h"
 #include "net/firewall/nft.h"
 #include "net/firewall/verdict.h"
@@ -235,7 +237,10 @@ static void iptables_try(struct fuzz_input in)
 {
 	CLEANUP(strs_done) struct strs conditions = {0};
 	auto_free char *text = fuzz_text(in);
+	json_auto_t *rules = iptables_rules_parse("ip", text);
 
+	(void)verdict_of(rules, json_object_get(json_array_get(rules, 0), "chain"),
+			 &(struct verdict_packet){.in = "eth0", .protocol = "tcp", .port = 80});
 	net_exemptions_parse(text, AF_INET, &conditions);
 	net_exemptions_parse(text, AF_INET6, &conditions);
 	STRS_EACH (condition, &conditions)

@@ -1,0 +1,26 @@
+/*
+ * Finds the host firewalls that block a listening socket, such as the HTTP proxy's.
+ *
+ * A port is *blocked* if a chain certainly drops new TCP connections to it from every client. A
+ * port that is open to some clients, such as a CDN's, is not blocked.
+ */
+#pragma once
+
+#include "base/addr.h"
+#include "base/err.h"
+
+#define NET_LISTENER_PORTS 2
+
+struct net_listener {
+	struct net_ip ip; /* :: includes IPv4 */
+	uint16_t ports[NET_LISTENER_PORTS];
+};
+
+/* Both are NULL if no port is blocked. The caller frees them. */
+struct net_blocked {
+	char *text;   /* such as "ufw drops connections to TCP ports 80 and 443" */
+	char *remedy; /* a sentence with the commands that open them */
+};
+
+/* Examines the calling thread's namespace. It blocks while it runs nft and iptables. */
+int net_ports_blocked(const struct net_listener *l, struct net_blocked *ret, struct err *e);
