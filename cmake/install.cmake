@@ -3,7 +3,8 @@
 include(GNUInstallDirs)
 install(TARGETS shoald shoal shoal-shim shoal-init shoal-log shoal-compose shoal-unpack shoal-oci
 	RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(FILES deploy/shoal.slice deploy/shoald.socket DESTINATION lib/systemd/system)
+install(FILES deploy/shoal.slice deploy/shoal-containers.service deploy/shoald.socket
+	DESTINATION lib/systemd/system)
 install(DIRECTORY deploy/monitoring DESTINATION share/shoal)
 install(FILES deploy/host/90-shoal.conf DESTINATION lib/sysctl.d)
 install(FILES deploy/host/05-shoal.link deploy/host/05-shoal.network DESTINATION lib/systemd/network)

@@ -124,7 +124,7 @@ tree_activate() {
 units_set_up() {
 	if ! systemctl --quiet is-enabled shoald.service 2>/dev/null; then
 		units_enable
-	elif [ -z "$previous" ]; then
+	else
 		units_relink
 	fi
 }

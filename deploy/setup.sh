@@ -81,7 +81,7 @@ host_files_install() {
 	host_files "$1" | while read -r source destination; do
 		file=$2/$destination
 		[ -d "${file%/*}" ] || mkdir -p "${file%/*}" || exit
-		if ! { sed "s|^ExecStart=[^ ]*|ExecStart=$3|" "$1/$source" >"$file.new" && mv -f "$file.new" "$file"; }; then
+		if ! { sed "s|^ExecStart=[^ ]*/shoald|ExecStart=$3|" "$1/$source" >"$file.new" && mv -f "$file.new" "$file"; }; then
 			rm -f "$file.new"
 			exit 1
 		fi
@@ -149,7 +149,7 @@ units_enable() {
 	fi
 }
 
-# Renews the links of the enabled units, which have moved between /usr and /usr/local.
+# Renews the links of the enabled units, which may have changed, or moved between /usr and /usr/local.
 units_relink() {
 	has systemctl || return 0
 	for unit in $UNITS; do
@@ -161,6 +161,7 @@ units_relink() {
 
 units_disable() {
 	rm -f /etc/systemd/system/*.wants/shoald.socket /etc/systemd/system/*.wants/shoald.service
+	rmdir /etc/systemd/system/shoald.service.wants 2>/dev/null || true
 }
 
 units_reload() {
@@ -191,6 +192,8 @@ package_configure() {
 		units_relink
 	elif [ "$1" = install ]; then
 		units_enable
+	else
+		units_relink
 	fi
 	if systemd_runs; then
 		systemctl daemon-reload
@@ -232,7 +235,8 @@ containers_stop() {
 	if systemd_runs; then
 		cgroup=$(systemctl show --property=ControlGroup --value shoald.service)
 		cgroup=${cgroup:-/system.slice/shoald.service} # it had been stopped
-		systemctl stop shoald.socket shoald.service || [ $? = 5 ] # the units are not installed
+		systemctl stop shoal.slice || [ $? = 5 ] # the units are not installed
+		systemctl stop shoald.socket shoald.service || [ $? = 5 ] # older units do not depend on the slice
 	fi
 	! daemon_holds_data || die "shoald is still running and would restart its containers: stop it, then try again"
 	proxy_stop /run/shoal
@@ -249,7 +253,6 @@ containers_stop() {
 		say "a container did not stop; killing its shim (PID $pid)"
 		kill -KILL "$pid" 2>/dev/null || true
 	done
-	[ -z "$cgroup" ] || systemctl stop shoal.slice
 }
 
 group=0x73680001 # of all links that Shoal creates (LINK_GROUP)

@@ -10,7 +10,6 @@
 
 #include "agent/audit/forwarder.h"
 #include "agent/engine/engine_build.h"
-#include "agent/engine/engine_mover.h"
 #include "agent/engine/engine_proxy.h"
 #include "agent/engine/engine_pull.h"
 #include "agent/engine/engine_sockets.h"
@@ -316,24 +315,6 @@ static void open_metrics(struct daemon *d)
 	log_info("serving metrics on %s", d->options.metrics_addr);
 }
 
-static void daemon_copied(void *arg)
-{
-	struct daemon *d = arg;
-
-	if (!d->stopping) /* a second signal may have started the shutdown already */
-		daemon_stop(d);
-}
-
-static void daemon_withdrawn(void *arg)
-{
-	struct daemon *d = arg;
-
-	if (d->stopping)
-		return;
-	swarm_ignore_exits(d->swarm);
-	engine_mover_shutdown(d->engine, daemon_copied, d);
-}
-
 static void daemon_on_signal(uv_signal_t *s, int number)
 {
 	struct daemon *d = s->data;
@@ -342,10 +323,7 @@ static void daemon_on_signal(uv_signal_t *s, int number)
 		return;
 	daemon_notify("STOPPING=1");
 	if (number == SIGPWR && d->swarm) {
-		log_info("stopping as the host goes down; withdrawing its tasks from the load "
-			 "balancers first");
-		engine_overlay_keep_last(d->engine);
-		swarm_withdraw(d->swarm, daemon_withdrawn, d);
+		daemon_shutdown_begin(d);
 		return;
 	}
 	log_info("stopping on signal: %s; containers keep running", strsignal(number));
@@ -575,6 +553,7 @@ void daemon_stop(struct daemon *d)
 	d->stopping = true;
 	daemon_root_close(&d->root);
 	daemon_listen_cancel(d);
+	daemon_shutdown_end(d);
 	daemon_tls_close(TAKE_PTR(d->tls));
 	api_metrics_close(TAKE_PTR(d->metrics));
 	(void)uv_timer_start(&d->deadline, on_deadline,

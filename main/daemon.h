@@ -50,6 +50,7 @@ struct daemon {
 	struct swarm_events *swarm_events; /* NULL unless this node is a manager */
 	uv_signal_t term, interrupt, hangup, power;
 	uv_timer_t deadline;
+	struct host_shutdown *shutdown; /* NULL before SIGPWR */
 	bool has_pidfile, stopping;
 	int exit_code;
 };
@@ -63,8 +64,18 @@ int daemon_start(struct daemon *d, struct err *e);
 /* Starts an asynchronous shutdown. The event loop exits once the last component has closed. */
 void daemon_stop(struct daemon *d);
 
+/* Stops the node's work because the host shuts down, and then calls daemon_stop(). */
+void daemon_shutdown_begin(struct daemon *d);
+/* Abandons that, if it has begun. */
+void daemon_shutdown_end(struct daemon *d);
+
 /* Adds the handlers of all API routes to the daemon's router. */
 void daemon_routes_add(struct daemon *d, struct api_swarm *swarm);
+
+/* Returns how many sockets systemd has passed. Call it before the HTTP server takes them. */
+int daemon_given_count(void);
+/* Responds to the clients that wait at those sockets with the status 503 and the reason. */
+void daemon_clients_refuse(int given_count, const struct err *why);
 
 /* Sends a state such as "READY=1" to NOTIFY_SOCKET, if that is set. Errors are ignored. */
 void daemon_notify(const char *state);

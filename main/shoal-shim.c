@@ -8,6 +8,7 @@
 #include "runtime/container/jail/jail.h"
 #include "runtime/container/jail/jail_tool.h"
 #include "runtime/container/shim/shim.h"
+#include "runtime/container/shim/shim_unit.h"
 
 int main(int argc, char **argv)
 {
@@ -15,8 +16,10 @@ int main(int argc, char **argv)
 		printf("shoal-shim %s\n", build_version);
 		return 0;
 	}
-	if (argc > 2 && strcmp(argv[1], JAIL_OPTION) == 0)
+	if (argc > 2 && strcmp(argv[1], JAIL_OPTION) == 0) {
+		shim_unit_join();
 		return jail_main(argv + 2);
+	}
 	if (argc > 2 && strcmp(argv[1], JAIL_TOOL_OPTION) == 0)
 		return jail_tool_main(argv + 2);
 	if (argc > 2 && strcmp(argv[1], JAIL_RELAY_OPTION) == 0)

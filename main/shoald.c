@@ -25,6 +25,7 @@
 #include "main/daemon_programs.h"
 #include "main/daemon_turns.h"
 #include "runtime/container/launch/self.h"
+#include "runtime/container/shim/shim_unit.h"
 
 #define HELP_MAX 16384
 
@@ -34,6 +35,20 @@ static void on_lock_failed(int why)
 		 "raise RLIMIT_MEMLOCK (LimitMEMLOCK=infinity in a systemd unit) or grant "
 		 "CAP_IPC_LOCK",
 		 strerror(-why));
+}
+
+static void unit_adopt(void)
+{
+	struct err e = ERR_INIT;
+	int moved = shim_unit_adopt(&e);
+
+	if (moved < 0)
+		log_warn("cannot use " SHIM_UNIT
+			 " (%s), so `systemctl kill shoald` would stop all containers. If "
+			 "shoald.service is your own copy, add Requires= and After= for that unit",
+			 err_text(&e));
+	else if (moved)
+		log_info("moved %d processes of an earlier daemon to " SHIM_UNIT, moved);
 }
 
 static void process_configure(const struct daemon_options *o)
@@ -48,6 +63,7 @@ static void process_configure(const struct daemon_options *o)
 		(void)sigaction(ignored[i], &ignore, NULL);
 	umask(022);
 	self_files_raise();
+	unit_adopt();
 	secret_unlocked_report(on_lock_failed);
 	crypto_init();
 	daemon_unpack_open();
@@ -70,12 +86,14 @@ static int shoald_run(struct daemon *d)
 	struct err e = ERR_INIT;
 	struct heap_trimmer trimmer;
 	struct job_pool pool;
+	int given_count = daemon_given_count();
 
 	if (uv_loop_init(&d->loop) < 0)
 		return 1;
 	job_pool_open(&pool, &d->loop);
 	if (daemon_start(d, &e) < 0) {
 		log_error("cannot start: %s", err_text(&e));
+		daemon_clients_refuse(given_count, &e);
 		d->exit_code = 1;
 		daemon_stop(d);
 	}
@@ -122,6 +140,7 @@ int main(int argc, char **argv)
 	}
 	if (rc < 0 || timers_configure(timers, &e) < 0) {
 		(void)fprintf(stderr, "shoald: %s\n", err_text(&e));
+		daemon_clients_refuse(daemon_given_count(), &e);
 		return 1;
 	}
 	if (request == DAEMON_RUN) {

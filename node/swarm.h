@@ -47,8 +47,8 @@ struct swarm *swarm_open(const struct swarm_config *config);
  * possibly synchronously, and never after swarm_close().
  */
 void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg);
-/* Prepares for the shutdown's stop of the tasks' containers. See worker_ignore_exits(). */
-void swarm_ignore_exits(struct swarm *s);
+/* Prepares for the shutdown's stop of the tasks' containers. See worker_host_stopping(). */
+void swarm_host_stopping(struct swarm *s, struct strmap *ret_depends);
 /* Transfers leadership, stops all components and frees `s`. Tasks keep running. */
 void swarm_close(struct swarm *s, void (*done)(void *arg), void *arg);
 

@@ -136,10 +136,10 @@ void swarm_withdraw(struct swarm *s, void (*done)(void *arg), void *arg)
 	tasks_withdraw(s, done, arg);
 }
 
-void swarm_ignore_exits(struct swarm *s)
+void swarm_host_stopping(struct swarm *s, struct strmap *ret_depends)
 {
 	if (s->worker)
-		worker_ignore_exits(s->worker);
+		worker_host_stopping(s->worker, ret_depends);
 }
 
 static void leave_now(struct swarm *s, bool force, swarm_done done, void *done_arg)

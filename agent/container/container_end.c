@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "agent/container/container_run.h"
+#include "agent/container/container_writers.h"
 #include "agent/container/exec/exec_live.h"
 #include "agent/container/health/container_health.h"
 #include "agent/container/logs/container_log.h"
@@ -29,6 +30,7 @@ static void set_ended(struct container *c, const struct container_end *end)
 	c->stop_grace_s = 0;
 	c->exit_code = end->exit_code;
 	c->oom_killed = c->oom_killed || end->oom_killed;
+	c->interrupted = c->interrupted || end->interrupted;
 	c->finished_ns = end->finished_ns ? end->finished_ns : clock_wall_ns();
 	str_set(&c->error, str_or_empty(end->error));
 }
@@ -49,9 +51,11 @@ static void die_event(struct container_live *l, int64_t ran_ns)
 /* Decides what follows an exit. A forced removal overrides every restart. */
 static enum phase_event exit_outcome(const struct container_live *l)
 {
+	bool host_stopping = l->engine->gates && l->engine->gates->host_stopping;
+
 	if (l->remove_at_exit)
 		return PHASE_ON_REMOVE;
-	if (l->c->starts_again || restart_wanted(l->c, l->c->exit_code))
+	if (l->c->starts_again || (!host_stopping && restart_wanted(l->c, l->c->exit_code)))
 		return PHASE_ON_RESTART;
 	return PHASE_ON_STOP;
 }

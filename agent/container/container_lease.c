@@ -47,8 +47,6 @@ void volume_gates_free(struct volume_gates *gates)
 {
 	while (gates && gates->leases)
 		writers_lease_free(gates, gates->leases);
-	if (gates)
-		strs_done(&gates->stopped);
 	free(gates);
 }
 
@@ -97,6 +95,25 @@ static const struct writers_lease *writers_lease_of(const struct engine *engine,
 	return first;
 }
 
+static void writer_note_active(struct container_live *l, void *active)
+{
+	enum container_phase phase = l->c->phase;
+
+	*(bool *)active |= phase != PHASE_STOPPED && phase != PHASE_REMOVING &&
+			   phase != PHASE_DEAD && phase != PHASE_REMOVED;
+}
+
+bool engine_writers_have_stopped(struct engine *engine, const struct strmap *volumes)
+{
+	CLEANUP(strs_done) struct strs names = {0};
+	bool active = !volume_gates_of(engine)->host_stopping;
+
+	LIST_EACH (volume, volumes)
+		strs_add(&names, volume->key);
+	writers_each(engine, &names, writer_note_active, &active);
+	return !active;
+}
+
 int engine_writers_may_start(const struct engine *engine, const struct container *c, struct err *e)
 {
 	const struct writers_lease *lease = writers_lease_of(engine, c);
@@ -105,11 +122,9 @@ int engine_writers_may_start(const struct engine *engine, const struct container
 		if (engine->writers_doubt && c->task && m->rw && container_mount_is_local_volume(m))
 			return err_set(e, -ENOLCK, "cannot start container %s: %s", c->name,
 				       engine->writers_doubt);
-	if (engine->gates && container_writes_to(c, &engine->gates->stopped))
-		return err_set(e, -ENOLCK,
-			       "cannot start container %s: the host is shutting down, and its "
-			       "volumes are being copied to their standby",
-			       c->name);
+	if (engine->gates && engine->gates->host_stopping)
+		return err_set(e, -ESHUTDOWN,
+			       "cannot start container %s: the host is shutting down", c->name);
 	if (!lease || lease->deadline_ms > clock_boot_ms())
 		return 0;
 	return err_set(

@@ -75,6 +75,7 @@ struct container_end container_end_of(const struct shim_exit *exit)
 		return (struct container_end){.exit_code = 255, .error = "shim lost"};
 	return (struct container_end){.exit_code = exit->exit_code,
 				      .oom_killed = exit->oom_killed,
+				      .interrupted = exit->shutdown,
 				      .finished_ns = exit->finished_ns,
 				      .error = exit->error};
 }

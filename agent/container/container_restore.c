@@ -24,6 +24,7 @@
 
 #define CONNECT_MS 5000
 #define CLEANUP_MS 10000
+#define HOST_CRASHED "the host crashed or lost power"
 
 enum found { FOUND_NOTHING, FOUND_RUNNING, FOUND_ENDED, FOUND_CREATED };
 
@@ -173,7 +174,7 @@ static void note_start(struct container *c, int64_t started_ns)
 {
 	c->restart_count = c->status == CONTAINER_RESTARTING ? c->restart_count + 1 : 0;
 	c->status = CONTAINER_RUNNING;
-	c->stopped_by_user = c->starts_again = false;
+	c->stopped_by_user = c->starts_again = c->interrupted = false;
 	c->started_ns = started_ns;
 	container_index_update(c->live->engine, c->live->entry);
 }
@@ -250,7 +251,7 @@ static void restore_op(struct op *op)
 static void settle_after_boot(struct container_live *l)
 {
 	auto_free char *kept = container_data_dir(l->engine, l->c->id);
-	struct container_end end = container_end_of(NULL);
+	struct container_end end = {.exit_code = 255, .interrupted = true, .error = HOST_CRASHED};
 	struct shim_exit exit;
 
 	if (l->c->status == CONTAINER_RUNNING && shim_exit_read(kept, &exit, NULL) == 0 &&

@@ -643,7 +643,7 @@ static void start_run(struct op *op)
 	live_timer_stop(l); /* cancels the restart delay */
 	if (s->cause == START_REQUESTED || s->cause == START_RESTART)
 		l->restart_delay_ms = l->c->restart_count = 0;
-	l->c->stopped_by_user = false;
+	l->c->stopped_by_user = l->c->interrupted = false;
 	container_phase_apply(l->c, PHASE_ON_START);
 	start_advance(s, 0, NULL);
 }

@@ -8,11 +8,11 @@
 #include "agent/engine/engine_writers.h"
 #include "agent/engine/shim_link.h"
 
-/* It exists only once there has been a freeze, a lease or a stop. */
+/* It exists only once there has been a freeze, a lease or a shutdown. */
 struct volume_gates {
 	struct writers_freeze *freezes;
 	struct writers_lease *leases;
-	struct strs stopped; /* the volumes of engine_writers_stop() */
+	bool host_stopping; /* engine_shutdown_step() has been called */
 };
 
 /* ---- container_lease.c ---- */

@@ -146,6 +146,7 @@ struct container {
 	int64_t stop_grace_s;     /* its grace period */
 	bool stopped_by_user;     /* suppresses the restart policy */
 	bool starts_again;        /* a restart is in progress, so its exit is not final */
+	bool interrupted;         /* the host's shutdown or crash has ended its latest run */
 	bool remove_volumes;      /* remove its anonymous volumes with it */
 	/* False for containers from releases whose tmpfs mounts defaulted to mode 1777. */
 	bool tmpfs_as_image;
@@ -648,7 +649,8 @@ void engine_overlay_self(struct engine *engine, const char *node);
 void engine_overlay_set(struct engine *engine, const struct network *n);
 void engine_overlay_gone(struct engine *engine, const char *id);
 /*
- * Stores the peer tables one last time, so that they still list this node's tasks after a reboot.
+ * Prepares for the withdrawal of this node's tasks at a shutdown. Stores the peer tables one last
+ * time, so that they still list them after a reboot, and keeps them reachable for one another.
  */
 void engine_overlay_keep_last(struct engine *engine);
 /*

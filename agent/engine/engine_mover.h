@@ -33,8 +33,10 @@ void engine_mover_report(struct engine *engine);
 int engine_mover_accept(struct engine *engine, struct stream *stream, struct err *e);
 
 /*
- * Prepares for the host's shutdown: stops the writers of all volumes that have a standby, sends
- * their last copies, and returns their leases. Calls `done` within LIMIT_SHUTDOWN_COPY_MS, unless
- * the engine closes first, and synchronously if there is nothing to do or this is the second call.
+ * Prepares for the host's shutdown. Announces it to the standbys and calls `announced`, after which
+ * the caller stops the containers. Then sends the last copies, returns their leases, and calls
+ * `done` within LIMIT_SHUTDOWN_COPY_MS of the writers' exits, unless the engine closes first.
+ * Either call may be synchronous. Call this only once.
  */
-void engine_mover_shutdown(struct engine *engine, void (*done)(void *arg), void *arg);
+void engine_mover_shutdown(struct engine *engine, void (*announced)(void *arg),
+			   void (*done)(void *arg), void *arg);

@@ -34,10 +34,10 @@ void engine_writers_lease(struct engine *engine, const char *id, const struct st
 int engine_writers_lease_status(struct engine *engine, const char *id, struct err *e);
 /* Ends the lease. Repeat this until it returns true, which means that all shims know. */
 bool engine_writers_release(struct engine *engine, const char *id);
+/* Returns whether all have exited for good, because engine_shutdown_step() has stopped them. */
+bool engine_writers_have_stopped(struct engine *engine, const struct strmap *volumes);
 /*
- * Stops the containers gracefully because the host shuts down, and lets none start again in this
- * daemon. Repeat this until it returns true, which means that all have exited.
+ * Returns -ENOLCK if the container needs a lease that is not valid now, or may need one, and
+ * -ESHUTDOWN if the host is shutting down.
  */
-bool engine_writers_stop(struct engine *engine, const struct strmap *volumes);
-/* Returns -ENOLCK if the container needs a lease that is not valid now, or may need one. */
 int engine_writers_may_start(const struct engine *engine, const struct container *c, struct err *e);

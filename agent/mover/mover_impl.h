@@ -39,7 +39,9 @@ struct mover_state {
 	/* A shutdown of the host (shutdown.c). It never ends, except with the daemon. */
 	struct mover_shutdown {
 		uv_timer_t timer;
-		uint64_t began_ms, busy_ms; /* `busy_ms`: when a copy was last in progress */
+		uint64_t began_ms;
+		uint64_t writing_ms, busy_ms; /* when a writer last ran; when a copy last did */
+		void (*announced)(void *arg); /* NULL once it has been called */
 		void (*done)(void *arg);
 		void *arg;
 	} * shutdown;

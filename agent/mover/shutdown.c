@@ -1,9 +1,9 @@
 /*
  * The mover's part of a host's shutdown. See "The last copy" in docs/design/volumes.md.
  *
- * For each slot with a standby, it announces the shutdown, stops the writers, sends a final copy
- * and returns the lease, in that order. Only the standby has to be reachable. Every step looks at
- * all errands again, so orders may change meanwhile.
+ * For each slot with a standby, it announces the shutdown, waits for the writers to stop, sends a
+ * final copy and returns the lease, in that order. Only the standby has to be reachable. Every step
+ * looks at all errands again, so orders may change meanwhile.
  */
 #include <utlist.h>
 
@@ -18,7 +18,7 @@
 #define STEP_MS 20
 
 /* What an errand keeps the shutdown waiting for. A later value is more important. */
-enum shutdown_wait { WAIT_NOTHING, WAIT_MANAGERS, WAIT_COPY };
+enum shutdown_wait { WAIT_NOTHING, WAIT_MANAGERS, WAIT_COPY, WAIT_WRITERS, WAIT_STANDBY };
 
 /* Returns the slot's active errand with the action and the same peer as `x`, or NULL. */
 static struct errand *errand_beside(const struct errand *x, enum volume_action action)
@@ -58,9 +58,11 @@ static enum shutdown_wait replica_step(struct errand *x)
 
 	if (x->phase != ERRAND_ACTIVE) /* it is being restarted, unless it has no link */
 		return errand_is_unfinished(x) && errand_link(x) ? WAIT_COPY : WAIT_NOTHING;
-	if ((holder && !holder_has_announced(holder)) ||
-	    !engine_writers_stop(x->engine, &x->order.volumes) ||
-	    !replicate_finish(x, replica_on_final))
+	if (holder && !holder_has_announced(holder))
+		return WAIT_STANDBY;
+	if (!engine_writers_have_stopped(x->engine, &x->order.volumes))
+		return WAIT_WRITERS;
+	if (!replicate_finish(x, replica_on_final))
 		return WAIT_COPY;
 	return x->result.final ? WAIT_MANAGERS : WAIT_NOTHING;
 }
@@ -70,7 +72,7 @@ static enum shutdown_wait holder_step(struct errand *x)
 {
 	if (x->result.shutdown == LEASE_RETURNED)
 		return WAIT_MANAGERS;
-	return x->phase != ERRAND_ACTIVE || holder_has_announced(x) ? WAIT_NOTHING : WAIT_COPY;
+	return x->phase != ERRAND_ACTIVE || holder_has_announced(x) ? WAIT_NOTHING : WAIT_STANDBY;
 }
 
 static enum shutdown_wait errand_step(struct errand *x)
@@ -97,10 +99,14 @@ static void shutdown_step(uv_timer_t *timer)
 
 		wait = MAX_OF(wait, own);
 	}
-	if (wait == WAIT_COPY)
+	if (wait != WAIT_STANDBY && s->announced)
+		TAKE_PTR(s->announced)(s->arg);
+	if (wait >= WAIT_WRITERS)
+		s->writing_ms = now;
+	if (wait >= WAIT_COPY)
 		s->busy_ms = now;
 	if (wait != WAIT_NOTHING && now < s->busy_ms + LIMIT_SHUTDOWN_REPORT_MS &&
-	    now < s->began_ms + LIMIT_SHUTDOWN_COPY_MS)
+	    now < s->writing_ms + LIMIT_SHUTDOWN_COPY_MS)
 		return;
 	DL_FOREACH (m->errands, x)
 		if (x->order.action == ORDER_REPLICATE && errand_is_unfinished(x) &&
@@ -112,18 +118,24 @@ static void shutdown_step(uv_timer_t *timer)
 	s->done(s->arg);
 }
 
-void engine_mover_shutdown(struct engine *engine, void (*done)(void *arg), void *arg)
+void engine_mover_shutdown(struct engine *engine, void (*announced)(void *arg),
+			   void (*done)(void *arg), void *arg)
 {
 	struct mover_state *m = engine->mover->state;
 	uint64_t now = uv_now(engine->config.loop);
 
-	if (!m || m->shutdown) {
+	if (!m) {
+		announced(arg);
 		done(arg);
 		return;
 	}
 	m->shutdown = xmalloc(sizeof *m->shutdown);
-	*m->shutdown =
-		(struct mover_shutdown){.began_ms = now, .busy_ms = now, .done = done, .arg = arg};
+	*m->shutdown = (struct mover_shutdown){.began_ms = now,
+					       .writing_ms = now,
+					       .busy_ms = now,
+					       .announced = announced,
+					       .done = done,
+					       .arg = arg};
 	(void)uv_timer_init(engine->config.loop, &m->shutdown->timer);
 	m->shutdown->timer.data = m;
 	(void)uv_timer_start(&m->shutdown->timer, shutdown_step, 0, STEP_MS);

@@ -20,6 +20,7 @@
 #include "base/file.h"
 #include "base/spawn.h"
 #include "runtime/container/jail/jail.h"
+#include "runtime/container/shim/shim_unit.h"
 
 #define UNPOLL_MS 1000       /* it takes about one */
 #define FDS_PER_CONNECTION 3 /* the client's, the server's, and a reserve for idle ones */
@@ -277,7 +278,7 @@ static int haproxy_spawn(struct proxy *p, const struct strs *argv, const char *p
 			: proxy_unix_listen(p, PROXY_STARTING_SOCKET);
 	const struct spawn s = {
 		.argv = (const char *const *)argv->v,
-		.envp = (const char *[]){"LC_ALL=C", NULL},
+		.envp = (const char *[]){"LC_ALL=C", shim_unit_env(), NULL},
 		.program_fd = &p->engine->shim_binary,
 		.stdio = {lock, requests, log},
 		.extra = {p->listeners[LISTENER_HTTP].fd, p->listeners[LISTENER_HTTPS].fd, admin},

@@ -139,9 +139,10 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.container = c->id,
 		.pid = c->pid,
 		.exit_code = c->exit_code,
-		.error = str_is_set(c->error) ? c->error
-			 : c->oom_killed      ? RUNNER_OUT_OF_MEMORY
-					      : NULL,
+		.error = c->interrupted && !running ? RUNNER_HOST_RESTARTED
+			 : str_is_set(c->error)     ? c->error
+			 : c->oom_killed            ? RUNNER_OUT_OF_MEMORY
+						    : NULL,
 		.health_output = running ? probe_failure_of(c, lasting ? NULL : obstacle)
 					 : health_failure_output(c->health),
 		.unreleased = c->unreleased,

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/text/utf8.h"
 #include "model/problem/reason.h"
+#include "model/service/mount.h"
 
 #define UNHEALTHY "unhealthy container"
 #define RETRY_MS 1000      /* delay before a transient failure is retried */
@@ -144,6 +145,8 @@ static const char *exit_reason_code(const char *error)
 {
 	if (strcmp(str_or_empty(error), UNHEALTHY) == 0)
 		return REASON_UNHEALTHY;
+	if (strcmp(str_or_empty(error), RUNNER_HOST_RESTARTED) == 0)
+		return REASON_HOST_RESTART;
 	return strcmp(str_or_empty(error), RUNNER_OUT_OF_MEMORY) == 0 ? REASON_OUT_OF_MEMORY
 								      : REASON_EXITED;
 }
@@ -171,8 +174,10 @@ static void exit_report(struct work *work, const struct runner_state *state)
 }
 
 /* Returns whether this node restarts the container, as it does while no manager is reachable. */
-static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_ns)
+static bool restarts_here(struct work *work, const struct runner_state *state,
+			  int64_t *ret_delay_ns)
 {
+	int exit_code = state->exit_code;
 	struct restart_rules rules;
 
 	if (work->worker->connected || work->stopping || !work_is_wanted(work))
@@ -182,7 +187,7 @@ static bool restarts_here(struct work *work, int exit_code, int64_t *ret_delay_n
 	if (work->record.task.iteration && rules.condition == RESTART_ANY)
 		rules.condition = RESTART_ON_FAILURE;
 	if (rules.condition == RESTART_NONE ||
-	    (rules.condition == RESTART_ON_FAILURE && exit_code == 0)) {
+	    (rules.condition == RESTART_ON_FAILURE && exit_code == 0 && !state->error)) {
 		log_debug("task %s exited with code %d: its restart policy does not restart it",
 			  work->id, exit_code);
 		return false;
@@ -238,13 +243,23 @@ static bool restart_was_interrupted(const struct work *work, const struct runner
 		      strcmp(str_or_empty(x->container), str_or_empty(state->container)) == 0));
 }
 
+/* Returns whether the host is shutting down, and the task's exit waits for the next daemon. */
+static bool report_is_deferred(const struct work *work)
+{
+	const struct worker *w = work->worker;
+
+	return w->quiet_until_ms && work_is_wanted(work) &&
+	       (uv_now(w->config.loop) < w->quiet_until_ms ||
+		mounts_local_volume(&work->record.template.spec));
+}
+
 void work_exited(struct work *work, const struct runner_state *state)
 {
 	const struct runner_state gone = WORK_CONTAINER_GONE;
 	int64_t delay;
 
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
-	    work->restart != RESTART_NO || (work->worker->ignores_exits && work_is_wanted(work)))
+	    work->restart != RESTART_NO || report_is_deferred(work))
 		return;
 	if (!state->exists)
 		state = &gone;
@@ -254,7 +269,7 @@ void work_exited(struct work *work, const struct runner_state *state)
 		return;
 	}
 	(void)work_history_commit(work);
-	if (restarts_here(work, state->exit_code, &delay))
+	if (restarts_here(work, state, &delay))
 		restart_begin(work, state, delay);
 	else
 		exit_report(work, state);
@@ -335,8 +350,7 @@ void work_health(struct work *work, const struct runner_state *state)
 		op_stop(work);
 	/* During a start, the start's result reports the health. */
 	if (task_state_final(status_of(work)->state) || status_of(work)->state < TASK_STARTING ||
-	    work->restart != RESTART_NO || work->op == OP_START ||
-	    (work->worker->ignores_exits && work_is_wanted(work)))
+	    work->restart != RESTART_NO || work->op == OP_START || report_is_deferred(work))
 		return;
 	if (state->releasing) {
 		release_note(work);
@@ -417,8 +431,9 @@ static void work_started(struct work *work, int status, const struct runner_stat
 		work_later(work, RETRY_MS);
 		return;
 	}
-	if (status == -ENOLCK) {
-		work_waits(work, "waiting for the lease on its volumes", REASON_LEASE, e);
+	if (status == -ENOLCK || status == -ESHUTDOWN) {
+		if (status == -ENOLCK)
+			work_waits(work, "waiting for the lease on its volumes", REASON_LEASE, e);
 		work_later(work, RETRY_MS);
 		return;
 	}

@@ -8,6 +8,8 @@
 
 #include "agent/worker/worker_impl.h"
 #include "base/clock.h"
+#include "base/limits/shutdown.h"
+#include "model/value/labels.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strset.h"
@@ -492,9 +494,19 @@ void worker_leave(struct worker *w, void (*done)(void *arg), void *arg)
 	leave_check(w);
 }
 
-void worker_ignore_exits(struct worker *w)
+void worker_host_stopping(struct worker *w, struct strmap *ret_depends)
 {
-	w->ignores_exits = true;
+	const struct work *work, *next;
+
+	w->quiet_until_ms = uv_now(w->config.loop) + LIMIT_SHUTDOWN_QUIET_MS;
+	HASH_ITER (hh, w->works, work, next) {
+		const struct template *tpl = &work->record.template;
+		const char *depends = strmap_get(&tpl->service_labels, DEPENDS_LABEL);
+
+		if (depends && tpl->service_name &&
+		    !task_state_final(work->record.task.status.state))
+			strmap_set(ret_depends, tpl->service_name, depends);
+	}
 }
 
 size_t worker_task_count(const struct worker *w)

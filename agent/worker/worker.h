@@ -49,10 +49,11 @@ void worker_report_all(struct worker *w);
 /* Stops all tasks, because the managers refuse this host. Their containers are not removed. */
 void worker_drop_tasks(struct worker *w);
 /*
- * Ignores what happens to the containers of wanted tasks from now on, because the host shuts down.
- * The next daemon reports it, so that no restart policy takes a stop for the task's own exit.
+ * Prepares for the host's shutdown, and adds the DEPENDS_LABEL of each task's service to the map.
+ * The next daemon reports the exits of wanted tasks, so that a host that returns without a manager
+ * restarts them. After LIMIT_SHUTDOWN_QUIET_MS, this one reports those without a local volume.
  */
-void worker_ignore_exits(struct worker *w);
+void worker_host_stopping(struct worker *w, struct strmap *ret_depends);
 /* Stops and removes all tasks because the node is leaving the swarm, then calls `done`. */
 void worker_leave(struct worker *w, void (*done)(void *arg), void *arg);
 

@@ -80,10 +80,10 @@ struct worker {
 	struct strs networks;          /* IDs of the networks passed to network_set() */
 	struct vault *vault;           /* the tasks' secrets and configs */
 	bool connected, closing, leaving;
-	bool ignores_exits; /* see worker_ignore_exits() */
-	bool assigned;      /* a manager has sent a complete set of assignments */
-	bool confirmed;     /* and has confirmed that it was up to date */
-	uint64_t hold_ms;   /* no task starts until then, unless a manager responds first */
+	uint64_t quiet_until_ms; /* 0 before worker_host_stopping() */
+	bool assigned;           /* a manager has sent a complete set of assignments */
+	bool confirmed;          /* and has confirmed that it was up to date */
+	uint64_t hold_ms;        /* no task starts until then, unless a manager responds first */
 	bool hold_logged;
 	uint64_t reconcile_ms; /* loop time of the next periodic comparison */
 	unsigned reconciles;

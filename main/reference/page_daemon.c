@@ -87,11 +87,12 @@ static void signals_write(struct page *p)
 			  "nothing changes. `systemctl reload shoald` sends this signal."));
 	page_row(p, CELLS("`SIGTERM`, `SIGINT`", "Stops the daemon. Containers keep running, and "
 						 "the next daemon adopts them."));
-	page_row(p,
-		 CELLS("`SIGPWR`",
-		       "Withdraws this node's tasks from the swarm's load balancers, stops those "
-		       "with a standby and sends their last copies, then stops the daemon. The "
-		       "systemd unit sends this signal when the host shuts down."));
+	page_row(
+		p,
+		CELLS("`SIGPWR`",
+		      "Withdraws this node's tasks from the swarm's load balancers, stops all "
+		      "containers and sends standbys their last copies, then stops the daemon. The "
+		      "systemd unit sends this signal when the host shuts down."));
 }
 
 static void page_daemon(struct page *p)

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/limits/swarm/problems.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "manager/quota/admission.h"
 #include "manager/rules/service_global.h"
 #include "manager/rules/stack_state.h"
@@ -77,6 +78,8 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 	if (task_ended_ns(t) < deployed_ns(s))
 		return;
 	v->failed = ended_later(v->failed, t);
+	if (str_same(t->status.reason, REASON_HOST_RESTART))
+		return;
 	v->recent_failures += !is_older(v, task_ended_ns(t), LIMIT_PROBLEM_RECENT_MS);
 }
 

@@ -53,6 +53,9 @@ static const struct {
 	{REASON_OUT_OF_MEMORY, "Raise the service's memory limit, or make it use less memory."},
 	{REASON_UNHEALTHY, "Fix what the health check reports, or give it a longer start period."},
 	{REASON_NODE_DOWN, "Bring the node back."},
+	{REASON_HOST_RESTART,
+	 "The task is replaced if its restart policy allows that. If the restart was not planned, "
+	 "read the node's journal of the previous boot."},
 	{REASON_HEALTH_PENDING, "Its health check has not passed yet. Try the check in the task, "
 				"and read the service's logs."},
 	{REASON_NOT_LISTENING, "Correct the target port, or make the application listen on it on "

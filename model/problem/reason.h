@@ -38,6 +38,7 @@
 
 /* These are derived from the state of a task or its node. */
 #define REASON_NODE_DOWN "node-down"
+#define REASON_HOST_RESTART "host-restart"
 #define REASON_HEALTH_PENDING "health-pending"
 #define REASON_NOT_LISTENING "not-listening"
 #define REASON_UNREADY "unready"

@@ -1,6 +1,7 @@
 """
 Asks a web server again and again, each time on a new connection, until its standard input ends: `asker.py ADDRESS
-PORT`. Prints "ready" after the first answer, and at the end JSON: who has answered how often, and what failed since.
+PORT [HOST]`. Prints "ready" after the first answer, and at the end JSON: who has answered how often, and what failed
+since.
 """
 
 import collections
@@ -22,21 +23,21 @@ def resolve(name):
     return socket.inet_ntoa(answer[len(question) + 12:][:4])
 
 
-def ask(address, port):
+def ask(address, port, host):
     with socket.create_connection((address if "." in address else resolve(address), port), timeout=30) as s:
-        s.sendall(b"GET /hostname HTTP/1.0\r\n\r\n")
+        s.sendall(f"GET /hostname HTTP/1.0\r\nHost: {host}\r\n\r\n".encode())
         head, _, body = s.makefile("rb").read().partition(b"\r\n\r\n")
     if b" 200 " not in head or not body:
         raise OSError(f"the answer is {head!r}")
     return body.decode().strip()
 
 
-def main(address, port):
+def main(address, port, host="web"):
     answers, failures = collections.Counter(), collections.Counter()
     # timing: the pace of the loop
     while not select.select([sys.stdin], [], [], 0.002)[0]:
         try:
-            answers[ask(address, int(port))] += 1
+            answers[ask(address, int(port), host)] += 1
             if answers.total() == 1:
                 print("ready", flush=True)
         except OSError as error:

@@ -202,7 +202,7 @@ def test_a_host_goes_down(swarm):
     with no_request_lost(swarm, "m1", replaced=False):
         os.kill(swarm.daemon("w2"), signal.SIGPWR)
         swarm.wait_ended("w2")
-        os.kill(pid, signal.SIGKILL)
+        assert not Path(f"/proc/{pid}").exists()
         let_pass(0.3, "requests that would find no program")
     swarm.tool("start", "w2")
     wait_for("the task's end is known", lambda: pid not in

@@ -455,7 +455,8 @@ def test_a_port_answers_its_tasks_neighbours_on_the_operators_bridge(borrowing):
 
 
 @pytest.mark.slow
-def test_a_node_that_withdrew_serves_its_tasks_again_without_a_manager(make_cluster):
+def test_a_node_that_withdrew_serves_its_tasks_again_without_a_manager(make_cluster, monkeypatch):
+    monkeypatch.setenv("SHOAL_TEST_TIMERS", "boot-wait=1s")
     swarm = make_cluster(1, 1)
     tasks = web(swarm, 1, networks=())
     os.kill(swarm.daemon("w1"), signal.SIGPWR)

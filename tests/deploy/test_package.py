@@ -48,7 +48,7 @@ def test_the_programs_run_from_where_they_are_put(package):
 def test_the_units_name_the_installed_daemon(package):
     _, root, _ = package
     units = root / "usr/lib/systemd/system"
-    assert {p.name for p in units.iterdir()} == {"shoald.service", "shoald.socket", "shoal.slice"}
+    assert {p.name for p in units.iterdir()} == {"shoald.service", "shoald.socket", "shoal.slice", "shoal-containers.service"}
     assert "\nExecStart=/usr/bin/shoald\n" in (units / "shoald.service").read_text()
 
 

@@ -16,9 +16,10 @@ def test_systemd_finds_no_fault(tmp_path):
     assert "ExecStart=/usr/local/bin/shoald\n" in text
     there = tmp_path / UNIT.name
     (tmp_path / "shoal.slice").write_text((UNIT.parent / "shoal.slice").read_text())
+    containers = shutil.copy(UNIT.with_name("shoal-containers.service"), tmp_path)
     socket = shutil.copy(UNIT.with_suffix(".socket"), tmp_path)
     there.write_text(text.replace("/usr/local/bin/shoald", "/bin/true"))
-    told = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", "--man=no", there, socket],
+    told = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", "--man=no", there, socket, containers],
                           capture_output=True, text=True, timeout=60, check=False)
     assert told.returncode == 0 and told.stderr.strip() == "", told.stderr
 

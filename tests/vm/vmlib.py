@@ -77,7 +77,7 @@ def fill(tree, image, wanted, init):
         if name in ("shoal", "shoald"):
             copy_libraries(BUILD / "bin" / name, tree / "shoal/lib")
     vmimage.call(vmimage.TOP / "deploy/mkimage", IMAGE, tree / "shoal/image.tar")
-    for name in "shoald.service", "shoald.socket", "shoal.slice":
+    for name in "shoald.service", "shoald.socket", "shoal.slice", "shoal-containers.service":
         shutil.copy(vmimage.TOP / "deploy" / name, tree / "shoal/units")
     for name in HOST_LIBS:
         shutil.copy(vmimage.TOP / "tests/host" / name, tree / "shoal/checks")

@@ -28,6 +28,7 @@ struct writers_freeze;
 struct container_end {
 	int exit_code;
 	bool oom_killed;
+	bool interrupted; /* by the host's shutdown or crash */
 	int64_t finished_ns;
 	const char *error;
 };

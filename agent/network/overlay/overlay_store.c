@@ -170,7 +170,7 @@ void overlay_store_flush(struct networks *nets)
 	struct engine_network_live *net;
 
 	for (net = NULL; (net = overlay_next(nets, net));) {
-		if (!net->changed || net->saving || nets->saved_last)
+		if (!net->changed || net->saving || nets->host_stopping)
 			continue;
 		net->changed = false;
 		save_start(net);
@@ -182,7 +182,7 @@ void engine_overlay_keep_last(struct engine *engine)
 	struct networks *nets = engine_networks_of(engine);
 
 	overlay_store_flush(nets);
-	nets->saved_last = true;
+	nets->host_stopping = true;
 }
 
 static void on_save(uv_timer_t *timer)
@@ -201,7 +201,7 @@ static void save_later(struct engine_network_live *net)
 void overlay_store_update(struct engine_network_live *net, const struct session_peers *m)
 {
 	save_later(net);
-	if (!net->nets->saved_last)
+	if (!net->nets->host_stopping)
 		journal_append(net, m);
 }
 

@@ -26,6 +26,8 @@ struct peer {
 	struct session_peer s;
 	struct name_holder holder;
 	uint64_t whole; /* the value of `wholes` when it arrived in a whole table */
+	/* See peer_is_kept(). `s` then differs from what was sent, in `running` and `paused`. */
+	bool kept, sent_paused;
 	UT_hash_handle hh;
 };
 
@@ -200,11 +202,25 @@ static void peers_subtract(struct net_peers *list, const struct net_peers *keep)
 	list->n = n;
 }
 
+/*
+ * Returns whether a task that this node's shutdown has withdrawn stays reachable from this node, as
+ * the last choice. The containers that stop before it may need it to finish their work.
+ */
+static bool peer_is_kept(const struct overlay_table *t, const struct peer *old,
+			 const struct session_peer *s)
+{
+	const struct networks *nets = t->net->nets;
+
+	return nets->host_stopping && t->net != mesh_network(nets) && old && old->s.running &&
+	       !s->running && engine_container_of_task(nets->engine, s->task);
+}
+
 static struct peer *peer_put(struct overlay_table *t, const struct session_peer *s,
 			     struct overlay_delta *d)
 {
 	struct peer *p = table_peer_find(t, s->task);
 	struct net_peers before = {0}, after = {0};
+	bool kept = peer_is_kept(t, p, s);
 
 	overlay_table_entry_peers(t, s, &after);
 	tunnel_filter_entry(t->net->nets, s, true); /* first, so that unchanged sources stay */
@@ -214,6 +230,10 @@ static struct peer *peer_put(struct overlay_table *t, const struct session_peer 
 	}
 	p = xcalloc(1, sizeof *p);
 	table_copy(&session_peer_table, &p->s, s);
+	p->kept = kept;
+	p->sent_paused = s->paused;
+	if (kept)
+		p->s.running = p->s.paused = true;
 	HASH_ADD_KEYPTR(hh, t->peers, p->s.task, strlen(p->s.task), p);
 	p->holder.frontend = balancer_add(t->net->balancer, &p->s);
 	if (t->net->balancer->site->entry_changed)
@@ -321,8 +341,13 @@ static bool digest_fits(const struct overlay_table *t, const struct bytes *diges
 	for (const struct peer *p = t->peers; p; p = p->hh.next)
 		v[n++] = p;
 	qsort(v, n, sizeof *v, task_order);
-	for (size_t i = 0; i < n; i++)
-		(void)tlv_write(&session_peer_table, &v[i]->s, &bytes);
+	for (size_t i = 0; i < n; i++) {
+		struct session_peer sent = v[i]->s;
+
+		sent.running = sent.running && !v[i]->kept;
+		sent.paused = v[i]->sent_paused;
+		(void)tlv_write(&session_peer_table, &sent, &bytes);
+	}
 	crypto_sha256(buf_text(&bytes), bytes.len, own);
 	return digest->n == sizeof own && memcmp(own, digest->p, sizeof own) == 0;
 }

@@ -328,7 +328,7 @@ struct networks {
 	struct net_op *held, **held_end;
 	char *tables_dir; /* the directory of stored overlay tables */
 	uv_timer_t save, defer;
-	bool saved_last;
+	bool host_stopping;                         /* see engine_overlay_keep_last() */
 	void (*applied)(void *arg, const char *id); /* see engine_overlay_watch() */
 	void *applied_arg;
 	unsigned handles;  /* open timers and polls */

@@ -38,12 +38,9 @@
 /* After its own start, a standby that has had no request waits this long for the slot's node. */
 #define LIMIT_WRITER_BOOT_MS 120000
 
-/*
- * How long a host's shutdown waits for writers to stop and for their last copies. TimeoutStopSec in
- * deploy/shoald.service must cover this, LIMIT_WITHDRAW_MS and LIMIT_WITHDRAW_DRAIN_MS.
- */
+/* How long a host's shutdown waits for the last copies, once their writers have stopped. */
 #define LIMIT_SHUTDOWN_COPY_MS 120000
-/* Within that, how long it waits for the standby to store the announcement of the shutdown, */
+/* How long it first waits for the standbys to store the announcement of the shutdown, */
 #define LIMIT_SHUTDOWN_ANNOUNCE_MS 2000
 /* and at the end for the managers to record the copies and to fail the slots over. */
 #define LIMIT_SHUTDOWN_REPORT_MS 5000

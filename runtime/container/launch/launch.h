@@ -48,8 +48,9 @@ struct launch {
 	 */
 	int (*place)(void *arg, pid_t pid, struct err *e);
 	void *place_arg;
-	bool cgroup_held;     /* the cgroup exists and a placeholder process keeps it alive */
-	bool cgroup_optional; /* run without a cgroup if creating one is not permitted */
+	bool cgroup_held;       /* the cgroup exists and a placeholder process keeps it alive */
+	bool cgroup_everywhere; /* v1: leave the caller's cgroup in every hierarchy */
+	bool cgroup_optional;   /* run without a cgroup if creating one is not permitted */
 	bool no_pivot;
 	bool no_new_keyring;
 };

@@ -61,7 +61,8 @@ int launch_create_cgroup(const struct launch *l, const struct namespaces *ns,
 	 * engine's containers, which have layers, get all: Java ignores its limits if cpuset is
 	 * missing.
 	 */
-	bool everywhere = is_writable(l->spec) || (!ns->cgroup && l->layers && l->layers->lower.n);
+	bool everywhere = l->cgroup_everywhere || is_writable(l->spec) ||
+			  (!ns->cgroup && l->layers && l->layers->lower.n);
 	unsigned flags = (l->cgroup_held ? CGROUP_HELD : 0) | (everywhere ? CGROUP_EVERYWHERE : 0);
 	mode_t before = umask(0022); /* any user in the container must be able to read its limits */
 	int rc = cgroup_create(CGROUP_ROOT, l->spec->linux_.cgroups_path,

@@ -34,6 +34,7 @@
 #include "runtime/container/relay/relay.h"
 #include "runtime/container/shim/shim_launch.h"
 #include "runtime/container/shim/shim_spare.h"
+#include "runtime/container/shim/shim_unit.h"
 
 #define BACKLOG 64
 
@@ -76,7 +77,7 @@ static int become_daemon(const struct passed *p, struct err *e)
 
 	if (null < 0)
 		return err_sys(e, "cannot open /dev/null");
-	pid = fork();
+	pid = shim_unit_fork();
 	if (pid < 0)
 		return err_sys(e, "cannot fork");
 	if (pid > 0)
@@ -232,6 +233,8 @@ static int shim_create(struct shim *s, struct documents *d, int *ret_exit_code, 
 			   .dns = c->dns.port != SPEC_UNSET,
 			   .dns_port = (uint16_t)MAX_OF(c->dns.port, 0),
 			   .private_fd = MAX_OF(s->channel, 0),
+			   /* systemd would signal a container that stayed in the unit. */
+			   .cgroup_everywhere = shim_unit_is_entered(),
 			   .stdio = {-1, -1, -1}};
 	int rc = logging_open(s, &c->log, e);
 

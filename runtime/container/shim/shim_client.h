@@ -125,6 +125,7 @@ uint32_t shim_client_id(struct shim_client *c);
 struct shim_exit {
 	int exit_code;
 	bool oom_killed;
+	bool shutdown;      /* the shim has stopped it on SIGTERM; older shims do not record that */
 	int64_t started_ns; /* 0 if the program never started or the time is unknown */
 	int64_t finished_ns;
 	uint64_t log_dropped; /* log messages that were lost */

@@ -65,7 +65,7 @@ static int exit_text(const struct shim *s, struct buf *b)
 		 s->state.exit_code, s->state.oom ? "true" : "false", started, finished,
 		 logging_dropped(s));
 	jt_write_text(b, s->error);
-	return buf_adds(b, "}\n");
+	return buf_adds(b, s->ending ? ",\"shutdown\":true}\n" : "}\n");
 }
 
 /*

@@ -30,6 +30,7 @@
 #include "runtime/container/root/mount.h"
 #include "runtime/container/shim/shim_client.h"
 #include "runtime/container/shim/shim_spare.h"
+#include "runtime/container/shim/shim_unit.h"
 #include "runtime/container/spec/spec.h"
 
 #define KILL_ROUNDS 8
@@ -152,9 +153,9 @@ static int shim_execute(int binary_fd, const char *dir, int channel, int lock, i
 	const char *const argv[] = {
 		"shoal-shim", dir, "3", lock < 0 ? NULL : "4", target < 0 ? NULL : "5", NULL};
 	char files[SELF_FILES_TEXT];
-	const char *const envp[] = {self_files_env(files), NULL};
+	const char *const envp[] = {shim_unit_env(), self_files_env(files), NULL};
 	const struct spawn s = {.argv = argv,
-				.envp = envp,
+				.envp = envp + !envp[0],
 				.program_fd = &binary_fd,
 				.stdio = {SPAWN_KEEP, SPAWN_KEEP, SPAWN_KEEP},
 				.extra = {channel, lock, target},
@@ -293,6 +294,7 @@ int shim_exit_read(const char *dir, struct shim_exit *ret, struct err *e)
 		return err_set(e, -EINVAL, "%s is corrupt", path);
 	}
 	x.oom_killed = oom;
+	x.shutdown = json_is_true(json_object_get(root, "shutdown"));
 	x.log_dropped = (uint64_t)json_integer_value(json_object_get(root, "logDropped"));
 	snprintf(x.error, sizeof(x.error), "%s", error);
 	json_decref(root);

@@ -74,6 +74,8 @@ void retention_tick(const struct store *s);
 int shim_launch(struct sim_container *c, struct err *e);
 /* Call this before a stop or a removal. Returns false if that has to wait for a freeze. */
 bool shim_stop_begin(const struct sim_container *c);
+/* Stops all containers of a struct host and lets none start, until its daemon exits. */
+void shims_shutdown(void *host);
 void shim_exit(const struct sim_container *c);
 bool container_is_frozen(const struct sim_container *c);
 /* Returns whether the host's daemon or one of its shims enforces a lease. */

@@ -347,18 +347,19 @@ static void shutdown_on_done(void *arg)
 	h->may_exit = true;
 }
 
-/* Continues as main/daemon.c does once the node has withdrawn its tasks. */
+/* Continues as main/daemon_shutdown.c does once the node has withdrawn its tasks. */
 static void shutdown_on_withdrawn(void *arg)
 {
+	CLEANUP(strmap_done) struct strmap depends = {0};
 	struct host *h = arg;
 
 	if (mover_is_closing(h))
 		return;
-	worker_ignore_exits(h->worker);
+	worker_host_stopping(h->worker, &depends);
 	if (flaw == FLAW_NO_FINAL_COPY)
 		shutdown_on_done(h);
 	else
-		engine_mover_shutdown(site_of(h)->engine, shutdown_on_done, h);
+		engine_mover_shutdown(site_of(h)->engine, shims_shutdown, shutdown_on_done, h);
 }
 
 bool host_shut_down(struct host *h)

@@ -301,37 +301,15 @@ bool shim_stop_begin(const struct sim_container *c)
 	return true;
 }
 
-struct stop_request {
-	struct record *record;
-	engine_done done;
-	void *arg;
-};
-
-static void stop_poll(void *arg)
+void shims_shutdown(void *host)
 {
-	struct stop_request *q = arg;
-	struct sim_container *c = q->record->shim->c;
+	struct host *h = host;
 
-	if (!c) {
-		q->done(q->arg, 0, NULL);
-		free(q);
-		return;
-	}
-	if (shim_stop_begin(c))
-		container_signal(c);
-	(void)host_after(c->host, SHIM_RETRY_US, stop_poll, q);
-}
-
-/* A stop that the worker has not requested. It is queued until the container is no longer held. */
-WRAP(engine_container_stop);
-void wrap_engine_container_stop(struct engine *engine, struct container *c, int signal,
-				int64_t grace_s, engine_done done, void *arg)
-{
-	const struct stop_request q = {container_of(c, struct record, c), done, arg};
-
-	q.record->stop.delayed = true;
-	q.record->live.ops = &q.record->stop;
-	(void)host_after(engine_host(engine), 1, stop_poll, xmemdup(&q, sizeof q));
+	volume_gates_of(site_of(h)->engine)->host_stopping = true;
+	for (struct sim_container *c = h->containers; c; c = c->next)
+		if (c->running && shim_stop_begin(c))
+			container_signal(c);
+	(void)host_after(h, SHIM_RETRY_US, shims_shutdown, h);
 }
 
 STUB(container_save, void, (struct container_live * l), 0);

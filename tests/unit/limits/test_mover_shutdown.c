@@ -35,10 +35,16 @@ static bool copy_step(struct errand *x, void (*sent)(struct errand *x))
 
 STUB(lease_hold_announce, bool, (struct errand * x), now.announced);
 STUB(lease_hold_return, void, (struct errand * x), x->result.shutdown = LEASE_RETURNED);
-STUB(engine_writers_stop, bool, (struct engine * e, const struct strmap *volumes),
-     (now.stopping = true, now.exited));
+STUB(engine_writers_have_stopped, bool, (struct engine * e, const struct strmap *volumes),
+     now.exited);
 STUB(replicate_finish, bool, (struct errand * x, void (*sent)(struct errand *x)),
      copy_step(x, sent));
+
+static void on_announced(void *arg)
+{
+	assert_false(now.stopping);
+	now.stopping = true;
+}
 
 static void on_done(void *arg)
 {
@@ -90,10 +96,13 @@ static void silent_managers_delay_the_exit_until_the_limit(void **state)
 	assert_after(&loop, LIMIT_SHUTDOWN_REPORT_MS, LATE_MS, now.done);
 }
 
-static void a_second_request_does_not_wait(void **state)
+static void a_long_grace_period_takes_no_time_from_the_copy(void **state)
 {
-	engine_mover_shutdown(&engine, on_done, NULL);
-	assert_true(now.done);
+	now.announced = true;
+	loop_advance(&loop, 2 * LIMIT_SHUTDOWN_COPY_MS);
+	assert_false(now.done);
+	now.exited = true;
+	assert_after(&loop, LIMIT_SHUTDOWN_COPY_MS, LATE_MS, now.done);
 }
 
 static int setup(void **state)
@@ -112,7 +121,7 @@ static int setup(void **state)
 	holder.order.action = ORDER_HOLD_LEASE;
 	DL_APPEND(m.errands, &holder);
 	DL_APPEND(m.errands, &replica);
-	engine_mover_shutdown(&engine, on_done, NULL);
+	engine_mover_shutdown(&engine, on_announced, on_done, NULL);
 	return 0;
 }
 
@@ -133,7 +142,7 @@ int main(void)
 		SHUTDOWN_TEST(a_slow_copy_is_given_up_at_the_limit),
 		SHUTDOWN_TEST(a_failed_copy_keeps_the_lease),
 		SHUTDOWN_TEST(silent_managers_delay_the_exit_until_the_limit),
-		SHUTDOWN_TEST(a_second_request_does_not_wait),
+		SHUTDOWN_TEST(a_long_grace_period_takes_no_time_from_the_copy),
 	};
 
 	return RUN_TESTS(tests);

@@ -1,0 +1,101 @@
+/*
+ * The daemon's part of the host's shutdown, which SIGPWR begins.
+ *
+ * The node withdraws its tasks from the load balancers, and announces the shutdown to its standbys.
+ * Then the containers stop, and each standby gets its last copy. The daemon exits last, because the
+ * containers need its DNS server, its proxy and their leases until they have finished.
+ */
+#include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_shutdown.h"
+#include "base/limits/shutdown.h"
+#include "base/limits/swarm/volumes.h"
+#include "base/log.h"
+#include "main/daemon.h"
+
+#define STEP_MS 50
+#define EXTEND_EVERY_MS 5000
+#define EXTEND_TIMEOUT "EXTEND_TIMEOUT_USEC=90000000"
+
+struct host_shutdown {
+	uv_timer_t timer;
+	struct strmap depends; /* see engine_shutdown_step() */
+	uint64_t deadline_ms, extend_ms;
+	bool copied;
+};
+
+static void host_shutdown_step(uv_timer_t *timer)
+{
+	struct daemon *d = timer->data;
+	struct host_shutdown *s = d->shutdown;
+	size_t running = engine_shutdown_step(d->engine, &s->depends);
+	uint64_t now = uv_now(timer->loop);
+
+	/* The unit's own timeout is short, so that systemd does not wait long for a hung daemon. */
+	if (now >= s->extend_ms) {
+		daemon_notify(EXTEND_TIMEOUT);
+		s->extend_ms = now + EXTEND_EVERY_MS;
+	}
+	if (!running) /* the mover would wait for ever for a writer that is stuck in the kernel */
+		s->deadline_ms = MIN_OF(s->deadline_ms, now + LIMIT_SHUTDOWN_COPY_MS + STEP_MS);
+	if ((running || !s->copied) && now < s->deadline_ms)
+		return;
+	if (running)
+		log_warn("%zu containers have not stopped within %d minutes; exiting without them",
+			 running, LIMIT_SHUTDOWN_MS / 60000);
+	daemon_stop(d);
+}
+
+static void host_shutdown_on_announced(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (d->stopping) /* another signal has ended the shutdown */
+		return;
+	log_info("stopping all containers");
+	d->shutdown->deadline_ms = uv_now(&d->loop) + LIMIT_SHUTDOWN_MS;
+	(void)uv_timer_start(&d->shutdown->timer, host_shutdown_step, 0, STEP_MS);
+}
+
+static void host_shutdown_on_copied(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (!d->stopping)
+		d->shutdown->copied = true;
+}
+
+static void host_shutdown_on_withdrawn(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (d->stopping)
+		return;
+	swarm_host_stopping(d->swarm, &d->shutdown->depends);
+	engine_mover_shutdown(d->engine, host_shutdown_on_announced, host_shutdown_on_copied, d);
+}
+
+void daemon_shutdown_begin(struct daemon *d)
+{
+	if (d->shutdown)
+		return;
+	log_info("stopping as the host goes down; withdrawing its tasks from the load balancers "
+		 "first");
+	d->shutdown = xcalloc(1, sizeof *d->shutdown);
+	(void)uv_timer_init(&d->loop, &d->shutdown->timer);
+	d->shutdown->timer.data = d;
+	engine_overlay_keep_last(d->engine);
+	swarm_withdraw(d->swarm, host_shutdown_on_withdrawn, d);
+}
+
+static void host_shutdown_free(uv_handle_t *timer)
+{
+	auto_free struct host_shutdown *s = container_of(timer, struct host_shutdown, timer);
+
+	strmap_done(&s->depends);
+}
+
+void daemon_shutdown_end(struct daemon *d)
+{
+	if (d->shutdown)
+		uv_close((uv_handle_t *)&TAKE_PTR(d->shutdown)->timer, host_shutdown_free);
+}
