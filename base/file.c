@@ -12,6 +12,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -244,14 +245,16 @@ static int dir_empty(struct removal *r, int fd, int depth);
 static int dir_remove_subdir(struct removal *r, int dirfd, const char *name, int depth)
 {
 	char moved[32];
-	struct stat st;
+	struct statx st;
 	int rc, fd;
 
-	if (fstatat(dirfd, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+	if (statx(dirfd, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT, STATX_TYPE, &st) < 0)
 		return -errno;
-	if (!S_ISDIR(st.st_mode))
+	if (!S_ISDIR(st.stx_mode))
 		return -EPERM;
-	if (st.st_dev != r->dev)
+	/* A bind mount may be on the same device. */
+	if (makedev(st.stx_dev_major, st.stx_dev_minor) != r->dev ||
+	    st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
 		return -EXDEV;
 	if (depth >= DIR_REMOVE_DEPTH) {
 		(void)snprintf(moved, sizeof moved, ".removed-%016llx",

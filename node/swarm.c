@@ -11,7 +11,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/engine/engine_log_archive.h"
 #include "agent/engine/engine_pull.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -578,7 +577,6 @@ void swarm_resume(struct swarm *s)
 	if (rc == -ENOENT) { /* the daemon may have crashed while leaving */
 		swarm_phase_apply(&s->phase, SWARM_ON_NO_STATE);
 		swarm_agent_forget(s);
-		engine_log_archive_drop(s->config.engine, "this node is in no swarm", NULL, NULL);
 		return;
 	}
 	if (swarm_lock_enter(s))

@@ -13,6 +13,7 @@
 #include "agent/container/container_make.h"
 #include "agent/container/spec/container_spec.h"
 #include "agent/container/state/container_live.h"
+#include "agent/volume/volume_claims.h"
 #include "agent/volume/volume_local.h"
 #include "agent/volume/volume_plugin.h"
 #include "base/file.h"
@@ -112,10 +113,13 @@ static void incomplete_check(struct engine *engine, const char *parent, int pare
 	if (!hidden && name[0] == '.')
 		return;
 	if (!hidden && faccessat(parent_fd, mark, F_OK, 0) < 0) {
-		if (!container_exists(engine, name))
-			log_warn("%s has no record in containers.db and is kept: restore a newer "
-				 "containers.db to use it, or delete it and restart the daemon",
-				 dir);
+		if (container_exists(engine, name))
+			return;
+		if (strlen(name) == ID_HOST_LEN) /* unlike lost+found */
+			volume_claims_unrecorded(engine->volumes, dir);
+		log_warn("%s has no record in containers.db and is kept: restore a newer "
+			 "containers.db to use it, or delete it and restart the daemon",
+			 dir);
 		return;
 	}
 	if (!container_is_stored(engine, name + hidden))

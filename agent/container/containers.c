@@ -35,8 +35,8 @@ static const char *const migrations[] = {
 static const char damage_advice[] =
 	"then restore a backup, or start without one. Containers that the database lacks are "
 	"killed and "
-	"no longer listed, and tasks are replaced. Their files and volumes are kept, but `volume "
-	"prune` would delete those volumes";
+	"no longer listed, and tasks are replaced. Their files and volumes are kept, and `volume "
+	"prune` is refused while those files exist";
 
 /*
  * Pins the container's layers again if images.db lost the pin, by power loss or because it is an

@@ -50,8 +50,7 @@ void engine_log_archive_set(struct engine *engine, const struct archive_settings
 void engine_log_archive_poll(struct engine *engine);
 /* Returns the number of logs and sets their bytes. Returns -1 if they have not been measured. */
 int64_t engine_log_archive_usage(const struct engine *engine, int64_t *ret_bytes);
-/* Deletes the archive and logs `why`. Then it calls `done` from the event loop, unless it is NULL.
- */
+/* Deletes the archive and logs `why`. Then it calls `done` from the event loop. */
 void engine_log_archive_drop(struct engine *engine, const char *why, void (*done)(void *arg),
 			     void *arg);
 /* Returns the archive's services, or NULL if they are unknown or too many. It is borrowed. */

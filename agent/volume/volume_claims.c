@@ -22,6 +22,7 @@ struct volume_claims {
 	pthread_mutex_t lock;
 	struct volume_claim *first;
 	unsigned transfers;
+	char *unrecorded; /* the directory of a container without a record, or NULL */
 };
 
 struct volume_claims *volume_claims_new(void)
@@ -30,6 +31,22 @@ struct volume_claims *volume_claims_new(void)
 
 	(void)pthread_mutex_init(&c->lock, NULL);
 	return c;
+}
+
+void volume_claims_unrecorded(struct volume_claims *c, const char *dir)
+{
+	str_set(&c->unrecorded, dir);
+}
+
+int volume_claims_check_known(const struct volume_claims *c, struct err *e)
+{
+	if (!c->unrecorded)
+		return 0;
+	return err_set(e, -EBUSY,
+		       "cannot tell which volumes are unused, because %.255s has no record in "
+		       "containers.db; restore a newer containers.db or delete such directories, "
+		       "and restart the daemon, or remove volumes by name",
+		       c->unrecorded);
 }
 
 /* The caller holds the lock. */
@@ -76,6 +93,7 @@ void volume_claims_free(struct volume_claims *c)
 	while (c->first)
 		claim_drop(&c->first);
 	(void)pthread_mutex_destroy(&c->lock);
+	free(c->unrecorded);
 	free(c);
 }
 

@@ -13,6 +13,14 @@ struct volume_claims;
 struct volume_claims *volume_claims_new(void);
 void volume_claims_free(struct volume_claims *c);
 
+/*
+ * Records that the container in `dir` has no record, so that it may use any volume. Call it while
+ * the daemon starts.
+ */
+void volume_claims_unrecorded(struct volume_claims *c, const char *dir);
+/* Returns -EBUSY if there is such a container, because no volume is then known to be unused. */
+int volume_claims_check_known(const struct volume_claims *c, struct err *e);
+
 /* Claims the volume for the new container `id`. Returns -EBUSY during a removal or import. */
 int volume_claims_use(struct volume_claims *c, const char *volume, const char *id, struct err *e);
 /* Releases the container's claims, once its creation has succeeded or failed. */

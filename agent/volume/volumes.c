@@ -426,8 +426,10 @@ void engine_volumes_remove(struct engine *engine, const struct strs *names,
 	struct volume_job *v = volume_job_new(engine, arg);
 
 	v->removed_cb = done;
+	if (names->n)
+		v->job.status = volume_claims_check_known(engine->volumes, &v->job.err);
 	STRS_EACH (name, names)
-		if (volume_name_check(name, NULL) == 0 &&
+		if (v->job.status == 0 && volume_name_check(name, NULL) == 0 &&
 		    !engine_volume_users(engine, name, NULL) &&
 		    volume_claims_remove(engine->volumes, name))
 			strs_add(&v->names, name);

@@ -77,13 +77,13 @@ static int state_rename(DIR *parent, const char *dir, struct err *e)
 
 int swarm_state_set_aside(const char *dir, struct err *e)
 {
-	auto_free char *node = xasprintf("%s/node.json", dir), *log = xasprintf("%s/raft", dir);
+	auto_free char *node = xasprintf("%s/node.json", dir);
 	auto_free char *above = xstrndup(dir, (size_t)(strrchr(dir, '/') - dir) + 1);
 	DIR *parent;
 	int rc;
 
 	file_guard_run();
-	if (file_exists(AT_FDCWD, node) == 0 && file_exists(AT_FDCWD, log) == 0)
+	if (file_exists(AT_FDCWD, node) == 0 && !swarm_state_has_log(dir))
 		return swarm_state_remove(dir, e);
 	parent = opendir(above);
 	if (!parent)

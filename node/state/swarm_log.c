@@ -45,6 +45,22 @@ static int is_old_log(const struct dirent *entry)
 	return strncmp(entry->d_name, SWARM_OLD_LOG, strlen(SWARM_OLD_LOG)) == 0;
 }
 
+bool swarm_state_has_log(const char *dir)
+{
+	DIR *d = opendir(dir);
+	const struct dirent *entry;
+	bool found = false;
+	int error;
+
+	if (!d)
+		return errno != ENOENT;
+	while (!found && (entry = dir_next(d, &error)))
+		found = strcmp(entry->d_name, "raft") == 0 ||
+			strcmp(entry->d_name, SWARM_LOG_ASIDE) == 0 || is_old_log(entry);
+	(void)closedir(d);
+	return found || error;
+}
+
 /*
  * Deletes all but the newest LIMIT_OLD_LOGS archived logs. Their names sort by date, but `latest`
  * is always kept, because the clock may have been set back.

@@ -179,8 +179,7 @@ static int state_read(const char *dir, const struct swarm_wrap *wrap, struct swa
  */
 static void leftovers_remove(const char *dir, bool no_state)
 {
-	auto_free char *log = xasprintf("%s/raft", dir);
-	bool all = no_state && access(dir, F_OK) == 0 && file_exists(AT_FDCWD, log) == 0;
+	bool all = no_state && access(dir, F_OK) == 0 && !swarm_state_has_log(dir);
 	struct err e = ERR_INIT;
 
 	if ((all ? swarm_state_remove(dir, &e) : gone_remove(dir, &e)) < 0 ||

@@ -84,6 +84,8 @@ bool swarm_state_log_is_aside(const char *dir);
 int swarm_state_log_forget(const char *dir, struct err *e);
 /* Removes the directory atomically. After a crash, swarm_state_load() deletes what remains. */
 int swarm_state_remove(const char *dir, struct err *e);
+/* Returns whether the directory may have a Raft log, including an archived one. */
+bool swarm_state_has_log(const char *dir);
 /*
  * Prepares the directory for a new membership. If it has node.json or a Raft log, it is renamed to
  * DIR.old-N, and only the newest LIMIT_OLD_STATES of those are kept. Anything else is removed.

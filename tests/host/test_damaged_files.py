@@ -133,7 +133,7 @@ def test_a_backup_of_containers_db_works_after_an_empty_one(host):
     host.docker("exec", "pet", "sh", "-c", "echo data >/anonymous/file")
     (shim,) = shims(host)
     back_up(host, "containers.db")
-    damage_and_start_empty(host, "containers.db", "would delete those volumes")
+    damage_and_start_empty(host, "containers.db", "`volume prune` is refused")
     wait_logged(host, f"container {created} has no record in containers.db: killing")
     wait_logged(host, f"containers/{created} has no record in containers.db and is kept")
     assert is_gone(shim, 60)

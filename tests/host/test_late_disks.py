@@ -5,16 +5,18 @@ import json
 import shutil
 import socket
 import subprocess
+import urllib.parse
 
 import needs
 import pytest
-from enginelib import IMAGE, Daemon, kill
+from enginelib import BUILD, IMAGE, Daemon, kill
 from waiting import wait_for
 
 pytestmark = needs.ENGINE
 slow = pytest.mark.slow
 
 MARKER = ".shoal-mount-point"
+PRUNE_ALL = "/volumes/prune?filters=" + urllib.parse.quote('{"all":["true"]}')
 IDLE = ["sh", "-c", "trap exit TERM; sleep 999 & wait"]
 
 
@@ -73,6 +75,32 @@ class Host(Daemon):
 
 def unmount(point):
     subprocess.run(["umount", "--lazy", point], check=True)
+
+
+def shoal(host, *args, fails=False):
+    result = subprocess.run([BUILD / "bin/shoal", "-H", f"unix://{host.sock}", *args], stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+    assert bool(result.returncode) == fails, result.stdout
+    return result.stdout
+
+
+def password(host):
+    (host.root / "password").write_text("password-0123456789")
+    return host.root / "password"
+
+
+@contextlib.contextmanager
+def neighbour(host):
+    """Runs a second daemon in the host's network namespace."""
+    other = Daemon(host.disk("other"))
+    (other.root / "daemon.json").write_text("{}")
+    other.wrapper, other.flags = ["nsenter", f"--net=/proc/{host.host.pid}/ns/net"], ["--bridge=none"]
+    other.start()
+    try:
+        yield other
+    finally:
+        other.request("POST", "/swarm/leave?force=1")
+        other.close()
 
 
 @pytest.fixture
@@ -187,12 +215,12 @@ def test_disk_over_the_root_stops_the_daemon_and_loses_nothing(host):
     assert (early / "shim.sock").exists()
     host.start()
     assert host.secrets() == ["kept"]
-    assert host.call("POST", "/volumes/prune?filters=%7B%22all%22:%5B%22true%22%5D%7D")["VolumesDeleted"] == []
+    assert host.call("POST", PRUNE_ALL)["VolumesDeleted"] == []
     wait_for("the container from the empty directory is killed", lambda: not early.exists())
 
 
 @slow
-@pytest.mark.parametrize("path", ["/swarm/init", "/volumes/prune?filters=%7B%22all%22:%5B%22true%22%5D%7D"])
+@pytest.mark.parametrize("path", ["/swarm/init", PRUNE_ALL])
 def test_request_changes_nothing_in_a_root_that_was_swapped_unnoticed(host, path):
     host.start()
     host.load_image()
@@ -269,6 +297,84 @@ def test_init_refuses_a_state_that_it_cannot_set_aside(host):
     host.stop()
     host.start()
     assert host.secrets() == ["kept"]
+
+
+@slow
+@pytest.mark.parametrize("command", ["join", "restore"])
+def test_join_and_restore_set_a_complete_state_aside(host, command):
+    host.start()
+    host.make_swarm("kept")
+    shoal(host, "swarm", "backup", "--key-file", host.root / "key", host.root / "backup")
+    host.stop()
+    (host.data / "swarm").rename(host.root / "state")
+    host.start()
+    before = (host.root / "state/node.json").read_text()
+    (host.root / "state").rename(host.data / "swarm")
+    if command == "restore":
+        shoal(host, "swarm", "restore", "--advertise-addr=127.0.0.1", "--key-file", host.root / "key",
+              host.root / "backup")
+    else:
+        with neighbour(host) as manager:
+            manager.init_swarm()
+            host.call("POST", "/swarm/join", {"RemoteAddrs": ["127.0.0.1:2377"], "ListenAddr": "127.0.0.1:2378",
+                                              "JoinToken": manager.call("GET", "/swarm")["JoinTokens"]["Worker"]})
+            host.call("POST", "/swarm/leave")
+    assert (host.data / "swarm.old-1/node.json").read_text() == before
+    assert any((host.data / "swarm.old-1/raft").iterdir())
+
+
+@slow
+def test_archived_log_outlives_a_lost_node_json(host):
+    (host.data / "swarm/raft.old-20270101T000000Z-1").mkdir(parents=True)
+    host.start()
+    host.init_swarm()
+    assert (host.data / "swarm.old-1/raft.old-20270101T000000Z-1").exists()
+
+
+@slow
+def test_prune_deletes_no_volume_while_a_container_has_no_record(host):
+    host.start()
+    host.load_image()
+    lost = host.docker("create", "-v", "data:/data", IMAGE, *IDLE)
+    host.stop()
+    for file in host.data.glob("containers.db*"):
+        file.unlink()
+    host.start()
+    status, text = host.request("POST", PRUNE_ALL)
+    assert status == 409 and f"{lost} has no record" in text
+    assert host.volumes() == ["data"]
+    host.stop()
+    shutil.rmtree(host.data / "containers" / lost)
+    host.start()
+    assert host.call("POST", PRUNE_ALL)["VolumesDeleted"] == ["data"]
+
+
+@slow
+def test_removing_a_volume_spares_a_bind_mount_inside_it(host):
+    host.start()
+    host.call("POST", "/volumes/create", {"Name": "outer"})
+    (host.disk() / "note").write_text("on the disk")
+    host.mount(host.data / "volumes/outer/_data/inner")
+    assert host.request("DELETE", "/volumes/outer")[0] >= 400
+    assert (host.disk() / "note").exists()
+
+
+@slow
+@pytest.mark.skipif(not shutil.which("restic"), reason="needs restic")
+def test_backups_use_no_directory_under_a_missing_disk(host):
+    host.fstab(host.root / "mnt")
+    host.start()
+    host.load_image()
+    host.init_swarm()
+    enable = ["backup", "enable", "--repository", host.root / "mnt/repo", "--password-file", password(host)]
+    assert "is not mounted" in shoal(host, *enable, fails=True)
+    assert not (host.root / "mnt").exists()
+    host.mount(host.root / "mnt")
+    shoal(host, *enable)
+    shoal(host, "service", "create", "--no-resolve-image", "--name=db", "--mount=src=data,dst=/data",
+          "--label=shoal.backup=@yearly", IMAGE, *IDLE)
+    host.fstab(host.data / "volumes/data/_data")
+    assert "is not mounted" in shoal(host, "backup", "run", "db", fails=True)
 
 
 def late_mount(host, kind):

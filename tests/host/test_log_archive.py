@@ -340,8 +340,10 @@ def test_leaving_the_swarm_deletes_the_archive(daemon, name):
     daemon.call("POST", "/swarm/leave?force=1")
     assert archived(daemon) == []
 
-    plant(daemon, service, 1, [time.time()])  # as if the container had been removed after the leave
+    plant(daemon, service, 1, [time.time()])  # as if the swarm's directory had only been moved away
     kill(daemon)
     daemon.start()
-    wait_for("the archive is deleted", lambda: not (daemon.root / "data/log-archive").exists())
+    daemon.stop()  # which waits for any deletion
+    daemon.start()
+    assert len(archived(daemon)) == 1
     daemon.init_swarm()

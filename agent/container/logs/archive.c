@@ -145,21 +145,17 @@ static void drop_done(struct job *j)
 	totals_done(&t->left);
 	archive_of(t->engine)->stale = true;
 	engine_log_archive_poll(t->engine);
-	if (t->done)
-		t->done(t->arg);
+	t->done(t->arg);
 	engine_release(t->engine);
 }
 
 void engine_log_archive_drop(struct engine *engine, const char *why, void (*done)(void *arg),
 			     void *arg)
 {
-	auto_free char *root = archive_root(engine);
-
 	if (archive_of(engine)->all.logs)
 		log_info("deleting the logs of removed tasks, because %s", why);
-	if (done || access(root, F_OK) == 0)
-		trim_start(&(struct trim){
-			.job.done = drop_done, .engine = engine, .done = done, .arg = arg});
+	trim_start(
+		&(struct trim){.job.done = drop_done, .engine = engine, .done = done, .arg = arg});
 }
 
 int64_t engine_log_archive_usage(const struct engine *engine, int64_t *ret_bytes)
