@@ -92,38 +92,58 @@ static int mount_point_check(const char *fstab, const char *dir, struct err *e)
 		       dir, marker);
 }
 
-int disk_check(const char *fstab, const char *path, struct err *e)
+/* Checks each component of `path` from the directory `*at`, which is empty for "/", and advances
+ * that. */
+static int path_walk(const char *fstab, char **at, const char *path, struct err *e)
 {
 	auto_free char *left = xstrdup(path); /* holds `rest` */
-	auto_free char *at = xstrdup("");     /* the resolved part; empty for the root directory */
 	char *rest = left, target[PATH_MAX];
 	const char *name;
 	unsigned links = 0;
 
 	while (links <= LINKS_MAX && (name = strsep(&rest, "/"))) {
-		auto_free char *next = xasprintf("%s/%s", at, name);
+		auto_free char *next = xasprintf("%s/%s", *at, name);
 		char *expanded;
 		ssize_t n;
 
-		if (strcmp(name, "..") == 0 && *at)
-			*strrchr(at, '/') = '\0';
+		if (strcmp(name, "..") == 0 && **at)
+			*strrchr(*at, '/') = '\0';
 		if (!*name || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
 			continue;
 		if (mount_point_check(fstab, next, e) < 0)
 			return -EAGAIN;
 		n = readlink(next, target, sizeof target);
 		if (n <= 0) {
-			str_set(&at, next);
+			str_set(at, next);
 			continue;
 		}
 		if (target[0] == '/')
-			*at = '\0';
+			**at = '\0';
 		expanded = xasprintf("%.*s/%s", (int)n, target, str_or_empty(rest));
 		free(left);
 		rest = left = expanded;
 		links++;
 	}
 	return 0;
+}
+
+int disk_check_below(const char *fstab, const char *dir, const char *const *paths, size_t n,
+		     struct err *e)
+{
+	auto_free char *resolved = xstrdup("");
+	int rc = path_walk(fstab, &resolved, dir, e);
+
+	for (size_t i = 0; rc == 0 && i < n; i++) {
+		auto_free char *at = xstrdup(resolved);
+
+		rc = path_walk(fstab, &at, paths[i], e);
+	}
+	return rc;
+}
+
+int disk_check(const char *fstab, const char *path, struct err *e)
+{
+	return disk_check_below(fstab, path, NULL, 0, e);
 }
 
 static bool dir_is_empty(int dir)

@@ -11,6 +11,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "base/err.h"
 
@@ -25,6 +26,9 @@ bool fstab_has(const char *fstab, const char *path);
  * follows symbolic links, even those whose target is missing. It opens no descriptor.
  */
 int disk_check(const char *fstab, const char *path, struct err *e);
+/* Like disk_check(), for `dir` and for each of the `n` relative paths below it. */
+int disk_check_below(const char *fstab, const char *dir, const char *const *paths, size_t n,
+		     struct err *e);
 /*
  * Leaves a marker under each mount point at or above `path`, which must be one of the daemon's own
  * directories. Failures are ignored, because /etc/fstab still applies.

@@ -22,8 +22,8 @@
 static const char *const parts[] = {"volumes", "containers", "layers", "swarm/raft"};
 
 /*
- * The directories that must stay the same. The first is "volumes", which also changes whenever the
- * root does, unless it is a symbolic link. Only then is the root itself the second.
+ * The directories that must stay the same. Checking "volumes" covers the root too, unless it is a
+ * symbolic link.
  */
 static struct {
 	struct {
@@ -67,12 +67,7 @@ static void root_check_run(struct job *j)
 	struct daemon_root *r = container_of(j, struct daemon_root, check);
 	auto_free char *fstab = fstab_read();
 
-	j->status = 0;
-	for (size_t i = 0; j->status == 0 && i < ARRAY_LEN(parts); i++) {
-		auto_free char *path = xasprintf("%s/%s", r->path, parts[i]);
-
-		j->status = disk_check(fstab, path, &j->err);
-	}
+	j->status = disk_check_below(fstab, r->path, parts, ARRAY_LEN(parts), &j->err);
 	if (j->status == 0)
 		j->status = replacement_check(r, &j->err);
 	if (j->status < 0)
@@ -216,15 +211,15 @@ int daemon_root_claim(struct daemon_root *r, struct err *e)
 {
 	auto_free char *volumes = xasprintf("%s/volumes", r->path);
 	struct stat st;
-	int rc = dir_make(r->path, 0710, e);
+	int rc = 0;
 
 	r->wait = ERR_INIT;
-	if (rc == 0)
-		rc = dir_make(volumes, 0701, e);
+	if (lstat(volumes, &st) == 0)
+		rc = S_ISLNK(st.st_mode) ? claimed_add(r->path, e) : 0;
+	else if (dir_make(r->path, 0710, e) < 0 || dir_make(volumes, 0701, e) < 0)
+		rc = e->code;
 	if (rc == 0)
 		rc = claimed_add(volumes, e);
-	if (rc == 0 && lstat(volumes, &st) == 0 && S_ISLNK(st.st_mode))
-		rc = claimed_add(r->path, e);
 	if (rc < 0)
 		return rc;
 	claimed.root = r->path;
