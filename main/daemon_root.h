@@ -3,7 +3,7 @@
  *
  * The daemon opens nothing in its data root while a disk is missing (base/disks.h). Afterwards it
  * holds some files open and finds others by name, so it exits if the path comes to lead elsewhere.
- * See "Late disks" in docs/design/volumes.md.
+ * See "Late disks" in agent/volume/README.md.
  */
 #pragma once
 

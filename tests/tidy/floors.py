@@ -179,7 +179,7 @@ ROOMS = {
         "mover/files": ["engine", "volume"],
         "tool": ["engine"],
         "git": ["engine", "tool"],
-        "mover/tools": ["engine", "tool"],
+        "mover/tools": ["engine", "volume", "tool"],
         "mover": ["engine", "volume", "worker", "tool", "mover/files", "mover/tools"],
         ".": ["engine", "probe", "image", "volume", "network", "network/overlay", "container", "build", "proxy",
               "mover", "git"],
