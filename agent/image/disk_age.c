@@ -57,7 +57,7 @@ void disk_ages_update(struct disk *d)
 		return;
 	a->saves_ns = mono_ns + LIMIT_CLOCK_CHECKPOINT_S * NS_PER_SEC;
 	path = history_path(d);
-	/* A write that fails or is lost only postpones deletions. */
+	/* After a failure, the next write has the whole history too. */
 	(void)file_write_unsynced(AT_FDCWD, path, &a->history, sizeof a->history, 0600);
 }
 

@@ -435,7 +435,8 @@ static void replica_store_changed(void *arg, const struct object *old, const str
 	if (cur && cur->kind == KIND_CLUSTER)
 		snapshots_set(r);
 	if (cur && cur->kind == KIND_CLOCK)
-		timekeeper_checkpoint_applied(&r->time, (const struct clock_checkpoint *)cur);
+		timekeeper_checkpoint_applied(&r->time, (const struct clock_checkpoint *)cur,
+					      r->leading);
 	if (!r->controlling || (cur ? cur : old)->kind == KIND_AUDIT)
 		return;
 	for (size_t i = 0; i < CONTROLLER_COUNT; i++)
@@ -468,7 +469,7 @@ static void replica_store_applied(void *arg, uint64_t version, bool swapped)
 	if (!swapped)
 		return;
 	snapshots_set(r);
-	timekeeper_checkpoint_applied(&r->time, store_clock_checkpoint(r->store));
+	timekeeper_checkpoint_applied(&r->time, store_clock_checkpoint(r->store), false);
 }
 
 /* The state machine */

@@ -21,12 +21,13 @@ void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall
 	clocks_record(&t->clocks, member, wall_ns, world_mono_ms(t->world));
 }
 
-void timekeeper_checkpoint_applied(struct timekeeper *t, const struct clock_checkpoint *c)
+void timekeeper_checkpoint_applied(struct timekeeper *t, const struct clock_checkpoint *c,
+				   bool leading)
 {
 	uint64_t mono_ms = world_mono_ms(t->world);
 
 	if (c)
-		uptime_resume(&t->uptime, c, t->timed,
+		uptime_resume(&t->uptime, c, leading,
 			      clocks_time(&t->clocks, world_wall_ns(t->world), c->date, mono_ms),
 			      mono_ms);
 }
@@ -96,6 +97,16 @@ static void ahead_note(struct timekeeper *t, int64_t clocks_ns)
 		t->ahead_ms = MAX_OF(t->mono_ms, 1ull);
 }
 
+/* Starts the uptime without a checkpoint. The managers were running at the last write, if any. */
+static void uptime_assume(struct timekeeper *t, const struct store *s)
+{
+	int64_t written_ns = store_updated_bound(s);
+	const struct clock_checkpoint assumed = {.date = written_ns ? written_ns
+								    : world_wall_ns(t->world)};
+
+	timekeeper_checkpoint_applied(t, &assumed, false);
+}
+
 /*
  * This never goes backwards, even if the previous leader's clock was ahead, because stored
  * deadlines would then be delayed by the difference. It runs slower instead.
@@ -111,12 +122,8 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 			;
 		t->mono_ms = mono_ms;
 		t->timed = true;
-		/* Without a checkpoint, only the time of the last write is known. */
 		if (!t->uptime.started)
-			timekeeper_checkpoint_applied(
-				t, &(struct clock_checkpoint){
-					   .date = t->now_ns ? store_updated_bound(s)
-							     : world_wall_ns(t->world)});
+			uptime_assume(t, s);
 	}
 	elapsed_ns = (int64_t)(mono_ms - t->mono_ms) * NS_PER_MS;
 	t->now_ns += elapsed_ns;

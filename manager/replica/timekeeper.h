@@ -47,7 +47,8 @@ struct timekeeper {
 /* Records another manager's wall clock. */
 void timekeeper_record_clock(struct timekeeper *t, uint64_t member, int64_t wall_ns);
 /* Call on every manager when it has applied a checkpoint of the uptime. Accepts NULL. */
-void timekeeper_checkpoint_applied(struct timekeeper *t, const struct clock_checkpoint *c);
+void timekeeper_checkpoint_applied(struct timekeeper *t, const struct clock_checkpoint *c,
+				   bool leading);
 /* Returns the mark of `now_ns`, which is the current time. */
 struct clock_mark timekeeper_mark(const struct timekeeper *t, int64_t now_ns);
 /* Returns whether timekeeper_check() has work to do. Call timekeeper_now() first. */

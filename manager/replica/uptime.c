@@ -50,8 +50,9 @@ struct clock_mark uptime_mark(const struct uptime *u, int64_t now_ns, uint64_t m
 /* Timeouts are measured too, but they can do without a checkpoint until the date steps. */
 static bool has_lifetimes(const struct store *s)
 {
-	return store_count(s, KIND_TOKEN) || store_count(s, KIND_STACK) ||
-	       store_count(s, KIND_BINDINGS) || store_count(s, KIND_REMOVED_NODE);
+	return store_count(s, KIND_TOKEN) || store_count(s, KIND_OIDC_RULE) ||
+	       store_count(s, KIND_STACK) || store_count(s, KIND_BINDINGS) ||
+	       store_count(s, KIND_REMOVED_NODE);
 }
 
 bool uptime_checkpoint_is_due(const struct uptime *u, const struct store *s, int64_t now_ns,

@@ -83,6 +83,15 @@ def test_a_start_with_a_clock_that_is_ahead_deletes_nothing(swarm):
     assert_nothing_is_shortened(swarm, 0)
 
 
+def test_a_damaged_clock_history_proves_no_age(swarm):
+    swarm.tool("stop", "m1")
+    (archived(swarm)[0].parents[1] / "clock-history").write_bytes(b"")
+    swarm.clock("m1", 60 * DAY_S)
+    swarm.tool("start", "m1")
+    wait_for("m1 leads", swarm.alive_manager, passing=(AssertionError, Refused))
+    assert_data_stays(swarm, 60 * DAY_S)
+
+
 def test_a_stack_expires_after_a_week_of_downtime(swarm):
     deploy(swarm, "pr", compose(on("m1")), "--expires=20s", VOLUMES)
     restart(swarm, 7 * DAY_S)

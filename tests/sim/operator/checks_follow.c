@@ -107,8 +107,12 @@ static void removal_check(struct app *web)
 	stack_drift();
 }
 
+/* A manager that has restarted across a jump of the clocks counts only the uptime that it has
+ * stored. */
 void check_expiry(void)
 {
+	if (history.clocks_jumped && history.leading_since > following.expiry_set_at)
+		return;
 	if (following.expires_at && history.sim.now > following.expires_at + EXPIRY_US &&
 	    is_calm_for(EXPIRY_US))
 		check_fail(CHECK_LATE_EXPIRY, "the stack has expired, and still exists");

@@ -40,6 +40,7 @@ struct following {
 	bool suspended, ended;      /* the branch must not be deployed */
 	bool removing, removed;     /* the operator removes the stack; it is gone */
 	uint64_t expires_at;        /* or 0 */
+	uint64_t expiry_set_at;     /* when it was first set */
 	unsigned versions;          /* that the web server has had */
 };
 

@@ -120,6 +120,8 @@ static bool lifetime_set(struct app *web, int64_t seconds)
 	trace("the next deployment has --expires %ds", (int)seconds);
 	web->in_file = web->shown;
 	following.lifetime = &lifetime;
+	if (!following.expires_at)
+		following.expiry_set_at = history.sim.now;
 	accepted = stack_deploy(false);
 	following.lifetime = NULL;
 	if (accepted)
@@ -141,7 +143,7 @@ static void step_expire(struct app *web)
 		(void)lifetime_set(web, chance(70) ? 0 : 90);
 	while (!following.removed && history.sim.now < until)
 		time_pass(SECOND);
-	if (!following.removed && following.expires_at) /* no manager was available */
+	if (!following.removed && following.expires_at) /* a restart has postponed it */
 		(void)stack_remove();
 }
 

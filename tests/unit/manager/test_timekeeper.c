@@ -148,7 +148,7 @@ static enum timekeeper_verdict look(struct timekeeper *t, struct controllers *c)
 	else
 		changes_done(&batch);
 	if (checkpoint)
-		timekeeper_checkpoint_applied(t, store_clock_checkpoint(c->store));
+		timekeeper_checkpoint_applied(t, store_clock_checkpoint(c->store), true);
 	return verdict;
 }
 

@@ -45,7 +45,7 @@ static void host_boot(struct host *h)
 	h->booted_ns = true_ns;
 	h->world = (struct world){.arg = h, .wall_ns = host_wall, .mono_ms = host_mono};
 	h->time = (struct timekeeper){.world = &h->world};
-	timekeeper_checkpoint_applied(&h->time, store_clock_checkpoint(c->store));
+	timekeeper_checkpoint_applied(&h->time, store_clock_checkpoint(c->store), false);
 }
 
 static int64_t now(void)
@@ -81,7 +81,8 @@ static void settle(void)
 		controllers_apply(c, &batch);
 		for (size_t i = 0; checkpoint && i < n_hosts; i++)
 			timekeeper_checkpoint_applied(&hosts[i].time,
-						      store_clock_checkpoint(c->store));
+						      store_clock_checkpoint(c->store),
+						      &hosts[i] == leader);
 	}
 }
 
@@ -325,7 +326,7 @@ static void a_slow_commit_of_a_checkpoint_asks_for_no_other(void **state)
 	begin(1);
 	lifetimes_add(DAY);
 	true_ns += MINUTE;
-	timekeeper_checkpoint_applied(&leader->time, store_clock_checkpoint(c->store));
+	timekeeper_checkpoint_applied(&leader->time, store_clock_checkpoint(c->store), true);
 	(void)now();
 	assert_false(timekeeper_is_due(&leader->time, c->store));
 }
