@@ -107,7 +107,8 @@ def test_root_reads_another_user_s_checkout_and_leaves_its_index_alone(tree):
 
 
 def test_a_tree_without_a_commit_is_ordered_by_its_files(tree):
-    shutil.rmtree(tree / ".git")
+    for name in ".git", "docs":
+        shutil.rmtree(tree / name)
     run("find", tree, "-exec", "touch", "-d", f"@{NOON}", "{}", "+")
     first = version(tree)
     assert re.fullmatch(r"0\.3\.0\+git20270115120000\.0\.[0-9a-f]{8}", first)
