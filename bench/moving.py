@@ -148,7 +148,9 @@ def xfs_hosts(target: Any) -> Iterator[Any]:
             image = hosts.base / f"{node.name}.xfs"
             subprocess.run(["truncate", "-s", f"{4 * target.sizes.megabytes + 4000}M", image], check=True)
             subprocess.run(["mkfs.xfs", "-q", image], check=True)
+            hosts.tool("stop", node.name)
             hosts.tool("in", node.name, "mount", "-o", "loop", str(image), str(node.dir / "data/volumes"))
+            hosts.tool("start", node.name)
         yield hosts
     finally:
         hosts.down()

@@ -98,9 +98,11 @@ def image_mount(hosts: Any, megabytes: int) -> None:
     node, image = hosts.nodes[0], hosts.base / "volumes.xfs"
     subprocess.run(["fallocate", "--length", f"{megabytes}M", image], check=True)
     subprocess.run(["mkfs.xfs", "-q", "-K", "-s", "size=4096", image], check=True)
+    hosts.tool("stop", node.name)
     hosts.tool("in", node.name, "sh", "-ec",
                'mount -o loop "$1" "$2"; losetup --direct-io=on "$(findmnt -no SOURCE "$2")"',
                "sh", str(image), str(node.dir / "data/volumes"))
+    hosts.tool("start", node.name)
 
 
 def snapshot(target: Any) -> Iterator[dict[str, float]]:

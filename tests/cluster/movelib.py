@@ -91,15 +91,29 @@ def cut_link(swarm, node, other):
 
 
 @contextlib.contextmanager
+def volumes_mounted(swarm, node, *source):
+    """Mounts `source` on the node's DATA-ROOT/volumes. Its daemon is stopped meanwhile, because it would exit."""
+    volumes = swarm.dir / node / "data/volumes"
+
+    def restart_after(script, *args):
+        swarm.tool("stop", node, check=False)
+        swarm.inside(node, "sh", "-ec", script, str(volumes), *args)
+        swarm.tool("start", node)
+        leader = swarm.leader()
+        wait_for(f"{node} is ready", lambda: swarm.get(leader, f"/nodes/{node}")["Status"]["State"] == "ready")
+
+    restart_after('mount "$@" "$0"; mkdir "$0/.mover"', *source)
+    try:
+        yield volumes
+    finally:
+        restart_after('! mountpoint -q "$0" || umount --lazy "$0"; rm -f "$0/.shoal-mount-point"')
+
+
+@contextlib.contextmanager
 def small_disk(swarm, node, megabytes):
     """Hides the node's volumes under an empty file system. Yields its path as the test sees it."""
-    volumes = swarm.dir / node / "data/volumes"
-    swarm.inside(node, "mount", "-t", "tmpfs", "-o", f"size={megabytes}m", "tmpfs", str(volumes))
-    try:
-        swarm.inside(node, "mkdir", str(volumes / ".mover"))
+    with volumes_mounted(swarm, node, "-t", "tmpfs", "-o", f"size={megabytes}m", "tmpfs") as volumes:
         yield Path(f"/proc/{swarm.daemon(node)}/root{volumes}")
-    finally:
-        swarm.inside(node, "umount", "-l", str(volumes))
 
 
 class Slot:

@@ -7,21 +7,21 @@ from pathlib import Path
 
 import powerloss
 from faultlib import paused
+from movelib import volumes_mounted
 
 
 @contextlib.contextmanager
 def volumes_on(swarm, node, kind, megabytes):
     """Makes DATA-ROOT/volumes of a node without volumes the mount point of a new file system."""
     powerloss.skip_unless_possible()
-    image, volumes = swarm.base / f"{node}-volumes.img", swarm.dir / node / "data/volumes"
+    image = swarm.base / f"{node}-volumes.img"
     with image.open("wb") as file:
         file.truncate(megabytes << 20)
     subprocess.run([f"mkfs.{kind}", "-q", image], check=True, stdout=subprocess.DEVNULL)
-    swarm.inside(node, "mount", "-o", "loop", str(image), str(volumes))
     try:
-        yield image
+        with volumes_mounted(swarm, node, "-o", "loop", str(image)):
+            yield image
     finally:
-        swarm.inside(node, "umount", "--lazy", str(volumes), check=False)
         image.unlink()
 
 

@@ -170,6 +170,7 @@ def test_a_missing_mount_of_the_volumes_costs_no_data(make_cluster):
         slot.wait_standby(3)
         swarm.tool("crash", "w1")
         swarm.inside("w1", "umount", str(volumes))
+        (volumes / ".shoal-mount-point").unlink()  # Otherwise the daemon would wait for the disk.
         swarm.tool("start", "w1")
         slot.wait("the standby reports it", lambda: "there is no local volume" in slot.standby().get("Error", ""))
         reason = slot.wait("the task waits", lambda: [t["Status"]["Err"] for t in swarm.wanted("m1", slot.name)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 from migratelib import SECRET, Killer, describe, fill, migrate
+from movelib import small_disk
 from pluginlib import SOCKETS, Plugin, plugin_root
 from swarmlib import IMAGE, Refused
 from trafficlib import host, run
@@ -315,9 +316,7 @@ def test_a_service_that_crashes_after_each_start_has_not_moved(swarms):
 def test_a_full_disk_starts_nothing(swarms):
     expected = swarms.database("full", 1)
     node = expected[1][0]
-    volumes = str(swarms.new.dir / node / "data/volumes")
-    swarms.new.inside(node, "sh", "-ec", f"mkdir -p {volumes}; mount -t tmpfs -o size=1m full {volumes}")
-    try:
+    with small_disk(swarms.new, node, 1):
         assert f"refused: Shoal's node {node} needs 2." in swarms.migrate("full", status=1)
         assert swarms.old.tasks("m1", "full_db")
         output = swarms.migrate("--skip-space-check", "full", status=1)
@@ -325,8 +324,6 @@ def test_a_full_disk_starts_nothing(swarms):
         assert not specs(swarms.new, "full")
         swarms.migrate("--rollback", "full")
         assert not swarms.new.get(node, "/volumes")["Volumes"]
-    finally:
-        swarms.new.inside(node, "umount", volumes)
     swarms.migrate("full")
     swarms.check_database("full", expected)
 

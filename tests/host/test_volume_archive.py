@@ -100,8 +100,14 @@ def stalled_export(daemon, name, *flags):
 def tmpfs(daemon):
     """Yields a function that puts the volumes on a tmpfs of the given size."""
     volumes = daemon.root / "data/volumes"
-    yield lambda size: subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "none", volumes], check=True)
-    subprocess.run(["umount", "-l", volumes], check=True)
+
+    def restart_after(*command):
+        daemon.stop()  # It would exit if its volumes were replaced.
+        subprocess.run([*command, volumes], check=True)
+        daemon.start()
+
+    yield lambda size: restart_after("mount", "-t", "tmpfs", "-o", f"size={size}", "none")
+    restart_after("umount", "-l")
 
 
 def populate(root):
