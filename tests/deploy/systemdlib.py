@@ -222,9 +222,12 @@ class Server:
         print(file=self.process.stdin, flush=True)
         self.wait("the daemon", lambda: self.attempt("systemctl is-active shoald")[0] == 0)
 
+    def shutdown_begin(self):
+        os.kill(self.init, signal.SIGRTMIN + 5)
+
     def shut_down(self, seconds=120):
         """Does what `systemctl reboot` does, up to the restart of the kernel."""
-        os.kill(self.init, signal.SIGRTMIN + 5)
+        self.shutdown_begin()
         self.wait("the shutdown", lambda: self.process.poll() is not None, seconds)
         self.power_off()
 

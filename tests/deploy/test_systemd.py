@@ -5,6 +5,7 @@ import pytest
 import systemdlib
 from installlib import IMAGE
 from systemdlib import EVENTS, ROUTER
+from waiting import assert_stays
 
 pytestmark = systemdlib.NEEDS
 slow = pytest.mark.slow
@@ -192,6 +193,26 @@ def test_an_interrupted_job_runs_again_and_the_restart_is_named(site, end):
     wait_started(server, "job", 2)
     status = server.wait("the problem", lambda: "once" in (text := server.attempt("shoal status")[1]) and text)
     assert "its host was restarted" in status and "foreground" not in status and "shim lost" not in status
+
+
+@slow
+def test_a_long_shutdown_lets_the_managers_replace_only_tasks_without_a_volume(site):
+    manager, worker = site.server(), site.server()
+    manager.sh(f"shoal swarm init --advertise-addr {manager.address}")
+    worker.sh(f"shoal swarm join --token {manager.sh('shoal swarm join-token -q worker')} {manager.address}:2377")
+    manager.sh("shoal node update --availability pause s1")
+    for name, options in ("db", "--mount src=data,dst=/data"), ("web", ""):
+        application(worker, name)
+        manager.sh(f"shoal service create -q --no-resolve-image --name {name} --restart-delay 0s {OPTIONS} {options} "
+                   f"{application(manager, name)}")
+    manager.sh("shoal node update --availability active s1")
+    worker.sh(f"shoal run -d --stop-timeout 600 {IMAGE} sleep 1000")
+    worker.shutdown_begin()
+    worker.wait("both stops", lambda: {"db finished", "web finished"} <= set(worker.events()))
+    assert_stays("nothing is replaced", lambda: not manager.events(), 8)
+    wait_started(manager, "web")
+    assert_stays("db keeps its volume", lambda: manager.events() == ["web started"], 12)
+    assert "network down" not in worker.events()
 
 
 @slow
