@@ -40,7 +40,8 @@ def repository(swarm):
 
 def test_enable_saves_the_state_where_plain_restic_finds_it(swarm, repository):
     listed = json.loads(repository.restic("snapshots", "--json"))[0]
-    assert (listed["hostname"], sorted(listed["tags"])) == (swarm.get("m1", "/swarm")["ID"], ["shoal", "swarm-state"])
+    assert listed["hostname"] == swarm.get("m1", "/swarm")["ID"]
+    assert sorted(tag.partition("=")[0] for tag in listed["tags"]) == ["sequence", "shoal", "swarm-state", "uptime"]
     assert snapshots(swarm, "m1")[0]["ID"] == listed["id"]
     status = ok(swarm, "m1", "backup", "status")
     assert str(repository.path) in status and "Swarm state:  20" in status

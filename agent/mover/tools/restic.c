@@ -18,6 +18,7 @@
 #include "base/spawn.h"
 #include "base/str.h"
 #include "base/timers.h"
+#include "model/swarm/restic_snapshot.h"
 
 #define STATUS_INCOMPLETE 3
 #define SSH_CONFIG                                                             \
@@ -48,6 +49,7 @@ struct restic {
 
 	struct job job; /* prepares the cache */
 	bool alone;     /* no other run used the cache when this one began */
+	bool refreshes; /* it first removes the cached snapshots */
 	bool preparing;
 	struct tool *tool; /* NULL between steps */
 	enum restic_step step;
@@ -67,6 +69,8 @@ struct restic {
 };
 
 static struct restic *runs; /* all that have not ended */
+/* A run could not read a snapshot. restic 0.14 would keep its damaged copy after a repair. */
+static bool cache_suspect;
 
 static void restic_step_start(struct restic *r);
 
@@ -198,6 +202,7 @@ static void restic_on_error_line(void *arg, char *line)
 	const char *at;
 
 	r->cause = cause ? cause : r->cause;
+	cache_suspect |= restic_line_reports_omission(line);
 	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
 	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
 	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&
@@ -349,6 +354,8 @@ static void restic_prepare(struct job *j)
 {
 	const struct restic *r = container_of(j, struct restic, job);
 
+	if (r->refreshes)
+		restic_cache_drop_snapshots(r->engine, r->repository.id);
 	if (r->access.path)
 		j->status = mount_probe(r->access.path, &j->err);
 	if (j->status == 0 && str_is_set(r->repository.id))
@@ -418,6 +425,8 @@ struct restic *engine_restic_run(struct engine *engine, const struct restic_comm
 	*LIST_ADD(&r->args) = NULL;
 	if (restic_access_init(&r->access, &r->repository, &r->err) < 0)
 		r->job.run = NULL;
+	r->refreshes = cache_suspect && r->alone && str_is_set(r->repository.id);
+	cache_suspect &= !r->refreshes;
 	restic_descriptors_open(r, c);
 	restic_host_choose(r);
 	DL_APPEND(runs, r);

@@ -51,6 +51,16 @@ int restic_cache_prepare(const struct engine *engine, const char *id, bool trim,
 	return rc;
 }
 
+void restic_cache_drop_snapshots(const struct engine *engine, const char *id)
+{
+	auto_free char *dir = restic_cache_dir(engine, id);
+	auto_free char *path = xasprintf("%s/snapshots", dir);
+
+	(void)pthread_mutex_lock(&preparing);
+	(void)dir_remove(AT_FDCWD, path, NULL);
+	(void)pthread_mutex_unlock(&preparing);
+}
+
 char *restic_cache_snapshot(const struct engine *engine, const char *id, const char *prefix)
 {
 	auto_free char *path = restic_cache_dir(engine, id);

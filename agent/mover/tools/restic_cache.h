@@ -12,6 +12,8 @@ char *restic_cache_dir(const struct engine *engine, const char *id);
  * exceeds LIMIT_RESTIC_CACHE. It blocks.
  */
 int restic_cache_prepare(const struct engine *engine, const char *id, bool trim, struct err *e);
+/* Removes the cached snapshots, which no run may be using. It blocks. */
+void restic_cache_drop_snapshots(const struct engine *engine, const char *id);
 /* Returns the full ID of a snapshot that restic has saved, or NULL. The caller frees it. It blocks.
  */
 char *restic_cache_snapshot(const struct engine *engine, const char *id, const char *prefix);

@@ -305,6 +305,31 @@ static void restores_of_two_members_run_in_turn_with_the_newest_last(void **stat
 	assert_string_equal(runs_on("worker", 1), db_node());
 }
 
+static void sequence_set(const struct slot_data *d, uint64_t sequence)
+{
+	struct slot_data *edit = controllers_edit(c, KIND_SLOT_DATA, d->o.id);
+
+	edit->operation->sequence = sequence;
+	controllers_update(c, edit);
+}
+
+static void the_numbers_of_snapshots_order_restores_whatever_their_dates(void **state)
+{
+	swarm_start(NULL);
+	repository_add(c);
+	worker_deploy(NULL);
+	node_lose("n1");
+	stalled = ORDER_FETCH;
+	assert_ok(request_for("worker", CONTROL_SLOT_RESTORE, NULL), &last);
+	assert_ok(request(CONTROL_SLOT_RESTORE, NULL), &last);
+	assert_true(data()->operation->taken < data_of("worker")->operation->taken);
+	sequence_set(data_of("worker"), 1);
+	sequence_set(data(), 2);
+	work();
+	assert_true(has_order(data_of("worker")->operation->to, ORDER_FETCH));
+	assert_null(data()->operation->to);
+}
+
 static void a_group_beyond_the_limit_is_placed_together_but_not_moved(void **state)
 {
 	swarm_start(NULL);
@@ -596,6 +621,7 @@ int main(void)
 		SWARM_TEST(a_restore_in_place_stops_all_members_and_renews_the_standby),
 		SWARM_TEST(a_member_waits_for_a_volume_that_the_restored_backup_lacks),
 		SWARM_TEST(restores_of_two_members_run_in_turn_with_the_newest_last),
+		SWARM_TEST(the_numbers_of_snapshots_order_restores_whatever_their_dates),
 		SWARM_TEST(a_group_beyond_the_limit_is_placed_together_but_not_moved),
 		SWARM_TEST(a_volume_that_no_task_has_created_is_not_copied),
 		SWARM_TEST(a_worker_that_only_prefers_its_node_does_not_block_a_failover),
