@@ -9,6 +9,7 @@ import random
 from datetime import datetime, timedelta, timezone
 
 import pytest
+from clocklib import DAY_S, ClockCluster, ahead_s
 from repositorylib import LONG_S, Ledger, Repository, ok, shoal, snapshots
 from samplerepository import encrypt
 from waiting import chosen_seed, wait_for
@@ -154,3 +155,28 @@ def test_an_unreadable_snapshot_stops_retention_but_not_backups(swarm, repositor
     repository.enable(swarm)  # retention would otherwise be repeated only after 10 minutes
     last = back_up(swarm, db, "last")
     assert ids(swarm, "damaged") == [last]
+
+
+def test_a_passing_clock_error_removes_nothing_and_backups_resume(make_cluster):
+    swarm = make_cluster(1, 0, kind=ClockCluster)
+    swarm.restart("m1")
+    Repository(swarm.base).create().enable(swarm)
+    db = Ledger(swarm, "db", labels=keeping("daily=1"))
+    before = back_up(swarm, db, "before")
+
+    swarm.clock("m1", 400 * DAY_S)
+    wait_for("the backup that the jump starts", lambda: db.slot()["Backup"]["Snapshot"] != before, LONG_S)
+    ahead = back_up(swarm, db, "ahead")
+    assert ids(swarm, "db") == [before, ahead]
+
+    swarm.clock("m1", 0)
+    wait_for("the problem", lambda: "is dated in the future" in status(swarm), LONG_S)
+    db.write("after")
+    ok(swarm, "m1", "service", "update", "--quiet", "--label-add", "shoal.backup=* * * * *", "db")
+    wait_for("a scheduled backup", lambda: db.slot()["Backup"]["Snapshot"] != ahead, LONG_S)
+    ok(swarm, "m1", "service", "update", "--quiet", "--label-add", "shoal.backup=@yearly", "db")
+    wait_for("the state", lambda: snapshots(swarm, "m1")[-1]["Name"] == "(swarm state)", LONG_S)
+    assert abs(ahead_s(swarm.get("m1", "/backup/snapshots")[-1]["CreatedAt"])) < DAY_S
+    db.write("later")
+    ok(swarm, "m1", "backup", "restore", "db")
+    assert db.read() == "after/after"
