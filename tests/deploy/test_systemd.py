@@ -196,6 +196,18 @@ def test_an_interrupted_job_runs_again_and_the_restart_is_named(site, end):
 
 
 @slow
+def test_reboots_use_up_no_restart_attempts(site):
+    server = site.server()
+    server.sh(f"shoal swarm init --advertise-addr {server.address}")
+    service_start(server, "limited", "--restart-max-attempts 1")
+    service_start(server, "windowed", "--restart-max-attempts 1 --restart-window 1h")
+    for boot in 2, 3, 4:
+        server.reboot()
+        wait_started(server, "limited", boot)
+        wait_started(server, "windowed", boot)
+
+
+@slow
 def test_a_long_shutdown_lets_the_managers_replace_only_tasks_without_a_volume(site):
     manager, worker = site.server(), site.server()
     manager.sh(f"shoal swarm init --advertise-addr {manager.address}")
