@@ -3,7 +3,7 @@
  *
  * Each request for a usage report starts a round. A round reads the overlays' counters on the
  * thread pool, chooses its tests, and repeats their probes until all have a response or the
- * attempts are used up. See "Tunnel tests" in docs/design/data-path.md.
+ * attempts are used up. See "Tunnel tests" in agent/network/overlay/README.md.
  */
 #include "agent/network/overlay/tunnel_tester.h"
 
