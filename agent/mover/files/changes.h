@@ -2,7 +2,7 @@
  * Change tracking: which files of some volumes may differ from what an earlier scan saw.
  *
  * A scan remembers each *settled* file by a digest of its path, inode, size and ctime. A file is
- * settled if any later write must change its ctime; see docs/design/volumes.md. Every other file
+ * settled if any later write must change its ctime; see agent/mover/README.md. Every other file
  * counts as changed in the next scan. Removed files are not reported, but their directory has
  * changed. These functions block.
  */

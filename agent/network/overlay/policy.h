@@ -3,7 +3,7 @@
  *
  * A task with a policy has a filter, and an overlay in which any task of the swarm has one has a
  * source guard (net/policy). Every operation that adds a peer or an endpoint first writes those
- * that are out of date, as its policy_work. See docs/design/data-path.md.
+ * that are out of date, as its policy_work. See net/policy/README.md.
  */
 #pragma once
 
