@@ -58,9 +58,8 @@ int64_t restart_delay_next(struct container_live *l, int64_t ran_ns)
 
 void restart_await_address(struct container_live *l, bool counted)
 {
-	if (!l->awaits_address)
+	if (l->start_error != -EADDRNOTAVAIL)
 		log_warn("container %s waits for an address of this host", l->c->name);
-	l->awaits_address = true;
 	l->restart_delay_ms = MIN_OF(l->restart_delay_ms, (int64_t)LIMIT_PUBLISH_RETRY_MS / 2);
 	if (counted && l->c->restart_count > 0)
 		l->c->restart_count--;

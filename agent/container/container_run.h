@@ -73,8 +73,8 @@ struct op *container_start_again(void);
 /* Queues a start after the restart delay, unless PHASE_RESTARTING ends before then. */
 void container_start_delayed(struct container_live *l, int64_t ran_ns);
 /*
- * Records that a start has lacked an address of the host, and keeps the next delay short. If the
- * attempt was `counted` as a restart, undoes that, so that waiting uses up no retries.
+ * Keeps the next delay short after a start has lacked an address of the host. If the attempt was
+ * `counted` as a restart, undoes that, so that waiting uses up no retries.
  */
 void restart_await_address(struct container_live *l, bool counted);
 /* Starts a container for which restart_wanted_at_boot() is true. */

@@ -516,7 +516,7 @@ static void start_succeeded(struct start *s)
 	container_save(l);
 	container_oom_begin(l, &s->oom);
 	container_event(l, "start", NULL, NULL);
-	l->awaits_address = false;
+	l->start_error = 0;
 	if (s->cause == START_RESTART)
 		container_event(l, "restart", NULL, NULL);
 	op_end(&s->op, 0, NULL);
@@ -537,6 +537,7 @@ static void failure_report(void *arg)
 
 	if (retry && s->err.code == -EADDRNOTAVAIL)
 		restart_await_address(l, s->cause == START_DELAYED);
+	l->start_error = s->err.code;
 	str_set(&c->error, err_text(&s->err));
 	c->starts_again = false;
 	container_phase_apply(c, retry ? PHASE_ON_RESTART : PHASE_ON_STOP);

@@ -186,7 +186,8 @@ void containers_warn(const struct engine *engine, struct strs *ret)
 	for (const struct container_entry *entry = engine->running; entry; entry = entry->next) {
 		const struct container *c = entry->c;
 
-		if (c->status != CONTAINER_RESTARTING || !c->live || !c->live->awaits_address)
+		if (c->status != CONTAINER_RESTARTING || !c->live ||
+		    c->live->start_error != -EADDRNOTAVAIL)
 			continue;
 		*LIST_ADD(ret) =
 			xasprintf("WARNING: container %s starts once its address exists: %s",

@@ -92,7 +92,7 @@ struct container_live {
 
 	uv_timer_t *timer; /* the restart delay, or a timeout of the running operation; or NULL */
 	int64_t restart_delay_ms;
-	bool awaits_address; /* a start by its restart policy has lacked an address of the host */
+	int start_error; /* -errno of the last start; 0 if that has succeeded */
 
 	struct engine_wait *waits;
 	struct attaches attaches;
