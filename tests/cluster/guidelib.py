@@ -32,6 +32,9 @@ PATH = "/opt/bin:/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"
 SERVER = """
 mkdir /run/etc /run/etc.work {base}/home-{node}
 mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/etc.work etc /etc
+mkdir /run/lib /run/lib.work
+mount -t overlay -o lowerdir=/var/lib,upperdir=/run/lib,workdir=/run/lib.work lib /var/lib
+truncate --size 16M /run/disk
 mount --bind {base}/home-{node} /home
 mount -t tmpfs log /var/log
 mount -t tmpfs doc /usr/share/doc
@@ -56,6 +59,9 @@ LOCAL = [
     (r"\b192\.0\.2\.", "10.200.0."),
     (r"https://s3\.example\.com", f"http://{HUB}:8333"),
     (r"https://chat\.example\.com", f"http://{HUB}:{CHAT_PORT}"),
+    ("REPOSITORY", "/home/admin/origin"),
+    ("/dev/sdb|LABEL=shoal", "/run/disk"),
+    ("--snapshot STATE", '--snapshot "$STATE"'),
     ("YOUR_KEY", "user-of-s3"),
     ("YOUR_SECRET", SECRET),
 ]

@@ -29,7 +29,8 @@ HOST_COMMANDS = {
     "./deploy/release": ("tests/vm/vmrelease.py", '"deploy/release"'),
     "sudo cmake --install build --prefix /usr/local":
         ("tests/deploy/test_package.py", '"cmake", "--install", BUILD, "--prefix"'),
-    "sudo dpkg --install shoal_*.deb": ("tests/vm/guest/check_debian.py", '"dpkg", "--install"'),
+    "sudo ufw allow 80,443/tcp": ("tests/cluster/test_proxy_firewall.py", 'ufw("allow", "80,443/tcp")'),
+    "sudo reboot": ("tests/vm/vmsite.py", "systemctl reboot"),
     "systemctl is-active shoald.socket shoald":
         ("tests/vm/guest/check_debian.py", '"systemctl", "is-active", "shoald.socket", "shoald"'),
     "sudo dpkg --remove shoal": ("tests/vm/guest/check_package.py", '"dpkg", "--remove", "shoal"'),

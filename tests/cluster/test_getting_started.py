@@ -58,6 +58,11 @@ def test_the_text_of_the_guide_names_only_commands_that_it_runs():
             assert any(" ".join(command.split()) in line for line in run), f"{page.name} names `{command}`"
 
 
+def test_the_guide_shows_the_stack_file_of_the_example():
+    example = (TOP / "examples/guestbook/stack.yml").read_text()
+    assert blocks(TOP / "docs/guide/first-application.md", "yaml") == [example.partition("\n")[2]]
+
+
 def test_each_page_of_the_guide_ends_with_a_link_to_the_next():
     for page, following in zip(GUIDE, GUIDE[1:]):
         assert page.read_text().endswith(f"]({following.name}).\n"), page

@@ -2,8 +2,8 @@
 Runs the eight pages of docs/guide as they are printed, with pebble as the CA and Chromium as the visitor.
 SeaweedFS is the S3 provider. Between the servers, only the ports that the guide lists are open.
 
-The hosts have no registry or mirror, so the two base images are made from Debian's packages, and loaded on the two
-servers that build the application.
+The hosts have no registry or mirror, so the base images are made from Debian's packages, and loaded on the three
+servers that build the application. BusyBox stands in for nginx.
 """
 
 import json
@@ -14,6 +14,8 @@ from acmelib import Pebble
 from browserlib import ENTER, Browser, in_hub
 from guidelib import Admin, Servers, chat_server, closed_ports
 from manuallib import matches
+from repositorylib import snapshots
+from sampleimage import write_image
 from storagelib import s3_server
 from swarmimages import shoal
 from trafficlib import HUB, node_address
@@ -30,6 +32,8 @@ IMAGES = {
     "postgres:17": "FROM postgres-root\nCMD /start\nRUN sed -i 's/--auth=trust/--auth-host=scram-sha-256 "
                    "--pwfile=$POSTGRES_PASSWORD_FILE/; s/all trust/all scram-sha-256/' /start",
 }
+NGINX = "echo '<h1>Welcome to nginx!</h1>' >/tmp/index.html; trap exit TERM; httpd -f -h /tmp & wait"
+OWN_FILE = "services: {site: {image: 'nginx:alpine', restart: always, ports: ['8081:80']}}"
 
 
 def build_base_images(swarm, directory):
@@ -39,7 +43,9 @@ def build_base_images(swarm, directory):
         (directory / "Dockerfile").write_text(text)
         shoal(swarm, "m1", "build", "--tag", tag, directory)
     shoal(swarm, "m1", "save", "--output", swarm.base / "base.tar", *IMAGES)
-    shoal(swarm, "m5", "load", "--input", swarm.base / "base.tar")
+    for node in "m5", "m7":
+        shoal(swarm, node, "load", "--input", swarm.base / "base.tar")
+    shoal(swarm, "m1", "load", "--input", write_image("nginx:alpine", swarm.base / "nginx.tar", "sh", "-c", NGINX))
 
 
 def problems(swarm, node):
@@ -60,6 +66,11 @@ def slot(swarm):
 
 
 def install_and_deploy(admin, ca, page):
+    admin.prepare(f'git init --quiet origin; mkdir myapp; echo "{OWN_FILE}" >myapp/compose.yaml')
+    admin.follow("shoald --check")
+    assert admin.prepare("findmnt --noheadings --output FSTYPE /var/lib/shoal") == "ext4"
+    admin.follow("--acme-email")
+    assert ca.orders() == [], "the site has worked without a domain"
     point(ca, "m1")
     admin.run_next("proxy enable", *ca.flags)
     admin.follow("curl")
@@ -73,6 +84,8 @@ def install_and_deploy(admin, ca, page):
 
 def add_servers_and_update(swarm, admin, ca, page):
     database = swarm.tasks("m1", "guestbook_db")[0]["ID"]
+    admin.follow("stack rm")
+    wait_for("the reader's own stack", lambda: "nginx" in admin.type("curl -s http://127.0.0.1:8081").stdout, 90)
     admin.run_next("curl -s --resolve")
     point(ca, "m1", "m2", "m3")
     admin.follow("import flsak/' app")
@@ -133,7 +146,7 @@ def lose_the_quorum(swarm, admin, ca):
         admin.prepare("sudo shoal service move guestbook_db.1 m3")
     swarm.switch_off("m3", "m4")
     point(ca, "m1")
-    admin.follow("dpkg")
+    admin.follow("apt install")
     assert LATER_ENTRY in entries(admin), "the backup before the upgrade has it"
 
 
@@ -143,15 +156,33 @@ def lose_everything(swarm, admin, ca):
     swarm.install("m5", swarm.newer)
     swarm.copy_home(swarm.base / "home-m1/admin/guestbook", "m5", "guestbook")
     admin.log_in("m5")
-    admin.follow()
+    admin.follow("node add")
     assert LATER_ENTRY in entries(admin)
     wait_for("only the standby copy is missing",
              lambda: [p["Code"] for p in problems(swarm, "m5")] == ["standby-missing"], 120,
              show=lambda: problems(swarm, "m5"))
 
 
+def lose_the_manager_of_two(swarm, admin, ca):
+    admin.follow("backup run")
+    earlier = {s["ID"] for s in snapshots(swarm, "m5")}
+    admin.follow("cd ")
+    admin.env["STATE"] = wait_for("a state with the worker", lambda: [
+        s["ID"] for s in snapshots(swarm, "m5") if s["ID"] not in earlier and s["Name"] == "(swarm state)"
+    ], 120, every=2)[-1]
+    swarm.switch_off("m5")
+    point(ca, "m6", "m7")
+    swarm.install("m7", swarm.newer)
+    swarm.copy_home(swarm.base / "home-m5/admin/guestbook", "m7", "guestbook")
+    admin.log_in("m7")
+    admin.follow()
+    assert LATER_ENTRY in entries(admin)
+    wait_for("both nodes are ready", lambda: admin.prepare("sudo shoal node ls --format '{{.Hostname}} {{.Status}}'")
+             == "m6 Ready\nm7 Ready", 120)
+
+
 def test_the_guide_works_as_printed(make_cluster, tmp_path):
-    swarm = make_cluster(5, 0, formed=False, kind=Servers)
+    swarm = make_cluster(7, 0, formed=False, kind=Servers)
     swarm.prepare()
     swarm.install("m1", swarm.version)
     build_base_images(swarm, tmp_path)
@@ -168,4 +199,5 @@ def test_the_guide_works_as_printed(make_cluster, tmp_path):
         lose_the_database_s_server(swarm, admin, ca, chat)
         lose_the_quorum(swarm, admin, ca)
         lose_everything(swarm, admin, ca)
+        lose_the_manager_of_two(swarm, admin, ca)
         assert ca.orders() == [NAME]
