@@ -59,7 +59,7 @@ int64_t restart_delay_next(struct container_live *l, int64_t ran_ns)
 void restart_await_address(struct container_live *l, bool counted)
 {
 	if (l->start_error != -EADDRNOTAVAIL)
-		log_warn("container %s waits for an address of this host", l->c->name);
+		log_warn("container %s waits for an address or a bridge of this host", l->c->name);
 	l->restart_delay_ms = MIN_OF(l->restart_delay_ms, (int64_t)LIMIT_PUBLISH_RETRY_MS / 2);
 	if (counted && l->c->restart_count > 0)
 		l->c->restart_count--;

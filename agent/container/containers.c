@@ -189,9 +189,8 @@ void containers_warn(const struct engine *engine, struct strs *ret)
 		if (c->status != CONTAINER_RESTARTING || !c->live ||
 		    c->live->start_error != -EADDRNOTAVAIL)
 			continue;
-		*LIST_ADD(ret) =
-			xasprintf("WARNING: container %s starts once its address exists: %s",
-				  c->name, str_or_empty(c->error));
+		*LIST_ADD(ret) = xasprintf("WARNING: container %s waits for the host's network: %s",
+					   c->name, str_or_empty(c->error));
 	}
 }
 

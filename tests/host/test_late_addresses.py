@@ -101,6 +101,24 @@ def test_a_container_waits_for_the_address_of_its_port(host, policy):
 
 
 @pytest.mark.slow
+def test_a_container_waits_for_a_bridge_of_the_host(host):
+    bridge = f"ip link add br0 type bridge; ip address add {LATE}/24 dev br0; ip link set br0 up"
+    on(host, bridge)
+    host.start()
+    host.load_image()
+    host.docker("network", "create", "--subnet=10.9.0.0/24", f"--gateway={LATE}",
+                "--opt=com.docker.network.bridge.name=br0", "lan")
+    host.docker("run", "-d", "--name=web", "--restart=always", "--network=lan", "--ip=10.9.0.2", IMAGE, *SERVE)
+    pid = state(host)["State"]["Pid"]
+    host.stop()
+    on(host, f"kill -KILL {pid}; ip link delete br0")
+    host.start()
+    wait_for("a warning", lambda: warnings(host, "container web"))
+    on(host, bridge)
+    wait_for("the page", lambda: fetch(host, "10.9.0.2") == "served\n")
+
+
+@pytest.mark.slow
 def test_a_running_container_keeps_its_port_when_the_daemon_starts_without_the_address(host):
     on(host, f"ip address add {LATE}/24 dev late")
     host.start()
