@@ -123,6 +123,7 @@ def watch_and_upgrade(swarm, admin):
     admin.follow("apt install")
     swarm.copy_home(f"{swarm.deb(swarm.newer)}/*.deb", "m1", "")
     swarm.install("m1", swarm.newer)
+    wait_for("the managers know m1's new version", lambda: swarm.versions()["m1"] == swarm.newer, 90)
     admin.follow("journalctl")
     assert set(swarm.versions().values()) == {swarm.newer}
     assert problems(swarm, "m1") == []
