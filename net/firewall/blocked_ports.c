@@ -10,6 +10,7 @@
 #include "base/limits/network/listeners.h"
 #include "base/limits/network/network.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/table/table.h"
 #include "net/firewall/bypassed.h"
 #include "net/firewall/foreign_firewall.h"
@@ -20,6 +21,8 @@
 
 #define UNUSED_PORT 49152 /* stands for a port that no rule names */
 #define PORTS_TEXT 32
+#define ZONE_CHAIN \
+	"filter_IN_" /* firewalld puts the open ports of a zone into filter_IN_ZONE_allow */
 
 struct examination {
 	const struct net_listener *listener;
@@ -104,18 +107,17 @@ static void blocked_add(struct examination *x, unsigned mask, const char *firewa
 	free(command);
 }
 
-/* Returns whether a rule that accepts everything in ufw's chain, at `index`, opens the ports. */
-static bool ufw_rule_opens(const struct examination *x, json_t *rules, const json_t *chain,
-			   size_t index)
+/* Returns whether a rule that accepts everything in the chain `in`, at `index`, opens the ports. */
+static bool rule_opens(const struct examination *x, json_t *rules, const json_t *chain,
+		       const char *in, size_t index)
 {
 	json_auto_t *changed = json_copy(rules);
 
-	json_array_insert_new(
-		changed, index,
-		json_pack("{s:{s:s,s:s,s:s,s:[{s:n}]}}", "rule", "family",
-			  verdict_text(chain, "family"), "table", "filter", "chain",
-			  x->family == AF_INET6 ? "ufw6-user-input" : "ufw-user-input", "expr",
-			  "accept"));
+	json_array_insert_new(changed, index,
+			      json_pack("{s:{s:s,s:s,s:s,s:[{s:n}]}}", "rule", "family",
+					verdict_text(chain, "family"), "table",
+					verdict_text(chain, "table"), "chain", in, "expr",
+					"accept"));
 	return !ports_blocked(x, changed, chain);
 }
 
@@ -125,6 +127,7 @@ static bool iptables_examine(struct examination *x)
 	const struct verdict_packet icmp6 = {.in = "", .ipv6 = true, .protocol = "ipv6-icmp"};
 	const bool six = x->family == AF_INET6;
 	const char *program = six ? "ip6tables" : "iptables";
+	const char *ufw_chain = six ? "ufw6-user-input" : "ufw-user-input";
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 	json_auto_t *rules = NULL;
 	char ports[PORTS_TEXT];
@@ -142,10 +145,14 @@ static bool iptables_examine(struct examination *x)
 	if (!mask || (six && verdict_of(rules, chain, &icmp6) == VERDICT_DROPS))
 		return true;
 	ports_format(x, mask, ",", ports);
-	if (ufw_rule_opens(x, rules, chain, json_array_size(rules))) {
+	if (rule_opens(x, rules, chain, ufw_chain, json_array_size(rules))) {
 		blocked_add(x, mask, "ufw", xasprintf("ufw allow %s/tcp", ports));
-	} else if (ufw_rule_opens(x, rules, chain, 0)) {
-		blocked_add(x, mask, "ufw", xasprintf("ufw prepend allow %s/tcp", ports));
+	} else if (rule_opens(x, rules, chain, ufw_chain, 0)) {
+		/* `prepend` does nothing if these ports have a rule, which `allow` replaces. */
+		blocked_add(x, mask, "ufw",
+			    xasprintf("ufw allow %s/tcp && ufw delete allow %s/tcp && ufw prepend "
+				      "allow %s/tcp",
+				      ports, ports, ports));
 	} else {
 		blocked_add(x, mask, program,
 			    xasprintf("%s -I INPUT -p tcp -m multiport --dports %s -j ACCEPT",
@@ -155,7 +162,27 @@ static bool iptables_examine(struct examination *x)
 	return true;
 }
 
-static void nftables_chain_examine(struct examination *x, const json_t *rules, const json_t *chain)
+/* Returns the option that names the uplink's zone, which may not be the default one, or NULL. */
+static char *firewalld_zone_option(const struct examination *x, json_t *rules, const json_t *chain)
+{
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach (rules, i, item) {
+		const char *name = verdict_text(json_object_get(item, "chain"), "name");
+		const char *suffix = strrchr(name, '_'), *zone;
+
+		if (!str_has_prefix(name, ZONE_CHAIN) || str_has_prefix(name, ZONE_CHAIN "policy_"))
+			continue;
+		zone = name + strlen(ZONE_CHAIN);
+		if (suffix > zone && strcmp(suffix, "_allow") == 0 &&
+		    rule_opens(x, rules, chain, name, 0))
+			return xasprintf(" --zone=%.*s", (int)(suffix - zone), zone);
+	}
+	return NULL;
+}
+
+static void nftables_chain_examine(struct examination *x, json_t *rules, const json_t *chain)
 {
 	const char *family = verdict_text(chain, "family"), *table = verdict_text(chain, "table");
 	const unsigned mask = ports_blocked(x, rules, chain);
@@ -165,9 +192,12 @@ static void nftables_chain_examine(struct examination *x, const json_t *rules, c
 	if (!mask)
 		return;
 	if (chain_has(chain, "table", "firewalld")) {
+		auto_free char *zone = firewalld_zone_option(x, rules, chain);
+
 		blocked_add(x, mask, "firewalld",
-			    xasprintf("firewall-cmd --permanent --add-port=%s/tcp && firewall-cmd "
-				      "--reload",
+			    xasprintf("firewall-cmd --permanent%s --add-port=%s/tcp && "
+				      "firewall-cmd --reload",
+				      str_or_empty(zone),
 				      ports_format(x, mask, "/tcp --add-port=", ports)));
 		return;
 	}
@@ -184,7 +214,7 @@ static bool is_iptables_input(const struct examination *x, const json_t *chain)
 	       chain_has(chain, "table", "filter") && chain_has(chain, "name", "INPUT");
 }
 
-static void family_examine(struct examination *x, const json_t *rules, bool legacy)
+static void family_examine(struct examination *x, json_t *rules, bool legacy)
 {
 	const json_t *item;
 	size_t i;

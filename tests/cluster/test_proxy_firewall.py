@@ -64,8 +64,11 @@ def test_ports_that_ufw_blocks_are_a_problem_until_its_command_opens_them(swarm,
 
     ufw("delete", "allow", "80,443/tcp")
     ufw("deny", "443")
-    wait_command(swarm, "ufw prepend allow 80,443/tcp")
-    ufw("prepend", "allow", "80,443/tcp")
+    ufw("deny", "80,443/tcp")  # ufw does not prepend a rule that differs from this one only in its action
+    advice = "ufw allow 80,443/tcp && ufw delete allow 80,443/tcp && ufw prepend allow 80,443/tcp"
+    wait_command(swarm, advice)
+    for command in advice.split(" && "):
+        ufw(*command.split()[1:])
     wait_command(swarm, None)
     wait_for("the denied port is open", lambda: connects(swarm, 443))
 

@@ -166,6 +166,27 @@ static void firewalld_gets_its_own_command(void **state)
 	place_done(&p);
 }
 
+static void the_command_for_firewalld_names_the_zone_of_the_uplink(void **state)
+{
+	struct place p = host_new();
+	struct net_blocked b;
+
+	world_run(p.host,
+		  "nft 'table inet firewalld { chain filter_IN_policy_all_allow { }; "
+		  "chain filter_IN_public_allow { }; chain filter_IN_my_dmz_allow { }; "
+		  "chain filter_IN_public { jump filter_IN_public_allow; reject; }; "
+		  "chain filter_IN_my_dmz { jump filter_IN_my_dmz_allow; drop; }; "
+		  "chain filter_INPUT { type filter hook input priority 10; "
+		  "jump filter_IN_policy_all_allow; iifname != private goto filter_IN_my_dmz; "
+		  "goto filter_IN_public; }; }'");
+	b = blocked(&p, "::");
+	assert_string_equal(b.remedy,
+			    "Run `firewall-cmd --permanent --zone=my_dmz --add-port=80/tcp "
+			    "--add-port=443/tcp && firewall-cmd --reload` on the node.");
+	blocked_done(&b);
+	place_done(&p);
+}
+
 static void the_number_of_commands_is_limited(void **state)
 {
 	struct place p = host_new();
@@ -193,6 +214,7 @@ int main(void)
 		TEST(ports_that_some_clients_reach_are_not_blocked),
 		TEST(only_the_address_of_the_listener_counts),
 		TEST(firewalld_gets_its_own_command),
+		TEST(the_command_for_firewalld_names_the_zone_of_the_uplink),
 		TEST(the_number_of_commands_is_limited),
 	};
 	int rc;
