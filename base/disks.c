@@ -20,6 +20,7 @@
 #include "base/mem.h"
 
 #define FSTAB "/etc/fstab"
+#define LATE_UNITS "/run/systemd/generator.late/"
 #define LINKS_MAX 40 /* symbolic links in one lookup, as in Linux */
 
 static const char marker_text[] =
@@ -176,6 +177,19 @@ static int covered_open(const char *path)
 }
 
 /*
+ * Returns whether systemd-gpt-auto-generator has mounted `path`, as it can with /var and /srv. It
+ * would skip a directory that has a file at the next boot. No service starts before such a mount.
+ */
+static bool is_discovered(const char *path)
+{
+	auto_free char *unit = xasprintf(LATE_UNITS "%s.mount", path + 1);
+
+	for (char *slash = unit + strlen(LATE_UNITS); (slash = strchr(slash, '/'));)
+		*slash = '-';
+	return access(unit, F_OK) == 0;
+}
+
+/*
  * Marks `path` if it is a mount point. A directory that is not the daemon's `own` must be empty,
  * because it may otherwise be in use in another mount namespace.
  */
@@ -186,7 +200,7 @@ static void mount_point_mark(const char *path, bool own)
 	struct statfs fs;
 
 	if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_INO, &top) < 0 ||
-	    !(top.stx_attributes & STATX_ATTR_MOUNT_ROOT))
+	    !(top.stx_attributes & STATX_ATTR_MOUNT_ROOT) || is_discovered(path))
 		return;
 	/* Nothing in memory survives a reboot, and FUSE programs may refuse a directory with a
 	 * file. */

@@ -28,6 +28,7 @@ static const char *const parts[] = {"volumes", "containers", "layers", "swarm/ra
 static struct {
 	struct {
 		char *path;
+		int fd; /* keeps systemd from unmounting a `nofail` disk when a shutdown begins */
 		dev_t dev;
 		ino_t ino;
 	} dirs[2];
@@ -167,10 +168,12 @@ static void root_on_mounts(uv_poll_t *p, int status, int events)
 
 static int claimed_add(const char *path, struct err *e)
 {
+	auto_close int fd = open(path, O_PATH | O_CLOEXEC);
 	struct stat st;
 
-	if (stat(path, &st) < 0)
+	if (fd < 0 || fstat(fd, &st) < 0)
 		return err_sys(e, "cannot access %s", path);
+	claimed.dirs[claimed.n].fd = TAKE_FD(fd);
 	claimed.dirs[claimed.n].path = xstrdup(path);
 	claimed.dirs[claimed.n].dev = st.st_dev;
 	claimed.dirs[claimed.n++].ino = st.st_ino;

@@ -95,7 +95,8 @@ done
 mount --make-rshared /
 echo ready
 read -r _
-exec setpriv --bounding-set=-sys_boot,-sys_time,-sys_module env -i container=test SYSTEMD_UNIT_PATH="$1/units" \\
+exec setpriv --bounding-set=-sys_boot,-sys_time,-sys_module env -i container=test \\
+    SYSTEMD_UNIT_PATH="$1/units:/run/systemd/transient" \\
     SYSTEMD_GENERATOR_PATH=/nonexistent SYSTEMD_ENVIRONMENT_GENERATOR_PATH=/nonexistent \\
     {SYSTEMD} --unit=multi-user.target </dev/null >/dev/null 2>&1
 """

@@ -238,3 +238,58 @@ def test_the_containers_of_the_previous_release_get_the_same_shutdown(site):
     server.sh("systemctl daemon-reload; systemctl restart shoald; systemctl kill shoald; systemctl restart shoald")
     assert pids(server) == before
     assert shutdown_events(server) == ["web stopping", "web finished", "db stopping", "db finished", *DOWN]
+
+
+@slow
+def test_a_missing_disk_delays_only_the_daemon(site):
+    server = site.server()
+    server.sh("systemctl stop shoald multi-user.target")
+    server.sh("echo 'LABEL=gone /var/lib/shoal/volumes ext4 nofail' >/etc/fstab")
+    server.sh("timeout 30 systemctl start multi-user.target")  # cloud-init runs its users' commands after it
+    server.wait("the reason", lambda: "is not mounted" in server.sh("systemctl show --property=StatusText shoald"))
+    server.sh("rm /etc/fstab; systemctl start shoald; shoal ps")
+
+
+@slow
+def test_wireguard_outlasts_the_containers_and_does_not_delay_their_start(site):
+    server = site.server()
+    container_start(server, "plain")
+    server.shut_down()
+    # Like wg-quick, it waits without a limit for a name to resolve, and the DNS server may be a container.
+    server.unit_add("wg-quick@wg0.service", f"""[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=/bin/sh -c 'until [ -e /srv/resolved ]; do sleep 0.1; done'
+ExecStop=/bin/sh -c 'echo VPN down >>{server.directory / EVENTS[1:]}'
+""")
+    server.boot()
+    wait_started(server, "plain", 2)
+    server.sh("touch /srv/resolved; systemctl start wg-quick@wg0; systemctl daemon-reload")
+    assert [e for e in shutdown_events(server) if e not in DOWN] == ["plain stopping", "plain finished", "VPN down"]
+
+
+@slow
+def test_a_nofail_disk_of_the_volumes_stays_mounted_until_the_containers_have_stopped(site):
+    server = site.server()
+    server.shut_down()
+    (server.directory / "disk").mkdir()
+    server.unit_add("var-lib-shoal-volumes.mount", f"[Mount]\nWhat={server.directory}/disk\nOptions=bind,nofail\n")
+    (server.units / "shoald.service.d/disk.conf").write_text(
+        "[Service]\nExecStartPre=/bin/systemctl start var-lib-shoal-volumes.mount\n")  # After= would order the stop
+    server.boot()
+    server.sh(f"shoal swarm init --advertise-addr {server.address}")
+    service_start(server, "db", "--mount src=data,dst=/data")
+    service_start(server, "web", "--label shoal.depends_on=db:service_started")
+    assert shutdown_events(server) == ["web stopping", "web finished", "db stopping", "db finished", *DOWN]
+    assert "was replaced" not in server.journal()
+
+
+@slow
+def test_the_mount_point_of_a_partition_that_systemd_discovers_stays_empty(site):
+    server = site.server()
+    server.sh("mkdir -p /run/systemd/generator.late; touch /run/systemd/generator.late/var-lib-found.mount")
+    for name, covered in ("found", ""), ("other", ".shoal-mount-point"):
+        server.settings.write_text(f'{{"data-root": "/var/lib/{name}/shoal"}}')
+        server.sh(f"mkdir /srv/{name} /var/lib/{name}; mount --bind /srv/{name} /var/lib/{name}")
+        server.sh(f"systemctl restart shoald; systemctl stop shoald; umount /var/lib/{name}")
+        assert server.sh(f"ls -A /var/lib/{name}") == covered
