@@ -43,6 +43,13 @@ static int64_t issuer_now(void *arg)
 	return replica_now_ns(i->replica);
 }
 
+static struct clock_mark issuer_mark(void *arg, int64_t now_ns)
+{
+	const struct issuer *i = arg;
+
+	return replica_clock_mark(i->replica, now_ns);
+}
+
 static void issuer_write_free(struct issuer_write *w)
 {
 	changes_done(&w->changes);
@@ -107,6 +114,7 @@ static void issuer_step(struct issuer *i)
 						 .updater = i->config->dns_updater,
 						 .fetcher_arg = i->config->arg,
 						 .now_ns = issuer_now,
+						 .mark = issuer_mark,
 						 .wake = issuer_wake,
 						 .arg = i};
 	struct issuer_write *w = xcalloc(1, sizeof *w);

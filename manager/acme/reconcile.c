@@ -266,17 +266,21 @@ static int64_t certificate_schedule(struct reconciler *r, struct certificate *c)
 	return MIN_OF(at, next);
 }
 
-/* Returns until when a certificate without a route is kept, with its backoff. */
-static int64_t certificate_kept_until(const struct reconciler *r, const struct certificate *c)
+/*
+ * Returns until when a certificate without a route is kept, with its backoff. The date is no proof
+ * that one from ACME has expired, so that is kept for the length of its life.
+ */
+static int64_t certificate_kept_until(const struct reconciler *r, const struct certificate *c,
+				      struct clock_mark clock)
 {
-	int64_t until = MAX_OF(c->unused_since + ACME_DAY_NS, c->attempts.retry_after);
+	int64_t life = c->source == CERTIFICATE_ACME ? c->not_after - c->not_before : 0;
+	int64_t span = MAX_OF(MIN_OF(life, UNUSED_KEPT_NS), ACME_DAY_NS);
 
 	if (c->source == CERTIFICATE_SECRET ||
 	    store_count(r->store, KIND_CERTIFICATE) > LIMIT_CERTIFICATES_KEPT)
 		return 0;
-	if (c->source == CERTIFICATE_ACME)
-		return MAX_OF(until, MIN_OF(c->not_after, c->unused_since + UNUSED_KEPT_NS));
-	return until;
+	return MAX_OF(clock_stamp_after(&c->unused, c->unused_since, span, clock),
+		      c->attempts.retry_after);
 }
 
 static void certificate_reconcile(struct reconciler *r, const char *id, const char *host)
@@ -294,12 +298,17 @@ static void certificate_reconcile(struct reconciler *r, const char *id, const ch
 		c->host = xstrdup(host);
 	if (used) {
 		c->unused_since = 0;
+		c->unused = (struct clock_stamp){0};
 		certificate_supply(r, c);
 		next = certificate_schedule(r, c);
 	} else {
+		const struct clock_mark clock = r->config.mark(r->config.arg, r->now);
+
 		c->unused_since = c->unused_since ? c->unused_since : r->now;
+		if (!c->unused.date)
+			c->unused = (struct clock_stamp){r->now, clock};
 		attempt_cancel(r, id);
-		next = certificate_kept_until(r, c);
+		next = certificate_kept_until(r, c, clock);
 	}
 	if (challenge && (!used || !c->order))
 		changes_delete(r->out, &challenge->o);

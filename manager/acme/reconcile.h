@@ -10,6 +10,7 @@
 #include "base/http/http_fetch.h"
 #include "manager/store/store.h"
 #include "manager/world/world.h"
+#include "model/value/clock_mark.h"
 
 struct reconciler;
 
@@ -20,6 +21,7 @@ struct reconciler_config {
 	const struct dns_updater *updater;
 	void *fetcher_arg; /* also for the updater */
 	int64_t (*now_ns)(void *arg);
+	struct clock_mark (*mark)(void *arg, int64_t now_ns);
 	void (*wake)(void *arg); /* requests a step */
 	void *arg;
 };

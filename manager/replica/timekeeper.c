@@ -101,8 +101,8 @@ static void ahead_note(struct timekeeper *t, int64_t clocks_ns)
 static void uptime_assume(struct timekeeper *t, const struct store *s)
 {
 	int64_t written_ns = store_updated_bound(s);
-	const struct clock_checkpoint assumed = {.date = written_ns ? written_ns
-								    : world_wall_ns(t->world)};
+	const struct clock_checkpoint assumed = {
+		.date = written_ns ? written_ns : world_wall_ns(t->world), .mark = UPTIME_ORIGIN};
 
 	timekeeper_checkpoint_applied(t, &assumed, false);
 }
@@ -134,6 +134,8 @@ int64_t timekeeper_now(struct timekeeper *t, const struct store *s)
 	if (elected || clocks_ns - t->now_ns > TIMEKEEPER_JUMP_NS)
 		t->gap = (struct time_gap){t->now_ns, MAX_OF(t->now_ns, clocks_ns)};
 	t->now_ns = MAX_OF(t->now_ns, clocks_ns);
+	if (elected || clocks_ns - world_wall_ns(t->world) > TIMEKEEPER_JUMP_NS)
+		uptime_downtime_revise(&t->uptime, t->now_ns, mono_ms);
 	ahead_note(t, clocks_ns);
 	return t->now_ns;
 }
@@ -171,7 +173,7 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 		return true;
 	edit = object_clone(old);
 	table_times_rewind(table, edit, step->now_ns, t->back_ns);
-	if (token) /* its mark accounts for the step */
+	if (token && token->clock.downtime) /* its mark accounts for the step */
 		((struct access_token *)edit)->expires = token->expires;
 	changes_update(step->out, old, edit, step->now_ns);
 	if (!changes_overflow(step->out))

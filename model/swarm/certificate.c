@@ -50,6 +50,7 @@ static const struct field certificate_fields[] = {
 	FIELD_STR(T, 21, order, NULL, 0),
 	FIELD_BYTES(T, 22, order_key, NULL, FIELD_SECRET),
 	FIELD_TIME(T, 23, unused_since, NULL, 0),
+	CLOCK_STAMP_FIELDS(T, 24, unused),
 };
 #undef T
 TABLE_DEFINE(certificate, certificate_fields, TABLE_REST(certificate));

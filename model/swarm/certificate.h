@@ -7,6 +7,7 @@
 #pragma once
 
 #include "model/swarm/object.h"
+#include "model/value/clock_mark.h"
 
 enum certificate_source {
 	CERTIFICATE_LOCAL, /* the swarm's local CA */
@@ -57,9 +58,10 @@ struct certificate {
 	int64_t not_before, not_after;  /* in ns since the epoch */
 	int64_t renew_at;               /* for the operator's own, when to warn */
 	struct certificate_attempts attempts;
-	char *order;            /* the URL of the order in progress, or NULL */
-	struct bytes order_key; /* the key for that order; it stays on the managers */
-	int64_t unused_since;   /* 0 while a route has the host */
+	char *order;               /* the URL of the order in progress, or NULL */
+	struct bytes order_key;    /* the key for that order; it stays on the managers */
+	int64_t unused_since;      /* 0 while a route has the host */
+	struct clock_stamp unused; /* the same moment, for measured time */
 	struct table_rest *rest;
 };
 extern const struct table certificate_table;

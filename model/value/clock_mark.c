@@ -18,7 +18,7 @@ static int64_t date_shift(int64_t date_ns, int64_t by_ns)
 }
 
 /* The date holds if it implies an age between the uptime, and the uptime plus the downtime. */
-int64_t lifetime_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
+static int64_t marked_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
 {
 	int64_t latest = now.offset - then.offset;
 	int64_t earliest = latest - MAX_OF(now.downtime - then.downtime, (int64_t)0);
@@ -26,11 +26,23 @@ int64_t lifetime_end(int64_t date_ns, struct clock_mark then, struct clock_mark 
 	return date_shift(date_ns, latest < 0 ? latest : MAX_OF(earliest, (int64_t)0));
 }
 
+/*
+ * A mark without any downtime is missing (see UPTIME_ORIGIN). An older leader may have set the date
+ * after any number of steps, so the date holds for refusals, and no deletion precedes it.
+ */
+int64_t lifetime_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
+{
+	return then.downtime ? marked_end(date_ns, then, now) : date_ns;
+}
+
 int64_t lifetime_measured_end(int64_t date_ns, struct clock_mark then, struct clock_mark now)
 {
+	int64_t end_ns;
+
 	if (now.downtime - then.downtime > LIMIT_CLOCK_DOWNTIME_S * NS_PER_SEC)
 		now.downtime = then.downtime;
-	return lifetime_end(date_ns, then, now);
+	end_ns = marked_end(date_ns, then, now);
+	return then.downtime ? end_ns : MAX_OF(end_ns, date_ns);
 }
 
 int64_t clock_stamp_after(const struct clock_stamp *stamp, int64_t since_ns, int64_t span_ns,

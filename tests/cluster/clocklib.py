@@ -11,8 +11,8 @@ DAY_S = 24 * HOUR_S
 class ClockCluster(FaultCluster):
     """The clocks can be moved from the next start of each daemon on."""
 
-    def __init__(self, managers, workers, *flags, formed=True):
-        super().__init__(managers, workers, *flags, formed=formed)
+    def __init__(self, managers, workers, *flags, **options):
+        super().__init__(managers, workers, *flags, **options)
         library = preload(self.preloads, "clock_shim.c")
         for node in self.nodes:
             self.clock(node, 0)
@@ -36,3 +36,9 @@ class ClockCluster(FaultCluster):
 def ahead_s(text):
     """How far a time of the API is ahead of the real one."""
     return time.mktime(time.strptime(text[:19], "%Y-%m-%dT%H:%M:%S")) - time.timezone - time.time()
+
+
+def cluster_time_error(swarm):
+    """Writes to the store, and returns how far cluster time is ahead of the real time."""
+    config = swarm.ask("m1", "POST", "/configs/create", {"Name": f"at{time.monotonic_ns()}", "Data": "eA=="})
+    return ahead_s(swarm.get("m1", f"/configs/{config['ID']}")["CreatedAt"])

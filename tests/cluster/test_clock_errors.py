@@ -1,9 +1,7 @@
 """A wrong clock on the only manager shortens no lifetime, and deletes nothing."""
 
-import time
-
 import pytest
-from clocklib import DAY_S, ClockCluster, ahead_s
+from clocklib import DAY_S, ClockCluster, ahead_s, cluster_time_error
 from expirylib import VOLUMES, compose, deploy, on, problems, stacks, volumes
 from swarmlib import Refused
 from tokenlib import token
@@ -40,12 +38,8 @@ def restart(swarm, error_s):
 
 
 def clock_set(swarm, error_s):
-    def cluster_time_error():
-        config = swarm.ask("m1", "POST", "/configs/create", {"Name": f"at{time.monotonic_ns()}", "Data": "eA=="})
-        return ahead_s(swarm.get("m1", f"/configs/{config['ID']}")["CreatedAt"])
-
     swarm.clock("m1", error_s)
-    wait_for("cluster time follows", lambda: abs(cluster_time_error() - error_s) < NEAR_S)
+    wait_for("cluster time follows", lambda: abs(cluster_time_error(swarm) - error_s) < NEAR_S)
 
 
 def assert_data_stays(swarm, error_s):

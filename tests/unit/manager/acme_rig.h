@@ -35,6 +35,7 @@ static struct rig {
 	struct store *store;
 	struct reconciler *reconciler;
 	int64_t now;
+	int64_t clock_error; /* the part of `now` that no monotonic clock has measured */
 	struct pending pending[2 * LIMIT_ACME_ATTEMPTS + 1];
 	struct pending_change changes[2 * LIMIT_ACME_ATTEMPTS + 1];
 	struct strmap records; /* the TXT values at the provider */
@@ -114,6 +115,11 @@ static inline void rig_change_finish(struct pending_change *p)
 static inline int64_t rig_now(void *arg)
 {
 	return rig.now;
+}
+
+static inline struct clock_mark rig_mark(void *arg, int64_t now_ns)
+{
+	return (struct clock_mark){.offset = rig.clock_error, .downtime = 1};
 }
 
 static inline void rig_wake(void *arg)
@@ -275,8 +281,9 @@ static inline void rig_run(int64_t ns)
 	const int64_t end = rig.now + ns;
 
 	if (!rig.reconciler)
-		rig.reconciler = reconciler_new(&(struct reconciler_config){
-			rig.store, &world, &fetcher, &updater, NULL, rig_now, rig_wake, NULL});
+		rig.reconciler = reconciler_new(
+			&(struct reconciler_config){rig.store, &world, &fetcher, &updater, NULL,
+						    rig_now, rig_mark, rig_wake, NULL});
 	while (rig.now < end) {
 		struct changes c;
 		int64_t next;

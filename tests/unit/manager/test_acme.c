@@ -315,8 +315,23 @@ static void unused_certificates_are_kept_but_not_renewed(void **state)
 	rig_route("www", NULL);
 	rig_run(89 * ACME_DAY_NS);
 	assert_true(WWW && !certificate_of("a.localhost"));
-	rig_run(ACME_DAY_NS);
+	rig_run(ACME_DAY_NS + NS_PER_SEC);
 	assert_true(!WWW && rig.orders == 1);
+}
+
+static void a_clock_that_is_ahead_deletes_no_unused_certificate(void **state)
+{
+	rig_route("www", HOST ",a.localhost");
+	rig_run(MINUTE);
+	rig_route("www", NULL);
+	rig_run(MINUTE);
+	rig.now += rig.clock_error = 100 * ACME_DAY_NS;
+	rig_run(60 * MINUTE);
+	assert_true(WWW && certificate_of("a.localhost"));
+	rig_run(88 * ACME_DAY_NS);
+	assert_true(WWW && !certificate_of("a.localhost"));
+	rig_run(2 * ACME_DAY_NS);
+	assert_null(WWW);
 }
 
 static void unused_certificates_are_limited(void **state)
@@ -420,6 +435,7 @@ int main(void)
 		RIG_TEST(stale_node_delays_validation_for_a_limited_time),
 		RIG_TEST(attempts_are_limited_and_end_with_their_route),
 		RIG_TEST(unused_certificates_are_kept_but_not_renewed),
+		RIG_TEST(a_clock_that_is_ahead_deletes_no_unused_certificate),
 		RIG_TEST(unused_certificates_are_limited),
 		RIG_TEST(exact_own_certificate_wins_until_it_expires),
 		RIG_TEST(own_certificates_are_limited),

@@ -131,7 +131,7 @@ static void begin(size_t managers)
 }
 
 /* Creates a token and a stack that both last `ns`. */
-static void lifetimes_add(int64_t ns)
+static void lifetimes_store(int64_t ns, struct clock_mark clock)
 {
 	struct access_token *t = object_new(KIND_TOKEN, "ci", now());
 	struct stack_record *s = object_new(KIND_STACK, "pr", now());
@@ -139,14 +139,19 @@ static void lifetimes_add(int64_t ns)
 
 	t->spec.name = xstrdup("ci");
 	t->expires = now() + ns;
-	t->clock = mark();
+	t->clock = clock;
 	s->expiry =
 		table_dup(&stack_expiry_table,
-			  &(struct stack_expiry){.since = now(), .clock = mark(), .lifetime = ns});
+			  &(struct stack_expiry){.since = now(), .clock = clock, .lifetime = ns});
 	changes_init(&batch);
 	changes_create(&batch, &t->o);
 	changes_create(&batch, &s->o);
 	controllers_apply(c, &batch);
+}
+
+static void lifetimes_add(int64_t ns)
+{
+	lifetimes_store(ns, mark());
 	settle();
 }
 
@@ -302,6 +307,67 @@ static void a_clock_that_is_behind_revives_no_token(void **state)
 	assert_true(access_token_expired(token(), now(), mark()));
 }
 
+static void downtime_counts_for_a_token_although_the_leader_boots_behind(void **state)
+{
+	/* Its clock is either corrected before the election, or outvoted after it. */
+	for (int corrected = 0; corrected < 2; corrected++) {
+		begin(3);
+		lifetimes_add(DAY);
+		true_ns += 7 * DAY;
+		leader->error_ns = -7 * DAY;
+		for (size_t i = 0; i < 3; i++)
+			host_boot(&hosts[i]);
+		true_ns += corrected ? HOUR : 0;
+		leader->error_ns = corrected ? 0 : leader->error_ns;
+		(void)now();
+		pass(MINUTE);
+		assert_ends(token_end(), START + DAY, 0);
+		assert_ends(token_end_on(&hosts[1]), START + DAY, 0);
+		assert_ends(stack_end(), START + 8 * DAY, 0);
+	}
+}
+
+static void what_an_older_leader_sets_after_a_step_does_not_end_early(void **state)
+{
+	for (size_t i = 0; i < 2; i++) {
+		begin(3);
+		pass(HOUR);
+		clocks_set(errors[i]); /* This is a correction, so it stays. */
+		pass(HOUR);
+		lifetimes_store(DAY, (struct clock_mark){0});
+		pass(HOUR);
+		assert_ends(token_end(), START + 2 * HOUR + DAY, 0);
+		assert_ends(token_end_on(&hosts[1]), START + 2 * HOUR + DAY, 0);
+		assert_ends(stack_end(), START + 2 * HOUR + DAY, MAX_OF(errors[i], (int64_t)0));
+	}
+}
+
+static void a_token_of_an_older_leader_is_set_back_with_the_time(void **state)
+{
+	begin(1);
+	clocks_set(100 * DAY);
+	settle();
+	lifetimes_store(DAY, (struct clock_mark){0});
+	clocks_set(0);
+	pass(MINUTE);
+	assert_ends(token_end(), START + DAY, 0);
+}
+
+static void an_error_after_the_upgrade_shortens_nothing_that_was_stored_before(void **state)
+{
+	for (size_t i = 0; i < ARRAY_LEN(errors); i++) {
+		begin(1);
+		lifetimes_store(DAY, (struct clock_mark){0});
+		reboot_all(MINUTE, 0);
+		for (int wrong = 1; wrong >= 0; wrong--) {
+			clocks_set(wrong ? errors[i] : 0);
+			pass(HOUR);
+			assert_ends(token_end(), START + DAY, MINUTE);
+			assert_ends(stack_end(), START + DAY, MINUTE + wrong * llabs(errors[i]));
+		}
+	}
+}
+
 static void a_state_without_a_checkpoint_is_safe_from_a_wrong_boot(void **state)
 {
 	begin(1);
@@ -379,6 +445,11 @@ int main(void)
 		cmocka_unit_test(only_short_downtime_counts_for_a_stack),
 		cmocka_unit_test(a_stack_expires_on_a_server_that_reboots_nightly),
 		cmocka_unit_test(a_clock_that_is_behind_revives_no_token),
+		cmocka_unit_test(downtime_counts_for_a_token_although_the_leader_boots_behind),
+		cmocka_unit_test(what_an_older_leader_sets_after_a_step_does_not_end_early),
+		cmocka_unit_test(a_token_of_an_older_leader_is_set_back_with_the_time),
+		cmocka_unit_test(
+			an_error_after_the_upgrade_shortens_nothing_that_was_stored_before),
 		cmocka_unit_test(a_state_without_a_checkpoint_is_safe_from_a_wrong_boot),
 		cmocka_unit_test(a_swarm_without_lifetimes_stores_nothing_until_the_date_steps),
 		cmocka_unit_test(a_slow_commit_of_a_checkpoint_asks_for_no_other),
