@@ -59,7 +59,7 @@ static void expirer_poll(struct world_timer *timer)
 			idset_drop(&x->stacks, entry);
 			continue;
 		}
-		left_ms = (stack_expiry_time(expiry, clock) - now_ns) / NS_PER_MS + 1;
+		left_ms = (stack_removal_time(expiry, clock) - now_ns) / NS_PER_MS + 1;
 		left_ms = MAX_OF(left_ms, (int64_t)entry->number - mono_ms);
 		if (left_ms <= 0) {
 			expirer_remove(x, record);

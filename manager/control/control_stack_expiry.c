@@ -153,6 +153,7 @@ void stack_expiry_store(struct stack_change *x)
 			table_dup(&stack_expiry_table,
 				  &(struct stack_expiry){
 					  .since = c->now_ns,
+					  .marked = c->now_ns,
 					  .clock = c->clock,
 					  .lifetime = *r->expires,
 					  .volumes = r->expire_volumes,

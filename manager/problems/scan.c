@@ -276,7 +276,7 @@ static void scan_stack(struct problem_scan *s, const struct stack_record *record
 		d.code = PROBLEM_EXPIRY_SUSPENDED;
 		d.message = "The swarm was recovered or restored after its expiry was set.";
 		problem_report(&s->sink, &d, "Stack %s no longer expires", record->o.id);
-	} else if (s->now_ns - stack_expiry_time(x, store_clock_mark(s->view)) >
+	} else if (s->now_ns - stack_removal_time(x, store_clock_mark(s->view)) >
 		   LIMIT_EXPIRY_OVERDUE_MS * NS_PER_MS) {
 		d.code = PROBLEM_EXPIRY_OVERDUE;
 		d.message = "Its removal fails.";

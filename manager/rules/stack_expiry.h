@@ -9,10 +9,19 @@
 
 #define STACK_EXPIRY_FEATURE "the expiry of a stack"
 
-/* Returns the cluster time of the removal, given the current mark. */
+/* Returns the cluster time of the expiry, given the current mark. */
 static inline int64_t stack_expiry_time(const struct stack_expiry *x, struct clock_mark clock)
 {
-	return lifetime_measured_end(x->since + x->lifetime, x->clock, clock);
+	return lifetime_measured_end((x->marked ? x->marked : x->since) + x->lifetime, x->clock,
+				     clock);
+}
+
+/* Returns the cluster time of the removal. Not even short downtime counts for deleting volumes. */
+static inline int64_t stack_removal_time(const struct stack_expiry *x, struct clock_mark clock)
+{
+	if (x->volumes)
+		clock.downtime = x->clock.downtime;
+	return stack_expiry_time(x, clock);
 }
 
 /* Returns whether it predates a recovery or restore, whose state may lack its cancellation. */

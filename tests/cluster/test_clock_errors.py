@@ -77,6 +77,14 @@ def test_a_start_with_a_clock_that_is_ahead_deletes_nothing(swarm):
     assert_nothing_is_shortened(swarm, 0)
 
 
+def test_a_start_with_a_clock_that_is_minutes_ahead_deletes_no_volume(swarm):
+    deploy(swarm, "pr", compose(on("m1")), "--expires=5m", VOLUMES)
+    at = stacks(swarm)["pr"]["At"]
+    restart(swarm, 600)
+    assert_stays("the stack and its volume stay", lambda: "pr" in stacks(swarm) and volumes(swarm, "m1", "pr_"), 3)
+    assert stacks(swarm)["pr"]["At"] == at and not problems(swarm)
+
+
 def test_a_damaged_clock_history_proves_no_age(swarm):
     swarm.tool("stop", "m1")
     (archived(swarm)[0].parents[1] / "clock-history").write_bytes(b"")

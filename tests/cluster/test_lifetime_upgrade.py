@@ -6,11 +6,11 @@ import subprocess
 import outside
 import pytest
 from clocklib import DAY_S, ClockCluster, ahead_s, cluster_time_error
-from expirylib import compose, deploy
+from expirylib import compose, deploy, stacks
 from managerlib import set_raft, snapshot
 from swarmlib import BIN, Refused
 from tokenlib import shoal, token
-from waiting import wait_for
+from waiting import assert_stays, wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.elections]
 
@@ -95,3 +95,26 @@ def test_lifetimes_survive_leaders_snapshots_and_backups_of_a_release(make_clust
         subprocess.run([programs / "shoal", "-H", f"unix://{swarm.socket('w1')}", "swarm", "restore",
                         "--advertise-addr", "10.200.1.1", *backup], check=True, stdin=subprocess.DEVNULL)
         wait_for("the restored swarm", lambda check=check: check("w1"), passing=(Refused,))
+
+
+@pytest.mark.timers("clock-confirm=1s")
+def test_a_stack_stays_after_an_older_leader_has_set_the_time_back(make_cluster, tmp_path):
+    old = outside.release_programs("e6cdb6cd")
+    install(old, tmp_path)
+    swarm = make_cluster(3, 0, kind=ClockCluster, shoald=tmp_path / "shoald")
+    for node, programs in (("m2", BIN), ("m3", BIN), ("m1", old)):
+        install(programs, tmp_path)
+        swarm.restart(node)
+        swarm.leader()
+    elect(swarm, ("m2", "m3"))
+    swarm.clocks(STEP_S)
+    wait_for("cluster time follows", lambda: cluster_time_error(swarm) > NEAR_S)
+    deploy(swarm, "pr", compose({"replicas": 0}), "--expires=20m")
+    install(BIN, tmp_path)
+    elect(swarm, ("m1",))
+    swarm.clocks(0)
+    wait_for("the correction", lambda: ahead_s(stacks(swarm)["pr"]["At"]) < STEP_S, 60)
+    swarm.restart("m1")
+    swarm.leader()
+    assert_stays("the stack stays", lambda: "pr" in stacks(swarm), 3)
+    assert abs(ahead_s(stacks(swarm)["pr"]["At"]) - 1200) < NEAR_S

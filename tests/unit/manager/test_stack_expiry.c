@@ -21,7 +21,7 @@ static uint64_t backdate(void)
 {
 	struct stack_record *record = object_clone(&store_stack(store, "shop")->o);
 
-	record->expiry->since -= record->expiry->lifetime;
+	record->expiry->marked = record->expiry->since -= record->expiry->lifetime;
 	put(&store_stack(store, "shop")->o, &record->o);
 	return store_stack(store, "shop")->o.version.index;
 }
