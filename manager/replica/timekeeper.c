@@ -13,6 +13,8 @@
 #include "base/timers.h"
 #include "manager/controller/controller_impl.h"
 #include "manager/store/store_time.h"
+#include "model/swarm/bindings.h"
+#include "model/swarm/stack_record.h"
 
 #define OBJECTS_PER_STEP 2000 /* objects examined per step */
 
@@ -156,6 +158,30 @@ static void back_begin(struct timekeeper *t)
 	t->back_after[0] = '\0';
 }
 
+static void removal_dates_restore(struct sticky_status *edit, const struct sticky_status *old)
+{
+	for (size_t i = 0; old && i < old->slots.n; i++)
+		edit->slots.v[i].removed = old->slots.v[i].removed;
+}
+
+/* Restores the dates of lifetimes, whose marks account for the step. */
+static void lifetimes_restore(void *edit, const struct object *old)
+{
+	const struct access_token *token = (const void *)old;
+	const struct stack_record *stack = (const void *)old;
+
+	if (old->kind == KIND_TOKEN && token->clock.downtime)
+		((struct access_token *)edit)->expires = token->expires;
+	else if (old->kind == KIND_STACK && stack->expiry)
+		((struct stack_record *)edit)->expiry->since = stack->expiry->since;
+	else if (old->kind == KIND_BINDINGS)
+		removal_dates_restore(&((struct bindings *)edit)->status,
+				      &((const struct bindings *)old)->status);
+	else if (old->kind == KIND_SERVICE)
+		removal_dates_restore(((struct service *)edit)->sticky,
+				      ((const struct service *)old)->sticky);
+}
+
 /*
  * Moves an object's future timestamps back; they were written while the time was ahead. Returns
  * false if the batch is full. An object that is too large even for an empty batch is skipped.
@@ -173,8 +199,7 @@ static bool object_back(const struct timekeeper *t, struct controller_step *step
 		return true;
 	edit = object_clone(old);
 	table_times_rewind(table, edit, step->now_ns, t->back_ns);
-	if (token && token->clock.downtime) /* its mark accounts for the step */
-		((struct access_token *)edit)->expires = token->expires;
+	lifetimes_restore(edit, old);
 	changes_update(step->out, old, edit, step->now_ns);
 	if (!changes_overflow(step->out))
 		return true;

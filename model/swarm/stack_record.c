@@ -41,7 +41,7 @@ TABLE_DEFINE(stack_conclusion, stack_conclusion_fields, TABLE_REST(stack_conclus
 
 #define T struct stack_expiry
 static const struct field stack_expiry_fields[] = {
-	FIELD_I64(T, 1, since, NULL, 0),    FIELD_I64(T, 2, lifetime, NULL, 0),
+	FIELD_TIME(T, 1, since, NULL, 0),   FIELD_I64(T, 2, lifetime, NULL, 0),
 	FIELD_BOOL(T, 3, volumes, NULL, 0), FIELD_STR(T, 4, generation, NULL, 0),
 	CLOCK_MARK_FIELDS(T, 5, clock),     FIELD_I64(T, 7, marked, NULL, 0),
 };

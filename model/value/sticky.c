@@ -13,7 +13,7 @@
 #define T struct sticky_slot
 static const struct field sticky_slot_fields[] = {
 	FIELD_U64(T, 1, slot, "Slot", 0),     FIELD_STR(T, 2, node, "NodeID", FIELD_OMIT),
-	FIELD_BOOL(T, 3, requested, NULL, 0), FIELD_I64(T, 4, removed, NULL, 0),
+	FIELD_BOOL(T, 3, requested, NULL, 0), FIELD_TIME(T, 4, removed, NULL, 0),
 	FIELD_BYTES(T, 5, volumes, NULL, 0),  FIELD_BOOL(T, 6, reported, NULL, 0),
 	FIELD_BOOL(T, 7, released, NULL, 0),  FIELD_BYTES(T, 8, seen, NULL, 0),
 	FIELD_U64(T, 9, takeover, NULL, 0),   FIELD_BYTES(T, 10, earlier, NULL, 0),

@@ -12,6 +12,7 @@
 #include "manager/rules/stack_state.h"
 #include "manager/store/store_time.h"
 #include "model/swarm/access.h"
+#include "model/swarm/bindings.h"
 #include "unit/seed.h"
 
 #define MINUTE (60 * NS_PER_SEC)
@@ -353,6 +354,25 @@ static void a_token_of_an_older_leader_is_set_back_with_the_time(void **state)
 	assert_ends(token_end(), START + DAY, 0);
 }
 
+static void setting_the_time_back_does_not_age_a_kept_binding(void **state)
+{
+	struct bindings *b;
+	struct changes batch;
+
+	begin(1);
+	b = object_new(KIND_BINDINGS, "db", now());
+	*LIST_ADD(&b->status.slots) = (struct sticky_slot){.removed = now(), .clock = mark()};
+	changes_init(&batch);
+	changes_create(&batch, &b->o);
+	controllers_apply(c, &batch);
+	clocks_set(-10 * DAY);
+	pass(MINUTE);
+	assert_true(store_get(c->store, KIND_BINDINGS, "db")->created < START);
+	assert_true(((const struct bindings *)store_get(c->store, KIND_BINDINGS, "db"))
+			    ->status.slots.v[0]
+			    .removed == START);
+}
+
 static void an_error_after_the_upgrade_shortens_nothing_that_was_stored_before(void **state)
 {
 	for (size_t i = 0; i < ARRAY_LEN(errors); i++) {
@@ -448,6 +468,7 @@ int main(void)
 		cmocka_unit_test(downtime_counts_for_a_token_although_the_leader_boots_behind),
 		cmocka_unit_test(what_an_older_leader_sets_after_a_step_does_not_end_early),
 		cmocka_unit_test(a_token_of_an_older_leader_is_set_back_with_the_time),
+		cmocka_unit_test(setting_the_time_back_does_not_age_a_kept_binding),
 		cmocka_unit_test(
 			an_error_after_the_upgrade_shortens_nothing_that_was_stored_before),
 		cmocka_unit_test(a_state_without_a_checkpoint_is_safe_from_a_wrong_boot),
