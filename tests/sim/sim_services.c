@@ -1,6 +1,7 @@
 /*
  * The managers of the services workload, and the phases of its run.
  */
+#include "manager/store/store_time.h"
 #include "manager/replica/catchup.h"
 #include "sim/sim_services_impl.h"
 
@@ -293,6 +294,14 @@ static const char *services_why(void *self)
 	return why ? why : "the controllers keep making changes";
 }
 
+/* Returns whether the store has changed since `version`, other than by one checkpoint of uptime. */
+static bool has_changed_since(const struct store *s, uint64_t version)
+{
+	const struct clock_checkpoint *c = store_clock_checkpoint(s);
+
+	return store_version(s) != version + (c && c->o.version.index > version);
+}
+
 /* Checks that a new leader also finds nothing to reconcile. */
 static void judge_new_leader(struct services *v)
 {
@@ -311,7 +320,7 @@ static void judge_new_leader(struct services *v)
 	sim_run(s, s->now + 3000 * SIM_MS);
 	leader = svc_leader(v);
 	if (!s->failure[0] && leader &&
-	    store_version(replica_store(leader->replica)) != v->quiet_version)
+	    has_changed_since(replica_store(leader->replica), v->quiet_version))
 		sim_fail(s, "a new leader changes a store that had converged");
 }
 
