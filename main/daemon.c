@@ -152,6 +152,8 @@ static int listen_all(struct daemon *d, struct err *e)
 	rc = listen_read_only(d, e);
 	if (rc == 0 && d->options.docker_socket)
 		daemon_docker_socket_listen(d);
+	if (rc == 0)
+		rc = daemon_unlisted_refuse(d, e);
 	return rc == 0 ? listen_metrics(d, e) : rc;
 }
 
@@ -521,6 +523,10 @@ static void swarm_closed(void *arg)
 		close_handles(d);
 }
 
+static void unlisted_closed(void *unused)
+{
+}
+
 static void server_closed(void *arg)
 {
 	struct daemon *d = arg;
@@ -554,6 +560,8 @@ void daemon_stop(struct daemon *d)
 	daemon_root_close(&d->root);
 	daemon_listen_cancel(d);
 	daemon_shutdown_end(d);
+	if (d->unlisted)
+		http_server_close(TAKE_PTR(d->unlisted), 0, unlisted_closed, NULL);
 	daemon_tls_close(TAKE_PTR(d->tls));
 	api_metrics_close(TAKE_PTR(d->metrics));
 	(void)uv_timer_start(&d->deadline, on_deadline,

@@ -38,9 +38,11 @@ struct daemon {
 	struct api_router *router;
 	struct api_audit *audit;
 	struct http_server *server;
-	struct daemon_tls *tls;      /* NULL unless TCP listeners speak TLS */
-	struct api_auth *auth;       /* likewise, until a proxy passes on a connection */
-	struct api_metrics *metrics; /* NULL without --metrics-addr */
+	int given_count;              /* of sockets from systemd */
+	struct http_server *unlisted; /* for those that `server` does not use, or NULL */
+	struct daemon_tls *tls;       /* NULL unless TCP listeners speak TLS */
+	struct api_auth *auth;        /* likewise, until a proxy passes on a connection */
+	struct api_metrics *metrics;  /* NULL without --metrics-addr */
 	struct daemon_root root;
 	struct pending_listener *pending_listeners;
 	struct turns turns;
@@ -76,6 +78,8 @@ void daemon_routes_add(struct daemon *d, struct api_swarm *swarm);
 int daemon_given_count(void);
 /* Responds to the clients that wait at those sockets with the status 503 and the reason. */
 void daemon_clients_refuse(int given_count, const struct err *why);
+/* Does the same from now on at the local ones on which `server` does not listen. */
+int daemon_unlisted_refuse(struct daemon *d, struct err *e);
 
 /* Sends a state such as "READY=1" to NOTIFY_SOCKET, if that is set. Errors are ignored. */
 void daemon_notify(const char *state);

@@ -1,14 +1,15 @@
 /*
- * Telling the clients of systemd's socket why the daemon cannot start.
+ * Telling the clients of systemd's sockets why they are not served.
  *
- * The socket stays open while systemd starts a failing daemon again and again, so its clients would
- * otherwise wait for ever without a message.
+ * A socket stays open while systemd starts a failing daemon again and again, and if the settings do
+ * not list it. Its clients would otherwise wait for ever without a message.
  */
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/file.h"
+#include "api/error.h"
 #include "base/limits/daemon.h"
 #include "base/table/table.h"
 #include "main/daemon.h"
@@ -63,4 +64,27 @@ void daemon_clients_refuse(int given_count, const struct err *why)
 			  body.len, buf_text(&body));
 	for (int i = 0; i < given_count; i++)
 		backlog_refuse(GIVEN_FIRST + i, response);
+}
+
+static void unlisted_on_request(struct http_req *req, void *unused)
+{
+	http_reply_error(req, 503,
+			 "shoald does not serve this socket, because its setting `hosts` does not "
+			 "list it; add \"fd://\" there, or connect to another address with --host");
+}
+
+int daemon_unlisted_refuse(struct daemon *d, struct err *e)
+{
+	const struct http_server_opts opts = {.request = unlisted_on_request};
+	int rc = 0;
+
+	for (int fd = GIVEN_FIRST; rc == 0 && fd < GIVEN_FIRST + d->given_count; fd++) {
+		if (http_server_has_listener(d->server, fd) || !is_local(fd))
+			continue;
+		if (!d->unlisted)
+			rc = http_server_new(&d->loop, &opts, &d->unlisted, e);
+		if (rc == 0)
+			rc = http_server_listen_fd(d->unlisted, fd, e);
+	}
+	return rc;
 }

@@ -86,14 +86,14 @@ static int shoald_run(struct daemon *d)
 	struct err e = ERR_INIT;
 	struct heap_trimmer trimmer;
 	struct job_pool pool;
-	int given_count = daemon_given_count();
 
 	if (uv_loop_init(&d->loop) < 0)
 		return 1;
+	d->given_count = daemon_given_count();
 	job_pool_open(&pool, &d->loop);
 	if (daemon_start(d, &e) < 0) {
 		log_error("cannot start: %s", err_text(&e));
-		daemon_clients_refuse(given_count, &e);
+		daemon_clients_refuse(d->given_count, &e);
 		d->exit_code = 1;
 		daemon_stop(d);
 	}

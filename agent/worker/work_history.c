@@ -111,6 +111,8 @@ bool work_history_recover(struct work *work)
 
 char *work_exit_text(int64_t exit_code, const char *reason)
 {
+	if (strcmp(str_or_empty(reason), RUNNER_HOST_RESTARTED) == 0)
+		return xasprintf("%s (exit status %" PRId64 ")", reason, exit_code);
 	return xasprintf("task: non-zero exit (%" PRId64 ")%s%s", exit_code,
 			 str_is_set(reason) ? ": " : "", str_or_empty(reason));
 }

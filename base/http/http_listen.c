@@ -371,6 +371,11 @@ static struct http_listener *listener_of(const struct http_server *s, int fd)
 	return NULL;
 }
 
+bool http_server_has_listener(const struct http_server *s, int fd)
+{
+	return listener_of(s, fd) != NULL;
+}
+
 static int listen_given(struct http_server *s, struct err *e)
 {
 	if (!s->given_end)

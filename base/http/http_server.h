@@ -48,6 +48,8 @@ int http_server_listen(struct http_server *s, const char *url, const char *group
 int http_listen_resolve(const char *url, char **ret, struct err *e);
 /* Adds a listening descriptor. The server takes ownership of it, even on failure. */
 int http_server_listen_fd(struct http_server *s, int fd, struct err *e);
+/* Returns whether the descriptor is one of the server's listeners. */
+bool http_server_has_listener(const struct http_server *s, int fd);
 /* Returns the port of the last TCP listener, or 0 if there is none. */
 unsigned http_server_port(const struct http_server *s);
 /* Calls `each` with the path of every Unix socket on which the server listens. */

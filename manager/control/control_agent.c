@@ -10,6 +10,7 @@
 #include "base/limits/swarm/report.h"
 #include "base/limits/swarm/resources.h"
 #include "base/mem.h"
+#include "model/problem/reason.h"
 #include "manager/control/control.h"
 #include "manager/rules/cluster/node_cert.h"
 #include "manager/store/store_index.h"
@@ -61,6 +62,16 @@ static void status_take(struct task_status *to, const struct task_status *report
 	to->container->exit_code = reported->container->exit_code;
 }
 
+/*
+ * Returns whether the host's restart has ended a service's task. Like the loss of its node, that
+ * fails no update and uses up no restart attempt. A job's run does count as failed.
+ */
+static bool is_interrupted(const struct task *t)
+{
+	return t->status.state == TASK_FAILED && !t->iteration &&
+	       strcmp(str_or_empty(t->status.reason), REASON_HOST_RESTART) == 0;
+}
+
 int control_task_status(struct control *c, const struct control_request *r, struct err *e)
 {
 	if (!r->id || !store_node(c->view, r->id))
@@ -85,6 +96,7 @@ int control_task_status(struct control *c, const struct control_request *r, stru
 			status_take(&t->status, &report->status);
 			if (task_state_final(t->status.state))
 				t->ended = c->now_ns;
+			t->displaced |= is_interrupted(t);
 			if (t->status.downloading)
 				t->not_before = MAX_OF(t->not_before, c->now_ns);
 		}

@@ -11,7 +11,6 @@
 #include "manager/quota/quota.h"
 #include "manager/rules/service_good.h"
 #include "manager/rules/service_successor.h"
-#include "model/problem/reason.h"
 #include "model/service/schedule.h"
 #include "model/swarm/task_defaults.h"
 #include "model/wire/frontend.h"
@@ -247,12 +246,6 @@ void controller_restart_rules(const struct store *s, const struct service *svc,
 		ret->condition = RESTART_ON_FAILURE;
 }
 
-bool controller_uses_attempt(const struct task *t)
-{
-	return task_has_finished(t) &&
-	       strcmp(str_or_empty(t->status.reason), REASON_HOST_RESTART) != 0;
-}
-
 /* Counts the earlier failures of t's template and iteration in the slot, within the window. */
 static uint64_t recent_failures(const struct slot *slot, const struct task *t, int64_t window)
 {
@@ -262,9 +255,8 @@ static uint64_t recent_failures(const struct slot *slot, const struct task *t, i
 	for (size_t i = 0; i < slot->n && slot_task(slot, i) != t; i++) {
 		const struct task *other = slot_task(slot, i);
 
-		n += other->template_version == t->template_version &&
-		     controller_uses_attempt(other) && task_iteration(other) == task_iteration(t) &&
-		     task_ended_ns(other) > since;
+		n += other->template_version == t->template_version && task_has_finished(other) &&
+		     task_iteration(other) == task_iteration(t) && task_ended_ns(other) > since;
 	}
 	return n;
 }
@@ -280,7 +272,7 @@ static bool condition_holds(const struct restart_rules *rules, const struct task
 static bool attempts_are_left(const struct restart_rules *rules, const struct slot *slot,
 			      const struct task *t)
 {
-	if (!rules->max_attempts || !controller_uses_attempt(t))
+	if (!rules->max_attempts || !task_has_finished(t))
 		return true;
 	if (!rules->window)
 		return t->restarts < rules->max_attempts;

@@ -131,8 +131,6 @@ bool controller_may_restart(const struct store *s, const struct slot *slot,
  */
 bool controller_has_given_up(const struct store *s, const struct slot *slot,
 			     const struct service *svc, const struct task *t);
-/* Returns true if the task's end counts against its restart limit. A host's restart does not. */
-bool controller_uses_attempt(const struct task *t);
 /* Gets the restart rules of the task's template. For a job, "any" becomes "on-failure". */
 void controller_restart_rules(const struct store *s, const struct service *svc,
 			      const struct task *t, struct restart_rules *ret);

@@ -66,7 +66,7 @@ static void successor_add(struct controller_step *step, const struct slot *slot,
 	struct task *made = controller_task_new_at(step, svc, t, older, desired);
 
 	if (t->template_version == made->template_version)
-		made->restarts = t->restarts + controller_uses_attempt(t);
+		made->restarts = t->restarts + task_has_finished(t);
 	if (!task_has_finished(t) && made->template_version == svc->template_version)
 		made->update = controller_successor_mark(step, svc, t);
 	/* The run that ends the pause adopts a retry, and so can pause again. */

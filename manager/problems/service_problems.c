@@ -78,8 +78,6 @@ static void finished_count(struct service_survey *v, const struct task *t, unsig
 	if (task_ended_ns(t) < deployed_ns(s))
 		return;
 	v->failed = ended_later(v->failed, t);
-	if (str_same(t->status.reason, REASON_HOST_RESTART))
-		return;
 	v->recent_failures += !is_older(v, task_ended_ns(t), LIMIT_PROBLEM_RECENT_MS);
 }
 
@@ -174,6 +172,9 @@ static void task_blame(const struct service_survey *v, const struct task *t, str
 
 	if (t == v->lost)
 		what = "a task's node is down";
+	else if (t == v->stopped && str_same(t->status.reason, REASON_HOST_RESTART))
+		what = "a task was stopped because its host was restarted, and its restart "
+		       "condition allows no replacement";
 	else if (t == v->stopped)
 		what = "a task was stopped, and its restart condition allows no replacement";
 	else if (t->status.state == TASK_COMPLETE)

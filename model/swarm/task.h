@@ -154,7 +154,7 @@ struct task {
 	 * clears this.
 	 */
 	bool evicted;
-	bool displaced; /* the enforcer removed it from its node, which is not a failure */
+	bool displaced; /* the enforcer or its host's restart ended it, which is not a failure */
 	/* It belongs to a global service or job, so it was created for its node and has no slot. */
 	bool global;
 	bool rotates_log; /* its log is rotated unless its node has log settings of its own */

@@ -211,8 +211,8 @@ class Server:
             cgroup.mkdir()
         join = "".join(f"echo 0 >{cgroup}/cgroup.procs; " for cgroup in self.cgroups)
         self.process = subprocess.Popen(
-            ["sh", "-ec", join + 'exec "$@"', "sh", "unshare", "--mount", "--net", "--uts", "--ipc", "--cgroup", "--pid",
-             "--fork", "--kill-child", "--mount-proc", "sh", "-c", BOOT, "sh", self.directory, self.name,
+            ["sh", "-ec", join + 'exec "$@"', "sh", "unshare", "--mount", "--net", "--uts", "--ipc", "--cgroup",
+             "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", BOOT, "sh", self.directory, self.name,
              " ".join(f"{point}:{options}" for point, options in self.hierarchies.items())],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         assert self.process.stdout.readline() == "ready\n", self.process.stderr.read()

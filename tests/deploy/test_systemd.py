@@ -116,7 +116,7 @@ def test_nothing_that_is_done_to_the_daemon_ends_a_container(site, layout):
 
 def test_one_restart_repairs_both_units_after_a_bad_setting(site):
     server = site.server()
-    as_member = "setpriv --reuid 1999 --regid shoal --clear-groups curl -sS --unix-socket /run/shoal/shoal.sock http://s/"
+    as_member = "setpriv --reuid 1999 --regid shoal --clear-groups"
     server.settings.write_text('{"debug": true,}')
     for _ in range(8):  # more than systemd's default limit
         assert server.attempt("systemctl restart shoald")[0] != 0
@@ -125,7 +125,7 @@ def test_one_restart_repairs_both_units_after_a_bad_setting(site):
     server.sh("systemctl is-active shoald.socket; systemctl stop shoald.socket")
     server.settings.write_text("{}")
     server.sh("systemctl restart shoald; systemctl is-active shoald.socket")
-    assert server.sh(as_member + "_ping") == "OK"
+    assert server.sh(f"{as_member} curl -sS --unix-socket /run/shoal/shoal.sock http://localhost/_ping") == "OK"
 
 
 @slow
@@ -205,6 +205,31 @@ def test_reboots_use_up_no_restart_attempts(site):
         server.reboot()
         wait_started(server, "limited", boot)
         wait_started(server, "windowed", boot)
+
+
+@slow
+def test_a_reboot_does_not_fail_an_update(site):
+    server = site.server()
+    server.sh(f"shoal swarm init --advertise-addr {server.address}")
+    service_start(server, "web", "--update-monitor 10s --update-failure-action rollback")
+    server.sh("shoal service update -d --env-add VERSION=2 web")
+    wait_started(server, "web", 2)
+    server.reboot()
+    state = "shoal service inspect --format '{{.UpdateStatus.State}}' web"
+    assert server.wait("the result", lambda: (result := server.attempt(state)[1]).endswith(("completed", "paused"))
+                       and result) == "completed"
+    assert server.sh("shoal exec web.1 sh -c 'echo $VERSION'") == "2"
+
+
+@slow
+def test_a_socket_that_the_settings_omit_tells_its_clients(site):
+    server = site.server()
+    server.settings.write_text('{"hosts": ["unix:///run/other.sock"]}')
+    server.sh("systemctl restart shoald; shoal -H unix:///run/other.sock ps")
+    status, message = server.attempt("timeout 30 shoal ps")
+    assert status != 0 and "`hosts` does not list it" in message
+    server.settings.write_text('{"hosts": ["unix:///run/other.sock", "fd://"]}')
+    server.sh("systemctl restart shoald; shoal ps")
 
 
 @slow
