@@ -29,6 +29,9 @@ struct dns_server {
 	bool closing;
 	dns_close_fn closed;
 	void *closed_arg;
+	struct net_ip host[LIMIT_DNS_UPSTREAMS]; /* the host's name servers */
+	size_t host_count;
+	uint64_t host_due_ms; /* when they must be read again */
 	struct net_ip ips[LIMIT_DNS_RECORDS];
 	struct dns_service services[LIMIT_DNS_RECORDS];
 	uint8_t in[DNS_MESSAGE_MAX + 1];      /* shared receive buffer */
@@ -64,7 +67,7 @@ struct dns_sandbox {
 	void *arg;
 	struct dns_upstream upstreams[LIMIT_DNS_UPSTREAMS];
 	size_t upstream_count;
-	bool keep_single;
+	bool keep_single, follows_host;
 	unsigned timeout_ms, idle_ms;
 };
 

@@ -9,8 +9,10 @@
 
 #include "base/id.h"
 #include "net/dns/dns_private.h"
+#include "net/dns/resolvconf.h"
 
-#define TIMEOUT_MS 4000 /* as in Docker */
+#define TIMEOUT_MS 4000      /* as in Docker */
+#define HOST_REFRESH_MS 2000 /* for how long the host's resolv.conf is cached */
 #define CLASS_IN 1
 #define RECEIVE_BUFFER (2 << 20) /* bytes; holds a burst of some thousand queries */
 
@@ -172,6 +174,38 @@ static enum dns_outcome look_up(struct dns_sandbox *d, const struct dns_query *q
 	return d->lookup(d->arg, q->name, DNS_PTR, &ip, ret);
 }
 
+/* Reads the host's name servers if that is due. Blocks, but only on one small local file. */
+static void host_servers_refresh(struct dns_server *s)
+{
+	static const struct resolv_user none;
+	auto_resolv host = RESOLV_INIT;
+
+	if (uv_now(s->loop) < s->host_due_ms)
+		return;
+	s->host_due_ms = uv_now(s->loop) + HOST_REFRESH_MS;
+	(void)resolv_read_host(true, &host, NULL);
+	s->host_count = resolv_upstreams(&host, &none, s->host, LIMIT_DNS_UPSTREAMS);
+}
+
+/*
+ * Takes over the host's name servers, which DHCP or a VPN may set after the container's start. A
+ * file without any may be in the middle of a rewrite, so it changes nothing.
+ */
+static void upstreams_follow_host(struct dns_sandbox *d)
+{
+	const struct dns_server *s = d->server;
+
+	host_servers_refresh(d->server);
+	for (size_t i = 0; i < s->host_count; i++) {
+		if (i < d->upstream_count && net_ip_equal(&d->upstreams[i].ip, &s->host[i]))
+			continue;
+		d->upstreams[i] = (struct dns_upstream){.ip = s->host[i]};
+		d->udp_queue.health[i] = d->tcp_queue.health[i] = (struct dns_health){0};
+	}
+	if (s->host_count)
+		d->upstream_count = s->host_count;
+}
+
 void dns_handle(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t *p, size_t n)
 {
 	struct dns_records found = {.ips = d->server->ips, .services = d->server->services};
@@ -200,6 +234,8 @@ void dns_handle(struct dns_sandbox *d, const struct dns_reply *r, const uint8_t 
 	case DNS_UNKNOWN:
 		break;
 	}
+	if (d->follows_host)
+		upstreams_follow_host(d);
 	if (d->upstream_count == 0)
 		answer(d, r, &q, p, &none, DNS_SERVFAIL);
 	else if (d->keep_single && dns_name_is_single(q.name) &&
@@ -243,6 +279,9 @@ int dns_sandbox_update(struct dns_sandbox *d, const struct dns_sandbox_options *
 	memset(d->udp_queue.health, 0, sizeof(d->udp_queue.health));
 	memset(d->tcp_queue.health, 0, sizeof(d->tcp_queue.health));
 	d->keep_single = o->keep_single;
+	d->follows_host = o->follows_host && !o->internal;
+	if (d->follows_host) /* the options may be newer than the server's copy */
+		d->server->host_due_ms = 0;
 	d->timeout_ms = o->timeout_ms != 0 ? o->timeout_ms : TIMEOUT_MS;
 	d->idle_ms = o->idle_ms != 0 ? o->idle_ms : LIMIT_DNS_IDLE_MS;
 	return 0;
@@ -279,13 +318,14 @@ int dns_sandbox_new(struct dns_server *s, int udp_fd, int tcp_fd,
 {
 	auto_close int udp = udp_fd, tcp = tcp_fd;
 	struct dns_sandbox *d = xcalloc(1, sizeof(*d));
-	int rc = dns_sandbox_update(d, o, e);
+	int rc;
 
+	d->server = s;
+	rc = dns_sandbox_update(d, o, e);
 	if (rc < 0) {
 		free(d);
 		return rc;
 	}
-	d->server = s;
 	LIST_INIT(&d->clients);
 	queue_init(&d->udp_queue);
 	queue_init(&d->tcp_queue);

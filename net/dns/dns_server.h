@@ -61,8 +61,9 @@ struct dns_sandbox_options {
 	/* Copied, and tried in order. At most LIMIT_DNS_UPSTREAMS. */
 	const struct dns_upstream *upstreams;
 	size_t upstream_count;
-	bool internal;    /* only on internal networks: use only `inside` upstreams */
-	bool keep_single; /* the user set ndots: do not forward single-label A and AAAA queries */
+	bool internal;     /* only on internal networks: use only `inside` upstreams */
+	bool follows_host; /* the upstreams are the host's, and change with its resolv.conf */
+	bool keep_single;  /* the user set ndots: do not forward single-label A and AAAA queries */
 	unsigned timeout_ms; /* for the last upstream, and for all before it; 0 means 4000 */
 	unsigned idle_ms;    /* idle timeout of TCP connections; 0 means LIMIT_DNS_IDLE_MS */
 };

@@ -1,5 +1,7 @@
 """The real units under a real systemd: the order of a shutdown, and what a stop, a kill or a bad setting leaves."""
 
+import sys
+
 import outside
 import pytest
 import systemdlib
@@ -23,6 +25,16 @@ httpd -h /srv
 log started
 while [ -z "$stopping" ]; do sleep 0.1; done
 wait $child && wget -q -O /dev/null "$2" && log finished
+"""
+# Responds to every query with the address 192.0.2.77.
+NAME_SERVER = """import socket, sys
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.bind((sys.argv[1], 53))
+while True:
+    query, client = s.recvfrom(512)
+    question = query[12:query.index(0, 12) + 5]
+    s.sendto(query[:2] + bytes.fromhex("8180 0001 0001 0000 0000") + question
+             + bytes.fromhex("c00c 0001 0001 00000005 0004 c000024d"), client)
 """
 OPTIONS = "--stop-signal USR1 --mount type=bind,src=/srv,dst=/srv"
 
@@ -230,6 +242,18 @@ def test_a_socket_that_the_settings_omit_tells_its_clients(site):
     assert status != 0 and "`hosts` does not list it" in message
     server.settings.write_text('{"hosts": ["unix:///run/other.sock", "fd://"]}')
     server.sh("systemctl restart shoald; shoal ps")
+
+
+@slow
+def test_a_container_uses_a_name_server_that_the_host_learns_later(site):
+    site.start(sys.executable, "-c", NAME_SERVER, ROUTER)
+    server = site.server()
+    server.sh(f"""rm -f /etc/resolv.conf; touch /etc/resolv.conf
+                  shoal network create own; shoal run -d --name early --network own {IMAGE} sleep 1000""")
+    lookup = "shoal exec early nslookup -type=a late.test"
+    assert "192.0.2.77" not in server.attempt(lookup)[1]
+    server.sh(f"echo nameserver {ROUTER} >/etc/resolv.conf")
+    server.wait("the name resolves", lambda: "192.0.2.77" in server.attempt(lookup)[1], 30)
 
 
 @slow

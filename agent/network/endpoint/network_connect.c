@@ -88,6 +88,7 @@ static int dns_serve(struct connect *n, struct err *e)
 		.upstreams = n->upstreams.upstreams,
 		.upstream_count = n->upstreams.n,
 		.internal = all_internal(n->sandbox),
+		.follows_host = !n->upstreams.n || !n->upstreams.upstreams[0].inside,
 		.keep_single = n->upstreams.keep_single,
 	};
 
