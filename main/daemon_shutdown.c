@@ -5,7 +5,10 @@
  * Then the containers stop, and each standby gets its last copy. The daemon exits last, because the
  * containers need its DNS server, its proxy and their leases until they have finished.
  */
+#include <string.h>
+
 #include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_running.h"
 #include "agent/engine/engine_shutdown.h"
 #include "base/limits/shutdown.h"
 #include "base/limits/swarm/volumes.h"
@@ -13,15 +16,33 @@
 #include "main/daemon.h"
 
 #define STEP_MS 50
-#define EXTEND_EVERY_MS 5000
+#define REPORT_EVERY_MS 15000
+#define NAMES_MAX 5 /* of containers in a report */
 #define EXTEND_TIMEOUT "EXTEND_TIMEOUT_USEC=90000000"
 
 struct host_shutdown {
 	uv_timer_t timer;
 	struct strmap depends; /* see engine_shutdown_step() */
-	uint64_t deadline_ms, extend_ms;
+	uint64_t deadline_ms, report_ms;
 	bool copied;
 };
+
+/* Names the containers that are still running, in the log and on systemd's console. */
+static void waiting_report(struct engine *engine)
+{
+	size_t n;
+	auto_free struct container **v = engine_running_containers(engine, &n);
+	auto_buf status = BUF_INIT(ERR_MSG_MAX * NAMES_MAX);
+
+	(void)buf_addf(&status, "STATUS=waiting for %s",
+		       n ? "containers to stop:" : "the last copies");
+	for (size_t i = 0; i < n && i < NAMES_MAX; i++)
+		(void)buf_addf(&status, "%s %.200s", i ? "," : "", v[i]->name);
+	if (n > NAMES_MAX)
+		(void)buf_addf(&status, " and %zu more", n - NAMES_MAX);
+	log_info("%s", buf_text(&status) + strlen("STATUS="));
+	daemon_notify(buf_text(&status));
+}
 
 static void host_shutdown_step(uv_timer_t *timer)
 {
@@ -31,9 +52,11 @@ static void host_shutdown_step(uv_timer_t *timer)
 	uint64_t now = uv_now(timer->loop);
 
 	/* The unit's own timeout is short, so that systemd does not wait long for a hung daemon. */
-	if (now >= s->extend_ms) {
+	if (now >= s->report_ms) {
 		daemon_notify(EXTEND_TIMEOUT);
-		s->extend_ms = now + EXTEND_EVERY_MS;
+		if (s->report_ms)
+			waiting_report(d->engine);
+		s->report_ms = now + REPORT_EVERY_MS;
 	}
 	if (!running) /* the mover would wait for ever for a writer that is stuck in the kernel */
 		s->deadline_ms = MIN_OF(s->deadline_ms, now + LIMIT_SHUTDOWN_COPY_MS + STEP_MS);

@@ -11,6 +11,7 @@
 #include "agent/container/container_writers.h"
 #include "agent/engine/engine_running.h"
 #include "agent/engine/engine_shutdown.h"
+#include "base/limits/shutdown.h"
 #include "runtime/container/shim/shim_config.h"
 
 #define SERVICE_NAME "com.docker.swarm.service.name"
@@ -90,7 +91,8 @@ static void shutdown_stop_run(struct op *op)
 		container_save(op->live);
 	}
 	container_terminate(op, container_stop_signal(c),
-			    grace_s < 0 ? -1 : MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S) * 1000,
+			    grace_s < 0 ? LIMIT_SHUTDOWN_GRACE_MS
+					: MIN_OF(grace_s, (int64_t)SHIM_GRACE_MAX_S) * 1000,
 			    shutdown_stop_over);
 }
 

@@ -185,10 +185,10 @@ def test_a_grace_period_may_be_longer_than_the_timeout_of_the_unit(site):
     server = site.server()
     (server.units / "shoald.service.d/short.conf").write_text("[Service]\nTimeoutStopSec=3\n")
     server.sh("systemctl daemon-reload")
-    server.sh(f"shoal run -d --name slow --stop-timeout 8 {IMAGE} sleep 1000")
+    server.sh(f"shoal run -d --name slow --stop-timeout 17 {IMAGE} sleep 1000")
     server.reboot()
     assert server.sh("shoal inspect --format '{{.State.ExitCode}} {{.State.Error}}' slow") == "137"
-    assert "timed out" not in server.journal()
+    assert "timed out" not in server.journal() and "waiting for containers to stop: slow" in server.journal()
 
 
 @slow

@@ -9,6 +9,9 @@
 
 #include "agent/container/usage/host_use.h"
 #include "base/limits/engine.h"
+#include "agent/container/container_writers.h"
+#include "agent/engine/engine_shutdown.h"
+#include "base/limits/shutdown.h"
 #include "base/limits/stats.h"
 #include "base/spawn.h"
 
@@ -195,6 +198,24 @@ static void a_diff_of_too_many_files_is_refused(void **state)
 
 #define FIXTURE_TEST(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
 
+/* ---- The host's shutdown ---- */
+
+static void a_shutdown_ends_an_unlimited_grace_period(void **state)
+{
+	static const struct strmap no_dependencies;
+
+	free(rig.c->config.stop_timeout);
+	rig.c->config.stop_timeout = xmemdup(&(int64_t){-1}, sizeof(int64_t));
+	LOOP_UNTIL(&rig.loop, !rig.loop.active_reqs.count);
+	clock_stop();
+	uv_update_time(&rig.loop);
+	assert_int_equal(engine_shutdown_step(rig.engine, &no_dependencies), 1);
+	assert_after(&rig.loop, LIMIT_SHUTDOWN_GRACE_MS, 0, rig.c->phase != PHASE_RUNNING);
+	LOOP_UNTIL(&rig.loop, !engine_shutdown_step(rig.engine, &no_dependencies));
+	assert_int_equal(rig.c->exit_code, 137);
+	volume_gates_of(rig.engine)->host_stopping = false;
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -203,6 +224,7 @@ int main(void)
 		FIXTURE_TEST(oversized_output_of_ps_is_an_error),
 		FIXTURE_TEST(stats_cover_the_first_interfaces),
 		FIXTURE_TEST(a_diff_of_too_many_files_is_refused),
+		FIXTURE_TEST(a_shutdown_ends_an_unlimited_grace_period),
 	};
 	int rc;
 

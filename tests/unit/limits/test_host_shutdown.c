@@ -4,6 +4,7 @@
 #include "unit/limits/rig.h"
 
 #include "agent/engine/engine_mover.h"
+#include "agent/engine/engine_running.h"
 #include "agent/engine/engine_shutdown.h"
 #include "base/limits/shutdown.h"
 #include "base/limits/swarm/volumes.h"
@@ -28,6 +29,8 @@ STUB(engine_mover_shutdown, void,
      (struct engine * e, void (*announced)(void *arg), void (*done)(void *arg), void *arg),
      mover_shutdown(announced, done));
 STUB(engine_shutdown_step, size_t, (struct engine * e, const struct strmap *depends), running);
+STUB(engine_running_containers, struct container **, (struct engine * e, size_t *n),
+     (*n = 0, NULL));
 
 void daemon_notify(const char *state)
 {
