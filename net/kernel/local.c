@@ -344,13 +344,14 @@ int net_foreign_bridges(const struct net_host *h, struct net_foreigns *ret, stru
 	return 0;
 }
 
+/* Skips the routing mesh and VPNs, which have default routes in tables of their own. */
 static void default_take_route(void *arg, const struct local_route *r)
 {
 	struct local_route *best = arg;
 
 	if (r == NULL)
 		best->index = 0;
-	else if (r->to.len == 0 && r->index != 0 &&
+	else if (r->in_main && r->to.len == 0 && r->index != 0 &&
 		 (best->index == 0 || r->to.ip.family < best->to.ip.family ||
 		  (r->to.ip.family == best->to.ip.family && r->priority < best->priority)))
 		*best = *r;
@@ -428,13 +429,6 @@ static bool is_for_containers(const struct link *link)
 	       (strcmp(link->kind, "bridge") == 0 && strncmp(link->name, "br-", 3) == 0);
 }
 
-/* The routing mesh and VPNs have default routes in tables of their own. */
-static void main_default_take_route(void *arg, const struct local_route *r)
-{
-	if (r == NULL || r->in_main)
-		default_take_route(arg, r);
-}
-
 int net_external_addresses(struct net_link_addresses *ret, char ret_uplink[NET_IFNAME_MAX],
 			   struct err *e)
 {
@@ -443,7 +437,7 @@ int net_external_addresses(struct net_link_addresses *ret, char ret_uplink[NET_I
 	auto_local l = {0};
 	struct link link = {0};
 	int rc = read_routes(&(struct net_host){.netns_fd = -1},
-			     (struct route_reader){main_default_take_route, &uplink}, e);
+			     (struct route_reader){default_take_route, &uplink}, e);
 
 	*ret_uplink = '\0';
 	if (rc == 0)

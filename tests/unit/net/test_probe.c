@@ -122,6 +122,23 @@ static void the_uplinks_mtu(void **state)
 	close(h.netns_fd);
 }
 
+static void a_default_route_in_another_table_is_not_the_uplink(void **state)
+{
+	struct net_host h = host_new();
+	char name[NET_IFNAME_MAX];
+	struct err e = ERR_INIT;
+	unsigned mtu;
+
+	world_run(h.netns_fd, "ip link add wan up mtu 1400 type veth peer name vpn mtu 1300 && "
+			      "ip link set vpn up && ip route add default dev vpn table 7 && "
+			      "ip route add default dev wan metric 100");
+	assert_ok(net_uplink_name(&h, name, &e), &e);
+	assert_string_equal(name, "wan");
+	assert_ok(net_uplink_mtu(&h, &(struct net_ip){0}, &mtu, &e), &e);
+	assert_int_equal(mtu, 1400);
+	close(h.netns_fd);
+}
+
 static void the_address_to_advertise(void **state)
 {
 	struct net_bridge b = {.id = "0123456789ab",
@@ -170,6 +187,7 @@ int main(void)
 		TEST(the_subnets_in_use_are_listed),
 		TEST(a_router_has_more_routes_than_are_kept),
 		TEST(the_uplinks_mtu),
+		TEST(a_default_route_in_another_table_is_not_the_uplink),
 		TEST(the_address_to_advertise),
 	};
 	int rc;
