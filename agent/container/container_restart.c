@@ -2,18 +2,18 @@
  * Restart policies.
  *
  * As in Docker, the delay starts at 100 ms, doubles up to one minute, and is reset once the
- * container has run for ten seconds.
+ * container has run for ten seconds. Unlike Docker, a policy also retries a start that has failed,
+ * because an address, a device or a file server may appear late in a boot.
  */
 #include <string.h>
 
 #include "agent/container/container_run.h"
 #include "agent/container/logs/container_log.h"
 #include "base/clock.h"
-#include "base/limits/network/listeners.h"
+#include "base/limits/engine.h"
 #include "base/log.h"
 
 #define DELAY_MIN_MS 100
-#define DELAY_MAX_MS 60000
 #define RAN_WELL_NS (10 * NS_PER_SEC)
 
 bool restart_policy_is(const struct container *c, const char *name)
@@ -52,17 +52,20 @@ int64_t restart_delay_next(struct container_live *l, int64_t ran_ns)
 	if (l->restart_delay_ms == 0 || ran_ns >= RAN_WELL_NS)
 		l->restart_delay_ms = DELAY_MIN_MS;
 	else
-		l->restart_delay_ms = MIN_OF(l->restart_delay_ms * 2, (int64_t)DELAY_MAX_MS);
+		l->restart_delay_ms =
+			MIN_OF(l->restart_delay_ms * 2, (int64_t)LIMIT_RESTART_DELAY_MS);
 	return l->restart_delay_ms;
 }
 
-void restart_await_address(struct container_live *l, bool counted)
+bool restart_after_failure(struct container_live *l, const struct err *e, bool counted)
 {
-	if (l->start_error != -EADDRNOTAVAIL)
-		log_warn("container %s waits for an address or a bridge of this host", l->c->name);
-	l->restart_delay_ms = MIN_OF(l->restart_delay_ms, (int64_t)LIMIT_PUBLISH_RETRY_MS / 2);
-	if (counted && l->c->restart_count > 0)
-		l->c->restart_count--;
+	struct container *c = l->c;
+
+	if (l->start_error != e->code)
+		log_warn("the restart policy cannot start container %s: %s", c->name, err_text(e));
+	if (counted && c->restart_count > 0 && l->restart_delay_ms < LIMIT_RESTART_DELAY_MS)
+		c->restart_count--;
+	return e->code == -EAGAIN || restart_wanted(c, c->exit_code);
 }
 
 bool restart_abandon(struct container_live *l)

@@ -73,10 +73,12 @@ struct op *container_start_again(void);
 /* Queues a start after the restart delay, unless PHASE_RESTARTING ends before then. */
 void container_start_delayed(struct container_live *l, int64_t ran_ns);
 /*
- * Keeps the next delay short after a start has lacked an address of the host. If the attempt was
- * `counted` as a restart, undoes that, so that waiting uses up no retries.
+ * Returns whether to retry a start by the restart policy that has failed. If the attempt was
+ * `counted` as a restart, undoes that until the delay has reached its limit, or on-failure:N would
+ * give up within a second. -EAGAIN is always retried: the start waits for a copy, a lease, a disk,
+ * another container or the managers.
  */
-void restart_await_address(struct container_live *l, bool counted);
+bool restart_after_failure(struct container_live *l, const struct err *e, bool counted);
 /* Starts a container for which restart_wanted_at_boot() is true. */
 void container_start_at_boot(struct container_live *l);
 

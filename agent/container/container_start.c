@@ -522,21 +522,16 @@ static void start_succeeded(struct start *s)
 	op_end(&s->op, 0, NULL);
 }
 
-/*
- * Reports the failure after the cleanup. A start that no client has requested is retried if it is
- * waiting for a copy, a lease, another container, the managers or an address, as after a reboot.
- */
+/* Reports the failure after the cleanup. A start that a client has requested is never retried. */
 static void failure_report(void *arg)
 {
 	struct start *s = arg;
 	struct container_live *l = s->op.live;
 	struct container *c = l->c;
 	bool was_restarting = c->status == CONTAINER_RESTARTING;
-	bool retry = (s->err.code == -EAGAIN || s->err.code == -EADDRNOTAVAIL) &&
-		     (s->cause == START_DELAYED || s->cause == START_AT_BOOT);
+	bool retry = (s->cause == START_DELAYED || s->cause == START_AT_BOOT) &&
+		     restart_after_failure(l, &s->err, s->cause == START_DELAYED);
 
-	if (retry && s->err.code == -EADDRNOTAVAIL)
-		restart_await_address(l, s->cause == START_DELAYED);
 	l->start_error = s->err.code;
 	str_set(&c->error, err_text(&s->err));
 	c->starts_again = false;
@@ -685,7 +680,7 @@ struct op *container_start_again(void)
 	return &start_new(START_RESTART)->op;
 }
 
-/* ---- Starts by the restart policy. A failure shows only in the container's error field. ---- */
+/* ---- Starts by the restart policy ---- */
 
 static void restart_on_due(uv_timer_t *t)
 {

@@ -22,6 +22,7 @@
 #include "agent/engine/run_dir.h"
 #include "agent/network/endpoint/network_stopped.h"
 #include "base/file.h"
+#include "base/limits/engine.h"
 #include "base/log.h"
 #include "base/strset.h"
 #include "runtime/image/snapshot/snapshot.h"
@@ -183,15 +184,22 @@ void containers_count(const struct engine *engine, struct engine_info *ret)
 
 void containers_warn(const struct engine *engine, struct strs *ret)
 {
+	unsigned n = 0;
+
 	for (const struct container_entry *entry = engine->running; entry; entry = entry->next) {
 		const struct container *c = entry->c;
 
-		if (c->status != CONTAINER_RESTARTING || !c->live ||
-		    c->live->start_error != -EADDRNOTAVAIL)
-			continue;
-		*LIST_ADD(ret) = xasprintf("WARNING: container %s waits for the host's network: %s",
-					   c->name, str_or_empty(c->error));
+		if (c->status == CONTAINER_RESTARTING && c->live && c->live->start_error &&
+		    ++n <= LIMIT_START_WARNINGS)
+			*LIST_ADD(ret) = xasprintf("WARNING: container %s cannot start, and its "
+						   "restart policy retries: %s",
+						   c->name, str_or_empty(c->error));
 	}
+	if (n > LIMIT_START_WARNINGS)
+		*LIST_ADD(ret) =
+			xasprintf("WARNING: %u more containers cannot start; see `shoal ps "
+				  "--filter status=restarting`",
+				  n - LIMIT_START_WARNINGS);
 }
 
 /* ---- Leftovers from a crash ---- */

@@ -3,6 +3,8 @@
  */
 #pragma once
 
+#define LIMIT_RESTART_DELAY_MS 60000    /* the longest delay of a restart policy, as in Docker */
+#define LIMIT_START_WARNINGS 10u        /* containers with a failing start that warnings name */
 #define LIMIT_EXECS 1024                /* execs remembered per container */
 #define LIMIT_EXEC_KEPT_MS 300000       /* how long a finished exec is remembered, as in Docker */
 #define LIMIT_HEALTH_LOG 5              /* health check results that are shown, as in Docker */

@@ -13,7 +13,7 @@ int borrow_find(const struct net_bridge *b, int nl, int *ret_index, struct err *
 	int rc = link_get(nl, b->name, &l, e);
 
 	if (rc == -ENODEV || (rc == 0 && !link_is_foreign_bridge(&l)))
-		return err_set(e, -EADDRNOTAVAIL,
+		return err_set(e, -ENODEV,
 			       "the host bridge on which the network was created no longer exists; "
 			       "recreate the bridge or remove the network");
 	if (rc < 0)

@@ -10,9 +10,8 @@
 #include "net/bridge/bridge.h"
 
 /*
- * Finds the bridge and gets its index. Returns -EADDRNOTAVAIL, for which restart policies wait, if
- * it is missing or is not a foreign bridge. Returns -EINVAL if its MTU or IPv6 setting does not
- * suit the network.
+ * Finds the bridge and gets its index. Returns -ENODEV if it is missing or is not a foreign bridge,
+ * and -EINVAL if its MTU or IPv6 setting does not suit the network.
  */
 int borrow_find(const struct net_bridge *b, int nl, int *ret_index, struct err *e);
 /*

@@ -119,6 +119,54 @@ def test_a_container_waits_for_a_bridge_of_the_host(host):
 
 
 @pytest.mark.slow
+def test_a_failed_start_by_a_restart_policy_is_retried_until_it_succeeds_or_is_stopped(host, tmp_path):
+    late = tmp_path / "later"
+    appear = f"mkdir -p {late}/bind {late}/nfs; ln -s /dev/null {late}/tty; ip link add lan up type veth"
+    on(host, appear)
+    host.start()
+    host.load_image()
+    host.docker("network", "create", "--driver=macvlan", "--opt=parent=lan", "--subnet=10.8.0.0/24", "lan")
+    host.docker("volume", "create", "--opt=type=none", "--opt=o=bind", f"--opt=device={late}/nfs", "nfs")
+    bind = f"--mount=type=bind,src={late}/bind,dst=/b"
+    waiting = {"parent": ("--restart=always", "--network=lan"),
+               "device": ("--restart=unless-stopped", f"--device={late}/tty:/dev/z"),
+               "bind": ("--restart=on-failure:1", bind),
+               "volume": ("--restart=always", "--volume=nfs:/n")}
+    ended = {name: ("--restart=always", bind) for name in ("stopped", "started", "removed")}
+
+    def inspect(name):
+        return host.call("GET", f"/containers/{name}/json")["State"]
+
+    for name, flags in (waiting | ended).items():
+        host.docker("run", "-d", f"--name={name}", *flags, IMAGE, *SERVE)
+    pids = " ".join(str(inspect(name)["Pid"]) for name in waiting | ended)
+    host.stop()
+    on(host, f"kill -KILL {pids}; rm -r {late}; ip link delete lan")
+    host.start()
+    for name in waiting | ended:
+        warning, = wait_for(f"a warning about {name}", lambda: warnings(host, f"container {name} "))
+        assert inspect(name)["Error"] in warning and f"start container {name}: " in host.log.read_text()
+    host.docker("stop", "stopped")
+    host.docker("rm", "--force", "removed")
+    assert host.request("POST", "/containers/started/start")[0] >= 400
+    assert_stays("they keep waiting", lambda: all(inspect(name)["Status"] == "restarting" for name in waiting), 1)
+    on(host, appear)
+    wait_for("they run", lambda: all(inspect(name)["Status"] == "running" for name in waiting), 60)
+    assert inspect("stopped")["Status"] == inspect("started")["Status"] == "exited"
+    assert not warnings(host, "restart policy")
+
+
+@pytest.mark.slow
+def test_the_warnings_name_ten_containers_that_cannot_start(host):
+    host.start()
+    host.load_image()
+    for _ in range(12):
+        host.docker("run", "-d", "--restart=always", "--network=none", IMAGE, "/bin/sh", "-c", "rm /bin/sh")
+    wait_for("the count of the others", lambda: warnings(host, "2 more containers cannot start"))
+    assert len(warnings(host, "its restart policy retries")) == 10
+
+
+@pytest.mark.slow
 def test_a_running_container_keeps_its_port_when_the_daemon_starts_without_the_address(host):
     on(host, f"ip address add {LATE}/24 dev late")
     host.start()

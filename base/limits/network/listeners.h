@@ -1,10 +1,9 @@
 /*
- * Limits of the retries for listeners and published ports whose address is missing or blocked.
+ * Limits of the retries for listeners whose address is missing or blocked.
  */
 #pragma once
 
-#define LIMIT_LISTEN_RETRY_MS 1000  /* between attempts to open a listener of the daemon */
-#define LIMIT_PUBLISH_RETRY_MS 5000 /* between starts of a container that waits for an address */
+#define LIMIT_LISTEN_RETRY_MS 1000 /* between attempts to open a listener of the daemon */
 #define LIMIT_PROXY_FIREWALL_CHECKS                                                        \
 	12                       /* checks of the proxy between two of the host's firewall \
 				  */

@@ -5,6 +5,7 @@
  * need root.
  */
 #include "unit/agent/engine_rig.h"
+#include "agent/container/state/container_live.h"
 #include "base/limits/engine.h"
 
 #include <signal.h>
@@ -343,6 +344,25 @@ static void test_restart(void **state)
 	assert_ok(rig_remove(c, false), &rig.err);
 }
 
+static void failed_starts_use_up_retries_once_the_delay_is_at_its_limit(void **state)
+{
+	struct container *c =
+		make("{\"Image\":\"busybox\",\"Cmd\":[\"/bin/sh\",\"-c\",\"rm /bin/sh; exit 1\"],"
+		     "\"HostConfig\":{\"NetworkMode\":\"none\",\"RestartPolicy\":{"
+		     "\"Name\":\"on-failure\",\"MaximumRetryCount\":1}}}");
+
+	(void)state;
+	assert_ok(rig_start(c), &rig.err);
+	while (c->status != CONTAINER_EXITED && c->live->restart_delay_ms < 400)
+		(void)uv_run(&rig.loop, UV_RUN_ONCE);
+	assert_int_equal(c->status, CONTAINER_RESTARTING);
+	c->live->restart_delay_ms = LIMIT_RESTART_DELAY_MS;
+	assert_int_equal(rig_wait(c, WAIT_NOT_RUNNING), 127);
+	assert_int_equal(c->status, CONTAINER_EXITED);
+	assert_int_equal(c->restart_count, 1);
+	assert_ok(rig_remove(c, false), &rig.err);
+}
+
 static void test_auto_remove(void **state)
 {
 	struct container *c =
@@ -495,6 +515,7 @@ int main(void)
 		TEST(test_logs_of_one_file),
 		TEST(test_attach),
 		TEST(test_restart),
+		TEST(failed_starts_use_up_retries_once_the_delay_is_at_its_limit),
 		TEST(test_auto_remove),
 		TEST(test_daemon_restart),
 		TEST(test_shim_lost),
