@@ -73,6 +73,7 @@ bool proxy_firewall_step(struct proxy *p)
 				     {p->listeners[LISTENER_HTTP].port,
 				      p->listeners[LISTENER_HTTPS].port}},
 			.settings_version = p->settings_version};
+		net_tag_from(p->engine->config.exec_root, f->check->listener.tag);
 		engine_hold(p->engine);
 		engine_job_start(p->engine, &f->check->job, JOB_POOL);
 	}

@@ -1,5 +1,5 @@
 /*
- * Evaluates the host's input and prerouting chains for a listener. See blocked_ports.h.
+ * Evaluates the host's input, prerouting and output chains for a listener. See blocked_ports.h.
  */
 #include "net/firewall/blocked_ports.h"
 
@@ -12,6 +12,8 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/table/table.h"
+#include "net/balance/path.h"
+#include "net/bridge/mesh_filter.h"
 #include "net/firewall/bypassed.h"
 #include "net/firewall/foreign_firewall.h"
 #include "net/firewall/iptables_rules.h"
@@ -19,8 +21,8 @@
 #include "net/firewall/verdict.h"
 #include "net/kernel/probe.h"
 
-#define UNUSED_PORT 49152 /* stands for a port that no rule names */
 #define PORTS_TEXT 32
+#define PATHS_TEXT "the proxy's connections to services"
 #define ZONE_CHAIN \
 	"filter_IN_" /* firewalld puts the open ports of a zone into filter_IN_ZONE_allow */
 
@@ -31,6 +33,7 @@ struct examination {
 	uint8_t family;                      /* that is being examined */
 	/* The results. A mask of ports has a bit for each index in listener->ports. */
 	unsigned blocked[2]; /* masks for IPv4 and IPv6 */
+	bool paths_blocked;  /* an output chain drops the connections to tasks */
 	struct strs firewalls, commands;
 	bool unsaved; /* a command does not outlast a reboot */
 };
@@ -47,7 +50,8 @@ static bool chain_drops(const json_t *rules, const json_t *chain, const struct n
 					 .ipv6 = a->ip.family == AF_INET6,
 					 .to = a->ip,
 					 .protocol = "tcp",
-					 .port = port};
+					 .port = port,
+					 .from_public = true};
 
 	return verdict_of(rules, chain, &p) == VERDICT_DROPS;
 }
@@ -68,7 +72,7 @@ static bool port_is_blocked(const struct examination *x, const json_t *rules, co
 			continue;
 		if (chain_drops(rules, chain, a, port))
 			blocked |= on_uplink;
-		else if (on_uplink || chain_drops(rules, chain, a, UNUSED_PORT))
+		else if (on_uplink || chain_drops(rules, chain, a, VERDICT_UNUSED_PORT))
 			return false;
 	}
 	return blocked;
@@ -208,10 +212,10 @@ static void nftables_chain_examine(struct examination *x, json_t *rules, const j
 	x->unsaved = true;
 }
 
-static bool is_iptables_input(const struct examination *x, const json_t *chain)
+static bool is_iptables_chain(const struct examination *x, const json_t *chain, const char *name)
 {
 	return chain_has(chain, "family", x->family == AF_INET6 ? "ip6" : "ip") &&
-	       chain_has(chain, "table", "filter") && chain_has(chain, "name", "INPUT");
+	       chain_has(chain, "table", "filter") && chain_has(chain, "name", name);
 }
 
 static void family_examine(struct examination *x, json_t *rules, bool legacy)
@@ -227,10 +231,73 @@ static void family_examine(struct examination *x, json_t *rules, bool legacy)
 		if (!chain_has(chain, "type", "filter") ||
 		    (!chain_has(chain, "hook", "input") && !chain_has(chain, "hook", "prerouting")))
 			continue;
-		if (legacy && is_iptables_input(x, chain) && x->blocked[x->family == AF_INET6])
+		if (legacy && is_iptables_chain(x, chain, "INPUT") &&
+		    x->blocked[x->family == AF_INET6])
 			continue;
-		if (legacy || !is_iptables_input(x, chain) || !iptables_examine(x))
+		if (legacy || !is_iptables_chain(x, chain, "INPUT") || !iptables_examine(x))
 			nftables_chain_examine(x, rules, chain);
+	}
+}
+
+/* Records the firewall if its output chain drops the connections to tasks. */
+static void output_examine(struct examination *x, const json_t *rules, const json_t *chain,
+			   const char *firewall, const char *command)
+{
+	const struct net_path_end task = net_path_address("", 1);
+	auto_free char *mesh = xasprintf(MESH_DEVICE, x->listener->tag);
+	const struct verdict_packet p = {
+		.out = mesh, .to = task.ip, .protocol = "tcp", .port = VERDICT_UNUSED_PORT};
+
+	if (verdict_of(rules, chain, &p) != VERDICT_DROPS)
+		return;
+	blocked_add(x, 0, firewall, xstrdup(command));
+	x->paths_blocked = true;
+	x->unsaved |= strcmp(firewall, "ufw") != 0;
+}
+
+/* Examines the chain OUTPUT of iptables. Returns false if they cannot list it. */
+static bool iptables_output_examine(struct examination *x)
+{
+	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
+	json_auto_t *rules = NULL;
+	const json_t *chain;
+
+	if (net_foreign_rules(AF_INET, &text) < 0)
+		return false;
+	rules = iptables_rules_parse("ip", buf_text(&text));
+	chain = json_object_get(json_array_get(rules, 1), "chain");
+	if (!chain)
+		return false;
+	if (strstr(buf_text(&text), " -j ufw-user-output\n"))
+		output_examine(x, rules, chain, "ufw", "ufw prepend allow out to " NET_PATH_RANGE);
+	else
+		output_examine(x, rules, chain, "iptables",
+			       "iptables -I OUTPUT -d " NET_PATH_RANGE " -j ACCEPT");
+	return true;
+}
+
+static void outputs_examine(struct examination *x, const json_t *rules, bool legacy)
+{
+	const json_t *item;
+	size_t i;
+
+	x->family = AF_INET;
+	if (legacy)
+		(void)iptables_output_examine(x);
+	json_array_foreach (rules, i, item) {
+		const json_t *chain = json_object_get(item, "chain");
+		auto_free char *command = NULL;
+
+		if (!chain_has(chain, "type", "filter") || !chain_has(chain, "hook", "output"))
+			continue;
+		if (is_iptables_chain(x, chain, "OUTPUT") &&
+		    (legacy ? x->paths_blocked : iptables_output_examine(x)))
+			continue;
+		command = xasprintf("nft insert rule %s %.64s %.64s ip daddr " NET_PATH_RANGE
+				    " accept",
+				    verdict_text(chain, "family"), verdict_text(chain, "table"),
+				    verdict_text(chain, "name"));
+		output_examine(x, rules, chain, "nftables", command);
 	}
 }
 
@@ -265,12 +332,16 @@ static char *blocked_text(const struct examination *x)
 		buf_addf(&names, "%s%s", names.len ? ", " : "", name);
 	LIST_EACH (a, &x->addresses)
 		has_ipv6 |= a->ip.family == AF_INET6;
-	return xasprintf("The host's firewall (%s) drops %sconnections to TCP port%s %s.",
+	if (!mask)
+		return xasprintf("The host's firewall (%s) drops " PATHS_TEXT ".",
+				 buf_text(&names));
+	return xasprintf("The host's firewall (%s) drops %sconnections to TCP port%s %s%s.",
 			 buf_text(&names),
 			 !x->blocked[0]               ? "IPv6 "
 			 : has_ipv6 && !x->blocked[1] ? "IPv4 "
 						      : "",
-			 mask == 3 ? "s" : "", ports_format(x, mask, " and ", ports));
+			 mask == 3 ? "s" : "", ports_format(x, mask, " and ", ports),
+			 x->paths_blocked ? ", and " PATHS_TEXT : "");
 }
 
 static char *blocked_remedy(const struct examination *x)
@@ -299,6 +370,7 @@ int net_ports_blocked(const struct net_listener *l, struct net_blocked *ret, str
 		family_examine(&x, rules, legacy);
 		x.family = AF_INET6;
 		family_examine(&x, rules, legacy);
+		outputs_examine(&x, rules, legacy);
 	}
 	if (rc == 0)
 		*ret = x.commands.n ? (struct net_blocked){blocked_text(&x), blocked_remedy(&x)}

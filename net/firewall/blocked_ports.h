@@ -1,19 +1,24 @@
 /*
  * Finds the host firewalls that block a listening socket, such as the HTTP proxy's.
  *
- * A port is *blocked* if a chain certainly drops new TCP connections to it from every client. A
- * port that is open to some clients, such as a CDN's, is not blocked.
+ * A port is *blocked* if a chain certainly drops new TCP connections to it from the public. A rule
+ * that names the port for some clients, such as a CDN or a private network, shows that the port is
+ * as open as intended. One that opens all ports to them, such as the other nodes, does not.
+ *
+ * It also finds the output chains that drop the proxy's connections to tasks (net/balance/path.h).
  */
 #pragma once
 
 #include "base/addr.h"
 #include "base/err.h"
+#include "net/kernel/host.h"
 
 #define NET_LISTENER_PORTS 2
 
 struct net_listener {
 	struct net_ip ip; /* :: includes IPv4 */
 	uint16_t ports[NET_LISTENER_PORTS];
+	char tag[NET_TAG_MAX + 1]; /* the daemon's, which names the mesh's interface */
 };
 
 /* Both are NULL if no port is blocked. The caller frees them. */

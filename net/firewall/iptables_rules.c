@@ -85,14 +85,16 @@ static json_t *match_new(const char *family, const char *option, char *value, bo
 {
 	json_t *left, *right;
 
-	if (strcmp(option, "-i") == 0) {
-		left = json_pack("{s:{s:s}}", "meta", "key", "iifname");
+	if (is_one_of(option, " -i -o ")) {
+		left = json_pack("{s:{s:s}}", "meta", "key",
+				 option[1] == 'i' ? "iifname" : "oifname");
 		right = interface_value(value);
 	} else if (strcmp(option, "-p") == 0 && isalpha((unsigned char)*value)) {
 		left = json_pack("{s:{s:s}}", "meta", "key", "l4proto");
 		right = json_string(value);
-	} else if (strcmp(option, "-d") == 0) {
-		left = json_pack("{s:{s:s,s:s}}", "payload", "protocol", family, "field", "daddr");
+	} else if (is_one_of(option, " -s -d ")) {
+		left = json_pack("{s:{s:s,s:s}}", "payload", "protocol", family, "field",
+				 option[1] == 's' ? "saddr" : "daddr");
 		right = prefix_value(value);
 	} else if (is_one_of(option, " --dport --dports ")) {
 		left = json_pack("{s:{s:s,s:s}}", "payload", "protocol", "th", "field", "dport");
@@ -158,11 +160,11 @@ json_t *iptables_rules_parse(const char *family, const char *text)
 		struct strs w = {0};
 
 		text = line_split(text, &w);
-		if (w.n == 3 && strcmp(w.v[0], "-P") == 0 && strcmp(w.v[1], "INPUT") == 0)
+		if (w.n == 3 && strcmp(w.v[0], "-P") == 0 && is_one_of(w.v[1], " INPUT OUTPUT "))
 			json_array_append_new(
 				all, json_pack("{s:{s:s,s:s,s:s,s:s,s:s}}", "chain", "family",
-					       family, "table", "filter", "name", "INPUT", "hook",
-					       "input", "policy",
+					       family, "table", "filter", "name", w.v[1], "hook",
+					       *w.v[1] == 'I' ? "input" : "output", "policy",
 					       strcmp(w.v[2], "DROP") == 0 ? "drop" : "accept"));
 		else if (w.n > 2 && strcmp(w.v[0], "-A") == 0)
 			json_array_append_new(all,

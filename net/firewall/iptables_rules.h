@@ -9,7 +9,8 @@
 #include <jansson.h>
 
 /*
- * Returns the chain INPUT and all rules as objects of the table "filter" in `family`, "ip" or
- * "ip6". Unknown options become statements that may or may not match. The caller owns the array.
+ * Returns the chains INPUT and OUTPUT, in this order, and all rules as objects of the table
+ * "filter" in `family`, "ip" or "ip6". Unknown options become statements that may or may not match.
+ * The caller owns the array.
  */
 json_t *iptables_rules_parse(const char *family, const char *text);

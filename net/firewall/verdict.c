@@ -21,6 +21,8 @@ struct evaluation {
 	const struct verdict_packet *p;
 	const char *family, *table;
 	unsigned depth, steps;
+	unsigned port_matches; /* the matches so far that have named the packet's port */
+	bool for_port;         /* a rule with such a match has led to the current chain */
 };
 
 const char *verdict_text(const json_t *o, const char *key)
@@ -118,14 +120,22 @@ static enum truth meta_is(const struct verdict_packet *p, const char *key, const
 	return strcmp(key, "protocol") == 0 ? value_is(p->ipv6 ? "ip6" : "ip", NULL, want) : MAYBE;
 }
 
+/* Returns whether the packet lacks the header. Even a negated match then fails. */
+static bool payload_is_absent(const struct verdict_packet *p, const json_t *left)
+{
+	const char *protocol = verdict_text(left, "protocol");
+
+	return strcmp(protocol, p->ipv6 ? "ip" : "ip6") == 0 ||
+	       strcmp(protocol, p->ipv6 ? "icmp" : "icmpv6") == 0;
+}
+
 static enum truth payload_is(const struct verdict_packet *p, const json_t *left, const json_t *want)
 {
 	const char *protocol = verdict_text(left, "protocol"), *field = verdict_text(left, "field");
 	bool ip = strcmp(protocol, p->ipv6 ? "ip6" : "ip") == 0;
 	char port[16] = "";
 
-	if (strcmp(protocol, p->ipv6 ? "ip" : "ip6") == 0 ||
-	    strcmp(protocol, p->ipv6 ? "icmp" : "icmpv6") == 0)
+	if (payload_is_absent(p, left))
 		return NO;
 	if (ip && strcmp(field, "saddr") == 0)
 		return value_is(NULL, &p->from, want);
@@ -166,9 +176,32 @@ static enum truth match_is(const struct verdict_packet *p, const json_t *match)
 	enum truth t = left_is(p, json_object_get(match, "left"), json_object_get(match, "right"));
 	const char *op = verdict_text(match, "op");
 
+	if (payload_is_absent(p, json_object_get(json_object_get(match, "left"), "payload")))
+		return NO;
 	if (strcmp(op, "!=") == 0)
 		return t == MAYBE ? MAYBE : t == YES ? NO : YES;
 	return strcmp(op, "==") == 0 || strcmp(op, "in") == 0 ? t : MAYBE;
+}
+
+/* Returns whether the statement is a match or a verdict map on this field of a header. */
+static bool statement_reads(const json_t *statement, const char *field)
+{
+	const json_t *match = json_object_get(statement, "match");
+	const json_t *left = match ? json_object_get(match, "left")
+				   : json_object_get(json_object_get(statement, "vmap"), "key");
+
+	return strcmp(verdict_text(json_object_get(left, "payload"), "field"), field) == 0;
+}
+
+/* Returns whether the statement may select the packet's port, but does not select all ports. */
+static bool statement_names_port(const struct verdict_packet *p, const json_t *statement)
+{
+	const json_t *match = json_object_get(statement, "match");
+	struct verdict_packet other = *p;
+
+	other.port = VERDICT_UNUSED_PORT;
+	return statement_reads(statement, "dport") &&
+	       (!match || (match_is(p, match) != NO && match_is(&other, match) != YES));
 }
 
 /* ---- Rules ---- */
@@ -223,23 +256,39 @@ static bool is_harmless(const json_t *statement)
 
 static unsigned rule_evaluate(struct evaluation *j, const json_t *rule)
 {
+	const unsigned port_matches = j->port_matches;
+	const bool for_port = j->for_port;
+	bool only_listed = false, only_unlisted = false; /* which sources the rule is for */
+	unsigned missed = 0; /* CONTINUES once another match is uncertain */
 	const json_t *statement;
-	unsigned missed = 0; /* CONTINUES once a match is uncertain */
+	unsigned o = 0;
 	size_t i;
 
 	json_array_foreach (json_object_get(rule, "expr"), i, statement) {
 		const json_t *match = json_object_get(statement, "match"),
 			     *map = json_object_get(statement, "vmap");
 		enum truth t = match ? match_is(j->p, match) : is_harmless(statement) ? YES : MAYBE;
-		unsigned o = map ? map_take(j, map) : verdict_take(j, statement);
 
-		if (o)
-			return o | missed;
-		if (t == NO)
+		if (statement_names_port(j->p, statement)) {
+			j->port_matches++;
+			j->for_port = true;
+		}
+		o = map ? map_take(j, map) : verdict_take(j, statement);
+		if (j->p->from_public && t == MAYBE && statement_reads(statement, "saddr")) {
+			only_unlisted |= strcmp(verdict_text(match, "op"), "!=") == 0;
+			only_listed |= strcmp(verdict_text(match, "op"), "!=") != 0;
+		} else if (!o && t == MAYBE) {
+			missed = CONTINUES;
+		}
+		if (o || t == NO)
 			break;
-		missed |= t == MAYBE ? CONTINUES : 0;
 	}
-	return CONTINUES;
+	j->for_port = for_port;
+	if (!o)
+		return CONTINUES;
+	if ((only_listed || only_unlisted) && (for_port || j->port_matches != port_matches))
+		return o | CONTINUES;
+	return only_listed ? CONTINUES : o | missed;
 }
 
 /* A packet that reaches the end of the chain RETURNS. */

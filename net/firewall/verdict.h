@@ -21,7 +21,11 @@ struct verdict_packet {
 	unsigned port; /* destination port */
 	bool dnat;     /* the connection's destination was translated */
 	bool reply;    /* false for the first packet of a connection */
+	/* The client is in no rule's list of sources, unless that rule also names the port. */
+	bool from_public;
 };
+
+#define VERDICT_UNUSED_PORT 49152 /* stands for a port that no rule names */
 
 enum verdict { VERDICT_PASSES, VERDICT_UNKNOWN, VERDICT_DROPS };
 

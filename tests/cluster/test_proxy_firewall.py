@@ -4,7 +4,7 @@ import re
 
 import pytest
 from firewalllib import check, real_ufw
-from proxylib import enable
+from proxylib import enable, wait_served, web_service
 from recoverylib import shoal
 from trafficlib import answering, ask, dial, host, node_address, published, run
 from waiting import assert_stays, wait_for
@@ -50,6 +50,7 @@ def test_ports_that_ufw_blocks_are_a_problem_until_its_command_opens_them(swarm,
     enable(swarm)
     ufw("allow", "22,8000:8100/tcp")
     ufw("limit", "2222/tcp")
+    ufw("allow", "from", "172.16.0.0/12")  # the other nodes
     ufw("--force", "enable")
     wait_command(swarm, "ufw allow 80,443/tcp")
     assert not connects(swarm, 80)
@@ -77,6 +78,25 @@ def test_ports_that_ufw_blocks_are_a_problem_until_its_command_opens_them(swarm,
     wait_command(swarm, "ufw allow 80,443/tcp")
     ufw("allow", "proto", "tcp", "from", "198.51.100.0/24", "to", "any", "port", "80,443")  # a CDN
     wait_command(swarm, None)
+
+
+@pytest.mark.peers
+def test_denied_outgoing_connections_are_a_problem_until_its_command_allows_them(swarm, tmp_path):
+    ufw = real_ufw(host(swarm, "m1"), tmp_path)
+    enable(swarm)
+    web_service(swarm, "web", "web.test")
+    wait_served(swarm, "m1", "web.test")
+    ufw("allow", "80,443,2377/tcp")
+    ufw("allow", "out", "53,80,443/tcp")
+    ufw("default", "deny", "outgoing")
+    ufw("--force", "enable")
+    advice = "ufw prepend allow out to 0.0.0.0/8"
+    wait_command(swarm, advice)
+    assert "drops the proxy's connections to services" in blocked(swarm)[0]["Message"]
+    ufw(*advice.split()[1:])
+    wait_command(swarm, None)
+    web_service(swarm, "new", "new.test")  # the proxy has no connection to it yet
+    wait_served(swarm, "m1", "new.test")
 
 
 def test_enabling_the_proxy_names_its_blocked_ports(swarm):

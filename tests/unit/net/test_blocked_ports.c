@@ -13,6 +13,10 @@
 #define IPTABLES(rule)                                                                       \
 	"iptables -P INPUT DROP && iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j " \
 	"ACCEPT && iptables -A INPUT " rule
+/* Like firewalld, this sends some sources to a chain of their own. */
+#define ZONE(rules)                                                                         \
+	"nft 'table inet f { chain zone { " rules "; }; chain in { type filter hook input " \
+	"priority 0; meta nfproto ipv6 accept; ip saddr 10.0.0.0/8 goto zone; drop; }; }'"
 #define BOTH "TCP ports 80 and 443."
 
 static struct place host_new(void)
@@ -35,7 +39,8 @@ static struct net_blocked blocked(const struct place *p, const char *address)
 	struct err e = ERR_INIT;
 
 	world_visit(p->host);
-	assert_ok(net_ports_blocked(&(struct net_listener){ip_of(address), {80, 443}}, &found, &e),
+	assert_ok(net_ports_blocked(&(struct net_listener){ip_of(address), {80, 443}, "0123abcd"},
+				    &found, &e),
 		  &e);
 	world_visit(home);
 	return found;
@@ -74,6 +79,14 @@ static void blocked_ports_are_named_until_the_commands_open_them(void **state)
 		{NFT("meta nfproto ipv4 accept"), "drops IPv6 connections to " BOTH},
 		{NFT("iifname private accept"), BOTH},
 		{NFT("udp dport { 80, 443 } accept"), BOTH},
+		{NFT("ip saddr 198.51.100.0/24 accept; ip6 saddr 2001:db8:1::/48 accept"),
+		 "drops connections to " BOTH},
+		{NFT("ip saddr vmap { 10.0.0.0/8 : accept }"), "drops connections to " BOTH},
+		{NFT("ip saddr 10.0.0.0/8 tcp dport 1-65535 accept"), "drops connections to " BOTH},
+		{NFT("ip saddr != 10.0.0.0/8 drop; accept"), "drops IPv4 connections to " BOTH},
+		{ZONE("accept"), "drops IPv4 connections to " BOTH},
+		{IPTABLES("-s 192.0.2.2 -j ACCEPT"), BOTH},
+		{IPTABLES("-s 10.0.0.0/8 -p tcp --dport 22 -j ACCEPT"), BOTH},
 		{IPTABLES("-p tcp -m multiport --dports 22,8000:9000 -j ACCEPT"),
 		 "(iptables) drops IPv4 connections to " BOTH},
 		{IPTABLES("-p tcp ! --dport 80 -j ACCEPT"), "TCP port 80."},
@@ -104,9 +117,18 @@ static void blocked_ports_are_named_until_the_commands_open_them(void **state)
 static void ports_that_some_clients_reach_are_not_blocked(void **state)
 {
 	static const char *const cases[] = {
-		"true",
-		NFT("tcp dport { 80, 443 } accept"),
-		NFT("ip saddr 198.51.100.0/24 accept; ip6 saddr 2001:db8:1::/48 accept"),
+		"true", NFT("tcp dport { 80, 443 } accept"),
+		NFT("meta nfproto ipv6 accept; ip saddr 198.51.100.0/24 tcp dport 80-443 accept"),
+		NFT("ip saddr 198.51.100.7 drop; accept"),
+		NFT("tcp dport { 80, 443 } ip saddr != 10.0.0.0/8 drop; accept"),
+		ZONE("tcp dport { 80, 443 } accept; drop"),
+		ZONE("tcp dport vmap { 80 : accept, 443 : accept }; drop"),
+		IPTABLES("! -s 198.51.100.7 -j ACCEPT"),
+		/* A site that is private on purpose, beside a rule that trusts the same clients */
+		IPTABLES("-s 10.0.0.0/8 -j ACCEPT && iptables -A INPUT -s 10.0.0.0/8 -p tcp -m "
+			 "multiport --dports 80,443 -j ACCEPT"),
+		"iptables -N cdn && iptables -A cdn -s 198.51.100.0/24 -j ACCEPT && " IPTABLES(
+			"-p tcp --dport 80:443 -j cdn"),
 		NFT("meta nfproto ipv6 accept; iifname private tcp dport { 80, 443 } accept"),
 		IPTABLES("-p tcp -m multiport --dports 80,443 -j ACCEPT"),
 		IPTABLES("-p tcp --syn -m state --state NEW --dport 1:1023 -j ACCEPT"),
@@ -125,6 +147,33 @@ static void ports_that_some_clients_reach_are_not_blocked(void **state)
 		if (b.text)
 			fail_msg("%s: %s", cases[i], b.text);
 	}
+	place_done(&p);
+}
+
+static void a_chain_that_drops_the_connections_to_tasks_is_named(void **state)
+{
+	static const char *const cases[] = {
+		"iptables -P OUTPUT DROP && iptables -A OUTPUT -o lo -j ACCEPT && iptables -A "
+		"OUTPUT -o private -j ACCEPT && iptables -A OUTPUT -p tcp --dport 443 -j ACCEPT",
+		"nft 'table inet f { chain out { type filter hook output priority 0; policy drop; "
+		"ct state established accept; ip daddr 10.0.0.0/8 accept; }; }'",
+	};
+	struct place p = host_new();
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		struct net_blocked b;
+
+		world_run(p.host, "nft flush ruleset && %s", cases[i]);
+		b = blocked(&p, "::");
+		if (!b.text || !strstr(b.text, "drops the proxy's connections to services."))
+			fail_msg("%s: %s", cases[i], str_or_empty(b.text));
+		remedy_run(&p, b.remedy);
+		blocked_done(&b);
+		assert_null(blocked(&p, "::").text);
+	}
+	world_run(p.host, "nft flush ruleset && iptables -P OUTPUT DROP && "
+			  "iptables -A OUTPUT -o mesh-0123abcd -j ACCEPT");
+	assert_null(blocked(&p, "::").text);
 	place_done(&p);
 }
 
@@ -212,6 +261,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(blocked_ports_are_named_until_the_commands_open_them),
 		TEST(ports_that_some_clients_reach_are_not_blocked),
+		TEST(a_chain_that_drops_the_connections_to_tasks_is_named),
 		TEST(only_the_address_of_the_listener_counts),
 		TEST(firewalld_gets_its_own_command),
 		TEST(the_command_for_firewalld_names_the_zone_of_the_uplink),
