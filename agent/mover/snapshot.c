@@ -26,7 +26,8 @@ struct snapshot {
 	struct cancel cancel;
 	struct job job;
 	struct writers_freeze *freeze;
-	bool freezing; /* it waits for the freeze, and has no job */
+	bool freezing;    /* it waits for the freeze, and has no job */
+	unsigned freezes; /* how many it has requested */
 	uint64_t frozen_ms;
 	int64_t taken_ns;
 	int status;
@@ -81,6 +82,25 @@ static void snapshot_finish(struct snapshot *s, int status, const struct err *e)
 	snapshot_work(s, finish_run, finish_done);
 }
 
+static void live_again_run(struct job *j);
+static void live_done(struct job *j);
+
+/*
+ * Ends an attempt to freeze and copy. Another follows if the volumes were busy, as when a task's
+ * container is created with an empty one after a boot.
+ */
+static void attempt_end(struct snapshot *s, int status, const struct err *e)
+{
+	if (status != -EBUSY || s->freezes == LIMIT_SNAPSHOT_FREEZES) {
+		snapshot_finish(s, status, e);
+		return;
+	}
+	if (s->freeze)
+		(void)engine_writers_thaw(TAKE_PTR(s->freeze), NULL);
+	s->freezing = false;
+	snapshot_work(s, live_again_run, live_done);
+}
+
 static void frozen_run(struct job *j)
 {
 	struct snapshot *s = snapshot_of(j);
@@ -109,7 +129,7 @@ static void frozen_done(struct job *j)
 			s->mirror.lacks_reflinks
 				? "keep the volumes on a file system with reflinks, such as XFS"
 				: "use fewer files: even with reflinks, each one is examined");
-	snapshot_finish(s, rc < 0 ? rc : j->status, rc < 0 ? &why : &j->err);
+	attempt_end(s, rc < 0 ? rc : j->status, rc < 0 ? &why : &j->err);
 }
 
 static void snapshot_frozen(void *arg, int status, const struct err *e)
@@ -117,7 +137,7 @@ static void snapshot_frozen(void *arg, int status, const struct err *e)
 	struct snapshot *s = arg;
 
 	if (status < 0) {
-		snapshot_finish(s, status, e);
+		attempt_end(s, status, e);
 		return;
 	}
 	s->freezing = false;
@@ -160,6 +180,11 @@ static void live_run(struct job *j)
 		j->status = live_passes(&s->mirror, &j->err);
 }
 
+static void live_again_run(struct job *j)
+{
+	j->status = live_passes(&snapshot_of(j)->mirror, &j->err);
+}
+
 static void live_done(struct job *j)
 {
 	struct snapshot *s = snapshot_of(j);
@@ -171,6 +196,7 @@ static void live_done(struct job *j)
 		return;
 	}
 	s->freezing = true;
+	s->freezes++;
 	s->freeze = engine_writers_freeze(s->x->engine, &s->x->order.volumes, s->x->order.pause_ms,
 					  snapshot_frozen, s);
 }

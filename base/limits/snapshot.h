@@ -13,6 +13,7 @@
 #define LIMIT_MIRROR_XATTRS (1u << 20) /* bytes of one file's extended attributes */
 #define LIMIT_MIRROR_SPARE (1ul << 30) /* bytes that copying leaves free; see LIMIT_BULK_PART */
 #define LIMIT_SNAPSHOT_PASSES 4        /* live passes before the freeze */
+#define LIMIT_SNAPSHOT_FREEZES 3       /* attempts to freeze volumes that are busy */
 
 #define LIMIT_SWEEP_RETRY_MS 60000  /* after unused copies could not be removed or set aside */
 #define LIMIT_INSTALL_WAIT_MS 10000 /* how long an installation waits for the volumes' users */

@@ -22,6 +22,7 @@ struct pass {
 static const struct pass *script;
 static char events[64]; /* Live, Wait, Freeze, Pass while frozen, Thaw, Save, Remove, Done */
 static int thaw_status, status;
+static unsigned busy_freezes, busy_thaws; /* how many more return -EBUSY */
 static struct err error;
 static struct job *pending;
 static engine_done on_frozen;
@@ -39,7 +40,8 @@ STUB(dir_remove, int, (int dir, const char *path, struct err *e), note("R"));
 STUB(changes_take, int, (const char *path, struct scan_state *ret, struct err *e), 0);
 STUB(changes_save, int, (const struct scan_state *c, const char *path, struct err *e), note("S"));
 STUB(cancel_wait, int, (struct cancel * c, uint64_t ms, struct err *e), note("W"));
-STUB(engine_writers_thaw, int, (struct writers_freeze * f, struct err *e), note("T") + thaw_status);
+STUB(engine_writers_thaw, int, (struct writers_freeze * f, struct err *e),
+     note("T") + (busy_thaws && busy_thaws-- ? -EBUSY : thaw_status));
 
 WRAP(engine_job_start);
 void wrap_engine_job_start(struct engine *engine, struct job *j, enum job_run_mode mode)
@@ -96,8 +98,11 @@ static const char *take(const struct pass *passes, bool cancel)
 	jobs_run();
 	if (cancel)
 		snapshot_cancel(s);
-	else if (on_frozen)
-		on_frozen(on_frozen_arg, 0, NULL);
+	while (!cancel && on_frozen) {
+		TAKE_PTR(on_frozen)
+		(on_frozen_arg, busy_freezes && busy_freezes-- ? -EBUSY : 0, NULL);
+		jobs_run();
+	}
 	jobs_run();
 	thaw_status = 0;
 	return events;
@@ -135,6 +140,22 @@ static void a_snapshot_that_does_not_fit_is_removed_after_the_thaw(void **state)
 	assert_int_equal(status, -ENOSPC);
 }
 
+/* At boot, the creation of the task's container may fill the volume during the freeze. */
+static void a_snapshot_of_busy_volumes_is_repeated_up_to_its_limit(void **state)
+{
+	static const struct pass passes[2 * LIMIT_SNAPSHOT_FREEZES];
+
+	busy_thaws = 1;
+	assert_string_equal(take(passes, false), "LFPTLFPTSD");
+	assert_int_equal(status, 0);
+	busy_freezes = LIMIT_SNAPSHOT_FREEZES - 1;
+	assert_string_equal(take(passes, false), "LFTLFTLFPTSD");
+	assert_int_equal(status, 0);
+	busy_thaws = LIMIT_SNAPSHOT_FREEZES;
+	assert_string_equal(take(passes, false), "LFPTLFPTLFPTSD");
+	assert_int_equal(status, -EBUSY);
+}
+
 static void cancelling_ends_the_wait_for_the_freeze(void **state)
 {
 	assert_string_equal(take((struct pass[1]){{0}}, true), "LFTSD");
@@ -147,6 +168,7 @@ int main(void)
 		TEST(live_passes_are_repeated_while_that_helps),
 		TEST(a_pause_that_is_too_short_fails_and_names_the_remedies),
 		TEST(a_snapshot_that_does_not_fit_is_removed_after_the_thaw),
+		TEST(a_snapshot_of_busy_volumes_is_repeated_up_to_its_limit),
 		TEST(cancelling_ends_the_wait_for_the_freeze),
 	};
 
