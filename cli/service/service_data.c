@@ -98,6 +98,7 @@ static void error_cell(json_t *row, const struct slot_data *d)
 	const char *all[][2] = {
 		{"volumes", d->error},
 		{operation_kind_names[op->kind], slot_operation_of(d) ? op->waiting : NULL},
+		{"backup", d->backup && d->backup->running ? d->backup->waiting : NULL},
 		{"backup", d->backup ? d->backup->error : NULL},
 		{"standby", s->error && standby_predates_stop(s) ? late : s->error},
 		{"standby", s->obstacle},

@@ -298,6 +298,7 @@ int operation_follow(struct cli *c, const struct slot_view *slot, const char *id
 static int backup_step(struct follower *x, const struct list_slot_view *slots, struct err *e)
 {
 	struct volume_progress sum = {0};
+	const char *phase = "backing up";
 	bool running = false;
 
 	LIST_EACH (v, &slots->list) {
@@ -310,6 +311,8 @@ static int backup_step(struct follower *x, const struct list_slot_view *slots, s
 		if (!strs_has(&x->running, name))
 			strs_add(&x->running, name);
 		running |= b->running;
+		if (b->running && b->waiting)
+			phase = b->waiting;
 		sum.bytes += b->progress.bytes;
 		sum.total += b->progress.total;
 		if (b->running)
@@ -324,7 +327,7 @@ static int backup_step(struct follower *x, const struct list_slot_view *slots, s
 				       str_or_empty(b->snapshot), size);
 	}
 	if (running)
-		follower_show(x, x->service, "backing up", &sum);
+		follower_show(x, x->service, phase, &sum);
 	else if (x->failures)
 		return err_set(e, -EIO, "the backup of %s has failed", x->service);
 	else if (!x->ended.n || x->ended.n < x->running.n)

@@ -3269,6 +3269,7 @@ components:
       type: object
       properties:
         RunID: {type: string}
+        Waiting: {type: string, description: What the running backup waits for.}
         Running: {type: boolean}
         StartedAt: {type: string, format: date-time}
         EndedAt: {type: string, format: date-time}

@@ -140,8 +140,10 @@ static void backup_record(const struct recording *x, struct slot_backup *b)
 	auto_free char *error = NULL;
 
 	progress_record(x, &b->progress);
-	if (x->r->outcome == ORDER_RUNNING)
+	if (x->r->outcome == ORDER_RUNNING) {
+		error_record(x, &b->waiting);
 		return;
+	}
 	if (x->r->outcome != ORDER_SUCCEEDED) {
 		error_record(x, &error);
 	} else {

@@ -104,6 +104,7 @@ static const struct field slot_backup_fields[] = {
 	FIELD_BOOL(T, 20, by_token, NULL, 0),
 	FIELD_I64(T, 21, expected, NULL, 0),
 	FIELD_U32(T, 22, early, NULL, 0),
+	FIELD_STR(T, 23, waiting, "Waiting", FIELD_OMIT),
 };
 #undef T
 TABLE_DEFINE(slot_backup, slot_backup_fields, TABLE_REST(slot_backup));
@@ -199,6 +200,7 @@ void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
 {
 	str_set(&b->run, run);
 	b->running = true;
+	str_set(&b->waiting, NULL);
 	b->by_token = false;
 	b->started = now_ns;
 	b->progress.bytes = b->progress.total = 0;
@@ -207,6 +209,7 @@ void slot_backup_begin(struct slot_backup *b, const char *run, int64_t now_ns)
 void slot_backup_end(struct slot_backup *b, const char *error, int64_t now_ns)
 {
 	b->running = false;
+	str_set(&b->waiting, NULL);
 	b->ended = now_ns;
 	str_set(&b->error, error);
 }

@@ -130,6 +130,7 @@ struct slot_backup {
 	bool by_token;     /* a scoped token has requested the latest run, or may have caused it */
 	int64_t expected;  /* when the next run was due, as of the latest scheduled one; or 0 */
 	uint32_t early;    /* the consecutive scheduled runs that have come before that time */
+	char *waiting;     /* what the running backup waits for, or NULL */
 	struct table_rest *rest;
 };
 extern const struct table slot_backup_table;

@@ -4,6 +4,7 @@ The lock of a node that has crashed, and what the backup commands say.
 
 import os
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 
 import pytest
@@ -42,6 +43,25 @@ def test_a_lock_postpones_only_retention_until_it_expires(swarm, repository, db)
     wait_for("retention", lambda: [s["ID"] for s in snapshots(swarm, "m1", "db")] == [last], LONG_S)
     assert not stale.exists()
     wait_for("its result", lambda: "Error" not in swarm.get("m1", "/backup")["Prune"], LONG_S)
+
+
+def test_a_backup_says_which_lock_it_waits_for(swarm, repository, db):
+    def waiting():
+        return db.slot()["Backup"].get("Waiting", "")
+
+    lock = lock_add(repository, datetime.now(timezone.utc))
+    with ThreadPoolExecutor() as pool:
+        output = pool.submit(ok, swarm, "m1", "backup", "run", "db")
+        try:
+            wait_for("the reason", lambda: "by PID 7 on elsewhere" in waiting(), 30)
+            assert "backup: waiting for the repository" in ok(swarm, "m1", "service", "data")
+            assert "30 minutes" in fails(swarm, "m1", "backup", "run", "db")
+            first = waiting()
+            wait_for("the next attempt, so that the client has seen the reason", lambda: waiting() != first, 30)
+        finally:
+            lock.unlink()
+    assert "db: waiting for the repository" in output.result() and "saved snapshot" in output.result()
+    assert not waiting()
 
 
 def test_the_state_is_saved_while_retention_is_slow(swarm, repository, db):

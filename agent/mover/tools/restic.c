@@ -187,7 +187,10 @@ static void restic_lock_wait(struct restic *r, const char *errors)
 	r->step = STEP_UNLOCK;
 	r->delay_ms = MIN_OF(2 * r->delay_ms + 1000, LIMIT_RESTIC_RETRY_S * 1000u);
 	(void)uv_timer_start(&r->timer, restic_on_timer, delay, 0);
-	(void)err_set(&why, -EBUSY, "waiting for the repository: %s", errors);
+	(void)err_set(&why, -EBUSY,
+		      "waiting for the repository, whose lock expires after 30 minutes if its "
+		      "holder has ended: %s",
+		      errors);
 	if (delay && r->command.waiting)
 		r->command.waiting(r->command.arg, &why);
 }
