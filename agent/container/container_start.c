@@ -539,7 +539,7 @@ static void failure_report(void *arg)
 	container_save(l);
 	if (retry)
 		container_start_delayed(l, 0);
-	else if (was_restarting)
+	if (was_restarting && (!retry || s->err.code != -EAGAIN)) /* as after each exit */
 		waits_wake(l, WAIT_NOT_RUNNING);
 	if (!c->task)
 		logs_ended(l);

@@ -168,8 +168,10 @@ def test_a_wait_ends_if_a_restart_fails(daemon, name):
     create(daemon, name, "[ -e /a ] || exec touch /a; [ -e /b ] || exec touch /b; rm /bin/sh",
            RestartPolicy={"Name": "always"})
     post(daemon, name, "start")
-    while inspect(daemon, name)["State"]["Running"]:
+    while not inspect(daemon, name)["State"]["Error"]:
         post(daemon, name, "wait")
+    assert post(daemon, name, "wait")["StatusCode"] == 127  # the policy keeps trying
+    assert inspect(daemon, name)["State"]["Restarting"]
 
 
 def test_a_wait_ends_if_a_restart_is_cancelled(daemon, name):
