@@ -5,12 +5,15 @@
  * the settings or the nftables rules change. It is also repeated periodically, because nothing
  * reports changes of iptables-legacy or of the host's addresses.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "agent/engine/engine_proxy.h"
 #include "agent/proxy/proxy_impl.h"
 #include "base/log.h"
 #include "base/str.h"
+#include "net/balance/path.h"
+#include "net/bridge/mesh_filter.h"
 #include "net/firewall/blocked_ports.h"
 
 struct firewall_check {
@@ -54,6 +57,15 @@ static void firewall_check_done(struct job *j)
 	free(c);
 }
 
+static void paths_describe(const struct engine *engine, struct net_listener *ret)
+{
+	char tag[NET_TAG_MAX + 1];
+
+	net_tag_from(engine->config.exec_root, tag);
+	(void)snprintf(ret->mesh, sizeof ret->mesh, MESH_DEVICE, tag);
+	ret->paths = NET_PATH_RANGE;
+}
+
 bool proxy_firewall_step(struct proxy *p)
 {
 	struct proxy_firewall *f = &p->firewall;
@@ -73,7 +85,7 @@ bool proxy_firewall_step(struct proxy *p)
 				     {p->listeners[LISTENER_HTTP].port,
 				      p->listeners[LISTENER_HTTPS].port}},
 			.settings_version = p->settings_version};
-		net_tag_from(p->engine->config.exec_root, f->check->listener.tag);
+		paths_describe(p->engine, &f->check->listener);
 		engine_hold(p->engine);
 		engine_job_start(p->engine, &f->check->job, JOB_POOL);
 	}

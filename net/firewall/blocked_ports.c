@@ -12,8 +12,6 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "base/table/table.h"
-#include "net/balance/path.h"
-#include "net/bridge/mesh_filter.h"
 #include "net/firewall/bypassed.h"
 #include "net/firewall/foreign_firewall.h"
 #include "net/firewall/iptables_rules.h"
@@ -243,11 +241,12 @@ static void family_examine(struct examination *x, json_t *rules, bool legacy)
 static void output_examine(struct examination *x, const json_t *rules, const json_t *chain,
 			   const char *firewall, const char *command)
 {
-	const struct net_path_end task = net_path_address("", 1);
-	auto_free char *mesh = xasprintf(MESH_DEVICE, x->listener->tag);
-	const struct verdict_packet p = {
-		.out = mesh, .to = task.ip, .protocol = "tcp", .port = VERDICT_UNUSED_PORT};
+	struct verdict_packet p = {
+		.out = x->listener->mesh, .protocol = "tcp", .port = VERDICT_UNUSED_PORT};
+	struct net_prefix paths = {0};
 
+	(void)net_prefix_parse(x->listener->paths, &paths);
+	p.to = paths.ip;
 	if (verdict_of(rules, chain, &p) != VERDICT_DROPS)
 		return;
 	blocked_add(x, 0, firewall, xstrdup(command));
@@ -260,7 +259,9 @@ static bool iptables_output_examine(struct examination *x)
 {
 	auto_buf text = BUF_INIT(LIMIT_NFT_SCRIPT);
 	json_auto_t *rules = NULL;
+	auto_free char *command = NULL;
 	const json_t *chain;
+	bool ufw;
 
 	if (net_foreign_rules(AF_INET, &text) < 0)
 		return false;
@@ -268,11 +269,10 @@ static bool iptables_output_examine(struct examination *x)
 	chain = json_object_get(json_array_get(rules, 1), "chain");
 	if (!chain)
 		return false;
-	if (strstr(buf_text(&text), " -j ufw-user-output\n"))
-		output_examine(x, rules, chain, "ufw", "ufw prepend allow out to " NET_PATH_RANGE);
-	else
-		output_examine(x, rules, chain, "iptables",
-			       "iptables -I OUTPUT -d " NET_PATH_RANGE " -j ACCEPT");
+	ufw = strstr(buf_text(&text), " -j ufw-user-output\n");
+	command = ufw ? xasprintf("ufw prepend allow out to %s", x->listener->paths)
+		      : xasprintf("iptables -I OUTPUT -d %s -j ACCEPT", x->listener->paths);
+	output_examine(x, rules, chain, ufw ? "ufw" : "iptables", command);
 	return true;
 }
 
@@ -293,10 +293,9 @@ static void outputs_examine(struct examination *x, const json_t *rules, bool leg
 		if (is_iptables_chain(x, chain, "OUTPUT") &&
 		    (legacy ? x->paths_blocked : iptables_output_examine(x)))
 			continue;
-		command = xasprintf("nft insert rule %s %.64s %.64s ip daddr " NET_PATH_RANGE
-				    " accept",
+		command = xasprintf("nft insert rule %s %.64s %.64s ip daddr %s accept",
 				    verdict_text(chain, "family"), verdict_text(chain, "table"),
-				    verdict_text(chain, "name"));
+				    verdict_text(chain, "name"), x->listener->paths);
 		output_examine(x, rules, chain, "nftables", command);
 	}
 }

@@ -18,7 +18,8 @@
 struct net_listener {
 	struct net_ip ip; /* :: includes IPv4 */
 	uint16_t ports[NET_LISTENER_PORTS];
-	char tag[NET_TAG_MAX + 1]; /* the daemon's, which names the mesh's interface */
+	char mesh[NET_IFNAME_MAX]; /* the interface through which it connects to tasks */
+	const char *paths;         /* the IPv4 range of their addresses */
 };
 
 /* Both are NULL if no port is blocked. The caller frees them. */

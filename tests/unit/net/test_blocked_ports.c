@@ -39,8 +39,10 @@ static struct net_blocked blocked(const struct place *p, const char *address)
 	struct err e = ERR_INIT;
 
 	world_visit(p->host);
-	assert_ok(net_ports_blocked(&(struct net_listener){ip_of(address), {80, 443}, "0123abcd"},
-				    &found, &e),
+	assert_ok(net_ports_blocked(
+			  &(struct net_listener){
+				  ip_of(address), {80, 443}, "mesh-0123abcd", "0.0.0.0/8"},
+			  &found, &e),
 		  &e);
 	world_visit(home);
 	return found;
