@@ -9,6 +9,7 @@ import socket
 import subprocess
 
 import check_remote
+import shoaldlib
 from guestlib import PLAIN
 
 PORT = 7
@@ -19,6 +20,15 @@ def sh(line):
     done = subprocess.run(["sh", "-ec", line], capture_output=True, text=True, check=False, env=PLAIN)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout.strip()
+
+
+def get(path):
+    """Returns the daemon's response to a request that must succeed."""
+    with contextlib.closing(shoaldlib.Connection("/run/shoal/shoal.sock")) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        assert response.status == 200, response.read()
+        return json.load(response)
 
 
 def configure(name, addresses, gateways):
