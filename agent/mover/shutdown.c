@@ -72,7 +72,12 @@ static enum shutdown_wait holder_step(struct errand *x)
 {
 	if (x->result.shutdown == LEASE_RETURNED)
 		return WAIT_MANAGERS;
-	return x->phase != ERRAND_ACTIVE || holder_has_announced(x) ? WAIT_NOTHING : WAIT_STANDBY;
+	if (x->phase != ERRAND_ACTIVE)
+		return WAIT_NOTHING;
+	if (!holder_has_announced(x))
+		return WAIT_STANDBY;
+	/* A held slot has no order for copies until the leader has ended its operation. */
+	return errand_beside(x, ORDER_REPLICATE) ? WAIT_NOTHING : WAIT_MANAGERS;
 }
 
 static enum shutdown_wait errand_step(struct errand *x)

@@ -28,6 +28,7 @@ struct follower {
 	bool painted;               /* the terminal shows an unfinished line */
 	char *phase;                /* the latest one that was shown */
 	char *task;                 /* the task that is awaited after the operation */
+	struct err failure;         /* why the operation has failed, once that was seen */
 	int64_t placed_ns;          /* monotonic; when the slot last had a task with a node */
 	int64_t ended_ns;           /* monotonic; when the operation's end was first seen */
 	struct strs running, ended; /* the slots of a backup that were seen in these states */
@@ -242,14 +243,16 @@ static int result_await(struct follower *x, const struct slot_view *v, const cha
 		kept_show(x, v, name);
 	if (!x->ended_ns)
 		x->ended_ns = x->placed_ns = clock_mono_ns();
+	if (failed)
+		(void)err_set(&x->failure, -EIO, "the %s of %s has failed: %s", kind, name,
+			      str_or_empty(op->error));
 	rc = v->wanted ? task_await(x, v, &down_ns, &why) : 1;
 	if (rc == 0)
 		follower_show(x, name, "waiting for the task", NULL);
 	if (rc <= 0 && rc != -EIO)
 		return rc < 0 ? err_set(e, rc, "%s", why.msg) : 0;
 	if (failed && rc > 0)
-		return err_set(e, -EIO, "the %s of %s has failed: %s; its %s on node %s", kind,
-			       name, str_or_empty(op->error),
+		return err_set(e, -EIO, "%s; its %s on node %s", x->failure.msg,
 			       v->wanted ? "task runs" : "data stays", node);
 	if (rc < 0)
 		return err_set(e, -EIO, "the %s of %s has %s%s, %s its task does not run: %s", kind,
@@ -269,8 +272,15 @@ static int operation_step(struct follower *x, const struct list_slot_view *slots
 	LIST_EACH (v, &slots->list) {
 		auto_free char *name = slot_data_id(v->d.service_name, v->d.slot);
 
-		if (v->d.slot != x->slot || !v->d.operation || !str_same(v->d.operation->id, x->id))
+		if (v->d.slot != x->slot || !v->d.operation)
 			continue;
+		if (!str_same(v->d.operation->id, x->id)) {
+			if (!v->d.operation->automatic || v->d.operation->phase == OPERATION_FAILED)
+				break;
+			return err_set(e, -EIO, "%s; the slot fails over to node %s",
+				       x->failure.code ? x->failure.msg : "the operation has ended",
+				       slot_view_node(v, v->d.operation->to));
+		}
 		if (!slot_operation_of(&v->d))
 			return result_await(x, v, name, e);
 		phase_show(x, v, name);

@@ -138,6 +138,28 @@ static void uncreated_volumes_drop(struct slot_step *x)
 	x->d->volumes = created;
 }
 
+/*
+ * Returns whether the operation needs a node that is shutting down, and stands in the way of the
+ * last copy and the automatic failover. An installation may have begun, so it is never given up.
+ */
+static bool operation_blocks_shutdown(const struct slot_step *x, const struct slot_operation *op)
+{
+	bool needs_node = op->kind == OPERATION_MOVE ||
+			  (op->kind == OPERATION_RESTORE && str_same(op->from, op->to));
+
+	if (!needs_node || op->phase == OPERATION_INSTALLING ||
+	    !node_id_is_ready(x->store, op->from) ||
+	    !store_node(x->store, op->from)->description.withdrawn)
+		return false;
+	LIST_EACH (r, &x->group) {
+		const struct slot_data *d = store_slot_data(x->store, r->svc->o.id, r->slot);
+
+		if (d && d->standby && d->standby->lease.id)
+			return true;
+	}
+	return false;
+}
+
 /* Returns an error if the operation cannot go on. */
 static int operation_check(struct slot_step *x, const struct slot_operation *op, struct err *e)
 {
@@ -155,9 +177,12 @@ static int operation_check(struct slot_step *x, const struct slot_operation *op,
 		return err_set(e, -ESTALE, "the slot was released or bound to another node");
 	if (!group_follow(x, op))
 		return err_set(e, -ESTALE, "an update has changed the service's volumes");
+	if (operation_blocks_shutdown(x, op))
+		return err_set(e, -ESHUTDOWN, "node %.64s was shut down",
+			       node_id_name(x->store, op->from));
 	if (op->kind == OPERATION_MOVE && op->phase != OPERATION_INSTALLING &&
 	    slot_node_is_lost(x, op->from, lapsed ? 0 : patience))
-		return err_set(e, -EHOSTDOWN, "node %.64s is down",
+		return err_set(e, -EHOSTDOWN, "node %.64s went down",
 			       node_id_name(x->store, op->from));
 	/* Giving up a failover helps only if the task can then run on its own node. */
 	if (op->to && slot_node_is_lost(x, op->to, patience) &&

@@ -14,8 +14,8 @@ STAMPER = "trap exit TERM; while :; do read now _ </proc/uptime; echo $HOSTNAME 
 class LeasedSlot(Slot):
     """It runs on `node`, and holds the lease of `standby`."""
 
-    def __init__(self, swarm, node, standby):
-        super().__init__(swarm, node, script=STAMPER)
+    def __init__(self, swarm, node, standby, script=STAMPER):
+        super().__init__(swarm, node, script=script)
         others = set(swarm.nodes) - {node, standby}
         self.set_availability("pause", *others)
         try:

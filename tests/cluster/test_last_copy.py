@@ -2,13 +2,14 @@
 
 import os
 import signal
+import subprocess
 import time
 from datetime import datetime
 
 import outside
 import pytest
 from failoverlib import LAPSE_S, STAMPER, LeasedSlot
-from movelib import Slot, cut_link, shoal, slow_link
+from movelib import WRITER, Slot, cut_link, shoal, shoal_argv, slow_link
 from snapshotlib import volumes_on
 from swarmlib import BIN, IMAGE
 from waiting import assert_stays, check_latency, wait_for
@@ -111,6 +112,38 @@ def test_a_shutdown_fails_over_with_all_writes_and_the_node_returns_as_the_stand
     swarm.tool("start", "w1")
     assert (slot.wait_kept("w1", "stale") / "log").read_text() == written
     slot.wait_held("w1")
+
+
+@pytest.mark.usefixtures("reactivated")
+@pytest.mark.parametrize("target", ["m1", "w2"])
+@pytest.mark.parametrize("phase", ["copying", "stopping", "finishing"])
+def test_a_shutdown_during_a_move_fails_over_with_all_writes(swarm, phase, target):
+    slot = LeasedSlot(swarm, "w1", "w2", script=WRITER)
+    slot.label("shoal.standby", "1h")
+    with slot.stopping("w1", target) if phase == "stopping" else slot.sending("w1", target, phase):
+        os.kill(swarm.daemon("w1"), signal.SIGPWR)
+        slot.wait("the move has ended", lambda: slot.state()["Operation"]["Phase"] != phase, 10)
+    swarm.wait_ended("w1", 150)
+    swarm.tool("crash", "w1")
+    assert slot.standby().get("LastCopy") == "final" or slot.state()["Operation"].get("Lossless")
+    assert_continues(slot, "w1", "w2")
+
+
+@pytest.mark.usefixtures("reactivated")
+def test_the_command_of_a_move_reports_the_shutdown_and_the_failover(swarm):
+    slot = LeasedSlot(swarm, "w1", "w2", script=WRITER)
+    (slot.data("w1") / "linger").touch()
+    with subprocess.Popen(shoal_argv(swarm, "service", "move", f"{slot.name}.1", "m1"), text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as command:
+        next(line for line in command.stdout if "stopping the task" in line)
+        os.kill(swarm.daemon("w1"), signal.SIGPWR)
+        next(line for line in command.stdout if "waiting for the task" in line)
+        (slot.data("w1") / "linger").unlink()
+        output = command.stdout.read()
+    swarm.wait_ended("w1", 150)
+    swarm.tool("crash", "w1")
+    assert "has failed: node w1 was shut down; the slot fails over to node w2" in output and command.returncode == 1
+    assert_continues(slot, "w1", "w2")
 
 
 @pytest.mark.elections

@@ -22,7 +22,7 @@ def assert_moved_or_stayed(slot):
     if slot.wait_phase("succeeded", "failed")["Phase"] == "succeeded":
         slot.assert_moved("w1", "w2")
     else:
-        assert "is down" in slot.assert_stayed("w1", "w2")
+        assert slot.assert_stayed("w1", "w2") in ("node w1 went down", "node w2 is down")
 
 
 @pytest.mark.parametrize("victim", ["w1", "w2", "m1"])

@@ -181,6 +181,72 @@ static void a_move_is_a_clean_stop(void **state)
 	assert_last_copy(LAST_COPY_NONE);
 }
 
+/* Shuts n1 down while the operation waits for `action`. */
+static void shutdown_during(enum control_op op, const char *node, enum volume_action action)
+{
+	repository_add(c);
+	operation_start(op, node, action);
+	node_withdraw("n1", true);
+}
+
+static void assert_gives_way_to_failover(void)
+{
+	assert_int_equal(data()->operation->phase, OPERATION_FAILED);
+	assert_says(data()->operation->error, "node n1 was shut down");
+	assert_true(has_order("n1", ORDER_REPLICATE));
+	standby_reports(LEASE_RETURNED);
+	work();
+	assert_string_equal(db_node(), "n2");
+	assert_true(data()->operation->lossless);
+}
+
+static void a_shutdown_ends_a_move_and_orders_the_last_copy(void **state)
+{
+	swarm_start(AUTOMATIC);
+	shutdown_during(CONTROL_SLOT_MOVE, "n3", ORDER_SEND_FINAL);
+	assert_gives_way_to_failover();
+}
+
+static void a_shutdown_ends_a_restore_onto_its_node(void **state)
+{
+	swarm_start(AUTOMATIC);
+	shutdown_during(CONTROL_SLOT_RESTORE, "n1", ORDER_FETCH);
+	assert_gives_way_to_failover();
+}
+
+static void a_restore_onto_another_node_outlasts_a_shutdown(void **state)
+{
+	swarm_start(AUTOMATIC);
+	shutdown_during(CONTROL_SLOT_RESTORE, "n3", ORDER_FETCH);
+	assert_non_null(slot_operation_of(data()));
+}
+
+static void a_move_that_installs_outlasts_a_shutdown(void **state)
+{
+	swarm_start(AUTOMATIC);
+	shutdown_during(CONTROL_SLOT_MOVE, "n3", ORDER_INSTALL);
+	stalled = 0;
+	work();
+	assert_string_equal(db_node(), "n3");
+}
+
+static void a_move_without_a_lease_outlasts_a_shutdown(void **state)
+{
+	swarm_start(MANUAL);
+	shutdown_during(CONTROL_SLOT_MOVE, "n3", ORDER_SEND_LIVE);
+	assert_non_null(slot_operation_of(data()));
+}
+
+static void a_backup_does_not_delay_the_failover_of_a_shutdown(void **state)
+{
+	swarm_start(AUTOMATIC);
+	shutdown_during(CONTROL_SLOT_BACKUP, NULL, ORDER_BACKUP);
+	assert_true(has_order("n1", ORDER_BACKUP) && has_order("n1", ORDER_REPLICATE));
+	standby_reports(LEASE_RETURNED);
+	work();
+	assert_string_equal(db_node(), "n2");
+}
+
 static void a_returned_lease_fails_over_at_once_and_without_loss(void **state)
 {
 	swarm_start(AUTOMATIC);
@@ -339,6 +405,12 @@ int main(void)
 		SWARM_TEST(a_task_that_runs_again_fails_over_again),
 		SWARM_TEST(neither_a_failed_task_nor_the_drain_of_a_dead_node_is_a_clean_stop),
 		SWARM_TEST(a_move_is_a_clean_stop),
+		SWARM_TEST(a_shutdown_ends_a_move_and_orders_the_last_copy),
+		SWARM_TEST(a_shutdown_ends_a_restore_onto_its_node),
+		SWARM_TEST(a_restore_onto_another_node_outlasts_a_shutdown),
+		SWARM_TEST(a_move_that_installs_outlasts_a_shutdown),
+		SWARM_TEST(a_move_without_a_lease_outlasts_a_shutdown),
+		SWARM_TEST(a_backup_does_not_delay_the_failover_of_a_shutdown),
 		SWARM_TEST(a_returned_lease_fails_over_at_once_and_without_loss),
 		SWARM_TEST(a_standby_that_shuts_down_gets_no_task),
 		SWARM_TEST(a_shutdown_that_only_the_managers_know_of_prevents_a_failover),
