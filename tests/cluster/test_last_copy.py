@@ -11,6 +11,7 @@ import pytest
 from failoverlib import LAPSE_S, STAMPER, LeasedSlot
 from movelib import WRITER, Slot, cut_link, shoal, shoal_argv, slow_link
 from snapshotlib import volumes_on
+from storagelib import RestRepository
 from swarmlib import BIN, IMAGE
 from waiting import assert_stays, check_latency, wait_for
 
@@ -144,6 +145,22 @@ def test_the_command_of_a_move_reports_the_shutdown_and_the_failover(swarm):
     swarm.tool("crash", "w1")
     assert "has failed: node w1 was shut down; the slot fails over to node w2" in output and command.returncode == 1
     assert_continues(slot, "w1", "w2")
+
+
+@pytest.mark.parametrize("job", ["backup", "restore"])
+def test_a_shutdown_during_a_backup_or_restore_fails_over_with_all_writes(make_cluster, job):
+    swarm = make_cluster(1, 2)
+    with RestRepository(swarm, swarm.base) as repository:
+        shoal(swarm, "backup", "enable", *repository.flags)
+        slot = rarely_copied(swarm)
+        shoal(swarm, "backup", "run", slot.name)
+        with repository.holding("w1", "GET /keys/") as arrived:
+            argv = ["run", slot.name] if job == "backup" else ["restore", "--yes", f"{slot.name}.1"]
+            shoal(swarm, "backup", argv[0], "--detach", *argv[1:])
+            arrived()
+            shut_down(swarm, "w1")
+        assert_continues(slot, "w1", "w2")
+        assert slot.state()["Operation"]["Lossless"]
 
 
 @pytest.mark.elections
