@@ -65,17 +65,13 @@ int net_foreign_rules(uint8_t family, struct buf *ret)
  * Looks for the rule through nftables. After a ruleset is saved and reloaded with nft, iptables no
  * longer recognises its own rules, and each -I would add a duplicate.
  */
-static bool is_accepted(const char *family, const char *match)
+static bool is_accepted(const char *chain, const char *match)
 {
-	auto_buf request = BUF_INIT(64), chain = BUF_INIT(LIMIT_NFT_SCRIPT);
 	char rule[2][48];
 
-	buf_addf(&request, "list chain %s filter FORWARD\n", family);
-	if (nft_request(buf_text(&request), NFT_TERSE, &chain, NULL) < 0)
-		return false;
 	(void)snprintf(rule[0], sizeof rule[0], "%s 0x%x ", match, LINK_GROUP);
 	(void)snprintf(rule[1], sizeof rule[1], "%s %u ", match, LINK_GROUP);
-	return strstr(buf_text(&chain), rule[0]) || strstr(buf_text(&chain), rule[1]);
+	return strstr(chain, rule[0]) || strstr(chain, rule[1]);
 }
 
 static int accept_in(const char *program, const char *side, struct err *e)
@@ -108,9 +104,17 @@ int net_foreign_iptables(const struct net_host *h, struct err *e)
 	auto_visit visit = NETNS_VISIT_INIT;
 	int rc = netns_enter(&visit, h->netns_fd, e);
 
-	for (size_t i = 0; rc == 0 && i < 4; i++)
-		if (!is_accepted(i / 2 ? "ip6" : "ip", i % 2 ? "oifgroup" : "iifgroup"))
-			rc = accept_in(programs[i / 2], sides[i % 2], e);
+	for (size_t i = 0; rc == 0 && i < 2; i++) {
+		auto_free char *request =
+			xasprintf("list chain %s filter FORWARD\n", i ? "ip6" : "ip");
+		auto_buf chain = BUF_INIT(LIMIT_NFT_SCRIPT);
+
+		if (nft_request(request, NFT_TERSE, &chain, NULL) < 0)
+			buf_reset(&chain);
+		for (size_t side = 0; rc == 0 && side < ARRAY_LEN(sides); side++)
+			if (!is_accepted(buf_text(&chain), side ? "oifgroup" : "iifgroup"))
+				rc = accept_in(programs[i], sides[side], e);
+	}
 	return rc;
 }
 

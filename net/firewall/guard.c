@@ -84,11 +84,13 @@ void guard_forget(const struct net_host *h)
 
 static bool is_written(const struct net_host *h, uint8_t family)
 {
-	auto_free char *path = path_of(h, family), *text = namespace_identity();
+	auto_free char *path = path_of(h, family), *text = NULL;
 	auto_buf kept = BUF_INIT(GUARD_TEXT_MAX);
 
-	return path && text && file_read_at(AT_FDCWD, path, &kept) == 0 &&
-	       strcmp(buf_text(&kept), text) == 0;
+	if (!path || file_read_at(AT_FDCWD, path, &kept) < 0)
+		return false;
+	text = namespace_identity();
+	return text && strcmp(buf_text(&kept), text) == 0;
 }
 
 bool guard_is_kept(const struct net_host *h, uint8_t family)
