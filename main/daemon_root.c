@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/timers.h"
 #include "main/daemon.h"
+#include "main/daemon_root_users.h"
 
 #define WAIT_POLL_MS 500 /* interval of the checks while a disk is missing */
 #define WATCH_MS 5000    /* interval of the check for a rename; a mount is noticed at once */
@@ -40,16 +41,16 @@ static struct {
 /* ---- Waiting ---- */
 
 /*
- * Refuses a data root that has never been used, if the last daemon's was replaced. A daemon would
- * take all running containers for unknown ones, and kill them. Files that appear in the refused
- * directory do not end the wait, because they may be the beginning of a copy.
+ * Refuses a data root that has never been used, if the last daemon's was replaced. Files that
+ * appear in the refused directory do not end the wait, because they may be the beginning of a copy.
  */
 static int replacement_check(struct daemon_root *r, struct err *e)
 {
 	auto_free char *id = xasprintf("%s/engine-id", r->path);
 	struct stat st = {0};
 
-	if (access(r->notice, F_OK) < 0)
+	r->has_notice = access(r->notice, F_OK) == 0;
+	if (!r->has_notice)
 		return 0;
 	(void)stat(r->path, &st);
 	if (access(id, F_OK) == 0 && (st.st_dev != r->refused_dev || st.st_ino != r->refused_ino))
@@ -58,8 +59,7 @@ static int replacement_check(struct daemon_root *r, struct err *e)
 	r->refused_ino = st.st_ino;
 	return err_set(e, -EAGAIN,
 		       "it was replaced while the last daemon ran; put the data back and restart "
-		       "shoald, or delete %.200s to start without the data, which kills all "
-		       "containers",
+		       "shoald, or delete %.200s to start without the data",
 		       r->notice);
 }
 
@@ -71,6 +71,12 @@ static void root_check_run(struct job *j)
 	j->status = disk_check_below(fstab, r->path, parts, ARRAY_LEN(parts), &j->err);
 	if (j->status == 0)
 		j->status = replacement_check(r, &j->err);
+	if (j->status == 0) {
+		int rc = root_users_check(r->path, r->exec_root, &j->err);
+
+		r->unrecorded = rc > 0;
+		j->status = MIN_OF(rc, 0);
+	}
 	if (j->status < 0)
 		(void)err_wrap(&j->err, "waiting for the data root %.100s", r->path);
 }
@@ -116,6 +122,7 @@ bool daemon_root_await(struct daemon_root *r, uv_loop_t *loop, const char *data_
 {
 	*r = (struct daemon_root){
 		.path = data_root,
+		.exec_root = exec_root,
 		.ready = ready,
 		.arg = arg,
 		.check = {.mode = JOB_THREAD, .run = root_check_run, .done = root_check_done},
@@ -223,11 +230,14 @@ int daemon_root_claim(struct daemon_root *r, struct err *e)
 		rc = e->code;
 	if (rc == 0)
 		rc = claimed_add(volumes, e);
+	if (rc == 0 && r->unrecorded)
+		rc = root_users_record(r->path, r->exec_root, e);
 	if (rc < 0)
 		return rc;
 	claimed.root = r->path;
 	file_guard_set(root_guard);
-	(void)unlink(r->notice);
+	if (r->has_notice)
+		(void)unlink(r->notice);
 	root_mark(r);
 	root_watch(r);
 	return 0;

@@ -3,6 +3,7 @@
  *
  * The daemon opens nothing in its data root while a disk is missing (base/disks.h). Afterwards it
  * holds some files open and finds others by name, so it exits if the path comes to lead elsewhere.
+ * It also waits while containers run on another data root (daemon_root_users.h).
  * See "Late disks" in agent/volume/README.md.
  */
 #pragma once
@@ -14,9 +15,12 @@
 
 /* Zero-initialize it. */
 struct daemon_root {
-	const char *path; /* borrowed */
-	char *notice;     /* the file in the exec root that records a replacement */
-	struct err wait;  /* why the daemon waits; its code is 0 if it does not */
+	const char *path;      /* borrowed */
+	const char *exec_root; /* borrowed */
+	char *notice;          /* the file in the exec root that records a replacement */
+	bool has_notice;
+	bool unrecorded; /* see root_users_check() */
+	struct err wait; /* why the daemon waits; its code is 0 if it does not */
 	/* an unused directory that has replaced the root, or zeros */
 	dev_t refused_dev;
 	ino_t refused_ino;

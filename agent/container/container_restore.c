@@ -2,7 +2,7 @@
  * Restores containers after a daemon restart.
  *
  * A container with a live shim is adopted as it is. One that has exited gets its exit status. One
- * whose shim was lost is killed.
+ * whose shim was lost is killed. One that runs without its runtime directory is stopped.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -26,13 +26,14 @@
 #define CLEANUP_MS 10000
 #define HOST_CRASHED "the host crashed or lost power"
 
-enum found { FOUND_NOTHING, FOUND_RUNNING, FOUND_ENDED, FOUND_CREATED };
+enum found { FOUND_NOTHING, FOUND_RUNNING, FOUND_ENDED, FOUND_CREATED, FOUND_ORPHAN };
 
 struct restore {
 	struct op op;
 	struct job job;
-	char *dir, *group;
+	char *dir, *kept, *group;
 	const char *id; /* borrowed */
+	pid_t pid;      /* as stored */
 	struct overlay_holds *overlays;
 	bool examined; /* already examined synchronously */
 	enum found found;
@@ -49,6 +50,7 @@ static void restore_free(struct op *op)
 	struct restore *r = container_of(op, struct restore, op);
 
 	free(r->dir);
+	free(r->kept);
 	free(r->group);
 	shim_client_done(&r->client);
 	shim_fds_done(&r->fds);
@@ -84,6 +86,21 @@ static int restore_find_shim(struct restore *r, struct err *e)
 	return rc;
 }
 
+/* Checks for processes of a container whose directory was emptied, or is from an earlier run. */
+static bool restore_find_orphan(struct restore *r)
+{
+	auto_free char *socket = xasprintf("%s/shim.sock", r->dir);
+	char *group =
+		file_exists(AT_FDCWD, socket) == 0 ? orphan_find(r->kept, r->pid, r->group) : NULL;
+
+	if (!group)
+		return false;
+	free(r->group);
+	r->group = group;
+	r->found = FOUND_ORPHAN;
+	return true;
+}
+
 static void container_restore_run(struct job *j)
 {
 	struct restore *r = container_of(j, struct restore, job);
@@ -96,6 +113,8 @@ static void container_restore_run(struct job *j)
 		overlay_holds_take(r->overlays, r->id, (pid_t)r->state.pid, r->fds.pid);
 		return;
 	}
+	if (r->found != FOUND_CREATED && r->pid > 0 && restore_find_orphan(r))
+		return;
 	if (r->found != FOUND_CREATED && shim_exit_read(r->dir, &r->exit, NULL) == 0) {
 		r->found = FOUND_ENDED;
 		return;
@@ -227,6 +246,10 @@ static void container_restore_done(struct job *j)
 		take_over(r);
 		return;
 	}
+	if (r->found == FOUND_ORPHAN) {
+		orphan_stop(&r->op, r->group);
+		return;
+	}
 	restore_exited(r->op.live, r);
 	op_end(&r->op, 0, NULL);
 }
@@ -274,7 +297,15 @@ void container_restore_prepare(struct container_live *l)
 {
 	auto_free char *dir = container_run_dir(l->engine, l->c->id);
 
-	l->dirty = l->uses_volumes = file_exists(AT_FDCWD, dir) != 0;
+	l->dirty = file_exists(AT_FDCWD, dir) != 0;
+	if (!l->dirty && l->c->status == CONTAINER_RUNNING) {
+		auto_free char *kept = container_data_dir(l->engine, l->c->id);
+		auto_free char *expected = container_group(l);
+
+		l->group = orphan_find(kept, (pid_t)l->c->pid, expected);
+		l->dirty = l->group != NULL;
+	}
+	l->uses_volumes = l->dirty;
 	l->mounted = l->dirty && l->c->status == CONTAINER_RUNNING;
 	if (l->mounted) /* if it has exited, the runtime directory has its status too */
 		exec_status_remove(l);
@@ -300,22 +331,28 @@ void container_restore(struct container_live *l)
 		settle_after_boot(l);
 		return;
 	}
-	/* The daemon that started it may have had other settings. */
-	(void)shim_group_read(dir, &l->group, NULL);
 	r = xcalloc(1, sizeof *r);
+	r->examined = l->group != NULL; /* container_restore_prepare() has found its processes */
+	if (r->examined)
+		r->found = FOUND_ORPHAN;
+	else /* the daemon that started it may have had other settings */
+		(void)shim_group_read(dir, &l->group, NULL);
 	r->op.run = restore_op;
 	r->op.free = restore_free;
 	r->op.starts = true;
 	r->dir = TAKE_PTR(dir);
 	r->group = container_group(l);
+	r->kept = container_data_dir(l->engine, l->c->id);
 	r->id = l->c->id;
+	r->pid = l->c->status == CONTAINER_RUNNING ? (pid_t)l->c->pid : 0;
 	r->overlays = l->engine->containers->overlays;
 	r->fds = SHIM_FDS_INIT;
 	r->oom = CGROUP_OOM_INIT;
 	shim_client_init(&r->client);
-	if (l->c->status != CONTAINER_RUNNING || process_is_gone(l->c))
+	if (!r->examined && (l->c->status != CONTAINER_RUNNING || process_is_gone(l->c)))
 		restore_now(l, r);
-	if (r->examined && r->found != FOUND_RUNNING) { /* the worker must not see it as running */
+	/* The worker must not see a container as running that has exited. */
+	if (r->examined && r->found != FOUND_RUNNING && r->found != FOUND_ORPHAN) {
 		restore_exited(l, r);
 		restore_free(&r->op);
 		free(r);

@@ -87,6 +87,16 @@ void container_start_at_boot(struct container_live *l);
 /* Records the container's exit, whatever its cause, and triggers everything that follows. */
 void container_ended(struct container_live *l, const struct container_end *end);
 
+/* ---- container_orphan.c ---- */
+
+/*
+ * Returns the cgroup in which a container has processes, or NULL. The arguments are its directory
+ * in the data root, its stored PID and its expected cgroup. The caller frees the result.
+ */
+char *orphan_find(const char *kept, pid_t pid, const char *group);
+/* Stops the processes in `group` without their shim, records the exit, and ends `op`. */
+void orphan_stop(struct op *op, const char *group);
+
 /* ---- container_restore.c ---- */
 
 /*

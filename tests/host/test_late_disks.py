@@ -2,7 +2,9 @@
 
 import contextlib
 import json
+import os
 import shutil
+import signal
 import socket
 import subprocess
 import urllib.parse
@@ -214,9 +216,11 @@ def test_disk_over_the_root_stops_the_daemon_and_loses_nothing(host):
     host.await_exit()
     assert (early / "shim.sock").exists()
     host.start()
+    host.await_waiting("started with another data root")
+    os.kill(int((early / "shim.pid").read_text()), signal.SIGTERM)
     assert host.secrets() == ["kept"]
     assert host.call("POST", PRUNE_ALL)["VolumesDeleted"] == []
-    wait_for("the container from the empty directory is killed", lambda: not early.exists())
+    wait_for("the container from the empty directory is removed", lambda: not early.exists())
 
 
 @slow

@@ -6,6 +6,7 @@
 #include "agent/container/state/container_compact.h"
 #include "base/log.h"
 #include "base/table/json_series.h"
+#include "model/value/volume_driver.h"
 
 #define DOC_MAX (8u << 20)
 
@@ -95,6 +96,35 @@ bool container_is_stored(const struct engine *engine, const char *id)
 	return db_doc_get(engine->containers->db, "containers", id, &doc, &err) != -ENOENT;
 }
 
+/* Replaces ROOT in `*path`, which is ROOT/containers/ID/FILE or ROOT/volumes/NAME/_data. */
+static void path_root_set(char **path, const char *root)
+{
+	const char *old = *path, *tail = old ? old + strlen(old) : NULL;
+	char *moved;
+
+	for (int i = 0; tail && i < 3; i++)
+		tail = memrchr(old, '/', (size_t)(tail - old));
+	if (!tail ||
+	    ((size_t)(tail - old) == strlen(root) && strncmp(old, root, strlen(root)) == 0))
+		return;
+	moved = xasprintf("%s%s", root, tail);
+	free(*path);
+	*path = moved;
+}
+
+/* Updates the stored paths, because the data root may have been moved since they were stored. */
+static void paths_root_set(struct container *c, const char *root)
+{
+	path_root_set(&c->log_path, root);
+	path_root_set(&c->hostname_path, root);
+	path_root_set(&c->hosts_path, root);
+	path_root_set(&c->resolv_path, root);
+	LIST_EACH (m, &c->mounts)
+		if (strcmp(str_or_empty(m->type), "volume") == 0 &&
+		    !volume_driver_is_plugin(m->driver))
+			path_root_set(&m->source, root);
+}
+
 /* Returns NULL for an unreadable record, which must not keep the other containers from running. */
 static struct container_live *load_one(struct engine *engine, struct json_series *series,
 				       const char *id, const char *doc, size_t n)
@@ -110,6 +140,7 @@ static struct container_live *load_one(struct engine *engine, struct json_series
 		table_free(&container_table, c);
 		return NULL;
 	}
+	paths_root_set(c, engine->config.data_root);
 	/* The record of a removed container remains if deleting it has failed. */
 	older = container_id_by_name(engine, c->name);
 	if (older)

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/container/container_run.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "runtime/container/fd_pass.h"
@@ -449,4 +450,5 @@ int wrap_shim_lost_cleanup(const char *dir, int timeout_ms, struct err *e)
 
 STUB(shim_binary_open, int, (const char *path, struct err *e), descriptor_new(NULL));
 STUB(shim_spare_start, int, (int binary, int ms, struct err *e), descriptor_new(NULL));
+STUB(orphan_find, char *, (const char *kept, pid_t pid, const char *group), NULL);
 STUB(shim_group_read, int, (const char *dir, char **ret, struct err *e), -ENOENT);
