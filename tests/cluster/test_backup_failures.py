@@ -127,6 +127,17 @@ def test_a_stale_lock_is_removed_and_a_live_one_is_respected(swarm, repository, 
     live.rename(swarm.base / "lock")  # it must still exist
 
 
+def test_a_lock_that_vanishes_after_its_listing_fails_no_backup(swarm, repository, db):
+    def vanish():
+        lock.unlink(missing_ok=True)
+        return 404
+
+    lock = lock_add(repository, datetime.now(timezone.utc), exclusive=False)
+    with repository.answering("w1", f"GET /locks/{lock.name}", vanish):
+        assert_saved(repository, db, backup_start(swarm, db))
+    assert not lock.exists()
+
+
 def test_a_full_repository_fails_a_backup_but_not_a_restore(swarm, repository, db):
     snapshot = db.back_up("saved")
     db.write("later")

@@ -56,6 +56,7 @@ struct restic {
 	int cause;      /* what the step's stderr has revealed, or 0 */
 	struct err err; /* once it is set, no further step starts */
 
+	bool lock_vanished;   /* the step is retrying a lock that was removed after its listing */
 	bool ssh_failed;      /* the step could not start its SFTP session */
 	bool ssh_warned;      /* ssh has begun its long warning about a changed host key */
 	bool ssh_reported;    /* the step has relayed a whole message of ssh */
@@ -206,6 +207,7 @@ static void restic_on_error_line(void *arg, char *line)
 
 	r->cause = cause ? cause : r->cause;
 	cache_suspect |= restic_line_reports_omission(line);
+	r->lock_vanished = str_has_prefix(line, "Load(<lock/") && strstr(line, "not exist");
 	r->ssh_failed |= strstr(line, "unable to start the sftp session") != NULL;
 	r->ssh_warned |= str_has_prefix(line, "subprocess ssh: @");
 	r->ssh_reported |= str_has_prefix(line, "subprocess ssh: ") &&
@@ -247,6 +249,11 @@ static void restic_on_exit(void *arg, int status, const char *errors)
 		r->step = STEP_COMMAND;
 		restic_step_start(r);
 	} else if (status > 0 && r->cause == -EBUSY) {
+		restic_lock_wait(r, errors);
+	} else if (status == -ETIMEDOUT && r->lock_vanished) {
+		/* restic 0.14 retries that for about a minute. The kill may have left its own lock.
+		 */
+		memcpy(r->holder, r->host, sizeof r->holder);
 		restic_lock_wait(r, errors);
 	} else if (status > 0 && r->ssh_failed && !r->ssh_reported &&
 		   r->ssh_repeats++ < LIMIT_RESTIC_SSH_REPEATS) {
@@ -334,7 +341,7 @@ static void restic_step_start(struct restic *r)
 	uint64_t now = clock_mono_ms();
 
 	r->cause = 0;
-	r->ssh_failed = r->ssh_warned = r->ssh_reported = false;
+	r->lock_vanished = r->ssh_failed = r->ssh_warned = r->ssh_reported = false;
 	if (r->step == STEP_COMMAND) {
 		buf_reset(&r->collected);
 		(void)lseek(r->input, 0, SEEK_SET);
