@@ -16,6 +16,7 @@ struct vault;
 /* The `error` of a container that the kernel killed for lack of memory. */
 #define RUNNER_OUT_OF_MEMORY "out of memory"
 #define RUNNER_HOST_RESTARTED "its host was restarted"
+#define RUNNER_HOST_CRASHED RUNNER_HOST_RESTARTED " after a crash or a power cut"
 
 /* The state of a task's container. Its pointers are valid only during the callback. */
 struct runner_state {

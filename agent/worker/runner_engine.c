@@ -117,6 +117,12 @@ static const char *awaited_of(const struct container *c)
 	return c->awaits_listener ? TASK_AWAITS_LISTENER : NULL;
 }
 
+/* A container that a shutdown has stopped has no error. */
+static const char *interruption_of(const struct container *c)
+{
+	return str_is_set(c->error) ? RUNNER_HOST_CRASHED : RUNNER_HOST_RESTARTED;
+}
+
 static struct runner_state state_of(struct runner_engine *r, const struct container *c)
 {
 	const char *obstacle;
@@ -139,7 +145,7 @@ static struct runner_state state_of(struct runner_engine *r, const struct contai
 		.container = c->id,
 		.pid = c->pid,
 		.exit_code = c->exit_code,
-		.error = c->interrupted && !running ? RUNNER_HOST_RESTARTED
+		.error = c->interrupted && !running ? interruption_of(c)
 			 : str_is_set(c->error)     ? c->error
 			 : c->oom_killed            ? RUNNER_OUT_OF_MEMORY
 						    : NULL,

@@ -13,6 +13,7 @@
 #include "base/limits/swarm/service.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/str.h"
 #include "base/text/utf8.h"
 #include "model/problem/reason.h"
 #include "model/service/mount.h"
@@ -145,7 +146,7 @@ static const char *exit_reason_code(const char *error)
 {
 	if (strcmp(str_or_empty(error), UNHEALTHY) == 0)
 		return REASON_UNHEALTHY;
-	if (strcmp(str_or_empty(error), RUNNER_HOST_RESTARTED) == 0)
+	if (str_has_prefix(str_or_empty(error), RUNNER_HOST_RESTARTED))
 		return REASON_HOST_RESTART;
 	return strcmp(str_or_empty(error), RUNNER_OUT_OF_MEMORY) == 0 ? REASON_OUT_OF_MEMORY
 								      : REASON_EXITED;
@@ -156,7 +157,10 @@ static void finish_report(struct work *work, int64_t exit_code, const char *reas
 {
 	auto_free char *err = exit_code || reason ? work_exit_text(exit_code, reason) : NULL;
 
-	if (err)
+	/* A shutdown's stop is clean, but a job that it interrupts has not done its work. */
+	if (str_same(reason, RUNNER_HOST_RESTARTED) && !work->record.task.iteration)
+		status_report(work, TASK_SHUTDOWN, "shutdown", REASON_HOST_RESTART, err);
+	else if (err)
 		status_report(work, TASK_FAILED, "started", exit_reason_code(reason), err);
 	else
 		work_status(work, TASK_COMPLETE, "finished", NULL);

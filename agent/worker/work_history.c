@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/worker/worker_impl.h"
+#include "base/str.h"
 #include "base/limits/swarm/worker.h"
 #include "base/mem.h"
 
@@ -111,7 +112,7 @@ bool work_history_recover(struct work *work)
 
 char *work_exit_text(int64_t exit_code, const char *reason)
 {
-	if (strcmp(str_or_empty(reason), RUNNER_HOST_RESTARTED) == 0)
+	if (str_has_prefix(str_or_empty(reason), RUNNER_HOST_RESTARTED))
 		return xasprintf("%s (exit status %" PRId64 ")", reason, exit_code);
 	return xasprintf("task: non-zero exit (%" PRId64 ")%s%s", exit_code,
 			 str_is_set(reason) ? ": " : "", str_or_empty(reason));

@@ -63,7 +63,7 @@ static void status_take(struct task_status *to, const struct task_status *report
 }
 
 /*
- * Returns whether the host's restart has ended a service's task. Like the loss of its node, that
+ * Returns whether the host's crash has ended a service's task. Like the loss of its node, that
  * fails no update and uses up no restart attempt. A job's run does count as failed.
  */
 static bool is_interrupted(const struct task *t)
