@@ -137,7 +137,8 @@ static void sequences_derive(struct restic_snapshots *list, const struct strs *p
 	auto_free struct ancestry *all = xcalloc(list->n, sizeof *all);
 
 	for (size_t i = 0; i < list->n; i++)
-		all[i] = (struct ancestry){list->v[i].id, &list->v[i], parents->v[i], NULL};
+		all[i] = (struct ancestry){list->v[i].id, &list->v[i],
+					   i < parents->n ? parents->v[i] : NULL, NULL};
 	qsort(all, list->n, sizeof *all, str_order);
 	for (size_t i = 0; i < list->n; i++) {
 		struct ancestry *a = &all[i], *child = NULL;

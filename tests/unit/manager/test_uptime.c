@@ -62,10 +62,11 @@ static struct clock_mark mark(void)
 /* Exchanges the clocks, and runs the leader's timekeeper until it has nothing to write. */
 static void settle(void)
 {
-	for (size_t i = 0; i < n_hosts * n_hosts; i++)
-		if (i / n_hosts != i % n_hosts)
-			timekeeper_record_clock(&hosts[i / n_hosts].time, i % n_hosts + 1,
-						host_wall(&hosts[i % n_hosts]));
+	for (size_t to = 0; to < n_hosts; to++)
+		for (size_t from = 0; from < n_hosts; from++)
+			if (from != to)
+				timekeeper_record_clock(&hosts[to].time, from + 1,
+							host_wall(&hosts[from]));
 	for (unsigned steps = 0;; steps++) {
 		struct changes batch;
 		struct controller_step step = {.store = c->store, .now_ns = now(), .out = &batch};
