@@ -158,7 +158,10 @@ static void kill_now(struct container *c, struct request *r)
 		container_phase_apply(c, PHASE_ON_KILL);
 	if (ends) {
 		c->stopped_by_user = true;
-		c->starts_again = c->starts_again && l->exit_op; /* cancels an abandoned restart */
+		/* This cancels a restart that no client waits for any more. */
+		if (l->exit_op && !l->exit_op->done)
+			l->exit_op->starts = false;
+		c->starts_again = c->starts_again && l->exit_op && l->exit_op->starts;
 		container_save(l);
 	}
 	container_kill_event(l, signal);

@@ -32,6 +32,8 @@ static void stop_run(struct op *op)
 	const struct stop *s = stop_of(op);
 	struct container *c = op->live->c;
 
+	if (!op->done && !c->starts_again) /* a kill has cancelled the restart that was resumed */
+		op->starts = false;
 	if (!container_is_running(c)) {
 		if (op->starts)
 			op_replace(op, container_start_again());
