@@ -275,15 +275,21 @@ const struct slot_standby *slot_group_standby(const struct store *s, const struc
 
 /* ---- Volumes ---- */
 
-/* Returns whether the slot has a task whose container exists, and with it its volumes. */
+/*
+ * Returns whether the slot has a task whose container exists, and with it its volumes. A move may
+ * stop the task before its node has reported them, so one that has ended there counts too.
+ */
 static bool slot_has_container(const struct store *s, struct slot_ref r)
 {
+	const char *node = sticky_node(r.svc->sticky, r.slot);
 	const struct task *t;
 	struct store_walk w;
 
 	for (store_walk_service_tasks(&w, s, r.svc->o.id); (t = store_walk_next(&w));)
 		if (t->slot == r.slot && t->template_version == r.svc->template_version &&
-		    t->status.state >= TASK_READY && t->status.state <= TASK_RUNNING)
+		    t->status.state >= TASK_READY &&
+		    (t->status.state <= TASK_RUNNING ||
+		     (t->status.container && str_same(t->node, node))))
 			return true;
 	return false;
 }

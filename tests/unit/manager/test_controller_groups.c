@@ -164,6 +164,28 @@ static void a_move_takes_the_group_and_all_of_its_volumes(void **state)
 	assert_refused(request_for("worker", CONTROL_SLOT_MOVE, "n1"), "has yet to set aside");
 }
 
+static void a_move_takes_a_volume_that_its_node_has_not_reported_yet(void **state)
+{
+	struct service *s;
+	const struct task *t;
+	struct store_walk w;
+	struct task *edit;
+
+	swarm_start(NULL);
+	REPORT("n1", "data");
+	s = worker_describe("worker", 1, NULL);
+	mount_add(&s->spec, "volume", "cache");
+	service_create(s);
+	work();
+	store_walk_service_tasks(&w, c->store, store_named(c->store, KIND_SERVICE, "worker")->id);
+	assert_non_null(t = store_walk_next(&w));
+	edit = object_clone(&t->o);
+	edit->status.container = xcalloc(1, sizeof *edit->status.container);
+	controllers_update(c, edit);
+	operation_start(CONTROL_SLOT_MOVE, "n2", ORDER_SEND_FINAL);
+	assert_string_equal(order_volumes("n1", ORDER_SEND_FINAL), "cache,data");
+}
+
 static void a_cancelled_move_returns_all_members_to_a_paused_node(void **state)
 {
 	swarm_start(NULL);
@@ -611,6 +633,7 @@ int main(void)
 		SWARM_TEST(a_member_that_returns_during_a_failover_waits_for_its_own_volume),
 		SWARM_TEST(a_reader_does_not_recreate_a_volume_that_was_lost),
 		SWARM_TEST(a_move_takes_the_group_and_all_of_its_volumes),
+		SWARM_TEST(a_move_takes_a_volume_that_its_node_has_not_reported_yet),
 		SWARM_TEST(a_cancelled_move_returns_all_members_to_a_paused_node),
 		SWARM_TEST(a_move_stops_nothing_if_a_member_does_not_fit),
 		SWARM_TEST(a_group_has_one_standby_and_fails_over_together),
