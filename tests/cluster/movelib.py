@@ -95,18 +95,19 @@ def volumes_mounted(swarm, node, *source):
     """Mounts `source` on the node's DATA-ROOT/volumes. Its daemon is stopped meanwhile, because it would exit."""
     volumes = swarm.dir / node / "data/volumes"
 
-    def restart_after(script, *args):
-        swarm.tool("stop", node, check=False)
+    def restart_after(end, script, *args):
+        swarm.tool(end, node, check=False)
         swarm.inside(node, "sh", "-ec", script, str(volumes), *args)
         swarm.tool("start", node)
         leader = swarm.leader()
         wait_for(f"{node} is ready", lambda: swarm.get(leader, f"/nodes/{node}")["Status"]["State"] == "ready")
 
-    restart_after('mount "$@" "$0"; mkdir "$0/.mover"', *source)
+    restart_after("stop", 'mount "$@" "$0"; mkdir "$0/.mover"', *source)
     try:
         yield volumes
     finally:
-        restart_after('! mountpoint -q "$0" || umount --lazy "$0"; rm -f "$0/.shoal-mount-point"')
+        # The daemon would wait for the containers that still use the mount.
+        restart_after("crash", '! mountpoint -q "$0" || umount --lazy "$0"; rm -f "$0/.shoal-mount-point"')
 
 
 @contextlib.contextmanager
