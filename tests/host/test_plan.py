@@ -34,6 +34,7 @@ def settled(swarm):
     def same():
         last.append(plan(swarm)["Index"])
         return len(last) > 5 and len(set(last[-5:])) == 1
+    wait_for("the deployment's verdict", lambda: inspect(swarm)["Deployment"]["State"] == "succeeded")
     wait_for("nothing changes any more", same)
     return last[-1]
 
