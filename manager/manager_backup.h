@@ -6,7 +6,7 @@
  */
 #pragma once
 
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/wire/backup_api.h"
 
 /*

@@ -31,9 +31,9 @@
 #include "node/swarm_impl.h"
 #include "node/swarm_listener.h"
 #include "node/swarm_lock.h"
+#include "node/swarm_maintenance.h"
 #include "node/swarm_request.h"
 #include "node/swarm_role.h"
-#include "node/swarm_upkeep.h"
 
 #define START_RETRY_MS 5000
 #define DISK_RETRY_MS timer_ms(TIMER_MANAGER_RETRY, 10000)
@@ -41,7 +41,7 @@
 void swarm_manager_set(struct swarm *s, struct manager *m)
 {
 	swarm_lock_watch(s, m);
-	swarm_upkeep_watch(s, m);
+	swarm_maintenance_watch(s, m);
 	stack_poller_watch(s, m);
 	s->manager = m;
 	if (s->config.manager_changed)
@@ -159,7 +159,7 @@ int swarm_disk_open(struct swarm *s, struct err *e)
 /* Leadership is otherwise queried on demand. */
 static void on_manager_changed(void *arg)
 {
-	swarm_upkeep_poke(arg);
+	swarm_maintenance_poke(arg);
 	stack_poller_poke(arg);
 	swarm_ready_leader_changed(arg);
 }

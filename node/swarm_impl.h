@@ -46,7 +46,7 @@ struct swarm {
 	struct raft_disk *disk;
 	struct rollback_marks *rollback_marks;
 	struct manager *manager;
-	struct swarm_upkeep *upkeep;
+	struct swarm_maintenance *maintenance;
 	struct stack_poller *poller;
 	struct worker *worker;
 	struct session_client *session;

@@ -57,7 +57,7 @@ static void search_fail(struct swarm_retention *r, const struct err *e)
 	log_warn("cannot list the earlier snapshots of service %s: %s; none is removed until "
 		 "that succeeds",
 		 r->service, err_text(e));
-	r->retry_ms = world_mono_ms(&r->swarm->world) + (uint64_t)LIMIT_UPKEEP_RETRY_S * 1000;
+	r->retry_ms = world_mono_ms(&r->swarm->world) + (uint64_t)LIMIT_MAINTENANCE_RETRY_S * 1000;
 }
 
 static void search_recorded(void *arg, int status, const struct control_answer *answer,

@@ -6,7 +6,7 @@
 #include "base/crypt/seal.h"
 #include "base/str.h"
 #include "manager/control/control.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 
 int control_repository_set(struct control *c, const struct control_request *r, struct err *e)
 {

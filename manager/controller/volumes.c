@@ -12,7 +12,7 @@
 #include "manager/controller/volumes_impl.h"
 #include "manager/rules/service_sticky.h"
 #include "manager/rules/stack_expiry.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/grant.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -77,7 +77,7 @@ static void backup_schedule(struct slot_step *x, struct slot_backup *b)
 	    x->d->volumes.n == x->d->borrowed.n ||
 	    store_node(x->store, x->d->node)->description.feature_level < FEATURE_SLOT_DATA)
 		return;
-	if (!slot_step_reached(x, upkeep_backup_resumes(x->store, x->svc, b, x->step->now_ns)))
+	if (!slot_step_reached(x, maintenance_backup_resumes(x->store, x->svc, b, x->step->now_ns)))
 		return;
 	if (scheduled) {
 		b->since = x->step->now_ns;

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "manager/rules/slot_status.h"
 #include "manager/rules/slot_volumes.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/retention_delay.h"
 #include "model/swarm/service.h"
 #include "model/value/backup_labels.h"
@@ -272,13 +272,13 @@ void repository_problems(const struct store *s, int64_t now_ns, const struct pro
 		return;
 	postdated_check(r, now_ns, sink);
 	repository_run_check(&r->state, "state", "The swarm's state was not backed up", sink);
-	if (!upkeep_is_postponed(r) ||
-	    now_ns - MAX_OF(r->prune.succeeded, r->o.created) > LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC)
+	if (!maintenance_is_postponed(r) || now_ns - MAX_OF(r->prune.succeeded, r->o.created) >
+						    LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC)
 		repository_run_check(&r->prune, "prune", "Old snapshots were not removed", sink);
 	/* Enabling the repository again clears the runs, but not the time of the last prune. */
 	attempted = r->prune.ended ? r->prune.ended : MAX_OF(r->pruned, r->o.created);
-	if (!r->prune.error && upkeep_repository_is_busy(s) &&
-	    now_ns - attempted > LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC)
+	if (!r->prune.error && maintenance_repository_is_busy(s) &&
+	    now_ns - attempted > LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC)
 		problem_report(sink,
 			       &(struct problem_draft){
 				       .code = PROBLEM_REPOSITORY_FAILING,

@@ -38,7 +38,7 @@ void forget_plan_init(struct forget_plan *p, const struct store *s, const struct
 			continue;
 		strs_add(&p->spared, latest);
 		if (strs_has(snapshots, latest) &&
-		    upkeep_retention(store_service(s, d->service), &keep))
+		    maintenance_retention(store_service(s, d->service), &keep))
 			*LIST_ADD(&p->slots) =
 				(struct forget_slot){xstrdup(latest), xstrdup(d->service_name),
 						     xstrdup(d->stack), d->slot, keep};

@@ -5,7 +5,7 @@
  */
 #pragma once
 
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/restic_snapshot.h"
 
 /* A slot's new snapshot, whose history gets the slot's retention. */
@@ -23,7 +23,7 @@ struct forget_plan {
 	struct strs spared; /* the slots' latest snapshots, and those that restores need */
 };
 
-/* `snapshots` are the IDs from upkeep_forget_due(). */
+/* `snapshots` are the IDs from maintenance_forget_due(). */
 void forget_plan_init(struct forget_plan *p, const struct store *s, const struct strs *snapshots,
 		      int64_t now_ns);
 void forget_plan_done(struct forget_plan *p);

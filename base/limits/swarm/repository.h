@@ -1,5 +1,5 @@
 /*
- * Limits of the backup repository's requests and upkeep (docs/design/volumes.md).
+ * Limits of the backup repository's requests and maintenance (docs/design/volumes.md).
  */
 #pragma once
 
@@ -7,10 +7,10 @@
 #define LIMIT_REPOSITORY_LIST (64u << 20)    /* bytes of restic's list of snapshots */
 #define LIMIT_REPOSITORY_ACCESS (128u << 10) /* bytes of a request with a repository's access */
 #define LIMIT_REPOSITORY_OPEN_MS 60000       /* how long its server has for the first response */
-#define LIMIT_UPKEEP_PERIOD_S 86400          /* between two prunes, and backups of an idle swarm */
-#define LIMIT_UPKEEP_RETRY_S 600             /* delay after a failure of the leader's upkeep */
-#define LIMIT_UPKEEP_LOCK_MS 1       /* retention only removes stale locks, and tries once more */
-#define LIMIT_UPKEEP_LOCKED_S 93600  /* time without retention after which a lock is a problem */
+#define LIMIT_MAINTENANCE_PERIOD_S 86400     /* between two prunes, and backups of an idle swarm */
+#define LIMIT_MAINTENANCE_RETRY_S 600        /* delay after failed maintenance */
+#define LIMIT_MAINTENANCE_LOCK_MS 1          /* retention removes stale locks, and retries once */
+#define LIMIT_MAINTENANCE_LOCKED_S 93600     /* without retention, until a lock is a problem */
 #define LIMIT_RETENTION_DELAY_H 168u /* until a token's or a commit's shorter retention applies */
 #define LIMIT_CHECK_LOCK_MS 20000    /* how long `backup check` waits for a lock */
 

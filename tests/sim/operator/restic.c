@@ -6,7 +6,7 @@
 #include "agent/engine/engine_restic.h"
 #include "agent/mover/tools/restic_cache.h"
 #include "base/str.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/restic_snapshot.h"
 #include "sim/operator/daemon.h"
 
@@ -162,13 +162,14 @@ void wrap_engine_restic_cancel(struct restic *r)
 STUB(restic_cache_snapshot, char *,
      (const struct engine *engine, const char *id, const char *prefix), xstrdup(prefix));
 
-/* Stands in for node/swarm_upkeep.c. A backup that has outlasted its interval waits for this. */
+/* Stands in for node/swarm_maintenance.c. A backup that has outlasted its interval waits for this.
+ */
 void retention_tick(const struct store *s)
 {
 	CLEANUP(strs_done) struct strs snapshots = {0};
 	struct swarm_repository result = {.prune = {.ended = wall_ns(), .succeeded = wall_ns()}};
 
-	if (!store_repository(s) || upkeep_forget_due(s, wall_ns(), &snapshots) > wall_ns())
+	if (!store_repository(s) || maintenance_forget_due(s, wall_ns(), &snapshots) > wall_ns())
 		return;
 	request_post(
 		table_dup(&control_request_table,

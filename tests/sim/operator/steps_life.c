@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/str.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/retention_delay.h"
 #include "model/value/labels.h"
 #include "sim/operator/daemon.h"
@@ -290,7 +290,7 @@ static unsigned snapshots_kept(void)
 {
 	struct retention keep;
 
-	return upkeep_retention(life_service(db), &keep) ? keep.last : UINT32_MAX;
+	return maintenance_retention(life_service(db), &keep) ? keep.last : UINT32_MAX;
 }
 
 /* Stands in for node/swarm_retention.c, whose search finds the database's earlier snapshots. */

@@ -3,7 +3,7 @@
  */
 #include "unit/manager/volumes_rig.h"
 
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 
 static enum task_state forced_fail(struct controllers *all, const struct task *t)
 {
@@ -49,14 +49,14 @@ static void an_automatic_rollback_that_turns_on_backups_removes_nothing_at_once(
 	strmap_remove(&s->spec.labels, BACKUP_LABEL);
 	update_fail(s);
 	assert_true(label_is(&db()->spec.labels, BACKUP_LABEL, "@hourly"));
-	assert_false(upkeep_retention(db(), &(struct retention){0}));
+	assert_false(maintenance_retention(db(), &(struct retention){0}));
 }
 
 static bool retention_is_due(void)
 {
 	CLEANUP(strs_done) struct strs snapshots = {0};
 
-	return upkeep_forget_due(c->store, c->now, &snapshots) <= c->now;
+	return maintenance_forget_due(c->store, c->now, &snapshots) <= c->now;
 }
 
 /* Lets a scheduled backup run for `ns`, and leaves the next one running if it starts. */

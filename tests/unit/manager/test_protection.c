@@ -11,7 +11,7 @@
 #include "base/str.h"
 #include "manager/problems/scan.h"
 #include "manager/rules/slot_volumes.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/bindings.h"
 #include "model/value/backup_labels.h"
 #include "model/value/labels.h"
@@ -393,8 +393,8 @@ static void a_lock_is_a_problem_only_if_it_lasts(void **state)
 {
 	repository_add();
 	EDIT(swarm_repository, r, store_repository(store), {
-		r->prune.succeeded = MIDNIGHT - LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC;
-		r->prune.error = xstrdup(UPKEEP_POSTPONED ": locked");
+		r->prune.succeeded = MIDNIGHT - LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC;
+		r->prune.error = xstrdup(MAINTENANCE_POSTPONED ": locked");
 	});
 	assert_found(MIDNIGHT, "", "");
 	assert_found(MIDNIGHT + 1, "repository-failing", "locked");
@@ -417,7 +417,7 @@ static void backups_without_a_pause_for_retention_are_a_problem(void **state)
 	web_protect(DAILY);
 	backup_add(MIDNIGHT);
 	EDIT(swarm_repository, r, store_repository(store),
-	     r->prune.ended = MIDNIGHT - LIMIT_UPKEEP_LOCKED_S * NS_PER_SEC);
+	     r->prune.ended = MIDNIGHT - LIMIT_MAINTENANCE_LOCKED_S * NS_PER_SEC);
 	assert_found(MIDNIGHT + 1, "", "");
 	SLOT_EDIT(d->backup->running = true);
 	assert_found(MIDNIGHT, "", "");

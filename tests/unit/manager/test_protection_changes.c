@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "manager/problems/scan.h"
 #include "manager/rules/service_protection.h"
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 #include "model/swarm/stack_follow.h"
 #include "model/value/protection.h"
 
@@ -399,7 +399,7 @@ static void a_plan_has_the_warnings(void **state)
 
 static bool web_is_delayed(void)
 {
-	return !upkeep_retention(service_of("shop_web"), &(struct retention){0});
+	return !maintenance_retention(service_of("shop_web"), &(struct retention){0});
 }
 
 /* Returns whether the problems have a delayed retention whose message has these words. */

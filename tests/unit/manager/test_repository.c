@@ -1,5 +1,6 @@
 /*
- * Tests of the backup repository's requests, the schedule of its upkeep, and the plan of a rebuild.
+ * Tests of the backup repository's requests, the schedule of its maintenance, and the plan of a
+ * rebuild.
  */
 #include "unit/manager/control_rig.h"
 
@@ -10,8 +11,8 @@
 #include "manager/rules/forget_plan.h"
 #include "model/value/labels.h"
 
-#define PERIOD (LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC)
-#define RETRY (LIMIT_UPKEEP_RETRY_S * NS_PER_SEC)
+#define PERIOD (LIMIT_MAINTENANCE_PERIOD_S * NS_PER_SEC)
+#define RETRY (LIMIT_MAINTENANCE_RETRY_S * NS_PER_SEC)
 #define NOW 10000
 #define SNAPSHOT "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
 #define TEXT(s) ((char *)(uintptr_t)(s))
@@ -98,22 +99,22 @@ static int teardown(void **state)
 
 static void the_state_is_saved_after_enabling_after_backups_and_daily(void **state)
 {
-	assert_int_equal(upkeep_state_due(store, NOW), 0);
+	assert_int_equal(maintenance_state_due(store, NOW), 0);
 	RECORD(.state = {.succeeded = 10, .ended = 20});
-	assert_int_equal(upkeep_state_due(store, NOW), 20 + PERIOD);
+	assert_int_equal(maintenance_state_due(store, NOW), 20 + PERIOD);
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 15});
-	assert_int_equal(upkeep_state_due(store, NOW), 0);
+	assert_int_equal(maintenance_state_due(store, NOW), 0);
 	RECORD(.state = {.succeeded = 30, .ended = 40, .error = TEXT("no space")});
 	assert_int_equal(store_repository(store)->state.succeeded, 10);
-	assert_int_equal(upkeep_state_due(store, NOW), 40 + RETRY);
+	assert_int_equal(maintenance_state_due(store, NOW), 40 + RETRY);
 	assert_int_equal(enable("first"), 0);
-	assert_int_equal(upkeep_state_due(store, NOW), 0);
+	assert_int_equal(maintenance_state_due(store, NOW), 0);
 }
 
 static int64_t forget_due(size_t expected_snapshots)
 {
 	struct strs snapshots = {0};
-	int64_t due = upkeep_forget_due(store, NOW, &snapshots);
+	int64_t due = maintenance_forget_due(store, NOW, &snapshots);
 
 	assert_int_equal(snapshots.n, expected_snapshots);
 	strs_done(&snapshots);
@@ -132,7 +133,7 @@ static void snapshots_are_forgotten_after_backups_but_not_during_a_restore(void 
 	assert_int_equal(forget_due(1), 0);
 	RECORD(.prune = {.succeeded = 3000, .ended = 4000, .error = TEXT("locked")});
 	assert_int_equal(forget_due(1), 4000 + RETRY);
-	RECORD(.prune = {.ended = 4100, .error = TEXT(UPKEEP_POSTPONED)});
+	RECORD(.prune = {.ended = 4100, .error = TEXT(MAINTENANCE_POSTPONED)});
 	assert_int_equal(forget_due(1), 4100 + RETRY);
 	RECORD(.state = {.succeeded = 4200, .ended = 4300});
 	assert_int_equal(forget_due(1), 0);
@@ -153,11 +154,11 @@ static void runs_that_are_dated_in_the_future_are_repeated_at_once(void **state)
 {
 	RECORD(.state = {.succeeded = NOW + 1, .ended = NOW + 2},
 	       .prune = {.succeeded = NOW + 1, .ended = NOW + 2});
-	assert_int_equal(upkeep_state_due(store, NOW), 0);
+	assert_int_equal(maintenance_state_due(store, NOW), 0);
 	assert_int_equal(forget_due(0), 0);
 	RECORD(.state = {.ended = 20, .error = TEXT("no space")},
 	       .prune = {.succeeded = NOW + 1, .ended = 20});
-	assert_int_equal(upkeep_state_due(store, NOW), 20 + RETRY);
+	assert_int_equal(maintenance_state_due(store, NOW), 20 + RETRY);
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
 	assert_int_equal(forget_due(1), 0);
 }
@@ -179,7 +180,7 @@ static void retention_spares_other_series_and_the_latest_recorded_snapshot(void 
 	CLEANUP(forget_plan_done) struct forget_plan plan = {0};
 
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
-	(void)upkeep_forget_due(store, NOW, &due);
+	(void)maintenance_forget_due(store, NOW, &due);
 	forget_plan_init(&plan, store, &due, NOW);
 	forget_plan_apply(&plan, &(struct restic_snapshots){saved, ARRAY_LEN(saved)}, &forgotten);
 	assert_int_equal(forgotten.n, 1);
@@ -201,10 +202,10 @@ static void a_schedule_has_a_default_retention_and_manual_backups_have_none(void
 	backup_put((struct slot_backup){.snapshot = TEXT(SNAPSHOT), .ended = 2000});
 	label_remove(BACKUP_KEEP_LABEL);
 	assert_int_equal(forget_due(1), 0);
-	assert_true(upkeep_retention(store_service(store, db), &keep));
+	assert_true(maintenance_retention(store_service(store, db), &keep));
 	assert_true(keep.last == 3 && keep.daily == 7 && keep.weekly == 4 && keep.monthly == 6);
 	label_remove(BACKUP_LABEL);
-	assert_false(upkeep_retention(store_service(store, db), &keep));
+	assert_false(maintenance_retention(store_service(store, db), &keep));
 }
 
 static void a_result_is_no_write_of_a_client_and_needs_its_repository(void **state)

@@ -1,5 +1,5 @@
 /*
- * When the leader's work on the backup repository is due. node/swarm_upkeep.c carries it out.
+ * When the leader's work on the backup repository is due. node/swarm_maintenance.c carries it out.
  *
  * It follows from the store alone, which must have a repository. Times are the leader's, in ns.
  * Work whose latest run is dated in the future is due at once.
@@ -14,25 +14,25 @@
 /* The only file in a snapshot of the swarm's state. */
 #define REPOSITORY_STATE_FILE "swarm.backup"
 /* The error of a retention that has met a lock begins with this. */
-#define UPKEEP_POSTPONED "it will be repeated"
+#define MAINTENANCE_POSTPONED "it will be repeated"
 
 /* Returns whether a slot's backup is newer than the latest attempt to back up the state. */
-bool upkeep_state_is_pending(const struct store *s);
-int64_t upkeep_state_due(const struct store *s, int64_t now_ns);
+bool maintenance_state_is_pending(const struct store *s);
+int64_t maintenance_state_due(const struct store *s, int64_t now_ns);
 /*
  * Returns when snapshots are to be forgotten, or INT64_MAX while a slot uses the repository. Adds
  * the IDs of the snapshots that slots with a retention have saved since the last time.
  */
-int64_t upkeep_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots);
+int64_t maintenance_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots);
 /* Returns whether a slot's backup or restore holds a lock that retention would meet. */
-bool upkeep_repository_is_busy(const struct store *s);
+bool maintenance_repository_is_busy(const struct store *s);
 /*
  * Returns the time before which the slot starts no scheduled backup, or 0. After a run that has
  * outlasted its interval, the next one waits for retention, which would otherwise never run.
  */
-int64_t upkeep_backup_resumes(const struct store *s, const struct service *svc,
-			      const struct slot_backup *b, int64_t now_ns);
+int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
+				   const struct slot_backup *b, int64_t now_ns);
 /* Returns whether only a lock has stopped the latest retention. */
-bool upkeep_is_postponed(const struct swarm_repository *r);
+bool maintenance_is_postponed(const struct swarm_repository *r);
 /* Returns false if the service, which may be NULL, is to keep all its snapshots. */
-bool upkeep_retention(const struct service *svc, struct retention *ret);
+bool maintenance_retention(const struct service *svc, struct retention *ret);

@@ -1,7 +1,7 @@
 /*
- * The schedule of the leader's work on the backup repository. See upkeep.h.
+ * The schedule of the leader's work on the backup repository. See maintenance.h.
  */
-#include "manager/rules/upkeep.h"
+#include "manager/rules/maintenance.h"
 
 #include "base/clock.h"
 #include "base/limits/swarm/repository.h"
@@ -10,15 +10,15 @@
 #include "model/swarm/service.h"
 #include "model/value/labels.h"
 
-#define PERIOD_NS (LIMIT_UPKEEP_PERIOD_S * NS_PER_SEC)
-#define RETRY_NS (LIMIT_UPKEEP_RETRY_S * NS_PER_SEC)
+#define PERIOD_NS (LIMIT_MAINTENANCE_PERIOD_S * NS_PER_SEC)
+#define RETRY_NS (LIMIT_MAINTENANCE_RETRY_S * NS_PER_SEC)
 
 static bool slot_has_snapshot_since(const struct slot_data *d, int64_t at_ns)
 {
 	return d->backup && restic_id_is_valid(d->backup->snapshot) && d->backup->ended > at_ns;
 }
 
-bool upkeep_state_is_pending(const struct store *s)
+bool maintenance_state_is_pending(const struct store *s)
 {
 	const struct repository_run *run = &store_repository(s)->state;
 	const struct slot_data *d;
@@ -31,28 +31,28 @@ bool upkeep_state_is_pending(const struct store *s)
 	return !run->ended;
 }
 
-int64_t upkeep_state_due(const struct store *s, int64_t now_ns)
+int64_t maintenance_state_due(const struct store *s, int64_t now_ns)
 {
 	const struct repository_run *run = &store_repository(s)->state;
 
-	if (run->ended > now_ns || upkeep_state_is_pending(s))
+	if (run->ended > now_ns || maintenance_state_is_pending(s))
 		return 0;
 	return run->ended + (run->error ? RETRY_NS : PERIOD_NS);
 }
 
-bool upkeep_retention(const struct service *svc, struct retention *ret)
+bool maintenance_retention(const struct service *svc, struct retention *ret)
 {
 	return svc && !svc->pending_delete && !svc->retention_delay &&
 	       strmap_get(&svc->spec.labels, BACKUP_LABEL) &&
 	       retention_parse(label_text(&svc->spec.labels, BACKUP_KEEP_LABEL), ret, NULL) == 0;
 }
 
-bool upkeep_is_postponed(const struct swarm_repository *r)
+bool maintenance_is_postponed(const struct swarm_repository *r)
 {
-	return str_has_prefix(str_or_empty(r->prune.error), UPKEEP_POSTPONED);
+	return str_has_prefix(str_or_empty(r->prune.error), MAINTENANCE_POSTPONED);
 }
 
-bool upkeep_repository_is_busy(const struct store *s)
+bool maintenance_repository_is_busy(const struct store *s)
 {
 	const struct slot_data *d;
 	struct store_walk w;
@@ -81,30 +81,31 @@ static int64_t forget_time(const struct store *s, int64_t now_ns, struct strs *r
 		/* A restore that waits for a node still needs its slot's snapshot. */
 		if (!(op && op->kind == OPERATION_RESTORE) &&
 		    slot_has_snapshot_since(d, r->prune.succeeded) &&
-		    upkeep_retention(store_service(s, d->service), &(struct retention){0}))
+		    maintenance_retention(store_service(s, d->service), &(struct retention){0}))
 			strs_add(ret_snapshots, d->backup->snapshot);
 	}
 	if (r->prune.ended > now_ns)
 		return 0;
 	/* The lock may have been that of a backup, after which the state is saved. */
-	if (upkeep_is_postponed(r) && r->state.succeeded > r->prune.ended)
+	if (maintenance_is_postponed(r) && r->state.succeeded > r->prune.ended)
 		return 0;
 	if (r->prune.error)
 		return r->prune.ended + RETRY_NS;
 	return ret_snapshots->n ? 0 : (r->prune.ended ? r->prune.ended : r->o.created) + PERIOD_NS;
 }
 
-int64_t upkeep_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots)
+int64_t maintenance_forget_due(const struct store *s, int64_t now_ns, struct strs *ret_snapshots)
 {
-	return upkeep_repository_is_busy(s) ? INT64_MAX : forget_time(s, now_ns, ret_snapshots);
+	return maintenance_repository_is_busy(s) ? INT64_MAX
+						 : forget_time(s, now_ns, ret_snapshots);
 }
 
 /*
  * A wait as long as the run itself lets every shorter run end, and those that have outlasted their
  * interval then wait too.
  */
-int64_t upkeep_backup_resumes(const struct store *s, const struct service *svc,
-			      const struct slot_backup *b, int64_t now_ns)
+int64_t maintenance_backup_resumes(const struct store *s, const struct service *svc,
+				   const struct slot_backup *b, int64_t now_ns)
 {
 	CLEANUP(strs_done) struct strs snapshots = {0};
 

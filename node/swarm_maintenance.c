@@ -1,0 +1,406 @@
+/*
+ * The leader backs up the swarm's state, applies retentions and prunes the repository.
+ *
+ * A job is a series of restic commands whose result is recorded in the store. One runs at a time,
+ * and a new leader repeats one that was interrupted. manager/rules/maintenance.h has the schedule.
+ * Each begins with a listing, which gives the number of a new snapshot or the IDs to remove.
+ */
+#include "node/swarm_maintenance.h"
+
+#include "agent/engine/engine.h"
+#include "agent/engine/engine_restic.h"
+#include "api/cluster/backup.h"
+#include "base/clock.h"
+#include "base/limits/swarm/raft.h"
+#include "base/limits/swarm/repository.h"
+#include "base/log.h"
+#include "base/str.h"
+#include "manager/rules/forget_plan.h"
+#include "node/swarm_impl.h"
+#include "node/swarm_retention.h"
+
+#define CHECK_MS 250 /* after a change of the store */
+
+struct maintenance_job {
+	struct swarm_maintenance *maintenance; /* NULL once the job was abandoned */
+	uint64_t version;                      /* of the repository's object */
+	struct swarm_repository result;
+	struct repository_run *run; /* in `result` */
+	struct http_pull saving;    /* set while the state is being encoded */
+	struct buf input;
+	LIST_OF(struct strs) commands;
+	size_t next;
+	struct strs snapshots; /* the slots' new ones, whose retention is due */
+
+	/* The first command lists the snapshots, and another thread evaluates its output. */
+	bool listing, evaluating;
+	struct buf listed;
+	struct err listing_error; /* why the list is incomplete */
+	struct forget_plan plan;
+	struct strs forgotten; /* the IDs that the plan removes */
+	char *sequence;        /* the argument with the next snapshot's number */
+
+	struct restic *restic;
+	struct manager_call *call;
+};
+
+struct swarm_maintenance {
+	struct swarm *swarm;
+	struct store_watch watch;
+	struct world_timer timer;
+	bool soon;         /* the timer fires within CHECK_MS */
+	int64_t resume_ns; /* no job begins earlier */
+	struct maintenance_job *job;
+	struct swarm_retention *delays;
+};
+
+static void maintenance_arm(struct swarm_maintenance *mt, uint64_t delay_ms)
+{
+	mt->soon = delay_ms <= CHECK_MS;
+	world_timer_start(&mt->swarm->world, &mt->timer, delay_ms);
+}
+
+/* Frees the job, or leaves that to the callback of restic or of the evaluation. */
+static void job_drop(struct maintenance_job *j)
+{
+	if (j->maintenance)
+		TAKE_PTR(j->maintenance)->job = NULL;
+	if (j->restic) {
+		engine_restic_cancel(j->restic);
+		return;
+	}
+	if (j->evaluating)
+		return;
+	if (j->saving.data)
+		j->saving.done(j->saving.data);
+	manager_cancel(j->call);
+	LIST_EACH (args, &j->commands)
+		strs_done(args);
+	free(j->commands.v);
+	free(j->run->error);
+	free(j->result.highest_dated);
+	free(j->sequence);
+	strs_done(&j->snapshots);
+	strs_done(&j->forgotten);
+	forget_plan_done(&j->plan);
+	buf_done(&j->listed);
+	buf_done(&j->input);
+	free(j);
+}
+
+static void job_recorded(void *arg, int status, const struct control_answer *answer,
+			 const struct err *e)
+{
+	struct maintenance_job *j = arg;
+
+	/* The job is still due, and must not be repeated at once while writes are refused. */
+	if (status < 0 && status != -ESTALE)
+		j->maintenance->resume_ns = j->run->ended + LIMIT_MAINTENANCE_RETRY_S * NS_PER_SEC;
+	j->call = NULL;
+	maintenance_arm(j->maintenance, 0);
+	job_drop(j);
+}
+
+/* `error` is NULL after a success. */
+static void job_record(struct maintenance_job *j, const char *error)
+{
+	struct manager *m = j->maintenance->swarm->manager;
+	const struct control_request r = {
+		.op = CONTROL_REPOSITORY_RESULT, .version = j->version, .repository = &j->result};
+	struct manager_call *call;
+
+	if (error)
+		log_error("cannot %s: %s",
+			  j->run == &j->result.state ? "back up the swarm's state"
+						     : "remove old snapshots",
+			  error);
+	j->run->ended = manager_now_ns(m);
+	j->run->error = xstrdup(error);
+	call = manager_control(m, &r, job_recorded, j);
+	if (call)
+		j->call = call;
+}
+
+static struct strs *job_add(struct maintenance_job *j, const char *name)
+{
+	struct strs *args = LIST_ADD(&j->commands);
+
+	strs_add(args, name);
+	return args;
+}
+
+/* Plans the removal of the chosen snapshots, unless the listing may have lacked a later one. */
+static void job_plan_forget(struct maintenance_job *j)
+{
+	int64_t pruned = store_repository(manager_store(j->maintenance->swarm->manager))->pruned;
+	struct strs *args = NULL;
+
+	if (j->listing_error.code) {
+		job_record(j, err_text(&j->listing_error));
+		return;
+	}
+	for (size_t i = 0; i < j->forgotten.n; i++) {
+		if (i % LIMIT_FORGET_IDS == 0)
+			args = job_add(j, "forget");
+		strs_add(args, j->forgotten.v[i]);
+	}
+	if (llabs(j->run->succeeded - pruned) >= LIMIT_MAINTENANCE_PERIOD_S * NS_PER_SEC) {
+		(void)job_add(j, "prune");
+		j->result.pruned = j->run->succeeded;
+	}
+	if (j->next == j->commands.n)
+		job_record(j, NULL);
+}
+
+/* Plans the backup of the state. After an incomplete listing, it gets no number. */
+static void job_plan_state(struct maintenance_job *j)
+{
+	struct manager *m = j->maintenance->swarm->manager;
+	struct seal_key *key = seal_key_from(store_repository(manager_store(m))->state_key.p);
+	struct strs *args = job_add(j, "backup");
+	struct err e = ERR_INIT;
+
+	*LIST_ADD(args) = xasprintf("--host=%s", j->plan.swarm);
+	strs_add(args, "--tag=" RESTIC_TAG_SHOAL "," RESTIC_TAG_STATE);
+	if (j->sequence)
+		strs_add(args, j->sequence);
+	engine_restic_date_add(args, world_wall_ns(&j->maintenance->swarm->world));
+	strs_add(args, "--stdin");
+	strs_add(args, "--stdin-filename=" REPOSITORY_STATE_FILE);
+	if (api_state_save(m, key, &j->saving, &e) < 0)
+		job_record(j, err_text(&e));
+	seal_key_unref(key);
+}
+
+static bool job_is_current(const struct maintenance_job *j)
+{
+	struct manager *m = j->maintenance ? j->maintenance->swarm->manager : NULL;
+	const struct swarm_repository *r = m ? store_repository(manager_store(m)) : NULL;
+
+	return r && r->o.version.index == j->version && manager_is_leading(m);
+}
+
+/* Evaluates the listing. It runs on another thread. */
+static void job_evaluate(void *arg)
+{
+	CLEANUP(restic_snapshots_done) struct restic_snapshots list = {0};
+	struct maintenance_job *j = arg;
+	struct swarm_repository *result = &j->result;
+
+	if (j->listing_error.code || restic_snapshots_parse(buf_text(&j->listed), j->listed.len,
+							    &list, &j->listing_error) < 0)
+		return;
+	j->sequence = restic_sequence_argument(&list, j->plan.now_ns);
+	if (j->run == &result->prune)
+		forget_plan_apply(&j->plan, &list, &j->forgotten);
+	result->highest_date = 1; /* the result is valid even if there is no snapshot */
+	for (size_t i = list.n; i-- > 0;) {
+		const struct restic_snapshot *s = &list.v[i];
+
+		if (s->time > result->highest_date && str_same(s->swarm, j->plan.swarm) &&
+		    !strs_has(&j->forgotten, s->id)) {
+			result->highest_date = s->time;
+			str_set(&result->highest_dated, s->id);
+		}
+	}
+	buf_done(&j->listed);
+}
+
+/* Returns whether the job continues after a step, and otherwise frees it. */
+static bool job_resumes(struct maintenance_job *j)
+{
+	if (j->maintenance)
+		maintenance_arm(j->maintenance, 0);
+	if (job_is_current(j))
+		return true;
+	job_drop(j);
+	return false;
+}
+
+static void job_evaluated(void *arg)
+{
+	struct maintenance_job *j = arg;
+
+	j->evaluating = false;
+	if (!job_resumes(j))
+		return;
+	if (j->run == &j->result.state)
+		job_plan_state(j);
+	else
+		job_plan_forget(j);
+}
+
+static void job_on_listing_error(void *arg, const char *line)
+{
+	struct maintenance_job *j = arg;
+
+	if (restic_line_reports_omission(line))
+		(void)err_set(&j->listing_error, -EIO,
+			      "restic cannot read all snapshots, so none is removed; `restic "
+			      "snapshots` names the damaged ones");
+}
+
+static void job_listed(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct maintenance_job *j = arg;
+	struct swarm *s;
+
+	j->restic = NULL;
+	j->listing = false;
+	if (!job_resumes(j))
+		return;
+	if (status == -EMSGSIZE)
+		j->listing_error = *e;
+	if (status < 0 && !j->listing_error.code) {
+		job_record(j, err_text(e));
+		return;
+	}
+	s = j->maintenance->swarm;
+	j->listed = *output;
+	*output = BUF_INIT(0);
+	forget_plan_init(&j->plan, manager_store(s->manager), &j->snapshots,
+			 manager_now_ns(s->manager));
+	j->evaluating = true;
+	engine_work(s->config.engine, job_evaluate, job_evaluated, j);
+}
+
+static void job_command_done(void *arg, int status, struct buf *output, const struct err *e)
+{
+	struct maintenance_job *j = arg;
+	struct err why = *e;
+
+	j->restic = NULL;
+	if (!job_resumes(j))
+		return;
+	if (status < 0 && j->forgotten.n) /* it may have left the one with the highest date */
+		j->result.highest_date = 0;
+	if (status == -EBUSY && j->run == &j->result.prune)
+		(void)err_wrap(&why, MAINTENANCE_POSTPONED);
+	if (status < 0 || j->next == j->commands.n)
+		job_record(j, status < 0 ? err_text(&why) : NULL);
+}
+
+/* Encodes a piece of the state, or starts the next command. */
+static void job_advance(struct maintenance_job *j)
+{
+	struct swarm *s = j->maintenance->swarm;
+	struct restic_command command = {
+		.repository = &store_repository(manager_store(s->manager))->repository,
+		.input = {(uint8_t *)j->input.p, j->input.len},
+		.background = j->run == &j->result.prune,
+		.lock_wait_ms = j->run == &j->result.prune ? LIMIT_MAINTENANCE_LOCK_MS : 0,
+		.read_only = j->listing,
+		.output_max = j->listing ? LIMIT_REPOSITORY_LIST : 0,
+		.error_line = j->listing ? job_on_listing_error : NULL,
+		.done = j->listing ? job_listed : job_command_done,
+		.arg = j};
+	auto_buf piece = BUF_INIT(LIMIT_SNAPSHOT);
+	int more;
+
+	if (!j->saving.data) {
+		*LIST_ADD(&j->commands.v[j->next]) = NULL;
+		command.args = (const char *const *)j->commands.v[j->next++].v;
+		j->restic = engine_restic_run(s->config.engine, &command);
+		return;
+	}
+	more = j->saving.pull(j->saving.data, &piece);
+	if (more <= 0)
+		j->saving.done(TAKE_PTR(j->saving.data));
+	if (more < 0 || buf_join(&j->input, &piece) < 0)
+		job_record(j, "it is too large");
+	else
+		maintenance_arm(j->maintenance, 0);
+}
+
+/* Begins the job that is due, or waits for the next one. */
+static void maintenance_choose(struct swarm_maintenance *mt, const struct store *s, int64_t now)
+{
+	struct strs snapshots = {0};
+	int64_t state = maintenance_state_due(s, now),
+		forget = maintenance_forget_due(s, now, &snapshots);
+	int64_t due = MIN_OF(state, forget);
+	struct strs *args;
+	struct maintenance_job *j;
+
+	if (mt->resume_ns - now <=
+	    LIMIT_MAINTENANCE_RETRY_S * NS_PER_SEC) /* or the clock was set back */
+		due = MAX_OF(due, mt->resume_ns);
+	/* The wait is bounded, because the clock may be set meanwhile. */
+	maintenance_arm(mt, due > now ? (uint64_t)MIN_OF((due - now) / NS_PER_MS + 1,
+							 LIMIT_MAINTENANCE_RETRY_S * 1000)
+				      : 0);
+	if (due > now) {
+		strs_done(&snapshots);
+		return;
+	}
+	j = mt->job = xcalloc(1, sizeof *j);
+	*j = (struct maintenance_job){.maintenance = mt,
+				      .version = store_repository(s)->o.version.index,
+				      .run = state <= now ? &j->result.state : &j->result.prune,
+				      .input = BUF_INIT(LIMIT_SNAPSHOT),
+				      .snapshots = snapshots,
+				      .listing = true};
+	j->run->succeeded = now;
+	args = job_add(j, "snapshots");
+	strs_add(args, "--json");
+	strs_add(args, "--tag=" RESTIC_TAG_SHOAL);
+}
+
+/* Retention and pruning give way to a backup of the state, and are repeated afterwards. */
+static bool job_must_yield(const struct maintenance_job *j, const struct store *s)
+{
+	return j->run == &j->result.prune && !j->call && maintenance_state_is_pending(s);
+}
+
+static void maintenance_fire(struct world_timer *t)
+{
+	struct swarm_maintenance *mt = container_of(t, struct swarm_maintenance, timer);
+	struct manager *m = mt->swarm->manager;
+
+	mt->soon = false;
+	if (mt->job && (!job_is_current(mt->job) || job_must_yield(mt->job, manager_store(m))))
+		job_drop(mt->job);
+	if (!mt->job && manager_is_leading(m) && store_repository(manager_store(m)))
+		maintenance_choose(mt, manager_store(m), manager_now_ns(m));
+	else if (mt->job && !mt->job->restic && !mt->job->evaluating && !mt->job->call)
+		job_advance(mt->job);
+}
+
+void swarm_maintenance_poke(struct swarm *s)
+{
+	struct swarm_maintenance *mt = s->maintenance;
+
+	if (mt)
+		swarm_retention_poke(mt->delays);
+	if (mt && !mt->soon &&
+	    (mt->job || (store_count(manager_store(s->manager), KIND_REPOSITORY) &&
+			 manager_is_leading(s->manager))))
+		maintenance_arm(mt, CHECK_MS);
+}
+
+static void maintenance_on_applied(void *arg, uint64_t version, bool swapped)
+{
+	swarm_maintenance_poke(arg);
+}
+
+void swarm_maintenance_watch(struct swarm *s, struct manager *m)
+{
+	struct swarm_maintenance *mt = TAKE_PTR(s->maintenance);
+
+	if (mt) {
+		if (mt->job)
+			job_drop(mt->job);
+		store_watch_remove(manager_store(s->manager), &mt->watch);
+		world_timer_stop(&s->world, &mt->timer);
+		swarm_retention_free(mt->delays);
+		free(mt);
+	}
+	if (!m)
+		return;
+	mt = s->maintenance = xcalloc(1, sizeof *mt);
+	*mt = (struct swarm_maintenance){.swarm = s,
+					 .watch = {.applied = maintenance_on_applied, .arg = s},
+					 .timer.fire = maintenance_fire,
+					 .delays = swarm_retention_new(s, m)};
+	store_watch_add(manager_store(m), &mt->watch);
+}
