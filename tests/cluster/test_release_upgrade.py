@@ -10,11 +10,11 @@ import subprocess
 import outside
 import pytest
 from managerlib import set_raft, set_role, snapshot, wait_worker
+from releases import PREVIOUS_RELEASE
 from repositorylib import Repository
 from swarmlib import BIN, IMAGE, Refused
 from waiting import assert_stays, wait_for
 
-PREVIOUS_RELEASE = "e6cdb6cd"
 RELEASE_0_3 = "3c72b06d"
 RELEASE_0_2 = "4b21d13e"
 RELEASE_0_1 = "c94a4e5"

@@ -6,12 +6,12 @@ import outside
 import pytest
 import systemdlib
 from installlib import IMAGE
+from releases import PREVIOUS_RELEASE
 from systemdlib import EVENTS, ROUTER
 from waiting import assert_stays
 
 pytestmark = systemdlib.NEEDS
 slow = pytest.mark.slow
-PREVIOUS_RELEASE = "e6cdb6c"
 DOWN = ["remote file systems down", "network down"]
 
 # $1 is its name. On USR1, it lets its child finish, fetches the URL $2, and exits with 0. No SIGTERM may reach either.

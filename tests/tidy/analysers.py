@@ -1,7 +1,9 @@
 """
 The analysers that come from elsewhere: clang-format, cppcheck and clang-tidy, each as a checker that
-gives findings. Their commands come from a build directory of their own. What clang-tidy has found clean
-is remembered by content, so that a second run is quick.
+gives findings. Their commands come from a build directory of their own.
+
+A clean analysis leaves two kinds of result in clean_results.py. One is for a file's own content, and changes.py then
+no longer chooses that file. The other is for all inputs of the analysis, which is then not repeated even if chosen.
 """
 
 import hashlib
@@ -9,15 +11,22 @@ import json
 import os
 import re
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from functools import lru_cache
 from pathlib import Path
 
+import clean_results
 from source import c_files, includes
 
 # The versions of Debian 12: others find and format differently.
 KNOWN = {"clang-format": "14.", "clang-tidy": "14.", "cppcheck": "2.10"}
 HINTS = [Path(__file__).parent / name for name in ("hints.h", "hints_cmocka.h")]
+# A change of one of these can produce findings in any file.
+SETTINGS = {"clang-tidy": (".clang-tidy", "tests/tidy/hints.h", "tests/tidy/hints_cmocka.h"),
+            "cppcheck": ("tests/tidy/cppcheck.txt",)}
+CPPCHECK_OPTIONS = ("--enable=warning,performance,portability", "--inline-suppr")
+INCLUDE_LINE = re.compile(rb"^#include.*\n", re.M)
 TEST_STEPS = 40_000  # of the analyser in one function of tests and bench; the product keeps its 225,000
 FINDING = re.compile(r"^(\S+?):(\d+):(\d+): (warning|error|fatal error): (.*)$", re.M)
 
@@ -51,14 +60,19 @@ def findings_in(root, output):
     return sorted(set(found))
 
 
-def misformatted(root, changed=None):
-    names = [str(path) for path in c_files(root) if changed is None or path in changed]
-    if not names:
+def failure(subject, out):
+    """Returns a finding if the tool crashed, was killed or could not work."""
+    if not out.returncode:
         return []
+    return [f"{subject} failed with status {out.returncode}: {(out.stdout + out.stderr).strip()[-500:]}"]
+
+
+def misformatted(root):
+    names = [str(path) for path in c_files(root)]
     out = subprocess.run(["clang-format", "--dry-run", *names], cwd=root, capture_output=True,
                          text=True, check=False)
     return sorted({re.sub(r":\d+: .*", ": run clang-format -i on it", line)
-                   for line in findings_in(root, out.stderr)})
+                   for line in findings_in(root, out.stderr)}) or failure("clang-format", out)
 
 
 def configure(root, build):
@@ -70,78 +84,63 @@ def configure(root, build):
     return json.loads((build / "compile_commands.json").read_text())
 
 
-def select(root, build, changed=None):
-    """
-    Returns a directory with the compile commands to check, and those commands: of all C files, or of the `changed`
-    ones and of one includer of each changed header.
-    """
+def sources_of(build):
+    """Returns the compile command of each source file."""
     # A source of several programs is judged once: twice in one process, and va_start() is overlooked.
     entries = {Path(entry["file"]): entry for entry in json.loads((build / "compile_commands.json").read_text())}
     # Generated sources hold only data, and do not exist because nothing is built here.
-    entries = {path: entry for path, entry in entries.items() if not path.is_relative_to(build)}
-    if changed is not None:
-        entries = {path: entries[path] for path in affected(root, entries, {root / path for path in changed})}
-    selected = build / "selected"
-    selected.mkdir(exist_ok=True)
-    (selected / "compile_commands.json").write_text(json.dumps(list(entries.values())))
-    return selected, list(entries.values())
+    return {path: entry for path, entry in entries.items() if not path.is_relative_to(build)}
 
 
-def affected(root, sources, changed):
-    chosen = [path for path in sources if path in changed]
-    headers = sorted(path for path in changed if path.suffix == ".h")
-    reach = {path: set() for path in (sources if headers else ())}
-    for path, seen in reach.items():
-        with_headers(root, path, seen)
-    for header in headers:
-        includers = [path for path, seen in reach.items() if header in seen]
-        if includers and not set(includers) & set(chosen):
-            chosen.append(header.with_suffix(".c") if header.with_suffix(".c") in includers else includers[0])
-    return chosen
-
-
-def cppcheck(root, build, changed=None):
-    selected, entries = select(root, build, changed)
-    if not entries:
-        return []
-    cache = build / "cppcheck"
-    cache.mkdir(parents=True, exist_ok=True)
-    out = subprocess.run(
-        ["cppcheck", f"--project={selected / 'compile_commands.json'}", "--quiet",
-         "--enable=warning,performance,portability", "--inline-suppr",
-         f"--suppressions-list={Path(__file__).parent / 'cppcheck.txt'}",
-         f"--cppcheck-build-dir={cache}", f"-j{os.cpu_count()}",
-         "--template={file}:{line}:{column}: warning: {message} [{id}]"],
-        cwd=root, capture_output=True, text=True, check=False)
-    findings = findings_in(root, out.stdout + out.stderr)
-    if out.returncode and not findings:
-        findings = [f"cppcheck failed: {(out.stdout + out.stderr).strip()}"]
-    return findings
+def assign(root, sources, files):
+    """
+    Maps each source that must be analysed to those of the files that it covers. A header's includer does not depend on
+    the other files, so that a finding appears again in the next run.
+    """
+    reach = lru_cache(maxsize=None)(lambda source: with_headers(root, source, set()))
+    covered = {}
+    for path in sorted(root / name for name in files):
+        nearest = [path] if path in sources else sorted(sources, key=lambda source: (
+            source != path.with_suffix(".c"), source.parent != path.parent, source))
+        if source := next((source for source in nearest if source == path or path in reach(source)), None):
+            covered.setdefault(source, []).append(path)
+    return covered
 
 
 def with_headers(root, path, seen):
-    """Adds to `seen` the file and those of ours that it includes, however deep."""
+    """Adds to `seen` the file and those of ours that it includes, however deep. Returns `seen`."""
     if path in seen or not path.is_file():
-        return
+        return seen
     seen.add(path)
     for _, kind, name in includes(path):
         if kind == '"':
             with_headers(root, root / name, seen)
             with_headers(root, root / "tests" / name, seen)
             with_headers(root, path.parent / name, seen)
+    return seen
 
 
-def fingerprint(root, entry):
-    """Of all that clang-tidy's verdict on one file depends on."""
-    seen = set()
-    with_headers(root, Path(entry["file"]), seen)
-    sha = hashlib.sha256(version_of("clang-tidy").encode())
-    sha.update((root / ".clang-tidy").read_bytes())
-    for hint in HINTS:
-        sha.update(hint.read_bytes())
-    sha.update(" ".join(effort(root, entry)).encode())
+def settings_hash(root, tool, path):
+    """Returns a hash object with the tool's version and its settings for this file."""
+    sha = hashlib.sha256(version_of(tool).encode())
+    for name in SETTINGS[tool]:
+        sha.update((root / name).read_bytes())
+    sha.update(" ".join(effort(root, path) if tool == "clang-tidy" else CPPCHECK_OPTIONS).encode())
+    return sha
+
+
+def content_key(root, tool, path):
+    """Returns the key of the result for a file's own content. Its name and its #include lines do not count."""
+    sha = settings_hash(root, tool, path)
+    sha.update(b"\0" + INCLUDE_LINE.sub(b"", path.read_bytes()))
+    return sha.hexdigest()
+
+
+def inputs_key(root, tool, entry):
+    """Returns the key of the result for a source with its compile command and all of our headers."""
+    sha = settings_hash(root, tool, Path(entry["file"]))
     sha.update(entry["command"].replace(str(root), "").encode())
-    for path in sorted(seen):
+    for path in sorted(with_headers(root, Path(entry["file"]), set())):
         sha.update(str(path.relative_to(root)).encode() + b"\0" + path.read_bytes())
     return sha.hexdigest()
 
@@ -157,36 +156,59 @@ def hints(root, entry):
         f"--extra-arg=-I{root / folder}" for folder in ("", "tests") if given]
 
 
-def effort(root, entry):
+def effort(root, path):
     """A test's long row of calls uses up any number of steps."""
-    if not any(Path(entry["file"]).is_relative_to(root / folder) for folder in ("tests", "bench")):
+    if not any(path.is_relative_to(root / folder) for folder in ("tests", "bench")):
         return []
     return [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={TEST_STEPS}")]
 
 
-def clang_tidy_one(root, selected, memory, entry):
-    clean = memory / fingerprint(root, entry)
-    if clean.exists():
-        return []
-    out = subprocess.run(["clang-tidy", "--quiet", "-p", selected, *hints(root, entry),
-                          *effort(root, entry), entry["file"]],
-                         cwd=root, capture_output=True, text=True, check=False)
-    findings = findings_in(root, out.stdout)
-    if out.returncode and not findings:
-        findings = [f"{entry['file']}:1: clang-tidy failed: {out.stderr.strip()[-500:]}"]
-    if not findings:
-        memory.mkdir(parents=True, exist_ok=True)
-        clean.touch()
+def run(root, tool, entries, *options):
+    """Returns the findings of one process of the tool in these sources."""
+    with tempfile.TemporaryDirectory() as directory:
+        commands, source = Path(directory, "compile_commands.json"), Path(entries[0]["file"])
+        commands.write_text(json.dumps(entries))
+        if tool == "clang-tidy":
+            words = ["-p", directory, *hints(root, entries[0]), *effort(root, source), source]
+        else:
+            words = [f"--project={commands}", *CPPCHECK_OPTIONS, f"--suppressions-list={root / SETTINGS[tool][0]}",
+                     "--template={file}:{line}:{column}: warning: {message} [{id}]"]
+        out = subprocess.run([tool, "--quiet", *words, *options], cwd=root, capture_output=True, text=True, check=False)
+    subject = f"{source.relative_to(root)}:1: {tool}" if len(entries) == 1 else tool
+    return findings_in(root, out.stdout + out.stderr) or failure(subject, out)
+
+
+def analyse_source(root, tool, results, entry, covered):
+    """Returns the findings in one source, and records or removes the results of the files that it covers."""
+    def current_keys():
+        return [inputs_key(root, tool, entry), *(content_key(root, tool, path) for path in covered)]
+
+    keys = current_keys()
+    findings = [] if clean_results.has(results, keys[0]) else run(root, tool, [entry])
+    if findings:
+        clean_results.remove(results, keys)
+    elif keys == current_keys():  # no file was edited meanwhile
+        clean_results.record(results, keys)
     return findings
 
 
-def user_memory():
-    """For all checkouts of this user, as ccache's is."""
-    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "shoal/tidy-clean")
-
-
-def clang_tidy(root, build, memory, changed=None):
-    selected, entries = select(root, build, changed)
+def analyse(root, build, tool, results, files=None):
+    """Returns the findings of "clang-tidy" or "cppcheck" in the files, or in the whole tree."""
+    clean_results.prune(results)
+    sources = sources_of(build)
+    covered = assign(root, sources, c_files(root) if files is None else files)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        found = pool.map(lambda entry: clang_tidy_one(root, selected, memory, entry), entries)
-        return sorted({finding for one in found for finding in one})
+        found = pool.map(lambda source: analyse_source(root, tool, results, sources[source], covered[source]), covered)
+        findings = sorted({finding for one in found for finding in one})
+    # A header that is clean through its own includer can have a finding through another.
+    named = {root / finding.partition(":")[0] for finding in findings}
+    clean_results.remove(results, [content_key(root, tool, path) for path in named if path.is_file()])
+    return findings
+
+
+def cppcheck_across_files(root, build):
+    """Returns the findings of one cppcheck process for the whole tree, which also follows calls between files."""
+    cache = build / "cppcheck"
+    cache.mkdir(exist_ok=True)
+    return run(root, "cppcheck", list(sources_of(build).values()), f"--cppcheck-build-dir={cache}",
+               f"-j{os.cpu_count()}")

@@ -1,27 +1,27 @@
 """
-Chooses the C files that the linters check, because the analysers need hours for the whole tree.
+Chooses the C files that clang-tidy and cppcheck check, because they need hours for the whole tree.
 
-These are all files that changed since a base: the commit in SHOAL_LINT_SINCE, or else the merge base with the
-remote's default branch. In a fresh clone of that branch, or on a branch with too many changes for CI's time, they are a
-fixed number of the most recently changed files. Run as a program, this prints the choice.
+These are all files whose present content has no clean result. The whole tree is linted before a release, so a file
+that has not changed since the latest release needs no result. SHOAL_LINT_SINCE instead chooses all files that changed
+since that commit. Run as a program, this prints the choice.
 """
 
 import os
 import re
 import subprocess
+import sys
 from collections import namedtuple
 from pathlib import Path
 
-# A change of one of these can produce findings in any file.
-SETTINGS = {Path(name) for name in (
-    ".clang-format", ".clang-tidy", "tests/tidy/cppcheck.txt", "tests/tidy/hints.h", "tests/tidy/hints_cmocka.h")}
-COMMITS_MAX = 300  # that are searched for recent changes
-# `ignored` has options of `git diff` for changes that do not count.
-Scope = namedtuple("Scope", "tools recent_files ignored")
-FORMATTER = Scope("clang-format", 1000, ())
-ANALYSERS = Scope("clang-tidy and cppcheck", 60, ("-I^#include", "-I^\n"))
+import analysers
+import clean_results
+from source import c_files
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+from releases import PREVIOUS_RELEASE  # noqa: E402
+
 Choice = namedtuple("Choice", "files description")  # `files` is None for the whole tree
-NUMSTAT = re.compile(r"(\d+)\t(\d+)\t(?:\0([^\0]+)\0)?([^\0]+)\0")  # added, removed, previous name, name
+NUMSTAT = re.compile(r"(\d+)\t(\d+)\t(?:\0[^\0]+\0)?([^\0]+)\0")  # added, removed, previous name if moved, name
 
 
 def git(root, *words):
@@ -34,63 +34,45 @@ def git(root, *words):
     return None if done.returncode else done.stdout
 
 
-def diff(root, scope, *words):
-    output = git(root, *words, "--numstat", "-z", "-M", *scope.ignored, "--", "*.c", "*.h", *map(str, SETTINGS))
-    if output is None:
-        raise ValueError(f"cannot choose the files to lint: `git {' '.join(words)}` failed")
-    return output
-
-
-def edited(root, numstat, renamed):
-    """Returns the current paths of the files whose lines changed, and adds their previous names to `renamed`."""
-    paths = []
-    for added, removed, previous, name in NUMSTAT.findall(numstat):
-        path = renamed.get(name, Path(name))
-        if previous:
-            renamed[previous] = path
-        if int(added) + int(removed) and (root / path).exists():
-            paths.append(path)
-    return paths
-
-
-def base_of(root):
-    """Returns the commit after which the new work begins, or None if that is unknown."""
-    base = (git(root, "merge-base", "HEAD", "origin/HEAD") or "").strip()
-    return base if base and base != git(root, "rev-parse", "HEAD").strip() else None
-
-
-def choose(root, scope, since=None):
-    """Uncommitted and new files are always chosen. The choice depends on no cache, so it is the same on every host."""
-    if git(root, "rev-parse", "--is-shallow-repository") != "false\n":
-        return Choice(None, "the whole tree, because it has no history")
-    base, renamed = since or base_of(root), {}
+def changed_since(root, tool, commit):
+    """
+    Returns the C files that are new or edited since the commit, or all if the tool's settings have changed. Moves and
+    #include lines do not count. Returns None if git does not know the commit.
+    """
+    settings = git(root, "diff", "--name-only", commit, "--", *analysers.SETTINGS[tool])
+    if settings is None:
+        return None
+    if settings:
+        return set(c_files(root))
+    numstat = git(root, "diff", "--numstat", "-z", "-M", "-I^#include", "-I^\n", commit, "--", "*.c", "*.h")
+    edited = [name for added, removed, name in NUMSTAT.findall(numstat) if int(added) + int(removed)]
     new = git(root, "ls-files", "--others", "--exclude-standard", "-z", "--", "*.c", "*.h").split("\0")[:-1]
-    files = {*map(Path, new), *edited(root, diff(root, scope, "diff", base or "HEAD"), renamed)}
-    if files & SETTINGS:
-        return Choice(None, "the whole tree, because a linter's settings have changed")
-    if since or (base and len(files) <= scope.recent_files):
-        return Choice(files, f"all {len(files)} files that changed since {base[:12]}")
-    renamed = {}
-    files = {*map(Path, new), *edited(root, diff(root, scope, "diff", "HEAD"), renamed)}
-    commit = "HEAD"
-    for entry in diff(root, scope, "log", f"-{COMMITS_MAX}", "--format=%x01%h%x00").split("\1")[1:]:
-        commit, _, numstat = entry.partition("\0")
-        more = [path for path in edited(root, numstat, renamed) if path not in files | SETTINGS]
-        space = max(0, scope.recent_files - len(files))
-        files.update(more[:space])
-        if len(more) > space:
-            break
-    return Choice(files, f"the {len(files)} most recently changed files, which include all changes after {commit}. "
-                         "Earlier changes are NOT checked: use --since COMMIT for those")
+    return {Path(name) for name in edited + new if (root / name).exists()}
 
 
-def chosen(root, scope):
+def without_result(root, tool, results, release):
+    """Chooses the files that have changed since the release and have no clean result in the directory `results`."""
+    changed = changed_since(root, tool, release)
+    among = f"changed since the release {release}"
+    if changed is None:
+        changed, among = c_files(root), f"are in the tree, whose history lacks the release {release},"
+    files = {path for path in changed if not clean_results.has(results, analysers.content_key(root, tool, root / path))}
+    return Choice(files, f"{len(changed)} files {among} and {len(files)} of them have no clean result")
+
+
+def chosen(root, tool):
     """Returns the choice that the runner has asked for."""
     if os.environ.get("SHOAL_LINT") != "changed":
         return Choice(None, "the whole tree")
-    return choose(root, scope, os.environ.get("SHOAL_LINT_SINCE"))
+    since = os.environ.get("SHOAL_LINT_SINCE")
+    if not since:
+        return without_result(root, tool, clean_results.user_directory(), PREVIOUS_RELEASE)
+    files = changed_since(root, tool, since)
+    if files is None:
+        raise ValueError(f"cannot choose the files to lint: {since} is not a commit of this repository")
+    return Choice(files, f"all {len(files)} files that changed since {since}")
 
 
 if __name__ == "__main__":
-    for each in FORMATTER, ANALYSERS:
-        print(f"{each.tools}: {chosen(Path(__file__).resolve().parents[2], each).description}.")
+    for each in analysers.SETTINGS:
+        print(f"{each}: {analysers.unfit(each) or chosen(Path(__file__).resolve().parents[2], each).description}.")

@@ -313,8 +313,8 @@ def commands(root, *names):
     (build / "compile_commands.json").write_text(json.dumps([
         {"directory": str(root), "file": str(root / name), "command": f"clang -I. -c {name}"}
         for name in names]))
-    for name in (".clang-format", ".clang-tidy"):
-        (root / name).write_text((ROOT / name).read_text())
+    for name in (".clang-format", *analysers.SETTINGS["clang-tidy"], *analysers.SETTINGS["cppcheck"]):
+        write(root, name, (ROOT / name).read_text())
     return build
 
 
@@ -354,7 +354,8 @@ def test_cppcheck(tmp_path):
     write(tmp_path, "base/leak.c", LEAK)
     write(tmp_path, "base/good.c", "int g(void)\n{\n\treturn 1;\n}\n")
     build = commands(tmp_path, "base/leak.c", "base/good.c")
-    one(analysers.cppcheck(tmp_path, build), "base/leak.c:10", "memleak")
+    one(analysers.cppcheck_across_files(tmp_path, build), "base/leak.c:10", "memleak")
+    one(analysers.analyse(tmp_path, build, "cppcheck", tmp_path / "memory"), "base/leak.c:10", "memleak")
 
 
 @pytest.mark.lint
@@ -365,13 +366,13 @@ def test_clang_tidy(tmp_path):
           "\tif (n)\n\t\treturn 1;\n\treturn 10 / DIVISOR(n);\n}\n")
     build = commands(tmp_path, "base/a.c")
     memory = tmp_path / "memory"
-    assert not analysers.clang_tidy(tmp_path, build, memory)
-    assert len(list(memory.iterdir())) == 1
+    assert not analysers.analyse(tmp_path, build, "clang-tidy", memory)
+    assert len(list(memory.iterdir())) == 3  # the analysis and its two files
     # What was clean is judged again when a header that it includes has changed.
     write(tmp_path, "base/size.h", "#define DIVISOR(n) (n)\n")
-    one(analysers.clang_tidy(tmp_path, build, memory), "base/a.c:7", "Division by zero")
+    one(analysers.analyse(tmp_path, build, "clang-tidy", memory), "base/a.c:7", "Division by zero")
     write(tmp_path, "base/a.c", LEAK)
-    one(analysers.clang_tidy(tmp_path, build, memory), "base/a.c:10", "leak")
+    one(analysers.analyse(tmp_path, build, "clang-tidy", memory), "base/a.c:10", "leak")
 
 
 @pytest.mark.parametrize("name, text, finding", [

@@ -1,5 +1,5 @@
 """
-Runs the linters over this tree. With SHOAL_LINT=changed the C linters check only the files that changes.py
+Runs the linters over this tree. With SHOAL_LINT=changed the C analysers check only the files that changes.py
 chooses. test_checkers.py and test_linters.py show that each linter finds what it is there for.
 """
 
@@ -7,6 +7,7 @@ from pathlib import Path
 
 import analysers
 import changes
+import clean_results
 import pytest
 import scripts
 
@@ -18,11 +19,6 @@ pytestmark = pytest.mark.lint
 def require(tool):
     if why := analysers.unfit(tool):
         pytest.skip(why)
-
-
-@pytest.fixture(scope="module")
-def changed():
-    return changes.chosen(ROOT, changes.ANALYSERS).files
 
 
 @pytest.fixture(scope="module")
@@ -42,16 +38,21 @@ def test_scripts(tool):
 
 def test_clang_format():
     require("clang-format")
-    findings = analysers.misformatted(ROOT, changes.chosen(ROOT, changes.FORMATTER).files)
+    findings = analysers.misformatted(ROOT)
     assert not findings, "\n" + "\n".join(findings)
 
 
-def test_cppcheck(build, changed):
+def test_cppcheck(build):
     require("cppcheck")
-    findings = analysers.cppcheck(ROOT, build, changed)
+    files = changes.chosen(ROOT, "cppcheck").files
+    if files is None:
+        findings = analysers.cppcheck_across_files(ROOT, build)
+    else:
+        findings = analysers.analyse(ROOT, build, "cppcheck", clean_results.user_directory(), files)
     assert not findings, "\n" + "\n".join(findings)
 
 
-def test_clang_tidy(build, changed):
-    findings = analysers.clang_tidy(ROOT, build, analysers.user_memory(), changed)
+def test_clang_tidy(build):
+    files = changes.chosen(ROOT, "clang-tidy").files
+    findings = analysers.analyse(ROOT, build, "clang-tidy", clean_results.user_directory(), files)
     assert not findings, "\n" + "\n".join(findings)

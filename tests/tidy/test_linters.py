@@ -1,12 +1,14 @@
-"""The linters for scripts find faults in new files only, and the C linters select what changed."""
+"""The linters for scripts find faults in new files only, and the C analysers check what has no clean result."""
 
 import json
+import os
 import shutil
 import subprocess
 from pathlib import Path
 
 import analysers
 import changes
+import clean_results
 import pytest
 import scripts
 
@@ -59,56 +61,152 @@ def commit(root):
     for words in (["init", "-q"], ["add", "-A"], ["-c", "user.name=test", "-c", "user.email=test@example.com",
                                                   "commit", "-qm", "test"]):
         subprocess.run(["git", *words], cwd=root, check=True)
-    return changes.git(root, "rev-parse", "HEAD")
+    return changes.git(root, "rev-parse", "HEAD").strip()
 
 
-def choice(root, since=None):
-    """Returns the files for the analysers, if they have time for two recent ones."""
-    files = changes.choose(root, changes.ANALYSERS._replace(recent_files=2), since).files
-    return files and " ".join(sorted(map(str, files)))
+# Stands in for an analyser. It logs the source's name, and runs the shell commands of the source's "//" lines.
+MOCK_ANALYSER = r"""#!/bin/sh
+if [ "$2" = -p ]; then commands=$3/compile_commands.json; else commands=${2#--project=}; fi
+source=$(sed 's/.*"file": "\([^"]*\)".*/\1/' "$commands")
+basename "$source" >>analysed
+eval "$(sed -n 's|^//||p' "$source")"
+"""
+BODY = "".join(f"int a{n};\n" for n in range(20))
 
 
-def test_a_fresh_clone_checks_the_latest_changes_and_a_branch_its_own_within_the_limit(tmp_path):
-    origin, clone, body = tmp_path / "origin", tmp_path / "clone", "".join(f"int a{n};\n" for n in range(20))
-    write(origin, {"old.c": "1", "includes.c": "int a;\n", "a.c": body, ".clang-tidy": "1"})
-    first = commit(origin).strip()
-    for files in {"older.c": "2"}, {"a.c": body + "int b;\n"}, {"newer.h": "3"}:
-        write(origin, files)
-        commit(origin)
-    (origin / "a.c").rename(origin / "moved.c")
-    write(origin, {"includes.c": '#include "newer.h"\n\nint a;\n'})
-    commit(origin)
-    subprocess.run(["git", "clone", "-q", origin, clone], check=True)
-    assert choice(origin) == choice(clone) == "moved.c newer.h"
-    assert "NOT checked" in changes.choose(clone, changes.ANALYSERS).description
-    assert Path("includes.c") in changes.choose(clone, changes.FORMATTER._replace(recent_files=1)).files
-    assert choice(clone, first) == "moved.c newer.h older.c"
-    with pytest.raises(ValueError, match="git diff unknown"):
-        choice(clone, "unknown")
+class Tree:
+    """A repository whose first commit is the release, with the mock analyser."""
 
-    write(clone, {"b.c": "4", "c.c": "5"})
-    commit(clone)
-    write(clone, {"old.c": "6", "untracked.c": "7"})
-    assert len(changes.choose(clone, changes.ANALYSERS).files) == 4
-    assert choice(clone, "origin/HEAD") == "b.c c.c old.c untracked.c"
-    assert choice(clone) == "old.c untracked.c"
-    write(clone, {".clang-tidy": "2"})
-    assert choice(clone) is None
+    def __init__(self, root, tool):
+        self.root, self.tool, self.results = root, tool, root.parent / "results"
+        write(root, {name: "1" for names in analysers.SETTINGS.values() for name in names})
+        self.write({"a.c": '#include "b.h"\n' + BODY, "b.c": '#include "b.h"\nint b;\n', "b.h": "int h;\n"})
+        self.release = commit(root)
+
+    def write(self, files):
+        write(self.root / "base", files)
+
+    def lint(self):
+        """Returns the names of the sources that a tier analyses, and keeps the findings in `findings`."""
+        entries = [{"file": str(path), "command": "cc"} for path in self.root.glob("base/*.c")]
+        write(self.root, {"build/compile_commands.json": json.dumps(entries), "analysed": ""})
+        files = changes.without_result(self.root, self.tool, self.results, self.release).files
+        self.findings = analysers.analyse(self.root, self.root / "build", self.tool, self.results, files)
+        return " ".join(sorted((self.root / "analysed").read_text().split()))
 
 
-def test_a_tree_without_history_is_checked_completely(tmp_path):
-    write(tmp_path, {"origin/a.c": "1"})
-    assert choice(tmp_path / "origin") is None
-    commit(tmp_path / "origin")
-    subprocess.run(["git", "clone", "-q", "--depth=1", f"file://{tmp_path}/origin", tmp_path / "clone"], check=True)
-    assert choice(tmp_path / "clone") is None
+@pytest.fixture(params=analysers.SETTINGS)
+def tree(request, tmp_path, monkeypatch):
+    write(tmp_path, {f"bin/{request.param}": MOCK_ANALYSER})
+    (tmp_path / "bin" / request.param).chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
+    monkeypatch.setattr(analysers, "version_of", lambda tool: "1.0")
+    return Tree(tmp_path / "tree", request.param)
+
+
+def test_every_changed_file_is_analysed_once_for_all_clones(tree, tmp_path):
+    assert tree.lint() == ""
+    tree.write({f"new{n}.c": f"int n{n};\n" for n in range(70)})
+    commit(tree.root)
+    tree.write({"b.c": "int edited;\n", "untracked.c": "int u;\n"})
+    assert len(tree.lint().split()) == 72
+    subprocess.run(["git", "clone", "-q", tree.root, tmp_path / "other/clone"], check=True)
+    tree.root = tmp_path / "other/clone"
+    assert tree.lint() == ""
+    tree.write({"new3.c": "int edited_again;\n"})
+    assert tree.lint() == "new3.c"
+
+
+def test_a_changed_header_selects_one_includer_and_moves_and_includes_select_nothing(tree):
+    tree.write({"new.c": '#include "b.h"\nint n;\n'})
+    assert tree.lint() == "new.c"
+    tree.write({"b.h": "int edited;\n"})
+    assert tree.lint() == "b.c"
+    for name in "a.c", "new.c":
+        tree.write({f"moved_{name}": "#include <stdio.h>\n" + (tree.root / "base" / name).read_text()})
+        (tree.root / "base" / name).unlink()
+    commit(tree.root)
+    assert tree.lint() == ""
+
+
+@pytest.mark.parametrize("action", ["echo base/b.c:1:1: error: bad", "kill -KILL $$", "exit 1"])
+def test_a_finding_or_a_crash_leaves_no_clean_result(tree, action):
+    tree.write({"b.c": f'#include "b.h"\n//{action}\n'})
+    tree.release = commit(tree.root)
+    tree.write({"b.h": "int edited;\n", "a.c": '#include "b.h"\nint edited_too;\n'})
+    assert tree.lint() == "a.c b.c"
+    assert tree.lint() == "b.c"
+    assert [finding.partition(":")[0] for finding in tree.findings] == ["base/b.c"]
+
+
+def test_a_header_with_a_finding_through_another_includer_has_no_clean_result(tree):
+    tree.write({"b.h": "int edited;\n", "a.c": '#include "b.h"\n//echo base/b.h:1:1: error: bad\n'})
+    tree.lint()
+    files = changes.without_result(tree.root, tree.tool, tree.results, tree.release).files
+    assert files == {Path("base/a.c"), Path("base/b.h")}
+
+
+def test_a_file_that_is_edited_during_its_analysis_has_no_clean_result(tree):
+    for _ in range(2):
+        tree.write({"a.c": "//echo 'int edited;' >base/a.c\n"})
+        assert tree.lint() == "a.c"
+
+
+def test_a_result_is_recorded_before_the_next_file_is_analysed(tree, monkeypatch):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda pid: {0})
+    tree.write({"a.c": "int edited;\n", "b.c": "//ls ../results/*\n"})
+    assert tree.lint() == "a.c b.c"
+    assert not tree.findings
+
+
+def test_new_settings_or_a_new_version_invalidate_the_results(tree, monkeypatch):
+    tree.write({"a.c": "int edited;\n"})
+    assert tree.lint() == "a.c"
+    write(tree.root, {names[0]: "2" for tool, names in analysers.SETTINGS.items() if tool != tree.tool})
+    assert tree.lint() == ""
+    monkeypatch.setattr(analysers, "version_of", lambda tool: "1.1")
+    assert tree.lint() == "a.c"
+    write(tree.root, {analysers.SETTINGS[tree.tool][-1]: "2"})
+    assert tree.lint() == "a.c b.c"
+    assert tree.lint() == ""
+
+
+def test_a_tree_without_history_is_analysed_completely_once(tree):
+    shutil.rmtree(tree.root / ".git")
+    assert tree.lint() == "a.c b.c"
+    assert tree.lint() == ""
+
+
+def test_since_and_the_whole_tree_ignore_the_results_for_content(tree, monkeypatch):
+    tree.write({"a.c": "int edited;\n"})
+    tree.lint()
+    monkeypatch.setattr(clean_results, "user_directory", lambda: tree.results)
+    monkeypatch.setenv("SHOAL_LINT", "changed")
+    monkeypatch.setenv("SHOAL_LINT_SINCE", tree.release)
+    assert changes.chosen(tree.root, tree.tool).files == {Path("base/a.c")}
+    monkeypatch.setenv("SHOAL_LINT_SINCE", "unknown")
+    with pytest.raises(ValueError, match="unknown is not a commit"):
+        changes.chosen(tree.root, tree.tool)
+    monkeypatch.setenv("SHOAL_LINT", "all")
+    assert changes.chosen(tree.root, tree.tool).files is None
+
+
+def test_the_least_recently_used_results_are_removed(tree, monkeypatch):
+    monkeypatch.setattr(clean_results, "RESULTS_MAX", 2)
+    for second, key in enumerate(["used", "old", "new"]):
+        clean_results.record(tree.results, [key])
+        os.utime(tree.results / key, (second, second))
+    assert clean_results.has(tree.results, "used")
+    tree.lint()
+    assert sorted(os.listdir(tree.results)) == ["new", "used"]
 
 
 @pytest.mark.parametrize("changed, expected", [
-    (None, "a.c b.c c.c"), ("", ""), ("c.c gone.c", "c.c"), ("b.h", "b.c"), ("deep.h", "a.c"), ("a.c b.h", "a.c")])
+    ("", ""), ("c.c gone.c unused.h", "c.c"), ("b.h", "b.c"), ("deep.h", "a.c"), ("a.c b.h", "a.c b.c")])
 def test_a_changed_header_is_checked_through_one_includer(tmp_path, changed, expected):
     write(tmp_path, {"a.c": '#include "b.h"\n', "b.c": '#include "b.h"\n', "c.c": "", "b.h": '#include "deep.h"\n',
-                     "deep.h": "", "build/compile_commands.json": json.dumps(
+                     "deep.h": "", "unused.h": "", "build/compile_commands.json": json.dumps(
                          [{"file": str(tmp_path / name)} for name in ("a.c", "b.c", "c.c", "c.c", "build/made.c")])})
-    _, entries = analysers.select(tmp_path, tmp_path / "build", None if changed is None else map(Path, changed.split()))
-    assert [Path(entry["file"]).name for entry in entries] == expected.split()
+    sources = analysers.sources_of(tmp_path / "build")
+    assert [path.name for path in sources] == ["a.c", "b.c", "c.c"]
+    assert [path.name for path in analysers.assign(tmp_path, sources, changed.split())] == expected.split()

@@ -16,6 +16,7 @@ import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+from releases import PREVIOUS_RELEASE
 from waiting import wait_for
 
 import vmdisk
@@ -27,7 +28,6 @@ import vmsite
 sys.path.append(str(vmimage.TOP / "tests/host"))
 import cgrouplib  # noqa: E402
 
-PREVIOUS_RELEASE = "e6cdb6cd"
 DEBIAN = "trixie"
 PACKAGES = ("busybox-static", "e2fsprogs", "ifupdown", "iptables", "libpam-systemd", "nfs-kernel-server",
             "openssh-client", "openssh-server", "tzdata", "ufw")
